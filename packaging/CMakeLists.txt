@@ -12,7 +12,7 @@ target_link_options(gradmill PRIVATE -Wl,-Map=${map})
 # For share/doc/gradmill/BUILD: what the archive can do on GPUs depends on what this machine had.
 get_directory_property(cuda_code DIRECTORY ${PROJECT_SOURCE_DIR}/src/backends/cuda DEFINITION GM_CUDA_CODE)
 get_directory_property(cuda_toolkit DIRECTORY ${PROJECT_SOURCE_DIR}/src/backends/cuda DEFINITION GM_CUDA_TOOLKIT)
-string(REGEX MATCHALL "code=[a-z]+_[0-9]+" cuda_code "${cuda_code}")
+string(REGEX MATCHALL "code=[a-z]+_[0-9]+a?" cuda_code "${cuda_code}")
 list(TRANSFORM cuda_code REPLACE "code=" "")
 list(JOIN cuda_code " " cuda_code)
 # NVIDIA's oldest driver for what a major version's compiler makes (docs/install.md).

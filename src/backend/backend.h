@@ -11,10 +11,9 @@
 
 #include <stdatomic.h>
 
+#include "backend/tuning.h"
 #include "core/plan.h"
 #include "core/profile.h"
-
-struct gm_tuning;
 
 enum { GM_BACKEND_ABI = 6, GM_DEVICES_MAX = 64, GM_DEVICE_REASON_SIZE = 256 };
 
@@ -71,6 +70,7 @@ struct gm_device {
     /* The tensor profile whose products its tensor cores add up, which is tested, too.
        GM_PROFILE_EXACT: none. What it does not name here it computes in whole numbers. */
     enum gm_profile native;
+    enum gm_warpgroups warpgroups; /* tested apart: it is native without them, too */
 };
 
 static inline bool gm_device_is_stopped(const struct gm_device *device)

@@ -62,7 +62,7 @@ void gm_lower_gpu_chains(struct gm_lowering *l, const struct gm_tuning *tuning,
                          const struct gm_lower_gpu_cores *p, uint64_t part, uint64_t first,
                          uint64_t count);
 
-/* Time of so many tiles of size by size results, in multiply-adds of one compute unit. `rate`: how
+/* Time of so many tiles of `size` results each, in multiply-adds of one compute unit. `rate`: how
    fast it is with such tiles. */
 double gm_lower_gpu_tiles_cost(uint64_t size, double rate, uint64_t tiles, uint64_t terms,
                                uint64_t units);

@@ -85,7 +85,7 @@ double gm_lower_gpu_tiles_cost(uint64_t size, double rate, uint64_t tiles, uint6
                                uint64_t units)
 {
     uint64_t turns = ceil_div(tiles, units);
-    double one = (double)(size * size) * (double)terms / rate;
+    double one = (double)size * (double)terms / rate;
     return one * (turns == 1 ? 1.5 : (double)turns);
 }
 
@@ -118,7 +118,7 @@ static struct choice choose(const struct product *p, const struct gm_tuning *tun
         uint64_t tiles = tiles_of(p, &TILES[i]);
         uint32_t measured = tuning->gpu.tile_rate[i];
         double rate = measured == 0 ? TILES[i].rate : measured * 0.01;
-        const uint64_t size = TILES[i].size;
+        const uint64_t size = TILES[i].size * TILES[i].size;
         struct choice c = {&TILES[i], 0,
                            gm_lower_gpu_tiles_cost(size, rate, tiles * p->batch, p->k, units)};
         if (best.cost < 0 || c.cost < best.cost)

@@ -18,13 +18,14 @@ enum {
 static const uint64_t SIZE_MAX_EXACT = UINT64_C(1) << 30; /* of m, n, k: they travel as u32 */
 
 struct tile {
-    uint64_t size;
+    uint64_t rows, cols;
     double rate;
     enum gm_kernel kernel;
 };
 
-static const struct tile TILES[] = {{128, 1.0, GM_KERNEL_tensor_matmul_128},
-                                    {64, 0.6, GM_KERNEL_tensor_matmul_64}};
+static const struct tile TILES[] = {{128, 128, 1.0, GM_KERNEL_tensor_matmul_128},
+                                    {64, 64, 0.6, GM_KERNEL_tensor_matmul_64},
+                                    {128, 192, 1.6, GM_KERNEL_tensor_matmul_warpgroups}};
 
 struct choice {
     const struct tile *tile;
@@ -43,7 +44,14 @@ uint64_t gm_lower_gpu_words(uint64_t terms)
 
 static uint64_t groups_of(const struct gm_lower_gpu_cores *p, const struct tile *tile)
 {
-    return ceil_div(p->m, tile->size) * ceil_div(p->n, tile->size);
+    return ceil_div(p->m, tile->rows) * ceil_div(p->n, tile->cols);
+}
+
+static bool is_allowed(const struct tile *tile, const struct gm_tuning *tuning)
+{
+    if (tile->kernel == GM_KERNEL_tensor_matmul_warpgroups)
+        return tuning->warpgroups != GM_WARPGROUPS_NEVER;
+    return tuning->warpgroups != GM_WARPGROUPS_ALWAYS;
 }
 
 /* For `count` matrices of results at a time, each of so many terms. */
@@ -54,9 +62,9 @@ static struct choice choose(const struct gm_lower_gpu_cores *p, const struct gm_
     struct choice best = {.tile = TILES, .cost = -1};
     for (size_t i = 0; i < sizeof TILES / sizeof *TILES; i++) {
         const struct tile *tile = &TILES[i];
-        const double cost = gm_lower_gpu_tiles_cost(tile->size, tile->rate,
+        const double cost = gm_lower_gpu_tiles_cost(tile->rows * tile->cols, tile->rate,
                                                     groups_of(p, tile) * count, terms, units);
-        if (best.cost < 0 || cost < best.cost)
+        if (is_allowed(tile, tuning) && (best.cost < 0 || cost < best.cost))
             best = (struct choice){tile, cost};
     }
     return best;

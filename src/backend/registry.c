@@ -128,6 +128,7 @@ static enum gm_status test_roomy(const struct gm_device_info *info,
     memcpy(device->profiles, roomy->profiles, sizeof device->profiles);
     memcpy(device->reason, roomy->reason, sizeof device->reason);
     device->native = roomy->native;
+    device->warpgroups = roomy->warpgroups;
     roomy->ops->close(roomy);
     return status;
 }

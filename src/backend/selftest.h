@@ -31,8 +31,9 @@ enum gm_status gm_selftest_apply(struct gm_device *device, struct gm_error *err)
 enum gm_status gm_selftest_fast_apply(struct gm_device *device, struct gm_error *err) GM_MUST_USE;
 
 /* A device with tensor cores for a tensor profile (native) multiplies by them and in whole numbers,
-   at every size that its kernels treat in a way of its own. One bit that differs, and it computes
-   in whole numbers from now on; its reason says so. GM_UNAVAILABLE: the device is lost. */
+   known answers and fresh random numbers at every size that its kernels treat in a way of its own.
+   One bit that differs, and it computes in whole numbers from now on, or without warpgroups if the
+   fault is theirs alone; its reason says so. GM_UNAVAILABLE: the device is lost. */
 enum gm_status gm_selftest_tensor_apply(struct gm_device *device, struct gm_error *err) GM_MUST_USE;
 
 /* Adds to what is said of a device already. */

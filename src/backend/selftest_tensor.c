@@ -7,8 +7,10 @@
 
 #include "backend/exec.h"
 #include "backend/selftest.h"
+#include "backend/tc_vectors.h"
 #include "base/mem.h"
 #include "kernels/num/philox.h"
+#include "trust/random.h"
 
 /* Sizes for which lower_gpu_tensor.c chooses another kernel, or the same in another way. */
 struct product {
@@ -23,7 +25,15 @@ static const struct product PRODUCTS[] = {
     {.batch = 2, .m = 60, .n = 70, .k = 1100, .trans_b = true},               /* segments in turn */
     {.batch = 1, .m = 60, .n = 63, .k = 2090, .trans_a = true, .bias = true}, /* side by side */
     {.batch = 1, .m = 33, .n = 70, .k = 17, .trans_a = true, .trans_b = true, .odd = 2},
+    {.batch = 1, .m = 130, .n = 198, .k = 70, .bias = true}, /* beyond the largest tile */
 };
+
+/* The first of the program: each known answer's left row by every right one. */
+static const struct product VECTORS = {.batch = 1,
+                                       .m = GM_TC_VECTOR_COUNT,
+                                       .n = GM_TC_VECTOR_COUNT,
+                                       .k = GM_TC_VECTOR_TERMS,
+                                       .trans_b = true};
 
 struct attention {
     uint64_t t_count, heads, kv_heads, head_dim;
@@ -54,15 +64,16 @@ enum {
     PRODUCT_COUNT = sizeof PRODUCTS / sizeof *PRODUCTS,
     ATTENTION_COUNT = sizeof ATTENTIONS / sizeof *ATTENTIONS,
     CONVOLUTION_COUNT = sizeof CONVOLUTIONS / sizeof *CONVOLUTIONS,
-    INPUTS_MAX = 3 * PRODUCT_COUNT + 4 * ATTENTION_COUNT + 3 * CONVOLUTION_COUNT,
+    VECTOR_INPUTS = 2,
+    INPUTS_MAX = VECTOR_INPUTS + 3 * PRODUCT_COUNT + 4 * ATTENTION_COUNT + 3 * CONVOLUTION_COUNT,
     ORDINARY = 131, /* `top` of products */
 };
 
 /* About one in `odd` is out of the ordinary: any bits, zero, subnormal or tiny, or a significand
    that leaves no room. 0: none. The others are below 2^(top - 127), the least 2^-16 of that. */
-static uint32_t drawn(uint64_t stream, uint64_t index, uint32_t odd, uint32_t top)
+static uint32_t drawn(uint64_t seed, uint64_t stream, uint64_t index, uint32_t odd, uint32_t top)
 {
-    const struct gm_philox random = gm_philox(25, stream, index);
+    const struct gm_philox random = gm_philox(seed, stream, index);
     const uint32_t word = random.word[0];
     switch (odd == 0 ? 0 : random.word[1] % (4 * odd)) {
     case 1:
@@ -80,6 +91,7 @@ static uint32_t drawn(uint64_t stream, uint64_t index, uint32_t odd, uint32_t to
 
 struct trial {
     struct gm_device *device;
+    uint64_t seed; /* another at every start: all starts together try more than any one could */
     struct gm_program *program;
     struct gm_builder *builder; /* until there is the program */
     uint32_t count;             /* of its inputs, so far */
@@ -89,6 +101,7 @@ struct trial {
     struct gm_buffer **inputs;
     struct gm_buffer **outputs;
     uint64_t output_bytes; /* of all */
+    char *want, *got;      /* all outputs, one after the other */
 };
 
 static gm_value input_add(struct trial *t, uint32_t rank, const uint64_t *dims, uint32_t odd,
@@ -168,6 +181,7 @@ static enum gm_status program_build(struct trial *t, struct gm_error *err)
     if (t->builder == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     t->device->ops->info(t->device, &info);
+    product_add(t, &VECTORS, info.thread_count);
     for (int i = 0; i < PRODUCT_COUNT; i++)
         product_add(t, &PRODUCTS[i], info.thread_count);
     for (int i = 0; i < ATTENTION_COUNT; i++)
@@ -179,14 +193,27 @@ static enum gm_status program_build(struct trial *t, struct gm_error *err)
     return GM_OK;
 }
 
+static void input_fill(const struct trial *t, uint32_t index, uint32_t *words, uint64_t count)
+{
+    if (index >= VECTOR_INPUTS) {
+        for (uint64_t i = 0; i < count; i++)
+            words[i] = drawn(t->seed, index, i, t->values[index].odd, t->values[index].top);
+        return;
+    }
+    for (size_t i = 0; i < GM_TC_VECTOR_COUNT; i++) {
+        float rows[VECTOR_INPUTS][GM_TC_VECTOR_TERMS];
+        gm_tc_vector_rows(&gm_tc_vectors[i], rows);
+        memcpy(words + i * GM_TC_VECTOR_TERMS, rows[index], sizeof rows[index]);
+    }
+}
+
 static enum gm_status input_make(struct trial *t, uint32_t index, struct gm_error *err)
 {
     const uint64_t count = gm_tensor_count(&t->program->inputs[index].desc);
     uint32_t *words = gm_mem_new(count, sizeof *words);
     if (words == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    for (uint64_t i = 0; i < count; i++)
-        words[i] = drawn(index, i, t->values[index].odd, t->values[index].top);
+    input_fill(t, index, words, count);
     enum gm_status status =
         t->device->ops->buffer_new(t->device, 4 * count, &t->inputs[index], err);
     if (status == GM_OK)
@@ -197,6 +224,7 @@ static enum gm_status input_make(struct trial *t, uint32_t index, struct gm_erro
 
 static enum gm_status trial_make(struct trial *t, struct gm_error *err)
 {
+    gm_random_fill(&t->seed, sizeof t->seed);
     GM_TRY(program_build(t, err));
     assert(t->program != NULL);
     t->inputs = gm_mem_new(t->program->input_count, sizeof(struct gm_buffer *));
@@ -210,6 +238,10 @@ static enum gm_status trial_make(struct trial *t, struct gm_error *err)
         GM_TRY(t->device->ops->buffer_new(t->device, size, &t->outputs[j], err));
         t->output_bytes += size;
     }
+    t->want = gm_mem_new(t->output_bytes, 1);
+    t->got = gm_mem_new(t->output_bytes, 1);
+    if (t->want == NULL || t->got == NULL)
+        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     return GM_OK;
 }
 
@@ -221,14 +253,25 @@ static void trial_fini(struct trial *t)
         t->device->ops->buffer_free(t->outputs[j]);
     gm_mem_free(t->inputs);
     gm_mem_free(t->outputs);
+    gm_mem_free(t->want);
+    gm_mem_free(t->got);
     gm_program_free(t->program);
 }
 
-/* All outputs, one after the other. */
+/* So that a kernel which writes nothing is not taken for right by what the last run left. */
+static enum gm_status outputs_spoil(struct trial *t, struct gm_error *err)
+{
+    memset(t->got, 0xa5, t->output_bytes);
+    for (uint32_t j = 0; j < t->program->output_count; j++)
+        GM_TRY(t->device->ops->write(t->outputs[j], 0, t->got, t->outputs[j]->size_bytes, err));
+    return GM_OK;
+}
+
 static enum gm_status trial_run(struct trial *t, char *out, struct gm_error *err)
 {
     const struct gm_exec_args args = {.iterations = 1};
     struct gm_exec *exec = NULL;
+    GM_TRY(outputs_spoil(t, err));
     GM_TRY(gm_exec_new(t->device, t->program, GM_PROFILE_EXACT, GM_TRACE_NONE, &exec, err));
     enum gm_status status = gm_exec_run(exec, &args, t->inputs, t->outputs, NULL, err);
     if (status == GM_DIVERGED) /* as it should with such inputs */
@@ -241,22 +284,38 @@ static enum gm_status trial_run(struct trial *t, char *out, struct gm_error *err
     return status;
 }
 
-/* Whether both ways give the same. */
+static enum gm_status cores_try(struct trial *t, enum gm_warpgroups warpgroups, bool *same,
+                                struct gm_error *err)
+{
+    t->device->warpgroups = warpgroups;
+    const enum gm_status status = trial_run(t, t->got, err);
+    *same = status == GM_OK && memcmp(t->got, t->want, t->output_bytes) == 0;
+    return status;
+}
+
+/* Where they fail, the device loses some of its speed and not all. */
+static enum gm_status warpgroups_try(struct trial *t, struct gm_error *err)
+{
+    bool same;
+    const enum gm_status status = cores_try(t, GM_WARPGROUPS_ALWAYS, &same, err);
+    t->device->warpgroups = same ? GM_WARPGROUPS_WHERE_FASTER : GM_WARPGROUPS_NEVER;
+    if (!same)
+        gm_device_reason_add(t->device, "%s: without wgmma, which failed the start-up test: %s",
+                             gm_profile_name(t->device->native),
+                             status == GM_OK ? "other bits" : err->text);
+    return status == GM_UNAVAILABLE ? status : GM_OK;
+}
+
+/* Whether tensor cores give what whole numbers do. */
 static enum gm_status trial_compare(struct trial *t, bool *same, struct gm_error *err)
 {
     const enum gm_profile native = t->device->native;
-    char *got = gm_mem_new(2 * t->output_bytes, 1);
-    if (got == NULL)
-        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    char *want = got + t->output_bytes;
-    enum gm_status status = trial_run(t, got, err);
+    const bool has_warpgroups = t->device->warpgroups != GM_WARPGROUPS_NEVER;
     t->device->native = GM_PROFILE_EXACT;
-    if (status == GM_OK)
-        status = trial_run(t, want, err);
+    GM_TRY(trial_run(t, t->want, err));
     t->device->native = native;
-    *same = status == GM_OK && memcmp(got, want, t->output_bytes) == 0;
-    gm_mem_free(got);
-    return status;
+    GM_TRY(cores_try(t, GM_WARPGROUPS_NEVER, same, err));
+    return *same && has_warpgroups ? warpgroups_try(t, err) : GM_OK;
 }
 
 enum gm_status gm_selftest_tensor_apply(struct gm_device *device, struct gm_error *err)

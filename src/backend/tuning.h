@@ -39,12 +39,20 @@ struct gm_tuning_gpu {
     uint32_t attention_dims[GM_TUNING_ATTENTION_COUNT];
 };
 
+/* Which products on tensor cores are made by groups of four warps, as NVIDIA's Hopper has them. */
+enum gm_warpgroups {
+    GM_WARPGROUPS_NEVER,
+    GM_WARPGROUPS_WHERE_FASTER,
+    GM_WARPGROUPS_ALWAYS, /* to test them on small ones */
+};
+
 struct gm_tuning {
     enum gm_tuning_kind kind;
     uint32_t compute_units; /* to spread small outputs over */
     /* Which products its tensor cores add up to the bit: GM_TC_25 or GM_TC_24 (kernels/num/tc.h).
        0: none; both are then computed in whole numbers. Of GM_TUNING_GPU. */
     uint32_t tensor;
+    enum gm_warpgroups warpgroups;
     /* Scratch memory for what is made in rounds, wanted; 0: what the rules think fit. Of
        GM_TUNING_GPU. */
     uint64_t scratch_bytes;

@@ -38,7 +38,7 @@ sources="$cpu/fuse.c $cpu/buffer.c $cpu/cpu.c $cpu/finite.c $cpu/gemm.c $cpu/gem
          $cpu/gemm_micro_neon.c $cpu/gemm_micro_scalar.c $cpu/gemm_pack.c $cpu/launch.c
          $cpu/levels.c $cpu/memory.c $cpu/prepared.c $cpu/selftest.c $cpu/trace.c
          src/backend/exec.c $work/registry.c src/backend/lower*.c src/backend/select.c src/backend/share.c
-         src/backend/selftest*.c
+         src/backend/selftest*.c src/backend/tc_vectors.c $work/random.c
          src/core/autodiff.c src/core/builder.c src/core/check.c src/core/commit*.c src/core/finish.c src/core/op.c
          src/core/plan*.c src/core/profile.c src/core/program.c src/core/tensor.c src/core/ops/*.c
          src/base/bytes.c src/base/clock.c src/base/cpu.c src/base/fpmode.c src/base/guest.c src/base/mem.c src/base/status.c src/base/text.c
@@ -51,6 +51,12 @@ sources="$cpu/fuse.c $cpu/buffer.c $cpu/cpu.c $cpu/finite.c $cpu/gemm.c $cpu/gem
          tests/backend/devices.c tests/backend/test_golden.c $work/golden_lines.c"
 # The CPU's backend alone.
 sed '/opencl/d; /cuda/d' src/backend/registry.c > "$work/registry.c"
+# No libsodium here, and no tensor cores whose test would draw.
+cat > "$work/random.c" <<'END'
+#include <stdlib.h>
+#include "trust/random.h"
+void gm_random_fill(void *out, size_t size_bytes) { (void)out, (void)size_bytes, abort(); }
+END
 # As CMake makes it.
 {
     echo '#include "conformance/golden.h"'

@@ -87,6 +87,26 @@ Test(lower_gpu, tensor_cores_serve_the_profile_that_they_add_by)
     gm_program_free(l.program);
 }
 
+static enum gm_kernel kernel_on_hopper(uint64_t m, uint64_t n, uint64_t k)
+{
+    struct lowering l = product(m, n, k);
+    struct gm_tuning tuning = GPU;
+    tuning.tensor = gm_profile_tc(GM_PROFILE_TENSOR25);
+    tuning.warpgroups = GM_WARPGROUPS_WHERE_FASTER;
+    gm_program_profile_set(l.program, GM_PROFILE_TENSOR25);
+    gm_lower_tuned(&tuning, &l.program->nodes[0], l.program->values, &l.lowered);
+    gm_program_free(l.program);
+    return l.lowered.launches[2].kernel;
+}
+
+Test(lower_gpu, warpgroups_take_a_models_products_and_leave_an_adapters)
+{
+    cr_assert_eq(kernel_on_hopper(16384, 2304, 768), GM_KERNEL_tensor_matmul_warpgroups);
+    cr_assert_eq(kernel_on_hopper(16384, 768, 50257), GM_KERNEL_tensor_matmul_warpgroups);
+    cr_assert_eq(kernel_on_hopper(768, 3072, 16384), GM_KERNEL_tensor_matmul_warpgroups);
+    cr_assert_eq(kernel_on_hopper(16384, 16, 768), GM_KERNEL_tensor_matmul_64);
+}
+
 Test(lower_gpu, a_long_sum_on_tensor_cores_is_split_over_segments)
 {
     struct lowering l = product(768, 768, 65536);

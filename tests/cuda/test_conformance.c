@@ -69,6 +69,30 @@ Test(cuda_conformance, traces_are_exact_in_any_order_of_streams)
     expect_passed("8", "plain", GM_PROFILE_EXACT, 1u << GM_CONFORMANCE_ROOTS, NULL);
 }
 
+/* Single operations are test_tensor.c's. */
+static void expect_native(const char *capability, enum gm_profile profile,
+                          enum gm_warpgroups warpgroups)
+{
+    setenv("GM_FAKE_CUDA_CAPABILITY", capability, 1);
+    struct gm_device *device = cuda_open(NULL);
+    cr_assert_eq(device->native, profile);
+    device->warpgroups = warpgroups;
+    device_passes(device, profile,
+                  1u << GM_CONFORMANCE_GOLDEN | 1u << GM_CONFORMANCE_PROGRAMS |
+                      1u << GM_CONFORMANCE_TRAINING,
+                  NULL);
+}
+
+Test(cuda_conformance, programs_and_training_are_exact_on_amperes_tensor_cores)
+{
+    expect_native("80", GM_PROFILE_TENSOR24, GM_WARPGROUPS_NEVER);
+}
+
+Test(cuda_conformance, programs_and_training_are_exact_on_hoppers_tensor_cores)
+{
+    expect_native("90", GM_PROFILE_TENSOR25, GM_WARPGROUPS_ALWAYS);
+}
+
 Test(cuda_conformance, products_by_the_library_are_inside_the_bounds)
 {
     expect_passed("eager", NULL, GM_PROFILE_FAST, 1u << GM_CONFORMANCE_OPERATIONS, "matmul");

@@ -46,9 +46,12 @@ static struct gm_device *open_of(const char *capability, enum gm_profile native)
     return device;
 }
 
+static const char WARPGROUPS[] = "gm_k_tensor_matmul_warpgroups";
+
 static uint64_t cores_run(void)
 {
-    return cuda_counter("gm_k_tensor_matmul_128") + cuda_counter("gm_k_tensor_matmul_64");
+    return cuda_counter("gm_k_tensor_matmul_128") + cuda_counter("gm_k_tensor_matmul_64") +
+           cuda_counter(WARPGROUPS);
 }
 
 Test(cuda_tensor, products_of_ampere_and_ada_are_exact)
@@ -59,11 +62,22 @@ Test(cuda_tensor, products_of_ampere_and_ada_are_exact)
     device->ops->close(device);
 }
 
-Test(cuda_tensor, products_of_hopper_and_blackwell_are_exact)
+Test(cuda_tensor, products_of_blackwell_are_exact)
 {
-    struct gm_device *device = open_of("90", GM_PROFILE_TENSOR25);
+    struct gm_device *device = open_of("100", GM_PROFILE_TENSOR25);
     expect_exact(device, GM_PROFILE_TENSOR25, "matmul");
     cr_assert_gt(cores_run(), 0);
+    device->ops->close(device);
+}
+
+Test(cuda_tensor, products_of_hoppers_warpgroups_are_exact)
+{
+    struct gm_device *device = open_of("90", GM_PROFILE_TENSOR25);
+    cr_assert_eq(device->warpgroups, GM_WARPGROUPS_WHERE_FASTER);
+    device->warpgroups = GM_WARPGROUPS_ALWAYS;
+    expect_exact(device, GM_PROFILE_TENSOR25, "matmul");
+    cr_assert_gt(cores_run(), 0);
+    cr_assert_eq(cuda_counter(WARPGROUPS), cores_run());
     device->ops->close(device);
 }
 
@@ -210,14 +224,18 @@ static void expect_proven(const char *capability, enum gm_profile native)
     cr_assert_eq(gm_selftest_tensor_apply(device, &err), GM_OK, "%s", err.text);
     cr_assert_eq(device->native, native);
     cr_assert_str_eq(device->reason, "");
+    const bool hopper = strcmp(capability, "90") == 0;
+    cr_assert_eq(device->warpgroups, hopper ? GM_WARPGROUPS_WHERE_FASTER : GM_WARPGROUPS_NEVER);
     for (size_t i = 0; i < sizeof kernels / sizeof *kernels; i++)
-        cr_expect_gt(cuda_counter(kernels[i]), before[i], "%s did not run", kernels[i]);
+        cr_expect_eq(cuda_counter(kernels[i]) > before[i],
+                     hopper || strcmp(kernels[i], WARPGROUPS) != 0, "%s", kernels[i]);
     device->ops->close(device);
 }
 
 Test(cuda_tensor, the_start_up_test_runs_every_kernel)
 {
     expect_proven("80", GM_PROFILE_TENSOR24);
+    expect_proven("90", GM_PROFILE_TENSOR25);
     expect_proven("100", GM_PROFILE_TENSOR25);
 }
 
@@ -244,4 +262,18 @@ Test(cuda_tensor, cores_that_drop_one_bit_too_many_are_not_used)
     setenv("GM_FAKE_CUDA_TENSOR_BITS_OFF", "1", 1);
     expect_found_out("90", GM_PROFILE_TENSOR25);
     expect_found_out("89", GM_PROFILE_TENSOR24);
+}
+
+/* Opened as a worker opens it, which tests a second instance of the device. */
+Test(cuda_tensor, warpgroups_that_drop_one_bit_too_many_leave_the_other_kernels)
+{
+    struct gm_device *device;
+    struct gm_error err = {0};
+    setenv("GM_FAKE_CUDA_WGMMA_BITS_OFF", "1", 1);
+    cr_assert_eq(gm_device_open("cuda", NULL, &device, &err), GM_OK, "%s", err.text);
+    cr_assert_eq(device->native, GM_PROFILE_TENSOR25);
+    cr_assert_eq(device->warpgroups, GM_WARPGROUPS_NEVER);
+    cr_assert_str_eq(device->reason,
+                     "tensor25/1: without wgmma, which failed the start-up test: other bits");
+    device->ops->close(device);
 }

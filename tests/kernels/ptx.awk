@@ -24,6 +24,7 @@ instruction !~ /ftz/ && instruction ~ /^(ld|st|mov|selp|setp|neg|abs)\./ { next 
 instruction ~ /^cvt\.rn\.f32\.[us](8|16|32|64)$/ { next }
 instruction ~ /^(add|sub|mul|div|sqrt)\.rn\.f32$/ { next }
 kernel ~ /^gm_k_tensor_/ && instruction ~ /^(cvt\.rn\.bf16x2\.f32|mma\.sync\.aligned\.m16n8k16\.row\.col\.f32\.bf16\.bf16\.f32)$/ { next }
+kernel ~ /^gm_k_tensor_/ && instruction == "wgmma.mma_async.sync.aligned.m64n192k16.f32.bf16.bf16" { next }
 kernel ~ /^gm_k_(fast|half)_/ { next }
 {
     if (!((kernel, instruction) in told))

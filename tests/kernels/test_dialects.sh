@@ -101,9 +101,10 @@ cuda_meaning() { # NAME TEXT [OPTION...]
 cuda_all() {
     { marked; include kernels/num/*.h kernels/*.cl kernels/groups/*.cl src/backends/cuda/*.cl \
         src/backends/cuda/*.cu; } >"$work/all.cu"
-    # The texts tell apart what is older than 80 alone, so the oldest and the newest are enough for each check.
+    # The texts tell apart what is older than 80, and 90a: with the newest that is enough for each check.
     known=$(nvcc --list-gpu-arch | sed 's/compute_//' | sort -n | sed -n '/^75$/,$p')
     [ "${GM_CONFORMANCE:-}" = full ] || known="75 $(echo "$known" | tail -n 1)"
+    ! nvcc --help | grep -q compute_90a || known="$known 90a"
     for architecture in $known; do
         cuda_meaning "all kernels, compute_$architecture" "$work/all.cu" -fmad=false \
             -arch="compute_$architecture"

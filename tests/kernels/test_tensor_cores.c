@@ -2,43 +2,28 @@
    tiles of it against the plain form. */
 #include "gm_test.h"
 
-#include <stdio.h>
-#include <stdlib.h>
-
 #include "backend/tc_tile.h"
+#include "backend/tc_vectors.h"
 #include "kernels/num/philox.h"
-
-/* The next hexadecimal number of a line. */
-static gm_u32 hex(char **at)
-{
-    return (gm_u32)strtoul(*at, at, 16);
-}
 
 Test(tensor_cores, add_as_was_published)
 {
-    char line[512];
     int count[3] = {0};
-    FILE *file = fopen(GM_GOLDEN_DIR "/tensor_cores.txt", "r");
-    cr_assert(file != NULL);
-    while (fgets(line, sizeof line, file) != NULL) {
-        float a[GM_TC_TERMS], b[GM_TC_TERMS];
-        if (line[0] == '#')
-            continue;
-        const gm_u32 tc = strncmp(line, "25/16 ", 6) == 0 ? GM_TC_25 : GM_TC_24;
-        char *at = strchr(line, ' ');
-        for (gm_u32 i = 0; i < GM_TC_TERMS; i++)
-            a[i] = gm_bits_f32(hex(&at) << 16);
-        for (gm_u32 i = 0; i < GM_TC_TERMS; i++)
-            b[i] = gm_bits_f32(hex(&at) << 16);
-        const float before = gm_bits_f32(hex(&at));
-        const float want = gm_bits_f32(hex(&at)), got = gm_tc_add(a, b, tc, before);
-        cr_assert_eq(gm_f32_bits(gm_f32_canonical(got)), gm_f32_bits(gm_f32_canonical(want)),
-                     "%08x of %s", gm_f32_bits(got), line);
-        count[tc]++;
+    for (int i = 0; i < GM_TC_VECTOR_COUNT; i++) {
+        const struct gm_tc_vector *v = &gm_tc_vectors[i];
+        const gm_u32 want = gm_f32_bits(gm_f32_canonical(gm_bits_f32(v->after)));
+        float rows[2][GM_TC_VECTOR_TERMS];
+        gm_tc_vector_rows(v, rows);
+        const float step =
+            gm_tc_add(rows[0] + GM_TC_TERMS, rows[1] + GM_TC_TERMS, v->tc, gm_bits_f32(v->before));
+        cr_assert_eq(gm_f32_bits(gm_f32_canonical(step)), want, "vector %d", i);
+        /* As a device is asked for it. */
+        const float product = gm_tc_dot(rows[0], 1, rows[1], 1, GM_TC_VECTOR_TERMS, v->tc);
+        cr_assert_eq(gm_f32_bits(gm_f32_canonical(product)), want, "product of vector %d", i);
+        count[v->tc]++;
     }
-    fclose(file);
-    cr_assert_gt(count[GM_TC_25], 50);
-    cr_assert_gt(count[GM_TC_24], 50);
+    cr_assert_eq(count[GM_TC_25], GM_TC_VECTOR_COUNT / 2);
+    cr_assert_eq(count[GM_TC_24], GM_TC_VECTOR_COUNT / 2);
 }
 
 /* One in `odd` is out of the ordinary: any bits, zeros, tiny numbers, largest significands. */

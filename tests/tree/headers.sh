@@ -14,7 +14,7 @@ checked=0
 # *_text.h is text that several files include with other macros set; internal to its folder. What is
 # OpenCL C or CUDA and no C is compiled by tests/kernels/test_dialects.sh.
 for header in $(find src kernels -name '*.h' ! -name '*_text.h' ! -path 'kernels/groups/*' \
-    ! -path 'kernels/vector/*' ! -path src/backends/cuda/mma.h \
+    ! -path 'kernels/vector/*' ! -path 'src/backends/cuda/*mma.h' \
     ! -path src/backends/cuda/bf16.h ! -path 'src/backends/cuda/*_tile.h' \
     ! -path src/backends/cuda/tensor_operand.h | sort); do
     echo "#include \"${header#src/}\"" >"$unit/alone.c"

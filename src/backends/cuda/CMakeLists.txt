@@ -44,8 +44,11 @@ set(GM_CUDA_CODE)
 set(newest)
 foreach(architecture ${GM_CUDA_ARCHITECTURES})
   if("sm_${architecture}" IN_LIST nvcc_codes)
-    list(APPEND GM_CUDA_CODE -gencode arch=compute_${architecture},code=sm_${architecture})
     set(newest ${architecture})
+    if(architecture EQUAL 90 AND GM_CUDA_TOOLKIT VERSION_GREATER_EQUAL 12.0)
+      set(architecture 90a) # with what Hopper alone has: wgmma.h
+    endif()
+    list(APPEND GM_CUDA_CODE -gencode arch=compute_${architecture},code=sm_${architecture})
   endif()
 endforeach()
 if(NOT newest)
@@ -60,9 +63,8 @@ file(GLOB kernel_headers CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/kernels/*.h
   ${PROJECT_SOURCE_DIR}/kernels/groups/*.h)
 file(GLOB specials CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR}
   ${CMAKE_CURRENT_SOURCE_DIR}/*.cu ${CMAKE_CURRENT_SOURCE_DIR}/*.cl)
-list(APPEND kernel_headers ${CMAKE_CURRENT_SOURCE_DIR}/mma.h ${CMAKE_CURRENT_SOURCE_DIR}/bf16.h
-  ${CMAKE_CURRENT_SOURCE_DIR}/attention_tile.h ${CMAKE_CURRENT_SOURCE_DIR}/tensor_attention_tile.h
-  ${CMAKE_CURRENT_SOURCE_DIR}/tensor_operand.h)
+file(GLOB special_headers CONFIGURE_DEPENDS *mma.h bf16.h attention_tile.h tensor_*.h)
+list(APPEND kernel_headers ${special_headers})
 list(TRANSFORM specials PREPEND "backends/cuda/")
 set(GM_CUDA_INCLUDES)
 set(text_files)

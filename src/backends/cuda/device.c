@@ -9,6 +9,7 @@
 #include "backends/cuda/fast.h"
 #include "backends/cuda/image.h"
 #include "backends/cuda/inventory.h"
+#include "backends/cuda/tensor_warpgroups.h"
 #include "base/mem.h"
 
 enum { VERSION_CHARS = 80 };
@@ -88,6 +89,21 @@ static enum gm_status find_kernel(struct gm_cuda_device *device, const char *nam
     return status == GM_OK ? GM_OK : gm_error_at(err, status, "kernel %s", name);
 }
 
+/* The module is asked, not the capability: a Hopper may run code that was made for older GPUs. */
+static enum gm_status find_warpgroups(struct gm_cuda_device *device, struct gm_error *err)
+{
+    const enum gm_kernel kernel = GM_KERNEL_tensor_matmul_warpgroups;
+    const unsigned code = device->driver.cuModuleGetFunction(
+        &device->kernels[kernel], device->module, gm_kernel_name(kernel));
+    if (code == GM_CUDA_ERROR_NOT_FOUND)
+        return GM_OK;
+    GM_TRY(gm_cuda_check(device, code, "cuModuleGetFunction", err));
+    GM_CU_TRY(err, device, cuFuncSetAttribute, device->kernels[kernel],
+              GM_CU_FUNC_ATTRIBUTE_MAX_DYNAMIC_SHARED_SIZE_BYTES, GM_TW_LOCAL_BYTES);
+    device->base.warpgroups = GM_WARPGROUPS_WHERE_FASTER;
+    return GM_OK;
+}
+
 static enum gm_status load_kernels(struct gm_cuda_device *device, struct gm_error *err)
 {
     struct gm_cuda_image image = gm_cuda_image();
@@ -102,8 +118,12 @@ static enum gm_status load_kernels(struct gm_cuda_device *device, struct gm_erro
                             device->info.id, device->info.name, device->info.driver, image.toolkit,
                             gm_cuda_code_name(&device->driver, code));
     GM_TRY(gm_cuda_check(device, code, "cuModuleLoadData", err));
-    for (size_t i = 0; i < sizeof KERNELS / sizeof *KERNELS; i++)
-        GM_TRY(find_kernel(device, gm_kernel_name(KERNELS[i]), &device->kernels[KERNELS[i]], err));
+    for (size_t i = 0; i < sizeof KERNELS / sizeof *KERNELS; i++) {
+        const enum gm_kernel kernel = KERNELS[i];
+        GM_TRY(kernel == GM_KERNEL_tensor_matmul_warpgroups
+                   ? find_warpgroups(device, err)
+                   : find_kernel(device, gm_kernel_name(kernel), &device->kernels[kernel], err));
+    }
     for (int s = 0; s < GM_CUDA_SPECIAL_COUNT; s++)
         GM_TRY(find_kernel(device, SPECIALS[s], &device->specials[s], err));
     return GM_OK;

@@ -2,6 +2,8 @@
 
 #include <assert.h>
 
+#include "backends/cuda/tensor_warpgroups.h"
+
 static uint64_t ceil_div(uint64_t a, uint64_t b)
 {
     return (a + b - 1) / b;
@@ -45,6 +47,8 @@ void gm_cuda_launch_init(const struct gm_cuda_device *device, enum gm_kernel ker
     else
         *out = (struct gm_cuda_launch){
             .function = function, .columns = columns_of(count), .block_items = items, .rows = rows};
+    if (kernel == GM_KERNEL_tensor_matmul_warpgroups)
+        out->local_bytes = GM_TW_LOCAL_BYTES;
 }
 
 void gm_cuda_launch_special(const struct gm_cuda_device *device, enum gm_cuda_special special,
@@ -71,7 +75,7 @@ enum gm_status gm_cuda_launch(struct gm_cuda_device *device, struct CUstream_st 
             left < GM_CUDA_GRID_ROWS_MAX ? (unsigned)left : (unsigned)GM_CUDA_GRID_ROWS_MAX;
         *launch->row_first = row;
         GM_CU_TRY(err, device, cuLaunchKernel, launch->function, launch->columns, rows, 1,
-                  launch->block_items, 1, 1, 0, stream, launch->params, NULL);
+                  launch->block_items, 1, 1, launch->local_bytes, stream, launch->params, NULL);
     }
     return GM_OK;
 }

@@ -10,6 +10,7 @@ struct gm_cuda_launch {
     struct CUfunc_st *function;
     unsigned columns;
     unsigned block_items;
+    unsigned local_bytes; /* of a block, beyond what the kernel declares */
     uint64_t rows;
     void **params;       /* one pointer to each parameter's value */
     uint64_t *row_first; /* the value of the last one, written before each part */

@@ -36,6 +36,7 @@ static struct gm_tuning tuning_of(const struct gm_cuda_device *device)
 {
     struct gm_tuning tuning = device->tuning;
     tuning.tensor = gm_profile_tc(device->base.native);
+    tuning.warpgroups = device->base.warpgroups;
     return tuning;
 }
 

@@ -9,14 +9,9 @@
    their way. Terms are added upwards, a segment's chains stay in registers, totals over segments in
    y itself. */
 #include "backends/cuda/tensor_operand.h"
-#include "kernels/groups/tile.h"
+#include "backends/cuda/tensor_product_tile.h"
 
-enum {
-    GM_TE_STAGES = 3,
-    GM_TE_SEGMENT = GM_DOT_SEGMENT / 2, /* in words */
-    GM_TE_BIAS = 1,                     /* flags */
-    GM_TE_ONE_LEFT = 2,
-};
+enum { GM_TE_STAGES = 3 };
 
 /* Where x (k / run, d, run) has a term of a row; run 1 is (k, d). */
 static __device__ __forceinline__ gm_u64 gm_te_from(gm_u64 row, gm_u32 term, gm_u32 d_count,
@@ -58,13 +53,6 @@ static __device__ __forceinline__ gm_u32 gm_te_at(gm_u32 row, gm_u32 four)
     return row * GM_TE_WORDS + (four ^ (row / 2 % 4)) * 4;
 }
 
-/* An operand: rows of `words`, of which those from `first` on are the tile's. Beyond the last one
-   it comes again: what it gives is not stored. */
-struct gm_te_operand {
-    const gm_u32 *at;
-    gm_u32 words, first, count;
-};
-
 template <gm_u32 QUARTER>
 static __device__ __forceinline__ void gm_te_fetch(gm_u32 *stage, const gm_te_operand &x,
                                                    gm_u32 word)
@@ -72,9 +60,7 @@ static __device__ __forceinline__ void gm_te_fetch(gm_u32 *stage, const gm_te_op
     GM_UNROLL
     for (gm_u32 i = 0; i < 2 * QUARTER / 32; i++) {
         gm_u32 row = 32 * i + threadIdx.x / 4, four = threadIdx.x % 4;
-        gm_u32 from = x.first + row < x.count ? x.first + row : x.count - 1;
-        gm_copy_16(stage + gm_te_at(row, four), x.at + (gm_u64)from * x.words + word + 4 * four,
-                   true);
+        gm_copy_16(stage + gm_te_at(row, four), gm_te_row(x, row) + word + 4 * four, true);
     }
 }
 
@@ -104,96 +90,35 @@ static __device__ __forceinline__ void gm_te_compute(float chain[QUARTER / 16][Q
     }
 }
 
-struct __align__(8) gm_te_pair
-{
-    float x[2];
-};
-
-struct gm_te_out {
-    float *at; /* (m, n) */
-    const float *bias;
-    gm_u32 m, n;
-    bool has_bias;
-};
-
-/* Two neighbours of y: total so far, plus a segment's chain, plus the bias at the end. */
-static __device__ __forceinline__ void gm_te_put(const gm_te_out &y, gm_u32 row, gm_u32 col,
-                                                 const float chain[2], bool first, bool last)
-{
-    float *at = y.at + ((gm_u64)row * y.n + col);
-    const bool both = col + 1 < y.n, paired = y.n % 2 == 0;
-    gm_te_pair total = {{0.0f, 0.0f}};
-    if (!first && paired)
-        total = *reinterpret_cast<const gm_te_pair *>(at);
-    else if (!first)
-        total = {{at[0], both ? at[1] : 0.0f}};
-    GM_UNROLL
-    for (gm_u32 e = 0; e < 2; e++) {
-        total.x[e] += chain[e];
-        if (last && y.has_bias)
-            total.x[e] += e == 0 || both ? y.bias[col + e] : 0.0f;
-        total.x[e] = gm_f32_canonical(total.x[e]);
-    }
-    if (paired) {
-        *reinterpret_cast<gm_te_pair *>(at) = total;
-        return;
-    }
-    at[0] = total.x[0];
-    if (both)
-        at[1] = total.x[1];
-}
-
 /* The end of a segment; chains begin anew. */
 template <gm_u32 QUARTER>
 static __device__ __forceinline__ void gm_te_close(float chain[QUARTER / 16][QUARTER / 8][4],
                                                    const gm_te_out &y, gm_u32 row, gm_u32 col,
                                                    bool first, bool last)
 {
-    const gm_u32 group = threadIdx.x % 32 / 4, place = threadIdx.x % 4;
     GM_UNROLL
     for (gm_u32 i = 0; i < QUARTER / 16; i++) {
+        gm_te_put<QUARTER / 8>(y, row + 16 * i, col, chain[i], first, last);
         GM_UNROLL
-        for (gm_u32 j = 0; j < QUARTER / 8; j++) {
-            float *c = chain[i][j];
-            gm_u32 at = row + 16 * i + group, across = col + 8 * j + 2 * place;
-            if (at < y.m && across < y.n)
-                gm_te_put(y, at, across, c, first, last);
-            if (at + 8 < y.m && across < y.n)
-                gm_te_put(y, at + 8, across, c + 2, first, last);
-            c[0] = c[1] = c[2] = c[3] = 0.0f;
-        }
+        for (gm_u32 j = 0; j < QUARTER / 2; j++)
+            chain[i][j / 4][j % 4] = 0.0f;
     }
 }
 
-/* y (batch, m, n) = a (batch, m, words) . b (batch, n, words)^T + bias, into y's matrices from
-   `first` on; with GM_TE_ONE_LEFT a is (m, words). Group: (tile, batch). With `segments` not 0
-   group (tile, s) makes the chain of segment `first` + s alone, and y is (segments, m, n). */
-template <gm_u32 QUARTER>
-static __device__ __forceinline__ void gm_te_matmul(const gm_u32 *a, const gm_u32 *b,
-                                                    const float *bias, float *y, gm_u32 m, gm_u32 n,
-                                                    gm_u32 words, gm_u32 flags, gm_u32 segments,
-                                                    gm_u32 first, gm_u64 row)
+template <gm_u32 QUARTER> static __device__ __forceinline__ void gm_te_matmul(GM_TE_PRODUCT)
 {
     enum { STAGE = 2 * QUARTER * GM_TE_WORDS };
     __shared__ __align__(16) gm_u32 stages[GM_TE_STAGES][2][STAGE];
-    const struct gm_tile_place place = gm_tile_place(blockIdx.x, m, n, 2 * QUARTER, 2 * QUARTER);
-    const gm_te_out out = {y + (segments > 0 ? row : first + row) * m * n, bias, m, n,
-                           (flags & GM_TE_BIAS) != 0};
-    const gm_u64 matrix = segments > 0 ? 0 : row;
-    const gm_te_operand left = {a + (flags & GM_TE_ONE_LEFT ? 0 : matrix * m * words), words,
-                                place.row, m};
-    const gm_te_operand right = {b + matrix * n * words, words, place.col, n};
-    const gm_u32 begin = segments > 0 ? (first + (gm_u32)row) * GM_TE_SEGMENT : 0;
-    const gm_u32 end =
-        segments > 0 && words - begin > GM_TE_SEGMENT ? begin + GM_TE_SEGMENT : words;
+    const gm_te_tile tile = gm_te_tile_of(2 * QUARTER, 2 * QUARTER, GM_TE_GIVEN);
+    const gm_u32 begin = tile.begin, end = tile.end;
     const gm_u32 warp_row = threadIdx.x / 64 * QUARTER, warp_col = threadIdx.x / 32 % 2 * QUARTER;
     float chain[QUARTER / 16][QUARTER / 8][4] = {};
     gm_u32 next = begin, next_turn = 0;
     /* One more stage is asked for, or none where there is none. */
     auto fetch = [&]() {
         if (next < end) {
-            gm_te_fetch<QUARTER>(stages[next_turn][0], left, next);
-            gm_te_fetch<QUARTER>(stages[next_turn][1], right, next);
+            gm_te_fetch<QUARTER>(stages[next_turn][0], tile.left, next);
+            gm_te_fetch<QUARTER>(stages[next_turn][1], tile.right, next);
         }
         gm_copies_close();
         next += GM_TE_WORDS;
@@ -210,20 +135,20 @@ static __device__ __forceinline__ void gm_te_matmul(const gm_u32 *a, const gm_u3
         turn = turn + 1 == GM_TE_STAGES ? 0 : turn + 1;
         const gm_u32 done = word + GM_TE_WORDS;
         if (done % GM_TE_SEGMENT == 0 || done == end)
-            gm_te_close<QUARTER>(chain, out, gm_late(place.row + warp_row),
-                                 gm_late(place.col + warp_col), done - begin <= GM_TE_SEGMENT,
-                                 done == end);
+            gm_te_close<QUARTER>(chain, tile.out, gm_late(tile.left.first + warp_row),
+                                 gm_late(tile.right.first + warp_col),
+                                 done - begin <= GM_TE_SEGMENT, done == end);
     }
 }
 
-#define GM_TE_MATMUL(size)                                                                         \
-    GM_GROUP_KERNEL(128)                                                                           \
-    void gm_k_tensor_matmul_##size(const gm_u32 *a, const gm_u32 *b, const float *bias, float *y,  \
-                                   gm_u32 m, gm_u32 n, gm_u32 words, gm_u32 flags,                 \
-                                   gm_u32 segments, gm_u32 first GM_GROUP_PARAMS)                  \
-    {                                                                                              \
-        gm_te_matmul<size / 2>(a, b, bias, y, m, n, words, flags, segments, first, GM_GROUP(1));   \
-    }
+GM_GROUP_KERNEL(128)
+void gm_k_tensor_matmul_128(GM_TE_PRODUCT)
+{
+    gm_te_matmul<64>(GM_TE_GIVEN);
+}
 
-GM_TE_MATMUL(128)
-GM_TE_MATMUL(64)
+GM_GROUP_KERNEL(128)
+void gm_k_tensor_matmul_64(GM_TE_PRODUCT)
+{
+    gm_te_matmul<32>(GM_TE_GIVEN);
+}

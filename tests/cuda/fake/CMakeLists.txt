@@ -13,12 +13,12 @@ foreach(text ${texts})
 endforeach()
 foreach(text backends/cuda/bf16.cl backends/cuda/attention.cu backends/cuda/halves.cu
     backends/cuda/tensor.cu backends/cuda/tensor_conv.cu backends/cuda/tensor_attention.cu
-    backends/cuda/tensor_attention_grad.cu)
+    backends/cuda/tensor_attention_grad.cu backends/cuda/tensor_warpgroups.cu)
   string(APPEND GM_FAKE_INCLUDES "#include \"${text}\"\n")
 endforeach()
 configure_file(kernels.cpp.in ${CMAKE_CURRENT_BINARY_DIR}/kernels.cpp @ONLY)
 
-# The folder of the fakes comes first: backends/cuda/mma.h is its own.
+# The folder of the fakes comes first: backends/cuda/mma.h and wgmma.h are its own.
 function(fake_library target file)
   add_library(${target} SHARED ${ARGN})
   set_target_properties(${target} PROPERTIES PREFIX "" SUFFIX "" OUTPUT_NAME ${file}

@@ -12,6 +12,7 @@ static const uint64_t PRIME = 0x1fffffffffffffff; /* more than there are blocks 
 enum { THREADS_MAX = 1024, STACK_BYTES = 64 << 10, LANES = 32, EXCHANGE_BYTES = 32 };
 
 struct fake_dim threadIdx, blockIdx, blockDim, gridDim;
+struct fake_given fake_given;
 
 enum coroutine_state { FRESH, AT_BARRIER, AT_EXCHANGE, ENDED };
 
@@ -190,8 +191,10 @@ static void block_run(const struct fake_kernel *kernel, void *const *params)
 }
 
 void fake_kernel_run(const struct fake_kernel *kernel, void *const *params, struct fake_dim grid,
-                     struct fake_dim block)
+                     struct fake_dim block, unsigned shared_bytes)
 {
+    static _Alignas(16) unsigned char shared[FAKE_SHARED_BYTES_MAX];
+    fake_given = (struct fake_given){shared, shared_bytes};
     gridDim = grid;
     blockDim = block;
     ++*kernel->runs;

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { UNITS = 3, ERROR_NOT_FOUND = 500, OBJECTS_MAX = 1 << 12 };
+enum { UNITS = 3, OBJECTS_MAX = 1 << 12 };
 
 struct fake_state fake;
 
@@ -169,6 +169,7 @@ unsigned cuInit(unsigned flags)
         fake.memory_bytes = number_of("GM_FAKE_CUDA_MEMORY", UINT64_C(4) << 30);
         fake.capability = (int)number_of("GM_FAKE_CUDA_CAPABILITY", 90);
         fake.tensor_bits_off = (unsigned)number_of("GM_FAKE_CUDA_TENSOR_BITS_OFF", 0);
+        fake.wgmma_bits_off = (unsigned)number_of("GM_FAKE_CUDA_WGMMA_BITS_OFF", 0);
         fake.fail_launch = number_of("GM_FAKE_CUDA_FAIL_LAUNCH", 0);
         fake.deaf = (unsigned)number_of("GM_FAKE_CUDA_DEAF", 0);
         fake.fail_code = (unsigned)number_of("GM_FAKE_CUDA_FAIL_CODE", 700);
@@ -375,8 +376,8 @@ unsigned cuModuleGetFunction(struct CUfunc_st **function, struct CUmod_st *modul
     BEGIN
     const struct fake_kernel *kernel = fake_kernel_find(name);
     fake_object_check(FAKE_MODULE, module);
-    if (kernel == NULL) {
-        code = ERROR_NOT_FOUND;
+    if (kernel == NULL || (strstr(name, "_warpgroups") != NULL && fake.capability != 90)) {
+        code = GM_CUDA_ERROR_NOT_FOUND;
         goto end;
     }
     unsigned i = 0;
@@ -385,8 +386,20 @@ unsigned cuModuleGetFunction(struct CUfunc_st **function, struct CUmod_st *modul
     if (i == 512)
         fake_fail("more than 512 kernels");
     counts[device] += i == counts[device];
-    functions[device][i] = (struct CUfunc_st){device, kernel};
+    functions[device][i] = (struct CUfunc_st){device, kernel, 48 << 10};
     *function = &functions[device][i];
+    END
+}
+
+unsigned cuFuncSetAttribute(struct CUfunc_st *function, unsigned attribute, int value)
+{
+    BEGIN
+    if (attribute != GM_CU_FUNC_ATTRIBUTE_MAX_DYNAMIC_SHARED_SIZE_BYTES)
+        fake_fail("cuFuncSetAttribute of %u", attribute);
+    if ((unsigned)value > FAKE_SHARED_BYTES_MAX)
+        code = FAKE_INVALID_VALUE;
+    else
+        function->shared_bytes_max = (unsigned)value;
     END
 }
 

@@ -43,6 +43,7 @@ void fake_object_remove(enum fake_object kind, const void *object);
 struct CUfunc_st {
     int device;
     const struct fake_kernel *kernel;
+    unsigned shared_bytes_max; /* that a launch may ask for */
 };
 
 /* Captures that the calling thread has begun and not ended: some calls must not be made meanwhile.

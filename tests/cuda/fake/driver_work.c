@@ -139,13 +139,12 @@ unsigned cuStreamWaitEvent(struct CUstream_st *stream, struct CUevent_st *event,
 
 /* ---- kernels ---- */
 
-/* What devices of compute capability 7.5 take, the least that the backend supports. They have 64
-   KiB of shared memory for a block; what is beyond 48 must be asked for first, and nobody does. */
-static bool device_takes(struct fake_dim grid, struct fake_dim block, unsigned shared_bytes)
+/* What devices of compute capability 7.5 take, the least that the backend supports. */
+static bool device_takes(struct fake_dim grid, struct fake_dim block)
 {
     const uint64_t threads = (uint64_t)block.x * block.y * block.z;
     return grid.x - 1 < 2147483647 && grid.y - 1 < 65535 && grid.z - 1 < 65535 && threads != 0 &&
-           threads <= 1024 && block.z <= 64 && shared_bytes <= 48 << 10;
+           threads <= 1024 && block.z <= 64;
 }
 
 /* What the fake itself has no way to run, or the backend never means. */
@@ -170,16 +169,16 @@ unsigned cuLaunchKernel(struct CUfunc_st *function, unsigned grid_x, unsigned gr
     struct fake_op op = {.kind = FAKE_KERNEL,
                          .kernel = function->kernel,
                          .grid = {grid_x, grid_y, grid_z},
-                         .block = {block_x, block_y, block_z}};
+                         .block = {block_x, block_y, block_z},
+                         .shared_bytes = shared_bytes};
     fake_stream_check(stream, device);
-    if (!device_takes(op.grid, op.block, shared_bytes)) {
+    if (!device_takes(op.grid, op.block) || shared_bytes > function->shared_bytes_max) {
         code = FAKE_INVALID_VALUE;
         goto end;
     }
     check_launch(function, &op, device);
-    if (shared_bytes != 0 || extra != NULL || op.kernel->param_count > FAKE_PARAMS_MAX)
-        fake_fail("%s with %u bytes of shared memory, %u parameters", op.kernel->name, shared_bytes,
-                  op.kernel->param_count);
+    if (extra != NULL || op.kernel->param_count > FAKE_PARAMS_MAX)
+        fake_fail("%s with %u parameters", op.kernel->name, op.kernel->param_count);
     for (unsigned i = 0; i < op.kernel->param_count; i++) {
         memcpy(&op.data[i], params[i], op.kernel->param_bytes[i]);
         if (op.kernel->param_pointer[i])

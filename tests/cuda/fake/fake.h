@@ -10,6 +10,7 @@
    - GM_FAKE_CUDA_MEMORY: bytes of a device, 4 GiB
    - GM_FAKE_CUDA_CAPABILITY: what it can, 90 for 9.0
    - GM_FAKE_CUDA_TENSOR_BITS_OFF: its tensor cores keep so many bits fewer than they should
+   - GM_FAKE_CUDA_WGMMA_BITS_OFF: the same of wgmma alone
    - GM_FAKE_CUDA_PART: it is this part of a GPU, "1g.5gb"
    - GM_FAKE_CUDA_FAIL_LAUNCH: the kernel with this number (from 1) ends in GM_FAKE_CUDA_FAIL_CODE
    - GM_FAKE_CUDA_FAIL_CODE: 700; after codes like it the device is lost to this process for good
@@ -31,7 +32,8 @@ enum {
     FAKE_POINTERS_MAX = 24,
     FAKE_PARAMS_MAX = 32,
     FAKE_DATA_WORDS = 64,
-    FAKE_LANES_MAX = 4
+    FAKE_LANES_MAX = 4,
+    FAKE_SHARED_BYTES_MAX = 227 << 10 /* of a block on Hopper */
 };
 
 /* Ends the process. */
@@ -43,6 +45,12 @@ struct fake_dim {
     unsigned x, y, z;
 };
 extern struct fake_dim threadIdx, blockIdx, blockDim, gridDim;
+
+/* The shared memory that a launch asked for. */
+extern struct fake_given {
+    void *at;
+    unsigned size_bytes;
+} fake_given;
 
 struct fake_kernel {
     const char *name;
@@ -56,7 +64,7 @@ struct fake_kernel {
 
 const struct fake_kernel *fake_kernel_find(const char *name);
 void fake_kernel_run(const struct fake_kernel *kernel, void *const *params, struct fake_dim grid,
-                     struct fake_dim block);
+                     struct fake_dim block, unsigned shared_bytes);
 void fake_barrier(void);
 /* Puts down what the lane holds and waits for the others of its warp; returns what all 32 put down,
    good until the lane's next exchange. */
@@ -101,6 +109,7 @@ struct fake_op {
     unsigned long long pointers[FAKE_POINTERS_MAX];
     const struct fake_kernel *kernel;
     struct fake_dim grid, block;
+    unsigned shared_bytes;
     void *target; /* of a copy, as this process sees it */
     const void *source;
     size_t size_bytes;
@@ -162,7 +171,7 @@ struct fake_state {
     int version;
     uint64_t memory_bytes;
     int capability;
-    unsigned tensor_bits_off;
+    unsigned tensor_bits_off, wgmma_bits_off;
     uint64_t fail_launch;
     unsigned fail_code;
     unsigned deaf;

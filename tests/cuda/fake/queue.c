@@ -37,7 +37,7 @@ static void kernel_run(int device, const struct fake_op *op)
     }
     fault_if_due(device);
     if (fake.sticky[device] == 0)
-        fake_kernel_run(op->kernel, params, op->grid, op->block);
+        fake_kernel_run(op->kernel, params, op->grid, op->block, op->shared_bytes);
 }
 
 static void op_run(int device, struct fake_op *op)

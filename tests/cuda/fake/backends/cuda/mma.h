@@ -47,9 +47,8 @@ static inline float fake_half(unsigned pair, unsigned second)
 }
 
 /* From 9.0 on tensor cores take 16 terms in one step, before in two. */
-static inline float fake_steps(const float *a, const float *b, float sum)
+static inline float fake_steps(const float *a, const float *b, float sum, unsigned off)
 {
-    const unsigned off = fake.tensor_bits_off;
     if (off == 0)
         return gm_tc_add(a, b, fake.capability >= 90 ? GM_TC_25 : GM_TC_24, sum);
     if (fake.capability >= 90)
@@ -73,7 +72,7 @@ static inline void gm_mma(float c[4], const unsigned a[4], unsigned b0, unsigned
             x[term] = fake_half(all[row % 8 * 4 + place].a[row / 8 + 2 * upper], term % 2);
             y[term] = fake_half(all[column * 4 + place].b[upper], term % 2);
         }
-        c[e] = fake_steps(x, y, c[e]);
+        c[e] = fake_steps(x, y, c[e], fake.tensor_bits_off);
     }
 }
 
@@ -99,7 +98,8 @@ static inline void gm_matrices_turned(unsigned x[4], const unsigned *row)
     }
 }
 
-/* What is under way arrives when it is awaited, no sooner. */
+/* What is under way arrives when it is awaited, no sooner; what was in its place is gone at once.
+ */
 struct fake_copy {
     void *target;
     const void *source;
@@ -114,6 +114,7 @@ static struct {
     fake_copy copies[FAKE_COPIES_MAX];
     unsigned count;
     unsigned closed; /* sets */
+    bool unshown;    /* some have arrived that wgmma would not see */
 } fake_under_way[1024];
 
 static inline void fake_copy_begin(const fake_copy &copy)
@@ -122,6 +123,7 @@ static inline void fake_copy_begin(const fake_copy &copy)
     if ((std::uintptr_t)copy.target % copy.size_bytes != 0 ||
         (std::uintptr_t)copy.source % copy.size_bytes != 0 || mine.count == FAKE_COPIES_MAX)
         std::abort();
+    std::memset(copy.target, 0xff, copy.size_bytes);
     mine.copies[mine.count] = copy;
     mine.copies[mine.count++].set = mine.closed;
 }
@@ -150,6 +152,7 @@ static inline void fake_copies_end(unsigned set)
         else
             std::memset(copy.target, 0, copy.size_bytes);
     }
+    mine.unshown |= left < mine.count;
     mine.count = left;
 }
 
