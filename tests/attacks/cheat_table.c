@@ -15,7 +15,7 @@ int main(int argc, char **argv)
     for (uint32_t i = 0; i < cheat_count; i++) {
         struct cheat_case c;
         char row[PAGE_ROW_SIZE];
-        cheat_open(&c, &cheats[i]);
+        cheat_open(&c, &cheats[i], GM_PROFILE_EXACT);
         const struct cheat_odds odds = cheat_foretell(&c);
         const double found = cheat_measure(&c, tasks);
         cheat_row(&cheats[i], &odds, row);

@@ -125,11 +125,12 @@ static void all_alike(struct cheat_case *c)
     gm_mem_free(first);
 }
 
+/* By the last bit that bf16 has: less would be no lie under a tensor profile. */
 static void stale_weights(struct cheat_case *c)
 {
     struct scene_blob *weights = scene_fake(c->scene, 1);
     for (uint64_t i = 0; i < weights->size_bytes; i += 4)
-        weights->bytes[i] ^= weights->bytes[i + 3] != 0;
+        weights->bytes[i + 2] ^= weights->bytes[i + 3] != 0;
 }
 
 /* ---- what was computed is changed ---- */
@@ -138,7 +139,8 @@ static void stale_weights(struct cheat_case *c)
 static void last_step(struct cheat_case *c)
 {
     struct scene_training before;
-    scene_training_init(&before, c->device, "gpt2", GM_TRAINING_GRAD_A, 22);
+    scene_training_init_under(&before, c->device, "gpt2", GM_TRAINING_GRAD_A, 22,
+                              c->program->profile);
     for (uint32_t r = 0; r < c->scene->record_count; r++) {
         const struct gm_tensor_desc *desc = &c->program->values[c->scene->records[r]];
         memcpy(c->scene->values[r], before.scene.values[r], gm_tensor_size_bytes(desc));
@@ -274,10 +276,10 @@ const uint32_t cheat_count = sizeof cheats / sizeof *cheats;
 
 /* ---- a case ---- */
 
-void cheat_open(struct cheat_case *c, const struct cheat *cheat)
+void cheat_open(struct cheat_case *c, const struct cheat *cheat, enum gm_profile profile)
 {
     *c = (struct cheat_case){.device = test_cpu_open(NULL, 1)};
-    scene_training_init(&c->t, c->device, cheat->family, GM_TRAINING_GRAD_A, 21);
+    scene_training_init_under(&c->t, c->device, cheat->family, GM_TRAINING_GRAD_A, 21, profile);
     c->scene = &c->t.scene;
     c->program = c->scene->program;
     cheat->tell(c);

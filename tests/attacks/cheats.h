@@ -26,7 +26,7 @@ struct cheat {
 extern const struct cheat cheats[];
 extern const uint32_t cheat_count;
 
-void cheat_open(struct cheat_case *c, const struct cheat *cheat);
+void cheat_open(struct cheat_case *c, const struct cheat *cheat, enum gm_profile profile);
 void cheat_close(struct cheat_case *c);
 
 struct cheat_odds {

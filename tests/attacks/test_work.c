@@ -1,5 +1,5 @@
 /* Workers who save work: how often audits find them is what docs/audits.md says, and what is found
-   is proven. cheat_table measures it over more tasks. */
+   is proven. cheat_table measures it over more tasks. Built once for each exact PROFILE. */
 #include <math.h>
 #include <stdio.h>
 #include <string.h>
@@ -42,12 +42,13 @@ static void catch_some(uint32_t first)
     for (uint32_t i = first; i < cheat_count; i += 4) {
         struct cheat_case c;
         char row[PAGE_ROW_SIZE];
-        cheat_open(&c, &cheats[i]);
+        cheat_open(&c, &cheats[i], PROFILE);
         const struct cheat_odds odds = cheat_foretell(&c);
         const double found = cheat_measure(&c, TASKS);
         const double sigma = sqrt(odds.by_trail * (1 - odds.by_trail) / TASKS);
         cheat_row(&cheats[i], &odds, row);
-        on_page = page_has(row) && on_page;
+        if (PROFILE == GM_PROFILE_EXACT) /* in bf16 a few tiles fewer differ */
+            on_page = page_has(row) && on_page;
         cr_assert_gt(odds.share, 0);
         cr_assert_gt(odds.by_trail, odds.by_cost - 0.04, "the trail takes nothing away");
         cr_assert_lt(fabs(found - odds.by_trail), 4.5 * sigma + 0.01, "%s: %f", row, found);
@@ -128,18 +129,19 @@ static void be_sure(struct cheat_case *c)
 /* Either a tile shows it, or the audit says that a replay has to look. */
 static void notice(const char *name, void (*tell)(struct cheat_case *c))
 {
+    enum { MANY = 6 * TASKS }; /* to tell 85 in a hundred from 80 */
     const struct cheat cheat = {name, "gpt2", tell};
     struct cheat_case c;
     int found = 0, idle = 0;
-    cheat_open(&c, &cheat);
-    for (int i = 0; i < TASKS; i++) {
+    cheat_open(&c, &cheat, PROFILE);
+    for (int i = 0; i < MANY; i++) {
         struct gm_audit_result result =
             scene_audit(c.scene, GM_CHALLENGE_TILES, CHEAT_SAMPLES, (uint64_t)i);
         found += result.outcome == GM_AUDIT_WRONG;
         idle += result.idle;
     }
-    (void)fprintf(stderr, "%s: proven %d of %d, else noticed %d\n", name, found, TASKS, idle);
-    cr_assert_gt(found + idle, TASKS * 4 / 5);
+    (void)fprintf(stderr, "%s: proven %d of %d, else noticed %d\n", name, found, MANY, idle);
+    cr_assert_gt(found + idle, MANY * 4 / 5);
     cheat_close(&c);
 }
 
@@ -160,7 +162,7 @@ Test(work, one_altered_element_in_a_product_that_is_opened_wholly)
 {
     struct cheat_case a;
     int whole = 0;
-    cheat_open(&a, &(struct cheat){"", "mlp", nothing});
+    cheat_open(&a, &(struct cheat){"", "mlp", nothing}, PROFILE);
     scene_attest(a.scene);
     for (uint64_t draw = 0; draw < 30; draw++) {
         struct gm_audit_tiles tiles;

@@ -98,6 +98,9 @@ struct scene_training {
 };
 void scene_training_init(struct scene_training *t, struct gm_device *device, const char *family,
                          enum gm_training_program program, uint64_t seed);
+void scene_training_init_under(struct scene_training *t, struct gm_device *device,
+                               const char *family, enum gm_training_program program, uint64_t seed,
+                               enum gm_profile profile);
 void scene_training_fini(struct scene_training *t);
 
 #endif

@@ -13,6 +13,13 @@ static void must(enum gm_status status, const struct gm_error *err)
 void scene_training_init(struct scene_training *t, struct gm_device *device, const char *family,
                          enum gm_training_program program, uint64_t seed)
 {
+    scene_training_init_under(t, device, family, program, seed, GM_PROFILE_EXACT);
+}
+
+void scene_training_init_under(struct scene_training *t, struct gm_device *device,
+                               const char *family, enum gm_training_program program, uint64_t seed,
+                               enum gm_profile profile)
+{
     struct gm_error err = {.text = ""};
     uint32_t at = 0;
     *t = (struct scene_training){0};
@@ -26,7 +33,8 @@ void scene_training_init(struct scene_training *t, struct gm_device *device, con
              &err);
         gm_training_state_put(&t->training, &t->state, (enum gm_training_program)p, outputs);
     }
-    const struct gm_program *p = t->training.programs[program];
+    struct gm_program *p = t->training.programs[program];
+    gm_program_profile_set(p, profile);
     t->inputs = gm_mem_new(p->input_count, sizeof *t->inputs);
     gm_training_inputs(&t->training, program, &t->state, t->inputs);
     scene_init(&t->scene, p, t->inputs, t->training.model->vocab, 1, seed);
