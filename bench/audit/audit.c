@@ -1,12 +1,12 @@
 /* What audits and fraud proofs of a training step of GPT-2 with 124 million weights cost.
 
-     bench_audit [BATCH [SEQ [DRAWS [SAMPLES]]]]     1 256 20 8
+     bench_audit [BATCH [SEQ [DRAWS [SAMPLES [PROFILE]]]]]     1 256 20 8 exact-f32/1
 
    runs the gradient task once on the CPU, then, over so many challenges of so many samples, without
    and with the first one's trail: the verifier's work as a share of the step's, the opened bytes as
    a share of the upload, the answer's size, and the time of answering and checking, each on one
-   thread. Then everything is spoilt, and of every tile drawn a fraud proof is made: its size, and
-   the time to check it. */
+   thread; and the time of checking as many tiles one by one. Then everything is spoilt, and of
+   every tile drawn a fraud proof is made: its size, and the time to check it. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -21,6 +21,7 @@
 
 struct bench {
     uint64_t batch, seq, draws, samples;
+    enum gm_profile profile;
     struct gm_device *device;
     struct gm_model *model;
     struct gm_program *init, *grad;
@@ -56,6 +57,7 @@ static void model_open(struct bench *b)
     gm_json_free(doc);
     must(gm_train_init_program(b->model, GM_OPTIMIZER_SGD, false, &b->init, &err), &err);
     must(gm_train_grad_program(b->model, b->batch, b->seq, &b->grad, &err), &err);
+    gm_program_profile_set(b->grad, b->profile);
 }
 
 static void bench_open(struct bench *b)
@@ -142,6 +144,36 @@ static void audits(struct bench *b, enum gm_challenge_draw by)
         "  processor's time  answering %.0f ms, values in memory; its size %.1f ms; checking %.1f "
         "ms\n",
         1e3 * answer_s / n, 1e3 * size_s / n, 1e3 * check_s / n);
+}
+
+static int ascending(const void *a, const void *b)
+{
+    const double x = *(const double *)a, y = *(const double *)b;
+    return (x > y) - (x < y);
+}
+
+static void single_tiles(struct bench *b)
+{
+    const uint64_t count = b->draws * b->samples;
+    double *ms = gm_mem_new(count, sizeof *ms), sum_ms = 0;
+    b->scene.draw = GM_CHALLENGE_BY_COST;
+    for (uint64_t draw = 0; draw < count; draw++) {
+        struct gm_buf answer;
+        scene_challenge(&b->scene, GM_CHALLENGE_TILES, 1, draw);
+        scene_answer(&b->scene, &answer);
+        const double start_s = cpu_s();
+        const struct gm_audit_result result = scene_check(&b->scene, gm_buf_view(&answer));
+        ms[draw] = 1e3 * (cpu_s() - start_s);
+        sum_ms += ms[draw];
+        if (result.outcome != GM_AUDIT_RIGHT)
+            fprintf(stderr, "an honest answer is not right: %s\n", result.text);
+        gm_buf_fini(&answer);
+    }
+    qsort(ms, count, sizeof *ms, ascending);
+    if (count > 0)
+        printf("an audit of one tile is checked in %.1f ms, the median; mean %.1f, at most %.1f\n",
+               ms[count / 2], sum_ms / (double)count, ms[count - 1]);
+    gm_mem_free(ms);
 }
 
 static void full_set(struct bench *b)
@@ -303,8 +335,14 @@ int main(int argc, char **argv)
     bench.seq = number(argc, argv, 2, 256);
     bench.draws = number(argc, argv, 3, 20);
     bench.samples = number(argc, argv, 4, 8);
+    if (argc > 5 &&
+        !(gm_profile_find(argv[5], &bench.profile) && gm_profile_is_exact(bench.profile))) {
+        fprintf(stderr, "bench_audit: %s is no profile that is audited\n", argv[5]);
+        return gm_status_exit_code(GM_USAGE);
+    }
     bench_open(&bench);
     scene_attest(&bench.scene);
+    single_tiles(&bench);
     audits(&bench, GM_CHALLENGE_BY_COST);
     audits(&bench, GM_CHALLENGE_BY_TRAIL);
     full_set(&bench);

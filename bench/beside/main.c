@@ -1,7 +1,7 @@
 /* Matrix products on one device beside another, or beside cuBLAS:
 
      bench_beside FIRST [BESIDE] [--level NAME] [--profile NAME] [--tokens N] [--rounds N]
-                  [--slice-ms N] [--only TEXT] [--squares-to N]
+                  [--slice-ms N] [--only TEXT] [--squares-to N] [--beside-profile NAME]
 
    FIRST and BESIDE are devices as `gradmill devices` names them; BESIDE may be "cublas", which
    computes with CUBLAS_PEDANTIC_MATH. Without it the first is measured alone. --level is FIRST's.
@@ -9,7 +9,8 @@
    tokens; a line at the end says how long these take together, which a whole step is held to.
 
      bench_beside opencl cpu --tokens 1024 --squares-to 2048
-     bench_beside cuda cublas --tokens 16384 --squares-to 8192 */
+     bench_beside cuda cublas --tokens 16384 --squares-to 8192
+     bench_beside cuda cuda --profile tensor25/1 --beside-profile fast/1     beside cuBLASLt */
 #include <stdio.h>
 #include <string.h>
 
@@ -23,7 +24,7 @@ struct options {
     int side_count;
     const char *level;
     const char *only;
-    enum gm_profile profile;
+    enum gm_profile profiles[ARGUMENTS_MAX];
     uint64_t tokens, rounds, slice_ms, squares_to;
 };
 
@@ -31,6 +32,7 @@ static bool options_read(int argc, char **argv, struct options *o)
 {
     *o = (struct options){.tokens = 4096, .rounds = 9, .slice_ms = 200, .squares_to = 4096};
     struct gm_error err = {0};
+    bool two_profiles = false;
     for (int i = 1; i < argc; i++) {
         const char *value = i + 1 < argc ? argv[i + 1] : "";
         bool good = true;
@@ -43,7 +45,9 @@ static bool options_read(int argc, char **argv, struct options *o)
         else if (strcmp(argv[i], "--only") == 0)
             o->only = value;
         else if (strcmp(argv[i], "--profile") == 0)
-            good = gm_profile_find(value, &o->profile);
+            good = gm_profile_find(value, &o->profiles[0]);
+        else if (strcmp(argv[i], "--beside-profile") == 0)
+            good = two_profiles = gm_profile_find(value, &o->profiles[1]);
         else if (strcmp(argv[i], "--tokens") == 0)
             good = gm_text_u64(argv[i], value, 1, 1 << 20, &o->tokens, &err) == GM_OK;
         else if (strcmp(argv[i], "--rounds") == 0)
@@ -60,6 +64,8 @@ static bool options_read(int argc, char **argv, struct options *o)
         }
         i++;
     }
+    if (!two_profiles)
+        o->profiles[1] = o->profiles[0];
     if (o->side_count == 0)
         fprintf(stderr, "usage: bench_beside FIRST [BESIDE] [options]\n");
     return o->side_count > 0;
@@ -108,7 +114,8 @@ static enum gm_status side_open(const struct options *o, int which, struct side 
 {
     if (strcmp(o->sides[which], "cublas") == 0)
         return side_cublas_open(out, err);
-    return side_device_open(o->sides[which], which == 0 ? o->level : NULL, o->profile, out, err);
+    return side_device_open(o->sides[which], which == 0 ? o->level : NULL, o->profiles[which], out,
+                            err);
 }
 
 static enum gm_status run(const struct options *o, struct contest *contest, struct gm_error *err)
@@ -117,9 +124,11 @@ static enum gm_status run(const struct options *o, struct contest *contest, stru
     struct sums sums = {0};
     for (int i = 0; i < o->side_count; i++)
         GM_TRY(side_open(o, i, &contest->sides[i], err));
-    contest->same_bits = o->side_count == 2 && o->profile == GM_PROFILE_EXACT &&
+    const bool alike = o->profiles[0] == o->profiles[1];
+    contest->same_bits = o->side_count == 2 && alike && gm_profile_is_exact(o->profiles[0]) &&
                          strcmp(o->sides[0], "cublas") != 0 && strcmp(o->sides[1], "cublas") != 0;
-    printf("%s\n", gm_profile_name(o->profile));
+    printf("%s%s%s\n", gm_profile_name(o->profiles[0]), alike ? "" : " beside ",
+           alike ? "" : gm_profile_name(o->profiles[1]));
     table_head(contest);
     uint32_t count = products_make(o, products);
     for (uint32_t i = 0; i < count; i++) {

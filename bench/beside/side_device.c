@@ -58,6 +58,7 @@ static enum gm_status device_load(struct side *side, const struct product *p, st
 {
     struct device_side *s = mine(side);
     GM_TRY(program_make(p, &s->program, err));
+    gm_program_profile_set(s->program, s->profile);
     GM_TRY(gm_exec_new(s->device, s->program, s->profile, GM_TRACE_NONE, &s->exec, err));
     GM_TRY(operand_make(s, 0, p->m * p->k, err));
     GM_TRY(operand_make(s, 1, p->k * p->n, err));
@@ -112,7 +113,7 @@ enum gm_status side_device_open(const char *device, const char *level, enum gm_p
     if (s == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "no memory");
     enum gm_status status = gm_device_open_info(chosen, &options, &s->device, err);
-    if (status == GM_OK && !s->device->profiles[profile])
+    if (status == GM_OK && !s->device->profiles[gm_profile_offer(profile)])
         status = gm_error_set(err, GM_UNSUPPORTED, "%s does not offer %s: %s", device,
                               gm_profile_name(profile), s->device->reason);
     if (status != GM_OK) {
@@ -121,6 +122,8 @@ enum gm_status side_device_open(const char *device, const char *level, enum gm_p
         gm_mem_free(s);
         return status;
     }
+    if (s->device->reason[0] != '\0') /* why it is slower than it might be */
+        printf("%s: %s\n", device, s->device->reason);
     s->base.ops = &OPS;
     s->profile = profile;
     s->device->ops->info(s->device, &info);

@@ -19,7 +19,10 @@ function row(what, bound, held, value) {
 
 function over(a, b) { return a > 0 && b > 0 ? a / b : "" }
 
-/^geometric mean of the ratios: / { cublas = $6 }
+/^## / { peer = $NF }
+/^geometric mean of the ratios: / { beside[peer] = $6 }
+/no libcublasLt/ { no_library = 1 } # fast/1 is then no measure for tensor cores
+/tensor2[45]\/1 training step gpt2 124M, / { tensor = before("tokens/s") }
 /exact-f32\/1 training step gpt2 124M, / { exact = before("tokens/s") }
 /fast\/1 training step gpt2 124M, / { fast = before("tokens/s") }
 /^products of one GPT-2 124M step of .* first: / { products = before("tokens/s") } # the last is the step's
@@ -35,9 +38,11 @@ function over(a, b) { return a > 0 && b > 0 ? a / b : "" }
 END {
     print "| | held to | measured |"
     print "|---|---|---|"
-    row("exact products, of cuBLAS with CUBLAS_PEDANTIC_MATH", "at least", 0.90, cublas)
+    row("exact products, of cuBLAS with CUBLAS_PEDANTIC_MATH", "at least", 0.90, beside["cuBLAS"])
     row("an exact step of GPT-2 124M, of the speed that its products alone have", "at least", 0.70, over(exact, products))
     row("a `fast/1` step of GPT-2 124M, of PyTorch's speed", "at least", 1, over(fast, torch))
+    row("exact products on tensor cores, of cuBLASLt", "at least", 0.70, no_library ? "" : beside["cuBLASLt"])
+    row("an exact step of GPT-2 124M on tensor cores, of `fast/1`", "at least", 0.60, no_library ? "" : over(tensor, fast))
     for (i = 1; i <= stream_count; i++)
         row("`" streams[i] "`, of the copy bandwidth", "at least", 0.80, shares[i])
     row("a traced step of 2 x 1024 tokens, of a plain one's time", "at most", 1.05, traced_long)

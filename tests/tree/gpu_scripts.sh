@@ -49,9 +49,11 @@ cat <<TEXT
   exact-f32/1 stream adamw                             3000.0 GB/s (3000.0 to 3000.0), 0.75 of copy
   exact-f32/1 training step gpt2 124M, 16 x 1024      30000.0 tokens/s (29000.0 to 31000.0)
   fast/1 training step gpt2 124M, 64 x 1024          400000.0 tokens/s (1.0 to 2.0)
+  tensor25/1 training step gpt2 124M, 32 x 1024      260000.0 tokens/s (1.0 to 2.0)
 TEXT'
 program_new build-gpu/bench/beside/bench_beside "echo beside \"\$@\" >>$tree/calls
 case \$2 in cublas) echo 'geometric mean of the ratios: 0.912 over 17 products' ;; esac
+case \$2 in cuda) echo 'geometric mean of the ratios: 0.734 over 17 products' ;; esac
 echo 'products of one GPT-2 124M step of 16384 tokens, first: 409.6 ms alone, 40000 tokens/s'"
 program_new build-gpu/bench/audit/bench_trace 'echo "gpt2 124M, 2 x 1024       15.4      15.9   1.0325 (1.0 to 1.1)  2810   8.5"'
 program_new build-gpu/bench/tune/bench_tune "echo tune \"\$@\" >>$tree/calls"
@@ -62,9 +64,11 @@ called 'install-deps'
 called 'cmake -S . -B build-gpu .*-DGM_TESTS=OFF .*-DGM_CUDA=ON -DGM_CUDA_ARCHITECTURES=90$'
 called 'tune cuda --write src/backends/cuda/tuning.def'
 called 'beside cuda --tokens 16384 ' # the step's
+called 'beside cuda cuda --profile tensor25/1 --beside-profile fast/1 '
 called 'gpt2_torch.py --batch 64 --length 1024'
 page=$(ls "$tree"/bench/results/gpu-*-NVIDIA-H200.md) || fail "no page was written"
 for line in 'PEDANTIC_MATH | at least 0.90 | 0.912 |' 'PyTorch.* | at least 1.00 | 0.800, \*\*missed\*\* |' \
+    'of cuBLASLt | at least 0.70 | 0.734 |' 'on tensor cores, of .* | at least 0.60 | 0.650 |' \
     '`add`, .* | at least 0.80 | 0.900 |' '`adamw`, .* | 0.750, \*\*missed' \
     '2 x 1024 .* | at most 1.05 | 1.032 |' '1 x 256 .* | not measured |'; do
     head -n 20 "$page" | grep -q -- "$line" || { cat "$page"; fail "the page does not begin with: $line"; }
