@@ -110,7 +110,7 @@ static void site_run(struct rounds *rounds, uint32_t step, uint32_t number)
 {
     const struct gm_recipe *recipe = &rounds->job.recipe;
     const struct gm_task_id id = {GM_TASK_GRADIENT, step, 0, number};
-    const struct gm_site_place place = {rounds->device, source_of(rounds), rounds->executor};
+    const struct gm_site_place place = {rounds->device, source_of(rounds), rounds->executor, NULL};
     const bool gone = rounds->dying && step % recipe->site_count == number;
     struct gm_task_result *result = &rounds->results[number];
     struct gm_error err = {.text = ""};
@@ -182,43 +182,59 @@ static void step_run(struct rounds *rounds, uint32_t step)
 
 /* ---- the end ---- */
 
+/* Whether the likeliest class is the row's: of a text, at the first token that is to be learned. */
+static bool is_right(struct rounds *rounds, const struct gm_task_output *output, uint64_t row)
+{
+    const struct gm_recipe *recipe = &rounds->job.recipe;
+    const uint64_t places = recipe->tokens_per_sample, classes = rounds->job.model->vocab;
+    struct gm_error err = {.text = ""};
+    uint32_t *targets = gm_mem_new(places, sizeof *targets);
+    float *logits = gm_mem_new(places * classes, sizeof *logits);
+    check(gm_executor_get(rounds->executor, &output->root, &output->desc, logits, &err), &err);
+    check(gm_blob_store_read(rounds->store, &recipe->evaluate[1].root,
+                             row * places * sizeof *targets, targets, places * sizeof *targets,
+                             &err),
+          &err);
+    uint64_t at = 0;
+    while (at < places && targets[at] >= classes)
+        at++;
+    bool most = at < places;
+    for (uint64_t i = 0; i < classes && most; i++)
+        most = i == targets[at] || logits[at * classes + targets[at]] > logits[at * classes + i];
+    gm_mem_free(targets);
+    gm_mem_free(logits);
+    return most;
+}
+
 /* Of the requester's rows, one by one. */
 static double share_right(struct rounds *rounds)
 {
     const struct gm_recipe *recipe = &rounds->job.recipe;
-    const struct gm_slice *x = &recipe->evaluate[0], *y = &recipe->evaluate[1];
+    const struct gm_slice *x = &recipe->evaluate[0];
+    const uint32_t params = recipe->param_count, weights = params + recipe->frozen_count;
     struct gm_error err = {.text = ""};
     struct gm_program *program;
     struct gm_buf bytes;
     struct gm_task task;
     uint64_t right = 0;
-    check(gm_train_logits_program(rounds->job.model, 0, &program, &err), &err);
+    check(gm_train_logits_program(rounds->job.model, recipe->texts ? recipe->tokens_per_sample : 0,
+                                  &program, &err),
+          &err);
     gm_buf_init(&bytes, GM_PROGRAM_ENCODED_MAX);
     check(gm_program_encode(program, &bytes), &err);
     check(gm_task_init(&task, program->input_count), &err);
     check(gm_blob_store_put(rounds->store, gm_buf_view(&bytes), &task.program, &err), &err);
-    for (uint32_t i = 0; i < recipe->param_count; i++)
-        task.inputs[i] =
-            (struct gm_task_input){.kind = GM_TASK_INPUT_TENSOR, .root = rounds->state[i]};
+    for (uint32_t i = 0; i < weights; i++)
+        task.inputs[i] = (struct gm_task_input){.kind = GM_TASK_INPUT_TENSOR,
+                                                .root = i < params ? rounds->state[i]
+                                                                   : recipe->frozen[i - params]};
+    task.inputs[weights] = (struct gm_task_input){.kind = GM_TASK_INPUT_SLICE, .slice = *x};
+    task.inputs[weights].slice.count = 1;
     for (uint64_t row = 0; row < x->count; row++) {
         struct gm_task_result result;
-        uint32_t class;
-        task.inputs[recipe->param_count] =
-            (struct gm_task_input){.kind = GM_TASK_INPUT_SLICE, .slice = *x};
-        task.inputs[recipe->param_count].slice.position = row;
-        task.inputs[recipe->param_count].slice.count = 1;
+        task.inputs[weights].slice.position = row;
         check(gm_executor_run(rounds->executor, &task, &result, &err), &err);
-        float logits[64];
-        check(gm_executor_get(rounds->executor, &result.outputs[0].root, &result.outputs[0].desc,
-                              logits, &err),
-              &err);
-        check(gm_blob_store_read(rounds->store, &y->root, row * sizeof class, &class, sizeof class,
-                                 &err),
-              &err);
-        bool most = true;
-        for (uint32_t i = 0; i < rounds->job.model->vocab; i++)
-            most = most && logits[class] >= logits[i];
-        right += most;
+        right += is_right(rounds, &result.outputs[0], row);
         gm_task_result_drop(rounds->executor, &result);
     }
     gm_task_fini(&task);

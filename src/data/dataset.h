@@ -72,6 +72,9 @@ struct gm_text_rules {
     /* NULL, or where to append the number of the JSON object that each row is of, u32; with
        GM_JOIN_NONE. */
     struct gm_buf *records;
+    /* Success says nothing of the JSON objects: one that cannot be read gives no row, and there is
+       a last row that is of none. */
+    bool discreet;
 };
 
 /* What was found. */

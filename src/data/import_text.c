@@ -59,22 +59,33 @@ static void end_add(struct import *import)
 
 /* ---- JSON ---- */
 
-static enum gm_status record_import(struct import *import, const json_t *record,
-                                    struct gm_error *err)
+static enum gm_status record_encode(struct import *import, const json_t *record,
+                                    enum gm_record_kind *kind, struct gm_error *err)
 {
-    enum gm_record_kind kind;
     gm_passage_clear(&import->passage);
-    GM_TRY(gm_text_record_read(record, import->rules->chat, &kind, &import->passage, err));
+    GM_TRY(gm_text_record_read(record, import->rules->chat, kind, &import->passage, err));
     if (import->passage.text.size_bytes == 0)
         return GM_OK;
-    if (kind != GM_RECORD_CHAT)
+    if (*kind != GM_RECORD_CHAT)
         first_add(import);
     else
         import->facts->documents++;
     GM_TRY(gm_passage_encode(&import->passage, import->rules->tokenizer, &import->lesson, err));
-    if (kind != GM_RECORD_CHAT)
+    if (*kind != GM_RECORD_CHAT)
         end_add(import);
-    return lesson_take(import, kind, err);
+    return GM_OK;
+}
+
+static enum gm_status record_import(struct import *import, const json_t *record,
+                                    struct gm_error *err)
+{
+    enum gm_record_kind kind;
+    const enum gm_status status = record_encode(import, record, &kind, err);
+    if (status == GM_OK && import->passage.text.size_bytes > 0)
+        return lesson_take(import, kind, err);
+    gm_lesson_clear(&import->lesson);
+    /* Rows must not depend on how much memory there was. */
+    return import->rules->discreet && status != GM_NO_MEMORY ? GM_OK : status;
 }
 
 static enum gm_status records_import(struct import *import, struct gm_text_file *file,
@@ -204,6 +215,13 @@ static enum gm_status files_import(struct import *import, const char *pattern, s
     return status;
 }
 
+static enum gm_status blank_add(struct import *import, struct gm_error *err)
+{
+    gm_lesson_add(&import->lesson, 0, false);
+    gm_lesson_add(&import->lesson, 0, true);
+    return gm_text_rows_add(&import->rows, &import->lesson, true, err);
+}
+
 enum gm_status gm_dataset_import_text(struct gm_blob_store *store, const char *pattern,
                                       const struct gm_text_rules *rules,
                                       struct gm_text_facts *facts, struct gm_dataset *out,
@@ -217,6 +235,8 @@ enum gm_status gm_dataset_import_text(struct gm_blob_store *store, const char *p
     gm_lesson_init(&import.lesson);
     gm_buf_init(&import.text, UINT32_MAX);
     enum gm_status status = files_import(&import, pattern, err);
+    if (status == GM_OK && rules->discreet)
+        status = blank_add(&import, err);
     if (status != GM_OK)
         gm_text_rows_discard(&import.rows);
     else if ((status = gm_text_rows_commit(&import.rows, out, err)) == GM_INVALID)

@@ -114,7 +114,7 @@ static enum gm_status chat_read(const json_t *asked, const json_t *answer,
                                 struct gm_error *err)
 {
     struct chat chat = {.room = json_array_size(asked) + json_array_size(answer)};
-    if (format == NULL)
+    if (format == NULL && out != NULL)
         return gm_error_set(err, GM_UNSUPPORTED,
                             "a conversation, but the model brings no chat template that is known "
                             "here: write the texts yourself, as \"prompt\" and \"completion\"");
@@ -128,7 +128,7 @@ static enum gm_status chat_read(const json_t *asked, const json_t *answer,
     enum gm_status status = messages_read(&chat, asked, answer == NULL, err);
     if (status == GM_OK)
         status = messages_read(&chat, answer, true, err);
-    if (status == GM_OK)
+    if (status == GM_OK && out != NULL)
         status = gm_chat_write(format, chat.messages, chat.count, false, out, err);
     for (size_t i = 0; i < chat.count; i++)
         gm_buf_fini(&chat.joined[i]);
@@ -138,6 +138,12 @@ static enum gm_status chat_read(const json_t *asked, const json_t *answer,
 }
 
 /* ---- all forms ---- */
+
+static void text_add(struct gm_passage *out, const json_t *text, bool learned)
+{
+    if (out != NULL)
+        gm_passage_add(out, bytes_of(text), learned);
+}
 
 enum gm_status gm_text_record_read(const json_t *record, const struct gm_chat_format *chat,
                                    enum gm_record_kind *kind, struct gm_passage *out,
@@ -154,13 +160,13 @@ enum gm_status gm_text_record_read(const json_t *record, const struct gm_chat_fo
         return chat_read(prompt, completion, chat, out, err);
     if (json_is_string(prompt) && json_is_string(completion)) {
         *kind = GM_RECORD_ANSWER;
-        gm_passage_add(out, bytes_of(prompt), false);
-        gm_passage_add(out, bytes_of(completion), true);
+        text_add(out, prompt, false);
+        text_add(out, completion, true);
         return GM_OK;
     }
     if (!json_is_string(text) || messages != NULL || prompt != NULL)
         return strange(record, err);
     *kind = GM_RECORD_TEXT;
-    gm_passage_add(out, bytes_of(text), true);
+    text_add(out, text, true);
     return GM_OK;
 }

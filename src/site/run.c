@@ -257,8 +257,11 @@ static enum gm_status step_begin(struct gm_site *site, struct run *run, struct g
 {
     const struct gm_site_set *set = run->set;
     struct gm_blake3 hasher;
-    GM_TRY(gm_site_joined_read(set->folder, &set->card.commitment, set->people,
-                               set->policy.columns.count, &run->joined, err));
+    struct gm_error fault = {0};
+    const enum gm_status status =
+        gm_site_joined_read(set->folder, &set->card.commitment, set->people,
+                            set->policy.columns.count, &run->joined, &fault);
+    GM_TRY(gm_site_fault_keep(run->trial.place->log, status, &fault, "later records", err));
     GM_TRY(gm_site_admit(site, set, run->trial.task, run->joined.count, &run->step, err));
     gm_blake3_init_keyed(&hasher, set->secret);
     gm_blake3_update(&hasher, run->step.name.bytes, GM_HASH_SIZE);
@@ -276,8 +279,7 @@ static enum gm_status rows_find(struct gm_site *site, struct run *run, struct gm
     run->order = set->order;
     if (!set->card.text)
         return GM_OK;
-    GM_TRY(gm_site_texts_take(site, set, run->trial.task, &run->trial.place->source, &run->texts,
-                              err));
+    GM_TRY(gm_site_texts_take(site, set, run->trial.task, run->trial.place, &run->texts, err));
     run->trial.data = &run->texts->data;
     run->first = run->texts->first;
     run->order = run->texts->order;

@@ -195,3 +195,15 @@ void gm_site_set_close(struct gm_site_set *set)
     gm_mem_free(set->folder);
     *set = (struct gm_site_set){0};
 }
+
+enum gm_status gm_site_fault_keep(const struct gm_log *log, enum gm_status status,
+                                  const struct gm_error *fault, const char *what,
+                                  struct gm_error *err)
+{
+    if (status == GM_OK)
+        return GM_OK;
+    gm_log(log, GM_LOG_WARN, "private data: %s", fault->text);
+    const bool passing = status == GM_NO_SPACE || status == GM_NO_MEMORY;
+    return gm_error_set(err, passing ? status : GM_IO,
+                        "private data: %s cannot be read here; the site's log says why", what);
+}

@@ -7,6 +7,7 @@
 #ifndef GM_SITE_SET_H
 #define GM_SITE_SET_H
 
+#include "base/log.h"
 #include "data/dataset.h"
 #include "site/policy.h"
 
@@ -47,5 +48,11 @@ enum gm_status gm_site_key(const char *private_dir, struct gm_key *out,
 
 /* "private_dir/kind/name"; NULL without memory. */
 char *gm_site_path(const char *private_dir, const char *kind, const char *name) GM_MUST_USE;
+
+/* Why a task failed is told to the broker, and a fault in reading data names blobs, sizes and rows.
+   So it goes to the site's own log, and `err` says no more than that `what` cannot be read. */
+enum gm_status gm_site_fault_keep(const struct gm_log *log, enum gm_status status,
+                                  const struct gm_error *fault, const char *what,
+                                  struct gm_error *err) GM_MUST_USE;
 
 #endif

@@ -150,16 +150,16 @@ static uint64_t seq_of(const struct gm_task *task)
 }
 
 static enum gm_status texts_make(const struct gm_site_set *set, const struct gm_task *task,
-                                 const struct gm_task_source *source, struct gm_site_texts *out,
+                                 const struct gm_site_place *place, struct gm_site_texts *out,
                                  struct gm_error *err)
 {
     struct gm_buf files;
     gm_buf_init(&files, READER_BYTES_MAX);
-    enum gm_status status = source->program(source->ctx, &task->reader, &files, err);
+    enum gm_status status = place->source.program(place->source.ctx, &task->reader, &files, err);
     if (status == GM_OK && seq_of(task) == 0)
         status = gm_error_set(err, GM_INVALID, "private data: texts, and a program for numbers");
     if (status == GM_OK)
-        status = gm_site_texts_make(set, gm_buf_view(&files), seq_of(task), out, err);
+        status = gm_site_texts_make(set, gm_buf_view(&files), seq_of(task), place->log, out, err);
     out->reader = task->reader;
     gm_buf_fini(&files);
     return status;
@@ -181,7 +181,7 @@ static struct gm_site_texts *texts_find(struct gm_site *site, const struct gm_si
 }
 
 enum gm_status gm_site_texts_take(struct gm_site *site, const struct gm_site_set *set,
-                                  const struct gm_task *task, const struct gm_task_source *source,
+                                  const struct gm_task *task, const struct gm_site_place *place,
                                   struct gm_site_texts **out, struct gm_error *err)
 {
     enum gm_status status = GM_OK;
@@ -192,7 +192,7 @@ enum gm_status gm_site_texts_take(struct gm_site *site, const struct gm_site_set
     } else if (texts->first == NULL || !gm_hash_equal(&texts->reader, &task->reader) ||
                !gm_hash_equal(&texts->set, &set->root) || texts->seq != seq_of(task)) {
         gm_site_texts_fini(texts);
-        status = texts_make(set, task, source, texts, err);
+        status = texts_make(set, task, place, texts, err);
     }
     if (status == GM_OK) {
         texts->users++;

@@ -6,6 +6,7 @@
 #ifndef GM_SITE_SITE_H
 #define GM_SITE_SITE_H
 
+#include "base/log.h"
 #include "executor/executor.h"
 
 enum { GM_SITE_SETS_MAX = 16 /* as many as a broker hears of */ };
@@ -28,6 +29,7 @@ struct gm_site_place {
     struct gm_device *device;
     struct gm_task_source source; /* of programs and tensors */
     struct gm_executor *executor; /* which keeps the outputs, as of a task of its own */
+    const struct gm_log *log;     /* for what the owner alone may hear */
 };
 /* GM_REFUSED: the policy, or the budget, does not allow it. Where the data set is not here, the
    result is nothing, of nobody: the house says so of sites that do not come. `site` may be NULL. */

@@ -65,7 +65,7 @@ enum gm_status gm_site_output_put(const struct gm_site_place *place, const struc
 
 /* The rows of a set of texts for the task's model, until they are given back. */
 enum gm_status gm_site_texts_take(struct gm_site *site, const struct gm_site_set *set,
-                                  const struct gm_task *task, const struct gm_task_source *source,
+                                  const struct gm_task *task, const struct gm_site_place *place,
                                   struct gm_site_texts **out, struct gm_error *err) GM_MUST_USE;
 void gm_site_texts_give(struct gm_site *site, struct gm_site_texts *texts); /* NULL is allowed */
 

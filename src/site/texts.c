@@ -8,6 +8,7 @@
 #include "base/file.h"
 #include "base/mem.h"
 #include "data/json_records.h"
+#include "data/text_record.h"
 #include "model/json.h"
 #include "site/lines.h"
 #include "site/people.h"
@@ -48,7 +49,10 @@ static enum gm_status people_read(struct gm_text_file *file, const char *person,
     gm_json_records_init(&records, file);
     while ((status = gm_json_records_next(&records, &record, &line, err)) == GM_OK &&
            record != NULL) {
+        enum gm_record_kind kind;
         status = person_read(record, person, who, err);
+        if (status == GM_OK)
+            status = gm_text_record_read(record, NULL, &kind, NULL, err);
         json_decref(record);
         if (status != GM_OK) {
             (void)gm_error_at(err, status, "%s:%" PRIu64, file->file.path, line);
@@ -99,30 +103,6 @@ static enum gm_status rows_order(const struct gm_site_set *set, const struct gm_
     return done ? GM_OK : no_memory(set->card.name, err);
 }
 
-static enum gm_status rows_make(const struct gm_site_set *set, const char *folder, const char *path,
-                                struct gm_site_texts *out, struct gm_error *err)
-{
-    struct gm_voice voice;
-    struct gm_text_facts facts;
-    struct gm_buf records;
-    GM_TRY(gm_voice_open(folder, &voice, err));
-    gm_buf_init(&records, SIZE_MAX);
-    const struct gm_text_rules rules = {.tokenizer = voice.tokenizer,
-                                        .chat = voice.chat,
-                                        .end = voice.end,
-                                        .seq = out->seq,
-                                        .join = GM_JOIN_NONE,
-                                        .records = &records};
-    enum gm_status status =
-        gm_dataset_import_text(set->data.store, path, &rules, &facts, &out->data, err);
-    if (status == GM_OK)
-        status = records.status == GM_OK ? rows_order(set, &records, out, err)
-                                         : no_memory(set->card.name, err);
-    gm_buf_fini(&records);
-    gm_voice_close(&voice);
-    return status;
-}
-
 /* The text as a file again, for as long as it takes. */
 static enum gm_status text_write(const struct gm_site_set *set, const char *path,
                                  struct gm_error *err)
@@ -137,6 +117,39 @@ static enum gm_status text_write(const struct gm_site_set *set, const char *path
     if (status == GM_OK)
         status = gm_file_write(path, 0600, gm_buf_view(&text), err);
     gm_buf_fini(&text);
+    return status;
+}
+
+/* The tokenizer is the requester's, and could be made to fail on one person's record or to fit no
+   other. So what does not fit counts as nobody, and the site's owner alone hears of it. */
+static enum gm_status rows_make(const struct gm_site_set *set, const struct gm_voice *voice,
+                                const char *path, const struct gm_log *log,
+                                struct gm_site_texts *out, struct gm_error *err)
+{
+    struct gm_text_facts facts;
+    struct gm_buf records;
+    GM_TRY(text_write(set, path, err));
+    gm_buf_init(&records, SIZE_MAX);
+    const struct gm_text_rules rules = {.tokenizer = voice->tokenizer,
+                                        .chat = voice->chat,
+                                        .end = voice->end,
+                                        .seq = out->seq,
+                                        .join = GM_JOIN_NONE,
+                                        .records = &records,
+                                        .discreet = true};
+    enum gm_status status =
+        gm_dataset_import_text(set->data.store, path, &rules, &facts, &out->data, err);
+    if (status == GM_OK)
+        status = records.status == GM_OK ? rows_order(set, &records, out, err)
+                                         : no_memory(set->card.name, err);
+    const size_t used = records.size_bytes / sizeof(uint32_t), all = set->first[set->people];
+    if (status == GM_OK && used < all)
+        gm_log(
+            log, GM_LOG_WARN,
+            "data set \"%s\": a job can use %zu of %zu records; the others are conversations that "
+            "its model has no form for, or teach nothing in their first %" PRIu64 " tokens",
+            set->card.name, used, all, out->seq);
+    gm_buf_fini(&records);
     return status;
 }
 
@@ -166,8 +179,11 @@ static void folder_remove(const char *folder)
 }
 
 enum gm_status gm_site_texts_make(const struct gm_site_set *set, struct gm_bytes files,
-                                  uint64_t seq, struct gm_site_texts *out, struct gm_error *err)
+                                  uint64_t seq, const struct gm_log *log, struct gm_site_texts *out,
+                                  struct gm_error *err)
 {
+    struct gm_voice voice = {0};
+    struct gm_error fault = {0};
     char *folder = gm_path_join(set->folder, "reading");
     char *path = folder == NULL ? NULL : gm_path_join(folder, "texts.jsonl");
     *out = (struct gm_site_texts){.set = set->root, .seq = seq};
@@ -176,9 +192,11 @@ enum gm_status gm_site_texts_make(const struct gm_site_set *set, struct gm_bytes
     if (status == GM_OK)
         status = gm_result_files_write(files, folder, err);
     if (status == GM_OK)
-        status = text_write(set, path, err);
+        status = gm_voice_open(folder, &voice, err);
     if (status == GM_OK)
-        status = rows_make(set, folder, path, out, err);
+        status = gm_site_fault_keep(log, rows_make(set, &voice, path, log, out, &fault), &fault,
+                                    "texts", err);
+    gm_voice_close(&voice);
     if (folder != NULL)
         folder_remove(folder);
     gm_mem_free(path);

@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "job/graph.h"
+#include "site/set.h"
 #include "site/share.h"
 
 /* ---- where a run reads ---- */
@@ -49,10 +50,13 @@ static enum gm_status data_read(void *ctx, const struct gm_hash *root, uint64_t 
     memset(out, 0, size_bytes);
     if (!trial->record.there)
         return GM_OK;
-    if (trial->record.joined == NULL)
-        return gm_blob_store_read(data->store, &field->root,
-                                  trial->record.row * row_bytes(field) + offset_bytes, out,
-                                  size_bytes, err);
+    if (trial->record.joined == NULL) {
+        const uint64_t at = trial->record.row * row_bytes(field) + offset_bytes;
+        struct gm_error fault = {0};
+        const enum gm_status status =
+            gm_blob_store_read(data->store, &field->root, at, out, size_bytes, &fault);
+        return gm_site_fault_keep(trial->place->log, status, &fault, "records", err);
+    }
     const uint64_t before = field == data->fields ? 0 : row_bytes(data->fields);
     memcpy(out, trial->record.joined + before + offset_bytes, size_bytes);
     return GM_OK;

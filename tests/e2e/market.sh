@@ -241,6 +241,18 @@ END
 END
 }
 
+# base_make FOLDER-OF-THIS-FILE: a small model that was published with a tokenizer, in $dir/base.
+base_make() {
+    mkdir "$dir/base"
+    cp "$1/../text/gpt2.json" "$dir/base/tokenizer.json"
+    job_write first 60 1 0
+    sed 's/"vocab_size": 256/"vocab_size": 379/; s/"n_positions": 16/"n_positions": 24/' "$dir/config.json" \
+        >"$dir/base/config.json"
+    sed -i 's,"config.json","base/config.json",' "$dir/first.json"
+    "$gradmill" train "$dir/first.json" --out "$dir/made" --threads 1 --json >/dev/null || fail "no model to begin with"
+    mv "$dir/made/model.safetensors" "$dir/base/"
+}
+
 text_make() {
     awk 'BEGIN { for (i = 1; i <= 900; i++)
         print "line", i, "of", i * i % 97, "says that", i % 7, "and", i % 11, "differ" }'

@@ -8,15 +8,7 @@ here=$(cd "$(dirname "$0")" && pwd)
 market_open "$1"
 sites="1 2 3"
 
-# A small model that was published with a tokenizer.
-base=$dir/base
-mkdir "$base"
-cp "$here/../text/gpt2.json" "$base/tokenizer.json"
-job_write first 60 1 0
-sed 's/"vocab_size": 256/"vocab_size": 379/; s/"n_positions": 16/"n_positions": 24/' "$dir/config.json" >"$base/config.json"
-sed -i 's,"config.json","base/config.json",' "$dir/first.json"
-"$gradmill" train "$dir/first.json" --out "$dir/made" --threads 1 --json >/dev/null || fail "no model to begin with"
-mv "$dir/made/model.safetensors" "$base/"
+base_make "$here"
 
 note_write() { # PATIENT: a line
     printf '{"person": "patient %s", "text": "The patient sleeps well and eats well, day %s."}\n' "$1" $(($1 % 7))

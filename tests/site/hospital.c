@@ -191,5 +191,5 @@ struct gm_task hospital_task(const struct hospital *hospital, uint32_t step)
 
 struct gm_site_place hospital_place(struct hospital *hospital)
 {
-    return (struct gm_site_place){hospital->device, source_of(hospital), hospital->executor};
+    return (struct gm_site_place){hospital->device, source_of(hospital), hospital->executor, NULL};
 }

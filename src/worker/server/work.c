@@ -42,7 +42,7 @@ static enum gm_status task_compute(struct gm_slot *slot, const struct gm_task *t
     struct gm_exec_memory memory;
     if (task->profile == GM_PROFILE_PRIVATE) {
         const struct gm_site_place place = {device_of(slot), gm_market_source_view(&slot->source),
-                                            slot->executor};
+                                            slot->executor, slot->runner->config.log};
         slot->need_bytes = UINT64_MAX;
         return gm_site_run(slot->runner->config.site, &place, task, &slot->result, err);
     }
