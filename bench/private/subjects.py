@@ -1,5 +1,5 @@
-"""What ten sites may have: readings of machines, or pictures of patients. Each site sees other things more often
-than the rest."""
+"""What ten sites may have: readings of machines, pictures of patients, or notes about them. Each site sees other things
+more often than the rest."""
 
 import json
 import pathlib
@@ -11,15 +11,25 @@ from typing import ClassVar
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path += [str(ROOT / "examples" / "sensors"), str(ROOT / "examples" / "private")]
 
+import make_notes
 import make_pictures
 import make_readings
 
 SHARES = (0.05, 0.3, 0.6)
+Start = dict[str, dict[str, object]]  # what a job says of its first weights
 
 
 def rows_read(path: pathlib.Path) -> bytes:
     data = path.read_bytes()
     return data[10 + int(struct.unpack("<H", data[8:10])[0]):]
+
+
+def train(gradmill: pathlib.Path, out: pathlib.Path, job: dict[str, object]) -> None:
+    path = out.with_suffix(".json")
+    path.write_text(json.dumps({"name": out.name, **job}))
+    done = subprocess.run([gradmill, "train", path, "--out", out], check=False, capture_output=True, text=True)
+    if done.returncode != 0:
+        sys.exit(done.stderr)
 
 
 class Rows:
@@ -29,23 +39,22 @@ class Rows:
     rounds, local = 12, {"local_steps": 4, "lr": 0.5}
     people = 20
     train: ClassVar[dict[str, object]] = {}
+    public: ClassVar[dict[str, str]] = {"x": "public/x.npy", "y": "public/y.npy"}
 
-    def __init__(self, folder: pathlib.Path) -> None:
-        self.folder = folder
-        self.model = {"config": str(self.example / "config.json")}
+    def __init__(self, folder: pathlib.Path, gradmill: pathlib.Path) -> None:
+        self.folder, self.gradmill = folder, gradmill
+        self.start: Start = {"model": {"config": str(self.example / "config.json")}}
         self.policy = json.loads((self.example / "policy.json").read_text())
 
-    def together_train(self, gradmill: pathlib.Path) -> dict[str, str]:
-        """The "model" of a job, whose weights have seen the data of all sites."""
+    def together_train(self) -> Start:
+        """Weights that have seen the data of all sites."""
         x, y = self.together()
         make_readings.npy_write(str(self.folder / "x.npy"), self.descr, (len(y), *self.row), x)
         make_readings.npy_write(str(self.folder / "y.npy"), "|u1", (len(y),), y)
-        job = {"name": "together", "model": self.model, "data": {"kind": "arrays", "x": "x.npy", "y": "y.npy"},
-               "train": {"steps": 2000, "batch": 200, "optimizer": {"name": "adamw", "lr": 0.01}}}
-        (self.folder / "together.json").write_text(json.dumps(job))
-        subprocess.run([gradmill, "train", self.folder / "together.json", "--out", self.folder / "together"],
-                       check=True, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-        return {**self.model, "weights": "together/model.safetensors"}
+        train(self.gradmill, self.folder / "together",
+              {**self.start, "data": {"kind": "arrays", "x": "x.npy", "y": "y.npy"},
+               "train": {"steps": 2000, "batch": 200, "optimizer": {"name": "adamw", "lr": 0.01}}})
+        return {"model": {**self.start["model"], "weights": "together/model.safetensors"}}
 
     def together(self) -> tuple[bytes, bytes]:
         raise NotImplementedError
@@ -95,4 +104,40 @@ class Pictures(Rows):
         return b"".join(rows_read(site / "x.npy") for site in sites), b"".join(rows_read(site / "y.npy") for site in sites)
 
 
-SUBJECTS: dict[str, type[Readings | Pictures]] = {"readings": Readings, "pictures": Pictures}
+class Notes:
+    """A small language model can read notes; an adapter learns from the clinics which complaint goes to which ward."""
+
+    rounds, local = 60, {"local_steps": 2, "lr": 1}
+    people = 40
+    train: ClassVar[dict[str, object]] = {"seq": make_notes.TOKENS, "clip_norm": 0.1,
+                                          "optimizer": {"name": "adamw", "lr": 0.08}, "schedule": {"name": "linear"}}
+    public: ClassVar[dict[str, str]] = {"path": "public.jsonl"}
+    policy: ClassVar[dict[str, object]] = {"delta": 1e-5}
+    start: ClassVar[Start] = {"model": {"base": "base"}, "adapter": {"rank": 2, "alpha": 2}}
+
+    def __init__(self, folder: pathlib.Path, gradmill: pathlib.Path) -> None:
+        self.folder, self.gradmill = folder, gradmill
+        make_notes.language_write(folder)
+        train(gradmill, folder / "base",
+              {"model": {"config": "config.json"}, "data": {"kind": "tokens", "path": "language.bin"},
+               "train": {"steps": 6000, "batch": 32, "seq": make_notes.TOKENS, "clip_norm": 1,
+                         "optimizer": {"name": "adamw", "lr": 0.003}, "schedule": {"name": "cosine", "warmup": 50}}})
+        make_notes.tokenizer_write(folder / "base" / "tokenizer.json")
+
+    def site_write(self, site: int) -> pathlib.Path:
+        path = self.folder / f"site{site}.jsonl"
+        make_notes.clinic_write(path, 400 * site, site % len(make_notes.WARDS), SHARES[(site - 1) % 3])
+        return path
+
+    def public_write(self) -> None:
+        make_notes.clinic_write(self.folder / "public.jsonl", 600)
+
+    def together_train(self) -> Start:
+        train(self.gradmill, self.folder / "together",
+              {**self.start, "data": {"kind": "text", "path": "site*.jsonl"},
+               "train": {"steps": 1000, "batch": 100, "seq": make_notes.TOKENS,
+                         "optimizer": {"name": "adamw", "lr": 0.01}}})
+        return {**self.start, "adapter": {"from": "together"}}
+
+
+SUBJECTS: dict[str, type[Readings | Pictures | Notes]] = {"readings": Readings, "pictures": Pictures, "notes": Notes}
