@@ -13,7 +13,7 @@ enum { CHALLENGES_FORETOLD = 1000 };
 
 /* ---- another program of the same values is computed, honestly ---- */
 
-static struct gm_program *other_program(struct cheat_case *c)
+struct gm_program *cheat_other_program(struct cheat_case *c)
 {
     struct gm_error err = {.text = ""};
     struct gm_buf bytes;
@@ -56,14 +56,14 @@ static void give_zeros(struct gm_program *program, uint32_t at)
 
 static void another_activation(struct cheat_case *c)
 {
-    struct gm_program *other = other_program(c);
+    struct gm_program *other = cheat_other_program(c);
     replace_op(other, GM_OP_GELU_TANH, GM_OP_GELU);
     replace_op(other, GM_OP_GELU_TANH_GRAD, GM_OP_GELU_GRAD);
 }
 
 static void keys_for_values(struct cheat_case *c)
 {
-    struct gm_program *other = other_program(c);
+    struct gm_program *other = cheat_other_program(c);
     for (uint32_t n = 0; n < other->node_count; n++) {
         struct gm_node *node = &other->nodes[n];
         if (node->op != GM_OP_ATTENTION)
@@ -77,13 +77,13 @@ static void keys_for_values(struct cheat_case *c)
 /* The sum of tokens' and places' vectors, on which everything hangs. */
 static void no_embedding(struct cheat_case *c)
 {
-    struct gm_program *other = other_program(c);
+    struct gm_program *other = cheat_other_program(c);
     give_zeros(other, find_op(other, GM_OP_ADD, 0));
 }
 
 static void no_last_gradient(struct cheat_case *c)
 {
-    struct gm_program *other = other_program(c);
+    struct gm_program *other = cheat_other_program(c);
     give_zeros(other, find_op(other, GM_OP_LAYERNORM_GRAD_X, 0));
 }
 
@@ -96,7 +96,7 @@ static void neither(struct cheat_case *c)
 static void no_first_layer(struct cheat_case *c)
 {
     enum { PRODUCTS = 4 };
-    struct gm_program *other = other_program(c);
+    struct gm_program *other = cheat_other_program(c);
     for (uint32_t i = 0; i < PRODUCTS; i++)
         give_zeros(other, find_op(other, GM_OP_MATMUL, 0));
 }

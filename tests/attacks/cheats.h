@@ -28,6 +28,8 @@ extern const uint32_t cheat_count;
 
 void cheat_open(struct cheat_case *c, const struct cheat *cheat, enum gm_profile profile);
 void cheat_close(struct cheat_case *c);
+/* A copy of the task's, which the worker computes in its place: to be changed. */
+struct gm_program *cheat_other_program(struct cheat_case *c);
 
 struct cheat_odds {
     double share;    /* of the work that is wrong */

@@ -78,6 +78,28 @@ Test(work, is_found_as_the_page_says_4)
     catch_some(3);
 }
 
+/* ---- the fast arithmetic that a card has, in the place of what was asked for ---- */
+
+static void add_otherwise(struct cheat_case *c)
+{
+    gm_program_profile_set(cheat_other_program(c), PROFILE == GM_PROFILE_TENSOR25
+                                                       ? GM_PROFILE_TENSOR24
+                                                       : GM_PROFILE_TENSOR25);
+}
+
+/* No lie saves more: whole numbers take a GPU many times as long as its own tensor cores. */
+Test(work, on_tensor_cores_of_another_kind_is_found)
+{
+    static const struct cheat cheat = {"other tensor cores", "gpt2", add_otherwise};
+    struct cheat_case c;
+    cheat_open(&c, &cheat, PROFILE);
+    const double found = cheat_measure(&c, TASKS);
+    (void)fprintf(stderr, "other tensor cores: found %.2f\n", found);
+    cr_assert_gt(found, 0.95);
+    prove(&c);
+    cheat_close(&c);
+}
+
 /* ---- a few numbers that outweigh all others ---- */
 
 /* In every row of the embedding one number is so large that a norm leaves nothing of the others:

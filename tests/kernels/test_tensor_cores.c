@@ -113,3 +113,40 @@ Test(tensor_cores, tiles_of_the_processor_have_the_bits_of_the_plain_form)
     for (gm_u64 seed = 0; seed < 600; seed++)
         expect_tile(seed);
 }
+
+/* Why results stay f32 (docs/adr/0010): a card that adds up in its own way, where the other's was
+   asked for, is wrong in every tile. Rounded to bf16 few tiles would show it. */
+Test(tensor_cores, of_the_other_kind_show_in_the_bits_that_bf16_has_not)
+{
+    enum { SIDE = 16, TERMS = 768, TILES = 200 };
+    static float a[SIDE * TERMS], b[TERMS * SIDE];
+    int differ = 0, differ_rounded = 0;
+    for (gm_u64 seed = 0; seed < TILES; seed++) {
+        float sums[2][SIDE][GM_TC_COLUMNS] = {{{0}}};
+        bool any = false, any_rounded = false;
+        for (size_t i = 0; i < SIDE * TERMS; i++) {
+            a[i] = drawn(2 * seed, i, 0);
+            b[i] = drawn(2 * seed + 1, i, 0);
+        }
+        for (gm_u32 kind = 0; kind < 2; kind++)
+            gm_tc_tile_run(&(struct gm_tc_tile){.a = a,
+                                                .a_row_stride = TERMS,
+                                                .a_k_stride = 1,
+                                                .b = b,
+                                                .b_k_stride = SIDE,
+                                                .panels = 1,
+                                                .rows = SIDE,
+                                                .k_count = TERMS,
+                                                .tc = kind == 0 ? GM_TC_25 : GM_TC_24},
+                           sums[kind]);
+        for (size_t i = 0; i < SIDE * SIDE; i++) {
+            const float x = sums[0][i / SIDE][i % SIDE], y = sums[1][i / SIDE][i % SIDE];
+            any = any || x != y;
+            any_rounded = any_rounded || gm_tc_operand(x) != gm_tc_operand(y);
+        }
+        differ += any;
+        differ_rounded += any_rounded;
+    }
+    cr_assert_eq(differ, TILES);
+    cr_assert_eq(differ_rounded, 5);
+}
