@@ -92,11 +92,11 @@ bool gm_broker_may_read(const struct gm_broker *broker, const struct gm_key_publ
                         const struct gm_hash *root)
 {
     struct search search = {root, false};
-    for (size_t i = 0; i < broker->lease_count && !search.found; i++) {
-        const struct gm_broker_lease *lease = broker->leases[i];
+    const struct gm_broker_leases own = gm_broker_leases_of(broker, key);
+    for (size_t i = 0; i < own.count && !search.found; i++) {
+        const struct gm_broker_lease *lease = own.at[i];
         /* Who owes an answer may have to run the task again. */
-        if ((lease->state != GM_BROKER_LEASE_LIVE && !gm_broker_answer_due(lease)) ||
-            !gm_key_public_equal(&lease->key, key))
+        if (lease->state != GM_BROKER_LEASE_LIVE && !gm_broker_answer_due(lease))
             continue;
         const struct gm_broker_job *job = gm_broker_job_find(broker, &lease->job);
         if (job == NULL || !job->loaded)

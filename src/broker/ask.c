@@ -33,12 +33,12 @@ enum gm_status gm_broker_none_reply(struct gm_broker *broker, uint64_t handle, u
 /* Those included whose result waits for the house's. */
 static size_t leases_held(const struct gm_broker *broker, const struct gm_broker_parked *request)
 {
+    const struct gm_broker_leases own = gm_broker_leases_of(broker, &request->key);
     size_t held = 0;
-    for (size_t i = 0; i < broker->lease_count; i++) {
-        const struct gm_broker_lease *lease = broker->leases[i];
+    for (size_t i = 0; i < own.count; i++) {
+        const struct gm_broker_lease *lease = own.at[i];
         if ((gm_broker_lease_open(lease) || gm_broker_owed(lease)) &&
-            lease->role != GM_BROKER_PROOF && lease->slot == request->slot &&
-            gm_key_public_equal(&lease->key, &request->key))
+            lease->role != GM_BROKER_PROOF && lease->slot == request->slot)
             held++;
     }
     return held;

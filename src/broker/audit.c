@@ -98,7 +98,7 @@ enum gm_status gm_broker_audit_begin(struct gm_broker *broker, const struct gm_b
                                         samples_of(broker, job, lease)));
         enum gm_status status = answer_size(broker, job, lease, &lease->answer_bytes);
         lease->audit = GM_BROKER_AUDIT_ASKED;
-        lease->dirty = true;
+        gm_broker_mark_set(&lease->mark);
         if (status == GM_OK || status == GM_NO_MEMORY)
             return status;
         if (lease->kind == GM_CHALLENGE_TILES)
@@ -140,7 +140,7 @@ static enum gm_status answer_take(struct gm_broker *broker, struct gm_broker_lea
     lease->answer_root = root;
     lease->answer_bytes = size_bytes;
     lease->upload_mono_ms = broker->event->now.mono_ms;
-    lease->dirty = true;
+    gm_broker_mark_set(&lease->mark);
     return gm_broker_ok(broker);
 }
 
@@ -297,7 +297,7 @@ static enum gm_status found_nothing(struct gm_broker *broker, struct gm_broker_j
     lease->audit = GM_BROKER_AUDIT_FAILED;
     if (task->replay != GM_BROKER_CONFIRMED)
         task->replay = GM_BROKER_FORCED;
-    task->dirty = true;
+    gm_broker_mark_set(&task->mark);
     job->touched = true;
     GM_TRY(gm_broker_out_line(broker->out, GM_LOG_WARN, "job %s: an audit could not be made: %s",
                               job->recipe.name, text));
@@ -331,7 +331,7 @@ enum gm_status gm_broker_checked(struct gm_broker *broker, const struct gm_broke
         return GM_OK;
     broker->checks_wanted = true;
     lease->checking = false;
-    lease->dirty = true;
+    gm_broker_mark_set(&lease->mark);
     broker->out->sweep = true; /* of the answer */
     if (lease->role == GM_BROKER_PROOF)
         return gm_broker_prove_checked(broker, lease, checked);

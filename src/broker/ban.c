@@ -57,10 +57,10 @@ static enum gm_status job_cleanse(struct gm_broker *broker, struct gm_broker_job
 
 static enum gm_status leases_cleanse(struct gm_broker *broker, const struct gm_key_public *key)
 {
-    for (size_t i = 0; i < broker->lease_count; i++) {
-        struct gm_broker_lease *lease = broker->leases[i];
-        if (gm_broker_lease_open(lease) && gm_key_public_equal(&lease->key, key))
-            GM_TRY(gm_broker_lease_end(broker, lease, "its worker is banned"));
+    const struct gm_broker_leases own = gm_broker_leases_of(broker, key);
+    for (size_t i = 0; i < own.count; i++) {
+        if (gm_broker_lease_open(own.at[i]))
+            GM_TRY(gm_broker_lease_end(broker, own.at[i], "its worker is banned"));
     }
     return GM_OK;
 }
@@ -74,7 +74,7 @@ enum gm_status gm_broker_ban(struct gm_broker *broker, const struct gm_key_publi
     char hex[GM_KEY_HEX_SIZE];
     GM_TRY(gm_broker_worker_get(broker, &key, &worker));
     worker->banned = true;
-    worker->dirty = true;
+    gm_broker_mark_set(&worker->mark);
     worker->banned_unix_ms = broker->event->now.unix_ms;
     snprintf(worker->why, sizeof worker->why, "%s", why);
     gm_broker_escrow_void(&worker->escrow);

@@ -36,7 +36,7 @@ static enum gm_status notice_give(struct gm_broker *broker, struct gm_broker_wor
         return gm_broker_credits_lack(broker, NULL, there, nano);
     worker->bond.notice_nano = nano;
     worker->bond.notice_day = today(broker);
-    worker->dirty = true;
+    gm_broker_mark_set(&worker->mark);
     return gm_broker_ok(broker);
 }
 
@@ -74,7 +74,7 @@ static enum gm_status notice_end(struct gm_broker *broker, struct gm_broker_work
         today(broker) < worker->bond.notice_day + NOTICE_DAYS)
         return GM_OK;
     worker->bond.notice_nano = 0;
-    worker->dirty = true;
+    gm_broker_mark_set(&worker->mark);
     return gm_broker_move(broker, GM_POSTING_BOND, bond_of(worker),
                           gm_broker_account_free(broker, &worker->key), nano, &none);
 }
@@ -190,6 +190,7 @@ static enum gm_status debt_add(struct gm_broker *broker, const struct gm_key_pub
         return GM_NO_MEMORY;
     *debt = sought;
     *out = debt;
+    gm_broker_mark_init(&debt->mark, &broker->marks, GM_ENTRY_DEBT, debt, NULL);
     return gm_list_insert((void ***)&broker->debts, &broker->debt_count, &broker->debt_capacity, at,
                           debt);
 }
@@ -227,7 +228,7 @@ enum gm_status gm_broker_loss_end(struct gm_broker *broker, struct gm_broker_wor
             return status;
         debt->owner = job->owner;
         debt->nano += lost_by(job) - before[i].nano;
-        debt->dirty = true;
+        gm_broker_mark_set(&debt->mark);
     }
     return GM_OK;
 }
@@ -282,6 +283,7 @@ static enum gm_status bond_end(struct gm_broker *broker, struct gm_broker_worker
                         owed <= there ? debt->nano : part(there, debt->nano, owed)));
         GM_TRY(gm_broker_out_drop(broker->out, gm_broker_debt_key(debt)));
         gm_list_remove((void **)broker->debts, &broker->debt_count, first);
+        gm_broker_mark_clear(&debt->mark);
         gm_mem_free(debt);
     }
     const uint64_t left = gm_broker_balance(broker, bond_of(worker));

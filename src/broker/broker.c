@@ -89,6 +89,7 @@ void gm_broker_free(struct gm_broker *broker)
         gm_broker_peer_free(broker->peers[i]);
     gm_mem_free(broker->jobs);
     gm_mem_free(broker->leases);
+    gm_mem_free(broker->by_key);
     gm_mem_free(broker->workers);
     gm_mem_free(broker->staged);
     gm_mem_free(broker->peers);
@@ -167,7 +168,7 @@ enum gm_status gm_broker_load_finish(struct gm_broker *broker, struct gm_broker_
         struct gm_broker_worker *worker = broker->workers[i];
         if (worker->banned && gm_broker_escrow_held(&worker->escrow) > 0) {
             gm_broker_escrow_void(&worker->escrow);
-            worker->dirty = true;
+            gm_broker_mark_set(&worker->mark);
         }
     }
     broker->house_mono_ms = now.mono_ms;

@@ -28,12 +28,12 @@ static bool has_output(const struct gm_broker *broker, const struct gm_broker_le
 static bool results_note(struct gm_broker *broker, const struct gm_key_public *key,
                          const struct gm_hash *root, bool note)
 {
+    const struct gm_broker_leases own = gm_broker_leases_of(broker, key);
     bool news = false;
-    for (size_t i = 0; i < broker->lease_count; i++) {
-        struct gm_broker_lease *lease = broker->leases[i];
+    for (size_t i = 0; i < own.count; i++) {
+        struct gm_broker_lease *lease = own.at[i];
         uint32_t output = 0;
-        if (lease->state != GM_BROKER_LEASE_COMMITTED || lease->brought == NULL ||
-            !gm_key_public_equal(&lease->key, key))
+        if (lease->state != GM_BROKER_LEASE_COMMITTED || lease->brought == NULL)
             continue;
         for (; has_output(broker, lease, root, output, &output); output++) {
             news = news || !gm_broker_output_brought(lease, output);

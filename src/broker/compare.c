@@ -32,7 +32,7 @@ enum gm_status gm_broker_result_take(struct gm_broker_task *task,
     task->diverged = given->said.diverged;
     task->traced = given->said.traced;
     task->trace = given->said.trace;
-    task->dirty = true;
+    gm_broker_mark_set(&task->mark);
     return GM_OK;
 }
 
@@ -128,7 +128,7 @@ static enum gm_status doubt_begin(struct gm_broker *broker, struct gm_broker_job
     task->replaying = false;
     task->doubted = true;
     task->doubt = lease->id;
-    task->dirty = true;
+    gm_broker_mark_set(&task->mark);
     job->touched = true;
     lease->state = GM_BROKER_LEASE_DONE;
     GM_TRY(gm_broker_lease_judge(broker, lease, GM_VERDICT_VOID));
@@ -191,8 +191,8 @@ enum gm_status gm_broker_replica_compare(struct gm_broker *broker, struct gm_bro
                                          const struct gm_broker_given *given)
 {
     lease->state = GM_BROKER_LEASE_DONE;
-    lease->dirty = true;
-    task->dirty = true;
+    gm_broker_mark_set(&lease->mark);
+    gm_broker_mark_set(&task->mark);
     job->tally.replicas++;
     job->dirty = true;
     if (result_equal(task, given)) {

@@ -205,7 +205,6 @@ static enum gm_status kept_load(struct gm_broker *broker, const struct gm_entry_
     kept->spent_nano = 0;
     if (gm_cbor_map_try_key(r, 3))
         GM_TRY(gm_cbor_read_u64(r, "spent", &kept->spent_nano));
-    kept->dirty = false;
     return GM_OK;
 }
 
@@ -255,7 +254,6 @@ static enum gm_status task_load(struct gm_broker *broker, const struct gm_entry_
         GM_TRY(gm_cbor_read_exact(r, "replay lease", task->replay_lease.bytes, GM_ID_BYTES));
     if (task->state >= GM_BROKER_COMMITTED)
         GM_TRY(task_result_read(task, r));
-    task->dirty = false;
     return GM_OK;
 }
 
@@ -268,7 +266,6 @@ static enum gm_status past_load(struct gm_broker *broker, const struct gm_entry_
     GM_TRY(owner_find(broker, key, &job, r->err));
     GM_TRY(gm_broker_past_add(job, key_task(key), &past));
     GM_TRY(blob_read(r, 0, "attestation", &past->attestation));
-    past->dirty = false;
     return GM_OK;
 }
 
@@ -284,15 +281,12 @@ static enum gm_status trusted_load(struct gm_broker *broker, const struct gm_ent
     GM_TRY(u32_read(r, 0, "step", &step));
     memcpy(worker.bytes, key->bytes + GM_ID_BYTES, GM_KEY_SIZE);
     GM_TRY(gm_broker_trusted_add(job, &worker, step, &trusted));
-    trusted->dirty = false;
     return GM_OK;
 }
 
 static enum gm_status lease_head_read(struct gm_broker_lease *lease, struct gm_cbor_reader *r)
 {
     uint64_t value;
-    GM_TRY(exact_read(r, 0, "job", lease->job.bytes, GM_ID_BYTES));
-    GM_TRY(exact_read(r, 1, "key", lease->key.bytes, GM_KEY_SIZE));
     GM_TRY(u64_read(r, 2, "kind", GM_TASK_EVALUATE, &value));
     lease->task.kind = (enum gm_task_kind)value;
     GM_TRY(u32_read(r, 3, "step", &lease->task.step));
@@ -368,11 +362,14 @@ static enum gm_status lease_load(struct gm_broker *broker, const struct gm_entry
 {
     struct gm_broker_lease *lease;
     GM_TRY(key_size_check(key, GM_ID_BYTES, r->err));
-    struct gm_broker_id id = gm_broker_id_of(key->bytes);
-    GM_TRY(gm_broker_lease_add(broker, &id, &lease));
+    struct gm_broker_id id = gm_broker_id_of(key->bytes), job;
+    struct gm_key_public worker;
+    GM_TRY(exact_read(r, 0, "job", job.bytes, GM_ID_BYTES));
+    GM_TRY(exact_read(r, 1, "key", worker.bytes, GM_KEY_SIZE));
+    GM_TRY(gm_broker_lease_add(broker, &id, &worker, &lease));
+    lease->job = job;
     GM_TRY(lease_fields_read(lease, r));
     GM_TRY(lease_owed_read(lease, r));
-    lease->dirty = false;
     return GM_OK;
 }
 
@@ -473,7 +470,6 @@ static enum gm_status worker_load(struct gm_broker *broker, const struct gm_entr
     GM_TRY(escrow_read(&worker->escrow, held, held_count, r));
     GM_TRY(purse_read(worker, r));
     GM_TRY(worker_more_read(worker, r));
-    worker->dirty = false;
     return GM_OK;
 }
 
@@ -492,7 +488,6 @@ static enum gm_status staged_load(struct gm_broker *broker, const struct gm_entr
     if (gm_cbor_map_try_key(r, 1))
         GM_TRY(gm_cbor_read_u64_max(r, "awaited", 1, &awaited));
     staged->held = awaited == 0;
-    staged->dirty = false;
     return GM_OK;
 }
 
@@ -588,6 +583,7 @@ enum gm_status gm_broker_load(struct gm_broker *broker, const struct gm_entry *e
     gm_cbor_reader_init(&r, entry->value, err);
     GM_TRY(gm_cbor_map_begin(&r, "entry", NULL));
     GM_TRY(loads[kind](broker, &entry->key, &r));
+    gm_broker_marks_clear(&broker->marks);
     GM_TRY(gm_cbor_end(&r));
     return gm_cbor_read_done(&r);
 }

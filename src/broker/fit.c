@@ -3,8 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/mem.h"
 #include "base/text.h"
+#include "broker/sites.h"
 #include "broker/table.h"
 #include "broker/terms.h"
 #include "broker/uplink.h"
@@ -19,58 +19,6 @@ bool gm_broker_knows(const struct gm_broker_peer *peer, const struct gm_op_set *
            (job->features[kind] & ~known) == 0;
 }
 
-enum { SITE_WAIT_MS = 30000, SITE_AWAY_WAIT_MS = 5000 };
-
-static bool site_is_late(const struct gm_broker *broker, const struct gm_broker_job *job,
-                         struct gm_task_id task)
-{
-    const bool away = job->away != NULL && job->away[task.index];
-    const uint64_t since_ms = task.level > 0 && job->site_mono_ms > job->step_mono_ms
-                                  ? job->site_mono_ms
-                                  : job->step_mono_ms;
-    if (task.level > 0 && away)
-        return true; /* it has just not come */
-    return broker->event->now.mono_ms - since_ms >= (away ? SITE_AWAY_WAIT_MS : SITE_WAIT_MS);
-}
-
-enum gm_status gm_broker_site_note(const struct gm_broker *broker, struct gm_broker_job *job,
-                                   struct gm_task_id task, const struct gm_key_public *key)
-{
-    const bool away = gm_broker_is_house(broker, key);
-    if (job->recipe.site_count == 0 || task.kind != GM_TASK_GRADIENT)
-        return GM_OK;
-    if (job->away == NULL && away)
-        job->away = gm_mem_new(job->recipe.site_count, sizeof *job->away);
-    if (job->away != NULL)
-        job->away[task.index] = away;
-    job->site_mono_ms = broker->event->now.mono_ms;
-    return job->away == NULL && away ? GM_NO_MEMORY : GM_OK;
-}
-
-bool gm_broker_at_site(const struct gm_broker *broker, const struct gm_broker_job *job,
-                       struct gm_task_id task, const struct gm_broker_parked *request)
-{
-    if (job->recipe.site_count == 0 || task.kind != GM_TASK_GRADIENT)
-        return true;
-    for (uint32_t i = 0; i < request->site_count; i++) {
-        if (gm_hash_equal(&request->sites[i], &job->recipe.sites[task.index]))
-            return true;
-    }
-    return gm_broker_is_house(broker, &request->key) && site_is_late(broker, job, task);
-}
-
-static bool at_any_site(const struct gm_broker *broker, const struct gm_broker_job *job,
-                        enum gm_task_kind kind, const struct gm_broker_parked *request)
-{
-    bool there = job->recipe.site_count == 0;
-    const uint32_t levels = job->recipe.keys != NULL ? 2 : 1;
-    for (uint32_t i = 0; i < levels * job->recipe.site_count && !there; i++) {
-        const struct gm_task_id id = {.kind = kind, .level = i % levels, .index = i / levels};
-        there = gm_broker_at_site(broker, job, id, request);
-    }
-    return there;
-}
-
 enum gm_broker_lack gm_broker_lacks(const struct gm_broker *broker, const struct gm_broker_job *job,
                                     enum gm_task_kind kind, const struct gm_broker_parked *request)
 {
@@ -81,7 +29,7 @@ enum gm_broker_lack gm_broker_lacks(const struct gm_broker *broker, const struct
         gm_broker_id_equal(&slot->failed_job, &job->id))
         return GM_BROKER_LACKS_LUCK;
     const enum gm_profile profile = gm_graph_profile(&job->recipe, kind);
-    if (!at_any_site(broker, job, kind, request))
+    if (gm_broker_is_sites(job, kind) && !gm_broker_at_site(broker, job, request))
         return GM_BROKER_LACKS_DATA;
     if (profile != GM_PROFILE_PRIVATE && (request->profiles >> gm_profile_offer(profile) & 1) == 0)
         return GM_BROKER_LACKS_PROFILE;

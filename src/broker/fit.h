@@ -15,14 +15,6 @@ enum gm_broker_lack {
     GM_BROKER_LACKS_LUCK, /* it has just failed at the job */
     GM_BROKER_LACKS_DATA, /* the job's stays elsewhere */
 };
-/* Whether the slot is where the task's data stays, if it does so anywhere; or the house's, and the
-   site has not come for long: then the house says that it gave nothing, and the job goes on. */
-bool gm_broker_at_site(const struct gm_broker *broker, const struct gm_broker_job *job,
-                       struct gm_task_id task, const struct gm_broker_parked *request);
-/* The shard's result has come, or the house's word in its place. */
-enum gm_status gm_broker_site_note(const struct gm_broker *broker, struct gm_broker_job *job,
-                                   struct gm_task_id task,
-                                   const struct gm_key_public *key) GM_MUST_USE;
 enum gm_broker_lack gm_broker_lacks(const struct gm_broker *broker, const struct gm_broker_job *job,
                                     enum gm_task_kind kind, const struct gm_broker_parked *request);
 /* Whether the program at a slot knows what such tasks need: operations and features. */

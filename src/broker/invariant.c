@@ -222,7 +222,7 @@ static bool has_beginning(const struct gm_broker_job *job)
     if (job->kept_count == 0)
         return job->step == 0;
     const uint32_t first = job->kept[0]->step;
-    for (size_t i = 0; i < job->trusted_count; i++) {
+    for (size_t i = 0; first > 0 && i < job->trusted_count; i++) {
         if (job->trusted[i]->step < first)
             return false;
     }

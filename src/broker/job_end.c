@@ -4,11 +4,12 @@
 #include "broker/budget.h"
 #include "broker/job.h"
 #include "broker/kept_results.h"
+#include "broker/sites.h"
 #include "broker/table.h"
 
 const struct gm_broker_task *gm_broker_job_diverged(const struct gm_broker_job *job)
 {
-    for (size_t i = 0; i < job->task_count; i++) {
+    for (size_t i = 0; (i = gm_broker_sites_skip(job, i)) < job->task_count; i++) {
         const struct gm_broker_task *task = job->tasks[i];
         if (task->diverged && task->state == GM_BROKER_ACCEPTED && task->id.step == job->step)
             return task;

@@ -2,6 +2,7 @@
 
 #include "base/mem.h"
 #include "broker/job.h"
+#include "broker/sites.h"
 #include "core/plan.h"
 #include "job/cost.h"
 #include "trust/tile.h"
@@ -173,6 +174,8 @@ enum gm_status gm_broker_job_open(const struct gm_broker *broker, struct gm_brok
         return status;
     }
     job->loaded = true;
+    if (gm_broker_sites_sort(job) != GM_OK)
+        return gm_error_set(err, GM_NO_MEMORY, "no memory for a job's sites");
     GM_TRY(tasks_fit(job, err));
     GM_TRY(memory_find(job, err));
     return data_check(broker, &job->recipe, err);

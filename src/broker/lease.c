@@ -1,6 +1,7 @@
 #include "broker/lease.h"
 
 #include <assert.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/mem.h"
@@ -128,7 +129,7 @@ static enum gm_status lease_fill(struct gm_broker *broker, const struct gm_broke
 /* Somebody works on the task now. */
 static void task_take(struct gm_broker_task *task, const struct gm_broker_lease *lease)
 {
-    task->dirty = true;
+    gm_broker_mark_set(&task->mark);
     switch (lease->role) {
     case GM_BROKER_RESULT:
         task->state = GM_BROKER_LEASED;
@@ -176,8 +177,7 @@ enum gm_status gm_broker_grant(struct gm_broker *broker, const struct gm_broker_
     if (offer->role == GM_BROKER_RESULT && offer->task->state != GM_BROKER_READY)
         GM_TRY(lease_expire(broker, gm_broker_lease_find(broker, &offer->task->lease)));
     GM_TRY(gm_broker_worker_get(broker, &request->key, &worker));
-    GM_TRY(gm_broker_lease_add(broker, &request->lease, &lease));
-    lease->key = request->key;
+    GM_TRY(gm_broker_lease_add(broker, &request->lease, &request->key, &lease));
     lease->slot = request->slot;
     lease->by_processor = by_processor;
     lease->job = job->id;
@@ -276,7 +276,7 @@ static void lease_over(struct gm_broker *broker, struct gm_broker_lease *lease)
 {
     lease->state = GM_BROKER_LEASE_OVER;
     lease->over_mono_ms = broker->event->now.mono_ms;
-    lease->dirty = true;
+    gm_broker_mark_set(&lease->mark);
 }
 
 enum gm_status gm_broker_lease_end(struct gm_broker *broker, struct gm_broker_lease *lease,
@@ -288,7 +288,7 @@ enum gm_status gm_broker_lease_end(struct gm_broker *broker, struct gm_broker_le
     assert(gm_broker_lease_open(lease));
     if (worker != NULL) {
         worker->dropped++;
-        worker->dirty = true;
+        gm_broker_mark_set(&worker->mark);
     }
     lease_over(broker, lease);
     if (lease->role == GM_BROKER_REDO)
@@ -300,7 +300,7 @@ enum gm_status gm_broker_lease_end(struct gm_broker *broker, struct gm_broker_le
     GM_TRY(gm_broker_out_line(broker->out, GM_LOG_INFO, "job %s: step %u %s %u is ready again: %s",
                               job->recipe.name, task->id.step, gm_task_kind_name(task->id.kind),
                               task->id.index, why));
-    task->dirty = true;
+    gm_broker_mark_set(&task->mark);
     switch (lease->role) {
     case GM_BROKER_REPLAY:
         task->replaying = false;
@@ -342,7 +342,7 @@ enum gm_status gm_broker_lease_judge(struct gm_broker *broker, struct gm_broker_
 {
     lease->verdict = verdict;
     lease->over_mono_ms = broker->event->now.mono_ms;
-    lease->dirty = true;
+    gm_broker_mark_set(&lease->mark);
     return gm_broker_sign_verdict(broker, lease);
 }
 
@@ -368,22 +368,30 @@ static bool lease_used(const struct gm_broker *broker, const struct gm_broker_le
            (gm_broker_replica_open(task) && gm_broker_id_equal(&task->replica_lease, &lease->id));
 }
 
+static int compare_over(const void *a, const void *b)
+{
+    const struct gm_broker_lease *x = *(struct gm_broker_lease *const *)a;
+    const struct gm_broker_lease *y = *(struct gm_broker_lease *const *)b;
+    if (x->over_mono_ms != y->over_mono_ms)
+        return x->over_mono_ms < y->over_mono_ms ? -1 : 1;
+    return memcmp(x->id.bytes, y->id.bytes, GM_ID_BYTES);
+}
+
 static enum gm_status oldest_forget(struct gm_broker *broker)
 {
-    size_t oldest = broker->lease_count;
-    size_t ended = 0;
+    size_t count = 0;
+    struct gm_broker_lease **ended =
+        gm_broker_out_room(broker->out, broker->lease_count * sizeof(struct gm_broker_lease *));
+    if (ended == NULL)
+        return GM_NO_MEMORY;
     for (size_t i = 0; i < broker->lease_count; i++) {
-        const struct gm_broker_lease *lease = broker->leases[i];
-        if (!forgettable(lease) || lease_used(broker, lease))
-            continue;
-        ended++;
-        if (oldest == broker->lease_count ||
-            lease->over_mono_ms < broker->leases[oldest]->over_mono_ms)
-            oldest = i;
+        if (forgettable(broker->leases[i]) && !lease_used(broker, broker->leases[i]))
+            ended[count++] = broker->leases[i];
     }
-    if (ended <= broker->config.leases_kept)
-        return GM_NOT_FOUND;
-    return gm_broker_lease_remove(broker, oldest);
+    qsort(ended, count, sizeof(struct gm_broker_lease *), compare_over);
+    for (size_t i = 0; i + broker->config.leases_kept < count; i++)
+        GM_TRY(gm_broker_lease_remove(broker, ended[i]));
+    return GM_OK;
 }
 
 enum gm_status gm_broker_leases_tick(struct gm_broker *broker)
@@ -394,8 +402,5 @@ enum gm_status gm_broker_leases_tick(struct gm_broker *broker)
         if (gm_broker_lease_open(lease) && gm_broker_lease_left_ms(broker, lease, now) == 0)
             GM_TRY(lease_expire(broker, lease));
     }
-    enum gm_status status = GM_OK;
-    while (broker->lease_count > broker->config.leases_kept && status == GM_OK)
-        status = oldest_forget(broker);
-    return status == GM_NOT_FOUND ? GM_OK : status;
+    return broker->lease_count > broker->config.leases_kept ? oldest_forget(broker) : GM_OK;
 }

@@ -42,6 +42,7 @@ enum gm_status gm_broker_account_add(struct gm_broker *broker, const struct gm_a
     if (account == NULL)
         return GM_NO_MEMORY;
     account->row.account = *name;
+    gm_broker_mark_init(&account->mark, &broker->marks, GM_ENTRY_ACCOUNT, account, NULL);
     *out = account;
     return gm_list_insert((void ***)&broker->accounts, &broker->account_count,
                           &broker->account_capacity, at, account);
@@ -84,7 +85,7 @@ static enum gm_status account_change(struct gm_broker *broker, const struct gm_a
                             "a posting takes more than the account has");
     account->nano += nano;
     account->row.change_nano += nano;
-    account->dirty = true;
+    gm_broker_mark_set(&account->mark);
     return GM_OK;
 }
 
@@ -189,12 +190,14 @@ static enum gm_status accounts_renew(struct gm_broker *broker)
 {
     for (size_t i = broker->account_count; i-- > 0;) {
         struct gm_broker_account *account = broker->accounts[i];
-        account->dirty = account->dirty || account->row.count > 0;
+        if (account->row.count > 0)
+            gm_broker_mark_set(&account->mark);
         account->row = (struct gm_log_row){.account = account->row.account};
         if (account->nano != 0)
             continue;
         GM_TRY(gm_broker_out_drop(broker->out, gm_broker_account_key(&account->row.account)));
         gm_list_remove((void **)broker->accounts, &broker->account_count, i);
+        gm_broker_mark_clear(&account->mark);
         gm_mem_free(account);
     }
     return GM_OK;
@@ -249,6 +252,7 @@ static enum gm_status order_add(struct gm_broker *broker, uint64_t number,
     if (order == NULL)
         return GM_NO_MEMORY;
     order->number = number;
+    gm_broker_mark_init(&order->mark, &broker->marks, GM_ENTRY_ORDER, order, NULL);
     *out = order;
     return gm_list_insert((void ***)&broker->orders, &broker->order_count, &broker->order_capacity,
                           broker->order_count, order);
@@ -272,10 +276,10 @@ enum gm_status gm_broker_order_note(struct gm_broker *broker,
     GM_TRY(gm_broker_ledger_tick(broker)); /* its leaves come before the posting */
     GM_TRY(order_add(broker, broker->book.next, &order));
     order->request = gm_broker_id_of(request);
-    order->dirty = true;
     if (broker->order_count <= ORDERS_MAX)
         return GM_OK;
     GM_TRY(gm_broker_out_drop(broker->out, gm_broker_order_key(broker->orders[0]->number)));
+    gm_broker_mark_clear(&broker->orders[0]->mark);
     gm_mem_free(broker->orders[0]);
     gm_list_remove((void **)broker->orders, &broker->order_count, 0);
     return GM_OK;

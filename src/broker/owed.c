@@ -29,8 +29,9 @@ bool gm_broker_owed_task(const struct gm_broker *broker, const struct gm_hash *t
 
 bool gm_broker_owed_key(const struct gm_broker *broker, const struct gm_key_public *key)
 {
-    for (size_t i = 0; i < broker->lease_count; i++) {
-        if (gm_broker_owed(broker->leases[i]) && gm_key_public_equal(&broker->leases[i]->key, key))
+    const struct gm_broker_leases own = gm_broker_leases_of(broker, key);
+    for (size_t i = 0; i < own.count; i++) {
+        if (gm_broker_owed(own.at[i]))
             return true;
     }
     return false;
@@ -41,7 +42,7 @@ void gm_broker_pay_release(const struct gm_broker *broker, struct gm_broker_work
     if (gm_broker_owed_key(broker, &worker->key))
         return;
     gm_broker_escrow_release(&worker->escrow, broker->event->now.unix_ms);
-    worker->dirty = true;
+    gm_broker_mark_set(&worker->mark);
 }
 
 void gm_broker_pay_tick(struct gm_broker *broker)
@@ -60,7 +61,7 @@ enum gm_status gm_broker_owed_begin(struct gm_broker *broker, const struct gm_br
     if (worker == NULL || worker->banned ||
         (worker->verified_flops == 0 && gm_broker_escrow_held(&worker->escrow) == 0))
         return GM_OK;
-    lease->dirty = true;
+    gm_broker_mark_set(&lease->mark);
     return gm_broker_task_inputs(job, lease->task, &lease->inputs);
 }
 
@@ -69,7 +70,7 @@ void gm_broker_owed_end(struct gm_broker *broker, struct gm_broker_lease *lease)
     gm_broker_text_fini(&lease->inputs);
     lease->counted = false;
     lease->doubted = false;
-    lease->dirty = true;
+    gm_broker_mark_set(&lease->mark);
     broker->out->sweep = true;
 }
 
@@ -128,7 +129,7 @@ static enum gm_status judge(struct gm_broker *broker, struct gm_broker_job *job,
         return settle(broker, job, lease, agrees);
     lease->doubted = true;
     lease->doubt = house->id;
-    lease->dirty = true;
+    gm_broker_mark_set(&lease->mark);
     return GM_OK;
 }
 

@@ -101,6 +101,7 @@ enum gm_status gm_broker_lot_add(struct gm_broker *broker, const struct gm_key_p
     if (lot == NULL)
         return GM_NO_MEMORY;
     *lot = sought;
+    gm_broker_mark_init(&lot->mark, &broker->marks, GM_ENTRY_LOT, lot, NULL);
     *out = lot;
     return gm_list_insert((void ***)&broker->lots, &broker->lot_count, &broker->lot_capacity, at,
                           lot);
@@ -111,6 +112,7 @@ static enum gm_status lot_remove(struct gm_broker *broker, size_t at)
     struct gm_broker_lot *lot = broker->lots[at];
     GM_TRY(gm_broker_out_drop(broker->out, gm_broker_lot_key(lot)));
     gm_list_remove((void **)broker->lots, &broker->lot_count, at);
+    gm_broker_mark_clear(&lot->mark);
     gm_mem_free(lot);
     return GM_OK;
 }
@@ -136,7 +138,7 @@ static enum gm_status lot_fill(struct gm_broker *broker, const struct gm_broker_
         return status;
     lot->owner = job->owner;
     lot->nano += nano;
-    lot->dirty = true;
+    gm_broker_mark_set(&lot->mark);
     return GM_OK;
 }
 
@@ -160,7 +162,7 @@ enum gm_status gm_broker_earn(struct gm_broker *broker, struct gm_broker_job *jo
         gm_broker_value_nano(posting.flops, posting.price, &worker->purse.pay_rest);
     worker->purse.paid_flops += posting.flops;
     broker->market.epoch.delivered += posting.flops;
-    worker->dirty = true;
+    gm_broker_mark_set(&worker->mark);
     if (nano == 0)
         return GM_OK;
     memcpy(posting.job, job->id.bytes, GM_ID_BYTES);
@@ -199,7 +201,7 @@ static enum gm_status lots_take(struct gm_broker *broker, struct gm_broker_worke
         struct gm_broker_lot *lot = broker->lots[at];
         const uint64_t taken = lot->nano < nano - done ? lot->nano : nano - done;
         lot->nano -= taken;
-        lot->dirty = true;
+        gm_broker_mark_set(&lot->mark);
         done += taken;
         const uint64_t due = done - (uint64_t)((wide)done * fee / nano);
         gm_broker_payout_add(worker, lot->day, due - paid);
@@ -235,7 +237,7 @@ enum gm_status gm_broker_purse_release(struct gm_broker *broker, struct gm_broke
         return GM_OK;
     const uint64_t before = purse->escrow.released;
     gm_broker_escrow_release(&purse->escrow, broker->event->now.unix_ms);
-    worker->dirty = true;
+    gm_broker_mark_set(&worker->mark);
     const uint64_t due = purse->escrow.released - before;
     if (due == 0)
         return GM_OK;
@@ -278,7 +280,7 @@ enum gm_status gm_broker_forfeit(struct gm_broker *broker, struct gm_broker_work
 {
     size_t at;
     gm_broker_escrow_void(&worker->purse.escrow);
-    worker->dirty = true;
+    gm_broker_mark_set(&worker->mark);
     while (lot_first(broker, &worker->key, &at)) {
         GM_TRY(lot_return(broker, broker->lots[at]));
         GM_TRY(lot_remove(broker, at));

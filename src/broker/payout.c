@@ -42,7 +42,7 @@ static void payouts_forget(const struct gm_broker *broker, struct gm_broker_work
     while (worker->payout_count > 1 && worker->payouts[0].due_nano == 0 &&
            worker->payouts[1].from_day <= since) {
         worker->payout_count--;
-        worker->dirty = true;
+        gm_broker_mark_set(&worker->mark);
         memmove(worker->payouts, worker->payouts + 1,
                 worker->payout_count * sizeof *worker->payouts);
     }
@@ -80,7 +80,7 @@ static enum gm_status payout_add(struct gm_broker *broker, struct gm_broker_work
                                             .due_nano = first ? earned_before(broker, worker) : 0};
         memcpy(payout->address, said->address, sizeof payout->address);
     }
-    worker->dirty = true;
+    gm_broker_mark_set(&worker->mark);
     gm_buf_init(&leaf, GM_LEAF_BYTES_MAX);
     gm_leaf_put_payout(&leaf, ask->token);
     enum gm_status status = leaf.status;
@@ -177,7 +177,7 @@ static enum gm_status worker_settle(struct gm_broker *broker, struct gm_broker_w
                               gm_account_of_chain(purse, payout->address),
                               payout->due_nano < left ? payout->due_nano : left, &none));
         payout->due_nano = 0;
-        worker->dirty = true;
+        gm_broker_mark_set(&worker->mark);
     }
     payouts_forget(broker, worker);
     return GM_OK;

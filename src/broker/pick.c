@@ -4,6 +4,7 @@
 #include "broker/lease.h"
 #include "broker/owed.h"
 #include "broker/pay.h"
+#include "broker/sites.h"
 #include "broker/table.h"
 #include "broker/terms.h"
 #include "broker/trust.h"
@@ -114,9 +115,10 @@ bool gm_broker_made_state(const struct gm_broker_job *job, const struct gm_key_p
 /* The slot that made the state has just ended a lease, and so is about to ask for the next. */
 static bool maker_returns(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
+    const struct gm_broker_leases own = gm_broker_leases_of(broker, &job->maker.key);
     bool returns = false;
-    for (size_t i = 0; i < broker->lease_count; i++) {
-        const struct gm_broker_lease *lease = broker->leases[i];
+    for (size_t i = 0; i < own.count; i++) {
+        const struct gm_broker_lease *lease = own.at[i];
         if (!gm_broker_made_state(job, &lease->key, lease->slot))
             continue;
         if (gm_broker_lease_open(lease))
@@ -189,6 +191,25 @@ static bool for_other_cores(const struct gm_broker *broker, const struct gm_brok
 
 /* The job's first task of this urgency that fits the slot; one for other tensor cores only where
    there is no better. */
+static struct gm_broker_task *first_due(const struct gm_broker *broker,
+                                        const struct gm_broker_job *job, enum urgency urgency,
+                                        const struct gm_broker_parked *request)
+{
+    struct gm_broker_task *found = NULL;
+    if (urgency >= REPLICA && job->recipe.site_count > 0) /* these are about gradients */
+        return urgency == GRADIENT ? gm_broker_site_pick(broker, job, request) : NULL;
+    for (size_t i = 0; (i = gm_broker_sites_skip(job, i)) < job->task_count; i++) {
+        struct gm_broker_task *task = job->tasks[i];
+        if (!task_due(broker, job, task, urgency, request) ||
+            !task_fits(broker, job, task->id.kind, request))
+            continue;
+        if (!for_other_cores(broker, job, task, request))
+            return task;
+        found = found == NULL ? task : found;
+    }
+    return found;
+}
+
 static struct gm_broker_task *job_pick(const struct gm_broker *broker,
                                        const struct gm_broker_job *job, enum urgency urgency,
                                        const struct gm_broker_parked *request)
@@ -197,22 +218,12 @@ static struct gm_broker_task *job_pick(const struct gm_broker *broker,
     if ((urgency == REPLICA || urgency == GRADIENT) &&
         !task_fits(broker, job, GM_TASK_GRADIENT, request))
         return NULL;
-    /* The job ends there, once no result is in doubt. */
-    if (urgency != REPLAY && urgency != REPLICA && gm_broker_job_diverged(job) != NULL)
+    struct gm_broker_task *found = first_due(broker, job, urgency, request);
+    /* The job ends where it diverged, once no result is in doubt. */
+    if (found == NULL ||
+        (urgency != REPLAY && urgency != REPLICA && gm_broker_job_diverged(job) != NULL))
         return NULL;
-    struct gm_broker_task *found = NULL;
-    for (size_t i = 0; i < job->task_count; i++) {
-        struct gm_broker_task *task = job->tasks[i];
-        if (!task_due(broker, job, task, urgency, request) ||
-            !gm_broker_at_site(broker, job, task->id, request) ||
-            !task_fits(broker, job, task->id.kind, request))
-            continue;
-        const bool other = for_other_cores(broker, job, task, request);
-        found = found == NULL || !other ? task : found;
-        if (!other)
-            break;
-    }
-    return found != NULL && is_affordable(broker, job, found, urgency, request) ? found : NULL;
+    return is_affordable(broker, job, found, urgency, request) ? found : NULL;
 }
 
 /* The house does it once more for the comparison alone: not where its own result of the task may

@@ -11,6 +11,7 @@
 #include "broker/owed.h"
 #include "broker/pay.h"
 #include "broker/result.h"
+#include "broker/sites.h"
 #include "broker/table.h"
 #include "broker/trust.h"
 
@@ -71,7 +72,7 @@ static enum gm_status trust_note(struct gm_broker *broker, struct gm_broker_job 
         return gm_broker_trusted_add(job, &task->key, task->id.step, &trusted);
     if (task->id.step < trusted->step) {
         trusted->step = task->id.step;
-        trusted->dirty = true;
+        gm_broker_mark_set(&trusted->mark);
     }
     return GM_OK;
 }
@@ -117,7 +118,7 @@ static enum gm_status accepted_note(struct gm_broker *broker, struct gm_broker_j
                           broker->event->now.unix_ms);
     worker->accepted++;
     broker->counts.work_flops += gm_broker_task_flops(job, task->id);
-    worker->dirty = true;
+    gm_broker_mark_set(&worker->mark);
     if (worker->banned) /* since a replay confirmed this one */
         gm_broker_escrow_void(&worker->escrow);
     else
@@ -139,12 +140,13 @@ static enum gm_status accept(struct gm_broker *broker, struct gm_broker_job *job
 {
     struct gm_broker_lease *lease = gm_broker_lease_find(broker, &task->lease);
     task->state = GM_BROKER_ACCEPTED;
-    task->dirty = true;
+    gm_broker_mark_set(&task->mark);
     job->touched = true;
     job->dirty = true;
     if (lease != NULL)
         GM_TRY(gm_broker_lease_judge(broker, lease, GM_VERDICT_ACCEPTED));
-    left_note(broker, task, lease);
+    if (!gm_broker_is_sites(job, task->id.kind))
+        left_note(broker, task, lease);
     GM_TRY(trust_note(broker, job, task));
     GM_TRY(accepted_note(broker, job, task));
     GM_TRY(accepted_pay(broker, job, task, lease));
@@ -189,7 +191,7 @@ enum gm_status gm_broker_confirm(struct gm_broker *broker, struct gm_broker_job 
     gm_broker_trust_add(worker, gm_broker_task_flops(job, task->id));
     task->replay = GM_BROKER_CONFIRMED;
     task->replaying = false;
-    task->dirty = true;
+    gm_broker_mark_set(&task->mark);
     job->touched = true;
     if (task->state == GM_BROKER_UPLOADED)
         return gm_broker_consider(broker, job, task);

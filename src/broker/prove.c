@@ -153,8 +153,7 @@ enum gm_status gm_broker_prove_grant(struct gm_broker *broker, const struct gm_b
     struct gm_broker_lease *lease;
     const struct gm_broker_time *now = &broker->event->now;
     uint64_t length_ms = ask->seconds * 8000;
-    GM_TRY(gm_broker_lease_add(broker, id, &lease));
-    lease->key = broker->event->peer;
+    GM_TRY(gm_broker_lease_add(broker, id, &broker->event->peer, &lease));
     lease->slot = slot;
     lease->role = GM_BROKER_PROOF;
     lease->state = GM_BROKER_LEASE_LIVE;
@@ -238,7 +237,7 @@ static enum gm_status commit(struct gm_broker *broker, struct gm_broker_lease *l
     lease->state = GM_BROKER_LEASE_COMMITTED;
     lease->length_ms = 2 * elapsed + broker->config.upload_ms;
     lease->upload_mono_ms = now;
-    lease->dirty = true;
+    gm_broker_mark_set(&lease->mark);
     GM_TRY(gm_broker_sign_receipt(broker, lease));
     GM_TRY(challenge(broker, lease, work));
     return gm_broker_receipt_reply(broker, lease);
@@ -297,7 +296,7 @@ enum gm_status gm_broker_prove_recall(struct gm_broker *broker, const struct gm_
         return gm_broker_ok(broker);
     lease->recall_ms = broker->event->now.mono_ms - lease->upload_mono_ms + 1;
     memcpy(lease->recall.bytes, recall->hash, GM_ROOT_BYTES);
-    lease->dirty = true;
+    gm_broker_mark_set(&lease->mark);
     return gm_broker_ok(broker);
 }
 
@@ -310,7 +309,7 @@ enum gm_status gm_broker_prove_uploaded(struct gm_broker *broker, struct gm_brok
     lease->state = GM_BROKER_LEASE_DONE;
     lease->verdict = GM_VERDICT_PENDING;
     lease->audit = GM_BROKER_AUDIT_ANSWERED;
-    lease->dirty = true;
+    gm_broker_mark_set(&lease->mark);
     broker->checks_wanted = true;
     return gm_broker_verdict_reply(broker, lease);
 }
@@ -322,7 +321,7 @@ static enum gm_status void_end(struct gm_broker *broker, struct gm_broker_lease 
 {
     char hex[GM_KEY_HEX_SIZE];
     lease->audit = audit;
-    lease->dirty = true;
+    gm_broker_mark_set(&lease->mark);
     GM_TRY(gm_broker_out_line(broker->out, GM_LOG_INFO, "key %s proved nothing: %s",
                               gm_key_public_hex(hex, &lease->key), why));
     if (lease->attestation.size_bytes != 0)
@@ -357,7 +356,7 @@ static enum gm_status rate_note(struct gm_broker *broker, const struct gm_broker
     GM_TRY(gm_alarm_capacity(broker, &lease->key, place->flops_per_s, proven->flops_per_s));
     place->flops_per_s = proven->flops_per_s;
     place->unix_ms = broker->event->now.unix_ms;
-    worker->dirty = true;
+    gm_broker_mark_set(&worker->mark);
     return proven_tell(broker, lease, proven->flops_per_s, "operations a second");
 }
 
@@ -371,7 +370,7 @@ static enum gm_status memory_note(struct gm_broker *broker, const struct gm_brok
     if (found == NULL || !gm_capacity_memory_counts(proven->flops_per_s, found->flops_per_s))
         return proven_tell(broker, lease, 0, "bytes: the chain was too slow for its device");
     gm_broker_proven_place(worker, lease->device)->memory_bytes = proven->memory_bytes;
-    worker->dirty = true;
+    gm_broker_mark_set(&worker->mark);
     return proven_tell(broker, lease, proven->memory_bytes, "bytes that it held");
 }
 

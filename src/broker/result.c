@@ -7,12 +7,12 @@
 #include "broker/alarm.h"
 #include "broker/audit.h"
 #include "broker/compare.h"
-#include "broker/fit.h"
 #include "broker/job.h"
 #include "broker/lease.h"
 #include "broker/owed.h"
 #include "broker/prove.h"
 #include "broker/reply.h"
+#include "broker/sites.h"
 #include "broker/table.h"
 #include "broker/tokens.h"
 #include "broker/trust.h"
@@ -35,7 +35,7 @@ static enum gm_status rate_note(struct gm_broker *broker, const struct gm_broker
         rate = 1;
     uint64_t *shown = gm_broker_shown(worker, lease->slot, profile);
     *shown = *shown == 0 ? rate : *shown / 4 * 3 + rate / 4 + 1;
-    worker->dirty = true;
+    gm_broker_mark_set(&worker->mark);
     return GM_OK;
 }
 
@@ -48,7 +48,7 @@ static void time_extend(const struct gm_broker *broker, struct gm_broker_lease *
     if (until > lease->length_ms)
         lease->length_ms = until;
     lease->upload_mono_ms = broker->event->now.mono_ms;
-    lease->dirty = true;
+    gm_broker_mark_set(&lease->mark);
 }
 
 /* The first result of a task. */
@@ -227,9 +227,9 @@ enum gm_status gm_broker_uploaded(struct gm_broker *broker, const struct gm_msg_
     gm_broker_uplink_note(broker, job, lease, true);
     lease->state = GM_BROKER_LEASE_DONE;
     lease->verdict = GM_VERDICT_PENDING;
-    lease->dirty = true;
+    gm_broker_mark_set(&lease->mark);
     task->state = GM_BROKER_UPLOADED;
-    task->dirty = true;
+    gm_broker_mark_set(&task->mark);
     if (lease->audit == GM_BROKER_AUDIT_ASKED) {
         GM_TRY(gm_broker_sign_answered(broker, lease));
         lease->audit = GM_BROKER_AUDIT_ANSWERED;

@@ -1,12 +1,14 @@
 /* What the broker holds. Internal to this folder.
 
-   Each object that is stored has a `dirty` bit; the end of a step writes those, once each
-   (flush.c). Times called mono_ms are of this process only and are rebuilt at load. */
+   Each object that is stored has a mark (mark.h), or a `dirty` bit where there are few; the end of
+   a step writes those that are set, once each (flush.c). Times called mono_ms are of this process
+   only and are rebuilt at load. */
 #ifndef GM_BROKER_STATE_H
 #define GM_BROKER_STATE_H
 
 #include "broker/broker.h"
 #include "broker/drift.h"
+#include "broker/mark.h"
 #include "job/graph.h"
 #include "log/leaf.h"
 #include "proof/capacity.h"
@@ -51,7 +53,7 @@ struct gm_broker_task {
     enum gm_broker_replay replay;
     bool diverged;
     bool replaying;
-    bool dirty;
+    struct gm_broker_mark mark;
     struct gm_broker_id lease;        /* LEASED and later: whose result it is */
     struct gm_broker_id replay_lease; /* while replaying */
     bool doubted;                     /* the last replay would accuse somebody... */
@@ -75,7 +77,7 @@ struct gm_broker_drawn {
 /* A state that is kept: the initial one, the running one, checkpoints, what replays need. */
 struct gm_broker_kept {
     uint32_t step;
-    bool dirty;
+    struct gm_broker_mark mark;
     struct gm_broker_drawn drawn; /* the tally's when it was added */
     uint64_t spent_nano;          /* the budget's */
     uint32_t root_count;          /* the recipe's state_count */
@@ -90,7 +92,7 @@ struct gm_broker_text {
 /* A result of a step whose state is kept, for the buyer to redo. */
 struct gm_broker_past {
     struct gm_task_id id;
-    bool dirty;
+    struct gm_broker_mark mark;
     struct gm_broker_text attestation;
 };
 
@@ -121,7 +123,7 @@ enum { GM_BROKER_BUDGET_COUNT = 9 }; /* numbers after `priced`, stored in this o
 struct gm_broker_trusted {
     struct gm_key_public key;
     uint32_t step; /* the first that used a result of the key which no replay confirmed or awaits */
-    bool dirty;
+    struct gm_broker_mark mark;
 };
 
 struct gm_broker_job {
@@ -136,10 +138,11 @@ struct gm_broker_job {
     uint64_t work; /* flops handed out, for fairness */
     struct gm_broker_tally tally;
     struct gm_broker_budget budget;
-    struct gm_buf curve;          /* losses (curve.h)... */
-    uint32_t curve_fresh;         /* ...of which blocks from here on are not stored yet */
-    struct gm_broker_text payees; /* keys that are paid for work that nobody checks */
-    char text[GM_WIRE_TEXT_MAX];  /* why it ended */
+    struct gm_buf curve;           /* losses (curve.h)... */
+    uint32_t curve_fresh;          /* ...of which blocks from here on are not stored yet */
+    struct gm_broker_text payees;  /* keys that are paid for work that nobody checks */
+    char text[GM_WIRE_TEXT_MAX];   /* why it ended */
+    struct gm_broker_marks *marks; /* the broker's */
     bool dirty;
     bool touched; /* look whether it ended or moved at the end of this step */
     bool news;    /* a gradient is ready, or to be done twice, since workers who wait were asked */
@@ -174,9 +177,11 @@ struct gm_broker_job {
     } maker;
 
     uint64_t ended_mono_ms;
-    uint64_t step_mono_ms; /* when the running step began */
-    uint64_t site_mono_ms; /* under private/1: when a site has come last, or was given up */
+    uint64_t step_mono_ms;  /* when the running step began */
+    uint64_t site_mono_ms;  /* under private/1: when a site has come last, or was given up */
+    struct gm_hash **sites; /* the recipe's, sorted */
     bool *away; /* by shard, under private/1: the last time its site did not come; NULL: all did */
+    uint32_t away_count;
     uint64_t tokens_per_s;
     struct gm_drift usual_loss, usual_shard;
     uint32_t stalled_step;          /* + 1: people were told that this one does not end */
@@ -221,7 +226,7 @@ struct gm_broker_lease {
     enum gm_broker_lease_state state;
     uint64_t verdict; /* enum gm_verdict_state; 0: none yet */
     enum gm_broker_role role;
-    bool dirty;
+    struct gm_broker_mark mark;
     uint8_t nonce[32];
     struct gm_hash task_name;
     struct gm_hash inputs_root;
@@ -289,21 +294,21 @@ struct gm_broker_lot {
     struct gm_broker_id job;
     struct gm_key_public owner; /* who gets it back if the key has lied, when the job is over */
     uint64_t nano;
-    bool dirty;
+    struct gm_broker_mark mark;
 };
 
 /* An account of the ledger (ledger.h). */
 struct gm_broker_account {
     struct gm_log_row row; /* its name, and what the running day has done to it */
     int64_t nano;
-    bool dirty;
+    struct gm_broker_mark mark;
 };
 
 /* A request that moved credits, so that it moves none when it is repeated. */
 struct gm_broker_order {
     uint64_t number; /* of its posting */
     struct gm_broker_id request;
-    bool dirty;
+    struct gm_broker_mark mark;
 };
 
 /* What the ledger knows besides its accounts. */
@@ -356,7 +361,7 @@ struct gm_broker_debt {
     struct gm_broker_id job;
     struct gm_key_public owner;
     uint64_t nano;
-    bool dirty;
+    struct gm_broker_mark mark;
 };
 
 /* What is known of a worker's key for good. Who it is, and so what it is trusted with, is the
@@ -383,7 +388,7 @@ struct gm_broker_worker {
     bool banned;
     uint64_t banned_unix_ms;
     char why[GM_WIRE_TEXT_MAX];
-    bool dirty;
+    struct gm_broker_mark mark;
 };
 
 enum { GM_BROKER_DEVICE_NAME_SIZE = 64 };
@@ -439,7 +444,7 @@ struct gm_broker_staged {
     uint64_t size_bytes;
     bool held; /* the key has brought all of it; else it may not name it yet */
     uint64_t since_mono_ms;
-    bool dirty;
+    struct gm_broker_mark mark;
 };
 
 /* Another broker's of this market (desks.h). */
@@ -520,7 +525,8 @@ struct gm_broker {
     struct gm_broker_job **jobs; /* by number */
     size_t job_count, job_capacity;
     struct gm_broker_lease **leases; /* sorted by id */
-    size_t lease_count, lease_capacity;
+    struct gm_broker_lease **by_key; /* the same, sorted by key, id */
+    size_t lease_count, lease_capacity, by_key_capacity;
     struct gm_broker_worker **workers; /* sorted by key */
     size_t worker_count, worker_capacity;
     struct gm_broker_staged **staged; /* sorted by key, root */
@@ -561,6 +567,7 @@ struct gm_broker {
     /* Of the step that runs. */
     const struct gm_broker_event *event;
     struct gm_broker_out *out;
+    struct gm_broker_marks marks;
     uint64_t drawn; /* values taken from the event's randomness */
 };
 

@@ -45,7 +45,7 @@ enum gm_status gm_broker_stage(struct gm_broker *broker)
     if (staged->size_bytes != event->size_bytes || (event->held && !staged->held)) {
         staged->held = event->held;
         staged->size_bytes = event->size_bytes;
-        staged->dirty = true;
+        gm_broker_mark_set(&staged->mark);
     }
     staged->since_mono_ms = event->now.mono_ms;
     return gm_broker_ok(broker);

@@ -62,20 +62,62 @@ struct gm_broker_lease *gm_broker_lease_find(const struct gm_broker *broker,
     return found ? broker->leases[at] : NULL;
 }
 
-enum gm_status gm_broker_lease_add(struct gm_broker *broker, const struct gm_broker_id *id,
-                                   struct gm_broker_lease **out)
+/* Finds the first of a key's leases, or the place behind them. */
+static int compare_first(const void *key, const void *element)
+{
+    const struct gm_broker_lease *lease = element;
+    return memcmp(key, lease->key.bytes, GM_KEY_SIZE) <= 0 ? -1 : 1;
+}
+
+static int compare_behind(const void *key, const void *element)
+{
+    const struct gm_broker_lease *lease = element;
+    return memcmp(key, lease->key.bytes, GM_KEY_SIZE) < 0 ? -1 : 1;
+}
+
+struct gm_broker_leases gm_broker_leases_of(const struct gm_broker *broker,
+                                            const struct gm_key_public *key)
 {
     int found;
-    size_t at = gm_list_find((void *const *)broker->leases, broker->lease_count, id->bytes,
-                             compare_lease, &found);
+    void *const *all = (void *const *)broker->by_key;
+    const size_t first = gm_list_find(all, broker->lease_count, key, compare_first, &found);
+    const size_t behind = gm_list_find(all, broker->lease_count, key, compare_behind, &found);
+    return (struct gm_broker_leases){first < behind ? broker->by_key + first : NULL,
+                                     behind - first};
+}
+
+static int compare_by_key(const void *key, const void *element)
+{
+    const struct gm_broker_lease *a = key, *b = element;
+    const int order = memcmp(a->key.bytes, b->key.bytes, GM_KEY_SIZE);
+    return order != 0 ? order : compare_lease(a->id.bytes, b);
+}
+
+static size_t place_by_key(const struct gm_broker *broker, const struct gm_broker_lease *lease)
+{
+    int found;
+    return gm_list_find((void *const *)broker->by_key, broker->lease_count, lease, compare_by_key,
+                        &found);
+}
+
+enum gm_status gm_broker_lease_add(struct gm_broker *broker, const struct gm_broker_id *id,
+                                   const struct gm_key_public *key, struct gm_broker_lease **out)
+{
+    int found;
+    size_t count = broker->lease_count;
+    size_t at =
+        gm_list_find((void *const *)broker->leases, count, id->bytes, compare_lease, &found);
     if (found)
         return GM_EXISTS;
     struct gm_broker_lease *lease = gm_mem_new(1, sizeof *lease);
     if (lease == NULL)
         return GM_NO_MEMORY;
     lease->id = *id;
-    lease->dirty = true;
+    lease->key = *key;
+    gm_broker_mark_init(&lease->mark, &broker->marks, GM_ENTRY_LEASE, lease, NULL);
     *out = lease;
+    GM_TRY(gm_list_insert((void ***)&broker->by_key, &count, &broker->by_key_capacity,
+                          place_by_key(broker, lease), lease));
     return gm_list_insert((void ***)&broker->leases, &broker->lease_count, &broker->lease_capacity,
                           at, lease);
 }
@@ -94,11 +136,16 @@ void gm_broker_lease_free(struct gm_broker_lease *lease)
     gm_mem_free(lease);
 }
 
-enum gm_status gm_broker_lease_remove(struct gm_broker *broker, size_t at)
+enum gm_status gm_broker_lease_remove(struct gm_broker *broker, struct gm_broker_lease *lease)
 {
-    struct gm_broker_lease *lease = broker->leases[at];
+    int found;
+    size_t count = broker->lease_count;
+    const size_t at =
+        gm_list_find((void *const *)broker->leases, count, lease->id.bytes, compare_lease, &found);
     GM_TRY(gm_broker_out_drop(broker->out, gm_broker_lease_key(&lease->id)));
+    gm_list_remove((void **)broker->by_key, &count, place_by_key(broker, lease));
     gm_list_remove((void **)broker->leases, &broker->lease_count, at);
+    gm_broker_mark_clear(&lease->mark);
     gm_broker_lease_free(lease);
     return GM_OK;
 }
@@ -133,7 +180,7 @@ enum gm_status gm_broker_worker_get(struct gm_broker *broker, const struct gm_ke
     if (worker == NULL)
         return GM_NO_MEMORY;
     worker->key = *key;
-    worker->dirty = true;
+    gm_broker_mark_init(&worker->mark, &broker->marks, GM_ENTRY_KEY, worker, NULL);
     *out = worker;
     return gm_list_insert((void ***)&broker->workers, &broker->worker_count,
                           &broker->worker_capacity, at, worker);
@@ -218,7 +265,7 @@ enum gm_status gm_broker_staged_add(struct gm_broker *broker, const struct gm_ke
         return GM_NO_MEMORY;
     staged->key = *key;
     staged->root = *root;
-    staged->dirty = true;
+    gm_broker_mark_init(&staged->mark, &broker->marks, GM_ENTRY_STAGE, staged, NULL);
     *out = staged;
     return gm_list_insert((void ***)&broker->staged, &broker->staged_count,
                           &broker->staged_capacity, at, staged);
@@ -229,6 +276,7 @@ enum gm_status gm_broker_staged_remove(struct gm_broker *broker, size_t at)
     struct gm_broker_staged *staged = broker->staged[at];
     GM_TRY(gm_broker_out_drop(broker->out, gm_broker_staged_key(staged)));
     gm_list_remove((void **)broker->staged, &broker->staged_count, at);
+    gm_broker_mark_clear(&staged->mark);
     gm_mem_free(staged);
     broker->out->sweep = true;
     return GM_OK;

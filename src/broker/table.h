@@ -23,6 +23,8 @@ enum gm_status gm_broker_job_remove(struct gm_broker *broker,
 void gm_broker_job_free(struct gm_broker_job *job);
 
 struct gm_broker_task *gm_broker_task_find(const struct gm_broker_job *job, struct gm_task_id id);
+/* Where it stands among the job's tasks, or would. */
+size_t gm_broker_task_place(const struct gm_broker_job *job, struct gm_task_id id);
 /* READY. */
 enum gm_status gm_broker_task_add(struct gm_broker_job *job, struct gm_task_id id,
                                   struct gm_broker_task **out) GM_MUST_USE;
@@ -53,9 +55,18 @@ enum gm_status gm_broker_trusted_remove(struct gm_broker *broker, struct gm_brok
 
 struct gm_broker_lease *gm_broker_lease_find(const struct gm_broker *broker,
                                              const struct gm_broker_id *id);
+/* Good until a lease is added or removed. */
+struct gm_broker_leases {
+    struct gm_broker_lease *const *at;
+    size_t count;
+};
+struct gm_broker_leases gm_broker_leases_of(const struct gm_broker *broker,
+                                            const struct gm_key_public *key);
 enum gm_status gm_broker_lease_add(struct gm_broker *broker, const struct gm_broker_id *id,
+                                   const struct gm_key_public *key,
                                    struct gm_broker_lease **out) GM_MUST_USE;
-enum gm_status gm_broker_lease_remove(struct gm_broker *broker, size_t at) GM_MUST_USE;
+enum gm_status gm_broker_lease_remove(struct gm_broker *broker,
+                                      struct gm_broker_lease *lease) GM_MUST_USE;
 void gm_broker_lease_free(struct gm_broker_lease *lease);
 
 struct gm_broker_worker *gm_broker_worker_find(const struct gm_broker *broker,

@@ -44,6 +44,7 @@ enum gm_status gm_broker_job_add(struct gm_broker *broker, uint64_t number,
     if (job == NULL)
         return GM_NO_MEMORY;
     job->number = number;
+    job->marks = &broker->marks;
     job->curve_fresh = UINT32_MAX;
     job->dirty = true;
     *out = job;
@@ -81,6 +82,7 @@ void gm_broker_job_free(struct gm_broker_job *job)
     gm_mem_free(job->tasks);
     gm_mem_free(job->kept);
     gm_mem_free(job->trusted);
+    gm_mem_free(job->sites);
     gm_mem_free(job->away);
     if (job->loaded) {
         gm_recipe_programs_fini(&job->programs);
@@ -148,6 +150,12 @@ struct gm_broker_task *gm_broker_task_find(const struct gm_broker_job *job, stru
     return found ? job->tasks[at] : NULL;
 }
 
+size_t gm_broker_task_place(const struct gm_broker_job *job, struct gm_task_id id)
+{
+    int found;
+    return gm_list_find((void *const *)job->tasks, job->task_count, &id, compare_task, &found);
+}
+
 enum gm_status gm_broker_task_add(struct gm_broker_job *job, struct gm_task_id id,
                                   struct gm_broker_task **out)
 {
@@ -160,7 +168,7 @@ enum gm_status gm_broker_task_add(struct gm_broker_job *job, struct gm_task_id i
         return GM_NO_MEMORY;
     task->id = id;
     task->state = GM_BROKER_READY;
-    task->dirty = gm_broker_task_stored(task);
+    gm_broker_mark_init(&task->mark, job->marks, GM_ENTRY_TASK, task, job);
     job->news = job->news || id.kind == GM_TASK_GRADIENT;
     *out = task;
     return gm_list_insert((void ***)&job->tasks, &job->task_count, &job->task_capacity, at, task);
@@ -174,13 +182,11 @@ bool gm_broker_task_stored(const struct gm_broker_task *task)
 enum gm_status gm_broker_task_remove(struct gm_broker *broker, struct gm_broker_job *job,
                                      struct gm_broker_task *task)
 {
-    int found;
     const struct gm_entry_key key = gm_broker_task_key(&job->id, task->id);
     GM_TRY(gm_broker_hold(broker->out, &key, gm_broker_parting_broken(broker, task)));
     GM_TRY(gm_broker_out_drop(broker->out, key));
-    size_t at =
-        gm_list_find((void *const *)job->tasks, job->task_count, &task->id, compare_task, &found);
-    gm_list_remove((void **)job->tasks, &job->task_count, at);
+    gm_list_remove((void **)job->tasks, &job->task_count, gm_broker_task_place(job, task->id));
+    gm_broker_mark_clear(&task->mark);
     task_free(task);
     broker->out->sweep = true;
     return GM_OK;
@@ -204,7 +210,7 @@ enum gm_status gm_broker_past_add(struct gm_broker_job *job, struct gm_task_id i
     if (past == NULL)
         return GM_NO_MEMORY;
     past->id = id;
-    past->dirty = true;
+    gm_broker_mark_init(&past->mark, job->marks, GM_ENTRY_PAST, past, job);
     *out = past;
     return gm_list_insert((void ***)&job->past, &job->past_count, &job->past_capacity, at, past);
 }
@@ -214,6 +220,7 @@ enum gm_status gm_broker_past_remove(struct gm_broker *broker, struct gm_broker_
     struct gm_broker_past *past = job->past[at];
     GM_TRY(gm_broker_out_drop(broker->out, gm_broker_past_key(&job->id, past->id)));
     gm_list_remove((void **)job->past, &job->past_count, at);
+    gm_broker_mark_clear(&past->mark);
     past_free(past);
     return GM_OK;
 }
@@ -257,7 +264,7 @@ enum gm_status gm_broker_kept_add(struct gm_broker_job *job, uint32_t step,
     kept->step = step;
     kept->drawn = job->tally.drawn;
     kept->spent_nano = job->budget.spent_nano;
-    kept->dirty = true;
+    gm_broker_mark_init(&kept->mark, job->marks, GM_ENTRY_STATE, kept, job);
     return gm_list_insert((void ***)&job->kept, &job->kept_count, &job->kept_capacity, at, kept);
 }
 
@@ -266,6 +273,7 @@ enum gm_status gm_broker_kept_remove(struct gm_broker *broker, struct gm_broker_
     struct gm_broker_kept *kept = job->kept[at];
     GM_TRY(gm_broker_out_drop(broker->out, gm_broker_kept_key(&job->id, kept->step)));
     gm_list_remove((void **)job->kept, &job->kept_count, at);
+    gm_broker_mark_clear(&kept->mark);
     gm_mem_free(kept->roots);
     gm_mem_free(kept);
     broker->out->sweep = true;
@@ -301,7 +309,7 @@ enum gm_status gm_broker_trusted_add(struct gm_broker_job *job, const struct gm_
         return GM_NO_MEMORY;
     trusted->key = *key;
     trusted->step = step;
-    trusted->dirty = true;
+    gm_broker_mark_init(&trusted->mark, job->marks, GM_ENTRY_TRUSTED, trusted, job);
     *out = trusted;
     return gm_list_insert((void ***)&job->trusted, &job->trusted_count, &job->trusted_capacity, at,
                           trusted);
@@ -313,6 +321,7 @@ enum gm_status gm_broker_trusted_remove(struct gm_broker *broker, struct gm_brok
     struct gm_broker_trusted *trusted = job->trusted[at];
     GM_TRY(gm_broker_out_drop(broker->out, gm_broker_trusted_key(&job->id, &trusted->key)));
     gm_list_remove((void **)job->trusted, &job->trusted_count, at);
+    gm_broker_mark_clear(&trusted->mark);
     gm_mem_free(trusted);
     return GM_OK;
 }

@@ -39,12 +39,12 @@ uint32_t gm_broker_replica_ppm(const struct gm_broker *broker, const struct gm_b
 void gm_broker_trust_add(struct gm_broker_worker *worker, uint64_t flops)
 {
     worker->verified_flops = add(worker->verified_flops, flops);
-    worker->dirty = true;
+    gm_broker_mark_set(&worker->mark);
 }
 
 void gm_broker_trust_fault(struct gm_broker_worker *worker)
 {
-    worker->dirty = true;
+    gm_broker_mark_set(&worker->mark);
     gm_broker_escrow_void(&worker->escrow);
     if (worker->faults++ > 0)
         worker->verified_flops = 0;

@@ -51,13 +51,13 @@ static enum gm_status all_step(struct scene *scene)
                                          .now = {desk->now_ms, desk->unix_ms}};
     scene->job->dirty = true;
     for (size_t i = 0; i < scene->job->task_count; i++)
-        scene->job->tasks[i]->dirty = true;
+        gm_broker_mark_set(&scene->job->tasks[i]->mark);
     for (size_t i = 0; i < scene->job->trusted_count; i++)
-        scene->job->trusted[i]->dirty = true;
+        gm_broker_mark_set(&scene->job->trusted[i]->mark);
     for (size_t i = 0; i < scene->broker->lease_count; i++)
-        scene->broker->leases[i]->dirty = true;
+        gm_broker_mark_set(&scene->broker->leases[i]->mark);
     for (size_t i = 0; i < scene->broker->worker_count; i++)
-        scene->broker->workers[i]->dirty = true;
+        gm_broker_mark_set(&scene->broker->workers[i]->mark);
     gm_broker_out_reset(&desk->out);
     return gm_broker_step(scene->broker, &tick, &desk->out);
 }

@@ -1,0 +1,92 @@
+/* Whose task is which, where the data stays at its sites. */
+#include "gm_test.h"
+
+#include <string.h>
+
+#include "broker/lease.h"
+#include "broker/table.h"
+#include "desk.h"
+
+enum { SITES = 40, NONE = -1 };
+
+struct scene {
+    struct gm_desk desk;
+    struct gm_lab lab;
+    uint8_t request;
+};
+
+static void scene_open(struct scene *s)
+{
+    static const struct gm_lab_options options = {.name = "sites",
+                                                  .seed = 1,
+                                                  .step_count = 2,
+                                                  .shard_count = SITES,
+                                                  .checkpoint_every = 1,
+                                                  .secure = true,
+                                                  .diverge_step = UINT32_MAX};
+    uint8_t job[GM_ID_BYTES];
+    s->request = 0;
+    gm_lab_init(&s->lab, &options);
+    gm_desk_init(&s->desk);
+    s->desk.config.leases_per_slot = SITES;
+    gm_desk_restart(&s->desk);
+    gm_desk_submit(&s->desk, &s->lab, job);
+    cr_assert_eq(gm_desk_work(&s->desk, GM_DESK_HOUSE, &s->lab, ++s->request), GM_VERDICT_ACCEPTED);
+}
+
+static void scene_close(struct scene *s)
+{
+    gm_desk_fini(&s->desk);
+    gm_lab_fini(&s->lab);
+}
+
+/* The shard that is leased to who has these data sets, or NONE. */
+static int shard_for(struct scene *s, int who, const struct gm_hash *sets, size_t count)
+{
+    struct gm_message ask = {.type = GM_MESSAGE_LEASE_ASK};
+    ask.lease_ask.request[0] = ++s->request;
+    ask.lease_ask.memory_bytes = 1 << 30;
+    ask.lease_ask.profiles = GM_PROFILES_ALL;
+    ask.lease_ask.sites = (struct gm_bytes){(const uint8_t *)sets, count * sizeof *sets};
+    memset(ask.lease_ask.operations, 0xff, GM_OPERATIONS_BYTES);
+    if (gm_desk_ask(&s->desk, who, &ask)->type == GM_MESSAGE_LEASE_NONE)
+        return NONE;
+    const struct gm_broker_id id =
+        gm_broker_lease_id(&s->desk.keys[who].public_key, 0, ask.lease_ask.request);
+    return (int)gm_broker_lease_find(s->desk.broker, &id)->task.index;
+}
+
+Test(sites, each_gets_the_task_about_its_data_and_no_other)
+{
+    struct scene s;
+    struct gm_hash strange[2] = {{{0}}};
+    memset(&strange[1], 0xff, sizeof strange[1]); /* before all, and behind all */
+    scene_open(&s);
+    const struct gm_hash *sets = s.lab.recipe.sites;
+    cr_assert_eq(shard_for(&s, GM_DESK_OTHER, NULL, 0), NONE);
+    cr_assert_eq(shard_for(&s, GM_DESK_OTHER, strange, 2), NONE);
+    for (int i = SITES - 1; i >= 2; i--) {
+        if (i == SITES / 2)
+            gm_desk_restart(&s.desk);
+        cr_assert_eq(shard_for(&s, GM_DESK_WORKER, &sets[i], 1), i);
+        cr_assert_eq(shard_for(&s, GM_DESK_OTHER, &sets[i], 1), NONE);
+    }
+    const struct gm_hash several[] = {strange[0], sets[0], sets[7], sets[1]};
+    cr_assert_eq(shard_for(&s, GM_DESK_OTHER, several, 4), 0);
+    cr_assert_eq(shard_for(&s, GM_DESK_OTHER, several, 4), 1);
+    cr_assert_eq(shard_for(&s, GM_DESK_OTHER, several, 4), NONE);
+    scene_close(&s);
+}
+
+Test(sites, the_house_stands_in_after_half_a_minute_and_nobody_else_does)
+{
+    struct scene s;
+    scene_open(&s);
+    gm_desk_tick(&s.desk, 29000);
+    cr_assert_eq(shard_for(&s, GM_DESK_WORKER, s.lab.recipe.sites, 1), 0);
+    cr_assert_eq(shard_for(&s, GM_DESK_HOUSE, NULL, 0), NONE);
+    gm_desk_tick(&s.desk, 1000);
+    cr_assert_eq(shard_for(&s, GM_DESK_OTHER, NULL, 0), NONE);
+    cr_assert_eq(shard_for(&s, GM_DESK_HOUSE, NULL, 0), 1);
+    scene_close(&s);
+}
