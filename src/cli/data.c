@@ -12,10 +12,13 @@
 #include "site/ledger.h"
 #include "site/set.h"
 
+enum { DAY_S = 24 * 3600 };
+
 struct listing {
     const char *private_dir;
     const char *only; /* NULL: all */
     bool json;
+    bool whole; /* with what it means, for those who have to answer for it */
     size_t count;
 };
 
@@ -29,6 +32,39 @@ static enum gm_status budget_read(const struct listing *listing, const char *nam
     const enum gm_status status = gm_ledger_open(out, folder, false, err);
     gm_mem_free(folder);
     return status == GM_NOT_FOUND ? GM_OK : status; /* nothing was ever spent */
+}
+
+static const char *witness_text(const struct gm_site_policy *policy, const struct gm_ledger *ledger,
+                                struct gm_error *why)
+{
+    if (policy->witness == NULL)
+        return "none, so a backup that is restored would give the budget back";
+    const enum gm_status status =
+        gm_ledger_witnessed(ledger, policy->witness, policy->checkpoint, why);
+    return status == GM_OK     ? "has signed all that was spent"
+           : status == GM_BUSY ? "has not signed all that was spent yet; nothing leaves before"
+                               : why->text;
+}
+
+static void meaning_print(const struct gm_site_policy *policy, const struct gm_ledger *ledger,
+                          double epsilon)
+{
+    char text[GM_SITE_POLICY_TEXT_SIZE], first[GM_TEXT_SIZE_CHARS], last[GM_TEXT_SIZE_CHARS];
+    struct gm_error why = {.text = ""};
+    (void)printf("  policy: %s\n", gm_site_policy_text(text, policy));
+    if (ledger->count > 0)
+        (void)printf("  spent from %s to %s, as the signed log in %s says\n",
+                     gm_text_from_day(first, ledger->entries[0].unix_s / DAY_S),
+                     gm_text_from_day(last, ledger->entries[ledger->count - 1].unix_s / DAY_S),
+                     ledger->folder);
+    (void)printf("  witness: %s\n", witness_text(policy, ledger, &why));
+    (void)printf(
+        "  Whether or not a given person is in this data set, the chance of any conclusion\n"
+        "  from what has left this site differs by at most a factor of %.2f, plus %g, whoever\n"
+        "  else is dishonest, if this machine, its random numbers, the list of people and the\n"
+        "  budget's log are right. Participation, schema and rough size are visible. Other\n"
+        "  sites' budgets add up. The model is not thereby anonymous.\n",
+        gm_budget_factor(epsilon), policy->delta);
 }
 
 static enum gm_status set_print(const struct listing *listing, const struct gm_site_set *set,
@@ -54,6 +90,8 @@ static enum gm_status set_print(const struct listing *listing, const struct gm_s
         "  %llu step%s from this data set, %llu from all that share the budget; noise %g\n",
         (unsigned long long)steps, gm_text_s(steps), (unsigned long long)ledger->budget.steps,
         policy->noise);
+    if (listing->whole)
+        meaning_print(policy, ledger, epsilon);
     return GM_OK;
 }
 
@@ -80,7 +118,8 @@ static enum gm_status show(const struct gm_args *args, const char *private_dir,
 {
     struct listing listing = {.private_dir = private_dir,
                               .only = args->operand_count > 1 ? args->operands[1] : NULL,
-                              .json = gm_args_has(args, "--json")};
+                              .json = gm_args_has(args, "--json"),
+                              .whole = strcmp(args->operands[0], "show") == 0};
     GM_TRY(gm_site_sets_list(private_dir, set_show, &listing, err));
     if (listing.count == 0 && listing.only != NULL)
         return gm_error_set(err, GM_NOT_FOUND, "%s: no data set \"%s\"", private_dir, listing.only);

@@ -24,11 +24,18 @@ static enum gm_status log_run(const struct gm_args *args, struct gm_error *err)
     const char *what = args->operands[0];
     if (args->operand_count > 2 && !gm_args_has(args, "--entries"))
         return gm_error_set(err, GM_USAGE, "unexpected argument \"%s\"", args->operands[2]);
+    if (strcmp(what, "key") == 0)
+        return args->operand_count == 1
+                   ? gm_log_witness(args, err)
+                   : gm_error_set(err, GM_USAGE, "unexpected argument \"%s\"", args->operands[1]);
+    if (args->operand_count == 1)
+        return gm_error_set(err, GM_USAGE,
+                            "expected verify or witness, and a log's folder; or key");
     if (strcmp(what, "verify") == 0)
         return gm_log_verify(args, err);
     if (strcmp(what, "witness") == 0)
         return gm_log_witness(args, err);
-    return gm_error_set(err, GM_USAGE, "\"%s\": expected verify or witness", what);
+    return gm_error_set(err, GM_USAGE, "\"%s\": expected verify or witness, or key", what);
 }
 
 static const struct gm_option log_options[] = {
@@ -45,7 +52,8 @@ static const struct gm_option log_options[] = {
      "settlement (2026-12-24), as gradmill settle does",
      NULL},
     {"--out", "DIR", "verify: where --claims writes", "settlement"},
-    {"--state", "DIR", "witness: where it keeps its key and what it saw last", NULL},
+    {"--state", "DIR", "witness, key: where it keeps its key and what it saw last", NULL},
+    {"--follow", NULL, "witness: sign whenever the log has grown, until this is ended", NULL},
     {"--json", NULL, "one JSON object", NULL},
     {NULL, NULL, NULL, NULL},
 };
@@ -59,17 +67,18 @@ static const char log_details[] =
     "all that touched an account.\n"
     "\n"
     "witness compares the log with what it was the last time. It signs what has only\n"
-    "grown, and prints that; it ends with 7 when history was rewritten.";
+    "grown, and prints that; it ends with 7 when history was rewritten.\n"
+    "key prints the witness's, for a site's policy (docs/private.md).";
 
 const struct gm_verb gm_verb_log = {
     .text = {.name = "log",
              .usage = "verify DIR [--vkey VKEY] [--account KEY] [--claims DAY] [--entries FILE...] "
                       "| witness DIR "
-                      "--state DIR",
+                      "--state DIR [--follow] | key --state DIR",
              .summary = "check a broker's public log, or witness it",
              .details = log_details,
              .options = log_options,
-             .operands_min = 2,
+             .operands_min = 1,
              .operands_max = GM_ARGS_VALUES_MAX},
     .run = log_run,
 };

@@ -6,6 +6,7 @@
 #include "log/note.h"
 
 enum gm_status gm_log_verify(const struct gm_args *args, struct gm_error *err) GM_MUST_USE;
+/* Without a log it prints its key. */
 enum gm_status gm_log_witness(const struct gm_args *args, struct gm_error *err) GM_MUST_USE;
 
 /* The key of --vkey, on the command line alone, or the one that lies in DIR: *vouched is then

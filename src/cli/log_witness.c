@@ -13,6 +13,8 @@
 #include "cli/log.h"
 #include "log/files.h"
 
+enum { NAP_MS = 20 };
+
 struct witness {
     const char *log, *state; /* folders */
     struct gm_vkey vkey;     /* the log's */
@@ -106,26 +108,63 @@ static enum gm_status sign(struct witness *witness, bool json, struct gm_error *
     return GM_OK;
 }
 
+/* `anew`: also what it has signed before. */
+static enum gm_status look(struct witness *witness, const struct gm_args *args, bool anew,
+                           struct gm_error *err)
+{
+    bool vouched;
+    witness->note.size_bytes = 0;
+    GM_TRY(gm_log_vkey_choose(args, &witness->vkey, &vouched, err));
+    GM_TRY(before_read(witness, err));
+    GM_TRY(
+        gm_log_checkpoint_read(witness->log, &witness->vkey, &witness->note, &witness->now, err));
+    GM_TRY(growth_check(witness, err));
+    if (!anew && witness->now.size == witness->before.size)
+        return GM_OK;
+    return sign(witness, gm_args_has(args, "--json"), err);
+}
+
+/* A site sends nothing before each of its steps is signed. Its log may not have begun yet, or be on
+   its way here. */
+static enum gm_status follow(struct witness *witness, const struct gm_args *args,
+                             struct gm_error *err)
+{
+    for (enum gm_status last = GM_OK;; gm_clock_wait_ms(NAP_MS)) {
+        const enum gm_status status = look(witness, args, false, err);
+        if (status != GM_OK && status != GM_NOT_FOUND)
+            return status;
+        if (status != GM_OK && last == GM_OK)
+            (void)fprintf(stderr, "waiting: %s\n", err->text);
+        (void)fflush(stdout);
+        last = status;
+    }
+}
+
+static enum gm_status key_print(const struct witness *witness, bool json, struct gm_error *err)
+{
+    char text[GM_VKEY_TEXT_SIZE];
+    (void)gm_vkey_text(text, &witness->self);
+    if (json)
+        return gm_json_print(json_pack("{s:s}", "vkey", text), err);
+    (void)printf("%s\n", text);
+    return GM_OK;
+}
+
 enum gm_status gm_log_witness(const struct gm_args *args, struct gm_error *err)
 {
-    struct witness witness = {.log = args->operands[1]};
+    struct witness witness = {.log = args->operand_count > 1 ? args->operands[1] : NULL};
     struct gm_dir_lock lock;
-    bool vouched;
     GM_TRY(gm_args_required(args, "--state", &witness.state, err));
-    GM_TRY(gm_log_vkey_choose(args, &witness.vkey, &vouched, err));
     GM_TRY(gm_dir_make(witness.state, 0755, err));
     GM_TRY(gm_dir_lock_take(&lock, witness.state, err));
     gm_buf_init(&witness.note, GM_LOG_NOTE_BYTES_MAX);
     enum gm_status status = key_ready(&witness, err);
-    if (status == GM_OK)
-        status = before_read(&witness, err);
-    if (status == GM_OK)
-        status =
-            gm_log_checkpoint_read(witness.log, &witness.vkey, &witness.note, &witness.now, err);
-    if (status == GM_OK)
-        status = growth_check(&witness, err);
-    if (status == GM_OK)
-        status = sign(&witness, gm_args_has(args, "--json"), err);
+    if (status == GM_OK && witness.log == NULL)
+        status = key_print(&witness, gm_args_has(args, "--json"), err);
+    else if (status == GM_OK && gm_args_has(args, "--follow"))
+        status = follow(&witness, args, err);
+    else if (status == GM_OK)
+        status = look(&witness, args, true, err);
     gm_key_wipe(&witness.key);
     gm_buf_fini(&witness.note);
     gm_dir_lock_release(&lock);

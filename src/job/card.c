@@ -23,7 +23,7 @@ bool gm_card_name_valid(const char *name)
 
 uint64_t gm_card_round(uint64_t people)
 {
-    uint64_t unit = 1;
+    uint64_t unit = 10; /* or a small site would tell of everybody who comes */
     while (people / unit >= 100)
         unit *= 10;
     return (people + unit - 1) / unit * unit;

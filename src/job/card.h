@@ -31,7 +31,7 @@ enum gm_status gm_card_parse(struct gm_card *out, const char *text,
 /* What tasks call the data set. */
 struct gm_hash gm_card_root(const struct gm_card *card);
 uint64_t gm_card_people(const struct gm_card *card);
-/* Two digits, rounded up. */
+/* Rounded up, to two digits and to tens at least. */
 uint64_t gm_card_round(uint64_t people);
 
 #endif

@@ -109,6 +109,8 @@ static enum gm_status lines_take(struct addition *add, struct reading *reading,
     if (reading->rows == 0 || reading->rows > UINT32_MAX)
         return gm_error_set(err, GM_INVALID, "%s: has %s records", add->path,
                             reading->rows == 0 ? "no" : "too many");
+    if (gm_site_table_check(&reading->table, err) != GM_OK)
+        return gm_error_at(err, GM_INVALID, "%s", add->path);
     return reading->inputs.status == GM_OK && reading->targets.status == GM_OK &&
                    reading->people.status == GM_OK
                ? GM_OK

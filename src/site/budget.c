@@ -64,6 +64,11 @@ double gm_budget_epsilon(const struct gm_budget *budget, double delta, double li
     return fmax(least, 0);
 }
 
+double gm_budget_factor(double epsilon)
+{
+    return ceil(100 * exp(epsilon)) / 100;
+}
+
 uint64_t gm_budget_slots(uint64_t expected, uint64_t people, double *lost)
 {
     const double mean = (double)expected;

@@ -28,6 +28,9 @@ void gm_budget_add(struct gm_budget *budget, const struct gm_budget_step *step);
    will be compared with, which what was lost counts for. */
 double gm_budget_epsilon(const struct gm_budget *budget, double delta, double limit);
 
+/* e^epsilon, rounded up to hundredths: for people. */
+double gm_budget_factor(double epsilon);
+
 /* Runs that a step takes so that hardly ever more people are drawn, when so many are expected; and
    the chance that they are. */
 uint64_t gm_budget_slots(uint64_t expected, uint64_t people, double *lost);

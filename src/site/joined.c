@@ -71,10 +71,12 @@ const uint8_t *gm_site_joined_row(const struct gm_site_joined *joined, uint32_t 
 }
 
 /* A row that is being written is none yet. */
-static enum gm_status rows_order(struct gm_site_joined *joined, uint32_t people,
+static enum gm_status rows_order(struct gm_site_joined *joined, uint32_t people, uint64_t most,
                                  struct gm_error *err)
 {
-    joined->count = (joined->file.size_bytes - HEAD_BYTES) / joined->row_bytes;
+    const uint64_t there = (joined->file.size_bytes - HEAD_BYTES) / joined->row_bytes;
+    joined->count = there < most ? there : most;
+    joined->file.size_bytes = HEAD_BYTES + joined->count * joined->row_bytes;
     uint32_t *who = gm_mem_new(joined->count, sizeof *who);
     bool sound = true;
     for (uint64_t i = 0; i < joined->count && who != NULL; i++) {
@@ -92,8 +94,8 @@ static enum gm_status rows_order(struct gm_site_joined *joined, uint32_t people,
 }
 
 enum gm_status gm_site_joined_read(const char *folder, const struct gm_hash *commitment,
-                                   uint32_t people, uint64_t inputs, struct gm_site_joined *out,
-                                   struct gm_error *err)
+                                   uint32_t people, uint64_t inputs, uint64_t most,
+                                   struct gm_site_joined *out, struct gm_error *err)
 {
     char *path = gm_path_join(folder, "joined");
     *out = (struct gm_site_joined){.row_bytes = row_bytes_of(inputs)};
@@ -105,7 +107,7 @@ enum gm_status gm_site_joined_read(const char *folder, const struct gm_hash *com
     const bool own = status == GM_OK && out->file.size_bytes >= HEAD_BYTES &&
                      memcmp(out->file.data, commitment->bytes, GM_HASH_SIZE) == 0;
     if (own)
-        status = rows_order(out, people, err);
+        status = rows_order(out, people, most, err);
     if (!own || status != GM_OK)
         gm_site_joined_fini(out);
     return status == GM_NOT_FOUND ? GM_OK : status;

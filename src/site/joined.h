@@ -31,10 +31,10 @@ enum gm_status gm_site_joined_make(const char *folder, const struct gm_hash *com
                                    struct gm_error *err) GM_MUST_USE;
 void gm_site_joined_remove(const char *folder);
 
-/* Nothing where there is no such file. `inputs`: numbers of a record. */
+/* The first `most`; nothing where there is no such file. `inputs`: numbers of a record. */
 enum gm_status gm_site_joined_read(const char *folder, const struct gm_hash *commitment,
-                                   uint32_t people, uint64_t inputs, struct gm_site_joined *out,
-                                   struct gm_error *err) GM_MUST_USE;
+                                   uint32_t people, uint64_t inputs, uint64_t most,
+                                   struct gm_site_joined *out, struct gm_error *err) GM_MUST_USE;
 void gm_site_joined_fini(struct gm_site_joined *joined);
 /* A record's inputs, and behind them its target. */
 const uint8_t *gm_site_joined_row(const struct gm_site_joined *joined, uint32_t row);

@@ -22,9 +22,11 @@ enum gm_status gm_lines_read(const char *path, struct gm_buf *out, uint64_t *siz
                : status;
 }
 
-static bool is_blank(uint8_t c)
+size_t gm_lines_blank(struct gm_bytes text)
 {
-    return c == ' ' || c == '\t' || c == '\r';
+    if (text.size_bytes >= 2 && text.data[0] == 0xc2 && text.data[1] == 0xa0)
+        return 2;
+    return text.size_bytes > 0 && (text.data[0] == ' ' || text.data[0] == '\t');
 }
 
 struct gm_bytes gm_lines_next(struct gm_bytes *rest)
@@ -33,7 +35,7 @@ struct gm_bytes gm_lines_next(struct gm_bytes *rest)
     const size_t length = end == NULL ? rest->size_bytes : (size_t)(end - rest->data);
     const size_t taken = end == NULL ? length : length + 1;
     struct gm_bytes line = {rest->data, length};
-    while (line.size_bytes > 0 && is_blank(line.data[line.size_bytes - 1]))
+    while (line.size_bytes > 0 && line.data[line.size_bytes - 1] == '\r')
         line.size_bytes--;
     *rest = (struct gm_bytes){rest->data + taken, rest->size_bytes - taken};
     return line;

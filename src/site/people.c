@@ -7,6 +7,27 @@
 #include "site/lines.h"
 #include "trust/blake3.h"
 
+bool gm_people_name(struct gm_bytes text, struct gm_hash *out)
+{
+    struct gm_blake3 hasher;
+    bool begun = false;
+    size_t blanks = 0;
+    gm_blake3_init(&hasher);
+    while (text.size_bytes > 0) {
+        const size_t blank = gm_lines_blank(text);
+        const size_t size = blank > 0 ? blank : 1;
+        blanks += begun && blank > 0;
+        for (; blank == 0 && blanks > 0; blanks--)
+            gm_blake3_update(&hasher, " ", 1);
+        if (blank == 0)
+            gm_blake3_update(&hasher, text.data, 1);
+        begun = begun || blank == 0;
+        text = (struct gm_bytes){text.data + size, text.size_bytes - size};
+    }
+    *out = gm_blake3_final(&hasher);
+    return begun;
+}
+
 static int row_compare(const void *a, const void *b)
 {
     const struct gm_person_row *first = a, *second = b;
@@ -52,11 +73,10 @@ static enum gm_status lines_read(const char *path, struct gm_bytes text, uint64_
 {
     uint64_t count = 0;
     for (; text.size_bytes > 0 && count < rows; count++) {
-        const struct gm_bytes line = gm_lines_next(&text);
-        if (line.size_bytes == 0)
+        out[count].row = (uint32_t)count;
+        if (!gm_people_name(gm_lines_next(&text), &out[count].who))
             return gm_error_set(err, GM_INVALID, "%s:%" PRIu64 ": the line is empty: whose is it?",
                                 path, count + 1);
-        out[count] = (struct gm_person_row){gm_blake3(line.data, line.size_bytes), (uint32_t)count};
     }
     if (count == rows && text.size_bytes == 0)
         return GM_OK;

@@ -2,6 +2,7 @@
 #ifndef GM_SITE_PEOPLE_H
 #define GM_SITE_PEOPLE_H
 
+#include "base/bytes.h"
 #include "trust/hash.h"
 
 /* A record, and the hash of whose it is: names are compared, and kept, as no more than that. */
@@ -9,6 +10,10 @@ struct gm_person_row {
     struct gm_hash who;
     uint32_t row;
 };
+
+/* The hash of a name, however it was typed: blanks around it do not count, and a hard one is as any
+   other, or a person would be two. False: there is nothing else. */
+bool gm_people_name(struct gm_bytes text, struct gm_hash *out) GM_MUST_USE;
 
 /* Numbers those who stand in `rows` from 0, in the order in which they come: into `out`, for each
    row. Returns how many there are. Sorts `rows`. */

@@ -20,7 +20,6 @@ struct run {
     const struct gm_site_set *set; /* NULL: it is not here, and gives nothing */
     struct gm_site_texts *texts;   /* NULL: the set's records are rows as they are */
     const uint32_t *first, *order; /* rows by person, as in struct gm_site_set */
-    struct gm_site_joined joined;  /* as they are now */
     struct gm_site_trial trial;
     struct gm_site_step step;
     float *weights, *start; /* now, and as the task names them; where they are moved here */
@@ -34,7 +33,7 @@ static const struct gm_site_record_at nobody;
 
 static uint32_t joined_count(const struct run *run, uint32_t person)
 {
-    const uint32_t *first = run->joined.first;
+    const uint32_t *first = run->step.joined.first;
     return first == NULL ? 0 : first[person + 1] - first[person];
 }
 
@@ -48,7 +47,7 @@ static struct gm_site_record_at record_pick(struct run *run, uint32_t person)
     const uint32_t pick = (uint32_t)gm_noise_below(&run->stream, all);
     if (pick < count)
         return (struct gm_site_record_at){.there = true, .row = run->order[first + pick]};
-    const struct gm_site_joined *joined = &run->joined;
+    const struct gm_site_joined *joined = &run->step.joined;
     const uint32_t row = joined->order[joined->first[person] + pick - count];
     return (struct gm_site_record_at){.there = true, .joined = gm_site_joined_row(joined, row)};
 }
@@ -257,12 +256,7 @@ static enum gm_status step_begin(struct gm_site *site, struct run *run, struct g
 {
     const struct gm_site_set *set = run->set;
     struct gm_blake3 hasher;
-    struct gm_error fault = {0};
-    const enum gm_status status =
-        gm_site_joined_read(set->folder, &set->card.commitment, set->people,
-                            set->policy.columns.count, &run->joined, &fault);
-    GM_TRY(gm_site_fault_keep(run->trial.place->log, status, &fault, "later records", err));
-    GM_TRY(gm_site_admit(site, set, run->trial.task, run->joined.count, &run->step, err));
+    GM_TRY(gm_site_admit(site, set, run->trial.task, run->trial.place->log, &run->step, err));
     gm_blake3_init_keyed(&hasher, set->secret);
     gm_blake3_update(&hasher, run->step.name.bytes, GM_HASH_SIZE);
     const struct gm_hash key = gm_blake3_final(&hasher);
@@ -347,7 +341,7 @@ enum gm_status gm_site_run(struct gm_site *site, const struct gm_site_place *pla
                                       : run_do(site, &run, out, err);
     gm_site_texts_give(site, run.texts);
     gm_site_trial_fini(&run.trial);
-    gm_site_joined_fini(&run.joined);
+    gm_site_joined_fini(&run.step.joined);
     gm_stream_wipe(&run.stream);
     gm_mem_free(run.weights);
     gm_mem_free(run.start);

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "site/share.h"
 #include "site/state.h"
+#include "site/step_name.h"
 #include "trust/blake3.h"
 
 enum { NAP_MS = 100, WITNESS_WAIT_S = 300, READER_BYTES_MAX = 256 << 20 };
@@ -310,41 +311,52 @@ static enum gm_status spend(struct gm_ledger *ledger, const struct gm_site_set *
     return gm_ledger_add(ledger, due, due_count, err);
 }
 
-static bool step_name(const struct gm_task *task, uint64_t deviation, uint64_t joined,
-                      struct gm_hash *out)
+static bool asked_hash(const struct gm_task *task, uint64_t deviation, struct gm_hash *out)
 {
-    struct step_text {
+    struct {
         struct gm_hash task;
-        uint8_t deviation[8], joined[8]; /* none: left out */
+        uint8_t deviation[8];
     } text;
     gm_store_u64(text.deviation, deviation);
-    gm_store_u64(text.joined, joined);
     if (gm_task_hash(task, &text.task) != GM_OK)
         return false;
-    *out = gm_blake3_derive("gradmill 2026-12-24 step of private data 1", &text,
-                            joined > 0 ? sizeof text : offsetof(struct step_text, joined));
+    *out = gm_blake3_derive("gradmill 2026-12-24 step of private data 1", &text, sizeof text);
     return true;
 }
 
+/* Under the lock, or two devices could do one task with different records. */
+static enum gm_status step_pay(struct gm_ledger *ledger, const struct gm_site_set *set,
+                               const struct gm_task *task, const struct gm_log *log,
+                               struct gm_site_step *step, struct gm_error *err)
+{
+    struct gm_error fault = {0};
+    struct gm_hash asked;
+    if (!asked_hash(task, step->deviation, &asked))
+        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    const enum gm_status status = gm_site_joined_read(
+        set->folder, &set->card.commitment, set->people, set->policy.columns.count,
+        gm_site_step_joined(set, &asked, ledger), &step->joined, &fault);
+    GM_TRY(gm_site_fault_keep(log, status, &fault, "later records", err));
+    step->name = gm_site_step_name(set, &asked, &step->joined);
+    const struct gm_spending spending = {
+        .step = step->name, .set = set->root, .cost = step->cost, .unix_s = gm_clock_unix_s()};
+    return spend(ledger, set, &spending, gm_site_steps(task), err);
+}
+
 enum gm_status gm_site_admit(struct gm_site *site, const struct gm_site_set *set,
-                             const struct gm_task *task, uint64_t joined, struct gm_site_step *out,
-                             struct gm_error *err)
+                             const struct gm_task *task, const struct gm_log *log,
+                             struct gm_site_step *out, struct gm_error *err)
 {
     const uint64_t people = gm_card_people(&set->card);
-    struct gm_spending spending = {.set = set->root, .unix_s = gm_clock_unix_s()};
-    GM_TRY(policy_check(set, task, err));
     *out = (struct gm_site_step){.expected = task->iterations};
+    GM_TRY(policy_check(set, task, err));
     out->slots = gm_budget_slots(out->expected, people, &out->cost.lost);
     out->deviation = (uint64_t)(set->policy.noise * GM_SHARE_UNIT + 1);
     out->cost.rate = (double)out->expected / (double)people;
     out->cost.noise = set->policy.noise;
-    if (!step_name(task, out->deviation, joined, &out->name))
-        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    spending.step = out->name;
-    spending.cost = out->cost;
     (void)pthread_mutex_lock(&site->lock);
     const enum gm_status status =
-        spend(ledger_find(site, set->policy.budget), set, &spending, gm_site_steps(task), err);
+        step_pay(ledger_find(site, set->policy.budget), set, task, log, out, err);
     (void)pthread_mutex_unlock(&site->lock);
     return status;
 }

@@ -4,6 +4,7 @@
 
 #include <pthread.h>
 
+#include "site/joined.h"
 #include "site/ledger.h"
 #include "site/set.h"
 #include "site/site.h"
@@ -32,9 +33,10 @@ struct gm_site {
 
 /* How one step is done. */
 struct gm_site_step {
-    struct gm_hash name; /* of the task and its noise */
-    uint64_t expected;   /* people */
-    uint64_t slots;      /* runs, whoever is drawn */
+    struct gm_hash name;          /* step_name.h */
+    struct gm_site_joined joined; /* as they were when the task came first */
+    uint64_t expected;            /* people */
+    uint64_t slots;               /* runs, whoever is drawn */
     uint64_t deviation;
     struct gm_budget_step cost;
 };
@@ -45,12 +47,11 @@ static inline uint64_t gm_site_steps(const struct gm_task *task)
     return task->local.count > 0 ? task->local.count : 1;
 }
 
-/* The policy allows it, and it is paid for, now or before. With other data than before, of which so
-   many records have `joined`, it is another step: the same noise on both would give away what came.
- */
+/* The policy allows it, and it is paid for, now or before. out->joined is to be ended, after
+   failure too. */
 enum gm_status gm_site_admit(struct gm_site *site, const struct gm_site_set *set,
-                             const struct gm_task *task, uint64_t joined, struct gm_site_step *out,
-                             struct gm_error *err) GM_MUST_USE;
+                             const struct gm_task *task, const struct gm_log *log,
+                             struct gm_site_step *out, struct gm_error *err) GM_MUST_USE;
 /* The site helps to see one sum of the round, as this task has it: GM_REFUSED for any other one,
    for ever. */
 enum gm_status gm_site_help_note(struct gm_site *site, const struct gm_site_set *set,

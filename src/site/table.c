@@ -7,22 +7,28 @@
 
 #include "base/mem.h"
 #include "model/json.h"
-#include "trust/blake3.h"
+#include "site/lines.h"
+#include "site/people.h"
 
 enum { CELL_SIZE = 256 };
 enum { ROLE_NONE = GM_SITE_COLUMNS_MAX, ROLE_PERSON, ROLE_TARGET };
+enum { MET_NAME = 1, MET_VALUE = 2, MET_IN_RANGE = 4 };
 
 enum gm_status gm_site_table_open(struct gm_site_table *table,
                                   const struct gm_site_columns *columns, struct gm_error *err)
 {
     *table = (struct gm_site_table){.columns = columns};
     table->inputs = gm_mem_new(columns->count, sizeof *table->inputs);
-    return table->inputs != NULL ? GM_OK : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    table->met = gm_mem_new(columns->count, sizeof *table->met);
+    return table->inputs != NULL && table->met != NULL
+               ? GM_OK
+               : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
 }
 
 void gm_site_table_close(struct gm_site_table *table)
 {
     gm_mem_free(table->inputs);
+    gm_mem_free(table->met);
     gm_mem_free(table->roles);
     *table = (struct gm_site_table){0};
 }
@@ -36,14 +42,28 @@ static const char *role_name(const struct gm_site_columns *columns, uint32_t rol
                                  : columns->inputs[role].name;
 }
 
-/* Where cells are parted by ";" a comma is the decimal point. */
-static bool number_of(const struct gm_site_table *table, char *text, double *out)
+/* Where cells are parted by ";" a comma may be the decimal point. If both come, one of them parts
+   thousands, and nothing says which. */
+static enum gm_status number_read(struct gm_site_table *table, const char *text, double *out,
+                                  struct gm_error *err)
 {
-    char *end;
-    for (char *c = text; *c != '\0'; c++)
-        *c = *c == ',' && table->separator == ';' ? '.' : *c;
-    *out = strtod(text, &end);
-    return end != text && *end == '\0' && isfinite(*out);
+    char plain[CELL_SIZE], *end;
+    (void)snprintf(plain, sizeof plain, "%s", text);
+    char *mark = table->separator == ';' ? strpbrk(plain, ",.") : NULL;
+    const char point = mark != NULL ? *mark : table->point;
+    if (mark != NULL)
+        *mark = '.';
+    *out = strtod(plain, &end);
+    if (end == plain || *end != '\0' || !isfinite(*out))
+        return gm_error_set(err, GM_INVALID, "\"%.40s\" is no number", text);
+    if (table->point != '\0' && point != table->point)
+        return gm_error_set(
+            err, GM_INVALID,
+            "\"%.40s\" has a \"%c\" where numbers before it have a \"%c\": save them "
+            "without a mark between thousands",
+            text, point, table->point);
+    table->point = point;
+    return GM_OK;
 }
 
 static float scaled(const struct gm_site_column *column, double value)
@@ -67,29 +87,28 @@ static enum gm_status target_take(struct gm_site_table *table, double value, str
     return GM_OK;
 }
 
-static enum gm_status cell_take(struct gm_site_table *table, uint32_t role, char *text,
+static enum gm_status cell_take(struct gm_site_table *table, uint32_t role, const char *text,
                                 struct gm_error *err)
 {
     const struct gm_site_columns *columns = table->columns;
+    const struct gm_bytes bytes = {(const uint8_t *)text, strlen(text)};
     double value = 0;
-    if (role == ROLE_NONE)
+    if (role == ROLE_NONE || (role == ROLE_PERSON && gm_people_name(bytes, &table->who)))
         return GM_OK;
     if (role < ROLE_NONE && text[0] == '\0') {
         table->inputs[role] = 0;
         return GM_OK;
     }
-    if (text[0] == '\0')
+    if (text[0] == '\0' || role == ROLE_PERSON)
         return gm_error_set(err, GM_INVALID, "%s: is empty", role_name(columns, role));
-    if (role == ROLE_PERSON) {
-        table->who = gm_blake3(text, strlen(text));
-        return GM_OK;
-    }
-    if (!number_of(table, text, &value))
-        return gm_error_set(err, GM_INVALID, "%s: \"%.40s\" is no number", role_name(columns, role),
-                            text);
+    if (number_read(table, text, &value, err) != GM_OK)
+        return gm_error_at(err, GM_INVALID, "%s", role_name(columns, role));
     if (role == ROLE_TARGET)
         return target_take(table, value, err);
-    table->inputs[role] = scaled(&columns->inputs[role], value);
+    const struct gm_site_column *column = &columns->inputs[role];
+    table->inputs[role] = scaled(column, value);
+    table->met[role] |=
+        MET_VALUE | (value >= column->low && value <= column->high ? MET_IN_RANGE : 0);
     return GM_OK;
 }
 
@@ -108,6 +127,11 @@ static enum gm_status field_take(struct gm_site_table *table, const json_t *reco
         (void)snprintf(text, sizeof text, "%.17g", json_real_value(value));
     else if (json_is_boolean(value))
         (void)snprintf(text, sizeof text, "%d", json_is_true(value));
+    else if (value != NULL && !json_is_null(value))
+        return gm_error_set(err, GM_INVALID, "%s: is a list or an object, expected one value",
+                            role_name(table->columns, role));
+    if (role < ROLE_NONE && value != NULL)
+        table->met[role] |= MET_NAME;
     return cell_take(table, role, text, err);
 }
 
@@ -133,14 +157,8 @@ struct cells {
     struct gm_bytes rest;
     char separator;
     bool ended;
+    bool open; /* the last one began with a quote, and the line ended before it did */
 };
-
-/* A blank that word processors keep lines together with, C2 A0, is one as any other: else a person
-   would have two names. */
-static bool is_hard_blank(const uint8_t *at, const uint8_t *end)
-{
-    return *at == 0xc2 && at + 1 < end && at[1] == 0xa0;
-}
 
 /* The next cell without its quotes and the blanks around it. */
 static bool cell_next(struct cells *cells, char out[CELL_SIZE])
@@ -156,9 +174,9 @@ static bool cell_next(struct cells *cells, char out[CELL_SIZE])
             quoted = !quoted;
             continue;
         }
-        const bool hard = is_hard_blank(at, end);
-        at += twice || hard;
-        const char c = hard ? ' ' : (char)*at;
+        const size_t blank = gm_lines_blank((struct gm_bytes){at, (size_t)(end - at)});
+        at += twice || blank == 2;
+        const char c = blank > 0 ? ' ' : (char)*at;
         if (size < CELL_SIZE - 1 && (size > 0 || c != ' '))
             out[size++] = c;
     }
@@ -166,6 +184,7 @@ static bool cell_next(struct cells *cells, char out[CELL_SIZE])
         size--;
     out[size] = '\0';
     cells->ended = at == end;
+    cells->open = quoted;
     at += !cells->ended;
     cells->rest = (struct gm_bytes){at, (size_t)(end - at)};
     return true;
@@ -231,19 +250,31 @@ static enum gm_status header_take(struct gm_site_table *table, struct cells cell
     table->roles = roles;
     table->cell_count = count;
     table->separator = cells.separator;
-    for (size_t i = 0; cell_next(&cells, cell); i++)
+    bool seen[ROLE_TARGET + 1] = {false};
+    for (size_t i = 0; cell_next(&cells, cell); i++) {
         roles[i] = role_of(table->columns, cell);
+        if (roles[i] != ROLE_NONE && seen[roles[i]])
+            return gm_error_set(err, GM_INVALID, "two columns are called \"%s\"", cell);
+        seen[roles[i]] = true;
+    }
+    for (size_t i = 0; i < table->columns->count; i++)
+        table->met[i] |= MET_NAME;
     return GM_OK;
 }
 
 static enum gm_status cells_take(struct gm_site_table *table, struct gm_bytes line,
                                  struct gm_error *err)
 {
-    struct cells cells = {line, table->separator, false};
+    struct cells cells = {.rest = line, .separator = table->separator};
     char cell[CELL_SIZE];
     size_t count = 0;
-    for (; count < table->cell_count && cell_next(&cells, cell); count++)
+    for (; count < table->cell_count && cell_next(&cells, cell) && !cells.open; count++)
         GM_TRY(cell_take(table, table->roles[count], cell, err));
+    if (cells.open)
+        return gm_error_set(err, GM_INVALID,
+                            "cell %zu has a quote that does not end on this line: a record must be "
+                            "one line",
+                            count + 1);
     return count == table->cell_count && cells.ended
                ? GM_OK
                : gm_error_set(err, GM_INVALID, "has %s cells than the first line, which has %zu",
@@ -259,18 +290,24 @@ static bool is_empty(struct gm_bytes line)
     return i == line.size_bytes;
 }
 
+/* "sep=;", which Excel reads before a header. */
+static bool is_hint(struct gm_bytes line)
+{
+    return line.size_bytes == sizeof "sep=" && memcmp(line.data, "sep=", sizeof "sep=" - 1) == 0;
+}
+
 enum gm_status gm_site_table_line(struct gm_site_table *table, struct gm_bytes line, bool *found,
                                   struct gm_error *err)
 {
     const char *lacks = table->columns->person;
     const bool first = !table->begun;
-    *found = !is_empty(line);
+    *found = !is_empty(line) && !(first && is_hint(line));
     if (!*found)
         return GM_OK;
     table->begun = true;
     if (line.data[0] == '{')
         return object_take(table, line, err);
-    const struct cells cells = {line, separator_of(line), false};
+    const struct cells cells = {.rest = line, .separator = separator_of(line)};
     if (first && header_fits(table->columns, cells, &lacks)) {
         *found = false;
         return header_take(table, cells, err);
@@ -278,4 +315,21 @@ enum gm_status gm_site_table_line(struct gm_site_table *table, struct gm_bytes l
     return table->cell_count > 0
                ? cells_take(table, line, err)
                : gm_error_set(err, GM_INVALID, "the first line names no column \"%s\"", lacks);
+}
+
+enum gm_status gm_site_table_check(const struct gm_site_table *table, struct gm_error *err)
+{
+    for (size_t i = 0; i < table->columns->count; i++) {
+        const struct gm_site_column *column = &table->columns->inputs[i];
+        if ((table->met[i] & MET_NAME) == 0)
+            return gm_error_set(err, GM_INVALID,
+                                "no record has \"%s\"; if it was not measured, say so with null",
+                                column->name);
+        if ((table->met[i] & (MET_VALUE | MET_IN_RANGE)) == MET_VALUE)
+            return gm_error_set(
+                err, GM_INVALID,
+                "%s: no value lies from %g to %g, as the policy has it: another unit?",
+                column->name, column->low, column->high);
+    }
+    return GM_OK;
 }

@@ -26,9 +26,11 @@ struct gm_site_columns {
 struct gm_site_table {
     const struct gm_site_columns *columns;
     char separator; /* of a CSV file whose header was read; 0: none was */
+    char point;     /* the decimal one, once a number has shown it */
     bool begun;     /* a header may no longer come */
     size_t cell_count;
     uint32_t *roles; /* by cell: an input's number, or what table.c says */
+    uint8_t *met;    /* by input: what records have had of it so far */
     float *inputs;   /* of the last record */
     struct gm_hash who;
     uint32_t target; /* a class, or the bits of an f32 */
@@ -42,5 +44,9 @@ void gm_site_table_close(struct gm_site_table *table);
    GM_INVALID names the column. */
 enum gm_status gm_site_table_line(struct gm_site_table *table, struct gm_bytes line, bool *found,
                                   struct gm_error *err) GM_MUST_USE;
+/* After all lines. GM_INVALID: a model would read the same in every record of some column, as it is
+   misspelt or in another unit. */
+enum gm_status gm_site_table_check(const struct gm_site_table *table,
+                                   struct gm_error *err) GM_MUST_USE;
 
 #endif

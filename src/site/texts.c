@@ -14,7 +14,6 @@
 #include "site/people.h"
 #include "text/voice.h"
 #include "train/result_files.h"
-#include "trust/blake3.h"
 
 static enum gm_status no_memory(const char *name, struct gm_error *err)
 {
@@ -31,10 +30,9 @@ static enum gm_status person_read(const json_t *record, const char *person, stru
     if (json_is_integer(value))
         (void)snprintf(number, sizeof number, "%lld", (long long)json_integer_value(value));
     const char *name = json_is_string(value) ? json_string_value(value) : number;
-    if (name[0] == '\0')
+    struct gm_person_row row = {.row = (uint32_t)(who->size_bytes / sizeof row)};
+    if (!gm_people_name((struct gm_bytes){(const uint8_t *)name, strlen(name)}, &row.who))
         return gm_error_set(err, GM_INVALID, "\"%s\" does not say whose it is", person);
-    const struct gm_person_row row = {gm_blake3(name, strlen(name)),
-                                      (uint32_t)(who->size_bytes / sizeof row)};
     gm_buf_append(who, &row, sizeof row);
     return who->status;
 }

@@ -35,6 +35,7 @@ e2e_story(private_rounds LABELS all)
 e2e_story(private_secure LABELS all)
 e2e_story(private_text LABELS all)
 e2e_story(private_edge LABELS all)
+e2e_story(private_witness)
 if(NOT GM_SANITIZE AND NOT GM_PORTABLE) # a library is preloaded, to stand before libsodium
   add_library(e2e_tap MODULE tap.c)
   target_compile_definitions(e2e_tap PRIVATE _GNU_SOURCE) # RTLD_NEXT

@@ -7,6 +7,7 @@
 #include "site/follow.h"
 #include "site/joined.h"
 #include "site/state.h"
+#include "site/step_name.h"
 
 static const char POLICY[] = "{\"classes\": 2, \"epsilon\": 5, \"delta\": 1e-5, \"noise\": 1}";
 
@@ -323,7 +324,7 @@ Test(site, later_records_join_those_of_people_who_are_known)
 {
     struct gm_folder folder = gm_folder_new();
     struct hospital hospital;
-    struct gm_task_result before, after, again;
+    struct gm_task_result before, again;
     struct gm_site_joined joined;
     struct gm_error err = {0};
     int told = 0;
@@ -341,23 +342,71 @@ Test(site, later_records_join_those_of_people_who_are_known)
     cr_assert_eq(followed.wrong, 1);
     cr_assert_eq(told, 2);
     cr_assert_eq(gm_site_joined_read(set->folder, &set->card.commitment, set->people,
-                                     HOSPITAL_INPUTS, &joined, &err),
+                                     HOSPITAL_INPUTS, UINT64_MAX, &joined, &err),
                  GM_OK, "%s", err.text);
     cr_assert_eq(joined.count, 3);
     cr_assert_eq(joined.first[4] - joined.first[3], 2);
     cr_assert_eq(joined.first[6] - joined.first[5], 1);
     gm_site_joined_fini(&joined);
-    /* Other data is another step, with other noise; and is paid for. */
-    run(&hospital, 0, GM_OK, &after);
+    /* Who asks again does not learn that they came. */
     run(&hospital, 0, GM_OK, &again);
-    cr_assert(!gm_hash_equal(&before.outputs_root, &after.outputs_root));
-    cr_assert(gm_hash_equal(&after.outputs_root, &again.outputs_root));
-    cr_assert_eq(hospital.site->budgets[0].ledger.count, 2);
+    cr_assert(gm_hash_equal(&before.outputs_root, &again.outputs_root));
+    cr_assert_eq(hospital.site->budgets[0].ledger.count, 1);
     gm_task_result_drop(hospital.executor, &before);
-    gm_task_result_drop(hospital.executor, &after);
     gm_task_result_drop(hospital.executor, &again);
     hospital_close(&hospital);
     gm_folder_free(&folder);
+}
+
+/* Of step 1, by a worker that has just been started; how many steps were paid for. */
+static size_t result_now(const struct gm_folder *folder, struct gm_hash *out)
+{
+    struct hospital hospital;
+    struct gm_task_result result;
+    hospital_open(&hospital, folder, "a");
+    run(&hospital, 1, GM_OK, &result);
+    const size_t paid = hospital.site->budgets[0].ledger.count;
+    *out = result.outputs_root;
+    gm_task_result_drop(hospital.executor, &result);
+    hospital_close(&hospital);
+    return paid;
+}
+
+Test(site, a_step_keeps_its_records_and_others_never_get_its_noise)
+{
+    enum { NONE_JOINED_BYTES = 40 };
+    struct gm_folder folder = gm_folder_new();
+    struct gm_hash first, again, other;
+    int told = 0;
+    table_write(&folder, "a");
+    hospital_add(&folder, "a", TABLE_POLICY);
+    cr_assert_eq(follow(&folder, "m3,1,1,1,1,0\n", &told).joined, 1);
+    cr_assert_eq(result_now(&folder, &first), 1);
+    cr_assert_eq(follow(&folder, "m4,1,1,1,1,0\n", &told).joined, 1);
+    cr_assert_eq(result_now(&folder, &again), 1);
+    cr_assert(gm_hash_equal(&first, &again));
+    /* Its record is lost with a disk, and another one comes in its place. */
+    cr_assert_eq(
+        truncate(gm_folder_path(&folder, "worker/private/sets/a/joined"), NONE_JOINED_BYTES), 0);
+    cr_assert_eq(follow(&folder, "m3,9,9,9,9,1\n", &told).joined, 1);
+    cr_assert_eq(result_now(&folder, &other), 2);
+    cr_assert(!gm_hash_equal(&first, &other));
+    gm_folder_free(&folder);
+}
+
+/* The witness may know the task, and try every count. */
+Test(site, the_name_of_a_step_tells_its_count_to_the_site_alone)
+{
+    static const struct gm_site_set set = {.secret = {1}}, guessed = {.secret = {2}};
+    const struct gm_hash asked = {{3}}, never = {{4}};
+    const struct gm_site_joined none = {.count = 0};
+    struct gm_spending entry = {.step = gm_site_step_name(&set, &asked, &none)};
+    const struct gm_ledger ledger = {.entries = &entry, .count = 1};
+    cr_assert_eq(gm_site_step_joined(&set, &asked, &ledger), 0);
+    cr_assert_eq(gm_site_step_joined(&set, &never, &ledger), UINT64_MAX);
+    cr_assert_gt(gm_site_step_joined(&guessed, &asked, &ledger), UINT32_MAX);
+    const struct gm_hash guess = gm_site_step_name(&guessed, &asked, &none);
+    cr_assert(!gm_hash_equal(&guess, &entry.step));
 }
 
 Test(site, what_joined_a_data_set_goes_when_it_is_added_anew)
@@ -374,7 +423,7 @@ Test(site, what_joined_a_data_set_goes_when_it_is_added_anew)
     cr_assert_eq(gm_site_set_open(gm_folder_path(&folder, "worker/private"), "a", NULL, &set, &err),
                  GM_OK, "%s", err.text);
     cr_assert_eq(gm_site_joined_read(set.folder, &set.card.commitment, HOSPITAL_PEOPLE,
-                                     HOSPITAL_INPUTS, &joined, &err),
+                                     HOSPITAL_INPUTS, UINT64_MAX, &joined, &err),
                  GM_OK, "%s", err.text);
     cr_assert_eq(joined.count, 0);
     gm_site_joined_fini(&joined);

@@ -2,6 +2,8 @@
 #include <string.h>
 
 #include "gm_test.h"
+#include "site/lines.h"
+#include "site/people.h"
 #include "site/table.h"
 #include "trust/blake3.h"
 
@@ -66,15 +68,21 @@ Test(site_table, columns_are_found_by_name_and_scaled)
     refuse(&table, "12:00,1000,,1,75", "machine: is empty");
     refuse(&table, "12:00,1000,press 1,1", "has fewer cells than the first line, which has 5");
     refuse(&table, "12:00,1000,press 1,1,75,", "has more cells");
+    refuse(&table, "\"12:00, and", "cell 1 has a quote that does not end on this line");
+    refuse(&table, "12:00,1000,press 1,1,\"75", "cell 5 has a quote");
     gm_site_table_close(&table);
 }
 
 Test(site_table, spreadsheets_of_other_countries_are_read)
 {
     struct gm_site_table table = open_table();
+    cr_assert_not(take(&table, "sep=;"));
     cr_assert_not(take(&table, "machine;temperature;rpm;fails"));
     cr_assert(take(&table, "a;12,5;2000;0"));
     check(&table, "a", 0, -0.75f, 0);
+    refuse(&table, "a;12,5;2.000;0",
+           "rpm: \"2.000\" has a \".\" where numbers before it have a \",\"");
+    refuse(&table, "a;12,5;2.000,5;0", "rpm: \"2.000,5\" is no number");
     gm_site_table_close(&table);
 }
 
@@ -85,6 +93,7 @@ Test(site_table, so_is_json)
         take(&table, "{\"machine\": 7, \"fails\": true, \"rpm\": 3000, \"temperature\": null}"));
     check(&table, "7", 1, 0, 0.5f);
     refuse(&table, "{\"machine\": 7}", "fails: is empty");
+    refuse(&table, "{\"machine\": 7, \"fails\": 1, \"rpm\": [1, 2]}", "rpm: is a list");
     refuse(&table, "{\"machine\": ", "not valid JSON");
     gm_site_table_close(&table);
 }
@@ -93,5 +102,64 @@ Test(site_table, a_missing_column_is_named)
 {
     struct gm_site_table table = open_table();
     refuse(&table, "machine,fails,rpm", "names no column \"temperature\"");
+    gm_site_table_close(&table);
+}
+
+Test(site_table, so_is_one_that_is_there_twice)
+{
+    struct gm_site_table table = open_table();
+    refuse(&table, "machine,fails,rpm,,temperature,,rpm", "two columns are called \"rpm\"");
+    gm_site_table_close(&table);
+}
+
+static struct gm_bytes bytes_of(const char *text)
+{
+    return (struct gm_bytes){(const uint8_t *)text, strlen(text)};
+}
+
+/* What is wrong with the whole file; "": nothing. */
+static void file_check(const char *file, const char *why)
+{
+    struct gm_site_table table = open_table();
+    struct gm_error err = {.text = ""};
+    bool found;
+    for (struct gm_bytes rest = bytes_of(file); rest.size_bytes > 0;)
+        cr_assert_eq(gm_site_table_line(&table, gm_lines_next(&rest), &found, &err), GM_OK, "%s",
+                     err.text);
+    cr_assert_eq(gm_site_table_check(&table, &err), why[0] == '\0' ? GM_OK : GM_INVALID, "%s",
+                 file);
+    cr_assert_not_null(strstr(err.text, why), "%s", err.text);
+    gm_site_table_close(&table);
+}
+
+Test(site_table, a_column_that_says_nothing_by_mistake_is_refused)
+{
+    file_check("machine,fails,rpm,temperature\na,0,1000,293\nb,1,1000,301\n",
+               "temperature: no value lies from 0 to 100");
+    file_check("machine,fails,rpm,temperature\na,0,1000,293\nb,1,1000,100\n", "");
+    file_check("{\"machine\": 7, \"fails\": 1, \"rpm\": 1, \"temp\": 20}",
+               "no record has \"temperature\"");
+    /* A site without this sensor. */
+    file_check("{\"machine\": 7, \"fails\": 1, \"rpm\": 1, \"temperature\": null}", "");
+    file_check("machine\tfails\trpm\ttemperature\r\na\t0\t1000\t\r\n", "");
+}
+
+Test(site_table, a_person_is_one_however_blanks_were_typed)
+{
+    static const char *const names[] = {"No 7", " No 7", "No 7\t ",
+                                        "No\xc2\xa0"
+                                        "7\xc2\xa0",
+                                        "No\t7"};
+    const struct gm_hash plain = gm_blake3("No 7", 4);
+    struct gm_site_table table = open_table();
+    struct gm_hash who;
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+        cr_assert(gm_people_name(bytes_of(names[i]), &who) && gm_hash_equal(&who, &plain), "%zu",
+                  i);
+    cr_assert(gm_people_name(bytes_of("No7"), &who) && !gm_hash_equal(&who, &plain));
+    cr_assert_not(gm_people_name(bytes_of(" \xc2\xa0"), &who));
+    cr_assert(take(&table, "{\"machine\": \" No 7 \", \"fails\": 0}"));
+    check(&table, "No 7", 0, 0, 0);
+    refuse(&table, "{\"machine\": \" \", \"fails\": 0}", "machine: is empty");
     gm_site_table_close(&table);
 }
