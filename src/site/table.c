@@ -312,9 +312,13 @@ enum gm_status gm_site_table_line(struct gm_site_table *table, struct gm_bytes l
         *found = false;
         return header_take(table, cells, err);
     }
-    return table->cell_count > 0
-               ? cells_take(table, line, err)
-               : gm_error_set(err, GM_INVALID, "the first line names no column \"%s\"", lacks);
+    if (table->cell_count > 0)
+        return cells_take(table, line, err);
+    if (memchr(line.data, '\r', line.size_bytes) != NULL)
+        return gm_error_set(err, GM_INVALID, "lines end in CR alone, as on old Macs: expected LF");
+    return gm_error_set(err, GM_INVALID, "the first line names no column \"%s\": it reads %.*s",
+                        lacks, (int)(line.size_bytes < 100 ? line.size_bytes : 100),
+                        (const char *)line.data);
 }
 
 enum gm_status gm_site_table_check(const struct gm_site_table *table, struct gm_error *err)

@@ -245,6 +245,20 @@ static enum gm_status site_key_take(struct gm_recipe *recipe, const struct gm_ca
     return GM_OK;
 }
 
+/* Named twice it would spend twice, and have two votes in a median. */
+static enum gm_status site_take(struct gm_recipe *recipe, const struct gm_card *card,
+                                struct gm_error *err)
+{
+    const struct gm_hash root = gm_card_root(card);
+    for (uint32_t i = 0; i < recipe->site_count; i++) {
+        if (gm_hash_equal(&recipe->sites[i], &root))
+            return gm_error_set(err, GM_INVALID, "data set \"%s\" is number %u already", card->name,
+                                i + 1);
+    }
+    recipe->sites[recipe->site_count] = root;
+    return site_key_take(recipe, card, err);
+}
+
 static enum gm_status sites_take(struct gm_composed *out, struct gm_error *err)
 {
     struct gm_recipe *recipe = &out->recipe;
@@ -261,13 +275,12 @@ static enum gm_status sites_take(struct gm_composed *out, struct gm_error *err)
         if (status == GM_OK)
             status = site_fit(out, &card, err);
         if (status == GM_OK)
-            status = site_key_take(recipe, &card, err);
+            status = site_take(recipe, &card, err);
         if (status != GM_OK)
             return gm_error_at(err, status, "data.sets: number %u", recipe->site_count + 1);
         if (recipe->site_count == 0)
             site_slice(&card, out->job->train.seq, recipe->train);
         recipe->texts = card.text;
-        recipe->sites[recipe->site_count] = gm_card_root(&card);
     }
     /* One person's gradient is cut, and their sum is not. */
     recipe->clip =

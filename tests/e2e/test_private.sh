@@ -29,6 +29,10 @@ job_make xrays 60
 "$gradmill" train "$dir/xrays.json" --out "$dir/alone" 2>"$dir/said.txt" && fail "it trained alone on data that it has not"
 grep -q 'stays at its sites' "$dir/said.txt" || fail "it does not say why: $(cat "$dir/said.txt")"
 
+sed "s/HOSPITAL ./$(text_field card <"$dir/site1.txt")/g" "$example/job.json" >"$dir/twice.json"
+"$gradmill" simulate "$dir/twice.json" 2>&1 | grep -q 'number 2: data set "xrays1" is number 1 already' ||
+    fail "a data set was taken twice"
+
 # shellcheck disable=SC2119 # none of the arguments
 broker_start
 worker_start house

@@ -101,7 +101,11 @@ Test(site_table, so_is_json)
 Test(site_table, a_missing_column_is_named)
 {
     struct gm_site_table table = open_table();
-    refuse(&table, "machine,fails,rpm", "names no column \"temperature\"");
+    refuse(&table, "machine,fails,rpm",
+           "names no column \"temperature\": it reads machine,fails,rpm");
+    gm_site_table_close(&table);
+    table = open_table();
+    refuse(&table, "machine,fails,rpm,temperature\ra,0,1,1", "lines end in CR alone");
     gm_site_table_close(&table);
 }
 
