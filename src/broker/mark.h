@@ -7,7 +7,7 @@
 
 struct gm_broker_job;
 
-/* In the order in which they were changed first. Begins as zeros. */
+/* Those that are set, the oldest first. Begins as zeros. */
 struct gm_broker_marks {
     struct gm_broker_mark *first, *last;
 };
