@@ -150,10 +150,7 @@ Test(site_table, a_column_that_says_nothing_by_mistake_is_refused)
 
 Test(site_table, a_person_is_one_however_blanks_were_typed)
 {
-    static const char *const names[] = {"No 7", " No 7", "No 7\t ",
-                                        "No\xc2\xa0"
-                                        "7\xc2\xa0",
-                                        "No\t7"};
+    static const char *const names[] = {"No 7", " No 7", "No 7\t ", "No\302\2407\302\240", "No\t7"};
     const struct gm_hash plain = gm_blake3("No 7", 4);
     struct gm_site_table table = open_table();
     struct gm_hash who;
