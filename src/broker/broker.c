@@ -358,7 +358,8 @@ static enum gm_status request(struct gm_broker *broker, struct gm_broker_peer *p
     case GM_MESSAGE_SUBMIT:
         return gm_broker_submit(broker, &message->submit);
     case GM_MESSAGE_JOB_ASK:
-        return gm_broker_job_ask(broker, &message->job_ask);
+        return peer == NULL ? gm_broker_job_ask(broker, &message->job_ask)
+                            : gm_broker_restore_job_ask(broker, &message->job_ask);
     case GM_MESSAGE_JOB_LIST:
         return gm_broker_job_list(broker);
     case GM_MESSAGE_CANCEL:

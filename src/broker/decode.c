@@ -181,6 +181,8 @@ static enum gm_status job_load(struct gm_broker *broker, const struct gm_entry_k
     GM_TRY(job_credits_read(job, r));
     if (gm_cbor_map_try_key(r, 20))
         GM_TRY(numbers_take(r, "restore", &job->restore.step, GM_BROKER_RESTORE_LOSS_COUNT, NULL));
+    if (gm_cbor_map_try_key(r, 30))
+        GM_TRY(numbers_take(r, "lost", job->lost, GM_BROKER_LOST_NUMBERS, NULL));
     job->dirty = false;
     return GM_OK;
 }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "broker/billing/ledger.h"
+#include "broker/billing/record.h"
 #include "broker/state/codec.h"
 #include "broker/state/table.h"
 #include "broker/verify/result.h"
@@ -56,7 +57,7 @@ static enum gm_status letter_send(struct gm_broker *broker, uint32_t desk,
                                    gm_buf_view(&value));
     to->dirty = true;
     gm_buf_fini(&value);
-    return status;
+    return status == GM_OK ? gm_broker_ledger_revise(broker) : status;
 }
 
 static enum gm_status letter_read(struct gm_bytes bytes, char why[static GM_WIRE_TEXT_MAX],
@@ -211,7 +212,7 @@ enum gm_status gm_broker_ban_tell(struct gm_broker *broker, const struct gm_key_
         if (desk != broker->config.desk)
             GM_TRY(letter_send(broker, desk, &letter));
     }
-    return GM_OK;
+    return gm_broker_ledger_revise(broker);
 }
 
 static enum gm_status banned_take(struct gm_broker *broker, const struct letter *letter)
@@ -240,6 +241,7 @@ enum gm_status gm_broker_letter_take(struct gm_broker *broker)
                                   (unsigned)event->desk);
     from->seen++;
     from->dirty = true;
+    GM_TRY(gm_broker_ledger_revise(broker));
     switch (letter.kind) {
     case LETTER_WANT:
         return wanted_give(broker, &letter, event->desk);

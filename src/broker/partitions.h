@@ -23,7 +23,7 @@ enum gm_status gm_broker_notices_take(struct gm_broker *broker) GM_MUST_USE;
    answers. */
 enum gm_status gm_broker_credits_gather(struct gm_broker *broker, const struct gm_key_public *key,
                                         uint64_t nano, bool *coming) GM_MUST_USE;
-/* A key that was banned here is banned there. */
+/* Passes a ban on to the other partitions, and to the ledger's replica. */
 enum gm_status gm_broker_ban_tell(struct gm_broker *broker, const struct gm_key_public *key,
                                   const char *why) GM_MUST_USE;
 

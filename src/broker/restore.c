@@ -7,20 +7,20 @@
 #include "base/text.h"
 #include "broker/billing/bond.h"
 #include "broker/billing/budget.h"
+#include "broker/billing/history.h"
 #include "broker/billing/ledger.h"
+#include "broker/billing/record.h"
+#include "broker/partitions.h"
 #include "broker/schedule/job_end.h"
 #include "broker/schedule/lease.h"
+#include "broker/schedule/requester.h"
 #include "broker/state/codec.h"
 #include "broker/state/list.h"
 #include "broker/state/query.h"
+#include "broker/state/reply.h"
 #include "broker/state/table.h"
-#include "trust/token_folder.h"
 
-enum { PAGE_BYTES = 256 << 10 };
-
-/* Notes of postings. A later restore reads the second one back. */
-static const char NOTE_LOST[] = "for work that was lost in a restore";
-static const char NOTE_AGAIN[] = "set aside again after a restore";
+enum { GATHER_AGAIN_MS = 30000 };
 
 static uint64_t least(uint64_t a, uint64_t b)
 {
@@ -37,110 +37,9 @@ static struct gm_account account_of(const struct gm_broker_id *job)
     return gm_account_make(GM_ACCOUNT_JOB, job->bytes);
 }
 
-/* ---- what the ledger says of a job ---- */
-
-/* Sums of the postings that moved a job's account, in nano-credits. */
-struct history {
-    struct gm_broker *broker;
-    uint64_t given, paid, returned; /* by the owner; for work; by liars */
-    uint64_t to_liars;              /* of `paid`: to keys that are banned by now */
-    uint64_t refunded;              /* by the operator */
-    uint64_t left_over;             /* went back to the owner, and was not set aside again */
-    uint64_t in, out;               /* all of them */
-    bool finished, cancelled;       /* as the last refund has it */
-    struct gm_account giver;        /* of the first budget */
-};
-
-/* The worker has its pay, so the restored lease must not earn it again. */
-static enum gm_status lease_unprice(struct gm_broker *broker, struct gm_broker_lease *lease)
+static struct gm_account house_account(void)
 {
-    if (gm_broker_lease_open(lease))
-        return gm_broker_lease_end(broker, lease, "the broker was restored from a backup");
-    lease->price = 0;
-    gm_broker_mark_set(&lease->mark);
-    return GM_OK;
-}
-
-static void left_over_add(struct history *history, const struct gm_posting_token *posting)
-{
-    history->left_over += posting->moves[0].nano;
-    if (posting->note[0] == '\0')
-        return;
-    history->cancelled = strcmp(posting->note, GM_BROKER_NOTE_CANCELLED) == 0;
-    history->finished = !history->cancelled;
-}
-
-static void budget_add(struct history *history, const struct gm_posting_token *posting)
-{
-    const struct gm_posting_move *move = &posting->moves[0];
-    if (history->giver.bytes[0] == GM_ACCOUNT_OUTSIDE)
-        history->giver = move->from;
-    history->cancelled = false;
-    if (strcmp(posting->note, NOTE_AGAIN) == 0)
-        history->left_over = excess(history->left_over, move->nano);
-    else
-        history->given += move->nano;
-}
-
-static bool is_to_liar(const struct gm_broker *broker, const struct gm_posting_token *posting)
-{
-    struct gm_key_public payee;
-    if (posting->kind != GM_POSTING_PAY)
-        return false;
-    memcpy(payee.bytes, gm_account_party(&posting->moves[0].to).data, GM_KEY_SIZE);
-    const struct gm_broker_worker *worker = gm_broker_worker_find(broker, &payee);
-    return worker != NULL && worker->banned;
-}
-
-static enum gm_status posting_add(void *ctx, const char *file, struct gm_bytes token,
-                                  struct gm_error *err)
-{
-    struct history *history = ctx;
-    struct gm_posting_token posting;
-    (void)file;
-    GM_TRY(gm_posting_token_open(&posting, token, err));
-    const uint64_t nano = posting.moves[0].nano;
-    const bool in = posting.moves[0].to.bytes[0] == GM_ACCOUNT_JOB;
-    *(in ? &history->in : &history->out) += nano;
-    if (posting.kind == GM_POSTING_BUDGET)
-        budget_add(history, &posting);
-    else if (posting.kind == GM_POSTING_REFUND && !in)
-        left_over_add(history, &posting);
-    else if (posting.kind == GM_POSTING_REFUND)
-        history->refunded += nano;
-    else
-        *(in ? &history->returned : &history->paid) += nano;
-    history->to_liars += is_to_liar(history->broker, &posting) ? nano : 0;
-    const struct gm_broker_id id = gm_broker_id_of(posting.lease);
-    struct gm_broker_lease *lease = gm_broker_lease_find(history->broker, &id);
-    return posting.kind == GM_POSTING_PAY && lease != NULL ? lease_unprice(history->broker, lease)
-                                                           : GM_OK;
-}
-
-static enum gm_status history_read(struct gm_broker *broker, const struct gm_broker_id *job,
-                                   uint64_t first, struct history *out)
-{
-    const struct gm_broker_books *books = &broker->config.books;
-    struct gm_buf page;
-    enum gm_status status = GM_OK;
-    *out = (struct history){.broker = broker, .giver = gm_account_make(GM_ACCOUNT_OUTSIDE, NULL)};
-    if (books->read == NULL)
-        return GM_OK;
-    gm_buf_init(&page, PAGE_BYTES);
-    do {
-        page.size_bytes = 0;
-        status = books->read(books->ctx, (struct gm_bytes){job->bytes, GM_ID_BYTES}, first, &page,
-                             &first);
-        if (status == GM_OK && page.size_bytes > 0)
-            status =
-                gm_token_sequence_read("the ledger", gm_buf_view(&page), posting_add, out, NULL);
-    } while (status == GM_OK && first != 0);
-    gm_buf_fini(&page);
-    /* The job has a liar's pay back already: the operator does not refund it, too. */
-    const uint64_t forfeited = least(out->to_liars, out->returned);
-    out->paid -= forfeited;
-    out->returned -= forfeited;
-    return status;
+    return gm_account_make(GM_ACCOUNT_HOUSE, NULL);
 }
 
 /* ---- the operator's debts ---- */
@@ -164,9 +63,9 @@ static enum gm_status debt_set(struct gm_broker *broker, const struct gm_broker_
 /* Always through the job's account, so that the job's history has it. */
 static enum gm_status debt_pay(struct gm_broker *broker, struct gm_broker_debt *debt)
 {
-    const struct gm_account house = gm_account_make(GM_ACCOUNT_HOUSE, NULL);
-    const struct gm_posting_move move = {house, account_of(&debt->job),
-                                         least(debt->nano, gm_broker_balance(broker, house))};
+    const struct gm_posting_move move = {
+        house_account(), account_of(&debt->job),
+        least(debt->nano, gm_broker_balance(broker, house_account()))};
     struct gm_broker_job *job = gm_broker_job_find(broker, &debt->job);
     debt->nano -= move.nano;
     if (job != NULL && job->restore.owed_nano != debt->nano) {
@@ -177,20 +76,34 @@ static enum gm_status debt_pay(struct gm_broker *broker, struct gm_broker_debt *
     if (move.nano == 0)
         return GM_OK;
     gm_broker_mark_set(&debt->mark);
-    GM_TRY(gm_broker_budget_post(broker, GM_POSTING_REFUND, move, &debt->job, NOTE_LOST));
+    GM_TRY(gm_broker_budget_post(broker, GM_POSTING_REFUND, move, &debt->job, GM_BROKER_NOTE_LOST));
     if (job != NULL && job->state == GM_JOB_RUNNING)
         return GM_OK;
     return gm_broker_move(broker, GM_POSTING_REFUND, move.to,
                           gm_broker_account_free(broker, &debt->owner), move.nano, &debt->job);
 }
 
+static enum gm_status debts_gather(struct gm_broker *broker, uint64_t nano)
+{
+    const uint64_t now_ms = broker->event->now.mono_ms;
+    bool coming = false;
+    if (nano == 0 || broker->config.desks <= 1 || now_ms < broker->debts_gather_mono_ms)
+        return GM_OK;
+    GM_TRY(gm_broker_credits_gather(broker, &broker->config.key->public_key, nano, &coming));
+    if (coming)
+        broker->debts_gather_mono_ms = now_ms + GATHER_AGAIN_MS;
+    return GM_OK;
+}
+
 enum gm_status gm_broker_restore_refund(struct gm_broker *broker)
 {
+    uint64_t owed = 0;
     for (size_t i = broker->debt_count; i-- > 0;) {
         struct gm_broker_debt *debt = broker->debts[i];
         if (!gm_key_public_equal(&debt->key, &broker->config.key->public_key))
             continue;
         GM_TRY(debt_pay(broker, debt));
+        owed += debt->nano;
         if (debt->nano > 0)
             continue;
         GM_TRY(gm_broker_out_drop(broker->out, gm_broker_debt_key(debt)));
@@ -198,19 +111,53 @@ enum gm_status gm_broker_restore_refund(struct gm_broker *broker)
         gm_broker_mark_clear(&debt->mark);
         gm_mem_free(debt);
     }
+    return debts_gather(broker, owed);
+}
+
+/* Who gets a job's escrow back if its workers turn out to have lied. */
+static void lots_assign(struct gm_broker *broker, const struct gm_broker_id *job,
+                        const struct gm_key_public *owner)
+{
+    for (size_t i = 0; i < broker->lot_count; i++) {
+        struct gm_broker_lot *lot = broker->lots[i];
+        if (!gm_broker_id_equal(&lot->job, job) || gm_key_public_equal(&lot->owner, owner))
+            continue;
+        lot->owner = *owner;
+        gm_broker_mark_set(&lot->mark);
+    }
+}
+
+/* ---- jobs that the backup has ---- */
+
+/* The worker has its pay, so the restored lease must not earn it again. */
+static enum gm_status lease_unprice(struct gm_broker *broker, struct gm_broker_lease *lease)
+{
+    if (gm_broker_lease_open(lease))
+        return gm_broker_lease_end(broker, lease, "the broker was restored from a backup");
+    lease->price = 0;
+    gm_broker_mark_set(&lease->mark);
     return GM_OK;
 }
 
-/* ---- jobs ---- */
-
-/* The job has finished once, and its weights are lost: it gets back the budget that it had left. */
+/* Sets aside again what the owner got since the backup, as far as the owner still has it. */
 static enum gm_status budget_renew(struct gm_broker *broker, const struct gm_broker_job *job,
                                    uint64_t nano)
 {
     const struct gm_account owner = gm_broker_account_free(broker, &job->owner);
     const struct gm_posting_move move = {owner, account_of(&job->id),
                                          least(nano, gm_broker_balance(broker, owner))};
-    return gm_broker_budget_post(broker, GM_POSTING_BUDGET, move, &job->id, NOTE_AGAIN);
+    return gm_broker_budget_post(broker, GM_POSTING_BUDGET, move, &job->id, GM_BROKER_NOTE_AGAIN);
+}
+
+/* An older backup was restored before this one, which has work that was refunded as lost. */
+static enum gm_status refund_take_back(struct gm_broker *broker, const struct gm_broker_job *job,
+                                       uint64_t nano)
+{
+    const struct gm_account account = account_of(&job->id);
+    GM_TRY(budget_renew(broker, job, excess(nano, gm_broker_balance(broker, account))));
+    const struct gm_posting_move move = {account, house_account(),
+                                         least(nano, gm_broker_balance(broker, account))};
+    return gm_broker_budget_post(broker, GM_POSTING_HOUSE, move, &job->id, GM_BROKER_NOTE_BACK);
 }
 
 /* Leases were given against the budget of that time. Those that it no longer covers were settled or
@@ -226,15 +173,17 @@ static enum gm_status leases_cover(struct gm_broker *broker, struct gm_broker_jo
 }
 
 static enum gm_status loss_note(struct gm_broker *broker, struct gm_broker_job *job,
-                                const struct history *history)
+                                const struct gm_broker_history *history)
 {
     char amount[GM_TEXT_CREDITS_CHARS];
     job->budget.priced = true;
     job->budget.given_nano += history->given;
-    job->budget.returned_nano += history->returned;
     job->dirty = true;
     if (history->paid == 0)
         return GM_OK;
+    memmove(job->lost + 2, job->lost, sizeof job->lost - 2 * sizeof *job->lost);
+    job->lost[0] = broker->restored.next;
+    job->lost[1] = broker->book.next;
     job->restore.lost_nano += history->paid;
     job->restore.step = job->step;
     return gm_broker_out_line(broker->out, GM_LOG_WARN,
@@ -244,36 +193,73 @@ static enum gm_status loss_note(struct gm_broker *broker, struct gm_broker_job *
                               gm_text_from_credits(amount, history->paid));
 }
 
+/* The job agreed with the ledger at the backup, so the postings since then give the new balance
+   between its owner and the operator. Forfeited pay for lost work is the operator's, whoever got
+   it. */
+static enum gm_status job_balance(struct gm_broker *broker, struct gm_broker_job *job,
+                                  const struct gm_broker_history *history)
+{
+    uint64_t lost = 0;
+    GM_TRY(loss_note(broker, job, history));
+    for (size_t i = 0; i < history->forfeit_count; i++) {
+        uint64_t nano = 0;
+        GM_TRY(gm_broker_forfeit_lost(broker, job, &history->forfeits[i], &nano));
+        lost += nano;
+    }
+    const uint64_t due =
+        job->restore.owed_nano + history->paid + history->taken_back + history->to_operator;
+    const uint64_t received = history->refunded + lost;
+    job->restore.owed_nano = excess(due, received);
+    lots_assign(broker, &job->id, &job->owner);
+    if (job->state == GM_JOB_RUNNING)
+        job->budget.returned_nano += history->forfeited - lost + history->amends;
+    if (job->state == GM_JOB_RUNNING && !history->cancelled)
+        GM_TRY(budget_renew(broker, job, excess(history->to_owner, history->again)));
+    GM_TRY(refund_take_back(broker, job, excess(received, due)));
+    return job->state == GM_JOB_RUNNING ? GM_OK : gm_broker_budget_end(broker, job);
+}
+
+/* Carries out what the owner has decided since the backup. */
+static enum gm_status decisions_apply(struct gm_broker *broker, struct gm_broker_job *job,
+                                      bool cancelled)
+{
+    struct gm_broker_job_record record;
+    GM_TRY(gm_broker_job_record_find(broker, &job->id, &job->owner, &record));
+    if (record.found) {
+        job->budget.price_max = record.price_max;
+        job->budget.redo_ppm = record.redo_ppm;
+        job->dirty = true;
+    }
+    return cancelled || record.cancelled
+               ? gm_broker_job_end(broker, job, GM_JOB_CANCELLED, "cancelled")
+               : GM_OK;
+}
+
 /* `before` receives the budget that the job had left at the backup; 0 if nothing has moved since.
  */
 static enum gm_status job_reconcile(struct gm_broker *broker, struct gm_broker_job *job,
-                                    uint64_t *before)
+                                    const struct gm_broker_history *history, uint64_t *before)
 {
-    struct history history;
     *before = 0;
     gm_broker_job_visit(job);
-    GM_TRY(history_read(broker, &job->id, broker->restored.next, &history));
-    job->restore.owed_nano = excess(job->restore.owed_nano + history.paid, history.refunded);
+    if (gm_broker_id_equal(&history->job, &job->id)) {
+        *before = gm_broker_balance(broker, account_of(&job->id)) + history->out - history->in;
+        GM_TRY(job_balance(broker, job, history));
+    }
     GM_TRY(debt_set(broker, &job->id, &job->owner, job->restore.owed_nano));
-    if (history.in == 0 && history.out == 0)
-        return GM_OK;
-    *before = gm_broker_balance(broker, account_of(&job->id)) + history.out - history.in;
-    GM_TRY(loss_note(broker, job, &history));
-    if (job->state != GM_JOB_RUNNING)
-        return gm_broker_budget_end(broker, job);
-    if (history.cancelled)
-        return gm_broker_job_end(broker, job, GM_JOB_CANCELLED, "cancelled");
-    return history.finished ? budget_renew(broker, job, history.left_over) : GM_OK;
+    return job->state == GM_JOB_RUNNING ? decisions_apply(broker, job, history->cancelled) : GM_OK;
 }
 
-/* Nothing is refunded before all histories are read, as they lack the postings of this step. */
-static enum gm_status jobs_reconcile(struct gm_broker *broker)
+static enum gm_status jobs_reconcile(struct gm_broker *broker,
+                                     const struct gm_broker_histories *histories)
 {
     uint64_t *before = gm_broker_out_room(broker->out, (broker->job_count + 1) * sizeof *before);
     if (before == NULL)
         return GM_NO_MEMORY;
-    for (size_t i = 0; i < broker->job_count; i++)
-        GM_TRY(job_reconcile(broker, broker->jobs[i], &before[i]));
+    for (size_t i = 0; i < broker->job_count; i++) {
+        struct gm_broker_job *job = broker->jobs[i];
+        GM_TRY(job_reconcile(broker, job, gm_broker_history_find(histories, &job->id), &before[i]));
+    }
     GM_TRY(gm_broker_restore_refund(broker));
     for (size_t i = 0; i < broker->job_count; i++) {
         struct gm_broker_job *job = broker->jobs[i];
@@ -284,20 +270,52 @@ static enum gm_status jobs_reconcile(struct gm_broker *broker)
     return GM_OK;
 }
 
-/* A job that was submitted after the backup is lost: its owner gets back all that it was given. */
-static enum gm_status orphan_refund(struct gm_broker *broker, const struct gm_broker_id *job)
+/* ---- jobs that the backup lacks ---- */
+
+struct orphan {
+    struct gm_broker_id job;
+    struct gm_key_public owner;
+    bool budgeted;
+    uint64_t first; /* its first posting */
+    struct gm_broker_histories histories;
+};
+
+static enum gm_status owner_take(void *ctx, const struct gm_posting_token *posting)
 {
-    struct history history;
-    struct gm_key_public owner = broker->config.key->public_key;
-    char hex[2 * GM_ID_BYTES + 1];
-    GM_TRY(history_read(broker, job, 0, &history));
-    if (history.giver.bytes[0] == GM_ACCOUNT_OUTSIDE)
+    struct orphan *orphan = ctx;
+    const struct gm_account *giver = &posting->moves[0].from;
+    if (posting->kind != GM_POSTING_BUDGET)
         return GM_OK;
-    if (history.giver.bytes[0] == GM_ACCOUNT_FREE)
-        memcpy(owner.bytes, gm_account_party(&history.giver).data, GM_KEY_SIZE);
-    GM_TRY(debt_set(broker, job, &owner, excess(history.paid, history.refunded)));
-    GM_TRY(gm_broker_move(broker, GM_POSTING_REFUND, account_of(job), history.giver,
-                          gm_broker_balance(broker, account_of(job)), job));
+    if (giver->bytes[0] == GM_ACCOUNT_FREE)
+        memcpy(orphan->owner.bytes, gm_account_party(giver).data, GM_KEY_SIZE);
+    orphan->budgeted = true;
+    orphan->first = posting->number;
+    return GM_CANCELLED;
+}
+
+static enum gm_status orphan_posting_add(void *ctx, const struct gm_posting_token *posting)
+{
+    struct orphan *orphan = ctx;
+    return memcmp(posting->job, orphan->job.bytes, GM_ID_BYTES) == 0
+               ? gm_broker_histories_add(&orphan->histories, posting)
+               : GM_OK;
+}
+
+/* The operator refunds all of its work, and in return gets whatever its workers forfeit. */
+static enum gm_status orphan_settle(struct gm_broker *broker, const struct orphan *orphan,
+                                    const struct gm_broker_history *history)
+{
+    const struct gm_broker_id *job = &orphan->job;
+    const struct gm_posting_move rest = {account_of(job),
+                                         gm_broker_account_free(broker, &orphan->owner),
+                                         gm_broker_balance(broker, account_of(job))};
+    char hex[2 * GM_ID_BYTES + 1];
+    GM_TRY(debt_set(broker, job, &orphan->owner,
+                    excess(history->paid + history->taken_back + history->to_operator,
+                           history->refunded + history->forfeited)));
+    lots_assign(broker, job, &broker->config.key->public_key);
+    GM_TRY(gm_broker_budget_post(broker, GM_POSTING_REFUND, rest, job,
+                                 "the job was lost in a restore"));
     gm_hex_encode(hex, job->bytes, GM_ID_BYTES);
     return gm_broker_out_line(broker->out, GM_LOG_WARN,
                               "job %s is not in the backup: its owner is refunded, and has to "
@@ -305,27 +323,98 @@ static enum gm_status orphan_refund(struct gm_broker *broker, const struct gm_br
                               hex);
 }
 
-static enum gm_status orphans_refund(struct gm_broker *broker)
+/* `recent` has its postings since the backup, or is NULL if those have not been read. */
+static enum gm_status orphan_refund(struct gm_broker *broker, const struct gm_broker_id *job,
+                                    const struct gm_broker_history *recent)
 {
+    struct orphan orphan = {.job = *job, .owner = broker->config.key->public_key};
+    GM_TRY(gm_broker_postings_read(broker, (struct gm_bytes){job->bytes, GM_ID_BYTES}, 0,
+                                   owner_take, &orphan));
+    if (!orphan.budgeted)
+        return GM_OK;
+    if (recent != NULL && orphan.first >= broker->restored.next)
+        return orphan_settle(broker, &orphan, recent);
+    enum gm_status status = gm_broker_postings_read(broker, GM_BROKER_PARTY_ALL, orphan.first,
+                                                    orphan_posting_add, &orphan);
+    if (status == GM_OK)
+        status = orphan_settle(broker, &orphan, gm_broker_history_find(&orphan.histories, job));
+    gm_broker_histories_fini(&orphan.histories);
+    return status;
+}
+
+/* A job that was removed before the backup has no budget, and can only have got refunds since. */
+static enum gm_status orphans_refund(struct gm_broker *broker,
+                                     const struct gm_broker_histories *histories)
+{
+    for (size_t i = 0; i < histories->count; i++) {
+        const struct gm_broker_history *history = histories->at[i];
+        if (history->given + history->again + history->paid + history->taken_back != 0 &&
+            gm_broker_job_find(broker, &history->job) == NULL)
+            GM_TRY(orphan_refund(broker, &history->job, history));
+    }
     for (size_t i = 0; i < broker->account_count; i++) {
         const struct gm_broker_account *account = broker->accounts[i];
         const struct gm_broker_id job = gm_broker_id_of(account->row.account.bytes + 1);
         if (account->row.account.bytes[0] == GM_ACCOUNT_JOB && account->nano != 0 &&
             gm_broker_job_find(broker, &job) == NULL)
-            GM_TRY(orphan_refund(broker, &job));
+            GM_TRY(orphan_refund(broker, &job, NULL));
     }
     return GM_OK;
 }
 
-enum gm_status gm_broker_restore_reconcile(struct gm_broker *broker)
+/* ---- the first step after a restore ---- */
+
+struct recent {
+    struct gm_broker *broker;
+    struct gm_broker_histories histories;
+};
+
+static enum gm_status recent_add(void *ctx, const struct gm_posting_token *posting)
 {
-    GM_TRY(gm_broker_ledger_tick(broker)); /* the end of a day removes accounts from their list */
-    GM_TRY(orphans_refund(broker));
-    if (!broker->restored.pending)
-        return GM_OK;
-    GM_TRY(jobs_reconcile(broker));
+    struct recent *recent = ctx;
+    const struct gm_broker_id id = gm_broker_id_of(posting->lease);
+    struct gm_broker_lease *lease = gm_broker_lease_find(recent->broker, &id);
+    if (posting->kind == GM_POSTING_PAY && lease != NULL)
+        GM_TRY(lease_unprice(recent->broker, lease));
+    return gm_broker_histories_add(&recent->histories, posting);
+}
+
+static enum gm_status all_reconcile(struct gm_broker *broker, struct recent *recent)
+{
+    if (!broker->restored.pending) /* earlier versions left budgets of lost jobs behind */
+        return orphans_refund(broker, &recent->histories);
+    GM_TRY(gm_broker_postings_read(broker, GM_BROKER_PARTY_ALL, broker->restored.next, recent_add,
+                                   recent));
+    GM_TRY(orphans_refund(broker, &recent->histories));
+    GM_TRY(jobs_reconcile(broker, &recent->histories));
     broker->restored.pending = false;
     return gm_broker_out_drop(broker->out, (struct gm_entry_key){.kind = GM_ENTRY_RESTORED});
+}
+
+enum gm_status gm_broker_restore_reconcile(struct gm_broker *broker)
+{
+    struct recent recent = {.broker = broker};
+    GM_TRY(gm_broker_ledger_tick(broker)); /* the end of a day removes accounts from their list */
+    const enum gm_status status = all_reconcile(broker, &recent);
+    gm_broker_histories_fini(&recent.histories);
+    return status;
+}
+
+/* ---- what the owner is told ---- */
+
+enum gm_status gm_broker_restore_job_ask(struct gm_broker *broker, const struct gm_msg_job_ask *ask)
+{
+    const struct gm_broker_id id = gm_broker_id_of(ask->job);
+    struct gm_broker_job_record record = {.owned = false};
+    if (gm_broker_job_find(broker, &id) == NULL)
+        GM_TRY(gm_broker_job_record_find(broker, &id, &broker->event->peer, &record));
+    if (!record.owned)
+        return gm_broker_job_ask(broker, ask);
+    return gm_broker_refuse(broker, GM_NOT_FOUND,
+                            GM_WIRE_JOB_LOST
+                            " when the broker was restored from an older backup: "
+                            "the operator refunds what it cost (see gradmill account); submit it "
+                            "again, with a new --id if it had one");
 }
 
 void gm_broker_restore_tell(const struct gm_broker_job *job, char text[static GM_WIRE_TEXT_MAX])

@@ -10,6 +10,9 @@
 enum gm_status gm_broker_restore_reconcile(struct gm_broker *broker) GM_MUST_USE;
 /* Pays what the operator owes for lost work, as far as the operator's account goes. */
 enum gm_status gm_broker_restore_refund(struct gm_broker *broker) GM_MUST_USE;
+/* As gm_broker_job_ask, but tells the owner of a job that a restore has lost. Only in a step. */
+enum gm_status gm_broker_restore_job_ask(struct gm_broker *broker,
+                                         const struct gm_msg_job_ask *ask) GM_MUST_USE;
 /* Appends to a job's status what a restore has cost it, if anything. */
 void gm_broker_restore_tell(const struct gm_broker_job *job, char text[static GM_WIRE_TEXT_MAX]);
 

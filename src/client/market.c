@@ -77,11 +77,14 @@ enum gm_status gm_market_ask(struct gm_market *market, const struct gm_message *
     const uint32_t first = gm_client_partition(market->client, &desks);
     if (status != GM_NOT_FOUND || desks <= 1)
         return status;
+    struct gm_error other = {.text = ""};
     for (uint32_t desk = 1; desk <= desks && status == GM_NOT_FOUND; desk++) {
         if (desk == first)
             continue;
         gm_client_go(market->client, desk);
-        status = gm_transfer_ask(transfer, GM_PORT_CONTROL, request, expected, reply, NULL);
+        status = gm_transfer_ask(transfer, GM_PORT_CONTROL, request, expected, reply, &other);
+        if (status == GM_NOT_FOUND && strstr(other.text, GM_WIRE_JOB_LOST) != NULL)
+            (void)gm_error_set(err, status, "%s", other.text);
     }
     if (status == GM_OK)
         return GM_OK;

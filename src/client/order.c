@@ -87,6 +87,27 @@ static enum gm_status name_find(struct gm_market *market, struct gm_order *order
     return GM_OK;
 }
 
+/* Two commands with one id may both have found it unused. If they are bound for different
+   partitions, the id's home lets only the first one through. */
+static enum gm_status id_claim(struct gm_market *market, const struct gm_order *order,
+                               uint32_t partition, uint32_t count, struct gm_error *err)
+{
+    struct gm_message request = {.type = GM_MESSAGE_REQUEST_ASK, .request_ask.claim = partition};
+    struct gm_reply reply;
+    bool found = false;
+    memcpy(request.request_ask.request, order->id.bytes, GM_ID_BYTES);
+    gm_client_pin(market->client, home_of(&order->id, count));
+    GM_TRY(id_find(market, order->id, &found, err)); /* shows this partition's features */
+    if ((gm_client_features(market->client) & GM_FEATURE_CLAIM) == 0)
+        return GM_OK;
+    const enum gm_status status =
+        gm_transfer_ask(&market->transfer, GM_PORT_CONTROL, &request, GM_MESSAGE_OK, &reply, err);
+    if (status != GM_OK)
+        return gm_error_at(err, status, "nothing was sent");
+    gm_reply_fini(&reply);
+    return GM_OK;
+}
+
 /* The id is drawn so that this partition is its home, where a repetition with --id goes. */
 static void name_draw(struct gm_order *order, uint32_t partition, uint32_t count)
 {
@@ -125,6 +146,8 @@ enum gm_status gm_order_begin(struct gm_market *market, struct gm_order *order,
     if (order->job != NULL && !order->repeated)
         GM_TRY(job_follow(market, order->job, &partition, err));
     order->durable = (gm_client_features(market->client) & GM_FEATURE_REQUESTS) != 0;
+    if (order->name != NULL && !order->repeated && count > 1)
+        GM_TRY(id_claim(market, order, partition, count, err));
     if (!order->repeated)
         gm_client_pin(market->client, partition);
     if (order->name != NULL)

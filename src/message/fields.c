@@ -198,7 +198,8 @@ static const struct gm_field settled_fields[] = {
     END};
 static const struct gm_field bond_fields[] = {ID(bond, request), U64(bond, nano),
                                               UP_TO(bond, out, 1), END};
-static const struct gm_field request_ask_fields[] = {ID(request_ask, request), END};
+static const struct gm_field request_ask_fields[] = {
+    ID(request_ask, request), NEWER(request_ask, claim, GM_FEATURE_CLAIM), END};
 static const struct gm_field offer_ask_fields[] = {FIELD(EXACT, offer_ask, key, GM_KEY_BYTES, 1, 0),
                                                    UP_TO(offer_ask, slot, GM_SLOTS_MAX - 1), END};
 static const struct gm_field offer_fields[] = {

@@ -67,7 +67,8 @@ enum gm_feature {
     GM_FEATURE_HELLO_AGAIN = 1 << 19, /* LEASE and LEASE_NONE may ask for another HELLO */
     GM_FEATURE_REQUESTS = 1 << 20,    /* ids of requests are kept for good; REQUEST_ASK */
     GM_FEATURE_PAID_ONLY = 1 << 21,   /* LEASE marks unpaid tasks, LEASE_ASK declines them */
-    GM_FEATURES_ALL = (1 << 22) - 1,
+    GM_FEATURE_CLAIM = 1 << 24,       /* REQUEST_ASK may claim an id for a partition */
+    GM_FEATURES_ALL = (1 << 25) - 1,
 };
 
 enum gm_release_reason {
@@ -207,6 +208,8 @@ struct gm_msg_submit {
 struct gm_msg_submitted {
     uint8_t job[GM_ID_BYTES];
 };
+/* How a GM_NOT_FOUND begins that says more than those of the other partitions. */
+#define GM_WIRE_JOB_LOST "this job was lost"
 struct gm_msg_job_ask {
     uint8_t job[GM_ID_BYTES];
 };
@@ -364,6 +367,7 @@ struct gm_msg_bond {
 };
 struct gm_msg_request_ask {
     uint8_t request[GM_ID_BYTES];
+    uint64_t claim; /* not 0: no question, but the partition that alone is to book the id */
 };
 struct gm_msg_offer_ask {
     uint8_t key[GM_KEY_BYTES]; /* the next device by key and slot is meant; all zero: the first */

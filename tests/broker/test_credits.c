@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "broker/billing/ledger.h"
+#include "broker/server/store/ledger_replica.h"
 #include "broker/verify/trust.h"
 #include "job/cost.h"
 #include "story.h"
@@ -108,27 +109,6 @@ Test(credits, come_in_and_go_out_by_the_operators_word_alone_and_once)
 }
 
 /* Terms and the ends of days stand between them. */
-static enum gm_status posting_copy(void *ctx, const struct gm_entry *entry, struct gm_error *err)
-{
-    struct gm_posting_token posting;
-    if (gm_posting_token_open(&posting, entry->value, err) == GM_OK)
-        gm_buf_append(ctx, entry->value.data, entry->value.size_bytes);
-    return GM_OK;
-}
-
-/* Every posting that there is: the job's own is among them. */
-static enum gm_status past_read(void *ctx, struct gm_bytes party, uint64_t first,
-                                struct gm_buf *out, uint64_t *next)
-{
-    const struct gm_desk *desk = ctx;
-    const struct gm_entry_key from = {.kind = GM_ENTRY_LOG}, to = {.kind = GM_ENTRY_LOG + 1};
-    (void)first;
-    *next = 0;
-    if (party.size_bytes != GM_ID_BYTES) /* a key's account is not asked for its past here */
-        return GM_OK;
-    return gm_store_range(desk->store, &from, &to, posting_copy, out, NULL);
-}
-
 static enum gm_status entry_copy(void *ctx, const struct gm_entry *entry, struct gm_error *err)
 {
     return entry->key.kind < GM_ENTRY_ACCOUNT ? GM_OK : gm_store_apply(ctx, entry, 1, err);
@@ -151,7 +131,7 @@ Test(credits, the_budget_of_a_forgotten_job_returns)
     cr_assert_eq(gm_store_range(desk->store, &all, &end, entry_copy, night, NULL), GM_OK);
     struct gm_store *day = desk->store;
     desk->store = night;
-    desk->config.books = (struct gm_broker_books){desk, past_read};
+    desk->config.books = (struct gm_broker_books){night, gm_broker_ledger_query};
     gm_desk_restart(desk);
     for (int second = 0; second < 2; second++) {
         gm_desk_tick(desk, 1000);

@@ -7,6 +7,7 @@
 
 #include "base/draw.h"
 #include "base/mem.h"
+#include "broker/billing/bond.h"
 #include "broker/billing/ledger.h"
 #include "broker/state/codec.h"
 #include "job/cost.h"
@@ -220,6 +221,33 @@ static enum gm_status others_count(void *ctx, const struct gm_entry *entry, stru
     }
     gm_mem_free(leaf);
     return GM_OK;
+}
+
+Test(desks, the_operators_debt_is_paid_from_other_partitions)
+{
+    struct gm_desk desks[DESKS];
+    struct market market;
+    struct gm_broker_debt *debt;
+    for (uint32_t i = 0; i < DESKS; i++) {
+        gm_desk_init(&desks[i]);
+        seat(&market, i + 1, &desks[i]);
+    }
+    notices_carry(&market);
+    cr_assert_eq(gm_broker_debt_add(desks[0].broker, &desks[0].keys[OPERATOR].public_key,
+                                    &(struct gm_broker_id){{1}}, &debt),
+                 GM_OK);
+    debt->owner = desks[0].keys[GM_DESK_REQUESTER].public_key;
+    debt->nano = 100;
+    for (uint32_t i = 1; i < DESKS; i++) { /* the first credit is not enough */
+        cr_assert_eq(credit(&desks[i], OPERATOR, 60, false, i), GM_OK);
+        gm_desk_tick(&desks[0], 60000);
+        all_carry(&market);
+        gm_desk_tick(&desks[0], 1000);
+        cr_assert_eq(free_of(&desks[0], GM_DESK_REQUESTER), i == 1 ? 60 : 100);
+    }
+    cr_assert_eq(desks[0].broker->debt_count, 0);
+    for (uint32_t i = 0; i < DESKS; i++)
+        gm_desk_fini(&desks[i]);
 }
 
 Test(desks, each_log_notes_at_a_days_end_how_far_the_others_are)

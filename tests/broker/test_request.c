@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "broker/billing/ledger.h"
+#include "broker/billing/request.h"
 #include "broker/server/store/ledger_replica.h"
 #include "payday.h"
 #include "trust/token_folder.h"
@@ -121,6 +122,74 @@ Test(request, a_retry_after_an_upgrade_books_once)
     gm_desk_restart(desk);
     cr_assert_eq(credit(GM_DESK_WORKER, 5, false, 1), GM_OK);
     cr_assert_eq(payday_free(&payday, GM_DESK_WORKER), 5);
+    gm_desk_fini(desk);
+}
+
+static enum gm_status claim(int who, uint64_t id, uint64_t partition)
+{
+    struct gm_message message = {.type = GM_MESSAGE_REQUEST_ASK, .request_ask.claim = partition};
+    gm_store_u64(message.request_ask.request + 8, id);
+    return ask(who, &message);
+}
+
+Test(request, an_id_is_claimed_for_one_partition_at_a_time)
+{
+    gm_desk_init(desk);
+    cr_assert_eq(claim(GM_DESK_WORKER, 1, 2), GM_OK);
+    gm_desk_restart(desk);
+    cr_assert_eq(claim(GM_DESK_WORKER, 1, 3), GM_EXISTS);
+    cr_assert_eq(claim(GM_DESK_WORKER, 1, 2), GM_OK);
+    cr_assert_eq(claim(GM_DESK_OTHER, 1, 3), GM_OK);
+    cr_assert_eq(claim(GM_DESK_WORKER, 1, 0), GM_NOT_FOUND, "a claim does not use the id up");
+    gm_desk_tick(desk, (uint64_t)30 * 60000);
+    cr_assert_eq(claim(GM_DESK_WORKER, 1, 3), GM_OK);
+    gm_desk_fini(desk);
+}
+
+Test(request, a_key_has_a_daily_quota_of_ids)
+{
+    payday_open(&payday, &(struct gm_broker_config){.bond_ppm = 1}, 4);
+    payday_work(&payday, GM_DESK_WORKER, 1);
+    for (uint64_t id = 1; id <= GM_BROKER_REQUESTS_PER_DAY; id++)
+        cr_assert_eq(bond(0, true, id), GM_OK);
+    gm_desk_restart(desk);
+    cr_assert_eq(bond(0, true, 0), GM_LIMIT);
+    cr_assert_eq(claim(GM_DESK_WORKER, 0, 1), GM_LIMIT);
+    cr_assert_eq(bond(0, true, 1), GM_OK, "a repetition is still answered");
+    cr_assert_eq(claim(GM_DESK_OTHER, 0, 1), GM_OK);
+    gm_desk_tick(desk, (uint64_t)24 * 3600 * 1000);
+    cr_assert_eq(bond(0, true, 0), GM_OK);
+    payday_close(&payday);
+}
+
+static const struct gm_store_ops *plain_ops;
+static size_t records_written;
+
+static enum gm_status counting_apply(struct gm_store *store, const struct gm_entry *entries,
+                                     size_t count, struct gm_error *err)
+{
+    for (size_t i = 0; i < count; i++)
+        records_written += entries[i].key.kind == GM_ENTRY_REQUEST;
+    return plain_ops->apply(store, entries, count, err);
+}
+
+Test(request, a_copy_that_is_behind_takes_only_the_newer_records)
+{
+    struct gm_store *replica;
+    bool copied;
+    gm_desk_init(desk);
+    cr_assert_eq(gm_store_mem_open(&replica), GM_OK);
+    for (uint64_t id = 1; id <= 100; id++)
+        cr_assert_eq(credit(GM_DESK_WORKER, 5, false, id), GM_OK);
+    cr_assert_eq(gm_broker_ledger_copy(desk->store, replica, false, &copied, NULL), GM_OK);
+    cr_assert_eq(credit(GM_DESK_WORKER, 5, false, 101), GM_OK);
+    plain_ops = replica->ops;
+    struct gm_store_ops counting = *plain_ops;
+    counting.apply = counting_apply;
+    replica->ops = &counting;
+    cr_assert_eq(gm_broker_ledger_copy(desk->store, replica, false, &copied, NULL), GM_OK);
+    cr_assert_eq(records_written, 3, "the last two ids and the quota");
+    gm_store_close(replica);
     gm_desk_fini(desk);
 }
 

@@ -48,3 +48,12 @@ ask cancel "$job" >/dev/null || fail "not cancelled"
 ask budget "$job" 5 --id more >/dev/null || fail "a repetition was refused after the job's end"
 has 400
 say "ok: every id booked once"
+
+finish TERM broker
+rm -r "$dir/broker"
+"$gradmill" broker restore "$dir/backup" "$dir/broker" --log "$dir/log" >/dev/null || fail "no second restore"
+broker_start --price 1 --log "$dir/log"
+ask status "$job" 2>"$dir/told.txt" && fail "the backup has the job"
+told "this job was lost"
+has 400
+say "ok: the owner of a lost job is told"

@@ -64,3 +64,12 @@ for address in "$two,$one" "$one,$two"; do
 done
 has 240
 say "ok: an id books once, whichever partition answers first"
+
+# bond goes to the partition that it is sent to. The first one is refused there, after it has claimed its id.
+address=$one,$two
+ask bond 1 --id stake 2>"$dir/told.txt" && fail "a key without earnings put up a stake"
+grep -q 'has earned' "$dir/told.txt" || fail "it says: $(cat "$dir/told.txt")"
+address=$two,$one
+ask bond 1 --id stake 2>"$dir/told.txt" && fail "the second bond was booked"
+grep -q 'has sent this id to partition 1' "$dir/told.txt" || fail "it says: $(cat "$dir/told.txt")"
+say "ok: an id goes to one partition at a time"

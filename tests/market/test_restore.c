@@ -7,18 +7,29 @@
 
 #include "broker/billing/ledger.h"
 #include "broker/server/store/ledger_replica.h"
+#include "broker/state/codec.h"
 #include "broker/state/table.h"
 #include "job/cost.h"
 #include "sim_state.h"
+#include "trust/token_posting.h"
 
 enum { JOBS = 2, BACKUPS = 6, RESTORES = 5, HOUR_MS = 3600 * 1000 };
 
 static const uint64_t BUYER_NANO = INT64_MAX / 4; /* gm_sim_credit */
 static const uint64_t OPERATOR_NANO = INT64_MAX / 8;
 
+/* The ranges of the ledger that paid for work which a store's jobs do not hold. */
+struct losses {
+    uint64_t first[RESTORES], end[RESTORES];
+    size_t count;
+};
+
+static struct losses losses; /* of the broker that runs */
+
 struct backup {
     struct gm_store *store;
     struct gm_blob_set blobs;
+    struct losses losses;
 };
 
 static enum gm_status entry_copy(void *ctx, const struct gm_entry *entry, struct gm_error *err)
@@ -29,8 +40,8 @@ static enum gm_status entry_copy(void *ctx, const struct gm_entry *entry, struct
 static struct backup backup_of(struct gm_store *store, const struct gm_blob_set *blobs)
 {
     const struct gm_entry_key from = {.size_bytes = 0};
-    const struct gm_entry_key to = {.kind = GM_ENTRY_MENTION + 1};
-    struct backup backup = {.store = NULL};
+    const struct gm_entry_key to = {.kind = GM_ENTRY_REVISION + 1};
+    struct backup backup = {.losses = losses};
     cr_assert_eq(gm_store_mem_open(&backup.store), GM_OK);
     cr_assert_eq(gm_store_range(store, &from, &to, entry_copy, backup.store, NULL), GM_OK);
     for (size_t i = 0; i < blobs->count; i++)
@@ -56,16 +67,20 @@ static void store_use(struct gm_sim *sim, struct backup now)
 /* The lost store stands in for the ledger's replica. */
 static void restore(struct gm_sim *sim, const struct backup *backup)
 {
-    struct backup lost = {sim->store, sim->blobs};
+    struct backup lost = {.store = sim->store, .blobs = sim->blobs};
     const struct backup now = backup_of(backup->store, &backup->blobs);
     bool copied = false;
+    losses = backup->losses;
+    cr_assert_eq(gm_broker_ledger_next(now.store, &losses.first[losses.count], NULL), GM_OK);
+    cr_assert_eq(gm_broker_ledger_next(lost.store, &losses.end[losses.count++], NULL), GM_OK);
     cr_assert_eq(gm_broker_ledger_copy(lost.store, now.store, true, &copied, NULL), GM_OK);
     store_use(sim, now);
     backup_fini(&lost);
     sim->crash_count++;
 }
 
-static void ask(struct gm_sim *sim, const struct gm_key *who, const struct gm_message *message)
+static const struct gm_message *reply_to(struct gm_sim *sim, const struct gm_key *who,
+                                         const struct gm_message *message)
 {
     struct gm_broker_event event = {.kind = GM_BROKER_REQUEST,
                                     .handle = 1,
@@ -74,7 +89,12 @@ static void ask(struct gm_sim *sim, const struct gm_key *who, const struct gm_me
                                     .message = message};
     while (!gm_sim_broker_event(sim, &event))
         continue;
-    cr_assert_neq(sim->out.replies[0].message.type, GM_MESSAGE_ERROR);
+    return &sim->out.replies[0].message;
+}
+
+static void ask(struct gm_sim *sim, const struct gm_key *who, const struct gm_message *message)
+{
+    cr_assert_neq(reply_to(sim, who, message)->type, GM_MESSAGE_ERROR);
 }
 
 static void first_step(struct gm_sim *sim)
@@ -126,20 +146,96 @@ static uint64_t buyer_paid(const struct gm_sim *sim)
                              gm_broker_account_free(sim->broker, &sim->requester.public_key));
 }
 
-/* The buyer has paid for the work that its jobs hold, and for none that was lost. */
-static void books_check(const struct gm_sim *sim, bool exactly)
+/* What the postings say of one job, in a market with one liar at most. */
+struct tally {
+    const struct gm_broker_id *job;
+    struct gm_account liar; /* its escrow */
+    uint64_t due;           /* from the buyer */
+    uint64_t held;          /* paid for work that the job holds */
+    struct {
+        uint64_t nano, issued_s;
+    } lost[256]; /* the liar's pay for lost work, since it last forfeited */
+    size_t lost_count;
+    bool forfeited;
+};
+
+static bool is_lost(uint64_t number)
 {
+    bool lost = false;
+    for (size_t i = 0; i < losses.count; i++)
+        lost = lost || (number >= losses.first[i] && number < losses.end[i]);
+    return lost;
+}
+
+/* The part of a forfeit that was pay for lost work is not the buyer's. */
+static void forfeit_add(struct tally *tally, const struct gm_posting_token *posting)
+{
+    const uint64_t escrow_s = (uint64_t)GM_BROKER_HELD_DAYS * 24 * 3600;
+    uint64_t nano = posting->moves[0].nano;
+    for (size_t i = 0; i < tally->lost_count; i++) {
+        if (tally->lost[i].issued_s + escrow_s < posting->issued_s)
+            continue;
+        const uint64_t taken = nano < tally->lost[i].nano ? nano : tally->lost[i].nano;
+        tally->lost[i].nano -= taken;
+        nano -= taken;
+    }
+    tally->due -= nano;
+    tally->forfeited = true;
+}
+
+static void work_add(struct tally *tally, const struct gm_posting_token *posting)
+{
+    const struct gm_posting_move *move = &posting->moves[0];
+    tally->lost_count = tally->forfeited ? 0 : tally->lost_count;
+    tally->forfeited = false;
+    if (!is_lost(posting->number)) {
+        tally->held += move->nano;
+        tally->due += move->nano;
+    } else if (gm_account_compare(&move->to, &tally->liar) == 0) {
+        cr_assert_lt(tally->lost_count, sizeof tally->lost / sizeof *tally->lost);
+        tally->lost[tally->lost_count].nano = move->nano;
+        tally->lost[tally->lost_count++].issued_s = posting->issued_s;
+    }
+}
+
+static enum gm_status tally_add(void *ctx, const struct gm_entry *entry, struct gm_error *err)
+{
+    struct tally *tally = ctx;
+    struct gm_posting_token posting;
+    (void)err;
+    if (gm_posting_token_open(&posting, entry->value, NULL) != GM_OK ||
+        memcmp(posting.job, tally->job->bytes, GM_ID_BYTES) != 0)
+        return GM_OK;
+    if (posting.kind == GM_POSTING_PAY ||
+        (posting.kind == GM_POSTING_HOUSE && posting.note[0] == '\0'))
+        work_add(tally, &posting);
+    else if (posting.kind == GM_POSTING_FORFEIT)
+        forfeit_add(tally, &posting);
+    else if (posting.kind == GM_POSTING_AMENDS)
+        tally->due -= posting.moves[0].nano;
+    return GM_OK;
+}
+
+/* The buyer has paid for the work that its jobs hold, less what liars gave back for that work, and
+   neither pays for nor gains from any that was lost. */
+static void books_check(const struct gm_sim *sim)
+{
+    const struct gm_entry_key from = {.kind = GM_ENTRY_LOG};
+    const struct gm_entry_key to = {.kind = GM_ENTRY_LOG + 1};
+    const unsigned long long seed = sim->options.seed;
+    const struct gm_sim_agent *last = &sim->agents[sim->agent_count - 1];
     uint64_t due = 0;
     for (size_t i = 0; i < sim->broker->job_count; i++) {
         const struct gm_broker_job *job = sim->broker->jobs[i];
-        due += job->budget.spent_nano;
+        struct tally tally = {.job = &job->id,
+                              .liar = gm_account_make(GM_ACCOUNT_HELD, last->key.public_key.bytes)};
+        cr_assert_eq(gm_store_range(sim->store, &from, &to, tally_add, &tally, NULL), GM_OK);
+        cr_assert_eq(job->budget.spent_nano, tally.held, "seed %llu", seed);
+        due += tally.due;
     }
     cr_assert_eq(gm_broker_issued_nano(sim->broker), BUYER_NANO + OPERATOR_NANO);
-    if (exactly)
-        cr_assert_eq(buyer_paid(sim), due, "seed %llu", (unsigned long long)sim->options.seed);
-    else
-        cr_assert((int64_t)buyer_paid(sim) <= (int64_t)due, "seed %llu",
-                  (unsigned long long)sim->options.seed);
+    cr_assert_eq(buyer_paid(sim), due, "seed %llu: the buyer has paid %lld too much", seed,
+                 (long long)(buyer_paid(sim) - due));
 }
 
 /* Whether the job must end in the right weights, as it stands in a broker that was just loaded. */
@@ -163,7 +259,8 @@ static struct gm_sim *market_new(struct gm_lab *labs, size_t count, uint64_t see
     options.price = 4 * GM_COST_UNIT;
     options.economy = seed % 5 == 0;
     struct gm_sim *sim = gm_sim_new(&options);
-    store_use(sim, (struct backup){sim->store, sim->blobs});
+    losses.count = 0;
+    store_use(sim, (struct backup){.store = sim->store, .blobs = sim->blobs});
     return sim;
 }
 
@@ -202,8 +299,7 @@ static void market_try(struct gm_lab *labs, uint64_t seed)
     operator_fund(sim, OPERATOR_NANO);
     while (!gm_sim_broker_event(sim, &(struct gm_broker_event){.kind = GM_BROKER_TICK}))
         continue;
-    /* Forfeits come back, and so does refunded work when a newer backup follows an older one. */
-    books_check(sim, sim->options.liar_count == 0 && !any_backup);
+    books_check(sim);
     while (count > 0)
         backup_fini(&backups[--count]);
     gm_sim_free(sim);
@@ -234,7 +330,7 @@ Test(market_restore, every_backup_restores_and_the_buyer_pays_once)
 {
     struct gm_lab labs[JOBS];
     const char *markets = getenv("GM_MARKETS");
-    const uint64_t count = markets != NULL ? strtoull(markets, NULL, 10) : gm_sim_seeds(8);
+    const uint64_t count = markets != NULL ? strtoull(markets, NULL, 10) : gm_sim_seeds(12);
     labs_init(labs);
     for (uint64_t seed = 1; seed <= count; seed++)
         market_try(labs, seed);
@@ -279,8 +375,9 @@ static bool status_says(struct gm_sim *sim, size_t job, const char *words)
     char text[GM_WIRE_TEXT_MAX + 1] = "";
     struct gm_message message = {.type = GM_MESSAGE_JOB_ASK};
     memcpy(message.job_ask.job, sim->jobs[job].bytes, GM_ID_BYTES);
-    ask(sim, &sim->requester, &message);
-    const struct gm_bytes said = sim->out.replies[0].message.job_info.text;
+    const struct gm_message *reply = reply_to(sim, &sim->requester, &message);
+    const struct gm_bytes said =
+        reply->type == GM_MESSAGE_ERROR ? reply->error.text : reply->job_info.text;
     memcpy(text, said.data, said.size_bytes);
     return strstr(text, words) != NULL;
 }
@@ -305,28 +402,124 @@ Test(market_restore, a_cancelled_job_stays_cancelled_and_the_buyer_is_told)
     operator_fund(sim, OPERATOR_NANO + withdrawn);
     run_to_end(sim);
     cr_assert_not(status_says(sim, 0, "owes"));
-    books_check(sim, true);
+    books_check(sim);
     backup_fini(&backup);
     gm_sim_free(sim);
     labs_fini(labs);
 }
 
-Test(market_restore, a_job_that_the_backup_lacks_costs_nothing)
+Test(market_restore, a_job_that_the_backup_lacks_costs_nothing_and_its_owner_is_told)
 {
     struct gm_lab labs[JOBS];
     labs_init(labs);
-    struct gm_sim *sim = market_new(labs, 0, 1);
-    operator_fund(sim, OPERATOR_NANO);
+    for (uint64_t seed = 1; seed <= 6; seed++) { /* 3 and 6 have a liar */
+        struct gm_sim *sim = market_new(labs, 0, seed);
+        const bool finishes = seed % 2 == 0;
+        operator_fund(sim, OPERATOR_NANO);
+        struct backup without = backup_of(sim->store, &sim->blobs);
+        sim->options.lab_count = 1;
+        gm_sim_submit(sim, 0);
+        while (gm_sim_job(sim, 0)->step < 3)
+            (void)gm_sim_run(sim, sim->now_ms + 500);
+        struct backup with = backup_of(sim->store, &sim->blobs);
+        if (finishes)
+            run_to_end(sim);
+        for (int again = 0; again < 2; again++) {
+            restore(sim, &without);
+            first_step(sim);
+            cr_assert_eq(sim->broker->job_count, 0);
+            books_check(sim);
+            cr_assert(status_says(sim, 0, "was lost when the broker was restored"));
+        }
+        struct backup refunded = backup_of(sim->store, &sim->blobs);
+        restore(sim, &with);
+        run_to_end(sim);
+        books_check(sim);
+        restore(sim, &refunded);
+        first_step(sim);
+        books_check(sim);
+        backup_fini(&without);
+        backup_fini(&with);
+        backup_fini(&refunded);
+        gm_sim_free(sim);
+    }
+    labs_fini(labs);
+}
+
+/* The short job ends first, so what the liar forfeits of it goes straight to its owner. */
+Test(market_restore, a_forfeit_after_the_end_of_a_job_is_not_refunded_again)
+{
+    struct gm_lab labs[JOBS];
+    bool tried = false;
+    labs_init(labs);
+    for (uint64_t seed = 3; !tried; seed += 3) {
+        cr_assert_lt(seed, 400, "no liar was banned after a job's end");
+        struct gm_sim *sim = market_new(labs, JOBS, seed);
+        const size_t liar = sim->agents[sim->agent_count - 1].process;
+        operator_fund(sim, OPERATOR_NANO);
+        struct backup backup = backup_of(sim->store, &sim->blobs);
+        while (gm_sim_job(sim, 1)->state == GM_JOB_RUNNING && !gm_sim_banned(sim, liar))
+            (void)gm_sim_run(sim, sim->now_ms + 100);
+        bool held = false;
+        for (size_t i = 0; i < sim->broker->lot_count; i++) {
+            const struct gm_broker_lot *lot = sim->broker->lots[i];
+            held = held || (gm_broker_id_equal(&lot->job, &sim->jobs[1]) &&
+                            gm_key_public_equal(&lot->key,
+                                                &sim->agents[sim->agent_count - 1].key.public_key));
+        }
+        if (held)
+            run_to_end(sim);
+        tried = held && gm_sim_banned(sim, liar);
+        if (tried) {
+            restore(sim, &backup);
+            run_to_end(sim);
+            books_check(sim);
+        }
+        backup_fini(&backup);
+        gm_sim_free(sim);
+    }
+    labs_fini(labs);
+}
+
+/* Neither command moves credits, so the ledger has no new posting. */
+Test(market_restore, limits_and_a_cancel_outlive_a_restore)
+{
+    struct gm_lab labs[JOBS];
+    struct gm_message limits = {.type = GM_MESSAGE_BUDGET,
+                                .budget = {.request = {9}, .price_max = 77, .redo_ppm = 1234}};
+    labs_init(labs);
+    struct gm_sim *sim = market_new(labs, JOBS, 1);
     struct backup backup = backup_of(sim->store, &sim->blobs);
-    sim->options.lab_count = 1;
-    gm_sim_submit(sim, 0);
-    (void)gm_sim_run(sim, 15000);
-    cr_assert_eq(gm_sim_job(sim, 0)->state, GM_JOB_RUNNING);
-    cr_assert_gt(gm_sim_job(sim, 0)->step, 0);
+    memcpy(limits.budget.job, sim->jobs[0].bytes, GM_ID_BYTES);
+    ask(sim, &sim->requester, &limits);
+    cancel(sim, 1);
     restore(sim, &backup);
+    cr_assert_eq(losses.first[0], losses.end[0]);
     first_step(sim);
-    cr_assert_eq(sim->broker->job_count, 0);
-    books_check(sim, true);
+    cr_assert_eq(gm_sim_job(sim, 0)->budget.price_max, 77);
+    cr_assert_eq(gm_sim_job(sim, 0)->budget.redo_ppm, 1234);
+    cr_assert_eq(gm_sim_job(sim, 1)->state, GM_JOB_CANCELLED);
+    backup_fini(&backup);
+    gm_sim_free(sim);
+    labs_fini(labs);
+}
+
+Test(market_restore, a_ban_outlives_a_restore_where_nothing_is_paid)
+{
+    struct gm_lab labs[JOBS];
+    labs_init(labs);
+    struct gm_sim_options options = gm_sim_calm(labs, JOBS, 1);
+    options.liar_count = 1;
+    struct gm_sim *sim = gm_sim_new(&options);
+    const size_t liar = sim->agents[sim->agent_count - 1].process;
+    struct backup backup = backup_of(sim->store, &sim->blobs);
+    run_to_end(sim);
+    cr_assert(gm_sim_banned(sim, liar));
+    restore(sim, &backup);
+    cr_assert_eq(sim->broker->book.next, 0);
+    cr_assert(gm_sim_banned(sim, liar));
+    run_to_end(sim);
+    gm_sim_expect_alone(sim, 0, &labs[0], GM_JOB_DONE, labs[0].options.step_count, 1);
     backup_fini(&backup);
     gm_sim_free(sim);
     labs_fini(labs);

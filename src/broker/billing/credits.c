@@ -10,6 +10,7 @@
 #include "broker/billing/ledger.h"
 #include "broker/billing/pay.h"
 #include "broker/billing/payout.h"
+#include "broker/billing/record.h"
 #include "broker/billing/request.h"
 #include "broker/billing/terms.h"
 #include "broker/partitions.h"
@@ -128,6 +129,7 @@ enum gm_status gm_broker_budget(struct gm_broker *broker, const struct gm_msg_bu
     job->dirty = true;
     job->news = true;
     GM_TRY(gm_broker_budget_add(broker, job, budget->nano));
+    GM_TRY(gm_broker_job_record(broker, job));
     GM_TRY(gm_broker_request_record(broker));
     return gm_broker_ok(broker);
 }

@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "broker/billing/bond.h"
+#include "broker/billing/history.h"
 #include "broker/billing/ledger.h"
 #include "broker/billing/payout.h"
 #include "broker/billing/terms.h"
@@ -287,6 +288,7 @@ static enum gm_status lot_return(struct gm_broker *broker, const struct gm_broke
 enum gm_status gm_broker_forfeit(struct gm_broker *broker, struct gm_broker_worker *worker)
 {
     size_t at;
+    GM_TRY(gm_broker_forfeit_share(broker, &worker->key));
     gm_broker_escrow_void(&worker->purse.escrow);
     gm_broker_mark_set(&worker->mark);
     while (lot_first(broker, &worker->key, &at)) {

@@ -2,10 +2,14 @@
 
 #include <string.h>
 
+#include "base/clock.h"
 #include "broker/billing/ledger.h"
+#include "broker/billing/record.h"
 #include "broker/state/reply.h"
 #include "trust/blake3.h"
 #include "trust/request_id.h"
+
+enum { CLAIM_MINUTES = 30 };
 
 static struct gm_entry_key request_key(const struct gm_key_public *sender,
                                        const uint8_t id[static GM_ID_BYTES])
@@ -53,34 +57,63 @@ static enum gm_status arguments_hash(const struct gm_message *message, struct gm
     return status;
 }
 
-/* Earlier requests of the same batch are not in the store yet. */
-static enum gm_status record_find(const struct gm_broker *broker, struct gm_entry_key key,
-                                  uint8_t record[static GM_BROKER_REQUEST_BYTES], bool *found)
+/* ---- the quota ---- */
+
+static struct gm_entry_key quota_key(const struct gm_broker *broker)
 {
-    const struct gm_broker_requests *stored = &broker->config.requests;
-    *found = false;
-    for (size_t i = 0; i < broker->out->entry_count && !*found; i++) {
-        const struct gm_entry *entry = &broker->out->entries[i];
-        *found = gm_entry_key_compare(&entry->key, &key) == 0;
-        if (*found)
-            memcpy(record, entry->value.data, GM_BROKER_REQUEST_BYTES);
-    }
-    return *found || stored->find == NULL ? GM_OK : stored->find(stored->ctx, &key, record, found);
+    struct gm_entry_key key = {.kind = GM_ENTRY_REQUEST, .size_bytes = GM_KEY_SIZE};
+    memcpy(key.bytes, broker->event->peer.bytes, GM_KEY_SIZE);
+    return key;
 }
+
+/* How many ids the sender has used today. Its record holds a day and that day's count. */
+static enum gm_status quota_read(const struct gm_broker *broker, uint64_t *count)
+{
+    struct gm_broker_record record;
+    GM_TRY(gm_broker_record_find(broker, quota_key(broker), &record));
+    const bool today = gm_load_u64(record.bytes) == broker->event->now.unix_ms / GM_DAY_MS;
+    *count = today ? gm_load_u64(record.bytes + 8) : 0;
+    return GM_OK;
+}
+
+static enum gm_status quota_use(struct gm_broker *broker)
+{
+    uint8_t bytes[GM_HASH_SIZE] = {0};
+    uint64_t count;
+    GM_TRY(quota_read(broker, &count));
+    gm_store_u64(bytes, broker->event->now.unix_ms / GM_DAY_MS);
+    gm_store_u64(bytes + 8, count + 1);
+    return gm_broker_record_put(broker, quota_key(broker), bytes);
+}
+
+static enum gm_status quota_check(struct gm_broker *broker, bool *refused)
+{
+    uint64_t count;
+    GM_TRY(quota_read(broker, &count));
+    *refused = count >= GM_BROKER_REQUESTS_PER_DAY &&
+               !gm_key_public_equal(&broker->event->peer, &broker->config.key->public_key);
+    if (!*refused)
+        return GM_OK;
+    return gm_broker_out_error(broker->out, broker->event->handle, GM_LIMIT, 0,
+                               "this key has used its %d request ids for today (UTC); nothing was "
+                               "booked",
+                               GM_BROKER_REQUESTS_PER_DAY);
+}
+
+/* ---- ids ---- */
 
 /* A retry may arrive after an upgrade. The earlier version left only an order, without a sender,
    whereas an order of this version is the operator's and has a record too. */
 static enum gm_status legacy_find(const struct gm_broker *broker,
                                   const uint8_t id[static GM_ID_BYTES], bool *found)
 {
-    uint8_t record[GM_BROKER_REQUEST_BYTES];
-    bool recorded;
+    struct gm_broker_record record;
     *found = false;
     if (!gm_broker_order_done(broker, id))
         return GM_OK;
     GM_TRY(
-        record_find(broker, request_key(&broker->config.key->public_key, id), record, &recorded));
-    *found = !recorded;
+        gm_broker_record_find(broker, request_key(&broker->config.key->public_key, id), &record));
+    *found = !record.found;
     return GM_OK;
 }
 
@@ -89,41 +122,68 @@ enum gm_status gm_broker_request_replay(struct gm_broker *broker, const struct g
 {
     const struct gm_broker_event *event = broker->event;
     const uint8_t *id = id_of(event->message);
-    uint8_t record[GM_BROKER_REQUEST_BYTES];
+    struct gm_broker_record record;
     struct gm_hash hash;
-    GM_TRY(record_find(broker, request_key(&event->peer, id), record, answered));
+    GM_TRY(gm_broker_record_find(broker, request_key(&event->peer, id), &record));
+    *answered = record.found;
     if (*answered) {
         GM_TRY(arguments_hash(event->message, &hash));
-        if (memcmp(record, hash.bytes, GM_HASH_SIZE) != 0)
+        if (memcmp(record.bytes, hash.bytes, GM_HASH_SIZE) != 0)
             return gm_broker_refuse(broker, GM_EXISTS,
                                     "this id was already used with other arguments or for another "
                                     "command; nothing was booked now");
     } else if (event->message->type != GM_MESSAGE_SUBMIT) {
         GM_TRY(legacy_find(broker, id, answered));
     }
-    return *answered ? gm_broker_out_reply(broker->out, event->handle, done) : GM_OK;
+    return *answered ? gm_broker_out_reply(broker->out, event->handle, done)
+                     : quota_check(broker, answered);
 }
 
 enum gm_status gm_broker_request_record(struct gm_broker *broker)
 {
     const struct gm_key_public *sender = &broker->event->peer;
     const struct gm_message *message = broker->event->message;
-    uint8_t record[GM_BROKER_REQUEST_BYTES];
-    const struct gm_bytes value = {record, sizeof record};
     struct gm_hash hash;
     GM_TRY(arguments_hash(message, &hash));
-    memcpy(record, hash.bytes, GM_HASH_SIZE);
-    gm_store_u64(record + GM_HASH_SIZE, broker->book.next);
     if (message->type == GM_MESSAGE_CREDIT && message->credit.note.size_bytes != 0)
-        GM_TRY(gm_broker_out_put(broker->out, request_key(sender, note_id(&message->credit).bytes),
-                                 value));
-    return gm_broker_out_put(broker->out, request_key(sender, id_of(message)), value);
+        GM_TRY(gm_broker_record_put(broker, request_key(sender, note_id(&message->credit).bytes),
+                                    hash.bytes));
+    GM_TRY(gm_broker_record_put(broker, request_key(sender, id_of(message)), hash.bytes));
+    return quota_use(broker);
+}
+
+/* A claim holds a partition and the time at which it expires. It outlasts any command that is under
+   way; by then that partition has the id's record, or has refused the request. */
+static enum gm_status id_claim(struct gm_broker *broker, const struct gm_msg_request_ask *ask)
+{
+    const uint64_t now_ms = broker->event->now.unix_ms;
+    struct gm_entry_key key = request_key(&broker->event->peer, ask->request);
+    struct gm_broker_record claim;
+    bool refused;
+    key.bytes[key.size_bytes++] = 0;
+    GM_TRY(gm_broker_record_find(broker, key, &claim));
+    const uint64_t holder = gm_load_u64(claim.bytes);
+    if (holder != ask->claim && now_ms < gm_load_u64(claim.bytes + 8))
+        return gm_broker_out_error(broker->out, broker->event->handle, GM_EXISTS, 0,
+                                   "another command has sent this id to partition %llu: repeat it "
+                                   "there, or here after %d minutes",
+                                   (unsigned long long)holder, CLAIM_MINUTES);
+    GM_TRY(quota_check(broker, &refused));
+    if (refused)
+        return GM_OK;
+    gm_store_u64(claim.bytes, ask->claim);
+    gm_store_u64(claim.bytes + 8, now_ms + (uint64_t)CLAIM_MINUTES * 60000);
+    GM_TRY(gm_broker_record_put(broker, key, claim.bytes));
+    GM_TRY(quota_use(broker));
+    return gm_broker_ok(broker);
 }
 
 enum gm_status gm_broker_request_ask(struct gm_broker *broker, const struct gm_msg_request_ask *ask)
 {
-    uint8_t record[GM_BROKER_REQUEST_BYTES];
-    bool found;
-    GM_TRY(record_find(broker, request_key(&broker->event->peer, ask->request), record, &found));
-    return found ? gm_broker_ok(broker) : gm_broker_refuse(broker, GM_NOT_FOUND, "no such request");
+    struct gm_broker_record record;
+    if (ask->claim != 0)
+        return id_claim(broker, ask);
+    GM_TRY(gm_broker_record_find(broker, request_key(&broker->event->peer, ask->request), &record));
+    return record.found ? gm_broker_ok(broker)
+                        : gm_broker_refuse(broker, GM_NOT_FOUND, "no such request");
 }

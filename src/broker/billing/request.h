@@ -5,13 +5,17 @@
 
 #include "broker/state/state.h"
 
+/* Records are kept for good, so a key other than the operator's may add only so many. */
+enum { GM_BROKER_REQUESTS_PER_DAY = 10000 };
+
 /* Looks up the event's request: CREDIT, BUDGET, BOND or SUBMIT. If its id was used before,
- *answered is set, and the reply is `done`, or an error if the arguments were different. */
+ *answered is set, and the reply is `done`, or an error if the arguments were different.
+   A new id beyond the quota is answered too, with an error. */
 enum gm_status gm_broker_request_replay(struct gm_broker *broker, const struct gm_message *done,
                                         bool *answered) GM_MUST_USE;
 /* Records the event's request, after its postings. */
 enum gm_status gm_broker_request_record(struct gm_broker *broker) GM_MUST_USE;
-/* Answers whether the sender has used an id at this partition. */
+/* Answers whether the sender has used an id at this partition, or claims the id for one. */
 enum gm_status gm_broker_request_ask(struct gm_broker *broker,
                                      const struct gm_msg_request_ask *ask) GM_MUST_USE;
 

@@ -5,6 +5,7 @@
 #include "broker/billing/budget.h"
 #include "broker/billing/credits.h"
 #include "broker/billing/ledger.h"
+#include "broker/billing/record.h"
 #include "broker/billing/request.h"
 #include "broker/billing/terms.h"
 #include "broker/schedule/job.h"
@@ -217,6 +218,7 @@ static enum gm_status job_admit(struct gm_broker *broker, const struct gm_broker
                                   gm_text_s(job->recipe.shard_count)));
         GM_TRY(gm_broker_budget_add(broker, job, submit->budget_nano));
         GM_TRY(job_start(broker, job, move));
+        GM_TRY(gm_broker_job_record(broker, job));
         GM_TRY(gm_broker_request_record(broker));
         return submitted_reply(broker, id);
     }
@@ -315,8 +317,10 @@ enum gm_status gm_broker_cancel(struct gm_broker *broker, const struct gm_msg_ca
     struct gm_broker_job *job = gm_broker_job_find(broker, &id);
     if (job == NULL || !gm_broker_job_visible(broker, job, &broker->event->peer))
         return gm_broker_no_job(broker);
-    if (job->state == GM_JOB_RUNNING)
+    if (job->state == GM_JOB_RUNNING) {
         GM_TRY(gm_broker_job_end(broker, job, GM_JOB_CANCELLED, "cancelled"));
+        GM_TRY(gm_broker_job_record(broker, job));
+    }
     return gm_broker_ok(broker);
 }
 
@@ -335,6 +339,7 @@ enum gm_status gm_broker_jobs_tick(struct gm_broker *broker)
                                   job->loaded ? job->recipe.name : "?",
                                   gm_text_from_seconds(after, (double)kept_ms / 1000)));
         GM_TRY(gm_broker_unanswered_drop(broker, &job->id, NULL));
+        GM_TRY(gm_broker_job_record_drop(broker, &job->id));
         GM_TRY(gm_broker_job_remove(broker, job));
     }
     return GM_OK;

@@ -3,9 +3,12 @@
 #include "base/mem.h"
 #include "broker/server/state.h"
 
-/* An end that is not stored yet may not be told: whoever hears of it acts upon it. */
+/* An end that is not stored yet may not be told: whoever hears of it acts upon it. Whether a
+   missing job was lost in a restore is in the store, which this thread may not read. */
 static bool too_early(const struct gm_broker_runner *runner, const struct gm_message *answer)
 {
+    if (answer->type == GM_MESSAGE_ERROR)
+        return answer->error.status == GM_NOT_FOUND;
     return runner->ahead && answer->type == GM_MESSAGE_JOB_INFO &&
            answer->job_info.state != GM_JOB_RUNNING;
 }

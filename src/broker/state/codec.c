@@ -235,7 +235,8 @@ void gm_broker_job_encode(const struct gm_broker_job *job, struct gm_buf *out)
     memcpy(counts, &job->tally, sizeof counts);
     const bool payees = job->payees.size_bytes != 0;
     const bool restored = job->restore.lost_nano != 0 || job->restore.owed_nano != 0;
-    gm_cbor_put_map(out, (size_t)(14 + job->budget.priced + payees + restored));
+    gm_cbor_put_map(out,
+                    (size_t)(14 + job->budget.priced + payees + restored + (job->lost[1] != 0)));
     put_u64(out, 0, job->number);
     put_bytes(out, 1, job->owner.bytes, GM_KEY_SIZE);
     put_bytes(out, 2, job->recipe_root.bytes, GM_HASH_SIZE);
@@ -256,6 +257,8 @@ void gm_broker_job_encode(const struct gm_broker_job *job, struct gm_buf *out)
         put_token(out, 15, &job->payees);
     if (restored)
         put_numbers(out, 20, &job->restore.step, GM_BROKER_RESTORE_LOSS_COUNT);
+    if (job->lost[1] != 0)
+        put_numbers(out, 30, job->lost, GM_BROKER_LOST_NUMBERS);
 }
 
 void gm_broker_kept_encode(const struct gm_broker_kept *kept, struct gm_buf *out)

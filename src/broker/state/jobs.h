@@ -101,6 +101,7 @@ struct gm_broker_restore_loss {
     uint64_t owed_nano; /* of that, not refunded yet */
 };
 enum { GM_BROKER_RESTORE_LOSS_COUNT = sizeof(struct gm_broker_restore_loss) / sizeof(uint64_t) };
+enum { GM_BROKER_LOST_NUMBERS = 16 };
 
 struct gm_broker_job {
     struct gm_broker_id id;
@@ -115,6 +116,8 @@ struct gm_broker_job {
     struct gm_broker_tally tally;
     struct gm_broker_budget budget;
     struct gm_broker_restore_loss restore;
+    /* Ranges of the ledger (first, end) whose work restores have lost: newest first, then zeros. */
+    uint64_t lost[GM_BROKER_LOST_NUMBERS];
     struct gm_buf curve;               /* losses (loss_curve.h)... */
     uint32_t curve_fresh;              /* ...of which blocks from here on are not stored yet */
     struct gm_broker_text payees;      /* keys that are paid for work that nobody checks */

@@ -46,7 +46,8 @@ struct gm_broker {
     struct gm_broker_restored {
         bool pending;
         uint64_t next;
-    } restored; /* GM_ENTRY_RESTORED */
+    } restored;                    /* GM_ENTRY_RESTORED */
+    uint64_t debts_gather_mono_ms; /* when other partitions may be asked again for what is owed */
     struct gm_broker_market market;
     uint64_t paid_mono_ms;           /* when it was last looked what pay is free */
     struct gm_broker_parked *parked; /* in order of arrival */

@@ -349,7 +349,7 @@ static const struct gm_option broker_options[] = {
      "once per chain",
      NULL},
     {"--log", "DIR",
-     "with --price: the folder for the transparency log and a replica of the ledger, ideally on "
+     "the folder for the transparency log and a replica of the ledger and the bans, ideally on "
      "another disk (default: log/ in --dir)",
      NULL},
     GM_HTTP_OPTIONS,

@@ -11,8 +11,8 @@ enum { CHUNK_ENTRIES = 512 };
 
 bool gm_broker_ledger_has(enum gm_entry_kind kind)
 {
-    return kind == GM_ENTRY_KEY ||
-           (kind >= GM_ENTRY_ACCOUNT && kind != GM_ENTRY_CURVE && kind != GM_ENTRY_RESTORED);
+    return kind == GM_ENTRY_KEY || kind >= GM_ENTRY_LOADED ||
+           (kind >= GM_ENTRY_ACCOUNT && kind <= GM_ENTRY_LETTER && kind != GM_ENTRY_CURVE);
 }
 
 enum gm_status gm_broker_log_leaf(struct gm_bytes entry, struct gm_buf *out)
@@ -143,17 +143,25 @@ enum gm_status gm_broker_ledger_copy(struct gm_store *from, struct gm_store *to,
                                      bool *copied, struct gm_error *err)
 {
     struct load load = {.to = to};
+    uint8_t ours[GM_BROKER_REQUEST_BYTES], theirs[GM_BROKER_REQUEST_BYTES];
+    const struct gm_entry revision = {.key.kind = GM_ENTRY_REVISION, .value = {ours, sizeof ours}};
     uint64_t next, end;
     GM_TRY(gm_broker_ledger_next(from, &end, err));
     GM_TRY(gm_broker_ledger_next(to, &next, err));
-    *copied = end > next;
-    if (!*copied)
+    GM_TRY(gm_store_revision_read(from, ours, err));
+    GM_TRY(gm_store_revision_read(to, theirs, err));
+    *copied = end > next || (end == next && gm_load_u64(ours) > gm_load_u64(theirs));
+    /* A replica may be younger than its broker, so it takes the current state in any case. */
+    if (!*copied && (restores || end < next))
         return GM_OK;
-    GM_TRY(gm_store_requests_copy(from, to, end, err));
+    if (*copied)
+        GM_TRY(gm_store_requests_copy(from, to, next, end, err));
     gm_broker_out_init(&load.out);
     enum gm_status status = log_copy(from, &load, next, end, err);
     if (status == GM_OK && restores)
         status = restored_mark(&load, next, err);
+    if (status == GM_OK)
+        status = entry_load(&load, &revision, err);
     if (status == GM_OK)
         status = state_copy(from, &load, err);
     gm_broker_out_fini(&load.out);

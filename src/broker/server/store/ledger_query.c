@@ -2,6 +2,7 @@
    the one that writes them. */
 #include <string.h>
 
+#include "broker/billing/history.h"
 #include "broker/server/store/ledger_replica.h"
 #include "broker/state/codec.h"
 #include "trust/token_posting.h"
@@ -49,12 +50,42 @@ static enum gm_status operator_visit(void *ctx, const struct gm_entry *entry, st
     return GM_OK;
 }
 
+struct page {
+    struct gm_buf *out;
+    uint64_t next; /* the first place that did not fit */
+};
+
+static enum gm_status page_visit(void *ctx, const struct gm_entry *entry, struct gm_error *err)
+{
+    struct page *page = ctx;
+    if (page->out->limit_bytes - page->out->size_bytes < GM_TOKEN_BYTES_MAX) {
+        page->next = gm_broker_key_number(&entry->key, 0);
+        return GM_CANCELLED;
+    }
+    return gm_token_kind_of(entry->value) == GM_TOKEN_POSTING ? posting_visit(page->out, entry, err)
+                                                              : GM_OK;
+}
+
+/* Rows may be fetched before they are visited, so one call asks for a limited range. */
+static enum gm_status all_query(struct gm_store *store, uint64_t first, uint64_t end,
+                                struct gm_buf *out, uint64_t *next)
+{
+    struct page page = {out, first + MENTIONS_MAX < end ? first + MENTIONS_MAX : 0};
+    const struct gm_entry_key from = gm_broker_log_key(first);
+    const struct gm_entry_key to = gm_broker_log_key(page.next != 0 ? page.next : end);
+    const enum gm_status status = gm_store_range(store, &from, &to, page_visit, &page, NULL);
+    *next = page.next;
+    return status == GM_OK || status == GM_CANCELLED ? out->status : status;
+}
+
 enum gm_status gm_broker_ledger_query(void *store, struct gm_bytes party, uint64_t first,
                                       struct gm_buf *out, uint64_t *next)
 {
     gm_store_visit *visit = party.size_bytes == 0 ? operator_visit : posting_visit;
     uint64_t end;
     GM_TRY(gm_broker_ledger_next(store, &end, NULL));
+    if (party.size_bytes == GM_BROKER_PARTY_ALL.size_bytes)
+        return all_query(store, first, end, out, next);
     const struct gm_entry_key from = gm_broker_mention_key(party, first);
     const struct gm_entry_key to = gm_broker_mention_key(party, end);
     struct mentions mentions = {.key_bytes = from.size_bytes};

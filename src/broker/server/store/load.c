@@ -108,7 +108,8 @@ static enum gm_status broker_load(struct gm_broker_runner *runner, struct gm_err
     return status;
 }
 
-/* A broker that never had a price has no ledger, and needs no second place for it. */
+/* Also without a price, the replica keeps bans and the ids of requests through a restore. But free
+   brokers on one database may share --dir, so they only have one if they are given --log. */
 enum gm_status gm_broker_ledger_open(struct gm_broker_runner *runner, bool *changed,
                                      struct gm_error *err)
 {
@@ -118,7 +119,8 @@ enum gm_status gm_broker_ledger_open(struct gm_broker_runner *runner, bool *chan
     bool restored;
     *changed = false;
     GM_TRY(gm_broker_ledger_next(runner->store, &next, err));
-    if (runner->log_folder == NULL && next == 0 && config->rules.price == 0)
+    if (database && config->log_folder == NULL && runner->log_folder == NULL && next == 0 &&
+        config->rules.price == 0)
         return GM_OK;
     if (runner->log_folder == NULL)
         runner->log_folder = config->log_folder != NULL ? gm_mem_copy_text(config->log_folder)

@@ -47,9 +47,21 @@ struct gm_broker_requests gm_store_requests(struct gm_store **store)
     return (struct gm_broker_requests){store, record_find};
 }
 
+enum gm_status gm_store_revision_read(struct gm_store *store,
+                                      uint8_t out[static GM_BROKER_REQUEST_BYTES],
+                                      struct gm_error *err)
+{
+    const struct gm_entry_key key = {.kind = GM_ENTRY_REVISION};
+    const struct gm_entry_key after = {.kind = GM_ENTRY_REVISION + 1};
+    struct lookup lookup = {.found = false};
+    GM_TRY(gm_store_range(store, &key, &after, lookup_visit, &lookup, err));
+    memcpy(out, lookup.record, GM_BROKER_REQUEST_BYTES);
+    return GM_OK;
+}
+
 struct chunk {
     struct gm_broker_out out;
-    uint64_t end;
+    uint64_t first, end;
     struct gm_entry_key next; /* where the following chunk begins */
 };
 
@@ -60,7 +72,8 @@ static enum gm_status chunk_visit(void *ctx, const struct gm_entry *entry, struc
     if (chunk->out.entry_count == CHUNK_ENTRIES)
         return GM_CANCELLED;
     GM_TRY(record_check(entry, err));
-    if (gm_load_u64(entry->value.data + GM_HASH_SIZE) > chunk->end)
+    const uint64_t length = gm_load_u64(entry->value.data + GM_HASH_SIZE);
+    if (length < chunk->first || length > chunk->end)
         return GM_OK;
     const enum gm_status status = gm_broker_out_put(&chunk->out, entry->key, entry->value);
     return status == GM_OK ? GM_OK : gm_error_set(err, status, "no memory for the ledger's copy");
@@ -81,10 +94,10 @@ static enum gm_status chunks_copy(struct gm_store *from, struct gm_store *to, st
     return status;
 }
 
-enum gm_status gm_store_requests_copy(struct gm_store *from, struct gm_store *to, uint64_t end,
-                                      struct gm_error *err)
+enum gm_status gm_store_requests_copy(struct gm_store *from, struct gm_store *to, uint64_t first,
+                                      uint64_t end, struct gm_error *err)
 {
-    struct chunk chunk = {.end = end, .next = {.kind = GM_ENTRY_REQUEST}};
+    struct chunk chunk = {.first = first, .end = end, .next = {.kind = GM_ENTRY_REQUEST}};
     gm_broker_out_init(&chunk.out);
     const enum gm_status status = chunks_copy(from, to, &chunk, err);
     gm_broker_out_fini(&chunk.out);
