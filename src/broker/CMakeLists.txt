@@ -6,6 +6,7 @@ gm_library(NAME gm_broker FOLDER broker
           report/overview.c report/standing.c
           schedule/access.c schedule/ask.c schedule/blob_grants.c schedule/fit.c schedule/job.c
           schedule/job_end.c schedule/job_open.c schedule/lease.c schedule/loss_curve.c schedule/pick.c
+          schedule/missing.c
           schedule/sites.c schedule/straggler.c schedule/submit.c schedule/task_inputs.c schedule/uplink.c
           state/codec.c state/decisions.c state/drift.c state/escrow.c state/invariant.c state/list.c
           state/mark.c state/proven.c state/query.c state/reply.c state/table.c state/job_index.c state/table_job.c

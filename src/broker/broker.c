@@ -20,6 +20,7 @@
 #include "broker/schedule/job_end.h"
 #include "broker/schedule/lease.h"
 #include "broker/schedule/loss_curve.h"
+#include "broker/schedule/missing.h"
 #include "broker/schedule/requester.h"
 #include "broker/state/codec.h"
 #include "broker/state/escrow.h"
@@ -121,27 +122,6 @@ bool gm_broker_passes(enum gm_status status)
     return status == GM_IO || status == GM_NO_SPACE || status == GM_NO_MEMORY;
 }
 
-/* A running job whose blobs are not there any more must not stop the others from starting. What
-   cannot be read for now ends none. */
-static enum gm_status job_reopen(struct gm_broker *broker, struct gm_broker_job *job, uint64_t now,
-                                 struct gm_error *err)
-{
-    struct gm_error why = {.text = ""};
-    job->ended_mono_ms = now;
-    job->step_mono_ms = now;
-    enum gm_status status = gm_broker_job_open(broker, job, &why);
-    if (gm_broker_passes(status))
-        return gm_error_set(err, status, "a job: %.400s", why.text);
-    job->broken = !job->loaded;
-    if (job->state != GM_JOB_RUNNING)
-        return GM_OK;
-    if (status == GM_OK)
-        return gm_broker_job_fill(job);
-    job->broken = true;
-    snprintf(job->text, sizeof job->text, "%.400s", why.text);
-    return GM_OK;
-}
-
 /* The part of the lease's time that has passed, by the only clock that outlives a process; bounded,
    as that one may have been set meanwhile. */
 static void lease_resume(struct gm_broker_lease *lease, struct gm_broker_time now)
@@ -161,7 +141,8 @@ enum gm_status gm_broker_load_finish(struct gm_broker *broker, struct gm_broker_
 {
     GM_TRY(gm_broker_terms_restore(broker, err));
     for (size_t i = 0; i < broker->job_count; i++) {
-        GM_TRY(job_reopen(broker, broker->jobs[i], now.mono_ms, err));
+        broker->jobs[i]->ended_mono_ms = broker->jobs[i]->step_mono_ms = now.mono_ms;
+        GM_TRY(gm_broker_missing_load(broker, broker->jobs[i], now.mono_ms, err));
         gm_broker_counts_add(&broker->counts, broker->jobs[i], -1);
     }
     for (size_t i = 0; i < broker->lease_count; i++)
@@ -460,6 +441,7 @@ static enum gm_status peer_note(struct gm_broker *broker, struct gm_broker_peer 
 
 static enum gm_status tick(struct gm_broker *broker)
 {
+    GM_TRY(gm_broker_missing_tick(broker));
     GM_TRY(gm_broker_leases_tick(broker));
     GM_TRY(gm_broker_stages_tick(broker));
     GM_TRY(gm_broker_jobs_tick(broker));
@@ -505,29 +487,13 @@ static enum gm_status event_take(struct gm_broker *broker)
     return GM_OK;
 }
 
-static enum gm_status broken_end(struct gm_broker *broker)
-{
-    for (size_t i = 0; i < broker->index.active_count; i++) {
-        struct gm_broker_job *job = broker->index.active[i];
-        char text[GM_WIRE_TEXT_MAX];
-        if (!job->broken)
-            continue;
-        job->broken = false;
-        snprintf(text, sizeof text, "%.400s; submit it again to resume it", job->text);
-        if (job->state == GM_JOB_RUNNING)
-            GM_TRY(gm_broker_job_end(broker, job, GM_JOB_FAILED, text));
-        /* Last, as the end of a job may begin a comparison, for which the blobs are missing. */
-        GM_TRY(gm_broker_unanswered_drop(broker, &job->id, NULL));
-    }
-    return GM_OK;
-}
-
 /* After a restore the ledger and the bans are newer than jobs and leases. */
 static enum gm_status reconcile(struct gm_broker *broker)
 {
     if (broker->reconciled)
         return GM_OK;
     broker->reconciled = true;
+    GM_TRY(gm_broker_missing_begin(broker));
     GM_TRY(gm_broker_bans_enforce(broker));
     return gm_broker_restore_reconcile(broker);
 }
@@ -538,13 +504,12 @@ enum gm_status gm_broker_step(struct gm_broker *broker, const struct gm_broker_e
     broker->event = event;
     broker->out = out;
     broker->drawn = 0;
-    GM_TRY(broken_end(broker));
     GM_TRY(reconcile(broker));
     if (broker->config.price != 0 && broker->book.terms.size_bytes == 0)
         GM_TRY(gm_broker_terms_tick(broker)); /* every lease names them */
     GM_TRY(event_take(broker));
     for (size_t i = 0; i < broker->index.active_count; i++) {
-        if (broker->index.active[i]->touched)
+        if (broker->index.active[i]->touched && !broker->index.active[i]->broken)
             GM_TRY(gm_broker_job_settle(broker, broker->index.active[i]));
     }
     GM_TRY(gm_broker_checks_issue(broker));

@@ -218,6 +218,15 @@ bool gm_broker_awaits(struct gm_broker *broker, const struct gm_key_public *key,
    results it is not stored: after a restart those that are there count. */
 bool gm_broker_brought(struct gm_broker *broker, const struct gm_key_public *key,
                        const struct gm_hash *root);
+/* Whether jobs lack blobs (schedule/missing.h), as of the last TICK. */
+struct gm_broker_missing {
+    bool any;
+    bool unread; /* a recipe or program is among them, so any blob may be one that a job names */
+};
+struct gm_broker_missing gm_broker_missing(const struct gm_broker *broker);
+/* The inputs of other jobs, while a running job that cannot be read may share them. */
+void gm_broker_shared_roots(const struct gm_broker *broker,
+                            void (*visit)(void *ctx, const struct gm_hash *root), void *ctx);
 /* Every blob that something refers to, repeats included. A sweep removes all others. */
 void gm_broker_live_roots(const struct gm_broker *broker,
                           void (*visit)(void *ctx, const struct gm_hash *root), void *ctx);

@@ -119,6 +119,14 @@ static enum gm_status job_check(struct gm_market *market, const uint8_t id[stati
                         hex);
 }
 
+static bool job_lacks_blobs(struct gm_market *market, const uint8_t id[static GM_ID_BYTES])
+{
+    static const char text[] = "paused: " GM_JOB_MISSING_TEXT;
+    struct gm_job_view view;
+    return gm_job_view_get(market, id, &view, NULL) == GM_OK &&
+           strncmp(view.text, text, sizeof text - 1) == 0;
+}
+
 static enum gm_status recipe_submit(struct gm_market *market, const struct gm_composed *composed,
                                     const struct gm_market_budget *budget,
                                     const struct gm_order *order, uint8_t id[static GM_ID_BYTES],
@@ -149,6 +157,10 @@ enum gm_status gm_market_send(struct gm_market *market, const struct gm_composed
     natives_tell(market, &composed->recipe, sent);
     if (!order.repeated)
         GM_TRY(blobs_send(market, composed, err));
+    GM_TRY(recipe_submit(market, composed, budget, &order, sent->id, err));
+    if (!order.repeated || !job_lacks_blobs(market, sent->id))
+        return GM_OK;
+    GM_TRY(blobs_send(market, composed, err));
     return recipe_submit(market, composed, budget, &order, sent->id, err);
 }
 

@@ -125,6 +125,12 @@ static bool list_sound(struct gm_bytes list, const struct gm_hash *name, uint64_
     return sum == size_bytes && gm_hash_equal(&found, name);
 }
 
+bool gm_blob_pack_list(int fd, const struct gm_hash *name, uint64_t size_bytes, struct gm_buf *list)
+{
+    return list_read(fd, "", size_bytes, list, NULL) == GM_OK &&
+           list_sound(gm_buf_view(list), name, size_bytes);
+}
+
 static enum gm_status list_count(struct gm_blob_store *store, const struct gm_hash *name,
                                  uint64_t size_bytes, struct gm_bytes list, struct gm_error *err)
 {

@@ -127,7 +127,7 @@ static bool is_blob_file(struct gm_blob_store *store, const char *name, struct g
         fstatat(store->folder_fd, name, &info, AT_SYMLINK_NOFOLLOW) != 0 || !S_ISREG(info.st_mode))
         return false;
     *size_bytes = (uint64_t)info.st_size;
-    return true;
+    return *kind == FILE_PARTIAL || (uint64_t)info.st_mtim.tv_sec <= store->settled_unix_s;
 }
 
 static enum gm_status file_count(struct gm_blob_store *store, const char *name,
@@ -180,8 +180,8 @@ static enum gm_status folder_count(struct gm_blob_store *store, struct gm_error 
     return status;
 }
 
-enum gm_status gm_blob_store_open(const char *folder, uint64_t quota_bytes,
-                                  struct gm_blob_store **out, struct gm_error *err)
+static enum gm_status store_open(const char *folder, uint64_t quota_bytes, uint64_t settled_unix_s,
+                                 struct gm_blob_store **out, struct gm_error *err)
 {
     *out = NULL;
     GM_TRY(gm_dir_make(folder, 0755, err));
@@ -191,6 +191,7 @@ enum gm_status gm_blob_store_open(const char *folder, uint64_t quota_bytes,
     (void)pthread_mutex_init(&store->naming, NULL);
     (void)pthread_mutex_init(&store->lock, NULL);
     store->quota_bytes = quota_bytes;
+    store->settled_unix_s = settled_unix_s;
     store->recent.fd = -1;
     store->folder = gm_mem_copy_text(folder);
     store->folder_fd = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -207,6 +208,30 @@ enum gm_status gm_blob_store_open(const char *folder, uint64_t quota_bytes,
     }
     *out = store;
     return GM_OK;
+}
+
+enum gm_status gm_blob_store_open(const char *folder, uint64_t quota_bytes,
+                                  struct gm_blob_store **out, struct gm_error *err)
+{
+    return store_open(folder, quota_bytes, UINT64_MAX, out, err);
+}
+
+enum gm_status gm_blob_store_open_spared(const char *folder, uint64_t quota_bytes,
+                                         uint64_t settled_unix_s, struct gm_blob_store **out,
+                                         struct gm_error *err)
+{
+    GM_TRY(store_open(folder, quota_bytes, settled_unix_s, out, err));
+    struct gm_blob_store *store = *out;
+    for (size_t i = 0; i < store->table.bucket_count; i++) {
+        for (struct gm_blob_entry *at = store->table.buckets[i]; at != NULL; at = at->next)
+            gm_blob_entry_spare(store, at);
+    }
+    const enum gm_status status = gm_blob_store_rescan(store, NULL, err);
+    if (status != GM_OK) {
+        gm_blob_store_close(store);
+        *out = NULL;
+    }
+    return status;
 }
 
 void gm_blob_store_close(struct gm_blob_store *store)

@@ -11,6 +11,8 @@
 #ifndef GM_DATA_BLOB_STORE_H
 #define GM_DATA_BLOB_STORE_H
 
+#include <stdatomic.h>
+
 #include "base/bytes.h"
 #include "trust/blob_tree.h"
 
@@ -21,6 +23,25 @@ struct gm_blob_store;
 enum gm_status gm_blob_store_open(const char *folder, uint64_t quota_bytes,
                                   struct gm_blob_store **out, struct gm_error *err) GM_MUST_USE;
 void gm_blob_store_close(struct gm_blob_store *store); /* NULL is allowed */
+
+/* ---- a folder into which somebody else may copy blobs ---- */
+
+/* Opens it and spares every blob. Files that were written after `settled_unix_s` may still be
+   growing, and count only as they would in a rescan. */
+enum gm_status gm_blob_store_open_spared(const char *folder, uint64_t quota_bytes,
+                                         uint64_t settled_unix_s, struct gm_blob_store **out,
+                                         struct gm_error *err) GM_MUST_USE;
+/* Takes up and spares the new files whose bytes have the right hash, whatever the quota, and leaves
+   the others alone. If another folder has taken the path, the store copies its files there and
+   moves over. One thread at a time; it returns early once *stop is set (NULL: never). */
+enum gm_status gm_blob_store_rescan(struct gm_blob_store *store, const atomic_bool *stop,
+                                    struct gm_error *err) GM_MUST_USE;
+/* The store itself holds the blob, if it is there, and at most once. */
+void gm_blob_store_spare(struct gm_blob_store *store, const struct gm_hash *root);
+/* Hands each of these holds to `take`, which must not use the store and returns false to decline.
+   Without `take` they lapse, and the next sweep removes what is not held. */
+void gm_blob_store_unspare(struct gm_blob_store *store,
+                           bool (*take)(void *ctx, const struct gm_hash *root), void *ctx);
 
 /* Another place that has every whole file, too, for whoever goes on elsewhere. */
 struct gm_blob_mirror {

@@ -47,6 +47,10 @@ struct gm_blob_store {
     struct gm_blob_pack *packs[GM_BLOB_PACK_BUCKETS]; /* chains, by name */
     struct gm_blob_recent recent;
     struct gm_blob_mirror mirror; /* put NULL: there is none */
+    size_t spared_count;
+    uint64_t settled_unix_s; /* opening leaves out files that were written later */
+    uint64_t
+        rejected[256]; /* of the rescan: files with wrong bytes, which it need not read again */
 };
 
 /* The name of a blob's own file, or of one with that suffix. */
@@ -65,6 +69,9 @@ enum gm_status gm_blob_reserve_locked(struct gm_blob_store *store, uint64_t size
 /* The blob's file is to be removed: its room is free once nobody has it open. The lock is held by
    the caller, who closes what is returned without it; -1: nothing. */
 int gm_blob_recent_forget(struct gm_blob_store *store, const struct gm_hash *root) GM_MUST_USE;
+
+/* The lock is held by the caller. */
+void gm_blob_entry_spare(struct gm_blob_store *store, struct gm_blob_entry *entry);
 
 /* Removes the blob with its files unless it is held or open. `naming` is held by the caller. */
 void gm_blob_entry_drop(struct gm_blob_store *store, const struct gm_hash *root);
@@ -87,6 +94,9 @@ enum {
 /* Takes up a pack that lies in the folder; one that is torn is removed. No other thread yet. */
 enum gm_status gm_blob_pack_count(struct gm_blob_store *store, const struct gm_hash *name,
                                   uint64_t size_bytes, struct gm_error *err) GM_MUST_USE;
+/* Reads a pack's list. False: it cannot be read, or does not fit the file's name and size. */
+bool gm_blob_pack_list(int fd, const struct gm_hash *name, uint64_t size_bytes,
+                       struct gm_buf *list);
 /* A pack in which nothing lies goes with its file. `naming` is held by the caller, `lock` is not.
  */
 void gm_blob_pack_settle(struct gm_blob_store *store, struct gm_blob_pack *pack);

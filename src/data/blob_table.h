@@ -17,6 +17,7 @@ struct gm_blob_entry {
     bool partial;    /* pieces are still missing */
     bool open;       /* a gm_blob_partial is at work on it */
     bool checked;    /* partial: all that claims to be there was checked by this process */
+    bool spared;     /* one of the holds is the store's own (gm_blob_store_spare) */
     bool synced;     /* on the disk, not just in the system's memory */
     uint64_t serial; /* which file of that name it is: one that comes back is another */
     struct gm_blob_pack *pack; /* the file that holds it among others; NULL: one of its own */

@@ -83,6 +83,9 @@ enum gm_verdict_state {
     GM_VERDICT_REJECTED = 3, /* a replay differed */
     GM_VERDICT_VOID = 4,     /* unused: another result was first, or the key was banned */
 };
+/* In JOB_INFO's text of a job whose blobs are missing; a running one has "paused: " before it. */
+#define GM_JOB_MISSING_TEXT "the broker is missing"
+
 enum gm_job_state {
     GM_JOB_RUNNING = 1,
     GM_JOB_DONE = 2,

@@ -487,7 +487,7 @@ Test(broker, room_for_submissions_is_bounded_and_given_back)
     gm_desk_fini(&desk);
 }
 
-Test(broker, a_job_whose_files_are_lost_ends_and_harms_no_other)
+Test(broker, a_job_whose_files_are_lost_pauses_and_harms_no_other)
 {
     for (int lost = 0; lost < 2; lost++) {
         struct gm_desk desk;
@@ -510,8 +510,9 @@ Test(broker, a_job_whose_files_are_lost_ends_and_harms_no_other)
         const struct gm_key_public *key = &desk.keys[GM_DESK_WORKER].public_key;
         (void)gm_broker_may_read(desk.broker, key, &lab.recipe_root);
         cr_assert_neq(gm_desk_lease(&desk, GM_DESK_WORKER, 1)->type, GM_MESSAGE_LEASE);
-        cr_assert_eq(gm_desk_job(&desk, job).state, GM_JOB_FAILED);
-        cr_assert(text_has(gm_desk_job(&desk, job).text, lost == 0 ? "blob" : "not stored"));
+        cr_assert_eq(gm_desk_job(&desk, job).state, GM_JOB_RUNNING);
+        cr_assert(
+            text_has(gm_desk_job(&desk, job).text, lost == 0 ? "job's recipe" : "of the dataset"));
         expect_error(gm_desk_attest(&desk, GM_DESK_WORKER, &held), GM_STALE);
         cr_assert_eq(gm_desk_upload(&desk, GM_DESK_WORKER, &sent)->verdict.state, GM_VERDICT_VOID);
         gm_handwork_fini(&held);

@@ -3,9 +3,12 @@
 
 #include <string.h>
 
+#include "broker/billing/ledger.h"
+#include "broker/state/table.h"
+#include "broker/verify/result.h"
 #include "story.h"
 
-enum { STATE_MAX = 16 };
+static const uint64_t DAY_MS = 86400000, PRICE = 1000000000000000, BUDGET_NANO = 1000000000000;
 
 /* Until it has done so many steps. */
 static void house_works(struct story *story, uint64_t step, uint8_t request)
@@ -28,40 +31,274 @@ Test(lost, what_cannot_be_read_for_now_ends_no_job)
     story_fini(&story);
 }
 
-static void final_state(struct story *story, struct gm_hash out[STATE_MAX])
+static struct gm_broker_job *job_of(struct story *story)
 {
-    const struct gm_message *reply;
-    struct gm_message ask = {.type = GM_MESSAGE_STATE_ASK,
-                             .state_ask = {.step = story->lab.recipe.step_count}};
-    house_works(story, ask.state_ask.step, 100);
-    memcpy(ask.state_ask.job, story->job, GM_ID_BYTES);
-    reply = gm_desk_ask(&story->desk, GM_DESK_REQUESTER, &ask);
-    cr_assert_eq(reply->type, GM_MESSAGE_STATE_INFO);
-    const struct gm_bytes roots = reply->state_info.roots;
-    cr_assert_le(roots.size_bytes, STATE_MAX * sizeof *out);
-    memset(out, 0, STATE_MAX * sizeof *out);
-    memcpy(out, roots.data, roots.size_bytes);
+    const struct gm_broker_id id = gm_broker_id_of(story->job);
+    return gm_broker_job_find(story->desk.broker, &id);
 }
 
-Test(lost, a_job_goes_on_when_its_files_are_brought_again)
+static bool says(struct story *story, const char *words)
 {
-    struct story story, calm;
-    struct gm_hash ends[2][STATE_MAX];
-    story_init(&story, 0);
-    house_works(&story, 2, 1);
-    story.desk.lab_count = 0;
-    gm_desk_restart(&story.desk);
-    gm_desk_tick(&story.desk, 1);
-    cr_assert_eq(gm_desk_job(&story.desk, story.job).state, GM_JOB_FAILED);
+    char text[GM_WIRE_TEXT_MAX + 1] = "";
+    const struct gm_bytes said = gm_desk_job(&story->desk, story->job).text;
+    memcpy(text, said.data, said.size_bytes);
+    return strstr(text, words) != NULL;
+}
 
-    story.desk.lab_count = 1;
-    gm_desk_submit(&story.desk, &story.lab, story.job);
-    cr_assert_eq(gm_desk_job(&story.desk, story.job).step, 2);
-    gm_desk_restart(&story.desk);
-    final_state(&story, ends[0]);
+static const struct gm_broker_kept *final_state(struct story *story)
+{
+    house_works(story, story->lab.recipe.step_count, 100);
+    cr_assert_eq(gm_desk_job(&story->desk, story->job).state, GM_JOB_DONE);
+    return gm_broker_kept_find(job_of(story), story->lab.recipe.step_count);
+}
+
+static void ends_as_alone(struct story *story)
+{
+    struct story calm;
     story_init(&calm, 0);
-    final_state(&calm, ends[1]);
-    cr_assert_eq(memcmp(ends[0], ends[1], sizeof ends[0]), 0, "other weights than without a fault");
+    const struct gm_broker_kept *kept = final_state(story);
+    cr_assert_eq(
+        memcmp(kept->roots, final_state(&calm)->roots, kept->root_count * sizeof *kept->roots), 0,
+        "other weights than without a fault");
     story_fini(&calm);
+}
+
+static void blob_lose(struct story *story, const struct gm_hash *root)
+{
+    struct gm_blob_set rest = {.count = 0};
+    for (size_t i = 0; i < story->desk.blobs.count; i++) {
+        if (!gm_hash_equal(&story->desk.blobs.roots[i], root))
+            gm_blob_set_add(&rest, &story->desk.blobs.roots[i]);
+    }
+    gm_blob_set_fini(&story->desk.blobs);
+    story->desk.blobs = rest;
+}
+
+static void restart(struct story *story)
+{
+    gm_desk_restart(&story->desk);
+    gm_desk_tick(&story->desk, 1);
+}
+
+static uint64_t left_nano(struct story *story)
+{
+    return gm_desk_job(&story->desk, story->job).left_nano;
+}
+
+/* A paid job at step 2, with one result accepted, one whose audit waits, and a challenge open. */
+static void busy_init(struct story *story)
+{
+    memset(story, 0, sizeof *story);
+    gm_lab_init(&story->lab, &story_usual);
+    gm_desk_init(&story->desk);
+    story->desk.config.replay_first = 0;
+    story->desk.config.replica_ppm_min = 0;
+    story->desk.config.price = PRICE;
+    story->desk.budget_nano = BUDGET_NANO;
+    gm_desk_restart(&story->desk);
+    struct gm_message credit = {.type = GM_MESSAGE_CREDIT, .credit = {.nano = BUDGET_NANO}};
+    memcpy(credit.credit.key, story->desk.keys[GM_DESK_REQUESTER].public_key.bytes, GM_KEY_SIZE);
+    cr_assert_neq(gm_desk_ask(&story->desk, 1, &credit)->type, GM_MESSAGE_ERROR);
+    story_submit(story);
+    house_works(story, 2, 1);
+    cr_assert_eq(story_deliver(story, GM_DESK_OTHER, 50), GM_VERDICT_ACCEPTED);
+    story->desk.checks_held = true;
+    cr_assert_eq(story_deliver(story, GM_DESK_WORKER, 51), GM_VERDICT_PENDING);
+    story_begin(story, GM_DESK_WORKER, 52);
+    story_attest(story, GM_DESK_WORKER);
+    story->desk.checks_held = false;
+}
+
+/* The check that the broker asked for last is made. */
+static void audit_end(struct story *story)
+{
+    uint8_t lease[GM_ID_BYTES];
+    memcpy(lease, story->desk.check_lease, GM_ID_BYTES);
+    gm_desk_checked(&story->desk, lease, GM_BROKER_OUTCOME_RIGHT);
+}
+
+enum kind { RECIPE, PROGRAM, DATASET, FIRST_STATE, STATE, RESULT, KIND_COUNT };
+
+static struct gm_hash kind_lose(struct story *story, enum kind kind)
+{
+    const struct gm_broker_job *job = job_of(story);
+    const struct gm_hash roots[KIND_COUNT] = {
+        story->lab.recipe_root,
+        story->lab.recipe.update_program,
+        story->lab.recipe.train[0].root,
+        job->kept[0]->roots[0],
+        gm_broker_kept_find(job, 2)->roots[0],
+        gm_broker_task_find(job, (struct gm_task_id){GM_TASK_GRADIENT, 2, 0, 0})->roots[0]};
+    blob_lose(story, &roots[kind]);
+    return roots[kind];
+}
+
+static struct gm_blob_lookup desk_lookup;
+
+/* The desk reads recipes and programs from the lab, whether they are stored or not. */
+static enum gm_status stored_lookup(void *ctx, const struct gm_hash *name, struct gm_bytes *out,
+                                    struct gm_error *err)
+{
+    const struct gm_desk *desk = ctx;
+    return gm_blob_set_has(&desk->blobs, name) ? desk_lookup.bytes(ctx, name, out, err)
+                                               : gm_error_set(err, GM_NOT_FOUND, "no such blob");
+}
+
+static struct gm_hash paused_init(struct story *story, enum kind kind)
+{
+    busy_init(story);
+    desk_lookup = story->desk.config.blobs.lookup;
+    story->desk.config.blobs.lookup.bytes = stored_lookup;
+    const struct gm_hash root = kind_lose(story, kind);
+    restart(story);
+    cr_assert_eq(gm_desk_job(&story->desk, story->job).state, GM_JOB_RUNNING);
+    cr_assert(says(story, "paused: the broker is missing"), "kind %d", kind);
+    return root;
+}
+
+Test(lost, any_missing_blob_pauses_a_job_at_nobodys_cost_until_it_is_back)
+{
+    for (enum kind kind = RECIPE; kind < KIND_COUNT; kind++) {
+        struct story story;
+        char hex[GM_HASH_HEX_SIZE];
+        const struct gm_hash root = paused_init(&story, kind);
+        const uint64_t postings = story.desk.broker->book.next;
+        const size_t checks = story.desk.check_count;
+        cr_assert(says(&story, gm_hash_hex(hex, &root)));
+        cr_assert_eq(gm_broker_missing(story.desk.broker).unread, kind <= PROGRAM);
+        (void)story_verdict(&story, GM_DESK_WORKER, GM_VERDICT_VOID);
+        gm_desk_tick(&story.desk, 500000);
+        restart(&story);
+        cr_assert_eq(gm_desk_lease(&story.desk, GM_DESK_HOUSE, 60)->type, GM_MESSAGE_LEASE_NONE);
+        cr_assert_eq(story.desk.broker->book.next, postings);
+        cr_assert_eq(story.desk.check_count, checks);
+        cr_assert_eq(job_of(&story)->tally.silent, 0);
+        const struct gm_key_public *key = &story.desk.keys[GM_DESK_WORKER].public_key;
+        cr_assert_eq(gm_broker_worker_find(story.desk.broker, key)->dropped, 0);
+
+        gm_blob_set_add(&story.desk.blobs, &root);
+        gm_desk_tick(&story.desk, 1000);
+        cr_assert(!says(&story, "missing") && !gm_broker_missing(story.desk.broker).any);
+        cr_assert_eq(gm_desk_job(&story.desk, story.job).step, 2);
+        cr_assert_eq(story.desk.check_count, checks + 1);
+        audit_end(&story);
+        cr_assert_gt(story_standing(&story, GM_DESK_WORKER).held_flops, 0);
+        ends_as_alone(&story);
+        story_fini(&story);
+    }
+}
+
+static void submit_again(struct story *story)
+{
+    uint8_t job[GM_ID_BYTES];
+    gm_desk_submit(&story->desk, &story->lab, job);
+    cr_assert_eq(memcmp(job, story->job, GM_ID_BYTES), 0);
+    cr_assert_eq(story->desk.broker->job_count, 1);
+}
+
+Test(lost, the_same_submit_continues_the_job_and_the_operator_pays_for_what_is_redone)
+{
+    static const uint32_t steps[KIND_COUNT] = {2, 2, 2, 0, 1, 2};
+    for (enum kind kind = RECIPE; kind < KIND_COUNT; kind++) {
+        struct story story;
+        (void)paused_init(&story, kind);
+        const struct gm_broker_kept *kept = gm_broker_kept_find(job_of(&story), steps[kind]);
+        const uint64_t then_nano = kind <= DATASET       ? left_nano(&story)
+                                   : kind == FIRST_STATE ? BUDGET_NANO
+                                                         : BUDGET_NANO - kept->spent_nano;
+        cr_assert(kind <= DATASET || left_nano(&story) < then_nano);
+        submit_again(&story);
+        cr_assert_eq(gm_desk_job(&story.desk, story.job).step, steps[kind]);
+        submit_again(&story); /* the reply was lost */
+        restart(&story);
+        cr_assert(!says(&story, "missing"));
+        cr_assert_eq(left_nano(&story) + job_of(&story)->restore.owed_nano, then_nano);
+        if (kind <= DATASET)
+            audit_end(&story);
+        ends_as_alone(&story);
+        story_fini(&story);
+    }
+}
+
+Test(lost, only_the_running_step_is_redone_unasked)
+{
+    for (enum kind kind = RECIPE; kind < KIND_COUNT; kind++) {
+        struct story story;
+        (void)paused_init(&story, kind);
+        gm_desk_tick(&story.desk, 601000);
+        cr_assert_eq(says(&story, "paused"), kind != RESULT);
+        if (kind == RESULT)
+            ends_as_alone(&story);
+        story_fini(&story);
+    }
+}
+
+static uint64_t owner_nano(struct story *story)
+{
+    const struct gm_broker *broker = story->desk.broker;
+    return gm_broker_balance(broker, gm_broker_account_free(broker, &job_of(story)->owner));
+}
+
+Test(lost, a_paused_job_is_refunded_when_it_is_cancelled_or_has_waited_a_month)
+{
+    for (int i = 0; i < 2 * KIND_COUNT; i++) {
+        struct story story;
+        struct gm_message cancel = {.type = GM_MESSAGE_CANCEL};
+        (void)paused_init(&story, i / 2);
+        const uint64_t left = left_nano(&story);
+        memcpy(cancel.cancel.job, story.job, GM_ID_BYTES);
+        if (i % 2 == 0)
+            cr_assert_eq(gm_desk_ask(&story.desk, GM_DESK_REQUESTER, &cancel)->type, GM_MESSAGE_OK);
+        else
+            gm_desk_tick(&story.desk, 31 * DAY_MS);
+        restart(&story);
+        cr_assert_eq(gm_desk_job(&story.desk, story.job).state,
+                     i % 2 == 0 ? GM_JOB_CANCELLED : GM_JOB_FAILED);
+        cr_assert_eq(owner_nano(&story), left);
+        story_fini(&story);
+    }
+}
+
+Test(lost, a_ban_reaches_a_job_whose_recipe_was_missing_at_the_time)
+{
+    struct story story;
+    const struct gm_hash root = paused_init(&story, RECIPE);
+    const struct gm_broker_event event = {.now = {story.desk.now_ms, story.desk.unix_ms}};
+    const struct gm_task_id first = {GM_TASK_GRADIENT, 2, 0, 0};
+    gm_broker_out_reset(&story.desk.out);
+    story.desk.broker->event = &event;
+    story.desk.broker->out = &story.desk.out;
+    cr_assert_eq(
+        gm_broker_ban(story.desk.broker, &story.desk.keys[GM_DESK_OTHER].public_key, "a lie"),
+        GM_OK);
+    cr_assert_eq(
+        gm_store_apply(story.desk.store, story.desk.out.entries, story.desk.out.entry_count, NULL),
+        GM_OK);
+    gm_desk_tick(&story.desk, 1);
+    restart(&story);
+    gm_blob_set_add(&story.desk.blobs, &root);
+    gm_desk_tick(&story.desk, 1000);
+    cr_assert_eq(gm_broker_task_find(job_of(&story), first)->state, GM_BROKER_READY);
+    audit_end(&story);
+    ends_as_alone(&story);
+    story_fini(&story);
+}
+
+Test(lost, a_finished_job_does_not_expire_while_its_weights_are_missing)
+{
+    struct story story;
+    story_init(&story, 0);
+    ends_as_alone(&story);
+    const struct gm_hash root = gm_broker_kept_find(job_of(&story), 4)->roots[0];
+    blob_lose(&story, &root);
+    restart(&story);
+    gm_desk_tick(&story.desk, 20 * DAY_MS);
+    cr_assert(says(&story, "done; the broker is missing 1 blob"));
+    gm_blob_set_add(&story.desk.blobs, &root);
+    gm_desk_tick(&story.desk, 1000);
+    gm_desk_tick(&story.desk, 6 * DAY_MS);
+    cr_assert(!says(&story, "missing"));
+    gm_desk_tick(&story.desk, 2 * DAY_MS);
+    cr_assert_eq(story.desk.broker->job_count, 0);
     story_fini(&story);
 }

@@ -1,5 +1,6 @@
 gm_test(NAME test_data_blob_store SOURCES test_blob_store.c DEPENDS gm_data LABELS tsan)
 gm_test(NAME test_data_blob_mirror SOURCES test_blob_mirror.c DEPENDS gm_data)
+gm_test(NAME test_data_blob_rescan SOURCES test_blob_rescan.c DEPENDS gm_data)
 gm_test(NAME test_data_slice SOURCES test_slice.c DEPENDS gm_data)
 gm_test(NAME test_data_dataset SOURCES test_dataset.c DEPENDS gm_data)
 gm_test(NAME test_data_text SOURCES test_text.c DEPENDS gm_data)

@@ -80,7 +80,7 @@ static void job_tell(const struct gm_broker *broker, const struct gm_broker_job 
     say(out, "job %s: %s", job->loaded ? job->recipe.name : "?", text);
     alarms_tell(broker, NULL, &job->id, out);
     slow_tell(broker, job, out);
-    if (job->state != GM_JOB_RUNNING)
+    if (job->state != GM_JOB_RUNNING || job->broken)
         return;
     say(out, "step %u of %u began %s ago", job->step, job->recipe.step_count,
         ago(when, now.mono_ms, job->step_mono_ms));

@@ -8,6 +8,7 @@
 #include "broker/schedule/fit.h"
 #include "broker/schedule/job.h"
 #include "broker/schedule/loss_curve.h"
+#include "broker/schedule/missing.h"
 #include "broker/schedule/requester.h"
 #include "broker/schedule/sites.h"
 #include "broker/state/query.h"
@@ -199,7 +200,9 @@ static void standing_text(const struct gm_broker *broker, const struct gm_broker
     uint64_t silent_s =
         mono_ms > broker->house_mono_ms ? (mono_ms - broker->house_mono_ms) / 1000 : 0;
     char short_of[GM_WIRE_TEXT_MAX];
-    if (job->state != GM_JOB_RUNNING)
+    if (job->broken)
+        gm_broker_missing_text(broker, job, out);
+    else if (job->state != GM_JOB_RUNNING)
         snprintf(out, size, "%s", job->text);
     else if ((job->loaded && gm_broker_budget_stops(broker, job, short_of)) ||
              gm_broker_sites_outdated(broker, job, short_of))

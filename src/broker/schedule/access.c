@@ -2,6 +2,7 @@
 
 #include "broker/schedule/job.h"
 #include "broker/schedule/lease.h"
+#include "broker/schedule/missing.h"
 #include "broker/schedule/requester.h"
 #include "broker/state/query.h"
 #include "broker/state/table.h"
@@ -165,7 +166,7 @@ enum gm_status gm_broker_may_write(const struct gm_broker *broker, const struct 
 }
 
 /* Of the newest state the optimizer's tensors may still be on their way. */
-static void job_states_whole(const struct gm_broker_job *job, gm_broker_visit visit, void *ctx)
+void gm_broker_job_checkpoints(const struct gm_broker_job *job, gm_broker_visit visit, void *ctx)
 {
     const bool behind = gm_broker_job_behind(job) != NULL;
     for (size_t i = 0; i < job->kept_count; i++) {
@@ -177,20 +178,43 @@ static void job_states_whole(const struct gm_broker_job *job, gm_broker_visit vi
     }
 }
 
-static void job_roots(const struct gm_broker_job *job, gm_broker_visit visit, void *ctx)
+void gm_broker_job_inputs(const struct gm_broker_job *job, gm_broker_visit visit, void *ctx)
 {
     job_files(job, visit, ctx);
-    job_states_whole(job, visit, ctx);
     if (job->loaded && (job->state == GM_JOB_RUNNING || job->past_count > 0))
         job_training(job, visit, ctx);
     if (job->loaded && job->state == GM_JOB_RUNNING)
         job_data(job, visit, ctx);
 }
 
+void gm_broker_job_results(const struct gm_broker *broker, const struct gm_broker_job *job,
+                           gm_broker_visit visit, void *ctx)
+{
+    for (size_t i = 0; i < job->task_count; i++) {
+        const struct gm_broker_task *task = job->tasks[i];
+        if (task->state < GM_BROKER_UPLOADED || task->id.step < gm_broker_job_oldest(job))
+            continue;
+        for (uint32_t j = 0; j < task->root_count; j++)
+            visit(ctx, &task->roots[j]);
+        const struct gm_broker_lease *lease = gm_broker_lease_find(broker, &task->lease);
+        if (lease != NULL && lease->audit == GM_BROKER_AUDIT_ANSWERED &&
+            lease->verdict == GM_VERDICT_PENDING)
+            visit(ctx, &lease->answer_root);
+    }
+}
+
+static void job_roots(const struct gm_broker_job *job, gm_broker_visit visit, void *ctx)
+{
+    gm_broker_job_inputs(job, visit, ctx);
+    gm_broker_job_checkpoints(job, visit, ctx);
+}
+
 void gm_broker_job_roots(const struct gm_broker *broker, gm_broker_visit visit, void *ctx)
 {
-    for (size_t i = 0; i < broker->job_count; i++)
+    for (size_t i = 0; i < broker->job_count; i++) {
         job_roots(broker->jobs[i], visit, ctx);
+        gm_broker_job_results(broker, broker->jobs[i], visit, ctx);
+    }
 }
 
 void gm_broker_active_roots(const struct gm_broker *broker, gm_broker_visit visit, void *ctx)
@@ -212,7 +236,7 @@ void gm_broker_active_roots(const struct gm_broker *broker, gm_broker_visit visi
     for (size_t i = 0; i < broker->index.active_count; i++) {
         const struct gm_broker_job *job = broker->index.active[i];
         job_roots(job, visit, ctx);
-        if (job->state != GM_JOB_RUNNING || !job->loaded)
+        if (job->state != GM_JOB_RUNNING)
             continue;
         /* Those of earlier steps that wait for a replay are compared by name. */
         const uint32_t oldest = gm_broker_job_oldest(job);

@@ -153,7 +153,7 @@ void gm_broker_idle_text(const struct gm_broker *broker, const struct gm_broker_
     }
     for (size_t i = 0; i < broker->index.active_count; i++) {
         const struct gm_broker_job *job = broker->index.active[i];
-        if (job->state != GM_JOB_RUNNING || !job->loaded)
+        if (job->state != GM_JOB_RUNNING || job->broken)
             continue;
         if (least_bytes == UINT64_MAX && gm_broker_unpaid_declined(broker, job, request))
             snprintf(out, GM_WIRE_TEXT_MAX,

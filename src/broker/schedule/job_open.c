@@ -2,6 +2,7 @@
 
 #include "base/mem.h"
 #include "broker/schedule/job.h"
+#include "broker/schedule/missing.h"
 #include "broker/schedule/sites.h"
 #include "core/plan.h"
 #include "job/cost.h"
@@ -165,22 +166,57 @@ static enum gm_status tasks_fit(struct gm_broker_job *job, struct gm_error *err)
     return GM_OK;
 }
 
-enum gm_status gm_broker_job_open(const struct gm_broker *broker, struct gm_broker_job *job,
-                                  struct gm_error *err)
+/* A lookup that notes what it was asked for last. */
+struct noting {
+    const struct gm_blob_lookup *lookup;
+    struct gm_hash *last;
+};
+
+static enum gm_status noting_bytes(void *ctx, const struct gm_hash *name, struct gm_bytes *out,
+                                   struct gm_error *err)
 {
-    const struct gm_blob_lookup *lookup = &broker->config.blobs.lookup;
-    struct gm_bytes bytes;
-    GM_TRY(lookup->bytes(lookup->ctx, &job->recipe_root, &bytes, err));
-    GM_TRY(gm_recipe_decode(bytes, &job->recipe, err));
-    enum gm_status status = gm_recipe_programs_load(&job->recipe, lookup, &job->programs, err);
-    if (status != GM_OK) {
-        gm_recipe_fini(&job->recipe);
-        return status;
-    }
-    job->loaded = true;
+    const struct noting *noting = ctx;
+    *noting->last = *name;
+    return noting->lookup->bytes(noting->lookup->ctx, name, out, err);
+}
+
+static enum gm_status job_prepare(struct gm_broker_job *job, struct gm_error *err)
+{
     if (gm_broker_sites_sort(job) != GM_OK)
         return gm_error_set(err, GM_NO_MEMORY, "no memory for a job's sites");
     GM_TRY(tasks_fit(job, err));
-    GM_TRY(memory_find(job, err));
+    return memory_find(job, err);
+}
+
+enum gm_status gm_broker_job_read(const struct gm_broker *broker, struct gm_broker_job *job,
+                                  struct gm_hash *last, struct gm_error *err)
+{
+    struct noting noting = {&broker->config.blobs.lookup, last};
+    const struct gm_blob_lookup lookup = {&noting, noting_bytes};
+    struct gm_bytes bytes;
+    GM_TRY(noting_bytes(&noting, &job->recipe_root, &bytes, err));
+    enum gm_status status = gm_recipe_decode(bytes, &job->recipe, err);
+    if (status == GM_OK) {
+        status = gm_recipe_programs_load(&job->recipe, &lookup, &job->programs, err);
+        job->loaded = status == GM_OK;
+        if (status == GM_OK)
+            status = job_prepare(job, err);
+        if (status == GM_OK)
+            return GM_OK;
+        gm_recipe_programs_fini(&job->programs);
+        gm_recipe_fini(&job->recipe);
+    }
+    gm_mem_free((void *)job->sites);
+    job->sites = NULL;
+    job->loaded = false;
+    memset(&job->recipe, 0, sizeof job->recipe);
+    return status;
+}
+
+enum gm_status gm_broker_job_open(const struct gm_broker *broker, struct gm_broker_job *job,
+                                  struct gm_error *err)
+{
+    struct gm_hash last;
+    GM_TRY(gm_broker_job_read(broker, job, &last, err));
     return data_check(broker, &job->recipe, err);
 }

@@ -263,7 +263,7 @@ static bool owed_pick(const struct gm_broker *broker, const struct gm_broker_par
         if (!gm_broker_unanswered(lease))
             continue;
         struct gm_broker_job *job = gm_broker_job_find(broker, &lease->job);
-        if (job == NULL || !job->loaded || !owed_due(broker, job, lease, request) ||
+        if (job == NULL || job->broken || !owed_due(broker, job, lease, request) ||
             !task_fits(broker, job, lease->task.kind, request))
             continue;
         out->job = job;
@@ -306,7 +306,7 @@ bool gm_broker_pick(const struct gm_broker *broker, const struct gm_broker_parke
         out->role = role_of((enum urgency)urgency);
         for (size_t i = 0; i < broker->index.active_count; i++) {
             struct gm_broker_job *job = broker->index.active[i];
-            if (job->state != GM_JOB_RUNNING || !job->loaded)
+            if (job->state != GM_JOB_RUNNING || job->broken)
                 continue;
             const uint64_t turn = turn_of(job, peer, (enum urgency)urgency);
             if (out->job != NULL && turn >= best)

@@ -11,6 +11,7 @@
 #include "broker/schedule/job.h"
 #include "broker/schedule/job_end.h"
 #include "broker/schedule/loss_curve.h"
+#include "broker/schedule/missing.h"
 #include "broker/schedule/requester.h"
 #include "broker/state/reply.h"
 #include "broker/state/table.h"
@@ -270,6 +271,12 @@ static enum gm_status move_read(struct gm_broker *broker, const struct gm_msg_su
     return gm_move_decode(bytes, out, err);
 }
 
+/* The request was answered as a repetition, and not refused. */
+static bool is_submitted_reply(const struct gm_broker *broker)
+{
+    return broker->out->replies[broker->out->reply_count - 1].message.type == GM_MESSAGE_SUBMITTED;
+}
+
 enum gm_status gm_broker_submit(struct gm_broker *broker, const struct gm_msg_submit *submit)
 {
     struct gm_move move;
@@ -280,20 +287,25 @@ enum gm_status gm_broker_submit(struct gm_broker *broker, const struct gm_msg_su
     bool answered;
     memcpy(done.submitted.job, id.bytes, GM_ID_BYTES);
     GM_TRY(gm_broker_request_replay(broker, &done, &answered));
+    struct gm_broker_job *job = gm_broker_job_find(broker, &id);
     if (answered)
-        return GM_OK;
+        return job != NULL && is_submitted_reply(broker) ? gm_broker_missing_resubmit(broker, job)
+                                                         : GM_OK;
     const enum gm_status status = move_read(broker, submit, &move, &err);
     if (gm_broker_passes(status))
         return status;
     if (status != GM_OK)
         return gm_broker_out_error(broker->out, handle, status, 0, "%s", err.text);
     /* Earlier versions kept no record of the request. */
-    const struct gm_broker_job *job = gm_broker_job_find(broker, &id);
     if (job != NULL && !gm_hash_equal(&job->recipe_root, &move.recipe))
         return gm_broker_out_error(broker->out, handle, GM_EXISTS, 0,
                                    "this request submitted another recipe before");
-    if (job != NULL)
-        return submitted_reply(broker, &id);
+    if (job == NULL)
+        job = gm_broker_missing_find(broker, &move.recipe);
+    if (job != NULL) {
+        GM_TRY(gm_broker_missing_resubmit(broker, job));
+        return submitted_reply(broker, &job->id);
+    }
     bool brought;
     if (gm_broker_jobs_running(broker) >= broker->config.jobs_max)
         return gm_broker_out_error(broker->out, handle, GM_BUSY, 60000,

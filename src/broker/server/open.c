@@ -14,6 +14,9 @@
 /* The database, the ports, nng's own, and what threads open for a moment. */
 enum { FILES_LEAST = 32, ARRIVAL_FILES = 2, STANDBY_LOOK_MS = 500, PULL_LOOKS = 10 };
 
+/* A blob file that was written so recently at a start may be in the middle of being copied. */
+enum { COPYING_S = 30 };
+
 /* Most of the descriptors are for connections, but files are never short of them: a blob that
    cannot be opened helps nobody who is connected. Returns how many each port may have. */
 static size_t files_share(struct gm_broker_runner *runner)
@@ -201,7 +204,8 @@ static enum gm_status folder_open(struct gm_broker_runner *runner, struct gm_err
     if (status == GM_OK && runner->mirror != NULL)
         status = gm_s3_mirror_pull(runner->mirror, err);
     if (status == GM_OK)
-        status = gm_blob_store_open(blobs, runner->config.disk_bytes_max, &runner->blobs, err);
+        status = gm_blob_store_open_spared(blobs, runner->config.disk_bytes_max,
+                                           gm_clock_unix_s() - COPYING_S, &runner->blobs, err);
     if (status == GM_OK && runner->mirror != NULL)
         gm_s3_mirror_follow(runner->mirror, runner->blobs);
     gm_mem_free(blobs);
@@ -222,6 +226,7 @@ static enum gm_status threads_start(struct gm_broker_runner *runner, struct gm_e
     while (runner->thread_count < GM_BROKER_THREADS) {
         void *(*body)(void *) = runner->thread_count == 0   ? gm_broker_sync_thread
                                 : runner->thread_count == 1 ? gm_broker_status_thread
+                                : runner->thread_count == 2 ? gm_broker_rescan_thread
                                                             : gm_broker_blob_thread;
         if (pthread_create(&runner->threads[runner->thread_count], NULL, body, runner) != 0)
             return gm_error_set(err, GM_NO_MEMORY, "cannot start a broker thread");
@@ -262,6 +267,7 @@ static void locks_init(struct gm_broker_runner *runner)
     gm_broker_queue_init(&runner->vouched);
     gm_broker_queue_init(&runner->looks);
     gm_broker_queue_init(&runner->blob_queue);
+    gm_broker_queue_init(&runner->rescans);
     gm_broker_out_init(&runner->out);
     gm_buf_init(&runner->looked_up, 0);
     atomic_init(&runner->stopped, false);
@@ -285,6 +291,8 @@ enum gm_status gm_broker_runner_new(const struct gm_broker_runner_config *config
     if (status == GM_OK)
         status = ledger_open(runner, err);
     if (status == GM_OK) {
+        if (!gm_broker_missing(runner->broker).unread)
+            gm_blob_store_unspare(runner->blobs, NULL, NULL);
         gm_blob_store_sweep(runner->blobs);
         atomic_store(&runner->kept_ms, gm_broker_now_ms());
         /* A bucket that is new gets what there is. */
@@ -351,6 +359,7 @@ void gm_broker_runner_free(struct gm_broker_runner *runner)
     gm_broker_queue_fini(&runner->vouched);
     gm_broker_queue_fini(&runner->looks);
     gm_broker_queue_fini(&runner->blob_queue);
+    gm_broker_queue_fini(&runner->rescans);
     (void)pthread_mutex_destroy(&runner->core);
     (void)pthread_mutex_destroy(&runner->arriving);
     (void)pthread_cond_destroy(&runner->arrived);

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "broker/server/state.h"
 #include "broker/state/codec.h"
+#include "broker/state/list.h"
 #include "trust/random.h"
 
 enum {
@@ -258,6 +259,15 @@ static enum gm_status batch_store(struct gm_broker_runner *runner, struct gm_err
     return GM_OK;
 }
 
+static bool gone_take(void *ctx, const struct gm_hash *root)
+{
+    struct gm_broker_holds *gone = ctx;
+    if (GM_LIST_ROOM(gone->roots, gone->count, gone->capacity) != GM_OK)
+        return false;
+    gone->roots[gone->count++] = *root;
+    return true;
+}
+
 static enum gm_status batch_answer(struct gm_broker_runner *runner)
 {
     enum gm_status status = GM_OK;
@@ -273,6 +283,8 @@ static enum gm_status batch_answer(struct gm_broker_runner *runner)
         (void)pthread_mutex_lock(&runner->core);
         status = gm_broker_holds_update(&runner->holds, &runner->archive, runner->blobs,
                                         runner->broker, &runner->gone);
+        if (status == GM_OK && !gm_broker_missing(runner->broker).any)
+            gm_blob_store_unspare(runner->blobs, gone_take, &runner->gone);
         (void)pthread_mutex_unlock(&runner->core);
     }
     return status == GM_NO_MEMORY ? GM_OK : status; /* the next sweep does it */
@@ -503,6 +515,7 @@ void gm_broker_runner_stop(struct gm_broker_runner *runner)
     gm_broker_queue_close(&runner->vouched);
     gm_broker_queue_close(&runner->looks);
     gm_broker_queue_close(&runner->blob_queue);
+    gm_broker_queue_close(&runner->rescans);
 }
 
 uint16_t gm_broker_runner_port(const struct gm_broker_runner *runner)

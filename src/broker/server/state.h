@@ -21,7 +21,7 @@
 
 enum {
     GM_BROKER_BLOB_THREADS = 4,
-    GM_BROKER_THREADS = GM_BROKER_BLOB_THREADS + 2, /* the clerk, the window */
+    GM_BROKER_THREADS = GM_BROKER_BLOB_THREADS + 3, /* for syncing, status reads and rescans */
     GM_BROKER_OPEN_BYTES_MAX = 256 << 20,
     GM_BROKER_FULL_RETRY_MS = 5000,
     GM_BROKER_IDLE_MS = 60000, /* a thread without work looks around so often */
@@ -135,6 +135,7 @@ struct gm_broker_runner {
         vouched;                  /* the same, once the blobs that they count on are on the disk */
     struct gm_broker_queue looks; /* to be answered beside it */
     struct gm_broker_queue blob_queue;
+    struct gm_broker_queue rescans; /* stays empty: closing it wakes the thread */
     pthread_t threads[GM_BROKER_THREADS];
     size_t thread_count;
     struct gm_broker_checker checker;
@@ -212,10 +213,11 @@ void gm_broker_turn_away(struct gm_broker_runner *runner, struct gm_request *req
                          enum gm_status status, const struct gm_error *err);
 
 /* Threads' bodies, until their queues are closed: for the blob port, for syncing blobs
-   (blobs/sync_thread.c) and for status reads (status_reads.c). */
+   (blobs/sync_thread.c), for status reads (status_reads.c) and for missing blobs. */
 void *gm_broker_blob_thread(void *runner);
 void *gm_broker_sync_thread(void *runner);
 void *gm_broker_status_thread(void *runner);
+void *gm_broker_rescan_thread(void *runner);
 void gm_broker_blob_serve(struct gm_broker_runner *runner, struct gm_request *request);
 /* Closes uploads that nobody went on with. Their pieces stay. */
 void gm_broker_arrivals_close(struct gm_broker_runner *runner, uint64_t unused_since_ms);

@@ -209,7 +209,7 @@ const char *gm_broker_trusted_broken(const struct gm_broker *broker,
                                      const struct gm_broker_trusted *trusted)
 {
     const struct gm_broker_worker *worker = gm_broker_worker_find(broker, &trusted->key);
-    if (worker == NULL || worker->banned)
+    if (worker == NULL || (worker->banned && job->loaded))
         return "a banned key is trusted";
     return trusted->step > job->step ? "trust in the future" : NULL;
 }
@@ -233,6 +233,8 @@ const char *gm_broker_job_broken(const struct gm_broker_job *job)
     const bool begun = job->kept_count > 0;
     if (job->state != GM_JOB_RUNNING)
         return job->task_count > 0 ? "a job that is over has tasks" : NULL;
+    if (!job->loaded) /* its ready tasks are not known */
+        return NULL;
     if (job->task_count == 0)
         return "nothing is left to do, but the job runs";
     if (job->tasks[job->task_count - 1]->id.step > job->step)
@@ -255,6 +257,8 @@ static const char *ban_broken(const struct gm_broker *broker, const struct gm_br
         return "a banned key has pay to come";
     for (size_t i = 0; i < broker->job_count; i++) {
         const struct gm_broker_job *job = broker->jobs[i];
+        if (!job->loaded) /* the ban reaches it when its blobs are back */
+            continue;
         if (gm_broker_trusted_find(job, &worker->key) != NULL)
             return "a banned key is trusted";
         for (size_t j = 0; j < job->task_count; j++) {

@@ -136,7 +136,13 @@ struct gm_broker_job {
     struct gm_recipe recipe;
     struct gm_recipe_programs programs;
     bool loaded; /* recipe and programs are held */
-    bool broken; /* its blobs were not there at load: the next step ends all that needs them */
+    bool broken; /* blobs are missing (schedule/missing.h), and `failure` says which */
+    struct gm_broker_job_missing {
+        size_t count;        /* of a job that is loaded */
+        struct gm_hash root; /* of one that is not: the blob that could not be read */
+        bool inputs;         /* some cannot be computed again */
+        uint64_t since_mono_ms, changed_mono_ms, reread_mono_ms, resubmit_until_mono_ms;
+    } missing;
     /* By task kind; REDUCE: the largest. */
     uint64_t memory_bytes[GM_TASK_EVALUATE + 1];
     uint64_t upload_bytes[GM_TASK_EVALUATE + 1];

@@ -63,6 +63,7 @@ struct gm_broker {
     } wants;                     /* when it was last looked */
     bool reconciled;             /* jobs agree with the ledger and the bans */
     bool assent_told;            /* the log says that they are needed */
+    struct gm_broker_missing missing;
     struct gm_broker_alarms alarms;
     struct gm_broker_counts counts;
     bool checks_wanted;     /* some answer may wait for its check */

@@ -221,7 +221,7 @@ static bool result_find(const struct gm_broker *broker, const struct gm_broker_l
 {
     *job = gm_broker_job_find(broker, &lease->job);
     *task = *job == NULL ? NULL : gm_broker_task_find(*job, lease->task);
-    return *task != NULL && (*job)->loaded && (*task)->state >= GM_BROKER_COMMITTED &&
+    return *task != NULL && !(*job)->broken && (*task)->state >= GM_BROKER_COMMITTED &&
            gm_broker_id_equal(&(*task)->lease, &lease->id);
 }
 

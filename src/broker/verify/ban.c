@@ -60,7 +60,7 @@ static enum gm_status job_cleanse(struct gm_broker *broker, struct gm_broker_job
 static enum gm_status jobs_cleanse(struct gm_broker *broker, const struct gm_key_public *key)
 {
     for (size_t i = 0; i < broker->job_count; i++) {
-        if (broker->jobs[i]->state == GM_JOB_RUNNING)
+        if (broker->jobs[i]->state == GM_JOB_RUNNING && broker->jobs[i]->loaded)
             GM_TRY(job_cleanse(broker, broker->jobs[i], key));
     }
     return GM_OK;

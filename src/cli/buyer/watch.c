@@ -16,9 +16,17 @@ enum gm_status gm_watch(struct gm_market *market, const uint8_t id[static GM_ID_
                         struct gm_job_view *out, struct gm_error *err)
 {
     struct gm_progress progress;
+    bool told = false;
     GM_TRY(gm_job_view_get(market, id, out, err));
     gm_progress_init(&progress, (uint32_t)out->step_count, json);
     for (;;) {
+        /* The progress line has no room for what the buyer can do about it. */
+        const bool missing = strstr(out->text, GM_JOB_MISSING_TEXT) != NULL;
+        if (missing && !told) {
+            gm_progress_break(&progress);
+            gm_plain_print(stderr, "%s\n", out->text);
+        }
+        told = missing;
         struct gm_progress_figures figures = {
             .step = (uint32_t)out->step,
             .loss = out->loss_last,
@@ -27,6 +35,7 @@ enum gm_status gm_watch(struct gm_market *market, const uint8_t id[static GM_ID_
             .workers = (uint32_t)out->workers,
             .note = out->text[0] != '\0' ? out->text : NULL,
         };
+        progress.step_count = (uint32_t)out->step_count; /* 0 while the broker lacks the recipe */
         gm_progress_show(&progress, &figures, out->state != GM_JOB_RUNNING);
         if (out->state != GM_JOB_RUNNING)
             return GM_OK;

@@ -136,6 +136,37 @@ enum gm_status gm_s3_mirror_pull(struct gm_s3_mirror *mirror, struct gm_error *e
     return status;
 }
 
+/* The store has removed it, and the bucket has yet to follow. */
+static bool is_gone(struct gm_s3_mirror *mirror, const char *name)
+{
+    bool gone = false;
+    (void)pthread_mutex_lock(&mirror->lock);
+    for (size_t i = 0; i < mirror->gone.count && !gone; i++)
+        gone = strcmp(mirror->gone.all[i].text, name) == 0;
+    (void)pthread_mutex_unlock(&mirror->lock);
+    return gone;
+}
+
+enum gm_status gm_s3_mirror_fetch(struct gm_s3_mirror *mirror, const atomic_bool *stop,
+                                  struct gm_error *err)
+{
+    struct look look = {.mirror = mirror};
+    (void)pthread_mutex_lock(&mirror->work);
+    enum gm_status status = gm_bucket_list(mirror->bucket, object_look, &look, err);
+    (void)pthread_mutex_unlock(&mirror->work);
+    /* One at a time, so that other jobs' uploads get their turn. */
+    for (size_t i = 0; i < look.missing.count && status == GM_OK && !atomic_load(stop); i++) {
+        const char *name = look.missing.all[i].text;
+        (void)pthread_mutex_lock(&mirror->work);
+        if (!is_gone(mirror, name))
+            status = gm_bucket_files(mirror->bucket, GM_BUCKET_GET, mirror->folder, &name, 1, err);
+        (void)pthread_mutex_unlock(&mirror->work);
+    }
+    gm_mem_free(look.there.all);
+    gm_mem_free(look.missing.all);
+    return status;
+}
+
 /* ---- to the bucket ---- */
 
 static bool there_has(void *ctx, const char *name)

@@ -19,6 +19,9 @@ void gm_s3_mirror_close(struct gm_s3_mirror *mirror); /* NULL is allowed */
 /* Brings the folder what it lacks. What a broker elsewhere has removed since the last time goes.
    Nobody else uses the folder. */
 enum gm_status gm_s3_mirror_pull(struct gm_s3_mirror *mirror, struct gm_error *err) GM_MUST_USE;
+/* The same beside a running store: it removes nothing, and returns early once *stop is set. */
+enum gm_status gm_s3_mirror_fetch(struct gm_s3_mirror *mirror, const atomic_bool *stop,
+                                  struct gm_error *err) GM_MUST_USE;
 /* From now on the bucket follows the store. After a pull; any thread. */
 void gm_s3_mirror_follow(struct gm_s3_mirror *mirror, struct gm_blob_store *store);
 /* Removes what the store has removed, and syncs fraud proofs (s3_fraud.h). Call it about every

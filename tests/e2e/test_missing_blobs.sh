@@ -1,0 +1,105 @@
+#!/bin/sh
+# A paid job whose blobs are missing at a start is paused, goes on when they come back in any way, and
+# ends with the weights of `train`. A finished job loses nothing either.
+# shellcheck source=tests/e2e/market.sh
+. "$(dirname "$0")/market.sh"
+market_open "$1"
+blobs=$dir/broker/blobs
+
+is_missing() { job_text text | grep -q 'the broker is missing'; }
+is_back() { job_text text | grep -qv 'the broker is missing'; }
+
+# The broker dies at work, and its blobs are moved to $dir/away.
+blobs_lose() {
+    until_true job_at $(($(job_number step) + 3))
+    finish KILL broker
+    rm -rf "$dir/away"
+    mv "$blobs" "$dir/away"
+    mkdir "$blobs"
+}
+
+paused_start() {
+    broker_start --price 1000000
+    { [ "$(job_text state)" = running ] && is_missing; } || fail "not paused: $(job_text text)"
+    say "ok: $(job_text text)"
+    ask explain "$job" | grep -q 'missing' || fail "explain does not say why"
+    until_true grep -q "job $job is paused" "$dir/broker.log"
+    left=$(job_text left)
+    step=$(job_number step)
+}
+
+goes_on() { # HOW
+    until_true job_at $((step + 1))
+    ! grep -q 'goes back' "$dir/broker.log" || fail "$1: work was lost"
+    say "ok: it goes on after $1"
+}
+
+submit_again() {
+    again=$(ask submit "$dir/lost.json" --budget 40 --json "$@" 2>/dev/null | text_field job)
+    [ "$again" = "$job" ] || fail "the same submit gave job $again, not $job"
+    [ "$(add "$(account_of requester free)")" = 60.000000000 ] || fail "the buyer paid again"
+    until_true is_back
+}
+
+job_write lost 90 2 0.2 64
+train_alone lost
+broker_start --price 1000000
+worker_start house
+worker_start a
+operate credit "$dir/requester.key.pub" 100 >/dev/null || fail "no credits came in"
+job=$(ask submit "$dir/lost.json" --budget 40 --id first --json 2>/dev/null | text_field job)
+
+# A copy is under way at the start: every other file is there, and the rest is cut short.
+blobs_lose
+"$gradmill" broker check "$dir/broker" >"$dir/check.txt" 2>&1 && fail "check calls it whole"
+odd=0
+for file in "$dir"/away/*; do
+    odd=$((1 - odd))
+    if [ "$odd" = 1 ]; then cp -p "$file" "$blobs"; else head -c 3 "$file" >"$blobs/${file##*/}"; fi
+done
+paused_start
+finish TERM broker
+paused_start
+[ "$(job_text left)" = "$left" ] || fail "money moved"
+cp "$dir"/away/* "$blobs"
+goes_on "a copy"
+
+# Another folder takes the path, as it does with a mount.
+blobs_lose
+cp -a "$dir/away" "$dir/earlier"
+paused_start
+mv -T "$dir/away" "$blobs"
+goes_on "a mount"
+
+# All is lost for good, with and without the id.
+blobs_lose
+paused_start
+submit_again
+grep -q "goes back from step $step to step 0" "$dir/broker.log" || fail "it did not begin again"
+blobs_lose
+paused_start
+submit_again --id first
+job_wait
+same_params "a job whose blobs were missing four times"
+! grep -q 'no valid answer\|is banned' "$dir/broker.log" || fail "a worker was blamed"
+sum=$(add "$(account_of requester free)" "$(account_of a free)" "$(account_of a held)" "$(account_of "" free)")
+[ "$sum" = 100.000000000 ] || fail "there are $sum credits of 100"
+
+# Without the finished job's recipe any blob may be one that it names, so none is swept away.
+finish TERM broker
+rm -r "$dir/fetched" "$dir/away"
+mkdir "$dir/away"
+cp -p "$dir"/earlier/* "$blobs"
+grep -la lost "$blobs"/* | xargs mv -t "$dir/away"
+broker_start --price 1000000
+job_text text | grep -q "^done; the broker is missing the job's recipe" || fail "it says: $(job_text text)"
+finish TERM broker
+broker_start --price 1000000
+is_missing || fail "the finished job does not say what is missing"
+count=$(find "$blobs" -type f | wc -l)
+mv "$dir"/away/* "$blobs"
+until_true is_back
+is_swept() { [ "$(find "$blobs" -type f | wc -l)" -lt "$count" ]; }
+until_true is_swept
+same_params "a finished job whose recipe was missing"
+"$gradmill" broker check "$dir/broker" >"$dir/check.txt" || fail "damaged: $(cat "$dir/check.txt")"

@@ -1,0 +1,32 @@
+#!/bin/sh
+# A broker starts with an empty folder and an empty bucket. Its job goes on once the bucket is filled.
+# shellcheck source=tests/e2e/market.sh
+. "$(dirname "$0")/market.sh"
+market_open "$1"
+# shellcheck source=tests/s3/server.sh
+. "$(dirname "$0")/../s3/server.sh"
+trap 'result=$?; bucket_stop; (exit $result); market_close' EXIT
+bucket_start "$dir"
+
+job_write lost 40 2 0.2 64
+train_alone lost
+broker_start
+worker_start house
+job_submit lost
+until_true job_at 5
+finish KILL broker
+finish KILL house
+cp -a "$dir/broker" "$dir/saved"
+rm -r "$dir/broker/blobs"
+broker_start --blobs "$bucket_url"
+job_text text | grep -q 'paused: the broker is missing' || fail "not paused: $(job_text text)"
+
+# A broker on the intact copy mirrors its blobs to the bucket as it starts.
+start saved broker --listen tcp://127.0.0.1:0 --dir "$dir/saved" --key "$dir/broker.key" \
+    --house "$dir/house.key.pub" --blobs "$bucket_url" --json
+until_true grep -q '"event":"ready"' "$dir/saved.log"
+finish KILL saved
+worker_start house
+job_wait
+! grep -q 'goes back' "$dir/broker.log" || fail "work was lost"
+same_params "a job whose blobs came from the bucket"
