@@ -67,6 +67,7 @@ enum gm_feature {
     GM_FEATURE_HELLO_AGAIN = 1 << 19, /* LEASE and LEASE_NONE may ask for another HELLO */
     GM_FEATURE_REQUESTS = 1 << 20,    /* ids of requests are kept for good; REQUEST_ASK */
     GM_FEATURE_PAID_ONLY = 1 << 21,   /* LEASE marks unpaid tasks, LEASE_ASK declines them */
+    GM_FEATURE_OUTPUTS = 1 << 22,     /* challenges may also draw tiles of the outputs */
     GM_FEATURE_CLAIM = 1 << 24,       /* REQUEST_ASK may claim an id for a partition */
     GM_FEATURES_ALL = (1 << 25) - 1,
 };

@@ -26,7 +26,13 @@ enum {
     GM_AUDIT_TILE_MEMORY_MAX = 512 << 20, /* bytes taken to compute one tile again */
     /* Operations of computing one tile again: a program that commits nothing between its products
        must not keep a verifier busy for hours. */
-    GM_AUDIT_TILE_FLOPS_MAX = 1 << 30
+    GM_AUDIT_TILE_FLOPS_MAX = 1 << 30,
+    /* Tiles of the outputs, whatever the samples: they find a tenth of the chunks 57 times in 100.
+     */
+    GM_AUDIT_OUTPUT_SAMPLES_MIN = 8,
+    /* Bytes that the outputs' trail may open: for each of these tiles, and in all. */
+    GM_AUDIT_TRAIL_SAMPLE_BYTES = 12 << 20,
+    GM_AUDIT_TRAIL_BYTES_MAX = 256 << 20
 };
 
 /* ---- what is asked for ---- */
@@ -39,6 +45,7 @@ struct gm_audit_tile {
     uint32_t output;
     uint64_t chunk;
     uint32_t strip;
+    bool for_outputs; /* drawn only to guard the outputs, so it says nothing about the work */
 };
 
 /* Ascending by (iteration, node, output, chunk, strip), none twice. */

@@ -116,7 +116,8 @@ static void weigh(struct check *c, struct gm_audit_ground *ground, const struct 
         gm_cone_strip_words(program, node->output_first + tile->output, tile->chunk, tile->strip);
     const uint8_t *chunk = gm_audit_chunk(ground, tile);
     uint32_t bits = 0;
-    if (!gm_op_find(node->op)->heavy)
+    /* Cheap matmuls are often zero in honest work: half of a new adapter's are. */
+    if (!gm_op_find(node->op)->heavy || tile->for_outputs)
         return;
     for (uint32_t i = words.first; i < words.first + words.count; i++)
         bits |= gm_load_u32(chunk + 4 * i) << 1; /* without the sign */

@@ -10,6 +10,7 @@
 
 #include "base/mem.h"
 #include "proof/audit_group.h"
+#include "proof/audit_need.h"
 #include "proof/audit_trail.h"
 #include "proof/cone.h"
 #include "proof/operation.h"
@@ -24,6 +25,7 @@ struct draw {
     struct gm_audit_groups groups;
     uint64_t iterations;
     enum gm_challenge_kind kind;
+    bool for_outputs; /* of the tiles that are added from now on */
     struct gm_audit_tiles *out;
     uint32_t capacity;              /* of out->tiles */
     uint8_t seed[GM_HASH_SIZE + 8]; /* and the number of the block */
@@ -89,7 +91,8 @@ static enum gm_status add(struct draw *d, const struct gm_audit_tile *tile, bool
         d->out->tiles = grown;
         d->capacity = capacity;
     }
-    d->out->tiles[d->out->count++] = *tile;
+    d->out->tiles[d->out->count] = *tile;
+    d->out->tiles[d->out->count++].for_outputs = d->for_outputs;
     return GM_OK;
 }
 
@@ -204,6 +207,8 @@ static void sort(struct gm_audit_tiles *out)
     for (uint32_t i = 1; i < out->count; i++) {
         if (compare(&out->tiles[kept], &out->tiles[i]) != 0)
             out->tiles[++kept] = out->tiles[i];
+        else if (!out->tiles[i].for_outputs)
+            out->tiles[kept].for_outputs = false;
     }
     out->count = kept + 1;
 }
@@ -347,6 +352,96 @@ static enum gm_status draw_trail(struct draw *d, struct gm_error *err)
     return draw_statistic(d, err);
 }
 
+/* ---- the outputs, and their trail ---- */
+
+/* 0 for an input that is handed through: the outputs root shows a lie about that. */
+static uint64_t output_chunks(const struct gm_program *program, uint32_t output)
+{
+    const gm_value value = program->outputs[output].value;
+    return value < program->input_count ? 0 : gm_audit_layout(&program->values[value]).tile_count;
+}
+
+/* One of the `chunks` of all outputs, each as likely. A dear one is drawn again. */
+static enum gm_status draw_output(struct draw *d, uint64_t chunks, struct gm_error *err)
+{
+    const struct gm_program *program = d->view.program;
+    bool taken = false;
+    for (int i = 0; i < TRIES_PER_SAMPLE && !taken; i++) {
+        uint64_t at = next_below(d, chunks);
+        uint32_t output = 0;
+        for (; at >= output_chunks(program, output); output++)
+            at -= output_chunks(program, output);
+        const struct gm_audit_value value = {d->iterations - 1, program->outputs[output].value};
+        struct gm_audit_tile tile = tile_of(d, &value);
+        tile.chunk = at;
+        tile.strip = next_strip(d, &tile);
+        GM_TRY(add(d, &tile, &taken, err));
+    }
+    d->out->left_out += !taken;
+    return GM_OK;
+}
+
+/* Adds a tile of a value that has none, and to `opened` the leaves of its cone. */
+static enum gm_status add_counted(struct draw *d, const struct gm_audit_value *at, uint64_t place,
+                                  struct gm_audit_needs *opened, struct gm_error *err)
+{
+    const uint32_t before = d->out->count;
+    struct gm_cone *cone;
+    if (!is_drawn(d, at))
+        GM_TRY(add_at(d, at, place, err));
+    if (d->out->count == before)
+        return GM_OK;
+    const struct gm_audit_tile *tile = &d->out->tiles[before];
+    GM_TRY(gm_cone_strip_new(d->view.program, at->value, tile->chunk, tile->strip, &cone, err));
+    enum gm_status status = gm_audit_needs_add_cone(opened, &d->view, at->iteration, cone, err);
+    gm_cone_free(cone);
+    return status;
+}
+
+/* The trail of the tiles from `first` on. All of a large model's would take a home connection
+   minutes, so it is followed from a random value on, and ends when `size_bytes` are opened.
+   Neighbours share their leaves, which makes one stretch cheaper than as many values apart. */
+static enum gm_status draw_outputs_trail(struct draw *d, uint32_t first, uint64_t size_bytes,
+                                         struct gm_error *err)
+{
+    struct gm_audit_needs opened = {0};
+    struct gm_audit_value *trail;
+    uint32_t count;
+    GM_TRY(gm_audit_outputs_trail(&d->view, &d->out->tiles[first], d->out->count - first, &trail,
+                                  &count, err));
+    const uint64_t place = next_word(d);
+    const uint64_t start = count == 0 ? 0 : next_below(d, count);
+    enum gm_status status = GM_OK;
+    for (uint32_t i = 0;
+         i < count && status == GM_OK && opened.chunk_count < size_bytes / GM_TILE_BYTES; i++)
+        status = add_counted(d, &trail[(start + i) % count], place, &opened, err);
+    gm_audit_needs_fini(&opened);
+    gm_mem_free(trail);
+    return status;
+}
+
+/* An adapter's gradients are a sliver of the work, so samples by cost seldom meet them. */
+static enum gm_status draw_outputs(struct draw *d, uint64_t samples, struct gm_error *err)
+{
+    const uint32_t first = d->out->count;
+    uint64_t chunks = 0;
+    for (uint32_t j = 0; j < d->view.program->output_count; j++)
+        chunks += output_chunks(d->view.program, j);
+    if (chunks == 0)
+        return GM_OK;
+    if (samples < GM_AUDIT_OUTPUT_SAMPLES_MIN)
+        samples = GM_AUDIT_OUTPUT_SAMPLES_MIN;
+    d->for_outputs = true;
+    for (uint64_t i = 0; i < samples; i++)
+        GM_TRY(draw_output(d, chunks, err));
+    if (d->kind == GM_CHALLENGE_FULL_SET || d->out->count == first)
+        return GM_OK;
+    const uint64_t size_bytes = samples * GM_AUDIT_TRAIL_SAMPLE_BYTES;
+    return draw_outputs_trail(
+        d, first, size_bytes < GM_AUDIT_TRAIL_BYTES_MAX ? size_bytes : GM_AUDIT_TRAIL_BYTES_MAX,
+        err);
+}
+
 static enum gm_status check_size(const struct draw *d, uint64_t samples, struct gm_error *err)
 {
     uint64_t full = 0;
@@ -376,10 +471,15 @@ static enum gm_status draw_all(struct draw *d, uint64_t samples, enum gm_challen
         GM_TRY(draw_full_set(d, err));
     if (d->kind == GM_CHALLENGE_OPERATION)
         draw_operation(d);
-    if (draw == GM_CHALLENGE_BY_TRAIL &&
+    if (draw >= GM_CHALLENGE_BY_TRAIL &&
         (d->kind == GM_CHALLENGE_TILES || d->kind == GM_CHALLENGE_OPERATION))
         GM_TRY(draw_trail(d, err));
+    /* Last, so that the samples by cost are those of the other draws: a job's bound counts them. */
+    if (draw == GM_CHALLENGE_BY_OUTPUTS && d->kind != GM_CHALLENGE_ELEMENTS)
+        GM_TRY(draw_outputs(d, samples, err));
     sort(d->out);
+    if (d->out->count > GM_AUDIT_TILES_MAX)
+        return gm_error_set(err, GM_LIMIT, "audit: more than %d tiles", GM_AUDIT_TILES_MAX);
     return GM_OK;
 }
 

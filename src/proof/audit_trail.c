@@ -1,5 +1,7 @@
 #include "proof/audit_trail.h"
 
+#include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/mem.h"
@@ -8,6 +10,8 @@ enum { CROSS_ENTROPY_M = 2 }; /* output; l follows */
 
 struct trail {
     const struct gm_audit_view *view;
+    bool wide; /* of outputs: no operand is left out */
+    uint32_t count_max;
     bool *own;    /* by value: data of this task alone have a part in it */
     bool *wanted; /* by value of the iteration that is looked at */
     uint64_t iteration;
@@ -51,9 +55,9 @@ static enum gm_status list_add(struct trail *t, uint64_t iteration, gm_value val
         if (t->list[i].iteration == iteration && t->list[i].value == value)
             return GM_OK;
     }
-    if (t->count == GM_AUDIT_TRAIL_MAX)
-        return gm_error_set(err, GM_LIMIT, "audit: a trail of more than %d values",
-                            GM_AUDIT_TRAIL_MAX);
+    if (t->count == t->count_max)
+        return gm_error_set(err, GM_LIMIT, "audit: a trail of more than %" PRIu32 " values",
+                            t->count_max);
     t->list[t->count++] = (struct gm_audit_value){iteration, value};
     return GM_OK;
 }
@@ -82,10 +86,10 @@ static gm_value term_of(const struct trail *t, const struct gm_node *sum)
 
 static enum gm_status follow(struct trail *t, const struct gm_node *node, struct gm_error *err)
 {
-    if (node->op == GM_OP_ADD || node->op == GM_OP_SUB)
+    if (!t->wide && (node->op == GM_OP_ADD || node->op == GM_OP_SUB))
         return want(t, term_of(t, node), err);
     for (uint32_t i = 0; i < node->input_count; i++) {
-        if (!gm_audit_is_of_logits(t->view, node->inputs[i]))
+        if (t->wide || !gm_audit_is_of_logits(t->view, node->inputs[i]))
             GM_TRY(want(t, node->inputs[i], err));
     }
     return GM_OK;
@@ -105,7 +109,10 @@ static enum gm_status walk_back(struct trail *t, struct gm_error *err)
         if (!any)
             continue;
         for (uint32_t j = 0; j < output_count(node); j++) {
-            if (gm_audit_committed(program, n, j))
+            /* The loss would open all logits, and no gradient depends on it. */
+            const bool unread_loss =
+                t->wide && node->op == GM_OP_CROSS_ENTROPY && j < CROSS_ENTROPY_M && !wanted[j];
+            if (gm_audit_committed(program, n, j) && !unread_loss)
                 GM_TRY(list_add(t, t->iteration, node->output_first + j, err));
         }
         GM_TRY(follow(t, node, err));
@@ -131,20 +138,24 @@ static bool go_back(struct trail *t)
     return next != UINT64_MAX;
 }
 
-enum gm_status gm_audit_trail(const struct gm_audit_view *view, uint64_t iteration, uint32_t node,
-                              struct gm_audit_value **out, uint32_t *count, struct gm_error *err)
+/* `t` has its view, width and limit. */
+static enum gm_status trail_find(struct trail t, const struct gm_audit_tile *from,
+                                 uint32_t from_count, struct gm_audit_value **out, uint32_t *count,
+                                 struct gm_error *err)
 {
-    struct trail t = {.view = view,
-                      .own = gm_mem_new(view->program->value_count, sizeof *t.own),
-                      .wanted = gm_mem_new(view->program->value_count, sizeof *t.wanted),
-                      .iteration = iteration,
-                      .list = gm_mem_new(GM_AUDIT_TRAIL_MAX, sizeof *t.list)};
+    const struct gm_program *program = t.view->program;
     enum gm_status status = GM_OK;
+    t.own = gm_mem_new(program->value_count, sizeof *t.own);
+    t.wanted = gm_mem_new(program->value_count, sizeof *t.wanted);
+    t.list = gm_mem_new(t.count_max, sizeof *t.list);
     if (t.own == NULL || t.wanted == NULL || t.list == NULL) {
         status = gm_error_set(err, GM_NO_MEMORY, "audit: not enough memory");
     } else {
         find_own(&t);
-        t.wanted[view->program->nodes[node].output_first] = true;
+        for (uint32_t i = 0; i < from_count; i++) {
+            t.iteration = from[i].iteration;
+            t.wanted[program->nodes[from[i].node].output_first + from[i].output] = true;
+        }
         do
             status = walk_back(&t, err);
         while (status == GM_OK && go_back(&t));
@@ -157,5 +168,33 @@ enum gm_status gm_audit_trail(const struct gm_audit_view *view, uint64_t iterati
     }
     *out = t.list;
     *count = t.count;
+    return GM_OK;
+}
+
+enum gm_status gm_audit_trail(const struct gm_audit_view *view, uint64_t iteration, uint32_t node,
+                              struct gm_audit_value **out, uint32_t *count, struct gm_error *err)
+{
+    const struct gm_audit_tile from = {.iteration = iteration, .node = node};
+    return trail_find((struct trail){.view = view, .count_max = GM_AUDIT_TRAIL_MAX}, &from, 1, out,
+                      count, err);
+}
+
+static int compare(const void *one, const void *other)
+{
+    const struct gm_audit_value *a = one;
+    const struct gm_audit_value *b = other;
+    if (a->iteration != b->iteration)
+        return a->iteration < b->iteration ? -1 : 1;
+    return a->value < b->value ? -1 : a->value > b->value;
+}
+
+enum gm_status gm_audit_outputs_trail(const struct gm_audit_view *view,
+                                      const struct gm_audit_tile *tiles, uint32_t tile_count,
+                                      struct gm_audit_value **out, uint32_t *count,
+                                      struct gm_error *err)
+{
+    const struct trail t = {.view = view, .wide = true, .count_max = GM_AUDIT_OUTPUTS_TRAIL_MAX};
+    GM_TRY(trail_find(t, tiles, tile_count, out, count, err));
+    qsort(*out, *count, sizeof **out, compare);
     return GM_OK;
 }

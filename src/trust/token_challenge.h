@@ -17,7 +17,8 @@ enum gm_challenge_kind {
 /* How tiles are drawn. */
 enum gm_challenge_draw {
     GM_CHALLENGE_BY_COST = 1,
-    GM_CHALLENGE_BY_TRAIL = 2, /* also what the first of them hangs on (proof/audit_trail.h) */
+    GM_CHALLENGE_BY_TRAIL = 2,   /* also what the first of them hangs on (proof/audit_trail.h) */
+    GM_CHALLENGE_BY_OUTPUTS = 3, /* also tiles of the outputs, and all that these depend on */
 };
 
 /* "tiles", "full set", "operation", "elements"; "?" for no kind. */

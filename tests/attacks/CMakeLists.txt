@@ -10,6 +10,7 @@ if(NOT GM_SANITIZE) # odds, measured over many audits; tests/proof has sanitizer
     gm_test(NAME attack_work_tensor${bits} SOURCES test_work.c DEPENDS gm_cheats LABELS all)
     target_compile_definitions(attack_work_tensor${bits} PRIVATE PROFILE=GM_PROFILE_TENSOR${bits})
   endforeach()
+  gm_test(NAME attack_outputs SOURCES test_outputs.c DEPENDS gm_cheats LABELS all)
   gm_test(NAME attack_models SOURCES test_models.c DEPENDS gm_cheats LABELS all)
   gm_test(NAME attack_capacity SOURCES test_capacity.c DEPENDS gm_proof_scene LABELS ci)
 endif()

@@ -16,13 +16,14 @@ int main(int argc, char **argv)
         struct cheat_case c;
         char row[PAGE_ROW_SIZE];
         cheat_open(&c, &cheats[i], GM_PROFILE_EXACT);
+        c.scene->draw = GM_CHALLENGE_BY_OUTPUTS;
         const struct cheat_odds odds = cheat_foretell(&c);
         const double found = cheat_measure(&c, tasks);
         cheat_row(&cheats[i], &odds, row);
-        (void)printf("%s %.3f |\n", row, found);
+        (void)printf("%s %.2f | %.3f |\n", row, odds.by_outputs, found);
         (void)fflush(stdout);
-        fewer +=
-            found < odds.by_trail - 4.5 * sqrt(odds.by_trail * (1 - odds.by_trail) / tasks) - 0.01;
+        fewer += found < odds.by_outputs -
+                             4.5 * sqrt(odds.by_outputs * (1 - odds.by_outputs) / tasks) - 0.01;
         cheat_close(&c);
     }
     return fewer == 0 ? 0 : 1;

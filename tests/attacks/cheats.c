@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "core/slice.h"
 #include "gm_test.h"
+#include "proof/audit_view.h"
 
 enum { CHALLENGES_FORETOLD = 1000 };
 
@@ -193,9 +194,55 @@ static void zero_gradients(struct cheat_case *c)
     each_gradient(c, "", zero);
 }
 
-static void random_gradients(struct cheat_case *c)
+void cheat_noise(struct cheat_case *c)
 {
     each_gradient(c, "", random_like);
+}
+
+/* Every tenth chunk, counted through all gradients. */
+void cheat_noise_in_a_tenth(struct cheat_case *c)
+{
+    uint64_t number = 0;
+    for (uint32_t j = FIRST_GRADIENT; j < c->program->output_count; j++) {
+        const struct gm_tensor_desc *desc = &c->program->values[c->program->outputs[j].value];
+        const struct gm_tile_layout layout = gm_audit_layout(desc);
+        uint64_t count;
+        float *data = output_value(c, j, &count);
+        for (uint64_t i = 0; i < count; i++) {
+            const uint64_t chunk = layout.tiled
+                                       ? i / layout.columns / GM_TILE_SIDE * layout.tile_columns +
+                                             i % layout.columns / GM_TILE_SIDE
+                                       : i / (GM_TILE_BYTES / sizeof *data);
+            if ((number + chunk) % 10 == 0)
+                data[i] = random_like(data[i], i);
+        }
+        number += layout.tile_count;
+    }
+}
+
+/* The first matmul from `first` on that reads a matrix of the adapter reads another of that shape,
+   which is as good as noise. Everything after it is computed correctly from that. */
+static void noise_in_matmul(struct cheat_case *c, uint32_t first)
+{
+    struct gm_program *other = cheat_other_program(c);
+    const uint32_t count = c->t.training.model->param_count;
+    struct gm_node *node = &other->nodes[first];
+    while (node->op != GM_OP_MATMUL || node->inputs[1] >= count)
+        node++;
+    const gm_value own = node->inputs[1];
+    do
+        node->inputs[1] = (node->inputs[1] + 1) % count;
+    while (!gm_tensor_desc_equal(&other->values[node->inputs[1]], &other->values[own]));
+}
+
+void cheat_noise_in_forward_matmul(struct cheat_case *c)
+{
+    noise_in_matmul(c, 0);
+}
+
+void cheat_noise_in_backward_matmul(struct cheat_case *c)
+{
+    noise_in_matmul(c, find_op(c->program, GM_OP_CROSS_ENTROPY_GRAD, 0));
 }
 
 static void scaled_gradients(struct cheat_case *c)
@@ -263,13 +310,18 @@ const struct cheat cheats[] = {
     {"a layer left out", "gpt2", no_first_layer},
     {"another activation", "gpt2", another_activation},
     {"scaled gradients", "mlp", scaled_gradients},
-    {"random gradients", "llama", random_gradients},
+    {"random gradients", "llama", cheat_noise},
     {"zero gradients", "gpt2", zero_gradients},
     {"truncated backward pass", "gpt2", short_backward_pass},
     {"two layers' gradients exchanged", "gpt2", exchanged_gradients},
     {"stale weights of one layer", "mlp", stale_weights},
     {"keys and values exchanged", "llama", keys_for_values},
     {"one altered element", "mlp", one_element},
+    {"noise in a tenth of the chunks", "llama", cheat_noise_in_a_tenth},
+    {"LoRA: random gradients", "gpt2+lora", cheat_noise},
+    {"LoRA: noise in a tenth of the chunks", "llama+lora", cheat_noise_in_a_tenth},
+    {"LoRA: noise in one cheap forward matmul", "llama+lora", cheat_noise_in_forward_matmul},
+    {"LoRA: noise in one cheap backward matmul", "llama+lora", cheat_noise_in_backward_matmul},
 };
 
 const uint32_t cheat_count = sizeof cheats / sizeof *cheats;
@@ -295,16 +347,17 @@ void cheat_close(struct cheat_case *c)
     c->device->ops->close(c->device);
 }
 
-static bool shows(const struct cheat_case *c, struct scene_truth *truth, uint32_t number)
+static bool shows(const struct cheat_case *c, struct scene_truth *truth, uint32_t number,
+                  enum gm_challenge_draw draw)
 {
     struct gm_audit_tiles tiles;
     struct gm_error err = {.text = ""};
     struct gm_hash seed = {{0}};
     bool wrong = false;
     memcpy(seed.bytes, &number, sizeof number);
-    cr_assert_eq(gm_audit_draw(c->program, 1, &seed, GM_CHALLENGE_TILES, CHEAT_SAMPLES,
-                               GM_CHALLENGE_BY_TRAIL, &tiles, &err),
-                 GM_OK, "%s", err.text);
+    cr_assert_eq(
+        gm_audit_draw(c->program, 1, &seed, GM_CHALLENGE_TILES, CHEAT_SAMPLES, draw, &tiles, &err),
+        GM_OK, "%s", err.text);
     for (uint32_t i = 0; i < tiles.count && !wrong; i++)
         wrong = scene_is_wrong(truth, &tiles.tiles[i]);
     gm_audit_tiles_fini(&tiles);
@@ -316,8 +369,14 @@ struct cheat_odds cheat_foretell(struct cheat_case *c)
     struct scene_truth *truth = scene_truth_new(c->scene);
     struct cheat_odds odds = {.share = scene_wrong_share(truth)};
     uint32_t found = 0;
-    for (uint32_t i = 0; i < CHALLENGES_FORETOLD; i++)
-        found += shows(c, truth, i);
+    uint32_t more = 0; /* the later draw has all tiles of the earlier one */
+    for (uint32_t i = 0; i < CHALLENGES_FORETOLD; i++) {
+        if (shows(c, truth, i, GM_CHALLENGE_BY_TRAIL))
+            found++;
+        else if (c->scene->draw == GM_CHALLENGE_BY_OUTPUTS)
+            more += shows(c, truth, i, GM_CHALLENGE_BY_OUTPUTS);
+    }
+    odds.by_outputs = (double)(found + more) / CHALLENGES_FORETOLD;
     odds.by_cost = 1 - pow(1 - odds.share, CHEAT_SAMPLES);
     odds.by_trail = (double)found / CHALLENGES_FORETOLD;
     scene_truth_free(truth);

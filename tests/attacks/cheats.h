@@ -26,19 +26,27 @@ struct cheat {
 extern const struct cheat cheats[];
 extern const uint32_t cheat_count;
 
+/* The scene draws by the trail, which is much quicker than by the outputs. */
 void cheat_open(struct cheat_case *c, const struct cheat *cheat, enum gm_profile profile);
 void cheat_close(struct cheat_case *c);
 /* A copy of the task's, which the worker computes in its place: to be changed. */
 struct gm_program *cheat_other_program(struct cheat_case *c);
 
+/* Lies that save nothing and spoil the gradients. The last two need an adapter. */
+void cheat_noise(struct cheat_case *c);
+void cheat_noise_in_a_tenth(struct cheat_case *c);
+void cheat_noise_in_forward_matmul(struct cheat_case *c);
+void cheat_noise_in_backward_matmul(struct cheat_case *c);
+
 struct cheat_odds {
-    double share;    /* of the work that is wrong */
-    double by_cost;  /* found by that many samples */
-    double by_trail; /* when the first one's trail is drawn, too */
+    double share;      /* of the work that is wrong */
+    double by_cost;    /* found by that many samples */
+    double by_trail;   /* when the first one's trail is drawn, too */
+    double by_outputs; /* and the outputs, if that is the scene's draw */
 };
 /* From the wrong tiles, and what challenges ask for. */
 struct cheat_odds cheat_foretell(struct cheat_case *c);
-/* Over so many tasks, each attested, challenged by the trail, answered and checked. */
+/* Over so many tasks, each attested, challenged by the scene's draw, answered and checked. */
 double cheat_measure(struct cheat_case *c, uint32_t tasks);
 
 /* "| name | share | by cost | by trail |": the page's row, as far as it is foretold. */

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "broker/state/table.h"
 #include "broker/verify/result.h"
 #include "story.h"
 #include "trust/audit_seed.h"
@@ -39,23 +40,42 @@ Test(audit, a_challenge_is_what_the_lease_committed_to_and_stays_the_same)
     story_fini(&story);
 }
 
-/* Older workers refuse a challenge that says how it draws. */
-Test(audit, a_challenge_is_drawn_by_the_trail_for_workers_that_know_it)
+enum { BEFORE_OUTPUT_TILES = GM_FEATURE_OUTPUTS - 1 };
+
+/* Older workers refuse a draw that they do not know. They are asked for a full set instead, which
+   earns them no trust unless the seed chose it. */
+Test(audit, a_challenge_has_the_best_draw_that_the_worker_knows)
 {
-    for (uint64_t features = 0; features <= GM_FEATURES_ALL; features += GM_FEATURES_ALL) {
+    static const struct {
+        uint64_t features;
+        enum gm_challenge_draw draw;
+        enum gm_challenge_kind kind;
+    } cases[] = {{0, GM_CHALLENGE_BY_COST, GM_CHALLENGE_FULL_SET},
+                 {BEFORE_OUTPUT_TILES, GM_CHALLENGE_BY_TRAIL, GM_CHALLENGE_FULL_SET},
+                 {GM_FEATURES_ALL, GM_CHALLENGE_BY_OUTPUTS, GM_CHALLENGE_TILES}};
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         struct story story;
         struct gm_challenge_token challenge;
-        story_init(&story, 10);
-        story.desk.features = features;
+        story_init(&story, 0);
+        struct gm_broker *broker = story.desk.broker;
+        broker->config.audit_full_every = 0;
+        broker->config.audit_whole_every = 0;
+        story.desk.features = cases[i].features;
         story_begin(&story, GM_DESK_WORKER, 1);
         story_attest(&story, GM_DESK_WORKER);
         cr_assert_eq(gm_challenge_token_open(&challenge, story.challenge_token, NULL), GM_OK);
-        cr_assert_eq(challenge.draw, features == 0 ? GM_CHALLENGE_BY_COST : GM_CHALLENGE_BY_TRAIL);
+        cr_assert_eq(challenge.draw, cases[i].draw);
+        cr_assert_eq(challenge.kind, cases[i].kind);
+        gm_broker_task_find(broker->jobs[0], (struct gm_task_id){.kind = GM_TASK_GRADIENT})
+            ->replay = GM_BROKER_UNSEEN;
+        (void)story_deliver(&story, GM_DESK_WORKER, 2);
+        cr_assert_eq(broker->jobs[0]->tally.audits, 1);
+        cr_assert_eq(story_standing(&story, GM_DESK_WORKER).verified_flops, 0);
         story_fini(&story);
     }
 }
 
-/* What they cannot be asked for is made up by replays of one result in four, and whoever looks at
+/* What they cannot be asked for is made up by replays of one result in two, and whoever looks at
    the job is told. */
 Test(audit, results_of_older_workers_are_replayed_more_often)
 {
@@ -63,11 +83,11 @@ Test(audit, results_of_older_workers_are_replayed_more_often)
     unsigned replayed = 0;
     story_init(&story, 0); /* nobody is new */
     struct gm_desk *desk = &story.desk;
-    desk->features = 0;
+    desk->features = BEFORE_OUTPUT_TILES;
     struct gm_broker_job *job = desk->broker->jobs[0];
     struct gm_broker_lease lease = {.key = desk->keys[GM_DESK_WORKER].public_key,
                                     .task = {.kind = GM_TASK_GRADIENT}};
-    struct gm_broker_event event = {.features = 0};
+    struct gm_broker_event event = {.features = BEFORE_OUTPUT_TILES};
     job->recipe.replay_ppm = 0;
     desk->broker->event = &event;
     for (unsigned i = 0; i < 400; i++) {
@@ -78,7 +98,7 @@ Test(audit, results_of_older_workers_are_replayed_more_often)
         replayed += task.replay == GM_BROKER_FORCED;
     }
     desk->broker->event = NULL;
-    cr_assert(replayed > 60 && replayed < 140, "%u of 400", replayed);
+    cr_assert(replayed > 160 && replayed < 240, "%u of 400", replayed);
     story_begin(&story, GM_DESK_WORKER, 1);
     char text[GM_WIRE_TEXT_MAX + 1] = "";
     const struct gm_bytes said = gm_desk_job(desk, story.job).text;

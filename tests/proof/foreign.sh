@@ -24,3 +24,6 @@ done
     fail "tests/golden/audit_draw.txt is not what fraud.py draws"
 trail=tests/golden/audit_trail.txt
 "$python" tests/proof/foreign/trail.py $trail | cmp - $trail || fail "$trail is not what trail.py draws"
+outputs=tests/golden/audit_outputs.txt
+"$python" tests/proof/foreign/trail.py $outputs outputs | cmp - $outputs ||
+    fail "$outputs is not what trail.py draws"

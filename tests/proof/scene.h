@@ -89,7 +89,12 @@ void scene_prove(const struct scene *scene, struct gm_bytes answer,
                  const struct gm_audit_result *result, struct gm_buf *proof,
                  struct gm_fraud_report *report);
 
-/* A training task of a small model of this family (conformance/training.h), run honestly. */
+/* From now on the gradient program is that of a LoRA adapter on every linear layer. The other
+   programs stay the base's. */
+void scene_adapt(struct gm_training *training, uint64_t rank, enum gm_profile profile);
+
+/* A training task of a small model of this family (conformance/training.h), run honestly. With
+   "+lora" behind the family, the gradient task of an adapter that has learned something. */
 struct scene_training {
     struct gm_training training;
     struct gm_training_state state;

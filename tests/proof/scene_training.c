@@ -3,11 +3,58 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "conformance/host_run.h"
 #include "gm_test.h"
+#include "model/adapter.h"
+
+enum { LORA_RANK = 8 };
 
 static void must(enum gm_status status, const struct gm_error *err)
 {
     cr_assert_eq(status, GM_OK, "%s", err->text);
+}
+
+void scene_adapt(struct gm_training *training, uint64_t rank, enum gm_profile profile)
+{
+    struct gm_error err = {.text = ""};
+    struct gm_model *base = training->model;
+    struct gm_program **programs = training->programs;
+    struct gm_adapter adapter;
+    must(gm_adapter_init(&adapter, base, &err), &err);
+    adapter.rank = rank;
+    adapter.alpha = 2.0 * (double)rank;
+    for (uint32_t i = 0; i < base->param_count; i++)
+        adapter.beside[i] = gm_adapter_fits(base, &base->params[i]);
+    must(gm_model_adapt(base, &adapter, NULL, &training->model, &err), &err);
+    gm_adapter_fini(&adapter);
+    gm_program_free(programs[GM_TRAINING_GRAD_A]);
+    must(gm_train_grad_program(training->model, training->setup->batch, training->setup->seq,
+                               &programs[GM_TRAINING_GRAD_A], &err),
+         &err);
+    programs[GM_TRAINING_GRAD_B] = programs[GM_TRAINING_GRAD_A];
+    gm_program_profile_set(programs[GM_TRAINING_GRAD_A], profile);
+}
+
+/* The adapter's weights are random and stand before the base's. The scene keeps copies. */
+static void adapter_scene_init(struct scene_training *t, uint64_t seed, enum gm_profile profile)
+{
+    struct gm_error err = {.text = ""};
+    struct gm_draw draw = {.seed = seed};
+    struct gm_tensor *of_base = t->inputs;
+    scene_adapt(&t->training, LORA_RANK, profile);
+    const struct gm_program *p = t->training.programs[GM_TRAINING_GRAD_A];
+    const uint32_t count = t->training.model->param_count;
+    t->inputs = gm_mem_new(p->input_count, sizeof *t->inputs);
+    memcpy(t->inputs + count, of_base, (p->input_count - count) * sizeof *of_base);
+    gm_mem_free(of_base);
+    for (uint32_t i = 0; i < count; i++) {
+        must(gm_host_tensor_new(&p->inputs[i].desc, &t->inputs[i], &err), &err);
+        gm_draw_fill(&draw, &t->inputs[i], GM_FILL_NORMAL, 0);
+        for (uint64_t j = 0; j < gm_tensor_count(&t->inputs[i].desc); j++)
+            ((float *)t->inputs[i].data)[j] *= 0.03125f;
+    }
+    scene_init(&t->scene, p, t->inputs, t->training.model->vocab, 1, seed);
+    gm_host_tensors_fini(t->inputs, count);
 }
 
 void scene_training_init(struct scene_training *t, struct gm_device *device, const char *family,
@@ -23,7 +70,8 @@ void scene_training_init_under(struct scene_training *t, struct gm_device *devic
     struct gm_error err = {.text = ""};
     uint32_t at = 0;
     *t = (struct scene_training){0};
-    while (strcmp(gm_training_setups[at].name, family) != 0)
+    const size_t name_size = strcspn(family, "+");
+    while (strncmp(gm_training_setups[at].name, family, name_size) != 0)
         at++;
     must(gm_training_init(&t->training, &gm_training_setups[at], seed, &err), &err);
     for (int p = 0; p < (int)program; p++) {
@@ -37,8 +85,11 @@ void scene_training_init_under(struct scene_training *t, struct gm_device *devic
     gm_program_profile_set(p, profile);
     t->inputs = gm_mem_new(p->input_count, sizeof *t->inputs);
     gm_training_inputs(&t->training, program, &t->state, t->inputs);
-    scene_init(&t->scene, p, t->inputs, t->training.model->vocab, 1, seed);
-    scene_run(&t->scene, device, p);
+    if (family[name_size] == '+')
+        adapter_scene_init(t, seed, profile);
+    else
+        scene_init(&t->scene, p, t->inputs, t->training.model->vocab, 1, seed);
+    scene_run(&t->scene, device, t->scene.program);
 }
 
 void scene_training_fini(struct scene_training *t)

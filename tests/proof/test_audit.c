@@ -33,7 +33,7 @@ static void audit_family(const char *family, uint64_t draws)
         struct scene_training t;
         scene_training_init(&t, device, family, (enum gm_training_program)p, 11);
         for (uint64_t draw = 0; draw < draws; draw++) {
-            t.scene.draw = draw % 2 == 0 ? GM_CHALLENGE_BY_COST : GM_CHALLENGE_BY_TRAIL;
+            t.scene.draw = (enum gm_challenge_draw)(GM_CHALLENGE_BY_COST + draw % 3);
             cr_assert(!right(&t.scene, GM_CHALLENGE_TILES, 8, draw, family, &tiles));
         }
         for (uint64_t draw = 0; draw < 4; draw++)
@@ -53,6 +53,29 @@ Test(audit, of_an_honest_gpt2_is_right)
 Test(audit, of_an_honest_llama_is_right)
 {
     audit_family("llama", 20);
+}
+
+/* tests/attacks/test_outputs.c measures the odds. */
+Test(audit, of_an_adapter_is_right_until_its_gradients_are_noise)
+{
+    struct gm_device *device = device_open();
+    struct gm_draw noise = {.seed = 5};
+    struct scene_training t;
+    uint64_t tiles = 0;
+    scene_training_init(&t, device, "llama+lora", GM_TRAINING_GRAD_A, 11);
+    const struct gm_program *program = t.scene.program;
+    t.scene.draw = GM_CHALLENGE_BY_OUTPUTS;
+    cr_assert(!right(&t.scene, GM_CHALLENGE_TILES, 8, 0, "an adapter", &tiles));
+    for (uint32_t j = 2; j < program->output_count; j++) { /* after loss and count */
+        const gm_value value = program->outputs[j].value;
+        struct gm_tensor gradient = {.desc = program->values[value],
+                                     .data = scene_value(&t.scene, 0, value)};
+        gm_draw_fill(&noise, &gradient, GM_FILL_NORMAL, 0);
+    }
+    for (uint64_t draw = 0; draw < 8; draw++)
+        cr_assert_eq(scene_audit(&t.scene, GM_CHALLENGE_TILES, 1, draw).outcome, GM_AUDIT_WRONG);
+    scene_training_fini(&t);
+    device->ops->close(device);
 }
 
 Test(audit, of_an_honest_mlp_is_right)
@@ -76,7 +99,7 @@ Test(audit, reaches_through_iterations_and_long_products)
     scene_init(&scene, program, inputs, 0, 4, 3);
     scene_run(&scene, device, program);
     for (uint64_t draw = 0; draw < 40; draw++) {
-        scene.draw = draw % 2 == 0 ? GM_CHALLENGE_BY_COST : GM_CHALLENGE_BY_TRAIL;
+        scene.draw = (enum gm_challenge_draw)(GM_CHALLENGE_BY_COST + draw % 3);
         (void)right(&scene, GM_CHALLENGE_TILES, 4, draw, "carries", &tiles);
     }
     (void)right(&scene, GM_CHALLENGE_FULL_SET, 0, 1, "carries", &tiles);
@@ -113,7 +136,7 @@ Test(audit, of_random_programs_is_right)
         scene_init(&scene, program, inputs, 2, 1 + (uint32_t)seed % 3, seed);
         scene_run(&scene, device, program);
         (void)right(&scene, GM_CHALLENGE_FULL_SET, 8, seed, what, &tiles);
-        scene.draw = GM_CHALLENGE_BY_TRAIL;
+        scene.draw = GM_CHALLENGE_BY_OUTPUTS;
         (void)right(&scene, GM_CHALLENGE_TILES, 8, seed, what, &tiles);
         scene_fini(&scene);
         gm_host_tensors_fini(inputs, given);

@@ -62,13 +62,14 @@ static void put_tiles(struct gm_buf *text, const struct gm_audit_tiles *tiles)
     }
 }
 
-/* tests/golden/audit_trail.txt holds the program in hexadecimal, and was drawn by another program
+/*                                h  r  g  s  t  loss unit dt ds dw step next */
+static const uint8_t COMMITS[] = {1, 0, 1, 1, 1, 12, 0, 0, 1, 1, 0, 1};
+
+/* The file holds the program in hexadecimal, and was drawn by another program
    (tests/proof/foreign/trail.py). */
-Test(trail, is_the_one_that_others_draw)
+static void expect_golden(const char *path, enum gm_challenge_draw draw)
 {
-    /*                         h  r  g  s  t  loss unit dt ds dw step next */
-    const uint8_t commits[] = {1, 0, 1, 1, 1, 12, 0, 0, 1, 1, 0, 1};
-    struct gm_program *program = small_program(commits);
+    struct gm_program *program = small_program(COMMITS);
     struct gm_error err = {.text = ""};
     struct gm_buf bytes, text, golden;
     gm_buf_init(&bytes, GM_PROGRAM_ENCODED_MAX);
@@ -86,19 +87,59 @@ Test(trail, is_the_one_that_others_draw)
         struct gm_hash seed;
         char line[64];
         memset(seed.bytes, number, sizeof seed.bytes);
-        cr_assert_eq(gm_audit_draw(program, ITERATIONS, &seed, GM_CHALLENGE_TILES, 3,
-                                   GM_CHALLENGE_BY_TRAIL, &tiles, &err),
-                     GM_OK, "%s", err.text);
+        cr_assert_eq(
+            gm_audit_draw(program, ITERATIONS, &seed, GM_CHALLENGE_TILES, 3, draw, &tiles, &err),
+            GM_OK, "%s", err.text);
         int n = snprintf(line, sizeof line, "draw %d %d %d\n", number, ITERATIONS, 3);
         gm_buf_append(&text, line, (size_t)n);
         put_tiles(&text, &tiles);
         gm_audit_tiles_fini(&tiles);
     }
-    cr_assert_eq(gm_file_read(GM_GOLDEN "/audit_trail.txt", &golden, &err), GM_OK, "%s", err.text);
+    cr_assert_eq(gm_file_read(path, &golden, &err), GM_OK, "%s", err.text);
     cr_assert(gm_bytes_equal(gm_buf_view(&text), gm_buf_view(&golden)), "drew\n%.*s",
               (int)text.size_bytes, (const char *)text.data);
     gm_buf_fini(&bytes);
     gm_buf_fini(&text);
     gm_buf_fini(&golden);
+    gm_program_free(program);
+}
+
+Test(trail, is_the_one_that_others_draw)
+{
+    expect_golden(GM_GOLDEN "/audit_trail.txt", GM_CHALLENGE_BY_TRAIL);
+}
+
+Test(trail, of_outputs_is_the_one_that_others_draw)
+{
+    expect_golden(GM_GOLDEN "/audit_outputs.txt", GM_CHALLENGE_BY_OUTPUTS);
+}
+
+/* So a job's bound on wrong work, and the test for idle work, see the same tiles as without. */
+Test(trail, tiles_for_the_outputs_are_marked_and_take_none_away)
+{
+    struct gm_program *program = small_program(COMMITS);
+    for (uint8_t number = 0; number < 30; number++) {
+        const enum gm_challenge_kind kind = (enum gm_challenge_kind)(1 + number % 3);
+        const struct gm_hash seed = {{number}};
+        struct gm_audit_tiles without;
+        struct gm_audit_tiles with;
+        uint32_t same = 0;
+        cr_assert_eq(gm_audit_draw(program, ITERATIONS, &seed, kind, 3, GM_CHALLENGE_BY_TRAIL,
+                                   &without, NULL),
+                     GM_OK);
+        cr_assert_eq(gm_audit_draw(program, ITERATIONS, &seed, kind, 3, GM_CHALLENGE_BY_OUTPUTS,
+                                   &with, NULL),
+                     GM_OK);
+        for (uint32_t i = 0; i < with.count; i++) {
+            if (with.tiles[i].for_outputs)
+                continue;
+            cr_assert_lt(same, without.count);
+            cr_assert_eq(gm_audit_tiles_order(&with.tiles[i], &without.tiles[same++]), 0);
+        }
+        cr_assert(same == without.count && with.count > same);
+        cr_assert(with.whole == without.whole && with.whole_node == without.whole_node);
+        gm_audit_tiles_fini(&without);
+        gm_audit_tiles_fini(&with);
+    }
     gm_program_free(program);
 }

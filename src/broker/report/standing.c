@@ -232,12 +232,12 @@ static void standing_text(const struct gm_broker *broker, const struct gm_broker
                  job->failure[0] == '\0' ? "" : "; last failure: ", job->failure);
 }
 
-/* Workers whose results cannot be asked about by the trail. */
+/* Workers that cannot be asked for tiles of their outputs. */
 static bool older_heard(const struct gm_broker *broker, uint64_t mono_ms)
 {
     for (size_t i = 0; i < broker->peer_count; i++) {
         const struct gm_broker_peer *peer = broker->peers[i];
-        if (!peer->house && (peer->features & GM_FEATURE_TRAIL) == 0 &&
+        if (!peer->house && (peer->features & GM_FEATURE_OUTPUTS) == 0 &&
             peer_heard(broker, peer, mono_ms) > 0)
             return true;
     }
@@ -267,7 +267,7 @@ void gm_broker_job_text(const struct gm_broker *broker, const struct gm_broker_j
     else if (job->loaded && !gm_profile_is_exact(job->recipe.profile))
         more = "; fast/1: gradients unchecked";
     else if (job->state == GM_JOB_RUNNING && older_heard(broker, mono_ms))
-        more = "; one in four results of older workers is replayed";
+        more = "; at least half the results of older workers are replayed";
     const size_t room = GM_WIRE_TEXT_MAX - strlen(more) - 1;
     size_t length = strlen(out);
     length = length < room ? length : room;

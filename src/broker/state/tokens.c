@@ -180,12 +180,14 @@ enum gm_status gm_broker_attestations_agree(struct gm_bytes a, struct gm_bytes b
     return GM_OK;
 }
 
-/* Who does not know the trail refuses a challenge that names it. Proofs of capacity have none. */
+/* A worker refuses a challenge that names a draw it does not know. Proofs of capacity name none. */
 static enum gm_challenge_draw draw_of(uint64_t features, enum gm_challenge_kind kind)
 {
-    return (features & GM_FEATURE_TRAIL) != 0 && kind != GM_CHALLENGE_ELEMENTS
-               ? GM_CHALLENGE_BY_TRAIL
-               : GM_CHALLENGE_BY_COST;
+    if (kind == GM_CHALLENGE_ELEMENTS)
+        return GM_CHALLENGE_BY_COST;
+    if ((features & GM_FEATURE_OUTPUTS) != 0)
+        return GM_CHALLENGE_BY_OUTPUTS;
+    return (features & GM_FEATURE_TRAIL) != 0 ? GM_CHALLENGE_BY_TRAIL : GM_CHALLENGE_BY_COST;
 }
 
 enum gm_status gm_broker_sign_challenge(struct gm_broker *broker, struct gm_broker_lease *lease,

@@ -19,6 +19,10 @@
 
 enum { NEW_KEY_TIMES = 4 }; /* as many samples of a key that is new to work of this size */
 
+/* An older worker's full set may be twice what the outputs' trail opens. Beyond that its uplink is
+   spared, and the result is replayed. */
+enum { OLDER_ANSWER_BYTES_MAX = 2 * GM_AUDIT_OUTPUT_SAMPLES_MIN * GM_AUDIT_TRAIL_SAMPLE_BYTES };
+
 /* ---- the challenge ---- */
 
 static uint64_t samples_of(const struct gm_broker *broker, const struct gm_broker_job *job,
@@ -93,11 +97,18 @@ enum gm_status gm_broker_audit_begin(struct gm_broker *broker, const struct gm_b
     gm_audit_nonce(nonce, broker->config.key, lease->id.bytes, lease->nonce);
     struct gm_hash attestation = gm_token_hash(gm_broker_text_view(&lease->attestation));
     struct gm_hash seed = gm_audit_seed(nonce, &attestation);
-    lease->kind = kind_of(broker, &seed);
+    /* Anybody can claim to be an older worker, so that must not bring an easier audit. Such a
+       worker cannot be asked for tiles of the outputs and their trail, but a full set has every
+       value. */
+    const bool older = (broker->event->features & GM_FEATURE_OUTPUTS) == 0;
+    lease->kind = older ? GM_CHALLENGE_FULL_SET : kind_of(broker, &seed);
     for (;;) {
         GM_TRY(gm_broker_sign_challenge(broker, lease, nonce, (enum gm_challenge_kind)lease->kind,
                                         samples_of(broker, job, lease)));
         enum gm_status status = answer_size(broker, job, lease, &lease->answer_bytes);
+        if (status == GM_OK && older && lease->kind == GM_CHALLENGE_FULL_SET &&
+            lease->answer_bytes > OLDER_ANSWER_BYTES_MAX)
+            status = GM_LIMIT;
         lease->audit = GM_BROKER_AUDIT_ASKED;
         gm_broker_mark_set(&lease->mark);
         if (status == GM_OK || status == GM_NO_MEMORY)
@@ -106,7 +117,7 @@ enum gm_status gm_broker_audit_begin(struct gm_broker *broker, const struct gm_b
             break;
         /* A few tiles would not make up for a full set. */
         if (lease->kind == GM_CHALLENGE_FULL_SET && task->replay == GM_BROKER_UNSEEN)
-            task->replay = GM_BROKER_DRAWN;
+            task->replay = older ? GM_BROKER_FORCED : GM_BROKER_DRAWN;
         lease->kind = GM_CHALLENGE_TILES;
     }
     gm_broker_text_fini(&lease->challenge);
@@ -257,30 +268,33 @@ static bool by_chance(const struct gm_broker_task *task)
     return task->replay == GM_BROKER_UNSEEN || task->replay == GM_BROKER_DRAWN;
 }
 
-static enum gm_status drawn_note(struct gm_broker_job *job, const struct gm_broker_lease *lease)
+/* The bound on wrong work counts the samples by cost alone. */
+static void drawn_note(struct gm_broker_job *job, const struct gm_challenge_token *challenge)
 {
-    struct gm_challenge_token challenge;
-    GM_TRY(gm_challenge_token_open(&challenge, gm_broker_text_view(&lease->challenge), NULL));
     job->tally.drawn.audits++;
-    if (job->tally.samples == 0 || challenge.samples < job->tally.samples)
-        job->tally.samples = challenge.samples;
-    return GM_OK;
+    if (job->tally.samples == 0 || challenge->samples < job->tally.samples)
+        job->tally.samples = challenge->samples;
 }
 
 static enum gm_status found_right(struct gm_broker *broker, struct gm_broker_job *job,
                                   struct gm_broker_task *task, struct gm_broker_lease *lease)
 {
     struct gm_broker_worker *worker;
+    struct gm_challenge_token challenge;
     GM_TRY(gm_broker_worker_get(broker, &lease->key, &worker));
+    GM_TRY(gm_challenge_token_open(&challenge, gm_broker_text_view(&lease->challenge), NULL));
+    const struct gm_hash seed = gm_audit_seed(challenge.nonce, &challenge.attestation);
     lease->audit = GM_BROKER_AUDIT_RIGHT;
     job->tally.audits++;
     job->tally.tiles += lease->tiles;
     job->tally.full_sets += lease->kind == GM_CHALLENGE_FULL_SET;
     job->dirty = true;
     if (by_chance(task))
-        GM_TRY(drawn_note(job, lease));
-    /* A replay that is to come will count the same work. */
-    if (lease->kind == GM_CHALLENGE_FULL_SET && task->replay == GM_BROKER_UNSEEN)
+        drawn_note(job, &challenge);
+    /* A replay that is to come will count the same work. An older worker is always asked for a full
+       set, and must not earn trust faster for it. */
+    if (lease->kind == GM_CHALLENGE_FULL_SET && kind_of(broker, &seed) == GM_CHALLENGE_FULL_SET &&
+        task->replay == GM_BROKER_UNSEEN)
         gm_broker_trust_add(worker, gm_broker_task_flops(job, task->id));
     return gm_broker_consider(broker, job, task);
 }

@@ -16,9 +16,9 @@
 #include "broker/verify/trust.h"
 #include "broker/verify/unanswered.h"
 
-/* Of results that nobody can ask about by the trail: lies of one in four tasks are found before the
-   pay of any is free. */
-enum { OLDER_PPM = GM_PPM / 4 };
+/* Of results whose worker cannot be asked for tiles of the outputs. Its full sets may miss noise in
+   a part of one large output, which an audit must find half the time. */
+enum { OLDER_PPM = GM_PPM / 2 };
 
 static bool chance(struct gm_broker *broker, uint32_t ppm)
 {
@@ -44,7 +44,7 @@ void gm_broker_replay_draw(struct gm_broker *broker, struct gm_broker_job *job,
     else if (chance(broker, job->recipe.replay_ppm))
         task->replay = GM_BROKER_DRAWN;
     else if (broker->config.audit_samples != 0 &&
-             (broker->event->features & GM_FEATURE_TRAIL) == 0 && chance(broker, OLDER_PPM))
+             (broker->event->features & GM_FEATURE_OUTPUTS) == 0 && chance(broker, OLDER_PPM))
         task->replay = GM_BROKER_FORCED;
     else if (chance(broker, gm_broker_replica_ppm(broker, job, &lease->key, flops)))
         task->replica = GM_BROKER_REPLICA_DUE;

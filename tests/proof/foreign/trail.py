@@ -1,7 +1,8 @@
 """Draws by the trail, as docs/internals/format-audit.md says, for programs of a few operations; prints what
-tests/golden/audit_trail.txt holds, given its first line. Shares no code with Gradmill.
+tests/golden/audit_trail.txt holds, given its first line, or with "outputs" what audit_outputs.txt
+holds. Shares no code with Gradmill.
 
-  trail.py FILE
+  trail.py FILE [outputs]
 """
 import struct
 import sys
@@ -42,6 +43,7 @@ class Program:
         text = cbor2.loads(encoded)
         self.carries = {i: text[5][output][0] for output, i in text[6]}
         self.inputs = len(text[3])
+        self.results = [entry[0] for entry in text[5] if entry[0] >= self.inputs]
         self.shapes = [tuple(entry[2]) for entry in text[3]]
         self.own = [entry[0] != 1 or i in self.carries for i, entry in enumerate(text[3])]
         self.ops: list[tuple[int, list[int], int, int]] = []  # number, operands, first output, commits
@@ -102,20 +104,22 @@ class Program:
         return {v for n in self.back(op) for v in self.ops[n][1]
                 if v >= self.inputs and self.committed(v)}
 
-    def trail(self, iteration: int, op: int) -> set[tuple[int, int]]:
+    def trail(self, iteration: int, op: int, wide: bool = False) -> set[tuple[int, int]]:
         found, ahead = set[tuple[int, int]](), [(iteration, op)]
         reached = set(ahead)
         while ahead:
             at, n = ahead.pop()
             number, operands, _, _ = self.ops[n]
             found |= {(at, v) for v in self.outputs_of(n) if self.committed(v)}
-            if number in (ADD, SUB):
+            if number in (ADD, SUB) and not wide:
                 operands = [min(operands, key=lambda v: (not self.own[v], v))]
             for v in operands:
                 when = at
                 while v < self.inputs and v in self.carries and when > 0:
                     v, when = self.carries[v], when - 1
-                if v < self.inputs or self.is_of_logits(v) or (when, self.writer[v]) in reached:
+                if v < self.inputs or (when, self.writer[v]) in reached:
+                    continue
+                if self.is_of_logits(v) and not wide:
                     continue
                 reached.add((when, self.writer[v]))
                 ahead.append((when, self.writer[v]))
@@ -151,7 +155,7 @@ def place(word: int, counts: list[int]) -> list[int]:
     return parts
 
 
-def draw(program: Program, seed: bytes, iterations: int) -> list[Tile]:
+def draw(program: Program, seed: bytes, iterations: int, outputs: bool) -> list[Tile]:
     line, tiles, groups = Words(seed), list[Tile](), program.groups()
 
     def tile(iteration: int, value: int, chunk: int, strip: int) -> Tile:
@@ -169,13 +173,16 @@ def draw(program: Program, seed: bytes, iterations: int) -> list[Tile]:
         strips = program.strips(values[0], at)
         tiles.append(tile(iteration, values[0], at, line.below(strips) if strips > 1 else 0))
 
-    drawn, word = {t[:3] for t in tiles}, line.word()
-    for iteration, value in program.trail(*tiles[0][:2]):
-        if tile(iteration, value, 0, 0)[:3] in drawn:
-            continue
-        chunk, = place(word, [program.chunks(value)])
-        tiles.append(tile(iteration, value, *place(word, [program.chunks(value),
-                                                          program.strips(value, chunk)])))
+    def follow(trail: set[tuple[int, int]]) -> None:
+        drawn, word = {t[:3] for t in tiles}, line.word()
+        for iteration, value in trail:
+            if tile(iteration, value, 0, 0)[:3] in drawn:
+                continue
+            chunk, = place(word, [program.chunks(value)])
+            tiles.append(tile(iteration, value, *place(word, [program.chunks(value),
+                                                              program.strips(value, chunk)])))
+
+    follow(program.trail(*tiles[0][:2]))
 
     for iteration, op, output, chunk, _ in sorted(set(tiles)):
         value = program.ops[op][2] + output
@@ -187,6 +194,17 @@ def draw(program: Program, seed: bytes, iterations: int) -> list[Tile]:
             number = first + line.below(count)
             tiles.append(tile(iteration, statistic, number // 256, 256 + number % 256))
             break
+
+    if outputs:  # of a program so small that the whole trail is taken, wherever it starts
+        chunks = [(v, chunk) for v in program.results for chunk in range(program.chunks(v))]
+        wide = set[tuple[int, int]]()
+        for _ in range(max(SAMPLES, 8)):
+            value, chunk = chunks[line.below(len(chunks))]
+            strips = program.strips(value, chunk)
+            tiles.append(tile(iterations - 1, value, chunk,
+                              line.below(strips) if strips > 1 else 0))
+            wide |= program.trail(iterations - 1, program.writer[value], wide=True)
+        follow(wide)
     return sorted(set(tiles))
 
 
@@ -197,7 +215,7 @@ def main() -> None:
     print(encoded)
     for number in range(1, 13):
         print("draw", number, 3, SAMPLES)
-        for tile in draw(program, bytes([number] * 32), 3):
+        for tile in draw(program, bytes([number] * 32), 3, sys.argv[2:] == ["outputs"]):
             print(*tile)
 
 
