@@ -6,6 +6,7 @@
 #include "broker/billing/pay.h"
 #include "broker/billing/payout.h"
 #include "broker/partitions.h"
+#include "broker/restore.h"
 #include "broker/schedule/job.h"
 #include "broker/schedule/loss_curve.h"
 #include "broker/state/codec.h"
@@ -554,14 +555,6 @@ static enum gm_status book_load(struct gm_broker *broker, const struct gm_entry_
                                      : GM_OK;
 }
 
-static enum gm_status restored_load(struct gm_broker *broker, const struct gm_entry_key *key,
-                                    struct gm_cbor_reader *r)
-{
-    broker->restored.pending = true;
-    GM_TRY(key_size_check(key, 0, r->err));
-    return u64_read(r, 0, "next", UINT64_MAX, &broker->restored.next);
-}
-
 enum gm_status gm_broker_load(struct gm_broker *broker, const struct gm_entry *entry,
                               struct gm_error *err)
 {
@@ -582,7 +575,8 @@ enum gm_status gm_broker_load(struct gm_broker *broker, const struct gm_entry *e
         [GM_ENTRY_CURVE] = curve_load,
         [GM_ENTRY_DEBT] = gm_broker_debt_load,
         [GM_ENTRY_DESK] = gm_broker_partition_load,
-        [GM_ENTRY_RESTORED] = restored_load,
+        [GM_ENTRY_RESTORED] = gm_broker_restored_load,
+        [GM_ENTRY_BAN_DUE] = gm_broker_ban_due_load,
     };
     size_t kind = (size_t)entry->key.kind;
     if (kind == GM_ENTRY_LETTER) /* its desk reads it */

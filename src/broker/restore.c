@@ -19,6 +19,8 @@
 #include "broker/state/query.h"
 #include "broker/state/reply.h"
 #include "broker/state/table.h"
+#include "broker/verify/result.h"
+#include "trust/cbor.h"
 
 enum { GATHER_AGAIN_MS = 30000 };
 
@@ -362,7 +364,56 @@ static enum gm_status orphans_refund(struct gm_broker *broker,
     return GM_OK;
 }
 
+/* ---- bans that a failover has lost ---- */
+
+enum gm_status gm_broker_ban_due_load(struct gm_broker *broker, const struct gm_entry_key *key,
+                                      struct gm_cbor_reader *r)
+{
+    struct gm_broker_worker *worker;
+    struct gm_key_public liar;
+    struct gm_bytes why;
+    if (key->size_bytes != GM_KEY_SIZE)
+        return gm_error_set(r->err, GM_INVALID, "a ban's key of %u bytes", key->size_bytes);
+    memcpy(liar.bytes, key->bytes, GM_KEY_SIZE);
+    GM_TRY(gm_cbor_map_key(r, 0, "why"));
+    GM_TRY(gm_cbor_read_bytes(r, "why", &why));
+    GM_TRY(gm_broker_worker_get(broker, &liar, &worker));
+    worker->ban_due = true;
+    if (!worker->banned)
+        (void)snprintf(worker->why, sizeof worker->why, "%.*s", (int)why.size_bytes,
+                       (const char *)why.data);
+    return GM_OK;
+}
+
+static enum gm_status bans_due_enforce(struct gm_broker *broker)
+{
+    for (size_t i = 0; i < broker->worker_count; i++) {
+        struct gm_broker_worker *worker = broker->workers[i];
+        struct gm_entry_key key = gm_broker_worker_key(&worker->key);
+        char why[GM_WIRE_TEXT_MAX];
+        if (!worker->ban_due)
+            continue;
+        worker->ban_due = false;
+        key.kind = GM_ENTRY_BAN_DUE;
+        GM_TRY(gm_broker_out_drop(broker->out, key));
+        memcpy(why, worker->why, sizeof why);
+        if (!worker->banned)
+            GM_TRY(gm_broker_ban(broker, &worker->key, why));
+    }
+    return GM_OK;
+}
+
 /* ---- the first step after a restore ---- */
+
+enum gm_status gm_broker_restored_load(struct gm_broker *broker, const struct gm_entry_key *key,
+                                       struct gm_cbor_reader *r)
+{
+    if (key->size_bytes != 0)
+        return gm_error_set(r->err, GM_INVALID, "a restore's key of %u bytes", key->size_bytes);
+    broker->restored.pending = true;
+    GM_TRY(gm_cbor_map_key(r, 0, "next"));
+    return gm_cbor_read_u64(r, "next", &broker->restored.next);
+}
 
 struct recent {
     struct gm_broker *broker;
@@ -397,7 +448,7 @@ enum gm_status gm_broker_restore_reconcile(struct gm_broker *broker)
     GM_TRY(gm_broker_ledger_tick(broker)); /* the end of a day removes accounts from their list */
     const enum gm_status status = all_reconcile(broker, &recent);
     gm_broker_histories_fini(&recent.histories);
-    return status;
+    return status == GM_OK ? bans_due_enforce(broker) : status;
 }
 
 /* ---- what the owner is told ---- */

@@ -10,6 +10,11 @@
 enum gm_status gm_broker_restore_reconcile(struct gm_broker *broker) GM_MUST_USE;
 /* Pays what the operator owes for lost work, as far as the operator's account goes. */
 enum gm_status gm_broker_restore_refund(struct gm_broker *broker) GM_MUST_USE;
+struct gm_cbor_reader;
+enum gm_status gm_broker_restored_load(struct gm_broker *broker, const struct gm_entry_key *key,
+                                       struct gm_cbor_reader *r) GM_MUST_USE;
+enum gm_status gm_broker_ban_due_load(struct gm_broker *broker, const struct gm_entry_key *key,
+                                      struct gm_cbor_reader *r) GM_MUST_USE;
 /* As gm_broker_job_ask, but tells the owner of a job that a restore has lost. Only in a step. */
 enum gm_status gm_broker_restore_job_ask(struct gm_broker *broker,
                                          const struct gm_msg_job_ask *ask) GM_MUST_USE;

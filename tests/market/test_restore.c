@@ -524,3 +524,32 @@ Test(market_restore, a_ban_outlives_a_restore_where_nothing_is_paid)
     gm_sim_free(sim);
     labs_fini(labs);
 }
+
+/* A replica that lagged was promoted, and has paid the liar since. */
+Test(market_restore, a_ban_outlives_a_failover_that_forks_the_ledger)
+{
+    struct gm_lab labs[JOBS];
+    bool noted = false;
+    labs_init(labs);
+    struct gm_sim *sim = market_new(labs, JOBS, 3);
+    const struct gm_sim_agent *liar = &sim->agents[sim->agent_count - 1];
+    const struct gm_account escrow = gm_account_make(GM_ACCOUNT_HELD, liar->key.public_key.bytes);
+    while (gm_broker_balance(sim->broker, escrow) == 0)
+        cr_assert_not(gm_sim_run(sim, sim->now_ms + 100));
+    const struct backup promoted = backup_of(sim->store, &sim->blobs);
+    run_to_end(sim);
+    cr_assert(gm_sim_banned(sim, liar->process));
+    struct backup lost = {.store = sim->store, .blobs = sim->blobs};
+    cr_assert_eq(gm_broker_bans_merge(promoted.store, lost.store, &sim->config, &noted, NULL),
+                 GM_OK);
+    cr_assert(noted);
+    store_use(sim, promoted);
+    first_step(sim);
+    cr_assert(gm_sim_banned(sim, liar->process));
+    cr_assert_eq(gm_broker_balance(sim->broker, escrow), 0);
+    cr_assert_eq(gm_broker_bans_merge(sim->store, lost.store, &sim->config, &noted, NULL), GM_OK);
+    cr_assert_not(noted);
+    backup_fini(&lost);
+    gm_sim_free(sim);
+    labs_fini(labs);
+}

@@ -186,10 +186,10 @@ enum gm_status gm_broker_runner_load(struct gm_broker_runner *runner,
  *changed: it has to be again. */
 enum gm_status gm_broker_ledger_open(struct gm_broker_runner *runner, bool *changed,
                                      struct gm_error *err) GM_MUST_USE;
-/* Where ledger.db and the database have different histories (*found), posts the operator's credits
-   of the former again and moves it aside. The broker is loaded, and has to be again afterwards;
-   ledger.db is closed. GM_UNTRUSTED: they have nothing in common. */
-enum gm_status gm_broker_fork_resolve(struct gm_broker_runner *runner, bool *found,
+/* Where ledger.db and the database have different histories, posts the operator's credits of the
+   former again and moves it aside; the bans of both are kept. The broker is loaded, and has to be
+   again if *changed; ledger.db is closed. GM_UNTRUSTED: they have nothing in common. */
+enum gm_status gm_broker_fork_resolve(struct gm_broker_runner *runner, bool *changed,
                                       struct gm_error *err) GM_MUST_USE;
 /* Writes the step's fraud proofs, each whole or not at all: FOLDER/fraud/<lease>.fraud. */
 enum gm_status gm_broker_proofs_write(const struct gm_broker_runner *runner,

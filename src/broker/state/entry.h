@@ -27,6 +27,7 @@ enum gm_entry_kind {
     /* Without a key: the ledger was brought up to date from its replica, and the jobs do not know
        it yet. Holds the place in the log that they knew of. */
     GM_ENTRY_RESTORED = 32,
+    GM_ENTRY_BAN_DUE = 33, /* key: one of two diverged stores had banned it; holds the reason */
     /* What a broker is loaded from ends here; the rest grows for ever, and is read when asked for.
      */
     GM_ENTRY_LOADED = 64,

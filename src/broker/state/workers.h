@@ -37,6 +37,7 @@ struct gm_broker_worker {
     uint32_t proven_count;
     struct gm_broker_proven proven[GM_SLOTS_MAX]; /* one for each device; the oldest gives way */
     bool banned;
+    bool ban_due; /* GM_ENTRY_BAN_DUE, until the first step */
     uint64_t banned_unix_ms;
     char why[GM_WIRE_TEXT_MAX];
     struct gm_broker_mark mark;

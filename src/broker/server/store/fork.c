@@ -1,7 +1,8 @@
 /* A ledger.db whose last entries the database never had, while the database has others in their
    place: a replica that lagged was promoted, and another broker went on from there. The database's
    history stands. Work that was paid in the lost one has been done and paid again since; credits
-   that the operator moved in or out are facts of the outside world, and are posted again. */
+   that the operator moved in or out are facts of the outside world, and are posted again.
+   The bans of both histories hold. */
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -195,12 +196,13 @@ static enum gm_status history_keep(const struct gm_broker_runner *runner, uint64
     return status;
 }
 
-enum gm_status gm_broker_fork_resolve(struct gm_broker_runner *runner, bool *found,
+enum gm_status gm_broker_fork_resolve(struct gm_broker_runner *runner, bool *changed,
                                       struct gm_error *err)
 {
     struct gm_store *copy = NULL;
     uint64_t first = 0, end = 0;
     char *path = gm_path_join(runner->log_folder, "ledger.db");
+    bool bans = false;
     enum gm_status status = GM_OK;
     if (path == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
@@ -210,15 +212,18 @@ enum gm_status gm_broker_fork_resolve(struct gm_broker_runner *runner, bool *fou
         status = gm_broker_ledger_next(copy, &end, err);
     if (status == GM_OK && end > 0)
         status = fork_find(runner->store, copy, end, &first, err);
-    *found = status == GM_OK && first < end;
-    if (*found && first == 0)
+    const bool found = status == GM_OK && first < end;
+    if (found && first == 0)
         status = gm_error_set(err, GM_UNTRUSTED,
                               "%s shares no entry with the ledger in the database: it is another "
                               "market's",
                               path);
-    else if (*found)
+    else if (found)
         status = credits_restore(runner, copy, first, end, err);
+    if (status == GM_OK && copy != NULL)
+        status = gm_broker_bans_merge(runner->store, copy, &runner->config.rules, &bans, err);
     gm_store_close(copy);
     gm_mem_free(path);
-    return status == GM_OK && *found ? history_keep(runner, first, end, err) : status;
+    *changed = found || bans;
+    return status == GM_OK && found ? history_keep(runner, first, end, err) : status;
 }

@@ -1,8 +1,11 @@
 /* The ledger from one store to another. */
+#include <string.h>
+
 #include "base/mem.h"
 #include "broker/server/store/ledger_replica.h"
 #include "broker/server/store/requests.h"
 #include "broker/state/codec.h"
+#include "broker/state/table.h"
 #include "trust/cbor.h"
 #include "trust/sha256.h"
 #include "trust/token_posting.h"
@@ -165,5 +168,67 @@ enum gm_status gm_broker_ledger_copy(struct gm_store *from, struct gm_store *to,
     if (status == GM_OK)
         status = state_copy(from, &load, err);
     gm_broker_out_fini(&load.out);
+    return status;
+}
+
+static enum gm_status worker_load(void *ctx, const struct gm_entry *entry, struct gm_error *err)
+{
+    return gm_broker_load(ctx, entry, err);
+}
+
+/* A broker that holds nothing but the store's workers. The caller frees it, also on failure. */
+static enum gm_status workers_load(struct gm_store *store, const struct gm_broker_config *rules,
+                                   struct gm_broker **out, struct gm_error *err)
+{
+    const struct gm_entry_key from = {.kind = GM_ENTRY_KEY};
+    const struct gm_entry_key to = {.kind = GM_ENTRY_KEY + 1};
+    GM_TRY(gm_broker_new(rules, out, err));
+    return gm_store_range(store, &from, &to, worker_load, *out, err);
+}
+
+static enum gm_status bans_note(const struct gm_broker *one, const struct gm_broker *other,
+                                struct load *load, struct gm_error *err)
+{
+    enum gm_status status = GM_OK;
+    struct gm_buf value;
+    gm_buf_init(&value, GM_ENTRY_VALUE_MAX);
+    for (size_t i = 0; i < one->worker_count && status == GM_OK; i++) {
+        const struct gm_broker_worker *worker = one->workers[i];
+        const struct gm_broker_worker *same = gm_broker_worker_find(other, &worker->key);
+        if (!worker->banned || (same != NULL && same->banned))
+            continue;
+        value.size_bytes = 0;
+        gm_cbor_put_map(&value, 1);
+        gm_cbor_put_u64(&value, 0);
+        gm_cbor_put_bytes(&value, worker->why, strlen(worker->why));
+        struct gm_entry entry = {.key = gm_broker_worker_key(&worker->key),
+                                 .value = gm_buf_view(&value)};
+        entry.key.kind = GM_ENTRY_BAN_DUE;
+        status = value.status != GM_OK ? value.status : entry_load(load, &entry, err);
+    }
+    gm_buf_fini(&value);
+    return status;
+}
+
+enum gm_status gm_broker_bans_merge(struct gm_store *store, struct gm_store *copy,
+                                    const struct gm_broker_config *rules, bool *noted,
+                                    struct gm_error *err)
+{
+    struct gm_broker *ours = NULL, *theirs = NULL;
+    struct load load = {.to = store};
+    gm_broker_out_init(&load.out);
+    enum gm_status status = workers_load(store, rules, &ours, err);
+    if (status == GM_OK)
+        status = workers_load(copy, rules, &theirs, err);
+    if (status == GM_OK)
+        status = bans_note(ours, theirs, &load, err);
+    if (status == GM_OK)
+        status = bans_note(theirs, ours, &load, err);
+    *noted = status == GM_OK && load.out.entry_count > 0;
+    if (*noted)
+        status = load_store(&load, err);
+    gm_broker_out_fini(&load.out);
+    gm_broker_free(ours);
+    gm_broker_free(theirs);
     return status;
 }

@@ -9,6 +9,7 @@
 #include <stdatomic.h>
 
 #include "base/log.h"
+#include "broker/broker.h"
 #include "broker/server/store/store.h"
 #include "log/writer.h"
 
@@ -42,6 +43,12 @@ void gm_broker_ledger_replica_close(struct gm_broker_ledger_replica *second);
    is a broker's store, whose jobs are then older than its ledger. */
 enum gm_status gm_broker_ledger_copy(struct gm_store *from, struct gm_store *to, bool restores,
                                      bool *copied, struct gm_error *err) GM_MUST_USE;
+/* Either of two stores that may have diverged can come to replace the other. So each key that only
+   one of them bans is noted in `store`, whose broker bans it in its first step; *noted is set then.
+ */
+enum gm_status gm_broker_bans_merge(struct gm_store *store, struct gm_store *copy,
+                                    const struct gm_broker_config *rules, bool *noted,
+                                    struct gm_error *err) GM_MUST_USE;
 /* Of a store: the next place in the log. */
 enum gm_status gm_broker_ledger_next(struct gm_store *store, uint64_t *out,
                                      struct gm_error *err) GM_MUST_USE;
