@@ -143,6 +143,7 @@ enum gm_status gm_broker_load_finish(struct gm_broker *broker, struct gm_broker_
     for (size_t i = 0; i < broker->job_count; i++) {
         broker->jobs[i]->ended_mono_ms = broker->jobs[i]->step_mono_ms = now.mono_ms;
         GM_TRY(gm_broker_missing_load(broker, broker->jobs[i], now.mono_ms, err));
+        gm_broker_job_trim(broker, broker->jobs[i]);
         gm_broker_counts_add(&broker->counts, broker->jobs[i], -1);
     }
     for (size_t i = 0; i < broker->lease_count; i++)

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "broker/billing/ledger.h"
+#include "broker/schedule/job.h"
 #include "broker/state/table.h"
 #include "broker/verify/result.h"
 #include "story.h"
@@ -300,5 +301,37 @@ Test(lost, a_finished_job_does_not_expire_while_its_weights_are_missing)
     cr_assert(!says(&story, "missing"));
     gm_desk_tick(&story.desk, 2 * DAY_MS);
     cr_assert_eq(story.desk.broker->job_count, 0);
+    story_fini(&story);
+}
+
+static void root_add(void *ctx, const struct gm_hash *root)
+{
+    gm_blob_set_add(ctx, root);
+}
+
+Test(lost, a_finished_job_frees_its_programs_with_its_last_lease_and_keeps_their_blobs)
+{
+    struct story story;
+    struct gm_blob_set live = {.count = 0};
+    story_init(&story, 0);
+    (void)final_state(&story);
+    restart(&story);
+    cr_assert(job_of(&story)->programs.gradient != NULL);
+    story.desk.config.leases_kept = 0;
+    for (int start = 0; start < 2; start++) {
+        restart(&story);
+        cr_assert(job_of(&story)->programs.gradient == NULL);
+        gm_broker_live_roots(story.desk.broker, root_add, &live);
+        gm_blob_set_keep(&story.desk.blobs, &live);
+        gm_blob_set_fini(&live);
+        cr_assert(gm_blob_set_has(&story.desk.blobs, &story.lab.recipe.init_program));
+        cr_assert(gm_blob_set_has(&story.desk.blobs, &story.lab.recipe.update_program));
+        cr_assert_eq(gm_desk_job(&story.desk, story.job).step_count, 4);
+        cr_assert(!says(&story, "missing"));
+    }
+    for (size_t i = 0; i < story.lab.file_count; i++)
+        gm_blob_set_add(&story.desk.blobs, &story.lab.files[i].root);
+    cr_assert_eq(gm_broker_job_open(story.desk.broker, job_of(&story), NULL), GM_OK);
+    cr_assert(job_of(&story)->programs.gradient != NULL);
     story_fini(&story);
 }

@@ -22,6 +22,13 @@ static void search_visit(void *ctx, const struct gm_hash *root)
     search->found = search->found || gm_hash_equal(search->root, root);
 }
 
+static void program_visit(const struct gm_hash *name, gm_broker_visit visit, void *ctx)
+{
+    static const struct gm_hash none;
+    if (!gm_hash_equal(name, &none))
+        visit(ctx, name);
+}
+
 /* What a job was submitted with. */
 static void job_files(const struct gm_broker_job *job, gm_broker_visit visit, void *ctx)
 {
@@ -30,19 +37,13 @@ static void job_files(const struct gm_broker_job *job, gm_broker_visit visit, vo
         return;
     const struct gm_recipe *recipe = &job->recipe;
     visit(ctx, &recipe->config);
-    const struct gm_recipe_programs *programs = &job->programs;
-    if (programs->init != NULL)
-        visit(ctx, &recipe->init_program);
-    visit(ctx, &recipe->gradient_program);
-    if (programs->second != NULL)
-        visit(ctx, &recipe->second_program);
-    for (int i = 0; i <= GM_RECIPE_FANIN; i++) {
-        if (programs->reduce[i] != NULL)
-            visit(ctx, &recipe->reduce_programs[i]);
-    }
-    visit(ctx, &recipe->update_program);
-    if (programs->evaluate != NULL)
-        visit(ctx, &recipe->evaluate_program);
+    program_visit(&recipe->init_program, visit, ctx);
+    program_visit(&recipe->gradient_program, visit, ctx);
+    program_visit(&recipe->second_program, visit, ctx);
+    for (int i = 0; i <= GM_RECIPE_FANIN; i++)
+        program_visit(&recipe->reduce_programs[i], visit, ctx);
+    program_visit(&recipe->update_program, visit, ctx);
+    program_visit(&recipe->evaluate_program, visit, ctx);
 }
 
 /* What gradients are computed from: the buyer may redo those that are kept. */

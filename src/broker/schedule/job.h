@@ -9,6 +9,9 @@
    which is not. */
 enum gm_status gm_broker_job_open(const struct gm_broker *broker, struct gm_broker_job *job,
                                   struct gm_error *err) GM_MUST_USE;
+/* Frees the programs, which are most of a job's memory, once it has ended and its last lease is
+   forgotten. Its recipe stays, and gm_broker_job_open reads them again. */
+void gm_broker_job_trim(const struct gm_broker *broker, struct gm_broker_job *job);
 
 /* Adds every task of the running step that can be done now. */
 enum gm_status gm_broker_job_fill(struct gm_broker_job *job) GM_MUST_USE;

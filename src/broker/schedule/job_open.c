@@ -4,6 +4,7 @@
 #include "broker/schedule/job.h"
 #include "broker/schedule/missing.h"
 #include "broker/schedule/sites.h"
+#include "broker/state/table.h"
 #include "core/plan.h"
 #include "job/cost.h"
 #include "trust/tile.h"
@@ -217,6 +218,21 @@ enum gm_status gm_broker_job_open(const struct gm_broker *broker, struct gm_brok
                                   struct gm_error *err)
 {
     struct gm_hash last;
-    GM_TRY(gm_broker_job_read(broker, job, &last, err));
+    if (!job->loaded)
+        GM_TRY(gm_broker_job_read(broker, job, &last, err));
+    else if (job->programs.gradient == NULL)
+        GM_TRY(gm_recipe_programs_load(&job->recipe, &broker->config.blobs.lookup, &job->programs,
+                                       err));
     return data_check(broker, &job->recipe, err);
+}
+
+void gm_broker_job_trim(const struct gm_broker *broker, struct gm_broker_job *job)
+{
+    if (job->state == GM_JOB_RUNNING || job->programs.gradient == NULL)
+        return;
+    for (size_t i = 0; i < broker->lease_count; i++) {
+        if (gm_broker_id_equal(&broker->leases[i]->job, &job->id))
+            return;
+    }
+    gm_recipe_programs_fini(&job->programs);
 }

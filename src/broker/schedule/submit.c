@@ -343,6 +343,7 @@ enum gm_status gm_broker_jobs_tick(struct gm_broker *broker)
     for (size_t i = broker->job_count; i-- > 0;) {
         struct gm_broker_job *job = broker->jobs[i];
         char after[GM_TEXT_SIZE_CHARS];
+        gm_broker_job_trim(broker, job);
         if (job->state == GM_JOB_RUNNING || kept_ms == 0 || now <= job->ended_mono_ms ||
             now - job->ended_mono_ms <= kept_ms)
             continue;

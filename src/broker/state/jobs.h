@@ -135,7 +135,7 @@ struct gm_broker_job {
 
     struct gm_recipe recipe;
     struct gm_recipe_programs programs;
-    bool loaded; /* recipe and programs are held */
+    bool loaded; /* the recipe is held, and the programs are until gm_broker_job_trim */
     bool broken; /* blobs are missing (schedule/missing.h), and `failure` says which */
     struct gm_broker_job_missing {
         size_t count;        /* of a job that is loaded */
