@@ -4,14 +4,16 @@ gm_library(NAME gm_broker FOLDER broker
           billing/payout.c billing/price.c billing/request.c billing/record.c billing/history.c billing/terms.c
           report/alarm.c report/explain.c report/info.c report/metrics.c report/offers.c report/operator.c
           report/overview.c report/standing.c
-          schedule/access.c schedule/ask.c schedule/blob_grants.c schedule/fit.c schedule/job.c
+          schedule/access.c schedule/ask.c schedule/blob_grants.c schedule/checkpoints.c
+          schedule/fit.c schedule/job.c
           schedule/job_end.c schedule/job_open.c schedule/lease.c schedule/loss_curve.c schedule/pick.c
           schedule/missing.c
           schedule/sites.c schedule/straggler.c schedule/submit.c schedule/task_inputs.c schedule/uplink.c
           state/codec.c state/decisions.c state/drift.c state/escrow.c state/invariant.c state/list.c
           state/mark.c state/proven.c state/query.c state/reply.c state/table.c state/job_index.c state/table_job.c
-          state/tokens.c
+          state/tokens.c state/doubt.c state/provenance.c
           verify/audit.c verify/ban.c verify/compare.c verify/kept_results.c verify/policy.c
-          verify/prove.c verify/prove_again.c verify/result.c verify/trust.c verify/unanswered.c
+          verify/prove.c verify/prove_again.c verify/recheck.c
+          verify/result.c verify/trust.c verify/unanswered.c
   DEPENDS gm_base gm_trust gm_log gm_core gm_job gm_proof gm_message)
 add_subdirectory(server)

@@ -16,6 +16,7 @@
 #include "broker/report/alarm.h"
 #include "broker/report/explain.h"
 #include "broker/restore.h"
+#include "broker/schedule/checkpoints.h"
 #include "broker/schedule/job.h"
 #include "broker/schedule/job_end.h"
 #include "broker/schedule/lease.h"
@@ -30,6 +31,7 @@
 #include "broker/verify/audit.h"
 #include "broker/verify/kept_results.h"
 #include "broker/verify/prove.h"
+#include "broker/verify/recheck.h"
 #include "broker/verify/result.h"
 #include "broker/verify/trust.h"
 #include "broker/verify/unanswered.h"
@@ -42,6 +44,7 @@ void gm_broker_config_init(struct gm_broker_config *config)
         .currency = "credits",
         .notice_ms = (uint64_t)24 * 3600 * 1000,
         .keep_checkpoints = 2,
+        .recheck_checkpoints = 20,
         .replay_first = 10,
         .audit_samples = 8,
         .audit_full_every = 20,
@@ -373,7 +376,8 @@ static enum gm_status request(struct gm_broker *broker, struct gm_broker_peer *p
     case GM_MESSAGE_CREDIT:
         return gm_broker_credit(broker, &message->credit);
     case GM_MESSAGE_BUDGET:
-        return gm_broker_budget(broker, &message->budget);
+        return message->budget.recheck != 0 ? gm_broker_recheck_ask(broker, &message->budget)
+                                            : gm_broker_budget(broker, &message->budget);
     case GM_MESSAGE_ACCOUNT_ASK:
         return gm_broker_account_ask(broker, &message->account_ask);
     case GM_MESSAGE_PAYOUT:
@@ -446,6 +450,7 @@ static enum gm_status tick(struct gm_broker *broker)
     GM_TRY(gm_broker_leases_tick(broker));
     GM_TRY(gm_broker_stages_tick(broker));
     GM_TRY(gm_broker_jobs_tick(broker));
+    GM_TRY(gm_broker_checkpoints_tick(broker));
     GM_TRY(gm_alarm_tick(broker));
     gm_broker_pay_tick(broker);
     GM_TRY(gm_broker_ledger_tick(broker));

@@ -73,6 +73,7 @@ struct gm_broker_config {
     struct gm_chain_purse purses[GM_TERMS_PURSES_MAX]; /* what is paid out with on chains */
     uint32_t burn_ppm, bond_ppm, demand_ppm;           /* shares of a fee (trust/token_terms.h) */
     uint32_t keep_checkpoints;
+    uint32_t recheck_checkpoints; /* of a job at most, before its unverified results; at least 1 */
     /* A result is taken unseen only once its key has verified work for this many of its size. */
     uint32_t replay_first;
     uint32_t audit_samples; /* tiles of an audit at least; 0: no audits, and no traces asked for */

@@ -11,6 +11,7 @@
 #include "broker/schedule/loss_curve.h"
 #include "broker/state/codec.h"
 #include "broker/state/escrow.h"
+#include "broker/state/provenance.h"
 #include "broker/state/table.h"
 #include "trust/cbor.h"
 #include "trust/token_challenge.h"
@@ -182,6 +183,12 @@ static enum gm_status job_load(struct gm_broker *broker, const struct gm_entry_k
     GM_TRY(job_credits_read(job, r));
     if (gm_cbor_map_try_key(r, 20))
         GM_TRY(numbers_take(r, "restore", &job->restore.step, GM_BROKER_RESTORE_LOSS_COUNT, NULL));
+    if (gm_cbor_map_try_key(r, 21))
+        GM_TRY(numbers_take(r, "recheck", &job->recheck.outcome, GM_BROKER_RECHECK_COUNT, NULL));
+    if (job->recheck.outcome > GM_JOB_FAILED)
+        return gm_error_set(r->err, GM_INVALID, "recheck: an unknown outcome");
+    if (gm_cbor_map_try_key(r, 22))
+        GM_TRY(gm_cbor_read_exact(r, "liar", job->recheck.liar.bytes, GM_KEY_SIZE));
     if (gm_cbor_map_try_key(r, 30))
         GM_TRY(numbers_take(r, "lost", job->lost, GM_BROKER_LOST_NUMBERS, NULL));
     job->dirty = false;
@@ -270,21 +277,6 @@ static enum gm_status past_load(struct gm_broker *broker, const struct gm_entry_
     GM_TRY(owner_find(broker, key, &job, r->err));
     GM_TRY(gm_broker_past_add(job, key_task(key), &past));
     GM_TRY(blob_read(r, 0, "attestation", &past->attestation));
-    return GM_OK;
-}
-
-static enum gm_status trusted_load(struct gm_broker *broker, const struct gm_entry_key *key,
-                                   struct gm_cbor_reader *r)
-{
-    struct gm_broker_job *job;
-    struct gm_broker_trusted *trusted;
-    uint32_t step;
-    struct gm_key_public worker;
-    GM_TRY(key_size_check(key, GM_ID_BYTES + GM_KEY_SIZE, r->err));
-    GM_TRY(owner_find(broker, key, &job, r->err));
-    GM_TRY(u32_read(r, 0, "step", &step));
-    memcpy(worker.bytes, key->bytes + GM_ID_BYTES, GM_KEY_SIZE);
-    GM_TRY(gm_broker_trusted_add(job, &worker, step, &trusted));
     return GM_OK;
 }
 
@@ -563,7 +555,7 @@ enum gm_status gm_broker_load(struct gm_broker *broker, const struct gm_entry *e
         [GM_ENTRY_JOB] = job_load,
         [GM_ENTRY_STATE] = kept_load,
         [GM_ENTRY_TASK] = task_load,
-        [GM_ENTRY_TRUSTED] = trusted_load,
+        [GM_ENTRY_TRUSTED] = gm_broker_trusted_load,
         [GM_ENTRY_LEASE] = lease_load,
         [GM_ENTRY_KEY] = worker_load,
         [GM_ENTRY_STAGE] = staged_load,
@@ -575,6 +567,7 @@ enum gm_status gm_broker_load(struct gm_broker *broker, const struct gm_entry *e
         [GM_ENTRY_CURVE] = curve_load,
         [GM_ENTRY_DEBT] = gm_broker_debt_load,
         [GM_ENTRY_DESK] = gm_broker_partition_load,
+        [GM_ENTRY_PROVENANCE] = gm_broker_provenance_load,
         [GM_ENTRY_RESTORED] = gm_broker_restored_load,
         [GM_ENTRY_BAN_DUE] = gm_broker_ban_due_load,
     };

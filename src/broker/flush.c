@@ -3,6 +3,7 @@
 #include "broker/schedule/loss_curve.h"
 #include "broker/state/codec.h"
 #include "broker/state/invariant.h"
+#include "broker/state/provenance.h"
 #include "broker/state/query.h"
 #include "broker/state/table.h"
 
@@ -28,7 +29,6 @@ static enum gm_status part_put(struct flush *f, const struct gm_broker_mark *mar
     const struct gm_broker_job *job = mark->job;
     const struct gm_broker_kept *kept = mark->object;
     const struct gm_broker_task *task = mark->object;
-    const struct gm_broker_trusted *trusted = mark->object;
     const struct gm_broker_past *past = mark->object;
     switch (mark->kind) {
     case GM_ENTRY_STATE:
@@ -40,10 +40,10 @@ static enum gm_status part_put(struct flush *f, const struct gm_broker_mark *mar
         gm_broker_task_encode(task, &f->value);
         return put(f, gm_broker_task_key(&job->id, task->id),
                    gm_broker_task_broken(f->broker, job, task));
-    case GM_ENTRY_TRUSTED:
-        gm_broker_trusted_encode(trusted, &f->value);
-        return put(f, gm_broker_trusted_key(&job->id, &trusted->key),
-                   gm_broker_trusted_broken(f->broker, job, trusted));
+    case GM_ENTRY_PROVENANCE:
+        gm_broker_provenance_encode(mark->object, &f->value);
+        return put(f, gm_broker_provenance_key(job, mark->object),
+                   gm_broker_provenance_broken(f->broker, mark->object));
     default:
         assert(mark->kind == GM_ENTRY_PAST);
         gm_broker_past_encode(past, &f->value);
@@ -176,7 +176,7 @@ static enum gm_status all_put(struct flush *f)
         const struct gm_broker_job *job = broker->jobs[i];
         TABLE_PUT(f, job->kept, job->kept_count);
         TABLE_PUT(f, job->tasks, job->task_count);
-        TABLE_PUT(f, job->trusted, job->trusted_count);
+        TABLE_PUT(f, job->provenance, job->provenance_count);
         TABLE_PUT(f, job->past, job->past_count);
     }
     TABLE_PUT(f, broker->leases, broker->lease_count);

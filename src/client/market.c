@@ -144,6 +144,9 @@ enum gm_status gm_job_view_get(struct gm_market *market, const uint8_t id[static
         .kept_unix_ms = info->kept_unix_ms,
         .given_nano = info->given_nano,
         .left_nano = info->left_nano,
+        .doubtful_steps = info->doubtful_steps,
+        .clean_step = info->clean_step,
+        .rechecking = info->rechecking != 0,
     };
     memcpy(out->job, info->job, GM_ID_BYTES);
     text_copy(out->name, sizeof out->name, info->name);

@@ -104,6 +104,8 @@ struct gm_job_view {
     char profile[32];
     uint64_t kept_unix_ms; /* until then an ended job is there; 0: not known, or for good */
     uint64_t given_nano, left_nano; /* of its budget */
+    uint64_t doubtful_steps, clean_step;
+    bool rechecking;
 };
 enum gm_status gm_job_view_get(struct gm_market *market, const uint8_t id[static GM_ID_BYTES],
                                struct gm_job_view *out, struct gm_error *err) GM_MUST_USE;

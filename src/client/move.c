@@ -6,6 +6,7 @@
 #include "base/file.h"
 #include "base/mem.h"
 #include "client/market.h"
+#include "client/recheck.h"
 #include "job/move.h"
 #include "train/compose.h"
 
@@ -103,6 +104,11 @@ static enum gm_status newest_take(struct taking *taking, const uint8_t id[static
     struct gm_recipe recipe;
     struct gm_job_view job;
     *out = (struct gm_state_view){.step = 0};
+    GM_TRY(gm_job_view_get(taking->market, id, &job, taking->err));
+    /* Another broker would know nothing of the doubt, and call the weights clean. */
+    if (job.doubtful_steps > 0)
+        return job.clean_step < job.step ? state_take(taking, id, job.clean_step, out)
+                                         : gm_job_view_clean(&job, taking->err);
     enum gm_status status = state_take(taking, id, UINT64_MAX, out);
     if (!is_gone(status) || gm_hash_equal(&out->recipe, &none))
         return status;

@@ -107,25 +107,29 @@ static const struct gm_field submit_fields[] = {
     END};
 static const struct gm_field submitted_fields[] = {ID(submitted, job), END};
 static const struct gm_field job_ask_fields[] = {ID(job_ask, job), END};
-static const struct gm_field job_info_fields[] = {ID(job_info, job),
-                                                  TEXT(job_info, name),
-                                                  U64(job_info, state),
-                                                  U64(job_info, step),
-                                                  U64(job_info, step_count),
-                                                  U64(job_info, loss_first),
-                                                  U64(job_info, loss_last),
-                                                  U64(job_info, loss_validation),
-                                                  U64(job_info, tokens_per_s),
-                                                  U64(job_info, workers),
-                                                  U64(job_info, reissued),
-                                                  U64(job_info, rejected),
-                                                  U64(job_info, rewinds),
-                                                  TEXT(job_info, text),
-                                                  TEXT(job_info, profile),
-                                                  NEWER(job_info, kept_unix_ms, GM_FEATURE_STATUS),
-                                                  NEWER(job_info, given_nano, GM_FEATURE_CREDITS),
-                                                  NEWER(job_info, left_nano, GM_FEATURE_CREDITS),
-                                                  END};
+static const struct gm_field job_info_fields[] = {
+    ID(job_info, job),
+    TEXT(job_info, name),
+    U64(job_info, state),
+    U64(job_info, step),
+    U64(job_info, step_count),
+    U64(job_info, loss_first),
+    U64(job_info, loss_last),
+    U64(job_info, loss_validation),
+    U64(job_info, tokens_per_s),
+    U64(job_info, workers),
+    U64(job_info, reissued),
+    U64(job_info, rejected),
+    U64(job_info, rewinds),
+    TEXT(job_info, text),
+    TEXT(job_info, profile),
+    NEWER(job_info, kept_unix_ms, GM_FEATURE_STATUS),
+    NEWER(job_info, given_nano, GM_FEATURE_CREDITS),
+    NEWER(job_info, left_nano, GM_FEATURE_CREDITS),
+    NEWER(job_info, doubtful_steps, GM_FEATURE_RECHECK),
+    NEWER(job_info, rechecking, GM_FEATURE_RECHECK),
+    NEWER(job_info, clean_step, GM_FEATURE_RECHECK),
+    END};
 static const struct gm_field job_list_fields[] = {END};
 static const struct gm_field job_listed_fields[] = {
     LIST(job_listed, jobs, GM_ID_BYTES, CONTENT_MAX), END};
@@ -168,9 +172,14 @@ static const struct gm_field credit_fields[] = {
     ID(credit, request), FIELD(EXACT, credit, key, GM_KEY_BYTES, 1, 0),
     U64(credit, nano),   UP_TO(credit, out, 1),
     TEXT(credit, note),  END};
-static const struct gm_field budget_fields[] = {ID(budget, request),   ID(budget, job),
-                                                U64(budget, nano),     U64(budget, price_max),
-                                                U64(budget, redo_ppm), END};
+static const struct gm_field budget_fields[] = {
+    ID(budget, request),
+    ID(budget, job),
+    U64(budget, nano),
+    U64(budget, price_max),
+    U64(budget, redo_ppm),
+    FIELD(U64, budget, recheck, GM_RECHECK_KEEP, 1, GM_FEATURE_RECHECK),
+    END};
 static const struct gm_field account_ask_fields[] = {
     FIELD(EXACT, account_ask, key, GM_KEY_BYTES, 1, 0), U64(account_ask, first), END};
 static const struct gm_field account_fields[] = {U64(account, free_nano),

@@ -69,7 +69,8 @@ enum gm_feature {
     GM_FEATURE_PAID_ONLY = 1 << 21,   /* LEASE marks unpaid tasks, LEASE_ASK declines them */
     GM_FEATURE_OUTPUTS = 1 << 22,     /* challenges may also draw tiles of the outputs */
     GM_FEATURE_CLAIM = 1 << 24,       /* REQUEST_ASK may claim an id for a partition */
-    GM_FEATURES_ALL = (1 << 25) - 1,
+    GM_FEATURE_RECHECK = 1 << 25,     /* JOB_INFO marks doubtful weights, BUDGET rechecks them */
+    GM_FEATURES_ALL = (1 << 26) - 1,
 };
 
 enum gm_release_reason {
@@ -236,6 +237,9 @@ struct gm_msg_job_info {
     /* An ended job is there at least until then; 0: it runs, or stays for good. */
     uint64_t kept_unix_ms;
     uint64_t given_nano, left_nano; /* of its budget; both 0: it costs nothing */
+    uint64_t doubtful_steps;        /* not 0: its weights may depend on a wrong result */
+    uint64_t rechecking;            /* 1: it is recomputing them, also if it has ended */
+    uint64_t clean_step;            /* of the newest checkpoint before them; `step`: none is kept */
 };
 struct gm_msg_job_list {
     char unused;
@@ -307,7 +311,11 @@ struct gm_msg_budget {
        budget can pay to the job's end. */
     uint64_t price_max;
     uint64_t redo_ppm; /* share of the budget for work done again after proven lies; the same */
+    /* Not 0: the owner's choice about doubtful steps, also of a job that has ended. The limits are
+       not read then, and `nano` may be 0 for as much as the recheck can need. */
+    uint64_t recheck;
 };
+enum { GM_RECHECK_PAY = 1, GM_RECHECK_KEEP = 2 };
 #define GM_AS_IT_IS UINT64_MAX
 /* An older broker takes it for a price that is never reached. */
 #define GM_PRICE_LASTS (UINT64_MAX - 1)

@@ -118,7 +118,7 @@ static void lie(int who)
     cr_assert(story_standing(story, who).banned);
 }
 
-/* Two steps were built on a liar's results when one is found wrong. */
+/* Two steps were built on a liar's results when one is found wrong, and are rechecked. */
 static void lie_after(uint64_t bond_nano, uint64_t *harm, uint64_t *left)
 {
     payday_open(&payday, &shared, 2);
@@ -129,6 +129,9 @@ static void lie_after(uint64_t bond_nano, uint64_t *harm, uint64_t *left)
     step_do(GM_DESK_WORKER, GM_DESK_OTHER);
     lie(GM_DESK_WORKER);
     const struct gm_broker *broker = payday.story.desk.broker;
+    step_do(GM_DESK_OTHER, GM_DESK_OTHER);
+    step_do(GM_DESK_OTHER, GM_DESK_OTHER);
+    cr_assert_eq(broker->jobs[0]->doubtful_steps, 0);
     cr_assert_eq(broker->debt_count, 1);
     *harm = broker->debts[0]->nano;
     *left = broker->jobs[0]->budget.returned_nano;

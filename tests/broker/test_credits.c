@@ -221,6 +221,7 @@ Test(credits, a_budget_is_never_overdrawn)
     cr_assert_le(most,
                  gm_broker_balance(desk->broker, gm_account_make(GM_ACCOUNT_JOB, job->id.bytes)));
     cr_assert_eq(gm_desk_ask(desk, GM_DESK_REQUESTER, &cancel)->type, GM_MESSAGE_OK);
+    gm_desk_tick(desk, desk->config.lease_ms_min); /* the leases expire */
     cr_assert_eq(account(desk, GM_DESK_REQUESTER).free_nano + account(desk, OPERATOR).free_nano,
                  UINT64_C(1) << 50);
     story_fini(&story);

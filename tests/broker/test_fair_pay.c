@@ -77,20 +77,32 @@ static void house_attests(struct story *story)
     story_attest(story, GM_DESK_HOUSE);
 }
 
-Test(fair_pay, a_cancel_pays_audited_results_once_and_no_others)
+Test(fair_pay, a_cancel_pays_once_for_all_that_is_delivered_in_time)
 {
     struct story story;
+    struct gm_desk *desk = &story.desk;
+    uint8_t checked[GM_ID_BYTES];
     market_open(&story, PRICE, GM_PROFILE_EXACT, NEW_KEYS);
-    story_begin(&story, GM_DESK_OTHER, ++next_request);
-    story_begin(&story, GM_DESK_OTHER, ++next_request);
-    story_attest(&story, GM_DESK_OTHER);
-    for (int i = 0; i < 3; i++)
+    story_begin(&story, GM_DESK_OTHER, ++next_request); /* and never ends it */
+    for (int i = 0; i < 2; i++)
         cr_assert_eq(story_deliver(&story, GM_DESK_WORKER, ++next_request), GM_VERDICT_PENDING);
-    story.desk.checks_held = true;
-    cr_assert_eq(story_deliver(&story, GM_DESK_OTHER, ++next_request), GM_VERDICT_PENDING);
-    const uint64_t pay = 2 * story_flops(&story) * 3;
+    desk->checks_held = true;
+    cr_assert_eq(story_deliver(&story, GM_DESK_WORKER, ++next_request), GM_VERDICT_PENDING);
+    memcpy(checked, story.work.lease, GM_ID_BYTES);
+    story_begin(&story, GM_DESK_WORKER, ++next_request);
+    cancel(&story);
+    cr_assert_eq(gm_desk_job(desk, story.job).state, GM_JOB_CANCELLED);
+    cr_assert_gt(account(&story, GM_DESK_REQUESTER).free_nano, ALL_NANO / 100 * 99);
+    cr_assert_eq(gm_desk_lease(desk, GM_DESK_OTHER, ++next_request)->type, GM_MESSAGE_LEASE_NONE);
+    gm_desk_restart(desk);
+    desk->checks_held = false;
+    gm_desk_checked(desk, checked, GM_BROKER_OUTCOME_RIGHT);
+    story_attest(&story, GM_DESK_WORKER);
+    (void)gm_desk_upload(desk, GM_DESK_WORKER, &story.work);
+    gm_desk_tick(desk, desk->config.lease_ms_min);
+    const uint64_t pay = 2 * story_flops(&story) * 4;
     for (int again = 0; again < 2; again++) {
-        gm_desk_restart(&story.desk);
+        gm_desk_restart(desk);
         cancel(&story);
         cr_assert_eq(account(&story, GM_DESK_WORKER).held_nano, pay);
         cr_assert_eq(account(&story, GM_DESK_OTHER).earned_nano, 0);

@@ -52,8 +52,8 @@ static enum gm_status all_step(struct scene *scene)
     scene->job->dirty = true;
     for (size_t i = 0; i < scene->job->task_count; i++)
         gm_broker_mark_set(&scene->job->tasks[i]->mark);
-    for (size_t i = 0; i < scene->job->trusted_count; i++)
-        gm_broker_mark_set(&scene->job->trusted[i]->mark);
+    for (size_t i = 0; i < scene->job->provenance_count; i++)
+        gm_broker_mark_set(&scene->job->provenance[i]->mark);
     for (size_t i = 0; i < scene->broker->lease_count; i++)
         gm_broker_mark_set(&scene->broker->leases[i]->mark);
     for (size_t i = 0; i < scene->broker->worker_count; i++)
@@ -156,7 +156,6 @@ static void key_paid(struct scene *scene)
 {
     key_banned(scene);
     gm_broker_escrow_hold(&scene->worker->escrow, 1, 0);
-    scene->job->trusted[0]->key = scene->story.desk.keys[GM_DESK_HOUSE].public_key;
     scene->accepted->replay = scene->uploaded->replay = GM_BROKER_CONFIRMED;
 }
 
@@ -165,7 +164,7 @@ static const struct breach {
     const char *says;
 } breaches[] = {
     {job_over, "a job that is over has tasks (job "},
-    {job_ahead, "the running state is not the newest that is kept (job "},
+    {job_ahead, "the running state is not kept (job "},
     {task_ahead, "a task of the future (job "},
     {lease_lost, "a task waits for a lease that is over (task "},
     {task_forgets, "an open lease that its task does not know (lease "},

@@ -211,12 +211,14 @@ Test(owed, who_had_something_to_hide_loses_pay_and_from_the_second_time_on_trust
             cr_assert_eq(deliver(&story, GM_DESK_OTHER),
                          time == 0 ? GM_VERDICT_PENDING : GM_VERDICT_ACCEPTED);
             house_does(&story, false, false);
-            standing_expect(&story, 1, time == 0 ? 2 : 0, time == 0 ? 0 : 2);
+            standing_expect(&story, time == 0 ? 1 : 2, time == 0 ? 2 : 0, time == 0 ? 0 : 2);
             cr_assert(owes(&story), "a device alone accuses nobody");
             gm_desk_restart(&story.desk);
             house_does(&story, true, false);
             cr_assert(!owes(&story));
             standing_expect(&story, time == 0, 0, 2);
+            if (time == 0) /* its unverified result is replayed now */
+                house_does(&story, false, false);
             gm_desk_tick(&story.desk, 31000); /* a slot that failed rests from the job */
             gm_desk_restart(&story.desk);     /* and what was thought of its line is forgotten */
         }

@@ -219,7 +219,8 @@ static void job_check(struct gm_sim *sim, const struct gm_broker_job *job)
     }
     CHECK(sim,
           job->state != GM_JOB_RUNNING ||
-              job->kept_count <= 2 + sim->config.keep_checkpoints + job->task_count,
+              job->kept_count <= 2 + sim->config.keep_checkpoints + job->task_count +
+                                     sim->config.recheck_checkpoints + job->doubtful_steps,
           "more states are kept than are needed");
 }
 
@@ -284,8 +285,8 @@ static void step_note(struct gm_sim *sim, size_t index)
     struct gm_sim_step *last = &sim->steps[index];
     const bool behind = gm_broker_job_behind(job) != NULL;
     sim->early_count += behind && job->step > last->step;
-    sim->back_count += job->step < last->step && job->rewinds == last->rewinds;
-    *last = (struct gm_sim_step){job->step, job->rewinds};
+    sim->back_count += job->step < last->step && job->doubtful_steps == 0;
+    *last = (struct gm_sim_step){job->step};
 }
 
 void gm_sim_check(struct gm_sim *sim)

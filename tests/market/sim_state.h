@@ -80,7 +80,6 @@ struct gm_sim_waiter {
 /* Where a job was after the last event. */
 struct gm_sim_step {
     uint32_t step;
-    uint64_t rewinds;
 };
 
 /* What a site said for a sum of results that nobody sees. */

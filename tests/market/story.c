@@ -1,4 +1,5 @@
 /* What most stories of the market begin and end with. */
+#include "broker/state/doubt.h"
 #include "gm_test.h"
 
 #include <stdlib.h>
@@ -41,8 +42,11 @@ void gm_sim_expect_alone(const struct gm_sim *sim, size_t index, const struct gm
     struct gm_hash *alone = calloc(lab->recipe.state_count, sizeof *alone);
     cr_assert_eq(job->state, state, "seed %llu: %s", (unsigned long long)seed, job->text);
     cr_assert_eq(job->step, step, "seed %llu", (unsigned long long)seed);
-    /* And the newest checkpoint of which the buyer may redo results. */
-    cr_assert(job->kept_count == 1 + (job->past_count > 0), "seed %llu", (unsigned long long)seed);
+    /* And the newest checkpoint of which the buyer may redo results, and those for rechecks. */
+    const size_t more =
+        gm_broker_job_recheckable(job) ? gm_sim_broker(sim)->config.recheck_checkpoints : 0;
+    cr_assert(job->kept_count <= 1 + (job->past_count > 0) + more, "seed %llu",
+              (unsigned long long)seed);
     const struct gm_broker_kept *last = job->kept[job->kept_count - 1];
     cr_assert_eq(last->step, step);
     gm_lab_alone(lab, step, alone);

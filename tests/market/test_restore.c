@@ -337,8 +337,18 @@ Test(market_restore, every_backup_restores_and_the_buyer_pays_once)
     labs_fini(labs);
 }
 
+static bool is_unverified_in(const struct gm_broker_job *job, const struct gm_key_public *key)
+{
+    for (size_t i = 0; job->provenance_count > 0 && i < job->provenance[0]->author_count; i++) {
+        const struct gm_broker_author *author = &job->provenance[0]->authors[i];
+        if (author->unverified != 0 && gm_key_public_equal(&author->key, key))
+            return true;
+    }
+    return false;
+}
+
 /* The job has built on the liar's results at the backup, and the ban comes later. */
-Test(market_restore, a_ban_after_the_backup_still_rolls_the_job_back)
+Test(market_restore, a_ban_after_the_backup_still_has_the_job_rechecked)
 {
     struct gm_lab labs[JOBS];
     uint64_t tried = 0;
@@ -350,16 +360,13 @@ Test(market_restore, a_ban_after_the_backup_still_rolls_the_job_back)
         struct backup backup = {.store = NULL};
         while (!gm_sim_banned(sim, liar->process) && !gm_sim_run(sim, sim->now_ms + 300)) {
             const struct gm_broker_job *job = gm_sim_job(sim, 0);
-            const struct gm_broker_trusted *trusted =
-                gm_broker_trusted_find(job, &liar->key.public_key);
-            if (backup.store == NULL && trusted != NULL && trusted->step < job->step)
+            if (backup.store == NULL && is_unverified_in(job, &liar->key.public_key))
                 backup = backup_of(sim->store, &sim->blobs);
         }
         if (backup.store != NULL && gm_sim_banned(sim, liar->process)) {
             restore(sim, &backup);
-            const uint64_t rewinds = gm_sim_job(sim, 0)->rewinds;
             first_step(sim);
-            cr_assert_eq(gm_sim_job(sim, 0)->rewinds, rewinds + 1);
+            cr_assert_gt(gm_sim_job(sim, 0)->doubtful_steps, 0);
             run_to_end(sim);
             gm_sim_expect_alone(sim, 0, &labs[0], GM_JOB_DONE, labs[0].options.step_count, seed);
             tried++;

@@ -151,28 +151,6 @@ void gm_broker_bond_wanted(const struct gm_broker *broker, struct gm_broker_work
 
 /* ---- a lie ---- */
 
-/* Of each job that runs, what lies have cost it so far. */
-struct gm_broker_loss {
-    uint64_t nano;
-};
-
-static uint64_t lost_by(const struct gm_broker_job *job)
-{
-    const struct gm_broker_budget *budget = &job->budget;
-    return budget->redone_nano > budget->returned_nano ? budget->redone_nano - budget->returned_nano
-                                                       : 0;
-}
-
-enum gm_status gm_broker_loss_begin(struct gm_broker *broker, struct gm_broker_loss **out)
-{
-    *out = gm_broker_out_room(broker->out, (broker->job_count + 1) * sizeof **out);
-    if (*out == NULL)
-        return GM_NO_MEMORY;
-    for (size_t i = 0; i < broker->job_count; i++)
-        (*out)[i].nano = lost_by(broker->jobs[i]);
-    return GM_OK;
-}
-
 static int compare_debt(const void *key, const void *element)
 {
     const struct gm_broker_debt *a = key, *b = element;
@@ -217,25 +195,27 @@ enum gm_status gm_broker_debt_load(struct gm_broker *broker, const struct gm_ent
     return gm_cbor_read_exact(r, "owner", debt->owner.bytes, GM_KEY_SIZE);
 }
 
-enum gm_status gm_broker_loss_end(struct gm_broker *broker, struct gm_broker_worker *worker,
-                                  const struct gm_broker_loss *before)
+void gm_broker_bond_freeze(const struct gm_broker *broker, struct gm_broker_worker *worker)
 {
     if (gm_broker_balance(broker, bond_of(worker)) == 0)
-        return GM_OK;
+        return;
     worker->bond.notice_day = today(broker); /* from here on, of its lie */
     worker->bond.notice_nano = 0;
-    for (size_t i = 0; i < broker->job_count; i++) {
-        const struct gm_broker_job *job = broker->jobs[i];
-        struct gm_broker_debt *debt;
-        if (lost_by(job) <= before[i].nano)
-            continue;
-        const enum gm_status status = gm_broker_debt_add(broker, &worker->key, &job->id, &debt);
-        if (status != GM_OK && status != GM_EXISTS) /* of an earlier proof */
-            return status;
-        debt->owner = job->owner;
-        debt->nano += lost_by(job) - before[i].nano;
-        gm_broker_mark_set(&debt->mark);
-    }
+}
+
+enum gm_status gm_broker_bond_owe(struct gm_broker *broker, const struct gm_broker_job *job,
+                                  uint64_t nano)
+{
+    struct gm_broker_debt *debt;
+    const struct gm_broker_worker *liar = gm_broker_worker_find(broker, &job->recheck.liar);
+    if (nano == 0 || liar == NULL || !liar->banned || gm_broker_balance(broker, bond_of(liar)) == 0)
+        return GM_OK;
+    const enum gm_status status = gm_broker_debt_add(broker, &liar->key, &job->id, &debt);
+    if (status != GM_OK && status != GM_EXISTS)
+        return status;
+    debt->owner = job->owner;
+    debt->nano += nano;
+    gm_broker_mark_set(&debt->mark);
     return GM_OK;
 }
 

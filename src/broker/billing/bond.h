@@ -31,13 +31,11 @@ struct gm_broker_fee gm_broker_fee_take(struct gm_broker *broker, struct gm_brok
 void gm_broker_bond_wanted(const struct gm_broker *broker, struct gm_broker_worker *worker,
                            uint64_t nano, uint64_t price);
 
-/* A key is being banned: begin before anything is undone, and end after. What jobs lost to it
-   beside what its held pay gave back, its bond owes them. */
-struct gm_broker_loss;
-enum gm_status gm_broker_loss_begin(struct gm_broker *broker,
-                                    struct gm_broker_loss **out) GM_MUST_USE;
-enum gm_status gm_broker_loss_end(struct gm_broker *broker, struct gm_broker_worker *worker,
-                                  const struct gm_broker_loss *before) GM_MUST_USE;
+/* The key is being banned: its stake stays for a week, to pay for rechecks. */
+void gm_broker_bond_freeze(const struct gm_broker *broker, struct gm_broker_worker *worker);
+/* A recheck has cost the job so much more than the liar's escrow gave back. */
+enum gm_status gm_broker_bond_owe(struct gm_broker *broker, const struct gm_broker_job *job,
+                                  uint64_t nano) GM_MUST_USE;
 
 /* An empty debt of a key to a job; GM_EXISTS gives the one that there is. */
 enum gm_status gm_broker_debt_add(struct gm_broker *broker, const struct gm_key_public *key,

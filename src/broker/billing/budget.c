@@ -5,10 +5,12 @@
 #include <string.h>
 
 #include "base/text.h"
+#include "broker/billing/bond.h"
 #include "broker/billing/ledger.h"
 #include "broker/billing/pay.h"
 #include "broker/billing/terms.h"
 #include "broker/schedule/job_end.h"
+#include "broker/state/doubt.h"
 #include "broker/state/query.h"
 #include "broker/state/table.h"
 #include "job/cost.h"
@@ -53,7 +55,9 @@ static uint64_t lasting_price(const struct gm_broker *broker, const struct gm_br
     const struct gm_broker_kept *begun = gm_broker_kept_find(job, job->step);
     const uint64_t spent = begun != NULL ? job->budget.spent_nano - begun->spent_nano : 0;
     const double steps = job->recipe.step_count;
-    const double units = job->whole_flops / (double)GM_COST_UNIT * (steps - job->step) / steps;
+    const double to_do = steps - gm_broker_job_head(job) +
+                         (gm_broker_job_rechecking(job) ? gm_broker_recheck_steps(job) : 0);
+    const double units = job->whole_flops / (double)GM_COST_UNIT * to_do / steps;
     const double price = 1.25 * (double)(left(broker, job) + spent) / units;
     return price < 1 ? 1 : price < 1e18 ? (uint64_t)price : (uint64_t)1e18;
 }
@@ -71,12 +75,102 @@ static bool is_too_dear(const struct gm_broker *broker, const struct gm_broker_j
     return most != 0 && gm_broker_price(broker) > most;
 }
 
-static bool is_redone_too_much(const struct gm_broker_budget *budget)
+/* ---- work that is done twice ---- */
+
+static uint64_t excess(uint64_t a, uint64_t b)
 {
-    const uint64_t share = budget->given_nano / GM_PPM * budget->redo_ppm;
-    return budget->redone_nano > budget->returned_nano &&
-           budget->redone_nano - budget->returned_nano > share;
+    return a > b ? a - b : 0;
 }
+
+static uint64_t steps_cost(const struct gm_broker *broker, const struct gm_broker_job *job,
+                           uint32_t steps)
+{
+    const double flops = job->whole_flops * steps / job->recipe.step_count;
+    const double nano = flops / (double)GM_COST_UNIT * (double)gm_broker_price(broker);
+    return nano < (double)GM_COST_NANO_MAX ? (uint64_t)nano : GM_COST_NANO_MAX;
+}
+
+/* The last task is leased only if the budget also covers the checks that may follow it. */
+struct gm_broker_recheck_cost gm_broker_recheck_cost(const struct gm_broker *broker,
+                                                     const struct gm_broker_job *job)
+{
+    if (!job->budget.priced || !job->loaded || gm_broker_price(broker) == 0)
+        return (struct gm_broker_recheck_cost){0, 0};
+    const uint64_t last = gm_broker_need_nano(broker, job, GM_TASK_GRADIENT);
+    const uint32_t all = gm_broker_job_head(job) - gm_broker_recheck_first(job);
+    return (struct gm_broker_recheck_cost){
+        .least_nano = steps_cost(broker, job, gm_broker_recheck_steps(job)) + last,
+        .most_nano = 2 * steps_cost(broker, job, all) + last,
+    };
+}
+
+/* What the job may spend on work that it has paid for before. */
+static uint64_t redo_limit(const struct gm_broker_job *job)
+{
+    const struct gm_broker_budget *budget = &job->budget;
+    return budget->returned_nano + job->recheck.approved_nano +
+           budget->given_nano / GM_PPM * budget->redo_ppm;
+}
+
+uint64_t gm_broker_redo_left_nano(const struct gm_broker_job *job)
+{
+    return excess(redo_limit(job), job->budget.redone_nano);
+}
+
+/* A finished job holds only what was meant for its recheck. */
+static bool is_approved(const struct gm_broker_job *job)
+{
+    return job->recheck.choice == GM_RECHECK_PAY ||
+           (job->recheck.outcome != 0 && !job->recheck.closing);
+}
+
+static bool redo_limits(const struct gm_broker_job *job)
+{
+    return gm_broker_job_repeats(job) && !is_approved(job);
+}
+
+/* The buyer is asked before anything is spent on a recheck that --redo does not cover. What the
+   running step has cost so far is part of the estimate still. */
+static bool recheck_is_too_dear(const struct gm_broker *broker, const struct gm_broker_job *job)
+{
+    if (!redo_limits(job) || !job->loaded)
+        return false;
+    const uint64_t begun =
+        excess(job->budget.spent_nano, gm_broker_kept_find(job, job->step)->spent_nano);
+    return excess(steps_cost(broker, job, gm_broker_recheck_steps(job)), begun) >
+           gm_broker_redo_left_nano(job);
+}
+
+/* Earlier releases rolled jobs back, and counted the cost at once. */
+static bool is_redone_too_much(const struct gm_broker_job *job)
+{
+    return !is_approved(job) && job->budget.redone_nano > redo_limit(job);
+}
+
+/* What is left of the budget, as far as the running step may use it. */
+static uint64_t usable(const struct gm_broker *broker, const struct gm_broker_job *job)
+{
+    const uint64_t there = left(broker, job);
+    return redo_limits(job) && gm_broker_redo_left_nano(job) < there ? gm_broker_redo_left_nano(job)
+                                                                     : there;
+}
+
+enum gm_status gm_broker_budget_spend(struct gm_broker *broker, struct gm_broker_job *job,
+                                      uint64_t nano)
+{
+    struct gm_broker_budget *budget = &job->budget;
+    const uint64_t lost = excess(budget->redone_nano, budget->returned_nano);
+    budget->spent_nano += nano;
+    job->dirty = true;
+    if (!gm_broker_job_repeats(job))
+        return GM_OK;
+    budget->redone_nano += nano;
+    job->recheck.approved_nano += is_approved(job) ? nano : 0;
+    return gm_broker_bond_owe(broker, job,
+                              excess(budget->redone_nano, budget->returned_nano) - lost);
+}
+
+/* ---- what is spare ---- */
 
 static uint64_t set_aside(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
@@ -90,11 +184,9 @@ uint64_t gm_broker_spare_nano(const struct gm_broker *broker, const struct gm_br
 {
     if (!job->budget.priced || gm_broker_price(broker) == 0)
         return UINT64_MAX;
-    if (is_too_dear(broker, job) || is_redone_too_much(&job->budget))
+    if (is_too_dear(broker, job) || is_redone_too_much(job) || recheck_is_too_dear(broker, job))
         return 0;
-    const uint64_t there = left(broker, job);
-    const uint64_t taken = set_aside(broker, job);
-    return there > taken ? there - taken : 0;
+    return excess(usable(broker, job), set_aside(broker, job));
 }
 
 uint64_t gm_broker_need_nano(const struct gm_broker *broker, const struct gm_broker_job *job,
@@ -123,7 +215,8 @@ bool gm_broker_budget_stops(const struct gm_broker *broker, const struct gm_brok
 {
     const struct gm_broker_budget *budget = &job->budget;
     char amount[GM_TEXT_CREDITS_CHARS], other[GM_TEXT_CREDITS_CHARS];
-    if (!budget->priced || gm_broker_price(broker) == 0 || job->state != GM_JOB_RUNNING)
+    if (!budget->priced || gm_broker_price(broker) == 0 || job->state != GM_JOB_RUNNING ||
+        job->recheck.closing)
         return false;
     if (is_too_dear(broker, job)) {
         (void)snprintf(
@@ -133,7 +226,7 @@ bool gm_broker_budget_stops(const struct gm_broker *broker, const struct gm_brok
             gm_text_from_credits(other, price_most(broker, job)));
         return true;
     }
-    if (is_redone_too_much(budget)) {
+    if (is_redone_too_much(job)) {
         (void)snprintf(out, GM_WIRE_TEXT_MAX,
                        "waits for its owner: work worth %s credits had to be redone after proven "
                        "fraud, more than --redo allows",
@@ -142,7 +235,17 @@ bool gm_broker_budget_stops(const struct gm_broker *broker, const struct gm_brok
     }
     /* What is under way may cost less than was set aside for it. */
     const uint64_t need = need_ready(broker, job);
-    if (need == UINT64_MAX || need <= left(broker, job) || set_aside(broker, job) > 0)
+    const bool lacks =
+        need != UINT64_MAX && need > usable(broker, job) && set_aside(broker, job) == 0;
+    if (recheck_is_too_dear(broker, job) || (lacks && need <= left(broker, job))) {
+        (void)snprintf(
+            out, GM_WIRE_TEXT_MAX,
+            "waits for its owner: the recheck needs more than the %s credits that --redo "
+            "leaves; gradmill recheck pays, and with --keep goes on without it",
+            gm_text_from_credits(amount, gm_broker_redo_left_nano(job)));
+        return true;
+    }
+    if (!lacks)
         return false;
     (void)snprintf(out, GM_WIRE_TEXT_MAX,
                    "waits for credits: %s are left of %s, and the next task may cost %s",
@@ -186,26 +289,15 @@ enum gm_status gm_broker_house_charge(struct gm_broker *broker, struct gm_broker
         return GM_OK;
     const struct gm_program *program = gm_graph_program(&job->recipe, &job->programs, lease->task);
     uint64_t nano = gm_cost_nano(gm_cost_house_flops(program), lease->price, &budget->rest);
-    const uint64_t there = left(broker, job);
-    const uint64_t kept = promised(broker, job);
-    const uint64_t spare = there > kept ? there - kept : 0;
+    const uint64_t spare = excess(usable(broker, job), promised(broker, job));
     nano = nano < spare ? nano : spare;
-    budget->spent_nano += nano;
+    GM_TRY(gm_broker_budget_spend(broker, job, nano));
     if (lease->role == GM_BROKER_REPLAY) {
         const struct gm_broker_task *task = gm_broker_task_find(job, lease->task);
         budget->newcomers_nano += task != NULL && task->replay == GM_BROKER_FORCED ? nano : 0;
     }
-    job->dirty = true;
     return gm_broker_move(broker, GM_POSTING_HOUSE, gm_account_make(GM_ACCOUNT_JOB, job->id.bytes),
                           gm_account_make(GM_ACCOUNT_HOUSE, NULL), nano, &job->id);
-}
-
-void gm_broker_budget_redo(struct gm_broker_job *job, uint64_t spent_nano)
-{
-    struct gm_broker_budget *budget = &job->budget;
-    if (budget->spent_nano > spent_nano)
-        budget->redone_nano += budget->spent_nano - spent_nano;
-    job->dirty = true;
 }
 
 bool gm_broker_budget_covers(const struct gm_broker *broker, const struct gm_broker_job *job)
@@ -224,14 +316,27 @@ enum gm_status gm_broker_budget_post(struct gm_broker *broker, enum gm_posting_k
     return move.nano == 0 ? GM_OK : gm_broker_post(broker, &posting);
 }
 
+static const char *refund_note(const struct gm_broker_job *job)
+{
+    return gm_broker_job_shown_state(job) == GM_JOB_CANCELLED ? GM_BROKER_NOTE_CANCELLED
+                                                              : "the job has ended";
+}
+
+enum gm_status gm_broker_budget_close(struct gm_broker *broker, struct gm_broker_job *job)
+{
+    const uint64_t kept = set_aside(broker, job) + promised(broker, job);
+    const struct gm_posting_move move = {gm_account_make(GM_ACCOUNT_JOB, job->id.bytes),
+                                         gm_broker_account_free(broker, &job->owner),
+                                         excess(left(broker, job), kept)};
+    return gm_broker_budget_post(broker, GM_POSTING_REFUND, move, &job->id, refund_note(job));
+}
+
 enum gm_status gm_broker_budget_end(struct gm_broker *broker, struct gm_broker_job *job)
 {
     const struct gm_posting_move move = {gm_account_make(GM_ACCOUNT_JOB, job->id.bytes),
                                          gm_broker_account_free(broker, &job->owner),
                                          left(broker, job)};
-    GM_TRY(gm_broker_budget_post(broker, GM_POSTING_REFUND, move, &job->id,
-                                 job->state == GM_JOB_CANCELLED ? GM_BROKER_NOTE_CANCELLED
-                                                                : "the job has ended"));
+    GM_TRY(gm_broker_budget_post(broker, GM_POSTING_REFUND, move, &job->id, refund_note(job)));
     assert(left(broker, job) == 0);
     return GM_OK;
 }
@@ -244,6 +349,7 @@ enum gm_status gm_broker_budgets_tick(struct gm_broker *broker)
         char why[GM_WIRE_TEXT_MAX];
         uint64_t *since = &job->budget.stopped_unix_ms;
         const bool stops = gm_broker_budget_stops(broker, job, why);
+        job->touched |= job->recheck.outcome != 0; /* it ends as soon as it can */
         if (stops != (*since != 0)) {
             gm_broker_job_visit(job);
             *since = stops ? now : 0;

@@ -33,8 +33,21 @@ enum gm_status gm_broker_budget_add(struct gm_broker *broker, struct gm_broker_j
    workers are sure of. */
 enum gm_status gm_broker_house_charge(struct gm_broker *broker, struct gm_broker_job *job,
                                       const struct gm_broker_lease *lease) GM_MUST_USE;
-/* The job goes back to a state before which it had spent so much. */
-void gm_broker_budget_redo(struct gm_broker_job *job, uint64_t spent_nano);
+/* Counts what the job is about to pay; during a recheck, as work that is redone. */
+enum gm_status gm_broker_budget_spend(struct gm_broker *broker, struct gm_broker_job *job,
+                                      uint64_t nano) GM_MUST_USE;
+/* What --redo and liars' forfeits still allow for work that is redone. */
+uint64_t gm_broker_redo_left_nano(const struct gm_broker_job *job);
+/* The budget that a recheck needs at today's price: if what is in doubt proves right, and with room
+   to spare if it proves wrong at once. */
+struct gm_broker_recheck_cost {
+    uint64_t least_nano, most_nano;
+};
+struct gm_broker_recheck_cost gm_broker_recheck_cost(const struct gm_broker *broker,
+                                                     const struct gm_broker_job *job);
+/* The job was cancelled: what the work under way cannot need is its owner's. */
+enum gm_status gm_broker_budget_close(struct gm_broker *broker,
+                                      struct gm_broker_job *job) GM_MUST_USE;
 /* The job is over: what is left is its owner's. */
 enum gm_status gm_broker_budget_end(struct gm_broker *broker,
                                     struct gm_broker_job *job) GM_MUST_USE;

@@ -117,7 +117,7 @@ enum gm_status gm_broker_budget(struct gm_broker *broker, const struct gm_msg_bu
     if (job == NULL || !gm_key_public_equal(&job->owner, &broker->event->peer))
         return gm_broker_no_job(broker);
     const uint64_t there = gm_broker_balance(broker, gm_broker_account_free(broker, &job->owner));
-    if (job->state != GM_JOB_RUNNING)
+    if (job->state != GM_JOB_RUNNING || job->recheck.closing)
         return gm_broker_refuse(broker, GM_STALE, "the job is over");
     if (there < budget->nano)
         return gm_broker_credits_lack(broker, &job->owner, there, budget->nano);

@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "broker/billing/bond.h"
+#include "broker/billing/budget.h"
 #include "broker/billing/history.h"
 #include "broker/billing/ledger.h"
 #include "broker/billing/payout.h"
@@ -180,8 +181,7 @@ enum gm_status gm_broker_earn(struct gm_broker *broker, struct gm_broker_job *jo
     gm_broker_escrow_wait(&worker->purse.escrow, broker->event->now.unix_ms);
     gm_broker_escrow_hold(&worker->purse.escrow, nano, broker->event->now.unix_ms);
     GM_TRY(lot_fill(broker, job, &lease->key, nano));
-    job->budget.spent_nano += nano;
-    job->dirty = true;
+    GM_TRY(gm_broker_budget_spend(broker, job, nano));
     return gm_broker_post(broker, &posting);
 }
 
@@ -192,6 +192,17 @@ uint64_t gm_broker_held_since(const struct gm_broker *broker, const struct gm_ke
     size_t at;
     return lot_first(broker, key, &at) ? broker->lots[at]->day
                                        : broker->event->now.unix_ms / GM_DAY_MS;
+}
+
+uint64_t gm_broker_held_of(const struct gm_broker *broker, const struct gm_key_public *key,
+                           const struct gm_broker_id *job)
+{
+    uint64_t nano = 0;
+    size_t at;
+    (void)lot_first(broker, key, &at);
+    for (; at < broker->lot_count && gm_key_public_equal(&broker->lots[at]->key, key); at++)
+        nano += gm_broker_id_equal(&broker->lots[at]->job, job) ? broker->lots[at]->nano : 0;
+    return nano;
 }
 
 /* Takes so much out of the worker's lots, the oldest first. Which day's work it paid decides on

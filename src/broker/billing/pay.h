@@ -28,6 +28,9 @@ enum gm_status gm_broker_purse_release(struct gm_broker *broker,
 enum gm_status gm_broker_purses_tick(struct gm_broker *broker) GM_MUST_USE;
 /* The day of the oldest work whose pay is held; today, if none is. */
 uint64_t gm_broker_held_since(const struct gm_broker *broker, const struct gm_key_public *key);
+/* What is held of the pay that the key got from this job. */
+uint64_t gm_broker_held_of(const struct gm_broker *broker, const struct gm_key_public *key,
+                           const struct gm_broker_id *job);
 /* A proven lie: all that is held goes back to the jobs that paid it, or to their owners. */
 enum gm_status gm_broker_forfeit(struct gm_broker *broker,
                                  struct gm_broker_worker *worker) GM_MUST_USE;

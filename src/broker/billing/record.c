@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "broker/state/doubt.h"
+
 /* Offsets in a job's record. The owner is the start of its key. */
 enum { AT_PRICE = 0, AT_REDO = 8, AT_CANCELLED = 16, AT_OWNER = 17, OWNER_BYTES = 15 };
 
@@ -65,7 +67,7 @@ enum gm_status gm_broker_job_record(struct gm_broker *broker, const struct gm_br
     uint8_t bytes[GM_HASH_SIZE] = {0};
     gm_store_u64(bytes + AT_PRICE, job->budget.price_max);
     gm_store_u64(bytes + AT_REDO, job->budget.redo_ppm);
-    bytes[AT_CANCELLED] = job->state == GM_JOB_CANCELLED;
+    bytes[AT_CANCELLED] = gm_broker_job_shown_state(job) == GM_JOB_CANCELLED;
     memcpy(bytes + AT_OWNER, job->owner.bytes, OWNER_BYTES);
     return gm_broker_record_put(broker, job_key(&job->id), bytes);
 }

@@ -43,14 +43,16 @@ static struct gm_request_id note_id(const struct gm_msg_credit *credit)
    A credit counts as its ledger entry has it, from which it is posted again after a failover. */
 static enum gm_status arguments_hash(const struct gm_message *message, struct gm_hash *out)
 {
+    const bool recheck = message->type == GM_MESSAGE_BUDGET && message->budget.recheck != 0;
+    const uint64_t features =
+        GM_FEATURE_CREDITS | GM_FEATURE_PAYOUT | (recheck ? GM_FEATURE_RECHECK : 0);
     struct gm_buf bytes;
     gm_buf_init(&bytes, GM_WIRE_CONTROL_BYTES_MAX);
     if (message->type == GM_MESSAGE_CREDIT)
         gm_buf_append(&bytes, note_id(&message->credit).bytes, GM_REQUEST_ID_BYTES);
-    const enum gm_status status =
-        message->type == GM_MESSAGE_CREDIT
-            ? bytes.status
-            : gm_message_encode(message, GM_FEATURE_CREDITS | GM_FEATURE_PAYOUT, &bytes);
+    const enum gm_status status = message->type == GM_MESSAGE_CREDIT
+                                      ? bytes.status
+                                      : gm_message_encode(message, features, &bytes);
     if (status == GM_OK)
         *out = gm_blake3_derive("gradmill 2026-12-26 request 1", bytes.data, bytes.size_bytes);
     gm_buf_fini(&bytes);

@@ -90,8 +90,7 @@ static void job_tell(const struct gm_broker *broker, const struct gm_broker_job 
             "adds credits or changes its limits",
             ago(when, now.unix_ms, job->budget.stopped_unix_ms));
     if (job->rewinds > 0)
-        say(out,
-            "it was rolled back %llu time%s, because results that it had used were proven wrong",
+        say(out, "%llu recheck%s found a wrong step, and recomputed the steps after it",
             (unsigned long long)job->rewinds, gm_text_s(job->rewinds));
 }
 
@@ -110,7 +109,7 @@ static const char *verdict_text(const struct gm_broker_lease *lease)
         return lease->audit == GM_BROKER_AUDIT_SILENT
                    ? "an audit got no valid answer in time: it is not paid, and a trusted worker "
                      "repeats the task"
-                   : "its result is not used: the job was rolled back or ended, or another result "
+                   : "its result is not used: the job has moved on or ended, or another result "
                      "came first";
     default:
         return gm_broker_lease_open(lease) ? "it is being worked on"

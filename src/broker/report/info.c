@@ -5,6 +5,7 @@
 #include "broker/billing/ledger.h"
 #include "broker/schedule/job.h"
 #include "broker/schedule/requester.h"
+#include "broker/state/doubt.h"
 #include "broker/state/reply.h"
 #include "broker/state/table.h"
 
@@ -38,8 +39,9 @@ static uint64_t kept_unix_ms(const struct gm_broker *broker, const struct gm_bro
 {
     const struct gm_broker_time now = broker->event->now;
     const uint64_t kept_ms = broker->config.job_kept_ms;
-    const uint64_t passed_ms = now.mono_ms - job->ended_mono_ms;
-    if (job->state == GM_JOB_RUNNING || kept_ms == 0 || kept_ms > UINT64_MAX - now.unix_ms)
+    const uint64_t passed_ms = job->state == GM_JOB_RUNNING ? 0 : now.mono_ms - job->ended_mono_ms;
+    if (gm_broker_job_shown_state(job) == GM_JOB_RUNNING || kept_ms == 0 ||
+        kept_ms > UINT64_MAX - now.unix_ms)
         return 0;
     return now.unix_ms + (kept_ms > passed_ms ? kept_ms - passed_ms : 0);
 }
@@ -54,8 +56,8 @@ enum gm_status gm_broker_job_ask(struct gm_broker *broker, const struct gm_msg_j
     gm_broker_job_text(broker, job, now, text);
     struct gm_message reply = {.type = GM_MESSAGE_JOB_INFO};
     reply.job_info = (struct gm_msg_job_info){
-        .state = job->state,
-        .step = job->step,
+        .state = gm_broker_job_shown_state(job),
+        .step = gm_broker_job_head(job),
         .step_count = job->loaded ? job->recipe.step_count : 0,
         .loss_first = job->loss_first,
         .loss_last = job->loss_last,
@@ -68,6 +70,9 @@ enum gm_status gm_broker_job_ask(struct gm_broker *broker, const struct gm_msg_j
         .kept_unix_ms = kept_unix_ms(broker, job),
         .given_nano = job->budget.given_nano,
         .left_nano = gm_broker_balance(broker, gm_account_make(GM_ACCOUNT_JOB, job->id.bytes)),
+        .doubtful_steps = job->doubtful_steps,
+        .rechecking = gm_broker_job_rechecking(job),
+        .clean_step = gm_broker_recheck_first(job),
     };
     memcpy(reply.job_info.job, job->id.bytes, GM_ID_BYTES);
     GM_TRY(text_copy(broker, job->loaded ? job->recipe.name : "", &reply.job_info.name));
@@ -99,7 +104,7 @@ enum gm_status gm_broker_state_ask(struct gm_broker *broker, const struct gm_msg
     const struct gm_broker_job *job = gm_broker_job_seen(broker, ask->job);
     if (job == NULL)
         return gm_broker_no_job(broker);
-    uint64_t step = ask->step == UINT64_MAX ? job->step : ask->step;
+    uint64_t step = ask->step == UINT64_MAX ? gm_broker_job_head(job) : ask->step;
     const struct gm_broker_kept *kept =
         step > UINT32_MAX ? NULL : gm_broker_kept_find(job, (uint32_t)step);
     if (kept == NULL)

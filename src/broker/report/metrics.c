@@ -131,7 +131,7 @@ void gm_broker_metrics(const struct gm_broker *broker, struct gm_broker_time now
            (double)sums.counts.work_flops);
     figure(out, "gradmill_leases_reissued_total", "counter", "Leases that ended without a result.",
            (double)sums.counts.reissued);
-    figure(out, "gradmill_rewinds_total", "counter", "Job rollbacks after proven fraud.",
+    figure(out, "gradmill_rewinds_total", "counter", "Rechecks that found a wrong step.",
            (double)sums.counts.rewinds);
     figure(out, "gradmill_paused", "gauge", "1 while no leases are issued because a disk is full.",
            broker->paused[0] != '\0');

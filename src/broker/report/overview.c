@@ -10,6 +10,7 @@
 #include "broker/schedule/lease.h"
 #include "broker/schedule/loss_curve.h"
 #include "broker/schedule/requester.h"
+#include "broker/state/doubt.h"
 #include "broker/state/escrow.h"
 #include "broker/state/table.h"
 
@@ -35,7 +36,8 @@ static void curve_put(struct gm_buf *out, const struct gm_broker_job *job, const
                       size_t at_bytes)
 {
     const size_t points = job->curve.size_bytes / GM_POINT_BYTES;
-    const size_t count = points < (size_t)job->step + 1 ? points : (size_t)job->step + 1;
+    const size_t end = (size_t)gm_broker_job_head(job) + 1;
+    const size_t count = points < end ? points : end;
     const size_t every = count / CURVE_POINTS + 1;
     size_t seen = 0;
     gm_json_write_open(out, name, '[');
@@ -55,8 +57,11 @@ static uint64_t seconds_left(const struct gm_broker_job *job)
 {
     const struct gm_recipe *recipe = &job->recipe;
     const uint64_t tokens = (uint64_t)recipe->samples_per_step * recipe->tokens_per_sample;
-    return job->tokens_per_s == 0 ? 0
-                                  : tokens * (recipe->step_count - job->step) / job->tokens_per_s;
+    return job->tokens_per_s == 0
+               ? 0
+               : tokens *
+                     (recipe->step_count - gm_broker_job_head(job) + gm_broker_recheck_steps(job)) /
+                     job->tokens_per_s;
 }
 
 static void job_put(const struct gm_broker *broker, const struct gm_broker_job *job, uint64_t now,
@@ -68,10 +73,10 @@ static void job_put(const struct gm_broker *broker, const struct gm_broker_job *
     gm_json_write_open(out, NULL, '{');
     gm_json_write_hex(out, "id", job->id.bytes, GM_ID_BYTES);
     gm_json_write_text(out, "name", job->loaded ? job->recipe.name : "?");
-    gm_json_write_text(out, "state", states[job->state]);
+    gm_json_write_text(out, "state", states[gm_broker_job_shown_state(job)]);
     gm_json_write_text(out, "profile", job->loaded ? gm_profile_name(job->recipe.profile) : "?");
     gm_json_write_text(out, "text", text);
-    gm_json_write_u64(out, "step", job->step);
+    gm_json_write_u64(out, "step", gm_broker_job_head(job));
     gm_json_write_u64(out, "steps", job->loaded ? job->recipe.step_count : 0);
     gm_json_write_real(out, "loss", float_from(job->loss_last));
     gm_json_write_real(out, "loss_validation", float_from(job->loss_validation));
@@ -81,6 +86,7 @@ static void job_put(const struct gm_broker *broker, const struct gm_broker_job *
     gm_json_write_u64(out, "reissued", job->reissued);
     gm_json_write_u64(out, "rejected", job->rejected);
     gm_json_write_u64(out, "rewinds", job->rewinds);
+    gm_json_write_u64(out, "doubtful_steps", job->doubtful_steps);
     if (job->budget.priced) {
         credits_put(out, "budget", job->budget.given_nano);
         credits_put(out, "spent", job->budget.spent_nano);

@@ -11,8 +11,10 @@
 #include "broker/schedule/missing.h"
 #include "broker/schedule/requester.h"
 #include "broker/schedule/sites.h"
+#include "broker/state/doubt.h"
 #include "broker/state/query.h"
 #include "broker/state/table.h"
+#include "broker/verify/recheck.h"
 
 /* How many workers of the key are there: each has a first slot of its own. */
 static uint64_t peer_heard(const struct gm_broker *broker, const struct gm_broker_peer *peer,
@@ -202,7 +204,7 @@ static void standing_text(const struct gm_broker *broker, const struct gm_broker
     char short_of[GM_WIRE_TEXT_MAX];
     if (job->broken)
         gm_broker_missing_text(broker, job, out);
-    else if (job->state != GM_JOB_RUNNING)
+    else if (gm_broker_job_shown_state(job) != GM_JOB_RUNNING)
         snprintf(out, size, "%s", job->text);
     else if ((job->loaded && gm_broker_budget_stops(broker, job, short_of)) ||
              gm_broker_sites_outdated(broker, job, short_of))
@@ -259,6 +261,7 @@ void gm_broker_job_text(const struct gm_broker *broker, const struct gm_broker_j
                         uint64_t mono_ms, char out[static GM_WIRE_TEXT_MAX])
 {
     standing_text(broker, job, mono_ms, out);
+    gm_broker_recheck_tell(broker, job, out);
     empty_rounds_append(job, out);
     gm_broker_restore_tell(job, out);
     const char *more = "";

@@ -4,6 +4,7 @@
 #include "broker/schedule/lease.h"
 #include "broker/schedule/missing.h"
 #include "broker/schedule/requester.h"
+#include "broker/state/doubt.h"
 #include "broker/state/query.h"
 #include "broker/state/table.h"
 #include "broker/verify/audit.h"
@@ -182,9 +183,10 @@ void gm_broker_job_checkpoints(const struct gm_broker_job *job, gm_broker_visit 
 void gm_broker_job_inputs(const struct gm_broker_job *job, gm_broker_visit visit, void *ctx)
 {
     job_files(job, visit, ctx);
-    if (job->loaded && (job->state == GM_JOB_RUNNING || job->past_count > 0))
+    const bool may_run = job->state == GM_JOB_RUNNING || gm_broker_job_recheckable(job);
+    if (job->loaded && (may_run || job->past_count > 0))
         job_training(job, visit, ctx);
-    if (job->loaded && job->state == GM_JOB_RUNNING)
+    if (job->loaded && may_run)
         job_data(job, visit, ctx);
 }
 

@@ -5,13 +5,15 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "broker/billing/budget.h"
 #include "broker/report/alarm.h"
 #include "broker/schedule/lease.h"
 #include "broker/schedule/loss_curve.h"
+#include "broker/state/doubt.h"
+#include "broker/state/provenance.h"
 #include "broker/state/query.h"
 #include "broker/state/table.h"
 #include "broker/verify/kept_results.h"
+#include "broker/verify/recheck.h"
 
 static enum gm_status task_ensure(struct gm_broker_job *job, struct gm_task_id id)
 {
@@ -71,6 +73,8 @@ enum gm_status gm_broker_job_follow(struct gm_broker_job *job, const struct gm_b
     struct gm_task_id next = consumer(recipe, task->id.step, task->id.level, task->id.index);
     if (next.kind == GM_TASK_UPDATE && gm_broker_job_behind(job) != NULL)
         return GM_OK; /* the state that it reads is not whole yet */
+    if (next.kind == GM_TASK_UPDATE && gm_broker_recheck_awaits_replays(job))
+        return GM_OK;
     const struct gm_graph_span operands = gm_graph_operands(recipe, next);
     for (uint32_t i = 0; i < operands.count; i++) {
         if (!usable(job, gm_graph_result(recipe, next.step, operands.level, operands.first + i)))
@@ -79,11 +83,25 @@ enum gm_status gm_broker_job_follow(struct gm_broker_job *job, const struct gm_b
     return task_ensure(job, next);
 }
 
+static bool step_begun(const struct gm_broker_job *job)
+{
+    const size_t at = gm_broker_task_place(job, (struct gm_task_id){GM_TASK_INIT, job->step, 0, 0});
+    return at < job->task_count && job->tasks[at]->id.kind != GM_TASK_EVALUATE;
+}
+
+bool gm_broker_job_at_end(const struct gm_broker_job *job)
+{
+    if (job->recheck.outcome != 0 && !job->recheck.closing)
+        return !gm_broker_job_repeats(job);
+    return job->step == job->recipe.step_count;
+}
+
 enum gm_status gm_broker_job_fill(struct gm_broker_job *job)
 {
     if (gm_broker_kept_find(job, job->step) == NULL)
         return task_ensure(job, (struct gm_task_id){GM_TASK_INIT, 0, 0, 0});
-    if (job->step == job->recipe.step_count)
+    if (gm_broker_job_at_end(job) ||
+        (gm_broker_job_wanted_step(job) != job->step && !step_begun(job)))
         return GM_OK;
     for (uint32_t i = 0; i < job->recipe.shard_count; i++)
         GM_TRY(task_ensure(job, (struct gm_task_id){GM_TASK_GRADIENT, job->step, 0, i}));
@@ -97,15 +115,18 @@ enum gm_status gm_broker_job_fill(struct gm_broker_job *job)
     return GM_OK;
 }
 
-/* The state of a new step is there. */
-static enum gm_status step_begin(struct gm_broker *broker, struct gm_broker_job *job)
+/* The running step's state is there. One that is not `fresh` was evaluated before. */
+static enum gm_status step_begin(struct gm_broker *broker, struct gm_broker_job *job, bool fresh)
 {
     job->touched = true;
     job->dirty = true;
     job->failure[0] = '\0';
     job->step_mono_ms = broker->event->now.mono_ms;
-    if (gm_graph_evaluates(&job->recipe, job->step))
+    if (fresh && gm_graph_evaluates(&job->recipe, job->step))
         GM_TRY(task_ensure(job, (struct gm_task_id){GM_TASK_EVALUATE, job->step, 0, 0}));
+    /* Results of an earlier run of the step are not shown to those who compute it again. */
+    if (fresh || gm_broker_job_wanted_step(job) == job->step)
+        GM_TRY(gm_broker_past_forget(broker, job, job->step, job->step));
     return gm_broker_job_fill(job);
 }
 
@@ -121,7 +142,7 @@ enum gm_status gm_broker_job_begin(struct gm_broker *broker, struct gm_broker_jo
     enum gm_status status = gm_broker_kept_add(job, 0, state, recipe->state_count);
     gm_mem_free(state);
     GM_TRY(status);
-    return step_begin(broker, job);
+    return step_begin(broker, job, true);
 }
 
 enum gm_status gm_broker_job_go_on(struct gm_broker *broker, struct gm_broker_job *job,
@@ -129,7 +150,7 @@ enum gm_status gm_broker_job_go_on(struct gm_broker *broker, struct gm_broker_jo
 {
     GM_TRY(gm_broker_kept_add(job, kept->step, kept->roots, kept->root_count));
     job->step = kept->step;
-    return step_begin(broker, job);
+    return step_begin(broker, job, true);
 }
 
 static uint32_t loss_read(const struct gm_broker *broker, const struct gm_hash *root)
@@ -196,11 +217,45 @@ static enum gm_status results_retire(struct gm_broker *broker, struct gm_broker_
     return GM_OK;
 }
 
+/* Only now is a state given up that the step gave in an earlier run. While a recheck gives the
+   states on record, its results add nothing to the sample of those that the weights depend on. */
+static enum gm_status state_put(struct gm_broker *broker, struct gm_broker_job *job,
+                                const struct gm_hash *roots, bool changed)
+{
+    const uint32_t next = job->step + 1;
+    const uint32_t head = gm_broker_job_head(job);
+    const struct gm_hash root = gm_broker_state_root(roots, job->recipe.state_count);
+    GM_TRY(gm_broker_provenance_record(job, job->step, &root));
+    if (changed && next < head)
+        GM_TRY(gm_broker_provenance_doubt(job, next, true));
+    job->recheck.replaced |= changed && next == head && job->recheck.outcome != 0;
+    if (!changed)
+        job->tally.drawn = gm_broker_kept_find(job, head)->drawn;
+    for (size_t i = job->kept_count; changed && i-- > 0;) {
+        if (job->kept[i]->step == next)
+            GM_TRY(gm_broker_kept_remove(broker, job, i));
+    }
+    if (gm_broker_kept_find(job, next) != NULL)
+        return GM_OK;
+    GM_TRY(gm_broker_kept_add(job, next, roots, job->recipe.state_count));
+    if (!changed)
+        gm_broker_kept_find(job, next)->drawn = gm_broker_kept_find(job, job->step)->drawn;
+    return GM_OK;
+}
+
 enum gm_status gm_broker_job_advance(struct gm_broker *broker, struct gm_broker_job *job,
                                      const struct gm_broker_task *update)
 {
     uint32_t count = job->recipe.state_count;
     assert(update->root_count > count && update->id.step == job->step);
+    const struct gm_hash root = gm_broker_state_root(update->roots, count);
+    const bool repeated = gm_broker_job_repeats(job);
+    const bool changed = !repeated || !gm_broker_provenance_gave(job, job->step, &root);
+    bool proven = true;
+    if (repeated && changed)
+        GM_TRY(gm_broker_recheck_differs(broker, job, &proven));
+    if (!proven)
+        return gm_broker_task_remove(broker, job, gm_broker_task_find(job, update->id));
     /* That of private data is told to nobody. */
     job->loss_last = job->recipe.site_count > 0
                          ? UINT32_MAX
@@ -208,13 +263,14 @@ enum gm_status gm_broker_job_advance(struct gm_broker *broker, struct gm_broker_
     if (job->step == 0)
         job->loss_first = job->loss_last;
     GM_TRY(step_note(broker, job));
-    GM_TRY(gm_alarm_loss(broker, job));
-    GM_TRY(gm_broker_kept_add(job, job->step + 1, update->roots, count));
+    if (!repeated)
+        GM_TRY(gm_alarm_loss(broker, job));
+    GM_TRY(state_put(broker, job, update->roots, changed));
     if (update->state == GM_BROKER_ACCEPTED)
         GM_TRY(results_retire(broker, job, job->step));
     rate_note(job, broker->event->now.mono_ms);
     job->step++;
-    return step_begin(broker, job);
+    return step_begin(broker, job, changed);
 }
 
 enum gm_status gm_broker_job_complete(struct gm_broker *broker, struct gm_broker_job *job,
@@ -257,52 +313,37 @@ enum gm_status gm_broker_job_reset(struct gm_broker *broker, struct gm_broker_jo
     return GM_OK;
 }
 
-/* Voids what was made of the states from `step` on, and the states after `kept` of them. The state
-   of `step` itself may still be evaluated if it is among those that stay. */
-static enum gm_status steps_void(struct gm_broker *broker, struct gm_broker_job *job, uint32_t step,
-                                 size_t kept)
+enum gm_status gm_broker_job_step_back(struct gm_broker *broker, struct gm_broker_job *job)
 {
-    const uint32_t evaluated = kept > 0 && job->kept[kept - 1]->step == step ? step + 1 : step;
-    for (size_t i = job->task_count; i-- > 0;) {
-        struct gm_broker_task *task = job->tasks[i];
-        if (task->id.step >= (task->id.kind == GM_TASK_EVALUATE ? evaluated : step))
-            GM_TRY(gm_broker_task_void(broker, job, task));
-    }
-    while (job->kept_count > kept)
-        GM_TRY(gm_broker_kept_remove(broker, job, job->kept_count - 1));
-    for (size_t i = job->trusted_count; i-- > 0;) {
-        if (job->trusted[i]->step >= step)
-            GM_TRY(gm_broker_trusted_remove(broker, job, i));
-    }
+    assert(gm_broker_job_head(job) == job->step);
+    GM_TRY(gm_broker_tasks_close(broker, job, job->step));
+    GM_TRY(gm_broker_kept_remove(broker, job, job->kept_count - 1));
     job->step_mono_ms = broker->event->now.mono_ms;
     job->dirty = true;
     job->touched = true;
-    return gm_broker_past_forget(broker, job, step, UINT32_MAX);
-}
-
-enum gm_status gm_broker_job_step_back(struct gm_broker *broker, struct gm_broker_job *job)
-{
-    assert(job->kept[job->kept_count - 1]->step == job->step);
-    GM_TRY(steps_void(broker, job, job->step, job->kept_count - 1));
     job->step--;
     return GM_OK;
 }
 
-enum gm_status gm_broker_job_rewind(struct gm_broker *broker, struct gm_broker_job *job,
-                                    uint32_t step)
+void gm_broker_job_step_set(struct gm_broker_job *job, uint32_t step)
 {
-    size_t at = job->kept_count;
-    while (at > 0 && job->kept[at - 1]->step > step)
-        at--;
-    assert(at > 0); /* the initial state is kept as long as the job runs */
-    step = job->kept[at - 1]->step;
-    gm_broker_budget_redo(job, job->kept[at - 1]->spent_nano);
-    GM_TRY(steps_void(broker, job, step, at));
-    GM_TRY(gm_broker_out_line(
-        broker->out, GM_LOG_WARN,
-        "job %s: rolled back from step %u to step %u, to before a result that was proven wrong",
-        job->recipe.name, job->step, step));
+    struct gm_broker_kept *kept = gm_broker_kept_find(job, step);
     job->step = step;
-    job->rewinds++;
-    return gm_broker_job_fill(job);
+    kept->spent_nano = job->budget.spent_nano;
+    gm_broker_mark_set(&kept->mark);
+    if (step > 0 && job->loss_last != UINT32_MAX)
+        job->loss_last = gm_broker_loss_curve_at(job, step - 1);
+}
+
+enum gm_status gm_broker_job_move(struct gm_broker *broker, struct gm_broker_job *job,
+                                  uint32_t step)
+{
+    GM_TRY(gm_broker_tasks_close(broker, job, 0));
+    GM_TRY(gm_broker_out_line(broker->out, GM_LOG_INFO,
+                              step < gm_broker_job_head(job)
+                                  ? "job %s: rechecks from step %u"
+                                  : "job %s: the recheck has ended, and the job is at step %u",
+                              job->recipe.name, step));
+    gm_broker_job_step_set(job, step);
+    return step_begin(broker, job, false);
 }

@@ -1,5 +1,5 @@
-/* A job's tasks: which there are, what they consume, and how a job moves from step to step, back,
-   and to its end. Internal to this folder. */
+/* A job's tasks: which there are, what they consume, and how a job moves from step to step and
+   to its end. Internal to this folder. */
 #ifndef GM_BROKER_SCHEDULE_JOB_H
 #define GM_BROKER_SCHEDULE_JOB_H
 
@@ -39,9 +39,16 @@ enum gm_status gm_broker_job_step_back(struct gm_broker *broker,
 /* Makes a task of the running step ready again, and takes away what was built on its result. */
 enum gm_status gm_broker_job_reset(struct gm_broker *broker, struct gm_broker_job *job,
                                    struct gm_broker_task *task) GM_MUST_USE;
-/* Back to the newest kept state at or before `step`. */
-enum gm_status gm_broker_job_rewind(struct gm_broker *broker, struct gm_broker_job *job,
-                                    uint32_t step) GM_MUST_USE;
+/* Makes this kept state the running one. */
+void gm_broker_job_step_set(struct gm_broker_job *job, uint32_t step);
+/* The same of a job that goes on from there; it keeps its later states (verify/recheck.h). */
+enum gm_status gm_broker_job_move(struct gm_broker *broker, struct gm_broker_job *job,
+                                  uint32_t step) GM_MUST_USE;
+/* It has no further step to compute. */
+bool gm_broker_job_at_end(const struct gm_broker_job *job);
+/* Removes the tasks from this step on, and pays for their results that have passed a check. */
+enum gm_status gm_broker_tasks_close(struct gm_broker *broker, struct gm_broker_job *job,
+                                     uint32_t step) GM_MUST_USE;
 /* Ends it when it is done or has diverged, and drops the states that nothing needs. */
 enum gm_status gm_broker_job_settle(struct gm_broker *broker,
                                     struct gm_broker_job *job) GM_MUST_USE;

@@ -2,13 +2,16 @@
 
 #include "base/text.h"
 #include "broker/billing/budget.h"
+#include "broker/schedule/checkpoints.h"
 #include "broker/schedule/job.h"
 #include "broker/schedule/job_end.h"
 #include "broker/schedule/sites.h"
+#include "broker/state/doubt.h"
+#include "broker/state/provenance.h"
 #include "broker/state/query.h"
 #include "broker/state/table.h"
 #include "broker/verify/compare.h"
-#include "broker/verify/kept_results.h"
+#include "broker/verify/recheck.h"
 #include "broker/verify/unanswered.h"
 
 const struct gm_broker_task *gm_broker_job_diverged(const struct gm_broker_job *job)
@@ -19,50 +22,6 @@ const struct gm_broker_task *gm_broker_job_diverged(const struct gm_broker_job *
             return task;
     }
     return NULL;
-}
-
-/* Some task needs the state of this step: to replay it, to evaluate it, or to make the next one
-   again. */
-static bool step_needed(const struct gm_broker_job *job, uint32_t step)
-{
-    if (step >= gm_broker_job_oldest(job))
-        return true;
-    for (size_t i = 0; i < job->task_count; i++) {
-        const struct gm_broker_task *task = job->tasks[i];
-        if (task->id.step == step &&
-            (task->id.kind == GM_TASK_EVALUATE || gm_broker_task_unconfirmed(task)))
-            return true;
-    }
-    return false;
-}
-
-/* The first state, the running one, the newest multiples of the checkpoint interval, and the one
-   before the last step. Of a job that is done, the newest of which the buyer may redo results. */
-static bool step_kept(const struct gm_broker *broker, const struct gm_broker_job *job,
-                      uint32_t step)
-{
-    uint32_t every = job->recipe.checkpoint_every;
-    if (step == job->step)
-        return true;
-    if (job->state == GM_JOB_DONE && step == gm_broker_past_newest(job))
-        return true;
-    if (job->state != GM_JOB_RUNNING)
-        return false;
-    if (step == job->kept[0]->step || step + 1 == job->recipe.step_count)
-        return true;
-    return step % every == 0 && job->step / every - step / every < broker->config.keep_checkpoints;
-}
-
-static enum gm_status states_drop(struct gm_broker *broker, struct gm_broker_job *job)
-{
-    for (size_t i = job->kept_count; i-- > 0;) {
-        uint32_t step = job->kept[i]->step;
-        if (step_kept(broker, job, step) || step_needed(job, step))
-            continue;
-        GM_TRY(gm_broker_past_forget(broker, job, step, step));
-        GM_TRY(gm_broker_kept_remove(broker, job, i));
-    }
-    return GM_OK;
 }
 
 /* A replay or a replica has differed from the result, and nobody has decided yet. */
@@ -80,45 +39,95 @@ static bool is_payable(const struct gm_broker_task *task, const struct gm_broker
             (lease->audit == GM_BROKER_AUDIT_RIGHT && !task->diverged));
 }
 
-/* Ending a job neither takes the pay for checked work away nor closes a dispute: a trusted worker
-   still recomputes a contested result, as it does after an unanswered challenge. */
-static enum gm_status results_close(struct gm_broker *broker, struct gm_broker_job *job)
+/* Dropping a task neither takes the pay for checked work away nor closes a dispute: a trusted
+   worker still recomputes a contested result, as it does after an unanswered challenge. */
+static enum gm_status result_close(struct gm_broker *broker, struct gm_broker_job *job,
+                                   const struct gm_broker_task *task)
 {
-    for (size_t i = 0; job->loaded && i < job->task_count; i++) {
-        const struct gm_broker_task *task = job->tasks[i];
-        if (task->state < GM_BROKER_COMMITTED || gm_broker_is_house(broker, &task->key))
-            continue;
-        struct gm_broker_lease *lease = gm_broker_lease_find(broker, &task->lease);
-        if (is_contested(task))
-            GM_TRY(gm_broker_unanswered_begin(broker, job, lease));
-        else if (is_payable(task, lease) && !broker->restored.pending) /* the ledger is newer */
-            GM_TRY(gm_broker_earn_unused(broker, job, lease));
-    }
+    struct gm_broker_lease *lease = gm_broker_lease_find(broker, &task->lease);
+    if (task->state == GM_BROKER_ACCEPTED && task->id.step < gm_broker_job_oldest(job))
+        GM_TRY(gm_broker_provenance_credit(broker, job, task));
+    if (!job->loaded || task->state < GM_BROKER_COMMITTED || gm_broker_is_house(broker, &task->key))
+        return GM_OK;
+    if (is_contested(task))
+        return gm_broker_unanswered_begin(broker, job, lease);
+    /* During a restore the ledger is newer than the job, and may have paid already. */
+    return is_payable(task, lease) && !broker->restored.pending
+               ? gm_broker_earn_unused(broker, job, lease)
+               : GM_OK;
+}
+
+enum gm_status gm_broker_tasks_close(struct gm_broker *broker, struct gm_broker_job *job,
+                                     uint32_t step)
+{
+    const size_t first = gm_broker_task_place(job, (struct gm_task_id){GM_TASK_INIT, step, 0, 0});
+    for (size_t i = first; i < job->task_count; i++)
+        GM_TRY(result_close(broker, job, job->tasks[i]));
+    while (job->task_count > first)
+        GM_TRY(gm_broker_task_void(broker, job, job->tasks[job->task_count - 1]));
     return GM_OK;
+}
+
+/* A stranger works on the task for pay, or has delivered and waits for the audit. */
+static bool pay_awaited(const struct gm_broker *broker, const struct gm_broker_task *task)
+{
+    if (task->state == GM_BROKER_READY)
+        return false;
+    const struct gm_broker_lease *lease = gm_broker_lease_find(broker, &task->lease);
+    return lease != NULL && lease->price != 0 && !gm_broker_is_house(broker, &lease->key) &&
+           (gm_broker_lease_open(lease) || gm_broker_audit_open(lease) ||
+            task->replica == GM_BROKER_REPLICA_RUNNING);
+}
+
+static bool job_pay_awaited(const struct gm_broker *broker, const struct gm_broker_job *job)
+{
+    for (size_t i = 0; !job->broken && i < job->task_count; i++) {
+        if (pay_awaited(broker, job->tasks[i]))
+            return true;
+    }
+    return false;
+}
+
+enum gm_status gm_broker_job_cancel(struct gm_broker *broker, struct gm_broker_job *job)
+{
+    if (job->recheck.closing)
+        return GM_OK;
+    if (!job_pay_awaited(broker, job))
+        return gm_broker_job_end(broker, job, GM_JOB_CANCELLED, "cancelled");
+    if (job->recheck.outcome == 0) {
+        job->recheck.outcome = GM_JOB_CANCELLED;
+        snprintf(job->text, sizeof job->text, "cancelled");
+    }
+    job->recheck.closing = true;
+    job->dirty = true;
+    return gm_broker_budget_close(broker, job);
 }
 
 enum gm_status gm_broker_job_end(struct gm_broker *broker, struct gm_broker_job *job,
                                  enum gm_job_state state, const char *text)
 {
-    GM_TRY(results_close(broker, job));
-    job->state = state;
+    const bool behind = gm_broker_job_behind(job) != NULL;
+    if (job->recheck.outcome == 0)
+        snprintf(job->text, sizeof job->text, "%s", text);
+    job->state = job->recheck.outcome == 0 ? state : gm_broker_job_shown_state(job);
+    job->recheck.outcome = job->recheck.closing = 0;
+    job->recheck.choice = job->recheck.choice == GM_RECHECK_KEEP ? GM_RECHECK_KEEP : 0;
+    job->budget.stopped_unix_ms = 0;
     job->dirty = true;
-    if (gm_broker_job_behind(job) != NULL) /* what is kept is whole */
+    GM_TRY(gm_broker_tasks_close(broker, job, 0));
+    if (behind) /* what is kept is whole */
         GM_TRY(gm_broker_job_step_back(broker, job));
-    while (job->task_count > 0)
-        GM_TRY(gm_broker_task_void(broker, job, job->tasks[job->task_count - 1]));
-    while (job->trusted_count > 0)
-        GM_TRY(gm_broker_trusted_remove(broker, job, job->trusted_count - 1));
+    if (gm_broker_job_repeats(job))
+        gm_broker_job_step_set(job, gm_broker_job_head(job));
     GM_TRY(gm_broker_budget_end(broker, job));
     job->ended_mono_ms = broker->event->now.mono_ms;
-    snprintf(job->text, sizeof job->text, "%s", text);
-    GM_TRY(states_drop(broker, job));
+    GM_TRY(gm_broker_checkpoints_trim(broker, job));
     broker->out->sweep = true;
     char kept[GM_TEXT_SIZE_CHARS];
     const uint64_t kept_ms = broker->config.job_kept_ms;
     return gm_broker_out_line(
-        broker->out, GM_LOG_INFO, "job %s: %s; its weights are kept for %s", job->recipe.name, text,
-        kept_ms == 0 ? "good" : gm_text_from_seconds(kept, (double)kept_ms / 1000));
+        broker->out, GM_LOG_INFO, "job %s: %s; its weights are kept for %s", job->recipe.name,
+        job->text, kept_ms == 0 ? "good" : gm_text_from_seconds(kept, (double)kept_ms / 1000));
 }
 
 /* The replay is for the sake of who left the task before; the house can compare that without the
@@ -152,6 +161,14 @@ enum gm_status gm_broker_job_settle(struct gm_broker *broker, struct gm_broker_j
     job->touched = false;
     if (job->state != GM_JOB_RUNNING)
         return GM_OK;
+    if (job->recheck.closing)
+        return job_pay_awaited(broker, job) ? GM_OK
+                                            : gm_broker_job_end(broker, job, GM_JOB_CANCELLED, "");
+    if (job->broken)
+        return GM_OK;
+    GM_TRY(gm_broker_recheck_settle(broker, job));
+    if (gm_broker_job_wanted_step(job) != job->step)
+        return gm_broker_checkpoints_trim(broker, job);
     /* What is not confirmed yet, or has not come wholly, may still send the job back, so neither
        end is final before. */
     const struct gm_broker_task *diverged = gm_broker_job_diverged(job);
@@ -161,7 +178,10 @@ enum gm_status gm_broker_job_settle(struct gm_broker *broker, struct gm_broker_j
                  gm_task_kind_name(diverged->id.kind), diverged->id.index);
         return gm_broker_job_end(broker, job, GM_JOB_DIVERGED, text);
     }
-    if (job->step == job->recipe.step_count && !tasks_left(job))
+    /* The recheck of a finished job does not wait for credits: its buyer can ask for it again. */
+    const bool given_up = job->recheck.outcome != 0 && gm_broker_job_idle(job) &&
+                          gm_broker_budget_stops(broker, job, (char[GM_WIRE_TEXT_MAX]){0});
+    if (given_up || (gm_broker_job_at_end(job) && !tasks_left(job)))
         return gm_broker_job_end(broker, job, GM_JOB_DONE, "done");
-    return states_drop(broker, job);
+    return gm_broker_checkpoints_trim(broker, job);
 }

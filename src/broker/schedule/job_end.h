@@ -9,4 +9,8 @@
 enum gm_status gm_broker_job_end(struct gm_broker *broker, struct gm_broker_job *job,
                                  enum gm_job_state state, const char *text) GM_MUST_USE;
 
+/* Ends a running job for its buyer at once. Paid work that is under way may still be delivered. */
+enum gm_status gm_broker_job_cancel(struct gm_broker *broker,
+                                    struct gm_broker_job *job) GM_MUST_USE;
+
 #endif

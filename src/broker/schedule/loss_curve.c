@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "broker/schedule/requester.h"
+#include "broker/state/doubt.h"
 #include "broker/state/query.h"
 #include "broker/state/reply.h"
 
@@ -34,6 +35,12 @@ enum gm_status gm_broker_loss_curve_note(struct gm_broker_job *job, uint32_t ste
     const uint32_t block = step / GM_BROKER_LOSS_CURVE_BLOCK;
     job->curve_fresh = block < job->curve_fresh ? block : job->curve_fresh;
     return GM_OK;
+}
+
+uint32_t gm_broker_loss_curve_at(const struct gm_broker_job *job, uint32_t step)
+{
+    const size_t at = (size_t)step * GM_POINT_BYTES;
+    return at < job->curve.size_bytes ? gm_load_u32(job->curve.data + at) : job->loss_last;
 }
 
 enum gm_status gm_broker_loss_curve_load(struct gm_broker_job *job, uint32_t block,
@@ -97,7 +104,6 @@ struct gm_bytes gm_broker_loss_curve_block(const struct gm_broker_job *job, uint
     return part_of(&job->curve, block * block_bytes, block_bytes);
 }
 
-/* Steps after the running one were undone, and come again. */
 enum gm_status gm_broker_loss_curve_ask(struct gm_broker *broker,
                                         const struct gm_msg_curve_ask *ask)
 {
@@ -106,9 +112,9 @@ enum gm_status gm_broker_loss_curve_ask(struct gm_broker *broker,
     if (job == NULL)
         return gm_broker_no_job(broker);
     struct gm_buf until = job->curve;
-    const size_t end = ((size_t)job->step + 1) * GM_POINT_BYTES;
+    const size_t end = ((size_t)gm_broker_job_head(job) + 1) * GM_POINT_BYTES;
     until.size_bytes = until.size_bytes < end ? until.size_bytes : end;
-    if (ask->first > job->step)
+    if (ask->first > gm_broker_job_head(job))
         return gm_broker_out_reply(broker->out, broker->event->handle, &reply);
     GM_TRY(gm_broker_out_copy(broker->out,
                               part_of(&until, (size_t)ask->first * GM_POINT_BYTES, ANSWER_BYTES),

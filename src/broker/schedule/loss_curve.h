@@ -26,4 +26,7 @@ uint32_t gm_broker_loss_curve_empty_rounds(const struct gm_broker_job *job, uint
 enum gm_status gm_broker_loss_curve_ask(struct gm_broker *broker,
                                         const struct gm_msg_curve_ask *ask) GM_MUST_USE;
 
+/* The training loss of a step; the job's last one where the curve has none. */
+uint32_t gm_broker_loss_curve_at(const struct gm_broker_job *job, uint32_t step);
+
 #endif

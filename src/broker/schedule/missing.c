@@ -7,6 +7,8 @@
 #include "broker/billing/budget.h"
 #include "broker/schedule/job_end.h"
 #include "broker/schedule/lease.h"
+#include "broker/state/doubt.h"
+#include "broker/state/provenance.h"
 #include "broker/state/query.h"
 #include "broker/state/table.h"
 #include "broker/verify/kept_results.h"
@@ -303,14 +305,13 @@ static enum gm_status loss_refund(struct gm_broker *broker, struct gm_broker_job
 /* Removes all that belongs to `step` or a later one, and every incomplete checkpoint. */
 static enum gm_status steps_drop(struct gm_broker *broker, struct gm_broker_job *job, uint32_t step)
 {
+    static const struct gm_hash unknown;
     for (size_t i = job->task_count; i-- > 0;) {
         if (job->tasks[i]->id.step >= step)
             GM_TRY(gm_broker_task_void(broker, job, job->tasks[i]));
     }
-    for (size_t i = job->trusted_count; i-- > 0;) {
-        if (job->trusted[i]->step >= step)
-            GM_TRY(gm_broker_trusted_remove(broker, job, i));
-    }
+    for (uint32_t later = step; later < job->step; later++)
+        GM_TRY(gm_broker_provenance_record(job, later, &unknown));
     for (size_t i = job->kept_count; i-- > 0;) {
         const uint32_t at = job->kept[i]->step;
         if (at < step && is_complete(broker, job->kept[i]))
@@ -324,6 +325,10 @@ static enum gm_status steps_drop(struct gm_broker *broker, struct gm_broker_job 
 /* The inputs are there, and what else is missing is computed again. */
 static enum gm_status job_fall_back(struct gm_broker *broker, struct gm_broker_job *job)
 {
+    if (gm_broker_job_repeats(job)) { /* its recheck begins anew from what is left */
+        GM_TRY(gm_broker_tasks_close(broker, job, 0));
+        gm_broker_job_step_set(job, gm_broker_job_head(job));
+    }
     const struct gm_broker_kept *found = fallback_find(broker, job);
     struct gm_broker_kept kept = found != NULL ? *found : (struct gm_broker_kept){.step = 0};
     struct gm_bytes roots = {(const uint8_t *)kept.roots, kept.root_count * sizeof *kept.roots};
@@ -335,6 +340,8 @@ static enum gm_status job_fall_back(struct gm_broker *broker, struct gm_broker_j
                               job->recipe.name, job->step, kept.step));
     GM_TRY(loss_refund(broker, job, kept.spent_nano));
     GM_TRY(steps_drop(broker, job, kept.step));
+    if (kept.step < job->step && job->recheck.outcome == GM_JOB_DONE)
+        job->recheck.outcome = 0;
     job->step = kept.step;
     job->tally.drawn = kept.drawn;
     job->dirty = true;
@@ -361,7 +368,8 @@ static enum gm_status job_wait(struct gm_broker *broker, struct gm_broker_job *j
     if (job->missing.inputs || now - job->missing.changed_mono_ms < STEP_REDO_MS)
         return GM_OK;
     const struct gm_broker_kept *kept = fallback_find(broker, job);
-    return (kept != NULL ? kept->step : 0) == job->step ? job_fall_back(broker, job) : GM_OK;
+    return (kept != NULL ? kept->step : 0) == gm_broker_job_head(job) ? job_fall_back(broker, job)
+                                                                      : GM_OK;
 }
 
 enum gm_status gm_broker_missing_tick(struct gm_broker *broker)

@@ -6,6 +6,8 @@
 #include "broker/schedule/lease.h"
 #include "broker/schedule/sites.h"
 #include "broker/schedule/straggler.h"
+#include "broker/state/doubt.h"
+#include "broker/state/provenance.h"
 #include "broker/state/query.h"
 #include "broker/state/table.h"
 #include "broker/verify/trust.h"
@@ -80,7 +82,8 @@ static bool replica_falls_to_house(const struct gm_broker *broker, const struct 
 {
     if (task->replica != GM_BROKER_REPLICA_DUE || task->state != GM_BROKER_ACCEPTED)
         return false;
-    if (job->step == job->recipe.step_count || job->step - task->id.step >= REPLICA_STEPS)
+    if (gm_broker_job_at_end(job) || gm_broker_job_wanted_step(job) != job->step ||
+        job->step - task->id.step >= REPLICA_STEPS)
         return true;
     for (size_t i = 0; i < broker->peer_count; i++) {
         const struct gm_broker_peer *peer = broker->peers[i];
@@ -218,10 +221,24 @@ static struct gm_broker_task *first_due(const struct gm_broker *broker,
     return found;
 }
 
+/* A key that was found wrong, but not banned, would confirm its own error by repeating it. */
+static bool is_suspect(const struct gm_broker *broker, const struct gm_broker_job *job,
+                       const struct gm_broker_parked *request)
+{
+    if (!gm_broker_job_doubtful(job) || request->house || job->recipe.site_count > 0)
+        return false;
+    const struct gm_broker_worker *worker = gm_broker_worker_find(broker, &request->key);
+    return worker != NULL && worker->faults > 0 &&
+           gm_broker_provenance_is(job, GM_BROKER_STEPS_DOUBTFUL, job->step) &&
+           !gm_broker_provenance_is(job, GM_BROKER_STEPS_STALE, job->step);
+}
+
 static struct gm_broker_task *job_pick(const struct gm_broker *broker,
                                        const struct gm_broker_job *job, enum urgency urgency,
                                        const struct gm_broker_parked *request)
 {
+    if (job->recheck.closing || is_suspect(broker, job, request))
+        return NULL;
     /* One gradient fits like the other. */
     if ((urgency == REPLICA || urgency == GRADIENT) &&
         !task_fits(broker, job, GM_TASK_GRADIENT, request))

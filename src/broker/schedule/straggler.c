@@ -4,6 +4,7 @@
 #include "broker/billing/terms.h"
 #include "broker/schedule/job.h"
 #include "broker/schedule/lease.h"
+#include "broker/state/doubt.h"
 #include "broker/state/query.h"
 #include "broker/state/reply.h"
 #include "broker/state/table.h"
@@ -67,7 +68,6 @@ static uint64_t pay_of(const struct gm_broker_job *job, const struct gm_broker_l
 static bool redo_covers(const struct gm_broker *broker, const struct gm_broker_job *job,
                         const struct gm_broker_lease *lease)
 {
-    const struct gm_broker_budget *budget = &job->budget;
     uint64_t twice = pay_of(job, lease);
     if (twice == 0) /* the backup itself is charged all the same */
         return gm_broker_need_nano(broker, job, lease->task.kind) <=
@@ -78,9 +78,7 @@ static bool redo_covers(const struct gm_broker *broker, const struct gm_broker_j
             gm_broker_lease_open(other) && gm_broker_id_equal(&other->job, &job->id))
             twice += pay_of(job, other);
     }
-    return twice <= gm_broker_spare_nano(broker, job) &&
-           budget->redone_nano + twice <=
-               budget->returned_nano + budget->given_nano / GM_PPM * budget->redo_ppm;
+    return twice <= gm_broker_spare_nano(broker, job) && twice <= gm_broker_redo_left_nano(job);
 }
 
 static bool has_backup(const struct gm_broker *broker, const struct gm_broker_lease *lease)
@@ -137,7 +135,8 @@ static enum gm_status twice_pay(struct gm_broker *broker, struct gm_broker_job *
 {
     const uint64_t before_nano = job->budget.spent_nano;
     GM_TRY(gm_broker_earn_unused(broker, job, lease));
-    gm_broker_budget_redo(job, before_nano);
+    if (!gm_broker_job_repeats(job)) /* then all is counted already */
+        job->budget.redone_nano += job->budget.spent_nano - before_nano;
     return GM_OK;
 }
 
@@ -174,7 +173,7 @@ static enum gm_status live_overtake(struct gm_broker_lease *slow,
     return gm_broker_text_set(&slow->inputs, gm_broker_text_view(&backup->inputs));
 }
 
-/* The backup's task, if that still lacks a result; a rollback may have changed its inputs. */
+/* The backup's task, if that still lacks a result; a recheck may have changed its inputs. */
 static enum gm_status wanted_find(const struct gm_broker *broker, const struct gm_broker_job *job,
                                   const struct gm_broker_lease *backup, struct gm_broker_task **out)
 {

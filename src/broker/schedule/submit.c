@@ -330,7 +330,7 @@ enum gm_status gm_broker_cancel(struct gm_broker *broker, const struct gm_msg_ca
     if (job == NULL || !gm_broker_job_visible(broker, job, &broker->event->peer))
         return gm_broker_no_job(broker);
     if (job->state == GM_JOB_RUNNING) {
-        GM_TRY(gm_broker_job_end(broker, job, GM_JOB_CANCELLED, "cancelled"));
+        GM_TRY(gm_broker_job_cancel(broker, job));
         GM_TRY(gm_broker_job_record(broker, job));
     }
     return gm_broker_ok(broker);

@@ -229,14 +229,25 @@ static void put_roots(struct gm_buf *out, uint64_t key, const struct gm_hash *ro
     put_bytes(out, key, roots, count * sizeof *roots);
 }
 
+static bool any_nonzero(const uint64_t *numbers, size_t count)
+{
+    uint64_t any = 0;
+    for (size_t i = 0; i < count; i++)
+        any |= numbers[i];
+    return any != 0;
+}
+
 void gm_broker_job_encode(const struct gm_broker_job *job, struct gm_buf *out)
 {
     uint64_t counts[GM_BROKER_TALLY_COUNT];
     memcpy(counts, &job->tally, sizeof counts);
     const bool payees = job->payees.size_bytes != 0;
     const bool restored = job->restore.lost_nano != 0 || job->restore.owed_nano != 0;
-    gm_cbor_put_map(out,
-                    (size_t)(14 + job->budget.priced + payees + restored + (job->lost[1] != 0)));
+    static const struct gm_key_public nobody;
+    const bool recheck = any_nonzero(&job->recheck.outcome, GM_BROKER_RECHECK_COUNT);
+    const bool liar = !gm_key_public_equal(&job->recheck.liar, &nobody);
+    gm_cbor_put_map(out, (size_t)(14 + job->budget.priced + payees + restored + recheck + liar +
+                                  (job->lost[1] != 0)));
     put_u64(out, 0, job->number);
     put_bytes(out, 1, job->owner.bytes, GM_KEY_SIZE);
     put_bytes(out, 2, job->recipe_root.bytes, GM_HASH_SIZE);
@@ -257,6 +268,10 @@ void gm_broker_job_encode(const struct gm_broker_job *job, struct gm_buf *out)
         put_token(out, 15, &job->payees);
     if (restored)
         put_numbers(out, 20, &job->restore.step, GM_BROKER_RESTORE_LOSS_COUNT);
+    if (recheck)
+        put_numbers(out, 21, &job->recheck.outcome, GM_BROKER_RECHECK_COUNT);
+    if (liar)
+        put_bytes(out, 22, job->recheck.liar.bytes, GM_KEY_SIZE);
     if (job->lost[1] != 0)
         put_numbers(out, 30, job->lost, GM_BROKER_LOST_NUMBERS);
 }
@@ -296,12 +311,6 @@ void gm_broker_task_encode(const struct gm_broker_task *task, struct gm_buf *out
         put_bytes(out, 9, task->trace.bytes, GM_HASH_SIZE);
     if (task->doubted)
         put_bytes(out, 10, task->doubt.bytes, GM_ID_BYTES);
-}
-
-void gm_broker_trusted_encode(const struct gm_broker_trusted *trusted, struct gm_buf *out)
-{
-    gm_cbor_put_map(out, 1);
-    put_u64(out, 0, trusted->step);
 }
 
 void gm_broker_lease_encode(const struct gm_broker_lease *lease, struct gm_buf *out)
@@ -376,14 +385,6 @@ static void put_payouts(struct gm_buf *out, uint64_t key, const struct gm_broker
         gm_cbor_put_bytes(out, payout->address, sizeof payout->address);
         gm_cbor_put_u64(out, payout->due_nano);
     }
-}
-
-static bool any_nonzero(const uint64_t *numbers, size_t count)
-{
-    uint64_t any = 0;
-    for (size_t i = 0; i < count; i++)
-        any |= numbers[i];
-    return any != 0;
 }
 
 void gm_broker_worker_encode(const struct gm_broker_worker *worker, struct gm_buf *out)

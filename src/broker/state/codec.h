@@ -37,7 +37,6 @@ enum { GM_BROKER_PURSE_FIGURES = 7 };
 void gm_broker_job_encode(const struct gm_broker_job *job, struct gm_buf *out);
 void gm_broker_kept_encode(const struct gm_broker_kept *kept, struct gm_buf *out);
 void gm_broker_task_encode(const struct gm_broker_task *task, struct gm_buf *out);
-void gm_broker_trusted_encode(const struct gm_broker_trusted *trusted, struct gm_buf *out);
 void gm_broker_lease_encode(const struct gm_broker_lease *lease, struct gm_buf *out);
 void gm_broker_worker_encode(const struct gm_broker_worker *worker, struct gm_buf *out);
 void gm_broker_staged_encode(const struct gm_broker_staged *staged, struct gm_buf *out);

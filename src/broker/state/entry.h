@@ -11,19 +11,20 @@ enum gm_entry_kind {
     GM_ENTRY_JOB = 1,
     GM_ENTRY_STATE = 2,   /* job, step: the roots of a state that is kept */
     GM_ENTRY_TASK = 3,    /* job, task */
-    GM_ENTRY_TRUSTED = 4, /* job, key: the first step that used an unseen result of the key */
+    GM_ENTRY_TRUSTED = 4, /* job, key: the key's first unverified step; only read (provenance.h) */
     GM_ENTRY_LEASE = 5,
-    GM_ENTRY_KEY = 6,     /* what is known of a worker */
-    GM_ENTRY_STAGE = 7,   /* key, root: a blob that waits for a submission */
-    GM_ENTRY_PAST = 8,    /* job, task: a result of a kept step, for the buyer to redo */
-    GM_ENTRY_ACCOUNT = 9, /* its name: a balance */
-    GM_ENTRY_LOT = 10,    /* key, day, job: pay that is held back */
-    GM_ENTRY_ORDER = 11,  /* number: the request behind a recent credit or debit */
-    GM_ENTRY_BOOK = 12,   /* the ledger, without a key */
-    GM_ENTRY_CURVE = 13,  /* job, block: losses of steps */
-    GM_ENTRY_DEBT = 14,   /* key, job: what a lie cost, until its bond has paid */
-    GM_ENTRY_DESK = 15,   /* partition: what came from it and went to it (partitions.h) */
-    GM_ENTRY_LETTER = 16, /* desk, number: for the broker there */
+    GM_ENTRY_KEY = 6,         /* what is known of a worker */
+    GM_ENTRY_STAGE = 7,       /* key, root: a blob that waits for a submission */
+    GM_ENTRY_PAST = 8,        /* job, task: a result of a kept step, for the buyer to redo */
+    GM_ENTRY_ACCOUNT = 9,     /* its name: a balance */
+    GM_ENTRY_LOT = 10,        /* key, day, job: pay that is held back */
+    GM_ENTRY_ORDER = 11,      /* number: the request behind a recent credit or debit */
+    GM_ENTRY_BOOK = 12,       /* the ledger, without a key */
+    GM_ENTRY_CURVE = 13,      /* job, block: losses of steps */
+    GM_ENTRY_DEBT = 14,       /* key, job: what a lie cost, until its bond has paid */
+    GM_ENTRY_DESK = 15,       /* partition: what came from it and went to it (partitions.h) */
+    GM_ENTRY_LETTER = 16,     /* desk, number: for the broker there */
+    GM_ENTRY_PROVENANCE = 17, /* job, block: the state roots of steps, and who computed them */
     /* Without a key: the ledger was brought up to date from its replica, and the jobs do not know
        it yet. Holds the place in the log that they knew of. */
     GM_ENTRY_RESTORED = 32,

@@ -9,7 +9,7 @@ enum gm_status gm_broker_hold(struct gm_broker_out *out, const struct gm_entry_k
 {
     static const char *const kinds[] = {
         [GM_ENTRY_JOB] = "job",         [GM_ENTRY_STATE] = "state",
-        [GM_ENTRY_TASK] = "task",       [GM_ENTRY_TRUSTED] = "trust",
+        [GM_ENTRY_TASK] = "task",       [GM_ENTRY_PROVENANCE] = "provenance",
         [GM_ENTRY_LEASE] = "lease",     [GM_ENTRY_KEY] = "worker",
         [GM_ENTRY_STAGE] = "blob",      [GM_ENTRY_PAST] = "past result",
         [GM_ENTRY_ACCOUNT] = "account", [GM_ENTRY_LOT] = "held pay",
@@ -204,28 +204,25 @@ const char *gm_broker_lease_broken(const struct gm_broker *broker,
 
 /* ---- jobs ---- */
 
-const char *gm_broker_trusted_broken(const struct gm_broker *broker,
-                                     const struct gm_broker_job *job,
-                                     const struct gm_broker_trusted *trusted)
+const char *gm_broker_provenance_broken(const struct gm_broker *broker,
+                                        const struct gm_broker_provenance *block)
 {
-    const struct gm_broker_worker *worker = gm_broker_worker_find(broker, &trusted->key);
-    if (worker == NULL || (worker->banned && job->loaded))
-        return "a banned key is trusted";
-    return trusted->step > job->step ? "trust in the future" : NULL;
+    for (size_t i = 0; i < block->author_count; i++) {
+        const struct gm_broker_author *author = &block->authors[i];
+        const struct gm_broker_worker *worker = gm_broker_worker_find(broker, &author->key);
+        if (author->unverified != 0 && worker != NULL && worker->banned)
+            return "a banned key is trusted";
+    }
+    return (block->stale & ~block->doubtful) != 0 ? "a stale step is not in doubt" : NULL;
 }
 
-/* However far a ban takes the job back, there is a state to begin from: the initial one, or that
-   with which a job went on that had failed. */
+/* Whatever step a ban puts in doubt, there is a state to begin from: the initial one, or that with
+   which the job came from elsewhere. A finished job may have given it up. */
 static bool has_beginning(const struct gm_broker_job *job)
 {
     if (job->kept_count == 0)
         return job->step == 0;
-    const uint32_t first = job->kept[0]->step;
-    for (size_t i = 0; first > 0 && i < job->trusted_count; i++) {
-        if (job->trusted[i]->step < first)
-            return false;
-    }
-    return job->tasks[0]->id.step >= first;
+    return job->tasks[0]->id.step >= job->kept[0]->step;
 }
 
 const char *gm_broker_job_broken(const struct gm_broker_job *job)
@@ -241,8 +238,8 @@ const char *gm_broker_job_broken(const struct gm_broker_job *job)
         return "a task of the future";
     if (!has_beginning(job))
         return "the first state is not kept";
-    if (begun && job->kept[job->kept_count - 1]->step != job->step)
-        return "the running state is not the newest that is kept";
+    if (begun && gm_broker_kept_find(job, job->step) == NULL)
+        return "the running state is not kept";
     if (gm_broker_job_behind(job) != NULL && gm_broker_kept_find(job, job->step - 1) == NULL)
         return "there is no way back from a state that is not whole";
     return NULL;
@@ -259,8 +256,6 @@ static const char *ban_broken(const struct gm_broker *broker, const struct gm_br
         const struct gm_broker_job *job = broker->jobs[i];
         if (!job->loaded) /* the ban reaches it when its blobs are back */
             continue;
-        if (gm_broker_trusted_find(job, &worker->key) != NULL)
-            return "a banned key is trusted";
         for (size_t j = 0; j < job->task_count; j++) {
             if (is_unseen_of(job->tasks[j], worker))
                 return "an unseen result of a banned key";

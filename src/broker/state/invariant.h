@@ -11,9 +11,8 @@
 const char *gm_broker_job_broken(const struct gm_broker_job *job);
 const char *gm_broker_task_broken(const struct gm_broker *broker, const struct gm_broker_job *job,
                                   const struct gm_broker_task *task);
-const char *gm_broker_trusted_broken(const struct gm_broker *broker,
-                                     const struct gm_broker_job *job,
-                                     const struct gm_broker_trusted *trusted);
+const char *gm_broker_provenance_broken(const struct gm_broker *broker,
+                                        const struct gm_broker_provenance *block);
 const char *gm_broker_lease_broken(const struct gm_broker *broker,
                                    const struct gm_broker_lease *lease);
 const char *gm_broker_worker_broken(const struct gm_broker *broker,

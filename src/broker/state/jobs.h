@@ -88,11 +88,36 @@ struct gm_broker_tally {
 };
 enum { GM_BROKER_TALLY_COUNT = sizeof(struct gm_broker_tally) / sizeof(uint64_t) };
 
-struct gm_broker_trusted {
+/* A key's part in a block of steps. In these sets, bit i stands for the block's step i. */
+struct gm_broker_author {
     struct gm_key_public key;
-    uint32_t step; /* the first that used a result of the key which no replay confirmed or awaits */
-    struct gm_broker_mark mark;
+    uint64_t computed;   /* steps that used a result of the key */
+    uint64_t unverified; /* of these, steps with a result that no replay has confirmed */
+    uint64_t faults;     /* the key's, when the last of those results was used */
 };
+
+/* A block of a job's provenance (provenance.h). */
+enum { GM_BROKER_PROVENANCE_STEPS = 64 };
+struct gm_broker_provenance {
+    uint32_t number;
+    struct gm_broker_mark mark;
+    uint64_t doubtful; /* steps that may not lead from the state before them to the one after */
+    uint64_t stale;    /* of these, steps whose input has been replaced */
+    struct gm_hash roots[GM_BROKER_PROVENANCE_STEPS]; /* of the state after each; zeros: unknown */
+    struct gm_broker_author *authors;
+    size_t author_count, author_capacity;
+};
+
+/* How a job deals with doubtful steps (verify/recheck.h). The numbers are stored in this order. */
+struct gm_broker_recheck {
+    uint64_t outcome;       /* enum gm_job_state of a job that runs although it has ended; or 0 */
+    uint64_t closing;       /* 1: it runs only until the paid work under way has ended */
+    uint64_t choice;        /* the buyer's: GM_RECHECK_PAY, GM_RECHECK_KEEP or 0 */
+    uint64_t approved_nano; /* of the work that was redone, what does not count against --redo */
+    uint64_t replaced;      /* 1: its weights have changed after it had ended */
+    struct gm_key_public liar; /* who caused the last doubt, and whose stake answers for it */
+};
+enum { GM_BROKER_RECHECK_COUNT = 5 };
 
 /* What restores have cost a job (broker/restore.h). Stored in this order. */
 struct gm_broker_restore_loss {
@@ -109,7 +134,7 @@ struct gm_broker_job {
     struct gm_key_public owner;
     struct gm_hash recipe_root;
     enum gm_job_state state;
-    uint32_t step;
+    uint32_t step; /* the running one; during a recheck, earlier than the newest state */
     uint32_t loss_first, loss_last, loss_validation; /* bits of an f32 */
     uint64_t reissued, rejected, rewinds;
     uint64_t work; /* flops handed out, for fairness */
@@ -118,6 +143,7 @@ struct gm_broker_job {
     struct gm_broker_restore_loss restore;
     /* Ranges of the ledger (first, end) whose work restores have lost: newest first, then zeros. */
     uint64_t lost[GM_BROKER_LOST_NUMBERS];
+    struct gm_broker_recheck recheck;
     struct gm_buf curve;               /* losses (loss_curve.h)... */
     uint32_t curve_fresh;              /* ...of which blocks from here on are not stored yet */
     struct gm_broker_text payees;      /* keys that are paid for work that nobody checks */
@@ -158,8 +184,10 @@ struct gm_broker_job {
     size_t task_count, task_capacity;
     struct gm_broker_kept **kept; /* sorted by step */
     size_t kept_count, kept_capacity;
-    struct gm_broker_trusted **trusted; /* sorted by key */
-    size_t trusted_count, trusted_capacity;
+    struct gm_broker_provenance **provenance; /* sorted by number */
+    size_t provenance_count, provenance_capacity;
+    uint32_t doubtful_steps;      /* in the provenance */
+    bool migrating;               /* the provenance was loaded from entries of an earlier release */
     struct gm_broker_past **past; /* sorted as tasks are */
     size_t past_count, past_capacity;
 

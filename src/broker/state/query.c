@@ -34,6 +34,22 @@ const struct gm_broker_task *gm_broker_job_behind(const struct gm_broker_job *jo
     return update != NULL && update->state != GM_BROKER_ACCEPTED ? update : NULL;
 }
 
+bool gm_broker_job_doubtful(const struct gm_broker_job *job)
+{
+    return job->doubtful_steps > 0;
+}
+
+bool gm_broker_job_idle(const struct gm_broker_job *job)
+{
+    for (size_t i = 0; i < job->task_count; i++) {
+        const struct gm_broker_task *task = job->tasks[i];
+        if ((task->state != GM_BROKER_READY && task->state != GM_BROKER_ACCEPTED) ||
+            gm_broker_task_unconfirmed(task))
+            return false;
+    }
+    return true;
+}
+
 uint32_t gm_broker_loss_curve_blocks(const struct gm_broker_job *job)
 {
     const size_t block_bytes = (size_t)GM_BROKER_LOSS_CURVE_BLOCK * GM_POINT_BYTES;

@@ -14,6 +14,11 @@ bool gm_broker_replica_open(const struct gm_broker_task *task);
    else NULL. The results that it was made of stay until then. */
 const struct gm_broker_task *gm_broker_job_behind(const struct gm_broker_job *job);
 
+/* Its weights may depend on a wrong result (provenance.h). */
+bool gm_broker_job_doubtful(const struct gm_broker_job *job);
+/* No task is leased, or waits for a verdict or a replay. */
+bool gm_broker_job_idle(const struct gm_broker_job *job);
+
 enum { GM_BROKER_LOSS_CURVE_BLOCK = 512 }; /* points that are stored together */
 uint32_t gm_broker_loss_curve_blocks(const struct gm_broker_job *job);
 

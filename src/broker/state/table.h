@@ -46,13 +46,6 @@ enum gm_status gm_broker_kept_add(struct gm_broker_job *job, uint32_t step,
 enum gm_status gm_broker_kept_remove(struct gm_broker *broker, struct gm_broker_job *job,
                                      size_t at) GM_MUST_USE;
 
-struct gm_broker_trusted *gm_broker_trusted_find(const struct gm_broker_job *job,
-                                                 const struct gm_key_public *key);
-enum gm_status gm_broker_trusted_add(struct gm_broker_job *job, const struct gm_key_public *key,
-                                     uint32_t step, struct gm_broker_trusted **out) GM_MUST_USE;
-enum gm_status gm_broker_trusted_remove(struct gm_broker *broker, struct gm_broker_job *job,
-                                        size_t at) GM_MUST_USE;
-
 struct gm_broker_lease *gm_broker_lease_find(const struct gm_broker *broker,
                                              const struct gm_broker_id *id);
 /* Good until a lease is added or removed. */

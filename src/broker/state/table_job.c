@@ -4,6 +4,7 @@
 #include "broker/state/codec.h"
 #include "broker/state/invariant.h"
 #include "broker/state/list.h"
+#include "broker/state/provenance.h"
 #include "broker/state/query.h"
 #include "broker/state/table.h"
 
@@ -67,13 +68,11 @@ void gm_broker_job_free(struct gm_broker_job *job)
         gm_mem_free(job->kept[i]->roots);
         gm_mem_free(job->kept[i]);
     }
-    for (size_t i = 0; i < job->trusted_count; i++)
-        gm_mem_free(job->trusted[i]);
+    gm_broker_provenance_fini(job);
     gm_broker_text_fini(&job->payees);
     gm_buf_fini(&job->curve);
     gm_mem_free(job->tasks);
     gm_mem_free(job->kept);
-    gm_mem_free(job->trusted);
     gm_mem_free(job->sites);
     gm_mem_free(job->away);
     if (job->loaded) {
@@ -101,8 +100,7 @@ enum gm_status gm_broker_job_remove(struct gm_broker *broker, struct gm_broker_j
         GM_TRY(gm_broker_task_remove(broker, job, job->tasks[job->task_count - 1]));
     while (job->kept_count > 0)
         GM_TRY(gm_broker_kept_remove(broker, job, job->kept_count - 1));
-    while (job->trusted_count > 0)
-        GM_TRY(gm_broker_trusted_remove(broker, job, job->trusted_count - 1));
+    GM_TRY(gm_broker_provenance_drop(broker, job));
     while (job->past_count > 0)
         GM_TRY(gm_broker_past_remove(broker, job, job->past_count - 1));
     for (uint32_t i = 0; i < gm_broker_loss_curve_blocks(job); i++)
@@ -280,51 +278,5 @@ enum gm_status gm_broker_kept_remove(struct gm_broker *broker, struct gm_broker_
     gm_mem_free(kept->roots);
     gm_mem_free(kept);
     broker->out->sweep = true;
-    return GM_OK;
-}
-
-/* ---- whose unseen results are in the weights ---- */
-
-static int compare_trusted(const void *key, const void *element)
-{
-    return memcmp(key, element, GM_KEY_SIZE);
-}
-
-struct gm_broker_trusted *gm_broker_trusted_find(const struct gm_broker_job *job,
-                                                 const struct gm_key_public *key)
-{
-    int found;
-    size_t at = gm_list_find((void *const *)job->trusted, job->trusted_count, key->bytes,
-                             compare_trusted, &found);
-    return found ? job->trusted[at] : NULL;
-}
-
-enum gm_status gm_broker_trusted_add(struct gm_broker_job *job, const struct gm_key_public *key,
-                                     uint32_t step, struct gm_broker_trusted **out)
-{
-    int found;
-    size_t at = gm_list_find((void *const *)job->trusted, job->trusted_count, key->bytes,
-                             compare_trusted, &found);
-    if (found)
-        return GM_EXISTS;
-    struct gm_broker_trusted *trusted = gm_mem_new(1, sizeof *trusted);
-    if (trusted == NULL)
-        return GM_NO_MEMORY;
-    trusted->key = *key;
-    trusted->step = step;
-    gm_broker_mark_init(&trusted->mark, job->marks, GM_ENTRY_TRUSTED, trusted, job);
-    *out = trusted;
-    return gm_list_insert((void ***)&job->trusted, &job->trusted_count, &job->trusted_capacity, at,
-                          trusted);
-}
-
-enum gm_status gm_broker_trusted_remove(struct gm_broker *broker, struct gm_broker_job *job,
-                                        size_t at)
-{
-    struct gm_broker_trusted *trusted = job->trusted[at];
-    GM_TRY(gm_broker_out_drop(broker->out, gm_broker_trusted_key(&job->id, &trusted->key)));
-    gm_list_remove((void **)job->trusted, &job->trusted_count, at);
-    gm_broker_mark_clear(&trusted->mark);
-    gm_mem_free(trusted);
     return GM_OK;
 }

@@ -1,4 +1,4 @@
-/* A proven lie: its key is banned, and what came of it is undone. */
+/* A proven lie: its key is banned, and what came of it is dropped or rechecked. */
 #include <stdio.h>
 
 #include "broker/billing/bond.h"
@@ -8,8 +8,10 @@
 #include "broker/schedule/lease.h"
 #include "broker/state/escrow.h"
 #include "broker/state/invariant.h"
+#include "broker/state/provenance.h"
 #include "broker/state/query.h"
 #include "broker/state/table.h"
+#include "broker/verify/recheck.h"
 #include "broker/verify/result.h"
 #include "broker/verify/trust.h"
 #include "broker/verify/unanswered.h"
@@ -23,45 +25,54 @@ static void drawn_undo(struct gm_broker_job *job)
     job->dirty = true;
 }
 
-/* Everything of the key in this job that no replay confirmed, and what was built on it. */
-static enum gm_status job_cleanse(struct gm_broker *broker, struct gm_broker_job *job,
-                                  const struct gm_key_public *key)
+static bool is_unverified_of(const struct gm_broker_task *task, const struct gm_key_public *key)
 {
-    uint32_t first = UINT32_MAX;
-    for (size_t i = job->trusted_count; i-- > 0;) {
-        if (!gm_key_public_equal(&job->trusted[i]->key, key))
-            continue;
-        first = job->trusted[i]->step;
-        GM_TRY(gm_broker_trusted_remove(broker, job, i));
-    }
-    for (size_t i = 0; i < job->task_count; i++) {
-        const struct gm_broker_task *task = job->tasks[i];
-        if (gm_broker_task_unconfirmed(task) && gm_key_public_equal(&task->key, key) &&
-            task->id.step < first)
-            first = task->id.step;
-    }
-    if (first < job->step)
-        GM_TRY(gm_broker_job_rewind(broker, job, first));
-    if (first != UINT32_MAX)
-        drawn_undo(job);
-    /* Each reset changes the list, so the search begins anew. */
-    for (size_t i = 0; i < job->task_count; i++) {
-        struct gm_broker_task *task = job->tasks[i];
-        if (task->state < GM_BROKER_COMMITTED || task->replay == GM_BROKER_CONFIRMED ||
-            !gm_key_public_equal(&task->key, key))
-            continue;
-        GM_TRY(gm_broker_job_reset(broker, job, task));
-        drawn_undo(job);
-        i = (size_t)-1;
-    }
-    return GM_OK;
+    return task->state >= GM_BROKER_COMMITTED && task->replay != GM_BROKER_CONFIRMED &&
+           gm_key_public_equal(&task->key, key);
 }
 
-static enum gm_status jobs_cleanse(struct gm_broker *broker, const struct gm_key_public *key)
+/* Who has contradicted a liar is paid like one who agrees with an honest worker. */
+static enum gm_status replica_pay(struct gm_broker *broker, struct gm_broker_job *job,
+                                  const struct gm_broker_task *task)
+{
+    struct gm_broker_lease *replica = task->replica == GM_BROKER_REPLICA_DISPUTED
+                                          ? gm_broker_lease_find(broker, &task->replica_lease)
+                                          : NULL;
+    if (replica == NULL || replica->verdict != GM_VERDICT_PENDING || broker->restored.pending)
+        return GM_OK;
+    GM_TRY(gm_broker_lease_judge(broker, replica, GM_VERDICT_ACCEPTED));
+    return gm_broker_earn(broker, job, replica);
+}
+
+/* A result of the running step is computed again. An earlier one is in the weights already. */
+static enum gm_status result_drop(struct gm_broker *broker, struct gm_broker_job *job,
+                                  struct gm_broker_task *task)
+{
+    const struct gm_broker_task *behind = gm_broker_job_behind(job);
+    if (behind != NULL && behind->id.step == task->id.step)
+        return gm_broker_job_reset(broker, job, gm_broker_task_find(job, behind->id));
+    GM_TRY(replica_pay(broker, job, task));
+    if (task->id.step == job->step || task->id.kind == GM_TASK_EVALUATE) {
+        drawn_undo(job);
+        return gm_broker_job_reset(broker, job, task);
+    }
+    job->recheck.liar = task->key;
+    job->touched = job->dirty = true;
+    GM_TRY(gm_broker_provenance_doubt(job, task->id.step, false));
+    return gm_broker_task_void(broker, job, task);
+}
+
+static enum gm_status results_drop(struct gm_broker *broker, const struct gm_key_public *key)
 {
     for (size_t i = 0; i < broker->job_count; i++) {
-        if (broker->jobs[i]->state == GM_JOB_RUNNING && broker->jobs[i]->loaded)
-            GM_TRY(job_cleanse(broker, broker->jobs[i], key));
+        struct gm_broker_job *job = broker->jobs[i];
+        /* Each drop changes the list, so the search begins anew. */
+        for (size_t j = 0; job->loaded && j < job->task_count; j++) {
+            if (!is_unverified_of(job->tasks[j], key))
+                continue;
+            GM_TRY(result_drop(broker, job, job->tasks[j]));
+            j = (size_t)-1;
+        }
     }
     return GM_OK;
 }
@@ -81,7 +92,6 @@ enum gm_status gm_broker_ban(struct gm_broker *broker, const struct gm_key_publi
                              const char *why)
 {
     struct gm_broker_worker *worker;
-    struct gm_broker_loss *before;
     struct gm_key_public key = *banned; /* what holds it may go */
     char hex[GM_KEY_HEX_SIZE];
     GM_TRY(gm_broker_worker_get(broker, &key, &worker));
@@ -90,28 +100,48 @@ enum gm_status gm_broker_ban(struct gm_broker *broker, const struct gm_key_publi
     worker->banned_unix_ms = broker->event->now.unix_ms;
     snprintf(worker->why, sizeof worker->why, "%s", why);
     gm_broker_escrow_void(&worker->escrow);
-    GM_TRY(gm_broker_loss_begin(broker, &before));
-    GM_TRY(gm_broker_forfeit(broker, worker));
     GM_TRY(gm_broker_out_line(broker->out, GM_LOG_WARN, "key %s is banned: %s",
                               gm_key_public_hex(hex, &key), worker->why));
-    GM_TRY(jobs_cleanse(broker, &key));
-    GM_TRY(gm_broker_loss_end(broker, worker, before));
+    GM_TRY(results_drop(broker, &key));
+    GM_TRY(gm_broker_recheck_begin(broker, &key));
+    GM_TRY(gm_broker_forfeit(broker, worker));
+    gm_broker_bond_freeze(broker, worker);
     if (broker->event->kind != GM_BROKER_LETTER)
         GM_TRY(gm_broker_ban_tell(broker, &key, worker->why));
     return leases_cleanse(broker, &key);
 }
 
+enum gm_status gm_broker_distrust(struct gm_broker *broker, struct gm_broker_worker *worker)
+{
+    gm_broker_trust_fault(worker);
+    for (size_t i = 0; i < broker->index.active_count; i++) {
+        const struct gm_broker_job *job = broker->index.active[i];
+        for (size_t j = 0; j < job->task_count; j++) {
+            struct gm_broker_task *task = job->tasks[j];
+            if (!is_unverified_of(task, &worker->key) || !task->traced ||
+                task->replay != GM_BROKER_UNSEEN)
+                continue;
+            task->replay = GM_BROKER_DRAWN;
+            gm_broker_mark_set(&task->mark);
+        }
+    }
+    GM_TRY(gm_broker_recheck_begin(broker, &worker->key));
+    return gm_broker_forfeit(broker, worker);
+}
+
 enum gm_status gm_broker_bans_enforce(struct gm_broker *broker)
 {
+    for (size_t i = 0; i < broker->job_count; i++)
+        GM_TRY(gm_broker_provenance_migrate(broker, broker->jobs[i]));
     for (size_t i = 0; i < broker->worker_count; i++) {
         const struct gm_broker_worker *worker = broker->workers[i];
         if (!worker->banned)
             continue;
         if (gm_broker_worker_broken(broker, worker) != NULL)
-            GM_TRY(jobs_cleanse(broker, &worker->key));
+            GM_TRY(results_drop(broker, &worker->key));
         GM_TRY(leases_cleanse(broker, &worker->key));
     }
-    return GM_OK;
+    return gm_broker_recheck_begin(broker, NULL);
 }
 
 enum gm_status gm_broker_convict(struct gm_broker *broker, struct gm_broker_job *job,

@@ -5,6 +5,7 @@
 #include "broker/schedule/job.h"
 #include "broker/schedule/lease.h"
 #include "broker/schedule/requester.h"
+#include "broker/state/provenance.h"
 #include "broker/state/reply.h"
 #include "broker/state/table.h"
 #include "trust/token.h"
@@ -44,6 +45,7 @@ enum gm_status gm_broker_task_retire(struct gm_broker *broker, struct gm_broker_
                                      struct gm_broker_task *task)
 {
     const struct gm_broker_lease *lease = gm_broker_lease_find(broker, &task->lease);
+    GM_TRY(gm_broker_provenance_credit(broker, job, task));
     if (worth_keeping(broker, job, task, lease))
         GM_TRY(keep(job, task, lease));
     return gm_broker_task_remove(broker, job, task);

@@ -63,22 +63,6 @@ static void left_note(const struct gm_broker *broker, struct gm_broker_task *tas
     task->replay = GM_BROKER_FORCED;
 }
 
-/* An unseen result enters the weights: remember the first step where this key's did. */
-static enum gm_status trust_note(struct gm_broker *broker, struct gm_broker_job *job,
-                                 const struct gm_broker_task *task)
-{
-    if (task->replay != GM_BROKER_UNSEEN || gm_broker_is_house(broker, &task->key))
-        return GM_OK;
-    struct gm_broker_trusted *trusted = gm_broker_trusted_find(job, &task->key);
-    if (trusted == NULL)
-        return gm_broker_trusted_add(job, &task->key, task->id.step, &trusted);
-    if (task->id.step < trusted->step) {
-        trusted->step = task->id.step;
-        gm_broker_mark_set(&trusted->mark);
-    }
-    return GM_OK;
-}
-
 /* The mean of a sum and a count; the bits of NaN when either cannot be read. */
 static uint32_t mean_read(const struct gm_broker *broker, const struct gm_broker_task *task)
 {
@@ -149,7 +133,6 @@ static enum gm_status accept(struct gm_broker *broker, struct gm_broker_job *job
         GM_TRY(gm_broker_lease_judge(broker, lease, GM_VERDICT_ACCEPTED));
     if (!gm_broker_is_sites(job, task->id.kind))
         left_note(broker, task, lease);
-    GM_TRY(trust_note(broker, job, task));
     GM_TRY(accepted_note(broker, job, task));
     GM_TRY(accepted_pay(broker, job, task, lease));
     if (task->id.kind == GM_TASK_EVALUATE)

@@ -10,6 +10,7 @@
 #include "broker/schedule/sites.h"
 #include "broker/schedule/straggler.h"
 #include "broker/schedule/uplink.h"
+#include "broker/state/doubt.h"
 #include "broker/state/query.h"
 #include "broker/state/reply.h"
 #include "broker/state/table.h"
@@ -179,14 +180,15 @@ static enum gm_status outputs_missing(struct gm_broker *broker, const struct gm_
 }
 
 /* A result that counts as it is: nothing is due to it but its upload. A step whose results are
-   hidden is not begun on it, as sites would not help a second time if it had to be begun anew. */
+   hidden is not begun on it, as sites would not help a second time if it had to be begun anew.
+   Nor does a recheck replace a state by one that is not whole. */
 static bool is_expected(const struct gm_broker_job *job, const struct gm_broker_task *task,
                         const struct gm_broker_lease *lease)
 {
     return lease->state == GM_BROKER_LEASE_COMMITTED && lease->role == GM_BROKER_RESULT &&
            lease->audit == GM_BROKER_AUDIT_NONE && task->id.kind == GM_TASK_UPDATE &&
            task->id.step == job->step && task->replay == GM_BROKER_UNSEEN && !task->diverged &&
-           job->recipe.keys == NULL;
+           job->recipe.keys == NULL && !gm_broker_job_repeats(job);
 }
 
 enum gm_status gm_broker_early(struct gm_broker *broker, const struct gm_msg_early *early)

@@ -7,6 +7,7 @@
 #include "broker/state/query.h"
 #include "broker/state/table.h"
 #include "broker/verify/compare.h"
+#include "broker/verify/result.h"
 #include "broker/verify/trust.h"
 
 bool gm_broker_answer_owed(const struct gm_broker_lease *lease)
@@ -84,12 +85,10 @@ static enum gm_status settle(struct gm_broker *broker, struct gm_broker_job *job
     struct gm_broker_worker *worker;
     char hex[GM_KEY_HEX_SIZE];
     GM_TRY(gm_broker_worker_get(broker, &lease->key, &worker));
-    if (!right) {
-        gm_broker_trust_fault(worker);
-        GM_TRY(gm_broker_forfeit(broker, worker));
-    } else {
+    if (right)
         job->tally.found.audits -= lease->counted;
-    }
+    else
+        GM_TRY(gm_broker_distrust(broker, worker));
     job->dirty = true;
     gm_broker_unanswered_end(broker, lease);
     return gm_broker_out_line(

@@ -12,7 +12,7 @@
      NULL},                                                                                        \
     {"--redo", "SHARE",                                                                            \
      "the share of the budget that may be spent on redoing work after proven fraud, "              \
-     "such as 30%; beyond it the job waits",                                                       \
+     "such as 30%; beyond it you are asked",                                                     \
      NULL}
 /* clang-format on */
 

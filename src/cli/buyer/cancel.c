@@ -1,7 +1,8 @@
 /* gradmill cancel: ends a job on a broker. */
 #include <stdio.h>
-#include <string.h>
 
+#include "base/text.h"
+#include "cli/buyer/watch.h"
 #include "cli/market_options.h"
 #include "cli/verb.h"
 
@@ -10,14 +11,19 @@ static enum gm_status cancel_ask(const struct gm_args *args, struct gm_market *m
 {
     struct gm_message request = {.type = GM_MESSAGE_CANCEL};
     struct gm_reply reply;
+    char held[GM_TEXT_CREDITS_CHARS];
     GM_TRY(gm_job_id_parse(args->operands[0], request.cancel.job, err));
     GM_TRY(gm_market_ask(market, &request, GM_MESSAGE_OK, &reply, err));
     gm_reply_fini(&reply);
-    if (gm_args_has(args, "--json"))
+    const uint64_t held_nano = gm_watch_refund_nano(market, request.cancel.job);
+    if (gm_args_has(args, "--json")) {
         (void)printf("{\"event\":\"cancelled\",\"job\":\"%s\"}\n", args->operands[0]);
-    else
-        (void)printf("cancelled %s; gradmill fetch downloads its latest weights\n",
-                     args->operands[0]);
+        return GM_OK;
+    }
+    (void)printf("cancelled %s; gradmill fetch downloads its latest weights\n", args->operands[0]);
+    if (held_nano != 0)
+        (void)printf("%s credits stay with the job until the tasks that are under way have ended\n",
+                     gm_text_from_credits(held, held_nano));
     return GM_OK;
 }
 

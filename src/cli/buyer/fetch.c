@@ -5,6 +5,7 @@
 #include "cli/local/loss_log.h"
 #include "cli/market_options.h"
 #include "cli/verb.h"
+#include "client/recheck.h"
 #include "train/result_files.h"
 
 static void loss_note(void *ctx, uint32_t step, bool validation, float loss)
@@ -13,16 +14,21 @@ static void loss_note(void *ctx, uint32_t step, bool validation, float loss)
 }
 
 /* What `train` leaves beside the model, too. */
-static enum gm_status losses_fetch(struct gm_market *market, const uint8_t id[static GM_ID_BYTES],
+static enum gm_status losses_fetch(struct gm_market *market, const struct gm_job_view *view,
                                    const char *dir, struct gm_error *err)
 {
-    struct gm_job_view view;
     struct gm_loss_log log;
-    GM_TRY(gm_job_view_get(market, id, &view, err));
     gm_loss_log_open(&log, dir, 0);
-    const enum gm_status status = gm_job_curve_get(market, id, loss_note, &log, err);
-    gm_loss_log_close(&log, dir, view.name);
+    const enum gm_status status = gm_job_curve_get(market, view->job, loss_note, &log, err);
+    gm_loss_log_close(&log, dir, view->name);
     return status;
+}
+
+static void doubt_tell(const struct gm_job_view *view)
+{
+    struct gm_error doubt;
+    if (gm_job_view_clean(view, &doubt) != GM_OK)
+        (void)fprintf(stderr, "gradmill: warning: %s\n", doubt.text);
 }
 
 /* All that another broker needs to go on with it. */
@@ -52,6 +58,8 @@ static enum gm_status fetch_do(const struct gm_args *args, struct gm_market *mar
     if (gm_args_has(args, "--state"))
         return job_take(args, market, id, dir, err);
     struct gm_market_progress progress;
+    struct gm_job_view before, after; /* a doubt may arise, or be resolved, during the download */
+    GM_TRY(gm_job_view_get(market, id, &before, err));
     const bool json = gm_args_has(args, "--json");
     if (!json)
         gm_market_progress_begin(&progress, market, "fetching");
@@ -61,19 +69,26 @@ static enum gm_status fetch_do(const struct gm_args *args, struct gm_market *mar
     if (status == GM_OK && gm_args_has(args, "--merge"))
         status = gm_result_files_merge(dir, err);
     if (status == GM_OK)
-        status = losses_fetch(market, id, dir, err);
+        status = losses_fetch(market, &before, dir, err);
+    if (status == GM_OK)
+        status = gm_job_view_get(market, id, &after, err);
     if (status == GM_OK && gm_args_has(args, "--half"))
         status = gm_result_files_halve(dir, err);
     if (status != GM_OK)
         return status;
+    const struct gm_job_view *view = before.doubtful_steps > 0 ? &before : &after;
+    doubt_tell(view);
     if (json) {
-        (void)printf("{\"event\":\"fetched\",\"step\":%llu,\"params\":\"%s\"}\n",
-                     (unsigned long long)step, gm_hash_hex(hex, &name));
+        (void)printf("{\"event\":\"fetched\",\"step\":%llu,\"params\":\"%s\","
+                     "\"doubtful_steps\":%llu}\n",
+                     (unsigned long long)step, gm_hash_hex(hex, &name),
+                     (unsigned long long)view->doubtful_steps);
         return GM_OK;
     }
     char *file = gm_result_files_weights(dir);
-    (void)printf("model   %s (after step %llu)\nparams  %s\n", file == NULL ? dir : file,
-                 (unsigned long long)step, gm_hash_hex(hex, &name));
+    (void)printf("model   %s (after step %llu%s)\nparams  %s\n", file == NULL ? dir : file,
+                 (unsigned long long)step, view->doubtful_steps > 0 ? ", DOUBTFUL" : "",
+                 gm_hash_hex(hex, &name));
     gm_mem_free(file);
     return GM_OK;
 }

@@ -10,7 +10,7 @@
 #include "cli/figure.h"
 #include "cli/progress.h"
 
-enum { WATCH_MS = 200 };
+enum { WATCH_MS = 200, REFUND_MS = 10000 };
 
 enum gm_status gm_watch(struct gm_market *market, const uint8_t id[static GM_ID_BYTES], bool json,
                         struct gm_job_view *out, struct gm_error *err)
@@ -48,6 +48,29 @@ enum gm_status gm_watch(struct gm_market *market, const uint8_t id[static GM_ID_
     }
 }
 
+enum gm_status gm_watch_recheck(struct gm_market *market, const uint8_t id[static GM_ID_BYTES],
+                                struct gm_job_view *out, struct gm_error *err)
+{
+    for (;;) {
+        GM_TRY(gm_job_view_get(market, id, out, err));
+        if (!out->rechecking)
+            return GM_OK;
+        gm_clock_wait_ms(WATCH_MS);
+    }
+}
+
+uint64_t gm_watch_refund_nano(struct gm_market *market, const uint8_t id[static GM_ID_BYTES])
+{
+    struct gm_job_view view;
+    for (unsigned waited_ms = 0; gm_job_view_get(market, id, &view, NULL) == GM_OK;
+         waited_ms += WATCH_MS) {
+        if (view.left_nano == 0 || waited_ms >= REFUND_MS)
+            return view.left_nano;
+        gm_clock_wait_ms(WATCH_MS);
+    }
+    return 0;
+}
+
 enum gm_status gm_watch_result(const struct gm_job_view *view, struct gm_error *err)
 {
     enum gm_status status = gm_job_state_status(view->state);
@@ -78,6 +101,8 @@ static void view_print_json(const struct gm_job_view *view)
                  (unsigned long long)view->tokens_per_s, (unsigned long long)view->workers,
                  (unsigned long long)view->reissued, (unsigned long long)view->rejected,
                  (unsigned long long)view->rewinds);
+    (void)printf(",\"doubtful_steps\":%llu,\"rechecking\":%s",
+                 (unsigned long long)view->doubtful_steps, view->rechecking ? "true" : "false");
     gm_figure_print_text("text", view->text);
     if (view->given_nano != 0) {
         gm_figure_print_text("budget", gm_text_from_credits(amount, view->given_nano));

@@ -7,6 +7,12 @@
 /* Shows progress until the job is no longer running; blocks. */
 enum gm_status gm_watch(struct gm_market *market, const uint8_t id[static GM_ID_BYTES], bool json,
                         struct gm_job_view *out, struct gm_error *err) GM_MUST_USE;
+/* Blocks until the job is not being rechecked any more. */
+enum gm_status gm_watch_recheck(struct gm_market *market, const uint8_t id[static GM_ID_BYTES],
+                                struct gm_job_view *out, struct gm_error *err) GM_MUST_USE;
+/* Waits up to ten seconds for the refund of a cancelled job. Returns what then still stays with the
+   job, to pay for tasks that are under way. */
+uint64_t gm_watch_refund_nano(struct gm_market *market, const uint8_t id[static GM_ID_BYTES]);
 /* GM_OK for a job that is done, else why it ended. */
 enum gm_status gm_watch_result(const struct gm_job_view *view, struct gm_error *err) GM_MUST_USE;
 

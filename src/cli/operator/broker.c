@@ -137,10 +137,12 @@ static enum gm_status rules_make(struct broker *broker, struct gm_broker_config 
                                  struct gm_error *err)
 {
     uint64_t keep;
+    uint64_t recheck;
     uint64_t first;
     uint64_t samples;
     gm_broker_config_init(rules);
     GM_TRY(gm_args_u64(broker->args, "--keep-checkpoints", 1, 1000, &keep, err));
+    GM_TRY(gm_args_u64(broker->args, "--recheck-checkpoints", 1, 1000, &recheck, err));
     GM_TRY(gm_args_u64(broker->args, "--replay-first", 0, 1000000, &first, err));
     GM_TRY(gm_args_u64(broker->args, "--audit-samples", 0, 1024, &samples, err));
     GM_TRY(gm_args_duration(broker->args, "--heartbeat", &rules->heartbeat_ms, err));
@@ -153,6 +155,7 @@ static enum gm_status rules_make(struct broker *broker, struct gm_broker_config 
     rules->house = broker->house;
     rules->house_count = broker->house_count;
     rules->keep_checkpoints = (uint32_t)keep;
+    rules->recheck_checkpoints = (uint32_t)recheck;
     rules->replay_first = (uint32_t)first;
     rules->audit_samples = (uint32_t)samples;
     return GM_OK;
@@ -313,7 +316,9 @@ static const struct gm_option broker_options[] = {
      "be given several times",
      NULL},
     {"--disk", "SIZE", "the disk quota for blobs; 0: no limit", "0"},
-    {"--keep-checkpoints", "N", "checkpoints kept per job", "2"},
+    {"--keep-checkpoints", "N", "the newest checkpoints kept per running job", "2"},
+    {"--recheck-checkpoints", "N",
+     "the most checkpoints kept per job for rechecks after a ban, also when it has ended", "20"},
     {"--keep-jobs", "TIME",
      "how long a finished job and its weights are kept; 0: forever. A restart of the broker "
      "restarts this period",

@@ -10,6 +10,7 @@
 #include "cli/json_print.h"
 #include "cli/market_options.h"
 #include "client/own_replays.h"
+#include "client/recheck.h"
 #include "proof/confidence.h"
 #include "train/compose.h"
 
@@ -135,6 +136,8 @@ static void checks_print(const struct job_checks *checks)
                  (unsigned long long)audit->wrong, (unsigned long long)audit->silent);
     bound_print("wrong tasks", "replays", audit->drawn, audit->drawn_wrong);
     bound_print("wrong work", "tiles", audit->sampled, audit->sampled_wrong);
+    if (checks->view.doubtful_steps > 0)
+        gm_plain_print(stdout, "DOUBTFUL    %s\n", checks->view.text);
     if (checks->asked)
         redo_print(&checks->redo);
 }
@@ -187,9 +190,10 @@ static enum gm_status checks_json(const struct job_checks *checks, struct gm_err
 {
     const struct gm_job_view *view = &checks->view;
     json_t *object = audit_json(&checks->audit);
-    json_t *job = json_pack("{s:o, s:o, s:s}", "job", gm_json_hex(view->job, GM_ID_BYTES), "name",
-                            gm_json_text(view->name, strlen(view->name)), "state",
-                            gm_job_state_name(view->state));
+    json_t *job = json_pack("{s:o, s:o, s:s, s:I}", "job", gm_json_hex(view->job, GM_ID_BYTES),
+                            "name", gm_json_text(view->name, strlen(view->name)), "state",
+                            gm_job_state_name(view->state), "doubtful_steps",
+                            (json_int_t)view->doubtful_steps);
     bool whole =
         json_object_update(object, job) == 0 &&
         (!checks->asked || json_object_set_new(object, "yours", redo_json(&checks->redo)) == 0);
@@ -225,7 +229,7 @@ static enum gm_status job_verify(const struct gm_args *args, struct gm_market *m
     if (checks.redo.weights == GM_REDO_OTHERS)
         return gm_error_set(err, GM_UNTRUSTED,
                             "the job's weights are not what its last step gives");
-    return GM_OK;
+    return gm_job_view_clean(&checks.view, err);
 }
 
 enum gm_status gm_verify_job(const struct gm_args *args, struct gm_error *err)

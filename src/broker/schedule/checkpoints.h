@@ -1,0 +1,13 @@
+/* Which of a job's states are kept. Internal to this folder. */
+#ifndef GM_BROKER_SCHEDULE_CHECKPOINTS_H
+#define GM_BROKER_SCHEDULE_CHECKPOINTS_H
+
+#include "broker/state/state.h"
+
+/* Drops the states that nothing needs. */
+enum gm_status gm_broker_checkpoints_trim(struct gm_broker *broker,
+                                          struct gm_broker_job *job) GM_MUST_USE;
+/* When the disk is nearly full, jobs give up their checkpoints for rechecks, the oldest first. */
+enum gm_status gm_broker_checkpoints_tick(struct gm_broker *broker) GM_MUST_USE;
+
+#endif

@@ -1,0 +1,64 @@
+/* A job's provenance: for every step the root of the state that it gave, the keys that computed it,
+   and whether that is in doubt. A job is clean while no step is in doubt. verify/recheck.h decides
+   what follows from a doubt. */
+#ifndef GM_BROKER_STATE_PROVENANCE_H
+#define GM_BROKER_STATE_PROVENANCE_H
+
+#include "broker/state/state.h"
+
+struct gm_cbor_reader;
+
+/* The root of a state, from those of its tensors. */
+struct gm_hash gm_broker_state_root(const struct gm_hash *roots, size_t count);
+
+/* The step was computed, and gave this state. What was known of it before is forgotten. */
+enum gm_status gm_broker_provenance_record(struct gm_broker_job *job, uint32_t step,
+                                           const struct gm_hash *root) GM_MUST_USE;
+/* The task's result is in the weights, and nothing more will be done to verify it. */
+enum gm_status gm_broker_provenance_credit(const struct gm_broker *broker,
+                                           struct gm_broker_job *job,
+                                           const struct gm_broker_task *task) GM_MUST_USE;
+/* `stale`: because the state before the step was replaced. */
+enum gm_status gm_broker_provenance_doubt(struct gm_broker_job *job, uint32_t step,
+                                          bool stale) GM_MUST_USE;
+/* Puts the steps in doubt that used unverified results of a key which has since been banned, or
+   found wrong after an unanswered challenge. Looks only at `key`, unless that is NULL. */
+struct gm_broker_doubted {
+    uint32_t computed, unverified; /* steps of such keys */
+};
+struct gm_broker_doubted gm_broker_provenance_distrust(const struct gm_broker *broker,
+                                                       struct gm_broker_job *job,
+                                                       const struct gm_key_public *key);
+
+bool gm_broker_provenance_gave(const struct gm_broker_job *job, uint32_t step,
+                               const struct gm_hash *root);
+
+enum gm_broker_steps {
+    GM_BROKER_STEPS_STALE,
+    GM_BROKER_STEPS_DOUBTFUL,   /* the stale ones too */
+    GM_BROKER_STEPS_UNVERIFIED, /* the doubtful ones too */
+};
+/* The first such step in [from, end), or `end`. */
+uint32_t gm_broker_provenance_find(const struct gm_broker_job *job, enum gm_broker_steps which,
+                                   uint32_t from, uint32_t end);
+bool gm_broker_provenance_is(const struct gm_broker_job *job, enum gm_broker_steps which,
+                             uint32_t step);
+
+/* ---- storage ---- */
+
+struct gm_entry_key gm_broker_provenance_key(const struct gm_broker_job *job,
+                                             const struct gm_broker_provenance *block);
+void gm_broker_provenance_encode(const struct gm_broker_provenance *block, struct gm_buf *out);
+enum gm_status gm_broker_provenance_load(struct gm_broker *broker, const struct gm_entry_key *key,
+                                         struct gm_cbor_reader *r) GM_MUST_USE;
+/* A GM_ENTRY_TRUSTED of an earlier release becomes provenance when it is loaded... */
+enum gm_status gm_broker_trusted_load(struct gm_broker *broker, const struct gm_entry_key *key,
+                                      struct gm_cbor_reader *r) GM_MUST_USE;
+/* ...and is replaced by that in the store with the first step. */
+enum gm_status gm_broker_provenance_migrate(struct gm_broker *broker,
+                                            struct gm_broker_job *job) GM_MUST_USE;
+enum gm_status gm_broker_provenance_drop(struct gm_broker *broker,
+                                         struct gm_broker_job *job) GM_MUST_USE;
+void gm_broker_provenance_fini(struct gm_broker_job *job);
+
+#endif

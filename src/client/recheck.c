@@ -1,0 +1,38 @@
+#include "client/recheck.h"
+
+#include <string.h>
+
+#include "client/order.h"
+
+enum gm_status gm_market_recheck(struct gm_market *market, const uint8_t id[static GM_ID_BYTES],
+                                 const struct gm_recheck_order *choice, struct gm_error *err)
+{
+    struct gm_message request = {.type = GM_MESSAGE_BUDGET};
+    struct gm_order order = {.name = choice->name, .job = id};
+    struct gm_job_view view;
+    struct gm_reply reply;
+    GM_TRY(gm_job_view_get(market, id, &view, err));
+    if ((gm_client_features(market->client) & GM_FEATURE_RECHECK) == 0)
+        return gm_error_set(err, GM_UNSUPPORTED, "this broker is too old to recheck jobs");
+    GM_TRY(gm_order_begin(market, &order, err));
+    request.budget = (struct gm_msg_budget){
+        .nano = choice->budget_nano,
+        .price_max = GM_AS_IT_IS,
+        .redo_ppm = GM_AS_IT_IS,
+        .recheck = choice->keep ? GM_RECHECK_KEEP : GM_RECHECK_PAY,
+    };
+    memcpy(request.budget.request, order.id.bytes, GM_ID_BYTES);
+    memcpy(request.budget.job, id, GM_ID_BYTES);
+    GM_TRY(gm_order_send(market, &order, &request, GM_MESSAGE_OK, &reply, err));
+    gm_reply_fini(&reply);
+    return GM_OK;
+}
+
+enum gm_status gm_job_view_clean(const struct gm_job_view *view, struct gm_error *err)
+{
+    if (view->doubtful_steps == 0)
+        return GM_OK;
+    return gm_error_set(err, GM_UNTRUSTED,
+                        "the weights are doubtful: they depend on unverified results of a key that "
+                        "cheated; gradmill recheck recomputes what is in doubt");
+}

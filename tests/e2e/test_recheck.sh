@@ -1,0 +1,47 @@
+#!/bin/sh
+# A key works in one job, and is banned in the next. The first job is marked, also after a restart,
+# until its buyer has it rechecked.
+. "$(dirname "$0")/market.sh"
+market_open "$1"
+
+banned() { grep -q "key $(key_hex liar) is banned" "$dir/broker.log"; }
+liar_waits() { [ "$(operate offers --json | wc -l)" -ge 1 ]; }
+verify_ends() { # CODE
+    code=0
+    ask verify "$job" >"$dir/verify.txt" 2>&1 || code=$?
+    [ "$code" -eq "$1" ] || fail "verify ended with $code: $(cat "$dir/verify.txt")"
+}
+
+job_write first 30 4 0
+train_alone first
+broker_start --replay-first 1
+worker_start house
+worker_start liar
+until_true liar_waits
+job_submit first
+first=$job
+job_wait
+verify_ends 0
+finish TERM liar
+worker_start liar --lie scaled
+
+job_write second 1000 4 1.0
+job_submit second
+until_true banned
+ask cancel "$job" >/dev/null || fail "the second job was not cancelled"
+job=$first
+finish TERM broker
+broker_start
+[ "$(job_text state)" = "done" ] || fail "the job is no longer done"
+[ "$(job_number doubtful_steps)" -gt 0 ] || fail "the job is not marked"
+verify_ends 7
+ask fetch "$job" --out "$dir/fetched" >"$dir/fetch.txt" 2>&1 || fail "fetch ended with $?"
+grep -q 'warning: the weights are doubtful' "$dir/fetch.txt" || fail "fetch gave no warning"
+[ -s "$dir/fetched/model.safetensors" ] || fail "fetch wrote no weights"
+
+worker_start w1
+ask recheck "$job" --wait >"$dir/recheck.txt" || fail "recheck ended with $?"
+[ "$(job_number rewinds)" -eq 0 ] || fail "honest results were discarded"
+rm -r "$dir/fetched"
+same_params "after the recheck"
+verify_ends 0
