@@ -322,13 +322,15 @@ Test(broker, a_job_does_not_end_on_what_a_pending_replay_may_undo)
     gm_handwork_sign(&replay, &desk.keys[GM_DESK_HOUSE]);
     cr_assert_eq(gm_desk_job(&desk, job).rewinds, 0);
     cr_assert_eq(gm_desk_attest(&desk, GM_DESK_HOUSE, &replay)->type, GM_MESSAGE_RECEIPT);
-    cr_assert_eq(gm_desk_job(&desk, job).rewinds, 1);
-    cr_assert_eq(gm_desk_job(&desk, job).step, 1);
+    cr_assert_eq(gm_desk_job(&desk, job).doubtful_steps, 1);
+    cr_assert(gm_desk_job(&desk, job).rechecking);
     cr_assert_eq(gm_desk_job(&desk, job).state, GM_JOB_RUNNING);
-    /* The replay is now the result. */
-    cr_assert_eq(gm_desk_upload(&desk, GM_DESK_HOUSE, &replay)->verdict.state, GM_VERDICT_ACCEPTED);
-    for (uint8_t i = 30; i < 33; i++)
+    /* Step 1 is computed again, and replaces the state that diverged. */
+    for (uint8_t i = 30; i < 34; i++)
         cr_assert_eq(gm_desk_work(&desk, GM_DESK_HOUSE, &lab, i), GM_VERDICT_ACCEPTED);
+    cr_assert_eq(gm_desk_job(&desk, job).rewinds, 1);
+    cr_assert_eq(gm_desk_job(&desk, job).doubtful_steps, 0);
+    cr_assert_eq(gm_desk_job(&desk, job).state, GM_JOB_RUNNING);
     cr_assert_eq(gm_desk_job(&desk, job).step, 2);
     gm_handwork_fini(&lie);
     gm_handwork_fini(&replay);
