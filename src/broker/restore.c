@@ -232,9 +232,13 @@ static enum gm_status decisions_apply(struct gm_broker *broker, struct gm_broker
         job->budget.redo_ppm = record.redo_ppm;
         job->dirty = true;
     }
-    return cancelled || record.cancelled
-               ? gm_broker_job_end(broker, job, GM_JOB_CANCELLED, "cancelled")
-               : GM_OK;
+    if (!cancelled && !record.cancelled)
+        return GM_OK;
+    /* A job that was closing in the backup still holds the pay of the results that it waits for. */
+    return job->recheck.closing && gm_broker_balance(broker, account_of(&job->id)) > 0 &&
+                   job->loaded
+               ? GM_OK
+               : gm_broker_job_end(broker, job, GM_JOB_CANCELLED, "cancelled");
 }
 
 /* `before` receives the budget that the job had left at the backup; 0 if nothing has moved since.

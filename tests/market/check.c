@@ -283,10 +283,11 @@ static void step_note(struct gm_sim *sim, size_t index)
 {
     const struct gm_broker_job *job = sim->broker->jobs[index];
     struct gm_sim_step *last = &sim->steps[index];
-    const bool behind = gm_broker_job_behind(job) != NULL;
-    sim->early_count += behind && job->step > last->step;
-    sim->back_count += job->step < last->step && job->doubtful_steps == 0;
-    *last = (struct gm_sim_step){job->step};
+    const struct gm_broker_task *behind = gm_broker_job_behind(job);
+    const bool repeats = behind != NULL && behind->state < GM_BROKER_COMMITTED;
+    sim->early_count += behind != NULL && job->step > last->step;
+    sim->back_count += repeats && !last->repeats;
+    *last = (struct gm_sim_step){job->step, repeats};
 }
 
 void gm_sim_check(struct gm_sim *sim)

@@ -80,6 +80,7 @@ struct gm_sim_waiter {
 /* Where a job was after the last event. */
 struct gm_sim_step {
     uint32_t step;
+    bool repeats; /* the update before it is computed again */
 };
 
 /* What a site said for a sum of results that nobody sees. */

@@ -137,7 +137,7 @@ Test(market, a_step_begins_with_its_weights)
         gm_sim_free(sim);
     }
     gm_sim_expect_more(early, 60, "steps began early");
-    gm_sim_expect_more(back, 2, "steps were undone");
+    gm_sim_expect_more(back, 2, "updates were computed again");
     gm_lab_fini(&lab);
 }
 

@@ -6,6 +6,7 @@
 #include "broker/schedule/job.h"
 #include "broker/schedule/requester.h"
 #include "broker/state/doubt.h"
+#include "broker/state/query.h"
 #include "broker/state/reply.h"
 #include "broker/state/table.h"
 
@@ -105,6 +106,9 @@ enum gm_status gm_broker_state_ask(struct gm_broker *broker, const struct gm_msg
     if (job == NULL)
         return gm_broker_no_job(broker);
     uint64_t step = ask->step == UINT64_MAX ? gm_broker_job_head(job) : ask->step;
+    const struct gm_broker_task *behind = gm_broker_job_behind(job);
+    if (ask->step == UINT64_MAX && behind != NULL && behind->state < GM_BROKER_COMMITTED)
+        step = behind->id.step; /* the rest of the newest state has to be computed again */
     const struct gm_broker_kept *kept =
         step > UINT32_MAX ? NULL : gm_broker_kept_find(job, (uint32_t)step);
     if (kept == NULL)

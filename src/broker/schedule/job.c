@@ -276,6 +276,12 @@ enum gm_status gm_broker_job_advance(struct gm_broker *broker, struct gm_broker_
 enum gm_status gm_broker_job_complete(struct gm_broker *broker, struct gm_broker_job *job,
                                       const struct gm_broker_task *update)
 {
+    const struct gm_broker_kept *begun = gm_broker_kept_find(job, job->step);
+    /* It was computed a second time, and one of the two trusted devices is faulty. */
+    if (memcmp(begun->roots, update->roots, begun->root_count * sizeof *begun->roots) != 0) {
+        GM_TRY(gm_broker_job_step_back(broker, job));
+        return gm_broker_job_advance(broker, job, update);
+    }
     GM_TRY(results_retire(broker, job, update->id.step));
     return gm_broker_job_fill(job);
 }
@@ -297,9 +303,10 @@ enum gm_status gm_broker_job_reset(struct gm_broker *broker, struct gm_broker_jo
 {
     struct gm_task_id id = task->id;
     bool used = task->state == GM_BROKER_ACCEPTED;
-    if (task == gm_broker_job_behind(job))
-        GM_TRY(gm_broker_job_step_back(broker, job));
-    assert(id.step == job->step || id.kind == GM_TASK_EVALUATE);
+    /* An update that never came whole will give the same weights again, so the next step goes on.
+     */
+    assert(id.step == job->step || id.kind == GM_TASK_EVALUATE ||
+           task == gm_broker_job_behind(job));
     GM_TRY(gm_broker_task_void(broker, job, task));
     GM_TRY(task_ensure(job, id));
     job->touched = true;
@@ -322,7 +329,7 @@ enum gm_status gm_broker_job_step_back(struct gm_broker *broker, struct gm_broke
     job->dirty = true;
     job->touched = true;
     job->step--;
-    return GM_OK;
+    return gm_broker_provenance_record(job, job->step, &(struct gm_hash){{0}});
 }
 
 void gm_broker_job_step_set(struct gm_broker_job *job, uint32_t step)

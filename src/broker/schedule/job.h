@@ -33,7 +33,8 @@ enum gm_status gm_broker_job_complete(struct gm_broker *broker, struct gm_broker
                                       const struct gm_broker_task *update) GM_MUST_USE;
 /* The first step whose results something may still be built on. */
 uint32_t gm_broker_job_oldest(const struct gm_broker_job *job);
-/* The rest of the running state will not come: back to the one before. */
+/* The rest of the running state will not come, or not as it was promised: back to the one before.
+ */
 enum gm_status gm_broker_job_step_back(struct gm_broker *broker,
                                        struct gm_broker_job *job) GM_MUST_USE;
 /* Makes a task of the running step ready again, and takes away what was built on its result. */

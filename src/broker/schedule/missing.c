@@ -302,14 +302,10 @@ static enum gm_status loss_refund(struct gm_broker *broker, struct gm_broker_job
     return GM_OK;
 }
 
-/* Removes all that belongs to `step` or a later one, and every incomplete checkpoint. */
+/* Removes what is known of `step` and later ones, and every incomplete checkpoint. */
 static enum gm_status steps_drop(struct gm_broker *broker, struct gm_broker_job *job, uint32_t step)
 {
     static const struct gm_hash unknown;
-    for (size_t i = job->task_count; i-- > 0;) {
-        if (job->tasks[i]->id.step >= step)
-            GM_TRY(gm_broker_task_void(broker, job, job->tasks[i]));
-    }
     for (uint32_t later = step; later < job->step; later++)
         GM_TRY(gm_broker_provenance_record(job, later, &unknown));
     for (size_t i = job->kept_count; i-- > 0;) {
@@ -338,6 +334,8 @@ static enum gm_status job_fall_back(struct gm_broker *broker, struct gm_broker_j
                               "job %s: goes back from step %u to step %u at the operator's cost, "
                               "because blobs are lost",
                               job->recipe.name, job->step, kept.step));
+    GM_TRY(gm_broker_tasks_close(broker, job, kept.step));
+    GM_TRY(gm_broker_unanswered_drop(broker, &job->id, NULL)); /* their inputs may be missing */
     GM_TRY(loss_refund(broker, job, kept.spent_nano));
     GM_TRY(steps_drop(broker, job, kept.step));
     if (kept.step < job->step && job->recheck.outcome == GM_JOB_DONE)

@@ -56,6 +56,11 @@ static bool replica_fit(const struct gm_broker *broker, const struct gm_broker_j
                         const struct gm_broker_task *task, const struct gm_key_public *key)
 {
     const struct gm_broker_worker *worker = gm_broker_worker_find(broker, key);
+    const struct gm_broker_lease *first = gm_broker_lease_find(broker, &task->lease);
+    /* A result that was paid before a restore has no price any more, and so its replica has none.
+     */
+    if (first != NULL && first->price == 0 && job->restore.lost_nano != 0)
+        return false;
     return worker != NULL && !worker->banned && !gm_broker_is_house(broker, key) &&
            !gm_key_public_equal(&task->key, key) &&
            !gm_broker_key_is_new(broker, key, gm_broker_task_flops(job, task->id));
@@ -160,7 +165,7 @@ static bool task_due(const struct gm_broker *broker, const struct gm_broker_job 
     case REPLAY:
         return replay_due(broker, job, task, request);
     case REPLICA:
-        return task->replica == GM_BROKER_REPLICA_DUE && task->state >= GM_BROKER_COMMITTED &&
+        return task->replica == GM_BROKER_REPLICA_DUE && task->state == GM_BROKER_ACCEPTED &&
                !task->replaying && replica_fit(broker, job, task, &request->key) &&
                is_drawn(broker, task, &request->key);
     case LATE:

@@ -173,6 +173,18 @@ static enum gm_status live_overtake(struct gm_broker_lease *slow,
     return gm_broker_text_set(&slow->inputs, gm_broker_text_view(&backup->inputs));
 }
 
+enum gm_status gm_broker_replica_detach(struct gm_broker *broker, const struct gm_broker_job *job,
+                                        struct gm_broker_task *task)
+{
+    struct gm_broker_lease *replica = gm_broker_lease_find(broker, &task->replica_lease);
+    task->replica = GM_BROKER_REPLICA_NONE;
+    replica->role = GM_BROKER_OVERTAKEN;
+    replica->doubted = true;
+    replica->doubt = task->lease;
+    gm_broker_mark_set(&replica->mark);
+    return gm_broker_task_inputs(job, task->id, &replica->inputs);
+}
+
 /* The backup's task, if that still lacks a result; a recheck may have changed its inputs. */
 static enum gm_status wanted_find(const struct gm_broker *broker, const struct gm_broker_job *job,
                                   const struct gm_broker_lease *backup, struct gm_broker_task **out)
@@ -223,9 +235,15 @@ enum gm_status gm_broker_overtaken_attested(struct gm_broker *broker, struct gm_
                                             struct gm_broker_lease *lease)
 {
     bool agree;
-    GM_TRY(gm_broker_leases_agree(lease, gm_broker_lease_find(broker, &lease->doubt), &agree));
+    const struct gm_broker_lease *first = gm_broker_lease_find(broker, &lease->doubt);
+    const struct gm_broker_worker *worker =
+        first == NULL ? NULL : gm_broker_worker_find(broker, &first->key);
+    GM_TRY(gm_broker_leases_agree(lease, first, &agree));
     lease->state = GM_BROKER_LEASE_DONE;
     gm_broker_unanswered_end(broker, lease);
+    /* A replica of a banned key's result: the job would have paid for it anyway. */
+    if (worker != NULL && worker->banned && budget_covers(broker, job, lease))
+        return gm_broker_earn_unused(broker, job, lease);
     return agree && budget_covers(broker, job, lease)
                ? twice_pay(broker, job, lease)
                : gm_broker_lease_judge(broker, lease, GM_VERDICT_VOID);

@@ -20,6 +20,10 @@ enum gm_status gm_broker_backup_begin(struct gm_broker *broker, const struct gm_
 /* The backup is attested. Unless another result has come first, it becomes the task's lease. */
 enum gm_status gm_broker_backup_attested(struct gm_broker *broker, struct gm_broker_job *job,
                                          struct gm_broker_lease *backup) GM_MUST_USE;
+/* The key of the task's result was banned while a replica is running: that runs on apart from the
+   task, like an overtaken lease, so that it can be paid. */
+enum gm_status gm_broker_replica_detach(struct gm_broker *broker, const struct gm_broker_job *job,
+                                        struct gm_broker_task *task) GM_MUST_USE;
 /* A lease that its backup has overtaken is attested: pays it if the two agree. */
 enum gm_status gm_broker_overtaken_attested(struct gm_broker *broker, struct gm_broker_job *job,
                                             struct gm_broker_lease *lease) GM_MUST_USE;

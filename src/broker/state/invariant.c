@@ -1,6 +1,7 @@
 #include "broker/state/invariant.h"
 
 #include "broker/state/escrow.h"
+#include "broker/state/provenance.h"
 #include "broker/state/query.h"
 #include "broker/state/table.h"
 
@@ -46,9 +47,13 @@ const char *gm_broker_parting_broken(const struct gm_broker *broker,
     return NULL;
 }
 
-/* A ban undoes what no replay confirmed. */
-static bool is_unseen_of(const struct gm_broker_task *task, const struct gm_broker_worker *worker)
+/* A ban undoes what no replay confirmed, or puts its step in doubt. */
+static bool is_unseen_of(const struct gm_broker_job *job, const struct gm_broker_task *task,
+                         const struct gm_broker_worker *worker)
 {
+    if (worker->banned && gm_broker_task_awaited(job, task) &&
+        gm_broker_provenance_is(job, GM_BROKER_STEPS_DOUBTFUL, task->id.step))
+        return false;
     return worker->banned && task->state >= GM_BROKER_COMMITTED &&
            task->replay != GM_BROKER_CONFIRMED && gm_key_public_equal(&task->key, &worker->key);
 }
@@ -63,7 +68,7 @@ static const char *result_broken(const struct gm_broker *broker, const struct gm
         return "a result of nobody";
     if (lease == NULL)
         return "a result whose lease is forgotten";
-    if (is_unseen_of(task, worker))
+    if (is_unseen_of(job, task, worker))
         return "an unseen result of a banned key";
     if (task->replay != GM_BROKER_UNSEEN &&
         !gm_profile_is_exact(gm_graph_profile(&job->recipe, task->id.kind)))
@@ -73,6 +78,7 @@ static const char *result_broken(const struct gm_broker *broker, const struct gm
         return "a result waits for nothing";
     if (task->state == GM_BROKER_ACCEPTED && lease->audit != GM_BROKER_AUDIT_NONE &&
         lease->audit != GM_BROKER_AUDIT_RIGHT && task->replay != GM_BROKER_CONFIRMED &&
+        !worker->banned &&
         task->replica != GM_BROKER_REPLICA_DISPUTED) /* a replay had confirmed it */
         return "a result was taken whose audit was not right";
     return NULL;
@@ -257,7 +263,7 @@ static const char *ban_broken(const struct gm_broker *broker, const struct gm_br
         if (!job->loaded) /* the ban reaches it when its blobs are back */
             continue;
         for (size_t j = 0; j < job->task_count; j++) {
-            if (is_unseen_of(job->tasks[j], worker))
+            if (is_unseen_of(job, job->tasks[j], worker))
                 return "an unseen result of a banned key";
         }
     }

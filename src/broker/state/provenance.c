@@ -116,6 +116,8 @@ enum gm_status gm_broker_provenance_credit(const struct gm_broker *broker,
     author->computed |= bit_of(task->id.step);
     if (task->replay == GM_BROKER_CONFIRMED || gm_broker_is_house(broker, &task->key))
         return GM_OK;
+    if (worker != NULL && worker->banned)
+        return gm_broker_provenance_doubt(job, task->id.step, false);
     author->unverified |= bit_of(task->id.step);
     author->faults = worker == NULL ? 0 : worker->faults;
     return GM_OK;

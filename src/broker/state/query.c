@@ -34,6 +34,12 @@ const struct gm_broker_task *gm_broker_job_behind(const struct gm_broker_job *jo
     return update != NULL && update->state != GM_BROKER_ACCEPTED ? update : NULL;
 }
 
+bool gm_broker_task_awaited(const struct gm_broker_job *job, const struct gm_broker_task *task)
+{
+    return task->id.step + 1 == job->step && task->id.kind != GM_TASK_EVALUATE &&
+           task->state == GM_BROKER_ACCEPTED && gm_broker_job_behind(job) != NULL;
+}
+
 bool gm_broker_job_doubtful(const struct gm_broker_job *job)
 {
     return job->doubtful_steps > 0;

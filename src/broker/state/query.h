@@ -14,6 +14,9 @@ bool gm_broker_replica_open(const struct gm_broker_task *task);
    else NULL. The results that it was made of stay until then. */
 const struct gm_broker_task *gm_broker_job_behind(const struct gm_broker_job *job);
 
+/* A result that this update has read, and reads again if it has to be repeated. */
+bool gm_broker_task_awaited(const struct gm_broker_job *job, const struct gm_broker_task *task);
+
 /* Its weights may depend on a wrong result (provenance.h). */
 bool gm_broker_job_doubtful(const struct gm_broker_job *job);
 /* No task is leased, or waits for a verdict or a replay. */

@@ -30,7 +30,7 @@ enum gm_status gm_broker_task_add(struct gm_broker_job *job, struct gm_task_id i
                                   struct gm_broker_task **out) GM_MUST_USE;
 enum gm_status gm_broker_task_remove(struct gm_broker *broker, struct gm_broker_job *job,
                                      struct gm_broker_task *task) GM_MUST_USE;
-/* What is derived from the rest need not be stored: tasks that nobody has. */
+/* What is derived from the rest need not be stored: the running step's tasks that nobody has. */
 bool gm_broker_task_stored(const struct gm_broker_task *task);
 
 /* Sorted as tasks are; the caller fills it. GM_EXISTS when there is one. */

@@ -167,7 +167,8 @@ enum gm_status gm_broker_task_add(struct gm_broker_job *job, struct gm_task_id i
 
 bool gm_broker_task_stored(const struct gm_broker_task *task)
 {
-    return task->state != GM_BROKER_READY || task->id.kind == GM_TASK_EVALUATE;
+    return task->state != GM_BROKER_READY || task->id.kind == GM_TASK_EVALUATE ||
+           task->id.step < task->mark.job->step;
 }
 
 enum gm_status gm_broker_task_remove(struct gm_broker *broker, struct gm_broker_job *job,

@@ -6,6 +6,7 @@
 #include "broker/partitions.h"
 #include "broker/schedule/job.h"
 #include "broker/schedule/lease.h"
+#include "broker/schedule/straggler.h"
 #include "broker/state/escrow.h"
 #include "broker/state/invariant.h"
 #include "broker/state/provenance.h"
@@ -33,8 +34,10 @@ static bool is_unverified_of(const struct gm_broker_task *task, const struct gm_
 
 /* Who has contradicted a liar is paid like one who agrees with an honest worker. */
 static enum gm_status replica_pay(struct gm_broker *broker, struct gm_broker_job *job,
-                                  const struct gm_broker_task *task)
+                                  struct gm_broker_task *task)
 {
+    if (task->replica == GM_BROKER_REPLICA_RUNNING)
+        return gm_broker_replica_detach(broker, job, task);
     struct gm_broker_lease *replica = task->replica == GM_BROKER_REPLICA_DISPUTED
                                           ? gm_broker_lease_find(broker, &task->replica_lease)
                                           : NULL;
@@ -44,13 +47,24 @@ static enum gm_status replica_pay(struct gm_broker *broker, struct gm_broker_job
     return gm_broker_earn(broker, job, replica);
 }
 
+/* The update that read the result has not come whole, and may have to read it again. */
+static enum gm_status operand_keep(struct gm_broker *broker, struct gm_broker_task *task)
+{
+    if (task->replaying)
+        GM_TRY(gm_broker_lease_void(broker, &task->replay_lease));
+    if (gm_broker_replica_open(task))
+        GM_TRY(gm_broker_lease_void(broker, &task->replica_lease));
+    task->replay = GM_BROKER_UNSEEN;
+    task->replica = GM_BROKER_REPLICA_NONE;
+    task->replaying = task->doubted = false;
+    gm_broker_mark_set(&task->mark);
+    return GM_OK;
+}
+
 /* A result of the running step is computed again. An earlier one is in the weights already. */
 static enum gm_status result_drop(struct gm_broker *broker, struct gm_broker_job *job,
                                   struct gm_broker_task *task)
 {
-    const struct gm_broker_task *behind = gm_broker_job_behind(job);
-    if (behind != NULL && behind->id.step == task->id.step)
-        return gm_broker_job_reset(broker, job, gm_broker_task_find(job, behind->id));
     GM_TRY(replica_pay(broker, job, task));
     if (task->id.step == job->step || task->id.kind == GM_TASK_EVALUATE) {
         drawn_undo(job);
@@ -59,19 +73,18 @@ static enum gm_status result_drop(struct gm_broker *broker, struct gm_broker_job
     job->recheck.liar = task->key;
     job->touched = job->dirty = true;
     GM_TRY(gm_broker_provenance_doubt(job, task->id.step, false));
-    return gm_broker_task_void(broker, job, task);
+    return gm_broker_task_awaited(job, task) ? operand_keep(broker, task)
+                                             : gm_broker_task_void(broker, job, task);
 }
 
 static enum gm_status results_drop(struct gm_broker *broker, const struct gm_key_public *key)
 {
     for (size_t i = 0; i < broker->job_count; i++) {
         struct gm_broker_job *job = broker->jobs[i];
-        /* Each drop changes the list, so the search begins anew. */
-        for (size_t j = 0; job->loaded && j < job->task_count; j++) {
-            if (!is_unverified_of(job->tasks[j], key))
-                continue;
-            GM_TRY(result_drop(broker, job, job->tasks[j]));
-            j = (size_t)-1;
+        /* A drop changes the list only from its own place on. */
+        for (size_t j = job->loaded ? job->task_count : 0; j-- > 0;) {
+            if (is_unverified_of(job->tasks[j], key))
+                GM_TRY(result_drop(broker, job, job->tasks[j]));
         }
     }
     return GM_OK;

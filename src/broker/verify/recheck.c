@@ -130,7 +130,7 @@ static bool may_move(const struct gm_broker_job *job)
         if (job->tasks[i]->state != GM_BROKER_READY || job->tasks[i]->id.kind == GM_TASK_EVALUATE)
             return false;
     }
-    return gm_broker_job_idle(job);
+    return gm_broker_job_idle(job) && gm_broker_job_behind(job) == NULL;
 }
 
 enum gm_status gm_broker_recheck_settle(struct gm_broker *broker, struct gm_broker_job *job)
