@@ -109,43 +109,6 @@ void gm_sim_agent_disturb(struct gm_sim *sim, size_t index)
     }
 }
 
-/* ---- the network ---- */
-
-/* Towards the broker; `event` says who waits for the answer. */
-static void message_post(struct gm_sim *sim, const struct gm_message *message,
-                         struct gm_sim_event event)
-{
-    struct gm_buf bytes;
-    gm_buf_init(&bytes, GM_WIRE_BYTES_MAX);
-    cr_assert_eq(gm_message_encode(message, GM_FEATURES_ALL, &bytes), GM_OK);
-    int copies = gm_sim_chance(sim, sim->options.twice_ppm) ? 2 : 1;
-    event.kind = GM_SIM_TO_BROKER;
-    event.size_bytes = bytes.size_bytes;
-    for (int i = 0; i < copies; i++) {
-        if (gm_sim_message_lost(sim))
-            continue;
-        event.bytes = malloc(bytes.size_bytes);
-        memcpy(event.bytes, bytes.data, bytes.size_bytes);
-        gm_sim_schedule(sim, 1 + gm_sim_random(sim) % (i == 0 ? 40 : 4000), &event);
-    }
-    gm_buf_fini(&bytes);
-}
-
-static void message_send(struct gm_sim *sim, size_t index, const struct gm_message *message,
-                         uint64_t number, bool beat, uint64_t wait_ms)
-{
-    struct gm_sim_event event = {.kind = GM_SIM_UNANSWERED,
-                                 .agent = index,
-                                 .incarnation = sim->agents[index].incarnation,
-                                 .number = number,
-                                 .beat = beat};
-    if (beat)
-        event.number = ++sim->beat_count;
-    *(beat ? &sim->agents[index].beat_asked : &sim->agents[index].asked) = event.number;
-    gm_sim_schedule(sim, wait_ms, &event);
-    message_post(sim, message, event);
-}
-
 /* ---- the machine ---- */
 
 static const struct gm_lab *lab_of(const struct gm_sim *sim, const struct gm_task *task)
@@ -170,8 +133,9 @@ static const struct gm_lab *lab_of(const struct gm_sim *sim, const struct gm_tas
     return NULL;
 }
 
-/* While the lease is live, its holder may read all it needs, and it is there. */
-static void inputs_check(const struct gm_sim *sim, const struct gm_sim_agent *agent,
+/* While the lease is live, its holder may read all it needs, and it is there. False: it is not, as
+   the broker has lost blobs. */
+static bool inputs_check(const struct gm_sim *sim, const struct gm_sim_agent *agent,
                          const struct gm_task *task)
 {
     bool live = false;
@@ -187,6 +151,8 @@ static void inputs_check(const struct gm_sim *sim, const struct gm_sim_agent *ag
         if (task->inputs[i].kind == GM_TASK_INPUT_GENERATED ||
             (task->inputs[i].kind == GM_TASK_INPUT_SLICE && task->profile == GM_PROFILE_PRIVATE))
             continue;
+        if (sim->blobs_missing && !gm_blob_set_has(&sim->blobs, root))
+            return false;
         cr_assert(gm_broker_may_read(sim->broker, &agent->key.public_key, root),
                   "seed %llu: an input of a live lease may not be read",
                   (unsigned long long)sim->options.seed);
@@ -194,6 +160,7 @@ static void inputs_check(const struct gm_sim *sim, const struct gm_sim_agent *ag
                   "seed %llu: an input of a live lease is not stored",
                   (unsigned long long)sim->options.seed);
     }
+    return true;
 }
 
 /* Whether this task is one that the agent lies about. */
@@ -263,7 +230,7 @@ static void task_run(struct gm_sim *sim, size_t index, const struct gm_worker_ac
     struct gm_task task;
     cr_assert_eq(gm_task_decode(actions->task, &task, NULL), GM_OK);
     const struct gm_lab *lab = program_find(sim, agent, &task, &actions->chain);
-    inputs_check(sim, agent, &task);
+    agent->starved = !inputs_check(sim, agent, &task);
     gm_sim_help_note(sim, agent, &task, &name);
     agent->root_count = agent->program->output_count;
     agent->roots = realloc(agent->roots, agent->root_count * sizeof *agent->roots);
@@ -308,6 +275,15 @@ static void task_run(struct gm_sim *sim, size_t index, const struct gm_worker_ac
     gm_sim_schedule(sim, work_ms(sim, agent), &event);
 }
 
+static enum gm_status task_end(struct gm_sim *sim, size_t index)
+{
+    if (!gm_sim_chance(sim, sim->options.gone_ppm))
+        return sim->agents[index].starved ? GM_NOT_FOUND : GM_OK;
+    sim->loss_count++;
+    device_of(sim, index)->lost = true;
+    return GM_UNAVAILABLE;
+}
+
 /* "The machine is needed": a worker as it is published would answer first. Nobody hears what the
    broker says to it. */
 static void lease_give_back(struct gm_sim *sim, size_t index)
@@ -315,7 +291,7 @@ static void lease_give_back(struct gm_sim *sim, size_t index)
     struct gm_message message = {.type = GM_MESSAGE_RELEASE,
                                  .release = {.reason = GM_RELEASE_SUSPEND}};
     memcpy(message.release.lease, sim->agents[index].lease, GM_ID_BYTES);
-    message_post(sim, &message, (struct gm_sim_event){.agent = index});
+    gm_sim_message_post(sim, &message, (struct gm_sim_event){.agent = index});
 }
 
 /* The answer, some time later; the device may have to run the task again first. A liar who sees
@@ -396,7 +372,7 @@ static void early_tell(struct gm_sim *sim, size_t index)
     struct gm_message message = {.type = GM_MESSAGE_EARLY};
     memcpy(message.early.lease, agent->lease, GM_ID_BYTES);
     if (outputs_upload(sim, agent, false) == GM_OK)
-        message_post(sim, &message, (struct gm_sim_event){.agent = index});
+        gm_sim_message_post(sim, &message, (struct gm_sim_event){.agent = index});
 }
 
 /* ---- events ---- */
@@ -459,11 +435,11 @@ static void actions_take(struct gm_sim *sim, size_t index, const struct gm_worke
     struct gm_sim_agent *agent = &sim->agents[index];
     memcpy(agent->lease, actions->lease, GM_ID_BYTES);
     if (actions->ask != NULL)
-        message_send(sim, index, actions->ask, actions->number, false, actions->ask_wait_ms);
+        gm_sim_message_send(sim, index, actions->ask, actions->number, false, actions->ask_wait_ms);
     if (actions->heartbeat) {
         struct gm_message beat = {.type = GM_MESSAGE_HEARTBEAT};
         memcpy(beat.heartbeat.lease, actions->lease, GM_ID_BYTES);
-        message_send(sim, index, &beat, 0, true, 3000);
+        gm_sim_message_send(sim, index, &beat, 0, true, 3000);
     }
     if (actions->run || (actions->upload && !agent->copied))
         device_check(sim, index);
@@ -553,14 +529,9 @@ void gm_sim_agent_event(struct gm_sim *sim, const struct gm_sim_event *event)
         step.status = GM_TIMEOUT;
         break;
     case GM_SIM_TASK_DONE:
-        step.kind = GM_WORKER_TASK_DONE;
         step.done = &agent->done;
-        if (!gm_sim_chance(sim, sim->options.gone_ppm))
-            break;
-        step.kind = GM_WORKER_TASK_FAILED;
-        step.status = GM_UNAVAILABLE;
-        sim->loss_count++;
-        device->lost = true;
+        step.status = task_end(sim, event->agent);
+        step.kind = step.status == GM_OK ? GM_WORKER_TASK_DONE : GM_WORKER_TASK_FAILED;
         break;
     case GM_SIM_ANSWERED:
         step.kind = answer_step(sim, agent);

@@ -278,7 +278,7 @@ void gm_sim_help_note(struct gm_sim *sim, const struct gm_sim_agent *agent,
     *help = (struct gm_sim_help){agent->process, task->sum.round, *name};
 }
 
-/* Steps that began before the state was whole, and went back as it never was. */
+/* Steps that began before the state was whole, and updates that had to be computed again for it. */
 static void step_note(struct gm_sim *sim, size_t index)
 {
     const struct gm_broker_job *job = sim->broker->jobs[index];
@@ -293,12 +293,15 @@ static void step_note(struct gm_sim *sim, size_t index)
 void gm_sim_check(struct gm_sim *sim)
 {
     stored_check(sim, sim->broker, "what is stored is not what is held");
-    leases_check(sim);
     workers_check(sim);
     gm_sim_ledger_check(sim);
+    if (sim->blobs_missing)
+        return;
+    leases_check(sim);
     for (size_t i = 0; i < sim->broker->job_count; i++) {
         job_check(sim, sim->broker->jobs[i]);
-        step_note(sim, i);
+        if (i < GM_SIM_LABS_MAX)
+            step_note(sim, i);
     }
     if (sim->options.rebuild_every != 0 && sim->event_count % sim->options.rebuild_every == 0)
         rebuilt_check(sim);

@@ -57,15 +57,20 @@ static enum gm_status load_visit(void *ctx, const struct gm_entry *entry, struct
     return gm_broker_load(ctx, entry, err);
 }
 
-void gm_sim_broker_start(struct gm_sim *sim)
+void gm_sim_config_fill(struct gm_sim *sim)
 {
-    struct gm_error err = {.text = ""};
     sim->config.key = &sim->key;
     sim->config.requests = gm_store_requests(&sim->store);
     sim->config.house = sim->house;
     sim->config.house_count = sim->options.house_count;
     sim->config.blobs = (struct gm_broker_blobs){
         .ctx = sim, .has = blob_has, .read = part_read, .usage = usage, .lookup = {sim, lookup}};
+}
+
+void gm_sim_broker_start(struct gm_sim *sim)
+{
+    struct gm_error err = {.text = ""};
+    gm_sim_config_fill(sim);
     cr_assert_eq(gm_broker_new(&sim->config, &sim->broker, &err), GM_OK, "%s", err.text);
     cr_assert_eq(gm_store_scan(sim->store, load_visit, sim->broker, &err), GM_OK, "%s", err.text);
     cr_assert_eq(gm_broker_load_finish(sim->broker, gm_sim_broker_time(sim), &err), GM_OK, "%s",
@@ -76,9 +81,13 @@ void gm_sim_broker_start(struct gm_sim *sim)
 static void crash(struct gm_sim *sim)
 {
     sim->crash_count++;
-    gm_broker_free(sim->broker);
     if (gm_sim_chance(sim, 200000))
         sim->mono_shift_ms = gm_sim_random(sim) % 100000000;
+    if (sim->options.hooks != NULL) {
+        sim->options.hooks->start(sim);
+        return;
+    }
+    gm_broker_free(sim->broker);
     gm_sim_broker_start(sim);
 }
 
@@ -183,7 +192,9 @@ bool gm_sim_broker_event(struct gm_sim *sim, struct gm_broker_event *event)
     if (stores)
         cr_assert_eq(gm_store_apply(sim->store, sim->out.entries, sim->out.entry_count, &err),
                      GM_OK, "%s", err.text);
-    if (stores)
+    if (stores && sim->options.hooks != NULL)
+        sim->options.hooks->stored(sim, event);
+    else if (stores)
         gm_sim_paid_note(sim);
     if (dies) {
         crash(sim);
@@ -192,7 +203,8 @@ bool gm_sim_broker_event(struct gm_sim *sim, struct gm_broker_event *event)
     sim->proof_count += sim->out.proof_count;
     if (sim->out.sweep)
         sweep(sim);
-    gm_sim_check(sim);
+    if (sim->options.check_every == 0 || sim->event_count % sim->options.check_every == 0)
+        gm_sim_check(sim);
     for (size_t i = 0; i < sim->out.reply_count; i++)
         reply_send(sim, &sim->out.replies[i]);
     for (size_t i = 0; i < sim->out.check_count; i++)

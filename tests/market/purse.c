@@ -166,7 +166,7 @@ void gm_sim_ledger_check(struct gm_sim *sim)
     accounts_check(sim);
     for (size_t i = 0; i < sim->broker->worker_count; i++)
         purse_check(sim, sim->broker->workers[i]);
-    for (size_t i = 0; i < sim->broker->lease_count; i++)
+    for (size_t i = 0; sim->options.hooks == NULL && i < sim->broker->lease_count; i++)
         lease_check(sim, sim->broker->leases[i]);
     for (size_t i = 0; i < sim->broker->job_count; i++) {
         const struct gm_broker_job *job = sim->broker->jobs[i];

@@ -96,6 +96,16 @@ static void agents_make(struct gm_sim *sim)
     }
 }
 
+static void market_open(struct gm_sim *sim)
+{
+    cr_assert_eq(gm_store_mem_open(&sim->store), GM_OK);
+    gm_sim_broker_start(sim);
+    if (sim->options.price != 0)
+        gm_sim_credit(sim);
+    for (size_t i = 0; i < sim->options.lab_count; i++)
+        gm_sim_submit(sim, i);
+}
+
 struct gm_sim *gm_sim_new(const struct gm_sim_options *options)
 {
     struct gm_sim *sim = calloc(1, sizeof *sim);
@@ -122,17 +132,15 @@ struct gm_sim *gm_sim_new(const struct gm_sim_options *options)
     if (options->alone)
         sim->config.replica_ppm_min = 0;
     gm_broker_out_init(&sim->out);
-    cr_assert_eq(gm_store_mem_open(&sim->store), GM_OK);
     key_make(sim, &sim->key);
     key_make(sim, &sim->requester);
     agents_make(sim);
     sim->waiter_count = sim->waiter_capacity = 1;
     sim->waiters = calloc(1, sizeof *sim->waiters);
-    gm_sim_broker_start(sim);
-    if (options->price != 0)
-        gm_sim_credit(sim);
-    for (size_t i = 0; i < options->lab_count; i++)
-        gm_sim_submit(sim, i);
+    if (options->hooks != NULL)
+        options->hooks->start(sim);
+    else
+        market_open(sim);
     for (size_t i = 0; i < sim->agent_count; i += 2)
         gm_sim_agents_start(sim, i);
     struct gm_sim_event second = {.kind = GM_SIM_SECOND};
@@ -203,7 +211,9 @@ static void second_pass(struct gm_sim *sim, const struct gm_sim_event *event)
     if (gm_sim_chance(sim, sim->options.clock_ppm))
         sim->unix_shift_ms = (int64_t)(gm_sim_random(sim) % 20000000) - 10000000;
     gm_sim_broker_event(sim, &tick);
-    for (size_t i = 0; i < sim->options.lab_count; i++)
+    if (sim->options.hooks != NULL)
+        sim->options.hooks->second(sim);
+    for (size_t i = 0; sim->options.hooks == NULL && i < sim->options.lab_count; i++)
         gm_sim_top_up(sim, i);
     if (sim->options.economy)
         gm_sim_treasure(sim);
@@ -237,7 +247,7 @@ static bool all_compared(const struct gm_sim *sim)
     return true;
 }
 
-static bool run_until(struct gm_sim *sim, uint64_t limit_ms, bool (*over)(const struct gm_sim *sim))
+bool gm_sim_run_until(struct gm_sim *sim, uint64_t limit_ms, bool (*over)(const struct gm_sim *))
 {
     struct gm_sim_event event;
     while (!over(sim)) {
@@ -276,12 +286,12 @@ const struct gm_broker_job *gm_sim_job(const struct gm_sim *sim, size_t lab)
 
 bool gm_sim_run(struct gm_sim *sim, uint64_t limit_ms)
 {
-    return run_until(sim, limit_ms, all_ended);
+    return gm_sim_run_until(sim, limit_ms, all_ended);
 }
 
 bool gm_sim_settle(struct gm_sim *sim, uint64_t limit_ms)
 {
-    return run_until(sim, limit_ms, all_compared);
+    return gm_sim_run_until(sim, limit_ms, all_compared);
 }
 
 static struct gm_broker_standing standing_of(const struct gm_sim *sim, size_t worker)

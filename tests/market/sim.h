@@ -31,6 +31,17 @@ enum gm_sim_lid {
     GM_SIM_LID_RESTS,  /* its owner wants the machine for a moment */
 };
 
+struct gm_sim;
+
+/* For a test that brings its own store and its own buyers (faults.h). */
+struct gm_sim_hooks {
+    void (*start)(struct gm_sim *sim); /* sets store and broker, at first and after each crash */
+    /* The event's decisions are stored; its replies are in sim->out, and may never be sent. */
+    void (*stored)(struct gm_sim *sim, const struct gm_broker_event *event);
+    void (*second)(struct gm_sim *sim);
+    void *ctx;
+};
+
 struct gm_sim_options {
     uint64_t seed;
     size_t house_count, worker_count; /* keys */
@@ -71,11 +82,11 @@ struct gm_sim_options {
     uint32_t sick_ppm;      /* chance that the first house worker's device gets a replay wrong,
                                always in the same way */
     uint32_t rebuild_every; /* events between comparisons with a broker made of what is stored */
+    uint32_t check_every;   /* events between two runs of gm_sim_check; 0: 1 */
     size_t lab_count;
-    struct gm_lab *labs; /* jobs, each submitted once at the start */
+    struct gm_lab *labs;              /* jobs; without hooks each is submitted once at the start */
+    const struct gm_sim_hooks *hooks; /* NULL: the store is in memory */
 };
-
-struct gm_sim;
 
 /* ---- stories: what most of them begin with ---- */
 /* A calm market of one house and three workers, and a stormy one. */
@@ -124,8 +135,8 @@ uint64_t gm_sim_checks(const struct gm_sim *sim);
 uint64_t gm_sim_caught(const struct gm_sim *sim);
 uint64_t gm_sim_proofs(const struct gm_sim *sim);
 uint64_t gm_sim_evaded(const struct gm_sim *sim);
-/* Steps that began with the weights alone, before the optimizer's tensors had come; those that were
-   undone as they never came. */
+/* Steps that began with the weights alone, before the optimizer's tensors had come; those whose
+   update was computed again as they never came. */
 uint64_t gm_sim_early(const struct gm_sim *sim);
 uint64_t gm_sim_back(const struct gm_sim *sim);
 /* Blobs that are stored and that something refers to. */

@@ -65,6 +65,7 @@ struct gm_sim_agent {
     struct gm_program *chain; /* the same, when the task is a proof of capacity; else NULL */
     uint8_t lease[GM_ID_BYTES];
     struct gm_worker_done done;
+    bool starved;                   /* an input of the newest task was missing */
     bool lied;                      /* in the newest task */
     bool caught;                    /* and its challenge asks for what is wrong */
     struct gm_worker_answer answer; /* of the newest task, once there is one; size 0: none */
@@ -106,6 +107,7 @@ struct gm_sim {
     struct gm_broker_out out;
     struct gm_store *store;
     struct gm_blob_set blobs;
+    bool blobs_missing;            /* some that the state names are not among them */
     struct gm_blob_set paid;       /* leases that a posting paid, as hashes */
     struct gm_sim_waiter *waiters; /* by handle - 1 */
     size_t waiter_count, waiter_capacity;
@@ -130,8 +132,12 @@ void gm_sim_random_bytes(struct gm_sim *sim, uint8_t *out, size_t size_bytes);
 void gm_sim_schedule(struct gm_sim *sim, uint64_t after_ms, const struct gm_sim_event *event);
 bool gm_sim_next(struct gm_sim *sim, struct gm_sim_event *out);
 struct gm_broker_time gm_sim_broker_time(const struct gm_sim *sim);
+/* False: it was not over within the simulated time given. */
+bool gm_sim_run_until(struct gm_sim *sim, uint64_t limit_ms, bool (*over)(const struct gm_sim *));
 
 /* ---- the broker's side (harness.c) ---- */
+/* Gives the broker's configuration its keys and the simulated blobs. */
+void gm_sim_config_fill(struct gm_sim *sim);
 void gm_sim_broker_start(struct gm_sim *sim);
 /* Steps, stores, checks, and sends the replies; or dies before or after storing. Returns whether
    the broker lived. */
@@ -148,6 +154,14 @@ void gm_sim_treasure(struct gm_sim *sim);
 void gm_sim_paid_note(struct gm_sim *sim);
 /* The ledger adds up, and pays all that was accepted, once. */
 void gm_sim_ledger_check(struct gm_sim *sim);
+
+/* ---- the network (network.c) ---- */
+/* Towards the broker; `event` says who waits for the answer. */
+void gm_sim_message_post(struct gm_sim *sim, const struct gm_message *message,
+                         struct gm_sim_event event);
+/* The same for an agent that gives up after `wait_ms`. */
+void gm_sim_message_send(struct gm_sim *sim, size_t index, const struct gm_message *message,
+                         uint64_t number, bool beat, uint64_t wait_ms);
 
 /* ---- the workers' side (agents.c) ---- */
 /* Both who take turns at a device; `agent` is the first. */

@@ -1,0 +1,329 @@
+/* The operator and the buyers. They know what the broker answers and nothing else, and they repeat
+   a command with the same id until they hear an answer. */
+#include <string.h>
+
+#include "faults.h"
+#include "job/cost.h"
+
+static const uint64_t FUNDS_NANO = (uint64_t)1 << 50;
+
+static const struct gm_message *reply_find(const struct gm_sim *sim)
+{
+    size_t at = 0;
+    while (at < sim->out.reply_count && sim->out.replies[at].handle != 1)
+        at++;
+    cr_assert_lt(at, sim->out.reply_count);
+    return &sim->out.replies[at].message;
+}
+
+/* False: the broker died instead of answering. */
+static bool request_send(struct gm_sim *sim, const struct gm_key *sender,
+                         const struct gm_message *message)
+{
+    struct gm_broker_event event = {.kind = GM_BROKER_REQUEST,
+                                    .handle = 1,
+                                    .peer = sender->public_key,
+                                    .features = GM_FEATURES_ALL,
+                                    .message = message};
+    sim->waiters[0].agent = SIZE_MAX;
+    return gm_sim_broker_event(sim, &event);
+}
+
+const struct gm_message *gm_faults_ask(struct gm_faults *faults, const struct gm_key *sender,
+                                       const struct gm_message *message)
+{
+    while (!request_send(faults->sim, sender, message))
+        continue;
+    return reply_find(faults->sim);
+}
+
+const struct gm_msg_job_info *gm_faults_status(struct gm_faults *faults,
+                                               const struct gm_faults_job *job)
+{
+    struct gm_message ask = {.type = GM_MESSAGE_JOB_ASK};
+    memcpy(ask.job_ask.job, job->id, GM_ID_BYTES);
+    const struct gm_message *reply = gm_faults_ask(faults, &faults->buyers[job->buyer].key, &ask);
+    return reply->type == GM_MESSAGE_JOB_INFO ? &reply->job_info : NULL;
+}
+
+/* ---- commands ---- */
+
+static struct gm_message *command_add(struct gm_faults *faults, const struct gm_key *sender,
+                                      size_t buyer, enum gm_message_type type)
+{
+    GM_FAULTS_CHECK(faults, faults->command_count < GM_FAULTS_COMMANDS_MAX,
+                    "progress: the buyers are still sending commands, the last a %s",
+                    gm_message_name(type));
+    struct gm_faults_command *command = &faults->commands[faults->command_count++];
+    *command = (struct gm_faults_command){
+        .message.type = type, .sender = sender, .buyer = buyer, .pending = true};
+    return &command->message;
+}
+
+/* The oracle finds a command's postings by their amount, so the newest command's number is in it.
+ */
+static uint64_t amount_mark(const struct gm_faults *faults, uint64_t nano)
+{
+    return (nano / GM_FAULTS_COMMANDS_MAX + 1) * GM_FAULTS_COMMANDS_MAX + faults->command_count;
+}
+
+static void credit_add(struct gm_faults *faults, const struct gm_key *to, uint64_t nano, bool out)
+{
+    struct gm_msg_credit *credit =
+        &command_add(faults, &faults->sim->key, SIZE_MAX, GM_MESSAGE_CREDIT)->credit;
+    *credit = (struct gm_msg_credit){.nano = amount_mark(faults, nano), .out = out};
+    memcpy(credit->key, to->public_key.bytes, GM_KEY_BYTES);
+    gm_sim_random_bytes(faults->sim, credit->request, GM_ID_BYTES);
+}
+
+static void files_upload(struct gm_faults *faults, size_t buyer)
+{
+    struct gm_sim *sim = faults->sim;
+    const struct gm_lab *lab = &sim->options.labs[buyer];
+    for (size_t i = 0; i < lab->file_count; i++) {
+        struct gm_broker_event stage = {.kind = GM_BROKER_STAGE,
+                                        .handle = 1,
+                                        .peer = faults->buyers[buyer].key.public_key,
+                                        .root = lab->files[i].root,
+                                        .size_bytes = lab->files[i].size_bytes,
+                                        .held = true};
+        while (!gm_sim_broker_event(sim, &stage))
+            continue;
+        gm_blob_set_add(&sim->blobs, &lab->files[i].root);
+    }
+}
+
+static void retry_count(struct gm_faults *faults, const struct gm_faults_command *command)
+{
+    const enum gm_message_type type = command->message.type;
+    if (!command->unheard || command->booked == 0 || type == GM_MESSAGE_CANCEL)
+        return;
+    faults->counts[type == GM_MESSAGE_SUBMIT ? GM_FAULTS_SUBMIT_RETRY : GM_FAULTS_MONEY_RETRY]++;
+    faults->counts[GM_FAULTS_RETRY_RESTORED] += !gm_faults_survives(faults, command->booked);
+}
+
+static void command_try(struct gm_faults *faults, struct gm_faults_command *command)
+{
+    const enum gm_message_type type = command->message.type;
+    const bool booked = command->booked != 0 && !gm_faults_forked(faults, command->booked);
+    retry_count(faults, command);
+    if (type == GM_MESSAGE_SUBMIT)
+        files_upload(faults, command->buyer);
+    command->unheard = !request_send(faults->sim, command->sender, &command->message) ||
+                       gm_sim_chance(faults->sim, faults->reply_loss_ppm);
+    if (command->unheard)
+        return;
+    const struct gm_message *reply = reply_find(faults->sim);
+    command->pending = false;
+    /* A job that a restore has lost cannot be cancelled, and its submit may say that it is gone. */
+    const bool lost =
+        (type == GM_MESSAGE_SUBMIT || type == GM_MESSAGE_CANCEL) && faults->branch_count > 0;
+    GM_FAULTS_CHECK(faults, !booked || lost || reply->type != GM_MESSAGE_ERROR,
+                    "retry: a %s that was booked is refused when it is repeated: %.*s",
+                    gm_message_name(type), (int)reply->error.text.size_bytes,
+                    (const char *)reply->error.text.data);
+}
+
+void gm_faults_clients_open(struct gm_faults *faults)
+{
+    for (size_t i = 0; i < GM_FAULTS_BUYERS; i++) {
+        uint8_t seed[GM_KEY_SIZE];
+        gm_sim_random_bytes(faults->sim, seed, sizeof seed);
+        gm_key_from_seed(&faults->buyers[i].key, seed);
+        faults->buyers[i].redo_ppm = GM_REDO_PPM / 2 * gm_faults_below(faults, 3);
+        faults->buyers[i].recheck = gm_faults_below(faults, GM_RECHECK_KEEP + 1);
+        credit_add(faults, &faults->buyers[i].key, FUNDS_NANO, false);
+    }
+    credit_add(faults, &faults->sim->key, FUNDS_NANO, false); /* for the refunds after a restore */
+    for (size_t i = 0; i < faults->command_count; i++) {
+        while (faults->commands[i].pending)
+            command_try(faults, &faults->commands[i]);
+    }
+}
+
+/* The same id with another amount books nothing. */
+static void id_reuse(struct gm_faults *faults, const struct gm_faults_command *command)
+{
+    struct gm_message other = command->message;
+    if (other.type != GM_MESSAGE_CREDIT || gm_faults_forked(faults, command->booked))
+        return;
+    other.credit.nano += GM_FAULTS_COMMANDS_MAX;
+    const enum gm_message_type type = gm_faults_ask(faults, command->sender, &other)->type;
+    GM_FAULTS_CHECK(faults, type == GM_MESSAGE_ERROR,
+                    "retry: a credit's id is used with another amount, and the answer is %s",
+                    gm_message_name(type));
+}
+
+void gm_faults_money_move(struct gm_faults *faults)
+{
+    struct gm_sim *sim = faults->sim;
+    const struct gm_key *worker = &sim->agents[2 + gm_faults_below(faults, 4)].key;
+    struct gm_faults_command *old =
+        &faults->commands[gm_faults_below(faults, faults->command_count)];
+    switch (gm_faults_below(faults, 5)) {
+    case 0:
+        credit_add(faults, worker, 1000000, false);
+        break;
+    case 1:
+        credit_add(faults, &faults->buyers[gm_faults_below(faults, GM_FAULTS_BUYERS)].key, 1000,
+                   true);
+        break;
+    case 2: {
+        struct gm_msg_bond *bond = &command_add(faults, worker, SIZE_MAX, GM_MESSAGE_BOND)->bond;
+        *bond = (struct gm_msg_bond){.nano = amount_mark(faults, 0)};
+        gm_sim_random_bytes(sim, bond->request, GM_ID_BYTES);
+        break;
+    }
+    default:
+        if (old->booked == 0)
+            break;
+        id_reuse(faults, old);
+        old->pending = true;
+    }
+}
+
+/* ---- buyers ---- */
+
+/* Between half and twice of what the job is said to cost. */
+static uint64_t budget_draw(struct gm_faults *faults, size_t buyer)
+{
+    const struct gm_lab *lab = &faults->sim->options.labs[buyer];
+    const uint64_t flops = (uint64_t)gm_cost_job_flops(&lab->recipe, &lab->programs);
+    uint64_t rest = 0;
+    const uint64_t nano = gm_cost_nano(flops, faults->sim->options.price, &rest);
+    return amount_mark(faults, nano / 2 + gm_faults_below(faults, nano * 3 / 2));
+}
+
+static void submit_add(struct gm_faults *faults, size_t buyer)
+{
+    struct gm_msg_submit *submit =
+        &command_add(faults, &faults->buyers[buyer].key, buyer, GM_MESSAGE_SUBMIT)->submit;
+    *submit = (struct gm_msg_submit){.budget_nano = budget_draw(faults, buyer),
+                                     .redo_ppm = faults->buyers[buyer].redo_ppm};
+    memcpy(submit->recipe, faults->sim->options.labs[buyer].recipe_root.bytes, GM_ROOT_BYTES);
+    gm_sim_random_bytes(faults->sim, submit->request, GM_ID_BYTES);
+}
+
+static struct gm_msg_budget *budget_add(struct gm_faults *faults, const struct gm_faults_job *job)
+{
+    struct gm_msg_budget *budget =
+        &command_add(faults, &faults->buyers[job->buyer].key, job->buyer, GM_MESSAGE_BUDGET)
+             ->budget;
+    *budget = (struct gm_msg_budget){.price_max = GM_AS_IT_IS, .redo_ppm = GM_AS_IT_IS};
+    memcpy(budget->job, job->id, GM_ID_BYTES);
+    gm_sim_random_bytes(faults->sim, budget->request, GM_ID_BYTES);
+    return budget;
+}
+
+static bool says(const struct gm_msg_job_info *info, const char *words)
+{
+    char text[GM_WIRE_TEXT_MAX + 1] = "";
+    if (info->text.size_bytes > 0)
+        memcpy(text, info->text.data, info->text.size_bytes);
+    return strstr(text, words) != NULL;
+}
+
+static void recheck_add(struct gm_faults *faults, const struct gm_faults_job *job)
+{
+    struct gm_msg_budget *budget = budget_add(faults, job);
+    budget->recheck = faults->buyers[job->buyer].recheck;
+    budget->nano = budget->recheck == GM_RECHECK_PAY ? budget_draw(faults, job->buyer) : 0;
+}
+
+static void running_tend(struct gm_faults *faults, struct gm_faults_job *job,
+                         const struct gm_msg_job_info *info, bool wanted)
+{
+    GM_FAULTS_CHECK(faults, job->cancelled == 0 || gm_faults_forked(faults, job->cancelled),
+                    "cancel: job %zu was cancelled and runs again", (size_t)(job - faults->jobs));
+    if (!wanted) {
+        memcpy(command_add(faults, &faults->buyers[job->buyer].key, job->buyer, GM_MESSAGE_CANCEL)
+                   ->cancel.job,
+               job->id, GM_ID_BYTES);
+    } else if (says(info, "waits for credits")) {
+        struct gm_msg_budget *budget = budget_add(faults, job);
+        budget->nano = budget_draw(faults, job->buyer);
+    } else if (says(info, "--redo") && info->doubtful_steps != 0 &&
+               faults->buyers[job->buyer].recheck != 0) {
+        recheck_add(faults, job);
+    } else if (says(info, "--redo")) {
+        const uint64_t more = job->redo_ppm + GM_REDO_PPM;
+        struct gm_msg_budget *budget = budget_add(faults, job);
+        budget->redo_ppm = more < GM_PPM ? more : GM_PPM;
+        budget->nano = more <= GM_PPM ? 0 : budget_draw(faults, job->buyer);
+        faults->counts[GM_FAULTS_REDO_RAISED]++;
+    }
+}
+
+static bool is_waiting(const struct gm_faults *faults, size_t buyer)
+{
+    for (size_t i = 0; i < faults->command_count; i++) {
+        if (faults->commands[i].pending && faults->commands[i].buyer == buyer)
+            return true;
+    }
+    return false;
+}
+
+/* A buyer wants the weights once. It submits a lost job again, and cancels a second one that a
+   later restore brings back. */
+static void buyer_act(struct gm_faults *faults, size_t index)
+{
+    struct gm_faults_buyer *buyer = &faults->buyers[index];
+    bool served = buyer->gave_up;
+    bool submitted = false;
+    buyer->content = true;
+    for (size_t i = 0; i < faults->job_count; i++) {
+        struct gm_faults_job *job = &faults->jobs[i];
+        const struct gm_msg_job_info *info =
+            job->buyer == index ? gm_faults_status(faults, job) : NULL;
+        submitted = submitted || job->buyer == index;
+        if (info == NULL)
+            continue;
+        GM_FAULTS_CHECK(faults, info->state <= GM_JOB_CANCELLED,
+                        "progress: job %zu has failed: %.*s", i, (int)info->text.size_bytes,
+                        (const char *)info->text.data);
+        if (info->state == GM_JOB_RUNNING) {
+            running_tend(faults, job, info, !served);
+            buyer->content = false;
+        } else if (info->rechecking) {
+            buyer->content = false;
+        } else if (info->doubtful_steps != 0 && buyer->recheck == GM_RECHECK_PAY) {
+            recheck_add(faults, job);
+            buyer->content = false;
+        }
+        if (info->state == GM_JOB_DONE && job->done == 0)
+            job->done = faults->sim->event_count;
+        if (info->state == GM_JOB_CANCELLED && job->cancelled == 0) {
+            job->cancelled = faults->sim->event_count;
+            faults->counts[GM_FAULTS_CANCEL]++;
+        }
+        served = served || info->state != GM_JOB_CANCELLED;
+    }
+    if (served)
+        return;
+    faults->counts[GM_FAULTS_RESUBMIT] += submitted;
+    submit_add(faults, index);
+    buyer->content = false;
+}
+
+void gm_faults_clients_act(struct gm_faults *faults)
+{
+    for (size_t i = 0; i < GM_FAULTS_BUYERS; i++) {
+        if (faults->buyers[i].wants && !is_waiting(faults, i))
+            buyer_act(faults, i);
+        else
+            faults->buyers[i].content = !is_waiting(faults, i);
+    }
+    for (size_t i = 0; i < faults->command_count; i++) {
+        struct gm_faults_command *command = &faults->commands[i];
+        if (command->pending && (!command->unheard || gm_faults_below(faults, 2) == 0))
+            command_try(faults, command);
+    }
+}
+
+bool gm_faults_clients_content(const struct gm_faults *faults)
+{
+    bool content = !is_waiting(faults, SIZE_MAX);
+    for (size_t i = 0; i < GM_FAULTS_BUYERS; i++)
+        content = content && faults->buyers[i].content;
+    return content;
+}
