@@ -67,13 +67,17 @@ static void find_places(const struct work *work, struct gm_plan *plan)
     /* Backwards, so that the first output that names a value wins. */
     for (uint32_t i = program->output_count; i-- > 0;) {
         gm_value value = program->outputs[i].value;
-        plan->values[value] = (struct gm_plan_value){GM_PLACE_OUTPUT, i, 0};
+        plan->values[value] = (struct gm_plan_value){.place = GM_PLACE_OUTPUT, .index = i};
         plan->output_bytes += gm_tensor_size_bytes(&program->values[value]);
     }
     for (uint32_t i = 0; i < program->input_count; i++) {
-        plan->values[i] = (struct gm_plan_value){GM_PLACE_INPUT, i, 0};
+        plan->values[i] = (struct gm_plan_value){.place = GM_PLACE_INPUT, .index = i};
         plan->input_bytes += gm_tensor_size_bytes(&program->values[i]);
     }
+    for (uint32_t v = 0; v < program->value_count; v++)
+        plan->values[v].origin = GM_VALUE_NONE;
+    for (uint32_t r = 0; r < plan->record_count; r++)
+        plan->values[plan->records[r].value].origin = plan->records[r].value;
 }
 
 static bool in_arena(const struct gm_plan *plan, gm_value value)

@@ -21,6 +21,11 @@ struct gm_plan_value {
     enum gm_place place;
     uint32_t index;
     uint64_t offset_bytes; /* in the arena, a multiple of GM_PLAN_ALIGN_BYTES */
+    bool host;             /* an input or output whose buffer is in host memory */
+    /* The committed value of the task's program that this one is, or of which it is the rows from
+       this byte on. GM_VALUE_NONE for all others, and for a value that is computed again. */
+    gm_value origin;
+    uint64_t origin_offset_bytes;
 };
 
 /* What a run leaves behind besides its outputs, for audits. */
