@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "core/quant.h"
 #include "kernels/num/half.h"
 
 static const uint64_t SIZE_BYTES_MAX = UINT64_C(1) << 48;
@@ -19,6 +20,8 @@ size_t gm_dtype_size_bytes(enum gm_dtype dtype)
     case GM_DTYPE_U16:
     case GM_DTYPE_BF16:
     case GM_DTYPE_F16:
+    case GM_DTYPE_NF4:
+    case GM_DTYPE_Q8:
         return 2;
     case GM_DTYPE_U8:
         return 1;
@@ -31,6 +34,11 @@ bool gm_dtype_is_half(enum gm_dtype dtype)
     return dtype == GM_DTYPE_BF16 || dtype == GM_DTYPE_F16;
 }
 
+bool gm_dtype_is_quant(enum gm_dtype dtype)
+{
+    return dtype == GM_DTYPE_NF4 || dtype == GM_DTYPE_Q8;
+}
+
 void gm_halves_widen(enum gm_dtype dtype, const void *halves, uint64_t count, float *out)
 {
     const uint16_t *from = halves;
@@ -41,6 +49,10 @@ void gm_halves_widen(enum gm_dtype dtype, const void *halves, uint64_t count, fl
 enum gm_status gm_tensor_layout(const struct gm_tensor_desc *desc, struct gm_tile_layout *layout,
                                 struct gm_error *err)
 {
+    if (gm_dtype_is_quant(desc->dtype)) {
+        const struct gm_tensor_desc storage = gm_quant_storage(desc);
+        return gm_tile_layout_halves(layout, storage.rank, storage.dims, err);
+    }
     if (gm_dtype_is_half(desc->dtype))
         return gm_tile_layout_halves(layout, desc->rank, desc->dims, err);
     return gm_tile_layout_init(layout, (uint32_t)gm_dtype_size_bytes(desc->dtype), desc->rank,
@@ -62,6 +74,10 @@ const char *gm_dtype_name(enum gm_dtype dtype)
         return "bf16";
     case GM_DTYPE_F16:
         return "f16";
+    case GM_DTYPE_NF4:
+        return "nf4";
+    case GM_DTYPE_Q8:
+        return "q8";
     }
     return "unknown";
 }
@@ -78,6 +94,9 @@ bool gm_tensor_desc_valid(const struct gm_tensor_desc *desc)
 {
     uint64_t product = gm_dtype_size_bytes(desc->dtype);
     if (product == 0 || desc->rank < 1 || desc->rank > GM_RANK_MAX)
+        return false;
+    if (gm_dtype_is_quant(desc->dtype) &&
+        (desc->rank != 2 || desc->dims[1] % gm_quant_block(desc->dtype) != 0))
         return false;
     /* An empty tensor's other dimensions are bounded too: products of some of them are taken. */
     for (uint32_t i = 0; i < desc->rank; i++) {
@@ -117,7 +136,14 @@ uint64_t gm_tensor_count(const struct gm_tensor_desc *desc)
 
 uint64_t gm_tensor_size_bytes(const struct gm_tensor_desc *desc)
 {
-    return gm_tensor_count(desc) * gm_dtype_size_bytes(desc->dtype);
+    return gm_tensor_rows(desc) * gm_tensor_row_bytes(desc);
+}
+
+uint64_t gm_tensor_row_bytes(const struct gm_tensor_desc *desc)
+{
+    if (gm_dtype_is_quant(desc->dtype))
+        return gm_quant_size_bytes(desc->dtype, gm_tensor_cols(desc));
+    return gm_tensor_cols(desc) * gm_dtype_size_bytes(desc->dtype);
 }
 
 char *gm_tensor_desc_text(char out[GM_TENSOR_TEXT_CHARS], const struct gm_tensor_desc *desc)

@@ -18,6 +18,8 @@ enum gm_dtype {
     GM_DTYPE_U8 = 4,
     GM_DTYPE_BF16 = 5, /* these two: weights as they are published, which some operations read */
     GM_DTYPE_F16 = 6,
+    GM_DTYPE_NF4 = 7, /* these two: quantized weights in blocks (core/quant.h), for matmul */
+    GM_DTYPE_Q8 = 8,
 };
 
 enum { GM_RANK_MAX = 8 };
@@ -35,17 +37,21 @@ struct gm_tensor {
     void *data;
 };
 
-/* 4, 2 or 1; 0 for an unknown type. */
+/* 4, 2 or 1; 0 for an unknown type. Of a quantized type it is 2, the size of a decoded weight: use
+   gm_tensor_size_bytes and gm_tensor_row_bytes for what is stored. */
 size_t gm_dtype_size_bytes(enum gm_dtype dtype);
 /* BF16 or F16. */
 bool gm_dtype_is_half(enum gm_dtype dtype);
 /* `count` elements of such a type as f32, exactly. */
 void gm_halves_widen(enum gm_dtype dtype, const void *halves, uint64_t count, float *out);
+/* NF4 or Q8. */
+bool gm_dtype_is_quant(enum gm_dtype dtype);
 const char *gm_dtype_name(enum gm_dtype dtype);
 
 struct gm_tensor_desc gm_tensor_desc_make(enum gm_dtype dtype, uint32_t rank, const uint64_t *dims);
 
-/* Known type, rank 1 to 8, zero tail, and a size that fits 2^48 bytes. */
+/* Known type, rank 1 to 8, zero tail, and a size that fits 2^48 bytes. A quantized tensor has
+   rank 2 and whole blocks in a row. */
 bool gm_tensor_desc_valid(const struct gm_tensor_desc *desc);
 bool gm_tensor_desc_equal(const struct gm_tensor_desc *a, const struct gm_tensor_desc *b);
 
@@ -53,10 +59,12 @@ bool gm_tensor_desc_equal(const struct gm_tensor_desc *a, const struct gm_tensor
    last dimension. */
 uint64_t gm_tensor_count(const struct gm_tensor_desc *desc);
 uint64_t gm_tensor_size_bytes(const struct gm_tensor_desc *desc);
+uint64_t gm_tensor_row_bytes(const struct gm_tensor_desc *desc);
 uint64_t gm_tensor_rows(const struct gm_tensor_desc *desc);
 uint64_t gm_tensor_cols(const struct gm_tensor_desc *desc);
 
-/* How its bytes lie in its blob. */
+/* How its bytes lie in its blob. Of a quantized tensor, the layout's columns count pairs of bytes.
+ */
 enum gm_status gm_tensor_layout(const struct gm_tensor_desc *desc, struct gm_tile_layout *layout,
                                 struct gm_error *err) GM_MUST_USE;
 

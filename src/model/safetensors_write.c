@@ -28,6 +28,9 @@ static const char *dtype_text(enum gm_dtype dtype)
         return "BF16";
     case GM_DTYPE_F16:
         return "F16";
+    case GM_DTYPE_NF4: /* the format has no such types */
+    case GM_DTYPE_Q8:
+        break;
     }
     return NULL;
 }

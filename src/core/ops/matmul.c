@@ -38,9 +38,12 @@ static enum gm_status infer(const struct gm_op_call *call, struct gm_tensor_desc
 {
     const struct gm_op_desc *desc = &gm_op_desc_matmul;
     bool batched = call->attrs[BATCHED] != 0;
-    for (uint32_t i = 0; i < call->input_count; i++)
-        GM_TRY(i == 1 && !batched ? gm_rule_want_weights(desc, call, i, err)
-                                  : gm_rule_want_dtype(desc, call, i, GM_DTYPE_F32, err));
+    for (uint32_t i = 0; i < call->input_count; i++) {
+        if (i != 1 || batched)
+            GM_TRY(gm_rule_want_dtype(desc, call, i, GM_DTYPE_F32, err));
+        else if (!gm_dtype_is_quant(call->inputs[i].dtype))
+            GM_TRY(gm_rule_want_weights(desc, call, i, err));
+    }
     if (batched)
         GM_TRY(want_batches(call, err));
     struct matrix a = operand(call, 0);
