@@ -24,6 +24,7 @@ struct gm_exec {
     struct gm_record *records;
     uint64_t record_capacity;
     uint64_t record_count; /* of the last run */
+    uint32_t iteration;    /* at hand */
     bool has_run;          /* to the end */
 };
 
@@ -340,6 +341,7 @@ static enum gm_status run_iterations(struct gm_exec *exec, const struct gm_exec_
 {
     for (uint32_t iteration = 0; iteration < args->iterations; iteration++) {
         gm_guest_wait(exec->device->stop);
+        exec->iteration = iteration;
         GM_TRY(write_made(exec, args, iteration, err));
         choose_buffers(exec, args, iteration, inputs, outputs);
         GM_TRY(exec->device->ops->run(exec->prepared, exec->inputs, exec->outputs, err));
@@ -366,6 +368,11 @@ enum gm_status gm_exec_run(struct gm_exec *exec, const struct gm_exec_args *args
         exec->record_count = (uint64_t)exec->plan->record_count * args->iterations;
     }
     return status;
+}
+
+struct gm_exec_state gm_exec_state(const struct gm_exec *exec)
+{
+    return (struct gm_exec_state){exec->plan, exec->prepared, exec->outputs, exec->iteration};
 }
 
 /* ---- what a run left ---- */

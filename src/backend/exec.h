@@ -45,6 +45,15 @@ enum gm_status gm_exec_run(struct gm_exec *exec, const struct gm_exec_args *args
                            struct gm_buffer *const *inputs, struct gm_buffer *const *outputs,
                            uint32_t *bad_output, struct gm_error *err) GM_MUST_USE;
 
+/* Where a run stands, for the device's watch (backend/tap.h). */
+struct gm_exec_state {
+    const struct gm_plan *plan;
+    struct gm_prepared *prepared;
+    struct gm_buffer *const *outputs; /* those of the plan's program, in this iteration */
+    uint32_t iteration;
+};
+struct gm_exec_state gm_exec_state(const struct gm_exec *exec);
+
 /* The trace of the last run, if it ended with GM_OK or GM_DIVERGED: one record per committed value
    and iteration, ascending by (iteration, op, output), as gm_trace_root takes them. None (NULL)
    without a trace. Valid until the next run. */

@@ -264,12 +264,13 @@ enum gm_status gm_cpu_roots(struct gm_prepared *prepared, struct gm_hash *out, s
     return GM_OK;
 }
 
+/* Not always at the plan's offset: the term of a sum in place lies in the sum's buffer. */
 static const unsigned char *kept(const struct gm_prepared *prepared, gm_value value)
 {
     const struct cpu_prepared *p = (const struct cpu_prepared *)prepared;
-    const struct gm_plan_value *at = &p->plan->values[value];
-    assert(at->place == GM_PLACE_ARENA && p->plan->trace == GM_TRACE_KEPT);
-    return (const unsigned char *)p->arena.data + at->offset_bytes;
+    void *const *pointers = p->pointers.data;
+    assert(p->plan->values[value].origin != GM_VALUE_NONE);
+    return pointers[value];
 }
 
 enum gm_status gm_cpu_value_read(struct gm_prepared *prepared, gm_value value,

@@ -193,7 +193,7 @@ static enum gm_status left_await(struct gm_cuda_prepared *p, struct gm_error *er
 static unsigned long long kept(const struct gm_cuda_prepared *p, gm_value value)
 {
     const struct gm_plan_value *at = &p->plan->values[value];
-    assert(at->place == GM_PLACE_ARENA && p->plan->trace == GM_TRACE_KEPT);
+    assert(at->place != GM_PLACE_OUTPUT && at->origin != GM_VALUE_NONE);
     return p->memory + at->offset_bytes;
 }
 

@@ -170,7 +170,7 @@ enum gm_status gm_opencl_value_read(struct gm_prepared *prepared, gm_value value
 {
     struct gm_opencl_prepared *p = (struct gm_opencl_prepared *)prepared;
     const struct gm_plan_value *at = &p->plan->values[value];
-    assert(at->place == GM_PLACE_ARENA && p->plan->trace == GM_TRACE_KEPT);
+    assert(at->place != GM_PLACE_OUTPUT && at->origin != GM_VALUE_NONE);
     return gm_opencl_mem_read(gm_opencl_device_of(prepared->device), p->arena.mem, p->work,
                               at->offset_bytes + offset_bytes, target, size_bytes, err);
 }
