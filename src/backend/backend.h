@@ -15,14 +15,15 @@
 #include "core/plan.h"
 #include "core/profile.h"
 
-enum { GM_BACKEND_ABI = 6, GM_DEVICES_MAX = 64, GM_DEVICE_REASON_SIZE = 256 };
+enum { GM_BACKEND_ABI = 7, GM_DEVICES_MAX = 64, GM_DEVICE_REASON_SIZE = 256 };
 
 /* What the owner allows. Zero means: the device's own default, within the affinity mask and the
    cgroup's limits. */
 struct gm_device_options {
     uint32_t thread_count;
     uint64_t memory_bytes_max;
-    const char *level; /* NULL: the best; "scalar", "avx2", ... to force one (tests) */
+    uint64_t host_memory_bytes; /* for host buffers; 0: none */
+    const char *level;          /* NULL: the best; "scalar", "avx2", ... to force one (tests) */
     /* NULL: what the backend's table says. Else how GPUs and CPUs behind OpenCL cut their work,
        whose kind and compute_units stay the device's own (bench/tune, tests). */
     const struct gm_tuning *tuning;
@@ -35,6 +36,9 @@ struct gm_device_info {
     char driver[96]; /* and its version; "" where there is none */
     char pci[16];    /* "0000:65:00.0"; "" where there is none */
     uint64_t memory_bytes;
+    uint64_t host_memory_bytes; /* for host buffers, as its options allow; 0 until it is open */
+    /* It has memory of its own and leaves host buffers in the host's, so they add to its room. */
+    bool discrete;
     uint32_t thread_count; /* of a CPU; of other devices the number of compute units */
     /* It is the machine's own processor, which backend cpu offers as well: not chosen unless asked
        for by name. False of backend cpu itself. */
@@ -81,6 +85,7 @@ static inline bool gm_device_is_stopped(const struct gm_device *device)
 struct gm_buffer {
     struct gm_device *device;
     uint64_t size_bytes;
+    bool host; /* made by host_buffer_new */
 };
 
 /* Some columns of a matrix: pieces of its rows. */
@@ -115,6 +120,10 @@ struct gm_device_ops { /* every pointer is mandatory; the registry asserts them 
     /* Zeroed. GM_NO_MEMORY or GM_LIMIT name the size asked for and what is left. */
     enum gm_status (*buffer_new)(struct gm_device *device, uint64_t size_bytes,
                                  struct gm_buffer **out, struct gm_error *err);
+    /* The same in pinned host memory that the device can reach, counted against
+       host_memory_bytes alone. It serves wherever a buffer does, at the speed of the bus. */
+    enum gm_status (*host_buffer_new)(struct gm_device *device, uint64_t size_bytes,
+                                      struct gm_buffer **out, struct gm_error *err);
     void (*buffer_free)(struct gm_buffer *buffer); /* NULL is allowed */
     /* Host to device and back, in order with run; both return when the host bytes are free to use.
      */

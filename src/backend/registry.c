@@ -30,7 +30,7 @@ static void assert_device(const struct gm_device *device)
 {
     const struct gm_device_ops *ops = device->ops;
     assert(ops->close != NULL && ops->info != NULL);
-    assert(ops->buffer_new != NULL && ops->buffer_free != NULL);
+    assert(ops->buffer_new != NULL && ops->host_buffer_new != NULL && ops->buffer_free != NULL);
     assert(ops->write != NULL && ops->read != NULL && ops->copy != NULL && ops->host != NULL);
     assert(ops->finite != NULL);
     assert(ops->supports != NULL && ops->prepare != NULL && ops->prepared_free != NULL);

@@ -64,6 +64,46 @@ static void check_counted(const struct test_device *which)
     device->ops->close(device);
 }
 
+static void check_host_buffers(const struct test_device *which)
+{
+    enum { DEVICE_BYTES = 8 << 20, HOST_BYTES = 1000 };
+    const struct gm_device_options options = {
+        .thread_count = 1, .memory_bytes_max = DEVICE_BYTES, .host_memory_bytes = HOST_BYTES};
+    struct gm_device *device = NULL;
+    struct gm_error err = {0};
+    cr_assert_eq(gm_device_open_info(&which->info, &options, &device, &err), GM_OK, "%s", err.text);
+    const struct gm_device_ops *ops = device->ops;
+    struct gm_buffer *full = buffer_new(device, DEVICE_BYTES);
+    for (int round = 0; round < 2; round++) {
+        struct gm_buffer *first = NULL;
+        struct gm_buffer *second = NULL;
+        struct gm_buffer *none = NULL;
+        cr_assert_eq(ops->host_buffer_new(device, 600, &first, &err), GM_OK, "%s", err.text);
+        cr_assert_eq(ops->host_buffer_new(device, 400, &second, &err), GM_OK, "%s", err.text);
+        cr_assert_eq(ops->host_buffer_new(device, 1, &none, &err), GM_LIMIT);
+        cr_assert_not_null(strstr(err.text, "1000 bytes of host memory"), "%s", err.text);
+        cr_assert(first->host && !full->host);
+        expect_bytes(first, 0, (const char[600]){0}, 600);
+        put(first, 3, "there and back", 15);
+        cr_assert_eq(ops->copy(full, first, 400, &err), GM_OK, "%s", err.text);
+        put(first, 3, "too late to go", 15);
+        cr_assert_eq(ops->copy(second, full, 400, &err), GM_OK, "%s", err.text);
+        expect_bytes(second, 3, "there and back", 15);
+        ops->buffer_free(first);
+        ops->buffer_free(second);
+    }
+    ops->buffer_free(full);
+    ops->close(device);
+}
+
+Test(buffers, in_host_memory_have_a_limit_of_their_own)
+{
+    struct test_devices devices;
+    test_devices_each(&devices);
+    for (uint32_t i = 0; i < devices.count; i++)
+        check_host_buffers(&devices.devices[i]);
+}
+
 Test(buffers, are_zeroed_and_counted_to_the_byte)
 {
     struct test_devices devices;

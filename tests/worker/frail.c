@@ -38,6 +38,14 @@ static enum gm_status buffer_new(struct gm_device *device, uint64_t size_bytes,
     return the.inner->ops->buffer_new(the.inner, size_bytes, out, err);
 }
 
+static enum gm_status host_buffer_new(struct gm_device *device, uint64_t size_bytes,
+                                      struct gm_buffer **out, struct gm_error *err)
+{
+    (void)device;
+    GM_TRY(gone(err));
+    return the.inner->ops->host_buffer_new(the.inner, size_bytes, out, err);
+}
+
 static void buffer_free(struct gm_buffer *buffer)
 {
     the.inner->ops->buffer_free(buffer);
@@ -146,6 +154,7 @@ struct gm_device *frail_open(struct gm_device *inner, const atomic_bool *broken)
         .close = close_,
         .info = info,
         .buffer_new = buffer_new,
+        .host_buffer_new = host_buffer_new,
         .buffer_free = buffer_free,
         .write = write,
         .read = read,

@@ -36,6 +36,23 @@ static bool map_block(uint64_t size_bytes, struct gm_cpu_memory *out)
     return true;
 }
 
+static enum gm_status take(uint64_t size_bytes, const char *what, struct gm_cpu_memory *out,
+                           struct gm_error *err)
+{
+    bool taken;
+    if (size_bytes >= MAPPED_BYTES_MIN) {
+        taken = map_block(size_bytes, out);
+    } else {
+        out->data = out->block = gm_mem_new_aligned(ALIGN_BYTES, (size_t)size_bytes);
+        taken = out->data != NULL;
+    }
+    if (taken)
+        return GM_OK;
+    *out = (struct gm_cpu_memory){0};
+    return gm_error_set(err, GM_NO_MEMORY, "cpu: no memory for a %s of %" PRIu64 " bytes", what,
+                        size_bytes);
+}
+
 enum gm_status gm_cpu_memory_new(struct gm_cpu_device *device, uint64_t size_bytes,
                                  const char *what, struct gm_cpu_memory *out, struct gm_error *err)
 {
@@ -46,18 +63,7 @@ enum gm_status gm_cpu_memory_new(struct gm_cpu_device *device, uint64_t size_byt
                             "cpu: a %s of %" PRIu64 " bytes is more than the %" PRIu64
                             " left of the %" PRIu64 " bytes allowed",
                             what, size_bytes, left, device->memory_bytes_max);
-    bool taken;
-    if (size_bytes >= MAPPED_BYTES_MIN) {
-        taken = map_block(size_bytes, out);
-    } else {
-        out->data = out->block = gm_mem_new_aligned(ALIGN_BYTES, (size_t)size_bytes);
-        taken = out->data != NULL;
-    }
-    if (!taken) {
-        *out = (struct gm_cpu_memory){0};
-        return gm_error_set(err, GM_NO_MEMORY, "cpu: no memory for a %s of %" PRIu64 " bytes", what,
-                            size_bytes);
-    }
+    GM_TRY(take(size_bytes, what, out, err));
     out->counted_bytes = size_bytes;
     device->memory_bytes_used += size_bytes;
     return GM_OK;
@@ -90,10 +96,30 @@ enum gm_status gm_cpu_buffer_new(struct gm_device *device, uint64_t size_bytes,
         gm_mem_free(buffer);
         return status;
     }
-    buffer->base = (struct gm_buffer){device, size_bytes};
+    buffer->base = (struct gm_buffer){device, size_bytes, false};
     cpu->object_count++;
     *out = &buffer->base;
     return GM_OK;
+}
+
+enum gm_status gm_cpu_host_buffer_new(struct gm_device *device, uint64_t size_bytes,
+                                      struct gm_buffer **out, struct gm_error *err)
+{
+    struct gm_cpu_device *cpu = gm_cpu_device_of(device);
+    GM_TRY(gm_host_memory_take(&cpu->host_memory, size_bytes, err));
+    struct gm_cpu_buffer *buffer = gm_mem_new(1, sizeof *buffer);
+    if (buffer == NULL) {
+        cpu->host_memory.bytes_used -= size_bytes;
+        return gm_error_set(err, GM_NO_MEMORY, "cpu: no memory for a buffer's record");
+    }
+    buffer->base = (struct gm_buffer){device, size_bytes, true};
+    cpu->object_count++;
+    enum gm_status status = take(size_bytes, "host buffer", &buffer->memory, err);
+    if (status == GM_OK)
+        *out = &buffer->base;
+    else
+        gm_cpu_buffer_free(&buffer->base);
+    return status;
 }
 
 void gm_cpu_buffer_free(struct gm_buffer *buffer)
@@ -102,6 +128,7 @@ void gm_cpu_buffer_free(struct gm_buffer *buffer)
         return;
     struct gm_cpu_device *cpu = gm_cpu_device_of(buffer->device);
     gm_cpu_memory_free(cpu, &cpu_buffer(buffer)->memory);
+    cpu->host_memory.bytes_used -= buffer->host ? buffer->size_bytes : 0;
     cpu->object_count--;
     gm_mem_free(buffer);
 }

@@ -41,6 +41,7 @@ static const struct gm_device_ops CPU_DEVICE_OPS = {
     .close = cpu_close,
     .info = cpu_info,
     .buffer_new = gm_cpu_buffer_new,
+    .host_buffer_new = gm_cpu_host_buffer_new,
     .buffer_free = gm_cpu_buffer_free,
     .write = gm_cpu_buffer_write,
     .read = gm_cpu_buffer_read,
@@ -136,6 +137,7 @@ static enum gm_status cpu_open(const struct gm_device_info *info,
     if (options->memory_bytes_max != 0)
         cpu->info.memory_bytes = options->memory_bytes_max;
     cpu->memory_bytes_max = cpu->info.memory_bytes;
+    cpu->host_memory.bytes_max = cpu->info.host_memory_bytes = options->host_memory_bytes;
     struct gm_error fault;
     if (gm_cpu_selftest(cpu, &fault) != GM_OK) {
         cpu->base.profiles[GM_PROFILE_EXACT] = false;

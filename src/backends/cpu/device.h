@@ -3,6 +3,7 @@
 #define GM_CPU_DEVICE_H
 
 #include "backend/backend.h"
+#include "backend/host_memory.h"
 #include "backends/cpu/ops.h"
 
 struct gm_cpu_device {
@@ -12,6 +13,7 @@ struct gm_cpu_device {
     const struct gm_gemm_level *gemm;
     uint64_t memory_bytes_max;
     uint64_t memory_bytes_used;
+    struct gm_host_memory host_memory;
     uint32_t object_count; /* buffers and prepared programs that are alive */
     struct gm_device_info info;
 };
@@ -47,6 +49,8 @@ struct gm_cpu_buffer {
 
 enum gm_status gm_cpu_buffer_new(struct gm_device *device, uint64_t size_bytes,
                                  struct gm_buffer **out, struct gm_error *err);
+enum gm_status gm_cpu_host_buffer_new(struct gm_device *device, uint64_t size_bytes,
+                                      struct gm_buffer **out, struct gm_error *err);
 void gm_cpu_buffer_free(struct gm_buffer *buffer);
 enum gm_status gm_cpu_buffer_write(struct gm_buffer *target, uint64_t offset_bytes,
                                    const void *source, uint64_t size_bytes, struct gm_error *err);

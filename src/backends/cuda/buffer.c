@@ -26,7 +26,7 @@ enum gm_status gm_cuda_buffer_new(struct gm_device *base, uint64_t size_bytes,
     struct gm_cuda_buffer *buffer = gm_mem_new(1, sizeof *buffer);
     if (buffer == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "cuda: no memory for a buffer's record");
-    buffer->base = (struct gm_buffer){base, size_bytes};
+    buffer->base = (struct gm_buffer){base, size_bytes, false};
     device->object_count++;
     enum gm_status status;
     GM_TRY_GOTO(status, gm_cuda_memory_new(device, size_bytes, "buffer", &buffer->address, err),
@@ -40,12 +40,51 @@ fail:
 }
 
 /* What is enqueued may still read or write it. A device that is lost does neither. */
-static void settle(struct gm_cuda_device *device, const struct gm_cuda_buffer *buffer)
+static enum gm_status settle(struct gm_cuda_device *device, const struct gm_cuda_buffer *buffer,
+                             struct gm_error *err)
 {
-    if (gm_cuda_enter(device, NULL) != GM_OK)
-        return;
-    if (gm_cuda_reach(device, &device->compute, buffer->used, NULL) == GM_OK)
-        (void)!gm_cuda_reach(device, &device->copies, buffer->written, NULL);
+    GM_TRY(gm_cuda_enter(device, err));
+    GM_TRY(gm_cuda_reach(device, &device->compute, buffer->used, err));
+    return gm_cuda_reach(device, &device->copies, buffer->written, err);
+}
+
+/* A 64-bit process has unified addressing: kernels and copies reach page-locked memory at the
+   address that the host uses. */
+static enum gm_status pin(struct gm_cuda_device *device, struct gm_cuda_buffer *buffer,
+                          struct gm_error *err)
+{
+    const size_t size_bytes = (size_t)buffer->base.size_bytes;
+    GM_TRY(gm_cuda_enter(device, err));
+    if (size_bytes == 0)
+        return GM_OK;
+    void *pinned = NULL;
+    unsigned code = device->driver.cuMemAllocHost_v2(&pinned, size_bytes);
+    enum gm_status status = gm_cuda_check(device, code, "cuMemAllocHost", err);
+    if (status != GM_OK)
+        return gm_error_at(err, status, "a host buffer of %zu bytes", size_bytes);
+    buffer->pinned = memset(pinned, 0, size_bytes);
+    buffer->address = (uintptr_t)pinned;
+    return GM_OK;
+}
+
+enum gm_status gm_cuda_host_buffer_new(struct gm_device *device, uint64_t size_bytes,
+                                       struct gm_buffer **out, struct gm_error *err)
+{
+    struct gm_cuda_device *cuda = gm_cuda_device_of(device);
+    GM_TRY(gm_host_memory_take(&cuda->host_memory, size_bytes, err));
+    struct gm_cuda_buffer *buffer = gm_mem_new(1, sizeof *buffer);
+    if (buffer == NULL) {
+        cuda->host_memory.bytes_used -= size_bytes;
+        return gm_error_set(err, GM_NO_MEMORY, "cuda: no memory for a buffer's record");
+    }
+    buffer->base = (struct gm_buffer){device, size_bytes, true};
+    cuda->object_count++;
+    enum gm_status status = pin(cuda, buffer, err);
+    if (status == GM_OK)
+        *out = &buffer->base;
+    else
+        gm_cuda_buffer_free(&buffer->base);
+    return status;
 }
 
 void gm_cuda_buffer_free(struct gm_buffer *base)
@@ -54,8 +93,13 @@ void gm_cuda_buffer_free(struct gm_buffer *base)
         return;
     struct gm_cuda_device *device = gm_cuda_device_of(base->device);
     struct gm_cuda_buffer *buffer = gm_cuda_buffer_of(base);
-    settle(device, buffer);
-    gm_cuda_memory_free(device, buffer->address, base->size_bytes);
+    (void)settle(device, buffer, NULL);
+    if (buffer->pinned != NULL)
+        (void)device->driver.cuMemFreeHost(buffer->pinned);
+    if (base->host)
+        device->host_memory.bytes_used -= base->size_bytes;
+    else
+        gm_cuda_memory_free(device, buffer->address, base->size_bytes);
     device->object_count--;
     gm_mem_free(buffer);
 }
@@ -73,6 +117,11 @@ enum gm_status gm_cuda_buffer_write(struct gm_buffer *target, uint64_t offset_by
     struct gm_cuda_device *device = gm_cuda_device_of(target->device);
     struct gm_cuda_buffer *buffer = gm_cuda_buffer_of(target);
     check_range(target, offset_bytes, size_bytes);
+    if (buffer->pinned != NULL && size_bytes > 0) {
+        GM_TRY(settle(device, buffer, err));
+        memcpy(buffer->pinned + offset_bytes, source, (size_t)size_bytes);
+        return GM_OK;
+    }
     GM_TRY(gm_cuda_enter(device, err));
     GM_TRY(gm_cuda_await(device, &device->copies, &device->compute, buffer->used, err));
     enum gm_status status =
@@ -87,6 +136,11 @@ enum gm_status gm_cuda_buffer_read(struct gm_buffer *source, uint64_t offset_byt
     struct gm_cuda_device *device = gm_cuda_device_of(source->device);
     struct gm_cuda_buffer *buffer = gm_cuda_buffer_of(source);
     check_range(source, offset_bytes, size_bytes);
+    if (buffer->pinned != NULL && size_bytes > 0) {
+        GM_TRY(settle(device, buffer, err));
+        memcpy(target, buffer->pinned + offset_bytes, (size_t)size_bytes);
+        return GM_OK;
+    }
     GM_TRY(gm_cuda_enter(device, err));
     GM_TRY(gm_cuda_await(device, &device->copies, &device->compute, buffer->used, err));
     return gm_cuda_download(device, buffer->address + offset_bytes, target, size_bytes, err);
@@ -105,7 +159,7 @@ enum gm_status gm_cuda_buffer_copy(struct gm_buffer *target, struct gm_buffer *s
         return GM_OK;
     GM_TRY(gm_cuda_await(device, &device->compute, &device->copies, to->written, err));
     GM_TRY(gm_cuda_await(device, &device->compute, &device->copies, from->written, err));
-    GM_CU_TRY(err, device, cuMemcpyDtoDAsync_v2, to->address, from->address, (size_t)size_bytes,
+    GM_CU_TRY(err, device, cuMemcpyAsync, to->address, from->address, (size_t)size_bytes,
               device->compute.stream);
     GM_TRY(gm_cuda_mark(device, &device->compute, err));
     to->used = from->used = device->compute.last;

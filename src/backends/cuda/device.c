@@ -29,6 +29,7 @@ static const struct gm_device_ops CUDA_DEVICE_OPS = {
     .close = gm_cuda_close,
     .info = cuda_info,
     .buffer_new = gm_cuda_buffer_new,
+    .host_buffer_new = gm_cuda_host_buffer_new,
     .buffer_free = gm_cuda_buffer_free,
     .write = gm_cuda_buffer_write,
     .read = gm_cuda_buffer_read,
@@ -214,6 +215,7 @@ static enum gm_status start(struct gm_cuda_device *device, const struct gm_devic
     if (options->memory_bytes_max != 0)
         device->info.memory_bytes = options->memory_bytes_max;
     device->memory_bytes_max = device->info.memory_bytes;
+    device->host_memory.bytes_max = device->info.host_memory_bytes = options->host_memory_bytes;
     return set_up(device, err);
 }
 

@@ -10,6 +10,7 @@
 #define GM_CUDA_DEVICE_H
 
 #include "backend/backend.h"
+#include "backend/host_memory.h"
 #include "backend/kernel.h"
 #include "backend/tuning.h"
 #include "backends/cuda/api_driver.h"
@@ -80,6 +81,7 @@ struct gm_cuda_device {
     struct gm_cuda_staging staging;
     uint64_t memory_bytes_max;
     uint64_t memory_bytes_used;
+    struct gm_host_memory host_memory;
     uint32_t object_count;        /* buffers and prepared programs that are alive */
     unsigned long long word;      /* one u32 on the device, for questions */
     struct gm_cuda_prepared *ran; /* since the last wait */
@@ -91,8 +93,9 @@ struct gm_cuda_device {
 struct gm_cuda_buffer {
     struct gm_buffer base; /* first */
     unsigned long long address;
-    uint64_t used;    /* mark of the last work on the compute stream that touches it */
-    uint64_t written; /* mark of the last copy into it */
+    unsigned char *pinned; /* of a host buffer: that address, for the host */
+    uint64_t used;         /* mark of the last work on the compute stream that touches it */
+    uint64_t written;      /* mark of the last copy into it */
 };
 
 static inline struct gm_cuda_device *gm_cuda_device_of(const struct gm_device *device)
@@ -184,6 +187,8 @@ void gm_cuda_close(struct gm_device *device);
 
 enum gm_status gm_cuda_buffer_new(struct gm_device *device, uint64_t size_bytes,
                                   struct gm_buffer **out, struct gm_error *err);
+enum gm_status gm_cuda_host_buffer_new(struct gm_device *device, uint64_t size_bytes,
+                                       struct gm_buffer **out, struct gm_error *err);
 void gm_cuda_buffer_free(struct gm_buffer *buffer);
 enum gm_status gm_cuda_buffer_write(struct gm_buffer *target, uint64_t offset_bytes,
                                     const void *source, uint64_t size_bytes, struct gm_error *err);

@@ -63,7 +63,7 @@ enum gm_status gm_cuda_describe(const struct gm_cuda_driver *driver, int ordinal
                                 const char *version, struct gm_device_info *out,
                                 struct gm_error *err)
 {
-    int device, cuda, units;
+    int device, cuda, units, integrated;
     unsigned char uuid[GM_CU_UUID_BYTES];
     size_t memory_bytes;
     memset(out, 0, sizeof *out);
@@ -74,12 +74,14 @@ enum gm_status gm_cuda_describe(const struct gm_cuda_driver *driver, int ordinal
     TRY(cuDeviceGetPCIBusId, out->pci, (int)sizeof out->pci, device);
     TRY(cuDeviceTotalMem_v2, &memory_bytes, device);
     TRY(cuDeviceGetAttribute, &units, GM_CU_DEVICE_ATTRIBUTE_MULTIPROCESSOR_COUNT, device);
+    TRY(cuDeviceGetAttribute, &integrated, GM_CU_DEVICE_ATTRIBUTE_INTEGRATED, device);
     GM_TRY(write_name(driver, device, out, err));
     write_id(out->id, sizeof out->id, out->name, uuid);
     write_driver(out->driver, sizeof out->driver, cuda, version);
     for (char *c = out->pci; *c != '\0'; c++)
         *c = (char)tolower((unsigned char)*c);
     out->memory_bytes = memory_bytes;
+    out->discrete = integrated == 0;
     out->thread_count = (uint32_t)units;
     return GM_OK;
 }

@@ -4,6 +4,7 @@
 #define GM_OPENCL_DEVICE_H
 
 #include "backend/backend.h"
+#include "backend/host_memory.h"
 #include "backend/kernel.h"
 #include "backend/tuning.h"
 #include "backends/opencl/api.h"
@@ -58,6 +59,7 @@ struct gm_opencl_device {
     struct gm_opencl_prepared *pending; /* ran since the last wait */
     uint64_t memory_bytes_max;
     uint64_t memory_bytes_used;
+    struct gm_host_memory host_memory;
     uint32_t object_count; /* buffers and prepared programs that are alive */
 };
 
@@ -150,6 +152,8 @@ enum gm_status gm_opencl_range(const struct gm_opencl_device *device, struct gm_
 
 enum gm_status gm_opencl_buffer_new(struct gm_device *device, uint64_t size_bytes,
                                     struct gm_buffer **out, struct gm_error *err);
+enum gm_status gm_opencl_host_buffer_new(struct gm_device *device, uint64_t size_bytes,
+                                         struct gm_buffer **out, struct gm_error *err);
 void gm_opencl_buffer_free(struct gm_buffer *buffer);
 enum gm_status gm_opencl_write(struct gm_buffer *target, uint64_t offset_bytes, const void *source,
                                uint64_t size_bytes, struct gm_error *err);

@@ -18,12 +18,12 @@ static enum gm_status clear(struct gm_opencl_device *device, struct gm_cl_mem *m
     return GM_OK;
 }
 
-static enum gm_status take(struct gm_opencl_device *device, uint64_t size_bytes, const char *what,
-                           struct gm_cl_mem **out, struct gm_error *err)
+static enum gm_status take(struct gm_opencl_device *device, uint64_t size_bytes, uint64_t flags,
+                           const char *what, struct gm_cl_mem **out, struct gm_error *err)
 {
-    const uint64_t flags =
-        GM_CL_MEM_READ_WRITE |
-        (device->found.asked_for_more ? GM_CL_MEM_ALLOW_UNRESTRICTED_SIZE_INTEL : 0);
+    size_bytes = size_bytes < SIZE_BYTES_MIN ? SIZE_BYTES_MIN : size_bytes;
+    flags |= GM_CL_MEM_READ_WRITE |
+             (device->found.asked_for_more ? GM_CL_MEM_ALLOW_UNRESTRICTED_SIZE_INTEL : 0);
     int32_t code = GM_CL_INVALID_BUFFER_SIZE;
     struct gm_cl_mem *mem = NULL;
     if (size_bytes <= SIZE_MAX)
@@ -61,8 +61,7 @@ enum gm_status gm_opencl_memory_new(struct gm_opencl_device *device, uint64_t si
                             "opencl: a %s of %" PRIu64 " bytes is more than the %" PRIu64
                             " left of the %" PRIu64 " bytes allowed",
                             what, size_bytes, left, device->memory_bytes_max);
-    GM_TRY(take(device, size_bytes < SIZE_BYTES_MIN ? SIZE_BYTES_MIN : size_bytes, what, &out->mem,
-                err));
+    GM_TRY(take(device, size_bytes, 0, what, &out->mem, err));
     out->counted_bytes = size_bytes;
     device->memory_bytes_used += size_bytes;
     return GM_OK;
@@ -89,10 +88,31 @@ enum gm_status gm_opencl_buffer_new(struct gm_device *device, uint64_t size_byte
         gm_mem_free(buffer);
         return status;
     }
-    buffer->base = (struct gm_buffer){device, size_bytes};
+    buffer->base = (struct gm_buffer){device, size_bytes, false};
     opencl->object_count++;
     *out = &buffer->base;
     return GM_OK;
+}
+
+enum gm_status gm_opencl_host_buffer_new(struct gm_device *device, uint64_t size_bytes,
+                                         struct gm_buffer **out, struct gm_error *err)
+{
+    struct gm_opencl_device *opencl = gm_opencl_device_of(device);
+    GM_TRY(gm_host_memory_take(&opencl->host_memory, size_bytes, err));
+    struct gm_opencl_buffer *buffer = gm_mem_new(1, sizeof *buffer);
+    if (buffer == NULL) {
+        opencl->host_memory.bytes_used -= size_bytes;
+        return gm_error_set(err, GM_NO_MEMORY, "opencl: no memory for a buffer's record");
+    }
+    buffer->base = (struct gm_buffer){device, size_bytes, true};
+    opencl->object_count++;
+    enum gm_status status =
+        take(opencl, size_bytes, opencl->found.host_flags, "host buffer", &buffer->memory.mem, err);
+    if (status == GM_OK)
+        *out = &buffer->base;
+    else
+        gm_opencl_buffer_free(&buffer->base);
+    return status;
 }
 
 void gm_opencl_buffer_free(struct gm_buffer *buffer)
@@ -101,6 +121,7 @@ void gm_opencl_buffer_free(struct gm_buffer *buffer)
         return;
     struct gm_opencl_device *opencl = gm_opencl_device_of(buffer->device);
     gm_opencl_memory_free(opencl, &((struct gm_opencl_buffer *)buffer)->memory);
+    opencl->host_memory.bytes_used -= buffer->host ? buffer->size_bytes : 0;
     opencl->object_count--;
     gm_mem_free(buffer);
 }

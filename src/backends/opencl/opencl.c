@@ -56,6 +56,7 @@ static const struct gm_device_ops OPENCL_DEVICE_OPS = {
     .close = opencl_close,
     .info = opencl_info,
     .buffer_new = gm_opencl_buffer_new,
+    .host_buffer_new = gm_opencl_host_buffer_new,
     .buffer_free = gm_opencl_buffer_free,
     .write = gm_opencl_write,
     .read = gm_opencl_read,
@@ -228,6 +229,7 @@ static enum gm_status set_up(struct gm_opencl_device *d, const char *id,
     if (options->memory_bytes_max != 0)
         d->info.memory_bytes = options->memory_bytes_max;
     d->memory_bytes_max = d->info.memory_bytes;
+    d->host_memory.bytes_max = d->info.host_memory_bytes = options->host_memory_bytes;
     cut(d, options->thread_count);
     GM_TRY(choose_tuning(d, options, err));
     choose_options(d);

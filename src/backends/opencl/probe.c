@@ -205,6 +205,16 @@ static bool partitions_by_counts(const struct asking *a)
     return found;
 }
 
+/* OpenCL lets a driver move any buffer to the device that uses it. AMD's leaves one that was
+   allocated on the host there, and Intel's does with a flag of its own. Others promise nothing. */
+static void host_memory_find(const struct asking *a, struct gm_opencl_found *found)
+{
+    const bool intel = extends(a, "cl_intel_mem_force_host_memory");
+    found->host_flags = intel ? GM_CL_MEM_FORCE_HOST_MEMORY_INTEL : GM_CL_MEM_ALLOC_HOST_PTR;
+    found->info.discrete = !found->cpu && u32_of(a, GM_CL_DEVICE_HOST_UNIFIED_MEMORY) == 0 &&
+                           (intel || extends(a, "cl_amd_device_attribute_query"));
+}
+
 static void abilities_find(const struct asking *a, struct gm_opencl_found *found)
 {
     uint64_t single = u64_of(a, GM_CL_DEVICE_SINGLE_FP_CONFIG);
@@ -216,6 +226,7 @@ static void abilities_find(const struct asking *a, struct gm_opencl_found *found
     found->keeps_programs = strcmp(found->platform, "Portable Computing Language") == 0;
     found->memory_bytes_max_once = u64_of(a, GM_CL_DEVICE_MAX_MEM_ALLOC_SIZE);
     found->asked_for_more = !found->cpu && strstr(found->platform, "Intel(R) OpenCL") != NULL;
+    host_memory_find(a, found);
     const char *lacks = building_lacks(a);
     found->builds = lacks == NULL;
     if (lacks == NULL)

@@ -269,6 +269,9 @@ unsigned cuDeviceGetAttribute(int *value, unsigned attribute, int device)
     case GM_CU_DEVICE_ATTRIBUTE_MULTIPROCESSOR_COUNT:
         *value = UNITS;
         return 0;
+    case GM_CU_DEVICE_ATTRIBUTE_INTEGRATED:
+        *value = 0;
+        return 0;
     case GM_CU_DEVICE_ATTRIBUTE_COMPUTE_CAPABILITY_MAJOR:
         *value = fake.capability / 10;
         return 0;

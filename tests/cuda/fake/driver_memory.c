@@ -53,6 +53,8 @@ unsigned cuMemFreeHost(void *host)
 {
     pthread_mutex_lock(&fake_mutex);
     fake_not_capturing("cuMemFreeHost");
+    if (fake.sticky[fake_device_now()] == 0 && fake_in_use((uintptr_t)host))
+        fake_fail("host memory is freed while what was enqueued uses it");
     if (!fake_host_free(host))
         fake_fail("%p is freed, which is no host memory of ours", host);
     pthread_mutex_unlock(&fake_mutex);
@@ -182,13 +184,13 @@ unsigned cuMemcpy2DAsync_v2(const struct CUDA_MEMCPY2D_st *copy, struct CUstream
     END
 }
 
-unsigned cuMemcpyDtoDAsync_v2(unsigned long long target, unsigned long long source,
-                              size_t size_bytes, struct CUstream_st *stream)
+unsigned cuMemcpyAsync(unsigned long long target, unsigned long long source, size_t size_bytes,
+                       struct CUstream_st *stream)
 {
     BEGIN
     struct fake_op op = {.kind = FAKE_COPY,
-                         .target = at(device, target, size_bytes, "cuMemcpyDtoDAsync"),
-                         .source = at(device, source, size_bytes, "cuMemcpyDtoDAsync"),
+                         .target = at(device, target, size_bytes, "cuMemcpyAsync"),
+                         .source = at(device, source, size_bytes, "cuMemcpyAsync"),
                          .size_bytes = size_bytes,
                          .pointer_count = 2,
                          .pointers = {target, source}};

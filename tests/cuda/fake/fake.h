@@ -17,7 +17,8 @@
    - GM_FAKE_CUDA_DEAF: how many barriers, the first of a kernel's first block, order nothing for
      who looks for races (order.h)
 
-   Device addresses are not addresses of this process, so that nobody reads them by mistake. */
+   Device addresses are not addresses of this process, so that nobody reads them by mistake.
+   Page-locked memory has one address for host and device. */
 #ifndef GM_TESTS_CUDA_FAKE_H
 #define GM_TESTS_CUDA_FAKE_H
 

@@ -67,9 +67,15 @@ static struct block *find(const void *at, size_t size_bytes, bool pinned)
     return NULL;
 }
 
+/* With unified addressing a device reaches page-locked memory at the host's own address. */
+static bool is_host(unsigned long long address)
+{
+    return address < SHIFT;
+}
+
 static void *real(unsigned long long address)
 {
-    return (void *)(uintptr_t)(address - SHIFT);
+    return (void *)(uintptr_t)(is_host(address) ? address : address - SHIFT);
 }
 
 void *fake_memory_new(int device, size_t size_bytes, unsigned long long *address)
@@ -84,7 +90,8 @@ void *fake_memory_new(int device, size_t size_bytes, unsigned long long *address
 bool fake_memory_free(int device, unsigned long long address)
 {
     struct block *block = find(real(address), 1, false);
-    if (block == NULL || block->data != real(address) || block->device != device)
+    if (block == NULL || is_host(address) || block->data != real(address) ||
+        block->device != device)
         return false;
     block_free(block);
     return true;
@@ -92,13 +99,13 @@ bool fake_memory_free(int device, unsigned long long address)
 
 void *fake_memory_at(int device, unsigned long long address, size_t size_bytes)
 {
-    struct block *block = find(real(address), size_bytes, false);
+    struct block *block = find(real(address), size_bytes, is_host(address));
     return block == NULL || block->device != device ? NULL : real(address);
 }
 
 bool fake_memory_within(unsigned long long first, unsigned long long address)
 {
-    const struct block *block = find(real(address), 1, false);
+    const struct block *block = find(real(address), 1, is_host(address));
     return block != NULL && block->data == real(first);
 }
 
