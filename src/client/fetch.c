@@ -88,23 +88,22 @@ static enum gm_status param_layout(const struct fetch *fetch, uint32_t index,
     return gm_tensor_layout(desc, out, err);
 }
 
+static enum gm_status file_append(void *ctx, uint64_t offset_bytes, const void *data,
+                                  uint64_t size_bytes, struct gm_error *err)
+{
+    (void)offset_bytes;
+    return gm_safetensors_writer_write(ctx, data, size_bytes, err);
+}
+
 static enum gm_status param_write(struct fetch *fetch, const struct gm_task_source *tensors,
                                   uint32_t index, struct gm_safetensors_writer *writer,
                                   struct gm_error *err)
 {
-    struct gm_tile_layout layout;
-    GM_TRY(param_layout(fetch, index, &layout, err));
-    void *data = gm_mem_new(layout.data_bytes, 1);
-    if (data == NULL)
-        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    enum gm_status status =
-        gm_task_source_tensor(tensors, &fetch->state.roots[index], &layout, data, err);
-    if (status == GM_OK)
-        status = gm_safetensors_writer_write(writer, data, layout.data_bytes, err);
-    else
-        (void)gm_error_at(err, status, "%s", fetch->gradient->inputs[index].name);
-    gm_mem_free(data);
-    return status;
+    const struct gm_input *param = &fetch->gradient->inputs[index];
+    const struct gm_tensor_sink sink = {writer, file_append};
+    const enum gm_status status =
+        gm_task_source_tensor(tensors, &fetch->state.roots[index], &param->desc, &sink, err);
+    return status == GM_OK ? GM_OK : gm_error_at(err, status, "%s", param->name);
 }
 
 /* Small tensors come in company, large ones several at a time: one after the other they would
@@ -142,9 +141,10 @@ static enum gm_status sites_read(struct fetch *fetch, float *brought, struct gm_
     gm_market_source_init(&source, &fetch->market->transfer, NULL,
                           layout.blob_bytes + sizeof(uint32_t));
     const struct gm_task_source tensors = gm_market_source_view(&source);
+    const struct gm_tensor_sink sink = gm_tensor_sink_memory(brought);
     enum gm_status status = tensors.announce(tensors.ctx, root, 1, err);
     if (status == GM_OK)
-        status = gm_task_source_tensor(&tensors, root, &layout, brought, err);
+        status = gm_task_source_tensor(&tensors, root, &desc, &sink, err);
     gm_market_source_fini(&source);
     return status;
 }

@@ -2,7 +2,7 @@
 file(GLOB ops CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/ops/*.c)
 
 gm_library(NAME gm_core FOLDER core
-  SOURCES tensor.c quant.c op.c ${ops}
+  SOURCES tensor.c tensor_band.c quant.c op.c ${ops}
           program.c builder.c finish.c check.c encode.c decode.c
           autodiff.c profile.c commit.c commit_reach.c plan.c plan_fit.c plan_over.c plan_pack.c
           slice.c task.c task_check.c

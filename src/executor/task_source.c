@@ -1,35 +1,34 @@
 #include "executor/task_source.h"
 
-#include "base/mem.h"
-#include "trust/root.h"
+#include "trust/blake3.h"
 
-enum { STEP_BYTES = 1 << 20 };
+struct stream {
+    const struct gm_task_source *source;
+    const struct gm_hash *root;
+    const struct gm_tensor_sink *sink;
+    struct gm_blake3 hasher;
+};
 
-static enum gm_status blob_unpack(const struct gm_task_source *source, const struct gm_hash *root,
-                                  const struct gm_tile_layout *layout, void *data,
-                                  struct gm_error *err)
+static enum gm_status band_pass(void *ctx, const struct gm_tensor_band *band, struct gm_error *err)
 {
-    uint8_t *piece = gm_mem_new(STEP_BYTES, 1);
-    enum gm_status status =
-        piece != NULL ? GM_OK : gm_error_set(err, GM_NO_MEMORY, "a tensor: not enough memory");
-    for (uint64_t at = 0; at < layout->blob_bytes && status == GM_OK; at += STEP_BYTES) {
-        uint64_t left = layout->blob_bytes - at;
-        uint64_t size = left < STEP_BYTES ? left : STEP_BYTES;
-        status = source->read(source->ctx, root, at, piece, size, err);
-        if (status == GM_OK)
-            status = gm_tile_unpack(layout, data, at, piece, size, err);
-    }
-    gm_mem_free(piece);
-    return status;
+    struct stream *stream = ctx;
+    const size_t size_bytes = band->layout.blob_bytes;
+    GM_TRY(stream->source->read(stream->source->ctx, stream->root, band->blob_offset_bytes,
+                                band->blob, size_bytes, err));
+    gm_blake3_update(&stream->hasher, band->blob, size_bytes);
+    GM_TRY(gm_tile_unpack(&band->layout, band->data, 0, band->blob, size_bytes, err));
+    return stream->sink->write(stream->sink->ctx, band->offset_bytes, band->data,
+                               band->layout.data_bytes, err);
 }
 
 enum gm_status gm_task_source_tensor(const struct gm_task_source *source,
-                                     const struct gm_hash *root,
-                                     const struct gm_tile_layout *layout, void *data,
-                                     struct gm_error *err)
+                                     const struct gm_hash *root, const struct gm_tensor_desc *desc,
+                                     const struct gm_tensor_sink *sink, struct gm_error *err)
 {
-    GM_TRY(blob_unpack(source, root, layout, data, err));
-    struct gm_hash found = gm_tensor_root(layout, data);
+    struct stream stream = {.source = source, .root = root, .sink = sink};
+    gm_blake3_init(&stream.hasher);
+    GM_TRY(gm_tensor_bands_visit(desc, band_pass, &stream, err));
+    const struct gm_hash found = gm_blake3_final(&stream.hasher);
     return gm_hash_equal(&found, root)
                ? GM_OK
                : gm_error_set(err, GM_UNTRUSTED, "a tensor's bytes do not match its hash");

@@ -2,8 +2,8 @@
 #ifndef GM_EXECUTOR_TASK_SOURCE_H
 #define GM_EXECUTOR_TASK_SOURCE_H
 
+#include "core/tensor_band.h"
 #include "trust/hash.h"
-#include "trust/tile.h"
 
 struct gm_input;
 
@@ -25,14 +25,14 @@ struct gm_task_source {
                                struct gm_error *err);
     /* All of a frozen tensor, row-major, with this name for sure. NULL: they come as the others. */
     enum gm_status (*frozen)(void *ctx, const struct gm_input *input, const struct gm_hash *root,
-                             void *data, struct gm_error *err);
+                             const struct gm_tensor_sink *sink, struct gm_error *err);
 };
 
-/* A whole tensor, row-major: `data` has layout->data_bytes bytes. GM_UNTRUSTED: what came does not
-   have this name. */
+/* Streams a whole tensor into the sink. GM_UNTRUSTED, after the last byte: what came does not have
+   this name. */
 enum gm_status gm_task_source_tensor(const struct gm_task_source *source,
-                                     const struct gm_hash *root,
-                                     const struct gm_tile_layout *layout, void *data,
+                                     const struct gm_hash *root, const struct gm_tensor_desc *desc,
+                                     const struct gm_tensor_sink *sink,
                                      struct gm_error *err) GM_MUST_USE;
 
 #endif

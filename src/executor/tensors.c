@@ -38,25 +38,37 @@ static enum gm_status tensor_keep(struct gm_executor *executor, const struct gm_
     return GM_OK;
 }
 
+struct filling {
+    struct gm_executor *executor;
+    struct gm_buffer *buffer;
+};
+
+static enum gm_status buffer_fill(void *ctx, uint64_t offset_bytes, const void *data,
+                                  uint64_t size_bytes, struct gm_error *err)
+{
+    const struct filling *filling = ctx;
+    return filling->executor->device->ops->write(filling->buffer, offset_bytes, data, size_bytes,
+                                                 err);
+}
+
 /* `frozen` NULL: it is none. */
 static enum gm_status tensor_fetch(struct gm_executor *executor, const struct gm_hash *root,
                                    const struct gm_tensor_desc *desc, const struct gm_input *frozen,
                                    struct gm_error *err)
 {
     const struct gm_task_source *source = &executor->source;
-    struct gm_tile_layout layout;
-    GM_TRY(gm_executor_layout(desc, &layout, err));
-    void *data = gm_mem_new(layout.data_bytes, 1);
-    if (data == NULL)
-        return gm_error_set(err, GM_NO_MEMORY, "a tensor of %llu bytes: not enough memory",
-                            (unsigned long long)layout.data_bytes);
-    enum gm_status status = frozen != NULL && source->frozen != NULL
-                                ? source->frozen(source->ctx, frozen, root, data, err)
-                                : gm_task_source_tensor(source, root, &layout, data, err);
-    if (status == GM_OK)
-        status = tensor_keep(executor, root, desc, data, err);
-    gm_mem_free(data);
-    return status;
+    struct filling filling = {.executor = executor};
+    const struct gm_tensor_sink sink = {&filling, buffer_fill};
+    GM_TRY(gm_executor_buffer(executor, gm_tensor_size_bytes(desc), &filling.buffer, err));
+    const enum gm_status status = frozen != NULL && source->frozen != NULL
+                                      ? source->frozen(source->ctx, frozen, root, &sink, err)
+                                      : gm_task_source_tensor(source, root, desc, &sink, err);
+    if (status != GM_OK) {
+        gm_tensor_cache_buffer_free(&executor->tensors, filling.buffer);
+        return status;
+    }
+    gm_tensor_cache_add(&executor->tensors, root, desc, filling.buffer, false);
+    return GM_OK;
 }
 
 enum gm_status gm_executor_hold(struct gm_executor *executor, const struct gm_hash *root,

@@ -6,11 +6,12 @@
 #include <stdbool.h>
 
 #include "core/program.h"
+#include "core/tensor_band.h"
 
 /* Looks for a tensor of the input's name, with or without the family's prefix, and its shape, that
-   has this root: `data` holds it then, row-major. `folder` has files, folders of them, or is such a
+   has this root: the sink has received it then. `folder` has files, folders of them, or is such a
    cache itself; NULL: the cache alone. */
 bool gm_local_weights_read(const char *folder, const struct gm_input *input,
-                           const struct gm_hash *root, void *data);
+                           const struct gm_hash *root, const struct gm_tensor_sink *sink);
 
 #endif

@@ -78,6 +78,11 @@ enum gm_status gm_safetensors_read_f32(const struct gm_safetensors *file,
                                        uint64_t count, float *out,
                                        struct gm_error *err) GM_MUST_USE;
 
+/* Bytes [offset, offset + size) of the tensor, as they are. Thread-safe. */
+enum gm_status gm_safetensors_read_bytes(const struct gm_safetensors *file,
+                                         const struct gm_safetensors_entry *entry,
+                                         uint64_t offset_bytes, uint64_t size_bytes, void *out,
+                                         struct gm_error *err) GM_MUST_USE;
 /* All bytes of the tensor, as they are. Thread-safe. */
 enum gm_status gm_safetensors_read(const struct gm_safetensors *file,
                                    const struct gm_safetensors_entry *entry, void *out,

@@ -164,12 +164,26 @@ enum gm_status gm_safetensors_read_f32(const struct gm_safetensors *file,
     return GM_OK;
 }
 
+enum gm_status gm_safetensors_read_bytes(const struct gm_safetensors *file,
+                                         const struct gm_safetensors_entry *entry,
+                                         uint64_t offset_bytes, uint64_t size_bytes, void *out,
+                                         struct gm_error *err)
+{
+    if (file->part_count > 0)
+        file = file->parts[entry->part];
+    const uint64_t total_bytes = entry->end_bytes - entry->begin_bytes;
+    if (offset_bytes > total_bytes || size_bytes > total_bytes - offset_bytes)
+        return gm_error_set(err, GM_INTERNAL, "%s: tensor \"%s\": read past its end", file->path,
+                            entry->name);
+    return range_read(file->fd, file->path,
+                      file->data_offset_bytes + entry->begin_bytes + offset_bytes, out,
+                      (size_t)size_bytes, err);
+}
+
 enum gm_status gm_safetensors_read(const struct gm_safetensors *file,
                                    const struct gm_safetensors_entry *entry, void *out,
                                    struct gm_error *err)
 {
-    if (file->part_count > 0)
-        file = file->parts[entry->part];
-    return range_read(file->fd, file->path, file->data_offset_bytes + entry->begin_bytes, out,
-                      (size_t)(entry->end_bytes - entry->begin_bytes), err);
+    return gm_safetensors_read_bytes(file, entry, 0, entry->end_bytes - entry->begin_bytes, out,
+                                     err);
 }

@@ -180,14 +180,36 @@ void gm_weights_keep_types(const struct gm_weights *weights, struct gm_model *mo
     }
 }
 
-enum gm_status gm_weights_read(const struct gm_weights *weights, uint32_t index, void *out,
-                               struct gm_error *err)
+void gm_weights_expect_types(struct gm_model *model)
+{
+    json_t *config = json_loads(model->config_text, 0, NULL);
+    const char *name = json_string_value(json_object_get(config, "dtype"));
+    if (name == NULL)
+        name = json_string_value(json_object_get(config, "torch_dtype"));
+    for (uint32_t i = 0; i < model->param_count && name != NULL; i++) {
+        struct gm_tensor_desc *desc = &model->params[i].desc;
+        if (desc->rank == 2 && strcmp(name, "bfloat16") == 0)
+            desc->dtype = GM_DTYPE_BF16;
+        if (desc->rank == 2 && strcmp(name, "float16") == 0)
+            desc->dtype = GM_DTYPE_F16;
+    }
+    json_decref(config);
+}
+
+enum gm_status gm_weights_read_part(const struct gm_weights *weights, uint32_t index,
+                                    uint64_t first, uint64_t count, void *out, struct gm_error *err)
 {
     const struct gm_safetensors_entry *entry = weights->entries[index];
     if (gm_dtype_is_half(weights->model->params[index].desc.dtype))
-        return gm_safetensors_read(weights->file, entry, out, err);
-    return gm_safetensors_read_f32(weights->file, entry, 0, gm_safetensors_element_count(entry),
-                                   out, err);
+        return gm_safetensors_read_bytes(weights->file, entry, 2 * first, 2 * count, out, err);
+    return gm_safetensors_read_f32(weights->file, entry, first, count, out, err);
+}
+
+enum gm_status gm_weights_read(const struct gm_weights *weights, uint32_t index, void *out,
+                               struct gm_error *err)
+{
+    const uint64_t count = gm_tensor_count(&weights->model->params[index].desc);
+    return gm_weights_read_part(weights, index, 0, count, out, err);
 }
 
 enum gm_status gm_weights_writer_new(const struct gm_model *model, const char *path,

@@ -26,6 +26,13 @@ char *gm_weights_path(const char *folder) GM_MUST_USE;
 /* Matrices that are published in bf16 or f16 become such in `model`, the one that was opened: read
    as they are, they take half the room and lose nothing. The others stay f32. */
 void gm_weights_keep_types(const struct gm_weights *weights, struct gm_model *model);
+/* The same without the files: the types that the model's config announces. */
+void gm_weights_expect_types(struct gm_model *model);
+/* Elements [first, first + count) of parameter `index`, of the type that the model says: a band
+   (core/tensor_band.h). Thread-safe. */
+enum gm_status gm_weights_read_part(const struct gm_weights *weights, uint32_t index,
+                                    uint64_t first, uint64_t count, void *out,
+                                    struct gm_error *err) GM_MUST_USE;
 /* All elements of parameter `index`, of the type that the model says. Thread-safe. */
 enum gm_status gm_weights_read(const struct gm_weights *weights, uint32_t index, void *out,
                                struct gm_error *err) GM_MUST_USE;

@@ -207,28 +207,27 @@ static enum gm_status data_read(void *ctx, const struct gm_hash *root, uint64_t 
 /* The owner's own copy, if there is one, or what is kept of an earlier task, or the broker's. The
    root is looked at whenever bytes come from a disk. */
 static enum gm_status frozen_read(void *ctx, const struct gm_input *input,
-                                  const struct gm_hash *root, void *data, struct gm_error *err)
+                                  const struct gm_hash *root, const struct gm_tensor_sink *sink,
+                                  struct gm_error *err)
 {
     struct gm_market_source *source = ctx;
     const struct gm_task_source memory = {.ctx = source, .read = tensor_read};
     const struct gm_task_source disk = {.ctx = source, .read = data_read};
     const bool kept = source->data != NULL && gm_data_sets_have(source->data, root);
-    struct gm_tile_layout layout;
-    GM_TRY(gm_tensor_layout(&input->desc, &layout, err));
     if (!kept && !source->strange && source->models.read != NULL) {
-        if (source->models.read(source->models.ctx, input, root, data))
+        if (source->models.read(source->models.ctx, input, root, sink))
             return GM_OK;
         source->strange = true; /* a model is here as a whole, or not at all */
     }
     if (source->data == NULL)
-        return gm_task_source_tensor(&memory, root, &layout, data, err);
-    enum gm_status status = gm_task_source_tensor(&disk, root, &layout, data, err);
+        return gm_task_source_tensor(&memory, root, &input->desc, sink, err);
+    enum gm_status status = gm_task_source_tensor(&disk, root, &input->desc, sink, err);
     if (status == GM_UNTRUSTED || status == GM_INVALID) { /* a disk that changed it */
         gm_data_sets_forget(source->data, root);
-        status = gm_task_source_tensor(&disk, root, &layout, data, err);
+        status = gm_task_source_tensor(&disk, root, &input->desc, sink, err);
     }
     return status != GM_NO_SPACE ? status
-                                 : gm_task_source_tensor(&memory, root, &layout, data, err);
+                                 : gm_task_source_tensor(&memory, root, &input->desc, sink, err);
 }
 
 struct gm_task_source gm_market_source_view(struct gm_market_source *source)

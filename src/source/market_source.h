@@ -9,9 +9,10 @@
 #include "source/data_sets.h"
 
 /* Whether a folder of the owner's has this tensor, by its name, its shape and at last its root:
-   `data` holds it then, row-major. Any thread. */
+   the sink has received it then. Any thread. */
 struct gm_source_models {
-    bool (*read)(void *ctx, const struct gm_input *input, const struct gm_hash *root, void *data);
+    bool (*read)(void *ctx, const struct gm_input *input, const struct gm_hash *root,
+                 const struct gm_tensor_sink *sink);
     void *ctx;
 };
 

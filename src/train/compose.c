@@ -7,13 +7,11 @@
 #include "base/mem.h"
 #include "job/card.h"
 #include "job/secagg.h"
-#include "model/adapter.h"
 #include "text/model_files.h"
+#include "train/compose_weights.h"
 #include "train/result_files.h"
-#include "trust/tile.h"
 
 enum {
-    PUT_BYTES = 1 << 20,
     TASK_INPUT_BYTES = 34, /* of a root in a task's encoding */
     TASK_HEAD_BYTES = 128,
 };
@@ -22,8 +20,8 @@ static const uint64_t UPDATE_OPERANDS_BYTES = (uint64_t)512 << 20;
 
 /* ---- blobs ---- */
 
-static enum gm_status blob_note(struct gm_composed *out, const struct gm_hash *root,
-                                struct gm_error *err)
+enum gm_status gm_composed_blob_add(struct gm_composed *out, const struct gm_hash *root,
+                                    struct gm_error *err)
 {
     struct gm_hash *blobs = gm_mem_resize(out->blobs, out->blob_count + 1, sizeof *blobs);
     if (blobs == NULL)
@@ -37,7 +35,7 @@ static enum gm_status bytes_put(struct gm_composed *out, struct gm_bytes bytes,
                                 struct gm_hash *name, struct gm_error *err)
 {
     GM_TRY(gm_blob_store_put(out->store, bytes, name, err));
-    return blob_note(out, name, err);
+    return gm_composed_blob_add(out, name, err);
 }
 
 static enum gm_status program_put(struct gm_composed *out, const struct gm_program *program,
@@ -52,36 +50,6 @@ static enum gm_status program_put(struct gm_composed *out, const struct gm_progr
         status = bytes_put(out, gm_buf_view(&bytes), name, err);
     gm_buf_fini(&bytes);
     return status;
-}
-
-/* A tensor in memory as a blob in tile order. */
-static enum gm_status tensor_put(struct gm_composed *out, const struct gm_tensor_desc *desc,
-                                 const void *data, struct gm_hash *root, struct gm_error *err)
-{
-    struct gm_tile_layout layout;
-    struct gm_blob_writer *writer;
-    GM_TRY(gm_tensor_layout(desc, &layout, err));
-    uint8_t *piece = gm_mem_new(PUT_BYTES, 1);
-    if (piece == NULL)
-        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    enum gm_status status = gm_blob_writer_new(out->store, &writer, err);
-    if (status != GM_OK) {
-        gm_mem_free(piece);
-        return status;
-    }
-    for (uint64_t at = 0; at < layout.blob_bytes && status == GM_OK; at += PUT_BYTES) {
-        uint64_t left = layout.blob_bytes - at;
-        size_t size = left < PUT_BYTES ? (size_t)left : PUT_BYTES;
-        gm_tile_pack(&layout, data, at, piece, size);
-        status = gm_blob_writer_write(writer, piece, size, err);
-    }
-    gm_mem_free(piece);
-    if (status != GM_OK) {
-        gm_blob_writer_discard(writer);
-        return status;
-    }
-    GM_TRY(gm_blob_writer_commit(writer, root, err));
-    return blob_note(out, root, err);
 }
 
 /* ---- data ---- */
@@ -146,7 +114,7 @@ static enum gm_status data_import(struct gm_composed *out, struct gm_error *err)
     if (status != GM_OK)
         return status;
     for (uint32_t i = 0; i < out->dataset.field_count; i++)
-        GM_TRY(blob_note(out, &out->dataset.fields[i].root, err));
+        GM_TRY(gm_composed_blob_add(out, &out->dataset.fields[i].root, err));
     return GM_OK;
 }
 
@@ -335,76 +303,6 @@ static enum gm_status sites_import(struct gm_composed *out, struct gm_error *err
     return GM_OK;
 }
 
-/* ---- weights ---- */
-
-static enum gm_status weights_put(struct gm_composed *out, const struct gm_weights *weights,
-                                  struct gm_hash *roots, struct gm_error *err)
-{
-    const struct gm_model *model = weights->model;
-    for (uint32_t i = 0; i < model->param_count; i++) {
-        const struct gm_tensor_desc *desc = &model->params[i].desc;
-        void *data = gm_mem_new(1, gm_tensor_size_bytes(desc));
-        if (data == NULL)
-            return gm_error_set(err, GM_NO_MEMORY, "%s: not enough memory", model->params[i].name);
-        enum gm_status status = gm_weights_read(weights, i, data, err);
-        if (status == GM_OK)
-            status = tensor_put(out, desc, data, &roots[i], err);
-        gm_mem_free(data);
-        if (status != GM_OK)
-            return status;
-    }
-    return GM_OK;
-}
-
-/* Frees `path`. Weights that nobody trains stay as published where the profile is exact: the
-   libraries of others want f32. */
-static enum gm_status file_import(struct gm_composed *out, struct gm_model *model, char *path,
-                                  struct gm_hash **roots, uint32_t *count, struct gm_error *err)
-{
-    struct gm_weights *weights;
-    *roots = gm_mem_new(model->param_count, sizeof **roots);
-    if (path == NULL || *roots == NULL) {
-        gm_mem_free(path);
-        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    }
-    *count = model->param_count;
-    enum gm_status status = gm_weights_open(model, path, &weights, err);
-    gm_mem_free(path);
-    if (status != GM_OK)
-        return status;
-    if (model == out->model->base && gm_profile_is_exact(out->recipe.profile))
-        gm_weights_keep_types(weights, model);
-    status = weights_put(out, weights, *roots, err);
-    gm_weights_close(weights);
-    return status;
-}
-
-/* What the job begins with, and not at random. */
-static char *given_path(const struct gm_job *job)
-{
-    if (!job->adapter.wanted)
-        return job->base != NULL ? gm_weights_path(job->base)
-                                 : gm_job_path(job, job->model.weights);
-    char *folder = gm_job_path(job, job->adapter.from);
-    char *path = folder == NULL ? NULL : gm_path_join(folder, gm_adapter_weights_file);
-    gm_mem_free(folder);
-    return path;
-}
-
-static enum gm_status weights_import(struct gm_composed *out, struct gm_error *err)
-{
-    const struct gm_job *job = out->job;
-    struct gm_recipe *recipe = &out->recipe;
-    const bool given = job->adapter.wanted ? job->adapter.from != NULL
-                                           : job->base != NULL || job->model.weights != NULL;
-    if (out->model->base != NULL)
-        GM_TRY(file_import(out, out->model->base, gm_weights_path(job->base), &recipe->frozen,
-                           &recipe->frozen_count, err));
-    return given ? file_import(out, out->model, given_path(job), &recipe->given,
-                               &recipe->given_count, err)
-                 : GM_OK;
-}
-
 /* ---- programs ---- */
 
 /* Whether a task that names the tensors of so many results, and others, is one for any worker. */
@@ -550,7 +448,7 @@ static enum gm_status compose(const char *job_path, enum gm_compose_aim aim,
         numbers_set(out, aim);
         slices_make(out, &split);
     }
-    GM_TRY(weights_import(out, err));
+    GM_TRY(gm_compose_weights(out, aim, err));
     GM_TRY(programs_make(out, err));
     return recipe_put(out, err);
 }

@@ -26,6 +26,10 @@ struct gm_composed {
 enum gm_compose_aim {
     GM_COMPOSE_TRAINING,
     GM_COMPOSE_GRADIENTS, /* a step's gradients are one result, for who wants to see them */
+    /* As for training, but no weight is read, and the job cannot run: the recipe's frozen and given
+       roots are placeholders. Element types come from the files' headers, or, where the files are
+       missing, from the config. */
+    GM_COMPOSE_OUTLINE,
 };
 
 /* On success gm_composed_fini; on failure nothing is held. */

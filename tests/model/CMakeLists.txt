@@ -14,6 +14,8 @@ gm_test(NAME test_model_combine SOURCES test_combine.c run.c
 gm_test(NAME test_model_adapter SOURCES test_adapter.c run.c DEPENDS gm_model gm_backend gm_registry)
 gm_test(NAME test_model_next SOURCES test_next.c run.c DEPENDS gm_model gm_backend gm_registry)
 
+gm_program(NAME random_base SOURCES random_base.c DEPENDS gm_model)
+
 # Our side of the comparison with PyTorch, and what runs it where PyTorch is installed.
 gm_program(NAME model_tool SOURCES model_tool.c run.c DEPENDS gm_model gm_backend gm_registry)
 gm_script_test(NAME test_model_torch SCRIPT compare_torch.sh ARGS $<TARGET_FILE:model_tool> LABELS all)

@@ -74,7 +74,8 @@ static bool found(const char *folder, const struct gm_input *input, const struct
 {
     static uint8_t data[ROWS * COLUMNS * 4];
     memset(data, 0, sizeof data);
-    const bool there = gm_local_weights_read(folder, input, root, data);
+    const struct gm_tensor_sink sink = gm_tensor_sink_memory(data);
+    const bool there = gm_local_weights_read(folder, input, root, &sink);
     if (there)
         cr_assert_eq(memcmp(data, wanted, gm_tensor_size_bytes(&input->desc)), 0);
     return there;

@@ -78,7 +78,8 @@ static uint64_t weight_get(struct process *process, struct way *way, uint32_t nu
     const uint64_t before = way->depot.pieces_given;
     struct gm_task_source source = gm_market_source_view(&process->market);
     cr_assert_eq(source.announce(source.ctx, NULL, 0, &err), GM_OK);
-    cr_assert_eq(source.frozen(source.ctx, &input, &root, data, &err), GM_OK, "%s", err.text);
+    const struct gm_tensor_sink sink = gm_tensor_sink_memory(data);
+    cr_assert_eq(source.frozen(source.ctx, &input, &root, &sink, &err), GM_OK, "%s", err.text);
     for (uint32_t i = 0; i < SIDE * SIDE; i++)
         cr_assert_eq(data[i], weight_at(number, i));
     return way->depot.pieces_given - before;
@@ -159,14 +160,15 @@ Test(source, half_of_a_weight_is_not_fetched_again_by_the_next_process)
 }
 
 static bool model_read(void *ctx, const struct gm_input *input, const struct gm_hash *root,
-                       void *data)
+                       const struct gm_tensor_sink *sink)
 {
-    float *values = data;
+    static float values[SIDE * SIDE];
     uint32_t *asked = ctx;
     (void)root;
     ++*asked;
     for (uint32_t i = 0; i < SIDE * SIDE; i++)
         values[i] = weight_at(5, i);
+    cr_assert_eq(sink->write(sink->ctx, 0, values, sizeof values, NULL), GM_OK);
     return strcmp(input->name, "w") == 0 && *asked > 1;
 }
 

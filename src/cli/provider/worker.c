@@ -208,10 +208,10 @@ static enum gm_status processor_open(void *ctx, uint32_t number, struct gm_devic
 }
 
 static bool weights_find(void *ctx, const struct gm_input *input, const struct gm_hash *root,
-                         void *data)
+                         const struct gm_tensor_sink *sink)
 {
     const struct worker *worker = ctx;
-    return gm_local_weights_read(gm_args_value(worker->args, "--models"), input, root, data);
+    return gm_local_weights_read(gm_args_value(worker->args, "--models"), input, root, sink);
 }
 
 /* ---- what it says ---- */
