@@ -22,6 +22,31 @@ static uint64_t memory_share(const struct gm_device_info *const *devices, uint32
     return share > 0 ? share : 1; /* 0 would be no limit */
 }
 
+static uint32_t discrete_count(const struct gm_device_info *const *devices, uint32_t count)
+{
+    uint32_t found = 0;
+    for (uint32_t i = 0; i < count; i++)
+        found += devices[i]->discrete;
+    return found;
+}
+
+static uint64_t host_memory_share(const struct gm_device_info *const *devices, uint32_t count,
+                                  uint32_t index, uint64_t host_bytes)
+{
+    const uint32_t discrete = discrete_count(devices, count);
+    if (discrete == 0)
+        return host_bytes / count;
+    return devices[index]->discrete ? host_bytes / discrete : 0;
+}
+
+uint64_t gm_device_host_memory_default(const struct gm_device_info *const *devices, uint32_t count,
+                                       uint64_t available_bytes, uint64_t reserve_bytes)
+{
+    if (discrete_count(devices, count) == 0 || available_bytes < reserve_bytes)
+        return 0;
+    return (available_bytes - reserve_bytes) / 2;
+}
+
 struct gm_device_options gm_device_share(const struct gm_device_info *const *devices,
                                          uint32_t count, uint32_t index,
                                          const struct gm_device_options *all)
@@ -29,6 +54,7 @@ struct gm_device_options gm_device_share(const struct gm_device_info *const *dev
     const struct gm_device_info *device = devices[index];
     struct gm_device_options own = {
         .memory_bytes_max = memory_share(devices, count, index, all->memory_bytes_max),
+        .host_memory_bytes = host_memory_share(devices, count, index, all->host_memory_bytes),
         .level = all->level,
     };
     if (!gm_device_is_processor(device))

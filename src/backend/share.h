@@ -10,10 +10,15 @@ bool gm_device_is_processor(const struct gm_device_info *device);
 /* The options for device `index` of `count`. Memory is divided in proportion to what each has; no
    limit stays none. Threads are the processor's alone: all that `all` says, or, where it leaves the
    number open and other devices work beside it, one less for each of these, which feeds it, but at
-   least one. */
+   least one. Host memory is divided equally among discrete GPUs, or among all if none is. */
 struct gm_device_options gm_device_share(const struct gm_device_info *const *devices,
                                          uint32_t count, uint32_t index,
                                          const struct gm_device_options *all);
+
+/* The host memory that the GPUs may pin together when the owner has not said: half of what is
+   available to this process beyond `reserve_bytes`. Pinned memory cannot be swapped out. */
+uint64_t gm_device_host_memory_default(const struct gm_device_info *const *devices, uint32_t count,
+                                       uint64_t available_bytes, uint64_t reserve_bytes);
 
 /* The limit of device `index` when `reserve_bytes` of what is free on it now are to stay free;
    `limit_bytes` is the limit so far, 0 for none. Devices that are one piece of hardware divide the

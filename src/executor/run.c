@@ -71,17 +71,44 @@ static enum gm_status inputs_announce(struct gm_run *run, uint32_t missing, stru
     return status;
 }
 
+/* Inputs with the same bytes share a buffer, which stays on the device if one of them needs it
+ * there. */
+static bool belongs_on_host(const struct gm_run *run, uint32_t index)
+{
+    bool host = gm_exec_input_on_host(run->exec, index);
+    for (uint32_t i = 0; host && i < run->task.input_count; i++) {
+        host = run->task.inputs[i].kind != GM_TASK_INPUT_TENSOR ||
+               gm_exec_input_on_host(run->exec, i) ||
+               !gm_hash_equal(&run->task.inputs[i].root, &run->task.inputs[index].root);
+    }
+    return host;
+}
+
+/* Another program may have left a tensor on the other side. */
+static enum gm_status inputs_move(struct gm_run *run, bool host, struct gm_error *err)
+{
+    for (uint32_t i = 0; i < run->task.input_count; i++) {
+        if (run->held[i] && belongs_on_host(run, i) == host)
+            GM_TRY(gm_executor_move(run->executor, &run->task.inputs[i].root,
+                                    &run->program->program->inputs[i].desc, host, err));
+    }
+    return GM_OK;
+}
+
 static enum gm_status inputs_load(struct gm_run *run, uint32_t missing, struct gm_error *err)
 {
     struct gm_executor *executor = run->executor;
     GM_TRY(inputs_announce(run, missing, err));
+    GM_TRY(inputs_move(run, true, err));
+    GM_TRY(inputs_move(run, false, err));
     for (uint32_t i = 0; i < run->task.input_count; i++) {
         const struct gm_input *input = &run->program->program->inputs[i];
         if (run->task.inputs[i].kind == GM_TASK_INPUT_SLICE)
             GM_TRY(slice_load(run, i, err));
         if (!is_missing(run, i))
             continue;
-        GM_TRY(gm_executor_load_input(executor, &run->task.inputs[i].root, input, err));
+        GM_TRY(gm_executor_load_input(executor, &run->task.inputs[i].root, input,
+                                      belongs_on_host(run, i), err));
         run->held[i] = true;
     }
     /* Looked up when all are there: fetching may have moved the cache's places. */

@@ -54,10 +54,16 @@ enum gm_status gm_executor_buffer(struct gm_executor *executor, uint64_t size_by
                                   struct gm_buffer **out, struct gm_error *err) GM_MUST_USE;
 /* Of the tensor that was being uploaded. */
 void gm_executor_copy_drop(struct gm_executor *executor);
-/* gm_executor_load of what a program reads, which may be frozen. */
+/* gm_executor_load of what a program reads, which may be frozen. What is not kept yet goes into
+   a host buffer if `host`. */
 enum gm_status gm_executor_load_input(struct gm_executor *executor, const struct gm_hash *root,
-                                      const struct gm_input *input,
+                                      const struct gm_input *input, bool host,
                                       struct gm_error *err) GM_MUST_USE;
+/* Puts a tensor that is held into host memory, or onto the device, unless it is there. Its old
+   buffer is then gone. */
+enum gm_status gm_executor_move(struct gm_executor *executor, const struct gm_hash *root,
+                                const struct gm_tensor_desc *desc, bool host,
+                                struct gm_error *err) GM_MUST_USE;
 
 enum gm_status gm_run_task_copy(const struct gm_task *task, struct gm_task *out,
                                 struct gm_error *err) GM_MUST_USE;

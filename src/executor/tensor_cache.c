@@ -118,14 +118,15 @@ static bool is_dearer(const struct gm_tensor_cache *cache, const struct gm_cache
     return cache->recalls && !is_number(a->buffer->size_bytes) && a->used > b->used;
 }
 
-/* What goes first: of this size, or of any. NULL: none can. */
-static struct gm_cached_tensor *choose(const struct gm_tensor_cache *cache, bool any,
+/* What goes first: of this size, or of any, on one side. NULL: none can. */
+static struct gm_cached_tensor *choose(const struct gm_tensor_cache *cache, bool host, bool any,
                                        uint64_t size_bytes)
 {
     struct gm_cached_tensor *found = NULL;
     for (size_t i = 0; i < cache->count; i++) {
         struct gm_cached_tensor *place = &cache->places[i];
-        if (may_go(place) && (any || place->buffer->size_bytes == size_bytes) &&
+        if (may_go(place) && place->buffer->host == host &&
+            (any || place->buffer->size_bytes == size_bytes) &&
             (found == NULL || is_dearer(cache, found, place)))
             found = place;
     }
@@ -139,12 +140,17 @@ static void place_clear(struct gm_tensor_cache *cache, struct gm_cached_tensor *
     *place = (struct gm_cached_tensor){.state = GM_CACHED_EMPTY};
 }
 
-bool gm_tensor_cache_drop_one(struct gm_tensor_cache *cache)
+static bool drop_one(struct gm_tensor_cache *cache, bool host)
 {
-    struct gm_cached_tensor *place = choose(cache, true, 0);
+    struct gm_cached_tensor *place = choose(cache, host, true, 0);
     if (place != NULL)
         place_clear(cache, place);
     return place != NULL;
+}
+
+bool gm_tensor_cache_drop_one(struct gm_tensor_cache *cache)
+{
+    return drop_one(cache, false) || drop_one(cache, true);
 }
 
 /* ---- buffers ---- */
@@ -188,11 +194,12 @@ static void spare(struct gm_cached_tensor *place)
     *place = (struct gm_cached_tensor){.state = GM_CACHED_SPARE, .buffer = place->buffer};
 }
 
-enum gm_status gm_tensor_cache_buffer(struct gm_tensor_cache *cache, uint64_t size_bytes,
+enum gm_status gm_tensor_cache_buffer(struct gm_tensor_cache *cache, uint64_t size_bytes, bool host,
                                       struct gm_buffer **out, struct gm_error *err)
 {
+    const struct gm_device_ops *ops = cache->device->ops;
     struct gm_cached_tensor *place = place_new(cache); /* first, as it may move the others */
-    struct gm_cached_tensor *old = choose(cache, false, size_bytes);
+    struct gm_cached_tensor *old = choose(cache, host, false, size_bytes);
     if (old != NULL &&
         (old->state == GM_CACHED_SPARE || is_number(size_bytes) || !fits(cache, size_bytes))) {
         *out = lend(old, old->buffer);
@@ -200,12 +207,12 @@ enum gm_status gm_tensor_cache_buffer(struct gm_tensor_cache *cache, uint64_t si
     }
     if (place == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "executor: not enough memory");
-    while (!fits(cache, size_bytes) && gm_tensor_cache_drop_one(cache))
+    while (!fits(cache, size_bytes) && (drop_one(cache, host) || drop_one(cache, !host)))
         continue;
     for (;;) {
         struct gm_buffer *fresh;
         enum gm_status status =
-            cache->device->ops->buffer_new(cache->device, size_bytes, &fresh, err);
+            (host ? ops->host_buffer_new : ops->buffer_new)(cache->device, size_bytes, &fresh, err);
         if (status == GM_OK) {
             cache->bytes += weight(fresh);
             *out = lend(place, fresh);
@@ -216,7 +223,7 @@ enum gm_status gm_tensor_cache_buffer(struct gm_tensor_cache *cache, uint64_t si
             *out = lend(old, old->buffer);
             return GM_OK;
         }
-        if (!gm_tensor_cache_drop_one(cache))
+        if (!drop_one(cache, host))
             return status;
     }
 }
@@ -237,6 +244,24 @@ void gm_tensor_cache_buffer_free(struct gm_tensor_cache *cache, struct gm_buffer
         spare(place);
     else
         place_clear(cache, place);
+}
+
+enum gm_status gm_tensor_cache_move(struct gm_tensor_cache *cache, const struct gm_hash *root,
+                                    const struct gm_tensor_desc *desc, struct gm_buffer *buffer,
+                                    struct gm_error *err)
+{
+    struct gm_cached_tensor *from = gm_tensor_cache_find(cache, root, desc);
+    struct gm_cached_tensor *to = place_find(cache, buffer);
+    assert(from != NULL && to != NULL && to->state == GM_CACHED_LENT);
+    enum gm_status status = cache->device->ops->copy(buffer, from->buffer, buffer->size_bytes, err);
+    if (status != GM_OK) {
+        gm_tensor_cache_buffer_free(cache, buffer);
+        return status;
+    }
+    *to = *from;
+    to->buffer = buffer;
+    place_clear(cache, from);
+    return GM_OK;
 }
 
 /* An old copy that nobody holds gives way: where things lie must not depend on what was left. */

@@ -54,9 +54,9 @@ void gm_tensor_cache_tick(struct gm_tensor_cache *cache);
 /* So much is needed beside what is held: from now on the cache may take as much. */
 void gm_tensor_cache_need(struct gm_tensor_cache *cache, uint64_t size_bytes);
 
-/* A buffer of the device, an old one where there is one to spare: its content is not defined. The
-   caller owns it. */
-enum gm_status gm_tensor_cache_buffer(struct gm_tensor_cache *cache, uint64_t size_bytes,
+/* A buffer of the device, or a host buffer; an old one where there is one to spare: its content is
+   not defined. When memory is short, only buffers on the same side give way. The caller owns it. */
+enum gm_status gm_tensor_cache_buffer(struct gm_tensor_cache *cache, uint64_t size_bytes, bool host,
                                       struct gm_buffer **out, struct gm_error *err) GM_MUST_USE;
 /* The same out of a place, with its content: the tensor is no longer kept, nor held. */
 struct gm_buffer *gm_tensor_cache_take(struct gm_cached_tensor *place);
@@ -67,13 +67,18 @@ void gm_tensor_cache_buffer_free(struct gm_tensor_cache *cache, struct gm_buffer
    more, and the buffer goes back. */
 void gm_tensor_cache_add(struct gm_tensor_cache *cache, const struct gm_hash *root,
                          const struct gm_tensor_desc *desc, struct gm_buffer *buffer, bool made);
+/* Copies a tensor that is kept into such a buffer, which takes the place of the tensor's own. That
+   one is freed, as its room is wanted. After a failure the new buffer goes back. */
+enum gm_status gm_tensor_cache_move(struct gm_tensor_cache *cache, const struct gm_hash *root,
+                                    const struct gm_tensor_desc *desc, struct gm_buffer *buffer,
+                                    struct gm_error *err) GM_MUST_USE;
 /* False: it is not kept. */
 bool gm_tensor_cache_hold(struct gm_tensor_cache *cache, const struct gm_hash *root,
                           const struct gm_tensor_desc *desc);
 void gm_tensor_cache_release(struct gm_tensor_cache *cache, const struct gm_hash *root,
                              const struct gm_tensor_desc *desc);
 
-/* Frees a buffer that nobody holds; false: there is none. */
+/* Frees a buffer that nobody holds, a host buffer last; false: there is none. */
 bool gm_tensor_cache_drop_one(struct gm_tensor_cache *cache);
 
 #endif

@@ -9,16 +9,33 @@ enum gm_status gm_executor_layout(const struct gm_tensor_desc *desc, struct gm_t
     return gm_tensor_layout(desc, layout, err);
 }
 
-enum gm_status gm_executor_buffer(struct gm_executor *executor, uint64_t size_bytes,
-                                  struct gm_buffer **out, struct gm_error *err)
+static enum gm_status buffer_on(struct gm_executor *executor, uint64_t size_bytes, bool host,
+                                struct gm_buffer **out, struct gm_error *err)
 {
     for (;;) {
-        enum gm_status status = gm_tensor_cache_buffer(&executor->tensors, size_bytes, out, err);
+        enum gm_status status =
+            gm_tensor_cache_buffer(&executor->tensors, size_bytes, host, out, err);
         if (status != GM_LIMIT && status != GM_NO_MEMORY)
             return status;
         if (!gm_program_cache_drop_one(&executor->programs))
             return status;
     }
+}
+
+enum gm_status gm_executor_buffer(struct gm_executor *executor, uint64_t size_bytes,
+                                  struct gm_buffer **out, struct gm_error *err)
+{
+    return buffer_on(executor, size_bytes, false, out, err);
+}
+
+enum gm_status gm_executor_move(struct gm_executor *executor, const struct gm_hash *root,
+                                const struct gm_tensor_desc *desc, bool host, struct gm_error *err)
+{
+    struct gm_buffer *buffer;
+    if (gm_tensor_cache_find(&executor->tensors, root, desc)->buffer->host == host)
+        return GM_OK;
+    GM_TRY(buffer_on(executor, gm_tensor_size_bytes(desc), host, &buffer, err));
+    return gm_tensor_cache_move(&executor->tensors, root, desc, buffer, err);
 }
 
 /* Puts host bytes on the device and into the cache, held. */
@@ -54,12 +71,12 @@ static enum gm_status buffer_fill(void *ctx, uint64_t offset_bytes, const void *
 /* `frozen` NULL: it is none. */
 static enum gm_status tensor_fetch(struct gm_executor *executor, const struct gm_hash *root,
                                    const struct gm_tensor_desc *desc, const struct gm_input *frozen,
-                                   struct gm_error *err)
+                                   bool host, struct gm_error *err)
 {
     const struct gm_task_source *source = &executor->source;
     struct filling filling = {.executor = executor};
     const struct gm_tensor_sink sink = {&filling, buffer_fill};
-    GM_TRY(gm_executor_buffer(executor, gm_tensor_size_bytes(desc), &filling.buffer, err));
+    GM_TRY(buffer_on(executor, gm_tensor_size_bytes(desc), host, &filling.buffer, err));
     const enum gm_status status = frozen != NULL && source->frozen != NULL
                                       ? source->frozen(source->ctx, frozen, root, &sink, err)
                                       : gm_task_source_tensor(source, root, desc, &sink, err);
@@ -82,15 +99,15 @@ enum gm_status gm_executor_load(struct gm_executor *executor, const struct gm_ha
 {
     if (gm_executor_hold(executor, root, desc) == GM_OK)
         return GM_OK;
-    return tensor_fetch(executor, root, desc, NULL, err);
+    return tensor_fetch(executor, root, desc, NULL, false, err);
 }
 
 enum gm_status gm_executor_load_input(struct gm_executor *executor, const struct gm_hash *root,
-                                      const struct gm_input *input, struct gm_error *err)
+                                      const struct gm_input *input, bool host, struct gm_error *err)
 {
     if (gm_executor_hold(executor, root, &input->desc) == GM_OK)
         return GM_OK;
-    return tensor_fetch(executor, root, &input->desc, input->frozen ? input : NULL, err);
+    return tensor_fetch(executor, root, &input->desc, input->frozen ? input : NULL, host, err);
 }
 
 void gm_executor_release(struct gm_executor *executor, const struct gm_hash *root,

@@ -31,6 +31,19 @@ Test(share, memory_goes_by_what_each_has)
                  "a small limit becomes no freedom");
 }
 
+Test(share, host_memory_goes_to_discrete_gpus_and_to_others_only_when_asked_for)
+{
+    const struct gm_device_info card = {.backend = "cuda", .id = "GPU-c", .discrete = true};
+    const struct gm_device_info *devices[] = {&cpu, &cpu_again, &card, &card};
+    cr_assert_eq(gm_device_host_memory_default(devices, 4, 30 * GIB, 6 * GIB), 12 * GIB);
+    cr_assert_eq(gm_device_host_memory_default(devices, 4, 4 * GIB, 6 * GIB), 0);
+    cr_assert_eq(gm_device_host_memory_default(devices, 2, 30 * GIB, 0), 0);
+    const struct gm_device_options all = {.host_memory_bytes = 12 * GIB};
+    cr_assert_eq(gm_device_share(devices, 4, 3, &all).host_memory_bytes, 6 * GIB);
+    cr_assert_eq(gm_device_share(devices, 4, 0, &all).host_memory_bytes, 0);
+    cr_assert_eq(gm_device_share(devices, 2, 1, &all).host_memory_bytes, 6 * GIB);
+}
+
 Test(share, a_device_of_unknown_size_gets_as_much_as_the_others)
 {
     struct gm_device_info unknown = {.backend = "opencl", .id = "opencl:0.1"};

@@ -6,6 +6,7 @@ gm_test(NAME test_worker SOURCES test_worker.c test_worker_time.c test_worker_de
   DEPENDS gm_worker)
 gm_test(NAME test_worker_earnings SOURCES test_earnings.c DEPENDS gm_worker_server)
 gm_test(NAME test_worker_executor SOURCES test_executor.c DEPENDS gm_worker_kit)
+gm_test(NAME test_worker_executor_host SOURCES test_executor_host.c DEPENDS gm_worker_kit)
 gm_test(NAME test_worker_executor_trace SOURCES test_executor_trace.c DEPENDS gm_worker_kit)
 gm_test(NAME test_worker_executor_answer SOURCES test_executor_answer.c DEPENDS gm_worker_kit gm_proof)
 gm_test(NAME test_worker_transfer SOURCES test_transfer.c DEPENDS gm_worker_kit LABELS tsan ci)

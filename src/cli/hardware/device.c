@@ -112,6 +112,23 @@ static enum gm_status choice_read(const struct gm_args *args, struct choice *cho
 
 /* ---- with what ---- */
 
+static enum gm_status host_memory_read(const struct gm_args *args, const struct choice *choice,
+                                       uint64_t *out_bytes, struct gm_error *err)
+{
+    if (strcmp(gm_args_value(args, "--host-memory"), "auto") != 0)
+        return gm_args_size(args, "--host-memory", out_bytes, err);
+    uint64_t reserve_bytes = 0;
+    struct gm_device_list host = {0};
+    GM_TRY(gm_args_size(args, "--reserve-memory", &reserve_bytes, err));
+    GM_TRY(gm_backend_probe("cpu", &host, err));
+    const uint64_t limit_bytes = host.devices[0].memory_bytes; /* within the cgroup's */
+    const uint64_t free_bytes = gm_hw_memory_free(&host.devices[0], "/proc", "/sys");
+    *out_bytes = gm_device_host_memory_default(choice->infos, choice->count,
+                                               free_bytes < limit_bytes ? free_bytes : limit_bytes,
+                                               reserve_bytes);
+    return GM_OK;
+}
+
 static enum gm_status options_read(const struct gm_args *args, const struct choice *choice,
                                    struct gm_device_options *out, struct gm_error *err)
 {
@@ -119,6 +136,7 @@ static enum gm_status options_read(const struct gm_args *args, const struct choi
     const char *level = gm_args_value(args, "--level");
     GM_TRY(gm_args_u64(args, "--threads", 0, THREADS_MAX, &threads, err));
     GM_TRY(gm_args_size(args, "--memory", &out->memory_bytes_max, err));
+    GM_TRY(host_memory_read(args, choice, &out->host_memory_bytes, err));
     out->thread_count = (uint32_t)threads;
     out->level = strcmp(level, "best") == 0 ? NULL : level;
     for (uint32_t i = 0; i < choice->count; i++) {

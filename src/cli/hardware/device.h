@@ -26,6 +26,9 @@
     {"--level", "NAME", "the CPU's instruction set: scalar, neon, avx2, avx512, or best", "best"}, \
     {"--memory", "SIZE",                                                                           \
      "the memory limit for tensors, such as 512MiB or 8GiB; 0: no limit", "0"},                    \
+    {"--host-memory", "SIZE",                                                                      \
+     "how much RAM the GPUs may pin for a training task that does not fit their own "              \
+     "memory; 0: none; auto: half of what is available", "auto"},                                  \
     {"--reserve-memory", "SIZE",                                                                   \
      "how much of the currently free memory to leave free, on each GPU and in RAM", "0"}
 /* clang-format on */

@@ -1,0 +1,102 @@
+/* Tensors that the executor keeps in host memory: each side has its own limit, and a tensor moves
+   between the two without being fetched again. */
+#include "gm_test.h"
+
+#include "backend/registry.h"
+#include "blobs.h"
+#include "executor/state.h"
+
+enum { SIDE = 512, COUNT = SIDE * SIDE, TENSOR_BYTES = 4 * COUNT, TENSORS = 4 };
+
+static struct {
+    struct blobs blobs;
+    struct gm_device *device;
+    struct gm_executor *executor;
+    struct gm_input input;
+    struct gm_hash roots[TENSORS];
+    float data[COUNT];
+} the;
+
+/* The host has room for two tensors. */
+static void set_up(void)
+{
+    const struct gm_device_options options = {.thread_count = 1,
+                                              .host_memory_bytes = 2 * (uint64_t)TENSOR_BYTES};
+    blobs_init(&the.blobs);
+    the.input = (struct gm_input){.source = GM_SOURCE_TENSOR, .desc = shape_f32(SIDE, SIDE)};
+    for (uint32_t t = 0; t < TENSORS; t++) {
+        for (uint32_t i = 0; i < COUNT; i++)
+            the.data[i] = (float)(i + t);
+        the.roots[t] = blobs_put_tensor(&the.blobs, &the.input.desc, the.data);
+    }
+    const struct gm_task_source source = blobs_source(&the.blobs);
+    cr_assert_eq(gm_device_open("cpu", &options, &the.device, NULL), GM_OK);
+    cr_assert_eq(gm_executor_new(the.device, &source, false, &the.executor, NULL), GM_OK);
+}
+
+static void tear_down(void)
+{
+    gm_executor_free(the.executor);
+    the.device->ops->close(the.device);
+    blobs_fini(&the.blobs);
+}
+
+static enum gm_status load(uint32_t t, bool host)
+{
+    return gm_executor_load_input(the.executor, &the.roots[t], &the.input, host, NULL);
+}
+
+static enum gm_status move(uint32_t t, bool host)
+{
+    return gm_executor_move(the.executor, &the.roots[t], &the.input.desc, host, NULL);
+}
+
+static const struct gm_cached_tensor *find(uint32_t t)
+{
+    return gm_tensor_cache_find(&the.executor->tensors, &the.roots[t], &the.input.desc);
+}
+
+static void expect(uint32_t t, bool host)
+{
+    cr_assert_not_null(find(t));
+    cr_assert_eq(find(t)->buffer->host, host);
+    cr_assert_eq(gm_executor_get(the.executor, &the.roots[t], &the.input.desc, the.data, NULL),
+                 GM_OK);
+    for (uint32_t i = 0; i < COUNT; i += 1001)
+        cr_assert_eq(the.data[i], (float)(i + t));
+}
+
+Test(executor_host, a_full_host_evicts_only_host_tensors_that_nobody_holds)
+{
+    set_up();
+    cr_assert_eq(load(0, false), GM_OK);
+    gm_executor_release(the.executor, &the.roots[0], &the.input.desc);
+    cr_assert_eq(load(1, true), GM_OK);
+    cr_assert_eq(load(2, true), GM_OK);
+    cr_assert_eq(load(3, true), GM_LIMIT);
+    gm_executor_release(the.executor, &the.roots[1], &the.input.desc);
+    cr_assert_eq(load(3, true), GM_OK);
+    cr_assert_null(find(1));
+    expect(0, false);
+    expect(2, true);
+    expect(3, true);
+    tear_down();
+}
+
+Test(executor_host, a_tensor_moves_with_its_holds_and_frees_its_old_room)
+{
+    set_up();
+    cr_assert_eq(load(0, false), GM_OK);
+    cr_assert_eq(load(1, true), GM_OK);
+    cr_assert_eq(load(2, true), GM_OK);
+    const uint64_t reads = the.blobs.reads;
+    cr_assert_eq(move(0, true), GM_LIMIT);
+    expect(0, false);
+    cr_assert_eq(move(1, false), GM_OK);
+    cr_assert_eq(move(0, true), GM_OK);
+    expect(0, true);
+    expect(1, false);
+    cr_assert_eq(the.blobs.reads, reads);
+    cr_assert_not(gm_tensor_cache_drop_one(&the.executor->tensors));
+    tear_down();
+}
