@@ -10,23 +10,39 @@
 
 #define GM_HASH_FAN 64u /* nodes that one item of hash_parents merges */
 
+/* The value of chunk i of x, which is chunk `number` of its blob. */
+GM_FN void gm_chunk_value(GM_GLOBAL gm_u32 *node, GM_GLOBAL const gm_u32 *x, gm_u64 i,
+                          gm_u64 number, gm_u64 size_bytes, gm_u64 columns, gm_u32 flags)
+{
+    struct gm_chunk_at at = gm_chunk_at(i, columns);
+    gm_u32 cv[8], m[16];
+    gm_node_begin(cv);
+    for (gm_u32 block = 0; block < GM_CHUNK_BLOCKS; block++) {
+        gm_chunk_block(m, x, at.word + block * columns, at.column, columns, size_bytes);
+        gm_chunk_take(cv, m, number, block, flags);
+    }
+    for (gm_u32 w = 0; w < GM_NODE_WORDS; w++)
+        node[w] = cv[w];
+}
+
 /* nodes[first + i] = the value of chunk i. Item: i. */
 GM_KERNEL void gm_k_hash_chunks(gm_u64 count, GM_GLOBAL const gm_u32 *x, GM_GLOBAL gm_u32 *nodes,
                                 gm_u64 first, gm_u64 size_bytes, gm_u64 columns,
                                 gm_u32 flags GM_ITEM_PARAMS)
 {
     gm_u64 i = GM_ID(0);
-    if (i >= count)
-        return;
-    struct gm_chunk_at at = gm_chunk_at(i, columns);
-    gm_u32 cv[8], m[16];
-    gm_node_begin(cv);
-    for (gm_u32 block = 0; block < GM_CHUNK_BLOCKS; block++) {
-        gm_chunk_block(m, x, at.word + block * columns, at.column, columns, size_bytes);
-        gm_chunk_take(cv, m, i, block, flags);
-    }
-    for (gm_u32 w = 0; w < GM_NODE_WORDS; w++)
-        nodes[(first + i) * GM_NODE_WORDS + w] = cv[w];
+    if (i < count)
+        gm_chunk_value(nodes + (first + i) * GM_NODE_WORDS, x, i, i, size_bytes, columns, flags);
+}
+
+/* nodes[i] = the value of chunk i of a band of rows that begins at chunk `first`. Item: i. */
+GM_KERNEL void gm_k_hash_band_chunks(gm_u64 count, GM_GLOBAL const gm_u32 *x,
+                                     GM_GLOBAL gm_u32 *nodes, gm_u64 first, gm_u64 size_bytes,
+                                     gm_u64 columns GM_ITEM_PARAMS)
+{
+    gm_u64 i = GM_ID(0);
+    if (i < count)
+        gm_chunk_value(nodes + i * GM_NODE_WORDS, x, i, first + i, size_bytes, columns, 0);
 }
 
 /* parents[first + i] = what nodes i * 64 ... of the node_count come to; they are used up. Item: i.

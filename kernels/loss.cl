@@ -36,6 +36,21 @@ GM_KERNEL void gm_k_cross_entropy_rows(gm_u64 count, GM_GLOBAL const float *x,
     loss[row] = t == GM_LOSS_IGNORED ? 0.0f : gm_f32_log(total) + (best - at[t]);
 }
 
+/* The rows' losses alone, from their m and l. Item: a row. */
+GM_KERNEL void gm_k_row_losses(gm_u64 count, GM_GLOBAL const float *x,
+                               GM_GLOBAL const gm_u32 *target, GM_GLOBAL const float *m,
+                               GM_GLOBAL const float *l, GM_GLOBAL float *loss,
+                               gm_u64 n GM_ITEM_PARAMS)
+{
+    gm_u64 row = GM_ID(0);
+    if (row >= count)
+        return;
+    gm_u32 t = target[row];
+    loss[row] = t == GM_LOSS_IGNORED
+                    ? 0.0f
+                    : gm_f32_canonical(gm_f32_log(l[row]) + (m[row] - x[row * n + t]));
+}
+
 /* (exp(x - m) / l - [column is the target]) * dloss; an ignored row is +0. Item: (column, row). */
 GM_FN float gm_cross_entropy_dx(float x, float m, float l, gm_u32 hit, gm_u32 ignored, float dloss)
 {

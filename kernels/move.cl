@@ -20,6 +20,15 @@ GM_KERNEL void gm_k_copy_u32(gm_u64 count, GM_GLOBAL const gm_u32 *x,
         y[i] = x[i];
 }
 
+/* Words x_first, ... of x become words y_first, ... of y. */
+GM_KERNEL void gm_k_copy_words(gm_u64 count, GM_GLOBAL const gm_u32 *x, GM_GLOBAL gm_u32 *y,
+                               gm_u64 x_first, gm_u64 y_first GM_ITEM_PARAMS)
+{
+    gm_u64 i = GM_ID(0);
+    if (i < count)
+        y[y_first + i] = x[x_first + i];
+}
+
 GM_KERNEL void gm_k_copy_u8(gm_u64 count, GM_GLOBAL const unsigned char *x,
                             GM_GLOBAL unsigned char *y GM_ITEM_PARAMS)
 {

@@ -9,18 +9,19 @@
 
 struct gm_exec {
     struct gm_device *device;
-    const struct gm_program *program;
+    const struct gm_program *program; /* the task's */
     enum gm_profile profile;
-    enum gm_trace trace;
     struct gm_plan *plan;
     struct gm_prepared *prepared;
     struct gm_exec_memory memory;
     struct gm_buffer **made;    /* per input: those that exec fills, else NULL */
     struct gm_buffer **shadows; /* per output: the second buffer of a carried one, else NULL */
     struct gm_buffer **inputs;  /* of the iteration at hand */
-    struct gm_buffer **outputs;
-    struct gm_buffer **floats; /* of a run's outputs those of f32 */
-    struct gm_hash *roots;     /* of the iteration at hand, per record of the plan */
+    struct gm_buffer **outputs; /* of the plan's program; those beyond the task's are exec's own */
+    struct gm_buffer **floats;  /* of a run's outputs those of f32 */
+    struct gm_hash *roots;      /* of the iteration at hand, per record of the plan */
+    uint32_t *places;           /* per committed value: its place among an iteration's records */
+    uint32_t place_count;
     struct gm_record *records;
     uint64_t record_capacity;
     uint64_t record_count; /* of the last run */
@@ -56,7 +57,12 @@ static enum gm_status make_buffers(struct gm_exec *exec, struct gm_error *err)
             continue;
         uint64_t size = output_bytes(program, output);
         GM_TRY(device->ops->buffer_new(device, size, &exec->shadows[output], err));
-        exec->memory.overhead_bytes += size;
+    }
+    const struct gm_program *planned = exec->plan->program;
+    for (uint32_t j = program->output_count; j < planned->output_count; j++) {
+        const bool host = exec->plan->values[planned->outputs[j].value].host;
+        GM_TRY((host ? device->ops->host_buffer_new : device->ops->buffer_new)(
+            device, output_bytes(planned, j), &exec->outputs[j], err));
     }
     return GM_OK;
 }
@@ -67,7 +73,7 @@ static enum gm_status make_records(struct gm_exec *exec, struct gm_error *err)
     exec->made = gm_mem_new(program->input_count, sizeof(struct gm_buffer *));
     exec->inputs = gm_mem_new(program->input_count, sizeof(struct gm_buffer *));
     exec->shadows = gm_mem_new(program->output_count, sizeof(struct gm_buffer *));
-    exec->outputs = gm_mem_new(program->output_count, sizeof(struct gm_buffer *));
+    exec->outputs = gm_mem_new(exec->plan->program->output_count, sizeof(struct gm_buffer *));
     exec->floats = gm_mem_new(program->output_count, sizeof(struct gm_buffer *));
     if (exec->made == NULL || exec->inputs == NULL || exec->shadows == NULL ||
         exec->outputs == NULL || exec->floats == NULL)
@@ -90,37 +96,89 @@ static enum gm_status check_supported(const struct gm_exec *exec, struct gm_erro
     return GM_OK;
 }
 
-static enum gm_status set_up(struct gm_exec *exec, struct gm_error *err)
+/* A derived program takes the roots in an order of its own. */
+static enum gm_status make_places(struct gm_exec *exec, struct gm_error *err)
 {
     const struct gm_program *program = exec->program;
-    struct gm_device *device = exec->device;
-    GM_TRY(check_supported(exec, err));
-    GM_TRY(make_records(exec, err));
-    GM_TRY(gm_plan_new(program, exec->trace, &exec->plan, err));
     exec->roots = gm_mem_new(exec->plan->record_count, sizeof(struct gm_hash));
-    if (exec->roots == NULL)
+    exec->places = gm_mem_new(program->value_count, sizeof *exec->places);
+    if (exec->roots == NULL || exec->places == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "no memory for a trace");
+    for (uint32_t n = 0; exec->plan->trace != GM_TRACE_NONE && n < program->node_count; n++) {
+        const struct gm_node *node = &program->nodes[n];
+        for (uint32_t j = 0; j < GM_OP_OUTPUTS_MAX; j++) {
+            if ((node->commit >> j & 1) != 0)
+                exec->places[node->output_first + j] = exec->place_count++;
+        }
+    }
+    return GM_OK;
+}
+
+static struct gm_exec_memory memory_of(const struct gm_device *device, const struct gm_plan *plan,
+                                       enum gm_profile profile)
+{
+    const struct gm_program *program = plan->task;
+    struct gm_exec_memory memory = {
+        .arena_bytes = plan->arena_bytes,
+        .input_bytes = plan->input_bytes,
+        .output_bytes = plan->output_bytes,
+        .overhead_bytes = device->ops->overhead_bytes(device, plan, profile),
+        .host_bytes = plan->host_bytes,
+        .recompute_flops = plan->recompute_flops,
+    };
+    for (uint32_t c = 0; c < program->carry_count; c++) /* these have a second buffer */
+        memory.overhead_bytes += output_bytes(program, program->carries[c].output);
+    return memory;
+}
+
+/* The overhead depends on the plan, if only a little: it is taken off the limit until both fit. */
+enum gm_status gm_exec_plan(const struct gm_device *device, const struct gm_program *program,
+                            enum gm_profile profile, enum gm_trace trace, uint64_t limit_bytes,
+                            struct gm_plan **out, struct gm_exec_memory *memory,
+                            struct gm_error *err)
+{
+    enum { ROUNDS_MAX = 4 };
+    struct gm_device_info info;
+    device->ops->info(device, &info);
+    struct gm_plan_limits limits = {limit_bytes, info.host_memory_bytes};
+    for (uint32_t round = 1;; round++) {
+        const enum gm_status status = gm_plan_nearest(program, trace, limits, out, err);
+        if (status != GM_OK)
+            return status;
+        *memory = memory_of(device, *out, profile);
+        if (gm_exec_device_bytes(*memory) <= limit_bytes ||
+            gm_plan_device_bytes(*out) > limits.device_bytes)
+            return GM_OK;
+        gm_plan_free(*out);
+        limits.device_bytes = round < ROUNDS_MAX && memory->overhead_bytes < limit_bytes
+                                  ? limit_bytes - memory->overhead_bytes
+                                  : 0;
+    }
+}
+
+static enum gm_status set_up(struct gm_exec *exec, struct gm_error *err)
+{
+    struct gm_device *device = exec->device;
+    GM_TRY(make_records(exec, err));
+    GM_TRY(check_supported(exec, err));
+    GM_TRY(make_places(exec, err));
     GM_TRY(device->ops->prepare(device, exec->plan, exec->profile, &exec->prepared, err));
-    exec->memory.arena_bytes = exec->plan->arena_bytes;
-    exec->memory.overhead_bytes = device->ops->overhead_bytes(device, exec->plan, exec->profile);
-    for (uint32_t i = 0; i < program->input_count; i++)
-        exec->memory.input_bytes += gm_tensor_size_bytes(&program->inputs[i].desc);
-    for (uint32_t j = 0; j < program->output_count; j++)
-        exec->memory.output_bytes += output_bytes(program, j);
+    exec->memory = memory_of(device, exec->plan, exec->profile);
     return make_buffers(exec, err);
 }
 
-enum gm_status gm_exec_new(struct gm_device *device, const struct gm_program *program,
-                           enum gm_profile profile, enum gm_trace trace, struct gm_exec **out,
-                           struct gm_error *err)
+enum gm_status gm_exec_planned(struct gm_device *device, struct gm_plan *plan,
+                               enum gm_profile profile, struct gm_exec **out, struct gm_error *err)
 {
     struct gm_exec *exec = gm_mem_new(1, sizeof *exec);
-    if (exec == NULL)
+    if (exec == NULL) {
+        gm_plan_free(plan);
         return gm_error_set(err, GM_NO_MEMORY, "no memory to run a program");
+    }
     exec->device = device;
-    exec->program = program;
+    exec->program = plan->task;
     exec->profile = profile;
-    exec->trace = trace;
+    exec->plan = plan;
     enum gm_status status = set_up(exec, err);
     if (status != GM_OK) {
         gm_exec_free(exec);
@@ -128,6 +186,20 @@ enum gm_status gm_exec_new(struct gm_device *device, const struct gm_program *pr
     }
     *out = exec;
     return GM_OK;
+}
+
+enum gm_status gm_exec_new(struct gm_device *device, const struct gm_program *program,
+                           enum gm_profile profile, enum gm_trace trace, struct gm_exec **out,
+                           struct gm_error *err)
+{
+    struct gm_plan *plan;
+    GM_TRY(gm_plan_new(program, trace, &plan, err));
+    return gm_exec_planned(device, plan, profile, out, err);
+}
+
+bool gm_exec_input_on_host(const struct gm_exec *exec, uint32_t input)
+{
+    return exec->plan->values[input].host;
 }
 
 static void free_buffers(struct gm_exec *exec, struct gm_buffer **buffers, uint32_t count)
@@ -143,6 +215,10 @@ void gm_exec_free(struct gm_exec *exec)
         return;
     free_buffers(exec, exec->made, exec->program->input_count);
     free_buffers(exec, exec->shadows, exec->program->output_count);
+    for (uint32_t j = exec->program->output_count;
+         exec->outputs != NULL && j < exec->plan->program->output_count; j++)
+        exec->device->ops->buffer_free(exec->outputs[j]);
+    gm_mem_free(exec->places);
     gm_mem_free(exec->inputs);
     gm_mem_free(exec->outputs);
     gm_mem_free(exec->floats);
@@ -249,7 +325,7 @@ static void choose_buffers(struct gm_exec *exec, const struct gm_exec_args *args
 /* Outputs that the device does not write: the value is an input, or was named before. */
 static enum gm_status copy_outputs(struct gm_exec *exec, struct gm_error *err)
 {
-    const struct gm_program *program = exec->program;
+    const struct gm_program *program = exec->plan->program;
     for (uint32_t j = 0; j < program->output_count; j++) {
         const struct gm_plan_value *at = &exec->plan->values[program->outputs[j].value];
         struct gm_buffer *source = NULL;
@@ -301,7 +377,7 @@ static enum gm_status check_finite(struct gm_exec *exec, struct gm_buffer *const
 static enum gm_status reserve_records(struct gm_exec *exec, uint32_t iterations,
                                       struct gm_error *err)
 {
-    uint64_t count = (uint64_t)exec->plan->record_count * iterations;
+    uint64_t count = (uint64_t)exec->place_count * iterations;
     if (count > GM_EXEC_RECORDS_MAX)
         return gm_error_set(err, GM_LIMIT,
                             "a trace of %" PRIu64 " records (%" PRIu32
@@ -319,23 +395,41 @@ static enum gm_status reserve_records(struct gm_exec *exec, uint32_t iterations,
     return GM_OK;
 }
 
+static void describe_records(const struct gm_exec *exec, uint32_t iteration,
+                             struct gm_record *record)
+{
+    for (uint32_t n = 0; n < exec->program->node_count; n++) {
+        const struct gm_node *node = &exec->program->nodes[n];
+        for (uint32_t j = 0; j < GM_OP_OUTPUTS_MAX; j++) {
+            if ((node->commit >> j & 1) == 0)
+                continue;
+            const struct gm_tensor_desc *desc = &exec->program->values[node->output_first + j];
+            *record = (struct gm_record){.iteration = iteration,
+                                         .op = n,
+                                         .output = j,
+                                         .dtype = desc->dtype,
+                                         .rank = desc->rank};
+            memcpy(record++->dims, desc->dims, sizeof desc->dims);
+        }
+    }
+}
+
+/* The device has the roots of values that were there whole; those of others are outputs. */
 static enum gm_status take_roots(struct gm_exec *exec, uint32_t iteration, struct gm_error *err)
 {
     const struct gm_plan *plan = exec->plan;
-    if (plan->record_count == 0)
+    if (exec->place_count == 0)
         return GM_OK;
+    struct gm_record *records = &exec->records[(uint64_t)iteration * exec->place_count];
+    describe_records(exec, iteration, records);
     GM_TRY(exec->device->ops->roots(exec->prepared, exec->roots, err));
-    for (uint32_t r = 0; r < plan->record_count; r++) {
-        const struct gm_plan_record *at = &plan->records[r];
-        const struct gm_tensor_desc *desc = &exec->program->values[at->value];
-        struct gm_record *record = &exec->records[(uint64_t)iteration * plan->record_count + r];
-        *record = (struct gm_record){.iteration = iteration,
-                                     .op = at->node,
-                                     .output = at->output,
-                                     .dtype = desc->dtype,
-                                     .rank = desc->rank,
-                                     .root = exec->roots[r]};
-        memcpy(record->dims, desc->dims, sizeof record->dims);
+    for (uint32_t r = 0; r < plan->record_count; r++)
+        records[exec->places[plan->values[plan->records[r].value].origin]].root = exec->roots[r];
+    for (uint32_t j = exec->program->output_count; j < plan->program->output_count; j++) {
+        const gm_value value = plan->values[plan->program->outputs[j].value].root_of;
+        if (value != GM_VALUE_NONE)
+            GM_TRY(exec->device->ops->read(exec->outputs[j], 0, &records[exec->places[value]].root,
+                                           sizeof(struct gm_hash), err));
     }
     return GM_OK;
 }
@@ -370,7 +464,7 @@ enum gm_status gm_exec_run(struct gm_exec *exec, const struct gm_exec_args *args
     enum gm_status status = check_finite(exec, outputs, bad_output, err);
     if (status == GM_OK || status == GM_DIVERGED) {
         exec->has_run = true;
-        exec->record_count = (uint64_t)exec->plan->record_count * args->iterations;
+        exec->record_count = (uint64_t)exec->place_count * args->iterations;
     }
     return status;
 }
@@ -418,11 +512,12 @@ enum gm_status gm_exec_value_read(struct gm_exec *exec, gm_value value, uint64_t
                             "value %" PRIu32 ": %" PRIu64 " bytes at %" PRIu64
                             ", but it has %" PRIu64,
                             value, size_bytes, offset_bytes, whole_bytes);
-    const struct gm_plan_value *at = &exec->plan->values[value];
-    if (at->place == GM_PLACE_INPUT)
-        return ops->read(exec->inputs[at->index], offset_bytes, target, size_bytes, err);
-    if (at->place == GM_PLACE_OUTPUT)
-        return ops->read(exec->outputs[at->index], offset_bytes, target, size_bytes, err);
+    if (value < exec->program->input_count)
+        return ops->read(exec->inputs[value], offset_bytes, target, size_bytes, err);
+    for (uint32_t j = 0; j < exec->program->output_count; j++) {
+        if (exec->program->outputs[j].value == value)
+            return ops->read(exec->outputs[j], offset_bytes, target, size_bytes, err);
+    }
     if (!is_kept(exec, value))
         return gm_error_set(err, GM_NOT_FOUND, "value %" PRIu32 " is not kept", value);
     return ops->value_read(exec->prepared, value, offset_bytes, target, size_bytes, err);

@@ -17,13 +17,33 @@ struct gm_exec_memory {
     uint64_t input_bytes;
     uint64_t output_bytes;
     uint64_t overhead_bytes; /* packing space, tables, the prepared program itself, its trace */
+    uint64_t host_bytes;     /* beside all these, which are the device's */
+    uint64_t recompute_flops;
 };
+
+static inline uint64_t gm_exec_device_bytes(struct gm_exec_memory memory)
+{
+    return memory.arena_bytes + memory.input_bytes + memory.output_bytes + memory.overhead_bytes;
+}
 
 /* Plans and prepares. Owns neither device nor program; both must outlive it. GM_UNSUPPORTED: the
    device is not offered for the profile, or does not run an operation. */
 enum gm_status gm_exec_new(struct gm_device *device, const struct gm_program *program,
                            enum gm_profile profile, enum gm_trace trace, struct gm_exec **out,
                            struct gm_error *err) GM_MUST_USE;
+/* The plan with which a run takes no more than `limit_bytes` of the device, its inputs, outputs and
+   overhead included, and no more host memory than the device may use. Nothing is allocated on the
+   device. Where there is none it is the smallest, and *memory is above the limit. */
+enum gm_status gm_exec_plan(const struct gm_device *device, const struct gm_program *program,
+                            enum gm_profile profile, enum gm_trace trace, uint64_t limit_bytes,
+                            struct gm_plan **out, struct gm_exec_memory *memory,
+                            struct gm_error *err) GM_MUST_USE;
+/* As gm_exec_new, with a plan, which it owns from then on, also on failure. */
+enum gm_status gm_exec_planned(struct gm_device *device, struct gm_plan *plan,
+                               enum gm_profile profile, struct gm_exec **out,
+                               struct gm_error *err) GM_MUST_USE;
+/* The plan counts on a host buffer for this input. */
+bool gm_exec_input_on_host(const struct gm_exec *exec, uint32_t input);
 void gm_exec_free(struct gm_exec *exec); /* NULL is allowed */
 struct gm_exec_memory gm_exec_memory(const struct gm_exec *exec);
 /* Whether the plan counts on a host buffer for this input. */

@@ -33,6 +33,7 @@ static const unsigned GROUP_ITEMS[GM_KERNEL_ALL_COUNT] = {
 static gm_lower_rule *const RULES[GM_OP_LIMIT] = {
 #define GM_OP(number, NAME, name) [number] = gm_lower_##name,
 #include "core/op.def"
+#include "core/op_plan.def"
 #undef GM_OP
 };
 
@@ -256,6 +257,7 @@ bool gm_lower_index_check(const struct gm_node *node, const struct gm_tensor_des
         return true;
     case GM_OP_CROSS_ENTROPY:
     case GM_OP_CROSS_ENTROPY_GRAD:
+    case GM_OP_ROW_LOSSES:
         *out = (struct gm_index_check){1, gm_tensor_cols(&values[node->inputs[0]]), UINT32_MAX};
         return true;
     default:

@@ -20,6 +20,7 @@ typedef void gm_lower_rule(struct gm_lowering *l);
 
 #define GM_OP(number, NAME, name) gm_lower_rule gm_lower_##name;
 #include "core/op.def"
+#include "core/op_plan.def"
 #undef GM_OP
 
 /* A matmul node's product, `batch` times: element (i, k) of a at i * row + k * col, of b (k, j) at

@@ -148,7 +148,7 @@ gm_value gm_builder_node(struct gm_builder *builder, enum gm_op op, uint32_t inp
     if (builder->fault.status != GM_OK)
         return GM_VALUE_NONE;
     const struct gm_op_desc *desc = gm_op_find(op);
-    assert(desc != NULL && "an operation of op.def");
+    assert(desc != NULL && !desc->planned && "an operation of op.def");
     assert((attrs != NULL || desc->attr_count == 0) && input_count <= GM_OP_INPUTS_MAX);
     struct gm_tensor_desc shapes[GM_OP_INPUTS_MAX];
     struct gm_tensor_desc results[GM_OP_OUTPUTS_MAX];

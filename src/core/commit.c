@@ -73,15 +73,6 @@ static gm_value slot_value(const struct gm_node *node, uint32_t slot)
                                     : node->output_first + (slot - node->input_count);
 }
 
-static uint64_t node_flops(const struct gm_program *program, const struct gm_node *node)
-{
-    struct gm_tensor_desc inputs[GM_OP_INPUTS_MAX];
-    for (uint32_t i = 0; i < node->input_count; i++)
-        inputs[i] = program->values[node->inputs[i]];
-    struct gm_op_call call = {node->input_count, inputs, node->attrs, node->dim_count, node->dims};
-    return gm_op_find(node->op)->flops(&call, &program->values[node->output_first]);
-}
-
 /* ---- backwards: who reads what ---- */
 
 static void read_slots(struct planner *p, const struct gm_node *node, uint32_t output,
@@ -193,7 +184,7 @@ static struct reach_cost inner_cost(const struct planner *p, const struct gm_nod
 
 static void set_inner_cost(struct planner *p, const struct gm_node *node, uint32_t output)
 {
-    uint64_t flops = node_flops(p->program, node);
+    uint64_t flops = gm_node_flops(p->program, node);
     struct reach_cost *costs = p->costs[node->output_first + output];
     for (uint32_t reach = GM_REACH_TILE; reach < GM_REACH_COUNT; reach++)
         costs[reach] = inner_cost(p, node, output, (enum gm_reach)reach, flops);
@@ -303,7 +294,7 @@ static void estimate_node(const struct planner *p, const struct gm_node *node, d
     const struct gm_op_desc *desc = gm_op_find(node->op);
     double bytes = 0;
     double flops = 0;
-    uint64_t node_work = node_flops(p->program, node);
+    uint64_t node_work = gm_node_flops(p->program, node);
     for (uint32_t j = 0; j < desc->output_count; j++) {
         struct reach_cost cost = inner_cost(p, node, j, GM_REACH_TILE, node_work);
         if (desc->heavy && cost.bytes > out->opened_bytes_max)
@@ -324,7 +315,7 @@ enum gm_status gm_commit_estimate(const struct gm_program *program, struct gm_co
     GM_TRY(planner_init(&p, program));
     for (uint32_t n = 0; n < program->node_count; n++) {
         const struct gm_node *node = &program->nodes[n];
-        estimate_node(&p, node, (double)node_flops(program, node) / all_flops, means, out);
+        estimate_node(&p, node, (double)gm_node_flops(program, node) / all_flops, means, out);
         for (uint32_t j = gm_op_find(node->op)->output_count; j-- > 0;) {
             gm_value value = node->output_first + j;
             if ((node->commit >> j & 1U) == 0) {

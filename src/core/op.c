@@ -9,6 +9,7 @@
 static const struct gm_op_desc *const OPS[GM_OP_LIMIT] = {
 #define GM_OP(number, NAME, name) [number] = &gm_op_desc_##name,
 #include "core/op.def"
+#include "core/op_plan.def"
 #undef GM_OP
 };
 
@@ -18,7 +19,7 @@ const struct gm_op_desc *gm_op_find(uint64_t number)
         return NULL;
     const struct gm_op_desc *desc = OPS[number];
     assert(desc->op == number && desc->name != NULL);
-    assert(desc->infer != NULL && desc->flops != NULL);
+    assert((desc->infer != NULL || desc->planned) && desc->flops != NULL);
     assert(desc->output_count >= 1 && desc->output_count <= GM_OP_OUTPUTS_MAX);
     assert(desc->input_count_max <= GM_OP_INPUTS_MAX && desc->attr_count <= GM_OP_ATTRS_MAX);
     return desc;
@@ -38,7 +39,7 @@ void gm_op_set_add(struct gm_op_set *set, enum gm_op op)
 void gm_op_set_add_known(struct gm_op_set *set)
 {
     for (int number = 0; number < GM_OP_LIMIT; number++) {
-        if (OPS[number] != NULL)
+        if (OPS[number] != NULL && !OPS[number]->planned)
             gm_op_set_add(set, (enum gm_op)number);
     }
 }

@@ -7,6 +7,7 @@
 enum gm_op {
 #define GM_OP(number, NAME, name) GM_OP_##NAME = (number),
 #include "core/op.def"
+#include "core/op_plan.def"
 #undef GM_OP
     GM_OP_LIMIT = 128 /* numbers are below this */
 };
@@ -50,6 +51,7 @@ struct gm_op_desc {
     uint32_t attr_count;
     bool has_dims; /* after the attributes stand 1 to 8 dimensions of the output */
     bool heavy;    /* matmul, attention, convolution: the dear work of an audit group */
+    bool planned;  /* of op_plan.def: it has no shape rule, and no program may hold it */
     /* Output j may take the place of input inplace[j] - 1 when that dies here; 0: never. Kernels of
        such operations read element i of that input before they write element i of the output, and
        not after. */

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "core/plan_derive.h"
 #include "core/plan_fit.h"
 
 #define NO_BLOCK UINT32_MAX
@@ -75,7 +76,7 @@ static void find_places(const struct work *work, struct gm_plan *plan)
         plan->input_bytes += gm_tensor_size_bytes(&program->values[i]);
     }
     for (uint32_t v = 0; v < program->value_count; v++)
-        plan->values[v].origin = GM_VALUE_NONE;
+        plan->values[v].origin = plan->values[v].root_of = GM_VALUE_NONE;
     for (uint32_t r = 0; r < plan->record_count; r++)
         plan->values[plan->records[r].value].origin = plan->records[r].value;
 }
@@ -232,7 +233,7 @@ enum gm_status gm_plan_new(const struct gm_program *program, enum gm_trace trace
     struct gm_plan *plan = gm_mem_new(1, sizeof(*plan));
     enum gm_status status = GM_NO_MEMORY;
     if (plan != NULL) {
-        plan->program = program;
+        plan->task = plan->program = program;
         plan->trace = trace;
         status = make_records(plan);
         if (status == GM_OK)
@@ -253,10 +254,40 @@ enum gm_status gm_plan_new(const struct gm_program *program, enum gm_trace trace
     return GM_OK;
 }
 
+enum gm_status gm_plan_derived(const struct gm_program *task, enum gm_trace trace,
+                               struct gm_derived *derived, struct gm_plan **out)
+{
+    const struct gm_program *program = &derived->program;
+    const enum gm_status status = gm_plan_new(program, trace, out, NULL);
+    if (status != GM_OK) {
+        gm_derived_free(derived);
+        return status;
+    }
+    struct gm_plan *plan = *out;
+    const uint64_t flops = gm_program_flops(program), task_flops = gm_program_flops(task);
+    plan->task = task;
+    plan->derived = derived;
+    plan->recompute_flops = flops > task_flops ? flops - task_flops : 0;
+    for (uint32_t v = 0; v < program->value_count; v++) {
+        struct gm_plan_value *at = &plan->values[v];
+        const uint64_t size_bytes = gm_tensor_size_bytes(&program->values[v]);
+        at->origin = derived->values[v].origin;
+        at->origin_offset_bytes = derived->values[v].origin_offset_bytes;
+        at->root_of = derived->values[v].root_of;
+        at->host = derived->values[v].host;
+        if (!at->host)
+            continue;
+        *(at->place == GM_PLACE_INPUT ? &plan->input_bytes : &plan->output_bytes) -= size_bytes;
+        plan->host_bytes += size_bytes;
+    }
+    return GM_OK;
+}
+
 void gm_plan_free(struct gm_plan *plan)
 {
     if (plan == NULL)
         return;
+    gm_derived_free(plan->derived);
     gm_mem_free(plan->values);
     gm_mem_free(plan->records);
     gm_mem_free(plan);

@@ -1,7 +1,10 @@
 /* The memory plan: where every value that is neither input nor output of the program lives in one
    arena. Inputs and outputs are buffers of the caller, so that weights stay on the device between
    tasks. Values whose lifetimes do not meet share bytes; an operation that allows it writes in
-   place. */
+   place.
+
+   For a program that does not fit, the planner derives another that gives the same outputs and the
+   same trace in less memory (docs/internals/memory.md). Devices run that like any program. */
 #ifndef GM_CORE_PLAN_H
 #define GM_CORE_PLAN_H
 
@@ -9,6 +12,8 @@
 
 /* What OpenCL devices ask of the start of a sub-buffer; cache lines need less. */
 enum { GM_PLAN_ALIGN_BYTES = 512 };
+/* What recomputation adds to a program's operations at most. */
+enum { GM_PLAN_RECOMPUTE_PERCENT = 35 };
 
 enum gm_place {
     GM_PLACE_ARENA,
@@ -26,6 +31,7 @@ struct gm_plan_value {
        this byte on. GM_VALUE_NONE for all others, and for a value that is computed again. */
     gm_value origin;
     uint64_t origin_offset_bytes;
+    gm_value root_of; /* an output that is the root of this value of the task's; or GM_VALUE_NONE */
 };
 
 /* What a run leaves behind besides its outputs, for audits. */
@@ -43,7 +49,10 @@ struct gm_plan_record {
 };
 
 struct gm_plan {
-    const struct gm_program *program; /* not owned, must outlive the plan */
+    const struct gm_program *task; /* not owned, must outlive the plan */
+    /* What devices run: the task's program, or a derived one, which has further outputs. */
+    const struct gm_program *program;
+    struct gm_derived *derived;
     enum gm_trace trace;
     uint32_t record_count;          /* 0 with GM_TRACE_NONE */
     struct gm_plan_record *records; /* ascending by (node, output) */
@@ -51,14 +60,33 @@ struct gm_plan {
     uint64_t arena_bytes;
     uint64_t
         peak_bytes; /* most bytes of the arena's values alive at once: arena_bytes' lower bound */
-    uint64_t input_bytes;
+    uint64_t input_bytes; /* these two on the device */
     uint64_t output_bytes;
+    uint64_t host_bytes;
+    uint64_t recompute_flops; /* beyond those of the task's program */
 };
+
+static inline uint64_t gm_plan_device_bytes(const struct gm_plan *plan)
+{
+    return plan->arena_bytes + plan->input_bytes + plan->output_bytes;
+}
 
 /* With GM_TRACE_KEPT values with a commit bit live in the arena to the end. An output that is also
    an input, or is named twice, is copied by the caller of the device (backend/exec.h). */
 enum gm_status gm_plan_new(const struct gm_program *program, enum gm_trace trace,
                            struct gm_plan **out, struct gm_error *err) GM_MUST_USE;
+/* The cheapest plan whose gm_plan_device_bytes are within the limits; that of gm_plan_new if it is.
+   Where there is none, that of gm_plan_least. Nothing is derived with GM_TRACE_KEPT. */
+struct gm_plan_limits {
+    uint64_t device_bytes, host_bytes;
+};
+enum gm_status gm_plan_nearest(const struct gm_program *program, enum gm_trace trace,
+                               struct gm_plan_limits limits, struct gm_plan **out,
+                               struct gm_error *err) GM_MUST_USE;
+/* The plan with the fewest device bytes. Every limit that is not below them can be kept. */
+enum gm_status gm_plan_least(const struct gm_program *program, enum gm_trace trace,
+                             uint64_t host_bytes, struct gm_plan **out,
+                             struct gm_error *err) GM_MUST_USE;
 void gm_plan_free(struct gm_plan *plan);
 
 /* Which outputs may be written over inputs that nobody needs afterwards, in a run of one iteration:

@@ -69,18 +69,20 @@ void gm_program_profile_set(struct gm_program *program, enum gm_profile profile)
             gm_op_multiplies(program->nodes[n].op) ? gm_profile_tc(program->profile) : 0;
 }
 
+uint64_t gm_node_flops(const struct gm_program *program, const struct gm_node *node)
+{
+    struct gm_tensor_desc inputs[GM_OP_INPUTS_MAX];
+    for (uint32_t i = 0; i < node->input_count; i++)
+        inputs[i] = program->values[node->inputs[i]];
+    struct gm_op_call call = {node->input_count, inputs, node->attrs, node->dim_count, node->dims};
+    return gm_op_find(node->op)->flops(&call, &program->values[node->output_first]);
+}
+
 uint64_t gm_program_flops(const struct gm_program *program)
 {
     uint64_t total = 0;
     for (uint32_t n = 0; n < program->node_count; n++) {
-        const struct gm_node *node = &program->nodes[n];
-        struct gm_tensor_desc inputs[GM_OP_INPUTS_MAX];
-        for (uint32_t i = 0; i < node->input_count; i++)
-            inputs[i] = program->values[node->inputs[i]];
-        struct gm_op_call call = {node->input_count, inputs, node->attrs, node->dim_count,
-                                  node->dims};
-        uint64_t flops = gm_op_find(node->op)->flops(&call, &program->values[node->output_first]);
-        if (!gm_u64_add(total, flops, &total))
+        if (!gm_u64_add(total, gm_node_flops(program, &program->nodes[n]), &total))
             return UINT64_MAX;
     }
     return total;

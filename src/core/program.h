@@ -103,6 +103,7 @@ enum gm_status gm_program_hash(const struct gm_program *program, struct gm_hash 
 
 /* Total cost of one iteration in floating-point operations; saturates. */
 uint64_t gm_program_flops(const struct gm_program *program);
+uint64_t gm_node_flops(const struct gm_program *program, const struct gm_node *node);
 
 /* Index of the input or output with this name, or UINT32_MAX. */
 uint32_t gm_program_input_find(const struct gm_program *program, const char *name);

@@ -69,7 +69,7 @@ enum gm_status gm_executor_memory(struct gm_executor *executor, const struct gm_
                                   struct gm_error *err)
 {
     struct gm_cached_program *entry;
-    GM_TRY(gm_program_cache_get(&executor->programs, &executor->source, program, profile, &entry,
+    GM_TRY(gm_program_cache_get(&executor->programs, &executor->source, program, profile, 0, &entry,
                                 err));
     *out = gm_exec_memory(entry->exec);
     gm_program_cache_release(entry);

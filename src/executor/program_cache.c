@@ -3,6 +3,9 @@
 #include "base/mem.h"
 #include "trust/blake3.h"
 
+/* Drivers and allocators take a little more than is asked for. */
+enum { MARGIN_PART = 32, MARGINS_MAX = 3 };
+
 void gm_program_cache_init(struct gm_program_cache *cache, struct gm_device *device, bool traced)
 {
     *cache = (struct gm_program_cache){.device = device, .traced = traced, .keeps = true};
@@ -79,16 +82,63 @@ static bool room_make(struct gm_program_cache *cache)
            (cache->make_room != NULL && cache->make_room(cache->make_room_ctx));
 }
 
+static uint64_t limit_of(const struct gm_program_cache *cache,
+                         const struct gm_cached_program *entry)
+{
+    struct gm_device_info info;
+    cache->device->ops->info(cache->device, &info);
+    const uint64_t left_bytes =
+        entry->others_bytes + info.memory_bytes / MARGIN_PART * entry->margins;
+    return info.memory_bytes > left_bytes ? info.memory_bytes - left_bytes : 0;
+}
+
+static bool overwrites(const struct gm_cached_program *entry)
+{
+    bool any = false;
+    for (uint32_t j = 0; entry->over != NULL && j < entry->program->output_count; j++)
+        any = any || entry->over[j] != GM_PLAN_NO_INPUT;
+    return any;
+}
+
+/* A plan above the limit is tried all the same, as tensors may share a buffer. Of an update that
+   can write over its inputs that is the plain one, which alone allows it. */
+static enum gm_status exec_make(const struct gm_program_cache *cache,
+                                const struct gm_cached_program *entry,
+                                const struct gm_program *program, struct gm_exec **out,
+                                struct gm_error *err)
+{
+    struct gm_plan *plan;
+    struct gm_exec_memory memory;
+    const uint64_t limit_bytes = limit_of(cache, entry);
+    GM_TRY(gm_exec_plan(cache->device, program, entry->profile, entry->trace, limit_bytes, &plan,
+                        &memory, err));
+    if (gm_exec_device_bytes(memory) <= limit_bytes || !overwrites(entry))
+        return gm_exec_planned(cache->device, plan, entry->profile, out, err);
+    gm_plan_free(plan);
+    return gm_exec_new(cache->device, program, entry->profile, entry->trace, out, err);
+}
+
+static enum gm_status exec_make_room(struct gm_program_cache *cache,
+                                     const struct gm_cached_program *entry,
+                                     const struct gm_program *program, struct gm_exec **out,
+                                     struct gm_error *err)
+{
+    for (size_t drops = 1;; drops *= 2) { /* as planning takes longer than a drop */
+        const enum gm_status status = exec_make(cache, entry, program, out, err);
+        if (!short_of_memory(status) || !room_make(cache))
+            return status;
+        for (size_t i = 1; i < drops && room_make(cache);)
+            i++;
+    }
+}
+
 enum gm_status gm_program_cache_exec(struct gm_program_cache *cache,
                                      const struct gm_program *program, enum gm_profile profile,
                                      enum gm_trace trace, struct gm_exec **out,
                                      struct gm_error *err)
 {
-    for (;;) {
-        enum gm_status status = gm_exec_new(cache->device, program, profile, trace, out, err);
-        if (!short_of_memory(status) || !room_make(cache))
-            return status;
-    }
+    const struct gm_cached_program terms = {.profile = profile, .trace = trace};
+    return exec_make_room(cache, &terms, program, out, err);
 }
 
 enum gm_status gm_program_cache_data(struct gm_program_cache *cache,
@@ -108,21 +158,15 @@ enum gm_status gm_program_cache_data(struct gm_program_cache *cache,
 }
 
 /* Whether the device has room for all committed values at once, beside inputs and outputs. */
-static bool kept_fits(const struct gm_program_cache *cache, const struct gm_program *program,
-                      enum gm_profile profile)
+static bool kept_fits(const struct gm_program_cache *cache, const struct gm_cached_program *entry)
 {
-    struct gm_device *device = cache->device;
-    struct gm_device_info info;
     struct gm_plan *plan;
-    device->ops->info(device, &info);
-    if (gm_plan_new(program, GM_TRACE_KEPT, &plan, NULL) != GM_OK)
+    struct gm_exec_memory memory;
+    if (gm_exec_plan(cache->device, entry->program, entry->profile, GM_TRACE_KEPT, UINT64_MAX,
+                     &plan, &memory, NULL) != GM_OK)
         return false;
-    uint64_t bytes = plan->arena_bytes + plan->input_bytes + plan->output_bytes +
-                     device->ops->overhead_bytes(device, plan, profile);
     gm_plan_free(plan);
-    for (uint32_t c = 0; c < program->carry_count; c++) /* these have a second buffer */
-        bytes += gm_tensor_size_bytes(&program->inputs[program->carries[c].input].desc);
-    return bytes <= info.memory_bytes;
+    return gm_exec_device_bytes(memory) <= limit_of(cache, entry);
 }
 
 static enum gm_status entry_prepare(struct gm_program_cache *cache, struct gm_cached_program *entry,
@@ -130,26 +174,30 @@ static enum gm_status entry_prepare(struct gm_program_cache *cache, struct gm_ca
 {
     if (entry->exec != NULL)
         return GM_OK;
-    if (entry->trace == GM_TRACE_KEPT) {
-        enum gm_status status = gm_program_cache_exec(cache, entry->program, entry->profile,
-                                                      GM_TRACE_KEPT, &entry->exec, err);
-        if (!short_of_memory(status))
-            return status;
-        entry->trace = GM_TRACE_ROOTS;
-        entry->lowered = true;
-    }
-    return gm_program_cache_exec(cache, entry->program, entry->profile, entry->trace, &entry->exec,
-                                 err);
+    const enum gm_status status = exec_make_room(cache, entry, entry->program, &entry->exec, err);
+    if (entry->trace != GM_TRACE_KEPT || !short_of_memory(status))
+        return status;
+    entry->trace = GM_TRACE_ROOTS;
+    entry->lowered = true;
+    return exec_make_room(cache, entry, entry->program, &entry->exec, err);
 }
 
 /* Looked at whenever nobody uses the entry: what is kept may have been asked for meanwhile. */
-static void trace_choose(const struct gm_program_cache *cache, struct gm_cached_program *entry)
+static void plan_choose(const struct gm_program_cache *cache, struct gm_cached_program *entry,
+                        uint64_t others_bytes)
 {
     enum gm_trace trace = GM_TRACE_NONE;
+    if (others_bytes > entry->others_bytes) {
+        entry->others_bytes = others_bytes;
+        if (entry->exec != NULL &&
+            gm_exec_device_bytes(gm_exec_memory(entry->exec)) > limit_of(cache, entry))
+            gm_program_cache_idle(entry);
+    }
     if (cache->traced && gm_profile_is_exact(entry->profile))
         trace = GM_TRACE_ROOTS;
     if (trace == GM_TRACE_ROOTS && cache->keeps && !entry->lowered) {
-        entry->lowered = !kept_fits(cache, entry->program, entry->profile);
+        entry->lowered =
+            (entry->exec == NULL || entry->trace != GM_TRACE_KEPT) && !kept_fits(cache, entry);
         trace = entry->lowered ? GM_TRACE_ROOTS : GM_TRACE_KEPT;
     }
     if (entry->exec != NULL && entry->trace != trace)
@@ -174,11 +222,9 @@ static enum gm_status entry_make(struct gm_program_cache *cache,
     if (status == GM_OK) {
         entry->data = gm_mem_new(entry->program->input_count, sizeof(struct gm_buffer *));
         entry->over = gm_mem_new(entry->program->output_count, sizeof *entry->over);
-        trace_choose(cache, entry);
-        status = entry->data != NULL && entry->over != NULL &&
-                         gm_plan_overwrites(entry->program, entry->over) == GM_OK
-                     ? entry_prepare(cache, entry, err)
-                     : gm_error_set(err, GM_NO_MEMORY, "executor: not enough memory");
+        if (entry->data == NULL || entry->over == NULL ||
+            gm_plan_overwrites(entry->program, entry->over) != GM_OK)
+            status = gm_error_set(err, GM_NO_MEMORY, "executor: not enough memory");
     }
     if (status != GM_OK) {
         entry_free(cache, entry);
@@ -202,14 +248,14 @@ static struct gm_cached_program *entry_find(const struct gm_program_cache *cache
 
 enum gm_status gm_program_cache_get(struct gm_program_cache *cache,
                                     const struct gm_task_source *source, const struct gm_hash *name,
-                                    enum gm_profile profile, struct gm_cached_program **out,
-                                    struct gm_error *err)
+                                    enum gm_profile profile, uint64_t others_bytes,
+                                    struct gm_cached_program **out, struct gm_error *err)
 {
     struct gm_cached_program *entry = entry_find(cache, name, profile);
     if (entry == NULL)
         GM_TRY(entry_make(cache, source, name, profile, &entry, err));
     if (entry->holds == 0)
-        trace_choose(cache, entry);
+        plan_choose(cache, entry, others_bytes);
     entry->holds++;
     entry->used = ++cache->clock;
     enum gm_status status = entry_prepare(cache, entry, err);
@@ -226,15 +272,16 @@ void gm_program_cache_release(struct gm_cached_program *entry)
     entry->holds--;
 }
 
-void gm_program_cache_lower(struct gm_program_cache *cache, const struct gm_hash *name,
+bool gm_program_cache_lower(struct gm_program_cache *cache, const struct gm_hash *name,
                             enum gm_profile profile)
 {
     struct gm_cached_program *entry = entry_find(cache, name, profile);
-    if (entry == NULL || entry->trace != GM_TRACE_KEPT)
-        return;
+    if (entry == NULL || (entry->trace != GM_TRACE_KEPT && entry->margins == MARGINS_MAX))
+        return false;
     gm_program_cache_idle(entry);
-    entry->trace = GM_TRACE_ROOTS;
+    entry->margins += entry->trace != GM_TRACE_KEPT;
     entry->lowered = true;
+    return true;
 }
 
 void gm_program_cache_idle(struct gm_cached_program *entry)

@@ -17,6 +17,10 @@ struct gm_cached_program {
     struct gm_buffer **data;
     uint32_t *over; /* per output: the input whose place it may take (core/plan.h) */
     bool lowered;   /* there is no room to keep its values */
+    /* Of the device's memory, what its plan leaves to others: the most that was held beside its
+       tasks, and so many margins because a run did not fit even so. */
+    uint64_t others_bytes;
+    uint32_t margins;
     uint32_t holds;
     uint64_t flops; /* of one iteration */
     uint64_t used;
@@ -41,10 +45,11 @@ void gm_program_cache_fini(struct gm_program_cache *cache);
 /* Fetches, checks the name, plans and prepares when it is not there. The entry is held: release it.
    When the device has no room the oldest other programs go first, then what make_room can spare. Of
    a traced exact program the committed values are kept (GM_TRACE_KEPT) if the cache keeps any
-   and there is room for them. */
+   and there is room for them. The plan leaves `others_bytes` of the device's memory free. */
 enum gm_status gm_program_cache_get(struct gm_program_cache *cache,
                                     const struct gm_task_source *source, const struct gm_hash *name,
-                                    enum gm_profile profile, struct gm_cached_program **out,
+                                    enum gm_profile profile, uint64_t others_bytes,
+                                    struct gm_cached_program **out,
                                     struct gm_error *err) GM_MUST_USE;
 void gm_program_cache_release(struct gm_cached_program *entry);
 /* The buffer for an input that is a slice of a data set: the program's own, the same for all its
@@ -52,8 +57,9 @@ void gm_program_cache_release(struct gm_cached_program *entry);
 enum gm_status gm_program_cache_data(struct gm_program_cache *cache,
                                      struct gm_cached_program *entry, uint32_t input,
                                      struct gm_buffer **out, struct gm_error *err) GM_MUST_USE;
-/* From now on the program's values are not kept, only their roots. Not while it is held. */
-void gm_program_cache_lower(struct gm_program_cache *cache, const struct gm_hash *name,
+/* A run did not fit: from now on the program's values are not kept, or else its plan takes less
+   memory. False: nothing is left to try. Not while it is held. */
+bool gm_program_cache_lower(struct gm_program_cache *cache, const struct gm_hash *name,
                             enum gm_profile profile);
 /* Gives up what the entry, which stays held, takes on the device, but for its data. */
 void gm_program_cache_idle(struct gm_cached_program *entry);

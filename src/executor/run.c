@@ -133,7 +133,7 @@ static struct gm_cached_tensor *place_under(const struct gm_run *run, uint32_t o
 {
     const uint32_t input = run->program->over[output];
     if (!run->executor->alone || run->task.iterations != 1 || input == GM_PLAN_NO_INPUT ||
-        !run->held[input])
+        !run->held[input] || gm_exec_state(run->exec).plan->derived != NULL)
         return NULL;
     struct gm_cached_tensor *place =
         gm_tensor_cache_find(&run->executor->tensors, &run->task.inputs[input].root,
@@ -450,14 +450,38 @@ static void run_keep(struct gm_run *run, const struct gm_task_result *out)
     *run = (struct gm_run){0};
 }
 
+static bool is_input(const struct gm_task *task, const struct gm_hash *root)
+{
+    for (uint32_t i = 0; i < task->input_count; i++) {
+        if (task->inputs[i].kind == GM_TASK_INPUT_TENSOR &&
+            gm_hash_equal(&task->inputs[i].root, root))
+            return true;
+    }
+    return false;
+}
+
+/* What stays on the device beside the task, such as an optimizer's state or other shards' results.
+ */
+static uint64_t others_bytes(const struct gm_tensor_cache *cache, const struct gm_task *task)
+{
+    uint64_t bytes = 0;
+    for (size_t i = 0; i < cache->count; i++) {
+        const struct gm_cached_tensor *place = &cache->places[i];
+        if (place->state == GM_CACHED_TENSOR && place->holds > 0 && !place->buffer->host &&
+            !is_input(task, &place->root))
+            bytes += place->buffer->size_bytes;
+    }
+    return bytes;
+}
+
 static enum gm_status run_once(struct gm_executor *executor, const struct gm_task *task,
-                               struct gm_task_result *out, bool *kept, struct gm_error *err)
+                               struct gm_task_result *out, struct gm_error *err)
 {
     struct gm_run run = {.executor = executor};
     *out = (struct gm_task_result){0};
     GM_TRY(gm_program_cache_get(&executor->programs, &executor->source, &task->program,
-                                task->profile, &run.program, err));
-    *kept = run.program->trace == GM_TRACE_KEPT;
+                                task->profile, others_bytes(&executor->tensors, task), &run.program,
+                                err));
     enum gm_status status = run_init(&run, task, out, err);
     if (status == GM_OK)
         status = run_compute(&run, out, err);
@@ -474,17 +498,16 @@ static enum gm_status run_once(struct gm_executor *executor, const struct gm_tas
 enum gm_status gm_executor_run(struct gm_executor *executor, const struct gm_task *task,
                                struct gm_task_result *out, struct gm_error *err)
 {
-    bool kept = false;
     gm_executor_copy_drop(executor);
     if (executor->hooks != NULL && executor->hooks->instead(executor, task, out))
         return GM_OK;
     gm_executor_forget(executor);
-    enum gm_status status = run_once(executor, task, out, &kept, err);
-    if (!kept || (status != GM_LIMIT && status != GM_NO_MEMORY))
-        return status;
-    /* The plan had said that it would fit; less is kept, and the task runs all the same. */
-    gm_program_cache_lower(&executor->programs, &task->program, task->profile);
-    return run_once(executor, task, out, &kept, err);
+    for (;;) {
+        const enum gm_status status = run_once(executor, task, out, err);
+        if ((status != GM_LIMIT && status != GM_NO_MEMORY) ||
+            !gm_program_cache_lower(&executor->programs, &task->program, task->profile))
+            return status;
+    }
 }
 
 void gm_task_result_drop(struct gm_executor *executor, struct gm_task_result *result)

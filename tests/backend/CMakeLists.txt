@@ -40,10 +40,12 @@ gm_test(NAME test_selftest SOURCES test_selftest.c devices.c DEPENDS gm_registry
 gm_test(NAME test_device SOURCES test_device.c DEPENDS gm_backend_kit)
 gm_test(NAME test_fallback SOURCES test_fallback.c DEPENDS gm_registry gm_backend)
 gm_test(NAME test_large SOURCES test_large.c DEPENDS gm_backend_kit LABELS ci)
+gm_test(NAME test_memory_plan SOURCES test_memory_plan.c shapes.c DEPENDS gm_backend_kit gm_model LABELS ci)
+gm_test(NAME test_memory_8b SOURCES test_memory_8b.c shapes.c DEPENDS gm_model LABELS ci)
 gm_test(NAME test_trace SOURCES test_trace.c DEPENDS gm_backend_kit)
 gm_test(NAME test_buffers SOURCES test_buffers.c DEPENDS gm_backend_kit)
 if(GM_SANITIZE) # the suite itself runs in test_conformance
-  foreach(name test_halves test_trace) # what a driver's kernels compute
+  foreach(name test_halves test_memory_plan test_trace) # what a driver's kernels compute
     if(TARGET ${name})
       set_property(TEST ${name} APPEND PROPERTY ENVIRONMENT OCL_ICD_VENDORS=/dev/null)
     endif()

@@ -285,7 +285,8 @@ Test(cases, every_operation_has_a_description)
         uint32_t found = 0;
         for (uint32_t i = 0; i < gm_case_op_count; i++)
             found += desc != NULL && gm_case_ops[i].op == desc->op && gm_case_ops[i].name == NULL;
-        cr_assert_eq(found, desc == NULL ? 0u : 1u, "%s", desc == NULL ? "?" : desc->name);
+        cr_assert_eq(found, desc == NULL || desc->planned ? 0u : 1u, "%s",
+                     desc == NULL ? "?" : desc->name);
     }
 }
 

@@ -113,7 +113,8 @@ Test(encode, random_programs_come_back_whole_and_use_every_operation)
         gm_program_free(again);
     }
     for (uint32_t op = 0; op < GM_OP_LIMIT; op++)
-        cr_assert(seen[op] || gm_op_find(op) == NULL, "%s never occurs", gm_op_find(op)->name);
+        cr_assert(seen[op] || gm_op_find(op) == NULL || gm_op_find(op)->planned, "%s never occurs",
+                  gm_op_find(op)->name);
 }
 
 /* Decodes; what is accepted must encode to the same bytes. Returns whether it was. */

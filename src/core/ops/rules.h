@@ -7,6 +7,7 @@
 
 #define GM_OP(number, NAME, name) extern const struct gm_op_desc gm_op_desc_##name;
 #include "core/op.def"
+#include "core/op_plan.def"
 #undef GM_OP
 
 /* A list in braces, for where clang-format would align it with its neighbours like a table. */

@@ -1,0 +1,19 @@
+/* The planner's own operations (op_plan.def). It gives them their shapes itself, and they are not
+   paid for. */
+#include "core/ops/rules.h"
+
+static uint64_t no_flops(const struct gm_op_call *call, const struct gm_tensor_desc *outputs)
+{
+    (void)call;
+    (void)outputs;
+    return 0;
+}
+
+#define GM_OP(number, NAME, op_name)                                                               \
+    const struct gm_op_desc gm_op_desc_##op_name = {.op = GM_OP_##NAME,                            \
+                                                    .name = #op_name,                              \
+                                                    .output_count = 1,                             \
+                                                    .planned = true,                               \
+                                                    .flops = no_flops};
+#include "core/op_plan.def"
+#undef GM_OP

@@ -1,0 +1,402 @@
+/* The logits by bands of rows. The values that are as wide as the vocabulary, from the head's
+   matmul through the loss to the matmuls of its gradient, never exist whole: all operations on them
+   run on one band after the other. Rows do not depend on each other, so no bit changes. A sum over
+   the rows, such as the gradient of a trained head, goes by the segments of the dot rule. */
+#include "base/mem.h"
+#include "core/commit_reach.h"
+#include "core/plan_derive.h"
+#include "kernels/num/dot.h"
+#include "trust/tile.h"
+
+enum {
+    BAND_ROWS = 512, /* enough for a GPU's matmuls to run at their rate */
+    ROOT_WORDS = 8,
+};
+
+/* How a node that touches wide values is cut. */
+enum cut {
+    CUT_NONE,
+    CUT_ROWS,  /* a band of its outputs comes from that of its inputs */
+    CUT_SUM,   /* its output is the sum of those of the bands */
+    CUT_LATER, /* it is not cut, but reads what the bands give, and so has to wait for them */
+};
+
+struct banding {
+    const struct gm_derived *from;
+    const struct gm_program *program;
+    struct gm_plan_life *lives;
+    bool *wide;           /* per value */
+    enum cut *cuts;       /* per node */
+    uint32_t first, last; /* of the nodes that are cut */
+    uint64_t rows, columns, band_rows;
+    uint32_t band_count;
+
+    struct gm_derived *to;
+    gm_value *map;
+    gm_value *band;  /* per value: its part of the band at hand */
+    gm_value *parts; /* per output of the nodes first ... last, and band: what is to be joined */
+    uint32_t number; /* of the band at hand */
+};
+
+static uint32_t output_count_of(const struct gm_node *node)
+{
+    return gm_op_find(node->op)->output_count;
+}
+
+static bool is_cut(enum cut cut)
+{
+    return cut == CUT_ROWS || cut == CUT_SUM;
+}
+
+/* ---- which nodes ---- */
+
+static bool is_sum(const struct gm_node *node)
+{
+    return node->op == GM_OP_SUM_ROWS ||
+           (node->op == GM_OP_MATMUL && node->attrs[0] != 0 && node->attrs[1] == 0 &&
+            node->attrs[2] == 0 && node->input_count == 2);
+}
+
+/* The inputs that have a part for every row, as a set; 0 where the node cannot be cut. */
+static uint32_t inputs_by_rows(const struct gm_node *node)
+{
+    switch (node->op) {
+    case GM_OP_MATMUL:
+        return is_sum(node) ? 3 : node->attrs[0] == 0 && node->attrs[2] == 0;
+    case GM_OP_CROSS_ENTROPY:
+        return 3;
+    case GM_OP_CROSS_ENTROPY_GRAD:
+        return 15;
+    case GM_OP_SUM_ROWS:
+    case GM_OP_RESHAPE:
+    case GM_OP_SCALE_BY:
+    case GM_OP_ADD_ROW:
+        return 1;
+    case GM_OP_ADD_CHANNEL:
+        return 0;
+    default:
+        return gm_reach_is_elementwise(node->op) ? (1U << node->input_count) - 1 : 0;
+    }
+}
+
+static bool touches_wide(const struct banding *b, const struct gm_node *node)
+{
+    bool touches = b->wide[node->output_first];
+    for (uint32_t i = 0; i < node->input_count; i++)
+        touches = touches || b->wide[node->inputs[i]];
+    return touches;
+}
+
+/* Makes the value wide; true if that is new. */
+static bool widen(struct banding *b, gm_value value)
+{
+    const bool is_new = !b->wide[value];
+    b->wide[value] = true;
+    return is_new;
+}
+
+/* Matmuls and the loss bound the wide values; all other operations pass the width on. */
+static bool width_spread(struct banding *b, const struct gm_node *node)
+{
+    bool grown = false;
+    if (node->op == GM_OP_MATMUL || node->op == GM_OP_SUM_ROWS || node->op == GM_OP_CROSS_ENTROPY ||
+        !touches_wide(b, node))
+        return false;
+    const uint32_t inputs = node->op == GM_OP_CROSS_ENTROPY_GRAD ? 1 : inputs_by_rows(node);
+    for (uint32_t i = 0; i < node->input_count; i++)
+        grown = ((inputs >> i & 1) != 0 && widen(b, node->inputs[i])) || grown;
+    return widen(b, node->output_first) || grown;
+}
+
+/* False: some wide value is needed whole. */
+static bool wide_find(struct banding *b, gm_value logits)
+{
+    enum { PASSES_MAX = 16 };
+    const struct gm_program *program = b->program;
+    bool grown = widen(b, logits);
+    for (uint32_t pass = 0; grown && pass < PASSES_MAX; pass++) {
+        grown = false;
+        for (uint32_t n = 0; n < program->node_count; n++)
+            grown = width_spread(b, &program->nodes[n]) || grown;
+    }
+    for (uint32_t v = 0; v < program->value_count; v++) {
+        const struct gm_tensor_desc *desc = &program->values[v];
+        if (b->wide[v] && (b->lives[v].buffer || desc->dtype != GM_DTYPE_F32 ||
+                           gm_tensor_rows(desc) != b->rows || gm_tensor_cols(desc) != b->columns))
+            return false;
+    }
+    return !grown;
+}
+
+/* The loss and the count are sums over all bands; its other outputs go by rows. */
+static bool is_by_rows(const struct banding *b, gm_value value)
+{
+    const uint32_t n = b->lives[value].first;
+    const struct gm_node *node = &b->program->nodes[n];
+    return b->cuts[n] == CUT_ROWS &&
+           (node->op != GM_OP_CROSS_ENTROPY || value >= node->output_first + 2);
+}
+
+/* Whether the value is there only after the last band. */
+static bool comes_later(const struct banding *b, gm_value value)
+{
+    return value >= b->program->input_count && b->cuts[b->lives[value].first] != CUT_NONE;
+}
+
+static bool cut_choose(struct banding *b, uint32_t n)
+{
+    const struct gm_node *node = &b->program->nodes[n];
+    const uint32_t by_rows = inputs_by_rows(node);
+    if (!touches_wide(b, node)) {
+        for (uint32_t i = 0; i < node->input_count; i++)
+            b->cuts[n] = comes_later(b, node->inputs[i]) ? CUT_LATER : b->cuts[n];
+        return true;
+    }
+    for (uint32_t i = 0; i < node->input_count; i++) {
+        const gm_value value = node->inputs[i];
+        const bool sliced = (by_rows >> i & 1) != 0;
+        if ((comes_later(b, value) && !(sliced && is_by_rows(b, value))) ||
+            (sliced && gm_dtype_size_bytes(b->program->values[value].dtype) != 4))
+            return false;
+    }
+    b->cuts[n] = is_sum(node) ? CUT_SUM : CUT_ROWS;
+    b->band_rows = is_sum(node) ? GM_DOT_SEGMENT : b->band_rows;
+    b->first = n < b->first ? n : b->first;
+    b->last = n;
+    return by_rows != 0 && !(is_sum(node) && b->wide[node->output_first]);
+}
+
+static bool bands_find(struct banding *b)
+{
+    const struct gm_program *program = b->program;
+    gm_value logits = GM_VALUE_NONE;
+    for (uint32_t n = 0; n < program->node_count && logits == GM_VALUE_NONE; n++)
+        logits = program->nodes[n].op == GM_OP_CROSS_ENTROPY ? program->nodes[n].inputs[0] : logits;
+    if (logits == GM_VALUE_NONE || program->values[logits].rank < 2)
+        return false;
+    b->rows = gm_tensor_rows(&program->values[logits]);
+    b->columns = gm_tensor_cols(&program->values[logits]);
+    const uint64_t quarter = (b->rows / 4 / GM_TILE_SIDE + 1) * GM_TILE_SIDE;
+    b->band_rows = b->rows >= 2 * BAND_ROWS ? BAND_ROWS : quarter;
+    b->first = UINT32_MAX;
+    if (b->columns < GM_TILE_SIDE || !wide_find(b, logits))
+        return false;
+    for (uint32_t n = 0; n < program->node_count; n++) {
+        if (!cut_choose(b, n))
+            return false;
+    }
+    const uint64_t count = (b->rows + b->band_rows - 1) / b->band_rows;
+    b->band_count = (uint32_t)count;
+    return count >= 2 && count * (b->last - b->first + 1) <= GM_PROGRAM_NODES_MAX;
+}
+
+/* ---- a band ---- */
+
+static gm_value add(struct banding *b, enum gm_op op, const gm_value *inputs, uint32_t input_count,
+                    uint64_t attr, struct gm_tensor_desc output)
+{
+    struct gm_node node = {.op = op, .input_count = input_count, .attrs = {attr}};
+    for (uint32_t i = 0; i < input_count; i++)
+        node.inputs[i] = inputs[i];
+    return gm_derived_node(b->to, &node, &output);
+}
+
+static uint64_t band_first(const struct banding *b)
+{
+    return b->number * b->band_rows;
+}
+
+static uint64_t row_elements(const struct banding *b, gm_value value)
+{
+    return gm_tensor_count(&b->program->values[value]) / b->rows;
+}
+
+/* A vector with an element for every row stays a vector. */
+static struct gm_tensor_desc band_desc(const struct banding *b, gm_value value, bool vector)
+{
+    const uint64_t left = b->rows - band_first(b);
+    const uint64_t dims[] = {left < b->band_rows ? left : b->band_rows, row_elements(b, value)};
+    return gm_tensor_desc_make(b->program->values[value].dtype, vector ? 1 : 2, dims);
+}
+
+static gm_value band_of(struct banding *b, gm_value value, bool vector)
+{
+    if (comes_later(b, value))
+        return b->band[value];
+    return add(b, GM_OP_SLICE_ROWS, &b->map[value], 1, band_first(b) * row_elements(b, value),
+               band_desc(b, value, vector));
+}
+
+static gm_value *parts_of(const struct banding *b, gm_value value)
+{
+    return &b->parts[(size_t)(value - b->program->nodes[b->first].output_first) * b->band_count];
+}
+
+static struct gm_tensor_desc chunks_desc(const struct banding *b, uint64_t rows)
+{
+    const uint64_t across = (b->columns + GM_TILE_SIDE - 1) / GM_TILE_SIDE;
+    const uint64_t dims[] = {(rows + GM_TILE_SIDE - 1) / GM_TILE_SIDE * across, ROOT_WORDS};
+    return gm_tensor_desc_make(GM_DTYPE_U32, 2, dims);
+}
+
+/* Of a committed wide value, the hashes of its tiles are kept instead. */
+static gm_value wide_part(struct banding *b, gm_value value)
+{
+    if (b->from->values[value].origin == GM_VALUE_NONE || b->to->failed)
+        return GM_VALUE_NONE;
+    struct gm_plan_value *band = &b->to->values[b->band[value]];
+    band->origin = b->from->values[value].origin;
+    band->origin_offset_bytes = band_first(b) * b->columns * sizeof(float);
+    return add(b, GM_OP_CHUNK_VALUES, &b->band[value], 1, chunks_desc(b, band_first(b)).dims[0],
+               chunks_desc(b, band_desc(b, value, false).dims[0]));
+}
+
+/* The part of a sum is its total so far. */
+static gm_value sum_part(struct banding *b, gm_value value)
+{
+    if (b->number == 0)
+        return b->band[value];
+    const gm_value terms[] = {parts_of(b, value)[b->number - 1], b->band[value]};
+    const gm_value total = add(b, GM_OP_ADD, terms, 2, 0, b->program->values[value]);
+    if (b->number + 1 == b->band_count)
+        gm_derived_inherit(b->to, total, b->from, value);
+    return total;
+}
+
+static bool is_loss(const struct gm_node *node, gm_value value)
+{
+    return node->op == GM_OP_CROSS_ENTROPY && value == node->output_first;
+}
+
+static void band_node_add(struct banding *b, const struct gm_node *whole)
+{
+    struct gm_node node = *whole;
+    struct gm_tensor_desc outputs[GM_OP_OUTPUTS_MAX];
+    const bool of_loss = node.op == GM_OP_CROSS_ENTROPY || node.op == GM_OP_CROSS_ENTROPY_GRAD;
+    for (uint32_t i = 0; i < node.input_count; i++)
+        node.inputs[i] = (inputs_by_rows(whole) >> i & 1) != 0
+                             ? band_of(b, whole->inputs[i], of_loss && i > 0)
+                             : b->map[whole->inputs[i]];
+    for (uint32_t j = 0; j < output_count_of(whole); j++) {
+        const gm_value value = whole->output_first + j;
+        outputs[j] = is_by_rows(b, value) ? band_desc(b, value, j > 0) : b->program->values[value];
+    }
+    const gm_value first = gm_derived_node(b->to, &node, outputs);
+    for (uint32_t j = 0; j < output_count_of(whole); j++) {
+        const gm_value value = whole->output_first + j;
+        const gm_value terms[] = {node.inputs[0], node.inputs[1], first + 2, first + 3};
+        b->band[value] = first + j;
+        parts_of(b, value)[b->number] = is_loss(whole, value)
+                                            ? add(b, GM_OP_ROW_LOSSES, terms, 4, 0, outputs[2])
+                                        : b->wide[value]       ? wide_part(b, value)
+                                        : is_by_rows(b, value) ? first + j
+                                                               : sum_part(b, value);
+    }
+}
+
+/* ---- after the last band ---- */
+
+/* Eight at a time, until one is left; that has the shape `whole`. */
+static gm_value concat(struct banding *b, gm_value *parts, struct gm_tensor_desc whole)
+{
+    uint32_t count = b->band_count;
+    for (; count > GM_OP_INPUTS_MAX && !b->to->failed; count = (count - 1) / GM_OP_INPUTS_MAX + 1) {
+        for (uint32_t i = 0; i < count; i += GM_OP_INPUTS_MAX) {
+            const uint32_t taken = count - i < GM_OP_INPUTS_MAX ? count - i : GM_OP_INPUTS_MAX;
+            uint64_t elements = 0;
+            for (uint32_t k = 0; k < taken; k++)
+                elements += gm_tensor_count(&b->to->program.values[parts[i + k]]);
+            parts[i / GM_OP_INPUTS_MAX] = add(b, GM_OP_CONCAT_ROWS, parts + i, taken, 0,
+                                              gm_tensor_desc_make(whole.dtype, 1, &elements));
+        }
+    }
+    return b->to->failed ? 0 : add(b, GM_OP_CONCAT_ROWS, parts, count, 0, whole);
+}
+
+static void root_add(struct banding *b, gm_value value)
+{
+    const gm_value chunks = concat(b, parts_of(b, value), chunks_desc(b, b->rows));
+    const gm_value root = add(b, GM_OP_TREE_ROOT, &chunks, 1, 0,
+                              gm_tensor_desc_make(GM_DTYPE_U32, 1, &(uint64_t){ROOT_WORDS}));
+    gm_derived_output(b->to, root);
+    if (!b->to->failed)
+        b->to->values[root].root_of = b->from->values[value].origin;
+}
+
+static void value_join(struct banding *b, const struct gm_node *node, gm_value value)
+{
+    const struct gm_tensor_desc *whole = &b->program->values[value];
+    if (b->wide[value]) {
+        if (b->from->values[value].origin != GM_VALUE_NONE)
+            root_add(b, value);
+        return;
+    }
+    if (is_loss(node, value)) {
+        const gm_value terms = concat(b, parts_of(b, value), b->program->values[value + 2]);
+        b->map[value] = add(b, GM_OP_SUM, &terms, 1, 0, *whole);
+    } else if (is_by_rows(b, value)) {
+        b->map[value] = concat(b, parts_of(b, value), *whole);
+    } else {
+        b->map[value] = parts_of(b, value)[b->band_count - 1];
+        return;
+    }
+    gm_derived_inherit(b->to, b->map[value], b->from, value);
+}
+
+static void program_write(struct banding *b)
+{
+    const struct gm_node *nodes = b->program->nodes;
+    for (uint32_t n = 0; n < b->last; n++) {
+        if (b->cuts[n] == CUT_NONE)
+            gm_derived_copy(b->to, b->from, n, b->map, true);
+    }
+    for (b->number = 0; b->number < b->band_count; b->number++) {
+        for (uint32_t n = b->first; n <= b->last; n++) {
+            if (is_cut(b->cuts[n]))
+                band_node_add(b, &nodes[n]);
+        }
+    }
+    for (uint32_t n = b->first; n <= b->last; n++) {
+        for (uint32_t j = 0; is_cut(b->cuts[n]) && j < output_count_of(&nodes[n]); j++)
+            value_join(b, &nodes[n], nodes[n].output_first + j);
+    }
+    for (uint32_t n = b->first; n < b->program->node_count; n++) {
+        if (n > b->last || b->cuts[n] == CUT_LATER)
+            gm_derived_copy(b->to, b->from, n, b->map, true);
+    }
+}
+
+static struct gm_derived *bands_write(struct banding *b)
+{
+    const struct gm_node *last = &b->program->nodes[b->last];
+    const size_t outputs =
+        last->output_first + output_count_of(last) - b->program->nodes[b->first].output_first;
+    b->band = gm_mem_new(b->program->value_count, sizeof *b->band);
+    b->parts = gm_mem_new(outputs * b->band_count, sizeof *b->parts);
+    b->to = b->band != NULL && b->parts != NULL ? gm_derived_begin(b->from, &b->map) : NULL;
+    if (b->to != NULL)
+        program_write(b);
+    gm_mem_free(b->band);
+    gm_mem_free(b->parts);
+    return b->to != NULL ? gm_derived_finish(b->to, b->from, b->map) : NULL;
+}
+
+enum gm_status gm_derive_bands(const struct gm_derived *from, struct gm_derived **out)
+{
+    const struct gm_program *program = &from->program;
+    struct banding b = {.from = from,
+                        .program = program,
+                        .lives = gm_plan_lives(program, 0),
+                        .wide = gm_mem_new(program->value_count, sizeof *b.wide),
+                        .cuts = gm_mem_new(program->node_count, sizeof *b.cuts)};
+    bool there = b.lives != NULL && b.wide != NULL && b.cuts != NULL;
+    *out = NULL;
+    if (there && bands_find(&b)) {
+        *out = bands_write(&b);
+        there = *out != NULL;
+    }
+    gm_mem_free(b.lives);
+    gm_mem_free(b.wide);
+    gm_mem_free(b.cuts);
+    return there ? GM_OK : GM_NO_MEMORY;
+}

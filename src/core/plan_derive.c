@@ -1,0 +1,218 @@
+#include "core/plan_derive.h"
+
+#include <string.h>
+
+#include "base/mem.h"
+
+static uint32_t output_count_of(const struct gm_node *node)
+{
+    return gm_op_find(node->op)->output_count;
+}
+
+static void *copy_of(const void *array, size_t count, size_t element_bytes)
+{
+    void *copy = gm_mem_new(count, element_bytes);
+    if (copy != NULL && count > 0)
+        memcpy(copy, array, count * element_bytes);
+    return copy;
+}
+
+void gm_derived_free(struct gm_derived *derived)
+{
+    if (derived == NULL)
+        return;
+    gm_mem_free(derived->program.nodes);
+    gm_mem_free(derived->program.outputs);
+    gm_mem_free(derived->program.values);
+    gm_mem_free(derived->values);
+    gm_mem_free(derived);
+}
+
+/* With so many of the program's nodes and values. Inputs and carries stay the task's own arrays. */
+static struct gm_derived *derived_new(const struct gm_program *program, uint32_t node_count,
+                                      uint32_t value_count)
+{
+    struct gm_derived *derived = gm_mem_new(1, sizeof *derived);
+    if (derived == NULL)
+        return NULL;
+    struct gm_program *own = &derived->program;
+    *own = *program;
+    own->node_count = derived->node_capacity = node_count;
+    own->value_count = derived->value_capacity = value_count;
+    derived->output_capacity = program->output_count;
+    own->nodes = copy_of(program->nodes, node_count, sizeof *own->nodes);
+    own->values = copy_of(program->values, value_count, sizeof *own->values);
+    own->outputs = copy_of(program->outputs, program->output_count, sizeof *own->outputs);
+    derived->values = gm_mem_new(value_count, sizeof *derived->values);
+    if (own->nodes == NULL || own->values == NULL || own->outputs == NULL ||
+        derived->values == NULL) {
+        gm_derived_free(derived);
+        return NULL;
+    }
+    for (uint32_t v = 0; v < value_count; v++)
+        derived->values[v].origin = derived->values[v].root_of = GM_VALUE_NONE;
+    return derived;
+}
+
+struct gm_derived *gm_derived_of(const struct gm_program *program, enum gm_trace trace)
+{
+    struct gm_derived *derived = derived_new(program, program->node_count, program->value_count);
+    for (uint32_t n = 0; derived != NULL && trace != GM_TRACE_NONE && n < program->node_count;
+         n++) {
+        const struct gm_node *node = &program->nodes[n];
+        for (uint32_t j = 0; j < output_count_of(node); j++) {
+            if ((node->commit >> j & 1) != 0)
+                derived->values[node->output_first + j].origin = node->output_first + j;
+        }
+    }
+    return derived;
+}
+
+struct gm_derived *gm_derived_begin(const struct gm_derived *from, gm_value **map)
+{
+    const struct gm_program *program = &from->program;
+    struct gm_derived *to = derived_new(program, 0, program->input_count);
+    *map = gm_mem_new(program->value_count, sizeof **map);
+    if (to == NULL || *map == NULL) {
+        gm_derived_free(to);
+        gm_mem_free(*map);
+        return NULL;
+    }
+    for (uint32_t v = 0; v < program->value_count; v++)
+        (*map)[v] = v < program->input_count ? v : GM_VALUE_NONE;
+    return to;
+}
+
+/* Doubles the array when it is too small; the caller notes the capacity that is returned. */
+static uint32_t room(struct gm_derived *to, void **array, uint32_t capacity, uint32_t needed,
+                     size_t element_bytes)
+{
+    if (needed <= capacity || to->failed)
+        return capacity;
+    void *grown = gm_mem_resize(*array, 2 * (size_t)needed, element_bytes);
+    to->failed = grown == NULL;
+    if (grown != NULL)
+        *array = grown;
+    return grown != NULL ? 2 * needed : capacity;
+}
+
+gm_value gm_derived_node(struct gm_derived *to, const struct gm_node *node,
+                         const struct gm_tensor_desc *outputs)
+{
+    struct gm_program *program = &to->program;
+    const gm_value first = program->value_count;
+    const uint32_t end = first + output_count_of(node);
+    to->node_capacity = room(to, (void **)&program->nodes, to->node_capacity,
+                             program->node_count + 1, sizeof *program->nodes);
+    (void)room(to, (void **)&to->values, to->value_capacity, end, sizeof *to->values);
+    to->value_capacity =
+        room(to, (void **)&program->values, to->value_capacity, end, sizeof *program->values);
+    if (to->failed)
+        return 0;
+    struct gm_node *added = &program->nodes[program->node_count++];
+    *added = *node;
+    added->output_first = first;
+    added->commit = 0;
+    for (gm_value v = first; v < end; v++) {
+        program->values[v] = outputs[v - first];
+        to->values[v] = (struct gm_plan_value){.origin = GM_VALUE_NONE, .root_of = GM_VALUE_NONE};
+    }
+    program->value_count = end;
+    return first;
+}
+
+void gm_derived_inherit(struct gm_derived *to, gm_value value, const struct gm_derived *from,
+                        gm_value was)
+{
+    if (to->failed || from->values[was].origin == GM_VALUE_NONE)
+        return;
+    struct gm_node *node = &to->program.nodes[to->program.node_count - 1];
+    node->commit |= (uint8_t)(1U << (value - node->output_first));
+    to->values[value] = from->values[was];
+}
+
+void gm_derived_copy(struct gm_derived *to, const struct gm_derived *from, uint32_t n,
+                     gm_value *map, bool first)
+{
+    struct gm_node node = from->program.nodes[n];
+    for (uint32_t i = 0; i < node.input_count; i++)
+        node.inputs[i] = map[node.inputs[i]];
+    const gm_value added = gm_derived_node(to, &node, &from->program.values[node.output_first]);
+    for (uint32_t j = 0; j < output_count_of(&node); j++) {
+        if (map[node.output_first + j] == GM_VALUE_NONE)
+            map[node.output_first + j] = added + j;
+        if (first && !to->failed)
+            to->values[added + j] = from->values[node.output_first + j];
+    }
+    if (first && !to->failed)
+        to->program.nodes[to->program.node_count - 1].commit = node.commit;
+}
+
+void gm_derived_output(struct gm_derived *to, gm_value value)
+{
+    struct gm_program *program = &to->program;
+    to->output_capacity = room(to, (void **)&program->outputs, to->output_capacity,
+                               program->output_count + 1, sizeof *program->outputs);
+    if (!to->failed)
+        program->outputs[program->output_count++] = (struct gm_output){.value = value};
+}
+
+struct gm_derived *gm_derived_finish(struct gm_derived *to, const struct gm_derived *from,
+                                     gm_value *map)
+{
+    for (uint32_t j = 0; j < from->program.output_count; j++)
+        to->program.outputs[j].value = map[from->program.outputs[j].value];
+    gm_mem_free(map);
+    if (!to->failed)
+        return to;
+    gm_derived_free(to);
+    return NULL;
+}
+
+/* ---- lifetimes ---- */
+
+struct gm_plan_life *gm_plan_lives(const struct gm_program *program, uint32_t turn)
+{
+    struct gm_plan_life *lives = gm_mem_new(program->value_count, sizeof *lives);
+    if (lives == NULL)
+        return NULL;
+    for (uint32_t n = 0; n < program->node_count; n++) {
+        const struct gm_node *node = &program->nodes[n];
+        for (uint32_t i = 0; i < node->input_count; i++) {
+            lives[node->inputs[i]].last = n;
+            if (n <= turn)
+                lives[node->inputs[i]].forward_last = n;
+            lives[node->inputs[i]].read_count++;
+        }
+        for (uint32_t j = 0; j < output_count_of(node); j++)
+            lives[node->output_first + j] =
+                (struct gm_plan_life){.first = n, .last = n, .forward_last = n};
+    }
+    for (uint32_t i = 0; i < program->input_count; i++)
+        lives[i].buffer = true;
+    for (uint32_t j = 0; j < program->output_count; j++)
+        lives[program->outputs[j].value].buffer = true;
+    return lives;
+}
+
+enum gm_status gm_plan_peak(const struct gm_program *program, uint64_t *bytes, uint32_t *node)
+{
+    struct gm_plan_life *lives = gm_plan_lives(program, 0);
+    uint64_t *change = gm_mem_new((size_t)program->node_count + 1, sizeof *change);
+    const bool there = lives != NULL && change != NULL;
+    for (uint32_t v = 0; there && v < program->value_count; v++) {
+        const uint64_t size_bytes = lives[v].buffer ? 0 : gm_tensor_size_bytes(&program->values[v]);
+        change[lives[v].first] += size_bytes;
+        change[lives[v].last + (program->node_count > 0)] -= size_bytes; /* modulo 2^64 */
+    }
+    uint64_t alive = 0;
+    *bytes = *node = 0;
+    for (uint32_t n = 0; there && n < program->node_count; n++) {
+        alive += change[n];
+        *node = alive > *bytes ? n : *node;
+        *bytes = alive > *bytes ? alive : *bytes;
+    }
+    gm_mem_free(lives);
+    gm_mem_free(change);
+    return there ? GM_OK : GM_NO_MEMORY;
+}

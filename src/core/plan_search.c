@@ -1,0 +1,129 @@
+/* The search for a plan that fits. Remedies are taken in the order of their cost, and of the last
+   one that is needed no more than will do: bands of logits, which cost nothing; recomputation; host
+   memory. */
+#include <inttypes.h>
+
+#include "base/mem.h"
+#include "core/plan_derive.h"
+
+struct search {
+    const struct gm_program *task;
+    enum gm_trace trace;
+    uint64_t limit_bytes;
+    struct gm_plan *best; /* the last that has fit, or else the smallest */
+};
+
+typedef struct gm_derived *remedy(const struct gm_derived *from, struct gm_plan_moves moves);
+
+static bool fits(const struct search *s, const struct gm_plan *plan)
+{
+    return gm_plan_device_bytes(plan) <= s->limit_bytes;
+}
+
+static enum gm_status attempt(struct search *s, struct gm_derived *derived, bool *fit)
+{
+    struct gm_plan *plan;
+    if (derived == NULL)
+        return GM_NO_MEMORY;
+    GM_TRY(gm_plan_derived(s->task, s->trace, derived, &plan));
+    *fit = fits(s, plan);
+    const bool better = *fit || gm_plan_device_bytes(plan) < gm_plan_device_bytes(s->best);
+    gm_plan_free(better ? s->best : plan);
+    s->best = better ? plan : s->best;
+    return GM_OK;
+}
+
+/* If all of the moves together fit, bisection finds how few of them do. */
+static enum gm_status moves_search(struct search *s, remedy *apply, const struct gm_derived *from,
+                                   struct gm_plan_moves moves)
+{
+    bool fit;
+    GM_TRY(attempt(s, apply(from, moves), &fit));
+    for (uint32_t low = 0, high = fit ? moves.count : 0; low < high;) {
+        const uint32_t middle = low + (high - low) / 2;
+        GM_TRY(attempt(s, apply(from, (struct gm_plan_moves){moves.values, middle}), &fit));
+        high = fit ? middle : high;
+        low = fit ? low : middle + 1;
+    }
+    return GM_OK;
+}
+
+/* `from` has its bands, so that no drops at all stand for bands alone. */
+static enum gm_status drops_search(struct search *s, struct gm_derived *from)
+{
+    struct gm_plan_moves drops;
+    bool fit = false;
+    enum gm_status status = gm_plan_drops(from, 0, &drops);
+    if (status == GM_OK)
+        status = attempt(s, gm_derive_recompute(from, (struct gm_plan_moves){NULL, 0}), &fit);
+    if (status == GM_OK && !fit && drops.count > 0)
+        status = moves_search(s, gm_derive_recompute, from, drops);
+    gm_mem_free(drops.values);
+    return status;
+}
+
+static enum gm_status offloads_search(struct search *s, struct gm_derived *from,
+                                      uint64_t host_bytes)
+{
+    struct gm_plan_moves drops, offloads = {NULL, 0};
+    struct gm_derived *recomputing =
+        gm_plan_drops(from, host_bytes, &drops) == GM_OK ? gm_derive_recompute(from, drops) : NULL;
+    enum gm_status status =
+        recomputing == NULL ? GM_NO_MEMORY : gm_plan_offloads(recomputing, host_bytes, &offloads);
+    if (status == GM_OK && offloads.count > 0)
+        status = moves_search(s, gm_derive_offload, recomputing, offloads);
+    gm_mem_free(drops.values);
+    gm_mem_free(offloads.values);
+    gm_derived_free(recomputing);
+    return status;
+}
+
+/* Bands are left out where they would not lower the peak, as with a few classes for a vocabulary.
+ */
+static enum gm_status start_derive(const struct search *s, struct gm_derived **out)
+{
+    struct gm_derived *banded;
+    uint64_t plain_bytes, banded_bytes;
+    *out = gm_derived_of(s->task, s->trace);
+    if (*out == NULL)
+        return GM_NO_MEMORY;
+    GM_TRY(gm_plan_peak(s->task, &plain_bytes, &(uint32_t){0}));
+    GM_TRY(gm_derive_bands(*out, &banded));
+    if (banded == NULL)
+        return GM_OK;
+    const enum gm_status status = gm_plan_peak(&banded->program, &banded_bytes, &(uint32_t){0});
+    const bool better = status == GM_OK && banded_bytes <= plain_bytes;
+    gm_derived_free(better ? *out : banded);
+    *out = better ? banded : *out;
+    return status;
+}
+
+enum gm_status gm_plan_nearest(const struct gm_program *program, enum gm_trace trace,
+                               struct gm_plan_limits limits, struct gm_plan **out,
+                               struct gm_error *err)
+{
+    struct search s = {program, trace, limits.device_bytes, NULL};
+    struct gm_derived *start = NULL;
+    enum gm_status status = GM_OK;
+    GM_TRY(gm_plan_new(program, trace, &s.best, err));
+    if (!fits(&s, s.best) && trace != GM_TRACE_KEPT) {
+        status = start_derive(&s, &start);
+        if (status == GM_OK)
+            status = drops_search(&s, start);
+        if (status == GM_OK && !fits(&s, s.best) && limits.host_bytes > 0)
+            status = offloads_search(&s, start, limits.host_bytes);
+    }
+    gm_derived_free(start);
+    *out = status == GM_OK ? s.best : NULL;
+    if (status == GM_OK)
+        return GM_OK;
+    gm_plan_free(s.best);
+    (void)gm_error_set(err, status, "no memory to plan %" PRIu32 " values", program->value_count);
+    return status;
+}
+
+enum gm_status gm_plan_least(const struct gm_program *program, enum gm_trace trace,
+                             uint64_t host_bytes, struct gm_plan **out, struct gm_error *err)
+{
+    return gm_plan_nearest(program, trace, (struct gm_plan_limits){0, host_bytes}, out, err);
+}

@@ -1,0 +1,59 @@
+/* What the planner makes of an adapter on Llama 3.1 8B. Nothing is computed. */
+#include "core/plan.h"
+#include "gm_test.h"
+#include "shapes.h"
+
+static const uint64_t GB = 1000000000;
+
+struct fit {
+    uint64_t device_bytes, host_bytes;
+    double recomputed; /* share of the task's operations */
+};
+
+static struct fit fit_of(const struct gm_program *program, uint64_t device_bytes,
+                         uint64_t host_bytes)
+{
+    struct gm_plan *plan;
+    const struct gm_plan_limits limits = {device_bytes, host_bytes};
+    cr_assert_eq(gm_plan_nearest(program, GM_TRACE_ROOTS, limits, &plan, NULL), GM_OK);
+    const struct fit fit = {gm_plan_device_bytes(plan), plan->host_bytes,
+                            (double)plan->recompute_flops / (double)gm_program_flops(program)};
+    gm_plan_free(plan);
+    return fit;
+}
+
+Test(memory_8b, it_fits_the_cards_that_people_rent_out)
+{
+    const struct {
+        enum gm_dtype base;
+        uint64_t tokens, device_bytes, host_bytes;
+    } cases[] = {
+        {GM_DTYPE_BF16, 2048, 19 * GB, 0},      {GM_DTYPE_BF16, 8192, 24 * GB, 0},
+        {GM_DTYPE_NF4, 2048, 17 * GB / 2, 0},   {GM_DTYPE_NF4, 8192, 29 * GB / 2, 0},
+        {GM_DTYPE_BF16, 2048, 4 * GB, 32 * GB}, {GM_DTYPE_BF16, 8192, 7 * GB, 32 * GB},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct gm_program *program =
+            shape_program(&(struct shape){shape_llama_8b, 1, cases[i].tokens, 16, cases[i].base});
+        const struct fit fit = fit_of(program, cases[i].device_bytes, cases[i].host_bytes);
+        cr_assert_leq(fit.device_bytes, cases[i].device_bytes, "case %zu", i);
+        cr_assert_leq(fit.recomputed, 0.3501, "case %zu", i);
+        gm_program_free(program);
+    }
+}
+
+Test(memory_8b, more_memory_means_less_recomputation_and_none_when_all_fits)
+{
+    struct gm_program *program =
+        shape_program(&(struct shape){shape_llama_8b, 1, 2048, 16, GM_DTYPE_BF16});
+    struct fit before = {.recomputed = 1};
+    for (uint64_t limit = 20 * GB; limit <= 40 * GB; limit += 4 * GB) {
+        const struct fit fit = fit_of(program, limit, 64 * GB);
+        cr_assert(fit.device_bytes <= limit && fit.host_bytes == 0);
+        cr_assert_lt(fit.recomputed, before.recomputed);
+        cr_assert(fit.recomputed == 0 || fit.device_bytes > limit - GB, "it drops too much");
+        before = fit;
+    }
+    cr_assert_eq(before.recomputed, 0);
+    gm_program_free(program);
+}

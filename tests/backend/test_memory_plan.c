@@ -1,0 +1,272 @@
+/* Whatever the memory limit, a program gives the same outputs and the same trace, on every device.
+ */
+#include <stdio.h>
+#include <string.h>
+
+#include "backend/exec.h"
+#include "base/mem.h"
+#include "conformance/program_gen.h"
+#include "devices.h"
+#include "gm_test.h"
+#include "gm_trials.h"
+#include "shapes.h"
+#include "trust/blake3.h"
+
+enum { HOST_BYTES = 1 << 30, LIMIT_COUNT = 4 };
+
+/* How often each remedy was in a plan that ran. */
+struct seen {
+    uint32_t bands, sums, recomputed, host_inputs, host_outputs;
+};
+
+struct subject {
+    const struct gm_program *program;
+    enum gm_profile profile;
+    uint32_t classes; /* inputs of u32 are below this */
+    uint32_t iterations;
+};
+
+/* ---- one run ---- */
+
+/* Every seventh target is left out of the loss. */
+static void input_fill(const struct subject *s, uint32_t input, void *data)
+{
+    const struct gm_input *at = &s->program->inputs[input];
+    const uint64_t count = gm_tensor_count(&at->desc);
+    float *floats = gm_mem_new(count, sizeof *floats);
+    uint32_t *words = data;
+    uint16_t *halves = data;
+    if (at->desc.dtype == GM_DTYPE_U32) {
+        for (uint64_t i = 0; i < count; i++)
+            words[i] = i % 7 == 3 && strcmp(at->name, "y") == 0
+                           ? UINT32_MAX
+                           : (uint32_t)((i + input) * 2654435761U >> 7) % s->classes;
+    } else if (at->desc.dtype == GM_DTYPE_F32 && s->classes == 0) {
+        gm_program_gen_fill(s->program, input, 5, data);
+    } else {
+        for (uint64_t i = 0; i < count; i++) {
+            uint32_t bits;
+            floats[i] =
+                (float)((i + 31 * (uint64_t)input) * 2654435761U >> 9 & 1023) / 2048 - 0.25F;
+            memcpy(&bits, &floats[i], sizeof bits);
+            if (at->desc.dtype == GM_DTYPE_BF16)
+                halves[i] = (uint16_t)(bits >> 16);
+            else
+                words[i] = bits;
+        }
+    }
+    gm_mem_free(floats);
+}
+
+static struct gm_buffer *input_new(struct gm_device *device, const struct subject *s,
+                                   uint32_t input, bool host)
+{
+    const uint64_t size_bytes = gm_tensor_size_bytes(&s->program->inputs[input].desc);
+    const enum gm_source source = s->program->inputs[input].source;
+    struct gm_error err = {.text = ""};
+    struct gm_buffer *buffer;
+    if (source != GM_SOURCE_TENSOR && source != GM_SOURCE_DATA)
+        return NULL;
+    void *data = gm_mem_new(size_bytes, 1);
+    input_fill(s, input, data);
+    cr_assert_eq((host ? device->ops->host_buffer_new : device->ops->buffer_new)(device, size_bytes,
+                                                                                 &buffer, &err),
+                 GM_OK, "%s", err.text);
+    cr_assert_eq(device->ops->write(buffer, 0, data, size_bytes, &err), GM_OK, "%s", err.text);
+    gm_mem_free(data);
+    return buffer;
+}
+
+static void output_take(struct gm_buffer *buffer, struct gm_blake3 *hasher)
+{
+    void *data = gm_mem_new(buffer->size_bytes, 1);
+    cr_assert_eq(buffer->device->ops->read(buffer, 0, data, buffer->size_bytes, NULL), GM_OK);
+    gm_blake3_update(hasher, data, buffer->size_bytes);
+    gm_mem_free(data);
+    buffer->device->ops->buffer_free(buffer);
+}
+
+/* The hash of all outputs and of the trace. The second run finds the arena used. */
+static struct gm_hash run(struct gm_device *device, const struct subject *s, struct gm_plan *plan)
+{
+    const struct gm_program *program = s->program;
+    const struct gm_exec_args args = {.seed = 3, .step = 1, .iterations = s->iterations};
+    struct gm_buffer **inputs = gm_mem_new(program->input_count, sizeof(struct gm_buffer *));
+    struct gm_buffer **outputs = gm_mem_new(program->output_count, sizeof(struct gm_buffer *));
+    struct gm_error err = {.text = ""};
+    struct gm_exec *exec;
+    struct gm_blake3 hasher;
+    struct gm_hash trace = {{0}};
+    uint64_t count;
+    cr_assert_eq(gm_exec_planned(device, plan, s->profile, &exec, &err), GM_OK, "%s", err.text);
+    for (uint32_t i = 0; i < program->input_count; i++)
+        inputs[i] = input_new(device, s, i, gm_exec_input_on_host(exec, i));
+    for (uint32_t j = 0; j < program->output_count; j++) {
+        const uint64_t size_bytes =
+            gm_tensor_size_bytes(&program->values[program->outputs[j].value]);
+        cr_assert_eq(device->ops->buffer_new(device, size_bytes, &outputs[j], &err), GM_OK);
+    }
+    for (int time = 0; time < 2; time++) {
+        const enum gm_status status = gm_exec_run(exec, &args, inputs, outputs, NULL, &err);
+        cr_assert(status == GM_OK || (status == GM_DIVERGED && s->classes == 0), "%s", err.text);
+    }
+    const struct gm_record *records = gm_exec_records(exec, &count);
+    if (count > 0)
+        cr_assert_eq(gm_trace_root(records, count, &trace, &err), GM_OK, "%s", err.text);
+    gm_blake3_init(&hasher);
+    gm_blake3_update(&hasher, trace.bytes, sizeof trace.bytes);
+    for (uint32_t j = 0; j < program->output_count; j++)
+        output_take(outputs[j], &hasher);
+    for (uint32_t i = 0; i < program->input_count; i++)
+        device->ops->buffer_free(inputs[i]);
+    gm_exec_free(exec);
+    gm_mem_free(inputs);
+    gm_mem_free(outputs);
+    return gm_blake3_final(&hasher);
+}
+
+/* ---- all limits ---- */
+
+static struct gm_plan *plan_of(const struct gm_program *program, enum gm_trace trace,
+                               uint64_t device_bytes, uint64_t host_bytes)
+{
+    struct gm_plan *plan;
+    const struct gm_plan_limits limits = {device_bytes, host_bytes};
+    cr_assert_eq(gm_plan_nearest(program, trace, limits, &plan, NULL), GM_OK);
+    cr_assert_leq(plan->host_bytes, host_bytes);
+    cr_assert_leq((double)plan->recompute_flops, 0.351 * (double)gm_program_flops(program) + 64);
+    return plan;
+}
+
+static uint64_t bytes_of(const struct gm_program *program, enum gm_trace trace,
+                         uint64_t device_bytes, uint64_t host_bytes)
+{
+    struct gm_plan *plan = plan_of(program, trace, device_bytes, host_bytes);
+    const uint64_t bytes = gm_plan_device_bytes(plan);
+    gm_plan_free(plan);
+    return bytes;
+}
+
+static void plan_note(const struct gm_plan *plan, struct seen *seen)
+{
+    const struct gm_program *program = plan->program;
+    bool bands = false, host_inputs = false, host_outputs = false, sums = false;
+    for (uint32_t n = 0; n < program->node_count; n++) {
+        const struct gm_node *node = &program->nodes[n];
+        bands = bands || node->op == GM_OP_ROW_LOSSES;
+        sums = sums || (node->op == GM_OP_ROW_LOSSES &&
+                        gm_tensor_rows(&program->values[node->inputs[0]]) == 1024);
+    }
+    for (uint32_t v = 0; v < program->value_count; v++)
+        *(v < program->input_count ? &host_inputs : &host_outputs) |= plan->values[v].host;
+    seen->bands += bands;
+    seen->sums += sums;
+    seen->recomputed += plan->recompute_flops > 0;
+    seen->host_inputs += host_inputs;
+    seen->host_outputs += host_outputs;
+}
+
+/* From the least memory with host memory to what the plain plan takes; every other limit without a
+   trace, and so with fused operations. */
+static void limits_try(struct gm_device *device, struct gm_device *reference,
+                       const struct subject *s, struct seen *seen)
+{
+    const enum gm_trace traces[] = {GM_TRACE_ROOTS, GM_TRACE_NONE};
+    for (uint32_t t = 0; t < 2; t++) {
+        const struct gm_hash want =
+            run(reference, s, plan_of(s->program, traces[t], UINT64_MAX, 0));
+        const uint64_t plain = bytes_of(s->program, traces[t], UINT64_MAX, 0);
+        const uint64_t alone = bytes_of(s->program, traces[t], 0, 0);
+        const uint64_t least = bytes_of(s->program, traces[t], 0, HOST_BYTES);
+        const uint64_t limits[LIMIT_COUNT] = {least, alone, (alone + plain) / 2,
+                                              (least + alone) / 2};
+        for (uint32_t i = 0; i < LIMIT_COUNT && least < plain; i += 1 + t) {
+            struct gm_plan *plan = plan_of(s->program, traces[t], limits[i], HOST_BYTES);
+            cr_assert_leq(gm_plan_device_bytes(plan), limits[i]);
+            cr_assert(limits[i] < alone || plan->host_bytes == 0);
+            plan_note(plan, seen);
+            const struct gm_hash got = run(device, s, plan);
+            cr_assert(gm_hash_equal(&got, &want), "trace %u, limit %u", t, i);
+        }
+    }
+}
+
+/* ---- programs ---- */
+
+static void random_try(struct gm_device *device, struct gm_device *reference, struct seen *seen,
+                       uint64_t seeds)
+{
+    for (uint64_t seed = 1; seed <= seeds; seed++) {
+        const struct gm_program_gen_options options = {seed, 10 + (uint32_t)seed % 30, 600};
+        struct gm_program *program;
+        cr_assert_eq(gm_program_gen(&options, &program, NULL), GM_OK);
+        const struct subject s = {program, GM_PROFILE_EXACT, 0, 1 + (uint32_t)seed % 2};
+        limits_try(device, reference, &s, seen);
+        gm_program_free(program);
+    }
+}
+
+#define DECODER(type, more)                                                                        \
+    "{\"model_type\":\"" type "\",\"vocab_size\":83,\"max_position_embeddings\":64,"               \
+    "\"hidden_size\":16,\"intermediate_size\":40,\"num_hidden_layers\":3,"                         \
+    "\"num_attention_heads\":2,\"num_key_value_heads\":1" more "}"
+#define GPT2(layers)                                                                               \
+    "{\"model_type\":\"gpt2\",\"vocab_size\":83,\"n_positions\":32,\"n_embd\":8,\"n_head\":2,"     \
+    "\"n_layer\":" layers "}"
+
+/* The first three also run on slow devices. With more than 1,024 rows a trained head has bands. */
+static const struct shape SHAPES[] = {
+    {DECODER("llama", ",\"tie_word_embeddings\":false"), 2, 21, 2, GM_DTYPE_BF16},
+    {GPT2("3"), 1, 32, 2, GM_DTYPE_BF16},
+    {"{\"model_type\":\"gradmill-mlp\",\"inputs\":4,\"hidden\":[8,8],\"outputs\":83}", 2100, 0, 0,
+     0},
+    {GPT2("1"), 70, 31, 0, 0},
+    {DECODER("llama", ",\"tie_word_embeddings\":true"), 300, 16, 2, GM_DTYPE_F32},
+    {DECODER("llama", ""), 2, 21, 0, 0},
+    {DECODER("mistral", ""), 1, 40, 4, GM_DTYPE_BF16},
+    {DECODER("qwen2", ""), 1, 40, 4, GM_DTYPE_BF16},
+    {DECODER("qwen3", ",\"head_dim\":8"), 1, 40, 4, GM_DTYPE_BF16},
+    {DECODER("smollm3", ""), 1, 40, 4, GM_DTYPE_BF16},
+    {"{\"model_type\":\"gradmill-convnet\",\"input\":[1,16,16],\"channels\":[4,4],\"kernel\":3,"
+     "\"pool\":2,\"hidden\":[16],\"outputs\":83,\"activation\":\"relu\"}",
+     8, 0, 0, 0},
+};
+
+static void shape_try(struct gm_device *device, struct gm_device *reference,
+                      const struct shape *shape, enum gm_profile profile, struct seen *seen)
+{
+    struct gm_program *program = shape_program(shape);
+    gm_program_profile_set(program, profile);
+    limits_try(device, reference, &(struct subject){program, profile, 83, 1}, seen);
+    gm_program_free(program);
+}
+
+static void device_try(const struct test_device *which, bool all)
+{
+    const struct gm_device_options options = {.thread_count = which->thread_count,
+                                              .host_memory_bytes = HOST_BYTES};
+    struct gm_device *device, *reference = test_cpu_open(NULL, 1);
+    struct gm_error err = {.text = ""};
+    struct seen random = {0}, models = {0};
+    (void)fprintf(stderr, "on %s\n", test_device_text(which));
+    cr_assert_eq(gm_device_open_info(&which->info, &options, &device, &err), GM_OK, "%s", err.text);
+    random_try(device, reference, &random, all && !gm_trials_few() ? 300 : 20);
+    for (size_t i = 0; i < (all ? sizeof SHAPES / sizeof *SHAPES : 3); i++)
+        shape_try(device, reference, &SHAPES[i], GM_PROFILE_EXACT, &models);
+    shape_try(device, reference, &SHAPES[0], GM_PROFILE_TENSOR24, &models);
+    cr_assert(random.recomputed > 0 && random.host_outputs > 0);
+    cr_assert(models.bands > 0 && models.sums > 0 && models.recomputed > 0);
+    cr_assert(models.host_inputs > 0 && models.host_outputs > 0);
+    device->ops->close(device);
+    reference->ops->close(reference);
+}
+
+Test(memory_plan, every_limit_gives_the_same_outputs_and_trace)
+{
+    struct test_devices devices;
+    test_devices_each(&devices);
+    for (uint32_t i = 0; i < devices.count; i++) {
+        const struct test_device *device = &devices.devices[i];
+        device_try(device, strcmp(device->info.backend, "cpu") == 0 && device->thread_count == 2);
+    }
+}
