@@ -121,14 +121,14 @@ gm_value gm_derived_node(struct gm_derived *to, const struct gm_node *node,
     return first;
 }
 
-void gm_derived_inherit(struct gm_derived *to, gm_value value, const struct gm_derived *from,
+void gm_derived_inherit(struct gm_derived *to, gm_value added, const struct gm_derived *from,
                         gm_value was)
 {
     if (to->failed || from->values[was].origin == GM_VALUE_NONE)
         return;
     struct gm_node *node = &to->program.nodes[to->program.node_count - 1];
-    node->commit |= (uint8_t)(1U << (value - node->output_first));
-    to->values[value] = from->values[was];
+    node->commit |= (uint8_t)(1U << (added - node->output_first));
+    to->values[added] = from->values[was];
 }
 
 void gm_derived_copy(struct gm_derived *to, const struct gm_derived *from, uint32_t n,

@@ -51,8 +51,8 @@ gm_value gm_derived_node(struct gm_derived *to, const struct gm_node *node,
    `first`: it is computed for the first time, and keeps its part in the trace. */
 void gm_derived_copy(struct gm_derived *to, const struct gm_derived *from, uint32_t n,
                      gm_value *map, bool first);
-/* The newest node's output `value` is `from`'s value `was`, for the trace. */
-void gm_derived_inherit(struct gm_derived *to, gm_value value, const struct gm_derived *from,
+/* The newest node's output `added` is `from`'s value `was`, for the trace. */
+void gm_derived_inherit(struct gm_derived *to, gm_value added, const struct gm_derived *from,
                         gm_value was);
 void gm_derived_output(struct gm_derived *to, gm_value value);
 /* Names the outputs of `from` by `map`, and frees that. NULL, and `to` is freed, if it has failed.

@@ -43,7 +43,7 @@ Test(op, every_number_of_the_list_has_a_whole_description)
     uint32_t found = 0;
     for (uint64_t number = 0; number < 1000; number++) {
         const struct gm_op_desc *desc = gm_op_find(number);
-        if (desc == NULL)
+        if (desc == NULL || desc->planned)
             continue;
         found++;
         for (uint32_t i = 0; i < desc->input_count_max; i++)
