@@ -234,11 +234,6 @@ struct gm_exec_memory gm_exec_memory(const struct gm_exec *exec)
     return exec->memory;
 }
 
-bool gm_exec_input_on_host(const struct gm_exec *exec, uint32_t input)
-{
-    return exec->plan->values[input].host;
-}
-
 /* ---- one run ---- */
 
 static enum gm_status check_args(const struct gm_exec *exec, const struct gm_exec_args *args,

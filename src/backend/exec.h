@@ -46,8 +46,6 @@ enum gm_status gm_exec_planned(struct gm_device *device, struct gm_plan *plan,
 bool gm_exec_input_on_host(const struct gm_exec *exec, uint32_t input);
 void gm_exec_free(struct gm_exec *exec); /* NULL is allowed */
 struct gm_exec_memory gm_exec_memory(const struct gm_exec *exec);
-/* Whether the plan counts on a host buffer for this input. */
-bool gm_exec_input_on_host(const struct gm_exec *exec, uint32_t input);
 
 /* What one run needs besides its tensors. */
 struct gm_exec_args {
