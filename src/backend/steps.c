@@ -237,8 +237,12 @@ static enum gm_status list_make(struct gm_steps *s, const struct gm_tuning *tuni
             return GM_NO_MEMORY;
     }
     uint64_t scratch_first = aside_bytes(s, tuning);
-    for (uint32_t n = 0; n < s->program->node_count; n++)
-        GM_TRY(node_add(s, n, tuning, library, scratch_first));
+    if (!library)
+        GM_TRY(gm_transfers_find(s->plan, &s->transfers, &s->transfer_count));
+    for (uint32_t n = 0; n < s->program->node_count; n++) {
+        if (library || !gm_transfer_serves(s->plan, n))
+            GM_TRY(node_add(s, n, tuning, library, scratch_first));
+    }
     assert(s->check_count == checks && s->root_next == s->plan->record_count);
     return GM_OK;
 }
@@ -260,6 +264,7 @@ void gm_steps_fini(struct gm_steps *steps)
 {
     gm_mem_free(steps->steps);
     gm_mem_free(steps->args);
+    gm_mem_free(steps->transfers);
     gm_mem_free(steps->checks);
     *steps = (struct gm_steps){0};
 }

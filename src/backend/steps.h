@@ -5,6 +5,7 @@
 #define GM_BACKEND_STEPS_H
 
 #include "backend/lower.h"
+#include "backend/transfers.h"
 #include "core/plan.h"
 #include "core/profile.h"
 #include "trust/hash.h"
@@ -54,6 +55,8 @@ struct gm_steps {
     uint32_t count;
     struct gm_step *steps; /* run in order; each sees what those before it wrote */
     struct gm_step_arg *args;
+    uint32_t transfer_count;
+    struct gm_transfer_step *transfers; /* their operations have no steps */
     uint32_t check_count;
     struct gm_step_check *checks; /* one per fault word */
     uint64_t scratch_bytes;
@@ -66,8 +69,9 @@ struct gm_steps {
    sets the fault words to 0xffffffff before the first run since it was last waited for, and not
    between two runs: the second would forget what the first found. Of a traced plan every
    operation is followed by the steps that take the roots of what it wrote and the trace holds:
-   later ones may write over it. With `library` matrix products are library steps. Free with
-   gm_steps_fini, after failure too. */
+   later ones may write over it. With `library` matrix products are library steps, and there are no
+   transfers, since a backend may then place values anew. Free with gm_steps_fini, after failure
+   too. */
 enum gm_status gm_steps_init(struct gm_steps *steps, const struct gm_plan *plan,
                              const struct gm_tuning *tuning, bool library,
                              struct gm_error *err) GM_MUST_USE;

@@ -20,5 +20,6 @@ gm_test(NAME test_opencl_probe SOURCES test_probe.c DEPENDS gm_opencl_kit LABELS
 gm_test(NAME test_opencl_library SOURCES test_library.c DEPENDS gm_opencl_kit LABELS all)
 gm_test(NAME test_opencl_transfer SOURCES test_transfer.c DEPENDS gm_opencl_kit LABELS all)
 gm_test(NAME test_opencl_run SOURCES test_run.c DEPENDS gm_opencl_kit LABELS all)
+gm_test(NAME test_opencl_offload SOURCES test_offload.c ../backend/offload.c DEPENDS gm_opencl_kit LABELS all)
 gm_test(NAME test_opencl_faults SOURCES test_faults.c DEPENDS gm_opencl_kit LABELS all)
 gm_test(NAME test_opencl_tuning SOURCES test_tuning.c DEPENDS gm_opencl_kit LABELS all)

@@ -21,7 +21,7 @@ endif()
 
 gm_library(NAME gm_cuda FOLDER backends/cuda
   SOURCES api.c aside.c attention.c buffer.c cuda.c device.c fast.c fault.c graph.c halves.c inventory.c launch.c library.c
-    memory.c operands.c parameters.c prepared.c products.c run.c timeline.c transfer.c values.c
+    memory.c offload.c operands.c parameters.c prepared.c products.c run.c timeline.c transfer.c values.c
     ways.c
   DEPENDS gm_backend gm_kernels
   PRIVATE ${CMAKE_DL_LIBS})

@@ -26,18 +26,20 @@ void gm_cuda_aside_fini(struct gm_cuda_device *device)
 
 /* An event may be recorded again as soon as it is waited for: a wait is for what was recorded then.
    In a capture the same calls make the branches of the graph. */
-enum gm_status gm_cuda_fork(struct gm_cuda_device *device, struct gm_error *err)
+enum gm_status gm_cuda_fork(struct gm_cuda_device *device, struct CUstream_st *stream,
+                            struct gm_error *err)
 {
     struct gm_cuda_aside *aside = &device->aside;
     GM_CU_TRY(err, device, cuEventRecord, aside->fork, device->compute.stream);
-    GM_CU_TRY(err, device, cuStreamWaitEvent, aside->stream, aside->fork, 0);
+    GM_CU_TRY(err, device, cuStreamWaitEvent, stream, aside->fork, 0);
     return GM_OK;
 }
 
-enum gm_status gm_cuda_join(struct gm_cuda_device *device, struct gm_error *err)
+enum gm_status gm_cuda_join(struct gm_cuda_device *device, struct CUstream_st *stream,
+                            struct gm_error *err)
 {
     struct gm_cuda_aside *aside = &device->aside;
-    GM_CU_TRY(err, device, cuEventRecord, aside->join, aside->stream);
+    GM_CU_TRY(err, device, cuEventRecord, aside->join, stream);
     GM_CU_TRY(err, device, cuStreamWaitEvent, device->compute.stream, aside->join, 0);
     return GM_OK;
 }

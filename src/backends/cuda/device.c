@@ -174,6 +174,7 @@ static enum gm_status set_up(struct gm_cuda_device *device, struct gm_error *err
     GM_TRY(load_kernels(device, err));
     GM_TRY(gm_cuda_timeline_init(device, &device->compute, err));
     GM_TRY(gm_cuda_timeline_init(device, &device->copies, err));
+    GM_TRY(gm_cuda_timeline_init(device, &device->offload, err));
     GM_TRY(gm_cuda_aside_init(device, err));
     GM_TRY(gm_cuda_staging_init(device, err));
     /* Not of the memory that the owner counts. */
@@ -253,6 +254,8 @@ static void settle(struct gm_cuda_device *device)
         (void)device->driver.cuStreamSynchronize(device->compute.stream);
     if (device->copies.stream != NULL)
         (void)device->driver.cuStreamSynchronize(device->copies.stream);
+    if (device->offload.stream != NULL)
+        (void)device->driver.cuStreamSynchronize(device->offload.stream);
     if (device->aside.stream != NULL)
         (void)device->driver.cuStreamSynchronize(device->aside.stream);
 }
@@ -270,6 +273,7 @@ void gm_cuda_close(struct gm_device *base)
         gm_cuda_staging_fini(device);
         gm_cuda_timeline_fini(device, &device->compute);
         gm_cuda_timeline_fini(device, &device->copies);
+        gm_cuda_timeline_fini(device, &device->offload);
         gm_cuda_aside_fini(device);
         if (device->module != NULL)
             (void)device->driver.cuModuleUnload(device->module);

@@ -5,7 +5,8 @@
    event and a number that only grows. A buffer remembers the number of the last run that touched it
    and of the last copy into it, so a copy waits for the runs that use its buffer and for no other,
    and a run for the copies into its buffers. A third stream (aside.c) takes roots beside the first,
-   which waits for it at the end of every run. */
+   which waits for it at the end of every run. So it does for a fourth (offload.c), which moves
+   values between host memory and the arena. */
 #ifndef GM_CUDA_DEVICE_H
 #define GM_CUDA_DEVICE_H
 
@@ -77,6 +78,7 @@ struct gm_cuda_device {
     int capability; /* 90 for 9.0 */
     struct gm_cuda_timeline compute;
     struct gm_cuda_timeline copies;
+    struct gm_cuda_timeline offload; /* its stream and events only, without marks */
     struct gm_cuda_aside aside;
     struct gm_cuda_staging staging;
     uint64_t memory_bytes_max;
@@ -146,11 +148,13 @@ enum gm_status gm_cuda_reach(struct gm_cuda_device *device, struct gm_cuda_timel
 enum gm_status gm_cuda_aside_init(struct gm_cuda_device *device, struct gm_error *err) GM_MUST_USE;
 /* Nothing is enqueued. */
 void gm_cuda_aside_fini(struct gm_cuda_device *device);
-/* What is enqueued aside from now on waits for what the stream that computes was given until now.
- */
-enum gm_status gm_cuda_fork(struct gm_cuda_device *device, struct gm_error *err) GM_MUST_USE;
+/* What is enqueued on `stream` from now on waits for what the stream that computes was given until
+   now. */
+enum gm_status gm_cuda_fork(struct gm_cuda_device *device, struct CUstream_st *stream,
+                            struct gm_error *err) GM_MUST_USE;
 /* The other way round. */
-enum gm_status gm_cuda_join(struct gm_cuda_device *device, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_cuda_join(struct gm_cuda_device *device, struct CUstream_st *stream,
+                            struct gm_error *err) GM_MUST_USE;
 
 /* ---- memory (memory.c) ---- */
 

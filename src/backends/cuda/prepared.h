@@ -67,10 +67,11 @@ struct gm_cuda_prepared {
     unsigned long long *addresses; /* of this run's inputs, then outputs; 0 where there is none */
     struct gm_cuda_graph graphs[GM_CUDA_GRAPHS];
     uint64_t run_count;
-    uint32_t *fault_words; /* on the host */
-    uint32_t *root_words;  /* likewise */
-    uint64_t used;         /* mark of the last run on the compute stream */
-    bool ran;              /* since the last wait */
+    struct gm_transfer_progress progress; /* of the run that is being enqueued */
+    uint32_t *fault_words;                /* on the host */
+    uint32_t *root_words;                 /* likewise */
+    uint64_t used;                        /* mark of the last run on the compute stream */
+    bool ran;                             /* since the last wait */
     struct gm_cuda_prepared *ran_next;
 };
 
@@ -119,6 +120,15 @@ void gm_cuda_graphs_fini(struct gm_cuda_prepared *prepared);
 /* Enqueues all work, by a graph where one is worth it. */
 enum gm_status gm_cuda_graphs_run(struct gm_cuda_prepared *prepared,
                                   struct gm_error *err) GM_MUST_USE;
+
+/* ---- offload.c ---- */
+
+/* Before the work of an operation: starts the transfers that may run, and waits for those due. */
+enum gm_status gm_cuda_offload_before(struct gm_cuda_prepared *prepared, uint32_t node,
+                                      struct gm_error *err) GM_MUST_USE;
+/* Ends every run, whose `status` it passes on: the stream that computes waits for all transfers. */
+enum gm_status gm_cuda_offload_end(struct gm_cuda_prepared *prepared, enum gm_status status,
+                                   struct gm_error *err) GM_MUST_USE;
 
 /* ---- run.c ---- */
 

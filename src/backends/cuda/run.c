@@ -49,9 +49,10 @@ static enum gm_status enqueue(struct gm_cuda_prepared *p, const struct gm_cuda_w
                               bool *behind, struct gm_error *err)
 {
     struct gm_cuda_device *device = gm_cuda_prepared_device(p);
+    GM_TRY(gm_cuda_offload_before(p, work->node, err));
     if (work->aside) {
         if (*behind)
-            GM_TRY(gm_cuda_fork(device, err));
+            GM_TRY(gm_cuda_fork(device, device->aside.stream, err));
         *behind = false;
         return gm_cuda_launch(device, device->aside.stream, &work->launch, err);
     }
@@ -71,9 +72,12 @@ enum gm_status gm_cuda_enqueue(struct gm_cuda_prepared *p, struct gm_error *err)
         forked = forked || p->work[i].aside;
         status = enqueue(p, &p->work[i], &behind, err);
     }
+    status = gm_cuda_offload_end(p, status, err);
     if (!forked)
         return status;
-    enum gm_status joined = gm_cuda_join(gm_cuda_prepared_device(p), status == GM_OK ? err : NULL);
+    struct gm_cuda_device *device = gm_cuda_prepared_device(p);
+    enum gm_status joined =
+        gm_cuda_join(device, device->aside.stream, status == GM_OK ? err : NULL);
     return status == GM_OK ? joined : status;
 }
 
@@ -88,7 +92,7 @@ static enum gm_status watched_run(struct gm_cuda_prepared *p, const struct gm_de
         bool behind = true;
         enum gm_status status = enqueue(p, work, &behind, err);
         if (work->aside && status == GM_OK)
-            status = gm_cuda_join(device, err);
+            status = gm_cuda_join(device, device->aside.stream, err);
         GM_TRY(status);
         if (i + 1 < p->work_count && work[1].node == work->node)
             continue;
@@ -119,7 +123,9 @@ static enum gm_status run_all(struct gm_cuda_prepared *p, struct gm_error *err)
     GM_TRY(faults_begin(p, err));
     gm_cuda_parameters_patch(p);
     const struct gm_device_watch *watch = p->base.device->watch;
-    return watch != NULL ? watched_run(p, watch, err) : gm_cuda_graphs_run(p, err);
+    if (watch == NULL)
+        return gm_cuda_graphs_run(p, err);
+    return gm_cuda_offload_end(p, watched_run(p, watch, err), err);
 }
 
 enum gm_status gm_cuda_run(struct gm_prepared *prepared, struct gm_buffer *const *inputs,

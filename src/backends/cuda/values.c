@@ -53,7 +53,8 @@ static void use_value(struct work *w, gm_value value, uint32_t node)
         return;
     uint64_t size_bytes = w->v->values[value].rows * gm_cuda_value_step(w->v, value) *
                           (w->v->values[value].half ? HALF_BYTES : FLOAT_BYTES);
-    use(w, value, node, size_bytes);
+    const struct gm_tensor_desc *desc = &w->program->values[value];
+    use(w, value, node, desc->dtype == GM_DTYPE_F32 ? size_bytes : gm_tensor_size_bytes(desc));
 }
 
 /* Room for whole eights of rows as well: sums may go on over them. */

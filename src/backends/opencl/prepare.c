@@ -156,6 +156,22 @@ static enum gm_status step_make(struct gm_opencl_prepared *p, uint32_t index, st
     return GM_OK;
 }
 
+/* The side in the arena stays; the other is a buffer of each run. */
+static enum gm_status offloads_make(struct gm_opencl_prepared *p, struct gm_error *err)
+{
+    p->offloads = gm_mem_new(p->steps.transfer_count, sizeof *p->offloads);
+    if (p->offloads == NULL)
+        return no_memory(err);
+    for (uint32_t i = 0; i < p->steps.transfer_count; i++) {
+        const struct gm_transfer_step *t = &p->steps.transfers[i];
+        if (p->plan->values[t->source].host)
+            GM_TRY(value_mem(p, t->target, &p->offloads[i].target, err));
+        else
+            GM_TRY(value_mem(p, t->source, &p->offloads[i].source, err));
+    }
+    return GM_OK;
+}
+
 /* ---- the whole ---- */
 
 /* Without CLBlast the exact kernels serve fast/1, too, and on processors in any case: CLBlast is
@@ -182,7 +198,7 @@ static enum gm_status set_up(struct gm_opencl_prepared *p, bool library, struct 
         return no_memory(err);
     for (uint32_t i = 0; i < p->steps.count; i++)
         GM_TRY(step_make(p, i, err));
-    return GM_OK;
+    return offloads_make(p, err);
 }
 
 static enum gm_status prepare(struct gm_device *device, const struct gm_plan *plan,
@@ -255,6 +271,7 @@ void gm_opencl_prepared_free(struct gm_prepared *prepared)
     gm_mem_free(p->kernels);
     gm_mem_free(p->ranges);
     gm_mem_free(p->slots);
+    gm_mem_free(p->offloads);
     gm_mem_free(p->fault_words);
     gm_mem_free(p->root_words);
     gm_steps_fini(&p->steps);

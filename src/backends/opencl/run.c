@@ -36,6 +36,13 @@ static enum gm_status slots_set(const struct given *g, struct gm_error *err)
         GM_CL_TRY(err, api, clSetKernelArg, p->kernels[slot->step], slot->position, sizeof mem,
                   &mem);
     }
+    for (uint32_t i = 0; i < p->steps.transfer_count; i++) {
+        const struct gm_transfer_step *t = &p->steps.transfers[i];
+        if (p->plan->values[t->source].host)
+            p->offloads[i].source = given_mem(g, t->source);
+        else
+            p->offloads[i].target = given_mem(g, t->target);
+    }
     return GM_OK;
 }
 
@@ -80,6 +87,7 @@ static enum gm_status steps_enqueue(const struct given *g, struct gm_error *err)
     struct gm_opencl_device *d = gm_opencl_device_of(p->base.device);
     uint64_t start_ns = gm_clock_monotonic_ns();
     for (uint32_t i = 0; i < p->steps.count; i++) {
+        GM_TRY(gm_opencl_offload_before(p, p->steps.steps[i].node, err));
         if (p->steps.steps[i].library) {
             GM_TRY(library_enqueue(g, &p->steps.steps[i], err));
             GM_TRY(step_watch(p, i, &start_ns, err));
@@ -93,7 +101,7 @@ static enum gm_status steps_enqueue(const struct given *g, struct gm_error *err)
             return gm_error_at(err, status, "%s", gm_kernel_name(p->steps.steps[i].kernel));
         GM_TRY(step_watch(p, i, &start_ns, err));
     }
-    return gm_opencl_work_end(d, err);
+    return GM_OK;
 }
 
 /* Once between two waits: fault words gather what all runs find. */
@@ -122,7 +130,8 @@ enum gm_status gm_opencl_run(struct gm_prepared *prepared, struct gm_buffer *con
     GM_TRY(gm_opencl_work_begin(d, err));
     p->work = gm_opencl_work_next(d);
     GM_TRY(faults_begin(p, err));
-    return steps_enqueue(&g, err);
+    GM_TRY(gm_opencl_offload_end(p, steps_enqueue(&g, err), err));
+    return gm_opencl_work_end(d, err);
 }
 
 static enum gm_status faults_look(struct gm_opencl_prepared *p, struct gm_error *err)

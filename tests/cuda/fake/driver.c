@@ -164,6 +164,8 @@ unsigned cuInit(unsigned flags)
         fake.order = order == NULL || strcmp(order, "lazy") == 0 ? FAKE_LAZY : FAKE_RANDOM;
         if (order != NULL && strcmp(order, "eager") == 0)
             fake.order = FAKE_EAGER;
+        if (order != NULL && strcmp(order, "copies") == 0)
+            fake.order = FAKE_COPIES_FIRST;
         fake.random = number_of("GM_FAKE_CUDA_ORDER", 1) * 2 + 0x9e3779b97f4a7c15u;
         fake.device_count = (int)number_of("GM_FAKE_CUDA_DEVICES", 1);
         fake.memory_bytes = number_of("GM_FAKE_CUDA_MEMORY", UINT64_C(4) << 30);

@@ -4,7 +4,9 @@
    test with a line that says what was wrong.
 
    Environment, read by cuInit:
-   - GM_FAKE_CUDA_ORDER: eager (at once), lazy (as late as possible), or a seed for any order
+   - GM_FAKE_CUDA_ORDER: eager (at once), lazy (as late as possible), copies (copies at once and
+     kernels as late as possible), or a seed for any order. Only events order two streams, so lazy
+     shows a kernel that does not wait for a copy, and copies shows the reverse
    - GM_FAKE_CUDA_DEVICES: number of devices, 1
    - GM_FAKE_CUDA_VERSION: of the driver, 13000
    - GM_FAKE_CUDA_MEMORY: bytes of a device, 4 GiB
@@ -162,7 +164,7 @@ unsigned fake_stream_count(int device);
 
 /* ---- state (driver.c) ---- */
 
-enum fake_order { FAKE_EAGER, FAKE_LAZY, FAKE_RANDOM };
+enum fake_order { FAKE_EAGER, FAKE_LAZY, FAKE_COPIES_FIRST, FAKE_RANDOM };
 
 struct fake_state {
     bool started;

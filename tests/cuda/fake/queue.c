@@ -103,12 +103,30 @@ static bool run_any(void)
     return false;
 }
 
-/* The least that lets the first of the stream go. */
+/* Everything but kernels that nothing holds back. */
+static void run_copies(void)
+{
+    for (bool ran = fake.order == FAKE_COPIES_FIRST; ran;) {
+        ran = false;
+        for (unsigned s = 0; s < STREAMS_MAX; s++) {
+            if (!streams[s].live || !ready(&streams[s]) || streams[s].first->kind == FAKE_KERNEL)
+                continue;
+            run_first(&streams[s]);
+            ran = true;
+        }
+    }
+}
+
+/* The least that lets the first of the stream go on. */
 static void run_needed(struct CUstream_st *stream)
 {
-    if (!ready(stream))
-        fake_run_marker(stream->first->marker);
+    while (!ready(stream)) {
+        stream = stream->first->marker->stream;
+        if (stream->first == NULL)
+            fake_fail("waiting for an event that nothing records");
+    }
     run_first(stream);
+    run_copies();
 }
 
 void fake_run_stream(struct CUstream_st *stream)
@@ -142,6 +160,7 @@ static void run_some(void)
         for (uint64_t n = draw() % 3; n > 0; n--)
             run_any();
     }
+    run_copies();
 }
 
 /* ---- queues ---- */

@@ -1,0 +1,29 @@
+/* A small program whose weights and saved activations lie in host memory, for the tests of the
+   backends that copy them beside their kernels. */
+#ifndef GM_TESTS_BACKEND_OFFLOAD_H
+#define GM_TESTS_BACKEND_OFFLOAD_H
+
+#include "backend/backend.h"
+
+enum {
+    OFFLOAD_LAYERS = 18, /* more transfers than a CUDA device has events */
+    OFFLOAD_SIDE = 8,
+    OFFLOAD_COUNT = OFFLOAD_SIDE * OFFLOAD_SIDE,
+    OFFLOAD_HOST_BYTES = 1 << 20,
+};
+
+struct offload {
+    struct gm_device *device; /* not owned */
+    struct gm_program *program;
+    struct gm_plan *plan;
+    struct gm_prepared *prepared;
+    struct gm_buffer *inputs[1 + OFFLOAD_LAYERS];
+    struct gm_buffer *outputs[1 + OFFLOAD_LAYERS];
+};
+
+void offload_init(struct offload *o, struct gm_device *device);
+void offload_fini(struct offload *o);
+/* Runs it on inputs made from the seed, and says whether every output has the CPU's bits. */
+bool offload_agrees(struct offload *o, uint32_t seed);
+
+#endif
