@@ -2,7 +2,7 @@
 #ifndef GM_KERNELS_MOVE_CL
 #define GM_KERNELS_MOVE_CL
 
-#include "kernels/num/half.h"
+#include "kernels/num/quant.h"
 
 GM_KERNEL void gm_k_copy_f32(gm_u64 count, GM_GLOBAL const float *x,
                              GM_GLOBAL float *y GM_ITEM_PARAMS)
@@ -37,13 +37,13 @@ GM_KERNEL void gm_k_copy_u8(gm_u64 count, GM_GLOBAL const unsigned char *x,
         y[i] = x[i];
 }
 
-/* bf16, or f16, as f32. */
+/* Weights in bf16, f16, NF4 or Q8 as f32. */
 GM_KERNEL void gm_k_widen(gm_u64 count, GM_GLOBAL const unsigned short *x, GM_GLOBAL float *y,
-                          gm_u32 is_f16 GM_ITEM_PARAMS)
+                          gm_u32 format GM_ITEM_PARAMS)
 {
     gm_u64 i = GM_ID(0);
     if (i < count)
-        y[i] = gm_f32_from_half(x[i], is_f16);
+        y[i] = gm_weight_at(x, i, format);
 }
 
 /* Columns x_first, ... of x (R, x_cols) become columns y_first, ... of y (R, y_cols): slices one

@@ -28,4 +28,28 @@ GM_FN float gm_q8_weight(gm_u32 code, float scale)
     return gm_tc_operand((float)((gm_i32)(code ^ 0x80u) - 128) * scale);
 }
 
+/* How a matrix of weights is stored, for kernels that read any of these. */
+#define GM_WEIGHTS_BF16 0u
+#define GM_WEIGHTS_F16  1u
+#define GM_WEIGHTS_NF4  2u
+#define GM_WEIGHTS_Q8   3u
+
+/* Weight `i`, counted row by row. Blocks of both kinds begin at even addresses. */
+GM_FN float gm_weight_at(GM_GLOBAL const unsigned short *x, gm_u64 i, gm_u32 format)
+{
+    if (format == GM_WEIGHTS_NF4) {
+        const gm_u32 at = (gm_u32)(i % GM_NF4_BLOCK);
+        x += i / GM_NF4_BLOCK * (GM_NF4_BLOCK_BYTES / 2);
+        const gm_u32 code = ((gm_u32)x[2 + at / 4] >> (4 * ((at % 4) ^ 1u))) & 15u;
+        return gm_nf4_weight(code, gm_bits_f32((gm_u32)x[0] | ((gm_u32)x[1] << 16)));
+    }
+    if (format == GM_WEIGHTS_Q8) {
+        const gm_u32 at = (gm_u32)(i % GM_Q8_BLOCK);
+        x += i / GM_Q8_BLOCK * (GM_Q8_BLOCK_BYTES / 2);
+        const gm_u32 code = ((gm_u32)x[1 + at / 2] >> (8 * (at % 2))) & 255u;
+        return gm_q8_weight(code, gm_f32_from_half(x[0], 1));
+    }
+    return gm_f32_from_half(x[i], format);
+}
+
 #endif

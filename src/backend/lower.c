@@ -6,6 +6,7 @@
 #include "backend/lower_rules.h"
 #include "core/plan.h"
 #include "kernels/num/dot.h"
+#include "kernels/num/quant.h"
 #include "kernels/num/sum.h"
 
 enum { SCRATCH_ALIGN_BYTES = GM_PLAN_ALIGN_BYTES };
@@ -49,6 +50,13 @@ unsigned gm_kernel_group_items(enum gm_kernel kernel)
     return GROUP_ITEMS[kernel];
 }
 
+static uint32_t weights_format(enum gm_dtype dtype)
+{
+    if (gm_dtype_is_quant(dtype))
+        return dtype == GM_DTYPE_NF4 ? GM_WEIGHTS_NF4 : GM_WEIGHTS_Q8;
+    return dtype == GM_DTYPE_F16 ? GM_WEIGHTS_F16 : GM_WEIGHTS_BF16;
+}
+
 /* Whatever computes the product then reads f32, and no more than one factor is there twice. */
 static void widen(struct gm_lowering *l)
 {
@@ -57,7 +65,7 @@ static void widen(struct gm_lowering *l)
     gm_lower_launch(l, GM_KERNEL_widen, count, 1);
     gm_lower_in(l, 1);
     gm_lower_scratch(l, at);
-    gm_lower_u32(l, l->inputs[1]->dtype == GM_DTYPE_F16);
+    gm_lower_u32(l, weights_format(l->inputs[1]->dtype));
     l->widened = true;
     l->widened_at = at;
 }
@@ -70,7 +78,7 @@ void gm_lowering_init(struct gm_lowering *l, const struct gm_node *node,
     *l = (struct gm_lowering){.node = node, .outputs = &values[node->output_first], .out = out};
     for (uint32_t i = 0; i < node->input_count; i++)
         l->inputs[i] = &values[node->inputs[i]];
-    if (node->op == GM_OP_MATMUL && gm_dtype_is_half(l->inputs[1]->dtype))
+    if (node->op == GM_OP_MATMUL && l->inputs[1]->dtype != GM_DTYPE_F32)
         widen(l);
 }
 

@@ -66,11 +66,21 @@ static enum gm_status terms_heed(struct gm_market *market, const struct gm_compo
     return GM_OK;
 }
 
+static bool reads_quantized(const struct gm_program *program)
+{
+    for (uint32_t i = 0; i < program->input_count; i++) {
+        if (gm_dtype_is_quant(program->inputs[i].desc.dtype))
+            return true;
+    }
+    return false;
+}
+
 /* Whether the broker is new enough for the job. That comes before the upload, which can take hours.
  */
-static enum gm_status broker_check(struct gm_market *market, const struct gm_recipe *recipe,
+static enum gm_status broker_check(struct gm_market *market, const struct gm_composed *composed,
                                    struct gm_error *err)
 {
+    const struct gm_recipe *recipe = &composed->recipe;
     const uint64_t known = gm_client_features(market->client);
     const char *lacks = NULL;
     if (gm_profile_is_tensor(recipe->profile) && recipe->profile >= GM_PROFILE_TENSOR25 &&
@@ -78,6 +88,8 @@ static enum gm_status broker_check(struct gm_market *market, const struct gm_rec
         lacks = gm_profile_name(recipe->profile);
     if (recipe->sum_version == GM_SECAGG_V2 && (known & GM_FEATURE_SECAGG_V2) == 0)
         lacks = "version 2 of secure aggregation";
+    if (reads_quantized(composed->programs.gradient) && (known & GM_FEATURE_QUANT) == 0)
+        lacks = "quantized weights";
     if (lacks == NULL)
         return GM_OK;
     return gm_error_set(err, GM_UNSUPPORTED,
@@ -153,7 +165,7 @@ enum gm_status gm_market_send(struct gm_market *market, const struct gm_composed
     struct gm_order order = {.name = budget->id};
     GM_TRY(terms_heed(market, composed, share, budget, err));
     GM_TRY(gm_order_begin(market, &order, err));
-    GM_TRY(broker_check(market, &composed->recipe, err));
+    GM_TRY(broker_check(market, composed, err));
     natives_tell(market, &composed->recipe, sent);
     if (!order.repeated)
         GM_TRY(blobs_send(market, composed, err));

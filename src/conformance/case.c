@@ -7,6 +7,7 @@
 
 #include "base/mem.h"
 #include "conformance/host_run.h"
+#include "core/quant.h"
 
 const char *gm_case_op_name(const struct gm_case_op *op)
 {
@@ -90,6 +91,26 @@ void gm_case_halve(struct gm_case *c, uint32_t input, enum gm_dtype dtype)
         memcpy(&value, data + 4 * i, sizeof value);
         const uint16_t half = halved(value, dtype);
         memcpy(data + 2 * i, &half, sizeof half);
+    }
+    tensor->desc.dtype = dtype;
+}
+
+void gm_case_quantize(struct gm_case *c, uint32_t input, enum gm_dtype dtype)
+{
+    struct gm_tensor *tensor = &c->inputs[input];
+    const uint32_t block = gm_quant_block(dtype);
+    if (c->fault.status != GM_OK)
+        return;
+    for (uint64_t i = 0; i < gm_tensor_count(&tensor->desc); i += block) {
+        float weights[64]; /* read before their place is written over */
+        uint8_t *to = (uint8_t *)tensor->data + gm_quant_size_bytes(dtype, i);
+        memcpy(weights, (const uint8_t *)tensor->data + 4 * i, sizeof *weights * block);
+        const bool hostile = c->flavour == GM_CASE_HOSTILE || c->flavour == GM_CASE_EDGE_HOSTILE;
+        if (!hostile && gm_quant_encode(dtype, weights, block, to))
+            continue;
+        memcpy(to, weights, gm_quant_block_bytes(dtype));
+        if (dtype == GM_DTYPE_Q8)
+            memcpy(to, &(uint16_t){halved(weights[0], GM_DTYPE_F16)}, sizeof(uint16_t));
     }
     tensor->desc.dtype = dtype;
 }

@@ -47,7 +47,7 @@ struct gm_case_op {
     bool gradient; /* has one, tested by finite differences */
     /* Double precision; inputs and outputs as doubles, u32 included. */
     void (*reference)(const struct gm_case *c, double *const *in, double *const *out);
-    const char *name; /* of a case apart: weights of 16 bits; NULL: the operation's */
+    const char *name; /* of a case apart: weights that are not f32; NULL: the operation's */
 };
 const char *gm_case_op_name(const struct gm_case_op *op);
 /* Whether this profile has something to say of it: the tensor profiles of products alone. */
@@ -81,6 +81,8 @@ void gm_case_input(struct gm_case *c, enum gm_fill fill, uint64_t limit, uint32_
                    const uint64_t *dims);
 /* Input `input` becomes one of bf16 or f16, of about the same values. */
 void gm_case_halve(struct gm_case *c, uint32_t input, enum gm_dtype dtype);
+/* The same for NF4 or Q8. In a hostile case the scales take the hostile values. */
+void gm_case_quantize(struct gm_case *c, uint32_t input, enum gm_dtype dtype);
 bool gm_case_is_edge(const struct gm_case *c);
 void gm_case_attr(struct gm_case *c, uint64_t value);
 void gm_case_attr_f32(struct gm_case *c, float value);

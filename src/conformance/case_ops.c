@@ -2,6 +2,7 @@
 #include "conformance/case_make.h"
 #include "conformance/edges.h"
 #include "conformance/reference.h"
+#include "core/quant.h"
 
 /* One case in six has more rows than a block of the Sum rule, or a table of more. */
 static bool is_tall(const struct gm_case *c)
@@ -150,12 +151,15 @@ static struct gm_edge_matmul matmul_shape(struct gm_case *c)
     return s;
 }
 
-/* Small, wide, tall, deep across segments; batched or not, transposed either way, bias or none. */
-static void make_product(struct gm_case *c, bool may_batch)
+/* Small, wide, tall, deep across segments; batched or not, transposed either way, bias or none.
+   The rows of b hold whole blocks of `block` elements. */
+static void make_product(struct gm_case *c, bool may_batch, uint64_t block)
 {
     bool edge = gm_case_is_edge(c);
     struct gm_edge_matmul s = edge ? gm_edge_matmul(c->seed) : matmul_shape(c);
     s.batch = may_batch ? s.batch : 0;
+    uint64_t *b_cols = s.trans_b ? &s.k : &s.n;
+    *b_cols = (*b_cols + block - 1) / block * block;
     matmul_operands(c, &s);
     if (edge ? s.bias : gm_draw_u32(&c->draw) % 2)
         gm_case_input(c, GM_FILL_NORMAL, 0, DIMS(s.n));
@@ -166,19 +170,31 @@ static void make_product(struct gm_case *c, bool may_batch)
 
 static void make_matmul(struct gm_case *c)
 {
-    make_product(c, true);
+    make_product(c, true, 1);
 }
 
 static void make_matmul_bf16(struct gm_case *c)
 {
-    make_product(c, false);
+    make_product(c, false, 1);
     gm_case_halve(c, 1, GM_DTYPE_BF16);
 }
 
 static void make_matmul_f16(struct gm_case *c)
 {
-    make_product(c, false);
+    make_product(c, false, 1);
     gm_case_halve(c, 1, GM_DTYPE_F16);
+}
+
+static void make_matmul_nf4(struct gm_case *c)
+{
+    make_product(c, false, gm_quant_block(GM_DTYPE_NF4));
+    gm_case_quantize(c, 1, GM_DTYPE_NF4);
+}
+
+static void make_matmul_q8(struct gm_case *c)
+{
+    make_product(c, false, gm_quant_block(GM_DTYPE_Q8));
+    gm_case_quantize(c, 1, GM_DTYPE_Q8);
 }
 
 static void make_tall(struct gm_case *c)
@@ -519,6 +535,8 @@ const struct gm_case_op gm_case_ops[] = {
     {GM_OP_MATMUL, make_matmul_f16, ULPS(16), false, gm_reference_matmul, "matmul_f16"},
     {GM_OP_EMBEDDING, make_embedding_bf16, 0, false, gm_reference_embedding, "embedding_bf16"},
     {GM_OP_EMBEDDING, make_embedding_f16, 0, false, gm_reference_embedding, "embedding_f16"},
+    {GM_OP_MATMUL, make_matmul_nf4, ULPS(16), false, gm_reference_matmul, "matmul_nf4"},
+    {GM_OP_MATMUL, make_matmul_q8, ULPS(16), false, gm_reference_matmul, "matmul_q8"},
 };
 
 const uint32_t gm_case_op_count = sizeof gm_case_ops / sizeof *gm_case_ops;

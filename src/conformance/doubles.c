@@ -5,10 +5,17 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "core/quant.h"
 
 double gm_tensor_element(const struct gm_tensor *tensor, uint64_t i)
 {
     float wide;
+    if (gm_dtype_is_quant(tensor->desc.dtype)) {
+        uint16_t half;
+        gm_quant_decode(tensor->desc.dtype, tensor->data, i, 1, &half);
+        gm_halves_widen(GM_DTYPE_BF16, &half, 1, &wide);
+        return (double)wide;
+    }
     if (gm_dtype_is_half(tensor->desc.dtype)) {
         gm_halves_widen(tensor->desc.dtype, (const uint16_t *)tensor->data + i, 1, &wide);
         return (double)wide;

@@ -77,8 +77,8 @@ static enum gm_status read_input(struct decoder *d, struct gm_input *input)
     GM_TRY(gm_cbor_read_string(&d->reader, "name", input->name, sizeof(input->name)));
     if (source > GM_SOURCE_FROZEN)
         return gm_error_set(d->err, GM_INVALID, "source %" PRIu32 ", expected 1 to 6", source);
-    if (dtype > GM_DTYPE_F16)
-        return gm_error_set(d->err, GM_INVALID, "dtype %" PRIu32 ", expected 1 to 6", dtype);
+    if (dtype > GM_DTYPE_Q8)
+        return gm_error_set(d->err, GM_INVALID, "dtype %" PRIu32 ", expected 1 to 8", dtype);
     gm_input_from(input, (enum gm_source)source);
     input->desc.dtype = (enum gm_dtype)dtype;
     if (!gm_tensor_desc_valid(&input->desc) || gm_tensor_count(&input->desc) == 0) {
@@ -99,6 +99,9 @@ static enum gm_status read_operands(struct decoder *d, struct gm_node *node)
                                 "an operand is value %" PRIu64 ", expected below %" PRIu32
                                 ", which is written before",
                                 inputs[i], d->program->value_count);
+        /* Audits read quantized tensors from their blobs, so no task may write one. */
+        if (gm_dtype_is_quant(d->program->values[inputs[i]].dtype) && node->op != GM_OP_MATMUL)
+            return gm_error_set(d->err, GM_INVALID, "only a matmul may read quantized weights");
         node->inputs[i] = (gm_value)inputs[i];
     }
     return GM_OK;
@@ -187,6 +190,8 @@ static enum gm_status read_outputs(struct decoder *d)
             return gm_error_set(d->err, GM_INVALID,
                                 "output %" PRIu32 " is value %" PRIu32 ", expected below %" PRIu32,
                                 i, output->value, program->value_count);
+        if (gm_dtype_is_quant(program->values[output->value].dtype))
+            return gm_error_set(d->err, GM_INVALID, "output %" PRIu32 " is quantized", i);
         GM_TRY(gm_cbor_read_string(&d->reader, "name", output->name, sizeof(output->name)));
         GM_TRY(gm_cbor_end(&d->reader));
     }

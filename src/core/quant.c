@@ -31,6 +31,14 @@ struct gm_tensor_desc gm_quant_storage(const struct gm_tensor_desc *desc)
     return gm_tensor_desc_make(GM_DTYPE_BF16, 2, (uint64_t[]){gm_tensor_rows(desc), row_bytes / 2});
 }
 
+struct gm_tensor_desc gm_quant_decoded(const struct gm_tensor_desc *desc)
+{
+    struct gm_tensor_desc decoded = *desc;
+    if (gm_dtype_is_quant(desc->dtype))
+        decoded.dtype = GM_DTYPE_BF16;
+    return decoded;
+}
+
 float gm_quant_nf4_value(uint32_t code)
 {
     assert(code < NF4_CODES);

@@ -18,10 +18,13 @@
 /* Weights in a block, and its size. */
 uint32_t gm_quant_block(enum gm_dtype dtype);
 uint32_t gm_quant_block_bytes(enum gm_dtype dtype);
+/* Of the whole blocks among so many weights. */
 uint64_t gm_quant_size_bytes(enum gm_dtype dtype, uint64_t count);
 
 /* A matrix of 16-bit elements with the same bytes and the same blob as the quantized `desc`. */
 struct gm_tensor_desc gm_quant_storage(const struct gm_tensor_desc *desc);
+/* The bf16 tensor that a quantized `desc` stands for; any other is returned as it is. */
+struct gm_tensor_desc gm_quant_decoded(const struct gm_tensor_desc *desc);
 
 /* Quantizes as bitsandbytes' quantize_4bit (without nested scales) and gguf's Q8_0 do. False if a
    weight is not finite, or too large for the scale of Q8_0; `blocks` is then incomplete. */

@@ -199,7 +199,7 @@ static enum gm_status band_read(struct gm_executor *executor, const struct gm_ca
         rows = layout->rows - row;
     struct gm_tile_layout band;
     const struct gm_tensor_desc part =
-        gm_tensor_desc_make(entry->desc.dtype, 2, (uint64_t[]){rows, layout->columns});
+        gm_tensor_desc_make(entry->desc.dtype, 2, (uint64_t[]){rows, gm_tensor_cols(&entry->desc)});
     GM_TRY(gm_tensor_layout(&part, &band, err));
     void *data = gm_mem_new(band.data_bytes, 1);
     if (data == NULL)

@@ -70,7 +70,8 @@ enum gm_feature {
     GM_FEATURE_OUTPUTS = 1 << 22,     /* challenges may also draw tiles of the outputs */
     GM_FEATURE_CLAIM = 1 << 24,       /* REQUEST_ASK may claim an id for a partition */
     GM_FEATURE_RECHECK = 1 << 25,     /* JOB_INFO marks doubtful weights, BUDGET rechecks them */
-    GM_FEATURES_ALL = (1 << 26) - 1,
+    GM_FEATURE_QUANT = 1 << 26,       /* programs may read weights in NF4 and Q8 */
+    GM_FEATURES_ALL = (1 << 27) - 1,
 };
 
 enum gm_release_reason {

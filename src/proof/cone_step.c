@@ -6,6 +6,7 @@
 
 #include "backend/lower.h"
 #include "base/mem.h"
+#include "core/quant.h"
 
 const struct gm_node *gm_cone_node(const struct gm_program *program, gm_value value)
 {
@@ -62,7 +63,8 @@ static enum gm_status check_operand(const struct gm_cone_step *step, struct gm_p
     uint64_t count = gm_tensor_count(small);
     uint64_t cols = o->at_cols == 0 ? gm_tensor_cols(small) : o->at_cols;
     const struct gm_region place = {o->at_row, o->region.row_count, o->at_col, o->region.col_count};
-    if (small->dtype != value->dtype || count % cols != 0 || !fits(&place, count / cols, cols))
+    if (small->dtype != gm_quant_decoded(value).dtype || count % cols != 0 ||
+        !fits(&place, count / cols, cols))
         return wrong_rule(part, "an operand beyond its tensor", err);
     return GM_OK;
 }

@@ -5,6 +5,7 @@
 
 #include "base/fpmode.h"
 #include "base/mem.h"
+#include "core/quant.h"
 #include "kernels/num/tc.h"
 #include "trust/blake3.h"
 
@@ -58,7 +59,8 @@ bool gm_operation_qualifies(const struct gm_audit_view *view, uint32_t node)
         if (from != GM_AUDIT_NOTHING &&
             !gm_audit_committed(program, from, at->inputs[i] - program->nodes[from].output_first))
             return false;
-        size_bytes += gm_audit_layout(&program->values[at->inputs[i]]).blob_bytes;
+        const struct gm_tensor_desc read = gm_quant_decoded(&program->values[at->inputs[i]]);
+        size_bytes += gm_audit_layout(&read).blob_bytes;
         if (size_bytes > GM_OPERATION_BYTES_MAX)
             return false;
     }
@@ -102,7 +104,8 @@ static enum gm_status bytes_read(struct gm_audit_ground *ground, uint64_t iterat
 static enum gm_status value_read(struct gm_audit_ground *ground, uint64_t iteration, gm_value value,
                                  float **out, struct gm_error *err)
 {
-    const struct gm_tensor_desc *desc = &ground->view->program->values[value];
+    const struct gm_tensor_desc read = gm_quant_decoded(&ground->view->program->values[value]);
+    const struct gm_tensor_desc *desc = &read;
     const uint64_t count = gm_tensor_count(desc);
     const bool halves = gm_dtype_is_half(desc->dtype);
     *out = gm_mem_new(count, sizeof **out);

@@ -3,6 +3,8 @@
 #include <assert.h>
 #include <string.h>
 
+#include "core/quant.h"
+
 static gm_part_rule *const RULES[GM_OP_LIMIT] = {
 #define GM_OP(number, NAME, name) [number] = gm_part_##name,
 #include "core/op.def"
@@ -22,7 +24,7 @@ void gm_part_ask(const struct gm_program *program, const struct gm_node *node, u
     part->small.output_first = node->input_count;
     for (uint32_t i = 0; i < node->input_count; i++) {
         part->inputs[i] = &program->values[node->inputs[i]];
-        part->shapes[i] = *part->inputs[i];
+        part->shapes[i] = gm_quant_decoded(part->inputs[i]);
         part->small.inputs[i] = i;
         part->known[i] = known[node->inputs[i]];
     }
@@ -73,7 +75,8 @@ struct gm_part_operand *gm_part_operand(struct gm_part *part, uint32_t slot,
 
 void gm_part_shape(struct gm_part *part, uint32_t slot, uint32_t rank, const uint64_t *dims)
 {
-    part->shapes[slot] = gm_tensor_desc_make(desc_of(part, slot)->dtype, rank, dims);
+    part->shapes[slot] =
+        gm_tensor_desc_make(gm_quant_decoded(desc_of(part, slot)).dtype, rank, dims);
 }
 
 void gm_part_take(struct gm_part *part, uint32_t slot, struct gm_region region)

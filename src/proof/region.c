@@ -3,6 +3,8 @@
 #include <assert.h>
 #include <string.h>
 
+#include "core/quant.h"
+
 bool gm_region_equal(const struct gm_region *a, const struct gm_region *b)
 {
     return gm_region_order(a, b) == 0;
@@ -77,7 +79,7 @@ static struct gm_region region_of_flat(uint64_t cols, uint64_t first, uint64_t l
 struct gm_region gm_region_of_chunk(const struct gm_tensor_desc *desc, uint64_t chunk)
 {
     struct gm_tile_layout layout = layout_of(desc);
-    assert(chunk < layout.tile_count);
+    assert(chunk < layout.tile_count && !gm_dtype_is_quant(desc->dtype));
     if (!layout.tiled) {
         uint64_t per_chunk = GM_TILE_BYTES / gm_dtype_size_bytes(desc->dtype);
         uint64_t first = chunk * per_chunk;
@@ -100,7 +102,9 @@ static void grow(uint64_t *first, uint64_t *count, uint64_t step, uint64_t limit
 struct gm_region gm_region_widen(const struct gm_tensor_desc *desc, const struct gm_region *region)
 {
     struct gm_region r = *region;
-    struct gm_tile_layout layout = layout_of(desc);
+    /* A tile of the decoded tensor lies within one column of blocks. */
+    const struct gm_tensor_desc decoded = gm_quant_decoded(desc);
+    struct gm_tile_layout layout = layout_of(&decoded);
     if (layout.tiled) {
         grow(&r.row_first, &r.row_count, GM_TILE_SIDE, layout.rows);
         grow(&r.col_first, &r.col_count, layout.tile_width, layout.columns);

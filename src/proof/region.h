@@ -1,6 +1,7 @@
 /* Rectangles of a tensor, and the chunks of its blob (trust/tile.h) that hold them. A tensor is
    seen as a matrix: rows = product of the leading dimensions, columns = last dimension; one
-   dimension is one row. Pure, any thread. */
+   dimension is one row. A quantized tensor is only ever read, and its regions come out decoded,
+   as bf16. Pure, any thread. */
 #ifndef GM_PROOF_REGION_H
 #define GM_PROOF_REGION_H
 

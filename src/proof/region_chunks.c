@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "core/quant.h"
 
 void gm_chunk_runs_fini(struct gm_chunk_runs *list)
 {
@@ -96,8 +97,17 @@ static uint64_t tile_row_end(const struct gm_region *region)
     return (region->row_first + region->row_count - 1) / GM_TILE_SIDE + 1;
 }
 
-enum gm_status gm_region_runs(const struct gm_tensor_desc *desc, const struct gm_region *region,
-                              struct gm_chunk_runs *out, struct gm_error *err)
+/* The whole blocks that hold a region of a quantized tensor, as a region of its storage. */
+static struct gm_region blocks_of(enum gm_dtype dtype, const struct gm_region *region)
+{
+    const uint64_t end = region->col_first + region->col_count + gm_quant_block(dtype) - 1;
+    const uint64_t first = gm_quant_size_bytes(dtype, region->col_first) / 2;
+    return (struct gm_region){region->row_first, region->row_count, first,
+                              gm_quant_size_bytes(dtype, end) / 2 - first};
+}
+
+static enum gm_status stored_runs(const struct gm_tensor_desc *desc, const struct gm_region *region,
+                                  struct gm_chunk_runs *out, struct gm_error *err)
 {
     struct gm_tile_layout layout;
     GM_TRY(layout_of(desc, &layout, err));
@@ -110,6 +120,16 @@ enum gm_status gm_region_runs(const struct gm_tensor_desc *desc, const struct gm
         GM_TRY(gm_chunk_runs_add(out, run.first, run.count, err));
     }
     return GM_OK;
+}
+
+enum gm_status gm_region_runs(const struct gm_tensor_desc *desc, const struct gm_region *region,
+                              struct gm_chunk_runs *out, struct gm_error *err)
+{
+    if (!gm_dtype_is_quant(desc->dtype))
+        return stored_runs(desc, region, out, err);
+    const struct gm_tensor_desc storage = gm_quant_storage(desc);
+    const struct gm_region blocks = blocks_of(desc->dtype, region);
+    return stored_runs(&storage, &blocks, out, err);
 }
 
 /* ---- out of chunks ---- */
@@ -221,9 +241,10 @@ static enum gm_status unpack_flat(const struct gm_tensor_desc *desc, const struc
     return GM_OK;
 }
 
-enum gm_status gm_region_unpack(const struct gm_tensor_desc *desc, const struct gm_region *region,
-                                const struct gm_chunk_runs *list, struct gm_bytes chunks, void *out,
-                                struct gm_error *err)
+static enum gm_status stored_unpack(const struct gm_tensor_desc *desc,
+                                    const struct gm_region *region,
+                                    const struct gm_chunk_runs *list, struct gm_bytes chunks,
+                                    void *out, struct gm_error *err)
 {
     struct gm_tile_layout layout;
     GM_TRY(layout_of(desc, &layout, err));
@@ -236,4 +257,24 @@ enum gm_status gm_region_unpack(const struct gm_tensor_desc *desc, const struct 
     if (layout.tiled)
         return unpack_tiles(&layout, region, &reader, out, err);
     return unpack_flat(desc, region, &reader, out, err);
+}
+
+enum gm_status gm_region_unpack(const struct gm_tensor_desc *desc, const struct gm_region *region,
+                                const struct gm_chunk_runs *list, struct gm_bytes chunks, void *out,
+                                struct gm_error *err)
+{
+    if (!gm_dtype_is_quant(desc->dtype))
+        return stored_unpack(desc, region, list, chunks, out, err);
+    const struct gm_tensor_desc storage = gm_quant_storage(desc);
+    const struct gm_region blocks = blocks_of(desc->dtype, region);
+    uint16_t *stored = gm_mem_new(gm_region_count(&blocks), sizeof *stored);
+    if (stored == NULL)
+        return gm_error_set(err, GM_NO_MEMORY, "no memory to decode quantized weights");
+    const enum gm_status status = stored_unpack(&storage, &blocks, list, chunks, stored, err);
+    for (uint64_t r = 0; r < region->row_count && status == GM_OK; r++)
+        gm_quant_decode(desc->dtype, stored + r * blocks.col_count,
+                        region->col_first % gm_quant_block(desc->dtype), region->col_count,
+                        (uint16_t *)out + r * region->col_count);
+    gm_mem_free(stored);
+    return status;
 }

@@ -31,6 +31,7 @@ foreach(name test_conformance test_conformance_tensor test_conformance_cuda test
 endforeach()
 gm_test(NAME test_accuracy SOURCES test_accuracy.c DEPENDS gm_backend_kit)
 gm_test(NAME test_halves SOURCES test_halves.c DEPENDS gm_backend_kit)
+gm_test(NAME test_quantized SOURCES test_quantized.c DEPENDS gm_backend_kit)
 gm_test(NAME test_golden_operations SOURCES test_golden.c DEPENDS gm_backend_kit)
 gm_test(NAME test_lower_gpu SOURCES test_lower_gpu.c DEPENDS gm_backend)
 gm_test(NAME test_lower_hash SOURCES test_lower_hash.c DEPENDS gm_backend)
@@ -45,7 +46,7 @@ gm_test(NAME test_memory_8b SOURCES test_memory_8b.c shapes.c DEPENDS gm_model L
 gm_test(NAME test_trace SOURCES test_trace.c DEPENDS gm_backend_kit)
 gm_test(NAME test_buffers SOURCES test_buffers.c DEPENDS gm_backend_kit)
 if(GM_SANITIZE) # the suite itself runs in test_conformance
-  foreach(name test_halves test_memory_plan test_trace) # what a driver's kernels compute
+  foreach(name test_halves test_memory_plan test_quantized test_trace) # what a driver's kernels compute
     if(TARGET ${name})
       set_property(TEST ${name} APPEND PROPERTY ENVIRONMENT OCL_ICD_VENDORS=/dev/null)
     endif()

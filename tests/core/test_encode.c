@@ -174,6 +174,38 @@ static const char *refusal(const char *hex)
     return err.text;
 }
 
+/* What a stranger is told of y = x w with w in NF4, which is copied first if `op` says so. */
+static const char *quantized_refusal(enum gm_op op, bool w_is_output)
+{
+    static struct gm_error err;
+    struct gm_builder *b = gm_builder_new();
+    struct gm_program *program, *decoded = NULL;
+    const uint64_t dims[2] = {64, 64}, attrs[3] = {0};
+    gm_value in[2];
+    in[0] = gm_builder_input(b, GM_SOURCE_DATA, "x", gm_tensor_desc_make(GM_DTYPE_F32, 2, dims));
+    in[1] = gm_builder_input(b, GM_SOURCE_FROZEN, "w", gm_tensor_desc_make(GM_DTYPE_NF4, 2, dims));
+    if (op == GM_OP_COPY)
+        in[1] = gm_builder_node(b, GM_OP_COPY, 1, &in[1], NULL, 0, NULL);
+    gm_builder_output(b, "y", gm_builder_node(b, GM_OP_MATMUL, 2, in, attrs, 0, NULL));
+    if (w_is_output)
+        gm_builder_output(b, "w", in[1]);
+    cr_assert_eq(gm_builder_finish(b, &program, &err), GM_OK, "%s", err.text);
+    struct gm_buf bytes = encode(program);
+    const enum gm_status status = gm_program_decode(gm_buf_view(&bytes), &decoded, &err);
+    gm_buf_fini(&bytes);
+    gm_program_free(program);
+    gm_program_free(decoded);
+    return status == GM_OK ? "" : err.text;
+}
+
+Test(encode, a_task_reads_quantized_weights_and_never_writes_them)
+{
+    cr_assert_str_eq(quantized_refusal(GM_OP_MATMUL, false), "");
+    cr_assert_str_eq(quantized_refusal(GM_OP_MATMUL, true), "program: output 1 is quantized");
+    cr_assert_str_eq(quantized_refusal(GM_OP_COPY, false),
+                     "program: operation 0: only a matmul may read quantized weights");
+}
+
 /* Format 1, profile, one input: f32 (2) from a tensor, named x. */
 #define HEAD                                                                                       \
     "a6"                                                                                           \

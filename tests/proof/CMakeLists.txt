@@ -30,6 +30,7 @@ add_library(gm_proof_scene STATIC long_program.c scene.c scene_share.c scene_tra
 target_link_libraries(gm_proof_scene PUBLIC gm_backend_kit gm_proof gm_data)
 gm_test(NAME test_audit SOURCES test_audit.c DEPENDS gm_proof_scene)
 gm_test(NAME test_fraud SOURCES test_fraud.c DEPENDS gm_proof_scene)
+gm_test(NAME test_quantized_audit SOURCES test_quantized.c DEPENDS gm_proof_scene)
 gm_test(NAME test_trail SOURCES test_trail.c DEPENDS gm_proof)
 foreach(name fraud trail)
   if(TARGET test_${name})

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "conformance/draw.h"
+#include "core/quant.h"
 #include "gm_test.h"
 
 /* Tiled and not, padded in either direction, narrow, flat, and elements of other sizes. */
@@ -71,10 +72,14 @@ static uint8_t *cut(const struct sample *s, const struct gm_region *r)
 {
     uint64_t element = gm_dtype_size_bytes(s->desc->dtype), cols = gm_tensor_cols(s->desc);
     uint8_t *out = malloc(gm_region_count(r) * element);
-    for (uint64_t row = 0; row < r->row_count; row++)
-        memcpy(out + row * r->col_count * element,
-               s->data + ((r->row_first + row) * cols + r->col_first) * element,
-               r->col_count * element);
+    for (uint64_t row = 0; row < r->row_count; row++) {
+        const uint64_t first = (r->row_first + row) * cols + r->col_first;
+        void *to = out + row * r->col_count * element;
+        if (gm_dtype_is_quant(s->desc->dtype))
+            gm_quant_decode(s->desc->dtype, s->data, first, r->col_count, to);
+        else
+            memcpy(to, s->data + first * element, r->col_count * element);
+    }
     return out;
 }
 
@@ -114,6 +119,29 @@ Test(region, comes_back_from_the_chunks_that_hold_it)
         }
         struct gm_region whole = gm_region_whole(s.desc);
         there_and_back(&s, &whole);
+        sample_fini(&s);
+    }
+}
+
+Test(region, of_quantized_weights_comes_back_decoded_from_few_chunks)
+{
+    static const struct gm_tensor_desc shapes[] = {
+        {GM_DTYPE_NF4, 2, {37, 1088}}, {GM_DTYPE_Q8, 2, {50, 1056}}, {GM_DTYPE_Q8, 2, {17, 64}}};
+    struct gm_draw draw = {.seed = 23};
+    for (size_t i = 0; i < sizeof shapes / sizeof *shapes; i++) {
+        struct sample s = sample_new(&shapes[i], &draw);
+        const uint64_t rows = gm_tensor_rows(s.desc);
+        for (int n = 0; n < 40; n++) {
+            struct gm_region r = draw_region(&draw, s.desc);
+            there_and_back(&s, &r);
+        }
+        for (uint64_t col = 0; col < gm_tensor_cols(s.desc); col += 16) {
+            struct gm_chunk_runs runs = {0};
+            cr_assert_eq(gm_region_runs(s.desc, &(struct gm_region){0, rows, col, 16}, &runs, NULL),
+                         GM_OK);
+            cr_assert_le(gm_opening_chunk_count(runs.runs, runs.count), 2 * ((rows + 15) / 16));
+            gm_chunk_runs_fini(&runs);
+        }
         sample_fini(&s);
     }
 }

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "core/quant.h"
 #include "trust/tile.h"
 
 enum gm_status values_show(struct gm_program *program, struct gm_error *err)
@@ -67,8 +68,11 @@ static enum gm_status give_leaf(void *ctx, uint32_t leaf, const struct gm_region
     uint64_t cols = gm_tensor_cols(&tensor->desc);
     for (uint64_t row = 0; row < region->row_count; row++) {
         uint64_t at = (region->row_first + row) * cols + region->col_first;
-        memcpy((uint8_t *)out + row * row_bytes, (const uint8_t *)tensor->data + at * element,
-               (size_t)row_bytes);
+        void *to = (uint8_t *)out + row * row_bytes;
+        if (gm_dtype_is_quant(tensor->desc.dtype))
+            gm_quant_decode(tensor->desc.dtype, tensor->data, at, region->col_count, to);
+        else
+            memcpy(to, (const uint8_t *)tensor->data + at * element, (size_t)row_bytes);
     }
     *source->bytes += region->row_count * row_bytes;
     return GM_OK;

@@ -1,10 +1,11 @@
 /* Matrix multiplication by the gemm engine. */
 #include <stdatomic.h>
+#include <string.h>
 
 #include "backends/cpu/gemm_level.h"
 #include "backends/cpu/level_fast.h"
 #include "base/size.h"
-#include "kernels/num/half.h"
+#include "kernels/num/quant.h"
 
 /* The operands as the engine wants them: a transpose is a swap of strides. */
 static struct gm_gemm_operand operand(const void *data, uint64_t cols, bool transposed)
@@ -17,11 +18,11 @@ static struct gm_gemm_operand operand(const void *data, uint64_t cols, bool tran
     return o;
 }
 
-/* A right factor of 16 bits, widened on its way into the panels. */
+/* A right factor of 16 bits or quantized, widened on its way into the panels. */
 struct halves {
     const uint16_t *data;
-    size_t line_stride, k_stride;
-    bool is_f16;
+    size_t line_stride, k_stride; /* in weights */
+    enum gm_dtype dtype;
 };
 
 static void widen(const void *ctx, float *target, size_t target_stride, size_t line_first,
@@ -29,7 +30,7 @@ static void widen(const void *ctx, float *target, size_t target_stride, size_t l
 {
     const struct halves *halves = ctx;
     const size_t stride = halves->line_stride;
-    const gm_u32 is_f16 = halves->is_f16;
+    const gm_u32 is_f16 = halves->dtype == GM_DTYPE_F16;
     for (size_t k = 0; k < k_count; k++) {
         const uint16_t *from =
             halves->data + (k_first + k) * halves->k_stride + line_first * stride;
@@ -40,6 +41,84 @@ static void widen(const void *ctx, float *target, size_t target_stride, size_t l
     }
 }
 
+/* Weights [first, end) of one block go to every `step`th float. */
+static GM_INLINE void nf4_decode(const uint8_t *block, size_t first, size_t end, float *to,
+                                 size_t step)
+{
+    float scale, values[16];
+    memcpy(&scale, block, sizeof scale);
+    GM_INDEPENDENT
+    for (gm_u32 code = 0; code < 16; code++)
+        values[code] = gm_nf4_weight(code, scale);
+    const uint8_t *codes = block + sizeof scale + first / 2;
+    size_t count = end - first;
+    if (first % 2 != 0) {
+        *to = values[*codes++ & 15];
+        to += step;
+        count--;
+    }
+    for (size_t i = 0; i < count / 2; i++) {
+        const size_t pair = codes[i];
+        to[2 * i * step] = values[pair >> 4];
+        to[(2 * i + 1) * step] = values[pair & 15];
+    }
+    if (count % 2 != 0)
+        to[(count - 1) * step] = values[codes[count / 2] >> 4];
+}
+
+static GM_INLINE void q8_decode(const uint8_t *block, size_t first, size_t end, float *to,
+                                size_t step)
+{
+    uint16_t half;
+    float values[GM_Q8_BLOCK];
+    memcpy(&half, block, sizeof half);
+    const float scale = gm_f32_from_half(half, 1);
+    GM_INDEPENDENT
+    for (size_t i = 0; i < GM_Q8_BLOCK; i++)
+        values[i] = gm_q8_weight(block[sizeof half + i], scale);
+    for (size_t i = first; i < end; i++)
+        to[(i - first) * step] = values[i];
+}
+
+/* `count` weights of one row, from weight `at` of the matrix on. */
+static GM_INLINE void row_decode(const struct halves *halves, size_t at, size_t count, float *to,
+                                 size_t step)
+{
+    const uint8_t *data = (const uint8_t *)halves->data;
+    for (size_t some = 0; count > 0; at += some, count -= some, to += some * step) {
+        if (halves->dtype == GM_DTYPE_NF4) {
+            const size_t first = at % GM_NF4_BLOCK;
+            some = gm_size_min(count, GM_NF4_BLOCK - first);
+            nf4_decode(data + at / GM_NF4_BLOCK * GM_NF4_BLOCK_BYTES, first, first + some, to,
+                       step);
+        } else {
+            const size_t first = at % GM_Q8_BLOCK;
+            some = gm_size_min(count, GM_Q8_BLOCK - first);
+            q8_decode(data + at / GM_Q8_BLOCK * GM_Q8_BLOCK_BYTES, first, first + some, to, step);
+        }
+    }
+}
+
+static void dequantize(const void *ctx, float *target, size_t target_stride, size_t line_first,
+                       size_t line_count, size_t k_first, size_t k_count)
+{
+    const struct halves *halves = ctx;
+    const size_t at = line_first * halves->line_stride + k_first * halves->k_stride;
+    if (halves->line_stride == 1) {
+        for (size_t k = 0; k < k_count; k++)
+            row_decode(halves, at + k * halves->k_stride, line_count, target + k * target_stride,
+                       1);
+        return;
+    }
+    /* Few terms of all lines at a time, so that what is written stays in the first cache. */
+    for (size_t k = 0; k < k_count; k += GM_NF4_BLOCK) {
+        for (size_t i = 0; i < line_count; i++)
+            row_decode(halves, at + i * halves->line_stride + k,
+                       gm_size_min(k_count - k, GM_NF4_BLOCK), target + k * target_stride + i,
+                       target_stride);
+    }
+}
+
 static struct gm_gemm_operand halves_operand(const struct gm_cpu_call *call, bool transposed,
                                              struct halves *halves)
 {
@@ -47,8 +126,9 @@ static struct gm_gemm_operand halves_operand(const struct gm_cpu_call *call, boo
     *halves = (struct halves){.data = call->in[1],
                               .line_stride = transposed ? cols : 1,
                               .k_stride = transposed ? 1 : cols,
-                              .is_f16 = call->inputs[1]->dtype == GM_DTYPE_F16};
-    return (struct gm_gemm_operand){.gather = widen, .gather_ctx = halves};
+                              .dtype = call->inputs[1]->dtype};
+    return (struct gm_gemm_operand){.gather = gm_dtype_is_quant(halves->dtype) ? dequantize : widen,
+                                    .gather_ctx = halves};
 }
 
 /* `halves` is where the right factor is described, if it needs that. */
@@ -69,8 +149,8 @@ static struct gm_gemm_batch batch_of(const struct gm_cpu_call *call, struct halv
     batch.first.n = trans_b ? b_rows : b_cols;
     batch.first.k = trans_a ? a_rows : a_cols;
     batch.first.a = operand(call->in[0], a_cols, trans_a);
-    batch.first.b = gm_dtype_is_half(b->dtype) ? halves_operand(call, trans_b, halves)
-                                               : operand(call->in[1], b_cols, trans_b);
+    batch.first.b = b->dtype != GM_DTYPE_F32 ? halves_operand(call, trans_b, halves)
+                                             : operand(call->in[1], b_cols, trans_b);
     batch.first.c = call->out[0];
     batch.first.c_row_stride = batch.first.n;
     batch.first.bias = call->node->input_count == 3 ? call->in[2] : NULL;

@@ -77,6 +77,8 @@ static enum gm_status memory_add(struct gm_broker_job *job, enum gm_task_kind ki
     for (uint32_t i = 0; i < program->input_count; i++) {
         if (program->inputs[i].frozen || gm_dtype_is_half(program->inputs[i].desc.dtype))
             job->features[kind] |= GM_FEATURE_FROZEN;
+        if (gm_dtype_is_quant(program->inputs[i].desc.dtype))
+            job->features[kind] |= GM_FEATURE_QUANT;
     }
     if (gm_graph_profile(&job->recipe, kind) == GM_PROFILE_PRIVATE)
         job->features[kind] |=

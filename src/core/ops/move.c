@@ -23,6 +23,8 @@ static enum gm_status infer_reshape(const struct gm_op_call *call, struct gm_ten
                                     struct gm_error *err)
 {
     const struct gm_tensor_desc *x = &call->inputs[0];
+    GM_TRY(gm_rule_want(&gm_op_desc_reshape, call, 0, !gm_dtype_is_quant(x->dtype), err,
+                        "a type that is not quantized"));
     outputs[0] = gm_tensor_desc_make(x->dtype, call->dim_count, call->dims);
     char text[GM_TENSOR_TEXT_CHARS];
     bool same =

@@ -1,0 +1,115 @@
+/* Audits and fraud proofs of tasks that read quantized weights. */
+#include "../backend/devices.h"
+#include "conformance/host_run.h"
+#include "core/quant.h"
+#include "gm_test.h"
+#include "scene.h"
+
+enum { ROWS = 5, SHORT = 64, LONG = 1088, INPUTS = 3 };
+
+static gm_value matrix(struct gm_builder *b, enum gm_source source, const char *name,
+                       enum gm_dtype dtype, uint64_t rows, uint64_t cols)
+{
+    return gm_builder_input(b, source, name,
+                            gm_tensor_desc_make(dtype, 2, (uint64_t[]){rows, cols}));
+}
+
+static gm_value product(struct gm_builder *b, gm_value x, gm_value w, bool trans_b)
+{
+    return gm_builder_node(b, GM_OP_MATMUL, 2, (gm_value[]){x, w}, (uint64_t[]){0, trans_b, 0}, 0,
+                           NULL);
+}
+
+/* Both orientations, each with a sum that is checked in stages and one that is not. */
+static struct gm_program *program_new(enum gm_dtype dtype)
+{
+    struct gm_program *program;
+    struct gm_error err = {.text = ""};
+    struct gm_builder *b = gm_builder_new();
+    const gm_value wide = matrix(b, GM_SOURCE_FROZEN, "wide", dtype, SHORT, LONG);
+    const gm_value tall = matrix(b, GM_SOURCE_FROZEN, "tall", dtype, LONG, SHORT);
+    gm_value x = matrix(b, GM_SOURCE_DATA, "x", GM_DTYPE_F32, ROWS, LONG);
+    x = product(b, product(b, x, wide, true), wide, false);
+    gm_builder_output(b, "y", product(b, product(b, x, tall, false), tall, true));
+    cr_assert_eq(gm_builder_finish(b, &program, &err), GM_OK, "%s", err.text);
+    return program;
+}
+
+struct run {
+    struct gm_device *device;
+    struct gm_program *program;
+    struct gm_tensor inputs[INPUTS];
+    struct scene scene;
+};
+
+static void run_init(struct run *r, enum gm_dtype dtype, enum gm_profile profile)
+{
+    struct gm_draw draw = {.seed = 4};
+    struct gm_tensor weights;
+    *r = (struct run){.device = test_cpu_open(NULL, 1), .program = program_new(dtype)};
+    gm_program_profile_set(r->program, profile);
+    const struct gm_tensor_desc desc =
+        gm_tensor_desc_make(GM_DTYPE_F32, 2, (uint64_t[]){SHORT, LONG});
+    cr_assert_eq(gm_host_tensor_new(&desc, &weights, NULL), GM_OK);
+    for (uint32_t i = 0; i < INPUTS; i++) {
+        cr_assert_eq(gm_host_tensor_new(&r->program->inputs[i].desc, &r->inputs[i], NULL), GM_OK);
+        gm_draw_fill(&draw, &weights, GM_FILL_NORMAL, 0);
+        if (r->program->inputs[i].frozen)
+            cr_assert(
+                gm_quant_encode(dtype, weights.data, gm_tensor_count(&desc), r->inputs[i].data));
+    }
+    gm_host_tensors_fini(&weights, 1);
+    scene_init(&r->scene, r->program, r->inputs, 0, 1, 5);
+}
+
+static void run_fini(struct run *r)
+{
+    scene_fini(&r->scene);
+    gm_host_tensors_fini(r->inputs, INPUTS);
+    gm_program_free(r->program);
+    r->device->ops->close(r->device);
+}
+
+static void expect_right(enum gm_dtype dtype, enum gm_profile profile)
+{
+    struct run r;
+    run_init(&r, dtype, profile);
+    scene_run(&r.scene, r.device, r.program);
+    for (uint64_t draw = 0; draw < 9; draw++) {
+        const struct gm_audit_result result = scene_audit(
+            &r.scene, draw == 0 ? GM_CHALLENGE_FULL_SET : GM_CHALLENGE_OPERATION, 0, draw);
+        cr_assert_eq(result.outcome, GM_AUDIT_RIGHT, "%s", result.text);
+    }
+    run_fini(&r);
+}
+
+Test(quantized, an_honest_worker_passes_audits_of_tiles_and_of_whole_matmuls)
+{
+    expect_right(GM_DTYPE_NF4, GM_PROFILE_EXACT);
+    expect_right(GM_DTYPE_Q8, GM_PROFILE_EXACT);
+    expect_right(GM_DTYPE_NF4, GM_PROFILE_TENSOR24);
+}
+
+Test(quantized, a_worker_that_computes_with_other_weights_is_convicted)
+{
+    for (uint32_t i = 0; i < 4; i++) {
+        struct run r;
+        struct gm_buf answer, proof;
+        struct gm_fraud_report report;
+        run_init(&r, i < 2 ? GM_DTYPE_NF4 : GM_DTYPE_Q8, GM_PROFILE_EXACT);
+        struct scene_blob *fake = scene_fake(&r.scene, i % 2);
+        for (uint64_t at = 0; at < fake->size_bytes; at += 4)
+            fake->bytes[at] ^= fake->bytes[at] != 0 ? 0x10 : 0; /* padding stays zero */
+        scene_run(&r.scene, r.device, r.program);
+        scene_attest(&r.scene);
+        scene_challenge(&r.scene, GM_CHALLENGE_FULL_SET, 0, 1);
+        scene_answer(&r.scene, &answer);
+        const struct gm_audit_result result = scene_check(&r.scene, gm_buf_view(&answer));
+        cr_assert_eq(result.outcome, GM_AUDIT_WRONG, "%s", result.text);
+        scene_prove(&r.scene, gm_buf_view(&answer), &result, &proof, &report);
+        cr_assert_str_eq(report.operation, "matmul");
+        gm_buf_fini(&answer);
+        gm_buf_fini(&proof);
+        run_fini(&r);
+    }
+}
