@@ -1,8 +1,8 @@
 gm_library(NAME gm_model FOLDER model
-  SOURCES adapter.c adapter_config.c hf_fields.c job_adapter.c job_base.c job_file.c job_profile.c json.c json_line.c
+  SOURCES adapter.c adapter_config.c bitsandbytes.c hf_fields.c job_adapter.c job_base.c job_file.c job_profile.c json.c json_line.c
           json_read.c local_weights.c model.c pretrained.c reduce_program.c robust_aggregate.c
           safetensors_header.c safetensors_index.c safetensors_read.c safetensors_types.c
-          safetensors_write.c train_programs.c tree_sum.c update_program.c weights.c
+          safetensors_write.c train_programs.c tree_sum.c update_program.c weight_read.c weights.c
           families/convnet.c families/gpt2.c families/llama.c families/llama_config.c families/mlp.c
           families/net.c
   DEPENDS gm_base gm_trust gm_hub gm_core gm_kernels PkgConfig::JANSSON)

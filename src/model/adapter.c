@@ -99,6 +99,8 @@ enum gm_status gm_model_adapt(struct gm_model *base, const struct gm_adapter *ad
         *model = *base;
         model->params = params;
         model->param_count = 0;
+        model->bnb = false;
+        model->quantize = 0;
     }
     /* The base's order is that of its layers' names, and so the adapter's. */
     for (uint32_t i = 0; i < base->param_count && status == GM_OK; i++) {

@@ -34,6 +34,16 @@ bool gm_adapter_names(const struct gm_param *param, const char *module);
 
 /* adapter_config.json, adapter_model.safetensors */
 extern const char gm_adapter_config_file[], gm_adapter_weights_file[];
+/* PEFT has no field for how a base was quantized on import, and warns of fields that it does not
+   know. So gm_adapter_write's text has the field `gm_adapter_quant_field`, and an adapter's folder
+   has it alone in `gm_adapter_quant_file`. */
+extern const char gm_adapter_quant_field[], gm_adapter_quant_file[];
+/* The type for "nf4" or "q8"; 0 for anything else, also NULL. */
+enum gm_dtype gm_adapter_quant_find(const char *name);
+/* Sets base->quantize from that file, if the folder has it. */
+enum gm_status gm_adapter_quant_read(const char *folder, struct gm_model *base,
+                                     struct gm_error *err) GM_MUST_USE;
+
 /* An adapter that PEFT or we wrote. What it does that we do not is refused by name. gm_adapter_fini
    on success. */
 enum gm_status gm_adapter_read(const char *folder, const struct gm_model *base,

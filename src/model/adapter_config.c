@@ -191,14 +191,44 @@ enum gm_status gm_adapter_write(const struct gm_adapter *adapter, const struct g
                                 struct gm_error *err)
 {
     json_t *root = json_pack(
-        "{s:s, s:s, s:s, s:I, s:f, s:b, s:f, s:o, s:s, s:b, s:b, s:b, s:s*}", "peft_type", "LORA",
-        "task_type", "CAUSAL_LM", "base_model_name_or_path", base_name, "r",
+        "{s:s, s:s, s:s, s:I, s:f, s:b, s:f, s:o, s:s, s:b, s:b, s:b, s:s*, s:s*}", "peft_type",
+        "LORA", "task_type", "CAUSAL_LM", "base_model_name_or_path", base_name, "r",
         (json_int_t)adapter->rank, "lora_alpha", adapter->alpha, "use_rslora", adapter->rslora,
         "lora_dropout", 0.0, "target_modules", modules_make(adapter, base), "bias", "none",
         "fan_in_fan_out", base->family->in_out, "init_lora_weights", true, "inference_mode", true,
-        "revision", revision);
+        "revision", revision, gm_adapter_quant_field,
+        gm_dtype_is_quant(base->quantize) ? gm_dtype_name(base->quantize) : NULL);
     *text = root == NULL ? NULL : json_dumps(root, JSON_INDENT(2));
     json_decref(root);
     return *text != NULL ? GM_OK
                          : gm_error_set(err, GM_NO_MEMORY, "not enough memory for an adapter");
+}
+
+const char gm_adapter_quant_field[] = "quantize";
+const char gm_adapter_quant_file[] = "base_quantization.json";
+
+enum gm_dtype gm_adapter_quant_find(const char *name)
+{
+    if (name != NULL && strcmp(name, "nf4") == 0)
+        return GM_DTYPE_NF4;
+    return name != NULL && strcmp(name, "q8") == 0 ? GM_DTYPE_Q8 : 0;
+}
+
+enum gm_status gm_adapter_quant_read(const char *folder, struct gm_model *base,
+                                     struct gm_error *err)
+{
+    struct gm_json *doc;
+    char *path = gm_path_join(folder, gm_adapter_quant_file);
+    if (path == NULL)
+        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    enum gm_status status = gm_json_load(path, &doc, err);
+    gm_mem_free(path);
+    if (status != GM_OK)
+        return status == GM_NOT_FOUND ? GM_OK : status;
+    base->quantize = gm_adapter_quant_find(
+        json_string_value(json_object_get(doc->root, gm_adapter_quant_field)));
+    if (!gm_dtype_is_quant(base->quantize))
+        status = gm_json_fail(doc, gm_adapter_quant_field, GM_INVALID, err, "expected nf4 or q8");
+    gm_json_free(doc);
+    return status;
 }

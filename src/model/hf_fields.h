@@ -17,7 +17,7 @@
 /* clang-format off */
 #define GM_HF_COMMON_FIELDS                                                                        \
     GM_FIXED("add_cross_attention", "false"), GM_FIXED("is_encoder_decoder", "false"),             \
-    GM_FIXED("pruned_heads", "{}"), GM_FIXED("quantization_config", "null"),                       \
+    GM_FIXED("pruned_heads", "{}"), GM_IGNORED("quantization_config"),                             \
     GM_FIXED("chunk_size_feed_forward", "0"), GM_FIXED("auto_map", "null"),                        \
     GM_IGNORED("model_type"), GM_IGNORED("architectures"), GM_IGNORED("_name_or_path"),            \
     GM_IGNORED("name_or_path"), GM_IGNORED("_attn_implementation"),                                \

@@ -41,6 +41,19 @@ enum gm_status gm_job_adapter_parse(struct gm_job *job, const json_t *object, st
     return GM_OK;
 }
 
+enum gm_status gm_job_quantize_check(const struct gm_job *job, struct gm_error *err)
+{
+    const char *name = job->model.quantize;
+    if (name != NULL && !gm_dtype_is_quant(gm_adapter_quant_find(name)))
+        return gm_json_fail(job->doc, "model.quantize", GM_INVALID, err,
+                            "\"%.40s\" is not supported (expected nf4 or q8)", name);
+    if (name != NULL && !job->adapter.wanted)
+        return gm_json_fail(
+            job->doc, "model.quantize", GM_INVALID, err,
+            "quantized weights cannot be trained: it needs a \"base\" and \"adapter\": {}");
+    return GM_OK;
+}
+
 /* ---- which layers ---- */
 
 /* The first part of the name that is a number, "3" in "model.layers.3.mlp.up_proj", is the layer's.
@@ -180,6 +193,10 @@ enum gm_status gm_job_adapt(struct gm_job *job, struct gm_model **model, struct 
     const bool pinned = job->base_pulled && strchr(job->model.base, '@') != NULL;
     if (pinned)
         GM_TRY(gm_hub_model_read(job->model.base, NULL, &pulled, err));
+    if (job->model.quantize != NULL && (*model)->bnb)
+        return gm_json_fail(job->doc, "model.quantize", GM_INVALID, err,
+                            "the base is quantized already; leave this out");
+    (*model)->quantize = gm_adapter_quant_find(job->model.quantize);
     GM_TRY(adapter_find(job, *model, &adapter, err));
     enum gm_status status =
         gm_adapter_write(&adapter, *model, pinned ? pulled.name : job->model.base,

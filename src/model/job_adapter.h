@@ -11,4 +11,7 @@ enum gm_status gm_job_adapter_parse(struct gm_job *job, const json_t *object,
 enum gm_status gm_job_adapt(struct gm_job *job, struct gm_model **model,
                             struct gm_error *err) GM_MUST_USE;
 
+/* Of "quantize" in "model", once the adapter is parsed. */
+enum gm_status gm_job_quantize_check(const struct gm_job *job, struct gm_error *err) GM_MUST_USE;
+
 #endif

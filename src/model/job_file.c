@@ -56,6 +56,7 @@ static enum gm_status model_parse(struct gm_job *job, const json_t *object, stru
         TEXT(base, struct gm_job_model, false),
         TEXT(config, struct gm_job_model, false),
         TEXT(weights, struct gm_job_model, false),
+        TEXT(quantize, struct gm_job_model, false),
         GM_COUNT(init_seed, struct gm_job_model, false, 0, INT64_MAX),
     };
     GM_TRY(gm_json_read(job->doc, object, "model", fields, COUNT_OF(fields), &job->model, err));
@@ -412,6 +413,7 @@ static enum gm_status job_fill(struct gm_job *job, struct gm_error *err)
     GM_TRY(name_check(job->doc, job->name, err));
     GM_TRY(model_parse(job, parts.model, err));
     GM_TRY(gm_job_adapter_parse(job, parts.adapter, err));
+    GM_TRY(gm_job_quantize_check(job, err));
     if (job->model.base != NULL)
         GM_TRY(gm_job_base_defaults(job, &parts.data, &parts.train, err));
     if (parts.train == NULL)
@@ -519,6 +521,10 @@ enum gm_status gm_job_model_load(struct gm_job *job, struct gm_model **out, stru
         return gm_error_set(err, GM_NO_MEMORY, "%s: not enough memory", job->doc->name);
     enum gm_status status = gm_model_load(path, job->train.dropout_off, out, err);
     gm_mem_free(path);
+    if (status == GM_OK && (*out)->bnb && !job->adapter.wanted)
+        status = gm_json_fail(job->doc, "model", GM_INVALID, err,
+                              "its weights are quantized and cannot be trained: name it as "
+                              "\"base\" and add \"adapter\": {}");
     if (status == GM_OK && job->adapter.wanted)
         status = gm_job_adapt(job, out, err);
     else if (status == GM_OK && job->base != NULL)

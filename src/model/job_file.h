@@ -13,6 +13,7 @@ struct gm_job_model {
     const char *config;  /* NULL with a base */
     const char *weights; /* NULL: start from init_seed, or the base's */
     uint64_t init_seed;
+    const char *quantize; /* NULL: the base stays as it is published */
 };
 
 /* What a job with an adapter says of it; docs/reference/job-file.md. */

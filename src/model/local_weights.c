@@ -6,7 +6,7 @@
 #include "base/file.h"
 #include "base/mem.h"
 #include "hub/hub.h"
-#include "model/safetensors.h"
+#include "model/weight_read.h"
 #include "trust/blake3.h"
 
 /* Files leave out the first parts of some names: "h.0.ln_1.bias" is "transformer.h.0.ln_1.bias". */
@@ -18,19 +18,8 @@ static const struct gm_safetensors_entry *entry_find(const struct gm_safetensors
     return entry != NULL || dot == NULL ? entry : entry_find(file, dot + 1);
 }
 
-static bool has_shape(const struct gm_safetensors_entry *entry, const struct gm_tensor_desc *desc)
-{
-    bool same = entry->rank == desc->rank;
-    for (uint32_t i = 0; i < desc->rank && same; i++)
-        same = entry->dims[i] == desc->dims[i];
-    return same && (!gm_dtype_is_half(desc->dtype) ||
-                    entry->type ==
-                        (desc->dtype == GM_DTYPE_BF16 ? GM_SAFETENSORS_BF16 : GM_SAFETENSORS_F16));
-}
-
 struct candidate {
-    const struct gm_safetensors *file;
-    const struct gm_safetensors_entry *entry;
+    struct gm_weight weight;
     enum gm_dtype dtype;
     const struct gm_tensor_sink *sink;
     struct gm_blake3 hasher;
@@ -39,15 +28,42 @@ struct candidate {
 static enum gm_status band_pass(void *ctx, const struct gm_tensor_band *band, struct gm_error *err)
 {
     struct candidate *c = ctx;
-    GM_TRY(gm_dtype_is_half(c->dtype)
-               ? gm_safetensors_read_bytes(c->file, c->entry, band->offset_bytes,
-                                           band->layout.data_bytes, band->data, err)
-               : gm_safetensors_read_f32(c->file, c->entry, band->first, band->count, band->data,
-                                         err));
+    GM_TRY(gm_weight_read(&c->weight, c->dtype, band->first, band->count, band->data, err));
     gm_tile_pack(&band->layout, band->data, 0, band->blob, band->layout.blob_bytes);
     gm_blake3_update(&c->hasher, band->blob, band->layout.blob_bytes);
     return c->sink->write(c->sink->ctx, band->offset_bytes, band->data, band->layout.data_bytes,
                           err);
+}
+
+static bool candidate_read(struct candidate *c, const struct gm_tensor_desc *wanted,
+                           const struct gm_hash *root)
+{
+    struct gm_tensor_desc desc = gm_weight_desc(&c->weight);
+    if (wanted->dtype == GM_DTYPE_F32)
+        desc.dtype = GM_DTYPE_F32;
+    gm_blake3_init(&c->hasher);
+    if (!gm_tensor_desc_equal(&desc, wanted) ||
+        gm_tensor_bands_visit(wanted, band_pass, c, NULL) != GM_OK)
+        return false;
+    const struct gm_hash found = gm_blake3_final(&c->hasher);
+    return gm_hash_equal(&found, root);
+}
+
+/* A quantized input may have been made from the published matrix, or from its transpose. */
+static bool entry_read(const struct gm_safetensors *file, const struct gm_input *input,
+                       const struct gm_hash *root, const struct gm_tensor_sink *sink)
+{
+    const struct gm_safetensors_entry *entry = entry_find(file, input->name);
+    struct candidate c = {.dtype = input->desc.dtype, .sink = sink};
+    if (entry == NULL || gm_weight_open(file, entry, &c.weight, NULL) != GM_OK)
+        return false;
+    if (c.weight.bnb.state != NULL || !gm_dtype_is_quant(c.dtype) || entry->rank != 2)
+        return candidate_read(&c, &input->desc, root);
+    c.weight.quant = c.dtype;
+    if (candidate_read(&c, &input->desc, root))
+        return true;
+    c.weight.transpose = true;
+    return candidate_read(&c, &input->desc, root);
 }
 
 static bool file_read(const char *path, const struct gm_input *input, const struct gm_hash *root,
@@ -56,22 +72,21 @@ static bool file_read(const char *path, const struct gm_input *input, const stru
     struct gm_safetensors *file;
     if (gm_safetensors_open(path, &file, NULL) != GM_OK)
         return false;
-    struct candidate c = {.file = file,
-                          .entry = entry_find(file, input->name),
-                          .dtype = input->desc.dtype,
-                          .sink = sink};
-    gm_blake3_init(&c.hasher);
-    const bool read = c.entry != NULL && has_shape(c.entry, &input->desc) &&
-                      gm_tensor_bands_visit(&input->desc, band_pass, &c, NULL) == GM_OK;
+    const bool found = entry_read(file, input, root, sink);
     gm_safetensors_close(file);
-    const struct gm_hash found = gm_blake3_final(&c.hasher);
-    return read && gm_hash_equal(&found, root);
+    return found;
 }
 
+/* Indexes are listed too, because the codes and the scales of a tensor may be in different shards.
+ */
 static void folder_list(const char *folder, glob_t *files)
 {
-    static const char *const below[] = {"*.safetensors", "*/*.safetensors",
-                                        "models--*/snapshots/*/*.safetensors"};
+    static const char *const below[] = {"*.safetensors",
+                                        "*/*.safetensors",
+                                        "models--*/snapshots/*/*.safetensors",
+                                        "*.safetensors.index.json",
+                                        "*/*.safetensors.index.json",
+                                        "models--*/snapshots/*/*.safetensors.index.json"};
     for (size_t i = 0; folder != NULL && i < sizeof below / sizeof *below; i++) {
         char *pattern = gm_path_join(folder, below[i]);
         if (pattern != NULL)

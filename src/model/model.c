@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "model/bitsandbytes.h"
 #include "model/families/family.h"
 
 static const struct gm_model_family *const families[] = {
@@ -100,6 +101,7 @@ static enum gm_status model_fill(struct gm_model *model, const struct gm_json *d
     model->params = gm_mem_new(GM_MODEL_PARAMS_MAX, sizeof *model->params);
     if (config == NULL || model->config_text == NULL || model->params == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "%s: not enough memory", doc->name);
+    GM_TRY(gm_bnb_config_read(doc, &model->bnb, err));
     GM_TRY(model->family->parse(doc, dropout_off, config, err));
     enum gm_status status = model->family->describe(model, err);
     if (status != GM_OK)
@@ -155,6 +157,11 @@ void gm_model_free(struct gm_model *model)
 void gm_model_leave_padding_out(struct gm_model *model)
 {
     model->padding_left_out = true;
+}
+
+bool gm_model_is_quantized(const struct gm_model *model)
+{
+    return model->bnb || gm_dtype_is_quant(model->quantize);
 }
 
 bool gm_model_is_end(const struct gm_model *model, uint32_t token)

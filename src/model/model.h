@@ -24,6 +24,7 @@ enum gm_init { GM_INIT_ZERO, GM_INIT_ONE, GM_INIT_NORMAL, GM_INIT_UNIFORM };
 struct gm_param {
     char name[GM_PARAM_NAME_MAX + 1];
     struct gm_tensor_desc desc; /* f32; of a frozen matrix maybe as published */
+    bool transposed; /* a frozen matrix that is (out, in) here, where its family has (in, out) */
     enum gm_init init;
     double scale; /* NORMAL: standard deviation; UNIFORM: from -scale to scale */
     bool decay;   /* false for biases and norms */
@@ -48,6 +49,9 @@ struct gm_model {
     uint32_t end_count;
     uint32_t ends[GM_MODEL_ENDS_MAX];
     bool padding_left_out; /* see gm_model_leave_padding_out */
+    bool bnb;              /* the config says that bitsandbytes quantized its weights */
+    enum gm_dtype
+        quantize; /* its linear layers are quantized to this type as they are read; 0: no */
     enum gm_loss loss;
     uint32_t input_rank; /* rows: dimensions of one sample; 0 for tokens */
     uint64_t input_dims[GM_RANK_MAX];
@@ -71,6 +75,9 @@ void gm_model_free(struct gm_model *model); /* NULL is allowed */
    embedding learns nothing from places that hold the config's "pad_token_id". Without this call
    they are tokens like others. */
 void gm_model_leave_padding_out(struct gm_model *model);
+
+/* As published, or as it is read. */
+bool gm_model_is_quantized(const struct gm_model *model);
 
 bool gm_model_is_end(const struct gm_model *model, uint32_t token);
 

@@ -36,8 +36,9 @@ enum gm_status gm_pretrained_find(const char *path, const char *name, char **fol
 
 /* ---- opening ---- */
 
+/* `adapter`: the folder of one that stands beside the model, or NULL. */
 static enum gm_status model_open(struct gm_pretrained *out, const char *weights_path,
-                                 struct gm_error *err)
+                                 const char *adapter, struct gm_error *err)
 {
     char *config = gm_path_join(out->folder, "config.json");
     if (config == NULL || weights_path == NULL) {
@@ -46,6 +47,8 @@ static enum gm_status model_open(struct gm_pretrained *out, const char *weights_
     }
     enum gm_status status = gm_model_load(config, true, &out->model, err);
     gm_mem_free(config);
+    if (status == GM_OK && adapter != NULL)
+        status = gm_adapter_quant_read(adapter, out->model, err);
     return status == GM_OK ? gm_weights_open(out->model, weights_path, &out->weights, err) : status;
 }
 
@@ -83,7 +86,7 @@ static enum gm_status adapter_open(struct gm_pretrained *out, const char *folder
     struct gm_adapter adapter;
     GM_TRY(base_find(out, folder, err));
     char *path = gm_weights_path(out->folder);
-    enum gm_status status = model_open(out, path, err);
+    enum gm_status status = model_open(out, path, folder, err);
     gm_mem_free(path);
     if (status != GM_OK)
         return status;
@@ -103,7 +106,8 @@ static enum gm_status whole_open(struct gm_pretrained *out, const char *path, bo
 {
     char *weights = is_folder ? gm_weights_path(path) : gm_mem_copy_text(path);
     out->folder = is_folder ? gm_mem_copy_text(path) : gm_path_folder(path);
-    enum gm_status status = out->folder == NULL ? no_memory(err) : model_open(out, weights, err);
+    enum gm_status status =
+        out->folder == NULL ? no_memory(err) : model_open(out, weights, NULL, err);
     gm_mem_free(weights);
     return status;
 }

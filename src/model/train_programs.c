@@ -38,7 +38,9 @@ static void params_input(struct draft *draft)
     for (const struct gm_model *model = draft->model; model != NULL; model = model->base) {
         for (uint32_t i = 0; i < model->param_count; i++)
             *value++ = gm_builder_input(draft->builder,
-                                        model == draft->model ? GM_SOURCE_TENSOR : GM_SOURCE_FROZEN,
+                                        model == draft->model && !gm_model_is_quantized(model)
+                                            ? GM_SOURCE_TENSOR
+                                            : GM_SOURCE_FROZEN,
                                         model->params[i].name, model->params[i].desc);
     }
 }

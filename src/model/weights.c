@@ -1,11 +1,14 @@
 #include "model/weights.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "base/file.h"
 #include "base/mem.h"
+#include "core/quant.h"
+#include "model/adapter.h"
 #include "model/families/family.h"
 
 static const char head_name[] = "lm_head.weight";
@@ -21,40 +24,80 @@ static const struct gm_safetensors_entry *entry_find(const struct gm_model *mode
     return entry;
 }
 
-static enum gm_status shape_check(const struct gm_safetensors *file,
-                                  const struct gm_safetensors_entry *entry,
-                                  const struct gm_tensor_desc *expected, struct gm_error *err)
+static struct gm_tensor_desc transposed(const struct gm_tensor_desc *desc)
 {
-    bool same = entry->rank == expected->rank;
-    for (uint32_t i = 0; i < expected->rank && same; i++)
-        same = entry->dims[i] == expected->dims[i];
-    if (same)
-        return GM_OK;
-    char found[GM_TENSOR_TEXT_CHARS] = "a scalar", wanted[GM_TENSOR_TEXT_CHARS];
-    if (entry->rank > 0) {
-        struct gm_tensor_desc desc = gm_tensor_desc_make(GM_DTYPE_F32, entry->rank, entry->dims);
-        gm_tensor_desc_text(found, &desc);
-    }
-    gm_tensor_desc_text(wanted, expected);
-    return gm_error_set(err, GM_INVALID,
-                        "%s: tensor \"%s\" has shape %.80s, the config needs %.80s", file->path,
-                        entry->name, strchr(found, ' ') == NULL ? found : strchr(found, ' ') + 1,
-                        strchr(wanted, ' ') + 1);
+    return gm_tensor_desc_make(desc->dtype, 2, (uint64_t[]){desc->dims[1], desc->dims[0]});
 }
 
-static enum gm_status params_find(struct gm_weights *weights, struct gm_error *err)
+/* Whether the family has this weight as (in, out). It is quantized as (out, in) all the same. */
+static bool is_in_out(const struct gm_model *model, const struct gm_param *param)
 {
-    const struct gm_model *model = weights->model;
-    for (uint32_t i = 0; i < model->param_count; i++) {
-        const struct gm_param *param = &model->params[i];
-        const struct gm_safetensors_entry *entry = entry_find(model, weights->file, param->name);
-        if (entry == NULL)
-            return gm_error_set(err, GM_INVALID, "%s: tensor \"%s\" is missing",
-                                weights->file->path, param->name);
-        GM_TRY(shape_check(weights->file, entry, &param->desc, err));
-        weights->entries[i] = entry;
+    return model->family->in_out && gm_adapter_fits(model, param);
+}
+
+/* The type that "quantize" gives the parameter, or 0. Like GGUF, it leaves a matrix alone whose
+   rows are not whole blocks of Q8_0. */
+static enum gm_dtype quant_choose(const struct gm_model *model, const struct gm_param *param)
+{
+    const uint64_t in = param->desc.dims[model->family->in_out ? 0 : 1];
+    const bool fits = model->quantize != GM_DTYPE_Q8 || in % gm_quant_block(GM_DTYPE_Q8) == 0;
+    return fits && gm_adapter_fits(model, param) ? model->quantize : 0;
+}
+
+static enum gm_status shape_check(const struct gm_weight *weight,
+                                  const struct gm_tensor_desc *expected, struct gm_error *err)
+{
+    struct gm_tensor_desc desc = gm_weight_desc(weight);
+    desc.dtype = expected->dtype;
+    if (gm_tensor_desc_equal(&desc, expected))
+        return GM_OK;
+    char found[GM_TENSOR_TEXT_CHARS] = "a scalar", wanted[GM_TENSOR_TEXT_CHARS];
+    if (desc.rank > 0)
+        gm_tensor_desc_text(found, &desc);
+    gm_tensor_desc_text(wanted, expected);
+    return gm_error_set(
+        err, GM_INVALID, "%s: tensor \"%s\" has shape %.80s, the config needs %.80s",
+        weight->file->path, weight->entry->name,
+        strchr(found, ' ') == NULL ? found : strchr(found, ' ') + 1, strchr(wanted, ' ') + 1);
+}
+
+static enum gm_status param_find(const struct gm_model *model, const struct gm_safetensors *file,
+                                 const struct gm_param *param, struct gm_weight *out,
+                                 struct gm_error *err)
+{
+    const struct gm_safetensors_entry *entry = entry_find(model, file, param->name);
+    if (entry == NULL)
+        return gm_error_set(err, GM_INVALID, "%s: tensor \"%s\" is missing", file->path,
+                            param->name);
+    GM_TRY(gm_weight_open(file, entry, out, err));
+    if (out->bnb.state == NULL) {
+        GM_TRY(shape_check(out, &param->desc, err));
+        out->quant = quant_choose(model, param);
+        out->transpose = gm_dtype_is_quant(out->quant) && is_in_out(model, param);
+        return GM_OK;
     }
-    return GM_OK;
+    if (!model->bnb)
+        return gm_error_set(
+            err, GM_INVALID,
+            "%s: tensor \"%s\" is quantized, but the config has no quantization_config", file->path,
+            entry->name);
+    if (!gm_adapter_fits(model, param) && strcmp(param->name, head_name) != 0)
+        return gm_error_set(err, GM_UNSUPPORTED,
+                            "%s: tensor \"%s\" is quantized, which only linear layers may be",
+                            file->path, entry->name);
+    const struct gm_tensor_desc out_in =
+        is_in_out(model, param) ? transposed(&param->desc) : param->desc;
+    return shape_check(out, &out_in, err);
+}
+
+static bool is_quant_state(const struct gm_weights *weights,
+                           const struct gm_safetensors_entry *entry)
+{
+    for (uint32_t i = 0; i < weights->model->param_count; i++) {
+        if (gm_bnb_has(&weights->params[i].bnb, entry))
+            return true;
+    }
+    return false;
 }
 
 static bool is_buffer(const struct gm_model *model, const char *name)
@@ -77,8 +120,9 @@ static enum gm_status head_check(const struct gm_weights *weights,
 {
     const struct gm_model *model = weights->model;
     uint32_t table = gm_model_param_find(model, model->family->table);
-    const struct gm_safetensors_entry *entry = weights->entries[table];
-    GM_TRY(shape_check(weights->file, head, &model->params[table].desc, err));
+    const struct gm_safetensors_entry *entry = weights->params[table].entry;
+    GM_TRY(shape_check(&(struct gm_weight){.file = weights->file, .entry = head},
+                       &model->params[table].desc, err));
     enum { PART = 8192 };
     uint64_t count = gm_safetensors_element_count(entry);
     float *values = gm_mem_new(2 * PART, sizeof *values);
@@ -111,9 +155,9 @@ static enum gm_status strangers_check(const struct gm_weights *weights, struct g
         uint32_t index = gm_model_param_find(model, entry->name);
         if (index == UINT32_MAX)
             index = gm_model_param_find(model, full);
-        if (index != UINT32_MAX && weights->entries[index] == entry)
+        if (index != UINT32_MAX && weights->params[index].entry == entry)
             continue;
-        if (is_buffer(model, entry->name))
+        if (is_buffer(model, entry->name) || is_quant_state(weights, entry))
             continue;
         if (model->family->table != NULL && strcmp(entry->name, head_name) == 0 &&
             index == UINT32_MAX) {
@@ -144,12 +188,12 @@ enum gm_status gm_weights_open(const struct gm_model *model, const char *path,
     if (weights == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "%s: not enough memory", path);
     weights->model = model;
-    weights->entries = gm_mem_new(model->param_count, sizeof *weights->entries);
-    enum gm_status status = weights->entries == NULL
+    weights->params = gm_mem_new(model->param_count, sizeof *weights->params);
+    enum gm_status status = weights->params == NULL
                                 ? gm_error_set(err, GM_NO_MEMORY, "%s: not enough memory", path)
                                 : gm_safetensors_open(path, &weights->file, err);
-    if (status == GM_OK)
-        status = params_find(weights, err);
+    for (uint32_t i = 0; i < model->param_count && status == GM_OK; i++)
+        status = param_find(model, weights->file, &model->params[i], &weights->params[i], err);
     if (status == GM_OK)
         status = strangers_check(weights, err);
     if (status != GM_OK) {
@@ -165,51 +209,86 @@ void gm_weights_close(struct gm_weights *weights)
     if (weights == NULL)
         return;
     gm_safetensors_close(weights->file);
-    gm_mem_free(weights->entries);
+    gm_mem_free(weights->params);
     gm_mem_free(weights);
 }
 
-void gm_weights_keep_types(const struct gm_weights *weights, struct gm_model *model)
+static void param_retype(struct gm_model *model, struct gm_param *param, bool quantized,
+                         enum gm_dtype dtype)
 {
-    for (uint32_t i = 0; i < model->param_count; i++) {
-        struct gm_tensor_desc *desc = &model->params[i].desc;
-        if (desc->rank == 2 && weights->entries[i]->type == GM_SAFETENSORS_BF16)
-            desc->dtype = GM_DTYPE_BF16;
-        if (desc->rank == 2 && weights->entries[i]->type == GM_SAFETENSORS_F16)
-            desc->dtype = GM_DTYPE_F16;
-    }
+    param->transposed = quantized && is_in_out(model, param);
+    if (param->transposed)
+        param->desc = transposed(&param->desc);
+    param->desc.dtype = dtype;
 }
 
-void gm_weights_expect_types(struct gm_model *model)
+void gm_weights_keep_types(const struct gm_weights *weights, struct gm_model *model, bool f32)
 {
-    json_t *config = json_loads(model->config_text, 0, NULL);
+    for (uint32_t i = 0; i < model->param_count; i++)
+        param_retype(model, &model->params[i], gm_dtype_is_quant(weights->params[i].quant),
+                     f32 ? GM_DTYPE_F32 : gm_weight_desc(&weights->params[i]).dtype);
+}
+
+static enum gm_dtype config_dtype(const json_t *config)
+{
     const char *name = json_string_value(json_object_get(config, "dtype"));
     if (name == NULL)
         name = json_string_value(json_object_get(config, "torch_dtype"));
-    for (uint32_t i = 0; i < model->param_count && name != NULL; i++) {
-        struct gm_tensor_desc *desc = &model->params[i].desc;
-        if (desc->rank == 2 && strcmp(name, "bfloat16") == 0)
-            desc->dtype = GM_DTYPE_BF16;
-        if (desc->rank == 2 && strcmp(name, "float16") == 0)
-            desc->dtype = GM_DTYPE_F16;
+    if (name != NULL && strcmp(name, "bfloat16") == 0)
+        return GM_DTYPE_BF16;
+    return name != NULL && strcmp(name, "float16") == 0 ? GM_DTYPE_F16 : GM_DTYPE_F32;
+}
+
+void gm_weights_expect_types(struct gm_model *model, bool f32)
+{
+    json_t *config = json_loads(model->config_text, 0, NULL);
+    for (uint32_t i = 0; i < model->param_count; i++) {
+        struct gm_param *param = &model->params[i];
+        char layer[GM_PARAM_NAME_MAX + 1];
+        enum gm_dtype quant = quant_choose(model, param);
+        if (model->bnb && gm_adapter_fits(model, param) &&
+            !gm_bnb_config_skips(config, gm_adapter_layer(layer, param)))
+            quant = GM_DTYPE_NF4;
+        enum gm_dtype dtype = param->desc.rank == 2 ? config_dtype(config) : GM_DTYPE_F32;
+        if (gm_dtype_is_quant(quant))
+            dtype = gm_weight_storage(quant, param->desc.dims[is_in_out(model, param) ? 0 : 1]);
+        param_retype(model, param, gm_dtype_is_quant(quant), f32 ? GM_DTYPE_F32 : dtype);
     }
     json_decref(config);
+}
+
+/* Whether the model has the parameter as (in, out), and it is read as (out, in). */
+static bool needs_transpose(const struct gm_weights *weights, uint32_t index)
+{
+    const struct gm_param *param = &weights->model->params[index];
+    return gm_dtype_is_quant(weights->params[index].quant) && !param->transposed &&
+           is_in_out(weights->model, param);
 }
 
 enum gm_status gm_weights_read_part(const struct gm_weights *weights, uint32_t index,
                                     uint64_t first, uint64_t count, void *out, struct gm_error *err)
 {
-    const struct gm_safetensors_entry *entry = weights->entries[index];
-    if (gm_dtype_is_half(weights->model->params[index].desc.dtype))
-        return gm_safetensors_read_bytes(weights->file, entry, 2 * first, 2 * count, out, err);
-    return gm_safetensors_read_f32(weights->file, entry, first, count, out, err);
+    assert(!needs_transpose(weights, index));
+    return gm_weight_read(&weights->params[index], weights->model->params[index].desc.dtype, first,
+                          count, out, err);
 }
 
 enum gm_status gm_weights_read(const struct gm_weights *weights, uint32_t index, void *out,
                                struct gm_error *err)
 {
-    const uint64_t count = gm_tensor_count(&weights->model->params[index].desc);
-    return gm_weights_read_part(weights, index, 0, count, out, err);
+    const struct gm_tensor_desc *desc = &weights->model->params[index].desc;
+    const uint64_t count = gm_tensor_count(desc);
+    if (!needs_transpose(weights, index))
+        return gm_weights_read_part(weights, index, 0, count, out, err);
+    float *values = gm_mem_new(count, sizeof *values), *in_out = out;
+    if (values == NULL)
+        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    const enum gm_status status =
+        gm_weight_read(&weights->params[index], GM_DTYPE_F32, 0, count, values, err);
+    for (uint64_t i = 0; i < count; i++)
+        in_out[i] = values[(i % desc->dims[1] * desc->dims[0]) + (i / desc->dims[1])];
+    gm_mem_free(values);
+    return status;
 }
 
 enum gm_status gm_weights_writer_new(const struct gm_model *model, const char *path,

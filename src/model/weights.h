@@ -4,17 +4,18 @@
 #define GM_MODEL_WEIGHTS_H
 
 #include "model/model.h"
-#include "model/safetensors.h"
+#include "model/weight_read.h"
 
 struct gm_weights {
     const struct gm_model *model; /* not owned, must outlive this */
     struct gm_safetensors *file;
-    const struct gm_safetensors_entry **entries; /* per parameter, in canonical order */
+    struct gm_weight *params; /* per parameter, in canonical order */
 };
 
 /* Accepts names with or without the family's prefix ("transformer.", "model."), buffers that old
    files carry, and a head beside tied embeddings when both hold the same values. Every parameter
-   must be there with its shape; nothing else may be. */
+   must be there with its shape; nothing else may be. The model says whether the files are
+   bitsandbytes', and whether its linear layers are to be quantized. */
 enum gm_status gm_weights_open(const struct gm_model *model, const char *path,
                                struct gm_weights **out, struct gm_error *err) GM_MUST_USE;
 void gm_weights_close(struct gm_weights *weights); /* NULL is allowed */
@@ -23,13 +24,14 @@ void gm_weights_close(struct gm_weights *weights); /* NULL is allowed */
    index of several. On the heap, NULL without memory; nothing says that the file is there. */
 char *gm_weights_path(const char *folder) GM_MUST_USE;
 
-/* Matrices that are published in bf16 or f16 become such in `model`, the one that was opened: read
-   as they are, they take half the room and lose nothing. The others stay f32. */
-void gm_weights_keep_types(const struct gm_weights *weights, struct gm_model *model);
-/* The same without the files: the types that the model's config announces. */
-void gm_weights_expect_types(struct gm_model *model);
+/* Gives the frozen `model`, the one that was opened, the form that its weights have. Quantized
+   matrices become (out, in). Unless `f32`, they and those that are published in bf16 or f16 take
+   the type that holds their values in the least room. */
+void gm_weights_keep_types(const struct gm_weights *weights, struct gm_model *model, bool f32);
+/* The same without the files: what the model's config announces. */
+void gm_weights_expect_types(struct gm_model *model, bool f32);
 /* Elements [first, first + count) of parameter `index`, of the type that the model says: a band
-   (core/tensor_band.h). Thread-safe. */
+   (core/tensor_band.h). Of a quantized model only after gm_weights_keep_types. Thread-safe. */
 enum gm_status gm_weights_read_part(const struct gm_weights *weights, uint32_t index,
                                     uint64_t first, uint64_t count, void *out,
                                     struct gm_error *err) GM_MUST_USE;

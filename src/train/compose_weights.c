@@ -49,18 +49,19 @@ static enum gm_status file_import(struct gm_composed *out, enum gm_compose_aim a
                                   struct gm_model *model, const char *path, struct gm_hash *roots,
                                   struct gm_error *err)
 {
-    const bool keep_types = model == out->model->base && gm_profile_is_exact(out->recipe.profile);
+    const bool frozen = model == out->model->base;
+    const bool f32 = !gm_profile_is_exact(out->recipe.profile);
     for (uint32_t i = 0; aim == GM_COMPOSE_OUTLINE && i < model->param_count; i++)
         roots[i] = gm_blake3(model->params[i].name, strlen(model->params[i].name));
     if (aim == GM_COMPOSE_OUTLINE && access(path, F_OK) != 0) {
-        if (keep_types)
-            gm_weights_expect_types(model);
+        if (frozen)
+            gm_weights_expect_types(model, f32);
         return GM_OK;
     }
     struct gm_weights *weights;
     GM_TRY(gm_weights_open(model, path, &weights, err));
-    if (keep_types)
-        gm_weights_keep_types(weights, model);
+    if (frozen)
+        gm_weights_keep_types(weights, model, f32);
     const enum gm_status status =
         aim == GM_COMPOSE_OUTLINE ? GM_OK : weights_put(out, weights, roots, err);
     gm_weights_close(weights);

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/text.h"
+#include "model/adapter.h"
 
 enum { LINE_SIZE = 256, ROUND = 64 };
 
@@ -60,6 +61,26 @@ static void adapter_tell(const struct gm_composed *composed, const struct tellin
         gm_model_element_count(model->base));
 }
 
+static void quant_tell(const struct gm_composed *composed, const struct telling *to)
+{
+    const struct gm_model *base = composed->model->base;
+    const char *name = gm_dtype_name(base->bnb ? GM_DTYPE_NF4 : base->quantize);
+    uint32_t stored = 0, linear = 0;
+    uint64_t size_bytes = 0;
+    for (uint32_t i = 0; i < base->param_count; i++) {
+        const bool quantized = gm_dtype_is_quant(base->params[i].desc.dtype);
+        stored += quantized;
+        linear += quantized || gm_adapter_fits(base, &base->params[i]);
+        size_bytes += gm_tensor_size_bytes(&base->params[i].desc);
+    }
+    if (gm_profile_is_exact(composed->recipe.profile))
+        say(to, "quantized base: %u of %u linear layers stored as %s, %.1f MB in all", stored,
+            linear, name, (double)size_bytes / 1e6);
+    else
+        say(to, "quantized base: %s decodes %s to f32, so it saves no memory",
+            gm_profile_name(composed->recipe.profile), name);
+}
+
 static void version_tell(const struct gm_recipe *recipe, const struct telling *to)
 {
     const enum gm_profile latest = gm_profile_latest(recipe->profile);
@@ -104,8 +125,11 @@ void gm_composed_tell(const struct gm_composed *composed, void (*tell)(void *ctx
         return;
     if (composed->job->data.kind == GM_DATA_TEXT)
         text_tell(composed, &to);
-    if (composed->model->base != NULL)
+    const struct gm_model *base = composed->model->base;
+    if (base != NULL)
         adapter_tell(composed, &to);
+    if (base != NULL && gm_model_is_quantized(base))
+        quant_tell(composed, &to);
     say(&to, "training: %" PRIu64 " step%s of %" PRIu64 " sample%s, %s, learning rate %g, %s",
         train->steps, gm_text_s(train->steps), train->batch, gm_text_s(train->batch),
         update->optimizer.kind == GM_OPTIMIZER_ADAMW ? "adamw" : "sgd", update->optimizer.lr,

@@ -131,12 +131,42 @@ static bool type_mend(json_t *config, const char *right)
     return changed;
 }
 
+/* Moves the field that says how an adapter's base was quantized to a file of its own. Without the
+   field that file goes, as it would be that of an earlier result. */
+static enum gm_status quant_write(json_t *config, const char *folder, struct gm_error *err)
+{
+    char *path = gm_path_join(folder, gm_adapter_quant_file);
+    json_t *note =
+        json_pack("{sO}", gm_adapter_quant_field, json_object_get(config, gm_adapter_quant_field));
+    struct gm_buf text;
+    gm_buf_init(&text, FILE_MAX);
+    enum gm_status status = GM_OK;
+    if (path == NULL) {
+        status = gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    } else if (json_object_del(config, gm_adapter_quant_field) == 0) {
+        status = json_append(note, 0, &text, err);
+        gm_buf_append(&text, "\n", 1);
+        if (status == GM_OK)
+            status = gm_file_write(path, 0644, gm_buf_view(&text), err);
+    } else if (unlink(path) != 0 && errno != ENOENT) {
+        status = gm_error_errno(err, errno, path, "cannot remove");
+    }
+    gm_buf_fini(&text);
+    json_decref(note);
+    gm_mem_free(path);
+    return status;
+}
+
 enum gm_status gm_result_files_write(struct gm_bytes packed, const char *folder,
                                      struct gm_error *err)
 {
     json_t *config = json_loadb((const char *)packed.data, packed.size_bytes, 0, NULL);
     enum gm_status status = files_write(json_object_get(config, inside), folder, err);
+    if (status == GM_OK && is_adapter(config))
+        status = quant_write(config, folder, err);
     const bool opened = json_object_del(config, inside) == 0;
+    if (opened) /* a merged model has the decoded weights */
+        (void)json_object_del(config, "quantization_config");
     const bool mended = type_mend(config, "float32");
     const char *name = is_adapter(config) ? gm_adapter_config_file : "config.json";
     struct gm_buf text;
@@ -203,6 +233,8 @@ enum gm_status gm_result_files_merge(const char *folder, struct gm_error *err)
             ? gm_error_set(err, GM_USAGE, "--merge: %s holds no adapter, but a whole model", folder)
             : merged_write(&model, folder, err);
     gm_pretrained_close(&model);
+    if (status == GM_OK)
+        status = quant_write(NULL, folder, err);
     for (int i = 0; i < 2 && status == GM_OK; i++) {
         char *path = gm_path_join(folder, adapter[i]);
         if (path == NULL)

@@ -20,15 +20,22 @@ static uint32_t kept_count(const struct gm_writer *writer)
     return 2 * writer->model->kept_count;
 }
 
+/* Where an adapter stands beside its base and is not merged into it, its values come first. */
 static enum gm_status weight_load(struct gm_writer *writer, uint32_t index, struct gm_error *err)
 {
     const struct gm_device_ops *ops = writer->device->ops;
-    const struct gm_tensor_desc *desc = &writer->model->params[index].desc;
-    uint64_t size_bytes = gm_tensor_size_bytes(desc);
-    float *data = gm_mem_new(gm_tensor_count(desc), sizeof *data);
+    const struct gm_pretrained *source = &writer->source;
+    const bool of_base = index >= writer->model->param_count;
+    const struct gm_weights *weights =
+        writer->model == source->adapted && !of_base ? source->adapter : source->weights;
+    const uint32_t at = of_base ? index - writer->model->param_count : index;
+    const uint64_t size_bytes = gm_tensor_size_bytes(&weights->model->params[at].desc);
+    void *data = gm_mem_new(size_bytes, 1);
     if (data == NULL)
         return no_memory(err);
-    enum gm_status status = gm_pretrained_read(&writer->source, index, data, err);
+    enum gm_status status = gm_model_is_quantized(source->model)
+                                ? gm_weights_read(weights, at, data, err)
+                                : gm_pretrained_read(source, at, data, err);
     if (status == GM_OK)
         status = ops->buffer_new(writer->device, size_bytes, &writer->weights[index], err);
     if (status == GM_OK)
@@ -39,7 +46,7 @@ static enum gm_status weight_load(struct gm_writer *writer, uint32_t index, stru
 
 static enum gm_status weights_load(struct gm_writer *writer, struct gm_error *err)
 {
-    uint32_t count = writer->model->param_count;
+    uint32_t count = gm_model_value_count(writer->model);
     writer->weights = gm_mem_new(count, sizeof(struct gm_buffer *));
     writer->logits = gm_mem_new(writer->model->vocab, sizeof *writer->logits);
     writer->kept = gm_mem_new(kept_count(writer), sizeof(struct gm_buffer *));
@@ -55,6 +62,11 @@ static enum gm_status model_load(struct gm_writer *writer, const char *path, uin
 {
     GM_TRY(gm_pretrained_open(path, &writer->source, err));
     writer->model = writer->source.model;
+    if (gm_model_is_quantized(writer->model)) { /* merged, it would take 32 bits a weight */
+        gm_weights_keep_types(writer->source.weights, writer->source.model, false);
+        if (writer->source.adapted != NULL)
+            writer->model = writer->source.adapted;
+    }
     if (!writer->model->tokens)
         return gm_error_set(err, GM_UNSUPPORTED, "%s: not a model of text", path);
     if (window > writer->model->positions)
@@ -77,7 +89,7 @@ enum gm_status gm_writer_open(const char *path, uint32_t window, struct gm_devic
 static void run_drop(const struct gm_writer *writer, struct gm_writer_run *run)
 {
     const struct gm_device_ops *ops = writer->device->ops;
-    const uint32_t tokens = writer->model->param_count;
+    const uint32_t tokens = gm_model_value_count(writer->model);
     gm_exec_free(run->exec);
     for (uint32_t i = 0; run->inputs != NULL && i < 2; i++)
         ops->buffer_free(run->inputs[tokens + i]);
@@ -96,7 +108,7 @@ void gm_writer_close(struct gm_writer *writer)
         run_drop(writer, &writer->many);
         run_drop(writer, &writer->one);
     }
-    for (uint32_t i = 0; writer->weights != NULL && i < writer->model->param_count; i++)
+    for (uint32_t i = 0; writer->weights != NULL && i < gm_model_value_count(writer->model); i++)
         ops->buffer_free(writer->weights[i]);
     for (uint32_t i = 0; writer->kept != NULL && i < kept_count(writer); i++)
         ops->buffer_free(writer->kept[i]);
@@ -151,7 +163,7 @@ static enum gm_status run_make(struct gm_writer *writer, struct gm_writer_run *r
                                uint32_t room, bool logits, struct gm_error *err)
 {
     const struct gm_device_ops *ops = writer->device->ops;
-    const uint32_t params = writer->model->param_count;
+    const uint32_t params = gm_model_value_count(writer->model);
     if (run->exec != NULL && run->seq == seq && run->room == room)
         return GM_OK;
     run_drop(writer, run);
@@ -216,7 +228,7 @@ static enum gm_status tokens_run(struct gm_writer *writer, struct gm_writer_run 
 {
     const struct gm_device_ops *ops = writer->device->ops;
     const struct gm_exec_args args = {.iterations = 1};
-    struct gm_buffer **inputs = run->inputs + writer->model->param_count;
+    struct gm_buffer **inputs = run->inputs + gm_model_value_count(writer->model);
     GM_TRY(ops->write(inputs[0], 0, tokens, count * sizeof *tokens, err));
     if (run->room > 0)
         GM_TRY(positions_write(writer, inputs[1], run->seq, count, err));

@@ -42,15 +42,21 @@ gm_value gm_net_mul(const struct gm_net *net, gm_value a, gm_value b)
 /* trans_a, trans_b, batched */
 static const uint64_t by_rows[3] = {0, 1, 0}, by_columns[3] = {0, 0, 0};
 
-/* y and what the adapter of the layer whose weight is `w` adds, if there is one. */
-static gm_value adapted(const struct gm_net *net, gm_value x, gm_value w, gm_value y)
+/* NULL: `w` is no parameter. */
+static const struct gm_param *param_of(const struct gm_net *net, gm_value w)
 {
-    uint32_t layer = 0;
-    while (layer < net->model->param_count && net->params[layer] != w)
-        layer++;
-    const uint32_t a = layer < net->model->param_count
-                           ? gm_adapter_find(net->adapter, &net->model->params[layer])
-                           : UINT32_MAX;
+    for (uint32_t i = 0; i < net->model->param_count; i++) {
+        if (net->params[i] == w)
+            return &net->model->params[i];
+    }
+    return NULL;
+}
+
+/* y and what the adapter of the layer with this weight adds, if there is one. */
+static gm_value adapted(const struct gm_net *net, gm_value x, const struct gm_param *weight,
+                        gm_value y)
+{
+    const uint32_t a = weight != NULL ? gm_adapter_find(net->adapter, weight) : UINT32_MAX;
     if (a == UINT32_MAX)
         return y;
     const uint64_t scale = gm_attr_from_f32(net->adapter->adapter_scale);
@@ -65,9 +71,11 @@ static gm_value adapted(const struct gm_net *net, gm_value x, gm_value w, gm_val
 gm_value gm_net_linear(const struct gm_net *net, gm_value x, gm_value w, bool transposed,
                        gm_value bias)
 {
+    const struct gm_param *weight = param_of(net, w);
+    transposed = transposed || (weight != NULL && weight->transposed);
     gm_value y = gm_net_node(net, GM_OP_MATMUL, bias == GM_VALUE_NONE ? 2 : 3,
                              (gm_value[]){x, w, bias}, transposed ? by_rows : by_columns);
-    return net->adapter == NULL ? y : adapted(net, x, w, y);
+    return net->adapter == NULL ? y : adapted(net, x, weight, y);
 }
 
 gm_value gm_net_embedding(const struct gm_net *net, gm_value table, gm_value ids)
