@@ -85,8 +85,10 @@ void gm_lower_hash(const struct gm_tuning *tuning, const struct gm_node *node,
                    const struct gm_tensor_desc *values, uint32_t output, uint32_t root,
                    struct gm_lowered *out)
 {
-    struct gm_lowering l;
-    gm_lowering_init(&l, node, values, out);
+    /* Not by gm_lowering_init, which would widen a matmul's weights once more. */
+    struct gm_lowering l = {.node = node, .outputs = &values[node->output_first], .out = out};
+    out->launch_count = 0;
+    out->scratch_bytes = 0;
     struct gm_tile_layout layout = layout_of(&l.outputs[output]);
     const struct texts texts = texts_of(tuning, layout.tile_count);
     uint64_t count = divide_up(layout.tile_count, texts.span);

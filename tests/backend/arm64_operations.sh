@@ -40,7 +40,7 @@ sources="$cpu/fuse.c $cpu/buffer.c $cpu/cpu.c $cpu/finite.c $cpu/gemm.c $cpu/gem
          src/backend/exec.c $work/registry.c src/backend/lower*.c src/backend/select.c src/backend/share.c
          src/backend/selftest*.c src/backend/tc_vectors.c $work/random.c
          src/core/autodiff.c src/core/builder.c src/core/check.c src/core/commit*.c src/core/finish.c src/core/op.c
-         src/core/plan*.c src/core/profile.c src/core/program.c src/core/tensor.c src/core/ops/*.c
+         src/core/plan*.c src/core/profile.c src/core/program.c src/core/quant.c src/core/tensor.c src/core/ops/*.c
          src/base/bytes.c src/base/clock.c src/base/cpu.c src/base/fpmode.c src/base/guest.c src/base/mem.c src/base/status.c src/base/text.c
          src/base/utf8.c src/trust/blake3.c src/trust/blake3_lanes.c src/trust/blake3_portable.c
          src/trust/blake3_tree.c src/trust/blob_tree.c src/trust/cbor_head.c src/trust/chunk_values.c src/trust/hash.c

@@ -56,6 +56,19 @@ Test(lower_hash, a_tensor_takes_few_launches_on_a_gpu_however_large)
     }
 }
 
+Test(lower_hash, the_result_of_a_matmul_is_hashed_without_its_weights)
+{
+    struct gm_lowered lowered;
+    const struct gm_tensor_desc values[] = {{GM_DTYPE_F32, 2, {16, 4096}},
+                                            {GM_DTYPE_NF4, 2, {4096, 4096}},
+                                            {GM_DTYPE_F32, 2, {16, 4096}}};
+    const struct gm_node node = {
+        .op = GM_OP_MATMUL, .input_count = 2, .inputs = {0, 1}, .output_first = 2};
+    gm_lower_hash(&GPU, &node, values, 0, 4, &lowered);
+    expect_chain(&lowered);
+    cr_assert_eq(lowered.scratch_bytes, 0);
+}
+
 Test(lower_hash, a_processor_gets_items_enough_for_its_units_and_no_second_launch_for_little)
 {
     struct gm_lowered little = lower(&VECTOR, 64);

@@ -273,6 +273,33 @@ Test(profile, a_worker_of_an_earlier_release_is_given_only_what_it_computes_righ
     cr_assert(!gradient_is_given(GM_PROFILE_TENSOR25_1, before, GM_PROFILE_TENSOR25_1));
 }
 
+Test(profile, quantized_weights_go_only_to_workers_that_decode_them)
+{
+    const struct gm_lab_options options = {.name = "qlora",
+                                           .step_count = 1,
+                                           .shard_count = 2,
+                                           .checkpoint_every = 1,
+                                           .quantized = true,
+                                           .diverge_step = UINT32_MAX};
+    struct gm_desk desk;
+    struct gm_lab lab;
+    uint8_t job[GM_ID_BYTES];
+    gm_lab_init(&lab, &options);
+    gm_desk_init(&desk);
+    gm_desk_submit(&desk, &lab, job);
+    cr_assert_eq(gm_desk_work(&desk, GM_DESK_HOUSE, &lab, 100), GM_VERDICT_ACCEPTED);
+    desk.features = GM_FEATURES_ALL & ~GM_FEATURE_QUANT;
+    hello_say(&desk, GM_PROFILE_EXACT);
+    const struct gm_message *reply = gm_desk_lease(&desk, GM_DESK_WORKER, 1);
+    cr_assert_eq(reply->type, GM_MESSAGE_LEASE_NONE);
+    cr_assert(text_has(reply->lease_none.reason, "need a newer gradmill"));
+    desk.features = GM_FEATURES_ALL;
+    hello_say(&desk, GM_PROFILE_EXACT);
+    cr_assert_eq(gm_desk_lease(&desk, GM_DESK_WORKER, 2)->type, GM_MESSAGE_LEASE);
+    gm_desk_fini(&desk);
+    gm_lab_fini(&lab);
+}
+
 /* A worker does not repeat HELLO when the broker restarts, unless it is sent to a desk. */
 Test(profile, a_restarted_broker_learns_of_old_tensor_cores_before_it_gives_version_1)
 {

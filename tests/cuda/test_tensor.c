@@ -198,6 +198,18 @@ Test(cuda_tensor, attention_over_more_than_4096_keys_is_exact)
     processor->ops->close(processor);
 }
 
+Test(cuda_tensor, quantized_weights_are_exact_on_tensor_cores_and_beside_them)
+{
+    struct gm_device *device = open_of("89", GM_PROFILE_TENSOR24);
+    for (int i = 0; i < 4; i++) {
+        const uint64_t before = cores_run();
+        expect_exact(device, i < 2 ? GM_PROFILE_TENSOR24 : GM_PROFILE_EXACT,
+                     i % 2 == 0 ? "matmul_nf4" : "matmul_q8");
+        cr_assert_eq(cores_run() > before, i < 2);
+    }
+    device->ops->close(device);
+}
+
 /* No tensor core is asked for what another architecture's do. */
 Test(cuda_tensor, the_other_profile_is_computed_in_whole_numbers)
 {

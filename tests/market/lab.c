@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "model/adapter.h"
 #include "model/train_programs.h"
 #include "trust/blake3.h"
 
@@ -18,7 +19,9 @@ static void model_write(const struct gm_lab_options *options, char out[static MO
         out, MODEL_TEXT_SIZE,
         "{\"model_type\": \"gradmill-mlp\", \"inputs\": 3, \"outputs\": 2, \"loss\": \"mse\","
         " \"hidden\": [%s",
-        options->hidden ? "48" : "");
+        options->quantized ? "64, 64"
+        : options->hidden  ? "48"
+                           : "");
     for (uint32_t i = 0; i < options->depth; i++)
         at += (size_t)snprintf(out + at, MODEL_TEXT_SIZE - at, i == 0 ? "16" : ", 16");
     (void)snprintf(out + at, MODEL_TEXT_SIZE - at, "]}");
@@ -193,6 +196,30 @@ static void sites_make(struct gm_recipe *recipe)
     }
 }
 
+/* Takes the base. Only the names of its tensors matter. */
+static struct gm_model *quantized_adapt(struct gm_lab *lab, struct gm_model *base)
+{
+    struct gm_recipe *recipe = &lab->recipe;
+    struct gm_error err = {.text = ""};
+    struct gm_adapter adapter;
+    struct gm_model *model;
+    cr_assert_eq(gm_adapter_init(&adapter, base, &err), GM_OK, "%s", err.text);
+    adapter.rank = 1;
+    adapter.alpha = 1.0;
+    recipe->frozen_count = base->param_count;
+    recipe->frozen = calloc(recipe->frozen_count, sizeof *recipe->frozen);
+    for (uint32_t i = 0; i < base->param_count; i++) {
+        struct gm_tensor_desc *desc = &base->params[i].desc;
+        adapter.beside[i] = desc->rank == 2;
+        if (desc->rank == 2 && desc->dims[0] == 64 && desc->dims[1] == 64)
+            desc->dtype = GM_DTYPE_NF4;
+        recipe->frozen[i] = data_add(lab, base->params[i].name, 0);
+    }
+    cr_assert_eq(gm_model_adapt(base, &adapter, NULL, &model, &err), GM_OK, "%s", err.text);
+    gm_adapter_fini(&adapter);
+    return model;
+}
+
 void gm_lab_init(struct gm_lab *lab, const struct gm_lab_options *options)
 {
     struct gm_json *json;
@@ -206,6 +233,8 @@ void gm_lab_init(struct gm_lab *lab, const struct gm_lab_options *options)
     cr_assert_eq(gm_json_parse("model", text, &json, &err), GM_OK, "%s", err.text);
     cr_assert_eq(gm_model_new(json, false, &model, &err), GM_OK, "%s", err.text);
     gm_json_free(json);
+    if (options->quantized)
+        model = quantized_adapt(lab, model);
     struct gm_recipe *recipe = &lab->recipe;
     snprintf(recipe->name, sizeof recipe->name, "%s", options->name);
     recipe->seed = options->seed;

@@ -20,6 +20,7 @@ struct gm_lab_options {
     size_t data_bytes;      /* of the file of training inputs; 0: as short as can be */
     bool real_data;         /* numbers to train on, instead of names */
     bool hidden;            /* the model has a hidden layer: outputs worth lying about */
+    bool quantized;         /* it is a LoRA adapter on a base with a layer in NF4 */
     uint32_t depth;         /* or so many narrow ones */
     enum gm_profile profile;
     uint32_t
