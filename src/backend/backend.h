@@ -159,8 +159,8 @@ struct gm_device_ops { /* every pointer is mandatory; the registry asserts them 
        their order, as of the last run. Blocks. */
     enum gm_status (*roots)(struct gm_prepared *prepared, struct gm_hash *out,
                             struct gm_error *err);
-    /* Bytes [offset_bytes, + size_bytes) of a value in the arena that is kept (GM_TRACE_KEPT),
-       row-major, as of the last run. Blocks. */
+    /* Bytes [offset_bytes, + size_bytes) of a committed value in the arena, row-major: one that is
+       kept (GM_TRACE_KEPT), as of the last run, or one that the watch is being told of. Blocks. */
     enum gm_status (*value_read)(struct gm_prepared *prepared, gm_value value,
                                  uint64_t offset_bytes, void *target, uint64_t size_bytes,
                                  struct gm_error *err);

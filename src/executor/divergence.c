@@ -1,79 +1,60 @@
 /* Where a result went wrong: the first committed value, in the order of the trace, that holds NaN
-   or infinity, and its first tile that does. The attestation says it, and an audit looks there. */
-#include "base/mem.h"
+   or infinity, and its first tile that does. The attestation says it, and an audit looks there.
+   Where values are not kept it is the first such output: that needs no second run. */
 #include "executor/state.h"
 
-enum { FLOATS = GM_TILE_BYTES / 4 };
+struct search {
+    struct gm_executor *executor;
+    struct gm_task_result *result;
+};
 
-static bool tile_is_finite(const uint8_t *tile)
+static bool wants(void *ctx, uint64_t iteration, gm_value value)
 {
-    for (int i = 0; i < FLOATS; i++) {
-        uint32_t bits = gm_load_u32(tile + 4 * (size_t)i);
-        if ((bits & 0x7f800000u) == 0x7f800000u)
-            return false;
-    }
-    return true;
+    const struct search *search = ctx;
+    const struct gm_program *program = gm_executor_last_program(search->executor);
+    if (search->result->has_place || program->values[value].dtype != GM_DTYPE_F32)
+        return false;
+    return gm_executor_values_kept(search->executor) ||
+           (iteration + 1 == search->executor->last.task.iterations &&
+            value == program->outputs[search->result->bad_output].value);
 }
 
-/* The first tile of the value that is not finite, into the place. */
-static bool value_place(const struct gm_tile_layout *layout, const void *data,
-                        struct gm_task_place *place)
+static uint64_t tile_of(const struct gm_tile_layout *layout, uint64_t offset_bytes)
 {
-    uint8_t tile[GM_TILE_BYTES];
-    for (uint64_t i = 0; i < layout->tile_count; i++) {
-        gm_tile_pack(layout, data, i * GM_TILE_BYTES, tile, sizeof tile);
-        if (!tile_is_finite(tile)) {
-            place->tile = i;
-            return true;
-        }
-    }
-    return false;
+    if (!layout->tiled)
+        return offset_bytes / GM_TILE_BYTES;
+    return offset_bytes / layout->row_size_bytes / GM_TILE_SIDE * layout->tile_columns +
+           offset_bytes % layout->row_size_bytes / GM_TILE_ROW_BYTES;
 }
 
-static enum gm_status record_look(struct gm_executor *executor, const struct gm_record *record,
-                                  struct gm_task_result *result, struct gm_error *err)
+/* Later pieces hold no earlier tile. */
+static enum gm_status take(void *ctx, const struct gm_tap_piece *piece, struct gm_error *err)
 {
-    const struct gm_program *program = gm_executor_last_program(executor);
-    gm_value value = program->nodes[record->op].output_first + (gm_value)record->output;
-    const struct gm_tensor_desc *desc = &program->values[value];
+    const struct search *search = ctx;
+    const struct gm_program *program = gm_executor_last_program(search->executor);
     struct gm_tile_layout layout;
-    if (desc->dtype != GM_DTYPE_F32)
-        return GM_OK;
-    GM_TRY(gm_executor_layout(desc, &layout, err));
-    void *data = gm_mem_new(layout.data_bytes, 1);
-    if (data == NULL)
-        return gm_error_set(err, GM_NO_MEMORY, "executor: not enough memory");
-    enum gm_status status =
-        gm_executor_value_read(executor, record->iteration, value, 0, data, layout.data_bytes, err);
-    struct gm_task_place place = {record->iteration, record->op, record->output, 0};
-    if (status == GM_OK && value_place(&layout, data, &place)) {
-        result->has_place = true;
-        result->place = place;
-    }
-    gm_mem_free(data);
-    return status;
-}
-
-static bool record_is_of(const struct gm_program *program, const struct gm_task_result *result,
-                         const struct gm_record *record)
-{
+    uint64_t first = UINT64_MAX;
     uint32_t node;
     uint32_t output;
-    gm_value value = program->outputs[result->bad_output].value;
-    return gm_run_record_place(program, value, &node, &output) && record->op == node &&
-           record->output == output;
+    if (search->result->has_place)
+        return GM_OK;
+    GM_TRY(gm_executor_layout(&program->values[piece->value], &layout, err));
+    for (size_t at = 0; at < piece->bytes.size_bytes; at += sizeof(float)) {
+        if ((gm_load_u32(piece->bytes.data + at) & 0x7f800000u) != 0x7f800000u)
+            continue;
+        const uint64_t tile = tile_of(&layout, piece->offset_bytes + at);
+        first = tile < first ? tile : first;
+    }
+    if (first != UINT64_MAX && gm_run_record_place(program, piece->value, &node, &output)) {
+        search->result->has_place = true;
+        search->result->place = (struct gm_task_place){piece->iteration, node, output, first};
+    }
+    return GM_OK;
 }
 
 enum gm_status gm_executor_place_find(struct gm_executor *executor, struct gm_task_result *result,
                                       struct gm_error *err)
 {
-    const struct gm_program *program = gm_executor_last_program(executor);
-    bool all = gm_executor_values_kept(executor);
-    for (uint64_t i = 0; i < result->record_count && !result->has_place; i++) {
-        const struct gm_record *record = &result->records[i];
-        bool last = record->iteration + 1 == gm_executor_last_task(executor)->iterations;
-        if (all || (last && record_is_of(program, result, record)))
-            GM_TRY(record_look(executor, record, result, err));
-    }
-    return GM_OK;
+    struct search search = {executor, result};
+    return gm_executor_tap(executor, &(struct gm_tap){&search, wants, take}, err);
 }

@@ -38,13 +38,8 @@ void gm_executor_free(struct gm_executor *executor)
 
 void gm_executor_forget(struct gm_executor *executor)
 {
-    gm_replay_free(executor->replay);
-    executor->replay = NULL;
     gm_run_fini(&executor->last);
     gm_task_fini(&executor->told);
-    gm_mem_free(executor->expected);
-    executor->expected = NULL;
-    executor->expected_count = 0;
 }
 
 void gm_executor_set_alone(struct gm_executor *executor)

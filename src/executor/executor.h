@@ -8,7 +8,7 @@
 #ifndef GM_EXECUTOR_EXECUTOR_H
 #define GM_EXECUTOR_EXECUTOR_H
 
-#include "backend/exec.h"
+#include "backend/tap.h"
 #include "core/task.h"
 #include "executor/task_source.h"
 
@@ -103,31 +103,22 @@ void gm_executor_release(struct gm_executor *executor, const struct gm_hash *roo
 
 /* ---- what an auditor asks about the last run ----
    Of a traced executor, until the next run. With room on the device committed values are kept
-   there; else, and for iterations before the last, the task is run again as far as needed, keeping
-   what is asked for. */
+   there; else, and for iterations before the last, the task is run once more. */
 
 /* Whether committed values are kept on the device, from the next run on: true at first. Who is
    never asked, as a house worker, has the memory for other things. */
 void gm_executor_set_keeping(struct gm_executor *executor, bool keeping);
-/* Bytes [offset, offset + size) of a committed value as of an iteration, row-major. GM_STALE: there
-   is no last run. GM_LIMIT, GM_NO_MEMORY: the device has no room for the value beside the run. */
-enum gm_status gm_executor_value_read(struct gm_executor *executor, uint64_t iteration,
-                                      gm_value value, uint64_t offset_bytes, void *out,
-                                      uint64_t size_bytes, struct gm_error *err) GM_MUST_USE;
+/* Gives the tap every committed value that it wants, with at most one more run, which takes the
+   device memory of the first and writes its outputs in their place. If that run fails or is stopped
+   the outputs are lost. GM_UNTRUSTED: it gave another trace. GM_STALE: there is no last run, or its
+   outputs are lost. */
+enum gm_status gm_executor_tap(struct gm_executor *executor, const struct gm_tap *tap,
+                               struct gm_error *err) GM_MUST_USE;
 /* Columns [first, first + 16) of a committed matrix, row after row, if it is kept from the last run
    (gm_exec_columns_read); GM_NOT_FOUND otherwise: nothing is run again. */
 enum gm_status gm_executor_columns_read(struct gm_executor *executor, gm_value value,
                                         uint64_t first, void *out,
                                         struct gm_error *err) GM_MUST_USE;
-/* These will be asked for: of each iteration, one run serves them all if there is room. Whether a
-   run is needed at all says gm_executor_value_kept. Replaces what was expected before. */
-struct gm_executor_value {
-    uint64_t iteration;
-    gm_value value;
-};
-enum gm_status gm_executor_values_expect(struct gm_executor *executor,
-                                         const struct gm_executor_value *values, size_t count,
-                                         struct gm_error *err) GM_MUST_USE;
 /* Whether every committed value of the last run is there without another one. */
 bool gm_executor_values_kept(const struct gm_executor *executor);
 /* Program and task of the last run; NULL: there is none. */
@@ -150,7 +141,7 @@ struct gm_run_hooks {
                     struct gm_task_result *out);
     /* Inputs and program are there. */
     enum gm_status (*before)(struct gm_run *run, struct gm_error *err);
-    /* `out` has outputs and records. */
+    /* `out` has outputs and records. Called after a second run, too, without the records. */
     enum gm_status (*after)(struct gm_run *run, struct gm_task_result *out, struct gm_error *err);
 };
 /* `hooks` outlive the executor; NULL: none. `number` is theirs, to tell themselves apart. */

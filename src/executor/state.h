@@ -21,9 +21,8 @@ struct gm_run {
     bool *overwritten;                 /* input i's buffer is an output's as well, which owns it */
     struct gm_task_output *results;    /* held in the cache, once there are any */
     uint32_t result_count;
+    bool spoiled; /* a second run failed, and the results went with it */
 };
-
-struct gm_replay;
 
 struct gm_executor {
     struct gm_device *device;
@@ -34,12 +33,9 @@ struct gm_executor {
     bool alone;                       /* outputs are named by their task */
     const struct gm_run_hooks *hooks; /* NULL: none */
     int hooks_number;
-    struct gm_run last;       /* the last traced run, for reading its values */
-    struct gm_task told;      /* the task that a hook passes `last` off as; no inputs: none */
-    struct gm_replay *replay; /* a part of it that was run again; NULL: none */
-    uint64_t frozen_bytes;    /* that the last task on data read */
-    struct gm_executor_value *expected;
-    size_t expected_count;
+    struct gm_run last;    /* the last traced run, for reading its values */
+    struct gm_task told;   /* the task that a hook passes `last` off as; no inputs: none */
+    uint64_t frozen_bytes; /* that the last task on data read */
     /* The tensor that is being uploaded, from a device whose memory the host cannot see: it is
        asked for in pieces, and copied once. NULL: none is. */
     void *copy;
@@ -82,7 +78,5 @@ enum gm_status gm_run_summarise(struct gm_run *run, const struct gm_task *task,
 
 /* The last run is no longer asked about. */
 void gm_executor_forget(struct gm_executor *executor);
-/* Of the last run alone (values.c). */
-void gm_replay_free(struct gm_replay *replay); /* NULL is allowed */
 
 #endif

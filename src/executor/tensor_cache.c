@@ -45,17 +45,25 @@ struct gm_cached_tensor *gm_tensor_cache_find_root(struct gm_tensor_cache *cache
 }
 
 /* Tensors of different shapes may share a root: a root names the bytes of the tiles. */
-struct gm_cached_tensor *gm_tensor_cache_find(struct gm_tensor_cache *cache,
+static struct gm_cached_tensor *find_in_state(struct gm_tensor_cache *cache,
+                                              enum gm_cached_state state,
                                               const struct gm_hash *root,
                                               const struct gm_tensor_desc *desc)
 {
     for (size_t i = 0; i < cache->count; i++) {
         struct gm_cached_tensor *place = &cache->places[i];
-        if (place->state == GM_CACHED_TENSOR && gm_hash_equal(&place->root, root) &&
+        if (place->state == state && gm_hash_equal(&place->root, root) &&
             gm_tensor_desc_equal(&place->desc, desc))
             return place;
     }
     return NULL;
+}
+
+struct gm_cached_tensor *gm_tensor_cache_find(struct gm_tensor_cache *cache,
+                                              const struct gm_hash *root,
+                                              const struct gm_tensor_desc *desc)
+{
+    return find_in_state(cache, GM_CACHED_TENSOR, root, desc);
 }
 
 bool gm_tensor_cache_hold(struct gm_tensor_cache *cache, const struct gm_hash *root,
@@ -74,9 +82,19 @@ bool gm_tensor_cache_hold(struct gm_tensor_cache *cache, const struct gm_hash *r
 void gm_tensor_cache_release(struct gm_tensor_cache *cache, const struct gm_hash *root,
                              const struct gm_tensor_desc *desc)
 {
-    struct gm_cached_tensor *place = gm_tensor_cache_find(cache, root, desc);
+    /* A spoiled copy goes first, so a sound one is never held by fewer than use it. */
+    struct gm_cached_tensor *place = find_in_state(cache, GM_CACHED_SPOILED, root, desc);
+    if (place == NULL)
+        place = gm_tensor_cache_find(cache, root, desc);
     assert(place != NULL && place->holds > 0);
-    place->holds--;
+    if (--place->holds == 0 && place->state == GM_CACHED_SPOILED)
+        place->state = GM_CACHED_SPARE;
+}
+
+void gm_tensor_cache_spoil(struct gm_cached_tensor *place)
+{
+    assert(place->holds > 0);
+    place->state = GM_CACHED_SPOILED;
 }
 
 /* ---- room ---- */

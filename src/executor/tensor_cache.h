@@ -11,10 +11,11 @@
 #include "trust/hash.h"
 
 enum gm_cached_state {
-    GM_CACHED_EMPTY,  /* there is no buffer */
-    GM_CACHED_SPARE,  /* there is, with nothing in it */
-    GM_CACHED_LENT,   /* it was handed out */
-    GM_CACHED_TENSOR, /* it holds the tensor that is named */
+    GM_CACHED_EMPTY,   /* there is no buffer */
+    GM_CACHED_SPARE,   /* there is, with nothing in it */
+    GM_CACHED_LENT,    /* it was handed out */
+    GM_CACHED_TENSOR,  /* it holds the tensor that is named */
+    GM_CACHED_SPOILED, /* it no longer does, and becomes spare when the last hold is released */
 };
 
 struct gm_cached_tensor {
@@ -77,6 +78,10 @@ bool gm_tensor_cache_hold(struct gm_tensor_cache *cache, const struct gm_hash *r
                           const struct gm_tensor_desc *desc);
 void gm_tensor_cache_release(struct gm_tensor_cache *cache, const struct gm_hash *root,
                              const struct gm_tensor_desc *desc);
+
+/* A held tensor's bytes can no longer be trusted: it is not found any more, but is released as
+   before. */
+void gm_tensor_cache_spoil(struct gm_cached_tensor *place);
 
 /* Frees a buffer that nobody holds, a host buffer last; false: there is none. */
 bool gm_tensor_cache_drop_one(struct gm_tensor_cache *cache);

@@ -1,18 +1,7 @@
 /* What an auditor asks about the last run: committed values, from where the run left them, or from
-   running a part of it again. */
-#include <string.h>
-
+   running it once more in the same memory. */
 #include "base/mem.h"
 #include "executor/state.h"
-
-/* One iteration of the last run, run again, with some of its committed values kept. */
-struct gm_replay {
-    struct gm_executor *executor;
-    uint64_t iteration;
-    struct gm_program *program; /* a copy that commits to what is kept */
-    struct gm_exec *exec;
-    struct gm_buffer **outputs;
-};
 
 /* ---- what is there ---- */
 
@@ -28,206 +17,205 @@ const struct gm_task *gm_executor_last_task(const struct gm_executor *executor)
     return executor->last.program != NULL ? &executor->last.task : NULL;
 }
 
-static bool run_keeps(const struct gm_run *run)
-{
-    return run->program->trace == GM_TRACE_KEPT && run->exec != NULL;
-}
-
 bool gm_executor_values_kept(const struct gm_executor *executor)
 {
     const struct gm_run *run = &executor->last;
-    return run->program != NULL && run_keeps(run) && run->task.iterations == 1;
+    return run->program != NULL && run->program->trace == GM_TRACE_KEPT &&
+           run->task.iterations == 1;
 }
 
 /* Outputs are read from the cache: one that had been there before is not the buffer that was
-   written. NULL: the value is no output. */
-static struct gm_buffer *output_buffer(struct gm_run *run, gm_value value)
+   written. NULL: a second run has spoiled it. */
+static struct gm_cached_tensor *result_find(const struct gm_run *run, uint32_t output)
+{
+    return gm_tensor_cache_find(&run->executor->tensors, &run->results[output].root,
+                                &run->results[output].desc);
+}
+
+/* The first output that names the value; result_count if none does. */
+static uint32_t output_of(const struct gm_run *run, gm_value value)
+{
+    uint32_t j = 0;
+    while (j < run->result_count && run->program->program->outputs[j].value != value)
+        j++;
+    return j;
+}
+
+static bool is_left(const struct gm_run *run, uint64_t iteration, gm_value value)
+{
+    return iteration + 1 == run->task.iterations &&
+           (run->program->trace == GM_TRACE_KEPT || output_of(run, value) < run->result_count);
+}
+
+static enum gm_status left_feed(const struct gm_run *run, const struct gm_tap *tap, gm_value value,
+                                struct gm_error *err)
 {
     const struct gm_program *program = run->program->program;
+    const uint32_t output = output_of(run, value);
+    const struct gm_tap_source source = {
+        .iteration = run->task.iterations - 1,
+        .value = value,
+        .size_bytes = gm_tensor_size_bytes(&program->values[value]),
+        .device = run->executor->device,
+        .buffer = output < run->result_count ? result_find(run, output)->buffer : NULL,
+        .prepared = gm_exec_state(run->exec).prepared,
+        .at = value}; /* a plan that keeps values is of the program itself */
+    return gm_tap_feed(tap, program, &source, err);
+}
+
+/* ---- running again ---- */
+
+/* The second run, and the tap on it: for what is wanted and was not left by the first. */
+struct rerun {
+    struct gm_run *run;
+    const struct gm_tap *tap;
+    bool *borrowed; /* per output: its buffer is the cached result's */
+};
+
+static bool rerun_wants(void *ctx, uint64_t iteration, gm_value value)
+{
+    const struct rerun *rerun = ctx;
+    return rerun->tap->wants(rerun->tap->ctx, iteration, value) &&
+           !is_left(rerun->run, iteration, value);
+}
+
+static enum gm_status rerun_take(void *ctx, const struct gm_tap_piece *piece, struct gm_error *err)
+{
+    const struct rerun *rerun = ctx;
+    return rerun->tap->take(rerun->tap->ctx, piece, err);
+}
+
+static bool is_among(const struct gm_buffer *buffer, struct gm_buffer *const *buffers,
+                     uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        if (buffers[i] == buffer)
+            return true;
+    }
+    return false;
+}
+
+/* The results are written over with the same bytes. But equal tensors share a buffer in the cache,
+   so one that equals an input or another result needs its own again, as in the first run. */
+static enum gm_status outputs_borrow(struct rerun *rerun, struct gm_error *err)
+{
+    struct gm_run *run = rerun->run;
     for (uint32_t j = 0; j < run->result_count; j++) {
-        if (program->outputs[j].value != value)
-            continue;
-        struct gm_cached_tensor *entry = gm_tensor_cache_find(
-            &run->executor->tensors, &run->results[j].root, &run->results[j].desc);
-        return entry != NULL ? entry->buffer : NULL;
-    }
-    return NULL;
-}
-
-static enum gm_status buffer_read(struct gm_executor *executor, struct gm_buffer *buffer,
-                                  uint64_t offset_bytes, void *out, uint64_t size_bytes,
-                                  struct gm_error *err)
-{
-    if (offset_bytes > buffer->size_bytes || size_bytes > buffer->size_bytes - offset_bytes)
-        return gm_error_set(err, GM_INVALID, "a range beyond the value's end");
-    return executor->device->ops->read(buffer, offset_bytes, out, size_bytes, err);
-}
-
-/* ---- running a part again ---- */
-
-void gm_replay_free(struct gm_replay *replay)
-{
-    if (replay == NULL)
-        return;
-    struct gm_executor *executor = replay->executor;
-    gm_exec_free(replay->exec);
-    for (uint32_t j = 0; replay->outputs != NULL && j < replay->program->output_count; j++)
-        gm_tensor_cache_buffer_free(&executor->tensors, replay->outputs[j]);
-    gm_mem_free(replay->outputs);
-    gm_program_free(replay->program);
-    gm_mem_free(replay);
-}
-
-static bool *commit_wanted(struct gm_executor *executor, uint64_t iteration, gm_value value,
-                           bool alone)
-{
-    const struct gm_program *program = executor->last.program->program;
-    bool *wanted = gm_mem_new(program->value_count, sizeof *wanted);
-    if (wanted == NULL)
-        return NULL;
-    wanted[value] = true;
-    for (size_t i = 0; !alone && i < executor->expected_count; i++) {
-        if (executor->expected[i].iteration == iteration)
-            wanted[executor->expected[i].value] = true;
-    }
-    return wanted;
-}
-
-/* The program with nothing committed but what is wanted: its values are the same, and a plan that
-   keeps what is committed keeps just these. */
-static enum gm_status program_wanting(const struct gm_program *program, const bool *wanted,
-                                      struct gm_program **out, struct gm_error *err)
-{
-    struct gm_buf bytes;
-    gm_buf_init(&bytes, GM_PROGRAM_ENCODED_MAX);
-    enum gm_status status = gm_program_encode(program, &bytes);
-    if (status == GM_OK)
-        status = gm_program_decode(gm_buf_view(&bytes), out, err);
-    gm_buf_fini(&bytes);
-    if (status != GM_OK)
-        return gm_error_set(err, status, "a program that is run again: not enough memory");
-    for (uint32_t n = 0; n < (*out)->node_count; n++) {
-        struct gm_node *node = &(*out)->nodes[n];
-        uint8_t commit = 0;
-        for (uint32_t j = 0; j < gm_op_find(node->op)->output_count; j++)
-            commit |= (uint8_t)(wanted[node->output_first + j] ? 1u << j : 0);
-        node->commit = commit;
+        struct gm_buffer *buffer = result_find(run, j)->buffer;
+        rerun->borrowed[j] = !is_among(buffer, run->inputs, run->task.input_count) &&
+                             !is_among(buffer, run->outputs, j);
+        if (rerun->borrowed[j])
+            run->outputs[j] = buffer;
+        else
+            GM_TRY(gm_executor_buffer(run->executor, buffer->size_bytes, &run->outputs[j], err));
     }
     return GM_OK;
 }
 
-static enum gm_status replay_run(struct gm_replay *replay, const struct gm_run *run,
+/* A result that may hold other bytes than its root names must not be uploaded or computed with. */
+static void outputs_return(struct rerun *rerun, bool spoiled)
+{
+    struct gm_run *run = rerun->run;
+    for (uint32_t j = 0; j < run->result_count; j++) {
+        if (!rerun->borrowed[j])
+            gm_tensor_cache_buffer_free(&run->executor->tensors, run->outputs[j]);
+        else if (spoiled)
+            gm_tensor_cache_spoil(result_find(run, j));
+        run->outputs[j] = NULL;
+    }
+}
+
+static enum gm_status trace_root(const struct gm_run *run, struct gm_hash *root,
                                  struct gm_error *err)
 {
-    struct gm_executor *executor = replay->executor;
-    const struct gm_program *program = replay->program;
-    GM_TRY(gm_program_cache_exec(&executor->programs, program, run->task.profile, GM_TRACE_KEPT,
-                                 &replay->exec, err));
-    replay->outputs = gm_mem_new(program->output_count, sizeof(struct gm_buffer *));
-    if (replay->outputs == NULL)
-        return gm_error_set(err, GM_NO_MEMORY, "executor: not enough memory");
-    for (uint32_t j = 0; j < program->output_count; j++) {
-        uint64_t size_bytes = gm_tensor_size_bytes(&program->values[program->outputs[j].value]);
-        GM_TRY(gm_executor_buffer(executor, size_bytes, &replay->outputs[j], err));
-    }
-    struct gm_exec_args args = {run->task.seed, run->task.step, (uint32_t)replay->iteration + 1};
-    enum gm_status status =
-        gm_exec_run(replay->exec, &args, run->inputs, replay->outputs, NULL, err);
-    return status == GM_DIVERGED ? GM_OK : status;
+    uint64_t count;
+    const struct gm_record *records = gm_exec_records(run->exec, &count);
+    return gm_trace_root(records, count, root, err);
 }
 
-static enum gm_status replay_try(struct gm_executor *executor, uint64_t iteration, gm_value value,
-                                 bool alone, struct gm_error *err)
+/* GM_OK: the results are what they were. */
+static enum gm_status outputs_rewrite(struct gm_run *run, struct gm_error *err)
 {
-    const struct gm_run *run = &executor->last;
-    gm_replay_free(executor->replay);
-    executor->replay = NULL;
-    struct gm_replay *replay = gm_mem_new(1, sizeof *replay);
-    bool *wanted = commit_wanted(executor, iteration, value, alone);
-    enum gm_status status = GM_OK;
-    if (replay == NULL || wanted == NULL) {
-        status = gm_error_set(err, GM_NO_MEMORY, "executor: not enough memory");
-    } else {
-        *replay = (struct gm_replay){.executor = executor, .iteration = iteration};
-        const struct gm_program *program =
-            run->variant != NULL ? run->variant : run->program->program;
-        status = program_wanting(program, wanted, &replay->program, err);
-        if (status == GM_OK)
-            status = replay_run(replay, run, err);
-    }
-    gm_mem_free(wanted);
-    if (status == GM_OK)
-        executor->replay = replay;
-    else
-        gm_replay_free(replay);
-    return status;
+    const struct gm_run_hooks *hooks = run->executor->hooks;
+    const struct gm_exec_args args = {run->task.seed, run->task.step, run->task.iterations};
+    struct gm_hash first;
+    struct gm_hash second;
+    GM_TRY(trace_root(run, &first, err));
+    const enum gm_status status =
+        gm_exec_run(run->exec, &args, run->inputs, run->outputs, NULL, err);
+    if (status != GM_OK && status != GM_DIVERGED)
+        return status;
+    GM_TRY(trace_root(run, &second, err));
+    if (!gm_hash_equal(&first, &second))
+        return gm_error_set(err, GM_UNTRUSTED,
+                            "this device gave a wrong result: two runs of one task differ");
+    /* A drill changes the outputs as it did the first time. */
+    struct gm_task_result result = {.outputs = run->results};
+    return hooks != NULL ? hooks->after(run, &result, err) : GM_OK;
 }
 
-/* First everything that is expected at once; where there is no room for that, the arena of the run
-   itself goes, of which nothing is read; at last one value at a time. */
-static enum gm_status replay_make(struct gm_executor *executor, uint64_t iteration, gm_value value,
-                                  struct gm_error *err)
+static enum gm_status rerun_tapped(struct rerun *rerun, struct gm_error *err)
 {
-    struct gm_run *run = &executor->last;
-    enum gm_status status = replay_try(executor, iteration, value, false, err);
-    if (status != GM_LIMIT && status != GM_NO_MEMORY)
+    struct gm_run *run = rerun->run;
+    const struct gm_tap tap = {rerun, rerun_wants, rerun_take};
+    struct gm_tapping tapping;
+    enum gm_status status = outputs_borrow(rerun, err);
+    if (status != GM_OK) {
+        outputs_return(rerun, false);
         return status;
-    if (run->variant == NULL) {
-        gm_program_cache_idle(run->program);
-        run->exec = NULL;
-        status = replay_try(executor, iteration, value, false, err);
     }
-    if (status != GM_LIMIT && status != GM_NO_MEMORY)
+    gm_tapping_begin(&tapping, &tap, run->program->program, run->exec, run->executor->device);
+    status = outputs_rewrite(run, err);
+    gm_tapping_end(&tapping);
+    run->spoiled = status != GM_OK;
+    outputs_return(rerun, run->spoiled);
+    if (status != GM_OK || tapping.status == GM_OK)
         return status;
-    return replay_try(executor, iteration, value, true, err);
+    return gm_error_set(err, tapping.status, "%s", tapping.err.text);
 }
 
 /* ---- reading ---- */
 
-enum gm_status gm_executor_values_expect(struct gm_executor *executor,
-                                         const struct gm_executor_value *values, size_t count,
-                                         struct gm_error *err)
+static gm_value record_value(const struct gm_run *run, const struct gm_record *record)
 {
-    const struct gm_program *program = gm_executor_last_program(executor);
-    struct gm_executor_value *copy = gm_mem_new(count, sizeof *copy);
-    if (copy == NULL)
-        return gm_error_set(err, GM_NO_MEMORY, "executor: not enough memory");
-    size_t taken = 0;
-    for (size_t i = 0; i < count; i++) {
-        if (program != NULL && values[i].value < program->value_count)
-            copy[taken++] = values[i];
-    }
-    gm_mem_free(executor->expected);
-    executor->expected = copy;
-    executor->expected_count = taken;
-    return GM_OK;
+    return run->program->program->nodes[record->op].output_first + (gm_value)record->output;
 }
 
-enum gm_status gm_executor_value_read(struct gm_executor *executor, uint64_t iteration,
-                                      gm_value value, uint64_t offset_bytes, void *out,
-                                      uint64_t size_bytes, struct gm_error *err)
+static enum gm_status rerun_if_needed(struct gm_run *run, const struct gm_tap *tap,
+                                      struct gm_error *err)
+{
+    struct rerun rerun = {.run = run, .tap = tap};
+    uint64_t count;
+    const struct gm_record *records = gm_exec_records(run->exec, &count);
+    uint64_t i = 0;
+    while (i < count && !rerun_wants(&rerun, records[i].iteration, record_value(run, &records[i])))
+        i++;
+    if (i == count)
+        return GM_OK;
+    rerun.borrowed = gm_mem_new(run->result_count, sizeof *rerun.borrowed);
+    if (rerun.borrowed == NULL)
+        return gm_error_set(err, GM_NO_MEMORY, "executor: not enough memory");
+    const enum gm_status status = rerun_tapped(&rerun, err);
+    gm_mem_free(rerun.borrowed);
+    return status;
+}
+
+enum gm_status gm_executor_tap(struct gm_executor *executor, const struct gm_tap *tap,
+                               struct gm_error *err)
 {
     struct gm_run *run = &executor->last;
-    if (run->program == NULL)
+    if (run->program == NULL || run->spoiled)
         return gm_error_set(err, GM_STALE, "the task is no longer there to be asked about");
-    if (iteration >= run->task.iterations || value >= run->program->program->value_count)
-        return gm_error_set(err, GM_INVALID, "the task has no value %u in iteration %llu", value,
-                            (unsigned long long)iteration);
-    if (iteration + 1 == run->task.iterations) {
-        struct gm_buffer *output = output_buffer(run, value);
-        if (output != NULL)
-            return buffer_read(executor, output, offset_bytes, out, size_bytes, err);
-        if (run_keeps(run))
-            return gm_exec_value_read(run->exec, value, offset_bytes, out, size_bytes, err);
+    GM_TRY(rerun_if_needed(run, tap, err));
+    uint64_t count;
+    const struct gm_record *records = gm_exec_records(run->exec, &count);
+    for (uint64_t i = 0; i < count; i++) {
+        const gm_value value = record_value(run, &records[i]);
+        if (tap->wants(tap->ctx, records[i].iteration, value) &&
+            is_left(run, records[i].iteration, value))
+            GM_TRY(left_feed(run, tap, value, err));
     }
-    if (executor->replay != NULL && executor->replay->iteration == iteration) {
-        enum gm_status status =
-            gm_exec_value_read(executor->replay->exec, value, offset_bytes, out, size_bytes, err);
-        if (status != GM_NOT_FOUND)
-            return status;
-    }
-    GM_TRY(replay_make(executor, iteration, value, err));
-    return gm_exec_value_read(executor->replay->exec, value, offset_bytes, out, size_bytes, err);
+    return GM_OK;
 }
 
 enum gm_status gm_executor_columns_read(struct gm_executor *executor, gm_value value,

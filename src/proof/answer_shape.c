@@ -128,19 +128,3 @@ enum gm_status gm_audit_answer_size(const struct gm_audit_case *audit, uint64_t 
     gm_answer_shape_fini(&shape);
     return GM_OK;
 }
-
-enum gm_status gm_audit_answer_values(const struct gm_audit_case *audit,
-                                      struct gm_audit_value **out, uint32_t *count,
-                                      struct gm_error *err)
-{
-    struct gm_answer_shape shape;
-    GM_TRY(gm_answer_shape_init(&shape, audit, err));
-    struct gm_audit_value *values = gm_mem_new(shape.needs.count, sizeof *values);
-    for (uint32_t i = 0; i < shape.needs.count && values != NULL; i++)
-        values[i] = (struct gm_audit_value){.iteration = shape.needs.needs[i].iteration,
-                                            .value = shape.needs.needs[i].value};
-    *out = values;
-    *count = shape.needs.count;
-    gm_answer_shape_fini(&shape);
-    return values != NULL ? GM_OK : gm_error_set(err, GM_NO_MEMORY, "audit: not enough memory");
-}

@@ -100,14 +100,12 @@ struct gm_audit_known {
                            uint64_t size_bytes, struct gm_error *err);
 };
 
-/* Committed values of the run that is being audited: bytes [offset, offset + size) of a value,
-   row-major, as of an iteration. Asked for in ascending order of (iteration, value), each value
-   once, from its start to its end; so whoever kept only the last iteration runs the task again for
-   the others. May block. */
+/* Committed values of the run that is being audited. Called once for an answer: gives the tap
+   (backend/tap.h) all the values that it wants, in any order. May block. */
+struct gm_tap;
 struct gm_audit_values {
     void *ctx;
-    enum gm_status (*read)(void *ctx, uint64_t iteration, gm_value value, uint64_t offset_bytes,
-                           void *out, uint64_t size_bytes, struct gm_error *err);
+    enum gm_status (*tap)(void *ctx, const struct gm_tap *tap, struct gm_error *err);
 };
 
 /* The one size that a complete answer has, in bytes: what the broker lets be uploaded. GM_LIMIT
@@ -116,14 +114,11 @@ struct gm_audit_values {
 enum gm_status gm_audit_answer_size(const struct gm_audit_case *audit, uint64_t *size_bytes,
                                     struct gm_error *err) GM_MUST_USE;
 
-/* The committed values that gm_audit_answer_make will read, in its order; free with gm_mem_free. */
+/* A committed value as of one iteration. */
 struct gm_audit_value {
     uint64_t iteration;
     gm_value value;
 };
-enum gm_status gm_audit_answer_values(const struct gm_audit_case *audit,
-                                      struct gm_audit_value **out, uint32_t *count,
-                                      struct gm_error *err) GM_MUST_USE;
 
 /* Appends the answer to `out`, whose limit must be at least gm_audit_answer_size. `records` is the
    whole trace, in order (gm_exec_records). Says nothing about whether it is right: check your own

@@ -171,13 +171,10 @@ const struct gm_message *prover_attest(struct prover *p)
 
 /* ---- the answer and its check ---- */
 
-static enum gm_status value_read(void *ctx, uint64_t iteration, gm_value value,
-                                 uint64_t offset_bytes, void *out, uint64_t size_bytes,
-                                 struct gm_error *err)
+static enum gm_status values_tap(void *ctx, const struct gm_tap *tap, struct gm_error *err)
 {
-    struct prover *p = ctx;
-    return gm_executor_value_read(p->executor, iteration, value, offset_bytes, out, size_bytes,
-                                  err);
+    const struct prover *p = ctx;
+    return gm_executor_tap(p->executor, tap, err);
 }
 
 struct opened {
@@ -225,7 +222,7 @@ const struct gm_message *prover_pledge(struct prover *p)
 {
     struct opened opened;
     struct gm_buf token;
-    const struct gm_audit_values values = {p, value_read};
+    const struct gm_audit_values values = {p, values_tap};
     const struct gm_audit_known known = {p, nothing_read};
     struct gm_message message = {.type = GM_MESSAGE_ANSWER};
     case_open(p, &opened);

@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "backend/tap.h"
 #include "base/mem.h"
 #include "proof/audit_view.h"
 #include "trust/audit_seed.h"
@@ -45,15 +46,19 @@ static enum gm_status zeros_read(void *ctx, const struct gm_hash *root, uint64_t
     return GM_OK;
 }
 
-static enum gm_status value_read(void *ctx, uint64_t iteration, gm_value value,
-                                 uint64_t offset_bytes, void *out, uint64_t size_bytes,
-                                 struct gm_error *err)
+static enum gm_status values_tap(void *ctx, const struct gm_tap *tap, struct gm_error *err)
 {
     const struct zero_case *c = ctx;
-    (void)iteration, (void)err;
-    memset(out, 0, size_bytes);
-    if (c->lies && value == c->program->nodes[0].output_first && offset_bytes == 0)
-        *(float *)out = 1.0f;
+    for (gm_value v = c->program->input_count; v < c->program->value_count; v++) {
+        const float data[SIDE * SIDE] = {c->lies && v == c->program->nodes[0].output_first ? 1.0f
+                                                                                           : 0.0f};
+        const struct gm_tap_piece piece = {
+            .value = v,
+            .bytes = {(const uint8_t *)data, gm_tensor_size_bytes(&c->program->values[v])}};
+        assert(piece.bytes.size_bytes <= sizeof data);
+        if (tap->wants(tap->ctx, 0, v))
+            GM_TRY(tap->take(tap->ctx, &piece, err));
+    }
     return GM_OK;
 }
 
@@ -127,7 +132,7 @@ static void challenge(struct zero_case *c, enum gm_challenge_kind kind)
 
 static void answer(struct zero_case *c, const struct gm_record *trace)
 {
-    struct gm_audit_values values = {.ctx = c, .read = value_read};
+    struct gm_audit_values values = {.ctx = c, .tap = values_tap};
     must(gm_audit_answer_make(&c->audit, trace, RECORDS, &values, &c->known, &c->answer, NULL));
     struct gm_answer_token token = {.audience = c->attestation.audience,
                                     .challenge = gm_token_hash(gm_buf_view(&c->challenge_token)),

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "backend/tap.h"
 #include "base/mem.h"
 #include "core/plan.h"
 #include "data/slice.h"
@@ -481,21 +482,24 @@ struct gm_audit_case scene_case(const struct scene *scene)
 
 /* ---- the worker answers ---- */
 
-static enum gm_status value_read(void *ctx, uint64_t iteration, gm_value value,
-                                 uint64_t offset_bytes, void *out, uint64_t size_bytes,
-                                 struct gm_error *err)
+static enum gm_status values_tap(void *ctx, const struct gm_tap *tap, struct gm_error *err)
 {
     const struct scene *scene = ctx;
-    const uint8_t *held = scene_value(scene, iteration, value);
-    if (held == NULL)
-        return gm_error_set(err, GM_NOT_FOUND, "no such value");
-    memcpy(out, held + offset_bytes, size_bytes);
+    for (uint64_t i = 0; i < (uint64_t)scene->task.iterations * scene->record_count; i++) {
+        const gm_value value = scene->records[i % scene->record_count];
+        const struct gm_tap_piece piece = {
+            .iteration = i / scene->record_count,
+            .value = value,
+            .bytes = {scene->values[i], gm_tensor_size_bytes(&scene->program->values[value])}};
+        if (tap->wants(tap->ctx, piece.iteration, value))
+            GM_TRY(tap->take(tap->ctx, &piece, err));
+    }
     return GM_OK;
 }
 
 struct gm_audit_values scene_values(const struct scene *scene)
 {
-    return (struct gm_audit_values){.ctx = (void *)scene, .read = value_read};
+    return (struct gm_audit_values){.ctx = (void *)scene, .tap = values_tap};
 }
 
 void scene_answer(struct scene *scene, struct gm_buf *answer)

@@ -116,7 +116,10 @@ static enum gm_status run(struct gm_prepared *prepared, struct gm_buffer *const 
                           struct gm_buffer *const *outputs, struct gm_error *err)
 {
     GM_TRY(gone(err));
-    return the.inner->ops->run(prepared, inputs, outputs, err);
+    the.inner->watch = the.base.watch;
+    const enum gm_status status = the.inner->ops->run(prepared, inputs, outputs, err);
+    the.inner->watch = NULL;
+    return status;
 }
 
 static enum gm_status roots(struct gm_prepared *prepared, struct gm_hash *out, struct gm_error *err)

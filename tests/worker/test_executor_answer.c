@@ -167,13 +167,10 @@ static struct gm_audit_case case_of(const struct bench *bench)
     };
 }
 
-static enum gm_status value_read(void *ctx, uint64_t iteration, gm_value value,
-                                 uint64_t offset_bytes, void *out, uint64_t size_bytes,
-                                 struct gm_error *err)
+static enum gm_status values_tap(void *ctx, const struct gm_tap *tap, struct gm_error *err)
 {
-    struct bench *bench = ctx;
-    return gm_executor_value_read(bench->executor, iteration, value, offset_bytes, out, size_bytes,
-                                  err);
+    const struct bench *bench = ctx;
+    return gm_executor_tap(bench->executor, tap, err);
 }
 
 static enum gm_status known_read(void *ctx, const struct gm_hash *root, uint64_t offset_bytes,
@@ -200,7 +197,7 @@ static void answer(struct bench *bench)
 {
     struct gm_error err = {.status = GM_OK};
     struct gm_audit_case audit = case_of(bench);
-    struct gm_audit_values values = {bench, value_read};
+    struct gm_audit_values values = {bench, values_tap};
     struct gm_audit_known known = {bench, known_read};
     uint64_t size_bytes;
     cr_assert_eq(gm_audit_answer_size(&audit, &size_bytes, &err), GM_OK, "%s", err.text);
@@ -250,7 +247,7 @@ Test(executor_answer, kept_values_and_a_second_run_give_the_same_answer)
     uint64_t bytes = plan->arena_bytes + plan->input_bytes + plan->output_bytes +
                      roomy.device->ops->overhead_bytes(roomy.device, plan, GM_PROFILE_EXACT);
     gm_plan_free(plan);
-    bench_open(&tight, bytes + (uint64_t)4 * SIDE * SIDE * 4, 2);
+    bench_open(&tight, bytes + (uint64_t)SIDE * SIDE * 4, 2);
     work(&tight);
     cr_assert_not(gm_executor_values_kept(tight.executor));
     cr_assert(gm_hash_equal(&tight.result.trace_root, &roomy.result.trace_root));
@@ -306,6 +303,16 @@ Test(executor_answer, a_result_that_diverged_shows_where)
     challenge(&bench, GM_CHALLENGE_TILES, 3);
     answer(&bench);
     cr_assert_eq(checked(&bench), GM_AUDIT_RIGHT);
+    /* Without kept values it is the first bad output. */
+    gm_executor_set_keeping(bench.executor, false);
+    work(&bench);
+    cr_assert(bench.result.diverged && bench.result.has_place);
+    cr_assert_eq(bench.result.place.op, 3 * LAYERS - 1);
+    challenge(&bench, GM_CHALLENGE_TILES, 3);
+    answer(&bench);
+    cr_assert_eq(checked(&bench), GM_AUDIT_RIGHT);
+    gm_executor_set_keeping(bench.executor, true);
+    work(&bench);
     /* Another tile than the first bad one may be sound: then the statement is wrong. */
     bench.result.place.tile = 0;
     attest(&bench);
@@ -329,10 +336,11 @@ static uint32_t caught(struct bench *bench, uint32_t audits, enum gm_audit_outco
     return count;
 }
 
-Test(executor_answer, wide_lies_are_proven_wrong_and_lazy_ones_give_no_valid_answer)
+static void lies_are_caught(bool keeping)
 {
     static struct bench bench;
     bench_open(&bench, 0, 1);
+    gm_executor_set_keeping(bench.executor, keeping);
     for (int lie = GM_LIE_NONE; lie < GM_LIE_COUNT; lie++) {
         const char *name = gm_lie_name((enum gm_lie)lie);
         gm_lie_set(bench.executor, (enum gm_lie)lie);
@@ -371,4 +379,14 @@ Test(executor_answer, wide_lies_are_proven_wrong_and_lazy_ones_give_no_valid_ans
         }
     }
     bench_close(&bench);
+}
+
+Test(executor_answer, wide_lies_are_proven_wrong_and_lazy_ones_give_no_valid_answer)
+{
+    lies_are_caught(true);
+}
+
+Test(executor_answer, lies_are_caught_in_answers_from_a_second_run)
+{
+    lies_are_caught(false);
 }

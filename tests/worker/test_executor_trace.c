@@ -5,10 +5,10 @@
 #include <string.h>
 
 #include "backend/registry.h"
-#include "base/mem.h"
 #include "blobs.h"
 #include "core/plan.h"
 #include "drill/lie.h"
+#include "executor/state.h"
 #include "trust/record.h"
 #include "trust/root.h"
 
@@ -108,24 +108,47 @@ static gm_value value_of(const struct bench *bench, const struct gm_record *reco
     return bench->program->nodes[record->op].output_first + (gm_value)record->output;
 }
 
-/* The value that a record is about has the record's root, read in two parts. */
+/* A tap that copies one value. */
+struct copy {
+    uint64_t iteration;
+    gm_value value;
+    uint64_t size_bytes;
+    uint8_t data[VALUE_BYTES];
+};
+
+static bool copy_wants(void *ctx, uint64_t iteration, gm_value value)
+{
+    const struct copy *copy = ctx;
+    return iteration == copy->iteration && value == copy->value;
+}
+
+static enum gm_status copy_take(void *ctx, const struct gm_tap_piece *piece, struct gm_error *err)
+{
+    struct copy *copy = ctx;
+    (void)err;
+    cr_assert(copy_wants(ctx, piece->iteration, piece->value));
+    cr_assert_eq(piece->offset_bytes, copy->size_bytes);
+    cr_assert_leq(piece->bytes.size_bytes, VALUE_BYTES - copy->size_bytes);
+    memcpy(copy->data + copy->size_bytes, piece->bytes.data, piece->bytes.size_bytes);
+    copy->size_bytes += piece->bytes.size_bytes;
+    return GM_OK;
+}
+
+static enum gm_status value_copy(struct bench *bench, struct copy *copy, struct gm_error *err)
+{
+    return gm_executor_tap(bench->executor, &(struct gm_tap){copy, copy_wants, copy_take}, err);
+}
+
+/* The value that a record is about has the record's root. */
 static void value_fits(struct bench *bench, const struct gm_record *record)
 {
-    static uint8_t data[VALUE_BYTES];
+    struct copy copy = {.iteration = record->iteration, .value = value_of(bench, record)};
     struct gm_error err = {.status = GM_OK};
-    gm_value value = value_of(bench, record);
-    const struct gm_tensor_desc *desc = &bench->program->values[value];
-    uint64_t size_bytes = gm_tensor_size_bytes(desc);
     struct gm_tile_layout layout;
-    cr_assert_eq(gm_tile_layout_init(&layout, 4, desc->rank, desc->dims, NULL), GM_OK);
-    uint64_t half = size_bytes / 8 * 4;
-    cr_assert_eq(
-        gm_executor_value_read(bench->executor, record->iteration, value, 0, data, half, &err),
-        GM_OK, "%s", err.text);
-    cr_assert_eq(gm_executor_value_read(bench->executor, record->iteration, value, half,
-                                        data + half, size_bytes - half, &err),
-                 GM_OK, "%s", err.text);
-    struct gm_hash root = gm_tensor_root(&layout, data);
+    cr_assert_eq(gm_tensor_layout(&bench->program->values[copy.value], &layout, NULL), GM_OK);
+    cr_assert_eq(value_copy(bench, &copy, &err), GM_OK, "%s", err.text);
+    cr_assert_eq(copy.size_bytes, layout.data_bytes);
+    struct gm_hash root = gm_tensor_root(&layout, copy.data);
     cr_assert(gm_hash_equal(&root, &record->root), "iteration %d, operation %d",
               (int)record->iteration, (int)record->op);
 }
@@ -173,10 +196,9 @@ Test(executor_trace, values_are_those_of_the_last_run_alone)
 {
     static struct bench bench;
     struct gm_error err;
-    uint8_t data[64];
+    struct copy copy = {.value = 3};
     bench_open(&bench, 0, 1);
-    cr_assert_eq(gm_executor_value_read(bench.executor, 0, 3, 0, data, sizeof data, &err),
-                 GM_STALE);
+    cr_assert_eq(value_copy(&bench, &copy, &err), GM_STALE);
     struct gm_task_result first = run(&bench);
     cr_assert(gm_executor_values_kept(bench.executor));
     struct gm_record record = first.records[0];
@@ -186,10 +208,9 @@ Test(executor_trace, values_are_those_of_the_last_run_alone)
     struct gm_task_result second = run(&bench);
     cr_assert_not(gm_hash_equal(&second.records[0].root, &record.root));
     value_fits(&bench, &second.records[0]);
-    cr_assert_eq(gm_executor_value_read(bench.executor, 1, 3, 0, data, sizeof data, &err),
-                 GM_INVALID, "there was one iteration");
-    cr_assert_eq(gm_executor_value_read(bench.executor, 0, 10000, 0, data, sizeof data, &err),
-                 GM_INVALID);
+    copy.iteration = 1;
+    cr_assert_eq(value_copy(&bench, &copy, &err), GM_OK);
+    cr_assert_eq(copy.size_bytes, 0, "there was one iteration");
     gm_task_result_drop(bench.executor, &second);
     bench_close(&bench);
 }
@@ -234,27 +255,13 @@ Test(executor_trace, an_output_that_was_there_before_is_read_like_any_other)
 
 /* ---- little memory ---- */
 
-static void expect_all(struct bench *bench, const struct gm_task_result *result)
-{
-    struct gm_executor_value *values = gm_mem_new(result->record_count, sizeof *values);
-    cr_assert_not_null(values);
-    for (uint64_t i = 0; i < result->record_count; i++)
-        values[i] = (struct gm_executor_value){result->records[i].iteration,
-                                               value_of(bench, &result->records[i])};
-    cr_assert_eq(gm_executor_values_expect(bench->executor, values, result->record_count, NULL),
-                 GM_OK);
-    gm_mem_free(values);
-}
-
-static struct gm_hash trace_within(struct bench *bench, uint64_t memory_bytes_max, bool expect)
+static struct gm_hash trace_within(struct bench *bench, uint64_t memory_bytes_max)
 {
     executor_close(bench);
     executor_open(bench, memory_bytes_max, true);
     struct gm_task_result result = run(bench);
     cr_assert_not(gm_executor_values_kept(bench->executor));
     struct gm_hash root = result.trace_root;
-    if (expect)
-        expect_all(bench, &result);
     for (uint64_t i = 0; i < result.record_count; i++)
         value_fits(bench, &result.records[i]);
     gm_task_result_drop(bench->executor, &result);
@@ -271,38 +278,74 @@ Test(executor_trace, a_device_too_small_to_keep_values_runs_the_task_again_for_t
     uint64_t kept_bytes = memory_needed(&bench, GM_TRACE_KEPT);
     uint64_t roots_bytes = memory_needed(&bench, GM_TRACE_ROOTS);
     cr_assert_gt(kept_bytes, roots_bytes + 4 * VALUE_BYTES);
-    /* One byte short of keeping all: one more run has room for what is expected. */
-    struct gm_hash roots = trace_within(&bench, kept_bytes - 1, true);
+    struct gm_hash roots = trace_within(&bench, kept_bytes - 1);
     cr_assert(gm_hash_equal(&roots, &kept), "the trace does not depend on the memory");
-    /* Room for the run, outputs of a second one, and little else: a value at a time. */
-    roots = trace_within(&bench, roots_bytes + 2 * VALUE_BYTES, true);
-    cr_assert(gm_hash_equal(&roots, &kept));
-    roots = trace_within(&bench, roots_bytes + 2 * VALUE_BYTES, false);
+    roots = trace_within(&bench, roots_bytes); /* room for the run, and not a byte more */
     cr_assert(gm_hash_equal(&roots, &kept));
     bench_close(&bench);
 }
 
-Test(executor_trace, without_room_for_one_value_the_answer_is_no)
+/* ---- a second run that fails ---- */
+
+struct mishap {
+    struct bench *bench;
+    atomic_bool stop;
+    bool stops; /* else an input changes, as if the device's memory were faulty */
+};
+
+static void mishap_happens(void *ctx, const struct gm_program *program, uint32_t node,
+                           uint64_t start_ns, uint64_t end_ns)
+{
+    struct mishap *mishap = ctx;
+    struct gm_buffer *w = mishap->bench->executor->last.inputs[1];
+    const float one = 1.0f;
+    (void)program, (void)start_ns, (void)end_ns;
+    if (node == 3 * LAYERS - 1 && mishap->stops) /* the first iteration has written its x */
+        atomic_store(&mishap->stop, true);
+    if (node == 0 && !mishap->stops)
+        cr_assert_eq(w->device->ops->write(w, 0, &one, sizeof one, NULL), GM_OK);
+}
+
+static void outputs_are_lost(bool stops, enum gm_status expected)
 {
     static struct bench bench;
-    static uint8_t data[VALUE_BYTES];
-    struct gm_error err = {.status = GM_OK};
-    enum gm_status status = GM_OK;
-    bench_open(&bench, 0, 1);
-    uint64_t least = memory_needed(&bench, GM_TRACE_ROOTS);
-    executor_close(&bench);
-    executor_open(&bench, least, true);
-    struct gm_task_result result = run(&bench);
-    for (uint64_t i = 0; i < result.record_count && status == GM_OK; i++) {
-        gm_value value = value_of(&bench, &result.records[i]);
-        status = gm_executor_value_read(bench.executor, 0, value, 0, data, 4, &err);
+    static float x[SIDE * SIDE];
+    struct mishap mishap = {.bench = &bench, .stops = stops};
+    const struct gm_device_watch watch = {&mishap, mishap_happens};
+    struct copy copy = {.value = 3};
+    struct gm_error err;
+    bench_open(&bench, 0, ITERATIONS);
+    struct gm_task_result first = run(&bench);
+    const struct gm_task_output *output = &first.outputs[1];
+    bench.device->stop = &mishap.stop;
+    bench.device->watch = &watch;
+    cr_assert_eq(value_copy(&bench, &copy, &err), expected, "%s", err.text);
+    cr_assert_eq(bench.device->watch, &watch);
+    bench.device->watch = NULL;
+    bench.device->stop = NULL;
+    cr_assert_eq(gm_executor_get(bench.executor, &output->root, &output->desc, x, &err),
+                 GM_NOT_FOUND);
+    cr_assert_eq(gm_executor_hold(bench.executor, &output->root, &output->desc), GM_NOT_FOUND);
+    cr_assert_eq(value_copy(&bench, &copy, &err), GM_STALE);
+    if (stops) { /* computed anew while the spoiled copy is still held */
+        struct gm_task_result second = run(&bench);
+        cr_assert(gm_hash_equal(&second.trace_root, &first.trace_root));
+        gm_task_result_drop(bench.executor, &first);
+        first = second;
+        value_fits(&bench, &second.records[second.record_count - 2]);
     }
-    cr_assert(status == GM_LIMIT || status == GM_NO_MEMORY, "%s", err.text);
-    /* The executor is none the worse for it. */
-    gm_task_result_drop(bench.executor, &result);
-    result = run(&bench);
-    gm_task_result_drop(bench.executor, &result);
+    gm_task_result_drop(bench.executor, &first);
     bench_close(&bench);
+}
+
+Test(executor_trace, a_second_run_that_is_stopped_leaves_no_half_written_output)
+{
+    outputs_are_lost(true, GM_CANCELLED);
+}
+
+Test(executor_trace, a_second_run_that_differs_is_found_out)
+{
+    outputs_are_lost(false, GM_UNTRUSTED);
 }
 
 Test(executor_trace, who_is_not_asked_keeps_nothing_until_it_is)
@@ -341,10 +384,11 @@ static void lie_holds_together(struct bench *bench, const struct gm_task_result 
         value_fits(bench, &lie->records[i]);
 }
 
-Test(executor_trace, every_lie_is_one_and_holds_together)
+static void lies_hold_together(bool keeping)
 {
     static struct bench bench;
     bench_open(&bench, 0, 1);
+    gm_executor_set_keeping(bench.executor, keeping);
     struct gm_task_result honest = run(&bench);
     for (int lie = GM_LIE_NONE + 1; lie < GM_LIE_COUNT; lie++) {
         gm_lie_set(bench.executor, (enum gm_lie)lie);
@@ -381,6 +425,12 @@ Test(executor_trace, every_lie_is_one_and_holds_together)
     gm_task_result_drop(bench.executor, &again);
     gm_task_result_drop(bench.executor, &honest);
     bench_close(&bench);
+}
+
+Test(executor_trace, every_lie_is_one_and_holds_together)
+{
+    lies_hold_together(true);
+    lies_hold_together(false);
 }
 
 Test(executor_trace, drills_have_names)

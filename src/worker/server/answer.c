@@ -12,15 +12,17 @@ enum { NAP_MS = 20, RECALL_WAIT_MS = 10000 };
 
 /* ---- what the answer is made from ---- */
 
-static enum gm_status value_read(void *ctx, uint64_t iteration, gm_value value,
-                                 uint64_t offset_bytes, void *out, uint64_t size_bytes,
-                                 struct gm_error *err)
+struct tapped_slot {
+    struct gm_slot *slot;
+    bool differs; /* a second run gave another trace */
+};
+
+static enum gm_status values_tap(void *ctx, const struct gm_tap *tap, struct gm_error *err)
 {
-    struct gm_slot *slot = ctx;
-    if (atomic_load(&slot->hand->stop))
-        return gm_error_set(err, GM_CANCELLED, "stopped");
-    return gm_executor_value_read(slot->executor, iteration, value, offset_bytes, out, size_bytes,
-                                  err);
+    struct tapped_slot *tapped = ctx;
+    const enum gm_status status = gm_executor_tap(tapped->slot->executor, tap, err);
+    tapped->differs = status == GM_UNTRUSTED;
+    return status;
 }
 
 static enum gm_status known_read(void *ctx, const struct gm_hash *root, uint64_t offset_bytes,
@@ -30,28 +32,6 @@ static enum gm_status known_read(void *ctx, const struct gm_hash *root, uint64_t
     if (atomic_load(&slot->hand->stop))
         return gm_error_set(err, GM_CANCELLED, "stopped");
     return gm_executor_known_read(slot->executor, root, offset_bytes, out, size_bytes, err);
-}
-
-/* Where there was no room to keep the values, one more run of the task keeps those that the answer
-   reads. */
-static enum gm_status values_foresee(struct gm_slot *slot, const struct gm_audit_case *audit,
-                                     struct gm_error *err)
-{
-    struct gm_audit_value *wanted;
-    uint32_t count;
-    if (gm_executor_values_kept(slot->executor))
-        return GM_OK;
-    GM_TRY(gm_audit_answer_values(audit, &wanted, &count, err));
-    struct gm_executor_value *values = gm_mem_new(count, sizeof *values);
-    enum gm_status status =
-        values == NULL ? gm_error_set(err, GM_NO_MEMORY, "an answer: not enough memory") : GM_OK;
-    for (uint32_t i = 0; i < count && values != NULL; i++)
-        values[i] = (struct gm_executor_value){wanted[i].iteration, wanted[i].value};
-    if (status == GM_OK)
-        status = gm_executor_values_expect(slot->executor, values, count, err);
-    gm_mem_free(values);
-    gm_mem_free(wanted);
-    return status;
 }
 
 /* ---- drills ---- */
@@ -89,16 +69,19 @@ static enum gm_status self_check(struct gm_slot *slot, const struct gm_audit_cas
 static enum gm_status answer_make(struct gm_slot *slot, const struct gm_audit_case *audit,
                                   bool *sick, struct gm_error *err)
 {
-    struct gm_audit_values values = {slot, value_read};
+    struct tapped_slot tapped = {.slot = slot};
+    struct gm_audit_values values = {&tapped, values_tap};
     struct gm_audit_known known = {slot, known_read};
     uint64_t size_bytes;
     GM_TRY(gm_audit_case_check(audit, err));
     GM_TRY(gm_audit_answer_size(audit, &size_bytes, err));
-    GM_TRY(values_foresee(slot, audit, err));
     gm_buf_fini(&slot->answer);
     gm_buf_init(&slot->answer, size_bytes);
-    GM_TRY(gm_audit_answer_make(audit, slot->result.records, slot->result.record_count, &values,
-                                &known, &slot->answer, err));
+    const enum gm_status status =
+        gm_audit_answer_make(audit, slot->result.records, slot->result.record_count, &values,
+                             &known, &slot->answer, err);
+    *sick = tapped.differs;
+    GM_TRY(status);
     if (slot->lie == GM_LIE_NONE)
         return self_check(slot, audit, sick, err);
     if (slot->lie == GM_LIE_SELECTIVE && self_check(slot, audit, sick, err) != GM_OK) {
