@@ -72,8 +72,8 @@ if(NOT GM_SANITIZE) # these look at what the kernels compute, which sanitizers d
   gm_cuda_test(NAME test_cuda_conformance SOURCES test_conformance.c image_fake.c kit.c
     DEPENDS gm_cuda gm_registry gm_conformance)
   gm_cuda_test(NAME test_cuda_answer_rerun
-    SOURCES ${PROJECT_SOURCE_DIR}/tests/proof/test_answer_rerun.c image_fake.c
-    DEPENDS gm_proof_scene gm_executor gm_cuda)
+    SOURCES ../proof/test_answer_rerun.c ../backend/shapes.c image_fake.c
+    DEPENDS gm_proof_scene gm_executor gm_model gm_cuda)
 endif()
 gm_script_test(NAME cuda_shared_memory SCRIPT shared_memory.sh ARGS $<TARGET_FILE:fake_cuda> LABELS all)
 # What every backend is held to, on this one.

@@ -30,7 +30,14 @@ add_library(gm_proof_scene STATIC long_program.c scene.c scene_share.c scene_tra
 target_link_libraries(gm_proof_scene PUBLIC gm_backend_kit gm_proof gm_data)
 gm_test(NAME test_audit SOURCES test_audit.c DEPENDS gm_proof_scene)
 gm_test(NAME test_answer_open SOURCES test_answer_open.c DEPENDS gm_proof gm_backend gm_conformance)
-gm_test(NAME test_answer_rerun SOURCES test_answer_rerun.c DEPENDS gm_proof_scene gm_executor LABELS ci)
+gm_test(NAME test_answer_rerun SOURCES test_answer_rerun.c ../backend/shapes.c
+  DEPENDS gm_proof_scene gm_executor gm_model LABELS ci)
+if(TARGET test_answer_rerun)
+  set_tests_properties(test_answer_rerun PROPERTIES TIMEOUT 900) # a driver may compile for minutes
+  if(GM_SANITIZE) # which does not see a driver's kernels
+    set_property(TEST test_answer_rerun APPEND PROPERTY ENVIRONMENT OCL_ICD_VENDORS=/dev/null)
+  endif()
+endif()
 gm_test(NAME test_fraud SOURCES test_fraud.c DEPENDS gm_proof_scene)
 gm_test(NAME test_quantized_audit SOURCES test_quantized.c DEPENDS gm_proof_scene)
 gm_test(NAME test_trail SOURCES test_trail.c DEPENDS gm_proof)

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "../backend/devices.h"
+#include "../backend/shapes.h"
 #include "base/mem.h"
 #include "conformance/host_run.h"
 #include "executor/executor.h"
@@ -20,11 +21,14 @@ struct rig {
     struct gm_task_result result;
 };
 
-/* A device's operations, with its runs counted. */
+/* A device's operations, with its runs counted. It can claim to have next to no memory, so that
+   tasks get their smallest plan. */
 static struct {
     struct gm_device_ops ops;
     const struct gm_device_ops *real;
     uint32_t runs;
+    bool tiny;
+    uint32_t bands, recomputed, on_host; /* plans that were prepared with such values */
 } counted;
 
 static enum gm_status run_counted(struct gm_prepared *prepared, struct gm_buffer *const *inputs,
@@ -34,11 +38,33 @@ static enum gm_status run_counted(struct gm_prepared *prepared, struct gm_buffer
     return counted.real->run(prepared, inputs, outputs, err);
 }
 
+static void info_claimed(const struct gm_device *device, struct gm_device_info *out)
+{
+    counted.real->info(device, out);
+    if (counted.tiny)
+        out->memory_bytes = 1;
+}
+
+static enum gm_status prepare_counted(struct gm_device *device, const struct gm_plan *plan,
+                                      enum gm_profile profile, struct gm_prepared **out,
+                                      struct gm_error *err)
+{
+    bool bands = false;
+    for (gm_value v = 0; v < plan->program->value_count; v++)
+        bands = bands || plan->values[v].origin_offset_bytes > 0;
+    counted.bands += bands;
+    counted.recomputed += plan->recompute_flops > 0;
+    counted.on_host += plan->host_bytes > 0;
+    return counted.real->prepare(device, plan, profile, out, err);
+}
+
 static struct gm_device *counting(struct gm_device *device)
 {
     counted.real = device->ops;
     counted.ops = *device->ops;
     counted.ops.run = run_counted;
+    counted.ops.info = info_claimed;
+    counted.ops.prepare = prepare_counted;
     device->ops = &counted.ops;
     return device;
 }
@@ -185,21 +211,109 @@ static void awkward_answers(struct gm_device *cpu, struct gm_device *device)
     gm_host_tensors_fini(inputs, 2);
 }
 
+static struct gm_device *device_open(const struct test_device *which)
+{
+    const struct gm_device_options options = {.thread_count = which->thread_count,
+                                              .memory_bytes_max = (uint64_t)1 << BALLAST_BITS,
+                                              .host_memory_bytes = (uint64_t)1 << BALLAST_BITS};
+    struct gm_device *device;
+    struct gm_error err = {0};
+    (void)fprintf(stderr, "on %s\n", test_device_text(which));
+    cr_assert_eq(gm_device_open_info(&which->info, &options, &device, &err), GM_OK, "%s", err.text);
+    return counting(device);
+}
+
 Test(answer_rerun, every_family_on_every_device)
 {
     struct test_devices devices;
     struct gm_device *cpu = test_cpu_open(NULL, 1);
     test_devices_each(&devices);
     for (uint32_t d = 0; d < devices.count; d++) {
-        (void)fprintf(stderr, "on %s\n", test_device_text(&devices.devices[d]));
-        struct gm_device *device =
-            counting(test_device_open_limited(&devices.devices[d], (uint64_t)1 << BALLAST_BITS));
+        struct gm_device *device = device_open(&devices.devices[d]);
         for (uint32_t i = 0; i < gm_training_setup_count; i++)
             family_answers(cpu, device, gm_training_setups[i].name, GM_PROFILE_EXACT);
         family_answers(cpu, device, "llama+lora", GM_PROFILE_EXACT);
         family_answers(cpu, device, "gpt2+lora", GM_PROFILE_TENSOR24);
         family_answers(cpu, device, "llama", GM_PROFILE_TENSOR25);
         awkward_answers(cpu, device);
+        device->ops->close(device);
+    }
+    cpu->ops->close(cpu);
+}
+
+/* ---- derived plans ---- */
+
+#define DECODER(type, more)                                                                        \
+    "{\"model_type\":\"" type "\",\"vocab_size\":83,\"max_position_embeddings\":64,"               \
+    "\"hidden_size\":16,\"intermediate_size\":40,\"num_hidden_layers\":3,"                         \
+    "\"num_attention_heads\":2,\"num_key_value_heads\":1" more "}"
+
+enum { VOCAB = 83, SHAPES_ON_GPUS = 2 };
+
+static const struct shape SHAPES[] = {
+    {DECODER("llama", ",\"tie_word_embeddings\":false"), 2, 21, 2, GM_DTYPE_BF16},
+    {"{\"model_type\":\"gradmill-mlp\",\"inputs\":4,\"hidden\":[8,8],\"outputs\":83}", 2100, 0, 0,
+     0},
+    {"{\"model_type\":\"gpt2\",\"vocab_size\":83,\"n_positions\":32,\"n_embd\":8,\"n_head\":2,"
+     "\"n_layer\":1}",
+     70, 31, 0, 0},
+    {DECODER("llama", ",\"tie_word_embeddings\":true"), 101, 16, 2, GM_DTYPE_F32},
+    {DECODER("qwen3", ",\"head_dim\":8"), 1, 40, 4, GM_DTYPE_BF16},
+};
+
+static void weights_fill(struct gm_draw *draw, struct gm_tensor *tensor)
+{
+    for (uint64_t i = 0; i < gm_tensor_count(&tensor->desc); i++) {
+        const float x = (float)gm_draw_range(draw, 0, 1000) / 2000 - 0.25f;
+        uint32_t bits;
+        memcpy(&bits, &x, sizeof bits);
+        if (tensor->desc.dtype == GM_DTYPE_BF16)
+            ((uint16_t *)tensor->data)[i] = (uint16_t)(bits >> 16);
+        else
+            ((uint32_t *)tensor->data)[i] = bits;
+    }
+}
+
+static void shape_answers(struct gm_device *cpu, struct gm_device *device,
+                          const struct shape *shape, enum gm_profile profile)
+{
+    static struct scene scene;
+    struct gm_draw draw = {.seed = 2};
+    struct gm_program *program = shape_program(shape);
+    struct gm_tensor *inputs = gm_mem_new(program->input_count, sizeof *inputs);
+    gm_program_profile_set(program, profile);
+    for (uint32_t i = 0; i < program->input_count; i++) {
+        cr_assert_eq(gm_host_tensor_new(&program->inputs[i].desc, &inputs[i], NULL), GM_OK);
+        weights_fill(&draw, &inputs[i]);
+    }
+    scene_init(&scene, program, inputs, VOCAB, 1, 1);
+    scene_run(&scene, cpu, program);
+    scene_answers(&scene, device, shape->config);
+    scene_fini(&scene);
+    gm_host_tensors_fini(inputs, program->input_count);
+    gm_mem_free(inputs);
+    gm_program_free(program);
+}
+
+Test(answer_rerun, with_recomputation_bands_and_host_memory)
+{
+    struct test_devices devices;
+    struct gm_device *cpu = test_cpu_open(NULL, 1);
+    test_devices_each(&devices);
+    for (uint32_t d = 0; d < devices.count; d++) {
+        struct gm_device *device = device_open(&devices.devices[d]);
+        struct gm_device_info info;
+        device->ops->info(device, &info);
+        const bool all = strcmp(info.backend, "cpu") == 0;
+        counted.tiny = true;
+        counted.bands = counted.recomputed = counted.on_host = 0;
+        for (size_t i = 0; i < (all ? sizeof SHAPES / sizeof *SHAPES : SHAPES_ON_GPUS); i++)
+            shape_answers(cpu, device, &SHAPES[i], GM_PROFILE_EXACT);
+        shape_answers(cpu, device, &SHAPES[0], GM_PROFILE_TENSOR25);
+        cr_assert_gt(counted.bands, 0);
+        cr_assert_gt(counted.recomputed, 0);
+        cr_assert_eq(counted.on_host > 0, info.host_memory_bytes > 0);
+        counted.tiny = false;
         device->ops->close(device);
     }
     cpu->ops->close(cpu);
