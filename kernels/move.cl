@@ -37,13 +37,14 @@ GM_KERNEL void gm_k_copy_u8(gm_u64 count, GM_GLOBAL const unsigned char *x,
         y[i] = x[i];
 }
 
-/* Weights in bf16, f16, NF4 or Q8 as f32. */
+/* Weights in bf16, f16, NF4 or Q8 as f32: `count` of each row, from `first` on. */
 GM_KERNEL void gm_k_widen(gm_u64 count, GM_GLOBAL const unsigned short *x, GM_GLOBAL float *y,
-                          gm_u32 format GM_ITEM_PARAMS)
+                          gm_u64 x_cols, gm_u64 first, gm_u32 format GM_ITEM_PARAMS)
 {
     gm_u64 i = GM_ID(0);
+    gm_u64 row = GM_ID(1);
     if (i < count)
-        y[i] = gm_weight_at(x, i, format);
+        y[row * count + i] = gm_weight_at(x, row * x_cols + first + i, format);
 }
 
 /* Columns x_first, ... of x (R, x_cols) become columns y_first, ... of y (R, y_cols): slices one

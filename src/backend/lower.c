@@ -57,15 +57,23 @@ static uint32_t weights_format(enum gm_dtype dtype)
     return dtype == GM_DTYPE_F16 ? GM_WEIGHTS_F16 : GM_WEIGHTS_BF16;
 }
 
+void gm_lower_widen(struct gm_lowering *l, uint64_t at, uint64_t first, uint64_t count,
+                    uint64_t rows)
+{
+    gm_lower_launch(l, GM_KERNEL_widen, count, rows);
+    gm_lower_in(l, 1);
+    gm_lower_scratch(l, at);
+    gm_lower_u64(l, gm_tensor_cols(l->inputs[1]));
+    gm_lower_u64(l, first);
+    gm_lower_u32(l, weights_format(l->inputs[1]->dtype));
+}
+
 /* Whatever computes the product then reads f32, and no more than one factor is there twice. */
 static void widen(struct gm_lowering *l)
 {
     const uint64_t count = gm_tensor_count(l->inputs[1]);
     const uint64_t at = gm_lower_scratch_new(l, count);
-    gm_lower_launch(l, GM_KERNEL_widen, count, 1);
-    gm_lower_in(l, 1);
-    gm_lower_scratch(l, at);
-    gm_lower_u32(l, weights_format(l->inputs[1]->dtype));
+    gm_lower_widen(l, at, 0, count, 1);
     l->widened = true;
     l->widened_at = at;
 }

@@ -16,7 +16,6 @@ enum {
 };
 
 static const uint64_t SIZE_MAX_EXACT = UINT64_C(1) << 30; /* of m, n, k: they travel as u32 */
-static const uint64_t SCRATCH_BYTES = UINT64_C(256) * 1024 * 1024; /* for rounds, wanted */
 
 struct product {
     uint64_t m, n, k, batch;
@@ -92,8 +91,7 @@ double gm_lower_gpu_tiles_cost(uint64_t size, double rate, uint64_t tiles, uint6
 uint64_t gm_lower_gpu_at_once(const struct gm_tuning *tuning, uint64_t count, uint64_t size,
                               uint64_t rounds_max)
 {
-    const uint64_t bytes = tuning->scratch_bytes == 0 ? SCRATCH_BYTES : tuning->scratch_bytes;
-    uint64_t wanted = bytes / (4 * size);
+    uint64_t wanted = gm_tuning_scratch_bytes(tuning) / (4 * size);
     const uint64_t least = ceil_div(count, rounds_max);
     wanted = wanted < least ? least : wanted;
     return wanted < count ? wanted : count;

@@ -41,6 +41,11 @@ struct gm_lower_product gm_lower_product(const struct gm_lowering *l);
 void gm_lowering_init(struct gm_lowering *l, const struct gm_node *node,
                       const struct gm_tensor_desc *values, struct gm_lowered *out);
 
+/* A matmul's weights as f32, into scratch memory at `at`: `count` elements from `first` on, and the
+   same of the rows below. A single run may span several rows. */
+void gm_lower_widen(struct gm_lowering *l, uint64_t at, uint64_t first, uint64_t count,
+                    uint64_t rows);
+
 /* Opens a launch; the calls below append its arguments in order. */
 void gm_lower_launch(struct gm_lowering *l, enum gm_kernel kernel, uint64_t count, uint64_t rows);
 void gm_lower_in(struct gm_lowering *l, uint32_t input);

@@ -4,8 +4,12 @@
 #include <inttypes.h>
 
 #include "backend/lower_hash.h"
+#include "backend/lower_slices.h"
 #include "base/bytes.h"
 #include "base/mem.h"
+
+/* Wanted for rounds and slices when the program had to be made to fit. */
+enum { TIGHT_SCRATCH_BYTES = 64 << 20 };
 
 /* One operation on its way into the list. */
 struct adding {
@@ -139,6 +143,26 @@ static enum gm_status lowered_add(struct adding *a, const struct gm_lowered *low
     return GM_OK;
 }
 
+static void scratch_reserve(struct gm_steps *s, uint64_t bytes)
+{
+    s->scratch_bytes = bytes > s->scratch_bytes ? bytes : s->scratch_bytes;
+}
+
+static enum gm_status slices_add(struct adding *a, const struct gm_tuning *tuning, uint64_t width)
+{
+    const struct gm_tensor_desc *values = a->steps->program->values;
+    const uint64_t columns = gm_tensor_cols(&values[node_of(a)->output_first]);
+    for (uint64_t first = 0; first < columns; first += width) {
+        struct gm_lowered stages[GM_SLICE_STAGES];
+        gm_lower_slice(tuning, node_of(a), values, first, width, stages);
+        for (int i = 0; i < GM_SLICE_STAGES; i++) {
+            scratch_reserve(a->steps, a->scratch_first + aligned(stages[i].scratch_bytes));
+            GM_TRY(lowered_add(a, &stages[i], false));
+        }
+    }
+    return GM_OK;
+}
+
 /* ---- roots ---- */
 
 /* Nothing writes over it before the run is over. */
@@ -169,11 +193,6 @@ static uint64_t aside_bytes(const struct gm_steps *s, const struct gm_tuning *tu
     return aligned(most);
 }
 
-static void scratch_reserve(struct gm_steps *s, uint64_t bytes)
-{
-    s->scratch_bytes = bytes > s->scratch_bytes ? bytes : s->scratch_bytes;
-}
-
 /* Of what the operation wrote and the trace holds. Operations come in order. */
 static enum gm_status roots_add(struct adding *a, const struct gm_tuning *tuning)
 {
@@ -200,6 +219,11 @@ static enum gm_status node_add(struct gm_steps *s, uint32_t index, const struct 
     struct adding a = {.steps = s, .node = index, .scratch_first = scratch_first};
     const struct gm_node *node = node_of(&a);
     const struct gm_tensor_desc *values = s->program->values;
+    const uint64_t width = gm_lower_slice_width(tuning, node, values);
+    if (width != 0) {
+        GM_TRY(slices_add(&a, tuning, width));
+        return roots_add(&a, tuning);
+    }
     struct gm_lowered lowered;
     library = library && node->op == GM_OP_MATMUL && node->tc == 0 &&
               values[node->inputs[1]].dtype == GM_DTYPE_F32;
@@ -254,7 +278,10 @@ enum gm_status gm_steps_init(struct gm_steps *steps, const struct gm_plan *plan,
         (struct gm_steps){.plan = plan,
                           .program = plan->program,
                           .roots_bytes = (uint64_t)plan->record_count * sizeof(struct gm_hash)};
-    enum gm_status status = list_make(steps, tuning, library);
+    struct gm_tuning fitting = *tuning;
+    if (fitting.scratch_bytes == 0 && plan->program != plan->task)
+        fitting.scratch_bytes = TIGHT_SCRATCH_BYTES;
+    enum gm_status status = list_make(steps, &fitting, library);
     if (status != GM_OK)
         return gm_error_set(err, status, "no memory for the launches of a program");
     return GM_OK;

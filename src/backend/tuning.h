@@ -53,12 +53,16 @@ struct gm_tuning {
        0: none; both are then computed in whole numbers. Of GM_TUNING_GPU. */
     uint32_t tensor;
     enum gm_warpgroups warpgroups;
-    /* Scratch memory for what is made in rounds, wanted; 0: what the rules think fit. Of
-       GM_TUNING_GPU. */
+    /* Scratch memory for what is made in rounds or slices, wanted; 0: what the rules think fit. */
     uint64_t scratch_bytes;
     struct gm_tuning_vector vector;
     struct gm_tuning_gpu gpu;
 };
+
+static inline uint64_t gm_tuning_scratch_bytes(const struct gm_tuning *tuning)
+{
+    return tuning->scratch_bytes != 0 ? tuning->scratch_bytes : UINT64_C(256) << 20;
+}
 
 /* A backend's table of GPUs: `name` is how the device's begins. The last row's is "", which fits
    every device. */

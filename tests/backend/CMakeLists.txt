@@ -43,6 +43,10 @@ gm_test(NAME test_fallback SOURCES test_fallback.c DEPENDS gm_registry gm_backen
 gm_test(NAME test_large SOURCES test_large.c DEPENDS gm_backend_kit LABELS ci)
 gm_test(NAME test_memory_plan SOURCES test_memory_plan.c shapes.c DEPENDS gm_backend_kit gm_model LABELS ci)
 gm_test(NAME test_memory_8b SOURCES test_memory_8b.c shapes.c DEPENDS gm_model LABELS ci)
+gm_test(NAME test_scratch SOURCES test_scratch.c shapes.c DEPENDS gm_backend gm_model LABELS ci)
+if(NOT GM_SANITIZE)
+  gm_test(NAME test_slices SOURCES test_slices.c DEPENDS gm_backend_kit gm_cuda gm_opencl LABELS all)
+endif()
 gm_test(NAME test_trace SOURCES test_trace.c DEPENDS gm_backend_kit)
 gm_test(NAME test_buffers SOURCES test_buffers.c DEPENDS gm_backend_kit)
 if(GM_SANITIZE) # the suite itself runs in test_conformance
