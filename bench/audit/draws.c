@@ -2,7 +2,9 @@
    and sees, for the gradient task of a model of any size. RANK is that of a LoRA adapter on every
    linear layer of a bf16 base, or 0 for the whole model. Sizes follow from the shapes. Tiles are
    recomputed on made-up numbers, as in bench_cones, so the time leaves out reading weights and
-   hashing. */
+   hashing; it is the mean of the first three draws. A second table lists the values whose tiles are
+   too expensive to be drawn. */
+#include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -12,9 +14,10 @@
 #include "base/file.h"
 #include "base/mem.h"
 #include "proof/answer.h"
+#include "proof/audit_limit.h"
 #include "proof/audit_trail.h"
 
-enum { CONFIG_BYTES_MAX = 1 << 20, MIB = 1 << 20 };
+enum { CONFIG_BYTES_MAX = 1 << 20, MIB = 1 << 20, CHECKS_MAX = 3, PLACES = 32 };
 
 static const double UPLINK_BYTES_S = 20e6 / 8;
 
@@ -25,7 +28,10 @@ struct bench {
 
 /* Sums over the draws. */
 struct figures {
-    double tiles, bytes, draw_s, check_s, seen;
+    double tiles, bytes, draw_s, check_s, forward, backward;
+    double bytes_max;
+    uint64_t checks;    /* draws whose tiles were recomputed */
+    uint64_t too_large; /* answers that exceed the limit; they count for nothing else */
 };
 
 static double cpu_s(void)
@@ -57,28 +63,40 @@ static enum gm_status give_leaf(void *ctx, uint32_t leaf, const struct gm_region
     return GM_OK;
 }
 
+/* Stage by stage where there are stages, as a check does. */
 static enum gm_status recompute(const struct gm_program *program, const struct gm_audit_tile *tile,
                                 struct gm_error *err)
 {
-    struct gm_cone *cone;
-    uint8_t out[GM_TILE_BYTES];
-    GM_TRY(gm_cone_strip_new(program, program->nodes[tile->node].output_first + tile->output,
-                             tile->chunk, tile->strip, &cone, err));
-    struct leaves leaves = {program, cone};
-    const enum gm_status status =
-        gm_cone_run(cone, &(struct gm_cone_source){&leaves, give_leaf}, out, err);
-    gm_cone_free(cone);
+    const gm_value value = program->nodes[tile->node].output_first + tile->output;
+    const struct gm_cone_stages stages = gm_cone_stages(program, value, tile->chunk, tile->strip);
+    uint8_t *out = gm_mem_new(1, GM_TILE_BYTES + stages.state_bytes);
+    enum gm_status status = out == NULL ? GM_NO_MEMORY : GM_OK;
+    for (uint32_t s = 0; (s == 0 || s < stages.count) && status == GM_OK; s++) {
+        struct gm_cone *cone = NULL;
+        status = stages.count == 0
+                     ? gm_cone_strip_new(program, value, tile->chunk, tile->strip, &cone, err)
+                     : gm_cone_stage_new(program, value, tile->chunk, tile->strip, s, &cone, err);
+        const struct gm_cone_source source = {&(struct leaves){program, cone}, give_leaf};
+        if (status == GM_OK)
+            status = stages.count == 0 ? gm_cone_run(cone, &source, out, err)
+                                       : gm_cone_stage_run(cone, &source, out, err);
+        gm_cone_free(cone);
+    }
+    gm_mem_free(out);
     return status;
 }
 
-/* The share of the committed values before the loss that have a tile. Noise in any one of them
-   spoils every gradient. */
-static double forward_seen(const struct gm_answer_shape *shape)
+/* The share of the committed values before the loss, or after it, that have a tile. Noise in any
+   one of the first spoils every gradient. */
+static double seen_share(const struct gm_answer_shape *shape, bool backward)
 {
     const struct gm_program *program = shape->view.program;
+    uint32_t loss = 0;
     double all = 0;
     double seen = 0;
-    for (uint32_t n = 0; program->nodes[n].op != GM_OP_CROSS_ENTROPY; n++) {
+    while (program->nodes[loss].op != GM_OP_CROSS_ENTROPY)
+        loss++;
+    for (uint32_t n = backward ? loss + 1 : 0; n < (backward ? program->node_count : loss); n++) {
         for (uint32_t j = 0; j < gm_op_find(program->nodes[n].op)->output_count; j++) {
             bool has = false;
             for (uint32_t i = 0; i < shape->tiles.count && !has; i++)
@@ -102,12 +120,17 @@ static enum gm_status measure(const struct bench *b, const struct gm_challenge_t
     GM_TRY(gm_answer_shape_init(&shape, &audit, err));
     f->draw_s += cpu_s() - start_s;
     enum gm_status status = GM_OK;
-    for (uint32_t i = 0; i < shape.tiles.count && status == GM_OK; i++)
-        status = recompute(b->program, &shape.tiles.tiles[i], err);
-    f->check_s += cpu_s() - start_s;
+    if (f->checks < CHECKS_MAX) {
+        for (uint32_t i = 0; i < shape.tiles.count && status == GM_OK; i++)
+            status = recompute(b->program, &shape.tiles.tiles[i], err);
+        f->check_s += cpu_s() - start_s;
+        f->checks++;
+    }
     f->tiles += shape.tiles.count;
     f->bytes += (double)gm_answer_size(&shape);
-    f->seen += forward_seen(&shape);
+    f->bytes_max = fmax(f->bytes_max, (double)gm_answer_size(&shape));
+    f->forward += seen_share(&shape, false);
+    f->backward += seen_share(&shape, true);
     gm_answer_shape_fini(&shape);
     return status;
 }
@@ -118,17 +141,58 @@ static void row_print(const struct bench *b, const char *name, enum gm_challenge
     struct gm_challenge_token challenge = {.samples = b->samples, .kind = kind, .draw = draw};
     struct gm_error err = {.text = ""};
     struct figures f = {0};
-    const double n = (double)b->draws;
     for (uint64_t i = 0; i < b->draws; i++) {
         gm_store_u64(challenge.nonce, i);
-        if (measure(b, &challenge, &f, &err) != GM_OK) {
+        const enum gm_status status = measure(b, &challenge, &f, &err);
+        f.too_large += status == GM_LIMIT;
+        if ((status != GM_OK && status != GM_LIMIT) || f.too_large == b->draws) {
             (void)printf("| %s | %s |\n", name, err.text);
             return;
         }
     }
-    (void)printf("| %s | %.0f | %.1f | %.1f | %.3f | %.2f | %.2f |\n", name, f.tiles / n,
-                 f.bytes / n / MIB, f.bytes / n / UPLINK_BYTES_S, f.draw_s / n, f.check_s / n,
-                 f.seen / n);
+    const double n = (double)(b->draws - f.too_large);
+    (void)printf("| %s | %.0f | %.1f | %.1f | %.1f | %.3f | %.2f | %.2f | %.2f | %.2f |\n", name,
+                 f.tiles / n, f.bytes / n / MIB, f.bytes_max / MIB, f.bytes / n / UPLINK_BYTES_S,
+                 f.draw_s / n, f.check_s / (double)f.checks, f.forward / n, f.backward / n,
+                 (double)f.too_large / (double)b->draws);
+}
+
+/* Of tiles evenly spread over the value. */
+static double expensive_share(const struct gm_program *program, struct gm_audit_tile tile,
+                              enum gm_challenge_draw draw)
+{
+    const gm_value value = program->nodes[tile.node].output_first + tile.output;
+    const uint64_t chunks = gm_region_chunk_count(&program->values[value]);
+    const uint64_t places = chunks < PLACES ? chunks : PLACES;
+    double count = 0;
+    for (uint64_t i = 0; i < places; i++) {
+        bool expensive = true;
+        tile.chunk = i * chunks / places;
+        count += gm_audit_tile_too_expensive(program, &tile, draw, &expensive, NULL) != GM_OK ||
+                 expensive;
+    }
+    return count / (double)places;
+}
+
+static void expensive_print(const struct gm_program *program)
+{
+    (void)printf("| value | shape | too expensive with a trail | and the outputs |\n");
+    for (uint32_t n = 0; n < program->node_count; n++) {
+        const struct gm_op_desc *op = gm_op_find(program->nodes[n].op);
+        for (uint32_t j = 0; j < op->output_count; j++) {
+            const struct gm_audit_tile tile = {.node = n, .output = j};
+            char shape[GM_TENSOR_TEXT_CHARS];
+            if (!gm_audit_committed(program, n, j))
+                continue;
+            const double share = expensive_share(program, tile, GM_CHALLENGE_BY_TRAIL);
+            if (share == 0)
+                continue;
+            (void)printf(
+                "| %s.%u | %s | %.2f | %.2f |\n", op->name, j,
+                gm_tensor_desc_text(shape, &program->values[program->nodes[n].output_first + j]),
+                share, expensive_share(program, tile, GM_CHALLENGE_BY_OUTPUTS));
+        }
+    }
 }
 
 static void table_print(const struct bench *b)
@@ -138,10 +202,13 @@ static void table_print(const struct bench *b)
         bytes += (double)gm_tensor_size_bytes(&b->program->values[b->program->outputs[j].value]);
     (void)printf("The result has %.1f MiB, which take %.1f s at 20 Mbit/s.\n", bytes / MIB,
                  bytes / UPLINK_BYTES_S);
-    (void)printf("| draw | tiles | MiB | upload s | draw s | check s | forward values seen |\n");
+    (void)printf("| draw | tiles | MiB | most | upload s | draw s | check s | forward values seen "
+                 "| backward | too large |\n");
     row_print(b, "by cost, with a trail", GM_CHALLENGE_TILES, GM_CHALLENGE_BY_TRAIL);
     row_print(b, "and the outputs", GM_CHALLENGE_TILES, GM_CHALLENGE_BY_OUTPUTS);
-    row_print(b, "full set", GM_CHALLENGE_FULL_SET, GM_CHALLENGE_BY_TRAIL);
+    row_print(b, "full set", GM_CHALLENGE_FULL_SET, GM_CHALLENGE_BY_OUTPUTS);
+    (void)fflush(stdout);
+    expensive_print(b->program);
 }
 
 static void adapt(struct gm_training *training, uint64_t rank, enum gm_profile profile)

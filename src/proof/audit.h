@@ -32,8 +32,18 @@ enum {
     GM_AUDIT_OUTPUT_SAMPLES_MIN = 8,
     /* Bytes that the outputs' trail may open: for each of these tiles, and in all. */
     GM_AUDIT_TRAIL_SAMPLE_BYTES = 12 << 20,
-    GM_AUDIT_TRAIL_BYTES_MAX = 256 << 20
+    GM_AUDIT_TRAIL_BYTES_MAX = 256 << 20,
+    /* Bytes after which it takes no more sums that exceed the limits of a tile. */
+    GM_AUDIT_TRAIL_SUMS_BYTES = 32 << 20,
+    /* Bytes of all tiles drawn so far at which it ends, so that one more still fits an answer. */
+    GM_AUDIT_TRAIL_ANSWER_BYTES = 352 << 20
 };
+
+/* From GM_CHALLENGE_BY_OUTPUTS on, a tile with stages may open this many bytes and take this many
+   operations in all, if each stage keeps to the limits of a tile. At 8,192 tokens a tile of dk or
+   dv opens up to 16 MiB for each query head of 128 dimensions that shares its key. */
+#define GM_AUDIT_SUM_OPEN_MAX  (UINT64_C(256) << 20)
+#define GM_AUDIT_SUM_FLOPS_MAX (UINT64_C(1) << 32)
 
 /* ---- what is asked for ---- */
 
@@ -57,7 +67,7 @@ struct gm_audit_tiles {
     bool whole;
     uint64_t whole_iteration;
     uint32_t whole_node;
-    /* Drawn, but too dear to open (GM_AUDIT_TILE_OPEN_MAX) and therefore left out: of records that
+    /* Drawn, but too dear to open (proof/audit_limit.h) and therefore left out: of records that
        only a replay checks. */
     uint32_t left_out;
 };

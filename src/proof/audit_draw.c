@@ -10,6 +10,7 @@
 
 #include "base/mem.h"
 #include "proof/audit_group.h"
+#include "proof/audit_limit.h"
 #include "proof/audit_need.h"
 #include "proof/audit_trail.h"
 #include "proof/cone.h"
@@ -25,6 +26,7 @@ struct draw {
     struct gm_audit_groups groups;
     uint64_t iterations;
     enum gm_challenge_kind kind;
+    enum gm_challenge_draw version;
     bool for_outputs; /* of the tiles that are added from now on */
     struct gm_audit_tiles *out;
     uint32_t capacity;              /* of out->tiles */
@@ -55,31 +57,11 @@ static uint64_t next_below(struct draw *d, uint64_t limit)
     return word % limit;
 }
 
-/* Whether one tile costs more than an audit may ask for. */
-static enum gm_status look_at(const struct draw *d, const struct gm_audit_tile *tile, bool *dear,
-                              struct gm_error *err)
-{
-    const struct gm_program *program = d->view.program;
-    gm_value value = program->nodes[tile->node].output_first + tile->output;
-    struct gm_cone *cone;
-    enum gm_status status = gm_cone_strip_new(program, value, tile->chunk, tile->strip, &cone, err);
-    *dear = true;
-    if (status == GM_LIMIT)
-        return GM_OK;
-    if (status != GM_OK)
-        return status;
-    *dear = gm_cone_leaf_bytes(cone) > GM_AUDIT_TILE_OPEN_MAX ||
-            gm_cone_bytes(cone) > GM_AUDIT_TILE_MEMORY_MAX ||
-            gm_cone_flops(cone) > GM_AUDIT_TILE_FLOPS_MAX;
-    gm_cone_free(cone);
-    return GM_OK;
-}
-
 static enum gm_status add(struct draw *d, const struct gm_audit_tile *tile, bool *taken,
                           struct gm_error *err)
 {
     bool dear;
-    GM_TRY(look_at(d, tile, &dear, err));
+    GM_TRY(gm_audit_tile_too_expensive(d->view.program, tile, d->version, &dear, err));
     *taken = !dear;
     if (dear)
         return GM_OK;
@@ -254,16 +236,15 @@ static uint64_t part_of(struct place *place, uint64_t count)
 
 /* The tile as far into the value as `place` is into all words: of values with as many rows the same
    rows, so that lies about other samples in each value do not hide one behind the other. */
-static enum gm_status add_at(struct draw *d, const struct gm_audit_value *at, uint64_t place,
-                             struct gm_error *err)
+static struct gm_audit_tile tile_at(const struct draw *d, const struct gm_audit_value *at,
+                                    uint64_t place)
 {
     const struct gm_program *program = d->view.program;
     struct place rest = {place, UINT64_MAX};
     struct gm_audit_tile tile = tile_of(d, at);
-    bool taken;
     tile.chunk = part_of(&rest, gm_audit_layout(&program->values[at->value]).tile_count);
     tile.strip = (uint32_t)part_of(&rest, gm_cone_strips(program, at->value, tile.chunk));
-    return add(d, &tile, &taken, err);
+    return tile;
 }
 
 /* Statistics of logits that the tile takes as given, row by row. */
@@ -343,8 +324,10 @@ static enum gm_status draw_trail(struct draw *d, struct gm_error *err)
     const uint64_t place = next_word(d);
     enum gm_status status = GM_OK;
     for (uint32_t i = 0; i < count && status == GM_OK; i++) {
+        const struct gm_audit_tile tile = tile_at(d, &trail[i], place);
+        bool taken;
         if (!is_drawn(d, &trail[i]))
-            status = add_at(d, &trail[i], place, err);
+            status = add(d, &tile, &taken, err);
     }
     gm_mem_free(trail);
     GM_TRY(status);
@@ -381,21 +364,49 @@ static enum gm_status draw_output(struct draw *d, uint64_t chunks, struct gm_err
     return GM_OK;
 }
 
-/* Adds a tile of a value that has none, and to `opened` the leaves of its cone. */
-static enum gm_status add_counted(struct draw *d, const struct gm_audit_value *at, uint64_t place,
-                                  struct gm_audit_needs *opened, struct gm_error *err)
+/* The leaves of the tiles before the outputs' trail, and of those on it. A long sum beyond the
+   limits of a tile would use up the bytes of hundreds of other values, so these are counted apart.
+ */
+struct opened {
+    struct gm_audit_needs before, tiles, sums;
+    bool sums_allowed;
+};
+
+static enum gm_status count_leaves(const struct draw *d, const struct gm_audit_tile *tile,
+                                   struct gm_audit_needs *needs, struct gm_error *err)
 {
-    const uint32_t before = d->out->count;
+    const gm_value value = d->view.program->nodes[tile->node].output_first + tile->output;
     struct gm_cone *cone;
-    if (!is_drawn(d, at))
-        GM_TRY(add_at(d, at, place, err));
-    if (d->out->count == before)
-        return GM_OK;
-    const struct gm_audit_tile *tile = &d->out->tiles[before];
-    GM_TRY(gm_cone_strip_new(d->view.program, at->value, tile->chunk, tile->strip, &cone, err));
-    enum gm_status status = gm_audit_needs_add_cone(opened, &d->view, at->iteration, cone, err);
+    GM_TRY(gm_cone_strip_new(d->view.program, value, tile->chunk, tile->strip, &cone, err));
+    enum gm_status status = gm_audit_needs_add_cone(needs, &d->view, tile->iteration, cone, err);
     gm_cone_free(cone);
     return status;
+}
+
+static bool has_room(const struct opened *opened, uint64_t size_bytes)
+{
+    const uint64_t all =
+        opened->before.chunk_count + opened->tiles.chunk_count + opened->sums.chunk_count;
+    return opened->tiles.chunk_count < size_bytes / GM_TILE_BYTES &&
+           all < GM_AUDIT_TRAIL_ANSWER_BYTES / GM_TILE_BYTES;
+}
+
+/* Adds a tile of a value that has none, and to `opened` the leaves of its cone. */
+static enum gm_status add_counted(struct draw *d, const struct gm_audit_value *at, uint64_t place,
+                                  struct opened *opened, struct gm_error *err)
+{
+    const struct gm_audit_tile tile = tile_at(d, at, place);
+    bool is_sum, taken = false;
+    /* Decided once for each operation: dv has the leaves of dk, and must not lose to it. */
+    if (tile.output == 0)
+        opened->sums_allowed = opened->sums.chunk_count < GM_AUDIT_TRAIL_SUMS_BYTES / GM_TILE_BYTES;
+    if (is_drawn(d, at))
+        return GM_OK;
+    GM_TRY(
+        gm_audit_tile_too_expensive(d->view.program, &tile, GM_CHALLENGE_BY_TRAIL, &is_sum, err));
+    if (!is_sum || opened->sums_allowed)
+        GM_TRY(add(d, &tile, &taken, err));
+    return taken ? count_leaves(d, &tile, is_sum ? &opened->sums : &opened->tiles, err) : GM_OK;
 }
 
 /* The trail of the tiles from `first` on. All of a large model's would take a home connection
@@ -404,7 +415,7 @@ static enum gm_status add_counted(struct draw *d, const struct gm_audit_value *a
 static enum gm_status draw_outputs_trail(struct draw *d, uint32_t first, uint64_t size_bytes,
                                          struct gm_error *err)
 {
-    struct gm_audit_needs opened = {0};
+    struct opened opened = {.sums_allowed = true};
     struct gm_audit_value *trail;
     uint32_t count;
     GM_TRY(gm_audit_outputs_trail(&d->view, &d->out->tiles[first], d->out->count - first, &trail,
@@ -412,10 +423,13 @@ static enum gm_status draw_outputs_trail(struct draw *d, uint32_t first, uint64_
     const uint64_t place = next_word(d);
     const uint64_t start = count == 0 ? 0 : next_below(d, count);
     enum gm_status status = GM_OK;
-    for (uint32_t i = 0;
-         i < count && status == GM_OK && opened.chunk_count < size_bytes / GM_TILE_BYTES; i++)
+    for (uint32_t i = 0; i < d->out->count && status == GM_OK; i++)
+        status = count_leaves(d, &d->out->tiles[i], &opened.before, err);
+    for (uint32_t i = 0; i < count && status == GM_OK && has_room(&opened, size_bytes); i++)
         status = add_counted(d, &trail[(start + i) % count], place, &opened, err);
-    gm_audit_needs_fini(&opened);
+    gm_audit_needs_fini(&opened.before);
+    gm_audit_needs_fini(&opened.tiles);
+    gm_audit_needs_fini(&opened.sums);
     gm_mem_free(trail);
     return status;
 }
@@ -458,8 +472,7 @@ static enum gm_status check_size(const struct draw *d, uint64_t samples, struct 
     return GM_OK;
 }
 
-static enum gm_status draw_all(struct draw *d, uint64_t samples, enum gm_challenge_draw draw,
-                               struct gm_error *err)
+static enum gm_status draw_all(struct draw *d, uint64_t samples, struct gm_error *err)
 {
     GM_TRY(gm_audit_groups_init(&d->groups, &d->view, err));
     if (d->groups.count == 0)
@@ -471,11 +484,11 @@ static enum gm_status draw_all(struct draw *d, uint64_t samples, enum gm_challen
         GM_TRY(draw_full_set(d, err));
     if (d->kind == GM_CHALLENGE_OPERATION)
         draw_operation(d);
-    if (draw >= GM_CHALLENGE_BY_TRAIL &&
+    if (d->version >= GM_CHALLENGE_BY_TRAIL &&
         (d->kind == GM_CHALLENGE_TILES || d->kind == GM_CHALLENGE_OPERATION))
         GM_TRY(draw_trail(d, err));
     /* Last, so that the samples by cost are those of the other draws: a job's bound counts them. */
-    if (draw == GM_CHALLENGE_BY_OUTPUTS && d->kind != GM_CHALLENGE_ELEMENTS)
+    if (d->version == GM_CHALLENGE_BY_OUTPUTS && d->kind != GM_CHALLENGE_ELEMENTS)
         GM_TRY(draw_outputs(d, samples, err));
     sort(d->out);
     if (d->out->count > GM_AUDIT_TILES_MAX)
@@ -488,14 +501,15 @@ enum gm_status gm_audit_draw(const struct gm_program *program, uint64_t iteratio
                              uint64_t samples, enum gm_challenge_draw draw,
                              struct gm_audit_tiles *out, struct gm_error *err)
 {
-    struct draw d = {.iterations = iterations, .kind = kind, .out = out, .used = WORDS};
+    struct draw d = {
+        .iterations = iterations, .kind = kind, .version = draw, .out = out, .used = WORDS};
     *out = (struct gm_audit_tiles){0};
     if (iterations == 0)
         return gm_error_set(err, GM_INVALID, "audit: no iterations");
     memcpy(d.seed, seed->bytes, sizeof seed->bytes);
     enum gm_status status = gm_audit_view_init(&d.view, program, err);
     if (status == GM_OK)
-        status = draw_all(&d, samples, draw, err);
+        status = draw_all(&d, samples, err);
     gm_audit_groups_fini(&d.groups);
     gm_audit_view_fini(&d.view);
     if (status != GM_OK)

@@ -1,0 +1,157 @@
+/* At 8,192 tokens and with a vocabulary of 262,144, every tile on which a gradient depends can be
+   drawn, and answers and fraud proofs keep to their limits. All follows from the programs' shapes.
+ */
+#include <stdio.h>
+
+#include "gm_test.h"
+#include "proof/answer.h"
+#include "proof/audit_limit.h"
+#include "proof_size.h"
+#include "scene.h"
+
+enum { TOKENS = 8192, PROOF_BYTES_MAX = 1 << 20 };
+
+#define LLAMA_8B                                                                                   \
+    "\"model_type\":\"llama\",\"hidden_size\":4096,\"intermediate_size\":14336,"                   \
+    "\"num_attention_heads\":32,\"num_key_value_heads\":8,\"tie_word_embeddings\":false"
+
+static const char *const MODELS[] = {
+    LLAMA_8B,
+    /* SmolLM2-135M */
+    "\"model_type\":\"llama\",\"hidden_size\":576,\"intermediate_size\":1536,"
+    "\"num_attention_heads\":9,\"num_key_value_heads\":3,\"tie_word_embeddings\":true",
+    /* Qwen2.5 7B */
+    "\"model_type\":\"qwen2\",\"hidden_size\":3584,\"intermediate_size\":18944,"
+    "\"num_attention_heads\":28,\"num_key_value_heads\":4,\"tie_word_embeddings\":false",
+    /* Qwen3 32B: eight heads share a key, and a norm's gradient sums over the rows of all heads */
+    "\"model_type\":\"qwen3\",\"hidden_size\":5120,\"intermediate_size\":25600,\"head_dim\":128,"
+    "\"num_attention_heads\":64,\"num_key_value_heads\":8,\"tie_word_embeddings\":false"};
+
+struct model {
+    char config[512];
+    struct gm_training_setup setup;
+    struct gm_training training;
+};
+
+/* Rank 0 trains the whole model. */
+static const struct gm_program *model_init(struct model *m, const char *shape, int layers,
+                                           uint64_t rank, enum gm_profile profile)
+{
+    struct gm_error err = {.text = ""};
+    (void)snprintf(m->config, sizeof m->config,
+                   "{%s,\"num_hidden_layers\":%d,\"vocab_size\":262144,"
+                   "\"max_position_embeddings\":%d}",
+                   shape, layers, TOKENS);
+    m->setup = gm_training_setups[0];
+    m->setup.config = m->config;
+    m->setup.batch = 1;
+    m->setup.seq = TOKENS;
+    cr_assert_eq(gm_training_init(&m->training, &m->setup, 1, &err), GM_OK, "%s", err.text);
+    gm_program_profile_set(m->training.programs[GM_TRAINING_GRAD_A], profile);
+    if (rank != 0)
+        scene_adapt(&m->training, rank, profile);
+    return m->training.programs[GM_TRAINING_GRAD_A];
+}
+
+static bool too_expensive(const struct gm_program *program, const struct gm_audit_tile *tile,
+                          enum gm_challenge_draw draw)
+{
+    struct gm_error err = {.text = ""};
+    bool expensive;
+    cr_assert_eq(gm_audit_tile_too_expensive(program, tile, draw, &expensive, &err), GM_OK, "%s",
+                 err.text);
+    return expensive;
+}
+
+/* Causal attention makes the first or the last tile of a value its most expensive one. Returns how
+   many of the two the older draw leaves out. */
+static uint32_t expect_drawable(const struct proof_sizes *sizes, struct gm_audit_tile tile)
+{
+    const struct gm_program *program = sizes->program;
+    const struct gm_node *node = &program->nodes[tile.node];
+    const uint64_t last =
+        gm_region_chunk_count(&program->values[node->output_first + tile.output]) - 1;
+    uint32_t older = 0;
+    for (uint64_t end = 0; end < 2; end++) {
+        struct gm_fraud_piece piece;
+        uint64_t size_bytes;
+        tile.chunk = end * last;
+        cr_assert(!too_expensive(program, &tile, GM_CHALLENGE_BY_OUTPUTS), "operation %u, %s.%u",
+                  tile.node, gm_op_find(node->op)->name, tile.output);
+        if (!too_expensive(program, &tile, GM_CHALLENGE_BY_TRAIL))
+            continue;
+        older++;
+        cr_assert_eq(proof_size_most(sizes, &tile, &size_bytes, &piece, NULL), GM_OK);
+        cr_assert_lt(size_bytes, PROOF_BYTES_MAX, "%s.%u: %llu bytes", gm_op_find(node->op)->name,
+                     tile.output, (unsigned long long)size_bytes);
+    }
+    return older;
+}
+
+static void expect_all_drawable(const char *shape, int layers, uint64_t rank,
+                                enum gm_profile profile)
+{
+    struct model m;
+    struct proof_sizes sizes;
+    const struct gm_program *program = model_init(&m, shape, layers, rank, profile);
+    uint32_t older = 0;
+    cr_assert_eq(proof_sizes_init(&sizes, program, NULL), GM_OK);
+    for (uint32_t n = 0; n < program->node_count; n++) {
+        /* The first output of a cross-entropy is the loss, which no gradient reads. */
+        for (uint32_t j = program->nodes[n].op == GM_OP_CROSS_ENTROPY;
+             j < gm_op_find(program->nodes[n].op)->output_count; j++) {
+            if (gm_audit_committed(program, n, j))
+                older += expect_drawable(&sizes, (struct gm_audit_tile){.node = n, .output = j});
+        }
+    }
+    /* Old challenges keep their tiles: no dk and dv of the first keys, and no dx of the head. */
+    cr_assert_geq(older, 2 * (uint32_t)layers + 2);
+    proof_sizes_fini(&sizes);
+    gm_training_fini(&m.training);
+}
+
+Test(large_draws, reach_every_tile_of_an_adapter_on_8b)
+{
+    expect_all_drawable(LLAMA_8B, 32, 16, GM_PROFILE_EXACT);
+}
+
+Test(large_draws, reach_every_tile_of_each_family_under_each_profile)
+{
+    const enum gm_profile profiles[] = {GM_PROFILE_EXACT, GM_PROFILE_TENSOR25, GM_PROFILE_TENSOR24};
+    for (size_t i = 0; i < sizeof MODELS / sizeof *MODELS; i++) {
+        for (size_t p = 0; p < sizeof profiles / sizeof *profiles; p++) {
+            expect_all_drawable(MODELS[i], 3, 0, profiles[p]);
+            expect_all_drawable(MODELS[i], 3, 16, profiles[p]);
+        }
+    }
+}
+
+/* An answer over the limit would have the task replayed. A new key gets 32 samples. */
+Test(large_draws, fit_an_answer_and_ask_for_the_long_sums)
+{
+    struct model m;
+    struct gm_error err = {.text = ""};
+    struct gm_challenge_token challenge = {.kind = GM_CHALLENGE_TILES,
+                                           .draw = GM_CHALLENGE_BY_OUTPUTS};
+    const struct gm_attestation attestation = {0};
+    const struct gm_audit_case audit = {.program =
+                                            model_init(&m, LLAMA_8B, 32, 16, GM_PROFILE_EXACT),
+                                        .task = &(struct gm_task){.iterations = 1},
+                                        .attestation = &attestation,
+                                        .challenge = &challenge};
+    uint32_t sums[3] = {0}; /* on the outputs' trail, by output: the head's dx, dk and dv */
+    for (uint8_t i = 0; i < 14; i++) {
+        struct gm_answer_shape shape;
+        challenge.nonce[0] = i;
+        challenge.samples = i < 4 ? 8 : 32;
+        cr_assert_eq(gm_answer_shape_init(&shape, &audit, &err), GM_OK, "%s", err.text);
+        for (uint32_t t = 0; t < shape.tiles.count; t++) {
+            const struct gm_audit_tile *tile = &shape.tiles.tiles[t];
+            if (tile->for_outputs && too_expensive(audit.program, tile, GM_CHALLENGE_BY_TRAIL))
+                sums[tile->output]++;
+        }
+        gm_answer_shape_fini(&shape);
+    }
+    cr_assert(sums[0] > 0 && sums[1] > 0 && sums[2] > 0, "%u, %u, %u", sums[0], sums[1], sums[2]);
+    gm_training_fini(&m.training);
+}
