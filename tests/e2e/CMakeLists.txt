@@ -30,6 +30,8 @@ e2e_story(adapter)
 e2e_story(quantized LABELS ci)
 if(NOT GM_SANITIZE)
   e2e_story(large_base HELPER random_base LABELS all)
+  gm_long_test(NAME long_8b COMMAND sh ${CMAKE_CURRENT_SOURCE_DIR}/test_8b.sh $<TARGET_FILE:gradmill>
+               $<TARGET_FILE:random_base>)
 endif()
 e2e_story(base LABELS all)
 e2e_story(long)
