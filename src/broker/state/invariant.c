@@ -238,8 +238,8 @@ const char *gm_broker_job_broken(const struct gm_broker_job *job)
         return job->task_count > 0 ? "a job that is over has tasks" : NULL;
     if (!job->loaded) /* its ready tasks are not known */
         return NULL;
-    if (job->task_count == 0)
-        return "nothing is left to do, but the job runs";
+    if (job->task_count == 0) /* a paused job ends, or begins its recheck, when it resumes */
+        return job->broken ? NULL : "nothing is left to do, but the job runs";
     if (job->tasks[job->task_count - 1]->id.step > job->step)
         return "a task of the future";
     if (!has_beginning(job))

@@ -1,0 +1,200 @@
+/* Rechecks together with missing blobs, cancels, limits and a buyer who changes their mind. */
+#include "gm_test.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "broker/state/provenance.h"
+#include "broker/state/table.h"
+#include "recheck_story.h"
+
+static const uint64_t DAY_MS = 86400000;
+
+/* The broker starts again without it. */
+static void blob_lose(struct story *story, struct gm_hash root)
+{
+    struct gm_blob_set rest = {.count = 0};
+    for (size_t i = 0; i < story->desk.blobs.count; i++) {
+        if (!gm_hash_equal(&story->desk.blobs.roots[i], &root))
+            gm_blob_set_add(&rest, &story->desk.blobs.roots[i]);
+    }
+    gm_blob_set_fini(&story->desk.blobs);
+    story->desk.blobs = rest;
+    gm_desk_restart(&story->desk);
+    gm_desk_tick(&story->desk, 1);
+}
+
+static void cancel(struct story *story)
+{
+    struct gm_message ask = {.type = GM_MESSAGE_CANCEL};
+    memcpy(ask.cancel.job, story->job, GM_ID_BYTES);
+    cr_assert_eq(gm_desk_ask(&story->desk, BUYER, &ask)->type, GM_MESSAGE_OK);
+}
+
+static void price_limit(struct story *story, uint64_t price_max)
+{
+    struct gm_message ask = {
+        .type = GM_MESSAGE_BUDGET,
+        .budget = {.request = {3}, .price_max = price_max, .redo_ppm = GM_AS_IT_IS}};
+    memcpy(ask.budget.job, story->job, GM_ID_BYTES);
+    cr_assert_eq(gm_desk_ask(&story->desk, BUYER, &ask)->type, GM_MESSAGE_OK);
+}
+
+/* With another id; the story goes on with the job that the broker names. */
+static void submit_again(struct story *story)
+{
+    struct gm_message ask = {.type = GM_MESSAGE_SUBMIT,
+                             .submit = {.request = {7, 7}, .budget_nano = story->desk.budget_nano}};
+    memcpy(ask.submit.recipe, story->lab.recipe_root.bytes, GM_ROOT_BYTES);
+    const struct gm_message *reply = gm_desk_ask(&story->desk, BUYER, &ask);
+    cr_assert_eq(reply->type, GM_MESSAGE_SUBMITTED);
+    memcpy(story->job, reply->submitted.job, GM_ID_BYTES);
+}
+
+/* ---- missing blobs ---- */
+
+Test(recheck_faults, a_ban_while_a_job_is_paused_does_not_stop_the_broker)
+{
+    struct story story;
+    market_open(&story, PRICE);
+    take_part(&story, LIAR, 9, 1, true);
+    run_to(&story, 20);
+    const struct gm_broker_id first = job_of(&story)->id;
+    const struct gm_hash newest = gm_broker_kept_find(job_of(&story), 20)->roots[0];
+    submit_again(&story);
+    blob_lose(&story, newest);
+    cr_assert(task_do(&story, HOUSE, false));
+    get_caught(&story, LIAR);
+    cancel(&story);
+    memcpy(story.job, first.bytes, GM_ID_BYTES);
+    gm_desk_restart(&story.desk);
+    price_limit(&story, 0);
+    cr_assert(status_says(&story, "paused") && info(&story).doubtful_steps == 1);
+    gm_blob_set_add(&story.desk.blobs, &newest);
+    gm_desk_tick(&story.desk, 1);
+    run(&story, true);
+    expect_clean_end(&story);
+    story_fini(&story);
+}
+
+/* ---- the buyer ---- */
+
+/* ---- all of it, by chance ---- */
+
+enum { KEYS = 8, EVENTS = 700, SEEDS = 6 };
+
+struct chance {
+    struct story story;
+    uint64_t state;
+    struct gm_handwork held[KEYS]; /* work that is under way */
+    int stage[KEYS];               /* 0: none, 1: computed, 2: attested */
+    struct gm_hash lost;
+    bool lacking;
+};
+
+static uint32_t draw(struct chance *chance, uint32_t count)
+{
+    chance->state = chance->state * 6364136223846793005u + 1442695040888963407u;
+    return (uint32_t)(chance->state >> 33) % count;
+}
+
+static void work_advance(struct chance *chance, int who, bool wrong)
+{
+    struct story *story = &chance->story;
+    struct gm_handwork *work = &chance->held[who];
+    if (chance->stage[who] == 0) {
+        if (!task_take(story, who, wrong))
+            return;
+        gm_handwork_fini(work);
+        *work = story->work;
+        memset(&story->work, 0, sizeof story->work);
+        chance->stage[who] = 1;
+    } else if (chance->stage[who] == 1) {
+        const bool taken = gm_desk_attest(&story->desk, who, work)->type != GM_MESSAGE_ERROR;
+        chance->stage[who] = taken ? 2 : 0;
+    } else {
+        (void)gm_desk_upload(&story->desk, who, work);
+        chance->stage[who] = 0;
+    }
+}
+
+static void blobs_change(struct chance *chance)
+{
+    struct story *story = &chance->story;
+    const struct gm_broker_job *job = job_of(story);
+    if (chance->lacking) {
+        gm_blob_set_add(&story->desk.blobs, &chance->lost);
+        gm_desk_tick(&story->desk, 1);
+    } else {
+        chance->lost = draw(chance, 3) == 0
+                           ? story->lab.recipe.train[0].root
+                           : job->kept[draw(chance, (uint32_t)job->kept_count)]->roots[0];
+        blob_lose(story, chance->lost);
+    }
+    chance->lacking = !chance->lacking;
+}
+
+static void event_draw(struct chance *chance)
+{
+    static const int workers[] = {HOUSE, HOUSE, HONEST, 7, SECOND_LIAR, LIAR};
+    struct story *story = &chance->story;
+    const uint32_t lot = draw(chance, 400);
+    if (lot < 16) {
+        (void)choose(story, lot < 10 ? GM_RECHECK_PAY : GM_RECHECK_KEEP, 0);
+    } else if (lot < 22) {
+        gm_desk_restart(&story->desk);
+    } else if (lot < (chance->lacking ? 50 : 25)) {
+        blobs_change(chance);
+    } else if (lot == 50) {
+        cancel(story);
+    } else if (lot > 50 && lot < 64) {
+        gm_desk_tick(&story->desk, lot < 56 ? 700000 : 1000);
+    } else {
+        const int who = workers[draw(chance, sizeof workers / sizeof *workers)];
+        const bool lies = who == LIAR || who == SECOND_LIAR;
+        work_advance(chance, who, lies && draw(chance, 4) == 0);
+    }
+}
+
+static void chance_try(uint64_t seed)
+{
+    struct chance *chance = calloc(1, sizeof *chance);
+    struct story *story = &chance->story;
+    chance->state = seed;
+    market_open(story, seed % 3 == 0 ? 0 : PRICE);
+    take_part(story, SECOND_LIAR, 1 + draw(chance, 4), 2, draw(chance, 2) == 0);
+    take_part(story, LIAR, 7, 3, draw(chance, 2) == 0);
+    run_to(story, seed % 4 == 0 ? STEPS - 1 : 18);
+    story->desk.config.replica_ppm_min = 300000;
+    gm_desk_restart(&story->desk);
+    get_caught(story, LIAR);
+    for (int i = 0; i < EVENTS; i++)
+        event_draw(chance);
+    if (chance->lacking)
+        blobs_change(chance);
+    gm_desk_tick(&story->desk, DAY_MS);
+    for (int i = 0; i < 4; i++) {
+        if (i == 2 && !story_standing(story, SECOND_LIAR).banned)
+            get_caught_elsewhere(story, SECOND_LIAR);
+        (void)choose(story, GM_RECHECK_PAY, 0);
+        run(story, false);
+        gm_desk_tick(&story->desk, DAY_MS);
+    }
+    const struct gm_msg_job_info said = info(story);
+    cr_assert(job_of(story)->state != GM_JOB_RUNNING && said.left_nano == 0 &&
+                  said.doubtful_steps == 0,
+              "seed %llu: %.*s", (unsigned long long)seed, (int)said.text.size_bytes,
+              (const char *)said.text.data);
+    cr_assert(said.step == 0 || weights_are_right(story, (uint32_t)said.step), "seed %llu",
+              (unsigned long long)seed);
+    for (int i = 0; i < KEYS; i++)
+        gm_handwork_fini(&chance->held[i]);
+    story_fini(story);
+    free(chance);
+}
+
+Test(recheck_faults, whatever_happens_the_job_ends_with_the_right_weights)
+{
+    for (uint64_t seed = 1; seed <= SEEDS; seed++)
+        chance_try(seed);
+}
