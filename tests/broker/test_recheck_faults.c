@@ -79,6 +79,36 @@ Test(recheck_faults, a_ban_while_a_job_is_paused_does_not_stop_the_broker)
 
 /* ---- the buyer ---- */
 
+/* As chance might have for the step's first result. */
+static void replay_draw(struct story *story, uint32_t step)
+{
+    const struct gm_task_id id = {GM_TASK_GRADIENT, step, 0, 0};
+    gm_broker_task_find(job_of(story), id)->replay = GM_BROKER_DRAWN;
+}
+
+/* The buyer keeps the weights while step 15 is recomputed, and pays after all while its replays
+   hold the job at step 16, whose results of the first run are still kept. */
+Test(recheck_faults, a_step_that_is_taken_up_late_forgets_its_earlier_results)
+{
+    struct story story;
+    market_open(&story, 0);
+    take_part(&story, LIAR, 15, 2, false);
+    run_to(&story, 20);
+    get_caught(&story, LIAR);
+    run_to(&story, 15);
+    cr_assert(task_do(&story, HONEST, false) && task_do(&story, HONEST, false));
+    replay_draw(&story, 15);
+    cr_assert(task_take(&story, HOUSE, false));
+    cr_assert_eq(choose(&story, GM_RECHECK_KEEP, 0)->type, GM_MESSAGE_OK);
+    story_attest(&story, HOUSE);
+    (void)gm_desk_upload(&story.desk, HOUSE, &story.work);
+    cr_assert_eq(job_of(&story)->step, 16);
+    cr_assert_eq(choose(&story, GM_RECHECK_PAY, 0)->type, GM_MESSAGE_OK);
+    run(&story, false);
+    expect_clean_end(&story);
+    story_fini(&story);
+}
+
 /* ---- all of it, by chance ---- */
 
 enum { KEYS = 8, EVENTS = 700, SEEDS = 6 };

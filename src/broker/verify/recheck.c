@@ -15,6 +15,7 @@
 #include "broker/state/query.h"
 #include "broker/state/reply.h"
 #include "broker/state/table.h"
+#include "broker/verify/kept_results.h"
 
 /* ---- the begin ---- */
 
@@ -138,8 +139,13 @@ enum gm_status gm_broker_recheck_settle(struct gm_broker *broker, struct gm_brok
     const uint32_t wanted = gm_broker_job_wanted_step(job);
     if (wanted != job->step && may_move(job))
         GM_TRY(gm_broker_job_move(broker, job, wanted));
-    if (gm_broker_job_repeats(job))
+    if (gm_broker_job_repeats(job)) {
+        /* The job may have come to this step in order to move on, and is to compute it after all.
+         */
+        if (wanted == job->step)
+            GM_TRY(gm_broker_past_forget(broker, job, wanted, wanted));
         return gm_broker_job_fill(job); /* the update may have waited for replays */
+    }
     if (!gm_broker_job_doubtful(job) && job->recheck.choice != 0) {
         job->recheck.choice = 0;
         job->dirty = true;
