@@ -515,7 +515,7 @@ enum gm_status gm_broker_step(struct gm_broker *broker, const struct gm_broker_e
         GM_TRY(gm_broker_terms_tick(broker)); /* every lease names them */
     GM_TRY(event_take(broker));
     for (size_t i = 0; i < broker->index.active_count; i++) {
-        if (broker->index.active[i]->touched && !broker->index.active[i]->broken)
+        if (broker->index.active[i]->touched)
             GM_TRY(gm_broker_job_settle(broker, broker->index.active[i]));
     }
     GM_TRY(gm_broker_checks_issue(broker));

@@ -24,6 +24,17 @@ static void blob_lose(struct story *story, struct gm_hash root)
     gm_desk_tick(&story->desk, 1);
 }
 
+static void dataset_lose(struct story *story)
+{
+    blob_lose(story, story->lab.recipe.train[0].root);
+}
+
+static void dataset_return(struct story *story)
+{
+    gm_blob_set_add(&story->desk.blobs, &story->lab.recipe.train[0].root);
+    gm_desk_tick(&story->desk, 1);
+}
+
 static void cancel(struct story *story)
 {
     struct gm_message ask = {.type = GM_MESSAGE_CANCEL};
@@ -74,6 +85,33 @@ Test(recheck_faults, a_ban_while_a_job_is_paused_does_not_stop_the_broker)
     gm_desk_tick(&story.desk, 1);
     run(&story, true);
     expect_clean_end(&story);
+    story_fini(&story);
+}
+
+Test(recheck_faults, a_cancelled_job_ends_although_its_blobs_are_missing)
+{
+    struct story story;
+    market_open(&story, PRICE);
+    run_to(&story, 5);
+    cr_assert(task_take(&story, HONEST, false));
+    cancel(&story);
+    cr_assert_gt(info(&story).left_nano, 0);
+    dataset_lose(&story);
+    cr_assert(job_of(&story)->state == GM_JOB_CANCELLED && info(&story).left_nano == 0);
+    story_fini(&story);
+}
+
+Test(recheck_faults, the_same_submit_after_a_cancel_is_a_new_job)
+{
+    struct story story;
+    market_open(&story, PRICE);
+    run_to(&story, 5);
+    dataset_lose(&story);
+    dataset_return(&story);
+    cr_assert(task_take(&story, HONEST, false));
+    cancel(&story);
+    submit_again(&story);
+    cr_assert_eq(info(&story).state, GM_JOB_RUNNING);
     story_fini(&story);
 }
 

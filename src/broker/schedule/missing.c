@@ -399,6 +399,7 @@ struct gm_broker_job *gm_broker_missing_find(const struct gm_broker *broker,
     for (size_t i = 0; i < broker->job_count; i++) {
         struct gm_broker_job *job = broker->jobs[i];
         if (!gm_hash_equal(&job->recipe_root, recipe) ||
+            gm_broker_job_shown_state(job) == GM_JOB_CANCELLED ||
             !gm_key_public_equal(&job->owner, &broker->event->peer))
             continue;
         if (job->state == GM_JOB_RUNNING && job->broken)
