@@ -147,6 +147,28 @@ Test(recheck_faults, a_step_that_is_taken_up_late_forgets_its_earlier_results)
     story_fini(&story);
 }
 
+/* Its result of step 19 is in the weights and waits for a replay, which the cancel drops. */
+Test(recheck_faults, a_cancel_does_not_clear_a_key_that_was_found_wrong)
+{
+    struct story story;
+    struct gm_message release = {.type = GM_MESSAGE_RELEASE,
+                                 .release = {.reason = GM_RELEASE_SUSPEND}};
+    market_open(&story, 0);
+    take_part(&story, LIAR, 19, 1, true);
+    replay_draw(&story, 19);
+    cr_assert(task_take(&story, HOUSE, false));
+    cr_assert(task_take(&story, LIAR, true));
+    story_attest(&story, LIAR);
+    memcpy(release.release.lease, story.work.lease, GM_ID_BYTES);
+    cr_assert_eq(gm_desk_ask(&story.desk, LIAR, &release)->type, GM_MESSAGE_OK);
+    while (gm_broker_worker_find(story.desk.broker, &story.desk.keys[LIAR].public_key)->faults == 0)
+        cr_assert(task_do(&story, HOUSE, false));
+    cr_assert_not(story_standing(&story, LIAR).banned);
+    cancel(&story);
+    cr_assert(!weights_are_right(&story, 20) && info(&story).doubtful_steps == 1);
+    story_fini(&story);
+}
+
 /* ---- all of it, by chance ---- */
 
 enum { KEYS = 8, EVENTS = 700, SEEDS = 6 };

@@ -39,6 +39,18 @@ static bool is_payable(const struct gm_broker_task *task, const struct gm_broker
             (lease->audit == GM_BROKER_AUDIT_RIGHT && !task->diverged));
 }
 
+/* When a key is found wrong, its results that are still tasks are replayed instead of being put in
+   doubt. That replay will not come now. */
+static enum gm_status result_credit(const struct gm_broker *broker, struct gm_broker_job *job,
+                                    const struct gm_broker_task *task)
+{
+    const struct gm_broker_worker *worker = gm_broker_worker_find(broker, &task->key);
+    if (worker != NULL && worker->faults > 0 && task->replay != GM_BROKER_CONFIRMED &&
+        gm_broker_task_unconfirmed(task))
+        GM_TRY(gm_broker_provenance_doubt(job, task->id.step, false));
+    return gm_broker_provenance_credit(broker, job, task);
+}
+
 /* Dropping a task neither takes the pay for checked work away nor closes a dispute: a trusted
    worker still recomputes a contested result, as it does after an unanswered challenge. */
 static enum gm_status result_close(struct gm_broker *broker, struct gm_broker_job *job,
@@ -46,7 +58,7 @@ static enum gm_status result_close(struct gm_broker *broker, struct gm_broker_jo
 {
     struct gm_broker_lease *lease = gm_broker_lease_find(broker, &task->lease);
     if (task->state == GM_BROKER_ACCEPTED && task->id.step < gm_broker_job_oldest(job))
-        GM_TRY(gm_broker_provenance_credit(broker, job, task));
+        GM_TRY(result_credit(broker, job, task));
     if (!job->loaded || task->state < GM_BROKER_COMMITTED || gm_broker_is_house(broker, &task->key))
         return GM_OK;
     if (is_contested(task))
