@@ -117,6 +117,24 @@ Test(recheck_faults, the_same_submit_after_a_cancel_is_a_new_job)
 
 /* ---- the buyer ---- */
 
+Test(recheck_faults, the_price_limit_of_a_job_that_has_ended_does_not_prevent_its_recheck)
+{
+    const uint64_t limits[] = {GM_PRICE_LASTS, PRICE / 2};
+    for (size_t i = 0; i < sizeof limits / sizeof *limits; i++) {
+        struct story story;
+        market_open(&story, PRICE);
+        take_part(&story, LIAR, 9, 1, true);
+        run_to(&story, 12);
+        price_limit(&story, limits[i]);
+        cancel(&story);
+        get_caught_elsewhere(&story, LIAR);
+        cr_assert_eq(choose(&story, GM_RECHECK_PAY, 0)->type, GM_MESSAGE_OK);
+        run(&story, true);
+        cr_assert(info(&story).doubtful_steps == 0 && weights_are_right(&story, 12));
+        story_fini(&story);
+    }
+}
+
 /* As chance might have for the step's first result. */
 static void replay_draw(struct story *story, uint32_t step)
 {

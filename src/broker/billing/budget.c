@@ -62,9 +62,12 @@ static uint64_t lasting_price(const struct gm_broker *broker, const struct gm_br
     return price < 1 ? 1 : price < 1e18 ? (uint64_t)price : (uint64_t)1e18;
 }
 
-/* 0: any. */
+/* 0: any. The limits of a job that has ended cannot be changed, and its recheck has a budget of its
+   own, which was quoted at today's price. */
 static uint64_t price_most(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
+    if (job->recheck.outcome != 0)
+        return 0;
     return job->budget.price_max == GM_PRICE_LASTS ? lasting_price(broker, job)
                                                    : job->budget.price_max;
 }
