@@ -115,6 +115,46 @@ Test(recheck_faults, the_same_submit_after_a_cancel_is_a_new_job)
     story_fini(&story);
 }
 
+/* The job has failed at step 20, and is submitted again. */
+static void fail_and_resume(struct story *story)
+{
+    dataset_lose(story);
+    gm_desk_tick(&story->desk, 31 * DAY_MS);
+    cr_assert_eq(info(story).state, GM_JOB_FAILED);
+    dataset_return(story);
+    submit_again(story);
+    cr_assert_eq(info(story).step, 20);
+}
+
+Test(recheck_faults, a_job_that_resumes_a_failed_one_inherits_its_doubts)
+{
+    struct story story;
+    market_open(&story, 0);
+    take_part(&story, LIAR, 9, 1, true);
+    run_to(&story, 20);
+    get_caught(&story, LIAR);
+    fail_and_resume(&story);
+    gm_desk_restart(&story.desk);
+    cr_assert_eq(info(&story).doubtful_steps, 1);
+    run(&story, true);
+    expect_clean_end(&story);
+    story_fini(&story);
+}
+
+Test(recheck_faults, a_later_ban_reaches_the_job_that_resumed_a_failed_one)
+{
+    struct story story;
+    market_open(&story, 0);
+    take_part(&story, LIAR, 9, 1, true);
+    run_to(&story, 20);
+    fail_and_resume(&story);
+    get_caught(&story, LIAR);
+    cr_assert_eq(info(&story).doubtful_steps, 1);
+    run(&story, true);
+    expect_clean_end(&story);
+    story_fini(&story);
+}
+
 /* ---- the buyer ---- */
 
 Test(recheck_faults, the_price_limit_of_a_job_that_has_ended_does_not_prevent_its_recheck)
@@ -184,6 +224,25 @@ Test(recheck_faults, a_cancel_does_not_clear_a_key_that_was_found_wrong)
     cr_assert_not(story_standing(&story, LIAR).banned);
     cancel(&story);
     cr_assert(!weights_are_right(&story, 20) && info(&story).doubtful_steps == 1);
+    story_fini(&story);
+}
+
+Test(recheck_faults, the_last_doubt_of_a_range_is_the_one_that_a_search_by_steps_finds)
+{
+    static const uint32_t doubts[] = {0, 5, 63, 64, 127, 300, 319};
+    struct story story;
+    market_open(&story, 0);
+    struct gm_broker_job *job = story.desk.broker->jobs[0];
+    for (size_t i = 0; i < sizeof doubts / sizeof *doubts; i++)
+        cr_assert_eq(gm_broker_provenance_doubt(job, doubts[i], false), GM_OK);
+    uint32_t wrong = 0;
+    for (uint32_t from = 0; from < 400; from++) {
+        for (uint32_t end = from, after = from; end < 400; end++) {
+            wrong += gm_broker_provenance_doubt_end(job, from, end) != after;
+            after = gm_broker_provenance_is(job, GM_BROKER_STEPS_DOUBTFUL, end) ? end + 1 : after;
+        }
+    }
+    cr_assert_eq(wrong, 0);
     story_fini(&story);
 }
 

@@ -13,6 +13,7 @@
 #include "broker/schedule/loss_curve.h"
 #include "broker/schedule/missing.h"
 #include "broker/schedule/requester.h"
+#include "broker/state/provenance.h"
 #include "broker/state/reply.h"
 #include "broker/state/table.h"
 #include "broker/verify/unanswered.h"
@@ -108,11 +109,12 @@ static bool state_is_there(const struct gm_broker *broker, const struct gm_broke
     return there;
 }
 
-/* The same job may have failed for lack of its files, which were brought again: how far it came. */
-static const struct gm_broker_kept *state_find(const struct gm_broker *broker,
+/* The same job may have failed for lack of its files, which were brought again: the one that
+   came furthest. */
+static const struct gm_broker_job *failed_find(const struct gm_broker *broker,
                                                const struct gm_broker_job *job)
 {
-    const struct gm_broker_kept *found = NULL;
+    const struct gm_broker_job *found = NULL;
     for (size_t i = 0; i < broker->job_count; i++) {
         const struct gm_broker_job *failed = broker->jobs[i];
         if (failed->state != GM_JOB_FAILED || !gm_key_public_equal(&failed->owner, &job->owner) ||
@@ -120,9 +122,25 @@ static const struct gm_broker_kept *state_find(const struct gm_broker *broker,
             continue;
         const struct gm_broker_kept *kept = gm_broker_kept_find(failed, failed->step);
         if (state_is_there(broker, kept) && (found == NULL || kept->step > found->step))
-            found = kept;
+            found = failed;
     }
     return found;
+}
+
+/* With the weights come their provenance, and the checkpoints from which they can be rechecked. */
+static enum gm_status job_inherit(struct gm_broker *broker, struct gm_broker_job *job,
+                                  const struct gm_broker_job *failed)
+{
+    GM_TRY(gm_broker_out_line(broker->out, GM_LOG_INFO,
+                              "job %s: resumes at step %u, where it had failed", job->recipe.name,
+                              failed->step));
+    GM_TRY(gm_broker_provenance_copy(job, failed));
+    for (size_t i = 0; failed->kept[i]->step < failed->step; i++) {
+        const struct gm_broker_kept *kept = failed->kept[i];
+        if (state_is_there(broker, kept))
+            GM_TRY(gm_broker_kept_add(job, kept->step, kept->roots, kept->root_count));
+    }
+    return gm_broker_job_go_on(broker, job, gm_broker_kept_find(failed, failed->step));
 }
 
 /* Whether the job can go on from the state that came with it. */
@@ -164,17 +182,13 @@ static enum gm_status job_take_over(struct gm_broker *broker, struct gm_broker_j
 static enum gm_status job_start(struct gm_broker *broker, struct gm_broker_job *job,
                                 const struct gm_move *move)
 {
-    const struct gm_broker_kept *kept = state_find(broker, job);
+    const struct gm_broker_job *failed = failed_find(broker, job);
     job->step_mono_ms = broker->event->now.mono_ms;
     job->touched = true;
     if (move->state.size_bytes != 0)
         return job_take_over(broker, job, move);
-    if (kept != NULL) {
-        GM_TRY(gm_broker_out_line(broker->out, GM_LOG_INFO,
-                                  "job %s: resumes at step %u, where it had failed",
-                                  job->recipe.name, kept->step));
-        return gm_broker_job_go_on(broker, job, kept);
-    }
+    if (failed != NULL)
+        return job_inherit(broker, job, failed);
     if (job->recipe.given_count == job->recipe.state_count)
         return gm_broker_job_begin(broker, job, NULL);
     return gm_broker_job_fill(job);

@@ -65,10 +65,7 @@ uint32_t gm_broker_recheck_steps(const struct gm_broker_job *job)
             continue;
         if (gm_broker_provenance_find(job, GM_BROKER_STEPS_STALE, from, end) < end)
             return steps + head - from;
-        uint32_t until = from, next;
-        while ((next = gm_broker_provenance_find(job, GM_BROKER_STEPS_DOUBTFUL, until, end)) < end)
-            until = next + 1;
-        steps += until - from;
+        steps += gm_broker_provenance_doubt_end(job, from, end) - from;
     }
     return steps;
 }

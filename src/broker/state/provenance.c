@@ -132,6 +132,25 @@ enum gm_status gm_broker_provenance_doubt(struct gm_broker_job *job, uint32_t st
     return GM_OK;
 }
 
+enum gm_status gm_broker_provenance_copy(struct gm_broker_job *job,
+                                         const struct gm_broker_job *from)
+{
+    for (size_t i = 0; i < from->provenance_count; i++) {
+        const struct gm_broker_provenance *source = from->provenance[i];
+        struct gm_broker_provenance *block;
+        GM_TRY(block_get(job, source->number * STEPS, &block));
+        memcpy(block->roots, source->roots, sizeof block->roots);
+        doubtful_set(job, block, source->doubtful);
+        block->stale = source->stale;
+        for (size_t j = 0; j < source->author_count; j++) {
+            struct gm_broker_author *author;
+            GM_TRY(author_get(block, &source->authors[j].key, &author));
+            *author = source->authors[j];
+        }
+    }
+    return GM_OK;
+}
+
 static bool is_distrusted(const struct gm_broker *broker, const struct gm_broker_author *author)
 {
     const struct gm_broker_worker *worker = gm_broker_worker_find(broker, &author->key);
@@ -203,6 +222,25 @@ uint32_t gm_broker_provenance_find(const struct gm_broker_job *job, enum gm_brok
         }
     }
     return end;
+}
+
+uint32_t gm_broker_provenance_doubt_end(const struct gm_broker_job *job, uint32_t from,
+                                        uint32_t end)
+{
+    int found;
+    if (job->doubtful_steps == 0)
+        return from;
+    size_t i = block_place(job, end, &found);
+    for (i += found != 0; i-- > 0 && job->provenance[i]->number >= from / STEPS;) {
+        const struct gm_broker_provenance *block = job->provenance[i];
+        const uint64_t before = block->number == end / STEPS ? bit_of(end) - 1 : UINT64_MAX;
+        const uint64_t steps = block->doubtful & before;
+        if (steps != 0) {
+            const uint32_t after = (block->number + 1) * STEPS - (uint32_t)__builtin_clzll(steps);
+            return after > from ? after : from;
+        }
+    }
+    return from;
 }
 
 bool gm_broker_provenance_is(const struct gm_broker_job *job, enum gm_broker_steps which,

@@ -21,6 +21,9 @@ enum gm_status gm_broker_provenance_credit(const struct gm_broker *broker,
 /* `stale`: because the state before the step was replaced. */
 enum gm_status gm_broker_provenance_doubt(struct gm_broker_job *job, uint32_t step,
                                           bool stale) GM_MUST_USE;
+/* For a new job that goes on from the weights of another. */
+enum gm_status gm_broker_provenance_copy(struct gm_broker_job *job,
+                                         const struct gm_broker_job *from) GM_MUST_USE;
 /* Puts the steps in doubt that used unverified results of a key which has since been banned, or
    found wrong after an unanswered challenge. Looks only at `key`, unless that is NULL. */
 struct gm_broker_doubted {
@@ -41,6 +44,9 @@ enum gm_broker_steps {
 /* The first such step in [from, end), or `end`. */
 uint32_t gm_broker_provenance_find(const struct gm_broker_job *job, enum gm_broker_steps which,
                                    uint32_t from, uint32_t end);
+/* The step after the last doubtful one in [from, end), or `from`. */
+uint32_t gm_broker_provenance_doubt_end(const struct gm_broker_job *job, uint32_t from,
+                                        uint32_t end);
 bool gm_broker_provenance_is(const struct gm_broker_job *job, enum gm_broker_steps which,
                              uint32_t step);
 
