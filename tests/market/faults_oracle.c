@@ -136,7 +136,10 @@ static void result_observe(struct gm_faults *faults, const struct gm_message *re
     if (lease == NULL)
         return;
     const uint64_t verdict = reply->type == GM_MESSAGE_VERDICT ? reply->verdict.state : 0;
-    const bool over = (reply->type == GM_MESSAGE_ERROR && reply->error.status == GM_STALE) ||
+    /* A question about a verdict gets the same error while the lease is still open. */
+    const bool stale = reply->type == GM_MESSAGE_ERROR && reply->error.status == GM_STALE &&
+                       request->type != GM_MESSAGE_VERDICT_ASK;
+    const bool over = stale ||
                       (reply->type == GM_MESSAGE_HEARTBEAT_OK && reply->heartbeat_ok.live == 0) ||
                       verdict == GM_VERDICT_VOID || verdict == GM_VERDICT_REJECTED;
     lease->late |= request->type == GM_MESSAGE_RELEASE || sim->now_ms >= lease->due_ms ||
