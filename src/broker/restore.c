@@ -11,6 +11,7 @@
 #include "broker/billing/ledger.h"
 #include "broker/billing/record.h"
 #include "broker/partitions.h"
+#include "broker/schedule/job.h"
 #include "broker/schedule/job_end.h"
 #include "broker/schedule/lease.h"
 #include "broker/schedule/requester.h"
@@ -231,6 +232,13 @@ static enum gm_status decisions_apply(struct gm_broker *broker, struct gm_broker
         job->budget.price_max = record.price_max;
         job->budget.redo_ppm = record.redo_ppm;
         job->dirty = true;
+    }
+    /* A lost choice to pay is not made again for the owner: it may have been about another doubt.
+     */
+    if (record.no_recheck && gm_broker_job_doubtful(job)) {
+        job->recheck.choice = GM_RECHECK_KEEP;
+        job->touched = true;
+        GM_TRY(job->loaded ? gm_broker_job_fill(job) : GM_OK);
     }
     if (!cancelled && !record.cancelled)
         return GM_OK;

@@ -348,7 +348,8 @@ static bool is_unverified_in(const struct gm_broker_job *job, const struct gm_ke
 }
 
 /* The job has built on the liar's results at the backup, and the ban comes later. */
-Test(market_restore, a_ban_after_the_backup_still_has_the_job_rechecked)
+static void ban_after_backup(void (*then)(struct gm_sim *, const struct backup *,
+                                          const struct gm_lab *, uint64_t seed))
 {
     struct gm_lab labs[JOBS];
     uint64_t tried = 0;
@@ -367,14 +368,47 @@ Test(market_restore, a_ban_after_the_backup_still_has_the_job_rechecked)
             restore(sim, &backup);
             first_step(sim);
             cr_assert_gt(gm_sim_job(sim, 0)->doubtful_steps, 0);
-            run_to_end(sim);
-            gm_sim_expect_alone(sim, 0, &labs[0], GM_JOB_DONE, labs[0].options.step_count, seed);
+            then(sim, &backup, &labs[0], seed);
             tried++;
         }
         backup_fini(&backup);
         gm_sim_free(sim);
     }
     labs_fini(labs);
+}
+
+static void recheck_run(struct gm_sim *sim, const struct backup *backup, const struct gm_lab *lab,
+                        uint64_t seed)
+{
+    (void)backup;
+    run_to_end(sim);
+    gm_sim_expect_alone(sim, 0, lab, GM_JOB_DONE, lab->options.step_count, seed);
+}
+
+Test(market_restore, a_ban_after_the_backup_still_has_the_job_rechecked)
+{
+    ban_after_backup(recheck_run);
+}
+
+static void recheck_decline(struct gm_sim *sim, const struct backup *backup,
+                            const struct gm_lab *lab, uint64_t seed)
+{
+    struct gm_message keep = {.type = GM_MESSAGE_BUDGET,
+                              .budget = {.request = {9}, .recheck = GM_RECHECK_KEEP}};
+    (void)lab;
+    memcpy(keep.budget.job, sim->jobs[0].bytes, GM_ID_BYTES);
+    ask(sim, &sim->requester, &keep);
+    restore(sim, backup);
+    first_step(sim);
+    cr_assert_eq(gm_sim_job(sim, 0)->recheck.choice, GM_RECHECK_KEEP, "seed %llu",
+                 (unsigned long long)seed);
+    run_to_end(sim);
+    cr_assert(gm_sim_job(sim, 0)->state == GM_JOB_DONE && gm_sim_job(sim, 0)->doubtful_steps > 0);
+}
+
+Test(market_restore, the_choice_to_keep_doubtful_weights_outlives_a_restore)
+{
+    ban_after_backup(recheck_decline);
 }
 
 static bool status_says(struct gm_sim *sim, size_t job, const char *words)

@@ -5,7 +5,8 @@
 #include "broker/state/doubt.h"
 
 /* Offsets in a job's record. The owner is the start of its key. */
-enum { AT_PRICE = 0, AT_REDO = 8, AT_CANCELLED = 16, AT_OWNER = 17, OWNER_BYTES = 15 };
+enum { AT_PRICE = 0, AT_REDO = 8, AT_FLAGS = 16, AT_OWNER = 17, OWNER_BYTES = 15 };
+enum { CANCELLED = 1, NO_RECHECK = 2 };
 
 /* Earlier steps of the same batch are not in the store yet. */
 enum gm_status gm_broker_record_find(const struct gm_broker *broker, struct gm_entry_key key,
@@ -62,12 +63,22 @@ static struct gm_entry_key job_key(const struct gm_broker_id *job)
     return key;
 }
 
+/* To cancel a job that is done means to cancel its recheck. */
+static uint8_t flags_of(const struct gm_broker_job *job)
+{
+    const enum gm_job_state shown = gm_broker_job_shown_state(job);
+    if (shown == GM_JOB_CANCELLED)
+        return CANCELLED;
+    const bool stopped = shown == GM_JOB_DONE && !gm_broker_job_rechecking(job);
+    return stopped || job->recheck.choice == GM_RECHECK_KEEP ? NO_RECHECK : 0;
+}
+
 enum gm_status gm_broker_job_record(struct gm_broker *broker, const struct gm_broker_job *job)
 {
     uint8_t bytes[GM_HASH_SIZE] = {0};
     gm_store_u64(bytes + AT_PRICE, job->budget.price_max);
     gm_store_u64(bytes + AT_REDO, job->budget.redo_ppm);
-    bytes[AT_CANCELLED] = gm_broker_job_shown_state(job) == GM_JOB_CANCELLED;
+    bytes[AT_FLAGS] = flags_of(job);
     memcpy(bytes + AT_OWNER, job->owner.bytes, OWNER_BYTES);
     return gm_broker_record_put(broker, job_key(&job->id), bytes);
 }
@@ -82,7 +93,8 @@ enum gm_status gm_broker_job_record_find(const struct gm_broker *broker,
     *out = (struct gm_broker_job_record){
         .found = record.found,
         .owned = record.found && memcmp(record.bytes + AT_OWNER, owner->bytes, OWNER_BYTES) == 0,
-        .cancelled = record.bytes[AT_CANCELLED] != 0,
+        .cancelled = (record.bytes[AT_FLAGS] & CANCELLED) != 0,
+        .no_recheck = (record.bytes[AT_FLAGS] & NO_RECHECK) != 0,
         .price_max = gm_load_u64(record.bytes + AT_PRICE),
         .redo_ppm = gm_load_u64(record.bytes + AT_REDO),
     };

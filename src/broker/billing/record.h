@@ -24,6 +24,7 @@ struct gm_broker_job_record {
     bool found;
     bool owned; /* by the key that was asked about */
     bool cancelled;
+    bool no_recheck; /* it keeps its doubtful weights */
     uint64_t price_max, redo_ppm;
 };
 

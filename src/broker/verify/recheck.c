@@ -8,6 +8,7 @@
 #include "broker/billing/credits.h"
 #include "broker/billing/ledger.h"
 #include "broker/billing/pay.h"
+#include "broker/billing/record.h"
 #include "broker/billing/request.h"
 #include "broker/schedule/job.h"
 #include "broker/state/doubt.h"
@@ -215,6 +216,7 @@ enum gm_status gm_broker_recheck_ask(struct gm_broker *broker, const struct gm_m
     job->touched = job->state == GM_JOB_RUNNING;
     if (job->touched)
         GM_TRY(gm_broker_job_fill(job)); /* it may have been about to move */
+    GM_TRY(gm_broker_job_record(broker, job));
     GM_TRY(gm_broker_request_record(broker));
     return gm_broker_ok(broker);
 }
