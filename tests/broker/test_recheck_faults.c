@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "broker/state/doubt.h"
 #include "broker/state/provenance.h"
 #include "broker/state/table.h"
 #include "recheck_story.h"
@@ -175,6 +176,20 @@ Test(recheck_faults, the_price_limit_of_a_job_that_has_ended_does_not_prevent_it
     }
 }
 
+Test(recheck_faults, status_shows_the_loss_of_the_newest_step_during_a_recheck)
+{
+    struct story story;
+    market_open(&story, 0);
+    take_part(&story, LIAR, 11, 1, false);
+    run_to(&story, 20);
+    const uint64_t loss = info(&story).loss_last;
+    get_caught(&story, LIAR);
+    run_to(&story, 10);
+    cr_assert_neq(job_of(&story)->loss_last, loss);
+    cr_assert(info(&story).step == 20 && info(&story).loss_last == loss);
+    story_fini(&story);
+}
+
 /* As chance might have for the step's first result. */
 static void replay_draw(struct story *story, uint32_t step)
 {
@@ -292,13 +307,13 @@ static void blobs_change(struct chance *chance)
     if (chance->lacking) {
         gm_blob_set_add(&story->desk.blobs, &chance->lost);
         gm_desk_tick(&story->desk, 1);
-    } else {
+    } else if (job->kept_count > 0) {
         chance->lost = draw(chance, 3) == 0
                            ? story->lab.recipe.train[0].root
                            : job->kept[draw(chance, (uint32_t)job->kept_count)]->roots[0];
         blob_lose(story, chance->lost);
     }
-    chance->lacking = !chance->lacking;
+    chance->lacking = !chance->lacking && job_of(story)->kept_count > 0;
 }
 
 static void event_draw(struct chance *chance)
@@ -312,6 +327,9 @@ static void event_draw(struct chance *chance)
         gm_desk_restart(&story->desk);
     } else if (lot < (chance->lacking ? 50 : 25)) {
         blobs_change(chance);
+    } else if (lot >= 64 && lot < 80 && job_of(story)->broken &&
+               gm_broker_job_shown_state(job_of(story)) == GM_JOB_RUNNING) {
+        submit_again(story);
     } else if (lot == 50) {
         cancel(story);
     } else if (lot > 50 && lot < 64) {

@@ -4,6 +4,7 @@
 #include "base/text.h"
 #include "broker/billing/ledger.h"
 #include "broker/schedule/job.h"
+#include "broker/schedule/loss_curve.h"
 #include "broker/schedule/requester.h"
 #include "broker/state/doubt.h"
 #include "broker/state/query.h"
@@ -61,7 +62,7 @@ enum gm_status gm_broker_job_ask(struct gm_broker *broker, const struct gm_msg_j
         .step = gm_broker_job_head(job),
         .step_count = job->loaded ? job->recipe.step_count : 0,
         .loss_first = job->loss_first,
-        .loss_last = job->loss_last,
+        .loss_last = gm_broker_loss_newest(job),
         .loss_validation = job->loss_validation,
         .tokens_per_s = job->state == GM_JOB_RUNNING ? job->tokens_per_s : 0,
         .workers = gm_broker_workers_heard(broker, now),

@@ -43,6 +43,13 @@ uint32_t gm_broker_loss_curve_at(const struct gm_broker_job *job, uint32_t step)
     return at < job->curve.size_bytes ? gm_load_u32(job->curve.data + at) : job->loss_last;
 }
 
+uint32_t gm_broker_loss_newest(const struct gm_broker_job *job)
+{
+    return gm_broker_job_repeats(job) && job->loss_last != UINT32_MAX
+               ? gm_broker_loss_curve_at(job, gm_broker_job_head(job) - 1)
+               : job->loss_last;
+}
+
 enum gm_status gm_broker_loss_curve_load(struct gm_broker_job *job, uint32_t block,
                                          struct gm_bytes bytes)
 {
