@@ -36,7 +36,8 @@ sample_open() {
     job=$(cat job.txt)
     # shellcheck disable=SC2086
     until "$gradmill" status "$job" --json --key keys/me.key $at >status.txt &&
-        [ "$(json state status.txt)" != running ]; do :; done
+        [ "$(json state status.txt)" != running ] && grep -q '"rechecking":false' status.txt; do :; done
+    grep -q '"doubtful_steps":0' status.txt || fail "the job ends in doubt: $(cat status.txt)"
     # shellcheck disable=SC2086
     expect 0 "$(cat market.expected)" fetch "$job" --out fetched --key keys/me.key $at
     [ ! -f credits.txt ] || credits_add
