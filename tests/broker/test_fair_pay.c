@@ -7,6 +7,7 @@
 
 #include "broker/server/store/ledger_replica.h"
 #include "broker/state/query.h"
+#include "broker/state/table.h"
 #include "job/cost.h"
 #include "story.h"
 
@@ -238,6 +239,24 @@ static void stall(struct story *story, struct gm_handwork *slow, bool attests, b
     cr_assert_eq(lease_ask(story, GM_DESK_OTHER, false)->type, GM_MESSAGE_LEASE_NONE);
 }
 
+static void verified_make(struct story *story, int who)
+{
+    struct gm_broker_worker *worker =
+        gm_broker_worker_find(story->desk.broker, &story->desk.keys[who].public_key);
+    cr_assert_not_null(worker);
+    worker->verified_flops = 1;
+    gm_broker_mark_set(&worker->mark);
+}
+
+static bool explain_names(struct story *story, int who)
+{
+    char hex[GM_KEY_HEX_SIZE];
+    const struct gm_message ask = {.type = GM_MESSAGE_EXPLAIN_ASK,
+                                   .explain_ask = {.what = {story->job, GM_ID_BYTES}}};
+    return says(gm_desk_ask(&story->desk, GM_DESK_REQUESTER, &ask)->explain.text,
+                gm_key_public_hex(hex, &story->desk.keys[who].public_key));
+}
+
 static void backup_wins(struct story *story)
 {
     cr_assert_eq(story_deliver(story, GM_DESK_HOUSE, ++next_request), GM_VERDICT_ACCEPTED);
@@ -282,21 +301,46 @@ Test(fair_pay, a_backup_overtakes_a_slow_worker_who_is_paid_later_if_right)
 
 Test(fair_pay, a_backup_overtakes_a_worker_who_is_silent_after_its_attestation)
 {
-    for (int lies = 0; lies < 2; lies++) {
+    for (int kind = 0; kind < 4; kind++) {
+        const bool lies = kind & 1, verified = kind & 2;
         struct story story;
         struct gm_handwork slow;
-        char hex[GM_KEY_HEX_SIZE];
         stall(&story, &slow, true, lies);
+        if (verified)
+            verified_make(&story, GM_DESK_WORKER);
+        cr_assert(explain_names(&story, GM_DESK_WORKER));
         backup_wins(&story);
-        const struct gm_message ask = {.type = GM_MESSAGE_EXPLAIN_ASK,
-                                       .explain_ask = {.what = {story.job, GM_ID_BYTES}}};
-        cr_assert(says(gm_desk_ask(&story.desk, GM_DESK_REQUESTER, &ask)->explain.text,
-                       gm_key_public_hex(hex, &story.desk.keys[GM_DESK_WORKER].public_key)));
+        cr_assert(explain_names(&story, GM_DESK_WORKER));
         step_finish(&story);
         cr_assert_eq(lease_ask(&story, GM_DESK_WORKER, false)->type, GM_MESSAGE_LEASE_NONE);
         gm_desk_restart(&story.desk);
-        const uint64_t pay = lies ? 0 : 2 * story_flops(&story);
+        const uint64_t pay = lies || !verified ? 0 : 2 * story_flops(&story);
         stall_end(&story, &slow, pay, pay);
+    }
+}
+
+Test(fair_pay, after_one_stall_only_keys_with_verified_work_are_waited_for)
+{
+    enum { NEXT_KEY = 6 };
+    for (int verified = 0; verified < 2; verified++) {
+        struct story story;
+        struct gm_handwork slow;
+        stall(&story, &slow, true, false);
+        backup_wins(&story);
+        step_finish(&story);
+        story_begin(&story, NEXT_KEY, ++next_request);
+        story_attest(&story, NEXT_KEY);
+        if (verified)
+            verified_make(&story, NEXT_KEY);
+        for (int i = 0; i < 5; i++)
+            (void)story_deliver(&story, GM_DESK_OTHER, ++next_request);
+        cr_assert_not(explain_names(&story, NEXT_KEY));
+        gm_desk_tick(&story.desk, 2000);
+        cr_assert(explain_names(&story, NEXT_KEY));
+        cr_assert_eq(lease_ask(&story, GM_DESK_HOUSE, false)->type,
+                     verified ? GM_MESSAGE_LEASE_NONE : GM_MESSAGE_LEASE);
+        gm_handwork_fini(&slow);
+        story_fini(&story);
     }
 }
 

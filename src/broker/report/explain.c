@@ -10,6 +10,8 @@
 #include "broker/schedule/fit.h"
 #include "broker/schedule/lease.h"
 #include "broker/schedule/requester.h"
+#include "broker/schedule/straggler.h"
+#include "broker/state/doubt.h"
 #include "broker/state/escrow.h"
 #include "broker/state/query.h"
 #include "broker/state/reply.h"
@@ -56,14 +58,19 @@ static void alarms_tell(const struct gm_broker *broker, const struct gm_key_publ
 static void slow_tell(const struct gm_broker *broker, const struct gm_broker_job *job,
                       struct gm_buf *out)
 {
-    char hex[GM_KEY_HEX_SIZE];
+    char hex[GM_KEY_HEX_SIZE], when[GM_TEXT_SIZE_CHARS];
     size_t count = 0;
     for (size_t i = 0; i < broker->lease_count; i++) {
         const struct gm_broker_lease *lease = broker->leases[i];
-        if ((!lease->slow && lease->role != GM_BROKER_OVERTAKEN) ||
-            !gm_broker_id_equal(&lease->job, &job->id))
+        const bool backed = lease->slow || lease->role == GM_BROKER_OVERTAKEN;
+        if (!gm_broker_id_equal(&lease->job, &job->id) ||
+            !(backed || gm_broker_lease_lags(broker, job, lease)) || count++ >= SLOW_LINES_MAX)
             continue;
-        if (count++ < SLOW_LINES_MAX)
+        if (!backed)
+            say(out, "key %s has held step %u gradient %u for %s without delivering it",
+                gm_key_public_hex(hex, &lease->key), lease->task.step, lease->task.index,
+                ago(when, broker->event->now.unix_ms, lease->granted_unix_ms));
+        else
             say(out, "key %s was slow with step %u gradient %u, so a trusted worker got it too",
                 gm_key_public_hex(hex, &lease->key), lease->task.step, lease->task.index);
     }
@@ -82,9 +89,20 @@ static void job_tell(const struct gm_broker *broker, const struct gm_broker_job 
     slow_tell(broker, job, out);
     if (job->state != GM_JOB_RUNNING || job->broken)
         return;
-    say(out, "step %u of %u began %s ago", job->step, job->recipe.step_count,
-        ago(when, now.mono_ms, job->step_mono_ms));
-    if (job->budget.stopped_unix_ms != 0)
+    const bool repeats = gm_broker_job_repeats(job);
+    if (repeats)
+        say(out, "its newest state is at step %u of %u, and its recheck is at step %u",
+            gm_broker_job_head(job), job->recipe.step_count, job->step);
+    else
+        say(out, "step %u of %u began %s ago", job->step, job->recipe.step_count,
+            ago(when, now.mono_ms, job->step_mono_ms));
+    if (job->budget.stopped_unix_ms != 0 && repeats)
+        say(out,
+            "the recheck has waited for %s: gradmill recheck pays for it, gradmill recheck --keep "
+            "goes on with the doubtful weights, and gradmill budget changes --redo or the other "
+            "limits; without a choice the job is ended after 30 d",
+            ago(when, now.unix_ms, job->budget.stopped_unix_ms));
+    else if (job->budget.stopped_unix_ms != 0)
         say(out,
             "its budget has blocked it since %s; it is ended after 30 d unless gradmill budget "
             "adds credits or changes its limits",

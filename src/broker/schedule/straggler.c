@@ -16,6 +16,8 @@
 enum {
     SLOW_TIMES = 8,   /* the usual duration, before a task gets a backup... */
     FLOOR_PART = 4,   /* ...and at least this part of the shortest deadline */
+    LAG_TIMES = 4,    /* the same for a key without verified work, in a job that was held up... */
+    LAG_MS = 1000,    /* ...and the least, which a busy machine can add to any task */
     GROWTH_PART = 16, /* of the usual duration: what one slow result can add to it */
     REST_MS = 600000, /* for a slot that withheld its result */
 };
@@ -41,18 +43,36 @@ void gm_broker_duration_note(const struct gm_broker *broker, struct gm_broker_jo
         job->usual_ms = mean_ms < most_ms ? mean_ms : most_ms;
 }
 
-/* Before the job's first result, the slot that asks is the measure. */
+static bool is_newcomer(const struct gm_broker *broker, const struct gm_broker_lease *lease)
+{
+    const struct gm_broker_worker *worker = gm_broker_worker_find(broker, &lease->key);
+    return worker == NULL || worker->verified_flops == 0;
+}
+
+bool gm_broker_lease_lags(const struct gm_broker *broker, const struct gm_broker_job *job,
+                          const struct gm_broker_lease *lease)
+{
+    const uint64_t age = age_ms(broker, lease);
+    return gm_broker_lease_open(lease) && lease->role == GM_BROKER_RESULT &&
+           !gm_broker_is_house(broker, &lease->key) && age > LAG_MS &&
+           age / LAG_TIMES > job->usual_ms;
+}
+
+/* Before the job's first result, the slot that asks is the measure. New keys are free, so they get
+   the full patience only once per job. */
 static bool is_overdue(const struct gm_broker *broker, const struct gm_broker_job *job,
                        const struct gm_broker_lease *lease, const struct gm_broker_parked *request)
 {
     const uint64_t age = age_ms(broker, lease);
-    if (age <= broker->config.lease_ms_min / FLOOR_PART)
+    const bool early = job->held_up && age > LAG_MS && is_newcomer(broker, lease);
+    const uint64_t times = early ? LAG_TIMES : SLOW_TIMES;
+    if (!early && age <= broker->config.lease_ms_min / FLOOR_PART)
         return false;
     if (job->usual_ms != 0)
-        return age / SLOW_TIMES > job->usual_ms;
+        return age / times > job->usual_ms;
     const uint64_t rate = gm_broker_rate(broker, &request->key, request->slot,
                                          gm_graph_task_profile(&job->recipe, lease->task));
-    return rate != 0 && age / SLOW_TIMES / 1000 > gm_broker_task_flops(job, lease->task) / rate;
+    return rate != 0 && age / times / 1000 > gm_broker_task_flops(job, lease->task) / rate;
 }
 
 /* Rounded up. */
@@ -122,6 +142,7 @@ enum gm_status gm_broker_backup_begin(struct gm_broker *broker, const struct gm_
     char hex[GM_KEY_HEX_SIZE];
     struct gm_broker_lease *slow = holder_of(broker, task);
     slow->slow = true;
+    gm_broker_job_find(broker, &job->id)->held_up = true;
     backup->backup = true;
     GM_TRY(gm_broker_task_inputs(job, task->id, &backup->inputs));
     return gm_broker_out_line(
@@ -141,7 +162,9 @@ static enum gm_status twice_pay(struct gm_broker *broker, struct gm_broker_job *
 }
 
 /* The slow lease is attested, so its pay is set aside and the backup shows whether it is right. A
-   result that differs counts as an unanswered challenge. The task is ready afterwards. */
+   result that differs counts as an unanswered challenge. A key without verified work has never
+   delivered anything that was checked, and is not paid for a promise. The task is ready afterwards.
+ */
 static enum gm_status attested_overtake(struct gm_broker *broker, struct gm_broker_job *job,
                                         struct gm_broker_task *task, struct gm_broker_lease *slow,
                                         const struct gm_broker_lease *backup)
@@ -157,7 +180,8 @@ static enum gm_status attested_overtake(struct gm_broker *broker, struct gm_brok
         return gm_broker_silence(broker, slow, "a trusted worker got another result meanwhile");
     if (agree) {
         slow->state = GM_BROKER_LEASE_DONE;
-        GM_TRY(twice_pay(broker, job, slow));
+        GM_TRY(is_newcomer(broker, slow) ? gm_broker_lease_judge(broker, slow, GM_VERDICT_VOID)
+                                         : twice_pay(broker, job, slow));
     }
     return gm_broker_job_reset(broker, job, task);
 }

@@ -1,6 +1,7 @@
 /* Speculative execution. When a gradient takes many times longer than usual, an idle trusted worker
    gets a backup lease for it, and the job goes on with the result that comes first. The slow worker
-   is still paid if its result is the same. Internal to this folder. */
+   is still paid if its result is the same, unless it withheld that and has no verified work.
+   Internal to this folder. */
 #ifndef GM_BROKER_SCHEDULE_STRAGGLER_H
 #define GM_BROKER_SCHEDULE_STRAGGLER_H
 
@@ -9,6 +10,9 @@
 /* A gradient has been uploaded: notes how long that usually takes in this job. */
 void gm_broker_duration_note(const struct gm_broker *broker, struct gm_broker_job *job,
                              const struct gm_broker_lease *lease);
+/* The job has waited unusually long for this lease of an untrusted worker. */
+bool gm_broker_lease_lags(const struct gm_broker *broker, const struct gm_broker_job *job,
+                          const struct gm_broker_lease *lease);
 /* Whether the trusted worker that asks should get a backup lease for the task. */
 bool gm_broker_backup_due(const struct gm_broker *broker, const struct gm_broker_job *job,
                           const struct gm_broker_task *task,

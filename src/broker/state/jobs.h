@@ -206,6 +206,7 @@ struct gm_broker_job {
     uint32_t away_count;
     uint64_t tokens_per_s;
     uint64_t usual_ms; /* from the lease of a gradient to its upload; 0: unknown */
+    bool held_up;      /* a task of it has got a backup lease in this process */
     struct gm_drift usual_loss, usual_shard;
     uint32_t stalled_step;          /* + 1: people were told that this one does not end */
     char failure[GM_WIRE_TEXT_MAX]; /* of the newest lease that was given back as failed */
