@@ -16,6 +16,7 @@
 #include "broker/schedule/lease.h"
 #include "broker/schedule/requester.h"
 #include "broker/state/codec.h"
+#include "broker/state/doubt.h"
 #include "broker/state/list.h"
 #include "broker/state/query.h"
 #include "broker/state/reply.h"
@@ -82,8 +83,9 @@ static enum gm_status debt_pay(struct gm_broker *broker, struct gm_broker_debt *
     GM_TRY(gm_broker_budget_post(broker, GM_POSTING_REFUND, move, &debt->job, GM_BROKER_NOTE_LOST));
     if (job != NULL && job->state == GM_JOB_RUNNING)
         return GM_OK;
-    return gm_broker_move(broker, GM_POSTING_REFUND, move.to,
-                          gm_broker_account_free(broker, &debt->owner), move.nano, &debt->job);
+    const struct gm_posting_move on = {move.to, gm_broker_account_free(broker, &debt->owner),
+                                       move.nano};
+    return gm_broker_budget_post(broker, GM_POSTING_REFUND, on, &debt->job, GM_BROKER_NOTE_LOST);
 }
 
 static enum gm_status debts_gather(struct gm_broker *broker, uint64_t nano)
@@ -486,14 +488,25 @@ void gm_broker_restore_tell(const struct gm_broker_job *job, char text[static GM
     size_t length = strlen(text);
     if (job->restore.lost_nano == 0)
         return;
-    (void)snprintf(text + length, GM_WIRE_TEXT_MAX - length,
-                   "; the broker was restored from a backup: work after step %llu, worth %s "
-                   "credits, is %s by the operator",
-                   (unsigned long long)job->restore.step,
-                   gm_text_from_credits(amount, job->restore.lost_nano),
-                   job->state == GM_JOB_CANCELLED ? "refunded" : "recomputed and paid");
+    const bool ended = gm_broker_job_shown_state(job) != GM_JOB_RUNNING;
+    (void)gm_text_from_credits(amount, job->restore.lost_nano);
+    if (ended && job->restore.step >= job->recipe.step_count)
+        (void)snprintf(text + length, GM_WIRE_TEXT_MAX - length,
+                       "; the broker was restored from a backup: work on the finished job, worth "
+                       "%s credits, was lost and is refunded by the operator",
+                       amount);
+    else
+        (void)snprintf(text + length, GM_WIRE_TEXT_MAX - length,
+                       "; the broker was restored from a backup: work after step %llu, worth %s "
+                       "credits, is %s by the operator",
+                       (unsigned long long)job->restore.step, amount,
+                       job->state == GM_JOB_CANCELLED ? "refunded" : "recomputed and paid");
     length = strlen(text);
     if (job->restore.owed_nano != 0)
         (void)snprintf(text + length, GM_WIRE_TEXT_MAX - length, ", who still owes %s",
                        gm_text_from_credits(amount, job->restore.owed_nano));
+    length = strlen(text);
+    if (ended && gm_broker_job_doubtful(job) && !gm_broker_job_rechecking(job))
+        (void)snprintf(text + length, GM_WIRE_TEXT_MAX - length,
+                       "; a recheck since that backup has to be run again");
 }

@@ -5,7 +5,8 @@
 #include "client/order.h"
 
 enum gm_status gm_market_recheck(struct gm_market *market, const uint8_t id[static GM_ID_BYTES],
-                                 const struct gm_recheck_order *choice, struct gm_error *err)
+                                 const struct gm_recheck_order *choice, bool *needed,
+                                 struct gm_error *err)
 {
     struct gm_message request = {.type = GM_MESSAGE_BUDGET};
     struct gm_order order = {.name = choice->name, .job = id};
@@ -14,6 +15,9 @@ enum gm_status gm_market_recheck(struct gm_market *market, const uint8_t id[stat
     GM_TRY(gm_job_view_get(market, id, &view, err));
     if ((gm_client_features(market->client) & GM_FEATURE_RECHECK) == 0)
         return gm_error_set(err, GM_UNSUPPORTED, "this broker is too old to recheck jobs");
+    *needed = view.doubtful_steps > 0;
+    if (!*needed)
+        return GM_OK;
     GM_TRY(gm_order_begin(market, &order, err));
     request.budget = (struct gm_msg_budget){
         .nano = choice->budget_nano,
@@ -32,6 +36,12 @@ enum gm_status gm_job_view_clean(const struct gm_job_view *view, struct gm_error
 {
     if (view->doubtful_steps == 0)
         return GM_OK;
+    if (strstr(view->text, GM_JOB_WRONG_TEXT) != NULL)
+        return gm_error_set(err, GM_UNTRUSTED,
+                            "the weights are wrong: a recheck has proved a step wrong that they "
+                            "depend on; %s",
+                            view->rechecking ? "it has not replaced them yet"
+                                             : "gradmill recheck recomputes the steps after it");
     return gm_error_set(err, GM_UNTRUSTED,
                         "the weights are doubtful: they depend on unverified results of a key that "
                         "cheated; gradmill recheck recomputes what is in doubt");

@@ -87,6 +87,8 @@ enum gm_verdict_state {
 };
 /* In JOB_INFO's text of a job whose blobs are missing; a running one has "paused: " before it. */
 #define GM_JOB_MISSING_TEXT "the broker is missing"
+/* In the same of a job in which a recheck has proved a step wrong. */
+#define GM_JOB_WRONG_TEXT ", so these are wrong"
 
 enum gm_job_state {
     GM_JOB_RUNNING = 1,

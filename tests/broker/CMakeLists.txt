@@ -16,6 +16,7 @@ foreach(part audit credits partitions payout bond request unanswered worth house
   gm_test(NAME broker_${part} SOURCES test_${part}.c DEPENDS gm_broker_kit)
 endforeach()
 gm_test(NAME broker_recheck SOURCES test_recheck.c recheck_story.c DEPENDS gm_broker_kit LABELS ci)
+gm_test(NAME broker_recheck_buyer SOURCES test_recheck_buyer.c recheck_story.c DEPENDS gm_broker_kit LABELS ci)
 gm_test(NAME broker_recheck_faults SOURCES test_recheck_faults.c recheck_story.c DEPENDS gm_broker_kit LABELS ci)
 gm_test(NAME broker_fair_pay SOURCES test_fair_pay.c DEPENDS gm_broker_kit)
 gm_test(NAME broker_ledger_replica SOURCES test_ledger_replica.c DEPENDS gm_broker_kit LABELS tsan)

@@ -39,8 +39,21 @@ ask fetch "$job" --out "$dir/fetched" >"$dir/fetch.txt" 2>&1 || fail "fetch ende
 grep -q 'warning: the weights are doubtful' "$dir/fetch.txt" || fail "fetch gave no warning"
 [ -s "$dir/fetched/model.safetensors" ] || fail "fetch wrote no weights"
 
+ask status "$job" --wait >"$dir/status.txt" 2>&1 || fail "status --wait ended with $?"
+grep -q 'warning: the weights are doubtful' "$dir/status.txt" || fail "status --wait gave no warning"
+
+# Without a worker the recheck cannot end before status has seen it.
+finish TERM house
+ask recheck "$job" >/dev/null || fail "recheck ended with $?"
+ask status "$job" --wait --json >"$dir/waited.txt" 2>&1 &
+waiter=$!
+worker_start house
 worker_start w1
 ask recheck "$job" --wait >"$dir/recheck.txt" || fail "recheck ended with $?"
+wait "$waiter" || fail "status --wait ended with $?"
+grep -q '"doubtful_steps":0,"rechecking":false' "$dir/waited.txt" || fail "status did not wait"
+ask recheck "$job" 2>&1 | grep -q 'nothing to recheck' || fail "a clean job was rechecked"
+ask cancel "$job" | grep -q 'had already ended' || fail "a finished job was cancelled"
 [ "$(job_number rewinds)" -eq 0 ] || fail "honest results were discarded"
 rm -r "$dir/fetched"
 same_params "after the recheck"

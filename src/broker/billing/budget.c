@@ -98,12 +98,16 @@ struct gm_broker_recheck_cost gm_broker_recheck_cost(const struct gm_broker *bro
                                                      const struct gm_broker_job *job)
 {
     if (!job->budget.priced || !job->loaded || gm_broker_price(broker) == 0)
-        return (struct gm_broker_recheck_cost){0, 0};
+        return (struct gm_broker_recheck_cost){0, 0, 0};
     const uint64_t last = gm_broker_need_nano(broker, job, GM_TASK_GRADIENT);
     const uint32_t all = gm_broker_job_head(job) - gm_broker_recheck_first(job);
     return (struct gm_broker_recheck_cost){
         .least_nano = steps_cost(broker, job, gm_broker_recheck_steps(job)) + last,
         .most_nano = 2 * steps_cost(broker, job, all) + last,
+        .rest_nano =
+            gm_broker_job_shown_state(job) != GM_JOB_RUNNING
+                ? 0
+                : steps_cost(broker, job, job->recipe.step_count - gm_broker_job_head(job)),
     };
 }
 

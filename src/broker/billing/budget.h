@@ -42,6 +42,7 @@ uint64_t gm_broker_redo_left_nano(const struct gm_broker_job *job);
    to spare if it proves wrong at once. */
 struct gm_broker_recheck_cost {
     uint64_t least_nano, most_nano;
+    uint64_t rest_nano; /* of the steps that the job has yet to compute for the first time */
 };
 struct gm_broker_recheck_cost gm_broker_recheck_cost(const struct gm_broker *broker,
                                                      const struct gm_broker_job *job);

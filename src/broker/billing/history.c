@@ -106,7 +106,7 @@ enum gm_status gm_broker_histories_add(struct gm_broker_histories *histories,
     history->in += in ? move->nano : 0;
     history->out += move->from.bytes[0] == GM_ACCOUNT_JOB ? move->nano : 0;
     history->to_owner += left_over || move->to.bytes[0] == GM_ACCOUNT_FREE ? move->nano : 0;
-    if (left_over && posting->note[0] != '\0')
+    if (left_over && posting->note[0] != '\0' && strcmp(posting->note, GM_BROKER_NOTE_LOST) != 0)
         history->cancelled = strcmp(posting->note, GM_BROKER_NOTE_CANCELLED) == 0;
     switch (posting->kind) {
     case GM_POSTING_BUDGET:

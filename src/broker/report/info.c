@@ -10,6 +10,7 @@
 #include "broker/state/query.h"
 #include "broker/state/reply.h"
 #include "broker/state/table.h"
+#include "broker/verify/recheck.h"
 
 enum { BANNED_SHOWN_MAX = 256, JOBS_SHOWN_MAX = 2048 };
 
@@ -63,7 +64,7 @@ enum gm_status gm_broker_job_ask(struct gm_broker *broker, const struct gm_msg_j
         .step_count = job->loaded ? job->recipe.step_count : 0,
         .loss_first = job->loss_first,
         .loss_last = gm_broker_loss_newest(job),
-        .loss_validation = job->loss_validation,
+        .loss_validation = gm_broker_loss_curve_validation(job),
         .tokens_per_s = job->state == GM_JOB_RUNNING ? job->tokens_per_s : 0,
         .workers = gm_broker_workers_heard(broker, now),
         .reissued = job->reissued,
@@ -101,6 +102,25 @@ enum gm_status gm_broker_job_list(struct gm_broker *broker)
     return gm_broker_out_reply(broker->out, broker->event->handle, &reply);
 }
 
+/* An older client asks in the same way for weights and for a state to move, but only for the latter
+   does it download the optimizer's tensors. If one is not found, it asks for an earlier state by
+   its step, and can then be told why. */
+static enum gm_status roots_withhold(struct gm_broker *broker, const struct gm_broker_job *job,
+                                     struct gm_bytes *roots)
+{
+    /* The last tensor of a job that judges its sites is fetched with the weights. */
+    if (!job->loaded ||
+        job->recipe.param_count + (job->recipe.judges ? 1 : 0) >= roots->size_bytes / GM_HASH_SIZE)
+        return GM_OK;
+    uint8_t *copy = gm_broker_out_room(broker->out, roots->size_bytes);
+    if (copy == NULL)
+        return GM_NO_MEMORY;
+    memcpy(copy, roots->data, roots->size_bytes);
+    memset(copy + (size_t)job->recipe.param_count * GM_HASH_SIZE, 0, GM_HASH_SIZE);
+    roots->data = copy;
+    return GM_OK;
+}
+
 enum gm_status gm_broker_state_ask(struct gm_broker *broker, const struct gm_msg_state_ask *ask)
 {
     const struct gm_broker_job *job = gm_broker_job_seen(broker, ask->job);
@@ -110,6 +130,10 @@ enum gm_status gm_broker_state_ask(struct gm_broker *broker, const struct gm_msg
     const struct gm_broker_task *behind = gm_broker_job_behind(job);
     if (ask->step == UINT64_MAX && behind != NULL && behind->state < GM_BROKER_COMMITTED)
         step = behind->id.step; /* the rest of the newest state has to be computed again */
+    const bool hidden =
+        step <= gm_broker_job_head(job) && gm_broker_recheck_hidden(broker, job, (uint32_t)step);
+    if (hidden && ask->step != UINT64_MAX)
+        return gm_broker_recheck_refuse(broker);
     const struct gm_broker_kept *kept =
         step > UINT32_MAX ? NULL : gm_broker_kept_find(job, (uint32_t)step);
     if (kept == NULL)
@@ -121,6 +145,8 @@ enum gm_status gm_broker_state_ask(struct gm_broker *broker, const struct gm_msg
     memcpy(reply.state_info.recipe, job->recipe_root.bytes, GM_ROOT_BYTES);
     struct gm_bytes roots = {(const uint8_t *)kept->roots, kept->root_count * sizeof *kept->roots};
     GM_TRY(gm_broker_out_copy(broker->out, roots, &reply.state_info.roots));
+    if (hidden)
+        GM_TRY(roots_withhold(broker, job, &reply.state_info.roots));
     return gm_broker_out_reply(broker->out, broker->event->handle, &reply);
 }
 

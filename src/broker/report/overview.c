@@ -79,7 +79,7 @@ static void job_put(const struct gm_broker *broker, const struct gm_broker_job *
     gm_json_write_u64(out, "step", gm_broker_job_head(job));
     gm_json_write_u64(out, "steps", job->loaded ? job->recipe.step_count : 0);
     gm_json_write_real(out, "loss", float_from(gm_broker_loss_newest(job)));
-    gm_json_write_real(out, "loss_validation", float_from(job->loss_validation));
+    gm_json_write_real(out, "loss_validation", float_from(gm_broker_loss_curve_validation(job)));
     gm_json_write_u64(out, "tokens_per_s", job->state == GM_JOB_RUNNING ? job->tokens_per_s : 0);
     gm_json_write_u64(out, "seconds_left",
                       job->loaded && job->state == GM_JOB_RUNNING ? seconds_left(job) : 0);

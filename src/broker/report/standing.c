@@ -204,7 +204,7 @@ static void standing_text(const struct gm_broker *broker, const struct gm_broker
     char short_of[GM_WIRE_TEXT_MAX];
     if (job->broken)
         gm_broker_missing_text(broker, job, out);
-    else if (gm_broker_job_shown_state(job) != GM_JOB_RUNNING)
+    else if (gm_broker_job_shown_state(job) != GM_JOB_RUNNING && !gm_broker_job_rechecking(job))
         snprintf(out, size, "%s", job->text);
     else if ((job->loaded && gm_broker_budget_stops(broker, job, short_of)) ||
              gm_broker_sites_outdated(broker, job, short_of))

@@ -50,6 +50,18 @@ uint32_t gm_broker_loss_newest(const struct gm_broker_job *job)
                : job->loss_last;
 }
 
+uint32_t gm_broker_loss_curve_validation(const struct gm_broker_job *job)
+{
+    const size_t points = job->curve.size_bytes / GM_POINT_BYTES;
+    const size_t end = (size_t)gm_broker_job_head(job) + 1;
+    for (size_t i = points < end ? points : end; job->loss_validation != UINT32_MAX && i-- > 0;) {
+        const uint32_t loss = gm_load_u32(job->curve.data + i * GM_POINT_BYTES + 4);
+        if (loss != UINT32_MAX)
+            return loss;
+    }
+    return job->loss_validation;
+}
+
 enum gm_status gm_broker_loss_curve_load(struct gm_broker_job *job, uint32_t block,
                                          struct gm_bytes bytes)
 {

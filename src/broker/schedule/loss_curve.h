@@ -28,7 +28,8 @@ enum gm_status gm_broker_loss_curve_ask(struct gm_broker *broker,
 
 /* The training loss of a step; the job's last one where the curve has none. */
 uint32_t gm_broker_loss_curve_at(const struct gm_broker_job *job, uint32_t step);
-/* Of the step that gave the newest weights, also while a recheck is at an earlier one. */
+/* The losses that belong to the job's newest state, also while a recheck is at an earlier step. */
 uint32_t gm_broker_loss_newest(const struct gm_broker_job *job);
+uint32_t gm_broker_loss_curve_validation(const struct gm_broker_job *job);
 
 #endif

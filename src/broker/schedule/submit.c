@@ -16,6 +16,7 @@
 #include "broker/state/provenance.h"
 #include "broker/state/reply.h"
 #include "broker/state/table.h"
+#include "broker/verify/recheck.h"
 #include "broker/verify/unanswered.h"
 #include "job/move.h"
 #include "trust/blake3.h"
@@ -320,6 +321,8 @@ enum gm_status gm_broker_submit(struct gm_broker *broker, const struct gm_msg_su
         GM_TRY(gm_broker_missing_resubmit(broker, job));
         return submitted_reply(broker, &job->id);
     }
+    if (gm_broker_recheck_knows(broker, &move))
+        return gm_broker_recheck_refuse(broker);
     bool brought;
     if (gm_broker_jobs_running(broker) >= broker->config.jobs_max)
         return gm_broker_out_error(broker->out, handle, GM_BUSY, 60000,

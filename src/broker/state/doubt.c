@@ -35,6 +35,11 @@ bool gm_broker_job_recheckable(const struct gm_broker_job *job)
                job->kept[0]->step;
 }
 
+bool gm_broker_state_doubtful(const struct gm_broker_job *job, uint32_t step)
+{
+    return gm_broker_provenance_find(job, GM_BROKER_STEPS_DOUBTFUL, 0, step) < step;
+}
+
 uint32_t gm_broker_recheck_first(const struct gm_broker_job *job)
 {
     const uint32_t head = gm_broker_job_head(job);

@@ -15,6 +15,9 @@ bool gm_broker_job_rechecking(const struct gm_broker_job *job);
 /* Its weights depend on an unverified result, and the states for recomputing that are kept. */
 bool gm_broker_job_recheckable(const struct gm_broker_job *job);
 
+/* The state after so many steps depends on a doubtful one. */
+bool gm_broker_state_doubtful(const struct gm_broker_job *job, uint32_t step);
+
 /* The newest checkpoint before the first doubtful step; the head, if either does not exist. */
 uint32_t gm_broker_recheck_first(const struct gm_broker_job *job);
 /* The step at which the job has to go on. It moves there when its running step has ended. */

@@ -17,6 +17,7 @@
 #include "broker/state/reply.h"
 #include "broker/state/table.h"
 #include "broker/verify/kept_results.h"
+#include "job/move.h"
 
 /* ---- the begin ---- */
 
@@ -154,6 +155,39 @@ enum gm_status gm_broker_recheck_settle(struct gm_broker *broker, struct gm_brok
     return GM_OK;
 }
 
+/* ---- weights that must not pass as clean ---- */
+
+bool gm_broker_recheck_hidden(const struct gm_broker *broker, const struct gm_broker_job *job,
+                              uint32_t step)
+{
+    return (broker->event->features & GM_FEATURE_RECHECK) == 0 &&
+           gm_broker_state_doubtful(job, step);
+}
+
+enum gm_status gm_broker_recheck_refuse(struct gm_broker *broker)
+{
+    return gm_broker_refuse(broker, GM_UNTRUSTED,
+                            "the weights are doubtful: they depend on unverified results of a key "
+                            "that cheated; a newer gradmill can recheck the job, or move it from "
+                            "a clean checkpoint");
+}
+
+bool gm_broker_recheck_knows(const struct gm_broker *broker, const struct gm_move *move)
+{
+    if (move->step == 0)
+        return false;
+    const struct gm_hash root = gm_broker_state_root((const struct gm_hash *)move->state.data,
+                                                     move->state.size_bytes / GM_HASH_SIZE);
+    for (size_t i = 0; i < broker->job_count; i++) {
+        const struct gm_broker_job *job = broker->jobs[i];
+        if (gm_key_public_equal(&job->owner, &broker->event->peer) &&
+            gm_broker_provenance_gave(job, move->step - 1, &root) &&
+            gm_broker_state_doubtful(job, move->step))
+            return true;
+    }
+    return false;
+}
+
 /* ---- the buyer ---- */
 
 static const char *refusal(const struct gm_broker *broker, struct gm_broker_job *job,
@@ -171,6 +205,17 @@ static const char *refusal(const struct gm_broker *broker, struct gm_broker_job 
     return NULL;
 }
 
+/* A job that is being paid for already holds some of the worst case, besides what its remaining
+   steps need. */
+static uint64_t worst_lack_nano(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                struct gm_broker_recheck_cost cost)
+{
+    const uint64_t left = gm_broker_balance(broker, gm_account_make(GM_ACCOUNT_JOB, job->id.bytes));
+    const bool paying = job->recheck.choice == GM_RECHECK_PAY || job->recheck.outcome != 0;
+    const uint64_t held = paying && left > cost.rest_nano ? left - cost.rest_nano : 0;
+    return cost.most_nano > held ? cost.most_nano - held : 0;
+}
+
 /* Without an amount, enough for the worst case is set aside, as far as the account goes. */
 static enum gm_status recheck_fund(struct gm_broker *broker, struct gm_broker_job *job,
                                    uint64_t nano, bool *funded)
@@ -178,8 +223,9 @@ static enum gm_status recheck_fund(struct gm_broker *broker, struct gm_broker_jo
     const struct gm_broker_recheck_cost cost = gm_broker_recheck_cost(broker, job);
     const uint64_t there = gm_broker_balance(broker, gm_broker_account_free(broker, &job->owner));
     const uint64_t least_nano = job->state == GM_JOB_RUNNING ? 0 : cost.least_nano;
+    const uint64_t lack_nano = worst_lack_nano(broker, job, cost);
     if (nano == 0)
-        nano = there < cost.most_nano ? there : cost.most_nano;
+        nano = there < lack_nano ? there : lack_nano;
     *funded = there >= nano && nano >= least_nano;
     if (*funded)
         return gm_broker_budget_add(broker, job, nano);
@@ -251,7 +297,8 @@ void gm_broker_recheck_tell(const struct gm_broker *broker, const struct gm_brok
         return;
     }
     if (stale < head)
-        (void)snprintf(why, sizeof why, "a recheck gave other weights by step %u", stale);
+        (void)snprintf(why, sizeof why, "a recheck gave other weights by step %u%s", stale,
+                       gm_profile_is_exact(job->recipe.profile) ? GM_JOB_WRONG_TEXT : "");
     else
         (void)snprintf(why, sizeof why, "%u step%s used unverified results of a key that cheated",
                        job->doubtful_steps, gm_text_s(job->doubtful_steps));

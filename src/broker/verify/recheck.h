@@ -24,6 +24,14 @@ enum gm_status gm_broker_recheck_settle(struct gm_broker *broker,
 /* Serves BUDGET with a choice about the job's doubtful steps. */
 enum gm_status gm_broker_recheck_ask(struct gm_broker *broker,
                                      const struct gm_msg_budget *ask) GM_MUST_USE;
+/* Whether the peer of the event is too old to be told that the state after `step` steps is in
+   doubt. Its request is then answered with gm_broker_recheck_refuse. */
+bool gm_broker_recheck_hidden(const struct gm_broker *broker, const struct gm_broker_job *job,
+                              uint32_t step);
+enum gm_status gm_broker_recheck_refuse(struct gm_broker *broker) GM_MUST_USE;
+/* Whether a state that the peer of the event submits is a doubtful one of a job of its own. */
+struct gm_move;
+bool gm_broker_recheck_knows(const struct gm_broker *broker, const struct gm_move *move);
 /* Adds to a job's status text whether its weights are in doubt, and what the buyer can do. */
 void gm_broker_recheck_tell(const struct gm_broker *broker, const struct gm_broker_job *job,
                             char text[static GM_WIRE_TEXT_MAX]);

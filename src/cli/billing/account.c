@@ -53,8 +53,11 @@ static enum gm_status posting_print(const struct account *account,
     if (memcmp(posting->job, none, sizeof none) != 0)
         gm_hex_encode(job, posting->job, GM_ID_BYTES);
     if (!account->json) {
-        gm_plain_print(stdout, "%s  %-8s %s%-14s %s%s\n", when, gm_posting_kind_name(posting->kind),
-                       change < 0 ? "-" : " ", amount, job[0] != '\0' ? job : "", posting->note);
+        if (posting->kind == GM_POSTING_RELEASE && change == 0)
+            return GM_OK; /* from escrow to the same key's available credits */
+        gm_plain_print(stdout, "%s  %-8s %s%-14s %s%s%s\n", when,
+                       gm_posting_kind_name(posting->kind), change < 0 ? "-" : " ", amount, job,
+                       job[0] != '\0' && posting->note[0] != '\0' ? "  " : "", posting->note);
         return GM_OK;
     }
     char text[GM_TEXT_CREDITS_CHARS + 1];

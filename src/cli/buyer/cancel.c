@@ -13,15 +13,23 @@ static enum gm_status cancel_ask(const struct gm_args *args, struct gm_market *m
     struct gm_reply reply;
     char held[GM_TEXT_CREDITS_CHARS];
     GM_TRY(gm_job_id_parse(args->operands[0], request.cancel.job, err));
+    struct gm_job_view before;
+    GM_TRY(gm_job_view_get(market, request.cancel.job, &before, err));
     GM_TRY(gm_market_ask(market, &request, GM_MESSAGE_OK, &reply, err));
     gm_reply_fini(&reply);
-    const uint64_t held_nano = gm_watch_refund_nano(market, request.cancel.job);
-    if (gm_args_has(args, "--json")) {
+    const bool json = gm_args_has(args, "--json");
+    if (json)
         (void)printf("{\"event\":\"cancelled\",\"job\":\"%s\"}\n", args->operands[0]);
-        return GM_OK;
-    }
-    (void)printf("cancelled %s; gradmill fetch downloads its latest weights\n", args->operands[0]);
-    if (held_nano != 0)
+    else if (before.state == GM_JOB_RUNNING)
+        (void)printf("cancelled %s; gradmill fetch downloads its latest weights\n",
+                     args->operands[0]);
+    else
+        (void)printf("job %s had already ended (%s)%s\n", args->operands[0],
+                     gm_job_state_name(before.state),
+                     before.rechecking ? "; its recheck is stopped" : "");
+    (void)fflush(stdout);
+    const uint64_t held_nano = gm_watch_refund_nano(market, request.cancel.job);
+    if (held_nano != 0 && !json)
         (void)printf("%s credits stay with the job until the tasks that are under way have ended\n",
                      gm_text_from_credits(held, held_nano));
     return GM_OK;

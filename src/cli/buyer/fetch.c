@@ -1,11 +1,12 @@
 /* gradmill fetch: a job's weights. */
 #include <stdio.h>
+#include <string.h>
 
 #include "base/mem.h"
+#include "cli/buyer/watch.h"
 #include "cli/local/loss_log.h"
 #include "cli/market_options.h"
 #include "cli/verb.h"
-#include "client/recheck.h"
 #include "train/result_files.h"
 
 static void loss_note(void *ctx, uint32_t step, bool validation, float loss)
@@ -24,11 +25,12 @@ static enum gm_status losses_fetch(struct gm_market *market, const struct gm_job
     return status;
 }
 
-static void doubt_tell(const struct gm_job_view *view)
+/* A download that fails only knows that a blob is not there. The job's status says why. */
+static enum gm_status failure_explain(const struct gm_job_view *view, enum gm_status status,
+                                      struct gm_error *err)
 {
-    struct gm_error doubt;
-    if (gm_job_view_clean(view, &doubt) != GM_OK)
-        (void)fprintf(stderr, "gradmill: warning: %s\n", doubt.text);
+    const char *why = strstr(view->text, GM_JOB_MISSING_TEXT);
+    return status == GM_NOT_FOUND && why != NULL ? gm_error_set(err, status, "%s", why) : status;
 }
 
 /* All that another broker needs to go on with it. */
@@ -37,9 +39,21 @@ static enum gm_status job_take(const struct gm_args *args, struct gm_market *mar
                                struct gm_error *err)
 {
     uint64_t step;
-    GM_TRY(gm_market_take(market, id, dir, &step, err));
+    struct gm_job_view view;
+    GM_TRY(gm_job_view_get(market, id, &view, err));
+    GM_TRY(failure_explain(&view, gm_market_take(market, id, dir, &step, err), err));
+    GM_TRY(gm_job_view_get(market, id, &view, err));
+    if (view.doubtful_steps > 0 && step <= view.clean_step)
+        (void)fprintf(stderr,
+                      "gradmill: warning: the weights after step %llu are doubtful, so this is the "
+                      "last checkpoint before the doubt, after step %llu\n",
+                      (unsigned long long)view.step, (unsigned long long)step);
+    else
+        gm_watch_warn(&view); /* the doubt arose during the download */
     if (gm_args_has(args, "--json"))
-        (void)printf("{\"event\":\"taken\",\"step\":%llu}\n", (unsigned long long)step);
+        (void)printf("{\"event\":\"taken\",\"step\":%llu,\"before_doubt\":%s}\n",
+                     (unsigned long long)step,
+                     view.doubtful_steps > 0 && step <= view.clean_step ? "true" : "false");
     else
         (void)printf("job     %s (after step %llu)\n", dir, (unsigned long long)step);
     return GM_OK;
@@ -74,10 +88,9 @@ static enum gm_status fetch_do(const struct gm_args *args, struct gm_market *mar
         status = gm_job_view_get(market, id, &after, err);
     if (status == GM_OK && gm_args_has(args, "--half"))
         status = gm_result_files_halve(dir, err);
-    if (status != GM_OK)
-        return status;
+    GM_TRY(failure_explain(&before, status, err));
     const struct gm_job_view *view = before.doubtful_steps > 0 ? &before : &after;
-    doubt_tell(view);
+    gm_watch_warn(view);
     if (json) {
         (void)printf("{\"event\":\"fetched\",\"step\":%llu,\"params\":\"%s\","
                      "\"doubtful_steps\":%llu}\n",

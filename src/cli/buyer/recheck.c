@@ -1,6 +1,8 @@
 /* gradmill recheck: recomputes the doubtful steps of a job, or keeps its weights as they are. */
 #include "client/recheck.h"
 
+#include <stdio.h>
+
 #include "base/text.h"
 #include "cli/buyer/watch.h"
 #include "cli/market_options.h"
@@ -22,11 +24,17 @@ static enum gm_status recheck_ask(const struct gm_args *args, struct gm_market *
         GM_TRY(gm_text_credits("--budget", budget, &choice.budget_nano, err));
     if (budget != NULL && choice.budget_nano == 0)
         return gm_error_set(err, GM_USAGE, "--budget: expected more than 0 credits");
-    GM_TRY(gm_market_recheck(market, id, &choice, err));
+    bool needed;
+    GM_TRY(gm_market_recheck(market, id, &choice, &needed, err));
+    if (!needed)
+        (void)fprintf(stderr, "no step of the job is in doubt, so there is nothing to recheck\n");
     GM_TRY(wait ? gm_watch_recheck(market, id, &view, err)
                 : gm_job_view_get(market, id, &view, err));
     gm_job_view_print(&view, gm_args_has(args, "--json"));
-    return wait ? gm_job_view_clean(&view, err) : GM_OK;
+    const enum gm_status status = wait ? gm_job_view_clean(&view, err) : GM_OK;
+    return status == GM_OK
+               ? GM_OK
+               : gm_error_at(err, status, "the recheck's budget ran out, or it was stopped");
 }
 
 static enum gm_status recheck_run(const struct gm_args *args, struct gm_error *err)

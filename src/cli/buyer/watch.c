@@ -9,6 +9,7 @@
 #include "base/text.h"
 #include "cli/figure.h"
 #include "cli/progress.h"
+#include "client/recheck.h"
 
 enum { WATCH_MS = 200, REFUND_MS = 10000 };
 
@@ -36,8 +37,9 @@ enum gm_status gm_watch(struct gm_market *market, const uint8_t id[static GM_ID_
             .note = out->text[0] != '\0' ? out->text : NULL,
         };
         progress.step_count = (uint32_t)out->step_count; /* 0 while the broker lacks the recipe */
-        gm_progress_show(&progress, &figures, out->state != GM_JOB_RUNNING);
-        if (out->state != GM_JOB_RUNNING)
+        const bool ended = out->state != GM_JOB_RUNNING && !out->rechecking;
+        gm_progress_show(&progress, &figures, ended);
+        if (ended)
             return GM_OK;
         gm_clock_wait_ms(WATCH_MS);
         enum gm_status status = gm_job_view_get(market, id, out, err);
@@ -51,10 +53,14 @@ enum gm_status gm_watch(struct gm_market *market, const uint8_t id[static GM_ID_
 enum gm_status gm_watch_recheck(struct gm_market *market, const uint8_t id[static GM_ID_BYTES],
                                 struct gm_job_view *out, struct gm_error *err)
 {
-    for (;;) {
+    for (bool told = false;;) {
         GM_TRY(gm_job_view_get(market, id, out, err));
         if (!out->rechecking)
             return GM_OK;
+        const bool waits = strncmp(out->text, "waits for", strlen("waits for")) == 0;
+        if (waits && !told)
+            gm_plain_print(stderr, "%s\n", out->text);
+        told = waits;
         gm_clock_wait_ms(WATCH_MS);
     }
 }
@@ -71,8 +77,16 @@ uint64_t gm_watch_refund_nano(struct gm_market *market, const uint8_t id[static 
     return 0;
 }
 
+void gm_watch_warn(const struct gm_job_view *view)
+{
+    struct gm_error doubt;
+    if (gm_job_view_clean(view, &doubt) != GM_OK)
+        (void)fprintf(stderr, "gradmill: warning: %s\n", doubt.text);
+}
+
 enum gm_status gm_watch_result(const struct gm_job_view *view, struct gm_error *err)
 {
+    gm_watch_warn(view);
     enum gm_status status = gm_job_state_status(view->state);
     if (status == GM_OK)
         return GM_OK;
@@ -125,8 +139,10 @@ void gm_job_view_print(const struct gm_job_view *view, bool json)
         return;
     }
     gm_hex_encode(hex, view->job, GM_ID_BYTES);
-    (void)printf("%s  %-9s step %llu/%llu", hex, gm_job_state_name(view->state),
-                 (unsigned long long)view->step, (unsigned long long)view->step_count);
+    (void)printf("%s  %-9s step %llu", hex, gm_job_state_name(view->state),
+                 (unsigned long long)view->step);
+    if (view->step_count != 0) /* unknown while the broker lacks the recipe */
+        (void)printf("/%llu", (unsigned long long)view->step_count);
     if (!isnan(view->loss_last))
         (void)printf("  loss %.4f", (double)view->loss_last);
     if (!isnan(view->loss_validation))

@@ -73,6 +73,11 @@ static enum gm_status check_run(const struct gm_args *args, const atomic_bool *s
                          health.blob_count, gm_text_from_size(size, health.size_bytes));
         return GM_OK;
     }
+    if (health.missing_count == health.damage_count)
+        return gm_error_set(err, GM_INVALID,
+                            "%s: %" PRIu64 " missing blob%s: copy what is missing into %s/blobs, "
+                            "from a backup for example; the jobs that wait then go on",
+                            folder, health.missing_count, gm_text_s(health.missing_count), folder);
     (void)gm_error_set(err, GM_INVALID, "%s: damaged in %" PRIu64 " place%s", folder,
                        health.damage_count, gm_text_s(health.damage_count));
     return gm_broker_way_back(folder, GM_INVALID, err);

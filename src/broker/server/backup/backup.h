@@ -31,6 +31,7 @@ struct gm_broker_health {
     const char *log_folder; /* of the ledger's replica and transparency log; NULL: not looked at */
     bool first_is_enough;   /* to know whether there are any */
     uint64_t damage_count;
+    uint64_t missing_count;          /* of those, blobs that are not there */
     uint64_t blob_count, size_bytes; /* that were read and are what their names say */
 };
 /* GM_OK, whatever it found. */

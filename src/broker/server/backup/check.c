@@ -217,9 +217,10 @@ static enum gm_status blobs_check(struct gm_blob_store *blobs, const struct gm_b
     if (room == NULL)
         return status;
     for (size_t i = 0; i < needed.count && status == GM_OK; i++) {
-        if (!gm_blob_store_has(blobs, &needed.roots[i], NULL))
-            damage(health, "blob %s: missing, and a job needs it",
-                   gm_hash_hex(hex, &needed.roots[i]));
+        if (gm_blob_store_has(blobs, &needed.roots[i], NULL))
+            continue;
+        health->missing_count++;
+        damage(health, "blob %s: missing, and a job needs it", gm_hash_hex(hex, &needed.roots[i]));
     }
     if (status == GM_OK)
         status = roots_list(&all, broker, gm_broker_live_roots, err);
