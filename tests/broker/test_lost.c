@@ -199,14 +199,13 @@ static void submit_again(struct story *story)
 
 Test(lost, the_same_submit_continues_the_job_and_the_operator_pays_for_what_is_redone)
 {
-    static const uint32_t steps[KIND_COUNT] = {2, 2, 2, 0, 1, 2};
+    static const uint32_t steps[KIND_COUNT] = {2, 2, 2, 2, 1, 2};
     for (enum kind kind = RECIPE; kind < KIND_COUNT; kind++) {
         struct story story;
         (void)paused_init(&story, kind);
         const struct gm_broker_kept *kept = gm_broker_kept_find(job_of(&story), steps[kind]);
-        const uint64_t then_nano = kind <= DATASET       ? left_nano(&story)
-                                   : kind == FIRST_STATE ? BUDGET_NANO
-                                                         : BUDGET_NANO - kept->spent_nano;
+        const uint64_t then_nano =
+            kind <= DATASET ? left_nano(&story) : BUDGET_NANO - kept->spent_nano;
         cr_assert(kind <= DATASET || left_nano(&story) < then_nano);
         submit_again(&story);
         cr_assert_eq(gm_desk_job(&story.desk, story.job).step, steps[kind]);
@@ -226,9 +225,10 @@ Test(lost, only_the_running_step_is_redone_unasked)
     for (enum kind kind = RECIPE; kind < KIND_COUNT; kind++) {
         struct story story;
         (void)paused_init(&story, kind);
+        const bool redone = kind == RESULT || kind == FIRST_STATE;
         gm_desk_tick(&story.desk, 601000);
-        cr_assert_eq(says(&story, "paused"), kind != RESULT);
-        if (kind == RESULT)
+        cr_assert_eq(says(&story, "paused"), !redone);
+        if (redone)
             ends_as_alone(&story);
         story_fini(&story);
     }

@@ -57,8 +57,8 @@ static bool has_tasks(const struct gm_broker_job *job, uint32_t step)
     return false;
 }
 
-/* The checkpoint to go on from, or NULL for the beginning. The first one has to be there too, as a
-   ban may need it, and so has each one for which an earlier task still waits. */
+/* The checkpoint to go on from, or NULL for the beginning. Each one for which an earlier task
+   still waits has to be there too. Without the others, a ban can only mark the job. */
 static const struct gm_broker_kept *fallback_find(const struct gm_broker *broker,
                                                   const struct gm_broker_job *job)
 {
@@ -66,7 +66,7 @@ static const struct gm_broker_kept *fallback_find(const struct gm_broker *broker
     for (size_t i = 0; i < job->kept_count; i++) {
         if (is_complete(broker, job->kept[i]))
             found = job->kept[i];
-        else if (i == 0 || has_tasks(job, job->kept[i]->step))
+        else if (has_tasks(job, job->kept[i]->step))
             break;
     }
     return found;
