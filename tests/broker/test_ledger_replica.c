@@ -136,6 +136,28 @@ Test(second, an_older_copy_gets_back_what_it_lacks)
     gm_folder_free(&folder);
 }
 
+Test(second, a_sync_returns_when_the_replica_has_everything)
+{
+    struct gm_desk desk;
+    struct gm_broker_ledger_replica second;
+    const struct gm_folder folder = gm_folder_new();
+    bool restored;
+    gm_desk_init(&desk);
+    second_open(&second, folder.path, &desk, &restored);
+    for (uint8_t i = 1; i < 4; i++) {
+        uint64_t stored, copied;
+        credit(&desk, i);
+        gm_broker_ledger_replica_put(&second, desk.out.entries, desk.out.entry_count);
+        gm_broker_ledger_replica_sync(&second);
+        cr_assert_eq(gm_broker_ledger_next(desk.store, &stored, NULL), GM_OK);
+        cr_assert_eq(gm_broker_ledger_next(second.store, &copied, NULL), GM_OK);
+        cr_assert(stored >= i && copied == stored);
+    }
+    gm_broker_ledger_replica_close(&second);
+    gm_desk_fini(&desk);
+    gm_folder_free(&folder);
+}
+
 Test(second, a_dry_run_fails_where_a_start_would)
 {
     struct gm_desk desk;

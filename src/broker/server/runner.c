@@ -246,6 +246,18 @@ static enum gm_status batch_step(struct gm_broker_runner *runner, struct gm_brok
     return status;
 }
 
+/* A credit, a debit or a settlement stands for money elsewhere, so it is confirmed only when both
+   copies of the ledger have it. */
+static bool moves_money_outside(const struct gm_broker_out *out)
+{
+    bool moves = false;
+    for (size_t i = 0; i < out->entry_count; i++)
+        moves = moves || out->entries[i].key.kind == GM_ENTRY_ORDER;
+    for (size_t i = 0; i < out->reply_count; i++)
+        moves = moves || out->replies[i].message.type == GM_MESSAGE_SETTLED;
+    return moves;
+}
+
 static enum gm_status batch_store(struct gm_broker_runner *runner, struct gm_error *err)
 {
     GM_TRY(gm_broker_proofs_write(runner, err));
@@ -256,6 +268,8 @@ static enum gm_status batch_store(struct gm_broker_runner *runner, struct gm_err
     (void)pthread_mutex_lock(&runner->core);
     runner->ahead = false;
     (void)pthread_mutex_unlock(&runner->core);
+    if (moves_money_outside(&runner->out))
+        gm_broker_ledger_replica_sync(&runner->second);
     return GM_OK;
 }
 

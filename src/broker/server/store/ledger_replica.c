@@ -160,15 +160,20 @@ static enum gm_status batch_write(struct gm_broker_ledger_replica *second, struc
     return status;
 }
 
-/* True: nothing more will come. */
+/* True: nothing more will come. *syncs is the number of those that the last batch has served, and
+   becomes that of this one. */
 static bool batch_take(struct gm_broker_ledger_replica *second, struct gm_buf *batch,
-                       uint64_t wait_ms)
+                       uint64_t wait_ms, uint64_t *syncs)
 {
     struct timespec until;
     gm_clock_deadline(&until, wait_ms);
     (void)pthread_mutex_lock(&second->lock);
-    while (!second->stopped && pthread_cond_timedwait(&second->filled, &second->lock, &until) == 0)
+    second->syncs_done = *syncs;
+    (void)pthread_cond_broadcast(&second->filled);
+    while (!second->stopped && second->syncs_asked == *syncs &&
+           pthread_cond_timedwait(&second->filled, &second->lock, &until) == 0)
         continue;
+    *syncs = second->syncs_asked;
     gm_buf_append(batch, second->entries.data, second->entries.size_bytes);
     const bool last = second->stopped;
     if (batch->status == GM_OK) {
@@ -183,11 +188,11 @@ static void *second_thread(void *context)
 {
     struct gm_broker_ledger_replica *second = context;
     struct gm_buf batch;
-    uint64_t wait_ms = WAIT_MS;
+    uint64_t wait_ms = WAIT_MS, syncs = 0;
     gm_buf_init(&batch, SIZE_MAX);
     for (bool last = false; !last;) {
         struct gm_error err = {.text = ""};
-        last = batch_take(second, &batch, wait_ms);
+        last = batch_take(second, &batch, wait_ms, &syncs);
         if (batch.size_bytes == 0 && second->writer != NULL)
             continue;
         const bool fails = batch_write(second, &batch, &err) != GM_OK;
@@ -245,6 +250,22 @@ void gm_broker_ledger_replica_put(struct gm_broker_ledger_replica *second,
     }
     if (second->entries.size_bytes > BEHIND_BYTES)
         atomic_store(&second->behind, true);
+    (void)pthread_mutex_unlock(&second->lock);
+}
+
+void gm_broker_ledger_replica_sync(struct gm_broker_ledger_replica *second)
+{
+    enum { SYNC_MS = 5000 };
+    struct timespec until;
+    if (!second->started)
+        return;
+    gm_clock_deadline(&until, SYNC_MS);
+    (void)pthread_mutex_lock(&second->lock);
+    const uint64_t sync = ++second->syncs_asked;
+    (void)pthread_cond_broadcast(&second->filled);
+    while (second->syncs_done < sync &&
+           pthread_cond_timedwait(&second->filled, &second->lock, &until) == 0)
+        continue;
     (void)pthread_mutex_unlock(&second->lock);
 }
 

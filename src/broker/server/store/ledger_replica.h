@@ -24,6 +24,7 @@ struct gm_broker_ledger_replica {
     pthread_cond_t filled;
     struct gm_buf entries; /* to be stored there, one after the other */
     bool stopped;
+    uint64_t syncs_asked, syncs_done;
     atomic_bool behind; /* more waits than should */
 };
 
@@ -36,6 +37,8 @@ enum gm_status gm_broker_ledger_replica_open(struct gm_broker_ledger_replica *se
 /* What the broker's store has just taken. Any thread. */
 void gm_broker_ledger_replica_put(struct gm_broker_ledger_replica *second,
                                   const struct gm_entry *entries, size_t count);
+/* Waits until all that was put is written, or has failed to be, but for at most five seconds. */
+void gm_broker_ledger_replica_sync(struct gm_broker_ledger_replica *second);
 /* Writes what is left, and ends. Zeroed is allowed. */
 void gm_broker_ledger_replica_close(struct gm_broker_ledger_replica *second);
 
