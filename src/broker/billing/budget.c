@@ -62,9 +62,12 @@ static uint64_t lasting_price(const struct gm_broker *broker, const struct gm_br
     return price < 1 ? 1 : price < 1e18 ? (uint64_t)price : (uint64_t)1e18;
 }
 
-/* 0: any. */
+/* 0: any. The limits of a job that has ended cannot be changed, and its recheck has a budget of its
+   own, which was quoted at today's price. */
 static uint64_t price_most(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
+    if (job->recheck.outcome != 0)
+        return 0;
     return job->budget.price_max == GM_PRICE_LASTS ? lasting_price(broker, job)
                                                    : job->budget.price_max;
 }
@@ -95,12 +98,16 @@ struct gm_broker_recheck_cost gm_broker_recheck_cost(const struct gm_broker *bro
                                                      const struct gm_broker_job *job)
 {
     if (!job->budget.priced || !job->loaded || gm_broker_price(broker) == 0)
-        return (struct gm_broker_recheck_cost){0, 0};
+        return (struct gm_broker_recheck_cost){0, 0, 0};
     const uint64_t last = gm_broker_need_nano(broker, job, GM_TASK_GRADIENT);
     const uint32_t all = gm_broker_job_head(job) - gm_broker_recheck_first(job);
     return (struct gm_broker_recheck_cost){
         .least_nano = steps_cost(broker, job, gm_broker_recheck_steps(job)) + last,
         .most_nano = 2 * steps_cost(broker, job, all) + last,
+        .rest_nano =
+            gm_broker_job_shown_state(job) != GM_JOB_RUNNING
+                ? 0
+                : steps_cost(broker, job, job->recipe.step_count - gm_broker_job_head(job)),
     };
 }
 
