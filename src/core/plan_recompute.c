@@ -263,6 +263,9 @@ static enum gm_status peak_with(const struct chooser *c, struct gm_plan_moves dr
         *bytes +=
             gm_tensor_size_bytes(&derived->program.values[derived->program.outputs[j].value]) /
             HOST_PART;
+    /* Weights stay on the device when checkpoints have filled the host memory. */
+    for (gm_value v = 0; status == GM_OK && v < derived->program.input_count; v++)
+        *bytes += derived->values[v].host ? 0 : gm_tensor_size_bytes(&derived->program.values[v]);
     gm_mem_free(offloads.values);
     gm_derived_free(derived);
     return status;
