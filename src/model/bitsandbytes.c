@@ -238,7 +238,7 @@ static enum gm_status part_read(const struct gm_safetensors *file,
                                 void *blocks, struct gm_error *err)
 {
     uint8_t codes[PART_BLOCKS * BLOCK / 2] = {0};
-    float stored[PART_BLOCKS], scales[PART_BLOCKS];
+    float stored[PART_BLOCKS] = {0}, scales[PART_BLOCKS];
     const uint64_t left_bytes = tensor->codes->end_bytes - tensor->codes->begin_bytes - (first / 2);
     const uint64_t block = first / tensor->block;
     GM_TRY(gm_safetensors_read_bytes(file, tensor->codes, first / 2,

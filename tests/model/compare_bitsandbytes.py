@@ -5,7 +5,7 @@
 The library quantizes a model and decodes it to a bf16 file. Training on its checkpoint, or with
 "quantize", must give the hash of training on that file. PEFT then loads the adapter over the
 library's quantized model; its logits must be those of our merged model, but for the rounding to
-bf16 that it leaves out in f32.
+bf16 that it leaves out in f32. Over the decoded file they must agree within 1e-5.
 """
 import json
 import os
@@ -116,10 +116,16 @@ def peft_check(at):
         if isinstance(module, bnb.nn.Linear4bit):
             module.weight.quant_state.dtype = torch.float32
             module.support_avx512bf16_for_cpu = False
+    for weight in base.parameters():
+        if not isinstance(weight, bnb.nn.Params4bit):
+            weight.data = weight.data.float()
+    decoded = hf.AutoModelForCausalLM.from_pretrained(at + "/decoded", dtype=torch.float32)
     with torch.no_grad():
+        rounded = peft.PeftModel.from_pretrained(decoded, at + "/out").eval()(input_ids=x).logits
         before = base(input_ids=x).logits
         theirs = peft.PeftModel.from_pretrained(base, at + "/out").eval()(input_ids=x).logits
         ours = whole(input_ids=x).logits
+    assert (rounded - ours).norm() <= 1e-5 * ours.norm(), f"{at}: the merged model is another"
     return [((a - ours).norm() / ours.norm()).item() for a in (theirs, before)]
 
 
@@ -143,6 +149,19 @@ def check(at, config, dtype, settings):
     apart, moved = peft_check(at)
     assert apart <= 0.02 and moved >= 10 * apart, f"{at}: logits off by {apart}, moved by {moved}"
     print(f"{os.path.basename(at)}: same hash; PEFT's logits off by {apart:.1e}, moved by {moved:.1e}")
+
+
+def blocksize_check(at):
+    """transformers always asks for blocks of 64 on this device, but the format has others."""
+    shutil.copytree(at + "/base", at + "/wide")
+    shutil.copy(at + "/published/config.json", at + "/wide")
+    tensors, name = load_file(at + "/base/model.safetensors"), "model.layers.0.mlp.down_proj.weight"
+    codes, state = bnb.functional.quantize_4bit(tensors[name].float(), blocksize=256,
+                                                compress_statistics=True, quant_type="nf4")
+    decoded_write(at, "wide-decoded", {name: bnb.functional.dequantize_4bit(codes, state)})
+    tensors |= {name: codes} | {f"{name}.{k}": v for k, v in state.as_dict(packed=True).items()}
+    save_file(tensors, at + "/wide/model.safetensors")
+    assert train(at, {"base": "wide"}) == train(at, {"base": "wide-decoded"}), "blocks of 256"
 
 
 def refusals_check(at):
@@ -183,4 +202,5 @@ if __name__ == "__main__":
     np.save(folder + "/tokens.npy", np.random.default_rng(3).integers(97, size=400))
     for case, how in CASES.items():
         check(os.path.join(folder, case), *how)
+    blocksize_check(os.path.join(folder, "llama"))
     refusals_check(os.path.join(folder, "llama"))

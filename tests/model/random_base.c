@@ -75,7 +75,7 @@ int main(int argc, char **argv)
     enum gm_status status = argc == 3
                                 ? gm_model_load(argv[1], true, &model, &err)
                                 : gm_error_set(&err, GM_USAGE, "usage: random_base CONFIG FOLDER");
-    if (status == GM_OK)
+    if (model != NULL)
         status = base_write(model, argv[2], &err);
     gm_model_free(model);
     if (status != GM_OK)
