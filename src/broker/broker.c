@@ -219,6 +219,7 @@ static enum gm_status lease_ask(struct gm_broker *broker, const struct gm_msg_le
     slot->there = true;
     slot->heard_mono_ms = broker->event->now.mono_ms;
     slot->memory_bytes = ask->memory_bytes;
+    slot->host_memory_bytes = ask->host_memory_bytes;
     slot->price_min = ask->price_min;
     slot->slot_first = ask->slot_first;
     slot->profiles = ask->profiles;

@@ -1,6 +1,11 @@
 #include "client/offers.h"
 
+#include <stdio.h>
 #include <string.h>
+
+#include "base/text.h"
+#include "job/memory.h"
+#include "train/compose.h"
 
 enum { DEVICES_ASKED = 64 }; /* each takes a round trip */
 
@@ -31,4 +36,45 @@ struct gm_market_natives gm_offer_natives_count(struct gm_market *market)
         gm_reply_fini(&reply);
     }
     return natives;
+}
+
+static void shortage_tell(const struct gm_market *market, const struct gm_task_memory *memory)
+{
+    char text[GM_WIRE_TEXT_MAX], beside[GM_WIRE_TEXT_MAX / 4] = "";
+    char size[GM_TEXT_SIZE_CHARS], other[GM_TEXT_SIZE_CHARS];
+    if (memory->offloaded_bytes < memory->least_bytes)
+        (void)snprintf(beside, sizeof beside, ", or %s with %s of host memory",
+                       gm_text_from_size(size, memory->offloaded_bytes),
+                       gm_text_from_size(other, memory->host_bytes));
+    (void)snprintf(
+        text, sizeof text,
+        "no device that the broker lists has enough memory, so the job may wait: a "
+        "gradient task needs %s%s (%s where the worker or the broker is too old to recompute)",
+        gm_text_from_size(size, memory->least_bytes), beside,
+        gm_text_from_size(other, memory->plain_bytes));
+    market->tell(market->tell_ctx, text);
+}
+
+void gm_offer_memory_tell(struct gm_market *market, const struct gm_composed *composed)
+{
+    const struct gm_program *program = composed->programs.gradient;
+    const enum gm_profile profile = gm_graph_profile(&composed->recipe, GM_TASK_GRADIENT);
+    struct gm_task_memory memory;
+    struct gm_msg_offer_ask last = {.slot = 0};
+    struct gm_reply reply;
+    bool more = true, fits = false;
+    uint32_t count = 0;
+    if (market->tell == NULL || gm_task_memory_plain(program, &memory, NULL) != GM_OK ||
+        gm_task_memory_lower(program, profile, &memory, NULL) != GM_OK)
+        return;
+    while (more && !fits && count < DEVICES_ASKED &&
+           gm_offer_next(market, &last, &reply, &more, NULL) == GM_OK) {
+        const struct gm_msg_offer *offer = &reply.message.offer;
+        const struct gm_task_room room = {offer->recomputes != 0, offer->host_memory_bytes};
+        fits = more && gm_task_memory_needed(&memory, room) <= offer->memory_bytes;
+        count += more;
+        gm_reply_fini(&reply);
+    }
+    if (count > 0 && !more)
+        shortage_tell(market, &memory);
 }

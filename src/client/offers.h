@@ -12,4 +12,7 @@ enum gm_status gm_offer_next(struct gm_market *market, struct gm_msg_offer_ask *
 /* Counts the broker's first 64 devices. A broker that lists none, or does not answer, has none. */
 struct gm_market_natives gm_offer_natives_count(struct gm_market *market);
 
+/* Warns if the broker lists devices and none has the memory for the job's gradient tasks. */
+void gm_offer_memory_tell(struct gm_market *market, const struct gm_composed *composed);
+
 #endif

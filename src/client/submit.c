@@ -167,6 +167,7 @@ enum gm_status gm_market_send(struct gm_market *market, const struct gm_composed
     GM_TRY(gm_order_begin(market, &order, err));
     GM_TRY(broker_check(market, composed, err));
     natives_tell(market, &composed->recipe, sent);
+    gm_offer_memory_tell(market, composed);
     if (!order.repeated)
         GM_TRY(blobs_send(market, composed, err));
     GM_TRY(recipe_submit(market, composed, budget, &order, sent->id, err));

@@ -177,8 +177,8 @@ static void ref_read(const char *model, const char *revision, char out[REVISION_
     gm_mem_free(path);
 }
 
-/* The revision's folder; NULL: there is none with a config and weights. */
-static char *snapshot_find(const char *model, const char *revision)
+/* The revision's folder; NULL: there is none with a config and, if asked for, weights. */
+static char *snapshot_find(const char *model, const char *revision, bool weights)
 {
     char commit[REVISION_MAX + 1], below[REVISION_MAX + 16];
     if (gm_hub_is_commit(revision))
@@ -188,7 +188,8 @@ static char *snapshot_find(const char *model, const char *revision)
     (void)snprintf(below, sizeof below, "snapshots/%s", commit);
     char *folder = gm_hub_is_file_name(commit) ? gm_path_join(model, below) : NULL;
     if (folder != NULL && holds(folder, "config.json") &&
-        (holds(folder, "model.safetensors") || holds(folder, "model.safetensors.index.json")))
+        (!weights || holds(folder, "model.safetensors") ||
+         holds(folder, "model.safetensors.index.json")))
         return folder;
     gm_mem_free(folder);
     return NULL;
@@ -208,12 +209,25 @@ static void revision_suggest(const char *model, char out[GM_HUB_REVISION_SIZE])
     }
     for (size_t i = 0; i < found.gl_pathc && out[0] == '\0'; i++) {
         const char *name = strrchr(found.gl_pathv[i], '/') + 1;
-        char *folder = revision_check(name, NULL) == GM_OK ? snapshot_find(model, name) : NULL;
+        char *folder =
+            revision_check(name, NULL) == GM_OK ? snapshot_find(model, name, true) : NULL;
         if (folder != NULL)
             (void)snprintf(out, GM_HUB_REVISION_SIZE, "%s", name);
         gm_mem_free(folder);
     }
     globfree(&found);
+}
+
+char *gm_hub_find_config(const char *text)
+{
+    struct gm_hub_model wanted;
+    char *model;
+    if (gm_hub_model_read(text, NULL, &wanted, NULL) != GM_OK ||
+        gm_hub_model_folder(wanted.name, &model, NULL) != GM_OK)
+        return NULL;
+    char *folder = snapshot_find(model, wanted.revision, false);
+    gm_mem_free(model);
+    return folder;
 }
 
 enum gm_status gm_hub_find(const char *text, char **folder, struct gm_error *err)
@@ -222,7 +236,7 @@ enum gm_status gm_hub_find(const char *text, char **folder, struct gm_error *err
     char *model, other[GM_HUB_REVISION_SIZE] = "";
     GM_TRY(gm_hub_model_read(text, NULL, &wanted, err));
     GM_TRY(gm_hub_model_folder(wanted.name, &model, err));
-    *folder = snapshot_find(model, wanted.revision);
+    *folder = snapshot_find(model, wanted.revision, true);
     if (*folder == NULL)
         revision_suggest(model, other);
     gm_mem_free(model);

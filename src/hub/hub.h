@@ -36,6 +36,8 @@ char *gm_hub_cache_folder(void) GM_MUST_USE;
    the text cannot be a name; GM_NOT_FOUND says which command fetches the model. No revision ever
    stands in for another. */
 enum gm_status gm_hub_find(const char *text, char **folder, struct gm_error *err) GM_MUST_USE;
+/* The same folder, even if it has no weights; NULL: there is none with a config.json. */
+char *gm_hub_find_config(const char *text) GM_MUST_USE;
 
 /* Who waits for a model. */
 struct gm_hub_watch {

@@ -62,6 +62,7 @@ static const struct gm_field lease_ask_fields[] = {
     FIELD(BYTES, lease_ask, sites, GM_SITES_MAX *GM_ROOT_BYTES, GM_ROOT_BYTES, GM_FEATURE_PRIVATE),
     FIELD(U64, lease_ask, slot_first, GM_SLOTS_MAX - 1, 1, GM_FEATURE_OWNERS),
     NEWER(lease_ask, paid_only, GM_FEATURE_PAID_ONLY),
+    NEWER(lease_ask, host_memory_bytes, GM_FEATURE_RECOMPUTE),
     END};
 static const struct gm_field lease_fields[] = {
     BYTES(lease, token, TOKEN_MAX),
@@ -226,6 +227,8 @@ static const struct gm_field offer_fields[] = {
     U64(offer, dropped),
     FIELD(BYTES, offer, sites, GM_SITES_TEXT_MAX, 1, GM_FEATURE_SITES),
     NATIVE(offer),
+    FIELD(U64, offer, recomputes, 1, 1, GM_FEATURE_RECOMPUTE),
+    NEWER(offer, host_memory_bytes, GM_FEATURE_RECOMPUTE),
     END};
 static const struct gm_field job_audit_ask_fields[] = {ID(job_audit_ask, job), END};
 static const struct gm_field job_audit_fields[] = {

@@ -71,7 +71,8 @@ enum gm_feature {
     GM_FEATURE_CLAIM = 1 << 24,       /* REQUEST_ASK may claim an id for a partition */
     GM_FEATURE_RECHECK = 1 << 25,     /* JOB_INFO marks doubtful weights, BUDGET rechecks them */
     GM_FEATURE_QUANT = 1 << 26,       /* programs may read weights in NF4 and Q8 */
-    GM_FEATURES_ALL = (1 << 27) - 1,
+    GM_FEATURE_RECOMPUTE = 1 << 28,   /* workers recompute to fit, and say their host memory */
+    GM_FEATURES_ALL = (1 << 29) - 1,
 };
 
 enum gm_release_reason {
@@ -140,8 +141,9 @@ struct gm_msg_lease_ask {
     uint64_t price_min;                      /* as in TERMS: no task for less */
     struct gm_bytes
         sites; /* gm_card_root (job/card.h) of data sets that are here, one after the other */
-    uint64_t slot_first; /* of the worker: several may share a key */
-    uint64_t paid_only;  /* 1: no unpaid task, if the broker has a price */
+    uint64_t slot_first;        /* of the worker: several may share a key */
+    uint64_t paid_only;         /* 1: no unpaid task, if the broker has a price */
+    uint64_t host_memory_bytes; /* that the slot may use beside memory_bytes */
 };
 struct gm_msg_lease {
     struct gm_bytes token; /* lease token, trust/token.h */
@@ -398,6 +400,8 @@ struct gm_msg_offer {
     uint64_t accepted, dropped; /* tasks of the key: done, and leased but not done */
     struct gm_bytes sites;      /* as in HELLO */
     uint64_t native;            /* as HELLO said */
+    uint64_t recomputes;        /* 1: its worker knows GM_FEATURE_RECOMPUTE */
+    uint64_t host_memory_bytes; /* as LEASE_ASK said */
 };
 struct gm_msg_job_audit_ask {
     uint8_t job[GM_ID_BYTES];

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "hub/hub.h"
 #include "model/pretrained.h"
 
 enum { ROUNDS = 3, SEQ = 512, EVALUATIONS = 20 };
@@ -73,6 +74,14 @@ enum gm_status gm_job_base_find(struct gm_job *job, struct gm_error *err)
                             "\"%.200s\" is neither a folder with a config.json nor a model name",
                             job->model.base);
     return status == GM_OK ? GM_OK : gm_error_at(err, status, "%s", job->doc->name);
+}
+
+enum gm_status gm_job_base_find_config(struct gm_job *job, struct gm_error *err)
+{
+    const enum gm_status status = gm_job_base_find(job, err);
+    if (status == GM_NOT_FOUND)
+        job->base = gm_hub_find_config(job->model.base);
+    return job->base != NULL ? GM_OK : status;
 }
 
 uint64_t gm_job_base_seq(const struct gm_model *model)

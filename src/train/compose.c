@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "job/card.h"
 #include "job/secagg.h"
+#include "model/job_base.h"
 #include "text/model_files.h"
 #include "train/compose_weights.h"
 #include "train/result_files.h"
@@ -101,6 +102,8 @@ static enum gm_status data_import(struct gm_composed *out, struct gm_error *err)
     enum gm_status status;
     if (path == NULL || (data->y != NULL && y_path == NULL))
         status = gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    else if (out->dataset.field_count > 0) /* it is shared with an outline */
+        status = GM_OK;
     else if (data->kind == GM_DATA_BYTES)
         status = gm_dataset_import_bytes(out->store, path, &out->dataset, err);
     else if (text)
@@ -432,11 +435,24 @@ static enum gm_status recipe_put(struct gm_composed *out, struct gm_error *err)
     return status;
 }
 
+static void changes_apply(struct gm_job *job, const struct gm_compose_changes *changes)
+{
+    struct gm_job_train *train = &job->train;
+    train->seq = changes->seq != 0 ? changes->seq : train->seq;
+    train->shards = changes->shards != 0 ? changes->shards : train->shards;
+    train->eval_batches = changes->eval_batches != 0 ? changes->eval_batches : train->eval_batches;
+    job->model.quantize = changes->quantize != NULL ? changes->quantize : job->model.quantize;
+}
+
 static enum gm_status compose(const char *job_path, enum gm_compose_aim aim,
-                              struct gm_composed *out, struct gm_error *err)
+                              const struct gm_compose_changes *changes, struct gm_composed *out,
+                              struct gm_error *err)
 {
     GM_TRY(gm_job_load(job_path, &out->job, err));
     struct gm_split split;
+    changes_apply(out->job, changes);
+    if (aim == GM_COMPOSE_OUTLINE && out->job->model.base != NULL)
+        GM_TRY(gm_job_base_find_config(out->job, err));
     GM_TRY(gm_job_model_load(out->job, &out->model, err));
     if (out->job->data.kind == GM_DATA_PRIVATE) {
         numbers_set(out, aim);
@@ -448,9 +464,14 @@ static enum gm_status compose(const char *job_path, enum gm_compose_aim aim,
         numbers_set(out, aim);
         slices_make(out, &split);
     }
+    /* Texts that are cut shorter may give more samples than the shared data has. */
+    if (changes->seq != 0 && out->job->data.kind == GM_DATA_TEXT) {
+        const struct gm_job_train *train = &out->job->train;
+        out->recipe.evaluate[0].count = train->batch / train->shards * train->eval_batches;
+    }
     GM_TRY(gm_compose_weights(out, aim, err));
     GM_TRY(programs_make(out, err));
-    return recipe_put(out, err);
+    return aim == GM_COMPOSE_OUTLINE && changes->seq != 0 ? GM_OK : recipe_put(out, err);
 }
 
 enum gm_status gm_compose(const char *job_path, enum gm_compose_aim aim,
@@ -458,10 +479,44 @@ enum gm_status gm_compose(const char *job_path, enum gm_compose_aim aim,
                           struct gm_error *err)
 {
     *out = (struct gm_composed){.store = store};
-    enum gm_status status = compose(job_path, aim, out, err);
+    enum gm_status status = compose(job_path, aim, &(struct gm_compose_changes){0}, out, err);
     if (status != GM_OK)
         gm_composed_fini(out);
     return status;
+}
+
+static enum gm_status compose_like(const char *job_path, enum gm_compose_aim aim,
+                                   const struct gm_composed *like,
+                                   const struct gm_compose_changes *changes,
+                                   struct gm_composed *out, struct gm_error *err)
+{
+    *out = (struct gm_composed){.store = like->store, .dataset = like->dataset, .text = like->text};
+    for (uint32_t i = 0; i < out->dataset.field_count; i++)
+        (void)gm_blob_store_hold(out->store, &out->dataset.fields[i].root);
+    const enum gm_status status = compose(job_path, aim, changes, out, err);
+    if (status != GM_OK)
+        gm_composed_fini(out);
+    return status;
+}
+
+enum gm_status gm_compose_variant(const char *job_path, const struct gm_composed *like,
+                                  const struct gm_compose_changes *changes, struct gm_composed *out,
+                                  struct gm_error *err)
+{
+    return compose_like(job_path, GM_COMPOSE_OUTLINE, like, changes, out, err);
+}
+
+enum gm_status gm_composed_complete(const char *job_path, struct gm_composed *composed,
+                                    struct gm_error *err)
+{
+    struct gm_composed whole;
+    if (composed->recipe.frozen_count + composed->recipe.given_count == 0)
+        return GM_OK;
+    GM_TRY(compose_like(job_path, GM_COMPOSE_TRAINING, composed, &(struct gm_compose_changes){0},
+                        &whole, err));
+    gm_composed_fini(composed);
+    *composed = whole;
+    return GM_OK;
 }
 
 void gm_composed_fini(struct gm_composed *composed)

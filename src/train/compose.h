@@ -38,6 +38,22 @@ enum gm_status gm_compose(const char *job_path, enum gm_compose_aim aim,
                           struct gm_error *err) GM_MUST_USE;
 void gm_composed_fini(struct gm_composed *composed);
 
+/* Makes the outline of the job in `job_path` ready for training, without reading its data again.
+   On failure it stays an outline. */
+enum gm_status gm_composed_complete(const char *job_path, struct gm_composed *composed,
+                                    struct gm_error *err) GM_MUST_USE;
+
+/* What takes the place of the job file's own values; 0 or NULL: nothing. */
+struct gm_compose_changes {
+    uint64_t seq, shards, eval_batches;
+    const char *quantize;
+};
+/* An outline of the job as it would be with these changes, for planning its memory. It shares the
+   data of `like`, the job as it is. */
+enum gm_status gm_compose_variant(const char *job_path, const struct gm_composed *like,
+                                  const struct gm_compose_changes *changes, struct gm_composed *out,
+                                  struct gm_error *err) GM_MUST_USE;
+
 /* Bytes of all parameters, and of parameters and optimizer state. */
 uint64_t gm_composed_state_bytes(const struct gm_composed *composed);
 

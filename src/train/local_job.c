@@ -35,10 +35,8 @@ static enum gm_status blob_read(void *ctx, const struct gm_hash *root, uint64_t 
 enum gm_status gm_local_new(const struct gm_composed *composed, struct gm_device *device,
                             struct gm_local **out, struct gm_error *err)
 {
-    if (composed->recipe.site_count > 0)
-        return gm_error_set(
-            err, GM_UNSUPPORTED,
-            "the job is federated, so its data stays at its sites: submit it to their broker");
+    struct gm_local_memory memory;
+    GM_TRY(gm_local_memory(composed, device, &memory, err));
     struct gm_local *local = gm_mem_new(1, sizeof *local);
     struct gm_hash *state = gm_mem_new(composed->recipe.state_count, sizeof *state);
     enum gm_status status = GM_OK;
@@ -47,6 +45,7 @@ enum gm_status gm_local_new(const struct gm_composed *composed, struct gm_device
     } else {
         *local = (struct gm_local){.composed = composed,
                                    .store = composed->store,
+                                   .memory = memory,
                                    .state = state,
                                    .loss_first = NAN,
                                    .loss_last = NAN,
@@ -103,12 +102,13 @@ static enum gm_status state_hold(struct gm_local *local, struct gm_error *err)
     return GM_OK;
 }
 
-/* What no step changes is held from the start, and goes with the executor. */
+/* What no step changes is held from the start, and goes with the executor. Where the device is too
+   small for that, each task loads it as its plan says. */
 enum gm_status gm_local_frozen_load(struct gm_local *local, struct gm_error *err)
 {
     const struct gm_recipe *recipe = &local->composed->recipe;
     const struct gm_input *inputs = local->composed->programs.gradient->inputs;
-    for (uint32_t i = 0; i < recipe->frozen_count; i++)
+    for (uint32_t i = 0; local->memory.frozen_stay && i < recipe->frozen_count; i++)
         GM_TRY(gm_executor_load(local->executor, &recipe->frozen[i],
                                 &inputs[recipe->param_count + i].desc, err));
     return GM_OK;
@@ -177,6 +177,10 @@ static enum gm_status update_run(struct gm_local *local, const struct gm_step_re
     const struct gm_recipe *recipe = &local->composed->recipe;
     const struct gm_step step = step_of(local);
     struct gm_task_result result;
+    struct gm_exec_memory memory;
+    /* Prepared while the state is held, which would otherwise give way to it. */
+    GM_TRY(gm_executor_memory(local->executor, &recipe->update_program, GM_PROFILE_EXACT, &memory,
+                              err));
     state_release(local); /* the next one takes its place */
     GM_TRY(gm_step_update(&step, reduced, &result, err));
     enum gm_status status = scalar_read(
@@ -276,105 +280,4 @@ enum gm_status gm_local_write_model(struct gm_local *local, const char *path, st
     }
     GM_TRY(gm_safetensors_writer_commit(writer, err));
     return gm_file_hash(path, name, err);
-}
-
-static uint64_t outputs_bytes(const struct gm_program *program)
-{
-    uint64_t bytes = 0;
-    for (uint32_t j = 0; j < program->output_count; j++)
-        bytes += gm_tensor_size_bytes(&program->values[program->outputs[j].value]);
-    return bytes;
-}
-
-static uint64_t inputs_bytes(const struct gm_program *program, enum gm_source source)
-{
-    uint64_t bytes = 0;
-    for (uint32_t i = 0; i < program->input_count; i++) {
-        if (program->inputs[i].source == source)
-            bytes += gm_tensor_size_bytes(&program->inputs[i].desc);
-    }
-    return bytes;
-}
-
-/* How many results are there at a time while this one is made; or what an update adds up. */
-static uint32_t results_peak(const struct gm_recipe *recipe, struct gm_task_id id)
-{
-    if (id.kind == GM_TASK_GRADIENT)
-        return 1;
-    const struct gm_graph_span operands = gm_graph_operands(recipe, id);
-    uint32_t peak = operands.count + (id.kind == GM_TASK_REDUCE);
-    for (uint32_t k = 0; k < operands.count; k++) {
-        uint32_t below = k + results_peak(recipe, gm_graph_result(recipe, id.step, operands.level,
-                                                                  operands.first + k));
-        peak = below > peak ? below : peak;
-    }
-    return peak;
-}
-
-/* What an update takes beside its inputs: most of what it gives is written over them. */
-static enum gm_status update_outputs_bytes(const struct gm_program *update, uint64_t *bytes)
-{
-    uint32_t *over = gm_mem_new(update->output_count, sizeof *over);
-    enum gm_status status = over != NULL ? gm_plan_overwrites(update, over) : GM_NO_MEMORY;
-    *bytes = outputs_bytes(update);
-    for (uint32_t j = 0; status == GM_OK && j < update->output_count; j++) {
-        if (over[j] != GM_PLAN_NO_INPUT)
-            *bytes -= gm_tensor_size_bytes(&update->inputs[over[j]].desc);
-    }
-    gm_mem_free(over);
-    return status;
-}
-
-/* What is held while gradients gather, and while the state is replaced. */
-static enum gm_status tensors_peak(const struct gm_composed *composed, uint64_t *bytes)
-{
-    const struct gm_recipe_programs *programs = &composed->programs;
-    uint64_t beside;
-    GM_TRY(update_outputs_bytes(programs->update, &beside));
-    const struct gm_task_id update = {.kind = GM_TASK_UPDATE};
-    const uint64_t frozen =
-        inputs_bytes(programs->gradient, GM_SOURCE_TENSOR) - gm_model_size_bytes(composed->model);
-    uint64_t gathering =
-        gm_composed_state_bytes(composed) +
-        outputs_bytes(programs->gradient) * results_peak(&composed->recipe, update);
-    uint64_t updating = inputs_bytes(programs->update, GM_SOURCE_TENSOR) + beside;
-    *bytes = frozen + (gathering > updating ? gathering : updating);
-    return GM_OK;
-}
-
-/* Of a program that the recipe may not have. */
-static enum gm_status program_memory(struct gm_local *local, enum gm_profile profile,
-                                     const struct gm_hash *name, const struct gm_program *program,
-                                     struct gm_local_memory *out, struct gm_error *err)
-{
-    struct gm_exec_memory memory;
-    if (program == NULL)
-        return GM_OK;
-    GM_TRY(gm_executor_memory(local->executor, name, profile, &memory, err));
-    out->arena_bytes += memory.arena_bytes;
-    out->overhead_bytes += memory.overhead_bytes + 2 * inputs_bytes(program, GM_SOURCE_DATA);
-    return GM_OK;
-}
-
-enum gm_status gm_local_memory(struct gm_local *local, struct gm_local_memory *out,
-                               struct gm_error *err)
-{
-    const struct gm_recipe *recipe = &local->composed->recipe;
-    const struct gm_recipe_programs *programs = &local->composed->programs;
-    *out = (struct gm_local_memory){0};
-    if (tensors_peak(local->composed, &out->tensor_bytes) != GM_OK)
-        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    const enum gm_profile from_data = gm_graph_profile(recipe, GM_TASK_GRADIENT);
-    GM_TRY(
-        program_memory(local, from_data, &recipe->gradient_program, programs->gradient, out, err));
-    GM_TRY(program_memory(local, recipe->second_profile, &recipe->second_program, programs->second,
-                          out, err));
-    GM_TRY(program_memory(local, GM_PROFILE_EXACT, &recipe->update_program, programs->update, out,
-                          err));
-    GM_TRY(program_memory(local, gm_graph_profile(recipe, GM_TASK_EVALUATE),
-                          &recipe->evaluate_program, programs->evaluate, out, err));
-    for (uint32_t k = 2; k <= GM_RECIPE_FANIN; k++)
-        GM_TRY(program_memory(local, GM_PROFILE_EXACT, &recipe->reduce_programs[k],
-                              programs->reduce[k], out, err));
-    return GM_OK;
 }

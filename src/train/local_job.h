@@ -4,12 +4,13 @@
 #define GM_TRAIN_LOCAL_JOB_H
 
 #include "executor/executor.h"
-#include "train/compose.h"
+#include "train/local_memory.h"
 
 struct gm_local {
     const struct gm_composed *composed; /* not owned */
     struct gm_blob_store *store;        /* not owned: programs, data, given weights, checkpoints */
     struct gm_executor *executor;
+    struct gm_local_memory memory;
     uint32_t step;         /* the state is the one before this step */
     struct gm_hash *state; /* state_count roots; every tensor is held in the executor */
     bool state_held;
@@ -53,15 +54,5 @@ enum gm_status gm_local_frozen_load(struct gm_local *local, struct gm_error *err
 
 /* The shape of a tensor of the state. */
 const struct gm_tensor_desc *gm_local_state_desc(const struct gm_local *local, uint32_t index);
-
-/* What the job will take, planned before it starts. */
-struct gm_local_memory {
-    uint64_t tensor_bytes;   /* at the peak: the state and the results that wait to be added up */
-    uint64_t arena_bytes;    /* intermediate values of all programs, which stay prepared */
-    uint64_t overhead_bytes; /* packing space, tables, slices of data */
-};
-/* Prepares the programs of a step. */
-enum gm_status gm_local_memory(struct gm_local *local, struct gm_local_memory *out,
-                               struct gm_error *err) GM_MUST_USE;
 
 #endif

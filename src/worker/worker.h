@@ -28,7 +28,7 @@ struct gm_worker_offer {
     char name[96];               /* for people */
     uint8_t device[GM_ID_BYTES]; /* gm_device_mark */
     uint64_t thread_count;
-    uint64_t memory_bytes;
+    uint64_t memory_bytes, host_memory_bytes;
     uint64_t flops_per_s;
     uint64_t profiles; /* a set (message/message.h) */
     uint64_t native;   /* as HELLO says it */

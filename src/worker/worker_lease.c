@@ -33,6 +33,7 @@ void gm_worker_ask_lease(struct gm_worker *worker)
     memcpy(worker->ask.lease_ask.request, worker->request, GM_ID_BYTES);
     worker->ask.lease_ask.wait_ms = gm_worker_pending_wait_ms(worker);
     worker->ask.lease_ask.memory_bytes = worker->turn.offer.memory_bytes;
+    worker->ask.lease_ask.host_memory_bytes = worker->turn.offer.host_memory_bytes;
     worker->ask.lease_ask.slot = worker->config.slot;
     worker->ask.lease_ask.slot_first = worker->config.slot_first;
     worker->ask.lease_ask.profiles = worker->turn.offer.profiles;

@@ -28,6 +28,7 @@ e2e_story(killed LABELS ci)
 e2e_story(text)
 e2e_story(adapter)
 e2e_story(quantized LABELS ci)
+e2e_story(recompute LABELS ci)
 if(NOT GM_SANITIZE)
   e2e_story(large_base HELPER random_base LABELS all)
   gm_long_test(NAME long_8b COMMAND sh ${CMAKE_CURRENT_SOURCE_DIR}/test_8b.sh $<TARGET_FILE:gradmill>

@@ -165,7 +165,8 @@ static void slot_tell(const struct gm_broker *broker, const struct gm_broker_pee
                                              .slot = number,
                                              .profiles = slot->profiles,
                                              .operations = slot->operations,
-                                             .memory_bytes = slot->memory_bytes};
+                                             .memory_bytes = slot->memory_bytes,
+                                             .host_memory_bytes = slot->host_memory_bytes};
     for (size_t i = 0; i < broker->lease_count; i++) {
         const struct gm_broker_lease *lease = broker->leases[i];
         if (!gm_broker_lease_open(lease) || lease->slot != number ||

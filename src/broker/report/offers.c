@@ -72,6 +72,8 @@ enum gm_status gm_broker_offer_ask(struct gm_broker *broker, const struct gm_msg
     offer->profiles = slot->profiles;
     offer->native = slot->native;
     offer->memory_bytes = slot->memory_bytes;
+    offer->recomputes = (slot->features & GM_FEATURE_RECOMPUTE) != 0;
+    offer->host_memory_bytes = slot->host_memory_bytes;
     offer->flops_per_s = slot->flops_claimed;
     offer->price_min = slot->price_min;
     if (number == peer->sites_slot)

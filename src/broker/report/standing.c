@@ -69,8 +69,8 @@ static struct tally tally_of(const struct gm_broker *broker, const struct gm_bro
         if (task->state == GM_BROKER_READY) {
             tally.ready++;
             tally.ready_house += task->id.kind != GM_TASK_GRADIENT;
-            if (job->memory_bytes[task->id.kind] > tally.memory_bytes)
-                tally.memory_bytes = job->memory_bytes[task->id.kind];
+            if (job->memory[task->id.kind].least_bytes > tally.memory_bytes)
+                tally.memory_bytes = job->memory[task->id.kind].least_bytes;
         }
         tally.leased += task->state == GM_BROKER_LEASED;
         tally.uploading += task->state == GM_BROKER_COMMITTED;
@@ -84,27 +84,40 @@ static struct tally tally_of(const struct gm_broker *broker, const struct gm_bro
     return tally;
 }
 
+/* Of one slot, for one kind of task. */
+struct room {
+    uint64_t needed_bytes, offered_bytes;
+};
+
+static uint64_t lacking_bytes(struct room room)
+{
+    return room.needed_bytes > room.offered_bytes ? room.needed_bytes - room.offered_bytes : 0;
+}
+
 /* What is offered by anybody [0], by house workers [1]. */
 struct offers {
     bool there[2][GM_PROFILE_COUNT];
-    uint64_t memory_bytes[2][GM_PROFILE_COUNT]; /* the most of one slot */
+    struct room rooms[2][GM_TASK_EVALUATE + 1]; /* of the slot that lacks the least memory */
     bool known[2][GM_TASK_EVALUATE + 1];        /* the operations of the job's tasks, by kind */
 };
 
 static void slot_offers(const struct gm_broker_slot *slot, const struct gm_broker_job *job,
                         int house, struct offers *out)
 {
-    for (int kind = 0; kind <= GM_TASK_EVALUATE; kind++)
+    for (enum gm_task_kind kind = GM_TASK_INIT; kind <= GM_TASK_EVALUATE; kind++) {
+        const enum gm_profile profile = gm_graph_profile(&job->recipe, kind);
+        const struct room room = {gm_broker_memory_needed(slot, slot->host_memory_bytes, job, kind),
+                                  slot->memory_bytes};
+        struct room *best = &out->rooms[house][kind];
         out->known[house][kind] =
-            out->known[house][kind] ||
-            gm_broker_knows(slot, &slot->operations, job, (enum gm_task_kind)kind);
-    for (int profile = 0; profile < GM_PROFILE_COUNT; profile++) {
-        if ((slot->profiles >> profile & 1) == 0)
-            continue;
-        out->there[house][profile] = true;
-        if (slot->memory_bytes > out->memory_bytes[house][profile])
-            out->memory_bytes[house][profile] = slot->memory_bytes;
+            out->known[house][kind] || gm_broker_knows(slot, &slot->operations, job, kind);
+        if (profile != GM_PROFILE_PRIVATE &&
+            (slot->profiles >> gm_profile_offer(profile) & 1) != 0 &&
+            (best->needed_bytes == 0 || lacking_bytes(room) < lacking_bytes(*best)))
+            *best = room;
     }
+    for (int profile = 0; profile < GM_PROFILE_COUNT; profile++)
+        out->there[house][profile] |= (slot->profiles >> profile & 1) != 0;
 }
 
 static struct offers offers_of(const struct gm_broker *broker, const struct gm_broker_job *job,
@@ -129,8 +142,8 @@ struct shortage {
     enum gm_profile profile;
     bool offered; /* the profile is; the operations, or the memory, are not */
     bool known;   /* the operations are */
-    uint64_t needed_bytes;
-    uint64_t offered_bytes;
+    struct room room;
+    const struct gm_task_memory *memory;
 };
 
 static bool shortage_find(const struct gm_broker *broker, const struct gm_broker_job *job,
@@ -147,15 +160,15 @@ static bool shortage_find(const struct gm_broker *broker, const struct gm_broker
         struct shortage next = {
             .house = replay || task->id.kind != GM_TASK_GRADIENT,
             .profile = gm_graph_profile(&job->recipe, task->id.kind),
-            .needed_bytes = job->memory_bytes[task->id.kind],
+            .memory = &job->memory[task->id.kind],
         };
         const enum gm_profile offer = gm_profile_offer(next.profile);
         next.offered = offers.there[next.house][offer];
-        next.offered_bytes = offers.memory_bytes[next.house][offer];
+        next.room = offers.rooms[next.house][task->id.kind];
         next.known = offers.known[next.house][task->id.kind];
         bool due = replay || task->state == GM_BROKER_READY;
-        bool lacks = !next.offered || !next.known || next.needed_bytes > next.offered_bytes;
-        if (!due || !lacks || (found && next.needed_bytes <= out->needed_bytes))
+        bool lacks = !next.offered || !next.known || lacking_bytes(next.room) > 0;
+        if (!due || !lacks || (found && next.memory->least_bytes <= out->memory->least_bytes))
             continue;
         *out = next;
         found = true;
@@ -178,7 +191,7 @@ static void shortage_text(const struct shortage *shortage, const struct tally *t
                           char out[static GM_WIRE_TEXT_MAX])
 {
     const char *house = shortage->house ? "trusted " : "";
-    char why[256];
+    char why[256], hint[GM_BROKER_MEMORY_HINT_SIZE];
     if (!shortage->offered)
         snprintf(why, sizeof why, "that offers %s: no connected worker does",
                  gm_profile_name(shortage->profile));
@@ -186,9 +199,11 @@ static void shortage_text(const struct shortage *shortage, const struct tally *t
         snprintf(why, sizeof why,
                  "with a newer gradmill: the connected ones lack operations that the job needs");
     else
-        snprintf(why, sizeof why,
-                 "with %llu MiB of memory for tensors: the connected ones offer less than %llu MiB",
-                 mib(shortage->needed_bytes), mib(shortage->offered_bytes));
+        snprintf(
+            why, sizeof why,
+            "with %llu MiB of memory for tensors: the connected ones offer less than %llu MiB%s",
+            mib(shortage->room.needed_bytes), mib(shortage->room.offered_bytes),
+            gm_broker_memory_hint(shortage->memory, shortage->room.needed_bytes, hint));
     snprintf(out, GM_WIRE_TEXT_MAX, "waits for a %sworker %s; %u task%s, %u to be replayed", house,
              why, tally->ready, are_ready(tally), tally->replays);
 }

@@ -123,6 +123,7 @@ enum gm_status gm_broker_lease_ask(struct gm_broker *broker, const struct gm_msg
         .lease = gm_broker_lease_id(&event->peer, (uint32_t)ask->slot, ask->request),
         .operations = gm_broker_operations(ask),
         .memory_bytes = ask->memory_bytes,
+        .host_memory_bytes = ask->host_memory_bytes,
         .price_min = ask->price_min,
         .paid_only = ask->paid_only != 0,
         .site_count = (uint32_t)(ask->sites.size_bytes / GM_ROOT_BYTES),

@@ -37,6 +37,32 @@ bool gm_broker_knows(const struct gm_broker_slot *slot, const struct gm_op_set *
            (slot == NULL || !may_miscompute(slot, job->profiles[kind]));
 }
 
+uint64_t gm_broker_memory_needed(const struct gm_broker_slot *slot, uint64_t host_bytes,
+                                 const struct gm_broker_job *job, enum gm_task_kind kind)
+{
+    const bool recomputes = slot != NULL && (slot->features & GM_FEATURE_RECOMPUTE) != 0;
+    return gm_task_memory_needed(&job->memory[kind], (struct gm_task_room){recomputes, host_bytes});
+}
+
+static unsigned long long mib(uint64_t bytes)
+{
+    return (unsigned long long)(bytes >> 20) + 1;
+}
+
+const char *gm_broker_memory_hint(const struct gm_task_memory *memory, uint64_t needed_bytes,
+                                  char out[static GM_BROKER_MEMORY_HINT_SIZE])
+{
+    out[0] = '\0';
+    if (mib(memory->least_bytes) < mib(needed_bytes))
+        snprintf(out, GM_BROKER_MEMORY_HINT_SIZE, "; with a newer gradmill %llu MiB are enough",
+                 mib(memory->least_bytes));
+    else if (mib(memory->offloaded_bytes) < mib(needed_bytes))
+        snprintf(out, GM_BROKER_MEMORY_HINT_SIZE,
+                 "; a GPU with %llu MiB of host memory needs only %llu MiB",
+                 mib(memory->host_bytes), mib(memory->offloaded_bytes));
+    return out;
+}
+
 bool gm_broker_greeted(const struct gm_broker *broker, const struct gm_key_public *key,
                        uint32_t slot)
 {
@@ -67,7 +93,8 @@ enum gm_broker_lack gm_broker_lacks(const struct gm_broker *broker, const struct
         return GM_BROKER_LACKS_DATA;
     if (profile != GM_PROFILE_PRIVATE && (request->profiles >> gm_profile_offer(profile) & 1) == 0)
         return GM_BROKER_LACKS_PROFILE;
-    if (job->memory_bytes[kind] > request->memory_bytes)
+    if (gm_broker_memory_needed(slot, request->host_memory_bytes, job, kind) >
+        request->memory_bytes)
         return GM_BROKER_LACKS_MEMORY;
     if (!gm_broker_knows(slot, &request->operations, job, kind))
         return GM_BROKER_LACKS_OPERATION;
@@ -104,6 +131,10 @@ static void lack_text(const struct gm_broker *broker, const struct gm_broker_par
 {
     static const char *const begin = "no ready task fits this worker; the others";
     const size_t size = GM_WIRE_TEXT_MAX;
+    const struct gm_broker_peer *peer = gm_broker_peer_find(broker, &request->key);
+    const uint64_t needed_bytes = gm_broker_memory_needed(
+        peer == NULL ? NULL : &peer->slots[request->slot], request->host_memory_bytes, job, kind);
+    char hint[GM_BROKER_MEMORY_HINT_SIZE];
     struct gm_broker_waits waits = {0};
     switch (gm_broker_lacks(broker, job, kind, request)) {
     case GM_BROKER_LACKS_NOTHING:
@@ -114,9 +145,9 @@ static void lack_text(const struct gm_broker *broker, const struct gm_broker_par
         break;
     case GM_BROKER_LACKS_MEMORY:
         snprintf(out, size,
-                 "%s need %llu MiB of memory for tensors, and this device offers %llu MiB", begin,
-                 (unsigned long long)(job->memory_bytes[kind] >> 20) + 1,
-                 (unsigned long long)(request->memory_bytes >> 20));
+                 "%s need %llu MiB of memory for tensors, and this device offers %llu MiB%s", begin,
+                 mib(needed_bytes), (unsigned long long)(request->memory_bytes >> 20),
+                 gm_broker_memory_hint(&job->memory[kind], needed_bytes, hint));
         break;
     case GM_BROKER_LACKS_OPERATION:
         snprintf(out, size, "%s need a newer gradmill here", begin);
@@ -159,7 +190,7 @@ void gm_broker_idle_text(const struct gm_broker *broker, const struct gm_broker_
             snprintf(out, GM_WIRE_TEXT_MAX,
                      "no paid task is ready; there is unpaid work, which --paid-only declines");
         for (int kind = 0; kind <= GM_TASK_EVALUATE; kind++) {
-            const uint64_t bytes = job->memory_bytes[kind]; /* 0: the job has no such task */
+            const uint64_t bytes = job->memory[kind].least_bytes; /* 0: there is no such task */
             if (bytes == 0 || bytes >= least_bytes || (!house && kind != GM_TASK_GRADIENT) ||
                 gm_broker_lacks(broker, job, (enum gm_task_kind)kind, request) ==
                     GM_BROKER_LACKS_NOTHING)

@@ -17,6 +17,13 @@ enum gm_broker_lack {
 };
 enum gm_broker_lack gm_broker_lacks(const struct gm_broker *broker, const struct gm_broker_job *job,
                                     enum gm_task_kind kind, const struct gm_broker_parked *request);
+/* The device memory that such a task needs at a slot (NULL: unknown) with so much host memory. */
+uint64_t gm_broker_memory_needed(const struct gm_broker_slot *slot, uint64_t host_bytes,
+                                 const struct gm_broker_job *job, enum gm_task_kind kind);
+/* For the end of a message about `needed_bytes`: how less would do. "" if nothing would. */
+enum { GM_BROKER_MEMORY_HINT_SIZE = 128 };
+const char *gm_broker_memory_hint(const struct gm_task_memory *memory, uint64_t needed_bytes,
+                                  char out[static GM_BROKER_MEMORY_HINT_SIZE]);
 /* Whether the program at a slot knows what such tasks need: operations and features. */
 bool gm_broker_knows(const struct gm_broker_slot *slot, const struct gm_op_set *operations,
                      const struct gm_broker_job *job, enum gm_task_kind kind);

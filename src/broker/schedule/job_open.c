@@ -5,7 +5,6 @@
 #include "broker/schedule/missing.h"
 #include "broker/schedule/sites.h"
 #include "broker/state/table.h"
-#include "core/plan.h"
 #include "job/cost.h"
 #include "trust/tile.h"
 #include "trust/token.h"
@@ -53,14 +52,11 @@ static uint64_t upload_bytes(const struct gm_program *program)
 static enum gm_status memory_add(struct gm_broker_job *job, enum gm_task_kind kind,
                                  const struct gm_program *program, struct gm_error *err)
 {
-    struct gm_plan *plan;
+    struct gm_task_memory memory;
     if (program == NULL)
         return GM_OK;
-    GM_TRY(gm_plan_new(program, GM_TRACE_NONE, &plan, err));
-    uint64_t bytes = plan->arena_bytes + plan->input_bytes + plan->output_bytes;
-    gm_plan_free(plan);
-    if (bytes > job->memory_bytes[kind])
-        job->memory_bytes[kind] = bytes;
+    GM_TRY(gm_task_memory_plain(program, &memory, err));
+    gm_task_memory_join(&job->memory[kind], &memory);
     if (upload_bytes(program) > job->upload_bytes[kind])
         job->upload_bytes[kind] = upload_bytes(program);
     if (gm_program_flops(program) > job->flops[kind])
@@ -101,6 +97,53 @@ static enum gm_status memory_find(struct gm_broker_job *job, struct gm_error *er
     GM_TRY(memory_add(job, GM_TASK_REDUCE, programs->sum[GM_SECAGG_TAKE], err));
     GM_TRY(memory_add(job, GM_TASK_UPDATE, programs->update, err));
     return memory_add(job, GM_TASK_EVALUATE, programs->evaluate, err);
+}
+
+static bool same_programs(const struct gm_recipe *a, const struct gm_recipe *b)
+{
+    return a->profile == b->profile && a->site_count == b->site_count &&
+           gm_hash_equal(&a->gradient_program, &b->gradient_program) &&
+           (a->second_first != 0) == (b->second_first != 0) &&
+           gm_hash_equal(&a->second_program, &b->second_program) &&
+           (a->evaluate_every != 0) == (b->evaluate_every != 0) &&
+           gm_hash_equal(&a->evaluate_program, &b->evaluate_program);
+}
+
+static enum gm_status program_lower(const struct gm_program *program, enum gm_profile profile,
+                                    struct gm_task_memory *all, struct gm_error *err)
+{
+    struct gm_task_memory memory;
+    if (program == NULL)
+        return GM_OK;
+    GM_TRY(gm_task_memory_plain(program, &memory, err));
+    GM_TRY(gm_task_memory_lower(program, profile, &memory, err));
+    gm_task_memory_join(all, &memory);
+    return GM_OK;
+}
+
+/* The least memory takes long to plan. So it is planned only for a job that has tasks to give out,
+   and once for all jobs with the same programs, such as those of a sweep. */
+static enum gm_status memory_lower(const struct gm_broker *broker, struct gm_broker_job *job,
+                                   struct gm_error *err)
+{
+    const enum gm_profile profile = gm_graph_profile(&job->recipe, GM_TASK_GRADIENT);
+    const struct gm_broker_job *twin = NULL;
+    struct gm_task_memory gradient = {0}, evaluate = {0};
+    for (size_t i = broker->job_count; twin == NULL && i-- > 0;) {
+        const struct gm_broker_job *other = broker->jobs[i];
+        if (other->memory_lowered && same_programs(&other->recipe, &job->recipe))
+            twin = other;
+    }
+    if (twin == NULL) {
+        GM_TRY(program_lower(job->programs.gradient, profile, &gradient, err));
+        GM_TRY(program_lower(job->programs.second, profile, &gradient, err));
+        GM_TRY(program_lower(job->programs.evaluate,
+                             gm_graph_profile(&job->recipe, GM_TASK_EVALUATE), &evaluate, err));
+    }
+    job->memory[GM_TASK_GRADIENT] = twin != NULL ? twin->memory[GM_TASK_GRADIENT] : gradient;
+    job->memory[GM_TASK_EVALUATE] = twin != NULL ? twin->memory[GM_TASK_EVALUATE] : evaluate;
+    job->memory_lowered = true;
+    return GM_OK;
 }
 
 /* Of outputs whose roots, beside an attestation, any worker can name in one message. */
@@ -204,6 +247,8 @@ enum gm_status gm_broker_job_read(const struct gm_broker *broker, struct gm_brok
         job->loaded = status == GM_OK;
         if (status == GM_OK)
             status = job_prepare(job, err);
+        if (status == GM_OK && job->state == GM_JOB_RUNNING)
+            status = memory_lower(broker, job, err);
         if (status == GM_OK)
             return GM_OK;
         gm_recipe_programs_fini(&job->programs);
@@ -225,6 +270,8 @@ enum gm_status gm_broker_job_open(const struct gm_broker *broker, struct gm_brok
     else if (job->programs.gradient == NULL)
         GM_TRY(gm_recipe_programs_load(&job->recipe, &broker->config.blobs.lookup, &job->programs,
                                        err));
+    if (!job->memory_lowered)
+        GM_TRY(memory_lower(broker, job, err));
     return data_check(broker, &job->recipe, err);
 }
 

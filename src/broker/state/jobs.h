@@ -5,7 +5,7 @@
 
 #include "broker/state/accounts.h"
 #include "broker/state/drift.h"
-#include "job/graph.h"
+#include "job/memory.h"
 
 /* READY -> LEASED -> COMMITTED -> UPLOADED -> ACCEPTED. A result that nothing is due to passes
    UPLOADED within a step. Numbers are stable. */
@@ -161,8 +161,9 @@ struct gm_broker_job {
 
     struct gm_recipe recipe;
     struct gm_recipe_programs programs;
-    bool loaded; /* the recipe is held, and the programs are until gm_broker_job_trim */
-    bool broken; /* blobs are missing (schedule/missing.h), and `failure` says which */
+    bool loaded;         /* the recipe is held, and the programs are until gm_broker_job_trim */
+    bool memory_lowered; /* `memory` counts with recomputation */
+    bool broken;         /* blobs are missing (schedule/missing.h), and `failure` says which */
     struct gm_broker_job_missing {
         size_t count;        /* of a job that is loaded */
         struct gm_hash root; /* of one that is not: the blob that could not be read */
@@ -170,7 +171,7 @@ struct gm_broker_job {
         uint64_t since_mono_ms, changed_mono_ms, reread_mono_ms, resubmit_until_mono_ms;
     } missing;
     /* By task kind; REDUCE: the largest. */
-    uint64_t memory_bytes[GM_TASK_EVALUATE + 1];
+    struct gm_task_memory memory[GM_TASK_EVALUATE + 1];
     uint64_t upload_bytes[GM_TASK_EVALUATE + 1];
     uint64_t flops[GM_TASK_EVALUATE + 1];
     uint64_t house_flops[GM_TASK_EVALUATE +

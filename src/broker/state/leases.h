@@ -105,7 +105,7 @@ struct gm_broker_parked {
     uint64_t profiles;
     struct gm_op_set operations;
     struct gm_broker_id lease; /* the one it would become */
-    uint64_t memory_bytes;
+    uint64_t memory_bytes, host_memory_bytes;
     uint64_t price_min;
     bool paid_only;
     uint32_t site_count;

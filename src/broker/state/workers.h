@@ -63,6 +63,7 @@ struct gm_broker_slot {
     uint64_t slot_first; /* the same: slots with the same one are one worker's */
     uint64_t flops_claimed;
     uint64_t memory_bytes;          /* that it last asked with */
+    uint64_t host_memory_bytes;     /* the same */
     uint64_t profiles;              /* the same; a set (message/message.h) */
     uint64_t features;              /* the same: workers of several releases may share a key */
     uint64_t native;                /* as HELLO said */

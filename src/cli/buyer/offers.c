@@ -85,6 +85,8 @@ static void offer_print(const struct gm_msg_offer *offer)
                    proven ? "proven " : "claimed");
     if (proven)
         (void)printf("%s", gm_text_from_time(when, offer->proven_unix_ms / 1000));
+    if (offer->host_memory_bytes != 0)
+        (void)printf("; %s of host memory", gm_text_from_size(memory, offer->host_memory_bytes));
     if (offer->native != 0)
         (void)printf("; %s natively", gm_profile_name((enum gm_profile)offer->native));
     if (offer->price_min != 0)
@@ -114,6 +116,11 @@ static enum gm_status offer_json(const struct gm_msg_offer *offer, struct gm_err
                   "proven_flops_per_s", (json_int_t)offer->proven_flops_per_s, "proven_at", proven,
                   "price_min", gm_text_from_credits(price, offer->price_min), "tasks_done",
                   (json_int_t)offer->accepted, "tasks_dropped", (json_int_t)offer->dropped);
+    if (object != NULL && offer->recomputes != 0) {
+        (void)json_object_set_new(object, "recomputes", json_true());
+        (void)json_object_set_new(object, "host_memory_bytes",
+                                  json_integer((json_int_t)offer->host_memory_bytes));
+    }
     if (object != NULL && offer->native != 0)
         (void)json_object_set_new(object, "native",
                                   json_string(gm_profile_name((enum gm_profile)offer->native)));

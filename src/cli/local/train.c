@@ -7,17 +7,17 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
-#include "base/text.h"
 #include "cli/figure.h"
 #include "cli/hardware/device.h"
+#include "cli/local/dry_run.h"
 #include "cli/local/loss_log.h"
 #include "cli/local/outdir.h"
 #include "cli/local/profile.h"
 #include "cli/progress.h"
 #include "cli/stop.h"
 #include "cli/verb.h"
-#include "train/compose_words.h"
 #include "train/local_job.h"
+#include "train/refusal.h"
 #include "train/result_files.h"
 
 enum { CHECKPOINT_S = 20 };
@@ -44,38 +44,6 @@ struct train {
 static const struct gm_model *base_of(const struct train *train)
 {
     return train->composed.model->base;
-}
-
-static void composed_say(void *ctx, const char *line)
-{
-    (void)ctx;
-    gm_screen_say(stderr, 0, "%s", line);
-}
-
-static void memory_print(struct train *train, const struct gm_local_memory *memory)
-{
-    char total[GM_TEXT_SIZE_CHARS];
-    char tensors[GM_TEXT_SIZE_CHARS];
-    char arenas[GM_TEXT_SIZE_CHARS];
-    char overhead[GM_TEXT_SIZE_CHARS];
-    uint64_t total_bytes = memory->tensor_bytes + memory->arena_bytes + memory->overhead_bytes;
-    struct gm_device_info info;
-    train->device->ops->info(train->device, &info);
-    gm_screen_say(stderr, 0, "%s: %llu parameters in %u tensor%s on %s, %u thread%s, %s",
-                  train->composed.recipe.name,
-                  (unsigned long long)gm_model_element_count(train->composed.model),
-                  train->composed.recipe.param_count, gm_text_s(train->composed.recipe.param_count),
-                  info.name, info.thread_count, gm_text_s(info.thread_count),
-                  gm_profile_name(train->composed.recipe.profile));
-    gm_screen_say(stderr, 0,
-                  "memory: %s at the peak: weights, optimizer and gradients %s, intermediate "
-                  "values %s, overhead %s",
-                  gm_text_from_size(total, total_bytes),
-                  gm_text_from_size(tensors, memory->tensor_bytes),
-                  gm_text_from_size(arenas, memory->arena_bytes),
-                  gm_text_from_size(overhead, memory->overhead_bytes));
-    gm_composed_tell_native(&train->composed.recipe, train->device->native, info.name, composed_say,
-                            NULL);
 }
 
 static void figures_show(struct train *train, bool last)
@@ -202,29 +170,28 @@ static enum gm_status results_write(struct train *train, struct gm_error *err)
 
 static enum gm_status train_prepare(struct train *train, struct gm_error *err)
 {
-    const char *out;
+    const char *out, *job_path = train->args->operands[0];
     struct gm_local_memory memory;
     GM_TRY(gm_args_required(train->args, "--out", &out, err));
     GM_TRY(gm_outdir_open(&train->dir, out, gm_args_has(train->args, "--resume"), err));
     GM_TRY(gm_stop_start(&train->stop, (struct gm_stop_calls){.ctx = NULL}, err));
     train->stopping = true;
     GM_TRY(gm_blob_store_open(train->dir.blobs, 0, &train->store, err));
-    GM_TRY(gm_compose(train->args->operands[0], GM_COMPOSE_TRAINING, train->store, &train->composed,
-                      err));
+    GM_TRY(gm_compose(job_path, GM_COMPOSE_OUTLINE, train->store, &train->composed, err));
     const struct gm_model *whole = base_of(train) != NULL ? base_of(train) : train->composed.model;
     const bool merge = gm_args_has(train->args, "--merge");
     if (merge && whole == train->composed.model)
         return gm_error_set(err, GM_USAGE, "--merge: the job trains no adapter");
     if (!gm_args_has(train->args, "--resume") && (merge || whole == train->composed.model))
         GM_TRY(gm_outdir_config_check(&train->dir, whole->config_text, err));
-    if (!train->json)
-        gm_composed_tell(&train->composed, composed_say, NULL);
     GM_TRY(gm_device_from_args(train->args, &train->device, err));
-    GM_TRY(gm_local_new(&train->composed, train->device, &train->local, err));
-    GM_TRY(gm_local_memory(train->local, &memory, err));
+    GM_TRY(gm_local_memory(&train->composed, train->device, &memory, err));
     if (!train->json)
-        memory_print(train, &memory);
-    return GM_OK;
+        gm_dry_run_tell(&train->composed, train->device, &memory);
+    if (!memory.fits)
+        return gm_local_refuse(job_path, &train->composed, train->device, &memory, err);
+    GM_TRY(gm_composed_complete(job_path, &train->composed, err));
+    return gm_local_new(&train->composed, train->device, &train->local, err);
 }
 
 static enum gm_status profile_begin(struct train *train, struct gm_error *err)
@@ -293,6 +260,8 @@ static void train_fini(struct train *train, bool done)
 
 static enum gm_status train_run(const struct gm_args *args, struct gm_error *err)
 {
+    if (gm_args_has(args, "--dry-run"))
+        return gm_dry_run(args, err);
     struct train train = {.args = args, .json = gm_args_has(args, "--json")};
     enum gm_status status = train_do(&train, err);
     train_fini(&train, status == GM_OK);
@@ -301,6 +270,10 @@ static enum gm_status train_run(const struct gm_args *args, struct gm_error *err
 
 static const struct gm_option train_options[] = {
     {"--out", "DIR", "the output folder; it is created if needed", NULL},
+    {"--dry-run", NULL,
+     "print steps, tokens, operations and peak memory, and train nothing; needs no weights and no "
+     "--out, and --memory may be more than this machine has",
+     NULL},
     {"--resume", NULL, "resume an interrupted run from its checkpoint in DIR", NULL},
     {"--merge", NULL, "merge a LoRA adapter into its base model and write the full model", NULL},
     {"--half", NULL, "write the weights as bfloat16: half the size, lower precision", NULL},

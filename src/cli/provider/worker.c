@@ -203,6 +203,7 @@ static enum gm_status processor_open(void *ctx, uint32_t number, struct gm_devic
     if (strcmp(info.backend, "cpu") == 0 || info.cpu_again)
         options = (struct gm_device_options){.thread_count = info.thread_count,
                                              .memory_bytes_max = info.memory_bytes,
+                                             .host_memory_bytes = info.host_memory_bytes,
                                              .level = "scalar"};
     return gm_device_open("cpu", &options, out, err);
 }

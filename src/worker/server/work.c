@@ -150,6 +150,7 @@ struct gm_worker_offer gm_slot_offer(const struct gm_slot *slot)
     struct gm_worker_offer offer = {
         .thread_count = info.thread_count,
         .memory_bytes = slot->device.memory_bytes,
+        .host_memory_bytes = info.host_memory_bytes,
         .flops_per_s = slot->device.flops_per_s,
         .profiles = profiles_of(device),
         .native = device->native,
@@ -162,7 +163,11 @@ struct gm_worker_offer gm_slot_offer(const struct gm_slot *slot)
 enum gm_status gm_slot_executor_make(struct gm_slot *slot, struct gm_error *err)
 {
     struct gm_task_source source = gm_market_source_view(&slot->source);
-    slot->source.memory_bytes_max = slot->device.memory_bytes;
+    struct gm_device_info info;
+    device_of(slot)->ops->info(device_of(slot), &info);
+    slot->source.memory_bytes_max = slot->device.memory_bytes > info.host_memory_bytes
+                                        ? slot->device.memory_bytes
+                                        : info.host_memory_bytes;
     return gm_executor_new(device_of(slot), &source, true, &slot->executor, err);
 }
 

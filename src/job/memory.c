@@ -1,0 +1,115 @@
+#include "job/memory.h"
+
+#include "core/plan_derive.h"
+
+enum {
+    /* Planning is quadratic at worst, and a broker does it for anyone who submits a job. */
+    NODES_MAX = 16384,
+    /* A device's overhead grows with the largest operand that it packs, and with the values and
+       roots that it has tables of. */
+    OVERHEAD_BYTES = 2 << 20,
+    OVERHEAD_PART = 32,
+    VALUE_OVERHEAD_BYTES = 256,
+};
+
+static uint64_t max_of(uint64_t a, uint64_t b)
+{
+    return a > b ? a : b;
+}
+
+static uint64_t min_of(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
+enum gm_status gm_task_memory_plain(const struct gm_program *program, struct gm_task_memory *out,
+                                    struct gm_error *err)
+{
+    struct gm_plan *plan;
+    GM_TRY(gm_plan_new(program, GM_TRACE_NONE, &plan, err));
+    const uint64_t bytes = gm_plan_device_bytes(plan);
+    gm_plan_free(plan);
+    *out = (struct gm_task_memory){
+        .plain_bytes = bytes, .least_bytes = bytes, .offloaded_bytes = bytes};
+    return GM_OK;
+}
+
+/* The logits' bands count, as each of them repeats some nodes. */
+static bool plans_quickly(const struct gm_program *program)
+{
+    struct gm_derived *whole = NULL, *banded = NULL;
+    if (program->node_count <= NODES_MAX)
+        whole = gm_derived_of(program, GM_TRACE_ROOTS);
+    const bool quick = whole != NULL && gm_derive_bands(whole, &banded) == GM_OK &&
+                       (banded == NULL || banded->program.node_count <= NODES_MAX);
+    gm_derived_free(banded);
+    gm_derived_free(whole);
+    return quick;
+}
+
+static uint64_t tables_bytes(const struct gm_program *program)
+{
+    return OVERHEAD_BYTES + (uint64_t)program->value_count * VALUE_OVERHEAD_BYTES;
+}
+
+static uint64_t with_overhead(const struct gm_plan *plan)
+{
+    const struct gm_program *program = plan->program;
+    const uint64_t bytes = gm_plan_device_bytes(plan);
+    uint64_t largest_bytes = 0;
+    for (gm_value v = program->input_count; v < program->value_count; v++) {
+        if (!plan->values[v].host)
+            largest_bytes = max_of(largest_bytes, gm_tensor_size_bytes(&program->values[v]));
+    }
+    return bytes + bytes / OVERHEAD_PART + largest_bytes + tables_bytes(program);
+}
+
+enum gm_status gm_task_memory_lower(const struct gm_program *program, enum gm_profile profile,
+                                    struct gm_task_memory *memory, struct gm_error *err)
+{
+    const enum gm_trace trace = gm_profile_is_exact(profile) ? GM_TRACE_ROOTS : GM_TRACE_NONE;
+    struct gm_plan *plan;
+    /* A site runs a program of its own making. */
+    if (profile == GM_PROFILE_PRIVATE || memory->plain_bytes <= OVERHEAD_BYTES ||
+        !plans_quickly(program))
+        return GM_OK;
+    GM_TRY(gm_plan_least(program, trace, 0, &plan, err));
+    memory->least_bytes = min_of(memory->plain_bytes + tables_bytes(program), with_overhead(plan));
+    gm_plan_free(plan);
+    GM_TRY(gm_plan_least(program, trace, UINT64_MAX, &plan, err));
+    const uint64_t unlimited_bytes = with_overhead(plan);
+    memory->host_bytes = plan->host_bytes;
+    for (gm_value v = 0; v < plan->program->value_count; v++) {
+        if (plan->values[v].host)
+            memory->host_tensor_bytes =
+                max_of(memory->host_tensor_bytes, gm_tensor_size_bytes(&plan->program->values[v]));
+    }
+    gm_plan_free(plan);
+    /* The planner's choices depend on its limit, and a worker may have no more than this. */
+    GM_TRY(gm_plan_least(program, trace, memory->host_bytes, &plan, err));
+    memory->offloaded_bytes =
+        min_of(memory->least_bytes, max_of(unlimited_bytes, with_overhead(plan)));
+    gm_plan_free(plan);
+    return GM_OK;
+}
+
+void gm_task_memory_join(struct gm_task_memory *memory, const struct gm_task_memory *other)
+{
+    memory->plain_bytes = max_of(memory->plain_bytes, other->plain_bytes);
+    memory->least_bytes = max_of(memory->least_bytes, other->least_bytes);
+    memory->offloaded_bytes = max_of(memory->offloaded_bytes, other->offloaded_bytes);
+    memory->host_bytes = max_of(memory->host_bytes, other->host_bytes);
+    memory->host_tensor_bytes = max_of(memory->host_tensor_bytes, other->host_tensor_bytes);
+}
+
+/* What host memory has no room for stays on the device, and it is filled by whole tensors. */
+uint64_t gm_task_memory_needed(const struct gm_task_memory *memory, struct gm_task_room room)
+{
+    if (!room.recomputes)
+        return memory->plain_bytes;
+    if (room.host_bytes >= memory->host_bytes)
+        return memory->offloaded_bytes;
+    const uint64_t saved_bytes =
+        room.host_bytes - min_of(room.host_bytes, memory->host_tensor_bytes);
+    return min_of(memory->least_bytes, memory->offloaded_bytes + memory->host_bytes - saved_bytes);
+}

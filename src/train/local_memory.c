@@ -1,0 +1,242 @@
+/* Follows the executor: every task is planned within what the tensors that are held beside it
+   leave, and programs stay prepared as long as there is room. */
+#include "train/local_memory.h"
+
+#include "backend/exec.h"
+#include "base/mem.h"
+
+enum { RUNS_MAX = 5 + GM_RECIPE_FANIN };
+
+/* One program of the job, at the fullest moment at which it runs. */
+struct run {
+    uint64_t tensor_bytes; /* its own, and those that are held beside it */
+    uint64_t arena_bytes, overhead_bytes;
+    bool reads_frozen;
+};
+
+struct planning {
+    const struct gm_composed *composed;
+    const struct gm_device *device;
+    bool least;
+    uint64_t host_bytes; /* for the least; otherwise the device says it */
+    struct gm_local_memory *out;
+    struct run runs[RUNS_MAX];
+    uint32_t run_count;
+};
+
+static uint64_t max_of(uint64_t a, uint64_t b)
+{
+    return a > b ? a : b;
+}
+
+static uint64_t outputs_bytes(const struct gm_program *program)
+{
+    uint64_t bytes = 0;
+    for (uint32_t j = 0; j < program->output_count; j++)
+        bytes += gm_tensor_size_bytes(&program->values[program->outputs[j].value]);
+    return bytes;
+}
+
+/* Slices of data and the like, whose buffers stay with the prepared program. */
+static uint64_t own_inputs_bytes(const struct gm_program *program)
+{
+    uint64_t bytes = 0;
+    for (uint32_t i = 0; i < program->input_count; i++) {
+        if (program->inputs[i].source != GM_SOURCE_TENSOR)
+            bytes += gm_tensor_size_bytes(&program->inputs[i].desc);
+    }
+    return bytes;
+}
+
+/* Most of what an update gives is written over its inputs. */
+static enum gm_status overwritten_bytes(const struct gm_program *program, uint64_t *bytes,
+                                        struct gm_error *err)
+{
+    uint32_t *over = gm_mem_new(program->output_count, sizeof *over);
+    const bool found = over != NULL && gm_plan_overwrites(program, over) == GM_OK;
+    *bytes = 0;
+    for (uint32_t j = 0; found && j < program->output_count; j++) {
+        if (over[j] != GM_PLAN_NO_INPUT)
+            *bytes += gm_tensor_size_bytes(&program->inputs[over[j]].desc);
+    }
+    gm_mem_free(over);
+    return found ? GM_OK : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+}
+
+/* The most results that wait beside a task: beside a gradient task at [0], and beside a reduction
+   of k operands at [k]. `waiting` results are there when the work on `id` begins. */
+static void waiting_count(const struct gm_recipe *recipe, struct gm_task_id id, uint32_t waiting,
+                          uint32_t most[static GM_RECIPE_FANIN + 1])
+{
+    const struct gm_graph_span span =
+        id.kind == GM_TASK_GRADIENT ? (struct gm_graph_span){0} : gm_graph_operands(recipe, id);
+    if (id.kind != GM_TASK_UPDATE && waiting > most[span.count])
+        most[span.count] = waiting;
+    for (uint32_t k = 0; k < span.count; k++)
+        waiting_count(recipe, gm_graph_result(recipe, 0, span.level, span.first + k), waiting + k,
+                      most);
+}
+
+static enum gm_status program_plan(const struct planning *p, const struct gm_program *program,
+                                   enum gm_profile profile, uint64_t limit_bytes,
+                                   struct gm_exec_memory *memory, struct gm_error *err)
+{
+    struct gm_plan *plan;
+    if (limit_bytes > 0) {
+        GM_TRY(gm_exec_plan(p->device, program, profile, GM_TRACE_NONE, limit_bytes, &plan, memory,
+                            err));
+    } else {
+        GM_TRY(gm_plan_least(program, GM_TRACE_NONE, p->host_bytes, &plan, err));
+        *memory = (struct gm_exec_memory){
+            .arena_bytes = plan->arena_bytes,
+            .input_bytes = plan->input_bytes,
+            .output_bytes = plan->output_bytes,
+            .overhead_bytes = p->device->ops->overhead_bytes(p->device, plan, profile),
+            .host_bytes = plan->host_bytes,
+            .recompute_flops = plan->recompute_flops};
+    }
+    gm_plan_free(plan);
+    return GM_OK;
+}
+
+static void run_add(struct planning *p, const struct gm_program *program,
+                    const struct gm_exec_memory *memory, uint64_t tensor_bytes, bool reads_frozen)
+{
+    const uint64_t own_bytes = own_inputs_bytes(program);
+    p->runs[p->run_count++] = (struct run){.tensor_bytes = tensor_bytes - own_bytes,
+                                           .arena_bytes = memory->arena_bytes,
+                                           .overhead_bytes = memory->overhead_bytes + own_bytes,
+                                           .reads_frozen = reads_frozen};
+    p->out->host_bytes = max_of(p->out->host_bytes, memory->host_bytes);
+}
+
+/* A program that runs the model, `task_count` times for the gradients of a step. */
+static enum gm_status model_run_add(struct planning *p, const struct gm_program *program,
+                                    enum gm_profile profile, uint64_t beside_bytes,
+                                    uint32_t task_count, struct gm_error *err)
+{
+    struct gm_exec_memory memory;
+    const uint64_t limit_bytes = p->least ? 0 : p->out->limit_bytes;
+    if (program == NULL)
+        return GM_OK;
+    GM_TRY(program_plan(p, program, profile,
+                        limit_bytes > beside_bytes ? limit_bytes - beside_bytes : 0, &memory, err));
+    run_add(p, program, &memory, beside_bytes + memory.input_bytes + memory.output_bytes, true);
+    p->out->step_flops += task_count * gm_program_flops(program);
+    p->out->recompute_flops += task_count * memory.recompute_flops;
+    return GM_OK;
+}
+
+/* The start, a reduction or an update, which have nothing to recompute. */
+static enum gm_status state_run_add(struct planning *p, const struct gm_program *program,
+                                    uint64_t beside_bytes, struct gm_error *err)
+{
+    struct gm_exec_memory memory;
+    uint64_t over_bytes = 0;
+    if (program == NULL)
+        return GM_OK;
+    GM_TRY(program_plan(p, program, GM_PROFILE_EXACT, UINT64_MAX, &memory, err));
+    if (program == p->composed->programs.update)
+        GM_TRY(overwritten_bytes(program, &over_bytes, err));
+    run_add(p, program, &memory,
+            beside_bytes + memory.input_bytes + memory.output_bytes - over_bytes, false);
+    return GM_OK;
+}
+
+static enum gm_status runs_add(struct planning *p, struct gm_error *err)
+{
+    const struct gm_recipe *recipe = &p->composed->recipe;
+    const struct gm_recipe_programs *programs = &p->composed->programs;
+    const uint64_t params_bytes = gm_model_size_bytes(p->composed->model);
+    const uint64_t state_bytes = gm_composed_state_bytes(p->composed);
+    const uint64_t result_bytes = outputs_bytes(programs->gradient);
+    const uint32_t first_count =
+        recipe->second_first != 0 ? recipe->second_first : recipe->shard_count;
+    uint32_t waiting[GM_RECIPE_FANIN + 1] = {0};
+    waiting_count(recipe, (struct gm_task_id){.kind = GM_TASK_UPDATE}, 0, waiting);
+    const uint64_t beside_bytes = state_bytes - params_bytes + waiting[0] * result_bytes;
+    GM_TRY(model_run_add(p, programs->gradient, gm_graph_profile(recipe, GM_TASK_GRADIENT),
+                         beside_bytes, first_count, err));
+    GM_TRY(model_run_add(p, programs->second, recipe->second_profile, beside_bytes,
+                         recipe->shard_count - first_count, err));
+    GM_TRY(model_run_add(p, programs->evaluate, gm_graph_profile(recipe, GM_TASK_EVALUATE),
+                         state_bytes - params_bytes, 0, err));
+    for (uint32_t k = 2; k <= GM_RECIPE_FANIN; k++)
+        GM_TRY(state_run_add(p, programs->reduce[k], state_bytes + waiting[k] * result_bytes, err));
+    GM_TRY(state_run_add(p, programs->update, 0, err));
+    return state_run_add(p, programs->init, recipe->given_count > 0 ? params_bytes : 0, err);
+}
+
+static uint64_t run_bytes(const struct run *run)
+{
+    return run->tensor_bytes + run->arena_bytes + run->overhead_bytes;
+}
+
+/* The fullest run, and beside it whatever else finds room. Frozen weights that are not being read
+   give way, so they do not decide whether a job fits. */
+static void peak_find(const struct planning *p)
+{
+    struct gm_local_memory *out = p->out;
+    const struct gm_model *base = p->composed->model->base;
+    const uint64_t frozen_bytes = base == NULL ? 0 : gm_model_size_bytes(base);
+    const struct run *const end = p->runs + p->run_count;
+    const struct run *fullest = p->runs;
+    for (const struct run *run = p->runs; run < end; run++)
+        fullest = run_bytes(run) > run_bytes(fullest) ? run : fullest;
+    out->fits = run_bytes(fullest) <= out->limit_bytes;
+    out->frozen_stay = out->host_bytes == 0;
+    out->tensor_bytes = fullest->tensor_bytes;
+    out->arena_bytes = fullest->arena_bytes;
+    out->overhead_bytes = fullest->overhead_bytes;
+    out->peak_bytes = run_bytes(fullest);
+    for (const struct run *run = p->runs; out->fits && !p->least && run < end; run++) {
+        const uint64_t idle_bytes = run->reads_frozen || out->host_bytes > 0 ? 0 : frozen_bytes;
+        const uint64_t tensor_bytes = max_of(out->tensor_bytes, run->tensor_bytes + idle_bytes);
+        out->frozen_stay = out->frozen_stay && run_bytes(run) + idle_bytes <= out->limit_bytes;
+        if (tensor_bytes + out->arena_bytes + out->overhead_bytes <= out->limit_bytes)
+            out->tensor_bytes = tensor_bytes;
+        out->peak_bytes = out->tensor_bytes + out->arena_bytes + out->overhead_bytes;
+        if (run == fullest ||
+            out->peak_bytes + run->arena_bytes + run->overhead_bytes > out->limit_bytes)
+            continue;
+        out->arena_bytes += run->arena_bytes;
+        out->overhead_bytes += run->overhead_bytes;
+        out->peak_bytes += run->arena_bytes + run->overhead_bytes;
+    }
+}
+
+static enum gm_status memory_plan(struct planning *p, struct gm_error *err)
+{
+    struct gm_device_info info;
+    if (p->composed->recipe.site_count > 0)
+        return gm_error_set(
+            err, GM_UNSUPPORTED,
+            "the job is federated, so its data stays at its sites: submit it to their broker");
+    p->device->ops->info(p->device, &info);
+    *p->out = (struct gm_local_memory){.limit_bytes = info.memory_bytes};
+    if (!p->least)
+        p->host_bytes = info.host_memory_bytes;
+    GM_TRY(runs_add(p, err));
+    peak_find(p);
+    return GM_OK;
+}
+
+enum gm_status gm_local_memory(const struct gm_composed *composed, const struct gm_device *device,
+                               struct gm_local_memory *out, struct gm_error *err)
+{
+    struct planning p = {.composed = composed, .device = device, .out = out};
+    GM_TRY(memory_plan(&p, err));
+    return out->fits ? GM_OK : gm_local_memory_least(composed, device, p.host_bytes, out, err);
+}
+
+enum gm_status gm_local_memory_least(const struct gm_composed *composed,
+                                     const struct gm_device *device, uint64_t host_bytes,
+                                     struct gm_local_memory *out, struct gm_error *err)
+{
+    struct planning p = {.composed = composed,
+                         .device = device,
+                         .least = true,
+                         .host_bytes = host_bytes,
+                         .out = out};
+    return memory_plan(&p, err);
+}

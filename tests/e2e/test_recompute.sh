@@ -1,0 +1,67 @@
+#!/bin/sh
+# Workers with less memory than the plain plan of a task get it, recompute, are audited and paid, and
+# the job ends in the hash of `train`. GM_RELEASED names an earlier release, which gets no such task.
+# shellcheck disable=SC1091,SC2154,SC2034 # what market.sh sets and reads
+. "$(dirname "$0")/market.sh"
+market_open "$1"
+
+told() { job_text text | grep -q "$1"; }
+offered() { ask offers --json | grep -q "$1"; }
+has_token() { tokens_count "$1" "$2" && [ "$kept" -gt 0 ]; }
+mib_needed() { job_text text | sed -n "s/.*$1 \([0-9]*\) MiB$2.*/\1/p"; }
+
+job_write first 1 1 0
+sed -i 's/"n_embd": 16, "n_layer": 1/"n_embd": 128, "n_layer": 8/; s/"n_positions": 16/"n_positions": 64/' \
+    "$dir/config.json"
+"$gradmill" train "$dir/first.json" --out "$dir/base" --threads 1 --json >/dev/null || fail "no base"
+cat >"$dir/lora.json" <<END
+{ "name": "lora", "model": { "base": "base" }, "adapter": { "rank": 4 },
+  "data": { "kind": "bytes", "path": "text.txt", "validation": 0.1 },
+  "train": { "steps": 2, "batch": 8, "seq": 64, "shards": 2, "eval_batches": 1 },
+  "verify": { "replay": 1 } }
+END
+train_alone lora
+
+broker_start --price 1000000
+operate credit "$dir/requester.key.pub" 100 >/dev/null || fail "no credits"
+worker_start house --memory 8MiB
+worker_start tiny --memory 8MiB
+until_true offered '"recomputes":true'
+ask submit "$dir/lora.json" --budget 50 >"$dir/submit.log" 2>&1 || fail "no job was submitted"
+job=$(sed -n 's/^job \([0-9a-f]*\)$/\1/p' "$dir/submit.log")
+grep -q 'has enough memory' "$dir/submit.log" || fail "submit did not warn"
+until_true told 'MiB of memory for tensors.*host memory'
+say "ok: $(job_text text)"
+least=$(mib_needed 'worker with' ' of memory')
+host=$(mib_needed 'a GPU with' ' of host')
+offloaded=$(mib_needed 'needs only' '')
+
+# A broker that starts again finds the same figure.
+finish TERM broker
+broker_start --price 1000000
+until_true told "waits for a.* worker with $least MiB"
+
+# A small worker computes the gradients: the trusted one has no room for them yet.
+if [ -n "${GM_RELEASED:-}" ]; then
+    current=$gradmill gradmill=$GM_RELEASED
+    worker_start released --memory "${least}MiB"
+    gradmill=$current
+    until_true grep -q "with a newer gradmill $least MiB are enough" "$dir/released.log"
+fi
+worker_start small --memory "${offloaded}MiB" --host-memory "${host}MiB"
+until_true offered '"host_memory_bytes":[1-9]'
+until_true has_token small attestation
+
+# For evaluations and replays the trusted worker has the least memory that the broker asks for.
+finish TERM house
+worker_start house --memory "${least}MiB"
+job_wait
+same_params "workers with $least MiB, and with $offloaded MiB and host memory"
+"$gradmill" train "$dir/lora.json" --dry-run --threads 1 --memory "${least}MiB" --json |
+    grep -q '"recompute_share":0\.' || fail "the plain plan fits $least MiB"
+until_true has_token small verdict
+has_token small challenge || fail "the small worker was not audited"
+awk -v earned="$(account_of small earned)" 'BEGIN { exit !(earned > 0) }' ||
+    fail "the small worker was not paid: $(operate account "$dir/small.key.pub" --json)"
+! grep -e 'bytes allowed' "$dir/small.log" "$dir/house.log" || fail "a task did not fit"
+! has_token released lease || fail "an earlier release got a task that does not fit it"
