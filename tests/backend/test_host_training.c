@@ -1,0 +1,121 @@
+/* An adapter job whose base does not fit the device trains from host memory, to the CPU's hash. */
+#include <stdio.h>
+#include <string.h>
+
+#include "devices.h"
+#include "gm_folder.h"
+#include "gm_test.h"
+#include "model/weights.h"
+#include "train/local_job.h"
+
+/* The base has 300 kB. */
+enum { DEVICE_BYTES = 250000, HOST_BYTES = 1 << 20, STEPS = 3 };
+
+static const char CONFIG[] =
+    "{\"model_type\": \"llama\", \"vocab_size\": 256, \"hidden_size\": 32,"
+    " \"intermediate_size\": 256, \"num_attention_heads\": 2, \"num_hidden_layers\": 5,"
+    " \"max_position_embeddings\": 8, \"tie_word_embeddings\": false}";
+static const char TEXT[] = "Weights that do not fit the card wait in the host's memory.";
+
+static void base_write(const struct gm_folder *folder)
+{
+    struct gm_model *model = NULL;
+    struct gm_safetensors_writer *writer = NULL;
+    uint32_t seed = 1;
+    gm_folder_write(folder, "config.json", CONFIG, sizeof CONFIG - 1);
+    cr_assert_eq(gm_model_load(gm_folder_path(folder, "config.json"), true, &model, NULL), GM_OK);
+    for (uint32_t i = 0; i < model->param_count; i++)
+        model->params[i].desc.dtype = GM_DTYPE_BF16;
+    cr_assert_eq(
+        gm_weights_writer_new(model, gm_folder_path(folder, "model.safetensors"), &writer, NULL),
+        GM_OK);
+    for (uint32_t i = 0; i < model->param_count; i++) {
+        for (uint64_t left = gm_tensor_count(&model->params[i].desc); left > 0; left -= 32) {
+            uint16_t weights[32];
+            for (int j = 0; j < 32; j++) {
+                seed = seed * 1664525U + 1013904223U;
+                weights[j] = (uint16_t)(0x3d00 | (seed >> 16 & 0x80ff)); /* 1/32 to 1/8, signed */
+            }
+            cr_assert_eq(gm_safetensors_writer_write(writer, weights, sizeof weights, NULL), GM_OK);
+        }
+    }
+    cr_assert_eq(gm_safetensors_writer_commit(writer, NULL), GM_OK);
+    gm_model_free(model);
+}
+
+/* Without the start-up test, which needs more memory than these devices have. */
+static enum gm_status train(const struct gm_folder *folder, const struct gm_composed *composed,
+                            const struct gm_device_info *info,
+                            const struct gm_device_options *options, struct gm_hash *hash,
+                            struct gm_error *err)
+{
+    struct gm_device *device = NULL;
+    struct gm_local *local = NULL;
+    cr_assert_eq(gm_backend_find(info->backend)->open(info, options, &device, NULL), GM_OK);
+    enum gm_status status = gm_local_new(composed, device, &local, err);
+    if (status == GM_OK)
+        status = gm_local_start(local, err);
+    for (int step = 0; status == GM_OK && step < STEPS; step++)
+        status = gm_local_step(local, err);
+    if (status == GM_OK)
+        status = gm_local_write_model(local, gm_folder_path(folder, "out.safetensors"), hash, err);
+    gm_local_free(local);
+    device->ops->close(device);
+    return status;
+}
+
+static void profile_check(const char *profile)
+{
+    struct gm_folder folder = gm_folder_new();
+    struct gm_blob_store *store = NULL;
+    struct gm_composed composed;
+    struct test_devices devices;
+    struct gm_error err = {0};
+    struct gm_hash want;
+    char job[512];
+    (void)snprintf(job, sizeof job,
+                   "{\"name\": \"host\", \"profile\": \"%s\", \"model\": {\"base\": \".\"},"
+                   " \"adapter\": {\"rank\": 1},"
+                   " \"data\": {\"kind\": \"bytes\", \"path\": \"text.txt\", \"validation\": 0},"
+                   " \"train\": {\"steps\": %d, \"batch\": 1, \"seq\": 4}}",
+                   profile, STEPS);
+    base_write(&folder);
+    gm_folder_write(&folder, "text.txt", TEXT, sizeof TEXT - 1);
+    gm_folder_write(&folder, "job.json", job, strlen(job));
+    cr_assert_eq(gm_blob_store_open(gm_folder_path(&folder, "blobs"), 0, &store, NULL), GM_OK);
+    cr_assert_eq(gm_compose(gm_folder_path(&folder, "job.json"), GM_COMPOSE_TRAINING, store,
+                            &composed, &err),
+                 GM_OK, "%s", err.text);
+    test_devices_each(&devices);
+    struct gm_device_options options = {.thread_count = 1};
+    cr_assert_eq(train(&folder, &composed, &devices.devices[0].info, &options, &want, &err), GM_OK,
+                 "%s", err.text);
+    options.memory_bytes_max = DEVICE_BYTES;
+    for (uint32_t i = 0; i < devices.count; i++) {
+        const struct test_device *which = &devices.devices[i];
+        struct gm_hash got;
+        if (strcmp(which->info.backend, "cpu") == 0)
+            continue;
+        options.host_memory_bytes = 0;
+        cr_assert_neq(train(&folder, &composed, &which->info, &options, &got, &err), GM_OK);
+        options.host_memory_bytes = HOST_BYTES;
+        cr_assert_eq(train(&folder, &composed, &which->info, &options, &got, &err), GM_OK, "%s: %s",
+                     test_device_text(which), err.text);
+        cr_assert(gm_hash_equal(&got, &want), "%s", test_device_text(which));
+    }
+    gm_composed_fini(&composed);
+    gm_blob_store_close(store);
+    gm_folder_free(&folder);
+    if (strcmp(devices.devices[devices.count - 1].info.backend, "cpu") == 0)
+        cr_skip_test("there is no device but the CPU");
+}
+
+Test(host_training, gives_the_cpus_hash_under_the_exact_profile)
+{
+    profile_check("exact-f32/1");
+}
+
+Test(host_training, gives_the_cpus_hash_under_a_tensor_profile)
+{
+    profile_check("tensor25/2");
+}
