@@ -56,7 +56,7 @@ refused 2 'cpu is named twice' --device cpu,all
 refused 2 'names separated by commas' --device cpu,
 refused 2 'names separated by commas' --device ''
 refused 5 'level "mmx" does not run here' --device cpu --level mmx
-refused 5 'bytes allowed' --device cpu --memory 1KiB
+refused 5 'does not fit 1.00 KiB of memory' --device cpu --memory 1KiB
 refused 2 'host-memory: "lots" is not a size' --host-memory lots
 refused 5 'reserve-memory 900TiB leaves nothing of cpu: .* are free' --reserve-memory 900TiB
 GRADMILL_RESERVE_MEMORY=800TiB refused 5 'reserve-memory 800TiB leaves nothing' --device cpu
