@@ -264,10 +264,9 @@ enum gm_status gm_plan_derived(const struct gm_program *task, enum gm_trace trac
         return status;
     }
     struct gm_plan *plan = *out;
-    const uint64_t flops = gm_program_flops(program), task_flops = gm_program_flops(task);
     plan->task = task;
     plan->derived = derived;
-    plan->recompute_flops = flops > task_flops ? flops - task_flops : 0;
+    plan->recompute_flops = derived->recompute_flops;
     for (uint32_t v = 0; v < program->value_count; v++) {
         struct gm_plan_value *at = &plan->values[v];
         const uint64_t size_bytes = gm_tensor_size_bytes(&program->values[v]);

@@ -63,7 +63,7 @@ struct gm_plan {
     uint64_t input_bytes; /* these two on the device */
     uint64_t output_bytes;
     uint64_t host_bytes;
-    uint64_t recompute_flops; /* beyond those of the task's program */
+    uint64_t recompute_flops; /* of the operations that run a second time */
 };
 
 static inline uint64_t gm_plan_device_bytes(const struct gm_plan *plan)

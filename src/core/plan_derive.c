@@ -78,6 +78,7 @@ struct gm_derived *gm_derived_begin(const struct gm_derived *from, gm_value **ma
         gm_mem_free(*map);
         return NULL;
     }
+    to->recompute_flops = from->recompute_flops;
     for (uint32_t v = 0; v < program->value_count; v++)
         (*map)[v] = v < program->input_count ? v : GM_VALUE_NONE;
     return to;
@@ -144,7 +145,9 @@ void gm_derived_copy(struct gm_derived *to, const struct gm_derived *from, uint3
         if (first && !to->failed)
             to->values[added + j] = from->values[node.output_first + j];
     }
-    if (first && !to->failed)
+    if (!first)
+        to->recompute_flops += gm_node_flops(&from->program, &from->program.nodes[n]);
+    else if (!to->failed)
         to->program.nodes[to->program.node_count - 1].commit = node.commit;
 }
 

@@ -9,6 +9,7 @@ struct gm_derived {
     struct gm_program program;
     struct gm_plan_value *values; /* without their places */
     uint32_t turn;                /* after this node, what was dropped or stored comes back */
+    uint64_t recompute_flops;
     uint32_t node_capacity, value_capacity, output_capacity;
     bool failed; /* for lack of memory; nothing more is added */
 };

@@ -3,8 +3,10 @@
 #include "base/mem.h"
 #include "trust/blake3.h"
 
-/* Drivers and allocators take a little more than is asked for. */
-enum { MARGIN_PART = 32, MARGINS_MAX = 3 };
+/* What is left free after each failure, in parts of the device's memory. Drivers take a little more
+   than is asked for, and some refuse a single allocation of more than a quarter. */
+enum { MARGIN_PARTS = 32, MARGINS_MAX = 6 };
+static const uint8_t MARGINS[MARGINS_MAX + 1] = {0, 1, 3, 8, 16, 24, MARGIN_PARTS};
 
 void gm_program_cache_init(struct gm_program_cache *cache, struct gm_device *device, bool traced)
 {
@@ -88,7 +90,7 @@ static uint64_t limit_of(const struct gm_program_cache *cache,
     struct gm_device_info info;
     cache->device->ops->info(cache->device, &info);
     const uint64_t left_bytes =
-        entry->others_bytes + info.memory_bytes / MARGIN_PART * entry->margins;
+        entry->others_bytes + info.memory_bytes / MARGIN_PARTS * MARGINS[entry->margins];
     return info.memory_bytes > left_bytes ? info.memory_bytes - left_bytes : 0;
 }
 

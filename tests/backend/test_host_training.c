@@ -43,6 +43,25 @@ static void base_write(const struct gm_folder *folder)
     gm_model_free(model);
 }
 
+/* Some drivers refuse one large allocation although they have the memory. */
+static struct {
+    struct gm_device_ops ops;
+    const struct gm_device_ops *real;
+    uint64_t arena_bytes_max;  /* 0: any */
+    uint64_t arena_bytes_most; /* that were asked for */
+} picky;
+
+static enum gm_status picky_prepare(struct gm_device *device, const struct gm_plan *plan,
+                                    enum gm_profile profile, struct gm_prepared **out,
+                                    struct gm_error *err)
+{
+    if (plan->arena_bytes > picky.arena_bytes_most)
+        picky.arena_bytes_most = plan->arena_bytes;
+    if (picky.arena_bytes_max != 0 && plan->arena_bytes > picky.arena_bytes_max)
+        return gm_error_set(err, GM_LIMIT, "too much at once");
+    return picky.real->prepare(device, plan, profile, out, err);
+}
+
 /* Without the start-up test, which needs more memory than these devices have. */
 static enum gm_status train(const struct gm_folder *folder, const struct gm_composed *composed,
                             const struct gm_device_info *info,
@@ -52,6 +71,10 @@ static enum gm_status train(const struct gm_folder *folder, const struct gm_comp
     struct gm_device *device = NULL;
     struct gm_local *local = NULL;
     cr_assert_eq(gm_backend_find(info->backend)->open(info, options, &device, NULL), GM_OK);
+    picky.real = device->ops;
+    picky.ops = *device->ops;
+    picky.ops.prepare = picky_prepare;
+    device->ops = &picky.ops;
     enum gm_status status = gm_local_new(composed, device, &local, err);
     if (status == GM_OK)
         status = gm_local_start(local, err);
@@ -90,10 +113,15 @@ static void profile_check(const char *profile)
     struct gm_device_options options = {.thread_count = 1};
     cr_assert_eq(train(&folder, &composed, &devices.devices[0].info, &options, &want, &err), GM_OK,
                  "%s", err.text);
+    struct gm_hash got;
+    picky.arena_bytes_max = picky.arena_bytes_most * 3 / 4;
+    cr_assert_eq(train(&folder, &composed, &devices.devices[0].info, &options, &got, &err), GM_OK,
+                 "%s", err.text);
+    cr_assert(gm_hash_equal(&got, &want));
+    picky.arena_bytes_max = picky.arena_bytes_most = 0;
     options.memory_bytes_max = DEVICE_BYTES;
     for (uint32_t i = 0; i < devices.count; i++) {
         const struct test_device *which = &devices.devices[i];
-        struct gm_hash got;
         if (strcmp(which->info.backend, "cpu") == 0)
             continue;
         options.host_memory_bytes = 0;
