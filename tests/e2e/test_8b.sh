@@ -1,5 +1,5 @@
 #!/bin/sh
-# One QLoRA step of Llama 3.1 8B's shape, with random weights, by an untrusted worker with 8.5 GB:
+# One QLoRA step of Llama 3.1 8B's shape, with random weights, by an untrusted worker with 8.76 GB:
 # test_8b.sh GRADMILL RANDOM_BASE [LAYERS [TOKENS [MEMORY]]]. It takes 35 GB of disk, and half an hour on
 # two cores. The result passes its audit, and the worker stays within a tenth of its plan.
 # shellcheck disable=SC1091,SC2154,SC2034 # what market.sh sets and reads
@@ -7,7 +7,7 @@ here=$(cd "$(dirname "$0")" && pwd)
 . "$here/market.sh"
 patience_s=${GM_E2E_PATIENCE_S:-43200}
 market_open "$1"
-layers=${3:-32} tokens=${4:-2048} memory=${5:-8500000000}
+layers=${3:-32} tokens=${4:-2048} memory=${5:-8756000000}
 
 peak_bytes() { awk '/^VmHWM/ { printf "%.0f", $2 * 1024 }' "/proc/$(pid_of "$1")/status"; }
 stepped() {
@@ -32,8 +32,11 @@ head = str({"descr": "<u2", "fortran_order": False, "shape": (16384,)}).ljust(11
 ids = (i * i % 50021 for i in range(16384))
 sys.stdout.buffer.write(b"\x93NUMPY\1\0v\0" + head.encode() + struct.pack("<16384H", *ids))' >"$dir/tokens.npy"
 "$2" "$dir/config.json" "$dir/base" || fail "no base"
-planned=$("$gradmill" train "$dir/job.json" --dry-run --memory "$memory" --json | number_field peak_bytes)
-[ -n "$planned" ] || fail "the job does not fit $memory bytes"
+# `train` also holds AdamW's two moments, which the worker of a gradient task does not.
+moments=$((layers * 1310720 * 8))
+"$gradmill" train "$dir/job.json" --dry-run --memory $((memory + moments)) --json >"$dir/plan.json" ||
+    fail "the job does not fit $memory bytes"
+planned=$(($(number_field peak_bytes <"$dir/plan.json") - moments))
 
 # The trusted worker has room for the update alone.
 broker_start --replay-first 0 --heartbeat 30s
