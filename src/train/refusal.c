@@ -58,18 +58,19 @@ static uint64_t shards_after(uint64_t shards, uint64_t batch)
 static uint32_t dose_count(const struct adviser *a, enum remedy remedy)
 {
     const struct gm_job *job = a->composed->job;
+    const struct gm_model *base = a->composed->model->base;
     uint32_t count = 0;
     switch (remedy) {
     case SHARDS:
-        for (uint64_t shards = job->train.shards; shards < job->train.batch; count++)
-            shards = shards_after(shards, job->train.batch);
+        for (uint64_t shards = job->train.shards + 1; shards <= GM_RECIPE_SHARDS_MAX; shards++)
+            count += job->train.batch % shards == 0;
         return count;
     case EVALUATION:
         return a->composed->programs.evaluate != NULL && job->train.eval_batches > 1;
     case SEQ:
         return job->train.seq >= STEPS ? STEPS - 1 : 0;
     case QUANTIZE:
-        return job->adapter.wanted && gm_profile_is_exact(job->profile);
+        return base != NULL && !base->bnb && gm_profile_is_exact(job->profile);
     default:
         return a->host_step_bytes > 0 ? STEPS : 0;
     }

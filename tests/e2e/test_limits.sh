@@ -39,7 +39,7 @@ say "after it the worker takes $after KiB, the broker $(resident_kib broker) KiB
 finish TERM idle
 
 # Too little memory for a gradient: not offered, and the job says so.
-job_write wide 3 2 0.1 512
+job_write wide 3 2 0.1 1536
 train_alone wide
 finish TERM house
 worker_start house --memory 8MiB

@@ -20,6 +20,7 @@
 #include "cli/verb.h"
 #include "cli/version.h"
 #include "hw/figure.h"
+#include "hw/memory.h"
 #include "hw/rate.h"
 #include "lend/server/sd_notify.h"
 #include "model/local_weights.h"
@@ -197,8 +198,13 @@ static enum gm_status processor_open(void *ctx, uint32_t number, struct gm_devic
 {
     const struct worker *worker = ctx;
     struct gm_device *device = worker->slots[number].device;
-    struct gm_device_options options = {.level = NULL};
+    struct gm_device_list host = {0};
     struct gm_device_info info;
+    GM_TRY(gm_backend_probe("cpu", &host, err));
+    /* A plan fills its limit before it recomputes, so that is what is free, not all there is. */
+    const uint64_t free_bytes = gm_hw_memory_free(&host.devices[0], "/proc", "/sys");
+    struct gm_device_options options = {
+        .memory_bytes_max = free_bytes < host.devices[0].memory_bytes ? free_bytes : 0};
     device->ops->info(device, &info);
     if (strcmp(info.backend, "cpu") == 0 || info.cpu_again)
         options = (struct gm_device_options){.thread_count = info.thread_count,
