@@ -50,7 +50,7 @@ enum gm_status gm_job_quantize_check(const struct gm_job *job, struct gm_error *
     if (name != NULL && !job->adapter.wanted)
         return gm_json_fail(
             job->doc, "model.quantize", GM_INVALID, err,
-            "quantized weights cannot be trained: it needs a \"base\" and \"adapter\": {}");
+            "quantized weights cannot be trained: add \"adapter\": {} to train LoRA over them");
     return GM_OK;
 }
 

@@ -172,13 +172,23 @@ static uint64_t run_bytes(const struct run *run)
     return run->tensor_bytes + run->arena_bytes + run->overhead_bytes;
 }
 
+/* In the types that they are stored in. */
+static uint64_t frozen_bytes_of(const struct gm_composed *composed)
+{
+    const struct gm_input *frozen =
+        composed->programs.gradient->inputs + composed->recipe.param_count;
+    uint64_t bytes = 0;
+    for (uint32_t i = 0; i < composed->recipe.frozen_count; i++)
+        bytes += gm_tensor_size_bytes(&frozen[i].desc);
+    return bytes;
+}
+
 /* The fullest run, and beside it whatever else finds room. Frozen weights that are not being read
    give way, so they do not decide whether a job fits. */
 static void peak_find(const struct planning *p)
 {
     struct gm_local_memory *out = p->out;
-    const struct gm_model *base = p->composed->model->base;
-    const uint64_t frozen_bytes = base == NULL ? 0 : gm_model_size_bytes(base);
+    const uint64_t frozen_bytes = frozen_bytes_of(p->composed);
     const struct run *const end = p->runs + p->run_count;
     const struct run *fullest = p->runs;
     for (const struct run *run = p->runs; run < end; run++)

@@ -7,7 +7,7 @@
 #include "base/text.h"
 
 /* Sequence lengths and amounts of host memory are tried in so many equal steps. */
-enum { STEPS = 16, SIZE_CHARS = 32 };
+enum { STEPS = 16 };
 
 enum remedy { SHARDS, EVALUATION, SEQ, QUANTIZE, HOST, REMEDY_COUNT };
 
@@ -24,12 +24,11 @@ struct adviser {
     uint64_t host_step_bytes;
 };
 
-/* Rounded up, and in the form that an option takes. */
-static uint64_t size_round(char out[static SIZE_CHARS], uint64_t size_bytes)
+uint64_t gm_size_option(char out[static GM_SIZE_OPTION_CHARS], uint64_t size_bytes)
 {
     const bool small = size_bytes < UINT64_C(16) << 20;
     const uint64_t unit = small ? 1 << 10 : 1 << 20, count = (size_bytes + unit - 1) / unit;
-    (void)snprintf(out, SIZE_CHARS, "%" PRIu64 "%s", count, small ? "KiB" : "MiB");
+    (void)snprintf(out, GM_SIZE_OPTION_CHARS, "%" PRIu64 "%s", count, small ? "KiB" : "MiB");
     return count * unit;
 }
 
@@ -80,7 +79,7 @@ static void dose_apply(const struct adviser *a, enum remedy remedy, uint32_t dos
                        struct change *change)
 {
     const struct gm_job_train *train = &a->composed->job->train;
-    char text[SIZE_CHARS];
+    char text[GM_SIZE_OPTION_CHARS];
     for (uint32_t i = 0; remedy == SHARDS && i < dose; i++)
         change->job.shards =
             shards_after(i == 0 ? train->shards : change->job.shards, train->batch);
@@ -91,7 +90,7 @@ static void dose_apply(const struct adviser *a, enum remedy remedy, uint32_t dos
     if (remedy == QUANTIZE)
         change->job.quantize = "nf4";
     if (remedy == HOST)
-        change->host_bytes = size_round(text, a->host_step_bytes * dose);
+        change->host_bytes = gm_size_option(text, a->host_step_bytes * dose);
 }
 
 static bool dose_fits(const struct adviser *a, enum remedy remedy, uint32_t dose,
@@ -147,6 +146,17 @@ static bool combination_find(const struct adviser *a, const struct change *none,
     return true;
 }
 
+/* QLoRA on smaller shards is the usual way onto a small card, so it is named even where a shorter
+   sequence or host memory would do. False also where one of the two is enough. */
+static bool qlora_find(const struct adviser *a, const struct change *none, struct change *out)
+{
+    *out = *none;
+    if (dose_count(a, QUANTIZE) == 0 || remedy_find(a, SHARDS, out))
+        return false;
+    dose_apply(a, QUANTIZE, 1, out);
+    return !least_of(a, out).fits && remedy_find(a, SHARDS, out);
+}
+
 static void GM_PRINTF(2, 3) append(char text[static GM_ERROR_TEXT_SIZE], const char *format, ...)
 {
     const size_t length = strlen(text);
@@ -160,7 +170,7 @@ static void change_append(const struct adviser *a, const struct change *change,
                           char text[static GM_ERROR_TEXT_SIZE])
 {
     const struct gm_compose_changes *job = &change->job;
-    char parts[GM_ERROR_TEXT_SIZE] = "", size[SIZE_CHARS];
+    char parts[GM_ERROR_TEXT_SIZE] = "", size[GM_SIZE_OPTION_CHARS];
     if (job->shards != 0)
         append(parts, " and \"shards\": %" PRIu64, job->shards);
     if (job->eval_batches != 0)
@@ -169,7 +179,7 @@ static void change_append(const struct adviser *a, const struct change *change,
         append(parts, " and \"seq\": %" PRIu64, job->seq);
     if (job->quantize != NULL)
         append(parts, " and \"quantize\": \"%s\"", job->quantize);
-    (void)size_round(size, change->host_bytes);
+    (void)gm_size_option(size, change->host_bytes);
     if (change->host_bytes != a->info.host_memory_bytes)
         append(parts, " and --host-memory %s%s", size, a->info.discrete ? "" : " on a GPU");
     if (parts[0] != '\0')
@@ -181,23 +191,25 @@ enum gm_status gm_local_refuse(const char *job_path, const struct gm_composed *c
                                struct gm_error *err)
 {
     struct adviser a = {.job_path = job_path, .composed = composed, .device = device};
-    char text[GM_ERROR_TEXT_SIZE] = "", least[SIZE_CHARS], limit[GM_TEXT_SIZE_CHARS];
+    char text[GM_ERROR_TEXT_SIZE] = "", least[GM_SIZE_OPTION_CHARS], limit[GM_TEXT_SIZE_CHARS];
     device->ops->info(device, &a.info);
     const struct change none = {.host_bytes = a.info.host_memory_bytes};
     const uint64_t host_bytes = least_of(&a, &(struct change){.host_bytes = UINT64_MAX}).host_bytes;
     if (host_bytes > none.host_bytes)
         a.host_step_bytes = (host_bytes + STEPS - 1) / STEPS;
+    struct change combination;
+    if (qlora_find(&a, &none, &combination))
+        change_append(&a, &combination, text);
     for (enum remedy remedy = SHARDS; remedy < REMEDY_COUNT; remedy++) {
         struct change change = none;
         if (remedy_find(&a, remedy, &change))
             change_append(&a, &change, text);
     }
-    struct change combination;
     if (text[0] == '\0' && combination_find(&a, &none, &combination))
         change_append(&a, &combination, text);
     if (composed->job->base != NULL && !composed->job->adapter.wanted)
         append(text, "; LoRA (\"adapter\": {}) needs far less than training all weights");
-    (void)size_round(least, memory->peak_bytes);
+    (void)gm_size_option(least, memory->peak_bytes);
     return gm_error_set(err, GM_LIMIT,
                         "the job does not fit %s of memory. It fits with --memory %s, on a device "
                         "that has as much%s",

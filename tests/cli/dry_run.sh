@@ -88,6 +88,13 @@ dry lora.json --memory "$(json least_bytes dry.txt)"
 awk -v share="$(json recompute_share dry.txt)" 'BEGIN { exit !(share > 0.1 && share <= 0.35) }' ||
     fail "the share that is recomputed: $(cat dry.txt)"
 
+# The least memory is printed as an option takes it, and a quantized base counts as it is stored.
+least=$("$gradmill" train lora.json --dry-run --threads 1 2>/dev/null | sed -n 's/.* runs in is //p')
+dry lora.json --memory "$least" || fail "the job does not fit its least memory, $least"
+sed 's/"base":/"quantize": "nf4", &/' lora.json >nf4.json
+dry nf4.json
+[ "$(json peak_bytes dry.txt)" -lt "$(json peak_bytes with_weights.txt)" ] || fail "NF4: $(cat dry.txt)"
+
 # A model in the Hub's cache, of which only the config is there.
 export HF_HUB_CACHE="$folder/hub"
 commit=0123456789012345678901234567890123456789
@@ -139,3 +146,6 @@ remedies_hold large --memory 8GiB
 refusal_names '--host-memory'
 remedies_hold large --memory 3GiB
 refusal_names ' and '
+sed -i 's/"batch": 2,/"batch": 8,/; s/"eval_batches": 4/"eval_batches": 1/' large.json
+remedies_hold large --memory 12GiB
+refusal_names '"shards": [0-9]* and "quantize"'

@@ -42,7 +42,7 @@ void gm_dry_run_tell(const struct gm_composed *composed, const struct gm_device 
                   gm_text_from_size(tensors, memory->tensor_bytes),
                   gm_text_from_size(arenas, memory->arena_bytes),
                   gm_text_from_size(overhead, memory->overhead_bytes));
-    if (memory->fits && memory->recompute_flops > 0)
+    if (memory->fits && recompute_share(memory) >= 0.0005)
         gm_screen_say(stderr, 0, "to fit %s, activations are recomputed: %.1f %% more operations",
                       gm_text_from_size(total, memory->limit_bytes), 100 * recompute_share(memory));
     if (memory->host_bytes > 0)
@@ -61,19 +61,21 @@ struct report {
 static void report_print(const struct report *r)
 {
     const struct gm_recipe *recipe = &r->composed->recipe;
-    char peak[GM_TEXT_SIZE_CHARS], limit[GM_TEXT_SIZE_CHARS], least[GM_TEXT_SIZE_CHARS];
+    char peak[GM_TEXT_SIZE_CHARS], limit[GM_TEXT_SIZE_CHARS], least[GM_SIZE_OPTION_CHARS];
+    (void)gm_size_option(least, r->least.peak_bytes);
     (void)printf("steps        %u, each of %u sample%s in %u shard%s\n", recipe->step_count,
                  recipe->samples_per_step, gm_text_s(recipe->samples_per_step), recipe->shard_count,
                  gm_text_s(recipe->shard_count));
     if (r->composed->model->tokens)
         (void)printf("tokens       %" PRIu64 ", %u in a sample\n", r->tokens,
                      recipe->tokens_per_sample);
-    (void)printf("operations   %.4g TFLOP, and %.1f %% more for recomputation\n", r->flops / 1e12,
+    const bool large = r->flops >= 1e15;
+    (void)printf("operations   %.4g %s, and %.1f %% more for recomputation\n",
+                 r->flops / (large ? 1e15 : 1e12), large ? "PFLOP" : "TFLOP",
                  100 * recompute_share(&r->memory));
     (void)printf("peak memory  %s of %s; the least that the job runs in is %s\n",
                  gm_text_from_size(peak, r->memory.peak_bytes),
-                 gm_text_from_size(limit, r->memory.limit_bytes),
-                 gm_text_from_size(least, r->least.peak_bytes));
+                 gm_text_from_size(limit, r->memory.limit_bytes), least);
     if (r->memory.host_bytes > 0)
         (void)printf("host memory  %s\n", gm_text_from_size(peak, r->memory.host_bytes));
 }
