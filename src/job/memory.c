@@ -3,13 +3,15 @@
 #include "core/plan_derive.h"
 
 enum {
-    /* Planning is quadratic at worst, and a broker does it for anyone who submits a job. */
+    /* A broker plans for anyone who submits a job, and serves nobody meanwhile. */
     NODES_MAX = 16384,
     /* A device's overhead grows with the largest operand that it packs, and with the values and
        roots that it has tables of. */
     OVERHEAD_BYTES = 2 << 20,
     OVERHEAD_PART = 32,
     VALUE_OVERHEAD_BYTES = 256,
+    /* A GPU widens a matmul's weights to f32, by slices of this size (backend/steps.c). */
+    WIDENED_BYTES_MAX = 64 << 20,
 };
 
 static uint64_t max_of(uint64_t a, uint64_t b)
@@ -52,11 +54,22 @@ static uint64_t tables_bytes(const struct gm_program *program)
     return OVERHEAD_BYTES + (uint64_t)program->value_count * VALUE_OVERHEAD_BYTES;
 }
 
+static uint64_t widened_bytes(const struct gm_program *program)
+{
+    uint64_t count = 0;
+    for (uint32_t n = 0; n < program->node_count; n++) {
+        const struct gm_node *node = &program->nodes[n];
+        if (node->op == GM_OP_MATMUL && program->values[node->inputs[1]].dtype != GM_DTYPE_F32)
+            count = max_of(count, gm_tensor_count(&program->values[node->inputs[1]]));
+    }
+    return min_of(count, WIDENED_BYTES_MAX / sizeof(float)) * sizeof(float);
+}
+
 static uint64_t with_overhead(const struct gm_plan *plan)
 {
     const struct gm_program *program = plan->program;
     const uint64_t bytes = gm_plan_device_bytes(plan);
-    uint64_t largest_bytes = 0;
+    uint64_t largest_bytes = widened_bytes(program);
     for (gm_value v = program->input_count; v < program->value_count; v++) {
         if (!plan->values[v].host)
             largest_bytes = max_of(largest_bytes, gm_tensor_size_bytes(&program->values[v]));

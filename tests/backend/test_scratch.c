@@ -1,6 +1,7 @@
-/* What a GPU needs beside the plan of an adapter on Llama 3.1 8B. Nothing is computed. */
+/* What a GPU needs beside the plan of an adapter. Nothing is computed. */
 #include "backend/steps.h"
 #include "gm_test.h"
+#include "job/memory.h"
 #include "shapes.h"
 
 static const uint64_t MB = 1000000;
@@ -36,4 +37,43 @@ Test(scratch, an_8b_adapter_fits_its_cards_with_the_scratch_memory_counted)
     shape.seq = 8192;
     expect_within(&shape, 0, 24000 * MB);
     expect_within(&shape, 32000 * MB, 7000 * MB);
+}
+
+#define TIED_LLAMA(sizes)                                                                          \
+    "{\"model_type\":\"llama\",\"max_position_embeddings\":8192,\"tie_word_embeddings\":"          \
+    "true," sizes "}"
+#define SMOL_135M                                                                                  \
+    TIED_LLAMA("\"vocab_size\":49152,\"hidden_size\":576,\"intermediate_size\":1536,"              \
+               "\"num_hidden_layers\":30,\"num_attention_heads\":9,\"num_key_value_heads\":3")
+#define LLAMA_1B                                                                                   \
+    TIED_LLAMA("\"vocab_size\":128256,\"hidden_size\":2048,\"intermediate_size\":8192,"            \
+               "\"num_hidden_layers\":16,\"num_attention_heads\":32,\"num_key_value_heads\":8")
+
+/* With few tokens the widened weights are larger than any activation. A worker that is given a task
+   which it cannot run fails at it again and again. */
+Test(scratch, a_gpu_can_run_a_task_in_the_memory_that_the_broker_asks_for)
+{
+    const struct gm_tuning tuning = {.kind = GM_TUNING_GPU, .compute_units = 128};
+    const struct shape shapes[] = {{SMOL_135M, 1, 128, 16, GM_DTYPE_BF16},
+                                   {LLAMA_1B, 1, 32, 16, GM_DTYPE_NF4},
+                                   {LLAMA_1B, 1, 256, 16, GM_DTYPE_NF4}};
+    for (size_t i = 0; i < sizeof shapes / sizeof *shapes; i++) {
+        struct gm_program *program = shape_program(&shapes[i]);
+        struct gm_task_memory memory;
+        cr_assert_eq(gm_task_memory_plain(program, &memory, NULL), GM_OK);
+        cr_assert_eq(gm_task_memory_lower(program, GM_PROFILE_EXACT, &memory, NULL), GM_OK);
+        for (uint64_t third = 0; third <= 3; third++) {
+            const struct gm_task_room room = {true, memory.host_bytes * third / 3};
+            struct gm_plan *plan = NULL;
+            struct gm_steps steps;
+            cr_assert_eq(gm_plan_least(program, GM_TRACE_ROOTS, room.host_bytes, &plan, NULL),
+                         GM_OK);
+            cr_assert_eq(gm_steps_init(&steps, plan, &tuning, false, NULL), GM_OK);
+            cr_expect_leq(gm_plan_device_bytes(plan) + steps.scratch_bytes + steps.roots_bytes,
+                          gm_task_memory_needed(&memory, room), "shape %zu", i);
+            gm_steps_fini(&steps);
+            gm_plan_free(plan);
+        }
+        gm_program_free(program);
+    }
 }
