@@ -17,6 +17,8 @@ enum {
     READERS_MAX = 16, /* of a value that is dropped; tables that all layers share have more */
     BOUNDS_MAX = 10,  /* each half of the one before */
     HOST_PART = 4,    /* a byte in host memory weighs this part of one on the device */
+    /* Per node and bound. Models need about two; without a limit the time can be quadratic. */
+    VISITS_MAX = 32,
 };
 
 enum fate {
@@ -131,6 +133,7 @@ struct chooser {
     struct member *members; /* per node */
     uint32_t *visited;      /* nodes, for the candidate at hand */
     uint32_t visited_count;
+    uint64_t visits; /* to nodes, for the bound at hand */
     struct candidate *candidates;
     uint32_t candidate_count;
     double saved_bytes;
@@ -205,6 +208,7 @@ static void group_visit(struct chooser *c, gm_value value)
         if (c->members[n].again && reads(&c->program->nodes[n], value))
             visit(c, n, value);
     }
+    c->visits += c->visited_count + (life->forward_last - life->first);
 }
 
 /* Drops the value if its group stays within the bound and the operations within what is left. */
@@ -236,8 +240,10 @@ static void drops_choose(struct chooser *c, double bound_bytes, struct gm_plan_m
         c->members[n] = (struct member){.flops = c->members[n].flops, .parent = n};
     for (uint32_t i = 0; i < c->candidate_count; i++)
         c->fates[c->candidates[i].value] = SAVED;
+    const uint64_t visits_max = (uint64_t)c->program->node_count * VISITS_MAX;
     out->count = 0;
-    for (uint32_t i = 0; i < c->candidate_count; i++) {
+    c->visits = 0;
+    for (uint32_t i = 0; i < c->candidate_count && c->visits <= visits_max; i++) {
         if (drop_try(c, c->candidates[i].value, bound_bytes, &flops_left))
             out->values[out->count++] = c->candidates[i].value;
     }

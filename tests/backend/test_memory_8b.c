@@ -1,4 +1,6 @@
-/* What the planner makes of an adapter on Llama 3.1 8B. Nothing is computed. */
+/* What the planner makes of an adapter on Llama 3.1 8B, and of the largest program. Nothing is
+ * computed. */
+#include "base/mem.h"
 #include "core/plan.h"
 #include "gm_test.h"
 #include "shapes.h"
@@ -55,5 +57,32 @@ Test(memory_8b, more_memory_means_less_recomputation_and_none_when_all_fits)
         before = fit;
     }
     cr_assert_eq(before.recomputed, 0);
+    gm_program_free(program);
+}
+
+/* Every value of a chain is read again long afterwards, and once more after the peak. A planner
+   that is quadratic takes minutes for it. */
+Test(memory_8b, the_largest_program_of_long_lives_is_planned)
+{
+    enum { LINKS = GM_PROGRAM_NODES_MAX / 3 - 1 };
+    struct gm_builder *b = gm_builder_new();
+    gm_value *links = gm_mem_new(LINKS + 1, sizeof *links);
+    struct gm_program *program;
+    links[0] = gm_builder_input(b, GM_SOURCE_TENSOR, "x",
+                                gm_tensor_desc_make(GM_DTYPE_F32, 2, (uint64_t[]){64, 64}));
+    for (uint32_t i = 1; i <= LINKS; i++)
+        links[i] = gm_builder_node(b, GM_OP_RELU, 1, &links[i - 1], NULL, 0, NULL);
+    gm_value y = links[LINKS];
+    for (uint32_t i = 1; i <= LINKS; i++)
+        y = gm_builder_node(b, GM_OP_ADD, 2, (gm_value[]){y, links[i]}, NULL, 0, NULL);
+    const gm_value peak =
+        gm_builder_node(b, GM_OP_CONCAT_COLS, 4, (gm_value[]){y, y, y, y}, NULL, 0, NULL);
+    gm_builder_output(b, "sum", gm_builder_node(b, GM_OP_SUM, 1, &peak, NULL, 0, NULL));
+    for (uint32_t i = LINKS; i > 0; i--)
+        y = gm_builder_node(b, GM_OP_MUL, 2, (gm_value[]){y, links[i]}, NULL, 0, NULL);
+    gm_builder_output(b, "y", y);
+    cr_assert_eq(gm_builder_finish(b, &program, NULL), GM_OK);
+    cr_assert_leq(fit_of(program, 0, 0).device_bytes, fit_of(program, UINT64_MAX, 0).device_bytes);
+    gm_mem_free(links);
     gm_program_free(program);
 }
