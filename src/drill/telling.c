@@ -143,6 +143,10 @@ static enum gm_status program_change(struct gm_run *run, struct gm_error *err)
     }
     enum gm_status status = GM_OK;
     struct gm_exec *exec = NULL;
+    if (changed && run->program->trace != GM_TRACE_KEPT) { /* two arenas may not fit */
+        gm_program_cache_idle(run->program);
+        run->exec = NULL;
+    }
     if (!changed)
         status =
             gm_error_set(err, GM_UNSUPPORTED, "fault injection: the program gives nothing to %s",

@@ -65,3 +65,14 @@ awk -v earned="$(account_of small earned)" 'BEGIN { exit !(earned > 0) }' ||
     fail "the small worker was not paid: $(operate account "$dir/small.key.pub" --json)"
 ! grep -e 'bytes allowed' "$dir/small.log" "$dir/house.log" || fail "a task did not fit"
 ! has_token released lease || fail "an earlier release got a task that does not fit it"
+
+# Fault injection that changes the program needs no more memory than honest work.
+finish TERM small
+finish TERM house
+worker_start house --memory 8MiB
+worker_start liar --memory "${least}MiB" --lie wiring
+until_true grep -q 'slot 0' "$dir/liar.log"
+ask submit "$dir/lora.json" --budget 40 >/dev/null 2>&1 || fail "no second job was submitted"
+liar_done() { has_token liar attestation || grep -q 'bytes allowed' "$dir/liar.log"; }
+until_true liar_done
+has_token liar attestation || fail "a worker that lies has no room for its task"
