@@ -4,8 +4,10 @@
 #include <string.h>
 
 #include "backend/exec.h"
+#include "backend/registry.h"
 #include "base/mem.h"
 #include "conformance/program_gen.h"
+#include "core/quant.h"
 #include "devices.h"
 #include "gm_test.h"
 #include "gm_trials.h"
@@ -24,6 +26,7 @@ struct subject {
     enum gm_profile profile;
     uint32_t classes; /* inputs of u32 are below this */
     uint32_t iterations;
+    bool diverges; /* the first input holds NaN and infinity */
 };
 
 /* ---- one run ---- */
@@ -51,8 +54,14 @@ static void input_fill(const struct subject *s, uint32_t input, void *data)
             memcpy(&bits, &floats[i], sizeof bits);
             if (at->desc.dtype == GM_DTYPE_BF16)
                 halves[i] = (uint16_t)(bits >> 16);
-            else
+            else if (at->desc.dtype == GM_DTYPE_F32)
                 words[i] = bits;
+        }
+        if (gm_dtype_is_quant(at->desc.dtype))
+            cr_assert(gm_quant_encode(at->desc.dtype, floats, count, data));
+        if (s->diverges && input == 0) {
+            words[count / 2] = 0xffc12345;
+            words[count - 1] = 0x7f800000;
         }
     }
     gm_mem_free(floats);
@@ -108,7 +117,8 @@ static struct gm_hash run(struct gm_device *device, const struct subject *s, str
     }
     for (int time = 0; time < 2; time++) {
         const enum gm_status status = gm_exec_run(exec, &args, inputs, outputs, NULL, &err);
-        cr_assert(status == GM_OK || (status == GM_DIVERGED && s->classes == 0), "%s", err.text);
+        cr_assert(status == GM_OK || (status == GM_DIVERGED && (s->classes == 0 || s->diverges)),
+                  "%s", err.text);
     }
     const struct gm_record *records = gm_exec_records(exec, &count);
     if (count > 0)
@@ -200,10 +210,136 @@ static void random_try(struct gm_device *device, struct gm_device *reference, st
         const struct gm_program_gen_options options = {seed, 10 + (uint32_t)seed % 30, 600};
         struct gm_program *program;
         cr_assert_eq(gm_program_gen(&options, &program, NULL), GM_OK);
-        const struct subject s = {program, GM_PROFILE_EXACT, 0, 1 + (uint32_t)seed % 2};
+        const struct subject s = {program, GM_PROFILE_EXACT, 0, 1 + (uint32_t)seed % 2, false};
         limits_try(device, reference, &s, seen);
         gm_program_free(program);
     }
+}
+
+/* A head and its loss as anybody may write them: `wide` values have a column for each class. */
+struct head {
+    struct gm_builder *builder;
+    uint64_t state;
+    gm_value wide[16], narrow[16];
+    uint32_t wide_count, narrow_count, output_count;
+    gm_value weight, bias, target, one, loss;
+};
+
+static uint32_t draw(struct head *h, uint32_t below)
+{
+    h->state = h->state * 6364136223846793005U + 1442695040888963407U;
+    return (uint32_t)(h->state >> 33) % below;
+}
+
+static gm_value head_node(struct head *h, enum gm_op op, uint32_t count, const gm_value *inputs)
+{
+    return gm_builder_node(h->builder, op, count, inputs, NULL, 0, NULL);
+}
+
+static gm_value head_matmul(struct head *h, gm_value a, gm_value b, bool trans_a, bool trans_b)
+{
+    return gm_builder_node(h->builder, GM_OP_MATMUL, 2, (gm_value[]){a, b},
+                           (uint64_t[]){trans_a, trans_b, 0}, 0, NULL);
+}
+
+static void head_output(struct head *h, gm_value value)
+{
+    char name[16];
+    (void)snprintf(name, sizeof name, "o%u", h->output_count++);
+    gm_builder_output(h->builder, name, value);
+}
+
+static void head_grow(struct head *h, uint32_t kind, bool sums)
+{
+    const gm_value a = h->wide[draw(h, h->wide_count)], b = h->wide[draw(h, h->wide_count)];
+    const gm_value x = h->narrow[draw(h, h->narrow_count)];
+    gm_value wide = GM_VALUE_NONE;
+    if (kind == 0) {
+        h->loss = head_node(h, GM_OP_CROSS_ENTROPY, 2, (gm_value[]){a, h->target});
+        for (uint32_t j = 0; j < 4; j += 1 + draw(h, 3))
+            head_output(h, h->loss + j);
+    } else if (kind == 1) {
+        wide = head_node(h, GM_OP_CROSS_ENTROPY_GRAD, 5,
+                         (gm_value[]){a, h->target, h->loss + 2, h->loss + 3, h->one});
+    } else if (kind == 2) {
+        wide = head_node(h, draw(h, 2) ? GM_OP_ADD : GM_OP_MUL, 2, (gm_value[]){a, b});
+    } else if (kind == 3) {
+        wide = draw(h, 2) ? head_node(h, GM_OP_ADD_ROW, 2, (gm_value[]){a, h->bias})
+                          : head_node(h, GM_OP_SCALE_BY, 2, (gm_value[]){a, h->one});
+    } else if (kind == 4) {
+        wide = head_matmul(h, x, h->weight, false, true);
+    } else if (kind == 5) {
+        const gm_value narrow = head_matmul(h, a, h->weight, false, false);
+        h->narrow[h->narrow_count++] = narrow;
+        head_output(h, draw(h, 2) ? narrow : head_node(h, GM_OP_SILU, 1, &narrow));
+    } else if (kind == 6 || !sums) {
+        wide = head_node(h, draw(h, 2) ? GM_OP_COPY : GM_OP_GELU, 1, &a);
+    } else {
+        head_output(h, kind == 7   ? head_node(h, GM_OP_SUM_ROWS, 1, &a)
+                       : kind == 8 ? head_matmul(h, a, x, true, false)
+                                   : head_matmul(h, x, a, true, false));
+    }
+    if (wide != GM_VALUE_NONE)
+        h->wide[h->wide_count++] = wide;
+}
+
+static gm_value head_input(struct head *h, enum gm_source source, const char *name,
+                           enum gm_dtype dtype, uint32_t rank, const uint64_t *dims)
+{
+    return gm_builder_input(h->builder, source, name, gm_tensor_desc_make(dtype, rank, dims));
+}
+
+static struct gm_program *head_program(uint64_t seed, uint32_t classes)
+{
+    static const enum gm_dtype TYPES[] = {GM_DTYPE_F32, GM_DTYPE_BF16, GM_DTYPE_NF4, GM_DTYPE_Q8};
+    enum { WIDTH = 64 };
+    struct head h = {.builder = gm_builder_new(), .state = seed * 0x9e3779b97f4a7c15U};
+    const bool sums = draw(&h, 6) == 0;
+    const uint64_t rows = sums ? 1020 + draw(&h, 1100) : 1 + draw(&h, 140);
+    struct gm_error err = {.text = ""};
+    struct gm_program *program;
+    h.narrow[h.narrow_count++] =
+        head_input(&h, GM_SOURCE_TENSOR, "x", GM_DTYPE_F32, 2, (uint64_t[]){rows, WIDTH});
+    h.weight =
+        head_input(&h, GM_SOURCE_FROZEN, "w", TYPES[draw(&h, 4)], 2, (uint64_t[]){classes, WIDTH});
+    h.bias = head_input(&h, GM_SOURCE_FROZEN, "b", GM_DTYPE_F32, 1, (uint64_t[]){classes});
+    h.one = head_input(&h, GM_SOURCE_TENSOR, "s", GM_DTYPE_F32, 1, (uint64_t[]){1});
+    h.target = head_input(&h, GM_SOURCE_TENSOR, "y", GM_DTYPE_U32, 1, &rows);
+    h.wide[h.wide_count++] = head_matmul(&h, h.narrow[0], h.weight, false, true);
+    head_grow(&h, 0, sums);
+    for (uint32_t i = 0; i < 10; i++)
+        head_grow(&h, draw(&h, 10), sums);
+    head_output(&h, head_matmul(&h, h.wide[h.wide_count - 1], h.weight, false, false));
+    cr_assert_eq(gm_builder_finish(h.builder, &program, &err), GM_OK, "%s", err.text);
+    /* A decoded program may commit to more values than the builder does. */
+    for (uint32_t n = 0; n < program->node_count; n++)
+        program->nodes[n].commit |=
+            (uint8_t)draw(&h, 1U << gm_op_find(program->nodes[n].op)->output_count);
+    return program;
+}
+
+static void heads_try(struct gm_device *device, struct gm_device *reference, uint64_t seeds)
+{
+    struct seen seen = {0};
+    for (uint64_t seed = 1; seed <= seeds; seed++) {
+        const uint32_t classes = 14 + (uint32_t)(seed * 37 % 150);
+        const enum gm_profile profile = seed % 7 == 0 ? GM_PROFILE_TENSOR25 : GM_PROFILE_EXACT;
+        struct gm_program *program = head_program(seed, classes);
+        gm_program_profile_set(program, profile);
+        limits_try(device, reference,
+                   &(struct subject){program, profile, classes, 1, seed % 3 == 0}, &seen);
+        gm_program_free(program);
+    }
+    cr_assert(seen.bands > 0 && seen.host_inputs > 0);
+}
+
+Test(memory_plan, any_head_gives_the_same_bits_when_it_is_quantized_or_diverges)
+{
+    const struct gm_device_options options = {.thread_count = 1, .host_memory_bytes = HOST_BYTES};
+    struct gm_device *device;
+    cr_assert_eq(gm_device_open("cpu", &options, &device, NULL), GM_OK);
+    heads_try(device, device, gm_trials_few() ? 20 : 60);
+    device->ops->close(device);
 }
 
 #define DECODER(type, more)                                                                        \
@@ -237,7 +373,7 @@ static void shape_try(struct gm_device *device, struct gm_device *reference,
 {
     struct gm_program *program = shape_program(shape);
     gm_program_profile_set(program, profile);
-    limits_try(device, reference, &(struct subject){program, profile, 83, 1}, seen);
+    limits_try(device, reference, &(struct subject){program, profile, 83, 1, false}, seen);
     gm_program_free(program);
 }
 
