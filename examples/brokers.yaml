@@ -58,6 +58,7 @@ spec:
               umask 077 # the mounted secret is group-readable, and gradmill refuses such a key
               rm -f own.key # fsGroup has made the previous copy group-readable too
               cat /market/broker.key >own.key
+              [ ! -e state/log/log.key ] || chmod 600 state/log/log.key
               exec gradmill broker --key own.key --house /market/house.key.pub --listen tcp://0.0.0.0:7700 \
                   --dir state --store "$STORE" --blobs "$BLOBS" --standby
           workingDir: /home/gradmill/broker
