@@ -1,6 +1,7 @@
 #!/bin/sh
 # A key works in one job, and is banned in the next. The first job is marked, also after a restart,
 # until its buyer has it rechecked.
+# shellcheck disable=SC1091,SC2154 # what market.sh sets
 . "$(dirname "$0")/market.sh"
 market_open "$1"
 
