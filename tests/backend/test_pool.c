@@ -116,7 +116,7 @@ static void stop_at_tenth(void *ctx, size_t item_index, size_t thread_index)
     struct halt *halt = ctx;
     (void)item_index;
     (void)thread_index;
-    if (atomic_fetch_add(&halt->begun, 1) + 1 == 10)
+    if (atomic_fetch_add(&halt->begun, 1) + 1 >= 10)
         atomic_store(&halt->stop, true);
 }
 
