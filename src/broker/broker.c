@@ -51,6 +51,7 @@ void gm_broker_config_init(struct gm_broker_config *config)
         .audit_whole_every = 100,
         .replica_ppm_min = 10000,
         .prove_every_ms = 24 * 3600000,
+        .segment_ms = 600000,
         .checks_max = 64,
         .past_max = 64,
         .leases_per_slot = 4,

@@ -17,6 +17,7 @@
 #include "broker/state/decisions.h"
 #include "job/recipe.h"
 #include "message/message.h"
+#include "segment/evidence.h"
 #include "trust/account.h"
 #include "trust/key.h"
 #include "trust/token_terms.h"
@@ -53,6 +54,9 @@ struct gm_broker_requests {
     enum gm_status (*find)(void *ctx, const struct gm_entry_key *key, uint8_t *record, bool *found);
 };
 
+/* When jobs run in segments. AUTO: where the measured rates make that much faster than shards. */
+enum gm_broker_segments { GM_SEGMENTS_AUTO, GM_SEGMENTS_ALWAYS, GM_SEGMENTS_NEVER };
+
 struct gm_broker_config {
     const struct gm_key *key; /* signs leases, receipts, verdicts; outlives the broker */
     const struct gm_key_public *house;
@@ -81,12 +85,14 @@ struct gm_broker_config {
     uint32_t audit_whole_every; /* and one in so many opens a whole operation */
     uint32_t replica_ppm_min;   /* share of a trusted key's tasks that others do too; 0: never */
     uint64_t prove_every_ms;    /* a device's capacity, on average; 0: only when it asks */
-    uint32_t checks_max;        /* that may be under way at once */
-    uint32_t past_max;          /* results of one step that are kept for the buyer */
-    uint32_t leases_per_slot;   /* leases that one slot of a key may hold at once */
-    uint32_t parked_max;        /* lease requests that may wait at once */
-    uint32_t leases_kept;       /* ended leases remembered for repeated questions */
-    uint32_t jobs_max;          /* running jobs */
+    enum gm_broker_segments segments;
+    uint64_t segment_ms; /* a segment takes this long at least, and three times as long at most */
+    uint32_t checks_max; /* that may be under way at once */
+    uint32_t past_max;   /* results of one step that are kept for the buyer */
+    uint32_t leases_per_slot; /* leases that one slot of a key may hold at once */
+    uint32_t parked_max;      /* lease requests that may wait at once */
+    uint32_t leases_kept;     /* ended leases remembered for repeated questions */
+    uint32_t jobs_max;        /* running jobs */
     uint64_t heartbeat_ms;
     uint64_t lease_ms_min; /* deadlines: eight times what the key's rate asks for, at least... */
     uint64_t lease_ms_unknown; /* ...and this for a key of unknown rate */
@@ -150,6 +156,8 @@ struct gm_broker_checked {
     bool recalled;         /* RIGHT: the answer's columns are those that were named before */
     const char *text;      /* for people: one short line */
     struct gm_bytes proof; /* WRONG: a fraud proof */
+    uint32_t query;        /* of a segment: the number of the first side's */
+    struct gm_evidence_difference difference; /* RIGHT, of two sides */
 };
 
 struct gm_broker_event {

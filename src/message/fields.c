@@ -63,6 +63,8 @@ static const struct gm_field lease_ask_fields[] = {
     FIELD(U64, lease_ask, slot_first, GM_SLOTS_MAX - 1, 1, GM_FEATURE_OWNERS),
     NEWER(lease_ask, paid_only, GM_FEATURE_PAID_ONLY),
     NEWER(lease_ask, host_memory_bytes, GM_FEATURE_RECOMPUTE),
+    NEWER(lease_ask, segment_bytes, GM_FEATURE_SEGMENTS),
+    FIELD(EXACT, lease_ask, continues, GM_ID_BYTES, 1, GM_FEATURE_SEGMENTS),
     END};
 static const struct gm_field lease_fields[] = {
     BYTES(lease, token, TOKEN_MAX),
@@ -76,6 +78,7 @@ static const struct gm_field lease_fields[] = {
     FIELD(EXACT, lease, owner, GM_KEY_BYTES, 1, GM_FEATURE_OWNERS),
     NEWER(lease, hello, GM_FEATURE_HELLO_AGAIN),
     NEWER(lease, unpaid, GM_FEATURE_PAID_ONLY),
+    NEWER(lease, segment, GM_FEATURE_SEGMENTS),
     END};
 static const struct gm_field lease_none_fields[] = {
     U64(lease_none, retry_ms), TEXT(lease_none, reason),
@@ -97,6 +100,19 @@ static const struct gm_field release_fields[] = {ID(release, lease), U64(release
                                                  TEXT(release, text), END};
 static const struct gm_field answer_fields[] = {ID(answer, lease), BYTES(answer, token, TOKEN_MAX),
                                                 END};
+static const struct gm_field commit_fields[] = {ID(commit, lease),
+                                                UP_TO(commit, first, UINT32_MAX),
+                                                BYTES(commit, steps, LONG_MAX / 2),
+                                                BYTES(commit, token, TOKEN_MAX),
+                                                BYTES(commit, results, LONG_MAX / 4),
+                                                END};
+static const struct gm_field committed_fields[] = {
+    UP_TO(committed, count, UINT32_MAX), ROOT(committed, nonce),
+    BYTES(committed, queries, LONG_MAX), UP_TO(committed, finish, 1),
+    UP_TO(committed, more, 1),           END};
+static const struct gm_field evidence_fields[] = {
+    ID(evidence, lease), UP_TO(evidence, query, UINT32_MAX), ROOT(evidence, root),
+    U64(evidence, size_bytes), END};
 
 static const struct gm_field submit_fields[] = {
     ID(submit, request),
@@ -106,7 +122,9 @@ static const struct gm_field submit_fields[] = {
     NEWER(submit, redo_ppm, GM_FEATURE_CREDITS),
     FIELD(BYTES, submit, payees, GM_PAYEES_MAX *GM_KEY_BYTES, GM_KEY_BYTES, GM_FEATURE_CREDITS),
     END};
-static const struct gm_field submitted_fields[] = {ID(submitted, job), END};
+static const struct gm_field submitted_fields[] = {
+    ID(submitted, job), FIELD(TEXT, submitted, warning, GM_WIRE_TEXT_MAX, 1, GM_FEATURE_SEGMENTS),
+    END};
 static const struct gm_field job_ask_fields[] = {ID(job_ask, job), END};
 static const struct gm_field job_info_fields[] = {
     ID(job_info, job),
@@ -232,11 +250,26 @@ static const struct gm_field offer_fields[] = {
     END};
 static const struct gm_field job_audit_ask_fields[] = {ID(job_audit_ask, job), END};
 static const struct gm_field job_audit_fields[] = {
-    ID(job_audit, job),      U64(job_audit, results),       U64(job_audit, accepted),
-    U64(job_audit, audits),  U64(job_audit, full_sets),     U64(job_audit, tiles),
-    U64(job_audit, replays), U64(job_audit, replicas),      U64(job_audit, wrong),
-    U64(job_audit, silent),  U64(job_audit, drawn),         U64(job_audit, drawn_wrong),
-    U64(job_audit, sampled), U64(job_audit, sampled_wrong), END};
+    ID(job_audit, job),
+    U64(job_audit, results),
+    U64(job_audit, accepted),
+    U64(job_audit, audits),
+    U64(job_audit, full_sets),
+    U64(job_audit, tiles),
+    U64(job_audit, replays),
+    U64(job_audit, replicas),
+    U64(job_audit, wrong),
+    U64(job_audit, silent),
+    U64(job_audit, drawn),
+    U64(job_audit, drawn_wrong),
+    U64(job_audit, sampled),
+    U64(job_audit, sampled_wrong),
+    NEWER(job_audit, segment_steps, GM_FEATURE_SEGMENTS),
+    NEWER(job_audit, segment_audits, GM_FEATURE_SEGMENTS),
+    NEWER(job_audit, segment_audit_ppm, GM_FEATURE_SEGMENTS),
+    NEWER(job_audit, segment_replayed, GM_FEATURE_SEGMENTS),
+    NEWER(job_audit, segment_unreplayed, GM_FEATURE_SEGMENTS),
+    END};
 static const struct gm_field kept_ask_fields[] = {ID(kept_ask, job), END};
 static const struct gm_field kept_fields[] = {
     U64(kept, step), LIST(kept, results, GM_KEPT_BYTES, 1024 * GM_KEPT_BYTES), END};

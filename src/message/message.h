@@ -72,7 +72,8 @@ enum gm_feature {
     GM_FEATURE_RECHECK = 1 << 25,     /* JOB_INFO marks doubtful weights, BUDGET rechecks them */
     GM_FEATURE_QUANT = 1 << 26,       /* programs may read weights in NF4 and Q8 */
     GM_FEATURE_RECOMPUTE = 1 << 28,   /* workers recompute to fit, and say their host memory */
-    GM_FEATURES_ALL = (1 << 29) - 1,
+    GM_FEATURE_SEGMENTS = 1 << 29,    /* a lease may be for many steps (segment/segment.h) */
+    GM_FEATURES_ALL = (1 << 30) - 1,
 };
 
 enum gm_release_reason {
@@ -144,6 +145,8 @@ struct gm_msg_lease_ask {
     uint64_t slot_first;        /* of the worker: several may share a key */
     uint64_t paid_only;         /* 1: no unpaid task, if the broker has a price */
     uint64_t host_memory_bytes; /* that the slot may use beside memory_bytes */
+    uint64_t segment_bytes;     /* of host memory for states and evidence; 0: it runs no segments */
+    uint8_t continues[GM_ID_BYTES]; /* the segment whose last state the slot holds; or all zero */
 };
 struct gm_msg_lease {
     struct gm_bytes token; /* lease token, trust/token.h */
@@ -159,8 +162,9 @@ struct gm_msg_lease {
        last, after EARLY was said of the others. */
     uint64_t late_first, late_count;
     uint8_t owner[GM_KEY_BYTES]; /* of the job; all zero: not said */
-    uint64_t hello;  /* 1: this broker has not had a HELLO from the slot, as after a restart */
-    uint64_t unpaid; /* 1: the broker has a price, but this task earns nothing */
+    uint64_t hello;   /* 1: this broker has not had a HELLO from the slot, as after a restart */
+    uint64_t unpaid;  /* 1: the broker has a price, but this task earns nothing */
+    uint64_t segment; /* 1: `task` is a segment's encoding */
 };
 struct gm_msg_lease_none {
     uint64_t retry_ms;
@@ -208,6 +212,32 @@ struct gm_msg_answer {
     struct gm_bytes token; /* names the answer's bytes, a blob that follows under the lease */
 };
 
+/* Steps of a segment (segment/segment.h). It may repeat steps, and may have none. ATTEST ends the
+   segment at its last committed step, with the roots of that state. */
+struct gm_msg_commit {
+    uint8_t lease[GM_ID_BYTES];
+    uint64_t first;        /* step; none may be left out before it */
+    struct gm_bytes steps; /* their commits, one after the other */
+    struct gm_bytes token; /* the attestation of the head after them; empty without steps */
+    /* With the segment's first step: the attestations of its first GM_COMMIT_RESULTS_MAX gradients,
+       as CBOR byte strings one after the other. The buyer can recompute those. */
+    struct gm_bytes results;
+};
+enum { GM_COMMIT_RESULTS_MAX = 64 };
+struct gm_msg_committed {
+    uint64_t count;                /* of the segment's steps that the broker has stored */
+    uint8_t nonce[GM_NONCE_BYTES]; /* of the last of them; without any, the lease's `audit` */
+    struct gm_bytes queries;       /* all that EVIDENCE has not named yet (segment/query.h) */
+    uint64_t finish;               /* 1: begin no further step */
+    uint64_t more; /* 1: queries about the last step may follow, so keep its input and ask again */
+};
+struct gm_msg_evidence {
+    uint8_t lease[GM_ID_BYTES];
+    uint64_t query;              /* its number */
+    uint8_t root[GM_ROOT_BYTES]; /* of the blob, which is uploaded under the lease */
+    uint64_t size_bytes;
+};
+
 struct gm_msg_submit {
     uint8_t request[GM_ID_BYTES]; /* idempotency */
     uint8_t recipe[GM_ROOT_BYTES];
@@ -217,6 +247,7 @@ struct gm_msg_submit {
 };
 struct gm_msg_submitted {
     uint8_t job[GM_ID_BYTES];
+    struct gm_bytes warning; /* text; empty: none */
 };
 /* How a GM_NOT_FOUND begins that says more than those of the other partitions. */
 #define GM_WIRE_JOB_LOST "this job was lost"
@@ -421,6 +452,13 @@ struct gm_msg_job_audit {
     /* What chance looked at, of results that counted without a replay: docs/internals/audits.md. */
     uint64_t drawn, drawn_wrong;     /* whole replays: the same; not */
     uint64_t sampled, sampled_wrong; /* tiles of audits: right; of audits that were not */
+    /* Of the steps that others than house workers ran in segments; the counts above leave them out,
+       except `wrong` and `silent`. */
+    uint64_t segment_steps;
+    uint64_t segment_audits;     /* steps that passed one */
+    uint64_t segment_audit_ppm;  /* the least chance of an audit that a step had */
+    uint64_t segment_replayed;   /* steps to which a second key has committed the same roots */
+    uint64_t segment_unreplayed; /* steps that were drawn for a replay when nobody was at hand */
 };
 struct gm_msg_kept_ask {
     uint8_t job[GM_ID_BYTES];

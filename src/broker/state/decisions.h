@@ -29,6 +29,16 @@ struct gm_broker_check {
     struct gm_hash answer_root; /* a blob */
     bool has_recall;            /* of the chain: compare it with the answer's */
     struct gm_hash recall;
+    /* Of a segment only `lease` is set above. One side's evidence is checked, or two are compared.
+     */
+    struct gm_hash recipe;
+    uint32_t side_count;
+    struct gm_broker_side {
+        struct gm_key_public key;
+        struct gm_hash before;         /* as in gm_evidence_case (segment/evidence.h) */
+        struct gm_bytes commit, query; /* encoded */
+        struct gm_hash evidence;       /* a blob */
+    } sides[2];
 };
 
 /* A fraud proof to keep for good, before what follows from it is stored. */

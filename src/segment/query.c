@@ -1,0 +1,53 @@
+#include "segment/query.h"
+
+enum { HEAD_ITEMS = 7 };
+
+void gm_query_encode(const struct gm_query *query, struct gm_buf *out)
+{
+    const uint64_t head[HEAD_ITEMS] = {query->number,     query->step,       query->kind,
+                                       query->place.task, query->place.node, query->place.output,
+                                       query->place.chunk};
+    gm_cbor_put_array(out, HEAD_ITEMS + 2 * (size_t)query->challenge_count);
+    for (size_t i = 0; i < HEAD_ITEMS; i++)
+        gm_cbor_put_u64(out, head[i]);
+    for (uint32_t i = 0; i < query->challenge_count; i++) {
+        const struct gm_query_challenge *challenge = &query->challenges[i];
+        gm_cbor_put_u64(out, challenge->task);
+        gm_cbor_put_bytes(out, challenge->token.data, challenge->token.size_bytes);
+    }
+}
+
+static enum gm_status u32_read(struct gm_cbor_reader *r, const char *field, uint32_t *out)
+{
+    uint64_t value;
+    GM_TRY(gm_cbor_read_u64_max(r, field, UINT32_MAX, &value));
+    *out = (uint32_t)value;
+    return GM_OK;
+}
+
+enum gm_status gm_query_take(struct gm_bytes *bytes, struct gm_query *out, struct gm_error *err)
+{
+    struct gm_cbor_reader r;
+    uint32_t kind;
+    *out = (struct gm_query){.number = 0};
+    gm_cbor_reader_init(&r, *bytes, err);
+    GM_TRY(gm_cbor_array_begin(&r, "query", NULL));
+    GM_TRY(u32_read(&r, "number", &out->number));
+    GM_TRY(u32_read(&r, "step", &out->step));
+    GM_TRY(u32_read(&r, "kind", &kind));
+    if (kind < GM_QUERY_AUDIT || kind > GM_QUERY_TILE)
+        return gm_error_set(err, GM_INVALID, "query: unknown kind %u", kind);
+    out->kind = (enum gm_query_kind)kind;
+    GM_TRY(u32_read(&r, "task", &out->place.task));
+    GM_TRY(u32_read(&r, "operation", &out->place.node));
+    GM_TRY(u32_read(&r, "output", &out->place.output));
+    GM_TRY(gm_cbor_read_u64(&r, "chunk", &out->place.chunk));
+    while (gm_cbor_items_left(&r) > 0 && out->challenge_count < GM_SEGMENT_CHALLENGES_MAX) {
+        struct gm_query_challenge *challenge = &out->challenges[out->challenge_count++];
+        GM_TRY(u32_read(&r, "challenged task", &challenge->task));
+        GM_TRY(gm_cbor_read_bytes(&r, "challenge", &challenge->token));
+    }
+    GM_TRY(gm_cbor_end(&r));
+    *bytes = (struct gm_bytes){bytes->data + r.at_bytes, bytes->size_bytes - r.at_bytes};
+    return GM_OK;
+}

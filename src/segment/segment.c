@@ -1,0 +1,291 @@
+#include "segment/segment.h"
+
+#include <assert.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "trust/audit_seed.h"
+#include "trust/blake3.h"
+#include "trust/cbor.h"
+
+#define CHAIN_CONTEXT "gradmill 2026-12-26 segment chain 1"
+
+enum {
+    VERSION = 1,
+    STAKE_TIMES = 2,   /* a step's chance of an audit, as a multiple of its share of the work */
+    OUTPUTS_EVERY = 4, /* audits: at 8B the outputs' trail makes an answer six times as large */
+};
+
+__extension__ typedef unsigned __int128 wide;
+
+/* ---- the encoding ---- */
+
+void gm_segment_encode(const struct gm_segment *segment, struct gm_buf *out)
+{
+    gm_cbor_put_array(out, 7);
+    gm_cbor_put_u64(out, VERSION);
+    gm_cbor_put_bytes(out, segment->recipe.bytes, GM_HASH_SIZE);
+    gm_cbor_put_u64(out, segment->purpose);
+    gm_cbor_put_u64(out, segment->first);
+    gm_cbor_put_u64(out, segment->count);
+    gm_cbor_put_u64(out, segment->audit_ppm);
+    gm_cbor_put_bytes(out, segment->state, segment->state_count * sizeof *segment->state);
+}
+
+enum gm_status gm_segment_decode(struct gm_bytes bytes, struct gm_segment *out,
+                                 struct gm_error *err)
+{
+    struct gm_cbor_reader r;
+    struct gm_hash recipe;
+    struct gm_bytes state;
+    uint64_t version, purpose, first, count, audit_ppm;
+    gm_cbor_reader_init(&r, bytes, err);
+    GM_TRY(gm_cbor_array_begin(&r, "segment", NULL));
+    GM_TRY(gm_cbor_read_u64_max(&r, "version", VERSION, &version));
+    GM_TRY(gm_cbor_read_exact(&r, "recipe", recipe.bytes, GM_HASH_SIZE));
+    GM_TRY(gm_cbor_read_u64_max(&r, "purpose", GM_SEGMENT_DISPUTE, &purpose));
+    GM_TRY(gm_cbor_read_u64_max(&r, "first step", UINT32_MAX, &first));
+    GM_TRY(gm_cbor_read_u64_max(&r, "steps", GM_SEGMENT_STEPS_MAX, &count));
+    GM_TRY(gm_cbor_read_u64_max(&r, "audited share", GM_PPM, &audit_ppm));
+    GM_TRY(gm_cbor_read_bytes(&r, "state", &state));
+    GM_TRY(gm_cbor_end(&r));
+    GM_TRY(gm_cbor_read_done(&r));
+    if (version == 0 || purpose == 0 || count == 0 || first + count > UINT32_MAX ||
+        state.size_bytes % GM_HASH_SIZE != 0 ||
+        state.size_bytes / GM_HASH_SIZE > GM_RECIPE_TENSORS_MAX)
+        return gm_error_set(err, GM_INVALID, "segment: a field is out of range");
+    *out = (struct gm_segment){.recipe = recipe,
+                               .purpose = (enum gm_segment_purpose)purpose,
+                               .first = (uint32_t)first,
+                               .count = (uint32_t)count,
+                               .audit_ppm = (uint32_t)audit_ppm,
+                               .state_count = (uint32_t)(state.size_bytes / GM_HASH_SIZE),
+                               .state = (const struct gm_hash *)state.data};
+    return GM_OK;
+}
+
+struct gm_hash gm_state_root(const struct gm_hash *roots, size_t count)
+{
+    return gm_blake3_derive("gradmill 2026-12-26 state root 1", roots, count * sizeof *roots);
+}
+
+/* ---- the tasks of a step ---- */
+
+bool gm_segment_suits(const struct gm_recipe *recipe)
+{
+    return gm_profile_is_exact(recipe->profile) && recipe->site_count == 0 &&
+           recipe->shard_count <= GM_SEGMENT_SHARDS_MAX;
+}
+
+static uint32_t evaluations_before(const struct gm_recipe *recipe, uint32_t step)
+{
+    return step == 0 && gm_graph_evaluates(recipe, 0);
+}
+
+/* The last block of a level needs no task if it has one operand. */
+static uint32_t reductions_at(const struct gm_recipe *recipe, uint32_t level)
+{
+    return gm_graph_width(recipe, level) - (gm_graph_width(recipe, level - 1) % recipe->fanin == 1);
+}
+
+static uint32_t reductions(const struct gm_recipe *recipe)
+{
+    uint32_t count = 0;
+    for (uint32_t level = gm_graph_levels(recipe); level > 0; level--)
+        count += reductions_at(recipe, level);
+    return count;
+}
+
+uint32_t gm_segment_task_count(const struct gm_recipe *recipe, uint32_t step)
+{
+    return evaluations_before(recipe, step) + recipe->shard_count + reductions(recipe) + 1 +
+           gm_graph_evaluates(recipe, step + 1);
+}
+
+struct gm_task_id gm_segment_task(const struct gm_recipe *recipe, uint32_t step, uint32_t index)
+{
+    assert(index < gm_segment_task_count(recipe, step));
+    if (index < evaluations_before(recipe, step))
+        return (struct gm_task_id){GM_TASK_EVALUATE, step, 0, 0};
+    index -= evaluations_before(recipe, step);
+    if (index < recipe->shard_count)
+        return (struct gm_task_id){GM_TASK_GRADIENT, step, 0, index};
+    index -= recipe->shard_count;
+    for (uint32_t level = 1; level <= gm_graph_levels(recipe); level++) {
+        if (index < reductions_at(recipe, level))
+            return (struct gm_task_id){GM_TASK_REDUCE, step, level, index};
+        index -= reductions_at(recipe, level);
+    }
+    return index == 0 ? (struct gm_task_id){GM_TASK_UPDATE, step, 0, 0}
+                      : (struct gm_task_id){GM_TASK_EVALUATE, step + 1, 0, 0};
+}
+
+static uint64_t saturated(wide value)
+{
+    return value > UINT64_MAX ? UINT64_MAX : (uint64_t)value;
+}
+
+struct gm_segment_cost gm_segment_cost(const struct gm_recipe *recipe,
+                                       const struct gm_recipe_programs *programs)
+{
+    const uint32_t first = evaluations_before(recipe, 0) + recipe->shard_count;
+    wide flops = (wide)gm_program_flops(programs->gradient) * recipe->shard_count;
+    for (uint32_t i = 0; i <= reductions(recipe); i++)
+        flops += gm_graph_flops(recipe, programs, gm_segment_task(recipe, 0, first + i));
+    return (struct gm_segment_cost){
+        .step_flops = flops == 0 ? 1 : saturated(flops),
+        .evaluate_flops = programs->evaluate == NULL ? 0 : gm_program_flops(programs->evaluate)};
+}
+
+/* That the steps before this one have. */
+static uint64_t evaluations_until(const struct gm_recipe *recipe, uint32_t step)
+{
+    const uint32_t every = recipe->evaluate_every;
+    if (every == 0 || step == 0)
+        return 0;
+    return 1 + (uint64_t)(step / every) + (step == recipe->step_count && step % every != 0);
+}
+
+uint64_t gm_segment_flops(const struct gm_recipe *recipe, struct gm_segment_cost cost,
+                          uint32_t first, uint32_t count)
+{
+    const uint64_t evaluations =
+        evaluations_until(recipe, first + count) - evaluations_until(recipe, first);
+    return saturated((wide)cost.step_flops * count + (wide)cost.evaluate_flops * evaluations);
+}
+
+/* ---- commits ---- */
+
+static void head_store(const struct gm_step_commit *commit,
+                       uint8_t out[static GM_STEP_COMMIT_HEAD_BYTES])
+{
+    memcpy(out, commit->trace.bytes, GM_HASH_SIZE);
+    memcpy(out + GM_HASH_SIZE, commit->state.bytes, GM_HASH_SIZE);
+    out += (size_t)2 * GM_HASH_SIZE;
+    gm_store_u32(out, commit->loss);
+    gm_store_u32(out + 4, commit->validation[0]);
+    gm_store_u32(out + 8, commit->validation[1]);
+}
+
+void gm_step_commit_encode(const struct gm_step_commit *commit, struct gm_buf *out)
+{
+    uint8_t head[GM_STEP_COMMIT_HEAD_BYTES];
+    head_store(commit, head);
+    gm_buf_append(out, head, sizeof head);
+    gm_buf_append(out, commit->attestations, commit->task_count * sizeof *commit->attestations);
+}
+
+enum gm_status gm_step_commit_take(const struct gm_recipe *recipe, uint32_t step,
+                                   struct gm_bytes *bytes, struct gm_step_commit *out,
+                                   struct gm_error *err)
+{
+    const uint32_t task_count = gm_segment_task_count(recipe, step);
+    const size_t size_bytes = GM_STEP_COMMIT_HEAD_BYTES + (size_t)task_count * GM_HASH_SIZE;
+    if (bytes->size_bytes < size_bytes)
+        return gm_error_set(err, GM_INVALID, "the commit of step %u has %zu bytes, not %zu", step,
+                            bytes->size_bytes, size_bytes);
+    const uint8_t *losses = bytes->data + (size_t)2 * GM_HASH_SIZE;
+    *out = (struct gm_step_commit){
+        .loss = gm_load_u32(losses),
+        .validation = {gm_load_u32(losses + 4), gm_load_u32(losses + 8)},
+        .task_count = task_count,
+        .attestations = (const struct gm_hash *)(bytes->data + GM_STEP_COMMIT_HEAD_BYTES)};
+    memcpy(out->trace.bytes, bytes->data, GM_HASH_SIZE);
+    memcpy(out->state.bytes, bytes->data + GM_HASH_SIZE, GM_HASH_SIZE);
+    *bytes = (struct gm_bytes){bytes->data + size_bytes, bytes->size_bytes - size_bytes};
+    return GM_OK;
+}
+
+struct gm_hash gm_segment_chain_begin(const struct gm_segment *segment)
+{
+    const struct gm_hash state = gm_state_root(segment->state, segment->state_count);
+    uint8_t text[2 * GM_HASH_SIZE + 4];
+    memcpy(text, segment->recipe.bytes, GM_HASH_SIZE);
+    memcpy(text + GM_HASH_SIZE, state.bytes, GM_HASH_SIZE);
+    gm_store_u32(text + sizeof text - 4, segment->first);
+    return gm_blake3_derive(CHAIN_CONTEXT, text, sizeof text);
+}
+
+struct gm_hash gm_segment_chain_add(const struct gm_hash *chain,
+                                    const struct gm_step_commit *commit)
+{
+    uint8_t text[GM_HASH_SIZE + GM_STEP_COMMIT_HEAD_BYTES];
+    memcpy(text, chain->bytes, GM_HASH_SIZE);
+    head_store(commit, text + GM_HASH_SIZE);
+    return gm_blake3_derive(CHAIN_CONTEXT, text, sizeof text);
+}
+
+struct gm_work gm_segment_work(const struct gm_segment *segment, const struct gm_recipe *recipe,
+                               struct gm_segment_cost cost, const struct gm_segment_head *head,
+                               const struct gm_hash *name,
+                               const uint8_t lease[static GM_TOKEN_ID_BYTES])
+{
+    struct gm_work work = {.task = *name,
+                           .program = segment->recipe,
+                           .inputs_root = gm_state_root(segment->state, segment->state_count),
+                           .outputs_root = head->state,
+                           .has_trace = true,
+                           .trace_root = head->chain,
+                           .record_count = head->count,
+                           .flops = gm_segment_flops(recipe, cost, segment->first, head->count)};
+    (void)snprintf(work.profile, sizeof work.profile, "%s", gm_profile_name(recipe->profile));
+    memcpy(work.lease, lease, sizeof work.lease);
+    return work;
+}
+
+/* ---- the draw ---- */
+
+void gm_segment_nonce_back(uint8_t nonce[static GM_TOKEN_NONCE_BYTES], uint32_t steps)
+{
+    for (; steps > 0; steps--) {
+        const struct gm_hash before = gm_audit_commitment(nonce);
+        memcpy(nonce, before.bytes, GM_TOKEN_NONCE_BYTES);
+    }
+}
+
+uint32_t gm_segment_audit_ppm(const struct gm_segment *segment, const struct gm_recipe *recipe,
+                              struct gm_segment_cost cost, uint32_t step)
+{
+    if (segment->audit_ppm == 0)
+        return 0;
+    const uint64_t own = gm_segment_flops(recipe, cost, step, 1);
+    const uint64_t all = gm_segment_flops(recipe, cost, segment->first, step + 1 - segment->first);
+    const wide ppm = ((wide)own * STAKE_TIMES * GM_PPM + all - 1) / all;
+    return ppm > GM_PPM ? GM_PPM : ppm > segment->audit_ppm ? (uint32_t)ppm : segment->audit_ppm;
+}
+
+/* A gradient or an evaluation, by cost. */
+static uint32_t heavy_draw(const struct gm_recipe *recipe, struct gm_segment_cost cost,
+                           uint32_t step, uint64_t word)
+{
+    const uint32_t before = evaluations_before(recipe, step);
+    const uint64_t at = word % gm_segment_flops(recipe, cost, step, 1);
+    if (at < cost.step_flops)
+        return before + (uint32_t)((wide)at * recipe->shard_count / cost.step_flops);
+    const bool first = before != 0 && at - cost.step_flops < cost.evaluate_flops;
+    return first ? 0 : gm_segment_task_count(recipe, step) - 1;
+}
+
+struct gm_segment_draw gm_segment_draw(const struct gm_segment *segment,
+                                       const struct gm_recipe *recipe, struct gm_segment_cost cost,
+                                       uint32_t step,
+                                       const uint8_t nonce[static GM_TOKEN_NONCE_BYTES],
+                                       const struct gm_hash *chain)
+{
+    const struct gm_hash seed = gm_audit_seed(nonce, chain);
+    struct gm_segment_draw draw = {.outputs = gm_load_u64(seed.bytes + 24) % OUTPUTS_EVERY == 0};
+    if (gm_load_u64(seed.bytes) % GM_PPM >= gm_segment_audit_ppm(segment, recipe, cost, step))
+        return draw;
+    const uint32_t heavy = heavy_draw(recipe, cost, step, gm_load_u64(seed.bytes + 8));
+    const uint32_t sums = evaluations_before(recipe, step) + recipe->shard_count;
+    const uint32_t reduction_count = reductions(recipe);
+    if (heavy < sums)
+        draw.tasks[draw.count++] = heavy;
+    if (reduction_count > 0)
+        draw.tasks[draw.count++] =
+            sums + (uint32_t)(gm_load_u64(seed.bytes + 16) % reduction_count);
+    draw.tasks[draw.count++] = sums + reduction_count;
+    if (heavy >= sums)
+        draw.tasks[draw.count++] = heavy;
+    return draw;
+}

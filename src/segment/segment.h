@@ -1,0 +1,126 @@
+/* A segment: consecutive steps of a job that one worker runs and commits to one by one. This is
+   what broker and worker must agree on: the tasks of a step, the hash chain, the nonces and the
+   draw. docs/adr/0011-segments.md has the reasons. Pure. */
+#ifndef GM_SEGMENT_SEGMENT_H
+#define GM_SEGMENT_SEGMENT_H
+
+#include "job/graph.h"
+#include "trust/attestation.h"
+
+enum {
+    GM_SEGMENT_STEPS_MAX = 1 << 14,
+    GM_SEGMENT_SHARDS_MAX = 1024,  /* of a job that runs in segments */
+    GM_SEGMENT_QUERIES_MAX = 64,   /* without evidence: with so many, a broker takes no commit */
+    GM_SEGMENT_CHALLENGES_MAX = 3, /* of one query */
+    GM_SEGMENT_EVIDENCE_MAX = 1 << 30,
+};
+
+/* Numbers are stable. */
+enum gm_segment_purpose {
+    GM_SEGMENT_TRAIN = 1,   /* its last state is uploaded */
+    GM_SEGMENT_REPLAY = 2,  /* it is only compared */
+    GM_SEGMENT_DISPUTE = 3, /* its last step is queried, in rounds */
+};
+
+/* A lease carries its encoding in the place of a task. */
+struct gm_segment {
+    struct gm_hash recipe;
+    enum gm_segment_purpose purpose;
+    uint32_t first, count; /* steps; the worker may stop earlier */
+    uint32_t audit_ppm;    /* the least chance that a step is audited; 0: none is */
+    uint32_t state_count;
+    const struct gm_hash *state; /* before step `first`; not owned */
+};
+
+void gm_segment_encode(const struct gm_segment *segment, struct gm_buf *out);
+/* Strict. `out->state` points into the bytes. */
+enum gm_status gm_segment_decode(struct gm_bytes bytes, struct gm_segment *out,
+                                 struct gm_error *err) GM_MUST_USE;
+
+/* The root of a state, from those of its tensors. */
+struct gm_hash gm_state_root(const struct gm_hash *roots, size_t count);
+
+/* ---- the tasks of a step ----
+   In this order, in which each reads only earlier ones: in step 0 the evaluation of the initial
+   state; the gradients; the reductions, level by level; the update; the evaluation of its state. */
+
+/* Whether the job's steps give the same bits on every worker, and all of them may be seen. */
+bool gm_segment_suits(const struct gm_recipe *recipe);
+uint32_t gm_segment_task_count(const struct gm_recipe *recipe, uint32_t step);
+struct gm_task_id gm_segment_task(const struct gm_recipe *recipe, uint32_t step, uint32_t index);
+
+/* The operations of a job's steps. */
+struct gm_segment_cost {
+    uint64_t step_flops; /* without evaluations */
+    uint64_t evaluate_flops;
+};
+struct gm_segment_cost gm_segment_cost(const struct gm_recipe *recipe,
+                                       const struct gm_recipe_programs *programs);
+/* Of steps [first, first + count), with their evaluations; saturates. */
+uint64_t gm_segment_flops(const struct gm_recipe *recipe, struct gm_segment_cost cost,
+                          uint32_t first, uint32_t count);
+
+/* ---- commits ---- */
+
+#define GM_STEP_NO_LOSS UINT32_MAX
+
+/* What a worker says of a step. Only the attestations depend on who it is. */
+struct gm_step_commit {
+    struct gm_hash trace; /* over the outputs root and trace root of every task */
+    struct gm_hash state; /* gm_state_root after the step */
+    uint32_t loss;        /* bits of an f32: the update's mean loss */
+    /* The same on the validation data, of the state before and after; or GM_STEP_NO_LOSS. */
+    uint32_t validation[2];
+    uint32_t task_count;
+    const struct gm_hash *attestations; /* the hash of each task's token; not owned */
+};
+
+enum { GM_STEP_COMMIT_HEAD_BYTES = 2 * GM_HASH_SIZE + 12 }; /* then the attestations */
+void gm_step_commit_encode(const struct gm_step_commit *commit, struct gm_buf *out);
+/* Takes the commit of this step from the front of `bytes`, and points into them. */
+enum gm_status gm_step_commit_take(const struct gm_recipe *recipe, uint32_t step,
+                                   struct gm_bytes *bytes, struct gm_step_commit *out,
+                                   struct gm_error *err) GM_MUST_USE;
+
+/* The chain before a segment's first step, and after one more. */
+struct gm_hash gm_segment_chain_begin(const struct gm_segment *segment);
+struct gm_hash gm_segment_chain_add(const struct gm_hash *chain,
+                                    const struct gm_step_commit *commit);
+
+/* How far a segment has come. */
+struct gm_segment_head {
+    uint32_t count;       /* of steps */
+    struct gm_hash chain; /* after them */
+    struct gm_hash state;
+};
+/* What the attestation of a head says: `name`, the hash of the segment's encoding, as its task, the
+   recipe as its program, state roots as inputs and outputs, and the chain as a trace with a record
+   for each step. */
+struct gm_work gm_segment_work(const struct gm_segment *segment, const struct gm_recipe *recipe,
+                               struct gm_segment_cost cost, const struct gm_segment_head *head,
+                               const struct gm_hash *name,
+                               const uint8_t lease[static GM_TOKEN_ID_BYTES]);
+
+/* ---- the draw ---- */
+
+/* Goes so many steps back in the chain of nonces. One before the first step's is the lease's
+   `audit`; the broker's secret (gm_audit_nonce) is that of the last step that the lease allows. */
+void gm_segment_nonce_back(uint8_t nonce[static GM_TOKEN_NONCE_BYTES], uint32_t steps);
+
+/* The chance that the step is audited, in parts of a million. */
+uint32_t gm_segment_audit_ppm(const struct gm_segment *segment, const struct gm_recipe *recipe,
+                              struct gm_segment_cost cost, uint32_t step);
+
+struct gm_segment_draw {
+    uint32_t count;                            /* 0: the step is not audited */
+    uint32_t tasks[GM_SEGMENT_CHALLENGES_MAX]; /* ascending */
+    bool outputs; /* tiles of the outputs are drawn from the gradient or evaluation, too */
+};
+/* `nonce` is the step's, and `chain` the one after it. */
+struct gm_segment_draw gm_segment_draw(const struct gm_segment *segment,
+                                       const struct gm_recipe *recipe, struct gm_segment_cost cost,
+                                       uint32_t step,
+                                       const uint8_t nonce[static GM_TOKEN_NONCE_BYTES],
+                                       const struct gm_hash *chain);
+
+#endif
