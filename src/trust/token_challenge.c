@@ -4,8 +4,8 @@
 
 const char *gm_challenge_kind_name(enum gm_challenge_kind kind)
 {
-    static const char *const names[] = {"?", "tiles", "full set", "operation", "elements"};
-    return kind >= GM_CHALLENGE_TILES && kind <= GM_CHALLENGE_ELEMENTS ? names[kind] : "?";
+    static const char *const names[] = {"?", "tiles", "full set", "operation", "elements", "chunk"};
+    return kind >= GM_CHALLENGE_TILES && kind <= GM_CHALLENGE_CHUNK ? names[kind] : "?";
 }
 
 enum gm_status gm_challenge_token_sign(const struct gm_challenge_token *challenge,
@@ -21,7 +21,8 @@ enum gm_status gm_challenge_token_sign(const struct gm_challenge_token *challeng
     gm_cbor_put_i64(&payload, GM_CLAIM_SIGNER);
     gm_claim_put_cose_key(&payload, &key->public_key);
     gm_cbor_put_i64(&payload, GM_CLAIM_CHALLENGE);
-    gm_cbor_put_map(&payload, challenge->draw > GM_CHALLENGE_BY_COST ? 7 : 6);
+    const bool named = challenge->kind == GM_CHALLENGE_CHUNK;
+    gm_cbor_put_map(&payload, 6u + (challenge->draw > GM_CHALLENGE_BY_COST) + (named ? 3 : 0));
     gm_claim_put_hash(&payload, 1, &challenge->attestation);
     gm_claim_put_id(&payload, 2, challenge->lease);
     gm_cbor_put_u64(&payload, 3);
@@ -31,6 +32,11 @@ enum gm_status gm_challenge_token_sign(const struct gm_challenge_token *challeng
     gm_claim_put_u64(&payload, 6, challenge->deadline_unix_ms);
     if (challenge->draw > GM_CHALLENGE_BY_COST)
         gm_claim_put_u64(&payload, 7, (uint64_t)challenge->draw);
+    if (named) {
+        gm_claim_put_u64(&payload, 8, challenge->node);
+        gm_claim_put_u64(&payload, 9, challenge->output);
+        gm_claim_put_u64(&payload, 10, challenge->chunk);
+    }
     return gm_token_sign(GM_TOKEN_CHALLENGE, key, &payload, out, err);
 }
 
@@ -48,6 +54,18 @@ static enum gm_status read_draw(struct gm_cbor_reader *r, enum gm_challenge_draw
     return GM_OK;
 }
 
+static enum gm_status read_chunk(struct gm_cbor_reader *r, struct gm_challenge_token *challenge)
+{
+    uint64_t node, output;
+    GM_TRY(gm_cbor_map_key(r, 8, "operation"));
+    GM_TRY(gm_cbor_read_u64_max(r, "operation", UINT32_MAX, &node));
+    GM_TRY(gm_cbor_map_key(r, 9, "output"));
+    GM_TRY(gm_cbor_read_u64_max(r, "output", UINT32_MAX, &output));
+    challenge->node = (uint32_t)node;
+    challenge->output = (uint32_t)output;
+    return gm_claim_u64(r, 10, "chunk", &challenge->chunk);
+}
+
 static enum gm_status read_body(struct gm_cbor_reader *r, struct gm_challenge_token *challenge)
 {
     uint64_t kind = 0;
@@ -59,12 +77,14 @@ static enum gm_status read_body(struct gm_cbor_reader *r, struct gm_challenge_to
     GM_TRY(gm_cbor_read_exact(r, "nonce", challenge->nonce, sizeof challenge->nonce));
     GM_TRY(gm_claim_u64(r, 4, "samples", &challenge->samples));
     GM_TRY(gm_cbor_map_key(r, 5, "kind"));
-    GM_TRY(gm_cbor_read_u64_max(r, "kind", GM_CHALLENGE_ELEMENTS, &kind));
+    GM_TRY(gm_cbor_read_u64_max(r, "kind", GM_CHALLENGE_CHUNK, &kind));
     if (kind < GM_CHALLENGE_TILES)
         return gm_error_set(r->err, GM_INVALID, "kind: 0 is none");
     challenge->kind = (enum gm_challenge_kind)kind;
     GM_TRY(gm_claim_u64(r, 6, "deadline", &challenge->deadline_unix_ms));
     GM_TRY(read_draw(r, &challenge->draw));
+    if (challenge->kind == GM_CHALLENGE_CHUNK)
+        GM_TRY(read_chunk(r, challenge));
     return gm_cbor_end(r);
 }
 

@@ -12,6 +12,7 @@ enum gm_challenge_kind {
     GM_CHALLENGE_FULL_SET = 2,  /* also at least one tile of every record of the trace */
     GM_CHALLENGE_OPERATION = 3, /* one operation, wholly */
     GM_CHALLENGE_ELEMENTS = 4,  /* as TILES, but one element of each */
+    GM_CHALLENGE_CHUNK = 5,     /* one named chunk, with all its strips: for disputes */
 };
 
 /* How tiles are drawn. */
@@ -21,7 +22,7 @@ enum gm_challenge_draw {
     GM_CHALLENGE_BY_OUTPUTS = 3, /* also tiles of the outputs, and all that these depend on */
 };
 
-/* "tiles", "full set", "operation", "elements"; "?" for no kind. */
+/* "tiles", "full set", "operation", "elements", "chunk"; "?" for no kind. */
 const char *gm_challenge_kind_name(enum gm_challenge_kind kind);
 
 struct gm_challenge_token {
@@ -35,6 +36,9 @@ struct gm_challenge_token {
     enum gm_challenge_kind kind;
     enum gm_challenge_draw draw; /* 0 is BY_COST */
     uint64_t deadline_unix_ms;   /* the answer must be there by then */
+    /* CHUNK alone: the chunk of that output of that operation, in the last iteration. */
+    uint32_t node, output;
+    uint64_t chunk;
 };
 
 /* Signs and appends the token to `out`; the broker is `key`, whatever the struct says. */

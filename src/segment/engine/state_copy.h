@@ -1,0 +1,23 @@
+/* A job's state in host memory. It is immutable and its references are counted, so any thread may
+   read and free it. */
+#ifndef GM_SEGMENT_ENGINE_STATE_COPY_H
+#define GM_SEGMENT_ENGINE_STATE_COPY_H
+
+#include "base/bytes.h"
+#include "trust/hash.h"
+
+struct gm_state_copy;
+
+struct gm_state_copy *gm_state_copy_ref(struct gm_state_copy *copy); /* one more reference */
+void gm_state_copy_free(struct gm_state_copy *copy);                 /* one less; NULL is allowed */
+
+uint32_t gm_state_copy_count(const struct gm_state_copy *copy); /* of tensors */
+const struct gm_hash *gm_state_copy_roots(const struct gm_state_copy *copy);
+uint64_t gm_state_copy_size_bytes(const struct gm_state_copy *copy); /* of host memory */
+
+uint64_t gm_state_copy_blob_bytes(const struct gm_state_copy *copy, uint32_t tensor);
+/* Any part of a tensor's blob (tile order); it must lie within the blob. */
+void gm_state_copy_read(const struct gm_state_copy *copy, uint32_t tensor, uint64_t offset_bytes,
+                        void *out, uint64_t size_bytes);
+
+#endif
