@@ -46,6 +46,7 @@ void gm_worker_free(struct gm_worker *worker)
     gm_buf_fini(&worker->challenge);
     gm_buf_fini(&worker->answer);
     gm_buf_fini(&worker->keep);
+    gm_worker_segment_fini(&worker->segment);
     gm_mem_free(worker);
 }
 
@@ -75,7 +76,10 @@ static void task_done(struct gm_worker *worker, const struct gm_worker_event *ev
                       struct gm_worker_actions *out)
 {
     struct gm_error err;
-    enum gm_status status = gm_worker_attest(worker, event->done, event->unix_s, &err);
+    enum gm_status status =
+        gm_worker_buf_set(&worker->roots, event->done->roots, GM_WIRE_BYTES_MAX)
+            ? gm_worker_attest(worker, event->done, event->unix_s, &err)
+            : gm_error_set(&err, worker->roots.status, "an attestation: too many outputs");
     if (status != GM_OK) {
         gm_worker_lease_release(worker, GM_RELEASE_FAILURE, GM_WORKER_ASKING, err.text, event, out);
         return;
@@ -122,6 +126,8 @@ static void task_failed(struct gm_worker *worker, const struct gm_worker_event *
         device_lost(worker, event, out);
         return;
     }
+    if (gm_worker_segment_survives(worker, event, out))
+        return;
     if (worker->command != NULL && event->status == GM_REFUSED) {
         gm_worker_deal_leave(worker, event->text, event, out);
         return;
@@ -152,6 +158,7 @@ static void device_opened(struct gm_worker *worker, const struct gm_worker_event
     worker->lost = false;
     worker->failures = worker->turn.losses - 1;
     worker->turn.offer = *event->offer;
+    memset(worker->turn.continues, 0, GM_ID_BYTES);
     gm_worker_mention(worker, out, event->text);
     if (worker->turn.losses > 1)
         gm_worker_rest(worker, GM_WORKER_GREETING,
@@ -190,8 +197,7 @@ static void answer_ready(struct gm_worker *worker, const struct gm_worker_event 
 static void answer_failed(struct gm_worker *worker, const struct gm_worker_event *event,
                           struct gm_worker_actions *out)
 {
-    bool may_do_later = event->status == GM_TIMEOUT || event->status == GM_PEER ||
-                        event->status == GM_BUSY; /* what it computes from must be fetched again */
+    const bool may_do_later = gm_worker_may_retry(event->status); /* inputs are fetched again */
     if (event->status == GM_UNAVAILABLE) {
         device_lost(worker, event, out);
     } else if (may_do_later && !worker->draining) {
@@ -212,9 +218,21 @@ static void upload_free(struct gm_worker *worker, struct gm_worker_actions *out)
 {
     worker->turn.losses = 0;
     worker->has_turn = false;
+    if (worker->segment.active && !worker->suspended)
+        memcpy(worker->turn.continues, worker->lease.lease, GM_ID_BYTES);
     out->pass = &worker->turn;
     out->number = worker->number;
     out->upload = true;
+}
+
+/* A segment reports once its evidence is there, too. */
+static void upload_done(struct gm_worker *worker, const struct gm_worker_event *event,
+                        struct gm_worker_actions *out)
+{
+    if (worker->segment.active)
+        worker->segment.state_sent = true;
+    else
+        gm_worker_enter(worker, GM_WORKER_REPORTING, event, out);
 }
 
 static void upload_failed(struct gm_worker *worker, const struct gm_worker_event *event,
@@ -226,7 +244,7 @@ static void upload_failed(struct gm_worker *worker, const struct gm_worker_event
     case GM_BUSY:
     case GM_NO_SPACE:
         gm_worker_say(worker, out, event->text);
-        if (worker->draining)
+        if (worker->draining && !gm_worker_segment_waits(worker))
             gm_worker_drain_give_up(worker, event, out);
         else
             gm_worker_rest(worker, GM_WORKER_UPLOADING, 0, event);
@@ -265,6 +283,7 @@ static void heartbeat_answered(struct gm_worker *worker, const struct gm_worker_
     bool same = memcmp(worker->beat_lease, worker->lease.lease, GM_ID_BYTES) == 0;
     if (event->message == NULL || !gm_worker_lease_held(worker) || !same)
         return;
+    worker->segment.heard_ms = worker->now_ms;
     if (worker->phase == GM_WORKER_REPORTING)
         return; /* it may be over because the broker has the result: the answer to that says it */
     if (event->message->type == GM_MESSAGE_HEARTBEAT_OK && event->message->heartbeat_ok.live == 0)
@@ -322,7 +341,11 @@ static void suspend(struct gm_worker *worker, const struct gm_worker_event *even
     worker->suspended = true;
     if (event->kind == GM_WORKER_LAST && gm_worker_lease_held(worker))
         return;
-    if (ends_its_lease(worker) && (event->kind == GM_WORKER_SUSPEND || is_computed(worker))) {
+    if (event->kind != GM_WORKER_LAST) /* the device's memory goes back to the owner */
+        memset(worker->turn.continues, 0, GM_ID_BYTES);
+    out->segment.abandon = worker->segment.device == GM_DOES_STEP;
+    if (gm_worker_segment_has_steps(worker) ||
+        (ends_its_lease(worker) && (event->kind == GM_WORKER_SUSPEND || is_computed(worker)))) {
         gm_worker_mention(worker, out, "suspended as soon as the last result is with the broker");
         return;
     }
@@ -357,7 +380,15 @@ static void resume(struct gm_worker *worker, const struct gm_worker_event *event
 /* Whether the event speaks of something that has been given up meanwhile. */
 static bool event_is_old(const struct gm_worker *worker, const struct gm_worker_event *event)
 {
+    if (worker->segment.active && event->number == worker->segment.number)
+        return false;
     switch (event->kind) {
+    case GM_WORKER_SEGMENT_OPENED:
+    case GM_WORKER_STEP_DONE:
+    case GM_WORKER_EVIDENCE_MADE:
+    case GM_WORKER_EVIDENCE_REPLY:
+    case GM_WORKER_EVIDENCE_SENT:
+        return true;
     case GM_WORKER_REPLY:
     case GM_WORKER_UNREACHED:
     case GM_WORKER_TASK_DONE:
@@ -449,7 +480,7 @@ static void event_take(struct gm_worker *worker, const struct gm_worker_event *e
         upload_free(worker, out);
         break;
     case GM_WORKER_UPLOAD_DONE:
-        gm_worker_enter(worker, GM_WORKER_REPORTING, event, out);
+        upload_done(worker, event, out);
         break;
     case GM_WORKER_UPLOAD_FAILED:
         upload_failed(worker, event, out);
@@ -477,6 +508,17 @@ static void event_take(struct gm_worker *worker, const struct gm_worker_event *e
     case GM_WORKER_MOVED:
         worker->turn.greeted = false;
         break;
+    case GM_WORKER_SEGMENT_OPENED:
+        gm_worker_segment_opened(worker, event, out);
+        break;
+    case GM_WORKER_STEP_DONE:
+        gm_worker_segment_stepped(worker, event, out);
+        break;
+    case GM_WORKER_EVIDENCE_MADE:
+    case GM_WORKER_EVIDENCE_REPLY:
+    case GM_WORKER_EVIDENCE_SENT:
+        gm_worker_evidence_heard(worker, event, out);
+        break;
     }
 }
 
@@ -488,14 +530,14 @@ void gm_worker_step(struct gm_worker *worker, const struct gm_worker_event *even
     if (late_lease(worker, event, out) || worker->phase == GM_WORKER_ENDED)
         return;
     const bool old = event_is_old(worker, event);
-    if (old && !tells_of_loss(worker, event))
-        return;
     if (!old && worker->config.proof != NULL)
         gm_worker_proof_note(worker, event);
-    if (old)
-        device_lost_before(worker, event, out);
-    else
+    if (!old)
         event_take(worker, event, out);
+    else if (tells_of_loss(worker, event))
+        device_lost_before(worker, event, out);
+    if (worker->segment.active)
+        gm_worker_segment_advance(worker, event, out);
     memcpy(out->lease, worker->lease.lease, GM_ID_BYTES);
     out->chain = worker->chain;
     out->by_processor = worker->by_processor;

@@ -15,6 +15,7 @@
 #include "proof/capacity.h"
 #include "trust/key.h"
 #include "trust/token.h"
+#include "worker/worker_segment.h"
 
 enum {
     GM_WORKER_RANDOM_BYTES = 32,
@@ -29,6 +30,7 @@ struct gm_worker_offer {
     uint8_t device[GM_ID_BYTES]; /* gm_device_mark */
     uint64_t thread_count;
     uint64_t memory_bytes, host_memory_bytes;
+    uint64_t segment_bytes; /* of host memory for held states and evidence; 0: no segments */
     uint64_t flops_per_s;
     uint64_t profiles; /* a set (message/message.h) */
     uint64_t native;   /* as HELLO says it */
@@ -46,6 +48,7 @@ struct gm_worker_turn {
     uint8_t instance[GM_TOKEN_ID_BYTES]; /* of this process: the chain of its statements */
     uint64_t sequence;
     struct gm_hash previous;
+    uint8_t continues[GM_ID_BYTES]; /* the segment whose last state the device holds, or zero */
 };
 
 /* A challenge that the device asks for itself. */
@@ -118,6 +121,12 @@ enum gm_worker_event_kind {
     GM_WORKER_LEAVE,          /* the same, and nothing more is computed for what is attested */
     GM_WORKER_RESUME,
     GM_WORKER_MOVED, /* who answers from now on is another broker of the market */
+    /* Of segments (worker_segment.h). */
+    GM_WORKER_SEGMENT_OPENED, /* opened */
+    GM_WORKER_STEP_DONE,      /* stepped */
+    GM_WORKER_EVIDENCE_MADE,  /* answer */
+    GM_WORKER_EVIDENCE_REPLY, /* message; NULL if none came */
+    GM_WORKER_EVIDENCE_SENT,  /* status, text */
 };
 
 /* What a finished task is attested with. */
@@ -157,8 +166,11 @@ struct gm_worker_event {
     const struct gm_worker_answer *answer; /* ANSWER_READY */
     const struct gm_worker_offer *offer;   /* DEVICE_OPENED */
     const struct gm_worker_turn *turn;     /* TURN */
-    enum gm_status status;                 /* UNREACHED, *_FAILED, DEVICE_MISSING */
-    const char *text;                      /* the same, ANSWER_SICK and DEVICE_OPENED */
+    const struct gm_worker_opened *opened;
+    const struct gm_worker_stepped *stepped;
+    uint64_t other_bytes;  /* always: gm_worker_held_bytes of the other worker at the device */
+    enum gm_status status; /* UNREACHED, *_FAILED, DEVICE_MISSING */
+    const char *text;      /* the same, ANSWER_SICK and DEVICE_OPENED */
 };
 
 /* Outputs of a task: `count` from `first` on. */
@@ -184,6 +196,7 @@ struct gm_worker_actions {
     struct gm_bytes challenge, attestation, lease_token;
     bool upload; /* send the blobs of the task's outputs, and the answer, under `lease` */
     struct gm_worker_outputs late; /* of upload: these last, after EARLY was said of the others */
+    struct gm_worker_segment_actions segment;
     bool reopen; /* the device is lost: give up what is left of it and open it again */
     const struct gm_worker_turn *pass; /* the device is free: this is for the one who is WAITING, or
                                           will be; NULL: it is not */
@@ -204,6 +217,8 @@ void gm_worker_step(struct gm_worker *worker, const struct gm_worker_event *even
                     struct gm_worker_actions *out);
 enum gm_worker_phase gm_worker_phase(const struct gm_worker *worker);
 bool gm_worker_lease_held(const struct gm_worker *worker);
+/* Of host memory, for its segment. */
+uint64_t gm_worker_held_bytes(const struct gm_worker *worker);
 /* Appends the leases whose verdict is still to come. */
 void gm_worker_unsettled(const struct gm_worker *worker, struct gm_buf *out);
 /* Leases that ended in an accepted or pending verdict so far. */

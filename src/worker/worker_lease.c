@@ -34,6 +34,8 @@ void gm_worker_ask_lease(struct gm_worker *worker)
     worker->ask.lease_ask.wait_ms = gm_worker_pending_wait_ms(worker);
     worker->ask.lease_ask.memory_bytes = worker->turn.offer.memory_bytes;
     worker->ask.lease_ask.host_memory_bytes = worker->turn.offer.host_memory_bytes;
+    worker->ask.lease_ask.segment_bytes = worker->turn.offer.segment_bytes;
+    memcpy(worker->ask.lease_ask.continues, worker->turn.continues, GM_ID_BYTES);
     worker->ask.lease_ask.slot = worker->config.slot;
     worker->ask.lease_ask.slot_first = worker->config.slot_first;
     worker->ask.lease_ask.profiles = worker->turn.offer.profiles;
@@ -132,7 +134,10 @@ enum gm_status gm_worker_lease_take(struct gm_worker *worker, const struct gm_ms
         return gm_error_set(err, GM_UNTRUSTED, "a lease of another chain than was asked for");
     if (lease.price < worker->config.price_min && message->chain_size == 0 && !worker->turn.house)
         return gm_error_set(err, GM_UNTRUSTED, "a lease below this worker's minimum price");
-    GM_TRY(task_check(worker, &lease, message, err));
+    if (message->segment == 0)
+        GM_TRY(task_check(worker, &lease, message, err));
+    else if (worker->turn.offer.segment_bytes == 0 || message->chain_size != 0)
+        return gm_error_set(err, GM_UNTRUSTED, "a segment that this worker did not ask for");
 
     if (!gm_worker_buf_set(&worker->task, message->task, GM_TASK_ENCODED_MAX) ||
         !gm_worker_buf_set(&worker->lease_token, message->token, GM_TOKEN_BYTES_MAX))
@@ -144,7 +149,8 @@ enum gm_status gm_worker_lease_take(struct gm_worker *worker, const struct gm_ms
     /* Nobody else has lent his processor. */
     worker->by_processor = message->by_processor != 0 && worker->turn.house;
     worker->late = (struct gm_worker_outputs){message->late_first, message->late_count};
-    return GM_OK;
+    memset(worker->turn.continues, 0, GM_ID_BYTES);
+    return message->segment != 0 ? gm_worker_segment_take(worker, err) : GM_OK;
 }
 
 enum gm_status gm_worker_receipt_check(const struct gm_worker *worker, struct gm_bytes token,
@@ -163,7 +169,8 @@ enum gm_status gm_worker_receipt_check(const struct gm_worker *worker, struct gm
 }
 
 enum gm_status gm_worker_challenge_check(const struct gm_worker *worker, struct gm_bytes token,
-                                         struct gm_error *err)
+                                         const struct gm_hash *attestation,
+                                         const struct gm_hash *committed, struct gm_error *err)
 {
     struct gm_challenge_token challenge;
     enum gm_profile profile;
@@ -175,9 +182,9 @@ enum gm_status gm_worker_challenge_check(const struct gm_worker *worker, struct 
                             "a challenge signed by another key than the broker's");
     if (!gm_hash_equal(&challenge.worker, &own) ||
         memcmp(challenge.lease, worker->lease.lease, GM_ID_BYTES) != 0 ||
-        !gm_hash_equal(&challenge.attestation, &worker->turn.previous))
+        !gm_hash_equal(&challenge.attestation, attestation))
         return gm_error_set(err, GM_UNTRUSTED, "a challenge for another statement");
-    if (!gm_hash_equal(&commitment, &worker->lease.audit))
+    if (!gm_hash_equal(&commitment, committed))
         return gm_error_set(err, GM_UNTRUSTED,
                             "a challenge that the broker chose after it saw the result: its nonce "
                             "is not the one to which the lease had committed");
@@ -242,16 +249,20 @@ static void attestation_fill(const struct gm_worker *worker, const struct gm_wor
     (void)snprintf(out->work.profile, sizeof out->work.profile, "%s", lease->profile);
 }
 
-enum gm_status gm_worker_attest(struct gm_worker *worker, const struct gm_worker_done *done,
-                                uint64_t unix_s, struct gm_error *err)
+enum gm_status gm_worker_sign(const struct gm_worker *worker, const struct gm_worker_done *done,
+                              uint64_t unix_s, struct gm_buf *out, struct gm_error *err)
 {
     struct gm_attestation attestation;
     attestation_fill(worker, done, unix_s, &attestation);
-    gm_buf_fini(&worker->attestation);
-    gm_buf_init(&worker->attestation, GM_TOKEN_BYTES_MAX);
-    if (!gm_worker_buf_set(&worker->roots, done->roots, GM_WIRE_BYTES_MAX))
-        return gm_error_set(err, worker->roots.status, "an attestation: too many outputs");
-    GM_TRY(gm_attestation_sign(&attestation, worker->config.key, &worker->attestation, err));
+    gm_buf_fini(out);
+    gm_buf_init(out, GM_TOKEN_BYTES_MAX);
+    return gm_attestation_sign(&attestation, worker->config.key, out, err);
+}
+
+enum gm_status gm_worker_attest(struct gm_worker *worker, const struct gm_worker_done *done,
+                                uint64_t unix_s, struct gm_error *err)
+{
+    GM_TRY(gm_worker_sign(worker, done, unix_s, &worker->attestation, err));
     worker->turn.previous = gm_token_hash(gm_buf_view(&worker->attestation));
     worker->turn.sequence++;
     return GM_OK;

@@ -103,6 +103,7 @@ void gm_worker_enter(struct gm_worker *worker, enum gm_worker_phase phase,
         break;
     case GM_WORKER_RUNNING:
         worker->beat_ms = worker->now_ms;
+        worker->segment.number = worker->number;
         out->run = true;
         out->task = gm_buf_view(&worker->task);
         out->command = worker->command;

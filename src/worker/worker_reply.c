@@ -67,11 +67,12 @@ static void challenge_arrived(struct gm_worker *worker, const struct gm_worker_e
     struct gm_error err;
     struct gm_bytes token = event->message->receipt.challenge;
     gm_buf_fini(&worker->challenge);
-    if (token.size_bytes == 0) {
+    if (token.size_bytes == 0 || worker->segment.active) {
         gm_worker_enter(worker, GM_WORKER_UPLOADING, event, out);
         return;
     }
-    enum gm_status status = gm_worker_challenge_check(worker, token, &err);
+    enum gm_status status = gm_worker_challenge_check(worker, token, &worker->turn.previous,
+                                                      &worker->lease.audit, &err);
     if (gm_token_kind_of(token) == GM_TOKEN_CHALLENGE || status == GM_OK)
         keep(&worker->challenge, token, &out->keep[1]);
     if (status == GM_OK && worker->challenge.status != GM_OK)
@@ -110,6 +111,18 @@ static void settled(struct gm_worker *worker, bool over, const struct gm_worker_
     gm_worker_enter(worker, GM_WORKER_ASKING, event, out);
 }
 
+bool gm_worker_error_read(const struct gm_msg_error *error, char text[static GM_ERROR_TEXT_SIZE])
+{
+    (void)snprintf(text, GM_ERROR_TEXT_SIZE, "the broker says: %.*s", (int)error->text.size_bytes,
+                   (const char *)error->text.data);
+    return error->retry_ms == 0;
+}
+
+bool gm_worker_may_retry(enum gm_status status)
+{
+    return status == GM_TIMEOUT || status == GM_PEER || status == GM_BUSY;
+}
+
 /* What an ERROR means depends on what was asked: a lease may be over; a key may be refused for
    good; all else is tried again. */
 static void error_arrived(struct gm_worker *worker, const struct gm_worker_event *event,
@@ -117,13 +130,15 @@ static void error_arrived(struct gm_worker *worker, const struct gm_worker_event
 {
     const struct gm_msg_error *error = &event->message->error;
     char text[GM_ERROR_TEXT_SIZE];
-    (void)snprintf(text, sizeof text, "the broker says: %.*s", (int)error->text.size_bytes,
-                   (const char *)error->text.data);
-    bool final = error->retry_ms == 0;
+    const bool final = gm_worker_error_read(error, text);
     if (worker->phase == GM_WORKER_RELEASING) {
         gm_worker_enter(worker, worker->next, event, out); /* it is over either way */
     } else if (worker->phase == GM_WORKER_SETTLING) {
         settled(worker, final, event, out);
+    } else if (worker->phase == GM_WORKER_REPORTING && error->status == GM_NOT_FOUND &&
+               gm_worker_evidence_repeat(worker)) {
+        gm_worker_say(worker, out, text);
+        gm_worker_enter(worker, GM_WORKER_UPLOADING, event, out);
     } else if (gm_worker_lease_held(worker) && final) {
         gm_worker_lease_lost(worker, event, out, text);
     } else if (error->status == GM_REFUSED || error->status == GM_UNTRUSTED ||
@@ -184,6 +199,11 @@ void gm_worker_reply_take(struct gm_worker *worker, const struct gm_worker_event
                           struct gm_worker_actions *out)
 {
     enum gm_message_type type = event->message->type;
+    worker->segment.heard_ms = worker->now_ms;
+    if (worker->segment.committing) {
+        gm_worker_commit_heard(worker, event, out);
+        return;
+    }
     if (type == GM_MESSAGE_ERROR) {
         error_arrived(worker, event, out);
         return;
@@ -233,12 +253,17 @@ void gm_worker_reply_miss(struct gm_worker *worker, const struct gm_worker_event
         gm_worker_end(worker, out, event->status, event->text);
         return;
     }
+    if (worker->segment.committing) {
+        gm_worker_commit_heard(worker, event, out);
+        return;
+    }
     gm_worker_say(worker, out, event->text);
     if (worker->phase == GM_WORKER_RELEASING)
         gm_worker_enter(worker, worker->next, event, out); /* its deadline ends it anyway */
     else if (worker->phase == GM_WORKER_SETTLING && !worker->draining)
         gm_worker_rest(worker, GM_WORKER_ASKING, 0, event);
-    else if (worker->draining && !gm_worker_proof_repeats(worker, event))
+    else if (worker->draining && !gm_worker_proof_repeats(worker, event) &&
+             !gm_worker_segment_waits(worker))
         gm_worker_drain_give_up(worker, event, out);
     else
         gm_worker_rest(worker, worker->phase, 0, event);

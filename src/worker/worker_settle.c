@@ -5,7 +5,11 @@
 
 #include "worker/worker_state.h"
 
-enum { ASK_MS_MIN = 1000, DOUBLINGS_MAX = 6, TRIES_MAX = 24 };
+enum {
+    ASK_MS_MIN = 1000,
+    DOUBLINGS_MAX = 6,
+    TRIES_MAX = 3000, /* two days: a segment waits for replays and disputes */
+};
 
 /* Who leaves has asked for the last time; the next process will again. */
 static const uint64_t next_process = UINT64_MAX;

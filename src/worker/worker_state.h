@@ -15,6 +15,53 @@ struct gm_worker_pending {
     uint32_t tries;
 };
 
+/* The evidence for a segment's queries, by their numbers: kept <= delivered <= made <= count. */
+struct gm_worker_evidence {
+    uint32_t count, made, delivered;
+    uint32_t kept;         /* the first that is still in memory */
+    uint64_t kept_bytes;   /* from there on */
+    uint64_t all_bytes;    /* ever made */
+    struct gm_buf queries; /* the encodings of those that are not made yet */
+    struct gm_query next;  /* the first of these; points into them */
+    struct gm_buf blobs;   /* a struct gm_worker_answer for each that was made */
+    enum { GM_EVIDENCE_ANNOUNCE, GM_EVIDENCE_UPLOAD, GM_EVIDENCE_CONFIRM } stage; /* of the next */
+    bool under_way;
+    uint64_t retry_ms; /* nothing is sent before then */
+    struct gm_message tell;
+};
+
+/* The lease, if it is a segment. Steps are counted from its first. */
+struct gm_worker_segment {
+    bool active;
+    uint64_t number;                /* of `run` */
+    struct gm_segment terms;        /* points into the worker's `task` */
+    struct gm_worker_opened opened; /* without a recipe until then */
+
+    enum { GM_DOES_NOTHING, GM_DOES_STEP, GM_DOES_EVIDENCE } device;
+    uint64_t retry_ms; /* the device is given nothing before then */
+    bool ending;       /* no further step is begun */
+    bool diverged;
+    struct gm_segment_head head; /* of the steps that were computed */
+    uint64_t step_bytes;         /* that one step's input holds */
+    uint64_t first_ns, busy_ns;
+
+    uint32_t stored;                     /* steps that the broker has acknowledged */
+    struct gm_hash stored_chain;         /* after them */
+    uint8_t nonce[GM_TOKEN_NONCE_BYTES]; /* of the last of them */
+    struct gm_buf commits;               /* of the others */
+    struct gm_buf last;                  /* the commit of the last stored step */
+    struct gm_buf results, token;        /* of COMMIT */
+    bool committing;                     /* one is under way */
+    uint64_t commit_ms;                  /* when the last one was sent */
+    uint64_t commit_retry_ms;            /* none is sent before then */
+    uint64_t heard_ms;                   /* when the broker last answered a question */
+    bool more;                           /* as COMMITTED says it */
+
+    struct gm_worker_evidence evidence;
+    bool state_sent;
+    bool repeated; /* everything was uploaded a second time */
+};
+
 struct gm_worker {
     struct gm_worker_config config;
     enum gm_worker_phase phase;
@@ -56,6 +103,7 @@ struct gm_worker {
     struct gm_buf challenge; /* empty: the result is not audited */
     struct gm_buf answer;    /* the signed token */
     struct gm_buf keep;      /* a verdict */
+    struct gm_worker_segment segment;
     uint32_t pending_count;
     struct gm_worker_pending pending[GM_WORKER_PENDING_MAX]; /* oldest first */
     uint8_t settling[GM_ID_BYTES];                           /* of SETTLING */
@@ -90,10 +138,12 @@ void gm_worker_deal_leave(struct gm_worker *worker, const char *why,
 enum gm_status gm_worker_receipt_check(const struct gm_worker *worker, struct gm_bytes token,
                                        const struct gm_hash *statement,
                                        struct gm_error *err) GM_MUST_USE;
-/* The challenge is the one to which the lease had committed, for this worker's last attestation,
-   and asks for no more than the rules allow: everything that an audit asks for follows from it, so
-   a broker that could choose it would choose what it likes. */
+/* The challenge is for this attestation, has the nonce to which the broker had committed, and asks
+   for no more than the rules allow: everything that an audit asks for follows from it, so a broker
+   that could choose it would choose what it likes. */
 enum gm_status gm_worker_challenge_check(const struct gm_worker *worker, struct gm_bytes token,
+                                         const struct gm_hash *attestation,
+                                         const struct gm_hash *committed,
                                          struct gm_error *err) GM_MUST_USE;
 /* Signs that these bytes are the answer to the challenge. */
 enum gm_status gm_worker_answer_sign(struct gm_worker *worker,
@@ -101,7 +151,11 @@ enum gm_status gm_worker_answer_sign(struct gm_worker *worker,
                                      struct gm_error *err) GM_MUST_USE;
 /* Replaces what the buffer held; false: there is no memory. */
 bool gm_worker_buf_set(struct gm_buf *buf, struct gm_bytes bytes, size_t limit_bytes);
-/* Signs what was computed under the lease. */
+/* Signs what has been computed under the lease so far. */
+enum gm_status gm_worker_sign(const struct gm_worker *worker, const struct gm_worker_done *done,
+                              uint64_t unix_s, struct gm_buf *out,
+                              struct gm_error *err) GM_MUST_USE;
+/* The same as the lease's last word, which joins the chain of the worker's statements. */
 enum gm_status gm_worker_attest(struct gm_worker *worker, const struct gm_worker_done *done,
                                 uint64_t unix_s, struct gm_error *err) GM_MUST_USE;
 
@@ -121,6 +175,44 @@ void gm_worker_prove(struct gm_worker *worker, const struct gm_worker_event *eve
 void gm_worker_proof_note(struct gm_worker *worker, const struct gm_worker_event *event);
 bool gm_worker_proof_repeats(const struct gm_worker *worker, const struct gm_worker_event *event);
 bool gm_worker_proof_waits(const struct gm_worker *worker);
+
+/* Segments (worker_segment.c): takes the one in worker->task. */
+enum gm_status gm_worker_segment_take(struct gm_worker *worker, struct gm_error *err) GM_MUST_USE;
+void gm_worker_segment_fini(struct gm_worker_segment *segment);
+void gm_worker_segment_opened(struct gm_worker *worker, const struct gm_worker_event *event,
+                              struct gm_worker_actions *out);
+void gm_worker_segment_stepped(struct gm_worker *worker, const struct gm_worker_event *event,
+                               struct gm_worker_actions *out);
+/* The device has failed at something. False: the lease cannot go on. */
+bool gm_worker_segment_survives(struct gm_worker *worker, const struct gm_worker_event *event,
+                                struct gm_worker_actions *out);
+/* After every event: begins whatever is due. */
+void gm_worker_segment_advance(struct gm_worker *worker, const struct gm_worker_event *event,
+                               struct gm_worker_actions *out);
+/* Whether the lease has steps that would be lost with it. */
+bool gm_worker_segment_has_steps(const struct gm_worker *worker);
+/* Whether a worker that drains still waits for a broker that is away. */
+bool gm_worker_segment_waits(const struct gm_worker *worker);
+/* What is attested of the steps so far. */
+struct gm_worker_done gm_worker_segment_done(const struct gm_worker *worker, uint64_t now_ns);
+
+/* Its commits (worker_commit.c). `urgent`: the steps are not to wait for company. */
+void gm_worker_commit_advance(struct gm_worker *worker, bool urgent,
+                              const struct gm_worker_event *event, struct gm_worker_actions *out);
+/* REPLY or UNREACHED. */
+void gm_worker_commit_heard(struct gm_worker *worker, const struct gm_worker_event *event,
+                            struct gm_worker_actions *out);
+/* Removes bytes from the front. */
+void gm_worker_buf_shift(struct gm_buf *buf, size_t size_bytes);
+
+/* Its evidence (worker_evidence.c). Decodes `next`, if there is one; returns its encoded size. */
+size_t gm_worker_evidence_peek(struct gm_worker_evidence *evidence);
+/* EVIDENCE_MADE, EVIDENCE_REPLY or EVIDENCE_SENT. */
+void gm_worker_evidence_heard(struct gm_worker *worker, const struct gm_worker_event *event,
+                              struct gm_worker_actions *out);
+void gm_worker_evidence_advance(struct gm_worker *worker, struct gm_worker_actions *out);
+/* The broker has lost a blob. False: everything was sent twice already. */
+bool gm_worker_evidence_repeat(struct gm_worker *worker);
 
 /* Moving between phases (worker_move.c). One line for the log: */
 void gm_worker_say(struct gm_worker *worker, struct gm_worker_actions *out, const char *text);
@@ -143,7 +235,11 @@ void gm_worker_lease_release(struct gm_worker *worker, enum gm_release_reason re
                              enum gm_worker_phase next, const char *text,
                              const struct gm_worker_event *event, struct gm_worker_actions *out);
 
-/* Answers (worker_reply.c): one came, or will not come. */
+/* Answers (worker_reply.c). The text of an ERROR for the log; true: asking again is of no use. */
+bool gm_worker_error_read(const struct gm_msg_error *error, char text[static GM_ERROR_TEXT_SIZE]);
+/* Whether a transfer that failed so may succeed later. */
+bool gm_worker_may_retry(enum gm_status status);
+/* One came, or will not come. */
 void gm_worker_reply_take(struct gm_worker *worker, const struct gm_worker_event *event,
                           struct gm_worker_actions *out);
 void gm_worker_reply_miss(struct gm_worker *worker, const struct gm_worker_event *event,

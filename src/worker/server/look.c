@@ -2,7 +2,7 @@
 #include "worker/server/state.h"
 
 /* Notes what the hand's lease took when it is over, and how long the oldest has lasted. */
-static void hand_note(struct gm_runner_look *look, struct gm_simulate_worker *hand)
+static void hand_note(struct gm_runner_look *look, struct gm_hand *hand)
 {
     const bool held = gm_worker_lease_held(hand->worker);
     if (held && hand->leased_ns == 0)

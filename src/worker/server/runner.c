@@ -79,7 +79,7 @@ static enum heard wait(struct gm_runner *runner, enum gm_worker_event_kind *word
 
 /* ---- decisions ---- */
 
-static enum gm_status hand_step(struct gm_simulate_worker *hand, struct gm_worker_event *event,
+static enum gm_status hand_step(struct gm_hand *hand, struct gm_worker_event *event,
                                 struct gm_error *err)
 {
     struct gm_worker_actions actions;
@@ -185,7 +185,7 @@ static void unsettled_keep(struct gm_runner *runner)
 /* ---- the whole ---- */
 
 /* Whether the hand still needs what the slot holds in memory: a result is answered for first. */
-static bool hand_needs(const struct gm_simulate_worker *hand)
+static bool hand_needs(const struct gm_hand *hand)
 {
     const enum gm_worker_phase phase = gm_worker_phase(hand->worker);
     return !hand->copied && phase != GM_WORKER_SUSPENDED && phase != GM_WORKER_RELEASING &&

@@ -18,7 +18,7 @@ enum {
 
 /* A lease whose inputs cannot be fetched would only hold its job up. Any answer shows that the port
    is open, a refusal too. */
-static enum gm_status blob_port_probe(struct gm_simulate_worker *hand, struct gm_error *err)
+static enum gm_status blob_port_probe(struct gm_hand *hand, struct gm_error *err)
 {
     const struct gm_message echo = {.type = GM_MESSAGE_ECHO_ASK};
     struct gm_reply reply;
@@ -34,7 +34,7 @@ static enum gm_status blob_port_probe(struct gm_simulate_worker *hand, struct gm
     return GM_OK;
 }
 
-static void question_ask(struct gm_simulate_worker *hand, struct gm_lane_job *job,
+static void question_ask(struct gm_hand *hand, struct gm_lane_job *job,
                          enum gm_worker_event_kind answered, enum gm_worker_event_kind missing)
 {
     struct gm_message message;
@@ -58,7 +58,7 @@ static void question_ask(struct gm_simulate_worker *hand, struct gm_lane_job *jo
 /* Between its questions a hand uploads what is off the device. Who asks again is done with that. */
 static void ask_work(void *ctx, struct gm_lane_job *job)
 {
-    struct gm_simulate_worker *hand = ctx;
+    struct gm_hand *hand = ctx;
     struct gm_error err = {.status = GM_OK};
     if (job->kind == GM_LANE_ASK) {
         if (atomic_load(&hand->loaded))
@@ -83,7 +83,7 @@ static void beat_work(void *ctx, struct gm_lane_job *job)
 
 /* ---- carrying out decisions ---- */
 
-static void question_give(struct gm_simulate_worker *hand, struct gm_lane *lane,
+static void question_give(struct gm_hand *hand, struct gm_lane *lane,
                           const struct gm_message *message, uint64_t number, uint32_t wait_ms)
 {
     struct gm_lane_job job = {.kind = GM_LANE_ASK, .number = number, .wait_ms = wait_ms};
@@ -99,14 +99,14 @@ static void question_give(struct gm_simulate_worker *hand, struct gm_lane *lane,
     gm_hand_fail(hand, GM_WORKER_UNREACHED, number, status, &err);
 }
 
-static void heartbeat_give(struct gm_simulate_worker *hand, const struct gm_worker_actions *actions)
+static void heartbeat_give(struct gm_hand *hand, const struct gm_worker_actions *actions)
 {
     struct gm_message message = {.type = GM_MESSAGE_HEARTBEAT};
     memcpy(message.heartbeat.lease, actions->lease, GM_ID_BYTES);
     question_give(hand, &hand->beat_lane, &message, 0, HEARTBEAT_WAIT_MS);
 }
 
-static void work_give(struct gm_simulate_worker *hand, const struct gm_worker_actions *actions)
+static void work_give(struct gm_hand *hand, const struct gm_worker_actions *actions)
 {
     struct gm_lane_job job = {.number = actions->number, .hand = hand->number};
     job.kind = actions->run      ? GM_LANE_RUN
@@ -136,7 +136,7 @@ static void work_give(struct gm_simulate_worker *hand, const struct gm_worker_ac
 }
 
 /* A job that has not begun is told by its number. */
-static void work_stop(struct gm_simulate_worker *hand)
+static void work_stop(struct gm_hand *hand)
 {
     atomic_store(&hand->halted, hand->given);
     atomic_store(&hand->stop, true);
@@ -155,16 +155,14 @@ static void line_log(const struct gm_slot *slot, const struct gm_worker_actions 
 }
 
 /* That it was drained a slot says once, when both are; and not after it gave its device up. */
-static bool goes_without_saying(const struct gm_simulate_worker *hand,
-                                const struct gm_worker_actions *actions)
+static bool goes_without_saying(const struct gm_hand *hand, const struct gm_worker_actions *actions)
 {
     const struct gm_slot *slot = hand->slot;
     return actions->end && actions->status == GM_OK &&
            (slot->left || !slot->hands[1 - hand->number].ended);
 }
 
-static void actions_carry_out(struct gm_simulate_worker *hand,
-                              const struct gm_worker_actions *actions)
+static void actions_carry_out(struct gm_hand *hand, const struct gm_worker_actions *actions)
 {
     struct gm_slot *slot = hand->slot;
     if (actions->text != NULL && !goes_without_saying(hand, actions))
@@ -204,7 +202,7 @@ static bool doubts_blob_port(const struct gm_worker_event *event)
            (transfers && (event->status == GM_TIMEOUT || event->status == GM_PEER));
 }
 
-static void event_step(struct gm_simulate_worker *hand, struct gm_worker_event *event,
+static void event_step(struct gm_hand *hand, struct gm_worker_event *event,
                        struct gm_worker_actions *actions)
 {
     event->now_ns = gm_clock_monotonic_ns();
@@ -219,7 +217,7 @@ static void event_step(struct gm_simulate_worker *hand, struct gm_worker_event *
     hand->ended = hand->ended || actions->end;
 }
 
-void gm_hand_step(struct gm_simulate_worker *hand, struct gm_worker_event *event,
+void gm_hand_step(struct gm_hand *hand, struct gm_worker_event *event,
                   struct gm_worker_actions *actions)
 {
     struct gm_slot *slot = hand->slot;
@@ -251,7 +249,7 @@ static struct gm_bytes site_roots(const struct gm_site *site)
 static enum gm_status hand_init(struct gm_slot *slot, uint32_t number, struct gm_error *err)
 {
     const struct gm_runner_config *config = &slot->runner->config;
-    struct gm_simulate_worker *hand = &slot->hands[number];
+    struct gm_hand *hand = &slot->hands[number];
     struct gm_worker_config worker = {
         .key = config->key,
         .broker = config->broker,

@@ -41,7 +41,7 @@ struct gm_parcel {
 };
 
 /* A slot has two of these, which take turns at the device (worker/worker.h). */
-struct gm_simulate_worker {
+struct gm_hand {
     struct gm_slot *slot;
     uint32_t number;
     struct gm_worker *worker; /* the deciding thread's, and what follows */
@@ -65,15 +65,15 @@ enum { GM_HANDS = 2 };
 struct gm_slot {
     struct gm_runner *runner;
     uint32_t number;
-    struct gm_simulate_worker hands[GM_HANDS];
-    struct gm_worker_turn turn;      /* the deciding thread's */
-    bool free;                       /* the same: the turn is nobody's */
-    bool rests;                      /* the same: its memory was given back to the owner */
-    bool left;                       /* the same: the device was given up */
-    atomic_bool sending;             /* the lanes': one upload at a time, as the line is one */
-    atomic_bool reaches_blobs;       /* any thread's: the blob port has answered */
-    struct gm_runner_slot device;    /* the work lane's, and what follows */
-    struct gm_simulate_worker *hand; /* for which it works */
+    struct gm_hand hands[GM_HANDS];
+    struct gm_worker_turn turn;   /* the deciding thread's */
+    bool free;                    /* the same: the turn is nobody's */
+    bool rests;                   /* the same: its memory was given back to the owner */
+    bool left;                    /* the same: the device was given up */
+    atomic_bool sending;          /* the lanes': one upload at a time, as the line is one */
+    atomic_bool reaches_blobs;    /* any thread's: the blob port has answered */
+    struct gm_runner_slot device; /* the work lane's, and what follows */
+    struct gm_hand *hand;         /* for which it works */
     struct gm_transfer transfer;
     struct gm_market_source source;
     struct gm_device *processor;  /* works in the place of the device; NULL: it does not */
@@ -139,25 +139,25 @@ enum gm_status gm_slot_init(struct gm_slot *slot, struct gm_runner *runner, uint
                             struct gm_error *err) GM_MUST_USE;
 void gm_slot_fini(struct gm_slot *slot);
 /* Decides about the event and carries out what follows. The deciding thread's. */
-void gm_hand_step(struct gm_simulate_worker *hand, struct gm_worker_event *event,
+void gm_hand_step(struct gm_hand *hand, struct gm_worker_event *event,
                   struct gm_worker_actions *actions);
 /* The owner wants the machine, and neither hand needs any more what the slot holds in memory: it
    goes as soon as its work has stopped. */
 void gm_slot_rest(struct gm_slot *slot);
 /* Tells the deciding thread that a job failed. */
-void gm_hand_fail(struct gm_simulate_worker *hand, enum gm_worker_event_kind kind, uint64_t number,
+void gm_hand_fail(struct gm_hand *hand, enum gm_worker_event_kind kind, uint64_t number,
                   enum gm_status status, const struct gm_error *err);
 
 /* Uploads (upload.c): what is to be sent of the slot's last result, made once for all tries.
  */
-enum gm_status gm_parcel_make(struct gm_simulate_worker *hand, struct gm_worker_outputs late,
+enum gm_status gm_parcel_make(struct gm_hand *hand, struct gm_worker_outputs late,
                               struct gm_error *err) GM_MUST_USE;
 /* Copies it off the device; false: there is no room for it beside another task, and it is sent from
    there. */
-bool gm_parcel_copy(struct gm_simulate_worker *hand);
-enum gm_status gm_parcel_send(struct gm_simulate_worker *hand, const uint8_t *lease,
+bool gm_parcel_copy(struct gm_hand *hand);
+enum gm_status gm_parcel_send(struct gm_hand *hand, const uint8_t *lease,
                               struct gm_error *err) GM_MUST_USE;
-void gm_parcel_drop(struct gm_simulate_worker *hand);
+void gm_parcel_drop(struct gm_hand *hand);
 
 /* The work lane's (work.c); `ctx` is the slot. */
 void gm_slot_work(void *ctx, struct gm_lane_job *job);

@@ -11,7 +11,7 @@ enum { NAP_MS = 10 };
 /* Of host memory, whatever the device has. */
 static const uint64_t copies_bytes_max = (uint64_t)1 << 30;
 
-void gm_parcel_drop(struct gm_simulate_worker *hand)
+void gm_parcel_drop(struct gm_hand *hand)
 {
     struct gm_parcel *parcel = &hand->parcel;
     for (size_t i = 0; parcel->tensors != NULL && i < parcel->tensor_count; i++)
@@ -60,7 +60,7 @@ static enum gm_status tensors_list(struct gm_parcel *parcel, const struct gm_slo
     return GM_OK;
 }
 
-enum gm_status gm_parcel_make(struct gm_simulate_worker *hand, struct gm_worker_outputs late,
+enum gm_status gm_parcel_make(struct gm_hand *hand, struct gm_worker_outputs late,
                               struct gm_error *err)
 {
     struct gm_slot *slot = hand->slot;
@@ -105,7 +105,7 @@ static bool tensors_copy(struct gm_slot *slot, struct gm_parcel *parcel)
     return true;
 }
 
-bool gm_parcel_copy(struct gm_simulate_worker *hand)
+bool gm_parcel_copy(struct gm_hand *hand)
 {
     struct gm_parcel *parcel = &hand->parcel;
     if (!has_room(hand->slot, parcel))
@@ -123,7 +123,7 @@ bool gm_parcel_copy(struct gm_simulate_worker *hand)
 
 /* ---- to the broker ---- */
 
-static enum gm_status tensor_read(const struct gm_simulate_worker *hand, const struct gm_hash *root,
+static enum gm_status tensor_read(const struct gm_hand *hand, const struct gm_hash *root,
                                   uint64_t offset_bytes, void *out, uint64_t size_bytes,
                                   struct gm_error *err)
 {
@@ -141,7 +141,7 @@ static enum gm_status tensor_read(const struct gm_simulate_worker *hand, const s
 static enum gm_status parcel_read(void *ctx, const struct gm_hash *root, uint64_t offset_bytes,
                                   void *out, uint64_t size_bytes, struct gm_error *err)
 {
-    const struct gm_simulate_worker *hand = ctx;
+    const struct gm_hand *hand = ctx;
     const struct gm_parcel *parcel = &hand->parcel;
     if (parcel->answer.size_bytes == 0 || !gm_hash_equal(&parcel->answer_root, root)) {
         GM_TRY(tensor_read(hand, root, offset_bytes, out, size_bytes, err));
@@ -157,7 +157,7 @@ static enum gm_status parcel_read(void *ctx, const struct gm_hash *root, uint64_
 }
 
 /* It is of use to others only: whatever comes of it, the upload goes on. */
-static void early_tell(const struct gm_simulate_worker *hand, const uint8_t *lease)
+static void early_tell(const struct gm_hand *hand, const uint8_t *lease)
 {
     struct gm_message message = {.type = GM_MESSAGE_EARLY};
     struct gm_reply reply;
@@ -167,8 +167,7 @@ static void early_tell(const struct gm_simulate_worker *hand, const uint8_t *lea
         gm_reply_fini(&reply);
 }
 
-static enum gm_status blobs_send(struct gm_simulate_worker *hand, const uint8_t *lease,
-                                 struct gm_error *err)
+static enum gm_status blobs_send(struct gm_hand *hand, const uint8_t *lease, struct gm_error *err)
 {
     const struct gm_parcel *parcel = &hand->parcel;
     const struct gm_blob_source source = {hand, parcel_read};
@@ -182,8 +181,7 @@ static enum gm_status blobs_send(struct gm_simulate_worker *hand, const uint8_t 
 }
 
 /* The broker measures how fast the line is by how long an upload takes: they go one by one. */
-enum gm_status gm_parcel_send(struct gm_simulate_worker *hand, const uint8_t *lease,
-                              struct gm_error *err)
+enum gm_status gm_parcel_send(struct gm_hand *hand, const uint8_t *lease, struct gm_error *err)
 {
     struct gm_slot *slot = hand->slot;
     while (atomic_exchange(&slot->sending, true)) {

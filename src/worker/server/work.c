@@ -11,7 +11,7 @@
 
 enum { NAP_MS = 20 };
 
-void gm_hand_fail(struct gm_simulate_worker *hand, enum gm_worker_event_kind kind, uint64_t number,
+void gm_hand_fail(struct gm_hand *hand, enum gm_worker_event_kind kind, uint64_t number,
                   enum gm_status status, const struct gm_error *err)
 {
     struct gm_notice notice = {.slot = hand->slot->number,
@@ -25,7 +25,7 @@ void gm_hand_fail(struct gm_simulate_worker *hand, enum gm_worker_event_kind kin
    may take more: it comes when that is sent, or not wanted any more. */
 static void room_await(const struct gm_slot *slot, const struct gm_task *task)
 {
-    const struct gm_simulate_worker *other = &slot->hands[1 - slot->hand->number];
+    const struct gm_hand *other = &slot->hands[1 - slot->hand->number];
     while (!gm_hash_equal(&task->program, &slot->program) && atomic_load(&other->loaded) &&
            !atomic_load(&other->stop) && !atomic_load(&slot->hand->stop))
         gm_clock_wait_ms(NAP_MS);
@@ -102,7 +102,7 @@ static enum gm_status task_run(struct gm_slot *slot, const struct gm_lane_job *j
 }
 
 /* *copied: nothing was sent, and the device is free. */
-static enum gm_status outputs_upload(struct gm_simulate_worker *hand, const struct gm_lane_job *job,
+static enum gm_status outputs_upload(struct gm_hand *hand, const struct gm_lane_job *job,
                                      bool *copied, struct gm_error *err)
 {
     if (hand->parcel.tensors == NULL)

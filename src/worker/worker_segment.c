@@ -1,0 +1,298 @@
+/* A lease for many steps: what the device does next, what is held in host memory, and when the
+   segment ends. */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/text.h"
+#include "worker/worker_state.h"
+
+enum {
+    RETRY_MS = 1000,
+    DRAIN_PATIENCE_MS = 150000,    /* by then the broker has ended the segment */
+    COMMITS_BYTES_MAX = 256 << 10, /* with one more step's they still fit a message */
+};
+
+/* ---- life ---- */
+
+void gm_worker_segment_fini(struct gm_worker_segment *segment)
+{
+    gm_buf_fini(&segment->commits);
+    gm_buf_fini(&segment->last);
+    gm_buf_fini(&segment->results);
+    gm_buf_fini(&segment->token);
+    gm_buf_fini(&segment->evidence.queries);
+    gm_buf_fini(&segment->evidence.blobs);
+    *segment = (struct gm_worker_segment){.active = false};
+}
+
+enum gm_status gm_worker_segment_take(struct gm_worker *worker, struct gm_error *err)
+{
+    struct gm_worker_segment *segment = &worker->segment;
+    struct gm_segment *terms = &segment->terms;
+    gm_worker_segment_fini(segment);
+    GM_TRY(gm_segment_decode(gm_buf_view(&worker->task), terms, err));
+    if (!gm_hash_equal(&terms->recipe, &worker->lease.program) ||
+        terms->count != worker->lease.iterations)
+        return gm_error_set(err, GM_UNTRUSTED, "a lease that names other steps than its segment");
+    const struct gm_bytes roots = {(const uint8_t *)terms->state,
+                                   terms->state_count * sizeof *terms->state};
+    if (!gm_worker_buf_set(&worker->roots, roots, GM_WIRE_BYTES_MAX))
+        return gm_error_set(err, GM_NO_MEMORY, "a segment: not enough memory");
+    segment->active = true;
+    segment->head.chain = segment->stored_chain = gm_segment_chain_begin(terms);
+    segment->head.state = gm_state_root(terms->state, terms->state_count);
+    segment->more = terms->purpose == GM_SEGMENT_DISPUTE;
+    segment->heard_ms = worker->now_ms;
+    memcpy(segment->nonce, worker->lease.audit.bytes, sizeof segment->nonce);
+    gm_buf_init(&segment->commits, GM_WIRE_BYTES_MAX);
+    gm_buf_init(&segment->evidence.queries, SIZE_MAX);
+    gm_buf_init(&segment->evidence.blobs, SIZE_MAX);
+    return GM_OK;
+}
+
+bool gm_worker_segment_has_steps(const struct gm_worker *worker)
+{
+    return worker->segment.head.count > 0;
+}
+
+bool gm_worker_segment_waits(const struct gm_worker *worker)
+{
+    return gm_worker_segment_has_steps(worker) &&
+           worker->now_ms - worker->segment.heard_ms < DRAIN_PATIENCE_MS;
+}
+
+/* ---- what the device reports ---- */
+
+void gm_worker_segment_opened(struct gm_worker *worker, const struct gm_worker_event *event,
+                              struct gm_worker_actions *out)
+{
+    const struct gm_recipe *recipe = event->opened->recipe;
+    if (!gm_segment_suits(recipe) ||
+        strcmp(worker->lease.profile, gm_profile_name(recipe->profile)) != 0) {
+        gm_worker_lease_release(worker, GM_RELEASE_FAILURE, GM_WORKER_ASKING,
+                                "the segment's job does not fit its lease", event, out);
+        return;
+    }
+    worker->segment.opened = *event->opened;
+    worker->segment.first_ns = event->now_ns;
+    worker->segment.commit_ms = worker->now_ms;
+}
+
+void gm_worker_segment_stepped(struct gm_worker *worker, const struct gm_worker_event *event,
+                               struct gm_worker_actions *out)
+{
+    struct gm_worker_segment *segment = &worker->segment;
+    const struct gm_worker_stepped *step = event->stepped;
+    segment->device = GM_DOES_NOTHING;
+    if (step->diverged) {
+        segment->diverged = segment->ending = true;
+        return;
+    }
+    gm_step_commit_encode(&step->commit, &segment->commits);
+    if (segment->commits.status != GM_OK ||
+        !gm_worker_buf_set(&worker->roots, step->roots, GM_WIRE_BYTES_MAX) ||
+        (segment->head.count == 0 &&
+         !gm_worker_buf_set(&segment->results, step->results, GM_WIRE_BYTES_MAX))) {
+        gm_worker_lease_release(worker, GM_RELEASE_FAILURE, GM_WORKER_ASKING,
+                                "a step: not enough memory", event, out);
+        return;
+    }
+    segment->head.count++;
+    segment->head.chain = gm_segment_chain_add(&segment->head.chain, &step->commit);
+    segment->head.state = step->commit.state;
+    segment->step_bytes = step->held_bytes;
+    segment->busy_ns += step->busy_ns;
+    worker->failed_tasks = 0;
+}
+
+/* A failed step leaves the state as it was, so the steps before it can still be delivered. */
+bool gm_worker_segment_survives(struct gm_worker *worker, const struct gm_worker_event *event,
+                                struct gm_worker_actions *out)
+{
+    struct gm_worker_segment *segment = &worker->segment;
+    if (segment->device == GM_DOES_NOTHING)
+        return false;
+    if (gm_worker_may_retry(event->status))
+        segment->retry_ms = worker->now_ms + RETRY_MS;
+    else if (segment->device == GM_DOES_STEP && segment->head.count > 0)
+        segment->ending = true;
+    else
+        return false;
+    if (event->status != GM_CANCELLED)
+        gm_worker_say(worker, out, event->text);
+    segment->device = GM_DOES_NOTHING;
+    return true;
+}
+
+/* ---- host memory ---- */
+
+/* The first step whose input may still be needed. */
+static uint32_t first_held(const struct gm_worker_segment *segment)
+{
+    const struct gm_worker_evidence *evidence = &segment->evidence;
+    if (evidence->made < evidence->count)
+        return evidence->next.step - segment->terms.first;
+    if (segment->terms.audit_ppm != 0)
+        return segment->stored;
+    return segment->head.count - (segment->more && segment->head.count == segment->terms.count);
+}
+
+uint64_t gm_worker_held_bytes(const struct gm_worker *worker)
+{
+    const struct gm_worker_segment *segment = &worker->segment;
+    const uint32_t states =
+        worker->phase == GM_WORKER_RUNNING ? segment->head.count - first_held(segment) : 1;
+    return states * segment->step_bytes + segment->evidence.kept_bytes;
+}
+
+static bool has_room(const struct gm_worker *worker, const struct gm_worker_event *event,
+                     uint64_t size_bytes)
+{
+    return gm_worker_held_bytes(worker) + event->other_bytes + size_bytes <=
+           worker->turn.offer.segment_bytes;
+}
+
+/* Only evidence that is on its way will make room, so without any there is no use in waiting. */
+static bool evidence_fits(const struct gm_worker *worker, const struct gm_worker_event *event)
+{
+    const struct gm_worker_evidence *evidence = &worker->segment.evidence;
+    return evidence->delivered == evidence->made ||
+           has_room(worker, event, evidence->all_bytes / evidence->made);
+}
+
+/* Likewise, a worker that waits for nothing may always take one step. */
+static bool step_fits(const struct gm_worker *worker, const struct gm_worker_event *event)
+{
+    const struct gm_worker_segment *segment = &worker->segment;
+    const uint32_t owed = segment->evidence.count - segment->evidence.delivered;
+    if (owed >= GM_SEGMENT_QUERIES_MAX / 2 || segment->commits.size_bytes >= COMMITS_BYTES_MAX)
+        return false;
+    return has_room(worker, event, segment->step_bytes) ||
+           (owed == 0 && first_held(segment) == segment->head.count);
+}
+
+/* ---- what comes next ---- */
+
+static void device_advance(struct gm_worker *worker, const struct gm_worker_event *event,
+                           struct gm_worker_actions *out)
+{
+    struct gm_worker_segment *segment = &worker->segment;
+    if (segment->device != GM_DOES_NOTHING || worker->now_ms < segment->retry_ms)
+        return;
+    if (segment->evidence.made < segment->evidence.count) {
+        if (!evidence_fits(worker, event))
+            return;
+        segment->device = GM_DOES_EVIDENCE;
+        out->segment.query = &segment->evidence.next;
+    } else if (!segment->ending && step_fits(worker, event)) {
+        segment->device = GM_DOES_STEP;
+        out->segment.step = true;
+    }
+}
+
+struct gm_worker_done gm_worker_segment_done(const struct gm_worker *worker, uint64_t now_ns)
+{
+    const struct gm_worker_segment *segment = &worker->segment;
+    const struct gm_work work =
+        gm_segment_work(&segment->terms, segment->opened.recipe, segment->opened.cost,
+                        &segment->head, &worker->lease.task, worker->lease.lease);
+    return (struct gm_worker_done){.inputs_root = work.inputs_root,
+                                   .outputs_root = work.outputs_root,
+                                   .has_trace = work.has_trace,
+                                   .trace_root = work.trace_root,
+                                   .record_count = work.record_count,
+                                   .flops = work.flops,
+                                   .first_kernel_ns = segment->first_ns,
+                                   .root_ns = now_ns,
+                                   .busy_ns = segment->busy_ns};
+}
+
+static void summary_mention(struct gm_worker *worker, struct gm_worker_actions *out)
+{
+    static const char *const verbs[] = {[GM_SEGMENT_TRAIN] = "ran",
+                                        [GM_SEGMENT_REPLAY] = "replayed",
+                                        [GM_SEGMENT_DISPUTE] = "repeated for a dispute"};
+    const struct gm_worker_segment *segment = &worker->segment;
+    char text[GM_ERROR_TEXT_SIZE], size[GM_TEXT_SIZE_CHARS];
+    (void)snprintf(text, sizeof text,
+                   "%s %u step%s of job %s from step %u in %.1f s; %u audit%s, %s of evidence%s",
+                   verbs[segment->terms.purpose], segment->head.count,
+                   gm_text_s(segment->head.count), worker->deal.job, segment->terms.first,
+                   (double)(worker->now_ms - worker->lease_ns / 1000000) / 1000,
+                   segment->evidence.count, gm_text_s(segment->evidence.count),
+                   gm_text_from_size(size, segment->evidence.all_bytes),
+                   segment->diverged ? "; the next step diverges" : "");
+    gm_worker_mention(worker, out, text);
+}
+
+static void segment_attest(struct gm_worker *worker, const struct gm_worker_event *event,
+                           struct gm_worker_actions *out)
+{
+    struct gm_error err;
+    struct gm_worker_done done = gm_worker_segment_done(worker, event->now_ns);
+    done.diverged = worker->segment.diverged;
+    if (done.record_count == 0 && !done.diverged) {
+        gm_worker_lease_release(worker, GM_RELEASE_DRAIN, GM_WORKER_ASKING,
+                                "a segment was ended before its first step", event, out);
+        out->usual = true;
+    } else if (gm_worker_attest(worker, &done, event->unix_s, &err) != GM_OK) {
+        gm_worker_lease_release(worker, GM_RELEASE_FAILURE, GM_WORKER_ASKING, err.text, event, out);
+    } else {
+        summary_mention(worker, out);
+        out->keep[0] = gm_buf_view(&worker->attestation);
+        gm_worker_enter(worker, GM_WORKER_ATTESTING, event, out);
+    }
+}
+
+/* The owner does not wait for the rounds of a dispute, which may take as long as a segment. */
+static bool is_computed(const struct gm_worker *worker)
+{
+    const struct gm_worker_segment *segment = &worker->segment;
+    const bool disputes = segment->more && segment->head.count == segment->terms.count &&
+                          !worker->draining && !worker->suspended;
+    return segment->ending && segment->device == GM_DOES_NOTHING && !segment->committing &&
+           segment->stored == segment->head.count &&
+           segment->evidence.made == segment->evidence.count && !disputes;
+}
+
+static void running_advance(struct gm_worker *worker, const struct gm_worker_event *event,
+                            struct gm_worker_actions *out)
+{
+    struct gm_worker_segment *segment = &worker->segment;
+    if (worker->draining || worker->suspended || segment->head.count == segment->terms.count)
+        segment->ending = true;
+    device_advance(worker, event, out);
+    if (is_computed(worker)) {
+        segment_attest(worker, event, out);
+        return;
+    }
+    /* With half of the room left, the answer can come before the device must wait for it. */
+    const uint64_t held_bytes = (segment->head.count - first_held(segment)) * segment->step_bytes;
+    const bool urgent = segment->device == GM_DOES_NOTHING || segment->ending ||
+                        !has_room(worker, event, held_bytes + segment->step_bytes);
+    gm_worker_commit_advance(worker, urgent, event, out);
+}
+
+void gm_worker_segment_advance(struct gm_worker *worker, const struct gm_worker_event *event,
+                               struct gm_worker_actions *out)
+{
+    struct gm_worker_segment *segment = &worker->segment;
+    if (worker->phase == GM_WORKER_RUNNING && segment->opened.recipe != NULL)
+        running_advance(worker, event, out);
+    if (!gm_worker_lease_held(worker)) {
+        gm_worker_segment_fini(segment);
+        out->segment = (struct gm_worker_segment_actions){.active = false};
+        return;
+    }
+    gm_worker_evidence_advance(worker, out);
+    if (worker->phase == GM_WORKER_UPLOADING && segment->state_sent &&
+        segment->evidence.delivered == segment->evidence.count)
+        gm_worker_enter(worker, GM_WORKER_REPORTING, event, out);
+    const uint32_t held =
+        worker->phase == GM_WORKER_RUNNING ? first_held(segment) : segment->head.count;
+    out->segment.active = true;
+    out->segment.number = segment->number;
+    out->segment.state = segment->terms.purpose == GM_SEGMENT_TRAIN && segment->head.count > 0;
+    out->segment.keep_step = segment->terms.first + held;
+    out->segment.keep_query = segment->evidence.kept;
+}
