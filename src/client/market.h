@@ -67,7 +67,8 @@ struct gm_market_natives {
 struct gm_market_sent {
     uint8_t id[GM_ID_BYTES];
     enum gm_profile profile;
-    struct gm_market_natives natives; /* counted only for a job under a tensor profile */
+    struct gm_market_natives natives;   /* counted only for a job under a tensor profile */
+    char warning[GM_WIRE_TEXT_MAX + 1]; /* the broker's; "": none */
 };
 
 /* Composes the job file and sends it: blobs first, then the recipe. `market->tell` hears first what

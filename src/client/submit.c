@@ -38,6 +38,44 @@ static enum gm_status blobs_send(struct gm_market *market, const struct gm_compo
     return status;
 }
 
+static const char *cost_text(char out[static GM_TEXT_CREDITS_CHARS], double flops, uint64_t price)
+{
+    const double nano = flops * (double)price / (double)GM_COST_UNIT;
+    return gm_text_from_credits(out, nano < 1e18 ? (uint64_t)nano : (uint64_t)1e18);
+}
+
+/* The job's cost, and the cost of having every step computed under two keys. */
+static void cost_tell(const struct gm_market *market, const struct gm_composed *composed,
+                      double share, uint64_t price)
+{
+    char text[GM_WIRE_TEXT_MAX], cost[GM_TEXT_CREDITS_CHARS], rate[GM_TEXT_CREDITS_CHARS];
+    struct gm_recipe recipe = composed->recipe;
+    const double flops = share * gm_cost_job_flops(&recipe, &composed->programs);
+    const bool replicated = recipe.replicate_ppm == GM_PPM;
+    recipe.replicate_ppm = replicated ? 0 : GM_PPM;
+    const double other_flops = share * gm_cost_job_flops(&recipe, &composed->programs);
+    if (price != 0) {
+        (void)snprintf(text, sizeof text,
+                       "about %s credits at today's price of %s per TFLOPS-hour, replays included; "
+                       "what is left of the budget is refunded",
+                       cost_text(cost, flops, price), gm_text_from_credits(rate, price));
+        market->tell(market->tell_ctx, text);
+    }
+    if (!gm_profile_is_exact(recipe.profile) || (price == 0 && !replicated))
+        return;
+    if (replicated)
+        (void)snprintf(text, sizeof text,
+                       "\"verify\": {\"replicate\": 1} has every step computed under two keys: "
+                       "that is %.1f times the work, %s credits more, and needs a second provider",
+                       flops / other_flops, cost_text(cost, flops - other_flops, price));
+    else
+        (void)snprintf(text, sizeof text,
+                       "with \"verify\": {\"replicate\": 1}, which has every step computed under "
+                       "two keys, it would cost %s credits",
+                       cost_text(cost, other_flops, price));
+    market->tell(market->tell_ctx, text);
+}
+
 /* What it costs, and which broker has room for it. Older brokers have no prices. */
 static enum gm_status terms_heed(struct gm_market *market, const struct gm_composed *composed,
                                  double share, const struct gm_market_budget *budget,
@@ -45,7 +83,6 @@ static enum gm_status terms_heed(struct gm_market *market, const struct gm_compo
 {
     struct gm_message request = {.type = GM_MESSAGE_TERMS_ASK};
     struct gm_reply reply;
-    char text[GM_WIRE_TEXT_MAX], cost[GM_TEXT_CREDITS_CHARS], price[GM_TEXT_CREDITS_CHARS];
     const enum gm_status status = gm_market_ask(market, &request, GM_MESSAGE_TERMS, &reply, err);
     if (status != GM_OK)
         return status == GM_UNSUPPORTED && budget->nano == 0 ? GM_OK : status;
@@ -53,16 +90,8 @@ static enum gm_status terms_heed(struct gm_market *market, const struct gm_compo
     gm_reply_fini(&reply);
     if (terms.desk != 0 && budget->id == NULL)
         gm_client_go(market->client, (uint32_t)terms.desk);
-    if (terms.price == 0 || market->tell == NULL)
-        return GM_OK;
-    const double flops = share * gm_cost_job_flops(&composed->recipe, &composed->programs);
-    const double nano = flops * (double)terms.price / (double)GM_COST_UNIT;
-    (void)snprintf(text, sizeof text,
-                   "about %s credits at today's price of %s per TFLOPS-hour, replays included; "
-                   "what is left of the budget is refunded",
-                   gm_text_from_credits(cost, nano < 1e18 ? (uint64_t)nano : (uint64_t)1e18),
-                   gm_text_from_credits(price, terms.price));
-    market->tell(market->tell_ctx, text);
+    if (market->tell != NULL)
+        cost_tell(market, composed, share, terms.price);
     return GM_OK;
 }
 
@@ -141,7 +170,7 @@ static bool job_lacks_blobs(struct gm_market *market, const uint8_t id[static GM
 
 static enum gm_status recipe_submit(struct gm_market *market, const struct gm_composed *composed,
                                     const struct gm_market_budget *budget,
-                                    const struct gm_order *order, uint8_t id[static GM_ID_BYTES],
+                                    const struct gm_order *order, struct gm_market_sent *sent,
                                     struct gm_error *err)
 {
     struct gm_message request = {.type = GM_MESSAGE_SUBMIT};
@@ -153,9 +182,13 @@ static enum gm_status recipe_submit(struct gm_market *market, const struct gm_co
     request.submit.redo_ppm = budget->redo_ppm;
     request.submit.payees = budget->payees;
     GM_TRY(gm_order_send(market, order, &request, GM_MESSAGE_SUBMITTED, &reply, err));
-    memcpy(id, reply.message.submitted.job, GM_ID_BYTES);
+    const struct gm_bytes warning = reply.message.submitted.warning;
+    memcpy(sent->id, reply.message.submitted.job, GM_ID_BYTES);
+    if (warning.size_bytes > 0)
+        (void)snprintf(sent->warning, sizeof sent->warning, "%.*s", (int)warning.size_bytes,
+                       (const char *)warning.data);
     gm_reply_fini(&reply);
-    return order->repeated ? job_check(market, id, err) : GM_OK;
+    return order->repeated ? job_check(market, sent->id, err) : GM_OK;
 }
 
 enum gm_status gm_market_send(struct gm_market *market, const struct gm_composed *composed,
@@ -170,11 +203,11 @@ enum gm_status gm_market_send(struct gm_market *market, const struct gm_composed
     gm_offer_memory_tell(market, composed);
     if (!order.repeated)
         GM_TRY(blobs_send(market, composed, err));
-    GM_TRY(recipe_submit(market, composed, budget, &order, sent->id, err));
+    GM_TRY(recipe_submit(market, composed, budget, &order, sent, err));
     if (!order.repeated || !job_lacks_blobs(market, sent->id))
         return GM_OK;
     GM_TRY(blobs_send(market, composed, err));
-    return recipe_submit(market, composed, budget, &order, sent->id, err);
+    return recipe_submit(market, composed, budget, &order, sent, err);
 }
 
 static enum gm_status job_send(struct gm_market *market, const char *job_path,

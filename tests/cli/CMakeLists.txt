@@ -30,6 +30,8 @@ gm_test(NAME test_cli_steps SOURCES test_steps.c tally.c bench_job.c
 gm_program(NAME cli_hostile_broker SOURCES hostile_broker.c DEPENDS gm_wire)
 gm_script_test(NAME cli_plain_text SCRIPT plain_text.sh
                ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE:cli_hostile_broker> LABELS asan)
+gm_script_test(NAME cli_buyer_report SCRIPT buyer_report.sh
+               ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE:cli_hostile_broker> LABELS asan)
 gm_script_test(NAME cli_json_limits SCRIPT json_limits.sh ARGS $<TARGET_FILE:gradmill> LABELS asan ci)
 gm_script_test(NAME cli_dry_run SCRIPT dry_run.sh ARGS $<TARGET_FILE:gradmill> LABELS asan)
 gm_script_test(NAME cli_dry_run_all SCRIPT dry_run.sh ARGS $<TARGET_FILE:gradmill> all LABELS all)

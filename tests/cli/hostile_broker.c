@@ -29,6 +29,20 @@ static void reply_fill(const struct gm_message *request, struct gm_bytes token,
         break;
     case GM_MESSAGE_JOB_AUDIT_ASK:
         reply->type = GM_MESSAGE_JOB_AUDIT;
+        if (request->job_audit_ask.job[0] != 0) /* segments, and so many shards */
+            reply->job_audit = (struct gm_msg_job_audit){.results = request->job_audit_ask.job[1],
+                                                         .segment_steps = 1000,
+                                                         .segment_audits = 40,
+                                                         .segment_audit_ppm = 20000,
+                                                         .segment_replayed = 250,
+                                                         .segment_unreplayed = 100};
+        break;
+    case GM_MESSAGE_REQUEST_ASK: /* so a submission with an id uploads nothing */
+        reply->type = GM_MESSAGE_OK;
+        break;
+    case GM_MESSAGE_SUBMIT:
+        reply->type = GM_MESSAGE_SUBMITTED;
+        reply->submitted.warning = text;
         break;
     case GM_MESSAGE_BROKER_ASK:
         reply->type = GM_MESSAGE_BROKER_INFO;
@@ -46,7 +60,7 @@ static void reply_fill(const struct gm_message *request, struct gm_bytes token,
         break;
     case GM_MESSAGE_TERMS_ASK:
         reply->type = GM_MESSAGE_TERMS;
-        reply->terms = (struct gm_msg_terms){.price = 1, .currency = text};
+        reply->terms = (struct gm_msg_terms){.price = 1000000000000, .currency = text};
         break;
     case GM_MESSAGE_ACCOUNT_ASK:
         reply->type = GM_MESSAGE_ACCOUNT;

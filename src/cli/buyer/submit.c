@@ -2,42 +2,48 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/plain_text.h"
 #include "base/text.h"
 #include "cli/buyer/budget_options.h"
 #include "cli/buyer/watch.h"
+#include "cli/json_print.h"
 #include "cli/market_options.h"
 #include "cli/verb.h"
 
-static void natives_print(const struct gm_market_natives *n, bool json)
+static json_t *natives_json(const struct gm_market_natives *natives)
 {
-    if (n->device_count > 0 && json) {
-        (void)printf(",\"devices\":%u,\"native\":", n->device_count);
-        for (int p = GM_PROFILE_COUNT; p < GM_PROFILE_END; p++)
-            (void)printf("%c\"%s\":%u", p == GM_PROFILE_COUNT ? '{' : ',',
-                         gm_profile_name((enum gm_profile)p), n->of[p]);
-        (void)printf("}");
-    } else if (n->device_count > 0) {
+    json_t *counts = json_object();
+    for (int p = GM_PROFILE_COUNT; p < GM_PROFILE_END; p++)
+        (void)json_object_set_new(counts, gm_profile_name((enum gm_profile)p),
+                                  json_integer(natives->of[p]));
+    return json_pack("{s:I, s:o}", "devices", (json_int_t)natives->device_count, "native", counts);
+}
+
+static enum gm_status submitted_json(const struct gm_market_sent *sent, struct gm_error *err)
+{
+    json_t *object =
+        json_pack("{s:s, s:o, s:s}", "event", "submitted", "job",
+                  gm_json_hex(sent->id, GM_ID_BYTES), "profile", gm_profile_name(sent->profile));
+    if (sent->natives.device_count > 0)
+        (void)json_object_update_new(object, natives_json(&sent->natives));
+    if (sent->warning[0] != '\0')
+        (void)json_object_set_new(object, "warning",
+                                  gm_json_text(sent->warning, strlen(sent->warning)));
+    return gm_json_print(object, err);
+}
+
+static void submitted_print(const struct gm_market_sent *sent)
+{
+    char hex[GM_JOB_HEX_SIZE];
+    const struct gm_market_natives *n = &sent->natives;
+    gm_hex_encode(hex, sent->id, GM_ID_BYTES);
+    (void)printf("job %s\nprofile %s%s\n", hex, gm_profile_name(sent->profile),
+                 gm_profile_is_exact(sent->profile) ? "" : ": gradients are not checked");
+    if (n->device_count > 0)
         (void)printf("the broker has %u device%s: %u with tensor cores for %s, %u for %s\n",
                      n->device_count, gm_text_s(n->device_count), n->of[GM_PROFILE_TENSOR24],
                      gm_profile_name(GM_PROFILE_TENSOR24), n->of[GM_PROFILE_TENSOR25],
                      gm_profile_name(GM_PROFILE_TENSOR25));
-    }
-}
-
-static void submitted_print(const struct gm_market_sent *sent, bool json)
-{
-    char hex[GM_JOB_HEX_SIZE];
-    const enum gm_profile profile = sent->profile;
-    gm_hex_encode(hex, sent->id, GM_ID_BYTES);
-    if (json)
-        (void)printf("{\"event\":\"submitted\",\"job\":\"%s\",\"profile\":\"%s\"", hex,
-                     gm_profile_name(profile));
-    else
-        (void)printf("job %s\nprofile %s%s\n", hex, gm_profile_name(profile),
-                     gm_profile_is_exact(profile) ? "" : ": gradients are not checked");
-    natives_print(&sent->natives, json);
-    (void)printf("%s", json ? "}\n" : "");
-    (void)fflush(stdout);
 }
 
 /* The keys of every --pay, one after the other. */
@@ -80,7 +86,13 @@ static enum gm_status submit_open(const struct gm_args *args, struct gm_market *
         gm_market_progress_end(&progress);
     if (status != GM_OK)
         return status;
-    submitted_print(&sent, json);
+    if (json)
+        GM_TRY(submitted_json(&sent, err));
+    else
+        submitted_print(&sent);
+    (void)fflush(stdout);
+    if (sent.warning[0] != '\0')
+        gm_plain_print(stderr, "gradmill submit: warning: %s\n", sent.warning);
     if (!gm_args_has(args, "--wait"))
         return GM_OK;
     struct gm_job_view view;

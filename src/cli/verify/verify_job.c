@@ -1,5 +1,6 @@
 #include "cli/verify/verify_job.h"
 
+#include <math.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -115,12 +116,32 @@ static void redo_print(const struct gm_redo *redo)
                  "which step it will show\n");
 }
 
-static void checks_print(const struct job_checks *checks)
+/* The chance per attempt that one forged step of a segment is found, if an audit of that step sees
+   the forgery with the chance `seen`. A replay sees all. */
+static double forgery_found(const struct gm_msg_job_audit *audit, double seen)
 {
-    const struct gm_msg_job_audit *audit = &checks->audit;
-    gm_plain_print(stdout, "job         %s, %s, step %llu of %llu\n", checks->view.name,
-                   gm_job_state_name(checks->view.state), (unsigned long long)checks->view.step,
-                   (unsigned long long)checks->view.step_count);
+    const double replayed = fmin(1, (double)audit->segment_replayed / (double)audit->segment_steps);
+    return replayed + (1 - replayed) * fmin(1, (double)audit->segment_audit_ppm / GM_PPM) * seen;
+}
+
+static void segments_print(const struct gm_msg_job_audit *audit)
+{
+    (void)printf("segments    %llu step%s by workers: %llu audited, %llu replayed under a second "
+                 "key, %llu drawn but not replayed\n",
+                 (unsigned long long)audit->segment_steps, gm_text_s(audit->segment_steps),
+                 (unsigned long long)audit->segment_audits,
+                 (unsigned long long)audit->segment_replayed,
+                 (unsigned long long)audit->segment_unreplayed);
+    (void)printf("sabotage    one forged step is found in at least %.3g %% of attempts, or %.3g %% "
+                 "if all of it is wrong\n",
+                 100 * forgery_found(audit, 0), 100 * forgery_found(audit, 1));
+    if (audit->segment_replayed < audit->segment_steps)
+        (void)printf("            nothing is claimed of steps that were neither audited nor "
+                     "replayed\n");
+}
+
+static void shards_print(const struct gm_msg_job_audit *audit)
+{
     (void)printf("tasks       %llu result%s by workers, %llu accepted\n",
                  (unsigned long long)audit->results, gm_text_s(audit->results),
                  (unsigned long long)audit->accepted);
@@ -132,10 +153,28 @@ static void checks_print(const struct job_checks *checks)
                  (unsigned long long)audit->replays, gm_text_s(audit->replays));
     (void)printf("replicas    %llu result%s recomputed by another operator's worker\n",
                  (unsigned long long)audit->replicas, gm_text_s(audit->replicas));
+}
+
+static void checks_print(const struct job_checks *checks)
+{
+    const struct gm_msg_job_audit *audit = &checks->audit;
+    const bool segments = audit->segment_steps > 0;
+    const bool shards = audit->results > 0 || !segments;
+    gm_plain_print(stdout, "job         %s, %s, step %llu of %llu\n", checks->view.name,
+                   gm_job_state_name(checks->view.state), (unsigned long long)checks->view.step,
+                   (unsigned long long)checks->view.step_count);
+    if (segments)
+        segments_print(audit);
+    if (shards)
+        shards_print(audit);
     (void)printf("wrong       %llu, %llu without a valid answer\n",
                  (unsigned long long)audit->wrong, (unsigned long long)audit->silent);
-    bound_print("wrong tasks", "replays", audit->drawn, audit->drawn_wrong);
-    bound_print("wrong work", "tiles", audit->sampled, audit->sampled_wrong);
+    if (shards) {
+        bound_print("wrong tasks", "replays", audit->drawn, audit->drawn_wrong);
+        bound_print("wrong work", "tiles", audit->sampled, audit->sampled_wrong);
+    }
+    if (shards && segments)
+        (void)printf("            these two bounds say nothing of the steps in segments\n");
     if (checks->view.doubtful_steps > 0)
         gm_plain_print(stdout, "DOUBTFUL    %s\n", checks->view.text);
     if (checks->asked)
@@ -170,12 +209,20 @@ static json_t *audit_json(const struct gm_msg_job_audit *audit)
         {"drawn_wrong", audit->drawn_wrong},
         {"sampled", audit->sampled},
         {"sampled_wrong", audit->sampled_wrong},
+        {"segment_steps", audit->segment_steps},
+        {"segment_audits", audit->segment_audits},
+        {"segment_audit_ppm", audit->segment_audit_ppm},
+        {"segment_replayed", audit->segment_replayed},
+        {"segment_unreplayed", audit->segment_unreplayed},
     };
+    const bool segments = audit->segment_steps > 0;
     json_t *object =
-        json_pack("{s:f, s:f}", "wrong_tasks_below",
+        json_pack("{s:f, s:f, s:o, s:o}", "wrong_tasks_below",
                   gm_confidence_share(audit->drawn_wrong, audit->drawn + audit->drawn_wrong),
                   "wrong_work_below",
-                  gm_confidence_share(audit->sampled_wrong, audit->sampled + audit->sampled_wrong));
+                  gm_confidence_share(audit->sampled_wrong, audit->sampled + audit->sampled_wrong),
+                  "forged_step_found", segments ? json_real(forgery_found(audit, 0)) : json_null(),
+                  "wrong_step_found", segments ? json_real(forgery_found(audit, 1)) : json_null());
     for (size_t i = 0; i < sizeof counts / sizeof *counts && object != NULL; i++) {
         if (json_object_set_new(object, counts[i].name,
                                 json_integer((json_int_t)counts[i].value)) == 0)

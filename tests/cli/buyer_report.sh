@@ -1,0 +1,50 @@
+#!/bin/sh
+# What submit and verify make of a broker's answers: buyer_report.sh GRADMILL HOSTILE_BROKER
+set -eu
+# shellcheck source=tests/cli/lib.sh
+. tests/cli/lib.sh
+
+expect 0 . key new broker.key
+mkfifo hold told
+"$2" broker.key entry.cose <hold >told &
+exec 9>hold # the broker ends with this script
+read -r port <told
+export GRADMILL_BROKER="tcp://127.0.0.1:$port" GRADMILL_BROKER_KEY=broker.key.pub GRADMILL_KEY=broker.key
+
+says() { grep -q -- "$1" said.txt || fail "expected \"$1\": $(cat said.txt)"; }
+lacks() { ! grep -q -- "$1" said.txt || fail "did not expect \"$1\": $(cat said.txt)"; }
+
+# The first byte of the id asks this broker for segments, and the second for shards.
+zeros=0000000000000000000000000000
+expect 0 '^segments  *1000 steps by workers: 40 audited, 250 replayed .*, 100 drawn but not replayed' verify "0100$zeros"
+says 'at least 25 % of attempts, or 26.5 % if'
+says 'without a valid answer'
+lacks '^wrong tasks\|^wrong work\|^audits'
+expect 0 'bounds say nothing of the steps in segments' verify "0105$zeros"
+says '^tasks  *5 results'
+expect 0 '^wrong work' verify "0000$zeros"
+lacks 'segments\|forged'
+expect 0 '"forged_step_found":0.25,"wrong_step_found":0.26[45]' verify "0100$zeros" --json
+says '"segment_steps":1000,.*"segment_unreplayed":100'
+expect 0 '"forged_step_found":null' verify "0000$zeros" --json
+
+head -c 20000 /dev/zero >text.txt
+echo '{ "model_type": "gpt2", "vocab_size": 256, "n_positions": 64, "n_embd": 64, "n_layer": 1, "n_head": 2 }' >config.json
+submit() {
+    cat >job.json <<END
+{ "name": "a", "model": { "config": "config.json" }, "data": { "kind": "bytes", "path": "text.txt" }, "verify": { $1 },
+  "train": { "steps": 1000, "batch": 64, "seq": 64, "dropout": 0, "optimizer": { "name": "sgd", "lr": 1 } } }
+END
+    shift
+    expect 0 'warning: <?\[2J' submit job.json --id a "$@"
+}
+submit ''
+plain=$(sed -n 's/.*about \([0-9.]*\) credits.*/\1/p' said.txt)
+quoted=$(sed -n 's/.*"replicate": 1.* would cost \([0-9.]*\) credits.*/\1/p' said.txt)
+awk "BEGIN { exit !($quoted > 1.8 * $plain && $quoted <= 2 * $plain) }" || fail "$plain credits, and $quoted under two keys"
+submit '"replicate": 1' --json
+says "about $quoted credits"
+says 'under two keys: that is [12]\.[0-9] times the work'
+says '"event":"submitted".*"warning":"<\\u001[bB]'
+exec 9>&-
+wait $!
