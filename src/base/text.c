@@ -70,6 +70,18 @@ enum gm_status gm_text_size(const char *what, const char *text, uint64_t *out_by
     return GM_OK;
 }
 
+enum gm_status gm_text_bandwidth(const char *what, const char *text, uint64_t *out_bytes,
+                                 struct gm_error *err)
+{
+    static const struct unit units[] = {{"kbit", 125}, {"Mbit", 125000}, {"Gbit", 125000000}};
+    if (unit_read(text, units, sizeof units / sizeof *units, out_bytes) ||
+        gm_text_size(what, text, out_bytes, NULL) == GM_OK)
+        return GM_OK;
+    return gm_error_set(err, GM_USAGE,
+                        "%s: \"%s\" is not a bandwidth per second such as 5MiB or 20Mbit", what,
+                        text);
+}
+
 enum gm_status gm_text_duration(const char *what, const char *text, uint64_t *out_ms,
                                 struct gm_error *err)
 {

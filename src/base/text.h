@@ -13,6 +13,9 @@ enum gm_status gm_text_u64(const char *what, const char *text, uint64_t min, uin
 /* Units B, KiB, MiB, GiB, TiB; a bare number is bytes. */
 enum gm_status gm_text_size(const char *what, const char *text, uint64_t *out_bytes,
                             struct gm_error *err) GM_MUST_USE;
+/* Bytes per second: a size, or bits in kbit, Mbit or Gbit. */
+enum gm_status gm_text_bandwidth(const char *what, const char *text, uint64_t *out_bytes,
+                                 struct gm_error *err) GM_MUST_USE;
 /* Units ms, s, m, h, d; a unit is required, except for 0. */
 enum gm_status gm_text_duration(const char *what, const char *text, uint64_t *out_ms,
                                 struct gm_error *err) GM_MUST_USE;

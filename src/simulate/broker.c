@@ -14,9 +14,9 @@ static const uint64_t START_UNIX_MS = 1800000000000;
 static const struct gm_simulate_job *job_with(const struct gm_market_sim *sim,
                                               const struct gm_hash *root)
 {
-    for (size_t i = 0; i < sim->job_count; i++) {
-        if (gm_blob_store_has(sim->jobs[i].store, root, NULL))
-            return &sim->jobs[i];
+    for (size_t i = 0; i < sim->job_count; i += sim->options.copy_count) {
+        if (gm_blob_store_has(sim->jobs[i].given->store, root, NULL))
+            return sim->jobs[i].given;
     }
     return NULL;
 }
@@ -24,7 +24,8 @@ static const struct gm_simulate_job *job_with(const struct gm_market_sim *sim,
 static bool blob_has(void *ctx, const struct gm_hash *root)
 {
     const struct gm_market_sim *sim = ctx;
-    return gm_blob_table_find(&sim->results, root) != NULL || job_with(sim, root) != NULL;
+    return gm_blob_table_find(&sim->results, root) != NULL ||
+           gm_blob_table_find(&sim->weights, root) != NULL || job_with(sim, root) != NULL;
 }
 
 /* Nobody computes: every loss is 1. */
@@ -138,6 +139,11 @@ enum gm_status gm_simulate_broker_open(struct gm_market_sim *sim, struct gm_erro
     sim->config.house = sim->house;
     sim->config.house_count = sim->options.house_count;
     sim->config.price = sim->options.price;
+    sim->config.segments = sim->options.segments == GM_SIMULATE_ALWAYS  ? GM_SEGMENTS_ALWAYS
+                           : sim->options.segments == GM_SIMULATE_NEVER ? GM_SEGMENTS_NEVER
+                                                                        : GM_SEGMENTS_AUTO;
+    if (sim->options.segment_ms != 0)
+        sim->config.segment_ms = sim->options.segment_ms;
     sim->config.heartbeat_ms = 10000;
     sim->config.prove_every_ms = 0; /* nobody claims what he has not */
     sim->config.blobs = (struct gm_broker_blobs){
@@ -278,19 +284,32 @@ enum gm_status gm_simulate_broker_leave(struct gm_market_sim *sim, size_t machin
 
 /* ---- jobs ---- */
 
-static enum gm_status stage(struct gm_market_sim *sim, const struct gm_simulate_job *job,
-                            struct gm_error *err)
+static enum gm_status blobs_stage(struct gm_market_sim *sim, const struct gm_sim_job *job,
+                                  const struct gm_hash *roots, size_t count, struct gm_error *err)
 {
-    for (size_t i = 0; i < job->blob_count; i++) {
+    for (size_t i = 0; i < count; i++) {
         struct gm_broker_event event = {.kind = GM_BROKER_STAGE,
                                         .handle = 1,
                                         .peer = sim->requester.public_key,
-                                        .root = job->blobs[i],
+                                        .root = roots[i],
                                         .held = true};
-        (void)gm_blob_store_has(job->store, &job->blobs[i], &event.size_bytes);
+        if (!gm_blob_store_has(job->given->store, &roots[i], &event.size_bytes)) {
+            event.size_bytes = 1;
+            if (!blob_has(sim, &roots[i]) && gm_blob_table_add(&sim->weights, &roots[i]) == NULL)
+                return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+        }
         GM_TRY(gm_simulate_broker_event(sim, &event, err));
     }
     return GM_OK;
+}
+
+static enum gm_status stage(struct gm_market_sim *sim, const struct gm_sim_job *job,
+                            struct gm_error *err)
+{
+    GM_TRY(blobs_stage(sim, job, job->given->blobs, job->given->blob_count, err));
+    GM_TRY(blobs_stage(sim, job, job->recipe.frozen, job->recipe.frozen_count, err));
+    GM_TRY(blobs_stage(sim, job, job->recipe.given, job->recipe.given_count, err));
+    return blobs_stage(sim, job, &job->name, 1, err);
 }
 
 enum gm_status gm_simulate_broker_submit(struct gm_market_sim *sim, size_t job,
@@ -304,7 +323,7 @@ enum gm_status gm_simulate_broker_submit(struct gm_market_sim *sim, size_t job,
                                     .message = &message};
     GM_TRY(stage(sim, &sim->jobs[job], err));
     memcpy(message.submit.recipe, sim->jobs[job].name.bytes, GM_ROOT_BYTES);
-    message.submit.request[0] = (uint8_t)(job + 1);
+    gm_store_u64(message.submit.request, job + 1);
     message.submit.budget_nano = sim->options.price == 0 ? 0 : INT64_MAX / 8 / (sim->job_count + 1);
     GM_TRY(gm_simulate_broker_event(sim, &event, err));
     const struct gm_message *reply = &sim->decided.replies[0].message;
@@ -312,11 +331,11 @@ enum gm_status gm_simulate_broker_submit(struct gm_market_sim *sim, size_t job,
         return gm_error_set(err, (enum gm_status)reply->error.status, "the broker says: %.*s",
                             (int)reply->error.text.size_bytes,
                             (const char *)reply->error.text.data);
-    sim->ids[job] = gm_broker_id_of(reply->submitted.job);
+    sim->jobs[job].id = gm_broker_id_of(reply->submitted.job);
     return GM_OK;
 }
 
 const struct gm_broker_job *gm_simulate_broker_job(const struct gm_market_sim *sim, size_t job)
 {
-    return gm_broker_job_find(sim->broker, &sim->ids[job]);
+    return gm_broker_job_find(sim->broker, &sim->jobs[job].id);
 }

@@ -16,23 +16,30 @@ static void key_make(struct gm_market_sim *sim, struct gm_key *key)
     gm_key_from_seed(key, seed);
 }
 
+static uint64_t rate_draw(struct gm_market_sim *sim, uint64_t mean)
+{
+    return sim->options.identical ? mean : gm_simulate_random_about(sim, mean);
+}
+
 static enum gm_status machines_make(struct gm_market_sim *sim, struct gm_error *err)
 {
     const struct gm_simulate_options *options = &sim->options;
     sim->machine_count = options->house_count + (size_t)options->worker_count;
     sim->machines = gm_mem_new(sim->machine_count, sizeof *sim->machines);
     sim->house = gm_mem_new(options->house_count, sizeof *sim->house);
-    sim->ids = gm_mem_new(sim->job_count, sizeof *sim->ids);
-    if (sim->machines == NULL || sim->house == NULL || sim->ids == NULL)
+    if (sim->machines == NULL || sim->house == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "no memory for so many workers");
     for (size_t i = 0; i < sim->machine_count; i++) {
         struct gm_machine *machine = &sim->machines[i];
         key_make(sim, &machine->key);
         machine->house = i < options->house_count;
         machine->liar = !machine->house && gm_simulate_random_chance(sim, options->liar_ppm);
-        machine->flops_per_s = machine->house ? options->house_flops_per_s
-                                              : gm_simulate_random_about(sim, options->flops_per_s);
-        machine->line_bytes_per_s = gm_simulate_random_about(sim, options->line_bytes_per_s);
+        machine->flops_per_s =
+            machine->house ? options->house_flops_per_s : rate_draw(sim, options->flops_per_s);
+        machine->up_bytes_per_s = rate_draw(sim, options->up_bytes_per_s);
+        machine->down_bytes_per_s =
+            (uint64_t)((double)machine->up_bytes_per_s / (double)options->up_bytes_per_s *
+                       (double)options->down_bytes_per_s);
         if (machine->house)
             sim->house[i] = machine->key.public_key;
     }
@@ -57,7 +64,7 @@ static void sim_fini(struct gm_market_sim *sim)
     gm_event_queue_fini(&sim->agenda);
     gm_mem_free(sim->machines);
     gm_mem_free(sim->house);
-    gm_mem_free(sim->ids);
+    gm_simulate_jobs_fini(sim);
     gm_mem_free(sim->waiters);
 }
 
@@ -204,14 +211,20 @@ static void sum_up(struct gm_market_sim *sim)
     out->line_out = (double)sim->line_out.used_ms / passed_ms;
     out->line_in = (double)sim->line_in.used_ms / passed_ms;
     for (size_t i = sim->options.house_count; i < sim->machine_count; i++) {
-        const struct gm_machine *machine = &sim->machines[i];
+        struct gm_machine *machine = &sim->machines[i];
         struct gm_broker_standing standing = {.banned = false};
+        gm_line_cut(&machine->device, sim->now_ms);
+        gm_line_cut(&machine->link, sim->now_ms);
+        gm_simulate_job_join(sim, machine, NULL);
+        out->computing += (double)machine->device.used_ms / passed_ms / sim->options.worker_count;
+        out->transferring += (double)machine->link.used_ms / passed_ms / sim->options.worker_count;
         if (machine->busy_since_ms != 0)
             sim->busy_ms += sim->now_ms - machine->busy_since_ms;
         (void)gm_broker_standing(sim->broker, &machine->key.public_key, &standing);
         out->banned += standing.banned;
     }
     out->at_work = (double)sim->busy_ms / passed_ms / sim->options.worker_count;
+    gm_simulate_jobs_sum(sim);
 }
 
 enum gm_status gm_simulate(const struct gm_simulate_options *options,
@@ -219,16 +232,14 @@ enum gm_status gm_simulate(const struct gm_simulate_options *options,
                            struct gm_simulated *out, struct gm_error *err)
 {
     struct gm_market_sim sim = {.options = *options,
-                                .jobs = jobs,
-                                .job_count = job_count,
                                 .out = out,
                                 .random = options->seed,
                                 .agenda.thing_bytes = sizeof(struct gm_simulate_event),
                                 .now_ms = 1};
-    *out = (struct gm_simulated){.jobs = gm_mem_new(job_count, sizeof *out->jobs)};
-    if (out->jobs == NULL)
-        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    enum gm_status status = sim_begin(&sim, err);
+    *out = (struct gm_simulated){.jobs = NULL};
+    enum gm_status status = gm_simulate_jobs_make(&sim, jobs, job_count, err);
+    if (status == GM_OK)
+        status = sim_begin(&sim, err);
     if (status == GM_OK)
         status = run(&sim, err);
     if (status == GM_OK || status == GM_CANCELLED)

@@ -9,13 +9,22 @@
 #include "data/blob_store.h"
 #include "job/graph.h"
 
+/* The broker's setting. */
+enum gm_simulate_segments { GM_SIMULATE_AUTO, GM_SIMULATE_ALWAYS, GM_SIMULATE_NEVER };
+
 struct gm_simulate_options {
     uint64_t seed;
     uint32_t worker_count, house_count;
     /* Of a worker on average: half of them have less, down to a quarter, and half up to four times
        as much. */
-    uint64_t flops_per_s, line_bytes_per_s;
-    uint64_t house_flops_per_s;
+    uint64_t flops_per_s, up_bytes_per_s, down_bytes_per_s;
+    bool identical;         /* every worker has exactly the average */
+    uint64_t memory_bytes;  /* of a worker's device */
+    uint64_t segment_bytes; /* of its host memory, for states and evidence */
+    uint64_t house_flops_per_s, house_memory_bytes;
+    uint32_t copy_count; /* of each job, with other seeds; at least 1 */
+    enum gm_simulate_segments segments;
+    uint64_t segment_ms;         /* 0: the broker's default */
     uint64_t broker_bytes_per_s; /* each way; trusted workers are beside the broker */
     uint32_t liar_ppm;           /* of the workers */
     uint32_t loss_ppm;           /* of the messages */
@@ -26,12 +35,11 @@ struct gm_simulate_options {
     const atomic_bool *stop;
 };
 
-/* A job as it is submitted. */
+/* A job as it is submitted. Its weights need not be in the store. */
 struct gm_simulate_job {
     const struct gm_recipe *recipe;
     const struct gm_recipe_programs *programs;
-    struct gm_hash name;         /* the recipe's... */
-    const struct gm_hash *blobs; /* ...and what else it needs, in `store` */
+    const struct gm_hash *blobs; /* what it needs, in `store` */
     size_t blob_count;
     struct gm_blob_store *store;
 };
@@ -41,6 +49,11 @@ struct gm_simulated_job {
     uint32_t step;
     uint64_t ended_ms; /* since all began; 0: it did not */
     uint64_t spent_nano, reissued, rewinds;
+    double alone_s; /* that one average worker computes for it, without traces or a network */
+    /* The workers' time on its steps, each step counted once, as a share of their time for the job.
+       That runs from a worker's lease to its next one for another job, or to the job's end. It
+       leaves out the download of a worker's first base model, and time in which it is away. */
+    double computing_share;
 };
 
 struct gm_simulated {
@@ -48,10 +61,13 @@ struct gm_simulated {
     uint64_t decisions; /* of the broker */
     uint64_t tasks;     /* that workers and house did */
     uint64_t crashes, left, banned;
-    double at_work;                /* share of the workers' time in which they had a task */
-    double line_out, line_in;      /* share of the broker's line that was in use */
-    uint64_t wait_ms;              /* the mean until a worker who asked had a lease */
-    struct gm_simulated_job *jobs; /* as many as were given; gm_simulated_fini */
+    double at_work;                 /* share of the workers' time in which they had a task */
+    double computing, transferring; /* the same in which they did that; both may happen at once */
+    double computing_share;         /* as a job's, of all together */
+    double line_out, line_in;       /* share of the broker's line that was in use */
+    uint64_t wait_ms;               /* the mean until a worker who asked had a lease */
+    size_t job_count;
+    struct gm_simulated_job *jobs; /* each job's copies in a row; gm_simulated_fini */
 };
 
 /* GM_CANCELLED: stopped; `out` says how far it came. */

@@ -45,18 +45,41 @@ struct gm_simulate_worker {
     uint64_t asked_ms;          /* for a lease */
     uint64_t waiter;            /* where the broker answers the question; 0: nowhere */
     const struct gm_program *program;
+    double compute_ms;
     struct gm_hash *roots;
     struct gm_worker_done done;
     struct gm_worker_answer answer;
     uint8_t lease[GM_ID_BYTES];
 };
 
+/* Something that serves one after the other: a device, or a direction of a link. */
+struct gm_line {
+    uint64_t free_ms, used_ms;
+    uint64_t last_ms; /* of use without a break, up to free_ms */
+};
+
+/* A copy of a job, and the time that workers have spent on it. */
+struct gm_sim_job {
+    const struct gm_simulate_job *given;
+    struct gm_recipe recipe; /* shares the arrays of the given one */
+    struct gm_hash name;
+    struct gm_broker_id id;
+    /* By step, and by shard of the running step: computing the version that arrived last. */
+    float *step_ms, *shard_ms;
+    uint32_t shard_step;
+    uint64_t workers_ms;
+};
+
 struct gm_machine {
     struct gm_key key;
     bool house, liar, free;
-    uint64_t flops_per_s, line_bytes_per_s;
+    uint64_t flops_per_s, up_bytes_per_s, down_bytes_per_s;
+    struct gm_line device, up, down, link; /* the link is in use when either direction is */
+    double device_rest_ms;
+    struct gm_sim_job *job; /* that it works for; NULL: none yet */
+    uint64_t job_since_ms;  /* may lie ahead, while the base is on its way */
     uint64_t busy_since_ms; /* 0: it has no task */
-    uint64_t models;        /* by job: it has what stays as it is */
+    uint64_t models;        /* by given job: it has the base */
     struct gm_worker_turn turn;
     struct gm_simulate_worker hands[2];
 };
@@ -68,15 +91,11 @@ struct gm_waiter {
     bool beat, taken;
 };
 
-/* A direction of the broker's line, which all share. */
-struct gm_line {
-    uint64_t free_ms, used_ms;
-};
-
 struct gm_market_sim {
     struct gm_simulate_options options;
-    const struct gm_simulate_job *jobs;
+    struct gm_sim_job *jobs;
     size_t job_count;
+    struct gm_blob_table weights; /* that the jobs name */
     struct gm_simulated *out;
     uint64_t random, now_ms;
     struct gm_event_queue agenda;
@@ -90,7 +109,6 @@ struct gm_market_sim {
     struct gm_blob_table results;
     uint32_t sweep;
     struct gm_buf looked_up;
-    struct gm_broker_id *ids; /* of the jobs */
     struct gm_waiter *waiters;
     size_t waiter_count, waiter_capacity, waiter_next;
     uint64_t full_until_ms;
@@ -115,7 +133,36 @@ enum gm_status gm_simulate_event_put(struct gm_market_sim *sim, uint64_t after_m
                                      const struct gm_simulate_event *moment) GM_MUST_USE;
 bool gm_simulate_event_next(struct gm_market_sim *sim, struct gm_simulate_event *out);
 
-/* ---- the broker's side (office.c) ---- */
+/* ---- the jobs, and what counts of the workers' time (jobs.c) ---- */
+enum gm_status gm_simulate_jobs_make(struct gm_market_sim *sim, const struct gm_simulate_job *jobs,
+                                     size_t count, struct gm_error *err) GM_MUST_USE;
+void gm_simulate_jobs_fini(struct gm_market_sim *sim);
+/* NULL: the broker knows no such lease. */
+struct gm_sim_job *gm_simulate_job_of(const struct gm_market_sim *sim,
+                                      const uint8_t lease[static GM_ID_BYTES]);
+/* The machine's time is this job's from now on; NULL: it leaves. */
+void gm_simulate_job_join(struct gm_market_sim *sim, struct gm_machine *machine,
+                          struct gm_sim_job *job);
+/* The result of a lease has arrived, which a worker has computed for so long. */
+void gm_simulate_job_result(struct gm_market_sim *sim, const uint8_t lease[static GM_ID_BYTES],
+                            double compute_ms);
+void gm_simulate_jobs_sum(struct gm_market_sim *sim);
+
+/* ---- the time that things take on a machine (machine.c) ---- */
+double gm_machine_task_ms(const struct gm_machine *machine, const struct gm_program *program,
+                          uint64_t flops, bool traced);
+/* These occupy it, and give the time from now until it is done. */
+uint64_t gm_machine_compute(struct gm_market_sim *sim, struct gm_machine *machine,
+                            uint64_t after_ms, double compute_ms);
+uint64_t gm_machine_upload(struct gm_market_sim *sim, struct gm_machine *machine, uint64_t bytes);
+/* Of so many bytes, and before them the job's base if the program reads one that is not there. */
+uint64_t gm_machine_download(struct gm_market_sim *sim, struct gm_machine *machine,
+                             const struct gm_sim_job *job, const struct gm_program *program,
+                             uint64_t bytes);
+/* What has not happened yet does not count. */
+void gm_line_cut(struct gm_line *line, uint64_t now_ms);
+
+/* ---- the broker's side (broker.c) ---- */
 enum gm_status gm_simulate_broker_open(struct gm_market_sim *sim, struct gm_error *err) GM_MUST_USE;
 /* It dies, and comes back from what is stored. */
 enum gm_status gm_simulate_broker_restart(struct gm_market_sim *sim,

@@ -18,39 +18,20 @@ enum {
 };
 static const uint64_t START_UNIX_S = 1800000000;
 
-/* ---- time that things take ---- */
-
-/* Of bytes over a worker's line and the broker's, which serves one after the other. */
-static uint64_t transfer_ms(struct gm_market_sim *sim, const struct gm_machine *machine,
-                            struct gm_line *line, uint64_t bytes)
-{
-    const uint64_t own_ms = machine->house ? 0 : bytes * 1000 / machine->line_bytes_per_s;
-    const uint64_t shared_ms = machine->house ? 0 : bytes * 1000 / sim->options.broker_bytes_per_s;
-    if (line->free_ms < sim->now_ms)
-        line->free_ms = sim->now_ms;
-    line->free_ms += shared_ms;
-    line->used_ms += shared_ms;
-    const uint64_t queue_ms = line->free_ms - sim->now_ms;
-    return 1 + (own_ms > queue_ms ? own_ms : queue_ms);
-}
-
 static uint64_t size_of(const struct gm_program *program, uint32_t output)
 {
     return gm_tensor_size_bytes(&program->values[program->outputs[output].value]);
 }
 
-/* Weights come with each task; what stays as it is, with the first. */
-static uint64_t inputs_bytes(struct gm_machine *machine, const struct gm_program *program,
-                             size_t job)
+/* What a task reads beside the base. */
+static uint64_t inputs_bytes(const struct gm_program *program)
 {
-    const bool has_model = (machine->models >> (job % 64) & 1) != 0;
     uint64_t bytes = 0;
     for (uint32_t i = 0; i < program->input_count; i++) {
         const struct gm_input *input = &program->inputs[i];
-        if (input->source <= GM_SOURCE_DATA && !(input->frozen && has_model))
+        if (input->source <= GM_SOURCE_DATA && !input->frozen)
             bytes += gm_tensor_size_bytes(&input->desc);
     }
-    machine->models |= UINT64_C(1) << (job % 64);
     return bytes;
 }
 
@@ -71,7 +52,7 @@ static struct gm_bytes sites_of(const struct gm_market_sim *sim, size_t machine)
 {
     size_t number = machine - sim->options.house_count;
     for (size_t i = 0; i < sim->job_count && machine >= sim->options.house_count; i++) {
-        const struct gm_recipe *recipe = sim->jobs[i].recipe;
+        const struct gm_recipe *recipe = &sim->jobs[i].recipe;
         if (number < recipe->site_count)
             return (struct gm_bytes){recipe->sites[number].bytes, GM_HASH_SIZE};
         number -= recipe->site_count;
@@ -87,7 +68,8 @@ enum gm_status gm_simulate_workers_start(struct gm_market_sim *sim, size_t index
         .name = "simulated",
         .device = {(uint8_t)index, (uint8_t)(index >> 8), (uint8_t)(index >> 16), 1},
         .thread_count = 1,
-        .memory_bytes = UINT64_C(1) << 40,
+        .memory_bytes =
+            machine->house ? sim->options.house_memory_bytes : sim->options.memory_bytes,
         .flops_per_s = machine->flops_per_s,
         .profiles = GM_PROFILES_ALL};
     machine->free = false;
@@ -128,6 +110,10 @@ void gm_simulate_workers_stop(struct gm_market_sim *sim, size_t index)
         hand->life++;
     }
     work_end(sim, machine);
+    gm_simulate_job_join(sim, machine, NULL);
+    gm_line_cut(&machine->device, sim->now_ms);
+    gm_line_cut(&machine->up, sim->now_ms);
+    gm_line_cut(&machine->link, sim->now_ms);
 }
 
 /* ---- questions ---- */
@@ -217,11 +203,11 @@ static enum gm_status task_begin(struct gm_market_sim *sim, uint32_t index,
     GM_TRY(gm_task_decode(actions->task, &task, err));
     const struct gm_program *program = NULL;
     for (; job < sim->job_count && program == NULL; job++)
-        program = program_of(&sim->jobs[job], &task);
+        program = program_of(sim->jobs[job].given, &task);
     hand->program = program;
     if (program == NULL)
         return gm_error_set(err, GM_INTERNAL, "a task of no job");
-    const uint64_t flops = flops_of(&sim->jobs[job - 1], program, &task);
+    const uint64_t flops = flops_of(sim->jobs[job - 1].given, program, &task);
     const uint32_t liar = machine->liar ? index + 1 : 0;
     const bool traced = gm_profile_is_exact(task.profile);
     hand->lied = machine->liar;
@@ -245,9 +231,14 @@ static enum gm_status task_begin(struct gm_market_sim *sim, uint32_t index,
                                            .hand = index,
                                            .life = hand->life,
                                            .number = actions->number};
+    struct gm_sim_job *owner = gm_simulate_job_of(sim, hand->lease);
+    owner = owner != NULL ? owner : &sim->jobs[job - 1];
     const uint64_t fetch_ms =
-        transfer_ms(sim, machine, &sim->line_out, inputs_bytes(machine, program, job - 1));
-    return gm_simulate_event_put(sim, fetch_ms + flops / (machine->flops_per_s / 1000 + 1), &done);
+        gm_machine_download(sim, machine, owner, program, inputs_bytes(program));
+    gm_simulate_job_join(sim, machine, owner);
+    hand->compute_ms = gm_machine_task_ms(machine, program, flops, traced);
+    return gm_simulate_event_put(sim, gm_machine_compute(sim, machine, fetch_ms, hand->compute_ms),
+                                 &done);
 }
 
 /* The result leaves the device first, which is free for the other hand then. */
@@ -265,10 +256,10 @@ static enum gm_status upload_begin(struct gm_market_sim *sim, uint32_t index, ui
     for (uint32_t i = 0; i < hand->program->output_count; i++)
         bytes += size_of(hand->program, i);
     moment.kind = GM_SIMULATE_EVENT_UPLOADED;
-    return gm_simulate_event_put(sim, transfer_ms(sim, machine, &sim->line_in, bytes), &moment);
+    return gm_simulate_event_put(sim, gm_machine_upload(sim, machine, bytes), &moment);
 }
 
-/* The name of a lie's answer tells the check what it might find (office.c). */
+/* The name of a lie's answer tells the check what it might find (broker.c). */
 static void answer_make(struct gm_simulate_worker *hand)
 {
     const struct gm_hash lease = gm_blake3(hand->lease, GM_ID_BYTES);
@@ -286,6 +277,7 @@ static enum gm_status upload_end(struct gm_market_sim *sim, const struct gm_mach
                                    desc->dims, NULL));
         GM_TRY(gm_simulate_broker_take(sim, machine, hand, &hand->roots[i], layout.blob_bytes));
     }
+    gm_simulate_job_result(sim, hand->lease, machine->house ? 0 : hand->compute_ms);
     return hand->answer.size_bytes == 0
                ? GM_OK
                : gm_simulate_broker_take(sim, machine, hand, &hand->answer.root,

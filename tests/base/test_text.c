@@ -44,6 +44,9 @@ Test(text, a_refusal_names_the_option_the_text_and_the_bounds)
 Test(text, sizes_up_to_the_last_byte_of_64_bits)
 {
     uint64_t value = 0;
+    cr_assert_eq(gm_text_bandwidth("m", "20Mbit", &value, NULL), GM_OK);
+    cr_assert_eq(value, 2500000);
+    cr_assert_eq(gm_text_bandwidth("m", "20Mb", &value, NULL), GM_USAGE);
     cr_assert_eq(gm_text_size("m", "0", &value, NULL), GM_OK);
     cr_assert_eq(value, 0u);
     cr_assert_eq(gm_text_size("m", "512", &value, NULL), GM_OK);

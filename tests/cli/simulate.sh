@@ -41,14 +41,34 @@ cmp "$dir/out.json" "$dir/first.json" || fail "equal seeds give other markets"
 simulate --workers 40 --gflops 1 --price 2 --seed 2
 ! cmp -s "$dir/out.json" "$dir/first.json" || fail "the seed changes nothing"
 
-simulate --workers 2 --gflops 1
+simulate --workers 2 --gflops 1 --house-gflops 1 --identical --segments never
 few=$(figure job seconds)
-less "$plenty" "$few" || fail "two workers take $few s, forty $plenty"
-simulate --workers 40 --gflops 1 --broker-line 100KiB
+simulate --workers 40 --gflops 1 --house-gflops 1 --identical --segments never
+less "$(figure job seconds)" "$few" || fail "two workers take $few s, forty $(figure job seconds)"
+
+# Computing and transferring are told apart, and so are the two directions.
+one() { simulate --workers 1 --gflops 1 --house-gflops 1 --identical --segments never --loss 0 "$@"; }
+one
+fast=$(figure job seconds)
+share=$(figure simulated computing_share)
+alone=$(figure job alone_seconds)
+{ less 0 "$share" && less "$share" "$(figure simulated computing) * 1.1"; } || fail "useful time: $(cat "$dir/out.json")"
+one --gflops 2
+less "($alone - 2 * $(figure job alone_seconds)) ^ 2" 1e-9 || fail "twice the speed: $(cat "$dir/out.json")"
+one --up 2Mbit
+{ less "$fast" "$(figure job seconds)" && less "$(figure simulated computing_share)" "$share" &&
+    less "2 * $(figure simulated computing)" "$(figure simulated transferring)"; } || fail "a slow uplink: $(cat "$dir/out.json")"
+cp "$dir/out.json" "$dir/first.json"
+one --line 250000 --down 5MiB
+cmp "$dir/out.json" "$dir/first.json" || fail "--up and --down do not take the place of --line"
+simulate --workers 4 --copies 3
+[ "$(grep -c '"event":"job".*"state":"done"' "$dir/out.json")" -eq 3 ] || fail "three copies: $(cat "$dir/out.json")"
+
+simulate --workers 40 --gflops 1 --broker-line 100KiB --segments never
 less "$plenty" "$(figure job seconds)" || fail "a thin line holds nobody up"
 less 0.5 "$(figure simulated line_out)" || fail "a thin line is not in use"
 
-simulate --workers 40 --gflops 1 --liars 10 --trouble 20s --stay 1m --loss 20
+simulate --workers 40 --gflops 1 --segments never --liars 10 --trouble 20s --stay 1m --loss 20
 less 0 "$(figure simulated banned)" || fail "no liar is banned"
 less 0 "$(figure simulated left)" || fail "nobody leaves"
 

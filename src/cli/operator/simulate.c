@@ -13,7 +13,7 @@
 #include "simulate/simulate.h"
 #include "train/compose.h"
 
-enum { JOBS_MAX = 16, GIGA = 1000000000 };
+enum { JOBS_MAX = 16, COPIES_MAX = 64, GIGA = 1000000000 };
 
 struct jobs {
     struct gm_blob_store *store;
@@ -22,10 +22,34 @@ struct jobs {
     size_t count;
 };
 
+/* An option that is not given stands for --line. */
+static enum gm_status bandwidth_read(const struct gm_args *args, const char *name, uint64_t *out,
+                                     struct gm_error *err)
+{
+    name = gm_args_has(args, name) ? name : "--line";
+    GM_TRY(gm_text_bandwidth(name, gm_args_value(args, name), out, err));
+    return *out >= 1000 ? GM_OK
+                        : gm_error_set(err, GM_USAGE, "%s: at least 1000 bytes per second", name);
+}
+
+static enum gm_status segments_read(const struct gm_args *args, enum gm_simulate_segments *out,
+                                    struct gm_error *err)
+{
+    static const char *const names[] = {[GM_SIMULATE_AUTO] = "auto",
+                                        [GM_SIMULATE_ALWAYS] = "always",
+                                        [GM_SIMULATE_NEVER] = "never"};
+    const char *name = gm_args_value(args, "--segments");
+    for (*out = GM_SIMULATE_AUTO; *out <= GM_SIMULATE_NEVER; ++*out) {
+        if (strcmp(name, names[*out]) == 0)
+            return GM_OK;
+    }
+    return gm_error_set(err, GM_USAGE, "--segments: \"%s\" is not auto, always or never", name);
+}
+
 static enum gm_status options_read(const struct gm_args *args, struct gm_simulate_options *out,
                                    struct gm_error *err)
 {
-    uint64_t workers, houses, liars, loss, gflops, house_gflops;
+    uint64_t workers, houses, liars, loss, gflops, house_gflops, copies;
     GM_TRY(gm_args_u64(args, "--workers", 1, 100000, &workers, err));
     GM_TRY(gm_args_u64(args, "--house", 1, 100, &houses, err));
     GM_TRY(gm_args_u64(args, "--liars", 0, workers, &liars, err));
@@ -33,14 +57,20 @@ static enum gm_status options_read(const struct gm_args *args, struct gm_simulat
     GM_TRY(gm_args_u64(args, "--gflops", 1, 1000000000, &gflops, err));
     GM_TRY(gm_args_u64(args, "--house-gflops", 1, 1000000000, &house_gflops, err));
     GM_TRY(gm_args_u64(args, "--seed", 0, UINT64_MAX, &out->seed, err));
-    GM_TRY(gm_args_size(args, "--line", &out->line_bytes_per_s, err));
-    GM_TRY(gm_args_size(args, "--broker-line", &out->broker_bytes_per_s, err));
+    GM_TRY(gm_args_u64(args, "--copies", 1, COPIES_MAX, &copies, err));
+    GM_TRY(bandwidth_read(args, "--up", &out->up_bytes_per_s, err));
+    GM_TRY(bandwidth_read(args, "--down", &out->down_bytes_per_s, err));
+    GM_TRY(bandwidth_read(args, "--broker-line", &out->broker_bytes_per_s, err));
+    GM_TRY(gm_args_size(args, "--memory", &out->memory_bytes, err));
+    GM_TRY(gm_args_size(args, "--segment-memory", &out->segment_bytes, err));
+    GM_TRY(gm_args_size(args, "--house-memory", &out->house_memory_bytes, err));
+    GM_TRY(segments_read(args, &out->segments, err));
     GM_TRY(gm_args_duration(args, "--stay", &out->stay_ms, err));
     GM_TRY(gm_args_duration(args, "--trouble", &out->trouble_ms, err));
     GM_TRY(gm_args_duration(args, "--for", &out->limit_ms, err));
     GM_TRY(gm_text_credits("--price", gm_args_value(args, "--price"), &out->price, err));
-    if (out->line_bytes_per_s < 1000 || out->broker_bytes_per_s < 1000)
-        return gm_error_set(err, GM_USAGE, "--line, --broker-line: at least 1000 bytes per second");
+    out->identical = gm_args_has(args, "--identical");
+    out->copy_count = (uint32_t)copies;
     out->worker_count = (uint32_t)workers;
     out->house_count = (uint32_t)houses;
     out->liar_ppm = (uint32_t)(liars * GM_PPM / workers);
@@ -54,10 +84,9 @@ static enum gm_status jobs_read(const struct gm_args *args, struct jobs *jobs, s
 {
     for (size_t i = 0; i < args->operand_count; i++) {
         struct gm_composed *composed = &jobs->composed[i];
-        GM_TRY(gm_compose(args->operands[i], GM_COMPOSE_TRAINING, jobs->store, composed, err));
+        GM_TRY(gm_compose(args->operands[i], GM_COMPOSE_OUTLINE, jobs->store, composed, err));
         jobs->list[jobs->count++] = (struct gm_simulate_job){.recipe = &composed->recipe,
                                                              .programs = &composed->programs,
-                                                             .name = composed->recipe_name,
                                                              .blobs = composed->blobs,
                                                              .blob_count = composed->blob_count,
                                                              .store = composed->store};
@@ -84,6 +113,7 @@ static void job_print(const struct gm_recipe *recipe, const struct gm_simulated_
                      gm_text_from_seconds(took, (double)out->ended_ms / 1000));
     else
         (void)printf("at step %" PRIu32 " of %" PRIu32, out->step, recipe->step_count);
+    (void)printf(" (one worker alone: %s)", gm_text_from_seconds(took, out->alone_s));
     if (priced)
         (void)printf(", %s credits", gm_text_from_credits(spent, out->spent_nano));
     (void)printf("; %" PRIu64 " task%s reissued\n", out->reissued, gm_text_s(out->reissued));
@@ -93,12 +123,14 @@ static void simulated_print(const struct jobs *jobs, const struct gm_simulate_op
                             const struct gm_simulated *out)
 {
     char time[GM_TEXT_SIZE_CHARS], wait[GM_TEXT_SIZE_CHARS];
-    for (size_t i = 0; i < jobs->count; i++)
-        job_print(jobs->list[i].recipe, &out->jobs[i], options->price != 0);
-    (void)printf("workers   busy %.1f %% of the time; waited %s for a task; %" PRIu64
-                 " left, %" PRIu64 " were banned\n",
-                 100 * out->at_work, gm_text_from_seconds(wait, (double)out->wait_ms / 1000),
-                 out->left, out->banned);
+    for (size_t i = 0; i < out->job_count; i++)
+        job_print(jobs->list[i / options->copy_count].recipe, &out->jobs[i], options->price != 0);
+    (void)printf("workers   computed %.3g %% of the time and transferred %.3g %%; waited %s for a "
+                 "task; %" PRIu64 " left, %" PRIu64 " were banned\n",
+                 100 * out->computing, 100 * out->transferring,
+                 gm_text_from_seconds(wait, (double)out->wait_ms / 1000), out->left, out->banned);
+    (void)printf("useful    %.3g %% of their time for the jobs, once they had the base model\n",
+                 100 * out->computing_share);
     (void)printf(
         "broker    link used %.0f %% out, %.0f %% in; %.1f decisions per second; crashed %" PRIu64
         " times\n",
@@ -110,24 +142,29 @@ static void simulated_print(const struct jobs *jobs, const struct gm_simulate_op
 static enum gm_status simulated_json(const struct jobs *jobs, const struct gm_simulated *out,
                                      struct gm_error *err)
 {
-    for (size_t i = 0; i < jobs->count; i++) {
+    double alone_s = 0;
+    for (size_t i = 0; i < out->job_count; i++) {
         const struct gm_simulated_job *job = &out->jobs[i];
-        const char *name = jobs->list[i].recipe->name;
+        const char *name = jobs->list[i * jobs->count / out->job_count].recipe->name;
+        alone_s = job->alone_s > alone_s ? job->alone_s : alone_s;
         GM_TRY(gm_json_print(
-            json_pack("{s:s, s:o, s:s, s:I, s:f, s:f, s:I}", "event", "job", "name",
+            json_pack("{s:s, s:o, s:s, s:I, s:f, s:f, s:I, s:f, s:f}", "event", "job", "name",
                       gm_json_text(name, strlen(name)), "state", gm_job_state_name(job->state),
                       "step", (json_int_t)job->step, "seconds",
                       (double)(job->ended_ms != 0 ? job->ended_ms : out->now_ms) / 1000, "credits",
-                      (double)job->spent_nano / GIGA, "reissued", (json_int_t)job->reissued),
+                      (double)job->spent_nano / GIGA, "reissued", (json_int_t)job->reissued,
+                      "alone_seconds", job->alone_s, "computing_share", job->computing_share),
             err));
     }
     return gm_json_print(
-        json_pack("{s:s, s:f, s:f, s:f, s:f, s:f, s:I, s:I, s:I, s:I, s:I}", "event", "simulated",
-                  "seconds", (double)out->now_ms / 1000, "at_work", out->at_work, "line_out",
-                  out->line_out, "line_in", out->line_in, "wait_seconds",
+        json_pack("{s:s, s:f, s:f, s:f, s:f, s:f, s:I, s:I, s:I, s:I, s:I, s:f, s:f, s:f, s:f}",
+                  "event", "simulated", "seconds", (double)out->now_ms / 1000, "at_work",
+                  out->at_work, "line_out", out->line_out, "line_in", out->line_in, "wait_seconds",
                   (double)out->wait_ms / 1000, "tasks", (json_int_t)out->tasks, "decisions",
                   (json_int_t)out->decisions, "broker_deaths", (json_int_t)out->crashes, "left",
-                  (json_int_t)out->left, "banned", (json_int_t)out->banned),
+                  (json_int_t)out->left, "banned", (json_int_t)out->banned, "alone_seconds",
+                  alone_s, "computing_share", out->computing_share, "computing", out->computing,
+                  "transferring", out->transferring),
         err);
 }
 
@@ -169,9 +206,21 @@ static const struct gm_option simulate_options[] = {
     {"--workers", "N", "the number of workers", "1000"},
     {"--gflops", "N", "a worker's mean throughput; each has from a quarter to four times this",
      "1000"},
-    {"--line", "SIZE", "a worker's mean bandwidth per second, with the same spread", "5MiB"},
+    {"--line", "SIZE",
+     "a worker's mean bandwidth per second in each direction, such as 5MiB or 20Mbit, with the "
+     "same spread",
+     "5MiB"},
+    {"--up", "SIZE", "the same for uploads, in the place of --line", NULL},
+    {"--down", "SIZE", "the same for downloads", NULL},
+    {"--identical", NULL, "give every worker exactly the mean throughput and bandwidth", NULL},
+    {"--memory", "SIZE", "the memory of a worker's device", "1TiB"},
+    {"--segment-memory", "SIZE", "a worker's host memory for the states and evidence of segments",
+     "8GiB"},
+    {"--copies", "N", "submit each job so many times, with different seeds", "1"},
+    {"--segments", "WHEN", "when jobs run in segments: auto, always or never", "auto"},
     {"--house", "N", "the number of trusted workers, which run next to the broker", "1"},
     {"--house-gflops", "N", "a trusted worker's throughput", "10000"},
+    {"--house-memory", "SIZE", "a trusted worker's memory", "1TiB"},
     {"--broker-line", "SIZE", "the broker's bandwidth per second, in each direction", "100MiB"},
     {"--price", "CREDITS", "the price of a TFLOPS-hour", "0"},
     {"--stay", "TIME", "the mean time until a worker drops out without notice; 0: never", "8h"},
@@ -190,7 +239,8 @@ const struct gm_verb gm_verb_simulate = {
              .usage = "JOB... [options]",
              .summary = "estimate how long jobs take on a simulated market",
              .details = "The real broker and worker logic runs on a simulated clock: nothing is "
-                        "computed, sent or stored. The result shows the bottleneck: too few "
+                        "computed, sent or stored, and of a base model only config.json is needed. "
+                        "The result shows the bottleneck: too few "
                         "workers, their bandwidth, or the broker's.",
              .options = simulate_options,
              .operands_min = 1,

@@ -1,0 +1,135 @@
+/* The jobs of a simulation, and how much of the workers' time goes into their steps. */
+#include <string.h>
+
+#include "base/mem.h"
+#include "broker/state/table.h"
+#include "simulate/state.h"
+
+/* Another seed gives a copy tasks and results of its own. */
+static enum gm_status copy_make(struct gm_sim_job *job, const struct gm_simulate_job *given,
+                                uint32_t copy, struct gm_error *err)
+{
+    struct gm_buf bytes;
+    job->recipe = *given->recipe;
+    job->recipe.seed += copy;
+    job->step_ms = gm_mem_new(job->recipe.step_count, sizeof *job->step_ms);
+    job->shard_ms = gm_mem_new(job->recipe.shard_count, sizeof *job->shard_ms);
+    gm_buf_init(&bytes, GM_RECIPE_ENCODED_MAX);
+    const enum gm_status status =
+        job->step_ms == NULL || job->shard_ms == NULL ||
+                gm_recipe_encode(&job->recipe, &bytes) != GM_OK
+            ? gm_error_set(err, GM_NO_MEMORY, "not enough memory")
+            : gm_blob_store_put(given->store, gm_buf_view(&bytes), &job->name, err);
+    gm_buf_fini(&bytes);
+    job->given = status == GM_OK ? given : NULL;
+    return status;
+}
+
+enum gm_status gm_simulate_jobs_make(struct gm_market_sim *sim, const struct gm_simulate_job *jobs,
+                                     size_t count, struct gm_error *err)
+{
+    const uint32_t copies = sim->options.copy_count;
+    sim->jobs = gm_mem_new(count * copies, sizeof *sim->jobs);
+    sim->out->jobs = gm_mem_new(count * copies, sizeof *sim->out->jobs);
+    if (sim->jobs == NULL || sim->out->jobs == NULL)
+        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    sim->job_count = sim->out->job_count = count * copies;
+    for (size_t i = 0; i < sim->job_count; i++)
+        GM_TRY(copy_make(&sim->jobs[i], &jobs[i / copies], (uint32_t)(i % copies), err));
+    return GM_OK;
+}
+
+void gm_simulate_jobs_fini(struct gm_market_sim *sim)
+{
+    for (size_t i = 0; i < sim->job_count; i++) {
+        if (sim->jobs[i].given != NULL)
+            gm_blob_store_release(sim->jobs[i].given->store, &sim->jobs[i].name);
+        gm_mem_free(sim->jobs[i].step_ms);
+        gm_mem_free(sim->jobs[i].shard_ms);
+    }
+    gm_mem_free(sim->jobs);
+    gm_blob_table_clear(&sim->weights);
+}
+
+static const struct gm_broker_lease *lease_find(const struct gm_market_sim *sim,
+                                                const uint8_t lease[static GM_ID_BYTES])
+{
+    const struct gm_broker_id id = gm_broker_id_of(lease);
+    return gm_broker_lease_find(sim->broker, &id);
+}
+
+struct gm_sim_job *gm_simulate_job_of(const struct gm_market_sim *sim,
+                                      const uint8_t lease[static GM_ID_BYTES])
+{
+    const struct gm_broker_lease *found = lease_find(sim, lease);
+    for (size_t i = 0; found != NULL && i < sim->job_count; i++) {
+        if (gm_broker_id_equal(&sim->jobs[i].id, &found->job))
+            return &sim->jobs[i];
+    }
+    return NULL;
+}
+
+void gm_simulate_job_join(struct gm_market_sim *sim, struct gm_machine *machine,
+                          struct gm_sim_job *job)
+{
+    if (machine->job != NULL && !machine->house) {
+        const uint64_t ended_ms = sim->out->jobs[machine->job - sim->jobs].ended_ms;
+        const uint64_t until_ms = ended_ms != 0 ? ended_ms : sim->now_ms;
+        if (until_ms > machine->job_since_ms)
+            machine->job->workers_ms += until_ms - machine->job_since_ms;
+    }
+    machine->job = job;
+    if (machine->job_since_ms < sim->now_ms)
+        machine->job_since_ms = sim->now_ms;
+}
+
+void gm_simulate_job_result(struct gm_market_sim *sim, const uint8_t lease[static GM_ID_BYTES],
+                            double compute_ms)
+{
+    const struct gm_broker_lease *found = lease_find(sim, lease);
+    struct gm_sim_job *job = gm_simulate_job_of(sim, lease);
+    if (job == NULL || found->role != GM_BROKER_RESULT || found->task.kind != GM_TASK_GRADIENT ||
+        found->task.level != 0)
+        return;
+    const struct gm_task_id id = found->task;
+    if (id.step != job->shard_step) {
+        memset(job->shard_ms, 0, job->recipe.shard_count * sizeof *job->shard_ms);
+        job->step_ms[id.step] = 0;
+        job->shard_step = id.step;
+    }
+    job->step_ms[id.step] += (float)compute_ms - job->shard_ms[id.index];
+    job->shard_ms[id.index] = (float)compute_ms;
+}
+
+/* A site runs the gradient program for each person, and in each of its own steps. */
+static double job_flops(const struct gm_simulate_job *job)
+{
+    const struct gm_recipe *recipe = job->recipe;
+    if (recipe->site_count == 0)
+        return (double)gm_segment_flops(recipe, gm_segment_cost(recipe, job->programs), 0,
+                                        recipe->step_count);
+    return (double)gm_program_flops(job->programs->gradient) * recipe->samples_per_step *
+           (recipe->local.count > 0 ? recipe->local.count : 1) * recipe->step_count;
+}
+
+static double share(double part, double whole)
+{
+    return whole > 0 ? part / whole : 0;
+}
+
+void gm_simulate_jobs_sum(struct gm_market_sim *sim)
+{
+    double all_useful_ms = 0, all_ms = 0;
+    for (size_t i = 0; i < sim->job_count; i++) {
+        const struct gm_sim_job *job = &sim->jobs[i];
+        struct gm_simulated_job *out = &sim->out->jobs[i];
+        double useful_ms = 0;
+        for (uint32_t step = 0; step < out->step; step++)
+            useful_ms += (double)job->step_ms[step];
+        out->alone_s = job_flops(job->given) / (double)sim->options.flops_per_s;
+        out->computing_share = share(useful_ms, (double)job->workers_ms);
+        all_useful_ms += useful_ms;
+        all_ms += (double)job->workers_ms;
+    }
+    sim->out->computing_share = share(all_useful_ms, all_ms);
+}

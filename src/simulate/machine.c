@@ -1,0 +1,107 @@
+/* The time that computing and transfers take. bench/results/segments-simulated.md says where the
+   constants come from. */
+#include <math.h>
+
+#include "simulate/state.h"
+
+/* A CPU hashes a byte in the time of so many operations; a GPU is bound by its memory. */
+static const double HASH_FLOPS_PER_BYTE = 30, HASH_BYTES_PER_S_MAX = 400e9;
+
+static double traced_bytes(const struct gm_program *program)
+{
+    double bytes = 0;
+    for (uint32_t i = 0; i < program->node_count; i++) {
+        const struct gm_node *node = &program->nodes[i];
+        for (uint32_t output = 0; node->commit >> output != 0; output++) {
+            if ((node->commit >> output & 1) != 0)
+                bytes +=
+                    (double)gm_tensor_size_bytes(&program->values[node->output_first + output]);
+        }
+    }
+    return bytes;
+}
+
+double gm_machine_task_ms(const struct gm_machine *machine, const struct gm_program *program,
+                          uint64_t flops, bool traced)
+{
+    const double rate = (double)machine->flops_per_s;
+    const double hash_rate = fmin(rate / HASH_FLOPS_PER_BYTE, HASH_BYTES_PER_S_MAX);
+    return 1000 * ((double)flops / rate + (traced ? traced_bytes(program) / hash_rate : 0));
+}
+
+/* Returns when it is free again. */
+static uint64_t line_use(struct gm_line *line, uint64_t from_ms, uint64_t length_ms)
+{
+    line->last_ms = (line->free_ms >= from_ms ? line->last_ms : 0) + length_ms;
+    line->free_ms = (line->free_ms > from_ms ? line->free_ms : from_ms) + length_ms;
+    line->used_ms += length_ms;
+    return line->free_ms;
+}
+
+/* It is in use from now until then, unless it is already. */
+static void line_hold(struct gm_line *line, uint64_t now_ms, uint64_t until_ms)
+{
+    const uint64_t from_ms = line->free_ms > now_ms ? line->free_ms : now_ms;
+    if (until_ms > from_ms)
+        (void)line_use(line, from_ms, until_ms - from_ms);
+}
+
+void gm_line_cut(struct gm_line *line, uint64_t now_ms)
+{
+    if (line->free_ms <= now_ms)
+        return;
+    const uint64_t ahead_ms = line->free_ms - now_ms;
+    line->used_ms -= ahead_ms < line->last_ms ? ahead_ms : line->last_ms;
+    line->free_ms = now_ms;
+}
+
+uint64_t gm_machine_compute(struct gm_market_sim *sim, struct gm_machine *machine,
+                            uint64_t after_ms, double compute_ms)
+{
+    /* Tasks of less than a millisecond add up. */
+    const uint64_t whole_ms = (uint64_t)(compute_ms + machine->device_rest_ms);
+    machine->device_rest_ms += compute_ms - (double)whole_ms;
+    gm_line_cut(&machine->device, sim->now_ms); /* a task that was stopped */
+    return line_use(&machine->device, sim->now_ms + after_ms, whole_ms) - sim->now_ms;
+}
+
+/* Over one direction of the worker's link and of the broker's, at the pace of the slower one. */
+static uint64_t transfer(struct gm_market_sim *sim, struct gm_machine *machine, bool up,
+                         uint64_t bytes)
+{
+    if (machine->house || bytes == 0)
+        return 1;
+    struct gm_line *own = up ? &machine->up : &machine->down;
+    (void)line_use(own, sim->now_ms,
+                   bytes * 1000 / (up ? machine->up_bytes_per_s : machine->down_bytes_per_s));
+    const uint64_t shared_ms = line_use(up ? &sim->line_in : &sim->line_out, sim->now_ms,
+                                        bytes * 1000 / sim->options.broker_bytes_per_s);
+    const uint64_t until_ms = own->free_ms > shared_ms ? own->free_ms : shared_ms;
+    line_hold(&machine->link, sim->now_ms, until_ms);
+    return 1 + until_ms - sim->now_ms;
+}
+
+uint64_t gm_machine_upload(struct gm_market_sim *sim, struct gm_machine *machine, uint64_t bytes)
+{
+    return transfer(sim, machine, true, bytes);
+}
+
+uint64_t gm_machine_download(struct gm_market_sim *sim, struct gm_machine *machine,
+                             const struct gm_sim_job *job, const struct gm_program *program,
+                             uint64_t bytes)
+{
+    const uint64_t model = UINT64_C(1)
+                           << ((size_t)(job - sim->jobs) / sim->options.copy_count % 64);
+    uint64_t base_bytes = 0;
+    for (uint32_t i = 0; i < program->input_count && (machine->models & model) == 0; i++) {
+        if (program->inputs[i].frozen)
+            base_bytes += gm_tensor_size_bytes(&program->inputs[i].desc);
+    }
+    const uint64_t base_ms = transfer(sim, machine, false, base_bytes);
+    if (base_bytes != 0 && machine->models == 0) {
+        gm_simulate_job_join(sim, machine, NULL);
+        machine->job_since_ms = sim->now_ms + base_ms;
+    }
+    machine->models |= base_bytes != 0 ? model : 0;
+    return bytes == 0 ? base_ms : transfer(sim, machine, false, bytes);
+}
