@@ -124,6 +124,8 @@ bool gm_executor_values_kept(const struct gm_executor *executor);
 /* Program and task of the last run; NULL: there is none. */
 const struct gm_program *gm_executor_last_program(const struct gm_executor *executor);
 const struct gm_task *gm_executor_last_task(const struct gm_executor *executor);
+/* Nobody will ask about the last run any more: its inputs and outputs may give way. */
+void gm_executor_forget(struct gm_executor *executor);
 /* Nobody will ask about the last run any more, and its program will hardly come again: gives up the
    memory that both take on the device. */
 void gm_executor_last_drop(struct gm_executor *executor);

@@ -76,7 +76,4 @@ enum gm_status gm_executor_place_find(struct gm_executor *executor, struct gm_ta
 enum gm_status gm_run_summarise(struct gm_run *run, const struct gm_task *task,
                                 struct gm_task_result *out, struct gm_error *err) GM_MUST_USE;
 
-/* The last run is no longer asked about. */
-void gm_executor_forget(struct gm_executor *executor);
-
 #endif

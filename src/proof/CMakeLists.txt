@@ -32,7 +32,7 @@ gm_library(NAME gm_proof FOLDER proof
     answer.c answer_make.c answer_narrow.c answer_open.c answer_shape.c
     audit_case.c audit_check.c audit_draw.c audit_ground.c
     audit_group.c audit_input.c audit_limit.c audit_need.c audit_outputs.c audit_piece.c
-    audit_trail.c audit_view.c
+    audit_strips.c audit_trail.c audit_view.c
     operation.c fraud_file.c fraud_known.c fraud_make.c fraud_piece.c fraud_verify.c
   DEPENDS gm_core gm_trust gm_base
   PRIVATE gm_backend gm_kernels)

@@ -24,6 +24,7 @@ struct opener {
     uint32_t run;         /* runs before this one lie behind */
     uint8_t *data;        /* where the next needed chunk goes */
     uint8_t *sibling;     /* and the next sibling */
+    uint8_t *cvs; /* if set, the chaining values of all chunks go here, and nothing is opened */
 };
 
 struct opening {
@@ -80,6 +81,12 @@ static uint64_t chunks_fold(struct opener *o, const uint8_t *chunks, uint64_t co
 static void chunks_take(struct opener *o, const uint8_t *chunks, uint64_t count)
 {
     const struct gm_chunk_runs *runs = &o->need->runs;
+    if (o->cvs != NULL) {
+        gm_opening_values(chunks, count * GM_TILE_BYTES, o->chunk,
+                          o->cvs + o->chunk * GM_HASH_SIZE);
+        o->chunk += count;
+        return;
+    }
     while (count > 0) {
         const uint64_t needed =
             o->run < runs->count ? runs->runs[o->run].first : o->need->layout.tile_count;
@@ -223,4 +230,24 @@ void gm_answer_close(struct gm_audit_needs *needs)
         gm_mem_free((void *)needs->needs[i].data.data);
         gm_mem_free((void *)needs->needs[i].siblings.data);
     }
+}
+
+enum gm_status gm_answer_chunk_values(const struct gm_program *program, struct gm_audit_value at,
+                                      const struct gm_audit_values *values, uint8_t *cvs,
+                                      struct gm_error *err)
+{
+    struct gm_audit_need need = {.iteration = at.iteration,
+                                 .value = at.value,
+                                 .layout = gm_audit_layout(&program->values[at.value])};
+    const struct gm_audit_needs needs = {.count = 1, .needs = &need};
+    struct opener opener = {.need = &need};
+    struct opening opening = {&needs, &opener, gm_mem_new(SLICE_BYTES, 1)};
+    opener.cvs = cvs;
+    const enum gm_status status =
+        opening.slice != NULL
+            ? opening_run(&opening, values, err)
+            : gm_error_set(err, GM_NO_MEMORY, "audit: not enough memory to open a value");
+    gm_mem_free(opener.work);
+    gm_mem_free(opening.slice);
+    return status;
 }

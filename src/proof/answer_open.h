@@ -11,4 +11,9 @@ enum gm_status gm_answer_open(struct gm_audit_needs *needs, const struct gm_audi
                               struct gm_error *err) GM_MUST_USE;
 void gm_answer_close(struct gm_audit_needs *needs);
 
+/* The chaining values of all chunks of a committed value that has two or more, 32 bytes each. */
+enum gm_status gm_answer_chunk_values(const struct gm_program *program, struct gm_audit_value at,
+                                      const struct gm_audit_values *values, uint8_t *cvs,
+                                      struct gm_error *err) GM_MUST_USE;
+
 #endif

@@ -89,8 +89,14 @@ enum gm_status gm_answer_shape_draw(struct gm_answer_shape *shape,
 {
     const struct gm_challenge_token *challenge = audit->challenge;
     struct gm_hash seed = gm_audit_seed(challenge->nonce, &challenge->attestation);
-    GM_TRY(gm_audit_draw(audit->program, audit->task->iterations, &seed, challenge->kind,
-                         challenge->samples, challenge->draw, &shape->tiles, err));
+    const struct gm_audit_tile named = {.iteration = audit->task->iterations - 1,
+                                        .node = challenge->node,
+                                        .output = challenge->output,
+                                        .chunk = challenge->chunk};
+    GM_TRY(challenge->kind == GM_CHALLENGE_CHUNK
+               ? gm_audit_strips(audit->program, &named, &shape->tiles, err)
+               : gm_audit_draw(audit->program, audit->task->iterations, &seed, challenge->kind,
+                               challenge->samples, challenge->draw, &shape->tiles, err));
     shape->states_bytes = gm_answer_places_at(shape);
     if (shape->tiles.whole)
         shape->states_bytes +=
@@ -127,4 +133,18 @@ enum gm_status gm_audit_answer_size(const struct gm_audit_case *audit, uint64_t 
     *size_bytes = gm_answer_size(&shape);
     gm_answer_shape_fini(&shape);
     return GM_OK;
+}
+
+enum gm_status gm_audit_opened_size(const struct gm_audit_case *audit, uint64_t *size_bytes,
+                                    struct gm_error *err)
+{
+    struct gm_answer_shape shape;
+    GM_TRY(gm_answer_shape_begin(&shape, audit, err));
+    shape.needs.with_inputs = true;
+    enum gm_status status = gm_answer_shape_draw(&shape, audit, err);
+    if (status == GM_OK)
+        status = list_needs(&shape, err);
+    *size_bytes = gm_answer_size(&shape);
+    gm_answer_shape_fini(&shape);
+    return status;
 }

@@ -44,6 +44,8 @@ enum {
    dv opens up to 16 MiB for each query head of 128 dimensions that shares its key. */
 #define GM_AUDIT_SUM_OPEN_MAX  (UINT64_C(256) << 20)
 #define GM_AUDIT_SUM_FLOPS_MAX (UINT64_C(1) << 32)
+/* Operations for all strips of a named chunk together. */
+#define GM_AUDIT_CHUNK_FLOPS_MAX (UINT64_C(1) << 35)
 
 /* ---- what is asked for ---- */
 
@@ -78,6 +80,10 @@ enum gm_status gm_audit_draw(const struct gm_program *program, uint64_t iteratio
                              const struct gm_hash *seed, enum gm_challenge_kind kind,
                              uint64_t samples, enum gm_challenge_draw draw,
                              struct gm_audit_tiles *out, struct gm_error *err) GM_MUST_USE;
+/* What GM_CHALLENGE_CHUNK asks for: all strips of this tile's chunk. GM_INVALID: the trace has no
+   such chunk. GM_LIMIT: it is too expensive. */
+enum gm_status gm_audit_strips(const struct gm_program *program, const struct gm_audit_tile *chunk,
+                               struct gm_audit_tiles *out, struct gm_error *err) GM_MUST_USE;
 /* By iteration, node, output, chunk, strip: negative, 0 or positive. */
 int gm_audit_tiles_order(const struct gm_audit_tile *a, const struct gm_audit_tile *b);
 void gm_audit_tiles_fini(struct gm_audit_tiles *tiles);
@@ -124,6 +130,11 @@ struct gm_audit_values {
 enum gm_status gm_audit_answer_size(const struct gm_audit_case *audit, uint64_t *size_bytes,
                                     struct gm_error *err) GM_MUST_USE;
 
+/* About the size of the answer and the openings of all that it reads of tensors that are not
+   frozen, for a verifier that lacks those. Rows that are looked up in a table are not counted. */
+enum gm_status gm_audit_opened_size(const struct gm_audit_case *audit, uint64_t *size_bytes,
+                                    struct gm_error *err) GM_MUST_USE;
+
 /* A committed value as of one iteration. */
 struct gm_audit_value {
     uint64_t iteration;
@@ -160,8 +171,8 @@ struct gm_audit_result {
     uint32_t tile_count;   /* checked, up to and with the first wrong one */
     uint64_t flops;        /* of computing them again */
     uint64_t opened_bytes; /* chunks and siblings in the answer */
-    /* RIGHT: most products that were looked at are nothing but zeros, which are no work. A few
-       numbers that outweigh all others can do that, too few for tiles to meet: replay such a
+    /* RIGHT: most products that were looked at are nothing but zeros or NaN, which are no work. A
+       few numbers that outweigh all others can do that, too few for tiles to meet: replay such a
        result. */
     bool idle;
     /* WRONG: the first that is. */

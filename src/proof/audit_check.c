@@ -107,7 +107,14 @@ static enum gm_status check_place(struct check *c, struct gm_audit_ground *groun
     return finding.kind == GM_FRAUD_NONE ? GM_OK : wrong(c, &c->shape.place, &finding);
 }
 
-/* Notes whether a product's tile is all zeros. */
+/* A result that does not say that it diverged may not live on NaN either. */
+static bool is_trivial(const struct check *c, uint32_t bits)
+{
+    const bool done = c->audit->attestation->work.status == GM_WORK_DONE;
+    return bits << 1 == 0 || (done && (bits & 0x7f800000) == 0x7f800000);
+}
+
+/* Notes whether a product's tile is trivial in all its elements. */
 static void weigh(struct check *c, struct gm_audit_ground *ground, const struct gm_audit_tile *tile)
 {
     const struct gm_program *program = c->audit->program;
@@ -115,14 +122,14 @@ static void weigh(struct check *c, struct gm_audit_ground *ground, const struct 
     const struct gm_cone_words words =
         gm_cone_strip_words(program, node->output_first + tile->output, tile->chunk, tile->strip);
     const uint8_t *chunk = gm_audit_chunk(ground, tile);
-    uint32_t bits = 0;
+    bool trivial = true;
     /* Cheap matmuls are often zero in honest work: half of a new adapter's are. */
     if (!gm_op_find(node->op)->heavy || tile->for_outputs)
         return;
     for (uint32_t i = words.first; i < words.first + words.count; i++)
-        bits |= gm_load_u32(chunk + 4 * i) << 1; /* without the sign */
+        trivial = trivial && is_trivial(c, gm_load_u32(chunk + 4 * i));
     c->products++;
-    c->zeros += bits == 0;
+    c->zeros += trivial;
 }
 
 static enum gm_status check_tiles(struct check *c, struct gm_audit_ground *ground,
@@ -147,6 +154,25 @@ static enum gm_status check_tiles(struct check *c, struct gm_audit_ground *groun
         states += (size_t)stages.count * stages.state_bytes;
     }
     return GM_OK;
+}
+
+/* Two versions of a named chunk must not both be right, so what no strip covers must be zero. */
+static enum gm_status check_padding(struct check *c, struct gm_audit_ground *ground)
+{
+    const struct gm_program *program = c->audit->program;
+    const struct gm_audit_tiles *tiles = &c->shape.tiles;
+    static const uint8_t zeros[GM_TILE_BYTES];
+    uint8_t rest[GM_TILE_BYTES];
+    memcpy(rest, gm_audit_chunk(ground, tiles->tiles), sizeof rest);
+    for (const struct gm_audit_tile *tile = tiles->tiles; tile < tiles->tiles + tiles->count;
+         tile++) {
+        const struct gm_cone_words words =
+            gm_cone_strip_words(program, program->nodes[tile->node].output_first + tile->output,
+                                tile->chunk, tile->strip);
+        memset(rest + 4 * (size_t)words.first, 0, 4 * (size_t)words.count);
+    }
+    return memcmp(rest, zeros, sizeof rest) == 0 ? GM_OK
+                                                 : unanswered(c, "the chunk's padding is not zero");
 }
 
 /* The operation that is opened wholly, if there is one. */
@@ -193,6 +219,8 @@ static enum gm_status check_all(struct check *c, struct gm_bytes answer, struct 
         GM_TRY(check_tiles(c, &ground, err));
     if (goes_on(c))
         GM_TRY(check_whole(c, &ground, err));
+    if (goes_on(c) && c->audit->challenge->kind == GM_CHALLENGE_CHUNK)
+        GM_TRY(check_padding(c, &ground));
     c->out->idle = goes_on(c) && 2 * c->zeros > c->products;
     if (goes_on(c))
         snprintf(c->out->text, sizeof c->out->text, "%" PRIu32 " tiles are right",

@@ -103,7 +103,8 @@ enum gm_status gm_audit_needs_add_cone(struct gm_audit_needs *needs,
     const struct gm_cone_leaf *leaves = gm_cone_leaves(cone, &count);
     for (uint32_t i = 0; i < count; i++) {
         struct gm_audit_origin origin = gm_audit_origin_of(view, iteration, leaves[i].value);
-        if (origin.is_record)
+        if (origin.is_record || (needs->with_inputs && !leaves[i].sparse &&
+                                 gm_audit_input_changes(view->program, origin.value)))
             GM_TRY(add_region(needs, view, &origin, &leaves[i].region, err));
     }
     return GM_OK;

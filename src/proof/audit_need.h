@@ -22,6 +22,7 @@ struct gm_audit_needs {
     uint32_t capacity;
     struct gm_audit_need *needs;
     uint64_t chunk_count; /* in all runs */
+    bool with_inputs; /* tensors that are not frozen are listed too, unless rows are looked up */
 };
 
 void gm_audit_needs_fini(struct gm_audit_needs *needs);

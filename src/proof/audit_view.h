@@ -21,6 +21,12 @@ void gm_audit_view_fini(struct gm_audit_view *view);
 
 bool gm_audit_committed(const struct gm_program *program, uint32_t node, uint32_t output);
 
+/* Whether the input is a tensor that is not frozen. */
+static inline bool gm_audit_input_changes(const struct gm_program *program, uint32_t input)
+{
+    return program->inputs[input].source == GM_SOURCE_TENSOR && !program->inputs[input].frozen;
+}
+
 /* Where the bits of `value` in `iteration` come from: a record of the trace, in this iteration or,
    of an input that is carried, in one before; or an input as the task names it. */
 struct gm_audit_origin {

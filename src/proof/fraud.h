@@ -21,6 +21,15 @@ enum gm_status gm_fraud_make(const struct gm_audit_case *audit, struct gm_bytes 
                              const struct gm_audit_result *result, struct gm_buf *out,
                              struct gm_error *err) GM_MUST_USE;
 
+/* The same where `known` has only parts of some tensors: those of `opened` (proof/fraud_file.h),
+   whose openings have been checked. */
+struct gm_fraud_blobs;
+enum gm_status gm_fraud_make_opened(const struct gm_audit_case *audit, struct gm_bytes answer_token,
+                                    struct gm_bytes answer, const struct gm_audit_known *known,
+                                    const struct gm_fraud_blobs *opened,
+                                    const struct gm_audit_result *result, struct gm_buf *out,
+                                    struct gm_error *err) GM_MUST_USE;
+
 /* What a proof says, once it holds. */
 struct gm_fraud_report {
     enum gm_fraud_kind kind;

@@ -27,11 +27,17 @@ enum {
 
 enum { MAGIC_BYTES = sizeof GM_FRAUD_MAGIC - 1, TILE_PARTS = 5, OPENING_PARTS = 2, BLOB_PARTS = 5 };
 
+void gm_fraud_blobs_fini(struct gm_fraud_blobs *list)
+{
+    for (uint32_t i = 0; i < list->count; i++)
+        gm_chunk_runs_fini(&list->blobs[i].runs);
+    gm_mem_free(list->blobs);
+    *list = (struct gm_fraud_blobs){0};
+}
+
 void gm_fraud_file_fini(struct gm_fraud_file *file)
 {
-    for (uint32_t i = 0; i < file->blob_count; i++)
-        gm_chunk_runs_fini(&file->blobs[i].runs);
-    gm_mem_free(file->blobs);
+    gm_fraud_blobs_fini(&file->blobs);
     gm_mem_free(file->openings);
     *file = (struct gm_fraud_file){0};
 }
@@ -68,6 +74,13 @@ static void put_blob(struct gm_buf *out, const struct gm_fraud_blob *blob)
     put_opening(out, &blob->opening);
 }
 
+void gm_fraud_blobs_encode(const struct gm_fraud_blobs *list, struct gm_buf *out)
+{
+    gm_cbor_put_array(out, list->count);
+    for (uint32_t i = 0; i < list->count; i++)
+        put_blob(out, &list->blobs[i]);
+}
+
 static void put_tile(struct gm_buf *out, const struct gm_fraud_file *file)
 {
     gm_cbor_put_u64(out, KEY_TILE);
@@ -99,9 +112,7 @@ static void put_opened(struct gm_buf *out, const struct gm_fraud_file *file)
         gm_cbor_put_null(out);
     }
     gm_cbor_put_u64(out, KEY_BLOBS);
-    gm_cbor_put_array(out, file->blob_count);
-    for (uint32_t i = 0; i < file->blob_count; i++)
-        put_blob(out, &file->blobs[i]);
+    gm_fraud_blobs_encode(&file->blobs, out);
     gm_cbor_put_u64(out, KEY_POINT);
     gm_cbor_put_u64(out, file->point);
 }
@@ -283,16 +294,17 @@ static enum gm_status read_blob(struct gm_cbor_reader *r, struct gm_fraud_blob *
     return read_opening(r, &blob->opening);
 }
 
-static enum gm_status read_blobs(struct gm_cbor_reader *r, struct gm_fraud_file *file)
+enum gm_status gm_fraud_blobs_decode(struct gm_cbor_reader *r, uint32_t count_max,
+                                     struct gm_fraud_blobs *out)
 {
     void *list;
-    GM_TRY(gm_cbor_map_key(r, KEY_BLOBS, "blobs"));
-    GM_TRY(
-        begin_list(r, "blobs", GM_FRAUD_BLOBS_MAX, sizeof *file->blobs, &list, &file->blob_count));
-    file->blobs = list;
-    for (uint32_t i = 0; i < file->blob_count; i++) {
-        GM_TRY(read_blob(r, &file->blobs[i]));
-        if (i > 0 && gm_hash_compare(&file->blobs[i - 1].root, &file->blobs[i].root) >= 0)
+    *out = (struct gm_fraud_blobs){0};
+    GM_TRY(begin_list(r, "blobs", count_max, sizeof *out->blobs, &list, &out->count));
+    out->blobs = list;
+    out->capacity = out->count;
+    for (uint32_t i = 0; i < out->count; i++) {
+        GM_TRY(read_blob(r, &out->blobs[i]));
+        if (i > 0 && gm_hash_compare(&out->blobs[i - 1].root, &out->blobs[i].root) >= 0)
             return gm_error_set(r->err, GM_INVALID, "blobs: out of order");
     }
     return gm_cbor_end(r);
@@ -311,7 +323,8 @@ static enum gm_status read_file(struct gm_cbor_reader *r, struct gm_fraud_file *
     } else {
         GM_TRY(gm_cbor_read_null(r, "stated"));
     }
-    GM_TRY(read_blobs(r, file));
+    GM_TRY(gm_cbor_map_key(r, KEY_BLOBS, "blobs"));
+    GM_TRY(gm_fraud_blobs_decode(r, GM_FRAUD_BLOBS_MAX, &file->blobs));
     GM_TRY(gm_cbor_map_key(r, KEY_POINT, "point"));
     GM_TRY(read_u32(r, "point", &file->point));
     if (file->point != 0 && !gm_fraud_has_stated(file->kind))

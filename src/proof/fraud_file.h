@@ -21,6 +21,7 @@
 
 #include "proof/audit_need.h"
 #include "proof/fraud.h"
+#include "trust/cbor.h"
 
 enum { GM_FRAUD_VERSION = 1, GM_FRAUD_BLOBS_MAX = 64, GM_FRAUD_OPENINGS_MAX = 1 << 14 };
 
@@ -35,6 +36,19 @@ struct gm_fraud_blob {
     struct gm_fraud_opening opening;
 };
 
+/* Ascending by root, once they are opened. All zeros is an empty list. */
+struct gm_fraud_blobs {
+    uint32_t count, capacity;
+    struct gm_fraud_blob *blobs;
+};
+
+/* Frees the list and the runs. */
+void gm_fraud_blobs_fini(struct gm_fraud_blobs *list);
+/* One CBOR item, as under key 14. Free the list after a failure too. */
+void gm_fraud_blobs_encode(const struct gm_fraud_blobs *list, struct gm_buf *out);
+enum gm_status gm_fraud_blobs_decode(struct gm_cbor_reader *r, uint32_t count_max,
+                                     struct gm_fraud_blobs *out) GM_MUST_USE;
+
 /* Views, except for the lists. */
 struct gm_fraud_file {
     enum gm_fraud_kind kind;
@@ -48,8 +62,7 @@ struct gm_fraud_file {
     uint32_t opening_count;
     struct gm_fraud_opening *openings;
     struct gm_fraud_opening stated;
-    uint32_t blob_count;
-    struct gm_fraud_blob *blobs;
+    struct gm_fraud_blobs blobs;
 };
 
 /* Frees the lists. */

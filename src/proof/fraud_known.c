@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "proof/answer_narrow.h"
 #include "proof/audit_view.h"
 
 enum { READ_BYTES = 1 << 20 };
@@ -27,11 +28,12 @@ static bool input_size(const struct gm_task *task, const struct gm_program *prog
 
 /* ---- noting ---- */
 
-static struct gm_fraud_blob *blob_find(const struct gm_fraud_file *file, const struct gm_hash *root)
+static struct gm_fraud_blob *blob_find(const struct gm_fraud_blobs *list,
+                                       const struct gm_hash *root)
 {
-    for (uint32_t i = 0; i < file->blob_count; i++) {
-        if (gm_hash_equal(&file->blobs[i].root, root))
-            return &file->blobs[i];
+    for (uint32_t i = 0; list != NULL && i < list->count; i++) {
+        if (gm_hash_equal(&list->blobs[i].root, root))
+            return &list->blobs[i];
     }
     return NULL;
 }
@@ -39,19 +41,21 @@ static struct gm_fraud_blob *blob_find(const struct gm_fraud_file *file, const s
 static enum gm_status blob_add(struct gm_fraud_notes *notes, const struct gm_hash *root,
                                struct gm_fraud_blob **out, struct gm_error *err)
 {
-    struct gm_fraud_file *file = notes->file;
+    struct gm_fraud_blobs *list = notes->list;
     struct gm_fraud_blob blob = {.root = *root};
     uint32_t input = 0;
     while (input < notes->task->input_count &&
            !input_size(notes->task, notes->program, input, root, &blob.size_bytes))
         input++;
-    if (file->blobs == NULL)
-        file->blobs = gm_mem_new(GM_FRAUD_BLOBS_MAX, sizeof *file->blobs);
-    if (file->blobs == NULL)
-        return gm_error_set(err, GM_NO_MEMORY, "fraud proof: not enough memory");
-    if (file->blob_count == GM_FRAUD_BLOBS_MAX)
-        return gm_error_set(err, GM_LIMIT, "fraud proof: more than %d blobs", GM_FRAUD_BLOBS_MAX);
-    *out = &file->blobs[file->blob_count++];
+    if (list->count == list->capacity) {
+        const uint32_t capacity = list->capacity == 0 ? 16 : 2 * list->capacity;
+        struct gm_fraud_blob *grown = gm_mem_resize(list->blobs, capacity, sizeof *grown);
+        if (grown == NULL)
+            return gm_error_set(err, GM_NO_MEMORY, "fraud proof: not enough memory");
+        list->blobs = grown;
+        list->capacity = capacity;
+    }
+    *out = &list->blobs[list->count++];
     **out = blob;
     return GM_OK;
 }
@@ -60,7 +64,7 @@ static enum gm_status note(void *ctx, const struct gm_hash *root, uint64_t offse
                            uint64_t size_bytes, struct gm_error *err)
 {
     struct gm_fraud_notes *notes = ctx;
-    struct gm_fraud_blob *blob = blob_find(notes->file, root);
+    struct gm_fraud_blob *blob = blob_find(notes->list, root);
     if (blob == NULL)
         GM_TRY(blob_add(notes, root, &blob, err));
     if (size_bytes > 0) {
@@ -103,7 +107,7 @@ static enum gm_status siblings_make(const struct gm_fraud_notes *notes, struct g
         return gm_error_set(err, GM_LIMIT,
                             "fraud proof: a blob of %" PRIu64 " bytes is too large to be opened",
                             blob->size_bytes);
-    gm_buf_init(&siblings, GM_FRAUD_BYTES_MAX);
+    gm_buf_init(&siblings, GM_AUDIT_ANSWER_MAX);
     uint8_t *cvs = gm_mem_new(chunk_count, GM_HASH_SIZE);
     uint8_t *buffer = gm_mem_new(1, READ_BYTES);
     enum gm_status status = GM_OK;
@@ -126,7 +130,7 @@ static enum gm_status chunks_read(const struct gm_fraud_notes *notes, struct gm_
 {
     uint64_t size_bytes =
         gm_opening_byte_count(blob->size_bytes, blob->runs.runs, blob->runs.count);
-    if (size_bytes > GM_FRAUD_BYTES_MAX)
+    if (size_bytes > GM_AUDIT_ANSWER_MAX)
         return gm_error_set(err, GM_LIMIT, "fraud proof: %" PRIu64 " bytes of one blob",
                             size_bytes);
     uint8_t *data = gm_mem_new(1, size_bytes);
@@ -149,23 +153,48 @@ static int by_root(const void *a, const void *b)
                            &((const struct gm_fraud_blob *)b)->root);
 }
 
+/* All that was noted has been read from the larger opening, so that one holds it. */
+static enum gm_status narrow(const struct gm_fraud_blob *from, struct gm_fraud_blob *blob,
+                             struct gm_error *err)
+{
+    const struct gm_opened opened = {from->size_bytes / GM_TILE_BYTES, from->runs,
+                                     from->opening.data, from->opening.siblings};
+    struct gm_buf data, siblings;
+    if (from->size_bytes % GM_TILE_BYTES != 0)
+        return gm_error_set(err, GM_INVALID, "fraud proof: an opened blob is no tensor");
+    gm_buf_init(&data, GM_FRAUD_BYTES_MAX);
+    gm_buf_init(&siblings, GM_FRAUD_BYTES_MAX);
+    const enum gm_status status = gm_opened_narrow(&opened, &blob->runs, &data, &siblings);
+    blob->size_bytes = from->size_bytes;
+    blob->opening = (struct gm_fraud_opening){gm_buf_view(&data), gm_buf_view(&siblings)};
+    return status == GM_OK ? GM_OK : gm_error_set(err, status, "fraud proof: no room for a blob");
+}
+
+static enum gm_status blob_open(const struct gm_fraud_notes *notes, struct gm_fraud_blob *blob,
+                                struct gm_error *err)
+{
+    const struct gm_fraud_blob *from = blob_find(notes->opened, &blob->root);
+    if (from != NULL)
+        return narrow(from, blob, err);
+    GM_TRY(chunks_read(notes, blob, err));
+    return siblings_make(notes, blob, err);
+}
+
 enum gm_status gm_fraud_notes_open(struct gm_fraud_notes *notes, struct gm_error *err)
 {
-    struct gm_fraud_file *file = notes->file;
-    if (file->blob_count > 1)
-        qsort(file->blobs, file->blob_count, sizeof *file->blobs, by_root);
-    for (uint32_t i = 0; i < file->blob_count; i++) {
-        GM_TRY(chunks_read(notes, &file->blobs[i], err));
-        GM_TRY(siblings_make(notes, &file->blobs[i], err));
-    }
+    struct gm_fraud_blobs *list = notes->list;
+    if (list->count > 1)
+        qsort(list->blobs, list->count, sizeof *list->blobs, by_root);
+    for (uint32_t i = 0; i < list->count; i++)
+        GM_TRY(blob_open(notes, &list->blobs[i], err));
     return GM_OK;
 }
 
-void gm_fraud_notes_drop(struct gm_fraud_file *file)
+void gm_fraud_notes_drop(struct gm_fraud_blobs *list)
 {
-    for (uint32_t i = 0; i < file->blob_count; i++) {
-        gm_mem_free((void *)file->blobs[i].opening.data.data);
-        gm_mem_free((void *)file->blobs[i].opening.siblings.data);
+    for (uint32_t i = 0; i < list->count; i++) {
+        gm_mem_free((void *)list->blobs[i].opening.data.data);
+        gm_mem_free((void *)list->blobs[i].opening.siblings.data);
     }
 }
 
@@ -188,11 +217,11 @@ static enum gm_status blob_check(const struct gm_fraud_blob *blob, const struct 
                         gm_hash_hex(hex, &blob->root), blob->size_bytes);
 }
 
-enum gm_status gm_fraud_blobs_check(const struct gm_fraud_file *file, const struct gm_task *task,
+enum gm_status gm_fraud_blobs_check(const struct gm_fraud_blobs *list, const struct gm_task *task,
                                     const struct gm_program *program, struct gm_error *err)
 {
-    for (uint32_t i = 0; i < file->blob_count; i++)
-        GM_TRY(blob_check(&file->blobs[i], task, program, err));
+    for (uint32_t i = 0; i < list->count; i++)
+        GM_TRY(blob_check(&list->blobs[i], task, program, err));
     return GM_OK;
 }
 
@@ -228,7 +257,7 @@ static enum gm_status opened_read(void *ctx, const struct gm_hash *root, uint64_
                         gm_hash_hex(hex, root));
 }
 
-struct gm_audit_known gm_fraud_opened(const struct gm_fraud_file *file)
+struct gm_audit_known gm_fraud_opened(const struct gm_fraud_blobs *list)
 {
-    return (struct gm_audit_known){.ctx = (void *)file, .read = opened_read};
+    return (struct gm_audit_known){.ctx = (void *)list, .read = opened_read};
 }

@@ -11,23 +11,25 @@ struct gm_fraud_notes {
     const struct gm_audit_known *known;
     const struct gm_task *task;
     const struct gm_program *program;
-    struct gm_fraud_file *file; /* its blobs grow */
+    struct gm_fraud_blobs *list; /* it grows */
+    /* Tensors that `known` has only these parts of, checked already; NULL: none. */
+    const struct gm_fraud_blobs *opened;
 };
 
 /* `notes` must outlive it. */
 struct gm_audit_known gm_fraud_noting(struct gm_fraud_notes *notes);
-/* Opens what was noted: reads each blob wholly. Chunks and siblings are allocated: free them with
-   gm_fraud_notes_drop. */
+/* Opens what was noted: reads each blob wholly, or narrows its opening. Chunks and siblings are
+   allocated: free them with gm_fraud_notes_drop. */
 enum gm_status gm_fraud_notes_open(struct gm_fraud_notes *notes, struct gm_error *err) GM_MUST_USE;
-void gm_fraud_notes_drop(struct gm_fraud_file *file);
+void gm_fraud_notes_drop(struct gm_fraud_blobs *list);
 
 /* ---- reading what was opened ---- */
 
 /* Each blob is one that the task names, of its size, and is opened rightly. */
-enum gm_status gm_fraud_blobs_check(const struct gm_fraud_file *file, const struct gm_task *task,
+enum gm_status gm_fraud_blobs_check(const struct gm_fraud_blobs *list, const struct gm_task *task,
                                     const struct gm_program *program,
                                     struct gm_error *err) GM_MUST_USE;
-/* GM_INVALID for bytes that are not there. `file` must outlive it. */
-struct gm_audit_known gm_fraud_opened(const struct gm_fraud_file *file);
+/* GM_INVALID for bytes that are not there. `list` must outlive it. */
+struct gm_audit_known gm_fraud_opened(const struct gm_fraud_blobs *list);
 
 #endif

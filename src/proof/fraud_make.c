@@ -156,16 +156,17 @@ static void making_fini(struct making *m)
     gm_buf_fini(&m->task);
     gm_buf_fini(&m->stated);
     gm_buf_fini(&m->stated_siblings);
-    gm_fraud_notes_drop(&m->file);
+    gm_fraud_notes_drop(&m->file.blobs);
     gm_fraud_file_fini(&m->file);
     gm_audit_needs_fini(&m->needs);
     gm_answer_shape_fini(&m->shape);
 }
 
-enum gm_status gm_fraud_make(const struct gm_audit_case *audit, struct gm_bytes answer_token,
-                             struct gm_bytes answer, const struct gm_audit_known *known,
-                             const struct gm_audit_result *result, struct gm_buf *out,
-                             struct gm_error *err)
+enum gm_status gm_fraud_make_opened(const struct gm_audit_case *audit, struct gm_bytes answer_token,
+                                    struct gm_bytes answer, const struct gm_audit_known *known,
+                                    const struct gm_fraud_blobs *opened,
+                                    const struct gm_audit_result *result, struct gm_buf *out,
+                                    struct gm_error *err)
 {
     struct making m = {.audit = audit,
                        .answer = answer,
@@ -178,7 +179,7 @@ enum gm_status gm_fraud_make(const struct gm_audit_case *audit, struct gm_bytes 
                                 .tile = result->tile,
                                 .stage = result->stage,
                                 .point = result->point}};
-    m.notes = (struct gm_fraud_notes){known, audit->task, audit->program, &m.file};
+    m.notes = (struct gm_fraud_notes){known, audit->task, audit->program, &m.file.blobs, opened};
     if (result->outcome != GM_AUDIT_WRONG || result->kind == GM_FRAUD_NONE)
         return gm_error_set(err, GM_INVALID, "fraud proof: the audit found nothing wrong");
     enum gm_status status = gm_answer_shape_init(&m.shape, audit, err);
@@ -186,4 +187,12 @@ enum gm_status gm_fraud_make(const struct gm_audit_case *audit, struct gm_bytes 
         status = make(&m, out, err);
     making_fini(&m);
     return status;
+}
+
+enum gm_status gm_fraud_make(const struct gm_audit_case *audit, struct gm_bytes answer_token,
+                             struct gm_bytes answer, const struct gm_audit_known *known,
+                             const struct gm_audit_result *result, struct gm_buf *out,
+                             struct gm_error *err)
+{
+    return gm_fraud_make_opened(audit, answer_token, answer, known, NULL, result, out, err);
 }

@@ -93,7 +93,7 @@ static enum gm_status check_openings(struct reading *r, struct gm_error *err)
         GM_TRY(gm_opening_check(&root, need->layout.tile_count, need->runs.runs, need->runs.count,
                                 need->data, need->siblings, err));
     }
-    return gm_fraud_blobs_check(&r->file, &r->task, r->program, err);
+    return gm_fraud_blobs_check(&r->file.blobs, &r->task, r->program, err);
 }
 
 /* The stated states are in the answer that the worker signed, where the challenge puts them. */
@@ -136,7 +136,7 @@ static enum gm_status check_outputs(struct reading *r, const struct gm_audit_kno
 
 static enum gm_status check_piece(struct reading *r, struct gm_error *err)
 {
-    struct gm_audit_known opened = gm_fraud_opened(&r->file);
+    struct gm_audit_known opened = gm_fraud_opened(&r->file.blobs);
     struct gm_audit_ground ground = {
         .view = &r->shape.view, .task = &r->task, .needs = &r->needs, .known = &opened};
     if (r->piece.kind == GM_FRAUD_OUTPUTS)

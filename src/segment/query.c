@@ -1,5 +1,7 @@
 #include "segment/query.h"
 
+#include "proof/audit_view.h"
+
 enum { HEAD_ITEMS = 7 };
 
 void gm_query_encode(const struct gm_query *query, struct gm_buf *out)
@@ -49,5 +51,40 @@ enum gm_status gm_query_take(struct gm_bytes *bytes, struct gm_query *out, struc
     }
     GM_TRY(gm_cbor_end(&r));
     *bytes = (struct gm_bytes){bytes->data + r.at_bytes, bytes->size_bytes - r.at_bytes};
+    return GM_OK;
+}
+
+static bool value_exists(const struct gm_program *program, const struct gm_query_place *place)
+{
+    return place->node < program->node_count &&
+           place->output < gm_op_find(program->nodes[place->node].op)->output_count &&
+           gm_audit_committed(program, place->node, place->output);
+}
+
+static bool query_fits(const struct gm_query *query, const struct gm_recipe *recipe,
+                       const struct gm_recipe_programs *programs)
+{
+    const bool challenges = query->kind == GM_QUERY_AUDIT || query->kind == GM_QUERY_TILE;
+    if (query->step >= recipe->step_count || challenges != (query->challenge_count > 0))
+        return false;
+    const uint32_t count = gm_segment_task_count(recipe, query->step);
+    for (uint32_t i = 0; i < query->challenge_count; i++) {
+        const uint32_t task = query->challenges[i].task;
+        if (task >= count || (i > 0 && task <= query->challenges[i - 1].task))
+            return false;
+    }
+    if (query->kind != GM_QUERY_CHUNKS)
+        return true;
+    if (query->place.task >= count)
+        return false;
+    const struct gm_task_id id = gm_segment_task(recipe, query->step, query->place.task);
+    return value_exists(gm_graph_program(recipe, programs, id), &query->place);
+}
+
+enum gm_status gm_query_check(const struct gm_query *query, const struct gm_recipe *recipe,
+                              const struct gm_recipe_programs *programs, struct gm_error *err)
+{
+    if (!query_fits(query, recipe, programs))
+        return gm_error_set(err, GM_INVALID, "the query does not fit step %u", query->step);
     return GM_OK;
 }

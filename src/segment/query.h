@@ -37,4 +37,9 @@ void gm_query_encode(const struct gm_query *query, struct gm_buf *out);
 enum gm_status gm_query_take(struct gm_bytes *bytes, struct gm_query *out,
                              struct gm_error *err) GM_MUST_USE;
 
+/* GM_INVALID: the query names a task or a value that the step does not have. */
+enum gm_status gm_query_check(const struct gm_query *query, const struct gm_recipe *recipe,
+                              const struct gm_recipe_programs *programs,
+                              struct gm_error *err) GM_MUST_USE;
+
 #endif

@@ -120,6 +120,21 @@ struct gm_task_id gm_segment_task(const struct gm_recipe *recipe, uint32_t step,
                       : (struct gm_task_id){GM_TASK_EVALUATE, step + 1, 0, 0};
 }
 
+uint32_t gm_segment_task_index(const struct gm_recipe *recipe, uint32_t step, struct gm_task_id id)
+{
+    uint32_t index = evaluations_before(recipe, step);
+    if (id.kind == GM_TASK_GRADIENT)
+        return index + id.index;
+    if (id.kind == GM_TASK_EVALUATE)
+        return id.step == step ? 0 : gm_segment_task_count(recipe, step) - 1;
+    index += recipe->shard_count;
+    if (id.kind == GM_TASK_UPDATE)
+        return index + reductions(recipe);
+    for (uint32_t level = 1; level < id.level; level++)
+        index += reductions_at(recipe, level);
+    return index + id.index;
+}
+
 static uint64_t saturated(wide value)
 {
     return value > UINT64_MAX ? UINT64_MAX : (uint64_t)value;

@@ -48,6 +48,7 @@ struct gm_hash gm_state_root(const struct gm_hash *roots, size_t count);
 bool gm_segment_suits(const struct gm_recipe *recipe);
 uint32_t gm_segment_task_count(const struct gm_recipe *recipe, uint32_t step);
 struct gm_task_id gm_segment_task(const struct gm_recipe *recipe, uint32_t step, uint32_t index);
+uint32_t gm_segment_task_index(const struct gm_recipe *recipe, uint32_t step, struct gm_task_id id);
 
 /* The operations of a job's steps. */
 struct gm_segment_cost {
@@ -66,7 +67,7 @@ uint64_t gm_segment_flops(const struct gm_recipe *recipe, struct gm_segment_cost
 
 /* What a worker says of a step. Only the attestations depend on who it is. */
 struct gm_step_commit {
-    struct gm_hash trace; /* over the outputs root and trace root of every task */
+    struct gm_hash trace; /* over the trace root and the output roots of every task */
     struct gm_hash state; /* gm_state_root after the step */
     uint32_t loss;        /* bits of an f32: the update's mean loss */
     /* The same on the validation data, of the state before and after; or GM_STEP_NO_LOSS. */

@@ -15,6 +15,11 @@ enum gm_status gm_step_task(const struct gm_step *step, struct gm_task_id id,
         return gm_error_set(err, status, "step %u: the %s task cannot be made", id.step,
                             gm_task_kind_name(id.kind));
     status = gm_executor_run(step->executor, &task, out, err);
+    if (status == GM_OK && step->ran != NULL) {
+        status = step->ran(step->ctx, id, &task, out, err);
+        if (status != GM_OK)
+            gm_task_result_drop(step->executor, out);
+    }
     gm_task_fini(&task);
     if (status != GM_OK)
         return gm_error_at(err, status, "step %u: %s", id.step, gm_task_kind_name(id.kind));

@@ -13,6 +13,11 @@ struct gm_step {
     struct gm_executor *executor;
     uint32_t number;
     const struct gm_hash *state; /* the one before the step: state_count roots */
+    /* Called after each task, while that is the executor's last run; NULL: nothing is. It may
+       forgive a divergence, and its failure is the task's. */
+    enum gm_status (*ran)(void *ctx, struct gm_task_id id, const struct gm_task *task,
+                          struct gm_task_result *result, struct gm_error *err);
+    void *ctx;
 };
 
 /* Runs one task of the step; gm_task_result_drop on success. GM_DIVERGED: it gave NaN or infinity.

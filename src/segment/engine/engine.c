@@ -1,0 +1,320 @@
+/* The engine's life, and where its state is. */
+#include "segment/engine/engine.h"
+
+#include <assert.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "base/mem.h"
+#include "segment/engine/state.h"
+
+static enum gm_status no_memory(struct gm_error *err)
+{
+    return gm_error_set(err, GM_NO_MEMORY, "segment: not enough memory");
+}
+
+static const struct gm_tensor_desc *output_desc(const struct gm_program *program, uint32_t index)
+{
+    return &program->values[program->outputs[index].value];
+}
+
+enum gm_status gm_engine_stop_check(const struct gm_engine *engine, struct gm_error *err)
+{
+    if (engine->config.stop != NULL && atomic_load(engine->config.stop))
+        return gm_error_set(err, GM_CANCELLED, "stopped");
+    return GM_OK;
+}
+
+/* ---- states on the device ---- */
+
+static enum gm_status tensor_load(struct gm_engine *engine, const struct gm_hash *roots,
+                                  const struct gm_state_copy *copy, uint32_t index,
+                                  struct gm_error *err)
+{
+    struct gm_executor *executor = engine->config.executor;
+    const struct gm_tensor_desc *desc = output_desc(engine->config.programs->update, index);
+    struct gm_hash root;
+    GM_TRY(gm_engine_stop_check(engine, err));
+    if (copy == NULL)
+        return gm_executor_load(executor, &roots[index], desc, err);
+    const struct gm_tensor tensor = gm_state_copy_tensor(copy, index);
+    GM_TRY(gm_executor_put(executor, &tensor, &root, err));
+    if (!gm_hash_equal(&root, &roots[index]) || gm_executor_hold(executor, &root, desc) != GM_OK)
+        return gm_error_set(err, GM_UNTRUSTED, "a copy of the state has changed in host memory");
+    return GM_OK;
+}
+
+/* What is there is held first, so that it does not give way to the rest. */
+enum gm_status gm_engine_hold(struct gm_engine *engine, const struct gm_hash *roots,
+                              const struct gm_state_copy *copy, struct gm_error *err)
+{
+    struct gm_executor *executor = engine->config.executor;
+    const struct gm_program *update = engine->config.programs->update;
+    const uint32_t count = engine->config.recipe->state_count;
+    bool held[GM_RECIPE_TENSORS_MAX];
+    enum gm_status status = GM_OK;
+    for (uint32_t i = 0; i < count; i++)
+        held[i] = gm_executor_hold(executor, &roots[i], output_desc(update, i)) == GM_OK;
+    for (uint32_t i = 0; i < count && status == GM_OK; i++) {
+        if (!held[i])
+            status = tensor_load(engine, roots, copy, i, err);
+        held[i] = status == GM_OK;
+    }
+    for (uint32_t i = 0; i < count && status != GM_OK; i++) {
+        if (held[i])
+            gm_executor_release(executor, &roots[i], output_desc(update, i));
+    }
+    return status;
+}
+
+void gm_engine_release(struct gm_engine *engine, const struct gm_hash *roots)
+{
+    for (uint32_t i = 0; i < engine->config.recipe->state_count; i++)
+        gm_executor_release(engine->config.executor, &roots[i],
+                            output_desc(engine->config.programs->update, i));
+}
+
+static enum gm_status copy_make(struct gm_engine *engine, struct gm_error *err)
+{
+    if (engine->copy != NULL)
+        return GM_OK;
+    return gm_state_pool_copy(engine->pool, engine->config.executor, engine->state, &engine->copy,
+                              err);
+}
+
+enum gm_status gm_engine_state_copy(struct gm_engine *engine, struct gm_state_copy **out,
+                                    struct gm_error *err)
+{
+    GM_TRY(copy_make(engine, err));
+    *out = gm_state_copy_ref(engine->copy);
+    return GM_OK;
+}
+
+enum gm_status gm_engine_evict(struct gm_engine *engine, struct gm_error *err)
+{
+    GM_TRY(copy_make(engine, err));
+    if (engine->on_device)
+        gm_engine_release(engine, engine->state);
+    engine->on_device = false;
+    gm_executor_forget(engine->config.executor);
+    return GM_OK;
+}
+
+static enum gm_status state_place(struct gm_engine *engine, struct gm_error *err)
+{
+    if (engine->on_device)
+        return GM_OK;
+    gm_executor_forget(engine->config.executor);
+    GM_TRY(gm_engine_hold(engine, engine->state, engine->copy, err));
+    engine->on_device = true;
+    return GM_OK;
+}
+
+/* ---- life ---- */
+
+static bool is_number(const struct gm_program *program, uint32_t output)
+{
+    return program == NULL ||
+           gm_tensor_size_bytes(output_desc(program, output)) == sizeof(uint32_t);
+}
+
+static bool config_fits(const struct gm_engine_config *config)
+{
+    const struct gm_recipe *recipe = config->recipe;
+    const struct gm_segment *segment = config->segment;
+    return gm_segment_suits(recipe) && segment->state_count == recipe->state_count &&
+           (uint64_t)segment->first + segment->count <= recipe->step_count &&
+           is_number(config->programs->update, recipe->state_count + GM_UPDATE_MEAN_LOSS) &&
+           is_number(config->programs->evaluate, GM_OUTPUT_LOSS) &&
+           is_number(config->programs->evaluate, GM_OUTPUT_COUNT);
+}
+
+/* The tasks of a segment are a sequence of their own, which has the lease's id. */
+static void attestation_begin(struct gm_attestation *next, const struct gm_engine_config *config)
+{
+    next->audience = config->audience;
+    next->time.nonce_ns = gm_clock_monotonic_ns();
+    memcpy(next->nonce, config->nonce, sizeof next->nonce);
+    memcpy(next->work.lease, config->lease, sizeof next->work.lease);
+    memcpy(next->chain.instance, config->lease, sizeof next->chain.instance);
+    (void)snprintf(next->software, sizeof next->software, "%s", config->software);
+    (void)snprintf(next->version, sizeof next->version, "%s", config->version);
+}
+
+static enum gm_status engine_init(struct gm_engine *engine, struct gm_state_copy *start,
+                                  struct gm_error *err)
+{
+    const struct gm_engine_config *config = &engine->config;
+    const uint32_t count = config->recipe->state_count;
+    GM_TRY(gm_state_pool_new(config->programs->update, count, &engine->pool, err));
+    engine->state = gm_mem_new(count, sizeof *engine->state);
+    if (engine->state == NULL)
+        return no_memory(err);
+    memcpy(engine->state, config->segment->state, count * sizeof *engine->state);
+    engine->head = (struct gm_segment_head){.chain = gm_segment_chain_begin(config->segment),
+                                            .state = gm_state_root(engine->state, count)};
+    attestation_begin(&engine->next, config);
+    if (start != NULL && gm_state_copy_count(start) == count &&
+        memcmp(gm_state_copy_roots(start), engine->state, count * sizeof *engine->state) == 0)
+        engine->copy = gm_state_copy_ref(start);
+    /* Audits are rare and run the step again anyway. One plan for both takes the least memory. */
+    gm_executor_set_keeping(config->executor, false);
+    return state_place(engine, err);
+}
+
+enum gm_status gm_engine_new(const struct gm_engine_config *config, struct gm_state_copy *start,
+                             struct gm_engine **out, struct gm_error *err)
+{
+    if (!config_fits(config))
+        return gm_error_set(err, GM_INVALID, "the segment does not fit its job");
+    struct gm_engine *engine = gm_mem_new(1, sizeof *engine);
+    if (engine == NULL)
+        return no_memory(err);
+    engine->config = *config;
+    const enum gm_status status = engine_init(engine, start, err);
+    if (status != GM_OK) {
+        gm_engine_free(engine);
+        return status;
+    }
+    *out = engine;
+    return GM_OK;
+}
+
+void gm_engine_free(struct gm_engine *engine)
+{
+    if (engine == NULL)
+        return;
+    if (engine->on_device)
+        gm_engine_release(engine, engine->state);
+    gm_state_copy_free(engine->copy);
+    gm_state_pool_free(engine->pool);
+    gm_mem_free(engine->state);
+    gm_mem_free(engine);
+}
+
+const struct gm_segment_head *gm_engine_head(const struct gm_engine *engine)
+{
+    return &engine->head;
+}
+
+const struct gm_hash *gm_engine_state(const struct gm_engine *engine)
+{
+    return engine->state;
+}
+
+/* ---- steps ---- */
+
+/* One block holds the step and its arrays. */
+static struct gm_held_step *step_new(const struct gm_engine *engine)
+{
+    const struct gm_recipe *recipe = engine->config.recipe;
+    const uint32_t number = engine->config.segment->first + engine->head.count;
+    const uint32_t task_count = gm_segment_task_count(recipe, number);
+    const size_t root_count = gm_manifest_at(recipe, number, task_count);
+    const size_t size_bytes = sizeof(struct gm_held_step) +
+                              task_count * sizeof(struct gm_held_token) +
+                              (task_count + root_count) * sizeof(struct gm_hash);
+    struct gm_held_step *step = gm_mem_new(1, size_bytes);
+    if (step == NULL)
+        return NULL;
+    step->size_bytes = size_bytes;
+    step->places = (struct gm_held_token *)(step + 1);
+    step->attestations = (struct gm_hash *)(step->places + task_count);
+    step->roots = step->attestations + task_count;
+    step->manifest = (struct gm_manifest){.recipe = recipe,
+                                          .programs = engine->config.programs,
+                                          .step = number,
+                                          .roots = step->roots};
+    memcpy(step->roots, engine->state, recipe->state_count * sizeof *step->roots);
+    gm_buf_init(&step->tokens, (size_t)task_count * GM_TOKEN_BYTES_MAX);
+    return step;
+}
+
+static bool can_be_queried(const struct gm_engine *engine)
+{
+    const struct gm_segment *segment = engine->config.segment;
+    return segment->audit_ppm > 0 ||
+           (segment->purpose == GM_SEGMENT_DISPUTE && engine->head.count + 1 == segment->count);
+}
+
+/* The update's holds on the new state become the engine's. */
+static void state_advance(struct gm_engine *engine, struct gm_task_result *update)
+{
+    const uint32_t count = engine->config.recipe->state_count;
+    gm_engine_release(engine, engine->state);
+    for (uint32_t i = 0; i < count; i++)
+        engine->state[i] = update->outputs[i].root;
+    update->output_count -= count;
+    memmove(update->outputs, update->outputs + count,
+            update->output_count * sizeof *update->outputs);
+    gm_task_result_drop(engine->config.executor, update);
+    gm_state_copy_free(engine->copy);
+    engine->copy = NULL;
+}
+
+static enum gm_status step_run(struct gm_engine *engine, struct gm_held_step *step,
+                               struct gm_error *err)
+{
+    struct gm_task_result update;
+    GM_TRY(state_place(engine, err));
+    if (can_be_queried(engine))
+        GM_TRY(gm_engine_state_copy(engine, &step->input, err));
+    GM_TRY(gm_engine_step_fill(engine, step, &update, err));
+    if (!step->skipped)
+        state_advance(engine, &update);
+    step->commit = gm_manifest_commit(&step->manifest);
+    step->commit.attestations = step->attestations;
+    engine->head = (struct gm_segment_head){
+        engine->head.count + 1, gm_segment_chain_add(&engine->head.chain, &step->commit),
+        step->commit.state};
+    return GM_OK;
+}
+
+enum gm_status gm_engine_step(struct gm_engine *engine, struct gm_held_step **out,
+                              struct gm_error *err)
+{
+    assert(engine->head.count < engine->config.segment->count);
+    struct gm_held_step *step = step_new(engine);
+    if (step == NULL)
+        return no_memory(err);
+    const enum gm_status status = step_run(engine, step, err);
+    if (status != GM_OK) {
+        gm_held_step_free(step);
+        return status;
+    }
+    *out = step;
+    return GM_OK;
+}
+
+uint32_t gm_held_step_number(const struct gm_held_step *step)
+{
+    return step->manifest.step;
+}
+
+const struct gm_step_commit *gm_held_step_commit(const struct gm_held_step *step)
+{
+    return &step->commit;
+}
+
+struct gm_bytes gm_held_step_attestation(const struct gm_held_step *step, uint32_t task)
+{
+    assert(task < step->commit.task_count);
+    return (struct gm_bytes){step->tokens.data + step->places[task].at,
+                             step->places[task].size_bytes};
+}
+
+uint64_t gm_held_step_size_bytes(const struct gm_held_step *step)
+{
+    return step->size_bytes + step->tokens.capacity_bytes +
+           (step->input == NULL ? 0 : gm_state_copy_size_bytes(step->input));
+}
+
+void gm_held_step_free(struct gm_held_step *step)
+{
+    if (step == NULL)
+        return;
+    gm_state_copy_free(step->input);
+    gm_buf_fini(&step->tokens);
+    gm_mem_free(step);
+}

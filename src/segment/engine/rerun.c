@@ -1,0 +1,277 @@
+/* Makes evidence: runs a held step again, and takes from each task what the query asks for while
+   the task is the executor's last. */
+#include <string.h>
+
+#include "base/clock.h"
+#include "base/mem.h"
+#include "proof/answer_open.h"
+#include "segment/engine/state.h"
+#include "segment/reply.h"
+#include "trust/blake3.h"
+#include "trust/token_answer.h"
+
+struct rerun {
+    struct gm_engine *engine;
+    const struct gm_held_step *step;
+    const struct gm_query *query;
+    struct gm_manifest manifest;
+    struct gm_buf *parts; /* per task: its CBOR items, since tasks run in another order */
+    bool faulty;
+};
+
+static enum gm_status fault(struct rerun *r, const char *text, struct gm_error *err)
+{
+    r->faulty = true;
+    return gm_error_set(err, GM_UNTRUSTED, "this device gave a wrong result: %s", text);
+}
+
+static enum gm_status values_tap(void *ctx, const struct gm_tap *tap, struct gm_error *err)
+{
+    struct rerun *r = ctx;
+    const enum gm_status status = gm_executor_tap(r->engine->config.executor, tap, err);
+    r->faulty = status == GM_UNTRUSTED;
+    return status;
+}
+
+static enum gm_status known_read(void *ctx, const struct gm_hash *root, uint64_t offset_bytes,
+                                 void *out, uint64_t size_bytes, struct gm_error *err)
+{
+    const struct gm_engine *engine = ctx;
+    GM_TRY(gm_engine_stop_check(engine, err));
+    return gm_executor_known_read(engine->config.executor, root, offset_bytes, out, size_bytes,
+                                  err);
+}
+
+/* ---- the reply to a challenge ---- */
+
+struct reply {
+    struct gm_audit_case audit;
+    struct gm_buf answer, token;
+    struct gm_fraud_blobs inputs;
+};
+
+/* Checks the answer as the broker will, and opens what that reads of the inputs which it lacks. A
+   device that gave wrong bits is found out here, where that costs the lease and not the key. */
+static enum gm_status self_check(struct rerun *r, struct reply *reply, struct gm_error *err)
+{
+    const struct gm_audit_case *audit = &reply->audit;
+    const struct gm_audit_known all = {r->engine, known_read};
+    struct gm_fraud_notes notes = {
+        .known = &all, .task = audit->task, .program = audit->program, .list = &reply->inputs};
+    struct gm_reply_sources sources = {
+        .audit = audit, .changing = gm_fraud_noting(&notes), .fixed = all};
+    const struct gm_audit_known known = gm_reply_known(&sources);
+    const enum gm_lie lie = r->engine->config.lie;
+    struct gm_audit_result result;
+    GM_TRY(gm_audit_check(audit, gm_buf_view(&reply->answer), &known, &result, err));
+    if (result.outcome != GM_AUDIT_RIGHT && lie == GM_LIE_NONE)
+        return fault(r, result.text, err);
+    if (result.outcome != GM_AUDIT_RIGHT && lie == GM_LIE_SELECTIVE)
+        return gm_error_set(err, GM_UNAVAILABLE, "drill: this challenge is not answered");
+    if (lie == GM_LIE_ANSWER)
+        reply->answer.data[reply->answer.size_bytes / 2] ^= 1;
+    return gm_fraud_notes_open(&notes, err);
+}
+
+static enum gm_status answer_sign(const struct gm_engine_config *config, struct reply *reply,
+                                  struct gm_error *err)
+{
+    const struct gm_attestation *attestation = reply->audit.attestation;
+    struct gm_answer_token token = {.audience = attestation->audience,
+                                    .issued_s = gm_clock_unix_s(),
+                                    .challenge = gm_token_hash(reply->audit.challenge_token),
+                                    .root = gm_blake3(reply->answer.data, reply->answer.size_bytes),
+                                    .size_bytes = reply->answer.size_bytes};
+    memcpy(token.lease, attestation->work.lease, sizeof token.lease);
+    return gm_answer_token_sign(&token, config->key, &reply->token, err);
+}
+
+/* A challenge beyond the limits gets no answer. The broker sees for itself that it is one. */
+static enum gm_status reply_fill(struct rerun *r, uint32_t index,
+                                 const struct gm_task_result *result, struct reply *reply,
+                                 struct gm_error *err)
+{
+    const struct gm_audit_values values = {r, values_tap};
+    const struct gm_audit_known known = {r->engine, known_read};
+    const struct gm_task_id id = gm_segment_task(r->manifest.recipe, r->manifest.step, index);
+    GM_TRY(gm_audit_case_check(&reply->audit, err));
+    const enum gm_status status = gm_reply_limit_check(&reply->audit, id.kind, err);
+    if (status != GM_OK)
+        return status == GM_LIMIT ? GM_OK : status;
+    GM_TRY(gm_audit_answer_make(&reply->audit, result->records, result->record_count, &values,
+                                &known, &reply->answer, err));
+    GM_TRY(self_check(r, reply, err));
+    return answer_sign(&r->engine->config, reply, err);
+}
+
+static enum gm_status reply_put(struct rerun *r, const struct gm_query_challenge *asked,
+                                const struct gm_task *task, const struct gm_task_result *result,
+                                struct gm_error *err)
+{
+    struct gm_attestation attestation;
+    struct gm_challenge_token challenge;
+    struct reply reply = {
+        .audit = {.program = gm_manifest_program(&r->manifest, asked->task),
+                  .task = task,
+                  .attestation = &attestation,
+                  .attestation_token = gm_held_step_attestation(r->step, asked->task),
+                  .challenge = &challenge,
+                  .challenge_token = asked->token}};
+    GM_TRY(gm_attestation_open(&attestation, reply.audit.attestation_token, err));
+    GM_TRY(gm_challenge_token_open(&challenge, asked->token, err));
+    gm_buf_init(&reply.answer, GM_AUDIT_ANSWER_MAX);
+    gm_buf_init(&reply.token, GM_TOKEN_BYTES_MAX);
+    const enum gm_status status = reply_fill(r, asked->task, result, &reply, err);
+    const struct gm_reply_part part = {reply.audit.attestation_token, gm_buf_view(&reply.token),
+                                       gm_buf_view(&reply.answer), reply.inputs};
+    if (status == GM_OK)
+        gm_reply_part_encode(&part, &r->parts[asked->task]);
+    gm_fraud_notes_drop(&reply.inputs);
+    gm_fraud_blobs_fini(&reply.inputs);
+    gm_buf_fini(&reply.answer);
+    gm_buf_fini(&reply.token);
+    return status;
+}
+
+/* ---- the rounds of a dispute ---- */
+
+static enum gm_status records_put(const struct gm_task_result *result, struct gm_buf *out,
+                                  struct gm_error *err)
+{
+    struct gm_hash *roots = gm_mem_new(result->record_count, sizeof *roots);
+    if (roots == NULL)
+        return gm_error_set(err, GM_NO_MEMORY, "evidence: not enough memory");
+    for (uint64_t i = 0; i < result->record_count; i++)
+        roots[i] = result->records[i].root;
+    gm_cbor_put_bytes(out, roots, result->record_count * sizeof *roots);
+    gm_mem_free(roots);
+    return GM_OK;
+}
+
+static enum gm_status chunks_put(struct rerun *r, struct gm_buf *out, struct gm_error *err)
+{
+    const struct gm_query_place *place = &r->query->place;
+    const struct gm_program *program = gm_manifest_program(&r->manifest, place->task);
+    const struct gm_audit_value at = {0, program->nodes[place->node].output_first + place->output};
+    const struct gm_audit_values values = {r, values_tap};
+    const uint64_t chunks = gm_audit_layout(&program->values[at.value]).tile_count;
+    const uint64_t count = chunks == 1 ? 0 : chunks;
+    uint8_t *cvs = gm_mem_new(count, GM_HASH_SIZE);
+    if (cvs == NULL)
+        return gm_error_set(err, GM_NO_MEMORY, "evidence: not enough memory");
+    const enum gm_status status =
+        count == 0 ? GM_OK : gm_answer_chunk_values(program, at, &values, cvs, err);
+    gm_cbor_put_bytes(out, cvs, count * GM_HASH_SIZE);
+    gm_mem_free(cvs);
+    return status;
+}
+
+/* ---- the step ---- */
+
+static const struct gm_query_challenge *challenge_find(const struct gm_query *query, uint32_t task)
+{
+    for (uint32_t i = 0; i < query->challenge_count; i++) {
+        if (query->challenges[i].task == task)
+            return &query->challenges[i];
+    }
+    return NULL;
+}
+
+static bool is_asked(const struct gm_query *query, uint32_t task)
+{
+    return query->kind == GM_QUERY_TRACE || challenge_find(query, task) != NULL ||
+           (query->kind == GM_QUERY_CHUNKS && query->place.task == task);
+}
+
+static enum gm_status task_visit(void *ctx, uint32_t index, const struct gm_task *task,
+                                 const struct gm_task_result *result, struct gm_error *err)
+{
+    struct rerun *r = ctx;
+    if (!gm_hash_equal(&result->trace_root, gm_manifest_trace(&r->manifest, index)) &&
+        r->engine->config.lie == GM_LIE_NONE)
+        return fault(r, "two runs of one step differ", err);
+    if (!is_asked(r->query, index))
+        return GM_OK;
+    if (r->query->challenge_count > 0)
+        return reply_put(r, challenge_find(r->query, index), task, result, err);
+    GM_TRY(records_put(result, &r->parts[index], err));
+    return r->query->kind == GM_QUERY_CHUNKS ? chunks_put(r, &r->parts[index], err) : GM_OK;
+}
+
+/* No other task reads an evaluation, so it runs only if it is asked about. */
+static bool evaluates(const struct rerun *r, uint32_t task)
+{
+    return gm_segment_task(r->manifest.recipe, r->manifest.step, task).kind == GM_TASK_EVALUATE &&
+           is_asked(r->query, task);
+}
+
+static enum gm_status step_rerun(struct rerun *r, struct gm_error *err)
+{
+    const struct gm_engine_pass pass = {
+        .engine = r->engine,
+        .step = r->manifest.step,
+        .state = r->manifest.roots,
+        .evaluates = {evaluates(r, 0), evaluates(r, r->step->commit.task_count - 1)},
+        .visit = task_visit,
+        .ctx = r};
+    struct gm_task_result update;
+    GM_TRY(gm_engine_evict(r->engine, err));
+    enum gm_status status = gm_engine_hold(r->engine, pass.state, r->step->input, err);
+    r->faulty = status == GM_UNTRUSTED;
+    GM_TRY(status);
+    status = gm_engine_pass_run(&pass, &update, err);
+    if (status == GM_OK)
+        gm_task_result_drop(r->engine->config.executor, &update);
+    gm_engine_release(r->engine, pass.state);
+    return status == GM_DIVERGED ? fault(r, "a step diverged when it ran again", err) : status;
+}
+
+static uint32_t part_count(const struct rerun *r)
+{
+    if (r->query->kind == GM_QUERY_TRACE)
+        return r->step->commit.task_count;
+    return r->query->kind == GM_QUERY_CHUNKS ? 2 : r->query->challenge_count;
+}
+
+static enum gm_status evidence_make(struct rerun *r, struct gm_buf *out, struct gm_error *err)
+{
+    if (r->step->skipped && r->engine->config.lie == GM_LIE_LEAVE)
+        return gm_error_set(err, GM_UNAVAILABLE, "drill: a skipped step was drawn");
+    if (!r->step->skipped)
+        GM_TRY(step_rerun(r, err));
+    gm_manifest_encode(&r->manifest, part_count(r), out);
+    for (uint32_t i = 0; i < r->step->commit.task_count; i++) {
+        gm_buf_append(out, r->parts[i].data, r->parts[i].size_bytes);
+        const enum gm_status status = out->status != GM_OK ? out->status : r->parts[i].status;
+        if (status != GM_OK)
+            return gm_error_set(err, status, "there is no room for the evidence");
+        gm_buf_fini(&r->parts[i]);
+    }
+    return GM_OK;
+}
+
+enum gm_status gm_engine_evidence(struct gm_engine *engine, const struct gm_held_step *step,
+                                  const struct gm_query *query, struct gm_buf *out, bool *faulty,
+                                  struct gm_error *err)
+{
+    const struct gm_engine_config *config = &engine->config;
+    const uint32_t task_count = step->commit.task_count;
+    struct rerun r = {.engine = engine, .step = step, .query = query, .manifest = step->manifest};
+    r.manifest.recipe = config->recipe;
+    r.manifest.programs = config->programs;
+    *faulty = false;
+    if (query->step != step->manifest.step || step->input == NULL)
+        return gm_error_set(err, GM_INVALID, "the input of step %u is not held", query->step);
+    GM_TRY(gm_query_check(query, config->recipe, config->programs, err));
+    r.parts = gm_mem_new(task_count, sizeof *r.parts);
+    if (r.parts == NULL)
+        return gm_error_set(err, GM_NO_MEMORY, "evidence: not enough memory");
+    for (uint32_t i = 0; i < task_count; i++)
+        gm_buf_init(&r.parts[i], GM_SEGMENT_EVIDENCE_MAX);
+    const enum gm_status status = evidence_make(&r, out, err);
+    for (uint32_t i = 0; i < task_count; i++)
+        gm_buf_fini(&r.parts[i]);
+    gm_mem_free(r.parts);
+    *faulty = r.faulty && config->lie == GM_LIE_NONE;
+    return status;
+}

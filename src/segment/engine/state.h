@@ -1,0 +1,81 @@
+/* Inside the engine. */
+#ifndef GM_SEGMENT_ENGINE_STATE_H
+#define GM_SEGMENT_ENGINE_STATE_H
+
+#include "segment/engine/engine.h"
+#include "segment/manifest.h"
+#include "train/step.h"
+
+/* ---- state_copy.c ---- */
+
+/* Makes the copies of one job's state and takes their memory back, since fresh pages cost more than
+   the copy itself. It lives until its owner and all its copies have freed it. */
+struct gm_state_pool;
+
+enum gm_status gm_state_pool_new(const struct gm_program *update, uint32_t count,
+                                 struct gm_state_pool **out, struct gm_error *err) GM_MUST_USE;
+void gm_state_pool_free(struct gm_state_pool *pool); /* NULL is allowed */
+/* Copies a state that is held on the device. */
+enum gm_status gm_state_pool_copy(struct gm_state_pool *pool, struct gm_executor *executor,
+                                  const struct gm_hash *roots, struct gm_state_copy **out,
+                                  struct gm_error *err) GM_MUST_USE;
+/* Row-major. */
+struct gm_tensor gm_state_copy_tensor(const struct gm_state_copy *copy, uint32_t tensor);
+
+/* ---- engine.c ---- */
+
+struct gm_engine {
+    struct gm_engine_config config;
+    struct gm_state_pool *pool;
+    struct gm_segment_head head;
+    struct gm_hash *state;
+    bool on_device;             /* the state is held there; if not, there is a copy */
+    struct gm_state_copy *copy; /* of the state; NULL: none has been needed yet */
+    struct gm_attestation next; /* all that the next attestation has in common with the others */
+};
+
+struct gm_held_step {
+    struct gm_manifest manifest; /* its recipe and programs are those of the engine that made it */
+    struct gm_step_commit commit;
+    struct gm_state_copy *input; /* NULL: the step cannot be queried */
+    bool skipped;                /* by a drill */
+    uint64_t size_bytes;         /* without the input */
+    struct gm_hash *roots, *attestations;
+    struct gm_buf tokens; /* in the order in which the tasks ran */
+    struct gm_held_token {
+        size_t at, size_bytes;
+    } * places; /* of each task's token */
+};
+
+/* Holds a state on the device, wholly or not at all. What is missing comes from `copy`, or without
+   one from the executor's source. GM_UNTRUSTED: the copy's bytes have changed. */
+enum gm_status gm_engine_hold(struct gm_engine *engine, const struct gm_hash *roots,
+                              const struct gm_state_copy *copy, struct gm_error *err) GM_MUST_USE;
+void gm_engine_release(struct gm_engine *engine, const struct gm_hash *roots);
+/* Moves the running state to the host. The next step brings it back. */
+enum gm_status gm_engine_evict(struct gm_engine *engine, struct gm_error *err) GM_MUST_USE;
+/* GM_CANCELLED once the engine has been told to stop. */
+enum gm_status gm_engine_stop_check(const struct gm_engine *engine,
+                                    struct gm_error *err) GM_MUST_USE;
+
+/* ---- step.c ---- */
+
+/* One pass over the tasks of a step, whose input state is held. */
+struct gm_engine_pass {
+    struct gm_engine *engine;
+    uint32_t step;
+    const struct gm_hash *state;
+    bool evaluates[2]; /* the state before and after */
+    /* After each task, while that is the executor's last run. */
+    enum gm_status (*visit)(void *ctx, uint32_t index, const struct gm_task *task,
+                            const struct gm_task_result *result, struct gm_error *err);
+    void *ctx;
+};
+/* On success the caller drops the update's result. */
+enum gm_status gm_engine_pass_run(const struct gm_engine_pass *pass, struct gm_task_result *update,
+                                  struct gm_error *err) GM_MUST_USE;
+/* Fills in a new step by running it, or in a drill by making it up. */
+enum gm_status gm_engine_step_fill(struct gm_engine *engine, struct gm_held_step *step,
+                                   struct gm_task_result *update, struct gm_error *err) GM_MUST_USE;
+
+#endif

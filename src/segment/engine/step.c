@@ -1,0 +1,208 @@
+/* Runs the tasks of a step, and records and attests what they gave. */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "base/mem.h"
+#include "segment/engine/state.h"
+#include "trust/blake3.h"
+
+/* ---- a pass over the tasks ---- */
+
+static enum gm_status task_ran(void *ctx, struct gm_task_id id, const struct gm_task *task,
+                               struct gm_task_result *result, struct gm_error *err)
+{
+    const struct gm_engine_pass *pass = ctx;
+    const struct gm_engine_config *config = &pass->engine->config;
+    result->diverged &= id.kind != GM_TASK_EVALUATE;
+    if (result->diverged)
+        return GM_OK;
+    GM_TRY(pass->visit(pass->ctx, gm_segment_task_index(config->recipe, pass->step, id), task,
+                       result, err));
+    return gm_engine_stop_check(pass->engine, err);
+}
+
+/* Under the drill `lie`, the executor lies about the tasks of the second step from now on. */
+static void drill_set(const struct gm_engine_pass *pass, enum gm_lie lie, enum gm_lie told)
+{
+    const struct gm_engine_config *config = &pass->engine->config;
+    if (config->lie == lie && pass->step == config->segment->first + 1)
+        gm_lie_set(config->executor, told);
+}
+
+static enum gm_status shard_run(void *ctx, uint32_t shard, struct gm_task_result *out,
+                                struct gm_error *err)
+{
+    const struct gm_step *step = ctx;
+    drill_set(step->ctx, GM_LIE_GRADIENT, shard == 0 ? GM_LIE_ELEMENT : GM_LIE_NONE);
+    const enum gm_status status =
+        gm_step_task(step, (struct gm_task_id){GM_TASK_GRADIENT, step->number, 0, shard},
+                     step->state, step->recipe->param_count, out, err);
+    drill_set(step->ctx, GM_LIE_GRADIENT, GM_LIE_NONE);
+    return status;
+}
+
+static enum gm_status update_run(struct gm_step *step, struct gm_task_result *out,
+                                 struct gm_error *err)
+{
+    struct gm_step_results reduced;
+    GM_TRY(gm_step_reduce(step, shard_run, step, &reduced, err));
+    drill_set(step->ctx, GM_LIE_UPDATE, GM_LIE_SCALED);
+    const enum gm_status status = gm_step_update(step, &reduced, out, err);
+    drill_set(step->ctx, GM_LIE_UPDATE, GM_LIE_NONE);
+    gm_step_results_drop(&reduced, step->executor);
+    return status;
+}
+
+static enum gm_status evaluate(const struct gm_step *step, uint32_t number,
+                               const struct gm_hash *state, struct gm_error *err)
+{
+    struct gm_task_result result;
+    GM_TRY(gm_step_task(step, (struct gm_task_id){GM_TASK_EVALUATE, number, 0, 0}, state,
+                        step->recipe->param_count, &result, err));
+    gm_task_result_drop(step->executor, &result);
+    return GM_OK;
+}
+
+static enum gm_status evaluate_after(const struct gm_step *step,
+                                     const struct gm_task_result *update, struct gm_error *err)
+{
+    struct gm_hash *params = gm_mem_new(step->recipe->param_count, sizeof *params);
+    if (params == NULL)
+        return gm_error_set(err, GM_NO_MEMORY, "segment: not enough memory");
+    for (uint32_t i = 0; i < step->recipe->param_count; i++)
+        params[i] = update->outputs[i].root;
+    const enum gm_status status = evaluate(step, step->number + 1, params, err);
+    gm_mem_free(params);
+    return status;
+}
+
+enum gm_status gm_engine_pass_run(const struct gm_engine_pass *pass, struct gm_task_result *update,
+                                  struct gm_error *err)
+{
+    const struct gm_engine_config *config = &pass->engine->config;
+    struct gm_step step = {.recipe = config->recipe,
+                           .programs = config->programs,
+                           .executor = config->executor,
+                           .number = pass->step,
+                           .state = pass->state,
+                           .ran = task_ran,
+                           .ctx = (void *)pass};
+    GM_TRY(gm_engine_stop_check(pass->engine, err));
+    if (pass->evaluates[0])
+        GM_TRY(evaluate(&step, step.number, step.state, err));
+    GM_TRY(update_run(&step, update, err));
+    const enum gm_status status = pass->evaluates[1] ? evaluate_after(&step, update, err) : GM_OK;
+    if (status != GM_OK)
+        gm_task_result_drop(step.executor, update);
+    return status;
+}
+
+/* ---- the record of a new step ---- */
+
+struct recording {
+    struct gm_engine *engine;
+    struct gm_held_step *step;
+};
+
+static enum gm_status attest(const struct recording *r, uint32_t index, const struct gm_task *task,
+                             const struct gm_task_result *result, struct gm_error *err)
+{
+    struct gm_attestation *next = &r->engine->next;
+    struct gm_buf *tokens = &r->step->tokens;
+    struct gm_work *work = &next->work;
+    const size_t at = tokens->size_bytes;
+    if (gm_task_hash(task, &work->task) != GM_OK)
+        return gm_error_set(err, GM_NO_MEMORY, "segment: not enough memory");
+    work->program = task->program;
+    work->inputs_root = result->inputs_root;
+    work->outputs_root = result->outputs_root;
+    work->has_trace = true;
+    work->trace_root = result->trace_root;
+    work->record_count = result->record_count;
+    work->flops = result->flops;
+    (void)snprintf(work->profile, sizeof work->profile, "%s", gm_profile_name(task->profile));
+    next->issued_s = gm_clock_unix_s();
+    next->time = (struct gm_work_time){next->time.nonce_ns, result->first_kernel_ns,
+                                       result->root_ns, result->busy_ns};
+    GM_TRY(gm_attestation_sign(next, r->engine->config.key, tokens, err));
+    r->step->places[index] = (struct gm_held_token){at, tokens->size_bytes - at};
+    r->step->attestations[index] =
+        gm_token_hash((struct gm_bytes){tokens->data + at, tokens->size_bytes - at});
+    next->chain.previous = r->step->attestations[index];
+    next->chain.sequence++;
+    return GM_OK;
+}
+
+static enum gm_status number_read(const struct recording *r, const struct gm_task_output *output,
+                                  uint32_t *out, struct gm_error *err)
+{
+    return gm_executor_get(r->engine->config.executor, &output->root, &output->desc, out, err);
+}
+
+static enum gm_status figures_read(const struct recording *r, uint32_t index,
+                                   const struct gm_task_output *outputs, struct gm_error *err)
+{
+    struct gm_manifest *manifest = &r->step->manifest;
+    const enum gm_task_kind kind = gm_segment_task(manifest->recipe, manifest->step, index).kind;
+    if (kind == GM_TASK_UPDATE)
+        return number_read(r, &outputs[manifest->recipe->state_count + GM_UPDATE_MEAN_LOSS],
+                           &manifest->loss, err);
+    for (uint32_t j = 0; kind == GM_TASK_EVALUATE && j < GM_OUTPUT_GRADIENTS; j++)
+        GM_TRY(number_read(r, &outputs[j], &manifest->evaluations[index != 0][j], err));
+    return GM_OK;
+}
+
+static enum gm_status task_record(void *ctx, uint32_t index, const struct gm_task *task,
+                                  const struct gm_task_result *result, struct gm_error *err)
+{
+    const struct recording *r = ctx;
+    const struct gm_manifest *manifest = &r->step->manifest;
+    struct gm_hash *roots =
+        r->step->roots + gm_manifest_at(manifest->recipe, manifest->step, index);
+    roots[0] = result->trace_root;
+    for (uint32_t j = 0; j < result->output_count; j++)
+        roots[1 + j] = result->outputs[j].root;
+    GM_TRY(figures_read(r, index, result->outputs, err));
+    return attest(r, index, task, result, err);
+}
+
+/* A drill: the state stays as it is, and all other roots and the attestations are noise. */
+static void step_make_up(const struct gm_engine *engine, struct gm_held_step *step)
+{
+    struct gm_manifest *manifest = &step->manifest;
+    const struct gm_recipe *recipe = manifest->recipe;
+    const uint32_t task_count = gm_segment_task_count(recipe, manifest->step);
+    const float loss = 1;
+    struct gm_hash noise = engine->head.chain;
+    for (size_t i = recipe->state_count; i < gm_manifest_at(recipe, manifest->step, task_count);
+         i++)
+        step->roots[i] = noise = gm_blake3(noise.bytes, GM_HASH_SIZE);
+    for (uint32_t i = 0; i < task_count; i++)
+        step->attestations[i] = noise = gm_blake3(noise.bytes, GM_HASH_SIZE);
+    memcpy(step->roots + (gm_manifest_state_after(manifest) - step->roots), engine->state,
+           recipe->state_count * sizeof *step->roots);
+    memcpy(&manifest->loss, &loss, sizeof loss);
+    step->skipped = true;
+}
+
+enum gm_status gm_engine_step_fill(struct gm_engine *engine, struct gm_held_step *step,
+                                   struct gm_task_result *update, struct gm_error *err)
+{
+    const struct gm_recipe *recipe = engine->config.recipe;
+    const enum gm_lie lie = engine->config.lie;
+    const uint32_t number = step->manifest.step;
+    struct recording recording = {engine, step};
+    const struct gm_engine_pass pass = {.engine = engine,
+                                        .step = number,
+                                        .state = engine->state,
+                                        .evaluates = {number == 0 && gm_graph_evaluates(recipe, 0),
+                                                      gm_graph_evaluates(recipe, number + 1)},
+                                        .visit = task_record,
+                                        .ctx = &recording};
+    if ((lie == GM_LIE_STEPS || lie == GM_LIE_LEAVE) && engine->head.count % 2 == 1) {
+        step_make_up(engine, step);
+        return GM_OK;
+    }
+    return gm_engine_pass_run(&pass, update, err);
+}

@@ -1,0 +1,177 @@
+/* Checks evidence for a query with challenges. */
+#include "segment/evidence.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "segment/reply.h"
+#include "trust/blake3.h"
+#include "trust/token_answer.h"
+
+struct check {
+    const struct gm_evidence_case *evidence;
+    const struct gm_audit_known *known;
+    struct gm_evidence_result *out;
+    struct gm_buf *proof;
+    struct gm_cbor_reader reader;
+    struct gm_manifest manifest;
+    struct gm_challenge_token challenges[GM_SEGMENT_CHALLENGES_MAX];
+    bool limited;   /* a challenge exceeds the limits */
+    bool own_fault; /* the failure is that of the broker's own blobs */
+};
+
+static enum gm_status untrusted(struct gm_error *err, const char *text)
+{
+    return gm_error_set(err, GM_UNTRUSTED, "%s", text);
+}
+
+/* The attestation is the committed one, and says of the task what the manifest says. */
+static enum gm_status attestation_check(const struct check *c, uint32_t task,
+                                        const struct gm_audit_case *audit, struct gm_error *err)
+{
+    const struct gm_work *work = &audit->attestation->work;
+    struct gm_hash outputs;
+    if (!gm_key_public_equal(&audit->attestation->worker, &c->evidence->worker))
+        return untrusted(err, "the attestation is signed by another key");
+    GM_TRY(gm_audit_case_check(audit, err));
+    GM_TRY(gm_manifest_outputs_root(&c->manifest, task, &outputs, err));
+    if (work->status != GM_WORK_DONE || !gm_hash_equal(&outputs, &work->outputs_root) ||
+        !gm_hash_equal(gm_manifest_trace(&c->manifest, task), &work->trace_root))
+        return untrusted(err, "the attestation contradicts the committed step");
+    return GM_OK;
+}
+
+static enum gm_status answer_token_check(const struct gm_audit_case *audit,
+                                         const struct gm_reply_part *part, struct gm_error *err)
+{
+    const struct gm_attestation *attestation = audit->attestation;
+    const struct gm_hash challenge = gm_token_hash(audit->challenge_token);
+    const struct gm_hash root = gm_blake3(part->answer.data, part->answer.size_bytes);
+    struct gm_answer_token token;
+    GM_TRY(gm_answer_token_open(&token, part->answer_token, err));
+    if (!gm_key_public_equal(&token.worker, &attestation->worker) ||
+        !gm_hash_equal(&token.audience, &attestation->audience) ||
+        memcmp(token.lease, attestation->work.lease, sizeof token.lease) != 0 ||
+        !gm_hash_equal(&token.challenge, &challenge) || !gm_hash_equal(&token.root, &root) ||
+        token.size_bytes != part->answer.size_bytes)
+        return untrusted(err, "the worker has not signed this answer to this challenge");
+    return GM_OK;
+}
+
+static enum gm_status answer_check(struct check *c, const struct gm_audit_case *audit,
+                                   const struct gm_reply_part *part, struct gm_audit_result *result,
+                                   struct gm_error *err)
+{
+    struct gm_reply_sources sources = {
+        .audit = audit, .changing = gm_fraud_opened(&part->inputs), .fixed = *c->known};
+    const struct gm_audit_known known = gm_reply_known(&sources);
+    GM_TRY(answer_token_check(audit, part, err));
+    GM_TRY(gm_fraud_blobs_check(&part->inputs, audit->task, audit->program, err));
+    enum gm_status status = gm_audit_check(audit, part->answer, &known, result, err);
+    if (status == GM_OK && result->outcome == GM_AUDIT_WRONG)
+        status = gm_fraud_make_opened(audit, part->answer_token, part->answer, &known,
+                                      &part->inputs, result, c->proof, err);
+    c->own_fault = sources.fixed_failed;
+    return status;
+}
+
+static enum gm_status part_check(struct check *c, uint32_t index, const struct gm_task *task,
+                                 const struct gm_reply_part *part, struct gm_error *err)
+{
+    const struct gm_query *query = &c->evidence->query;
+    const uint32_t number = query->challenges[index].task;
+    const enum gm_task_kind kind = gm_segment_task(c->evidence->recipe, query->step, number).kind;
+    struct gm_attestation attestation;
+    struct gm_audit_result result;
+    const struct gm_audit_case audit = {.program = gm_manifest_program(&c->manifest, number),
+                                        .task = task,
+                                        .attestation = &attestation,
+                                        .attestation_token = part->attestation,
+                                        .challenge = &c->challenges[index],
+                                        .challenge_token = query->challenges[index].token};
+    GM_TRY(gm_attestation_open(&attestation, part->attestation, err));
+    GM_TRY(attestation_check(c, number, &audit, err));
+    const enum gm_status status = gm_reply_limit_check(&audit, kind, err);
+    c->limited |= status == GM_LIMIT;
+    c->own_fault = status != GM_OK && status != GM_LIMIT;
+    if (status != GM_OK)
+        return c->own_fault ? status : GM_OK;
+    GM_TRY(answer_check(c, &audit, part, &result, err));
+    c->out->outcome = result.outcome;
+    c->out->tile_count += result.tile_count;
+    c->out->idle |= result.idle && query->kind == GM_QUERY_AUDIT &&
+                    (kind == GM_TASK_GRADIENT || kind == GM_TASK_EVALUATE);
+    (void)snprintf(c->out->text, sizeof c->out->text, "step %u, %s: %.400s", query->step,
+                   gm_task_kind_name(kind), result.text);
+    return GM_OK;
+}
+
+static enum gm_status challenge_check(struct check *c, uint32_t index, struct gm_error *err)
+{
+    struct gm_reply_part part;
+    struct gm_task task;
+    GM_TRY(gm_manifest_task(&c->manifest, c->evidence->query.challenges[index].task, &task, err));
+    enum gm_status status = gm_reply_part_decode(&c->reader, task.input_count, &part);
+    if (status == GM_OK)
+        status = part_check(c, index, &task, &part, err);
+    gm_fraud_blobs_fini(&part.inputs);
+    gm_task_fini(&task);
+    return status;
+}
+
+static enum gm_status bytes_check(struct check *c, struct gm_bytes bytes, struct gm_error *err)
+{
+    gm_cbor_reader_init(&c->reader, bytes, err);
+    GM_TRY(gm_manifest_read(&c->reader, c->evidence, &c->manifest));
+    for (uint32_t i = 0; i < c->evidence->query.challenge_count; i++) {
+        GM_TRY(challenge_check(c, i, err));
+        if (c->out->outcome != GM_AUDIT_RIGHT)
+            return GM_OK;
+    }
+    (void)snprintf(c->out->text, sizeof c->out->text, "step %u: %u tiles are right",
+                   c->evidence->query.step, c->out->tile_count);
+    GM_TRY(gm_cbor_end(&c->reader));
+    return gm_cbor_read_done(&c->reader);
+}
+
+/* These are the broker's own, so a fault in them says nothing about the worker. */
+static enum gm_status challenges_open(struct check *c, struct gm_error *err)
+{
+    const struct gm_evidence_case *evidence = c->evidence;
+    const struct gm_query *query = &evidence->query;
+    GM_TRY(gm_query_check(query, evidence->recipe, evidence->programs, err));
+    if (query->challenge_count == 0)
+        return gm_error_set(err, GM_INVALID, "the query has no challenge");
+    for (uint32_t i = 0; i < query->challenge_count; i++) {
+        GM_TRY(gm_challenge_token_open(&c->challenges[i], query->challenges[i].token, err));
+        if (!gm_hash_equal(&c->challenges[i].attestation,
+                           &evidence->commit.attestations[query->challenges[i].task]))
+            return gm_error_set(err, GM_INVALID, "a challenge is not of the committed attestation");
+    }
+    return GM_OK;
+}
+
+enum gm_status gm_evidence_check(const struct gm_evidence_case *evidence, struct gm_bytes bytes,
+                                 const struct gm_audit_known *known, struct gm_evidence_result *out,
+                                 struct gm_buf *proof, struct gm_error *err)
+{
+    struct check c = {.evidence = evidence, .known = known, .out = out, .proof = proof};
+    struct gm_error story = {.text = ""};
+    const size_t proof_bytes = proof->size_bytes;
+    *out = (struct gm_evidence_result){.outcome = GM_AUDIT_RIGHT};
+    GM_TRY(challenges_open(&c, err));
+    const enum gm_status status = bytes_check(&c, bytes, &story);
+    if (status != GM_OK) {
+        proof->size_bytes = proof_bytes;
+        if (status == GM_NO_MEMORY || c.own_fault)
+            return gm_error_set(err, status, "%s", story.text);
+        out->outcome = GM_AUDIT_UNANSWERED;
+        (void)snprintf(out->text, sizeof out->text, "step %u: %.400s", evidence->query.step,
+                       story.text);
+    }
+    out->idle &= out->outcome == GM_AUDIT_RIGHT;
+    if (out->outcome == GM_AUDIT_RIGHT && c.limited)
+        return gm_error_set(err, GM_LIMIT, "step %u: a challenge exceeds the limits of an audit",
+                            evidence->query.step);
+    return GM_OK;
+}

@@ -1,0 +1,236 @@
+#include "segment/manifest.h"
+
+#include <math.h>
+#include <string.h>
+
+#include "base/mem.h"
+#include "trust/blake3.h"
+#include "trust/tile.h"
+
+enum { VERSION = 1, HEAD_ITEMS = 3, NAN_BITS = 0x7fc00000 };
+
+/* ---- where the roots are ---- */
+
+static uint32_t update_index(const struct gm_recipe *recipe, uint32_t step)
+{
+    return gm_segment_task_index(recipe, step, (struct gm_task_id){GM_TASK_UPDATE, step, 0, 0});
+}
+
+size_t gm_manifest_at(const struct gm_recipe *recipe, uint32_t step, uint32_t task)
+{
+    const uint32_t first =
+        gm_segment_task_index(recipe, step, (struct gm_task_id){GM_TASK_GRADIENT, step, 0, 0});
+    const uint32_t update = update_index(recipe, step);
+    const size_t sums = task <= first ? 0 : (task < update ? task : update) - first;
+    const size_t updates = task > update;
+    const size_t evaluations = task - sums - updates;
+    return recipe->state_count + (size_t)task + evaluations * GM_OUTPUT_GRADIENTS +
+           sums * (GM_OUTPUT_GRADIENTS + recipe->param_count) +
+           updates * (recipe->state_count + GM_UPDATE_FIGURES);
+}
+
+static size_t root_count(const struct gm_recipe *recipe, uint32_t step)
+{
+    return gm_manifest_at(recipe, step, gm_segment_task_count(recipe, step));
+}
+
+const struct gm_hash *gm_manifest_trace(const struct gm_manifest *manifest, uint32_t task)
+{
+    return manifest->roots + gm_manifest_at(manifest->recipe, manifest->step, task);
+}
+
+const struct gm_hash *gm_manifest_outputs(const struct gm_manifest *manifest, uint32_t task)
+{
+    return gm_manifest_trace(manifest, task) + 1;
+}
+
+const struct gm_hash *gm_manifest_state_after(const struct gm_manifest *manifest)
+{
+    return gm_manifest_outputs(manifest, update_index(manifest->recipe, manifest->step));
+}
+
+/* ---- tasks ---- */
+
+const struct gm_program *gm_manifest_program(const struct gm_manifest *manifest, uint32_t task)
+{
+    return gm_graph_program(manifest->recipe, manifest->programs,
+                            gm_segment_task(manifest->recipe, manifest->step, task));
+}
+
+static enum gm_status sum_task(const struct gm_manifest *manifest, struct gm_task_id id,
+                               struct gm_task *out)
+{
+    const struct gm_recipe *recipe = manifest->recipe;
+    const struct gm_graph_span span = gm_graph_operands(recipe, id);
+    const size_t first = id.kind == GM_TASK_UPDATE ? recipe->state_count : 0;
+    const size_t each = GM_OUTPUT_GRADIENTS + recipe->param_count;
+    struct gm_hash *tensors = gm_mem_new(first + span.count * each, sizeof *tensors);
+    if (tensors == NULL)
+        return GM_NO_MEMORY;
+    memcpy(tensors, manifest->roots, first * sizeof *tensors);
+    for (uint32_t k = 0; k < span.count; k++) {
+        const struct gm_task_id operand =
+            gm_graph_result(recipe, id.step, span.level, span.first + k);
+        memcpy(tensors + first + k * each,
+               gm_manifest_outputs(manifest, gm_segment_task_index(recipe, id.step, operand)),
+               each * sizeof *tensors);
+    }
+    const enum gm_status status =
+        gm_graph_task(recipe, manifest->programs, id, tensors, first + span.count * each, out);
+    gm_mem_free(tensors);
+    return status;
+}
+
+enum gm_status gm_manifest_task(const struct gm_manifest *manifest, uint32_t task,
+                                struct gm_task *out, struct gm_error *err)
+{
+    const struct gm_recipe *recipe = manifest->recipe;
+    const struct gm_task_id id = gm_segment_task(recipe, manifest->step, task);
+    const struct gm_hash *state =
+        id.step == manifest->step ? manifest->roots : gm_manifest_state_after(manifest);
+    const enum gm_status status =
+        id.kind == GM_TASK_REDUCE || id.kind == GM_TASK_UPDATE
+            ? sum_task(manifest, id, out)
+            : gm_graph_task(recipe, manifest->programs, id, state, recipe->param_count, out);
+    if (status != GM_OK)
+        return gm_error_set(err, status, "step %u: the %s task cannot be made", manifest->step,
+                            gm_task_kind_name(id.kind));
+    return GM_OK;
+}
+
+enum gm_status gm_manifest_outputs_root(const struct gm_manifest *manifest, uint32_t task,
+                                        struct gm_hash *out, struct gm_error *err)
+{
+    const struct gm_program *program = gm_manifest_program(manifest, task);
+    const struct gm_hash *roots = gm_manifest_outputs(manifest, task);
+    struct gm_record *records = gm_mem_new(program->output_count, sizeof *records);
+    if (records == NULL)
+        return gm_error_set(err, GM_NO_MEMORY, "evidence: not enough memory");
+    for (uint32_t j = 0; j < program->output_count; j++) {
+        const struct gm_tensor_desc *desc = &program->values[program->outputs[j].value];
+        records[j] = (struct gm_record){
+            .output = j, .dtype = desc->dtype, .rank = desc->rank, .root = roots[j]};
+        memcpy(records[j].dims, desc->dims, sizeof records[j].dims);
+    }
+    const enum gm_status status = gm_tensor_list_root(records, program->output_count, out, err);
+    gm_mem_free(records);
+    return status;
+}
+
+/* ---- the commit ---- */
+
+/* The task that evaluates the state before (0) or after (1) the step, if there is one. */
+static bool evaluation_find(const struct gm_manifest *manifest, uint32_t which, uint32_t *task)
+{
+    *task = which == 0 ? 0 : gm_segment_task_count(manifest->recipe, manifest->step) - 1;
+    return gm_segment_task(manifest->recipe, manifest->step, *task).kind == GM_TASK_EVALUATE;
+}
+
+/* Processors differ in the NaN that a division gives, and the chain must not. */
+static uint32_t mean_bits(const uint32_t figures[static GM_OUTPUT_GRADIENTS])
+{
+    float sum;
+    uint32_t bits;
+    memcpy(&sum, &figures[GM_OUTPUT_LOSS], sizeof sum);
+    if (figures[GM_OUTPUT_COUNT] == 0 || isnan(sum))
+        return NAN_BITS;
+    const float mean = sum / (float)figures[GM_OUTPUT_COUNT];
+    memcpy(&bits, &mean, sizeof bits);
+    return bits;
+}
+
+struct gm_step_commit gm_manifest_commit(const struct gm_manifest *manifest)
+{
+    const struct gm_recipe *recipe = manifest->recipe;
+    const size_t count = root_count(recipe, manifest->step) - recipe->state_count;
+    struct gm_step_commit commit = {
+        .trace = gm_blake3_derive("gradmill 2026-12-26 step trace 1",
+                                  manifest->roots + recipe->state_count, count * GM_HASH_SIZE),
+        .state = gm_state_root(gm_manifest_state_after(manifest), recipe->state_count),
+        .loss = manifest->loss,
+        .task_count = gm_segment_task_count(recipe, manifest->step)};
+    for (uint32_t i = 0, task; i < 2; i++)
+        commit.validation[i] = evaluation_find(manifest, i, &task)
+                                   ? mean_bits(manifest->evaluations[i])
+                                   : GM_STEP_NO_LOSS;
+    return commit;
+}
+
+/* Whether this is the root of a tensor with one element of these bits. */
+static bool names_number(const struct gm_hash *root, uint32_t bits)
+{
+    uint8_t chunk[GM_TILE_BYTES] = {0};
+    gm_store_u32(chunk, bits);
+    const struct gm_hash hash = gm_blake3(chunk, sizeof chunk);
+    return gm_hash_equal(&hash, root);
+}
+
+static bool figures_fit(const struct gm_manifest *manifest)
+{
+    const struct gm_hash *figures =
+        gm_manifest_state_after(manifest) + manifest->recipe->state_count;
+    bool fit = names_number(&figures[GM_UPDATE_MEAN_LOSS], manifest->loss);
+    for (uint32_t i = 0, task; i < 2; i++) {
+        const bool there = evaluation_find(manifest, i, &task);
+        for (uint32_t j = 0; j < GM_OUTPUT_GRADIENTS; j++) {
+            const uint32_t bits = manifest->evaluations[i][j];
+            fit = fit &&
+                  (there ? names_number(&gm_manifest_outputs(manifest, task)[j], bits) : bits == 0);
+        }
+    }
+    return fit;
+}
+
+static enum gm_status manifest_check(const struct gm_manifest *manifest,
+                                     const struct gm_evidence_case *evidence, struct gm_error *err)
+{
+    const struct gm_hash before = gm_state_root(manifest->roots, manifest->recipe->state_count);
+    const struct gm_step_commit commit = gm_manifest_commit(manifest);
+    if (!gm_hash_equal(&before, &evidence->before))
+        return gm_error_set(err, GM_UNTRUSTED, "the step began with another state");
+    if (!gm_hash_equal(&commit.trace, &evidence->commit.trace))
+        return gm_error_set(err, GM_UNTRUSTED, "the roots are not those of the committed step");
+    if (!gm_hash_equal(&commit.state, &evidence->commit.state))
+        return gm_error_set(err, GM_UNTRUSTED, "the committed state is not the update's");
+    if (!figures_fit(manifest) ||
+        memcmp(commit.validation, evidence->commit.validation, sizeof commit.validation) != 0)
+        return gm_error_set(err, GM_UNTRUSTED, "a committed loss is not the one that was computed");
+    return GM_OK;
+}
+
+/* ---- bytes ---- */
+
+void gm_manifest_encode(const struct gm_manifest *manifest, uint32_t part_count, struct gm_buf *out)
+{
+    uint8_t figures[sizeof manifest->evaluations];
+    for (size_t i = 0; i < sizeof figures / 4; i++)
+        gm_store_u32(figures + 4 * i, manifest->evaluations[i / 2][i % 2]);
+    gm_cbor_put_array(out, HEAD_ITEMS + (size_t)part_count);
+    gm_cbor_put_u64(out, VERSION);
+    gm_cbor_put_bytes(out, manifest->roots,
+                      root_count(manifest->recipe, manifest->step) * GM_HASH_SIZE);
+    gm_cbor_put_bytes(out, figures, sizeof figures);
+}
+
+enum gm_status gm_manifest_read(struct gm_cbor_reader *r, const struct gm_evidence_case *evidence,
+                                struct gm_manifest *out)
+{
+    uint8_t figures[sizeof out->evaluations];
+    struct gm_bytes roots;
+    uint64_t version;
+    GM_TRY(gm_cbor_array_begin(r, "evidence", NULL));
+    GM_TRY(gm_cbor_read_u64(r, "version", &version));
+    GM_TRY(gm_cbor_read_bytes(r, "roots", &roots));
+    GM_TRY(gm_cbor_read_exact(r, "evaluations", figures, sizeof figures));
+    if (version != VERSION ||
+        roots.size_bytes != root_count(evidence->recipe, evidence->query.step) * GM_HASH_SIZE)
+        return gm_error_set(r->err, GM_INVALID, "the evidence has another version or size");
+    *out = (struct gm_manifest){.recipe = evidence->recipe,
+                                .programs = evidence->programs,
+                                .step = evidence->query.step,
+                                .roots = (const struct gm_hash *)roots.data,
+                                .loss = evidence->commit.loss};
+    for (size_t i = 0; i < sizeof figures / 4; i++)
+        out->evaluations[i / 2][i % 2] = gm_load_u32(figures + 4 * i);
+    return manifest_check(out, evidence, r->err);
+}

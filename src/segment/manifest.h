@@ -1,0 +1,46 @@
+/* A step's manifest: the roots of its input state, and of every task's trace and outputs. The
+   step's commit follows from it, and so does each of its tasks. All evidence begins with it. Pure.
+ */
+#ifndef GM_SEGMENT_MANIFEST_H
+#define GM_SEGMENT_MANIFEST_H
+
+#include "segment/evidence.h"
+
+/* Nothing is owned. */
+struct gm_manifest {
+    const struct gm_recipe *recipe;
+    const struct gm_recipe_programs *programs;
+    uint32_t step;
+    /* The input state; then for each task its trace root and the roots of its outputs. */
+    const struct gm_hash *roots;
+    /* Bits of the outputs that the commit's losses are made from. */
+    uint32_t loss;
+    uint32_t evaluations[2][GM_OUTPUT_GRADIENTS]; /* before and after; zeros where there is none */
+};
+
+/* Where a task's roots begin; for the count of tasks, the count of all roots. */
+size_t gm_manifest_at(const struct gm_recipe *recipe, uint32_t step, uint32_t task);
+const struct gm_hash *gm_manifest_trace(const struct gm_manifest *manifest, uint32_t task);
+const struct gm_hash *gm_manifest_outputs(const struct gm_manifest *manifest, uint32_t task);
+const struct gm_hash *gm_manifest_state_after(const struct gm_manifest *manifest);
+
+const struct gm_program *gm_manifest_program(const struct gm_manifest *manifest, uint32_t task);
+/* On success gm_task_fini. */
+enum gm_status gm_manifest_task(const struct gm_manifest *manifest, uint32_t task,
+                                struct gm_task *out, struct gm_error *err) GM_MUST_USE;
+/* What the task's attestation must say. */
+enum gm_status gm_manifest_outputs_root(const struct gm_manifest *manifest, uint32_t task,
+                                        struct gm_hash *out, struct gm_error *err) GM_MUST_USE;
+
+/* Without the attestations. */
+struct gm_step_commit gm_manifest_commit(const struct gm_manifest *manifest);
+
+/* Begins evidence, of which `part_count` items follow. */
+void gm_manifest_encode(const struct gm_manifest *manifest, uint32_t part_count,
+                        struct gm_buf *out);
+/* Reads that beginning, and points into the reader's bytes. GM_INVALID: it is malformed.
+   GM_UNTRUSTED: it is not the manifest of the case's commit. */
+enum gm_status gm_manifest_read(struct gm_cbor_reader *r, const struct gm_evidence_case *evidence,
+                                struct gm_manifest *out) GM_MUST_USE;
+
+#endif
