@@ -10,7 +10,8 @@ enum gm_lie {
 #define GM_LIE(NAME, name, text) GM_LIE_##NAME,
 #include "drill/lie.def"
 #undef GM_LIE
-    GM_LIE_COUNT
+    GM_LIE_COUNT,
+    GM_LIE_SEGMENT_FIRST = GM_LIE_STEPS /* from here on, single tasks are honest */
 };
 
 const char *gm_lie_name(enum gm_lie lie);

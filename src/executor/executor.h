@@ -75,6 +75,9 @@ void gm_task_result_drop(struct gm_executor *executor, struct gm_task_result *re
 enum gm_status gm_executor_put(struct gm_executor *executor, const struct gm_tensor *tensor,
                                struct gm_hash *root, struct gm_error *err) GM_MUST_USE;
 
+/* Tells the source that these tensors will be loaded next, so that it can fetch many at once. */
+enum gm_status gm_executor_announce(struct gm_executor *executor, const struct gm_hash *roots,
+                                    size_t count, struct gm_error *err) GM_MUST_USE;
 /* Reads a tensor from the source, if it is not kept already, and holds it. */
 enum gm_status gm_executor_load(struct gm_executor *executor, const struct gm_hash *root,
                                 const struct gm_tensor_desc *desc,

@@ -66,7 +66,7 @@ static enum gm_status inputs_announce(struct gm_run *run, uint32_t missing, stru
             (executor->source.frozen == NULL || !run->program->program->inputs[i].frozen))
             roots[count++] = run->task.inputs[i].root;
     }
-    enum gm_status status = executor->source.announce(executor->source.ctx, roots, count, err);
+    enum gm_status status = gm_executor_announce(executor, roots, count, err);
     gm_mem_free(roots);
     return status;
 }
@@ -113,10 +113,14 @@ static enum gm_status inputs_load(struct gm_run *run, uint32_t missing, struct g
     }
     /* Looked up when all are there: fetching may have moved the cache's places. */
     for (uint32_t i = 0; i < run->task.input_count; i++) {
-        if (run->held[i])
-            run->inputs[i] = gm_tensor_cache_find(&executor->tensors, &run->task.inputs[i].root,
-                                                  &run->program->program->inputs[i].desc)
-                                 ->buffer;
+        const struct gm_input *input = &run->program->program->inputs[i];
+        if (!run->held[i])
+            continue;
+        struct gm_cached_tensor *place =
+            gm_tensor_cache_find(&executor->tensors, &run->task.inputs[i].root, &input->desc);
+        run->inputs[i] = place->buffer;
+        if (input->frozen)
+            place->frozen_in = executor->tensors.data_tasks;
     }
     return GM_OK;
 }
@@ -336,6 +340,7 @@ static void room_claim(struct gm_run *run)
         frozen += input->frozen ? gm_tensor_size_bytes(&input->desc) : 0;
         on_data = on_data || input->source == GM_SOURCE_DATA;
     }
+    run->executor->tensors.data_tasks += on_data;
     if (on_data)
         *frozen_bytes = frozen;
     else

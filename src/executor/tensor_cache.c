@@ -127,12 +127,19 @@ static bool fits(const struct gm_tensor_cache *cache, uint64_t size_bytes)
            (size_bytes <= cache->bytes_max && cache->bytes <= cache->bytes_max - size_bytes);
 }
 
+static bool is_frozen(const struct gm_tensor_cache *cache, const struct gm_cached_tensor *place)
+{
+    return place->frozen_in != 0 && place->frozen_in == cache->data_tasks;
+}
+
 /* Whether `a`, which stands before it, is to stay longer than `b`. Where nothing is ever recalled
    the first place is as good as any, and who always takes the first comes back to the same ones
    soonest. Else what was used last is kept: a house worker's state for the next update. */
 static bool is_dearer(const struct gm_tensor_cache *cache, const struct gm_cached_tensor *a,
                       const struct gm_cached_tensor *b)
 {
+    if (is_frozen(cache, a) != is_frozen(cache, b))
+        return is_frozen(cache, a);
     return cache->recalls && !is_number(a->buffer->size_bytes) && a->used > b->used;
 }
 
@@ -144,7 +151,7 @@ static struct gm_cached_tensor *choose(const struct gm_tensor_cache *cache, bool
     for (size_t i = 0; i < cache->count; i++) {
         struct gm_cached_tensor *place = &cache->places[i];
         if (may_go(place) && place->buffer->host == host &&
-            (any || place->buffer->size_bytes == size_bytes) &&
+            (any || (place->buffer->size_bytes == size_bytes && !is_frozen(cache, place))) &&
             (found == NULL || is_dearer(cache, found, place)))
             found = place;
     }

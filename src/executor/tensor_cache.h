@@ -24,8 +24,9 @@ struct gm_cached_tensor {
     struct gm_hash root;
     struct gm_tensor_desc desc;
     uint32_t holds;
-    bool made;     /* here, by a run, and not fetched */
-    uint64_t used; /* the cache's clock then */
+    bool made;          /* here, by a run, and not fetched */
+    uint64_t used;      /* the cache's clock then */
+    uint64_t frozen_in; /* the last task on data that read it as a frozen tensor; 0: none */
 };
 
 struct gm_tensor_cache {
@@ -34,9 +35,10 @@ struct gm_tensor_cache {
     size_t count;
     size_t capacity;
     uint64_t clock;
-    bool recalls;       /* what was made and let go has been asked for again */
-    uint64_t bytes;     /* of all buffers, but for single numbers */
-    uint64_t bytes_max; /* that were ever needed at once; 0: nothing has run yet */
+    uint64_t data_tasks; /* so far; the frozen tensors of the last one give way last */
+    bool recalls;        /* what was made and let go has been asked for again */
+    uint64_t bytes;      /* of all buffers, but for single numbers */
+    uint64_t bytes_max;  /* that were ever needed at once; 0: nothing has run yet */
 };
 
 void gm_tensor_cache_init(struct gm_tensor_cache *cache, struct gm_device *device);

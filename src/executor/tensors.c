@@ -94,6 +94,13 @@ enum gm_status gm_executor_hold(struct gm_executor *executor, const struct gm_ha
     return gm_tensor_cache_hold(&executor->tensors, root, desc) ? GM_OK : GM_NOT_FOUND;
 }
 
+enum gm_status gm_executor_announce(struct gm_executor *executor, const struct gm_hash *roots,
+                                    size_t count, struct gm_error *err)
+{
+    const struct gm_task_source *source = &executor->source;
+    return source->announce == NULL ? GM_OK : source->announce(source->ctx, roots, count, err);
+}
+
 enum gm_status gm_executor_load(struct gm_executor *executor, const struct gm_hash *root,
                                 const struct gm_tensor_desc *desc, struct gm_error *err)
 {

@@ -341,7 +341,7 @@ static void lies_are_caught(bool keeping)
     static struct bench bench;
     bench_open(&bench, 0, 1);
     gm_executor_set_keeping(bench.executor, keeping);
-    for (int lie = GM_LIE_NONE; lie < GM_LIE_COUNT; lie++) {
+    for (int lie = GM_LIE_NONE; lie < GM_LIE_SEGMENT_FIRST; lie++) {
         const char *name = gm_lie_name((enum gm_lie)lie);
         gm_lie_set(bench.executor, (enum gm_lie)lie);
         if (lie == GM_LIE_STALE) { /* the truth about another task */

@@ -390,7 +390,7 @@ static void lies_hold_together(bool keeping)
     bench_open(&bench, 0, 1);
     gm_executor_set_keeping(bench.executor, keeping);
     struct gm_task_result honest = run(&bench);
-    for (int lie = GM_LIE_NONE + 1; lie < GM_LIE_COUNT; lie++) {
+    for (int lie = GM_LIE_NONE + 1; lie < GM_LIE_SEGMENT_FIRST; lie++) {
         gm_lie_set(bench.executor, (enum gm_lie)lie);
         if (lie == GM_LIE_STALE)
             bench.task.seed++; /* another task of the same program: its result is the old one */

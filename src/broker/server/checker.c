@@ -25,8 +25,9 @@ void gm_broker_finding_free(struct gm_broker_finding *finding)
 
 /* ---- one check ---- */
 
-static enum gm_status blob_load(struct gm_blob_store *blobs, const struct gm_hash *root,
-                                uint64_t limit_bytes, struct gm_buf *out, struct gm_error *err)
+enum gm_status gm_broker_checker_load(struct gm_blob_store *blobs, const struct gm_hash *root,
+                                      uint64_t limit_bytes, struct gm_buf *out,
+                                      struct gm_error *err)
 {
     char hex[GM_HASH_HEX_SIZE];
     uint64_t size_bytes;
@@ -41,6 +42,15 @@ static enum gm_status blob_load(struct gm_blob_store *blobs, const struct gm_has
     return gm_blob_store_read(blobs, root, 0, room, size_bytes, err);
 }
 
+enum gm_broker_outcome gm_broker_checker_outcome(enum gm_audit_outcome outcome)
+{
+    static const enum gm_broker_outcome outcomes[] = {[GM_AUDIT_RIGHT] = GM_BROKER_OUTCOME_RIGHT,
+                                                      [GM_AUDIT_WRONG] = GM_BROKER_OUTCOME_WRONG,
+                                                      [GM_AUDIT_UNANSWERED] =
+                                                          GM_BROKER_OUTCOME_UNANSWERED};
+    return outcomes[outcome];
+}
+
 static enum gm_status program_find(struct gm_broker_checker *checker,
                                    const struct gm_broker_check *check, struct gm_error *err)
 {
@@ -53,7 +63,8 @@ static enum gm_status program_find(struct gm_broker_checker *checker,
     checker->program_root = *root;
     if (check->chain.size != 0)
         return gm_capacity_program(&check->chain, &checker->program, err);
-    enum gm_status status = blob_load(checker->blobs, root, GM_PROGRAM_ENCODED_MAX, &bytes, err);
+    enum gm_status status =
+        gm_broker_checker_load(checker->blobs, root, GM_PROGRAM_ENCODED_MAX, &bytes, err);
     if (status == GM_OK)
         status = gm_program_decode(gm_buf_view(&bytes), &checker->program, err);
     gm_buf_fini(&bytes);
@@ -87,15 +98,11 @@ static enum gm_status case_check(struct gm_broker_checker *checker,
                                  const struct gm_audit_case *audit, struct gm_broker_finding *out,
                                  struct gm_error *err)
 {
-    static const enum gm_broker_outcome outcomes[] = {[GM_AUDIT_RIGHT] = GM_BROKER_OUTCOME_RIGHT,
-                                                      [GM_AUDIT_WRONG] = GM_BROKER_OUTCOME_WRONG,
-                                                      [GM_AUDIT_UNANSWERED] =
-                                                          GM_BROKER_OUTCOME_UNANSWERED};
     const struct gm_audit_known known = {checker->blobs, gm_blob_store_reader};
     struct gm_audit_result result;
     struct gm_buf answer;
-    enum gm_status status =
-        blob_load(checker->blobs, &check->answer_root, GM_AUDIT_ANSWER_MAX, &answer, err);
+    enum gm_status status = gm_broker_checker_load(checker->blobs, &check->answer_root,
+                                                   GM_AUDIT_ANSWER_MAX, &answer, err);
     if (status == GM_OK)
         status = gm_audit_check(audit, gm_buf_view(&answer), &known, &result, err);
     if (status == GM_OK && result.outcome == GM_AUDIT_RIGHT && check->has_recall)
@@ -106,7 +113,7 @@ static enum gm_status case_check(struct gm_broker_checker *checker,
     GM_TRY(status);
     if (result.idle)
         return gm_error_set(err, GM_REFUSED, "most of the sampled multiplications are by zero");
-    out->checked.outcome = outcomes[result.outcome];
+    out->checked.outcome = gm_broker_checker_outcome(result.outcome);
     out->checked.tile_count = result.tile_count;
     (void)snprintf(out->text, sizeof out->text, "%s", result.text);
     return GM_OK;
@@ -119,6 +126,8 @@ static enum gm_status check_do(struct gm_broker_checker *checker,
     struct gm_attestation attestation;
     struct gm_challenge_token challenge;
     struct gm_task task;
+    if (check->side_count > 0)
+        return gm_broker_checker_segment(checker, check, out, err);
     GM_TRY(program_find(checker, check, err));
     GM_TRY(gm_attestation_open(&attestation, check->attestation, err));
     GM_TRY(gm_challenge_token_open(&challenge, check->challenge, err));
@@ -205,6 +214,8 @@ enum gm_status gm_broker_checker_put(struct gm_broker_checker *checker,
     size_t size = check->task.size_bytes + check->lease_token.size_bytes +
                   check->attestation.size_bytes + check->challenge.size_bytes +
                   check->answer.size_bytes;
+    for (uint32_t i = 0; i < check->side_count; i++)
+        size += check->sides[i].commit.size_bytes + check->sides[i].query.size_bytes;
     struct gm_broker_audit_job *job = gm_mem_new(1, sizeof *job + size);
     if (job == NULL)
         return GM_NO_MEMORY;
@@ -215,6 +226,10 @@ enum gm_status gm_broker_checker_put(struct gm_broker_checker *checker,
     bytes_move(&at, &job->check.attestation);
     bytes_move(&at, &job->check.challenge);
     bytes_move(&at, &job->check.answer);
+    for (uint32_t i = 0; i < check->side_count; i++) {
+        bytes_move(&at, &job->check.sides[i].commit);
+        bytes_move(&at, &job->check.sides[i].query);
+    }
     (void)pthread_mutex_lock(&checker->lock);
     *checker->last = job;
     checker->last = &job->next;
@@ -247,6 +262,7 @@ void gm_broker_checker_fini(struct gm_broker_checker *checker)
         (void)pthread_join(checker->thread, NULL);
     gm_broker_checker_clear(checker);
     gm_program_free(checker->program);
+    gm_broker_checker_job_drop(checker);
     (void)pthread_cond_destroy(&checker->filled);
     (void)pthread_mutex_destroy(&checker->lock);
 }

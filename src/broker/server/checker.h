@@ -33,6 +33,10 @@ struct gm_broker_checker {
     /* Of the thread: the program that was used last. */
     struct gm_hash program_root;
     struct gm_program *program;
+    /* The same of segments: the job, if `programs.gradient` is set. */
+    struct gm_hash recipe_root;
+    struct gm_recipe recipe;
+    struct gm_recipe_programs programs;
 };
 
 void gm_broker_checker_init(struct gm_broker_checker *checker);
@@ -45,5 +49,19 @@ enum gm_status gm_broker_checker_put(struct gm_broker_checker *checker,
 void gm_broker_checker_clear(struct gm_broker_checker *checker);
 /* Ends the thread after the check that runs, and frees all. */
 void gm_broker_checker_fini(struct gm_broker_checker *checker);
+
+/* ---- inside the checker ---- */
+
+/* Sets up `out`, which is to be freed after a failure too. */
+enum gm_status gm_broker_checker_load(struct gm_blob_store *blobs, const struct gm_hash *root,
+                                      uint64_t limit_bytes, struct gm_buf *out,
+                                      struct gm_error *err) GM_MUST_USE;
+enum gm_broker_outcome gm_broker_checker_outcome(enum gm_audit_outcome outcome);
+/* A check that has sides. */
+enum gm_status gm_broker_checker_segment(struct gm_broker_checker *checker,
+                                         const struct gm_broker_check *check,
+                                         struct gm_broker_finding *out,
+                                         struct gm_error *err) GM_MUST_USE;
+void gm_broker_checker_job_drop(struct gm_broker_checker *checker);
 
 #endif

@@ -45,6 +45,23 @@ static enum gm_status tensor_load(struct gm_engine *engine, const struct gm_hash
     return GM_OK;
 }
 
+static enum gm_status missing_announce(struct gm_engine *engine, const struct gm_hash *roots,
+                                       const bool *held, struct gm_error *err)
+{
+    struct gm_hash *missing = gm_mem_new(engine->config.recipe->state_count, sizeof *missing);
+    size_t count = 0;
+    if (missing == NULL)
+        return no_memory(err);
+    for (uint32_t i = 0; i < engine->config.recipe->state_count; i++) {
+        if (!held[i])
+            missing[count++] = roots[i];
+    }
+    const enum gm_status status =
+        gm_executor_announce(engine->config.executor, missing, count, err);
+    gm_mem_free(missing);
+    return status;
+}
+
 /* What is there is held first, so that it does not give way to the rest. */
 enum gm_status gm_engine_hold(struct gm_engine *engine, const struct gm_hash *roots,
                               const struct gm_state_copy *copy, struct gm_error *err)
@@ -53,9 +70,9 @@ enum gm_status gm_engine_hold(struct gm_engine *engine, const struct gm_hash *ro
     const struct gm_program *update = engine->config.programs->update;
     const uint32_t count = engine->config.recipe->state_count;
     bool held[GM_RECIPE_TENSORS_MAX];
-    enum gm_status status = GM_OK;
     for (uint32_t i = 0; i < count; i++)
         held[i] = gm_executor_hold(executor, &roots[i], output_desc(update, i)) == GM_OK;
+    enum gm_status status = copy == NULL ? missing_announce(engine, roots, held, err) : GM_OK;
     for (uint32_t i = 0; i < count && status == GM_OK; i++) {
         if (!held[i])
             status = tensor_load(engine, roots, copy, i, err);

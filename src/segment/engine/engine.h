@@ -60,11 +60,11 @@ uint64_t gm_held_step_size_bytes(const struct gm_held_step *step); /* of host me
 /* NULL is allowed. Its memory serves a later step, so free steps early. */
 void gm_held_step_free(struct gm_held_step *step);
 
-/* Runs the step again, appends the evidence for the query to `out`, and returns to the running
-   state. `out` should allow GM_SEGMENT_EVIDENCE_MAX bytes. The caller has checked that the broker
-   signed the challenges and was entitled to them. `*faulty` is set, with GM_UNTRUSTED, if the
-   device gave other bits than before or the evidence proves it wrong; never in a drill. GM_INVALID:
-   the query does not fit the step. */
+/* Runs the step again, appends the evidence for the query to `out`, and keeps the running
+   state on the host until the next step. `out` should allow GM_SEGMENT_EVIDENCE_MAX bytes. The
+   caller has checked that the broker signed the challenges and was entitled to them. `*faulty` is
+   set, with GM_UNTRUSTED, if the device gave other bits than before or the evidence proves it
+   wrong; never in a drill. GM_INVALID: the query does not fit the step. */
 enum gm_status gm_engine_evidence(struct gm_engine *engine, const struct gm_held_step *step,
                                   const struct gm_query *query, struct gm_buf *out, bool *faulty,
                                   struct gm_error *err) GM_MUST_USE;

@@ -1,0 +1,127 @@
+/* Checks the evidence about a step of a segment, or compares that of a dispute's two sides. */
+#include <stdio.h>
+
+#include "broker/server/checker.h"
+#include "segment/evidence.h"
+
+/* ---- the job ---- */
+
+struct loading {
+    struct gm_blob_store *blobs;
+    struct gm_buf bytes; /* of the blob that was asked for last */
+};
+
+static enum gm_status blob_bytes(void *ctx, const struct gm_hash *name, struct gm_bytes *out,
+                                 struct gm_error *err)
+{
+    struct loading *loading = ctx;
+    gm_buf_fini(&loading->bytes);
+    GM_TRY(
+        gm_broker_checker_load(loading->blobs, name, GM_PROGRAM_ENCODED_MAX, &loading->bytes, err));
+    *out = gm_buf_view(&loading->bytes);
+    return GM_OK;
+}
+
+void gm_broker_checker_job_drop(struct gm_broker_checker *checker)
+{
+    if (checker->programs.gradient == NULL)
+        return;
+    gm_recipe_programs_fini(&checker->programs);
+    gm_recipe_fini(&checker->recipe);
+    checker->programs.gradient = NULL;
+}
+
+static enum gm_status job_load(struct gm_broker_checker *checker, struct loading *loading,
+                               struct gm_error *err)
+{
+    const struct gm_blob_lookup lookup = {loading, blob_bytes};
+    struct gm_recipe_programs programs;
+    struct gm_bytes bytes;
+    GM_TRY(blob_bytes(loading, &checker->recipe_root, &bytes, err));
+    GM_TRY(gm_recipe_decode(bytes, &checker->recipe, err));
+    const enum gm_status status =
+        gm_recipe_programs_load(&checker->recipe, &lookup, &programs, err);
+    if (status == GM_OK)
+        checker->programs = programs;
+    else
+        gm_recipe_fini(&checker->recipe);
+    return status;
+}
+
+static enum gm_status job_find(struct gm_broker_checker *checker, const struct gm_hash *root,
+                               struct gm_error *err)
+{
+    struct loading loading = {.blobs = checker->blobs};
+    if (checker->programs.gradient != NULL && gm_hash_equal(&checker->recipe_root, root))
+        return GM_OK;
+    gm_broker_checker_job_drop(checker);
+    checker->recipe_root = *root;
+    const enum gm_status status = job_load(checker, &loading, err);
+    gm_buf_fini(&loading.bytes);
+    return status;
+}
+
+/* ---- the check ---- */
+
+static enum gm_status side_load(struct gm_broker_checker *checker,
+                                const struct gm_broker_side *side, struct gm_evidence_case *out,
+                                struct gm_buf *evidence, struct gm_error *err)
+{
+    struct gm_bytes query = side->query, commit = side->commit;
+    *out = (struct gm_evidence_case){.recipe = &checker->recipe,
+                                     .programs = &checker->programs,
+                                     .worker = side->key,
+                                     .before = side->before};
+    GM_TRY(gm_query_take(&query, &out->query, err));
+    GM_TRY(gm_step_commit_take(out->recipe, out->query.step, &commit, &out->commit, err));
+    const enum gm_status status = gm_broker_checker_load(checker->blobs, &side->evidence,
+                                                         GM_SEGMENT_EVIDENCE_MAX, evidence, err);
+    return evidence->status == GM_LIMIT ? GM_OK
+                                        : status; /* too large: it stays empty, and so fails */
+}
+
+static enum gm_status one_check(struct gm_broker_checker *checker,
+                                const struct gm_evidence_case *evidence, struct gm_bytes bytes,
+                                struct gm_broker_finding *out, struct gm_error *err)
+{
+    const struct gm_audit_known known = {checker->blobs, gm_blob_store_reader};
+    struct gm_evidence_result result;
+    GM_TRY(gm_evidence_check(evidence, bytes, &known, &result, &out->proof, err));
+    out->checked.outcome = gm_broker_checker_outcome(result.outcome);
+    out->checked.tile_count = result.tile_count;
+    out->checked.idle = result.idle;
+    out->checked.proof = gm_buf_view(&out->proof);
+    (void)snprintf(out->text, sizeof out->text, "%s", result.text);
+    return GM_OK;
+}
+
+static enum gm_status sides_check(struct gm_broker_checker *checker,
+                                  const struct gm_broker_check *check,
+                                  struct gm_buf evidence[static 2], struct gm_broker_finding *out,
+                                  struct gm_error *err)
+{
+    struct gm_evidence_case cases[2];
+    for (uint32_t i = 0; i < check->side_count; i++)
+        GM_TRY(side_load(checker, &check->sides[i], &cases[i], &evidence[i], err));
+    const struct gm_bytes bytes[2] = {gm_buf_view(&evidence[0]), gm_buf_view(&evidence[1])};
+    if (check->side_count == 1)
+        return one_check(checker, &cases[0], bytes[0], out, err);
+    out->checked.outcome = GM_BROKER_OUTCOME_RIGHT;
+    return gm_evidence_compare(cases, bytes, &out->checked.difference, err);
+}
+
+enum gm_status gm_broker_checker_segment(struct gm_broker_checker *checker,
+                                         const struct gm_broker_check *check,
+                                         struct gm_broker_finding *out, struct gm_error *err)
+{
+    struct gm_buf evidence[2] = {{0}};
+    struct gm_bytes bytes = check->sides[0].query;
+    struct gm_query query;
+    GM_TRY(gm_query_take(&bytes, &query, err));
+    out->checked.query = query.number;
+    GM_TRY(job_find(checker, &check->recipe, err));
+    const enum gm_status status = sides_check(checker, check, evidence, out, err);
+    gm_buf_fini(&evidence[0]);
+    gm_buf_fini(&evidence[1]);
+    return status;
+}
