@@ -238,5 +238,8 @@ void gm_lend_step(struct gm_lend *lend, const struct gm_lend_event *event,
     }
     if (out->still && sight->now_ms - lend->stopped_ms >= KEEP_MS)
         out->word = GM_LEND_GONE;
+    /* A step's time for an audit saves half an hour of work; the worker begins no other step. */
+    if (out->word == GM_LEND_GONE && sight->has_steps && !breaks)
+        out->still = false;
     end_decide(lend, sight, stopped, out);
 }

@@ -41,6 +41,7 @@ struct gm_lend_sight {
     uint64_t lease_ms;    /* what a lease takes here, at most, as far as is known */
     uint64_t leased_ms;   /* for how long the one that runs has run; 0: none does */
     uint64_t workless_ms; /* since the last one */
+    bool has_steps;       /* of a segment, which are lost unless their audits are answered */
 };
 
 enum gm_lend_event_kind {

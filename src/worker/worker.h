@@ -49,6 +49,7 @@ struct gm_worker_turn {
     uint64_t sequence;
     struct gm_hash previous;
     uint8_t continues[GM_ID_BYTES]; /* the segment whose last state the device holds, or zero */
+    uint64_t segments_from_ms;      /* it asks for none before then: one did not fit its memory */
 };
 
 /* A challenge that the device asks for itself. */

@@ -34,7 +34,8 @@ void gm_worker_ask_lease(struct gm_worker *worker)
     worker->ask.lease_ask.wait_ms = gm_worker_pending_wait_ms(worker);
     worker->ask.lease_ask.memory_bytes = worker->turn.offer.memory_bytes;
     worker->ask.lease_ask.host_memory_bytes = worker->turn.offer.host_memory_bytes;
-    worker->ask.lease_ask.segment_bytes = worker->turn.offer.segment_bytes;
+    if (worker->now_ms >= worker->turn.segments_from_ms)
+        worker->ask.lease_ask.segment_bytes = worker->turn.offer.segment_bytes;
     memcpy(worker->ask.lease_ask.continues, worker->turn.continues, GM_ID_BYTES);
     worker->ask.lease_ask.slot = worker->config.slot;
     worker->ask.lease_ask.slot_first = worker->config.slot_first;

@@ -106,6 +106,7 @@ void gm_worker_enter(struct gm_worker *worker, enum gm_worker_phase phase,
         worker->segment.number = worker->number;
         out->run = true;
         out->task = gm_buf_view(&worker->task);
+        out->lease_token = gm_buf_view(&worker->lease_token);
         out->command = worker->command;
         out->deal = &worker->deal;
         break;

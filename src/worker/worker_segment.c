@@ -8,6 +8,7 @@
 
 enum {
     RETRY_MS = 1000,
+    SHARDS_ONLY_MS = 3600000,      /* after a segment that did not fit; shards need less memory */
     DRAIN_PATIENCE_MS = 150000,    /* by then the broker has ended the segment */
     COMMITS_BYTES_MAX = 256 << 10, /* with one more step's they still fit a message */
 };
@@ -110,6 +111,11 @@ bool gm_worker_segment_survives(struct gm_worker *worker, const struct gm_worker
                                 struct gm_worker_actions *out)
 {
     struct gm_worker_segment *segment = &worker->segment;
+    if (segment->active && segment->head.count == 0 &&
+        (event->status == GM_NO_MEMORY || event->status == GM_LIMIT)) {
+        worker->turn.segments_from_ms = worker->now_ms + SHARDS_ONLY_MS;
+        worker->turn.greeted = false; /* so that the broker forgets the failure */
+    }
     if (segment->device == GM_DOES_NOTHING)
         return false;
     if (gm_worker_may_retry(event->status))
@@ -173,6 +179,12 @@ static bool step_fits(const struct gm_worker *worker, const struct gm_worker_eve
 
 /* ---- what comes next ---- */
 
+/* An owner who resumes within the running step does not cut the segment short. */
+static bool is_ending(const struct gm_worker *worker)
+{
+    return worker->segment.ending || worker->draining || worker->suspended;
+}
+
 static void device_advance(struct gm_worker *worker, const struct gm_worker_event *event,
                            struct gm_worker_actions *out)
 {
@@ -184,7 +196,7 @@ static void device_advance(struct gm_worker *worker, const struct gm_worker_even
             return;
         segment->device = GM_DOES_EVIDENCE;
         out->segment.query = &segment->evidence.next;
-    } else if (!segment->ending && step_fits(worker, event)) {
+    } else if (!is_ending(worker) && step_fits(worker, event)) {
         segment->device = GM_DOES_STEP;
         out->segment.step = true;
     }
@@ -250,7 +262,7 @@ static bool is_computed(const struct gm_worker *worker)
     const struct gm_worker_segment *segment = &worker->segment;
     const bool disputes = segment->more && segment->head.count == segment->terms.count &&
                           !worker->draining && !worker->suspended;
-    return segment->ending && segment->device == GM_DOES_NOTHING && !segment->committing &&
+    return is_ending(worker) && segment->device == GM_DOES_NOTHING && !segment->committing &&
            segment->stored == segment->head.count &&
            segment->evidence.made == segment->evidence.count && !disputes;
 }
@@ -259,7 +271,7 @@ static void running_advance(struct gm_worker *worker, const struct gm_worker_eve
                             struct gm_worker_actions *out)
 {
     struct gm_worker_segment *segment = &worker->segment;
-    if (worker->draining || worker->suspended || segment->head.count == segment->terms.count)
+    if (segment->head.count == segment->terms.count)
         segment->ending = true;
     device_advance(worker, event, out);
     if (is_computed(worker)) {
@@ -268,7 +280,7 @@ static void running_advance(struct gm_worker *worker, const struct gm_worker_eve
     }
     /* With half of the room left, the answer can come before the device must wait for it. */
     const uint64_t held_bytes = (segment->head.count - first_held(segment)) * segment->step_bytes;
-    const bool urgent = segment->device == GM_DOES_NOTHING || segment->ending ||
+    const bool urgent = segment->device == GM_DOES_NOTHING || is_ending(worker) ||
                         !has_room(worker, event, held_bytes + segment->step_bytes);
     gm_worker_commit_advance(worker, urgent, event, out);
 }

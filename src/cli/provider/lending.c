@@ -89,6 +89,9 @@ static void leases_look(void *ctx, struct gm_lend_sight *sight)
         if (look.lease_ms[i] > sight->lease_ms)
             sight->lease_ms = look.lease_ms[i];
     }
+    sight->has_steps = false;
+    for (int i = 0; i < GM_SLOTS_MAX; i++)
+        sight->has_steps = sight->has_steps || look.steps[i] > 0;
     sight->leased_ms = look.leased_ns != 0 ? (look.now_ns - look.leased_ns) / 1000000 : 0;
     sight->workless_ms = (look.now_ns - look.workless_ns) / 1000000;
 }

@@ -315,6 +315,7 @@ static enum gm_status runner_make(struct worker *worker, struct gm_error *err)
         .version = GM_VERSION,
         .keep = token_kept,
         .keep_ctx = worker,
+        .segments = !gm_args_has(worker->args, "--no-segments"),
         .paid_only = gm_args_has(worker->args, "--paid-only"),
     };
     const char *price = gm_args_value(worker->args, "--min-price");
@@ -416,6 +417,7 @@ static const struct gm_option worker_options[] = {
      NULL},
     {"--min-price", "CREDITS", "the minimum price per TFLOPS-hour", "0"},
     {"--paid-only", NULL, "decline unpaid tasks if the broker has a price", NULL},
+    {"--no-segments", NULL, "take only single tasks, and no leases for many steps", NULL},
     GM_JOB_POLICY_OPTIONS,
     {"--priority", "LEVEL",
      "the scheduling priority; idle: other programs go first; normal: equal to them", "idle"},

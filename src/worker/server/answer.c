@@ -36,8 +36,7 @@ static enum gm_status known_read(void *ctx, const struct gm_hash *root, uint64_t
 
 /* ---- drills ---- */
 
-/* Until the lease is over. */
-static enum gm_status say_nothing(struct gm_slot *slot, struct gm_error *err)
+enum gm_status gm_slot_say_nothing(struct gm_slot *slot, struct gm_error *err)
 {
     while (!atomic_load(&slot->hand->stop))
         gm_clock_wait_ms(NAP_MS);
@@ -86,7 +85,7 @@ static enum gm_status answer_make(struct gm_slot *slot, const struct gm_audit_ca
         return self_check(slot, audit, sick, err);
     if (slot->lie == GM_LIE_SELECTIVE && self_check(slot, audit, sick, err) != GM_OK) {
         *sick = false;
-        return say_nothing(slot, err);
+        return gm_slot_say_nothing(slot, err);
     }
     if (slot->lie == GM_LIE_ANSWER)
         answer_spoil(&slot->answer);
@@ -140,7 +139,7 @@ enum gm_status gm_slot_answer(struct gm_slot *slot, const struct gm_lane_job *jo
     *sick = false;
     slot->challenged = true;
     if (slot->lie == GM_LIE_SILENT)
-        return say_nothing(slot, err);
+        return gm_slot_say_nothing(slot, err);
     if (audit.program == NULL)
         return gm_error_set(err, GM_STALE, "the task is no longer there to be asked about");
     GM_TRY(gm_attestation_open(&attestation, audit.attestation_token, err));

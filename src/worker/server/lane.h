@@ -18,16 +18,20 @@ enum gm_lane_job_kind {
     GM_LANE_ANSWER,
     GM_LANE_UPLOAD,
     GM_LANE_REOPEN,
-    GM_LANE_REST, /* what is in memory goes; nobody hears of it */
+    GM_LANE_STEP,     /* of a segment */
+    GM_LANE_EVIDENCE, /* is made, or sent */
+    GM_LANE_CLOSE,    /* the segment is over: what is held for it goes; nobody hears of it */
+    GM_LANE_REST,     /* what is in memory goes; nobody hears of it */
 };
 
 struct gm_lane_job {
     enum gm_lane_job_kind kind;
     uint32_t hand; /* of the slot: for which it is done */
     uint64_t number;
+    uint64_t serial; /* among the hand's jobs on the work lane */
     uint32_t wait_ms;
-    /* ASK: an encoded message; RUN: an encoded task; ANSWER: the challenge, with two more tokens.
-       The lane frees them. */
+    /* ASK: an encoded message; RUN: an encoded task; ANSWER: the challenge, with two more tokens;
+       EVIDENCE: the query. The lane frees them. */
     struct gm_buf bytes;
     struct gm_buf attestation;
     struct gm_buf lease_token;
@@ -36,7 +40,8 @@ struct gm_lane_job {
     bool by_processor;              /* RUN: not by the slot's device */
     const char *command;            /* RUN: asked first whether this deal is taken; NULL: none */
     struct gm_policy_deal deal;
-    struct gm_worker_outputs late; /* UPLOAD: outputs that nobody waits for */
+    struct gm_worker_outputs late;            /* UPLOAD: outputs that nobody waits for */
+    struct gm_worker_segment_actions segment; /* without what it points to */
 };
 
 struct gm_lane {

@@ -16,6 +16,16 @@ static void hand_note(struct gm_runner_look *look, struct gm_hand *hand)
         look->leased_ns = hand->leased_ns;
 }
 
+/* A segment can end after any step, so all that the owner's limits must allow time for is one
+   step and the upload that follows. */
+void gm_hand_step_note(struct gm_hand *hand)
+{
+    const uint64_t now_ns = gm_clock_monotonic_ns();
+    hand->steps++;
+    hand->leased_ns = hand->steps > 1 ? hand->stepped_ns : now_ns;
+    hand->stepped_ns = now_ns;
+}
+
 /* Of two who take turns, the one that is at the device. */
 static enum gm_worker_phase slot_phase(const struct gm_slot *slot)
 {
@@ -32,8 +42,12 @@ void gm_runner_look_note(struct gm_runner *runner)
     look->now_ns = gm_clock_monotonic_ns();
     look->leased_ns = 0;
     for (uint32_t i = 0; i < runner->config.slot_count; i++) {
-        for (int hand = 0; hand < GM_HANDS; hand++)
-            hand_note(look, &runner->slots[i].hands[hand]);
+        look->steps[i] = 0;
+        for (int j = 0; j < GM_HANDS; j++) {
+            struct gm_hand *hand = &runner->slots[i].hands[j];
+            hand_note(look, hand);
+            look->steps[i] += hand->copied ? 0 : hand->steps;
+        }
         look->phases[i] = slot_phase(&runner->slots[i]);
     }
     if (look->leased_ns != 0 || look->workless_ns == 0)

@@ -116,10 +116,16 @@ static enum gm_status notice_step(struct gm_runner *runner, struct gm_notice *no
     notice->event.done = &notice->done;
     notice->event.answer = &notice->answer;
     notice->event.offer = &notice->offer;
+    notice->event.opened = &notice->opened;
+    notice->event.stepped = &notice->stepped;
     if (notice->has_reply)
         notice->event.message = &notice->reply.message;
-    enum gm_status status =
-        hand_step(&runner->slots[notice->slot].hands[notice->hand], &notice->event, err);
+    struct gm_hand *hand = &runner->slots[notice->slot].hands[notice->hand];
+    if (hand->in_segment && notice->event.kind == GM_WORKER_SEGMENT_OPENED)
+        hand->taken_bytes = notice->taken_bytes;
+    if (hand->in_segment && notice->event.kind == GM_WORKER_STEP_DONE)
+        gm_hand_step_note(hand);
+    enum gm_status status = hand_step(hand, &notice->event, err);
     if (notice->has_reply)
         gm_reply_fini(&notice->reply);
     return status;
@@ -305,7 +311,7 @@ void gm_runner_free(struct gm_runner *runner)
         return;
     uint32_t count = runner->slots != NULL ? runner->config.slot_count : 0;
     for (uint32_t i = 0; i < count * GM_HANDS; i++)
-        atomic_store(&runner->slots[i / GM_HANDS].hands[i % GM_HANDS].stop, true);
+        gm_hand_stop(&runner->slots[i / GM_HANDS].hands[i % GM_HANDS]);
     gm_guest_hold(false);                  /* or who computes would not look at it */
     gm_client_stop(runner->config.client); /* an idle worker waits at the broker for a lease */
     for (uint32_t i = 0; i < count; i++)

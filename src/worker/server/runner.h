@@ -1,7 +1,7 @@
 /* A worker at work: carries out what gm_worker_step decides, with a broker, devices, a folder and
    threads. Each device is a slot of its own, and no slot waits for another. Threads: one for the
-   decisions of all slots, and five for each: the work itself, and for both who take turns at the
-   device questions, with uploads between them, and heartbeats. */
+   decisions of all slots, and seven for each: the work itself, and for both who take turns at the
+   device questions, with uploads between them, heartbeats, and the evidence of segments. */
 #ifndef GM_WORKER_SERVER_RUNNER_H
 #define GM_WORKER_SERVER_RUNNER_H
 
@@ -48,6 +48,7 @@ struct gm_runner_config {
     const char *receipts; /* folder for lease, receipt and verdict tokens; NULL: not kept */
     const struct gm_log *log;
     const char *version;
+    bool segments;                  /* it takes leases for many steps */
     enum gm_lie lie;                /* a drill */
     uint64_t lie_after;             /* this many tasks of a slot, which are honest */
     uint64_t price_min;             /* worker/worker.h */
@@ -75,6 +76,7 @@ struct gm_runner_look {
     uint64_t leased_ns;                  /* since when the oldest is held; 0: there is none */
     uint64_t workless_ns;                /* since when there has been none, or from the start */
     enum gm_worker_phase phases[GM_SLOTS_MAX]; /* of who is at the slot's device */
+    uint32_t steps[GM_SLOTS_MAX]; /* of a segment that still needs that device; 0: there is none */
 };
 
 struct gm_runner;

@@ -1,4 +1,4 @@
-/* A slot of the runner: its decider's questions and actions carried out by three lanes. */
+/* A slot of the runner: its decider's questions and actions carried out by lanes. */
 #include <stdio.h>
 #include <string.h>
 
@@ -10,6 +10,7 @@
 enum {
     LEASE_WAIT_MS = 10000,
     HEARTBEAT_WAIT_MS = 5000,
+    EVIDENCE_WAIT_MS = 10000,
     PROBE_WAIT_MS = 10000,
     PATIENCE_MS = 60000
 };
@@ -55,15 +56,17 @@ static void question_ask(struct gm_hand *hand, struct gm_lane_job *job,
         gm_hand_fail(hand, missing, job->number, status, &err);
 }
 
-/* Between its questions a hand uploads what is off the device. Who asks again is done with that. */
+/* Between its questions a hand uploads what is off the device. Who asks again is done with that,
+   except that a segment keeps its state until the verdict. */
 static void ask_work(void *ctx, struct gm_lane_job *job)
 {
     struct gm_hand *hand = ctx;
     struct gm_error err = {.status = GM_OK};
-    if (job->kind == GM_LANE_ASK) {
-        if (atomic_load(&hand->loaded))
+    if (job->kind != GM_LANE_UPLOAD) {
+        if (!job->segment.active && atomic_load(&hand->loaded))
             gm_parcel_drop(hand);
-        question_ask(hand, job, GM_WORKER_REPLY, GM_WORKER_UNREACHED);
+        if (job->kind == GM_LANE_ASK)
+            question_ask(hand, job, GM_WORKER_REPLY, GM_WORKER_UNREACHED);
         return;
     }
     struct gm_notice notice = {.slot = hand->slot->number,
@@ -81,12 +84,25 @@ static void beat_work(void *ctx, struct gm_lane_job *job)
     question_ask(ctx, job, GM_WORKER_HEARTBEAT_REPLY, GM_WORKER_HEARTBEAT_REPLY);
 }
 
+static void evidence_work(void *ctx, struct gm_lane_job *job)
+{
+    struct gm_error err = {.status = GM_OK};
+    if (job->kind == GM_LANE_ASK) {
+        question_ask(ctx, job, GM_WORKER_EVIDENCE_REPLY, GM_WORKER_EVIDENCE_REPLY);
+        return;
+    }
+    const enum gm_status status =
+        gm_evidence_send(ctx, job->lease, job->segment.upload_query, &err);
+    gm_hand_fail(ctx, GM_WORKER_EVIDENCE_SENT, job->number, status, &err);
+}
+
 /* ---- carrying out decisions ---- */
 
 static void question_give(struct gm_hand *hand, struct gm_lane *lane,
                           const struct gm_message *message, uint64_t number, uint32_t wait_ms)
 {
     struct gm_lane_job job = {.kind = GM_LANE_ASK, .number = number, .wait_ms = wait_ms};
+    job.segment.active = hand->in_segment;
     gm_buf_init(&job.bytes, GM_WIRE_BYTES_MAX);
     enum gm_status status = gm_message_encode(message, GM_FEATURES_ALL, &job.bytes);
     if (status == GM_OK) {
@@ -106,9 +122,16 @@ static void heartbeat_give(struct gm_hand *hand, const struct gm_worker_actions 
     question_give(hand, &hand->beat_lane, &message, 0, HEARTBEAT_WAIT_MS);
 }
 
+static void device_give(struct gm_hand *hand, struct gm_lane_job job)
+{
+    job.hand = hand->number;
+    job.serial = ++hand->given;
+    gm_lane_give(&hand->slot->work_lane, job);
+}
+
 static void work_give(struct gm_hand *hand, const struct gm_worker_actions *actions)
 {
-    struct gm_lane_job job = {.number = actions->number, .hand = hand->number};
+    struct gm_lane_job job = {.number = actions->number, .segment = actions->segment};
     job.kind = actions->run      ? GM_LANE_RUN
                : actions->answer ? GM_LANE_ANSWER
                : actions->upload ? GM_LANE_UPLOAD
@@ -127,19 +150,58 @@ static void work_give(struct gm_hand *hand, const struct gm_worker_actions *acti
     gm_buf_append(&job.bytes, bytes.data, bytes.size_bytes);
     gm_buf_append(&job.attestation, actions->attestation.data, actions->attestation.size_bytes);
     gm_buf_append(&job.lease_token, actions->lease_token.data, actions->lease_token.size_bytes);
-    if (actions->upload && hand->copied) {
+    if (actions->upload && hand->copied)
         gm_lane_give(&hand->ask_lane, job);
-        return;
-    }
-    hand->given = job.number;
-    gm_lane_give(&hand->slot->work_lane, job);
+    else
+        device_give(hand, job);
 }
 
-/* A job that has not begun is told by its number. */
-static void work_stop(struct gm_hand *hand)
+/* A job that has not begun is told by its serial number. */
+static void step_abandon(struct gm_hand *hand)
 {
+    atomic_store(&hand->abandoned, hand->given);
+    atomic_store(&hand->abandon, true);
+}
+
+void gm_hand_stop(struct gm_hand *hand)
+{
+    step_abandon(hand);
     atomic_store(&hand->halted, hand->given);
     atomic_store(&hand->stop, true);
+}
+
+/* Any job that replaces one of these frees the same. */
+static void segment_close(struct gm_hand *hand)
+{
+    const struct gm_lane_job close = {.kind = GM_LANE_CLOSE};
+    gm_evidence_drop(&hand->evidence, UINT32_MAX);
+    gm_lane_give(&hand->ask_lane, close);
+    if (!hand->copied)
+        device_give(hand, close);
+    hand->steps = 0;
+    hand->taken_bytes = 0;
+}
+
+static void segment_carry_out(struct gm_hand *hand, const struct gm_worker_actions *actions)
+{
+    const struct gm_worker_segment_actions *segment = &actions->segment;
+    struct gm_lane_job job = {.kind = segment->step ? GM_LANE_STEP : GM_LANE_EVIDENCE,
+                              .number = segment->number,
+                              .segment = *segment};
+    memcpy(job.lease, actions->lease, GM_ID_BYTES);
+    gm_evidence_drop(&hand->evidence, segment->keep_query);
+    if (segment->abandon)
+        step_abandon(hand);
+    if (segment->tell != NULL)
+        question_give(hand, &hand->evidence_lane, segment->tell, job.number, EVIDENCE_WAIT_MS);
+    if (segment->upload)
+        gm_lane_give(&hand->evidence_lane, job);
+    if (segment->query != NULL) {
+        gm_buf_init(&job.bytes, GM_WIRE_BYTES_MAX);
+        gm_query_encode(segment->query, &job.bytes);
+    }
+    if (segment->step || segment->query != NULL)
+        device_give(hand, job);
 }
 
 /* Of a worker with several devices every line says which. */
@@ -172,7 +234,12 @@ static void actions_carry_out(struct gm_hand *hand, const struct gm_worker_actio
     if (actions->run)
         slot->runner->vain_moves = 0;
     if (actions->stop)
-        work_stop(hand);
+        gm_hand_stop(hand);
+    if (actions->segment.active)
+        segment_carry_out(hand, actions);
+    else if (hand->in_segment)
+        segment_close(hand);
+    hand->in_segment = actions->segment.active;
     if (actions->heartbeat)
         heartbeat_give(hand, actions);
     if (actions->run)
@@ -207,6 +274,8 @@ static void event_step(struct gm_hand *hand, struct gm_worker_event *event,
 {
     event->now_ns = gm_clock_monotonic_ns();
     event->unix_s = gm_clock_unix_s();
+    event->other_bytes =
+        gm_worker_held_bytes(hand->slot->hands[1 - hand->number].worker) + hand->taken_bytes;
     randombytes_buf(event->random, sizeof event->random);
     if (event->kind == GM_WORKER_UPLOAD_FREE)
         hand->copied = true;
@@ -234,6 +303,7 @@ void gm_hand_step(struct gm_hand *hand, struct gm_worker_event *event,
 
 void gm_slot_rest(struct gm_slot *slot)
 {
+    memset(slot->turn.continues, 0, GM_ID_BYTES);
     gm_lane_give(&slot->work_lane, (struct gm_lane_job){.kind = GM_LANE_REST});
 }
 
@@ -273,9 +343,11 @@ static enum gm_status hand_init(struct gm_slot *slot, uint32_t number, struct gm
     hand->number = number;
     hand->transfer = (struct gm_transfer){
         .client = config->client, .patience_ms = PATIENCE_MS, .stop = &hand->stop};
+    hand->evidence = (struct gm_evidence_list){.lock = PTHREAD_MUTEX_INITIALIZER};
     hand->worker = gm_worker_new(&worker);
     if (hand->worker == NULL || gm_lane_start(&hand->ask_lane, ask_work, hand) != GM_OK ||
-        gm_lane_start(&hand->beat_lane, beat_work, hand) != GM_OK)
+        gm_lane_start(&hand->beat_lane, beat_work, hand) != GM_OK ||
+        gm_lane_start(&hand->evidence_lane, evidence_work, hand) != GM_OK)
         return gm_error_set(err, GM_NO_MEMORY, "worker: not enough memory");
     return GM_OK;
 }
@@ -308,10 +380,13 @@ void gm_slot_fini(struct gm_slot *slot)
     for (int i = 0; i < GM_HANDS; i++) {
         gm_lane_stop(&slot->hands[i].ask_lane);
         gm_lane_stop(&slot->hands[i].beat_lane);
+        gm_lane_stop(&slot->hands[i].evidence_lane);
     }
     gm_lane_stop(&slot->work_lane);
     for (int i = 0; i < GM_HANDS; i++) {
         gm_parcel_drop(&slot->hands[i]);
+        if (slot->hands[i].worker != NULL)
+            gm_evidence_drop(&slot->hands[i].evidence, UINT32_MAX);
         gm_worker_free(slot->hands[i].worker);
     }
     gm_slot_executor_drop(slot);

@@ -2,6 +2,7 @@
 #ifndef GM_WORKER_SERVER_STATE_H
 #define GM_WORKER_SERVER_STATE_H
 
+#include "segment/engine/engine.h"
 #include "source/data_sets.h"
 #include "source/market_source.h"
 #include "trust/tile.h"
@@ -19,6 +20,9 @@ struct gm_notice {
     struct gm_worker_done done; /* TASK_DONE; its roots are read only while that run is the last */
     struct gm_worker_answer answer; /* ANSWER_READY */
     struct gm_worker_offer offer;   /* DEVICE_OPENED */
+    struct gm_worker_opened opened;
+    uint64_t taken_bytes;             /* SEGMENT_OPENED */
+    struct gm_worker_stepped stepped; /* its views hold until the work lane's next job */
     char text[GM_ERROR_TEXT_SIZE];
 };
 
@@ -37,7 +41,31 @@ struct gm_parcel {
     size_t early_count; /* blobs that others wait for: they are the first; 0: it is all the same */
     struct gm_buf answer; /* to the challenge about the result; empty: there was none */
     struct gm_hash answer_root;
-    bool altered; /* a drill */
+    struct gm_state_copy *state; /* of a segment, in the place of the tensors */
+    bool altered;                /* a drill */
+};
+
+/* A segment's evidence, oldest first, from when it is made until it is not needed (evidence.c). */
+struct gm_evidence_list {
+    pthread_mutex_t lock;
+    struct gm_evidence_blob *first;
+};
+
+/* What the work lane has for segments (segment.c). */
+struct gm_slot_segment {
+    /* These stay for the job's next segment. */
+    struct gm_hash name; /* of the recipe; zero: there is none */
+    struct gm_recipe recipe;
+    struct gm_recipe_programs programs;
+    uint64_t taken_bytes;       /* of the memory offered for segments, by the job's tasks */
+    struct gm_state_copy *last; /* the state after the last segment; NULL: none */
+
+    struct gm_buf encoding;
+    struct gm_segment terms;
+    struct gm_engine *engine;   /* NULL: no segment is open */
+    struct gm_held_step **held; /* one for each of its steps; NULL where none is held */
+    uint32_t freed;             /* none is held before this one */
+    struct gm_buf results;
 };
 
 /* A slot has two of these, which take turns at the device (worker/worker.h). */
@@ -52,10 +80,19 @@ struct gm_hand {
     _Atomic uint64_t halted; /* any thread's: the last such job that no longer counts */
     atomic_bool stop;        /* likewise: nor does what runs or is transferred */
     atomic_bool loaded;      /* likewise: the parcel is in memory, and the ask lane's */
+    _Atomic uint64_t
+        abandoned; /* as `halted` and `stop`, for a segment's work on the device alone */
+    atomic_bool abandon;
+    bool in_segment;      /* the deciding thread's, and the next three */
+    uint64_t stepped_ns;  /* when its last step ended */
+    uint32_t steps;       /* that it has run of it */
+    uint64_t taken_bytes; /* as gm_slot_segment has it */
+    struct gm_evidence_list evidence;
     struct gm_parcel parcel; /* until then the work lane's */
     struct gm_transfer transfer;
     struct gm_lane ask_lane;
     struct gm_lane beat_lane;
+    struct gm_lane evidence_lane;
 };
 
 enum { GM_HANDS = 2 };
@@ -87,6 +124,7 @@ struct gm_slot {
     bool challenged;        /* once at least: values are kept for the next time */
     enum gm_lie lie;        /* told about it: a drill */
     uint64_t run_count;     /* tasks begun */
+    struct gm_slot_segment segment;
     struct gm_lane work_lane;
 };
 
@@ -123,6 +161,7 @@ void gm_runner_notify(struct gm_runner *runner, const struct gm_notice *notice);
 
 /* What the owner sees (look.c). The deciding thread's. */
 void gm_runner_look_note(struct gm_runner *runner);
+void gm_hand_step_note(struct gm_hand *hand); /* a step of its segment is done */
 
 /* Goes to the desk where work is, once nothing of ours is with this broker (desk.c). The deciding
    thread's. True: all slots are to hear of it. */
@@ -141,6 +180,8 @@ void gm_slot_fini(struct gm_slot *slot);
 /* Decides about the event and carries out what follows. The deciding thread's. */
 void gm_hand_step(struct gm_hand *hand, struct gm_worker_event *event,
                   struct gm_worker_actions *actions);
+/* Stops what runs or is transferred for it. */
+void gm_hand_stop(struct gm_hand *hand);
 /* The owner wants the machine, and neither hand needs any more what the slot holds in memory: it
    goes as soon as its work has stopped. */
 void gm_slot_rest(struct gm_slot *slot);
@@ -155,9 +196,36 @@ enum gm_status gm_parcel_make(struct gm_hand *hand, struct gm_worker_outputs lat
 /* Copies it off the device; false: there is no room for it beside another task, and it is sent from
    there. */
 bool gm_parcel_copy(struct gm_hand *hand);
+/* The same two for a segment: of its last state, or of nothing if `state` is NULL. */
+enum gm_status gm_parcel_of_state(struct gm_hand *hand, struct gm_state_copy *state,
+                                  struct gm_error *err) GM_MUST_USE;
 enum gm_status gm_parcel_send(struct gm_hand *hand, const uint8_t *lease,
                               struct gm_error *err) GM_MUST_USE;
 void gm_parcel_drop(struct gm_hand *hand);
+
+/* Evidence (evidence.c); from any thread. The list takes the bytes over, also on failure. */
+enum gm_status gm_evidence_add(struct gm_evidence_list *list, uint32_t query, struct gm_buf *bytes,
+                               struct gm_worker_answer *out, struct gm_error *err) GM_MUST_USE;
+/* Frees that of the queries before this one. */
+void gm_evidence_drop(struct gm_evidence_list *list, uint32_t keep_query);
+enum gm_status gm_evidence_send(struct gm_hand *hand, const uint8_t *lease, uint32_t query,
+                                struct gm_error *err) GM_MUST_USE;
+
+/* Segments (segment.c); the work lane's. Each of these fills in the notice of its success. */
+enum gm_status gm_slot_segment_open(struct gm_slot *slot, const struct gm_lane_job *job,
+                                    struct gm_notice *notice, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_slot_segment_step(struct gm_slot *slot, const struct gm_lane_job *job,
+                                    struct gm_notice *notice, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_slot_segment_evidence(struct gm_slot *slot, const struct gm_lane_job *job,
+                                        struct gm_notice *notice, struct gm_error *err) GM_MUST_USE;
+/* Puts the last state into the hand's parcel, and closes the segment. */
+enum gm_status gm_slot_segment_finish(struct gm_slot *slot, const struct gm_lane_job *job,
+                                      struct gm_notice *notice, struct gm_error *err) GM_MUST_USE;
+void gm_slot_segment_close(struct gm_slot_segment *segment);
+/* The same, and what stays for the next one goes, too. */
+void gm_slot_segment_drop(struct gm_slot_segment *segment);
+/* The host memory that a device's owner leaves for segments. */
+uint64_t gm_slot_segment_bytes(const struct gm_device_info *info);
 
 /* The work lane's (work.c); `ctx` is the slot. */
 void gm_slot_work(void *ctx, struct gm_lane_job *job);
@@ -169,6 +237,10 @@ enum gm_status gm_slot_rehearse(struct gm_slot *slot, const struct gm_capacity_s
 /* The answer to the job's challenge, into slot->answer; *sick: it was made, and is wrong. */
 enum gm_status gm_slot_answer(struct gm_slot *slot, const struct gm_lane_job *job, bool *sick,
                               struct gm_error *err) GM_MUST_USE;
+/* The device that works for it now. */
+struct gm_device *gm_slot_device(const struct gm_slot *slot);
+/* A drill: waits until the lease is over. */
+enum gm_status gm_slot_say_nothing(struct gm_slot *slot, struct gm_error *err) GM_MUST_USE;
 /* Whatever it held on the device goes. */
 void gm_slot_executor_drop(struct gm_slot *slot);
 /* What the device is worth now. */

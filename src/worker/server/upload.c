@@ -19,6 +19,7 @@ void gm_parcel_drop(struct gm_hand *hand)
     gm_mem_free(parcel->tensors);
     gm_mem_free(parcel->blobs);
     gm_buf_fini(&parcel->answer);
+    gm_state_copy_free(parcel->state);
     *parcel = (struct gm_parcel){.tensors = NULL};
     atomic_store(&hand->loaded, false);
 }
@@ -81,6 +82,27 @@ enum gm_status gm_parcel_make(struct gm_hand *hand, struct gm_worker_outputs lat
     return GM_OK;
 }
 
+enum gm_status gm_parcel_of_state(struct gm_hand *hand, struct gm_state_copy *state,
+                                  struct gm_error *err)
+{
+    struct gm_parcel *parcel = &hand->parcel;
+    const enum gm_lie lie = hand->slot->lie;
+    if (state != NULL && lie != GM_LIE_WITHHOLD) {
+        const uint32_t count = gm_state_copy_count(state);
+        parcel->blobs = gm_mem_new(count, sizeof *parcel->blobs);
+        if (parcel->blobs == NULL)
+            return gm_error_set(err, GM_NO_MEMORY, "an upload: not enough memory");
+        for (uint32_t i = 0; i < count; i++)
+            parcel->blobs[i] = (struct gm_blob_name){gm_state_copy_roots(state)[i],
+                                                     gm_state_copy_blob_bytes(state, i)};
+        parcel->blob_count = count;
+        parcel->state = gm_state_copy_ref(state);
+        parcel->altered = lie == GM_LIE_STATE || lie == GM_LIE_DELIVERED;
+    }
+    atomic_store(&hand->loaded, true);
+    return GM_OK;
+}
+
 /* ---- off the device ---- */
 
 static bool has_room(const struct gm_slot *slot, const struct gm_parcel *parcel)
@@ -128,6 +150,12 @@ static enum gm_status tensor_read(const struct gm_hand *hand, const struct gm_ha
                                   struct gm_error *err)
 {
     const struct gm_parcel *parcel = &hand->parcel;
+    for (uint32_t i = 0; parcel->state != NULL && i < parcel->blob_count; i++) {
+        if (!gm_hash_equal(&parcel->blobs[i].root, root))
+            continue;
+        gm_state_copy_read(parcel->state, i, offset_bytes, out, size_bytes);
+        return GM_OK;
+    }
     for (size_t i = 0; i < parcel->tensor_count; i++) {
         const struct gm_parcel_tensor *tensor = &parcel->tensors[i];
         if (tensor->copy == NULL || !gm_hash_equal(&tensor->root, root))
@@ -184,6 +212,8 @@ static enum gm_status blobs_send(struct gm_hand *hand, const uint8_t *lease, str
 enum gm_status gm_parcel_send(struct gm_hand *hand, const uint8_t *lease, struct gm_error *err)
 {
     struct gm_slot *slot = hand->slot;
+    if (hand->parcel.blob_count == 0)
+        return GM_OK;
     while (atomic_exchange(&slot->sending, true)) {
         if (atomic_load(&hand->stop))
             return gm_error_set(err, GM_CANCELLED, "stopped");

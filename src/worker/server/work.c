@@ -1,6 +1,5 @@
 /* What a slot's work lane does: runs tasks, answers for them, uploads what came of them, opens a
- * lost device again.
- */
+   lost device again. */
 #include <stdio.h>
 #include <string.h>
 
@@ -31,7 +30,7 @@ static void room_await(const struct gm_slot *slot, const struct gm_task *task)
         gm_clock_wait_ms(NAP_MS);
 }
 
-static struct gm_device *device_of(const struct gm_slot *slot)
+struct gm_device *gm_slot_device(const struct gm_slot *slot)
 {
     return slot->processor != NULL ? slot->processor : slot->device.device;
 }
@@ -41,8 +40,9 @@ static enum gm_status task_compute(struct gm_slot *slot, const struct gm_task *t
 {
     struct gm_exec_memory memory;
     if (task->profile == GM_PROFILE_PRIVATE) {
-        const struct gm_site_place place = {device_of(slot), gm_market_source_view(&slot->source),
-                                            slot->executor, slot->runner->config.log};
+        const struct gm_site_place place = {gm_slot_device(slot),
+                                            gm_market_source_view(&slot->source), slot->executor,
+                                            slot->runner->config.log};
         slot->need_bytes = UINT64_MAX;
         return gm_site_run(slot->runner->config.site, &place, task, &slot->result, err);
     }
@@ -69,24 +69,34 @@ static enum gm_status device_choose(struct gm_slot *slot, bool by_processor, str
     return gm_slot_executor_make(slot, err);
 }
 
-static enum gm_status task_run(struct gm_slot *slot, const struct gm_lane_job *job,
-                               struct gm_error *err)
+/* What tasks and segments begin with. */
+static enum gm_status lease_begin(struct gm_slot *slot, const struct gm_lane_job *job,
+                                  struct gm_error *err)
 {
     const struct gm_runner_config *config = &slot->runner->config;
-    struct gm_task task;
     gm_parcel_drop(slot->hand);
+    gm_evidence_drop(&slot->hand->evidence, UINT32_MAX);
+    gm_slot_segment_close(&slot->segment);
     if (job->command != NULL)
         GM_TRY(config->consult(job->command, &job->deal, err));
     GM_TRY(device_choose(slot, job->by_processor, err));
-    device_of(slot)->stop = &slot->hand->stop;
-    GM_TRY(gm_task_decode(gm_buf_view(&job->bytes), &task, err));
-    room_await(slot, &task);
+    gm_slot_device(slot)->stop = slot->transfer.stop;
     gm_task_result_drop(slot->executor, &slot->result);
     gm_buf_fini(&slot->answer);
     bool lying = slot->run_count++ >= config->lie_after;
     slot->lie = lying ? config->lie : GM_LIE_NONE;
     gm_lie_set(slot->executor, slot->lie);
     slot->source.chain = job->chain;
+    return GM_OK;
+}
+
+static enum gm_status task_run(struct gm_slot *slot, const struct gm_lane_job *job,
+                               struct gm_error *err)
+{
+    struct gm_task task;
+    gm_slot_segment_drop(&slot->segment);
+    GM_TRY(gm_task_decode(gm_buf_view(&job->bytes), &task, err));
+    room_await(slot, &task);
     gm_executor_set_keeping(slot->executor, slot->challenged || job->chain.size != 0);
     enum gm_status status = task_compute(slot, &task, err);
     gm_task_fini(&task);
@@ -151,6 +161,7 @@ struct gm_worker_offer gm_slot_offer(const struct gm_slot *slot)
         .thread_count = info.thread_count,
         .memory_bytes = slot->device.memory_bytes,
         .host_memory_bytes = info.host_memory_bytes,
+        .segment_bytes = slot->runner->config.segments ? gm_slot_segment_bytes(&info) : 0,
         .flops_per_s = slot->device.flops_per_s,
         .profiles = profiles_of(device),
         .native = device->native,
@@ -164,11 +175,11 @@ enum gm_status gm_slot_executor_make(struct gm_slot *slot, struct gm_error *err)
 {
     struct gm_task_source source = gm_market_source_view(&slot->source);
     struct gm_device_info info;
-    device_of(slot)->ops->info(device_of(slot), &info);
+    gm_slot_device(slot)->ops->info(gm_slot_device(slot), &info);
     slot->source.memory_bytes_max = slot->device.memory_bytes > info.host_memory_bytes
                                         ? slot->device.memory_bytes
                                         : info.host_memory_bytes;
-    return gm_executor_new(device_of(slot), &source, true, &slot->executor, err);
+    return gm_executor_new(gm_slot_device(slot), &source, true, &slot->executor, err);
 }
 
 enum gm_status gm_slot_rehearse(struct gm_slot *slot, const struct gm_capacity_shape *chain,
@@ -191,6 +202,7 @@ enum gm_status gm_slot_rehearse(struct gm_slot *slot, const struct gm_capacity_s
 /* Whatever the executor held was on the device, and went with it. */
 void gm_slot_executor_drop(struct gm_slot *slot)
 {
+    gm_slot_segment_drop(&slot->segment);
     if (slot->executor != NULL)
         gm_task_result_drop(slot->executor, &slot->result);
     gm_executor_free(slot->executor);
@@ -226,85 +238,112 @@ static enum gm_status device_reopen(struct gm_slot *slot, struct gm_error *err)
     return gm_slot_executor_make(slot, err);
 }
 
-/* What a job becomes when it is done, and when it is not. */
-static enum gm_worker_event_kind event_of(enum gm_lane_job_kind kind, bool done)
+/* ---- jobs: each fills in the notice of its success ---- */
+
+static enum gm_status run_do(struct gm_slot *slot, const struct gm_lane_job *job,
+                             struct gm_notice *notice, struct gm_error *err)
 {
-    switch (kind) {
-    case GM_LANE_RUN:
-        return done ? GM_WORKER_TASK_DONE : GM_WORKER_TASK_FAILED;
-    case GM_LANE_ANSWER:
-        return done ? GM_WORKER_ANSWER_READY : GM_WORKER_ANSWER_FAILED;
-    case GM_LANE_UPLOAD:
-        return done ? GM_WORKER_UPLOAD_DONE : GM_WORKER_UPLOAD_FAILED;
-    case GM_LANE_REOPEN:
-        return done ? GM_WORKER_DEVICE_OPENED : GM_WORKER_DEVICE_MISSING;
-    case GM_LANE_ASK:
-    case GM_LANE_REST:
-        break;
-    }
-    return done ? GM_WORKER_REPLY : GM_WORKER_UNREACHED;
+    GM_TRY(lease_begin(slot, job, err));
+    if (job->segment.active)
+        return gm_slot_segment_open(slot, job, notice, err);
+    GM_TRY(task_run(slot, job, err));
+    notice->event.kind = GM_WORKER_TASK_DONE;
+    notice->done = task_summary(slot);
+    return GM_OK;
 }
 
-/* What a job found out besides its status. */
-struct finding {
-    bool sick;   /* an answer was made, and is wrong */
-    bool copied; /* a result was, and is still to be sent */
-};
+static enum gm_status answer_do(struct gm_slot *slot, const struct gm_lane_job *job,
+                                struct gm_notice *notice, struct gm_error *err)
+{
+    bool sick = false;
+    const enum gm_status status = gm_slot_answer(slot, job, &sick, err);
+    notice->event.kind = sick              ? GM_WORKER_ANSWER_SICK
+                         : status == GM_OK ? GM_WORKER_ANSWER_READY
+                                           : GM_WORKER_ANSWER_FAILED;
+    notice->answer = (struct gm_worker_answer){slot->answer_root, slot->answer.size_bytes};
+    return status;
+}
+
+static enum gm_status upload_do(struct gm_slot *slot, const struct gm_lane_job *job,
+                                struct gm_notice *notice, struct gm_error *err)
+{
+    bool copied = false;
+    notice->event.kind = GM_WORKER_UPLOAD_FAILED;
+    if (job->segment.active)
+        return gm_slot_segment_finish(slot, job, notice, err);
+    GM_TRY(outputs_upload(slot->hand, job, &copied, err));
+    notice->event.kind = copied ? GM_WORKER_UPLOAD_FREE : GM_WORKER_UPLOAD_DONE;
+    return GM_OK;
+}
+
+static enum gm_status reopen_do(struct gm_slot *slot, struct gm_notice *notice,
+                                struct gm_error *err)
+{
+    notice->event.kind = GM_WORKER_DEVICE_MISSING;
+    GM_TRY(device_reopen(slot, err));
+    const char *reason = slot->device.device->reason;
+    notice->event.kind = GM_WORKER_DEVICE_OPENED;
+    notice->offer = gm_slot_offer(slot);
+    (void)snprintf(notice->text, sizeof notice->text, "the device is there again%s%s",
+                   reason[0] != '\0' ? "; not for " : "", reason);
+    return GM_OK;
+}
 
 static enum gm_status job_do(struct gm_slot *slot, const struct gm_lane_job *job,
-                             struct finding *found, struct gm_error *err)
+                             struct gm_notice *notice, struct gm_error *err)
 {
+    notice->event.kind = GM_WORKER_TASK_FAILED;
     switch (job->kind) {
     case GM_LANE_RUN:
-        return task_run(slot, job, err);
+        return run_do(slot, job, notice, err);
     case GM_LANE_ANSWER:
-        return gm_slot_answer(slot, job, &found->sick, err);
+        return answer_do(slot, job, notice, err);
     case GM_LANE_UPLOAD:
-        return outputs_upload(slot->hand, job, &found->copied, err);
+        return upload_do(slot, job, notice, err);
+    case GM_LANE_STEP:
+        return gm_slot_segment_step(slot, job, notice, err);
+    case GM_LANE_EVIDENCE:
+        return gm_slot_segment_evidence(slot, job, notice, err);
     case GM_LANE_REOPEN:
     case GM_LANE_ASK:
+    case GM_LANE_CLOSE:
     case GM_LANE_REST:
         break;
     }
-    return device_reopen(slot, err);
+    return reopen_do(slot, notice, err);
+}
+
+/* In this order, so that a stop which comes meanwhile is not lost. */
+static void flag_arm(atomic_bool *flag, const _Atomic uint64_t *stopped, uint64_t serial)
+{
+    atomic_store(flag, false);
+    if (serial <= atomic_load(stopped))
+        atomic_store(flag, true);
 }
 
 void gm_slot_work(void *ctx, struct gm_lane_job *job)
 {
     struct gm_slot *slot = ctx;
+    struct gm_hand *hand = &slot->hands[job->hand];
     struct gm_error err = {.status = GM_OK};
-    struct finding found = {.sick = false};
+    struct gm_notice notice = {
+        .slot = slot->number, .hand = job->hand, .event = {.number = job->number}};
     gm_guest_compute(); /* this thread is the device's first */
     if (job->kind == GM_LANE_REST) {
         memory_give_back(slot);
         return;
     }
-    slot->hand = &slot->hands[job->hand];
-    slot->transfer.stop = &slot->hand->stop;
-    atomic_store(&slot->hand->stop, false);
-    if (job->number <= atomic_load(&slot->hand->halted))
-        atomic_store(&slot->hand->stop, true);
-    enum gm_status status = job_do(slot, job, &found, &err);
-    struct gm_notice notice = {
-        .slot = slot->number, .hand = job->hand, .event = {.number = job->number}};
-    notice.event.kind = event_of(job->kind, status == GM_OK);
-    if (found.sick)
-        notice.event.kind = GM_WORKER_ANSWER_SICK;
-    if (status != GM_OK) {
-        gm_hand_fail(slot->hand, notice.event.kind, job->number, status, &err);
+    if (job->kind == GM_LANE_CLOSE) {
+        gm_slot_segment_close(&slot->segment);
         return;
     }
-    if (found.copied)
-        notice.event.kind = GM_WORKER_UPLOAD_FREE;
-    if (job->kind == GM_LANE_RUN)
-        notice.done = task_summary(slot);
-    if (job->kind == GM_LANE_ANSWER)
-        notice.answer = (struct gm_worker_answer){slot->answer_root, slot->answer.size_bytes};
-    if (job->kind == GM_LANE_REOPEN) {
-        notice.offer = gm_slot_offer(slot);
-        const char *reason = slot->device.device->reason;
-        (void)snprintf(notice.text, sizeof notice.text, "the device is there again%s%s",
-                       reason[0] != '\0' ? "; not for " : "", reason);
-    }
-    gm_runner_notify(slot->runner, &notice);
+    slot->hand = hand;
+    slot->transfer.stop = job->segment.active ? &hand->abandon : &hand->stop;
+    flag_arm(&hand->stop, &hand->halted, job->serial);
+    flag_arm(&hand->abandon, &hand->abandoned, job->serial);
+    const enum gm_status status = job_do(slot, job, &notice, &err);
+    if (status == GM_OK)
+        gm_runner_notify(slot->runner, &notice);
+    else
+        gm_hand_fail(hand, notice.event.kind, job->number, status, &err);
 }

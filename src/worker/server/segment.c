@@ -1,0 +1,269 @@
+/* What a slot's work lane does for a segment: fetches the job, runs steps, holds their inputs, and
+   makes evidence. */
+#include <assert.h>
+#include <string.h>
+
+#include "backend/exec.h"
+#include "base/clock.h"
+#include "base/mem.h"
+#include "base/text.h"
+#include "trust/token_lease.h"
+#include "worker/server/state.h"
+
+enum { SHARED_PART = 4 }; /* segments get a quarter of memory that the tasks use, too */
+
+/* ---- memory ---- */
+
+uint64_t gm_slot_segment_bytes(const struct gm_device_info *info)
+{
+    return info->discrete ? info->host_memory_bytes : info->memory_bytes / SHARED_PART;
+}
+
+/* The job's tasks come first: what they need of the owner's limit is not there for held states.
+   Beside a gradient task the device has the optimizer's state and sums of gradients. */
+static enum gm_status room_check(struct gm_slot *slot, struct gm_error *err)
+{
+    struct gm_slot_segment *segment = &slot->segment;
+    const struct gm_device *device = gm_slot_device(slot);
+    const struct gm_program *update = segment->programs.update;
+    struct gm_device_info info;
+    struct gm_exec_memory memory;
+    struct gm_plan *plan;
+    char size[GM_TEXT_SIZE_CHARS];
+    device->ops->info(device, &info);
+    GM_TRY(gm_exec_plan(device, segment->programs.gradient, segment->recipe.profile, GM_TRACE_ROOTS,
+                        info.memory_bytes, &plan, &memory, err));
+    gm_plan_free(plan);
+    uint64_t state_bytes = 0;
+    for (uint32_t i = 0; i < segment->recipe.state_count; i++)
+        state_bytes += gm_tensor_size_bytes(&update->inputs[i].desc);
+    const uint64_t offered_bytes = gm_slot_segment_bytes(&info);
+    const uint64_t beside_bytes = info.discrete ? 0 : info.memory_bytes - offered_bytes;
+    const uint64_t need_bytes =
+        info.discrete ? memory.host_bytes : gm_exec_device_bytes(memory) + 2 * state_bytes;
+    segment->taken_bytes = need_bytes > beside_bytes ? need_bytes - beside_bytes : 0;
+    if (segment->taken_bytes + 2 * state_bytes <= offered_bytes)
+        return GM_OK;
+    return gm_error_set(err, GM_NO_MEMORY,
+                        "%s leaves no room for two states of %s: taking shards instead of segments",
+                        info.discrete ? "--host-memory" : "--memory",
+                        gm_text_from_size(size, state_bytes));
+}
+
+/* Frees the inputs of the job's steps before this one. */
+static void steps_free(struct gm_slot_segment *segment, uint32_t keep_step)
+{
+    for (; segment->freed < keep_step - segment->terms.first; segment->freed++) {
+        gm_held_step_free(segment->held[segment->freed]);
+        segment->held[segment->freed] = NULL;
+    }
+}
+
+void gm_slot_segment_close(struct gm_slot_segment *segment)
+{
+    if (segment->held != NULL)
+        steps_free(segment, segment->terms.first + segment->terms.count);
+    gm_engine_free(segment->engine);
+    gm_mem_free(segment->held);
+    gm_buf_fini(&segment->encoding);
+    gm_buf_fini(&segment->results);
+    segment->engine = NULL;
+    segment->held = NULL;
+    segment->freed = 0;
+}
+
+static void job_drop(struct gm_slot_segment *segment)
+{
+    gm_recipe_programs_fini(&segment->programs);
+    gm_recipe_fini(&segment->recipe);
+    segment->name = (struct gm_hash){{0}};
+}
+
+void gm_slot_segment_drop(struct gm_slot_segment *segment)
+{
+    gm_slot_segment_close(segment);
+    job_drop(segment);
+    gm_state_copy_free(segment->last);
+    segment->last = NULL;
+}
+
+/* ---- the job ---- */
+
+struct fetch {
+    const struct gm_transfer *transfer;
+    struct gm_buf bytes;
+};
+
+static enum gm_status blob_fetch(void *ctx, const struct gm_hash *name, struct gm_bytes *out,
+                                 struct gm_error *err)
+{
+    struct fetch *fetch = ctx;
+    gm_buf_fini(&fetch->bytes);
+    gm_buf_init(&fetch->bytes, GM_PROGRAM_ENCODED_MAX);
+    GM_TRY(gm_transfer_get(fetch->transfer, name, &fetch->bytes, err));
+    *out = gm_buf_view(&fetch->bytes);
+    return GM_OK;
+}
+
+static enum gm_status job_fetch(struct gm_slot *slot, struct fetch *fetch, struct gm_error *err)
+{
+    struct gm_slot_segment *segment = &slot->segment;
+    const struct gm_blob_lookup lookup = {fetch, blob_fetch};
+    struct gm_bytes bytes;
+    GM_TRY(blob_fetch(fetch, &segment->terms.recipe, &bytes, err));
+    GM_TRY(gm_recipe_decode(bytes, &segment->recipe, err));
+    if (!gm_segment_suits(&segment->recipe))
+        return gm_error_set(err, GM_INVALID, "a segment of a job that cannot run in segments");
+    GM_TRY(gm_recipe_programs_load(&segment->recipe, &lookup, &segment->programs, err));
+    return room_check(slot, err);
+}
+
+static enum gm_status job_load(struct gm_slot *slot, struct gm_error *err)
+{
+    struct gm_slot_segment *segment = &slot->segment;
+    struct fetch fetch = {.transfer = &slot->transfer};
+    if (segment->programs.update != NULL && gm_hash_equal(&segment->name, &segment->terms.recipe))
+        return GM_OK;
+    job_drop(segment);
+    const enum gm_status status = job_fetch(slot, &fetch, err);
+    gm_buf_fini(&fetch.bytes);
+    if (status == GM_OK)
+        segment->name = segment->terms.recipe;
+    else
+        job_drop(segment);
+    return status;
+}
+
+static enum gm_status engine_make(struct gm_slot *slot, struct gm_bytes lease_token,
+                                  struct gm_error *err)
+{
+    const struct gm_runner_config *runner = &slot->runner->config;
+    struct gm_slot_segment *segment = &slot->segment;
+    struct gm_lease_token lease;
+    GM_TRY(gm_lease_token_open(&lease, lease_token, err));
+    struct gm_engine_config config = {.executor = slot->executor,
+                                      .recipe = &segment->recipe,
+                                      .programs = &segment->programs,
+                                      .segment = &segment->terms,
+                                      .key = runner->key,
+                                      .audience = gm_key_thumbprint(&runner->broker),
+                                      .software = "gradmill",
+                                      .version = runner->version,
+                                      .stop = &slot->hand->abandon,
+                                      .lie = slot->lie};
+    memcpy(config.lease, lease.lease, sizeof config.lease);
+    memcpy(config.nonce, lease.nonce, sizeof config.nonce);
+    const enum gm_status status = gm_engine_new(&config, segment->last, &segment->engine, err);
+    gm_state_copy_free(segment->last);
+    segment->last = NULL;
+    return status;
+}
+
+enum gm_status gm_slot_segment_open(struct gm_slot *slot, const struct gm_lane_job *job,
+                                    struct gm_notice *notice, struct gm_error *err)
+{
+    struct gm_slot_segment *segment = &slot->segment;
+    slot->program = (struct gm_hash){{0}};
+    gm_executor_set_keeping(slot->executor, false);
+    gm_buf_init(&segment->encoding, GM_TASK_ENCODED_MAX);
+    gm_buf_append(&segment->encoding, job->bytes.data, job->bytes.size_bytes);
+    GM_TRY(gm_segment_decode(gm_buf_view(&segment->encoding), &segment->terms, err));
+    segment->held = gm_mem_new(segment->terms.count, sizeof(struct gm_held_step *));
+    if (segment->held == NULL)
+        return gm_error_set(err, GM_NO_MEMORY, "a segment: not enough memory");
+    GM_TRY(job_load(slot, err));
+    GM_TRY(engine_make(slot, gm_buf_view(&job->lease_token), err));
+    notice->event.kind = GM_WORKER_SEGMENT_OPENED;
+    notice->opened = (struct gm_worker_opened){
+        &segment->recipe, gm_segment_cost(&segment->recipe, &segment->programs)};
+    notice->taken_bytes = segment->taken_bytes;
+    return GM_OK;
+}
+
+/* ---- steps ---- */
+
+static void results_encode(const struct gm_recipe *recipe, const struct gm_held_step *step,
+                           struct gm_buf *out)
+{
+    const uint32_t number = gm_held_step_number(step);
+    uint32_t count = 0;
+    gm_buf_init(out, GM_WIRE_BYTES_MAX);
+    for (uint32_t i = 0; i < gm_held_step_commit(step)->task_count; i++) {
+        const struct gm_bytes token = gm_held_step_attestation(step, i);
+        if (gm_segment_task(recipe, number, i).kind == GM_TASK_GRADIENT &&
+            count++ < GM_COMMIT_RESULTS_MAX)
+            gm_cbor_put_bytes(out, token.data, token.size_bytes);
+    }
+}
+
+enum gm_status gm_slot_segment_step(struct gm_slot *slot, const struct gm_lane_job *job,
+                                    struct gm_notice *notice, struct gm_error *err)
+{
+    struct gm_slot_segment *segment = &slot->segment;
+    const uint32_t index = gm_engine_head(segment->engine)->count;
+    const uint64_t start_ns = gm_clock_monotonic_ns();
+    struct gm_held_step *step;
+    assert(index < segment->terms.count);
+    steps_free(segment, job->segment.keep_step);
+    const enum gm_status status = gm_engine_step(segment->engine, &step, err);
+    if (status != GM_OK && status != GM_DIVERGED)
+        return status;
+    notice->event.kind = GM_WORKER_STEP_DONE;
+    notice->stepped.diverged = status == GM_DIVERGED;
+    if (status == GM_DIVERGED)
+        return GM_OK;
+    segment->held[index] = step;
+    if (index == 0)
+        results_encode(&segment->recipe, step, &segment->results);
+    notice->stepped =
+        (struct gm_worker_stepped){.commit = *gm_held_step_commit(step),
+                                   .roots = {(const uint8_t *)gm_engine_state(segment->engine),
+                                             segment->terms.state_count * sizeof(struct gm_hash)},
+                                   .results = gm_buf_view(&segment->results),
+                                   .held_bytes = gm_held_step_size_bytes(step),
+                                   .busy_ns = gm_clock_monotonic_ns() - start_ns};
+    return GM_OK;
+}
+
+enum gm_status gm_slot_segment_evidence(struct gm_slot *slot, const struct gm_lane_job *job,
+                                        struct gm_notice *notice, struct gm_error *err)
+{
+    struct gm_slot_segment *segment = &slot->segment;
+    struct gm_bytes encoding = gm_buf_view(&job->bytes);
+    struct gm_query query;
+    struct gm_buf bytes;
+    bool faulty = false;
+    if (slot->lie == GM_LIE_SILENT)
+        return gm_slot_say_nothing(slot, err);
+    GM_TRY(gm_query_take(&encoding, &query, err));
+    steps_free(segment, job->segment.keep_step);
+    const struct gm_held_step *step = segment->held[query.step - segment->terms.first];
+    assert(step != NULL);
+    gm_buf_init(&bytes, GM_SEGMENT_EVIDENCE_MAX);
+    const enum gm_status status =
+        gm_engine_evidence(segment->engine, step, &query, &bytes, &faulty, err);
+    if (status != GM_OK) {
+        gm_buf_fini(&bytes);
+        if (faulty)
+            notice->event.kind = GM_WORKER_ANSWER_SICK;
+        return slot->lie == GM_LIE_LEAVE ? gm_error_set(err, GM_CANCELLED, "left") : status;
+    }
+    if (slot->lie == GM_LIE_ANSWER && bytes.size_bytes > 0)
+        bytes.data[bytes.size_bytes / 2] ^= 1;
+    GM_TRY(gm_evidence_add(&slot->hand->evidence, query.number, &bytes, &notice->answer, err));
+    notice->event.kind = GM_WORKER_EVIDENCE_MADE;
+    return GM_OK;
+}
+
+enum gm_status gm_slot_segment_finish(struct gm_slot *slot, const struct gm_lane_job *job,
+                                      struct gm_notice *notice, struct gm_error *err)
+{
+    struct gm_slot_segment *segment = &slot->segment;
+    steps_free(segment, job->segment.keep_step);
+    if (job->segment.state && segment->last == NULL)
+        GM_TRY(gm_engine_state_copy(segment->engine, &segment->last, err));
+    GM_TRY(gm_parcel_of_state(slot->hand, segment->last, err));
+    gm_slot_segment_close(segment);
+    notice->event.kind = GM_WORKER_UPLOAD_FREE;
+    return GM_OK;
+}
