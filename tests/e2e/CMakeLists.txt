@@ -25,6 +25,8 @@ gm_program(NAME e2e_slander SOURCES slander.c DEPENDS gm_trust)
 
 e2e_story(same_hash)
 e2e_story(killed LABELS ci)
+e2e_story(segments LABELS ci tsan)
+e2e_story(segment_liars LABELS ci)
 e2e_story(text)
 e2e_story(adapter)
 e2e_story(quantized LABELS ci)

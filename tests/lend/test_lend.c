@@ -82,6 +82,19 @@ Test(lend, a_key_stops_it_at_once_and_the_task_is_kept_for_a_minute)
     works(&day);
 }
 
+Test(lend, the_audits_of_a_segment_are_answered_before_the_memory_goes_back)
+{
+    struct day day = day_new((struct gm_lend_limits){.idle_ms = 0});
+    day.sight.has_steps = true;
+    say(&day, GM_LEND_PAUSE, 0);
+    waits(&day, GM_LEND_LAST, "paused");
+    pass(&day, MINUTE_MS);
+    cr_assert(day.order.word == GM_LEND_GONE && !day.order.still);
+    day.sight.has_steps = false;
+    pass(&day, 200);
+    waits(&day, GM_LEND_GONE, "paused");
+}
+
 Test(lend, what_cannot_be_read_is_not_guessed)
 {
     struct day day = day_new((struct gm_lend_limits){.idle_ms = 1});

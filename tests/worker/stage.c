@@ -13,6 +13,7 @@ void step(struct stage *stage, struct gm_worker_event event)
 {
     event.now_ns = stage->now_ms * 1000000;
     event.unix_s = 1700000000 + stage->now_ms / 1000;
+    event.other_bytes = stage->other_bytes;
     stage->draws++;
     for (int i = 0; i < GM_WORKER_RANDOM_BYTES; i++)
         event.random[i] = (uint8_t)(stage->draws * 31 + (uint64_t)i);
@@ -42,6 +43,7 @@ static void worker_make(struct stage *stage, bool second, const struct gm_worker
                                       .slot = 3,
                                       .offer = {.thread_count = 2,
                                                 .memory_bytes = 1 << 30,
+                                                .segment_bytes = stage->segment_bytes,
                                                 .flops_per_s = 1000,
                                                 .profiles = GM_PROFILES_ALL},
                                       .wait_ms = WAIT_MS,

@@ -16,6 +16,8 @@ struct stage {
     struct gm_key key;
     struct gm_worker *worker;
     const struct gm_policy *policy; /* NULL: it takes anything */
+    uint64_t segment_bytes;         /* that it offers, from its next start on */
+    uint64_t other_bytes;           /* that the other worker at the device holds */
     uint64_t now_ms;
     uint64_t draws;               /* makes the events' randomness differ */
     struct gm_worker_actions did; /* by the last step */

@@ -92,11 +92,15 @@ void gm_owner_view_print(const json_t *view)
               gm_text_from_count(operations, number_of(view, "operations")));
     json_array_foreach(slots, i, slot)
     {
-        char name[GM_TEXT_SIZE_CHARS];
+        const uint64_t steps = number_of(slot, "segment_steps");
+        char name[GM_TEXT_SIZE_CHARS], progress[64] = "";
+        if (steps > 0)
+            (void)snprintf(progress, sizeof progress, ", %llu step%s into a segment",
+                           (unsigned long long)steps, gm_text_s(steps));
         (void)snprintf(name, sizeof name, "slot %u", (unsigned)number_of(slot, "slot"));
-        row_print(name, "%s, %s: %s", text_of(slot, "device"),
+        row_print(name, "%s, %s: %s%s", text_of(slot, "device"),
                   gm_figure_text(speed, GM_FIGURE_MATMUL, (double)number_of(slot, "flops_per_s")),
-                  text_of(slot, "does"));
+                  text_of(slot, "does"), progress);
     }
 }
 

@@ -59,10 +59,11 @@ static json_t *slots_view(const struct gm_owner *owner, bool still)
         const bool runs =
             look.phases[i] == GM_WORKER_RUNNING || look.phases[i] == GM_WORKER_ANSWERING;
         (void)json_array_append_new(
-            slots, json_pack("{s:I, s:s, s:s, s:I}", "slot", (json_int_t)owner->slot_first + i,
+            slots, json_pack("{s:I, s:s, s:s, s:I, s:I}", "slot", (json_int_t)owner->slot_first + i,
                              "device", owner->slots[i].name, "does",
                              runs && still ? "stands still" : phase_text(look.phases[i]),
-                             "flops_per_s", (json_int_t)owner->slots[i].flops_per_s));
+                             "flops_per_s", (json_int_t)owner->slots[i].flops_per_s,
+                             "segment_steps", (json_int_t)look.steps[i]));
     }
     return slots;
 }

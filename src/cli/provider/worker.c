@@ -439,7 +439,8 @@ const struct gm_verb gm_verb_worker = {
              .summary = "run a worker, which computes a broker's tasks on this machine",
              .details =
                  "The worker computes tasks until SIGTERM or Ctrl-C: the first lets the current "
-                 "task finish, and the second exits at once. SIGUSR1 frees the machine and returns "
+                 "task or step finish, and the second exits at once. SIGUSR1 frees the machine and "
+                 "returns "
                  "the lease without penalty; SIGCONT resumes. No foreign code runs here: a task is "
                  "a list of known tensor operations. The broker's signed receipts are kept in "
                  "DIR/receipts, and gradmill verify reads them.",
