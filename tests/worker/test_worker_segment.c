@@ -167,7 +167,7 @@ Test(worker_segment, it_stops_computing_when_it_owes_much_evidence)
         while (run.proving)
             evidence_made(&run);
     }
-    cr_assert_eq(run.computed, GM_SEGMENT_QUERIES_MAX / 2 + 1);
+    cr_assert_eq(run.computed, GM_SEGMENT_QUERIES_MAX / 2);
     wait_ms(&run, 10000);
     cr_assert(run.commit_number != 0 && run.sent == run.stored, "it shows that it is there");
     evidence_all_moves(&run);

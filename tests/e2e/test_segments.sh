@@ -1,0 +1,57 @@
+#!/bin/sh
+# A stranger's worker runs a job in segments. In the middle of one it is suspended, of another the broker is
+# killed, of a third the worker is told to end, and of a fourth it is killed. Only the kill loses steps, and the
+# weights are those of the job alone.
+# shellcheck disable=SC1091,SC2154
+. "$(dirname "$0")/market.sh"
+market_open "$1"
+
+segment_steps() { "$gradmill" top --dir "$dir/a" --once --json 2>/dev/null | number_field segment_steps; }
+
+# The first segments of a key have four steps at most.
+in_segment() {
+    steps=$(segment_steps)
+    [ "${steps:-0}" -gt 4 ] || { ! job_over || fail "the job was over too early"; return 1; }
+}
+
+segments_run() { grep -c ': ran [0-9]* step' "$dir/a.log"; }
+
+ran_more() { [ "$(segments_run)" -gt "$before" ]; }
+
+job_write job 1500 3 0
+train_alone job
+broker_start --segments always
+worker_start a
+job_submit job
+
+until_true in_segment
+before=$(segments_run)
+signal_taken a USR1
+until_true ran_more
+signal_taken a CONT
+say "ok: a suspended worker attests the steps that it has run"
+
+until_true in_segment
+finish KILL broker
+broker_start --segments always
+until_true in_segment
+finish TERM a
+[ "$code" -eq 0 ] || fail "the worker ended with $code"
+! grep -E 'the lease is over|the broker says' "$dir/a.log" || fail "a segment was lost"
+kept=$(sed -n 's/.*: ran \([0-9]*\) step.*/\1/p' "$dir/a.log" | awk '{ sum += $1 } END { print sum }')
+until_true job_at "$kept"
+say "ok: all $kept steps count after a restart of the broker and SIGTERM"
+
+worker_start a
+until_true in_segment
+finish KILL a
+worker_start a
+job_wait
+same_params "segments with interruptions"
+[ "$(job_number rejected)" -eq 0 ] || fail "an honest result was rejected"
+! grep -E 'was wrong|banned' "$dir/broker.log" || fail "an honest key was accused"
+
+ask verify "$job" --replay 3 >"$dir/verify.log" 2>&1 || fail "verify --replay ended with $?"
+tokens_count a attestation
+[ "$kept" -lt 100 ] || fail "the worker keeps $kept attestations"
+"$gradmill" verify "$dir/a/receipts" >"$dir/receipts.log" 2>&1 || fail "its receipts are not valid"
