@@ -6,7 +6,7 @@
 . "$(dirname "$0")/market.sh"
 market_open "$1"
 
-segment_steps() { "$gradmill" top --dir "$dir/a" --once --json 2>/dev/null | number_field segment_steps; }
+segment_steps() { "$gradmill" top --dir "$dir/a" --json 2>/dev/null | number_field segment_steps; }
 
 # The first segments of a key have four steps at most.
 in_segment() {

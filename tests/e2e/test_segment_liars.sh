@@ -1,0 +1,28 @@
+#!/bin/sh
+# Workers that cheat in segments earn nothing, and an honest one then finishes the job with the weights of the
+# job alone. Each liar is a new key, all of whose steps are audited.
+# shellcheck disable=SC1091,SC2154
+. "$(dirname "$0")/market.sh"
+market_open "$1"
+
+# Its first segment is over, one way or another.
+found_out() { ! runs "$1" || grep -Eq 'the broker says|the lease is over|rejected|: left' "$dir/$1.log"; }
+
+job_write job 24 2 0
+train_alone job
+broker_start --segments always --price 1000000
+operate credit "$dir/requester.key.pub" 1000 >/dev/null || fail "no credits came in"
+
+for lie in steps update state withhold leave; do
+    rm -rf "$dir/fetched"
+    worker_start "$lie" --lie "$lie"
+    job=$(ask submit "$dir/job.json" --budget 100 --json 2>/dev/null | text_field job)
+    until_true found_out "$lie"
+    finish KILL "$lie"
+    worker_start honest
+    job_wait
+    same_params "--lie $lie"
+    finish TERM honest
+    [ "$(account_of "$lie" earned)" = 0 ] || fail "--lie $lie has earned $(account_of "$lie" earned)"
+done
+[ "$(account_of honest earned)" != 0 ] || fail "the honest worker has earned nothing"
