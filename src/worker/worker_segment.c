@@ -166,14 +166,15 @@ static bool evidence_fits(const struct gm_worker *worker, const struct gm_worker
            has_room(worker, event, evidence->all_bytes / evidence->made);
 }
 
-/* Likewise, a worker that waits for nothing may always take one step. */
+/* Likewise, a worker that waits for nothing may always take one step. A step needs room for its
+   input, and for its output, which leaves the device while evidence is made. */
 static bool step_fits(const struct gm_worker *worker, const struct gm_worker_event *event)
 {
     const struct gm_worker_segment *segment = &worker->segment;
     const uint32_t owed = segment->evidence.count - segment->evidence.delivered;
     if (owed >= GM_SEGMENT_QUERIES_MAX / 2 || segment->commits.size_bytes >= COMMITS_BYTES_MAX)
         return false;
-    return has_room(worker, event, segment->step_bytes) ||
+    return has_room(worker, event, 2 * segment->step_bytes) ||
            (owed == 0 && first_held(segment) == segment->head.count);
 }
 
@@ -281,7 +282,7 @@ static void running_advance(struct gm_worker *worker, const struct gm_worker_eve
     /* With half of the room left, the answer can come before the device must wait for it. */
     const uint64_t held_bytes = (segment->head.count - first_held(segment)) * segment->step_bytes;
     const bool urgent = segment->device == GM_DOES_NOTHING || is_ending(worker) ||
-                        !has_room(worker, event, held_bytes + segment->step_bytes);
+                        !has_room(worker, event, held_bytes + 2 * segment->step_bytes);
     gm_worker_commit_advance(worker, urgent, event, out);
 }
 

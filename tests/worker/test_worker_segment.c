@@ -142,7 +142,7 @@ Test(worker_segment, a_dispute_holds_its_last_step_and_polls_for_rounds)
 Test(worker_segment, it_commits_early_and_then_waits_when_memory_runs_short)
 {
     struct run run;
-    run_open(&run, GM_SEGMENT_TRAIN, 50, GM_PPM, (uint64_t)6 * STATE_BYTES);
+    run_open(&run, GM_SEGMENT_TRAIN, 50, GM_PPM, (uint64_t)7 * STATE_BYTES);
     run.stage.other_bytes = STATE_BYTES;
     step_done(&run, 1);
     while (run.stepping)

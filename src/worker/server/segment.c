@@ -10,7 +10,10 @@
 #include "trust/token_lease.h"
 #include "worker/server/state.h"
 
-enum { SHARED_PART = 4 }; /* segments get a quarter of memory that the tasks use, too */
+enum {
+    SHARED_PART = 4, /* segments get a quarter of memory that the tasks use, too */
+    STATES_MIN = 3,  /* one being uploaded, a step's input, and its output during an audit */
+};
 
 /* ---- memory ---- */
 
@@ -42,12 +45,12 @@ static enum gm_status room_check(struct gm_slot *slot, struct gm_error *err)
     const uint64_t need_bytes =
         info.discrete ? memory.host_bytes : gm_exec_device_bytes(memory) + 2 * state_bytes;
     segment->taken_bytes = need_bytes > beside_bytes ? need_bytes - beside_bytes : 0;
-    if (segment->taken_bytes + 2 * state_bytes <= offered_bytes)
+    if (segment->taken_bytes + STATES_MIN * state_bytes <= offered_bytes)
         return GM_OK;
-    return gm_error_set(err, GM_NO_MEMORY,
-                        "%s leaves no room for two states of %s: taking shards instead of segments",
-                        info.discrete ? "--host-memory" : "--memory",
-                        gm_text_from_size(size, state_bytes));
+    return gm_error_set(
+        err, GM_NO_MEMORY,
+        "%s leaves no room for three states of %s: taking shards instead of segments",
+        info.discrete ? "--host-memory" : "--memory", gm_text_from_size(size, state_bytes));
 }
 
 /* Frees the inputs of the job's steps before this one. */
@@ -164,7 +167,6 @@ enum gm_status gm_slot_segment_open(struct gm_slot *slot, const struct gm_lane_j
 {
     struct gm_slot_segment *segment = &slot->segment;
     slot->program = (struct gm_hash){{0}};
-    gm_executor_set_keeping(slot->executor, false);
     gm_buf_init(&segment->encoding, GM_TASK_ENCODED_MAX);
     gm_buf_append(&segment->encoding, job->bytes.data, job->bytes.size_bytes);
     GM_TRY(gm_segment_decode(gm_buf_view(&segment->encoding), &segment->terms, err));
@@ -246,10 +248,9 @@ enum gm_status gm_slot_segment_evidence(struct gm_slot *slot, const struct gm_la
         gm_buf_fini(&bytes);
         if (faulty)
             notice->event.kind = GM_WORKER_ANSWER_SICK;
-        return slot->lie == GM_LIE_LEAVE ? gm_error_set(err, GM_CANCELLED, "left") : status;
+        const bool leaves = slot->lie == GM_LIE_LEAVE || slot->lie == GM_LIE_SELECTIVE;
+        return leaves ? gm_error_set(err, GM_CANCELLED, "left") : status;
     }
-    if (slot->lie == GM_LIE_ANSWER && bytes.size_bytes > 0)
-        bytes.data[bytes.size_bytes / 2] ^= 1;
     GM_TRY(gm_evidence_add(&slot->hand->evidence, query.number, &bytes, &notice->answer, err));
     notice->event.kind = GM_WORKER_EVIDENCE_MADE;
     return GM_OK;
