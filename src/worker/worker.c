@@ -508,17 +508,8 @@ static void event_take(struct gm_worker *worker, const struct gm_worker_event *e
     case GM_WORKER_MOVED:
         worker->turn.greeted = false;
         break;
-    case GM_WORKER_SEGMENT_OPENED:
-        gm_worker_segment_opened(worker, event, out);
-        break;
-    case GM_WORKER_STEP_DONE:
-        gm_worker_segment_stepped(worker, event, out);
-        break;
-    case GM_WORKER_EVIDENCE_MADE:
-    case GM_WORKER_EVIDENCE_REPLY:
-    case GM_WORKER_EVIDENCE_SENT:
-        gm_worker_evidence_heard(worker, event, out);
-        break;
+    default:
+        gm_worker_segment_heard(worker, event, out);
     }
 }
 

@@ -64,8 +64,8 @@ bool gm_worker_segment_waits(const struct gm_worker *worker)
 
 /* ---- what the device reports ---- */
 
-void gm_worker_segment_opened(struct gm_worker *worker, const struct gm_worker_event *event,
-                              struct gm_worker_actions *out)
+static void opened(struct gm_worker *worker, const struct gm_worker_event *event,
+                   struct gm_worker_actions *out)
 {
     const struct gm_recipe *recipe = event->opened->recipe;
     if (!gm_segment_suits(recipe) ||
@@ -79,8 +79,8 @@ void gm_worker_segment_opened(struct gm_worker *worker, const struct gm_worker_e
     worker->segment.commit_ms = worker->now_ms;
 }
 
-void gm_worker_segment_stepped(struct gm_worker *worker, const struct gm_worker_event *event,
-                               struct gm_worker_actions *out)
+static void stepped(struct gm_worker *worker, const struct gm_worker_event *event,
+                    struct gm_worker_actions *out)
 {
     struct gm_worker_segment *segment = &worker->segment;
     const struct gm_worker_stepped *step = event->stepped;
@@ -104,6 +104,17 @@ void gm_worker_segment_stepped(struct gm_worker *worker, const struct gm_worker_
     segment->step_bytes = step->held_bytes;
     segment->busy_ns += step->busy_ns;
     worker->failed_tasks = 0;
+}
+
+void gm_worker_segment_heard(struct gm_worker *worker, const struct gm_worker_event *event,
+                             struct gm_worker_actions *out)
+{
+    if (event->kind == GM_WORKER_SEGMENT_OPENED)
+        opened(worker, event, out);
+    else if (event->kind == GM_WORKER_STEP_DONE)
+        stepped(worker, event, out);
+    else
+        gm_worker_evidence_heard(worker, event, out);
 }
 
 /* A failed step leaves the state as it was, so the steps before it can still be delivered. */

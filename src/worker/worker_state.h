@@ -179,10 +179,9 @@ bool gm_worker_proof_waits(const struct gm_worker *worker);
 /* Segments (worker_segment.c): takes the one in worker->task. */
 enum gm_status gm_worker_segment_take(struct gm_worker *worker, struct gm_error *err) GM_MUST_USE;
 void gm_worker_segment_fini(struct gm_worker_segment *segment);
-void gm_worker_segment_opened(struct gm_worker *worker, const struct gm_worker_event *event,
-                              struct gm_worker_actions *out);
-void gm_worker_segment_stepped(struct gm_worker *worker, const struct gm_worker_event *event,
-                               struct gm_worker_actions *out);
+/* Any of the events that only segments have. */
+void gm_worker_segment_heard(struct gm_worker *worker, const struct gm_worker_event *event,
+                             struct gm_worker_actions *out);
 /* The device has failed at something. False: the lease cannot go on. */
 bool gm_worker_segment_survives(struct gm_worker *worker, const struct gm_worker_event *event,
                                 struct gm_worker_actions *out);
