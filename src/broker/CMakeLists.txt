@@ -3,13 +3,14 @@ gm_library(NAME gm_broker FOLDER broker
           billing/bond.c billing/budget.c billing/credits.c billing/ledger.c billing/pay.c
           billing/payout.c billing/price.c billing/request.c billing/record.c billing/history.c billing/terms.c
           report/alarm.c report/explain.c report/info.c report/metrics.c report/offers.c report/operator.c
-          report/overview.c report/standing.c
+          report/overview.c report/segments.c report/standing.c
           schedule/access.c schedule/ask.c schedule/blob_grants.c schedule/checkpoints.c
           schedule/fit.c schedule/job.c
           schedule/job_end.c schedule/job_open.c schedule/lease.c schedule/loss_curve.c schedule/pick.c
           schedule/missing.c
           schedule/sites.c schedule/straggler.c schedule/submit.c schedule/task_inputs.c schedule/uplink.c
-          state/codec.c state/decisions.c state/drift.c state/escrow.c state/invariant.c state/list.c
+          segment/choice.c segment/commit.c segment/plan.c segment/query.c segment/replay.c segment/settle.c
+          state/segments.c state/codec.c state/decisions.c state/drift.c state/escrow.c state/invariant.c state/list.c
           state/mark.c state/proven.c state/query.c state/reply.c state/table.c state/job_index.c state/table_job.c
           state/tokens.c state/doubt.c state/provenance.c
           verify/audit.c verify/ban.c verify/compare.c verify/kept_results.c verify/policy.c

@@ -23,6 +23,9 @@
 #include "broker/schedule/loss_curve.h"
 #include "broker/schedule/missing.h"
 #include "broker/schedule/requester.h"
+#include "broker/segment/choice.h"
+#include "broker/segment/commit.h"
+#include "broker/segment/settle.h"
 #include "broker/state/codec.h"
 #include "broker/state/escrow.h"
 #include "broker/state/query.h"
@@ -128,7 +131,8 @@ bool gm_broker_passes(enum gm_status status)
 
 /* The part of the lease's time that has passed, by the only clock that outlives a process; bounded,
    as that one may have been set meanwhile. */
-static void lease_resume(struct gm_broker_lease *lease, struct gm_broker_time now)
+static void lease_resume(const struct gm_broker_config *config, struct gm_broker_lease *lease,
+                         struct gm_broker_time now)
 {
     uint64_t passed =
         now.unix_ms > lease->granted_unix_ms ? now.unix_ms - lease->granted_unix_ms : 0;
@@ -138,6 +142,12 @@ static void lease_resume(struct gm_broker_lease *lease, struct gm_broker_time no
     lease->granted_here = false;
     lease->heard_mono_ms = now.mono_ms;
     lease->over_mono_ms = now.mono_ms;
+    if (lease->segment == NULL)
+        return;
+    /* Its worker could not commit while the broker was away. */
+    lease->segment->waits_mono_ms = now.mono_ms;
+    if (lease->length_ms - passed < config->upload_ms)
+        lease->length_ms = passed + config->upload_ms;
 }
 
 enum gm_status gm_broker_load_finish(struct gm_broker *broker, struct gm_broker_time now,
@@ -151,7 +161,7 @@ enum gm_status gm_broker_load_finish(struct gm_broker *broker, struct gm_broker_
         gm_broker_counts_add(&broker->counts, broker->jobs[i], -1);
     }
     for (size_t i = 0; i < broker->lease_count; i++)
-        lease_resume(broker->leases[i], now);
+        lease_resume(&broker->config, broker->leases[i], now);
     for (size_t i = 0; i < broker->staged_count; i++)
         broker->staged[i]->since_mono_ms = now.mono_ms;
     for (size_t i = 0; i < broker->worker_count; i++) {
@@ -162,7 +172,7 @@ enum gm_status gm_broker_load_finish(struct gm_broker *broker, struct gm_broker_
             gm_broker_mark_set(&worker->mark);
         }
     }
-    broker->house_mono_ms = now.mono_ms;
+    broker->house_mono_ms = broker->loaded_mono_ms = now.mono_ms;
     broker->checks_wanted = true;
     return GM_OK;
 }
@@ -191,6 +201,10 @@ static enum gm_status hello(struct gm_broker *broker, const struct gm_msg_hello 
     *slot = (struct gm_broker_slot){
         .uplink_bytes_per_s = slot->uplink_bytes_per_s, /* the line is the same */
         .uplink_mono_ms = slot->uplink_mono_ms,
+        .uplink_slow_ms = slot->uplink_slow_ms,
+        .pace = memcmp(slot->device, hello->device, GM_ID_BYTES) == 0
+                    ? slot->pace
+                    : (struct gm_broker_pace){.flops_per_s = 0},
         .again = slot->again, /* or HELLO would put off the next challenge */
         .habits = slot->habits,
         .there = true,
@@ -217,7 +231,10 @@ static enum gm_status lease_ask(struct gm_broker *broker, const struct gm_msg_le
                                 struct gm_broker_peer *peer)
 {
     struct gm_broker_slot *slot = &peer->slots[ask->slot];
-    slot->there = true;
+    broker->offers_serial += !slot->asked;
+    slot->there = slot->asked = true;
+    slot->segment_bytes = ask->segment_bytes;
+    slot->paid_only = ask->paid_only != 0;
     slot->heard_mono_ms = broker->event->now.mono_ms;
     slot->memory_bytes = ask->memory_bytes;
     slot->host_memory_bytes = ask->host_memory_bytes;
@@ -289,7 +306,9 @@ static enum gm_status release(struct gm_broker *broker, const struct gm_msg_rele
         release_failed(release->reason) ? "its worker failed" : "its worker gave it back";
     if (release_failed(release->reason) && job != NULL)
         job_rest(broker, release, job, &peer->slots[lease->slot]);
-    if (gm_broker_answer_owed(lease))
+    if (lease->segment != NULL)
+        GM_TRY(gm_broker_segment_lose(broker, lease->segment, why));
+    else if (gm_broker_answer_owed(lease))
         GM_TRY(gm_broker_silence(broker, lease, why));
     else
         GM_TRY(gm_broker_lease_end(broker, lease, why));
@@ -323,6 +342,10 @@ static enum gm_status worker_request(struct gm_broker *broker, const struct gm_m
         return gm_broker_prove_recall(broker, &message->recall);
     case GM_MESSAGE_ANSWER:
         return gm_broker_answer(broker, &message->answer);
+    case GM_MESSAGE_COMMIT:
+        return gm_broker_commit(broker, &message->commit);
+    case GM_MESSAGE_EVIDENCE:
+        return gm_broker_evidence(broker, &message->evidence);
     case GM_MESSAGE_EARLY:
         return gm_broker_early(broker, &message->early);
     case GM_MESSAGE_UPLOADED:
@@ -450,6 +473,8 @@ static enum gm_status tick(struct gm_broker *broker)
 {
     GM_TRY(gm_broker_missing_tick(broker));
     GM_TRY(gm_broker_leases_tick(broker));
+    gm_broker_surveys_make(broker);
+    GM_TRY(gm_broker_segments_tick(broker));
     GM_TRY(gm_broker_stages_tick(broker));
     GM_TRY(gm_broker_jobs_tick(broker));
     GM_TRY(gm_broker_checkpoints_tick(broker));
@@ -521,6 +546,7 @@ enum gm_status gm_broker_step(struct gm_broker *broker, const struct gm_broker_e
             GM_TRY(gm_broker_job_settle(broker, broker->index.active[i]));
     }
     GM_TRY(gm_broker_checks_issue(broker));
+    gm_broker_surveys_make(broker);
     GM_TRY(gm_broker_parked_serve(broker));
     GM_TRY(gm_broker_flush(broker));
     broker->event = NULL;

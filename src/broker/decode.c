@@ -191,6 +191,11 @@ static enum gm_status job_load(struct gm_broker *broker, const struct gm_entry_k
         GM_TRY(gm_cbor_read_exact(r, "liar", job->recheck.liar.bytes, GM_KEY_SIZE));
     if (gm_cbor_map_try_key(r, 30))
         GM_TRY(numbers_take(r, "lost", job->lost, GM_BROKER_LOST_NUMBERS, NULL));
+    if (gm_cbor_map_try_key(r, 31)) {
+        GM_TRY(
+            numbers_take(r, "segments", &job->segments.chosen, GM_BROKER_SEGMENTING_NUMBERS, NULL));
+        GM_TRY(exact_read(r, 32, "claimant", job->segments.claimant.bytes, GM_KEY_SIZE));
+    }
     job->dirty = false;
     return GM_OK;
 }
@@ -291,7 +296,7 @@ static enum gm_status lease_head_read(struct gm_broker_lease *lease, struct gm_c
     GM_TRY(u64_read(r, 6, "state", GM_BROKER_LEASE_OVER, &value));
     lease->state = (enum gm_broker_lease_state)value;
     GM_TRY(u64_read(r, 7, "verdict", GM_VERDICT_VOID, &lease->verdict));
-    GM_TRY(u64_read(r, 8, "role", GM_BROKER_OVERTAKEN, &value));
+    GM_TRY(u64_read(r, 8, "role", GM_BROKER_SEGMENT, &value));
     lease->role = (enum gm_broker_role)value;
     GM_TRY(exact_read(r, 9, "nonce", lease->nonce, sizeof lease->nonce));
     GM_TRY(exact_read(r, 10, "task", lease->task_name.bytes, GM_HASH_SIZE));
@@ -366,7 +371,7 @@ static enum gm_status lease_load(struct gm_broker *broker, const struct gm_entry
     lease->job = job;
     GM_TRY(lease_fields_read(lease, r));
     GM_TRY(lease_owed_read(lease, r));
-    return GM_OK;
+    return gm_cbor_map_try_key(r, 38) ? gm_broker_segment_read(broker, lease, r) : GM_OK;
 }
 
 static enum gm_status proven_read(struct gm_broker_worker *worker, struct gm_cbor_reader *r)
@@ -568,6 +573,7 @@ enum gm_status gm_broker_load(struct gm_broker *broker, const struct gm_entry *e
         [GM_ENTRY_DEBT] = gm_broker_debt_load,
         [GM_ENTRY_DESK] = gm_broker_partition_load,
         [GM_ENTRY_PROVENANCE] = gm_broker_provenance_load,
+        [GM_ENTRY_SEGMENT] = gm_broker_segment_block_load,
         [GM_ENTRY_RESTORED] = gm_broker_restored_load,
         [GM_ENTRY_BAN_DUE] = gm_broker_ban_due_load,
     };

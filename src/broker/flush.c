@@ -11,6 +11,7 @@ struct flush {
     const struct gm_broker *broker;
     struct gm_buf value; /* empty between two entries */
     struct gm_broker_out *out;
+    bool all; /* a snapshot */
 };
 
 /* The entry whose value has just been encoded. `broken` is the rule that its object breaks, or
@@ -59,6 +60,8 @@ static enum gm_status object_put(struct flush *f, const struct gm_broker_mark *m
     const struct gm_broker_order *order = mark->object;
     switch (mark->kind) {
     case GM_ENTRY_LEASE:
+        if (lease->segment != NULL)
+            GM_TRY(gm_broker_segment_blocks_put(lease->segment, f->all, f->out));
         gm_broker_lease_encode(lease, &f->value);
         return put(f, gm_broker_lease_key(&lease->id), gm_broker_lease_broken(f->broker, lease));
     case GM_ENTRY_KEY:
@@ -95,7 +98,7 @@ static enum gm_status job_put(struct flush *f, const struct gm_broker_job *job, 
         GM_TRY(put(f, gm_broker_job_key(&job->id), gm_broker_job_broken(job)));
     }
     for (uint32_t i = all ? 0 : job->curve_fresh; i < gm_broker_loss_curve_blocks(job); i++) {
-        gm_broker_loss_curve_encode(gm_broker_loss_curve_block(job, i), &f->value);
+        gm_broker_bytes_encode(gm_broker_loss_curve_block(job, i), &f->value);
         GM_TRY(put(f, gm_broker_loss_curve_key(&job->id, i), NULL));
     }
     return GM_OK;
@@ -191,7 +194,7 @@ static enum gm_status all_put(struct flush *f)
 
 enum gm_status gm_broker_snapshot(const struct gm_broker *broker, struct gm_broker_out *out)
 {
-    struct flush f = {.broker = broker, .out = out};
+    struct flush f = {.broker = broker, .out = out, .all = true};
     gm_buf_init(&f.value, GM_ENTRY_VALUE_MAX);
     const enum gm_status status = all_put(&f);
     gm_buf_fini(&f.value);

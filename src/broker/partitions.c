@@ -321,7 +321,8 @@ void gm_broker_notice_make(struct gm_broker *broker, uint64_t mono_ms, struct gm
     for (size_t i = 0; i < broker->index.active_count; i++) {
         const struct gm_broker_job *job = broker->index.active[i];
         out->jobs += job->state == GM_JOB_RUNNING;
-        if (job->state != GM_JOB_RUNNING || job->broken || job->budget.stopped_unix_ms != 0)
+        if (job->state != GM_JOB_RUNNING || job->broken || job->budget.stopped_unix_ms != 0 ||
+            gm_broker_segment_tip(job) != NULL)
             continue;
         for (size_t j = 0; j < job->task_count; j++) {
             const struct gm_broker_task *task = job->tasks[j];

@@ -450,6 +450,11 @@ static enum gm_status all_reconcile(struct gm_broker *broker, struct recent *rec
         return orphans_refund(broker, &recent->histories);
     GM_TRY(gm_broker_postings_read(broker, GM_BROKER_PARTY_ALL, broker->restored.next, recent_add,
                                    recent));
+    /* Their workers may know nonces of steps that this broker has not seen. */
+    for (size_t i = 0; i < broker->lease_count; i++) {
+        if (broker->leases[i]->segment != NULL && gm_broker_lease_open(broker->leases[i]))
+            GM_TRY(lease_unprice(broker, broker->leases[i]));
+    }
     GM_TRY(orphans_refund(broker, &recent->histories));
     GM_TRY(jobs_reconcile(broker, &recent->histories));
     broker->restored.pending = false;

@@ -181,8 +181,8 @@ struct gm_hash fetched(struct story *story, uint32_t step)
     const struct gm_message *reply = gm_desk_ask(&story->desk, BUYER, &ask);
     cr_assert_eq(reply->type, GM_MESSAGE_STATE_INFO);
     cr_assert_eq(reply->state_info.step, step);
-    return gm_broker_state_root((const struct gm_hash *)reply->state_info.roots.data,
-                                story->lab.recipe.state_count);
+    return gm_state_root((const struct gm_hash *)reply->state_info.roots.data,
+                         story->lab.recipe.state_count);
 }
 
 bool weights_are_right(struct story *story, uint32_t step)

@@ -179,9 +179,19 @@ enum gm_status gm_broker_budget_spend(struct gm_broker *broker, struct gm_broker
 
 /* ---- what is spare ---- */
 
-static uint64_t set_aside(const struct gm_broker *broker, const struct gm_broker_job *job)
+static uint64_t segments_cost(const struct gm_broker_job *job)
 {
     uint64_t sum = 0;
+    for (size_t i = 0; i < job->segments.count; i++) {
+        const struct gm_broker_segment *segment = job->segments.at[i];
+        sum += value(gm_broker_segment_reserve_flops(job, segment), segment->lease->price);
+    }
+    return sum;
+}
+
+static uint64_t set_aside(const struct gm_broker *broker, const struct gm_broker_job *job)
+{
+    uint64_t sum = segments_cost(job);
     for (size_t i = 0; i < job->task_count; i++)
         sum += task_cost(broker, job, job->tasks[i]);
     return sum;
@@ -199,7 +209,18 @@ uint64_t gm_broker_spare_nano(const struct gm_broker *broker, const struct gm_br
 uint64_t gm_broker_need_nano(const struct gm_broker *broker, const struct gm_broker_job *job,
                              enum gm_task_kind kind)
 {
-    return job->budget.priced ? cost_most(job, kind, gm_broker_price(broker)) : 0;
+    const uint64_t price = job->budget.priced ? gm_broker_price(broker) : 0;
+    if (kind != GM_TASK_GRADIENT || !job->segments.chosen || job->step >= job->recipe.step_count)
+        return cost_most(job, kind, price);
+    const uint64_t step =
+        value(gm_segment_flops(&job->recipe, job->segments.cost, job->step, 1), price);
+    return job->recipe.replicate_ppm == GM_PPM ? 2 * step : step;
+}
+
+bool gm_broker_budget_has(const struct gm_broker *broker, const struct gm_broker_job *job,
+                          uint64_t flops, uint64_t price)
+{
+    return value(flops, price) <= left(broker, job);
 }
 
 /* ---- why a job waits ---- */
@@ -209,7 +230,8 @@ static uint64_t need_ready(const struct gm_broker *broker, const struct gm_broke
 {
     uint64_t least = UINT64_MAX;
     for (size_t i = 0; i < job->task_count; i++) {
-        if (job->tasks[i]->state != GM_BROKER_READY)
+        if (job->tasks[i]->state != GM_BROKER_READY ||
+            (job->segments.chosen && job->tasks[i]->id.kind == GM_TASK_EVALUATE && job->step == 0))
             continue;
         const uint64_t need = gm_broker_need_nano(broker, job, job->tasks[i]->id.kind);
         least = need < least ? need : least;
@@ -283,7 +305,10 @@ static uint64_t promised(const struct gm_broker *broker, const struct gm_broker_
         if (lease->price != 0 && gm_broker_id_equal(&lease->job, &job->id) &&
             !gm_broker_is_house(broker, &lease->key) &&
             (gm_broker_lease_open(lease) || lease->verdict == GM_VERDICT_PENDING))
-            sum += value(job->flops[lease->task.kind], lease->price);
+            sum +=
+                value(lease->segment != NULL ? gm_broker_segment_reserve_flops(job, lease->segment)
+                                             : job->flops[lease->task.kind],
+                      lease->price);
     }
     return sum;
 }
@@ -295,7 +320,9 @@ enum gm_status gm_broker_house_charge(struct gm_broker *broker, struct gm_broker
     if (lease == NULL || lease->price == 0)
         return GM_OK;
     const struct gm_program *program = gm_graph_program(&job->recipe, &job->programs, lease->task);
-    uint64_t nano = gm_cost_nano(gm_cost_house_flops(program), lease->price, &budget->rest);
+    uint64_t nano = gm_cost_nano(lease->segment != NULL ? gm_broker_lease_flops(job, lease)
+                                                        : gm_cost_house_flops(program),
+                                 lease->price, &budget->rest);
     const uint64_t spare = excess(usable(broker, job), promised(broker, job));
     nano = nano < spare ? nano : spare;
     GM_TRY(gm_broker_budget_spend(broker, job, nano));

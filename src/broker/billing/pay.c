@@ -161,7 +161,7 @@ enum gm_status gm_broker_earn(struct gm_broker *broker, struct gm_broker_job *jo
         .kind = GM_POSTING_PAY,
         .move_count = 1,
         .verdict = gm_token_hash(gm_broker_text_view(&lease->verdict_token)),
-        .flops = gm_broker_task_flops(job, lease->task),
+        .flops = gm_broker_lease_flops(job, lease),
         .price = lease->price,
     };
     const uint64_t nano = gm_cost_nano(posting.flops, posting.price, &worker->purse.pay_rest);

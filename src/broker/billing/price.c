@@ -45,7 +45,8 @@ static uint64_t waiting_flops(const struct gm_broker *broker, const struct gm_br
 {
     uint64_t ready = 0;
     uint64_t rest = 0;
-    if (job->state != GM_JOB_RUNNING || job->broken || !job->budget.priced)
+    if (job->state != GM_JOB_RUNNING || job->broken || !job->budget.priced ||
+        gm_broker_segment_tip(job) != NULL)
         return 0;
     for (size_t i = 0; i < job->task_count; i++)
         ready +=

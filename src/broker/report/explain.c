@@ -7,10 +7,12 @@
 #include "base/text.h"
 #include "broker/report/alarm.h"
 #include "broker/report/overview.h"
+#include "broker/report/segments.h"
 #include "broker/schedule/fit.h"
 #include "broker/schedule/lease.h"
 #include "broker/schedule/requester.h"
 #include "broker/schedule/straggler.h"
+#include "broker/segment/choice.h"
 #include "broker/state/doubt.h"
 #include "broker/state/escrow.h"
 #include "broker/state/query.h"
@@ -78,6 +80,17 @@ static void slow_tell(const struct gm_broker *broker, const struct gm_broker_job
         say(out, "%zu tasks in all were slow", count);
 }
 
+static void segments_tell(const struct gm_broker_job *job, struct gm_buf *out)
+{
+    char text[GM_WIRE_TEXT_MAX], hex[GM_KEY_HEX_SIZE];
+    gm_broker_choice_text(job, text);
+    say(out, "%s", text);
+    for (size_t i = 0; i < job->segments.count && i < SLOW_LINES_MAX; i++) {
+        gm_broker_segment_text(job, job->segments.at[i], text);
+        say(out, "key %s, %s", gm_key_public_hex(hex, &job->segments.at[i]->lease->key), text);
+    }
+}
+
 static void job_tell(const struct gm_broker *broker, const struct gm_broker_job *job,
                      struct gm_buf *out)
 {
@@ -89,11 +102,12 @@ static void job_tell(const struct gm_broker *broker, const struct gm_broker_job 
     slow_tell(broker, job, out);
     if (job->state != GM_JOB_RUNNING || job->broken)
         return;
+    segments_tell(job, out);
     const bool repeats = gm_broker_job_repeats(job);
     if (repeats)
         say(out, "its newest state is at step %u of %u, and its recheck is at step %u",
             gm_broker_job_head(job), job->recipe.step_count, job->step);
-    else
+    else if (!gm_broker_in_segments(job))
         say(out, "step %u of %u began %s ago", job->step, job->recipe.step_count,
             ago(when, now.mono_ms, job->step_mono_ms));
     if (job->budget.stopped_unix_ms != 0 && repeats)
@@ -124,6 +138,9 @@ static const char *verdict_text(const struct gm_broker_lease *lease)
     case GM_VERDICT_REJECTED:
         return "its result was proven wrong";
     case GM_VERDICT_VOID:
+        if (lease->role == GM_BROKER_SEGMENT)
+            return "it is not paid: its state or an audit's evidence did not arrive, it began from "
+                   "a void segment, or it lost a dispute";
         return lease->audit == GM_BROKER_AUDIT_SILENT
                    ? "an audit got no valid answer in time: it is not paid, and a trusted worker "
                      "repeats the task"
@@ -135,15 +152,28 @@ static const char *verdict_text(const struct gm_broker_lease *lease)
     }
 }
 
+/* "step 3 gradient 1", "a segment from step 3" */
+static const char *work_text(const struct gm_broker_lease *lease, char out[static GM_WIRE_TEXT_MAX])
+{
+    if (lease->role == GM_BROKER_SEGMENT)
+        (void)snprintf(out, GM_WIRE_TEXT_MAX, "a segment from step %u", lease->task.step);
+    else
+        (void)snprintf(out, GM_WIRE_TEXT_MAX, "step %u %s %u", lease->task.step,
+                       gm_task_kind_name(lease->task.kind), lease->task.index);
+    return out;
+}
+
 static void lease_tell(const struct gm_broker *broker, const struct gm_broker_lease *lease,
                        struct gm_buf *out)
 {
     const struct gm_broker_time now = broker->event->now;
     char hex[GM_KEY_HEX_SIZE], when[GM_TEXT_SIZE_CHARS], price[GM_TEXT_CREDITS_CHARS];
-    say(out, "lease of step %u %s %u, given to %s %s ago", lease->task.step,
-        gm_task_kind_name(lease->task.kind), lease->task.index, gm_key_public_hex(hex, &lease->key),
-        ago(when, now.unix_ms, lease->granted_unix_ms));
-    say(out, "%s", verdict_text(lease));
+    char text[GM_WIRE_TEXT_MAX];
+    say(out, "lease of %s, given to %s %s ago", work_text(lease, text),
+        gm_key_public_hex(hex, &lease->key), ago(when, now.unix_ms, lease->granted_unix_ms));
+    if (lease->segment != NULL)
+        gm_broker_segment_text(gm_broker_job_find(broker, &lease->job), lease->segment, text);
+    say(out, "%s", lease->segment != NULL ? text : verdict_text(lease));
     if (gm_broker_unanswered(lease))
         say(out, "a trusted worker's replay of the task will show whether the result was wrong");
     if (lease->price != 0)
@@ -172,8 +202,7 @@ static void slot_tell(const struct gm_broker *broker, const struct gm_broker_pee
         if (!gm_broker_lease_open(lease) || lease->slot != number ||
             !gm_key_public_equal(&lease->key, &peer->key))
             continue;
-        say(out, "slot %u works on step %u %s %u", number, lease->task.step,
-            gm_task_kind_name(lease->task.kind), lease->task.index);
+        say(out, "slot %u works on %s", number, work_text(lease, text));
         return;
     }
     if (!gm_broker_slot_heard(broker, peer, number, now)) {

@@ -60,7 +60,7 @@ enum gm_status gm_broker_job_ask(struct gm_broker *broker, const struct gm_msg_j
     struct gm_message reply = {.type = GM_MESSAGE_JOB_INFO};
     reply.job_info = (struct gm_msg_job_info){
         .state = gm_broker_job_shown_state(job),
-        .step = gm_broker_job_head(job),
+        .step = gm_broker_job_progress(job),
         .step_count = job->loaded ? job->recipe.step_count : 0,
         .loss_first = job->loss_first,
         .loss_last = gm_broker_loss_newest(job),

@@ -4,6 +4,7 @@
 
 #include "base/text.h"
 #include "broker/billing/budget.h"
+#include "broker/report/segments.h"
 #include "broker/restore.h"
 #include "broker/schedule/fit.h"
 #include "broker/schedule/job.h"
@@ -226,6 +227,8 @@ static void standing_text(const struct gm_broker *broker, const struct gm_broker
         snprintf(out, size, "%s", short_of);
     else if (broker->paused[0] != '\0')
         snprintf(out, size, "paused: %.400s", broker->paused);
+    else if (gm_broker_segments_text(job, short_of))
+        snprintf(out, size, "%s", short_of);
     else if ((tally.ready_house > 0 || tally.replays > 0) && !house_heard(broker, mono_ms))
         snprintf(out, size,
                  "waits for a trusted worker since %llu s: %u task%s and %u replay%s need one",

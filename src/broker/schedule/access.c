@@ -92,6 +92,39 @@ bool gm_broker_jobs_name(const struct gm_broker *broker, const struct gm_key_pub
     return search.found;
 }
 
+static void roots_visit(const struct gm_hash *roots, size_t count, gm_broker_visit visit, void *ctx)
+{
+    for (size_t i = 0; i < count; i++)
+        visit(ctx, &roots[i]);
+}
+
+/* A state that has not arrived is on the worker's own device, and its roots are the worker's word:
+   they must not open the blobs of others. */
+static void segment_inputs(const struct gm_broker_job *job, const struct gm_broker_segment *segment,
+                           gm_broker_visit visit, void *ctx)
+{
+    job_files(job, visit, ctx);
+    job_training(job, visit, ctx);
+    for (int i = 0; i < GM_RECIPE_DATA_FIELDS && job->recipe.evaluate_every != 0; i++)
+        visit(ctx, &job->recipe.evaluate[i].root);
+    if (segment->plan.first <= job->step)
+        roots_visit(segment->plan.state, segment->plan.state_count, visit, ctx);
+}
+
+static void segments_roots(const struct gm_broker_job *job, gm_broker_visit visit, void *ctx)
+{
+    for (size_t i = 0; i < job->segments.count; i++) {
+        const struct gm_broker_segment *segment = job->segments.at[i];
+        roots_visit(segment->plan.state, segment->plan.state_count, visit, ctx);
+        roots_visit((const struct gm_hash *)segment->roots.data,
+                    segment->roots.size_bytes / GM_HASH_SIZE, visit, ctx);
+        for (size_t j = 0; j < segment->query_count; j++) {
+            if (segment->queries[j].state != GM_BROKER_QUERY_ASKED)
+                visit(ctx, &segment->queries[j].evidence);
+        }
+    }
+}
+
 bool gm_broker_may_read(const struct gm_broker *broker, const struct gm_key_public *key,
                         const struct gm_hash *root)
 {
@@ -105,6 +138,10 @@ bool gm_broker_may_read(const struct gm_broker *broker, const struct gm_key_publ
         const struct gm_broker_job *job = gm_broker_job_find(broker, &lease->job);
         if (job == NULL || !job->loaded)
             continue;
+        if (lease->segment != NULL) {
+            segment_inputs(job, lease->segment, search_visit, &search);
+            continue;
+        }
         gm_broker_task_files(job, lease->task, search_visit, &search);
         gm_broker_lease_tensors(job, lease, search_visit, &search);
     }
@@ -141,6 +178,31 @@ static enum gm_status output_write(const struct gm_broker *broker,
     return GM_REFUSED;
 }
 
+/* A root that stands for tensors of two sizes would leave the job with a state that nobody can
+   load. */
+static enum gm_status segment_write(const struct gm_broker *broker,
+                                    const struct gm_broker_segment *segment,
+                                    const struct gm_hash *root, uint64_t size_bytes)
+{
+    const struct gm_broker_job *job = gm_broker_job_find(broker, &segment->lease->job);
+    const struct gm_hash *roots = (const struct gm_hash *)segment->roots.data;
+    enum gm_status status = GM_REFUSED;
+    for (uint32_t i = 0; job->loaded && i < segment->roots.size_bytes / sizeof *roots; i++) {
+        if (!gm_hash_equal(&roots[i], root))
+            continue;
+        if (!size_fits(job->programs.update, i, size_bytes))
+            return GM_REFUSED;
+        status = GM_OK;
+    }
+    for (size_t i = 0; i < segment->query_count; i++) {
+        const struct gm_broker_query *query = &segment->queries[i];
+        if (query->state != GM_BROKER_QUERY_ASKED && gm_hash_equal(&query->evidence, root) &&
+            query->size_bytes == size_bytes)
+            return GM_OK;
+    }
+    return status;
+}
+
 enum gm_status gm_broker_may_write(const struct gm_broker *broker, const struct gm_key_public *key,
                                    const struct gm_hash *root, uint64_t size_bytes,
                                    const uint8_t lease_id[static GM_ID_BYTES])
@@ -154,6 +216,8 @@ enum gm_status gm_broker_may_write(const struct gm_broker *broker, const struct 
     const struct gm_broker_lease *lease = gm_broker_lease_find(broker, &id);
     if (lease == NULL || !gm_key_public_equal(&lease->key, key))
         return GM_REFUSED;
+    if (lease->segment != NULL && gm_broker_lease_open(lease))
+        return segment_write(broker, lease->segment, root, size_bytes);
     switch (lease->state) {
     case GM_BROKER_LEASE_LIVE:
         return GM_REFUSED;
@@ -193,6 +257,18 @@ void gm_broker_job_inputs(const struct gm_broker_job *job, gm_broker_visit visit
 void gm_broker_job_results(const struct gm_broker *broker, const struct gm_broker_job *job,
                            gm_broker_visit visit, void *ctx)
 {
+    for (size_t i = 0; i < job->segments.count; i++) {
+        const struct gm_broker_segment *segment = job->segments.at[i];
+        if (segment->adopted)
+            roots_visit(segment->plan.state, segment->plan.state_count, visit, ctx);
+        if (segment->lease->state == GM_BROKER_LEASE_DONE)
+            roots_visit((const struct gm_hash *)segment->roots.data,
+                        segment->roots.size_bytes / GM_HASH_SIZE, visit, ctx);
+        for (size_t j = 0; j < segment->query_count; j++) {
+            if (segment->queries[j].state == GM_BROKER_QUERY_ARRIVED)
+                visit(ctx, &segment->queries[j].evidence);
+        }
+    }
     for (size_t i = 0; i < job->task_count; i++) {
         const struct gm_broker_task *task = job->tasks[i];
         if (task->state < GM_BROKER_UPLOADED || task->id.step < gm_broker_job_oldest(job))
@@ -241,6 +317,7 @@ void gm_broker_active_roots(const struct gm_broker *broker, gm_broker_visit visi
         job_roots(job, visit, ctx);
         if (job->state != GM_JOB_RUNNING)
             continue;
+        segments_roots(job, visit, ctx);
         /* Those of earlier steps that wait for a replay are compared by name. */
         const uint32_t oldest = gm_broker_job_oldest(job);
         for (size_t j = 0; j < job->task_count; j++) {

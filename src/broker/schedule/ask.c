@@ -4,6 +4,9 @@
 #include "broker/schedule/fit.h"
 #include "broker/schedule/job.h"
 #include "broker/schedule/lease.h"
+#include "broker/segment/choice.h"
+#include "broker/segment/plan.h"
+#include "broker/segment/settle.h"
 #include "broker/state/list.h"
 #include "broker/state/query.h"
 #include "broker/state/table.h"
@@ -110,6 +113,48 @@ struct gm_op_set gm_broker_operations(const struct gm_msg_lease_ask *ask)
     return gm_op_set_holds(&none, &said) ? gm_op_set_first : said;
 }
 
+/* A task or a segment: the job of the other one is NULL. */
+struct work {
+    struct gm_broker_offer task;
+    struct gm_broker_segment_offer segment;
+};
+
+/* What other jobs wait for goes first, and new work to the job that has been given the least. */
+static bool work_pick(const struct gm_broker *broker, const struct gm_broker_parked *request,
+                      struct work *out)
+{
+    const struct gm_broker_offer *task = &out->task;
+    const bool found = gm_broker_pick(broker, request, &out->task);
+    out->segment = gm_broker_segment_pick(broker, request);
+    if (found && out->segment.job != NULL &&
+        (task->role != GM_BROKER_RESULT || task->task->id.kind != GM_TASK_GRADIENT ||
+         (out->segment.plan.purpose == GM_SEGMENT_TRAIN &&
+          task->job->work < out->segment.job->work)))
+        out->segment.job = NULL;
+    return found || out->segment.job != NULL;
+}
+
+static enum gm_status work_grant(struct gm_broker *broker, const struct work *work,
+                                 const struct gm_broker_parked *request)
+{
+    return work->segment.job != NULL ? gm_broker_segment_grant(broker, &work->segment, request)
+                                     : gm_broker_grant(broker, &work->task, request);
+}
+
+/* A slot asks only while its device is free, so its worker has been restarted. */
+static enum gm_status segment_forget(struct gm_broker *broker,
+                                     const struct gm_broker_parked *request)
+{
+    const struct gm_broker_leases own = gm_broker_leases_of(broker, &request->key);
+    for (size_t i = 0; i < own.count; i++) {
+        const struct gm_broker_lease *lease = own.at[i];
+        if (lease->segment != NULL && lease->slot == request->slot &&
+            lease->state == GM_BROKER_LEASE_LIVE)
+            GM_TRY(gm_broker_segment_lose(broker, lease->segment, "its worker has lost it"));
+    }
+    return GM_OK;
+}
+
 enum gm_status gm_broker_lease_ask(struct gm_broker *broker, const struct gm_msg_lease_ask *ask)
 {
     const struct gm_broker_event *event = broker->event;
@@ -124,6 +169,8 @@ enum gm_status gm_broker_lease_ask(struct gm_broker *broker, const struct gm_msg
         .operations = gm_broker_operations(ask),
         .memory_bytes = ask->memory_bytes,
         .host_memory_bytes = ask->host_memory_bytes,
+        .segment_bytes = ask->segment_bytes,
+        .continues = gm_broker_id_of(ask->continues),
         .price_min = ask->price_min,
         .paid_only = ask->paid_only != 0,
         .site_count = (uint32_t)(ask->sites.size_bytes / GM_ROOT_BYTES),
@@ -140,19 +187,21 @@ enum gm_status gm_broker_lease_ask(struct gm_broker *broker, const struct gm_msg
         parked_remove(broker, i);
         GM_TRY(gm_broker_none_reply(broker, handle, 0, "the request was repeated"));
     }
+    GM_TRY(segment_forget(broker, &request));
+    gm_broker_surveys_make(broker);
     const char *why = refusal(broker, &request);
     if (why == NULL && leases_held(broker, &request) >= broker->config.leases_per_slot)
         why = held_enough;
     if (why != NULL)
         return gm_broker_none_reply(broker, request.handle, RETRY_MS, why);
-    struct gm_broker_offer offer;
+    struct work work;
     bool given;
-    bool ready = gm_broker_pick(broker, &request, &offer);
+    bool ready = work_pick(broker, &request, &work);
     GM_TRY(gm_broker_prove_again(broker, &request, ready, &given));
     if (given)
         return GM_OK;
     if (ready)
-        return gm_broker_grant(broker, &offer, &request);
+        return work_grant(broker, &work, &request);
     if (ask->wait_ms == 0)
         return idle_reply(broker, &request, RETRY_MS);
     uint64_t now = event->now.mono_ms;
@@ -196,12 +245,12 @@ static bool news_take(struct gm_broker *broker)
 static enum gm_status parked_try(struct gm_broker *broker, const struct gm_broker_parked *request,
                                  bool *served)
 {
-    struct gm_broker_offer offer = {.job = NULL};
+    struct work work;
     const char *why = refusal(broker, request);
     *served = true;
-    if (why == NULL && gm_broker_pick(broker, request, &offer)) {
+    if (why == NULL && work_pick(broker, request, &work)) {
         if (leases_held(broker, request) < broker->config.leases_per_slot)
-            return gm_broker_grant(broker, &offer, request);
+            return work_grant(broker, &work, request);
         why = held_enough;
     }
     if (why != NULL)

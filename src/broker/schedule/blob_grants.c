@@ -10,15 +10,35 @@ bool gm_broker_output_brought(const struct gm_broker_lease *lease, uint32_t outp
     return lease->brought == NULL || (lease->brought[output / 8] >> (output % 8) & 1) != 0;
 }
 
+enum gm_status gm_broker_outputs_missing(struct gm_broker *broker, const struct gm_hash *roots,
+                                         const struct gm_broker_lease *lease, uint32_t first,
+                                         uint32_t end, bool *missing)
+{
+    char hex[GM_HASH_HEX_SIZE];
+    const struct gm_broker_blobs *blobs = &broker->config.blobs;
+    *missing = true;
+    for (uint32_t i = first; i < end; i++) {
+        if (!blobs->has(blobs->ctx, &roots[i]) || !gm_broker_output_brought(lease, i))
+            return gm_broker_out_error(broker->out, broker->event->handle, GM_NOT_FOUND, 0,
+                                       "output %u, %s, is not stored here", i,
+                                       gm_hash_hex(hex, &roots[i]));
+    }
+    *missing = false;
+    return GM_OK;
+}
+
 static bool has_output(const struct gm_broker *broker, const struct gm_broker_lease *lease,
                        const struct gm_hash *root, uint32_t from, uint32_t *output)
 {
     const struct gm_broker_job *job = gm_broker_job_find(broker, &lease->job);
     const struct gm_broker_task *task = job == NULL ? NULL : gm_broker_task_find(job, lease->task);
-    if (task == NULL || !gm_broker_id_equal(&task->lease, &lease->id))
+    if (lease->segment == NULL && (task == NULL || !gm_broker_id_equal(&task->lease, &lease->id)))
         return false;
-    for (*output = from; *output < task->root_count; (*output)++) {
-        if (gm_hash_equal(&task->roots[*output], root))
+    const struct gm_broker_text *state = lease->segment != NULL ? &lease->segment->roots : NULL;
+    const struct gm_hash *roots = state != NULL ? (const struct gm_hash *)state->data : task->roots;
+    const size_t count = state != NULL ? state->size_bytes / sizeof *roots : task->root_count;
+    for (*output = from; *output < count; (*output)++) {
+        if (gm_hash_equal(&roots[*output], root))
             return true;
     }
     return false;

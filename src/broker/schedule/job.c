@@ -219,13 +219,12 @@ static enum gm_status results_retire(struct gm_broker *broker, struct gm_broker_
 
 /* Only now is a state given up that the step gave in an earlier run. While a recheck gives the
    states on record, its results add nothing to the sample of those that the weights depend on. */
-static enum gm_status state_put(struct gm_broker *broker, struct gm_broker_job *job,
+static enum gm_status state_put(struct gm_broker *broker, struct gm_broker_job *job, uint32_t next,
                                 const struct gm_hash *roots, bool changed)
 {
-    const uint32_t next = job->step + 1;
     const uint32_t head = gm_broker_job_head(job);
-    const struct gm_hash root = gm_broker_state_root(roots, job->recipe.state_count);
-    GM_TRY(gm_broker_provenance_record(job, job->step, &root));
+    const struct gm_hash root = gm_state_root(roots, job->recipe.state_count);
+    GM_TRY(gm_broker_provenance_record(job, next - 1, &root));
     if (changed && next < head)
         GM_TRY(gm_broker_provenance_doubt(job, next, true));
     job->recheck.replaced |= changed && next == head && job->recheck.outcome != 0;
@@ -248,7 +247,7 @@ enum gm_status gm_broker_job_advance(struct gm_broker *broker, struct gm_broker_
 {
     uint32_t count = job->recipe.state_count;
     assert(update->root_count > count && update->id.step == job->step);
-    const struct gm_hash root = gm_broker_state_root(update->roots, count);
+    const struct gm_hash root = gm_state_root(update->roots, count);
     const bool repeated = gm_broker_job_repeats(job);
     const bool changed = !repeated || !gm_broker_provenance_gave(job, job->step, &root);
     bool proven = true;
@@ -265,12 +264,27 @@ enum gm_status gm_broker_job_advance(struct gm_broker *broker, struct gm_broker_
     GM_TRY(step_note(broker, job));
     if (!repeated)
         GM_TRY(gm_alarm_loss(broker, job));
-    GM_TRY(state_put(broker, job, update->roots, changed));
+    GM_TRY(state_put(broker, job, job->step + 1, update->roots, changed));
     if (update->state == GM_BROKER_ACCEPTED)
         GM_TRY(results_retire(broker, job, job->step));
     rate_note(job, broker->event->now.mono_ms);
     job->step++;
     return step_begin(broker, job, changed);
+}
+
+enum gm_status gm_broker_job_leap(struct gm_broker *broker, struct gm_broker_job *job,
+                                  uint32_t step, const struct gm_hash *roots, bool changed)
+{
+    /* An evaluation of the state that a segment began with is left to a trusted worker who can. */
+    const bool evaluated = job->step == 0 || !job->segments.survey.house_able;
+    for (size_t i = job->task_count; i-- > 0;) {
+        struct gm_broker_task *task = job->tasks[i];
+        if (task->id.kind == GM_TASK_EVALUATE ? evaluated : task->id.step == job->step)
+            GM_TRY(gm_broker_task_void(broker, job, task));
+    }
+    GM_TRY(state_put(broker, job, step, roots, changed));
+    job->step = step;
+    return step_begin(broker, job, false);
 }
 
 enum gm_status gm_broker_job_complete(struct gm_broker *broker, struct gm_broker_job *job,

@@ -28,6 +28,11 @@ enum gm_status gm_broker_job_go_on(struct gm_broker *broker, struct gm_broker_jo
    the weights, which is all that gradients are computed from. */
 enum gm_status gm_broker_job_advance(struct gm_broker *broker, struct gm_broker_job *job,
                                      const struct gm_broker_task *update) GM_MUST_USE;
+/* The same with the last state of a segment, which has made the evaluations on its way. `changed`:
+   it is not the state on record. */
+enum gm_status gm_broker_job_leap(struct gm_broker *broker, struct gm_broker_job *job,
+                                  uint32_t step, const struct gm_hash *roots,
+                                  bool changed) GM_MUST_USE;
 /* UPDATE was accepted after the job had gone on from its weights. */
 enum gm_status gm_broker_job_complete(struct gm_broker *broker, struct gm_broker_job *job,
                                       const struct gm_broker_task *update) GM_MUST_USE;

@@ -6,6 +6,7 @@
 #include "broker/schedule/job.h"
 #include "broker/schedule/job_end.h"
 #include "broker/schedule/sites.h"
+#include "broker/segment/settle.h"
 #include "broker/state/doubt.h"
 #include "broker/state/provenance.h"
 #include "broker/state/query.h"
@@ -73,6 +74,7 @@ enum gm_status gm_broker_tasks_close(struct gm_broker *broker, struct gm_broker_
                                      uint32_t step)
 {
     const size_t first = gm_broker_task_place(job, (struct gm_task_id){GM_TASK_INIT, step, 0, 0});
+    GM_TRY(gm_broker_segments_close(broker, job, step));
     for (size_t i = first; i < job->task_count; i++)
         GM_TRY(result_close(broker, job, job->tasks[i]));
     while (job->task_count > first)
@@ -93,6 +95,12 @@ static bool pay_awaited(const struct gm_broker *broker, const struct gm_broker_t
 
 static bool job_pay_awaited(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
+    for (size_t i = 0; !job->broken && i < job->segments.count; i++) {
+        const struct gm_broker_segment *segment = job->segments.at[i];
+        if (segment->lease->price != 0 && segment->plan.purpose != GM_SEGMENT_DISPUTE &&
+            (gm_broker_lease_open(segment->lease) || segment->query_count > 0))
+            return true;
+    }
     for (size_t i = 0; !job->broken && i < job->task_count; i++) {
         if (pay_awaited(broker, job->tasks[i]))
             return true;
@@ -165,11 +173,13 @@ static bool tasks_left(const struct gm_broker_job *job)
         if (!may_be_dropped(job->tasks[i]))
             return true;
     }
-    return false;
+    return job->segments.count > 0;
 }
 
 enum gm_status gm_broker_job_settle(struct gm_broker *broker, struct gm_broker_job *job)
 {
+    if (job->state == GM_JOB_RUNNING && !job->broken)
+        GM_TRY(gm_broker_segments_settle(broker, job));
     job->touched = false;
     if (job->state != GM_JOB_RUNNING)
         return GM_OK;
@@ -184,7 +194,8 @@ enum gm_status gm_broker_job_settle(struct gm_broker *broker, struct gm_broker_j
     /* What is not confirmed yet, or has not come wholly, may still send the job back, so neither
        end is final before. */
     const struct gm_broker_task *diverged = gm_broker_job_diverged(job);
-    if (diverged != NULL && !replays_pending(job) && gm_broker_job_behind(job) == NULL) {
+    if (diverged != NULL && !replays_pending(job) && job->segments.count == 0 &&
+        gm_broker_job_behind(job) == NULL) {
         char text[GM_WIRE_TEXT_MAX];
         snprintf(text, sizeof text, "diverged at step %u: %s %u gives NaN or infinity", job->step,
                  gm_task_kind_name(diverged->id.kind), diverged->id.index);

@@ -89,6 +89,13 @@ static enum gm_status memory_find(struct gm_broker_job *job, struct gm_error *er
 {
     const struct gm_recipe_programs *programs = &job->programs;
     job->whole_flops = gm_cost_job_flops(&job->recipe, programs);
+    job->segments.state_bytes = upload_bytes(programs->update);
+    job->segments.frozen_bytes = 0;
+    for (uint32_t i = 0; i < job->recipe.frozen_count; i++)
+        job->segments.frozen_bytes +=
+            gm_tensor_size_bytes(&programs->gradient->inputs[job->recipe.param_count + i].desc);
+    if (job->recipe.site_count == 0)
+        job->segments.cost = gm_segment_cost(&job->recipe, programs);
     GM_TRY(memory_add(job, GM_TASK_INIT, programs->init, err));
     GM_TRY(memory_add(job, GM_TASK_GRADIENT, programs->gradient, err));
     GM_TRY(memory_add(job, GM_TASK_GRADIENT, programs->second, err));

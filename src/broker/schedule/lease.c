@@ -11,6 +11,7 @@
 #include "broker/schedule/job.h"
 #include "broker/schedule/straggler.h"
 #include "broker/schedule/uplink.h"
+#include "broker/segment/settle.h"
 #include "broker/state/proven.h"
 #include "broker/state/query.h"
 #include "broker/state/reply.h"
@@ -107,13 +108,6 @@ static enum gm_status lease_fill(struct gm_broker *broker, const struct gm_broke
     enum gm_profile task_profile = task.profile;
     gm_task_fini(&task);
     GM_TRY(status);
-    lease->state = GM_BROKER_LEASE_LIVE;
-    gm_broker_draw(broker, lease->nonce, sizeof lease->nonce);
-    const struct gm_broker_time *now = &broker->event->now;
-    lease->granted_unix_ms = now->unix_ms;
-    lease->granted_mono_ms = (int64_t)now->mono_ms;
-    lease->granted_here = true;
-    lease->heard_mono_ms = now->mono_ms;
     uint64_t rate = lease->by_processor
                         ? PROCESSOR_FLOPS_PER_S
                         : gm_broker_rate(broker, &lease->key, lease->slot, task_profile);
@@ -141,6 +135,7 @@ static void task_take(struct gm_broker_task *task, const struct gm_broker_lease 
     case GM_BROKER_PROOF: /* of no task */
     case GM_BROKER_REDO:
     case GM_BROKER_OVERTAKEN:
+    case GM_BROKER_SEGMENT:
         break;
     }
 }
@@ -152,16 +147,45 @@ static enum gm_status lease_expire(struct gm_broker *broker, struct gm_broker_le
     bool silent = now - lease->heard_mono_ms > 3 * broker->config.heartbeat_ms;
     const char *why = silent ? "its worker sends no heartbeat" : "its deadline has passed";
     if (!silent && lease->role == GM_BROKER_RESULT)
-        gm_broker_uplink_note(broker, gm_broker_job_find(broker, &lease->job), lease, false);
+        gm_broker_uplink_note(
+            broker, lease, gm_broker_job_find(broker, &lease->job)->upload_bytes[lease->task.kind],
+            false);
+    if (lease->segment != NULL)
+        return gm_broker_segment_lose(broker, lease->segment, why);
     return gm_broker_answer_owed(lease) ? gm_broker_silence(broker, lease, why)
                                         : gm_broker_lease_end(broker, lease, why);
+}
+
+enum gm_status gm_broker_lease_begin(struct gm_broker *broker, const struct gm_broker_job *job,
+                                     const struct gm_broker_parked *request,
+                                     struct gm_broker_lease **out)
+{
+    const struct gm_broker_time *now = &broker->event->now;
+    struct gm_broker_worker *worker;
+    GM_TRY(gm_broker_worker_get(broker, &request->key, &worker));
+    GM_TRY(gm_broker_lease_add(broker, &request->lease, &request->key, out));
+    struct gm_broker_lease *lease = *out;
+    lease->slot = request->slot;
+    lease->job = job->id;
+    lease->state = GM_BROKER_LEASE_LIVE;
+    gm_broker_draw(broker, lease->nonce, sizeof lease->nonce);
+    lease->granted_unix_ms = now->unix_ms;
+    lease->granted_mono_ms = (int64_t)now->mono_ms;
+    lease->granted_here = true;
+    lease->heard_mono_ms = now->mono_ms;
+    return GM_OK;
+}
+
+void gm_broker_work_add(struct gm_broker_job *job, uint64_t flops)
+{
+    job->work = job->work > UINT64_MAX - flops ? UINT64_MAX : job->work + flops;
+    job->dirty = true;
 }
 
 enum gm_status gm_broker_grant(struct gm_broker *broker, const struct gm_broker_offer *offer,
                                const struct gm_broker_parked *request)
 {
     struct gm_broker_lease *lease;
-    struct gm_broker_worker *worker;
     struct gm_broker_job *job = offer->job;
     struct gm_broker_peer *peer = gm_broker_peer_find(broker, &request->key);
     const bool redo = offer->role == GM_BROKER_REDO;
@@ -173,11 +197,8 @@ enum gm_status gm_broker_grant(struct gm_broker *broker, const struct gm_broker_
     /* Who is late with the answer for the task's result has lost it now. */
     if (offer->role == GM_BROKER_RESULT && offer->task->state != GM_BROKER_READY)
         GM_TRY(lease_expire(broker, gm_broker_lease_find(broker, &offer->task->lease)));
-    GM_TRY(gm_broker_worker_get(broker, &request->key, &worker));
-    GM_TRY(gm_broker_lease_add(broker, &request->lease, &request->key, &lease));
-    lease->slot = request->slot;
+    GM_TRY(gm_broker_lease_begin(broker, job, request, &lease));
     lease->by_processor = by_processor;
-    lease->job = job->id;
     lease->task = id;
     lease->role = offer->role;
     lease->price = price;
@@ -190,21 +211,33 @@ enum gm_status gm_broker_grant(struct gm_broker *broker, const struct gm_broker_
         task_take(gm_broker_task_find(job, id), lease);
     if (peer != NULL)
         gm_broker_model_note(peer, job, id.kind);
-    uint64_t flops = gm_graph_flops(&job->recipe, &job->programs, lease->task);
-    job->work = job->work > UINT64_MAX - flops ? UINT64_MAX : job->work + flops;
-    job->dirty = true;
+    gm_broker_work_add(job, gm_graph_flops(&job->recipe, &job->programs, lease->task));
     return gm_broker_lease_reply(broker, lease, request->handle);
+}
+
+static enum gm_status task_encode(struct gm_broker *broker, const struct gm_broker_lease *lease,
+                                  struct gm_bytes *out)
+{
+    struct gm_task task;
+    struct gm_buf bytes;
+    if (lease->segment != NULL)
+        return gm_broker_out_copy(broker->out, gm_broker_text_view(&lease->segment->encoding), out);
+    GM_TRY(gm_broker_lease_task(broker, lease, &task));
+    gm_buf_init(&bytes, GM_TASK_ENCODED_MAX);
+    enum gm_status status = gm_task_encode(&task, &bytes);
+    gm_task_fini(&task);
+    if (status == GM_OK)
+        status = gm_broker_out_copy(broker->out, gm_buf_view(&bytes), out);
+    gm_buf_fini(&bytes);
+    return status;
 }
 
 enum gm_status gm_broker_lease_reply(struct gm_broker *broker, const struct gm_broker_lease *lease,
                                      uint64_t handle)
 {
     const struct gm_broker_job *job = gm_broker_job_find(broker, &lease->job);
-    struct gm_task task;
-    struct gm_buf bytes;
-    GM_TRY(gm_broker_lease_task(broker, lease, &task));
-    gm_buf_init(&bytes, GM_TASK_ENCODED_MAX);
     struct gm_message reply = {.type = GM_MESSAGE_LEASE};
+    reply.lease.segment = lease->segment != NULL;
     reply.lease.chain_size = lease->chain.size;
     reply.lease.chain_steps = lease->chain.steps;
     reply.lease.by_processor = lease->by_processor;
@@ -218,12 +251,7 @@ enum gm_status gm_broker_lease_reply(struct gm_broker *broker, const struct gm_b
         reply.lease.late_first = job->recipe.param_count;
         reply.lease.late_count = job->recipe.state_count - job->recipe.param_count;
     }
-    enum gm_status status = gm_task_encode(&task, &bytes);
-    gm_task_fini(&task);
-    if (status == GM_OK)
-        status = gm_broker_out_copy(broker->out, gm_buf_view(&bytes), &reply.lease.task);
-    gm_buf_fini(&bytes);
-    GM_TRY(status);
+    GM_TRY(task_encode(broker, lease, &reply.lease.task));
     struct gm_bytes token = {lease->token.data, lease->token.size_bytes};
     GM_TRY(gm_broker_out_copy(broker->out, token, &reply.lease.token));
     reply.lease.deadline_ms = gm_broker_lease_left_ms(broker, lease, broker->event->now.mono_ms);
@@ -260,7 +288,13 @@ static bool may_be_late(const struct gm_broker_lease *lease)
 uint64_t gm_broker_lease_left_ms(const struct gm_broker *broker,
                                  const struct gm_broker_lease *lease, uint64_t mono_ms)
 {
-    const uint64_t late_ms = may_be_late(lease) ? broker->config.lease_ms_min : 0;
+    uint64_t late_ms = may_be_late(lease) ? broker->config.lease_ms_min : 0;
+    /* A segment is worth waiting for as long as it would take to compute again. */
+    if (lease->segment != NULL && gm_broker_segment_done(lease->segment) > 0) {
+        const uint64_t worked_ms =
+            (uint64_t)((int64_t)lease->heard_mono_ms - lease->granted_mono_ms);
+        late_ms = worked_ms < broker->config.lease_ms_min ? worked_ms : broker->config.lease_ms_min;
+    }
     return left_with(broker, lease, mono_ms, late_ms);
 }
 
@@ -287,6 +321,8 @@ enum gm_status gm_broker_lease_end(struct gm_broker *broker, struct gm_broker_le
         worker->dropped++;
         gm_broker_mark_set(&worker->mark);
     }
+    if (lease->segment != NULL)
+        return gm_broker_segment_void(broker, job, lease->segment, why);
     lease_over(broker, lease);
     if (gm_broker_lease_apart(lease))
         gm_broker_unanswered_end(broker, lease);
@@ -310,6 +346,7 @@ enum gm_status gm_broker_lease_end(struct gm_broker *broker, struct gm_broker_le
     case GM_BROKER_PROOF: /* has no task */
     case GM_BROKER_REDO:
     case GM_BROKER_OVERTAKEN:
+    case GM_BROKER_SEGMENT:
         break;
     }
     return gm_broker_job_reset(broker, job, task);

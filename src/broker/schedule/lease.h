@@ -25,6 +25,12 @@ bool gm_broker_pick(const struct gm_broker *broker, const struct gm_broker_parke
 /* The key's slot made the running state, and so has it on its device. */
 bool gm_broker_made_state(const struct gm_broker_job *job, const struct gm_key_public *key,
                           uint32_t slot);
+/* A live lease of the job for this request, which its caller fills. */
+enum gm_status gm_broker_lease_begin(struct gm_broker *broker, const struct gm_broker_job *job,
+                                     const struct gm_broker_parked *request,
+                                     struct gm_broker_lease **out) GM_MUST_USE;
+/* Counts what the job was given, for fairness. */
+void gm_broker_work_add(struct gm_broker_job *job, uint64_t flops);
 /* Leases the task and replies with the lease. */
 enum gm_status gm_broker_grant(struct gm_broker *broker, const struct gm_broker_offer *offer,
                                const struct gm_broker_parked *request) GM_MUST_USE;
@@ -63,6 +69,10 @@ uint64_t gm_broker_lease_left_ms(const struct gm_broker *broker,
 bool gm_broker_lease_late(const struct gm_broker *broker, const struct gm_broker_lease *lease);
 /* Its worker has brought this output. */
 bool gm_broker_output_brought(const struct gm_broker_lease *lease, uint32_t output);
+/* Whether one of its outputs [first, end) is not there; then the reply is written. */
+enum gm_status gm_broker_outputs_missing(struct gm_broker *broker, const struct gm_hash *roots,
+                                         const struct gm_broker_lease *lease, uint32_t first,
+                                         uint32_t end, bool *missing) GM_MUST_USE;
 /* Ends an open lease without a result: its task is ready again, the job counts it. */
 enum gm_status gm_broker_lease_end(struct gm_broker *broker, struct gm_broker_lease *lease,
                                    const char *why) GM_MUST_USE;

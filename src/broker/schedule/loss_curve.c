@@ -53,7 +53,7 @@ uint32_t gm_broker_loss_newest(const struct gm_broker_job *job)
 uint32_t gm_broker_loss_curve_validation(const struct gm_broker_job *job)
 {
     const size_t points = job->curve.size_bytes / GM_POINT_BYTES;
-    const size_t end = (size_t)gm_broker_job_head(job) + 1;
+    const size_t end = (size_t)gm_broker_job_progress(job) + 1;
     for (size_t i = points < end ? points : end; job->loss_validation != UINT32_MAX && i-- > 0;) {
         const uint32_t loss = gm_load_u32(job->curve.data + i * GM_POINT_BYTES + 4);
         if (loss != UINT32_MAX)
@@ -131,9 +131,9 @@ enum gm_status gm_broker_loss_curve_ask(struct gm_broker *broker,
     if (job == NULL)
         return gm_broker_no_job(broker);
     struct gm_buf until = job->curve;
-    const size_t end = ((size_t)gm_broker_job_head(job) + 1) * GM_POINT_BYTES;
+    const size_t end = ((size_t)gm_broker_job_progress(job) + 1) * GM_POINT_BYTES;
     until.size_bytes = until.size_bytes < end ? until.size_bytes : end;
-    if (ask->first > gm_broker_job_head(job))
+    if (ask->first > gm_broker_job_progress(job))
         return gm_broker_out_reply(broker->out, broker->event->handle, &reply);
     GM_TRY(gm_broker_out_copy(broker->out,
                               part_of(&until, (size_t)ask->first * GM_POINT_BYTES, ANSWER_BYTES),

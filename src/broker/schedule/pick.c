@@ -6,6 +6,7 @@
 #include "broker/schedule/lease.h"
 #include "broker/schedule/sites.h"
 #include "broker/schedule/straggler.h"
+#include "broker/segment/choice.h"
 #include "broker/state/doubt.h"
 #include "broker/state/provenance.h"
 #include "broker/state/query.h"
@@ -243,6 +244,10 @@ static struct gm_broker_task *job_pick(const struct gm_broker *broker,
                                        const struct gm_broker_parked *request)
 {
     if (job->recheck.closing || is_suspect(broker, job, request))
+        return NULL;
+    /* A segment evaluates the initial state, too. */
+    if ((urgency == GRADIENT || (urgency == EVALUATION && job->step == 0)) &&
+        gm_broker_in_segments(job))
         return NULL;
     /* One gradient fits like the other. */
     if ((urgency == REPLICA || urgency == GRADIENT) &&

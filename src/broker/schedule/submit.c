@@ -13,6 +13,7 @@
 #include "broker/schedule/loss_curve.h"
 #include "broker/schedule/missing.h"
 #include "broker/schedule/requester.h"
+#include "broker/segment/choice.h"
 #include "broker/state/provenance.h"
 #include "broker/state/reply.h"
 #include "broker/state/table.h"
@@ -81,10 +82,14 @@ static struct gm_broker_id job_id(const struct gm_key_public *key,
     return gm_broker_id_of(hash.bytes);
 }
 
-static enum gm_status submitted_reply(struct gm_broker *broker, const struct gm_broker_id *id)
+static enum gm_status submitted_reply(struct gm_broker *broker, struct gm_broker_job *job)
 {
     struct gm_message reply = {.type = GM_MESSAGE_SUBMITTED};
-    memcpy(reply.submitted.job, id->bytes, GM_ID_BYTES);
+    char warning[GM_WIRE_TEXT_MAX];
+    memcpy(reply.submitted.job, job->id.bytes, GM_ID_BYTES);
+    if (job->state == GM_JOB_RUNNING && !job->broken &&
+        gm_broker_choice_warns(broker, job, warning))
+        GM_TRY(gm_broker_out_copy(broker->out, gm_message_text(warning), &reply.submitted.warning));
     return gm_broker_out_reply(broker->out, broker->event->handle, &reply);
 }
 
@@ -236,7 +241,7 @@ static enum gm_status job_admit(struct gm_broker *broker, const struct gm_broker
         GM_TRY(job_start(broker, job, move));
         GM_TRY(gm_broker_job_record(broker, job));
         GM_TRY(gm_broker_request_record(broker));
-        return submitted_reply(broker, id);
+        return submitted_reply(broker, job);
     }
     /* It was never stored: it leaves without a trace. */
     GM_TRY(gm_broker_job_remove(broker, job));
@@ -319,7 +324,7 @@ enum gm_status gm_broker_submit(struct gm_broker *broker, const struct gm_msg_su
         job = gm_broker_missing_find(broker, &move.recipe);
     if (job != NULL) {
         GM_TRY(gm_broker_missing_resubmit(broker, job));
-        return submitted_reply(broker, &job->id);
+        return submitted_reply(broker, job);
     }
     if (gm_broker_recheck_knows(broker, &move))
         return gm_broker_recheck_refuse(broker);

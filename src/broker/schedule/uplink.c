@@ -4,8 +4,9 @@
 #include "broker/verify/trust.h"
 
 enum {
-    TOOK_MS_MIN = 100,         /* below it clocks and other requests are measured */
-    WAIT_MS_FREE = 30000,      /* uploads that take no longer are always welcome */
+    TOOK_MS_MIN = 100,    /* below it clocks and other requests are measured */
+    SLOW_MS = 1000,       /* of slow uploads in a row: a busy machine delays some, but not all */
+    WAIT_MS_FREE = 30000, /* uploads that take no longer are always welcome */
     KNOWN_MS = 15 * 60 * 1000, /* lines change: what was measured longer ago is tried anew */
 };
 
@@ -15,8 +16,8 @@ static uint64_t thousand_times(uint64_t amount, uint64_t by)
     return amount > UINT64_MAX / 1000 ? UINT64_MAX : amount * 1000 / by;
 }
 
-void gm_broker_uplink_note(struct gm_broker *broker, const struct gm_broker_job *job,
-                           const struct gm_broker_lease *lease, bool is_there)
+void gm_broker_uplink_note(struct gm_broker *broker, const struct gm_broker_lease *lease,
+                           uint64_t bytes, bool is_there)
 {
     struct gm_broker_peer *peer = gm_broker_peer_find(broker, &lease->key);
     uint64_t now = broker->event->now.mono_ms;
@@ -28,12 +29,23 @@ void gm_broker_uplink_note(struct gm_broker *broker, const struct gm_broker_job 
     if (slot->uplink_mono_ms > begun_ms)
         begun_ms = slot->uplink_mono_ms;
     uint64_t took_ms = now - begun_ms;
+    slot->uplink_slow_ms = took_ms > TOOK_MS_MIN ? slot->uplink_slow_ms + took_ms : 0;
+    broker->offers_serial++;
     if (took_ms < TOOK_MS_MIN)
         took_ms = TOOK_MS_MIN;
-    uint64_t rate = thousand_times(job->upload_bytes[lease->task.kind], took_ms) + 1;
+    uint64_t rate = thousand_times(bytes, took_ms) + 1;
     bool known = slot->uplink_bytes_per_s != 0 && is_there;
     slot->uplink_bytes_per_s = known ? slot->uplink_bytes_per_s / 4 * 3 + rate / 4 + 1 : rate;
     slot->uplink_mono_ms = now;
+}
+
+double gm_broker_upload_ms(const struct gm_broker *broker, const struct gm_key_public *key,
+                           uint32_t slot, uint64_t bytes)
+{
+    const struct gm_broker_peer *peer = gm_broker_peer_find(broker, key);
+    return peer == NULL || peer->slots[slot].uplink_slow_ms < SLOW_MS
+               ? 0
+               : (double)bytes * 1000 / (double)peer->slots[slot].uplink_bytes_per_s;
 }
 
 bool gm_broker_uplink_short(const struct gm_broker *broker, const struct gm_broker_job *job,

@@ -6,8 +6,11 @@
 #include "broker/schedule/lease.h"
 
 /* The lease's upload is there; or it is not, though its worker lives and its time is over. */
-void gm_broker_uplink_note(struct gm_broker *broker, const struct gm_broker_job *job,
-                           const struct gm_broker_lease *lease, bool is_there);
+void gm_broker_uplink_note(struct gm_broker *broker, const struct gm_broker_lease *lease,
+                           uint64_t bytes, bool is_there);
+/* What the slot takes for so many bytes; 0 if its link is too fast to measure, or unknown. */
+double gm_broker_upload_ms(const struct gm_broker *broker, const struct gm_key_public *key,
+                           uint32_t slot, uint64_t bytes);
 struct gm_broker_waits {
     uint64_t upload_ms, compute_ms;
 };

@@ -74,7 +74,8 @@ static void calls_refuse(struct gm_broker_runner *runner, enum gm_status status,
 /* Blobs that the request counts on have to be on the disk first. */
 static bool is_vouched(enum gm_message_type type)
 {
-    return type == GM_MESSAGE_UPLOADED || type == GM_MESSAGE_EARLY || type == GM_MESSAGE_SUBMIT;
+    return type == GM_MESSAGE_UPLOADED || type == GM_MESSAGE_EARLY || type == GM_MESSAGE_EVIDENCE ||
+           type == GM_MESSAGE_SUBMIT;
 }
 
 /* Called by transport threads. */

@@ -133,6 +133,13 @@ struct gm_entry_key gm_broker_loss_curve_key(const struct gm_broker_id *job, uin
     return key;
 }
 
+struct gm_entry_key gm_broker_segment_key(const struct gm_broker_id *lease, uint32_t block)
+{
+    struct gm_entry_key key = gm_broker_loss_curve_key(lease, block);
+    key.kind = GM_ENTRY_SEGMENT;
+    return key;
+}
+
 struct gm_entry_key gm_broker_debt_key(const struct gm_broker_debt *debt)
 {
     struct gm_entry_key key = {.kind = GM_ENTRY_DEBT};
@@ -246,8 +253,9 @@ void gm_broker_job_encode(const struct gm_broker_job *job, struct gm_buf *out)
     static const struct gm_key_public nobody;
     const bool recheck = any_nonzero(&job->recheck.outcome, GM_BROKER_RECHECK_COUNT);
     const bool liar = !gm_key_public_equal(&job->recheck.liar, &nobody);
-    gm_cbor_put_map(out, (size_t)(14 + job->budget.priced + payees + restored + recheck + liar +
-                                  (job->lost[1] != 0)));
+    const bool segments = any_nonzero(&job->segments.chosen, GM_BROKER_SEGMENTING_NUMBERS);
+    gm_cbor_put_map(out, (size_t)(14 + 2 * segments + job->budget.priced + payees + restored +
+                                  recheck + liar + (job->lost[1] != 0)));
     put_u64(out, 0, job->number);
     put_bytes(out, 1, job->owner.bytes, GM_KEY_SIZE);
     put_bytes(out, 2, job->recipe_root.bytes, GM_HASH_SIZE);
@@ -274,6 +282,10 @@ void gm_broker_job_encode(const struct gm_broker_job *job, struct gm_buf *out)
         put_bytes(out, 22, job->recheck.liar.bytes, GM_KEY_SIZE);
     if (job->lost[1] != 0)
         put_numbers(out, 30, job->lost, GM_BROKER_LOST_NUMBERS);
+    if (!segments)
+        return;
+    put_numbers(out, 31, &job->segments.chosen, GM_BROKER_SEGMENTING_NUMBERS);
+    put_bytes(out, 32, job->segments.claimant.bytes, GM_KEY_SIZE);
 }
 
 void gm_broker_kept_encode(const struct gm_broker_kept *kept, struct gm_buf *out)
@@ -316,8 +328,8 @@ void gm_broker_task_encode(const struct gm_broker_task *task, struct gm_buf *out
 void gm_broker_lease_encode(const struct gm_broker_lease *lease, struct gm_buf *out)
 {
     const bool inputs = lease->inputs.size_bytes != 0;
-    gm_cbor_put_map(out,
-                    (size_t)(34 + inputs + lease->counted + lease->doubted + (lease->price != 0)));
+    gm_cbor_put_map(out, (size_t)(34 + inputs + lease->counted + lease->doubted +
+                                  (lease->price != 0) + (lease->segment != NULL)));
     put_bytes(out, 0, lease->job.bytes, GM_ID_BYTES);
     put_bytes(out, 1, lease->key.bytes, GM_KEY_SIZE);
     put_u64(out, 2, (uint64_t)lease->task.kind);
@@ -360,6 +372,10 @@ void gm_broker_lease_encode(const struct gm_broker_lease *lease, struct gm_buf *
         put_bytes(out, 36, lease->doubt.bytes, GM_ID_BYTES);
     if (lease->price != 0)
         put_u64(out, 37, lease->price);
+    if (lease->segment == NULL)
+        return;
+    gm_cbor_put_u64(out, 38);
+    gm_broker_segment_encode(lease->segment, out);
 }
 
 static void put_proven(struct gm_buf *out, uint64_t key, const struct gm_broker_worker *worker)
@@ -447,10 +463,10 @@ void gm_broker_past_encode(const struct gm_broker_past *past, struct gm_buf *out
     put_token(out, 0, &past->attestation);
 }
 
-void gm_broker_loss_curve_encode(struct gm_bytes points, struct gm_buf *out)
+void gm_broker_bytes_encode(struct gm_bytes bytes, struct gm_buf *out)
 {
     gm_cbor_put_map(out, 1);
-    put_bytes(out, 0, points.data, points.size_bytes);
+    put_bytes(out, 0, bytes.data, bytes.size_bytes);
 }
 
 /* ---- the ledger ---- */

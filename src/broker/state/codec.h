@@ -14,6 +14,7 @@ struct gm_entry_key gm_broker_worker_key(const struct gm_key_public *key);
 struct gm_entry_key gm_broker_staged_key(const struct gm_broker_staged *staged);
 struct gm_entry_key gm_broker_past_key(const struct gm_broker_id *job, struct gm_task_id task);
 struct gm_entry_key gm_broker_loss_curve_key(const struct gm_broker_id *job, uint32_t block);
+struct gm_entry_key gm_broker_segment_key(const struct gm_broker_id *lease, uint32_t block);
 struct gm_entry_key gm_broker_account_key(const struct gm_account *name);
 struct gm_entry_key gm_broker_lot_key(const struct gm_broker_lot *lot);
 struct gm_entry_key gm_broker_debt_key(const struct gm_broker_debt *debt);
@@ -41,7 +42,7 @@ void gm_broker_lease_encode(const struct gm_broker_lease *lease, struct gm_buf *
 void gm_broker_worker_encode(const struct gm_broker_worker *worker, struct gm_buf *out);
 void gm_broker_staged_encode(const struct gm_broker_staged *staged, struct gm_buf *out);
 void gm_broker_past_encode(const struct gm_broker_past *past, struct gm_buf *out);
-void gm_broker_loss_curve_encode(struct gm_bytes points, struct gm_buf *out);
+void gm_broker_bytes_encode(struct gm_bytes bytes, struct gm_buf *out);
 void gm_broker_account_encode(const struct gm_broker_account *account, struct gm_buf *out);
 void gm_broker_lot_encode(const struct gm_broker_lot *lot, struct gm_buf *out);
 void gm_broker_debt_encode(const struct gm_broker_debt *debt, struct gm_buf *out);

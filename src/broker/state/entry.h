@@ -25,6 +25,7 @@ enum gm_entry_kind {
     GM_ENTRY_DESK = 15,       /* partition: what came from it and went to it (partitions.h) */
     GM_ENTRY_LETTER = 16,     /* desk, number: for the broker there */
     GM_ENTRY_PROVENANCE = 17, /* job, block: the state roots of steps, and who computed them */
+    GM_ENTRY_SEGMENT = 18,    /* lease, block: its encoding, and the roots of its steps */
     /* Without a key: the ledger was brought up to date from its replica, and the jobs do not know
        it yet. Holds the place in the log that they knew of. */
     GM_ENTRY_RESTORED = 32,

@@ -112,6 +112,7 @@ static bool is_known(const struct gm_broker_lease *lease, const struct gm_broker
     case GM_BROKER_PROOF: /* are about no task */
     case GM_BROKER_REDO:
     case GM_BROKER_OVERTAKEN:
+    case GM_BROKER_SEGMENT:
         break;
     }
     return gm_broker_id_equal(&task->lease, &lease->id) &&
@@ -190,12 +191,34 @@ static const char *owed_broken(const struct gm_broker *broker, const struct gm_b
     return worker == NULL || worker->banned ? "a banned key owes an answer" : NULL;
 }
 
+static const char *segment_broken(const struct gm_broker *broker,
+                                  const struct gm_broker_lease *lease,
+                                  const struct gm_broker_job *job)
+{
+    const struct gm_broker_segment *segment = lease->segment;
+    const struct gm_broker_worker *worker = gm_broker_worker_find(broker, &lease->key);
+    if ((segment != NULL) != (gm_broker_lease_open(lease) || lease->verdict == GM_VERDICT_PENDING))
+        return "a segment and its lease do not end together";
+    if (segment == NULL)
+        return NULL;
+    if (job == NULL || job->state != GM_JOB_RUNNING)
+        return "a segment of a job that is over";
+    if (worker == NULL || worker->banned)
+        return "a segment of a banned key";
+    if (segment->plan.purpose == GM_SEGMENT_TRAIN && !segment->adopted &&
+        segment->plan.first != job->step && gm_broker_segment_find(broker, &segment->other) == NULL)
+        return "a segment begins from no state";
+    return NULL;
+}
+
 const char *gm_broker_lease_broken(const struct gm_broker *broker,
                                    const struct gm_broker_lease *lease)
 {
     const struct gm_broker_job *job = gm_broker_job_find(broker, &lease->job);
     const struct gm_broker_task *task = job == NULL ? NULL : gm_broker_task_find(job, lease->task);
     const char *broken = owed_broken(broker, lease, job);
+    if (lease->role == GM_BROKER_SEGMENT)
+        return segment_broken(broker, lease, job);
     if (lease->role == GM_BROKER_PROOF)
         return job != NULL ? "a proof about a job" : audit_broken(lease, NULL);
     if (broken != NULL || gm_broker_lease_apart(lease))
@@ -235,11 +258,12 @@ const char *gm_broker_job_broken(const struct gm_broker_job *job)
 {
     const bool begun = job->kept_count > 0;
     if (job->state != GM_JOB_RUNNING)
-        return job->task_count > 0 ? "a job that is over has tasks" : NULL;
+        return job->task_count + job->segments.count > 0 ? "a job that is over has tasks" : NULL;
     if (!job->loaded) /* its ready tasks are not known */
         return NULL;
     if (job->task_count == 0) /* a paused job ends, or begins its recheck, when it resumes */
-        return job->broken ? NULL : "nothing is left to do, but the job runs";
+        return job->broken || job->segments.count > 0 ? NULL
+                                                      : "nothing is left to do, but the job runs";
     if (job->tasks[job->task_count - 1]->id.step > job->step)
         return "a task of the future";
     if (!has_beginning(job))

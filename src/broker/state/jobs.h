@@ -5,6 +5,7 @@
 
 #include "broker/state/accounts.h"
 #include "broker/state/drift.h"
+#include "broker/state/segments.h"
 #include "job/memory.h"
 
 /* READY -> LEASED -> COMMITTED -> UPLOADED -> ACCEPTED. A result that nothing is due to passes
@@ -144,6 +145,7 @@ struct gm_broker_job {
     /* Ranges of the ledger (first, end) whose work restores have lost: newest first, then zeros. */
     uint64_t lost[GM_BROKER_LOST_NUMBERS];
     struct gm_broker_recheck recheck;
+    struct gm_broker_segmenting segments;
     struct gm_buf curve;               /* losses (loss_curve.h)... */
     uint32_t curve_fresh;              /* ...of which blocks from here on are not stored yet */
     struct gm_broker_text payees;      /* keys that are paid for work that nobody checks */

@@ -24,6 +24,7 @@ enum gm_broker_role {
     GM_BROKER_PROOF = 3,     /* of capacity: of no job */
     GM_BROKER_REDO = 4,      /* a trusted worker's, compared with what others owe an answer for */
     GM_BROKER_OVERTAKEN = 5, /* was for the result, until its backup (`doubt`) came first */
+    GM_BROKER_SEGMENT = 6,   /* many steps from `task.step` on, of no task (segments.h) */
 };
 
 /* How the audit of a lease's result stands. Numbers are stable. */
@@ -83,6 +84,8 @@ struct gm_broker_lease {
     bool doubted;              /* a trusted worker got something else... */
     struct gm_broker_id doubt; /* ...by this lease */
 
+    struct gm_broker_segment *segment; /* SEGMENT, until its final verdict; else NULL */
+
     /* Known to this process only (schedule/straggler.h). */
     bool backup; /* a REDO that becomes its task's result if it comes first */
     bool slow;   /* it has been given a backup */
@@ -105,7 +108,8 @@ struct gm_broker_parked {
     uint64_t profiles;
     struct gm_op_set operations;
     struct gm_broker_id lease; /* the one it would become */
-    uint64_t memory_bytes, host_memory_bytes;
+    uint64_t memory_bytes, host_memory_bytes, segment_bytes;
+    struct gm_broker_id continues; /* as in LEASE_ASK */
     uint64_t price_min;
     bool paid_only;
     uint32_t site_count;

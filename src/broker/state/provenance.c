@@ -6,7 +6,6 @@
 #include "broker/state/codec.h"
 #include "broker/state/list.h"
 #include "broker/state/table.h"
-#include "trust/blake3.h"
 #include "trust/cbor.h"
 
 enum { STEPS = GM_BROKER_PROVENANCE_STEPS, AUTHOR_ITEMS = 4 };
@@ -22,11 +21,6 @@ static uint32_t bits_count(uint64_t bits)
     for (; bits != 0; bits &= bits - 1)
         count++;
     return count;
-}
-
-struct gm_hash gm_broker_state_root(const struct gm_hash *roots, size_t count)
-{
-    return gm_blake3_derive("gradmill 2026-12-26 state root 1", roots, count * sizeof *roots);
 }
 
 /* ---- blocks ---- */
@@ -104,22 +98,41 @@ enum gm_status gm_broker_provenance_record(struct gm_broker_job *job, uint32_t s
     return GM_OK;
 }
 
+/* Returns the key's part in the step's block. */
+static enum gm_status credit(const struct gm_broker *broker, struct gm_broker_job *job,
+                             uint32_t step, const struct gm_key_public *key, bool verified,
+                             struct gm_broker_author **author)
+{
+    struct gm_broker_provenance *block;
+    const struct gm_broker_worker *worker = gm_broker_worker_find(broker, key);
+    GM_TRY(block_get(job, step, &block));
+    GM_TRY(author_get(block, key, author));
+    (*author)->computed |= bit_of(step);
+    if (verified || gm_broker_is_house(broker, key))
+        return GM_OK;
+    if (worker != NULL && worker->banned)
+        return gm_broker_provenance_doubt(job, step, false);
+    (*author)->unverified |= bit_of(step);
+    (*author)->faults = worker == NULL ? 0 : worker->faults;
+    return GM_OK;
+}
+
 enum gm_status gm_broker_provenance_credit(const struct gm_broker *broker,
                                            struct gm_broker_job *job,
                                            const struct gm_broker_task *task)
 {
-    struct gm_broker_provenance *block;
     struct gm_broker_author *author;
-    const struct gm_broker_worker *worker = gm_broker_worker_find(broker, &task->key);
-    GM_TRY(block_get(job, task->id.step, &block));
-    GM_TRY(author_get(block, &task->key, &author));
-    author->computed |= bit_of(task->id.step);
-    if (task->replay == GM_BROKER_CONFIRMED || gm_broker_is_house(broker, &task->key))
-        return GM_OK;
-    if (worker != NULL && worker->banned)
-        return gm_broker_provenance_doubt(job, task->id.step, false);
-    author->unverified |= bit_of(task->id.step);
-    author->faults = worker == NULL ? 0 : worker->faults;
+    return credit(broker, job, task->id.step, &task->key, task->replay == GM_BROKER_CONFIRMED,
+                  &author);
+}
+
+enum gm_status gm_broker_provenance_author(const struct gm_broker *broker,
+                                           struct gm_broker_job *job, uint32_t step,
+                                           const struct gm_key_public *key, bool verified)
+{
+    struct gm_broker_author *author;
+    GM_TRY(credit(broker, job, step, key, verified, &author));
+    author->unverified &= verified ? ~bit_of(step) : UINT64_MAX;
     return GM_OK;
 }
 
@@ -192,7 +205,7 @@ bool gm_broker_provenance_gave(const struct gm_broker_job *job, uint32_t step,
     const struct gm_broker_kept *kept = gm_broker_kept_find(job, step + 1);
     if (kept == NULL)
         return found && gm_hash_equal(&job->provenance[at]->roots[step % STEPS], root);
-    const struct gm_hash known = gm_broker_state_root(kept->roots, kept->root_count);
+    const struct gm_hash known = gm_state_root(kept->roots, kept->root_count);
     return gm_hash_equal(&known, root);
 }
 

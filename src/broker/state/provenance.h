@@ -8,9 +8,6 @@
 
 struct gm_cbor_reader;
 
-/* The root of a state, from those of its tensors. */
-struct gm_hash gm_broker_state_root(const struct gm_hash *roots, size_t count);
-
 /* The step was computed, and gave this state. What was known of it before is forgotten. */
 enum gm_status gm_broker_provenance_record(struct gm_broker_job *job, uint32_t step,
                                            const struct gm_hash *root) GM_MUST_USE;
@@ -18,6 +15,11 @@ enum gm_status gm_broker_provenance_record(struct gm_broker_job *job, uint32_t s
 enum gm_status gm_broker_provenance_credit(const struct gm_broker *broker,
                                            struct gm_broker_job *job,
                                            const struct gm_broker_task *task) GM_MUST_USE;
+/* The same of a step that a key has computed alone; `verified` may follow later. */
+enum gm_status gm_broker_provenance_author(const struct gm_broker *broker,
+                                           struct gm_broker_job *job, uint32_t step,
+                                           const struct gm_key_public *key,
+                                           bool verified) GM_MUST_USE;
 /* `stale`: because the state before the step was replaced. */
 enum gm_status gm_broker_provenance_doubt(struct gm_broker_job *job, uint32_t step,
                                           bool stale) GM_MUST_USE;

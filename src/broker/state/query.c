@@ -12,6 +12,12 @@ uint64_t gm_broker_task_flops(const struct gm_broker_job *job, struct gm_task_id
     return flops == 0 ? 1 : flops;
 }
 
+uint64_t gm_broker_lease_flops(const struct gm_broker_job *job, const struct gm_broker_lease *lease)
+{
+    return lease->segment != NULL ? gm_broker_segment_flops(job, lease->segment)
+                                  : gm_broker_task_flops(job, lease->task);
+}
+
 bool gm_broker_task_unconfirmed(const struct gm_broker_task *task)
 {
     return task->state >= GM_BROKER_COMMITTED &&
@@ -53,7 +59,7 @@ bool gm_broker_job_idle(const struct gm_broker_job *job)
             gm_broker_task_unconfirmed(task))
             return false;
     }
-    return true;
+    return job->segments.count == 0;
 }
 
 uint32_t gm_broker_loss_curve_blocks(const struct gm_broker_job *job)

@@ -6,6 +6,8 @@
 
 /* Flops of one run of a job's task; at least 1. */
 uint64_t gm_broker_task_flops(const struct gm_broker_job *job, struct gm_task_id id);
+uint64_t gm_broker_lease_flops(const struct gm_broker_job *job,
+                               const struct gm_broker_lease *lease);
 /* The result still waits for a replay or a replica. */
 bool gm_broker_task_unconfirmed(const struct gm_broker_task *task);
 /* A replica's lease is known to the task: it runs, or the two differ. */

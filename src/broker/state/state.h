@@ -66,6 +66,8 @@ struct gm_broker {
     struct gm_broker_missing missing;
     struct gm_broker_alarms alarms;
     struct gm_broker_counts counts;
+    uint64_t offers_serial; /* counts changes of what slots offer */
+    uint64_t loaded_mono_ms;
     bool checks_wanted;     /* some answer may wait for its check */
     uint64_t house_mono_ms; /* when a house worker was heard last, or this process began */
 

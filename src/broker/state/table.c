@@ -132,6 +132,7 @@ void gm_broker_lease_free(struct gm_broker_lease *lease)
     gm_broker_text_fini(&lease->answer);
     gm_broker_text_fini(&lease->answered);
     gm_mem_free(lease->brought);
+    gm_broker_segment_free(lease->segment);
     gm_broker_text_fini(&lease->inputs);
     gm_mem_free(lease);
 }

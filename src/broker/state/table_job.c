@@ -71,6 +71,7 @@ void gm_broker_job_free(struct gm_broker_job *job)
     gm_broker_provenance_fini(job);
     gm_broker_text_fini(&job->payees);
     gm_buf_fini(&job->curve);
+    gm_mem_free((void *)job->segments.at);
     gm_mem_free(job->tasks);
     gm_mem_free(job->kept);
     gm_mem_free(job->sites);

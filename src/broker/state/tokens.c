@@ -48,7 +48,7 @@ enum gm_status gm_broker_sign_lease(struct gm_broker *broker, const struct gm_br
         .task = lease->task_name,
         .program = *work->name,
         .inputs_root = lease->inputs_root,
-        .iterations = 1,
+        .iterations = work->steps == 0 ? 1 : work->steps,
         .seed = seed,
         .deadline_unix_ms = lease->granted_unix_ms + lease->length_ms,
     };
@@ -63,6 +63,7 @@ enum gm_status gm_broker_sign_lease(struct gm_broker *broker, const struct gm_br
     memcpy(token.lease, lease->id.bytes, GM_ID_BYTES);
     uint8_t audit_nonce[GM_TOKEN_NONCE_BYTES];
     gm_audit_nonce(audit_nonce, broker->config.key, token.lease, token.nonce);
+    gm_segment_nonce_back(audit_nonce, (uint32_t)token.iterations - 1);
     token.audit = gm_audit_commitment(audit_nonce);
     struct gm_buf bytes;
     gm_buf_init(&bytes, GM_TOKEN_BYTES_MAX);
@@ -125,6 +126,21 @@ static enum gm_status trace_check(const struct gm_broker *broker, const struct g
     return GM_OK;
 }
 
+enum gm_status gm_broker_attestation_open(const struct gm_broker *broker,
+                                          const struct gm_broker_lease *lease,
+                                          struct gm_bytes token, struct gm_attestation *said,
+                                          struct gm_error *err)
+{
+    GM_TRY(gm_attestation_open(said, token, err));
+    if (!gm_key_public_equal(&said->worker, &lease->key))
+        return gm_error_set(err, GM_UNTRUSTED, "attestation: signed by another key");
+    if (memcmp(said->nonce, lease->nonce, sizeof said->nonce) != 0)
+        return gm_error_set(err, GM_UNTRUSTED, "attestation: the nonce is not the lease's");
+    if (memcmp(said->work.lease, lease->id.bytes, GM_ID_BYTES) != 0)
+        return gm_error_set(err, GM_UNTRUSTED, "attestation: of another lease");
+    return hash_check("audience", &said->audience, &broker->audience, err);
+}
+
 enum gm_status gm_broker_check_attestation(const struct gm_broker *broker,
                                            const struct gm_broker_work *work,
                                            const struct gm_broker_lease *lease,
@@ -135,17 +151,10 @@ enum gm_status gm_broker_check_attestation(const struct gm_broker *broker,
     struct gm_attestation said;
     struct gm_hash outputs;
     const char *profile = gm_profile_name(work->profile);
-    GM_TRY(gm_attestation_open(&said, token, err));
-    if (!gm_key_public_equal(&said.worker, &lease->key))
-        return gm_error_set(err, GM_UNTRUSTED, "attestation: signed by another key");
-    if (memcmp(said.nonce, lease->nonce, sizeof said.nonce) != 0)
-        return gm_error_set(err, GM_UNTRUSTED, "attestation: the nonce is not the lease's");
-    if (memcmp(said.work.lease, lease->id.bytes, GM_ID_BYTES) != 0)
-        return gm_error_set(err, GM_UNTRUSTED, "attestation: of another lease");
+    GM_TRY(gm_broker_attestation_open(broker, lease, token, &said, err));
     if (strcmp(said.work.profile, profile) != 0)
         return gm_error_set(err, GM_UNTRUSTED, "attestation: profile \"%s\", not \"%s\"",
                             said.work.profile, profile);
-    GM_TRY(hash_check("audience", &said.audience, &broker->audience, err));
     GM_TRY(hash_check("task", &said.work.task, &lease->task_name, err));
     GM_TRY(hash_check("program", &said.work.program, work->name, err));
     GM_TRY(hash_check("inputs root", &said.work.inputs_root, &lease->inputs_root, err));
@@ -160,6 +169,7 @@ enum gm_status gm_broker_check_attestation(const struct gm_broker *broker,
         GM_TRY(trace_check(broker, work->program, &said.work, err));
     *out = (struct gm_broker_said){.diverged = said.work.status == GM_WORK_DIVERGED};
     out->issued_s = said.issued_s;
+    out->busy_ns = said.time.device_busy_ns;
     out->traced = exact && said.work.has_trace;
     if (out->traced)
         out->trace = said.work.trace_root;
@@ -276,6 +286,8 @@ static enum gm_finding finding_of(const struct gm_broker *broker,
         return lease->audit == GM_BROKER_AUDIT_SILENT ? GM_FINDING_SILENT : GM_FINDING_VOID;
     if (lease->role == GM_BROKER_PROOF)
         return GM_FINDING_AUDITED;
+    if (lease->role == GM_BROKER_SEGMENT) /* it has had many challenges, and a verdict names one */
+        return GM_FINDING_ACCEPTED;
     const struct gm_broker_job *job = gm_broker_job_find(broker, &lease->job);
     const struct gm_broker_task *task = job == NULL ? NULL : gm_broker_task_find(job, lease->task);
     if (lease->role != GM_BROKER_RESULT || (task != NULL && task->replay == GM_BROKER_CONFIRMED))

@@ -11,6 +11,7 @@ struct gm_broker_work {
     const struct gm_hash *name; /* of the program */
     enum gm_profile profile;
     uint64_t flops; /* that whoever did it must have counted; 0: a proof's, which are its own */
+    uint32_t steps; /* of a segment, which has no program; else 0 */
 };
 struct gm_broker_work gm_broker_work_of(const struct gm_broker_job *job, struct gm_task_id task);
 
@@ -21,8 +22,13 @@ struct gm_broker_said {
     bool diverged;
     bool traced;
     struct gm_hash trace;
-    uint64_t issued_s; /* by the worker's clock */
+    uint64_t issued_s, busy_ns; /* by the worker's clock */
 };
+/* It is valid, and by the lease's key, about that lease and for this broker. */
+enum gm_status gm_broker_attestation_open(const struct gm_broker *broker,
+                                          const struct gm_broker_lease *lease,
+                                          struct gm_bytes token, struct gm_attestation *said,
+                                          struct gm_error *err) GM_MUST_USE;
 /* Everything that an attestation of this lease must say, and who must have signed it. */
 enum gm_status gm_broker_check_attestation(const struct gm_broker *broker,
                                            const struct gm_broker_work *work,

@@ -48,6 +48,7 @@ enum { GM_BROKER_DEVICE_NAME_SIZE = 64 };
 /* One device of a peer. */
 struct gm_broker_slot {
     bool there;   /* said hello or asked for a lease */
+    bool asked;   /* for a lease, since its last hello */
     bool greeted; /* said hello to this process */
     bool sick;    /* of a trusted worker's: its device was found wrong since it said hello */
     uint64_t heard_mono_ms;
@@ -64,6 +65,8 @@ struct gm_broker_slot {
     uint64_t flops_claimed;
     uint64_t memory_bytes;          /* that it last asked with */
     uint64_t host_memory_bytes;     /* the same */
+    uint64_t segment_bytes;         /* the same */
+    bool paid_only;                 /* the same */
     uint64_t profiles;              /* the same; a set (message/message.h) */
     uint64_t features;              /* the same: workers of several releases may share a key */
     uint64_t native;                /* as HELLO said */
@@ -72,6 +75,11 @@ struct gm_broker_slot {
     uint64_t failed_until_mono_ms;
     uint64_t uplink_bytes_per_s; /* measured; 0: unknown */
     uint64_t uplink_mono_ms;     /* when */
+    uint64_t uplink_slow_ms;     /* that its last uploads took together, while each was slow */
+    struct gm_broker_pace {
+        struct gm_hash program; /* of the gradients that it computed last */
+        double flops_per_s;     /* without transfers */
+    } pace;
     struct gm_broker_habits {
         struct gm_drift rate, line, clock;
     } habits; /* what is usual of it (alarm.h) */

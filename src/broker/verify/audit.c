@@ -6,6 +6,7 @@
 
 #include "broker/schedule/job.h"
 #include "broker/schedule/lease.h"
+#include "broker/segment/query.h"
 #include "broker/state/query.h"
 #include "broker/state/reply.h"
 #include "broker/state/table.h"
@@ -245,6 +246,7 @@ enum gm_status gm_broker_checks_issue(struct gm_broker *broker)
         under_way +=
             broker->leases[i]->audit == GM_BROKER_AUDIT_ANSWERED && broker->leases[i]->checking;
     broker->checks_wanted = false;
+    GM_TRY(gm_broker_evidence_checks_issue(broker, &under_way));
     for (size_t i = 0; i < broker->lease_count; i++) {
         struct gm_broker_lease *lease = broker->leases[i];
         struct gm_broker_job *job;
@@ -337,6 +339,10 @@ enum gm_status gm_broker_checked(struct gm_broker *broker, const struct gm_broke
     struct gm_broker_lease *lease = gm_broker_lease_find(broker, &id);
     struct gm_broker_job *job;
     struct gm_broker_task *task;
+    if (lease != NULL && lease->role == GM_BROKER_SEGMENT) {
+        broker->checks_wanted = true;
+        return gm_broker_evidence_checked(broker, lease, checked);
+    }
     if (lease == NULL || lease->audit != GM_BROKER_AUDIT_ANSWERED)
         return GM_OK;
     broker->checks_wanted = true;

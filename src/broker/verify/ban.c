@@ -7,6 +7,7 @@
 #include "broker/schedule/job.h"
 #include "broker/schedule/lease.h"
 #include "broker/schedule/straggler.h"
+#include "broker/segment/settle.h"
 #include "broker/state/escrow.h"
 #include "broker/state/invariant.h"
 #include "broker/state/provenance.h"
@@ -97,6 +98,9 @@ static enum gm_status leases_cleanse(struct gm_broker *broker, const struct gm_k
     for (size_t i = 0; i < own.count; i++) {
         if (gm_broker_lease_open(own.at[i]))
             GM_TRY(gm_broker_lease_end(broker, own.at[i], "its worker is banned"));
+        else if (own.at[i]->segment != NULL)
+            GM_TRY(gm_broker_segment_void(broker, gm_broker_job_find(broker, &own.at[i]->job),
+                                          own.at[i]->segment, "its worker is banned"));
     }
     return GM_OK;
 }

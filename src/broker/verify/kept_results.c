@@ -93,6 +93,11 @@ enum gm_status gm_broker_job_audit_ask(struct gm_broker *broker,
         .drawn_wrong = job->tally.found.replays,
         .sampled = job->tally.drawn.audits * job->tally.samples,
         .sampled_wrong = job->tally.found.audits * job->tally.samples,
+        .segment_steps = job->segments.steps,
+        .segment_audits = job->segments.audits,
+        .segment_audit_ppm = job->segments.audit_ppm,
+        .segment_replayed = job->segments.replayed,
+        .segment_unreplayed = job->segments.unreplayed,
     };
     memcpy(reply.job_audit.job, job->id.bytes, GM_ID_BYTES);
     return gm_broker_out_reply(broker->out, broker->event->handle, &reply);

@@ -103,7 +103,7 @@ static enum gm_status work_make(const struct gm_broker_lease *lease, struct gm_h
     enum gm_status status = gm_program_hash(*program, name);
     if (status != GM_OK)
         gm_program_free(*program);
-    *out = (struct gm_broker_work){*program, name, GM_PROFILE_EXACT, 0};
+    *out = (struct gm_broker_work){*program, name, GM_PROFILE_EXACT, 0, 0};
     return status;
 }
 

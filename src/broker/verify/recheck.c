@@ -102,14 +102,18 @@ enum gm_status gm_broker_recheck_differs(struct gm_broker *broker, struct gm_bro
         gm_broker_mark_set(&task->mark);
         *proven = false;
     }
-    if (!*proven)
-        return GM_OK;
+    return *proven ? gm_broker_recheck_rewind(broker, job, job->step) : GM_OK;
+}
+
+enum gm_status gm_broker_recheck_rewind(struct gm_broker *broker, struct gm_broker_job *job,
+                                        uint32_t step)
+{
     job->rewinds++;
     job->tally.drawn = gm_broker_kept_find(job, job->step)->drawn;
     return gm_broker_out_line(broker->out, GM_LOG_WARN,
                               "job %s: step %u gives another state than before, so the steps up to "
                               "%u are recomputed",
-                              job->recipe.name, job->step, gm_broker_job_head(job));
+                              job->recipe.name, step, gm_broker_job_head(job));
 }
 
 bool gm_broker_recheck_awaits_replays(const struct gm_broker_job *job)
@@ -176,8 +180,8 @@ bool gm_broker_recheck_knows(const struct gm_broker *broker, const struct gm_mov
 {
     if (move->step == 0)
         return false;
-    const struct gm_hash root = gm_broker_state_root((const struct gm_hash *)move->state.data,
-                                                     move->state.size_bytes / GM_HASH_SIZE);
+    const struct gm_hash root = gm_state_root((const struct gm_hash *)move->state.data,
+                                              move->state.size_bytes / GM_HASH_SIZE);
     for (size_t i = 0; i < broker->job_count; i++) {
         const struct gm_broker_job *job = broker->jobs[i];
         if (gm_key_public_equal(&job->owner, &broker->event->peer) &&

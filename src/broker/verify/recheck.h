@@ -16,6 +16,9 @@ enum gm_status gm_broker_recheck_begin(struct gm_broker *broker,
    whether that replaces the record; otherwise its results are replayed first. */
 enum gm_status gm_broker_recheck_differs(struct gm_broker *broker, struct gm_broker_job *job,
                                          bool *proven) GM_MUST_USE;
+/* This step's new state replaces the record. */
+enum gm_status gm_broker_recheck_rewind(struct gm_broker *broker, struct gm_broker_job *job,
+                                        uint32_t step) GM_MUST_USE;
 /* The update of the running step waits for those replays. */
 bool gm_broker_recheck_awaits_replays(const struct gm_broker_job *job);
 /* Moves the job to the step at which it has to go on, once no work is under way. */

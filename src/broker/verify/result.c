@@ -10,6 +10,8 @@
 #include "broker/schedule/sites.h"
 #include "broker/schedule/straggler.h"
 #include "broker/schedule/uplink.h"
+#include "broker/segment/choice.h"
+#include "broker/segment/commit.h"
 #include "broker/state/doubt.h"
 #include "broker/state/query.h"
 #include "broker/state/reply.h"
@@ -89,6 +91,9 @@ static enum gm_status commit(struct gm_broker *broker, struct gm_broker_job *job
     GM_TRY(gm_broker_sign_receipt(broker, lease));
     if (!lease->by_processor)
         GM_TRY(rate_note(broker, job, lease));
+    if (!lease->by_processor && lease->task.kind == GM_TASK_GRADIENT)
+        gm_broker_pace_note(broker, job, lease, job->flops[GM_TASK_GRADIENT],
+                            (double)given->said.busy_ns / 1e6);
     GM_TRY(
         gm_alarm_work(broker, lease, gm_broker_task_flops(job, lease->task), given->said.issued_s));
     job->touched = true;
@@ -106,7 +111,8 @@ static enum gm_status commit(struct gm_broker *broker, struct gm_broker_job *job
         GM_TRY(gm_broker_overtaken_attested(broker, job, lease));
         break;
     case GM_BROKER_PROOF: /* has no task */
-    case GM_BROKER_REDO:  /* is compared like all that the house does */
+    case GM_BROKER_SEGMENT:
+    case GM_BROKER_REDO: /* is compared like all that the house does */
         break;
     }
     if (gm_broker_is_house(broker, &lease->key))
@@ -158,25 +164,9 @@ enum gm_status gm_broker_attest(struct gm_broker *broker, const struct gm_msg_at
     }
     if (lease->role == GM_BROKER_PROOF)
         return gm_broker_prove_attest(broker, lease, attest);
+    if (lease->segment != NULL)
+        return gm_broker_segment_attest(broker, lease->segment, attest);
     return attestation_take(broker, lease, attest);
-}
-
-/* Whether one of the outputs [first, end) is not there; then the reply is written. */
-static enum gm_status outputs_missing(struct gm_broker *broker, const struct gm_broker_task *task,
-                                      const struct gm_broker_lease *lease, uint32_t first,
-                                      uint32_t end, bool *missing)
-{
-    char hex[GM_HASH_HEX_SIZE];
-    const struct gm_broker_blobs *blobs = &broker->config.blobs;
-    *missing = true;
-    for (uint32_t i = first; i < end; i++) {
-        if (!blobs->has(blobs->ctx, &task->roots[i]) || !gm_broker_output_brought(lease, i))
-            return gm_broker_out_error(broker->out, broker->event->handle, GM_NOT_FOUND, 0,
-                                       "output %u, %s, is not stored here", i,
-                                       gm_hash_hex(hex, &task->roots[i]));
-    }
-    *missing = false;
-    return GM_OK;
 }
 
 /* A result that counts as it is: nothing is due to it but its upload. A step whose results are
@@ -202,10 +192,11 @@ enum gm_status gm_broker_early(struct gm_broker *broker, const struct gm_msg_ear
     if (task == NULL || !is_expected(job, task, lease))
         return gm_broker_ok(broker); /* repeated, or out of date */
     bool missing;
-    GM_TRY(outputs_missing(broker, task, lease, 0, job->recipe.param_count, &missing));
+    GM_TRY(gm_broker_outputs_missing(broker, task->roots, lease, 0, job->recipe.param_count,
+                                     &missing));
     if (!missing)
-        GM_TRY(outputs_missing(broker, task, lease, job->recipe.state_count, task->root_count,
-                               &missing));
+        GM_TRY(gm_broker_outputs_missing(broker, task->roots, lease, job->recipe.state_count,
+                                         task->root_count, &missing));
     if (missing)
         return GM_OK;
     GM_TRY(gm_broker_job_advance(broker, job, task));
@@ -225,15 +216,17 @@ enum gm_status gm_broker_uploaded(struct gm_broker *broker, const struct gm_msg_
         return gm_broker_verdict_reply(broker, lease);
     if (lease->role == GM_BROKER_PROOF)
         return gm_broker_prove_uploaded(broker, lease);
+    if (lease->segment != NULL)
+        return gm_broker_segment_uploaded(broker, lease->segment);
     struct gm_broker_job *job = gm_broker_job_find(broker, &lease->job);
     struct gm_broker_task *task = gm_broker_task_find(job, lease->task);
     assert(task != NULL && gm_broker_id_equal(&task->lease, &lease->id));
-    GM_TRY(outputs_missing(broker, task, lease, 0, task->root_count, &missing));
+    GM_TRY(gm_broker_outputs_missing(broker, task->roots, lease, 0, task->root_count, &missing));
     if (!missing && lease->audit == GM_BROKER_AUDIT_ASKED)
         GM_TRY(gm_broker_answer_missing(broker, lease, &missing));
     if (missing)
         return GM_OK;
-    gm_broker_uplink_note(broker, job, lease, true);
+    gm_broker_uplink_note(broker, lease, job->upload_bytes[lease->task.kind], true);
     gm_broker_duration_note(broker, job, lease);
     lease->state = GM_BROKER_LEASE_DONE;
     lease->verdict = GM_VERDICT_PENDING;

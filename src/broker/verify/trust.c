@@ -28,6 +28,12 @@ void gm_broker_trust_add(struct gm_broker_worker *worker, uint64_t flops)
     gm_broker_mark_set(&worker->mark);
 }
 
+void gm_broker_trust_reset(struct gm_broker_worker *worker)
+{
+    worker->verified_flops = 0;
+    gm_broker_mark_set(&worker->mark);
+}
+
 void gm_broker_trust_fault(struct gm_broker_worker *worker)
 {
     gm_broker_mark_set(&worker->mark);

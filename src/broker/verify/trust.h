@@ -12,6 +12,8 @@ uint32_t gm_broker_replica_ppm(const struct gm_broker *broker, const struct gm_b
 
 /* A replay, or a full set, found a result right. */
 void gm_broker_trust_add(struct gm_broker_worker *worker, uint64_t flops);
+/* The key has left an audit or a dispute of a segment unanswered. */
+void gm_broker_trust_reset(struct gm_broker_worker *worker);
 /* The key owes an answer for what the house found wrong: what is held back is void, and trust
    begins anew. The first time it keeps its trust, as a device may be sick; that time never comes
    again, or a liar would wait for it. */

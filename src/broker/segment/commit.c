@@ -1,0 +1,385 @@
+#include "broker/segment/commit.h"
+
+#include <string.h>
+
+#include "base/mem.h"
+#include "broker/schedule/lease.h"
+#include "broker/schedule/loss_curve.h"
+#include "broker/schedule/uplink.h"
+#include "broker/segment/choice.h"
+#include "broker/segment/plan.h"
+#include "broker/segment/query.h"
+#include "broker/segment/settle.h"
+#include "broker/state/query.h"
+#include "broker/state/reply.h"
+#include "broker/state/table.h"
+#include "broker/state/tokens.h"
+
+enum { BUSY_MS = 1000, PACE_MS = 500 };
+
+/* The open segment that a request is about; else NULL, and the reply is written. */
+static struct gm_broker_segment *segment_of(struct gm_broker *broker,
+                                            const uint8_t id[static GM_ID_BYTES],
+                                            enum gm_status *status)
+{
+    struct gm_broker_lease *lease = gm_broker_own_lease(broker, id, status);
+    if (lease == NULL)
+        return NULL;
+    if (lease->segment == NULL || !gm_broker_lease_open(lease)) {
+        *status = gm_broker_refuse(broker, GM_STALE, "the lease is over, or not for a segment");
+        return NULL;
+    }
+    lease->heard_mono_ms = broker->event->now.mono_ms; /* as a heartbeat */
+    return lease->segment;
+}
+
+/* The token says this of the segment, by its worker's key. */
+static enum gm_status head_check(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                 const struct gm_broker_segment *segment,
+                                 const struct gm_segment_head *head, struct gm_bytes token,
+                                 bool *diverged, struct gm_error *err)
+{
+    const struct gm_broker_lease *lease = segment->lease;
+    const struct gm_work work = gm_segment_work(&segment->plan, &job->recipe, job->segments.cost,
+                                                head, &lease->task_name, lease->id.bytes);
+    struct gm_attestation said;
+    GM_TRY(gm_broker_attestation_open(broker, lease, token, &said, err));
+    *diverged = said.work.status == GM_WORK_DIVERGED;
+    if (gm_hash_equal(&said.work.task, &work.task) &&
+        gm_hash_equal(&said.work.program, &work.program) &&
+        gm_hash_equal(&said.work.inputs_root, &work.inputs_root) &&
+        gm_hash_equal(&said.work.outputs_root, &work.outputs_root) && said.work.has_trace &&
+        gm_hash_equal(&said.work.trace_root, &work.trace_root) &&
+        said.work.record_count == work.record_count && said.work.flops == work.flops &&
+        strcmp(said.work.profile, work.profile) == 0)
+        return GM_OK;
+    return gm_error_set(err, GM_UNTRUSTED, "attestation: not of the steps that were committed");
+}
+
+/* ---- COMMIT ---- */
+
+/* What a dispute's side has signed before, and has to give again. */
+static const struct gm_broker_segment *earlier_run(const struct gm_broker *broker,
+                                                   const struct gm_broker_segment *segment)
+{
+    const struct gm_broker_segment *replay = gm_broker_segment_find(broker, &segment->other);
+    if (segment->plan.purpose != GM_SEGMENT_DISPUTE || segment->finish)
+        return NULL;
+    return segment->side == 1 ? replay : gm_broker_segment_find(broker, &replay->other);
+}
+
+static bool contradicts(const struct gm_broker_segment *run, const struct gm_segment_head *head)
+{
+    if (run == NULL || head->count > gm_broker_segment_done(run))
+        return false;
+    const struct gm_segment_head known = gm_broker_segment_head(run, head->count);
+    return !gm_hash_equal(&known.chain, &head->chain);
+}
+
+/* The buyer can recompute these, so they are those that the first step's commit names. */
+static enum gm_status results_check(const struct gm_recipe *recipe, uint32_t step,
+                                    const struct gm_step_commit *commit, struct gm_bytes results,
+                                    struct gm_error *err)
+{
+    const uint32_t first = gm_segment_task(recipe, step, 0).kind == GM_TASK_EVALUATE;
+    for (uint32_t i = 0; i < recipe->shard_count && i < GM_COMMIT_RESULTS_MAX; i++) {
+        struct gm_bytes token;
+        GM_TRY(gm_broker_result_next(&results, &token, err));
+        const struct gm_hash name = gm_token_hash(token);
+        if (!gm_hash_equal(&name, &commit->attestations[first + i]))
+            return gm_error_set(err, GM_UNTRUSTED, "commit: result %u is not the committed one", i);
+    }
+    return GM_OK;
+}
+
+/* Changes nothing. A step that is stored is never replaced, since its nonce is known. */
+static enum gm_status commit_check(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                   const struct gm_broker_segment *segment,
+                                   const struct gm_msg_commit *message, struct gm_error *err)
+{
+    const struct gm_segment *plan = &segment->plan;
+    struct gm_bytes steps = message->steps;
+    bool diverged;
+    if (message->first < plan->first || message->first > gm_broker_segment_end(segment))
+        return gm_error_set(err, GM_STALE, "commit: the broker has the steps before %u only",
+                            gm_broker_segment_end(segment));
+    struct gm_segment_head head =
+        gm_broker_segment_head(segment, (uint32_t)message->first - plan->first);
+    while (steps.size_bytes > 0) {
+        struct gm_step_commit commit;
+        if (head.count == plan->count)
+            return gm_error_set(err, GM_INVALID, "commit: more steps than the lease allows");
+        GM_TRY(gm_step_commit_take(&job->recipe, plan->first + head.count, &steps, &commit, err));
+        if (head.count == 0 && gm_broker_segment_done(segment) == 0 &&
+            plan->purpose == GM_SEGMENT_TRAIN)
+            GM_TRY(results_check(&job->recipe, plan->first, &commit, message->results, err));
+        head = (struct gm_segment_head){head.count + 1, gm_segment_chain_add(&head.chain, &commit),
+                                        commit.state};
+        if (contradicts(segment, &head) || contradicts(earlier_run(broker, segment), &head))
+            return gm_error_set(err, GM_UNTRUSTED,
+                                "commit: step %u is not what this key has signed before",
+                                plan->first + head.count - 1);
+    }
+    return head_check(broker, job, segment, &head, message->token, &diverged, err);
+}
+
+static enum gm_status losses_note(struct gm_broker_job *job, uint32_t step,
+                                  const struct gm_step_commit *commit)
+{
+    job->loss_last = commit->loss;
+    job->loss_first = step == 0 ? commit->loss : job->loss_first;
+    job->dirty = true;
+    for (uint32_t after = 0; after <= 1; after++) {
+        if ((after == 0 && step != 0) || !gm_graph_evaluates(&job->recipe, step + after))
+            continue;
+        job->loss_validation = commit->validation[after];
+        GM_TRY(gm_broker_loss_curve_note(job, step + after, true, job->loss_validation));
+    }
+    return gm_broker_loss_curve_note(job, step, false, commit->loss);
+}
+
+/* Stores the steps that are new, and draws their audits. */
+static enum gm_status steps_take(struct gm_broker *broker, struct gm_broker_job *job,
+                                 struct gm_broker_segment *segment,
+                                 const struct gm_msg_commit *message)
+{
+    struct gm_bytes steps = message->steps;
+    const uint32_t end = gm_broker_segment_end(segment);
+    const struct gm_hash *nonces = gm_broker_nonces(broker, segment, end);
+    if (nonces == NULL)
+        return GM_NO_MEMORY;
+    for (uint32_t step = (uint32_t)message->first; steps.size_bytes > 0; step++) {
+        struct gm_step_commit commit;
+        GM_TRY(gm_step_commit_take(&job->recipe, step, &steps, &commit, NULL));
+        if (step < end)
+            continue;
+        const struct gm_segment_head before =
+            gm_broker_segment_head(segment, step - segment->plan.first);
+        const struct gm_broker_link link = {gm_segment_chain_add(&before.chain, &commit),
+                                            commit.state};
+        gm_buf_append(&segment->links, &link, sizeof link);
+        GM_TRY(segment->links.status);
+        GM_TRY(gm_broker_step_query(broker, job, segment, &commit, nonces[step - end].bytes));
+        if (segment->plan.purpose == GM_SEGMENT_TRAIN)
+            GM_TRY(losses_note(job, step, &commit));
+    }
+    return GM_OK;
+}
+
+/* From its first commit on, because the downloads come before that. */
+static void pace_note(struct gm_broker *broker, struct gm_broker_job *job,
+                      struct gm_broker_segment *segment)
+{
+    const uint64_t now = broker->event->now.mono_ms, took_ms = now - segment->paced_mono_ms;
+    const uint32_t count = gm_broker_segment_done(segment) - segment->paced_count;
+    if (segment->plan.purpose == GM_SEGMENT_TRAIN)
+        job->step_mono_ms = now;
+    if (segment->paced_mono_ms == 0) {
+        segment->paced_mono_ms = now;
+        segment->paced_count = gm_broker_segment_done(segment);
+        return;
+    }
+    if (took_ms < PACE_MS)
+        return;
+    /* The first steps are mostly audited, and say little about the others. */
+    if (count >= 8 * GM_BROKER_PROBATION_AUDITS)
+        gm_broker_pace_note(broker, job, segment->lease,
+                            gm_segment_flops(&job->recipe, job->segments.cost,
+                                             segment->plan.first + segment->paced_count, count),
+                            (double)took_ms);
+    if (segment->plan.purpose == GM_SEGMENT_TRAIN)
+        job->tokens_per_s =
+            (uint64_t)((double)job->recipe.samples_per_step * job->recipe.tokens_per_sample *
+                       count * 1000 / (double)took_ms);
+}
+
+static enum gm_status committed_reply(struct gm_broker *broker,
+                                      const struct gm_broker_segment *segment)
+{
+    struct gm_message reply = {.type = GM_MESSAGE_COMMITTED};
+    struct gm_msg_committed *said = &reply.committed;
+    struct gm_buf queries;
+    said->count = gm_broker_segment_done(segment);
+    said->finish = segment->finish;
+    said->more = segment->plan.purpose == GM_SEGMENT_DISPUTE && !segment->finish;
+    gm_broker_nonce(broker, segment, gm_broker_segment_done(segment), said->nonce);
+    gm_buf_init(&queries, GM_WIRE_BYTES_MAX);
+    for (size_t i = 0; i < segment->query_count; i++) {
+        const struct gm_broker_query *query = &segment->queries[i];
+        if (query->state == GM_BROKER_QUERY_ASKED)
+            gm_buf_append(&queries, query->query.data, query->query.size_bytes);
+    }
+    const enum gm_status status =
+        queries.status != GM_OK
+            ? queries.status
+            : gm_broker_out_copy(broker->out, gm_buf_view(&queries), &said->queries);
+    gm_buf_fini(&queries);
+    GM_TRY(status);
+    return gm_broker_out_reply(broker->out, broker->event->handle, &reply);
+}
+
+/* One that is told to finish gets no more time for further steps. */
+static enum gm_status commit_take(struct gm_broker *broker, struct gm_broker_job *job,
+                                  struct gm_broker_segment *segment,
+                                  const struct gm_msg_commit *commit)
+{
+    const uint32_t before = gm_broker_segment_done(segment);
+    GM_TRY(steps_take(broker, job, segment, commit));
+    if (gm_broker_segment_done(segment) == before)
+        return GM_OK;
+    if (before == 0 && segment->plan.purpose == GM_SEGMENT_TRAIN)
+        GM_TRY(gm_broker_text_set(&segment->results, commit->results));
+    pace_note(broker, job, segment);
+    if (!segment->finish)
+        gm_broker_segment_extend(broker, job, segment);
+    gm_broker_mark_set(&segment->lease->mark);
+    return gm_broker_text_set(&segment->lease->attestation, commit->token);
+}
+
+enum gm_status gm_broker_commit(struct gm_broker *broker, const struct gm_msg_commit *commit)
+{
+    enum gm_status status;
+    struct gm_error err;
+    struct gm_broker_segment *segment = segment_of(broker, commit->lease, &status);
+    if (segment == NULL)
+        return status;
+    struct gm_broker_job *job = gm_broker_job_find(broker, &segment->lease->job);
+    if (commit->steps.size_bytes > 0 && segment->lease->state == GM_BROKER_LEASE_LIVE) {
+        if (segment->query_count >= GM_SEGMENT_QUERIES_MAX)
+            return gm_broker_out_error(broker->out, broker->event->handle, GM_BUSY, BUSY_MS,
+                                       "too many audits of this segment are still open");
+        status = commit_check(broker, job, segment, commit, &err);
+        if (status != GM_OK) {
+            GM_TRY(gm_broker_segment_lose(broker, segment, err.text));
+            return gm_broker_refuse(broker, status, err.text);
+        }
+        GM_TRY(commit_take(broker, job, segment, commit));
+    }
+    /* A side of a dispute that has answered waits for the other one. */
+    if (segment->plan.purpose == GM_SEGMENT_DISPUTE && !segment->finish && segment->asked > 0 &&
+        gm_broker_segment_owed(segment) == 0 &&
+        gm_broker_lease_left_ms(broker, segment->lease, broker->event->now.mono_ms) <
+            broker->config.lease_ms_min / 2)
+        gm_broker_segment_extend(broker, job, segment);
+    return committed_reply(broker, segment);
+}
+
+/* ---- EVIDENCE ---- */
+
+static void arrival_note(struct gm_broker *broker, struct gm_broker_job *job,
+                         struct gm_broker_segment *segment, struct gm_broker_query *query)
+{
+    uint64_t *mean = &job->segments.evidence_bytes;
+    if (query->state != GM_BROKER_QUERY_NAMED ||
+        !broker->config.blobs.has(broker->config.blobs.ctx, &query->evidence))
+        return;
+    query->state = GM_BROKER_QUERY_ARRIVED;
+    segment->sent_bytes += query->size_bytes;
+    *mean = *mean == 0 ? query->size_bytes : *mean - *mean / 8 + query->size_bytes / 8;
+    broker->checks_wanted = true;
+    gm_broker_segment_extend(broker, job, segment);
+}
+
+enum gm_status gm_broker_evidence(struct gm_broker *broker, const struct gm_msg_evidence *evidence)
+{
+    enum gm_status status;
+    struct gm_broker_segment *segment = segment_of(broker, evidence->lease, &status);
+    if (segment == NULL)
+        return status;
+    struct gm_broker_query *query = gm_broker_query_find(segment, evidence->query);
+    if (query == NULL)
+        return evidence->query < segment->asked
+                   ? gm_broker_ok(broker)
+                   : gm_broker_refuse(broker, GM_NOT_FOUND, "no such query");
+    if (evidence->size_bytes == 0 || evidence->size_bytes > GM_SEGMENT_EVIDENCE_MAX)
+        return gm_broker_refuse(broker, GM_LIMIT, "evidence is empty, or larger than 1 GiB");
+    if (query->state == GM_BROKER_QUERY_ASKED) {
+        query->state = GM_BROKER_QUERY_NAMED;
+        query->size_bytes = evidence->size_bytes;
+        memcpy(query->evidence.bytes, evidence->root, GM_ROOT_BYTES);
+        gm_broker_mark_set(&segment->lease->mark);
+    }
+    if (memcmp(query->evidence.bytes, evidence->root, GM_ROOT_BYTES) != 0)
+        return gm_broker_refuse(broker, GM_REFUSED, "the query has other evidence already");
+    arrival_note(broker, gm_broker_job_find(broker, &segment->lease->job), segment, query);
+    return gm_broker_ok(broker);
+}
+
+/* ---- ATTEST and UPLOADED ---- */
+
+static bool uploads_state(const struct gm_broker_segment *segment)
+{
+    return segment->plan.purpose == GM_SEGMENT_TRAIN;
+}
+
+static enum gm_status end_check(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                const struct gm_broker_segment *segment,
+                                const struct gm_msg_attest *attest, bool *diverged,
+                                struct gm_error *err)
+{
+    const struct gm_segment_head head =
+        gm_broker_segment_head(segment, gm_broker_segment_done(segment));
+    const struct gm_hash state = gm_state_root((const struct gm_hash *)attest->roots.data,
+                                               attest->roots.size_bytes / GM_ROOT_BYTES);
+    GM_TRY(head_check(broker, job, segment, &head, attest->token, diverged, err));
+    if (attest->roots.size_bytes != (size_t)job->recipe.state_count * GM_ROOT_BYTES ||
+        !gm_hash_equal(&state, &head.state))
+        return gm_error_set(err, GM_UNTRUSTED, "the roots are not those of the committed state");
+    if (*diverged ? head.count == segment->plan.count : head.count == 0)
+        return gm_error_set(err, GM_INVALID, "attestation: of no step that the lease allows");
+    return GM_OK;
+}
+
+enum gm_status gm_broker_segment_attest(struct gm_broker *broker, struct gm_broker_segment *segment,
+                                        const struct gm_msg_attest *attest)
+{
+    struct gm_broker_lease *lease = segment->lease;
+    struct gm_broker_job *job = gm_broker_job_find(broker, &lease->job);
+    struct gm_error err;
+    bool diverged;
+    const enum gm_status status = end_check(broker, job, segment, attest, &diverged, &err);
+    if (status != GM_OK) {
+        GM_TRY(gm_broker_segment_lose(broker, segment, err.text));
+        return gm_broker_refuse(broker, status, err.text);
+    }
+    gm_broker_segment_unplan(job, segment);
+    GM_TRY(gm_broker_text_set(&lease->attestation, attest->token));
+    GM_TRY(gm_broker_sign_receipt(broker, lease));
+    lease->state = GM_BROKER_LEASE_COMMITTED;
+    lease->upload_mono_ms = broker->event->now.mono_ms;
+    segment->diverged = diverged;
+    segment->sent_bytes = 0;
+    if (uploads_state(segment)) {
+        GM_TRY(gm_broker_text_set(&segment->roots, attest->roots));
+        lease->brought = gm_mem_new(job->recipe.state_count / 8 + 1, 1);
+        if (lease->brought == NULL)
+            return GM_NO_MEMORY;
+    }
+    gm_broker_segment_extend(broker, job, segment);
+    gm_broker_segment_touch(job, segment);
+    return gm_broker_receipt_reply(broker, lease);
+}
+
+enum gm_status gm_broker_segment_uploaded(struct gm_broker *broker,
+                                          struct gm_broker_segment *segment)
+{
+    struct gm_broker_lease *lease = segment->lease;
+    struct gm_broker_job *job = gm_broker_job_find(broker, &lease->job);
+    bool missing;
+    for (size_t i = 0; i < segment->query_count; i++)
+        arrival_note(broker, job, segment, &segment->queries[i]);
+    if (gm_broker_segment_owed(segment) > 0)
+        return gm_broker_refuse(broker, GM_NOT_FOUND,
+                                "the evidence of an audit is not stored here");
+    GM_TRY(gm_broker_outputs_missing(broker, (const struct gm_hash *)segment->roots.data, lease, 0,
+                                     (uint32_t)(segment->roots.size_bytes / GM_ROOT_BYTES),
+                                     &missing));
+    if (missing)
+        return GM_OK;
+    if (uploads_state(segment))
+        gm_broker_uplink_note(broker, lease, job->segments.state_bytes + segment->sent_bytes, true);
+    lease->state = GM_BROKER_LEASE_DONE;
+    lease->verdict = GM_VERDICT_PENDING;
+    gm_broker_segment_touch(job, segment);
+    return gm_broker_verdict_reply(broker, lease);
+}

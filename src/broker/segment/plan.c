@@ -1,0 +1,518 @@
+#include "broker/segment/plan.h"
+
+#include "broker/billing/budget.h"
+#include "broker/schedule/fit.h"
+#include "broker/schedule/job.h"
+#include "broker/schedule/lease.h"
+#include "broker/schedule/uplink.h"
+#include "broker/segment/choice.h"
+#include "broker/segment/replay.h"
+#include "broker/state/doubt.h"
+#include "broker/state/provenance.h"
+#include "broker/state/query.h"
+#include "broker/state/reply.h"
+#include "broker/state/table.h"
+#include "broker/state/tokens.h"
+#include "job/cost.h"
+#include "trust/audit_seed.h"
+#include "trust/blake3.h"
+
+enum {
+    LONGEST_TIMES = 3,    /* the configured length of a segment */
+    UPLOAD_TIMES = 10,    /* a segment is so much longer than the upload of its state, if it may */
+    TRUSTED_STEPS = 256,  /* of a segment, for each shard of verified work */
+    AUDIT_PPM = 20000,    /* the least chance of an audit... */
+    AUDIT_PPM_MIN = 2000, /* ...or down to this, where the evidence would take more than... */
+    EVIDENCE_PART = 3,    /* ...this part of the uplink */
+    SLOWEST_PART = 4,     /* of the speed of the worker whose place it takes */
+    DEADLINE_TIMES = 8,
+    HOME_BYTES_PER_MS = 2500,  /* an uplink that has not been measured */
+    SLOW_BYTES_PER_MS = 1000,  /* a download that is waited for */
+    SLOWEST_BYTES_PER_MS = 32, /* an upload that is */
+};
+
+static uint64_t least(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
+static uint64_t clamp(double value, uint64_t low, uint64_t high)
+{
+    return value < (double)low ? low : value > (double)high ? high : (uint64_t)value;
+}
+
+static double upload_ms(const struct gm_broker *broker, const struct gm_key_public *key,
+                        uint32_t slot, uint64_t bytes)
+{
+    const struct gm_broker_peer *peer = gm_broker_peer_find(broker, key);
+    return peer != NULL && peer->slots[slot].uplink_bytes_per_s != 0
+               ? gm_broker_upload_ms(broker, key, slot, bytes)
+               : (double)bytes / HOME_BYTES_PER_MS;
+}
+
+/* 0: unknown. */
+static double step_ms(const struct gm_broker *broker, const struct gm_broker_job *job,
+                      const struct gm_key_public *key, uint32_t slot)
+{
+    const double rate = gm_broker_pace(broker, job, key, slot);
+    return rate == 0 ? 0 : (double)job->segments.cost.step_flops * 1000 / rate;
+}
+
+static uint64_t value_nano(const struct gm_broker_job *job, uint32_t first, uint32_t count,
+                           uint64_t price)
+{
+    uint64_t rest = 0;
+    const uint64_t flops = gm_segment_flops(&job->recipe, job->segments.cost, first, count);
+    return price == 0 ? 0 : gm_cost_nano(flops, price, &rest) + 1;
+}
+
+/* ---- how long, and how closely audited ---- */
+
+static uint32_t audit_ppm(const struct gm_broker *broker, const struct gm_broker_job *job,
+                          const struct gm_broker_parked *request)
+{
+    const uint64_t known_bytes = job->segments.evidence_bytes;
+    const double ms =
+        upload_ms(broker, &request->key, request->slot,
+                  known_bytes != 0 ? known_bytes : job->upload_bytes[GM_TASK_GRADIENT]);
+    if (request->house || broker->config.audit_samples == 0)
+        return 0;
+    const double step = step_ms(broker, job, &request->key, request->slot);
+    return ms == 0 || step == 0
+               ? AUDIT_PPM
+               : (uint32_t)clamp(GM_PPM * step / (EVIDENCE_PART * ms), AUDIT_PPM_MIN, AUDIT_PPM);
+}
+
+/* Where a segment from this step has to end: before the last step, whose input the buyer needs to
+   recompute it, and in a recheck where its state can be compared. */
+static uint32_t end_max(const struct gm_broker_job *job, uint32_t first)
+{
+    const uint32_t last = job->recipe.step_count - 1;
+    uint32_t end = first < last ? last : last + 1;
+    if (!gm_broker_job_repeats(job))
+        return end;
+    for (size_t i = job->kept_count; i-- > 0 && job->kept[i]->step > first;)
+        end = job->kept[i]->step < end ? job->kept[i]->step : end;
+    const uint32_t doubt_end = gm_broker_provenance_doubt_end(job, first, end);
+    return doubt_end == first || gm_broker_provenance_is(job, GM_BROKER_STEPS_STALE, first)
+               ? end
+               : doubt_end;
+}
+
+static uint32_t steps_wanted(const struct gm_broker *broker, const struct gm_broker_job *job,
+                             const struct gm_broker_parked *request, uint32_t first, uint64_t most)
+{
+    const uint64_t shortest_ms = broker->config.segment_ms;
+    const double step = step_ms(broker, job, &request->key, request->slot);
+    const uint64_t ms = clamp(
+        UPLOAD_TIMES * upload_ms(broker, &request->key, request->slot, job->segments.state_bytes),
+        shortest_ms, LONGEST_TIMES * shortest_ms);
+    const uint32_t left = end_max(job, first) - first;
+    most = least(most, GM_SEGMENT_STEPS_MAX);
+    const uint32_t count = (uint32_t)clamp(step == 0 ? TRUSTED_STEPS : (double)ms / step, 1, most);
+    /* A short remainder would cost a whole upload and the first audits of a segment. */
+    if (left <= least(count + count / 4, most))
+        return left;
+    /* Only states at multiples of the checkpoint interval are kept. */
+    const uint32_t over = (first + count) % job->recipe.checkpoint_every;
+    return over <= count / 2 ? count - over : count;
+}
+
+/* As many of the steps as the budget covers. */
+static uint32_t steps_affordable(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                 uint32_t first, uint32_t count, uint64_t price)
+{
+    const uint64_t spare =
+        gm_broker_spare_nano(broker, job) / (job->recipe.replicate_ppm == GM_PPM ? 2 : 1);
+    while (count > 0 && value_nano(job, first, count, price) > spare)
+        count -= count / 16 + 1;
+    return count;
+}
+
+/* ---- who carries a job on ---- */
+
+/* Whether the job may begin a segment, if a worker has the state for it. */
+static bool goes_on(const struct gm_broker_job *job)
+{
+    const struct gm_broker_segmenting *all = &job->segments;
+    return all->chosen && !job->recheck.closing && gm_broker_kept_find(job, job->step) != NULL &&
+           !gm_broker_job_at_end(job) && gm_broker_job_wanted_step(job) == job->step &&
+           gm_broker_job_behind(job) == NULL && !gm_broker_shards_begun(job) &&
+           (all->diverges != (uint64_t)job->step + 1 || all->claims < 2);
+}
+
+/* Apart from who else is there. */
+static bool may_take(const struct gm_broker *broker, const struct gm_broker_job *job,
+                     const struct gm_broker_parked *request)
+{
+    const struct gm_broker_segmenting *all = &job->segments;
+    const struct gm_broker_worker *worker = gm_broker_worker_find(broker, &request->key);
+    const bool suspect =
+        gm_key_public_equal(&request->key, &all->suspect) || (worker != NULL && worker->faults > 0);
+    if (!gm_broker_segment_fits(broker, job, request) ||
+        (all->diverges == (uint64_t)job->step + 1 &&
+         gm_key_public_equal(&request->key, &all->claimant)))
+        return false;
+    if (request->house) /* a small CPU beside the broker must not take a GPU's place */
+        return gm_broker_pace(broker, job, &request->key, request->slot) * SLOWEST_PART >=
+                   all->survey.best_rate ||
+               broker->event->now.mono_ms - job->step_mono_ms > broker->config.segment_ms;
+    return !(suspect && gm_broker_job_repeats(job) && all->survey.others > 0 &&
+             broker->event->now.mono_ms - job->step_mono_ms < broker->config.segment_ms);
+}
+
+/* A slot that waits for work is twice as fast. One that has not run this model is compared by the
+   benchmarks of both, as few jobs reach those. */
+static bool is_outrun(const struct gm_broker *broker, const struct gm_broker_job *job,
+                      const struct gm_key_public *key, uint32_t slot, bool by_veteran)
+{
+    const double rate = gm_broker_pace(broker, job, key, slot);
+    const double nominal = (double)gm_broker_rate(broker, key, slot, job->recipe.profile);
+    for (size_t i = 0; job->segments.survey.best_rate > 2 * rate && i < broker->parked_count; i++) {
+        const struct gm_broker_parked *other = &broker->parked[i];
+        const bool measured = gm_broker_pace_known(broker, job, &other->key, other->slot);
+        if (gm_broker_pace(broker, job, &other->key, other->slot) >
+                2 * (measured || rate > nominal ? rate : nominal) &&
+            rate > 0 && (!by_veteran || gm_broker_is_veteran(broker, job, &other->key)) &&
+            may_take(broker, job, other))
+            return true;
+    }
+    return false;
+}
+
+/* For a while, others who are here have the first claim. */
+static bool stands_back(const struct gm_broker *broker, const struct gm_broker_job *job,
+                        const struct gm_broker_parked *request)
+{
+    const struct gm_broker_survey *survey = &job->segments.survey;
+    const uint64_t waited_ms = broker->event->now.mono_ms - job->step_mono_ms;
+    const double rate = gm_broker_pace(broker, job, &request->key, request->slot);
+    const bool veteran = gm_broker_is_veteran(broker, job, &request->key);
+    if (request->house && survey->idle_rate * SLOWEST_PART >= rate && survey->idle_rate > 0 &&
+        waited_ms < 3 * broker->config.heartbeat_ms)
+        return true;
+    if (job->segments.stalled && !veteran && survey->veterans > 0 &&
+        waited_ms < LONGEST_TIMES * broker->config.segment_ms)
+        return true;
+    return is_outrun(broker, job, &request->key, request->slot, job->segments.stalled);
+}
+
+/* Audits of the segments that are still being delivered count, as this one falls with them. */
+static uint64_t trust_ahead(const struct gm_broker *broker, const struct gm_broker_job *job,
+                            const struct gm_key_public *key)
+{
+    uint64_t trust = gm_broker_segment_trust(broker, job, key);
+    for (size_t i = 0; i < job->segments.count; i++) {
+        const struct gm_broker_segment *segment = job->segments.at[i];
+        if (segment->plan.purpose == GM_SEGMENT_TRAIN && !segment->adopted)
+            trust += segment->asked;
+    }
+    return trust;
+}
+
+static bool train_offer(const struct gm_broker *broker, struct gm_broker_job *job,
+                        const struct gm_broker_parked *request, struct gm_broker_segment_offer *out)
+{
+    const struct gm_broker_segment *tip = gm_broker_segment_tip(job);
+    if (!goes_on(job) || !may_take(broker, job, request))
+        return false;
+    if (tip == NULL ? stands_back(broker, job, request)
+                    : !gm_broker_id_equal(&request->continues, &tip->lease->id) ||
+                          !gm_key_public_equal(&request->key, &tip->lease->key) ||
+                          tip->lease->state == GM_BROKER_LEASE_LIVE || tip->diverged ||
+                          gm_broker_job_repeats(job) ||
+                          gm_broker_segment_end(tip) == job->recipe.step_count ||
+                          is_outrun(broker, job, &request->key, request->slot, true))
+        return false;
+    const uint32_t first = tip == NULL ? job->step : gm_broker_segment_end(tip);
+    const uint64_t trust = trust_ahead(broker, job, &request->key);
+    const uint32_t ppm = audit_ppm(broker, job, request);
+    const bool probation = ppm != 0 && trust < GM_BROKER_PROBATION_AUDITS;
+    const uint64_t most = probation  ? GM_BROKER_PROBATION_AUDITS - trust
+                          : ppm == 0 ? GM_SEGMENT_STEPS_MAX
+                                     : least(trust, GM_SEGMENT_STEPS_MAX) * TRUSTED_STEPS;
+    const uint64_t price = gm_broker_segment_price(broker, job);
+    const uint32_t count = steps_wanted(broker, job, request, first, most);
+    *out = (struct gm_broker_segment_offer){
+        .job = job,
+        .plan = {.recipe = job->recipe_root,
+                 .purpose = GM_SEGMENT_TRAIN,
+                 .first = first,
+                 .count = steps_affordable(broker, job, first, count, price),
+                 .audit_ppm = probation ? GM_PPM : ppm,
+                 .state_count = job->recipe.state_count,
+                 .state = tip == NULL ? gm_broker_kept_find(job, first)->roots
+                                      : (const struct gm_hash *)tip->roots.data},
+        .other = tip,
+        .price = price};
+    return out->plan.count > 0;
+}
+
+/* ---- who replays ---- */
+
+/* 0: the slot may not. Otherwise 1 for a new key, 2 for an established one, 3 for a trusted one. */
+static uint32_t replayer_rank(const struct gm_broker *broker, const struct gm_broker_job *job,
+                              const struct gm_broker_segment *segment,
+                              const struct gm_broker_parked *request)
+{
+    const struct gm_broker_lease *lease = segment->lease;
+    const struct gm_broker_segment *earlier = gm_broker_contested(job, segment);
+    if (gm_key_public_equal(&request->key, &lease->key) ||
+        (earlier != NULL && gm_key_public_equal(&request->key, &earlier->lease->key)) ||
+        !gm_broker_segment_fits(broker, job, request))
+        return 0;
+    const double rate = gm_broker_pace(broker, job, &request->key, request->slot);
+    const double ms = rate == 0 ? 0 : (double)gm_broker_segment_flops(job, segment) * 1000 / rate;
+    if (ms > (double)(SLOWEST_PART * LONGEST_TIMES * broker->config.segment_ms) &&
+        rate * SLOWEST_PART < gm_broker_pace(broker, job, &lease->key, lease->slot))
+        return 0;
+    return request->house ? 3 : gm_broker_is_veteran(broker, job, &request->key) ? 2 : 1;
+}
+
+static bool replay_affordable(const struct gm_broker *broker, const struct gm_broker_job *job,
+                              const struct gm_broker_segment *segment, uint64_t price)
+{
+    const uint32_t first = segment->plan.first, count = gm_broker_segment_done(segment);
+    const bool reserved =
+        gm_broker_segment_reserve_flops(job, segment) > gm_broker_segment_flops(job, segment);
+    const uint64_t there = reserved ? value_nano(job, first, count, segment->lease->price) : 0;
+    const uint64_t needed = value_nano(job, first, count, price);
+    return needed <= there || needed - there <= gm_broker_spare_nano(broker, job);
+}
+
+void gm_broker_replayers_count(const struct gm_broker *broker, const struct gm_broker_job *job,
+                               struct gm_broker_segment *segment)
+{
+    segment->takers = segment->taker_rank = 0;
+    if (!replay_affordable(broker, job, segment, gm_broker_segment_price(broker, job)))
+        return;
+    for (size_t i = 0; i < broker->peer_count; i++) {
+        const struct gm_broker_peer *peer = broker->peers[i];
+        for (uint32_t slot = 0; slot < GM_SLOTS_MAX; slot++) {
+            if (peer->slots[slot].segment_bytes == 0 ||
+                !gm_broker_slot_heard(broker, peer, slot, broker->event->now.mono_ms))
+                continue;
+            const struct gm_broker_parked request = gm_broker_slot_request(peer, slot);
+            const uint32_t rank = replayer_rank(broker, job, segment, &request);
+            if (rank > segment->taker_rank)
+                segment->takers = 0;
+            segment->taker_rank = rank > segment->taker_rank ? rank : segment->taker_rank;
+            segment->takers += rank != 0 && rank == segment->taker_rank;
+        }
+    }
+}
+
+/* Or whoever asks most often would get most: at first the lot falls on about one key, and with each
+   heartbeat on twice as many. */
+static bool is_drawn(const struct gm_broker *broker, const struct gm_broker_job *job,
+                     const struct gm_broker_segment *segment,
+                     const struct gm_broker_parked *request)
+{
+    const uint64_t waited_ms = broker->event->now.mono_ms - segment->waits_mono_ms;
+    const uint32_t rank = replayer_rank(broker, job, segment, request);
+    const uint64_t among =
+        (uint64_t)segment->takers >> least(waited_ms / broker->config.heartbeat_ms, 32);
+    if (rank == 0 || (rank < segment->taker_rank && waited_ms < broker->config.segment_ms))
+        return false;
+    return among <= 1 ||
+           gm_audit_lot(broker->config.key, segment->lease->id.bytes, &request->key) % among == 0;
+}
+
+static bool replay_offer(const struct gm_broker *broker, struct gm_broker_job *job,
+                         const struct gm_broker_segment *segment,
+                         const struct gm_broker_parked *request,
+                         struct gm_broker_segment_offer *out)
+{
+    const uint64_t price = gm_broker_segment_price(broker, job);
+    if (!gm_broker_replay_wanted(job, segment) || !is_drawn(broker, job, segment, request) ||
+        !replay_affordable(broker, job, segment, price))
+        return false;
+    *out = (struct gm_broker_segment_offer){job, segment->plan, segment, 0, price};
+    out->plan.purpose = GM_SEGMENT_REPLAY;
+    out->plan.count = gm_broker_segment_done(segment);
+    out->plan.audit_ppm = audit_ppm(broker, job, request);
+    return true;
+}
+
+static bool dispute_offer(const struct gm_broker *broker, struct gm_broker_job *job,
+                          const struct gm_broker_segment *replay,
+                          const struct gm_broker_parked *request,
+                          struct gm_broker_segment_offer *out)
+{
+    const struct gm_broker_segment *side = gm_broker_summoned(broker, replay, &request->key);
+    struct gm_broker_parked unpaid = *request;
+    unpaid.price_min = 0;
+    if (side == NULL || !gm_broker_segment_fits(broker, job, &unpaid) ||
+        (!request->house && side->lease->price < request->price_min))
+        return false;
+    *out = (struct gm_broker_segment_offer){job, replay->plan, replay, side == replay,
+                                            side->lease->price};
+    out->plan.purpose = GM_SEGMENT_DISPUTE;
+    out->plan.count = gm_broker_agreed(gm_broker_segment_find(broker, &replay->other), replay) + 1;
+    out->plan.audit_ppm = 0;
+    return true;
+}
+
+/* ---- the pick ---- */
+
+static bool job_offer(const struct gm_broker *broker, struct gm_broker_job *job,
+                      const struct gm_broker_parked *request, enum gm_segment_purpose purpose,
+                      struct gm_broker_segment_offer *out)
+{
+    if (job->state != GM_JOB_RUNNING || job->broken || job->recheck.closing)
+        return false;
+    if (purpose == GM_SEGMENT_TRAIN)
+        return train_offer(broker, job, request, out);
+    for (size_t i = 0; i < job->segments.count; i++) {
+        if ((purpose == GM_SEGMENT_REPLAY ? replay_offer : dispute_offer)(
+                broker, job, job->segments.at[i], request, out))
+            return true;
+    }
+    return false;
+}
+
+struct gm_broker_segment_offer gm_broker_segment_pick(const struct gm_broker *broker,
+                                                      const struct gm_broker_parked *request)
+{
+    struct gm_broker_segment_offer best = {.job = NULL}, next;
+    for (int purpose = GM_SEGMENT_DISPUTE;
+         request->segment_bytes != 0 && best.job == NULL && purpose >= GM_SEGMENT_TRAIN;
+         purpose--) {
+        for (size_t i = 0; i < broker->index.active_count; i++) {
+            struct gm_broker_job *job = broker->index.active[i];
+            if ((best.job == NULL || job->work < best.job->work) &&
+                job_offer(broker, job, request, (enum gm_segment_purpose)purpose, &next))
+                best = next;
+        }
+    }
+    return best;
+}
+
+/* ---- the lease ---- */
+
+void gm_broker_segment_extend(const struct gm_broker *broker, const struct gm_broker_job *job,
+                              struct gm_broker_segment *segment)
+{
+    const struct gm_broker_config *config = &broker->config;
+    struct gm_broker_lease *lease = segment->lease;
+    const struct gm_segment_cost cost = job->segments.cost;
+    const double rate = gm_broker_pace(broker, job, &lease->key, lease->slot);
+    const double flops = (double)cost.step_flops + 2 * (double)cost.evaluate_flops;
+    uint64_t ms =
+        rate == 0 ? config->lease_ms_unknown
+                  : clamp(DEADLINE_TIMES * flops * 1000 / rate, config->lease_ms_min, UINT32_MAX);
+    if (gm_broker_segment_done(segment) == 0)
+        ms += least((job->segments.frozen_bytes + job->segments.state_bytes) / SLOW_BYTES_PER_MS,
+                    config->lease_ms_unknown);
+    if (gm_broker_segment_owed(segment) > 0 || lease->state == GM_BROKER_LEASE_COMMITTED)
+        ms += config->upload_ms;
+    if (lease->state == GM_BROKER_LEASE_COMMITTED)
+        ms += clamp(SLOWEST_PART *
+                        upload_ms(broker, &lease->key, lease->slot, job->segments.state_bytes),
+                    0, job->segments.state_bytes / SLOWEST_BYTES_PER_MS);
+    lease->length_ms =
+        (uint64_t)((int64_t)broker->event->now.mono_ms - lease->granted_mono_ms) + ms;
+    gm_broker_mark_set(&lease->mark);
+}
+
+static enum gm_status plan_set(struct gm_broker_segment *segment, const struct gm_segment *plan)
+{
+    struct gm_buf bytes;
+    gm_buf_init(&bytes, GM_TASK_ENCODED_MAX);
+    gm_segment_encode(plan, &bytes);
+    const enum gm_status status =
+        bytes.status != GM_OK ? bytes.status
+                              : gm_broker_segment_plan_set(segment, gm_buf_view(&bytes), NULL);
+    gm_buf_fini(&bytes);
+    return status;
+}
+
+enum gm_status gm_broker_segment_grant(struct gm_broker *broker,
+                                       const struct gm_broker_segment_offer *offer,
+                                       const struct gm_broker_parked *request)
+{
+    struct gm_broker_job *job = offer->job;
+    const struct gm_segment *plan = &offer->plan;
+    struct gm_broker_lease *lease;
+    struct gm_broker_segment *segment;
+    GM_TRY(gm_broker_lease_begin(broker, job, request, &lease));
+    lease->role = GM_BROKER_SEGMENT;
+    lease->task = (struct gm_task_id){GM_TASK_GRADIENT, plan->first, 0, 0};
+    lease->price = offer->price;
+    GM_TRY(gm_broker_segment_add(job, lease, &segment));
+    GM_TRY(plan_set(segment, plan));
+    segment->side = offer->side;
+    if (offer->other != NULL)
+        segment->other = offer->other->lease->id;
+    if (plan->purpose == GM_SEGMENT_TRAIN && job->recipe.replicate_ppm == GM_PPM && !request->house)
+        segment->second = GM_BROKER_SECOND_REQUIRED;
+    if (plan->purpose == GM_SEGMENT_DISPUTE) {
+        struct gm_broker_segment *replay = gm_broker_segment_find(broker, &segment->other);
+        replay->summoned |= 1u << offer->side;
+        gm_broker_segment_touch(job, replay);
+    }
+    lease->task_name = gm_blake3(segment->encoding.data, segment->encoding.size_bytes);
+    lease->inputs_root = gm_state_root(plan->state, plan->state_count);
+    gm_broker_segment_extend(broker, job, segment);
+    gm_broker_segment_touch(job, segment);
+    gm_broker_model_note(gm_broker_peer_find(broker, &request->key), job, GM_TASK_GRADIENT);
+    gm_broker_work_add(job, gm_broker_segment_flops(job, segment));
+    const struct gm_broker_work work = {
+        .name = &job->recipe_root, .profile = job->recipe.profile, .steps = plan->count};
+    GM_TRY(gm_broker_sign_lease(broker, &work, lease, 0));
+    return gm_broker_lease_reply(broker, lease, request->handle);
+}
+
+/* ---- ending early ---- */
+
+static bool is_summoned(const struct gm_broker *broker, const struct gm_broker_lease *lease)
+{
+    for (size_t i = 0; i < broker->index.active_count; i++) {
+        const struct gm_broker_segmenting *all = &broker->index.active[i]->segments;
+        for (size_t j = 0; j < all->count; j++) {
+            const struct gm_broker_segment *side =
+                gm_broker_summoned(broker, all->at[j], &lease->key);
+            if (side != NULL && side->lease->slot == lease->slot)
+                return true;
+        }
+    }
+    return false;
+}
+
+/* Some job has waited for what only a trusted worker does. */
+static bool house_is_needed(const struct gm_broker *broker)
+{
+    for (size_t i = 0; i < broker->index.active_count; i++) {
+        const struct gm_broker_job *job = broker->index.active[i];
+        if (job->state != GM_JOB_RUNNING || job->broken || job->budget.stopped_unix_ms != 0 ||
+            gm_broker_in_segments(job) ||
+            broker->event->now.mono_ms - job->step_mono_ms < broker->config.heartbeat_ms)
+            continue;
+        for (size_t j = 0; j < job->task_count; j++) {
+            const struct gm_broker_task *task = job->tasks[j];
+            if (task->state == GM_BROKER_READY
+                    ? task->id.kind != GM_TASK_GRADIENT
+                    : task->replay == GM_BROKER_FORCED && !task->replaying)
+                return true;
+        }
+    }
+    return false;
+}
+
+bool gm_broker_segment_yields(const struct gm_broker *broker, const struct gm_broker_job *job,
+                              const struct gm_broker_segment *segment)
+{
+    const struct gm_broker_lease *lease = segment->lease;
+    const uint64_t longest_ms = LONGEST_TIMES * broker->config.segment_ms;
+    const uint64_t ran_ms =
+        segment->paced_mono_ms == 0 ? 0 : broker->event->now.mono_ms - segment->paced_mono_ms;
+    if (segment->plan.purpose == GM_SEGMENT_DISPUTE)
+        return false;
+    if (job->recheck.closing || is_summoned(broker, lease) ||
+        (gm_broker_is_house(broker, &lease->key) && house_is_needed(broker)))
+        return true;
+    if (segment->plan.purpose == GM_SEGMENT_REPLAY)
+        return ran_ms > 2 * SLOWEST_PART * longest_ms + broker->config.lease_ms_min;
+    return ran_ms > longest_ms + longest_ms / 2 || gm_broker_job_wanted_step(job) != job->step ||
+           is_outrun(broker, job, &lease->key, lease->slot, true);
+}

@@ -1,0 +1,34 @@
+/* Which segment a slot gets, how long it is, and when it has to end early. Internal to this folder.
+ */
+#ifndef GM_BROKER_SEGMENT_PLAN_H
+#define GM_BROKER_SEGMENT_PLAN_H
+
+#include "broker/state/state.h"
+
+struct gm_broker_segment_offer {
+    struct gm_broker_job *job; /* NULL: there is none */
+    struct gm_segment plan;
+    const struct gm_broker_segment *other; /* as in the segment; NULL: none */
+    uint32_t side;
+    uint64_t price;
+};
+
+/* Disputes first, then replays, then the job that has been given the least work. */
+struct gm_broker_segment_offer gm_broker_segment_pick(const struct gm_broker *broker,
+                                                      const struct gm_broker_parked *request);
+/* Leases it, and replies with the lease. */
+enum gm_status gm_broker_segment_grant(struct gm_broker *broker,
+                                       const struct gm_broker_segment_offer *offer,
+                                       const struct gm_broker_parked *request) GM_MUST_USE;
+
+/* The segment has shown progress: its deadline is as far ahead as its next sign may take. */
+void gm_broker_segment_extend(const struct gm_broker *broker, const struct gm_broker_job *job,
+                              struct gm_broker_segment *segment);
+/* Whether the job or the market is better off if this segment ends now. */
+bool gm_broker_segment_yields(const struct gm_broker *broker, const struct gm_broker_job *job,
+                              const struct gm_broker_segment *segment);
+/* Counts the slots that could replay it. */
+void gm_broker_replayers_count(const struct gm_broker *broker, const struct gm_broker_job *job,
+                               struct gm_broker_segment *segment);
+
+#endif

@@ -1,0 +1,288 @@
+#include "broker/segment/query.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "broker/schedule/lease.h"
+#include "broker/segment/plan.h"
+#include "broker/segment/replay.h"
+#include "broker/segment/settle.h"
+#include "broker/state/reply.h"
+#include "broker/state/table.h"
+#include "broker/verify/result.h"
+#include "trust/audit_seed.h"
+
+/* The tiles of a sum are cheap to open, and its one task stands for all of the state. */
+enum { SUM_SAMPLES_TIMES = 2 };
+
+/* ---- nonces ---- */
+
+void gm_broker_nonce(const struct gm_broker *broker, const struct gm_broker_segment *segment,
+                     uint32_t count, uint8_t out[static GM_TOKEN_NONCE_BYTES])
+{
+    gm_audit_nonce(out, broker->config.key, segment->lease->id.bytes, segment->lease->nonce);
+    gm_segment_nonce_back(out, segment->plan.count - count);
+}
+
+const struct gm_hash *gm_broker_nonces(struct gm_broker *broker,
+                                       const struct gm_broker_segment *segment, uint32_t step)
+{
+    const uint32_t count = segment->plan.first + segment->plan.count - step;
+    struct gm_hash *nonces = gm_broker_out_room(broker->out, (count + 1) * sizeof *nonces);
+    if (nonces == NULL || count == 0)
+        return nonces;
+    gm_broker_nonce(broker, segment, segment->plan.count, nonces[count - 1].bytes);
+    for (uint32_t i = count - 1; i > 0; i--)
+        nonces[i - 1] = gm_audit_commitment(nonces[i].bytes);
+    return nonces;
+}
+
+/* ---- asking ---- */
+
+/* `token` has what depends on the kind of challenge. */
+static enum gm_status challenge_add(struct gm_broker *broker, const struct gm_broker_lease *lease,
+                                    const struct gm_step_commit *commit, uint32_t task,
+                                    struct gm_challenge_token token, struct gm_query *query)
+{
+    struct gm_query_challenge *challenge = &query->challenges[query->challenge_count++];
+    struct gm_buf bytes;
+    token.worker = gm_key_thumbprint(&lease->key);
+    token.issued_s = broker->event->now.unix_ms / 1000;
+    token.attestation = commit->attestations[task];
+    token.deadline_unix_ms = broker->event->now.unix_ms + broker->config.upload_ms;
+    memcpy(token.lease, lease->id.bytes, GM_ID_BYTES);
+    challenge->task = task;
+    gm_buf_init(&bytes, GM_TOKEN_BYTES_MAX);
+    enum gm_status status = gm_challenge_token_sign(&token, broker->config.key, &bytes, NULL);
+    if (status == GM_OK)
+        status = gm_broker_out_copy(broker->out, gm_buf_view(&bytes), &challenge->token);
+    gm_buf_fini(&bytes);
+    return status;
+}
+
+static enum gm_status buffer_keep(struct gm_buf *bytes, struct gm_broker_text *out)
+{
+    const enum gm_status status =
+        bytes->status != GM_OK ? bytes->status : gm_broker_text_set(out, gm_buf_view(bytes));
+    gm_buf_fini(bytes);
+    return status;
+}
+
+/* About the last committed step. */
+static enum gm_status query_set(struct gm_broker_segment *segment, struct gm_query *query,
+                                struct gm_broker_query *out)
+{
+    struct gm_buf bytes;
+    out->number = query->number = (uint32_t)segment->asked++;
+    out->state = GM_BROKER_QUERY_ASKED;
+    out->checking = false;
+    query->step = gm_broker_segment_end(segment) - 1;
+    gm_buf_init(&bytes, GM_WIRE_BYTES_MAX);
+    gm_query_encode(query, &bytes);
+    return buffer_keep(&bytes, &out->query);
+}
+
+static enum gm_status audit_fill(struct gm_broker *broker, const struct gm_broker_job *job,
+                                 const struct gm_broker_segment *segment,
+                                 const struct gm_step_commit *commit,
+                                 const uint8_t nonce[static GM_TOKEN_NONCE_BYTES],
+                                 struct gm_query *query)
+{
+    const uint32_t step = gm_broker_segment_end(segment) - 1;
+    const struct gm_segment_head head =
+        gm_broker_segment_head(segment, gm_broker_segment_done(segment));
+    const struct gm_segment_draw draw =
+        gm_segment_draw(&segment->plan, &job->recipe, job->segments.cost, step, nonce, &head.chain);
+    const uint64_t samples = job->recipe.audit_samples > broker->config.audit_samples
+                                 ? job->recipe.audit_samples
+                                 : broker->config.audit_samples;
+    for (uint32_t i = 0; i < draw.count; i++) {
+        const enum gm_task_kind kind = gm_segment_task(&job->recipe, step, draw.tasks[i]).kind;
+        const bool sum = kind == GM_TASK_REDUCE || kind == GM_TASK_UPDATE;
+        struct gm_challenge_token token = {.kind = GM_CHALLENGE_TILES,
+                                           .samples = sum ? SUM_SAMPLES_TIMES * samples : samples,
+                                           .draw = sum            ? GM_CHALLENGE_BY_COST
+                                                   : draw.outputs ? GM_CHALLENGE_BY_OUTPUTS
+                                                                  : GM_CHALLENGE_BY_TRAIL};
+        memcpy(token.nonce, nonce, sizeof token.nonce);
+        GM_TRY(challenge_add(broker, segment->lease, commit, draw.tasks[i], token, query));
+    }
+    return GM_OK;
+}
+
+enum gm_status gm_broker_step_query(struct gm_broker *broker, const struct gm_broker_job *job,
+                                    struct gm_broker_segment *segment,
+                                    const struct gm_step_commit *commit,
+                                    const uint8_t nonce[static GM_TOKEN_NONCE_BYTES])
+{
+    const uint32_t done = gm_broker_segment_done(segment);
+    const bool disputed = segment->plan.purpose == GM_SEGMENT_DISPUTE && !segment->finish &&
+                          done == segment->plan.count;
+    struct gm_query query = {.kind = disputed ? GM_QUERY_TRACE : GM_QUERY_AUDIT};
+    struct gm_broker_query *asked;
+    struct gm_buf bytes;
+    GM_TRY(audit_fill(broker, job, segment, commit, nonce, &query));
+    if (query.challenge_count == 0 && !disputed)
+        return GM_OK;
+    GM_TRY(gm_broker_query_add(segment, &asked));
+    asked->before = gm_broker_segment_head(segment, done - 1).state;
+    gm_buf_init(&bytes, GM_WIRE_BYTES_MAX);
+    gm_step_commit_encode(commit, &bytes);
+    GM_TRY(buffer_keep(&bytes, &asked->commit));
+    return query_set(segment, &query, asked);
+}
+
+enum gm_status gm_broker_round_query(struct gm_broker *broker, struct gm_broker_job *job,
+                                     struct gm_broker_segment *side, enum gm_query_kind kind,
+                                     struct gm_query_place place)
+{
+    struct gm_query query = {.kind = kind, .place = place};
+    struct gm_challenge_token token = {.kind = GM_CHALLENGE_CHUNK,
+                                       .samples = 1,
+                                       .draw = GM_CHALLENGE_BY_OUTPUTS,
+                                       .node = place.node,
+                                       .output = place.output,
+                                       .chunk = place.chunk};
+    struct gm_bytes bytes = gm_broker_text_view(&side->queries->commit);
+    struct gm_step_commit commit;
+    GM_TRY(
+        gm_step_commit_take(&job->recipe, gm_broker_segment_end(side) - 1, &bytes, &commit, NULL));
+    gm_broker_nonce(broker, side, side->plan.count, token.nonce);
+    if (kind == GM_QUERY_TILE)
+        GM_TRY(challenge_add(broker, side->lease, &commit, place.task, token, &query));
+    GM_TRY(query_set(side, &query, side->queries));
+    gm_broker_segment_extend(broker, job, side);
+    broker->out->sweep = true;
+    return GM_OK;
+}
+
+enum gm_query_kind gm_broker_query_kind(const struct gm_broker_query *query)
+{
+    struct gm_bytes bytes = gm_broker_text_view(&query->query);
+    struct gm_query decoded;
+    return gm_query_take(&bytes, &decoded, NULL) == GM_OK ? decoded.kind : GM_QUERY_AUDIT;
+}
+
+/* ---- checking ---- */
+
+static enum gm_status side_add(struct gm_broker *broker, const struct gm_broker_segment *segment,
+                               struct gm_broker_query *query, struct gm_broker_check *check)
+{
+    struct gm_broker_side *side = &check->sides[check->side_count++];
+    *side = (struct gm_broker_side){
+        .key = segment->lease->key, .before = query->before, .evidence = query->evidence};
+    query->checking = true;
+    GM_TRY(gm_broker_out_copy(broker->out, gm_broker_text_view(&query->commit), &side->commit));
+    return gm_broker_out_copy(broker->out, gm_broker_text_view(&query->query), &side->query);
+}
+
+/* The first two rounds of a dispute compare both sides, and are asked for under the first one's
+   lease. */
+static enum gm_status check_issue(struct gm_broker *broker, const struct gm_broker_job *job,
+                                  struct gm_broker_segment *segment, struct gm_broker_query *query)
+{
+    const enum gm_query_kind kind = gm_broker_query_kind(query);
+    struct gm_broker_check check = {.recipe = job->recipe_root};
+    struct gm_broker_segment *second = NULL;
+    if (kind == GM_QUERY_TRACE || kind == GM_QUERY_CHUNKS) {
+        second = gm_broker_dispute_side(job, gm_broker_segment_find(broker, &segment->other), 1);
+        if (segment->side != 0 || second == NULL || second->query_count == 0 ||
+            second->queries->state != GM_BROKER_QUERY_ARRIVED)
+            return GM_OK;
+    }
+    memcpy(check.lease, segment->lease->id.bytes, GM_ID_BYTES);
+    GM_TRY(side_add(broker, segment, query, &check));
+    if (second != NULL)
+        GM_TRY(side_add(broker, second, second->queries, &check));
+    return gm_broker_out_check(broker->out, &check);
+}
+
+/* Counts those under way; with `issue`, starts others instead. */
+static enum gm_status checks_walk(struct gm_broker *broker, const struct gm_broker_job *job,
+                                  bool issue, uint32_t *under_way)
+{
+    for (size_t i = 0; i < job->segments.count && !job->broken; i++) {
+        struct gm_broker_segment *segment = job->segments.at[i];
+        for (size_t j = 0; j < segment->query_count; j++) {
+            struct gm_broker_query *query = &segment->queries[j];
+            if (query->state != GM_BROKER_QUERY_ARRIVED || query->checking == issue)
+                continue;
+            if (issue && *under_way < broker->config.checks_max)
+                GM_TRY(check_issue(broker, job, segment, query));
+            *under_way += query->checking;
+        }
+    }
+    return GM_OK;
+}
+
+enum gm_status gm_broker_evidence_checks_issue(struct gm_broker *broker, uint32_t *under_way)
+{
+    for (int issue = 0; issue <= 1; issue++) {
+        for (size_t i = 0; i < broker->index.active_count; i++)
+            GM_TRY(checks_walk(broker, broker->index.active[i], issue, under_way));
+    }
+    return GM_OK;
+}
+
+/* A proof holds also when its segment has ended meanwhile. */
+static enum gm_status convict(struct gm_broker *broker, struct gm_broker_job *job,
+                              struct gm_broker_lease *lease,
+                              const struct gm_broker_checked *checked)
+{
+    char why[GM_WIRE_TEXT_MAX];
+    const struct gm_broker_worker *worker = gm_broker_worker_find(broker, &lease->key);
+    if (worker->banned)
+        return GM_OK;
+    GM_TRY(gm_broker_out_proof(broker->out, lease->id.bytes, checked->proof));
+    GM_TRY(gm_broker_lease_judge(broker, lease, GM_VERDICT_REJECTED));
+    job->rejected++;
+    job->tally.wrong++;
+    job->dirty = true;
+    (void)snprintf(why, sizeof why,
+                   "job %.128s, segment from step %u: an audit proved it wrong: %.300s",
+                   job->recipe.name, lease->task.step, checked->text);
+    return gm_broker_ban(broker, &lease->key, why);
+}
+
+/* What the broker could not check, or what may have been no work, is left to a second key. */
+static enum gm_status audit_checked(struct gm_broker *broker, struct gm_broker_job *job,
+                                    struct gm_broker_segment *segment,
+                                    struct gm_broker_query *query,
+                                    const struct gm_broker_checked *checked)
+{
+    if (checked->outcome == GM_BROKER_OUTCOME_UNANSWERED) {
+        query->state = GM_BROKER_QUERY_ASKED;
+        return gm_broker_segment_lose(broker, segment, checked->text);
+    }
+    const bool right = checked->outcome == GM_BROKER_OUTCOME_RIGHT;
+    const uint64_t second = !right          ? GM_BROKER_SECOND_DRAWN
+                            : checked->idle ? GM_BROKER_SECOND_SUSPECT
+                                            : GM_BROKER_SECOND_NONE;
+    if (segment->plan.purpose == GM_SEGMENT_TRAIN && second > segment->second)
+        segment->second = second;
+    segment->audits += second == GM_BROKER_SECOND_NONE;
+    gm_broker_query_remove(segment, query);
+    broker->out->sweep = true;
+    return right ? GM_OK
+                 : gm_broker_out_line(broker->out, GM_LOG_WARN,
+                                      "job %s: an audit could not be made: %s", job->recipe.name,
+                                      checked->text);
+}
+
+enum gm_status gm_broker_evidence_checked(struct gm_broker *broker, struct gm_broker_lease *lease,
+                                          const struct gm_broker_checked *checked)
+{
+    struct gm_broker_job *job = gm_broker_job_find(broker, &lease->job);
+    struct gm_broker_segment *segment = lease->segment;
+    if (job != NULL && checked->outcome == GM_BROKER_OUTCOME_WRONG &&
+        checked->proof.size_bytes != 0)
+        return convict(broker, job, lease, checked);
+    struct gm_broker_query *query =
+        segment == NULL ? NULL : gm_broker_query_find(segment, checked->query);
+    if (query == NULL || query->state != GM_BROKER_QUERY_ARRIVED)
+        return GM_OK;
+    gm_broker_segment_touch(job, segment);
+    return segment->plan.purpose == GM_SEGMENT_DISPUTE
+               ? gm_broker_round_checked(broker, job, segment, checked)
+               : audit_checked(broker, job, segment, query, checked);
+}

@@ -1,0 +1,318 @@
+#include "broker/segment/replay.h"
+
+#include "broker/schedule/job.h"
+#include "broker/segment/plan.h"
+#include "broker/segment/query.h"
+#include "broker/segment/settle.h"
+#include "broker/state/provenance.h"
+#include "broker/state/table.h"
+#include "broker/verify/result.h"
+#include "broker/verify/trust.h"
+
+/* A key that was drawn may have to finish a segment of its own first. */
+enum { WAIT_SEGMENTS = 6 };
+
+/* ---- questions ---- */
+
+struct gm_broker_segment *gm_broker_contested(const struct gm_broker_job *job,
+                                              const struct gm_broker_segment *segment)
+{
+    struct gm_broker_segment *replay;
+    for (size_t at = 0; (replay = gm_broker_segment_next(job, segment, GM_SEGMENT_REPLAY, &at));) {
+        if (replay->contest > GM_BROKER_CONTEST_OPEN)
+            return replay;
+    }
+    return NULL;
+}
+
+bool gm_broker_replay_wanted(const struct gm_broker_job *job,
+                             const struct gm_broker_segment *segment)
+{
+    const struct gm_broker_segment *replay;
+    if (!segment->adopted || segment->second == GM_BROKER_SECOND_NONE)
+        return false;
+    for (size_t at = 0; (replay = gm_broker_segment_next(job, segment, GM_SEGMENT_REPLAY, &at));) {
+        if (replay->contest <= GM_BROKER_CONTEST_OPEN)
+            return false;
+    }
+    return true;
+}
+
+static bool agree_after(const struct gm_broker_segment *a, const struct gm_broker_segment *b,
+                        uint32_t count)
+{
+    const struct gm_segment_head one = gm_broker_segment_head(a, count);
+    const struct gm_segment_head other = gm_broker_segment_head(b, count);
+    return gm_hash_equal(&one.chain, &other.chain);
+}
+
+/* Chains that differ once never agree again. */
+uint32_t gm_broker_agreed(const struct gm_broker_segment *a, const struct gm_broker_segment *b)
+{
+    uint32_t low = 0, high = gm_broker_segment_done(a);
+    high = gm_broker_segment_done(b) < high ? gm_broker_segment_done(b) : high;
+    while (low < high) {
+        const uint32_t middle = high - (high - low) / 2;
+        if (agree_after(a, b, middle))
+            low = middle;
+        else
+            high = middle - 1;
+    }
+    return low;
+}
+
+const struct gm_broker_segment *gm_broker_summoned(const struct gm_broker *broker,
+                                                   const struct gm_broker_segment *replay,
+                                                   const struct gm_key_public *key)
+{
+    if (replay->contest != GM_BROKER_CONTEST_OPEN)
+        return NULL;
+    const struct gm_broker_segment *sides[] = {gm_broker_segment_find(broker, &replay->other),
+                                               replay};
+    for (uint32_t i = 0; i < 2; i++) {
+        if ((replay->summoned >> i & 1) == 0 && gm_key_public_equal(&sides[i]->lease->key, key))
+            return sides[i];
+    }
+    return NULL;
+}
+
+struct gm_broker_segment *gm_broker_dispute_side(const struct gm_broker_job *job,
+                                                 const struct gm_broker_segment *replay,
+                                                 uint32_t side)
+{
+    struct gm_broker_segment *found;
+    for (size_t at = 0; (found = gm_broker_segment_next(job, replay, GM_SEGMENT_DISPUTE, &at));) {
+        if (found->side == side && !found->finish)
+            return found;
+    }
+    return NULL;
+}
+
+/* ---- disputes ---- */
+
+void gm_broker_dispute_end(struct gm_broker *broker, struct gm_broker_job *job,
+                           struct gm_broker_segment *replay, int loser)
+{
+    for (int i = 0; i < 2; i++) {
+        struct gm_broker_segment *side = gm_broker_dispute_side(job, replay, (uint32_t)i);
+        if (side == NULL)
+            continue;
+        /* Evidence that is on its way is still taken, but decides nothing. */
+        if (side->query_count > 0 && side->queries->state != GM_BROKER_QUERY_NAMED)
+            gm_broker_query_remove(side, side->queries);
+        side->finish = 1;
+        side->lease->price = loser < 0 || i == loser ? 0 : side->lease->price;
+        gm_broker_segment_touch(job, side);
+    }
+    replay->contest = GM_BROKER_CONTEST_NONE;
+    gm_broker_segment_touch(job, replay);
+    broker->out->sweep = true;
+}
+
+static enum gm_status replayer_loses(struct gm_broker *broker, struct gm_broker_job *job,
+                                     struct gm_broker_segment *replay, const char *why)
+{
+    gm_broker_trust_reset(gm_broker_worker_find(broker, &replay->lease->key));
+    return gm_broker_segment_void(broker, job, replay, why);
+}
+
+static enum gm_status third_key_call(struct gm_broker *broker, struct gm_broker_job *job,
+                                     struct gm_broker_segment *replay, enum gm_broker_contest why)
+{
+    struct gm_broker_segment *segment = gm_broker_segment_find(broker, &replay->other);
+    gm_broker_dispute_end(broker, job, replay, -1);
+    replay->contest = why;
+    segment->waits_mono_ms = broker->event->now.mono_ms;
+    return gm_broker_out_line(
+        broker->out, GM_LOG_WARN,
+        "job %s: the dispute about step %u is left to a third key, because %s", job->recipe.name,
+        replay->plan.first + gm_broker_agreed(segment, replay),
+        why == GM_BROKER_CONTEST_SILENT ? "the first worker did not answer"
+                                        : "no tile could decide it");
+}
+
+enum gm_status gm_broker_round_checked(struct gm_broker *broker, struct gm_broker_job *job,
+                                       struct gm_broker_segment *side,
+                                       const struct gm_broker_checked *checked)
+{
+    const struct gm_evidence_difference *difference = &checked->difference;
+    const enum gm_query_kind kind = gm_broker_query_kind(side->queries);
+    if (side->finish) {
+        gm_broker_query_remove(side, side->queries);
+        return GM_OK;
+    }
+    struct gm_broker_segment *replay = gm_broker_segment_find(broker, &side->other);
+    struct gm_broker_segment *sides[] = {gm_broker_dispute_side(job, replay, 0),
+                                         gm_broker_dispute_side(job, replay, 1)};
+    if (checked->outcome == GM_BROKER_OUTCOME_UNANSWERED)
+        return gm_broker_segment_lose(broker, side, checked->text);
+    if (kind == GM_QUERY_TILE) {
+        side->queries->state = GM_BROKER_QUERY_PASSED;
+        return GM_OK;
+    }
+    if (sides[1] == NULL)
+        return GM_OK;
+    const bool compared = checked->outcome == GM_BROKER_OUTCOME_RIGHT;
+    for (int i = 1; compared && i >= 0; i--) {
+        if (!difference->valid[i])
+            return gm_broker_segment_lose(broker, sides[i], "its evidence does not fit its commit");
+    }
+    if (!compared || !difference->found)
+        return third_key_call(broker, job, replay, GM_BROKER_CONTEST_UNDECIDED);
+    const enum gm_query_kind next = kind == GM_QUERY_TRACE ? GM_QUERY_CHUNKS : GM_QUERY_TILE;
+    GM_TRY(gm_broker_round_query(broker, job, sides[0], next, difference->place));
+    return gm_broker_round_query(broker, job, sides[1], next, difference->place);
+}
+
+static bool has_passed(const struct gm_broker_segment *side)
+{
+    return side != NULL && side->query_count > 0 && side->queries->state == GM_BROKER_QUERY_PASSED;
+}
+
+static enum gm_status dispute_settle(struct gm_broker *broker, struct gm_broker_job *job,
+                                     struct gm_broker_segment *replay, bool *changed)
+{
+    const bool late = broker->event->now.mono_ms - replay->waits_mono_ms > broker->config.upload_ms;
+    const struct gm_broker_segment *sides[2];
+    bool silent[2];
+    for (uint32_t i = 0; i < 2; i++) {
+        sides[i] = gm_broker_dispute_side(job, replay, i);
+        silent[i] = sides[i] == NULL ? late || (replay->summoned >> i & 1) != 0
+                                     : sides[i]->lease->state != GM_BROKER_LEASE_LIVE;
+    }
+    job->tally.silent += silent[0] || silent[1];
+    if (silent[1])
+        return replayer_loses(broker, job, replay, "its worker did not answer in a dispute");
+    if (silent[0])
+        return third_key_call(broker, job, replay, GM_BROKER_CONTEST_SILENT);
+    if (has_passed(sides[0]) && has_passed(sides[1]))
+        return third_key_call(broker, job, replay, GM_BROKER_CONTEST_UNDECIDED);
+    *changed = false;
+    return GM_OK;
+}
+
+/* ---- verdicts ---- */
+
+/* Two keys have signed different steps, and nothing proves which is right. */
+static enum gm_status steps_doubt(struct gm_broker *broker, struct gm_broker_job *job,
+                                  const struct gm_broker_segment *segment, uint32_t agreed)
+{
+    const uint32_t step = segment->plan.first + agreed;
+    job->segments.suspect = segment->lease->key;
+    job->step_mono_ms = broker->event->now.mono_ms;
+    GM_TRY(gm_broker_provenance_doubt(job, step, false));
+    return gm_broker_out_line(broker->out, GM_LOG_WARN,
+                              "job %s: step %u is in doubt, because a replay of it differs",
+                              job->recipe.name, step);
+}
+
+static enum gm_status agreement(struct gm_broker *broker, struct gm_broker_job *job,
+                                struct gm_broker_segment *segment, struct gm_broker_segment *replay)
+{
+    struct gm_broker_segment *contested = gm_broker_contested(job, segment);
+    const uint32_t done = gm_broker_segment_done(replay);
+    if (done < gm_broker_segment_done(segment) &&
+        (contested != NULL || segment->second != GM_BROKER_SECOND_DRAWN || done == 0))
+        return gm_broker_segment_void(broker, job, replay, "it ended before the segment's end");
+    if (contested != NULL)
+        GM_TRY(replayer_loses(broker, job, contested, "a third key agrees with the first"));
+    for (uint32_t i = 0; gm_broker_is_house(broker, &replay->lease->key) && i < done; i++)
+        GM_TRY(gm_broker_provenance_author(broker, job, segment->plan.first + i,
+                                           &segment->lease->key, true));
+    job->segments.replayed += done;
+    job->segments.unreplayed += gm_broker_segment_done(segment) - done;
+    GM_TRY(gm_broker_segment_pay(broker, job, replay));
+    return gm_broker_segment_pay(broker, job, segment);
+}
+
+/* Both replays contradict the segment's step. */
+static enum gm_status outvote(struct gm_broker *broker, struct gm_broker_job *job,
+                              struct gm_broker_segment *segment, struct gm_broker_segment *first,
+                              struct gm_broker_segment *second)
+{
+    struct gm_broker_worker *worker = gm_broker_worker_find(broker, &segment->lease->key);
+    const uint32_t agreed = gm_broker_agreed(segment, second);
+    const bool unanimous = gm_broker_agreed(first, second) > agreed;
+    GM_TRY(steps_doubt(broker, job, segment, agreed));
+    GM_TRY(gm_broker_segment_void(broker, job, segment, "two replays differ from it"));
+    gm_broker_trust_reset(worker);
+    job->tally.wrong += unanimous;
+    return unanimous ? gm_broker_distrust(broker, worker) : GM_OK;
+}
+
+enum gm_status gm_broker_replay_settle(struct gm_broker *broker, struct gm_broker_job *job,
+                                       struct gm_broker_segment *replay, bool *changed)
+{
+    struct gm_broker_segment *segment = gm_broker_segment_find(broker, &replay->other);
+    *changed = segment == NULL || replay->contest <= GM_BROKER_CONTEST_OPEN;
+    if (segment == NULL)
+        return gm_broker_segment_pay(broker, job, replay);
+    if (replay->contest != GM_BROKER_CONTEST_NONE)
+        return *changed ? dispute_settle(broker, job, replay, changed) : GM_OK;
+    const uint32_t agreed = gm_broker_agreed(segment, replay);
+    struct gm_broker_segment *contested = gm_broker_contested(job, segment);
+    if (agreed == gm_broker_segment_done(replay))
+        return agreement(broker, job, segment, replay);
+    if (contested != NULL && agreed == gm_broker_agreed(segment, contested))
+        return outvote(broker, job, segment, contested, replay);
+    /* One of the two replayers has erred before the other found a difference. */
+    if (contested != NULL && agreed < gm_broker_agreed(segment, contested))
+        return replayer_loses(broker, job, replay,
+                              "two other keys agree on a step that it differs in");
+    if (contested != NULL)
+        GM_TRY(replayer_loses(broker, job, contested, "a third key agrees with the first"));
+    replay->contest = GM_BROKER_CONTEST_OPEN;
+    replay->waits_mono_ms = broker->event->now.mono_ms;
+    gm_broker_segment_touch(job, replay);
+    return gm_broker_out_line(broker->out, GM_LOG_WARN,
+                              "job %s: a replay differs in step %u; both workers run it again",
+                              job->recipe.name, replay->plan.first + agreed);
+}
+
+enum gm_status gm_broker_unreplayed_settle(struct gm_broker *broker, struct gm_broker_job *job,
+                                           struct gm_broker_segment *segment, bool *changed)
+{
+    const struct gm_broker_config *config = &broker->config;
+    const uint64_t now = broker->event->now.mono_ms;
+    *changed = false;
+    if (!gm_broker_replay_wanted(job, segment))
+        return GM_OK;
+    const struct gm_broker_segment *contested = gm_broker_contested(job, segment);
+    gm_broker_replayers_count(broker, job, segment);
+    /* A broker that has just started does not know yet who is here. */
+    const bool hope = segment->takers > 0
+                          ? now - segment->waits_mono_ms <
+                                WAIT_SEGMENTS * config->segment_ms + config->lease_ms_min
+                          : now - broker->loaded_mono_ms < config->lease_ms_min &&
+                                segment->waits_mono_ms == broker->loaded_mono_ms;
+    const bool required = segment->second == GM_BROKER_SECOND_REQUIRED && contested == NULL;
+    if ((hope || required) && !job->recheck.closing)
+        return GM_OK;
+    *changed = true;
+    return gm_broker_segment_unreplayed(broker, job, segment);
+}
+
+enum gm_status gm_broker_segment_unreplayed(struct gm_broker *broker, struct gm_broker_job *job,
+                                            struct gm_broker_segment *segment)
+{
+    const struct gm_broker_segment *replay;
+    bool silent = false, differs = false;
+    for (size_t at = 0; (replay = gm_broker_segment_next(job, segment, GM_SEGMENT_REPLAY, &at));) {
+        const uint32_t agreed = gm_broker_agreed(segment, replay);
+        if (replay->contest == GM_BROKER_CONTEST_NONE)
+            continue;
+        GM_TRY(steps_doubt(broker, job, segment, agreed));
+        silent |= replay->contest == GM_BROKER_CONTEST_SILENT;
+        differs = true;
+    }
+    if (!differs && segment->second != GM_BROKER_SECOND_NONE)
+        job->segments.unreplayed += gm_broker_segment_done(segment);
+    if (silent)
+        gm_broker_trust_reset(gm_broker_worker_find(broker, &segment->lease->key));
+    if (silent || segment->second == GM_BROKER_SECOND_SUSPECT)
+        return gm_broker_segment_void(broker, job, segment,
+                                      silent
+                                          ? "its worker did not answer in a dispute"
+                                          : "an audit found mostly zeros, and nobody replayed it");
+    return gm_broker_segment_pay(broker, job, segment);
+}

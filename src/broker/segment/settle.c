@@ -1,0 +1,381 @@
+#include "broker/segment/settle.h"
+
+#include <stdio.h>
+
+#include "broker/billing/budget.h"
+#include "broker/billing/pay.h"
+#include "broker/schedule/fit.h"
+#include "broker/schedule/job.h"
+#include "broker/schedule/job_end.h"
+#include "broker/schedule/lease.h"
+#include "broker/schedule/loss_curve.h"
+#include "broker/segment/choice.h"
+#include "broker/segment/plan.h"
+#include "broker/segment/replay.h"
+#include "broker/state/doubt.h"
+#include "broker/state/escrow.h"
+#include "broker/state/provenance.h"
+#include "broker/state/query.h"
+#include "broker/state/reply.h"
+#include "broker/state/table.h"
+#include "broker/verify/kept_results.h"
+#include "broker/verify/recheck.h"
+#include "broker/verify/trust.h"
+#include "broker/verify/unanswered.h"
+
+/* ---- leaving the job ---- */
+
+void gm_broker_segment_unplan(struct gm_broker_job *job, const struct gm_broker_segment *segment)
+{
+    const uint64_t unused = gm_broker_segment_flops(job, segment) -
+                            gm_segment_flops(&job->recipe, job->segments.cost, segment->plan.first,
+                                             gm_broker_segment_done(segment));
+    job->work -= unused < job->work ? unused : job->work;
+}
+
+/* A dispute ends with either of the two runs that it is about. */
+static enum gm_status segment_remove(struct gm_broker *broker, struct gm_broker_job *job,
+                                     struct gm_broker_segment *segment)
+{
+    const bool lost = segment->lease->verdict != GM_VERDICT_ACCEPTED;
+    struct gm_broker_segment *other = gm_broker_segment_find(broker, &segment->other);
+    if (segment->plan.purpose == GM_SEGMENT_REPLAY) {
+        gm_broker_dispute_end(broker, job, segment, lost ? 1 : -1);
+        if (other != NULL)
+            other->waits_mono_ms = broker->event->now.mono_ms;
+    }
+    for (size_t at = 0; (other = gm_broker_segment_next(job, segment, GM_SEGMENT_REPLAY, &at));)
+        gm_broker_dispute_end(broker, job, other, lost ? 0 : -1);
+    return gm_broker_segment_remove(broker, job, segment);
+}
+
+enum gm_status gm_broker_segment_pay(struct gm_broker *broker, struct gm_broker_job *job,
+                                     struct gm_broker_segment *segment)
+{
+    struct gm_broker_lease *lease = segment->lease;
+    struct gm_broker_worker *worker = gm_broker_worker_find(broker, &lease->key);
+    const uint64_t flops = gm_broker_segment_flops(job, segment);
+    /* During a restore the ledger is newer than the job, and may have paid already. */
+    if (broker->restored.pending || !gm_broker_budget_has(broker, job, flops, lease->price))
+        lease->price = 0;
+    GM_TRY(gm_broker_lease_judge(broker, lease, GM_VERDICT_ACCEPTED));
+    if (gm_broker_is_house(broker, &lease->key)) {
+        GM_TRY(gm_broker_house_charge(broker, job, lease));
+        return segment_remove(broker, job, segment);
+    }
+    if (segment->plan.purpose == GM_SEGMENT_REPLAY)
+        gm_broker_trust_add(worker, segment->audits * job->flops[GM_TASK_GRADIENT]);
+    gm_broker_escrow_hold(&worker->escrow, flops, broker->event->now.unix_ms);
+    worker->accepted++;
+    broker->counts.work_flops += flops;
+    gm_broker_mark_set(&worker->mark);
+    gm_broker_pay_release(broker, worker);
+    GM_TRY(gm_broker_earn(broker, job, lease));
+    return segment_remove(broker, job, segment);
+}
+
+/* The losses of steps that do not count are not shown. */
+static enum gm_status losses_forget(struct gm_broker_job *job,
+                                    const struct gm_broker_segment *segment)
+{
+    const uint32_t first = segment->plan.first, end = gm_broker_segment_end(segment);
+    for (uint32_t step = first; step < end && !gm_broker_job_repeats(job); step++) {
+        GM_TRY(gm_broker_loss_curve_note(job, step, false, GM_STEP_NO_LOSS));
+        GM_TRY(gm_broker_loss_curve_note(job, step + 1, true, GM_STEP_NO_LOSS));
+    }
+    if (end > first)
+        job->loss_last = first == 0 ? GM_STEP_NO_LOSS : gm_broker_loss_curve_at(job, first - 1);
+    if (end > first && first == 0)
+        job->loss_first = GM_STEP_NO_LOSS;
+    return GM_OK;
+}
+
+enum gm_status gm_broker_segment_void(struct gm_broker *broker, struct gm_broker_job *job,
+                                      struct gm_broker_segment *segment, const char *why)
+{
+    struct gm_broker_lease *lease = segment->lease;
+    struct gm_broker_segment *next;
+    char hex[GM_KEY_HEX_SIZE];
+    if (segment->plan.purpose == GM_SEGMENT_TRAIN && !segment->adopted) {
+        size_t at = 0;
+        if ((next = gm_broker_segment_next(job, segment, GM_SEGMENT_TRAIN, &at)) != NULL)
+            GM_TRY(gm_broker_segment_void(broker, job, next, "the segment before it is void"));
+        GM_TRY(losses_forget(job, segment));
+        job->step_mono_ms = broker->event->now.mono_ms;
+    }
+    if (segment->plan.purpose != GM_SEGMENT_DISPUTE || !segment->finish)
+        GM_TRY(
+            gm_broker_out_line(broker->out, GM_LOG_INFO,
+                               "job %s: the segment of %u steps from step %u by key %s is void: %s",
+                               job->recipe.name, gm_broker_segment_done(segment),
+                               segment->plan.first, gm_key_public_hex(hex, &lease->key), why));
+    gm_broker_segment_unplan(job, segment);
+    GM_TRY(gm_broker_lease_void(broker, &lease->id));
+    return segment_remove(broker, job, segment);
+}
+
+enum gm_status gm_broker_segment_lose(struct gm_broker *broker, struct gm_broker_segment *segment,
+                                      const char *why)
+{
+    const struct gm_broker_lease *lease = segment->lease;
+    struct gm_broker_job *job = gm_broker_job_find(broker, &lease->job);
+    struct gm_broker_worker *worker = gm_broker_worker_find(broker, &lease->key);
+    worker->dropped++;
+    gm_broker_mark_set(&worker->mark);
+    if (segment->plan.purpose != GM_SEGMENT_DISPUTE && gm_broker_segment_owed(segment) > 0) {
+        gm_broker_trust_reset(worker);
+        job->tally.silent++;
+    }
+    job->segments.stalled |= segment->plan.purpose == GM_SEGMENT_TRAIN;
+    return gm_broker_segment_void(broker, job, segment, why);
+}
+
+/* ---- adoption ---- */
+
+enum gm_status gm_broker_result_next(struct gm_bytes *results, struct gm_bytes *token,
+                                     struct gm_error *err)
+{
+    struct gm_cbor_reader r;
+    gm_cbor_reader_init(&r, *results, err);
+    GM_TRY(gm_cbor_read_bytes(&r, "a result's attestation", token));
+    *results = (struct gm_bytes){results->data + r.at_bytes, results->size_bytes - r.at_bytes};
+    return GM_OK;
+}
+
+static enum gm_status results_keep(struct gm_broker *broker, struct gm_broker_job *job,
+                                   struct gm_broker_segment *segment)
+{
+    const uint32_t step = segment->plan.first;
+    struct gm_bytes results = gm_broker_text_view(&segment->results), token;
+    GM_TRY(gm_broker_past_forget(broker, job, step, step));
+    for (uint32_t i = 0; gm_broker_step_shown(job, step) && i < job->recipe.shard_count &&
+                         i < broker->config.past_max && i < GM_COMMIT_RESULTS_MAX;
+         i++) {
+        struct gm_broker_past *past;
+        GM_TRY(gm_broker_result_next(&results, &token, NULL));
+        GM_TRY(gm_broker_past_add(job, (struct gm_task_id){GM_TASK_GRADIENT, step, 0, i}, &past));
+        GM_TRY(gm_broker_text_set(&past->attestation, token));
+    }
+    return GM_OK;
+}
+
+static enum gm_status provenance_note(const struct gm_broker *broker, struct gm_broker_job *job,
+                                      const struct gm_broker_segment *segment)
+{
+    for (uint32_t count = 1; count <= gm_broker_segment_done(segment); count++) {
+        const uint32_t step = segment->plan.first + count - 1;
+        const struct gm_segment_head head = gm_broker_segment_head(segment, count);
+        GM_TRY(gm_broker_provenance_record(job, step, &head.state));
+        GM_TRY(gm_broker_provenance_author(broker, job, step, &segment->lease->key, false));
+    }
+    return GM_OK;
+}
+
+static void checks_note(struct gm_broker *broker, struct gm_broker_job *job,
+                        struct gm_broker_segment *segment, bool contradicts)
+{
+    struct gm_broker_segmenting *all = &job->segments;
+    uint8_t drawn[8];
+    if (gm_broker_is_house(broker, &segment->lease->key))
+        return;
+    const uint64_t ppm = gm_segment_audit_ppm(&segment->plan, &job->recipe, all->cost,
+                                              gm_broker_segment_end(segment) - 1);
+    /* A step that evaluates has a better chance than the one before it. */
+    const uint64_t last_ppm = gm_graph_evaluates(&job->recipe, gm_broker_segment_end(segment)) &&
+                                      gm_broker_segment_done(segment) > 1
+                                  ? gm_segment_audit_ppm(&segment->plan, &job->recipe, all->cost,
+                                                         gm_broker_segment_end(segment) - 2)
+                                  : ppm;
+    all->audit_ppm = all->steps == 0 || last_ppm < all->audit_ppm ? last_ppm : all->audit_ppm;
+    all->steps += gm_broker_segment_done(segment);
+    all->audits += segment->audits;
+    gm_broker_trust_add(gm_broker_worker_find(broker, &segment->lease->key),
+                        segment->audits * job->flops[GM_TASK_GRADIENT]);
+    gm_broker_draw(broker, drawn, sizeof drawn);
+    if (segment->second == GM_BROKER_SECOND_NONE &&
+        (contradicts ||
+         gm_load_u64(drawn) % GM_PPM < job->recipe.replay_ppm + job->recipe.replicate_ppm))
+        segment->second = GM_BROKER_SECOND_DRAWN;
+}
+
+static enum gm_status steps_adopt(struct gm_broker *broker, struct gm_broker_job *job,
+                                  struct gm_broker_segment *segment)
+{
+    const uint32_t end = gm_broker_segment_end(segment);
+    const struct gm_segment_head head =
+        gm_broker_segment_head(segment, gm_broker_segment_done(segment));
+    const bool repeated = gm_broker_job_repeats(job);
+    const bool changed = !repeated || !gm_broker_provenance_gave(job, end - 1, &head.state);
+    const bool contradicts =
+        repeated && changed && !gm_broker_provenance_is(job, GM_BROKER_STEPS_STALE, job->step);
+    if (contradicts)
+        GM_TRY(gm_broker_recheck_rewind(broker, job, end - 1));
+    GM_TRY(results_keep(broker, job, segment));
+    GM_TRY(
+        gm_broker_job_leap(broker, job, end, (const struct gm_hash *)segment->roots.data, changed));
+    GM_TRY(provenance_note(broker, job, segment));
+    checks_note(broker, job, segment, contradicts);
+    return GM_OK;
+}
+
+static enum gm_status adopt(struct gm_broker *broker, struct gm_broker_job *job,
+                            struct gm_broker_segment *segment)
+{
+    struct gm_broker_segmenting *all = &job->segments;
+    if (gm_broker_segment_done(segment) > 0)
+        GM_TRY(steps_adopt(broker, job, segment));
+    else
+        segment->second = GM_BROKER_SECOND_NONE;
+    if (segment->diverged) {
+        const bool again = all->diverges == (uint64_t)job->step + 1;
+        all->claims = again ? 2 : 1;
+        all->diverges = (uint64_t)job->step + 1;
+        all->claimant = segment->lease->key;
+        all->survey.mono_ms = 0;
+    }
+    segment->adopted = 1;
+    segment->waits_mono_ms = broker->event->now.mono_ms;
+    gm_broker_text_fini(&segment->roots);
+    gm_broker_text_fini(&segment->results);
+    gm_broker_segment_touch(job, segment);
+    return GM_OK;
+}
+
+/* ---- deciding ---- */
+
+static bool is_delivered(const struct gm_broker_segment *segment)
+{
+    return segment->lease->state == GM_BROKER_LEASE_DONE && segment->query_count == 0;
+}
+
+static enum gm_status segment_settle(struct gm_broker *broker, struct gm_broker_job *job,
+                                     struct gm_broker_segment *segment, bool *changed)
+{
+    *changed = false;
+    if (!is_delivered(segment))
+        return GM_OK;
+    if (segment->plan.purpose == GM_SEGMENT_REPLAY)
+        return gm_broker_replay_settle(broker, job, segment, changed);
+    if (segment->adopted && segment->second != GM_BROKER_SECOND_NONE)
+        return gm_broker_unreplayed_settle(broker, job, segment, changed);
+    if (segment->plan.purpose == GM_SEGMENT_DISPUTE) {
+        *changed = true;
+        return segment->finish && segment->lease->price != 0
+                   ? gm_broker_segment_pay(broker, job, segment)
+                   : gm_broker_segment_void(broker, job, segment, "it left the dispute");
+    }
+    *changed = segment->adopted || segment->plan.first == job->step;
+    if (!*changed)
+        return GM_OK;
+    return segment->adopted ? gm_broker_segment_pay(broker, job, segment)
+                            : adopt(broker, job, segment);
+}
+
+/* No trusted worker can confirm it, and no further key will be asked. */
+static enum gm_status divergence_settle(struct gm_broker *broker, struct gm_broker_job *job)
+{
+    const struct gm_broker_segmenting *all = &job->segments;
+    char text[GM_WIRE_TEXT_MAX];
+    if (all->diverges != (uint64_t)job->step + 1 || all->count > 0 || !all->chosen ||
+        all->survey.mono_ms == 0 || gm_broker_job_wanted_step(job) != job->step ||
+        (all->claims < 2 &&
+         (all->survey.others > 0 ||
+          broker->event->now.mono_ms - job->step_mono_ms < 3 * broker->config.heartbeat_ms)))
+        return GM_OK;
+    (void)snprintf(text, sizeof text, "diverged at step %u: it gives NaN or infinity, %s",
+                   job->step,
+                   all->claims < 2 ? "by the word of one key (not replayed)" : "as two keys agree");
+    return gm_broker_job_end(broker, job, GM_JOB_DIVERGED, text);
+}
+
+enum gm_status gm_broker_segments_settle(struct gm_broker *broker, struct gm_broker_job *job)
+{
+    for (size_t i = 0; i < job->segments.count;) {
+        bool changed;
+        GM_TRY(segment_settle(broker, job, job->segments.at[i], &changed));
+        i = changed ? 0 : i + 1;
+    }
+    return job->recheck.closing ? GM_OK : divergence_settle(broker, job);
+}
+
+/* A new key that has not begun must not keep the job from a worker who has its model. */
+static bool is_squatting(const struct gm_broker *broker, const struct gm_broker_job *job,
+                         const struct gm_broker_segment *segment)
+{
+    const struct gm_broker_lease *lease = segment->lease;
+    if (segment->plan.purpose != GM_SEGMENT_TRAIN || gm_broker_segment_done(segment) > 0 ||
+        (int64_t)broker->event->now.mono_ms - lease->granted_mono_ms <
+            (int64_t)broker->config.lease_ms_min ||
+        gm_broker_is_veteran(broker, job, &lease->key))
+        return false;
+    for (size_t i = 0; i < broker->parked_count; i++) {
+        const struct gm_broker_parked *other = &broker->parked[i];
+        if (!other->house && gm_broker_is_veteran(broker, job, &other->key) &&
+            gm_broker_has_model(gm_broker_peer_find(broker, &other->key), job) &&
+            gm_broker_segment_fits(broker, job, other))
+            return true;
+    }
+    return false;
+}
+
+static enum gm_status job_tick(struct gm_broker *broker, struct gm_broker_job *job)
+{
+    struct gm_broker_segmenting *all = &job->segments;
+    /* Shards that only a trusted worker could confirm would wait for ever. */
+    if (all->survey.choice == GM_BROKER_SEGMENTS_NO_REPLAYS && all->survey.takers > 0 &&
+        !job->recheck.closing && gm_broker_kept_find(job, job->step) != NULL &&
+        gm_broker_shards_begun(job)) {
+        GM_TRY(gm_broker_tasks_close(broker, job, job->step));
+        GM_TRY(gm_broker_job_fill(job));
+    }
+    job->touched |= all->count > 0 || all->diverges == (uint64_t)job->step + 1;
+    for (size_t i = 0; i < all->count; i++) {
+        struct gm_broker_segment *segment = all->at[i];
+        if (segment->lease->state != GM_BROKER_LEASE_LIVE)
+            continue;
+        if (is_squatting(broker, job, segment))
+            return gm_broker_segment_lose(broker, segment, "its worker has not begun");
+        if (segment->finish || !gm_broker_segment_yields(broker, job, segment))
+            continue;
+        segment->finish = 1;
+        gm_broker_segment_extend(broker, job, segment);
+    }
+    return GM_OK;
+}
+
+enum gm_status gm_broker_segments_tick(struct gm_broker *broker)
+{
+    for (size_t i = 0; i < broker->index.active_count; i++) {
+        struct gm_broker_job *job = broker->index.active[i];
+        if (job->state == GM_JOB_RUNNING && !job->broken)
+            GM_TRY(job_tick(broker, job));
+    }
+    return GM_OK;
+}
+
+/* Segments first, so that the replays that contest them are still there. */
+static struct gm_broker_segment *next_to_close(const struct gm_broker_job *job, uint32_t step)
+{
+    struct gm_broker_segment *found = NULL;
+    for (size_t i = 0; i < job->segments.count; i++) {
+        struct gm_broker_segment *segment = job->segments.at[i];
+        const bool over = job->broken || segment->plan.first >= step;
+        if (over && (found == NULL || segment->plan.purpose < found->plan.purpose))
+            found = segment;
+    }
+    return found;
+}
+
+enum gm_status gm_broker_segments_close(struct gm_broker *broker, struct gm_broker_job *job,
+                                        uint32_t step)
+{
+    for (struct gm_broker_segment *segment; (segment = next_to_close(job, step)) != NULL;) {
+        if (job->loaded && segment->adopted)
+            GM_TRY(gm_broker_segment_unreplayed(broker, job, segment));
+        else if (job->loaded && segment->plan.purpose == GM_SEGMENT_REPLAY && is_delivered(segment))
+            GM_TRY(gm_broker_segment_pay(broker, job, segment));
+        else
+            GM_TRY(gm_broker_segment_void(broker, job, segment, "the job no longer needs it"));
+    }
+    return GM_OK;
+}

@@ -1,0 +1,329 @@
+#include "broker/state/segments.h"
+
+#include <string.h>
+
+#include "base/mem.h"
+#include "broker/state/codec.h"
+#include "broker/state/doubt.h"
+#include "broker/state/list.h"
+#include "broker/state/reply.h"
+#include "broker/state/table.h"
+
+enum { BLOCK_BYTES = 128 * sizeof(struct gm_broker_link), QUERY_NUMBERS = 3 };
+
+/* ---- life ---- */
+
+enum gm_status gm_broker_segment_add(struct gm_broker_job *job, struct gm_broker_lease *lease,
+                                     struct gm_broker_segment **out)
+{
+    struct gm_broker_segmenting *all = &job->segments;
+    *out = lease->segment = gm_mem_new(1, sizeof **out);
+    if (*out == NULL)
+        return GM_NO_MEMORY;
+    (*out)->lease = lease;
+    gm_buf_init(&(*out)->links, GM_SEGMENT_STEPS_MAX * sizeof(struct gm_broker_link));
+    return gm_list_insert((void ***)&all->at, &all->count, &all->capacity, all->count, *out);
+}
+
+enum gm_status gm_broker_segment_plan_set(struct gm_broker_segment *segment,
+                                          struct gm_bytes encoding, struct gm_error *err)
+{
+    GM_TRY(gm_broker_text_set(&segment->encoding, encoding));
+    return gm_segment_decode(gm_broker_text_view(&segment->encoding), &segment->plan, err);
+}
+
+void gm_broker_segment_free(struct gm_broker_segment *segment)
+{
+    if (segment == NULL)
+        return;
+    while (segment->query_count > 0)
+        gm_broker_query_remove(segment, segment->queries);
+    gm_mem_free(segment->queries);
+    gm_broker_text_fini(&segment->encoding);
+    gm_broker_text_fini(&segment->roots);
+    gm_broker_text_fini(&segment->results);
+    gm_buf_fini(&segment->links);
+    gm_mem_free(segment);
+}
+
+/* Block 0 is the encoding, and the links follow. */
+static uint32_t block_count(const struct gm_broker_segment *segment)
+{
+    return 1 + (uint32_t)((segment->links.size_bytes + BLOCK_BYTES - 1) / BLOCK_BYTES);
+}
+
+enum gm_status gm_broker_segment_remove(struct gm_broker *broker, struct gm_broker_job *job,
+                                        struct gm_broker_segment *segment)
+{
+    for (uint32_t i = 0; i < block_count(segment); i++)
+        GM_TRY(gm_broker_out_drop(broker->out, gm_broker_segment_key(&segment->lease->id, i)));
+    for (size_t i = job->segments.count; i-- > 0;) {
+        if (job->segments.at[i] == segment)
+            gm_list_remove((void **)job->segments.at, &job->segments.count, i);
+    }
+    gm_broker_segment_touch(job, segment);
+    segment->lease->segment = NULL;
+    gm_broker_segment_free(segment);
+    broker->out->sweep = true;
+    return GM_OK;
+}
+
+struct gm_broker_segment *gm_broker_segment_find(const struct gm_broker *broker,
+                                                 const struct gm_broker_id *lease)
+{
+    const struct gm_broker_lease *found = gm_broker_lease_find(broker, lease);
+    return found == NULL ? NULL : found->segment;
+}
+
+void gm_broker_segment_touch(struct gm_broker_job *job, struct gm_broker_segment *segment)
+{
+    gm_broker_mark_set(&segment->lease->mark);
+    job->touched = job->dirty = job->news = true;
+}
+
+enum gm_status gm_broker_query_add(struct gm_broker_segment *segment, struct gm_broker_query **out)
+{
+    GM_TRY(GM_LIST_ROOM(segment->queries, segment->query_count, segment->query_capacity));
+    *out = &segment->queries[segment->query_count++];
+    **out = (struct gm_broker_query){.state = GM_BROKER_QUERY_ASKED};
+    return GM_OK;
+}
+
+void gm_broker_query_remove(struct gm_broker_segment *segment, struct gm_broker_query *query)
+{
+    gm_broker_text_fini(&query->query);
+    gm_broker_text_fini(&query->commit);
+    const size_t later = --segment->query_count - (size_t)(query - segment->queries);
+    memmove(query, query + 1, later * sizeof *query);
+}
+
+struct gm_broker_query *gm_broker_query_find(const struct gm_broker_segment *segment,
+                                             uint64_t number)
+{
+    for (size_t i = 0; i < segment->query_count; i++) {
+        if (segment->queries[i].number == number)
+            return &segment->queries[i];
+    }
+    return NULL;
+}
+
+/* ---- questions ---- */
+
+uint32_t gm_broker_segment_done(const struct gm_broker_segment *segment)
+{
+    return (uint32_t)(segment->links.size_bytes / sizeof(struct gm_broker_link));
+}
+
+uint32_t gm_broker_segment_end(const struct gm_broker_segment *segment)
+{
+    return segment->plan.first + gm_broker_segment_done(segment);
+}
+
+struct gm_segment_head gm_broker_segment_head(const struct gm_broker_segment *segment,
+                                              uint32_t count)
+{
+    const struct gm_segment *plan = &segment->plan;
+    if (count == 0)
+        return (struct gm_segment_head){0, gm_segment_chain_begin(plan),
+                                        gm_state_root(plan->state, plan->state_count)};
+    const struct gm_broker_link *link = (const struct gm_broker_link *)segment->links.data;
+    return (struct gm_segment_head){count, link[count - 1].chain, link[count - 1].state};
+}
+
+uint64_t gm_broker_segment_flops(const struct gm_broker_job *job,
+                                 const struct gm_broker_segment *segment)
+{
+    const bool live = segment->lease->state == GM_BROKER_LEASE_LIVE;
+    return gm_segment_flops(&job->recipe, job->segments.cost, segment->plan.first,
+                            live ? segment->plan.count : gm_broker_segment_done(segment));
+}
+
+/* The winner of a dispute is paid from what was set aside for the loser. */
+uint64_t gm_broker_segment_reserve_flops(const struct gm_broker_job *job,
+                                         const struct gm_broker_segment *segment)
+{
+    size_t at = 0;
+    if (segment->plan.purpose == GM_SEGMENT_DISPUTE && !segment->finish)
+        return 0;
+    const uint64_t flops = gm_broker_segment_flops(job, segment);
+    const bool twice = segment->second == GM_BROKER_SECOND_REQUIRED &&
+                       gm_broker_segment_next(job, segment, GM_SEGMENT_REPLAY, &at) == NULL;
+    return twice && flops <= UINT64_MAX / 2 ? 2 * flops : flops;
+}
+
+uint32_t gm_broker_segment_owed(const struct gm_broker_segment *segment)
+{
+    uint32_t count = 0;
+    for (size_t i = 0; i < segment->query_count; i++)
+        count += segment->queries[i].state < GM_BROKER_QUERY_ARRIVED;
+    return count;
+}
+
+struct gm_broker_segment *gm_broker_segment_next(const struct gm_broker_job *job,
+                                                 const struct gm_broker_segment *about,
+                                                 enum gm_segment_purpose purpose, size_t *at)
+{
+    while (*at < job->segments.count) {
+        struct gm_broker_segment *segment = job->segments.at[(*at)++];
+        if (segment->plan.purpose == purpose &&
+            gm_broker_id_equal(&segment->other, &about->lease->id))
+            return segment;
+    }
+    return NULL;
+}
+
+struct gm_broker_segment *gm_broker_segment_tip(const struct gm_broker_job *job)
+{
+    struct gm_broker_segment *tip = NULL;
+    for (size_t i = 0; i < job->segments.count; i++) {
+        struct gm_broker_segment *segment = job->segments.at[i];
+        if (segment->plan.purpose == GM_SEGMENT_TRAIN && !segment->adopted &&
+            (tip == NULL || segment->plan.first > tip->plan.first))
+            tip = segment;
+    }
+    return tip;
+}
+
+uint32_t gm_broker_job_progress(const struct gm_broker_job *job)
+{
+    const struct gm_broker_segment *tip = gm_broker_segment_tip(job);
+    const uint32_t head = gm_broker_job_head(job);
+    return tip != NULL && gm_broker_segment_end(tip) > head ? gm_broker_segment_end(tip) : head;
+}
+
+/* ---- storage ---- */
+
+static void numbers_put(struct gm_buf *out, const void *numbers, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        gm_cbor_put_u64(out, ((const uint64_t *)numbers)[i]);
+}
+
+static void text_put(struct gm_buf *out, const struct gm_broker_text *text)
+{
+    gm_cbor_put_bytes(out, text->data, text->size_bytes);
+}
+
+void gm_broker_segment_encode(const struct gm_broker_segment *segment, struct gm_buf *out)
+{
+    gm_cbor_put_array(out,
+                      GM_BROKER_SEGMENT_NUMBERS + 3 + (QUERY_NUMBERS + 4) * segment->query_count);
+    numbers_put(out, segment, GM_BROKER_SEGMENT_NUMBERS);
+    gm_cbor_put_bytes(out, segment->other.bytes, GM_ID_BYTES);
+    text_put(out, &segment->roots);
+    text_put(out, &segment->results);
+    for (size_t i = 0; i < segment->query_count; i++) {
+        const struct gm_broker_query *query = &segment->queries[i];
+        numbers_put(out, query, QUERY_NUMBERS);
+        gm_cbor_put_bytes(out, query->before.bytes, GM_HASH_SIZE);
+        gm_cbor_put_bytes(out, query->evidence.bytes, GM_HASH_SIZE);
+        text_put(out, &query->query);
+        text_put(out, &query->commit);
+    }
+}
+
+static enum gm_status numbers_read(struct gm_cbor_reader *r, void *numbers, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        GM_TRY(gm_cbor_read_u64(r, "a segment's number", (uint64_t *)numbers + i));
+    return GM_OK;
+}
+
+static enum gm_status text_read(struct gm_cbor_reader *r, const char *field,
+                                struct gm_broker_text *out)
+{
+    struct gm_bytes bytes;
+    GM_TRY(gm_cbor_read_bytes(r, field, &bytes));
+    return gm_broker_text_set(out, bytes);
+}
+
+static enum gm_status query_read(struct gm_broker_segment *segment, struct gm_cbor_reader *r)
+{
+    struct gm_broker_query *query;
+    GM_TRY(gm_broker_query_add(segment, &query));
+    GM_TRY(numbers_read(r, query, QUERY_NUMBERS));
+    GM_TRY(gm_cbor_read_exact(r, "state", query->before.bytes, GM_HASH_SIZE));
+    GM_TRY(gm_cbor_read_exact(r, "evidence", query->evidence.bytes, GM_HASH_SIZE));
+    GM_TRY(text_read(r, "query", &query->query));
+    return text_read(r, "commit", &query->commit);
+}
+
+enum gm_status gm_broker_segment_read(struct gm_broker *broker, struct gm_broker_lease *lease,
+                                      struct gm_cbor_reader *r)
+{
+    struct gm_broker_job *job = gm_broker_job_find(broker, &lease->job);
+    struct gm_broker_segment *segment;
+    if (job == NULL)
+        return gm_error_set(r->err, GM_INVALID, "a segment: its job is not stored");
+    GM_TRY(gm_broker_segment_add(job, lease, &segment));
+    GM_TRY(gm_cbor_array_begin(r, "segment", NULL));
+    GM_TRY(numbers_read(r, segment, GM_BROKER_SEGMENT_NUMBERS));
+    GM_TRY(gm_cbor_read_exact(r, "other lease", segment->other.bytes, GM_ID_BYTES));
+    GM_TRY(text_read(r, "roots", &segment->roots));
+    GM_TRY(text_read(r, "results", &segment->results));
+    while (gm_cbor_items_left(r) > 0)
+        GM_TRY(query_read(segment, r));
+    return gm_cbor_end(r);
+}
+
+static enum gm_status block_put(const struct gm_broker_segment *segment, uint32_t block,
+                                struct gm_broker_out *out)
+{
+    struct gm_bytes bytes = gm_broker_text_view(&segment->encoding);
+    struct gm_buf value;
+    if (block > 0) {
+        const size_t at = (size_t)(block - 1) * BLOCK_BYTES, left = segment->links.size_bytes - at;
+        bytes =
+            (struct gm_bytes){segment->links.data + at, left < BLOCK_BYTES ? left : BLOCK_BYTES};
+    }
+    gm_buf_init(&value, GM_ENTRY_VALUE_MAX);
+    gm_broker_bytes_encode(bytes, &value);
+    const enum gm_status status =
+        value.status != GM_OK
+            ? value.status
+            : gm_broker_out_put(out, gm_broker_segment_key(&segment->lease->id, block),
+                                gm_buf_view(&value));
+    gm_buf_fini(&value);
+    return status;
+}
+
+enum gm_status gm_broker_segment_blocks_put(struct gm_broker_segment *segment, bool all,
+                                            struct gm_broker_out *out)
+{
+    const size_t stored_bytes = all ? 0 : segment->stored_count * sizeof(struct gm_broker_link);
+    if (all || !segment->stored)
+        GM_TRY(block_put(segment, 0, out));
+    for (uint32_t i = 1 + (uint32_t)(stored_bytes / BLOCK_BYTES);
+         stored_bytes < segment->links.size_bytes && i < block_count(segment); i++)
+        GM_TRY(block_put(segment, i, out));
+    if (!all) {
+        segment->stored = true;
+        segment->stored_count = gm_broker_segment_done(segment);
+    }
+    return GM_OK;
+}
+
+enum gm_status gm_broker_segment_block_load(struct gm_broker *broker,
+                                            const struct gm_entry_key *key,
+                                            struct gm_cbor_reader *r)
+{
+    const struct gm_broker_id id = gm_broker_id_of(key->bytes);
+    struct gm_broker_segment *segment =
+        key->size_bytes == GM_ID_BYTES + 4 ? gm_broker_segment_find(broker, &id) : NULL;
+    struct gm_bytes bytes;
+    if (segment == NULL)
+        return gm_error_set(r->err, GM_INVALID, "a segment's steps: its lease is not stored");
+    GM_TRY(gm_cbor_map_key(r, 0, "block"));
+    GM_TRY(gm_cbor_read_bytes(r, "block", &bytes));
+    const uint64_t block = gm_broker_key_number(key, GM_ID_BYTES);
+    if (block == 0) {
+        segment->stored = true;
+        return gm_broker_segment_plan_set(segment, bytes, r->err);
+    }
+    if ((block - 1) * BLOCK_BYTES != segment->links.size_bytes ||
+        bytes.size_bytes % sizeof(struct gm_broker_link) != 0)
+        return gm_error_set(r->err, GM_INVALID, "a segment's steps have a gap");
+    gm_buf_append(&segment->links, bytes.data, bytes.size_bytes);
+    segment->stored_count = gm_broker_segment_done(segment);
+    return segment->links.status;
+}

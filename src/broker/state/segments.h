@@ -1,0 +1,188 @@
+/* The state of segments (docs/internals/segments.md). A segment is part of its lease from the grant
+   to the final verdict. The code in broker/segment/ owns it. */
+#ifndef GM_BROKER_STATE_SEGMENTS_H
+#define GM_BROKER_STATE_SEGMENTS_H
+
+#include "broker/state/entry.h"
+#include "broker/state/id.h"
+#include "segment/query.h"
+
+struct gm_broker;
+struct gm_broker_job;
+struct gm_broker_lease;
+
+/* Numbers are stable, here and below. */
+enum gm_broker_query_state {
+    GM_BROKER_QUERY_ASKED = 0,
+    GM_BROKER_QUERY_NAMED = 1,   /* its evidence is being uploaded */
+    GM_BROKER_QUERY_ARRIVED = 2, /* and is checked, again after a crash */
+    GM_BROKER_QUERY_PASSED = 3,  /* only a dispute keeps such a one */
+};
+
+struct gm_broker_query {
+    uint64_t number, state, size_bytes; /* stored in this order */
+    struct gm_hash before, evidence;
+    struct gm_broker_text query, commit; /* encoded */
+    bool checking;                       /* this process has asked for the check */
+};
+
+enum gm_broker_second_run {
+    GM_BROKER_SECOND_NONE = 0,
+    GM_BROKER_SECOND_DRAWN = 1,    /* without one it is paid all the same */
+    GM_BROKER_SECOND_SUSPECT = 2,  /* without one it is not paid */
+    GM_BROKER_SECOND_REQUIRED = 3, /* the job waits for one */
+};
+
+/* Of a replay that differs from its segment. */
+enum gm_broker_contest {
+    GM_BROKER_CONTEST_NONE = 0,
+    GM_BROKER_CONTEST_OPEN = 1,
+    GM_BROKER_CONTEST_UNDECIDED = 2, /* both answered, and no tile could decide */
+    GM_BROKER_CONTEST_SILENT = 3,    /* the first worker did not answer */
+};
+
+/* What a step has left. */
+struct gm_broker_link {
+    struct gm_hash chain, state;
+};
+
+struct gm_broker_segment {
+    /* Stored in this order. */
+    uint64_t finish;   /* 1: its worker is to begin no further step */
+    uint64_t diverged; /* 1: its worker says that the step after its last one does */
+    uint64_t adopted;  /* 1: the job has gone on from its last state */
+    uint64_t asked;    /* queries so far */
+    uint64_t audits;   /* that have passed */
+    uint64_t second;   /* enum gm_broker_second_run */
+    uint64_t contest;  /* enum gm_broker_contest */
+    uint64_t summoned; /* of an open contest, bit i: side i has been given its lease */
+    uint64_t side;     /* of a dispute: 0 for the first worker, 1 for the replayer */
+
+    /* TRAIN: the segment whose state it began from, before that had arrived; REPLAY: the one that
+       it replays; DISPUTE: that replay. */
+    struct gm_broker_id other;
+    struct gm_broker_text encoding;
+    struct gm_segment plan;        /* points into the encoding */
+    struct gm_buf links;           /* one for each committed step */
+    struct gm_broker_text roots;   /* of its last state, from the attestation to the adoption */
+    struct gm_broker_text results; /* as in COMMIT */
+    struct gm_broker_query *queries;
+    size_t query_count, query_capacity;
+    struct gm_broker_lease *lease;
+
+    /* Of this process only. */
+    uint32_t stored_count;       /* links in the store */
+    bool stored;                 /* the encoding is */
+    uint32_t paced_count;        /* steps at `paced_mono_ms`, from which its rate is measured */
+    uint64_t paced_mono_ms;      /* 0: it has not committed yet */
+    uint64_t waits_mono_ms;      /* since when for a replayer, or for the sides of its contest */
+    uint64_t sent_bytes;         /* of evidence, since the attestation */
+    uint32_t takers, taker_rank; /* slots that could replay it, of the best rank among them */
+};
+enum { GM_BROKER_SEGMENT_NUMBERS = 9 };
+
+/* Why a job runs in segments or in shards. */
+enum gm_broker_choice {
+    GM_BROKER_SHARDS_UNSUITED, /* its profile, or its number of shards */
+    GM_BROKER_SHARDS_FORCED,   /* by the operator */
+    GM_BROKER_SHARDS_NO_TAKER,
+    GM_BROKER_SHARDS_FAST_ENOUGH,
+    GM_BROKER_SHARDS_DIVERGING,
+    GM_BROKER_SEGMENTS_FORCED,
+    GM_BROKER_SEGMENTS_FASTER,
+    GM_BROKER_SEGMENTS_NO_REPLAYS, /* no trusted worker could replay its shards */
+};
+
+/* A job's segments. */
+struct gm_broker_segmenting {
+    /* Stored in this order. All but the first three are as in gm_msg_job_audit. */
+    uint64_t chosen;   /* 1: its next steps go out in segments */
+    uint64_t diverges; /* + 1: the step of which `claimant` says so */
+    uint64_t claims;   /* keys that do */
+    uint64_t steps, audits, audit_ppm, replayed, unreplayed;
+
+    struct gm_key_public claimant;
+    struct gm_broker_segment **at;
+    size_t count, capacity;
+
+    /* Of this process only. */
+    struct gm_segment_cost cost;
+    uint64_t state_bytes, frozen_bytes;
+    uint64_t evidence_bytes;      /* of an audit, on average; 0: unknown */
+    bool stalled;                 /* a worker has left a segment without delivering it */
+    struct gm_key_public suspect; /* whose steps are rechecked without a proof against it */
+    struct gm_broker_survey {
+        uint64_t mono_ms, serial; /* when it was made, and of which offers */
+        enum gm_broker_choice choice;
+        double shards_ms, alone_ms; /* of a step, as expected; 0: unknown */
+        bool house_able;            /* a trusted worker can replay a shard in good time */
+        uint32_t takers, veterans;  /* slots that can run its segments; those of established keys */
+        uint32_t others;            /* takers that are neither `claimant` nor `suspect` */
+        double best_rate;           /* of all takers */
+        double idle_rate;           /* of the untrusted ones that have no segment */
+        uint64_t taker_mono_ms;     /* when there was one last */
+    } survey;
+};
+enum { GM_BROKER_SEGMENTING_NUMBERS = 8 };
+
+/* Gives the lease an empty segment, and lists it with its job. */
+enum gm_status gm_broker_segment_add(struct gm_broker_job *job, struct gm_broker_lease *lease,
+                                     struct gm_broker_segment **out) GM_MUST_USE;
+enum gm_status gm_broker_segment_plan_set(struct gm_broker_segment *segment,
+                                          struct gm_bytes encoding,
+                                          struct gm_error *err) GM_MUST_USE;
+/* Its lease stays. */
+enum gm_status gm_broker_segment_remove(struct gm_broker *broker, struct gm_broker_job *job,
+                                        struct gm_broker_segment *segment) GM_MUST_USE;
+void gm_broker_segment_free(struct gm_broker_segment *segment); /* NULL is allowed */
+/* NULL: there is no such lease, or it has its verdict. */
+struct gm_broker_segment *gm_broker_segment_find(const struct gm_broker *broker,
+                                                 const struct gm_broker_id *lease);
+void gm_broker_segment_touch(struct gm_broker_job *job, struct gm_broker_segment *segment);
+
+enum gm_status gm_broker_query_add(struct gm_broker_segment *segment,
+                                   struct gm_broker_query **out) GM_MUST_USE;
+void gm_broker_query_remove(struct gm_broker_segment *segment, struct gm_broker_query *query);
+struct gm_broker_query *gm_broker_query_find(const struct gm_broker_segment *segment,
+                                             uint64_t number);
+
+/* ---- questions ---- */
+
+uint32_t gm_broker_segment_done(const struct gm_broker_segment *segment); /* steps */
+uint32_t gm_broker_segment_end(const struct gm_broker_segment *segment);  /* the step after them */
+/* After so many of its steps. */
+struct gm_segment_head gm_broker_segment_head(const struct gm_broker_segment *segment,
+                                              uint32_t count);
+/* Of its committed steps; while it computes, of all that it may. */
+uint64_t gm_broker_segment_flops(const struct gm_broker_job *job,
+                                 const struct gm_broker_segment *segment);
+/* The operations that it may still cost the job, a required replay included. */
+uint64_t gm_broker_segment_reserve_flops(const struct gm_broker_job *job,
+                                         const struct gm_broker_segment *segment);
+/* Queries whose evidence has not arrived. */
+uint32_t gm_broker_segment_owed(const struct gm_broker_segment *segment);
+/* A segment of this purpose whose `other` is `about`, from place *at on; NULL: there is no more. */
+struct gm_broker_segment *gm_broker_segment_next(const struct gm_broker_job *job,
+                                                 const struct gm_broker_segment *about,
+                                                 enum gm_segment_purpose purpose, size_t *at);
+/* The last of the segments that carry the job on and are not adopted yet; NULL: there is none. */
+struct gm_broker_segment *gm_broker_segment_tip(const struct gm_broker_job *job);
+/* The steps that are computed, also those whose state has not arrived. */
+uint32_t gm_broker_job_progress(const struct gm_broker_job *job);
+
+/* ---- storage ---- */
+
+/* One item of its lease's entry. The encoding and the links have entries of their own, so that a
+   commit does not write them all again. */
+void gm_broker_segment_encode(const struct gm_broker_segment *segment, struct gm_buf *out);
+enum gm_status gm_broker_segment_read(struct gm_broker *broker, struct gm_broker_lease *lease,
+                                      struct gm_cbor_reader *r) GM_MUST_USE;
+struct gm_broker_out;
+/* Those that are not stored yet, or all. */
+enum gm_status gm_broker_segment_blocks_put(struct gm_broker_segment *segment, bool all,
+                                            struct gm_broker_out *out) GM_MUST_USE;
+enum gm_status gm_broker_segment_block_load(struct gm_broker *broker,
+                                            const struct gm_entry_key *key,
+                                            struct gm_cbor_reader *r) GM_MUST_USE;
+
+#endif
