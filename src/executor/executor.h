@@ -75,6 +75,11 @@ void gm_task_result_drop(struct gm_executor *executor, struct gm_task_result *re
 enum gm_status gm_executor_put(struct gm_executor *executor, const struct gm_tensor *tensor,
                                struct gm_hash *root, struct gm_error *err) GM_MUST_USE;
 
+/* The same under the name that another executor gave it, which is not checked. It is held. */
+enum gm_status gm_executor_adopt(struct gm_executor *executor, const struct gm_hash *root,
+                                 const struct gm_tensor_desc *desc, const void *data,
+                                 struct gm_error *err) GM_MUST_USE;
+
 /* Tells the source that these tensors will be loaded next, so that it can fetch many at once. */
 enum gm_status gm_executor_announce(struct gm_executor *executor, const struct gm_hash *roots,
                                     size_t count, struct gm_error *err) GM_MUST_USE;

@@ -134,6 +134,13 @@ enum gm_status gm_executor_put(struct gm_executor *executor, const struct gm_ten
     return GM_OK;
 }
 
+enum gm_status gm_executor_adopt(struct gm_executor *executor, const struct gm_hash *root,
+                                 const struct gm_tensor_desc *desc, const void *data,
+                                 struct gm_error *err)
+{
+    return tensor_keep(executor, root, desc, data, err);
+}
+
 enum gm_status gm_executor_get(struct gm_executor *executor, const struct gm_hash *root,
                                const struct gm_tensor_desc *desc, void *out, struct gm_error *err)
 {

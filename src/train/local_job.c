@@ -6,29 +6,7 @@
 
 #include "base/mem.h"
 #include "train/file_hash.h"
-#include "train/step.h"
-
-/* ---- what the executor reads from ---- */
-
-static enum gm_status program_read(void *ctx, const struct gm_hash *name, struct gm_buf *out,
-                                   struct gm_error *err)
-{
-    struct gm_local *local = ctx;
-    uint64_t size_bytes;
-    if (!gm_blob_store_has(local->store, name, &size_bytes))
-        return gm_error_set(err, GM_NOT_FOUND, "a program of the job is not there");
-    uint8_t *room = gm_buf_extend(out, size_bytes);
-    if (room == NULL)
-        return gm_error_set(err, out->status, "a program: not enough memory");
-    return gm_blob_store_read(local->store, name, 0, room, size_bytes, err);
-}
-
-static enum gm_status blob_read(void *ctx, const struct gm_hash *root, uint64_t offset_bytes,
-                                void *out, uint64_t size_bytes, struct gm_error *err)
-{
-    struct gm_local *local = ctx;
-    return gm_blob_store_read(local->store, root, offset_bytes, out, size_bytes, err);
-}
+#include "train/local_executor.h"
 
 /* ---- life ---- */
 
@@ -50,12 +28,8 @@ enum gm_status gm_local_new(const struct gm_composed *composed, struct gm_device
                                    .loss_first = NAN,
                                    .loss_last = NAN,
                                    .loss_validation = NAN};
-        struct gm_task_source source = {
-            .ctx = local, .program = program_read, .read = blob_read, .data = blob_read};
-        status = gm_executor_new(device, &source, false, &local->executor, err);
+        status = gm_local_executor_new(composed, device, &local->executor, err);
     }
-    if (status == GM_OK)
-        gm_executor_set_alone(local->executor);
     if (status != GM_OK) {
         gm_mem_free(state);
         gm_mem_free(local);
@@ -65,10 +39,20 @@ enum gm_status gm_local_new(const struct gm_composed *composed, struct gm_device
     return GM_OK;
 }
 
+enum gm_status gm_local_spread(struct gm_local *local, const struct gm_placement *placement,
+                               struct gm_error *err)
+{
+    assert(local->replicas == NULL);
+    if (placement->used_count < 2)
+        return GM_OK;
+    return gm_replicas_new(local->composed, placement, &local->replicas, err);
+}
+
 void gm_local_free(struct gm_local *local)
 {
     if (local == NULL)
         return;
+    gm_replicas_free(local->replicas);
     gm_executor_free(local->executor);
     gm_mem_free(local->state);
     gm_mem_free(local);
@@ -106,12 +90,9 @@ static enum gm_status state_hold(struct gm_local *local, struct gm_error *err)
    small for that, each task loads it as its plan says. */
 enum gm_status gm_local_frozen_load(struct gm_local *local, struct gm_error *err)
 {
-    const struct gm_recipe *recipe = &local->composed->recipe;
-    const struct gm_input *inputs = local->composed->programs.gradient->inputs;
-    for (uint32_t i = 0; local->memory.frozen_stay && i < recipe->frozen_count; i++)
-        GM_TRY(gm_executor_load(local->executor, &recipe->frozen[i],
-                                &inputs[recipe->param_count + i].desc, err));
-    return GM_OK;
+    if (!local->memory.frozen_stay)
+        return GM_OK;
+    return gm_local_executor_frozen_load(local->executor, local->composed, err);
 }
 
 /* ---- tasks ---- */
@@ -203,13 +184,20 @@ static enum gm_status shard_run(void *ctx, uint32_t shard, struct gm_task_result
                         local->state, step.recipe->param_count, out, err);
 }
 
+static enum gm_status shards_reduce(struct gm_local *local, struct gm_step_results *out,
+                                    struct gm_error *err)
+{
+    const struct gm_step step = step_of(local);
+    return local->replicas != NULL ? gm_replicas_reduce(local->replicas, &step, out, err)
+                                   : gm_step_reduce(&step, shard_run, local, out, err);
+}
+
 enum gm_status gm_local_gradients(struct gm_local *local, struct gm_task_result *out,
                                   struct gm_error *err)
 {
-    const struct gm_step step = step_of(local);
     struct gm_step_results sum;
     assert(local->composed->recipe.update_fanin == 1);
-    GM_TRY(gm_step_reduce(&step, shard_run, local, &sum, err));
+    GM_TRY(shards_reduce(local, &sum, err));
     *out = sum.results[0];
     sum.results[0] = (struct gm_task_result){0};
     gm_step_results_drop(&sum, local->executor);
@@ -218,9 +206,8 @@ enum gm_status gm_local_gradients(struct gm_local *local, struct gm_task_result 
 
 enum gm_status gm_local_step(struct gm_local *local, struct gm_error *err)
 {
-    const struct gm_step step = step_of(local);
     struct gm_step_results reduced;
-    GM_TRY(gm_step_reduce(&step, shard_run, local, &reduced, err));
+    GM_TRY(shards_reduce(local, &reduced, err));
     enum gm_status status = update_run(local, &reduced, err);
     gm_step_results_drop(&reduced, local->executor);
     if (status != GM_OK)

@@ -1,15 +1,17 @@
-/* A whole job in one process: runs the job's graph of tasks one after the other on one device, by
-   the executor that workers use. The market must end in the same state, to the hash. */
+/* A whole job in one process: runs the job's graph of tasks by the executor that workers use, on
+   one device or with its shards spread over several. The market must end in the same state, to the
+   hash. */
 #ifndef GM_TRAIN_LOCAL_JOB_H
 #define GM_TRAIN_LOCAL_JOB_H
 
 #include "executor/executor.h"
-#include "train/local_memory.h"
+#include "train/replicas.h"
 
 struct gm_local {
     const struct gm_composed *composed; /* not owned */
     struct gm_blob_store *store;        /* not owned: programs, data, given weights, checkpoints */
     struct gm_executor *executor;
+    struct gm_replicas *replicas; /* NULL: there is one device */
     struct gm_local_memory memory;
     uint32_t step;         /* the state is the one before this step */
     struct gm_hash *state; /* state_count roots; every tensor is held in the executor */
@@ -22,6 +24,10 @@ struct gm_local {
 /* The state is empty until _start or _resume. */
 enum gm_status gm_local_new(const struct gm_composed *composed, struct gm_device *device,
                             struct gm_local **out, struct gm_error *err) GM_MUST_USE;
+/* From now on the placement's other devices compute shards too; its main device is the job's own.
+   The placement must outlive the job. */
+enum gm_status gm_local_spread(struct gm_local *local, const struct gm_placement *placement,
+                               struct gm_error *err) GM_MUST_USE;
 void gm_local_free(struct gm_local *local); /* NULL is allowed */
 
 /* The job's first state. */

@@ -18,6 +18,7 @@ struct planning {
     const struct gm_composed *composed;
     const struct gm_device *device;
     bool least;
+    bool shards_only;
     uint64_t host_bytes; /* for the least; otherwise the device says it */
     struct gm_local_memory *out;
     struct run runs[RUNS_MAX];
@@ -154,11 +155,15 @@ static enum gm_status runs_add(struct planning *p, struct gm_error *err)
         recipe->second_first != 0 ? recipe->second_first : recipe->shard_count;
     uint32_t waiting[GM_RECIPE_FANIN + 1] = {0};
     waiting_count(recipe, (struct gm_task_id){.kind = GM_TASK_UPDATE}, 0, waiting);
-    const uint64_t beside_bytes = state_bytes - params_bytes + waiting[0] * result_bytes;
+    const uint64_t beside_bytes =
+        p->shards_only ? 0 : state_bytes - params_bytes + waiting[0] * result_bytes;
+    p->out->result_bytes = result_bytes;
     GM_TRY(model_run_add(p, programs->gradient, gm_graph_profile(recipe, GM_TASK_GRADIENT),
                          beside_bytes, first_count, err));
     GM_TRY(model_run_add(p, programs->second, recipe->second_profile, beside_bytes,
                          recipe->shard_count - first_count, err));
+    if (p->shards_only)
+        return GM_OK;
     GM_TRY(model_run_add(p, programs->evaluate, gm_graph_profile(recipe, GM_TASK_EVALUATE),
                          state_bytes - params_bytes, 0, err));
     for (uint32_t k = 2; k <= GM_RECIPE_FANIN; k++)
@@ -231,12 +236,30 @@ static enum gm_status memory_plan(struct planning *p, struct gm_error *err)
     return GM_OK;
 }
 
+/* Within the device's limit, or else the least that would do. */
+static enum gm_status memory_fit(struct planning *p, struct gm_error *err)
+{
+    GM_TRY(memory_plan(p, err));
+    if (p->out->fits)
+        return GM_OK;
+    p->least = true;
+    p->run_count = 0;
+    return memory_plan(p, err);
+}
+
 enum gm_status gm_local_memory(const struct gm_composed *composed, const struct gm_device *device,
                                struct gm_local_memory *out, struct gm_error *err)
 {
     struct planning p = {.composed = composed, .device = device, .out = out};
-    GM_TRY(memory_plan(&p, err));
-    return out->fits ? GM_OK : gm_local_memory_least(composed, device, p.host_bytes, out, err);
+    return memory_fit(&p, err);
+}
+
+enum gm_status gm_local_memory_shards(const struct gm_composed *composed,
+                                      const struct gm_device *device, struct gm_local_memory *out,
+                                      struct gm_error *err)
+{
+    struct planning p = {.composed = composed, .device = device, .shards_only = true, .out = out};
+    return memory_fit(&p, err);
 }
 
 enum gm_status gm_local_memory_least(const struct gm_composed *composed,

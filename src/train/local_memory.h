@@ -15,6 +15,7 @@ struct gm_local_memory {
     uint64_t arena_bytes;    /* intermediate values of the programs that stay prepared */
     uint64_t overhead_bytes; /* packing space, tables, slices of data */
     uint64_t host_bytes;
+    uint64_t result_bytes;    /* the outputs of one gradient task */
     uint64_t step_flops;      /* of the gradient tasks of one step */
     uint64_t recompute_flops; /* beyond these */
     bool frozen_stay;         /* the device has room for all frozen weights during every task */
@@ -23,6 +24,11 @@ struct gm_local_memory {
 /* Within the device's own limits. */
 enum gm_status gm_local_memory(const struct gm_composed *composed, const struct gm_device *device,
                                struct gm_local_memory *out, struct gm_error *err) GM_MUST_USE;
+
+/* The same for a device that only computes shards for another (replicas.h). */
+enum gm_status gm_local_memory_shards(const struct gm_composed *composed,
+                                      const struct gm_device *device, struct gm_local_memory *out,
+                                      struct gm_error *err) GM_MUST_USE;
 
 /* The lowest limit in which the job runs on such a device, given so much host memory. */
 enum gm_status gm_local_memory_least(const struct gm_composed *composed,

@@ -23,6 +23,8 @@ gm_script_test(NAME cli_compare_torch SCRIPT compare_torch.sh ARGS $<TARGET_FILE
 if(TARGET fake_cuda)
   gm_script_test(NAME cli_devices_cuda SCRIPT devices_cuda.sh
     ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE_DIR:fake_cuda> LABELS all)
+  gm_script_test(NAME cli_train_cuda SCRIPT train_cuda.sh
+    ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE_DIR:fake_cuda> LABELS all)
 endif()
 # What `gradmill train` does between its lines, on devices that count what they are asked for.
 gm_test(NAME test_cli_steps SOURCES test_steps.c tally.c bench_job.c
@@ -36,3 +38,6 @@ gm_script_test(NAME cli_json_limits SCRIPT json_limits.sh ARGS $<TARGET_FILE:gra
 gm_script_test(NAME cli_dry_run SCRIPT dry_run.sh ARGS $<TARGET_FILE:gradmill> LABELS asan)
 gm_script_test(NAME cli_dry_run_all SCRIPT dry_run.sh ARGS $<TARGET_FILE:gradmill> all LABELS all)
 gm_test(NAME test_cli_memory SOURCES test_memory.c DEPENDS gm_registry gm_train LABELS ci)
+gm_test(NAME test_cli_dealer SOURCES test_dealer.c DEPENDS gm_train)
+gm_test(NAME test_cli_replicas SOURCES test_replicas.c bench_job.c
+  DEPENDS gm_registry gm_train LABELS tsan)

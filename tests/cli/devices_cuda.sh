@@ -31,7 +31,7 @@ for name in "$id" "${id#GPU-}" "$(echo "$id" | tr 'a-z' 'A-Z')" "$(echo "$id" | 
     expect 0 "on cuda:1, " train job.json --out "by-$number" --device "$name"
     grep -q "$expected" said.txt || { cat said.txt; fail "--device $name: other bits"; }
 done
-expect 2 'computes on one device, not 3' train job.json --out all --device all
+expect 2 'computes on one device, not 3' grad job.json --out all.safetensors --device all
 expect 4 'expected one of: cpu, cuda:0 (GPU-' train job.json --out none --device cuda:2
 expect 2 'CPU, which is not among' train job.json --out none --device cuda --threads 1
 

@@ -3,7 +3,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "backend/select.h"
 #include "backend/share.h"
 #include "base/text.h"
 #include "hw/memory.h"
@@ -17,6 +16,9 @@ struct choice {
     const struct gm_device_info *infos[GM_DEVICES_MAX];
     bool
         by_backend[GM_DEVICES_MAX]; /* that backend's is meant, and no other of the same hardware */
+    bool training; /* "all" leaves out the processor, and what is not offered for `profile` */
+    enum gm_profile profile;
+    bool optional[GM_DEVICES_MAX]; /* a GPU that was not named, and is left out if it fails */
 };
 
 /* ---- which ---- */
@@ -60,6 +62,15 @@ static enum gm_status choice_add_all(struct choice *choice, struct gm_error *err
 {
     const struct gm_device_info *all[GM_DEVICES_MAX];
     uint32_t count = gm_device_select_all(&choice->list, all);
+    const uint32_t before = choice->count;
+    for (uint32_t i = 0; choice->training && i < count; i++) {
+        if (gm_device_is_processor(all[i]))
+            continue;
+        GM_TRY(choice_add(choice, all[i], false, err));
+        choice->optional[choice->count - 1] = true;
+    }
+    if (choice->count > before)
+        return GM_OK;
     for (uint32_t i = 0; i < count; i++)
         GM_TRY(choice_add(choice, all[i], false, err));
     return GM_OK;
@@ -200,20 +211,68 @@ static enum gm_status device_open(const struct gm_args *args, struct choice *cho
     return GM_OK;
 }
 
+/* Updates are exact under every profile. */
+static bool is_offered(const struct gm_device *device, enum gm_profile profile)
+{
+    return device->profiles[GM_PROFILE_EXACT] && device->profiles[gm_profile_offer(profile)];
+}
+
+/* Opens a device of the choice as the next of `out`. */
+static enum gm_status device_add(const struct gm_args *args, struct choice *choice, uint32_t index,
+                                 const struct gm_device_options *all, struct gm_cli_devices *out,
+                                 struct gm_error *err)
+{
+    struct gm_device *device;
+    struct gm_device_options *options = &out->options[out->count];
+    *options = gm_device_share(choice->infos, choice->count, index, all);
+    GM_TRY(memory_reserve(args, choice, index, &options->memory_bytes_max, err));
+    GM_TRY(device_open(args, choice, index, options, &device, err));
+    if (choice->optional[index] && !is_offered(device, choice->profile)) {
+        (void)gm_error_set(err, GM_UNSUPPORTED, "it is not offered for %s", device->reason);
+        device->ops->close(device);
+        return GM_UNSUPPORTED;
+    }
+    gm_device_label(out->labels[out->count], &choice->list, choice->infos[index]);
+    out->infos[out->count] = *choice->infos[index];
+    out->devices[out->count++] = device;
+    device_tell(args, choice, device, index);
+    return GM_OK;
+}
+
 static enum gm_status choice_open(const struct gm_args *args, struct choice *choice,
                                   struct gm_cli_devices *out, struct gm_error *err)
 {
     struct gm_device_options all = {0};
     GM_TRY(options_read(args, choice, &all, err));
     for (uint32_t i = 0; i < choice->count; i++) {
-        out->options[i] = gm_device_share(choice->infos, choice->count, i, &all);
-        GM_TRY(memory_reserve(args, choice, i, &out->options[i].memory_bytes_max, err));
-        GM_TRY(device_open(args, choice, i, &out->options[i], &out->devices[i], err));
-        out->infos[i] = *choice->infos[i];
-        out->count = i + 1;
-        device_tell(args, choice, out->devices[i], i);
+        char label[GM_DEVICE_LABEL_CHARS];
+        struct gm_error why;
+        if (!choice->optional[i])
+            GM_TRY(device_add(args, choice, i, &all, out, err));
+        else if (device_add(args, choice, i, &all, out, &why) != GM_OK)
+            (void)fprintf(stderr, "gradmill %s: %s is left out: %s\n", args->text->name,
+                          gm_device_label(label, &choice->list, choice->infos[i]), why.text);
     }
     return GM_OK;
+}
+
+enum gm_status gm_devices_for_training(const struct gm_args *args, enum gm_profile profile,
+                                       struct gm_cli_devices *out, struct gm_error *err)
+{
+    struct choice choice = {.training = true, .profile = profile};
+    out->count = 0;
+    GM_TRY(choice_read(args, &choice, err));
+    enum gm_status status = choice_open(args, &choice, out, err);
+    if (status != GM_OK)
+        gm_cli_devices_close(out);
+    if (status != GM_OK || out->count > 0)
+        return status;
+    if (gm_args_value(args, "--backend") != NULL)
+        return gm_error_set(err, GM_UNSUPPORTED, "--device all: no device can run the job");
+    choice.count = 0;
+    choice.optional[0] = false;
+    GM_TRY(choice_add_name(&choice, "cpu", err));
+    return choice_open(args, &choice, out, err);
 }
 
 enum gm_status gm_devices_from_args(const struct gm_args *args, struct gm_cli_devices *out,

@@ -3,6 +3,7 @@
 #define GM_CLI_HARDWARE_DEVICE_H
 
 #include "backend/registry.h"
+#include "backend/select.h"
 #include "cli/args.h"
 
 /* clang-format off */
@@ -42,6 +43,7 @@ enum gm_status gm_device_from_args(const struct gm_args *args, struct gm_device 
 struct gm_cli_devices {
     uint32_t count; /* at least 1 after success */
     struct gm_device *devices[GM_DEVICES_MAX];
+    char labels[GM_DEVICES_MAX][GM_DEVICE_LABEL_CHARS]; /* "cuda:1" */
     /* What each was opened as: how a lost one is opened again. */
     struct gm_device_info infos[GM_DEVICES_MAX];
     struct gm_device_options options[GM_DEVICES_MAX];
@@ -53,6 +55,11 @@ struct gm_cli_devices {
    after a failure. */
 enum gm_status gm_devices_from_args(const struct gm_args *args, struct gm_cli_devices *out,
                                     struct gm_error *err) GM_MUST_USE;
+/* The same for a job under this profile. Here "all" means the GPUs that open and are offered for
+   the job, or the CPU if there is none; standard error names the GPUs that are left out. */
+enum gm_status gm_devices_for_training(const struct gm_args *args, enum gm_profile profile,
+                                       struct gm_cli_devices *out,
+                                       struct gm_error *err) GM_MUST_USE;
 /* Closes a device that was lost and opens it as before; on failure its place is NULL, and it may be
    tried again. Several threads at once, each for a device of its own. */
 enum gm_status gm_cli_device_reopen(struct gm_cli_devices *devices, uint32_t index,

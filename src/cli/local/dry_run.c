@@ -5,7 +5,7 @@
 
 #include "base/scratch.h"
 #include "base/text.h"
-#include "cli/hardware/device.h"
+#include "cli/local/train_devices.h"
 #include "cli/progress.h"
 #include "train/compose_words.h"
 #include "train/refusal.h"
@@ -93,13 +93,13 @@ static void report_print_json(const struct report *r)
 }
 
 static enum gm_status job_report(const struct gm_args *args, const struct gm_composed *composed,
-                                 const struct gm_device *device, struct gm_error *err)
+                                 const struct gm_placed *placed, struct gm_error *err)
 {
     const struct gm_recipe *recipe = &composed->recipe;
-    struct report r = {.composed = composed};
+    const struct gm_device *device = placed->device;
+    struct report r = {.composed = composed, .memory = placed->memory};
     struct gm_device_info info;
     device->ops->info(device, &info);
-    GM_TRY(gm_local_memory(composed, device, &r.memory, err));
     GM_TRY(gm_local_memory_least(composed, device, info.host_memory_bytes, &r.least, err));
     r.tokens = (uint64_t)recipe->step_count * recipe->samples_per_step * recipe->tokens_per_sample;
     r.flops = (double)r.memory.step_flops * recipe->step_count;
@@ -118,13 +118,12 @@ static enum gm_status job_outline(const struct gm_args *args, struct gm_blob_sto
                                   struct gm_error *err)
 {
     struct gm_composed composed;
-    struct gm_device *device;
+    struct gm_train_devices devices = {0};
     GM_TRY(gm_compose(args->operands[0], GM_COMPOSE_OUTLINE, store, &composed, err));
-    enum gm_status status = gm_device_from_args(args, &device, err);
-    if (status == GM_OK) {
-        status = job_report(args, &composed, device, err);
-        device->ops->close(device);
-    }
+    enum gm_status status = gm_train_devices_open(&devices, args, &composed, err);
+    if (status == GM_OK)
+        status = job_report(args, &composed, &devices.placement.devices[0], err);
+    gm_cli_devices_close(&devices.opened);
     gm_composed_fini(&composed);
     return status;
 }

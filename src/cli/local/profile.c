@@ -111,6 +111,18 @@ enum gm_status gm_profiler_init(struct gm_profiler *profiler, const char *path,
     return gm_error_set(err, GM_NO_MEMORY, "no memory for a profile");
 }
 
+enum gm_status gm_profiler_init_beside(struct gm_profiler *profiler,
+                                       const struct gm_profiler *first, struct gm_error *err)
+{
+    *profiler =
+        (struct gm_profiler){.watch = {profiler, operation_add}, .start_ns = first->start_ns};
+    if (first->events == NULL)
+        return GM_OK;
+    profiler->events = gm_mem_new(GM_PROFILER_EVENTS, sizeof *profiler->events);
+    return profiler->events != NULL ? GM_OK
+                                    : gm_error_set(err, GM_NO_MEMORY, "no memory for a profile");
+}
+
 void gm_profiler_fini(struct gm_profiler *profiler)
 {
     if (profiler->writes)
@@ -199,8 +211,10 @@ void gm_profiler_print(const struct gm_profiler *profiler, uint64_t elapsed_ns, 
 
 /* ---- the file ---- */
 
-static enum gm_status event_write(struct gm_profiler *profiler, size_t index, struct gm_error *err)
+static enum gm_status event_write(struct gm_profiler *profilers, uint32_t track, size_t index,
+                                  bool first, struct gm_error *err)
 {
+    const struct gm_profiler *profiler = &profilers[track];
     const struct gm_profile_event *event = &profiler->events[index];
     const struct gm_profile_kind *kind = &profiler->kinds[event->kind];
     char label[LABEL_CHARS];
@@ -208,24 +222,29 @@ static enum gm_status event_write(struct gm_profiler *profiler, size_t index, st
     double duration_ns = (double)event->duration_ns + 1;
     int size =
         snprintf(line, sizeof line,
-                 "%s{\"name\":\"%s\",\"ph\":\"X\",\"pid\":1,\"tid\":1,\"ts\":%.3f,\"dur\":%.3f,"
+                 "%s{\"name\":\"%s\",\"ph\":\"X\",\"pid\":1,\"tid\":%u,\"ts\":%.3f,\"dur\":%.3f,"
                  "\"args\":{\"call\":\"%s\",\"GFLOP/s\":%.1f,\"GB/s\":%.1f}}",
-                 index == 0 ? "" : ",\n", gm_op_find(kind->op)->name,
+                 first ? "" : ",\n", gm_op_find(kind->op)->name, track + 1,
                  (double)(event->start_ns - profiler->start_ns) * 1e-3,
                  (double)event->duration_ns * 1e-3, label_of(kind, label),
                  (double)kind->flops / duration_ns, (double)kind->bytes / duration_ns);
-    return gm_file_writer_write(&profiler->file, line, (size_t)size, err);
+    return gm_file_writer_write(&profilers->file, line, (size_t)size, err);
 }
 
-enum gm_status gm_profiler_write(struct gm_profiler *profiler, struct gm_error *err)
+enum gm_status gm_profiler_write(struct gm_profiler *profilers, uint32_t count,
+                                 struct gm_error *err)
 {
+    struct gm_profiler *profiler = &profilers[0];
+    size_t written = 0;
     static const char begin[] = "{\"traceEvents\":[\n";
     static const char end[] = "\n]}\n";
     if (!profiler->writes)
         return GM_OK;
     GM_TRY(gm_file_writer_write(&profiler->file, begin, sizeof begin - 1, err));
-    for (size_t i = 0; i < profiler->event_count; i++)
-        GM_TRY(event_write(profiler, i, err));
+    for (uint32_t track = 0; track < count; track++) {
+        for (size_t i = 0; i < profilers[track].event_count; i++, written++)
+            GM_TRY(event_write(profilers, track, i, written == 0, err));
+    }
     GM_TRY(gm_file_writer_write(&profiler->file, end, sizeof end - 1, err));
     profiler->writes = false;
     return gm_file_writer_commit(&profiler->file, err);

@@ -28,12 +28,18 @@ struct gm_profiler {
    be NULL. In place: the struct must not move. On failure nothing is held. */
 enum gm_status gm_profiler_init(struct gm_profiler *profiler, const char *path,
                                 struct gm_error *err) GM_MUST_USE;
+/* For a further device of the same run, whose operations go into the file of `first`. */
+enum gm_status gm_profiler_init_beside(struct gm_profiler *profiler,
+                                       const struct gm_profiler *first,
+                                       struct gm_error *err) GM_MUST_USE;
 void gm_profiler_fini(struct gm_profiler *profiler); /* a zeroed one is allowed */
 
 /* The table, on standard error: a step is what is left of the run's time divided by `steps`. */
 void gm_profiler_print(const struct gm_profiler *profiler, uint64_t elapsed_ns, uint32_t steps);
-/* The first GM_PROFILER_EVENTS operations in the Trace Event Format; nothing without a path. */
+/* The first GM_PROFILER_EVENTS operations of each profiler in the Trace Event Format, a track for
+   each; nothing if the first has no path. */
 enum { GM_PROFILER_EVENTS = 1 << 18 };
-enum gm_status gm_profiler_write(struct gm_profiler *profiler, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_profiler_write(struct gm_profiler *profilers, uint32_t count,
+                                 struct gm_error *err) GM_MUST_USE;
 
 #endif

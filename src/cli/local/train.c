@@ -1,4 +1,5 @@
 /* gradmill train: a whole job in this process. */
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -8,11 +9,11 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "cli/figure.h"
-#include "cli/hardware/device.h"
 #include "cli/local/dry_run.h"
 #include "cli/local/loss_log.h"
 #include "cli/local/outdir.h"
 #include "cli/local/profile.h"
+#include "cli/local/train_devices.h"
 #include "cli/progress.h"
 #include "cli/stop.h"
 #include "cli/verb.h"
@@ -27,12 +28,12 @@ struct train {
     struct gm_outdir dir;
     struct gm_blob_store *store;
     struct gm_composed composed;
-    struct gm_device *device;
+    struct gm_train_devices devices;
     struct gm_local *local;
     struct gm_stop stop;
     struct gm_progress progress;
     struct gm_loss_log log;
-    struct gm_profiler profiler;
+    struct gm_profiler profilers[GM_DEVICES_MAX]; /* in the order of the placement */
     bool json;
     bool stopping; /* the signal thread runs */
     uint64_t start_ns;
@@ -118,6 +119,24 @@ static enum gm_status state_begin(struct train *train, struct gm_error *err)
     return status == GM_NOT_FOUND ? gm_local_start(train->local, err) : status;
 }
 
+/* Who computed how many shards, if there were several devices. */
+static void shares_print(const struct train *train)
+{
+    const struct gm_placement *placement = &train->devices.placement;
+    if (train->local->replicas == NULL)
+        return;
+    (void)fputs(train->json ? ",\"shards\":{" : "shards  ", stdout);
+    for (uint32_t i = 0; i < placement->used_count; i++) {
+        const char *name = placement->devices[i].name;
+        const uint64_t count = gm_replicas_shard_count(train->local->replicas, i);
+        if (train->json)
+            (void)printf("%s\"%s\":%" PRIu64, i > 0 ? "," : "", name, count);
+        else
+            (void)printf("%s%" PRIu64 " on %s", i > 0 ? ", " : "", count, name);
+    }
+    (void)fputs(train->json ? "}" : "\n", stdout);
+}
+
 static void result_print(const struct train *train, const struct gm_hash *name)
 {
     char hex[GM_HASH_HEX_SIZE];
@@ -127,6 +146,7 @@ static void result_print(const struct train *train, const struct gm_hash *name)
         (void)printf("model   %s\nparams  %s\n", adapter ? train->dir.adapter : train->dir.model,
                      gm_hash_hex(hex, name));
         (void)printf("loss    %.4f -> %.4f\n", (double)local->loss_first, (double)local->loss_last);
+        shares_print(train);
         return;
     }
     (void)printf("{\"event\":\"done\",\"params\":\"%s\",\"profile\":\"%s\",\"step\":%u",
@@ -135,6 +155,7 @@ static void result_print(const struct train *train, const struct gm_hash *name)
     gm_figure_print("loss_first", local->loss_first);
     gm_figure_print("loss_last", local->loss_last);
     gm_figure_print("loss_validation", local->loss_validation);
+    shares_print(train);
     (void)printf("}\n");
 }
 
@@ -171,7 +192,7 @@ static enum gm_status results_write(struct train *train, struct gm_error *err)
 static enum gm_status train_prepare(struct train *train, struct gm_error *err)
 {
     const char *out, *job_path = train->args->operands[0];
-    struct gm_local_memory memory;
+    const struct gm_placed *first = &train->devices.placement.devices[0];
     GM_TRY(gm_args_required(train->args, "--out", &out, err));
     GM_TRY(gm_outdir_open(&train->dir, out, gm_args_has(train->args, "--resume"), err));
     GM_TRY(gm_stop_start(&train->stop, (struct gm_stop_calls){.ctx = NULL}, err));
@@ -184,34 +205,43 @@ static enum gm_status train_prepare(struct train *train, struct gm_error *err)
         return gm_error_set(err, GM_USAGE, "--merge: the job trains no adapter");
     if (!gm_args_has(train->args, "--resume") && (merge || whole == train->composed.model))
         GM_TRY(gm_outdir_config_check(&train->dir, whole->config_text, err));
-    GM_TRY(gm_device_from_args(train->args, &train->device, err));
-    GM_TRY(gm_local_memory(&train->composed, train->device, &memory, err));
+    GM_TRY(gm_train_devices_open(&train->devices, train->args, &train->composed, err));
     if (!train->json)
-        gm_dry_run_tell(&train->composed, train->device, &memory);
-    if (!memory.fits)
-        return gm_local_refuse(job_path, &train->composed, train->device, &memory, err);
+        gm_dry_run_tell(&train->composed, first->device, &first->memory);
+    if (!first->memory.fits)
+        return gm_local_refuse(job_path, &train->composed, first->device, &first->memory, err);
     GM_TRY(gm_composed_complete(job_path, &train->composed, err));
-    return gm_local_new(&train->composed, train->device, &train->local, err);
+    GM_TRY(gm_local_new(&train->composed, first->device, &train->local, err));
+    return gm_local_spread(train->local, &train->devices.placement, err);
 }
 
 static enum gm_status profile_begin(struct train *train, struct gm_error *err)
 {
+    const struct gm_placement *placement = &train->devices.placement;
     const char *path = gm_args_value(train->args, "--profile-out");
     if (path == NULL && !gm_args_has(train->args, "--profile"))
         return GM_OK;
-    GM_TRY(gm_profiler_init(&train->profiler, path, err));
-    train->device->watch = &train->profiler.watch;
+    GM_TRY(gm_profiler_init(&train->profilers[0], path, err));
+    for (uint32_t i = 1; i < placement->used_count; i++)
+        GM_TRY(gm_profiler_init_beside(&train->profilers[i], &train->profilers[0], err));
+    for (uint32_t i = 0; i < placement->used_count; i++)
+        placement->devices[i].device->watch = &train->profilers[i].watch;
     return GM_OK;
 }
 
 static enum gm_status profile_end(struct train *train, struct gm_error *err)
 {
+    const struct gm_placement *placement = &train->devices.placement;
     uint64_t elapsed_ns = gm_clock_monotonic_ns() - train->start_ns;
-    if (train->device->watch == NULL)
+    if (placement->devices[0].device->watch == NULL)
         return GM_OK;
-    train->device->watch = NULL;
-    gm_profiler_print(&train->profiler, elapsed_ns, train->local->step - train->start_step);
-    return gm_profiler_write(&train->profiler, err);
+    for (uint32_t i = 0; i < placement->used_count; i++) {
+        placement->devices[i].device->watch = NULL;
+        if (placement->used_count > 1)
+            (void)fprintf(stderr, "%s:\n", placement->devices[i].name);
+        gm_profiler_print(&train->profilers[i], elapsed_ns, train->local->step - train->start_step);
+    }
+    return gm_profiler_write(train->profilers, placement->used_count, err);
 }
 
 /* An interrupted run has a profile as well. */
@@ -245,9 +275,9 @@ static enum gm_status train_do(struct train *train, struct gm_error *err)
 static void train_fini(struct train *train, bool done)
 {
     gm_local_free(train->local);
-    gm_profiler_fini(&train->profiler);
-    if (train->device != NULL)
-        train->device->ops->close(train->device);
+    for (uint32_t i = 0; i < train->devices.placement.used_count; i++)
+        gm_profiler_fini(&train->profilers[i]);
+    gm_cli_devices_close(&train->devices.opened);
     if (train->store != NULL)
         gm_composed_fini(&train->composed);
     gm_blob_store_close(train->store);
@@ -280,7 +310,7 @@ static const struct gm_option train_options[] = {
     {"--json", NULL, "print one JSON object per step, and one with the result", NULL},
     {"--profile", NULL, "print where the time went, by operation and shape", NULL},
     {"--profile-out", "FILE", "also write that profile as a trace for ui.perfetto.dev", NULL},
-    GM_DEVICE_OPTIONS,
+    GM_DEVICES_OPTIONS,
     {NULL, NULL, NULL, NULL},
 };
 
@@ -292,7 +322,9 @@ const struct gm_verb gm_verb_train = {
                         "model.safetensors and config.json, which transformers loads, and the loss "
                         "curve in log.jsonl and loss.svg. Training is reproducible: the same job "
                         "gives the same bytes with any number of threads, on any machine and "
-                        "through a broker, unless it asks for profile fast/1. Ctrl-C stops after "
+                        "through a broker, unless it asks for profile fast/1. Several devices "
+                        "share the shards of each step; --device all takes every usable GPU, or "
+                        "the CPU if there is none. Ctrl-C stops after "
                         "the current step and writes a checkpoint; a second Ctrl-C stops at once.",
              .options = train_options,
              .operands_min = 1,

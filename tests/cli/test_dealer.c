@@ -1,0 +1,113 @@
+/* The dealer on a simulated clock. Every device takes a fixed time for a shard, and takes its next
+   one as soon as it is free. */
+#include "gm_test.h"
+
+#include "train/dealer.h"
+
+enum { SHARDS_MAX = 64, DEVICES_MAX = 4, WARM_STEPS = 4 };
+
+struct table {
+    struct gm_dealer dealer;
+    uint8_t owners[SHARDS_MAX];
+    uint64_t shard_ns[DEVICES_MAX][2];
+    uint64_t now_ns;
+    uint32_t taken[DEVICES_MAX]; /* in the last step */
+};
+
+/* Returns how long the step took. */
+static uint64_t step_run(struct table *t)
+{
+    struct gm_dealer *dealer = &t->dealer;
+    const uint64_t start_ns = t->now_ns;
+    uint64_t end_ns[DEVICES_MAX] = {0}, took_ns[DEVICES_MAX] = {0}, done = 0;
+    uint32_t shard[DEVICES_MAX] = {0};
+    memset(t->taken, 0, sizeof t->taken);
+    gm_dealer_begin(dealer, t->now_ns);
+    for (uint32_t left = dealer->shard_count; left > 0; left--) {
+        uint32_t first = DEVICES_MAX;
+        for (uint32_t i = 0; i < dealer->device_count; i++) {
+            if (end_ns[i] == 0 && gm_dealer_take(dealer, i, t->now_ns, &shard[i])) {
+                took_ns[i] =
+                    t->shard_ns[i][dealer->second_first > 0 && shard[i] >= dealer->second_first];
+                end_ns[i] = t->now_ns + took_ns[i];
+                t->taken[i]++;
+            }
+            if (end_ns[i] != 0 && (first == DEVICES_MAX || end_ns[i] < end_ns[first]))
+                first = i;
+        }
+        cr_assert_lt(first, DEVICES_MAX, "%u shards are left, and nobody computes", left);
+        cr_assert_eq(done >> shard[first] & 1, 0, "shard %u was dealt twice", shard[first]);
+        done |= (uint64_t)1 << shard[first];
+        t->now_ns = end_ns[first];
+        end_ns[first] = 0;
+        gm_dealer_finish(dealer, shard[first], took_ns[first], t->now_ns);
+    }
+    return t->now_ns - start_ns;
+}
+
+/* Runs the steps in which the devices' paces are still being measured. */
+static void table_warm(struct table *t, uint32_t device_count, uint32_t shard_count)
+{
+    t->dealer.device_count = device_count;
+    t->dealer.shard_count = shard_count;
+    t->dealer.owners = t->owners;
+    for (int i = 0; i < WARM_STEPS; i++)
+        (void)step_run(t);
+}
+
+Test(dealer, equal_devices_get_equal_parts)
+{
+    for (uint32_t shards = 4; shards <= SHARDS_MAX; shards *= 2) {
+        struct table t = {.shard_ns = {{100}, {103}, {98}, {101}}};
+        table_warm(&t, 4, shards);
+        cr_assert_eq(step_run(&t), shards / 4 * 103);
+    }
+}
+
+Test(dealer, a_device_three_times_as_fast_gets_three_times_as_many)
+{
+    struct table t = {.shard_ns = {{100}, {300}}};
+    table_warm(&t, 2, 16);
+    cr_assert_eq(step_run(&t), 1200);
+    cr_assert_eq(t.taken[0], 12);
+}
+
+Test(dealer, a_device_that_would_delay_the_step_costs_little_and_returns_when_it_is_fast)
+{
+    enum { STEPS = 4000 };
+    struct table t = {.shard_ns = {{100}, {10000}}};
+    uint64_t total_ns = 0;
+    table_warm(&t, 2, 8);
+    for (int i = 0; i < STEPS; i++)
+        total_ns += step_run(&t);
+    cr_assert_lt(total_ns, (uint64_t)STEPS * 800 * 102 / 100);
+    t.shard_ns[1][0] = 100;
+    for (int i = 0; i < STEPS; i++)
+        (void)step_run(&t);
+    cr_assert_eq(step_run(&t), 400);
+}
+
+Test(dealer, a_pause_does_not_give_shards_to_a_slow_device)
+{
+    struct table t = {.shard_ns = {{100}, {10000}}};
+    table_warm(&t, 2, 8);
+    t.now_ns += 20000;
+    cr_assert_eq(step_run(&t), 800);
+}
+
+Test(dealer, a_slow_main_device_only_adds)
+{
+    struct table t = {.shard_ns = {{500}, {100}}};
+    table_warm(&t, 2, 16);
+    (void)step_run(&t);
+    cr_assert_eq(t.taken[0], 0);
+}
+
+Test(dealer, shards_of_two_profiles_go_to_the_devices_that_are_native_to_them)
+{
+    struct table t = {.dealer.second_first = 4, .shard_ns = {{100, 3000}, {3000, 100}}};
+    table_warm(&t, 2, 8);
+    cr_assert_eq(step_run(&t), 400);
+    for (uint32_t i = 0; i < 8; i++)
+        cr_assert_eq(t.owners[i], i / 4);
+}

@@ -1,0 +1,241 @@
+/* A local job on several devices, which here are all the CPU, opened several times. */
+#include "gm_test.h"
+
+#include <time.h>
+
+#include "backend/registry.h"
+#include "bench_job.h"
+#include "train/local_job.h"
+
+enum { DEVICES_MAX = 3, STEPS = 4 };
+
+/* A device that counts what is written to it, and can be made slow or faulty. */
+struct spy {
+    struct gm_device_ops ops; /* first, so that a device's operations lead here */
+    const struct gm_device_ops *own;
+    uint64_t written_bytes;
+    bool slow, lost, diverges;
+};
+
+struct rig {
+    struct spy spies[DEVICES_MAX]; /* in the order of opening */
+    struct gm_placement placement;
+    struct gm_local *local;
+};
+
+static struct spy *spy_of(const struct gm_device *device)
+{
+    return (struct spy *)device->ops;
+}
+
+static enum gm_status spy_write(struct gm_buffer *target, uint64_t offset_bytes, const void *source,
+                                uint64_t size_bytes, struct gm_error *err)
+{
+    struct spy *spy = spy_of(target->device);
+    spy->written_bytes += size_bytes;
+    return spy->own->write(target, offset_bytes, source, size_bytes, err);
+}
+
+static enum gm_status spy_run(struct gm_prepared *prepared, struct gm_buffer *const *inputs,
+                              struct gm_buffer *const *outputs, struct gm_error *err)
+{
+    const struct spy *spy = spy_of(prepared->device);
+    if (spy->slow)
+        (void)nanosleep(&(struct timespec){.tv_nsec = 20000000}, NULL);
+    if (spy->lost)
+        return gm_error_set(err, GM_UNAVAILABLE, "it is unplugged");
+    return spy->own->run(prepared, inputs, outputs, err);
+}
+
+static enum gm_status spy_finite(struct gm_buffer *const *buffers, uint32_t count, bool *finite,
+                                 struct gm_error *err)
+{
+    const struct spy *spy = spy_of(buffers[0]->device);
+    GM_TRY(spy->own->finite(buffers, count, finite, err));
+    *finite = *finite && !spy->diverges;
+    return GM_OK;
+}
+
+/* `limits` in bytes; NULL: none. */
+static void rig_place(struct rig *rig, const struct gm_composed *composed, uint32_t count,
+                      const uint64_t *limits)
+{
+    static const char *const names[DEVICES_MAX] = {"a", "b", "c"};
+    struct gm_error err = {.status = GM_OK};
+    *rig = (struct rig){.placement.count = count};
+    for (uint32_t i = 0; i < count; i++) {
+        const struct gm_device_options options = {.thread_count = 1,
+                                                  .memory_bytes_max = limits ? limits[i] : 0};
+        struct gm_device *device;
+        struct spy *spy = &rig->spies[i];
+        cr_assert_eq(gm_device_open("cpu", &options, &device, &err), GM_OK, "%s", err.text);
+        *spy = (struct spy){.ops = *device->ops, .own = device->ops};
+        spy->ops.write = spy_write;
+        spy->ops.run = spy_run;
+        spy->ops.finite = spy_finite;
+        device->ops = &spy->ops;
+        rig->placement.devices[i] = (struct gm_placed){.device = device, .name = names[i]};
+    }
+    cr_assert_eq(gm_placement_choose(&rig->placement, composed, &err), GM_OK, "%s", err.text);
+}
+
+static void rig_open(struct rig *rig, const struct gm_composed *composed, uint32_t count,
+                     const uint64_t *limits)
+{
+    struct gm_error err = {.status = GM_OK};
+    rig_place(rig, composed, count, limits);
+    cr_assert_eq(gm_local_new(composed, rig->placement.devices[0].device, &rig->local, &err), GM_OK,
+                 "%s", err.text);
+    cr_assert_eq(gm_local_spread(rig->local, &rig->placement, &err), GM_OK, "%s", err.text);
+    cr_assert_eq(gm_local_start(rig->local, &err), GM_OK, "%s", err.text);
+}
+
+static void rig_close(struct rig *rig)
+{
+    gm_local_free(rig->local);
+    for (uint32_t i = 0; i < rig->placement.count; i++) {
+        struct gm_device *device = rig->placement.devices[i].device;
+        device->ops = spy_of(device)->own;
+        device->ops->close(device);
+    }
+}
+
+/* Runs what is left of STEPS steps, writes model.safetensors, and closes the rig. */
+static struct gm_hash rig_finish(struct rig *rig, struct bench_job *job)
+{
+    struct gm_error err = {.status = GM_OK};
+    struct gm_hash hash;
+    while (rig->local->step < STEPS)
+        cr_assert_eq(gm_local_step(rig->local, &err), GM_OK, "%s", err.text);
+    cr_assert_eq(gm_local_evaluate(rig->local, &err), GM_OK, "%s", err.text);
+    cr_assert_eq(gm_local_write_model(rig->local, gm_folder_path(&job->folder, "model.safetensors"),
+                                      &hash, &err),
+                 GM_OK, "%s", err.text);
+    for (uint32_t i = 0; rig->local->replicas != NULL && i < rig->placement.used_count; i++)
+        cr_assert_gt(gm_replicas_shard_count(rig->local->replicas, i), 0);
+    rig_close(rig);
+    return hash;
+}
+
+static struct gm_hash hash_alone(struct bench_job *job, const struct gm_composed *composed)
+{
+    struct rig rig;
+    rig_open(&rig, composed, 1, NULL);
+    cr_assert_null(rig.local->replicas);
+    return rig_finish(&rig, job);
+}
+
+static void finish_as(struct rig *rig, struct bench_job *job, const struct gm_hash *expected)
+{
+    const struct gm_hash hash = rig_finish(rig, job);
+    cr_assert(gm_hash_equal(&hash, expected));
+}
+
+Test(replicas, the_hash_is_that_of_one_device_whichever_is_slow)
+{
+    static const int shards[] = {2, 11}; /* added by the update, and by a tree */
+    for (size_t i = 0; i < sizeof shards / sizeof *shards; i++) {
+        struct bench_job job;
+        bench_job_open(&job, shards[i]);
+        const struct gm_hash expected = hash_alone(&job, &job.composed);
+        for (int slow = 0; slow < DEVICES_MAX; slow++) {
+            struct rig rig;
+            rig_open(&rig, &job.composed, DEVICES_MAX, NULL);
+            cr_assert_eq(rig.placement.used_count, shards[i] == 2 ? 2 : 3);
+            rig.spies[slow].slow = true;
+            finish_as(&rig, &job, &expected);
+        }
+        bench_job_close(&job);
+    }
+}
+
+/* The least limits in which a device is the main one, and in which it computes shards. */
+static void least_find(const struct gm_composed *composed, uint64_t *main_bytes,
+                       uint64_t *shard_bytes)
+{
+    struct rig rig;
+    rig_place(&rig, composed, 2, (uint64_t[]){1024, 2048});
+    cr_assert_eq(rig.placement.used_count, 0);
+    cr_assert_str_eq(rig.placement.devices[0].name, "b");
+    *main_bytes = rig.placement.devices[0].memory.peak_bytes;
+    rig_close(&rig);
+    rig_place(&rig, composed, 2, (uint64_t[]){1024, *main_bytes});
+    cr_assert_eq(rig.placement.used_count, 1);
+    cr_assert_eq(rig.placement.devices[1].role, GM_PLACED_TOO_SMALL);
+    *shard_bytes = rig.placement.devices[1].memory.peak_bytes;
+    rig_close(&rig);
+}
+
+/* The main device has no room for a result before its turn, and the other none for the state. */
+Test(replicas, every_device_stays_within_the_least_memory_for_its_role)
+{
+    struct bench_job job;
+    struct rig rig;
+    uint64_t main_bytes, shard_bytes;
+    bench_job_open(&job, 11);
+    const struct gm_hash expected = hash_alone(&job, &job.composed);
+    least_find(&job.composed, &main_bytes, &shard_bytes);
+    cr_assert_lt(shard_bytes, main_bytes);
+    rig_open(&rig, &job.composed, 3, (uint64_t[]){shard_bytes - 1, shard_bytes, main_bytes});
+    cr_assert_eq(rig.placement.used_count, 2);
+    cr_assert_str_eq(rig.placement.devices[0].name, "c");
+    cr_assert_str_eq(rig.placement.devices[1].name, "b");
+    rig.spies[1].slow = true;
+    finish_as(&rig, &job, &expected);
+    bench_job_close(&job);
+}
+
+Test(replicas, a_failed_shard_ends_the_step_and_leaves_the_state)
+{
+    struct bench_job job;
+    struct gm_error err = {.status = GM_OK};
+    bench_job_open(&job, 11);
+    const struct gm_hash expected = hash_alone(&job, &job.composed);
+    for (int i = 0; i < DEVICES_MAX; i++) {
+        struct rig rig;
+        char text[64];
+        rig_open(&rig, &job.composed, DEVICES_MAX, NULL);
+        rig.spies[i].lost = true;
+        cr_assert_eq(gm_local_step(rig.local, &err), GM_UNAVAILABLE);
+        (void)snprintf(text, sizeof text, "%c: step 0: gradient: it is unplugged", 'a' + i);
+        cr_assert_str_eq(err.text, text);
+        rig.spies[i].lost = false;
+        rig.spies[i].diverges = true;
+        cr_assert_eq(gm_local_step(rig.local, &err), GM_DIVERGED);
+        cr_assert_eq(strstr(err.text, "step 0: the gradient holds NaN"), err.text, "%s", err.text);
+        rig.spies[i].diverges = false;
+        finish_as(&rig, &job, &expected);
+    }
+    bench_job_close(&job);
+}
+
+Test(replicas, frozen_weights_go_to_each_device_once)
+{
+    static const char text[] =
+        "{\"name\": \"lora\", \"model\": {\"base\": \".\"}, \"adapter\": {\"rank\": 1},"
+        " \"data\": {\"kind\": \"bytes\", \"path\": \"text.txt\", \"validation\": 0.1},"
+        " \"train\": {\"steps\": 9, \"batch\": 2, \"seq\": 8, \"shards\": 2, \"dropout\": 0,"
+        " \"optimizer\": {\"name\": \"adamw\", \"lr\": 0.01}}}";
+    struct bench_job job;
+    struct gm_composed lora;
+    struct rig rig;
+    struct gm_error err = {.status = GM_OK};
+    bench_job_open(&job, 1);
+    (void)hash_alone(&job, &job.composed);
+    gm_folder_write(&job.folder, "lora.json", text, sizeof text - 1);
+    cr_assert_eq(gm_compose(gm_folder_path(&job.folder, "lora.json"), GM_COMPOSE_TRAINING,
+                            job.store, &lora, &err),
+                 GM_OK, "%s", err.text);
+    const struct gm_hash expected = hash_alone(&job, &lora);
+    const uint64_t frozen_bytes = gm_model_size_bytes(job.composed.model);
+    rig_open(&rig, &lora, 2, NULL);
+    for (int step = 0; step < 2; step++) { /* in which every device gets a shard */
+        rig.spies[1].written_bytes = 0;
+        cr_assert_eq(gm_local_step(rig.local, &err), GM_OK, "%s", err.text);
+        const uint64_t other_bytes = rig.spies[1].written_bytes - gm_model_size_bytes(lora.model);
+        cr_assert(step == 0 ? other_bytes >= frozen_bytes : other_bytes < 1024);
+    }
+    finish_as(&rig, &job, &expected);
+    gm_composed_fini(&lora);
+    bench_job_close(&job);
+}

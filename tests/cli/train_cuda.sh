@@ -1,0 +1,65 @@
+#!/bin/sh
+# Training on several GPUs of the stand-in driver (tests/cuda/fake): train_cuda.sh GRADMILL FAKE-FOLDER
+set -eu
+. tests/cli/lib.sh
+export LD_LIBRARY_PATH="$2" GM_FAKE_CUDA_DEVICES=2 OCL_ICD_VENDORS=/dev/null
+unset CUDA_VISIBLE_DEVICES
+if "$gradmill" devices --no-test | grep -q 'built without CUDA kernels'; then
+    echo "SKIPPED: gradmill was built without CUDA kernels, and says so"
+    exit 77
+fi
+
+said() {
+    grep -q -e "$1" said.txt || { cat said.txt; fail "expected \"$1\""; }
+}
+
+job_write job 4
+expected=$(params job.json alone)
+
+# "all" is the GPUs. Each has its own table in the profile, and its own track in the trace.
+expect 0 "$expected" train job.json --out all --device all --profile-out trace.json
+said '^shards  [1-9][0-9]* on cuda:0, [1-9][0-9]* on cuda:1$'
+said '^cuda:1:$'
+grep -q '"tid":2' trace.json || fail "the trace has no second track"
+cmp alone/log.jsonl all/log.jsonl || fail "two GPUs give other losses"
+
+# A GPU keeps the state, wherever it is in the list.
+expect 0 '"shards":{"cuda:1":[1-9][0-9]*,"cpu":[1-9][0-9]*}}$' \
+    train job.json --out mixed --device cpu,cuda:1 --json
+said "$expected"
+
+# Ctrl-C, and on with other devices.
+job_write long 12
+mkfifo lines
+"$gradmill" train long.json --out stopped --device all --json >lines 2>said.txt &
+process=$!
+exec 3<lines
+read -r _ <&3
+kill -s INT $process
+status=0
+wait $process || status=$?
+exec 3<&-
+[ $status = 9 ] || { cat said.txt; fail "SIGINT: exit code $status"; }
+[ "$(params long.json stopped --resume --device cpu,cuda:0)" = "$(params long.json whole)" ] ||
+    fail "a resumed run gives other bits"
+
+# A divergence is reported as on one device.
+sed 's/"lr": 0.003/"lr": 1e6/' long.json >wild.json
+expect '[1-9]' 'NaN or infinity' train wild.json --out wild-alone --json
+expect "$status" "$(tail -n 1 said.txt)" train wild.json --out wild --device all --json
+
+# Devices that are left out are named.
+sed 's/"shards": 3/"shards": 1/' job.json >one.json
+expect 0 'cuda:1 is left out: a step has only 1 shard;' train one.json --dry-run --device all
+GM_FAKE_CUDA_MEMORY=67108864 expect 0 'cuda:0 is left out: a shard needs .* and it has' \
+    train job.json --dry-run --device all,cpu --memory 4MiB
+expect 5 'the job does not fit' train job.json --dry-run --device all --memory 2KiB
+said 'cuda:1 is left out: the job needs'
+
+# Without a GPU that suits the job, "all" is the CPU.
+sed 's|"name": "job",|& "profile": "fast/1",|' job.json >fast.json
+GM_FAKE_CUDA_CAPABILITY=75 expect 0 'on cpu, ' train fast.json --out old --device all
+said 'cuda:1 is left out: it is not offered for fast/1'
+GM_FAKE_CUDA_DEVICES=1 GM_FAKE_CUDA_FAIL_LAUNCH=5 expect 0 "$expected" \
+    train job.json --out lost --device all
+said 'cuda:0 is left out: .*start-up test cannot be run'
