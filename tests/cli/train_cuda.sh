@@ -44,7 +44,7 @@ exec 3<&-
     fail "a resumed run gives other bits"
 
 # A divergence is reported as on one device.
-sed 's/"lr": 0.003/"lr": 1e6/' long.json >wild.json
+sed 's/"lr": 0.003, "weight_decay": 0.1/"lr": 100, "weight_decay": 1/' long.json >wild.json
 expect '[1-9]' 'NaN or infinity' train wild.json --out wild-alone --json
 expect "$status" "$(tail -n 1 said.txt)" train wild.json --out wild --device all --json
 
@@ -55,6 +55,7 @@ GM_FAKE_CUDA_MEMORY=67108864 expect 0 'cuda:0 is left out: a shard needs .* and 
     train job.json --dry-run --device all,cpu --memory 4MiB
 expect 5 'the job does not fit' train job.json --dry-run --device all --memory 2KiB
 said 'cuda:1 is left out: the job needs'
+said 'are divided among all 2'
 
 # Without a GPU that suits the job, "all" is the CPU.
 sed 's|"name": "job",|& "profile": "fast/1",|' job.json >fast.json

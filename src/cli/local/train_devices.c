@@ -57,5 +57,11 @@ enum gm_status gm_train_devices_open(struct gm_train_devices *devices, const str
         if (i > 0 && i >= placement->used_count)
             device_close(opened, &placement->devices[i]);
     }
+    /* The refusal that follows names limits for one device. */
+    if (placement->count > 1 && placement->used_count == 0)
+        (void)fprintf(stderr,
+                      "gradmill train: the job must fit one device, and --memory and "
+                      "--host-memory are divided among all %u\n",
+                      placement->count);
     return GM_OK;
 }
