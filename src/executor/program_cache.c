@@ -286,6 +286,19 @@ bool gm_program_cache_lower(struct gm_program_cache *cache, const struct gm_hash
     return true;
 }
 
+bool gm_program_cache_yield(struct gm_program_cache *cache)
+{
+    for (size_t i = 0; i < cache->count; i++) {
+        struct gm_cached_program *entry = cache->entries[i];
+        if (entry->holds > 0 || entry->exec == NULL)
+            continue;
+        gm_program_cache_idle(entry);
+        entry->margins += entry->margins < MARGINS_MAX;
+        return true;
+    }
+    return false;
+}
+
 void gm_program_cache_idle(struct gm_cached_program *entry)
 {
     gm_exec_free(entry->exec);

@@ -61,6 +61,9 @@ enum gm_status gm_program_cache_data(struct gm_program_cache *cache,
    memory. False: nothing is left to try. Not while it is held. */
 bool gm_program_cache_lower(struct gm_program_cache *cache, const struct gm_hash *name,
                             enum gm_profile profile);
+/* Tensors that no run accounts for did not fit: a program that is not held gives up its arena, and
+   its next plan takes less memory. False: there is none. */
+bool gm_program_cache_yield(struct gm_program_cache *cache);
 /* Gives up what the entry, which stays held, takes on the device, but for its data. */
 void gm_program_cache_idle(struct gm_cached_program *entry);
 /* Drops the oldest program that is not held, but never the newest; false: there is no other. */

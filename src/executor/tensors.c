@@ -138,7 +138,12 @@ enum gm_status gm_executor_adopt(struct gm_executor *executor, const struct gm_h
                                  const struct gm_tensor_desc *desc, const void *data,
                                  struct gm_error *err)
 {
-    return tensor_keep(executor, root, desc, data, err);
+    for (;;) {
+        const enum gm_status status = tensor_keep(executor, root, desc, data, err);
+        if ((status != GM_LIMIT && status != GM_NO_MEMORY) ||
+            !gm_program_cache_yield(&executor->programs))
+            return status;
+    }
 }
 
 enum gm_status gm_executor_get(struct gm_executor *executor, const struct gm_hash *root,

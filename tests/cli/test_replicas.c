@@ -105,9 +105,11 @@ static struct gm_hash rig_finish(struct rig *rig, struct bench_job *job)
 {
     struct gm_error err = {.status = GM_OK};
     struct gm_hash hash;
-    while (rig->local->step < STEPS)
+    while (rig->local->step < STEPS) {
         cr_assert_eq(gm_local_step(rig->local, &err), GM_OK, "%s", err.text);
-    cr_assert_eq(gm_local_evaluate(rig->local, &err), GM_OK, "%s", err.text);
+        if (rig->local->step == STEPS - 1)
+            cr_assert_eq(gm_local_evaluate(rig->local, &err), GM_OK, "%s", err.text);
+    }
     cr_assert_eq(gm_local_write_model(rig->local, gm_folder_path(&job->folder, "model.safetensors"),
                                       &hash, &err),
                  GM_OK, "%s", err.text);
@@ -176,12 +178,14 @@ Test(replicas, every_device_stays_within_the_least_memory_for_its_role)
     const struct gm_hash expected = hash_alone(&job, &job.composed);
     least_find(&job.composed, &main_bytes, &shard_bytes);
     cr_assert_lt(shard_bytes, main_bytes);
-    rig_open(&rig, &job.composed, 3, (uint64_t[]){shard_bytes - 1, shard_bytes, main_bytes});
-    cr_assert_eq(rig.placement.used_count, 2);
-    cr_assert_str_eq(rig.placement.devices[0].name, "c");
-    cr_assert_str_eq(rig.placement.devices[1].name, "b");
-    rig.spies[1].slow = true;
-    finish_as(&rig, &job, &expected);
+    for (int slow = 1; slow <= 2; slow++) {
+        rig_open(&rig, &job.composed, 3, (uint64_t[]){shard_bytes - 1, shard_bytes, main_bytes});
+        cr_assert_eq(rig.placement.used_count, 2);
+        cr_assert_str_eq(rig.placement.devices[0].name, "c");
+        cr_assert_str_eq(rig.placement.devices[1].name, "b");
+        rig.spies[slow].slow = true;
+        finish_as(&rig, &job, &expected);
+    }
     bench_job_close(&job);
 }
 
