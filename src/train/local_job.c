@@ -40,12 +40,12 @@ enum gm_status gm_local_new(const struct gm_composed *composed, struct gm_device
 }
 
 enum gm_status gm_local_spread(struct gm_local *local, const struct gm_placement *placement,
-                               struct gm_error *err)
+                               uint64_t (*now_ns)(void), struct gm_error *err)
 {
     assert(local->replicas == NULL);
     if (placement->used_count < 2)
         return GM_OK;
-    return gm_replicas_new(local->composed, placement, &local->replicas, err);
+    return gm_replicas_new(local->composed, placement, now_ns, &local->replicas, err);
 }
 
 void gm_local_free(struct gm_local *local)

@@ -25,9 +25,9 @@ struct gm_local {
 enum gm_status gm_local_new(const struct gm_composed *composed, struct gm_device *device,
                             struct gm_local **out, struct gm_error *err) GM_MUST_USE;
 /* From now on the placement's other devices compute shards too; its main device is the job's own.
-   The placement must outlive the job. */
+   The placement must outlive the job. `now_ns` is a monotonic clock. */
 enum gm_status gm_local_spread(struct gm_local *local, const struct gm_placement *placement,
-                               struct gm_error *err) GM_MUST_USE;
+                               uint64_t (*now_ns)(void), struct gm_error *err) GM_MUST_USE;
 void gm_local_free(struct gm_local *local); /* NULL is allowed */
 
 /* The job's first state. */

@@ -3,7 +3,6 @@
 #include <pthread.h>
 #include <string.h>
 
-#include "base/clock.h"
 #include "base/mem.h"
 #include "train/dealer.h"
 #include "train/local_executor.h"
@@ -34,6 +33,7 @@ struct replica {
 
 struct gm_replicas {
     const struct gm_composed *composed;
+    uint64_t (*now_ns)(void);
     /* These two change only while no thread computes. */
     struct gm_step step;
     struct parcel params;
@@ -147,26 +147,26 @@ static void shard_deliver(struct replica *replica, uint32_t shard, struct gm_tas
     struct gm_task_result result = {0};
     struct gm_error error = {.status = GM_OK};
     (void)pthread_mutex_unlock(&all->lock);
-    uint64_t start_ns = gm_clock_monotonic_ns();
+    uint64_t start_ns = all->now_ns();
     enum gm_status status = shard_compute(replica, shard, &result, &error);
-    uint64_t took_ns = gm_clock_monotonic_ns() - start_ns;
+    uint64_t took_ns = all->now_ns() - start_ns;
 
     (void)pthread_mutex_lock(&all->lock);
     while (replica->full)
         (void)pthread_cond_wait(&all->changed, &all->lock);
     (void)pthread_mutex_unlock(&all->lock);
-    start_ns = gm_clock_monotonic_ns();
+    start_ns = all->now_ns();
     if (status == GM_OK && kept != NULL)
         *kept = result;
     else if (status == GM_OK)
         status = result_export(replica, &result, &error);
-    took_ns += gm_clock_monotonic_ns() - start_ns;
+    took_ns += all->now_ns() - start_ns;
 
     (void)pthread_mutex_lock(&all->lock);
     replica->status = status;
     replica->error = error;
     replica->full = true;
-    gm_dealer_finish(&all->dealer, shard, took_ns, gm_clock_monotonic_ns());
+    gm_dealer_finish(&all->dealer, shard, took_ns, all->now_ns());
 }
 
 static void *replica_main(void *arg)
@@ -177,7 +177,7 @@ static void *replica_main(void *arg)
     while (!all->closing) {
         uint32_t shard;
         if (all->stepping &&
-            gm_dealer_take(&all->dealer, index_of(replica), gm_clock_monotonic_ns(), &shard)) {
+            gm_dealer_take(&all->dealer, index_of(replica), all->now_ns(), &shard)) {
             all->busy_count++;
             shard_deliver(replica, shard, NULL);
             all->busy_count--;
@@ -197,12 +197,10 @@ static void *replica_main(void *arg)
 static struct replica *shard_await(struct gm_replicas *all, uint32_t shard)
 {
     (void)pthread_mutex_lock(&all->lock);
-    struct replica *owner =
-        &all->replicas[gm_dealer_owner(&all->dealer, shard, gm_clock_monotonic_ns())];
+    struct replica *owner = &all->replicas[gm_dealer_owner(&all->dealer, shard, all->now_ns())];
     while (!owner->full) {
         uint32_t own;
-        if (!all->replicas[0].full &&
-            gm_dealer_take(&all->dealer, 0, gm_clock_monotonic_ns(), &own))
+        if (!all->replicas[0].full && gm_dealer_take(&all->dealer, 0, all->now_ns(), &own))
             shard_deliver(all->replicas, own,
                           own == shard || all->keeps_early ? &all->early : NULL);
         else
@@ -250,7 +248,7 @@ static enum gm_status step_begin(struct gm_replicas *all, const struct gm_step *
             .desc = step->programs->gradient->inputs[i].desc, .root = step->state[i]};
     GM_TRY(parcel_pack(&all->params, step->executor, err));
     (void)pthread_mutex_lock(&all->lock);
-    gm_dealer_begin(&all->dealer, gm_clock_monotonic_ns());
+    gm_dealer_begin(&all->dealer, all->now_ns());
     all->stepping = true;
     (void)pthread_cond_broadcast(&all->changed);
     (void)pthread_mutex_unlock(&all->lock);
@@ -331,13 +329,14 @@ static enum gm_status replicas_init(struct gm_replicas *all, const struct gm_pla
 }
 
 enum gm_status gm_replicas_new(const struct gm_composed *composed,
-                               const struct gm_placement *placement, struct gm_replicas **out,
-                               struct gm_error *err)
+                               const struct gm_placement *placement, uint64_t (*now_ns)(void),
+                               struct gm_replicas **out, struct gm_error *err)
 {
     struct gm_replicas *all = gm_mem_new(1, sizeof *all);
     if (all == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     all->composed = composed;
+    all->now_ns = now_ns;
     (void)pthread_mutex_init(&all->lock, NULL);
     (void)pthread_cond_init(&all->changed, NULL);
     const enum gm_status status = replicas_init(all, placement, err);

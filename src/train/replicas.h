@@ -15,10 +15,11 @@
 
 struct gm_replicas;
 
-/* The placement has at least two devices in use. It and `composed` must outlive the replicas. */
+/* The placement has at least two devices in use. It and `composed` must outlive the replicas.
+   `now_ns` is a monotonic clock for any thread, by which the devices' speeds are measured. */
 enum gm_status gm_replicas_new(const struct gm_composed *composed,
-                               const struct gm_placement *placement, struct gm_replicas **out,
-                               struct gm_error *err) GM_MUST_USE;
+                               const struct gm_placement *placement, uint64_t (*now_ns)(void),
+                               struct gm_replicas **out, struct gm_error *err) GM_MUST_USE;
 void gm_replicas_free(struct gm_replicas *replicas); /* NULL is allowed */
 
 /* gm_step_reduce over all devices; the step's executor is the main device's. If several shards

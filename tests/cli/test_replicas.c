@@ -1,9 +1,8 @@
 /* A local job on several devices, which here are all the CPU, opened several times. */
 #include "gm_test.h"
 
-#include <time.h>
-
 #include "backend/registry.h"
+#include "base/clock.h"
 #include "bench_job.h"
 #include "train/local_job.h"
 
@@ -41,7 +40,7 @@ static enum gm_status spy_run(struct gm_prepared *prepared, struct gm_buffer *co
 {
     const struct spy *spy = spy_of(prepared->device);
     if (spy->slow)
-        (void)nanosleep(&(struct timespec){.tv_nsec = 20000000}, NULL);
+        gm_clock_wait_ms(20);
     if (spy->lost)
         return gm_error_set(err, GM_UNAVAILABLE, "it is unplugged");
     return spy->own->run(prepared, inputs, outputs, err);
@@ -86,7 +85,8 @@ static void rig_open(struct rig *rig, const struct gm_composed *composed, uint32
     rig_place(rig, composed, count, limits);
     cr_assert_eq(gm_local_new(composed, rig->placement.devices[0].device, &rig->local, &err), GM_OK,
                  "%s", err.text);
-    cr_assert_eq(gm_local_spread(rig->local, &rig->placement, &err), GM_OK, "%s", err.text);
+    cr_assert_eq(gm_local_spread(rig->local, &rig->placement, gm_clock_monotonic_ns, &err), GM_OK,
+                 "%s", err.text);
     cr_assert_eq(gm_local_start(rig->local, &err), GM_OK, "%s", err.text);
 }
 

@@ -212,7 +212,7 @@ static enum gm_status train_prepare(struct train *train, struct gm_error *err)
         return gm_local_refuse(job_path, &train->composed, first->device, &first->memory, err);
     GM_TRY(gm_composed_complete(job_path, &train->composed, err));
     GM_TRY(gm_local_new(&train->composed, first->device, &train->local, err));
-    return gm_local_spread(train->local, &train->devices.placement, err);
+    return gm_local_spread(train->local, &train->devices.placement, gm_clock_monotonic_ns, err);
 }
 
 static enum gm_status profile_begin(struct train *train, struct gm_error *err)
