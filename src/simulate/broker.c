@@ -158,6 +158,8 @@ enum gm_status gm_simulate_broker_restart(struct gm_market_sim *sim, struct gm_e
     gm_broker_free(sim->broker);
     sim->broker = NULL;
     sim->out->crashes++;
+    if (sim->options.log != NULL)
+        sim->options.log(sim->now_ms, 0, "crashed, and starts again");
     /* Whoever waited for an answer has lost the connection. */
     for (size_t i = 0; i < sim->waiter_count; i++)
         sim->waiters[i].taken = false;
@@ -184,7 +186,7 @@ static enum gm_status waiter_add(struct gm_market_sim *sim, const struct gm_simu
     if (sim->waiter_next == sim->waiter_count)
         sim->waiter_count++;
     sim->waiters[sim->waiter_next] =
-        (struct gm_waiter){moment->hand, moment->life, moment->number, moment->beat, true};
+        (struct gm_waiter){moment->hand, moment->life, moment->number, moment->channel, true};
     *handle = sim->waiter_next++ + 2;
     return GM_OK;
 }
@@ -210,20 +212,24 @@ static enum gm_status reply_send(struct gm_market_sim *sim, const struct gm_brok
                                              .hand = waiter->hand,
                                              .life = waiter->life,
                                              .number = waiter->number,
-                                             .beat = waiter->beat,
+                                             .channel = waiter->channel,
                                              .bytes = bytes.data,
                                              .size_bytes = bytes.size_bytes};
     return gm_simulate_event_put(sim, 1 + gm_simulate_random_draw(sim) % WAY_MS, &moment);
 }
 
 /* What a check would find; a lie is found as often as its tiles are drawn. */
-static enum gm_status check_send(struct gm_market_sim *sim, const struct gm_broker_check *check)
+static enum gm_status check_send(struct gm_market_sim *sim, const struct gm_broker_check *check,
+                                 struct gm_error *err)
 {
     struct gm_simulate_event moment = {.kind = GM_SIMULATE_EVENT_CHECKED};
     const struct gm_hash wrong = gm_blake3(check->lease, GM_ID_BYTES);
     memcpy(moment.lease, check->lease, GM_ID_BYTES);
-    moment.wrong = gm_hash_equal(&check->answer_root, &wrong) &&
-                   gm_simulate_random_chance(sim, WRONG_TILES_PPM);
+    if (check->side_count > 0)
+        GM_TRY(gm_simulate_evidence_check(sim, check, &moment, err));
+    else
+        moment.wrong = gm_hash_equal(&check->answer_root, &wrong) &&
+                       gm_simulate_random_chance(sim, WRONG_TILES_PPM);
     return gm_simulate_event_put(sim, 1 + gm_simulate_random_draw(sim) % CHECK_MS, &moment);
 }
 
@@ -240,10 +246,12 @@ enum gm_status gm_simulate_broker_event(struct gm_market_sim *sim, struct gm_bro
     if (status != GM_OK)
         return gm_error_set(err, status, "the broker stopped: %s", decided->err.text);
     GM_TRY(gm_store_apply(sim->store, decided->entries, decided->entry_count, err));
+    for (size_t i = 0; i < decided->line_count && sim->options.log != NULL; i++)
+        sim->options.log(sim->now_ms, 0, decided->lines[i].text);
     for (size_t i = 0; i < decided->reply_count && status == GM_OK; i++)
         status = reply_send(sim, &decided->replies[i]);
     for (size_t i = 0; i < decided->check_count && status == GM_OK; i++)
-        status = check_send(sim, &decided->checks[i]);
+        status = check_send(sim, &decided->checks[i], err);
     if (decided->sweep)
         sweep(sim);
     return status == GM_OK ? GM_OK : gm_error_set(err, status, "no memory for a message");
@@ -261,7 +269,7 @@ enum gm_status gm_simulate_broker_receive(struct gm_market_sim *sim,
                                     .message = &message};
     GM_TRY(gm_message_decode((struct gm_bytes){moment->bytes, moment->size_bytes}, &message, err));
     GM_TRY(waiter_add(sim, moment, &event.handle));
-    if (!moment->beat)
+    if (moment->channel == GM_CHANNEL_ASK)
         machine->hands[moment->hand % 2].waiter = event.handle;
     return gm_simulate_broker_event(sim, &event, err);
 }
@@ -338,4 +346,26 @@ enum gm_status gm_simulate_broker_submit(struct gm_market_sim *sim, size_t job,
 const struct gm_broker_job *gm_simulate_broker_job(const struct gm_market_sim *sim, size_t job)
 {
     return gm_broker_job_find(sim->broker, &sim->jobs[job].id);
+}
+
+/* No credit is made or lost, escrow holds what the lots say, and ended jobs have refunded all. */
+enum gm_status gm_simulate_broker_books_check(const struct gm_market_sim *sim, struct gm_error *err)
+{
+    const struct gm_broker *broker = sim->broker;
+    int64_t all_nano = 0, held_nano = 0, budgets_nano = 0;
+    for (size_t i = 0; i < broker->account_count; i++) {
+        const struct gm_broker_account *account = broker->accounts[i];
+        all_nano += account->nano;
+        held_nano += account->row.account.bytes[0] == GM_ACCOUNT_HELD ? account->nano : 0;
+        budgets_nano += account->row.account.bytes[0] == GM_ACCOUNT_JOB ? account->nano : 0;
+    }
+    for (size_t i = 0; i < broker->lot_count; i++)
+        held_nano -= (int64_t)broker->lots[i]->nano;
+    if (all_nano == 0 && held_nano == 0 &&
+        (budgets_nano == 0 || gm_broker_jobs_running(broker) > 0))
+        return GM_OK;
+    return gm_error_set(err, GM_INTERNAL,
+                        "the broker's books are off by %lld nano-credits in all, %lld in escrow "
+                        "and %lld in budgets",
+                        (long long)all_nano, (long long)held_nano, (long long)budgets_nano);
 }

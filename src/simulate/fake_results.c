@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/draw.h"
 #include "base/mem.h"
 #include "trust/blake3.h"
 #include "trust/record.h"
@@ -28,6 +29,25 @@ uint64_t gm_fake_records(const struct gm_program *program)
             count += program->nodes[i].commit >> bit & 1;
     }
     return count;
+}
+
+static const uint64_t TAINT_MARK = UINT64_C(0x746e696174206d67);
+
+void gm_fake_roots(const struct gm_hash *seed, uint64_t taint, struct gm_hash *roots, size_t count)
+{
+    uint64_t random = gm_load_u64(seed->bytes) ^ taint << 32;
+    for (size_t i = 0; i < count; i++) {
+        const uint64_t words[] = {gm_draw_next(&random), gm_load_u64(seed->bytes + 8), taint,
+                                  TAINT_MARK};
+        memcpy(roots[i].bytes, words, sizeof words);
+    }
+}
+
+uint64_t gm_fake_taint(const struct gm_hash *root)
+{
+    uint64_t words[4];
+    memcpy(words, root->bytes, sizeof words);
+    return words[3] == TAINT_MARK ? words[2] : 0;
 }
 
 enum gm_status gm_fake_outputs_root(const struct gm_program *program, const struct gm_hash *roots,

@@ -3,7 +3,21 @@
 
 #include "base/mem.h"
 #include "broker/state/table.h"
+#include "simulate/fake_results.h"
 #include "simulate/state.h"
+
+static void sizes_find(struct gm_sim_job *job, const struct gm_recipe_programs *programs)
+{
+    const struct gm_program *update = programs->update, *gradient = programs->gradient;
+    job->cost = gm_segment_cost(&job->recipe, programs);
+    for (uint32_t i = 0; i < job->recipe.state_count; i++)
+        job->state_bytes += gm_tensor_size_bytes(&update->values[update->outputs[i].value]);
+    for (uint32_t i = 0; i < gradient->input_count; i++) {
+        if (gradient->inputs[i].source == GM_SOURCE_DATA)
+            job->data_bytes +=
+                job->recipe.shard_count * gm_tensor_size_bytes(&gradient->inputs[i].desc);
+    }
+}
 
 /* Another seed gives a copy tasks and results of its own. */
 static enum gm_status copy_make(struct gm_sim_job *job, const struct gm_simulate_job *given,
@@ -12,6 +26,8 @@ static enum gm_status copy_make(struct gm_sim_job *job, const struct gm_simulate
     struct gm_buf bytes;
     job->recipe = *given->recipe;
     job->recipe.seed += copy;
+    if (gm_segment_suits(&job->recipe))
+        sizes_find(job, given->programs);
     job->step_ms = gm_mem_new(job->recipe.step_count, sizeof *job->step_ms);
     job->shard_ms = gm_mem_new(job->recipe.shard_count, sizeof *job->shard_ms);
     gm_buf_init(&bytes, GM_RECIPE_ENCODED_MAX);
@@ -49,6 +65,16 @@ void gm_simulate_jobs_fini(struct gm_market_sim *sim)
     }
     gm_mem_free(sim->jobs);
     gm_blob_table_clear(&sim->weights);
+}
+
+struct gm_sim_job *gm_simulate_job_named(const struct gm_market_sim *sim,
+                                         const struct gm_hash *recipe)
+{
+    for (size_t i = 0; i < sim->job_count; i++) {
+        if (gm_hash_equal(&sim->jobs[i].name, recipe))
+            return &sim->jobs[i];
+    }
+    return NULL;
 }
 
 static const struct gm_broker_lease *lease_find(const struct gm_market_sim *sim,
@@ -112,6 +138,14 @@ static double job_flops(const struct gm_simulate_job *job)
            (recipe->local.count > 0 ? recipe->local.count : 1) * recipe->step_count;
 }
 
+static void state_judge(const struct gm_broker_job *job, struct gm_simulated_job *out)
+{
+    if (job == NULL || job->kept_count == 0)
+        return;
+    out->forged = gm_fake_taint(&job->kept[job->kept_count - 1]->roots[0]) != 0;
+    out->doubtful_steps = job->doubtful_steps;
+}
+
 static double share(double part, double whole)
 {
     return whole > 0 ? part / whole : 0;
@@ -126,6 +160,7 @@ void gm_simulate_jobs_sum(struct gm_market_sim *sim)
         double useful_ms = 0;
         for (uint32_t step = 0; step < out->step; step++)
             useful_ms += (double)job->step_ms[step];
+        state_judge(gm_simulate_broker_job(sim, i), out);
         out->alone_s = job_flops(job->given) / (double)sim->options.flops_per_s;
         out->computing_share = share(useful_ms, (double)job->workers_ms);
         all_useful_ms += useful_ms;

@@ -7,6 +7,9 @@
 /* A CPU hashes a byte in the time of so many operations; a GPU is bound by its memory. */
 static const double HASH_FLOPS_PER_BYTE = 30, HASH_BYTES_PER_S_MAX = 400e9;
 
+/* Between device and host; hashing on one of the host's cores; checking an answer there. */
+static const double BUS_BYTES_PER_S = 10e9, OPEN_BYTES_PER_S = 2.5e9, CHECK_BYTES_PER_S = 40e6;
+
 static double traced_bytes(const struct gm_program *program)
 {
     double bytes = 0;
@@ -27,6 +30,18 @@ double gm_machine_task_ms(const struct gm_machine *machine, const struct gm_prog
     const double rate = (double)machine->flops_per_s;
     const double hash_rate = fmin(rate / HASH_FLOPS_PER_BYTE, HASH_BYTES_PER_S_MAX);
     return 1000 * ((double)flops / rate + (traced ? traced_bytes(program) / hash_rate : 0));
+}
+
+double gm_machine_copy_ms(uint64_t bytes)
+{
+    return 1000 * (double)bytes / BUS_BYTES_PER_S;
+}
+
+double gm_machine_answer_ms(const struct gm_evidence_cost *cost)
+{
+    return gm_machine_copy_ms(cost->hashed_bytes) +
+           1000 * ((double)cost->hashed_bytes / OPEN_BYTES_PER_S +
+                   (double)cost->size_bytes / CHECK_BYTES_PER_S);
 }
 
 /* Returns when it is free again. */
@@ -66,16 +81,17 @@ uint64_t gm_machine_compute(struct gm_market_sim *sim, struct gm_machine *machin
 }
 
 /* Over one direction of the worker's link and of the broker's, at the pace of the slower one. */
-static uint64_t transfer(struct gm_market_sim *sim, struct gm_machine *machine, bool up,
-                         uint64_t bytes)
+static uint64_t transfer(struct gm_market_sim *sim, struct gm_machine *machine,
+                         struct gm_line *shared, uint64_t bytes)
 {
     if (machine->house || bytes == 0)
         return 1;
+    const bool up = shared == &sim->line_in;
     struct gm_line *own = up ? &machine->up : &machine->down;
     (void)line_use(own, sim->now_ms,
                    bytes * 1000 / (up ? machine->up_bytes_per_s : machine->down_bytes_per_s));
-    const uint64_t shared_ms = line_use(up ? &sim->line_in : &sim->line_out, sim->now_ms,
-                                        bytes * 1000 / sim->options.broker_bytes_per_s);
+    const uint64_t shared_ms =
+        line_use(shared, sim->now_ms, bytes * 1000 / sim->options.broker_bytes_per_s);
     const uint64_t until_ms = own->free_ms > shared_ms ? own->free_ms : shared_ms;
     line_hold(&machine->link, sim->now_ms, until_ms);
     return 1 + until_ms - sim->now_ms;
@@ -83,12 +99,16 @@ static uint64_t transfer(struct gm_market_sim *sim, struct gm_machine *machine, 
 
 uint64_t gm_machine_upload(struct gm_market_sim *sim, struct gm_machine *machine, uint64_t bytes)
 {
-    return transfer(sim, machine, true, bytes);
+    return transfer(sim, machine, &sim->line_in, bytes);
 }
 
-uint64_t gm_machine_download(struct gm_market_sim *sim, struct gm_machine *machine,
-                             const struct gm_sim_job *job, const struct gm_program *program,
-                             uint64_t bytes)
+uint64_t gm_machine_download(struct gm_market_sim *sim, struct gm_machine *machine, uint64_t bytes)
+{
+    return transfer(sim, machine, &sim->line_out, bytes);
+}
+
+uint64_t gm_machine_base_fetch(struct gm_market_sim *sim, struct gm_machine *machine,
+                               const struct gm_sim_job *job, const struct gm_program *program)
 {
     const uint64_t model = UINT64_C(1)
                            << ((size_t)(job - sim->jobs) / sim->options.copy_count % 64);
@@ -97,11 +117,11 @@ uint64_t gm_machine_download(struct gm_market_sim *sim, struct gm_machine *machi
         if (program->inputs[i].frozen)
             base_bytes += gm_tensor_size_bytes(&program->inputs[i].desc);
     }
-    const uint64_t base_ms = transfer(sim, machine, false, base_bytes);
-    if (base_bytes != 0 && machine->models == 0) {
-        gm_simulate_job_join(sim, machine, NULL);
+    if (base_bytes == 0)
+        return 0;
+    const uint64_t base_ms = transfer(sim, machine, &sim->line_bases, base_bytes);
+    if (machine->models == 0)
         machine->job_since_ms = sim->now_ms + base_ms;
-    }
-    machine->models |= base_bytes != 0 ? model : 0;
-    return bytes == 0 ? base_ms : transfer(sim, machine, false, bytes);
+    machine->models |= model;
+    return base_ms;
 }

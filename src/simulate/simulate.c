@@ -1,5 +1,6 @@
 #include "simulate/simulate.h"
 
+#include <math.h>
 #include <string.h>
 
 #include "base/mem.h"
@@ -61,6 +62,7 @@ static void sim_fini(struct gm_market_sim *sim)
     gm_store_close(sim->store);
     gm_blob_table_clear(&sim->results);
     gm_buf_fini(&sim->looked_up);
+    gm_buf_fini(&sim->draws);
     gm_event_queue_fini(&sim->agenda);
     gm_mem_free(sim->machines);
     gm_mem_free(sim->house);
@@ -73,6 +75,7 @@ static enum gm_status sim_begin(struct gm_market_sim *sim, struct gm_error *err)
     const struct gm_simulate_event second = {.kind = GM_SIMULATE_EVENT_SECOND};
     gm_broker_out_init(&sim->decided);
     gm_buf_init(&sim->looked_up, 0);
+    gm_buf_init(&sim->draws, SIZE_MAX);
     key_make(sim, &sim->key);
     key_make(sim, &sim->requester);
     GM_TRY(machines_make(sim, err));
@@ -112,6 +115,8 @@ static enum gm_status workers_change(struct gm_market_sim *sim, struct gm_error 
             GM_TRY(gm_simulate_broker_leave(sim, i, err));
             gm_simulate_workers_stop(sim, i);
             sim->out->left++;
+            if (sim->options.log != NULL)
+                sim->options.log(sim->now_ms, i + 1, "dropped out");
         } else if (!here && gm_simulate_random_strikes(sim, sim->options.stay_ms / AWAY_PART + 1,
                                                        SECOND_MS)) {
             (void)gm_broker_standing(sim->broker, &sim->machines[i].key.public_key, &standing);
@@ -139,7 +144,9 @@ static enum gm_status check_end(struct gm_market_sim *sim, const struct gm_simul
     struct gm_broker_checked checked = {.outcome = moment->wrong ? GM_BROKER_OUTCOME_WRONG
                                                                  : GM_BROKER_OUTCOME_RIGHT,
                                         .tile_count = 8,
-                                        .text = "simulated"};
+                                        .text = "simulated",
+                                        .query = (uint32_t)moment->number,
+                                        .difference = moment->difference};
     struct gm_broker_event event = {.kind = GM_BROKER_CHECKED, .checked = &checked};
     memcpy(checked.lease, moment->lease, GM_ID_BYTES);
     if (moment->wrong)
@@ -208,7 +215,7 @@ static void sum_up(struct gm_market_sim *sim)
     const double passed_ms = (double)sim->now_ms;
     out->now_ms = sim->now_ms;
     out->wait_ms = sim->waits == 0 ? 0 : sim->waited_ms / sim->waits;
-    out->line_out = (double)sim->line_out.used_ms / passed_ms;
+    out->line_out = fmin(1, (double)(sim->line_out.used_ms + sim->line_bases.used_ms) / passed_ms);
     out->line_in = (double)sim->line_in.used_ms / passed_ms;
     for (size_t i = sim->options.house_count; i < sim->machine_count; i++) {
         struct gm_machine *machine = &sim->machines[i];
@@ -221,7 +228,9 @@ static void sum_up(struct gm_market_sim *sim)
         if (machine->busy_since_ms != 0)
             sim->busy_ms += sim->now_ms - machine->busy_since_ms;
         (void)gm_broker_standing(sim->broker, &machine->key.public_key, &standing);
+        out->liars += machine->liar;
         out->banned += standing.banned;
+        out->banned_honest += standing.banned && !machine->liar;
     }
     out->at_work = (double)sim->busy_ms / passed_ms / sim->options.worker_count;
     gm_simulate_jobs_sum(sim);
@@ -244,6 +253,8 @@ enum gm_status gm_simulate(const struct gm_simulate_options *options,
         status = run(&sim, err);
     if (status == GM_OK || status == GM_CANCELLED)
         sum_up(&sim);
+    if (status == GM_OK)
+        status = gm_simulate_broker_books_check(&sim, err);
     sim_fini(&sim);
     return status;
 }

@@ -27,12 +27,15 @@ struct gm_simulate_options {
     uint64_t segment_ms;         /* 0: the broker's default */
     uint64_t broker_bytes_per_s; /* each way; trusted workers are beside the broker */
     uint32_t liar_ppm;           /* of the workers */
+    uint32_t forged_ppm;         /* of a liar's steps in segments; in shards it always lies */
     uint32_t loss_ppm;           /* of the messages */
     uint64_t stay_ms;            /* until a worker leaves without a word, on average; 0: never */
     uint64_t trouble_ms; /* until the broker dies, or its disk is full for a minute; 0: never */
     uint64_t price;      /* nano-credits for a TFLOPS-hour */
     uint64_t limit_ms;   /* of simulated time */
     const atomic_bool *stop;
+    /* Hears the lines that the broker (machine 0) and the workers (from 1) log; may be NULL. */
+    void (*log)(uint64_t at_ms, size_t machine, const char *text);
 };
 
 /* A job as it is submitted. Its weights need not be in the store. */
@@ -49,6 +52,8 @@ struct gm_simulated_job {
     uint32_t step;
     uint64_t ended_ms; /* since all began; 0: it did not */
     uint64_t spent_nano, reissued, rewinds;
+    bool forged; /* its newest state follows from a lie */
+    uint32_t doubtful_steps;
     double alone_s; /* that one average worker computes for it, without traces or a network */
     /* The workers' time on its steps, each step counted once, as a share of their time for the job.
        That runs from a worker's lease to its next one for another job, or to the job's end. It
@@ -60,8 +65,9 @@ struct gm_simulated {
     uint64_t now_ms;
     uint64_t decisions; /* of the broker */
     uint64_t tasks;     /* that workers and house did */
-    uint64_t crashes, left, banned;
-    double at_work;                 /* share of the workers' time in which they had a task */
+    uint64_t crashes, left, liars, banned, banned_honest;
+    uint64_t segments, audits, disputes; /* delivered; of their steps; begun */
+    double at_work;                      /* share of the workers' time in which they had a task */
     double computing, transferring; /* the same in which they did that; both may happen at once */
     double computing_share;         /* as a job's, of all together */
     double line_out, line_in;       /* share of the broker's line that was in use */
@@ -70,7 +76,8 @@ struct gm_simulated {
     struct gm_simulated_job *jobs; /* each job's copies in a row; gm_simulated_fini */
 };
 
-/* GM_CANCELLED: stopped; `out` says how far it came. */
+/* GM_CANCELLED: stopped; `out` says how far it came. GM_INTERNAL: the broker broke one of its
+ * rules, or its books do not balance. */
 enum gm_status gm_simulate(const struct gm_simulate_options *options,
                            const struct gm_simulate_job *jobs, size_t job_count,
                            struct gm_simulated *out, struct gm_error *err) GM_MUST_USE;

@@ -20,18 +20,51 @@ enum gm_simulate_event_kind {
     GM_SIMULATE_EVENT_ANSWERED,
     GM_SIMULATE_EVENT_CHECKED,
     GM_SIMULATE_EVENT_SECOND, /* of the broker, and of fate */
+    /* Of segments, from here on. */
+    GM_SIMULATE_EVENT_OPENED,
+    GM_SIMULATE_EVENT_STEPPED,
+    GM_SIMULATE_EVENT_EVIDENCE_MADE,
+    GM_SIMULATE_EVENT_EVIDENCE_PIECE,
+    GM_SIMULATE_EVENT_STATE_COPIED,
+    GM_SIMULATE_EVENT_STATE_PIECE,
 };
+
+/* A worker may wait for one answer on each. */
+enum gm_channel { GM_CHANNEL_ASK, GM_CHANNEL_HEARTBEAT, GM_CHANNEL_EVIDENCE, GM_CHANNEL_COUNT };
 
 struct gm_simulate_event {
     struct gm_event_time date;
     enum gm_simulate_event_kind kind;
     uint32_t hand, life; /* what was meant for an earlier life is lost */
     uint64_t number;     /* of the worker's action */
-    bool beat;           /* a heartbeat's */
-    uint8_t *bytes;      /* a message */
+    enum gm_channel channel;
+    uint8_t *bytes; /* a message */
     size_t size_bytes;
     uint8_t lease[GM_ID_BYTES]; /* CHECKED, and what came of it */
     bool wrong;
+    struct gm_evidence_difference difference;
+};
+
+/* The segment that a worker holds. */
+struct gm_sim_segment {
+    struct gm_sim_job *job;         /* NULL: none */
+    uint64_t number, upload_number; /* of the worker's actions */
+    uint32_t first, step;
+    uint64_t taint;
+    double step_ms, evaluate_ms;
+    struct gm_hash *state, *attestations; /* of the last step */
+    struct gm_buf evidence;               /* a struct gm_worker_answer for each query */
+    struct gm_buf results;                /* as COMMIT has them */
+    bool sends_state;
+    uint64_t state_left_bytes, evidence_left_bytes;
+    struct gm_worker_opened opened;
+    struct gm_worker_stepped stepped;
+    struct gm_worker_answer made, sent;
+};
+
+struct gm_evidence_cost {
+    uint64_t size_bytes;
+    uint64_t hashed_bytes; /* a value is hashed whole to open any of it */
 };
 
 /* One of the two who take turns at a device, as in worker/worker.h; they stand side by side. */
@@ -40,16 +73,17 @@ struct gm_simulate_worker {
     uint32_t life;
     bool ticks;
     bool lied;
-    bool copied;                /* the result is off the device */
-    uint64_t asked, beat_asked; /* the question that waits for its one answer; 0: none does */
-    uint64_t asked_ms;          /* for a lease */
-    uint64_t waiter;            /* where the broker answers the question; 0: nowhere */
+    bool copied;                      /* the result is off the device */
+    uint64_t asked[GM_CHANNEL_COUNT]; /* the question that waits for its one answer; 0: none does */
+    uint64_t asked_ms;                /* for a lease */
+    uint64_t waiter;                  /* where the broker answers the question; 0: nowhere */
     const struct gm_program *program;
     double compute_ms;
     struct gm_hash *roots;
     struct gm_worker_done done;
     struct gm_worker_answer answer;
     uint8_t lease[GM_ID_BYTES];
+    struct gm_sim_segment segment;
 };
 
 /* Something that serves one after the other: a device, or a direction of a link. */
@@ -64,6 +98,8 @@ struct gm_sim_job {
     struct gm_recipe recipe; /* shares the arrays of the given one */
     struct gm_hash name;
     struct gm_broker_id id;
+    struct gm_segment_cost cost;
+    uint64_t state_bytes, data_bytes; /* of a step */
     /* By step, and by shard of the running step: computing the version that arrived last. */
     float *step_ms, *shard_ms;
     uint32_t shard_step;
@@ -80,6 +116,7 @@ struct gm_machine {
     uint64_t job_since_ms;  /* may lie ahead, while the base is on its way */
     uint64_t busy_since_ms; /* 0: it has no task */
     uint64_t models;        /* by given job: it has the base */
+    struct gm_hash state;   /* the root of the one that a segment left on the device */
     struct gm_worker_turn turn;
     struct gm_simulate_worker hands[2];
 };
@@ -88,7 +125,8 @@ struct gm_machine {
 struct gm_waiter {
     uint32_t hand, life;
     uint64_t number;
-    bool beat, taken;
+    enum gm_channel channel;
+    bool taken;
 };
 
 struct gm_market_sim {
@@ -117,6 +155,8 @@ struct gm_market_sim {
     struct gm_machine *machines; /* a trusted worker's first */
     size_t machine_count;
     struct gm_line line_out, line_in;
+    struct gm_line line_bases; /* line_out again: other downloads overtake base models */
+    struct gm_buf draws;       /* what evidence has cost so far */
     uint64_t busy_ms, beats, waits, waited_ms;
 };
 
@@ -137,6 +177,8 @@ bool gm_simulate_event_next(struct gm_market_sim *sim, struct gm_simulate_event 
 enum gm_status gm_simulate_jobs_make(struct gm_market_sim *sim, const struct gm_simulate_job *jobs,
                                      size_t count, struct gm_error *err) GM_MUST_USE;
 void gm_simulate_jobs_fini(struct gm_market_sim *sim);
+struct gm_sim_job *gm_simulate_job_named(const struct gm_market_sim *sim,
+                                         const struct gm_hash *recipe);
 /* NULL: the broker knows no such lease. */
 struct gm_sim_job *gm_simulate_job_of(const struct gm_market_sim *sim,
                                       const uint8_t lease[static GM_ID_BYTES]);
@@ -151,14 +193,17 @@ void gm_simulate_jobs_sum(struct gm_market_sim *sim);
 /* ---- the time that things take on a machine (machine.c) ---- */
 double gm_machine_task_ms(const struct gm_machine *machine, const struct gm_program *program,
                           uint64_t flops, bool traced);
+double gm_machine_copy_ms(uint64_t bytes); /* between device and host */
+double gm_machine_answer_ms(const struct gm_evidence_cost *cost);
+enum { GM_MACHINE_OPEN_MS = 1000 }; /* a segment's recipe and programs are read and planned */
 /* These occupy it, and give the time from now until it is done. */
 uint64_t gm_machine_compute(struct gm_market_sim *sim, struct gm_machine *machine,
                             uint64_t after_ms, double compute_ms);
 uint64_t gm_machine_upload(struct gm_market_sim *sim, struct gm_machine *machine, uint64_t bytes);
-/* Of so many bytes, and before them the job's base if the program reads one that is not there. */
-uint64_t gm_machine_download(struct gm_market_sim *sim, struct gm_machine *machine,
-                             const struct gm_sim_job *job, const struct gm_program *program,
-                             uint64_t bytes);
+uint64_t gm_machine_download(struct gm_market_sim *sim, struct gm_machine *machine, uint64_t bytes);
+/* 0 unless the program reads a base that the machine lacks. */
+uint64_t gm_machine_base_fetch(struct gm_market_sim *sim, struct gm_machine *machine,
+                               const struct gm_sim_job *job, const struct gm_program *program);
 /* What has not happened yet does not count. */
 void gm_line_cut(struct gm_line *line, uint64_t now_ms);
 
@@ -182,6 +227,8 @@ enum gm_status gm_simulate_broker_leave(struct gm_market_sim *sim, size_t machin
 enum gm_status gm_simulate_broker_take(struct gm_market_sim *sim, const struct gm_machine *machine,
                                        const struct gm_simulate_worker *hand,
                                        const struct gm_hash *root, uint64_t size_bytes) GM_MUST_USE;
+enum gm_status gm_simulate_broker_books_check(const struct gm_market_sim *sim,
+                                              struct gm_error *err) GM_MUST_USE;
 const struct gm_broker_job *gm_simulate_broker_job(const struct gm_market_sim *sim, size_t job);
 
 /* ---- the workers' side (workers.c) ---- */
@@ -190,6 +237,30 @@ enum gm_status gm_simulate_workers_start(struct gm_market_sim *sim, size_t machi
 void gm_simulate_workers_stop(struct gm_market_sim *sim, size_t machine);
 enum gm_status gm_simulate_workers_moment(struct gm_market_sim *sim,
                                           const struct gm_simulate_event *moment,
+                                          struct gm_error *err) GM_MUST_USE;
+void gm_simulate_work_end(struct gm_market_sim *sim, struct gm_machine *machine);
+/* The program's first outputs arrive at the broker. */
+enum gm_status gm_simulate_outputs_take(struct gm_market_sim *sim, const struct gm_machine *machine,
+                                        const struct gm_simulate_worker *hand,
+                                        const struct gm_program *program,
+                                        const struct gm_hash *roots, uint32_t count) GM_MUST_USE;
+
+/* ---- segments (segments.c) and their evidence (evidence.c) ---- */
+enum gm_status gm_simulate_segment_act(struct gm_market_sim *sim, uint32_t index,
+                                       const struct gm_worker_actions *actions,
+                                       struct gm_error *err) GM_MUST_USE;
+/* Fills in what the worker is told; a tick if there is no news. */
+enum gm_status gm_simulate_segment_outcome(struct gm_market_sim *sim,
+                                           const struct gm_simulate_event *moment,
+                                           struct gm_worker_event *event) GM_MUST_USE;
+void gm_simulate_segment_fini(struct gm_sim_segment *segment);
+enum gm_status gm_simulate_evidence_cost(struct gm_market_sim *sim, const struct gm_sim_job *job,
+                                         const struct gm_query *query, struct gm_evidence_cost *out,
+                                         struct gm_error *err) GM_MUST_USE;
+/* Fills in the CHECKED event. */
+enum gm_status gm_simulate_evidence_check(struct gm_market_sim *sim,
+                                          const struct gm_broker_check *check,
+                                          struct gm_simulate_event *out,
                                           struct gm_error *err) GM_MUST_USE;
 
 #endif

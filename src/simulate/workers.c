@@ -13,6 +13,7 @@ enum {
     TICK_MS = 1000,
     WAY_MS = 40,
     ASK_WAIT_MS = 20000,
+    BESIDE_WAIT_MS = 3000,
     ANSWER_BYTES = 200000, /* about what an audit's answer has */
     ANSWER_MS = 200,
 };
@@ -70,6 +71,7 @@ enum gm_status gm_simulate_workers_start(struct gm_market_sim *sim, size_t index
         .thread_count = 1,
         .memory_bytes =
             machine->house ? sim->options.house_memory_bytes : sim->options.memory_bytes,
+        .segment_bytes = sim->options.segment_bytes,
         .flops_per_s = machine->flops_per_s,
         .profiles = GM_PROFILES_ALL};
     machine->free = false;
@@ -84,7 +86,8 @@ enum gm_status gm_simulate_workers_start(struct gm_market_sim *sim, size_t index
                                                 .second = i != 0};
         struct gm_simulate_worker *hand = &machine->hands[i];
         hand->life++;
-        hand->asked = hand->beat_asked = hand->waiter = 0;
+        hand->waiter = 0;
+        memset(hand->asked, 0, sizeof hand->asked);
         hand->worker = gm_worker_new(&config);
         if (hand->worker == NULL || tick_put(sim, (uint32_t)index * 2 + i,
                                              gm_simulate_random_draw(sim) % TICK_MS, 0) != GM_OK)
@@ -93,7 +96,7 @@ enum gm_status gm_simulate_workers_start(struct gm_market_sim *sim, size_t index
     return GM_OK;
 }
 
-static void work_end(struct gm_market_sim *sim, struct gm_machine *machine)
+void gm_simulate_work_end(struct gm_market_sim *sim, struct gm_machine *machine)
 {
     if (machine->busy_since_ms != 0 && !machine->house)
         sim->busy_ms += sim->now_ms - machine->busy_since_ms;
@@ -106,10 +109,12 @@ void gm_simulate_workers_stop(struct gm_market_sim *sim, size_t index)
     for (uint32_t i = 0; i < 2; i++) {
         struct gm_simulate_worker *hand = &machine->hands[i];
         gm_worker_free(hand->worker);
+        gm_simulate_segment_fini(&hand->segment);
         hand->worker = NULL;
         hand->life++;
     }
-    work_end(sim, machine);
+    gm_simulate_work_end(sim, machine);
+    machine->state = (struct gm_hash){{0}};
     gm_simulate_job_join(sim, machine, NULL);
     gm_line_cut(&machine->device, sim->now_ms);
     gm_line_cut(&machine->up, sim->now_ms);
@@ -119,17 +124,17 @@ void gm_simulate_workers_stop(struct gm_market_sim *sim, size_t index)
 /* ---- questions ---- */
 
 static enum gm_status message_send(struct gm_market_sim *sim, uint32_t index,
-                                   const struct gm_message *message, uint64_t number, bool beat,
-                                   uint64_t wait_ms)
+                                   const struct gm_message *message, uint64_t number,
+                                   enum gm_channel channel, uint64_t wait_ms)
 {
     struct gm_simulate_worker *hand = &sim->machines[index / 2].hands[index % 2];
     struct gm_simulate_event moment = {.kind = GM_SIMULATE_EVENT_UNANSWERED,
                                        .hand = index,
                                        .life = hand->life,
-                                       .number = beat ? ++sim->beats : number,
-                                       .beat = beat};
+                                       .number = channel == GM_CHANNEL_ASK ? number : ++sim->beats,
+                                       .channel = channel};
     struct gm_buf bytes;
-    *(beat ? &hand->beat_asked : &hand->asked) = moment.number;
+    hand->asked[channel] = moment.number;
     if (message->type == GM_MESSAGE_LEASE_ASK)
         hand->asked_ms = sim->now_ms;
     GM_TRY(gm_simulate_event_put(sim, wait_ms, &moment));
@@ -178,17 +183,26 @@ static uint64_t flops_of(const struct gm_simulate_job *job, const struct gm_prog
     return gm_program_flops(job->programs->gradient) * task->iterations * steps;
 }
 
+static uint64_t taint_of(const struct gm_task *task)
+{
+    uint64_t most = 0;
+    for (uint32_t i = 0; i < task->input_count; i++) {
+        const uint64_t taint = gm_fake_taint(&task->inputs[i].root);
+        most = taint > most ? taint : most;
+    }
+    return most;
+}
+
 /* The names of all outputs, and the root over them. */
-static enum gm_status outputs_name(struct gm_simulate_worker *hand, const struct gm_hash *task,
-                                   uint32_t liar)
+static enum gm_status outputs_name(struct gm_simulate_worker *hand, const struct gm_hash *seed,
+                                   uint64_t taint)
 {
     const struct gm_program *program = hand->program;
     struct gm_hash *roots = gm_mem_resize(hand->roots, program->output_count, sizeof *roots);
     if (roots == NULL)
         return GM_NO_MEMORY;
     hand->roots = roots;
-    for (uint32_t i = 0; i < program->output_count; i++)
-        roots[i] = gm_fake_output(task, i, liar);
+    gm_fake_roots(seed, taint, roots, program->output_count);
     return gm_fake_outputs_root(program, roots, &hand->done.outputs_root);
 }
 
@@ -214,7 +228,13 @@ static enum gm_status task_begin(struct gm_market_sim *sim, uint32_t index,
     hand->copied = false;
     hand->answer = (struct gm_worker_answer){.size_bytes = 0};
     hand->done = (struct gm_worker_done){.flops = flops, .has_trace = traced};
-    enum gm_status status = outputs_name(hand, &name, liar);
+    struct gm_sim_job *owner = gm_simulate_job_of(sim, hand->lease);
+    owner = owner != NULL ? owner : &sim->jobs[job - 1];
+    /* An update's state has the name that a segment would give it. */
+    const struct gm_hash seed = program == sim->jobs[job - 1].given->programs->update
+                                    ? gm_fake_output(&owner->name, task.step, 0)
+                                    : name;
+    enum gm_status status = outputs_name(hand, &seed, taint_of(&task) + liar);
     if (status == GM_OK)
         status = gm_task_inputs_root(&task, program, &hand->done.inputs_root);
     gm_task_fini(&task);
@@ -231,12 +251,12 @@ static enum gm_status task_begin(struct gm_market_sim *sim, uint32_t index,
                                            .hand = index,
                                            .life = hand->life,
                                            .number = actions->number};
-    struct gm_sim_job *owner = gm_simulate_job_of(sim, hand->lease);
-    owner = owner != NULL ? owner : &sim->jobs[job - 1];
-    const uint64_t fetch_ms =
-        gm_machine_download(sim, machine, owner, program, inputs_bytes(program));
     gm_simulate_job_join(sim, machine, owner);
+    const uint64_t inputs_ms = gm_machine_download(sim, machine, inputs_bytes(program));
+    const uint64_t base_ms = gm_machine_base_fetch(sim, machine, owner, program);
+    const uint64_t fetch_ms = base_ms > inputs_ms ? base_ms : inputs_ms;
     hand->compute_ms = gm_machine_task_ms(machine, program, flops, traced);
+    hand->done.busy_ns = (uint64_t)(hand->compute_ms * 1e6);
     return gm_simulate_event_put(sim, gm_machine_compute(sim, machine, fetch_ms, hand->compute_ms),
                                  &done);
 }
@@ -267,16 +287,24 @@ static void answer_make(struct gm_simulate_worker *hand)
         .root = hand->lied ? lease : gm_fake_output(&lease, 0, 0), .size_bytes = ANSWER_BYTES};
 }
 
+enum gm_status gm_simulate_outputs_take(struct gm_market_sim *sim, const struct gm_machine *machine,
+                                        const struct gm_simulate_worker *hand,
+                                        const struct gm_program *program,
+                                        const struct gm_hash *roots, uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        struct gm_tile_layout layout;
+        GM_TRY(gm_tensor_layout(&program->values[program->outputs[i].value], &layout, NULL));
+        GM_TRY(gm_simulate_broker_take(sim, machine, hand, &roots[i], layout.blob_bytes));
+    }
+    return GM_OK;
+}
+
 static enum gm_status upload_end(struct gm_market_sim *sim, const struct gm_machine *machine,
                                  const struct gm_simulate_worker *hand)
 {
-    for (uint32_t i = 0; i < hand->program->output_count; i++) {
-        const struct gm_tensor_desc *desc = &hand->program->values[hand->program->outputs[i].value];
-        struct gm_tile_layout layout;
-        GM_TRY(gm_tile_layout_init(&layout, (uint32_t)gm_dtype_size_bytes(desc->dtype), desc->rank,
-                                   desc->dims, NULL));
-        GM_TRY(gm_simulate_broker_take(sim, machine, hand, &hand->roots[i], layout.blob_bytes));
-    }
+    GM_TRY(gm_simulate_outputs_take(sim, machine, hand, hand->program, hand->roots,
+                                    hand->program->output_count));
     gm_simulate_job_result(sim, hand->lease, machine->house ? 0 : hand->compute_ms);
     return hand->answer.size_bytes == 0
                ? GM_OK
@@ -299,19 +327,25 @@ static enum gm_status actions_take(struct gm_market_sim *sim, uint32_t index,
                                        .life = hand->life,
                                        .number = actions->number};
     memcpy(hand->lease, actions->lease, GM_ID_BYTES);
+    if (actions->text != NULL && sim->options.log != NULL)
+        sim->options.log(sim->now_ms, index / 2 + 1, actions->text);
     if (actions->ask != NULL)
-        GM_TRY(
-            message_send(sim, index, actions->ask, actions->number, false, actions->ask_wait_ms));
+        GM_TRY(message_send(sim, index, actions->ask, actions->number, GM_CHANNEL_ASK,
+                            actions->ask_wait_ms));
     if (actions->heartbeat) {
         struct gm_message beat = {.type = GM_MESSAGE_HEARTBEAT};
         memcpy(beat.heartbeat.lease, actions->lease, GM_ID_BYTES);
-        GM_TRY(message_send(sim, index, &beat, 0, true, 3000));
+        GM_TRY(message_send(sim, index, &beat, 0, GM_CHANNEL_HEARTBEAT, BESIDE_WAIT_MS));
     }
-    if (actions->run)
+    if (actions->segment.tell != NULL)
+        GM_TRY(message_send(sim, index, actions->segment.tell, 0, GM_CHANNEL_EVIDENCE,
+                            BESIDE_WAIT_MS));
+    GM_TRY(gm_simulate_segment_act(sim, index, actions, err));
+    if (actions->run && !actions->segment.active)
         GM_TRY(task_begin(sim, index, actions, err));
     if (actions->answer)
         GM_TRY(gm_simulate_event_put(sim, 1 + gm_simulate_random_draw(sim) % ANSWER_MS, &moment));
-    if (actions->upload)
+    if (actions->upload && !actions->segment.active)
         GM_TRY(upload_begin(sim, index, actions->number));
     if (actions->pass != NULL) {
         machine->turn = *actions->pass;
@@ -330,6 +364,7 @@ static enum gm_status hand_step(struct gm_market_sim *sim, uint32_t index,
     event->now_ns = sim->now_ms * 1000000;
     event->unix_s = START_UNIX_S + sim->now_ms / 1000;
     gm_simulate_random_bytes(sim, event->random, sizeof event->random);
+    event->other_bytes = gm_worker_held_bytes(sim->machines[index / 2].hands[1 - index % 2].worker);
     gm_worker_step(hand->worker, event, &actions);
     GM_TRY(actions_take(sim, index, &actions, err));
     if (hand->worker == NULL || hand->ticks)
@@ -359,7 +394,7 @@ static enum gm_status turn_give(struct gm_market_sim *sim, size_t index, struct 
 /* A question has one answer, or none; what comes later is lost. */
 static bool answer_take(struct gm_simulate_worker *hand, const struct gm_simulate_event *moment)
 {
-    uint64_t *asked = moment->beat ? &hand->beat_asked : &hand->asked;
+    uint64_t *asked = &hand->asked[moment->channel];
     if (moment->kind != GM_SIMULATE_EVENT_TO_WORKER && moment->kind != GM_SIMULATE_EVENT_UNANSWERED)
         return true;
     if (*asked != moment->number)
@@ -384,26 +419,31 @@ enum gm_status gm_simulate_workers_moment(struct gm_market_sim *sim,
     struct gm_machine *machine = &sim->machines[moment->hand / 2];
     struct gm_simulate_worker *hand = &machine->hands[moment->hand % 2];
     struct gm_worker_event event = {.number = moment->number, .text = "simulated"};
+    static const enum gm_worker_event_kind replies[] = {GM_WORKER_REPLY, GM_WORKER_HEARTBEAT_REPLY,
+                                                        GM_WORKER_EVIDENCE_REPLY};
     struct gm_message message;
     if (hand->worker == NULL || moment->life != hand->life || !answer_take(hand, moment))
         return GM_OK;
+    if (moment->channel == GM_CHANNEL_EVIDENCE)
+        event.number = hand->segment.number;
     switch (moment->kind) {
     case GM_SIMULATE_EVENT_TO_WORKER:
         GM_TRY(
             gm_message_decode((struct gm_bytes){moment->bytes, moment->size_bytes}, &message, err));
         reply_note(sim, hand, &message, machine->house);
-        event.kind = moment->beat ? GM_WORKER_HEARTBEAT_REPLY : GM_WORKER_REPLY;
+        event.kind = replies[moment->channel];
         event.message = &message;
         break;
     case GM_SIMULATE_EVENT_UNANSWERED:
-        event.kind = moment->beat ? GM_WORKER_HEARTBEAT_REPLY : GM_WORKER_UNREACHED;
+        event.kind =
+            moment->channel == GM_CHANNEL_ASK ? GM_WORKER_UNREACHED : replies[moment->channel];
         event.status = GM_TIMEOUT;
         break;
     case GM_SIMULATE_EVENT_TASK_DONE:
         event.kind = GM_WORKER_TASK_DONE;
         event.done = &hand->done;
         sim->out->tasks++;
-        work_end(sim, machine);
+        gm_simulate_work_end(sim, machine);
         break;
     case GM_SIMULATE_EVENT_ANSWERED:
         answer_make(hand);
@@ -417,9 +457,12 @@ enum gm_status gm_simulate_workers_moment(struct gm_market_sim *sim,
         event.status = upload_end(sim, machine, hand);
         event.kind = event.status == GM_OK ? GM_WORKER_UPLOAD_DONE : GM_WORKER_UPLOAD_FAILED;
         break;
-    default:
+    case GM_SIMULATE_EVENT_TICK:
         hand->ticks = false;
         event.kind = moment->number == 0 ? GM_WORKER_START : GM_WORKER_TICK;
+        break;
+    default:
+        GM_TRY(gm_simulate_segment_outcome(sim, moment, &event));
         break;
     }
     GM_TRY(hand_step(sim, moment->hand, &event, err));

@@ -3,6 +3,7 @@
 foreach(part usage inputs join simulate tokens fraud price pull)
   gm_script_test(NAME cli_${part} SCRIPT ${part}.sh ARGS $<TARGET_FILE:gradmill> LABELS asan)
 endforeach()
+gm_script_test(NAME cli_simulate_segments SCRIPT simulate_segments.sh ARGS $<TARGET_FILE:gradmill> LABELS asan)
 gm_script_test(NAME cli_devices SCRIPT devices.sh ARGS $<TARGET_FILE:gradmill> LABELS asan tsan)
 gm_script_test(NAME cli_bench SCRIPT bench.sh ARGS $<TARGET_FILE:gradmill> LABELS asan tsan ci)
 foreach(part demo stored)

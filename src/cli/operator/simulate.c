@@ -22,6 +22,14 @@ struct jobs {
     size_t count;
 };
 
+static void line_log(uint64_t at_ms, size_t machine, const char *text)
+{
+    if (machine == 0)
+        (void)fprintf(stderr, "%10.3f broker: %s\n", (double)at_ms / 1000, text);
+    else
+        (void)fprintf(stderr, "%10.3f worker %zu: %s\n", (double)at_ms / 1000, machine, text);
+}
+
 /* An option that is not given stands for --line. */
 static enum gm_status bandwidth_read(const struct gm_args *args, const char *name, uint64_t *out,
                                      struct gm_error *err)
@@ -49,10 +57,11 @@ static enum gm_status segments_read(const struct gm_args *args, enum gm_simulate
 static enum gm_status options_read(const struct gm_args *args, struct gm_simulate_options *out,
                                    struct gm_error *err)
 {
-    uint64_t workers, houses, liars, loss, gflops, house_gflops, copies;
+    uint64_t workers, houses, liars, loss, gflops, house_gflops, copies, forged;
     GM_TRY(gm_args_u64(args, "--workers", 1, 100000, &workers, err));
     GM_TRY(gm_args_u64(args, "--house", 1, 100, &houses, err));
     GM_TRY(gm_args_u64(args, "--liars", 0, workers, &liars, err));
+    GM_TRY(gm_args_u64(args, "--forged", 0, 1000, &forged, err));
     GM_TRY(gm_args_u64(args, "--loss", 0, 500, &loss, err));
     GM_TRY(gm_args_u64(args, "--gflops", 1, 1000000000, &gflops, err));
     GM_TRY(gm_args_u64(args, "--house-gflops", 1, 1000000000, &house_gflops, err));
@@ -67,13 +76,16 @@ static enum gm_status options_read(const struct gm_args *args, struct gm_simulat
     GM_TRY(segments_read(args, &out->segments, err));
     GM_TRY(gm_args_duration(args, "--stay", &out->stay_ms, err));
     GM_TRY(gm_args_duration(args, "--trouble", &out->trouble_ms, err));
+    GM_TRY(gm_args_duration(args, "--segment-time", &out->segment_ms, err));
     GM_TRY(gm_args_duration(args, "--for", &out->limit_ms, err));
     GM_TRY(gm_text_credits("--price", gm_args_value(args, "--price"), &out->price, err));
+    out->log = gm_args_has(args, "--trace") ? line_log : NULL;
     out->identical = gm_args_has(args, "--identical");
     out->copy_count = (uint32_t)copies;
     out->worker_count = (uint32_t)workers;
     out->house_count = (uint32_t)houses;
     out->liar_ppm = (uint32_t)(liars * GM_PPM / workers);
+    out->forged_ppm = (uint32_t)forged * 1000;
     out->loss_ppm = (uint32_t)loss * 1000;
     out->flops_per_s = gflops * GIGA;
     out->house_flops_per_s = house_gflops * GIGA;
@@ -116,7 +128,11 @@ static void job_print(const struct gm_recipe *recipe, const struct gm_simulated_
     (void)printf(" (one worker alone: %s)", gm_text_from_seconds(took, out->alone_s));
     if (priced)
         (void)printf(", %s credits", gm_text_from_credits(spent, out->spent_nano));
-    (void)printf("; %" PRIu64 " task%s reissued\n", out->reissued, gm_text_s(out->reissued));
+    (void)printf("; %" PRIu64 " task%s reissued", out->reissued, gm_text_s(out->reissued));
+    if (out->forged)
+        (void)printf("; forged weights, %s",
+                     out->doubtful_steps > 0 ? "marked as doubtful" : "undetected");
+    (void)printf("\n");
 }
 
 static void simulated_print(const struct jobs *jobs, const struct gm_simulate_options *options,
@@ -131,6 +147,11 @@ static void simulated_print(const struct jobs *jobs, const struct gm_simulate_op
                  gm_text_from_seconds(wait, (double)out->wait_ms / 1000), out->left, out->banned);
     (void)printf("useful    %.3g %% of their time for the jobs, once they had the base model\n",
                  100 * out->computing_share);
+    if (out->segments > 0)
+        (void)printf("segments  %" PRIu64 " delivered, %" PRIu64 " audit%s, %" PRIu64
+                     " dispute%s\n",
+                     out->segments, out->audits, gm_text_s(out->audits), out->disputes,
+                     gm_text_s(out->disputes));
     (void)printf(
         "broker    link used %.0f %% out, %.0f %% in; %.1f decisions per second; crashed %" PRIu64
         " times\n",
@@ -139,32 +160,39 @@ static void simulated_print(const struct jobs *jobs, const struct gm_simulate_op
     (void)printf("simulated %s\n", gm_text_from_seconds(time, (double)out->now_ms / 1000));
 }
 
+static json_t *job_json(const char *name, const struct gm_simulated_job *job, uint64_t now_ms)
+{
+    return json_pack("{s:s, s:o, s:s, s:I, s:f, s:f, s:I, s:f, s:f, s:b, s:I}", "event", "job",
+                     "name", gm_json_text(name, strlen(name)), "state",
+                     gm_job_state_name(job->state), "step", (json_int_t)job->step, "seconds",
+                     (double)(job->ended_ms != 0 ? job->ended_ms : now_ms) / 1000, "credits",
+                     (double)job->spent_nano / GIGA, "reissued", (json_int_t)job->reissued,
+                     "alone_seconds", job->alone_s, "computing_share", job->computing_share,
+                     "forged", (int)job->forged, "doubtful_steps", (json_int_t)job->doubtful_steps);
+}
+
 static enum gm_status simulated_json(const struct jobs *jobs, const struct gm_simulated *out,
                                      struct gm_error *err)
 {
     double alone_s = 0;
     for (size_t i = 0; i < out->job_count; i++) {
-        const struct gm_simulated_job *job = &out->jobs[i];
         const char *name = jobs->list[i * jobs->count / out->job_count].recipe->name;
-        alone_s = job->alone_s > alone_s ? job->alone_s : alone_s;
-        GM_TRY(gm_json_print(
-            json_pack("{s:s, s:o, s:s, s:I, s:f, s:f, s:I, s:f, s:f}", "event", "job", "name",
-                      gm_json_text(name, strlen(name)), "state", gm_job_state_name(job->state),
-                      "step", (json_int_t)job->step, "seconds",
-                      (double)(job->ended_ms != 0 ? job->ended_ms : out->now_ms) / 1000, "credits",
-                      (double)job->spent_nano / GIGA, "reissued", (json_int_t)job->reissued,
-                      "alone_seconds", job->alone_s, "computing_share", job->computing_share),
-            err));
+        alone_s = out->jobs[i].alone_s > alone_s ? out->jobs[i].alone_s : alone_s;
+        GM_TRY(gm_json_print(job_json(name, &out->jobs[i], out->now_ms), err));
     }
     return gm_json_print(
-        json_pack("{s:s, s:f, s:f, s:f, s:f, s:f, s:I, s:I, s:I, s:I, s:I, s:f, s:f, s:f, s:f}",
+        json_pack("{s:s, s:f, s:f, s:f, s:f, s:f, s:I, s:I, s:I, s:I, s:I,"
+                  " s:f, s:f, s:f, s:f, s:I, s:I, s:I, s:I, s:I}",
                   "event", "simulated", "seconds", (double)out->now_ms / 1000, "at_work",
                   out->at_work, "line_out", out->line_out, "line_in", out->line_in, "wait_seconds",
                   (double)out->wait_ms / 1000, "tasks", (json_int_t)out->tasks, "decisions",
                   (json_int_t)out->decisions, "broker_deaths", (json_int_t)out->crashes, "left",
                   (json_int_t)out->left, "banned", (json_int_t)out->banned, "alone_seconds",
                   alone_s, "computing_share", out->computing_share, "computing", out->computing,
-                  "transferring", out->transferring),
+                  "transferring", out->transferring, "liars", (json_int_t)out->liars,
+                  "banned_honest", (json_int_t)out->banned_honest, "segments",
+                  (json_int_t)out->segments, "segment_audits", (json_int_t)out->audits, "disputes",
+                  (json_int_t)out->disputes),
         err);
 }
 
@@ -218,6 +246,7 @@ static const struct gm_option simulate_options[] = {
      "8GiB"},
     {"--copies", "N", "submit each job so many times, with different seeds", "1"},
     {"--segments", "WHEN", "when jobs run in segments: auto, always or never", "auto"},
+    {"--segment-time", "TIME", "the least length of a segment; 0: the broker's default", "0"},
     {"--house", "N", "the number of trusted workers, which run next to the broker", "1"},
     {"--house-gflops", "N", "a trusted worker's throughput", "10000"},
     {"--house-memory", "SIZE", "a trusted worker's memory", "1TiB"},
@@ -225,11 +254,13 @@ static const struct gm_option simulate_options[] = {
     {"--price", "CREDITS", "the price of a TFLOPS-hour", "0"},
     {"--stay", "TIME", "the mean time until a worker drops out without notice; 0: never", "8h"},
     {"--liars", "N", "the number of workers that return wrong results", "0"},
+    {"--forged", "N", "the steps per thousand that a liar forges in segments", "1000"},
     {"--loss", "N", "lost messages per thousand", "1"},
     {"--trouble", "TIME", "the mean time until the broker crashes or its disk fills up; 0: never",
      "7d"},
     {"--for", "TIME", "stop after this much simulated time", "30d"},
     {"--seed", "N", "the random seed; the same seed gives the same simulation", "1"},
+    {"--trace", NULL, "print what the broker and the workers log, with the simulated second", NULL},
     {"--json", NULL, "print one JSON object per line", NULL},
     {NULL, NULL, NULL, NULL},
 };

@@ -1,0 +1,322 @@
+/* What a simulated machine does for a segment: steps, evidence and uploads that take time and give
+   fake roots. worker/worker_segment.h has the actions and their outcomes. */
+#include <string.h>
+
+#include "base/mem.h"
+#include "simulate/fake_results.h"
+#include "simulate/state.h"
+
+enum {
+    PIECE_BYTES = 8 << 20, /* uploads take turns at the link in such pieces */
+    LOSS_ONE = 0x3f800000,
+};
+
+static struct gm_machine *machine_of(struct gm_market_sim *sim, uint32_t index)
+{
+    return &sim->machines[index / 2];
+}
+
+static struct gm_simulate_worker *hand_of(struct gm_market_sim *sim, uint32_t index)
+{
+    return &machine_of(sim, index)->hands[index % 2];
+}
+
+static enum gm_status outcome_put(struct gm_market_sim *sim, uint32_t index,
+                                  enum gm_simulate_event_kind kind, uint64_t after_ms)
+{
+    const struct gm_simulate_worker *hand = hand_of(sim, index);
+    const struct gm_simulate_event moment = {
+        .kind = kind, .hand = index, .life = hand->life, .number = hand->segment.number};
+    return gm_simulate_event_put(sim, after_ms, &moment);
+}
+
+void gm_simulate_segment_fini(struct gm_sim_segment *segment)
+{
+    gm_mem_free(segment->state);
+    gm_mem_free(segment->attestations);
+    gm_buf_fini(&segment->evidence);
+    gm_buf_fini(&segment->results);
+    *segment = (struct gm_sim_segment){.job = NULL};
+}
+
+/* ---- steps ---- */
+
+static double task_ms(const struct gm_machine *machine, const struct gm_sim_job *job,
+                      struct gm_task_id id)
+{
+    const struct gm_program *program = gm_graph_program(&job->recipe, job->given->programs, id);
+    return program == NULL ? 0
+                           : gm_machine_task_ms(machine, program, gm_program_flops(program), true);
+}
+
+static double step_ms(const struct gm_sim_segment *segment, uint32_t step)
+{
+    const struct gm_recipe *recipe = &segment->job->recipe;
+    const int evaluations =
+        (step == 0 && gm_graph_evaluates(recipe, 0)) + gm_graph_evaluates(recipe, step + 1);
+    return segment->step_ms + evaluations * segment->evaluate_ms;
+}
+
+static void times_find(struct gm_sim_segment *segment, const struct gm_machine *machine)
+{
+    const struct gm_sim_job *job = segment->job;
+    segment->evaluate_ms = task_ms(machine, job, (struct gm_task_id){.kind = GM_TASK_EVALUATE});
+    segment->step_ms = job->recipe.shard_count *
+                       task_ms(machine, job, (struct gm_task_id){.kind = GM_TASK_GRADIENT});
+    for (uint32_t i = 0; i < gm_segment_task_count(&job->recipe, 0); i++) {
+        const struct gm_task_id id = gm_segment_task(&job->recipe, 0, i);
+        if (id.kind == GM_TASK_REDUCE || id.kind == GM_TASK_UPDATE)
+            segment->step_ms += task_ms(machine, job, id);
+    }
+}
+
+static enum gm_status segment_open(struct gm_market_sim *sim, uint32_t index,
+                                   const struct gm_worker_actions *actions, struct gm_error *err)
+{
+    struct gm_machine *machine = machine_of(sim, index);
+    struct gm_sim_segment *segment = &hand_of(sim, index)->segment;
+    struct gm_segment terms;
+    gm_simulate_segment_fini(segment);
+    GM_TRY(gm_segment_decode(actions->task, &terms, err));
+    segment->job = gm_simulate_job_named(sim, &terms.recipe);
+    if (segment->job == NULL)
+        return gm_error_set(err, GM_INTERNAL, "a segment of no job");
+    const struct gm_recipe *recipe = &segment->job->recipe;
+    segment->number = actions->segment.number;
+    segment->first = segment->step = terms.first;
+    segment->state = gm_mem_new(recipe->state_count, sizeof *segment->state);
+    segment->attestations = gm_mem_new((size_t)2 * recipe->shard_count + 3, GM_HASH_SIZE);
+    if (segment->state == NULL || segment->attestations == NULL)
+        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    for (uint32_t i = 0; i < recipe->state_count; i++) {
+        const uint64_t taint = gm_fake_taint(&terms.state[i]);
+        segment->taint = taint > segment->taint ? taint : segment->taint;
+    }
+    segment->opened = (struct gm_worker_opened){recipe, segment->job->cost};
+    gm_buf_init(&segment->evidence, SIZE_MAX);
+    gm_buf_init(&segment->results, SIZE_MAX);
+    times_find(segment, machine);
+    const struct gm_hash start = gm_state_root(terms.state, terms.state_count);
+    const uint64_t bytes = gm_hash_equal(&start, &machine->state) ? 0 : segment->job->state_bytes;
+    gm_simulate_job_join(sim, machine, segment->job);
+    if (machine->busy_since_ms == 0)
+        machine->busy_since_ms = sim->now_ms;
+    return outcome_put(sim, index, GM_SIMULATE_EVENT_OPENED,
+                       gm_machine_download(sim, machine, bytes) + GM_MACHINE_OPEN_MS);
+}
+
+static enum gm_status step_begin(struct gm_market_sim *sim, uint32_t index)
+{
+    struct gm_machine *machine = machine_of(sim, index);
+    const struct gm_sim_segment *segment = &hand_of(sim, index)->segment;
+    const struct gm_sim_job *job = segment->job;
+    uint64_t fetch_ms = gm_machine_download(sim, machine, job->data_bytes) - 1;
+    if (segment->step == segment->first)
+        fetch_ms += gm_machine_base_fetch(sim, machine, job, job->given->programs->gradient);
+    const double ms = step_ms(segment, segment->step) + gm_machine_copy_ms(job->state_bytes);
+    return outcome_put(sim, index, GM_SIMULATE_EVENT_STEPPED,
+                       gm_machine_compute(sim, machine, fetch_ms, ms));
+}
+
+/* A liar forges the same steps whenever it runs them, so it stands by its commits in a dispute. */
+static uint64_t lie_of(const struct gm_market_sim *sim, uint32_t index, const struct gm_hash *seed)
+{
+    if (!sim->machines[index / 2].liar)
+        return 0;
+    const struct gm_hash draw = gm_fake_output(seed, 0, index / 2 + 1);
+    return gm_load_u64(draw.bytes) % GM_PPM < sim->options.forged_ppm ? index / 2 + 1 : 0;
+}
+
+/* The broker only compares the first gradients' attestations with their hashes. */
+static void results_make(struct gm_sim_segment *segment)
+{
+    const struct gm_recipe *recipe = &segment->job->recipe;
+    struct gm_hash *hash = segment->attestations +
+                           (gm_segment_task(recipe, segment->first, 0).kind == GM_TASK_EVALUATE);
+    for (uint32_t i = 0; i < recipe->shard_count && i < GM_COMMIT_RESULTS_MAX; i++, hash++) {
+        gm_cbor_put_bytes(&segment->results, hash->bytes, GM_HASH_SIZE);
+        *hash = gm_token_hash((struct gm_bytes){hash->bytes, GM_HASH_SIZE});
+    }
+}
+
+static void step_end(struct gm_market_sim *sim, uint32_t index)
+{
+    struct gm_sim_segment *segment = &hand_of(sim, index)->segment;
+    const struct gm_recipe *recipe = &segment->job->recipe;
+    const uint32_t step = segment->step++;
+    const struct gm_hash seed = gm_fake_output(&segment->job->name, step, 0);
+    const uint64_t lie = lie_of(sim, index, &seed);
+    segment->taint += lie;
+    gm_fake_roots(&seed, segment->taint, segment->state, recipe->state_count);
+    struct gm_step_commit commit = {
+        .state = gm_state_root(segment->state, recipe->state_count),
+        .loss = LOSS_ONE,
+        .validation = {step == 0 && gm_graph_evaluates(recipe, 0) ? LOSS_ONE : GM_STEP_NO_LOSS,
+                       gm_graph_evaluates(recipe, step + 1) ? LOSS_ONE : GM_STEP_NO_LOSS},
+        .task_count = gm_segment_task_count(recipe, step),
+        .attestations = segment->attestations};
+    /* The trace's taint is that of this step alone, which tells a check what it might find. */
+    gm_fake_roots(&commit.state, lie, &commit.trace, 1);
+    gm_fake_roots(&commit.trace, index, segment->attestations, commit.task_count);
+    if (step == segment->first)
+        results_make(segment);
+    segment->stepped = (struct gm_worker_stepped){
+        .commit = commit,
+        .roots = {segment->state->bytes, recipe->state_count * sizeof *segment->state},
+        .results = gm_buf_view(&segment->results),
+        .held_bytes = segment->job->state_bytes,
+        .busy_ns = (uint64_t)(step_ms(segment, step) * 1e6)};
+    machine_of(sim, index)->state = commit.state;
+    sim->out->tasks += commit.task_count;
+}
+
+/* ---- evidence ---- */
+
+static struct gm_worker_answer evidence_of(const struct gm_sim_segment *segment, uint32_t query)
+{
+    struct gm_worker_answer blob;
+    memcpy(&blob, segment->evidence.data + query * sizeof blob, sizeof blob);
+    return blob;
+}
+
+/* The step runs again from its held input, without evaluations that nobody asks about. Each
+ * challenged task runs once more for its answer. */
+static enum gm_status evidence_begin(struct gm_market_sim *sim, uint32_t index,
+                                     const struct gm_query *query, struct gm_error *err)
+{
+    struct gm_machine *machine = machine_of(sim, index);
+    struct gm_sim_segment *segment = &hand_of(sim, index)->segment;
+    struct gm_sim_job *job = segment->job;
+    struct gm_evidence_cost cost;
+    struct gm_worker_answer blob;
+    GM_TRY(gm_simulate_evidence_cost(sim, job, query, &cost, err));
+    double ms =
+        segment->step_ms + 2 * gm_machine_copy_ms(job->state_bytes) + gm_machine_answer_ms(&cost);
+    for (uint32_t i = 0; i < query->challenge_count; i++) {
+        const struct gm_task_id id =
+            gm_segment_task(&job->recipe, query->step, query->challenges[i].task);
+        ms += (id.kind == GM_TASK_EVALUATE ? 2 : 1) * task_ms(machine, job, id);
+    }
+    gm_simulate_random_bytes(sim, blob.root.bytes, GM_HASH_SIZE);
+    blob.size_bytes = cost.size_bytes;
+    gm_buf_append(&segment->evidence, &blob, sizeof blob);
+    GM_TRY(segment->evidence.status);
+    segment->made = blob;
+    sim->out->audits += query->kind == GM_QUERY_AUDIT;
+    return outcome_put(sim, index, GM_SIMULATE_EVENT_EVIDENCE_MADE,
+                       gm_machine_compute(sim, machine, 0, ms));
+}
+
+/* ---- uploads ---- */
+
+static enum gm_status piece_send(struct gm_market_sim *sim, uint32_t index,
+                                 enum gm_simulate_event_kind kind, uint64_t *left_bytes)
+{
+    const uint64_t bytes = *left_bytes < PIECE_BYTES ? *left_bytes : PIECE_BYTES;
+    *left_bytes -= bytes;
+    return outcome_put(sim, index, kind, gm_machine_upload(sim, machine_of(sim, index), bytes));
+}
+
+static enum gm_status upload_begin(struct gm_market_sim *sim, uint32_t index,
+                                   const struct gm_worker_actions *actions)
+{
+    struct gm_machine *machine = machine_of(sim, index);
+    struct gm_sim_segment *segment = &hand_of(sim, index)->segment;
+    const bool first = segment->upload_number == 0;
+    segment->upload_number = actions->number;
+    segment->sends_state = actions->segment.state;
+    segment->state_left_bytes = segment->sends_state ? segment->job->state_bytes : 0;
+    if (!first)
+        return piece_send(sim, index, GM_SIMULATE_EVENT_STATE_PIECE, &segment->state_left_bytes);
+    gm_simulate_work_end(sim, machine);
+    return outcome_put(sim, index, GM_SIMULATE_EVENT_STATE_COPIED,
+                       1 + (uint64_t)gm_machine_copy_ms(segment->state_left_bytes));
+}
+
+static enum gm_status state_arrive(struct gm_market_sim *sim, uint32_t index)
+{
+    const struct gm_machine *machine = machine_of(sim, index);
+    const struct gm_simulate_worker *hand = hand_of(sim, index);
+    const struct gm_sim_segment *segment = &hand->segment;
+    struct gm_sim_job *job = segment->job;
+    if (!segment->sends_state)
+        return GM_OK;
+    GM_TRY(gm_simulate_outputs_take(sim, machine, hand, job->given->programs->update,
+                                    segment->state, job->recipe.state_count));
+    for (uint32_t step = segment->first; step < segment->step; step++)
+        job->step_ms[step] = machine->house ? 0 : (float)step_ms(segment, step);
+    sim->out->segments++;
+    return GM_OK;
+}
+
+/* ---- actions and their outcomes ---- */
+
+enum gm_status gm_simulate_segment_act(struct gm_market_sim *sim, uint32_t index,
+                                       const struct gm_worker_actions *actions,
+                                       struct gm_error *err)
+{
+    struct gm_sim_segment *segment = &hand_of(sim, index)->segment;
+    if (!actions->segment.active) {
+        if (segment->job != NULL && segment->upload_number == 0)
+            gm_simulate_work_end(sim, machine_of(sim, index));
+        gm_simulate_segment_fini(segment);
+        return GM_OK;
+    }
+    if (actions->run)
+        GM_TRY(segment_open(sim, index, actions, err));
+    if (actions->segment.step)
+        GM_TRY(step_begin(sim, index));
+    if (actions->segment.query != NULL)
+        GM_TRY(evidence_begin(sim, index, actions->segment.query, err));
+    if (actions->segment.upload) {
+        segment->sent = evidence_of(segment, actions->segment.upload_query);
+        segment->evidence_left_bytes = segment->sent.size_bytes;
+        GM_TRY(piece_send(sim, index, GM_SIMULATE_EVENT_EVIDENCE_PIECE,
+                          &segment->evidence_left_bytes));
+    }
+    return actions->upload ? upload_begin(sim, index, actions) : GM_OK;
+}
+
+enum gm_status gm_simulate_segment_outcome(struct gm_market_sim *sim,
+                                           const struct gm_simulate_event *moment,
+                                           struct gm_worker_event *event)
+{
+    struct gm_simulate_worker *hand = hand_of(sim, moment->hand);
+    struct gm_sim_segment *segment = &hand->segment;
+    event->kind = GM_WORKER_TICK;
+    if (segment->job == NULL || segment->number != moment->number)
+        return GM_OK;
+    switch (moment->kind) {
+    case GM_SIMULATE_EVENT_OPENED:
+        event->kind = GM_WORKER_SEGMENT_OPENED;
+        event->opened = &segment->opened;
+        return GM_OK;
+    case GM_SIMULATE_EVENT_STEPPED:
+        step_end(sim, moment->hand);
+        event->kind = GM_WORKER_STEP_DONE;
+        event->stepped = &segment->stepped;
+        return GM_OK;
+    case GM_SIMULATE_EVENT_EVIDENCE_MADE:
+        event->kind = GM_WORKER_EVIDENCE_MADE;
+        event->answer = &segment->made;
+        return GM_OK;
+    case GM_SIMULATE_EVENT_EVIDENCE_PIECE:
+        if (segment->evidence_left_bytes > 0)
+            return piece_send(sim, moment->hand, moment->kind, &segment->evidence_left_bytes);
+        event->kind = GM_WORKER_EVIDENCE_SENT;
+        event->status = gm_simulate_broker_take(sim, machine_of(sim, moment->hand), hand,
+                                                &segment->sent.root, segment->sent.size_bytes);
+        return GM_OK;
+    case GM_SIMULATE_EVENT_STATE_COPIED:
+        event->kind = GM_WORKER_UPLOAD_FREE;
+        event->number = segment->upload_number;
+        return GM_OK;
+    default:
+        if (segment->state_left_bytes > 0)
+            return piece_send(sim, moment->hand, moment->kind, &segment->state_left_bytes);
+        event->status = state_arrive(sim, moment->hand);
+        event->kind = event->status == GM_OK ? GM_WORKER_UPLOAD_DONE : GM_WORKER_UPLOAD_FAILED;
+        event->number = segment->upload_number;
+        return GM_OK;
+    }
+}
