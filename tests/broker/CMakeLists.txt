@@ -25,3 +25,4 @@ gm_test(NAME broker_outage SOURCES test_outage.c DEPENDS gm_broker_kit LABELS ts
 gm_test(NAME broker_audited SOURCES test_audited.c DEPENDS gm_broker_kit gm_registry LABELS tsan)
 gm_test(NAME broker_prove SOURCES test_prove.c test_prove_again.c
   DEPENDS gm_broker_kit gm_registry gm_proof)
+gm_test(NAME broker_segments SOURCES test_segments.c test_disputes.c segment_story.c DEPENDS gm_broker_kit)

@@ -1,0 +1,349 @@
+#include "segment_story.h"
+
+#include "gm_test.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "broker/state/table.h"
+#include "core/tensor.h"
+#include "trust/blake3.h"
+
+enum { GROUP_STEPS = 50, EVIDENCE_BYTES = 1000, TASKS_MAX = 16 };
+
+struct gm_lab_options market_options(uint32_t step_count)
+{
+    struct gm_lab_options options = story_usual;
+    options.step_count = step_count;
+    options.checkpoint_every = 10;
+    options.evaluate_every = 25;
+    return options;
+}
+
+void market_open(struct market *market, const struct gm_lab_options *options, uint64_t budget_nano)
+{
+    struct gm_desk *desk = &market->story.desk;
+    struct gm_message credit = {.type = GM_MESSAGE_CREDIT,
+                                .credit = {.request = {1}, .nano = UINT64_C(1) << 50}};
+    memset(market, 0, sizeof *market);
+    for (size_t i = 0; i < 8; i++)
+        market->forged[i] = NO_STEP;
+    gm_lab_init(&market->story.lab, options);
+    cr_assert_leq(market->story.lab.recipe.state_count, STATE_MAX);
+    gm_desk_init(desk);
+    desk->config.price = PRICE;
+    desk->config.segments = GM_SEGMENTS_ALWAYS;
+    gm_desk_restart(desk);
+    memcpy(credit.credit.key, desk->keys[BUYER].public_key.bytes, GM_KEY_BYTES);
+    cr_assert_eq(gm_desk_ask(desk, OPERATOR, &credit)->type, GM_MESSAGE_OK);
+    desk->budget_nano = budget_nano != 0 ? budget_nano : UINT64_C(1) << 48;
+    story_submit(&market->story);
+}
+
+const struct gm_broker_job *market_job(const struct market *market)
+{
+    const struct gm_broker_id id = gm_broker_id_of(market->story.job);
+    return gm_broker_job_find(market->story.desk.broker, &id);
+}
+
+static void checks_note(struct market *market)
+{
+    const struct gm_broker_out *out = &market->story.desk.out;
+    for (size_t i = 0; i < out->check_count; i++) {
+        struct gm_bytes bytes = out->checks[i].sides[0].query;
+        struct gm_query query;
+        cr_assert_eq(gm_query_take(&bytes, &query, NULL), GM_OK);
+        cr_assert_lt(market->check_count, CHECKS_MAX);
+        struct gm_broker_checked *check = &market->checks[market->check_count++];
+        *check = (struct gm_broker_checked){.query = query.number};
+        memcpy(check->lease, out->checks[i].lease, GM_ID_BYTES);
+    }
+}
+
+const struct gm_message *market_ask(struct market *market, int who,
+                                    const struct gm_message *message)
+{
+    if (market->restarts) {
+        gm_desk_restart(&market->story.desk);
+        market->check_count = 0;
+    }
+    const struct gm_message *reply = gm_desk_ask(&market->story.desk, who, message);
+    checks_note(market);
+    return reply;
+}
+
+void market_wait(struct market *market, uint64_t seconds, const struct run *const *alive)
+{
+    for (uint64_t passed = 0; passed < seconds; passed += 5) {
+        gm_desk_tick(&market->story.desk, seconds - passed < 5 ? (seconds - passed) * 1000 : 5000);
+        checks_note(market);
+        for (const struct run *const *run = alive; run != NULL && *run != NULL; run++) {
+            struct gm_message beat = {.type = GM_MESSAGE_HEARTBEAT};
+            memcpy(beat.heartbeat.lease, (*run)->lease.lease, GM_ID_BYTES);
+            (void)gm_desk_ask(&market->story.desk, (*run)->who, &beat);
+        }
+    }
+}
+
+void market_checked(struct market *market, size_t at, struct gm_broker_checked checked)
+{
+    static const uint8_t proof[] = "a proof";
+    struct gm_broker_event event = {.kind = GM_BROKER_CHECKED, .checked = &checked};
+    cr_assert_lt(at, market->check_count);
+    memcpy(checked.lease, market->checks[at].lease, GM_ID_BYTES);
+    checked.query = market->checks[at].query;
+    checked.text = "as the desk has it";
+    if (checked.outcome == GM_BROKER_OUTCOME_WRONG)
+        checked.proof = (struct gm_bytes){proof, sizeof proof};
+    market->checks[at] = market->checks[--market->check_count];
+    gm_desk_event(&market->story.desk, &event);
+    checks_note(market);
+}
+
+void market_check(struct market *market, enum gm_broker_outcome outcome)
+{
+    while (market->check_count > 0)
+        market_checked(market, 0,
+                       (struct gm_broker_checked){
+                           .outcome = outcome, .difference = {{true, true}, true, {1, 0, 0, 0}}});
+}
+
+uint64_t market_earned(struct market *market, int who)
+{
+    const struct gm_message ask = {.type = GM_MESSAGE_ACCOUNT_ASK};
+    const struct gm_msg_account *account = &market_ask(market, who, &ask)->account;
+    return account->free_nano + account->held_nano;
+}
+
+struct gm_msg_job_audit market_report(struct market *market)
+{
+    struct gm_message ask = {.type = GM_MESSAGE_JOB_AUDIT_ASK};
+    memcpy(ask.job_audit_ask.job, market->story.job, GM_ID_BYTES);
+    return market_ask(market, BUYER, &ask)->job_audit;
+}
+
+bool market_explains(struct market *market, const char *words)
+{
+    const struct gm_message ask = {.type = GM_MESSAGE_EXPLAIN_ASK,
+                                   .explain_ask = {{market->story.job, GM_ID_BYTES}}};
+    const struct gm_bytes text = gm_desk_ask(&market->story.desk, BUYER, &ask)->explain.text;
+    char copy[8192];
+    (void)snprintf(copy, sizeof copy, "%.*s", (int)text.size_bytes, (const char *)text.data);
+    return strstr(copy, words) != NULL;
+}
+
+uint64_t market_flops(const struct market *market, uint32_t first, uint32_t count)
+{
+    const struct gm_lab *lab = &market->story.lab;
+    uint64_t flops = 0;
+    for (uint32_t step = first; step < first + count; step++) {
+        for (uint32_t i = 0; i < gm_segment_task_count(&lab->recipe, step); i++)
+            flops += gm_graph_flops(&lab->recipe, &lab->programs,
+                                    gm_segment_task(&lab->recipe, step, i));
+    }
+    return flops;
+}
+
+static void state_advance(struct gm_hash *state, uint32_t count, uint32_t liar)
+{
+    const struct gm_hash root = gm_state_root(state, count);
+    for (uint32_t i = 0; i < count; i++)
+        state[i] = gm_fake_output(&root, i, liar);
+}
+
+bool market_is_right(const struct market *market)
+{
+    const struct gm_broker_job *job = market_job(market);
+    const struct gm_broker_kept *newest = job->kept[job->kept_count - 1];
+    struct gm_hash state[STATE_MAX];
+    gm_lab_alone(&market->story.lab, 0, state);
+    for (uint32_t step = 0; step < newest->step; step++)
+        state_advance(state, newest->root_count, 0);
+    return memcmp(state, newest->roots, newest->root_count * sizeof *state) == 0;
+}
+
+/* ---- a run ---- */
+
+bool run_begin(struct market *market, int who, struct run *out)
+{
+    struct gm_message ask = {.type = GM_MESSAGE_LEASE_ASK,
+                             .lease_ask = {.memory_bytes = 1 << 30,
+                                           .profiles = GM_PROFILES_ALL,
+                                           .segment_bytes = 1 << 30}};
+    gm_store_u32(ask.lease_ask.request + 1, ++market->requests);
+    memcpy(ask.lease_ask.continues, market->continues[who], GM_ID_BYTES);
+    const struct gm_message *reply = market_ask(market, who, &ask);
+    if (reply->type != GM_MESSAGE_LEASE)
+        return false;
+    cr_assert_eq(reply->lease.segment, 1);
+    *out = (struct run){.who = who};
+    cr_assert_eq(gm_lease_token_open(&out->lease, reply->lease.token, NULL), GM_OK);
+    cr_assert_eq(gm_segment_decode(reply->lease.task, &out->plan, NULL), GM_OK);
+    memcpy(out->start, out->plan.state, out->plan.state_count * sizeof *out->start);
+    memcpy(out->state, out->start, sizeof out->state);
+    out->plan.state = out->start;
+    out->head = (struct gm_segment_head){0, gm_segment_chain_begin(&out->plan),
+                                         gm_state_root(out->start, out->plan.state_count)};
+    return true;
+}
+
+static void head_sign(const struct market *market, const struct run *run, bool diverged,
+                      struct gm_buf *out)
+{
+    const struct gm_lab *lab = &market->story.lab;
+    struct gm_attestation said = {
+        .audience = market->story.desk.broker->audience,
+        .work =
+            gm_segment_work(&run->plan, &lab->recipe, gm_segment_cost(&lab->recipe, &lab->programs),
+                            &run->head, &run->lease.task, run->lease.lease)};
+    said.work.status = diverged ? GM_WORK_DIVERGED : GM_WORK_DONE;
+    memcpy(said.nonce, run->lease.nonce, sizeof said.nonce);
+    gm_buf_init(out, GM_TOKEN_BYTES_MAX);
+    cr_assert_eq(gm_attestation_sign(&said, &market->story.desk.keys[run->who], out, NULL), GM_OK);
+}
+
+/* Every task's attestation is the text "result". */
+static void step_add(const struct market *market, struct run *run, struct gm_buf *steps)
+{
+    const uint32_t step = run->plan.first + run->head.count;
+    struct gm_hash names[TASKS_MAX];
+    state_advance(run->state, run->plan.state_count,
+                  market->forged[run->who] == step ? (uint32_t)run->who : 0);
+    for (size_t i = 0; i < TASKS_MAX; i++)
+        names[i] = gm_blake3("result", 6);
+    const struct gm_step_commit commit = {
+        .state = gm_state_root(run->state, run->plan.state_count),
+        .loss = step,
+        .validation = {1000, 1001 + step},
+        .task_count = gm_segment_task_count(&market->story.lab.recipe, step),
+        .attestations = names};
+    gm_step_commit_encode(&commit, steps);
+    run->head = (struct gm_segment_head){
+        run->head.count + 1, gm_segment_chain_add(&run->head.chain, &commit), commit.state};
+}
+
+static void committed_take(struct run *run, const struct gm_msg_committed *said)
+{
+    struct gm_bytes queries = said->queries;
+    uint8_t nonce[GM_NONCE_BYTES];
+    memcpy(nonce, said->nonce, sizeof nonce);
+    gm_segment_nonce_back(nonce, (uint32_t)said->count);
+    cr_assert_arr_eq(nonce, run->lease.audit.bytes, sizeof nonce, "the lease commits to the nonce");
+    run->said = *said;
+    for (run->query_count = 0; queries.size_bytes > 0; run->query_count++) {
+        cr_assert_lt(run->query_count, sizeof run->queries / sizeof *run->queries);
+        cr_assert_eq(gm_query_take(&queries, &run->queries[run->query_count], NULL), GM_OK);
+    }
+}
+
+const struct gm_message *run_commit(struct market *market, struct run *run, uint32_t count)
+{
+    struct gm_message message = {.type = GM_MESSAGE_COMMIT,
+                                 .commit = {.first = run->plan.first + run->head.count}};
+    struct gm_buf steps, token, results;
+    gm_buf_init(&steps, GM_WIRE_BYTES_MAX);
+    gm_buf_init(&results, GM_WIRE_BYTES_MAX);
+    for (uint32_t i = 0; i < market->story.lab.recipe.shard_count; i++)
+        gm_cbor_put_bytes(&results, "result", 6);
+    while (count-- > 0 && run->head.count < run->plan.count)
+        step_add(market, run, &steps);
+    head_sign(market, run, false, &token);
+    memcpy(message.commit.lease, run->lease.lease, GM_ID_BYTES);
+    message.commit.steps = gm_buf_view(&steps);
+    message.commit.token = gm_buf_view(&token);
+    message.commit.results = gm_buf_view(&results);
+    const struct gm_message *reply = market_ask(market, run->who, &message);
+    if (reply->type == GM_MESSAGE_COMMITTED)
+        committed_take(run, &reply->committed);
+    gm_buf_fini(&steps);
+    gm_buf_fini(&token);
+    gm_buf_fini(&results);
+    return reply;
+}
+
+static void blob_put(struct market *market, const struct run *run, const struct gm_hash *root,
+                     uint64_t size_bytes)
+{
+    struct gm_desk *desk = &market->story.desk;
+    cr_assert_eq(gm_broker_may_write(desk->broker, &desk->keys[run->who].public_key, root,
+                                     size_bytes, run->lease.lease),
+                 GM_OK);
+    gm_desk_bring(desk, run->who, root);
+}
+
+void run_answer(struct market *market, struct run *run)
+{
+    for (size_t i = 0; i < run->query_count; i++) {
+        const struct gm_hash lease = gm_blake3(run->lease.lease, GM_ID_BYTES);
+        const struct gm_hash root = gm_fake_output(&lease, run->queries[i].number, 0);
+        struct gm_message message = {
+            .type = GM_MESSAGE_EVIDENCE,
+            .evidence = {.query = run->queries[i].number, .size_bytes = EVIDENCE_BYTES}};
+        memcpy(message.evidence.lease, run->lease.lease, GM_ID_BYTES);
+        memcpy(message.evidence.root, root.bytes, GM_ROOT_BYTES);
+        cr_assert_eq(market_ask(market, run->who, &message)->type, GM_MESSAGE_OK);
+        blob_put(market, run, &root, EVIDENCE_BYTES);
+        cr_assert_eq(market_ask(market, run->who, &message)->type, GM_MESSAGE_OK);
+    }
+    run->query_count = 0;
+}
+
+const struct gm_message *run_attest(struct market *market, struct run *run, bool diverged)
+{
+    struct gm_message message = {.type = GM_MESSAGE_ATTEST};
+    struct gm_buf token;
+    head_sign(market, run, diverged, &token);
+    memcpy(message.attest.lease, run->lease.lease, GM_ID_BYTES);
+    message.attest.token = gm_buf_view(&token);
+    message.attest.roots =
+        (struct gm_bytes){run->state[0].bytes, (size_t)run->plan.state_count * GM_ROOT_BYTES};
+    const struct gm_message *reply = market_ask(market, run->who, &message);
+    memcpy(market->continues[run->who], run->lease.lease, GM_ID_BYTES);
+    gm_buf_fini(&token);
+    return reply;
+}
+
+const struct gm_message *run_upload(struct market *market, struct run *run)
+{
+    const struct gm_program *update = market->story.lab.programs.update;
+    struct gm_message message = {.type = GM_MESSAGE_UPLOADED};
+    for (uint32_t i = 0; run->plan.purpose == GM_SEGMENT_TRAIN && i < run->plan.state_count; i++) {
+        struct gm_tile_layout layout;
+        cr_assert_eq(gm_tensor_layout(&update->values[update->outputs[i].value], &layout, NULL),
+                     GM_OK);
+        blob_put(market, run, &run->state[i], layout.blob_bytes);
+    }
+    memcpy(message.uploaded.lease, run->lease.lease, GM_ID_BYTES);
+    return market_ask(market, run->who, &message);
+}
+
+uint64_t run_verdict(struct market *market, const struct run *run)
+{
+    struct gm_message message = {.type = GM_MESSAGE_VERDICT_ASK};
+    memcpy(message.verdict_ask.lease, run->lease.lease, GM_ID_BYTES);
+    const struct gm_message *reply = market_ask(market, run->who, &message);
+    return reply->type == GM_MESSAGE_VERDICT ? reply->verdict.state : 0;
+}
+
+void run_deliver(struct market *market, struct run *run)
+{
+    do {
+        cr_assert_eq(run_commit(market, run, run->said.finish ? 0 : GROUP_STEPS)->type,
+                     GM_MESSAGE_COMMITTED);
+        run_answer(market, run);
+        market_check(market, GM_BROKER_OUTCOME_RIGHT);
+    } while (run->head.count < run->plan.count && !run->said.finish);
+    cr_assert_eq(run_attest(market, run, false)->type, GM_MESSAGE_RECEIPT);
+    cr_assert_eq(run_upload(market, run)->type, GM_MESSAGE_VERDICT);
+    market_check(market, GM_BROKER_OUTCOME_RIGHT);
+}
+
+uint32_t run_all(struct market *market, int who)
+{
+    uint32_t count = 0;
+    for (struct run run; run_begin(market, who, &run); count++) {
+        cr_assert_lt(count, 1000);
+        run_deliver(market, &run);
+    }
+    return count;
+}

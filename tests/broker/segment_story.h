@@ -1,0 +1,71 @@
+/* Workers at a desk who run segments by hand. A state follows from the one before it by a hash, so
+   the job's last state is right exactly if every step before it is. */
+#ifndef GM_BROKER_SEGMENT_STORY_H
+#define GM_BROKER_SEGMENT_STORY_H
+
+#include "broker/state/state.h"
+#include "job/cost.h"
+#include "story.h"
+#include "trust/token_lease.h"
+
+enum { OPERATOR = 1, HOUSE = GM_DESK_HOUSE, BUYER = GM_DESK_REQUESTER };
+enum { FIRST = GM_DESK_WORKER, SECOND = GM_DESK_OTHER, THIRD = 6 };
+enum { STATE_MAX = 32, CHECKS_MAX = 256, NO_STEP = UINT32_MAX >> 1 };
+
+#define PRICE GM_COST_UNIT /* a nano-credit for an operation */
+
+struct market {
+    struct story story;
+    bool restarts;      /* of the broker, before every request */
+    uint32_t forged[8]; /* by key: the step that it forges; NO_STEP: none */
+    uint8_t continues[8][GM_ID_BYTES];
+    uint32_t requests;
+    struct gm_broker_checked checks[CHECKS_MAX]; /* that were asked for: lease and query */
+    size_t check_count;
+};
+
+struct run {
+    int who;
+    struct gm_lease_token lease;
+    struct gm_segment plan;
+    struct gm_hash start[STATE_MAX], state[STATE_MAX];
+    struct gm_segment_head head;
+    struct gm_msg_committed said;                        /* last; without its queries */
+    struct gm_query queries[GM_SEGMENT_QUERIES_MAX * 2]; /* of that reply; without their tokens */
+    size_t query_count;
+};
+
+/* Segments are always chosen, and no replay is drawn. */
+struct gm_lab_options market_options(uint32_t step_count);
+void market_open(struct market *market, const struct gm_lab_options *options, uint64_t budget_nano);
+const struct gm_broker_job *market_job(const struct market *market);
+const struct gm_message *market_ask(struct market *market, int who,
+                                    const struct gm_message *message);
+/* Time passes in seconds, and these runs send their heartbeats; the list ends with NULL. */
+void market_wait(struct market *market, uint64_t seconds, const struct run *const *alive);
+/* Answers all checks that were asked for; a comparison finds a chunk that differs. */
+void market_check(struct market *market, enum gm_broker_outcome outcome);
+void market_checked(struct market *market, size_t at, struct gm_broker_checked checked);
+uint64_t market_earned(struct market *market, int who);
+struct gm_msg_job_audit market_report(struct market *market);
+bool market_explains(struct market *market, const char *words);
+/* Of steps [first, first + count). */
+uint64_t market_flops(const struct market *market, uint32_t first, uint32_t count);
+/* Whether the job's newest state is that of an honest run. */
+bool market_is_right(const struct market *market);
+
+/* False: the key gets no segment. */
+bool run_begin(struct market *market, int who, struct run *out);
+/* Computes and commits so many steps, or up to the segment's end. */
+const struct gm_message *run_commit(struct market *market, struct run *run, uint32_t count);
+/* Uploads the evidence for all open queries. */
+void run_answer(struct market *market, struct run *run);
+const struct gm_message *run_attest(struct market *market, struct run *run, bool diverged);
+const struct gm_message *run_upload(struct market *market, struct run *run);
+uint64_t run_verdict(struct market *market, const struct run *run);
+/* All that is left of a run that has begun, and its checks. */
+void run_deliver(struct market *market, struct run *run);
+/* The key takes segments for as long as it gets any; their number. */
+uint32_t run_all(struct market *market, int who);
+
+#endif
