@@ -11,6 +11,8 @@
 
 enum { GROUP_STEPS = 50, EVIDENCE_BYTES = 1000, TASKS_MAX = 16 };
 
+enum gm_broker_segments market_segments = GM_SEGMENTS_ALWAYS;
+
 struct gm_lab_options market_options(uint32_t step_count)
 {
     struct gm_lab_options options = story_usual;
@@ -32,12 +34,14 @@ void market_open(struct market *market, const struct gm_lab_options *options, ui
     cr_assert_leq(market->story.lab.recipe.state_count, STATE_MAX);
     gm_desk_init(desk);
     desk->config.price = PRICE;
-    desk->config.segments = GM_SEGMENTS_ALWAYS;
+    desk->config.segments = market_segments;
     gm_desk_restart(desk);
     memcpy(credit.credit.key, desk->keys[BUYER].public_key.bytes, GM_KEY_BYTES);
     cr_assert_eq(gm_desk_ask(desk, OPERATOR, &credit)->type, GM_MESSAGE_OK);
     desk->budget_nano = budget_nano != 0 ? budget_nano : UINT64_C(1) << 48;
     story_submit(&market->story);
+    const struct gm_broker_kept *kept = market_job(market)->kept[0];
+    memcpy(market->initial, kept->roots, kept->root_count * sizeof *kept->roots);
 }
 
 const struct gm_broker_job *market_job(const struct market *market)
@@ -156,7 +160,7 @@ bool market_is_right(const struct market *market)
     const struct gm_broker_job *job = market_job(market);
     const struct gm_broker_kept *newest = job->kept[job->kept_count - 1];
     struct gm_hash state[STATE_MAX];
-    gm_lab_alone(&market->story.lab, 0, state);
+    memcpy(state, market->initial, sizeof state);
     for (uint32_t step = 0; step < newest->step; step++)
         state_advance(state, newest->root_count, 0);
     return memcmp(state, newest->roots, newest->root_count * sizeof *state) == 0;

@@ -20,6 +20,7 @@ struct market {
     uint32_t forged[8]; /* by key: the step that it forges; NO_STEP: none */
     uint8_t continues[8][GM_ID_BYTES];
     uint32_t requests;
+    struct gm_hash initial[STATE_MAX];
     struct gm_broker_checked checks[CHECKS_MAX]; /* that were asked for: lease and query */
     size_t check_count;
 };
@@ -35,7 +36,9 @@ struct run {
     size_t query_count;
 };
 
-/* Segments are always chosen, and no replay is drawn. */
+extern enum gm_broker_segments market_segments; /* of the next market; ALWAYS at first */
+
+/* No replay is drawn. */
 struct gm_lab_options market_options(uint32_t step_count);
 void market_open(struct market *market, const struct gm_lab_options *options, uint64_t budget_nano);
 const struct gm_broker_job *market_job(const struct market *market);

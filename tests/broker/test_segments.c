@@ -320,8 +320,8 @@ static void auto_open(enum gm_profile profile)
     options.profile = profile;
     options.shard_count = 1;
     options.evaluate_every = 0;
+    market_segments = GM_SEGMENTS_AUTO;
     market_open(&market, &options, 0);
-    market.story.desk.config.segments = GM_SEGMENTS_AUTO;
     market.story.desk.config.replay_first = 0;
     market.story.desk.config.replica_ppm_min = 0;
     gm_desk_restart(&market.story.desk);
@@ -333,7 +333,8 @@ static bool shard_step(uint64_t upload_ms, uint64_t segment_bytes)
 {
     struct story *story = &market.story;
     const struct gm_message *reply = work_ask(FIRST, 1 << 30, segment_bytes);
-    cr_assert_eq(reply->type, GM_MESSAGE_LEASE);
+    cr_assert_eq(reply->type, GM_MESSAGE_LEASE, "%.*s", (int)reply->lease_none.reason.size_bytes,
+                 reply->lease_none.reason.data);
     if (reply->lease.segment)
         return false;
     gm_handwork_fini(&story->work);

@@ -47,24 +47,31 @@ uint64_t *gm_broker_shown(struct gm_broker_worker *worker, uint32_t slot, enum g
 /* A device may have no tensor cores for a profile: whole numbers take so many times as long. */
 enum { WHOLE_NUMBERS = 16 };
 
+uint64_t gm_broker_rate_claimed(const struct gm_broker *broker, const struct gm_key_public *key,
+                                uint32_t slot, enum gm_profile profile)
+{
+    const struct gm_broker_worker *worker = gm_broker_worker_find(broker, key);
+    const struct gm_broker_peer *peer = gm_broker_peer_find(broker, key);
+    if (peer == NULL)
+        return 0;
+    const uint64_t claimed = peer->slots[slot].flops_claimed;
+    const struct gm_broker_proven *proven =
+        profile == GM_PROFILE_EXACT ? gm_broker_proven_find(worker, peer->slots[slot].device)
+                                    : NULL;
+    if (gm_profile_is_tensor(profile) && peer->slots[slot].native != profile)
+        return claimed / WHOLE_NUMBERS;
+    return proven != NULL && (claimed == 0 || proven->flops_per_s < claimed) ? proven->flops_per_s
+                                                                             : claimed;
+}
+
 uint64_t gm_broker_rate(const struct gm_broker *broker, const struct gm_key_public *key,
                         uint32_t slot, enum gm_profile profile)
 {
     if (profile == GM_PROFILE_PRIVATE) /* a site takes the time that it always takes */
         return 0;
     struct gm_broker_worker *worker = gm_broker_worker_find(broker, key);
-    const struct gm_broker_peer *peer = gm_broker_peer_find(broker, key);
-    uint64_t shown = worker != NULL ? *gm_broker_shown(worker, slot, profile) : 0;
-    uint64_t claimed = peer != NULL ? peer->slots[slot].flops_claimed : 0;
-    const struct gm_broker_proven *proven =
-        peer != NULL && profile == GM_PROFILE_EXACT
-            ? gm_broker_proven_find(worker, peer->slots[slot].device)
-            : NULL;
-    if (proven != NULL && (claimed == 0 || proven->flops_per_s < claimed))
-        claimed = proven->flops_per_s;
-    if (gm_profile_is_tensor(profile) && shown == 0 &&
-        (peer == NULL || peer->slots[slot].native != profile))
-        return claimed / WHOLE_NUMBERS;
+    const uint64_t shown = worker != NULL ? *gm_broker_shown(worker, slot, profile) : 0;
+    const uint64_t claimed = gm_broker_rate_claimed(broker, key, slot, profile);
     if (gm_profile_is_tensor(profile) && shown != 0)
         return shown;
     return shown == 0 || (claimed != 0 && claimed < shown) ? claimed : shown;

@@ -118,7 +118,7 @@ double gm_broker_pace(const struct gm_broker *broker, const struct gm_broker_job
 {
     return gm_broker_pace_known(broker, job, key, slot)
                ? gm_broker_peer_find(broker, key)->slots[slot].pace.flops_per_s
-               : (double)gm_broker_rate(broker, key, slot, job->recipe.profile);
+               : (double)gm_broker_rate_claimed(broker, key, slot, job->recipe.profile);
 }
 
 void gm_broker_pace_note(struct gm_broker *broker, const struct gm_broker_job *job,
@@ -194,12 +194,13 @@ static void taker_add(const struct gm_broker *broker, struct gm_broker_job *job,
     struct gm_broker_survey *survey = &job->segments.survey;
     survey->takers++;
     survey->taker_mono_ms = broker->event->now.mono_ms;
-    survey->veterans += !request->house && gm_broker_is_veteran(broker, job, &request->key);
     survey->others += !gm_key_public_equal(&request->key, &job->segments.claimant) &&
                       !gm_key_public_equal(&request->key, &job->segments.suspect);
     survey->best_rate = larger(survey->best_rate, rate);
-    if (!request->house && !has_segment(broker, request))
-        survey->idle_rate = larger(survey->idle_rate, rate);
+    if (request->house || has_segment(broker, request))
+        return;
+    survey->idle_rate = larger(survey->idle_rate, rate);
+    survey->veterans += gm_broker_is_veteran(broker, job, &request->key);
 }
 
 /* A job that runs in segments goes on so until shards are known to be faster, or until it has

@@ -167,7 +167,7 @@ static bool is_outrun(const struct gm_broker *broker, const struct gm_broker_job
                       const struct gm_key_public *key, uint32_t slot, bool by_veteran)
 {
     const double rate = gm_broker_pace(broker, job, key, slot);
-    const double nominal = (double)gm_broker_rate(broker, key, slot, job->recipe.profile);
+    const double nominal = (double)gm_broker_rate_claimed(broker, key, slot, job->recipe.profile);
     for (size_t i = 0; job->segments.survey.best_rate > 2 * rate && i < broker->parked_count; i++) {
         const struct gm_broker_parked *other = &broker->parked[i];
         const bool measured = gm_broker_pace_known(broker, job, &other->key, other->slot);

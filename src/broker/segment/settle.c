@@ -126,6 +126,7 @@ enum gm_status gm_broker_segment_lose(struct gm_broker *broker, struct gm_broker
         gm_broker_trust_reset(worker);
         job->tally.silent++;
     }
+    broker->offers_serial++;
     job->segments.stalled |= segment->plan.purpose == GM_SEGMENT_TRAIN;
     return gm_broker_segment_void(broker, job, segment, why);
 }
@@ -234,6 +235,7 @@ static enum gm_status adopt(struct gm_broker *broker, struct gm_broker_job *job,
         all->survey.mono_ms = 0;
     }
     segment->adopted = 1;
+    all->stalled = all->stalled && segment->plan.audit_ppm == GM_PPM;
     segment->waits_mono_ms = broker->event->now.mono_ms;
     gm_broker_text_fini(&segment->roots);
     gm_broker_text_fini(&segment->results);

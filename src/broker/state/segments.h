@@ -109,14 +109,15 @@ struct gm_broker_segmenting {
     struct gm_segment_cost cost;
     uint64_t state_bytes, frozen_bytes;
     uint64_t evidence_bytes;      /* of an audit, on average; 0: unknown */
-    bool stalled;                 /* a worker has left a segment without delivering it */
+    bool stalled;                 /* a segment was lost, and no long one has been delivered since */
     struct gm_key_public suspect; /* whose steps are rechecked without a proof against it */
     struct gm_broker_survey {
         uint64_t mono_ms, serial; /* when it was made, and of which offers */
         enum gm_broker_choice choice;
         double shards_ms, alone_ms; /* of a step, as expected; 0: unknown */
         bool house_able;            /* a trusted worker can replay a shard in good time */
-        uint32_t takers, veterans;  /* slots that can run its segments; those of established keys */
+        uint32_t takers;            /* slots that can run its segments */
+        uint32_t veterans;          /* idle ones of established, untrusted keys */
         uint32_t others;            /* takers that are neither `claimant` nor `suspect` */
         double best_rate;           /* of all takers */
         double idle_rate;           /* of the untrusted ones that have no segment */
