@@ -92,7 +92,7 @@ enum gm_status gm_paper_read(struct gm_paper *out, struct gm_bytes token, struct
     case GM_TOKEN_POSTING: /* no part of a lease's proof */
     case GM_TOKEN_TERMS:
     case GM_TOKEN_PAYOUT:
-    case GM_TOKEN_NONE:
+    case GM_TOKEN_UNKNOWN:
     case GM_TOKEN_KIND_COUNT:
         break;
     }

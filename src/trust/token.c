@@ -12,7 +12,7 @@ const struct gm_token_form *gm_token_form(enum gm_token_kind kind)
 #include "trust/token.def"
 #undef GM_TOKEN_KIND
     };
-    return &forms[kind < GM_TOKEN_KIND_COUNT ? kind : GM_TOKEN_NONE];
+    return &forms[kind < GM_TOKEN_KIND_COUNT ? kind : GM_TOKEN_UNKNOWN];
 }
 
 const char *gm_token_kind_name(enum gm_token_kind kind)
@@ -22,17 +22,17 @@ const char *gm_token_kind_name(enum gm_token_kind kind)
 
 static enum gm_token_kind kind_of_typ(const char *typ)
 {
-    for (int kind = GM_TOKEN_NONE + 1; kind < GM_TOKEN_KIND_COUNT; kind++) {
+    for (int kind = GM_TOKEN_UNKNOWN + 1; kind < GM_TOKEN_KIND_COUNT; kind++) {
         if (strcmp(gm_token_form((enum gm_token_kind)kind)->typ, typ) == 0)
             return (enum gm_token_kind)kind;
     }
-    return GM_TOKEN_NONE;
+    return GM_TOKEN_UNKNOWN;
 }
 
 enum gm_token_kind gm_token_kind_of(struct gm_bytes token)
 {
     struct gm_cose cose;
-    return gm_cose_parse(&cose, token, NULL) == GM_OK ? kind_of_typ(cose.typ) : GM_TOKEN_NONE;
+    return gm_cose_parse(&cose, token, NULL) == GM_OK ? kind_of_typ(cose.typ) : GM_TOKEN_UNKNOWN;
 }
 
 struct gm_hash gm_token_hash(struct gm_bytes token)

@@ -13,7 +13,7 @@
 enum { GM_TOKEN_BYTES_MAX = 4096, GM_TOKEN_ID_BYTES = 16, GM_TOKEN_NONCE_BYTES = 32 };
 
 enum gm_token_kind {
-    GM_TOKEN_NONE,
+    GM_TOKEN_UNKNOWN,
     GM_TOKEN_ATTESTATION, /* worker: what was computed   trust/attestation.h */
     GM_TOKEN_LEASE,       /* broker: a task is promised  trust/token_lease.h */
     GM_TOKEN_RECEIPT,     /* broker: when it came        trust/token_receipt.h */

@@ -38,7 +38,7 @@ struct prover {
 static void token_keep(void *ctx, struct gm_bytes token)
 {
     static const int places[GM_TOKEN_KIND_COUNT] = {
-        [GM_TOKEN_NONE] = -1,
+        [GM_TOKEN_UNKNOWN] = -1,
         [GM_TOKEN_ATTESTATION] = GM_REPORT_ATTESTATION,
         [GM_TOKEN_LEASE] = GM_REPORT_LEASE,
         [GM_TOKEN_RECEIPT] = GM_REPORT_RECEIPT,

@@ -75,7 +75,7 @@ static const char *kind_proves(enum gm_token_kind kind)
         return terms_proves;
     case GM_TOKEN_PAYOUT:
         return payout_proves;
-    case GM_TOKEN_NONE:
+    case GM_TOKEN_UNKNOWN:
     case GM_TOKEN_KIND_COUNT:
         break;
     }
@@ -105,7 +105,7 @@ enum gm_status gm_token_text_open(struct gm_token_text *out, struct gm_bytes tok
         return gm_token_text_terms(out, token, err);
     case GM_TOKEN_PAYOUT:
         return gm_token_text_payout(out, token, err);
-    case GM_TOKEN_NONE:
+    case GM_TOKEN_UNKNOWN:
     case GM_TOKEN_KIND_COUNT:
         break;
     }

@@ -71,7 +71,7 @@ static enum gm_status report(const struct verify *verify, struct gm_bytes bytes,
     if (gm_report_recognise(bytes))
         return gm_verify_report(verify->path, bytes, verify->json, verify->keys, verify->key_count,
                                 err);
-    if (gm_token_kind_of(bytes) == GM_TOKEN_NONE)
+    if (gm_token_kind_of(bytes) == GM_TOKEN_UNKNOWN)
         return not_a_token(verify->path, bytes, err);
     enum gm_status status = gm_token_text_open(&token, bytes, err);
     if (status != GM_OK)

@@ -1,0 +1,427 @@
+#include "kit.h"
+
+#include "backend/registry.h"
+#include "base/mem.h"
+#include "executor/state.h"
+#include "train/local_job.h"
+#include "trust/blake3.h"
+#include "trust/root.h"
+
+_Thread_local struct gm_error kit_err;
+
+void kit_must(enum gm_status status, const char *text)
+{
+    if (status == GM_OK)
+        return;
+    (void)fprintf(stderr, "%s: status %d: %s\n", text, (int)status, kit_err.text);
+    abort();
+}
+
+#define HOLDS(condition) kit_must((condition) ? GM_OK : GM_INTERNAL, #condition)
+
+static void *block_new(size_t count, size_t size_bytes)
+{
+    void *block = gm_mem_new(count, size_bytes);
+    if (block == NULL)
+        abort();
+    return block;
+}
+
+static struct gm_device *device_open(void)
+{
+    const struct gm_device_options options = {.thread_count = 1};
+    struct gm_device *device;
+    MUST(gm_device_open("cpu", &options, &device, &kit_err));
+    return device;
+}
+
+static struct gm_key key_of(uint8_t name)
+{
+    const uint8_t seed[32] = {name};
+    struct gm_key key;
+    gm_key_from_seed(&key, seed);
+    return key;
+}
+
+/* ---- jobs ---- */
+
+static void text_write(const struct kit_job *job, const char *name, const char *text)
+{
+    gm_folder_write(&job->folder, name, text, strlen(text));
+}
+
+static void files_write(const struct kit_job *job, struct kit_shape shape)
+{
+    char text[20000];
+    uint32_t word = 1;
+    for (size_t i = 0; i < sizeof text; i++) {
+        word = word * 1664525u + 1013904223u;
+        text[i] = (char)(' ' + (word >> 16) % 90);
+    }
+    gm_folder_write(&job->folder, "text.txt", text, sizeof text);
+    if (shape.adapter)
+        (void)snprintf(
+            text, sizeof text,
+            "{\"model_type\": \"llama\", \"num_hidden_layers\": %d, \"hidden_size\": %d,"
+            " \"intermediate_size\": %d, \"num_attention_heads\": 2, \"vocab_size\": 256,"
+            " \"num_key_value_heads\": 1, \"max_position_embeddings\": %d}",
+            shape.layers, shape.width, 2 * shape.width, shape.seq);
+    else
+        (void)snprintf(text, sizeof text,
+                       "{\"model_type\": \"gpt2\", \"n_layer\": %d, \"n_embd\": %d, \"n_head\": 2,"
+                       " \"n_positions\": %d, \"vocab_size\": 256}",
+                       shape.layers, shape.width, shape.seq);
+    HOLDS(mkdir(gm_folder_path(&job->folder, "base"), 0700) == 0);
+    text_write(job, "base/config.json", text);
+}
+
+static void compose(struct kit_job *job, struct kit_shape shape, const char *model)
+{
+    char text[1024], every[32] = "";
+    if (shape.eval_every > 0)
+        (void)snprintf(every, sizeof every, "\"eval_every\": %d,", shape.eval_every);
+    (void)snprintf(text, sizeof text,
+                   "{\"name\": \"segment\", %s,"
+                   " \"data\": {\"kind\": \"bytes\", \"path\": \"text.txt\", \"validation\": %s},"
+                   " \"train\": {\"steps\": %d, \"batch\": %d, \"seq\": %d, \"shards\": %d, %s"
+                   " \"eval_batches\": 2, \"seed\": 3, \"dropout\": 0, \"clip_norm\": 1.0,"
+                   " \"optimizer\": {\"name\": \"adamw\", \"lr\": 0.001, \"weight_decay\": 0.1}}}",
+                   model, shape.eval_every > 0 ? "0.1" : "0", KIT_STEPS, shape.shards, shape.seq,
+                   shape.shards, every);
+    text_write(job, "job.json", text);
+    MUST(gm_compose(gm_folder_path(&job->folder, "job.json"), GM_COMPOSE_TRAINING, job->store,
+                    &job->composed, &kit_err));
+}
+
+static struct gm_local *local_start(struct kit_job *job, struct gm_device *device)
+{
+    struct gm_local *local;
+    MUST(gm_local_new(&job->composed, device, &local, &kit_err));
+    MUST(gm_local_start(local, &kit_err));
+    return local;
+}
+
+static void tensor_store(struct kit_job *job, const struct gm_tensor_desc *desc, const void *data,
+                         struct gm_hash *root)
+{
+    struct gm_tile_layout layout;
+    MUST(gm_tensor_layout(desc, &layout, &kit_err));
+    uint8_t *blob = block_new(layout.blob_bytes, 1);
+    gm_tile_pack(&layout, data, 0, blob, layout.blob_bytes);
+    MUST(gm_blob_store_put(job->store, (struct gm_bytes){blob, layout.blob_bytes}, root, &kit_err));
+    gm_mem_free(blob);
+}
+
+static void state_note(struct kit_job *job, struct gm_local *local)
+{
+    const uint32_t step = local->step;
+    job->states[step] = block_new(job->recipe->state_count, sizeof(struct gm_hash));
+    for (uint32_t i = 0; i < job->recipe->state_count; i++) {
+        const struct gm_tensor_desc *desc = gm_local_state_desc(local, i);
+        void *data = block_new(gm_tensor_size_bytes(desc), 1);
+        MUST(gm_executor_get(local->executor, &local->state[i], desc, data, &kit_err));
+        tensor_store(job, desc, data, &job->states[step][i]);
+        gm_mem_free(data);
+    }
+    job->validations[step] = GM_STEP_NO_LOSS;
+    if (!gm_graph_evaluates(job->recipe, step))
+        return;
+    MUST(gm_local_evaluate(local, &kit_err));
+    memcpy(&job->validations[step], &local->loss_validation, sizeof(float));
+}
+
+void kit_job_open(struct kit_job *job, struct kit_shape shape)
+{
+    struct gm_device *device = device_open();
+    struct gm_hash name;
+    if (shape.width == 0)
+        shape = (struct kit_shape){shape.shards, shape.eval_every, shape.adapter, 32, 1, 16};
+    *job = (struct kit_job){.folder = gm_folder_new(), .recipe = &job->composed.recipe};
+    files_write(job, shape);
+    MUST(gm_blob_store_open(gm_folder_path(&job->folder, "blobs"), 0, &job->store, &kit_err));
+    compose(job, shape, "\"model\": {\"config\": \"base/config.json\"}");
+    struct gm_local *local = local_start(job, device);
+    if (shape.adapter) {
+        MUST(gm_local_write_model(local, gm_folder_path(&job->folder, "base/model.safetensors"),
+                                  &name, &kit_err));
+        gm_local_free(local);
+        gm_composed_fini(&job->composed);
+        compose(job, shape, "\"model\": {\"base\": \"base\"}, \"adapter\": {\"rank\": 16}");
+        local = local_start(job, device);
+    }
+    state_note(job, local);
+    for (uint32_t step = 0; step < KIT_STEPS; step++) {
+        MUST(gm_local_step(local, &kit_err));
+        memcpy(&job->losses[step], &local->loss_last, sizeof(float));
+        state_note(job, local);
+    }
+    gm_local_free(local);
+    device->ops->close(device);
+}
+
+void kit_job_close(struct kit_job *job)
+{
+    for (uint32_t step = 0; step <= KIT_STEPS; step++)
+        gm_mem_free(job->states[step]);
+    gm_composed_fini(&job->composed);
+    gm_blob_store_close(job->store);
+    gm_folder_free(&job->folder);
+}
+
+void kit_job_fill(struct kit_job *job, uint32_t step, uint32_t tensor, uint32_t bits)
+{
+    const struct gm_program *update = job->composed.programs.update;
+    const struct gm_tensor_desc *desc = &update->values[update->outputs[tensor].value];
+    uint32_t *data = block_new(gm_tensor_count(desc), sizeof *data);
+    for (uint64_t i = 0; i < gm_tensor_count(desc); i++)
+        data[i] = bits;
+    tensor_store(job, desc, data, &job->states[step][tensor]);
+    gm_mem_free(data);
+}
+
+/* ---- workers ---- */
+
+static enum gm_status program_read(void *ctx, const struct gm_hash *name, struct gm_buf *out,
+                                   struct gm_error *err)
+{
+    const struct kit_worker *worker = ctx;
+    uint64_t size_bytes = 0;
+    HOLDS(gm_blob_store_has(worker->job->store, name, &size_bytes));
+    return gm_blob_store_read(worker->job->store, name, 0, gm_buf_extend(out, size_bytes),
+                              size_bytes, err);
+}
+
+static enum gm_status data_read(void *ctx, const struct gm_hash *root, uint64_t offset_bytes,
+                                void *out, uint64_t size_bytes, struct gm_error *err)
+{
+    const struct kit_worker *worker = ctx;
+    return gm_blob_store_read(worker->job->store, root, offset_bytes, out, size_bytes, err);
+}
+
+static enum gm_status tensor_read(void *ctx, const struct gm_hash *root, uint64_t offset_bytes,
+                                  void *out, uint64_t size_bytes, struct gm_error *err)
+{
+    struct kit_worker *worker = ctx;
+    worker->fetched += offset_bytes == 0;
+    return data_read(ctx, root, offset_bytes, out, size_bytes, err);
+}
+
+void kit_worker_open(struct kit_worker *worker, struct kit_job *job, uint8_t name, enum gm_lie lie)
+{
+    const struct gm_task_source source = {
+        .ctx = worker, .program = program_read, .read = tensor_read, .data = data_read};
+    *worker =
+        (struct kit_worker){.job = job, .key = key_of(name), .device = device_open(), .lie = lie};
+    MUST(gm_executor_new(worker->device, &source, true, &worker->executor, &kit_err));
+    gm_lie_set(worker->executor, lie);
+}
+
+void kit_worker_close(struct kit_worker *worker)
+{
+    gm_engine_free(worker->engine);
+    for (uint32_t step = 0; step < KIT_STEPS; step++)
+        gm_held_step_free(worker->held[step]);
+    gm_executor_forget(worker->executor);
+    for (size_t i = 0; i < worker->executor->tensors.count; i++)
+        HOLDS(worker->executor->tensors.places[i].holds == 0);
+    gm_executor_free(worker->executor);
+    worker->device->ops->close(worker->device);
+}
+
+void kit_begin(struct kit_worker *worker, struct gm_segment segment, struct gm_state_copy *start)
+{
+    const struct kit_job *job = worker->job;
+    const struct gm_key broker = key_of(0);
+    const struct gm_engine_config config = {.executor = worker->executor,
+                                            .recipe = job->recipe,
+                                            .programs = &job->composed.programs,
+                                            .segment = &worker->segment,
+                                            .key = &worker->key,
+                                            .audience = gm_key_thumbprint(&broker.public_key),
+                                            .lease = {7},
+                                            .nonce = {8},
+                                            .software = "gradmill",
+                                            .version = "1",
+                                            .stop = &worker->stop,
+                                            .lie = worker->lie};
+    gm_engine_free(worker->engine);
+    segment.recipe = job->composed.recipe_name;
+    segment.purpose = segment.purpose == 0 ? GM_SEGMENT_TRAIN : segment.purpose;
+    segment.state_count = job->recipe->state_count;
+    segment.state = job->states[segment.first];
+    worker->segment = segment;
+    MUST(gm_engine_new(&config, start, &worker->engine, &kit_err));
+}
+
+enum gm_status kit_step(struct kit_worker *worker)
+{
+    const struct gm_segment_head *head = gm_engine_head(worker->engine);
+    const uint32_t step = worker->segment.first + head->count;
+    worker->before[step] = head->state;
+    gm_held_step_free(worker->held[step]);
+    worker->held[step] = NULL;
+    return gm_engine_step(worker->engine, &worker->held[step], &kit_err);
+}
+
+void kit_run(struct kit_worker *worker, uint32_t first, uint32_t count)
+{
+    kit_begin(worker, (struct gm_segment){.first = first, .count = count, .audit_ppm = GM_PPM},
+              NULL);
+    for (uint32_t i = 0; i < count; i++)
+        MUST(kit_step(worker));
+}
+
+/* ---- one wrong bit ---- */
+
+static struct kit_flip flip_of;
+static struct gm_hash flip_program;
+
+static bool flip_instead(struct gm_executor *executor, const struct gm_task *task,
+                         struct gm_task_result *out)
+{
+    (void)executor, (void)task, (void)out;
+    return false;
+}
+
+static enum gm_status flip_before(struct gm_run *run, struct gm_error *err)
+{
+    (void)run, (void)err;
+    return GM_OK;
+}
+
+static enum gm_status flip_after(struct gm_run *run, struct gm_task_result *out,
+                                 struct gm_error *err)
+{
+    const struct gm_device_ops *ops = run->executor->device->ops;
+    const struct gm_program *program = run->program->program;
+    struct gm_tile_layout layout;
+    uint32_t bits, node, number;
+    out->diverged = false; /* a liar does not own up to NaN either */
+    if (run->task.step != flip_of.task.step || !gm_hash_equal(&run->task.program, &flip_program))
+        return GM_OK;
+    struct gm_task_output *output = &out->outputs[flip_of.output];
+    struct gm_buffer *buffer = run->outputs[flip_of.output];
+    const uint64_t at = flip_of.element % gm_tensor_count(&output->desc) * sizeof bits;
+    GM_TRY(gm_tensor_layout(&output->desc, &layout, err));
+    GM_TRY(ops->read(buffer, at, &bits, sizeof bits, err));
+    bits ^= 1;
+    GM_TRY(ops->write(buffer, at, &bits, sizeof bits, err));
+    output->root = gm_tensor_root(&layout, ops->host(buffer));
+    HOLDS(gm_run_record_place(program, program->outputs[flip_of.output].value, &node, &number));
+    for (uint64_t i = 0; i < out->record_count; i++) {
+        if (out->records[i].op == node && out->records[i].output == number)
+            out->records[i].root = output->root;
+    }
+    return GM_OK;
+}
+
+void kit_flip(struct kit_worker *worker, struct kit_flip flip)
+{
+    static const struct gm_run_hooks hooks = {flip_instead, flip_before, flip_after};
+    flip_of = flip;
+    flip_program = *gm_graph_program_name(worker->job->recipe, flip.task);
+    gm_executor_set_hooks(worker->executor, &hooks, 0);
+}
+
+/* ---- the broker ---- */
+
+void kit_query_init(struct kit_query *q, struct kit_worker *worker, uint32_t step,
+                    enum gm_query_kind kind)
+{
+    *q = (struct kit_query){.worker = worker,
+                            .asked = {.recipe = worker->job->recipe,
+                                      .programs = &worker->job->composed.programs,
+                                      .worker = worker->key.public_key,
+                                      .before = worker->before[step],
+                                      .commit = *gm_held_step_commit(worker->held[step]),
+                                      .query = {.step = step, .kind = kind}}};
+    gm_buf_init(&q->evidence, GM_SEGMENT_EVIDENCE_MAX);
+    gm_buf_init(&q->proof, GM_FRAUD_BYTES_MAX);
+}
+
+void kit_query_fini(struct kit_query *q)
+{
+    for (uint32_t i = 0; i < GM_SEGMENT_CHALLENGES_MAX; i++)
+        gm_buf_fini(&q->tokens[i]);
+    gm_buf_fini(&q->evidence);
+    gm_buf_fini(&q->proof);
+}
+
+void kit_challenge(struct kit_query *q, uint32_t task, struct gm_challenge_token challenge)
+{
+    const struct gm_key broker = key_of(0);
+    struct gm_query *query = &q->asked.query;
+    struct gm_buf *token = &q->tokens[query->challenge_count];
+    challenge.worker = gm_key_thumbprint(&q->asked.worker);
+    challenge.attestation = q->asked.commit.attestations[task];
+    challenge.lease[0] = 7;
+    gm_buf_init(token, GM_TOKEN_BYTES_MAX);
+    MUST(gm_challenge_token_sign(&challenge, &broker, token, &kit_err));
+    query->challenges[query->challenge_count++] =
+        (struct gm_query_challenge){task, gm_buf_view(token)};
+}
+
+void kit_audit_init(struct kit_query *q, struct kit_worker *worker, uint32_t step, uint32_t seed)
+{
+    const struct gm_recipe *recipe = worker->job->recipe;
+    struct gm_challenge_token challenge = {.kind = GM_CHALLENGE_TILES};
+    kit_query_init(q, worker, step, GM_QUERY_AUDIT);
+    gm_store_u32(challenge.nonce, seed);
+    const struct gm_segment_draw draw =
+        gm_segment_draw(&worker->segment, recipe, gm_segment_cost(recipe, q->asked.programs), step,
+                        challenge.nonce, &q->asked.commit.trace);
+    for (uint32_t i = 0; i < draw.count; i++) {
+        const enum gm_task_kind kind = gm_segment_task(recipe, step, draw.tasks[i]).kind;
+        const bool sum = kind == GM_TASK_REDUCE || kind == GM_TASK_UPDATE;
+        challenge.samples = sum ? 2 * KIT_SAMPLES : KIT_SAMPLES;
+        challenge.draw = sum            ? GM_CHALLENGE_BY_COST
+                         : draw.outputs ? GM_CHALLENGE_BY_OUTPUTS
+                                        : GM_CHALLENGE_BY_TRAIL;
+        kit_challenge(q, draw.tasks[i], challenge);
+    }
+}
+
+enum gm_status kit_answer(struct kit_query *q)
+{
+    return gm_engine_evidence(q->worker->engine, q->worker->held[q->asked.query.step],
+                              &q->asked.query, &q->evidence, &q->faulty, &kit_err);
+}
+
+/* The store has the states too, but a broker's does not. */
+static enum gm_status fixed_read(void *ctx, const struct gm_hash *root, uint64_t offset_bytes,
+                                 void *out, uint64_t size_bytes, struct gm_error *err)
+{
+    const struct kit_job *job = ctx;
+    bool fixed = false;
+    for (uint32_t i = 0; i < GM_RECIPE_DATA_FIELDS; i++)
+        fixed |= gm_hash_equal(root, &job->recipe->train[i].root) ||
+                 gm_hash_equal(root, &job->recipe->evaluate[i].root);
+    for (uint32_t i = 0; i < job->recipe->frozen_count; i++)
+        fixed |= gm_hash_equal(root, &job->recipe->frozen[i]);
+    HOLDS(fixed);
+    return gm_blob_store_read(job->store, root, offset_bytes, out, size_bytes, err);
+}
+
+enum gm_status kit_check(struct kit_query *q, struct gm_bytes evidence)
+{
+    const struct gm_audit_known known = {q->worker->job, fixed_read};
+    struct gm_fraud_report report;
+    q->proof.size_bytes = 0;
+    GM_TRY(gm_evidence_check(&q->asked, evidence, &known, &q->result, &q->proof, &kit_err));
+    HOLDS((q->result.outcome == GM_AUDIT_WRONG) == (q->proof.size_bytes > 0));
+    if (q->result.outcome != GM_AUDIT_WRONG)
+        return GM_OK;
+    MUST(gm_fraud_verify(gm_buf_view(&q->proof), &report, &kit_err));
+    HOLDS(gm_key_public_equal(&report.worker, &q->worker->key.public_key));
+    return GM_OK;
+}
+
+struct gm_evidence_result kit_audit(struct kit_worker *worker, uint32_t step, uint32_t seed)
+{
+    struct kit_query q;
+    kit_audit_init(&q, worker, step, seed);
+    MUST(kit_answer(&q));
+    MUST(kit_check(&q, gm_buf_view(&q.evidence)));
+    kit_query_fini(&q);
+    return q.result;
+}

@@ -1,0 +1,247 @@
+/* Disputes: three rounds lead from two chains to a fraud proof against the liar, and only the liar.
+ */
+#include "executor/state.h"
+#include "gm_test.h"
+#include "gm_trials.h"
+#include "kit.h"
+#include "segment/manifest.h"
+
+enum { HONEST, LIAR };
+
+static struct kit_job job;
+static struct kit_worker workers[2];
+static struct kit_query queries[2];
+
+static void sides_open(enum gm_lie lie)
+{
+    kit_worker_open(&workers[HONEST], &job, 1, GM_LIE_NONE);
+    kit_worker_open(&workers[LIAR], &job, 2, lie);
+}
+
+static void sides_run(uint32_t first, uint32_t count)
+{
+    for (int i = 0; i < 2; i++)
+        kit_run(&workers[i], first, count);
+}
+
+static void sides_close(void)
+{
+    for (int i = 0; i < 2; i++) {
+        kit_query_fini(&queries[i]);
+        kit_worker_close(&workers[i]);
+    }
+}
+
+static void ask(uint32_t step, enum gm_query_kind kind, struct gm_query_place place)
+{
+    const struct gm_challenge_token challenge = {.kind = GM_CHALLENGE_CHUNK,
+                                                 .node = place.node,
+                                                 .output = place.output,
+                                                 .chunk = place.chunk};
+    for (int i = 0; i < 2; i++) {
+        kit_query_fini(&queries[i]);
+        kit_query_init(&queries[i], &workers[i], step, kind);
+        queries[i].asked.query.place = place;
+        if (kind == GM_QUERY_TILE)
+            kit_challenge(&queries[i], place.task, challenge);
+        MUST(kit_answer(&queries[i]));
+    }
+}
+
+/* The order of the sides must not matter. */
+static struct gm_evidence_difference compare(void)
+{
+    struct gm_evidence_difference out[2];
+    for (int i = 0; i < 2; i++) {
+        const struct gm_evidence_case cases[2] = {queries[i].asked, queries[!i].asked};
+        const struct gm_bytes bytes[2] = {gm_buf_view(&queries[i].evidence),
+                                          gm_buf_view(&queries[!i].evidence)};
+        MUST(gm_evidence_compare(cases, bytes, &out[i], &kit_err));
+    }
+    cr_assert(out[0].valid[0] == out[1].valid[1] && out[0].valid[1] == out[1].valid[0]);
+    cr_assert(out[0].found == out[1].found && out[0].place.chunk == out[1].place.chunk);
+    return out[0];
+}
+
+static struct gm_query_place round_play(uint32_t step, enum gm_query_kind kind,
+                                        struct gm_query_place place)
+{
+    ask(step, kind, place);
+    const struct gm_evidence_difference difference = compare();
+    cr_assert(difference.valid[HONEST] && difference.valid[LIAR] && difference.found);
+    return difference.place;
+}
+
+static struct gm_query_place expect_proof(uint32_t step)
+{
+    struct gm_query_place place = round_play(step, GM_QUERY_TRACE, (struct gm_query_place){0});
+    place = round_play(step, GM_QUERY_CHUNKS, place);
+    ask(step, GM_QUERY_TILE, place);
+    for (int i = 0; i < 2; i++) {
+        MUST(kit_check(&queries[i], gm_buf_view(&queries[i].evidence)));
+        cr_assert_eq(queries[i].result.outcome, i == LIAR ? GM_AUDIT_WRONG : GM_AUDIT_RIGHT, "%s",
+                     queries[i].result.text);
+    }
+    return place;
+}
+
+static void flips_find(struct gm_task_id task)
+{
+    const uint32_t count = gm_graph_program(job.recipe, &job.composed.programs, task)->output_count;
+    sides_open(KIT_LIE);
+    kit_run(&workers[HONEST], 1, 1);
+    for (uint32_t output = 0; output < count; output += gm_trials_few() && count > 2 ? 7 : 1) {
+        kit_flip(&workers[LIAR], (struct kit_flip){task, output, (uint64_t)output * 7919 + 4000});
+        kit_run(&workers[LIAR], 1, 1);
+        cr_assert_eq(expect_proof(1).task, gm_segment_task_index(job.recipe, 1, task));
+    }
+    sides_close();
+}
+
+Test(dispute, one_bit_in_any_output_of_a_gradient_or_evaluation_is_proven)
+{
+    kit_job_open(&job, (struct kit_shape){.shards = 1, .eval_every = 1});
+    flips_find((struct gm_task_id){GM_TASK_GRADIENT, 1, 0, 0});
+    flips_find((struct gm_task_id){GM_TASK_EVALUATE, 2, 0, 0});
+    kit_job_close(&job);
+}
+
+Test(dispute, one_bit_in_any_output_of_an_update_is_proven)
+{
+    kit_job_open(&job, (struct kit_shape){.shards = 2, .adapter = true});
+    flips_find((struct gm_task_id){GM_TASK_UPDATE, 1, 0, 0});
+    kit_job_close(&job);
+}
+
+Test(dispute, one_bit_in_any_output_of_a_reduction_is_proven)
+{
+    kit_job_open(&job, (struct kit_shape){.shards = 10, .adapter = true});
+    flips_find((struct gm_task_id){GM_TASK_REDUCE, 1, 1, 1});
+    kit_job_close(&job);
+}
+
+/* Sums over 300 rows have stages. */
+Test(dispute, drills_are_proven)
+{
+    static const enum gm_lie lies[] = {GM_LIE_GRADIENT, GM_LIE_UPDATE, GM_LIE_DEEP, GM_LIE_LOW,
+                                       GM_LIE_SKIP};
+    kit_job_open(&job, (struct kit_shape){.shards = 2, .width = 32, .layers = 1, .seq = 300});
+    for (size_t i = 0; i < sizeof lies / sizeof *lies; i++) {
+        const uint32_t step = lies[i] >= GM_LIE_SEGMENT_FIRST ? 2 : 1;
+        sides_open(lies[i]);
+        sides_run(1, step);
+        cr_assert(gm_hash_equal(&workers[HONEST].before[step], &workers[LIAR].before[step]));
+        cr_assert_eq(expect_proof(step).task, lies[i] == GM_LIE_UPDATE ? 2 : 0);
+        sides_close();
+    }
+    kit_job_close(&job);
+}
+
+static void expect_liar_invalid(void)
+{
+    const struct gm_evidence_difference difference = compare();
+    cr_assert(difference.valid[HONEST] && !difference.valid[LIAR] && !difference.found);
+}
+
+static void changes_check(void)
+{
+    struct gm_buf *bytes = &queries[LIAR].evidence;
+    for (size_t at = 0; at < bytes->size_bytes; at += 53) {
+        bytes->data[at] ^= 1;
+        expect_liar_invalid();
+        bytes->data[at] ^= 1;
+    }
+    bytes->size_bytes--;
+    expect_liar_invalid();
+}
+
+Test(dispute, changed_evidence_is_not_valid)
+{
+    kit_job_open(&job, (struct kit_shape){.shards = 1, .adapter = true});
+    sides_open(GM_LIE_UPDATE);
+    sides_run(0, 2);
+    const struct gm_query_place place = round_play(1, GM_QUERY_TRACE, (struct gm_query_place){0});
+    changes_check();
+    (void)round_play(1, GM_QUERY_CHUNKS, place);
+    changes_check();
+    sides_close();
+    kit_job_close(&job);
+}
+
+Test(dispute, a_commit_must_follow_from_its_records)
+{
+    struct gm_step_commit *commit = &queries[LIAR].asked.commit;
+    struct gm_cbor_reader reader;
+    struct gm_manifest manifest;
+    kit_job_open(&job, (struct kit_shape){.shards = 1});
+    sides_open(GM_LIE_NONE);
+    sides_run(0, 1);
+    ask(0, GM_QUERY_TRACE, (struct gm_query_place){0});
+    const struct gm_evidence_difference same = compare();
+    cr_assert(same.valid[HONEST] && same.valid[LIAR] && !same.found);
+    commit->loss ^= 1;
+    expect_liar_invalid();
+    commit->loss ^= 1;
+    /* Another state, in the manifest and the commit alike. */
+    gm_cbor_reader_init(&reader, gm_buf_view(&queries[LIAR].evidence), &kit_err);
+    MUST(gm_manifest_read(&reader, &queries[LIAR].asked, &manifest));
+    queries[LIAR].evidence.data[gm_manifest_state_after(&manifest)->bytes - reader.input.data] ^= 1;
+    *commit = gm_manifest_commit(&manifest);
+    expect_liar_invalid();
+    sides_close();
+    kit_job_close(&job);
+}
+
+Test(dispute, a_skipped_step_is_not_valid)
+{
+    kit_job_open(&job, (struct kit_shape){.shards = 1});
+    sides_open(GM_LIE_STEPS);
+    sides_run(0, 2);
+    ask(1, GM_QUERY_TRACE, (struct gm_query_place){0});
+    expect_liar_invalid();
+    sides_close();
+    kit_job_close(&job);
+}
+
+/* ---- which value ---- */
+
+static enum gm_op forged_op;
+
+static bool forge_instead(struct gm_executor *executor, const struct gm_task *task,
+                          struct gm_task_result *out)
+{
+    (void)executor, (void)task, (void)out;
+    return false;
+}
+
+static enum gm_status forge_before(struct gm_run *run, struct gm_error *err)
+{
+    (void)run, (void)err;
+    return GM_OK;
+}
+
+static enum gm_status forge_after(struct gm_run *run, struct gm_task_result *out,
+                                  struct gm_error *err)
+{
+    (void)err;
+    for (uint64_t i = 0; i < out->record_count; i++)
+        out->records[i].root.bytes[0] ^=
+            run->program->program->nodes[out->records[i].op].op == forged_op;
+    return GM_OK;
+}
+
+/* Attention's first output takes its statistics as given, and would be right on both sides. */
+Test(dispute, forged_statistics_are_asked_for_before_what_follows_from_them)
+{
+    static const struct gm_run_hooks hooks = {forge_instead, forge_before, forge_after};
+    kit_job_open(&job, (struct kit_shape){.shards = 1});
+    sides_open(KIT_LIE);
+    forged_op = GM_OP_ATTENTION;
+    gm_executor_set_hooks(workers[LIAR].executor, &hooks, 0);
+    sides_run(0, 1);
+    const struct gm_query_place place = round_play(0, GM_QUERY_TRACE, (struct gm_query_place){0});
+    cr_assert(job.composed.programs.gradient->nodes[place.node].op == forged_op &&
+              place.output == 1);
+    sides_close();
+    kit_job_close(&job);
+}

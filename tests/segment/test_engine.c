@@ -1,0 +1,265 @@
+/* The engine gives the bits of `train`, however a job is cut, and keeps its state through audits
+   and failures. */
+#include <pthread.h>
+
+#include "executor/state.h"
+#include "gm_test.h"
+#include "kit.h"
+#include "trust/blake3.h"
+
+enum { NAN_BITS = 0x7fc00000 };
+
+static void expect_as_train(const struct kit_worker *worker, uint32_t step)
+{
+    const struct kit_job *job = worker->job;
+    const struct gm_step_commit *commit = gm_held_step_commit(worker->held[step]);
+    const struct gm_hash state = gm_state_root(job->states[step + 1], job->recipe->state_count);
+    cr_assert(gm_hash_equal(&commit->state, &state), "step %u", step);
+    cr_assert_eq(commit->loss, job->losses[step]);
+    cr_assert_eq(commit->validation[0], step == 0 ? job->validations[0] : GM_STEP_NO_LOSS);
+    cr_assert_eq(commit->validation[1], job->validations[step + 1]);
+}
+
+static void expect_attested(const struct kit_worker *worker, uint32_t step)
+{
+    const struct gm_step_commit *commit = gm_held_step_commit(worker->held[step]);
+    cr_assert_eq(commit->task_count, gm_segment_task_count(worker->job->recipe, step));
+    for (uint32_t i = 0; i < commit->task_count; i++) {
+        const struct gm_bytes token = gm_held_step_attestation(worker->held[step], i);
+        const struct gm_hash hash = gm_token_hash(token);
+        const struct gm_task_id id = gm_segment_task(worker->job->recipe, step, i);
+        struct gm_attestation attestation;
+        MUST(gm_attestation_open(&attestation, token, &kit_err));
+        cr_assert(gm_hash_equal(&hash, &commit->attestations[i]));
+        cr_assert(gm_hash_equal(&attestation.work.program,
+                                gm_graph_program_name(worker->job->recipe, id)));
+    }
+}
+
+static void cuts_check(struct kit_shape shape)
+{
+    struct kit_job job;
+    struct kit_worker whole, cut;
+    kit_job_open(&job, shape);
+    kit_worker_open(&whole, &job, 1, GM_LIE_NONE);
+    kit_run(&whole, 0, KIT_STEPS);
+    kit_worker_open(&cut, &job, 2, GM_LIE_NONE);
+    kit_run(&cut, 4, 2);
+    kit_run(&cut, 0, 1);
+    kit_run(&cut, 1, 3);
+    for (uint32_t step = 0; step < KIT_STEPS; step++) {
+        expect_as_train(&whole, step);
+        expect_as_train(&cut, step);
+        expect_attested(&cut, step);
+        cr_assert(gm_hash_equal(&gm_held_step_commit(whole.held[step])->trace,
+                                &gm_held_step_commit(cut.held[step])->trace));
+    }
+    kit_worker_close(&cut);
+    kit_worker_close(&whole);
+    kit_job_close(&job);
+}
+
+Test(engine, one_shard_gives_the_bits_of_train)
+{
+    cuts_check((struct kit_shape){.shards = 1, .eval_every = 4});
+}
+
+Test(engine, trees_of_shards_give_the_bits_of_train)
+{
+    cuts_check((struct kit_shape){.shards = 3});
+    cuts_check((struct kit_shape){.shards = 9, .eval_every = 1});
+    cuts_check((struct kit_shape){.shards = 18});
+}
+
+Test(engine, an_adapter_gives_the_bits_of_train)
+{
+    cuts_check((struct kit_shape){.shards = 1, .adapter = true});
+    cuts_check((struct kit_shape){.shards = 10, .eval_every = 2, .adapter = true});
+}
+
+/* Some of this base model's tensors have the size of the adapter's, and so compete for buffers. */
+Test(engine, audits_take_no_more_memory_and_nothing_is_fetched_twice)
+{
+    for (int shards = 1; shards < 20; shards += 9) {
+        struct kit_job job;
+        struct kit_worker worker;
+        kit_job_open(&job, (struct kit_shape){.shards = shards, .eval_every = 2, .adapter = true});
+        kit_worker_open(&worker, &job, 1, GM_LIE_NONE);
+        kit_begin(&worker, (struct gm_segment){.count = KIT_STEPS, .audit_ppm = GM_PPM}, NULL);
+        MUST(kit_step(&worker));
+        const uint64_t fetched = worker.fetched;
+        MUST(kit_step(&worker));
+        MUST(kit_step(&worker));
+        const uint64_t bytes = worker.executor->tensors.bytes_max;
+        for (uint32_t step = 3; step < KIT_STEPS; step++) {
+            cr_assert_eq(kit_audit(&worker, step - 2, step).outcome, GM_AUDIT_RIGHT);
+            cr_assert_eq(kit_audit(&worker, step - 1, step).outcome, GM_AUDIT_RIGHT);
+            MUST(kit_step(&worker));
+            expect_as_train(&worker, step);
+        }
+        cr_assert_eq(worker.fetched, fetched, "%d shards", shards);
+        cr_assert_eq(worker.executor->tensors.bytes_max, bytes, "%d shards", shards);
+        cr_assert_leq(worker.executor->tensors.bytes, bytes);
+        kit_worker_close(&worker);
+        kit_job_close(&job);
+    }
+}
+
+/* Returns NULL if every blob has its name. */
+static void *blobs_check(void *context)
+{
+    struct gm_state_copy *copy = context;
+    bool right = true;
+    for (uint32_t i = 0; i < gm_state_copy_count(copy); i++) {
+        const uint64_t size_bytes = gm_state_copy_blob_bytes(copy, i);
+        struct gm_blake3 hasher;
+        uint8_t piece[700];
+        gm_blake3_init(&hasher);
+        for (uint64_t at = 0; at < size_bytes; at += sizeof piece) {
+            const size_t n = size_bytes - at < sizeof piece ? size_bytes - at : sizeof piece;
+            gm_state_copy_read(copy, i, at, piece, n);
+            gm_blake3_update(&hasher, piece, n);
+        }
+        const struct gm_hash root = gm_blake3_final(&hasher);
+        right = right && gm_hash_equal(&root, &gm_state_copy_roots(copy)[i]);
+    }
+    gm_state_copy_free(copy);
+    return right ? NULL : &kit_err;
+}
+
+Test(engine, the_last_state_is_uploaded_while_the_next_segment_starts_from_it)
+{
+    struct kit_job job;
+    struct kit_worker first, second;
+    struct gm_state_copy *copy;
+    pthread_t thread;
+    void *wrong;
+    kit_job_open(&job, (struct kit_shape){.shards = 2});
+    kit_worker_open(&first, &job, 1, GM_LIE_NONE);
+    kit_worker_open(&second, &job, 1, GM_LIE_NONE);
+    kit_run(&first, 0, 3);
+    MUST(gm_engine_state_copy(first.engine, &copy, &kit_err));
+    cr_assert_eq(pthread_create(&thread, NULL, blobs_check, gm_state_copy_ref(copy)), 0);
+    kit_worker_close(&first);
+    kit_begin(&second, (struct gm_segment){.first = 3, .count = 1, .audit_ppm = GM_PPM}, copy);
+    gm_state_copy_free(copy);
+    MUST(kit_step(&second));
+    expect_as_train(&second, 3);
+    cr_assert_eq(second.fetched, 0);
+    kit_worker_close(&second);
+    cr_assert(pthread_join(thread, &wrong) == 0 && wrong == NULL);
+    kit_job_close(&job);
+}
+
+Test(engine, only_steps_that_can_be_queried_hold_their_input)
+{
+    struct kit_job job;
+    struct kit_worker worker;
+    struct kit_query q;
+    kit_job_open(&job, (struct kit_shape){.shards = 1});
+    kit_worker_open(&worker, &job, 1, GM_LIE_NONE);
+    kit_begin(&worker, (struct gm_segment){.purpose = GM_SEGMENT_DISPUTE, .count = 2}, NULL);
+    for (uint32_t step = 0; step < 2; step++) {
+        MUST(kit_step(&worker));
+        cr_assert_eq(gm_held_step_size_bytes(worker.held[step]) >
+                         gm_composed_state_bytes(&job.composed),
+                     step == 1);
+        kit_query_init(&q, &worker, step, GM_QUERY_TRACE);
+        cr_assert_eq(kit_answer(&q), step == 1 ? GM_OK : GM_INVALID);
+        kit_query_fini(&q);
+    }
+    kit_worker_close(&worker);
+    kit_job_close(&job);
+}
+
+/* ---- failures ---- */
+
+static struct {
+    struct kit_worker *worker;
+    uint32_t runs; /* until the one that goes wrong */
+    bool diverges; /* instead of being stopped */
+} mishap;
+
+static bool mishap_instead(struct gm_executor *executor, const struct gm_task *task,
+                           struct gm_task_result *out)
+{
+    (void)executor, (void)task, (void)out;
+    return false;
+}
+
+static enum gm_status mishap_before(struct gm_run *run, struct gm_error *err)
+{
+    (void)run, (void)err;
+    return GM_OK;
+}
+
+static enum gm_status mishap_after(struct gm_run *run, struct gm_task_result *out,
+                                   struct gm_error *err)
+{
+    (void)run;
+    if (--mishap.runs != 0)
+        return GM_OK;
+    out->diverged = out->has_place = mishap.diverges;
+    if (mishap.diverges)
+        return GM_OK;
+    atomic_store(&mishap.worker->stop, true);
+    return out->records == NULL ? gm_error_set(err, GM_CANCELLED, "stopped") : GM_OK;
+}
+
+static void mishap_set(struct kit_worker *worker, uint32_t runs, bool diverges)
+{
+    static const struct gm_run_hooks hooks = {mishap_instead, mishap_before, mishap_after};
+    mishap.worker = worker;
+    mishap.runs = runs;
+    mishap.diverges = diverges;
+    atomic_store(&worker->stop, false);
+    gm_executor_set_hooks(worker->executor, runs == 0 ? NULL : &hooks, 0);
+}
+
+Test(engine, a_failure_in_any_task_leaves_the_state)
+{
+    struct kit_job job;
+    struct kit_worker worker;
+    struct kit_query q;
+    kit_job_open(&job, (struct kit_shape){.shards = 10, .eval_every = 1});
+    kit_worker_open(&worker, &job, 1, GM_LIE_NONE);
+    kit_begin(&worker, (struct gm_segment){.count = 3, .audit_ppm = GM_PPM}, NULL);
+    MUST(kit_step(&worker));
+    const uint32_t count = gm_segment_task_count(job.recipe, 1);
+    for (uint32_t task = 1; task <= count; task++) {
+        mishap_set(&worker, task, false);
+        cr_assert_eq(kit_step(&worker), GM_CANCELLED);
+        mishap_set(&worker, task, true);
+        cr_assert_eq(kit_step(&worker), task < count ? GM_DIVERGED : GM_OK); /* the evaluation */
+        cr_assert_eq(gm_engine_head(worker.engine)->count, task < count ? 1 : 2);
+    }
+    expect_as_train(&worker, 1);
+    enum gm_status status = GM_CANCELLED;
+    for (uint32_t run = 1; status == GM_CANCELLED; run++) {
+        mishap_set(&worker, run, false);
+        kit_audit_init(&q, &worker, 1, 1);
+        status = kit_answer(&q);
+        cr_assert_not(q.faulty);
+        kit_query_fini(&q);
+    }
+    cr_assert_eq(status, GM_OK);
+    mishap_set(&worker, 0, false);
+    MUST(kit_step(&worker));
+    expect_as_train(&worker, 2);
+    kit_worker_close(&worker);
+    kit_job_close(&job);
+}
+
+Test(engine, nan_in_the_state_diverges)
+{
+    struct kit_job job;
+    struct kit_worker worker;
+    kit_job_open(&job, (struct kit_shape){.shards = 2, .eval_every = 1});
+    kit_job_fill(&job, 0, 0, NAN_BITS);
+    kit_worker_open(&worker, &job, 1, GM_LIE_NONE);
+    kit_begin(&worker, (struct gm_segment){.count = 1}, NULL);
+    cr_assert_eq(kit_step(&worker), GM_DIVERGED);
+    cr_assert_not_null(strstr(kit_err.text, "gradient"), "%s", kit_err.text);
+    kit_worker_close(&worker);
+    kit_job_close(&job);
+}
