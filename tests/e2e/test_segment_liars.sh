@@ -11,7 +11,8 @@ found_out() { ! runs "$1" || grep -Eq 'the broker says|the lease is over|rejecte
 job_write job 24 2 0
 train_alone job
 broker_start --segments always --price 1000000
-operate credit "$dir/requester.key.pub" 1000 >/dev/null || fail "no credits came in"
+worker_start house --no-segments
+operate credit "$dir/requester.key.pub" 1000 >/dev/null 2>&1 || fail "no credits came in"
 
 for lie in steps update state withhold leave; do
     rm -rf "$dir/fetched"

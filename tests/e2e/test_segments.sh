@@ -18,9 +18,10 @@ segments_run() { grep -c ': ran [0-9]* step' "$dir/a.log"; }
 
 ran_more() { [ "$(segments_run)" -gt "$before" ]; }
 
-job_write job 1500 3 0
+job_write job 1500 4 0
 train_alone job
 broker_start --segments always
+worker_start house --no-segments
 worker_start a
 job_submit job
 
