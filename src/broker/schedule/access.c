@@ -186,7 +186,8 @@ static enum gm_status segment_write(const struct gm_broker *broker,
 {
     const struct gm_broker_job *job = gm_broker_job_find(broker, &segment->lease->job);
     const struct gm_hash *roots = (const struct gm_hash *)segment->roots.data;
-    enum gm_status status = GM_REFUSED;
+    /* Evidence that has passed is forgotten, and a worker that missed the reply sends it again. */
+    enum gm_status status = segment->asked > segment->query_count ? GM_EXISTS : GM_REFUSED;
     for (uint32_t i = 0; job->loaded && i < segment->roots.size_bytes / sizeof *roots; i++) {
         if (!gm_hash_equal(&roots[i], root))
             continue;
