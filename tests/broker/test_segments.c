@@ -52,7 +52,7 @@ static void whole_job(bool restarts)
     const struct gm_msg_job_audit report = market_report(&market);
     cr_assert_eq(report.segment_steps, 700);
     cr_assert(report.segment_audits > 15 && report.segment_audits < 80);
-    cr_assert_eq(report.segment_audit_ppm, 20000);
+    cr_assert_eq(report.segment_audit_ppm, 10000);
     cr_assert_eq(info().loss_last, 699);
     cr_assert_eq(info().loss_validation, 1700);
 
@@ -99,6 +99,20 @@ Test(segments, the_next_segment_begins_before_the_state_has_arrived)
     cr_assert_eq(info().loss_last, UINT32_MAX);
     run_all(&market, SECOND);
     cr_assert(info().state == GM_JOB_DONE && market_is_right(&market));
+}
+
+Test(segments, evidence_that_has_passed_may_be_sent_again)
+{
+    struct run run;
+    open_with(100);
+    cr_assert(run_begin(&market, FIRST, &run));
+    run_commit(&market, &run, 1);
+    run_answer(&market, &run);
+    market_check(&market, GM_BROKER_OUTCOME_RIGHT);
+    const struct gm_desk *desk = &market.story.desk;
+    cr_assert_eq(gm_broker_may_write(desk->broker, &desk->keys[FIRST].public_key, &run.head.chain, 1,
+                                     run.lease.lease),
+                 GM_EXISTS);
 }
 
 Test(segments, there_is_no_way_out_of_a_draw)

@@ -21,7 +21,7 @@ enum {
     LONGEST_TIMES = 3,    /* the configured length of a segment */
     UPLOAD_TIMES = 10,    /* a segment is so much longer than the upload of its state, if it may */
     TRUSTED_STEPS = 256,  /* of a segment, for each shard of verified work */
-    AUDIT_PPM = 20000,    /* the least chance of an audit... */
+    AUDIT_PPM = 10000,    /* the least chance of an audit... */
     AUDIT_PPM_MIN = 2000, /* ...or down to this, where the evidence would take more than... */
     EVIDENCE_PART = 3,    /* ...this part of the uplink */
     SLOWEST_PART = 4,     /* of the speed of the worker whose place it takes */
@@ -111,10 +111,13 @@ static uint32_t steps_wanted(const struct gm_broker *broker, const struct gm_bro
     most = least(most, GM_SEGMENT_STEPS_MAX);
     const uint32_t count = (uint32_t)clamp(step == 0 ? TRUSTED_STEPS : (double)ms / step, 1, most);
     /* A short remainder would cost a whole upload and the first audits of a segment. */
-    if (left <= least(count + count / 4, most))
+    most = least(count + count / 4, most);
+    if (left <= most)
         return left;
     /* Only states at multiples of the checkpoint interval are kept. */
     const uint32_t over = (first + count) % job->recipe.checkpoint_every;
+    if (over != 0 && count - over + job->recipe.checkpoint_every <= most)
+        return count - over + job->recipe.checkpoint_every;
     return over <= count / 2 ? count - over : count;
 }
 
