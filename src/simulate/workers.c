@@ -65,6 +65,7 @@ enum gm_status gm_simulate_workers_start(struct gm_market_sim *sim, size_t index
                                          struct gm_error *err)
 {
     struct gm_machine *machine = &sim->machines[index];
+    const enum gm_profile profile = sim->jobs->recipe.profile;
     const struct gm_worker_offer offer = {
         .name = "simulated",
         .device = {(uint8_t)index, (uint8_t)(index >> 8), (uint8_t)(index >> 16), 1},
@@ -73,6 +74,7 @@ enum gm_status gm_simulate_workers_start(struct gm_market_sim *sim, size_t index
             machine->house ? sim->options.house_memory_bytes : sim->options.memory_bytes,
         .segment_bytes = sim->options.segment_bytes,
         .flops_per_s = machine->flops_per_s,
+        .native = gm_profile_is_tensor(profile) ? profile : 0,
         .profiles = GM_PROFILES_ALL};
     machine->free = false;
     for (uint32_t i = 0; i < 2; i++) {
