@@ -1,7 +1,7 @@
 # Ways to cheat, with the real code on the other side. docs/internals/audits.md lists them all, with those of the
 # market (tests/market, tests/e2e).
-add_library(gm_cheats STATIC cheats.c idle.c page.c shown.c)
-target_link_libraries(gm_cheats PUBLIC gm_proof_scene)
+add_library(gm_cheats STATIC cheats.c idle.c page.c segment_game.c shown.c)
+target_link_libraries(gm_cheats PUBLIC gm_proof_scene gm_segment)
 target_compile_definitions(gm_cheats PRIVATE GM_PAGE="${PROJECT_SOURCE_DIR}/docs/internals/audits.md")
 if(NOT GM_SANITIZE) # odds, measured over many audits; tests/proof has sanitizers look at audits of every kind
   gm_test(NAME attack_work SOURCES test_work.c DEPENDS gm_cheats LABELS ci)
@@ -12,11 +12,13 @@ if(NOT GM_SANITIZE) # odds, measured over many audits; tests/proof has sanitizer
   endforeach()
   gm_test(NAME attack_outputs SOURCES test_outputs.c DEPENDS gm_cheats LABELS all)
   gm_test(NAME attack_models SOURCES test_models.c DEPENDS gm_cheats LABELS all)
+  gm_test(NAME attack_segments SOURCES test_segments.c segment_game.c DEPENDS gm_segment_kit)
   gm_test(NAME attack_capacity SOURCES test_capacity.c DEPENDS gm_proof_scene LABELS ci)
 endif()
 gm_test(NAME attack_paper SOURCES test_paper.c DEPENDS gm_proof_scene)
 if(NOT GM_SANITIZE MATCHES "thread") # where the kit brings a main of its own
   gm_program(NAME cheat_table SOURCES cheat_table.c DEPENDS gm_cheats gm_registry)
+  gm_program(NAME segment_table SOURCES segment_table.c DEPENDS gm_segment_kit)
   gm_program(NAME best_liar SOURCES best_liar.c DEPENDS gm_cheats gm_registry)
 endif()
 if(NOT GM_SANITIZE)

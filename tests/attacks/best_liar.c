@@ -15,7 +15,9 @@
 
    of an honest worker's income. It must be at most a half; of lies that spare less than a
    twentieth, at most 1. And every lie must be found by what is drawn for tiles alone at least as
-   often as it spares work, so that lying does not even pay while nothing is held back. */
+   often as it spares work, so that lying does not even pay while nothing is held back.
+
+   That is also what a segment's draw needs of an audit: segment_game.h plays on from there. */
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -23,6 +25,7 @@
 
 #include "conformance/draw.h"
 #include "conformance/program_gen.h"
+#include "segment_game.h"
 #include "shown.h"
 
 enum {
@@ -243,5 +246,7 @@ int main(int argc, char **argv)
         holds = setup_play(peoples_model(i)) && holds;
     for (uint64_t i = 0; i < programs; i++)
         holds = random_play(seed + i) && holds;
-    return holds ? 0 : 1;
+    const double gain = segment_game_worst(1);
+    (void)printf("segments: the best liar gains %.6f steps\n", gain);
+    return holds && gain < 1e-6 ? 0 : 1;
 }

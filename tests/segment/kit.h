@@ -3,7 +3,7 @@
 #ifndef GM_TESTS_SEGMENT_KIT_H
 #define GM_TESTS_SEGMENT_KIT_H
 
-#include "gm_folder.h"
+#include "../gm_folder.h"
 #include "proof/fraud.h"
 #include "segment/engine/engine.h"
 #include "segment/evidence.h"

@@ -1,0 +1,121 @@
+/* Ways to be paid for a segment without computing it, against the real draw and the real audit. */
+#include <math.h>
+
+#include "../segment/kit.h"
+#include "gm_test.h"
+#include "gm_trials.h"
+#include "segment_game.h"
+#include "trust/blake3.h"
+
+Test(segments, no_way_of_skipping_and_pausing_gains_anything)
+{
+    cr_assert_lt(segment_game_worst(1), 1e-6);
+}
+
+/* So the game does notice a rule that is too weak. */
+Test(segments, a_constant_share_of_audits_would_not_do)
+{
+    const struct segment_game game = {
+        .count = 400, .audit_ppm = 40000, .found = 1, .constant = true};
+    cr_assert_gt(segment_game_gain(&game), 5);
+    cr_assert_gt(segment_game_worst(0.4), 0.5);
+}
+
+/* ---- strategies, played against gm_segment_draw ---- */
+
+enum { SHARDS = 4, STEPS = 60 };
+
+struct strategy {
+    const char *name;
+    uint32_t from, every, until; /* it cheats in these steps, and ends the segment at `until` */
+    uint32_t shards;             /* that it skips there */
+    bool grinds;                 /* it tries roots until the last nonce would not draw them */
+};
+
+struct purse {
+    double pay, work; /* in steps */
+};
+
+static bool is_caught(const struct strategy *s, uint32_t step, const uint8_t *nonce,
+                      const struct gm_hash *chain)
+{
+    static const struct gm_recipe recipe = {
+        .step_count = STEPS, .shard_count = SHARDS, .fanin = 8, .update_fanin = 8};
+    static const struct gm_segment segment = {.count = STEPS, .audit_ppm = 2000};
+    const struct gm_segment_draw draw =
+        gm_segment_draw(&segment, &recipe, (struct gm_segment_cost){1000, 0}, step, nonce, chain);
+    return draw.count > 0 && draw.tasks[0] < s->shards;
+}
+
+/* It waits for each draw, and leaves at a bad one. */
+static void segment_play(const struct strategy *s, uint32_t lease, struct purse *purse)
+{
+    uint8_t nonces[STEPS + 1][GM_TOKEN_NONCE_BYTES] = {{0}};
+    struct gm_hash chain = {{0}};
+    gm_store_u32(nonces[s->until], lease);
+    for (uint32_t i = s->until; i > 0; i--) {
+        memcpy(nonces[i - 1], nonces[i], sizeof nonces[i]);
+        gm_segment_nonce_back(nonces[i - 1], 1);
+    }
+    for (uint32_t step = 0; step < s->until; step++) {
+        const bool cheats = step >= s->from && (step - s->from) % s->every == 0;
+        purse->work += cheats ? 1 - (double)s->shards / SHARDS : 1;
+        if (!cheats)
+            continue;
+        for (int tries = 0;
+             tries == 0 || (s->grinds && tries < 20 && is_caught(s, step, nonces[step], &chain));
+             tries++)
+            chain = gm_blake3(chain.bytes, GM_HASH_SIZE);
+        if (is_caught(s, step, nonces[step + 1], &chain))
+            return;
+    }
+    purse->pay += s->until;
+}
+
+Test(segments, each_strategy_earns_less_than_honest_work)
+{
+    static const struct strategy strategies[] = {
+        {"skips every step", 0, 1, STEPS, SHARDS, false},
+        {"skips the third step and pauses", 2, 1, 3, SHARDS, false},
+        {"skips the last ten steps", STEPS - 10, 1, STEPS, SHARDS, false},
+        {"skips all after the second", 2, 1, STEPS, SHARDS, false},
+        {"skips every tenth step", 9, 10, STEPS, SHARDS, false},
+        {"skips one shard of four", 0, 1, STEPS, 1, false},
+        {"skips one shard in a short segment", 0, 1, 4, 1, false},
+        {"grinds the roots of the last ten steps", STEPS - 10, 1, STEPS, SHARDS, true},
+        {"grinds the roots of one shard", 0, 1, 4, 1, true}};
+    for (size_t i = 0; i < sizeof strategies / sizeof *strategies; i++) {
+        struct purse purse = {0, 1e-9};
+        for (uint32_t lease = 0; lease < 3000; lease++)
+            segment_play(&strategies[i], lease, &purse);
+        (void)fprintf(stderr, "%-40s earns %.2f\n", strategies[i].name, purse.pay / purse.work);
+        cr_assert_lt(purse.pay, purse.work, "%s", strategies[i].name);
+    }
+}
+
+/* ---- a forged state, from which every step is both trivial and right ---- */
+
+static void expect_idle(struct kit_shape shape, uint32_t bits)
+{
+    struct kit_job job;
+    struct kit_worker worker;
+    kit_job_open(&job, shape);
+    for (uint32_t i = 0; i < job.recipe->state_count; i++)
+        kit_job_fill(&job, 1, i, bits);
+    kit_worker_open(&worker, &job, 1, KIT_LIE);
+    kit_flip(&worker, (struct kit_flip){.task = {GM_TASK_UPDATE, 0, 0, 0}}); /* to hide NaN */
+    kit_run(&worker, 1, 2);
+    for (uint32_t seed = 0; seed < (gm_trials_few() ? 5u : 20u); seed++) {
+        const struct gm_evidence_result result = kit_audit(&worker, 2, seed);
+        cr_assert(result.outcome == GM_AUDIT_RIGHT && result.idle, "%u: %s", seed, result.text);
+    }
+    kit_worker_close(&worker);
+    kit_job_close(&job);
+}
+
+Test(segments, a_state_of_zeros_or_nan_is_found_idle)
+{
+    expect_idle((struct kit_shape){.shards = 2}, 0);
+    expect_idle((struct kit_shape){.shards = 2}, 0x7fc00000);
+    expect_idle((struct kit_shape){.shards = 2, .adapter = true}, 0x7fc00000);
+}

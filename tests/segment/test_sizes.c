@@ -1,0 +1,99 @@
+/* The size of evidence for large models, from the shapes of their programs. Nothing is run.
+   bench/results/segment-audits.md has what this prints. */
+#include "gm_test.h"
+#include "gm_trials.h"
+#include "kit.h"
+#include "segment/reply.h"
+
+static const char LLAMA_8B[] =
+    "{\"model_type\": \"llama\", \"hidden_size\": 4096, \"intermediate_size\": 14336,"
+    " \"num_attention_heads\": 32, \"num_key_value_heads\": 8, \"num_hidden_layers\": 32,"
+    " \"vocab_size\": 128256, \"max_position_embeddings\": 8192, \"tie_word_embeddings\": false,"
+    " \"torch_dtype\": \"bfloat16\"}";
+
+static const char GPT2[] =
+    "{\"model_type\": \"gpt2\", \"n_layer\": 12, \"n_head\": 12, \"n_embd\": 768,"
+    " \"n_positions\": 1024, \"vocab_size\": 50257}";
+
+static void outline_open(struct kit_job *job, const char *config, const char *model, int seq)
+{
+    static const char bytes[1 << 16] =
+        "\x93NUMPY\x01\x00\x46\x00{'descr': '<u2', 'fortran_order': False, 'shape': (32728,), }"
+        "        \n";
+    char text[512];
+    *job = (struct kit_job){.folder = gm_folder_new(), .recipe = &job->composed.recipe};
+    (void)snprintf(
+        text, sizeof text,
+        "{\"name\": \"large\", %s, \"data\": {\"kind\": \"tokens\", \"path\": \"tokens.npy\"},"
+        " \"train\": {\"steps\": 9, \"batch\": 8, \"seq\": %d, \"shards\": 8, \"dropout\": 0,"
+        " \"clip_norm\": 1.0, \"optimizer\": {\"name\": \"adamw\", \"lr\": 0.001}}}",
+        model, seq);
+    gm_folder_write(&job->folder, "job.json", text, strlen(text));
+    gm_folder_write(&job->folder, "config.json", config, strlen(config));
+    gm_folder_write(&job->folder, "tokens.npy", bytes, sizeof bytes);
+    MUST(gm_blob_store_open(gm_folder_path(&job->folder, "blobs"), 0, &job->store, &kit_err));
+    MUST(gm_compose(gm_folder_path(&job->folder, "job.json"), GM_COMPOSE_OUTLINE, job->store,
+                    &job->composed, &kit_err));
+}
+
+/* The mean in MiB. No draw may exceed the limits. */
+static double reply_mib(const struct kit_job *job, struct gm_task_id id,
+                        enum gm_challenge_draw draw, uint64_t samples)
+{
+    const uint32_t draws = getenv("GM_DRAWS") != NULL
+                               ? (uint32_t)strtoul(getenv("GM_DRAWS"), NULL, 10)
+                           : gm_trials_few() ? 1
+                                             : 3;
+    const struct gm_task task = {.iterations = 1};
+    const struct gm_attestation attestation = {.work.status = GM_WORK_DONE};
+    struct gm_challenge_token challenge = {
+        .kind = GM_CHALLENGE_TILES, .draw = draw, .samples = samples};
+    const struct gm_audit_case audit = {
+        .program = gm_graph_program(job->recipe, &job->composed.programs, id),
+        .task = &task,
+        .attestation = &attestation,
+        .challenge = &challenge};
+    double mean = 0, most = 0;
+    for (uint32_t i = 0; i < draws; i++) {
+        uint64_t size_bytes;
+        gm_store_u32(challenge.nonce, i);
+        MUST(gm_audit_opened_size(&audit, &size_bytes, &kit_err));
+        const double mib = (double)size_bytes / (1 << 20);
+        mean += mib / draws;
+        most = mib > most ? mib : most;
+    }
+    MUST(gm_reply_limit_check(&audit, id.kind, &kit_err));
+    (void)fprintf(stderr, "  %-8s draw %d, %3d samples: mean %6.1f MiB, most %6.1f MiB\n",
+                  gm_task_kind_name(id.kind), (int)draw, (int)samples, mean, most);
+    return mean;
+}
+
+static void sizes_check(const char *config, const char *model, int seq, double sums_mib_max)
+{
+    struct kit_job job;
+    outline_open(&job, config, model, seq);
+    const uint32_t count = gm_segment_task_count(job.recipe, 1);
+    (void)fprintf(stderr, "%s, %d tokens: %u tasks, manifest of %zu KiB\n", model, seq, count,
+                  gm_manifest_at(job.recipe, 1, count) * GM_HASH_SIZE >> 10);
+    const struct gm_task_id gradient = gm_segment_task(job.recipe, 1, 0);
+    cr_assert_lt(reply_mib(&job, gradient, GM_CHALLENGE_BY_TRAIL, KIT_SAMPLES), 200);
+    cr_assert_lt(reply_mib(&job, gradient, GM_CHALLENGE_BY_OUTPUTS, KIT_SAMPLES), 400);
+    for (uint32_t i = job.recipe->shard_count; i < count; i++) {
+        const struct gm_task_id id = gm_segment_task(job.recipe, 1, i);
+        if (id.index == 0 && id.kind != GM_TASK_EVALUATE)
+            cr_assert_lt(reply_mib(&job, id, GM_CHALLENGE_BY_COST, 2 * KIT_SAMPLES), sums_mib_max);
+    }
+    kit_job_close(&job);
+}
+
+Test(sizes, an_adapter_on_8b_parameters)
+{
+    sizes_check(LLAMA_8B,
+                "\"model\": {\"base\": \".\", \"quantize\": \"nf4\"}, \"adapter\": {\"rank\": 16}",
+                2048, 40);
+}
+
+Test(sizes, all_of_gpt2)
+{
+    sizes_check(GPT2, "\"model\": {\"config\": \"config.json\"}", 1024, 40);
+}
