@@ -45,25 +45,41 @@ struct gm_cached_tensor *gm_tensor_cache_find_root(struct gm_tensor_cache *cache
 }
 
 /* Tensors of different shapes may share a root: a root names the bytes of the tiles. */
+static bool is_tensor(const struct gm_cached_tensor *place, enum gm_cached_state state,
+                      const struct gm_hash *root, const struct gm_tensor_desc *desc)
+{
+    return place->state == state && place->root.bytes[0] == root->bytes[0] &&
+           gm_hash_equal(&place->root, root) && gm_tensor_desc_equal(&place->desc, desc);
+}
+
 static struct gm_cached_tensor *find_in_state(struct gm_tensor_cache *cache,
                                               enum gm_cached_state state,
                                               const struct gm_hash *root,
                                               const struct gm_tensor_desc *desc)
 {
     for (size_t i = 0; i < cache->count; i++) {
-        struct gm_cached_tensor *place = &cache->places[i];
-        if (place->state == state && gm_hash_equal(&place->root, root) &&
-            gm_tensor_desc_equal(&place->desc, desc))
-            return place;
+        if (is_tensor(&cache->places[i], state, root, desc))
+            return &cache->places[i];
     }
     return NULL;
+}
+
+static uint16_t *hint_of(struct gm_tensor_cache *cache, const struct gm_hash *root)
+{
+    return &cache->hints[root->bytes[0] | root->bytes[1] << 8];
 }
 
 struct gm_cached_tensor *gm_tensor_cache_find(struct gm_tensor_cache *cache,
                                               const struct gm_hash *root,
                                               const struct gm_tensor_desc *desc)
 {
-    return find_in_state(cache, GM_CACHED_TENSOR, root, desc);
+    uint16_t *hint = hint_of(cache, root);
+    if (*hint < cache->count && is_tensor(&cache->places[*hint], GM_CACHED_TENSOR, root, desc))
+        return &cache->places[*hint];
+    struct gm_cached_tensor *place = find_in_state(cache, GM_CACHED_TENSOR, root, desc);
+    if (place != NULL)
+        *hint = (uint16_t)(place - cache->places);
+    return place;
 }
 
 bool gm_tensor_cache_hold(struct gm_tensor_cache *cache, const struct gm_hash *root,
@@ -83,18 +99,22 @@ void gm_tensor_cache_release(struct gm_tensor_cache *cache, const struct gm_hash
                              const struct gm_tensor_desc *desc)
 {
     /* A spoiled copy goes first, so a sound one is never held by fewer than use it. */
-    struct gm_cached_tensor *place = find_in_state(cache, GM_CACHED_SPOILED, root, desc);
+    struct gm_cached_tensor *place =
+        cache->spoiled_count == 0 ? NULL : find_in_state(cache, GM_CACHED_SPOILED, root, desc);
     if (place == NULL)
         place = gm_tensor_cache_find(cache, root, desc);
     assert(place != NULL && place->holds > 0);
-    if (--place->holds == 0 && place->state == GM_CACHED_SPOILED)
+    if (--place->holds == 0 && place->state == GM_CACHED_SPOILED) {
         place->state = GM_CACHED_SPARE;
+        cache->spoiled_count--;
+    }
 }
 
-void gm_tensor_cache_spoil(struct gm_cached_tensor *place)
+void gm_tensor_cache_spoil(struct gm_tensor_cache *cache, struct gm_cached_tensor *place)
 {
     assert(place->holds > 0);
     place->state = GM_CACHED_SPOILED;
+    cache->spoiled_count++;
 }
 
 /* ---- room ---- */
@@ -303,6 +323,7 @@ void gm_tensor_cache_add(struct gm_tensor_cache *cache, const struct gm_hash *ro
         spare(kept);
     struct gm_cached_tensor *place = place_find(cache, buffer);
     assert(place != NULL && place->state == GM_CACHED_LENT);
+    *hint_of(cache, root) = (uint16_t)(place - cache->places);
     *place = (struct gm_cached_tensor){.state = GM_CACHED_TENSOR,
                                        .buffer = buffer,
                                        .root = *root,

@@ -39,6 +39,9 @@ struct gm_tensor_cache {
     bool recalls;        /* what was made and let go has been asked for again */
     uint64_t bytes;      /* of all buffers, but for single numbers */
     uint64_t bytes_max;  /* that were ever needed at once; 0: nothing has run yet */
+    size_t spoiled_count;
+    /* By a root's first two bytes, the place where it was last: a job has thousands of tensors. */
+    uint16_t hints[1 << 16];
 };
 
 void gm_tensor_cache_init(struct gm_tensor_cache *cache, struct gm_device *device);
@@ -83,7 +86,7 @@ void gm_tensor_cache_release(struct gm_tensor_cache *cache, const struct gm_hash
 
 /* A held tensor's bytes can no longer be trusted: it is not found any more, but is released as
    before. */
-void gm_tensor_cache_spoil(struct gm_cached_tensor *place);
+void gm_tensor_cache_spoil(struct gm_tensor_cache *cache, struct gm_cached_tensor *place);
 
 /* Frees a buffer that nobody holds, a host buffer last; false: there is none. */
 bool gm_tensor_cache_drop_one(struct gm_tensor_cache *cache);

@@ -120,7 +120,7 @@ static void outputs_return(struct rerun *rerun, bool spoiled)
         if (!rerun->borrowed[j])
             gm_tensor_cache_buffer_free(&run->executor->tensors, run->outputs[j]);
         else if (spoiled)
-            gm_tensor_cache_spoil(result_find(run, j));
+            gm_tensor_cache_spoil(&run->executor->tensors, result_find(run, j));
         run->outputs[j] = NULL;
     }
 }

@@ -4,6 +4,7 @@
 #include "gm_test.h"
 #include "gm_trials.h"
 #include "kit.h"
+#include "proof/audit_view.h"
 #include "segment/manifest.h"
 
 enum { HONEST, LIAR };
@@ -135,6 +136,45 @@ Test(dispute, drills_are_proven)
         sides_close();
     }
     kit_job_close(&job);
+}
+
+static void chunks_check(uint32_t task)
+{
+    const struct gm_program *program =
+        gm_graph_program(job.recipe, &job.composed.programs, gm_segment_task(job.recipe, 1, task));
+    for (uint32_t node = 0; node < program->node_count; node++) {
+        for (uint32_t j = 0; j < gm_op_find(program->nodes[node].op)->output_count; j++) {
+            const uint64_t count =
+                gm_audit_layout(&program->values[program->nodes[node].output_first + j]).tile_count;
+            if (!gm_audit_committed(program, node, j) || (gm_trials_few() && node % 3 != 0))
+                continue;
+            kit_query_init(queries, workers, 1, GM_QUERY_TILE);
+            kit_challenge(
+                queries, task,
+                (struct gm_challenge_token){
+                    .kind = GM_CHALLENGE_CHUNK, .node = node, .output = j, .chunk = count - 1});
+            MUST(kit_answer(queries));
+            MUST(kit_check(queries, gm_buf_view(&queries->evidence)));
+            cr_assert_eq(queries->result.outcome, GM_AUDIT_RIGHT, "%s", queries->result.text);
+            kit_query_fini(queries);
+        }
+    }
+}
+
+/* These shapes leave padding in the last chunk of nearly every value. */
+Test(dispute, an_honest_worker_is_right_in_the_last_chunk_of_every_value)
+{
+    for (int adapter = 0; adapter < 2; adapter++) {
+        kit_job_open(&job,
+                     (struct kit_shape){
+                         .shards = 1, .adapter = adapter, .width = 20, .layers = 1, .seq = 270});
+        kit_worker_open(workers, &job, 1, GM_LIE_NONE);
+        kit_run(workers, 1, 1);
+        chunks_check(0);
+        chunks_check(1);
+        kit_worker_close(workers);
+        kit_job_close(&job);
+    }
 }
 
 static void expect_liar_invalid(void)

@@ -28,7 +28,7 @@ static void honest_check(struct kit_shape shape)
         const struct gm_evidence_result result = kit_audit(&worker, seed % KIT_STEPS, seed);
         cr_assert_eq(result.outcome, GM_AUDIT_RIGHT, "%s", result.text);
         cr_assert_gt(result.tile_count, KIT_SAMPLES);
-        cr_assert(!result.idle || (shape.adapter && seed % KIT_STEPS == 0), "seed %u", seed);
+        cr_assert_not(result.idle, "seed %u", seed);
     }
     end();
 }

@@ -1,9 +1,12 @@
 /* The size of evidence for large models, from the shapes of their programs. Nothing is run.
    bench/results/segment-audits.md has what this prints. */
+#include "base/mem.h"
 #include "gm_test.h"
 #include "gm_trials.h"
 #include "kit.h"
+#include "proof/answer.h"
 #include "segment/reply.h"
+#include "trust/blake3.h"
 
 static const char LLAMA_8B[] =
     "{\"model_type\": \"llama\", \"hidden_size\": 4096, \"intermediate_size\": 14336,"
@@ -96,4 +99,108 @@ Test(sizes, an_adapter_on_8b_parameters)
 Test(sizes, all_of_gpt2)
 {
     sizes_check(GPT2, "\"model\": {\"config\": \"config.json\"}", 1024, 40);
+}
+
+/* ---- a dispute about a value that is too expensive to open ---- */
+
+static const uint8_t ZEROS[GM_TILE_BYTES];
+
+/* Makes up the records of a task, in which the first outputs of two operations can be changed. */
+static void task_make_up(struct gm_manifest *manifest, struct gm_hash *roots, uint32_t index,
+                         const uint32_t changed[static 2], struct gm_buf *out)
+{
+    const struct gm_task task = {.iterations = 1};
+    const struct gm_attestation attestation = {.work.status = GM_WORK_DONE};
+    const struct gm_audit_case audit = {.program = gm_manifest_program(manifest, index),
+                                        .task = &task,
+                                        .attestation = &attestation};
+    struct gm_answer_shape shape;
+    struct gm_record *records;
+    MUST(gm_answer_shape_begin(&shape, &audit, &kit_err));
+    struct gm_hash *hashes = gm_mem_new(shape.record_count, sizeof *hashes);
+    const struct gm_bytes bytes = {(const uint8_t *)hashes, shape.record_count * sizeof *hashes};
+    cr_assert_not_null(hashes);
+    for (uint32_t i = 0; i < shape.record_count; i++) {
+        const uint32_t node = shape.view.producers[shape.records[i]];
+        hashes[i] = gm_blake3(ZEROS, sizeof ZEROS);
+        hashes[i].bytes[0] ^= audit.program == manifest->programs->update &&
+                              (node == changed[0] || node == changed[1]);
+    }
+    roots += gm_manifest_at(manifest->recipe, manifest->step, index);
+    MUST(gm_answer_records(&shape, bytes, &records, &kit_err));
+    MUST(gm_trace_root(records, shape.record_count, roots, &kit_err));
+    for (uint32_t j = 0; j < audit.program->output_count; j++)
+        roots[1 + j] = gm_answer_root(&shape, bytes, 0, audit.program->outputs[j].value);
+    gm_cbor_put_bytes(out, bytes.data, bytes.size_bytes);
+    gm_mem_free(records);
+    gm_mem_free(hashes);
+    gm_answer_shape_fini(&shape);
+}
+
+static struct gm_evidence_case side_make_up(const struct kit_job *job,
+                                            const uint32_t changed[static 2], struct gm_buf *out)
+{
+    const uint32_t count = gm_segment_task_count(job->recipe, 1);
+    struct gm_hash *roots = gm_mem_new(gm_manifest_at(job->recipe, 1, count), sizeof *roots);
+    struct gm_manifest manifest = {
+        .recipe = job->recipe, .programs = &job->composed.programs, .step = 1, .roots = roots};
+    struct gm_buf parts;
+    cr_assert_not_null(roots);
+    gm_buf_init(&parts, GM_SEGMENT_EVIDENCE_MAX);
+    gm_buf_init(out, GM_SEGMENT_EVIDENCE_MAX);
+    for (uint32_t i = 0; i < count; i++)
+        task_make_up(&manifest, roots, i, changed, &parts);
+    gm_manifest_encode(&manifest, count, out);
+    gm_buf_append(out, parts.data, parts.size_bytes);
+    const struct gm_evidence_case side = {.recipe = job->recipe,
+                                          .programs = manifest.programs,
+                                          .before = gm_state_root(roots, job->recipe->state_count),
+                                          .commit = gm_manifest_commit(&manifest),
+                                          .query = {.step = 1, .kind = GM_QUERY_TRACE}};
+    gm_buf_fini(&parts);
+    gm_mem_free(roots);
+    return side;
+}
+
+static struct gm_evidence_difference difference_of(const struct kit_job *job, uint32_t first,
+                                                   uint32_t second)
+{
+    struct gm_evidence_difference difference;
+    struct gm_buf sides[2];
+    const struct gm_evidence_case cases[2] = {
+        side_make_up(job, (uint32_t[]){UINT32_MAX, UINT32_MAX}, &sides[0]),
+        side_make_up(job, (uint32_t[]){first, second}, &sides[1])};
+    MUST(gm_evidence_compare(cases,
+                             (struct gm_bytes[]){gm_buf_view(&sides[0]), gm_buf_view(&sides[1])},
+                             &difference, &kit_err));
+    cr_assert(difference.valid[0] && difference.valid[1]);
+    gm_buf_fini(&sides[0]);
+    gm_buf_fini(&sides[1]);
+    return difference;
+}
+
+/* The next operation whose first chunk is committed, and can be challenged or cannot. */
+static uint32_t node_find(const struct gm_program *program, uint32_t node, enum gm_status wanted)
+{
+    for (;; node++) {
+        struct gm_audit_tiles tiles;
+        cr_assert_lt(node, program->node_count);
+        const enum gm_status status =
+            gm_audit_strips(program, &(struct gm_audit_tile){.node = node}, &tiles, NULL);
+        gm_audit_tiles_fini(&tiles);
+        if (status == wanted)
+            return node;
+    }
+}
+
+Test(sizes, a_dispute_passes_over_what_is_too_expensive)
+{
+    struct kit_job job;
+    outline_open(&job, GPT2, "\"model\": {\"config\": \"config.json\"}", 1024);
+    const struct gm_program *update = job.composed.programs.update;
+    const uint32_t large = node_find(update, 0, GM_LIMIT), small = node_find(update, large, GM_OK);
+    cr_assert_not(difference_of(&job, large, large).found);
+    const struct gm_evidence_difference difference = difference_of(&job, large, small);
+    cr_assert(difference.found && difference.place.node == small);
+    kit_job_close(&job);
 }
