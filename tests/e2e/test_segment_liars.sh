@@ -27,3 +27,17 @@ for lie in steps update state withhold leave; do
     [ "$(account_of "$lie" earned)" = 0 ] || fail "--lie $lie has earned $(account_of "$lie" earned)"
 done
 [ "$(account_of honest earned)" != 0 ] || fail "the honest worker has earned nothing"
+
+# One wrong element is hardly ever audited, but a second key finds it, and the dispute proves who lied.
+sed 's/"replay": 0/"replay": 0, "replicate": 1/' "$dir/job.json" >"$dir/twice.json"
+rm -rf "$dir/fetched"
+worker_start gradient --lie gradient
+job=$(ask submit "$dir/twice.json" --budget 100 --json 2>/dev/null | text_field job)
+until_true grep -q ': ran ' "$dir/gradient.log"
+worker_start honest
+until_true grep -q "key $(key_hex gradient) is banned" "$dir/broker.log"
+worker_start second
+job_wait
+same_params "--lie gradient"
+[ "$(account_of gradient free)$(account_of gradient held)" = 00 ] || fail "--lie gradient was paid"
+! grep -E "key ($(key_hex honest)|$(key_hex second)) is banned" "$dir/broker.log" || fail "an honest key was banned"

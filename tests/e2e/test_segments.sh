@@ -1,6 +1,6 @@
 #!/bin/sh
-# A stranger's worker runs a job in segments. In the middle of one it is suspended, of another the broker is
-# killed, of a third the worker is told to end, and of a fourth it is killed. Only the kill loses steps, and the
+# A stranger's worker runs a job in segments. In the middle of one it is suspended, in another it is paused, the
+# broker is killed and the worker is told to end, and in a third it is killed. Only that kill loses steps, and the
 # weights are those of the job alone.
 # shellcheck disable=SC1091,SC2154
 . "$(dirname "$0")/market.sh"
@@ -33,7 +33,9 @@ signal_taken a CONT
 say "ok: a suspended worker attests the steps that it has run"
 
 until_true in_segment
+"$gradmill" pause --dir "$dir/a" >/dev/null || fail "the worker was not paused"
 finish KILL broker
+"$gradmill" resume --dir "$dir/a" >/dev/null || fail "the worker did not resume"
 broker_start --segments always
 until_true in_segment
 finish TERM a
