@@ -165,3 +165,32 @@ enum gm_status gm_tile_unpack(const struct gm_tile_layout *layout, void *tensor,
     }
     return GM_OK;
 }
+
+/* The bytes of elements in one of a tile's 16 rows; the rest is padding. */
+static uint64_t row_used_bytes(const struct gm_tile_layout *layout, uint64_t tile, uint64_t row)
+{
+    uint64_t at = tile * GM_TILE_BYTES + row * GM_TILE_ROW_BYTES, end = layout->data_bytes;
+    if (layout->tiled) {
+        at = tile % layout->tile_columns * GM_TILE_ROW_BYTES;
+        end = tile / layout->tile_columns * GM_TILE_SIDE + row < layout->rows
+                  ? layout->row_size_bytes
+                  : 0;
+    }
+    return at >= end ? 0 : end - at < GM_TILE_ROW_BYTES ? end - at : GM_TILE_ROW_BYTES;
+}
+
+bool gm_tile_is_padded(const struct gm_tile_layout *layout, uint64_t tile)
+{
+    return row_used_bytes(layout, tile, GM_TILE_SIDE - 1) < GM_TILE_ROW_BYTES;
+}
+
+bool gm_tile_padding_is_zero(const struct gm_tile_layout *layout, uint64_t tile,
+                             const uint8_t bytes[static GM_TILE_BYTES])
+{
+    uint8_t any = 0;
+    for (uint64_t row = 0; row < GM_TILE_SIDE; row++) {
+        for (uint64_t i = row_used_bytes(layout, tile, row); i < GM_TILE_ROW_BYTES; i++)
+            any |= bytes[row * GM_TILE_ROW_BYTES + i];
+    }
+    return any == 0;
+}

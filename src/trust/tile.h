@@ -48,6 +48,10 @@ struct gm_tile_view {
    packed with its padding into `scratch`. */
 struct gm_tile_view gm_tile_view(const struct gm_tile_layout *layout, const void *tensor,
                                  uint64_t tile, uint8_t scratch[static GM_TILE_BYTES]);
+/* Whether tile number `tile` has padding; whether that is zero in these bytes of it. */
+bool gm_tile_is_padded(const struct gm_tile_layout *layout, uint64_t tile);
+bool gm_tile_padding_is_zero(const struct gm_tile_layout *layout, uint64_t tile,
+                             const uint8_t bytes[static GM_TILE_BYTES]);
 /* Puts blob bytes [at, at + size_bytes) into the row-major tensor; any cut, any order. GM_INVALID
    when padding is not zero (another tensor's blob, or a blob with two names), or when the range
    does not lie in the blob. */

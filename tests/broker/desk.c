@@ -15,9 +15,8 @@ static bool blob_has(void *ctx, const struct gm_hash *root)
 static enum gm_status part_read(void *ctx, const struct gm_hash *root, uint64_t offset_bytes,
                                 void *out, size_t size_bytes)
 {
-    const uint32_t word = gm_load_u32(root->bytes);
-    (void)ctx;
-    (void)offset_bytes;
+    const struct gm_desk *desk = ctx;
+    const uint32_t word = offset_bytes == 0 ? gm_load_u32(root->bytes) : desk->filling;
     for (size_t i = 0; i + sizeof word <= size_bytes; i += sizeof word)
         memcpy((uint8_t *)out + i, &word, sizeof word);
     return GM_OK;

@@ -24,7 +24,8 @@ struct gm_desk {
     uint64_t budget_nano, price_max; /* of jobs that are submitted... */
     struct gm_bytes payees;          /* ...too */
     uint64_t handle;
-    int unreadable; /* so many times a blob cannot be read */
+    uint32_t filling; /* every word of a blob but the first */
+    int unreadable;   /* so many times a blob cannot be read */
     /* Checks are made at the desk as soon as they are asked for, and find this. */
     enum gm_broker_outcome outcome;
     bool checks_held; /* or are not made, but counted */

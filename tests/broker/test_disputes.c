@@ -97,6 +97,7 @@ static void side_end(struct run *side)
 {
     run_commit(&market, side, 0);
     cr_assert_not(side->said.more);
+    run_answer(&market, side);
     run_attest(&market, side, false);
     run_upload(&market, side);
 }
@@ -171,6 +172,22 @@ Test(disputes, a_silent_replayer_loses_its_pay_and_is_not_banned)
     cr_assert_eq(market_earned(&market, SECOND), 0);
     cr_assert_not(story_standing(&market.story, SECOND).banned);
     cr_assert_eq(market_earned(&market, FIRST), pay(STEPS - 1));
+}
+
+Test(disputes, an_answer_that_comes_after_the_other_side_has_left_is_taken)
+{
+    struct gm_message release = {.type = GM_MESSAGE_RELEASE,
+                                 .release = {.reason = GM_RELEASE_FAULT}};
+    first_run(GM_PPM, 0, SECOND);
+    replay_run(SECOND, &replay);
+    side_begin(FIRST, &sides[0]);
+    side_begin(SECOND, &sides[1]);
+    memcpy(release.release.lease, sides[1].lease.lease, GM_ID_BYTES);
+    market_ask(&market, SECOND, &release);
+    run_answer(&market, &sides[0]);
+    side_end(&sides[0]);
+    expect_right_end(FIRST);
+    cr_assert_eq(market_earned(&market, FIRST), pay(STEPS) + pay(FORGED + 1));
 }
 
 /* The first worker has left, and a third key is there when that is noticed. */

@@ -167,6 +167,17 @@ Test(segments, another_state_than_the_committed_one_is_refused)
     cr_assert_eq(market_earned(&market, FIRST), 0);
 }
 
+Test(segments, a_state_that_nobody_could_load_is_refused)
+{
+    struct run run;
+    open_with(700);
+    market.story.desk.filling = 1; /* also in the padding */
+    cr_assert(run_begin(&market, FIRST, &run));
+    run_deliver(&market, &run);
+    cr_assert_eq(run_verdict(&market, &run), GM_VERDICT_VOID);
+    cr_assert_eq(info().step, 0);
+}
+
 Test(segments, a_proof_bans_the_key_and_its_steps_are_rechecked)
 {
     struct run run;

@@ -19,6 +19,10 @@ market_start() {
     # shellcheck disable=SC2086 # two options
     "$gradmill" worker --key keys/house.key $at --dir house --threads 1 >house.log 2>&1 &
     running="$running $!"
+    [ -f segments.txt ] || return 0
+    # shellcheck disable=SC2086 # its return ends the segment that it was computing
+    "$gradmill" worker --key keys/worker.key $at --dir worker --threads 1 >worker.log 2>&1 &
+    running="$running $!"
 }
 
 market_stop() {

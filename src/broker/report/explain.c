@@ -191,12 +191,7 @@ static void slot_tell(const struct gm_broker *broker, const struct gm_broker_pee
     const struct gm_broker_slot *slot = &peer->slots[number];
     const uint64_t now = broker->event->now.mono_ms;
     char text[GM_WIRE_TEXT_MAX], when[GM_TEXT_SIZE_CHARS];
-    const struct gm_broker_parked request = {.key = peer->key,
-                                             .slot = number,
-                                             .profiles = slot->profiles,
-                                             .operations = slot->operations,
-                                             .memory_bytes = slot->memory_bytes,
-                                             .host_memory_bytes = slot->host_memory_bytes};
+    const struct gm_broker_parked request = gm_broker_slot_request(peer, number);
     for (size_t i = 0; i < broker->lease_count; i++) {
         const struct gm_broker_lease *lease = broker->leases[i];
         if (!gm_broker_lease_open(lease) || lease->slot != number ||

@@ -8,6 +8,7 @@
 #include "broker/billing/terms.h"
 #include "broker/schedule/sites.h"
 #include "broker/schedule/uplink.h"
+#include "broker/segment/choice.h"
 #include "broker/state/table.h"
 
 _Static_assert(GM_PROFILES_ALL == (1 << GM_PROFILE_COUNT) - 1, "messages know every profile");
@@ -189,7 +190,16 @@ void gm_broker_idle_text(const struct gm_broker *broker, const struct gm_broker_
         if (least_bytes == UINT64_MAX && gm_broker_unpaid_declined(broker, job, request))
             snprintf(out, GM_WIRE_TEXT_MAX,
                      "no paid task is ready; there is unpaid work, which --paid-only declines");
-        for (int kind = 0; kind <= GM_TASK_EVALUATE; kind++) {
+        if (least_bytes == UINT64_MAX && gm_broker_segment_tip(job) != NULL)
+            snprintf(out, GM_WIRE_TEXT_MAX,
+                     "no task is ready; a job that runs in segments uses one device at a time");
+        else if (least_bytes == UINT64_MAX && job->segments.chosen && !house &&
+                 !gm_broker_segment_fits(broker, job, request))
+            snprintf(out, GM_WIRE_TEXT_MAX,
+                     "no ready task fits this worker; a job runs in segments, which need a newer "
+                     "gradmill here, more memory (%llu MiB on the host) or more speed",
+                     mib(GM_BROKER_HELD_STATES * job->segments.state_bytes));
+        for (int kind = 0; !job->segments.chosen && kind <= GM_TASK_EVALUATE; kind++) {
             const uint64_t bytes = job->memory[kind].least_bytes; /* 0: there is no such task */
             if (bytes == 0 || bytes >= least_bytes || (!house && kind != GM_TASK_GRADIENT) ||
                 gm_broker_lacks(broker, job, (enum gm_task_kind)kind, request) ==

@@ -17,7 +17,6 @@ enum {
     GAIN_MS = 30000,  /* ...and save this much of the job's time */
     RETURN_TIMES = 3, /* and shards this much, before a job goes back to them */
     WARN_TIMES = 3,
-    HELD_STATES = 3, /* in a worker's host memory: two for audits, and one that is uploaded */
     STEP_SECONDS_MAX = 1800,
     SURVEY_MS = 1000,
     SMALL_MARKET = 1024, /* peers times jobs: up to here a survey follows every change at once */
@@ -62,7 +61,7 @@ bool gm_broker_segment_fits(const struct gm_broker *broker, const struct gm_brok
                             const struct gm_broker_parked *request)
 {
     const struct gm_broker_worker *worker = gm_broker_worker_find(broker, &request->key);
-    if (request->segment_bytes / HELD_STATES < job->segments.state_bytes ||
+    if (request->segment_bytes / GM_BROKER_HELD_STATES < job->segments.state_bytes ||
         request->segment_bytes == 0 || (worker != NULL && worker->banned) ||
         gm_broker_unpaid_declined(broker, job, request) ||
         (!request->house && gm_broker_segment_price(broker, job) < request->price_min))

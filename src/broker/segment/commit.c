@@ -277,6 +277,8 @@ static void arrival_note(struct gm_broker *broker, struct gm_broker_job *job,
     segment->sent_bytes += query->size_bytes;
     *mean = *mean == 0 ? query->size_bytes : *mean - *mean / 8 + query->size_bytes / 8;
     broker->checks_wanted = true;
+    if (segment->plan.purpose == GM_SEGMENT_DISPUTE && segment->finish)
+        gm_broker_query_remove(segment, query);
     gm_broker_segment_extend(broker, job, segment);
 }
 
@@ -360,6 +362,37 @@ enum gm_status gm_broker_segment_attest(struct gm_broker *broker, struct gm_brok
     return gm_broker_receipt_reply(broker, lease);
 }
 
+/* Only tiles at the matrix's edges have padding, and no tile begins with it. */
+static enum gm_status padding_check(const struct gm_broker_blobs *blobs, const struct gm_hash *root,
+                                    const struct gm_tile_layout *layout)
+{
+    enum { FIRST_BYTES = 4 };
+    uint8_t tile[GM_TILE_BYTES] = {0};
+    for (uint64_t i = 0; layout->data_bytes != layout->blob_bytes && i < layout->tile_count; i++) {
+        if (!gm_tile_is_padded(layout, i))
+            continue;
+        GM_TRY(blobs->read(blobs->ctx, root, i * GM_TILE_BYTES + FIRST_BYTES, tile + FIRST_BYTES,
+                           sizeof tile - FIRST_BYTES));
+        if (!gm_tile_padding_is_zero(layout, i, tile))
+            return GM_INVALID;
+    }
+    return GM_OK;
+}
+
+/* No worker would load a blob whose padding is not zero, and the job would stand for good. */
+static enum gm_status state_check(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                  const struct gm_broker_segment *segment)
+{
+    const struct gm_program *update = job->programs.update;
+    const struct gm_hash *roots = (const struct gm_hash *)segment->roots.data;
+    for (size_t i = 0; i < segment->roots.size_bytes / sizeof *roots; i++) {
+        struct gm_tile_layout layout;
+        GM_TRY(gm_tensor_layout(&update->values[update->outputs[i].value], &layout, NULL));
+        GM_TRY(padding_check(&broker->config.blobs, &roots[i], &layout));
+    }
+    return GM_OK;
+}
+
 enum gm_status gm_broker_segment_uploaded(struct gm_broker *broker,
                                           struct gm_broker_segment *segment)
 {
@@ -376,6 +409,14 @@ enum gm_status gm_broker_segment_uploaded(struct gm_broker *broker,
                                      &missing));
     if (missing)
         return GM_OK;
+    const enum gm_status status = state_check(broker, job, segment);
+    if (status == GM_INVALID) {
+        GM_TRY(gm_broker_segment_lose(broker, segment, "its state is no valid tensor"));
+        return gm_broker_verdict_reply(broker, lease);
+    }
+    if (status != GM_OK)
+        return gm_broker_out_error(broker->out, broker->event->handle, GM_BUSY, BUSY_MS,
+                                   "the state cannot be read now");
     if (uploads_state(segment))
         gm_broker_uplink_note(broker, lease, job->segments.state_bytes + segment->sent_bytes, true);
     lease->state = GM_BROKER_LEASE_DONE;

@@ -25,6 +25,8 @@ enum {
     AUDIT_PPM_MIN = 2000, /* ...or down to this, where the evidence would take more than... */
     EVIDENCE_PART = 3,    /* ...this part of the uplink */
     SLOWEST_PART = 4,     /* of the speed of the worker whose place it takes */
+    UNPAID_MAX =
+        16, /* segments of a job: each keeps a state, and may wait for its replay for long */
     DEADLINE_TIMES = 8,
     HOME_BYTES_PER_MS = 2500,  /* an uplink that has not been measured */
     SLOW_BYTES_PER_MS = 1000,  /* a download that is waited for */
@@ -138,9 +140,10 @@ static uint32_t steps_affordable(const struct gm_broker *broker, const struct gm
 static bool goes_on(const struct gm_broker_job *job)
 {
     const struct gm_broker_segmenting *all = &job->segments;
-    return all->chosen && !job->recheck.closing && gm_broker_kept_find(job, job->step) != NULL &&
-           !gm_broker_job_at_end(job) && gm_broker_job_wanted_step(job) == job->step &&
-           gm_broker_job_behind(job) == NULL && !gm_broker_shards_begun(job) &&
+    return all->chosen && all->count < UNPAID_MAX && !job->recheck.closing &&
+           gm_broker_kept_find(job, job->step) != NULL && !gm_broker_job_at_end(job) &&
+           gm_broker_job_wanted_step(job) == job->step && gm_broker_job_behind(job) == NULL &&
+           !gm_broker_shards_begun(job) &&
            (all->diverges != (uint64_t)job->step + 1 || all->claims < 2);
 }
 

@@ -258,7 +258,7 @@ static enum gm_status audit_checked(struct gm_broker *broker, struct gm_broker_j
     const uint64_t second = !right          ? GM_BROKER_SECOND_DRAWN
                             : checked->idle ? GM_BROKER_SECOND_SUSPECT
                                             : GM_BROKER_SECOND_NONE;
-    if (segment->plan.purpose == GM_SEGMENT_TRAIN && second > segment->second)
+    if (second > segment->second)
         segment->second = second;
     segment->audits += second == GM_BROKER_SECOND_NONE;
     gm_broker_query_remove(segment, query);

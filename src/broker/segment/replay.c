@@ -98,7 +98,7 @@ void gm_broker_dispute_end(struct gm_broker *broker, struct gm_broker_job *job,
         if (side == NULL)
             continue;
         /* Evidence that is on its way is still taken, but decides nothing. */
-        if (side->query_count > 0 && side->queries->state != GM_BROKER_QUERY_NAMED)
+        if (side->query_count > gm_broker_segment_owed(side))
             gm_broker_query_remove(side, side->queries);
         side->finish = 1;
         side->lease->price = loser < 0 || i == loser ? 0 : side->lease->price;
@@ -137,10 +137,6 @@ enum gm_status gm_broker_round_checked(struct gm_broker *broker, struct gm_broke
 {
     const struct gm_evidence_difference *difference = &checked->difference;
     const enum gm_query_kind kind = gm_broker_query_kind(side->queries);
-    if (side->finish) {
-        gm_broker_query_remove(side, side->queries);
-        return GM_OK;
-    }
     struct gm_broker_segment *replay = gm_broker_segment_find(broker, &side->other);
     struct gm_broker_segment *sides[] = {gm_broker_dispute_side(job, replay, 0),
                                          gm_broker_dispute_side(job, replay, 1)};
@@ -240,13 +236,22 @@ static enum gm_status outvote(struct gm_broker *broker, struct gm_broker_job *jo
     return unanimous ? gm_broker_distrust(broker, worker) : GM_OK;
 }
 
+enum gm_status gm_broker_replay_close(struct gm_broker *broker, struct gm_broker_job *job,
+                                      struct gm_broker_segment *replay)
+{
+    return replay->second == GM_BROKER_SECOND_SUSPECT
+               ? gm_broker_segment_void(broker, job, replay,
+                                        "an audit found mostly zeros, and no other run agrees")
+               : gm_broker_segment_pay(broker, job, replay);
+}
+
 enum gm_status gm_broker_replay_settle(struct gm_broker *broker, struct gm_broker_job *job,
                                        struct gm_broker_segment *replay, bool *changed)
 {
     struct gm_broker_segment *segment = gm_broker_segment_find(broker, &replay->other);
     *changed = segment == NULL || replay->contest <= GM_BROKER_CONTEST_OPEN;
     if (segment == NULL)
-        return gm_broker_segment_pay(broker, job, replay);
+        return gm_broker_replay_close(broker, job, replay);
     if (replay->contest != GM_BROKER_CONTEST_NONE)
         return *changed ? dispute_settle(broker, job, replay, changed) : GM_OK;
     const uint32_t agreed = gm_broker_agreed(segment, replay);

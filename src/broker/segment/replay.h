@@ -32,6 +32,9 @@ enum gm_status gm_broker_unreplayed_settle(struct gm_broker *broker, struct gm_b
 /* The verdict on an adopted segment that no replay will confirm. */
 enum gm_status gm_broker_segment_unreplayed(struct gm_broker *broker, struct gm_broker_job *job,
                                             struct gm_broker_segment *segment) GM_MUST_USE;
+/* The same of a delivered replay that has nothing to be compared with any more. */
+enum gm_status gm_broker_replay_close(struct gm_broker *broker, struct gm_broker_job *job,
+                                      struct gm_broker_segment *replay) GM_MUST_USE;
 /* What a check found of the current query of a dispute's side; not a proof. */
 enum gm_status gm_broker_round_checked(struct gm_broker *broker, struct gm_broker_job *job,
                                        struct gm_broker_segment *side,

@@ -375,7 +375,7 @@ enum gm_status gm_broker_segments_close(struct gm_broker *broker, struct gm_brok
         if (job->loaded && segment->adopted)
             GM_TRY(gm_broker_segment_unreplayed(broker, job, segment));
         else if (job->loaded && segment->plan.purpose == GM_SEGMENT_REPLAY && is_delivered(segment))
-            GM_TRY(gm_broker_segment_pay(broker, job, segment));
+            GM_TRY(gm_broker_replay_close(broker, job, segment));
         else
             GM_TRY(gm_broker_segment_void(broker, job, segment, "the job no longer needs it"));
     }
