@@ -101,18 +101,17 @@ static const struct gm_field release_fields[] = {ID(release, lease), U64(release
 static const struct gm_field answer_fields[] = {ID(answer, lease), BYTES(answer, token, TOKEN_MAX),
                                                 END};
 static const struct gm_field commit_fields[] = {ID(commit, lease),
-                                                UP_TO(commit, first, UINT32_MAX),
+                                                U64(commit, first),
                                                 BYTES(commit, steps, LONG_MAX / 2),
                                                 BYTES(commit, token, TOKEN_MAX),
                                                 BYTES(commit, results, LONG_MAX / 4),
                                                 END};
 static const struct gm_field committed_fields[] = {
-    UP_TO(committed, count, UINT32_MAX), ROOT(committed, nonce),
-    BYTES(committed, queries, LONG_MAX), UP_TO(committed, finish, 1),
-    UP_TO(committed, more, 1),           END};
-static const struct gm_field evidence_fields[] = {
-    ID(evidence, lease), UP_TO(evidence, query, UINT32_MAX), ROOT(evidence, root),
-    U64(evidence, size_bytes), END};
+    U64(committed, count),       ROOT(committed, nonce),    BYTES(committed, queries, LONG_MAX),
+    UP_TO(committed, finish, 1), UP_TO(committed, more, 1), END};
+static const struct gm_field evidence_fields[] = {ID(evidence, lease), U64(evidence, query),
+                                                  ROOT(evidence, root), U64(evidence, size_bytes),
+                                                  END};
 
 static const struct gm_field submit_fields[] = {
     ID(submit, request),

@@ -28,11 +28,11 @@ static bool blob_has(void *ctx, const struct gm_hash *root)
            gm_blob_table_find(&sim->weights, root) != NULL || job_with(sim, root) != NULL;
 }
 
-/* Nobody computes: every loss is 1. */
+/* Nobody computes: every loss is 1, and all padding is zero. */
 static enum gm_status part_read(void *ctx, const struct gm_hash *root, uint64_t offset_bytes,
                                 void *out, size_t size_bytes)
 {
-    const float one = 1;
+    const float one = offset_bytes == 0 ? 1 : 0;
     const struct gm_simulate_job *job = job_with(ctx, root);
     if (job != NULL)
         return gm_blob_store_read(job->store, root, offset_bytes, out, size_bytes, NULL);

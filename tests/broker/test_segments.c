@@ -347,9 +347,6 @@ static void auto_open(enum gm_profile profile)
     options.evaluate_every = 0;
     market_segments = GM_SEGMENTS_AUTO;
     market_open(&market, &options, 0);
-    market.story.desk.config.replay_first = 0;
-    market.story.desk.config.replica_ppm_min = 0;
-    gm_desk_restart(&market.story.desk);
     market_ask(&market, FIRST, &hello);
 }
 
@@ -370,14 +367,15 @@ static bool shard_step(uint64_t upload_ms, uint64_t segment_bytes)
         gm_desk_answer(&story->desk, FIRST, &story->work);
     gm_desk_tick(&story->desk, upload_ms);
     gm_desk_upload(&story->desk, FIRST, &story->work);
-    gm_desk_work(&story->desk, HOUSE, &story->lab, (uint8_t)market.requests);
+    for (const uint32_t step = market_job(&market)->step; market_job(&market)->step == step;)
+        gm_desk_work(&story->desk, HOUSE, &story->lab, (uint8_t)++market.requests);
     return true;
 }
 
 Test(segments, a_fast_link_keeps_shards_and_a_slow_one_does_not)
 {
     auto_open(GM_PROFILE_EXACT);
-    for (int i = 0; i < 20; i++)
+    for (int i = 0; i < 9; i++)
         cr_assert(shard_step(i % 5 == 0 ? 400 : 20, 1 << 30));
     cr_assert(market_explains(&market, "it runs in shards, because segments would not save much"));
     cr_assert(shard_step(12000, 1 << 30));
@@ -390,7 +388,7 @@ Test(segments, older_workers_get_shards_and_the_buyer_is_warned)
 {
     uint8_t job[GM_ID_BYTES];
     auto_open(GM_PROFILE_EXACT);
-    for (int i = 0; i < 10; i++)
+    for (int i = 0; i < 9; i++)
         cr_assert(shard_step(12000, 0));
     cr_assert(market_explains(&market, "no connected worker can run its segments"));
     gm_desk_submit(&market.story.desk, &market.story.lab, job);
