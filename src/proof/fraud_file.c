@@ -291,7 +291,12 @@ static enum gm_status read_blob(struct gm_cbor_reader *r, struct gm_fraud_blob *
     GM_TRY(
         gm_cbor_read_u64_max(r, "size", GM_OPENING_CHUNKS_MAX * GM_TILE_BYTES, &blob->size_bytes));
     GM_TRY(read_runs(r, blob));
-    return read_opening(r, &blob->opening);
+    GM_TRY(read_opening(r, &blob->opening));
+    /* Checked at once, so that lists of runs take little memory beside the bytes that they name. */
+    if (blob->opening.data.size_bytes !=
+        gm_opening_byte_count(blob->size_bytes, blob->runs.runs, blob->runs.count))
+        return gm_error_set(r->err, GM_INVALID, "chunks: not as many bytes as the runs name");
+    return GM_OK;
 }
 
 enum gm_status gm_fraud_blobs_decode(struct gm_cbor_reader *r, uint32_t count_max,

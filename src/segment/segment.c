@@ -265,6 +265,7 @@ uint32_t gm_segment_audit_ppm(const struct gm_segment *segment, const struct gm_
         return 0;
     const uint64_t own = gm_segment_flops(recipe, cost, step, 1);
     const uint64_t all = gm_segment_flops(recipe, cost, segment->first, step + 1 - segment->first);
+    assert(all >= own && own > 0);
     const wide ppm = ((wide)own * STAKE_TIMES * GM_PPM + all - 1) / all;
     return ppm > GM_PPM ? GM_PPM : ppm > segment->audit_ppm ? (uint32_t)ppm : segment->audit_ppm;
 }

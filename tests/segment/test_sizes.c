@@ -43,8 +43,8 @@ static void outline_open(struct kit_job *job, const char *config, const char *mo
 static double reply_mib(const struct kit_job *job, struct gm_task_id id,
                         enum gm_challenge_draw draw, uint64_t samples)
 {
-    const uint32_t draws = getenv("GM_DRAWS") != NULL
-                               ? (uint32_t)strtoul(getenv("GM_DRAWS"), NULL, 10)
+    const char *asked = getenv("GM_DRAWS");
+    const uint32_t draws = asked != NULL     ? (uint32_t)strtoul(asked, NULL, 10)
                            : gm_trials_few() ? 1
                                              : 3;
     const struct gm_task task = {.iterations = 1};
