@@ -158,8 +158,8 @@ enum gm_status gm_simulate_broker_restart(struct gm_market_sim *sim, struct gm_e
     gm_broker_free(sim->broker);
     sim->broker = NULL;
     sim->out->crashes++;
-    if (sim->options.log != NULL)
-        sim->options.log(sim->now_ms, 0, "crashed, and starts again");
+    if (sim->options.tell != NULL)
+        sim->options.tell(sim->now_ms, 0, "crashed, and starts again");
     /* Whoever waited for an answer has lost the connection. */
     for (size_t i = 0; i < sim->waiter_count; i++)
         sim->waiters[i].taken = false;
@@ -246,8 +246,8 @@ enum gm_status gm_simulate_broker_event(struct gm_market_sim *sim, struct gm_bro
     if (status != GM_OK)
         return gm_error_set(err, status, "the broker stopped: %s", decided->err.text);
     GM_TRY(gm_store_apply(sim->store, decided->entries, decided->entry_count, err));
-    for (size_t i = 0; i < decided->line_count && sim->options.log != NULL; i++)
-        sim->options.log(sim->now_ms, 0, decided->lines[i].text);
+    for (size_t i = 0; i < decided->line_count && sim->options.tell != NULL; i++)
+        sim->options.tell(sim->now_ms, 0, decided->lines[i].text);
     for (size_t i = 0; i < decided->reply_count && status == GM_OK; i++)
         status = reply_send(sim, &decided->replies[i]);
     for (size_t i = 0; i < decided->check_count && status == GM_OK; i++)

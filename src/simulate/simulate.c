@@ -115,8 +115,8 @@ static enum gm_status workers_change(struct gm_market_sim *sim, struct gm_error 
             GM_TRY(gm_simulate_broker_leave(sim, i, err));
             gm_simulate_workers_stop(sim, i);
             sim->out->left++;
-            if (sim->options.log != NULL)
-                sim->options.log(sim->now_ms, i + 1, "dropped out");
+            if (sim->options.tell != NULL)
+                sim->options.tell(sim->now_ms, i + 1, "dropped out");
         } else if (!here && gm_simulate_random_strikes(sim, sim->options.stay_ms / AWAY_PART + 1,
                                                        SECOND_MS)) {
             (void)gm_broker_standing(sim->broker, &sim->machines[i].key.public_key, &standing);

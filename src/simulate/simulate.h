@@ -35,7 +35,7 @@ struct gm_simulate_options {
     uint64_t limit_ms;   /* of simulated time */
     const atomic_bool *stop;
     /* Hears the lines that the broker (machine 0) and the workers (from 1) log; may be NULL. */
-    void (*log)(uint64_t at_ms, size_t machine, const char *text);
+    void (*tell)(uint64_t at_ms, size_t machine, const char *text);
 };
 
 /* A job as it is submitted. Its weights need not be in the store. */

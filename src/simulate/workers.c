@@ -329,8 +329,8 @@ static enum gm_status actions_take(struct gm_market_sim *sim, uint32_t index,
                                        .life = hand->life,
                                        .number = actions->number};
     memcpy(hand->lease, actions->lease, GM_ID_BYTES);
-    if (actions->text != NULL && sim->options.log != NULL)
-        sim->options.log(sim->now_ms, index / 2 + 1, actions->text);
+    if (actions->text != NULL && sim->options.tell != NULL)
+        sim->options.tell(sim->now_ms, index / 2 + 1, actions->text);
     if (actions->ask != NULL)
         GM_TRY(message_send(sim, index, actions->ask, actions->number, GM_CHANNEL_ASK,
                             actions->ask_wait_ms));

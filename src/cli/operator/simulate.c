@@ -79,7 +79,7 @@ static enum gm_status options_read(const struct gm_args *args, struct gm_simulat
     GM_TRY(gm_args_duration(args, "--segment-time", &out->segment_ms, err));
     GM_TRY(gm_args_duration(args, "--for", &out->limit_ms, err));
     GM_TRY(gm_text_credits("--price", gm_args_value(args, "--price"), &out->price, err));
-    out->log = gm_args_has(args, "--trace") ? line_log : NULL;
+    out->tell = gm_args_has(args, "--trace") ? line_log : NULL;
     out->identical = gm_args_has(args, "--identical");
     out->copy_count = (uint32_t)copies;
     out->worker_count = (uint32_t)workers;
