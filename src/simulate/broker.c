@@ -36,8 +36,9 @@ static enum gm_status part_read(void *ctx, const struct gm_hash *root, uint64_t 
     const struct gm_simulate_job *job = job_with(ctx, root);
     if (job != NULL)
         return gm_blob_store_read(job->store, root, offset_bytes, out, size_bytes, NULL);
-    for (size_t i = 0; i + sizeof one <= size_bytes; i += sizeof one)
-        memcpy((uint8_t *)out + i, &one, sizeof one);
+    memset(out, 0, size_bytes);
+    if (offset_bytes == 0 && size_bytes >= sizeof one)
+        memcpy(out, &one, sizeof one);
     return GM_OK;
 }
 
