@@ -216,7 +216,7 @@ static enum gm_status steps_adopt(struct gm_broker *broker, struct gm_broker_job
         gm_broker_job_leap(broker, job, end, (const struct gm_hash *)segment->roots.data, changed));
     GM_TRY(provenance_note(broker, job, segment));
     checks_note(broker, job, segment, contradicts);
-    return GM_OK;
+    return gm_broker_job_fill(job); /* its last doubts may have gone only now */
 }
 
 static enum gm_status adopt(struct gm_broker *broker, struct gm_broker_job *job,
