@@ -110,8 +110,8 @@ Test(segments, evidence_that_has_passed_may_be_sent_again)
     run_answer(&market, &run);
     market_check(&market, GM_BROKER_OUTCOME_RIGHT);
     const struct gm_desk *desk = &market.story.desk;
-    cr_assert_eq(gm_broker_may_write(desk->broker, &desk->keys[FIRST].public_key, &run.head.chain, 1,
-                                     run.lease.lease),
+    cr_assert_eq(gm_broker_may_write(desk->broker, &desk->keys[FIRST].public_key, &run.head.chain,
+                                     1, run.lease.lease),
                  GM_EXISTS);
 }
 
@@ -382,6 +382,32 @@ Test(segments, a_fast_link_keeps_shards_and_a_slow_one_does_not)
     const bool second = shard_step(12000, 1 << 30);
     cr_assert(!second || !shard_step(12000, 1 << 30));
     cr_assert(market_explains(&market, "it runs in segments, because shards would be slower"));
+}
+
+Test(segments, a_trusted_worker_saves_a_slow_link_the_upload_after_the_last_step)
+{
+    const struct gm_message hello = {.type = GM_MESSAGE_HELLO,
+                                     .hello = {.flops_per_s = 100000, .profiles = GM_PROFILES_ALL}};
+    struct gm_message waits = {.type = GM_MESSAGE_LEASE_ASK,
+                               .lease_ask = {.wait_ms = 60000,
+                                             .memory_bytes = 1 << 30,
+                                             .profiles = GM_PROFILES_ALL,
+                                             .segment_bytes = 1 << 30}};
+    struct run run, last;
+    open_with(5);
+    market_ask(&market, HOUSE, &hello);
+    cr_assert(run_begin(&market, FIRST, &run));
+    run_commit(&market, &run, 4);
+    run_answer(&market, &run);
+    market_check(&market, GM_BROKER_OUTCOME_RIGHT);
+    run_attest(&market, &run, false);
+    market_wait(&market, 60, (const struct run *const[]){&run, NULL});
+    cr_assert_not(run_begin(&market, HOUSE, &last));
+    run_upload(&market, &run);
+    cr_assert_null(market_ask(&market, FIRST, &waits));
+    cr_assert(run_begin(&market, HOUSE, &last));
+    run_deliver(&market, &last);
+    cr_assert(info().state == GM_JOB_DONE && market_is_right(&market));
 }
 
 Test(segments, older_workers_get_shards_and_the_buyer_is_warned)

@@ -18,6 +18,7 @@ enum {
     RETURN_TIMES = 3, /* and shards this much, before a job goes back to them */
     WARN_TIMES = 3,
     STEP_SECONDS_MAX = 1800,
+    LOCAL_BYTES_PER_MS = 100000,
     SURVEY_MS = 1000,
     SMALL_MARKET = 1024, /* peers times jobs: up to here a survey follows every change at once */
 };
@@ -187,6 +188,17 @@ static bool has_segment(const struct gm_broker *broker, const struct gm_broker_p
     return false;
 }
 
+/* Of a slot beside the broker, with an evaluation and both transfers. */
+static double step_delivery_ms(const struct gm_broker *broker, const struct gm_broker_job *job,
+                               const struct gm_broker_parked *request, double rate)
+{
+    const struct gm_broker_segmenting *all = &job->segments;
+    const bool has_model = gm_broker_has_model(gm_broker_peer_find(broker, &request->key), job);
+    return ((double)all->cost.step_flops + (double)all->cost.evaluate_flops) * 1000 / rate +
+           (double)(all->state_bytes + (has_model ? 0 : all->frozen_bytes)) / LOCAL_BYTES_PER_MS +
+           gm_broker_upload_ms(broker, &request->key, request->slot, all->state_bytes);
+}
+
 static void taker_add(const struct gm_broker *broker, struct gm_broker_job *job,
                       const struct gm_broker_parked *request, double rate)
 {
@@ -196,8 +208,14 @@ static void taker_add(const struct gm_broker *broker, struct gm_broker_job *job,
     survey->others += !gm_key_public_equal(&request->key, &job->segments.claimant) &&
                       !gm_key_public_equal(&request->key, &job->segments.suspect);
     survey->best_rate = larger(survey->best_rate, rate);
-    if (request->house || has_segment(broker, request))
+    if (has_segment(broker, request))
         return;
+    if (request->house) {
+        const double ms = rate == 0 ? 0 : step_delivery_ms(broker, job, request, rate);
+        if (survey->house_step_ms == 0 || (ms > 0 && ms < survey->house_step_ms))
+            survey->house_step_ms = ms;
+        return;
+    }
     survey->idle_rate = larger(survey->idle_rate, rate);
     survey->veterans += gm_broker_is_veteran(broker, job, &request->key);
 }

@@ -147,6 +147,28 @@ static bool goes_on(const struct gm_broker_job *job)
            (all->diverges != (uint64_t)job->step + 1 || all->claims < 2);
 }
 
+/* The last step would cost this slot a second upload of the whole state, with nothing to compute
+   meanwhile, and a trusted worker is done sooner. */
+static bool leaves_last_step(const struct gm_broker *broker, const struct gm_broker_job *job,
+                             const struct gm_broker_parked *request, uint32_t first)
+{
+    const double house_ms = job->segments.survey.house_step_ms;
+    return first + 1 == job->recipe.step_count && !request->house && house_ms > 0 &&
+           house_ms < gm_broker_upload_ms(broker, &request->key, request->slot,
+                                          job->segments.state_bytes) &&
+           (first > job->step ||
+            broker->event->now.mono_ms - job->step_mono_ms < broker->config.heartbeat_ms);
+}
+
+/* A provider that waits for work leaves the running step to a trusted worker. */
+static bool is_left_to_house(const struct gm_broker *broker, const struct gm_broker_job *job)
+{
+    bool left = false;
+    for (size_t i = 0; job->step + 1 == job->recipe.step_count && i < broker->parked_count; i++)
+        left = left || leaves_last_step(broker, job, &broker->parked[i], job->step);
+    return left;
+}
+
 /* Apart from who else is there. */
 static bool may_take(const struct gm_broker *broker, const struct gm_broker_job *job,
                      const struct gm_broker_parked *request)
@@ -160,7 +182,8 @@ static bool may_take(const struct gm_broker *broker, const struct gm_broker_job 
          gm_key_public_equal(&request->key, &all->claimant)))
         return false;
     if (request->house) /* a small CPU beside the broker must not take a GPU's place */
-        return gm_broker_pace(broker, job, &request->key, request->slot) * SLOWEST_PART >=
+        return is_left_to_house(broker, job) ||
+               gm_broker_pace(broker, job, &request->key, request->slot) * SLOWEST_PART >=
                    all->survey.best_rate ||
                broker->event->now.mono_ms - job->step_mono_ms > broker->config.segment_ms;
     return !(suspect && gm_broker_job_repeats(job) && all->survey.others > 0 &&
@@ -194,6 +217,8 @@ static bool stands_back(const struct gm_broker *broker, const struct gm_broker_j
     const uint64_t waited_ms = broker->event->now.mono_ms - job->step_mono_ms;
     const double rate = gm_broker_pace(broker, job, &request->key, request->slot);
     const bool veteran = gm_broker_is_veteran(broker, job, &request->key);
+    if (request->house && is_left_to_house(broker, job))
+        return false;
     if (request->house && survey->idle_rate * SLOWEST_PART >= rate && survey->idle_rate > 0 &&
         waited_ms < 3 * broker->config.heartbeat_ms)
         return true;
@@ -216,21 +241,28 @@ static uint64_t trust_ahead(const struct gm_broker *broker, const struct gm_brok
     return trust;
 }
 
+/* The slot holds the last state of the tip, which it is still uploading. */
+static bool may_continue(const struct gm_broker *broker, const struct gm_broker_job *job,
+                         const struct gm_broker_segment *tip,
+                         const struct gm_broker_parked *request)
+{
+    return gm_broker_id_equal(&request->continues, &tip->lease->id) &&
+           gm_key_public_equal(&request->key, &tip->lease->key) &&
+           tip->lease->state != GM_BROKER_LEASE_LIVE && !tip->diverged &&
+           !gm_broker_job_repeats(job) && gm_broker_segment_end(tip) < job->recipe.step_count &&
+           !is_outrun(broker, job, &request->key, request->slot, true);
+}
+
 static bool train_offer(const struct gm_broker *broker, struct gm_broker_job *job,
                         const struct gm_broker_parked *request, struct gm_broker_segment_offer *out)
 {
     const struct gm_broker_segment *tip = gm_broker_segment_tip(job);
-    if (!goes_on(job) || !may_take(broker, job, request))
-        return false;
-    if (tip == NULL ? stands_back(broker, job, request)
-                    : !gm_broker_id_equal(&request->continues, &tip->lease->id) ||
-                          !gm_key_public_equal(&request->key, &tip->lease->key) ||
-                          tip->lease->state == GM_BROKER_LEASE_LIVE || tip->diverged ||
-                          gm_broker_job_repeats(job) ||
-                          gm_broker_segment_end(tip) == job->recipe.step_count ||
-                          is_outrun(broker, job, &request->key, request->slot, true))
-        return false;
     const uint32_t first = tip == NULL ? job->step : gm_broker_segment_end(tip);
+    if (!goes_on(job) || !may_take(broker, job, request) ||
+        leaves_last_step(broker, job, request, first) ||
+        (tip == NULL ? stands_back(broker, job, request)
+                     : !may_continue(broker, job, tip, request)))
+        return false;
     const uint64_t trust = trust_ahead(broker, job, &request->key);
     const uint32_t ppm = audit_ppm(broker, job, request);
     const bool probation = ppm != 0 && trust < GM_BROKER_PROBATION_AUDITS;

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "base/text.h"
 #include "broker/billing/budget.h"
 #include "broker/billing/pay.h"
 #include "broker/schedule/fit.h"
@@ -104,11 +105,11 @@ enum gm_status gm_broker_segment_void(struct gm_broker *broker, struct gm_broker
         job->step_mono_ms = broker->event->now.mono_ms;
     }
     if (segment->plan.purpose != GM_SEGMENT_DISPUTE || !segment->finish)
-        GM_TRY(
-            gm_broker_out_line(broker->out, GM_LOG_INFO,
-                               "job %s: the segment of %u steps from step %u by key %s is void: %s",
-                               job->recipe.name, gm_broker_segment_done(segment),
-                               segment->plan.first, gm_key_public_hex(hex, &lease->key), why));
+        GM_TRY(gm_broker_out_line(
+            broker->out, GM_LOG_INFO,
+            "job %s: the segment from step %u by key %s is void after %u step%s: %s",
+            job->recipe.name, segment->plan.first, gm_key_public_hex(hex, &lease->key),
+            gm_broker_segment_done(segment), gm_text_s(gm_broker_segment_done(segment)), why));
     gm_broker_segment_unplan(job, segment);
     GM_TRY(gm_broker_lease_void(broker, &lease->id));
     return segment_remove(broker, job, segment);
@@ -235,6 +236,7 @@ static enum gm_status adopt(struct gm_broker *broker, struct gm_broker_job *job,
         all->survey.mono_ms = 0;
     }
     segment->adopted = 1;
+    broker->offers_serial++;
     all->stalled = all->stalled && segment->plan.audit_ppm == GM_PPM;
     segment->waits_mono_ms = broker->event->now.mono_ms;
     gm_broker_text_fini(&segment->roots);

@@ -121,7 +121,9 @@ struct gm_broker_segmenting {
         uint32_t others;            /* takers that are neither `claimant` nor `suspect` */
         double best_rate;           /* of all takers */
         double idle_rate;           /* of the untrusted ones that have no segment */
-        uint64_t taker_mono_ms;     /* when there was one last */
+        double house_step_ms;   /* until a trusted taker would have delivered one step; 0: there is
+                                   none */
+        uint64_t taker_mono_ms; /* when there was one last */
     } survey;
 };
 enum { GM_BROKER_SEGMENTING_NUMBERS = 8 };
