@@ -237,15 +237,15 @@ static void summary_mention(struct gm_worker *worker, struct gm_worker_actions *
                                         [GM_SEGMENT_REPLAY] = "replayed",
                                         [GM_SEGMENT_DISPUTE] = "repeated for a dispute"};
     const struct gm_worker_segment *segment = &worker->segment;
+    const uint64_t took_ms = worker->now_ms - worker->lease_ns / 1000000;
     char text[GM_ERROR_TEXT_SIZE], size[GM_TEXT_SIZE_CHARS];
-    (void)snprintf(text, sizeof text,
-                   "%s %u step%s of job %s from step %u in %.1f s; %u audit%s, %s of evidence%s",
-                   verbs[segment->terms.purpose], segment->head.count,
-                   gm_text_s(segment->head.count), worker->deal.job, segment->terms.first,
-                   (double)(worker->now_ms - worker->lease_ns / 1000000) / 1000,
-                   segment->evidence.count, gm_text_s(segment->evidence.count),
-                   gm_text_from_size(size, segment->evidence.all_bytes),
-                   segment->diverged ? "; the next step diverges" : "");
+    (void)snprintf(
+        text, sizeof text,
+        "%s %u step%s of job %s from step %u in %.1f s; %u audit%s, %s of evidence%s",
+        verbs[segment->terms.purpose], segment->head.count, gm_text_s(segment->head.count),
+        worker->deal.job, segment->terms.first, (double)took_ms / 1000, segment->evidence.count,
+        gm_text_s(segment->evidence.count), gm_text_from_size(size, segment->evidence.all_bytes),
+        segment->diverged ? "; the next step diverges" : "");
     gm_worker_mention(worker, out, text);
 }
 

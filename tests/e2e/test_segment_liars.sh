@@ -1,7 +1,7 @@
 #!/bin/sh
 # Workers that cheat in segments earn nothing, and an honest one then finishes the job with the weights of the
 # job alone. Each liar is a new key, all of whose steps are audited.
-# shellcheck disable=SC1091,SC2154
+# shellcheck disable=SC1091,SC2034,SC2154
 . "$(dirname "$0")/market.sh"
 market_open "$1"
 
