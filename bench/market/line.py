@@ -67,7 +67,7 @@ def serve(listener, port, delay_s, rates):
         Way(far, near, delay_s, rates[1])
 
 
-def lay(near_port, far_port, ms, up_bytes_per_s=0, down_bytes_per_s=0):
+def lay(near_port: int, far_port: int, ms: float, up_bytes_per_s: float = 0, down_bytes_per_s: float = 0) -> None:
     """Both ports of a broker; the line is there when this returns, and ends with the caller."""
     rates = Rate(up_bytes_per_s), Rate(down_bytes_per_s)
     for step in (0, 1):
