@@ -196,6 +196,8 @@ static enum gm_status job_load(struct gm_broker *broker, const struct gm_entry_k
             numbers_take(r, "segments", &job->segments.chosen, GM_BROKER_SEGMENTING_NUMBERS, NULL));
         GM_TRY(exact_read(r, 32, "claimant", job->segments.claimant.bytes, GM_KEY_SIZE));
     }
+    if (gm_cbor_map_try_key(r, 33))
+        GM_TRY(gm_cbor_read_u64(r, "zeros", &job->segments.zeros_step));
     job->dirty = false;
     return GM_OK;
 }

@@ -248,3 +248,38 @@ Test(disputes, what_no_tile_decides_accuses_nobody_and_is_recomputed)
     cr_assert_gt(info().doubtful_steps, 0);
     expect_right_end(SECOND);
 }
+
+/* The first key's second segment computes zeros, and so does its replay. */
+static void zeros_follow(int liar, struct run *zeros)
+{
+    const struct gm_lab_options options = market_options(10);
+    market_open(&market, &options, 0);
+    market.restarts = true;
+    market.forged[liar] = 3;
+    cr_assert(run_begin(&market, FIRST, &first) && first.plan.count == 4);
+    run_deliver(&market, &first);
+    cr_assert(run_begin(&market, FIRST, zeros) && zeros->plan.count == 5);
+    cr_assert_not(run_begin(&market, SECOND, &replay));
+    run_commit(&market, zeros, 5);
+    run_answer(&market, zeros);
+    market_checked(&market, 0, (struct gm_broker_checked){.idle = true});
+    run_deliver(&market, zeros);
+    replay_run(SECOND, &replay);
+    cr_assert_eq(run_verdict(&market, zeros), GM_VERDICT_PENDING);
+    cr_assert_eq(info().doubtful_steps, 4);
+    expect_right_end(SECOND);
+}
+
+Test(disputes, zeros_that_follow_from_a_forged_state_are_not_paid)
+{
+    struct run zeros;
+    zeros_follow(FIRST, &zeros);
+    cr_assert_eq(market_earned(&market, FIRST), pay(4));
+}
+
+Test(disputes, zeros_that_follow_from_the_job_are_paid_after_a_recheck)
+{
+    struct run zeros;
+    zeros_follow(0, &zeros);
+    cr_assert_eq(market_earned(&market, FIRST), pay(9));
+}

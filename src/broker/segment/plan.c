@@ -140,7 +140,9 @@ static uint32_t steps_affordable(const struct gm_broker *broker, const struct gm
 static bool goes_on(const struct gm_broker_job *job)
 {
     const struct gm_broker_segmenting *all = &job->segments;
-    return all->chosen && all->count < UNPAID_MAX && !job->recheck.closing &&
+    /* Segments that wait for a recheck must leave room for it. */
+    const size_t most = gm_broker_job_repeats(job) ? 4 * UNPAID_MAX : UNPAID_MAX;
+    return all->chosen && all->count < most && !job->recheck.closing &&
            gm_broker_kept_find(job, job->step) != NULL && !gm_broker_job_at_end(job) &&
            gm_broker_job_wanted_step(job) == job->step && gm_broker_job_behind(job) == NULL &&
            !gm_broker_shards_begun(job) &&

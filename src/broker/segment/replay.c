@@ -4,6 +4,7 @@
 #include "broker/segment/plan.h"
 #include "broker/segment/query.h"
 #include "broker/segment/settle.h"
+#include "broker/state/doubt.h"
 #include "broker/state/provenance.h"
 #include "broker/state/table.h"
 #include "broker/verify/result.h"
@@ -221,6 +222,51 @@ static enum gm_status agreement(struct gm_broker *broker, struct gm_broker_job *
     return gm_broker_segment_pay(broker, job, segment);
 }
 
+/* A replay of zeros agrees also if they come from a state that an earlier segment has forged. So
+   the unverified steps before them are rechecked, each of them once. */
+static enum gm_status zeros_doubt(struct gm_broker *broker, struct gm_broker_job *job,
+                                  const struct gm_broker_segment *segment)
+{
+    const uint32_t first = segment->plan.first, end = gm_broker_segment_end(segment);
+    if (job->segments.zeros_step >= end)
+        return GM_OK;
+    uint32_t step = (uint32_t)job->segments.zeros_step, count = 0;
+    for (; (step = gm_broker_provenance_find(job, GM_BROKER_STEPS_UNVERIFIED, step, first)) < first;
+         step++, count++)
+        GM_TRY(gm_broker_provenance_doubt(job, step, false));
+    job->segments.zeros_step = end;
+    job->dirty = true;
+    if (count == 0)
+        return GM_OK;
+    job->segments.suspect = segment->lease->key;
+    job->step_mono_ms = broker->event->now.mono_ms;
+    broker->out->sweep = true;
+    return gm_broker_out_line(broker->out, GM_LOG_WARN,
+                              "job %s: an audit found mostly zeros after step %u, so the "
+                              "unverified steps before it are rechecked",
+                              job->recipe.name, first);
+}
+
+static enum gm_status zeros_settle(struct gm_broker *broker, struct gm_broker_job *job,
+                                   struct gm_broker_segment *segment,
+                                   struct gm_broker_segment *replay, bool *changed)
+{
+    static const char why[] = "an audit found mostly zeros, and its first state was not confirmed";
+    const uint32_t first = segment->plan.first;
+    if (!job->recheck.closing)
+        GM_TRY(zeros_doubt(broker, job, segment));
+    const bool doubtful = gm_broker_state_doubtful(job, first);
+    *changed = !doubtful || job->recheck.closing;
+    segment->awaits_recheck = replay->awaits_recheck = !*changed;
+    if (!*changed)
+        return GM_OK;
+    if (!doubtful &&
+        (first == 0 || gm_broker_provenance_gave(job, first - 1, &segment->lease->inputs_root)))
+        return agreement(broker, job, segment, replay);
+    GM_TRY(gm_broker_segment_void(broker, job, replay, why));
+    return gm_broker_segment_void(broker, job, segment, why);
+}
+
 /* Both replays contradict the segment's step. */
 static enum gm_status outvote(struct gm_broker *broker, struct gm_broker_job *job,
                               struct gm_broker_segment *segment, struct gm_broker_segment *first,
@@ -256,6 +302,8 @@ enum gm_status gm_broker_replay_settle(struct gm_broker *broker, struct gm_broke
         return *changed ? dispute_settle(broker, job, replay, changed) : GM_OK;
     const uint32_t agreed = gm_broker_agreed(segment, replay);
     struct gm_broker_segment *contested = gm_broker_contested(job, segment);
+    if (agreed == gm_broker_segment_done(segment) && segment->second == GM_BROKER_SECOND_SUSPECT)
+        return zeros_settle(broker, job, segment, replay, changed);
     if (agreed == gm_broker_segment_done(replay))
         return agreement(broker, job, segment, replay);
     if (contested != NULL && agreed == gm_broker_agreed(segment, contested))

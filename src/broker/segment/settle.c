@@ -212,6 +212,8 @@ static enum gm_status steps_adopt(struct gm_broker *broker, struct gm_broker_job
         repeated && changed && !gm_broker_provenance_is(job, GM_BROKER_STEPS_STALE, job->step);
     if (contradicts)
         GM_TRY(gm_broker_recheck_rewind(broker, job, end - 1));
+    if (changed && job->segments.zeros_step > segment->plan.first)
+        job->segments.zeros_step = segment->plan.first;
     GM_TRY(results_keep(broker, job, segment));
     GM_TRY(
         gm_broker_job_leap(broker, job, end, (const struct gm_hash *)segment->roots.data, changed));
@@ -363,7 +365,8 @@ static struct gm_broker_segment *next_to_close(const struct gm_broker_job *job, 
     struct gm_broker_segment *found = NULL;
     for (size_t i = 0; i < job->segments.count; i++) {
         struct gm_broker_segment *segment = job->segments.at[i];
-        const bool over = job->broken || segment->plan.first >= step;
+        const bool stays = segment->awaits_recheck && job->state == GM_JOB_RUNNING;
+        const bool over = job->broken || (segment->plan.first >= step && !stays);
         if (over && (found == NULL || segment->plan.purpose < found->plan.purpose))
             found = segment;
     }

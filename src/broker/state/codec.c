@@ -254,8 +254,9 @@ void gm_broker_job_encode(const struct gm_broker_job *job, struct gm_buf *out)
     const bool recheck = any_nonzero(&job->recheck.outcome, GM_BROKER_RECHECK_COUNT);
     const bool liar = !gm_key_public_equal(&job->recheck.liar, &nobody);
     const bool segments = any_nonzero(&job->segments.chosen, GM_BROKER_SEGMENTING_NUMBERS);
+    const bool zeros = segments && job->segments.zeros_step != 0;
     gm_cbor_put_map(out, (size_t)(14 + 2 * segments + job->budget.priced + payees + restored +
-                                  recheck + liar + (job->lost[1] != 0)));
+                                  recheck + liar + (job->lost[1] != 0) + zeros));
     put_u64(out, 0, job->number);
     put_bytes(out, 1, job->owner.bytes, GM_KEY_SIZE);
     put_bytes(out, 2, job->recipe_root.bytes, GM_HASH_SIZE);
@@ -286,6 +287,8 @@ void gm_broker_job_encode(const struct gm_broker_job *job, struct gm_buf *out)
         return;
     put_numbers(out, 31, &job->segments.chosen, GM_BROKER_SEGMENTING_NUMBERS);
     put_bytes(out, 32, job->segments.claimant.bytes, GM_KEY_SIZE);
+    if (zeros)
+        put_u64(out, 33, job->segments.zeros_step);
 }
 
 void gm_broker_kept_encode(const struct gm_broker_kept *kept, struct gm_buf *out)

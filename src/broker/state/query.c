@@ -59,7 +59,11 @@ bool gm_broker_job_idle(const struct gm_broker_job *job)
             gm_broker_task_unconfirmed(task))
             return false;
     }
-    return job->segments.count == 0;
+    for (size_t i = 0; i < job->segments.count; i++) {
+        if (!job->segments.at[i]->awaits_recheck)
+            return false;
+    }
+    return true;
 }
 
 uint32_t gm_broker_loss_curve_blocks(const struct gm_broker_job *job)

@@ -73,6 +73,7 @@ struct gm_broker_segment {
     /* Of this process only. */
     uint32_t stored_count;       /* links in the store */
     bool stored;                 /* the encoding is */
+    bool awaits_recheck;         /* and nothing else, so the job may move meanwhile */
     uint32_t paced_count;        /* steps at `paced_mono_ms`, from which its rate is measured */
     uint64_t paced_mono_ms;      /* 0: it has not committed yet */
     uint64_t waits_mono_ms;      /* since when for a replayer, or for the sides of its contest */
@@ -102,6 +103,7 @@ struct gm_broker_segmenting {
     uint64_t steps, audits, audit_ppm, replayed, unreplayed;
 
     struct gm_key_public claimant;
+    uint64_t zeros_step; /* the steps before it were rechecked because an audit found zeros */
     struct gm_broker_segment **at;
     size_t count, capacity;
 
