@@ -86,9 +86,10 @@ struct gm_broker_config {
     uint32_t replica_ppm_min;   /* share of a trusted key's tasks that others do too; 0: never */
     uint64_t prove_every_ms;    /* a device's capacity, on average; 0: only when it asks */
     enum gm_broker_segments segments;
-    uint64_t segment_ms; /* a segment takes this long at least, and three times as long at most */
-    uint32_t checks_max; /* that may be under way at once */
-    uint32_t past_max;   /* results of one step that are kept for the buyer */
+    uint64_t
+        segment_ms; /* a segment takes this long at least, and about three times as long at most */
+    uint32_t checks_max;      /* that may be under way at once */
+    uint32_t past_max;        /* results of one step that are kept for the buyer */
     uint32_t leases_per_slot; /* leases that one slot of a key may hold at once */
     uint32_t parked_max;      /* lease requests that may wait at once */
     uint32_t leases_kept;     /* ended leases remembered for repeated questions */

@@ -140,11 +140,8 @@ enum gm_status gm_simulate_broker_open(struct gm_market_sim *sim, struct gm_erro
     sim->config.house = sim->house;
     sim->config.house_count = sim->options.house_count;
     sim->config.price = sim->options.price;
-    sim->config.segments = sim->options.segments == GM_SIMULATE_ALWAYS  ? GM_SEGMENTS_ALWAYS
-                           : sim->options.segments == GM_SIMULATE_NEVER ? GM_SEGMENTS_NEVER
-                                                                        : GM_SEGMENTS_AUTO;
-    if (sim->options.segment_ms != 0)
-        sim->config.segment_ms = sim->options.segment_ms;
+    sim->config.segments = sim->options.segments;
+    sim->config.segment_ms = sim->options.segment_ms;
     sim->config.heartbeat_ms = 10000;
     sim->config.prove_every_ms = 0; /* nobody claims what he has not */
     sim->config.blobs = (struct gm_broker_blobs){

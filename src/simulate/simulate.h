@@ -6,11 +6,9 @@
 
 #include <stdatomic.h>
 
+#include "broker/broker.h"
 #include "data/blob_store.h"
 #include "job/graph.h"
-
-/* The broker's setting. */
-enum gm_simulate_segments { GM_SIMULATE_AUTO, GM_SIMULATE_ALWAYS, GM_SIMULATE_NEVER };
 
 struct gm_simulate_options {
     uint64_t seed;
@@ -23,8 +21,8 @@ struct gm_simulate_options {
     uint64_t segment_bytes; /* of its host memory, for states and evidence */
     uint64_t house_flops_per_s, house_memory_bytes;
     uint32_t copy_count; /* of each job, with other seeds; at least 1 */
-    enum gm_simulate_segments segments;
-    uint64_t segment_ms;         /* 0: the broker's default */
+    enum gm_broker_segments segments;
+    uint64_t segment_ms;
     uint64_t broker_bytes_per_s; /* each way; trusted workers are beside the broker */
     uint32_t liar_ppm;           /* of the workers */
     uint32_t forged_ppm;         /* of a liar's steps in segments; in shards it always lies */

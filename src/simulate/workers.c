@@ -220,9 +220,9 @@ static enum gm_status task_begin(struct gm_market_sim *sim, uint32_t index,
     const struct gm_program *program = NULL;
     for (; job < sim->job_count && program == NULL; job++)
         program = program_of(sim->jobs[job].given, &task);
-    hand->program = program;
     if (program == NULL)
         return gm_error_set(err, GM_INTERNAL, "a task of no job");
+    hand->program = program;
     const uint64_t flops = flops_of(sim->jobs[job - 1].given, program, &task);
     const uint32_t liar = machine->liar ? index + 1 : 0;
     const bool traced = gm_profile_is_exact(task.profile);

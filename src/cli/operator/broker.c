@@ -10,6 +10,7 @@
 #include "broker/server/store/store.h"
 #include "cli/http_options.h"
 #include "cli/operator/broker_backup.h"
+#include "cli/operator/segment_options.h"
 #include "cli/stop.h"
 #include "cli/verb.h"
 #include "trust/token_terms.h"
@@ -133,24 +134,6 @@ static enum gm_status prices_read(struct broker *broker, struct gm_broker_config
     return share_read(broker->args, "--fee", &rules->fee_ppm, err);
 }
 
-static enum gm_status segments_read(const struct broker *broker, struct gm_broker_config *rules,
-                                    struct gm_error *err)
-{
-    static const char *const names[] = {[GM_SEGMENTS_AUTO] = "auto",
-                                        [GM_SEGMENTS_ALWAYS] = "always",
-                                        [GM_SEGMENTS_NEVER] = "never"};
-    const char *name = gm_args_value(broker->args, "--segments");
-    GM_TRY(gm_args_duration(broker->args, "--segment-time", &rules->segment_ms, err));
-    if (rules->segment_ms < 100 || rules->segment_ms > 3600000)
-        return gm_error_set(err, GM_USAGE, "--segment-time: from 100ms to 1h");
-    for (rules->segments = GM_SEGMENTS_AUTO; rules->segments <= GM_SEGMENTS_NEVER;
-         rules->segments++) {
-        if (strcmp(name, names[rules->segments]) == 0)
-            return GM_OK;
-    }
-    return gm_error_set(err, GM_USAGE, "--segments: auto, always or never, not \"%s\"", name);
-}
-
 static enum gm_status rules_make(struct broker *broker, struct gm_broker_config *rules,
                                  struct gm_error *err)
 {
@@ -166,7 +149,7 @@ static enum gm_status rules_make(struct broker *broker, struct gm_broker_config 
     GM_TRY(gm_args_duration(broker->args, "--heartbeat", &rules->heartbeat_ms, err));
     GM_TRY(gm_args_duration(broker->args, "--prove-every", &rules->prove_every_ms, err));
     GM_TRY(gm_args_duration(broker->args, "--keep-jobs", &rules->job_kept_ms, err));
-    GM_TRY(segments_read(broker, rules, err));
+    GM_TRY(gm_segment_options_read(broker->args, &rules->segments, &rules->segment_ms, err));
     GM_TRY(prices_read(broker, rules, err));
     if (rules->heartbeat_ms < 100)
         return gm_error_set(err, GM_USAGE, "--heartbeat: at least 100ms");
@@ -351,7 +334,7 @@ static const struct gm_option broker_options[] = {
      "or never",
      "auto"},
     {"--segment-time", "TIME",
-     "a segment's state is uploaded after this time, or up to three times as long on a slow link",
+     "a segment's state is uploaded after this time, or about three times as long on a slow link",
      "10m"},
     {"--audit-samples", "N", "the minimum number of tiles that an audit samples; 0: no audits",
      "8"},

@@ -7,6 +7,7 @@
 #include "base/scratch.h"
 #include "base/text.h"
 #include "cli/json_print.h"
+#include "cli/operator/segment_options.h"
 #include "cli/stop.h"
 #include "cli/verb.h"
 #include "client/market.h"
@@ -40,20 +41,6 @@ static enum gm_status bandwidth_read(const struct gm_args *args, const char *nam
                         : gm_error_set(err, GM_USAGE, "%s: at least 1000 bytes per second", name);
 }
 
-static enum gm_status segments_read(const struct gm_args *args, enum gm_simulate_segments *out,
-                                    struct gm_error *err)
-{
-    static const char *const names[] = {[GM_SIMULATE_AUTO] = "auto",
-                                        [GM_SIMULATE_ALWAYS] = "always",
-                                        [GM_SIMULATE_NEVER] = "never"};
-    const char *name = gm_args_value(args, "--segments");
-    for (*out = GM_SIMULATE_AUTO; *out <= GM_SIMULATE_NEVER; ++*out) {
-        if (strcmp(name, names[*out]) == 0)
-            return GM_OK;
-    }
-    return gm_error_set(err, GM_USAGE, "--segments: \"%s\" is not auto, always or never", name);
-}
-
 static enum gm_status options_read(const struct gm_args *args, struct gm_simulate_options *out,
                                    struct gm_error *err)
 {
@@ -73,10 +60,9 @@ static enum gm_status options_read(const struct gm_args *args, struct gm_simulat
     GM_TRY(gm_args_size(args, "--memory", &out->memory_bytes, err));
     GM_TRY(gm_args_size(args, "--segment-memory", &out->segment_bytes, err));
     GM_TRY(gm_args_size(args, "--house-memory", &out->house_memory_bytes, err));
-    GM_TRY(segments_read(args, &out->segments, err));
+    GM_TRY(gm_segment_options_read(args, &out->segments, &out->segment_ms, err));
     GM_TRY(gm_args_duration(args, "--stay", &out->stay_ms, err));
     GM_TRY(gm_args_duration(args, "--trouble", &out->trouble_ms, err));
-    GM_TRY(gm_args_duration(args, "--segment-time", &out->segment_ms, err));
     GM_TRY(gm_args_duration(args, "--for", &out->limit_ms, err));
     GM_TRY(gm_text_credits("--price", gm_args_value(args, "--price"), &out->price, err));
     out->tell = gm_args_has(args, "--trace") ? line_log : NULL;
@@ -246,7 +232,7 @@ static const struct gm_option simulate_options[] = {
      "8GiB"},
     {"--copies", "N", "submit each job so many times, with different seeds", "1"},
     {"--segments", "WHEN", "when jobs run in segments: auto, always or never", "auto"},
-    {"--segment-time", "TIME", "the least length of a segment; 0: the broker's default", "0"},
+    {"--segment-time", "TIME", "the least length of a segment", "10m"},
     {"--house", "N", "the number of trusted workers, which run next to the broker", "1"},
     {"--house-gflops", "N", "a trusted worker's throughput", "10000"},
     {"--house-memory", "SIZE", "a trusted worker's memory", "1TiB"},
