@@ -66,8 +66,8 @@ static void cost_tell(const struct gm_market *market, const struct gm_composed *
     if (replicated)
         (void)snprintf(text, sizeof text,
                        "\"verify\": {\"replicate\": 1} has every step computed under two keys: "
-                       "that is %.1f times the work, %s credits more, and needs a second provider",
-                       flops / other_flops, cost_text(cost, flops - other_flops, price));
+                       "that is up to twice the work, %s credits more, and needs a second provider",
+                       cost_text(cost, flops - other_flops, price));
     else
         (void)snprintf(text, sizeof text,
                        "with \"verify\": {\"replicate\": 1}, which has every step computed under "

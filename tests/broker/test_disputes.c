@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "broker/server/store/ledger_replica.h"
 #include "segment_story.h"
 
 enum { STEPS = 4, FORGED = 1 }; /* a segment of three steps, and the last step */
@@ -110,6 +111,7 @@ static void expect_right_end(int who)
     }
     cr_assert(info().state == GM_JOB_DONE && market_is_right(&market));
     cr_assert_eq(info().doubtful_steps, 0);
+    cr_assert_leq(market_report(&market).segment_steps, info().step, "each counts once");
 }
 
 Test(disputes, two_keys_that_agree_are_both_paid)
@@ -282,4 +284,33 @@ Test(disputes, zeros_that_follow_from_the_job_are_paid_after_a_recheck)
     struct run zeros;
     zeros_follow(0, &zeros);
     cr_assert_eq(market_earned(&market, FIRST), pay(9));
+}
+
+static void restore(void)
+{
+    cr_assert_eq(gm_broker_restored_mark(market.story.desk.store, NULL), GM_OK);
+    gm_desk_restart(&market.story.desk);
+    market_wait(&market, 5, NULL);
+}
+
+Test(disputes, a_restore_summons_both_sides_again)
+{
+    first_run(GM_PPM, 0, FIRST);
+    replay_run(SECOND, &replay);
+    side_begin(FIRST, &sides[0]);
+    side_begin(SECOND, &sides[1]);
+    restore();
+    cr_assert_eq(market_earned(&market, FIRST), 0);
+    cr_assert_eq(run_verdict(&market, &replay), GM_VERDICT_PENDING);
+    side_begin(FIRST, &sides[0]);
+    side_begin(SECOND, &sides[1]);
+}
+
+Test(disputes, a_restore_does_not_spare_a_segment_its_replay)
+{
+    first_run(GM_PPM, 0, 0);
+    cr_assert(run_begin(&market, SECOND, &replay));
+    restore();
+    replay_run(SECOND, &replay);
+    cr_assert_eq(market_report(&market).segment_replayed, STEPS - 1);
 }

@@ -436,3 +436,31 @@ Test(segments, a_small_trusted_worker_cannot_replay_shards)
     cr_assert_eq(work_ask(FIRST, 1 << 30, 1 << 30)->lease.segment, 1);
     cr_assert(market_explains(&market, "no trusted worker has the memory"));
 }
+
+Test(segments, a_trusted_worker_must_also_fit_the_update)
+{
+    auto_open(GM_PROFILE_EXACT);
+    const struct gm_broker_job *job = market_job(&market);
+    const uint64_t bytes = job->memory[GM_TASK_GRADIENT].plain_bytes;
+    cr_assert_gt(job->memory[GM_TASK_UPDATE].plain_bytes, bytes);
+    (void)work_ask(HOUSE, bytes, 0);
+    market_wait(&market, 2, NULL);
+    (void)work_ask(FIRST, 1 << 30, 1 << 30);
+    cr_assert(market_explains(&market, "no trusted worker has the memory"));
+}
+
+Test(segments, a_trusted_worker_hands_the_job_back_to_a_provider)
+{
+    const struct gm_message hello = {.type = GM_MESSAGE_HELLO,
+                                     .hello = {.flops_per_s = 100000, .profiles = GM_PROFILES_ALL}};
+    struct run run, next;
+    open_with(100000);
+    cr_assert(run_begin(&market, HOUSE, &run));
+    market_ask(&market, FIRST, &hello);
+    cr_assert_not(run_begin(&market, FIRST, &next));
+    run_commit(&market, &run, 2);
+    run_attest(&market, &run, false);
+    cr_assert_not(run_begin(&market, HOUSE, &next));
+    run_upload(&market, &run);
+    cr_assert(run_begin(&market, FIRST, &next) && next.plan.first == 2);
+}

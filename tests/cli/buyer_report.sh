@@ -44,7 +44,7 @@ quoted=$(sed -n 's/.*"replicate": 1.* would cost \([0-9.]*\) credits.*/\1/p' sai
 awk "BEGIN { exit !($quoted > 1.8 * $plain && $quoted <= 2 * $plain) }" || fail "$plain credits, and $quoted under two keys"
 submit '"replicate": 1' --json
 says "about $quoted credits"
-says 'under two keys: that is [12]\.[0-9] times the work'
+says 'under two keys: that is up to twice the work'
 says '"event":"submitted".*"warning":"<\\u001[bB]'
 exec 9>&-
 wait $!

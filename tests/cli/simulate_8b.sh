@@ -1,11 +1,19 @@
 #!/bin/sh
 # A simulated card behind a home link spends its time on the steps of an 8B adapter: simulate_8b.sh GRADMILL
 set -eu
-said=$(sh bench/market/simulate-8b "$1" --json)
 figure() { echo "$said" | sed -n "s/.*\"event\":\"job\".*\"$1\":\([^,}]*\).*/\1/p"; }
 
-[ "$(figure state)" = '"done"' ] &&
-    awk "BEGIN { exit !($(figure alone_seconds) > 10000 && $(figure computing_share) >= 0.85 && $(figure computing_share) < 1) }" &&
-    exit 0
-echo "FAILED: $said" >&2
-exit 1
+expect() { # SECONDS_ALONE SHARE
+    [ "$(figure state)" = '"done"' ] &&
+        awk "BEGIN { exit !($(figure alone_seconds) > $1 && $(figure computing_share) >= $2 && $(figure computing_share) < 1) }" &&
+        return
+    echo "FAILED: $said" >&2
+    exit 1
+}
+
+said=$(sh bench/market/simulate-8b "$1" --json)
+expect 10000 0.85
+
+# A slower trusted GPU overtakes each of the card's shards, so no upload shows how slow its link is.
+said=$(STEPS=600 sh bench/market/simulate-8b "$1" --house-gflops 10000 --house-memory 1TiB --json)
+expect 1900 0.7

@@ -1,6 +1,7 @@
 #include "broker/billing/budget.h"
 
 #include <assert.h>
+#include <math.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -48,6 +49,17 @@ static uint64_t task_cost(const struct gm_broker *broker, const struct gm_broker
     return lease == NULL ? 0 : cost_most(job, task->id.kind, lease->price);
 }
 
+/* Of all that is paid, if the whole job ran as it does now. */
+static double whole_flops(const struct gm_broker_job *job)
+{
+    const struct gm_recipe *recipe = &job->recipe;
+    if (!job->segments.chosen)
+        return job->whole_flops;
+    const double replayed = fmin(1, (double)(recipe->replay_ppm + recipe->replicate_ppm) / GM_PPM);
+    return (1 + replayed) *
+           (double)gm_segment_flops(recipe, job->segments.cost, 0, recipe->step_count);
+}
+
 /* At which price what the running step began with pays for it and all that follow. Chance may ask
    for more replays than usual, so it is taken for a quarter more. */
 static uint64_t lasting_price(const struct gm_broker *broker, const struct gm_broker_job *job)
@@ -57,7 +69,7 @@ static uint64_t lasting_price(const struct gm_broker *broker, const struct gm_br
     const double steps = job->recipe.step_count;
     const double to_do = steps - gm_broker_job_head(job) +
                          (gm_broker_job_rechecking(job) ? gm_broker_recheck_steps(job) : 0);
-    const double units = job->whole_flops / (double)GM_COST_UNIT * to_do / steps;
+    const double units = whole_flops(job) / (double)GM_COST_UNIT * to_do / steps;
     const double price = 1.25 * (double)(left(broker, job) + spent) / units;
     return price < 1 ? 1 : price < 1e18 ? (uint64_t)price : (uint64_t)1e18;
 }
@@ -88,7 +100,7 @@ static uint64_t excess(uint64_t a, uint64_t b)
 static uint64_t steps_cost(const struct gm_broker *broker, const struct gm_broker_job *job,
                            uint32_t steps)
 {
-    const double flops = job->whole_flops * steps / job->recipe.step_count;
+    const double flops = whole_flops(job) * steps / job->recipe.step_count;
     const double nano = flops / (double)GM_COST_UNIT * (double)gm_broker_price(broker);
     return nano < (double)GM_COST_NANO_MAX ? (uint64_t)nano : GM_COST_NANO_MAX;
 }

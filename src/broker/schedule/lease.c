@@ -180,6 +180,9 @@ enum gm_status gm_broker_lease_begin(struct gm_broker *broker, const struct gm_b
     lease->granted_mono_ms = (int64_t)now->mono_ms;
     lease->granted_here = true;
     lease->heard_mono_ms = now->mono_ms;
+    struct gm_broker_peer *peer = gm_broker_peer_find(broker, &request->key);
+    if (peer != NULL && peer->slots[request->slot].leased_mono_ms == 0)
+        peer->slots[request->slot].leased_mono_ms = now->mono_ms;
     return GM_OK;
 }
 

@@ -8,6 +8,7 @@ enum {
     SLOW_MS = 1000,       /* of slow uploads in a row: a busy machine delays some, but not all */
     WAIT_MS_FREE = 30000, /* uploads that take no longer are always welcome */
     KNOWN_MS = 15 * 60 * 1000, /* lines change: what was measured longer ago is tried anew */
+    UNMEASURED_MS = 5 * 60 * 1000,
 };
 
 /* Amount by rate gives milliseconds, amount by milliseconds a rate per second. */
@@ -43,9 +44,15 @@ double gm_broker_upload_ms(const struct gm_broker *broker, const struct gm_key_p
                            uint32_t slot, uint64_t bytes)
 {
     const struct gm_broker_peer *peer = gm_broker_peer_find(broker, key);
-    return peer == NULL || peer->slots[slot].uplink_slow_ms < SLOW_MS
-               ? 0
-               : (double)bytes * 1000 / (double)peer->slots[slot].uplink_bytes_per_s;
+    if (peer == NULL)
+        return 0;
+    const struct gm_broker_slot *own = &peer->slots[slot];
+    /* A link that is always overtaken by a trusted worker never delivers an upload to measure. */
+    if (own->uplink_bytes_per_s == 0 && !peer->house && own->leased_mono_ms != 0 &&
+        broker->event->now.mono_ms - own->leased_mono_ms > UNMEASURED_MS)
+        return (double)bytes / GM_BROKER_HOME_BYTES_PER_MS;
+    return own->uplink_slow_ms < SLOW_MS ? 0
+                                         : (double)bytes * 1000 / (double)own->uplink_bytes_per_s;
 }
 
 bool gm_broker_uplink_short(const struct gm_broker *broker, const struct gm_broker_job *job,

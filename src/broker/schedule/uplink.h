@@ -5,10 +5,13 @@
 
 #include "broker/schedule/lease.h"
 
+enum { GM_BROKER_HOME_BYTES_PER_MS = 2500 }; /* an uplink that has not been measured */
+
 /* The lease's upload is there; or it is not, though its worker lives and its time is over. */
 void gm_broker_uplink_note(struct gm_broker *broker, const struct gm_broker_lease *lease,
                            uint64_t bytes, bool is_there);
-/* What the slot takes for so many bytes; 0 if its link is too fast to measure, or unknown. */
+/* What the slot takes for so many bytes; 0 if its link is too fast to measure, or has not been
+ * tried. */
 double gm_broker_upload_ms(const struct gm_broker *broker, const struct gm_key_public *key,
                            uint32_t slot, uint64_t bytes);
 struct gm_broker_waits {

@@ -141,18 +141,36 @@ struct crowd {
     double house_ms; /* of the fastest trusted one; negative: none fits */
 };
 
+static bool is_lacking(enum gm_broker_lack lack)
+{
+    return lack != GM_BROKER_LACKS_NOTHING && lack != GM_BROKER_LACKS_LINE &&
+           lack != GM_BROKER_LACKS_LUCK;
+}
+
+/* With shards, reductions, updates and evaluations are left to trusted workers. */
+static bool runs_all_tasks(const struct gm_broker *broker, const struct gm_broker_job *job,
+                           const struct gm_broker_parked *request)
+{
+    for (enum gm_task_kind kind = GM_TASK_REDUCE; kind <= GM_TASK_EVALUATE; kind++) {
+        if (job->memory[kind].plain_bytes != 0 &&
+            is_lacking(gm_broker_lacks(broker, job, kind, request)))
+            return false;
+    }
+    return true;
+}
+
 static void crowd_add(const struct gm_broker *broker, const struct gm_broker_job *job,
                       const struct gm_broker_parked *request, double rate, struct crowd *crowd)
 {
     const enum gm_broker_lack lack = gm_broker_lacks(broker, job, GM_TASK_GRADIENT, request);
     crowd->house_there |= request->house;
-    if (lack != GM_BROKER_LACKS_NOTHING && lack != GM_BROKER_LACKS_LINE &&
-        lack != GM_BROKER_LACKS_LUCK)
+    if (is_lacking(lack))
         return;
     const double compute_ms = rate == 0 ? 0 : (double)job->flops[GM_TASK_GRADIENT] * 1000 / rate;
     const double ms = compute_ms + gm_broker_upload_ms(broker, &request->key, request->slot,
                                                        job->upload_bytes[GM_TASK_GRADIENT]);
-    if (request->house && (crowd->house_ms < 0 || compute_ms < crowd->house_ms))
+    if (request->house && (crowd->house_ms < 0 || compute_ms < crowd->house_ms) &&
+        runs_all_tasks(broker, job, request))
         crowd->house_ms = compute_ms;
     crowd->best_rate = rate > crowd->best_rate ? rate : crowd->best_rate;
     if (rate == 0 || lack == GM_BROKER_LACKS_LINE)
@@ -335,7 +353,7 @@ void gm_broker_choice_text(const struct gm_broker_job *job, char out[static GM_W
         [GM_BROKER_SEGMENTS_FORCED] = "the operator prefers them",
         [GM_BROKER_SEGMENTS_FASTER] = "shards would be slower",
         [GM_BROKER_SEGMENTS_NO_REPLAYS] =
-            "no trusted worker has the memory and speed to replay its shards",
+            "no trusted worker has the memory and speed for its shards and evaluations",
     };
     const struct gm_broker_survey *survey = &job->segments.survey;
     const int length =

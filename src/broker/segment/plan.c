@@ -28,7 +28,6 @@ enum {
     UNPAID_MAX =
         16, /* segments of a job: each keeps a state, and may wait for its replay for long */
     DEADLINE_TIMES = 8,
-    HOME_BYTES_PER_MS = 2500,  /* an uplink that has not been measured */
     SLOW_BYTES_PER_MS = 1000,  /* a download that is waited for */
     SLOWEST_BYTES_PER_MS = 32, /* an upload that is */
 };
@@ -49,7 +48,7 @@ static double upload_ms(const struct gm_broker *broker, const struct gm_key_publ
     const struct gm_broker_peer *peer = gm_broker_peer_find(broker, key);
     return peer != NULL && peer->slots[slot].uplink_bytes_per_s != 0
                ? gm_broker_upload_ms(broker, key, slot, bytes)
-               : (double)bytes / HOME_BYTES_PER_MS;
+               : (double)bytes / GM_BROKER_HOME_BYTES_PER_MS;
 }
 
 /* 0: unknown. */
@@ -211,18 +210,24 @@ static bool is_outrun(const struct gm_broker *broker, const struct gm_broker_job
     return false;
 }
 
+static bool is_wanted_by_provider(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                  const struct gm_broker_parked *request)
+{
+    const double idle_rate = job->segments.survey.idle_rate;
+    return request->house && idle_rate > 0 &&
+           idle_rate * SLOWEST_PART >= gm_broker_pace(broker, job, &request->key, request->slot);
+}
+
 /* For a while, others who are here have the first claim. */
 static bool stands_back(const struct gm_broker *broker, const struct gm_broker_job *job,
                         const struct gm_broker_parked *request)
 {
     const struct gm_broker_survey *survey = &job->segments.survey;
     const uint64_t waited_ms = broker->event->now.mono_ms - job->step_mono_ms;
-    const double rate = gm_broker_pace(broker, job, &request->key, request->slot);
     const bool veteran = gm_broker_is_veteran(broker, job, &request->key);
     if (request->house && is_left_to_house(broker, job))
         return false;
-    if (request->house && survey->idle_rate * SLOWEST_PART >= rate && survey->idle_rate > 0 &&
-        waited_ms < 3 * broker->config.heartbeat_ms)
+    if (is_wanted_by_provider(broker, job, request) && waited_ms < 3 * broker->config.heartbeat_ms)
         return true;
     if (job->segments.stalled && !veteran && survey->veterans > 0 &&
         waited_ms < LONGEST_TIMES * broker->config.segment_ms)
@@ -252,6 +257,7 @@ static bool may_continue(const struct gm_broker *broker, const struct gm_broker_
            gm_key_public_equal(&request->key, &tip->lease->key) &&
            tip->lease->state != GM_BROKER_LEASE_LIVE && !tip->diverged &&
            !gm_broker_job_repeats(job) && gm_broker_segment_end(tip) < job->recipe.step_count &&
+           !is_wanted_by_provider(broker, job, request) &&
            !is_outrun(broker, job, &request->key, request->slot, true);
 }
 

@@ -42,8 +42,15 @@ static enum gm_status segment_remove(struct gm_broker *broker, struct gm_broker_
     struct gm_broker_segment *other = gm_broker_segment_find(broker, &segment->other);
     if (segment->plan.purpose == GM_SEGMENT_REPLAY) {
         gm_broker_dispute_end(broker, job, segment, lost ? 1 : -1);
-        if (other != NULL)
+        /* After a restore it waits as after any start, until the workers are back. */
+        if (other != NULL && !broker->restored.pending)
             other->waits_mono_ms = broker->event->now.mono_ms;
+    }
+    /* A side that the broker has withdrawn was not silent, and is summoned again. */
+    if (segment->plan.purpose == GM_SEGMENT_DISPUTE && other != NULL && !segment->finish &&
+        (broker->restored.pending || job->broken)) {
+        other->summoned &= ~(1u << segment->side);
+        gm_broker_segment_touch(job, other);
     }
     for (size_t at = 0; (other = gm_broker_segment_next(job, segment, GM_SEGMENT_REPLAY, &at));)
         gm_broker_dispute_end(broker, job, other, lost ? 0 : -1);
@@ -174,7 +181,7 @@ static enum gm_status provenance_note(const struct gm_broker *broker, struct gm_
 }
 
 static void checks_note(struct gm_broker *broker, struct gm_broker_job *job,
-                        struct gm_broker_segment *segment, bool contradicts)
+                        struct gm_broker_segment *segment, bool changed, bool contradicts)
 {
     struct gm_broker_segmenting *all = &job->segments;
     uint8_t drawn[8];
@@ -189,8 +196,8 @@ static void checks_note(struct gm_broker *broker, struct gm_broker_job *job,
                                                          gm_broker_segment_end(segment) - 2)
                                   : ppm;
     all->audit_ppm = all->steps == 0 || last_ppm < all->audit_ppm ? last_ppm : all->audit_ppm;
-    all->steps += gm_broker_segment_done(segment);
-    all->audits += segment->audits;
+    all->steps += changed ? gm_broker_segment_done(segment) : 0;
+    all->audits += changed ? segment->audits : 0;
     gm_broker_trust_add(gm_broker_worker_find(broker, &segment->lease->key),
                         segment->audits * job->flops[GM_TASK_GRADIENT]);
     gm_broker_draw(broker, drawn, sizeof drawn);
@@ -218,7 +225,7 @@ static enum gm_status steps_adopt(struct gm_broker *broker, struct gm_broker_job
     GM_TRY(
         gm_broker_job_leap(broker, job, end, (const struct gm_hash *)segment->roots.data, changed));
     GM_TRY(provenance_note(broker, job, segment));
-    checks_note(broker, job, segment, contradicts);
+    checks_note(broker, job, segment, changed, contradicts);
     return gm_broker_job_fill(job); /* its last doubts may have gone only now */
 }
 
@@ -324,9 +331,20 @@ static bool is_squatting(const struct gm_broker *broker, const struct gm_broker_
     return false;
 }
 
+static enum gm_status choice_log(struct gm_broker *broker, struct gm_broker_job *job)
+{
+    char text[GM_WIRE_TEXT_MAX];
+    if (job->segments.survey.mono_ms == 0 || job->segments.logged == (job->segments.chosen != 0))
+        return GM_OK;
+    job->segments.logged = job->segments.chosen != 0;
+    gm_broker_choice_text(job, text);
+    return gm_broker_out_line(broker->out, GM_LOG_INFO, "job %s: %s", job->recipe.name, text);
+}
+
 static enum gm_status job_tick(struct gm_broker *broker, struct gm_broker_job *job)
 {
     struct gm_broker_segmenting *all = &job->segments;
+    GM_TRY(choice_log(broker, job));
     /* Shards that only a trusted worker could confirm would wait for ever. */
     if (all->survey.choice == GM_BROKER_SEGMENTS_NO_REPLAYS && all->survey.takers > 0 &&
         !job->recheck.closing && gm_broker_kept_find(job, job->step) != NULL &&

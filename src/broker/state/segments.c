@@ -81,6 +81,17 @@ void gm_broker_segment_touch(struct gm_broker_job *job, struct gm_broker_segment
     job->touched = job->dirty = job->news = true;
 }
 
+void gm_broker_segments_discount(struct gm_broker_job *job, uint32_t steps)
+{
+    struct gm_broker_segmenting *all = &job->segments;
+    all->steps -= steps < all->steps ? steps : all->steps;
+    all->audits -= steps < all->audits ? steps : all->audits;
+    all->replayed -= steps < all->replayed ? steps : all->replayed;
+    if (all->unreplayed > all->steps)
+        all->unreplayed = all->steps;
+    job->dirty = true;
+}
+
 enum gm_status gm_broker_query_add(struct gm_broker_segment *segment, struct gm_broker_query **out)
 {
     GM_TRY(GM_LIST_ROOM(segment->queries, segment->query_count, segment->query_capacity));

@@ -111,6 +111,7 @@ struct gm_broker_segmenting {
     struct gm_segment_cost cost;
     uint64_t state_bytes, frozen_bytes;
     uint64_t evidence_bytes;      /* of an audit, on average; 0: unknown */
+    bool logged;                  /* `chosen`, as the log last said */
     bool stalled;                 /* a segment was lost, and no long one has been delivered since */
     struct gm_key_public suspect; /* whose steps are rechecked without a proof against it */
     struct gm_broker_survey {
@@ -144,6 +145,9 @@ void gm_broker_segment_free(struct gm_broker_segment *segment); /* NULL is allow
 struct gm_broker_segment *gm_broker_segment_find(const struct gm_broker *broker,
                                                  const struct gm_broker_id *lease);
 void gm_broker_segment_touch(struct gm_broker_job *job, struct gm_broker_segment *segment);
+
+/* So many steps are discarded. The report assumes that they were the most closely checked ones. */
+void gm_broker_segments_discount(struct gm_broker_job *job, uint32_t steps);
 
 enum gm_status gm_broker_query_add(struct gm_broker_segment *segment,
                                    struct gm_broker_query **out) GM_MUST_USE;

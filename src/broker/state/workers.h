@@ -76,6 +76,7 @@ struct gm_broker_slot {
     uint64_t uplink_bytes_per_s; /* measured; 0: unknown */
     uint64_t uplink_mono_ms;     /* when */
     uint64_t uplink_slow_ms;     /* that its last uploads took together, while each was slow */
+    uint64_t leased_mono_ms;     /* when it got its first task of a job; 0: never */
     struct gm_broker_pace {
         struct gm_hash program; /* of the gradients that it computed last */
         double flops_per_s;     /* without transfers */

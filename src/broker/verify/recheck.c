@@ -109,6 +109,7 @@ enum gm_status gm_broker_recheck_rewind(struct gm_broker *broker, struct gm_brok
                                         uint32_t step)
 {
     job->rewinds++;
+    gm_broker_segments_discount(job, gm_broker_job_head(job) - job->step);
     job->tally.drawn = gm_broker_kept_find(job, job->step)->drawn;
     return gm_broker_out_line(broker->out, GM_LOG_WARN,
                               "job %s: step %u gives another state than before, so the steps up to "

@@ -11,6 +11,7 @@
 #include "base/mem.h"
 #include "broker/server/backup/backup.h"
 #include "broker/server/backup/snapshot.h"
+#include "broker/server/store/ledger_replica.h"
 
 /* Notes: one path each, with a newline. */
 #define OF "backup-of"   /* in a backup: the broker's folder */
@@ -237,6 +238,18 @@ static enum gm_status log_return(struct gm_link_tree *tree, const struct gm_back
     return status;
 }
 
+static enum gm_status state_mark(const char *folder, struct gm_error *err)
+{
+    struct gm_store *state = NULL;
+    char *path = gm_path_join(folder, "state.db");
+    enum gm_status status = path != NULL ? gm_store_sqlite_open(path, &state, err) : no_memory(err);
+    gm_mem_free(path);
+    if (status == GM_OK)
+        status = gm_broker_restored_mark(state, err);
+    gm_store_close(state);
+    return status;
+}
+
 static enum gm_status state_return(struct gm_store *state, struct gm_backup *keep,
                                    struct gm_error *err)
 {
@@ -249,6 +262,7 @@ static enum gm_status state_return(struct gm_store *state, struct gm_backup *kee
     keep->file_count = tree.file_count;
     keep->size_bytes = tree.size_bytes;
     GM_TRY(state_put(state, keep->folder, keep->stop, err));
+    GM_TRY(state_mark(keep->folder, err));
     return note_write(keep->folder, AT, keep->backup, err);
 }
 

@@ -142,6 +142,19 @@ static enum gm_status restored_mark(struct load *load, uint64_t next, struct gm_
     return status;
 }
 
+enum gm_status gm_broker_restored_mark(struct gm_store *store, struct gm_error *err)
+{
+    struct load load = {.to = store};
+    uint64_t next;
+    GM_TRY(gm_broker_ledger_next(store, &next, err));
+    gm_broker_out_init(&load.out);
+    enum gm_status status = restored_mark(&load, next, err);
+    if (status == GM_OK)
+        status = load_store(&load, err);
+    gm_broker_out_fini(&load.out);
+    return status;
+}
+
 enum gm_status gm_broker_ledger_copy(struct gm_store *from, struct gm_store *to, bool restores,
                                      bool *copied, struct gm_error *err)
 {

@@ -34,10 +34,11 @@ struct gm_store_ops {
 };
 
 /* Of entries, wherever they are: each is an entry of the next version, which has fields that may be
-   absent (4) and entries of new kinds (5). */
+   absent (4), entries of new kinds (5) and segments (7). */
 enum {
-    GM_STORE_VERSION = 5,
-    GM_STORE_PARTITIONS_VERSION = 6, /* of a database that several brokers share: has letters */
+    GM_STORE_VERSION = 7,
+    GM_STORE_PARTITIONS_VERSION = 8, /* of a database that several brokers share: has letters */
+    GM_STORE_PARTITIONS_OLDEST = 6,
 };
 
 /* Instances begin with this. */
