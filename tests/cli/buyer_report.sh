@@ -14,16 +14,24 @@ export GRADMILL_BROKER="tcp://127.0.0.1:$port" GRADMILL_BROKER_KEY=broker.key.pu
 says() { grep -q -- "$1" said.txt || fail "expected \"$1\": $(cat said.txt)"; }
 lacks() { ! grep -q -- "$1" said.txt || fail "did not expect \"$1\": $(cat said.txt)"; }
 
-# The first byte of the id asks this broker for segments, and the second for shards.
+# The first byte of the id asks this broker for segments (2: all replayed), the second for shards, and
+# the third for a finished job of 2000 steps.
 zeros=0000000000000000000000000000
-expect 0 '^segments  *1000 steps by workers: 40 audited, 250 replayed .*, 100 drawn but not replayed' verify "0100$zeros"
-says 'at least 25 % of attempts, or 26.5 % if'
-says 'without a valid answer'
+expect 0 '^segments  *1000 steps by untrusted workers: 40 audited, 250 replayed .*, 100 drawn but not replayed' verify "0100$zeros"
+says ' 25 % for a subtle forgery'
+says " 26.5 % if that step's whole new state"
+says '0 results proven wrong; 0 audits that a worker did not answer'
 lacks '^wrong tasks\|^wrong work\|^audits'
 expect 0 'bounds say nothing of the steps in segments' verify "0105$zeros"
 says '^tasks  *5 results'
-expect 0 '^wrong work' verify "0000$zeros"
-lacks 'segments\|forged'
+says '^wrong work'
+expect 0 'replayed: a forged one is found, unless both keys have one owner' verify "0200$zeros"
+lacks '%'
+expect 0 'other steps here ran on trusted workers$' verify "010001${zeros#00}"
+expect 0 'other steps here ran in shards (below) or on trusted' verify "010501${zeros#00}"
+expect 0 '^checks  *none were needed: trusted workers ran all' verify "000001${zeros#00}"
+expect 0 '^checks  *none to report' verify "0000$zeros"
+lacks 'segments\|forged\|no bound\|^tasks'
 expect 0 '"forged_step_found":0.25,"wrong_step_found":0.26[45]' verify "0100$zeros" --json
 says '"segment_steps":1000,.*"segment_unreplayed":100'
 expect 0 '"forged_step_found":null' verify "0000$zeros" --json

@@ -26,6 +26,10 @@ static void reply_fill(const struct gm_message *request, struct gm_bytes token,
         reply->type = GM_MESSAGE_JOB_INFO;
         reply->job_info = (struct gm_msg_job_info){
             .name = text, .text = text, .profile = text, .state = GM_JOB_FAILED, .step_count = 1};
+        if (request->job_ask.job[2] == 1 && request->job_ask.job[GM_ID_BYTES - 1] == 0) {
+            reply->job_info.state = GM_JOB_DONE;
+            reply->job_info.step = reply->job_info.step_count = 2000;
+        }
         break;
     case GM_MESSAGE_JOB_AUDIT_ASK:
         reply->type = GM_MESSAGE_JOB_AUDIT;
@@ -36,6 +40,8 @@ static void reply_fill(const struct gm_message *request, struct gm_bytes token,
                                                          .segment_audit_ppm = 20000,
                                                          .segment_replayed = 250,
                                                          .segment_unreplayed = 100};
+        if (request->job_audit_ask.job[0] == 2)
+            reply->job_audit.segment_replayed = 1000;
         break;
     case GM_MESSAGE_REQUEST_ASK: /* so a submission with an id uploads nothing */
         reply->type = GM_MESSAGE_OK;

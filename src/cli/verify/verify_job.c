@@ -124,25 +124,57 @@ static double forgery_found(const struct gm_msg_job_audit *audit, double seen)
     return replayed + (1 - replayed) * fmin(1, (double)audit->segment_audit_ppm / GM_PPM) * seen;
 }
 
-static void segments_print(const struct gm_msg_job_audit *audit)
+/* Rounding must not turn "nearly always" into 100 %. */
+static double found_percent(const struct gm_msg_job_audit *audit, double seen)
 {
-    (void)printf("segments    %llu step%s by workers: %llu audited, %llu replayed under a second "
-                 "key, %llu drawn but not replayed\n",
+    const double chance = forgery_found(audit, seen);
+    return chance >= 1 ? 100 : fmin(99.9, 100 * chance);
+}
+
+static void sabotage_print(const struct gm_msg_job_audit *audit)
+{
+    if (audit->segment_replayed >= audit->segment_steps) {
+        (void)printf("sabotage    all of these steps were replayed: a forged one is found, unless "
+                     "both keys have one owner\n");
+        return;
+    }
+    (void)printf("sabotage    the chance that one forged step is found is at least\n"
+                 "            %.3g %% for a subtle forgery, unless both keys have one owner\n"
+                 "            %.3g %% if that step's whole new state is wrong\n"
+                 "            nothing is claimed of steps that were neither audited nor replayed\n",
+                 found_percent(audit, 0), found_percent(audit, 1));
+}
+
+static void segments_print(const struct gm_job_view *view, const struct gm_msg_job_audit *audit)
+{
+    (void)printf("segments    %llu step%s by untrusted workers: %llu audited, %llu replayed under "
+                 "a second key, %llu drawn but not replayed\n",
                  (unsigned long long)audit->segment_steps, gm_text_s(audit->segment_steps),
                  (unsigned long long)audit->segment_audits,
                  (unsigned long long)audit->segment_replayed,
                  (unsigned long long)audit->segment_unreplayed);
-    (void)printf("sabotage    one forged step is found in at least %.3g %% of attempts, or %.3g %% "
-                 "if all of it is wrong\n",
-                 100 * forgery_found(audit, 0), 100 * forgery_found(audit, 1));
-    if (audit->segment_replayed < audit->segment_steps)
-        (void)printf("            nothing is claimed of steps that were neither audited nor "
-                     "replayed\n");
+    if (audit->segment_steps < view->step)
+        (void)printf("            the job's other steps here ran %son trusted workers%s\n",
+                     audit->results > 0 ? "in shards (below) or " : "",
+                     view->state == GM_JOB_RUNNING ? ", or their segment has not arrived yet" : "");
+    sabotage_print(audit);
+}
+
+/* Why the broker has counted nothing. */
+static const char *no_checks_text(const struct gm_job_view *view)
+{
+    if (strcmp(view->profile, gm_profile_name(GM_PROFILE_FAST)) == 0 ||
+        strcmp(view->profile, gm_profile_name(GM_PROFILE_PRIVATE)) == 0)
+        return "none: gradients cannot be checked under this job's profile";
+    if (view->state == GM_JOB_DONE)
+        return "none were needed: trusted workers ran all of its steps at this broker";
+    return "none to report: no untrusted worker has delivered a result or a whole segment, and "
+           "trusted workers need no checks";
 }
 
 static void shards_print(const struct gm_msg_job_audit *audit)
 {
-    (void)printf("tasks       %llu result%s by workers, %llu accepted\n",
+    (void)printf("tasks       %llu result%s by untrusted workers, %llu accepted\n",
                  (unsigned long long)audit->results, gm_text_s(audit->results),
                  (unsigned long long)audit->accepted);
     (void)printf("audits      %llu passed, of which %llu covered every operation; %llu tile%s "
@@ -159,16 +191,21 @@ static void checks_print(const struct job_checks *checks)
 {
     const struct gm_msg_job_audit *audit = &checks->audit;
     const bool segments = audit->segment_steps > 0;
-    const bool shards = audit->results > 0 || !segments;
+    const bool shards = audit->results > 0 || audit->accepted > 0 || audit->replays > 0;
     gm_plain_print(stdout, "job         %s, %s, step %llu of %llu\n", checks->view.name,
                    gm_job_state_name(checks->view.state), (unsigned long long)checks->view.step,
                    (unsigned long long)checks->view.step_count);
     if (segments)
-        segments_print(audit);
+        segments_print(&checks->view, audit);
     if (shards)
         shards_print(audit);
-    (void)printf("wrong       %llu, %llu without a valid answer\n",
-                 (unsigned long long)audit->wrong, (unsigned long long)audit->silent);
+    if (!shards && !segments)
+        (void)printf("checks      %s\n", no_checks_text(&checks->view));
+    if (shards || segments || audit->wrong > 0 || audit->silent > 0)
+        (void)printf("failures    %llu result%s proven wrong; %llu audit%s that a worker did not "
+                     "answer properly in time\n",
+                     (unsigned long long)audit->wrong, gm_text_s(audit->wrong),
+                     (unsigned long long)audit->silent, gm_text_s(audit->silent));
     if (shards) {
         bound_print("wrong tasks", "replays", audit->drawn, audit->drawn_wrong);
         bound_print("wrong work", "tiles", audit->sampled, audit->sampled_wrong);
