@@ -36,6 +36,9 @@ while read -r id; do
         fail "--device $id gives other bits than the processor"
 done <ids.txt
 [ "$(params job.json on-all --device all)" = "$expected" ] || fail "--device all gives other bits"
+for names in all,cpu cpu,all; do
+    [ "$(params job.json "on-$names" --device "$names")" = "$expected" ] || fail "--device $names gives other bits"
+done
 [ "$(params job.json on-listed --device "$(paste -s -d , ids.txt)")" = "$expected" ] ||
     fail "the listed devices together give other bits"
 expect 0 'on cpu, ' grad job.json --device cpu --out grads.safetensors
@@ -55,7 +58,7 @@ refused 4 'no device "ffff:1f:1f.7"' --device ffff:1f:1f.7
 refused 4 'no backend "abacus", expected one of cpu, ' --backend abacus
 refused 4 'no device "cuda:0", expected one of: cpu$' --backend cpu --device cuda:0
 refused 2 'cpu is named twice' --device cpu --device cpu
-refused 2 'cpu is named twice' --backend cpu --device cpu,all
+refused 2 'cpu is named twice' --backend cpu --device all,cpu,cpu
 refused 2 'names separated by commas' --device cpu,
 refused 2 'names separated by commas' --device ''
 refused 5 'level "mmx" does not run here' --device cpu --level mmx

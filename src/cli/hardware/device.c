@@ -19,6 +19,7 @@ struct choice {
     bool training; /* "all" leaves out the processor, and what is not offered for `profile` */
     enum gm_profile profile;
     bool optional[GM_DEVICES_MAX]; /* a GPU that was not named, and is left out if it fails */
+    bool fallback;                 /* "all" found no GPU to train on; a name takes its place */
 };
 
 /* ---- which ---- */
@@ -55,6 +56,9 @@ static enum gm_status choice_add_name(struct choice *choice, const char *name, s
         status = gm_backend_probe(name, &none, err);
     if (status != GM_OK)
         return gm_error_at(err, status, "--device");
+    if (choice->fallback)
+        choice->count = 0;
+    choice->fallback = false;
     return choice_add(choice, info, names_backend(name), err);
 }
 
@@ -62,15 +66,15 @@ static enum gm_status choice_add_all(struct choice *choice, struct gm_error *err
 {
     const struct gm_device_info *all[GM_DEVICES_MAX];
     uint32_t count = gm_device_select_all(&choice->list, all);
-    const uint32_t before = choice->count;
     for (uint32_t i = 0; choice->training && i < count; i++) {
         if (gm_device_is_processor(all[i]))
             continue;
         GM_TRY(choice_add(choice, all[i], false, err));
         choice->optional[choice->count - 1] = true;
     }
-    if (choice->count > before)
+    if (choice->training && choice->count > 0)
         return GM_OK;
+    choice->fallback = choice->training;
     for (uint32_t i = 0; i < count; i++)
         GM_TRY(choice_add(choice, all[i], false, err));
     return GM_OK;
