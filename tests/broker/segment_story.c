@@ -126,14 +126,24 @@ struct gm_msg_job_audit market_report(struct market *market)
     return market_ask(market, BUYER, &ask)->job_audit;
 }
 
-bool market_explains(struct market *market, const char *words)
+static bool explains(struct market *market, int who, struct gm_bytes what, const char *words)
 {
-    const struct gm_message ask = {.type = GM_MESSAGE_EXPLAIN_ASK,
-                                   .explain_ask = {{market->story.job, GM_ID_BYTES}}};
-    const struct gm_bytes text = gm_desk_ask(&market->story.desk, BUYER, &ask)->explain.text;
+    const struct gm_message ask = {.type = GM_MESSAGE_EXPLAIN_ASK, .explain_ask = {what}};
+    const struct gm_bytes text = gm_desk_ask(&market->story.desk, who, &ask)->explain.text;
     char copy[8192];
     (void)snprintf(copy, sizeof copy, "%.*s", (int)text.size_bytes, (const char *)text.data);
     return strstr(copy, words) != NULL;
+}
+
+bool market_explains(struct market *market, const char *words)
+{
+    return explains(market, BUYER, (struct gm_bytes){market->story.job, GM_ID_BYTES}, words);
+}
+
+bool market_explains_key(struct market *market, int who, const char *words)
+{
+    const struct gm_bytes key = {market->story.desk.keys[who].public_key.bytes, GM_KEY_BYTES};
+    return explains(market, who, key, words);
 }
 
 uint64_t market_flops(const struct market *market, uint32_t first, uint32_t count)

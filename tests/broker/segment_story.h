@@ -52,6 +52,7 @@ void market_checked(struct market *market, size_t at, struct gm_broker_checked c
 uint64_t market_earned(struct market *market, int who);
 struct gm_msg_job_audit market_report(struct market *market);
 bool market_explains(struct market *market, const char *words);
+bool market_explains_key(struct market *market, int who, const char *words);
 /* Of steps [first, first + count). */
 uint64_t market_flops(const struct market *market, uint32_t first, uint32_t count);
 /* Whether the job's newest state is that of an honest run. */

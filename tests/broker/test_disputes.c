@@ -138,6 +138,10 @@ Test(disputes, replicate_1_waits_for_a_second_key)
     market_wait(&market, 10000, NULL);
     cr_assert_eq(info().state, GM_JOB_RUNNING);
     cr_assert(market_explains(&market, "2 waiting for another key"));
+    cr_assert(market_explains_key(&market, FIRST, "segment from step 0: 3 of 3 steps"));
+    cr_assert(market_explains_key(&market, FIRST, "the pay for 2 segments waits for a replay"));
+    cr_assert(market_explains_key(&market, FIRST, "for 2 of them, and no other connected worker"));
+    cr_assert(market_explains_key(&market, FIRST, "every shard of that size"));
     cr_assert_eq(run_all(&market, SECOND), 2);
     cr_assert_eq(info().state, GM_JOB_DONE);
     cr_assert_eq(market_report(&market).segment_replayed, STEPS);

@@ -293,6 +293,19 @@ Test(segments, a_short_silence_is_borne_and_a_stall_is_not)
     cr_assert_eq(other.plan.first, 4);
 }
 
+Test(segments, the_first_download_is_no_stall)
+{
+    struct run run;
+    const struct run *const alive[] = {&run, NULL};
+    open_with(700);
+    cr_assert(run_begin(&market, FIRST, &run));
+    market_wait(&market, 900, alive);
+    cr_assert(market_explains(&market, "fetching its inputs"));
+    cr_assert_not(market_explains(&market, "no step for"));
+    market_wait(&market, 800, NULL);
+    cr_assert(market_explains(&market, "no step for"));
+}
+
 Test(segments, a_restarted_worker_does_not_wait_for_its_old_lease)
 {
     struct run run;
@@ -419,6 +432,22 @@ Test(segments, older_workers_get_shards_and_the_buyer_is_warned)
     cr_assert(market_explains(&market, "no connected worker can run its segments"));
     gm_desk_submit(&market.story.desk, &market.story.lab, job);
     cr_assert_gt(market.story.desk.out.replies[0].message.submitted.warning.size_bytes, 0);
+}
+
+Test(segments, a_worker_is_told_what_it_lacks)
+{
+    struct run run;
+    open_with(700);
+    cr_assert(run_begin(&market, FIRST, &run));
+    work_ask(SECOND, 1 << 30, 0);
+    cr_assert(market_explains_key(&market, SECOND, "this worker offers none"));
+    work_ask(SECOND, 1 << 30, 16);
+    cr_assert(
+        market_explains_key(&market, SECOND, "1 MiB of host memory, and this worker offers 0"));
+    work_ask(SECOND, 16, 1 << 30);
+    cr_assert(market_explains_key(&market, SECOND, "need more device memory"));
+    work_ask(SECOND, 1 << 30, 1 << 30);
+    cr_assert(market_explains_key(&market, SECOND, "uses one device at a time"));
 }
 
 Test(segments, fast_jobs_stay_on_shards)

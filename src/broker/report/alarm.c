@@ -257,6 +257,14 @@ static uint64_t step_ms(const struct gm_broker_job *job)
     return job->tokens_per_s == 0 ? 0 : tokens * 1000 / job->tokens_per_s;
 }
 
+/* The download of a base may take an hour, and has its own deadline. After one worker has missed
+   that, the next one does not hold the alarm off. */
+static bool segment_begins(const struct gm_broker_job *job)
+{
+    const struct gm_broker_segment *tip = gm_broker_segment_tip(job);
+    return tip != NULL && gm_broker_segment_done(tip) == 0 && !job->segments.stalled;
+}
+
 /* Once for each step that does not end. */
 static enum gm_status stall_look(struct gm_broker *broker, struct gm_broker_job *job)
 {
@@ -264,7 +272,7 @@ static enum gm_status stall_look(struct gm_broker *broker, struct gm_broker_job 
     const uint64_t since_ms = now_ms > job->step_mono_ms ? now_ms - job->step_mono_ms : 0;
     char text[GM_WIRE_TEXT_MAX];
     if (job->state != GM_JOB_RUNNING || !job->loaded || job->stalled_step == job->step + 1 ||
-        since_ms < STALL_MS_MIN || since_ms < STALL_STEPS * step_ms(job))
+        since_ms < STALL_MS_MIN || since_ms < STALL_STEPS * step_ms(job) || segment_begins(job))
         return GM_OK;
     job->stalled_step = job->step + 1;
     gm_broker_job_text(broker, job, now_ms, text);

@@ -13,6 +13,7 @@
 #include "broker/schedule/requester.h"
 #include "broker/schedule/straggler.h"
 #include "broker/segment/choice.h"
+#include "broker/segment/replay.h"
 #include "broker/state/doubt.h"
 #include "broker/state/escrow.h"
 #include "broker/state/query.h"
@@ -208,6 +209,37 @@ static void slot_tell(const struct gm_broker *broker, const struct gm_broker_pee
     say(out, "slot %u: %s", number, text);
 }
 
+static void own_segments_tell(const struct gm_broker *broker, const struct gm_key_public *key,
+                              struct gm_buf *out)
+{
+    const struct gm_broker_leases own = gm_broker_leases_of(broker, key);
+    char text[GM_WIRE_TEXT_MAX];
+    size_t count = 0, unpaid = 0, stuck = 0;
+    for (size_t i = 0; i < own.count; i++) {
+        const struct gm_broker_segment *segment = own.at[i]->segment;
+        if (segment == NULL)
+            continue;
+        const struct gm_broker_job *job = gm_broker_job_find(broker, &own.at[i]->job);
+        unpaid += segment->adopted && segment->second != GM_BROKER_SECOND_NONE;
+        stuck += segment->second == GM_BROKER_SECOND_REQUIRED && segment->takers == 0 &&
+                 gm_broker_replay_wanted(job, segment);
+        if (count++ >= SLOW_LINES_MAX)
+            continue;
+        gm_broker_segment_text(job, segment, text);
+        say(out, "%s", text);
+    }
+    if (count > SLOW_LINES_MAX)
+        say(out, "it has %zu open segments in all", count);
+    if (unpaid > 0)
+        say(out, "the pay for %zu segment%s waits for a replay by another key", unpaid,
+            gm_text_s(unpaid));
+    if (stuck > 0)
+        say(out,
+            "the job requires that replay for %zu of them, and no other connected worker can run "
+            "it",
+            stuck);
+}
+
 static void worker_tell(const struct gm_broker *broker, const struct gm_key_public *key,
                         struct gm_buf *out)
 {
@@ -219,7 +251,8 @@ static void worker_tell(const struct gm_broker *broker, const struct gm_key_publ
     if (worker != NULL)
         say(out,
             "%s operations of its results were verified; until that is %u times the size of a "
-            "task, every result of that size is replayed before it counts",
+            "shard, every shard of that size is replayed before it counts (segments are audited "
+            "more often instead)",
             gm_text_from_count(count, worker->verified_flops), broker->config.replay_first);
     if (gm_broker_unanswered_key(broker, key))
         say(out,
@@ -229,6 +262,7 @@ static void worker_tell(const struct gm_broker *broker, const struct gm_key_publ
         if (peer->slots[i].there)
             slot_tell(broker, peer, i, out);
     }
+    own_segments_tell(broker, key, out);
     alarms_tell(broker, key, NULL, out);
     if (peer == NULL)
         say(out, "it has not connected since the broker started, or for a long time");

@@ -169,6 +169,37 @@ static void lack_text(const struct gm_broker *broker, const struct gm_broker_par
     }
 }
 
+/* Why the slot cannot take the job's segments. */
+static void segment_lack_text(const struct gm_broker *broker,
+                              const struct gm_broker_parked *request,
+                              const struct gm_broker_job *job, char out[static GM_WIRE_TEXT_MAX])
+{
+    static const char *const begin = "no ready task fits this worker; a job runs in segments";
+    const size_t size = GM_WIRE_TEXT_MAX;
+    const uint64_t held_bytes = GM_BROKER_HELD_STATES * job->segments.state_bytes;
+    struct gm_broker_parked roomy = *request;
+    roomy.memory_bytes = UINT64_MAX;
+    if (request->segment_bytes == 0)
+        snprintf(out, size,
+                 "%s, and this worker offers none (an older gradmill, --no-segments, or no host "
+                 "memory to spare)",
+                 begin);
+    else if (request->segment_bytes < held_bytes)
+        snprintf(out, size,
+                 "%s, which need %llu MiB of host memory, and this worker offers %llu MiB: its "
+                 "--host-memory for a GPU with its own memory, otherwise a quarter of its --memory",
+                 begin, mib(held_bytes), (unsigned long long)(request->segment_bytes >> 20));
+    else if (gm_broker_segment_fits(broker, job, &roomy))
+        snprintf(out, size,
+                 "%s, which need more device memory than the %llu MiB that it offers (--memory)",
+                 begin, (unsigned long long)(request->memory_bytes >> 20));
+    else if (gm_broker_lacks(broker, job, GM_TASK_GRADIENT, &roomy) != GM_BROKER_LACKS_NOTHING &&
+             gm_broker_lacks(broker, job, GM_TASK_GRADIENT, &roomy) != GM_BROKER_LACKS_LINE)
+        lack_text(broker, &roomy, job, GM_TASK_GRADIENT, out);
+    else
+        snprintf(out, size, "%s, which need a faster device or a newer gradmill here", begin);
+}
+
 /* Of several the one that the least memory would do for. */
 void gm_broker_idle_text(const struct gm_broker *broker, const struct gm_broker_parked *request,
                          char out[static GM_WIRE_TEXT_MAX])
@@ -190,15 +221,12 @@ void gm_broker_idle_text(const struct gm_broker *broker, const struct gm_broker_
         if (least_bytes == UINT64_MAX && gm_broker_unpaid_declined(broker, job, request))
             snprintf(out, GM_WIRE_TEXT_MAX,
                      "no paid task is ready; there is unpaid work, which --paid-only declines");
-        if (least_bytes == UINT64_MAX && gm_broker_segment_tip(job) != NULL)
-            snprintf(out, GM_WIRE_TEXT_MAX,
-                     "no task is ready; a job that runs in segments uses one device at a time");
         else if (least_bytes == UINT64_MAX && job->segments.chosen && !house &&
                  !gm_broker_segment_fits(broker, job, request))
+            segment_lack_text(broker, request, job, out);
+        else if (least_bytes == UINT64_MAX && gm_broker_segment_tip(job) != NULL)
             snprintf(out, GM_WIRE_TEXT_MAX,
-                     "no ready task fits this worker; a job runs in segments, which need a newer "
-                     "gradmill here, more memory (%llu MiB on the host) or more speed",
-                     mib(GM_BROKER_HELD_STATES * job->segments.state_bytes));
+                     "no task is ready; a job that runs in segments uses one device at a time");
         for (int kind = 0; !job->segments.chosen && kind <= GM_TASK_EVALUATE; kind++) {
             const uint64_t bytes = job->memory[kind].least_bytes; /* 0: there is no such task */
             if (bytes == 0 || bytes >= least_bytes || (!house && kind != GM_TASK_GRADIENT) ||
