@@ -96,6 +96,9 @@ Test(earnings, pay_is_exact_and_a_result_without_its_lease_is_unpaid_work)
     keep(verdict(2, GM_FINDING_ACCEPTED));
     const struct gm_earnings_sum sum = gm_earnings_sum(&earnings);
     cr_assert(sum.nano == (UINT64_C(1) << 53) + 1 && sum.operations == sum.nano + 5);
+    cr_assert_eq(sum.earlier, 0);
+    keep(verdict(3, GM_FINDING_ACCEPTED)); /* fetched after a restart */
+    cr_assert_eq(gm_earnings_sum(&earnings).earlier, 1);
     gm_buf_fini(&token);
 }
 

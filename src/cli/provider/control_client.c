@@ -90,6 +90,11 @@ void gm_owner_view_print(const json_t *view)
               text_of(view, "credits"), (unsigned long long)accepted, gm_text_s(accepted),
               gm_text_from_seconds(time, (double)number_of(view, "seconds")),
               gm_text_from_count(operations, number_of(view, "operations")));
+    if (number_of(view, "accepted_earlier") > 0)
+        row_print(
+            "",
+            "not counting the pay for %llu of them from before this start: see gradmill account",
+            (unsigned long long)number_of(view, "accepted_earlier"));
     json_array_foreach(slots, i, slot)
     {
         const uint64_t steps = number_of(slot, "segment_steps");

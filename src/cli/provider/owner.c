@@ -75,10 +75,11 @@ static json_t *view_make(struct gm_owner *owner)
     const struct gm_earnings_sum sum = gm_earnings_sum(&owner->earnings);
     gm_keeper_order(owner->lending->keeper, &order);
     return json_pack(
-        "{s:s, s:s, s:s, s:I, s:I, s:I, s:s, s:o}", "worker", gm_key_public_hex(hex, owner->key),
-        "state", state_name(&order), "why", order.why, "seconds",
-        (json_int_t)((gm_clock_monotonic_ns() - owner->start_ns) / 1000000000), "accepted",
-        (json_int_t)sum.accepted, "operations", (json_int_t)sum.operations, "credits",
+        "{s:s, s:s, s:s, s:I, s:I, s:I, s:I, s:s, s:o}", "worker",
+        gm_key_public_hex(hex, owner->key), "state", state_name(&order), "why", order.why,
+        "seconds", (json_int_t)((gm_clock_monotonic_ns() - owner->start_ns) / 1000000000),
+        "accepted", (json_int_t)sum.accepted, "accepted_earlier", (json_int_t)sum.earlier,
+        "operations", (json_int_t)sum.operations, "credits",
         gm_text_from_credits(credits, sum.nano), "slots", slots_view(owner, order.still));
 }
 

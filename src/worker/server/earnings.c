@@ -54,8 +54,10 @@ static void verdict_note(struct gm_earnings *earnings, struct gm_bytes token)
         return;
     earnings->sum.accepted++;
     struct gm_earnings_lease *open = lease_find(earnings, verdict.lease);
-    if (open == NULL)
+    if (open == NULL) {
+        earnings->sum.earlier++;
         return;
+    }
     uint64_t rest = 0;
     earnings->sum.operations += open->operations;
     earnings->sum.busy_ns += open->busy_ns;

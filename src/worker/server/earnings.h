@@ -18,6 +18,7 @@ struct gm_earnings_lease {
 
 struct gm_earnings_sum {
     uint64_t accepted;            /* tasks */
+    uint64_t earlier;             /* of them, those whose lease is not known, as after a restart */
     uint64_t operations, busy_ns; /* of these tasks; the time is the device's */
     uint64_t nano;                /* billionths of credits, rounded down for each task */
 };
