@@ -108,7 +108,7 @@ static enum gm_status entry_load(void *ctx, const struct gm_entry *entry, struct
     return gm_broker_load(ctx, entry, err);
 }
 
-static struct gm_broker_time time_now(const struct gm_market_sim *sim)
+struct gm_broker_time gm_simulate_broker_now(const struct gm_market_sim *sim)
 {
     return (struct gm_broker_time){sim->now_ms, START_UNIX_MS + sim->now_ms};
 }
@@ -117,7 +117,7 @@ static enum gm_status broker_load(struct gm_market_sim *sim, struct gm_error *er
 {
     GM_TRY(gm_broker_new(&sim->config, &sim->broker, err));
     GM_TRY(gm_store_scan(sim->store, entry_load, sim->broker, err));
-    return gm_broker_load_finish(sim->broker, time_now(sim), err);
+    return gm_broker_load_finish(sim->broker, gm_simulate_broker_now(sim), err);
 }
 
 static enum gm_status credit(struct gm_market_sim *sim, struct gm_error *err)
@@ -236,7 +236,7 @@ enum gm_status gm_simulate_broker_event(struct gm_market_sim *sim, struct gm_bro
 {
     struct gm_broker_out *decided = &sim->decided;
     enum gm_status status = GM_OK;
-    event->now = time_now(sim);
+    event->now = gm_simulate_broker_now(sim);
     gm_simulate_random_bytes(sim, event->random, sizeof event->random);
     gm_broker_out_reset(decided);
     sim->out->decisions++;

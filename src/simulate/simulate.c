@@ -4,9 +4,11 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "broker/report/overview.h"
+#include "broker/segment/choice.h"
 #include "simulate/state.h"
 
-enum { SECOND_MS = 1000, FULL_MS = 60000, AWAY_PART = 10 };
+enum { SECOND_MS = 1000, FULL_MS = 60000, AWAY_PART = 10, EXPLANATION_BYTES_MAX = 8 << 10 };
 
 /* ---- life ---- */
 
@@ -169,6 +171,21 @@ static enum gm_status moment_take(struct gm_market_sim *sim, const struct gm_sim
     }
 }
 
+static void job_explain(struct gm_market_sim *sim, const struct gm_broker_job *job,
+                        struct gm_buf *out)
+{
+    char text[GM_WIRE_TEXT_MAX];
+    gm_buf_init(out, EXPLANATION_BYTES_MAX);
+    if (job->state == GM_JOB_RUNNING) {
+        (void)gm_broker_story(sim->broker, gm_simulate_broker_now(sim),
+                              (struct gm_bytes){job->id.bytes, GM_ID_BYTES}, out);
+        return;
+    }
+    gm_broker_choice_text(job, text);
+    gm_buf_append(out, text, strlen(text));
+    gm_buf_append(out, "\n", 1);
+}
+
 static bool all_ended(struct gm_market_sim *sim)
 {
     bool ended = true;
@@ -182,10 +199,12 @@ static bool all_ended(struct gm_market_sim *sim)
                                          .spent_nano = job->budget.spent_nano,
                                          .reissued = job->reissued,
                                          .rewinds = job->rewinds};
-        if (job->state != GM_JOB_RUNNING)
-            out->ended_ms = sim->now_ms;
-        else
+        if (job->state == GM_JOB_RUNNING) {
             ended = false;
+            continue;
+        }
+        out->ended_ms = sim->now_ms;
+        job_explain(sim, job, &out->explanation);
     }
     return ended;
 }
@@ -234,6 +253,11 @@ static void sum_up(struct gm_market_sim *sim)
     }
     out->at_work = (double)sim->busy_ms / passed_ms / sim->options.worker_count;
     gm_simulate_jobs_sum(sim);
+    for (size_t i = 0; i < sim->job_count; i++) {
+        const struct gm_broker_job *job = gm_simulate_broker_job(sim, i);
+        if (job != NULL && out->jobs[i].ended_ms == 0)
+            job_explain(sim, job, &out->jobs[i].explanation);
+    }
 }
 
 enum gm_status gm_simulate(const struct gm_simulate_options *options,
@@ -261,6 +285,8 @@ enum gm_status gm_simulate(const struct gm_simulate_options *options,
 
 void gm_simulated_fini(struct gm_simulated *out)
 {
+    for (size_t i = 0; i < out->job_count; i++)
+        gm_buf_fini(&out->jobs[i].explanation);
     gm_mem_free(out->jobs);
     *out = (struct gm_simulated){.jobs = NULL};
 }

@@ -57,6 +57,9 @@ struct gm_simulated_job {
        That runs from a worker's lease to its next one for another job, or to the job's end. It
        leaves out the download of a worker's first base model, and time in which it is away. */
     double computing_share;
+    /* Lines of the broker's: whether it runs in shards or segments, and why; if it has not ended,
+       all that `gradmill explain` would say. */
+    struct gm_buf explanation;
 };
 
 struct gm_simulated {

@@ -230,6 +230,7 @@ enum gm_status gm_simulate_broker_take(struct gm_market_sim *sim, const struct g
 enum gm_status gm_simulate_broker_books_check(const struct gm_market_sim *sim,
                                               struct gm_error *err) GM_MUST_USE;
 const struct gm_broker_job *gm_simulate_broker_job(const struct gm_market_sim *sim, size_t job);
+struct gm_broker_time gm_simulate_broker_now(const struct gm_market_sim *sim);
 
 /* ---- the workers' side (workers.c) ---- */
 enum gm_status gm_simulate_workers_start(struct gm_market_sim *sim, size_t machine,

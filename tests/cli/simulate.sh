@@ -64,6 +64,13 @@ cmp "$dir/out.json" "$dir/first.json" || fail "--up and --down do not take the p
 simulate --workers 4 --copies 3
 [ "$(grep -c '"event":"job".*"state":"done"' "$dir/out.json")" -eq 3 ] || fail "three copies: $(cat "$dir/out.json")"
 
+# The text compares with one worker, names the broker's choice, and explains an unfinished job.
+"$gradmill" simulate "$dir/job.json" --workers 4 --segments always >"$dir/out.txt"
+{ grep -q 'done after [0-9]*\.[0-9] .*, [0-9.]* times as long as on one worker' "$dir/out.txt" &&
+    grep -q '^  *it runs in segments, because' "$dir/out.txt"; } || fail "a finished job: $(cat "$dir/out.txt")"
+"$gradmill" simulate "$dir/job.json" --workers 4 --memory 1KiB --house-memory 1KiB --for 5m >"$dir/out.txt"
+grep -q 'waits for a .*worker with .* MiB of memory' "$dir/out.txt" || fail "an unfinished job: $(cat "$dir/out.txt")"
+
 simulate --workers 40 --gflops 1 --broker-line 100KiB --segments never
 less "$plenty" "$(figure job seconds)" || fail "a thin line holds nobody up"
 less 0.5 "$(figure simulated line_out)" || fail "a thin line is not in use"

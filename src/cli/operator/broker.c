@@ -334,7 +334,8 @@ static const struct gm_option broker_options[] = {
      "or never",
      "auto"},
     {"--segment-time", "TIME",
-     "a segment's state is uploaded after this time, or about three times as long on a slow link",
+     "a segment's state is uploaded after this time, or about three times as long on a slow link; "
+     "from 100ms to 1h",
      "10m"},
     {"--audit-samples", "N", "the minimum number of tiles that an audit samples; 0: no audits",
      "8"},

@@ -101,17 +101,38 @@ static void jobs_fini(struct jobs *jobs)
 
 /* ---- what came of it ---- */
 
+/* With a decimal, since these times are compared with each other. */
+static const char *time_text(char out[static GM_TEXT_SIZE_CHARS], double seconds)
+{
+    const double unit_s = seconds < 120 ? 1 : seconds < 7200 ? 60 : 3600;
+    (void)snprintf(out, GM_TEXT_SIZE_CHARS, "%.1f %s", seconds / unit_s,
+                   seconds < 120    ? "s"
+                   : seconds < 7200 ? "min"
+                                    : "h");
+    return out;
+}
+
+static void explanation_print(struct gm_bytes text)
+{
+    for (size_t i = 0; i < text.size_bytes; i++)
+        (void)printf("%s%c", i == 0 || text.data[i - 1] == '\n' ? "          " : "", text.data[i]);
+}
+
 static void job_print(const struct gm_recipe *recipe, const struct gm_simulated_job *out,
                       bool priced)
 {
     char took[GM_TEXT_SIZE_CHARS], spent[GM_TEXT_CREDITS_CHARS];
+    const double took_s = (double)out->ended_ms / 1000;
     (void)printf("%-10s", recipe->name);
     if (out->ended_ms != 0)
-        (void)printf("%s after %s", gm_job_state_name(out->state),
-                     gm_text_from_seconds(took, (double)out->ended_ms / 1000));
+        (void)printf("%s after %s", gm_job_state_name(out->state), time_text(took, took_s));
     else
-        (void)printf("at step %" PRIu32 " of %" PRIu32, out->step, recipe->step_count);
-    (void)printf(" (one worker alone: %s)", gm_text_from_seconds(took, out->alone_s));
+        (void)printf("unfinished, at step %" PRIu32 " of %" PRIu32, out->step, recipe->step_count);
+    if (out->state == GM_JOB_DONE && out->alone_s > 0)
+        (void)printf(", %.2f times as long as on one worker alone (%s)", took_s / out->alone_s,
+                     time_text(took, out->alone_s));
+    else
+        (void)printf(" (one worker alone: %s)", time_text(took, out->alone_s));
     if (priced)
         (void)printf(", %s credits", gm_text_from_credits(spent, out->spent_nano));
     (void)printf("; %" PRIu64 " task%s reissued", out->reissued, gm_text_s(out->reissued));
@@ -119,6 +140,7 @@ static void job_print(const struct gm_recipe *recipe, const struct gm_simulated_
         (void)printf("; forged weights, %s",
                      out->doubtful_steps > 0 ? "marked as doubtful" : "undetected");
     (void)printf("\n");
+    explanation_print(gm_buf_view(&out->explanation));
 }
 
 static void simulated_print(const struct jobs *jobs, const struct gm_simulate_options *options,
@@ -143,7 +165,7 @@ static void simulated_print(const struct jobs *jobs, const struct gm_simulate_op
         " times\n",
         100 * out->line_out, 100 * out->line_in,
         (double)out->decisions * 1000 / (double)out->now_ms, out->crashes);
-    (void)printf("simulated %s\n", gm_text_from_seconds(time, (double)out->now_ms / 1000));
+    (void)printf("simulated %s\n", time_text(time, (double)out->now_ms / 1000));
 }
 
 static json_t *job_json(const char *name, const struct gm_simulated_job *job, uint64_t now_ms)
@@ -232,7 +254,7 @@ static const struct gm_option simulate_options[] = {
      "8GiB"},
     {"--copies", "N", "submit each job so many times, with different seeds", "1"},
     {"--segments", "WHEN", "when jobs run in segments: auto, always or never", "auto"},
-    {"--segment-time", "TIME", "the least length of a segment", "10m"},
+    {"--segment-time", "TIME", "the least length of a segment, from 100ms to 1h", "10m"},
     {"--house", "N", "the number of trusted workers, which run next to the broker", "1"},
     {"--house-gflops", "N", "a trusted worker's throughput", "10000"},
     {"--house-memory", "SIZE", "a trusted worker's memory", "1TiB"},
@@ -256,7 +278,8 @@ const struct gm_verb gm_verb_simulate = {
              .usage = "JOB... [options]",
              .summary = "estimate how long jobs take on a simulated market",
              .details = "The real broker and worker logic runs on a simulated clock: nothing is "
-                        "computed, sent or stored, and of a base model only config.json is needed. "
+                        "computed, sent or stored, and of a base model only config.json is needed, "
+                        "and tokenizer.json for text. "
                         "The result shows the bottleneck: too few "
                         "workers, their bandwidth, or the broker's.",
              .options = simulate_options,
