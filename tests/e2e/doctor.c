@@ -1,6 +1,6 @@
 /* Somebody who makes a stopped broker lie to a buyer, by what it has stored:
 
-     doctor BROKER-FOLDER repeat   the first result that it keeps stands for the second, too
+     doctor BROKER-FOLDER repeat   the last but one result that it keeps stands for the last, too
      doctor BROKER-FOLDER swap     the two stand for each other
      doctor BROKER-FOLDER stale    its job's weights are those before the last step
      doctor BROKER-FOLDER lose     it does not have what the kept results were computed from */
@@ -13,7 +13,7 @@
 
 enum { VALUE_BYTES_MAX = 1 << 16 };
 
-/* The first two entries of a kind. */
+/* The last two entries of a kind: earlier ones are of checkpoints that are kept for rechecks. */
 struct surgery {
     enum gm_entry_kind kind;
     struct gm_entry entries[2];
@@ -24,14 +24,14 @@ struct surgery {
 static enum gm_status entry_copy(void *ctx, const struct gm_entry *entry, struct gm_error *err)
 {
     struct surgery *surgery = ctx;
-    if (entry->key.kind != surgery->kind || surgery->count == 2)
+    if (entry->key.kind != surgery->kind)
         return GM_OK;
     if (entry->value.size_bytes > VALUE_BYTES_MAX)
         return gm_error_set(err, GM_LIMIT, "an entry is too large");
-    uint8_t *value = surgery->values[surgery->count];
-    memcpy(value, entry->value.data, entry->value.size_bytes);
-    surgery->entries[surgery->count] = *entry;
-    surgery->entries[surgery->count++].value.data = value;
+    const size_t at = surgery->count++ % 2;
+    memcpy(surgery->values[at], entry->value.data, entry->value.size_bytes);
+    surgery->entries[at] = *entry;
+    surgery->entries[at].value.data = surgery->values[at];
     return GM_OK;
 }
 
@@ -39,15 +39,16 @@ static enum gm_status operate(struct gm_store *store, struct surgery *surgery, c
                               struct gm_error *err)
 {
     enum { ROOT_AT = 8 }; /* within the first root of a state's list */
-    struct gm_entry *first = &surgery->entries[0];
-    struct gm_entry *second = &surgery->entries[1];
+    const size_t older = surgery->count % 2;
+    struct gm_entry *first = &surgery->entries[older];
+    struct gm_entry *second = &surgery->entries[1 - older];
     struct gm_bytes value = first->value;
     if (surgery->count < 2 || value.size_bytes <= ROOT_AT)
         return gm_error_set(err, GM_NOT_FOUND, "nothing to operate on");
     if (strcmp(what, "swap") == 0)
         first->value = second->value;
     if (strcmp(what, "lose") == 0)
-        surgery->values[0][ROOT_AT] ^= 1;
+        surgery->values[older][ROOT_AT] ^= 1;
     else
         second->value = value;
     return gm_store_apply(store, surgery->entries, 2, err);
