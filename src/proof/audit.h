@@ -175,6 +175,8 @@ struct gm_audit_result {
        few numbers that outweigh all others can do that, too few for tiles to meet: replay such a
        result. */
     bool idle;
+    /* The same of the forward pass alone. Padding and masked targets cause no zeros there. */
+    bool idle_forward;
     /* WRONG: the first that is. */
     enum gm_fraud_kind kind;
     struct gm_audit_tile tile;

@@ -14,7 +14,9 @@ struct check {
     struct gm_answer_shape shape;
     struct gm_bytes states, roots;
     struct gm_audit_result *out;
-    uint32_t products, zeros; /* tiles of products; those that are nothing but zeros */
+    struct tally {
+        uint32_t products, zeros; /* tiles of products; those that are nothing but zeros */
+    } all, forward;
 };
 
 /* The answer's fault, told; the check itself went well. */
@@ -114,6 +116,15 @@ static bool is_trivial(const struct check *c, uint32_t bits)
     return bits << 1 == 0 || (done && (bits & 0x7f800000) == 0x7f800000);
 }
 
+static bool is_forward(const struct gm_program *program, uint32_t node)
+{
+    for (uint32_t i = 0; i < node; i++) {
+        if (program->nodes[i].op == GM_OP_CROSS_ENTROPY || program->nodes[i].op == GM_OP_MSE)
+            return false;
+    }
+    return true;
+}
+
 /* Notes whether a product's tile is trivial in all its elements. */
 static void weigh(struct check *c, struct gm_audit_ground *ground, const struct gm_audit_tile *tile)
 {
@@ -128,8 +139,11 @@ static void weigh(struct check *c, struct gm_audit_ground *ground, const struct 
         return;
     for (uint32_t i = words.first; i < words.first + words.count; i++)
         trivial = trivial && is_trivial(c, gm_load_u32(chunk + 4 * i));
-    c->products++;
-    c->zeros += trivial;
+    const bool forward = is_forward(program, tile->node);
+    c->all.products++;
+    c->all.zeros += trivial;
+    c->forward.products += forward;
+    c->forward.zeros += forward && trivial;
 }
 
 static enum gm_status check_tiles(struct check *c, struct gm_audit_ground *ground,
@@ -221,7 +235,8 @@ static enum gm_status check_all(struct check *c, struct gm_bytes answer, struct 
         GM_TRY(check_whole(c, &ground, err));
     if (goes_on(c) && c->audit->challenge->kind == GM_CHALLENGE_CHUNK)
         GM_TRY(check_padding(c, &ground));
-    c->out->idle = goes_on(c) && 2 * c->zeros > c->products;
+    c->out->idle = goes_on(c) && 2 * c->all.zeros > c->all.products;
+    c->out->idle_forward = goes_on(c) && 2 * c->forward.zeros > c->forward.products;
     if (goes_on(c))
         snprintf(c->out->text, sizeof c->out->text, "%" PRIu32 " tiles are right",
                  c->out->tile_count);

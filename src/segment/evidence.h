@@ -23,7 +23,7 @@ struct gm_evidence_case {
 struct gm_evidence_result {
     enum gm_audit_outcome outcome;
     uint32_t tile_count;
-    bool idle; /* as in gm_audit_result, of the gradient or evaluation */
+    bool idle; /* gm_audit_result.idle_forward of the gradient or evaluation */
     char text[GM_ERROR_TEXT_SIZE];
 };
 

@@ -88,3 +88,12 @@ enum gm_status gm_query_check(const struct gm_query *query, const struct gm_reci
         return gm_error_set(err, GM_INVALID, "the query does not fit step %u", query->step);
     return GM_OK;
 }
+
+bool gm_query_gradient_alone(const struct gm_query *query, const struct gm_recipe *recipe,
+                             struct gm_task_id *out)
+{
+    if (query->challenge_count != 1)
+        return false;
+    *out = gm_segment_task(recipe, query->step, query->challenges[0].task);
+    return out->kind == GM_TASK_GRADIENT;
+}

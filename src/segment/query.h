@@ -41,5 +41,8 @@ enum gm_status gm_query_take(struct gm_bytes *bytes, struct gm_query *out,
 enum gm_status gm_query_check(const struct gm_query *query, const struct gm_recipe *recipe,
                               const struct gm_recipe_programs *programs,
                               struct gm_error *err) GM_MUST_USE;
+/* It challenges one gradient and nothing else, so no other task has to run again. */
+bool gm_query_gradient_alone(const struct gm_query *query, const struct gm_recipe *recipe,
+                             struct gm_task_id *out);
 
 #endif

@@ -12,8 +12,10 @@
 
 enum {
     VERSION = 1,
-    STAKE_TIMES = 2,   /* a step's chance of an audit, as a multiple of its share of the work */
-    OUTPUTS_EVERY = 4, /* audits: at 8B the outputs' trail makes an answer six times as large */
+    STAKE_PPM = 1500000, /* a step's chance of an audit, as a multiple of its share of the work */
+    SUMS_EVERY = 4,      /* audits: they need the whole step to run again... */
+    SUMS_TOKENS = 4096,  /* ...and are a small part of one that has so many tokens */
+    OUTPUTS_EVERY = 4,   /* audits: at 8B the outputs' trail makes an answer six times as large */
 };
 
 __extension__ typedef unsigned __int128 wide;
@@ -266,7 +268,7 @@ uint32_t gm_segment_audit_ppm(const struct gm_segment *segment, const struct gm_
     const uint64_t own = gm_segment_flops(recipe, cost, step, 1);
     const uint64_t all = gm_segment_flops(recipe, cost, segment->first, step + 1 - segment->first);
     assert(all >= own && own > 0);
-    const wide ppm = ((wide)own * STAKE_TIMES * GM_PPM + all - 1) / all;
+    const wide ppm = ((wide)own * STAKE_PPM + all - 1) / all;
     return ppm > GM_PPM ? GM_PPM : ppm > segment->audit_ppm ? (uint32_t)ppm : segment->audit_ppm;
 }
 
@@ -295,12 +297,16 @@ struct gm_segment_draw gm_segment_draw(const struct gm_segment *segment,
     const uint32_t heavy = heavy_draw(recipe, cost, step, gm_load_u64(seed.bytes + 8));
     const uint32_t sums = evaluations_before(recipe, step) + recipe->shard_count;
     const uint32_t reduction_count = reductions(recipe);
+    const bool summed =
+        (uint64_t)recipe->samples_per_step * recipe->tokens_per_sample < SUMS_TOKENS ||
+        gm_load_u64(seed.bytes + 24) / OUTPUTS_EVERY % SUMS_EVERY == 0;
     if (heavy < sums)
         draw.tasks[draw.count++] = heavy;
-    if (reduction_count > 0)
+    if (summed && reduction_count > 0)
         draw.tasks[draw.count++] =
             sums + (uint32_t)(gm_load_u64(seed.bytes + 16) % reduction_count);
-    draw.tasks[draw.count++] = sums + reduction_count;
+    if (summed)
+        draw.tasks[draw.count++] = sums + reduction_count;
     if (heavy >= sums)
         draw.tasks[draw.count++] = heavy;
     return draw;

@@ -179,8 +179,8 @@ static struct gm_worker_answer evidence_of(const struct gm_sim_segment *segment,
     return blob;
 }
 
-/* The step runs again from its held input, without evaluations that nobody asks about. Each
- * challenged task runs once more for its answer. */
+/* The step, or its one challenged gradient, runs again from the held input, without evaluations
+   that nobody asks about. Each challenged task runs once more for its answer. */
 static enum gm_status evidence_begin(struct gm_market_sim *sim, uint32_t index,
                                      const struct gm_query *query, struct gm_error *err)
 {
@@ -190,8 +190,10 @@ static enum gm_status evidence_begin(struct gm_market_sim *sim, uint32_t index,
     struct gm_evidence_cost cost;
     struct gm_worker_answer blob;
     GM_TRY(gm_simulate_evidence_cost(sim, job, query, &cost, err));
-    double ms =
-        segment->step_ms + 2 * gm_machine_copy_ms(job->state_bytes) + gm_machine_answer_ms(&cost);
+    struct gm_task_id alone;
+    double ms = 2 * gm_machine_copy_ms(job->state_bytes) + gm_machine_answer_ms(&cost) +
+                (gm_query_gradient_alone(query, &job->recipe, &alone) ? task_ms(machine, job, alone)
+                                                                      : segment->step_ms);
     for (uint32_t i = 0; i < query->challenge_count; i++) {
         const struct gm_task_id id =
             gm_segment_task(&job->recipe, query->step, query->challenges[i].task);
@@ -229,6 +231,8 @@ static enum gm_status upload_begin(struct gm_market_sim *sim, uint32_t index,
     if (!first)
         return piece_send(sim, index, GM_SIMULATE_EVENT_STATE_PIECE, &segment->state_left_bytes);
     gm_simulate_work_end(sim, machine);
+    if (!segment->sends_state) /* after a replay the card is free for any job */
+        gm_simulate_job_join(sim, machine, NULL);
     return outcome_put(sim, index, GM_SIMULATE_EVENT_STATE_COPIED,
                        1 + (uint64_t)gm_machine_copy_ms(segment->state_left_bytes));
 }

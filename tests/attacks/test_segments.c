@@ -105,10 +105,13 @@ static void expect_idle(struct kit_shape shape, uint32_t bits)
     kit_worker_open(&worker, &job, 1, KIT_LIE);
     kit_flip(&worker, (struct kit_flip){.task = {GM_TASK_UPDATE, 0, 0, 0}}); /* to hide NaN */
     kit_run(&worker, 1, 2);
-    for (uint32_t seed = 0; seed < (gm_trials_few() ? 5u : 20u); seed++) {
+    uint32_t idle = 0;
+    for (uint32_t seed = 0; seed < 20; seed++) {
         const struct gm_evidence_result result = kit_audit(&worker, 2, seed);
-        cr_assert(result.outcome == GM_AUDIT_RIGHT && result.idle, "%u: %s", seed, result.text);
+        cr_assert_eq(result.outcome, GM_AUDIT_RIGHT, "%u: %s", seed, result.text);
+        idle += result.idle;
     }
+    cr_assert_geq(idle, 12, "most audits have a matmul of the forward pass");
     kit_worker_close(&worker);
     kit_job_close(&job);
 }

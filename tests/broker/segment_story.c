@@ -321,7 +321,8 @@ const struct gm_message *run_upload(struct market *market, struct run *run)
 {
     const struct gm_program *update = market->story.lab.programs.update;
     struct gm_message message = {.type = GM_MESSAGE_UPLOADED};
-    for (uint32_t i = 0; run->plan.purpose == GM_SEGMENT_TRAIN && i < run->plan.state_count; i++) {
+    const bool state = run->plan.purpose == GM_SEGMENT_TRAIN && run->head.count > 0;
+    for (uint32_t i = 0; state && i < run->plan.state_count; i++) {
         struct gm_tile_layout layout;
         cr_assert_eq(gm_tensor_layout(&update->values[update->outputs[i].value], &layout, NULL),
                      GM_OK);

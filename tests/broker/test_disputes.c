@@ -268,7 +268,8 @@ static void zeros_follow(int liar, struct run *zeros)
     cr_assert_not(run_begin(&market, SECOND, &replay));
     run_commit(&market, zeros, 5);
     run_answer(&market, zeros);
-    market_checked(&market, 0, (struct gm_broker_checked){.idle = true});
+    for (int i = 0; i < 2; i++)
+        market_checked(&market, 0, (struct gm_broker_checked){.idle = true});
     run_deliver(&market, zeros);
     replay_run(SECOND, &replay);
     cr_assert_eq(run_verdict(&market, zeros), GM_VERDICT_PENDING);
@@ -317,4 +318,28 @@ Test(disputes, a_restore_does_not_spare_a_segment_its_replay)
     restore();
     replay_run(SECOND, &replay);
     cr_assert_eq(market_report(&market).segment_replayed, STEPS - 1);
+}
+
+Test(disputes, a_replay_that_diverges_does_not_agree)
+{
+    first_run(GM_PPM, 0, FIRST);
+    cr_assert(run_begin(&market, SECOND, &replay));
+    run_commit(&market, &replay, FORGED);
+    run_answer(&market, &replay);
+    market_check(&market, GM_BROKER_OUTCOME_RIGHT);
+    run_attest(&market, &replay, true);
+    run_upload(&market, &replay);
+    market_wait(&market, 200, NULL);
+    cr_assert_gt(info().doubtful_steps, 0);
+    expect_right_end(SECOND);
+}
+
+Test(disputes, states_that_wait_for_a_replay_leave_room_for_it)
+{
+    struct gm_lab_options options = market_options(100000);
+    options.replicate_ppm = GM_PPM;
+    market_open(&market, &options, 0);
+    cr_assert_eq(run_all(&market, FIRST), 2, "the desk's quota is tiny");
+    replay_run(SECOND, &replay);
+    cr_assert_eq(run_all(&market, FIRST), 1);
 }

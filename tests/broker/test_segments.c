@@ -51,8 +51,8 @@ static void whole_job(bool restarts)
     cr_assert_eq(market_earned(&market, FIRST), market_flops(&market, 0, 700));
     const struct gm_msg_job_audit report = market_report(&market);
     cr_assert_eq(report.segment_steps, 700);
-    cr_assert(report.segment_audits > 15 && report.segment_audits < 80);
-    cr_assert_eq(report.segment_audit_ppm, 10000);
+    cr_assert(report.segment_audits > 8 && report.segment_audits < 80);
+    cr_assert(report.segment_audit_ppm >= 5000 && report.segment_audit_ppm < 10000);
     cr_assert_eq(info().loss_last, 699);
     cr_assert_eq(info().loss_validation, 1700);
 
@@ -226,11 +226,25 @@ Test(segments, zeros_are_not_paid_without_a_replay)
     cr_assert(run_begin(&market, FIRST, &run));
     run_commit(&market, &run, 4);
     run_answer(&market, &run);
-    market_checked(&market, 0, (struct gm_broker_checked){.idle = true});
+    for (int i = 0; i < 2; i++)
+        market_checked(&market, 0, (struct gm_broker_checked){.idle = true});
     run_deliver(&market, &run);
     market_wait(&market, 200, NULL);
     cr_assert_eq(market_earned(&market, FIRST), 0);
     cr_assert_eq(market_report(&market).segment_unreplayed, 4);
+}
+
+Test(segments, one_audit_of_zeros_costs_no_pay)
+{
+    struct run run;
+    open_with(700);
+    cr_assert(run_begin(&market, FIRST, &run));
+    run_commit(&market, &run, 4);
+    run_answer(&market, &run);
+    market_checked(&market, 0, (struct gm_broker_checked){.idle = true});
+    run_deliver(&market, &run);
+    market_wait(&market, 200, NULL);
+    cr_assert_eq(market_earned(&market, FIRST), market_flops(&market, 0, 4));
 }
 
 Test(segments, a_cancelled_job_pays_for_the_running_segment)

@@ -9,7 +9,7 @@
 #include "segment/evidence.h"
 #include "train/compose.h"
 
-enum { KIT_STEPS = 6, KIT_SAMPLES = 8 };
+enum { KIT_STEPS = 6, KIT_SAMPLES = 4 };
 
 extern _Thread_local struct gm_error kit_err;
 void kit_must(enum gm_status status, const char *text);

@@ -99,7 +99,7 @@ Test(engine, audits_take_no_more_memory_and_nothing_is_fetched_twice)
         }
         cr_assert_eq(worker.fetched, fetched, "%d shards", shards);
         cr_assert_eq(worker.executor->tensors.bytes_max, bytes, "%d shards", shards);
-        cr_assert_leq(worker.executor->tensors.bytes, bytes);
+        cr_assert_le(worker.executor->tensors.bytes, bytes);
         kit_worker_close(&worker);
         kit_job_close(&job);
     }

@@ -27,7 +27,7 @@ static void honest_check(struct kit_shape shape)
     for (uint32_t seed = 0; seed < (gm_trials_few() ? 12u : 60u); seed++) {
         const struct gm_evidence_result result = kit_audit(&worker, seed % KIT_STEPS, seed);
         cr_assert_eq(result.outcome, GM_AUDIT_RIGHT, "%s", result.text);
-        cr_assert_gt(result.tile_count, KIT_SAMPLES);
+        cr_assert_ge(result.tile_count, KIT_SAMPLES);
         cr_assert_not(result.idle, "seed %u", seed);
     }
     end();
@@ -37,6 +37,12 @@ Test(evidence, honest_training_is_right)
 {
     honest_check((struct kit_shape){.shards = 1, .eval_every = 1});
     honest_check((struct kit_shape){.shards = 10});
+}
+
+/* Most audits of so many tokens run one gradient alone. */
+Test(evidence, honest_large_steps_are_right)
+{
+    honest_check((struct kit_shape){.shards = 64, .seq = 64});
 }
 
 Test(evidence, an_honest_adapter_is_right)

@@ -139,11 +139,11 @@ Test(segment, a_nonce_is_the_commitment_to_the_next)
 
 static void expect_about(uint32_t count, uint32_t trials, double chance)
 {
-    cr_assert_leq(fabs(count - trials * chance), 4 * sqrt(trials * chance * (1 - chance)) + 1e-6,
-                  "%u of %u, expected %f", count, trials, chance);
+    cr_assert_le(fabs(count - trials * chance), 4 * sqrt(trials * chance * (1 - chance)) + 1e-6,
+                 "%u of %u, expected %f", count, trials, chance);
 }
 
-Test(segment, step_i_is_drawn_twice_in_i_times_or_at_the_floor)
+Test(segment, step_i_is_drawn_with_1_5_over_i_or_at_the_floor)
 {
     enum { TRIALS = 20000 };
     static const uint32_t places[] = {1, 2, 3, 10, 100, 400};
@@ -159,10 +159,29 @@ Test(segment, step_i_is_drawn_twice_in_i_times_or_at_the_floor)
                 gm_segment_draw(&segment, &recipe, cost, 49 + places[p], nonce, &segment.recipe)
                     .count > 0;
         }
-        expect_about(drawn, TRIALS, fmin(1, fmax(2.0 / places[p], 0.02)));
+        expect_about(drawn, TRIALS, fmin(1, fmax(1.5 / places[p], 0.02)));
     }
     segment.audit_ppm = 0;
     cr_assert_eq(gm_segment_draw(&segment, &recipe, cost, 50, nonce, &segment.recipe).count, 0);
+}
+
+Test(segment, a_large_step_has_its_update_in_one_audit_of_four)
+{
+    enum { TRIALS = 20000 };
+    struct gm_recipe recipe = recipe_of(4, 8, 8, 0);
+    const struct gm_segment segment = {.count = 1, .audit_ppm = 1};
+    uint8_t nonce[GM_TOKEN_NONCE_BYTES] = {0};
+    uint32_t updates = 0;
+    recipe.samples_per_step = 4;
+    recipe.tokens_per_sample = 1024;
+    for (uint32_t t = 0; t < TRIALS; t++) {
+        gm_segment_nonce_back(nonce, 1);
+        const struct gm_segment_draw draw = gm_segment_draw(
+            &segment, &recipe, (struct gm_segment_cost){1000, 0}, 0, nonce, &segment.recipe);
+        cr_assert(draw.count > 0 && draw.tasks[0] < 4, "a gradient is always challenged");
+        updates += draw.count == 2;
+    }
+    expect_about(updates, TRIALS, 0.25);
 }
 
 Test(segment, tasks_are_drawn_by_cost)

@@ -157,6 +157,9 @@ static enum gm_status lease_expire(struct gm_broker *broker, struct gm_broker_le
         gm_broker_uplink_note(
             broker, lease, gm_broker_job_find(broker, &lease->job)->upload_bytes[lease->task.kind],
             false);
+    if (!silent && lease->segment != NULL && lease->segment->roots.size_bytes != 0)
+        gm_broker_uplink_note(broker, lease,
+                              gm_broker_job_find(broker, &lease->job)->segments.state_bytes, false);
     if (lease->segment != NULL)
         return gm_broker_segment_lose(broker, lease->segment, why);
     return gm_broker_answer_owed(lease) ? gm_broker_silence(broker, lease, why)

@@ -259,7 +259,7 @@ static enum gm_broker_choice choice_of(const struct gm_broker *broker,
         return GM_BROKER_SHARDS_NO_TAKER;
     if (forced)
         return GM_BROKER_SEGMENTS_FORCED;
-    if (!survey->house_able && crowd->house_there)
+    if (!survey->house_able && (crowd->house_there || all->chosen))
         return GM_BROKER_SEGMENTS_NO_REPLAYS;
     const double alone_ms =
         survey->best_rate == 0 ? 0 : (double)all->cost.step_flops * 1000 / survey->best_rate;

@@ -311,7 +311,7 @@ enum gm_status gm_broker_evidence(struct gm_broker *broker, const struct gm_msg_
 
 static bool uploads_state(const struct gm_broker_segment *segment)
 {
-    return segment->plan.purpose == GM_SEGMENT_TRAIN;
+    return segment->plan.purpose == GM_SEGMENT_TRAIN && gm_broker_segment_done(segment) > 0;
 }
 
 static enum gm_status end_check(const struct gm_broker *broker, const struct gm_broker_job *job,

@@ -21,12 +21,12 @@ enum {
     LONGEST_TIMES = 3,    /* the configured length of a segment */
     UPLOAD_TIMES = 10,    /* a segment is so much longer than the upload of its state, if it may */
     TRUSTED_STEPS = 256,  /* of a segment, for each shard of verified work */
-    AUDIT_PPM = 10000,    /* the least chance of an audit... */
+    AUDIT_PPM = 5000,     /* the least chance of an audit... */
     AUDIT_PPM_MIN = 2000, /* ...or down to this, where the evidence would take more than... */
     EVIDENCE_PART = 3,    /* ...this part of the uplink */
     SLOWEST_PART = 4,     /* of the speed of the worker whose place it takes */
-    UNPAID_MAX =
-        16, /* segments of a job: each keeps a state, and may wait for its replay for long */
+    UNPAID_MAX = 16,      /* segments of a job, which may wait for their replays for long */
+    QUOTA_PART = 4,       /* of the broker's blob storage, for their states */
     DEADLINE_TIMES = 8,
     SLOW_BYTES_PER_MS = 1000,  /* a download that is waited for */
     SLOWEST_BYTES_PER_MS = 32, /* an upload that is */
@@ -135,13 +135,29 @@ static uint32_t steps_affordable(const struct gm_broker *broker, const struct gm
 
 /* ---- who carries a job on ---- */
 
+/* Each keeps a state. If these filled the disk, not even the replays that free it would be leased.
+ */
+static uint64_t unpaid_max(const struct gm_broker *broker, const struct gm_broker_job *job)
+{
+    const struct gm_broker_blobs *blobs = &broker->config.blobs;
+    uint64_t used_bytes, quota_bytes;
+    blobs->usage(blobs->ctx, &used_bytes, &quota_bytes);
+    return quota_bytes == 0
+               ? UNPAID_MAX
+               : clamp((double)quota_bytes / QUOTA_PART / (double)(job->segments.state_bytes + 1),
+                       2, UNPAID_MAX);
+}
+
 /* Whether the job may begin a segment, if a worker has the state for it. */
-static bool goes_on(const struct gm_broker_job *job)
+static bool goes_on(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
     const struct gm_broker_segmenting *all = &job->segments;
     /* Segments that wait for a recheck must leave room for it. */
-    const size_t most = gm_broker_job_repeats(job) ? 4 * UNPAID_MAX : UNPAID_MAX;
-    return all->chosen && all->count < most && !job->recheck.closing &&
+    const uint64_t most = unpaid_max(broker, job) * (gm_broker_job_repeats(job) ? 2 : 1);
+    uint64_t unpaid = 0;
+    for (size_t i = 0; i < all->count; i++)
+        unpaid += all->at[i]->plan.purpose == GM_SEGMENT_TRAIN;
+    return all->chosen && unpaid < most && !job->recheck.closing &&
            gm_broker_kept_find(job, job->step) != NULL && !gm_broker_job_at_end(job) &&
            gm_broker_job_wanted_step(job) == job->step && gm_broker_job_behind(job) == NULL &&
            !gm_broker_shards_begun(job) &&
@@ -266,7 +282,7 @@ static bool train_offer(const struct gm_broker *broker, struct gm_broker_job *jo
 {
     const struct gm_broker_segment *tip = gm_broker_segment_tip(job);
     const uint32_t first = tip == NULL ? job->step : gm_broker_segment_end(tip);
-    if (!goes_on(job) || !may_take(broker, job, request) ||
+    if (!goes_on(broker, job) || !may_take(broker, job, request) ||
         leaves_last_step(broker, job, request, first) ||
         (tip == NULL ? stands_back(broker, job, request)
                      : !may_continue(broker, job, tip, request)))

@@ -93,9 +93,9 @@ static enum gm_status audit_fill(struct gm_broker *broker, const struct gm_broke
         gm_broker_segment_head(segment, gm_broker_segment_done(segment));
     const struct gm_segment_draw draw =
         gm_segment_draw(&segment->plan, &job->recipe, job->segments.cost, step, nonce, &head.chain);
-    const uint64_t samples = job->recipe.audit_samples > broker->config.audit_samples
-                                 ? job->recipe.audit_samples
-                                 : broker->config.audit_samples;
+    /* Half of a shard's: each tile stops the device for long, and the stake needs only one. */
+    const uint64_t least = (broker->config.audit_samples + 1) / 2;
+    const uint64_t samples = job->recipe.audit_samples > least ? job->recipe.audit_samples : least;
     for (uint32_t i = 0; i < draw.count; i++) {
         const enum gm_task_kind kind = gm_segment_task(&job->recipe, step, draw.tasks[i]).kind;
         const bool sum = kind == GM_TASK_REDUCE || kind == GM_TASK_UPDATE;
@@ -255,9 +255,11 @@ static enum gm_status audit_checked(struct gm_broker *broker, struct gm_broker_j
         return gm_broker_segment_lose(broker, segment, checked->text);
     }
     const bool right = checked->outcome == GM_BROKER_OUTCOME_RIGHT;
-    const uint64_t second = !right          ? GM_BROKER_SECOND_DRAWN
-                            : checked->idle ? GM_BROKER_SECOND_SUSPECT
-                                            : GM_BROKER_SECOND_NONE;
+    /* One audit may meet honest zeros, such as a padding token's embedding. */
+    const bool again = checked->idle && segment->second != GM_BROKER_SECOND_NONE;
+    const uint64_t second = again                     ? GM_BROKER_SECOND_SUSPECT
+                            : !right || checked->idle ? GM_BROKER_SECOND_DRAWN
+                                                      : GM_BROKER_SECOND_NONE;
     if (second > segment->second)
         segment->second = second;
     segment->audits += second == GM_BROKER_SECOND_NONE;

@@ -304,7 +304,7 @@ enum gm_status gm_broker_replay_settle(struct gm_broker *broker, struct gm_broke
     struct gm_broker_segment *contested = gm_broker_contested(job, segment);
     if (agreed == gm_broker_segment_done(segment) && segment->second == GM_BROKER_SECOND_SUSPECT)
         return zeros_settle(broker, job, segment, replay, changed);
-    if (agreed == gm_broker_segment_done(replay))
+    if (agreed == gm_broker_segment_done(replay) && !replay->diverged)
         return agreement(broker, job, segment, replay);
     if (contested != NULL && agreed == gm_broker_agreed(segment, contested))
         return outvote(broker, job, segment, contested, replay);
@@ -314,6 +314,8 @@ enum gm_status gm_broker_replay_settle(struct gm_broker *broker, struct gm_broke
                               "two other keys agree on a step that it differs in");
     if (contested != NULL)
         GM_TRY(replayer_loses(broker, job, contested, "a third key agrees with the first"));
+    if (agreed == gm_broker_segment_done(replay)) /* a diverged step has no trace to compare */
+        return third_key_call(broker, job, replay, GM_BROKER_CONTEST_UNDECIDED);
     replay->contest = GM_BROKER_CONTEST_OPEN;
     replay->waits_mono_ms = broker->event->now.mono_ms;
     gm_broker_segment_touch(job, replay);

@@ -207,11 +207,13 @@ static bool evaluates(const struct rerun *r, uint32_t task)
 
 static enum gm_status step_rerun(struct rerun *r, struct gm_error *err)
 {
+    struct gm_task_id alone;
     const struct gm_engine_pass pass = {
         .engine = r->engine,
         .step = r->manifest.step,
         .state = r->manifest.roots,
         .evaluates = {evaluates(r, 0), evaluates(r, r->step->commit.task_count - 1)},
+        .alone = gm_query_gradient_alone(r->query, r->manifest.recipe, &alone) ? &alone : NULL,
         .visit = task_visit,
         .ctx = r};
     struct gm_task_result update;

@@ -65,7 +65,8 @@ struct gm_engine_pass {
     struct gm_engine *engine;
     uint32_t step;
     const struct gm_hash *state;
-    bool evaluates[2]; /* the state before and after */
+    bool evaluates[2];              /* the state before and after */
+    const struct gm_task_id *alone; /* a gradient that takes the place of all tasks, or NULL */
     /* After each task, while that is the executor's last run. */
     enum gm_status (*visit)(void *ctx, uint32_t index, const struct gm_task *task,
                             const struct gm_task_result *result, struct gm_error *err);

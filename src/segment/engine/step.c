@@ -89,6 +89,8 @@ enum gm_status gm_engine_pass_run(const struct gm_engine_pass *pass, struct gm_t
                            .ran = task_ran,
                            .ctx = (void *)pass};
     GM_TRY(gm_engine_stop_check(pass->engine, err));
+    if (pass->alone != NULL)
+        return shard_run(&step, pass->alone->index, update, err);
     if (pass->evaluates[0])
         GM_TRY(evaluate(&step, step.number, step.state, err));
     GM_TRY(update_run(&step, update, err));
