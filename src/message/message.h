@@ -456,7 +456,7 @@ struct gm_msg_job_audit {
        except `wrong` and `silent`. */
     uint64_t segment_steps;
     uint64_t segment_audits;     /* steps that passed one */
-    uint64_t segment_audit_ppm;  /* the least chance of an audit that a step had */
+    uint64_t segment_audit_ppm;  /* the least chance that a step's update was audited */
     uint64_t segment_replayed;   /* steps to which a second key has committed the same roots */
     uint64_t segment_unreplayed; /* steps that were drawn for a replay when nobody was at hand */
 };

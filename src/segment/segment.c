@@ -272,6 +272,13 @@ uint32_t gm_segment_audit_ppm(const struct gm_segment *segment, const struct gm_
     return ppm > GM_PPM ? GM_PPM : ppm > segment->audit_ppm ? (uint32_t)ppm : segment->audit_ppm;
 }
 
+uint32_t gm_segment_sums_every(const struct gm_recipe *recipe)
+{
+    return (uint64_t)recipe->samples_per_step * recipe->tokens_per_sample < SUMS_TOKENS
+               ? 1
+               : SUMS_EVERY;
+}
+
 /* A gradient or an evaluation, by cost. */
 static uint32_t heavy_draw(const struct gm_recipe *recipe, struct gm_segment_cost cost,
                            uint32_t step, uint64_t word)
@@ -298,8 +305,7 @@ struct gm_segment_draw gm_segment_draw(const struct gm_segment *segment,
     const uint32_t sums = evaluations_before(recipe, step) + recipe->shard_count;
     const uint32_t reduction_count = reductions(recipe);
     const bool summed =
-        (uint64_t)recipe->samples_per_step * recipe->tokens_per_sample < SUMS_TOKENS ||
-        gm_load_u64(seed.bytes + 24) / OUTPUTS_EVERY % SUMS_EVERY == 0;
+        gm_load_u64(seed.bytes + 24) / OUTPUTS_EVERY % gm_segment_sums_every(recipe) == 0;
     if (heavy < sums)
         draw.tasks[draw.count++] = heavy;
     if (summed && reduction_count > 0)

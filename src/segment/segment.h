@@ -111,6 +111,8 @@ void gm_segment_nonce_back(uint8_t nonce[static GM_TOKEN_NONCE_BYTES], uint32_t 
 /* The chance that the step is audited, in parts of a million. */
 uint32_t gm_segment_audit_ppm(const struct gm_segment *segment, const struct gm_recipe *recipe,
                               struct gm_segment_cost cost, uint32_t step);
+/* One audit in so many challenges the update and a reduction. */
+uint32_t gm_segment_sums_every(const struct gm_recipe *recipe);
 
 struct gm_segment_draw {
     uint32_t count;                            /* 0: the step is not audited */

@@ -195,7 +195,8 @@ static void checks_note(struct gm_broker *broker, struct gm_broker_job *job,
                                   ? gm_segment_audit_ppm(&segment->plan, &job->recipe, all->cost,
                                                          gm_broker_segment_end(segment) - 2)
                                   : ppm;
-    all->audit_ppm = all->steps == 0 || last_ppm < all->audit_ppm ? last_ppm : all->audit_ppm;
+    const uint64_t whole_ppm = last_ppm / gm_segment_sums_every(&job->recipe);
+    all->audit_ppm = all->steps == 0 || whole_ppm < all->audit_ppm ? whole_ppm : all->audit_ppm;
     all->steps += changed ? gm_broker_segment_done(segment) : 0;
     all->audits += changed ? segment->audits : 0;
     gm_broker_trust_add(gm_broker_worker_find(broker, &segment->lease->key),
