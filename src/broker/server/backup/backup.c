@@ -262,7 +262,6 @@ static enum gm_status state_return(struct gm_store *state, struct gm_backup *kee
     keep->file_count = tree.file_count;
     keep->size_bytes = tree.size_bytes;
     GM_TRY(state_put(state, keep->folder, keep->stop, err));
-    GM_TRY(state_mark(keep->folder, err));
     return note_write(keep->folder, AT, keep->backup, err);
 }
 
@@ -309,5 +308,6 @@ enum gm_status gm_broker_restore(struct gm_backup *keep, struct gm_error *err)
     if (lock >= 0)
         (void)close(lock);
     gm_store_close(state);
-    return status;
+    /* Opening the store takes the folder's lock. */
+    return status == GM_OK ? state_mark(keep->folder, err) : status;
 }
