@@ -5,11 +5,11 @@
 . "$(dirname "$0")/market.sh"
 market_open "$1"
 
-damaged() { # TEXT: by `check`, and it names the backup
+damaged() { # TEXT [ADVICE]: by `check`, which names the backup unless another advice is expected
     code=0
     "$gradmill" broker check "$dir/broker" >"$dir/check.txt" 2>&1 || code=$?
     { [ "$code" -eq 3 ] && grep -q "$1" "$dir/check.txt" &&
-        grep -q "gradmill broker restore $dir/saved $dir/broker" "$dir/check.txt"; } ||
+        grep -q "${2:-gradmill broker restore $dir/saved $dir/broker}" "$dir/check.txt"; } ||
         fail "check ended with $code, not 3 and \"$1\": $(cat "$dir/check.txt")"
     say "ok: found: $(head -n 1 "$dir/check.txt")"
 }
@@ -61,7 +61,7 @@ done
 damaged 'blob .*: damaged'
 restore
 rm "$dir"/broker/blobs/*
-damaged 'blob .*: missing, and a job needs it'
+damaged 'blob .*: missing, and a job needs it' 'copy what is missing'
 restore
 
 broker_start --price 1000000
