@@ -64,3 +64,20 @@ grep -q '"torch_dtype": "float32"' "$dir/fetched/config.json" || fail "the confi
     fail "half is not half"
 grep -q '"torch_dtype": "bfloat16"' "$dir/half/config.json" || fail "the config does not say bfloat16"
 "$gradmill" generate "$dir/half" --chat --prompt Hi --tokens 3 >/dev/null || fail "it cannot be read again"
+
+# Padding fills most of the backward pass with zeros, which must not make an honest segment suspect.
+for name in a house broker; do
+    finish TERM $name
+done
+rm -rf "$dir/broker" "$dir/fetched"
+broker_start --segments always --segment-time 100ms
+worker_start house --no-segments
+worker_start a
+sed -i 's/"steps": 12/"steps": 30/; s/"name": "bot",/& "verify": { "replay": 0, "replicate": 0 },/' "$dir/bot.json"
+job_submit bot
+job_wait
+ask verify "$job" --json >"$dir/report.json" || fail "no report"
+{ [ "$(number_field segment_audits <"$dir/report.json")" -ge 4 ] &&
+    [ "$(number_field segment_unreplayed <"$dir/report.json")" -eq 0 ]; } ||
+    fail "audits of padded conversations asked for a replay: $(cat "$dir/report.json")"
+say "ok: padded conversations pass their audits in segments"

@@ -346,8 +346,8 @@ void gm_broker_choice_text(const struct gm_broker_job *job, char out[static GM_W
     static const char *const reasons[] = {
         [GM_BROKER_SHARDS_UNSUITED] = "segments need an exact profile and at most 1024 shards",
         [GM_BROKER_SHARDS_FORCED] = "the operator has turned segments off",
-        [GM_BROKER_SHARDS_NO_TAKER] = "no connected worker can run its segments (they need a "
-                                      "newer gradmill, or more memory or speed)",
+        [GM_BROKER_SHARDS_NO_TAKER] =
+            "no connected worker can run its segments (too old, too small or too slow)",
         [GM_BROKER_SHARDS_FAST_ENOUGH] = "segments would not save much",
         [GM_BROKER_SHARDS_DIVERGING] = "a trusted worker is to confirm that this step diverges",
         [GM_BROKER_SEGMENTS_FORCED] = "the operator prefers them",
