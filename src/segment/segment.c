@@ -15,7 +15,7 @@ enum {
     STAKE_PPM = 1500000, /* a step's chance of an audit, as a multiple of its share of the work */
     SUMS_EVERY = 4,      /* audits: they need the whole step to run again... */
     SUMS_TOKENS = 4096,  /* ...and are a small part of one that has so many tokens */
-    OUTPUTS_EVERY = 4,   /* audits: at 8B the outputs' trail makes an answer six times as large */
+    OUTPUTS_EVERY = 4,   /* audits: at 8B the outputs' trail makes an answer nine times as large */
 };
 
 __extension__ typedef unsigned __int128 wide;
