@@ -4,9 +4,8 @@
 #define GM_MODEL_JOB_FILE_H
 
 #include "core/profile.h"
+#include "model/job_data.h"
 #include "model/train_programs.h"
-
-enum gm_data_kind { GM_DATA_BYTES, GM_DATA_TOKENS, GM_DATA_ARRAYS, GM_DATA_TEXT, GM_DATA_PRIVATE };
 
 struct gm_job_model {
     const char *base;    /* a folder or a name; NULL: config and what follows say it */
@@ -26,15 +25,6 @@ struct gm_job_adapter {
     const json_t *modules, *layers; /* NULL: all */
 };
 
-struct gm_job_data {
-    enum gm_data_kind kind;
-    const char *path;   /* a pattern; NULL for ARRAYS */
-    const char *x, *y;  /* ARRAYS: .npy files; PRIVATE: what is evaluated on, or NULL */
-    const json_t *sets; /* PRIVATE: a card (job/card.h) for each shard */
-    double validation;  /* share of the samples, from the end of the data */
-    uint32_t join;      /* TEXT: enum gm_text_join (data/dataset.h) */
-};
-
 enum gm_job_combine { GM_JOB_MEAN, GM_JOB_MEDIAN, GM_JOB_TRIMMED, GM_JOB_SECURE };
 
 /* What sites do between two updates, and what is made of it. */
@@ -46,15 +36,17 @@ struct gm_job_rounds {
 };
 
 struct gm_job_train {
-    uint64_t steps;        /* 0 with a base: gm_job_complete chooses */
-    uint64_t batch;        /* samples per step, all shards together; a multiple of shards */
-    bool batch_open;       /* the file does not say it: fewer do when there are no more */
-    uint64_t seq;          /* tokens per sample; 0 for arrays, or: gm_job_model_load chooses */
-    uint64_t shards;       /* gradient tasks per step */
-    uint64_t seed;         /* of the sample order and all that is random but the start */
-    uint64_t eval_every;   /* steps between evaluations; the last step is always evaluated */
-    uint64_t eval_batches; /* batches per evaluation, fewer when the data has fewer */
-    bool dropout_off;      /* the file says "dropout": 0 */
+    uint64_t steps;          /* 0 with a base: gm_job_complete chooses */
+    uint64_t batch;          /* samples per step, all shards together; a multiple of shards */
+    bool batch_open;         /* the file does not say it: fewer do when there are no more */
+    uint64_t seq;            /* tokens per sample; 0 for arrays, or: gm_job_model_load chooses */
+    uint64_t shards;         /* gradient tasks per step */
+    uint64_t seed;           /* of the sample order and all that is random but the start */
+    uint64_t eval_every;     /* steps between evaluations; the last step is always evaluated */
+    uint64_t eval_batches;   /* batches per evaluation, fewer when the data has fewer */
+    uint64_t save_every;     /* steps between checkpoints; 0: the file does not say */
+    uint64_t early_stopping; /* evaluations without a better loss that end the job; 0: never */
+    bool dropout_off;        /* the file says "dropout": 0 */
     struct gm_update_config update;
     struct gm_job_rounds rounds; /* PRIVATE */
 };
@@ -65,17 +57,21 @@ struct gm_job_verify {
     uint64_t samples; /* tiles of every audit at least; 0: as many as the broker takes */
 };
 
+enum gm_objective { GM_OBJECTIVE_SUPERVISED, GM_OBJECTIVE_DPO };
+
 struct gm_job {
     struct gm_json *doc; /* owns the texts below */
     char *folder;        /* the file's: relative paths start here */
     char *base;          /* folder of the model to start from; NULL: not looked for, or none */
     bool base_pulled;    /* it is the cache's, and found by its name */
     const char *name;
+    const char *chat_template; /* a path; NULL: the base's own */
     struct gm_job_model model;
     struct gm_job_adapter adapter;
     struct gm_job_data data;
     struct gm_job_train train;
     struct gm_job_verify verify;
+    enum gm_objective objective;
     enum gm_profile profile;
     /* Shards from this one on are computed under `second_profile`, those before it under `profile`.
        0: all under `profile`. */

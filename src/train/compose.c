@@ -5,10 +5,10 @@
 
 #include "base/file.h"
 #include "base/mem.h"
-#include "job/card.h"
 #include "job/secagg.h"
 #include "model/job_base.h"
-#include "text/model_files.h"
+#include "train/compose_data.h"
+#include "train/compose_sites.h"
 #include "train/compose_weights.h"
 #include "train/result_files.h"
 
@@ -51,259 +51,6 @@ static enum gm_status program_put(struct gm_composed *out, const struct gm_progr
         status = bytes_put(out, gm_buf_view(&bytes), name, err);
     gm_buf_fini(&bytes);
     return status;
-}
-
-/* ---- data ---- */
-
-/* The job's folder is a name, whatever characters it has. */
-static char *pattern_of(const struct gm_job *job, const char *pattern)
-{
-    char *folder = pattern[0] == '/' ? NULL : gm_pattern_escape(job->folder);
-    char *path = folder == NULL ? gm_mem_copy_text(pattern) : gm_path_join(folder, pattern);
-    gm_mem_free(folder);
-    return path;
-}
-
-static enum gm_status text_import(struct gm_composed *out, const char *path, struct gm_error *err)
-{
-    const struct gm_job *job = out->job;
-    struct gm_model_files voice;
-    GM_TRY(gm_model_files_open(job->base, &voice, err));
-    const struct gm_text_rules rules = {.tokenizer = voice.tokenizer,
-                                        .chat = voice.chat,
-                                        .end = voice.end,
-                                        .seq = job->train.seq,
-                                        .join = (enum gm_text_join)job->data.join};
-    enum gm_status status = GM_OK;
-    if (gm_tokenizer_vocab(voice.tokenizer) > out->model->vocab)
-        status = gm_error_set(err, GM_INVALID,
-                              "%s: the tokenizer has %u tokens, the model only %u: they are of "
-                              "different models",
-                              job->base, gm_tokenizer_vocab(voice.tokenizer), out->model->vocab);
-    else
-        status = gm_dataset_import_text(out->store, path, &rules, &out->text, &out->dataset, err);
-    gm_model_files_close(&voice);
-    return status;
-}
-
-static enum gm_status data_import(struct gm_composed *out, struct gm_error *err)
-{
-    const struct gm_job *job = out->job;
-    const struct gm_job_data *data = &job->data;
-    struct gm_dataset_needs needs = {
-        .vocab = out->model->vocab,
-        .x = gm_model_x_desc(out->model, job->train.batch, job->train.seq),
-        .y = gm_model_y_desc(out->model, job->train.batch, job->train.seq),
-    };
-    const bool text =
-        data->kind == GM_DATA_TEXT || (data->kind == GM_DATA_PRIVATE && data->path != NULL);
-    char *path = data->x != NULL ? gm_job_path(job, data->x) : pattern_of(job, data->path);
-    char *y_path = data->y != NULL ? gm_job_path(job, data->y) : NULL;
-    enum gm_status status;
-    if (path == NULL || (data->y != NULL && y_path == NULL))
-        status = gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    else if (out->dataset.field_count > 0) /* it is shared with an outline */
-        status = GM_OK;
-    else if (data->kind == GM_DATA_BYTES)
-        status = gm_dataset_import_bytes(out->store, path, &out->dataset, err);
-    else if (text)
-        status = text_import(out, path, err);
-    else if (data->kind == GM_DATA_TOKENS)
-        status = gm_dataset_import_tokens(out->store, path, &needs, &out->dataset, err);
-    else
-        status = gm_dataset_import_arrays(out->store, path, y_path, &needs, &out->dataset, err);
-    gm_mem_free(path);
-    gm_mem_free(y_path);
-    if (status != GM_OK)
-        return status;
-    for (uint32_t i = 0; i < out->dataset.field_count; i++)
-        GM_TRY(gm_composed_blob_add(out, &out->dataset.fields[i].root, err));
-    return GM_OK;
-}
-
-static enum gm_status split_make(struct gm_composed *out, struct gm_split *split,
-                                 struct gm_error *err)
-{
-    struct gm_job *job = out->job;
-    const uint64_t samples = gm_dataset_sample_count(&out->dataset, job->train.seq);
-    if (job->train.batch_open && job->train.shards == 1 && samples > 1 &&
-        samples <= job->train.batch)
-        job->train.batch = samples - 1; /* one is held back */
-    GM_TRY(gm_split_make(samples, job->data.validation, job->train.batch, split, err));
-    gm_job_complete(job, split->train_count);
-    return GM_OK;
-}
-
-static void slices_make(struct gm_composed *out, const struct gm_split *split)
-{
-    const struct gm_job_train *train = &out->job->train;
-    struct gm_recipe *recipe = &out->recipe;
-    /* Rows are whole samples, whatever they hold. */
-    const uint64_t seq = out->dataset.field_count == 1 ? train->seq : 0;
-    uint64_t rows = train->batch / train->shards * train->eval_batches;
-    if (rows > split->validation_count)
-        rows = split->validation_count;
-    for (uint32_t field = 0; field < GM_RECIPE_DATA_FIELDS; field++) {
-        recipe->train[field] =
-            gm_dataset_slice(&out->dataset, split, seq, false, field, train->seed);
-        recipe->evaluate[field] =
-            gm_dataset_slice(&out->dataset, split, seq, rows > 0, field, train->seed);
-        recipe->evaluate[field].count = rows > 0 ? rows : 1;
-    }
-    recipe->evaluate_every = rows > 0 ? (uint32_t)train->eval_every : 0;
-}
-
-/* ---- data that stays at its sites ---- */
-
-/* All are about the same: what a model reads, and what it is to say. */
-static enum gm_status site_fit(const struct gm_composed *out, const struct gm_card *card,
-                               struct gm_error *err)
-{
-    if (card->text || out->model->tokens)
-        return card->text && out->model->tokens
-                   ? GM_OK
-                   : gm_error_set(err, GM_INVALID, "dataset \"%s\" has %s, the model reads %s",
-                                  card->name, card->text ? "texts" : "numbers",
-                                  card->text ? "numbers" : "texts");
-    const struct gm_tensor_desc x = gm_model_x_desc(out->model, 1, 0);
-    const struct gm_tensor_desc y = gm_model_y_desc(out->model, 1, 0);
-    struct gm_slice slice = {.kind = GM_SLICE_ROWS, .samples_total = 1, .count = 1};
-    char have[GM_TENSOR_TEXT_CHARS], want[GM_TENSOR_TEXT_CHARS];
-    const struct gm_tensor_desc *said[] = {&card->x, &card->y}, *needed[] = {&x, &y};
-    for (int i = 0; i < 2; i++) {
-        slice.desc = *said[i];
-        const struct gm_input input = {.source = GM_SOURCE_DATA, .desc = *needed[i]};
-        if (gm_task_slice_fits(&slice, &input))
-            continue;
-        return gm_error_set(err, GM_INVALID, "dataset \"%s\" has %.80s, the model needs %.80s",
-                            card->name, gm_tensor_desc_text(have, said[i]),
-                            gm_tensor_desc_text(want, needed[i]));
-    }
-    if (card->classes > out->model->vocab)
-        return gm_error_set(err, GM_INVALID,
-                            "dataset \"%s\" has %llu classes, the model has %u outputs", card->name,
-                            (unsigned long long)card->classes, out->model->vocab);
-    return GM_OK;
-}
-
-/* Of texts: as they will be there, with the job's tokenizer. */
-static void site_slice(const struct gm_card *card, uint64_t seq,
-                       struct gm_slice out[GM_RECIPE_DATA_FIELDS])
-{
-    struct gm_card read = *card;
-    const uint64_t tokens[2] = {gm_card_people(card), seq};
-    if (card->text)
-        read.x = read.y = gm_tensor_desc_make(GM_DTYPE_U32, 2, tokens);
-    for (int i = 0; i < GM_RECIPE_DATA_FIELDS; i++)
-        out[i] = (struct gm_slice){.kind = GM_SLICE_ROWS,
-                                   .root = gm_card_root(card),
-                                   .desc = i == 0 ? read.x : read.y,
-                                   .samples_total = gm_card_people(card),
-                                   .count = 1};
-}
-
-/* Who hides results does so always. */
-static enum gm_status site_key_take(struct gm_recipe *recipe, const struct gm_card *card,
-                                    struct gm_error *err)
-{
-    if (card->hides != (recipe->keys != NULL))
-        return gm_error_set(err, GM_INVALID,
-                            "dataset \"%s\": its policy %s, and \"combine\" in \"rounds\" is %s",
-                            card->name, card->hides ? "names peers" : "names no peers",
-                            card->hides ? "not \"secure\"" : "\"secure\"");
-    if (card->hides)
-        recipe->keys[recipe->site_count] = card->key;
-    if (card->sum_version > recipe->sum_version)
-        recipe->sum_version = card->sum_version;
-    return GM_OK;
-}
-
-/* Named twice it would spend twice, and have two votes in a median. */
-static enum gm_status site_take(struct gm_recipe *recipe, const struct gm_card *card,
-                                struct gm_error *err)
-{
-    const struct gm_hash root = gm_card_root(card);
-    for (uint32_t i = 0; i < recipe->site_count; i++) {
-        if (gm_hash_equal(&recipe->sites[i], &root))
-            return gm_error_set(err, GM_INVALID, "dataset \"%s\" is number %u already", card->name,
-                                i + 1);
-    }
-    recipe->sites[recipe->site_count] = root;
-    return site_key_take(recipe, card, err);
-}
-
-static enum gm_status sites_take(struct gm_composed *out, struct gm_error *err)
-{
-    struct gm_recipe *recipe = &out->recipe;
-    const json_t *sets = out->job->data.sets;
-    const bool hide = out->job->train.rounds.combine == GM_JOB_SECURE;
-    recipe->sites = gm_mem_new(recipe->shard_count, sizeof *recipe->sites);
-    recipe->keys = hide ? gm_mem_new(recipe->shard_count, sizeof *recipe->keys) : NULL;
-    if (recipe->sites == NULL || (hide && recipe->keys == NULL))
-        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    for (; recipe->site_count < recipe->shard_count; recipe->site_count++) {
-        const char *text = json_string_value(json_array_get(sets, recipe->site_count));
-        struct gm_card card;
-        enum gm_status status = gm_card_parse(&card, text == NULL ? "" : text, err);
-        if (status == GM_OK)
-            status = site_fit(out, &card, err);
-        if (status == GM_OK)
-            status = site_take(recipe, &card, err);
-        if (status != GM_OK)
-            return gm_error_at(err, status, "data.sets: number %u", recipe->site_count + 1);
-        if (recipe->site_count == 0)
-            site_slice(&card, out->job->train.seq, recipe->train);
-        recipe->texts = card.text;
-    }
-    /* One person's gradient is cut, and their sum is not. */
-    recipe->clip =
-        out->job->train.update.clip_norm > 0 ? (float)out->job->train.update.clip_norm : 1;
-    out->job->train.update.clip_norm = 0;
-    return GM_OK;
-}
-
-/* Of plain results the mean; else the update sees all at once. */
-static void rounds_take(struct gm_composed *out)
-{
-    const struct gm_job_train *train = &out->job->train;
-    const struct gm_job_rounds *rounds = &train->rounds;
-    struct gm_recipe *recipe = &out->recipe;
-    recipe->local = (struct gm_local_steps){(uint32_t)rounds->local_steps, (float)rounds->lr,
-                                            (float)rounds->mu};
-    if (rounds->combine == GM_JOB_SECURE)
-        recipe->update_fanin = 1; /* the sum */
-    if (rounds->combine == GM_JOB_MEAN || rounds->combine == GM_JOB_SECURE)
-        return;
-    /* Models of texts would take the house too long. */
-    recipe->judges = recipe->evaluate_every > 0 && !out->model->tokens;
-    recipe->update_fanin = recipe->shard_count;
-    recipe->state_count += recipe->judges;
-    out->job->train.update.combine = (struct gm_aggregate){
-        .percent = rounds->combine == GM_JOB_MEDIAN ? 50 : (uint32_t)(rounds->trim * 100 + 0.5),
-        .people = train->batch / train->shards,
-        .judge_count = recipe->judges ? recipe->evaluate[0].count : 0};
-}
-
-/* What the requester has is for evaluations, all of it up to a few batches. */
-static enum gm_status sites_import(struct gm_composed *out, struct gm_error *err)
-{
-    struct gm_recipe *recipe = &out->recipe;
-    const struct gm_job_train *train = &out->job->train;
-    GM_TRY(sites_take(out, err));
-    if (out->job->data.x == NULL && out->job->data.path == NULL) {
-        memcpy(recipe->evaluate, recipe->train, sizeof recipe->evaluate);
-        return GM_OK;
-    }
-    GM_TRY(data_import(out, err));
-    const uint64_t rows = gm_dataset_sample_count(&out->dataset, 0);
-    const uint64_t most = train->batch * train->eval_batches;
-    const struct gm_split split = {.validation_count = rows};
-    for (uint32_t field = 0; field < GM_RECIPE_DATA_FIELDS; field++) {
-        recipe->evaluate[field] = gm_dataset_slice(&out->dataset, &split, 0, true, field, 0);
-        recipe->evaluate[field].count = rows < most ? rows : most;
-    }
-    recipe->evaluate_every = (uint32_t)train->eval_every;
-    return GM_OK;
 }
 
 /* ---- programs ---- */
@@ -456,13 +203,13 @@ static enum gm_status compose(const char *job_path, enum gm_compose_aim aim,
     GM_TRY(gm_job_model_load(out->job, &out->model, err));
     if (out->job->data.kind == GM_DATA_PRIVATE) {
         numbers_set(out, aim);
-        GM_TRY(sites_import(out, err));
-        rounds_take(out);
+        GM_TRY(gm_compose_sites(out, err));
+        gm_compose_rounds(out);
     } else {
-        GM_TRY(data_import(out, err));
-        GM_TRY(split_make(out, &split, err));
+        GM_TRY(gm_compose_data_import(out, err));
+        GM_TRY(gm_compose_split(out, &split, err));
         numbers_set(out, aim);
-        slices_make(out, &split);
+        gm_compose_slices(out, &split);
     }
     /* Texts that are cut shorter may give more samples than the shared data has. */
     if (changes->seq != 0 && out->job->data.kind == GM_DATA_TEXT) {

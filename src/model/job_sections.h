@@ -1,0 +1,23 @@
+/* The parsers of a job file's larger sections, and what they share. Only job_file.c calls them. */
+#ifndef GM_MODEL_JOB_SECTIONS_H
+#define GM_MODEL_JOB_SECTIONS_H
+
+#include <stddef.h>
+
+#include "model/hf_fields.h"
+#include "model/job_file.h"
+
+#define GM_JOB_TEXT(name_, type, required_)                                                        \
+    {                                                                                              \
+        .name = #name_, .kind = GM_FIELD_TEXT, .offset = offsetof(type, name_),                    \
+        .required = (required_)                                                                    \
+    }
+#define GM_FIELD_COUNT(fields) (sizeof(fields) / sizeof *(fields))
+
+enum gm_status gm_job_data_parse(struct gm_job *job, const json_t *object,
+                                 struct gm_error *err) GM_MUST_USE;
+/* Needs the job's model and data. */
+enum gm_status gm_job_train_parse(struct gm_job *job, const json_t *object,
+                                  struct gm_error *err) GM_MUST_USE;
+
+#endif

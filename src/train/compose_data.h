@@ -1,0 +1,16 @@
+/* The part of composing a job that reads its dataset and divides it into training and validation.
+ */
+#ifndef GM_TRAIN_COMPOSE_DATA_H
+#define GM_TRAIN_COMPOSE_DATA_H
+
+#include "train/compose.h"
+
+/* Fills the dataset, unless it is shared with an outline. */
+enum gm_status gm_compose_data_import(struct gm_composed *out, struct gm_error *err) GM_MUST_USE;
+/* Also completes the job's numbers that depend on the count of samples. */
+enum gm_status gm_compose_split(struct gm_composed *out, struct gm_split *split,
+                                struct gm_error *err) GM_MUST_USE;
+/* Fills the recipe's slices. */
+void gm_compose_slices(struct gm_composed *out, const struct gm_split *split);
+
+#endif
