@@ -26,7 +26,7 @@ enum {
 /* The file's top level. */
 struct parts {
     const char *name, *chat_template;
-    const json_t *model, *adapter, *data, *train, *verify;
+    const json_t *model, *adapter, *data, *train, *verify, *objective;
     struct gm_job_profile given;
 };
 
@@ -81,6 +81,27 @@ static enum gm_status verify_parse(struct gm_job *job, const json_t *object, str
                         err);
 }
 
+/* A name, or an object with the name and its settings. */
+static enum gm_status objective_parse(struct gm_job *job, const json_t *value, struct gm_error *err)
+{
+    static const struct gm_field fields[] = {
+        GM_IGNORED("name"),
+        GM_REAL(beta, struct gm_job, 1e-6, 100),
+    };
+    const bool detailed = json_is_object(value);
+    const char *name = json_string_value(detailed ? json_object_get(value, "name") : value);
+    if (value == NULL || (name != NULL && strcmp(name, "sft") == 0))
+        return detailed ? gm_json_read(job->doc, value, "objective", fields, 1, job, err) : GM_OK;
+    if (name == NULL || strcmp(name, "dpo") != 0)
+        return gm_json_fail(job->doc, "objective", GM_UNSUPPORTED, err,
+                            "expected \"sft\", \"dpo\" or {\"name\": \"dpo\", \"beta\": 0.1}");
+    job->objective = GM_OBJECTIVE_DPO;
+    job->beta = 0.1;
+    return detailed ? gm_json_read(job->doc, value, "objective", fields, GM_FIELD_COUNT(fields),
+                                   job, err)
+                    : GM_OK;
+}
+
 static enum gm_status job_fill(struct gm_job *job, struct gm_error *err)
 {
     struct gm_field fields[] = {
@@ -91,6 +112,7 @@ static enum gm_status job_fill(struct gm_job *job, struct gm_error *err)
         OBJECT(data, true),
         OBJECT(train, false),
         OBJECT(verify, false),
+        OBJECT(objective, false),
         {.name = "precision",
          .kind = GM_FIELD_CHOICE,
          .offset = offsetof(struct parts, given.precision),
@@ -121,11 +143,15 @@ static enum gm_status job_fill(struct gm_job *job, struct gm_error *err)
     GM_TRY(model_parse(job, parts.model, err));
     GM_TRY(gm_job_adapter_parse(job, parts.adapter, err));
     GM_TRY(gm_job_quantize_check(job, err));
+    GM_TRY(objective_parse(job, parts.objective, err));
     if (job->model.base != NULL)
         GM_TRY(gm_job_base_defaults(job, &parts.data, &parts.train, err));
     if (parts.train == NULL)
         return gm_json_fail(job->doc, "train", GM_INVALID, err, "is missing");
     GM_TRY(gm_job_data_parse(job, parts.data, err));
+    if (job->objective == GM_OBJECTIVE_DPO && job->data.kind != GM_DATA_TEXT)
+        return gm_json_fail(job->doc, "objective", GM_INVALID, err,
+                            "DPO needs preference pairs, as data of the kind \"text\"");
     GM_TRY(gm_job_train_parse(job, parts.train, err));
     return verify_parse(job, parts.verify, err);
 }

@@ -72,6 +72,7 @@ struct gm_job {
     struct gm_job_train train;
     struct gm_job_verify verify;
     enum gm_objective objective;
+    double beta; /* of DPO */
     enum gm_profile profile;
     /* Shards from this one on are computed under `second_profile`, those before it under `profile`.
        0: all under `profile`. */
@@ -92,6 +93,14 @@ char *gm_job_path(const struct gm_job *job, const char *path) GM_MUST_USE;
    only be seen with all at hand: kind of data, length of sequences, size of the vocabulary. */
 enum gm_status gm_job_model_load(struct gm_job *job, struct gm_model **out,
                                  struct gm_error *err) GM_MUST_USE;
+
+/* Whether DPO's reference model needs a frozen copy of the starting parameters. A new adapter
+   changes nothing, so its reference is the base alone. */
+static inline bool gm_job_has_reference_copy(const struct gm_job *job)
+{
+    return job->objective == GM_OBJECTIVE_DPO &&
+           (!job->adapter.wanted || job->adapter.from != NULL);
+}
 
 /* Chooses what was left open until the number of samples is known. */
 void gm_job_complete(struct gm_job *job, uint64_t sample_count);
