@@ -170,3 +170,75 @@ enum gm_status gm_text_record_read(const json_t *record, const struct gm_chat_fo
     text_add(out, text, true);
     return GM_OK;
 }
+
+enum gm_status gm_text_record_site_check(const json_t *record, struct gm_error *err)
+{
+    enum gm_record_kind kind;
+    return gm_text_record_read(record, NULL, &kind, NULL, err);
+}
+
+/* ---- the reader ---- */
+
+struct gm_record_reader {
+    struct gm_record_options options;
+    struct gm_text_sample sample;
+    struct gm_record record;
+    bool conversations;
+};
+
+enum gm_status gm_record_reader_new(const struct gm_record_options *options,
+                                    struct gm_record_reader **out, struct gm_error *err)
+{
+    struct gm_record_reader *reader = *out = gm_mem_new(1, sizeof *reader);
+    if (reader == NULL)
+        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    *reader = (struct gm_record_reader){.options = *options};
+    gm_text_sample_init(&reader->sample);
+    gm_sample_tokens_init(&reader->record.tokens);
+    gm_sample_tokens_init(&reader->record.rejected);
+    return GM_OK;
+}
+
+void gm_record_reader_free(struct gm_record_reader *reader)
+{
+    if (reader == NULL)
+        return;
+    gm_text_sample_fini(&reader->sample);
+    gm_sample_tokens_fini(&reader->record.tokens);
+    gm_sample_tokens_fini(&reader->record.rejected);
+    gm_mem_free(reader);
+}
+
+enum gm_status gm_record_reader_encode(struct gm_record_reader *reader, const json_t *record,
+                                       const struct gm_record **out, struct gm_error *err)
+{
+    const struct gm_model_files *model = reader->options.model;
+    const uint32_t first = gm_tokenizer_first(model->tokenizer);
+    struct gm_sample_tokens *tokens = &reader->record.tokens;
+    *out = &reader->record;
+    gm_text_sample_clear(&reader->sample);
+    gm_sample_tokens_clear(tokens);
+    GM_TRY(gm_text_record_read(record, model->chat, &reader->record.kind, &reader->sample, err));
+    const bool chat = reader->record.kind == GM_RECORD_CHAT;
+    if (reader->sample.text.size_bytes == 0)
+        return GM_OK;
+    reader->conversations |= chat;
+    if (!chat && first != GM_TOKEN_NONE)
+        gm_sample_tokens_add(tokens, first, false);
+    GM_TRY(gm_text_sample_encode(&reader->sample, model->tokenizer, tokens, err));
+    if (!chat && model->end != GM_TOKEN_NONE &&
+        gm_load_u32(tokens->ids.data + tokens->ids.size_bytes - 4) != model->end)
+        gm_sample_tokens_add(tokens, model->end, true);
+    return GM_OK;
+}
+
+void gm_record_reader_notes(const struct gm_record_reader *reader, struct gm_buf *lines)
+{
+    (void)reader;
+    (void)lines;
+}
+
+uint32_t gm_record_reader_turn_end(const struct gm_record_reader *reader)
+{
+    return reader->conversations ? reader->options.model->end : GM_TOKEN_NONE;
+}

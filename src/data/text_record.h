@@ -10,13 +10,54 @@
 
 #include <jansson.h>
 
-#include "text/chat.h"
+#include "text/model_files.h"
 
 enum gm_record_kind {
     GM_RECORD_TEXT,   /* wants the marks that models put around texts */
     GM_RECORD_ANSWER, /* as well; and stands for itself */
     GM_RECORD_CHAT,   /* has them */
+    GM_RECORD_TOKENS, /* input_ids, taken as they are; a sample by itself */
+    GM_RECORD_PAIR,   /* a prompt with a chosen and a rejected answer */
 };
+
+/* A record's tokens with BOS and EOS, not truncated. An empty record has no tokens. */
+struct gm_record {
+    enum gm_record_kind kind;
+    struct gm_sample_tokens tokens;   /* of a pair: the prompt and the chosen answer */
+    struct gm_sample_tokens rejected; /* of a pair: the prompt and the rejected answer */
+};
+
+struct gm_record_options {
+    const struct gm_model_files *model; /* outlives the reader */
+    uint32_t vocab;                     /* input_ids are below it; 0: the tokenizer's size */
+    bool preference;                    /* the objective is DPO: all records are pairs */
+    bool site; /* the records are private: only built-in templates, and no notes */
+};
+
+struct gm_record_reader;
+
+enum gm_status gm_record_reader_new(const struct gm_record_options *options,
+                                    struct gm_record_reader **out,
+                                    struct gm_error *err) GM_MUST_USE;
+void gm_record_reader_free(struct gm_record_reader *reader); /* NULL is allowed */
+
+/* *out is the reader's, and valid until the next call. The message has no file and line. After a
+   failure the reader can go on with the next record. */
+enum gm_status gm_record_reader_encode(struct gm_record_reader *reader, const json_t *record,
+                                       const struct gm_record **out,
+                                       struct gm_error *err) GM_MUST_USE;
+
+/* Appends what the user should know about the records so far, such as the fields that were not
+   read: sentences that each end in a line feed. They quote the data, so print them as plain text.
+ */
+void gm_record_reader_notes(const struct gm_record_reader *reader, struct gm_buf *lines);
+
+/* The token that ends the assistant's turns if some record was a conversation, or GM_TOKEN_NONE. A
+   model that is trained on these records stops there. */
+uint32_t gm_record_reader_turn_end(const struct gm_record_reader *reader);
+
+/* Whether a federated site can take the record in: the built-in templates lose nothing of it. */
+enum gm_status gm_text_record_site_check(const json_t *record, struct gm_error *err) GM_MUST_USE;
 
 /* Whether the object is a record of a text dataset at all. */
 bool gm_text_record_known(const json_t *record);

@@ -143,6 +143,22 @@ enum gm_status gm_model_files_open(const char *folder, struct gm_model_files *ou
     return status;
 }
 
+enum gm_status gm_model_files_open_with(const char *folder, const char *template_path,
+                                        struct gm_model_files *out, struct gm_error *err)
+{
+    struct gm_buf text;
+    GM_TRY(gm_model_files_open(folder, out, err));
+    if (template_path == NULL)
+        return GM_OK;
+    gm_buf_init(&text, FILE_MAX);
+    const enum gm_status status = gm_file_read(template_path, &text, err);
+    out->chat = gm_chat_find(gm_buf_view(&text));
+    gm_buf_fini(&text);
+    if (status != GM_OK)
+        gm_model_files_close(out);
+    return status;
+}
+
 void gm_model_files_close(struct gm_model_files *voice)
 {
     gm_tokenizer_free(voice->tokenizer);

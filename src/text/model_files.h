@@ -19,6 +19,11 @@ struct gm_model_files {
 /* GM_NOT_FOUND: the folder has no tokenizer.json. On success call gm_model_files_close. */
 enum gm_status gm_model_files_open(const char *folder, struct gm_model_files *out,
                                    struct gm_error *err) GM_MUST_USE;
+/* The same with the chat template in the file `template_path` (Jinja)
+   in place of the model's own; NULL: the model's own. */
+enum gm_status gm_model_files_open_with(const char *folder, const char *template_path,
+                                        struct gm_model_files *out,
+                                        struct gm_error *err) GM_MUST_USE;
 void gm_model_files_close(struct gm_model_files *voice);
 
 #endif
