@@ -94,6 +94,19 @@ static char *given_path(const struct gm_job *job)
     return path;
 }
 
+/* The reference model of DPO is the one that training starts from. */
+static enum gm_status reference_append(struct gm_recipe *recipe, struct gm_error *err)
+{
+    const uint32_t count = recipe->frozen_count + recipe->given_count;
+    struct gm_hash *roots = gm_mem_resize(recipe->frozen, count, sizeof *roots);
+    if (roots == NULL)
+        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    memcpy(roots + recipe->frozen_count, recipe->given, recipe->given_count * sizeof *roots);
+    recipe->frozen = roots;
+    recipe->frozen_count = count;
+    return GM_OK;
+}
+
 enum gm_status gm_compose_weights(struct gm_composed *out, enum gm_compose_aim aim,
                                   struct gm_error *err)
 {
@@ -104,7 +117,9 @@ enum gm_status gm_compose_weights(struct gm_composed *out, enum gm_compose_aim a
     if (out->model->base != NULL)
         GM_TRY(model_import(out, aim, out->model->base, gm_weights_path(job->base), &recipe->frozen,
                             &recipe->frozen_count, err));
-    return given ? model_import(out, aim, out->model, given_path(job), &recipe->given,
-                                &recipe->given_count, err)
-                 : GM_OK;
+    if (!given)
+        return GM_OK;
+    GM_TRY(model_import(out, aim, out->model, given_path(job), &recipe->given, &recipe->given_count,
+                        err));
+    return gm_job_has_reference_copy(job) ? reference_append(recipe, err) : GM_OK;
 }
