@@ -14,7 +14,8 @@
    ...); y: class numbers u8, i32, i64 or u32, (n), kept as u32, or f32 or f64 targets (n, ...).
 
    text    plain files, each a document, and files of JSON objects (data/text_record.h), as tokens
-   of a published model: rows x and y, u32 (n, seq), of which y says what is learned.
+   of a published model: rows x and y, u32 (n, seq), of which y says what is learned. A preference
+   pair is one row of (n, 2 * seq): the chosen sequence, then the rejected one.
 
    Samples: tokens have (n - 1) / seq of them, as sample i is the window [i * seq, i * seq + seq]
    and its targets are one token later; arrays have one per row. */
@@ -23,7 +24,7 @@
 
 #include "core/slice.h"
 #include "data/blob_store.h"
-#include "text/chat.h"
+#include "text/model_files.h"
 
 struct gm_dataset_field {
     struct gm_hash root;
@@ -64,10 +65,11 @@ enum gm_status gm_dataset_import_arrays(struct gm_blob_store *store, const char 
 enum gm_text_join { GM_JOIN_TEXTS, GM_JOIN_ALL, GM_JOIN_NONE };
 
 struct gm_text_rules {
-    const struct gm_tokenizer *tokenizer;
-    const struct gm_chat_format *chat; /* NULL: there can be no conversations */
-    uint32_t end;                      /* the token behind a text; GM_TOKEN_NONE: none */
-    uint64_t seq;                      /* tokens of a sample */
+    const struct gm_model_files *model;
+    uint32_t vocab; /* of the model; 0: the tokenizer's */
+    uint64_t seq;   /* tokens of a sample */
+    bool pairs;     /* all records are preference pairs */
+    bool site;      /* only what a federated site can read is allowed */
     enum gm_text_join join;
     /* NULL, or where to append the number of the JSON object that each row is of, u32; with
        GM_JOIN_NONE. */
@@ -77,12 +79,24 @@ struct gm_text_rules {
     bool discreet;
 };
 
+enum { GM_TEXT_LENGTH_BINS = 33, GM_TEXT_NOTES_CHARS = 4096 };
+
 /* What was found. */
 struct gm_text_facts {
     uint64_t files, documents, tokens;
     uint64_t targets; /* tokens that are learned */
-    uint64_t longest; /* tokens of a document that is a sample by itself */
-    uint64_t cut;     /* of these, how many were too long */
+    /* Documents by their tokens: bin i counts those above 2^(i - 1), up to 2^i. A pair counts as
+       its longer sequence. */
+    uint64_t lengths[GM_TEXT_LENGTH_BINS];
+    uint64_t empty; /* records that have nothing to learn, however long a sample is */
+    /* Of the documents that are samples by themselves: */
+    uint64_t longest;    /* in tokens */
+    uint64_t cut;        /* too long, and kept without their end */
+    uint64_t unfinished; /* of those, cut inside of what is learned, so that it has no end mark */
+    uint64_t dropped;    /* nothing is learned within a sample's length */
+    uint64_t prompt_least, prompt_most; /* tokens of those before the first that is learned */
+    uint32_t turn_end; /* the token that ends the assistant's turns, or GM_TOKEN_NONE */
+    char notes[GM_TEXT_NOTES_CHARS]; /* for the user: lines that quote the data */
 };
 /* As the others. Messages name file, line and cause. */
 enum gm_status gm_dataset_import_text(struct gm_blob_store *store, const char *pattern,

@@ -1,5 +1,7 @@
 /* Texts and conversations to rows of tokens. */
+#include <assert.h>
 #include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "data/dataset.h"
@@ -11,10 +13,71 @@ struct import {
     const struct gm_text_rules *rules;
     struct gm_text_facts *facts;
     struct gm_text_rows rows;
-    struct gm_text_sample passage;
-    struct gm_sample_tokens lesson; /* a document, or the next part of it */
+    struct gm_record_reader *reader;
+    struct gm_sample_tokens lesson; /* a plain file, or the next part of it */
     struct gm_buf text;             /* of a plain file, not yet tokens */
 };
+
+/* ---- counting ---- */
+
+static uint64_t larger(uint64_t a, uint64_t b)
+{
+    return a > b ? a : b;
+}
+
+static void length_count(struct gm_text_facts *facts, uint64_t length)
+{
+    unsigned bin = 0;
+    while (bin + 1 < GM_TEXT_LENGTH_BINS && length > (uint64_t)1 << bin)
+        bin++;
+    facts->lengths[bin]++;
+    facts->documents++;
+}
+
+/* What becomes of a sequence of which only the first `room` tokens are kept. */
+struct fit {
+    uint64_t length;
+    uint64_t prompt; /* tokens before the first target; nothing predicts the very first token */
+    bool empty, unfinished;
+};
+
+static struct fit fit_of(const struct gm_sample_tokens *tokens, uint64_t room)
+{
+    const uint8_t *learned = tokens->learned.data;
+    struct fit fit = {.length = tokens->learned.size_bytes, .prompt = 1};
+    while (fit.prompt < fit.length && learned[fit.prompt] == 0)
+        fit.prompt++;
+    fit.empty = fit.prompt >= fit.length;
+    fit.unfinished = fit.length > room && learned[room - 1] != 0 && learned[room] != 0;
+    return fit;
+}
+
+static struct fit fit_of_both(struct fit a, struct fit b)
+{
+    return (struct fit){.length = larger(a.length, b.length),
+                        .prompt = larger(a.prompt, b.prompt),
+                        .empty = a.empty || b.empty,
+                        .unfinished = a.unfinished || b.unfinished};
+}
+
+/* Returns whether the document gives a sample. */
+static bool fit_count(struct gm_text_facts *facts, struct fit fit, uint64_t room)
+{
+    facts->longest = larger(facts->longest, fit.length);
+    if (fit.empty) {
+        facts->empty++;
+        return false;
+    }
+    if (fit.prompt >= room) {
+        if (facts->dropped++ == 0 || fit.prompt < facts->prompt_least)
+            facts->prompt_least = fit.prompt;
+        facts->prompt_most = larger(facts->prompt_most, fit.prompt);
+        return false;
+    }
+    facts->cut += fit.length > room;
+    facts->unfinished += fit.unfinished;
+    return true;
+}
 
 /* ---- documents ---- */
 
@@ -24,68 +87,50 @@ static bool joins(const struct import *import, enum gm_record_kind kind)
                                                 : import->rules->join == GM_JOIN_ALL;
 }
 
-static enum gm_status lesson_take(struct import *import, enum gm_record_kind kind,
-                                  struct gm_error *err)
+static enum gm_status tokens_take(struct import *import, const struct gm_sample_tokens *tokens,
+                                  enum gm_record_kind kind, struct gm_error *err)
 {
-    const uint64_t count = import->lesson.learned.size_bytes;
+    const uint64_t room = import->rules->seq + 1;
     const bool alone = !joins(import, kind);
-    import->facts->tokens += count;
-    if (alone && count > import->facts->longest)
-        import->facts->longest = count;
-    import->facts->cut += alone && count > import->rules->seq + 1;
-    GM_TRY(gm_text_rows_add(&import->rows, &import->lesson, alone, err));
-    gm_sample_tokens_clear(&import->lesson);
-    return GM_OK;
+    import->facts->tokens += tokens->learned.size_bytes;
+    if (alone)
+        (void)fit_count(import->facts, fit_of(tokens, room), room);
+    return gm_text_rows_add(&import->rows, tokens, alone, err);
 }
 
-static void first_add(struct import *import)
+/* `seq` is TRL's max_length here, which counts the last target, too. */
+static enum gm_status pair_take(struct import *import, const struct gm_record *pair,
+                                struct gm_error *err)
 {
-    const uint32_t first = gm_tokenizer_first(import->rules->tokenizer);
-    import->facts->documents++;
-    if (first != GM_TOKEN_NONE)
-        gm_sample_tokens_add(&import->lesson, first, false);
-}
-
-/* A text that ends with the mark already has it once. */
-static void end_add(struct import *import)
-{
-    const struct gm_buf *ids = &import->lesson.ids;
-    const uint32_t end = import->rules->end;
-    if (end == GM_TOKEN_NONE ||
-        (ids->size_bytes > 0 && gm_load_u32(ids->data + ids->size_bytes - sizeof end) == end))
-        return;
-    gm_sample_tokens_add(&import->lesson, end, true);
-}
-
-/* ---- JSON ---- */
-
-static enum gm_status record_encode(struct import *import, const json_t *record,
-                                    enum gm_record_kind *kind, struct gm_error *err)
-{
-    gm_text_sample_clear(&import->passage);
-    GM_TRY(gm_text_record_read(record, import->rules->chat, kind, &import->passage, err));
-    if (import->passage.text.size_bytes == 0)
+    const uint64_t room = import->rules->seq;
+    const struct fit fit = fit_of_both(fit_of(&pair->tokens, room), fit_of(&pair->rejected, room));
+    import->facts->tokens += pair->tokens.learned.size_bytes + pair->rejected.learned.size_bytes;
+    if (!fit_count(import->facts, fit, room))
         return GM_OK;
-    if (*kind != GM_RECORD_CHAT)
-        first_add(import);
-    else
-        import->facts->documents++;
-    GM_TRY(gm_text_sample_encode(&import->passage, import->rules->tokenizer, &import->lesson, err));
-    if (*kind != GM_RECORD_CHAT)
-        end_add(import);
-    return GM_OK;
+    return gm_text_rows_add_pair(&import->rows, &pair->tokens, &pair->rejected, err);
 }
 
-static enum gm_status record_import(struct import *import, const json_t *record,
+/* ---- records ---- */
+
+static enum gm_status record_import(struct import *import, const json_t *object,
                                     struct gm_error *err)
 {
-    enum gm_record_kind kind;
-    const enum gm_status status = record_encode(import, record, &kind, err);
-    if (status == GM_OK && import->passage.text.size_bytes > 0)
-        return lesson_take(import, kind, err);
-    gm_sample_tokens_clear(&import->lesson);
-    /* Rows must not depend on how much memory there was. */
-    return import->rules->discreet && status != GM_NO_MEMORY ? GM_OK : status;
+    const struct gm_record *record;
+    const enum gm_status status = gm_record_reader_encode(import->reader, object, &record, err);
+    if (status != GM_OK) /* Rows must not depend on how much memory there was. */
+        return import->rules->discreet && status != GM_NO_MEMORY ? GM_OK : status;
+    const uint64_t length = record->tokens.learned.size_bytes;
+    if (length == 0) {
+        import->facts->empty++;
+        return GM_OK;
+    }
+    assert(import->rules->pairs == (record->kind == GM_RECORD_PAIR));
+    if (!import->rules->pairs) {
+        length_count(import->facts, length);
+        return tokens_take(import, &record->tokens, record->kind, err);
+    }
+    length_count(import->facts, larger(length, record->rejected.learned.size_bytes));
+    return pair_take(import, record, err);
 }
 
 static enum gm_status records_import(struct import *import, struct gm_text_file *file,
@@ -116,6 +161,31 @@ static enum gm_status records_import(struct import *import, struct gm_text_file 
 
 /* ---- plain text ---- */
 
+static enum gm_status lesson_take(struct import *import, struct gm_error *err)
+{
+    GM_TRY(tokens_take(import, &import->lesson, GM_RECORD_TEXT, err));
+    gm_sample_tokens_clear(&import->lesson);
+    return GM_OK;
+}
+
+static void first_add(struct import *import)
+{
+    const uint32_t first = gm_tokenizer_first(import->rules->model->tokenizer);
+    if (first != GM_TOKEN_NONE)
+        gm_sample_tokens_add(&import->lesson, first, false);
+}
+
+/* A text that ends with the mark already has it once. */
+static void end_add(struct import *import)
+{
+    const struct gm_buf *ids = &import->lesson.ids;
+    const uint32_t end = import->rules->model->end;
+    if (end == GM_TOKEN_NONE ||
+        (ids->size_bytes > 0 && gm_load_u32(ids->data + ids->size_bytes - sizeof end) == end))
+        return;
+    gm_sample_tokens_add(&import->lesson, end, true);
+}
+
 /* Tokens of the next part that does not depend on what follows; of all when the file has ended. */
 static enum gm_status part_import(struct import *import, bool begins, bool ends,
                                   struct gm_error *err)
@@ -123,10 +193,11 @@ static enum gm_status part_import(struct import *import, bool begins, bool ends,
     struct gm_buf *text = &import->text;
     struct gm_bytes part = gm_buf_view(text);
     if (!ends)
-        part.size_bytes = gm_tokenizer_part(import->rules->tokenizer, part);
+        part.size_bytes = gm_tokenizer_part(import->rules->model->tokenizer, part);
     if (part.size_bytes == 0)
         return GM_OK;
-    GM_TRY(gm_tokenizer_encode(import->rules->tokenizer, part, begins, &import->lesson.ids, err));
+    GM_TRY(gm_tokenizer_encode(import->rules->model->tokenizer, part, begins, &import->lesson.ids,
+                               err));
     const size_t count = import->lesson.ids.size_bytes / sizeof(uint32_t);
     uint8_t *learned =
         gm_buf_extend(&import->lesson.learned, count - import->lesson.learned.size_bytes);
@@ -135,8 +206,7 @@ static enum gm_status part_import(struct import *import, bool begins, bool ends,
     memset(learned, 1, count - (size_t)(learned - import->lesson.learned.data));
     memmove(text->data, text->data + part.size_bytes, text->size_bytes - part.size_bytes);
     text->size_bytes -= part.size_bytes;
-    return joins(import, GM_RECORD_TEXT) && !ends ? lesson_take(import, GM_RECORD_TEXT, err)
-                                                  : GM_OK;
+    return joins(import, GM_RECORD_TEXT) && !ends ? lesson_take(import, err) : GM_OK;
 }
 
 static enum gm_status plain_import(struct import *import, struct gm_text_file *file,
@@ -144,6 +214,12 @@ static enum gm_status plain_import(struct import *import, struct gm_text_file *f
 {
     bool begins = true;
     size_t searched = 0; /* without finding where a part ends; not again until it has doubled */
+    const uint64_t tokens_before = import->facts->tokens;
+    if (import->rules->pairs)
+        return gm_error_set(err, GM_INVALID,
+                            "%s: is plain text, and the objective \"dpo\" needs records with "
+                            "\"chosen\" and \"rejected\"",
+                            file->file.path);
     import->text.size_bytes = 0;
     for (;;) {
         const size_t before = import->text.size_bytes;
@@ -163,7 +239,9 @@ static enum gm_status plain_import(struct import *import, struct gm_text_file *f
             break;
     }
     end_add(import);
-    return lesson_take(import, GM_RECORD_TEXT, err);
+    GM_TRY(lesson_take(import, err));
+    length_count(import->facts, import->facts->tokens - tokens_before);
+    return GM_OK;
 }
 
 /* ---- files ---- */
@@ -227,28 +305,79 @@ static enum gm_status blank_add(struct import *import, struct gm_error *err)
     return gm_text_rows_add(&import->rows, &import->lesson, true, err);
 }
 
+static enum gm_status notes_take(struct import *import, struct gm_error *err)
+{
+    struct gm_text_facts *facts = import->facts;
+    struct gm_buf notes;
+    gm_buf_init(&notes, SIZE_MAX);
+    gm_record_reader_notes(import->reader, &notes);
+    gm_buf_append(&notes, "", 1);
+    const enum gm_status status = notes.status;
+    if (status == GM_OK)
+        (void)snprintf(facts->notes, sizeof facts->notes, "%s", (const char *)notes.data);
+    gm_buf_fini(&notes);
+    facts->turn_end = gm_record_reader_turn_end(import->reader);
+    return status == GM_OK ? GM_OK : gm_error_set(err, status, "not enough memory");
+}
+
+static enum gm_status nothing_explain(const struct import *import, const char *pattern,
+                                      struct gm_error *err)
+{
+    const struct gm_text_facts *facts = import->facts;
+    char range[32] = "";
+    if (facts->prompt_most > facts->prompt_least)
+        (void)snprintf(range, sizeof range, " to %" PRIu64, facts->prompt_most);
+    if (facts->dropped > 0)
+        return gm_error_set(
+            err, GM_INVALID,
+            "%s: every prompt is too long for \"seq\": %" PRIu64
+            " in \"train\", so no answer is left to learn: the prompts have %" PRIu64
+            "%s tokens, and \"seq\": %" PRIu64 " would fit every sample",
+            pattern, import->rules->seq, facts->prompt_least, range, facts->longest);
+    return gm_error_set(err, GM_INVALID, "%s: it has no tokens to train on%s", pattern,
+                        facts->empty > 0 ? ": every record is empty or has no answer to learn"
+                                         : "");
+}
+
+static enum gm_status rows_make(struct import *import, const char *pattern, struct gm_dataset *out,
+                                struct gm_error *err)
+{
+    const struct gm_text_rules *rules = import->rules;
+    GM_TRY(gm_text_rows_open(&import->rows, out->store, rules->seq * (rules->pairs ? 2 : 1), err));
+    enum gm_status status = files_import(import, pattern, err);
+    if (status == GM_OK && rules->discreet)
+        status = blank_add(import, err);
+    if (status == GM_OK)
+        status = notes_take(import, err);
+    if (status == GM_OK && import->rows.row_count + import->rows.targets_open == 0)
+        status = nothing_explain(import, pattern, err);
+    if (status != GM_OK) {
+        gm_text_rows_discard(&import->rows);
+        return status;
+    }
+    GM_TRY(gm_text_rows_commit(&import->rows, out, err));
+    import->facts->targets = import->rows.target_count;
+    return GM_OK;
+}
+
 enum gm_status gm_dataset_import_text(struct gm_blob_store *store, const char *pattern,
                                       const struct gm_text_rules *rules,
                                       struct gm_text_facts *facts, struct gm_dataset *out,
                                       struct gm_error *err)
 {
     struct import import = {.rules = rules, .facts = facts};
-    *facts = (struct gm_text_facts){0};
+    const struct gm_record_options options = {.model = rules->model,
+                                              .vocab = rules->vocab,
+                                              .preference = rules->pairs,
+                                              .site = rules->site || rules->discreet};
+    *facts = (struct gm_text_facts){.turn_end = GM_TOKEN_NONE};
     *out = (struct gm_dataset){.store = store};
-    GM_TRY(gm_text_rows_open(&import.rows, store, rules->seq, err));
-    gm_text_sample_init(&import.passage);
+    GM_TRY(gm_record_reader_new(&options, &import.reader, err));
     gm_sample_tokens_init(&import.lesson);
     gm_buf_init(&import.text, UINT32_MAX);
-    enum gm_status status = files_import(&import, pattern, err);
-    if (status == GM_OK && rules->discreet)
-        status = blank_add(&import, err);
-    if (status != GM_OK)
-        gm_text_rows_discard(&import.rows);
-    else if ((status = gm_text_rows_commit(&import.rows, out, err)) == GM_INVALID)
-        (void)gm_error_at(err, status, "%s", pattern);
-    facts->targets = import.rows.target_count;
+    const enum gm_status status = rows_make(&import, pattern, out, err);
     gm_buf_fini(&import.text);
     gm_sample_tokens_fini(&import.lesson);
-    gm_text_sample_fini(&import.passage);
+    gm_record_reader_free(import.reader);
     return status;
 }

@@ -1,6 +1,6 @@
 #include "data/text_rows.h"
 
-#include <string.h>
+#include <assert.h>
 
 #include "base/mem.h"
 
@@ -21,14 +21,30 @@ enum gm_status gm_text_rows_open(struct gm_text_rows *rows, struct gm_blob_store
     return status;
 }
 
+static void place_fill(struct gm_text_rows *rows, uint32_t token, uint32_t target)
+{
+    gm_store_u32(rows->rows[0] + TOKEN_BYTES * rows->filled, token);
+    gm_store_u32(rows->rows[1] + TOKEN_BYTES * rows->filled, target);
+    rows->targets_open += target != GM_TARGET_NONE;
+    rows->filled++;
+}
+
+static uint32_t token_at(const struct gm_sample_tokens *tokens, size_t at)
+{
+    return gm_load_u32(tokens->ids.data + TOKEN_BYTES * at);
+}
+
+static uint32_t target_at(const struct gm_sample_tokens *tokens, size_t at)
+{
+    return tokens->learned.data[at] != 0 ? token_at(tokens, at) : GM_TARGET_NONE;
+}
+
 /* A row that teaches nothing is not worth a sample. */
 static enum gm_status row_end(struct gm_text_rows *rows, struct gm_error *err)
 {
     const uint64_t targets = rows->targets_open;
-    for (; rows->filled < rows->seq && targets > 0; rows->filled++) {
-        gm_store_u32(rows->rows[0] + TOKEN_BYTES * rows->filled, 0);
-        gm_store_u32(rows->rows[1] + TOKEN_BYTES * rows->filled, GM_TARGET_NONE);
-    }
+    while (rows->filled < rows->seq && targets > 0)
+        place_fill(rows, 0, GM_TARGET_NONE);
     rows->filled = rows->targets_open = 0;
     if (targets == 0)
         return GM_OK;
@@ -47,15 +63,9 @@ enum gm_status gm_text_rows_add(struct gm_text_rows *rows, const struct gm_sampl
         rows->follows = false;
     }
     for (size_t i = 0; i < lesson->learned.size_bytes; i++) {
-        const uint32_t id = gm_load_u32(lesson->ids.data + TOKEN_BYTES * i);
-        const bool learned = lesson->learned.data[i] != 0;
-        if (rows->follows) {
-            gm_store_u32(rows->rows[0] + TOKEN_BYTES * rows->filled, rows->before);
-            gm_store_u32(rows->rows[1] + TOKEN_BYTES * rows->filled, learned ? id : GM_TARGET_NONE);
-            rows->targets_open += learned;
-            rows->filled++;
-        }
-        rows->before = id;
+        if (rows->follows)
+            place_fill(rows, rows->before, target_at(lesson, i));
+        rows->before = token_at(lesson, i);
         rows->follows = true;
         if (rows->filled < rows->seq)
             continue;
@@ -66,6 +76,25 @@ enum gm_status gm_text_rows_add(struct gm_text_rows *rows, const struct gm_sampl
     if (!alone)
         return GM_OK;
     rows->follows = false;
+    return row_end(rows, err);
+}
+
+static void half_fill(struct gm_text_rows *rows, const struct gm_sample_tokens *tokens)
+{
+    const uint64_t half = rows->seq / 2, end = rows->filled + half;
+    for (size_t i = 1; i < tokens->learned.size_bytes && i < half; i++)
+        place_fill(rows, token_at(tokens, i - 1), target_at(tokens, i));
+    while (rows->filled < end)
+        place_fill(rows, 0, GM_TARGET_NONE);
+}
+
+enum gm_status gm_text_rows_add_pair(struct gm_text_rows *rows,
+                                     const struct gm_sample_tokens *chosen,
+                                     const struct gm_sample_tokens *rejected, struct gm_error *err)
+{
+    assert(rows->filled == 0 && rows->seq % 2 == 0);
+    half_fill(rows, chosen);
+    half_fill(rows, rejected);
     return row_end(rows, err);
 }
 
@@ -81,8 +110,6 @@ enum gm_status gm_text_rows_commit(struct gm_text_rows *rows, struct gm_dataset 
 {
     enum gm_status status = row_end(rows, err);
     const uint64_t dims[2] = {rows->row_count, rows->seq};
-    if (status == GM_OK && rows->row_count == 0)
-        status = gm_error_set(err, GM_INVALID, "it has no tokens to train on");
     if (status != GM_OK) {
         gm_text_rows_discard(rows);
         return status;

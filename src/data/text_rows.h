@@ -24,6 +24,11 @@ enum gm_status gm_text_rows_open(struct gm_text_rows *rows, struct gm_blob_store
    before, and the next follow them. */
 enum gm_status gm_text_rows_add(struct gm_text_rows *rows, const struct gm_sample_tokens *lesson,
                                 bool alone, struct gm_error *err) GM_MUST_USE;
+/* One row of two halves, each of which holds the first `seq` / 2 tokens of its sequence. */
+enum gm_status gm_text_rows_add_pair(struct gm_text_rows *rows,
+                                     const struct gm_sample_tokens *chosen,
+                                     const struct gm_sample_tokens *rejected,
+                                     struct gm_error *err) GM_MUST_USE;
 /* Fills `fields` of the dataset, whose blobs are held for the caller. Ends the rows in every
    case. */
 enum gm_status gm_text_rows_commit(struct gm_text_rows *rows, struct gm_dataset *out,

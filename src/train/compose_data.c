@@ -14,15 +14,27 @@ static char *pattern_of(const struct gm_job *job, const char *pattern)
     return path;
 }
 
+static enum gm_status model_files_open(const struct gm_job *job, struct gm_model_files *out,
+                                       struct gm_error *err)
+{
+    char *template = job->chat_template != NULL ? gm_job_path(job, job->chat_template) : NULL;
+    if (job->chat_template != NULL && template == NULL)
+        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    const enum gm_status status = gm_model_files_open_with(job->base, template, out, err);
+    gm_mem_free(template);
+    return status;
+}
+
 static enum gm_status text_import(struct gm_composed *out, const char *path, struct gm_error *err)
 {
     const struct gm_job *job = out->job;
-    struct gm_model_files voice;
-    GM_TRY(gm_model_files_open(job->base, &voice, err));
-    const struct gm_text_rules rules = {.tokenizer = voice.tokenizer,
-                                        .chat = voice.chat,
-                                        .end = voice.end,
+    struct gm_model_files voice = {0};
+    GM_TRY(model_files_open(job, &voice, err));
+    const struct gm_text_rules rules = {.model = &voice,
+                                        .vocab = out->model->vocab,
                                         .seq = job->train.seq,
+                                        .pairs = job->objective == GM_OBJECTIVE_DPO,
+                                        .site = job->data.kind == GM_DATA_PRIVATE,
                                         .join = (enum gm_text_join)job->data.join};
     enum gm_status status = GM_OK;
     if (gm_tokenizer_vocab(voice.tokenizer) > out->model->vocab)

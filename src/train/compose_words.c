@@ -2,11 +2,13 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 
+#include "base/plain_text.h"
 #include "base/text.h"
 #include "model/adapter.h"
 
-enum { LINE_SIZE = 256, ROUND = 64 };
+enum { LINE_SIZE = 1024, ROUND = 64 };
 
 struct telling {
     void (*say)(void *ctx, const char *line);
@@ -20,7 +22,43 @@ static void GM_PRINTF(2, 3) say(const struct telling *to, const char *format, ..
     va_start(args, format);
     (void)vsnprintf(line, sizeof line, format, args);
     va_end(args);
+    gm_plain_text(line);
     to->say(to->ctx, line);
+}
+
+static void lengths_warn(const struct gm_text_facts *text, uint64_t seq, const struct telling *to)
+{
+    if (text->cut > 0)
+        say(to,
+            "%" PRIu64 " document%s truncated at %" PRIu64 " tokens; the longest has %" PRIu64
+            " (\"seq\" in \"train\")",
+            text->cut, text->cut == 1 ? " is" : "s are", seq, text->longest);
+    if (text->unfinished > 0)
+        say(to,
+            "warning: truncation cuts the end mark off %" PRIu64
+            " document%s; the model does not learn to stop from such samples",
+            text->unfinished, gm_text_s(text->unfinished));
+    if (text->dropped > 0)
+        say(to,
+            "warning: %" PRIu64
+            " document%s dropped because the prompt alone fills \"seq\": %" PRIu64
+            "; the longest prompt has %" PRIu64 " tokens",
+            text->dropped, text->dropped == 1 ? " is" : "s are", seq, text->prompt_most);
+    if (text->empty > 0)
+        say(to, "warning: %" PRIu64 " record%s dropped for having nothing to learn", text->empty,
+            text->empty == 1 ? " is" : "s are");
+}
+
+void gm_composed_warn(const struct gm_composed *composed, void (*tell)(void *ctx, const char *line),
+                      void *ctx)
+{
+    const struct telling to = {tell, ctx};
+    lengths_warn(&composed->text, composed->job->train.seq, &to);
+    for (const char *line = composed->text.notes; *line != '\0';) {
+        const size_t size = strcspn(line, "\n");
+        say(&to, "%.*s", (int)size, line);
+        line += size + (line[size] == '\n');
+    }
 }
 
 static void text_tell(const struct gm_composed *composed, const struct telling *to)
@@ -37,12 +75,7 @@ static void text_tell(const struct gm_composed *composed, const struct telling *
         text->tokens, text->targets);
     say(to, "samples: %" PRIu64 " of %" PRIu64 " tokens, %" PRIu64 " held out for validation",
         samples, seq, samples - trained);
-    if (text->cut > 0)
-        say(to,
-            "%" PRIu64 " document%s truncated at %" PRIu64 " tokens; the longest has %" PRIu64
-            " (\"seq\" in \"train\")",
-            text->cut, text->cut == 1 ? " is" : "s are", seq, text->longest);
-    else if (text->longest > 0 && 2 * enough <= seq)
+    if (text->longest > 0 && 2 * enough <= seq)
         say(to,
             "no document is longer than %" PRIu64 " tokens: \"seq\": %" PRIu64
             " in \"train\" gives the same and is %.1f times as fast",
@@ -121,10 +154,11 @@ void gm_composed_tell(const struct gm_composed *composed, void (*tell)(void *ctx
             gm_profile_name(recipe->profile), recipe->shard_count - recipe->second_first,
             gm_profile_name(recipe->second_profile));
     version_tell(recipe, &to);
-    if (composed->job->base == NULL)
-        return;
     if (composed->job->data.kind == GM_DATA_TEXT)
         text_tell(composed, &to);
+    gm_composed_warn(composed, tell, ctx);
+    if (composed->job->base == NULL)
+        return;
     const struct gm_model *base = composed->model->base;
     if (base != NULL)
         adapter_tell(composed, &to);

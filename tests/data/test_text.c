@@ -39,10 +39,9 @@ static void place_close(struct place *place)
 static enum gm_status import(struct place *place, const char *name, enum gm_text_join join,
                              struct gm_error *err)
 {
-    const struct gm_text_rules rules = {.tokenizer = place->tokenizer,
-                                        .end = gm_tokenizer_find(place->tokenizer, "<|end|>"),
-                                        .seq = SEQ,
-                                        .join = join};
+    const struct gm_model_files model = {.tokenizer = place->tokenizer,
+                                         .end = gm_tokenizer_find(place->tokenizer, "<|end|>")};
+    const struct gm_text_rules rules = {.model = &model, .seq = SEQ, .join = join};
     struct gm_dataset set;
     GM_TRY(gm_dataset_import_text(place->store, gm_folder_path(&place->folder, name), &rules,
                                   &place->facts, &set, err));

@@ -51,6 +51,11 @@ void gm_dry_run_tell(const struct gm_composed *composed, const struct gm_device 
     gm_composed_tell_native(recipe, device->native, info.name, say, NULL);
 }
 
+void gm_dry_run_warn(const struct gm_composed *composed)
+{
+    gm_composed_warn(composed, say, NULL);
+}
+
 struct report {
     const struct gm_composed *composed;
     struct gm_local_memory memory, least;
@@ -104,6 +109,7 @@ static enum gm_status job_report(const struct gm_args *args, const struct gm_com
     r.tokens = (uint64_t)recipe->step_count * recipe->samples_per_step * recipe->tokens_per_sample;
     r.flops = (double)r.memory.step_flops * recipe->step_count;
     if (gm_args_has(args, "--json")) {
+        gm_dry_run_warn(composed);
         report_print_json(&r);
     } else {
         gm_dry_run_tell(composed, device, &r.memory);

@@ -11,5 +11,7 @@ void gm_dry_run_tell(const struct gm_composed *composed, const struct gm_device 
 
 /* `args` are those of `train`. GM_LIMIT, after the figures: the job does not fit. */
 enum gm_status gm_dry_run(const struct gm_args *args, struct gm_error *err) GM_MUST_USE;
+/* Only the warnings about the data, for a run whose output is JSON or a single line. */
+void gm_dry_run_warn(const struct gm_composed *composed);
 
 #endif

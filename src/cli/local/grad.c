@@ -7,6 +7,7 @@
 #include "base/scratch.h"
 #include "cli/hardware/device.h"
 #include "cli/json_print.h"
+#include "cli/local/dry_run.h"
 #include "cli/local/grad_write.h"
 #include "cli/stop.h"
 #include "cli/verb.h"
@@ -110,6 +111,7 @@ static enum gm_status grad_do(struct grad *grad, const char *scratch, struct gm_
     GM_TRY(gm_blob_store_open(scratch, 0, &grad->store, err));
     GM_TRY(gm_compose(grad->args->operands[0], GM_COMPOSE_GRADIENTS, grad->store, &grad->composed,
                       err));
+    gm_dry_run_warn(&grad->composed);
     GM_TRY(gm_args_u64(grad->args, "--step", 0, grad->composed.recipe.step_count - 1, &step, err));
     GM_TRY(gm_device_from_args(grad->args, &grad->device, err));
     GM_TRY(gm_local_new(&grad->composed, grad->device, &grad->local, err));

@@ -129,9 +129,7 @@ static enum gm_status rows_make(const struct gm_site_dataset *set,
     struct gm_buf records;
     GM_TRY(text_write(set, path, err));
     gm_buf_init(&records, SIZE_MAX);
-    const struct gm_text_rules rules = {.tokenizer = voice->tokenizer,
-                                        .chat = voice->chat,
-                                        .end = voice->end,
+    const struct gm_text_rules rules = {.model = voice,
                                         .seq = out->seq,
                                         .join = GM_JOIN_NONE,
                                         .records = &records,
