@@ -9,6 +9,11 @@
 
 #define GM_LOSS_IGNORED 0xffffffffu /* a target that takes no part */
 
+GM_FN float gm_cross_entropy_row(float at_target, float m, float l)
+{
+    return gm_f32_canonical(gm_f32_log(l) + (m - at_target));
+}
+
 /* m = max, l = Sum(exp(x - m)), the row's loss log(l) + (m - x[target]), +0 where ignored; used = 1
    or 0. Item: a row of x (R, n). */
 GM_KERNEL void gm_k_cross_entropy_rows(gm_u64 count, GM_GLOBAL const float *x,
@@ -33,7 +38,7 @@ GM_KERNEL void gm_k_cross_entropy_rows(gm_u64 count, GM_GLOBAL const float *x,
     m[row] = gm_f32_canonical(best);
     l[row] = gm_f32_canonical(total);
     used[row] = t != GM_LOSS_IGNORED;
-    loss[row] = t == GM_LOSS_IGNORED ? 0.0f : gm_f32_log(total) + (best - at[t]);
+    loss[row] = t == GM_LOSS_IGNORED ? 0.0f : gm_cross_entropy_row(at[t], best, total);
 }
 
 /* The rows' losses alone, from their m and l. Item: a row. */
@@ -46,9 +51,7 @@ GM_KERNEL void gm_k_row_losses(gm_u64 count, GM_GLOBAL const float *x,
     if (row >= count)
         return;
     gm_u32 t = target[row];
-    loss[row] = t == GM_LOSS_IGNORED
-                    ? 0.0f
-                    : gm_f32_canonical(gm_f32_log(l[row]) + (m[row] - x[row * n + t]));
+    loss[row] = t == GM_LOSS_IGNORED ? 0.0f : gm_cross_entropy_row(x[row * n + t], m[row], l[row]);
 }
 
 /* (exp(x - m) / l - [column is the target]) * dloss; an ignored row is +0. Item: (column, row). */
@@ -59,17 +62,19 @@ GM_FN float gm_cross_entropy_dx(float x, float m, float l, gm_u32 hit, gm_u32 ig
     return gm_f32_canonical(gm_f32_select(ignored, 0.0f, dx));
 }
 
+/* dloss_step is 1 if each row has its own dloss, and 0 if all have the same. */
 GM_KERNEL void gm_k_cross_entropy_grad(gm_u64 count, GM_GLOBAL const float *x,
                                        GM_GLOBAL const gm_u32 *target, GM_GLOBAL const float *m,
                                        GM_GLOBAL const float *l, GM_GLOBAL const float *dloss,
-                                       GM_GLOBAL float *dx, gm_u64 n GM_ITEM_PARAMS)
+                                       GM_GLOBAL float *dx, gm_u64 n,
+                                       gm_u32 dloss_step GM_ITEM_PARAMS)
 {
     gm_u64 i = GM_ID(0);
     gm_u64 row = GM_ID(1);
     gm_u32 t = target[row];
     if (i < count)
         dx[row * n + i] = gm_cross_entropy_dx(x[row * n + i], m[row], l[row], (gm_u32)i == t,
-                                              t == GM_LOSS_IGNORED, dloss[0]);
+                                              t == GM_LOSS_IGNORED, dloss[row * dloss_step]);
 }
 
 /* The first level of Sum((x - t)^2), d = x - t rounded. Item: a block. */

@@ -62,7 +62,7 @@ GM_GROUP_KERNEL(256) void gm_k_cross_entropy_lanes(GM_GLOBAL const float *x,
         m[row] = gm_f32_canonical(best);
         l[row] = gm_f32_canonical(total);
         used[row] = t != GM_LOSS_IGNORED;
-        loss[row] = t == GM_LOSS_IGNORED ? 0.0f : gm_f32_log(total) + (best - at[t]);
+        loss[row] = t == GM_LOSS_IGNORED ? 0.0f : gm_cross_entropy_row(at[t], best, total);
     }
 }
 
@@ -70,14 +70,14 @@ GM_GROUP_KERNEL(256) void gm_k_cross_entropy_lanes(GM_GLOBAL const float *x,
 GM_GROUP_KERNEL(256) void gm_k_cross_entropy_grad_lanes(
     GM_GLOBAL const float *x, GM_GLOBAL const gm_u32 *target, GM_GLOBAL const float *m,
     GM_GLOBAL const float *l, GM_GLOBAL const float *dloss, GM_GLOBAL float *dx,
-    gm_u32 n GM_GROUP_PARAMS)
+    gm_u32 n, gm_u32 dloss_step GM_GROUP_PARAMS)
 {
     gm_u64 row = GM_GROUP(1);
     gm_u32 first = (gm_u32)GM_GROUP(0) * 1024 + GM_LOCAL_ID;
     gm_u32 t = target[row];
     float best = m[row];
     float sum = l[row];
-    float scale = dloss[0];
+    float scale = dloss[row * dloss_step];
     float v[4];
     GM_UNROLL
     for (gm_u32 j = 0; j < 4; j++)

@@ -273,6 +273,8 @@ bool gm_lower_index_check(const struct gm_node *node, const struct gm_tensor_des
         return true;
     case GM_OP_CROSS_ENTROPY:
     case GM_OP_CROSS_ENTROPY_GRAD:
+    case GM_OP_TOKEN_LOSSES:
+    case GM_OP_TOKEN_LOSSES_GRAD:
     case GM_OP_ROW_LOSSES:
         *out = (struct gm_index_check){1, gm_tensor_cols(&values[node->inputs[0]]), UINT32_MAX};
         return true;

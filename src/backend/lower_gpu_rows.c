@@ -154,17 +154,19 @@ bool gm_lower_gpu_cross_entropy(const struct gm_tuning *tuning, struct gm_loweri
     (void)tuning;
     if (rows == 0 || n == 0 || n > LOSS_ROW_MAX)
         return false;
-    uint64_t loss = gm_lower_scratch_new(l, rows);
+    const bool summed = l->node->op == GM_OP_CROSS_ENTROPY;
+    uint64_t loss = summed ? gm_lower_scratch_new(l, rows) : 0;
     uint64_t used = gm_lower_scratch_new(l, rows);
     gm_lower_launch(l, GM_KERNEL_cross_entropy_lanes, rows, 1);
     gm_lower_in(l, 0);
     gm_lower_in(l, 1);
     gm_lower_out(l, 2);
     gm_lower_out(l, 3);
-    gm_lower_scratch(l, loss);
+    summed ? gm_lower_scratch(l, loss) : gm_lower_out(l, 0);
     gm_lower_scratch(l, used);
     gm_lower_u32(l, (uint32_t)n);
-    lower_sum_levels(l, loss, rows, 0);
+    if (summed)
+        lower_sum_levels(l, loss, rows, 0);
     gm_lower_sum_levels(l, GM_KERNEL_sum_u32_blocks, used, rows, 1);
     return true;
 }
@@ -181,5 +183,6 @@ bool gm_lower_gpu_cross_entropy_grad(const struct gm_tuning *tuning, struct gm_l
         gm_lower_in(l, i);
     gm_lower_out(l, 0);
     gm_lower_u32(l, (uint32_t)n);
+    gm_lower_u32(l, l->node->op == GM_OP_TOKEN_LOSSES_GRAD);
     return true;
 }

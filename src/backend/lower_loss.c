@@ -3,17 +3,19 @@
 void gm_lower_cross_entropy(struct gm_lowering *l)
 {
     uint64_t rows = gm_tensor_rows(l->inputs[0]);
-    uint64_t loss = gm_lower_scratch_new(l, rows);
+    const bool summed = l->node->op == GM_OP_CROSS_ENTROPY;
+    uint64_t loss = summed ? gm_lower_scratch_new(l, rows) : 0;
     uint64_t used = gm_lower_scratch_new(l, rows);
     gm_lower_launch(l, GM_KERNEL_cross_entropy_rows, rows, 1);
     gm_lower_in(l, 0);
     gm_lower_in(l, 1);
     gm_lower_out(l, 2);
     gm_lower_out(l, 3);
-    gm_lower_scratch(l, loss);
+    summed ? gm_lower_scratch(l, loss) : gm_lower_out(l, 0);
     gm_lower_scratch(l, used);
     gm_lower_u64(l, gm_tensor_cols(l->inputs[0]));
-    gm_lower_sum_levels(l, GM_KERNEL_sum_blocks, loss, rows, 0);
+    if (summed)
+        gm_lower_sum_levels(l, GM_KERNEL_sum_blocks, loss, rows, 0);
     gm_lower_sum_levels(l, GM_KERNEL_sum_u32_blocks, used, rows, 1);
 }
 
@@ -25,6 +27,17 @@ void gm_lower_cross_entropy_grad(struct gm_lowering *l)
         gm_lower_in(l, i);
     gm_lower_out(l, 0);
     gm_lower_u64(l, n);
+    gm_lower_u32(l, l->node->op == GM_OP_TOKEN_LOSSES_GRAD);
+}
+
+void gm_lower_token_losses(struct gm_lowering *l)
+{
+    gm_lower_cross_entropy(l);
+}
+
+void gm_lower_token_losses_grad(struct gm_lowering *l)
+{
+    gm_lower_cross_entropy_grad(l);
 }
 
 void gm_lower_mse(struct gm_lowering *l)

@@ -3,6 +3,7 @@
 #define GM_CLIENT_MARKET_H
 
 #include "core/profile.h"
+#include "model/job_source.h"
 #include "transfer/transfer.h"
 
 struct gm_market {
@@ -73,7 +74,7 @@ struct gm_market_sent {
 
 /* Composes the job file and sends it: blobs first, then the recipe. `market->tell` hears first what
    the job will cost at a broker with a price, and whether another profile would be faster there. */
-enum gm_status gm_market_submit(struct gm_market *market, const char *job_path,
+enum gm_status gm_market_submit(struct gm_market *market, const struct gm_job_source *source,
                                 const struct gm_market_budget *budget, struct gm_market_sent *sent,
                                 struct gm_error *err) GM_MUST_USE;
 

@@ -210,14 +210,14 @@ enum gm_status gm_market_send(struct gm_market *market, const struct gm_composed
     return recipe_submit(market, composed, budget, &order, sent, err);
 }
 
-static enum gm_status job_send(struct gm_market *market, const char *job_path,
+static enum gm_status job_send(struct gm_market *market, const struct gm_job_source *source,
                                const struct gm_market_budget *budget, const char *scratch,
                                struct gm_market_sent *sent, struct gm_error *err)
 {
     struct gm_blob_store *store;
     struct gm_composed composed;
     GM_TRY(gm_blob_store_open(scratch, 0, &store, err));
-    enum gm_status status = gm_compose(job_path, GM_COMPOSE_TRAINING, store, &composed, err);
+    enum gm_status status = gm_compose_source(source, GM_COMPOSE_TRAINING, store, &composed, err);
     if (status == GM_OK) {
         if (market->tell != NULL)
             gm_composed_tell(&composed, market->tell, market->tell_ctx);
@@ -228,13 +228,13 @@ static enum gm_status job_send(struct gm_market *market, const char *job_path,
     return status;
 }
 
-enum gm_status gm_market_submit(struct gm_market *market, const char *job_path,
+enum gm_status gm_market_submit(struct gm_market *market, const struct gm_job_source *source,
                                 const struct gm_market_budget *budget, struct gm_market_sent *sent,
                                 struct gm_error *err)
 {
     char *scratch;
     GM_TRY(gm_scratch_make(&scratch, err));
-    enum gm_status status = job_send(market, job_path, budget, scratch, sent, err);
+    enum gm_status status = job_send(market, source, budget, scratch, sent, err);
     gm_scratch_remove(scratch);
     return status;
 }

@@ -366,13 +366,23 @@ static void make_cross_entropy(struct gm_case *c)
     gm_case_input(c, GM_FILL_TARGET, v, DIMS(r));
 }
 
-static void make_cross_entropy_grad(struct gm_case *c)
+static void loss_grad_make(struct gm_case *c, bool by_rows)
 {
     make_cross_entropy(c);
     uint64_t r = c->inputs[0].desc.dims[0];
     gm_case_input(c, GM_FILL_POSITIVE, 0, DIMS(r));
     gm_case_input(c, GM_FILL_POSITIVE, 0, DIMS(r));
-    gm_case_input(c, GM_FILL_NORMAL, 0, DIMS(1));
+    gm_case_input(c, GM_FILL_NORMAL, 0, DIMS(by_rows ? r : 1));
+}
+
+static void make_cross_entropy_grad(struct gm_case *c)
+{
+    loss_grad_make(c, false);
+}
+
+static void make_token_losses_grad(struct gm_case *c)
+{
+    loss_grad_make(c, true);
 }
 
 static void make_mse(struct gm_case *c)
@@ -537,6 +547,9 @@ const struct gm_case_op gm_case_ops[] = {
     {GM_OP_EMBEDDING, make_embedding_f16, 0, false, gm_reference_embedding, "embedding_f16"},
     {GM_OP_MATMUL, make_matmul_nf4, ULPS(16), false, gm_reference_matmul, "matmul_nf4"},
     {GM_OP_MATMUL, make_matmul_q8, ULPS(16), false, gm_reference_matmul, "matmul_q8"},
+    {GM_OP_TOKEN_LOSSES, make_cross_entropy, ULPS(8), true, gm_reference_token_losses, NULL},
+    {GM_OP_TOKEN_LOSSES_GRAD, make_token_losses_grad, ULPS(4), false,
+     gm_reference_token_losses_grad, NULL},
 };
 
 const uint32_t gm_case_op_count = sizeof gm_case_ops / sizeof *gm_case_ops;

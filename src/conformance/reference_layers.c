@@ -270,10 +270,11 @@ void gm_reference_attention_grad(const struct gm_case *c, double *const *in, dou
 
 /* ---- losses ---- */
 
-void gm_reference_cross_entropy(const struct gm_case *c, double *const *in, double *const *out)
+static void losses(const struct gm_case *c, double *const *in, double *const *out, uint64_t step)
 {
     uint64_t n = gm_tensor_cols(IN(0));
-    out[0][0] = out[1][0] = 0;
+    out[1][0] = 0;
+    EACH(r, gm_tensor_rows(IN(0))) out[0][r * step] = 0;
     EACH(r, gm_tensor_rows(IN(0)))
     {
         double m = -INFINITY, l = 0;
@@ -283,9 +284,19 @@ void gm_reference_cross_entropy(const struct gm_case *c, double *const *in, doub
         out[3][r] = l;
         if (in[1][r] == UINT32_MAX)
             continue;
-        out[0][0] += log(l) + m - in[0][r * n + (uint64_t)in[1][r]];
+        out[0][r * step] += log(l) + m - in[0][r * n + (uint64_t)in[1][r]];
         out[1][0] += 1;
     }
+}
+
+void gm_reference_cross_entropy(const struct gm_case *c, double *const *in, double *const *out)
+{
+    losses(c, in, out, 0);
+}
+
+void gm_reference_token_losses(const struct gm_case *c, double *const *in, double *const *out)
+{
+    losses(c, in, out, 1);
 }
 
 void gm_reference_cross_entropy_grad(const struct gm_case *c, double *const *in, double *const *out)
@@ -296,8 +307,14 @@ void gm_reference_cross_entropy_grad(const struct gm_case *c, double *const *in,
         uint64_t r = at / n;
         double p = exp(in[0][at] - in[2][r]) / in[3][r];
         double hit = in[1][r] == (double)(at % n) ? 1 : 0;
-        out[0][at] = in[1][r] == UINT32_MAX ? 0 : (p - hit) * in[4][0];
+        out[0][at] =
+            in[1][r] == UINT32_MAX ? 0 : (p - hit) * in[4][gm_tensor_count(IN(4)) > 1 ? r : 0];
     }
+}
+
+void gm_reference_token_losses_grad(const struct gm_case *c, double *const *in, double *const *out)
+{
+    gm_reference_cross_entropy_grad(c, in, out);
 }
 
 void gm_reference_mse(const struct gm_case *c, double *const *in, double *const *out)

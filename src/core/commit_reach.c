@@ -104,9 +104,22 @@ static struct gm_reach_need cross_entropy(const struct gm_node *node, uint32_t o
     return output == 0 && slot >= node->input_count + 2 ? once(GM_REACH_WHOLE) : NOTHING;
 }
 
-static struct gm_reach_need cross_entropy_grad(enum gm_reach reach, uint32_t slot)
+/* Which logit a row's loss reads is in the data, so the whole row is opened. */
+static struct gm_reach_need token_losses(const struct gm_node *node, uint32_t output,
+                                         enum gm_reach reach, uint32_t slot)
 {
-    return slot == 0 ? once(reach) : slot < 4 ? number_per_row(reach) : once(GM_REACH_TILE);
+    if (output > 0)
+        return cross_entropy(node, output, reach, slot);
+    if (slot == 0)
+        return sums_of_rows(reach);
+    return slot == 1 || slot >= node->input_count + 2 ? once(reach) : NOTHING;
+}
+
+static struct gm_reach_need cross_entropy_grad(const struct gm_node *node, enum gm_reach reach,
+                                               uint32_t slot)
+{
+    const bool by_rows = slot < 4 || node->op == GM_OP_TOKEN_LOSSES_GRAD;
+    return slot == 0 ? once(reach) : by_rows ? number_per_row(reach) : once(GM_REACH_TILE);
 }
 
 static struct gm_reach_need reshape(const struct gm_program *program, const struct gm_node *node,
@@ -253,8 +266,11 @@ struct gm_reach_need gm_reach_need(const struct gm_program *program, const struc
                    : times(reach, 2);
     case GM_OP_CROSS_ENTROPY:
         return cross_entropy(node, output, reach, slot);
+    case GM_OP_TOKEN_LOSSES:
+        return token_losses(node, output, reach, slot);
     case GM_OP_CROSS_ENTROPY_GRAD:
-        return slot < node->input_count ? cross_entropy_grad(reach, slot) : NOTHING;
+    case GM_OP_TOKEN_LOSSES_GRAD:
+        return slot < node->input_count ? cross_entropy_grad(node, reach, slot) : NOTHING;
     case GM_OP_MAX_POOL2D:
         return slot == 0 ? times(reach, node->attrs[0] * node->attrs[1]) : NOTHING;
     default: /* elementwise, or close to it */

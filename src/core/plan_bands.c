@@ -43,6 +43,16 @@ static uint32_t output_count_of(const struct gm_node *node)
     return gm_op_find(node->op)->output_count;
 }
 
+static bool is_softmax(enum gm_op op)
+{
+    return op == GM_OP_CROSS_ENTROPY || op == GM_OP_TOKEN_LOSSES;
+}
+
+static bool is_softmax_grad(enum gm_op op)
+{
+    return op == GM_OP_CROSS_ENTROPY_GRAD || op == GM_OP_TOKEN_LOSSES_GRAD;
+}
+
 static bool is_cut(enum cut cut)
 {
     return cut == CUT_ROWS || cut == CUT_SUM;
@@ -64,7 +74,10 @@ static uint32_t inputs_by_rows(const struct gm_node *node)
     case GM_OP_MATMUL:
         return is_sum(node) ? 3 : node->attrs[0] == 0 && node->attrs[2] == 0;
     case GM_OP_CROSS_ENTROPY:
+    case GM_OP_TOKEN_LOSSES:
         return 3;
+    case GM_OP_TOKEN_LOSSES_GRAD:
+        return 31;
     case GM_OP_CROSS_ENTROPY_GRAD:
         return 15;
     case GM_OP_SUM_ROWS:
@@ -99,10 +112,10 @@ static bool widen(struct banding *b, gm_value value)
 static bool width_spread(struct banding *b, const struct gm_node *node)
 {
     bool grown = false;
-    if (node->op == GM_OP_MATMUL || node->op == GM_OP_SUM_ROWS || node->op == GM_OP_CROSS_ENTROPY ||
+    if (node->op == GM_OP_MATMUL || node->op == GM_OP_SUM_ROWS || is_softmax(node->op) ||
         !touches_wide(b, node))
         return false;
-    const uint32_t inputs = node->op == GM_OP_CROSS_ENTROPY_GRAD ? 1 : inputs_by_rows(node);
+    const uint32_t inputs = is_softmax_grad(node->op) ? 1 : inputs_by_rows(node);
     for (uint32_t i = 0; i < node->input_count; i++)
         grown = ((inputs >> i & 1) != 0 && widen(b, node->inputs[i])) || grown;
     return widen(b, node->output_first) || grown;
@@ -128,13 +141,15 @@ static bool wide_find(struct banding *b, gm_value logits)
     return !grown;
 }
 
-/* The loss and the count are sums over all bands; its other outputs go by rows. */
+/* The count and cross_entropy's loss are sums over all bands; other outputs go by rows. */
 static bool is_by_rows(const struct banding *b, gm_value value)
 {
     const uint32_t n = b->lives[value].first;
     const struct gm_node *node = &b->program->nodes[n];
-    return b->cuts[n] == CUT_ROWS &&
-           (node->op != GM_OP_CROSS_ENTROPY || value >= node->output_first + 2);
+    const uint32_t sums = node->op == GM_OP_CROSS_ENTROPY  ? 3
+                          : node->op == GM_OP_TOKEN_LOSSES ? 2
+                                                           : 0;
+    return b->cuts[n] == CUT_ROWS && (sums >> (value - node->output_first) & 1) == 0;
 }
 
 /* Whether the value is there only after the last band. */
@@ -166,13 +181,10 @@ static bool cut_choose(struct banding *b, uint32_t n)
     return by_rows != 0 && !(is_sum(node) && b->wide[node->output_first]);
 }
 
-static bool bands_find(struct banding *b)
+static bool bands_find(struct banding *b, gm_value logits)
 {
     const struct gm_program *program = b->program;
-    gm_value logits = GM_VALUE_NONE;
-    for (uint32_t n = 0; n < program->node_count && logits == GM_VALUE_NONE; n++)
-        logits = program->nodes[n].op == GM_OP_CROSS_ENTROPY ? program->nodes[n].inputs[0] : logits;
-    if (logits == GM_VALUE_NONE || program->values[logits].rank < 2)
+    if (program->values[logits].rank < 2)
         return false;
     b->rows = gm_tensor_rows(&program->values[logits]);
     b->columns = gm_tensor_cols(&program->values[logits]);
@@ -272,14 +284,15 @@ static void band_node_add(struct banding *b, const struct gm_node *whole)
 {
     struct gm_node node = *whole;
     struct gm_tensor_desc outputs[GM_OP_OUTPUTS_MAX];
-    const bool of_loss = node.op == GM_OP_CROSS_ENTROPY || node.op == GM_OP_CROSS_ENTROPY_GRAD;
+    const bool of_loss = is_softmax(node.op) || is_softmax_grad(node.op);
     for (uint32_t i = 0; i < node.input_count; i++)
         node.inputs[i] = (inputs_by_rows(whole) >> i & 1) != 0
                              ? band_of(b, whole->inputs[i], of_loss && i > 0)
                              : b->map[whole->inputs[i]];
     for (uint32_t j = 0; j < output_count_of(whole); j++) {
         const gm_value value = whole->output_first + j;
-        outputs[j] = is_by_rows(b, value) ? band_desc(b, value, j > 0) : b->program->values[value];
+        outputs[j] = is_by_rows(b, value) ? band_desc(b, value, is_softmax(node.op))
+                                          : b->program->values[value];
     }
     const gm_value first = gm_derived_node(b->to, &node, outputs);
     for (uint32_t j = 0; j < output_count_of(whole); j++) {
@@ -381,7 +394,8 @@ static struct gm_derived *bands_write(struct banding *b)
     return b->to != NULL ? gm_derived_finish(b->to, b->from, b->map) : NULL;
 }
 
-enum gm_status gm_derive_bands(const struct gm_derived *from, struct gm_derived **out)
+static enum gm_status logits_band(const struct gm_derived *from, gm_value logits,
+                                  struct gm_derived **out)
 {
     const struct gm_program *program = &from->program;
     struct banding b = {.from = from,
@@ -391,7 +405,7 @@ enum gm_status gm_derive_bands(const struct gm_derived *from, struct gm_derived 
                         .cuts = gm_mem_new(program->node_count, sizeof *b.cuts)};
     bool there = b.lives != NULL && b.wide != NULL && b.cuts != NULL;
     *out = NULL;
-    if (there && bands_find(&b)) {
+    if (there && bands_find(&b, logits)) {
         *out = bands_write(&b);
         there = *out != NULL;
     }
@@ -399,4 +413,63 @@ enum gm_status gm_derive_bands(const struct gm_derived *from, struct gm_derived 
     gm_mem_free(b.wide);
     gm_mem_free(b.cuts);
     return there ? GM_OK : GM_NO_MEMORY;
+}
+
+/* ---- several sets of logits ---- */
+
+/* The first logits with so many rows, or with any number for 0. Bands have fewer. */
+static gm_value logits_find(const struct gm_program *program, uint64_t rows)
+{
+    for (uint32_t n = 0; n < program->node_count; n++) {
+        const struct gm_node *node = &program->nodes[n];
+        if ((is_softmax(node->op) || (rows > 0 && is_softmax_grad(node->op))) &&
+            (rows == 0 || gm_tensor_rows(&program->values[node->inputs[0]]) == rows))
+            return node->inputs[0];
+    }
+    return GM_VALUE_NONE;
+}
+
+/* The gradient of token losses may depend on all of them, so it cannot share their pass over the
+   bands. Its logits are computed a second time. *out is NULL if there is no such gradient. */
+static enum gm_status passes_separate(const struct gm_derived *from, struct gm_derived **out)
+{
+    const struct gm_node *nodes = from->program.nodes;
+    struct gm_derived turned = *from;
+    *out = NULL;
+    for (uint32_t n = 1; n < from->program.node_count; n++) {
+        gm_value logits = nodes[n].inputs[0];
+        if (nodes[n].op != GM_OP_TOKEN_LOSSES_GRAD || logits < from->program.input_count)
+            continue;
+        turned.turn = n - 1;
+        *out = gm_derive_recompute(&turned, (struct gm_plan_moves){&logits, 1});
+        return *out != NULL ? GM_OK : GM_NO_MEMORY;
+    }
+    return GM_OK;
+}
+
+enum gm_status gm_derive_bands(const struct gm_derived *from, struct gm_derived **out)
+{
+    enum { SETS_MAX = 3 }; /* DPO's: of the reference, of the losses and of their gradient */
+    gm_value logits = logits_find(&from->program, 0);
+    *out = NULL;
+    if (logits == GM_VALUE_NONE)
+        return GM_OK;
+    const uint64_t rows = gm_tensor_rows(&from->program.values[logits]);
+    enum gm_status status = passes_separate(from, out);
+    for (uint32_t set = 0; set < SETS_MAX && status == GM_OK; set++) {
+        struct gm_derived *banded = NULL;
+        from = *out != NULL ? *out : from;
+        logits = logits_find(&from->program, rows);
+        if (logits != GM_VALUE_NONE)
+            status = logits_band(from, logits, &banded);
+        if (banded == NULL)
+            break;
+        gm_derived_free(*out);
+        *out = banded;
+    }
+    if (status != GM_OK) {
+        gm_derived_free(*out);
+        *out = NULL;
+    }
+    return status;
 }

@@ -1,20 +1,48 @@
 #include "model/job_base.h"
 
+#include <math.h>
 #include <string.h>
 
 #include "base/mem.h"
 #include "hub/hub.h"
+#include "model/job_profile.h"
 #include "model/pretrained.h"
 
-enum { ROUNDS = 3, SEQ = 512, EVALUATIONS = 20 };
+enum { EPOCHS = 3, BATCH = 8, SEQ = 512, SEQ_DPO = 1024, EVALUATIONS = 20 };
 
 /* What suits a few hundred to some thousand texts; docs/reference/job-file.md names them. */
-static const char data_defaults[] = "{\"validation\": 0.05}";
-static const char train_defaults[] = "{\"batch\": 8, \"clip_norm\": 1, \"dropout\": 0,"
-                                     " \"optimizer\": {\"name\": \"adamw\", \"lr\": 5e-5},"
+static const char data_defaults[] = "{\"kind\": \"text\", \"validation\": 0.05}";
+static const char train_defaults[] = "{\"clip_norm\": 1, \"dropout\": 0, \"optimizer\": {},"
                                      " \"schedule\": {\"name\": \"linear\"}}";
-/* Adapters want ten times the rate of whole models. */
-static const char optimizer_adapter[] = "{\"name\": \"adamw\", \"lr\": 5e-4}";
+
+/* Adapters want ten times the rate of whole models. DPO's is TRL's. */
+static double rate_of(const struct gm_job *job)
+{
+    if (job->objective == GM_OBJECTIVE_DPO)
+        return job->adapter.wanted ? 1e-5 : 1e-6;
+    return job->adapter.wanted ? 5e-4 : 5e-5;
+}
+
+static bool default_add(json_t *object, const char *name, json_t *value)
+{
+    if (json_is_object(object) && json_object_get(object, name) == NULL)
+        return json_object_set_new(object, name, value) == 0;
+    json_decref(value);
+    return true;
+}
+
+/* What depends on other settings. The rates are AdamW's, so SGD has to name its own. */
+static bool train_complete(const struct gm_job *job, json_t *train)
+{
+    json_t *optimizer = json_object_get(train, "optimizer");
+    const char *name = json_string_value(json_object_get(optimizer, "name"));
+    const json_int_t said = json_integer_value(json_object_get(train, "shards"));
+    const json_int_t shards = said > 0 && said <= GM_JOB_SHARDS_MAX ? said : 1;
+    return default_add(train, "batch", json_integer((BATCH + shards - 1) / shards * shards)) &&
+           default_add(json_object_get(train, "schedule"), "name", json_string("linear")) &&
+           ((name != NULL && strcmp(name, "adamw") != 0) ||
+            default_add(optimizer, "lr", json_real(rate_of(job))));
+}
 
 enum gm_status gm_job_base_begin(const struct gm_job *job, struct gm_error *err)
 {
@@ -39,9 +67,6 @@ enum gm_status gm_job_base_defaults(struct gm_job *job, const json_t **data, con
     bool done = added[0] != NULL && added[1] != NULL;
     if (done && kind != NULL && strcmp(kind, "private") == 0)
         (void)json_object_clear(added[0]); /* nothing can be held back of it here */
-    if (done && job->adapter.wanted)
-        done =
-            json_object_set_new(added[1], "optimizer", json_loads(optimizer_adapter, 0, NULL)) == 0;
     if (done && kept[1] == NULL) {
         kept[1] = json_object();
         done = json_object_set_new(root, "train", kept[1]) == 0;
@@ -52,7 +77,7 @@ enum gm_status gm_job_base_defaults(struct gm_job *job, const json_t **data, con
             done = json_object_update_missing(kept[i], added[i]) == 0;
         json_decref(added[i]);
     }
-    if (!done)
+    if (!done || !train_complete(job, kept[1]))
         return gm_error_set(err, GM_NO_MEMORY, "%s: not enough memory", job->doc->name);
     *data = kept[0];
     *train = kept[1];
@@ -84,22 +109,27 @@ enum gm_status gm_job_base_find_config(struct gm_job *job, struct gm_error *err)
     return job->base != NULL ? GM_OK : status;
 }
 
-uint64_t gm_job_base_seq(const struct gm_model *model)
+uint64_t gm_job_base_seq(const struct gm_job *job, const struct gm_model *model)
 {
-    return model->positions < SEQ ? model->positions : SEQ;
+    const uint64_t seq = job->objective == GM_OBJECTIVE_DPO ? SEQ_DPO : SEQ;
+    return model->positions < seq ? model->positions : seq;
 }
 
 void gm_job_complete(struct gm_job *job, uint64_t sample_count)
 {
     struct gm_job_train *train = &job->train;
     if (train->steps == 0) {
-        train->steps = (ROUNDS * sample_count + train->batch - 1) / train->batch;
+        const double epochs = train->epochs > 0 ? train->epochs : EPOCHS;
+        const uint64_t samples = (uint64_t)llround(epochs * (double)sample_count);
+        train->steps = (samples + train->batch - 1) / train->batch;
         train->steps = train->steps > 0 ? train->steps : 1;
     }
     if (train->eval_every == 0)
         train->eval_every = (train->steps + EVALUATIONS - 1) / EVALUATIONS;
     struct gm_schedule_config *schedule = &train->update.schedule;
     schedule->total_steps = train->steps;
+    if (train->warmup_share > 0)
+        schedule->warmup_steps = (uint64_t)ceil(train->warmup_share * (double)train->steps);
     if (schedule->warmup_steps > train->steps)
         schedule->warmup_steps = train->steps;
 }

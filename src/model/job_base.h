@@ -13,6 +13,6 @@ enum gm_status gm_job_base_defaults(struct gm_job *job, const json_t **data, con
 enum gm_status gm_job_base_find(struct gm_job *job, struct gm_error *err) GM_MUST_USE;
 /* The same, but a model in the Hub's cache may lack its weights. */
 enum gm_status gm_job_base_find_config(struct gm_job *job, struct gm_error *err) GM_MUST_USE;
-uint64_t gm_job_base_seq(const struct gm_model *model);
+uint64_t gm_job_base_seq(const struct gm_job *job, const struct gm_model *model);
 
 #endif

@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 #include <stddef.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "base/file.h"
@@ -81,6 +82,45 @@ static enum gm_status verify_parse(struct gm_job *job, const json_t *object, str
                         err);
 }
 
+/* Fields that are often written in the wrong section, or under their names in transformers. */
+static enum gm_status places_check(const struct gm_json *doc, struct gm_error *err)
+{
+    static const struct {
+        const char *names, *place;
+    } fields[] = {
+        {" objective ", "objective"},
+        {" chat_template chat_template_path ", "chat_template"},
+        {" beta ", "objective.beta"},
+        {" epochs num_train_epochs ", "train.epochs"},
+        {" max_steps ", "train.steps"},
+        {" lr learning_rate ", "train.optimizer.lr"},
+        {" warmup warmup_steps warmup_ratio ", "train.schedule.warmup"},
+        {" batch_size per_device_train_batch_size ", "train.batch"},
+        {" max_length max_seq_length ", "train.seq"},
+        {" save_steps ", "train.save_every"},
+        {" eval_steps ", "train.eval_every"},
+    };
+    static const char *const sections[] = {"", "model", "data", "train"};
+    char path[GM_JSON_PATH_CHARS], word[GM_JSON_PATH_CHARS];
+    const char *name;
+    json_t *value;
+    for (size_t s = 0; s < GM_FIELD_COUNT(sections); s++) {
+        json_t *section = s == 0 ? doc->root : json_object_get(doc->root, sections[s]);
+        json_object_foreach(section, name, value)
+        {
+            (void)snprintf(word, sizeof word, " %.100s ", name);
+            (void)gm_json_path(path, sections[s], name);
+            for (size_t i = 0; i < GM_FIELD_COUNT(fields); i++) {
+                if (strstr(fields[i].names, word) != NULL && strcmp(path, fields[i].place) != 0)
+                    return gm_json_fail(doc, path, GM_INVALID, err,
+                                        "unknown field, did you mean \"%s\"%s?", fields[i].place,
+                                        strchr(fields[i].place, '.') ? "" : " at the top level");
+            }
+        }
+    }
+    return GM_OK;
+}
+
 /* A name, or an object with the name and its settings. */
 static enum gm_status objective_parse(struct gm_job *job, const json_t *value, struct gm_error *err)
 {
@@ -130,6 +170,7 @@ static enum gm_status job_fill(struct gm_job *job, struct gm_error *err)
     job->verify = (struct gm_job_verify){.replay = 0.05, .replicate = 0.01};
     struct parts parts = {.given = {GM_JOB_PRECISION_ABSENT, GM_PROFILE_EXACT, NULL}};
     GM_TRY(gm_job_precision_check(job->doc, err));
+    GM_TRY(places_check(job->doc, err));
     if (json_is_object(json_object_get(job->doc->root, "profile")))
         fields[GM_FIELD_COUNT(fields) - 1] =
             (struct gm_field){.name = "profile",
@@ -188,12 +229,20 @@ enum gm_status gm_job_parse(const char *path, struct gm_bytes text, struct gm_jo
     return job_new(path, doc, out, err);
 }
 
-enum gm_status gm_job_load(const char *path, struct gm_job **out, struct gm_error *err)
+enum gm_status gm_job_open(const struct gm_job_source *source, struct gm_job **out,
+                           struct gm_error *err)
 {
     *out = NULL;
     struct gm_json *doc;
-    GM_TRY(gm_json_load(path, &doc, err));
-    return job_new(path, doc, out, err);
+    GM_TRY(gm_job_source_load(source, &doc, err));
+    GM_TRY(job_new(source->path, doc, out, err));
+    (*out)->source = *source;
+    return GM_OK;
+}
+
+enum gm_status gm_job_load(const char *path, struct gm_job **out, struct gm_error *err)
+{
+    return gm_job_open(&(struct gm_job_source){.path = path}, out, err);
 }
 
 void gm_job_free(struct gm_job *job)
@@ -263,7 +312,7 @@ enum gm_status gm_job_model_load(struct gm_job *job, struct gm_model **out, stru
     else if (status == GM_OK && job->base != NULL)
         gm_model_leave_padding_out(*out);
     if (status == GM_OK && job->base != NULL && job->train.seq == 0 && (*out)->tokens)
-        job->train.seq = gm_job_base_seq(*out);
+        job->train.seq = gm_job_base_seq(job, *out);
     if (status == GM_OK)
         status = fit_check(job, *out, err);
     if (status != GM_OK) {

@@ -5,6 +5,7 @@
 
 #include "core/profile.h"
 #include "model/job_data.h"
+#include "model/job_source.h"
 #include "model/train_programs.h"
 
 struct gm_job_model {
@@ -25,6 +26,8 @@ struct gm_job_adapter {
     const json_t *modules, *layers; /* NULL: all */
 };
 
+enum { GM_JOB_STEPS_MAX = 1 << 24 }; /* the schedule counts exactly up to there */
+
 enum gm_job_combine { GM_JOB_MEAN, GM_JOB_MEDIAN, GM_JOB_TRIMMED, GM_JOB_SECURE };
 
 /* What sites do between two updates, and what is made of it. */
@@ -36,7 +39,9 @@ struct gm_job_rounds {
 };
 
 struct gm_job_train {
-    uint64_t steps;          /* 0 with a base: gm_job_complete chooses */
+    uint64_t steps;          /* 0: gm_job_complete counts them from the epochs */
+    double epochs;           /* 0: the file does not say */
+    double warmup_share;     /* of the steps; 0: the schedule has its own count */
     uint64_t batch;          /* samples per step, all shards together; a multiple of shards */
     bool batch_open;         /* the file does not say it: fewer do when there are no more */
     uint64_t seq;            /* tokens per sample; 0 for arrays, or: gm_job_model_load chooses */
@@ -60,10 +65,11 @@ struct gm_job_verify {
 enum gm_objective { GM_OBJECTIVE_SUPERVISED, GM_OBJECTIVE_DPO };
 
 struct gm_job {
-    struct gm_json *doc; /* owns the texts below */
-    char *folder;        /* the file's: relative paths start here */
-    char *base;          /* folder of the model to start from; NULL: not looked for, or none */
-    bool base_pulled;    /* it is the cache's, and found by its name */
+    struct gm_job_source source; /* its texts are not owned */
+    struct gm_json *doc;         /* owns the texts below */
+    char *folder;                /* the file's: relative paths start here */
+    char *base;       /* folder of the model to start from; NULL: not looked for, or none */
+    bool base_pulled; /* it is the cache's, and found by its name */
     const char *name;
     const char *chat_template; /* a path; NULL: the base's own */
     struct gm_job_model model;
@@ -81,6 +87,8 @@ struct gm_job {
 };
 
 enum gm_status gm_job_load(const char *path, struct gm_job **out, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_job_open(const struct gm_job_source *source, struct gm_job **out,
+                           struct gm_error *err) GM_MUST_USE;
 /* `path` is the file's name, for messages and as the place that relative paths start from. */
 enum gm_status gm_job_parse(const char *path, struct gm_bytes text, struct gm_job **out,
                             struct gm_error *err) GM_MUST_USE;

@@ -24,10 +24,6 @@ static enum gm_status betas_parse(struct gm_job *job, const json_t *betas,
     return GM_OK;
 }
 
-#define NAME_CHOICE(choices_)                                                                      \
-    {                                                                                              \
-        .name = "name", .kind = GM_FIELD_CHOICE, .required = true, .choices = (choices_)           \
-    }
 #define SETTING(name_, low_, high_) GM_REAL(name_, struct gm_optimizer_config, low_, high_)
 #define LR                                                                                         \
     {                                                                                              \
@@ -76,7 +72,7 @@ static enum gm_status optimizer_parse(struct gm_job *job, const json_t *object,
     if (!json_is_object(object))
         return gm_json_fail(job->doc, "train.optimizer", GM_INVALID, err,
                             "expected an object: { ... }");
-    if (name != NULL && strcmp(name, "adamw") == 0) {
+    if (json_object_get(object, "name") == NULL || (name != NULL && strcmp(name, "adamw") == 0)) {
         config->kind = GM_OPTIMIZER_ADAMW;
         return adamw_parse(job, object, config, err);
     }
@@ -97,11 +93,15 @@ struct schedule {
 
 static enum gm_status schedule_parse(struct gm_job *job, const json_t *object, struct gm_error *err)
 {
+    const double share = json_real_value(json_object_get(object, "warmup"));
+    job->train.warmup_share = share > 0 && share < 1 ? share : 0;
     /* In the order of GM_SCHEDULE_... (core/op.h). */
     const struct gm_field fields[] = {
-        NAME_CHOICE("constant|linear|cosine"),
-        GM_COUNT(warmup, struct schedule, false, 0,
-                 job->train.steps > 0 ? job->train.steps : 1 << 24),
+        GM_CHOICE(name, struct schedule, "constant|linear|cosine"),
+        job->train.warmup_share > 0
+            ? (struct gm_field)GM_IGNORED("warmup")
+            : (struct gm_field)GM_COUNT(warmup, struct schedule, false, 0,
+                                        job->train.steps > 0 ? job->train.steps : GM_JOB_STEPS_MAX),
         GM_REAL(min_lr, struct schedule, 0, job->train.update.optimizer.lr),
     };
     struct schedule schedule = {.name = GM_SCHEDULE_CONSTANT};
@@ -155,9 +155,38 @@ static enum gm_status rounds_parse(struct gm_job *job, const json_t *object, str
     return GM_OK;
 }
 
+static enum gm_status counts_check(const struct gm_job *job, struct gm_error *err)
+{
+    const bool based = job->model.base != NULL;
+    if (job->train.steps > 0 && job->train.epochs > 0)
+        return gm_json_fail(job->doc, "train.epochs", GM_INVALID, err,
+                            "cannot be combined with \"steps\"; leave one of them out");
+    if (job->train.batch % job->train.shards != 0 && job->second_first != 0)
+        return gm_json_fail(job->doc, "profile", GM_INVALID, err,
+                            "its %" PRIu64 " shards do not divide train.batch, %" PRIu64,
+                            job->train.shards, job->train.batch);
+    if (job->train.batch % job->train.shards != 0)
+        return gm_json_fail(job->doc, "train.shards", GM_INVALID, err,
+                            "%" PRIu64 " does not divide train.batch, %" PRIu64, job->train.shards,
+                            job->train.batch);
+    const bool at_sites = job->data.kind == GM_DATA_PRIVATE;
+    if (at_sites && job->train.shards != json_array_size(job->data.sets))
+        return gm_json_fail(job->doc, "train.shards", GM_INVALID, err,
+                            "each dataset is one: leave this out");
+    const bool arrays = job->data.kind == GM_DATA_ARRAYS || (at_sites && !based);
+    if (at_sites && job->train.steps == 0)
+        return gm_json_fail(
+            job->doc, "train.steps", GM_INVALID, err, "is missing%s",
+            job->train.epochs > 0 ? ": sites sample their records, so they have no epochs" : "");
+    if (arrays != (job->train.seq == 0) && (arrays || !based))
+        return gm_json_fail(job->doc, "train.seq", GM_INVALID, err, "%s",
+                            arrays ? "has no meaning for arrays" : "is missing");
+    return GM_OK;
+}
+
 struct train {
     struct gm_job_train values;
-    double clip_norm;
+    double clip_norm, epochs;
     const json_t *optimizer, *schedule, *rounds;
 };
 #define TRAIN_COUNT(name_, required_, min_, max_)                                                  \
@@ -169,8 +198,10 @@ struct train {
 enum gm_status gm_job_train_parse(struct gm_job *job, const json_t *object, struct gm_error *err)
 {
     const bool based = job->model.base != NULL;
+    const bool by_epochs = json_object_get(object, "epochs") != NULL;
     const struct gm_field fields[] = {
-        TRAIN_COUNT(steps, !based, 1, 1 << 24), /* the schedule counts exactly up to there */
+        TRAIN_COUNT(steps, !based && !by_epochs, 1, GM_JOB_STEPS_MAX),
+        GM_REAL(epochs, struct train, 1e-6, 1e6),
         TRAIN_COUNT(batch, true, 1, 65536),
         TRAIN_COUNT(seq, false, 1, 1 << 20),
         TRAIN_COUNT(shards, false, 1, GM_JOB_SHARDS_MAX),
@@ -191,26 +222,10 @@ enum gm_status gm_job_train_parse(struct gm_job *job, const json_t *object, stru
     struct train train = {.values = job->train};
     GM_TRY(gm_json_read(job->doc, object, "train", fields, GM_FIELD_COUNT(fields), &train, err));
     job->train = train.values;
+    job->train.epochs = train.epochs;
     job->train.dropout_off = json_is_number(json_object_get(object, "dropout"));
     job->train.update.clip_norm = train.clip_norm;
-    if (job->train.batch % job->train.shards != 0 && job->second_first != 0)
-        return gm_json_fail(job->doc, "profile", GM_INVALID, err,
-                            "its %" PRIu64 " shards do not divide train.batch, %" PRIu64,
-                            job->train.shards, job->train.batch);
-    if (job->train.batch % job->train.shards != 0)
-        return gm_json_fail(job->doc, "train.shards", GM_INVALID, err,
-                            "%" PRIu64 " does not divide train.batch, %" PRIu64, job->train.shards,
-                            job->train.batch);
-    const bool at_sites = job->data.kind == GM_DATA_PRIVATE;
-    if (at_sites && job->train.shards != json_array_size(job->data.sets))
-        return gm_json_fail(job->doc, "train.shards", GM_INVALID, err,
-                            "each dataset is one: leave this out");
-    const bool arrays = job->data.kind == GM_DATA_ARRAYS || (at_sites && !based);
-    if (at_sites && job->train.steps == 0)
-        return gm_json_fail(job->doc, "train.steps", GM_INVALID, err, "is missing");
-    if (arrays != (job->train.seq == 0) && (arrays || !based))
-        return gm_json_fail(job->doc, "train.seq", GM_INVALID, err, "%s",
-                            arrays ? "has no meaning for arrays" : "is missing");
+    GM_TRY(counts_check(job, err));
     GM_TRY(rounds_parse(job, train.rounds, err));
     GM_TRY(optimizer_parse(job, train.optimizer, err));
     GM_TRY(schedule_parse(job, train.schedule, err));

@@ -61,6 +61,7 @@ void gm_json_free(struct gm_json *doc)
     if (doc == NULL)
         return;
     json_decref(doc->root);
+    json_decref(doc->set);
     gm_mem_free(doc->text);
     gm_mem_free(doc->name);
     gm_mem_free(doc);
@@ -76,6 +77,8 @@ enum gm_status gm_json_fail(const struct gm_json *doc, const char *path, enum gm
     va_start(args, format);
     (void)vsnprintf(what, sizeof what, format, args);
     va_end(args);
+    if (json_object_get(doc->set, path) != NULL)
+        return gm_error_set(err, status, "--set %s: %s", path, what);
     unsigned line = gm_json_line(doc->text, path);
     return gm_error_set(err, status, "%s:%u: %s%s%s", doc->name, line, path,
                         *path == '\0' ? "" : ": ", what);

@@ -16,6 +16,7 @@ struct gm_json {
     char *name; /* the file, for messages */
     char *text;
     json_t *root; /* an object */
+    json_t *set;  /* NULL, or an object with the paths that --set has changed */
 };
 
 /* Strict JSON, no duplicate names, a byte order mark is skipped; the root must be an object. `name`

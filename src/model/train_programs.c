@@ -45,53 +45,70 @@ static void params_input(struct draft *draft)
     }
 }
 
-/* Parameters, x, y, and the loss of the forward pass: outputs (loss, count). */
-static gm_value loss_build(struct draft *draft, uint64_t batch, uint64_t seq)
+static gm_value supervised_loss(struct draft *draft, uint64_t batch, uint64_t seq)
 {
     const struct gm_model *model = draft->model;
-    params_input(draft);
-    if (model->tokens && seq > model->positions)
-        gm_builder_fail(draft->builder, GM_INVALID,
-                        "a sequence of %llu tokens is longer than the model's %u positions%s",
-                        (unsigned long long)seq, model->positions,
-                        model->windowed ? ", its sliding_window" : "");
     gm_value x =
         gm_builder_input(draft->builder, GM_SOURCE_DATA, "x", gm_model_x_desc(model, batch, seq));
     gm_value y =
         gm_builder_input(draft->builder, GM_SOURCE_DATA, "y", gm_model_y_desc(model, batch, seq));
     gm_value logits = gm_model_forward(model, draft->builder, draft->params, x);
     enum gm_op op = model->loss == GM_LOSS_MSE ? GM_OP_MSE : GM_OP_CROSS_ENTROPY;
-    gm_value loss = gm_builder_node(draft->builder, op, 2, (gm_value[]){logits, y}, NULL, 0, NULL);
-    gm_builder_output(draft->builder, "loss", loss);
-    gm_builder_output(draft->builder, "count", loss == GM_VALUE_NONE ? loss : loss + 1);
-    return loss;
+    return gm_builder_node(draft->builder, op, 2, (gm_value[]){logits, y}, NULL, 0, NULL);
+}
+
+static void gradients_output(struct draft *draft, gm_value objective)
+{
+    const struct gm_model *model = draft->model;
+    gm_value *gradients = gm_mem_new(model->param_count, sizeof *gradients);
+    if (gradients == NULL) {
+        gm_builder_fail(draft->builder, GM_NO_MEMORY, "not enough memory to build a program");
+        return;
+    }
+    gm_autodiff(draft->builder, objective, model->param_count, draft->params, gradients);
+    for (uint32_t i = 0; i < model->param_count; i++)
+        gm_builder_output(draft->builder, model->params[i].name, gradients[i]);
+    gm_mem_free(gradients);
+}
+
+enum gm_status gm_train_loss_program(const struct gm_model *model, const struct gm_dpo *dpo,
+                                     enum gm_loss_outputs outputs, uint64_t batch, uint64_t seq,
+                                     struct gm_program **out, struct gm_error *err)
+{
+    struct draft draft;
+    struct gm_dpo_loss built = {.rewards = GM_VALUE_NONE};
+    GM_TRY(draft_init(&draft, model, err));
+    params_input(&draft);
+    if (model->tokens && seq > model->positions)
+        gm_builder_fail(draft.builder, GM_INVALID,
+                        "a sequence of %llu tokens is longer than the model's %u positions%s",
+                        (unsigned long long)seq, model->positions,
+                        model->windowed ? ", its sliding_window" : "");
+    if (dpo != NULL)
+        built = gm_dpo_loss(dpo, model, draft.builder, draft.params, batch, seq);
+    else
+        built.loss = built.objective = supervised_loss(&draft, batch, seq);
+    if (built.objective == GM_VALUE_NONE)
+        return draft_finish(&draft, out, err);
+    gm_builder_output(draft.builder, "loss", built.loss);
+    gm_builder_output(draft.builder, "count", built.loss + 1);
+    if (outputs == GM_LOSS_WITH_GRADIENTS)
+        gradients_output(&draft, built.objective);
+    else if (outputs == GM_LOSS_WITH_REWARDS)
+        gm_builder_output(draft.builder, "rewards", built.rewards);
+    return draft_finish(&draft, out, err);
 }
 
 enum gm_status gm_train_eval_program(const struct gm_model *model, uint64_t batch, uint64_t seq,
                                      struct gm_program **out, struct gm_error *err)
 {
-    struct draft draft;
-    GM_TRY(draft_init(&draft, model, err));
-    (void)loss_build(&draft, batch, seq);
-    return draft_finish(&draft, out, err);
+    return gm_train_loss_program(model, NULL, GM_LOSS_ALONE, batch, seq, out, err);
 }
 
 enum gm_status gm_train_grad_program(const struct gm_model *model, uint64_t batch, uint64_t seq,
                                      struct gm_program **out, struct gm_error *err)
 {
-    struct draft draft;
-    GM_TRY(draft_init(&draft, model, err));
-    gm_value *gradients = gm_mem_new(model->param_count, sizeof *gradients);
-    if (gradients == NULL)
-        gm_builder_fail(draft.builder, GM_NO_MEMORY, "not enough memory to build a program");
-    gm_value loss = loss_build(&draft, batch, seq);
-    if (loss != GM_VALUE_NONE) {
-        gm_autodiff(draft.builder, loss, model->param_count, draft.params, gradients);
-        for (uint32_t i = 0; i < model->param_count; i++)
-            gm_builder_output(draft.builder, model->params[i].name, gradients[i]);
-    }
-    gm_mem_free(gradients);
-    return draft_finish(&draft, out, err);
+    return gm_train_loss_program(model, NULL, GM_LOSS_WITH_GRADIENTS, batch, seq, out, err);
 }
 
 static void logits_output(struct draft *draft, gm_value logits, uint64_t seq)

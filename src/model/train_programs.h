@@ -9,7 +9,7 @@
 #ifndef GM_MODEL_TRAIN_PROGRAMS_H
 #define GM_MODEL_TRAIN_PROGRAMS_H
 
-#include "model/model.h"
+#include "model/dpo.h"
 
 enum {
     GM_REDUCE_INPUTS_MAX = 8,
@@ -23,6 +23,13 @@ enum gm_status gm_train_grad_program(const struct gm_model *model, uint64_t batc
 
 /* As above without gradients. */
 enum gm_status gm_train_eval_program(const struct gm_model *model, uint64_t batch, uint64_t seq,
+                                     struct gm_program **out, struct gm_error *err) GM_MUST_USE;
+
+/* Either of the two for any objective. `dpo` NULL is the model's own loss; otherwise the batch is
+   of pairs, with the inputs of model/dpo.h, and "rewards" can follow "loss" and "count". */
+enum gm_loss_outputs { GM_LOSS_ALONE, GM_LOSS_WITH_GRADIENTS, GM_LOSS_WITH_REWARDS };
+enum gm_status gm_train_loss_program(const struct gm_model *model, const struct gm_dpo *dpo,
+                                     enum gm_loss_outputs outputs, uint64_t batch, uint64_t seq,
                                      struct gm_program **out, struct gm_error *err) GM_MUST_USE;
 
 /* inputs: <p>, "x" (DATA; batch 1 of seq tokens, or one row); output: "logits" f32 (seq, vocab), or

@@ -6,7 +6,7 @@
 
 #include "base/mem.h"
 
-enum { CROSS_ENTROPY_M = 2 }; /* output; l follows */
+enum { CROSS_ENTROPY_COUNT = 1, CROSS_ENTROPY_M }; /* outputs; l follows */
 
 struct trail {
     const struct gm_audit_view *view;
@@ -27,8 +27,13 @@ static uint32_t output_count(const struct gm_node *node)
 bool gm_audit_is_of_logits(const struct gm_audit_view *view, gm_value value)
 {
     const uint32_t node = view->producers[value];
-    return node != GM_AUDIT_NOTHING && view->program->nodes[node].op == GM_OP_CROSS_ENTROPY &&
-           value >= view->program->nodes[node].output_first + CROSS_ENTROPY_M;
+    if (node == GM_AUDIT_NOTHING)
+        return false;
+    const struct gm_node *loss = &view->program->nodes[node];
+    const uint32_t output = value - loss->output_first;
+    return loss->op == GM_OP_TOKEN_LOSSES
+               ? output != CROSS_ENTROPY_COUNT
+               : loss->op == GM_OP_CROSS_ENTROPY && output >= CROSS_ENTROPY_M;
 }
 
 /* Tensors that the task names serve other tasks, too; what is carried is made in this one. */

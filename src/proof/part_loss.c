@@ -39,9 +39,22 @@ void gm_part_cross_entropy(struct gm_part *part)
     }
 }
 
-/* ---- in stages: m and l over classes, the count over rows ---- */
+void gm_part_token_losses(struct gm_part *part)
+{
+    const struct gm_region *w = &part->wanted;
+    if (part->output != LOSS) {
+        gm_part_cross_entropy(part);
+        return;
+    }
+    gm_part_take(part, X,
+                 gm_part_rows(w->col_first, w->col_count, gm_tensor_cols(part->inputs[X])));
+    gm_part_take_flat(part, TARGET, w->col_first, w->col_count);
+    gm_part_run(part, ROWS_LAUNCH, 0, w->col_count, 0, 1);
+}
 
-enum { M_SLOT = 4 }; /* behind x, target, loss and count */
+/* ---- in stages: m, l and a row's loss over classes, the count over rows ---- */
+
+enum { M_SLOT = 4, L_SLOT }; /* behind x, target, loss and count */
 
 static void softmax_go_on(const struct gm_part *part, void *const *slots, float *state)
 {
@@ -96,12 +109,55 @@ static void stages_of_count(struct gm_part *part)
     part->flops = span.count;
 }
 
+/* The state is the target's logit once its stage has come, and +0 before. */
+static void target_go_on(const struct gm_part *part, void *const *slots, float *state)
+{
+    const struct gm_stage_span span = gm_stage_span(part);
+    const float *x = slots[X];
+    const uint32_t *target = slots[TARGET];
+    for (uint64_t row = 0; row < part->wanted.col_count; row++) {
+        if (target[row] >= span.first && target[row] - span.first < span.count)
+            state[row] = gm_f32_canonical(x[row * span.count + (target[row] - span.first)]);
+        else if (span.first == 0)
+            state[row] = 0.0f;
+    }
+}
+
+static void target_end(const struct gm_part *part, void *const *slots, const float *states,
+                       float *out)
+{
+    const uint64_t rows = part->wanted.col_count;
+    const uint32_t *target = slots[TARGET];
+    const float *m = slots[M_SLOT], *l = slots[L_SLOT];
+    const float *at_target = states + (part->stages.count - 1) * rows;
+    for (uint64_t row = 0; row < rows; row++)
+        out[row] = target[row] == GM_LOSS_IGNORED
+                       ? 0.0f
+                       : gm_cross_entropy_row(at_target[row], m[row], l[row]);
+}
+
+static void stages_of_row_loss(struct gm_part *part)
+{
+    const struct gm_region *w = &part->wanted;
+    const struct gm_stage_span span = gm_stage_span(part);
+    part->end = target_end;
+    part->flops = w->col_count;
+    gm_part_take_flat(part, TARGET, w->col_first, w->col_count);
+    if (part->extent == GM_PART_END) {
+        gm_part_take_flat(part, M_SLOT, w->col_first, w->col_count);
+        gm_part_take_flat(part, L_SLOT, w->col_first, w->col_count);
+        return;
+    }
+    gm_part_take(part, X, (struct gm_region){w->col_first, w->col_count, span.first, span.count});
+    part->go_on = target_go_on;
+}
+
 void gm_stages_cross_entropy(struct gm_part *part)
 {
     const struct gm_region *w = &part->wanted;
     const struct gm_stage_span span = gm_stage_span(part);
-    if (part->output == COUNT) {
-        stages_of_count(part);
+    if (part->output == LOSS || part->output == COUNT) {
+        (part->output == LOSS ? stages_of_row_loss : stages_of_count)(part);
         return;
     }
     part->end = softmax_end;
@@ -125,12 +181,13 @@ static void compute_grad(const struct gm_part *part, void *const *slots, void *o
     const float *m = slots[M];
     const float *l = slots[L];
     const float *dloss = slots[DLOSS];
+    const uint64_t dloss_step = part->node->op == GM_OP_TOKEN_LOSSES_GRAD;
     float *dx = out;
     for (uint64_t row = 0; row < w->row_count; row++) {
         for (uint64_t col = 0; col < w->col_count; col++) {
             uint64_t at = row * w->col_count + col;
             dx[at] = gm_cross_entropy_dx(x[at], m[row], l[row], target[row] == w->col_first + col,
-                                         target[row] == GM_LOSS_IGNORED, dloss[0]);
+                                         target[row] == GM_LOSS_IGNORED, dloss[row * dloss_step]);
         }
     }
 }
@@ -141,9 +198,17 @@ void gm_part_cross_entropy_grad(struct gm_part *part)
     gm_part_take(part, X, *w);
     for (uint32_t slot = TARGET; slot <= L; slot++)
         gm_part_take_flat(part, slot, w->row_first, w->row_count);
-    gm_part_take_whole(part, DLOSS);
+    if (part->node->op == GM_OP_TOKEN_LOSSES_GRAD)
+        gm_part_take_flat(part, DLOSS, w->row_first, w->row_count);
+    else
+        gm_part_take_whole(part, DLOSS);
     part->compute = compute_grad;
     part->flops = 20 * gm_region_count(w);
+}
+
+void gm_part_token_losses_grad(struct gm_part *part)
+{
+    gm_part_cross_entropy_grad(part);
 }
 
 static void compute_mse_count(const struct gm_part *part, void *const *slots, void *out)

@@ -14,10 +14,10 @@
    three rows of a head, so a stage has half as many. Segments and blocks end where a stage does. */
 enum { STAGE_TERMS = GM_STAGE_TERMS_MAX, STAGE_TERMS_OF_ATTENTION_GRAD = 128 };
 
-enum { TRANS_A = 0, BATCHED = 2 };                                  /* attributes of a product */
-enum { HEADS = 0, KV_HEADS = 1 };                                   /* of attention */
-enum { ATTENTION_O, ATTENTION_M, ATTENTION_L };                     /* outputs */
-enum { CROSS_ENTROPY_COUNT = 1, CROSS_ENTROPY_M, CROSS_ENTROPY_L }; /* outputs */
+enum { TRANS_A = 0, BATCHED = 2 };              /* attributes of a product */
+enum { HEADS = 0, KV_HEADS = 1 };               /* of attention */
+enum { ATTENTION_O, ATTENTION_M, ATTENTION_L }; /* outputs */
+enum { CROSS_ENTROPY_LOSS, CROSS_ENTROPY_COUNT, CROSS_ENTROPY_M, CROSS_ENTROPY_L }; /* outputs */
 
 static uint64_t product_terms(const struct gm_node *node, const struct gm_tensor_desc *a)
 {
@@ -53,6 +53,9 @@ static struct gm_stages loss_stages(const struct gm_node *node, const struct gm_
                           .answer = gm_stages_cross_entropy};
     if (output == CROSS_ENTROPY_M ||
         (output == CROSS_ENTROPY_L && is_committed(node, CROSS_ENTROPY_M)))
+        s.terms = gm_tensor_cols(x);
+    if (node->op == GM_OP_TOKEN_LOSSES && output == CROSS_ENTROPY_LOSS &&
+        is_committed(node, CROSS_ENTROPY_M) && is_committed(node, CROSS_ENTROPY_L))
         s.terms = gm_tensor_cols(x);
     if (output == CROSS_ENTROPY_COUNT)
         s.terms = gm_tensor_rows(x);
@@ -92,6 +95,7 @@ static struct gm_stages sum_of(const struct gm_node *node, const struct gm_tenso
                                   .terms = x->dims[1],
                                   .answer = gm_stages_attention_grad};
     case GM_OP_CROSS_ENTROPY:
+    case GM_OP_TOKEN_LOSSES:
         return loss_stages(node, x, output);
     default:
         return (struct gm_stages){0};

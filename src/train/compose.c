@@ -101,6 +101,19 @@ static enum gm_status reductions_make(struct gm_composed *out, struct gm_error *
     return GM_OK;
 }
 
+enum gm_status gm_composed_loss_program(const struct gm_composed *composed,
+                                        enum gm_loss_outputs outputs, uint64_t samples,
+                                        enum gm_profile profile, struct gm_program **out,
+                                        struct gm_error *err)
+{
+    const struct gm_job *job = composed->job;
+    const struct gm_dpo dpo = {job->beta, gm_job_has_reference_copy(job)};
+    GM_TRY(gm_train_loss_program(composed->model, job->objective == GM_OBJECTIVE_DPO ? &dpo : NULL,
+                                 outputs, samples, job->train.seq, out, err));
+    gm_program_profile_set(*out, profile);
+    return GM_OK;
+}
+
 static enum gm_status programs_make(struct gm_composed *out, struct gm_error *err)
 {
     const struct gm_job_train *train = &out->job->train;
@@ -112,22 +125,21 @@ static enum gm_status programs_make(struct gm_composed *out, struct gm_error *er
         model, train->update.optimizer.kind, recipe->given_count > 0,
         recipe->judges ? recipe->shard_count : 0, &programs->init, err));
     const uint64_t samples = recipe->site_count > 0 ? 1 : train->batch / train->shards;
-    GM_TRY(gm_train_grad_program(model, samples, train->seq, &programs->gradient, err));
+    GM_TRY(gm_composed_loss_program(out, GM_LOSS_WITH_GRADIENTS, samples, recipe->profile,
+                                    &programs->gradient, err));
     GM_TRY(gm_train_update_program(model, &train->update, gm_graph_operands(recipe, update).count,
                                    &programs->update, err));
-    gm_program_profile_set(programs->gradient, recipe->profile);
     if (recipe->second_first != 0) {
-        GM_TRY(gm_train_grad_program(model, samples, train->seq, &programs->second, err));
-        gm_program_profile_set(programs->second, recipe->second_profile);
+        GM_TRY(gm_composed_loss_program(out, GM_LOSS_WITH_GRADIENTS, samples,
+                                        recipe->second_profile, &programs->second, err));
         GM_TRY(program_put(out, programs->second, &recipe->second_program, err));
     }
     GM_TRY(program_put(out, programs->init, &recipe->init_program, err));
     GM_TRY(program_put(out, programs->gradient, &recipe->gradient_program, err));
     GM_TRY(program_put(out, programs->update, &recipe->update_program, err));
     if (recipe->evaluate_every > 0) {
-        GM_TRY(gm_train_eval_program(model, recipe->evaluate[0].count, train->seq,
-                                     &programs->evaluate, err));
-        gm_program_profile_set(programs->evaluate, recipe->profile);
+        GM_TRY(gm_composed_loss_program(out, GM_LOSS_ALONE, recipe->evaluate[0].count,
+                                        recipe->profile, &programs->evaluate, err));
         GM_TRY(program_put(out, programs->evaluate, &recipe->evaluate_program, err));
     }
     return reductions_make(out, err);
@@ -153,6 +165,7 @@ static void numbers_set(struct gm_composed *out, enum gm_compose_aim aim)
     recipe->update_fanin = update_fanin_choose(out, aim);
     recipe->checkpoint_every = recipe->step_count / CHECKPOINTS_PER_JOB + 1;
     recipe->tokens_per_sample = job->train.seq > 0 ? (uint32_t)job->train.seq : 1;
+    recipe->tokens_per_sample *= job->objective == GM_OBJECTIVE_DPO ? 2 : 1;
     recipe->profile = job->profile;
     recipe->second_first = (uint32_t)job->second_first;
     recipe->second_profile = job->second_profile;
@@ -191,11 +204,11 @@ static void changes_apply(struct gm_job *job, const struct gm_compose_changes *c
     job->model.quantize = changes->quantize != NULL ? changes->quantize : job->model.quantize;
 }
 
-static enum gm_status compose(const char *job_path, enum gm_compose_aim aim,
+static enum gm_status compose(const struct gm_job_source *source, enum gm_compose_aim aim,
                               const struct gm_compose_changes *changes, struct gm_composed *out,
                               struct gm_error *err)
 {
-    GM_TRY(gm_job_load(job_path, &out->job, err));
+    GM_TRY(gm_job_open(source, &out->job, err));
     struct gm_split split;
     changes_apply(out->job, changes);
     if (aim == GM_COMPOSE_OUTLINE && out->job->model.base != NULL)
@@ -208,6 +221,10 @@ static enum gm_status compose(const char *job_path, enum gm_compose_aim aim,
     } else {
         GM_TRY(gm_compose_data_import(out, err));
         GM_TRY(gm_compose_split(out, &split, err));
+        if (out->job->train.steps > GM_JOB_STEPS_MAX)
+            return gm_json_fail(out->job->doc, "train.epochs", GM_LIMIT, err,
+                                "takes %llu steps, and a job can have %d",
+                                (unsigned long long)out->job->train.steps, GM_JOB_STEPS_MAX);
         numbers_set(out, aim);
         gm_compose_slices(out, &split);
     }
@@ -225,8 +242,15 @@ enum gm_status gm_compose(const char *job_path, enum gm_compose_aim aim,
                           struct gm_blob_store *store, struct gm_composed *out,
                           struct gm_error *err)
 {
+    return gm_compose_source(&(struct gm_job_source){.path = job_path}, aim, store, out, err);
+}
+
+enum gm_status gm_compose_source(const struct gm_job_source *source, enum gm_compose_aim aim,
+                                 struct gm_blob_store *store, struct gm_composed *out,
+                                 struct gm_error *err)
+{
     *out = (struct gm_composed){.store = store};
-    enum gm_status status = compose(job_path, aim, &(struct gm_compose_changes){0}, out, err);
+    enum gm_status status = compose(source, aim, &(struct gm_compose_changes){0}, out, err);
     if (status != GM_OK)
         gm_composed_fini(out);
     return status;
@@ -240,7 +264,9 @@ static enum gm_status compose_like(const char *job_path, enum gm_compose_aim aim
     *out = (struct gm_composed){.store = like->store, .dataset = like->dataset, .text = like->text};
     for (uint32_t i = 0; i < out->dataset.field_count; i++)
         (void)gm_blob_store_hold(out->store, &out->dataset.fields[i].root);
-    const enum gm_status status = compose(job_path, aim, changes, out, err);
+    struct gm_job_source source = like->job->source;
+    source.path = job_path;
+    const enum gm_status status = compose(&source, aim, changes, out, err);
     if (status != GM_OK)
         gm_composed_fini(out);
     return status;

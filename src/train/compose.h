@@ -36,6 +36,10 @@ enum gm_compose_aim {
 enum gm_status gm_compose(const char *job_path, enum gm_compose_aim aim,
                           struct gm_blob_store *store, struct gm_composed *out,
                           struct gm_error *err) GM_MUST_USE;
+/* The same with --set. The source's texts must outlive the result. */
+enum gm_status gm_compose_source(const struct gm_job_source *source, enum gm_compose_aim aim,
+                                 struct gm_blob_store *store, struct gm_composed *out,
+                                 struct gm_error *err) GM_MUST_USE;
 void gm_composed_fini(struct gm_composed *composed);
 
 /* Makes the outline of the job in `job_path` ready for training, without reading its data again.
@@ -53,6 +57,12 @@ struct gm_compose_changes {
 enum gm_status gm_compose_variant(const char *job_path, const struct gm_composed *like,
                                   const struct gm_compose_changes *changes, struct gm_composed *out,
                                   struct gm_error *err) GM_MUST_USE;
+
+/* A program for the job's objective over so many samples. */
+enum gm_status gm_composed_loss_program(const struct gm_composed *composed,
+                                        enum gm_loss_outputs outputs, uint64_t samples,
+                                        enum gm_profile profile, struct gm_program **out,
+                                        struct gm_error *err) GM_MUST_USE;
 
 /* Bytes of all parameters, and of parameters and optimizer state. */
 uint64_t gm_composed_state_bytes(const struct gm_composed *composed);

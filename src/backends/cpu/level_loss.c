@@ -1,4 +1,6 @@
 /* Softmax cross-entropy and squared error, row by row. */
+#include <string.h>
+
 #include "backends/cpu/level_fast.h"
 #include "backends/cpu/level_rows.h"
 #include "kernels/loss.cl"
@@ -58,8 +60,9 @@ static void loss_item(void *ctx, size_t item, size_t thread)
         float total = sum_exp(x, o->n, best);
         m[row] = gm_f32_canonical(best);
         l[row] = gm_f32_canonical(total);
-        o->row_loss[row] =
-            target[row] == GM_LOSS_IGNORED ? 0.0f : gm_f32_log(total) + (best - x[target[row]]);
+        o->row_loss[row] = target[row] == GM_LOSS_IGNORED
+                               ? 0.0f
+                               : gm_cross_entropy_row(x[target[row]], best, total);
     }
 }
 
@@ -71,7 +74,10 @@ void GM_LEVEL(gm_cpu_cross_entropy_run)(const struct gm_cpu_call *call)
     gm_u32 used = 0;
     for (size_t row = 0; row < o.rows; row++)
         used += target[row] != GM_LOSS_IGNORED;
-    *(float *)call->out[0] = gm_f32_canonical(gm_sum_f32(o.row_loss, o.rows));
+    if (call->node->op == GM_OP_TOKEN_LOSSES)
+        memcpy(call->out[0], o.row_loss, o.rows * sizeof *o.row_loss);
+    else
+        *(float *)call->out[0] = gm_f32_canonical(gm_sum_f32(o.row_loss, o.rows));
     *(gm_u32 *)call->out[1] = used;
 }
 
@@ -86,8 +92,9 @@ static void grad_item(void *ctx, size_t item, size_t thread)
     (void)thread;
     const struct loss *o = ctx;
     const gm_u32 *target = o->call->in[1];
-    const float dloss = *(const float *)o->call->in[4];
+    const size_t dloss_step = o->call->node->op == GM_OP_TOKEN_LOSSES_GRAD;
     for (size_t row = item * o->rows_per_item; row < item_end(o, item); row++) {
+        const float dloss = ((const float *)o->call->in[4])[row * dloss_step];
         const float *x = (const float *)o->call->in[0] + row * o->n;
         float *dx = (float *)o->call->out[0] + row * o->n;
         const float m = ((const float *)o->call->in[2])[row];

@@ -399,13 +399,13 @@ gm_k_half_cross_entropy(const gm_half8 *x, const gm_u32 *target, float *m, float
 GM_HALVES(256)
 gm_k_half_cross_entropy_grad(const gm_half8 *x, const gm_u32 *target, const float *m,
                              const float *l, const float *dloss, gm_half8 *dx, gm_u32 n,
-                             gm_u64 row_first)
+                             gm_u32 dloss_step, gm_u64 row_first)
 {
     const gm_u64 row = blockIdx.x;
     const gm_u32 eights = (n + 7) / 8;
     const gm_u32 t = target[row];
     const float best = m[row];
-    const float hit = t == GM_LOSS_IGNORED ? 0.0f : dloss[0];
+    const float hit = t == GM_LOSS_IGNORED ? 0.0f : dloss[row * dloss_step];
     const float factor = GM_DIV(hit, l[row]);
     (void)row_first;
     for (gm_u32 i = threadIdx.x; i < eights; i += 256) {

@@ -6,6 +6,7 @@
 #include "base/text.h"
 #include "cli/buyer/budget_options.h"
 #include "cli/buyer/watch.h"
+#include "cli/job_options.h"
 #include "cli/json_print.h"
 #include "cli/market_options.h"
 #include "cli/verb.h"
@@ -72,6 +73,9 @@ static enum gm_status submit_open(const struct gm_args *args, struct gm_market *
     struct gm_market_progress progress;
     if ((state != NULL) == (args->operand_count > 0))
         return gm_error_set(err, GM_USAGE, "give either a job file or --state DIR");
+    const struct gm_job_source source = gm_args_job(args, args->operands[0]);
+    if (state != NULL && source.setting_count > 0)
+        return gm_error_set(err, GM_USAGE, "--set needs a job file: a resumed job cannot change");
     if (amount != NULL)
         GM_TRY(gm_text_credits("--budget", amount, &budget.nano, err));
     GM_TRY(gm_budget_price(args, 0, &budget.price_max, err));
@@ -79,9 +83,8 @@ static enum gm_status submit_open(const struct gm_args *args, struct gm_market *
     GM_TRY(payees_read(args, payees, &budget.payees, err));
     if (!json)
         gm_market_progress_begin(&progress, market, "sending");
-    enum gm_status status = state != NULL
-                                ? gm_market_give(market, state, &budget, &sent, err)
-                                : gm_market_submit(market, args->operands[0], &budget, &sent, err);
+    enum gm_status status = state != NULL ? gm_market_give(market, state, &budget, &sent, err)
+                                          : gm_market_submit(market, &source, &budget, &sent, err);
     if (!json)
         gm_market_progress_end(&progress);
     if (status != GM_OK)
@@ -122,6 +125,7 @@ static const struct gm_option submit_options[] = {
      "a worker that may be paid for work under fast/1, which cannot be verified; may be given "
      "several times",
      NULL},
+    GM_SET_OPTION,
     GM_ID_OPTION,
     {"--wait", NULL, "show its progress until it ends", NULL},
     {"--json", NULL, "print one JSON object per line", NULL},

@@ -312,7 +312,8 @@ static enum gm_status market_tell(struct story *story, struct gm_error *err)
         (void)snprintf(text, sizeof text, "status page at %s", story->demo.page);
         tell(story, text);
     }
-    GM_TRY(gm_market_submit(&story->demo.market, path, &budget, &sent, err));
+    GM_TRY(gm_market_submit(&story->demo.market, &(struct gm_job_source){.path = path}, &budget,
+                            &sent, err));
     memcpy(story->job, sent.id, GM_ID_BYTES);
     gm_progress_init(&story->progress, (uint32_t)story->demo.steps, story->demo.json);
     GM_TRY(job_watch(story, err));

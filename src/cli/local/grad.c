@@ -6,6 +6,7 @@
 
 #include "base/scratch.h"
 #include "cli/hardware/device.h"
+#include "cli/job_options.h"
 #include "cli/json_print.h"
 #include "cli/local/dry_run.h"
 #include "cli/local/grad_write.h"
@@ -109,8 +110,8 @@ static enum gm_status grad_do(struct grad *grad, const char *scratch, struct gm_
 {
     uint64_t step;
     GM_TRY(gm_blob_store_open(scratch, 0, &grad->store, err));
-    GM_TRY(gm_compose(grad->args->operands[0], GM_COMPOSE_GRADIENTS, grad->store, &grad->composed,
-                      err));
+    const struct gm_job_source source = gm_args_job(grad->args, grad->args->operands[0]);
+    GM_TRY(gm_compose_source(&source, GM_COMPOSE_GRADIENTS, grad->store, &grad->composed, err));
     gm_dry_run_warn(&grad->composed);
     GM_TRY(gm_args_u64(grad->args, "--step", 0, grad->composed.recipe.step_count - 1, &step, err));
     GM_TRY(gm_device_from_args(grad->args, &grad->device, err));
@@ -163,6 +164,7 @@ static const struct gm_option grad_options[] = {
     {"--batch-out", "FILE", "also write the batch, as tensors x and y", NULL},
     {"--json", NULL, "print one JSON object", NULL},
     GM_DEVICE_OPTIONS,
+    GM_SET_OPTION,
     {NULL, NULL, NULL, NULL},
 };
 

@@ -6,6 +6,7 @@
 
 #include "base/file.h"
 #include "cli/hardware/device.h"
+#include "cli/job_options.h"
 #include "cli/json_print.h"
 #include "cli/market_options.h"
 #include "cli/verb.h"
@@ -133,6 +134,7 @@ static const struct gm_option verify_options[] = {
     {"--broker-key", "KEY", "for a job: the broker's public key, pinned", NULL},
     {"--replay", "N", "for a job: recompute N stored results, sampled on this machine", "0"},
     {"--job", "FILE", "for a job: the job file that it must have come from", NULL},
+    GM_SET_OPTION,
     {"--unpack", "DIR", "for a folder: write each of its tokens into DIR as a separate file", NULL},
     GM_DEVICE_OPTIONS,
     {"--json", NULL, "print one JSON object", NULL},

@@ -1,4 +1,5 @@
 #include "cli/verify/verify_job.h"
+#include "cli/job_options.h"
 
 #include <math.h>
 #include <stdio.h>
@@ -40,7 +41,8 @@ static enum gm_status audit_get(struct gm_market *market, const uint8_t *id,
 }
 
 /* The recipe that a job file yields: what the broker must be running. */
-static enum gm_status recipe_of(const char *job_path, struct gm_hash *name, struct gm_error *err)
+static enum gm_status recipe_of(const struct gm_job_source *source, struct gm_hash *name,
+                                struct gm_error *err)
 {
     char *folder;
     struct gm_blob_store *store = NULL;
@@ -48,7 +50,7 @@ static enum gm_status recipe_of(const char *job_path, struct gm_hash *name, stru
     GM_TRY(gm_scratch_make(&folder, err));
     enum gm_status status = gm_blob_store_open(folder, 0, &store, err);
     if (status == GM_OK)
-        status = gm_compose(job_path, GM_COMPOSE_TRAINING, store, &composed, err);
+        status = gm_compose_source(source, GM_COMPOSE_TRAINING, store, &composed, err);
     if (status == GM_OK) {
         *name = composed.recipe_name;
         gm_composed_fini(&composed);
@@ -65,8 +67,9 @@ static enum gm_status redo_some(const struct gm_args *args, struct gm_market *ma
     struct gm_device *device;
     struct gm_hash recipe;
     const char *job_path = gm_args_value(args, "--job");
+    const struct gm_job_source source = gm_args_job(args, job_path);
     if (job_path != NULL)
-        GM_TRY(recipe_of(job_path, &recipe, err));
+        GM_TRY(recipe_of(&source, &recipe, err));
     GM_TRY(gm_device_from_args(args, &device, err));
     enum gm_status status = gm_redo_run(market, id, device, job_path != NULL ? &recipe : NULL,
                                         count, &checks->redo, err);

@@ -1,0 +1,32 @@
+/* The loss of Direct Preference Optimization (Rafailov et al., 2023), with TRL's sigmoid loss:
+
+       reward = beta * (log p(answer) - log p_reference(answer))
+       loss   = log(1 + exp(reward of the rejected answer - reward of the chosen one))
+
+   Every task runs the reference model itself, so a buyer needs no device to prepare a job. */
+#ifndef GM_MODEL_DPO_H
+#define GM_MODEL_DPO_H
+
+#include "model/model.h"
+
+struct gm_dpo {
+    double beta;
+    /* The reference has its own frozen copy of the trained parameters. Otherwise it is an
+       adapter's base. */
+    bool reference_copy;
+};
+
+struct gm_dpo_loss {
+    gm_value loss;      /* the sum over the pairs; their count is the next value */
+    gm_value objective; /* what is differentiated */
+    gm_value rewards;   /* (pairs, 2): chosen, rejected */
+};
+
+/* Adds the inputs that follow the model's own: the reference's copy, if there is one, then "x" and
+   "y", u32 (pairs, 2 * seq), each row a chosen sequence followed by a rejected one. Faults stick to
+   the builder. */
+struct gm_dpo_loss gm_dpo_loss(const struct gm_dpo *dpo, const struct gm_model *model,
+                               struct gm_builder *builder, const gm_value *params, uint64_t pairs,
+                               uint64_t seq);
+
+#endif

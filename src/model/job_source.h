@@ -1,0 +1,20 @@
+/* A job file, and the settings that replace its own. */
+#ifndef GM_MODEL_JOB_SOURCE_H
+#define GM_MODEL_JOB_SOURCE_H
+
+#include "model/json.h"
+
+enum { GM_JOB_SETTINGS_MAX = 64 };
+
+struct gm_job_source {
+    const char *path;
+    size_t setting_count;
+    /* Such as "train.epochs=2". A value that is not JSON is a string, and null removes a field. */
+    const char *settings[GM_JOB_SETTINGS_MAX];
+};
+
+/* Reads the file and applies the settings in order. GM_USAGE names one that is malformed. */
+enum gm_status gm_job_source_load(const struct gm_job_source *source, struct gm_json **out,
+                                  struct gm_error *err) GM_MUST_USE;
+
+#endif
