@@ -220,6 +220,23 @@ static bool setup_play(struct gm_training_setup setup)
     return holds;
 }
 
+/* The same model on preference pairs, against a copy of itself. */
+static bool dpo_play(struct gm_training_setup setup)
+{
+    struct gm_training training;
+    struct gm_program *program = NULL;
+    char name[48];
+    (void)snprintf(name, sizeof name, "%s, DPO", setup.name);
+    const bool holds =
+        gm_training_init(&training, &setup, 1, NULL) == GM_OK &&
+        gm_train_loss_program(training.model, &(struct gm_dpo){0.1, true}, GM_LOSS_WITH_GRADIENTS,
+                              1, setup.seq, &program, NULL) == GM_OK &&
+        game_play(name, program, 1);
+    gm_program_free(program);
+    gm_training_fini(&training);
+    return holds;
+}
+
 static bool random_play(uint64_t seed)
 {
     const struct gm_program_gen_options options = {
@@ -240,6 +257,8 @@ int main(int argc, char **argv)
     uint64_t programs = argc > 1 ? strtoull(argv[1], NULL, 10) : PROGRAMS_DEFAULT;
     uint64_t seed = argc > 2 ? strtoull(argv[2], NULL, 10) : 1;
     bool holds = true;
+    for (uint32_t i = 0; i < PEOPLES_MODELS; i++)
+        holds = dpo_play(peoples_model(i)) && holds;
     for (uint32_t i = 0; i < gm_training_setup_count; i++)
         holds = setup_play(gm_training_setups[i]) && holds;
     for (uint32_t i = 0; i < PEOPLES_MODELS; i++)

@@ -44,6 +44,7 @@ static uint32_t enough(const struct gm_node *node)
     case GM_OP_ATTENTION_GRAD:
         return last | last >> 1; /* dy; rstd, or l so large that it is like zero */
     case GM_OP_CROSS_ENTROPY_GRAD:
+    case GM_OP_TOKEN_LOSSES_GRAD:
     case GM_OP_MSE_GRAD:
         return last;
     default:

@@ -40,7 +40,7 @@ static struct gm_model *adapted(struct gm_model *base, const struct shape *shape
     return model;
 }
 
-struct gm_program *shape_program(const struct shape *shape)
+static struct gm_program *program_of(const struct shape *shape, const struct gm_dpo *dpo)
 {
     const struct gm_bytes config = {(const uint8_t *)shape->config, strlen(shape->config)};
     struct gm_error err = {.text = ""};
@@ -52,7 +52,19 @@ struct gm_program *shape_program(const struct shape *shape)
     gm_json_free(doc);
     if (shape->rank > 0)
         model = adapted(model, shape);
-    check(gm_train_grad_program(model, shape->batch, shape->seq, &program, &err), &err);
+    check(gm_train_loss_program(model, dpo, GM_LOSS_WITH_GRADIENTS, shape->batch, shape->seq,
+                                &program, &err),
+          &err);
     gm_model_free(model);
     return program;
+}
+
+struct gm_program *shape_program(const struct shape *shape)
+{
+    return program_of(shape, NULL);
+}
+
+struct gm_program *shape_dpo_program(const struct shape *shape)
+{
+    return program_of(shape, &(struct gm_dpo){.beta = 0.1, .reference_copy = shape->rank == 0});
 }

@@ -14,5 +14,6 @@ struct shape {
 extern const char shape_llama_8b[]; /* Llama 3.1 8B's config */
 
 struct gm_program *shape_program(const struct shape *shape);
+struct gm_program *shape_dpo_program(const struct shape *shape); /* the batch is of pairs */
 
 #endif

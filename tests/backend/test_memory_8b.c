@@ -44,6 +44,16 @@ Test(memory_8b, it_fits_the_cards_that_people_rent_out)
     }
 }
 
+Test(memory_8b, a_preference_pair_takes_no_more_than_a_sample_of_its_tokens)
+{
+    struct gm_program *program =
+        shape_dpo_program(&(struct shape){shape_llama_8b, 1, 1024, 16, GM_DTYPE_NF4});
+    const struct fit fit = fit_of(program, 17 * GB / 2, 0);
+    cr_assert_leq(fit.device_bytes, 17 * GB / 2);
+    cr_assert_leq(fit.recomputed, 0.3501);
+    gm_program_free(program);
+}
+
 Test(memory_8b, more_memory_means_less_recomputation_and_none_when_all_fits)
 {
     struct gm_program *program =

@@ -349,6 +349,9 @@ Test(memory_plan, any_head_gives_the_same_bits_when_it_is_quantized_or_diverges)
 #define GPT2(layers)                                                                               \
     "{\"model_type\":\"gpt2\",\"vocab_size\":83,\"n_positions\":32,\"n_embd\":8,\"n_head\":2,"     \
     "\"n_layer\":" layers "}"
+#define WIDE_GPT2                                                                                  \
+    "{\"model_type\":\"gpt2\",\"vocab_size\":1000,\"n_positions\":32,\"n_embd\":8,\"n_head\":2,"   \
+    "\"n_layer\":1}"
 
 /* The first three also run on slow devices. With more than 1,024 rows a trained head has bands. */
 static const struct shape SHAPES[] = {
@@ -377,6 +380,22 @@ static void shape_try(struct gm_device *device, struct gm_device *reference,
     gm_program_free(program);
 }
 
+/* No logits are left whole: neither the reference's, nor those of the losses or their gradient. */
+static void dpo_try(struct gm_device *device, struct gm_device *reference,
+                    const struct shape *shape)
+{
+    struct seen seen = {0};
+    struct gm_program *program = shape_dpo_program(shape);
+    struct gm_plan *plan = plan_of(program, GM_TRACE_ROOTS, 0, 0);
+    const uint64_t logits = 2 * shape->batch * shape->seq * 1000;
+    for (uint32_t v = program->input_count; v < plan->program->value_count; v++)
+        cr_assert_neq(gm_tensor_count(&plan->program->values[v]), logits, "value %u", v);
+    gm_plan_free(plan);
+    limits_try(device, reference, &(struct subject){program, GM_PROFILE_EXACT, 1000, 1, false},
+               &seen);
+    gm_program_free(program);
+}
+
 static void device_try(const struct test_device *which, bool all)
 {
     const struct gm_device_options options = {.thread_count = which->thread_count,
@@ -390,6 +409,9 @@ static void device_try(const struct test_device *which, bool all)
     for (size_t i = 0; i < (all ? sizeof SHAPES / sizeof *SHAPES : 3); i++)
         shape_try(device, reference, &SHAPES[i], GM_PROFILE_EXACT, &models);
     shape_try(device, reference, &SHAPES[0], GM_PROFILE_TENSOR24, &models);
+    dpo_try(device, reference, &(struct shape){WIDE_GPT2, 2, 21, 2, GM_DTYPE_BF16});
+    if (all)
+        dpo_try(device, reference, &(struct shape){WIDE_GPT2, 18, 31, 0, 0});
     cr_assert(random.recomputed > 0 && random.host_outputs > 0);
     cr_assert(models.bands > 0 && models.sums > 0 && models.recomputed > 0);
     cr_assert(models.host_inputs > 0 && models.host_outputs > 0);

@@ -287,3 +287,84 @@ Test(job_file, what_rounds_cannot_be_is_refused)
                   GM_OK);
     cr_assert_not_null(strstr(err.text, "is for \"private\" data alone"), "%s", err.text);
 }
+
+/* ---- one setting alone, and --set ---- */
+
+static const char tuning[] = "{\"name\": \"n\", \"model\": {\"base\": \"b\"}, \"adapter\": {},\n"
+                             " \"data\": {\"path\": \"d\"}, \"train\": {\"steps\": 7}}";
+
+static enum gm_status open_with(struct gm_job_source source, struct gm_job **out,
+                                struct gm_error *err)
+{
+    struct gm_folder folder;
+    gm_folder_init(&folder);
+    source.path = gm_folder_write(&folder, "job.json", tuning, strlen(tuning));
+    while (source.settings[source.setting_count] != NULL)
+        source.setting_count++;
+    const enum gm_status status = gm_job_open(&source, out, err);
+    gm_folder_fini(&folder);
+    return status;
+}
+
+#define SET(...) ((struct gm_job_source){.settings = {__VA_ARGS__}})
+
+Test(job_file, a_setting_alone_leaves_the_other_defaults)
+{
+    struct gm_error err = {0};
+    struct gm_job *job;
+    cr_assert_eq(open_with(SET("train.optimizer.weight_decay=0.1", "train.schedule.warmup=0.25",
+                               "train.shards=3", "train.epochs=2.5", "name=12"),
+                           &job, &err),
+                 GM_OK, "%s", err.text);
+    gm_job_complete(job, 100);
+    const struct gm_update_config *update = &job->train.update;
+    cr_assert_str_eq(job->name, "12");
+    cr_assert_eq(job->data.kind, GM_DATA_TEXT);
+    cr_assert_eq(update->optimizer.kind, GM_OPTIMIZER_ADAMW);
+    cr_assert_float_eq(update->optimizer.lr, 5e-4, 0);
+    cr_assert_float_eq(update->optimizer.weight_decay, 0.1, 0);
+    cr_assert_eq(update->schedule.kind, GM_SCHEDULE_LINEAR);
+    cr_assert_eq(job->train.batch, 9);
+    cr_assert_eq(job->train.steps, 28); /* 250 samples */
+    cr_assert_eq(update->schedule.warmup_steps, 7);
+    gm_job_free(job);
+}
+
+Test(job_file, dpo_has_its_own_defaults)
+{
+    struct gm_error err = {0};
+    struct gm_job *job;
+    cr_assert_eq(open_with(SET("objective=dpo", "adapter=null"), &job, &err), GM_OK, "%s",
+                 err.text);
+    cr_assert(job->objective == GM_OBJECTIVE_DPO && gm_job_has_reference_copy(job));
+    cr_assert_float_eq(job->beta, 0.1, 0);
+    cr_assert_float_eq(job->train.update.optimizer.lr, 1e-6, 0);
+    gm_job_free(job);
+    cr_assert_eq(open_with(SET("objective=dpo", "objective.beta=0.5"), &job, &err), GM_OK, "%s",
+                 err.text);
+    cr_assert(job->objective == GM_OBJECTIVE_DPO && !gm_job_has_reference_copy(job));
+    cr_assert_float_eq(job->beta, 0.5, 0);
+    gm_job_free(job);
+}
+
+Test(job_file, a_wrong_setting_is_named)
+{
+    static const char *const cases[][2] = {
+        {"train.epochs", "--set train.epochs: expected FIELD=VALUE"},
+        {"train.epochs=two", "--set train.epochs: \"two\" is not a number"},
+        {"train.epohcs=2", "--set train.epohcs: unknown field, did you mean \"epochs\"?"},
+        {"train.learning_rate=1e-4", "did you mean \"train.optimizer.lr\"?"},
+        {"train.objective=dpo", "did you mean \"objective\" at the top level?"},
+        {"train.steps.x=1", "the job has no such object"},
+        {"adaptor=null", "the job has no such field"},
+        {"objective=orpo", "--set objective: expected \"sft\", \"dpo\""},
+        {"train={\"steps\": 1, \"epochs\": 1}", "cannot be combined with \"steps\""},
+        {"train.optimizer.name=sgd", "train.optimizer.lr: is missing"},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct gm_error err = {0};
+        struct gm_job *job;
+        cr_assert_neq(open_with(SET(cases[i][0]), &job, &err), GM_OK, "%s", cases[i][0]);
+        cr_assert_not_null(strstr(err.text, cases[i][1]), "%s", err.text);
+    }
+}

@@ -126,6 +126,44 @@ Test(large_draws, reach_every_tile_of_each_family_under_each_profile)
     }
 }
 
+/* Unlike a summed loss, the tokens' losses decide the gradient. */
+Test(large_draws, reach_every_tile_of_dpo_on_8b_and_fit_an_answer)
+{
+    struct model m;
+    struct proof_sizes sizes;
+    struct gm_program *program;
+    struct gm_error err = {.text = ""};
+    uint32_t losses = 0;
+    (void)model_init(&m, LLAMA_8B, 32, 16, GM_PROFILE_EXACT);
+    cr_assert_eq(gm_train_loss_program(m.training.model, &(struct gm_dpo){.beta = 0.1},
+                                       GM_LOSS_WITH_GRADIENTS, 1, TOKENS / 2, &program, &err),
+                 GM_OK);
+    cr_assert_eq(proof_sizes_init(&sizes, program, NULL), GM_OK);
+    for (uint32_t n = 0; n < program->node_count; n++) {
+        for (uint32_t j = 0; j < gm_op_find(program->nodes[n].op)->output_count; j++) {
+            if (!gm_audit_committed(program, n, j))
+                continue;
+            (void)expect_drawable(&sizes, (struct gm_audit_tile){.node = n, .output = j});
+            losses += program->nodes[n].op == GM_OP_TOKEN_LOSSES && j == 0;
+        }
+    }
+    cr_assert_eq(losses, 2);
+    struct gm_challenge_token challenge = {
+        .kind = GM_CHALLENGE_TILES, .draw = GM_CHALLENGE_BY_OUTPUTS, .samples = 32};
+    const struct gm_audit_case audit = {.program = program,
+                                        .task = &(struct gm_task){.iterations = 1},
+                                        .attestation = &(struct gm_attestation){0},
+                                        .challenge = &challenge};
+    for (; challenge.nonce[0] < 4; challenge.nonce[0]++) {
+        struct gm_answer_shape shape;
+        cr_assert_eq(gm_answer_shape_init(&shape, &audit, &err), GM_OK, "%s", err.text);
+        gm_answer_shape_fini(&shape);
+    }
+    proof_sizes_fini(&sizes);
+    gm_program_free(program);
+    gm_training_fini(&m.training);
+}
+
 /* An answer over the limit would have the task replayed. A new key gets 32 samples. */
 Test(large_draws, fit_an_answer_and_ask_for_the_long_sums)
 {

@@ -96,6 +96,7 @@ static const struct sum SUMS[] = {
     {{.op = GM_OP_EMBEDDING_GRAD, .make = make_embedding_grad}, 1, 2},
     {{.op = GM_OP_CROSS_ENTROPY, .make = make_tall_cross_entropy}, 2, 2},
     {{.op = GM_OP_CROSS_ENTROPY, .make = make_cross_entropy}, 12, 2},
+    {{.op = GM_OP_TOKEN_LOSSES, .make = make_cross_entropy}, 13, 2},
     {{.op = GM_OP_ATTENTION, .make = make_attention}, 7, 2 * ATTENTION_COUNT},
     {{.op = GM_OP_ATTENTION_GRAD, .make = make_attention}, 7, 2 * (ATTENTION_COUNT - 1)},
 };
