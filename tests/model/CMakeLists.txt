@@ -24,5 +24,6 @@ gm_script_test(NAME test_model_torch SCRIPT compare_torch.sh ARGS $<TARGET_FILE:
 gm_script_test(NAME test_model_transformers SCRIPT compare_transformers.sh
                ARGS $<TARGET_FILE:model_tool> LABELS all)
 gm_script_test(NAME test_model_peft SCRIPT compare_peft.sh ARGS $<TARGET_FILE:gradmill> LABELS all)
+gm_script_test(NAME test_model_trl_dpo SCRIPT compare_dpo.sh ARGS $<TARGET_FILE:gradmill> LABELS all)
 gm_script_test(NAME test_model_bitsandbytes SCRIPT compare_bitsandbytes.sh
                ARGS $<TARGET_FILE:gradmill> LABELS all)

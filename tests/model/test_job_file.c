@@ -296,13 +296,13 @@ static const char tuning[] = "{\"name\": \"n\", \"model\": {\"base\": \"b\"}, \"
 static enum gm_status open_with(struct gm_job_source source, struct gm_job **out,
                                 struct gm_error *err)
 {
-    struct gm_folder folder;
-    gm_folder_init(&folder);
-    source.path = gm_folder_write(&folder, "job.json", tuning, strlen(tuning));
+    const struct gm_folder folder = gm_folder_new();
+    gm_folder_write(&folder, "job.json", tuning, strlen(tuning));
+    source.path = gm_folder_path(&folder, "job.json");
     while (source.settings[source.setting_count] != NULL)
         source.setting_count++;
     const enum gm_status status = gm_job_open(&source, out, err);
-    gm_folder_fini(&folder);
+    gm_folder_free(&folder);
     return status;
 }
 

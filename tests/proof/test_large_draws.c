@@ -150,9 +150,10 @@ Test(large_draws, reach_every_tile_of_dpo_on_8b_and_fit_an_answer)
     cr_assert_eq(losses, 2);
     struct gm_challenge_token challenge = {
         .kind = GM_CHALLENGE_TILES, .draw = GM_CHALLENGE_BY_OUTPUTS, .samples = 32};
+    const struct gm_attestation attestation = {0};
     const struct gm_audit_case audit = {.program = program,
                                         .task = &(struct gm_task){.iterations = 1},
-                                        .attestation = &(struct gm_attestation){0},
+                                        .attestation = &attestation,
                                         .challenge = &challenge};
     for (; challenge.nonce[0] < 4; challenge.nonce[0]++) {
         struct gm_answer_shape shape;
