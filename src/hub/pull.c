@@ -38,6 +38,7 @@ static const char *const EXTRAS[] = {
     "LICENSE.txt",
     "LICENSE.md",
     "NOTICE",
+    "README.md", /* names the license */
 };
 
 struct file {

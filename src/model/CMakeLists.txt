@@ -5,4 +5,5 @@ gm_library(NAME gm_model FOLDER model
           safetensors_write.c train_programs.c tree_sum.c update_program.c weight_read.c weights.c
           families/convnet.c families/gpt2.c families/llama.c families/llama_config.c families/mlp.c
           families/net.c
+          adapter_ends.c
   DEPENDS gm_base gm_trust gm_hub gm_core gm_kernels PkgConfig::JANSSON)

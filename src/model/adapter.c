@@ -2,32 +2,71 @@
 
 #include <math.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/mem.h"
 #include "model/families/family.h"
 
-static const char weight[] = ".weight";
-
-/* Of the layer's name in that of its weight; 0: it is no weight. */
+/* Of the layer's name in that of its weight or bias. */
 static int layer_size(const struct gm_param *param)
 {
-    const size_t size = strlen(param->name), tail = sizeof weight - 1;
-    const bool is_weight = size > tail && strcmp(param->name + size - tail, weight) == 0;
-    return is_weight ? (int)(size - tail) : 0;
+    return (int)(strrchr(param->name, '.') - param->name);
 }
 
 enum gm_status gm_adapter_init(struct gm_adapter *adapter, const struct gm_model *base,
                                struct gm_error *err)
 {
-    *adapter = (struct gm_adapter){.beside = gm_mem_new(base->param_count, sizeof(bool))};
-    return adapter->beside != NULL ? GM_OK : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    const size_t count = base->param_count + 1;
+    *adapter = (struct gm_adapter){.beside = gm_mem_new(2 * count, sizeof(bool))};
+    if (adapter->beside == NULL)
+        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    adapter->saved = adapter->beside + count;
+    return GM_OK;
 }
 
 void gm_adapter_fini(struct gm_adapter *adapter)
 {
     gm_mem_free(adapter->beside);
-    adapter->beside = NULL;
+    adapter->beside = adapter->saved = NULL;
+}
+
+const struct gm_param *gm_adapter_target(const struct gm_model *base, uint32_t index)
+{
+    if (index < base->param_count)
+        return &base->params[index];
+    return index == base->param_count && base->tied ? &base->head : NULL;
+}
+
+uint32_t gm_adapter_origin(const struct gm_model *base, const struct gm_param *param)
+{
+    return gm_model_param_find(base, param == &base->head ? base->family->table : param->name);
+}
+
+bool gm_adapter_is_table(const struct gm_model *base, const struct gm_param *param)
+{
+    return base->family->table != NULL && strcmp(param->name, base->family->table) == 0;
+}
+
+bool gm_adapter_is_end(const struct gm_model *base, const struct gm_param *param)
+{
+    return gm_adapter_is_table(base, param) || strcmp(param->name, gm_model_head_name) == 0;
+}
+
+bool gm_adapter_is_in_out(const struct gm_model *base, const struct gm_param *param)
+{
+    return gm_adapter_is_end(base, param) ? gm_adapter_is_table(base, param) : base->family->in_out;
+}
+
+void gm_adapter_tie(struct gm_adapter *adapter, const struct gm_model *base)
+{
+    if (!base->tied)
+        return;
+    const uint32_t table = gm_adapter_origin(base, &base->head), head = base->param_count;
+    const bool saved = adapter->saved[table] || adapter->saved[head];
+    adapter->tied = saved || adapter->beside[table] || adapter->beside[head];
+    adapter->saved[table] = adapter->saved[head] = saved;
+    adapter->beside[table] = adapter->beside[head] = adapter->tied && !saved;
 }
 
 bool gm_adapter_names(const struct gm_param *param, const char *module)
@@ -53,7 +92,7 @@ bool gm_adapter_fits(const struct gm_model *base, const struct gm_param *param)
 {
     char name[GM_PARAM_NAME_MAX + 1];
     for (uint32_t kind = 0; gm_adapter_kind(base, kind, name); kind++) {
-        if (gm_adapter_names(param, name))
+        if (param->desc.rank == 2 && gm_adapter_names(param, name))
             return true;
     }
     return false;
@@ -65,26 +104,48 @@ const char *gm_adapter_layer(char name[GM_PARAM_NAME_MAX + 1], const struct gm_p
     return name;
 }
 
-const char *gm_adapter_name(char name[GM_PARAM_NAME_MAX + 1], const struct gm_param *param)
+const char *gm_adapter_name(char name[GM_PARAM_NAME_MAX + 1], const struct gm_model *base,
+                            const struct gm_param *param, enum gm_adapter_part part)
 {
-    (void)snprintf(name, GM_PARAM_NAME_MAX + 1, "base_model.model.%.*s.lora_A.weight",
-                   layer_size(param), param->name);
+    const bool table = gm_adapter_is_table(base, param);
+    const char *const tails[] = {
+        [GM_ADAPTER_A] = table ? ".lora_embedding_A" : ".lora_A.weight",
+        [GM_ADAPTER_B] = table ? ".lora_embedding_B" : ".lora_B.weight",
+        [GM_ADAPTER_COPY] = param->name + layer_size(param),
+        [GM_ADAPTER_FROZEN] = ".base_layer.weight",
+    };
+    (void)snprintf(name, GM_PARAM_NAME_MAX + 1, "base_model.model.%.*s%s", layer_size(param),
+                   param->name, tails[part]);
     return name;
 }
 
 static enum gm_status pair_add(struct gm_model *model, const struct gm_adapter *adapter,
                                const struct gm_param *param, struct gm_error *err)
 {
-    const bool in_out = model->family->in_out;
+    const bool in_out = gm_adapter_is_in_out(model, param);
     const uint64_t in = param->desc.dims[in_out ? 0 : 1], out = param->desc.dims[in_out ? 1 : 0];
-    const struct gm_param_init a = {GM_INIT_UNIFORM, 1.0 / sqrt((double)in), true};
-    const struct gm_param_init b = {GM_INIT_ZERO, 0, true};
+    const struct gm_param_init uniform = {GM_INIT_UNIFORM, 1.0 / sqrt((double)in), true};
+    const struct gm_param_init normal = {GM_INIT_NORMAL, 1, true}, zero = {GM_INIT_ZERO, 0, true};
+    const bool table = gm_adapter_is_table(model, param);
     char name[GM_PARAM_NAME_MAX + 1];
-    GM_TRY(gm_model_param_add(model, a, adapter->rank, in, 0, 0, err, "%s",
-                              gm_adapter_name(name, param)));
-    return gm_model_param_add(model, b, out, adapter->rank, 0, 0, err,
-                              "base_model.model.%.*s.lora_B.weight", layer_size(param),
-                              param->name);
+    GM_TRY(gm_model_param_add(model, table ? zero : uniform, adapter->rank, in, 0, 0, err, "%s",
+                              gm_adapter_name(name, model, param, GM_ADAPTER_A)));
+    return gm_model_param_add(model, table ? normal : zero, out, adapter->rank, 0, 0, err, "%s",
+                              gm_adapter_name(name, model, param, GM_ADAPTER_B));
+}
+
+static enum gm_status copy_add(struct gm_model *model, const struct gm_model *base,
+                               const struct gm_param *param, struct gm_error *err)
+{
+    char name[GM_PARAM_NAME_MAX + 1];
+    if (gm_model_is_quantized(base) && gm_adapter_fits(base, param))
+        return gm_error_set(err, GM_UNSUPPORTED,
+                            "modules_to_save: %s is quantized and cannot be trained as a whole",
+                            gm_adapter_layer(name, param));
+    const struct gm_param_init init = {.init = GM_INIT_ZERO, .decay = param->decay};
+    return gm_model_param_add(model, init, param->desc.dims[0],
+                              param->desc.rank > 1 ? param->desc.dims[1] : 0, 0, 0, err, "%s",
+                              gm_adapter_name(name, base, param, GM_ADAPTER_COPY));
 }
 
 enum gm_status gm_model_adapt(struct gm_model *base, const struct gm_adapter *adapter,
@@ -102,16 +163,20 @@ enum gm_status gm_model_adapt(struct gm_model *base, const struct gm_adapter *ad
         model->bnb = false;
         model->quantize = 0;
     }
-    /* The base's order is that of its layers' names, and so the adapter's. */
-    for (uint32_t i = 0; i < base->param_count && status == GM_OK; i++) {
-        if (adapter->beside[i])
-            status = pair_add(model, adapter, &base->params[i], err);
+    const uint32_t count = base->param_count + (base->tied && !adapter->tied);
+    for (uint32_t i = 0; i < count && status == GM_OK; i++) {
+        if (adapter->saved[i])
+            status = copy_add(model, base, gm_adapter_target(base, i), err);
+        else if (adapter->beside[i])
+            status = pair_add(model, adapter, gm_adapter_target(base, i), err);
     }
     if (status != GM_OK) {
         gm_mem_free(params);
         gm_mem_free(model);
         return status;
     }
+    qsort(params, model->param_count, sizeof *params, gm_param_compare);
+    model->adapter_tied = adapter->tied;
     const double rank = (double)adapter->rank;
     model->adapter_scale = (float)(adapter->alpha / (adapter->rslora ? sqrt(rank) : rank));
     model->config_text = config_text;
@@ -123,5 +188,27 @@ enum gm_status gm_model_adapt(struct gm_model *base, const struct gm_adapter *ad
 uint32_t gm_adapter_find(const struct gm_model *adapted, const struct gm_param *param)
 {
     char name[GM_PARAM_NAME_MAX + 1];
-    return gm_model_param_find(adapted, gm_adapter_name(name, param));
+    if (param->desc.rank != 2) /* a bias has its layer's name, too */
+        return UINT32_MAX;
+    return gm_model_param_find(adapted, gm_adapter_name(name, adapted, param, GM_ADAPTER_A));
+}
+
+uint32_t gm_adapter_find_copy(const struct gm_model *adapted, const struct gm_param *param)
+{
+    char name[GM_PARAM_NAME_MAX + 1];
+    return gm_model_param_find(adapted, gm_adapter_name(name, adapted, param, GM_ADAPTER_COPY));
+}
+
+static bool changes(const struct gm_model *adapted, const struct gm_param *param)
+{
+    return gm_adapter_find(adapted, param) != UINT32_MAX ||
+           gm_adapter_find_copy(adapted, param) != UINT32_MAX;
+}
+
+bool gm_adapter_unties(const struct gm_model *adapted)
+{
+    const struct gm_model *base = adapted->base;
+    return base->tied && !adapted->adapter_tied &&
+           (changes(adapted, &base->head) ||
+            changes(adapted, &base->params[gm_adapter_origin(base, &base->head)]));
 }

@@ -4,6 +4,7 @@
 #include "base/file.h"
 #include "base/mem.h"
 #include "model/adapter.h"
+#include "model/adapter_ends.h"
 #include "model/families/family.h"
 #include "model/json.h"
 #include "model/safetensors.h"
@@ -40,6 +41,8 @@ static bool is_known(const char *name)
         "qalora_group_size",
         "init_lora_weights",
         "eva_config",
+        "modules_to_save",
+        "ensure_weight_tying",
     };
     for (size_t i = 0; i < sizeof known / sizeof *known; i++) {
         if (strcmp(name, known[i]) == 0)
@@ -106,9 +109,58 @@ static enum gm_status numbers_read(const struct gm_json *doc, struct gm_adapter 
     return GM_OK;
 }
 
-/* The layers are those that the weights are of, whatever pattern chose them. */
-static enum gm_status layers_read(const char *folder, const struct gm_model *base,
-                                  struct gm_adapter *adapter, struct gm_error *err)
+static bool is_listed(const json_t *config, const char *field, const struct gm_param *param)
+{
+    const json_t *names = json_object_get(config, field);
+    for (size_t i = 0; i < json_array_size(names); i++) {
+        const char *name = json_string_value(json_array_get(names, i));
+        if (name != NULL && gm_adapter_names(param, name))
+            return true;
+    }
+    return false;
+}
+
+/* PEFT saves a tied head beside the embeddings. It ties nothing where it does not know their name,
+   and a change of type can part them, so the file decides. Until gm_adapter_head_write has run,
+   ours has no head, but its config names it. */
+static enum gm_status tie_read(const json_t *config, const struct gm_safetensors *file,
+                               const struct gm_model *base, struct gm_adapter *adapter,
+                               struct gm_error *err)
+{
+    const uint32_t head = base->param_count;
+    bool tied = is_listed(config, "modules_to_save", &base->head) ||
+                is_listed(config, "target_modules", &base->head);
+    if (adapter->saved[head] || adapter->beside[head])
+        GM_TRY(gm_adapter_head_compare(file, base, adapter->saved[head], &tied, err));
+    if (tied)
+        gm_adapter_tie(adapter, base);
+    return GM_OK;
+}
+
+/* The layers are those that the weights are of, whatever pattern chose them. The embeddings and the
+   head may be in the file without having been trained. */
+static enum gm_status layers_find(const json_t *config, const struct gm_safetensors *file,
+                                  const struct gm_model *base, struct gm_adapter *adapter,
+                                  struct gm_error *err)
+{
+    const bool tying = base->tied && json_is_true(json_object_get(config, "ensure_weight_tying"));
+    const struct gm_param *param;
+    GM_TRY(gm_adapter_rows_check(file, base, err));
+    for (uint32_t i = 0; (param = gm_adapter_target(base, i)) != NULL; i++) {
+        const bool end = gm_adapter_is_end(base, param);
+        adapter->beside[i] = (end || gm_adapter_fits(base, param)) &&
+                             gm_adapter_entry(file, base, param, GM_ADAPTER_A) != NULL;
+        adapter->saved[i] =
+            gm_adapter_entry(file, base, param, GM_ADAPTER_COPY) != NULL &&
+            (!end || is_listed(config, "modules_to_save", param) ||
+             (tying && param == &base->head && adapter->saved[gm_adapter_origin(base, param)]));
+    }
+    return tying ? tie_read(config, file, base, adapter, err) : GM_OK;
+}
+
+static enum gm_status layers_read(const json_t *config, const char *folder,
+                                  const struct gm_model *base, struct gm_adapter *adapter,
+                                  struct gm_error *err)
 {
     struct gm_safetensors *file;
     char *path = gm_path_join(folder, gm_adapter_weights_file);
@@ -118,14 +170,9 @@ static enum gm_status layers_read(const char *folder, const struct gm_model *bas
     gm_mem_free(path);
     if (status != GM_OK)
         return status;
-    for (uint32_t i = 0; i < base->param_count; i++) {
-        char name[GM_PARAM_NAME_MAX + 1];
-        gm_adapter_name(name, &base->params[i]);
-        adapter->beside[i] =
-            gm_adapter_fits(base, &base->params[i]) && gm_safetensors_find(file, name) != NULL;
-    }
+    status = layers_find(config, file, base, adapter, err);
     gm_safetensors_close(file);
-    return GM_OK;
+    return status;
 }
 
 enum gm_status gm_adapter_read(const char *folder, const struct gm_model *base,
@@ -145,7 +192,7 @@ enum gm_status gm_adapter_read(const char *folder, const struct gm_model *base,
     if (status == GM_OK)
         status = numbers_read(doc, out, err);
     if (status == GM_OK)
-        status = layers_read(folder, base, out, err);
+        status = layers_read(doc->root, folder, base, out, err);
     gm_json_free(doc);
     if (status != GM_OK)
         gm_adapter_fini(out);
@@ -154,36 +201,60 @@ enum gm_status gm_adapter_read(const char *folder, const struct gm_model *base,
 
 /* ---- writing ---- */
 
+/* Appends the names of the chosen targets' layers, each once; with `ends`, only the embeddings and
+   the head, by the short names that PEFT's tools look for. False: no memory. */
+static bool layers_append(json_t *names, const struct gm_model *base, const bool *chosen, bool ends)
+{
+    char name[GM_PARAM_NAME_MAX + 1], last[GM_PARAM_NAME_MAX + 1] = "";
+    const struct gm_param *param;
+    for (uint32_t i = 0; (param = gm_adapter_target(base, i)) != NULL; i++) {
+        const bool end = gm_adapter_is_end(base, param);
+        if (!chosen[i] || (ends && !end) || strcmp(gm_adapter_layer(name, param), last) == 0)
+            continue;
+        const char *dot = end ? strrchr(name, '.') : NULL;
+        if (json_array_append_new(names, json_string(dot != NULL ? dot + 1 : name)) != 0)
+            return false;
+        gm_adapter_layer(last, param);
+    }
+    return true;
+}
+
 /* A kind of layers by its name, "q_proj", where all of it or none has an adapter; else the names of
    all layers that have one. */
 static json_t *modules_make(const struct gm_adapter *adapter, const struct gm_model *base)
 {
     char name[GM_PARAM_NAME_MAX + 1];
-    json_t *kinds = json_array(), *layers = json_array();
+    json_t *names = json_array();
     bool whole = true, done = true;
     for (uint32_t k = 0; gm_adapter_kind(base, k, name); k++) {
         uint32_t all = 0, chosen = 0;
         for (uint32_t i = 0; i < base->param_count; i++) {
-            const bool alike = gm_adapter_names(&base->params[i], name);
+            const struct gm_param *param = &base->params[i];
+            const bool alike = param->desc.rank == 2 && gm_adapter_names(param, name);
             all += alike;
             chosen += alike && adapter->beside[i];
         }
         whole = whole && (chosen == 0 || chosen == all);
-        done = done && (chosen == 0 || json_array_append_new(kinds, json_string(name)) == 0);
+        done = done && (chosen == 0 || json_array_append_new(names, json_string(name)) == 0);
     }
-    for (uint32_t i = 0; i < base->param_count; i++) {
-        if (adapter->beside[i])
-            done = done && json_array_append_new(
-                               layers, json_string(gm_adapter_layer(name, &base->params[i]))) == 0;
-    }
-    json_t *found = json_incref(whole ? kinds : layers);
-    json_decref(kinds);
-    json_decref(layers);
-    if (!done) {
-        json_decref(found);
-        return NULL;
-    }
-    return found;
+    if (!whole)
+        (void)json_array_clear(names);
+    if (done && layers_append(names, base, adapter->beside, whole))
+        return names;
+    json_decref(names);
+    return NULL;
+}
+
+/* These fields are left out where they are off: the text is part of the job's hash. */
+static bool extras_add(json_t *root, const struct gm_adapter *adapter, const struct gm_model *base)
+{
+    json_t *saved = json_array();
+    const bool done =
+        layers_append(saved, base, adapter->saved, false) &&
+        (json_array_size(saved) == 0 || json_object_set(root, "modules_to_save", saved) == 0) &&
+        (!adapter->tied || json_object_set(root, "ensure_weight_tying", json_true()) == 0);
+    json_decref(saved);
+    return done;
 }
 
 enum gm_status gm_adapter_write(const struct gm_adapter *adapter, const struct gm_model *base,
@@ -198,7 +269,8 @@ enum gm_status gm_adapter_write(const struct gm_adapter *adapter, const struct g
         "fan_in_fan_out", base->family->in_out, "init_lora_weights", true, "inference_mode", true,
         "revision", revision, gm_adapter_quant_field,
         gm_dtype_is_quant(base->quantize) ? gm_dtype_name(base->quantize) : NULL);
-    *text = root == NULL ? NULL : json_dumps(root, JSON_INDENT(2));
+    *text =
+        root == NULL || !extras_add(root, adapter, base) ? NULL : json_dumps(root, JSON_INDENT(2));
     json_decref(root);
     return *text != NULL ? GM_OK
                          : gm_error_set(err, GM_NO_MEMORY, "not enough memory for an adapter");

@@ -21,6 +21,8 @@ enum gm_status gm_job_adapter_parse(struct gm_job *job, const json_t *object, st
         GM_FLAG(rslora, struct gm_job_adapter),
         GM_NODE(modules, struct gm_job_adapter),
         GM_NODE(layers, struct gm_job_adapter),
+        GM_IGNORED("modules_to_save"), /* these two are read when the layers are chosen */
+        GM_IGNORED("ensure_weight_tying"),
         {.name = "from", .kind = GM_FIELD_TEXT, .offset = offsetof(struct gm_job_adapter, from)},
     };
     struct gm_job_adapter *adapter = &job->adapter;
@@ -70,30 +72,69 @@ static bool in_layer(const struct gm_param *param, uint64_t number)
     return false;
 }
 
-/* Chooses by names; `beside` starts empty. */
+static const json_t *option_get(const struct gm_job *job, const char *name)
+{
+    return json_object_get(json_object_get(job->doc->root, "adapter"), name);
+}
+
+/* Marks the targets that a list of the job names: with `pairs`, those that can have one. */
+static enum gm_status names_choose(const struct gm_job *job, const struct gm_model *base,
+                                   const json_t *names, bool pairs, bool *chosen,
+                                   struct gm_error *err)
+{
+    const char *path = pairs ? "adapter.modules" : "adapter.modules_to_save";
+    if (!json_is_array(names) || (pairs && json_array_size(names) == 0))
+        return gm_json_fail(job->doc, path, GM_INVALID, err,
+                            "expected names of layers: [\"%s\", ...]",
+                            pairs ? "q_proj" : "lm_head");
+    for (size_t m = 0; m < json_array_size(names); m++) {
+        const char *name = json_string_value(json_array_get(names, m));
+        const struct gm_param *param;
+        bool found = false;
+        for (uint32_t i = 0; name != NULL && (param = gm_adapter_target(base, i)) != NULL; i++) {
+            if (gm_adapter_names(param, name) &&
+                (!pairs || gm_adapter_fits(base, param) || gm_adapter_is_end(base, param)))
+                chosen[i] = found = true;
+        }
+        if (!found)
+            return gm_json_fail(job->doc, path, GM_INVALID, err,
+                                "\"%.60s\": the model has no such %s", name == NULL ? "" : name,
+                                pairs ? "linear layer or token embedding" : "layer");
+    }
+    return GM_OK;
+}
+
 static enum gm_status modules_choose(const struct gm_job *job, const struct gm_model *base,
                                      bool *beside, struct gm_error *err)
 {
-    const json_t *modules = job->adapter.modules;
-    if (modules != NULL && (!json_is_array(modules) || json_array_size(modules) == 0))
-        return gm_json_fail(job->doc, "adapter.modules", GM_INVALID, err,
-                            "expected names of layers: [\"q_proj\", ...]");
-    for (size_t m = 0; m < (modules == NULL ? 1 : json_array_size(modules)); m++) {
-        const char *name = json_string_value(json_array_get(modules, m));
-        bool found = false;
-        for (uint32_t i = 0; i < base->param_count; i++) {
-            const struct gm_param *param = &base->params[i];
-            if (!gm_adapter_fits(base, param) ||
-                (modules != NULL && (name == NULL || !gm_adapter_names(param, name))))
-                continue;
-            beside[i] = found = true;
-        }
-        if (!found)
-            return gm_json_fail(job->doc, modules == NULL ? "adapter" : "adapter.modules",
-                                GM_INVALID, err, "\"%.60s\": the model has no such linear layer",
-                                name == NULL ? "" : name);
-    }
+    if (job->adapter.modules != NULL)
+        return names_choose(job, base, job->adapter.modules, true, beside, err);
+    for (uint32_t i = 0; i < base->param_count; i++)
+        beside[i] = gm_adapter_fits(base, &base->params[i]);
     return GM_OK;
+}
+
+/* As in PEFT, a layer that is trained as a whole gets no pair. */
+static enum gm_status copies_choose(const struct gm_job *job, const struct gm_model *base,
+                                    struct gm_adapter *adapter, struct gm_error *err)
+{
+    const json_t *names = option_get(job, "modules_to_save");
+    const json_t *tying = option_get(job, "ensure_weight_tying");
+    if (tying != NULL && !json_is_boolean(tying))
+        return gm_json_fail(job->doc, "adapter.ensure_weight_tying", GM_INVALID, err,
+                            "expected true or false");
+    if (names != NULL && !json_is_null(names))
+        GM_TRY(names_choose(job, base, names, false, adapter->saved, err));
+    if (json_is_true(tying))
+        gm_adapter_tie(adapter, base);
+    bool any = false;
+    for (uint32_t i = 0; gm_adapter_target(base, i) != NULL; i++) {
+        adapter->beside[i] = adapter->beside[i] && !adapter->saved[i];
+        any = any || adapter->beside[i];
+    }
+    return any ? GM_OK
+               : gm_json_fail(job->doc, "adapter", GM_INVALID, err,
+                              "leaves no layer of the model for LoRA");
 }
 
 /* Leaves out what is in other layers. */
@@ -107,7 +148,7 @@ static enum gm_status layers_choose(const struct gm_job *job, const struct gm_mo
     GM_TRY(gm_json_read_u64s(job->doc, job->adapter.layers, "adapter.layers", 1, LAYERS_MAX, 0,
                              base->kept_count - 1, layers, &count, err));
     for (uint32_t i = 0; i < base->param_count; i++) {
-        bool wanted = false;
+        bool wanted = gm_adapter_is_end(base, &base->params[i]); /* they are in no layer */
         for (size_t l = 0; l < count; l++)
             wanted = wanted || in_layer(&base->params[i], layers[l]);
         beside[i] = beside[i] && wanted;
@@ -125,6 +166,8 @@ static enum gm_status adapter_choose(const struct gm_job *job, const struct gm_m
     enum gm_status status = modules_choose(job, base, out->beside, err);
     if (status == GM_OK)
         status = layers_choose(job, base, out->beside, err);
+    if (status == GM_OK)
+        status = copies_choose(job, base, out, err);
     if (status != GM_OK)
         gm_adapter_fini(out);
     return status;

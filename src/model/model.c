@@ -18,6 +18,8 @@ enum { FAMILY_COUNT = sizeof families / sizeof *families };
 static const char expected[] = "gpt2, llama, mistral, qwen2, qwen3, smollm3, gradmill-mlp or "
                                "gradmill-convnet";
 
+const char gm_model_head_name[] = "lm_head.weight";
+
 static enum gm_status family_find(const struct gm_json *doc, const struct gm_model_family **out,
                                   struct gm_error *err)
 {
@@ -70,7 +72,7 @@ enum gm_status gm_linear_add(struct gm_model *model, uint64_t in, uint64_t out,
     return gm_model_param_add(model, bias, out, 0, 0, 0, err, "%s.%zu.bias", group, index);
 }
 
-static int param_by_name(const void *left, const void *right)
+int gm_param_compare(const void *left, const void *right)
 {
     const struct gm_param *a = left, *b = right;
     return strcmp(a->name, b->name);
@@ -92,6 +94,16 @@ static void ends_take(struct gm_model *model, const json_t *ids)
         end_add(model, json_array_get(ids, i));
 }
 
+static void head_describe(struct gm_model *model)
+{
+    const char *table = model->family->table;
+    model->tied = table != NULL && gm_model_param_find(model, gm_model_head_name) == UINT32_MAX;
+    if (!model->tied)
+        return;
+    model->head = model->params[gm_model_param_find(model, table)];
+    (void)snprintf(model->head.name, sizeof model->head.name, "%s", gm_model_head_name);
+}
+
 static enum gm_status model_fill(struct gm_model *model, const struct gm_json *doc,
                                  bool dropout_off, struct gm_error *err)
 {
@@ -106,7 +118,8 @@ static enum gm_status model_fill(struct gm_model *model, const struct gm_json *d
     enum gm_status status = model->family->describe(model, err);
     if (status != GM_OK)
         return gm_error_at(err, status, "%s", doc->name);
-    qsort(model->params, model->param_count, sizeof *model->params, param_by_name);
+    qsort(model->params, model->param_count, sizeof *model->params, gm_param_compare);
+    head_describe(model);
     if (model->tokens)
         ends_take(model, json_object_get(doc->root, "eos_token_id"));
     return GM_OK;

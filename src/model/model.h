@@ -34,6 +34,8 @@ enum gm_loss { GM_LOSS_CROSS_ENTROPY, GM_LOSS_MSE };
 
 struct gm_model_family;
 
+extern const char gm_model_head_name[]; /* "lm_head.weight" */
+
 struct gm_model {
     const struct gm_model_family *family;
     const void *config; /* the family's struct */
@@ -57,10 +59,13 @@ struct gm_model {
     uint64_t input_dims[GM_RANK_MAX];
     uint32_t param_count;
     struct gm_param *params; /* sorted by name */
+    bool tied;               /* the embeddings are the head, too */
+    struct gm_param head;    /* if tied: the parameter that the head would otherwise be */
     /* With an adapter (model/adapter.h) `params` are the adapter's alone. Those of its base stay as
        they are; where programs and functions list values of parameters, theirs follow. */
     struct gm_model *base; /* NULL: no adapter */
     float adapter_scale;
+    bool adapter_tied; /* the head shares what the adapter has for the embeddings */
 };
 
 /* `dropout_off`: the job says that dropout is 0, whatever the config says; otherwise a config that

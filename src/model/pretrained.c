@@ -8,8 +8,9 @@
 #include "base/file.h"
 #include "base/mem.h"
 #include "hub/hub.h"
-#include "model/adapter.h"
+#include "model/adapter_ends.h"
 #include "model/families/family.h"
+#include "trust/blake3.h"
 
 static enum gm_status no_memory(struct gm_error *err)
 {
@@ -32,6 +33,71 @@ enum gm_status gm_pretrained_find(const char *path, const char *name, char **fol
         return gm_hub_find(name, folder, err);
     *folder = gm_mem_copy_text(path);
     return *folder != NULL ? GM_OK : no_memory(err);
+}
+
+/* ---- which base ---- */
+
+const char gm_pretrained_fingerprint_file[] = "base_fingerprint.json";
+enum { FINGERPRINT_CHARS = 128 };
+
+/* The text of that file: a hash of the norms and biases. They are few, any full training changes
+   them, and quantization leaves them alone. */
+static enum gm_status fingerprint_make(const struct gm_weights *weights,
+                                       char text[FINGERPRINT_CHARS], struct gm_error *err)
+{
+    struct gm_blake3 hasher;
+    char hex[GM_HASH_HEX_SIZE];
+    enum gm_status status = GM_OK;
+    gm_blake3_init(&hasher);
+    for (uint32_t i = 0; i < weights->model->param_count && status == GM_OK; i++) {
+        const struct gm_tensor_desc *desc = &weights->model->params[i].desc;
+        if (desc->rank != 1)
+            continue;
+        float *values = gm_mem_new(desc->dims[0], sizeof *values);
+        status = values == NULL ? no_memory(err) : gm_weights_read(weights, i, values, err);
+        if (status == GM_OK)
+            gm_blake3_update(&hasher, values, desc->dims[0] * sizeof *values);
+        gm_mem_free(values);
+    }
+    const struct gm_hash hash = gm_blake3_final(&hasher);
+    (void)snprintf(text, FINGERPRINT_CHARS, "{\"norms_and_biases\": \"%s\"}\n",
+                   gm_hash_hex(hex, &hash));
+    return status;
+}
+
+static enum gm_status fingerprint_compare(struct gm_pretrained *out, const char *folder,
+                                          struct gm_error *err)
+{
+    char text[FINGERPRINT_CHARS], *path = gm_path_join(folder, gm_pretrained_fingerprint_file);
+    struct gm_json *doc = NULL;
+    enum gm_status status = GM_OK;
+    if (path != NULL && gm_json_load(path, &doc, NULL) == GM_OK) {
+        const char *noted = json_string_value(json_object_get(doc->root, "norms_and_biases"));
+        status = fingerprint_make(out->weights, text, err);
+        out->other_base = noted != NULL && strstr(text, noted) == NULL;
+    }
+    gm_json_free(doc);
+    gm_mem_free(path);
+    return status;
+}
+
+enum gm_status gm_pretrained_fingerprint_write(const char *folder, struct gm_error *err)
+{
+    struct gm_pretrained model;
+    char text[FINGERPRINT_CHARS], *path = gm_path_join(folder, gm_pretrained_fingerprint_file);
+    enum gm_status status = GM_OK;
+    if (path == NULL)
+        return no_memory(err);
+    (void)unlink(path); /* that of an earlier result */
+    if (gm_pretrained_open(folder, NULL, &model, NULL) == GM_OK) {
+        status = fingerprint_make(model.weights, text, err);
+        if (status == GM_OK)
+            status =
+                gm_file_write(path, 0644, (struct gm_bytes){(uint8_t *)text, strlen(text)}, err);
+        gm_pretrained_close(&model);
+    }
+    gm_mem_free(path);
+    return status;
 }
 
 /* ---- opening ---- */
@@ -73,18 +139,34 @@ static enum gm_status base_find(struct gm_pretrained *out, const char *folder, s
                           : gm_pretrained_find(name, revision == NULL ? name : pinned, &out->folder,
                                                &pulled, err);
     if (status == GM_INVALID)
-        status = gm_json_fail(doc, "base_model_name_or_path", GM_NOT_FOUND, err,
-                              "\"%.200s\" is neither a folder with a config.json nor a model name",
-                              name == NULL ? "" : name);
+        status = gm_json_fail(
+            doc, "base_model_name_or_path", GM_NOT_FOUND, err,
+            "\"%.200s\" is neither a folder with a config.json nor a model name; if it has "
+            "moved, give its new place to `generate` or `merge` with --base",
+            name == NULL ? "" : name);
+    else if (status == GM_NOT_FOUND)
+        status = gm_error_at(err, status, "%s: its base is missing (--base names another place)",
+                             folder);
     gm_json_free(doc);
     return status;
 }
 
-static enum gm_status adapter_open(struct gm_pretrained *out, const char *folder,
+static enum gm_status base_take(struct gm_pretrained *out, const char *base, struct gm_error *err)
+{
+    bool pulled;
+    const enum gm_status status = gm_pretrained_find(base, base, &out->folder, &pulled, err);
+    if (status != GM_INVALID)
+        return status;
+    return gm_error_set(
+        err, GM_NOT_FOUND,
+        "--base: \"%.200s\" is neither a folder with a config.json nor a model name", base);
+}
+
+static enum gm_status adapter_open(struct gm_pretrained *out, const char *folder, const char *base,
                                    struct gm_error *err)
 {
     struct gm_adapter adapter;
-    GM_TRY(base_find(out, folder, err));
+    GM_TRY(base != NULL ? base_take(out, base, err) : base_find(out, folder, err));
     char *path = gm_weights_path(out->folder);
     enum gm_status status = model_open(out, path, folder, err);
     gm_mem_free(path);
@@ -98,7 +180,11 @@ static enum gm_status adapter_open(struct gm_pretrained *out, const char *folder
         status =
             path == NULL ? no_memory(err) : gm_weights_open(out->adapted, path, &out->adapter, err);
     gm_mem_free(path);
-    return status;
+    if (status == GM_INVALID && base != NULL)
+        return gm_error_at(err, status, "the adapter does not fit --base");
+    GM_TRY(status);
+    GM_TRY(gm_adapter_frozen_check(out->adapter, out->weights, err));
+    return fingerprint_compare(out, folder, err);
 }
 
 static enum gm_status whole_open(struct gm_pretrained *out, const char *path, bool is_folder,
@@ -126,16 +212,20 @@ static enum gm_status pulled_open(struct gm_pretrained *out, const char *name, s
     return status;
 }
 
-enum gm_status gm_pretrained_open(const char *path, struct gm_pretrained *out, struct gm_error *err)
+enum gm_status gm_pretrained_open(const char *path, const char *base, struct gm_pretrained *out,
+                                  struct gm_error *err)
 {
     struct stat info;
     const bool exists = stat(path, &info) == 0;
     const bool is_folder = exists && S_ISDIR(info.st_mode);
     *out = (struct gm_pretrained){0};
-    enum gm_status status = !exists ? pulled_open(out, path, err)
-                            : is_folder && folder_has(path, gm_adapter_config_file)
-                                ? adapter_open(out, path, err)
-                                : whole_open(out, path, is_folder, err);
+    const bool is_adapter = is_folder && folder_has(path, gm_adapter_config_file);
+    if (base != NULL && !is_adapter)
+        return gm_error_set(err, GM_USAGE, "--base: %s is not a folder with an %s", path,
+                            gm_adapter_config_file);
+    enum gm_status status = !exists      ? pulled_open(out, path, err)
+                            : is_adapter ? adapter_open(out, path, base, err)
+                                         : whole_open(out, path, is_folder, err);
     if (status != GM_OK)
         gm_pretrained_close(out);
     return status;
@@ -180,8 +270,12 @@ enum gm_status gm_pretrained_read(const struct gm_pretrained *pretrained, uint32
                                   float *out, struct gm_error *err)
 {
     const struct gm_model *adapted = pretrained->adapted;
-    const struct gm_param *param = &pretrained->model->params[index];
-    GM_TRY(gm_weights_read(pretrained->weights, index, out, err));
+    const struct gm_model *model = pretrained->model;
+    const struct gm_param *param = gm_adapter_target(model, index);
+    const uint32_t copy = adapted == NULL ? UINT32_MAX : gm_adapter_find_copy(adapted, param);
+    if (copy != UINT32_MAX)
+        return gm_weights_read(pretrained->adapter, copy, out, err);
+    GM_TRY(gm_weights_read(pretrained->weights, gm_adapter_origin(model, param), out, err));
     const uint32_t at = adapted == NULL ? UINT32_MAX : gm_adapter_find(adapted, param);
     if (at == UINT32_MAX)
         return GM_OK;
@@ -196,7 +290,7 @@ enum gm_status gm_pretrained_read(const struct gm_pretrained *pretrained, uint32
     if (status == GM_OK)
         status = gm_weights_read(pretrained->adapter, at + 1, b, err);
     if (status == GM_OK)
-        status = product_add(out, &param->desc, pretrained->model->family->in_out, a, b,
+        status = product_add(out, &param->desc, gm_adapter_is_in_out(model, param), a, b,
                              adapted->params[at].desc.dims[0], adapted->adapter_scale, err);
     gm_mem_free(a);
     gm_mem_free(b);

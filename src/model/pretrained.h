@@ -17,14 +17,22 @@ struct gm_pretrained {
     struct gm_weights *weights; /* of `model` */
     struct gm_model *adapted;   /* NULL: there is no adapter; else it owns `model` */
     struct gm_weights *adapter; /* of `adapted` */
+    bool other_base;            /* the adapter has the fingerprint of another base */
 };
 
-/* `path` may also name a model that was pulled. Dropout is off. On failure nothing is held. */
-enum gm_status gm_pretrained_open(const char *path, struct gm_pretrained *out,
+/* `path` may also name a model that was pulled. `base`, a folder or such a name, takes the place of
+   the one that an adapter names; NULL: nothing does. Dropout is off. On failure nothing is held. */
+enum gm_status gm_pretrained_open(const char *path, const char *base, struct gm_pretrained *out,
                                   struct gm_error *err) GM_MUST_USE;
 void gm_pretrained_close(struct gm_pretrained *pretrained);
 
-/* All elements of parameter `index` of the model, as gm_weights_read. */
+/* Notes in the folder of an adapter which base it has, so that another one can be noticed later.
+   Where the base cannot be opened, nothing is noted. */
+extern const char gm_pretrained_fingerprint_file[];
+enum gm_status gm_pretrained_fingerprint_write(const char *folder,
+                                               struct gm_error *err) GM_MUST_USE;
+
+/* All elements of the model's target `index` (model/adapter.h), as gm_weights_read. */
 enum gm_status gm_pretrained_read(const struct gm_pretrained *pretrained, uint32_t index,
                                   float *out, struct gm_error *err) GM_MUST_USE;
 

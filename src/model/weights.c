@@ -1,6 +1,5 @@
 #include "model/weights.h"
 
-#include <assert.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -8,10 +7,8 @@
 #include "base/file.h"
 #include "base/mem.h"
 #include "core/quant.h"
-#include "model/adapter.h"
+#include "model/adapter_ends.h"
 #include "model/families/family.h"
-
-static const char head_name[] = "lm_head.weight";
 
 static const struct gm_safetensors_entry *entry_find(const struct gm_model *model,
                                                      const struct gm_safetensors *file,
@@ -81,7 +78,7 @@ static enum gm_status param_find(const struct gm_model *model, const struct gm_s
             err, GM_INVALID,
             "%s: tensor \"%s\" is quantized, but the config has no quantization_config", file->path,
             entry->name);
-    if (!gm_adapter_fits(model, param) && strcmp(param->name, head_name) != 0)
+    if (!gm_adapter_fits(model, param) && strcmp(param->name, gm_model_head_name) != 0)
         return gm_error_set(err, GM_UNSUPPORTED,
                             "%s: tensor \"%s\" is quantized, which only linear layers may be",
                             file->path, entry->name);
@@ -159,8 +156,9 @@ static enum gm_status strangers_check(const struct gm_weights *weights, struct g
             continue;
         if (is_buffer(model, entry->name) || is_quant_state(weights, entry))
             continue;
-        if (model->family->table != NULL && strcmp(entry->name, head_name) == 0 &&
-            index == UINT32_MAX) {
+        if (model->base != NULL && gm_adapter_is_extra(model, entry->name))
+            continue;
+        if (model->base == NULL && model->tied && strcmp(entry->name, gm_model_head_name) == 0) {
             GM_TRY(head_check(weights, entry, err));
             continue;
         }
@@ -265,21 +263,13 @@ static bool needs_transpose(const struct gm_weights *weights, uint32_t index)
            is_in_out(weights->model, param);
 }
 
-enum gm_status gm_weights_read_part(const struct gm_weights *weights, uint32_t index,
-                                    uint64_t first, uint64_t count, void *out, struct gm_error *err)
-{
-    assert(!needs_transpose(weights, index));
-    return gm_weight_read(&weights->params[index], weights->model->params[index].desc.dtype, first,
-                          count, out, err);
-}
-
 enum gm_status gm_weights_read(const struct gm_weights *weights, uint32_t index, void *out,
                                struct gm_error *err)
 {
     const struct gm_tensor_desc *desc = &weights->model->params[index].desc;
     const uint64_t count = gm_tensor_count(desc);
     if (!needs_transpose(weights, index))
-        return gm_weights_read_part(weights, index, 0, count, out, err);
+        return gm_weight_read(&weights->params[index], desc->dtype, 0, count, out, err);
     float *values = gm_mem_new(count, sizeof *values), *in_out = out;
     if (values == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");

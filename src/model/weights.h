@@ -30,12 +30,8 @@ char *gm_weights_path(const char *folder) GM_MUST_USE;
 void gm_weights_keep_types(const struct gm_weights *weights, struct gm_model *model, bool f32);
 /* The same without the files: what the model's config announces. */
 void gm_weights_expect_types(struct gm_model *model, bool f32);
-/* Elements [first, first + count) of parameter `index`, of the type that the model says: a band
-   (core/tensor_band.h). Of a quantized model only after gm_weights_keep_types. Thread-safe. */
-enum gm_status gm_weights_read_part(const struct gm_weights *weights, uint32_t index,
-                                    uint64_t first, uint64_t count, void *out,
-                                    struct gm_error *err) GM_MUST_USE;
-/* All elements of parameter `index`, of the type that the model says. Thread-safe. */
+/* All elements of parameter `index`, of the type that the model says. Of a quantized model only
+   as f32, or after gm_weights_keep_types. Thread-safe. */
 enum gm_status gm_weights_read(const struct gm_weights *weights, uint32_t index, void *out,
                                struct gm_error *err) GM_MUST_USE;
 

@@ -6,78 +6,99 @@
 #include "base/file.h"
 #include "base/mem.h"
 #include "core/tensor_band.h"
-#include "model/adapter.h"
+#include "kernels/num/random.h"
+#include "model/adapter_ends.h"
 #include "trust/blake3.h"
 
+/* Where the values of a parameter come from: a file, or else its own rule and the job's seed. */
 struct import {
-    const struct gm_weights *weights;
+    const struct gm_weight *weight;
+    const struct gm_param *param;
+    uint64_t seed;
     uint32_t index;
     struct gm_blob_writer *writer;
 };
 
+/* The values that the init program would give. */
+static void band_draw(const struct import *import, const struct gm_tensor_band *band)
+{
+    const float scale = (float)import->param->scale;
+    float *values = band->data;
+    struct gm_f32x4 four = {{0}};
+    for (uint64_t i = 0; i < band->count; i++) {
+        const uint64_t at = band->first + i;
+        const bool fresh = i == 0 || at % 4 == 0;
+        if (fresh && import->param->init == GM_INIT_UNIFORM)
+            four = gm_random_uniform4(import->seed, import->index, at / 4, -scale, scale);
+        else if (fresh && import->param->init == GM_INIT_NORMAL)
+            four = gm_random_normal4(import->seed, import->index, at / 4, 0, scale);
+        values[i] = four.x[at % 4];
+    }
+}
+
 static enum gm_status band_put(void *ctx, const struct gm_tensor_band *band, struct gm_error *err)
 {
     const struct import *import = ctx;
-    GM_TRY(gm_weights_read_part(import->weights, import->index, band->first, band->count,
-                                band->data, err));
+    if (import->weight == NULL)
+        band_draw(import, band);
+    else
+        GM_TRY(gm_weight_read(import->weight, import->param->desc.dtype, band->first, band->count,
+                              band->data, err));
     gm_tile_pack(&band->layout, band->data, 0, band->blob, band->layout.blob_bytes);
     return gm_blob_writer_write(import->writer, band->blob, band->layout.blob_bytes, err);
 }
 
-static enum gm_status weights_put(struct gm_composed *out, const struct gm_weights *weights,
-                                  struct gm_hash *roots, struct gm_error *err)
+/* Parameter `index` of the model in `weights`, or of their adapter: its copies start as the base
+   has them, and its pairs come from no file. */
+static const struct gm_weight *weight_find(const struct gm_model *model, uint32_t index,
+                                           const struct gm_weights *weights)
 {
-    const struct gm_model *model = weights->model;
+    const struct gm_param *param;
+    if (weights->model == model)
+        return &weights->params[index];
+    for (uint32_t i = 0; (param = gm_adapter_target(model->base, i)) != NULL; i++) {
+        if (gm_adapter_find_copy(model, param) == index)
+            return &weights->params[gm_adapter_origin(model->base, param)];
+    }
+    return NULL;
+}
+
+/* Without `weights`, the roots are placeholders. */
+static enum gm_status model_put(struct gm_composed *out, const struct gm_model *model,
+                                const struct gm_weights *weights, struct gm_hash **roots,
+                                uint32_t *count, struct gm_error *err)
+{
+    *roots = gm_mem_new(model->param_count, sizeof **roots);
+    if (*roots == NULL)
+        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    *count = model->param_count;
     for (uint32_t i = 0; i < model->param_count; i++) {
-        struct import import = {.weights = weights, .index = i};
+        const struct gm_param *param = &model->params[i];
+        (*roots)[i] = gm_blake3(param->name, strlen(param->name));
+        if (weights == NULL)
+            continue;
+        struct import import = {weight_find(model, i, weights), param, out->recipe.seed, i, NULL};
         GM_TRY(gm_blob_writer_new(out->store, &import.writer, err));
-        const enum gm_status status =
-            gm_tensor_bands_visit(&model->params[i].desc, band_put, &import, err);
+        const enum gm_status status = gm_tensor_bands_visit(&param->desc, band_put, &import, err);
         if (status != GM_OK) {
             gm_blob_writer_discard(import.writer);
             return status;
         }
-        GM_TRY(gm_blob_writer_commit(import.writer, &roots[i], err));
-        GM_TRY(gm_composed_blob_add(out, &roots[i], err));
+        GM_TRY(gm_blob_writer_commit(import.writer, &(*roots)[i], err));
+        GM_TRY(gm_composed_blob_add(out, &(*roots)[i], err));
     }
     return GM_OK;
 }
 
-/* Frozen weights keep their published types where the profile is exact: the libraries that other
-   profiles call want f32. */
-static enum gm_status file_import(struct gm_composed *out, enum gm_compose_aim aim,
-                                  struct gm_model *model, const char *path, struct gm_hash *roots,
-                                  struct gm_error *err)
+/* Frees `path`. An outline does without a file that is missing, and *out stays NULL. */
+static enum gm_status file_open(enum gm_compose_aim aim, const struct gm_model *model, char *path,
+                                struct gm_weights **out, struct gm_error *err)
 {
-    const bool frozen = model == out->model->base;
-    const bool f32 = !gm_profile_is_exact(out->recipe.profile);
-    for (uint32_t i = 0; aim == GM_COMPOSE_OUTLINE && i < model->param_count; i++)
-        roots[i] = gm_blake3(model->params[i].name, strlen(model->params[i].name));
-    if (aim == GM_COMPOSE_OUTLINE && access(path, F_OK) != 0) {
-        if (frozen)
-            gm_weights_expect_types(model, f32);
-        return GM_OK;
-    }
-    struct gm_weights *weights;
-    GM_TRY(gm_weights_open(model, path, &weights, err));
-    if (frozen)
-        gm_weights_keep_types(weights, model, f32);
-    const enum gm_status status =
-        aim == GM_COMPOSE_OUTLINE ? GM_OK : weights_put(out, weights, roots, err);
-    gm_weights_close(weights);
-    return status;
-}
-
-/* Frees `path`. */
-static enum gm_status model_import(struct gm_composed *out, enum gm_compose_aim aim,
-                                   struct gm_model *model, char *path, struct gm_hash **roots,
-                                   uint32_t *count, struct gm_error *err)
-{
-    *roots = gm_mem_new(model->param_count, sizeof **roots);
-    *count = *roots == NULL ? 0 : model->param_count;
-    const enum gm_status status = path == NULL || *roots == NULL
-                                      ? gm_error_set(err, GM_NO_MEMORY, "not enough memory")
-                                      : file_import(out, aim, model, path, *roots, err);
+    enum gm_status status = GM_OK;
+    if (path == NULL)
+        status = gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    else if (aim != GM_COMPOSE_OUTLINE || access(path, F_OK) == 0)
+        status = gm_weights_open(model, path, out, err);
     gm_mem_free(path);
     return status;
 }
@@ -107,19 +128,56 @@ static enum gm_status reference_append(struct gm_recipe *recipe, struct gm_error
     return GM_OK;
 }
 
-enum gm_status gm_compose_weights(struct gm_composed *out, enum gm_compose_aim aim,
-                                  struct gm_error *err)
+/* A recipe brings all parameters or none, and no init program can copy the base. */
+static bool has_copies(const struct gm_model *model)
+{
+    const struct gm_param *param;
+    for (uint32_t i = 0; (param = gm_adapter_target(model->base, i)) != NULL; i++) {
+        if (gm_adapter_find_copy(model, param) != UINT32_MAX)
+            return true;
+    }
+    return false;
+}
+
+/* Frozen weights keep their published types where the profile is exact: the libraries that other
+   profiles call want f32. The caller closes both files. */
+static enum gm_status weights_import(struct gm_composed *out, enum gm_compose_aim aim,
+                                     struct gm_weights **frozen, struct gm_weights **given,
+                                     struct gm_error *err)
 {
     const struct gm_job *job = out->job;
     struct gm_recipe *recipe = &out->recipe;
-    const bool given = job->adapter.wanted ? job->adapter.from != NULL
-                                           : job->base != NULL || job->model.weights != NULL;
-    if (out->model->base != NULL)
-        GM_TRY(model_import(out, aim, out->model->base, gm_weights_path(job->base), &recipe->frozen,
-                            &recipe->frozen_count, err));
-    if (!given)
+    struct gm_model *base = out->model->base;
+    const bool outline = aim == GM_COMPOSE_OUTLINE, f32 = !gm_profile_is_exact(recipe->profile);
+    const bool from_file =
+        base != NULL ? job->adapter.from != NULL : job->base != NULL || job->model.weights != NULL;
+    if (base != NULL)
+        GM_TRY(file_open(aim, base, gm_weights_path(job->base), frozen, err));
+    if (from_file)
+        GM_TRY(file_open(aim, out->model, given_path(job), given, err));
+    if (*frozen != NULL && *given != NULL && !outline)
+        GM_TRY(gm_adapter_frozen_check(*given, *frozen, err));
+    if (*frozen != NULL)
+        gm_weights_keep_types(*frozen, base, f32);
+    else if (base != NULL)
+        gm_weights_expect_types(base, f32);
+    if (base != NULL)
+        GM_TRY(model_put(out, base, outline ? NULL : *frozen, &recipe->frozen,
+                         &recipe->frozen_count, err));
+    if (!from_file && (base == NULL || !has_copies(out->model)))
         return GM_OK;
-    GM_TRY(model_import(out, aim, out->model, given_path(job), &recipe->given, &recipe->given_count,
-                        err));
+    const struct gm_weights *start = from_file ? *given : *frozen;
+    GM_TRY(model_put(out, out->model, outline ? NULL : start, &recipe->given, &recipe->given_count,
+                     err));
     return gm_job_has_reference_copy(job) ? reference_append(recipe, err) : GM_OK;
+}
+
+enum gm_status gm_compose_weights(struct gm_composed *out, enum gm_compose_aim aim,
+                                  struct gm_error *err)
+{
+    struct gm_weights *frozen = NULL, *given = NULL;
+    const enum gm_status status = weights_import(out, aim, &frozen, &given, err);
+    gm_weights_close(given);
+    gm_weights_close(frozen);
+    return status;
 }

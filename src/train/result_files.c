@@ -6,9 +6,9 @@
 
 #include "base/file.h"
 #include "base/mem.h"
-#include "model/adapter.h"
+#include "model/adapter_ends.h"
 #include "model/json.h"
-#include "model/pretrained.h"
+#include "text/tokenizer.h"
 
 enum { FILE_MAX = 64 << 20 };
 
@@ -26,7 +26,13 @@ static const char *const names[] = {
     "LICENSE.md",
     "NOTICE",
 };
-enum { NAMES = sizeof names / sizeof *names, LICENCES = 6 }; /* from there on */
+enum {
+    TOKENIZER_CONFIG = 1,
+    TEMPLATE = 4,
+    GENERATION,
+    LICENCES,
+    NAMES = sizeof names / sizeof *names
+};
 
 static bool is_adapter(const json_t *config)
 {
@@ -35,20 +41,37 @@ static bool is_adapter(const json_t *config)
 
 /* ---- packing ---- */
 
-static enum gm_status file_add(json_t *files, const char *folder, const char *name,
-                               struct gm_error *err)
+static enum gm_status no_memory(struct gm_error *err)
+{
+    return gm_error_set(err, GM_NO_MEMORY, "not enough memory for a model's files");
+}
+
+/* Frees `path`. */
+static enum gm_status file_add(json_t *files, const char *name, char *path, struct gm_error *err)
 {
     struct gm_buf text;
-    char *path = gm_path_join(folder, name);
     gm_buf_init(&text, FILE_MAX);
-    enum gm_status status = path == NULL ? GM_NO_MEMORY : gm_file_read(path, &text, err);
-    gm_mem_free(path);
+    enum gm_status status = path == NULL ? no_memory(err) : gm_file_read(path, &text, err);
     if (status == GM_OK &&
         json_object_set_new(files, name, json_stringn((const char *)text.data, text.size_bytes)) !=
             0)
-        status = gm_error_set(err, GM_INVALID, "%s/%s: is not valid UTF-8", folder, name);
+        status = gm_error_set(err, GM_INVALID, "%s: is not valid UTF-8", path);
     gm_buf_fini(&text);
-    return status == GM_NOT_FOUND ? GM_OK : status;
+    gm_mem_free(path);
+    return status;
+}
+
+/* Those that the folder has take the place of those in `files`. */
+static enum gm_status files_add(json_t *files, const char *folder, struct gm_error *err)
+{
+    for (int i = 0; i < NAMES; i++) {
+        const enum gm_status status =
+            file_add(files, names[i], gm_path_join(folder, names[i]), err);
+        /* An old encoding is no reason not to train. */
+        if (status != GM_NOT_FOUND && (status != GM_INVALID || i < LICENCES))
+            GM_TRY(status);
+    }
+    return GM_OK;
 }
 
 static enum gm_status json_append(const json_t *root, size_t flags, struct gm_buf *out,
@@ -58,9 +81,88 @@ static enum gm_status json_append(const json_t *root, size_t flags, struct gm_bu
     if (text != NULL)
         gm_buf_append(out, text, strlen(text));
     gm_mem_free(text);
-    return text != NULL && out->status == GM_OK
-               ? GM_OK
-               : gm_error_set(err, GM_NO_MEMORY, "not enough memory for a model's files");
+    return text != NULL && out->status == GM_OK ? GM_OK : no_memory(err);
+}
+
+/* NULL: the file is missing, or is no JSON. */
+static json_t *file_parse(const json_t *files, int index)
+{
+    const char *text = json_string_value(json_object_get(files, names[index]));
+    return text == NULL ? NULL : json_loads(text, 0, NULL);
+}
+
+/* 15 digits keep 0.6 from becoming 0.59999999999999998. */
+static enum gm_status file_replace(json_t *files, int index, const json_t *root,
+                                   struct gm_error *err)
+{
+    char *text = json_dumps(root, JSON_INDENT(2) | JSON_REAL_PRECISION(15));
+    const bool done =
+        text != NULL && json_object_set_new(files, names[index], json_sprintf("%s\n", text)) == 0;
+    gm_mem_free(text);
+    return done ? GM_OK : no_memory(err);
+}
+
+/* The base's template goes: llama.cpp would prefer it. */
+static enum gm_status template_add(json_t *files, const struct gm_job *job, struct gm_error *err)
+{
+    GM_TRY(file_add(files, names[TEMPLATE], gm_job_path(job, job->chat_template), err));
+    json_t *config = file_parse(files, TOKENIZER_CONFIG);
+    const enum gm_status status = json_object_del(config, "chat_template") == 0
+                                      ? file_replace(files, TOKENIZER_CONFIG, config, err)
+                                      : GM_OK;
+    json_decref(config);
+    return status;
+}
+
+/* The ids of "eos_token_id", a number or a list, as a new list. */
+static json_t *stops_list(const json_t *config)
+{
+    json_t *ids = json_object_get(config, "eos_token_id");
+    if (json_is_array(ids))
+        return json_copy(ids);
+    return json_is_integer(ids) ? json_pack("[O]", ids) : json_array();
+}
+
+/* Without a generation config, transformers takes these ids from the model's. */
+static enum gm_status stop_add(json_t *files, const struct gm_model *model, uint32_t token,
+                               struct gm_error *err)
+{
+    json_t *use = file_parse(files, GENERATION);
+    if (!json_is_object(use)) {
+        json_t *config = json_loads(model->config_text, 0, NULL);
+        json_decref(use);
+        use = json_pack("{sO*sO*sO*}", "bos_token_id", json_object_get(config, "bos_token_id"),
+                        "eos_token_id", json_object_get(config, "eos_token_id"), "pad_token_id",
+                        json_object_get(config, "pad_token_id"));
+        json_decref(config);
+    }
+    json_t *stops = stops_list(use);
+    bool known = false;
+    for (size_t i = 0; i < json_array_size(stops); i++)
+        known = known || json_integer_value(json_array_get(stops, i)) == token;
+    enum gm_status status = GM_OK;
+    if (!known)
+        status = json_array_append_new(stops, json_integer(token)) == 0 &&
+                         json_object_set(use, "eos_token_id", stops) == 0
+                     ? file_replace(files, GENERATION, use, err)
+                     : no_memory(err);
+    json_decref(stops);
+    json_decref(use);
+    return status;
+}
+
+static enum gm_status config_pack(const char *config_text, json_t *files, const char *base_name,
+                                  struct gm_buf *out, struct gm_error *err)
+{
+    json_t *config = json_loads(config_text, 0, NULL);
+    const bool named =
+        base_name == NULL || !is_adapter(config) ||
+        json_object_set_new(config, "base_model_name_or_path", json_string(base_name)) == 0;
+    const enum gm_status status = named && json_object_set(config, inside, files) == 0
+                                      ? json_append(config, JSON_COMPACT, out, err)
+                                      : no_memory(err);
+    json_decref(config);
+    return status;
 }
 
 enum gm_status gm_result_files_pack(const char *config_text, const char *base,
@@ -71,22 +173,32 @@ enum gm_status gm_result_files_pack(const char *config_text, const char *base,
         return out->status;
     }
     json_t *files = json_object();
-    json_t *config = json_loads(config_text, 0, NULL);
-    enum gm_status status = GM_OK;
-    for (int i = 0; i < NAMES && status == GM_OK; i++) {
-        status = file_add(files, base, names[i], err);
-        if (status == GM_INVALID && i >= LICENCES) /* an old encoding is no reason not to train */
-            status = GM_OK;
-    }
-    const bool named =
-        base_name == NULL || !is_adapter(config) ||
-        json_object_set_new(config, "base_model_name_or_path", json_string(base_name)) == 0;
-    if (status == GM_OK && (!named || json_object_set(config, inside, files) != 0))
-        status = gm_error_set(err, GM_NO_MEMORY, "not enough memory for a model's files");
+    enum gm_status status = files_add(files, base, err);
     if (status == GM_OK)
-        status = json_append(config, JSON_COMPACT, out, err);
+        status = config_pack(config_text, files, base_name, out, err);
     json_decref(files);
-    json_decref(config);
+    return status;
+}
+
+enum gm_status gm_result_files_pack_job(const struct gm_composed *composed, const char *base_name,
+                                        struct gm_buf *out, struct gm_error *err)
+{
+    const struct gm_job *job = composed->job;
+    const struct gm_model *model = composed->model;
+    if (job->base == NULL) {
+        gm_buf_append(out, model->config_text, strlen(model->config_text));
+        return out->status;
+    }
+    const uint32_t turn_end = GM_TOKEN_NONE;
+    json_t *files = json_object();
+    enum gm_status status = files_add(files, job->base, err);
+    if (status == GM_OK && job->chat_template != NULL)
+        status = template_add(files, job, err);
+    if (status == GM_OK && turn_end != GM_TOKEN_NONE)
+        status = stop_add(files, model->base != NULL ? model->base : model, turn_end, err);
+    if (status == GM_OK)
+        status = config_pack(model->config_text, files, base_name, out, err);
+    json_decref(files);
     return status;
 }
 
@@ -182,70 +294,6 @@ enum gm_status gm_result_files_write(struct gm_bytes packed, const char *folder,
     return status;
 }
 
-/* ---- an adapter and its base as one ---- */
-
-static enum gm_status model_write(const struct gm_pretrained *model, const char *path,
-                                  struct gm_error *err)
-{
-    struct gm_safetensors_writer *writer;
-    GM_TRY(gm_weights_writer_new(model->model, path, &writer, err));
-    enum gm_status status = GM_OK;
-    for (uint32_t i = 0; i < model->model->param_count && status == GM_OK; i++) {
-        const uint64_t count = gm_tensor_count(&model->model->params[i].desc);
-        float *data = gm_mem_new(count, sizeof *data);
-        status = data == NULL ? gm_error_set(err, GM_NO_MEMORY, "not enough memory")
-                              : gm_pretrained_read(model, i, data, err);
-        if (status == GM_OK)
-            status = gm_safetensors_writer_write(writer, data, count * sizeof *data, err);
-        gm_mem_free(data);
-    }
-    if (status == GM_OK)
-        return gm_safetensors_writer_commit(writer, err);
-    gm_safetensors_writer_discard(writer);
-    return status;
-}
-
-static enum gm_status merged_write(const struct gm_pretrained *model, const char *folder,
-                                   struct gm_error *err)
-{
-    struct gm_buf packed;
-    char *path = gm_path_join(folder, "model.safetensors");
-    gm_buf_init(&packed, SIZE_MAX);
-    enum gm_status status = path == NULL ? gm_error_set(err, GM_NO_MEMORY, "not enough memory")
-                                         : gm_result_files_pack(model->model->config_text,
-                                                                model->folder, NULL, &packed, err);
-    if (status == GM_OK)
-        status = gm_result_files_write(gm_buf_view(&packed), folder, err);
-    if (status == GM_OK)
-        status = model_write(model, path, err);
-    gm_buf_fini(&packed);
-    gm_mem_free(path);
-    return status;
-}
-
-enum gm_status gm_result_files_merge(const char *folder, struct gm_error *err)
-{
-    const char *const adapter[] = {gm_adapter_config_file, gm_adapter_weights_file};
-    struct gm_pretrained model;
-    GM_TRY(gm_pretrained_open(folder, &model, err));
-    enum gm_status status =
-        model.adapted == NULL
-            ? gm_error_set(err, GM_USAGE, "--merge: %s holds no adapter, but a whole model", folder)
-            : merged_write(&model, folder, err);
-    gm_pretrained_close(&model);
-    if (status == GM_OK)
-        status = quant_write(NULL, folder, err);
-    for (int i = 0; i < 2 && status == GM_OK; i++) {
-        char *path = gm_path_join(folder, adapter[i]);
-        if (path == NULL)
-            status = gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-        else if (unlink(path) != 0)
-            status = gm_error_errno(err, errno, path, "cannot remove");
-        gm_mem_free(path);
-    }
-    return status;
-}
-
 char *gm_result_files_weights(const char *folder)
 {
     char *adapter = gm_path_join(folder, gm_adapter_weights_file);
@@ -269,21 +317,31 @@ static uint16_t bf16_of(float value)
     return (uint16_t)((bits + 0x7fff + (bits >> 16 & 1)) >> 16);
 }
 
+static enum gm_status halves_write(const float *values, uint64_t count,
+                                   struct gm_safetensors_writer *writer, struct gm_error *err)
+{
+    uint8_t halves[2 * PART];
+    for (uint64_t first = 0; first < count; first += PART) {
+        const uint64_t part = count - first < PART ? count - first : PART;
+        for (uint64_t i = 0; i < part; i++) {
+            const uint16_t half = bf16_of(values[first + i]);
+            halves[2 * i] = (uint8_t)half;
+            halves[2 * i + 1] = (uint8_t)(half >> 8);
+        }
+        GM_TRY(gm_safetensors_writer_write(writer, halves, 2 * part, err));
+    }
+    return GM_OK;
+}
+
 static enum gm_status tensor_halve(const struct gm_safetensors *file,
                                    const struct gm_safetensors_entry *entry, float *values,
                                    struct gm_safetensors_writer *writer, struct gm_error *err)
 {
     const uint64_t count = gm_safetensors_element_count(entry);
-    uint8_t halves[2 * PART];
     for (uint64_t first = 0; first < count; first += PART) {
         const uint64_t part = count - first < PART ? count - first : PART;
         GM_TRY(gm_safetensors_read_f32(file, entry, first, part, values, err));
-        for (uint64_t i = 0; i < part; i++) {
-            const uint16_t half = bf16_of(values[i]);
-            halves[2 * i] = (uint8_t)half;
-            halves[2 * i + 1] = (uint8_t)(half >> 8);
-        }
-        GM_TRY(gm_safetensors_writer_write(writer, halves, 2 * part, err));
+        GM_TRY(halves_write(values, part, writer, err));
     }
     return GM_OK;
 }
@@ -351,4 +409,179 @@ enum gm_status gm_result_files_halve(const char *folder, struct gm_error *err)
     }
     gm_mem_free(path);
     return status == GM_OK && whole ? config_halve(folder, err) : status;
+}
+
+/* ---- an adapter and its base as one ---- */
+
+static bool folder_has(const char *folder, const char *name)
+{
+    char *path = gm_path_join(folder, name);
+    const bool found = path != NULL && access(path, F_OK) == 0;
+    gm_mem_free(path);
+    return found;
+}
+
+/* `whole`: the base, or the base with a head of its own. */
+static enum gm_status model_write(const struct gm_pretrained *model, struct gm_model *whole,
+                                  const char *path, bool half, struct gm_error *err)
+{
+    struct gm_safetensors_writer *writer;
+    for (uint32_t i = 0; i < whole->param_count && half; i++)
+        whole->params[i].desc.dtype = GM_DTYPE_BF16;
+    GM_TRY(gm_weights_writer_new(whole, path, &writer, err));
+    enum gm_status status = GM_OK;
+    for (uint32_t i = 0; i < whole->param_count && status == GM_OK; i++) {
+        const uint64_t count = gm_tensor_count(&whole->params[i].desc);
+        const uint32_t found = gm_model_param_find(model->model, whole->params[i].name);
+        const uint32_t target = found != UINT32_MAX ? found : model->model->param_count;
+        float *data = gm_mem_new(count, sizeof *data);
+        status = data == NULL ? no_memory(err) : gm_pretrained_read(model, target, data, err);
+        if (status == GM_OK)
+            status = half ? halves_write(data, count, writer, err)
+                          : gm_safetensors_writer_write(writer, data, count * sizeof *data, err);
+        gm_mem_free(data);
+    }
+    if (status == GM_OK)
+        return gm_safetensors_writer_commit(writer, err);
+    gm_safetensors_writer_discard(writer);
+    return status;
+}
+
+/* The model that merging gives: its ends are not tied if the adapter made them differ. */
+static enum gm_status whole_make(const struct gm_pretrained *model, struct gm_model **out,
+                                 struct gm_error *err)
+{
+    json_t *config = json_loads(model->model->config_text, 0, NULL);
+    const bool done = !gm_adapter_unties(model->adapted) ||
+                      json_object_set(config, "tie_word_embeddings", json_false()) == 0;
+    const struct gm_json doc = {model->folder, done ? json_dumps(config, 0) : NULL, config};
+    const enum gm_status status =
+        doc.text == NULL ? no_memory(err) : gm_model_new(&doc, true, out, err);
+    gm_mem_free(doc.text);
+    json_decref(config);
+    return status;
+}
+
+/* The adapter's files go before the base's, and so does a template in its tokenizer's config. */
+static enum gm_status merged_files_write(const struct gm_model *whole, const char *base,
+                                         const char *adapter, const char *folder,
+                                         struct gm_error *err)
+{
+    struct gm_buf packed;
+    json_t *files = json_object(), *own = json_object();
+    gm_buf_init(&packed, SIZE_MAX);
+    enum gm_status status = files_add(files, base, err);
+    if (status == GM_OK)
+        status = files_add(own, adapter, err);
+    const char *config = json_string_value(json_object_get(own, names[TOKENIZER_CONFIG]));
+    if (config != NULL && strstr(config, "\"chat_template\"") != NULL)
+        (void)json_object_del(files, names[TEMPLATE]);
+    if (status == GM_OK)
+        status = json_object_update(files, own) == 0
+                     ? config_pack(whole->config_text, files, NULL, &packed, err)
+                     : no_memory(err);
+    if (status == GM_OK)
+        status = gm_result_files_write(gm_buf_view(&packed), folder, err);
+    gm_buf_fini(&packed);
+    json_decref(own);
+    json_decref(files);
+    return status;
+}
+
+/* The weights come last: a folder that has them is complete. */
+static enum gm_status merged_write(const struct gm_pretrained *model, const char *adapter,
+                                   const char *folder, bool half, struct gm_error *err)
+{
+    struct gm_model *whole = NULL;
+    char *path = gm_path_join(folder, "model.safetensors");
+    enum gm_status status = path == NULL ? no_memory(err) : whole_make(model, &whole, err);
+    if (status == GM_OK)
+        status = merged_files_write(whole, model->folder, adapter, folder, err);
+    if (status == GM_OK && half)
+        status = config_halve(folder, err);
+    if (status == GM_OK)
+        status = model_write(model, whole, path, half, err);
+    gm_model_free(whole);
+    gm_mem_free(path);
+    return status;
+}
+
+enum gm_status gm_result_files_merge_to(const struct gm_pretrained *model, const char *adapter,
+                                        const char *folder, bool half, struct gm_error *err)
+{
+    const char *const taken[] = {"model.safetensors", "model.safetensors.index.json",
+                                 "pytorch_model.bin", gm_adapter_config_file};
+    if (model->adapted == NULL)
+        return gm_error_set(err, GM_USAGE, "%s holds no adapter, but a whole model", adapter);
+    for (size_t i = 0; i < sizeof taken / sizeof *taken; i++) {
+        if (folder_has(folder, taken[i]))
+            return gm_error_set(err, GM_EXISTS, "%s/%s: exists already; choose another --out",
+                                folder, taken[i]);
+    }
+    GM_TRY(gm_dir_make(folder, 0755, err));
+    return merged_write(model, adapter, folder, half, err);
+}
+
+static enum gm_status adapter_merge(const char *folder, bool half, struct gm_error *err)
+{
+    struct gm_pretrained model;
+    GM_TRY(gm_pretrained_open(folder, NULL, &model, err));
+    const enum gm_status status =
+        model.adapted == NULL
+            ? gm_error_set(err, GM_USAGE, "--merge: %s holds no adapter, but a whole model", folder)
+            : merged_write(&model, folder, folder, half, err);
+    gm_pretrained_close(&model);
+    return status;
+}
+
+static enum gm_status adapter_remove(const char *folder, struct gm_error *err)
+{
+    const char *const files[] = {gm_adapter_config_file, gm_adapter_weights_file,
+                                 gm_adapter_quant_file, gm_pretrained_fingerprint_file};
+    enum gm_status status = GM_OK;
+    for (size_t i = 0; i < sizeof files / sizeof *files && status == GM_OK; i++) {
+        char *path = gm_path_join(folder, files[i]);
+        if (path == NULL)
+            status = no_memory(err);
+        else if (unlink(path) != 0 && errno != ENOENT)
+            status = gm_error_errno(err, errno, path, "cannot remove");
+        gm_mem_free(path);
+    }
+    return status;
+}
+
+enum gm_status gm_result_files_merge(const char *folder, struct gm_error *err)
+{
+    GM_TRY(adapter_merge(folder, false, err));
+    return adapter_remove(folder, err);
+}
+
+/* ---- the last touches ---- */
+
+static enum gm_status adapter_complete(const char *folder, struct gm_error *err)
+{
+    struct gm_json *doc = NULL;
+    char *config = gm_path_join(folder, gm_adapter_config_file);
+    char *weights = gm_path_join(folder, gm_adapter_weights_file);
+    enum gm_status status =
+        config == NULL || weights == NULL ? no_memory(err) : gm_json_load(config, &doc, err);
+    if (status == GM_OK && json_is_true(json_object_get(doc->root, "ensure_weight_tying")))
+        status = gm_adapter_head_write(weights, err);
+    gm_json_free(doc);
+    gm_mem_free(weights);
+    gm_mem_free(config);
+    return status == GM_OK ? gm_pretrained_fingerprint_write(folder, err) : status;
+}
+
+enum gm_status gm_result_files_finish(const char *folder, const struct gm_run_facts *run,
+                                      struct gm_error *err)
+{
+    if (folder_has(folder, gm_adapter_config_file))
+        GM_TRY(adapter_complete(folder, err));
+    if (run->merge)
+        GM_TRY(adapter_merge(folder, run->half, err));
+    else if (run->half)
+        GM_TRY(gm_result_files_halve(folder, err));
+    GM_TRY(gm_model_card_write(folder, run, err));
+    return run->merge ? adapter_remove(folder, err) : GM_OK;
 }

@@ -4,7 +4,9 @@
 #ifndef GM_TRAIN_RESULT_FILES_H
 #define GM_TRAIN_RESULT_FILES_H
 
-#include "base/bytes.h"
+#include "model/pretrained.h"
+#include "train/compose.h"
+#include "train/model_card.h"
 
 /* `base`: the folder that the job starts from; NULL: none, and the text is the config as it is.
    `base_name`: what an adapter is to call it, instead of what its config says; NULL: nothing. */
@@ -12,10 +14,25 @@ enum gm_status gm_result_files_pack(const char *config_text, const char *base,
                                     const char *base_name, struct gm_buf *out,
                                     struct gm_error *err) GM_MUST_USE;
 
+/* The same for a job, with its own chat template, and with the token that ends a turn of its
+   conversations among those that stop generation. Files that need neither keep their bytes. */
+enum gm_status gm_result_files_pack_job(const struct gm_composed *composed, const char *base_name,
+                                        struct gm_buf *out, struct gm_error *err) GM_MUST_USE;
+
 /* Writes them into the folder, the config with the type that the weights have: who loads the model
    would round them to the one that it names. */
 enum gm_status gm_result_files_write(struct gm_bytes packed, const char *folder,
                                      struct gm_error *err) GM_MUST_USE;
+
+/* Completes a folder whose files and weights are written: gives an adapter what PEFT needs to load
+   it, merges and halves as `run` says, and writes the model card. */
+enum gm_status gm_result_files_finish(const char *folder, const struct gm_run_facts *run,
+                                      struct gm_error *err) GM_MUST_USE;
+
+/* Writes `model`, which was opened from the folder `adapter`, into a folder that holds no model. */
+enum gm_status gm_result_files_merge_to(const struct gm_pretrained *model, const char *adapter,
+                                        const char *folder, bool half,
+                                        struct gm_error *err) GM_MUST_USE;
 
 /* Makes a whole model of the adapter in the folder. The adapter goes. */
 enum gm_status gm_result_files_merge(const char *folder, struct gm_error *err) GM_MUST_USE;

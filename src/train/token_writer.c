@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "model/adapter.h"
 #include "model/train_programs.h"
 
 enum { SEQ_MIN = 16, ROOM_MIN = 256 };
@@ -33,7 +34,7 @@ static enum gm_status weight_load(struct gm_writer *writer, uint32_t index, stru
     void *data = gm_mem_new(size_bytes, 1);
     if (data == NULL)
         return no_memory(err);
-    enum gm_status status = gm_model_is_quantized(source->model)
+    enum gm_status status = writer->model == source->adapted || source->adapted == NULL
                                 ? gm_weights_read(weights, at, data, err)
                                 : gm_pretrained_read(source, at, data, err);
     if (status == GM_OK)
@@ -57,16 +58,18 @@ static enum gm_status weights_load(struct gm_writer *writer, struct gm_error *er
     return GM_OK;
 }
 
-static enum gm_status model_load(struct gm_writer *writer, const char *path, uint32_t window,
-                                 struct gm_error *err)
+static enum gm_status model_load(struct gm_writer *writer, const char *path, const char *base,
+                                 uint32_t window, struct gm_error *err)
 {
-    GM_TRY(gm_pretrained_open(path, &writer->source, err));
+    GM_TRY(gm_pretrained_open(path, base, &writer->source, err));
     writer->model = writer->source.model;
-    if (gm_model_is_quantized(writer->model)) { /* merged, it would take 32 bits a weight */
+    const struct gm_model *adapted = writer->source.adapted;
+    const bool quantized = gm_model_is_quantized(writer->model);
+    if (quantized)
         gm_weights_keep_types(writer->source.weights, writer->source.model, false);
-        if (writer->source.adapted != NULL)
-            writer->model = writer->source.adapted;
-    }
+    /* Merged, the one would take 32 bits a weight, and the other would need a head of its own. */
+    if (adapted != NULL && (quantized || gm_adapter_unties(adapted)))
+        writer->model = adapted;
     if (!writer->model->tokens)
         return gm_error_set(err, GM_UNSUPPORTED, "%s: not a model of text", path);
     if (window > writer->model->positions)
@@ -76,11 +79,11 @@ static enum gm_status model_load(struct gm_writer *writer, const char *path, uin
     return weights_load(writer, err);
 }
 
-enum gm_status gm_writer_open(const char *path, uint32_t window, struct gm_device *device,
-                              struct gm_writer *out, struct gm_error *err)
+enum gm_status gm_writer_open(const char *path, const char *base, uint32_t window,
+                              struct gm_device *device, struct gm_writer *out, struct gm_error *err)
 {
     *out = (struct gm_writer){.device = device};
-    enum gm_status status = model_load(out, path, window, err);
+    enum gm_status status = model_load(out, path, base, window, err);
     if (status != GM_OK)
         gm_writer_close(out);
     return status;

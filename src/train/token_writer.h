@@ -3,7 +3,7 @@
    and values of the others are kept. What comes out depends on the tokens and nothing else: it is
    the same on every device, with any number of threads.
 
-     GM_TRY(gm_writer_open("SmolLM2-135M", 0, device, &writer, err));
+     GM_TRY(gm_writer_open("SmolLM2-135M", NULL, 0, device, &writer, err));
      GM_TRY(gm_sampler_init(&sampler, writer.model->vocab, 0.8F, 0, seed, err));
      for (uint32_t next;; tokens[count++] = next) {
          GM_TRY(gm_writer_next(&writer, &sampler, tokens, count, count - prompt_count, &next, err));
@@ -44,10 +44,11 @@ struct gm_writer {
     struct gm_writer_run one;  /* the last token, and what follows it */
 };
 
-/* `path`: a model, as gm_pretrained_open takes it. `window` 0: all positions of the model.
+/* `path`, `base`: as gm_pretrained_open takes them. `window` 0: all positions of the model.
    GM_UNSUPPORTED: not a model of tokens. On failure nothing is held. */
-enum gm_status gm_writer_open(const char *path, uint32_t window, struct gm_device *device,
-                              struct gm_writer *out, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_writer_open(const char *path, const char *base, uint32_t window,
+                              struct gm_device *device, struct gm_writer *out,
+                              struct gm_error *err) GM_MUST_USE;
 void gm_writer_close(struct gm_writer *writer);
 
 /* The token that comes after `count` tokens (at least 1), each below the vocabulary; only the last

@@ -122,6 +122,10 @@ static const struct gm_option generate_options[] = {
     {"--chat", NULL,
      "use the model's chat template to answer --prompt, or each line of standard input", NULL},
     {"--system", "TEXT", "with --chat: the system prompt", NULL},
+    {"--base", "MODEL",
+     "for an adapter: its base model, a folder or the name of a pulled model, instead of the one "
+     "that it names",
+     NULL},
     {"--tokens", "N", "the maximum number of new tokens", "200"},
     {"--temperature", "T", "the sampling temperature; 0: greedy decoding", "0.8"},
     {"--top-k", "K", "sample from the K likeliest tokens only; 0: all", "0"},
@@ -134,6 +138,7 @@ static const struct gm_option generate_options[] = {
 };
 
 static const char generate_details[] =
+    "DIR holds a model or a LoRA adapter; ORG/NAME[@REVISION] is a model that was pulled. "
     "config.json and tokenizer.json must be in the same folder as the weights, as in published "
     "models. Byte-level models (a vocabulary of 256) need no tokenizer; other models without one "
     "take and print token ids. The same command generates the same text on every machine. "
@@ -142,7 +147,7 @@ static const char generate_details[] =
 
 const struct gm_verb gm_verb_generate = {
     .text = {.name = "generate",
-             .usage = "DIR|MODEL.safetensors --prompt TEXT|--chat [options]",
+             .usage = "DIR|MODEL.safetensors|ORG/NAME --prompt TEXT|--chat [options]",
              .summary = "generate text with a trained model, or chat with it",
              .details = generate_details,
              .options = generate_options,

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "base/plain_text.h"
 #include "cli/hardware/device.h"
 
 enum { TOKENS_MAX = 1 << 24, BEFORE_MAX = 1 << 20 };
@@ -22,6 +23,15 @@ static enum gm_status temperature_read(const struct gm_args *args, float *out, s
     return GM_OK;
 }
 
+void gm_generator_base_warn(const struct gm_pretrained *model)
+{
+    if (model->other_base)
+        gm_plain_print(stderr,
+                       "gradmill: warning: %s has other weights than the base model that this "
+                       "adapter was trained on\n",
+                       model->folder);
+}
+
 enum gm_status gm_generator_open(const struct gm_args *args, struct gm_generator *teller,
                                  struct gm_error *err)
 {
@@ -33,8 +43,9 @@ enum gm_status gm_generator_open(const struct gm_args *args, struct gm_generator
     GM_TRY(gm_args_u64(args, "--seed", 0, UINT64_MAX, &seed, err));
     GM_TRY(gm_args_u64(args, "--window", 0, UINT32_MAX, &window, err));
     GM_TRY(gm_device_from_args(args, &teller->device, err));
-    GM_TRY(
-        gm_writer_open(args->operands[0], (uint32_t)window, teller->device, &teller->writer, err));
+    GM_TRY(gm_writer_open(args->operands[0], gm_args_value(args, "--base"), (uint32_t)window,
+                          teller->device, &teller->writer, err));
+    gm_generator_base_warn(&teller->writer.source);
     const uint32_t vocab = teller->writer.model->vocab;
     const bool local = access(args->operands[0], F_OK) == 0;
     GM_TRY(gm_token_io_open(local ? args->operands[0] : teller->writer.source.folder, vocab,

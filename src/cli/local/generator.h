@@ -22,6 +22,9 @@ enum gm_status gm_generator_open(const struct gm_args *args, struct gm_generator
                                  struct gm_error *err) GM_MUST_USE;
 void gm_generator_close(struct gm_generator *teller);
 
+/* Warns if an adapter was opened with another base than it was trained on. */
+void gm_generator_base_warn(const struct gm_pretrained *model);
+
 /* Begins with these, 4 bytes each, little-endian. */
 enum gm_status gm_generator_begin(struct gm_generator *teller, struct gm_bytes ids,
                                   struct gm_error *err) GM_MUST_USE;

@@ -48,6 +48,9 @@ enum gm_status gm_model_param_add(struct gm_model *model, struct gm_param_init i
                                   uint64_t dim1, uint64_t dim2, uint64_t dim3, struct gm_error *err,
                                   const char *format, ...) GM_PRINTF(8, 9) GM_MUST_USE;
 
+/* For qsort: the canonical order. */
+int gm_param_compare(const void *left, const void *right);
+
 /* "<group>.<index>.weight" (out, in) and ".bias" (out), started as torch.nn.Linear starts them:
    uniform within 1 / sqrt(in). */
 enum gm_status gm_linear_add(struct gm_model *model, uint64_t in, uint64_t out,
@@ -69,6 +72,7 @@ struct gm_net {
     const gm_value *adapter_params;
 };
 
+/* An adapter's copy of the parameter, if it trains one. */
 gm_value gm_net_param(const struct gm_net *net, const char *format, ...) GM_PRINTF(2, 3);
 gm_value gm_net_node(const struct gm_net *net, enum gm_op op, uint32_t input_count,
                      const gm_value *inputs, const uint64_t *attrs);
@@ -79,6 +83,11 @@ gm_value gm_net_mul(const struct gm_net *net, gm_value a, gm_value b);
 gm_value gm_net_linear(const struct gm_net *net, gm_value x, gm_value w, bool transposed,
                        gm_value bias);
 gm_value gm_net_embedding(const struct gm_net *net, gm_value table, gm_value ids);
+/* The family's embeddings of `ids`, with what an adapter adds. `padding`: the id whose row learns
+   nothing, or NULL. */
+gm_value gm_net_tokens(const struct gm_net *net, gm_value ids, const uint64_t *padding);
+/* The logits of x, by the head or the tied embeddings, with what an adapter adds. */
+gm_value gm_net_head(const struct gm_net *net, gm_value x);
 gm_value gm_net_layernorm(const struct gm_net *net, gm_value x, gm_value w, gm_value b, double eps);
 gm_value gm_net_rmsnorm(const struct gm_net *net, gm_value x, gm_value w, double eps);
 gm_value gm_net_cols(const struct gm_net *net, gm_value x, uint64_t start, uint64_t count);

@@ -169,9 +169,8 @@ static gm_value gpt2_forward(const struct gm_net *g, gm_value ids)
         g->positions != GM_VALUE_NONE
             ? gm_builder_node(g->builder, GM_OP_RESHAPE, 1, &g->positions, NULL, 2, shape)
             : gm_builder_node(g->builder, GM_OP_IOTA, 0, NULL, &shape[1], 2, shape);
-    gm_value wte = gm_net_param(g, "transformer.wte.weight");
     gm_value wpe = gm_net_param(g, "transformer.wpe.weight");
-    gm_value x = gm_net_add(g, gm_net_embedding(g, wte, ids),
+    gm_value x = gm_net_add(g, gm_net_tokens(g, ids, NULL),
                             gm_net_embedding(g, wpe, positions)); /* (B, T, C) */
     for (unsigned layer = 0; layer < c->n_layer; layer++) {
         char name[32];
@@ -180,8 +179,7 @@ static gm_value gpt2_forward(const struct gm_net *g, gm_value ids)
         (void)snprintf(name, sizeof name, "h.%u.ln_2", layer);
         x = gm_net_add(g, x, mlp(g, c, norm(g, c, x, name), layer));
     }
-    gm_value head = c->tie_word_embeddings ? wte : gm_net_param(g, "lm_head.weight");
-    return gm_net_linear(g, norm(g, c, x, "ln_f"), head, true, GM_VALUE_NONE); /* (B, T, V) */
+    return gm_net_head(g, norm(g, c, x, "ln_f")); /* (B, T, V) */
 }
 
 const struct gm_model_family gm_family_gpt2 = {

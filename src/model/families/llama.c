@@ -171,10 +171,7 @@ static gm_value llama_forward(const struct gm_net *g, gm_value ids)
     if (desc == NULL)
         return GM_VALUE_NONE;
     const struct rope_tables tables = rope_tables(g, c, desc->dims[1]);
-    gm_value table = gm_net_param(g, "model.embed_tokens.weight");
-    gm_value x = gm_net_embedding(g, table, ids); /* (B, T, C) */
-    if (g->model->padding_left_out && c->has_padding)
-        x = gm_net_node(g, GM_OP_PADDING, 2, (gm_value[]){x, ids}, (uint64_t[]){c->padding, 0});
+    gm_value x = gm_net_tokens(g, ids, c->has_padding ? &c->padding : NULL); /* (B, T, C) */
     for (unsigned layer = 0; layer < c->num_hidden_layers; layer++) {
         gm_value y = norm(g, c, x, layer, "input_layernorm");
         x = gm_net_add(g, x, attention(g, c, y, layer, &tables));
@@ -182,8 +179,7 @@ static gm_value llama_forward(const struct gm_net *g, gm_value ids)
         x = gm_net_add(g, x, mlp(g, c, y, layer));
     }
     x = gm_net_rmsnorm(g, x, gm_net_param(g, "model.norm.weight"), c->rms_norm_eps);
-    gm_value head = c->tie_word_embeddings ? table : gm_net_param(g, "lm_head.weight");
-    return gm_net_linear(g, x, head, true, GM_VALUE_NONE); /* (B, T, V) */
+    return gm_net_head(g, x); /* (B, T, V) */
 }
 
 #define LLAMA_FAMILY(name)                                                                         \

@@ -8,6 +8,14 @@ const char gm_activation_choices[] = "relu|gelu|gelu_new|gelu_pytorch_tanh|silu"
 static const enum gm_op activation_ops[] = {GM_OP_RELU, GM_OP_GELU, GM_OP_GELU_TANH,
                                             GM_OP_GELU_TANH, GM_OP_SILU};
 
+/* The adapter's copy of the parameter, or NONE. */
+static gm_value copy_of(const struct gm_net *net, const struct gm_param *param)
+{
+    const uint32_t at =
+        net->adapter != NULL ? gm_adapter_find_copy(net->adapter, param) : UINT32_MAX;
+    return at == UINT32_MAX ? GM_VALUE_NONE : net->adapter_params[at];
+}
+
 gm_value gm_net_param(const struct gm_net *net, const char *format, ...)
 {
     char name[GM_PARAM_NAME_MAX + 1];
@@ -20,7 +28,8 @@ gm_value gm_net_param(const struct gm_net *net, const char *format, ...)
         gm_builder_fail(net->builder, GM_INTERNAL, "the model has no parameter %s", name);
         return GM_VALUE_NONE;
     }
-    return net->params[index];
+    const gm_value copy = copy_of(net, &net->model->params[index]);
+    return copy != GM_VALUE_NONE ? copy : net->params[index];
 }
 
 gm_value gm_net_node(const struct gm_net *net, enum gm_op op, uint32_t input_count,
@@ -52,19 +61,25 @@ static const struct gm_param *param_of(const struct gm_net *net, gm_value w)
     return NULL;
 }
 
-/* y and what the adapter of the layer with this weight adds, if there is one. */
+static gm_value scaled(const struct gm_net *net, gm_value z)
+{
+    const uint64_t scale = gm_attr_from_f32(net->adapter->adapter_scale);
+    return net->adapter->adapter_scale == 1 ? z : gm_net_node(net, GM_OP_SCALE, 1, &z, &scale);
+}
+
+/* y and what the adapter of the layer with this weight adds, if there is one. A head that shares
+   the pair of the embeddings has their transposes, and B first. */
 static gm_value adapted(const struct gm_net *net, gm_value x, const struct gm_param *weight,
                         gm_value y)
 {
     const uint32_t a = weight != NULL ? gm_adapter_find(net->adapter, weight) : UINT32_MAX;
     if (a == UINT32_MAX)
         return y;
-    const uint64_t scale = gm_attr_from_f32(net->adapter->adapter_scale);
-    gm_value z =
-        gm_net_node(net, GM_OP_MATMUL, 2, (gm_value[]){x, net->adapter_params[a]}, by_rows);
-    if (net->adapter->adapter_scale != 1)
-        z = gm_net_node(net, GM_OP_SCALE, 1, &z, &scale);
-    z = gm_net_node(net, GM_OP_MATMUL, 2, (gm_value[]){z, net->adapter_params[a + 1]}, by_rows);
+    const bool shared = gm_adapter_is_table(net->model, weight);
+    const uint64_t *by = shared ? by_columns : by_rows;
+    const gm_value *pair = net->adapter_params + a;
+    gm_value z = scaled(net, gm_net_node(net, GM_OP_MATMUL, 2, (gm_value[]){x, pair[shared]}, by));
+    z = gm_net_node(net, GM_OP_MATMUL, 2, (gm_value[]){z, pair[!shared]}, by);
     return gm_net_add(net, y, z);
 }
 
@@ -81,6 +96,64 @@ gm_value gm_net_linear(const struct gm_net *net, gm_value x, gm_value w, bool tr
 gm_value gm_net_embedding(const struct gm_net *net, gm_value table, gm_value ids)
 {
     return gm_net_node(net, GM_OP_EMBEDDING, 2, (gm_value[]){table, ids}, NULL);
+}
+
+/* No operation transposes, but a product with the identity does. Element k of the identity is 1
+   where n + 1 divides k, so it is looked up in the table 1, 0, ..., 0. */
+static gm_value transpose(const struct gm_net *net, gm_value a, uint64_t n)
+{
+    struct gm_builder *builder = net->builder;
+    const uint64_t one = gm_attr_from_f32(1), zero = gm_attr_from_f32(0), period = n + 1;
+    gm_value parts[2];
+    parts[0] = gm_builder_node(builder, GM_OP_FILL, 0, NULL, &one, 2, (uint64_t[]){1, 1});
+    parts[1] = gm_builder_node(builder, GM_OP_FILL, 0, NULL, &zero, 2, (uint64_t[]){1, n});
+    gm_value table = gm_net_node(net, GM_OP_CONCAT_COLS, 2, parts, NULL);
+    table = gm_builder_node(builder, GM_OP_RESHAPE, 1, &table, NULL, 2, (uint64_t[]){period, 1});
+    const gm_value ids =
+        gm_builder_node(builder, GM_OP_IOTA, 0, NULL, &period, 1, (uint64_t[]){n * n});
+    gm_value identity = gm_net_embedding(net, table, ids);
+    identity = gm_builder_node(builder, GM_OP_RESHAPE, 1, &identity, NULL, 2, (uint64_t[]){n, n});
+    return gm_net_node(net, GM_OP_MATMUL, 2, (gm_value[]){a, identity}, (uint64_t[]){1, 0, 0});
+}
+
+static gm_value rows_take(const struct gm_net *net, gm_value table, gm_value ids,
+                          const uint64_t *padding)
+{
+    const gm_value x = gm_net_embedding(net, table, ids);
+    if (padding == NULL)
+        return x;
+    return gm_net_node(net, GM_OP_PADDING, 2, (gm_value[]){x, ids}, (uint64_t[]){*padding, 0});
+}
+
+gm_value gm_net_tokens(const struct gm_net *net, gm_value ids, const uint64_t *padding)
+{
+    const gm_value table = gm_net_param(net, "%s", net->model->family->table);
+    const struct gm_param *weight = param_of(net, table); /* NULL: it is an adapter's copy */
+    const bool left_out = weight == NULL || net->model->padding_left_out;
+    const gm_value x = rows_take(net, table, ids, left_out ? padding : NULL);
+    const uint32_t a =
+        net->adapter != NULL && weight != NULL ? gm_adapter_find(net->adapter, weight) : UINT32_MAX;
+    if (a == UINT32_MAX)
+        return x;
+    gm_value z = transpose(net, net->adapter_params[a], net->adapter->params[a].desc.dims[0]);
+    z = scaled(net, rows_take(net, z, ids, padding));
+    z = gm_net_node(net, GM_OP_MATMUL, 2, (gm_value[]){z, net->adapter_params[a + 1]}, by_rows);
+    return gm_net_add(net, x, z);
+}
+
+gm_value gm_net_head(const struct gm_net *net, gm_value x)
+{
+    const struct gm_model *model = net->model;
+    if (!model->tied || net->adapter == NULL || net->adapter->adapter_tied) {
+        const char *name = model->tied ? model->family->table : gm_model_head_name;
+        return gm_net_linear(net, x, gm_net_param(net, "%s", name), true, GM_VALUE_NONE);
+    }
+    /* The head does not see what the adapter has for the embeddings. */
+    gm_value w = copy_of(net, &model->head);
+    if (w == GM_VALUE_NONE)
+        w = net->params[gm_model_param_find(model, model->family->table)];
+    return adapted(net, x, &model->head,
+                   gm_net_node(net, GM_OP_MATMUL, 2, (gm_value[]){x, w}, by_rows));
 }
 
 gm_value gm_net_layernorm(const struct gm_net *net, gm_value x, gm_value w, gm_value b, double eps)

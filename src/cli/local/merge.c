@@ -1,0 +1,47 @@
+/* gradmill merge: an adapter and its base as one model. */
+#include <stdio.h>
+
+#include "base/plain_text.h"
+#include "cli/local/generator.h"
+#include "cli/verb.h"
+#include "train/result_files.h"
+
+static enum gm_status merge_run(const struct gm_args *args, struct gm_error *err)
+{
+    const char *adapter = args->operands[0], *base = gm_args_value(args, "--base"), *out;
+    struct gm_pretrained model;
+    GM_TRY(gm_args_required(args, "--out", &out, err));
+    GM_TRY(gm_pretrained_open(adapter, base, &model, err));
+    gm_generator_base_warn(&model);
+    const enum gm_status status =
+        gm_result_files_merge_to(&model, adapter, out, gm_args_has(args, "--half"), err);
+    gm_pretrained_close(&model);
+    GM_TRY(status);
+    GM_TRY(gm_model_card_derive(out, adapter, base, err));
+    gm_plain_print(stdout, "model   %s/model.safetensors\n", out);
+    return GM_OK;
+}
+
+static const struct gm_option merge_options[] = {
+    {"--out", "DIR", "the folder for the merged model; it is created if needed", NULL},
+    {"--base", "MODEL",
+     "the base model, a folder or the name of a pulled model, instead of the one that the adapter "
+     "names",
+     NULL},
+    {"--half", NULL, "write the weights as bfloat16: half the size, lower precision", NULL},
+    {NULL, NULL, NULL, NULL},
+};
+
+const struct gm_verb gm_verb_merge = {
+    .text = {.name = "merge",
+             .usage = "ADAPTER --out DIR [options]",
+             .summary = "merge a LoRA adapter into its base model",
+             .details = "ADAPTER is a folder that Gradmill or PEFT wrote; it is not changed. DIR "
+                        "receives a full model with its tokenizer, which transformers loads and "
+                        "llama.cpp converts. The weights are those that train --merge writes. One "
+                        "tensor at a time is held in memory.",
+             .options = merge_options,
+             .operands_min = 1,
+             .operands_max = 1},
+    .run = merge_run,
+};

@@ -1,0 +1,28 @@
+/* The README.md of a result: a model card with the metadata of the Hugging Face Hub. It is made
+   when the result is written and is no part of the job. Its last line has a hash of the others, so
+   that a card which somebody wrote or edited is recognized and left alone. */
+#ifndef GM_TRAIN_MODEL_CARD_H
+#define GM_TRAIN_MODEL_CARD_H
+
+#include "model/job_file.h"
+#include "trust/blake3.h"
+
+/* What is known of the run that made a result. */
+struct gm_run_facts {
+    const struct gm_job *job; /* NULL: the job file is not at hand, as in `fetch` */
+    const char *name;
+    struct gm_hash job_hash, params;
+    uint64_t step, step_count;                    /* the weights are those after `step` */
+    float loss_first, loss_last, loss_validation; /* NAN: not known */
+    bool merge, half;                             /* what is done to the weights */
+};
+
+/* The card of a run's result, whose config is in the folder. An adapter must still be there. */
+enum gm_status gm_model_card_write(const char *folder, const struct gm_run_facts *run,
+                                   struct gm_error *err) GM_MUST_USE;
+/* The card of what was merged from the folder `adapter`, with what our card there says of its
+   training. `base`: as gm_pretrained_open takes it. */
+enum gm_status gm_model_card_derive(const char *folder, const char *adapter, const char *base,
+                                    struct gm_error *err) GM_MUST_USE;
+
+#endif
