@@ -14,6 +14,7 @@ enum { FILE_MAX = 64 << 20 };
 
 /* The field that has the others; no config of a model has one of this name. */
 static const char inside[] = "gradmill_files";
+static const char template_field[] = "\"chat_template\""; /* in the text of a tokenizer's config */
 static const char *const names[] = {
     "tokenizer.json",
     "tokenizer_config.json",
@@ -84,34 +85,28 @@ static enum gm_status json_append(const json_t *root, size_t flags, struct gm_bu
     return text != NULL && out->status == GM_OK ? GM_OK : no_memory(err);
 }
 
-/* NULL: the file is missing, or is no JSON. */
-static json_t *file_parse(const json_t *files, int index)
-{
-    const char *text = json_string_value(json_object_get(files, names[index]));
-    return text == NULL ? NULL : json_loads(text, 0, NULL);
-}
-
-/* 15 digits keep 0.6 from becoming 0.59999999999999998. */
-static enum gm_status file_replace(json_t *files, int index, const json_t *root,
-                                   struct gm_error *err)
-{
-    char *text = json_dumps(root, JSON_INDENT(2) | JSON_REAL_PRECISION(15));
-    const bool done =
-        text != NULL && json_object_set_new(files, names[index], json_sprintf("%s\n", text)) == 0;
-    gm_mem_free(text);
-    return done ? GM_OK : no_memory(err);
-}
-
-/* The base's template goes: llama.cpp would prefer it. */
+/* llama.cpp prefers a template in the tokenizer's config, so that one gets another name. The file
+   is not parsed: its "model_max_length" is often 10^30, which is beyond Jansson's integers. */
 static enum gm_status template_add(json_t *files, const struct gm_job *job, struct gm_error *err)
 {
     GM_TRY(file_add(files, names[TEMPLATE], gm_job_path(job, job->chat_template), err));
-    json_t *config = file_parse(files, TOKENIZER_CONFIG);
-    const enum gm_status status = json_object_del(config, "chat_template") == 0
-                                      ? file_replace(files, TOKENIZER_CONFIG, config, err)
-                                      : GM_OK;
-    json_decref(config);
-    return status;
+    const char *text = json_string_value(json_object_get(files, names[TOKENIZER_CONFIG]));
+    const char *field = text == NULL ? NULL : strstr(text, template_field);
+    if (field == NULL)
+        return GM_OK;
+    json_t *changed = json_sprintf("%.*s\"base_%s", (int)(field - text), text, field + 1);
+    return json_object_set_new(files, names[TOKENIZER_CONFIG], changed) == 0 ? GM_OK
+                                                                             : no_memory(err);
+}
+
+/* 15 digits keep 0.6 from becoming 0.59999999999999998. */
+static enum gm_status generation_set(json_t *files, const json_t *root, struct gm_error *err)
+{
+    char *text = json_dumps(root, JSON_INDENT(2) | JSON_REAL_PRECISION(15));
+    const bool done = text != NULL && json_object_set_new(files, names[GENERATION],
+                                                          json_sprintf("%s\n", text)) == 0;
+    gm_mem_free(text);
+    return done ? GM_OK : no_memory(err);
 }
 
 /* The ids of "eos_token_id", a number or a list, as a new list. */
@@ -127,7 +122,8 @@ static json_t *stops_list(const json_t *config)
 static enum gm_status stop_add(json_t *files, const struct gm_model *model, uint32_t token,
                                struct gm_error *err)
 {
-    json_t *use = file_parse(files, GENERATION);
+    const char *text = json_string_value(json_object_get(files, names[GENERATION]));
+    json_t *use = text == NULL ? NULL : json_loads(text, 0, NULL);
     if (!json_is_object(use)) {
         json_t *config = json_loads(model->config_text, 0, NULL);
         json_decref(use);
@@ -144,7 +140,7 @@ static enum gm_status stop_add(json_t *files, const struct gm_model *model, uint
     if (!known)
         status = json_array_append_new(stops, json_integer(token)) == 0 &&
                          json_object_set(use, "eos_token_id", stops) == 0
-                     ? file_replace(files, GENERATION, use, err)
+                     ? generation_set(files, use, err)
                      : no_memory(err);
     json_decref(stops);
     json_decref(use);
@@ -189,7 +185,8 @@ enum gm_status gm_result_files_pack_job(const struct gm_composed *composed, cons
         gm_buf_append(out, model->config_text, strlen(model->config_text));
         return out->status;
     }
-    const uint32_t turn_end = GM_TOKEN_NONE;
+    const uint32_t turn_end =
+        job->data.kind == GM_DATA_TEXT ? composed->text.turn_end : GM_TOKEN_NONE;
     json_t *files = json_object();
     enum gm_status status = files_add(files, job->base, err);
     if (status == GM_OK && job->chat_template != NULL)
@@ -474,7 +471,7 @@ static enum gm_status merged_files_write(const struct gm_model *whole, const cha
     if (status == GM_OK)
         status = files_add(own, adapter, err);
     const char *config = json_string_value(json_object_get(own, names[TOKENIZER_CONFIG]));
-    if (config != NULL && strstr(config, "\"chat_template\"") != NULL)
+    if (config != NULL && strstr(config, template_field) != NULL)
         (void)json_object_del(files, names[TEMPLATE]);
     if (status == GM_OK)
         status = json_object_update(files, own) == 0

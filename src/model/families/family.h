@@ -85,7 +85,7 @@ gm_value gm_net_linear(const struct gm_net *net, gm_value x, gm_value w, bool tr
 gm_value gm_net_embedding(const struct gm_net *net, gm_value table, gm_value ids);
 /* The family's embeddings of `ids`, with what an adapter adds. `padding`: the id whose row learns
    nothing, or NULL. */
-gm_value gm_net_tokens(const struct gm_net *net, gm_value ids, const uint64_t *padding);
+gm_value gm_net_tokens(const struct gm_net *net, gm_value ids, const uint32_t *padding);
 /* The logits of x, by the head or the tied embeddings, with what an adapter adds. */
 gm_value gm_net_head(const struct gm_net *net, gm_value x);
 gm_value gm_net_layernorm(const struct gm_net *net, gm_value x, gm_value w, gm_value b, double eps);

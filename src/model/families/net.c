@@ -117,7 +117,7 @@ static gm_value transpose(const struct gm_net *net, gm_value a, uint64_t n)
 }
 
 static gm_value rows_take(const struct gm_net *net, gm_value table, gm_value ids,
-                          const uint64_t *padding)
+                          const uint32_t *padding)
 {
     const gm_value x = gm_net_embedding(net, table, ids);
     if (padding == NULL)
@@ -125,7 +125,7 @@ static gm_value rows_take(const struct gm_net *net, gm_value table, gm_value ids
     return gm_net_node(net, GM_OP_PADDING, 2, (gm_value[]){x, ids}, (uint64_t[]){*padding, 0});
 }
 
-gm_value gm_net_tokens(const struct gm_net *net, gm_value ids, const uint64_t *padding)
+gm_value gm_net_tokens(const struct gm_net *net, gm_value ids, const uint32_t *padding)
 {
     const gm_value table = gm_net_param(net, "%s", net->model->family->table);
     const struct gm_param *weight = param_of(net, table); /* NULL: it is an adapter's copy */
