@@ -451,7 +451,8 @@ static enum gm_status whole_make(const struct gm_pretrained *model, struct gm_mo
     json_t *config = json_loads(model->model->config_text, 0, NULL);
     const bool done = !gm_adapter_unties(model->adapted) ||
                       json_object_set(config, "tie_word_embeddings", json_false()) == 0;
-    const struct gm_json doc = {model->folder, done ? json_dumps(config, 0) : NULL, config};
+    const struct gm_json doc = {
+        .name = model->folder, .text = done ? json_dumps(config, 0) : NULL, .root = config};
     const enum gm_status status =
         doc.text == NULL ? no_memory(err) : gm_model_new(&doc, true, out, err);
     gm_mem_free(doc.text);
