@@ -178,8 +178,7 @@ static enum gm_status recipe_put(struct gm_composed *out, struct gm_error *err)
 {
     struct gm_buf bytes;
     gm_buf_init(&bytes, SIZE_MAX);
-    enum gm_status status =
-        gm_result_files_pack(out->model->config_text, out->job->base, NULL, &bytes, err);
+    enum gm_status status = gm_result_files_pack_job(out, NULL, &bytes, err);
     if (status == GM_OK)
         status = bytes_put(out, gm_buf_view(&bytes), &out->recipe.config, err);
     gm_buf_fini(&bytes);
