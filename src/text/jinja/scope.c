@@ -1,0 +1,80 @@
+/* Binds names to variables as Jinja's compiler does. The parser notes each mention of a name. A
+   scope is bound after the whole of its parent, because a loop or macro also sees the variables
+   that are set further down. */
+#include "text/jinja/syntax.h"
+
+struct mention {
+    struct node *name;
+    enum use use;
+    struct mention *next;
+};
+
+struct scope *jj_scope_open(struct parser *p)
+{
+    struct scope *parent = p->scope;
+    struct scope *scope =
+        NEW(p->m, struct scope, .parent = parent, .index = p->template->scope_count++,
+            .in_loop = parent && parent->in_loop, .in_macro = parent && parent->in_macro);
+    scope->last_mention = &scope->mentions;
+    if (p->last_scope)
+        p->last_scope->next = scope;
+    p->scope = p->last_scope = scope;
+    return scope;
+}
+
+void jj_mention(struct parser *p, struct node *name, enum use use)
+{
+    struct scope *scope = p->scope;
+    if (use == STORE && scope->open_branches > 0)
+        use = STORE_IN_BRANCH;
+    *scope->last_mention = NEW(p->m, struct mention, .name = name, .use = use);
+    scope->last_mention = &(*scope->last_mention)->next;
+}
+
+static const struct symbol *find(struct machine *m, const struct scope *scope, struct value name)
+{
+    for (; scope; scope = scope->parent) {
+        jj_charge(m, 1);
+        for (const struct symbol *symbol = scope->symbols; symbol; symbol = symbol->next)
+            if (jj_equal(m, symbol->name, name))
+                return symbol;
+    }
+    return NULL;
+}
+
+/* Whether Jinja would give the name a meaning of its own here. */
+static bool is_special(const struct scope *scope, struct value name, const struct symbol *found)
+{
+    if (scope->in_macro && !(found && found->scope->in_macro) &&
+        (jj_spells(name, "varargs") || jj_spells(name, "kwargs") || jj_spells(name, "caller")))
+        return true;
+    return !found && jj_spells(name, "self");
+}
+
+static const struct symbol *symbol_for(struct machine *m, struct scope *scope, struct value name,
+                                       enum use use)
+{
+    const struct symbol *found = find(m, scope, name);
+    if (use == LOAD && is_special(scope, name, found))
+        jj_refuse(m, "the variable '%.*s'", SHOWN(name));
+    if (found && (use == LOAD || found->scope == scope))
+        return found;
+    scope->symbols =
+        NEW(m, struct symbol, .name = name, .scope = scope, .slot = scope->symbol_count++,
+            .outer = use == PARAMETER ? NULL : found,
+            .starts_undefined = use == STORE || use == PARAMETER, .next = scope->symbols);
+    return scope->symbols;
+}
+
+void jj_bind(struct machine *m, struct scope *root)
+{
+    for (struct scope *scope = root; scope; scope = scope->next) {
+        for (int parameters = 1; parameters >= 0; parameters--) {
+            for (const struct mention *at = scope->mentions; at; at = at->next) {
+                m->line = at->name->line;
+                if ((at->use == PARAMETER) == parameters)
+                    at->name->symbol = symbol_for(m, scope, at->name->value, at->use);
+            }
+        }
+    }
+}
