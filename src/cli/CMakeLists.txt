@@ -13,6 +13,7 @@ gm_program(NAME gradmill
           local/chat.c local/generate.c local/generator.c local/grad.c local/grad_write.c local/dry_run.c local/loss_log.c
           local/merge.c
           local/outdir.c local/profile.c local/pull.c local/token_io.c local/train.c local/train_devices.c
+          local/dry_run_data.c
           operator/broker.c operator/broker_backup.c operator/segment_options.c operator/simulate.c
           provider/control_client.c provider/data.c provider/job_policy.c provider/join.c
           provider/lending.c provider/owner.c provider/pause.c provider/top.c

@@ -13,7 +13,7 @@
    arrays  x.npy and y.npy with equal first dimensions. x: f32, f64 (rounded to f32) or u8, (n,
    ...); y: class numbers u8, i32, i64 or u32, (n), kept as u32, or f32 or f64 targets (n, ...).
 
-   text    plain files, each a document, and files of JSON objects (data/text_record.h), as tokens
+   text    plain files, each a document, and records (data/text_record.h) in JSON or CSV, as tokens
    of a published model: rows x and y, u32 (n, seq), of which y says what is learned. A preference
    pair is one row of (n, 2 * seq): the chosen sequence, then the rejected one.
 
@@ -21,6 +21,8 @@
    and its targets are one token later; arrays have one per row. */
 #ifndef GM_DATA_DATASET_H
 #define GM_DATA_DATASET_H
+
+#include <jansson.h>
 
 #include "core/slice.h"
 #include "data/blob_store.h"
@@ -35,6 +37,9 @@ struct gm_dataset {
     struct gm_blob_store *store; /* not owned; holds the fields' blobs, once each */
     uint32_t field_count;        /* 1: tokens or bytes; 2: x and y */
     struct gm_dataset_field fields[2];
+    /* The same fields of the data for validation, if that has files of its own; otherwise their
+       rank is 0. Whoever sets them holds their blobs. */
+    struct gm_dataset_field validation[2];
 };
 
 /* The pattern that is this text and nothing else; NULL without memory. */
@@ -71,6 +76,10 @@ struct gm_text_rules {
     bool pairs;     /* all records are preference pairs */
     bool site;      /* only what a federated site can read is allowed */
     enum gm_text_join join;
+    /* NULL, or an object of up to 64 fields of records, each with the name that the files have for
+       it, or with null if it is to be ignored. */
+    const json_t *columns;
+    bool validation; /* the facts are those of the training data, and are added to */
     /* NULL, or where to append the number of the JSON object that each row is of, u32; with
        GM_JOIN_NONE. */
     struct gm_buf *records;
@@ -96,6 +105,7 @@ struct gm_text_facts {
     uint64_t dropped;    /* nothing is learned within a sample's length */
     uint64_t prompt_least, prompt_most; /* tokens of those before the first that is learned */
     uint32_t turn_end; /* the token that ends the assistant's turns, or GM_TOKEN_NONE */
+    bool tail_differs; /* the rows that are held out from the end are unlike the others */
     char notes[GM_TEXT_NOTES_CHARS]; /* for the user: lines that quote the data */
 };
 /* As the others. Messages name file, line and cause. */
@@ -103,6 +113,13 @@ enum gm_status gm_dataset_import_text(struct gm_blob_store *store, const char *p
                                       const struct gm_text_rules *rules,
                                       struct gm_text_facts *facts, struct gm_dataset *out,
                                       struct gm_error *err) GM_MUST_USE;
+
+/* GM_INVALID names a file that both patterns match. */
+enum gm_status gm_dataset_files_apart(const char *training, const char *validation,
+                                      struct gm_error *err) GM_MUST_USE;
+
+/* Whether records can have a field of this name. */
+bool gm_dataset_field_known(const char *name);
 
 /* Whether the file has objects that such data consists of, whatever it is called. */
 bool gm_dataset_has_texts(const char *path);
@@ -119,9 +136,10 @@ struct gm_split {
     uint64_t validation_first, validation_count; /* 0: none */
 };
 
-/* The last `validation` share (0 to 0.5) of the samples, rounded down but at least one when the
-   share is above 0, is for validation. GM_INVALID when less than `batch` samples are left to train
-   on. */
+/* A share (0 to 0.5) of the samples, rounded down but at least one when the share is above 0. */
+uint64_t gm_split_held_out(uint64_t sample_count, double share);
+/* The last `validation` share of the samples is for validation. GM_INVALID when less than `batch`
+   samples are left to train on. */
 enum gm_status gm_split_make(uint64_t sample_count, double validation, uint64_t batch,
                              struct gm_split *out, struct gm_error *err) GM_MUST_USE;
 

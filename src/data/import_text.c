@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "data/dataset.h"
-#include "data/json_records.h"
+#include "data/records.h"
 #include "data/text_record.h"
 #include "data/text_rows.h"
 
@@ -14,6 +14,7 @@ struct import {
     struct gm_text_facts *facts;
     struct gm_text_rows rows;
     struct gm_record_reader *reader;
+    uint64_t dropped_before;        /* of the training data, when this is the validation data */
     struct gm_sample_tokens lesson; /* a plain file, or the next part of it */
     struct gm_buf text;             /* of a plain file, not yet tokens */
 };
@@ -134,16 +135,16 @@ static enum gm_status record_import(struct import *import, const json_t *object,
 }
 
 static enum gm_status records_import(struct import *import, struct gm_text_file *file,
-                                     struct gm_error *err)
+                                     enum gm_text_format format, struct gm_error *err)
 {
-    struct gm_json_records records;
+    struct gm_records records;
     enum gm_status status;
     json_t *record;
     uint64_t line;
     uint32_t number = 0;
-    gm_json_records_init(&records, file);
-    while ((status = gm_json_records_next(&records, &record, &line, err)) == GM_OK &&
-           record != NULL) {
+    bool refused = false;
+    gm_records_init(&records, file, format, import->rules->columns);
+    while ((status = gm_records_next(&records, &record, &line, err)) == GM_OK && record != NULL) {
         uint64_t row = import->rows.row_count;
         status = record_import(import, record, err);
         json_decref(record);
@@ -152,10 +153,14 @@ static enum gm_status records_import(struct import *import, struct gm_text_file 
         number++;
         if (status != GM_OK) {
             (void)gm_error_at(err, status, "%s:%" PRIu64, file->file.path, line);
+            refused = true;
             break;
         }
     }
-    gm_json_records_fini(&records);
+    /* A misspelt name in "columns" is the cause of whatever else went wrong with a record. */
+    if ((status == GM_OK || refused) && gm_records_check(&records, err) != GM_OK)
+        status = GM_INVALID;
+    gm_records_fini(&records);
     return status;
 }
 
@@ -246,42 +251,14 @@ static enum gm_status plain_import(struct import *import, struct gm_text_file *f
 
 /* ---- files ---- */
 
-static bool ends_with(const char *path, const char *end)
-{
-    const size_t size = strlen(path), end_size = strlen(end);
-    return size >= end_size && strcmp(path + size - end_size, end) == 0;
-}
-
-bool gm_dataset_has_texts(const char *path)
-{
-    struct gm_text_file file;
-    struct gm_json_records records;
-    json_t *record = NULL;
-    uint64_t line;
-    if (gm_text_file_open(&file, path, NULL) != GM_OK)
-        return false;
-    gm_json_records_init(&records, &file);
-    const bool found = gm_json_records_next(&records, &record, &line, NULL) == GM_OK &&
-                       record != NULL && gm_text_record_known(record);
-    json_decref(record);
-    gm_json_records_fini(&records);
-    gm_text_file_close(&file);
-    return found;
-}
-
 static enum gm_status file_import(struct import *import, const char *path, struct gm_error *err)
 {
     struct gm_text_file file;
-    if (ends_with(path, ".csv") || ends_with(path, ".tsv"))
-        return gm_error_set(err, GM_UNSUPPORTED,
-                            "%s: tables are not read: write each row as a line of JSON, "
-                            "{\"prompt\": ..., \"completion\": ...}",
-                            path);
-    const bool json = ends_with(path, ".jsonl") || ends_with(path, ".json") ||
-                      ends_with(path, ".ndjson") || gm_dataset_has_texts(path);
+    const enum gm_text_format format = gm_text_format_of(path, import->rules->columns);
     GM_TRY(gm_text_file_open(&file, path, err));
-    enum gm_status status =
-        json ? records_import(import, &file, err) : plain_import(import, &file, err);
+    const enum gm_status status = format == GM_FORMAT_PLAIN
+                                      ? plain_import(import, &file, err)
+                                      : records_import(import, &file, format, err);
     gm_text_file_close(&file);
     import->facts->files++;
     return status;
@@ -305,18 +282,30 @@ static enum gm_status blank_add(struct import *import, struct gm_error *err)
     return gm_text_rows_add(&import->rows, &import->lesson, true, err);
 }
 
+/* Adds a line, unless the training files have given the same. */
+static void note_add(struct import *import, const char *line)
+{
+    char *notes = import->facts->notes;
+    const size_t at = strlen(notes);
+    if (strstr(notes, line) == NULL)
+        (void)snprintf(notes + at, GM_TEXT_NOTES_CHARS - at, "%s%s\n",
+                       import->rules->validation ? "validation: " : "", line);
+}
+
 static enum gm_status notes_take(struct import *import, struct gm_error *err)
 {
-    struct gm_text_facts *facts = import->facts;
     struct gm_buf notes;
+    char *rest;
     gm_buf_init(&notes, SIZE_MAX);
     gm_record_reader_notes(import->reader, &notes);
     gm_buf_append(&notes, "", 1);
     const enum gm_status status = notes.status;
-    if (status == GM_OK)
-        (void)snprintf(facts->notes, sizeof facts->notes, "%s", (const char *)notes.data);
+    const char *line = status == GM_OK ? strtok_r((char *)notes.data, "\n", &rest) : NULL;
+    for (; line != NULL; line = strtok_r(NULL, "\n", &rest))
+        note_add(import, line);
     gm_buf_fini(&notes);
-    facts->turn_end = gm_record_reader_turn_end(import->reader);
+    if (!import->rules->validation)
+        import->facts->turn_end = gm_record_reader_turn_end(import->reader);
     return status == GM_OK ? GM_OK : gm_error_set(err, status, "not enough memory");
 }
 
@@ -327,7 +316,7 @@ static enum gm_status nothing_explain(const struct import *import, const char *p
     char range[32] = "";
     if (facts->prompt_most > facts->prompt_least)
         (void)snprintf(range, sizeof range, " to %" PRIu64, facts->prompt_most);
-    if (facts->dropped > 0)
+    if (facts->dropped > import->dropped_before)
         return gm_error_set(
             err, GM_INVALID,
             "%s: every prompt is too long for \"seq\": %" PRIu64
@@ -356,7 +345,7 @@ static enum gm_status rows_make(struct import *import, const char *pattern, stru
         return status;
     }
     GM_TRY(gm_text_rows_commit(&import->rows, out, err));
-    import->facts->targets = import->rows.target_count;
+    import->facts->targets += import->rows.target_count;
     return GM_OK;
 }
 
@@ -370,7 +359,9 @@ enum gm_status gm_dataset_import_text(struct gm_blob_store *store, const char *p
                                               .vocab = rules->vocab,
                                               .preference = rules->pairs,
                                               .site = rules->site || rules->discreet};
-    *facts = (struct gm_text_facts){.turn_end = GM_TOKEN_NONE};
+    if (!rules->validation)
+        *facts = (struct gm_text_facts){.turn_end = GM_TOKEN_NONE};
+    import.dropped_before = facts->dropped;
     *out = (struct gm_dataset){.store = store};
     GM_TRY(gm_record_reader_new(&options, &import.reader, err));
     gm_sample_tokens_init(&import.lesson);

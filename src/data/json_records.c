@@ -100,6 +100,74 @@ static bool object_scan(const struct gm_json_records *records, struct scan *scan
     return false;
 }
 
+/* The size of the NaN or infinity that `text` begins with, or 0. */
+static size_t nonfinite_size(const uint8_t *text, size_t size)
+{
+    static const char *const words[] = {"NaN", "Infinity", "-Infinity"};
+    for (size_t i = 0; i < sizeof words / sizeof *words; i++) {
+        if (size >= strlen(words[i]) && memcmp(text, words[i], strlen(words[i])) == 0)
+            return strlen(words[i]);
+    }
+    return 0;
+}
+
+/* Whether a quoted name is one of a message or a tool whose value templates print as it is. */
+static bool is_printed(const uint8_t *name, size_t size)
+{
+    static const char *const names[] = {"\"arguments\"", "\"parameters\"", "\"content\""};
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+        if (size >= strlen(names[i]) && memcmp(name, names[i], strlen(names[i])) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* Copies the text with null for each NaN and infinity. False: the null would be learned. */
+static bool nonfinite_replace(struct gm_bytes text, struct gm_buf *out)
+{
+    enum { MESSAGE_DEPTH = 3 };
+    struct scan scan = {0};
+    unsigned printed = 0; /* the depth of the name whose value we are in, if that is printed */
+    for (size_t at = 0; at < text.size_bytes;) {
+        const uint8_t *here = text.data + at;
+        const size_t size = scan.quoted ? 0 : nonfinite_size(here, text.size_bytes - at);
+        if (size > 0 && printed > 0 && scan.depth > printed)
+            return false;
+        if (!scan.quoted && scan.depth <= printed && (*here == ',' || *here == '}'))
+            printed = 0;
+        if (!scan.quoted && printed == 0 && scan.depth >= MESSAGE_DEPTH &&
+            is_printed(here, text.size_bytes - at))
+            printed = scan.depth;
+        (void)(scan.quoted ? quoted_scan(&scan, *here) : mark_scan(&scan, *here));
+        gm_buf_append(out, size > 0 ? (const void *)"null" : here, size > 0 ? strlen("null") : 1);
+        at += size > 0 ? size : 1;
+    }
+    return true;
+}
+
+enum gm_status gm_json_record_decode(struct gm_bytes text, json_t **out, int *line,
+                                     struct gm_error *err)
+{
+    struct gm_error first = {0};
+    struct gm_buf mended;
+    enum gm_status status =
+        gm_json_decode(text, JSON_ALLOW_NUL, GM_JSON_MEMORY_LARGE, out, line, &first);
+    if (status != GM_INVALID)
+        return status == GM_OK ? GM_OK : gm_error_set(err, status, "%s", first.text);
+    gm_buf_init(&mended, SIZE_MAX);
+    if (!nonfinite_replace(text, &mended))
+        status = gm_error_set(err, GM_INVALID,
+                              "not valid JSON: a message or a tool has NaN or Infinity in what "
+                              "the model would read");
+    else if (mended.status != GM_OK)
+        status = gm_error_set(err, mended.status, "not enough memory");
+    else
+        status = gm_json_decode(gm_buf_view(&mended), JSON_ALLOW_NUL, GM_JSON_MEMORY_LARGE, out,
+                                line, err);
+    gm_buf_fini(&mended);
+    return status;
+}
+
 static enum gm_status object_read(struct gm_json_records *records, json_t **out, uint64_t *line,
                                   struct gm_error *err)
 {
@@ -113,8 +181,7 @@ static enum gm_status object_read(struct gm_json_records *records, json_t **out,
     }
     *line = records->line;
     const struct gm_bytes text = {records->buffer.data + records->at, scan.size};
-    const enum gm_status status =
-        gm_json_decode(text, JSON_ALLOW_NUL, GM_JSON_MEMORY_LARGE, out, &within, err);
+    const enum gm_status status = gm_json_record_decode(text, out, &within, err);
     if (status != GM_OK)
         return gm_error_at(err, status, "%s:%" PRIu64, records->text->file.path,
                            *line + (uint64_t)within - 1);

@@ -1,16 +1,82 @@
 #include <assert.h>
+#include <errno.h>
 #include <inttypes.h>
+#include <stdlib.h>
+#include <sys/stat.h>
 
+#include "base/file.h"
+#include "base/mem.h"
 #include "data/dataset.h"
+#include "data/files.h"
+
+struct identity {
+    dev_t device;
+    ino_t inode;
+};
+
+static int identity_compare(const void *a, const void *b)
+{
+    const struct identity *one = a, *other = b;
+    if (one->device != other->device)
+        return one->device < other->device ? -1 : 1;
+    return (one->inode > other->inode) - (one->inode < other->inode);
+}
+
+static enum gm_status identity_of(const char *path, struct identity *out, struct gm_error *err)
+{
+    struct stat info;
+    if (stat(path, &info) != 0)
+        return gm_error_errno(err, errno, path, "cannot stat");
+    *out = (struct identity){info.st_dev, info.st_ino};
+    return GM_OK;
+}
+
+/* Files are compared, not paths: one file may have several. `known` has room for the training's. */
+static enum gm_status overlap_check(const struct gm_files *training,
+                                    const struct gm_files *validation, struct identity *known,
+                                    struct gm_error *err)
+{
+    for (size_t i = 0; i < training->count; i++)
+        GM_TRY(identity_of(training->paths[i], &known[i], err));
+    qsort(known, training->count, sizeof *known, identity_compare);
+    for (size_t i = 0; i < validation->count; i++) {
+        struct identity file = {0};
+        GM_TRY(identity_of(validation->paths[i], &file, err));
+        if (bsearch(&file, known, training->count, sizeof file, identity_compare) != NULL)
+            return gm_error_set(err, GM_INVALID,
+                                "%s: both \"path\" and \"validation\" match this file, so it "
+                                "would be trained on; make \"path\" narrower",
+                                validation->paths[i]);
+    }
+    return GM_OK;
+}
+
+enum gm_status gm_dataset_files_apart(const char *training, const char *validation,
+                                      struct gm_error *err)
+{
+    struct gm_files files[2] = {{0}};
+    GM_TRY(gm_files_find(training, &files[0], err));
+    struct identity *known = gm_mem_new(files[0].count, sizeof *known);
+    enum gm_status status = gm_files_find(validation, &files[1], err);
+    if (status == GM_OK)
+        status = known != NULL ? overlap_check(&files[0], &files[1], known, err)
+                               : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    gm_mem_free(known);
+    gm_files_fini(&files[0]);
+    gm_files_fini(&files[1]);
+    return status;
+}
+
+uint64_t gm_split_held_out(uint64_t sample_count, double share)
+{
+    const uint64_t count = (uint64_t)((double)sample_count * share);
+    return count == 0 && share > 0 && sample_count > 0 ? 1 : count;
+}
 
 enum gm_status gm_split_make(uint64_t sample_count, double validation, uint64_t batch,
                              struct gm_split *out, struct gm_error *err)
 {
-    uint64_t held_back = (uint64_t)((double)sample_count * validation);
-    if (held_back == 0 && validation > 0)
-        held_back = 1;
-    if (held_back > sample_count)
-        held_back = sample_count;
+    const uint64_t held_back = gm_split_held_out(sample_count, validation);
     if (sample_count - held_back < batch)
         return gm_error_set(err, GM_INVALID,
                             "the data gives %" PRIu64 " samples, less %" PRIu64
@@ -26,7 +92,9 @@ struct gm_slice gm_dataset_slice(const struct gm_dataset *dataset, const struct 
                                  uint64_t seq, bool validation, uint32_t field, uint64_t order_seed)
 {
     assert(field < 2);
-    const struct gm_dataset_field *source = &dataset->fields[field % dataset->field_count];
+    const bool apart = validation && dataset->validation[0].desc.rank > 0;
+    const struct gm_dataset_field *source =
+        &(apart ? dataset->validation : dataset->fields)[field % dataset->field_count];
     struct gm_slice slice = {.kind = GM_SLICE_ROWS,
                              .root = source->root,
                              .desc = source->desc,

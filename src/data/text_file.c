@@ -5,7 +5,7 @@
 
 #include "text/unicode.h"
 
-enum { PIECE_BYTES = 1 << 18, MARKS_BYTES = 8 };
+enum { PIECE_BYTES = GM_GZIP_HEAD_BYTES_MAX, MARKS_BYTES = 8, TAR_MARK_AT = 257 };
 
 /* What begins so is another kind of file. */
 static const struct {
@@ -13,13 +13,14 @@ static const struct {
     size_t size;
     const char *what;
 } others[] = {
-    {"\x1f\x8b", 2, "compressed (gzip -d unpacks it)"},
-    {"\x28\xb5\x2f\xfd", 4, "compressed (zstd -d unpacks it)"},
-    {"\xfd"
-     "7zXZ",
-     5, "compressed (xz -d unpacks it)"},
-    {"BZh", 3, "compressed (bzip2 -d unpacks it)"},
-    {"PK\3\4", 4, "an archive or an office document: save it as plain text"},
+    {"\x1f\x8b", 2, "compressed with gzip twice (gzip -d unpacks it once)"},
+    {"\x28\xb5\x2f\xfd", 4, "compressed with Zstandard; only gzip is read (zstd -d unpacks it)"},
+    {"\3757zXZ", 5, "compressed with xz; only gzip is read (xz -d unpacks it)"},
+    {"BZh", 3, "compressed with bzip2; only gzip is read (bzip2 -d unpacks it)"},
+    {"\x04\x22\x4d\x18", 4, "compressed with LZ4; only gzip is read (lz4 -d unpacks it)"},
+    {"7z\xbc\xaf", 4, "a 7-Zip archive: unpack it"},
+    {"PK\3\4", 4, "a zip archive or an office document: unpack it, or save it as CSV or text"},
+    {"\xd0\xcf\x11\xe0", 4, "an office document: save it as CSV or text"},
     {"%PDF", 4, "a PDF: save it as plain text (pdftotext does)"},
     {"{\\rtf", 5, "a document with formats (RTF): save it as plain text"},
     {"PAR1", 4, "Parquet: save it as JSON lines"},
@@ -27,13 +28,20 @@ static const struct {
     {"SQLite format 3", 15, "a database: save its texts as JSON lines"},
 };
 
+static bool raw_has(const struct gm_text_file *text, size_t at, const char *mark, size_t size)
+{
+    return text->raw.size_bytes >= at + size && memcmp(text->raw.data + at, mark, size) == 0;
+}
+
 static enum gm_status kind_check(const struct gm_text_file *text, struct gm_error *err)
 {
     for (size_t i = 0; i < sizeof others / sizeof *others; i++) {
-        if (text->raw.size_bytes >= others[i].size &&
-            memcmp(text->raw.data, others[i].begins, others[i].size) == 0)
+        if (raw_has(text, 0, others[i].begins, others[i].size))
             return gm_error_set(err, GM_INVALID, "%s: is %s", text->file.path, others[i].what);
     }
+    if (raw_has(text, TAR_MARK_AT - 1, "\0ustar", 6))
+        return gm_error_set(err, GM_INVALID, "%s: is a tar archive (tar -xf unpacks it)",
+                            text->file.path);
     return GM_OK;
 }
 
@@ -60,11 +68,27 @@ static enum gm_status raw_fill(struct gm_text_file *text, struct gm_error *err)
 {
     struct gm_source_file *file = &text->file;
     const uint64_t left = file->size_bytes - file->at_bytes;
-    const size_t size = left < PIECE_BYTES ? (size_t)left : PIECE_BYTES;
+    size_t size = text->gzip == NULL && left < PIECE_BYTES ? (size_t)left : PIECE_BYTES;
+    const size_t before = text->raw.size_bytes;
     uint8_t *room = gm_buf_extend(&text->raw, size);
     if (room == NULL)
         return gm_error_set(err, text->raw.status, "%s: not enough memory", file->path);
-    return gm_source_file_read(file, room, size, err);
+    GM_TRY(text->gzip != NULL ? gm_gzip_read(text->gzip, file, room, &size, err)
+                              : gm_source_file_read(file, room, size, err));
+    text->raw.size_bytes = before + size;
+    text->read_bytes += size;
+    text->ended = size < PIECE_BYTES;
+    return GM_OK;
+}
+
+static enum gm_status first_fill(struct gm_text_file *text, struct gm_error *err)
+{
+    GM_TRY(raw_fill(text, err));
+    if (!raw_has(text, 0, "\x1f\x8b", 2))
+        return GM_OK;
+    GM_TRY(gm_gzip_new(gm_buf_view(&text->raw), &text->gzip, err));
+    text->raw.size_bytes = text->read_bytes = 0;
+    return raw_fill(text, err);
 }
 
 enum gm_status gm_text_file_open(struct gm_text_file *text, const char *path, struct gm_error *err)
@@ -72,7 +96,7 @@ enum gm_status gm_text_file_open(struct gm_text_file *text, const char *path, st
     *text = (struct gm_text_file){0};
     gm_buf_init(&text->raw, PIECE_BYTES + MARKS_BYTES);
     GM_TRY(gm_source_file_open(&text->file, path, err));
-    enum gm_status status = raw_fill(text, err);
+    enum gm_status status = first_fill(text, err);
     if (status == GM_OK)
         status = kind_check(text, err);
     if (status != GM_OK) {
@@ -86,12 +110,14 @@ enum gm_status gm_text_file_open(struct gm_text_file *text, const char *path, st
 void gm_text_file_close(struct gm_text_file *text)
 {
     gm_source_file_close(&text->file);
+    gm_gzip_free(text->gzip);
+    text->gzip = NULL;
     gm_buf_fini(&text->raw);
 }
 
 static uint64_t offset_of(const struct gm_text_file *text, size_t at)
 {
-    return text->file.at_bytes - text->raw.size_bytes + at;
+    return text->read_bytes - text->raw.size_bytes + at;
 }
 
 /* ---- UTF-8 ---- */
@@ -102,14 +128,13 @@ static enum gm_status narrow_take(struct gm_text_file *text, struct gm_buf *out,
     const struct gm_bytes raw = gm_buf_view(&text->raw);
     const size_t size = gm_utf8_prefix(raw);
     const uint8_t *zero = size == 0 ? NULL : memchr(raw.data, 0, size);
-    const bool last = text->file.at_bytes == text->file.size_bytes;
     if (zero != NULL)
         return gm_error_set(err, GM_INVALID,
                             "%s: byte %" PRIu64
                             " is zero: this is not text, or it is UTF-16 without a byte order mark "
                             "(iconv -f UTF-16LE -t UTF-8 converts that)",
                             text->file.path, offset_of(text, (size_t)(zero - raw.data)));
-    if (raw.size_bytes - size >= (last ? 1 : 4))
+    if (raw.size_bytes - size >= (text->ended ? 1 : 4))
         return gm_error_set(err, GM_INVALID,
                             "%s: byte %" PRIu64
                             " is not valid UTF-8; if the text was written on an old Windows, iconv "
@@ -130,7 +155,6 @@ static uint32_t unit_at(const struct gm_text_file *text, size_t at)
 
 static enum gm_status wide_take(struct gm_text_file *text, struct gm_buf *out, struct gm_error *err)
 {
-    const bool last = text->file.at_bytes == text->file.size_bytes;
     const size_t size = text->raw.size_bytes;
     size_t at = 0;
     while (at + 2 <= size) {
@@ -148,7 +172,7 @@ static enum gm_status wide_take(struct gm_text_file *text, struct gm_buf *out, s
         gm_buf_append(out, utf8, gm_utf8_write(utf8, code));
         at += pair ? 4 : 2;
     }
-    if (last && at < size)
+    if (text->ended && at < size)
         return gm_error_set(err, GM_INVALID, "%s: ends in the middle of a character",
                             text->file.path);
     raw_drop(text, at);
@@ -165,8 +189,7 @@ static void line_ends_mend(struct gm_text_file *text, struct gm_buf *out, size_t
         if (out->data[at] != '\r' || at + 1 == out->size_bytes || out->data[at + 1] != '\n')
             out->data[to++] = out->data[at];
     }
-    text->carriage =
-        to > from && out->data[to - 1] == '\r' && text->file.at_bytes < text->file.size_bytes;
+    text->carriage = to > from && out->data[to - 1] == '\r' && !text->ended;
     out->size_bytes = to - text->carriage;
 }
 
@@ -177,7 +200,7 @@ enum gm_status gm_text_file_read(struct gm_text_file *text, struct gm_buf *out,
     if (text->begun)
         GM_TRY(raw_fill(text, err));
     text->begun = true;
-    if (text->raw.size_bytes == 0)
+    if (text->raw.size_bytes == 0 && !text->carriage)
         return GM_OK;
     if (text->carriage)
         gm_buf_append(out, "\r", 1);

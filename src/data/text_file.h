@@ -1,17 +1,20 @@
 /* A file of text as people save it, read as UTF-8 with "\n" at the ends of lines: with or without a
-   byte order mark, UTF-16 too, line ends of Windows. What is no text is refused by its kind. */
+   byte order mark, UTF-16 too, line ends of Windows, compressed with gzip. What is no text is
+   refused by its kind. */
 #ifndef GM_DATA_TEXT_FILE_H
 #define GM_DATA_TEXT_FILE_H
 
 #include "base/bytes.h"
-#include "data/files.h"
+#include "data/gzip.h"
 
 struct gm_text_file {
     struct gm_source_file file;
-    struct gm_buf raw; /* read, not yet given */
-    bool wide, big;    /* UTF-16, big-endian */
-    bool begun;
-    bool carriage; /* a "\r" was held back */
+    struct gm_gzip *gzip; /* NULL: it is not compressed */
+    struct gm_buf raw;    /* read, not yet given */
+    uint64_t read_bytes;  /* so far, after decompression */
+    bool wide, big;       /* UTF-16, big-endian */
+    bool begun, ended;    /* `raw` has had the first piece, and the last */
+    bool carriage;        /* a "\r" was held back */
 };
 
 /* `path` is not copied. On success call gm_text_file_close. */

@@ -79,7 +79,7 @@ enum gm_status gm_text_rows_add(struct gm_text_rows *rows, const struct gm_sampl
     return row_end(rows, err);
 }
 
-static void half_fill(struct gm_text_rows *rows, const struct gm_sample_tokens *tokens)
+static void sequence_fill(struct gm_text_rows *rows, const struct gm_sample_tokens *tokens)
 {
     const uint64_t half = rows->seq / 2, end = rows->filled + half;
     for (size_t i = 1; i < tokens->learned.size_bytes && i < half; i++)
@@ -93,8 +93,8 @@ enum gm_status gm_text_rows_add_pair(struct gm_text_rows *rows,
                                      const struct gm_sample_tokens *rejected, struct gm_error *err)
 {
     assert(rows->filled == 0 && rows->seq % 2 == 0);
-    half_fill(rows, chosen);
-    half_fill(rows, rejected);
+    sequence_fill(rows, chosen);
+    sequence_fill(rows, rejected);
     return row_end(rows, err);
 }
 

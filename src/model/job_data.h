@@ -6,13 +6,23 @@
 
 enum gm_data_kind { GM_DATA_BYTES, GM_DATA_TOKENS, GM_DATA_ARRAYS, GM_DATA_TEXT, GM_DATA_PRIVATE };
 
+enum gm_held_out {
+    GM_HELD_OUT_TAIL,        /* "validation" is a number */
+    GM_HELD_OUT_TAIL_CHOSEN, /* "shuffle": false */
+    GM_HELD_OUT_SHUFFLED,
+    GM_HELD_OUT_FILES,
+};
+
 struct gm_job_data {
     enum gm_data_kind kind;
     const char *path;   /* a pattern; NULL for ARRAYS */
     const char *x, *y;  /* ARRAYS: .npy files; PRIVATE: what is evaluated on, or NULL */
     const json_t *sets; /* PRIVATE: a card (job/card.h) for each shard */
-    double validation;  /* share of the samples, from the end of the data */
-    uint32_t join;      /* TEXT: enum gm_text_join (data/dataset.h) */
+    double validation;  /* share of the samples that is held out */
+    enum gm_held_out held_out;
+    const char *validation_path; /* GM_HELD_OUT_FILES: a pattern */
+    const json_t *columns;       /* TEXT: NULL, or fields and what the files call them */
+    uint32_t join;               /* TEXT: enum gm_text_join (data/dataset.h) */
 };
 
 #endif

@@ -1,7 +1,10 @@
 #include "train/compose_data.h"
 
+#include <inttypes.h>
+
 #include "base/file.h"
 #include "base/mem.h"
+#include "data/held_out.h"
 #include "text/model_files.h"
 #include "train/compose_weights.h"
 
@@ -25,17 +28,37 @@ static enum gm_status model_files_open(const struct gm_job *job, struct gm_model
     return status;
 }
 
-static enum gm_status text_import(struct gm_composed *out, const char *path, struct gm_error *err)
+static enum gm_status columns_check(const struct gm_job *job, struct gm_error *err)
+{
+    const char *field;
+    json_t *column;
+    json_object_foreach((json_t *)job->data.columns, field, column)
+    {
+        char path[GM_JSON_PATH_CHARS];
+        if (!json_is_null(column) && !gm_dataset_field_known(field))
+            return gm_json_fail(job->doc, gm_json_path(path, "data.columns", field), GM_INVALID,
+                                err,
+                                "is no field of a record; the field comes first and its column "
+                                "second, as in {\"prompt\": \"question\"}");
+    }
+    return GM_OK;
+}
+
+static enum gm_status text_import(struct gm_composed *out, const char *path, bool validation,
+                                  struct gm_dataset *dataset, struct gm_error *err)
 {
     const struct gm_job *job = out->job;
     struct gm_model_files voice = {0};
+    GM_TRY(columns_check(job, err));
     GM_TRY(model_files_open(job, &voice, err));
     const struct gm_text_rules rules = {.model = &voice,
                                         .vocab = out->model->vocab,
                                         .seq = job->train.seq,
                                         .pairs = job->objective == GM_OBJECTIVE_DPO,
                                         .site = job->data.kind == GM_DATA_PRIVATE,
-                                        .join = (enum gm_text_join)job->data.join};
+                                        .join = (enum gm_text_join)job->data.join,
+                                        .columns = job->data.columns,
+                                        .validation = validation};
     enum gm_status status = GM_OK;
     if (gm_tokenizer_vocab(voice.tokenizer) > out->model->vocab)
         status = gm_error_set(err, GM_INVALID,
@@ -43,8 +66,90 @@ static enum gm_status text_import(struct gm_composed *out, const char *path, str
                               "different models",
                               job->base, gm_tokenizer_vocab(voice.tokenizer), out->model->vocab);
     else
-        status = gm_dataset_import_text(out->store, path, &rules, &out->text, &out->dataset, err);
+        status = gm_dataset_import_text(out->store, path, &rules, &out->text, dataset, err);
     gm_model_files_close(&voice);
+    return status;
+}
+
+/* The job's files, with their paths as they can be opened; NULL where it names none. */
+struct paths {
+    char *training, *y, *validation;
+};
+
+static enum gm_status files_import(struct gm_composed *out, const struct paths *paths,
+                                   bool validation, struct gm_dataset *dataset,
+                                   struct gm_error *err)
+{
+    const struct gm_job *job = out->job;
+    const char *path = validation ? paths->validation : paths->training;
+    const struct gm_dataset_needs needs = {
+        .vocab = out->model->vocab,
+        .x = gm_model_x_desc(out->model, job->train.batch, job->train.seq),
+        .y = gm_model_y_desc(out->model, job->train.batch, job->train.seq),
+    };
+    if (job->data.x != NULL)
+        return gm_dataset_import_arrays(out->store, path, paths->y, &needs, dataset, err);
+    if (job->data.kind == GM_DATA_BYTES)
+        return gm_dataset_import_bytes(out->store, path, dataset, err);
+    if (job->data.kind == GM_DATA_TOKENS)
+        return gm_dataset_import_tokens(out->store, path, &needs, dataset, err);
+    return text_import(out, path, validation, dataset, err);
+}
+
+/* The list of the job's blobs holds those of the validation files. It names each blob once. */
+static enum gm_status validation_hold(struct gm_composed *out, struct gm_error *err)
+{
+    const struct gm_dataset *dataset = &out->dataset;
+    for (uint32_t i = 0; i < dataset->field_count && dataset->validation[i].desc.rank > 0; i++) {
+        const struct gm_hash *root = &dataset->validation[i].root;
+        bool listed = false;
+        for (size_t j = 0; j < out->blob_count; j++)
+            listed = listed || gm_hash_equal(&out->blobs[j], root);
+        if (listed)
+            continue;
+        GM_TRY(gm_composed_blob_add(out, root, err));
+        (void)gm_blob_store_hold(out->store, root);
+    }
+    return GM_OK;
+}
+
+static enum gm_status blobs_list(struct gm_composed *out, struct gm_error *err)
+{
+    for (uint32_t i = 0; i < out->dataset.field_count; i++)
+        GM_TRY(gm_composed_blob_add(out, &out->dataset.fields[i].root, err));
+    return validation_hold(out, err);
+}
+
+static enum gm_status share_hold_out(struct gm_composed *out, struct gm_error *err)
+{
+    const struct gm_job *job = out->job;
+    const uint64_t samples = gm_dataset_sample_count(&out->dataset, job->train.seq);
+    const uint64_t count = gm_split_held_out(samples, job->data.validation);
+    if (count == 0 || count == samples)
+        return GM_OK;
+    if (job->data.held_out == GM_HELD_OUT_SHUFFLED)
+        return gm_held_out_draw(&out->dataset, count, job->train.seed, err);
+    if (job->data.held_out == GM_HELD_OUT_TAIL && job->data.kind == GM_DATA_TEXT)
+        return gm_held_out_differs(&out->dataset, count, &out->text.tail_differs, err);
+    return GM_OK;
+}
+
+static enum gm_status data_import(struct gm_composed *out, const struct paths *paths,
+                                  struct gm_error *err)
+{
+    struct gm_dataset validation;
+    if (paths->validation != NULL)
+        GM_TRY(gm_dataset_files_apart(paths->training, paths->validation, err));
+    GM_TRY(files_import(out, paths, false, &out->dataset, err));
+    if (paths->validation == NULL) {
+        GM_TRY(share_hold_out(out, err));
+        return blobs_list(out, err);
+    }
+    GM_TRY(files_import(out, paths, true, &validation, err));
+    for (uint32_t i = 0; i < validation.field_count; i++)
+        out->dataset.validation[i] = validation.fields[i];
+    const enum gm_status status = blobs_list(out, err);
+    gm_dataset_fini(&validation);
     return status;
 }
 
@@ -52,46 +157,63 @@ enum gm_status gm_compose_data_import(struct gm_composed *out, struct gm_error *
 {
     const struct gm_job *job = out->job;
     const struct gm_job_data *data = &job->data;
-    struct gm_dataset_needs needs = {
-        .vocab = out->model->vocab,
-        .x = gm_model_x_desc(out->model, job->train.batch, job->train.seq),
-        .y = gm_model_y_desc(out->model, job->train.batch, job->train.seq),
-    };
-    const bool text =
-        data->kind == GM_DATA_TEXT || (data->kind == GM_DATA_PRIVATE && data->path != NULL);
-    char *path = data->x != NULL ? gm_job_path(job, data->x) : pattern_of(job, data->path);
-    char *y_path = data->y != NULL ? gm_job_path(job, data->y) : NULL;
-    enum gm_status status;
-    if (path == NULL || (data->y != NULL && y_path == NULL))
-        status = gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    else if (out->dataset.field_count > 0) /* it is shared with an outline */
-        status = GM_OK;
-    else if (data->kind == GM_DATA_BYTES)
-        status = gm_dataset_import_bytes(out->store, path, &out->dataset, err);
-    else if (text)
-        status = text_import(out, path, err);
-    else if (data->kind == GM_DATA_TOKENS)
-        status = gm_dataset_import_tokens(out->store, path, &needs, &out->dataset, err);
-    else
-        status = gm_dataset_import_arrays(out->store, path, y_path, &needs, &out->dataset, err);
-    gm_mem_free(path);
-    gm_mem_free(y_path);
-    if (status != GM_OK)
-        return status;
-    for (uint32_t i = 0; i < out->dataset.field_count; i++)
-        GM_TRY(gm_composed_blob_add(out, &out->dataset.fields[i].root, err));
-    return GM_OK;
+    if (out->dataset.field_count > 0) /* it is shared with an outline */
+        return blobs_list(out, err);
+    const struct paths paths = {
+        .training = data->x != NULL ? gm_job_path(job, data->x) : pattern_of(job, data->path),
+        .y = data->y != NULL ? gm_job_path(job, data->y) : NULL,
+        .validation =
+            data->validation_path != NULL ? pattern_of(job, data->validation_path) : NULL};
+    const bool made = paths.training != NULL && (data->y == NULL || paths.y != NULL) &&
+                      (data->validation_path == NULL || paths.validation != NULL);
+    const enum gm_status status =
+        made ? data_import(out, &paths, err) : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    gm_mem_free(paths.training);
+    gm_mem_free(paths.y);
+    gm_mem_free(paths.validation);
+    return status;
+}
+
+static enum gm_status files_split(const struct gm_composed *out, struct gm_split *split,
+                                  struct gm_error *err)
+{
+    const struct gm_job *job = out->job;
+    const struct gm_dataset validation = {.field_count = out->dataset.field_count,
+                                          .fields = {out->dataset.validation[0]}};
+    split->validation_first = 0;
+    split->validation_count = gm_dataset_sample_count(&validation, job->train.seq);
+    if (split->validation_count > 0)
+        return GM_OK;
+    return gm_json_fail(job->doc, "data.validation", GM_INVALID, err,
+                        "%s is too short for one sample of %" PRIu64 " tokens",
+                        job->data.validation_path, job->train.seq + 1);
+}
+
+/* Too few samples may be what is left after the others were dropped. */
+static enum gm_status fewness_explain(const struct gm_composed *out, struct gm_error *err)
+{
+    if (out->text.dropped == 0)
+        return GM_INVALID;
+    return gm_error_at(err, GM_INVALID,
+                       "%" PRIu64 " of %" PRIu64 " documents are dropped because the prompt alone "
+                       "fills \"seq\": %" PRIu64,
+                       out->text.dropped, out->text.documents, out->job->train.seq);
 }
 
 enum gm_status gm_compose_split(struct gm_composed *out, struct gm_split *split,
                                 struct gm_error *err)
 {
     struct gm_job *job = out->job;
+    const bool files = job->data.held_out == GM_HELD_OUT_FILES;
     const uint64_t samples = gm_dataset_sample_count(&out->dataset, job->train.seq);
-    if (job->train.batch_open && job->train.shards == 1 && samples > 1 &&
+    const uint64_t spared = files ? 0 : 1; /* for validation */
+    if (job->train.batch_open && job->train.shards == 1 && samples > spared &&
         samples <= job->train.batch)
-        job->train.batch = samples - 1; /* one is held back */
-    GM_TRY(gm_split_make(samples, job->data.validation, job->train.batch, split, err));
+        job->train.batch = samples - spared;
+    if (gm_split_make(samples, job->data.validation, job->train.batch, split, err) != GM_OK)
+        return fewness_explain(out, err);
+    if (files)
+        GM_TRY(files_split(out, split, err));
     gm_job_complete(job, split->train_count);
     return GM_OK;
 }
@@ -111,6 +233,11 @@ void gm_compose_slices(struct gm_composed *out, const struct gm_split *split)
         recipe->evaluate[field] =
             gm_dataset_slice(&out->dataset, split, seq, rows > 0, field, train->seed);
         recipe->evaluate[field].count = rows > 0 ? rows : 1;
+        /* Validation files may be sorted, too: their first samples do not stand for all. */
+        if (out->job->data.held_out == GM_HELD_OUT_FILES && rows < split->validation_count) {
+            recipe->evaluate[field].shuffle = true;
+            recipe->evaluate[field].order_seed = train->seed;
+        }
     }
     recipe->evaluate_every = rows > 0 ? (uint32_t)train->eval_every : 0;
 }

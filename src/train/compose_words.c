@@ -49,11 +49,40 @@ static void lengths_warn(const struct gm_text_facts *text, uint64_t seq, const s
             text->empty == 1 ? " is" : "s are");
 }
 
+static void validation_warn(const struct gm_composed *composed, const struct telling *to)
+{
+    const struct gm_slice *train = composed->recipe.train, *held = composed->recipe.evaluate;
+    if (composed->text.tail_differs)
+        say(to,
+            "warning: the last %" PRIu64 " samples, which are held out for validation, are unlike "
+            "the rest; if the data is sorted, draw them from all of it with \"validation\": "
+            "{\"share\": %g, \"shuffle\": true} in \"data\"",
+            held->samples_total, composed->job->data.validation);
+    if (composed->job->data.held_out == GM_HELD_OUT_FILES &&
+        gm_hash_equal(&train[0].root, &held[0].root) &&
+        gm_hash_equal(&train[1].root, &held[1].root))
+        say(to, "warning: the validation data is a copy of the training data");
+}
+
+static void evaluation_tell(const struct gm_composed *composed, const struct telling *to)
+{
+    const struct gm_job_train *train = &composed->job->train;
+    const struct gm_slice *held = &composed->recipe.evaluate[0];
+    const uint64_t batch = train->batch / train->shards;
+    if (composed->recipe.evaluate_every > 0 && held->count < held->samples_total &&
+        composed->job->data.kind != GM_DATA_PRIVATE)
+        say(to,
+            "every evaluation reads the same %" PRIu64 " of the %" PRIu64 " validation samples; "
+            "\"eval_batches\": %" PRIu64 " in \"train\" reads all",
+            held->count, held->samples_total, (held->samples_total + batch - 1) / batch);
+}
+
 void gm_composed_warn(const struct gm_composed *composed, void (*tell)(void *ctx, const char *line),
                       void *ctx)
 {
     const struct telling to = {tell, ctx};
     lengths_warn(&composed->text, composed->job->train.seq, &to);
+    validation_warn(composed, &to);
     for (const char *line = composed->text.notes; *line != '\0';) {
         const size_t size = strcspn(line, "\n");
         say(&to, "%.*s", (int)size, line);
@@ -73,8 +102,12 @@ static void text_tell(const struct gm_composed *composed, const struct telling *
         " of them in the loss",
         text->documents, gm_text_s(text->documents), text->files, gm_text_s(text->files),
         text->tokens, text->targets);
-    say(to, "samples: %" PRIu64 " of %" PRIu64 " tokens, %" PRIu64 " held out for validation",
-        samples, seq, samples - trained);
+    if (composed->job->data.held_out == GM_HELD_OUT_FILES)
+        say(to, "samples: %" PRIu64 " of %" PRIu64 " tokens, and %" PRIu64 " more for validation",
+            samples, seq, composed->recipe.evaluate[0].samples_total);
+    else
+        say(to, "samples: %" PRIu64 " of %" PRIu64 " tokens, %" PRIu64 " held out for validation",
+            samples, seq, samples - trained);
     if (text->longest > 0 && 2 * enough <= seq)
         say(to,
             "no document is longer than %" PRIu64 " tokens: \"seq\": %" PRIu64
@@ -157,6 +190,7 @@ void gm_composed_tell(const struct gm_composed *composed, void (*tell)(void *ctx
     if (composed->job->data.kind == GM_DATA_TEXT)
         text_tell(composed, &to);
     gm_composed_warn(composed, tell, ctx);
+    evaluation_tell(composed, &to);
     if (composed->job->base == NULL)
         return;
     const struct gm_model *base = composed->model->base;

@@ -14,6 +14,7 @@ struct place {
     struct gm_blob_store *store;
     struct gm_tokenizer *tokenizer;
     struct gm_text_facts facts;
+    const char *columns; /* as JSON, or NULL */
     uint32_t x[ROWS_MAX][SEQ], y[ROWS_MAX][SEQ];
     uint64_t rows;
 };
@@ -41,10 +42,14 @@ static enum gm_status import(struct place *place, const char *name, enum gm_text
 {
     const struct gm_model_files model = {.tokenizer = place->tokenizer,
                                          .end = gm_tokenizer_find(place->tokenizer, "<|end|>")};
-    const struct gm_text_rules rules = {.model = &model, .seq = SEQ, .join = join};
+    json_t *columns = place->columns != NULL ? json_loads(place->columns, 0, NULL) : NULL;
+    const struct gm_text_rules rules = {
+        .model = &model, .seq = SEQ, .join = join, .columns = columns};
     struct gm_dataset set;
-    GM_TRY(gm_dataset_import_text(place->store, gm_folder_path(&place->folder, name), &rules,
-                                  &place->facts, &set, err));
+    const enum gm_status status = gm_dataset_import_text(
+        place->store, gm_folder_path(&place->folder, name), &rules, &place->facts, &set, err);
+    json_decref(columns);
+    GM_TRY(status);
     place->rows = set.fields[0].desc.dims[0];
     cr_assert_eq(set.field_count, 2);
     cr_assert_le(place->rows, ROWS_MAX);
@@ -164,9 +169,25 @@ Test(text, that_cannot_be_read_is_refused_with_its_cause)
         {"a.txt", "M\xfcnchen",
          "a.txt: byte 1 is not valid UTF-8; if the text was written on an old Windows, iconv -f "
          "WINDOWS-1252"},
-        {"a.txt", "PK\3\4....", "a.txt: is an archive or an office document"},
-        {"a.txt", "\x1f\x8b\x08", "a.txt: is compressed (gzip -d unpacks it)"},
-        {"a.csv", "a,b\n", "a.csv: tables are not read"},
+        {"a.txt", "PK\3\4....", "a.txt: is a zip archive or an office document"},
+        {"a.txt", "\x1f\x8b\x08", "a.txt: the gzip file is truncated"},
+        {"a.txt", "\x28\xb5\x2f\xfd", "a.txt: is compressed with Zstandard"},
+        {"a.txt", "\3757zXZ", "a.txt: is compressed with xz"},
+        {"a.txt", "PAR1", "a.txt: is Parquet"},
+        {"a.csv", "a,b\n", "a.csv:1: the first line must be a header, and \"columns\""},
+        {"a.csv", "text,id\n\"a\nb\",1\nc,d,2\n", "a.csv:4: has more cells than the first line"},
+        {"a.csv", "text\na\n\"b\nc\n", "a.csv:3: cell 1 has a quote at its start but none"},
+        {"a.csv", "Text,TEXT\na,b\n", "a.csv:1: two columns are called \"text\""},
+        {"a.csv", "messages\n\"[{'role': 'user', 'content': 'a'}]\"\n",
+         "a.csv:2: \"messages\" holds a list, which must be written as JSON"},
+        {"a.jsonl", "{\"text\": NaN}", "a.jsonl:1: "},
+        {"a.jsonl", "{\"text\": \"a\", \"b\": NaNa}", "a.jsonl:1: not valid JSON"},
+        {"a.jsonl", "{\"messages\": [{\"tool_calls\": [{\"arguments\": {\"a\": 1, \"b\": NaN}}]}]}",
+         "has NaN or Infinity in what the model would read"},
+        {"a.jsonl",
+         "{\"prompt\": \"zqxjkvzqxj\", \"completion\": \"w\"}\n{\"prompt\": \"zqxjkvzqxjkv\", "
+         "\"completion\": \"w\"}",
+         "the prompts have 10 to 12 tokens, and \"seq\": 14 would fit"},
         {"a.txt", "", "a.txt: it has no tokens to train on"},
     };
     struct place place = place_open();
@@ -190,5 +211,60 @@ Test(text, of_records_is_known_by_what_it_holds)
     put(&place, "a.txt", "{ int x; }\n");
     cr_assert_eq(import(&place, "a.txt", GM_JOIN_TEXTS, &err), GM_OK, "%s", err.text);
     cr_assert_eq(place.facts.documents, 1);
+    place_close(&place);
+}
+
+static void same_text_check(struct place *place, const char *name, const char *text)
+{
+    same_check(place, name, text, strlen(text));
+}
+
+Test(text, in_a_table_is_the_same_as_in_json)
+{
+    struct place place = place_open();
+    struct gm_error err = {0};
+    put(&place, "a.jsonl",
+        "{\"prompt\": \"q,\\n\\\"\", \"completion\": \" z\"}\n{\"prompt\": \"NaN\", "
+        "\"completion\": \"n/a\"}\n");
+    cr_assert_eq(import(&place, "a.jsonl", GM_JOIN_TEXTS, &err), GM_OK, "%s", err.text);
+    same_text_check(&place, "a.csv", "prompt,completion\n\"q,\n\"\"\", z\nNaN,n/a\n");
+    same_text_check(
+        &place, "A.CSV",
+        "\xef\xbb\xbfsep=;\r\n;Completion ;PROMPT\r\n1; z;\"q,\r\n\"\"\"\r\n;;\r\n2;n/a;NaN");
+    same_text_check(&place, "a.tsv", "prompt\tcompletion\r\"q,\r\"\"\"\t z\rNaN\tn/a\r");
+    same_text_check(
+        &place, "a.jsonl",
+        "{\"prompt\": \"q,\\n\\\"\", \"completion\": \" z\", \"a\": NaN}\n{\"b\": [{\"content\": "
+        "NaN, \"c\": [-Infinity, Infinity]}], \"prompt\": \"NaN\", \"completion\": \"n/a\"}\n");
+
+    place.columns = "{\"prompt\": \"q\", \"completion\": \"prompt\", \"text\": null}";
+    same_text_check(&place, "a.txt",
+                    "Q\tprompt\ttext\tcompletion\n\"q,\n\"\"\"\t z\ta\tb\nNaN\tn/a\ta\tb\n");
+    same_text_check(&place, "a.txt",
+                    "{\"q\": \"q,\\n\\\"\", \"prompt\": \" z\", \"text\": \"a\"}\n{\"q\": \"NaN\", "
+                    "\"prompt\": \"n/a\", \"completion\": \"b\"}\n");
+    place.columns = "{\"text\": \"body\"}";
+    cr_assert_eq(import(&place, "a.csv", GM_JOIN_TEXTS, &err), GM_INVALID);
+    cr_assert_not_null(
+        strstr(err.text, "a.csv:1: the header has no column \"body\": it reads prompt,"), "%s",
+        err.text);
+    cr_assert_eq(import(&place, "a.jsonl", GM_JOIN_TEXTS, &err), GM_INVALID);
+    cr_assert_not_null(strstr(err.text, "\"body\", which is in none of the 2 records"), "%s",
+                       err.text);
+    place_close(&place);
+}
+
+Test(text, that_does_not_fit_is_counted)
+{
+    struct place place = place_open();
+    struct gm_error err = {0};
+    /* A sample has room for 9 tokens, and a letter is one here. */
+    put(&place, "a.csv", "prompt,completion\nzqxjkvz,w\nzqxjkvzq,w\nzqxjkvzqx,w\nz,w\n");
+    cr_assert_eq(import(&place, "a.csv", GM_JOIN_TEXTS, &err), GM_OK, "%s", err.text);
+    const struct gm_text_facts *facts = &place.facts;
+    cr_assert(place.rows == 3 && facts->documents == 4 && facts->longest == 11);
+    cr_assert(facts->cut == 1 && facts->unfinished == 1);
+    cr_assert(facts->dropped == 1 && facts->prompt_most == 9);
+    cr_assert(facts->lengths[2] == 1 && facts->lengths[4] == 3);
     place_close(&place);
 }

@@ -19,6 +19,7 @@ if grep -vE '^(d|-)(rwxr-xr-x|rw-r--r--) 0/0 ' "$work/list"; then fail "another 
 for library in sodium nng mbedtls hwloc sqlite3 jansson cbor; do
     grep -q "/licences/lib$library.*\.txt$" "$work/list" || fail "the licence of $library is missing"
 done
+grep -q '/licences/zlib1g.*\.txt$' "$work/list" || fail "the licence of zlib is missing"
 # Who has a GPU learns which driver it takes.
 tar -xzOf "$archive" --wildcards '*/share/doc/gradmill/BUILD' >"$work/build"
 grep -qE '^CUDA kernels: (none |.*sm_.* \(nvcc [0-9.]+: NVIDIA driver ([0-9]+|of CUDA [0-9.]+) or later\)$)' "$work/build" ||

@@ -1,7 +1,6 @@
 /* Tables as people save them. */
 #include <string.h>
 
-#include "federated/dataset/lines.h"
 #include "federated/dataset/people.h"
 #include "federated/dataset/table.h"
 #include "gm_test.h"
@@ -64,11 +63,11 @@ Test(site_table, columns_are_found_by_name_and_scaled)
     cr_assert_not(take(&table, ",,,,"));
     refuse(&table, "12:00,1000,press 1,2,75", "fails: 2 is not a class from 0 to 1");
     refuse(&table, "12:00,1000,press 1,1,warm", "temperature: \"warm\" is not a number");
-    refuse(&table, "12:00,1000,press 1,1,nan", "is not a number");
+    refuse(&table, "12:00,1000,press 1,1,inf", "is not a number");
     refuse(&table, "12:00,1000,,1,75", "machine: is empty");
     refuse(&table, "12:00,1000,press 1,1", "has fewer cells than the first line, which has 5");
     refuse(&table, "12:00,1000,press 1,1,75,", "has more cells");
-    refuse(&table, "\"12:00, and", "cell 1 has a quote that does not end on this line");
+    refuse(&table, "\"12:00, and", "cell 1 has a quote at its start but none at its end");
     refuse(&table, "12:00,1000,press 1,1,\"75", "cell 5 has a quote");
     gm_site_table_close(&table);
 }
@@ -104,9 +103,6 @@ Test(site_table, a_missing_column_is_named)
     refuse(&table, "machine,fails,rpm",
            "names no column \"temperature\": it reads machine,fails,rpm");
     gm_site_table_close(&table);
-    table = open_table();
-    refuse(&table, "machine,fails,rpm,temperature\ra,0,1,1", "lines end in CR alone");
-    gm_site_table_close(&table);
 }
 
 Test(site_table, so_is_one_that_is_there_twice)
@@ -127,9 +123,9 @@ static void file_check(const char *file, const char *why)
     struct gm_site_table table = open_table();
     struct gm_error err = {.text = ""};
     bool found;
-    for (struct gm_bytes rest = bytes_of(file); rest.size_bytes > 0;)
-        cr_assert_eq(gm_site_table_line(&table, gm_lines_next(&rest), &found, &err), GM_OK, "%s",
-                     err.text);
+    struct gm_bytes rest = bytes_of(file), line;
+    while (gm_site_table_next(&table, &rest, true, &line))
+        cr_assert_eq(gm_site_table_line(&table, line, &found, &err), GM_OK, "%s", err.text);
     cr_assert_eq(gm_site_table_check(&table, &err), why[0] == '\0' ? GM_OK : GM_INVALID, "%s",
                  file);
     cr_assert_not_null(strstr(err.text, why), "%s", err.text);
@@ -146,6 +142,23 @@ Test(site_table, a_column_that_says_nothing_by_mistake_is_refused)
     /* A site without this sensor. */
     file_check("{\"machine\": 7, \"fails\": 1, \"rpm\": 1, \"temperature\": null}", "");
     file_check("machine\tfails\trpm\ttemperature\r\na\t0\t1000\t\r\n", "");
+}
+
+Test(site_table, rows_may_span_lines_and_values_may_be_missing)
+{
+    struct gm_site_table table = open_table();
+    file_check("Note,Machine,Fails,RPM,Temperature\r\"two\rlines\",a,0,1,1\r,b,1,1,1", "");
+    file_check("{\"machine\": \"a,\", \"fails\": 1, \"rpm\": 1, \"temperature\": "
+               "NaN}\n{\"machine\": 7, \"fails\": 1}",
+               "");
+    cr_assert_not(take(&table, "sep=|"));
+    cr_assert_not(take(&table, "MACHINE|fails|RPM|rpm|Temperature"));
+    cr_assert(take(&table, "NA|1|0|3000|NaN"));
+    check(&table, "NA", 1, 0, 0.5f);
+    cr_assert(take(&table, "a|0|0| n/a |75"));
+    check(&table, "a", 0, 0.5f, 0);
+    refuse(&table, "a|NaN|0|0|75", "fails: \"NaN\" is not a number");
+    gm_site_table_close(&table);
 }
 
 Test(site_table, a_person_is_one_however_blanks_were_typed)

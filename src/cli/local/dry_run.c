@@ -5,6 +5,8 @@
 
 #include "base/scratch.h"
 #include "base/text.h"
+#include "cli/job_options.h"
+#include "cli/local/dry_run_data.h"
 #include "cli/local/train_devices.h"
 #include "cli/progress.h"
 #include "train/compose_words.h"
@@ -61,6 +63,7 @@ struct report {
     struct gm_local_memory memory, least;
     uint64_t tokens;
     double flops;
+    struct gm_dry_run_data data;
 };
 
 static void report_print(const struct report *r)
@@ -90,11 +93,12 @@ static void report_print_json(const struct report *r)
     const struct gm_recipe *recipe = &r->composed->recipe;
     (void)printf("{\"event\":\"dry_run\",\"profile\":\"%s\",\"steps\":%u,\"tokens\":%" PRIu64
                  ",\"flops\":%.9g,\"fits\":%s,\"peak_bytes\":%" PRIu64 ",\"limit_bytes\":%" PRIu64
-                 ",\"least_bytes\":%" PRIu64 ",\"host_bytes\":%" PRIu64
-                 ",\"recompute_share\":%.6g}\n",
+                 ",\"least_bytes\":%" PRIu64 ",\"host_bytes\":%" PRIu64 ",\"recompute_share\":%.6g",
                  gm_profile_name(recipe->profile), recipe->step_count, r->tokens, r->flops,
                  r->memory.fits ? "true" : "false", r->memory.peak_bytes, r->memory.limit_bytes,
                  r->least.peak_bytes, r->memory.host_bytes, recompute_share(&r->memory));
+    gm_dry_run_data_print_json(&r->data);
+    (void)printf("}\n");
 }
 
 static enum gm_status job_report(const struct gm_args *args, const struct gm_composed *composed,
@@ -108,13 +112,16 @@ static enum gm_status job_report(const struct gm_args *args, const struct gm_com
     GM_TRY(gm_local_memory_least(composed, device, info.host_memory_bytes, &r.least, err));
     r.tokens = (uint64_t)recipe->step_count * recipe->samples_per_step * recipe->tokens_per_sample;
     r.flops = (double)r.memory.step_flops * recipe->step_count;
+    GM_TRY(gm_dry_run_data_read(composed, &r.data, err));
     if (gm_args_has(args, "--json")) {
         gm_dry_run_warn(composed);
         report_print_json(&r);
     } else {
         gm_dry_run_tell(composed, device, &r.memory);
+        gm_dry_run_data_print(&r.data);
         report_print(&r);
     }
+    gm_dry_run_data_fini(&r.data);
     (void)fflush(stdout);
     return r.memory.fits ? GM_OK
                          : gm_local_refuse(args->operands[0], composed, device, &r.memory, err);
@@ -125,7 +132,8 @@ static enum gm_status job_outline(const struct gm_args *args, struct gm_blob_sto
 {
     struct gm_composed composed;
     struct gm_train_devices devices = {0};
-    GM_TRY(gm_compose(args->operands[0], GM_COMPOSE_OUTLINE, store, &composed, err));
+    const struct gm_job_source source = gm_args_job(args, args->operands[0]);
+    GM_TRY(gm_compose_source(&source, GM_COMPOSE_OUTLINE, store, &composed, err));
     enum gm_status status = gm_train_devices_open(&devices, args, &composed, err);
     if (status == GM_OK)
         status = job_report(args, &composed, &devices.placement.devices[0], err);

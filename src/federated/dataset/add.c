@@ -97,16 +97,20 @@ static void row_take(struct reading *reading)
 static enum gm_status lines_take(struct addition *add, struct reading *reading,
                                  struct gm_bytes text, struct gm_error *err)
 {
+    struct gm_buf *header = &add->table.header;
+    struct gm_bytes line;
     bool found;
-    for (unsigned long long number = 1; text.size_bytes > 0; number++) {
-        const struct gm_bytes line = gm_lines_next(&text);
+    for (unsigned long long number = 1; gm_site_table_next(&reading->table, &text, true, &line);
+         number += gm_csv_row_lines(line)) {
         const enum gm_status status = gm_site_table_line(&reading->table, line, &found, err);
         if (status != GM_OK)
             return gm_error_at(err, status, "%s:%llu", add->path, number);
-        if (found)
+        if (found) {
             row_take(reading);
-        else if (reading->table.separator != 0 && add->table.header.size_bytes == 0)
-            gm_buf_append(&add->table.header, line.data, line.size_bytes);
+        } else if (!gm_csv_row_empty(line)) { /* the header, or "sep=" before it */
+            gm_buf_append(header, "\n", header->size_bytes > 0);
+            gm_buf_append(header, line.data, line.size_bytes);
+        }
     }
     if (reading->rows == 0 || reading->rows > UINT32_MAX)
         return gm_error_set(err, GM_INVALID, "%s: has %s records", add->path,

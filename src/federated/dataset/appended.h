@@ -1,7 +1,7 @@
 /* Records that were appended to a dataset, of people who are already in it. They stand in a file
    that only grows, so that a worker reads it while another process writes. In the set's folder:
      names    the hash of each person's name, by number
-     header   the first line of the table, if it is a CSV file
+     header   the first line of a CSV file, after its "sep=" line if it has one
      joined   whose records they are, how far the table was read, then the records */
 #ifndef GM_FEDERATED_DATASET_APPENDED_H
 #define GM_FEDERATED_DATASET_APPENDED_H

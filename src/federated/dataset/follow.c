@@ -14,9 +14,8 @@
 #include "base/mem.h"
 #include "federated/dataset/appended.h"
 #include "federated/dataset/dataset.h"
-#include "federated/dataset/lines.h"
 
-enum { NAP_MS = 200, PIECE_BYTES = 1 << 16, LINE_BYTES_MAX = 1 << 20 };
+enum { NAP_MS = 200, PIECE_BYTES = 1 << 16, QUOTED_BYTES_MAX = 1 << 16, LINE_BYTES_MAX = 1 << 20 };
 
 struct follower {
     const char *path;
@@ -97,13 +96,26 @@ static void line_take(struct follower *f, struct gm_bytes line)
     f->out->joined++;
 }
 
-/* Whole lines; at the end of a pipe the last one may lack its end. */
+/* Whole lines; at the end of a pipe the last one may lack its end. A quote that stays open for
+   long is a mistake, and must not hold up the lines after it. */
+static bool line_next(const struct follower *f, struct gm_bytes *rest, bool ended,
+                      struct gm_bytes *line)
+{
+    struct gm_bytes after = *rest;
+    if (gm_site_table_next(&f->table, rest, ended, line))
+        return true;
+    if (rest->size_bytes < QUOTED_BYTES_MAX || !gm_site_table_next(&f->table, &after, true, line) ||
+        after.size_bytes == 0)
+        return false;
+    *rest = after;
+    return true;
+}
+
 static void lines_take(struct follower *f, bool ended)
 {
-    struct gm_bytes rest = gm_buf_view(&f->text);
-    while (rest.size_bytes > 0 && (ended || memchr(rest.data, '\n', rest.size_bytes) != NULL)) {
-        const size_t before = rest.size_bytes;
-        const struct gm_bytes line = gm_lines_next(&rest);
+    struct gm_bytes rest = gm_buf_view(&f->text), line;
+    for (size_t before = rest.size_bytes; line_next(f, &rest, ended, &line);
+         before = rest.size_bytes) {
         f->joiner.at_bytes += f->grows ? before - rest.size_bytes : 0;
         if (!f->midway)
             line_take(f, line);
@@ -178,7 +190,7 @@ static enum gm_status source_open(struct follower *f, struct gm_error *err)
     const off_t at = (off_t)f->joiner.at_bytes;
     if ((at > 0 && pread(f->fd, &before, 1, at - 1) != 1) || lseek(f->fd, at, SEEK_SET) != at)
         return gm_error_errno(err, errno, f->path, "cannot read");
-    f->midway = before != '\n';
+    f->midway = before != '\n' && before != '\r';
     return GM_OK;
 }
 
@@ -191,8 +203,9 @@ static enum gm_status header_read(struct follower *f, const char *folder, struct
     gm_buf_init(&header, LINE_BYTES_MAX);
     enum gm_status status = path != NULL ? gm_file_read(path, &header, err) : GM_NO_MEMORY;
     gm_mem_free(path);
-    if (status == GM_OK && header.size_bytes > 0)
-        status = gm_site_table_line(&f->table, gm_buf_view(&header), &found, err);
+    struct gm_bytes rest = gm_buf_view(&header), line;
+    while (status == GM_OK && gm_site_table_next(&f->table, &rest, true, &line))
+        status = gm_site_table_line(&f->table, line, &found, err);
     gm_buf_fini(&header);
     f->table.begun = false;
     return status;

@@ -5,11 +5,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/json_decode.h"
 #include "base/mem.h"
-#include "federated/dataset/lines.h"
+#include "data/json_records.h"
 #include "federated/dataset/people.h"
-#include "model/json.h"
 
 enum { CELL_SIZE = 256 };
 enum { ROLE_NONE = GM_SITE_COLUMNS_MAX, ROLE_PERSON, ROLE_TARGET };
@@ -19,6 +17,7 @@ enum gm_status gm_site_table_open(struct gm_site_table *table,
                                   const struct gm_site_columns *columns, struct gm_error *err)
 {
     *table = (struct gm_site_table){.columns = columns};
+    gm_csv_init(&table->csv);
     table->inputs = gm_mem_new(columns->count, sizeof *table->inputs);
     table->met = gm_mem_new(columns->count, sizeof *table->met);
     return table->inputs != NULL && table->met != NULL
@@ -31,6 +30,7 @@ void gm_site_table_close(struct gm_site_table *table)
     gm_mem_free(table->inputs);
     gm_mem_free(table->met);
     gm_mem_free(table->roles);
+    gm_csv_fini(&table->csv);
     *table = (struct gm_site_table){0};
 }
 
@@ -50,7 +50,7 @@ static enum gm_status number_read(struct gm_site_table *table, const char *text,
 {
     char plain[CELL_SIZE], *end;
     (void)snprintf(plain, sizeof plain, "%s", text);
-    char *mark = table->separator == ';' ? strpbrk(plain, ",.") : NULL;
+    char *mark = table->csv.separator == ';' ? strpbrk(plain, ",.") : NULL;
     const char point = mark != NULL ? *mark : table->point;
     if (mark != NULL)
         *mark = '.';
@@ -95,7 +95,7 @@ static enum gm_status cell_take(struct gm_site_table *table, uint32_t role, cons
     double value = 0;
     if (role == ROLE_NONE || (role == ROLE_PERSON && gm_people_name(bytes, &table->who)))
         return GM_OK;
-    if (role < ROLE_NONE && text[0] == '\0') {
+    if (role < ROLE_NONE && gm_csv_missing(text)) {
         table->inputs[role] = 0;
         return GM_OK;
     }
@@ -140,7 +140,7 @@ static enum gm_status object_take(struct gm_site_table *table, struct gm_bytes l
 {
     json_t *record;
     int within;
-    GM_TRY(gm_json_decode(line, 0, GM_JSON_MEMORY_LARGE, &record, &within, err));
+    GM_TRY(gm_json_record_decode(line, &record, &within, err));
     enum gm_status status = field_take(table, record, ROLE_PERSON, err);
     if (status == GM_OK)
         status = field_take(table, record, ROLE_TARGET, err);
@@ -152,110 +152,49 @@ static enum gm_status object_take(struct gm_site_table *table, struct gm_bytes l
 
 /* ---- CSV ---- */
 
-struct cells {
-    struct gm_bytes rest;
-    char separator;
-    bool ended;
-    bool open; /* the last one began with a quote, and the line ended before it did */
-};
-
-/* The next cell without its quotes and the blanks around it. */
-static bool cell_next(struct cells *cells, char out[CELL_SIZE])
+/* Gives the columns of the header, which was just split, their roles. *lacks: the name of one
+   that is needed and not there, or NULL. */
+static enum gm_status roles_find(const struct gm_site_table *table, uint32_t *roles,
+                                 const char **lacks, struct gm_error *err)
 {
-    const uint8_t *at = cells->rest.data, *end = at + cells->rest.size_bytes;
-    size_t size = 0;
-    bool quoted = false;
-    if (cells->ended)
-        return false;
-    for (; at < end && (quoted || *at != (uint8_t)cells->separator); at++) {
-        const bool twice = quoted && *at == '"' && at + 1 < end && at[1] == '"';
-        if (*at == '"' && !twice) {
-            quoted = !quoted;
-            continue;
-        }
-        const size_t blank = gm_lines_blank((struct gm_bytes){at, (size_t)(end - at)});
-        at += twice || blank == 2;
-        const char c = blank > 0 ? ' ' : (char)*at;
-        if (size < CELL_SIZE - 1 && (size > 0 || c != ' '))
-            out[size++] = c;
+    const struct gm_csv *csv = &table->csv;
+    for (size_t i = 0; i < csv->count; i++)
+        roles[i] = ROLE_NONE;
+    for (uint32_t i = 0; i < table->columns->count + 2; i++) {
+        const uint32_t role = i < 2 ? ROLE_PERSON + i : i - 2;
+        size_t at;
+        *lacks = role_name(table->columns, role);
+        GM_TRY(gm_csv_column_find(csv, *lacks, &at, err));
+        if (at == csv->count || roles[at] != ROLE_NONE)
+            return GM_OK;
+        roles[at] = role;
     }
-    while (size > 0 && out[size - 1] == ' ')
-        size--;
-    out[size] = '\0';
-    cells->ended = at == end;
-    cells->open = quoted;
-    at += !cells->ended;
-    cells->rest = (struct gm_bytes){at, (size_t)(end - at)};
-    return true;
+    *lacks = NULL;
+    return GM_OK;
 }
 
-/* What a header has most of. */
-static char separator_of(struct gm_bytes line)
+/* Takes the line as the header if it is one, and otherwise leaves the table as it was. */
+static enum gm_status header_try(struct gm_site_table *table, struct gm_bytes line,
+                                 const char **lacks, struct gm_error *err)
 {
-    static const char marks[] = ",;\t";
-    size_t most = 0;
-    char best = ',';
-    for (const char *mark = marks; *mark != '\0'; mark++) {
-        size_t count = 0;
-        for (size_t i = 0; i < line.size_bytes; i++)
-            count += line.data[i] == (uint8_t)*mark;
-        best = count > most ? *mark : best;
-        most = count > most ? count : most;
+    struct gm_csv *csv = &table->csv;
+    const char before = csv->separator;
+    csv->separator = table->hint;
+    if (table->hint == '\0')
+        csv->separator = gm_csv_separator_of(line, ',');
+    enum gm_status status = gm_csv_split(csv, line, 0, err);
+    uint32_t *roles = gm_mem_new(csv->count, sizeof *roles);
+    if (status == GM_OK)
+        status = roles != NULL ? roles_find(table, roles, lacks, err)
+                               : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    if (status != GM_OK || *lacks != NULL) {
+        gm_mem_free(roles);
+        csv->separator = before;
+        return status;
     }
-    return best;
-}
-
-static uint32_t role_of(const struct gm_site_columns *columns, const char *name)
-{
-    if (strcmp(name, columns->person) == 0)
-        return ROLE_PERSON;
-    if (strcmp(name, columns->target) == 0)
-        return ROLE_TARGET;
-    for (uint32_t i = 0; i < columns->count; i++) {
-        if (strcmp(name, columns->inputs[i].name) == 0)
-            return i;
-    }
-    return ROLE_NONE;
-}
-
-/* Whether the line names every column that is needed; `lacks` one that it does not. */
-static bool header_fits(const struct gm_site_columns *columns, struct cells cells,
-                        const char **lacks)
-{
-    char cell[CELL_SIZE];
-    size_t found = 0;
-    bool seen[ROLE_TARGET + 1] = {false};
-    while (cell_next(&cells, cell)) {
-        const uint32_t role = role_of(columns, cell);
-        found += role != ROLE_NONE && !seen[role];
-        seen[role] = true;
-    }
-    *lacks = !seen[ROLE_PERSON] ? columns->person : columns->target;
-    for (uint32_t i = 0; i < columns->count && seen[ROLE_PERSON] && seen[ROLE_TARGET]; i++)
-        *lacks = seen[i] ? *lacks : columns->inputs[i].name;
-    return found == columns->count + 2;
-}
-
-static enum gm_status header_take(struct gm_site_table *table, struct cells cells,
-                                  struct gm_error *err)
-{
-    char cell[CELL_SIZE];
-    size_t count = 0;
-    for (struct cells each = cells; cell_next(&each, cell);)
-        count++;
-    uint32_t *roles = gm_mem_resize(table->roles, count, sizeof *roles);
-    if (roles == NULL)
-        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    gm_mem_free(table->roles);
     table->roles = roles;
-    table->cell_count = count;
-    table->separator = cells.separator;
-    bool seen[ROLE_TARGET + 1] = {false};
-    for (size_t i = 0; cell_next(&cells, cell); i++) {
-        roles[i] = role_of(table->columns, cell);
-        if (roles[i] != ROLE_NONE && seen[roles[i]])
-            return gm_error_set(err, GM_INVALID, "two columns are called \"%s\"", cell);
-        seen[roles[i]] = true;
-    }
+    table->cell_count = csv->count;
     for (size_t i = 0; i < table->columns->count; i++)
         table->met[i] |= MET_NAME;
     return GM_OK;
@@ -264,35 +203,27 @@ static enum gm_status header_take(struct gm_site_table *table, struct cells cell
 static enum gm_status cells_take(struct gm_site_table *table, struct gm_bytes line,
                                  struct gm_error *err)
 {
-    struct cells cells = {.rest = line, .separator = table->separator};
-    char cell[CELL_SIZE];
-    size_t count = 0;
-    for (; count < table->cell_count && cell_next(&cells, cell) && !cells.open; count++)
-        GM_TRY(cell_take(table, table->roles[count], cell, err));
-    if (cells.open)
-        return gm_error_set(err, GM_INVALID,
-                            "cell %zu has a quote that does not end on this line: a record must be "
-                            "one line",
-                            count + 1);
-    return count == table->cell_count && cells.ended
-               ? GM_OK
-               : gm_error_set(err, GM_INVALID, "has %s cells than the first line, which has %zu",
-                              cells.ended ? "fewer" : "more", table->cell_count);
+    GM_TRY(gm_csv_split(&table->csv, line, table->cell_count, err));
+    for (size_t i = 0; i < table->cell_count; i++) {
+        const struct gm_bytes cell = gm_csv_cell_trimmed(&table->csv, i);
+        char text[CELL_SIZE];
+        (void)snprintf(text, sizeof text, "%.*s",
+                       (int)(cell.size_bytes < CELL_SIZE ? cell.size_bytes : CELL_SIZE),
+                       (const char *)cell.data);
+        GM_TRY(cell_take(table, table->roles[i], text, err));
+    }
+    return GM_OK;
 }
 
-/* Spreadsheets write rows that nobody filled as separators. */
-static bool is_empty(struct gm_bytes line)
-{
-    size_t i = 0;
-    while (i < line.size_bytes && strchr(",;\t \"", line.data[i]) != NULL && line.data[i] != '\0')
-        i++;
-    return i == line.size_bytes;
-}
+/* ---- both ---- */
 
-/* "sep=;", which Excel reads before a header. */
-static bool is_hint(struct gm_bytes line)
+bool gm_site_table_next(const struct gm_site_table *table, struct gm_bytes *rest, bool last,
+                        struct gm_bytes *line)
 {
-    return line.size_bytes == sizeof "sep=" && memcmp(line.data, "sep=", sizeof "sep=" - 1) == 0;
+    /* With a line feed for a separator, an object is one cell whose quotes mean nothing. */
+    static const struct gm_csv objects = {.separator = '\n'};
+    const bool json = rest->size_bytes > 0 && rest->data[0] == '{';
+    return gm_csv_row_next(json ? &objects : &table->csv, rest, last, line);
 }
 
 enum gm_status gm_site_table_line(struct gm_site_table *table, struct gm_bytes line, bool *found,
@@ -300,21 +231,23 @@ enum gm_status gm_site_table_line(struct gm_site_table *table, struct gm_bytes l
 {
     const char *lacks = table->columns->person;
     const bool first = !table->begun;
-    *found = !is_empty(line) && !(first && is_hint(line));
+    *found = false;
+    if (gm_csv_row_empty(line))
+        return GM_OK;
+    if (first && gm_csv_hint_take(&table->csv, line)) {
+        table->hint = table->csv.separator;
+        return GM_OK;
+    }
+    table->begun = true;
+    if (first && line.data[0] != '{')
+        GM_TRY(header_try(table, line, &lacks, err));
+    *found = lacks != NULL;
     if (!*found)
         return GM_OK;
-    table->begun = true;
     if (line.data[0] == '{')
         return object_take(table, line, err);
-    const struct cells cells = {.rest = line, .separator = separator_of(line)};
-    if (first && header_fits(table->columns, cells, &lacks)) {
-        *found = false;
-        return header_take(table, cells, err);
-    }
     if (table->cell_count > 0)
         return cells_take(table, line, err);
-    if (memchr(line.data, '\r', line.size_bytes) != NULL)
-        return gm_error_set(err, GM_INVALID, "lines end in CR alone, as on old Macs: expected LF");
     return gm_error_set(err, GM_INVALID, "the first line names no column \"%s\": it reads %.*s",
                         lacks, (int)(line.size_bytes < 100 ? line.size_bytes : 100),
                         (const char *)line.data);

@@ -1,0 +1,271 @@
+#include "data/csv_records.h"
+
+#include <ctype.h>
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/json_decode.h"
+#include "base/mem.h"
+#include "data/dataset.h"
+#include "data/text_record.h"
+
+enum { ROW_BYTES_MAX = 256 << 20, COLUMNS_MAX = 16384, HEADER_SHOWN_BYTES = 200 };
+
+void gm_csv_records_init(struct gm_csv_records *records, struct gm_text_file *text,
+                         const json_t *columns, char separator)
+{
+    *records = (struct gm_csv_records){
+        .text = text, .columns = columns, .separator = separator, .line = 1};
+    gm_csv_init(&records->csv);
+    gm_buf_init(&records->buffer, (size_t)ROW_BYTES_MAX);
+}
+
+void gm_csv_records_fini(struct gm_csv_records *records)
+{
+    json_decref(records->names);
+    gm_csv_fini(&records->csv);
+    gm_buf_fini(&records->buffer);
+}
+
+static enum gm_status no_memory(struct gm_error *err)
+{
+    return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+}
+
+/* ---- rows ---- */
+
+/* Doubles the text, since a row that is not whole is scanned again from its start. */
+static enum gm_status buffer_fill(struct gm_csv_records *records, struct gm_error *err)
+{
+    struct gm_buf *buffer = &records->buffer;
+    if (records->at > 0)
+        memmove(buffer->data, buffer->data + records->at, buffer->size_bytes - records->at);
+    buffer->size_bytes -= records->at;
+    records->at = 0;
+    const size_t wanted = 2 * buffer->size_bytes;
+    while (!records->ended && buffer->size_bytes <= wanted) {
+        const size_t before = buffer->size_bytes;
+        const enum gm_status status = gm_text_file_read(records->text, buffer, err);
+        if (buffer->status == GM_LIMIT)
+            return gm_error_set(err, GM_INVALID,
+                                "%s:%" PRIu64 ": the row that begins here does not end in 128 MiB; "
+                                "is a closing quote missing?",
+                                records->text->file.path, records->line);
+        GM_TRY(status);
+        records->ended = buffer->size_bytes == before;
+    }
+    return GM_OK;
+}
+
+/* The next row that is not empty; its data is NULL at the end of the file. */
+static enum gm_status row_read(struct gm_csv_records *records, struct gm_bytes *row, uint64_t *line,
+                               struct gm_error *err)
+{
+    for (;;) {
+        struct gm_bytes rest = gm_buf_view(&records->buffer);
+        if (records->at > 0)
+            rest = (struct gm_bytes){rest.data + records->at, rest.size_bytes - records->at};
+        *row = (struct gm_bytes){NULL, 0};
+        if (gm_csv_row_next(&records->csv, &rest, records->ended, row)) {
+            records->at = records->buffer.size_bytes - rest.size_bytes;
+            *line = records->line;
+            records->line += gm_csv_row_lines(*row);
+            if (!gm_csv_row_empty(*row))
+                return GM_OK;
+        } else if (records->ended) {
+            return GM_OK;
+        } else {
+            GM_TRY(buffer_fill(records, err));
+        }
+    }
+}
+
+/* ---- the header ---- */
+
+static enum gm_status header_refuse(struct gm_bytes header, const char *column,
+                                    struct gm_error *err)
+{
+    const int size =
+        (int)(header.size_bytes < HEADER_SHOWN_BYTES ? header.size_bytes : HEADER_SHOWN_BYTES);
+    if (column != NULL)
+        return gm_error_set(err, GM_INVALID, "the header has no column \"%.100s\": it reads %.*s",
+                            column, size, (const char *)header.data);
+    return gm_error_set(err, GM_INVALID,
+                        "the first line must be a header, and \"columns\" in \"data\" must say "
+                        "which of its columns to train on, as in {\"prompt\": \"question\", "
+                        "\"completion\": \"answer\"}; the line reads %.*s",
+                        size, (const char *)header.data);
+}
+
+/* Names the columns that the job maps to fields. */
+static enum gm_status mapped_name(struct gm_csv_records *records, struct gm_bytes header,
+                                  struct gm_error *err)
+{
+    const char *field;
+    json_t *column;
+    json_object_foreach((json_t *)records->columns, field, column)
+    {
+        size_t at;
+        if (json_is_null(column))
+            continue;
+        GM_TRY(gm_csv_column_find(&records->csv, json_string_value(column), &at, err));
+        if (at == records->csv.count)
+            return header_refuse(header, json_string_value(column), err);
+        if (json_array_set_new(records->names, at, json_string(field)) != 0)
+            return no_memory(err);
+    }
+    return GM_OK;
+}
+
+/* Any other column is the field of its own name, unless the job gives that field another column. */
+static enum gm_status own_name(struct gm_csv_records *records, size_t index, char *name,
+                               struct gm_error *err)
+{
+    size_t at = index;
+    for (char *c = name; *c != '\0'; c++)
+        *c = (char)tolower((unsigned char)*c);
+    if (name[0] == '\0' || json_object_get(records->columns, name) != NULL)
+        return GM_OK;
+    if (gm_dataset_field_known(name))
+        GM_TRY(gm_csv_column_find(&records->csv, name, &at, err));
+    return at != index || json_array_set_new(records->names, index, json_string(name)) == 0
+               ? GM_OK
+               : no_memory(err);
+}
+
+static enum gm_status others_name(struct gm_csv_records *records, struct gm_error *err)
+{
+    for (size_t i = 0; i < records->csv.count; i++) {
+        if (!json_is_null(json_array_get(records->names, i)))
+            continue;
+        const struct gm_bytes cell = gm_csv_cell_trimmed(&records->csv, i);
+        char *name = gm_mem_new(cell.size_bytes + 1, 1);
+        if (name == NULL)
+            return no_memory(err);
+        memcpy(name, cell.data, cell.size_bytes);
+        const enum gm_status status = own_name(records, i, name, err);
+        gm_mem_free(name);
+        GM_TRY(status);
+    }
+    return GM_OK;
+}
+
+/* Whether rows with these fields are records at all. */
+static enum gm_status names_check(const struct gm_csv_records *records, struct gm_bytes header,
+                                  struct gm_error *err)
+{
+    json_t *row = json_object();
+    bool done = row != NULL;
+    for (size_t i = 0; i < records->csv.count && done; i++) {
+        json_t *name = json_array_get(records->names, i);
+        done = json_is_null(name) || json_object_set(row, json_string_value(name), name) == 0;
+    }
+    const bool known = done && gm_text_record_known(row);
+    json_decref(row);
+    if (!done)
+        return no_memory(err);
+    return known || records->columns != NULL ? GM_OK : header_refuse(header, NULL, err);
+}
+
+static enum gm_status header_take(struct gm_csv_records *records, struct gm_bytes header,
+                                  struct gm_error *err)
+{
+    struct gm_csv *csv = &records->csv;
+    if (csv->separator == 0 && gm_csv_hint_take(csv, header))
+        return GM_OK;
+    if (csv->separator == 0)
+        csv->separator = gm_csv_separator_of(header, records->separator);
+    GM_TRY(gm_csv_split(csv, header, 0, err));
+    if (csv->count > COLUMNS_MAX)
+        return gm_error_set(err, GM_LIMIT, "the header has more than %d columns", COLUMNS_MAX);
+    records->names = json_array();
+    for (size_t i = 0; i < csv->count; i++) {
+        if (json_array_append_new(records->names, json_null()) != 0)
+            return no_memory(err);
+    }
+    GM_TRY(mapped_name(records, header, err));
+    GM_TRY(others_name(records, err));
+    return names_check(records, header, err);
+}
+
+/* ---- cells ---- */
+
+static bool is_among(const char *name, const char *const *names)
+{
+    while (*names != NULL && strcmp(name, *names) != 0)
+        names++;
+    return *names != NULL;
+}
+
+/* Whether the cell is a list of messages, as JSON or as Python prints it. */
+static bool has_messages(const char *cell)
+{
+    if (cell[0] != '[' || cell[1 + strspn(cell + 1, " \n")] != '{')
+        return false;
+    return (strstr(cell, "\"role\":") != NULL && strstr(cell, "\"content\":") != NULL) ||
+           (strstr(cell, "'role':") != NULL && strstr(cell, "'content':") != NULL);
+}
+
+static enum gm_status value_read(const char *field, struct gm_bytes cell, json_t **out,
+                                 struct gm_error *err)
+{
+    static const char *const lists[] = {
+        "messages", "conversations",   "tools",           "functions",      "input_ids",
+        "labels",   "completion_mask", "assistant_masks", "attention_mask", NULL};
+    static const char *const turns[] = {"prompt", "completion", "chosen", "rejected", NULL};
+    const char *text = (const char *)cell.data;
+    const bool list = is_among(field, lists);
+    int line;
+    if ((list && text[0] == '[') || (is_among(field, turns) && has_messages(text))) {
+        const enum gm_status status =
+            gm_json_decode(cell, JSON_ALLOW_NUL, GM_JSON_MEMORY_LARGE, out, &line, err);
+        return status == GM_OK ? GM_OK
+                               : gm_error_at(err, status,
+                                             "\"%s\" holds a list, which must be written as JSON "
+                                             "(json.dumps in Python)",
+                                             field);
+    }
+    const bool absent = cell.size_bytes == 0 && (list || strcmp(field, "system") == 0);
+    *out = absent ? json_null() : json_stringn_nocheck(text, cell.size_bytes);
+    return *out != NULL ? GM_OK : no_memory(err);
+}
+
+static enum gm_status row_take(struct gm_csv_records *records, struct gm_bytes row, json_t *out,
+                               struct gm_error *err)
+{
+    GM_TRY(gm_csv_split(&records->csv, row, json_array_size(records->names), err));
+    for (size_t i = 0; i < records->csv.count; i++) {
+        const char *field = json_string_value(json_array_get(records->names, i));
+        json_t *value;
+        if (field == NULL)
+            continue;
+        GM_TRY(value_read(field, gm_csv_cell(&records->csv, i), &value, err));
+        if (json_object_set_new(out, field, value) != 0)
+            return no_memory(err);
+    }
+    return GM_OK;
+}
+
+enum gm_status gm_csv_records_next(struct gm_csv_records *records, json_t **out, uint64_t *line,
+                                   struct gm_error *err)
+{
+    enum gm_status status = GM_OK;
+    *out = NULL;
+    while (status == GM_OK && *out == NULL) {
+        struct gm_bytes row;
+        GM_TRY(row_read(records, &row, line, err));
+        if (row.data == NULL)
+            return GM_OK;
+        if (records->names == NULL) {
+            status = header_take(records, row, err);
+        } else {
+            *out = json_object();
+            status = *out != NULL ? row_take(records, row, *out, err) : no_memory(err);
+        }
+    }
+    if (status == GM_OK)
+        return GM_OK;
+    json_decref(*out);
+    *out = NULL;
+    return gm_error_at(err, status, "%s:%" PRIu64, records->text->file.path, *line);
+}

@@ -1,0 +1,221 @@
+#include "data/held_out.h"
+
+#include <assert.h>
+#include <math.h>
+
+#include "base/mem.h"
+#include "kernels/num/feistel.h"
+
+static enum gm_status no_memory(struct gm_error *err)
+{
+    return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+}
+
+static uint64_t smaller(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
+/* ---- drawing ---- */
+
+enum { COPY_BYTES = 1 << 20 };
+/* An epoch that no job reaches, so that the draw is independent of the order of training. */
+static const uint64_t DRAW_EPOCH = UINT64_MAX;
+
+struct draw {
+    struct gm_blob_store *store;
+    struct gm_feistel order; /* its first `count` rows are held out */
+    uint64_t count;
+    uint8_t *held;   /* by row */
+    uint8_t *buffer; /* COPY_BYTES */
+};
+
+static enum gm_status rows_copy(const struct draw *draw, const struct gm_dataset_field *field,
+                                uint64_t first, uint64_t end, struct gm_blob_writer *writer,
+                                struct gm_error *err)
+{
+    uint64_t row_bytes = 0;
+    (void)gm_blob_store_has(draw->store, &field->root, &row_bytes);
+    row_bytes /= field->desc.dims[0];
+    for (uint64_t at = first * row_bytes; at < end * row_bytes; at += COPY_BYTES) {
+        const uint64_t size = smaller(end * row_bytes - at, COPY_BYTES);
+        GM_TRY(gm_blob_store_read(draw->store, &field->root, at, draw->buffer, size, err));
+        GM_TRY(gm_blob_writer_write(writer, draw->buffer, size, err));
+    }
+    return GM_OK;
+}
+
+static enum gm_status rows_write(const struct draw *draw, const struct gm_dataset_field *field,
+                                 struct gm_blob_writer *writer, struct gm_error *err)
+{
+    uint64_t first = 0;
+    for (uint64_t row = 0; row <= draw->order.n; row++) {
+        if (row < draw->order.n && draw->held[row] == 0)
+            continue;
+        GM_TRY(rows_copy(draw, field, first, row, writer, err));
+        first = row + 1;
+    }
+    for (uint64_t i = 0; i < draw->count; i++) {
+        const uint64_t row = gm_feistel_at(&draw->order, i);
+        GM_TRY(rows_copy(draw, field, row, row + 1, writer, err));
+    }
+    return GM_OK;
+}
+
+/* Adds the field, with its rows in the new order, to `out`. */
+static enum gm_status field_write(const struct draw *draw, const struct gm_dataset_field *field,
+                                  struct gm_dataset *out, struct gm_error *err)
+{
+    struct gm_blob_writer *writer;
+    GM_TRY(gm_blob_writer_new(draw->store, &writer, err));
+    const enum gm_status status = rows_write(draw, field, writer, err);
+    if (status != GM_OK) {
+        gm_blob_writer_discard(writer);
+        return status;
+    }
+    GM_TRY(gm_blob_writer_commit(writer, &out->fields[out->field_count].root, err));
+    out->fields[out->field_count++].desc = field->desc;
+    return GM_OK;
+}
+
+enum gm_status gm_held_out_draw(struct gm_dataset *dataset, uint64_t count, uint64_t seed,
+                                struct gm_error *err)
+{
+    const uint64_t rows = dataset->fields[0].desc.dims[0];
+    assert(dataset->field_count == 2 && count <= rows && rows > 0);
+    struct gm_dataset drawn = {.store = dataset->store};
+    const struct draw draw = {.store = dataset->store,
+                              .order = gm_feistel_begin(seed, DRAW_EPOCH, rows),
+                              .count = count,
+                              .held = gm_mem_new(rows, 1),
+                              .buffer = gm_mem_new(COPY_BYTES, 1)};
+    enum gm_status status = GM_NO_MEMORY;
+    if (draw.held != NULL && draw.buffer != NULL) {
+        for (uint64_t i = 0; i < count; i++)
+            draw.held[gm_feistel_at(&draw.order, i)] = 1;
+        status = field_write(&draw, &dataset->fields[0], &drawn, err);
+    } else {
+        (void)no_memory(err);
+    }
+    if (status == GM_OK)
+        status = field_write(&draw, &dataset->fields[1], &drawn, err);
+    gm_mem_free(draw.held);
+    gm_mem_free(draw.buffer);
+    gm_dataset_fini(status == GM_OK ? dataset : &drawn);
+    if (status == GM_OK)
+        *dataset = drawn;
+    return status;
+}
+
+/* ---- comparing ----
+
+   A permutation test. A row is the set of its tokens, as a vector of length 1. The statistic is the
+   squared distance between the mean of the held-out rows and the mean of all. The held-out rows
+   differ if it is clearly larger for them than for each of TRIALS random choices of as many. */
+
+enum { TAIL_MAX = 96, REST_MAX = 288, ROWS_MAX = TAIL_MAX + REST_MAX, TRIALS = 1000 };
+enum { SET_BITS = 4096, SET_WORDS = SET_BITS / 64 };
+static const double CLEARLY = 1.1;
+
+struct comparison {
+    uint32_t count, tail_count;          /* rows that were read; the held-out ones come first */
+    uint64_t sets[ROWS_MAX][SET_WORDS];  /* bit t % SET_BITS: the row has the token t */
+    double products[ROWS_MAX][ROWS_MAX]; /* of the vectors, less their mean */
+};
+
+/* Reads `taken` of the `count` from `first` on. */
+static enum gm_status sets_read(const struct gm_dataset *dataset, uint64_t first, uint64_t count,
+                                uint64_t taken, struct comparison *out, struct gm_error *err)
+{
+    const uint64_t seq = dataset->fields[0].desc.dims[1], row_bytes = seq * sizeof(uint32_t);
+    uint8_t *row = gm_mem_new(row_bytes, 1);
+    if (row == NULL)
+        return no_memory(err);
+    /* Drawn, as an even stride could keep step with a pattern in the file. */
+    const struct gm_feistel order = gm_feistel_begin(first, DRAW_EPOCH, count);
+    enum gm_status status = GM_OK;
+    for (uint64_t i = 0; i < taken && status == GM_OK; i++) {
+        uint64_t *set = out->sets[out->count++];
+        status =
+            gm_blob_store_read(dataset->store, &dataset->fields[0].root,
+                               (first + gm_feistel_at(&order, i)) * row_bytes, row, row_bytes, err);
+        for (uint64_t at = 0; at < row_bytes; at += sizeof(uint32_t)) {
+            const uint32_t bit = gm_load_u32(row + at) % SET_BITS;
+            set[bit / 64] |= (uint64_t)1 << bit % 64;
+        }
+    }
+    gm_mem_free(row);
+    return status;
+}
+
+static double shared_count(const uint64_t *a, const uint64_t *b)
+{
+    int count = 0;
+    for (int i = 0; i < SET_WORDS; i++)
+        count += __builtin_popcountll(a[i] & b[i]);
+    return count;
+}
+
+static void products_fill(struct comparison *c)
+{
+    double lengths[ROWS_MAX], means[ROWS_MAX] = {0}, mean = 0;
+    for (uint32_t i = 0; i < c->count; i++) {
+        lengths[i] = sqrt(shared_count(c->sets[i], c->sets[i]));
+        for (uint32_t j = 0; j <= i; j++)
+            c->products[i][j] = c->products[j][i] =
+                shared_count(c->sets[i], c->sets[j]) / (lengths[i] * lengths[j]);
+    }
+    for (uint32_t i = 0; i < c->count; i++) {
+        for (uint32_t j = 0; j < c->count; j++)
+            means[i] += c->products[i][j] / c->count;
+        mean += means[i] / c->count;
+    }
+    for (uint32_t i = 0; i < c->count; i++) {
+        for (uint32_t j = 0; j < c->count; j++)
+            c->products[i][j] += mean - means[i] - means[j];
+    }
+}
+
+/* Trial 0 takes the held-out rows themselves. */
+static double distance_of(const struct comparison *c, uint32_t trial)
+{
+    const struct gm_feistel order = gm_feistel_begin(trial, 0, c->count);
+    uint64_t rows[TAIL_MAX];
+    double sum = 0;
+    for (uint32_t i = 0; i < c->tail_count; i++) {
+        rows[i] = trial == 0 ? i : gm_feistel_at(&order, i);
+        sum += c->products[rows[i]][rows[i]];
+        for (uint32_t j = 0; j < i; j++)
+            sum += 2 * c->products[rows[i]][rows[j]];
+    }
+    return sum;
+}
+
+static bool tail_differs(struct comparison *c)
+{
+    static const double rounding = 1e-6; /* all that is left when the rows are equal */
+    products_fill(c);
+    const double own = distance_of(c, 0);
+    for (uint32_t trial = 1; trial <= TRIALS; trial++) {
+        if (own <= CLEARLY * distance_of(c, trial) + rounding)
+            return false;
+    }
+    return true;
+}
+
+enum gm_status gm_held_out_differs(const struct gm_dataset *dataset, uint64_t count, bool *out,
+                                   struct gm_error *err)
+{
+    const uint64_t rest = dataset->fields[0].desc.dims[0] - count;
+    assert(dataset->fields[0].desc.dtype == GM_DTYPE_U32 && count > 0 && rest > 0);
+    struct comparison *c = gm_mem_new(1, sizeof *c);
+    if (c == NULL)
+        return no_memory(err);
+    c->tail_count = (uint32_t)smaller(count, TAIL_MAX);
+    enum gm_status status = sets_read(dataset, rest, count, c->tail_count, c, err);
+    if (status == GM_OK)
+        status = sets_read(dataset, 0, rest, smaller(rest, REST_MAX), c, err);
+    *out = status == GM_OK && tail_differs(c);
+    gm_mem_free(c);
+    return status;
+}

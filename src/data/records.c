@@ -1,0 +1,181 @@
+#include "data/records.h"
+
+#include <assert.h>
+#include <inttypes.h>
+#include <string.h>
+#include <strings.h>
+
+#include "data/dataset.h"
+#include "data/text_record.h"
+
+/* ---- formats ---- */
+
+static bool ends_with(const char *path, size_t size, const char *end)
+{
+    const size_t end_size = strlen(end);
+    return size >= end_size && strncasecmp(path + size - end_size, end, end_size) == 0;
+}
+
+static bool is_named(const char *path, const char *extension)
+{
+    const size_t size = strlen(path);
+    return ends_with(path, size - (ends_with(path, size, ".gz") ? strlen(".gz") : 0), extension);
+}
+
+/* The object that the file begins with, or NULL. */
+static json_t *first_object_read(const char *path)
+{
+    struct gm_text_file file;
+    struct gm_json_records records;
+    json_t *record = NULL;
+    uint64_t line;
+    if (gm_text_file_open(&file, path, NULL) != GM_OK)
+        return NULL;
+    gm_json_records_init(&records, &file);
+    const enum gm_status status = gm_json_records_next(&records, &record, &line, NULL);
+    gm_json_records_fini(&records);
+    gm_text_file_close(&file);
+    return status == GM_OK ? record : NULL;
+}
+
+static bool begins_with_object(const char *path, bool any)
+{
+    json_t *record = first_object_read(path);
+    const bool found = record != NULL && (any || gm_text_record_known(record));
+    json_decref(record);
+    return found;
+}
+
+bool gm_dataset_has_texts(const char *path)
+{
+    return begins_with_object(path, false);
+}
+
+enum gm_text_format gm_text_format_of(const char *path, const json_t *columns)
+{
+    if (is_named(path, ".jsonl") || is_named(path, ".json") || is_named(path, ".ndjson") ||
+        begins_with_object(path, columns != NULL))
+        return GM_FORMAT_JSON;
+    if (is_named(path, ".tsv"))
+        return GM_FORMAT_TSV;
+    return is_named(path, ".csv") || columns != NULL ? GM_FORMAT_CSV : GM_FORMAT_PLAIN;
+}
+
+/* ---- records ---- */
+
+bool gm_dataset_field_known(const char *name)
+{
+    static const char *const fields[] = {"text",
+                                         "prompt",
+                                         "completion",
+                                         "messages",
+                                         "conversations",
+                                         "instruction",
+                                         "input",
+                                         "output",
+                                         "history",
+                                         "system",
+                                         "tools",
+                                         "functions",
+                                         "chosen",
+                                         "rejected",
+                                         "preferred_output",
+                                         "non_preferred_output",
+                                         "input_ids",
+                                         "labels",
+                                         "completion_mask",
+                                         "assistant_masks",
+                                         "chat_template_kwargs"};
+    for (size_t i = 0; i < sizeof fields / sizeof *fields; i++) {
+        if (strcmp(name, fields[i]) == 0)
+            return true;
+    }
+    return false;
+}
+
+void gm_records_init(struct gm_records *records, struct gm_text_file *text,
+                     enum gm_text_format format, const json_t *columns)
+{
+    assert(format != GM_FORMAT_PLAIN && json_object_size(columns) <= 8 * sizeof records->found);
+    *records = (struct gm_records){.format = format, .columns = columns};
+    gm_json_records_init(&records->json, text);
+    gm_csv_records_init(&records->table, text, columns, format == GM_FORMAT_TSV ? '\t' : ',');
+}
+
+void gm_records_fini(struct gm_records *records)
+{
+    gm_json_records_fini(&records->json);
+    gm_csv_records_fini(&records->table);
+}
+
+/* All at once, so that two fields can change places. */
+static bool fields_rename(struct gm_records *records, json_t *record)
+{
+    json_t *renamed = json_object(), *column;
+    const char *field;
+    bool done = renamed != NULL;
+    uint64_t bit = 1;
+    json_object_foreach((json_t *)records->columns, field, column)
+    {
+        json_t *value = json_object_get(record, json_string_value(column));
+        done = done && (value == NULL || json_object_set(renamed, field, value) == 0);
+        records->found |= value != NULL ? bit : 0;
+        bit <<= 1;
+    }
+    json_object_foreach((json_t *)records->columns, field, column)
+    {
+        (void)json_object_del(record, field);
+        (void)json_object_del(record, json_string_value(column));
+    }
+    done = done && json_object_update(record, renamed) == 0;
+    json_decref(renamed);
+    return done;
+}
+
+enum gm_status gm_records_next(struct gm_records *records, json_t **out, uint64_t *line,
+                               struct gm_error *err)
+{
+    if (records->format != GM_FORMAT_JSON)
+        return gm_csv_records_next(&records->table, out, line, err);
+    GM_TRY(gm_json_records_next(&records->json, out, line, err));
+    records->count += *out != NULL;
+    if (*out == NULL || records->columns == NULL || fields_rename(records, *out))
+        return GM_OK;
+    json_decref(*out);
+    *out = NULL;
+    return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+}
+
+/* The first field that `columns` names and no record has had, or NULL. */
+static const char *field_missing(const struct gm_records *records)
+{
+    const char *field;
+    json_t *column;
+    uint64_t bit = 1;
+    json_object_foreach((json_t *)records->columns, field, column)
+    {
+        if (records->count > 0 && !json_is_null(column) && (records->found & bit) == 0)
+            return field;
+        bit <<= 1;
+    }
+    return NULL;
+}
+
+enum gm_status gm_records_check(struct gm_records *records, struct gm_error *err)
+{
+    enum { LOOK_AHEAD = 10000 };
+    json_t *record;
+    uint64_t line;
+    while (field_missing(records) != NULL && records->count < LOOK_AHEAD &&
+           gm_records_next(records, &record, &line, NULL) == GM_OK && record != NULL)
+        json_decref(record);
+    const char *field = field_missing(records);
+    if (field == NULL)
+        return GM_OK;
+    return gm_error_set(err, GM_INVALID,
+                        "%s: \"columns\" takes \"%.40s\" from the field \"%.100s\", which is in "
+                        "none of the %" PRIu64 " records that were read",
+                        records->json.text->file.path, field,
+                        json_string_value(json_object_get(records->columns, field)),
+                        records->count);
+}

@@ -1,0 +1,34 @@
+/* Inside the layer: the records of a file, whether it is JSON or a table, with their fields named
+   as the job's "columns" say. */
+#ifndef GM_DATA_RECORDS_H
+#define GM_DATA_RECORDS_H
+
+#include "data/csv_records.h"
+#include "data/json_records.h"
+
+enum gm_text_format { GM_FORMAT_PLAIN, GM_FORMAT_JSON, GM_FORMAT_CSV, GM_FORMAT_TSV };
+
+/* Decided by the file's name and by how it begins. With `columns` no file is plain text. */
+enum gm_text_format gm_text_format_of(const char *path, const json_t *columns);
+
+struct gm_records {
+    enum gm_text_format format;
+    const json_t *columns; /* not owned; as in data/dataset.h */
+    uint64_t count;        /* of records so far */
+    uint64_t found;        /* bit i: some record had the field that entry i of `columns` names */
+    struct gm_json_records json;
+    struct gm_csv_records table;
+};
+
+void gm_records_init(struct gm_records *records, struct gm_text_file *text,
+                     enum gm_text_format format, const json_t *columns);
+void gm_records_fini(struct gm_records *records);
+
+/* The next record and the line that it begins on; NULL after the last. json_decref ends it. */
+enum gm_status gm_records_next(struct gm_records *records, json_t **out, uint64_t *line,
+                               struct gm_error *err) GM_MUST_USE;
+/* After the last record that is wanted. GM_INVALID: `columns` names a field that no record has
+   had; if some are left, it reads on for a while before it says so. */
+enum gm_status gm_records_check(struct gm_records *records, struct gm_error *err) GM_MUST_USE;
+
+#endif
