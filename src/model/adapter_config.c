@@ -144,6 +144,7 @@ static enum gm_status layers_find(const json_t *config, const struct gm_safetens
                                   struct gm_error *err)
 {
     const bool tying = base->tied && json_is_true(json_object_get(config, "ensure_weight_tying"));
+    const bool saving = json_array_size(json_object_get(config, "modules_to_save")) > 0;
     const struct gm_param *param;
     GM_TRY(gm_adapter_rows_check(file, base, err));
     for (uint32_t i = 0; (param = gm_adapter_target(base, i)) != NULL; i++) {
@@ -151,7 +152,7 @@ static enum gm_status layers_find(const json_t *config, const struct gm_safetens
         adapter->beside[i] = (end || gm_adapter_fits(base, param)) &&
                              gm_adapter_entry(file, base, param, GM_ADAPTER_A) != NULL;
         adapter->saved[i] =
-            gm_adapter_entry(file, base, param, GM_ADAPTER_COPY) != NULL &&
+            saving && gm_adapter_entry(file, base, param, GM_ADAPTER_COPY) != NULL &&
             (!end || is_listed(config, "modules_to_save", param) ||
              (tying && param == &base->head && adapter->saved[gm_adapter_origin(base, param)]));
     }

@@ -260,6 +260,9 @@ static void job_put(struct card *card, const struct gm_job *job)
         card->text.status = GM_NO_MEMORY;
     put(card, "Save this as `job.json`, with the same data and base model in the places that it "
               "names.\n");
+    if (card->revision[0] != '\0' && strchr(job->model.base, '@') == NULL)
+        put(card,
+            "If the base model has changed since, append `@` and its revision to its name.\n");
     if (shortened)
         put(card, "Absolute paths were cut to their last part, which may change the job's hash but "
                   "not the weights.\n");

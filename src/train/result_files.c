@@ -486,7 +486,7 @@ static enum gm_status merged_files_write(const struct gm_model *whole, const cha
     return status;
 }
 
-/* The weights come last: a folder that has them is complete. */
+/* The weights come first, so that a merge that is interrupted leaves nothing in the way. */
 static enum gm_status merged_write(const struct gm_pretrained *model, const char *adapter,
                                    const char *folder, bool half, struct gm_error *err)
 {
@@ -494,11 +494,11 @@ static enum gm_status merged_write(const struct gm_pretrained *model, const char
     char *path = gm_path_join(folder, "model.safetensors");
     enum gm_status status = path == NULL ? no_memory(err) : whole_make(model, &whole, err);
     if (status == GM_OK)
+        status = model_write(model, whole, path, half, err);
+    if (status == GM_OK)
         status = merged_files_write(whole, model->folder, adapter, folder, err);
     if (status == GM_OK && half)
         status = config_halve(folder, err);
-    if (status == GM_OK)
-        status = model_write(model, whole, path, half, err);
     gm_model_free(whole);
     gm_mem_free(path);
     return status;
@@ -507,8 +507,7 @@ static enum gm_status merged_write(const struct gm_pretrained *model, const char
 enum gm_status gm_result_files_merge_to(const struct gm_pretrained *model, const char *adapter,
                                         const char *folder, bool half, struct gm_error *err)
 {
-    const char *const taken[] = {"model.safetensors", "model.safetensors.index.json",
-                                 "pytorch_model.bin", gm_adapter_config_file};
+    const char *const taken[] = {"model.safetensors", "config.json", gm_adapter_config_file};
     if (model->adapted == NULL)
         return gm_error_set(err, GM_USAGE, "%s holds no adapter, but a whole model", adapter);
     for (size_t i = 0; i < sizeof taken / sizeof *taken; i++) {

@@ -13,6 +13,7 @@ endforeach()
 foreach(part train disk generate selftest screen slept descriptors revision)
   gm_script_test(NAME cli_${part} SCRIPT ${part}.sh ARGS $<TARGET_FILE:gradmill>)
 endforeach()
+gm_script_test(NAME cli_results SCRIPT results.sh ARGS $<TARGET_FILE:gradmill>)
 if(NOT GM_SANITIZE) # whose runtime has to be loaded first
   add_library(plain_disk MODULE plain_disk.c)
   target_compile_definitions(plain_disk PRIVATE _GNU_SOURCE) # syscall
