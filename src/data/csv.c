@@ -136,7 +136,8 @@ bool gm_csv_row_empty(struct gm_bytes row)
 bool gm_csv_hint_take(struct gm_csv *csv, struct gm_bytes row)
 {
     const size_t size = strlen("sep=");
-    if (row.size_bytes != size + 1 || strncasecmp((const char *)row.data, "sep=", size) != 0)
+    if (row.size_bytes != size + 1 || strncasecmp((const char *)row.data, "sep=", size) != 0 ||
+        row.data[size] == '"' || row.data[size] == 0)
         return false;
     csv->separator = (char)row.data[size];
     return true;
@@ -199,8 +200,13 @@ enum gm_status gm_csv_split(struct gm_csv *csv, struct gm_bytes row, size_t expe
 {
     assert(csv->separator != 0);
     csv->count = csv->text.size_bytes = csv->ends.size_bytes = 0;
+    csv->spaced = csv->spaced || expected == 0;
     for (size_t at = 0; at <= row.size_bytes;) {
-        const struct cell cell = cell_scan(row, at, csv->separator);
+        const bool space = at < row.size_bytes && row.data[at] == ' ' && csv->separator != ' ';
+        if (at > 0 && expected == 0)
+            csv->spaced = csv->spaced && space;
+        const struct cell cell =
+            cell_scan(row, at + (at > 0 && space && csv->spaced), csv->separator);
         GM_TRY(cell_keep(csv, row, cell, err));
         at = cell.end + 1;
     }

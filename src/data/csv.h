@@ -9,6 +9,7 @@
 /* A row's cells, without their quotes. */
 struct gm_csv {
     char separator; /* 0 until a "sep=" line or the header has said it */
+    bool spaced;    /* the header has a space after each separator, which is then part of it */
     size_t count;
     struct gm_buf text; /* the cells, each followed by a zero */
     struct gm_buf ends; /* size_t: where in `text` each cell's zero is */

@@ -48,7 +48,7 @@ static void rows_check(char separator, const char *text, const char *expected)
 Test(csv, quotes_hold_separators_quotes_and_line_breaks)
 {
     rows_check(',', "a,\"b,c\",\"say \"\"hi\"\"\"\n\"x\ny\",,\"\"\n", "a|b,c|say \"hi\"/x\ny||/");
-    rows_check(',', "5\" disk, b , \"c\" \n", "5\" disk| b |c/");
+    rows_check(',', "5\" disk,a, b , \"c\" \n", "5\" disk|a| b |c/");
     rows_check(';', "a,\"b;c\n", "a,\"b|c/");
     rows_check('\t', "\t\"a\tb\"\t\n", "|a\tb|/");
 }

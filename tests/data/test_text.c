@@ -231,6 +231,7 @@ Test(text, in_a_table_is_the_same_as_in_json)
     same_text_check(
         &place, "A.CSV",
         "\xef\xbb\xbfsep=;\r\n;Completion ;PROMPT\r\n1; z;\"q,\r\n\"\"\"\r\n;;\r\n2;n/a;NaN");
+    same_text_check(&place, "a.csv", "prompt, completion\n\"q,\n\"\"\",  z\nNaN, n/a\n");
     same_text_check(&place, "a.tsv", "prompt\tcompletion\r\"q,\r\"\"\"\t z\rNaN\tn/a\r");
     same_text_check(
         &place, "a.jsonl",
