@@ -61,10 +61,13 @@ static enum gm_status text_import(struct gm_composed *out, const char *path, boo
                                         .validation = validation};
     enum gm_status status = GM_OK;
     if (gm_tokenizer_vocab(voice.tokenizer) > out->model->vocab)
-        status = gm_error_set(err, GM_INVALID,
-                              "%s: the tokenizer has %u tokens, the model only %u: they are of "
-                              "different models",
-                              job->base, gm_tokenizer_vocab(voice.tokenizer), out->model->vocab);
+        status = gm_error_set(
+            err, GM_INVALID,
+            "%s: the tokenizer has %u tokens, the model only %u: if tokens were added, resize the "
+            "model in transformers (resize_token_embeddings(len(tokenizer)), then save_pretrained) "
+            "and train the new rows; an adapter does that with \"modules_to_save\": "
+            "[\"embed_tokens\", \"lm_head\"]",
+            job->base, gm_tokenizer_vocab(voice.tokenizer), out->model->vocab);
     else
         status = gm_dataset_import_text(out->store, path, &rules, &out->text, dataset, err);
     gm_model_files_close(&voice);

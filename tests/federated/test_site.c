@@ -333,9 +333,10 @@ Test(site, later_records_join_those_of_people_who_are_known)
     const struct gm_site_dataset *set = &hospital.site->sets[0];
     run(&hospital, 0, GM_OK, &before);
     /* While the worker runs. */
-    const struct gm_site_followed followed =
-        follow(&folder,
-               "m3,1,1,1,1,0\nm3,2,2,2,2,1\nstranger,1,1,1,1,0\nm4,x,1,1,1,0\nm5,9,9,9,9,1", &told);
+    const struct gm_site_followed followed = follow(
+        &folder,
+        "m3,1,1,1,1,0\r\"m3\n\",2,2,2,2,1\r\nstranger,1,1,1,1,0\nm4,\"1,1,1,1,0\nm5,9,9,9,9,1",
+        &told);
     cr_assert_eq(followed.joined, 3);
     cr_assert_eq(followed.strange, 1);
     cr_assert_eq(followed.wrong, 1);

@@ -178,7 +178,8 @@ static enum gm_status header_try(struct gm_site_table *table, struct gm_bytes li
                                  const char **lacks, struct gm_error *err)
 {
     struct gm_csv *csv = &table->csv;
-    const char before = csv->separator;
+    const char separator = csv->separator;
+    const bool spaced = csv->spaced;
     csv->separator = table->hint;
     if (table->hint == '\0')
         csv->separator = gm_csv_separator_of(line, ',');
@@ -189,7 +190,8 @@ static enum gm_status header_try(struct gm_site_table *table, struct gm_bytes li
                                : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     if (status != GM_OK || *lacks != NULL) {
         gm_mem_free(roles);
-        csv->separator = before;
+        csv->separator = separator;
+        csv->spaced = spaced;
         return status;
     }
     gm_mem_free(table->roles);
