@@ -1,201 +1,458 @@
 #include "data/text_record.h"
 
+#include <inttypes.h>
 #include <stdio.h>
-#include <string.h>
 
-#include "base/mem.h"
+#include "base/plain_text.h"
+#include "data/text_record_format.h"
+#include "data/text_record_messages.h"
+#include "data/text_record_site.h"
+#include "text/chat_json.h"
 
-static const char *const known[] = {"messages", "prompt", "text"};
+enum { ID_BYTES = 4, UNREAD_NAMES_MAX = 32, LABEL_IGNORED = -100 };
 
-bool gm_text_record_known(const json_t *record)
+enum note { NOTE_REASONING, NOTE_PROMPT, NOTE_TURN_END, NOTE_NO_STOP, NOTE_ALPACA, NOTE_COUNT };
+
+struct gm_record_reader {
+    struct gm_record_options options;
+    struct gm_record_messages messages;
+    struct gm_chat_template *template; /* opened for the first conversation */
+    struct gm_text_sample sample;
+    struct gm_buf prompt_ids;
+    struct gm_record record;
+    /* Of the record at hand, and how many records had each: */
+    bool noted[NOTE_COUNT];
+    uint64_t note_counts[NOTE_COUNT];
+    json_t *unread, *unread_counts;
+    bool unread_more; /* names than are counted */
+};
+
+static enum gm_status no_memory(struct gm_error *err)
 {
-    for (size_t i = 0; i < sizeof known / sizeof *known; i++) {
-        if (json_object_get(record, known[i]) != NULL)
-            return true;
-    }
-    return false;
+    return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
 }
 
-static enum gm_status strange(const json_t *record, struct gm_error *err)
+static size_t id_count(const struct gm_buf *ids)
 {
-    char names[160] = "";
-    size_t at = 0;
-    const char *name;
-    json_t *value;
-    json_object_foreach((json_t *)record, name, value)
+    return ids->size_bytes / ID_BYTES;
+}
+
+static uint32_t id_at(const struct gm_buf *ids, size_t index)
+{
+    return gm_load_u32(ids->data + ID_BYTES * index);
+}
+
+/* ---- texts ---- */
+
+static bool is_blank(struct gm_bytes text)
+{
+    for (size_t i = 0; i < text.size_bytes; i++) {
+        if (text.data[i] > ' ')
+            return false;
+    }
+    return true;
+}
+
+static bool begins_with(const struct gm_tokenizer *tokenizer, struct gm_bytes text, uint32_t id)
+{
+    const struct gm_bytes name = gm_tokenizer_text(tokenizer, id);
+    return name.size_bytes > 0 && text.size_bytes >= name.size_bytes &&
+           memcmp(text.data, name.data, name.size_bytes) == 0;
+}
+
+/* Templates write a line feed after their end token, so white space may follow it. */
+static bool ends_with(const struct gm_tokenizer *tokenizer, const struct gm_buf *ids, uint32_t id,
+                      bool before_blanks)
+{
+    size_t count = id_count(ids);
+    while (before_blanks && count > 0 && id_at(ids, count - 1) != id &&
+           is_blank(gm_tokenizer_text(tokenizer, id_at(ids, count - 1))))
+        count--;
+    return count > 0 && id_at(ids, count - 1) == id;
+}
+
+/* Encodes reader->sample with BOS and, if it `ends`, EOS, unless the text has them already. */
+static enum gm_status text_encode(struct gm_record_reader *reader, bool ends,
+                                  struct gm_sample_tokens *out, struct gm_error *err)
+{
+    const struct gm_model_files *model = reader->options.model;
+    const uint32_t first = gm_tokenizer_first(model->tokenizer);
+    const bool site = reader->options.site; /* where stored datasets keep their rows */
+    if (first != GM_TOKEN_NONE &&
+        (site || !begins_with(model->tokenizer, gm_buf_view(&reader->sample.text), first)))
+        gm_sample_tokens_add(out, first, false);
+    GM_TRY(gm_text_sample_encode(&reader->sample, model->tokenizer, out, err));
+    if (first != GM_TOKEN_NONE && out->learned.size_bytes > 0)
+        out->learned.data[0] = 0;
+    if (ends && model->end != GM_TOKEN_NONE &&
+        !ends_with(model->tokenizer, &out->ids, model->end, !site))
+        gm_sample_tokens_add(out, model->end, true);
+    return GM_OK;
+}
+
+static void sample_set(struct gm_record_reader *reader, const json_t *prompt, const json_t *answer)
+{
+    gm_text_sample_clear(&reader->sample);
+    gm_text_sample_add(&reader->sample, gm_json_bytes(prompt), false);
+    gm_text_sample_add(&reader->sample, gm_json_bytes(answer), true);
+}
+
+static enum gm_status site_encode(struct gm_record_reader *reader, const json_t *record,
+                                  struct gm_error *err)
+{
+    const struct gm_model_files *model = reader->options.model;
+    struct gm_record *out = &reader->record;
+    gm_text_sample_clear(&reader->sample);
+    GM_TRY(gm_text_record_site_read(record, model->chat, &out->kind, &reader->sample, err));
+    if (reader->sample.text.size_bytes == 0)
+        return reader->sample.text.status == GM_OK ? GM_OK : no_memory(err);
+    return out->kind == GM_RECORD_CHAT
+               ? gm_text_sample_encode(&reader->sample, model->tokenizer, &out->tokens, err)
+               : text_encode(reader, true, &out->tokens, err);
+}
+
+/* ---- token ids ---- */
+
+/* Whether the list `key`, if the record has it, lets token `index` be learned. */
+static enum gm_status mask_read(const json_t *record, const char *key, size_t index, bool *set,
+                                struct gm_error *err)
+{
+    const json_t *list = gm_json_field(record, key), *ids = json_object_get(record, "input_ids");
+    const json_t *item = json_array_get(list, index), *id = json_array_get(ids, index);
+    const json_int_t value = json_is_boolean(item) ? json_is_true(item) : json_integer_value(item);
+    if (list == NULL)
+        return GM_OK;
+    if (json_array_size(list) != json_array_size(ids))
+        return gm_error_set(err, GM_INVALID, "\"%s\" has %zu items, but \"input_ids\" has %zu", key,
+                            json_array_size(list), json_array_size(ids));
+    const bool labels = strcmp(key, "labels") == 0;
+    if (labels && !json_equal(item, id) && value != LABEL_IGNORED)
+        return gm_error_set(err, GM_INVALID,
+                            "labels[%zu] is neither -100 nor input_ids[%zu]; as in transformers, "
+                            "labels are not shifted",
+                            index, index);
+    if (!labels && (!(json_is_integer(item) || json_is_boolean(item)) || value < 0 || value > 1))
+        return gm_error_set(err, GM_INVALID, "%s[%zu] is neither 0 nor 1", key, index);
+    *set = *set && value != (labels ? LABEL_IGNORED : 0);
+    return GM_OK;
+}
+
+static enum gm_status ids_encode(struct gm_record_reader *reader, const json_t *record,
+                                 struct gm_error *err)
+{
+    const json_t *ids = json_object_get(record, "input_ids"), *id;
+    const uint32_t vocab = reader->options.vocab;
+    struct gm_sample_tokens *out = &reader->record.tokens;
+    size_t i, next = 0; /* after the last token that is not padding */
+    if (!json_is_array(ids))
+        return gm_error_set(err, GM_INVALID, "\"input_ids\" is %s, expected a list of token ids",
+                            gm_record_type_name(ids));
+    json_array_foreach(ids, i, id)
     {
-        if (at < sizeof names - 50)
-            at += (size_t)snprintf(names + at, sizeof names - at, "%s\"%.40s\"", at > 0 ? ", " : "",
-                                   name);
+        bool attended = true, learned = true;
+        GM_TRY(mask_read(record, "attention_mask", i, &attended, err));
+        GM_TRY(mask_read(record, "labels", i, &learned, err));
+        if (gm_json_field(record, "labels") == NULL) {
+            GM_TRY(mask_read(record, "completion_mask", i, &learned, err));
+            GM_TRY(mask_read(record, "assistant_masks", i, &learned, err));
+        }
+        if (!attended)
+            continue;
+        if (next > 0 && next < i)
+            return gm_error_set(err, GM_UNSUPPORTED,
+                                "attention_mask[%zu] is 0 between tokens; only padding at either "
+                                "end is supported",
+                                next);
+        next = i + 1;
+        if (!json_is_integer(id) || json_integer_value(id) < 0 || json_integer_value(id) >= vocab)
+            return gm_error_set(err, GM_INVALID,
+                                "input_ids[%zu] is not a token id from 0 to %" PRIu32
+                                "; was it made with this model's tokenizer?",
+                                i, vocab - 1);
+        gm_sample_tokens_add(out, (uint32_t)json_integer_value(id), learned);
     }
-    return gm_error_set(err, GM_INVALID,
-                        "expected \"text\", \"messages\", or \"prompt\" and \"completion\", found "
-                        "%s",
-                        at > 0 ? names : "an empty object");
+    return GM_OK;
 }
 
-static struct gm_bytes bytes_of(const json_t *text)
+/* ---- prompts ---- */
+
+/* As in TRL, an answer begins where its tokens and those of the prompt alone part. */
+static size_t prompt_shared(struct gm_record_reader *reader, const struct gm_sample_tokens *tokens)
 {
-    return (struct gm_bytes){(const uint8_t *)json_string_value(text), json_string_length(text)};
+    const struct gm_buf *prompt = &reader->prompt_ids;
+    size_t count = 0;
+    while (count < id_count(prompt) && count < id_count(&tokens->ids) &&
+           id_at(prompt, count) == id_at(&tokens->ids, count))
+        count++;
+    reader->noted[NOTE_PROMPT] |= count < id_count(prompt);
+    return count;
+}
+
+static void learned_from(struct gm_sample_tokens *tokens, size_t first)
+{
+    for (size_t i = 0; i < tokens->learned.size_bytes; i++)
+        tokens->learned.data[i] = i >= first;
+}
+
+static void pair_mask(struct gm_record_reader *reader)
+{
+    const size_t chosen = prompt_shared(reader, &reader->record.tokens);
+    const size_t rejected = prompt_shared(reader, &reader->record.rejected);
+    learned_from(&reader->record.tokens, chosen < rejected ? chosen : rejected);
+    learned_from(&reader->record.rejected, chosen < rejected ? chosen : rejected);
+}
+
+static enum gm_status text_pair_encode(struct gm_record_reader *reader,
+                                       const struct gm_record_format *format, struct gm_error *err)
+{
+    struct gm_record *out = &reader->record;
+    sample_set(reader, format->prompt, NULL);
+    GM_TRY(text_encode(reader, false, &out->tokens, err));
+    gm_buf_append(&reader->prompt_ids, out->tokens.ids.data, out->tokens.ids.size_bytes);
+    gm_sample_tokens_clear(&out->tokens);
+    for (int i = 0; i < 2; i++) {
+        sample_set(reader, format->prompt, format->answers[i]);
+        GM_TRY(text_encode(reader, true, i == 0 ? &out->tokens : &out->rejected, err));
+    }
+    pair_mask(reader);
+    return GM_OK;
 }
 
 /* ---- conversations ---- */
 
-/* A text, or a list of parts that are texts. */
-static enum gm_status content_read(const json_t *content, struct gm_buf *joined,
-                                   struct gm_bytes *out, struct gm_error *err)
+static enum gm_status template_need(struct gm_record_reader *reader, struct gm_error *err)
 {
-    const json_t *part;
-    size_t i;
-    if (json_is_string(content)) {
-        *out = bytes_of(content);
+    const struct gm_model_files *model = reader->options.model;
+    if (reader->template != NULL)
         return GM_OK;
-    }
-    json_array_foreach(content, i, part)
-    {
-        const json_t *text = json_object_get(part, "text");
-        if (!json_is_string(text))
-            return gm_error_set(err, GM_UNSUPPORTED, "a part of \"content\" is not a string");
-        gm_buf_append(joined, json_string_value(text), json_string_length(text));
-    }
-    if (!json_is_array(content))
-        return gm_error_set(err, GM_INVALID, "\"content\" is not a string");
-    if (joined->status != GM_OK)
-        return gm_error_set(err, joined->status, "not enough memory");
-    *out = gm_buf_view(joined);
+    const enum gm_status status = gm_chat_template_open(model, &reader->template, err);
+    if (status == GM_NOT_FOUND)
+        return gm_error_set(err, GM_UNSUPPORTED,
+                            "a conversation, but the model has no chat template: set "
+                            "\"chat_template\" in the job to a template file");
+    GM_TRY(status);
+    const uint32_t end = gm_chat_template_turn_end(reader->template);
+    reader->messages.template = reader->template;
+    if (end != GM_TOKEN_NONE)
+        reader->messages.turn_end = gm_tokenizer_text(model->tokenizer, end);
     return GM_OK;
 }
 
-static enum gm_status message_read(const json_t *object, bool learns, struct gm_buf *joined,
-                                   struct gm_chat_message *out, struct gm_error *err)
-{
-    const char *role = json_string_value(json_object_get(object, "role"));
-    const json_t *weight = json_object_get(object, "weight");
-    if (role == NULL)
-        return gm_error_set(err, GM_INVALID, "has no \"role\"");
-    if (!gm_role_find(role, &out->role))
-        return gm_error_set(err, GM_UNSUPPORTED,
-                            "the role \"%.40s\" is not supported (expected system, user or "
-                            "assistant)",
-                            role);
-    if (json_array_size(json_object_get(object, "tool_calls")) > 0)
-        return gm_error_set(err, GM_UNSUPPORTED, "tool calls are not supported");
-    out->learned = learns && out->role == GM_ROLE_ASSISTANT &&
-                   !(json_is_number(weight) && json_number_value(weight) == 0);
-    return content_read(json_object_get(object, "content"), joined, &out->text, err);
-}
-
-/* Texts of several parts, by message. */
-struct chat {
-    struct gm_chat_message *messages;
-    struct gm_buf *joined;
-    size_t count, room;
-};
-
-static enum gm_status messages_read(struct chat *chat, const json_t *list, bool learns,
+static enum gm_status system_insert(struct gm_record_messages *messages, json_t *system,
                                     struct gm_error *err)
 {
-    const json_t *each;
-    size_t i;
-    json_array_foreach(list, i, each)
-    {
-        struct gm_buf *joined = &chat->joined[chat->count];
-        gm_buf_init(joined, UINT32_MAX);
-        enum gm_status status =
-            message_read(each, learns, joined, &chat->messages[chat->count++], err);
-        if (status != GM_OK)
-            return gm_error_at(err, status, "message %zu", chat->count);
+    const json_t *first = json_array_get(messages->list, 0);
+    if (gm_json_has_role(first, "system"))
+        return json_equal(json_object_get(first, "content"), system)
+                   ? GM_OK
+                   : gm_error_set(err, GM_INVALID,
+                                  "there is a field \"system\" and a different system message; "
+                                  "remove one");
+    json_t *message = json_pack("{s:s,s:O}", "role", "system", "content", system);
+    if (json_array_insert_new(messages->list, 0, message) != 0 ||
+        gm_buf_extend(&messages->learned, 1) == NULL)
+        return no_memory(err);
+    memmove(messages->learned.data + 1, messages->learned.data, messages->learned.size_bytes - 1);
+    messages->learned.data[0] = 0;
+    return GM_OK;
+}
+
+/* Sets reader->messages to the prompt and `answer`; *answer_count of them are the answer's. */
+static enum gm_status messages_set(struct gm_record_reader *reader,
+                                   const struct gm_record_format *format, json_t *answer,
+                                   size_t *answer_count, struct gm_error *err)
+{
+    struct gm_record_messages *messages = &reader->messages;
+    (void)json_array_clear(messages->list);
+    messages->learned.size_bytes = 0;
+    messages->turn_end_removed = false;
+    if (format->prompt != NULL)
+        GM_TRY(gm_record_messages_add(messages, format->prompt, "user", false, err));
+    const size_t before = json_array_size(messages->list);
+    GM_TRY(gm_record_messages_add(messages, answer, "assistant", true, err));
+    *answer_count = json_array_size(messages->list) - before;
+    reader->noted[NOTE_TURN_END] |= messages->turn_end_removed;
+    return format->system != NULL ? system_insert(messages, format->system, err) : GM_OK;
+}
+
+static enum gm_status pair_answer_check(const struct gm_record_messages *messages, size_t count,
+                                        struct gm_error *err)
+{
+    const size_t size = json_array_size(messages->list);
+    if (count == 0 || count == size)
+        return gm_error_set(err, GM_INVALID, "a pair needs a prompt and two answers, but %s is empty",
+                            count == 0 ? "an answer" : "the prompt");
+    for (size_t i = size - count; i < size; i++) {
+        if (messages->learned.data[i] == 0 &&
+            gm_json_has_role(json_array_get(messages->list, i), "assistant"))
+            return gm_error_set(err, GM_UNSUPPORTED,
+                                "message %zu: an answer of a pair cannot have \"weight\" 0", i + 1);
     }
     return GM_OK;
 }
 
-static enum gm_status chat_read(const json_t *asked, const json_t *answer,
-                                const struct gm_chat_format *format, struct gm_text_sample *out,
-                                struct gm_error *err)
+/* `index` says which of the answers. */
+static enum gm_status conversation_encode(struct gm_record_reader *reader,
+                                          const struct gm_record_format *format, json_t *variables,
+                                          int index, struct gm_error *err)
 {
-    struct chat chat = {.room = json_array_size(asked) + json_array_size(answer)};
-    if (format == NULL && out != NULL)
-        return gm_error_set(err, GM_UNSUPPORTED,
-                            "a conversation, but the model has no chat template that gradmill "
-                            "knows: write the texts yourself, as \"prompt\" and \"completion\"");
-    chat.messages = gm_mem_new(chat.room, sizeof *chat.messages);
-    chat.joined = gm_mem_new(chat.room, sizeof *chat.joined);
-    if (chat.messages == NULL || chat.joined == NULL) {
-        gm_mem_free(chat.joined);
-        gm_mem_free(chat.messages);
-        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    struct gm_sample_tokens *out = index == 0 ? &reader->record.tokens : &reader->record.rejected;
+    const struct gm_record_messages *messages = &reader->messages;
+    const bool pair = format->kind == GM_RECORD_PAIR;
+    size_t count;
+    GM_TRY(messages_set(reader, format, format->answers[index], &count, err));
+    const size_t size = json_array_size(messages->list);
+    if (pair)
+        GM_TRY(pair_answer_check(messages, count, err));
+    if (size == 0)
+        return GM_OK;
+    /* A completion of one answer is all that follows the prompt; a longer one may hold the turns
+       of users and tools, which are not learned. */
+    const bool follows = pair || (format->prompt != NULL && count == 1 && size > 1 &&
+                                  messages->learned.data[size - 1] != 0);
+    struct gm_conversation conversation = {.messages = messages->list,
+                                           .variables = variables,
+                                           .learned = messages->learned.data,
+                                           .only_built_in_mask = follows,
+                                           .unread = reader->unread};
+    GM_TRY(gm_chat_template_write(reader->template, &conversation, &reader->sample, err));
+    reader->noted[NOTE_REASONING] |= conversation.reasoning_dropped;
+    reader->noted[NOTE_NO_STOP] = messages->turn_end.size_bytes == 0;
+    GM_TRY(gm_text_sample_encode(&reader->sample, reader->options.model->tokenizer, out, err));
+    if (!follows || index > 0 || (!pair && reader->sample.ends.size_bytes > 0))
+        return GM_OK;
+    GM_TRY(gm_chat_template_prompt(reader->template, &conversation, size - count,
+                                   &reader->prompt_ids, err));
+    if (!pair)
+        learned_from(out, prompt_shared(reader, out));
+    return GM_OK;
+}
+
+static enum gm_status variables_note(struct gm_record_reader *reader, json_t *variables,
+                                     struct gm_error *err)
+{
+    const char *key;
+    json_t *value;
+    json_object_foreach(variables, key, value)
+    {
+        char name[96];
+        if (gm_chat_template_mentions(reader->template, key))
+            continue;
+        (void)snprintf(name, sizeof name, "chat_template_kwargs.%.60s", key);
+        GM_TRY(gm_json_count(reader->unread, name, err));
     }
-    enum gm_status status = messages_read(&chat, asked, answer == NULL, err);
+    return GM_OK;
+}
+
+static enum gm_status chat_encode(struct gm_record_reader *reader,
+                                  const struct gm_record_format *format, struct gm_error *err)
+{
+    GM_TRY(template_need(reader, err));
+    json_t *variables = json_object();
+    enum gm_status status = variables == NULL
+                                ? no_memory(err)
+                                : gm_record_variables_get(format->source, variables, err);
+    for (int i = 0; i < 2 && status == GM_OK && format->answers[i] != NULL; i++)
+        status = conversation_encode(reader, format, variables, i, err);
     if (status == GM_OK)
-        status = messages_read(&chat, answer, true, err);
-    if (status == GM_OK && out != NULL)
-        status = gm_chat_write(format, chat.messages, chat.count, false, out, err);
-    for (size_t i = 0; i < chat.count; i++)
-        gm_buf_fini(&chat.joined[i]);
-    gm_mem_free(chat.joined);
-    gm_mem_free(chat.messages);
+        status = variables_note(reader, variables, err);
+    json_decref(variables);
+    if (status == GM_OK && format->kind == GM_RECORD_PAIR)
+        pair_mask(reader);
     return status;
 }
 
-/* ---- all forms ---- */
+/* ---- notes ---- */
 
-static void text_add(struct gm_text_sample *out, const json_t *text, bool learned)
+static enum gm_status notes_count(struct gm_record_reader *reader, const json_t *record,
+                                  const struct gm_record_format *format, struct gm_error *err)
 {
-    if (out != NULL)
-        gm_text_sample_add(out, bytes_of(text), learned);
-}
-
-enum gm_status gm_text_record_read(const json_t *record, const struct gm_chat_format *chat,
-                                   enum gm_record_kind *kind, struct gm_text_sample *out,
-                                   struct gm_error *err)
-{
-    const json_t *messages = json_object_get(record, "messages");
-    const json_t *prompt = json_object_get(record, "prompt");
-    const json_t *completion = json_object_get(record, "completion");
-    const json_t *text = json_object_get(record, "text");
-    *kind = GM_RECORD_CHAT;
-    if (json_is_array(messages))
-        return chat_read(messages, NULL, chat, out, err);
-    if (json_is_array(prompt) && json_is_array(completion))
-        return chat_read(prompt, completion, chat, out, err);
-    if (json_is_string(prompt) && json_is_string(completion)) {
-        *kind = GM_RECORD_ANSWER;
-        text_add(out, prompt, false);
-        text_add(out, completion, true);
-        return GM_OK;
+    const char *key;
+    json_t *value;
+    reader->noted[NOTE_ALPACA] = format->alpaca_prompt;
+    for (int i = 0; i < NOTE_COUNT; i++)
+        reader->note_counts[i] += reader->noted[i];
+    json_object_foreach((json_t *)record, key, value)
+    {
+        if (gm_json_is_filled(value) && !gm_record_format_reads(format, key))
+            GM_TRY(gm_json_count(reader->unread, key, err));
     }
-    if (!json_is_string(text) || messages != NULL || prompt != NULL)
-        return strange(record, err);
-    *kind = GM_RECORD_TEXT;
-    text_add(out, text, true);
+    json_object_foreach(reader->unread, key, value)
+    {
+        if (json_object_size(reader->unread_counts) < UNREAD_NAMES_MAX ||
+            json_object_get(reader->unread_counts, key) != NULL)
+            GM_TRY(gm_json_count(reader->unread_counts, key, err));
+        else
+            reader->unread_more = true;
+    }
     return GM_OK;
 }
 
-enum gm_status gm_text_record_site_check(const json_t *record, struct gm_error *err)
+static void say(struct gm_buf *lines, const char *text)
 {
-    enum gm_record_kind kind;
-    return gm_text_record_read(record, NULL, &kind, NULL, err);
+    gm_buf_append(lines, text, strlen(text));
+}
+
+void gm_record_reader_notes(const struct gm_record_reader *reader, struct gm_buf *lines)
+{
+    static const char *const notes[NOTE_COUNT] = {
+        [NOTE_REASONING] = "the chat template leaves out the reasoning of earlier turns, so it is "
+                           "not learned. To learn it, make each turn the last one of a record",
+        [NOTE_PROMPT] = "the prompt alone has other tokens than it has before its answer. The "
+                        "answer is taken to begin where they differ",
+        [NOTE_TURN_END] = "an answer ended with the token that the chat template adds. It is "
+                          "written once",
+        [NOTE_NO_STOP] = "the chat template ends the answer with no special token of this "
+                         "tokenizer, so the model may not learn to stop",
+        [NOTE_ALPACA] = "the instruction is put into Stanford Alpaca's prompt, because the model "
+                        "has no chat template"};
+    const char *key, *joint = "These fields are not read: ";
+    const json_t *value;
+    char text[320];
+    json_object_foreach(reader->unread_counts, key, value)
+    {
+        const long long count = json_integer_value(value);
+        (void)snprintf(text, sizeof text, "%s\"%.80s\" (%lld record%s)", joint, key, count,
+                       count == 1 ? "" : "s");
+        gm_plain_text(text);
+        say(lines, text);
+        joint = ", ";
+    }
+    if (json_object_size(reader->unread_counts) > 0)
+        say(lines, reader->unread_more ? " and others.\n" : ".\n");
+    for (int i = 0; i < NOTE_COUNT; i++) {
+        const uint64_t count = reader->note_counts[i];
+        (void)snprintf(text, sizeof text, "In %" PRIu64 " record%s, %s.\n", count,
+                       count == 1 ? "" : "s", notes[i]);
+        say(lines, count > 0 ? text : "");
+    }
 }
 
 /* ---- the reader ---- */
 
-struct gm_record_reader {
-    struct gm_record_options options;
-    struct gm_text_sample sample;
-    struct gm_record record;
-    bool conversations;
-};
-
 enum gm_status gm_record_reader_new(const struct gm_record_options *options,
                                     struct gm_record_reader **out, struct gm_error *err)
 {
-    struct gm_record_reader *reader = *out = gm_mem_new(1, sizeof *reader);
+    struct gm_record_reader *reader = gm_mem_new(1, sizeof *reader);
+    *out = NULL;
     if (reader == NULL)
-        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    *reader = (struct gm_record_reader){.options = *options};
+        return no_memory(err);
+    *reader = (struct gm_record_reader){.options = *options,
+                                        .messages.list = json_array(),
+                                        .unread = json_object(),
+                                        .unread_counts = json_object()};
+    if (options->vocab == 0)
+        reader->options.vocab = gm_tokenizer_vocab(options->model->tokenizer);
+    gm_buf_init(&reader->messages.learned, SIZE_MAX);
+    gm_buf_init(&reader->prompt_ids, SIZE_MAX);
     gm_text_sample_init(&reader->sample);
     gm_sample_tokens_init(&reader->record.tokens);
     gm_sample_tokens_init(&reader->record.rejected);
+    if (reader->messages.list == NULL || reader->unread == NULL || reader->unread_counts == NULL) {
+        gm_record_reader_free(reader);
+        return no_memory(err);
+    }
+    *out = reader;
     return GM_OK;
 }
 
@@ -203,42 +460,69 @@ void gm_record_reader_free(struct gm_record_reader *reader)
 {
     if (reader == NULL)
         return;
+    gm_chat_template_free(reader->template);
+    json_decref(reader->messages.list);
+    json_decref(reader->unread);
+    json_decref(reader->unread_counts);
+    gm_buf_fini(&reader->messages.learned);
+    gm_buf_fini(&reader->prompt_ids);
     gm_text_sample_fini(&reader->sample);
     gm_sample_tokens_fini(&reader->record.tokens);
     gm_sample_tokens_fini(&reader->record.rejected);
     gm_mem_free(reader);
 }
 
+static enum gm_status format_encode(struct gm_record_reader *reader, const json_t *record,
+                                    const struct gm_record_format *format, struct gm_error *err)
+{
+    reader->record.kind = format->kind;
+    if (format->chat)
+        return chat_encode(reader, format, err);
+    if (format->kind == GM_RECORD_TOKENS)
+        return ids_encode(reader, record, err);
+    if (format->kind == GM_RECORD_PAIR)
+        return text_pair_encode(reader, format, err);
+    sample_set(reader, format->prompt, format->answers[0]);
+    if (reader->sample.text.size_bytes == 0 && reader->sample.text.status == GM_OK)
+        return GM_OK;
+    return text_encode(reader, true, &reader->record.tokens, err);
+}
+
+static enum gm_status record_encode(struct gm_record_reader *reader, const json_t *record,
+                                    struct gm_error *err)
+{
+    const struct gm_record_options *options = &reader->options;
+    const bool has_template = json_object_get(options->model->templates, "default") != NULL;
+    struct gm_record_format format;
+    memset(reader->noted, 0, sizeof reader->noted);
+    (void)json_object_clear(reader->unread);
+    reader->prompt_ids.size_bytes = 0;
+    enum gm_status status =
+        gm_record_format_find(record, options->preference, has_template, &format, err);
+    if (status == GM_OK)
+        status = format_encode(reader, record, &format, err);
+    if (status == GM_OK)
+        status = notes_count(reader, record, &format, err);
+    gm_record_format_fini(&format);
+    return status;
+}
+
 enum gm_status gm_record_reader_encode(struct gm_record_reader *reader, const json_t *record,
                                        const struct gm_record **out, struct gm_error *err)
 {
-    const struct gm_model_files *model = reader->options.model;
-    const uint32_t first = gm_tokenizer_first(model->tokenizer);
-    struct gm_sample_tokens *tokens = &reader->record.tokens;
-    *out = &reader->record;
-    gm_text_sample_clear(&reader->sample);
-    gm_sample_tokens_clear(tokens);
-    GM_TRY(gm_text_record_read(record, model->chat, &reader->record.kind, &reader->sample, err));
-    const bool chat = reader->record.kind == GM_RECORD_CHAT;
-    if (reader->sample.text.size_bytes == 0)
-        return GM_OK;
-    reader->conversations |= chat;
-    if (!chat && first != GM_TOKEN_NONE)
-        gm_sample_tokens_add(tokens, first, false);
-    GM_TRY(gm_text_sample_encode(&reader->sample, model->tokenizer, tokens, err));
-    if (!chat && model->end != GM_TOKEN_NONE &&
-        gm_load_u32(tokens->ids.data + tokens->ids.size_bytes - 4) != model->end)
-        gm_sample_tokens_add(tokens, model->end, true);
-    return GM_OK;
-}
-
-void gm_record_reader_notes(const struct gm_record_reader *reader, struct gm_buf *lines)
-{
-    (void)reader;
-    (void)lines;
+    struct gm_record *result = &reader->record;
+    *out = result;
+    gm_sample_tokens_clear(&result->tokens);
+    gm_sample_tokens_clear(&result->rejected);
+    GM_TRY(reader->options.site ? site_encode(reader, record, err)
+                                : record_encode(reader, record, err));
+    const bool whole = result->tokens.ids.status == GM_OK && result->tokens.learned.status == GM_OK &&
+                       result->rejected.ids.status == GM_OK &&
+                       result->rejected.learned.status == GM_OK && reader->prompt_ids.status == GM_OK;
+    return whole ? GM_OK : no_memory(err);
 }
 
 uint32_t gm_record_reader_turn_end(const struct gm_record_reader *reader)
 {
-    return reader->conversations ? reader->options.model->end : GM_TOKEN_NONE;
+    return reader->template != NULL ? gm_chat_template_turn_end(reader->template) : GM_TOKEN_NONE;
 }

@@ -1,10 +1,5 @@
-/* What an object of a text dataset says, in the forms that people's data has:
-
-     {"text": "..."}
-     {"messages": [{"role": "user", "content": "..."}, {"role": "assistant", "content": "..."}]}
-     {"prompt": "...", "completion": "..."}      both texts, or both lists of messages
-
-   Learned is the text, what the assistant says, or the completion. Other fields are left alone. */
+/* From one record of a text dataset to its tokens and loss mask: texts, completions, conversations,
+   ready token ids and preference pairs. docs/reference/chat-templates.md lists the formats. */
 #ifndef GM_DATA_TEXT_RECORD_H
 #define GM_DATA_TEXT_RECORD_H
 
@@ -13,9 +8,9 @@
 #include "text/model_files.h"
 
 enum gm_record_kind {
-    GM_RECORD_TEXT,   /* wants the marks that models put around texts */
-    GM_RECORD_ANSWER, /* as well; and stands for itself */
-    GM_RECORD_CHAT,   /* has them */
+    GM_RECORD_TEXT,   /* a document, which may be packed with others */
+    GM_RECORD_ANSWER, /* a prompt and its completion */
+    GM_RECORD_CHAT,   /* a conversation */
     GM_RECORD_TOKENS, /* input_ids, taken as they are; a sample by itself */
     GM_RECORD_PAIR,   /* a prompt with a chosen and a rejected answer */
 };
@@ -61,11 +56,5 @@ enum gm_status gm_text_record_site_check(const json_t *record, struct gm_error *
 
 /* Whether the object is a record of a text dataset at all. */
 bool gm_text_record_known(const json_t *record);
-
-/* Appends to `out`. `chat` NULL: the model has no form for conversations that we know. `out` NULL:
-   it is only checked, for what no model could read. */
-enum gm_status gm_text_record_read(const json_t *record, const struct gm_chat_format *chat,
-                                   enum gm_record_kind *kind, struct gm_text_sample *out,
-                                   struct gm_error *err) GM_MUST_USE;
 
 #endif

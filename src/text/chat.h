@@ -1,5 +1,6 @@
-/* Chat templates. Published models say it by a template, a program in a language of its own; those
-   of the models that we train are known by their hash, and written here by hand. */
+/* The built-in chat templates: those of the best-known models, recognised by their hash and written
+   here by hand, for conversations of text alone. Federated sites use no others, so that no
+   stranger's program runs on private records. chat_template.h renders any template. */
 #ifndef GM_TEXT_CHAT_H
 #define GM_TEXT_CHAT_H
 

@@ -3,11 +3,10 @@
 #include <string.h>
 #include <unistd.h>
 
-#include <jansson.h>
-
 #include "base/file.h"
 #include "base/json_decode.h"
 #include "base/mem.h"
+#include "text/chat_json.h"
 
 enum { FILE_MAX = 16 << 20 };
 
@@ -35,48 +34,125 @@ static enum gm_status json_read(const char *folder, const char *name, json_t **o
     return gm_error_set(err, status, "%s", why.text);
 }
 
-/* ---- the template ---- */
+/* ---- chat templates ---- */
 
-static const struct gm_chat_format *template_of(const json_t *text)
+static enum gm_status no_memory(struct gm_error *err)
 {
-    if (!json_is_string(text))
-        return NULL;
-    return gm_chat_find(
-        (struct gm_bytes){(const uint8_t *)json_string_value(text), json_string_length(text)});
+    return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
 }
 
-/* A text, or several with names, of which "default" is meant. */
-static const struct gm_chat_format *template_find(const json_t *config)
-{
-    const json_t *template = json_object_get(config, "chat_template");
-    const json_t *each;
-    size_t i;
-    json_array_foreach(template, i, each)
-    {
-        const char *name = json_string_value(json_object_get(each, "name"));
-        if (name != NULL && strcmp(name, "default") == 0)
-            return template_of(json_object_get(each, "template"));
-    }
-    return template_of(template);
-}
-
-/* A file of its own goes before what the config says. */
-static const struct gm_chat_format *chat_find(const char *folder, const json_t *config)
+static enum gm_status template_read(const char *path, const char *name, json_t *templates,
+                                    struct gm_error *err)
 {
     struct gm_buf text;
-    char *path = gm_path_join(folder, "chat_template.jinja");
     gm_buf_init(&text, FILE_MAX);
-    const bool own = path != NULL && gm_file_read(path, &text, NULL) == GM_OK;
-    const struct gm_chat_format *found =
-        own ? gm_chat_find(gm_buf_view(&text)) : template_find(config);
+    enum gm_status status = gm_file_read(path, &text, err);
+    const char *source = text.size_bytes > 0 ? (const char *)text.data : "";
+    if (status == GM_OK &&
+        json_object_set_new(templates, name, json_stringn_nocheck(source, text.size_bytes)) != 0)
+        status = no_memory(err);
     gm_buf_fini(&text);
+    return status;
+}
+
+static enum gm_status template_find(const char *folder, const char *file, const char *name,
+                                    json_t *templates, struct gm_error *err)
+{
+    char *path = gm_path_join(folder, file);
+    enum gm_status status = path == NULL ? no_memory(err) : GM_OK;
+    if (status == GM_OK && access(path, F_OK) == 0)
+        status = template_read(path, name, templates, err);
     gm_mem_free(path);
-    return found;
+    return status;
+}
+
+/* Files go before the config, which has one template or a list of named ones. */
+static enum gm_status templates_find(const char *folder, const json_t *config, json_t *templates,
+                                     struct gm_error *err)
+{
+    json_t *listed = json_object_get(config, "chat_template");
+    const json_t *each;
+    size_t i;
+    GM_TRY(template_find(folder, "chat_template.jinja", "default", templates, err));
+    if (json_object_size(templates) > 0)
+        listed = NULL;
+    if (json_is_string(listed) && json_object_set(templates, "default", listed) != 0)
+        return no_memory(err);
+    json_array_foreach(listed, i, each)
+    {
+        const char *name = json_string_value(json_object_get(each, "name"));
+        json_t *source = json_object_get(each, "template");
+        if (name != NULL && json_is_string(source) && json_object_set(templates, name, source) != 0)
+            return no_memory(err);
+    }
+    return template_find(folder, "additional_chat_templates/tool_use.jinja", "tool_use", templates,
+                         err);
+}
+
+/* Takes "bos_token" and its like, each a string or an object, unless an earlier file had it. */
+static enum gm_status special_tokens_take(json_t *config, json_t *tokens, struct gm_error *err)
+{
+    const char *key;
+    json_t *value;
+    json_object_foreach(config, key, value)
+    {
+        const char *suffix = strrchr(key, '_');
+        json_t *name = json_is_object(value) ? json_object_get(value, "content") : value;
+        if (suffix != NULL && strcmp(suffix, "_token") == 0 && json_is_string(name) &&
+            json_object_get(tokens, key) == NULL && json_object_set(tokens, key, name) != 0)
+            return no_memory(err);
+    }
+    return GM_OK;
+}
+
+/* Where no file names a token, transformers has it from the tokenizer's class. */
+static enum gm_status special_token_assume(struct gm_model_files *files, const json_t *config,
+                                           const char *key, uint32_t id, struct gm_error *err)
+{
+    if (id == GM_TOKEN_NONE || json_object_get(config, key) != NULL ||
+        json_object_get(files->special_tokens, key) != NULL)
+        return GM_OK;
+    const struct gm_bytes name = gm_tokenizer_text(files->tokenizer, id);
+    if (name.size_bytes > 0 &&
+        json_object_set_new(files->special_tokens, key,
+                            json_stringn_nocheck((const char *)name.data, name.size_bytes)) != 0)
+        return no_memory(err);
+    return GM_OK;
+}
+
+static enum gm_status special_tokens_find(const char *folder, json_t *config,
+                                          struct gm_model_files *files, struct gm_error *err)
+{
+    json_t *map, *tokens = files->special_tokens;
+    GM_TRY(special_tokens_take(config, tokens, err));
+    GM_TRY(special_tokens_take(json_object_get(config, "extra_special_tokens"), tokens, err));
+    GM_TRY(json_read(folder, "special_tokens_map.json", &map, err));
+    const enum gm_status status = special_tokens_take(map, tokens, err);
+    json_decref(map);
+    GM_TRY(status);
+    GM_TRY(special_token_assume(files, config, "bos_token", gm_tokenizer_first(files->tokenizer),
+                                err));
+    return special_token_assume(files, config, "eos_token", files->end, err);
+}
+
+static enum gm_status chat_find(const char *folder, const char *template_path, json_t *config,
+                                struct gm_model_files *files, struct gm_error *err)
+{
+    files->templates = json_object();
+    files->special_tokens = json_object();
+    if (files->templates == NULL || files->special_tokens == NULL)
+        return no_memory(err);
+    GM_TRY(template_path != NULL ? template_read(template_path, "default", files->templates, err)
+                                 : templates_find(folder, config, files->templates, err));
+    const json_t *source = json_object_get(files->templates, "default");
+    if (source != NULL)
+        files->chat = gm_chat_find(gm_json_bytes(source));
+    return special_tokens_find(folder, config, files, err);
 }
 
 /* ---- the end ---- */
 
-static void stop_add(struct gm_model_files *voice, uint32_t id)
+void gm_model_files_stop_add(struct gm_model_files *voice, uint32_t id)
 {
     for (uint32_t i = 0; i < voice->stop_count; i++) {
         if (voice->stops[i] == id)
@@ -92,8 +168,8 @@ static void stops_add(struct gm_model_files *voice, const json_t *config)
     const json_t *each;
     size_t i;
     if (json_is_integer(ids) && json_integer_value(ids) >= 0)
-        stop_add(voice, (uint32_t)json_integer_value(ids));
-    json_array_foreach(ids, i, each) stop_add(voice, (uint32_t)json_integer_value(each));
+        gm_model_files_stop_add(voice, (uint32_t)json_integer_value(ids));
+    json_array_foreach(ids, i, each) gm_model_files_stop_add(voice, (uint32_t)json_integer_value(each));
 }
 
 /* The tokenizer's config names it, as a text or as an object; older models have only its id. */
@@ -105,14 +181,14 @@ static void end_find(struct gm_model_files *voice, const json_t *config, const j
         name = json_object_get(name, "content");
     voice->end = json_is_string(name) ? gm_tokenizer_find(voice->tokenizer, json_string_value(name))
                                       : GM_TOKEN_NONE;
-    stop_add(voice, voice->end);
+    gm_model_files_stop_add(voice, voice->end);
     stops_add(voice, model);
     stops_add(voice, use);
     if (voice->end == GM_TOKEN_NONE && voice->stop_count > 0)
         voice->end = voice->stops[0];
 }
 
-enum gm_status gm_model_files_open(const char *folder, struct gm_model_files *out,
+enum gm_status gm_model_files_open_with(const char *folder, const char *template_path, struct gm_model_files *out,
                                    struct gm_error *err)
 {
     *out = (struct gm_model_files){0};
@@ -132,35 +208,27 @@ enum gm_status gm_model_files_open(const char *folder, struct gm_model_files *ou
     if (status == GM_OK)
         status = json_read(folder, "generation_config.json", &use, err);
     if (status == GM_OK) {
-        out->chat = chat_find(folder, config);
         end_find(out, config, model, use);
-    } else {
-        gm_model_files_close(out);
+        status = chat_find(folder, template_path, config, out, err);
     }
+    if (status != GM_OK)
+        gm_model_files_close(out);
     json_decref(config);
     json_decref(model);
     json_decref(use);
     return status;
 }
 
-enum gm_status gm_model_files_open_with(const char *folder, const char *template_path,
-                                        struct gm_model_files *out, struct gm_error *err)
+enum gm_status gm_model_files_open(const char *folder, struct gm_model_files *out,
+                                   struct gm_error *err)
 {
-    struct gm_buf text;
-    GM_TRY(gm_model_files_open(folder, out, err));
-    if (template_path == NULL)
-        return GM_OK;
-    gm_buf_init(&text, FILE_MAX);
-    const enum gm_status status = gm_file_read(template_path, &text, err);
-    out->chat = gm_chat_find(gm_buf_view(&text));
-    gm_buf_fini(&text);
-    if (status != GM_OK)
-        gm_model_files_close(out);
-    return status;
+    return gm_model_files_open_with(folder, NULL, out, err);
 }
 
 void gm_model_files_close(struct gm_model_files *voice)
 {
     gm_tokenizer_free(voice->tokenizer);
+    json_decref(voice->templates);
+    json_decref(voice->special_tokens);
     *voice = (struct gm_model_files){0};
 }

@@ -6,11 +6,15 @@
 
 #include "text/chat.h"
 
+struct json_t;
+
 enum { GM_MODEL_FILES_STOPS_MAX = 8 };
 
 struct gm_model_files {
     struct gm_tokenizer *tokenizer;
-    const struct gm_chat_format *chat;        /* NULL: no template, or none that we know */
+    const struct gm_chat_format *chat;        /* NULL: the template is not a built-in one */
+    struct json_t *templates; /* Jinja sources by name: "default", "tool_use" */
+    struct json_t *special_tokens; /* "bos_token" and its like, as templates see them */
     uint32_t end;                             /* behind every text; GM_TOKEN_NONE: nothing */
     uint32_t stops[GM_MODEL_FILES_STOPS_MAX]; /* after one of these an answer is over */
     uint32_t stop_count;
@@ -25,5 +29,8 @@ enum gm_status gm_model_files_open_with(const char *folder, const char *template
                                         struct gm_model_files *out,
                                         struct gm_error *err) GM_MUST_USE;
 void gm_model_files_close(struct gm_model_files *voice);
+
+/* Adds a token to `stops`, unless it is GM_TOKEN_NONE or there already. */
+void gm_model_files_stop_add(struct gm_model_files *voice, uint32_t id);
 
 #endif

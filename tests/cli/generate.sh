@@ -45,7 +45,7 @@ echo 12 | cmp - said.txt
 
 expect 2 'one of --prompt and --prompt-tokens' generate model
 expect 2 'the prompt has 0 tokens' generate model --prompt ''
-expect 3 'no chat template that gradmill knows' generate model --chat --prompt Hi
+expect 3 'the model has no chat template' generate model --chat --prompt Hi
 expect 2 'needs --chat' generate model --prompt Hi --system 'Be brief.'
 expect 2 '"256" is not' generate model --prompt-tokens 1,256
 expect 2 -- '--window' generate model --prompt a --window 33

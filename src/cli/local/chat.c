@@ -5,58 +5,42 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/mem.h"
+#include "text/chat_json.h"
+#include "text/chat_template.h"
 #include "text/unicode.h"
 
 struct talk {
     struct gm_generator *teller;
-    struct gm_chat_message *messages; /* with texts of their own */
-    size_t count, first;              /* first: 1 when the system message stands first */
+    struct gm_chat_template *template;
+    json_t *messages;
+    size_t first; /* 1 when the system message stands first */
 };
 
-static enum gm_status message_add(struct talk *talk, enum gm_role role, struct gm_bytes text,
+static enum gm_status message_add(struct talk *talk, const char *role, struct gm_bytes text,
                                   struct gm_error *err)
 {
-    struct gm_chat_message *messages =
-        gm_mem_resize(talk->messages, talk->count + 1, sizeof *messages);
-    uint8_t *copy = gm_mem_new(text.size_bytes, 1);
-    if (messages != NULL)
-        talk->messages = messages;
-    if (messages == NULL || copy == NULL) {
-        gm_mem_free(copy);
-        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    }
-    if (text.size_bytes > 0)
-        memcpy(copy, text.data, text.size_bytes);
-    messages[talk->count++] =
-        (struct gm_chat_message){.role = role, .text = {copy, text.size_bytes}};
-    return GM_OK;
+    if (gm_utf8_prefix(text) < text.size_bytes)
+        return gm_error_set(err, GM_INVALID, "the %s message is not valid UTF-8", role);
+    json_t *message = json_pack("{s:s,s:o}", "role", role, "content", gm_json_from_bytes(text));
+    return json_array_append_new(talk->messages, message) == 0
+               ? GM_OK
+               : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
 }
 
 /* The oldest question and its answer. */
 static void messages_forget(struct talk *talk)
 {
-    for (int i = 0; i < 2; i++) {
-        gm_mem_free((void *)talk->messages[talk->first].text.data);
-        talk->count--;
-        memmove(talk->messages + talk->first, talk->messages + talk->first + 1,
-                (talk->count - talk->first) * sizeof *talk->messages);
-    }
+    for (int i = 0; i < 2; i++)
+        (void)json_array_remove(talk->messages, talk->first);
 }
 
 static enum gm_status tokens_write(const struct talk *talk, struct gm_buf *ids,
                                    struct gm_error *err)
 {
-    const struct gm_model_files *voice = &talk->teller->speech.voice;
-    struct gm_text_sample passage;
-    gm_text_sample_init(&passage);
-    enum gm_status status =
-        gm_chat_write(voice->chat, talk->messages, talk->count, true, &passage, err);
+    struct gm_conversation conversation = {.messages = talk->messages};
     ids->size_bytes = 0;
-    if (status == GM_OK)
-        status = gm_tokenizer_encode(voice->tokenizer, gm_buf_view(&passage.text), true, ids, err);
-    gm_text_sample_fini(&passage);
-    return status;
+    return gm_chat_template_prompt(talk->template, &conversation, json_array_size(talk->messages),
+                                   ids, err);
 }
 
 /* What the model can look back on, answer included, bounds what it is reminded of. */
@@ -66,7 +50,7 @@ static enum gm_status question_begin(struct talk *talk, struct gm_error *err)
     struct gm_buf ids;
     gm_buf_init(&ids, SIZE_MAX);
     enum gm_status status = tokens_write(talk, &ids, err);
-    while (status == GM_OK && talk->count - talk->first > 2 &&
+    while (status == GM_OK && json_array_size(talk->messages) - talk->first > 2 &&
            ids.size_bytes / sizeof(uint32_t) + teller->wanted > teller->writer.window) {
         messages_forget(talk);
         status = tokens_write(talk, &ids, err);
@@ -82,14 +66,14 @@ static enum gm_status question_answer(struct talk *talk, struct gm_bytes questio
 {
     struct gm_generator *teller = talk->teller;
     struct gm_buf answer;
-    GM_TRY(message_add(talk, GM_ROLE_USER, question, err));
+    GM_TRY(message_add(talk, "user", question, err));
     GM_TRY(question_begin(talk, err));
     GM_TRY(gm_generator_go(teller, err));
     gm_buf_init(&answer, SIZE_MAX);
     gm_token_io_text(&teller->speech, teller->tokens + teller->before_count,
                      teller->count - teller->before_count, &answer);
     answer.size_bytes = gm_utf8_prefix(gm_buf_view(&answer)); /* it may end amid a character */
-    enum gm_status status = message_add(talk, GM_ROLE_ASSISTANT, gm_buf_view(&answer), err);
+    enum gm_status status = message_add(talk, "assistant", gm_buf_view(&answer), err);
     gm_buf_fini(&answer);
     return status;
 }
@@ -135,15 +119,19 @@ enum gm_status gm_chat_run(struct gm_generator *teller, const char *system, cons
                            struct gm_error *err)
 {
     struct talk talk = {.teller = teller};
-    enum gm_status status = GM_OK;
-    if (teller->speech.voice.chat == NULL)
+    enum gm_status status = gm_chat_template_open(&teller->speech.voice, &talk.template, err);
+    if (status == GM_NOT_FOUND)
         return gm_error_set(err, GM_UNSUPPORTED,
-                            "--chat: the model has no chat template that gradmill knows; use "
-                            "--prompt alone to continue a text");
+                            "--chat: the model has no chat template; use --prompt alone to "
+                            "continue a text");
+    GM_TRY(status);
+    /* A base model's EOS token is often not the one that ends a turn. */
+    gm_model_files_stop_add(&teller->speech.voice, gm_chat_template_turn_end(talk.template));
+    talk.messages = json_array();
     if (system != NULL)
-        status = message_add(&talk, GM_ROLE_SYSTEM,
+        status = message_add(&talk, "system",
                              (struct gm_bytes){(const uint8_t *)system, strlen(system)}, err);
-    talk.first = talk.count;
+    talk.first = json_array_size(talk.messages);
     if (status == GM_OK && question == NULL)
         status = lines_answer(&talk, answered, err);
     else if (status == GM_OK)
@@ -151,8 +139,7 @@ enum gm_status gm_chat_run(struct gm_generator *teller, const char *system, cons
             &talk, (struct gm_bytes){(const uint8_t *)question, strlen(question)}, err);
     if (status == GM_OK && question != NULL)
         status = answered(teller, err);
-    for (size_t i = 0; i < talk.count; i++)
-        gm_mem_free((void *)talk.messages[i].text.data);
-    gm_mem_free(talk.messages);
+    json_decref(talk.messages);
+    gm_chat_template_free(talk.template);
     return status;
 }

@@ -1,0 +1,215 @@
+#include "text/chat_check.h"
+
+#include <stdio.h>
+
+#include "text/chat_json.h"
+
+enum { KEY_SIZE = 96, PHRASE_MAX_BYTES = 64 };
+
+#define ADVICE "; remove it, or set \"chat_template\" in the job to a template that writes it"
+
+/* ---- what was read ---- */
+
+static const char *read_key(char out[static KEY_SIZE], const json_t *object, const char *key)
+{
+    (void)snprintf(out, KEY_SIZE, "%p %.60s", (const void *)object, key != NULL ? key : "");
+    return out;
+}
+
+void gm_chat_check_on_read(void *ctx, const json_t *object, const char *key)
+{
+    struct gm_chat_check *check = ctx;
+    char name[KEY_SIZE];
+    if (key != NULL && (strcmp(key, "role") == 0 || strcmp(key, "content") == 0))
+        return;
+    const bool matters =
+        object == check->variables
+            ? key == NULL || strcmp(key, "tools") == 0
+            : json_object_size(object) > 2 && json_object_get(object, "role") != NULL;
+    if (matters &&
+        json_object_set_new_nocheck(check->reads, read_key(name, object, key), json_true()) != 0)
+        check->out_of_memory = true;
+}
+
+static bool was_read(const struct gm_chat_check *check, const json_t *object, const char *key)
+{
+    char name[KEY_SIZE];
+    return json_object_get(check->reads, read_key(name, object, key)) != NULL ||
+           json_object_get(check->reads, read_key(name, object, NULL)) != NULL;
+}
+
+enum gm_status gm_chat_check_unread(const struct gm_chat_check *check, json_t *unread,
+                                    struct gm_error *err)
+{
+    static const char *const checked[] = {"role",     "content",   "tool_calls",
+                                          "thinking", "reasoning", "reasoning_content"};
+    json_t *message, *value;
+    const char *key;
+    size_t i;
+    json_array_foreach(check->messages, i, message)
+    {
+        json_object_foreach(message, key, value)
+        {
+            char name[KEY_SIZE];
+            bool read = !gm_json_is_filled(value);
+            for (size_t k = 0; k < sizeof checked / sizeof *checked && !read; k++)
+                read = strcmp(key, checked[k]) == 0;
+            if (read || was_read(check, message, key))
+                continue;
+            (void)snprintf(name, sizeof name, "messages[].%.60s", key);
+            GM_TRY(gm_json_count(unread, name, err));
+        }
+    }
+    return GM_OK;
+}
+
+/* ---- what was written ---- */
+
+/* The rendering, and where the last phrase was found in it: the next is most likely behind. */
+struct written {
+    struct gm_bytes text;
+    size_t at;
+};
+
+static bool phrase_find(struct written *written, struct gm_bytes phrase)
+{
+    const struct gm_bytes text = written->text;
+    const size_t size = phrase.size_bytes < PHRASE_MAX_BYTES ? phrase.size_bytes : PHRASE_MAX_BYTES;
+    if (size == 0 || text.size_bytes == 0)
+        return size == 0;
+    const uint8_t *found =
+        memmem(text.data + written->at, text.size_bytes - written->at, phrase.data, size);
+    if (found == NULL)
+        return memmem(text.data, text.size_bytes, phrase.data, size) != NULL;
+    written->at = (size_t)(found - text.data);
+    return true;
+}
+
+static bool is_letter(uint8_t byte)
+{
+    return byte >= 0x80 || (byte >= '0' && byte <= '9') ||
+           ((byte | 0x20) >= 'a' && (byte | 0x20) <= 'z');
+}
+
+/* Templates trim, escape and split texts, but leave a phrase of plain words as it is. A text
+   counts as written if its longest phrase is, or its last one. */
+static bool is_written(struct written *written, struct gm_bytes text)
+{
+    struct gm_bytes longest = {0}, last = {0};
+    for (size_t at = 0; at < text.size_bytes; at++) {
+        if (!is_letter(text.data[at]))
+            continue;
+        last = (struct gm_bytes){text.data + at, 0};
+        for (; at < text.size_bytes && (is_letter(text.data[at]) || text.data[at] == ' '); at++) {
+            if (text.data[at] != ' ')
+                last.size_bytes = (size_t)(text.data + at + 1 - last.data);
+        }
+        longest = last.size_bytes > longest.size_bytes ? last : longest;
+    }
+    if (phrase_find(written, longest) || phrase_find(written, last))
+        return true;
+    /* Trimming may have taken white space beyond ASCII off its ends. */
+    const size_t third = longest.size_bytes / 3;
+    const bool wide = longest.data[0] >= 0x80 || longest.data[longest.size_bytes - 1] >= 0x80;
+    return wide && (longest.size_bytes < 12 ||
+                    phrase_find(written, (struct gm_bytes){longest.data + third, third}));
+}
+
+/* Takes what stands between "<think>" and the last "</think>" off the front of an answer. */
+static struct gm_bytes reasoning_take(struct gm_bytes *answer)
+{
+    static const char open[] = "<think>", close[] = "</think>";
+    struct gm_bytes reasoning = {answer->data, 0};
+    const uint8_t *found;
+    while ((found = memmem(answer->data, answer->size_bytes, close, strlen(close))) != NULL) {
+        if (reasoning.data == answer->data)
+            reasoning.size_bytes = (size_t)(found - answer->data);
+        answer->size_bytes -= (size_t)(found - answer->data) + strlen(close);
+        answer->data = found + strlen(close);
+    }
+    if ((found = memmem(reasoning.data, reasoning.size_bytes, open, strlen(open))) != NULL) {
+        reasoning.size_bytes -= (size_t)(found - reasoning.data) + strlen(open);
+        reasoning.data = found + strlen(open);
+    }
+    return reasoning;
+}
+
+/* Of tools and of tool calls. */
+static bool names_are_written(struct written written, const json_t *list)
+{
+    const json_t *each;
+    size_t i;
+    json_array_foreach(list, i, each)
+    {
+        const json_t *function = json_object_get(each, "function");
+        const json_t *name = json_object_get(function != NULL ? function : each, "name");
+        if (!is_written(&written, gm_json_bytes(name)))
+            return false;
+    }
+    return true;
+}
+
+static enum gm_status lost(const char *what, struct gm_error *err)
+{
+    return gm_error_set(err, GM_UNSUPPORTED, "the chat template leaves out %s" ADVICE, what);
+}
+
+static enum gm_status message_check(const struct gm_chat_check *check, const json_t *message,
+                                    bool is_history, struct written *written, bool *dropped,
+                                    struct gm_error *err)
+{
+    const json_t *content = json_object_get(message, "content");
+    const json_t *calls = json_object_get(message, "tool_calls");
+    const struct gm_bytes field = gm_json_bytes(json_object_get(message, "reasoning_content"));
+    struct written aside = *written;
+    if (calls != NULL &&
+        !(was_read(check, message, "tool_calls") && names_are_written(*written, calls)))
+        return lost("its \"tool_calls\"", err);
+    if (!is_written(&aside, field)) {
+        if (!is_history || !check->writes_reasoning)
+            return lost("its reasoning (\"reasoning_content\" or \"thinking\")", err);
+        *dropped = true;
+    }
+    for (size_t i = 0; i == 0 || i < json_array_size(content); i++) {
+        struct gm_bytes text = gm_json_bytes(
+            json_is_array(content) ? json_object_get(json_array_get(content, i), "text") : content);
+        aside = *written;
+        if (gm_json_has_role(message, "assistant") && !is_written(&aside, reasoning_take(&text))) {
+            if (!is_history)
+                return lost("its reasoning between <think> and </think>", err);
+            *dropped = true;
+        }
+        if (!is_written(written, text))
+            return lost(calls != NULL ? "its \"content\" beside \"tool_calls\"" : "this message",
+                        err);
+    }
+    return GM_OK;
+}
+
+enum gm_status gm_chat_check_text(const struct gm_chat_check *check, struct gm_bytes text,
+                                  bool *reasoning_dropped, struct gm_error *err)
+{
+    const json_t *tools = gm_json_field(check->variables, "tools");
+    struct written written = {text, 0};
+    const json_t *message;
+    size_t i, last_user = 0;
+    *reasoning_dropped = false;
+    if (check->out_of_memory)
+        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    if (tools != NULL &&
+        !(was_read(check, check->variables, "tools") && names_are_written(written, tools)))
+        return lost("the field \"tools\"", err);
+    json_array_foreach(check->messages, i, message)
+    {
+        last_user = gm_json_has_role(message, "user") ? i : last_user;
+    }
+    json_array_foreach(check->messages, i, message)
+    {
+        const enum gm_status status =
+            message_check(check, message, i < last_user, &written, reasoning_dropped, err);
+        if (status != GM_OK)
+            return gm_error_at(err, status, "message %zu (%.20s)", i + 1,
+                               json_string_value(json_object_get(message, "role")));
+    }
+    return GM_OK;
+}
