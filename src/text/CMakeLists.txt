@@ -4,4 +4,8 @@ gm_library(NAME gm_text FOLDER text
   SOURCES bpe.c chat.c matcher.c model_files.c pretokenize.c sample.c tokenizer.c tokenizer_file.c unicode.c vocab.c
     jinja/builtins.c jinja/expression.c jinja/filters.c jinja/lex.c jinja/machine.c jinja/operators.c
     jinja/parse.c jinja/print.c jinja/render.c jinja/scope.c jinja/strings.c jinja/value.c
+          chat_check.c chat_mask.c chat_template.c
   DEPENDS gm_base gm_trust PkgConfig::JANSSON)
+# For memmem.
+set_source_files_properties(chat_check.c chat_mask.c chat_template.c
+  PROPERTIES COMPILE_DEFINITIONS _GNU_SOURCE)

@@ -24,6 +24,9 @@ static enum gm_status json_read(const char *folder, const char *name, json_t **o
     enum gm_status status = path == NULL ? GM_NO_MEMORY : gm_file_read(path, &text, &why);
     if (status == GM_OK) {
         status = gm_json_decode(gm_buf_view(&text), 0, GM_JSON_MEMORY_SMALL, out, &line, &why);
+        /* transformers writes 10^30 as an integer where "model_max_length" has no limit. */
+        if (status == GM_INVALID)
+            status = gm_json_decode(gm_buf_view(&text), JSON_DECODE_INT_AS_REAL, GM_JSON_MEMORY_SMALL, out, &line, &why);
         if (status != GM_OK)
             (void)gm_error_at(&why, status, "%s", path);
     }

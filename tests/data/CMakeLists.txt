@@ -9,3 +9,7 @@ gm_test(NAME test_data_text SOURCES test_text.c DEPENDS gm_data)
 if(TARGET test_data_text)
   target_compile_definitions(test_data_text PRIVATE GM_SOURCE_FOLDER="${PROJECT_SOURCE_DIR}")
 endif()
+gm_test(NAME test_data_text_record SOURCES test_text_record.c DEPENDS gm_data)
+gm_program(NAME data_record_tokens SOURCES record_tokens.c DEPENDS gm_data)
+gm_script_test(NAME data_compare_records SCRIPT compare_records.sh
+  ARGS $<TARGET_FILE:data_record_tokens> LABELS ci)

@@ -47,10 +47,9 @@ static enum gm_status people_read(struct gm_text_file *file, const char *person,
     gm_json_records_init(&records, file);
     while ((status = gm_json_records_next(&records, &record, &line, err)) == GM_OK &&
            record != NULL) {
-        enum gm_record_kind kind;
         status = person_read(record, person, who, err);
         if (status == GM_OK)
-            status = gm_text_record_read(record, NULL, &kind, NULL, err);
+            status = gm_text_record_site_check(record, err);
         json_decref(record);
         if (status != GM_OK) {
             (void)gm_error_at(err, status, "%s:%" PRIu64, file->file.path, line);
