@@ -1,9 +1,11 @@
 #include "train/compose_sites.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "base/mem.h"
 #include "job/card.h"
+#include "text/model_files.h"
 #include "train/compose_data.h"
 #include "train/compose_weights.h"
 
@@ -136,12 +138,41 @@ void gm_compose_rounds(struct gm_composed *out)
         .judge_count = recipe->judges ? recipe->evaluate[0].count : 0};
 }
 
+/* Sites skip the conversations that they cannot write, and tell the requester nothing. Whether
+   they have any is private too, so the base's own template is only a reason to warn. */
+static enum gm_status template_check(struct gm_composed *out, struct gm_error *err)
+{
+    const struct gm_job *job = out->job;
+    struct gm_model_files files;
+    struct gm_error why;
+    char *path = job->chat_template != NULL ? gm_job_path(job, job->chat_template) : NULL;
+    if (job->chat_template != NULL && path == NULL)
+        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    const enum gm_status status = gm_model_files_open_with(job->base, path, &files, &why);
+    const bool built_in = files.chat != NULL;
+    gm_mem_free(path);
+    gm_model_files_close(&files);
+    if (status == GM_NOT_FOUND && job->chat_template == NULL) /* an outline has only the config */
+        return GM_OK;
+    if (status != GM_OK)
+        return gm_error_set(err, status, "%s", why.text);
+    if (!built_in && job->chat_template != NULL)
+        return gm_error_set(err, GM_UNSUPPORTED,
+                            "chat_template: federated sites use only the built-in chat templates, "
+                            "and %s is not one of them",
+                            job->chat_template);
+    if (!built_in)
+        (void)snprintf(out->text.notes, sizeof out->text.notes, "%s",
+                       "The model has none of the built-in chat templates, so the sites will skip "
+                       "all conversations and train only on texts and completions.\n");
+    return GM_OK;
+}
+
 /* What the requester has is for evaluations, all of it up to a few batches. */
-enum gm_status gm_compose_sites(struct gm_composed *out, struct gm_error *err)
+static enum gm_status evaluation_take(struct gm_composed *out, struct gm_error *err)
 {
     struct gm_recipe *recipe = &out->recipe;
     const struct gm_job_train *train = &out->job->train;
-    GM_TRY(sites_take(out, err));
     if (out->job->data.x == NULL && out->job->data.path == NULL) {
         memcpy(recipe->evaluate, recipe->train, sizeof recipe->evaluate);
         return GM_OK;
@@ -156,4 +187,11 @@ enum gm_status gm_compose_sites(struct gm_composed *out, struct gm_error *err)
     }
     recipe->evaluate_every = (uint32_t)train->eval_every;
     return GM_OK;
+}
+
+enum gm_status gm_compose_sites(struct gm_composed *out, struct gm_error *err)
+{
+    GM_TRY(sites_take(out, err));
+    GM_TRY(evaluation_take(out, err));
+    return out->recipe.texts && out->job->base != NULL ? template_check(out, err) : GM_OK;
 }
