@@ -280,7 +280,8 @@ static enum gm_status pair_answer_check(const struct gm_record_messages *message
 {
     const size_t size = json_array_size(messages->list);
     if (count == 0 || count == size)
-        return gm_error_set(err, GM_INVALID, "a pair needs a prompt and two answers, but %s is empty",
+        return gm_error_set(err, GM_INVALID,
+                            "a pair needs a prompt and two answers, but %s is empty",
                             count == 0 ? "an answer" : "the prompt");
     for (size_t i = size - count; i < size; i++) {
         if (messages->learned.data[i] == 0 &&
@@ -516,9 +517,10 @@ enum gm_status gm_record_reader_encode(struct gm_record_reader *reader, const js
     gm_sample_tokens_clear(&result->rejected);
     GM_TRY(reader->options.site ? site_encode(reader, record, err)
                                 : record_encode(reader, record, err));
-    const bool whole = result->tokens.ids.status == GM_OK && result->tokens.learned.status == GM_OK &&
-                       result->rejected.ids.status == GM_OK &&
-                       result->rejected.learned.status == GM_OK && reader->prompt_ids.status == GM_OK;
+    const bool whole =
+        result->tokens.ids.status == GM_OK && result->tokens.learned.status == GM_OK &&
+        result->rejected.ids.status == GM_OK && result->rejected.learned.status == GM_OK &&
+        reader->prompt_ids.status == GM_OK;
     return whole ? GM_OK : no_memory(err);
 }
 

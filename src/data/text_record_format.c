@@ -31,7 +31,30 @@ bool gm_text_record_known(const json_t *record)
 
 bool gm_text_record_field(const char *name)
 {
-    static const char *const keys[] = {"text", "prompt", "completion", "messages", "conversations", "instruction", "input", "context", "output", "response", "history", "system", "tools", "functions", "chat_template_kwargs", "chosen", "rejected", "preferred_output", "non_preferred_output", "input_ids", "labels", "completion_mask", "assistant_masks", "attention_mask"};
+    static const char *const keys[] = {"text",
+                                       "prompt",
+                                       "completion",
+                                       "messages",
+                                       "conversations",
+                                       "instruction",
+                                       "input",
+                                       "context",
+                                       "output",
+                                       "response",
+                                       "history",
+                                       "system",
+                                       "tools",
+                                       "functions",
+                                       "chat_template_kwargs",
+                                       "chosen",
+                                       "rejected",
+                                       "preferred_output",
+                                       "non_preferred_output",
+                                       "input_ids",
+                                       "labels",
+                                       "completion_mask",
+                                       "assistant_masks",
+                                       "attention_mask"};
     for (size_t i = 0; i < sizeof keys / sizeof *keys; i++) {
         if (strcmp(name, keys[i]) == 0)
             return true;
@@ -190,8 +213,8 @@ static bool is_pair(const json_t *record)
 static enum gm_status supervised_find(struct gm_record_format *format, const json_t *record,
                                       bool has_template, struct gm_error *err)
 {
-    const bool masked = has(record, "labels") || has(record, "completion_mask") ||
-                        has(record, "assistant_masks");
+    const bool masked =
+        has(record, "labels") || has(record, "completion_mask") || has(record, "assistant_masks");
     const bool texts = has(record, "messages") || has(record, "prompt") || has(record, "text");
     json_t **answer = &format->answers[0];
     format->kind = GM_RECORD_ANSWER;
@@ -249,7 +272,8 @@ static enum gm_status strings_split(struct gm_record_format *format, struct gm_e
     format->prompt = gm_json_from_bytes((struct gm_bytes){a.data, at});
     for (int i = 0; i < 2; i++) {
         const struct gm_bytes whole = i == 0 ? a : b;
-        json_t *rest = gm_json_from_bytes((struct gm_bytes){whole.data + at, whole.size_bytes - at});
+        json_t *rest =
+            gm_json_from_bytes((struct gm_bytes){whole.data + at, whole.size_bytes - at});
         json_decref(format->answers[i]);
         GM_TRY(made(format->answers[i] = rest, err));
     }
@@ -361,7 +385,8 @@ static enum gm_status unread_refuse(const struct gm_record_format *format, const
     if (json_is_false(weight) || (json_is_number(weight) && json_number_value(weight) != 1))
         return gm_error_set(err, GM_UNSUPPORTED,
                             "a \"weight\" for the whole record is not supported; remove the field");
-    if (json_is_false(json_object_get(record, "label")) && gm_record_format_reads(format, "completion"))
+    if (json_is_false(json_object_get(record, "label")) &&
+        gm_record_format_reads(format, "completion"))
         return gm_error_set(err, GM_UNSUPPORTED,
                             "\"label\": false marks a completion that should not be learned; "
                             "remove such records");

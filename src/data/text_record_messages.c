@@ -26,8 +26,9 @@ static enum gm_status string_parse(const json_t *string, const char *key, json_t
                                    struct gm_error *err)
 {
     int line;
-    const enum gm_status status = gm_json_decode(gm_json_bytes(string), JSON_DECODE_ANY | JSON_ALLOW_NUL,
-                                                 GM_JSON_MEMORY_SMALL, out, &line, err);
+    const enum gm_status status =
+        gm_json_decode(gm_json_bytes(string), JSON_DECODE_ANY | JSON_ALLOW_NUL,
+                       GM_JSON_MEMORY_SMALL, out, &line, err);
     return status == GM_OK ? GM_OK : gm_error_at(err, status, "the string \"%s\"", key);
 }
 
@@ -44,8 +45,9 @@ enum gm_status gm_record_json_get(const json_t *record, const char *key, json_ty
     if (gm_json_is_filled(value) && json_typeof(value) == type)
         *out = json_incref(value);
     else if (gm_json_is_filled(value))
-        status = gm_error_set(err, GM_INVALID, "\"%s\" is %s, expected %s", key,
-                              gm_record_type_name(value), type == JSON_ARRAY ? "a list" : "an object");
+        status =
+            gm_error_set(err, GM_INVALID, "\"%s\" is %s, expected %s", key,
+                         gm_record_type_name(value), type == JSON_ARRAY ? "a list" : "an object");
     json_decref(value);
     return status;
 }
@@ -103,7 +105,8 @@ static enum gm_status call_add(json_t *calls, json_t *given, struct gm_error *er
     if (!json_is_string(json_object_get(function, "name")))
         return gm_error_set(err, GM_INVALID, "a tool call has no \"name\"");
     const bool flat = function == given;
-    const char *key = flat && json_object_get(given, "arguments") == NULL ? "parameters" : "arguments";
+    const char *key =
+        flat && json_object_get(given, "arguments") == NULL ? "parameters" : "arguments";
     GM_TRY(gm_record_json_get(function, key, JSON_OBJECT, &arguments, err));
     json_t *call = json_copy(given);
     function = json_copy(function);
@@ -167,7 +170,8 @@ static bool role_is_mentioned(const struct gm_chat_template *template, const cha
     char single[48], twice[48];
     (void)snprintf(single, sizeof single, "'%s'", role);
     (void)snprintf(twice, sizeof twice, "\"%s\"", role);
-    return gm_chat_template_mentions(template, single) || gm_chat_template_mentions(template, twice);
+    return gm_chat_template_mentions(template, single) ||
+           gm_chat_template_mentions(template, twice);
 }
 
 static enum gm_status role_read(const struct gm_chat_template *template, json_t *message,
@@ -227,8 +231,8 @@ static enum gm_status content_read(json_t *message, struct gm_error *err)
 {
     const json_t *content = json_object_get(message, "content");
     const json_t *first = json_array_get(content, 0);
-    const bool has_parts = json_is_array(content) &&
-                           (!gm_json_has_role(message, "tool") || json_object_get(first, "type") != NULL);
+    const bool has_parts = json_is_array(content) && (!gm_json_has_role(message, "tool") ||
+                                                      json_object_get(first, "type") != NULL);
     if (json_is_string(content))
         return GM_OK;
     if (has_parts)
@@ -252,7 +256,8 @@ static enum gm_status reasoning_read(json_t *message, struct gm_error *err)
         if (value != NULL && !json_is_string(value))
             return gm_error_set(err, GM_INVALID, "\"%s\" is %s, expected a string", keys[i],
                                 gm_record_type_name(value));
-        if (gm_json_is_filled(value) && gm_json_is_filled(reasoning) && !json_equal(value, reasoning))
+        if (gm_json_is_filled(value) && gm_json_is_filled(reasoning) &&
+            !json_equal(value, reasoning))
             return gm_error_set(err, GM_INVALID, "has two different reasonings; remove \"%s\"",
                                 keys[i]);
         reasoning = value == NULL || gm_json_is_filled(reasoning) ? reasoning : value;
@@ -297,9 +302,9 @@ static enum gm_status media_refuse(const json_t *message, struct gm_error *err)
     static const char *const keys[] = {"images", "image", "audio", "videos", "refusal"};
     for (size_t i = 0; i < sizeof keys / sizeof *keys; i++) {
         if (gm_json_is_filled(json_object_get(message, keys[i])))
-            return gm_error_set(err, GM_UNSUPPORTED,
-                                "\"%s\" is not read; only the text in \"content\" can be trained on",
-                                keys[i]);
+            return gm_error_set(
+                err, GM_UNSUPPORTED,
+                "\"%s\" is not read; only the text in \"content\" can be trained on", keys[i]);
     }
     return GM_OK;
 }
@@ -354,9 +359,10 @@ static enum gm_status message_add(struct gm_record_messages *messages, json_t *g
 enum gm_status gm_record_messages_add(struct gm_record_messages *messages, json_t *value,
                                       const char *role, bool learns, struct gm_error *err)
 {
-    json_t *list = json_is_array(value)    ? json_incref(value)
-                   : json_is_string(value) ? json_pack("[{s:s,s:O}]", "role", role, "content", value)
-                                           : json_pack("[O]", value);
+    json_t *list = json_is_array(value) ? json_incref(value)
+                   : json_is_string(value)
+                       ? json_pack("[{s:s,s:O}]", "role", role, "content", value)
+                       : json_pack("[O]", value);
     enum gm_status status = stored(list == NULL, err);
     for (size_t i = 0; i < json_array_size(list) && status == GM_OK; i++) {
         const size_t number = json_array_size(messages->list) + 1;

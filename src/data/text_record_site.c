@@ -80,7 +80,8 @@ static enum gm_status chat_read(const json_t *asked, const json_t *answer,
     struct chat chat = {.room = json_array_size(asked) + json_array_size(answer)};
     if (format == NULL && out != NULL)
         return gm_error_set(err, GM_UNSUPPORTED,
-                            "a conversation, but federated sites use only the built-in chat templates, and the model's is not one of them");
+                            "a conversation, but federated sites use only the built-in chat "
+                            "templates, and the model's is not one of them");
     chat.messages = gm_mem_new(chat.room, sizeof *chat.messages);
     chat.joined = gm_mem_new(chat.room, sizeof *chat.joined);
     if (chat.messages == NULL || chat.joined == NULL) {
@@ -109,8 +110,8 @@ static void text_add(struct gm_text_sample *out, const json_t *text, bool learne
 }
 
 enum gm_status gm_text_record_site_read(const json_t *record, const struct gm_chat_format *chat,
-                                   enum gm_record_kind *kind, struct gm_text_sample *out,
-                                   struct gm_error *err)
+                                        enum gm_record_kind *kind, struct gm_text_sample *out,
+                                        struct gm_error *err)
 {
     const json_t *messages = json_object_get(record, "messages");
     const json_t *prompt = json_object_get(record, "prompt");
@@ -153,8 +154,19 @@ static enum gm_status fields_refuse(const json_t *object, const char *const *key
 
 static enum gm_status messages_check(const json_t *list, struct gm_error *err)
 {
-    static const char *const keys[] = {"reasoning_content", "thinking", "reasoning", "tool_calls",
-                                       "function_call", "images", "image", "audio", "refusal", "train", "training", "loss", NULL};
+    static const char *const keys[] = {"reasoning_content",
+                                       "thinking",
+                                       "reasoning",
+                                       "tool_calls",
+                                       "function_call",
+                                       "images",
+                                       "image",
+                                       "audio",
+                                       "refusal",
+                                       "train",
+                                       "training",
+                                       "loss",
+                                       NULL};
     const json_t *message;
     size_t i;
     json_array_foreach(list, i, message)
@@ -174,8 +186,9 @@ static enum gm_status messages_check(const json_t *list, struct gm_error *err)
 
 enum gm_status gm_text_record_site_check(const json_t *record, struct gm_error *err)
 {
-    static const char *const keys[] = {"system", "tools",  "functions", "chat_template_kwargs",
-                                       "images", "image",  "videos",    "audios", NULL};
+    static const char *const keys[] = {"system", "tools", "functions", "chat_template_kwargs",
+                                       "images", "image", "videos",    "audios",
+                                       NULL};
     enum gm_record_kind kind;
     GM_TRY(gm_text_record_site_read(record, NULL, &kind, NULL, err));
     if (kind == GM_RECORD_TEXT)

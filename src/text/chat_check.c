@@ -22,10 +22,9 @@ void gm_chat_check_on_read(void *ctx, const json_t *object, const char *key)
     char name[KEY_SIZE];
     if (key != NULL && (strcmp(key, "role") == 0 || strcmp(key, "content") == 0))
         return;
-    const bool matters =
-        object == check->variables
-            ? key == NULL || strcmp(key, "tools") == 0
-            : json_object_size(object) > 2 && json_object_get(object, "role") != NULL;
+    const bool matters = object == check->variables ? key == NULL || strcmp(key, "tools") == 0
+                                                    : json_object_size(object) > 2 &&
+                                                          json_object_get(object, "role") != NULL;
     if (matters &&
         json_object_set_new_nocheck(check->reads, read_key(name, object, key), json_true()) != 0)
         check->out_of_memory = true;

@@ -252,12 +252,12 @@ static enum gm_status turns_find(const struct gm_chat_rendering *in, bool all, s
     gm_buf_fini(&search.unasked);
     if (status == GM_OK)
         return GM_OK;
-    return gm_error_set(err, status == GM_INVALID ? GM_UNSUPPORTED : status,
-                        "%.260s. Write the record as \"prompt\" and \"completion\" with one answer%s",
-                        why.text,
-                        all ? ""
-                            : ", or set \"chat_template\" in the job to a template with "
-                              "{% generation %} blocks");
+    return gm_error_set(
+        err, status == GM_INVALID ? GM_UNSUPPORTED : status,
+        "%.260s. Write the record as \"prompt\" and \"completion\" with one answer%s", why.text,
+        all ? ""
+            : ", or set \"chat_template\" in the job to a template with "
+              "{% generation %} blocks");
 }
 
 /* ---- the mask ---- */

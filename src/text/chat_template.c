@@ -152,7 +152,7 @@ static enum gm_status template_probe(struct gm_chat_template *template, struct g
     GM_TRY(probe(template, false, false, &template->takes_strings, err));
     const bool parts = template->takes_parts && !template->takes_strings;
     GM_TRY(probe(template, parts, true, &written, err));
-    template->writes_reasoning = written && text_after(template, reasoning).data != NULL;
+    template->writes_reasoning = written &&text_after(template, reasoning).data != NULL;
     GM_TRY(probe(template, parts, false, &written, err));
     const struct gm_bytes closing = text_after(template, answer);
     return closing.size_bytes > 0 ? turn_end_find(template, closing, err) : GM_OK;
@@ -245,8 +245,8 @@ static enum gm_status contents_adapt(const struct gm_chat_template *template, js
         if (json_is_array(content) && !(template->takes_parts && speaks))
             failed |= json_object_set_new(message, "content", parts_join(content));
         else if (json_is_string(content) && template->takes_parts && !template->takes_strings)
-            failed |= json_object_set_new(message, "content",
-                                          json_pack("[{s:s,s:O}]", "type", "text", "text", content));
+            failed |= json_object_set_new(
+                message, "content", json_pack("[{s:s,s:O}]", "type", "text", "text", content));
     }
     return failed == 0 ? GM_OK : no_memory(err);
 }
@@ -301,16 +301,16 @@ static bool some_have(const json_t *messages, const char *key)
 /* ---- conversations ---- */
 
 /* Where a built-in template gives the same text, its mask is taken: that is fast, and the same at
-   federated sites and in all releases. *done says whether `out`, which was empty, has the sample. */
+   federated sites and in all releases. *done says whether `out`, which was empty, has the sample.
+ */
 static enum gm_status built_in_write(const struct gm_chat_template *template,
                                      const struct gm_conversation *conversation,
                                      struct gm_text_sample *out, bool *done, struct gm_error *err)
 {
     const json_t *list = conversation->messages;
     const size_t count = json_array_size(list);
-    *done = template->model->chat != NULL &&
-            json_object_size(conversation->variables) == 0 && !some_have(list, "tool_calls") &&
-            !some_have(list, "reasoning_content");
+    *done = template->model->chat != NULL && json_object_size(conversation->variables) == 0 &&
+            !some_have(list, "tool_calls") && !some_have(list, "reasoning_content");
     if (!*done)
         return GM_OK;
     struct gm_chat_message *messages = gm_mem_new(count, sizeof *messages);
@@ -322,7 +322,8 @@ static enum gm_status built_in_write(const struct gm_chat_template *template,
         messages[i].learned = conversation->learned[i] != 0;
         *done = gm_role_find(json_string_value(json_object_get(each, "role")), &messages[i].role);
     }
-    *done = *done && gm_chat_write(template->model->chat, messages, count, false, out, NULL) == GM_OK;
+    *done =
+        *done && gm_chat_write(template->model->chat, messages, count, false, out, NULL) == GM_OK;
     gm_mem_free(messages);
     if (out->text.status != GM_OK)
         return no_memory(err);

@@ -26,7 +26,8 @@ static enum gm_status json_read(const char *folder, const char *name, json_t **o
         status = gm_json_decode(gm_buf_view(&text), 0, GM_JSON_MEMORY_SMALL, out, &line, &why);
         /* transformers writes 10^30 as an integer where "model_max_length" has no limit. */
         if (status == GM_INVALID)
-            status = gm_json_decode(gm_buf_view(&text), JSON_DECODE_INT_AS_REAL, GM_JSON_MEMORY_SMALL, out, &line, &why);
+            status = gm_json_decode(gm_buf_view(&text), JSON_DECODE_INT_AS_REAL,
+                                    GM_JSON_MEMORY_SMALL, out, &line, &why);
         if (status != GM_OK)
             (void)gm_error_at(&why, status, "%s", path);
     }
@@ -172,7 +173,8 @@ static void stops_add(struct gm_model_files *voice, const json_t *config)
     size_t i;
     if (json_is_integer(ids) && json_integer_value(ids) >= 0)
         gm_model_files_stop_add(voice, (uint32_t)json_integer_value(ids));
-    json_array_foreach(ids, i, each) gm_model_files_stop_add(voice, (uint32_t)json_integer_value(each));
+    json_array_foreach(ids, i, each)
+        gm_model_files_stop_add(voice, (uint32_t)json_integer_value(each));
 }
 
 /* The tokenizer's config names it, as a text or as an object; older models have only its id. */
@@ -191,8 +193,8 @@ static void end_find(struct gm_model_files *voice, const json_t *config, const j
         voice->end = voice->stops[0];
 }
 
-enum gm_status gm_model_files_open_with(const char *folder, const char *template_path, struct gm_model_files *out,
-                                   struct gm_error *err)
+enum gm_status gm_model_files_open_with(const char *folder, const char *template_path,
+                                        struct gm_model_files *out, struct gm_error *err)
 {
     *out = (struct gm_model_files){0};
     char *path = gm_path_join(folder, "tokenizer.json");

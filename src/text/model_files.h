@@ -13,8 +13,8 @@ enum { GM_MODEL_FILES_STOPS_MAX = 8 };
 struct gm_model_files {
     struct gm_tokenizer *tokenizer;
     const struct gm_chat_format *chat;        /* NULL: the template is not a built-in one */
-    struct json_t *templates; /* Jinja sources by name: "default", "tool_use" */
-    struct json_t *special_tokens; /* "bos_token" and its like, as templates see them */
+    struct json_t *templates;                 /* Jinja sources by name: "default", "tool_use" */
+    struct json_t *special_tokens;            /* "bos_token" and its like, as templates see them */
     uint32_t end;                             /* behind every text; GM_TOKEN_NONE: nothing */
     uint32_t stops[GM_MODEL_FILES_STOPS_MAX]; /* after one of these an answer is over */
     uint32_t stop_count;

@@ -8,13 +8,12 @@
 enum { TEXT_SIZE = 1 << 16 };
 
 #define TURN(text) "<|start|>{{ m.role }}\n" text "<|end|>"
-#define ASKS "{% if add_generation_prompt %}<|start|>assistant\n{% endif %}"
+#define ASKS       "{% if add_generation_prompt %}<|start|>assistant\n{% endif %}"
 #define EACH(body) "{% for m in messages %}" body "{% endfor %}"
-#define PLAIN EACH(TURN("{{ m.content }}")) ASKS
+#define PLAIN      EACH(TURN("{{ m.content }}")) ASKS
 #define TOOLS                                                                                      \
-    "{{ tools | tojson if tools else '' }}" EACH(                                                  \
-        TURN("{{ m.content }}{% for c in m.tool_calls %}{{ c.function | tojson }}{% endfor %}"))   \
-        ASKS
+    "{{ tools | tojson if tools else '' }}" EACH(TURN(                                             \
+        "{{ m.content }}{% for c in m.tool_calls %}{{ c.function | tojson }}{% endfor %}")) ASKS
 /* As Qwen3's: only the last turn has its reasoning. */
 #define THINKS                                                                                     \
     EACH(TURN("{% if loop.last and m.role == 'assistant' %}<think>{{ m.reasoning_content }}"       \
@@ -25,12 +24,12 @@ enum { TEXT_SIZE = 1 << 16 };
          "{% else %}{{ m.content }}{% endif %}<|end|>")                                            \
     "{% if add_generation_prompt %}assistant:{% endif %}"
 
-#define USER(text) "{'role': 'user', 'content': '" text "'}"
-#define ANSWER(text) "{'role': 'assistant', 'content': '" text "'}"
+#define USER(text)              "{'role': 'user', 'content': '" text "'}"
+#define ANSWER(text)            "{'role': 'assistant', 'content': '" text "'}"
 #define ANSWER_WITH(text, more) "{'role': 'assistant', 'content': '" text "', " more "}"
-#define CHAT(messages) "{'messages': [" messages "]}"
-#define Q(text) "<|start|>user\n" text "<|end|>"
-#define A(text) "<|start|>assistant\n{{" text "<|end|>}}"
+#define CHAT(messages)          "{'messages': [" messages "]}"
+#define Q(text)                 "<|start|>user\n" text "<|end|>"
+#define A(text)                 "<|start|>assistant\n{{" text "<|end|>}}"
 
 struct place {
     struct gm_folder folder;
@@ -68,7 +67,8 @@ static void place_read(struct place *place, const char *config, struct gm_record
     struct gm_error err = {0};
     tokenizer_write(&place->folder);
     gm_folder_write(&place->folder, "tokenizer_config.json", config, strlen(config));
-    cr_assert_eq(gm_model_files_open(place->folder.path, &place->model, &err), GM_OK, "%s", err.text);
+    cr_assert_eq(gm_model_files_open(place->folder.path, &place->model, &err), GM_OK, "%s",
+                 err.text);
     options.model = &place->model;
     cr_assert_eq(gm_record_reader_new(&options, &place->reader, &err), GM_OK);
 }
@@ -79,9 +79,10 @@ static void place_open(struct place *place, const char *template, struct gm_reco
     if (template != NULL)
         gm_folder_write(&place->folder, "chat_template.jinja", template, strlen(template));
     /* The number is beyond 64 bits, as in many published files. */
-    place_read(place,
-               "{\"eos_token\": \"<|eos|>\", \"model_max_length\": 1000000000000000019884624838656}",
-               options);
+    place_read(
+        place,
+        "{\"eos_token\": \"<|eos|>\", \"model_max_length\": 1000000000000000019884624838656}",
+        options);
 }
 
 static void place_close(struct place *place)
@@ -110,7 +111,11 @@ static char *tokens_show(const struct place *place, const struct gm_sample_token
             gm_tokenizer_text(place->model.tokenizer, gm_load_u32(tokens->ids.data + 4 * i));
         const bool turns = learned != (tokens->learned.data[i] != 0);
         learned ^= turns;
-        at += snprintf(at, 32, "%s%.*s", !turns ? "" : learned ? "{{" : "}}", (int)text.size_bytes, text.data);
+        at += snprintf(at, 32, "%s%.*s",
+                       !turns    ? ""
+                       : learned ? "{{"
+                                 : "}}",
+                       (int)text.size_bytes, text.data);
     }
     return at + snprintf(at, 3, "%s", learned ? "}}" : "");
 }
@@ -148,14 +153,16 @@ static void examples_check(const char *template, struct gm_record_options option
     place_open(&place, template, options);
     for (; examples->record != NULL; examples++) {
         const char *got = shown(&place, examples->record), *expected = examples->expected;
-        cr_expect(expected[0] == '!' ? strstr(got, expected + 1) != NULL : strcmp(got, expected) == 0,
+        cr_expect(expected[0] == '!' ? strstr(got, expected + 1) != NULL
+                                     : strcmp(got, expected) == 0,
                   "%s\ngives: %s\nexpected: %s", examples->record, got, expected);
     }
     place_close(&place);
 }
 
 #define EXAMPLES(...) ((const struct example[]){__VA_ARGS__, {NULL, NULL}})
-#define CHECK(template, ...) examples_check(template, (struct gm_record_options){0}, EXAMPLES(__VA_ARGS__))
+#define CHECK(template, ...)                                                                       \
+    examples_check(template, (struct gm_record_options){0}, EXAMPLES(__VA_ARGS__))
 
 Test(text_record, texts_get_bos_and_eos_once)
 {
@@ -167,42 +174,53 @@ Test(text_record, texts_get_bos_and_eos_once)
           {"{'prompt': 'q', 'completion': 'a', 'system': 's'}", "!\"system\" is not read"},
           {"{'prompt': 'q', 'completion': 'a', 'label': false}", "!should not be learned"},
           {"{'prompt': 'q', 'chosen': 'a', 'rejected': 'b'}", "!needs \"objective\": \"dpo\""},
-          {"{'question': 'q'}", "!found \"question\""},
-          {CHAT(USER("q")), "!the chat template: "});
+          {"{'question': 'q'}", "!found \"question\""}, {CHAT(USER("q")), "!the chat template: "});
 }
 
 Test(text_record, formats_of_conversations_give_the_same_sample)
 {
     const char *const same = "<|start|>system\ns<|end|>" Q("q") A("a");
-    CHECK(PLAIN, {"{'system': 's', 'messages': [" USER("q") "," ANSWER("a") "]}", same},
-          {CHAT("{'role': 'developer', 'content': 's'}," USER("q") "," ANSWER("a<|end|>")), same},
-          {"{'conversations': [{'from': 'system', 'value': 's'}, {'from': 'human', 'value': 'q'},"
-           "{'from': 'gpt', 'value': 'a', 'weight': null}]}", same},
-          {"{'system': 's', 'instruction': 'q', 'input': '', 'output': 'a'}", same},
-          {"{'system': 's', 'prompt': [" USER("q") "], 'completion': [" ANSWER("a") "]}", same},
-          {"{'system': 's', 'prompt': [{'role': 'user', 'content': [{'type': 'text', 'text': 'q'}]}],"
-           "'completion': 'a'}", same},
-          {"{'instruction': 'q', 'input': 'i', 'output': 'a', 'history': [['p', 'b']]}",
-           Q("p") "<|start|>assistant\nb<|end|>" Q("q\n\ni") A("a")});
+    CHECK(
+        PLAIN, {"{'system': 's', 'messages': [" USER("q") "," ANSWER("a") "]}", same},
+        {CHAT("{'role': 'developer', 'content': 's'}," USER("q") "," ANSWER("a<|end|>")), same},
+        {"{'conversations': [{'from': 'system', 'value': 's'}, {'from': 'human', 'value': 'q'},"
+         "{'from': 'gpt', 'value': 'a', 'weight': null}]}",
+         same},
+        {"{'system': 's', 'instruction': 'q', 'input': '', 'output': 'a'}", same},
+        {"{'system': 's', 'prompt': [" USER("q") "], 'completion': [" ANSWER("a") "]}", same},
+        {"{'system': 's', 'prompt': [{'role': 'user', 'content': [{'type': 'text', 'text': 'q'}]}],"
+         "'completion': 'a'}",
+         same},
+        {"{'instruction': 'q', 'input': 'i', 'output': 'a', 'history': [['p', 'b']]}",
+         Q("p") "<|start|>assistant\nb<|end|>" Q("q\n\ni") A("a")});
     CHECK(NULL, {CHAT(USER("q")), "!the model has no chat template: set \"chat_template\""},
           {"{'instruction': 'q', 'output': 'a'}",
-           "<|bos|>Below is an instruction that describes a task. Write a response that appropriately "
+           "<|bos|>Below is an instruction that describes a task. Write a response that "
+           "appropriately "
            "completes the request.\n\n### Instruction:\nq\n\n### Response:\n{{a<|eos|>}}"});
 }
 
 Test(text_record, what_the_template_would_lose_is_refused)
 {
-    CHECK(PLAIN, {CHAT(USER("q") "," ANSWER_WITH("a", "'thinking': 'why'")), "!message 2 (assistant): the chat template leaves out its reasoning"},
-          {"{'tools': [{'name': 'q'}], 'messages': [" USER("q") "]}", "!leaves out the field \"tools\""},
-          {CHAT(USER("q") "," ANSWER_WITH("", "'function_call': {'name': 'q'}")), "!leaves out its \"tool_calls\""},
+    CHECK(PLAIN,
+          {CHAT(USER("q") "," ANSWER_WITH("a", "'thinking': 'why'")),
+           "!message 2 (assistant): the chat template leaves out its reasoning"},
+          {"{'tools': [{'name': 'q'}], 'messages': [" USER("q") "]}",
+           "!leaves out the field \"tools\""},
+          {CHAT(USER("q") "," ANSWER_WITH("", "'function_call': {'name': 'q'}")),
+           "!leaves out its \"tool_calls\""},
           {CHAT(USER("q") "," ANSWER_WITH("a", "'weight': 0.5")), "!message 2: \"weight\" must be"},
           {CHAT(USER("q") "," ANSWER_WITH("a", "'train': false")), "!\"train\" is not read"},
           {CHAT("{'role': 'bot', 'content': 'a'}"), "!the role \"bot\" is not supported"},
-          {CHAT("{'role': 'user', 'content': [{'type': 'image_url'}]}"), "!(image_url) has no \"text\""},
+          {CHAT("{'role': 'user', 'content': [{'type': 'image_url'}]}"),
+           "!(image_url) has no \"text\""},
           {"{'images': ['a.png'], 'messages': [" USER("q") "]}", "!\"images\" is not read"},
-          {"{'system': 's', 'messages': [{'role': 'system', 'content': 't'}]}", "!a different system message"});
-    CHECK(EACH("{% if m.role != 'system' %}" TURN("{{ m.content.split('</think>')[-1] }}") "{% endif %}") ASKS,
-          {"{'system': 'Be brief', 'messages': [" USER("q") "]}", "!message 1 (system): the chat template leaves out this message"},
+          {"{'system': 's', 'messages': [{'role': 'system', 'content': 't'}]}",
+           "!a different system message"});
+    CHECK(EACH("{% if m.role != 'system' %}" TURN(
+              "{{ m.content.split('</think>')[-1] }}") "{% endif %}") ASKS,
+          {"{'system': 'Be brief', 'messages': [" USER("q") "]}",
+           "!message 1 (system): the chat template leaves out this message"},
           {CHAT(USER("q") "," ANSWER("<think>why</think>a")), "!between <think> and </think>"});
 }
 
@@ -211,32 +229,47 @@ Test(text_record, tool_calls_are_learned_and_their_results_are_not)
 #define CALL "{\"name\": \"f\", \"arguments\": {\"x\": 1}}"
     const char *const same = "[{\"type\": \"function\", \"function\": {\"name\": \"f\"}}]" Q("q")
         A(CALL) "<|start|>tool\nr<|end|>" A("a");
-    CHECK(TOOLS,
-          {"{'tools': [{'type': 'function', 'function': {'name': 'f'}}], 'messages': [" USER("q")
-           ", {'role': 'assistant', 'content': null, 'tool_calls': [{'id': '1', 'function': "
-           "{'name': 'f', 'arguments': '{\\'x\\':1}'}}]}, {'role': 'tool', 'content': 'r'}," ANSWER("a") "]}", same},
-          {"{'functions': '[{\\'name\\': \\'f\\'}]', 'messages': [" USER("q")
-           ", {'role': 'assistant', 'function_call': {'name': 'f', 'arguments': {'x': 1}}},"
-           "{'role': 'function', 'content': 'r'}," ANSWER("a") "]}", same},
-          {CHAT(ANSWER_WITH("", "'function_call': {'name': 'f', 'arguments': '{'}")), "!the string \"arguments\": not valid JSON"});
+    CHECK(
+        TOOLS,
+        {"{'tools': [{'type': 'function', 'function': {'name': 'f'}}], 'messages': [" USER(
+             "q") ", {'role': 'assistant', 'content': null, 'tool_calls': [{'id': '1', 'function': "
+                  "{'name': 'f', 'arguments': '{\\'x\\':1}'}}]}, {'role': 'tool', 'content': "
+                  "'r'}," ANSWER("a") "]}",
+         same},
+        {"{'functions': '[{\\'name\\': \\'f\\'}]', 'messages': [" USER(
+             "q") ", {'role': 'assistant', 'function_call': {'name': 'f', 'arguments': {'x': 1}}},"
+                  "{'role': 'function', 'content': 'r'}," ANSWER("a") "]}",
+         same},
+        {CHAT(ANSWER_WITH("", "'function_call': {'name': 'f', 'arguments': '{'}")),
+         "!the string \"arguments\": not valid JSON"});
     /* As DeepSeek's, which adds strings. */
-    CHECK(EACH(TURN("{% if m.content is none %}{{ m.tool_calls[0].function.name + m.tool_calls[0].function.arguments }}{% else %}{{ m.content }}{% endif %}")) ASKS,
-          {CHAT(USER("q") "," ANSWER_WITH("", "'function_call': {'name': 'f', 'arguments': {'x': 1}}")), Q("q") A("f{\"x\": 1}")});
+    CHECK(EACH(TURN("{% if m.content is none %}{{ m.tool_calls[0].function.name + "
+                    "m.tool_calls[0].function.arguments }}{% else %}{{ m.content }}{% endif %}"))
+              ASKS,
+          {CHAT(USER("q") "," ANSWER_WITH("",
+                                          "'function_call': {'name': 'f', 'arguments': {'x': 1}}")),
+           Q("q") A("f{\"x\": 1}")});
 }
 
 #define TWO_TURNS(more) CHAT(USER("p") "," ANSWER_WITH("b", more) "," USER("q") "," ANSWER("a"))
 
 Test(text_record, masks_hold_where_prefixes_are_not_stable)
 {
-    CHECK(PLAIN, {TWO_TURNS("'weight': false"), Q("p") "<|start|>assistant\nb<|end|>" Q("q") A("a")});
-    CHECK(THINKS, {TWO_TURNS("'reasoning_content': 'why'"), Q("p") A("b") Q("q") A("<think></think>a")},
-          {CHAT(USER("q") "," ANSWER_WITH("a", "'reasoning': 'why'")), Q("q") A("<think>why</think>a")});
-    CHECK(PLAIN "{% if not add_generation_prompt %}{{ eos_token }}{% endif %}",
-          {TWO_TURNS("'weight': 1"), Q("p") A("b") Q("q") "<|start|>assistant\n{{a<|end|><|eos|>}}"});
+    CHECK(PLAIN,
+          {TWO_TURNS("'weight': false"), Q("p") "<|start|>assistant\nb<|end|>" Q("q") A("a")});
+    CHECK(THINKS,
+          {TWO_TURNS("'reasoning_content': 'why'"), Q("p") A("b") Q("q") A("<think></think>a")},
+          {CHAT(USER("q") "," ANSWER_WITH("a", "'reasoning': 'why'")),
+           Q("q") A("<think>why</think>a")});
+    CHECK(
+        PLAIN "{% if not add_generation_prompt %}{{ eos_token }}{% endif %}",
+        {TWO_TURNS("'weight': 1"), Q("p") A("b") Q("q") "<|start|>assistant\n{{a<|end|><|eos|>}}"});
     CHECK(PLAIN "{% if add_generation_prompt %}<think>{% endif %}",
           {TWO_TURNS("'weight': 1"), Q("p") A("b") Q("q") A("a")});
     /* Without a mark at the end of each turn nothing says where an earlier one ends. */
-    CHECK(EACH("{{ m.role }}:{{ '!' if loop.last else '' }}{{ m.content }} ") "{{ 'assistant:' if add_generation_prompt else '' }}",
+    CHECK(EACH("{{ m.role }}:{{ '!' if loop.last else '' }}{{ m.content }} ") "{{ 'assistant:' if "
+                                                                              "add_generation_"
+                                                                              "prompt else '' }}",
           {TWO_TURNS("'weight': 1"), "!cannot tell which tokens are message 2's"});
 }
 
@@ -244,12 +277,14 @@ Test(text_record, masks_follow_generation_blocks_and_weights)
 {
     const char *const last = "user:p<|end|>assistant:b<|end|>user:q<|end|>assistant:{{a}}<|end|>";
     CHECK(MARKED("m.role == 'assistant'"), {TWO_TURNS("'weight': 0"), last},
-          {TWO_TURNS("'weight': 1"), "user:p<|end|>assistant:{{b}}<|end|>user:q<|end|>assistant:{{a}}<|end|>"});
+          {TWO_TURNS("'weight': 1"),
+           "user:p<|end|>assistant:{{b}}<|end|>user:q<|end|>assistant:{{a}}<|end|>"});
     CHECK(MARKED("loop.last"), {TWO_TURNS("'weight': 0"), last}, {TWO_TURNS("'weight': 1"), last});
     CHECK(MARKED("false"), {TWO_TURNS("'weight': 1"), "!mark nothing in this conversation"});
 }
 
-/* Beyond the length at which prefixes are shortened, which a template that counts does not allow. */
+/* Beyond the length at which prefixes are shortened, which a template that counts does not allow.
+ */
 Test(text_record, long_conversations_have_the_same_masks)
 {
     static char record[TEXT_SIZE], expected[TEXT_SIZE];
@@ -258,21 +293,25 @@ Test(text_record, long_conversations_have_the_same_masks)
         for (int i = 1; i <= 60; i++) {
             at += snprintf(record + at, 200, USER("q") "," ANSWER("a") "%s", i < 60 ? "," : "]}");
             to += counts ? snprintf(expected + to, 200, Q("%dq") A("%da"), 2 * i - 1, 2 * i)
-                         : snprintf(expected + to, 200, Q("q") A("%sa"), i < 60 ? "" : "<think></think>");
+                         : snprintf(expected + to, 200, Q("q") A("%sa"),
+                                    i < 60 ? "" : "<think></think>");
         }
-        CHECK(counts ? EACH(TURN("{{ loop.index }}{{ m.content }}")) ASKS : THINKS, {record, expected});
+        CHECK(counts ? EACH(TURN("{{ loop.index }}{{ m.content }}")) ASKS : THINKS,
+              {record, expected});
     }
 }
 
 Test(text_record, token_ids_are_taken_as_they_are)
 {
-    CHECK(NULL, {"{'input_ids': [97, 98, 99], 'labels': [-100, 98, -100]}", "a{{b}}c"},
-          {"{'input_ids': [0, 97, 98, 0], 'attention_mask': [0, 1, 1, 0]}", "{{ab}}"},
-          {"{'input_ids': [97, 98, 99], 'completion_mask': [0, 1, 1], 'assistant_masks': [1, 1, 0]}", "a{{b}}c"},
-          {"{'input_ids': [97, 260]}", "!input_ids[1] is not a token id from 0 to 259"},
-          {"{'input_ids': [97, 98], 'labels': [98, -100]}", "!labels are not shifted"},
-          {"{'input_ids': [97, 98], 'labels': [97]}", "!\"labels\" has 1 items"},
-          {"{'input_ids': [97, 98, 99], 'attention_mask': [1, 0, 1]}", "!0 between tokens"});
+    CHECK(
+        NULL, {"{'input_ids': [97, 98, 99], 'labels': [-100, 98, -100]}", "a{{b}}c"},
+        {"{'input_ids': [0, 97, 98, 0], 'attention_mask': [0, 1, 1, 0]}", "{{ab}}"},
+        {"{'input_ids': [97, 98, 99], 'completion_mask': [0, 1, 1], 'assistant_masks': [1, 1, 0]}",
+         "a{{b}}c"},
+        {"{'input_ids': [97, 260]}", "!input_ids[1] is not a token id from 0 to 259"},
+        {"{'input_ids': [97, 98], 'labels': [98, -100]}", "!labels are not shifted"},
+        {"{'input_ids': [97, 98], 'labels': [97]}", "!\"labels\" has 1 items"},
+        {"{'input_ids': [97, 98, 99], 'attention_mask': [1, 0, 1]}", "!0 between tokens"});
 }
 
 Test(text_record, pairs_share_their_prompt)
@@ -280,15 +319,22 @@ Test(text_record, pairs_share_their_prompt)
     const char *const texts = "<|bos|>It is{{ red<|eos|>}}|<|bos|>It is{{ blue<|eos|>}}";
     const char *const chats = Q("q") A("a") "|" Q("q") A("b");
     examples_check(PLAIN, (struct gm_record_options){.preference = true},
-        EXAMPLES({"{'prompt': 'It is', 'chosen': ' red', 'rejected': ' blue'}", texts},
-                 {"{'chosen': 'It is red', 'rejected': 'It is blue'}", texts},
-                 {"{'prompt': [" USER("q") "], 'chosen': [" ANSWER("a") "], 'rejected': [" ANSWER("b") "]}", chats},
-                 {"{'prompt': 'q', 'chosen': [" USER("q") "," ANSWER("a") "], 'rejected': [" USER("q") "," ANSWER("b") "]}", chats},
-                 {"{'input': " CHAT(USER("q")) ", 'preferred_output': [" ANSWER("a") "], 'non_preferred_output': [" ANSWER("b") "]}", chats},
-                 {"{'chosen': 'a', 'rejected': 'b'}", "!there is no \"prompt\""},
-                 {"{'question': 'q', 'chosen': 'It is', 'rejected': 'It was'}", "!\"question\" is not read"},
-                 {"{'prompt': 'q', 'chosen': 'a'}", "!\"rejected\" is missing"},
-                 {CHAT(USER("q")), "!since the job's objective is \"dpo\""}));
+                   EXAMPLES({"{'prompt': 'It is', 'chosen': ' red', 'rejected': ' blue'}", texts},
+                            {"{'chosen': 'It is red', 'rejected': 'It is blue'}", texts},
+                            {"{'prompt': [" USER("q") "], 'chosen': [" ANSWER(
+                                 "a") "], 'rejected': [" ANSWER("b") "]}",
+                             chats},
+                            {"{'prompt': 'q', 'chosen': [" USER("q") "," ANSWER(
+                                 "a") "], 'rejected': [" USER("q") "," ANSWER("b") "]}",
+                             chats},
+                            {"{'input': " CHAT(USER("q")) ", 'preferred_output': [" ANSWER(
+                                 "a") "], 'non_preferred_output': [" ANSWER("b") "]}",
+                             chats},
+                            {"{'chosen': 'a', 'rejected': 'b'}", "!there is no \"prompt\""},
+                            {"{'question': 'q', 'chosen': 'It is', 'rejected': 'It was'}",
+                             "!\"question\" is not read"},
+                            {"{'prompt': 'q', 'chosen': 'a'}", "!\"rejected\" is missing"},
+                            {CHAT(USER("q")), "!since the job's objective is \"dpo\""}));
 }
 
 Test(text_record, unread_fields_and_the_end_of_turns_are_told)
@@ -304,10 +350,11 @@ Test(text_record, unread_fields_and_the_end_of_turns_are_told)
     gm_buf_init(&notes, SIZE_MAX);
     gm_record_reader_notes(place.reader, &notes);
     gm_buf_append(&notes, "", 1);
-    cr_assert_str_eq((const char *)notes.data,
-                     "These fields are not read: \"id\" (2 records), \"messages[].name\" (1 record).\n"
-                     "In 1 record, the chat template leaves out the reasoning of earlier turns, so it is not "
-                     "learned. To learn it, make each turn the last one of a record.\n");
+    cr_assert_str_eq(
+        (const char *)notes.data,
+        "These fields are not read: \"id\" (2 records), \"messages[].name\" (1 record).\n"
+        "In 1 record, the chat template leaves out the reasoning of earlier turns, so it is not "
+        "learned. To learn it, make each turn the last one of a record.\n");
     gm_buf_fini(&notes);
     place_close(&place);
 }
@@ -315,13 +362,18 @@ Test(text_record, unread_fields_and_the_end_of_turns_are_told)
 Test(text_record, named_templates_get_special_tokens_and_variables)
 {
     struct place place = {.folder = gm_folder_new()};
-    place_read(&place,
-               "{\"pad_token\": {\"content\": \"P\"}, \"chat_template\": ["
-               "{\"name\": \"tool_use\", \"template\": \"{{ tools[0].name }}{{ messages[0].content }}\"},"
-               "{\"name\": \"default\", \"template\": \"{{ bos_token + pad_token + x + messages[0].content }}\"}]}",
-               (struct gm_record_options){0});
-    cr_assert_str_eq(shown(&place, "{'chat_template_kwargs': {'x': 'X'}, 'messages': [" USER("q") "]}"), "<|bos|>PXq");
-    cr_assert_str_eq(shown(&place, "{'tools': [{'name': 'f'}], 'messages': [" USER("q") "]}"), "fq");
+    place_read(
+        &place,
+        "{\"pad_token\": {\"content\": \"P\"}, \"chat_template\": ["
+        "{\"name\": \"tool_use\", \"template\": \"{{ tools[0].name }}{{ messages[0].content }}\"},"
+        "{\"name\": \"default\", \"template\": \"{{ bos_token + pad_token + x + "
+        "messages[0].content }}\"}]}",
+        (struct gm_record_options){0});
+    cr_assert_str_eq(
+        shown(&place, "{'chat_template_kwargs': {'x': 'X'}, 'messages': [" USER("q") "]}"),
+        "<|bos|>PXq");
+    cr_assert_str_eq(shown(&place, "{'tools': [{'name': 'f'}], 'messages': [" USER("q") "]}"),
+                     "fq");
     place_close(&place);
 }
 
@@ -329,17 +381,20 @@ Test(text_record, sites_run_no_template_and_take_in_nothing_that_they_would_lose
 {
     static const struct example refused[] = {
         {TWO_TURNS("'weight': false"), "must be the number 0 or 1"},
-        {TWO_TURNS("'reasoning_content': 'why'"), "message 2: \"reasoning_content\" would be left out"},
+        {TWO_TURNS("'reasoning_content': 'why'"),
+         "message 2: \"reasoning_content\" would be left out"},
         {"{'system': 's', 'messages': []}", "\"system\" would be left out"},
         {"{'conversations': []}", "a federated site expected"},
         {TWO_TURNS("'weight': 0, 'thinking': null"), ""}};
-    examples_check(PLAIN, (struct gm_record_options){.site = true},
-                   EXAMPLES({CHAT(USER("q")), "!only the built-in chat templates"},
-                            {"{'prompt': 'q', 'completion': 'a', 'system': 's'}", "<|bos|>q{{a<|eos|>}}"}));
+    examples_check(
+        PLAIN, (struct gm_record_options){.site = true},
+        EXAMPLES({CHAT(USER("q")), "!only the built-in chat templates"},
+                 {"{'prompt': 'q', 'completion': 'a', 'system': 's'}", "<|bos|>q{{a<|eos|>}}"}));
     for (size_t i = 0; i < sizeof refused / sizeof *refused; i++) {
         struct gm_error err = {0};
         json_t *record = record_parse(refused[i].record);
-        cr_expect_eq(gm_text_record_site_check(record, &err) == GM_OK, refused[i].expected[0] == '\0');
+        cr_expect_eq(gm_text_record_site_check(record, &err) == GM_OK,
+                     refused[i].expected[0] == '\0');
         cr_expect_not_null(strstr(err.text, refused[i].expected), "%s", err.text);
         json_decref(record);
     }
