@@ -54,9 +54,6 @@ uint32_t gm_record_reader_turn_end(const struct gm_record_reader *reader);
 /* Whether a federated site can take the record in: the built-in templates lose nothing of it. */
 enum gm_status gm_text_record_site_check(const json_t *record, struct gm_error *err) GM_MUST_USE;
 
-/* Whether some format has a top-level field of this name. */
-bool gm_text_record_field(const char *name);
-
 /* Whether the object is a record of a text dataset at all. */
 bool gm_text_record_known(const json_t *record);
 

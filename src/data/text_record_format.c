@@ -29,39 +29,6 @@ bool gm_text_record_known(const json_t *record)
 
 /* ---- fields ---- */
 
-bool gm_text_record_field(const char *name)
-{
-    static const char *const keys[] = {"text",
-                                       "prompt",
-                                       "completion",
-                                       "messages",
-                                       "conversations",
-                                       "instruction",
-                                       "input",
-                                       "context",
-                                       "output",
-                                       "response",
-                                       "history",
-                                       "system",
-                                       "tools",
-                                       "functions",
-                                       "chat_template_kwargs",
-                                       "chosen",
-                                       "rejected",
-                                       "preferred_output",
-                                       "non_preferred_output",
-                                       "input_ids",
-                                       "labels",
-                                       "completion_mask",
-                                       "assistant_masks",
-                                       "attention_mask"};
-    for (size_t i = 0; i < sizeof keys / sizeof *keys; i++) {
-        if (strcmp(name, keys[i]) == 0)
-            return true;
-    }
-    return false;
-}
-
 bool gm_record_format_reads(const struct gm_record_format *format, const char *key)
 {
     for (size_t i = 0; i < format->read_count; i++) {

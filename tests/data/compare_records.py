@@ -69,8 +69,10 @@ def answer(draw, reasons, **more):
     return message
 
 
-def conversation(draw, turns):
-    calls, reasons = draw.random() < 0.35, draw.random() < 0.35
+def conversation(draw, turns, source):
+    """Tools and reasoning are rare for a template that has no place for them."""
+    calls = draw.random() < (0.5 if "tools" in source else 0.05)
+    reasons = draw.random() < (0.5 if re.search(r"reasoning_content|[.'\"]thinking", source) else 0.05)
     messages = [{"role": "system", "content": text(draw)}] if draw.random() < 0.4 else []
     for _ in range(turns):
         messages.append({"role": "user", "content": text(draw)})
@@ -149,10 +151,14 @@ class Comparison:
         if self.counts[outcome] == 1 and details and (self.options.verbose or "FAILED" in outcome):
             print(f"{self.path.stem}: {outcome}", *details, sep="\n    ")
 
-    def refused(self, result):
+    def refused(self, record, result, theirs):
         if "error" not in result:
             return False
         why = next((why for part, why in REFUSALS.items() if part in result["error"]), None)
+        if why and "leaves out" in why:  # then transformers' text must lack something too
+            whole = self.tokenizer.decode([i for ids in theirs for i in ids])
+            said = re.findall(r"w\d+|Looks it up", json.dumps(record, ensure_ascii=False))
+            why = None if all(word in whole for word in said) else why
         self.count(f"refused: {why}" if why else "FAILED: refused", result["error"])
         return True
 
@@ -193,7 +199,7 @@ class Comparison:
         if expected is None:
             self.count("refused by both" if "error" in result else "taken, though transformers refuses")
             return
-        if self.refused(result):
+        if self.refused(record, result, [expected["input_ids"]]):
             return
         ids, mask = result["ids"][0], result["mask"][0]
         if ids != expected["input_ids"]:
@@ -228,8 +234,8 @@ class Comparison:
         self.count(outcome if right else "FAILED: other messages learned", shown(self.tokenizer, ids, mask))
 
     def conversations(self, draw):
-        records = [conversation(draw, draw.randint(1, 3)) for _ in range(self.options.count)]
-        records.append(conversation(draw, 20))
+        records = [conversation(draw, draw.randint(1, 3), self.source) for _ in range(self.options.count)]
+        records.append(conversation(draw, 20, self.source))
         for record, result in zip(records, self.ours(records, "sft"), strict=True):
             self.conversation_compare(record, result)
 
@@ -251,7 +257,7 @@ class Comparison:
             return None
 
     def trainers(self, draw):
-        record = conversation(draw, draw.randint(1, 2))
+        record = conversation(draw, draw.randint(1, 2), self.source)
         *prompt, good = record.pop("messages")
         bad, start, ends = answer(draw, False), text(draw), [text(draw), text(draw)]
         pairs = [
@@ -266,7 +272,7 @@ class Comparison:
                 expected = self.prepared(each)
                 if expected is None:
                     self.count(f"{name}: TRL refuses")
-                elif self.refused(result):
+                elif self.refused(each, result, expected[0]):
                     continue
                 elif result["ids"] != expected[0]:
                     self.other_ids(each, result["ids"][0], expected[0][0])

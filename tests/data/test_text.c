@@ -159,9 +159,8 @@ Test(text, that_cannot_be_read_is_refused_with_its_cause)
          "a.jsonl:2: not valid JSON: "},
         {"a.jsonl",
          "{\"text\": \"a\"}\n{\"text\": ", "a.jsonl:2: the object that begins here does not end"},
-        {"a.jsonl", "{\"instruction\": \"a\", \"output\": \"b\"}",
-         "a.jsonl:1: expected \"text\", \"messages\", or \"prompt\" and \"completion\", found "
-         "\"instruction\", \"output\""},
+        {"a.jsonl", "{\"question\": \"a\", \"answer\": \"b\"}",
+         "or \"input_ids\", found \"question\", \"answer\""},
         {"a.json", "[{\"text\": \"a\"}, 7]", "a.json:1: expected an object: { ... }"},
         {"a.json", "[{\"text\": \"a\"}\n", "a.json:2: the array does not end"},
         {"a.jsonl", "\n\n{\"messages\": [{\"role\": \"user\", \"content\": \"a\"}]}",
