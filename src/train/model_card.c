@@ -104,7 +104,7 @@ static bool seal_remove(char *text)
 {
     char seal[SEAL_CHARS];
     const size_t seal_size = seal_make(seal, "", 0), size = text == NULL ? 0 : strlen(text);
-    if (size < seal_size)
+    if (text == NULL || size < seal_size)
         return false;
     seal_make(seal, text, size - seal_size);
     if (strcmp(text + size - seal_size, seal) != 0)
@@ -164,17 +164,17 @@ static void base_note(struct card *card, const char *name, const char *folder, b
 /* `base` NULL: the one that the adapter names. */
 static void base_find(struct card *card, const char *base)
 {
-    const char *name = base != NULL ? base : text_get(card->adapter, "base_model_name_or_path");
+    const char *path = base != NULL ? base : text_get(card->adapter, "base_model_name_or_path");
     const char *revision = base != NULL ? NULL : text_get(card->adapter, "revision");
     char pinned[2 * (GM_HUB_NAME_SIZE + GM_HUB_REVISION_SIZE)], *folder;
-    bool pulled;
-    if (name == NULL)
+    bool pulled = false;
+    if (path == NULL)
         return;
-    (void)snprintf(pinned, sizeof pinned, "%s@%s", name, revision == NULL ? "" : revision);
-    const char *full = revision == NULL ? name : pinned;
-    if (gm_pretrained_find(name, full, &folder, &pulled, NULL) != GM_OK)
+    (void)snprintf(pinned, sizeof pinned, "%s@%s", path, revision == NULL ? "" : revision);
+    const char *name = revision == NULL ? path : pinned;
+    if (gm_pretrained_find(path, name, &folder, &pulled, NULL) != GM_OK)
         folder = NULL;
-    base_note(card, folder != NULL && !pulled ? name : full, folder, pulled);
+    base_note(card, folder != NULL && !pulled ? path : name, folder, pulled);
     gm_mem_free(folder);
 }
 

@@ -49,7 +49,7 @@ cat >chat.jinja <<'END'
 {%- for m in messages %}{{ '<|im_start|>' + m.role + '\n' + m.content + '<|im_end|>\n' }}{% endfor %}
 {%- if add_generation_prompt %}{{ '<|im_start|>assistant\n' }}{% endif %}
 END
-echo '{"messages": [{"role": "user", "content": "Lit?"}, {"role": "assistant", "content": "Yes."}]}' >chats.jsonl
+echo '{"messages": [{"role": "user", "content": "Lit?"}, {"role": "assistant", "content": "Yes."}]}' | sed p >chats.jsonl
 
 # Each kind of adapter starts as its base, learns, and gives the same when it is merged or goes on.
 tune plain '"base": "tied"' '"adapter": {"rank": 2},' 1
@@ -101,7 +101,7 @@ refused() { # CODE PATTERN MODEL ADAPTER
 }
 refused 3 'modules_to_save.*"head": the model has no such layer' '&' '"modules_to_save": ["head"]'
 refused 3 'leaves no layer' '&' '"modules": ["lm_head"], "modules_to_save": ["lm_head"]'
-refused 5 'q_proj is quantized' '&, "quantize": "q8"' '"modules_to_save": ["q_proj"]'
+refused 3 'q_proj is quantized' '&, "quantize": "q8"' '"modules_to_save": ["q_proj"]'
 refused 3 'has 379 tokens.*377.*resize_token_embeddings' '"base": "short"' '&'
 expect 3 'has 379 tokens, its base 377.*resize_token_embeddings(379)' merge a3 --out none --base short
 expect 2 'holds no adapter' merge tied --out none
