@@ -61,7 +61,8 @@ enum gm_status gm_adapter_rows_check(const struct gm_safetensors *file, const st
     return GM_OK;
 }
 
-/* Whether the tensors are equal; with `rounded`, up to a rounding to bf16 or f16. */
+/* Whether the tensors are equal; with `rounded`, up to a rounding to 16 bits and the noise that
+   transformers adds to new rows. */
 static enum gm_status weights_compare(const struct gm_weight *left, const struct gm_weight *right,
                                       bool rounded, bool *same, struct gm_error *err)
 {
@@ -73,7 +74,7 @@ static enum gm_status weights_compare(const struct gm_weight *left, const struct
         GM_TRY(gm_weight_read(left, GM_DTYPE_F32, first, part, a, err));
         GM_TRY(gm_weight_read(right, GM_DTYPE_F32, first, part, b, err));
         for (uint64_t i = 0; i < part; i++)
-            *same = *same && !(fabsf(a[i] - b[i]) > (rounded ? (fabsf(b[i]) / 128) + 1e-7F : 0));
+            *same = *same && !(fabsf(a[i] - b[i]) > (rounded ? (fabsf(b[i]) / 128) + 1e-4F : 0));
     }
     return GM_OK;
 }

@@ -169,11 +169,32 @@ def check(gradmill, at, name, settings):
     print(f"{name}: gradients off by at most {worst:.1e}, logits by {apart:.1e}")
 
 
+def resized_check(gradmill, at):
+    """PEFT's adapter for added tokens needs a resized base, and takes no other model for it."""
+    adapter_make(at, CASES["llama"], {"target_modules": ["q_proj"]}, torch.float32)
+    model_make(CASES["llama"], 8).save_pretrained(at + "/other")
+    for source, name in (("other", "wrong"), ("base", "resized"), ("base", "trained-on")):
+        model = hf.AutoModelForCausalLM.from_pretrained(f"{at}/{source}")
+        model.resize_token_embeddings(100)
+        model.save_pretrained(f"{at}/{name}")
+    adapted = peft.get_peft_model(model, peft.LoraConfig(target_modules=ENDS, init_lora_weights=False))
+    adapted.save_pretrained(at + "/added")
+    merge = (gradmill, "merge", at + "/added", "--out", at + "/merged")
+    for options, cause in (((), "resize_token_embeddings(100)"),
+                           (("--base", at + "/wrong"), "trained on another base")):
+        done = subprocess.run(merge + options, check=False, capture_output=True, text=True)
+        assert done.returncode == 3 and cause in done.stderr, done.stderr
+    run(*merge, "--base", at + "/resized")
+    merged, x = hf.AutoModelForCausalLM.from_pretrained(at + "/merged"), torch.tensor([[3, 99, 98]])
+    assert off(merged(input_ids=x).logits, adapted(input_ids=x).logits) <= 1e-4
+
+
 if __name__ == "__main__":
     if len(sys.argv) != 3:
         sys.exit(__doc__)
     torch.set_num_threads(1)
     hf.utils.logging.disable_progress_bar()
     warnings.simplefilter("ignore")
+    resized_check(sys.argv[1], os.path.join(sys.argv[2], "resized"))
     for number, (case, kind) in enumerate([*END_ADAPTERS, *ADAPTERS.items()]):
         check(sys.argv[1], os.path.join(sys.argv[2], str(number)), case, kind)
