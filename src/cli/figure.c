@@ -16,6 +16,15 @@ void gm_figure_print(const char *name, float value)
         (void)printf(",\"%s\":%.9g", name, (double)value);
 }
 
+void gm_figure_print_best(uint32_t step, float loss)
+{
+    if (step == 0)
+        (void)fputs(",\"best_step\":null", stdout);
+    else
+        (void)printf(",\"best_step\":%u", step);
+    gm_figure_print("best_loss_validation", step == 0 ? NAN : loss);
+}
+
 void gm_figure_print_text(const char *name, const char *text)
 {
     (void)printf(",\"%s\":\"", name);

@@ -6,6 +6,8 @@
 
 /* ,"name":1.25 on standard output; NaN, which JSON lacks, is null. */
 void gm_figure_print(const char *name, float value);
+/* ,"best_step":20,"best_loss_validation":1.25; both are null for step 0. */
+void gm_figure_print_best(uint32_t step, float loss);
 /* ,"name":"text", with what JSON wants escaped. */
 void gm_figure_print_text(const char *name, const char *text);
 

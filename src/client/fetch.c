@@ -70,12 +70,20 @@ static enum gm_status recipe_get(struct fetch *fetch, struct gm_error *err)
     return status;
 }
 
-static enum gm_status program_get(struct fetch *fetch, struct gm_error *err)
+static enum gm_status program_get(struct fetch *fetch, const struct gm_hash *name,
+                                  struct gm_program **out, struct gm_error *err)
 {
     struct gm_buf bytes;
-    GM_TRY(blob_get(fetch, &fetch->recipe.gradient_program, GM_PROGRAM_ENCODED_MAX, &bytes, err));
-    enum gm_status status = gm_program_decode(gm_buf_view(&bytes), &fetch->gradient, err);
+    GM_TRY(blob_get(fetch, name, GM_PROGRAM_ENCODED_MAX, &bytes, err));
+    const enum gm_status status = gm_program_decode(gm_buf_view(&bytes), out, err);
     gm_buf_fini(&bytes);
+    return status;
+}
+
+static enum gm_status gradient_get(struct fetch *fetch, struct gm_error *err)
+{
+    enum gm_status status =
+        program_get(fetch, &fetch->recipe.gradient_program, &fetch->gradient, err);
     if (status == GM_OK && fetch->gradient->input_count < fetch->recipe.param_count)
         status = gm_error_set(err, GM_PEER, "the broker's program does not fit the job");
     return status;
@@ -216,11 +224,19 @@ static enum gm_status config_write(struct fetch *fetch, const char *dir, struct 
     return status;
 }
 
+/* A whole model may have frozen tensors, too: the reference model of DPO. */
+static bool is_adapter(const struct fetch *fetch)
+{
+    static const char peft[] = "base_model.model.";
+    return fetch->recipe.frozen_count > 0 &&
+           strncmp(fetch->gradient->inputs[0].name, peft, strlen(peft)) == 0;
+}
+
 static enum gm_status files_write(struct fetch *fetch, const char *dir, struct gm_hash *name,
                                   struct gm_error *err)
 {
-    char *model = gm_path_join(dir, fetch->recipe.frozen_count > 0 ? gm_adapter_weights_file
-                                                                   : "model.safetensors");
+    char *model =
+        gm_path_join(dir, is_adapter(fetch) ? gm_adapter_weights_file : "model.safetensors");
     enum gm_status status = model != NULL ? gm_dir_make(dir, 0755, err)
                                           : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     if (status == GM_OK)
@@ -235,21 +251,43 @@ static enum gm_status files_write(struct fetch *fetch, const char *dir, struct g
     return status;
 }
 
+static enum gm_status all_fetch(struct fetch *fetch, const uint8_t id[static GM_ID_BYTES],
+                                uint64_t step, const char *dir, struct gm_fetched *out,
+                                struct gm_error *err)
+{
+    const enum gm_status status = gm_state_view_get(fetch->market, id, step, &fetch->state, err);
+    if (status == GM_NOT_FOUND && step == GM_STATE_BEST &&
+        (gm_client_features(fetch->market->client) & GM_FEATURE_BEST) == 0)
+        return gm_error_set(err, GM_UNSUPPORTED,
+                            "the broker is too old to keep a job's best weights: its operator has "
+                            "to update gradmill");
+    GM_TRY(status);
+    GM_TRY(recipe_get(fetch, err));
+    GM_TRY(gradient_get(fetch, err));
+    GM_TRY(files_write(fetch, dir, &out->params, err));
+    GM_TRY(program_get(fetch, &fetch->recipe.update_program, &out->update, err));
+    return gm_job_points_get(fetch->market, id, &out->curve, err);
+}
+
 enum gm_status gm_market_fetch(struct gm_market *market, const uint8_t id[static GM_ID_BYTES],
-                               const char *dir, struct gm_hash *name, uint64_t *step,
+                               uint64_t step, const char *dir, struct gm_fetched *out,
                                struct gm_error *err)
 {
     struct fetch fetch = {.market = market};
-    enum gm_status status = gm_state_view_get(market, id, UINT64_MAX, &fetch.state, err);
-    if (status == GM_OK)
-        status = recipe_get(&fetch, err);
-    if (status == GM_OK)
-        status = program_get(&fetch, err);
-    if (status == GM_OK)
-        status = files_write(&fetch, dir, name, err);
-    *step = fetch.state.step;
+    *out = (struct gm_fetched){.step = 0};
+    gm_buf_init(&out->curve, SIZE_MAX);
+    const enum gm_status status = all_fetch(&fetch, id, step, dir, out, err);
+    out->step = (uint32_t)fetch.state.step;
+    out->job_hash = fetch.state.recipe;
+    out->recipe = fetch.recipe;
     gm_program_free(fetch.gradient);
-    gm_recipe_fini(&fetch.recipe);
     gm_state_view_fini(&fetch.state);
     return status;
+}
+
+void gm_fetched_fini(struct gm_fetched *fetched)
+{
+    gm_recipe_fini(&fetched->recipe);
+    gm_program_free(fetched->update);
+    gm_buf_fini(&fetched->curve);
 }

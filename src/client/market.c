@@ -178,21 +178,6 @@ enum gm_status gm_job_points_get(struct gm_market *market, const uint8_t id[stat
                                 : gm_error_set(err, out->status, "no memory for a job's losses");
 }
 
-enum gm_status gm_job_curve_get(struct gm_market *market, const uint8_t id[static GM_ID_BYTES],
-                                gm_job_loss_take *take, void *ctx, struct gm_error *err)
-{
-    struct gm_buf points;
-    gm_buf_init(&points, SIZE_MAX);
-    const enum gm_status status = gm_job_points_get(market, id, &points, err);
-    for (size_t i = 0; status == GM_OK && i < points.size_bytes / GM_POINT_BYTES; i++) {
-        const uint8_t *at = points.data + i * GM_POINT_BYTES;
-        take(ctx, (uint32_t)i, true, float_from(gm_load_u32(at + 4)));
-        take(ctx, (uint32_t)i + 1, false, float_from(gm_load_u32(at)));
-    }
-    gm_buf_fini(&points);
-    return status;
-}
-
 const char *gm_job_state_name(uint64_t state)
 {
     static const char *const names[] = {"?", "running", "done", "cancelled", "diverged", "failed"};

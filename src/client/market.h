@@ -3,6 +3,7 @@
 #define GM_CLIENT_MARKET_H
 
 #include "core/profile.h"
+#include "job/recipe.h"
 #include "model/job_source.h"
 #include "transfer/transfer.h"
 
@@ -111,12 +112,7 @@ struct gm_job_view {
 };
 enum gm_status gm_job_view_get(struct gm_market *market, const uint8_t id[static GM_ID_BYTES],
                                struct gm_job_view *out, struct gm_error *err) GM_MUST_USE;
-/* The losses of a job's steps, into `take` one after the other; older brokers have none. */
-typedef void gm_job_loss_take(void *ctx, uint32_t step, bool validation, float loss);
-enum gm_status gm_job_curve_get(struct gm_market *market, const uint8_t id[static GM_ID_BYTES],
-                                gm_job_loss_take *take, void *ctx,
-                                struct gm_error *err) GM_MUST_USE;
-/* The same as they come: GM_POINT_BYTES a step, appended. */
+/* The losses of a job's steps, GM_POINT_BYTES each, appended; older brokers have none. */
 enum gm_status gm_job_points_get(struct gm_market *market, const uint8_t id[static GM_ID_BYTES],
                                  struct gm_buf *out, struct gm_error *err) GM_MUST_USE;
 /* "running", "done", ... */
@@ -131,16 +127,26 @@ struct gm_state_view {
     size_t root_count;
     struct gm_hash *roots; /* gm_state_view_fini */
 };
-/* UINT64_MAX asks for the newest; GM_NOT_FOUND: it is not kept. */
+/* UINT64_MAX asks for the newest, GM_STATE_BEST for the best; GM_NOT_FOUND: it is not kept. */
 enum gm_status gm_state_view_get(struct gm_market *market, const uint8_t id[static GM_ID_BYTES],
                                  uint64_t step, struct gm_state_view *out,
                                  struct gm_error *err) GM_MUST_USE;
 void gm_state_view_fini(struct gm_state_view *view);
 
-/* Fetches the parameters of a job's state into DIR/model.safetensors with config.json, or those of
-   an adapter into PEFT's files. The recipe and the gradient program name and shape them. */
+/* What is known of weights that were fetched, and of their job. */
+struct gm_fetched {
+    uint32_t step;
+    struct gm_hash params, job_hash;
+    struct gm_recipe recipe;
+    struct gm_program *update; /* has the learning rates */
+    struct gm_buf curve;       /* as from gm_job_points_get */
+};
+/* Fetches the parameters of a job's state (`step` is as for gm_state_view_get) into
+   DIR/model.safetensors with config.json, or those of an adapter into PEFT's files. The recipe and
+   the gradient program name and shape them. gm_fetched_fini follows in any case. */
 enum gm_status gm_market_fetch(struct gm_market *market, const uint8_t id[static GM_ID_BYTES],
-                               const char *dir, struct gm_hash *name, uint64_t *step,
+                               uint64_t step, const char *dir, struct gm_fetched *out,
                                struct gm_error *err) GM_MUST_USE;
+void gm_fetched_fini(struct gm_fetched *fetched);
 
 #endif

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "client/market.h"
 #include "client/recheck.h"
+#include "job/best.h"
 #include "job/move.h"
 #include "train/compose.h"
 
@@ -90,6 +91,11 @@ static enum gm_status state_take(struct taking *taking, const uint8_t id[static 
     return taking->status;
 }
 
+static enum gm_status done_refuse(struct gm_error *err)
+{
+    return gm_error_set(err, GM_STALE, "the job is done: fetch its weights, without --state");
+}
+
 static bool is_gone(enum gm_status status)
 {
     return status == GM_NOT_FOUND || status == GM_REFUSED;
@@ -105,6 +111,8 @@ static enum gm_status newest_take(struct taking *taking, const uint8_t id[static
     struct gm_job_view job;
     *out = (struct gm_state_view){.step = 0};
     GM_TRY(gm_job_view_get(taking->market, id, &job, taking->err));
+    if (job.state == GM_JOB_DONE && job.doubtful_steps == 0) /* it may have stopped early */
+        return done_refuse(taking->err);
     /* Another broker would know nothing of the doubt, and call the weights clean. */
     if (job.doubtful_steps > 0)
         return job.clean_step < job.step ? state_take(taking, id, job.clean_step, out)
@@ -122,24 +130,48 @@ static enum gm_status newest_take(struct taking *taking, const uint8_t id[static
     return status;
 }
 
-static enum gm_status file_write(struct gm_market *market, const uint8_t id[static GM_ID_BYTES],
-                                 const struct gm_state_view *state, const char *path,
-                                 struct gm_error *err)
+/* Of a job that asks for checkpoints, unless the best state is that of `until`, or is gone. */
+static enum gm_status best_take(struct taking *taking, const uint8_t id[static GM_ID_BYTES],
+                                const struct gm_recipe *recipe, struct gm_bytes losses,
+                                uint32_t until, struct gm_state_view *out)
 {
+    const uint32_t step = gm_best_find(recipe, losses, until).step;
+    if (!gm_recipe_saves(recipe) || step == 0 || step == until)
+        return GM_OK;
+    const enum gm_status status = state_take(taking, id, step, out);
+    if (status != GM_OK)
+        *out = (struct gm_state_view){.step = 0};
+    return is_gone(status) ? GM_OK : status;
+}
+
+/* Takes the losses and the best state, and writes the file that names all. */
+static enum gm_status file_write(struct taking *taking, const uint8_t id[static GM_ID_BYTES],
+                                 const struct gm_recipe *recipe, const struct gm_state_view *state,
+                                 const char *path)
+{
+    struct gm_error *err = taking->err;
+    struct gm_state_view best = {.step = 0};
     struct gm_buf losses, bytes;
     gm_buf_init(&losses, GM_MOVE_ENCODED_MAX / 2);
     gm_buf_init(&bytes, GM_MOVE_ENCODED_MAX);
-    enum gm_status status = gm_job_points_get(market, id, &losses, err);
+    enum gm_status status = gm_job_points_get(taking->market, id, &losses, err);
+    if (status == GM_OK)
+        status = best_take(taking, id, recipe, gm_buf_view(&losses), (uint32_t)state->step, &best);
+    if (status == GM_OK)
+        status = gm_blob_store_sync(taking->store, err);
     const struct gm_move move = {
         .recipe = state->recipe,
         .step = (uint32_t)state->step,
         .state = {(const uint8_t *)state->roots, state->root_count * sizeof *state->roots},
         .losses = gm_buf_view(&losses),
+        .best_step = (uint32_t)best.step,
+        .best = {(const uint8_t *)best.roots, best.root_count * sizeof *best.roots},
     };
     if (status == GM_OK && (status = gm_move_encode(&move, &bytes)) != GM_OK)
         (void)gm_error_set(err, status, "%s: too large", path);
     if (status == GM_OK)
         status = gm_file_write(path, 0644, gm_buf_view(&bytes), err);
+    gm_state_view_fini(&best);
     gm_buf_fini(&losses);
     gm_buf_fini(&bytes);
     return status;
@@ -155,16 +187,13 @@ static enum gm_status job_take(struct taking *taking, const uint8_t id[static GM
     if (status == GM_OK) {
         *step = state.step;
         if (state.step >= recipe.step_count)
-            taking->status = gm_error_set(taking->err, GM_STALE,
-                                          "the job is done: fetch its weights, without --state");
+            taking->status = done_refuse(taking->err);
         gm_recipe_blobs(&recipe, blob_take, taking);
         status = taking->status;
+        if (status == GM_OK)
+            status = file_write(taking, id, &recipe, &state, path);
         gm_recipe_fini(&recipe);
     }
-    if (status == GM_OK)
-        status = gm_blob_store_sync(taking->store, taking->err);
-    if (status == GM_OK)
-        status = file_write(taking->market, id, &state, path, taking->err);
     gm_state_view_fini(&state);
     return status;
 }
@@ -250,6 +279,7 @@ static enum gm_status job_give(struct gm_market *market, struct gm_composed *com
     name_add(&names, &composed->recipe_name);
     name_add(&names, &move->recipe);
     gm_buf_append(&names, move->state.data, move->state.size_bytes);
+    gm_buf_append(&names, move->best.data, move->best.size_bytes);
     gm_recipe_blobs(&composed->recipe, name_add, &names);
     enum gm_status status = names_settle(composed, &names, err);
     if (status == GM_OK)

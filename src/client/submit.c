@@ -8,6 +8,7 @@
 #include "client/market.h"
 #include "client/offers.h"
 #include "client/order.h"
+#include "job/best.h"
 #include "job/cost.h"
 #include "train/compose_words.h"
 
@@ -104,6 +105,15 @@ static bool reads_quantized(const struct gm_program *program)
     return false;
 }
 
+static bool is_dpo(const struct gm_program *program)
+{
+    for (uint32_t i = 0; i < program->node_count; i++) {
+        if (program->nodes[i].op == GM_OP_TOKEN_LOSSES)
+            return true;
+    }
+    return false;
+}
+
 /* Whether the broker is new enough for the job. That comes before the upload, which can take hours.
  */
 static enum gm_status broker_check(struct gm_market *market, const struct gm_composed *composed,
@@ -119,6 +129,10 @@ static enum gm_status broker_check(struct gm_market *market, const struct gm_com
         lacks = "version 2 of secure aggregation";
     if (reads_quantized(composed->programs.gradient) && (known & GM_FEATURE_QUANT) == 0)
         lacks = "quantized weights";
+    if (gm_recipe_saves(recipe) && (known & GM_FEATURE_BEST) == 0)
+        lacks = recipe->patience != 0 ? "train.early_stopping" : "train.save_every";
+    if (is_dpo(composed->programs.gradient) && (known & GM_FEATURE_BEST) == 0)
+        lacks = "DPO";
     if (lacks == NULL)
         return GM_OK;
     return gm_error_set(err, GM_UNSUPPORTED,

@@ -1,9 +1,11 @@
 #include "job/graph.h"
 
 #include <assert.h>
+#include <math.h>
 #include <string.h>
 
 #include "base/mem.h"
+#include "job/learning_rate.h"
 #include "kernels/num/philox.h"
 #include "trust/blake3.h"
 
@@ -171,6 +173,18 @@ bool gm_graph_evaluates(const struct gm_recipe *recipe, uint32_t step)
     if (recipe->evaluate_every == 0)
         return false;
     return step % recipe->evaluate_every == 0 || step == recipe->step_count;
+}
+
+float gm_graph_learning_rate(const struct gm_program *update, uint32_t step)
+{
+    for (uint32_t i = 0; i < update->node_count; i++) {
+        const uint64_t *attrs = update->nodes[i].attrs;
+        if (update->nodes[i].op == GM_OP_LEARNING_RATE)
+            return gm_learning_rate_at((uint32_t)attrs[0], gm_attr_to_f32(attrs[1]),
+                                       gm_attr_to_f32(attrs[2]), (uint32_t)attrs[3],
+                                       (uint32_t)attrs[4], step);
+    }
+    return NAN;
 }
 
 /* Every task has a seed of its own, so that whatever a program draws is drawn once. The initial

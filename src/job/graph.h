@@ -72,6 +72,9 @@ uint32_t gm_graph_frozen_count(const struct gm_recipe *recipe, enum gm_task_kind
 /* Whether the step's state is evaluated: every evaluate_every steps, and after the last step. */
 bool gm_graph_evaluates(const struct gm_recipe *recipe, uint32_t step);
 
+/* What the update program takes as the learning rate of this step; NaN: it has none. */
+float gm_graph_learning_rate(const struct gm_program *update, uint32_t step);
+
 /* The task itself. `tensors` are the roots it consumes, in this order:
      GRADIENT, EVALUATE: the parameters; before them, at level 1, every site's first output;
      REDUCE: every operand's outputs, operand after operand; then those of level 1;

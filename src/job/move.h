@@ -19,6 +19,10 @@ struct gm_move {
     uint32_t step;         /* so many are done */
     struct gm_bytes state; /* the roots of its tensors, one after the other */
     struct gm_bytes losses;
+    /* An earlier state that has the lowest validation loss; step 0: none. Only then are the bytes
+       of version 2. */
+    uint32_t best_step;
+    struct gm_bytes best;
 };
 
 enum gm_status gm_move_encode(const struct gm_move *move, struct gm_buf *out) GM_MUST_USE;

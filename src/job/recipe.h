@@ -68,6 +68,8 @@ struct gm_recipe {
     uint32_t evaluate_every;                         /* steps; 0: never */
     uint32_t checkpoint_every;                       /* steps, at least 1 */
     uint32_t tokens_per_sample;                      /* for rates; 1 for rows */
+    uint32_t save_every; /* steps between the checkpoints that the job's owner wants; 0: none */
+    uint32_t patience;   /* evaluations without a better loss that end the job; 0: it never stops */
 
     enum gm_profile profile; /* of what is computed from data: gradients and evaluations */
     /* Of a job for both kinds of tensor cores: shards from `second_first` on are computed under the

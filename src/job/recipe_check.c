@@ -74,6 +74,9 @@ enum gm_status gm_recipe_check(const struct gm_recipe *recipe, struct gm_error *
         GM_TRY(sum_check(recipe, err));
     if (recipe->checkpoint_every == 0)
         return fault(err, "checkpoint every", 0, "at least 1");
+    if (recipe->patience != 0 && recipe->evaluate_every == 0)
+        return gm_error_set(err, GM_INVALID,
+                            "train.early_stopping needs validation data, and the job has none");
     if (recipe->tokens_per_sample == 0)
         return fault(err, "tokens", 0, "at least 1");
     if (recipe->replay_ppm > GM_PPM)

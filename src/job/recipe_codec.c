@@ -45,6 +45,8 @@ enum recipe_key {
     KEY_SECOND_PROGRAM,
     KEY_KEYS, /* of sites whose results nobody sees */
     KEY_SUM_VERSION,
+    KEY_SAVE_EVERY,
+    KEY_PATIENCE,
     KEY_COUNT
 };
 
@@ -79,6 +81,12 @@ static enum gm_status slices_put(struct gm_buf *out, enum recipe_key key,
     return out->status;
 }
 
+static void optional_put(struct gm_buf *out, enum recipe_key key, uint64_t value)
+{
+    if (value != 0)
+        number_put(out, key, value);
+}
+
 enum gm_status gm_recipe_encode(const struct gm_recipe *recipe, struct gm_buf *out)
 {
     bool exact = recipe->profile == GM_PROFILE_EXACT;
@@ -86,7 +94,8 @@ enum gm_status gm_recipe_encode(const struct gm_recipe *recipe, struct gm_buf *o
                              (recipe->update_fanin != 1) + (recipe->frozen_count != 0) +
                              2 * (recipe->site_count != 0) + (recipe->local.count != 0) +
                              recipe->judges + recipe->texts + 3 * (recipe->second_first != 0) +
-                             (recipe->keys != NULL) + (recipe->sum_version != GM_SECAGG_V1));
+                             (recipe->keys != NULL) + (recipe->sum_version != GM_SECAGG_V1) +
+                             (recipe->save_every != 0) + (recipe->patience != 0));
     number_put(out, KEY_VERSION, RECIPE_VERSION);
     gm_cbor_put_u64(out, KEY_NAME);
     gm_cbor_put_text(out, recipe->name);
@@ -115,8 +124,7 @@ enum gm_status gm_recipe_encode(const struct gm_recipe *recipe, struct gm_buf *o
         gm_cbor_put_u64(out, KEY_PROFILE);
         gm_cbor_put_text(out, gm_profile_name(recipe->profile));
     }
-    if (recipe->audit_samples != 0)
-        number_put(out, KEY_AUDIT_SAMPLES, recipe->audit_samples);
+    optional_put(out, KEY_AUDIT_SAMPLES, recipe->audit_samples);
     if (recipe->update_fanin != 1)
         number_put(out, KEY_UPDATE_FANIN, recipe->update_fanin);
     if (recipe->frozen_count != 0)
@@ -131,10 +139,8 @@ enum gm_status gm_recipe_encode(const struct gm_recipe *recipe, struct gm_buf *o
         gm_cbor_put_u64(out, KEY_LOCAL);
         gm_local_steps_encode(&recipe->local, out);
     }
-    if (recipe->judges)
-        number_put(out, KEY_JUDGES, 1);
-    if (recipe->texts)
-        number_put(out, KEY_TEXTS, 1);
+    optional_put(out, KEY_JUDGES, recipe->judges);
+    optional_put(out, KEY_TEXTS, recipe->texts);
     if (recipe->second_first != 0) {
         number_put(out, KEY_SECOND_FIRST, recipe->second_first);
         gm_cbor_put_u64(out, KEY_SECOND_PROFILE);
@@ -149,6 +155,8 @@ enum gm_status gm_recipe_encode(const struct gm_recipe *recipe, struct gm_buf *o
         gm_cbor_put_u64(out, KEY_SUM_VERSION);
         gm_secagg_version_encode(out);
     }
+    optional_put(out, KEY_SAVE_EVERY, recipe->save_every);
+    optional_put(out, KEY_PATIENCE, recipe->patience);
     return out->status;
 }
 
@@ -293,15 +301,16 @@ static enum gm_status keys_read(struct gm_cbor_reader *reader, struct gm_recipe 
                               out->site_count);
 }
 
-static enum gm_status audit_samples_read(struct gm_cbor_reader *reader, uint32_t *out)
+static enum gm_status optional_read(struct gm_cbor_reader *reader, enum recipe_key key,
+                                    const char *field, uint32_t max, uint32_t *out)
 {
     uint64_t value;
     *out = 0;
-    if (!gm_cbor_map_try_key(reader, KEY_AUDIT_SAMPLES))
+    if (!gm_cbor_map_try_key(reader, key))
         return GM_OK;
-    GM_TRY(gm_cbor_read_u64_max(reader, "audit samples", GM_RECIPE_SAMPLES_MAX, &value));
+    GM_TRY(gm_cbor_read_u64_max(reader, field, max, &value));
     if (value == 0)
-        return gm_error_set(reader->err, GM_INVALID, "recipe: audit samples: 0 is left out");
+        return gm_error_set(reader->err, GM_INVALID, "recipe: %s: 0 is left out", field);
     *out = (uint32_t)value;
     return GM_OK;
 }
@@ -350,12 +359,15 @@ static enum gm_status fields_read(struct gm_cbor_reader *reader, struct gm_recip
     GM_TRY(hash_read(reader, KEY_CONFIG, "config", &out->config));
     GM_TRY(number_read(reader, KEY_FANIN, "fan-in", &out->fanin));
     GM_TRY(profile_read(reader, &out->profile));
-    GM_TRY(audit_samples_read(reader, &out->audit_samples));
+    GM_TRY(optional_read(reader, KEY_AUDIT_SAMPLES, "audit samples", GM_RECIPE_SAMPLES_MAX,
+                         &out->audit_samples));
     GM_TRY(update_fanin_read(reader, &out->update_fanin));
     GM_TRY(frozen_read(reader, out));
     GM_TRY(sites_read(reader, out));
     GM_TRY(second_read(reader, out));
     GM_TRY(keys_read(reader, out));
+    GM_TRY(optional_read(reader, KEY_SAVE_EVERY, "save every", UINT32_MAX, &out->save_every));
+    GM_TRY(optional_read(reader, KEY_PATIENCE, "patience", UINT32_MAX, &out->patience));
     GM_TRY(gm_cbor_end(reader));
     return gm_cbor_read_done(reader);
 }

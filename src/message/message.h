@@ -73,7 +73,8 @@ enum gm_feature {
     GM_FEATURE_QUANT = 1 << 26,       /* programs may read weights in NF4 and Q8 */
     GM_FEATURE_RECOMPUTE = 1 << 28,   /* workers recompute to fit, and say their host memory */
     GM_FEATURE_SEGMENTS = 1 << 29,    /* a lease may be for many steps (segment/segment.h) */
-    GM_FEATURES_ALL = (1 << 30) - 1,
+    GM_FEATURE_BEST = 1 << 30, /* recipes may save checkpoints and stop early; GM_STATE_BEST */
+    GM_FEATURES_ALL = INT32_MAX,
 };
 
 enum gm_release_reason {
@@ -286,9 +287,11 @@ struct gm_msg_job_listed {
 struct gm_msg_cancel {
     uint8_t job[GM_ID_BYTES];
 };
+/* The stored state with the lowest validation loss. */
+#define GM_STATE_BEST (UINT64_MAX - 1)
 struct gm_msg_state_ask {
     uint8_t job[GM_ID_BYTES];
-    uint64_t step; /* of the state before it; UINT64_MAX: the newest */
+    uint64_t step; /* of the state before it; UINT64_MAX: the newest; or GM_STATE_BEST */
 };
 struct gm_msg_state_info {
     uint64_t step;

@@ -1,4 +1,5 @@
 /* Checkpoints of a job that runs alone: tensors as blobs, then one small file that names them. */
+#include <math.h>
 #include <string.h>
 
 #include "base/file.h"
@@ -7,14 +8,22 @@
 #include "trust/cbor.h"
 #include "trust/tile.h"
 
-enum { CHECKPOINT_VERSION = 1, COPY_BYTES = 1 << 20, CHECKPOINT_BYTES_MAX = 4 << 20 };
-enum { KEY_VERSION, KEY_RECIPE, KEY_STEP, KEY_LOSS_FIRST, KEY_LOSS_LAST, KEY_STATE, KEY_COUNT };
+enum { CHECKPOINT_VERSION = 2, COPY_BYTES = 1 << 20, CHECKPOINT_BYTES_MAX = 4 << 20 };
+enum { KEY_VERSION, KEY_RECIPE, KEY_STEP, KEY_LOSS_FIRST, KEY_LOSS_LAST, KEY_STATE };
+enum {
+    KEY_LOSS_VALIDATION = KEY_STATE + 1,
+    KEY_BEST_STEP,
+    KEY_BEST_LOSS,
+    KEY_COUNT
+}; /* version 2 */
 
 struct checkpoint {
     struct gm_hash recipe;
     uint32_t step;
     uint32_t loss_first; /* bits */
     uint32_t loss_last;
+    uint32_t loss_validation;
+    uint32_t best_step, best_loss;
     struct gm_hash *state; /* state_count; owned */
 };
 
@@ -92,6 +101,12 @@ static enum gm_status file_write(const struct gm_local *local, const char *path,
     gm_cbor_put_u64(&out, float_bits(local->loss_last));
     gm_cbor_put_u64(&out, KEY_STATE);
     gm_cbor_put_bytes(&out, state, local->composed->recipe.state_count * sizeof *state);
+    gm_cbor_put_u64(&out, KEY_LOSS_VALIDATION);
+    gm_cbor_put_u64(&out, float_bits(local->loss_validation));
+    gm_cbor_put_u64(&out, KEY_BEST_STEP);
+    gm_cbor_put_u64(&out, local->best.step);
+    gm_cbor_put_u64(&out, KEY_BEST_LOSS);
+    gm_cbor_put_u64(&out, float_bits(local->best.loss));
     enum gm_status status = out.status;
     if (status != GM_OK)
         (void)gm_error_set(err, status, "%s: not enough memory", path);
@@ -127,6 +142,12 @@ static enum gm_status fields_read(struct gm_cbor_reader *reader, struct checkpoi
     GM_TRY(bits_read(reader, KEY_LOSS_LAST, "last loss", &out->loss_last));
     GM_TRY(gm_cbor_map_key(reader, KEY_STATE, "state"));
     GM_TRY(gm_cbor_read_exact(reader, "state", out->state, state_count * sizeof *out->state));
+    out->loss_validation = out->best_loss = float_bits(NAN);
+    if (version >= 2) {
+        GM_TRY(bits_read(reader, KEY_LOSS_VALIDATION, "validation loss", &out->loss_validation));
+        GM_TRY(bits_read(reader, KEY_BEST_STEP, "best step", &out->best_step));
+        GM_TRY(bits_read(reader, KEY_BEST_LOSS, "best loss", &out->best_loss));
+    }
     GM_TRY(gm_cbor_end(reader));
     return gm_cbor_read_done(reader);
 }
@@ -227,5 +248,7 @@ enum gm_status gm_local_resume(struct gm_local *local, const char *path, struct 
     local->step = checkpoint.step;
     local->loss_first = bits_float(checkpoint.loss_first);
     local->loss_last = bits_float(checkpoint.loss_last);
+    local->loss_validation = bits_float(checkpoint.loss_validation);
+    local->best = (struct gm_best){checkpoint.best_step, bits_float(checkpoint.best_loss)};
     return GM_OK;
 }

@@ -164,6 +164,8 @@ static void numbers_set(struct gm_composed *out, enum gm_compose_aim aim)
         out->model->param_count * (1 + gm_optimizer_state_count(job->train.update.optimizer.kind));
     recipe->update_fanin = update_fanin_choose(out, aim);
     recipe->checkpoint_every = recipe->step_count / CHECKPOINTS_PER_JOB + 1;
+    recipe->save_every = (uint32_t)job->train.save_every;
+    recipe->patience = (uint32_t)job->train.early_stopping;
     recipe->tokens_per_sample = job->train.seq > 0 ? (uint32_t)job->train.seq : 1;
     recipe->tokens_per_sample *= job->objective == GM_OBJECTIVE_DPO ? 2 : 1;
     recipe->profile = job->profile;

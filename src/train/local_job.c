@@ -27,7 +27,10 @@ enum gm_status gm_local_new(const struct gm_composed *composed, struct gm_device
                                    .state = state,
                                    .loss_first = NAN,
                                    .loss_last = NAN,
-                                   .loss_validation = NAN};
+                                   .loss_validation = NAN,
+                                   .grad_norm = NAN,
+                                   .best = {0, NAN},
+                                   .rewards = {NAN, NAN, NAN}};
         status = gm_local_executor_new(composed, device, &local->executor, err);
     }
     if (status != GM_OK) {
@@ -54,6 +57,9 @@ void gm_local_free(struct gm_local *local)
         return;
     gm_replicas_free(local->replicas);
     gm_executor_free(local->executor);
+    if (local->rewards_program != NULL)
+        gm_blob_store_release(local->store, &local->rewards_name);
+    gm_program_free(local->rewards_program);
     gm_mem_free(local->state);
     gm_mem_free(local);
 }
@@ -106,13 +112,11 @@ static struct gm_step step_of(const struct gm_local *local)
                             .state = local->state};
 }
 
-static enum gm_status task_run(struct gm_local *local, enum gm_task_kind kind,
-                               const struct gm_hash *tensors, size_t tensor_count,
-                               struct gm_task_result *out, struct gm_error *err)
+static enum gm_status init_run(struct gm_local *local, struct gm_task_result *out,
+                               struct gm_error *err)
 {
     const struct gm_step step = step_of(local);
-    return gm_step_task(&step, (struct gm_task_id){kind, local->step, 0, 0}, tensors, tensor_count,
-                        out, err);
+    return gm_step_task(&step, (struct gm_task_id){GM_TASK_INIT, 0, 0, 0}, NULL, 0, out, err);
 }
 
 enum gm_status gm_local_start(struct gm_local *local, struct gm_error *err)
@@ -132,7 +136,7 @@ enum gm_status gm_local_start(struct gm_local *local, struct gm_error *err)
     if (status != GM_OK)
         loaded--; /* the last one is not held */
     else
-        status = task_run(local, GM_TASK_INIT, NULL, 0, &result, err);
+        status = init_run(local, &result, err);
     for (uint32_t i = 0; i < result.output_count; i++)
         local->state[recipe->given_count + i] = result.outputs[i].root;
     if (status == GM_OK)
@@ -164,9 +168,14 @@ static enum gm_status update_run(struct gm_local *local, const struct gm_step_re
                               err));
     state_release(local); /* the next one takes its place */
     GM_TRY(gm_step_update(&step, reduced, &result, err));
-    enum gm_status status = scalar_read(
-        local, &result.outputs[recipe->state_count + GM_UPDATE_MEAN_LOSS], &local->loss_last, err);
+    const struct gm_task_output *figures = &result.outputs[recipe->state_count];
+    float squares;
+    enum gm_status status =
+        scalar_read(local, &figures[GM_UPDATE_MEAN_LOSS], &local->loss_last, err);
+    if (status == GM_OK)
+        status = scalar_read(local, &figures[GM_UPDATE_GRAD_SQUARES], &squares, err);
     if (status == GM_OK) {
+        local->grad_norm = sqrtf(squares);
         for (uint32_t i = 0; i < recipe->state_count; i++)
             local->state[i] = result.outputs[i].root;
         status = state_hold(local, err);
@@ -218,18 +227,85 @@ enum gm_status gm_local_step(struct gm_local *local, struct gm_error *err)
     return GM_OK;
 }
 
+/* ---- an evaluation ---- */
+
+enum { OUTPUT_REWARDS = GM_OUTPUT_COUNT + 1 };
+
+static enum gm_status rewards_prepare(struct gm_local *local, struct gm_error *err)
+{
+    const struct gm_recipe *recipe = &local->composed->recipe;
+    struct gm_program *program;
+    struct gm_buf bytes;
+    GM_TRY(gm_composed_loss_program(local->composed, GM_LOSS_WITH_REWARDS,
+                                    recipe->evaluate[0].count, recipe->profile, &program, err));
+    gm_buf_init(&bytes, GM_PROGRAM_ENCODED_MAX);
+    enum gm_status status = gm_program_encode(program, &bytes);
+    status = status == GM_OK
+                 ? gm_blob_store_put(local->store, gm_buf_view(&bytes), &local->rewards_name, err)
+                 : gm_error_set(err, status, "the evaluation's program is too long");
+    gm_buf_fini(&bytes);
+    if (status == GM_OK)
+        local->rewards_program = program;
+    else
+        gm_program_free(program);
+    return status;
+}
+
+static enum gm_status evaluation_run(struct gm_local *local, struct gm_task_result *out,
+                                     struct gm_error *err)
+{
+    struct gm_recipe recipe = local->composed->recipe;
+    struct gm_recipe_programs programs = local->composed->programs;
+    struct gm_step step = step_of(local);
+    if (local->composed->job->objective == GM_OBJECTIVE_DPO) {
+        if (local->rewards_program == NULL)
+            GM_TRY(rewards_prepare(local, err));
+        recipe.evaluate_program = local->rewards_name;
+        programs.evaluate = local->rewards_program;
+    }
+    step.recipe = &recipe;
+    step.programs = &programs;
+    return gm_step_task(&step, (struct gm_task_id){GM_TASK_EVALUATE, local->step, 0, 0},
+                        local->state, recipe.param_count, out, err);
+}
+
+static enum gm_status rewards_read(struct gm_local *local, const struct gm_task_output *output,
+                                   struct gm_error *err)
+{
+    const uint64_t count = gm_tensor_count(&output->desc) / 2;
+    double chosen = 0, rejected = 0, right = 0;
+    float *pairs = gm_mem_new(2 * count, sizeof *pairs);
+    if (pairs == NULL)
+        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    const enum gm_status status =
+        gm_executor_get(local->executor, &output->root, &output->desc, pairs, err);
+    for (uint64_t i = 0; status == GM_OK && i < count; i++) {
+        chosen += pairs[2 * i];
+        rejected += pairs[2 * i + 1];
+        right += pairs[2 * i] > pairs[2 * i + 1];
+    }
+    gm_mem_free(pairs);
+    local->rewards =
+        (struct gm_rewards){(float)(chosen / (double)count), (float)(rejected / (double)count),
+                            (float)(right / (double)count)};
+    return status;
+}
+
 enum gm_status gm_local_evaluate(struct gm_local *local, struct gm_error *err)
 {
     struct gm_task_result result;
     uint32_t count = 0;
     float loss = 0;
-    GM_TRY(task_run(local, GM_TASK_EVALUATE, local->state, local->composed->recipe.param_count,
-                    &result, err));
+    GM_TRY(evaluation_run(local, &result, err));
     enum gm_status status = scalar_read(local, &result.outputs[GM_OUTPUT_LOSS], &loss, err);
     if (status == GM_OK)
         status = scalar_read(local, &result.outputs[GM_OUTPUT_COUNT], &count, err);
-    if (status == GM_OK)
+    if (status == GM_OK && local->rewards_program != NULL)
+        status = rewards_read(local, &result.outputs[OUTPUT_REWARDS], err);
+    if (status == GM_OK) {
         local->loss_validation = count > 0 ? loss / (float)count : NAN;
+        (void)gm_best_add(&local->best, local->step, local->loss_validation);
+    }
     gm_task_result_drop(local->executor, &result);
     return status;
 }

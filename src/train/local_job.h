@@ -5,7 +5,14 @@
 #define GM_TRAIN_LOCAL_JOB_H
 
 #include "executor/executor.h"
+#include "job/best.h"
 #include "train/replicas.h"
+
+/* Of DPO: means over the validation pairs, and the share of them whose chosen answer has the higher
+   reward. NaN: not known. */
+struct gm_rewards {
+    float chosen, rejected, accuracy;
+};
 
 struct gm_local {
     const struct gm_composed *composed; /* not owned */
@@ -18,7 +25,13 @@ struct gm_local {
     bool state_held;
     float loss_first; /* mean loss of step 0; NaN: not known yet */
     float loss_last;
-    float loss_validation;
+    float loss_validation; /* of the newest evaluation */
+    float grad_norm;       /* of the newest step, before clipping */
+    struct gm_best best;
+    struct gm_rewards rewards;
+    /* Of DPO: the recipe's evaluation with the rewards as a third output, and its blob, held. */
+    struct gm_program *rewards_program;
+    struct gm_hash rewards_name;
 };
 
 /* The state is empty until _start or _resume. */
@@ -40,7 +53,7 @@ enum gm_status gm_local_gradients(struct gm_local *local, struct gm_task_result 
 /* One step: gradients of all shards, their reductions, the update, which is written over the state:
    when it fails, GM_DIVERGED included, there is none any more, but for what was saved. */
 enum gm_status gm_local_step(struct gm_local *local, struct gm_error *err) GM_MUST_USE;
-/* Mean loss of the state on the validation part, into loss_validation. */
+/* Mean loss of the state on the validation part, into loss_validation, `best` and `rewards`. */
 enum gm_status gm_local_evaluate(struct gm_local *local, struct gm_error *err) GM_MUST_USE;
 
 /* Writes the state's tensors as blobs and then, under `path`, which of them belong to which step of

@@ -18,6 +18,7 @@ endforeach()
 gm_test(NAME broker_recheck SOURCES test_recheck.c recheck_story.c DEPENDS gm_broker_kit LABELS ci)
 gm_test(NAME broker_recheck_buyer SOURCES test_recheck_buyer.c recheck_story.c DEPENDS gm_broker_kit LABELS ci)
 gm_test(NAME broker_recheck_faults SOURCES test_recheck_faults.c recheck_story.c DEPENDS gm_broker_kit LABELS ci)
+gm_test(NAME broker_best SOURCES test_best.c recheck_story.c DEPENDS gm_broker_kit)
 gm_test(NAME broker_fair_pay SOURCES test_fair_pay.c DEPENDS gm_broker_kit)
 gm_test(NAME broker_ledger_replica SOURCES test_ledger_replica.c DEPENDS gm_broker_kit LABELS tsan)
 gm_test(NAME broker_runner SOURCES test_runner.c DEPENDS gm_broker_kit LABELS tsan)
@@ -25,4 +26,4 @@ gm_test(NAME broker_outage SOURCES test_outage.c DEPENDS gm_broker_kit LABELS ts
 gm_test(NAME broker_audited SOURCES test_audited.c DEPENDS gm_broker_kit gm_registry LABELS tsan)
 gm_test(NAME broker_prove SOURCES test_prove.c test_prove_again.c
   DEPENDS gm_broker_kit gm_registry gm_proof)
-gm_test(NAME broker_segments SOURCES test_segments.c test_disputes.c segment_story.c DEPENDS gm_broker_kit)
+gm_test(NAME broker_segments SOURCES test_segments.c test_disputes.c test_best_segments.c segment_story.c DEPENDS gm_broker_kit)

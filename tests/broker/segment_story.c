@@ -3,6 +3,7 @@
 #include "gm_test.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "broker/state/table.h"
@@ -228,7 +229,7 @@ static void step_add(const struct market *market, struct run *run, struct gm_buf
     const struct gm_step_commit commit = {
         .state = gm_state_root(run->state, run->plan.state_count),
         .loss = step,
-        .validation = {1000, 1001 + step},
+        .validation = {1000, 1000 + (uint32_t)abs((int)step + 1 - (int)market->best_step)},
         .task_count = gm_segment_task_count(&market->story.lab.recipe, step),
         .attestations = names};
     gm_step_commit_encode(&commit, steps);

@@ -20,6 +20,7 @@ struct market {
     uint32_t forged[8]; /* by key: the step that it forges; NO_STEP: none */
     uint8_t continues[8][GM_ID_BYTES];
     uint32_t requests;
+    uint32_t best_step; /* the validation loss grows with the distance from it */
     struct gm_hash initial[STATE_MAX];
     struct gm_broker_checked checks[CHECKS_MAX]; /* that were asked for: lease and query */
     size_t check_count;

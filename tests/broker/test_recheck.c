@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "broker/schedule/checkpoints.h"
 #include "broker/state/codec.h"
 #include "broker/state/doubt.h"
 #include "broker/state/provenance.h"
@@ -227,15 +228,16 @@ Test(recheck, checkpoints_are_kept_only_before_unverified_results_and_within_the
     struct story story;
     market_open(&story, 0);
     while (task_do(&story, HOUSE, false))
-        cr_assert_leq(job_of(&story)->kept_count, 5);
-    cr_assert_leq(job_of(&story)->kept_count, 2);
+        cr_assert_leq(job_of(&story)->kept_count, 5 + 1); /* and the best one */
+    cr_assert_leq(job_of(&story)->kept_count, 2 + 1);
     story_fini(&story);
 
     market_open(&story, 0);
     story.desk.config.recheck_checkpoints = 5;
     gm_desk_restart(&story.desk);
     run(&story, false);
-    cr_assert_eq(job_of(&story)->kept_count, 5 + 2);
+    const bool best_apart = gm_broker_checkpoints_best(job_of(&story), STEPS) != STEPS;
+    cr_assert_eq(job_of(&story)->kept_count, 5 + 2 + (size_t)best_apart);
     story_fini(&story);
 }
 

@@ -10,7 +10,7 @@ gm_script_test(NAME cli_bench SCRIPT bench.sh ARGS $<TARGET_FILE:gradmill> LABEL
 foreach(part demo stored)
   gm_script_test(NAME cli_${part} SCRIPT ${part}.sh ARGS $<TARGET_FILE:gradmill> LABELS ci)
 endforeach()
-foreach(part train disk generate selftest screen slept descriptors revision)
+foreach(part train checkpoints disk generate selftest screen slept descriptors revision)
   gm_script_test(NAME cli_${part} SCRIPT ${part}.sh ARGS $<TARGET_FILE:gradmill>)
 endforeach()
 gm_script_test(NAME cli_results SCRIPT results.sh ARGS $<TARGET_FILE:gradmill>)
@@ -23,6 +23,7 @@ if(NOT GM_SANITIZE) # whose runtime has to be loaded first
 endif()
 gm_script_test(NAME cli_hub_client SCRIPT hub_client.sh ARGS $<TARGET_FILE:gradmill> LABELS ci)
 gm_script_test(NAME cli_compare_torch SCRIPT compare_torch.sh ARGS $<TARGET_FILE:gradmill> LABELS all)
+gm_script_test(NAME cli_compare_checkpoints SCRIPT compare_checkpoints.sh ARGS $<TARGET_FILE:gradmill> LABELS all)
 if(TARGET fake_cuda)
   gm_script_test(NAME cli_devices_cuda SCRIPT devices_cuda.sh
     ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE_DIR:fake_cuda> LABELS all)

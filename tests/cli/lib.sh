@@ -84,3 +84,8 @@ END
 }
 END
 }
+
+# same_log DIR DIR: log.jsonl is the same, but for the speed.
+same_log() {
+    [ "$(sed 's/,"tokens_per_s":[^,}]*//' "$1/log.jsonl")" = "$(sed 's/,"tokens_per_s":[^,}]*//' "$2/log.jsonl")" ]
+}

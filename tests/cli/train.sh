@@ -13,7 +13,7 @@ else
     echo "b3sum is not here: params were not compared with it"
 fi
 cmp alone/config.json config.json
-[ "$(ls alone | tr '\n' ' ')" = "config.json log.jsonl loss.svg model.safetensors " ] ||
+[ "$(LC_ALL=C ls alone | tr '\n' ' ')" = "README.md best config.json log.jsonl loss.svg model.safetensors runs " ] ||
     fail "more than the result was left in the folder: $(ls alone)"
 
 same() {
@@ -74,7 +74,7 @@ expect 4 'holds an interrupted run' train job.json --out stopped
 stop_at 12 stopped TERM
 [ $status = 9 ] || fail "SIGTERM: exit code $status"
 same "stopped and resumed" "$(params job.json stopped --resume)"
-cmp alone/log.jsonl stopped/log.jsonl || fail "a resumed run has another log"
+same_log alone stopped || fail "a resumed run has another log"
 cmp alone/loss.svg stopped/loss.svg || fail "a resumed run has another drawing"
 [ ! -e stopped/state ] || fail "the checkpoint was not removed"
 

@@ -21,7 +21,7 @@ expect 0 "$expected" train job.json --out all --device all --profile-out trace.j
 said '^shards  [1-9][0-9]* on cuda:0, [1-9][0-9]* on cuda:1$'
 said '^cuda:1:$'
 grep -q '"tid":2' trace.json || fail "the trace has no second track"
-cmp alone/log.jsonl all/log.jsonl || fail "two GPUs give other losses"
+same_log alone all || fail "two GPUs give other losses"
 
 # A GPU keeps the state, wherever it is in the list.
 expect 0 '"shards":{"cuda:1":[1-9][0-9]*,"cpu":[1-9][0-9]*}}$' \

@@ -313,3 +313,6 @@ same_params() { # WHAT
     [ "$params" = "$alone" ] || fail "$1: params $params, alone $alone"
     say "ok: $1: the params of the job alone"
 }
+
+# same_losses NAME: the fetched log is that of the job alone, without what a broker does not record.
+same_losses() { sed 's/,"grad_norm":[^}]*//' "$dir/alone-$1/log.jsonl" | cmp - "$dir/fetched/log.jsonl"; }

@@ -22,7 +22,7 @@ END
 
 adapter_write lora '{ "rank": 4, "alpha": 8 }' 2
 train_alone lora
-[ "$(cd "$dir/alone-lora" && echo *)" = "adapter_config.json adapter_model.safetensors log.jsonl loss.svg" ] ||
+[ "$(cd "$dir/alone-lora" && echo ./*config.json ./*.safetensors)" = "./adapter_config.json ./adapter_model.safetensors" ] ||
     fail "not the files of an adapter: $(ls "$dir/alone-lora")"
 tail -n 1 "$dir/alone.json" | grep -o '"loss_[a-z]*":[0-9.]*' | cut -d: -f2 | awk 'NR == 1 { first = $1 }
     NR == 2 { exit !($1 < 0.9 * first) }' || fail "it did not learn: $(cat "$dir/alone.json")"
@@ -39,7 +39,7 @@ grep -q "\"base_model_name_or_path\": \"$dir/base\"" "$dir/alone-lora/adapter_co
 
 # The whole model says what base and adapter say together, whoever merged them.
 (cd "$dir" && ask fetch "$job" --out merged --merge --json) >/dev/null || fail "--merge"
-[ "$(cd "$dir/merged" && echo *)" = "config.json log.jsonl loss.svg model.safetensors" ] || fail "merged: $(ls "$dir/merged")"
+[ "$(cd "$dir/merged" && echo ./*.json ./*.safetensors)" = "./config.json ./model.safetensors" ] || fail "merged: $(ls "$dir/merged")"
 "$gradmill" train "$dir/lora.json" --out "$dir/again" --merge --half --threads 1 >/dev/null 2>&1 || fail "train --merge"
 grep -q '"dtype": "bfloat16"' "$dir/again/config.json" || fail "--merge --half"
 for model in merged alone-lora base; do

@@ -42,7 +42,7 @@ broker_start
 refused 2 'either a job file or --state' submit "$dir/moved.json" --state "$dir/way"
 refused 4 'no job was fetched there' submit --state "$dir"
 cp -R "$dir/way" "$dir/newer"
-sed 's|on its way/1|on its way/2|' "$dir/way/job.state" >"$dir/newer/job.state"
+sed 's|on its way/1|on its way/3|' "$dir/way/job.state" >"$dir/newer/job.state"
 refused 3 'written by a newer gradmill' submit --state "$dir/newer"
 cp -R "$dir/way" "$dir/torn"
 rm "$dir"/torn/blobs/*
@@ -55,5 +55,5 @@ worker_start house
 worker_start b
 job_wait
 same_params "a job that moved after step $step"
-cmp "$dir/fetched/log.jsonl" "$dir/alone-moved/log.jsonl" || fail "its losses are not those of the job alone"
+same_losses moved || fail "its losses are not those of the job alone"
 say "ok: it took its losses along"

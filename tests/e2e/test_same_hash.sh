@@ -17,7 +17,7 @@ for count in 1 3 8; do
     job_submit small
     job_wait
     same_params "$count workers"
-    cmp "$dir/fetched/log.jsonl" "$dir/alone-small/log.jsonl" || fail "the losses are not those of the job alone"
+    same_losses small || fail "the losses are not those of the job alone"
     [ "$(job_number rejected)" -eq 0 ] || fail "an honest result was rejected"
 done
 

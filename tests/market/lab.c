@@ -248,6 +248,8 @@ void gm_lab_init(struct gm_lab *lab, const struct gm_lab_options *options)
     recipe->state_count = model->param_count * 2;
     recipe->checkpoint_every = options->checkpoint_every;
     recipe->evaluate_every = options->evaluate_every;
+    recipe->save_every = options->save_every;
+    recipe->patience = options->patience;
     recipe->tokens_per_sample = 1;
     recipe->profile = options->profile;
     recipe->second_first = options->second_first;

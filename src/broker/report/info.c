@@ -3,6 +3,7 @@
 
 #include "base/text.h"
 #include "broker/billing/ledger.h"
+#include "broker/schedule/checkpoints.h"
 #include "broker/schedule/job.h"
 #include "broker/schedule/loss_curve.h"
 #include "broker/schedule/requester.h"
@@ -121,12 +122,29 @@ static enum gm_status roots_withhold(struct gm_broker *broker, const struct gm_b
     return GM_OK;
 }
 
+static enum gm_status state_refuse(struct gm_broker *broker, const struct gm_broker_job *job)
+{
+    char steps[GM_WIRE_TEXT_MAX / 2] = "";
+    size_t length = 0;
+    for (size_t i = 0; i < job->kept_count && length < sizeof steps; i++)
+        length += (size_t)snprintf(steps + length, sizeof steps - length, "%s%u", i > 0 ? ", " : "",
+                                   job->kept[i]->step);
+    if (job->kept_count == 0)
+        return gm_broker_refuse(broker, GM_NOT_FOUND, "the job has no checkpoint yet");
+    return gm_broker_out_error(broker->out, broker->event->handle, GM_NOT_FOUND, 0,
+                               "the job keeps no such checkpoint, only those of step%s %s",
+                               gm_text_s(job->kept_count), steps);
+}
+
 enum gm_status gm_broker_state_ask(struct gm_broker *broker, const struct gm_msg_state_ask *ask)
 {
     const struct gm_broker_job *job = gm_broker_job_seen(broker, ask->job);
     if (job == NULL)
         return gm_broker_no_job(broker);
     uint64_t step = ask->step == UINT64_MAX ? gm_broker_job_head(job) : ask->step;
+    if (ask->step == GM_STATE_BEST && (step = gm_broker_checkpoints_best(job, UINT32_MAX)) == 0)
+        return gm_broker_refuse(broker, GM_NOT_FOUND,
+                                "none of the job's checkpoints has a validation loss");
     const struct gm_broker_task *behind = gm_broker_job_behind(job);
     if (ask->step == UINT64_MAX && behind != NULL && behind->state < GM_BROKER_COMMITTED)
         step = behind->id.step; /* the rest of the newest state has to be computed again */
@@ -137,9 +155,7 @@ enum gm_status gm_broker_state_ask(struct gm_broker *broker, const struct gm_msg
     const struct gm_broker_kept *kept =
         step > UINT32_MAX ? NULL : gm_broker_kept_find(job, (uint32_t)step);
     if (kept == NULL)
-        return gm_broker_refuse(broker, GM_NOT_FOUND,
-                                step == job->step ? "the job has no checkpoint yet"
-                                                  : "the job keeps no such checkpoint");
+        return state_refuse(broker, job);
     struct gm_message reply = {.type = GM_MESSAGE_STATE_INFO};
     reply.state_info.step = step;
     memcpy(reply.state_info.recipe, job->recipe_root.bytes, GM_ROOT_BYTES);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/text.h"
+#include "broker/schedule/job.h"
 #include "broker/segment/choice.h"
 #include "broker/segment/replay.h"
 
@@ -49,7 +50,7 @@ bool gm_broker_segments_text(const struct gm_broker_job *job, char out[static GM
     char state[GM_WIRE_TEXT_MAX / 4] = "all steps are computed";
     if (job->state != GM_JOB_RUNNING || (count == 0 && !gm_broker_in_segments(job)) ||
         (tip == NULL && job->task_count > 0 && !gm_broker_in_segments(job)) ||
-        (count == 0 && job->step == job->recipe.step_count))
+        (count == 0 && gm_broker_job_at_end(job)))
         return false;
     for (size_t i = 0; i < count; i++) {
         waiting += gm_broker_replay_wanted(job, job->segments.at[i]);
@@ -58,7 +59,7 @@ bool gm_broker_segments_text(const struct gm_broker_job *job, char out[static GM
     if (tip != NULL)
         (void)snprintf(state, sizeof state, "%s; the weights of step %u are stored",
                        stage_of(job, tip), job->step);
-    else if (job->step < job->recipe.step_count)
+    else if (!gm_broker_job_stops(job))
         (void)snprintf(state, sizeof state, "waits for a worker to go on from step %u", job->step);
     int length = snprintf(out, GM_WIRE_TEXT_MAX, "in segments: %s", state);
     if (checked > 0)

@@ -1,11 +1,13 @@
 #include "broker/schedule/checkpoints.h"
 
 #include "broker/schedule/job.h"
+#include "broker/schedule/loss_curve.h"
 #include "broker/state/doubt.h"
 #include "broker/state/provenance.h"
 #include "broker/state/query.h"
 #include "broker/state/table.h"
 #include "broker/verify/kept_results.h"
+#include "job/best.h"
 
 /* Some task needs the state of this step: to replay it, to evaluate it, or to make the next one
    again. */
@@ -34,10 +36,41 @@ static bool buyer_needs(const struct gm_broker *broker, const struct gm_broker_j
         return true;
     if (job->state != GM_JOB_RUNNING)
         return false;
-    if (step == job->kept[0]->step || step + 1 == job->recipe.step_count)
+    if (step == job->kept[0]->step || step + 1 == gm_broker_loss_curve_last_step(job, head))
+        return true;
+    /* A job that has moved here begins with its second state, if it has brought its best one. */
+    if (gm_recipe_saves(&job->recipe) && job->kept[0]->step > 0 && step == job->kept[1]->step)
         return true;
     const uint32_t every = job->recipe.checkpoint_every;
     return step % every == 0 && head / every - step / every < broker->config.keep_checkpoints;
+}
+
+/* While its evaluation is pending, the curve may have the loss of a state that was replaced. */
+uint32_t gm_broker_checkpoints_best(const struct gm_broker_job *job, uint32_t until)
+{
+    struct gm_best best = {0};
+    for (size_t i = 0; i < job->kept_count && job->kept[i]->step <= until; i++) {
+        const uint32_t step = job->kept[i]->step;
+        if (gm_broker_task_find(job, (struct gm_task_id){GM_TASK_EVALUATE, step, 0, 0}) == NULL)
+            (void)gm_best_add(&best, step, gm_best_loss(gm_buf_view(&job->curve), step));
+    }
+    return best.step;
+}
+
+/* What `fetch --best` and `fetch --step` download; kept state `at` is not the newest. A job that
+   asks for checkpoints also keeps the best state before each later one, as a recheck may go back
+   to that one and replace all that follows. Other jobs keep their best while there is room. */
+static bool fetch_needs(const struct gm_broker_job *job, size_t at, bool tight)
+{
+    const uint32_t step = job->kept[at]->step, head = gm_broker_job_head(job);
+    const uint32_t every = job->recipe.save_every;
+    const bool saves = gm_recipe_saves(&job->recipe);
+    if (step == 0 || (tight && !saves))
+        return false;
+    if (!tight && every != 0 && step % every == 0 && head / every - step / every < GM_SAVES_KEPT)
+        return true;
+    return step ==
+           gm_broker_checkpoints_best(job, saves && !tight ? job->kept[at + 1]->step : head);
 }
 
 /* The least multiple of the job's checkpoint interval that gives no more checkpoints than allowed.
@@ -82,7 +115,7 @@ static enum gm_status trim(struct gm_broker *broker, struct gm_broker_job *job, 
     const bool wanted = gm_broker_job_rechecking(job);
     for (size_t i = job->kept_count; i-- > 0;) {
         const uint32_t step = job->kept[i]->step;
-        if (buyer_needs(broker, job, step) || tasks_need(job, step) ||
+        if (buyer_needs(broker, job, step) || tasks_need(job, step) || fetch_needs(job, i, tight) ||
             gm_broker_provenance_is(job, GM_BROKER_STEPS_DOUBTFUL, step) ||
             (wanted && step == gm_broker_recheck_first(job)) ||
             (!tight && recheck_needs(broker, job, step)))

@@ -4,6 +4,8 @@
 
 #include "broker/state/state.h"
 
+/* The kept state with the lowest validation loss up to this step; 0: there is none. */
+uint32_t gm_broker_checkpoints_best(const struct gm_broker_job *job, uint32_t until);
 /* Drops the states that nothing needs. */
 enum gm_status gm_broker_checkpoints_trim(struct gm_broker *broker,
                                           struct gm_broker_job *job) GM_MUST_USE;

@@ -89,17 +89,39 @@ static bool step_begun(const struct gm_broker_job *job)
     return at < job->task_count && job->tasks[at]->id.kind != GM_TASK_EVALUATE;
 }
 
+static struct gm_task_id evaluation_of(const struct gm_broker_job *job)
+{
+    return (struct gm_task_id){GM_TASK_EVALUATE, job->step, 0, 0};
+}
+
+/* The evaluation of the running state has a say in where the job ends. */
+static bool evaluation_counts(const struct gm_broker_job *job)
+{
+    return job->recipe.patience != 0 && job->step != 0 &&
+           gm_graph_evaluates(&job->recipe, job->step);
+}
+
+bool gm_broker_job_stops(const struct gm_broker_job *job)
+{
+    return job->step >= gm_broker_loss_curve_last_step(job, job->step);
+}
+
+/* A job that may stop early waits for each evaluation, so these arrive in order. */
 bool gm_broker_job_at_end(const struct gm_broker_job *job)
 {
-    if (job->recheck.outcome != 0 && !job->recheck.closing)
-        return !gm_broker_job_repeats(job);
-    return job->step == job->recipe.step_count;
+    if (gm_broker_job_stops(job) ||
+        (evaluation_counts(job) && gm_broker_task_find(job, evaluation_of(job)) != NULL))
+        return true;
+    return job->recheck.outcome != 0 && job->recheck.outcome != GM_JOB_DONE &&
+           !job->recheck.closing && !gm_broker_job_repeats(job);
 }
 
 enum gm_status gm_broker_job_fill(struct gm_broker_job *job)
 {
     if (gm_broker_kept_find(job, job->step) == NULL)
         return task_ensure(job, (struct gm_task_id){GM_TASK_INIT, 0, 0, 0});
+    if (evaluation_counts(job) && !gm_broker_loss_curve_evaluated(job, job->step))
+        GM_TRY(task_ensure(job, evaluation_of(job))); /* its result could not be read */
     if (gm_broker_job_at_end(job) ||
         (gm_broker_job_wanted_step(job) != job->step && !step_begun(job)))
         return GM_OK;
@@ -123,7 +145,7 @@ static enum gm_status step_begin(struct gm_broker *broker, struct gm_broker_job 
     job->failure[0] = '\0';
     job->step_mono_ms = broker->event->now.mono_ms;
     if (fresh && gm_graph_evaluates(&job->recipe, job->step))
-        GM_TRY(task_ensure(job, (struct gm_task_id){GM_TASK_EVALUATE, job->step, 0, 0}));
+        GM_TRY(task_ensure(job, evaluation_of(job)));
     /* Results of an earlier run of the step are not shown to those who compute it again. */
     if (fresh || gm_broker_job_wanted_step(job) == job->step)
         GM_TRY(gm_broker_past_forget(broker, job, job->step, job->step));
@@ -150,7 +172,18 @@ enum gm_status gm_broker_job_go_on(struct gm_broker *broker, struct gm_broker_jo
 {
     GM_TRY(gm_broker_kept_add(job, kept->step, kept->roots, kept->root_count));
     job->step = kept->step;
-    return step_begin(broker, job, true);
+    /* It would wait for a second evaluation, which in segments no trusted worker may be able to do.
+     */
+    return step_begin(broker, job,
+                      !evaluation_counts(job) || !gm_broker_loss_curve_evaluated(job, job->step));
+}
+
+enum gm_status gm_broker_job_evaluated(struct gm_broker *broker, struct gm_broker_job *job)
+{
+    if (!evaluation_counts(job))
+        return GM_OK;
+    job->step_mono_ms = broker->event->now.mono_ms; /* the step begins only now */
+    return gm_broker_job_fill(job);
 }
 
 static uint32_t loss_read(const struct gm_broker *broker, const struct gm_hash *root)
@@ -344,6 +377,19 @@ enum gm_status gm_broker_job_step_back(struct gm_broker *broker, struct gm_broke
     job->touched = true;
     job->step--;
     return gm_broker_provenance_record(job, job->step, &(struct gm_hash){{0}});
+}
+
+enum gm_status gm_broker_job_cut(struct gm_broker *broker, struct gm_broker_job *job)
+{
+    const uint32_t head = gm_broker_job_head(job);
+    GM_TRY(gm_broker_tasks_close(broker, job, job->step));
+    for (uint32_t step = job->step; step < head; step++)
+        GM_TRY(gm_broker_provenance_record(job, step, &(struct gm_hash){{0}}));
+    while (gm_broker_job_repeats(job))
+        GM_TRY(gm_broker_kept_remove(broker, job, job->kept_count - 1));
+    job->recheck.replaced |= job->recheck.outcome != 0;
+    job->dirty = true;
+    return gm_broker_past_forget(broker, job, job->step, UINT32_MAX);
 }
 
 void gm_broker_job_step_set(struct gm_broker_job *job, uint32_t step)

@@ -24,6 +24,9 @@ enum gm_status gm_broker_job_begin(struct gm_broker *broker, struct gm_broker_jo
 /* The same with the state that an earlier job had come to. */
 enum gm_status gm_broker_job_go_on(struct gm_broker *broker, struct gm_broker_job *job,
                                    const struct gm_broker_kept *kept) GM_MUST_USE;
+/* An evaluation has arrived, for which the next step may have waited. */
+enum gm_status gm_broker_job_evaluated(struct gm_broker *broker,
+                                       struct gm_broker_job *job) GM_MUST_USE;
 /* UPDATE's outputs become the state of the next step: all of them, when it was accepted, or else
    the weights, which is all that gradients are computed from. */
 enum gm_status gm_broker_job_advance(struct gm_broker *broker, struct gm_broker_job *job,
@@ -50,7 +53,11 @@ void gm_broker_job_step_set(struct gm_broker_job *job, uint32_t step);
 /* The same of a job that goes on from there; it keeps its later states (verify/recheck.h). */
 enum gm_status gm_broker_job_move(struct gm_broker *broker, struct gm_broker_job *job,
                                   uint32_t step) GM_MUST_USE;
-/* It has no further step to compute. */
+/* Gives up the steps after the running state. */
+enum gm_status gm_broker_job_cut(struct gm_broker *broker, struct gm_broker_job *job) GM_MUST_USE;
+/* By the losses so far, the running state is the job's last one. */
+bool gm_broker_job_stops(const struct gm_broker_job *job);
+/* It has no further step to compute, unless a pending evaluation says otherwise. */
 bool gm_broker_job_at_end(const struct gm_broker_job *job);
 /* Removes the tasks from this step on, and pays for their results that have passed a check. */
 enum gm_status gm_broker_tasks_close(struct gm_broker *broker, struct gm_broker_job *job,

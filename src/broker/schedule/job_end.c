@@ -176,6 +176,15 @@ static bool tasks_left(const struct gm_broker_job *job)
     return job->segments.count > 0;
 }
 
+static enum gm_status job_finish(struct gm_broker *broker, struct gm_broker_job *job)
+{
+    const bool early = gm_broker_job_head(job) < job->recipe.step_count;
+    const char *text = early ? "stopped early, because the validation loss no longer fell" : "done";
+    if (job->recheck.outcome == GM_JOB_DONE) /* a recheck may have moved its end */
+        snprintf(job->text, sizeof job->text, "%s", text);
+    return gm_broker_job_end(broker, job, GM_JOB_DONE, text);
+}
+
 enum gm_status gm_broker_job_settle(struct gm_broker *broker, struct gm_broker_job *job)
 {
     if (job->state == GM_JOB_RUNNING && !job->broken)
@@ -204,7 +213,7 @@ enum gm_status gm_broker_job_settle(struct gm_broker *broker, struct gm_broker_j
     /* The recheck of a finished job does not wait for credits: its buyer can ask for it again. */
     const bool given_up = job->recheck.outcome != 0 && gm_broker_job_idle(job) &&
                           gm_broker_budget_stops(broker, job, (char[GM_WIRE_TEXT_MAX]){0});
-    if (given_up || (gm_broker_job_at_end(job) && !tasks_left(job)))
-        return gm_broker_job_end(broker, job, GM_JOB_DONE, "done");
+    if (given_up || (gm_broker_job_at_end(job) && !gm_broker_job_repeats(job) && !tasks_left(job)))
+        return job_finish(broker, job);
     return gm_broker_checkpoints_trim(broker, job);
 }

@@ -7,6 +7,7 @@
 #include "broker/state/doubt.h"
 #include "broker/state/query.h"
 #include "broker/state/reply.h"
+#include "job/best.h"
 
 enum { ANSWER_BYTES = 48 << 10 };
 
@@ -43,6 +44,19 @@ uint32_t gm_broker_loss_curve_at(const struct gm_broker_job *job, uint32_t step)
     return at < job->curve.size_bytes ? gm_load_u32(job->curve.data + at) : job->loss_last;
 }
 
+uint32_t gm_broker_loss_curve_last_step(const struct gm_broker_job *job, uint32_t step)
+{
+    const struct gm_recipe *recipe = &job->recipe;
+    return recipe->patience == 0
+               ? recipe->step_count
+               : gm_best_last_step(recipe, gm_best_find(recipe, gm_buf_view(&job->curve), step));
+}
+
+bool gm_broker_loss_curve_evaluated(const struct gm_broker_job *job, uint32_t step)
+{
+    return gm_best_loss_bits(gm_buf_view(&job->curve), step) != GM_LOSS_UNKNOWN;
+}
+
 uint32_t gm_broker_loss_newest(const struct gm_broker_job *job)
 {
     return gm_broker_job_repeats(job) && job->loss_last != UINT32_MAX
@@ -75,17 +89,18 @@ enum gm_status gm_broker_loss_curve_load(struct gm_broker_job *job, uint32_t blo
     return GM_OK;
 }
 
-enum gm_status gm_broker_loss_curve_bring(struct gm_broker_job *job, struct gm_bytes points)
+enum gm_status gm_broker_loss_curve_bring(struct gm_broker_job *job, uint32_t step,
+                                          struct gm_bytes points)
 {
     const size_t count = points.size_bytes / GM_POINT_BYTES;
-    for (size_t i = 0; i < count && i <= job->step; i++) {
+    for (size_t i = 0; i < count && i <= step; i++) {
         const uint32_t loss = gm_load_u32(points.data + i * GM_POINT_BYTES);
         const uint32_t validation = gm_load_u32(points.data + i * GM_POINT_BYTES + 4);
         GM_TRY(gm_broker_loss_curve_note(job, (uint32_t)i, false, loss));
         GM_TRY(gm_broker_loss_curve_note(job, (uint32_t)i, true, validation));
         if (i == 0 && loss != GM_BROKER_LOSS_EMPTY_ROUND)
             job->loss_first = loss;
-        if (i < job->step && loss != GM_BROKER_LOSS_EMPTY_ROUND)
+        if (i < step && loss != GM_BROKER_LOSS_EMPTY_ROUND)
             job->loss_last = loss;
         if (validation != UINT32_MAX)
             job->loss_validation = validation;

@@ -15,8 +15,8 @@ enum gm_status gm_broker_loss_curve_note(struct gm_broker_job *job, uint32_t ste
 /* For loading: a block, as it was stored. */
 enum gm_status gm_broker_loss_curve_load(struct gm_broker_job *job, uint32_t block,
                                          struct gm_bytes bytes) GM_MUST_USE;
-/* What another broker noted of the steps until now. */
-enum gm_status gm_broker_loss_curve_bring(struct gm_broker_job *job,
+/* What was noted for an earlier job, up to the state of `step`. */
+enum gm_status gm_broker_loss_curve_bring(struct gm_broker_job *job, uint32_t step,
                                           struct gm_bytes points) GM_MUST_USE;
 /* A view of a block's bytes: GM_POINT_BYTES a point (message/message.h). */
 struct gm_bytes gm_broker_loss_curve_block(const struct gm_broker_job *job, uint32_t block);
@@ -25,6 +25,10 @@ uint32_t gm_broker_loss_curve_empty_rounds(const struct gm_broker_job *job, uint
 /* Serves CURVE_ASK. */
 enum gm_status gm_broker_loss_curve_ask(struct gm_broker *broker,
                                         const struct gm_msg_curve_ask *ask) GM_MUST_USE;
+
+/* Where the job ends unless an evaluation after this step is better (job/best.h). */
+uint32_t gm_broker_loss_curve_last_step(const struct gm_broker_job *job, uint32_t step);
+bool gm_broker_loss_curve_evaluated(const struct gm_broker_job *job, uint32_t step);
 
 /* The training loss of a step; the job's last one where the curve has none. */
 uint32_t gm_broker_loss_curve_at(const struct gm_broker_job *job, uint32_t step);

@@ -146,28 +146,36 @@ static enum gm_status job_inherit(struct gm_broker *broker, struct gm_broker_job
         if (state_is_there(broker, kept))
             GM_TRY(gm_broker_kept_add(job, kept->step, kept->roots, kept->root_count));
     }
+    GM_TRY(gm_broker_loss_curve_bring(job, failed->step, gm_buf_view(&failed->curve)));
     return gm_broker_job_go_on(broker, job, gm_broker_kept_find(failed, failed->step));
 }
 
-/* Whether the job can go on from the state that came with it. */
-static enum gm_status move_check(const struct gm_broker *broker, const struct gm_broker_job *job,
-                                 const struct gm_move *move, struct gm_error *err)
+static enum gm_status uploads_check(const struct gm_broker *broker, struct gm_bytes state,
+                                    struct gm_error *err)
 {
-    const struct gm_hash *roots = (const struct gm_hash *)move->state.data;
-    const size_t count = move->state.size_bytes / sizeof *roots;
-    if (count == 0)
-        return GM_OK; /* it begins here */
-    if (count != job->recipe.state_count || move->step >= job->recipe.step_count)
-        return gm_error_set(err, GM_INVALID,
-                            "step %u of %u with %zu tensors of %u: not a checkpoint of this job",
-                            move->step, job->recipe.step_count, count, job->recipe.state_count);
-    for (size_t i = 0; i < count; i++) {
+    const struct gm_hash *roots = (const struct gm_hash *)state.data;
+    for (size_t i = 0; i < state.size_bytes / sizeof *roots; i++) {
         if (!broker->config.blobs.has(broker->config.blobs.ctx, &roots[i]) ||
             !gm_broker_may_name(broker, &roots[i]))
             return gm_error_set(err, GM_NOT_FOUND,
                                 "tensor %zu of its state was not uploaded by this key", i);
     }
     return GM_OK;
+}
+
+/* Whether the job can go on from the state that came with it. */
+static enum gm_status move_check(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                 const struct gm_move *move, struct gm_error *err)
+{
+    const size_t count = move->state.size_bytes / GM_HASH_SIZE;
+    if (count == 0)
+        return GM_OK; /* it begins here */
+    if (count != job->recipe.state_count || move->step >= job->recipe.step_count)
+        return gm_error_set(err, GM_INVALID,
+                            "step %u of %u with %zu tensors of %u: not a checkpoint of this job",
+                            move->step, job->recipe.step_count, count, job->recipe.state_count);
+    GM_TRY(uploads_check(broker, move->state, err));
+    return uploads_check(broker, move->best, err);
 }
 
 static enum gm_status job_take_over(struct gm_broker *broker, struct gm_broker_job *job,
@@ -181,8 +189,11 @@ static enum gm_status job_take_over(struct gm_broker *broker, struct gm_broker_j
     GM_TRY(gm_broker_out_line(broker->out, GM_LOG_INFO,
                               "job %s: resumes at step %u, from another broker's checkpoint",
                               job->recipe.name, kept.step));
-    GM_TRY(gm_broker_job_go_on(broker, job, &kept));
-    return gm_broker_loss_curve_bring(job, move->losses);
+    if (move->best_step != 0)
+        GM_TRY(gm_broker_kept_add(job, move->best_step, (const struct gm_hash *)move->best.data,
+                                  kept.root_count));
+    GM_TRY(gm_broker_loss_curve_bring(job, kept.step, move->losses));
+    return gm_broker_job_go_on(broker, job, &kept);
 }
 
 static enum gm_status job_start(struct gm_broker *broker, struct gm_broker_job *job,

@@ -10,6 +10,7 @@
 #include "broker/schedule/uplink.h"
 #include "broker/state/query.h"
 #include "broker/state/table.h"
+#include "job/best.h"
 
 enum {
     /* Shards are checked more closely, so segments have to be this much faster... */
@@ -66,6 +67,11 @@ bool gm_broker_segment_fits(const struct gm_broker *broker, const struct gm_brok
         request->segment_bytes == 0 || (worker != NULL && worker->banned) ||
         gm_broker_unpaid_declined(broker, job, request) ||
         (!request->house && gm_broker_segment_price(broker, job) < request->price_min))
+        return false;
+    /* Only the worker of a segment reads the recipe, and an older one would refuse this one. */
+    const struct gm_broker_peer *peer = gm_broker_peer_find(broker, &request->key);
+    if (gm_recipe_saves(&job->recipe) &&
+        (peer == NULL || (peer->slots[request->slot].features & GM_FEATURE_BEST) == 0))
         return false;
     /* A step cannot be cut short, so a CPU must not keep a large job from GPUs for hours. */
     const double rate = gm_broker_pace(broker, job, &request->key, request->slot);

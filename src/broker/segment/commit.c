@@ -132,7 +132,9 @@ static enum gm_status losses_note(struct gm_broker_job *job, uint32_t step,
     for (uint32_t after = 0; after <= 1; after++) {
         if ((after == 0 && step != 0) || !gm_graph_evaluates(&job->recipe, step + after))
             continue;
-        job->loss_validation = commit->validation[after];
+        /* The NaN that stands for no loss would have the job wait for this evaluation. */
+        job->loss_validation =
+            commit->validation[after] - (commit->validation[after] == GM_STEP_NO_LOSS);
         GM_TRY(gm_broker_loss_curve_note(job, step + after, true, job->loss_validation));
     }
     return gm_broker_loss_curve_note(job, step, false, commit->loss);

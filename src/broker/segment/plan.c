@@ -4,6 +4,7 @@
 #include "broker/schedule/fit.h"
 #include "broker/schedule/job.h"
 #include "broker/schedule/lease.h"
+#include "broker/schedule/loss_curve.h"
 #include "broker/schedule/uplink.h"
 #include "broker/segment/choice.h"
 #include "broker/segment/replay.h"
@@ -13,6 +14,7 @@
 #include "broker/state/reply.h"
 #include "broker/state/table.h"
 #include "broker/state/tokens.h"
+#include "job/best.h"
 #include "job/cost.h"
 #include "trust/audit_seed.h"
 #include "trust/blake3.h"
@@ -84,12 +86,27 @@ static uint32_t audit_ppm(const struct gm_broker *broker, const struct gm_broker
                : (uint32_t)clamp(GM_PPM * step / (EVIDENCE_PART * ms), AUDIT_PPM_MIN, AUDIT_PPM);
 }
 
+static uint64_t multiple_after(uint32_t step, uint64_t every)
+{
+    return every == 0 ? UINT64_MAX : (step / every + 1) * every;
+}
+
+static bool is_last_step(const struct gm_broker_job *job, uint32_t step)
+{
+    return step + 1 == gm_broker_loss_curve_last_step(job, step);
+}
+
 /* Where a segment from this step has to end: before the last step, whose input the buyer needs to
-   recompute it, and in a recheck where its state can be compared. */
+   recompute it; at each state that the job saves, or that may be its best; and in a recheck where
+   its state can be compared. */
 static uint32_t end_max(const struct gm_broker_job *job, uint32_t first)
 {
-    const uint32_t last = job->recipe.step_count - 1;
-    uint32_t end = first < last ? last : last + 1;
+    const struct gm_recipe *recipe = &job->recipe;
+    const uint32_t last = gm_broker_loss_curve_last_step(job, first) - 1;
+    uint32_t end = first < last ? last : first + 1;
+    if (gm_recipe_saves(recipe))
+        end = (uint32_t)least(end, least(multiple_after(first, recipe->evaluate_every),
+                                         multiple_after(first, recipe->save_every)));
     if (!gm_broker_job_repeats(job))
         return end;
     for (size_t i = job->kept_count; i-- > 0 && job->kept[i]->step > first;)
@@ -170,7 +187,7 @@ static bool leaves_last_step(const struct gm_broker *broker, const struct gm_bro
                              const struct gm_broker_parked *request, uint32_t first)
 {
     const double house_ms = job->segments.survey.house_step_ms;
-    return first + 1 == job->recipe.step_count && !request->house && house_ms > 0 &&
+    return is_last_step(job, first) && !request->house && house_ms > 0 &&
            house_ms < gm_broker_upload_ms(broker, &request->key, request->slot,
                                           job->segments.state_bytes) &&
            (first > job->step ||
@@ -181,7 +198,8 @@ static bool leaves_last_step(const struct gm_broker *broker, const struct gm_bro
 static bool is_left_to_house(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
     bool left = false;
-    for (size_t i = 0; job->step + 1 == job->recipe.step_count && i < broker->parked_count; i++)
+    const bool last = is_last_step(job, job->step);
+    for (size_t i = 0; last && i < broker->parked_count; i++)
         left = left || leaves_last_step(broker, job, &broker->parked[i], job->step);
     return left;
 }
@@ -269,10 +287,11 @@ static bool may_continue(const struct gm_broker *broker, const struct gm_broker_
                          const struct gm_broker_segment *tip,
                          const struct gm_broker_parked *request)
 {
+    const uint32_t end = gm_broker_segment_end(tip);
     return gm_broker_id_equal(&request->continues, &tip->lease->id) &&
            gm_key_public_equal(&request->key, &tip->lease->key) &&
            tip->lease->state != GM_BROKER_LEASE_LIVE && !tip->diverged &&
-           !gm_broker_job_repeats(job) && gm_broker_segment_end(tip) < job->recipe.step_count &&
+           !gm_broker_job_repeats(job) && end < gm_broker_loss_curve_last_step(job, end) &&
            !is_wanted_by_provider(broker, job, request) &&
            !is_outrun(broker, job, &request->key, request->slot, true);
 }

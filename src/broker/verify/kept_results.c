@@ -4,6 +4,7 @@
 
 #include "broker/schedule/job.h"
 #include "broker/schedule/lease.h"
+#include "broker/schedule/loss_curve.h"
 #include "broker/schedule/requester.h"
 #include "broker/state/doubt.h"
 #include "broker/state/provenance.h"
@@ -22,7 +23,8 @@ static uint32_t past_count(const struct gm_broker_job *job, uint32_t step)
 
 bool gm_broker_step_shown(const struct gm_broker_job *job, uint32_t step)
 {
-    return step % job->recipe.checkpoint_every == 0 || step + 1 == job->recipe.step_count;
+    return step % job->recipe.checkpoint_every == 0 ||
+           step + 1 == gm_broker_loss_curve_last_step(job, step);
 }
 
 /* Gradients of a step that is shown, as many as may be. */

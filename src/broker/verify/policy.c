@@ -81,13 +81,14 @@ static uint32_t mean_read(const struct gm_broker *broker, const struct gm_broker
 
 /* Evaluations stand beside the chain of states: NaN in one says nothing against the weights that
    the next step does not say itself, and stopping for it would make the end depend on when it ran.
- */
+   Only a job with early stopping waits for them. */
 static enum gm_status evaluation_take(struct gm_broker *broker, struct gm_broker_job *job,
                                       struct gm_broker_task *task)
 {
     job->loss_validation = mean_read(broker, task);
     GM_TRY(gm_broker_loss_curve_note(job, task->id.step, true, job->loss_validation));
-    return gm_broker_task_remove(broker, job, task);
+    GM_TRY(gm_broker_task_remove(broker, job, task));
+    return gm_broker_job_evaluated(broker, job);
 }
 
 /* Others' exact results are paid for, some day: what they count for in the meantime. */

@@ -141,8 +141,23 @@ static bool may_move(const struct gm_broker_job *job)
     return gm_broker_job_idle(job) && gm_broker_job_behind(job) == NULL;
 }
 
+/* Other weights have other losses, with which early stopping may end the job sooner, or later. */
+static enum gm_status end_settle(struct gm_broker *broker, struct gm_broker_job *job)
+{
+    if (gm_broker_job_repeats(job) && job->recheck.choice != GM_RECHECK_KEEP &&
+        gm_broker_job_stops(job) && gm_broker_job_wanted_step(job) >= job->step && may_move(job))
+        return gm_broker_job_cut(broker, job);
+    if (job->recheck.outcome == GM_JOB_DONE && !gm_broker_job_repeats(job) &&
+        !gm_broker_job_at_end(job)) {
+        job->recheck.outcome = 0;
+        job->dirty = true;
+    }
+    return GM_OK;
+}
+
 enum gm_status gm_broker_recheck_settle(struct gm_broker *broker, struct gm_broker_job *job)
 {
+    GM_TRY(end_settle(broker, job));
     const uint32_t wanted = gm_broker_job_wanted_step(job);
     if (wanted != job->step && may_move(job))
         GM_TRY(gm_broker_job_move(broker, job, wanted));

@@ -297,7 +297,6 @@ static void end_print_json(const struct story *story)
 static enum gm_status market_tell(struct story *story, struct gm_error *err)
 {
     char path[GM_DEMO_PATH_MAX];
-    uint64_t step;
     struct gm_market_sent sent;
     char text[160];
     const struct gm_market_budget budget = {.nano = GM_DEMO_BUDGET_NANO, .redo_ppm = GM_REDO_PPM};
@@ -323,8 +322,12 @@ static enum gm_status market_tell(struct story *story, struct gm_error *err)
         story->demo.workers[i].earned_nano =
             gm_demo_earned_nano(&story->demo, &story->demo.workers[i]);
     GM_TRY(gm_demo_path(&story->demo, "model", NULL, path, err));
-    return gm_market_fetch(&story->demo.market, story->job, path, &story->market_params, &step,
-                           err);
+    struct gm_fetched fetched;
+    const enum gm_status status =
+        gm_market_fetch(&story->demo.market, story->job, UINT64_MAX, path, &fetched, err);
+    story->market_params = fetched.params;
+    gm_fetched_fini(&fetched);
+    return status;
 }
 
 static enum gm_status story_tell(struct story *story, const char *folder, struct gm_error *err)

@@ -8,7 +8,9 @@
 
 #include "base/file.h"
 #include "base/mem.h"
+#include "cli/local/event_file.h"
 #include "hw/plot_panel.h"
+#include "train/local_job.h"
 
 enum { LINE_SIZE = 256, WIDTH = 800, HEIGHT = 420, LEFT = 64, RIGHT = 16, TOP = 48, BOTTOM = 48 };
 enum { TICKS = 5, POINTS_MAX = 2000 };
@@ -43,7 +45,7 @@ static void old_read(const char *path, uint32_t step, struct gm_buf *out)
     struct entry entry;
     FILE *file = step == 0 ? NULL : fopen(path, "r");
     while (file != NULL && fgets(line, sizeof line, file) != NULL) {
-        if (entry_read(line, &entry) && entry.step + entry.validation <= step)
+        if (entry_read(line, &entry) && entry.step <= step)
             gm_buf_append(out, line, strlen(line));
     }
     if (file != NULL)
@@ -58,19 +60,59 @@ void gm_loss_log_open(struct gm_loss_log *log, const char *folder, uint32_t step
         return;
     gm_buf_init(&old, SIZE_MAX);
     old_read(log->path, step, &old);
-    log->file = fopen(log->path, "w");
-    if (log->file != NULL && old.size_bytes > 0)
-        (void)fwrite(old.data, 1, old.size_bytes, log->file);
+    if (gm_file_write(log->path, 0644, gm_buf_view(&old), NULL) == GM_OK)
+        log->file = fopen(log->path, "a");
     gm_buf_fini(&old);
+    log->events = gm_event_file_open(folder, step);
 }
 
-void gm_loss_log_add(const struct gm_loss_log *log, uint32_t step, bool validation, float loss)
+struct figure {
+    const char *field;
+    const char *tag; /* that of transformers' Trainer, where it has one */
+    float value;
+};
+
+/* The first figure is a loss, without which there is no line. */
+static void line_write(const struct gm_loss_log *log, uint32_t step, const struct figure *figures,
+                       size_t count)
 {
-    if (log->file == NULL || !isfinite(loss))
+    if (log->file == NULL || !isfinite(figures[0].value))
         return;
-    (void)fprintf(log->file, "{\"step\":%u,\"%s\":%.9g}\n", step,
-                  validation ? "loss_validation" : "loss", (double)loss);
+    (void)fprintf(log->file, "{\"step\":%u", step);
+    for (size_t i = 0; i < count; i++) {
+        if (isfinite(figures[i].value))
+            (void)fprintf(log->file, ",\"%s\":%.9g", figures[i].field, (double)figures[i].value);
+        gm_event_file_add(log->events, step, figures[i].tag, figures[i].value);
+    }
+    (void)fputs("}\n", log->file);
     (void)fflush(log->file);
+    if (log->events != NULL)
+        (void)fflush(log->events);
+}
+
+void gm_loss_log_step(const struct gm_loss_log *log, uint32_t step, struct gm_step_figures figures)
+{
+    const struct figure all[] = {
+        {"loss", "train/loss", figures.loss},
+        {"learning_rate", "train/learning_rate", figures.learning_rate},
+        {"grad_norm", "train/grad_norm", figures.grad_norm},
+        {"tokens_per_s", "train/tokens_per_s", figures.tokens_per_s},
+    };
+    line_write(log, step, all, sizeof all / sizeof *all);
+}
+
+void gm_loss_log_evaluation(const struct gm_loss_log *log, uint32_t step, float loss,
+                            const struct gm_rewards *rewards)
+{
+    const struct gm_rewards r = rewards != NULL ? *rewards : (struct gm_rewards){NAN, NAN, NAN};
+    const struct figure all[] = {
+        {"loss_validation", "eval/loss", loss},
+        {"rewards/chosen", "eval/rewards/chosen", r.chosen},
+        {"rewards/rejected", "eval/rewards/rejected", r.rejected},
+        {"rewards/margins", "eval/rewards/margins", r.chosen - r.rejected},
+        {"rewards/accuracies", "eval/rewards/accuracies", r.accuracy},
+    };
+    line_write(log, step, all, sizeof all / sizeof *all);
 }
 
 /* ---- the drawing ---- */
@@ -193,6 +235,8 @@ void gm_loss_log_close(struct gm_loss_log *log, const char *folder, const char *
     struct gm_buf out;
     if (log->file != NULL)
         (void)fclose(log->file);
+    if (log->events != NULL)
+        (void)fclose(log->events);
     if (log->path == NULL)
         return;
     curve_read(log->path, &curve);

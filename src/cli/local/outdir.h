@@ -1,7 +1,5 @@
-/* The folder a training writes into:
-     model.safetensors, config.json   the result; and the tokenizer's files
-     adapter_model.safetensors, adapter_config.json   in their place, of a job that trains an
-   adapter state/checkpoint.cbor, blobs/    only while it is not done */
+/* The folder that `train` writes into. train/saver.h writes the result and the checkpoints that
+   load as models; state/ has what --resume needs, and goes when the job is done. */
 #ifndef GM_CLI_LOCAL_OUTDIR_H
 #define GM_CLI_LOCAL_OUTDIR_H
 

@@ -1,7 +1,7 @@
 /* gradmill train: a whole job in this process. */
 #include <inttypes.h>
+#include <math.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "cli/figure.h"
+#include "cli/job_options.h"
 #include "cli/local/dry_run.h"
 #include "cli/local/loss_log.h"
 #include "cli/local/outdir.h"
@@ -19,7 +20,7 @@
 #include "cli/verb.h"
 #include "train/local_job.h"
 #include "train/refusal.h"
-#include "train/result_files.h"
+#include "train/saver.h"
 
 enum { CHECKPOINT_S = 20 };
 
@@ -30,6 +31,7 @@ struct train {
     struct gm_composed composed;
     struct gm_train_devices devices;
     struct gm_local *local;
+    struct gm_saver saver;
     struct gm_stop stop;
     struct gm_progress progress;
     struct gm_loss_log log;
@@ -64,11 +66,16 @@ static void figures_show(struct train *train, bool last)
 
 /* ---- the run ---- */
 
+static bool is_done(const struct train *train)
+{
+    return train->local->step >= gm_best_last_step(&train->composed.recipe, train->local->best);
+}
+
 /* By time, not by steps: what a crash may cost is a person's time. It changes no result. */
 static bool checkpoint_due(const struct train *train)
 {
     return gm_clock_monotonic_ns() - train->saved_ns > (uint64_t)CHECKPOINT_S * 1000000000u &&
-           train->local->step < train->composed.recipe.step_count;
+           !is_done(train);
 }
 
 static enum gm_status checkpoint_save(struct train *train, struct gm_error *err)
@@ -80,32 +87,68 @@ static enum gm_status checkpoint_save(struct train *train, struct gm_error *err)
 
 static enum gm_status evaluate(struct train *train, struct gm_error *err)
 {
-    GM_TRY(gm_local_evaluate(train->local, err));
-    gm_loss_log_add(&train->log, train->local->step, true, train->local->loss_validation);
-    return GM_OK;
+    struct gm_local *local = train->local;
+    if (!gm_graph_evaluates(&train->composed.recipe, local->step))
+        return GM_OK;
+    GM_TRY(gm_local_evaluate(local, err));
+    gm_loss_log_evaluation(&train->log, local->step, local->loss_validation, &local->rewards);
+    return local->step > 0 && local->best.step == local->step ? gm_saver_best(&train->saver, err)
+                                                              : GM_OK;
 }
 
-static enum gm_status steps_run(struct train *train, struct gm_error *err)
+static enum gm_status step_run(struct train *train, struct gm_error *err)
 {
     const struct gm_recipe *recipe = &train->composed.recipe;
     struct gm_local *local = train->local;
-    while (local->step < recipe->step_count) {
-        if (gm_graph_evaluates(recipe, local->step))
-            GM_TRY(evaluate(train, err));
-        GM_TRY(gm_local_step(local, err));
-        gm_loss_log_add(&train->log, local->step, false, local->loss_last);
-        if (local->step < recipe->step_count) /* the last one is shown with its evaluation */
-            figures_show(train, false);
-        bool asked = atomic_load(&train->stop.asked);
-        if (asked || checkpoint_due(train))
-            GM_TRY(checkpoint_save(train, err));
-        if (asked)
-            return gm_error_set(err, GM_CANCELLED,
-                                "stopped after step %u of %u; --resume continues from there",
-                                local->step, recipe->step_count);
-    }
-    if (recipe->evaluate_every > 0)
+    const uint64_t begin_ns = gm_clock_monotonic_ns();
+    GM_TRY(gm_local_step(local, err));
+    const double seconds = (double)(gm_clock_monotonic_ns() - begin_ns) * 1e-9;
+    const double tokens = (double)recipe->samples_per_step * recipe->tokens_per_sample;
+    const struct gm_step_figures figures = {
+        .loss = local->loss_last,
+        .learning_rate = gm_graph_learning_rate(train->composed.programs.update, local->step - 1),
+        .grad_norm = local->grad_norm,
+        .tokens_per_s = seconds > 0 ? (float)(tokens / seconds) : NAN,
+    };
+    gm_loss_log_step(&train->log, local->step, figures);
+    return evaluate(train, err);
+}
+
+/* The state comes first, as who has sent the signal may not wait for long. */
+static enum gm_status steps_stop(struct train *train, bool saved, struct gm_error *err)
+{
+    GM_TRY(checkpoint_save(train, err));
+    if (!saved)
+        GM_TRY(gm_saver_checkpoint(&train->saver, err));
+    const uint32_t step = train->local->step;
+    char model[GM_ERROR_TEXT_SIZE] = "";
+    if (train->saver.keep != 0)
+        (void)snprintf(model, sizeof model, ", and %s/checkpoint-%u loads as a model",
+                       train->dir.path, step);
+    return gm_error_set(err, GM_CANCELLED,
+                        "stopped after step %u of %u; --resume continues from there%s", step,
+                        train->composed.recipe.step_count, model);
+}
+
+/* A step's state is saved after its folders, so a run that was killed in between writes them again.
+ */
+static enum gm_status steps_run(struct train *train, struct gm_error *err)
+{
+    const uint32_t save_every = train->composed.recipe.save_every;
+    if (train->local->step == 0)
         GM_TRY(evaluate(train, err));
+    while (!is_done(train)) {
+        GM_TRY(step_run(train, err));
+        const bool saves = save_every != 0 && train->local->step % save_every == 0;
+        if (saves)
+            GM_TRY(gm_saver_checkpoint(&train->saver, err));
+        if (!is_done(train))
+            figures_show(train, false);
+        if (atomic_load(&train->stop.asked))
+            return steps_stop(train, saves, err);
+        if (checkpoint_due(train))
+            GM_TRY(checkpoint_save(train, err));
+    }
     figures_show(train, true);
     return GM_OK;
 }
@@ -137,6 +180,27 @@ static void shares_print(const struct train *train)
     (void)fputs(train->json ? "}" : "\n", stdout);
 }
 
+static void losses_print(const struct train *train)
+{
+    const struct gm_local *local = train->local;
+    const struct gm_recipe *recipe = &train->composed.recipe;
+    (void)printf("loss    %.4f -> %.4f", (double)local->loss_first, (double)local->loss_last);
+    if (recipe->evaluate_every != 0)
+        (void)printf(", validation %.4f", (double)local->loss_validation);
+    if (!isnan(local->rewards.accuracy))
+        (void)printf(", reward accuracy %.2f and margin %.4f", (double)local->rewards.accuracy,
+                     (double)(local->rewards.chosen - local->rewards.rejected));
+    if (local->step < recipe->step_count)
+        (void)printf("; stopped early, after step %u of %u", local->step, recipe->step_count);
+    if (local->best.step != 0 && local->best.step != local->step) {
+        (void)printf("\nbest    step %u was better, with a validation loss of %.4f",
+                     local->best.step, (double)local->best.loss);
+        if (train->saver.keep != 0)
+            (void)printf(": %s/best", train->dir.path);
+    }
+    (void)putchar('\n');
+}
+
 static void result_print(const struct train *train, const struct gm_hash *name)
 {
     char hex[GM_HASH_HEX_SIZE];
@@ -145,7 +209,7 @@ static void result_print(const struct train *train, const struct gm_hash *name)
         const bool adapter = base_of(train) != NULL && !gm_args_has(train->args, "--merge");
         (void)printf("model   %s\nparams  %s\n", adapter ? train->dir.adapter : train->dir.model,
                      gm_hash_hex(hex, name));
-        (void)printf("loss    %.4f -> %.4f\n", (double)local->loss_first, (double)local->loss_last);
+        losses_print(train);
         shares_print(train);
         return;
     }
@@ -155,36 +219,17 @@ static void result_print(const struct train *train, const struct gm_hash *name)
     gm_figure_print("loss_first", local->loss_first);
     gm_figure_print("loss_last", local->loss_last);
     gm_figure_print("loss_validation", local->loss_validation);
+    gm_figure_print_best(local->best.step, local->best.loss);
+    (void)printf(",\"stopped_early\":%s",
+                 local->step < train->composed.recipe.step_count ? "true" : "false");
     shares_print(train);
     (void)printf("}\n");
-}
-
-static enum gm_status files_write(struct train *train, struct gm_error *err)
-{
-    const struct gm_job *job = train->composed.job;
-    /* An adapter is to find a folder wherever it is used from. */
-    char *base = job->base == NULL || job->base_pulled ? NULL : realpath(job->base, NULL);
-    struct gm_buf files;
-    gm_buf_init(&files, SIZE_MAX);
-    enum gm_status status =
-        gm_result_files_pack(train->composed.model->config_text, job->base, base, &files, err);
-    if (status == GM_OK)
-        status = gm_result_files_write(gm_buf_view(&files), train->dir.path, err);
-    gm_buf_fini(&files);
-    free(base); /* realpath's */
-    return status;
 }
 
 static enum gm_status results_write(struct train *train, struct gm_error *err)
 {
     struct gm_hash name;
-    GM_TRY(files_write(train, err));
-    GM_TRY(gm_local_write_model(
-        train->local, base_of(train) != NULL ? train->dir.adapter : train->dir.model, &name, err));
-    if (gm_args_has(train->args, "--merge"))
-        GM_TRY(gm_result_files_merge(train->dir.path, err));
-    if (gm_args_has(train->args, "--half"))
-        GM_TRY(gm_result_files_halve(train->dir.path, err));
+    GM_TRY(gm_saver_result(&train->saver, &name, err));
     result_print(train, &name);
     return GM_OK;
 }
@@ -193,12 +238,15 @@ static enum gm_status train_prepare(struct train *train, struct gm_error *err)
 {
     const char *out, *job_path = train->args->operands[0];
     const struct gm_placed *first = &train->devices.placement.devices[0];
+    uint64_t keep;
     GM_TRY(gm_args_required(train->args, "--out", &out, err));
+    GM_TRY(gm_args_u64(train->args, "--keep-checkpoints", 0, UINT32_MAX, &keep, err));
     GM_TRY(gm_outdir_open(&train->dir, out, gm_args_has(train->args, "--resume"), err));
     GM_TRY(gm_stop_start(&train->stop, (struct gm_stop_calls){.ctx = NULL}, err));
     train->stopping = true;
     GM_TRY(gm_blob_store_open(train->dir.blobs, 0, &train->store, err));
-    GM_TRY(gm_compose(job_path, GM_COMPOSE_OUTLINE, train->store, &train->composed, err));
+    const struct gm_job_source source = gm_args_job(train->args, job_path);
+    GM_TRY(gm_compose_source(&source, GM_COMPOSE_OUTLINE, train->store, &train->composed, err));
     const struct gm_model *whole = base_of(train) != NULL ? base_of(train) : train->composed.model;
     const bool merge = gm_args_has(train->args, "--merge");
     if (merge && whole == train->composed.model)
@@ -208,10 +256,19 @@ static enum gm_status train_prepare(struct train *train, struct gm_error *err)
     GM_TRY(gm_train_devices_open(&train->devices, train->args, &train->composed, err));
     if (!train->json)
         gm_dry_run_tell(&train->composed, first->device, &first->memory);
+    else
+        gm_dry_run_warn(&train->composed);
     if (!first->memory.fits)
         return gm_local_refuse(job_path, &train->composed, first->device, &first->memory, err);
     GM_TRY(gm_composed_complete(job_path, &train->composed, err));
     GM_TRY(gm_local_new(&train->composed, first->device, &train->local, err));
+    train->saver = (struct gm_saver){.local = train->local,
+                                     .out = train->dir.path,
+                                     .scratch = train->dir.state,
+                                     .keep = (uint32_t)keep,
+                                     .merge = merge,
+                                     .half = gm_args_has(train->args, "--half")};
+    GM_TRY(gm_saver_begin(&train->saver, err));
     return gm_local_spread(train->local, &train->devices.placement, gm_clock_monotonic_ns, err);
 }
 
@@ -274,6 +331,7 @@ static enum gm_status train_do(struct train *train, struct gm_error *err)
 
 static void train_fini(struct train *train, bool done)
 {
+    gm_saver_fini(&train->saver);
     gm_local_free(train->local);
     for (uint32_t i = 0; i < train->devices.placement.used_count; i++)
         gm_profiler_fini(&train->profilers[i]);
@@ -300,11 +358,14 @@ static enum gm_status train_run(const struct gm_args *args, struct gm_error *err
 
 static const struct gm_option train_options[] = {
     {"--out", "DIR", "the output folder; it is created if needed", NULL},
+    GM_SET_OPTION,
     {"--dry-run", NULL,
      "print steps, tokens, operations and peak memory, and train nothing; needs no weights and no "
      "--out, and --memory may be more than this machine has",
      NULL},
     {"--resume", NULL, "resume an interrupted run from its checkpoint in DIR", NULL},
+    {"--keep-checkpoints", "N",
+     "keep the newest N of the folders DIR/checkpoint-STEP; 0 writes none, and no DIR/best", "5"},
     {"--merge", NULL, "merge a LoRA adapter into its base model and write the full model", NULL},
     {"--half", NULL, "write the weights as bfloat16: half the size, lower precision", NULL},
     {"--json", NULL, "print one JSON object per step, and one with the result", NULL},
@@ -318,14 +379,16 @@ const struct gm_verb gm_verb_train = {
     .text = {.name = "train",
              .usage = "JOB --out DIR [options]",
              .summary = "train or fine-tune a model on this machine",
-             .details = "JOB is a job file (docs/reference/job-file.md). DIR receives "
-                        "model.safetensors and config.json, which transformers loads, and the loss "
-                        "curve in log.jsonl and loss.svg. Training is reproducible: the same job "
-                        "gives the same bytes with any number of threads, on any machine and "
-                        "through a broker, unless it asks for profile fast/1. Several devices "
-                        "share the shards of each step; --device all takes every usable GPU, or "
-                        "the CPU if there is none. Ctrl-C stops after "
-                        "the current step and writes a checkpoint; a second Ctrl-C stops at once.",
+             .details =
+                 "JOB is a job file (docs/reference/job-file.md). DIR receives "
+                 "model.safetensors and config.json, which transformers loads, the loss "
+                 "curve in log.jsonl, loss.svg and runs/ (for TensorBoard), and the model with the "
+                 "lowest validation loss in best/. Training is reproducible: the same job "
+                 "gives the same bytes with any number of threads, on any machine and "
+                 "through a broker, unless it asks for profile fast/1. Several devices "
+                 "share the shards of each step; --device all takes every usable GPU, or "
+                 "the CPU if there is none. Ctrl-C stops after "
+                 "the current step and writes DIR/checkpoint-STEP; a second Ctrl-C stops at once.",
              .options = train_options,
              .operands_min = 1,
              .operands_max = 1},

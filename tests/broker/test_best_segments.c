@@ -1,0 +1,78 @@
+/* The best state and early stopping of a job that runs in segments. */
+#include "broker/state/table.h"
+#include "gm_test.h"
+#include "segment_story.h"
+
+static struct market market;
+
+static void job_open(uint32_t save_every, uint32_t patience)
+{
+    struct gm_lab_options options = market_options(400);
+    options.save_every = save_every;
+    options.patience = patience;
+    market_open(&market, &options, 0);
+    market.best_step = 75;
+}
+
+static void expect_end(uint32_t last)
+{
+    while (gm_desk_job(&market.story.desk, market.story.job).state == GM_JOB_RUNNING)
+        cr_assert_gt(run_all(&market, FIRST), 0);
+    const struct gm_msg_job_info said = gm_desk_job(&market.story.desk, market.story.job);
+    cr_assert(said.state == GM_JOB_DONE && said.step == last && said.left_nano == 0);
+    cr_assert(market_is_right(&market));
+    cr_assert_not_null(gm_broker_kept_find(market_job(&market), market.best_step));
+    cr_assert_not_null(gm_broker_kept_find(market_job(&market), last - 1));
+}
+
+Test(best_segments, a_job_stops_early_and_pays_for_no_step_beyond)
+{
+    job_open(0, 2);
+    market.restarts = true;
+    expect_end(125);
+    cr_assert_eq(market_report(&market).segment_steps, 125);
+    story_fini(&market.story);
+}
+
+Test(best_segments, a_worker_that_still_uploads_the_last_state_gets_no_further_segment)
+{
+    struct run run, next;
+    job_open(0, 2);
+    while (run_begin(&market, FIRST, &run) && run.plan.first + run.plan.count < 125)
+        run_deliver(&market, &run);
+    cr_assert_eq(run_commit(&market, &run, run.plan.count)->type, GM_MESSAGE_COMMITTED);
+    run_answer(&market, &run);
+    cr_assert_eq(run_attest(&market, &run, false)->type, GM_MESSAGE_RECEIPT);
+    cr_assert(!run_begin(&market, FIRST, &next));
+    (void)run_upload(&market, &run);
+    market_check(&market, GM_BROKER_OUTCOME_RIGHT);
+    expect_end(125);
+    story_fini(&market.story);
+}
+
+Test(best_segments, segments_end_where_the_job_saves)
+{
+    job_open(111, 0);
+    expect_end(400);
+    for (uint32_t step = 111; step < 400; step += 111)
+        cr_assert_not_null(gm_broker_kept_find(market_job(&market), step));
+    story_fini(&market.story);
+}
+
+Test(best_segments, an_older_worker_gets_no_segment_whose_recipe_it_could_not_read)
+{
+    struct gm_message ask = {.type = GM_MESSAGE_LEASE_ASK,
+                             .lease_ask = {.request = {1},
+                                           .memory_bytes = 1 << 30,
+                                           .profiles = GM_PROFILES_ALL,
+                                           .segment_bytes = 1 << 30}};
+    job_open(0, 2);
+    market.story.desk.features = GM_FEATURE_BEST - 1;
+    const struct gm_message *reply;
+    while ((reply = market_ask(&market, FIRST, &ask))->type == GM_MESSAGE_LEASE_NONE) {
+        cr_assert_lt(++ask.lease_ask.request[0], 100);
+        market_wait(&market, 5, NULL);
+    }
+    cr_assert(reply->type == GM_MESSAGE_LEASE && reply->lease.segment == 0, "it gets a shard");
+    story_fini(&market.story);
+}
