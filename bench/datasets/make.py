@@ -14,7 +14,8 @@ from pathlib import Path
 
 def lines_of(pattern: str) -> list[str]:
     paths = sorted(glob.glob(pattern, recursive=True))
-    lines = (line.strip() for path in paths for line in Path(path).read_text(encoding="utf-8").splitlines())
+    texts = (Path(path).read_text(encoding="utf-8") for path in paths)
+    lines = (line.strip() for text in texts for line in text.splitlines())
     return [line for line in lines if len(line) >= 60]
 
 

@@ -140,7 +140,7 @@ static enum gm_status share_hold_out(struct gm_composed *out, struct gm_error *e
 static enum gm_status data_import(struct gm_composed *out, const struct paths *paths,
                                   struct gm_error *err)
 {
-    struct gm_dataset validation;
+    struct gm_dataset validation = {0};
     if (paths->validation != NULL)
         GM_TRY(gm_dataset_files_apart(paths->training, paths->validation, err));
     GM_TRY(files_import(out, paths, false, &out->dataset, err));

@@ -50,8 +50,10 @@ static enum gm_status people_read(struct follower *f, const char *folder, struct
     gm_mem_free(path);
     f->people_count = names.size_bytes / GM_HASH_SIZE;
     f->people = gm_mem_new(f->people_count, sizeof *f->people);
-    if (status == GM_OK && f->people == NULL)
-        status = gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    if (f->people == NULL) {
+        gm_buf_fini(&names);
+        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    }
     for (uint32_t i = 0; i < f->people_count && status == GM_OK; i++) {
         memcpy(f->people[i].who.bytes, names.data + (size_t)i * GM_HASH_SIZE, GM_HASH_SIZE);
         f->people[i].row = i;
@@ -160,7 +162,7 @@ static enum gm_status place_check(struct follower *f, struct gm_error *err)
 
 static enum gm_status lines_follow(struct follower *f, struct gm_error *err)
 {
-    bool more;
+    bool more = false;
     for (;;) {
         GM_TRY(piece_read(f, &more, err));
         lines_take(f, !more && !f->grows);
