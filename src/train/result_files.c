@@ -161,21 +161,6 @@ static enum gm_status config_pack(const char *config_text, json_t *files, const 
     return status;
 }
 
-enum gm_status gm_result_files_pack(const char *config_text, const char *base,
-                                    const char *base_name, struct gm_buf *out, struct gm_error *err)
-{
-    if (base == NULL) {
-        gm_buf_append(out, config_text, strlen(config_text));
-        return out->status;
-    }
-    json_t *files = json_object();
-    enum gm_status status = files_add(files, base, err);
-    if (status == GM_OK)
-        status = config_pack(config_text, files, base_name, out, err);
-    json_decref(files);
-    return status;
-}
-
 enum gm_status gm_result_files_pack_job(const struct gm_composed *composed, const char *base_name,
                                         struct gm_buf *out, struct gm_error *err)
 {
@@ -392,7 +377,8 @@ static enum gm_status config_halve(const char *folder, struct gm_error *err)
     return status;
 }
 
-enum gm_status gm_result_files_halve(const char *folder, struct gm_error *err)
+/* Rounds to bfloat16, as most models are published, and a model's config says so. */
+static enum gm_status folder_halve(const char *folder, struct gm_error *err)
 {
     struct gm_safetensors *file;
     char *path = gm_result_files_weights(folder);
@@ -547,12 +533,6 @@ static enum gm_status adapter_remove(const char *folder, struct gm_error *err)
     return status;
 }
 
-enum gm_status gm_result_files_merge(const char *folder, struct gm_error *err)
-{
-    GM_TRY(adapter_merge(folder, false, err));
-    return adapter_remove(folder, err);
-}
-
 /* ---- the last touches ---- */
 
 static enum gm_status adapter_complete(const char *folder, struct gm_error *err)
@@ -578,7 +558,7 @@ enum gm_status gm_result_files_finish(const char *folder, const struct gm_run_fa
     if (run->merge)
         GM_TRY(adapter_merge(folder, run->half, err));
     else if (run->half)
-        GM_TRY(gm_result_files_halve(folder, err));
+        GM_TRY(folder_halve(folder, err));
     GM_TRY(gm_model_card_write(folder, run, err));
     return run->merge ? adapter_remove(folder, err) : GM_OK;
 }

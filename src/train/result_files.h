@@ -8,14 +8,9 @@
 #include "train/compose.h"
 #include "train/model_card.h"
 
-/* `base`: the folder that the job starts from; NULL: none, and the text is the config as it is.
-   `base_name`: what an adapter is to call it, instead of what its config says; NULL: nothing. */
-enum gm_status gm_result_files_pack(const char *config_text, const char *base,
-                                    const char *base_name, struct gm_buf *out,
-                                    struct gm_error *err) GM_MUST_USE;
-
-/* The same for a job, with its own chat template, and with the token that ends a turn of its
-   conversations among those that stop generation. Files that need neither keep their bytes. */
+/* Of a job without a base the text is the config as it is. Otherwise it has the base's files, the
+   job's own chat template, and the token that ends a turn of its conversations among those that
+   stop generation. `base_name`: what an adapter is to call its base; NULL: what its config says. */
 enum gm_status gm_result_files_pack_job(const struct gm_composed *composed, const char *base_name,
                                         struct gm_buf *out, struct gm_error *err) GM_MUST_USE;
 
@@ -34,15 +29,8 @@ enum gm_status gm_result_files_merge_to(const struct gm_pretrained *model, const
                                         const char *folder, bool half,
                                         struct gm_error *err) GM_MUST_USE;
 
-/* Makes a whole model of the adapter in the folder. The adapter goes. */
-enum gm_status gm_result_files_merge(const char *folder, struct gm_error *err) GM_MUST_USE;
-
 /* The file of weights in the folder: a model's, or an adapter's. On the heap, NULL without memory.
  */
 char *gm_result_files_weights(const char *folder) GM_MUST_USE;
-
-/* Halves the folder's weights: rounded to bfloat16, as most models are published, and a model's
-   config says so. */
-enum gm_status gm_result_files_halve(const char *folder, struct gm_error *err) GM_MUST_USE;
 
 #endif
