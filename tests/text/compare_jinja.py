@@ -121,9 +121,10 @@ GRAMMAR = {
         $L|sort(true); rows|sort(attribute='a'); $L|unique|list; $L|reverse|list; $L|select;
         $L|map('string')|list; $L|map(attribute='a', default=$E)|list; $L|map(attribute='0')|list;
         $L|reject('in', $L)|list; rows|selectattr('a', '>', $N)|list; $L|rejectattr('b')|list""",
-    "D": "d; {}; {$S: $E, 'a': $E}; {$N: $E, none: 1}; dict(a=$E); dict($D, b=$E); rows[0]",
-    "E": """$S; $S; $S; $N; $N; $L; $L; $D; none; false; u; $V; ($E); $D.a; $E.b; $D[$E]; $E[$E];
-        $L.0; $D.get($S); $D.get($E, $E); $L[$N]; $L|first; $E|last; $L|max; $L|min; $E|d($E);
+    "D": "d; {}; {$S: $E, 'a': $E}; {$N: $E, none: 1}; dict(a=$E); dict($D, b=$E); rows[0]"
+         "; dict(b=1, **$D)",
+    "E": """$S; $S; $S; $N; $N; $L; $L; $D; none; false; u; $V; ($E); $D.a; ($E).b; $D[$E]; $E[$E];
+        ($L).0; $D.get($S); $D.get($E, $E); $L[$N]; $L|first; $E|last; $L|max; $L|min; $E|d($E);
         $E|default($E, true); $E == $E; $E != $E; $N < $N <= $N; $S > $S; $L >= $L; $E in $E;
         $S not in $L; ($E and $E); ($E or $E); (not $E); ($E if $E); ($E if $E else $E);
         ($E is $T); ($E is not $T); $S.startswith($S); $S.endswith(($S, $S), $N); $S.isdigit();
@@ -190,7 +191,9 @@ def verdict(program, source, variables):
         return "same", ""
     if status != "OK" and wanted[0] != "OK":
         return "both fail", ""
-    return "refused" if status in ("UNSUPPORTED", "LIMIT") else "different", (
+    # Jinja raises for a slice of the wrong types too, unless it can fold it into a constant.
+    refused = status in ("UNSUPPORTED", "LIMIT") or (status != "OK" and "cannot slice" in said)
+    return "refused" if refused else "different", (
         f"{variables}\n  ours:   {status} {said!r} {spans}\n  theirs: {wanted}")
 
 
@@ -207,14 +210,20 @@ def main():
     folder = args.folder or pathlib.Path(importlib.util.find_spec("trl").origin).parent
     r = random.Random(args.seed)
     counts = collections.Counter()
+    cases = json.loads(pathlib.Path(__file__).with_name("jinja_cases.json").read_text("utf-8"))
+    for source, wanted in cases["texts"]:
+        assert expected(source, cases["variables"])[1] == wanted, source
     with subprocess.Popen([args.program], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
                           encoding="utf-8") as program:
         for path in sorted(folder.rglob("*.jinja")):
+            rendered = counts["chat", "same"]
             for _ in range(args.conversations):
                 result, story = verdict(program, path.read_text("utf-8"), conversation(r))
                 counts["chat", result] += 1
                 if story:
                     print(path.name, story)
+            if rendered == counts["chat", "same"]:
+                print(path.name, "rendered none of its conversations")
         for _ in range(args.random):
             source, variables = random_case(r)
             result, story = verdict(program, source, variables)

@@ -163,8 +163,14 @@ static struct node *parse_arguments(struct parser *p)
     for (int count = 0; has_item(p, first, ")"); count++, last = &(*last)->next) {
         if (count == MAX_ARGUMENTS)
             jj_fail(p->m, GM_LIMIT, "a call exceeds the limit of %d arguments", MAX_ARGUMENTS);
-        if (jj_sees(p, "*") || jj_sees(p, "**"))
-            jj_refuse(p->m, "unpacking arguments with * or **");
+        if (jj_sees(p, "*"))
+            jj_refuse(p->m, "unpacking arguments with *");
+        if (jj_accept(p, "**")) {
+            *last = jj_node(p, N_SPREAD, jj_parse_expression(p), NULL);
+            jj_accept(p, ",");
+            jj_expect(p, ")");
+            break;
+        }
         if (p->token->kind == T_NAME && is_word(p->token->next, "=")) {
             named = true;
             *last = jj_parse_name(p);
@@ -235,6 +241,9 @@ static struct node *parse_builtin(struct parser *p, const struct builtin *table,
     struct node *node = jj_parse_name(p);
     node->kind = N_BUILTIN;
     node->a = operand;
+    while (jj_accept(p, ".")) /* Jinja allows dots in these names */
+        node->value =
+            jj_append(p->m, jj_append(p->m, node->value, TEXT(".")), jj_parse_name(p)->value);
     node->builtin = jj_builtin(table, node->value);
     if (!node->builtin && !p->unknown)
         p->unknown = node;

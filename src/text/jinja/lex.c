@@ -220,6 +220,8 @@ static const char *find_tag(const char *at, const char *seconds)
 
 static void lex_raw(struct lexer *x)
 {
+    if (*x->at == '+')
+        jj_raise(x->m, "a raw tag cannot end with +");
     if (!skip(x, "%}")) /* trim_blocks does not apply here */
         skip_close(x, '%');
     for (const char *tag = x->at; (tag = find_tag(tag, "%")); tag++) {

@@ -157,7 +157,7 @@ static struct value chars_of(struct machine *m, struct value string, int64_t beg
 struct value jj_subscript(struct machine *m, struct value object, struct value key)
 {
     struct value found = NOTHING;
-    if (jj_defined(m, object).kind == DICT && key.kind != LIST && key.kind != DICT) {
+    if (jj_defined(m, object).kind == DICT && jj_is_hashable(m, key)) {
         found = jj_dict_get(m, object.dict, key);
     } else if (object.kind >= STRING && object.kind <= RANGE && jj_is_integer(key)) {
         int64_t length = (int64_t)jj_length(m, object);
@@ -177,22 +177,29 @@ static int64_t clamp(int64_t v, int64_t low, int64_t high)
     return v < low ? low : v > high ? high : v;
 }
 
+static int64_t slice_index(struct machine *m, struct value v)
+{
+    if (!jj_is_integer(v))
+        jj_raise(m, "cannot slice with '%s'", jj_type_name(v));
+    return v.integer;
+}
+
 static int64_t slice_bound(struct machine *m, struct value bound, int64_t length, bool backward,
                            bool is_start)
 {
     int64_t low = backward ? -1 : 0, high = low + length;
     if (!jj_given(bound))
         return is_start == backward ? high : low;
-    int64_t i = jj_integer(m, bound);
+    int64_t i = slice_index(m, bound);
     return clamp(i < 0 ? i + length : i, low, high);
 }
 
 struct value jj_slice(struct machine *m, struct value v, const struct value bounds[static 3])
 {
     if (jj_defined(m, v).kind < STRING || v.kind > RANGE)
-        jj_raise(m, "'%s' object cannot be sliced", jj_type_name(v));
+        jj_raise(m, "cannot slice '%s'", jj_type_name(v));
     int64_t length = (int64_t)jj_length(m, v);
-    int64_t step = jj_given(bounds[2]) ? jj_integer(m, bounds[2]) : 1;
+    int64_t step = jj_given(bounds[2]) ? slice_index(m, bounds[2]) : 1;
     if (step == 0)
         jj_raise(m, "slice step cannot be zero");
     step = clamp(step, -length - 1, length + 1);

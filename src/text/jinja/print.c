@@ -23,7 +23,7 @@ static void put_formatted(struct machine *m, const char *format, ...)
 static void shortest(struct machine *m, double x, char text[static 32])
 {
     for (int decimals = 0; decimals <= 16; decimals++) {
-        jj_charge(m, 40);
+        jj_charge(m, 100);
         (void)snprintf(text, 32, "%.*e", decimals, x);
         double back = strtod(text, NULL);
         if (back == x)
@@ -343,9 +343,8 @@ static struct value format_field(struct machine *m, struct arguments all, struct
             jj_raise(m, "format has too few arguments");
         return all.values[index];
     }
-    jj_charge(m, all.named);
     for (size_t i = 0; i < all.named; i++)
-        if (jj_same_text(all.names[i], field))
+        if (jj_equal(m, all.names[i], field))
             return all.values[all.positional + i];
     jj_refuse(m, "the format field {%.*s}", SHOWN(field));
 }

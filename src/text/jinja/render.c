@@ -113,26 +113,38 @@ static void assign(struct render *r, struct frame *f, const struct node *target,
 
 /* ---- calls ---- */
 
+/* The index of a parameter's value among the arguments, or SIZE_MAX. */
+static size_t argument_for(struct machine *m, struct arguments given, size_t position,
+                           struct value name)
+{
+    jj_charge(m, 1);
+    if (position < given.positional)
+        return position;
+    for (size_t i = 0; i < given.named; i++)
+        if (jj_equal(m, given.names[i], name))
+            return given.positional + i;
+    return SIZE_MAX;
+}
+
+/* Defaults come last, because they may use the other parameters. */
 static void bind_parameters(struct render *r, struct frame *f, const struct node *macro,
                             struct arguments given)
 {
-    size_t position = 0, named = 0;
-    for (const struct node *p = macro->c; p; p = p->next, position++) {
-        struct value v = position < given.positional ? given.values[position] : NOTHING;
-        for (size_t i = 0; i < given.named && v.kind == MISSING; i++) {
-            if (jj_equal(&r->m, given.names[i], p->b->value)) {
-                v = given.values[given.positional + i];
-                named++;
-            }
+    size_t position = 0, used = 0;
+    for (const struct node *p = macro->c; p; p = p->next) {
+        size_t index = argument_for(&r->m, given, position++, p->b->value);
+        if (index != SIZE_MAX) {
+            assign(r, f, p->b, given.values[index]);
+            used++;
         }
-        if (v.kind == MISSING && p->a)
-            v = evaluate(r, f, p->a);
-        if (v.kind != MISSING)
-            assign(r, f, p->b, v);
     }
-    if (given.positional > position || named < given.named)
+    if (used != given.positional + given.named)
         jj_raise(&r->m, "macro '%.*s' was given an argument that it does not take",
                  SHOWN(macro->a->value));
+    position = 0;
+    for (const struct node *p = macro->c; p; p = p->next)
+        if (argument_for(&r->m, given, position++, p->b->value) == SIZE_MAX && p->a)
+            assign(r, f, p->b, evaluate(r, f, p->a));
 }
 
 static struct value call_macro(struct render *r, const struct macro *macro, struct arguments given)
@@ -149,6 +161,29 @@ static struct value call_macro(struct render *r, const struct macro *macro, stru
     return jj_take(&r->m, mark, STRING);
 }
 
+/* The arguments with a dict's items as further named ones. */
+static struct arguments spread(struct machine *m, struct arguments given, struct value dict)
+{
+    if (jj_defined(m, dict).kind != DICT)
+        jj_raise(m, "the argument after ** must be a mapping, not '%s'", jj_type_name(dict));
+    const struct value *pair = jj_dict_pairs(m, dict.dict);
+    size_t mark = jj_mark(m);
+    jj_put(m, given.values, (given.positional + given.named) * sizeof *pair);
+    for (size_t i = 0; i < dict.dict->count; i++)
+        jj_push(m, pair[2 * i + 1]);
+    given.values = jj_take(m, mark, LIST).items;
+    for (size_t i = 0; i < given.named; i++) {
+        if (jj_contains(m, dict, given.names[i]))
+            jj_raise(m, "the argument '%.*s' is given twice", SHOWN(given.names[i]));
+        jj_push(m, given.names[i]);
+    }
+    for (size_t i = 0; i < dict.dict->count; i++)
+        jj_push(m, jj_string(m, pair[2 * i]));
+    given.names = jj_take(m, mark, LIST).items;
+    given.named += dict.dict->count;
+    return given;
+}
+
 /* Calls a builtin on `self`, or without a builtin, `self` itself. */
 static struct value call_with_arguments(struct render *r, struct frame *f, const struct node *n,
                                         const struct builtin *builtin, struct value self)
@@ -159,12 +194,14 @@ static struct value call_with_arguments(struct render *r, struct frame *f, const
     struct value values[count + 1], names[count + 1]; /* at most MAX_ARGUMENTS */
     struct arguments given = {.values = values, .names = names};
     for (const struct node *argument = n->b; argument; argument = argument->next) {
-        bool named = argument->kind == N_KEYWORD;
-        values[given.positional + given.named] = evaluate(r, f, named ? argument->a : argument);
-        if (named)
+        if (argument->kind == N_SPREAD) {
+            given = spread(&r->m, given, evaluate(r, f, argument->a));
+        } else if (argument->kind == N_KEYWORD) {
+            values[given.positional + given.named] = evaluate(r, f, argument->a);
             names[given.named++] = argument->value;
-        else
-            given.positional++;
+        } else {
+            values[given.positional++] = evaluate(r, f, argument);
+        }
     }
     r->m.line = n->line;
     if (builtin)

@@ -11,7 +11,12 @@ struct mention {
 
 struct scope *jj_scope_open(struct parser *p)
 {
+    enum { MAX_SCOPES = 32 }; /* a variable is found by walking through them */
     struct scope *parent = p->scope;
+    int depth = 0;
+    for (const struct scope *around = parent; around; around = around->parent)
+        if (++depth == MAX_SCOPES)
+            jj_fail(p->m, GM_LIMIT, "the template exceeds the limit on nesting");
     struct scope *scope =
         NEW(p->m, struct scope, .parent = parent, .index = p->template->scope_count++,
             .in_loop = parent && parent->in_loop, .in_macro = parent && parent->in_macro);

@@ -26,6 +26,7 @@ enum node_kind {
     N_CALL,      /* a(b...) */
     N_BUILTIN,   /* a | value(b...), or a is value(b...); builtin is NULL if it is unknown */
     N_KEYWORD,   /* value=a, among arguments; or a macro's parameter b with the default a */
+    N_SPREAD,    /* **a, the last argument */
     N_NOT,       /* not a */
     N_SIGN,      /* op a */
     N_AND,       /* a and b */

@@ -65,24 +65,25 @@ bool jj_truth(struct value v)
 
 /* ---- dicts ---- */
 
-static void require_hashable(struct machine *m, struct value key)
+bool jj_is_hashable(struct machine *m, struct value key)
 {
-    if (key.kind == LIST || key.kind == DICT)
-        jj_raise(m, "unhashable type: '%s'", jj_type_name(key));
-    if (key.kind > TUPLE)
+    if (key.kind > TUPLE && key.kind != DICT)
         jj_refuse(m, "a %s as a key", jj_type_name(key));
     if (key.kind != TUPLE)
-        return;
+        return key.kind < LIST;
+    size_t i = 0;
     jj_descend(m);
     jj_charge(m, key.size);
-    for (size_t i = 0; i < key.size; i++)
-        require_hashable(m, key.items[i]);
+    while (i < key.size && jj_is_hashable(m, key.items[i]))
+        i++;
     m->depth--;
+    return i == key.size;
 }
 
 static struct value *pair_of(struct machine *m, const struct dict *dict, struct value key)
 {
-    require_hashable(m, key);
+    if (!jj_is_hashable(m, key))
+        jj_raise(m, "unhashable type: '%s'", jj_type_name(key));
     jj_charge(m, dict->count / 2);
     for (size_t i = 0; i < dict->count; i++) {
         struct value *pair = &dict->pairs[2 * i];

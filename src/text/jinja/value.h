@@ -92,9 +92,10 @@ enum gm_status jj_run(struct machine *m, void (*work)(void *), void *ctx, struct
 void jj_free(struct block *blocks);
 _Noreturn void jj_fail(struct machine *m, enum gm_status status, const char *format, ...)
     GM_PRINTF(3, 4);
-#define jj_raise(m, ...)  jj_fail(m, GM_INVALID, __VA_ARGS__)
-#define jj_refuse(m, ...) jj_fail(m, GM_UNSUPPORTED, __VA_ARGS__) /* " is not supported" follows   \
-                                                                   */
+#define jj_raise(m, ...) jj_fail(m, GM_INVALID, __VA_ARGS__)
+#define jj_refuse(m, ...)                                                                          \
+    jj_fail(m, GM_UNSUPPORTED, __VA_ARGS__) /* " is not supported" follows                         \
+                                             */
 /* The arguments of "%.*s" for a string in a message. */
 #define SHOWN(string) (int)((string).size < 400 ? (string).size : 400), (string).text
 
@@ -200,6 +201,7 @@ struct value jj_generator(struct machine *m, struct value list);
 /* Sorts pairs of a key and a value by their keys, stably and in place. */
 void jj_sort(struct machine *m, struct value *pairs, size_t count, bool reverse);
 
+bool jj_is_hashable(struct machine *m, struct value key);
 struct value jj_dict(struct machine *m, enum kind kind, size_t capacity);
 void jj_dict_set(struct machine *m, struct dict *dict, struct value key, struct value value);
 struct value jj_dict_get(struct machine *m, const struct dict *dict,

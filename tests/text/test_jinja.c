@@ -1,0 +1,152 @@
+/* The Jinja interpreter. compare_jinja.py checks the texts of jinja_cases.json against jinja2. */
+#include "gm_test.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "text/jinja/jinja.h"
+
+static struct gm_error err;
+static struct gm_buf text, spans, reads;
+
+static void note_read(void *ctx, const json_t *object, const char *key)
+{
+    char note[64];
+    int size = snprintf(note, sizeof note, "%s%s ", object == ctx ? "" : ".", key ? key : "*");
+    gm_buf_append(&reads, note, (size_t)size);
+}
+
+static void forget(void)
+{
+    gm_buf_fini(&text);
+    gm_buf_fini(&spans);
+    gm_buf_fini(&reads);
+}
+
+/* Leaves the results in the variables above. `text` starts with ">" and ends with a zero. */
+static enum gm_status render(const char *source, json_t *variables)
+{
+    forget();
+    gm_buf_init(&text, SIZE_MAX);
+    gm_buf_init(&spans, SIZE_MAX);
+    gm_buf_init(&reads, 256);
+    gm_buf_append(&text, ">", 1);
+    struct gm_jinja *template;
+    GM_TRY(gm_jinja_parse((struct gm_bytes){(const uint8_t *)source, strlen(source)}, &template,
+                          &err));
+    struct gm_jinja_output out = {&text, &spans, note_read, variables};
+    enum gm_status status = gm_jinja_render(template, variables, &out, &err);
+    cr_assert_eq(gm_jinja_has_generation(template), strstr(source, "endgeneration") != NULL);
+    gm_jinja_free(template);
+    gm_buf_append(&text, "", 1);
+    gm_buf_append(&reads, "", 1);
+    return status;
+}
+
+static void fails(const char *source, enum gm_status status, const char *message)
+{
+    json_t *variables = json_pack("{s:[i]}", "list", 1);
+    cr_assert_eq(render(source, variables), status, "%.200s: %s", source, err.text);
+    cr_assert_not_null(strstr(err.text, message), "%.200s: %s", source, err.text);
+    json_decref(variables);
+}
+
+Test(jinja, texts_are_those_of_jinja2)
+{
+    json_t *cases = json_load_file(GM_SOURCE_FOLDER "/tests/text/jinja_cases.json", 0, NULL), *pair;
+    size_t i;
+    cr_assert_gt(json_array_size(json_object_get(cases, "texts")), 0);
+    json_array_foreach(json_object_get(cases, "texts"), i, pair)
+    {
+        const char *source = json_string_value(json_array_get(pair, 0));
+        cr_assert_eq(render(source, json_object_get(cases, "variables")), GM_OK, "%s: %s", source,
+                     err.text);
+        cr_assert_str_eq((char *)text.data + 1, json_string_value(json_array_get(pair, 1)));
+    }
+    json_decref(cases);
+}
+
+Test(jinja, an_error_names_its_line_and_cause)
+{
+    fails("\n{{ 1 + }}", GM_INVALID, "line 2: expected an expression, found }}");
+    fails("{% if 1 %}\n{% endfor %}", GM_INVALID, "line 2: expected endif, found endfor");
+    fails("{{ 'a }}", GM_INVALID, "a string is not closed");
+    fails("{% break %}", GM_INVALID, "outside a loop");
+    fails("\xff", GM_INVALID, "UTF-8");
+    fails("{# \n #}\n{{ a.b }}", GM_INVALID, "line 3: 'a' is undefined");
+    fails("{{ 'a' + {}.b }}", GM_INVALID, "'dict object' has no attribute 'b'");
+    fails("{{ 'a' + list }}", GM_INVALID, "for +: 'str' and 'list'");
+    fails("{{ list.append(1) }}", GM_INVALID, "unsafe");
+    fails("{{ 1 // 0 }}", GM_INVALID, "division by zero");
+    fails("{{ raise_exception('Roles must\nalternate') }}", GM_INVALID, "");
+    cr_assert_str_eq(err.text, "Roles must alternate");
+    cr_assert_str_eq((char *)text.data, ">");
+}
+
+Test(jinja, what_is_missing_is_refused_by_name)
+{
+    fails("\n{% include 'x' %}", GM_UNSUPPORTED, "line 2: the tag 'include' is not supported");
+    fails("{{ 1|wordwrap }}", GM_UNSUPPORTED, "'wordwrap'");
+    fails("{% if 1 %}\n{{ 1|wordwrap }}{% endif %}", GM_UNSUPPORTED, "line 2: the filter");
+    fails("{{ 'a'.zfill is defined }}", GM_UNSUPPORTED, "'zfill'");
+    fails("{{ ''.__class__ }}", GM_UNSUPPORTED, "'__class__'");
+    fails("{{ 'ß'|upper }}", GM_UNSUPPORTED, "U+00DF");
+    fails("{{ 2 ** 64 }}", GM_UNSUPPORTED, "64 bits");
+    fails("{{ list|select }}", GM_UNSUPPORTED, "printing a generator");
+    fails("{% macro m() %}{{ varargs }}{% endmacro %}", GM_UNSUPPORTED, "'varargs'");
+    fails("{% set a %}{% generation %}{% endgeneration %}{% endset %}", GM_UNSUPPORTED,
+          "generation");
+}
+
+#define OFTEN(body)                                                                                \
+    "{% set n = namespace(v='ab', l=[]) %}{% for i in range(99999) %}" body "{% endfor %}"
+
+Test(jinja, a_hostile_template_meets_a_limit)
+{
+    fails(OFTEN("{% for j in range(99999) %}{% endfor %}"), GM_LIMIT, "steps");
+    fails("{% set s = 'a' * 99999 %}" OFTEN("{{ 'b' in s }}"), GM_LIMIT, "steps");
+    fails(OFTEN("{% set n.v = n.v ~ n.v %}"), GM_LIMIT, "memory");
+    fails("{% set s = 'a' * 999 %}" OFTEN("{{ s }}"), GM_LIMIT, "output");
+    fails(OFTEN("{% set n.l = [n.l] %}") "{{ n.l }}", GM_LIMIT, "nesting");
+    fails("{% macro m() %}{{ m() }}{% endmacro %}{{ m() }}", GM_LIMIT, "nesting");
+    fails("{{ range(100001) }}", GM_LIMIT, "range");
+    static char source[600 << 10] = "{{";
+    memset(source + 2, '(', 5000);
+    memset(source + 5002, ')', 5000);
+    memset(source + 10002, '}', 2);
+    fails(source, GM_LIMIT, "nesting");
+    memset(source, 'a', sizeof source - 1);
+    fails(source, GM_LIMIT, "512 KiB");
+}
+
+Test(jinja, limits_grow_with_the_conversation)
+{
+    enum { TURNS = 2000, TURN_BYTES = 5000 };
+    static char content[TURN_BYTES];
+    memset(content, 'a', sizeof content);
+    json_t *messages = json_array(), *variables = json_pack("{s:o}", "messages", messages);
+    for (int i = 0; i < TURNS; i++)
+        json_array_append_new(messages, json_pack("{s:s%}", "content", content, sizeof content));
+    cr_assert_eq(render("{% set n = namespace(text='', seen=[]) %}{% for m in messages %}"
+                        "{% for earlier in n.seen %}{% endfor %}{% set n.seen = n.seen + [m] %}"
+                        "{% set n.text = n.text ~ m.content + '.' %}{% endfor %}{{ n.text }}",
+                        variables),
+                 GM_OK, "%s", err.text);
+    cr_assert_eq(text.size_bytes, TURNS * (TURN_BYTES + 1) + 2);
+    json_decref(variables);
+}
+
+Test(jinja, generation_blocks_and_reads_are_reported)
+{
+    json_t *variables = json_pack("{s:{s:s,s:i},s:i}", "m", "a", "é", "b", 1, "unused", 2);
+    cr_assert_eq(
+        render("{{ m.a }}{{ m.z }}{{ 'b' in m }}{% generation %}{{ m|tojson }}{% endgeneration %}.",
+               variables),
+        GM_OK);
+    cr_assert_str_eq((char *)text.data, ">éTrue{\"a\": \"é\", \"b\": 1}.");
+    const size_t wanted[] = {7, 26};
+    cr_assert_eq(spans.size_bytes, sizeof wanted);
+    cr_assert_arr_eq(spans.data, wanted, sizeof wanted);
+    cr_assert_str_eq((char *)reads.data, "m .a .* ");
+    json_decref(variables);
+}
