@@ -313,14 +313,14 @@ static enum gm_status conversation_encode(struct gm_record_reader *reader,
                                   messages->learned.data[size - 1] != 0);
     struct gm_conversation conversation = {.messages = messages->list,
                                            .variables = variables,
-                                           .learned = messages->learned.data,
+                                           .learned = pair ? NULL : messages->learned.data,
                                            .only_built_in_mask = follows,
                                            .unread = reader->unread};
     GM_TRY(gm_chat_template_write(reader->template, &conversation, &reader->sample, err));
     reader->noted[NOTE_REASONING] |= conversation.reasoning_dropped;
     reader->noted[NOTE_NO_STOP] = messages->turn_end.size_bytes == 0;
     GM_TRY(gm_text_sample_encode(&reader->sample, reader->options.model->tokenizer, out, err));
-    if (!follows || index > 0 || (!pair && reader->sample.ends.size_bytes > 0))
+    if (!follows || index > 0 || reader->sample.ends.size_bytes > 0)
         return GM_OK;
     GM_TRY(gm_chat_template_prompt(reader->template, &conversation, size - count,
                                    &reader->prompt_ids, err));

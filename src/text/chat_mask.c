@@ -26,9 +26,9 @@ struct search {
     const struct gm_chat_rendering *in;
     size_t head, first;
     struct gm_buf shortened;
-    struct gm_bytes whole; /* in->text, or `shortened` */
-    size_t same_bytes;     /* with which both end */
-    struct gm_buf prefix, unasked;
+    struct gm_bytes whole;        /* in->text, or `shortened` */
+    size_t same_bytes;            /* with which both end */
+    struct gm_buf prompt, prefix; /* with and without the generation prompt */
     size_t work_messages;
 };
 
@@ -135,32 +135,69 @@ static enum gm_status begin_find(struct search *search, size_t index, size_t *ou
                                  struct gm_error *err)
 {
     struct match match;
-    GM_TRY(prefix_render(search, index, true, &search->prefix, err));
-    const struct gm_bytes prompt = gm_buf_view(&search->prefix);
+    GM_TRY(prefix_render(search, index, true, &search->prompt, err));
+    const struct gm_bytes prompt = gm_buf_view(&search->prompt);
     if (!prefix_match(prompt, search->whole, search->in->end_mark, &match))
         return ambiguous(err);
     *out = match.end;
     if (match.rest_bytes == 0)
         return GM_OK;
     const size_t rest = prompt.size_bytes - match.rest_bytes;
-    GM_TRY(prefix_render(search, index, false, &search->unasked, err));
-    const bool in_prompt = common_start(prompt, gm_buf_view(&search->unasked)) < rest;
+    GM_TRY(prefix_render(search, index, false, &search->prefix, err));
+    const bool in_prompt = common_start(prompt, gm_buf_view(&search->prefix)) < rest;
     return in_prompt && is_one_of(prompt.data[rest], "<[\n") ? GM_OK : ambiguous(err);
+}
+
+static size_t blanks_skip(struct gm_bytes text, size_t at)
+{
+    while (at < text.size_bytes && text.data[at] <= ' ')
+        at++;
+    return at;
+}
+
+/* Some templates write the generation prompt even when they are not asked to. Returns the size of
+   `text` without it; `prompt` is a text that ends with one. */
+static size_t size_unasked(struct gm_bytes text, struct gm_bytes prompt, struct gm_bytes mark)
+{
+    const size_t same = common_end(text.data, text.size_bytes, prompt.data, prompt.size_bytes);
+    size_t at = text.size_bytes - same, last = 0;
+    while ((at = mark_next(text, at, mark)) != 0)
+        last = at;
+    return last > 0 ? blanks_skip(text, last) : text.size_bytes;
+}
+
+/* Closes the prefix's last turn as the template closes earlier ones. False: it was already. */
+static bool last_mark_replace(const struct gm_chat_rendering *in, struct gm_buf *prefix)
+{
+    const struct gm_bytes last = in->last_mark;
+    if (last.size_bytes == 0 || in->end_mark.size_bytes == 0 ||
+        gm_bytes_equal(last, in->end_mark) ||
+        common_end(prefix->data, prefix->size_bytes, last.data, last.size_bytes) < last.size_bytes)
+        return false;
+    prefix->size_bytes -= last.size_bytes;
+    gm_buf_append(prefix, in->end_mark.data, in->end_mark.size_bytes);
+    return true;
 }
 
 /* What follows the turn's own mark only in the prefix is the end of the text, not of the turn. */
 static enum gm_status end_find(struct search *search, size_t index, size_t begin, size_t *out,
                                struct gm_error *err)
 {
-    const struct gm_bytes mark = search->in->end_mark;
+    const struct gm_bytes mark = search->in->end_mark, prompt = gm_buf_view(&search->prompt);
+    struct gm_buf *prefix = &search->prefix;
     struct match match;
-    *out = search->whole.size_bytes;
-    if (index + 1 == json_array_size(search->in->messages))
+    if (index + 1 == json_array_size(search->in->messages)) {
+        *out = size_unasked(search->whole, prompt, mark);
         return GM_OK;
-    GM_TRY(prefix_render(search, index + 1, false, &search->prefix, err));
-    if (!prefix_match(gm_buf_view(&search->prefix), search->whole, mark, &match))
+    }
+    GM_TRY(prefix_render(search, index + 1, false, prefix, err));
+    prefix->size_bytes = size_unasked(gm_buf_view(prefix), prompt, mark);
+    const bool replaced = last_mark_replace(search->in, prefix);
+    if (prefix->status != GM_OK)
+        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    if (!prefix_match(gm_buf_view(prefix), search->whole, mark, &match))
         return ambiguous(err);
-    *out = match.end;
+    *out = replaced ? blanks_skip(search->whole, match.end) : match.end;
     if (match.mark_end <= begin)
         return match.rest_bytes == 0 ? GM_OK : ambiguous(err);
     const bool next_mark = match.mark_end == mark_next(search->whole, begin, mark);
@@ -245,11 +282,11 @@ static enum gm_status turns_find(const struct gm_chat_rendering *in, bool all, s
     search_reset(&search);
     gm_buf_init(&search.shortened, UINT32_MAX);
     gm_buf_init(&search.prefix, UINT32_MAX);
-    gm_buf_init(&search.unasked, UINT32_MAX);
+    gm_buf_init(&search.prompt, UINT32_MAX);
     const enum gm_status status = turns_search(&search, all, turns, count, &why);
     gm_buf_fini(&search.shortened);
     gm_buf_fini(&search.prefix);
-    gm_buf_fini(&search.unasked);
+    gm_buf_fini(&search.prompt);
     if (status == GM_OK)
         return GM_OK;
     return gm_error_set(

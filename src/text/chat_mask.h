@@ -8,9 +8,11 @@
 
 struct gm_chat_rendering {
     const json_t *messages;
-    const uint8_t *learned;   /* a flag for each message */
-    struct gm_bytes text;     /* of all messages */
-    struct gm_bytes end_mark; /* closes an assistant's turn; may be empty */
+    const uint8_t *learned; /* a flag for each message */
+    struct gm_bytes text;   /* of all messages */
+    /* What closes an assistant's turn before another message, and at the end of the text. Each is a
+       word without white space, or empty. */
+    struct gm_bytes end_mark, last_mark;
     /* The {% generation %} blocks as pairs of size_t; NULL if the template has none. */
     const struct gm_buf *generations;
     /* Replaces `text` by the rendering of other messages. `asks` adds the generation prompt. */

@@ -12,7 +12,7 @@ struct gm_chat_template {
     /* Found by rendering small conversations: */
     bool takes_strings, takes_parts, writes_reasoning;
     uint32_t turn_end;
-    struct gm_buf end_mark;
+    struct gm_buf end_mark, last_mark;
     /* Of the conversation at hand: */
     const struct gm_jinja *jinja;
     json_t *variables;
@@ -59,7 +59,10 @@ static enum gm_status render_to(struct gm_chat_template *template, json_t *messa
     out->text->size_bytes = 0;
     out->text->status = GM_OK;
     const enum gm_status status = gm_jinja_render(template->jinja, template->variables, out, err);
-    return status == GM_OK ? GM_OK : gm_error_at(err, status, "the chat template");
+    if (status == GM_OK)
+        return GM_OK;
+    out->text->size_bytes = 0;
+    return gm_error_at(err, status, "the chat template");
 }
 
 static enum gm_status render(void *template, json_t *messages, bool asks, struct gm_buf *text,
@@ -90,19 +93,27 @@ static json_t *content_make(const char *text, bool parts)
     return parts ? json_pack("[{s:s,s:s}]", "type", "text", "text", text) : json_string(text);
 }
 
+enum probe { PROBE_PARTS = 1, PROBE_REASONING = 2, PROBE_FOLLOWED = 4 };
+
 /* Renders a question and an answer; *written: both came out, and not as the text of a list. */
-static enum gm_status probe(struct gm_chat_template *template, bool parts, bool reasons,
-                            bool *written, struct gm_error *err)
+static enum gm_status probe(struct gm_chat_template *template, int kind, bool *written,
+                            struct gm_error *err)
 {
-    const char *thought = reasons ? reasoning : NULL;
+    const bool parts = (kind & PROBE_PARTS) != 0;
+    const char *thought = (kind & PROBE_REASONING) != 0 ? reasoning : NULL;
     json_t *messages =
         json_pack("[{s:s,s:o},{s:s,s:o,s:s*,s:s*}]", "role", "user", "content",
                   content_make(question, parts), "role", "assistant", "content",
                   content_make(answer, parts), "reasoning_content", thought, "thinking", thought);
+    if ((kind & PROBE_FOLLOWED) != 0 &&
+        json_array_append(messages, json_array_get(messages, 0)) != 0) {
+        json_decref(messages);
+        return no_memory(err);
+    }
     const enum gm_status status = render(template, messages, false, &template->text, NULL);
     json_decref(messages);
     const struct gm_bytes a = text_after(template, question), b = text_after(template, answer);
-    *written = status == GM_OK && a.data != NULL && b.data != NULL &&
+    *written = a.data != NULL && b.data != NULL &&
                (a.size_bytes == 0 || (a.data[0] != '\'' && a.data[0] != '"')) &&
                (b.size_bytes == 0 || (b.data[0] != '\'' && b.data[0] != '"'));
     return status == GM_NO_MEMORY ? no_memory(err) : GM_OK;
@@ -118,44 +129,52 @@ static bool is_added_token(const struct gm_tokenizer *tokenizer, uint32_t id)
            (name[0] != '\0' && gm_tokenizer_find(tokenizer, name) == id);
 }
 
-/* The first special token after an answer; without one, the first word there serves as the mark. */
-static enum gm_status turn_end_find(struct gm_chat_template *template, struct gm_bytes closing,
-                                    struct gm_error *err)
+/* The first special token after the probe's answer; without one, the first word is the mark. */
+static enum gm_status mark_find(struct gm_chat_template *template, int kind, uint32_t *token,
+                                struct gm_buf *mark, struct gm_error *err)
 {
     const struct gm_tokenizer *tokenizer = template->model->tokenizer;
     struct gm_buf ids;
+    bool written;
+    *token = GM_TOKEN_NONE;
+    GM_TRY(probe(template, kind, &written, err));
+    struct gm_bytes closing = text_after(template, answer);
+    if (closing.size_bytes == 0)
+        return GM_OK;
     gm_buf_init(&ids, SIZE_MAX);
     const enum gm_status status = gm_tokenizer_encode(tokenizer, closing, false, &ids, err);
     for (size_t at = ids.size_bytes; at > 0 && status == GM_OK; at -= sizeof(uint32_t)) {
         const uint32_t id = gm_load_u32(ids.data + at - sizeof id);
-        template->turn_end = is_added_token(tokenizer, id) ? id : template->turn_end;
+        *token = is_added_token(tokenizer, id) ? id : *token;
     }
     gm_buf_fini(&ids);
     GM_TRY(status);
-    if (template->turn_end != GM_TOKEN_NONE)
-        closing = gm_tokenizer_text(tokenizer, template->turn_end);
+    if (*token != GM_TOKEN_NONE)
+        closing = gm_tokenizer_text(tokenizer, *token);
     size_t begin = 0, end;
     while (begin < closing.size_bytes && closing.data[begin] <= ' ')
         begin++;
-    for (end = begin; end < closing.size_bytes && closing.data[end] > ' ';)
-        end++;
+    for (end = begin; end < closing.size_bytes && closing.data[end] > ' ';) {
+        if (closing.data[end++] == '>')
+            break;
+    }
     if (end > begin)
-        gm_buf_append(&template->end_mark, closing.data + begin, end - begin);
-    return template->end_mark.status == GM_OK ? GM_OK : no_memory(err);
+        gm_buf_append(mark, closing.data + begin, end - begin);
+    return mark->status == GM_OK ? GM_OK : no_memory(err);
 }
 
 static enum gm_status template_probe(struct gm_chat_template *template, struct gm_error *err)
 {
     bool written;
+    uint32_t token;
     GM_TRY(render_begin(template, NULL, err));
-    GM_TRY(probe(template, true, false, &template->takes_parts, err));
-    GM_TRY(probe(template, false, false, &template->takes_strings, err));
-    const bool parts = template->takes_parts && !template->takes_strings;
-    GM_TRY(probe(template, parts, true, &written, err));
+    GM_TRY(probe(template, PROBE_PARTS, &template->takes_parts, err));
+    GM_TRY(probe(template, 0, &template->takes_strings, err));
+    const int kind = template->takes_parts && !template->takes_strings ? PROBE_PARTS : 0;
+    GM_TRY(probe(template, kind | PROBE_REASONING, &written, err));
     template->writes_reasoning = written &&text_after(template, reasoning).data != NULL;
-    GM_TRY(probe(template, parts, false, &written, err));
-    const struct gm_bytes closing = text_after(template, answer);
-    return closing.size_bytes > 0 ? turn_end_find(template, closing, err) : GM_OK;
+    GM_TRY(mark_find(template, kind | PROBE_FOLLOWED, &token, &template->end_mark, err));
+    return mark_find(template, kind, &template->turn_end, &template->last_mark, err);
 }
 
 enum gm_status gm_chat_template_open(const struct gm_model_files *model,
@@ -170,6 +189,7 @@ enum gm_status gm_chat_template_open(const struct gm_model_files *model,
         return no_memory(err);
     *template = (struct gm_chat_template){.model = model, .turn_end = GM_TOKEN_NONE};
     gm_buf_init(&template->end_mark, UINT32_MAX);
+    gm_buf_init(&template->last_mark, UINT32_MAX);
     gm_buf_init(&template->text, UINT32_MAX);
     gm_buf_init(&template->generations, SIZE_MAX);
     enum gm_status status = source_parse(source, &template->plain, err);
@@ -190,6 +210,7 @@ void gm_chat_template_free(struct gm_chat_template *template)
     gm_jinja_free(template->tool_use);
     json_decref(template->variables);
     gm_buf_fini(&template->end_mark);
+    gm_buf_fini(&template->last_mark);
     gm_buf_fini(&template->text);
     gm_buf_fini(&template->generations);
     gm_mem_free(template);
@@ -300,17 +321,41 @@ static bool some_have(const json_t *messages, const char *key)
 
 /* ---- conversations ---- */
 
-/* Where a built-in template gives the same text, its mask is taken: that is fast, and the same at
-   federated sites and in all releases. *done says whether `out`, which was empty, has the sample.
- */
+/* Some releases of Llama 3's template end every text with the generation prompt, which the built-in
+   one leaves out. */
+static bool built_in_agrees(const struct gm_chat_template *template,
+                            const struct gm_chat_message *messages, size_t count,
+                            struct gm_text_sample *out)
+{
+    const struct gm_chat_format *format = template->model->chat;
+    if (template->text.size_bytes == 0) /* the template refused it: Mistral's, an empty answer */
+        return gm_chat_write(format, messages, count, false, out, NULL) == GM_OK;
+    for (int asks = 0; asks < 2; asks++) {
+        gm_text_sample_clear(out);
+        if (gm_chat_write(format, messages, count, asks, out, NULL) != GM_OK ||
+            out->text.status != GM_OK)
+            return false;
+        if (!gm_bytes_equal(gm_buf_view(&out->text), gm_buf_view(&template->text)))
+            continue;
+        if (asks == 0)
+            return true;
+        gm_text_sample_clear(out);
+        return gm_chat_write(format, messages, count, false, out, NULL) == GM_OK;
+    }
+    return false;
+}
+
+/* Where a built-in template gives the same text, its sample is taken: that is fast, and the same at
+   federated sites and in all releases. *done says whether `out` has it. */
 static enum gm_status built_in_write(const struct gm_chat_template *template,
                                      const struct gm_conversation *conversation,
                                      struct gm_text_sample *out, bool *done, struct gm_error *err)
 {
     const json_t *list = conversation->messages;
     const size_t count = json_array_size(list);
-    *done = template->model->chat != NULL && json_object_size(conversation->variables) == 0 &&
-            !some_have(list, "tool_calls") && !some_have(list, "reasoning_content");
+    *done = template->model->chat != NULL && conversation->learned != NULL &&
+            json_object_size(conversation->variables) == 0 && !some_have(list, "tool_calls") &&
+            !some_have(list, "reasoning_content");
     if (!*done)
         return GM_OK;
     struct gm_chat_message *messages = gm_mem_new(count, sizeof *messages);
@@ -322,12 +367,10 @@ static enum gm_status built_in_write(const struct gm_chat_template *template,
         messages[i].learned = conversation->learned[i] != 0;
         *done = gm_role_find(json_string_value(json_object_get(each, "role")), &messages[i].role);
     }
-    *done =
-        *done && gm_chat_write(template->model->chat, messages, count, false, out, NULL) == GM_OK;
+    *done = *done && built_in_agrees(template, messages, count, out);
     gm_mem_free(messages);
     if (out->text.status != GM_OK)
         return no_memory(err);
-    *done = *done && gm_bytes_equal(gm_buf_view(&out->text), gm_buf_view(&template->text));
     if (!*done)
         gm_text_sample_clear(out);
     return GM_OK;
@@ -348,8 +391,10 @@ static enum gm_status whole_render(struct gm_chat_template *template,
     enum gm_status status = check.reads == NULL
                                 ? no_memory(err)
                                 : render_to(template, conversation->messages, false, &output, err);
-    if (status == GM_OK)
-        status = built_in_write(template, conversation, out, done, err);
+    if (status == GM_OK || status == GM_INVALID) {
+        const enum gm_status built = built_in_write(template, conversation, out, done, err);
+        status = built != GM_OK || *done ? built : status;
+    }
     if (status == GM_OK) {
         status = gm_chat_check_text(&check, gm_buf_view(&template->text),
                                     &conversation->reasoning_dropped, err);
@@ -402,10 +447,11 @@ enum gm_status gm_chat_template_write(struct gm_chat_template *template,
         .learned = conversation->learned,
         .text = gm_buf_view(&template->text),
         .end_mark = gm_buf_view(&template->end_mark),
+        .last_mark = gm_buf_view(&template->last_mark),
         .generations = gm_jinja_has_generation(template->jinja) ? &template->generations : NULL,
         .render = render,
         .ctx = template};
-    if (!conversation->only_built_in_mask)
+    if (conversation->learned != NULL && !conversation->only_built_in_mask)
         return gm_chat_mask(&rendering, out, err);
     gm_text_sample_add(out, rendering.text, false);
     return GM_OK;

@@ -16,7 +16,7 @@ struct gm_conversation {
        the messages to the form that the template takes. */
     json_t *messages;
     json_t *variables;       /* NULL, or "tools" and the other variables for the template */
-    const uint8_t *learned;  /* a flag for each message */
+    const uint8_t *learned;  /* a flag for each message; NULL: nothing is marked */
     bool only_built_in_mask; /* under other templates nothing is marked: the caller does that */
     json_t *unread;         /* NULL, or an object that gets a key for each field that is not read */
     bool reasoning_dropped; /* is set if the template leaves out the reasoning of earlier turns */

@@ -189,7 +189,8 @@ class Comparison:
         theirs = twin["assistant_masks"]
         other = self.tokenizer.decode([i for i, a, b in zip(ids, mask, theirs) if a != b], skip_special_tokens=True)
         differs = "twin: other mask" if other.strip() else "twin: differs in white space or special tokens"
-        if re.search(r"w\d{3}", other):
+        reasoning = " ".join(message.get("reasoning_content", "") for message in record["messages"])
+        if any(word not in reasoning for word in re.findall(r"w\d{3,}", other)):
             differs = "FAILED: the twin learns other messages"
         self.masks("twin: same mask", ids, mask, theirs, differs)
         return True
@@ -216,6 +217,9 @@ class Comparison:
     def other_ids(self, record, ids, theirs):
         """Where transformers loses texts or calls, we give the template the form that it takes."""
         texts = [self.tokenizer.decode(each) for each in (ids, theirs)]
+        if texts[1] == texts[0] + "<|start_header_id|>assistant<|end_header_id|>\n\n":
+            self.count("same ids, without the generation prompt that the template always appends")
+            return
         words = [set(re.findall(r"w\d+", each)) for each in texts]
         adapted = words[0] > words[1]
         self.count("adapted, where transformers loses a part" if adapted else "FAILED: other ids", *map(repr, texts))

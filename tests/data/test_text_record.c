@@ -266,6 +266,11 @@ Test(text_record, masks_hold_where_prefixes_are_not_stable)
         {TWO_TURNS("'weight': 1"), Q("p") A("b") Q("q") "<|start|>assistant\n{{a<|end|><|eos|>}}"});
     CHECK(PLAIN "{% if add_generation_prompt %}<think>{% endif %}",
           {TWO_TURNS("'weight': 1"), Q("p") A("b") Q("q") A("a")});
+    CHECK(EACH(TURN("{{ m.content }}")) "{{ '<|start|>assistant\n' }}",
+          {TWO_TURNS("'weight': 1"), Q("p") A("b") Q("q") A("a") "<|start|>assistant\n"});
+    CHECK(EACH("<|start|>{{ m.role }}\n{{ m.content }}{{ eos_token if loop.last and m.role == "
+               "'assistant' else '<|end|>' }}") ASKS,
+          {TWO_TURNS("'weight': 1"), Q("p") A("b") Q("q") "<|start|>assistant\n{{a<|eos|>}}"});
     /* Without a mark at the end of each turn nothing says where an earlier one ends. */
     CHECK(EACH("{{ m.role }}:{{ '!' if loop.last else '' }}{{ m.content }} ") "{{ 'assistant:' if "
                                                                               "add_generation_"
