@@ -71,6 +71,7 @@ Test(best_segments, an_older_worker_gets_no_segment_whose_recipe_it_could_not_re
     const struct gm_message *reply;
     while ((reply = market_ask(&market, FIRST, &ask))->type == GM_MESSAGE_LEASE_NONE) {
         cr_assert_lt(++ask.lease_ask.request[0], 100);
+        (void)gm_desk_lease(&market.story.desk, HOUSE, ask.lease_ask.request[0]);
         market_wait(&market, 5, NULL);
     }
     cr_assert(reply->type == GM_MESSAGE_LEASE && reply->lease.segment == 0, "it gets a shard");

@@ -109,7 +109,7 @@ static void result_print(const struct gm_args *args, const struct gm_fetched *fe
     const bool asked = gm_args_has(args, "--best");
     if (worse && asked)
         (void)fprintf(stderr,
-                      "gradmill: warning: step %u was better, but the broker does not have its "
+                      "gradmill: warning: step %u was better, but the broker did not have its "
                       "weights%s\n",
                       best.step,
                       gm_recipe_saves(&fetched->recipe)

@@ -111,7 +111,13 @@ static enum gm_status step_run(struct train *train, struct gm_error *err)
         .tokens_per_s = seconds > 0 ? (float)(tokens / seconds) : NAN,
     };
     gm_loss_log_step(&train->log, local->step, figures);
-    return evaluate(train, err);
+    const bool last = is_done(train); /* unless its evaluation is the best one */
+    if (!last)
+        figures_show(train, false);
+    GM_TRY(evaluate(train, err));
+    if (last) /* with that evaluation */
+        figures_show(train, is_done(train));
+    return GM_OK;
 }
 
 /* The state comes first, as who has sent the signal may not wait for long. */
@@ -142,14 +148,11 @@ static enum gm_status steps_run(struct train *train, struct gm_error *err)
         const bool saves = save_every != 0 && train->local->step % save_every == 0;
         if (saves)
             GM_TRY(gm_saver_checkpoint(&train->saver, err));
-        if (!is_done(train))
-            figures_show(train, false);
         if (atomic_load(&train->stop.asked))
             return steps_stop(train, saves, err);
         if (checkpoint_due(train))
             GM_TRY(checkpoint_save(train, err));
     }
-    figures_show(train, true);
     return GM_OK;
 }
 
