@@ -6,6 +6,7 @@
 market_open "$1"
 
 base_make "$(dirname "$0")"
+# shellcheck disable=SC2119 # it needs no options
 broker_start
 worker_start house
 worker_start a
