@@ -77,6 +77,7 @@ Test(jinja, an_error_names_its_line_and_cause)
     fails("{{ 'a' + {}.b }}", GM_INVALID, "'dict object' has no attribute 'b'");
     fails("{{ 'a' + list }}", GM_INVALID, "for +: 'str' and 'list'");
     fails("{{ list.append(1) }}", GM_INVALID, "unsafe");
+    fails("{{ namespace(_a=1)._a }}", GM_INVALID, "underscore");
     fails("{{ 1 // 0 }}", GM_INVALID, "division by zero");
     fails("{{ raise_exception('Roles must\nalternate') }}", GM_INVALID, "");
     cr_assert_str_eq(err.text, "Roles must alternate");

@@ -1,10 +1,10 @@
 /* How a builtin is found and called; the methods of dicts and lists, the tests, and the globals. */
 #include "text/jinja/value.h"
 
-const struct builtin *jj_builtin(const struct builtin *table, struct value name)
+const struct builtin *gm_jj_builtin(const struct builtin *table, struct value name)
 {
     for (; table->name; table++)
-        if (jj_spells(name, table->name))
+        if (gm_jj_spells(name, table->name))
             return table;
     return NULL;
 }
@@ -15,65 +15,65 @@ static size_t word_index(const char *words, struct value name, bool *found)
     size_t index = 0;
     for (*found = false; *words; index++) {
         size_t size = strcspn(words, " ");
-        if ((*found = jj_same_text(SPAN(words, size), name)))
+        if ((*found = gm_jj_same_text(SPAN(words, size), name)))
             break;
         words += size + (words[size] == ' ');
     }
     return index;
 }
 
-struct value jj_call(struct machine *m, const struct builtin *builtin, struct value self,
-                     struct arguments arguments)
+struct value gm_jj_call(struct machine *m, const struct builtin *builtin, struct value self,
+                        struct arguments arguments)
 {
     struct call c = {.self = self, .all = arguments, .variant = builtin->variant};
     if (!builtin->run && builtin->variant)
-        jj_raise(m, "access to attribute '%s' of '%s' object is unsafe", builtin->name,
-                 jj_type_name(self));
+        gm_jj_raise(m, "access to attribute '%s' of '%s' object is unsafe", builtin->name,
+                    gm_jj_type_name(self));
     if (!builtin->run)
-        jj_refuse(m, "%s()", builtin->name);
-    jj_charge(m, 2 + 4 * arguments.named);
+        gm_jj_refuse(m, "%s()", builtin->name);
+    gm_jj_charge(m, 2 + 4 * arguments.named);
     if (!builtin->parameters)
         return builtin->run(m, &c);
     bool found;
     if (arguments.positional > 0 &&
         arguments.positional > word_index(builtin->parameters, TEXT(""), &found))
-        jj_raise(m, "%s() was given too many arguments", builtin->name);
+        gm_jj_raise(m, "%s() was given too many arguments", builtin->name);
     for (size_t i = 0; i < arguments.positional; i++)
         c.arg[i] = arguments.values[i];
     for (size_t i = 0; i < arguments.named; i++) {
         size_t index = word_index(builtin->parameters, arguments.names[i], &found);
         if (!found || c.arg[index].kind != MISSING)
-            jj_raise(m, "%s() got an unexpected keyword argument '%.*s'", builtin->name,
-                     SHOWN(arguments.names[i]));
+            gm_jj_raise(m, "%s() got an unexpected keyword argument '%.*s'", builtin->name,
+                        SHOWN(arguments.names[i]));
         c.arg[index] = arguments.values[arguments.positional + i];
     }
     for (size_t i = 0; i < builtin->required; i++)
         if (c.arg[i].kind == MISSING)
-            jj_raise(m, "%s() was given too few arguments", builtin->name);
+            gm_jj_raise(m, "%s() was given too few arguments", builtin->name);
     return builtin->run(m, &c);
 }
 
 /* ---- methods ---- */
 
 /* LEFT gives the keys, RIGHT the values, and BOTH the items. */
-struct value jj_dict_view(struct machine *m, const struct dict *dict, enum side side)
+struct value gm_jj_dict_view(struct machine *m, const struct dict *dict, enum side side)
 {
-    const struct value *pair = side == LEFT ? dict->pairs : jj_dict_pairs(m, dict);
-    size_t mark = jj_mark(m);
+    const struct value *pair = side == LEFT ? dict->pairs : gm_jj_dict_pairs(m, dict);
+    size_t mark = gm_jj_mark(m);
     for (size_t i = 0; i < dict->count; i++, pair += 2)
-        jj_push(m, side == BOTH ? (struct value){.kind = TUPLE, .size = 2, .items = pair}
-                                : pair[side == RIGHT]);
-    return jj_take(m, mark, VIEW);
+        gm_jj_push(m, side == BOTH ? (struct value){.kind = TUPLE, .size = 2, .items = pair}
+                                   : pair[side == RIGHT]);
+    return gm_jj_take(m, mark, VIEW);
 }
 
 static struct value dict_view(struct machine *m, const struct call *c)
 {
-    return jj_dict_view(m, c->self.dict, c->variant);
+    return gm_jj_dict_view(m, c->self.dict, c->variant);
 }
 
 static struct value dict_get(struct machine *m, const struct call *c)
 {
-    struct value found = jj_dict_get(m, c->self.dict, c->arg[0]);
+    struct value found = gm_jj_dict_get(m, c->self.dict, c->arg[0]);
     return found.kind != MISSING ? found : c->arg[1].kind != MISSING ? c->arg[1] : NONE_VALUE;
 }
 
@@ -86,26 +86,26 @@ static struct value copy(struct machine *m, const struct call *c)
 static struct value list_index(struct machine *m, const struct call *c)
 {
     if (c->arg[1].kind != MISSING)
-        jj_refuse(m, "index() of a list with a start");
+        gm_jj_refuse(m, "index() of a list with a start");
     for (size_t i = 0; i < c->self.size; i++)
-        if (jj_equal(m, c->self.items[i], c->arg[0]))
+        if (gm_jj_equal(m, c->self.items[i], c->arg[0]))
             return INT_OF(i);
-    jj_raise(m, "the value is not in the list");
+    gm_jj_raise(m, "the value is not in the list");
 }
 
 static struct value list_count(struct machine *m, const struct call *c)
 {
     size_t count = 0;
     for (size_t i = 0; i < c->self.size; i++)
-        count += jj_equal(m, c->self.items[i], c->arg[0]);
+        count += gm_jj_equal(m, c->self.items[i], c->arg[0]);
     return INT_OF(count);
 }
 
 static struct value loop_cycle(struct machine *m, const struct call *c)
 {
     if (c->all.positional == 0 || c->all.named > 0)
-        jj_raise(m, "no items for cycling given");
-    size_t index = (size_t)jj_loop_attribute(m, c->self.loop, TEXT("index0")).integer;
+        gm_jj_raise(m, "no items for cycling given");
+    size_t index = (size_t)gm_jj_loop_attribute(m, c->self.loop, TEXT("index0")).integer;
     return c->all.values[index % c->all.positional];
 }
 
@@ -166,25 +166,25 @@ static const char *const lacking[FUNCTION + 1] = {
     [FUNCTION] = "fromkeys",
 };
 
-const struct builtin *jj_method(struct machine *m, struct value object, struct value name)
+const struct builtin *gm_jj_method(struct machine *m, struct value object, struct value name)
 {
-    static const struct builtin *const tables[FUNCTION + 1] = {[STRING] = jj_string_methods,
+    static const struct builtin *const tables[FUNCTION + 1] = {[STRING] = gm_jj_string_methods,
                                                                [LIST] = list_methods,
                                                                [DICT] = dict_methods,
                                                                [LOOP] = loop_methods};
     const struct builtin *method =
-        tables[object.kind] ? jj_builtin(tables[object.kind], name) : NULL;
+        tables[object.kind] ? gm_jj_builtin(tables[object.kind], name) : NULL;
     if (!method && (object.kind == LIST || object.kind == TUPLE))
-        method = jj_builtin(sequence_methods, name);
+        method = gm_jj_builtin(sequence_methods, name);
     if (method && object.markup)
-        jj_refuse(m, "the method %s of a safe string", method->name);
+        gm_jj_refuse(m, "the method %s of a safe string", method->name);
     const char *others = lacking[object.kind == BOOL ? INT : object.kind];
     bool refused = name.size > 4 && name.text[0] == '_' && name.text[1] == '_';
-    jj_charge(m, method || !others ? 2 : 24);
+    gm_jj_charge(m, method || !others ? 2 : 24);
     if (!method && !refused && others)
         word_index(others, name, &refused);
     if (refused)
-        jj_refuse(m, "the attribute '%.*s' of a %s", SHOWN(name), jj_type_name(object));
+        gm_jj_refuse(m, "the attribute '%.*s' of a %s", SHOWN(name), gm_jj_type_name(object));
     return method;
 }
 
@@ -212,27 +212,28 @@ static struct value is_truth_value(struct machine *m, const struct call *c)
 static struct value has_remainder(struct machine *m, const struct call *c)
 {
     struct value divisor = c->arg[0].kind == MISSING ? INT_OF(2) : c->arg[0];
-    return BOOL_OF(jj_equal(m, jj_operate(m, OP_MODULO, c->self, divisor), INT_OF(c->variant)));
+    return BOOL_OF(
+        gm_jj_equal(m, gm_jj_operate(m, OP_MODULO, c->self, divisor), INT_OF(c->variant)));
 }
 
 static struct value compares(struct machine *m, const struct call *c)
 {
-    return BOOL_OF(jj_compare(m, c->variant, c->self, c->arg[0]));
+    return BOOL_OF(gm_jj_compare(m, c->variant, c->self, c->arg[0]));
 }
 
 static struct value is_same(struct machine *m, const struct call *c)
 {
     struct value a = c->self, b = c->arg[0];
-    if (a.kind != b.kind || !jj_equal(m, a, b))
+    if (a.kind != b.kind || !gm_jj_equal(m, a, b))
         return BOOL_OF(false);
     bool unique = a.kind == NONE || a.kind == BOOL || a.kind == NAMESPACE ||
                   (a.kind == INT && a.integer >= -5 && a.integer <= 256);
     if (!unique) /* whether equal values are one object is Python's own business */
-        jj_refuse(m, "'sameas' between equal values of type %s", jj_type_name(a));
+        gm_jj_refuse(m, "'sameas' between equal values of type %s", gm_jj_type_name(a));
     return BOOL_OF(true);
 }
 
-const struct builtin jj_tests[] = {
+const struct builtin gm_jj_tests[] = {
     {"defined", is_kind, "", 0, ~IS(UNDEFINED)},
     {"undefined", is_kind, "", 0, IS(UNDEFINED)},
     {"none", is_kind, "", 0, IS(NONE)},
@@ -277,47 +278,55 @@ static struct value make_range(struct machine *m, const struct call *c)
     enum { MAX_RANGE = 100000 }; /* as in Jinja's sandbox */
     int64_t bounds[3] = {0, 0, 1};
     for (size_t i = 0; i < c->all.positional; i++) {
-        int64_t bound = jj_integer(m, c->arg[i]);
+        int64_t bound = gm_jj_integer(m, c->arg[i]);
         if (bound > 1LL << 40 || bound < -(1LL << 40))
-            jj_refuse(m, "a range beyond 2**40");
+            gm_jj_refuse(m, "a range beyond 2**40");
         bounds[c->all.positional == 1 ? 1 : i] = bound;
     }
     int64_t step = bounds[2];
     if (step == 0)
-        jj_raise(m, "the step of a range cannot be zero");
+        gm_jj_raise(m, "the step of a range cannot be zero");
     int64_t count = (bounds[1] - bounds[0] + step - (step < 0 ? -1 : 1)) / step;
     if (count > MAX_RANGE)
-        jj_fail(m, GM_LIMIT, "a range exceeds the limit of %d items", MAX_RANGE);
+        gm_jj_fail(m, GM_LIMIT, "a range exceeds the limit of %d items", MAX_RANGE);
     return (struct value){.kind = RANGE,
                           .size = count < 0 ? 0 : (uint32_t)count,
                           .range = NEW(m, struct range, bounds[0], step)};
 }
 
+void gm_jj_check_attribute(struct machine *m, struct value name)
+{
+    if (name.kind == STRING && name.size > 0 && name.text[0] == '_')
+        gm_jj_raise(m, "the attributes of a namespace cannot begin with an underscore");
+}
+
 static struct value make_dict(struct machine *m, const struct call *c)
 {
-    struct value result = jj_dict(m, c->variant, c->all.named);
+    struct value result = gm_jj_dict(m, c->variant, c->all.named);
     if (c->all.positional > 1)
-        jj_raise(m, "a dict takes at most 1 positional argument");
+        gm_jj_raise(m, "a dict takes at most 1 positional argument");
     if (c->all.positional == 1) {
-        struct value from = jj_defined(m, c->all.values[0]);
-        from = jj_items(m, from.kind == DICT ? jj_dict_view(m, from.dict, BOTH) : from);
+        struct value from = gm_jj_defined(m, c->all.values[0]);
+        from = gm_jj_items(m, from.kind == DICT ? gm_jj_dict_view(m, from.dict, BOTH) : from);
         for (size_t i = 0; i < from.size; i++) {
-            struct value pair = jj_items(m, from.items[i]);
+            struct value pair = gm_jj_items(m, from.items[i]);
             if (pair.size != 2)
-                jj_raise(m, "a dict is made of pairs");
-            jj_dict_set(m, result.dict, pair.items[0], pair.items[1]);
+                gm_jj_raise(m, "a dict is made of pairs");
+            gm_jj_dict_set(m, result.dict, pair.items[0], pair.items[1]);
         }
     }
     for (size_t i = 0; i < c->all.named; i++)
-        jj_dict_set(m, result.dict, c->all.names[i], c->all.values[c->all.positional + i]);
+        gm_jj_dict_set(m, result.dict, c->all.names[i], c->all.values[c->all.positional + i]);
+    for (size_t i = 0; c->variant == NAMESPACE && i < result.dict->count; i++)
+        gm_jj_check_attribute(m, result.dict->pairs[2 * i]);
     return result;
 }
 
 static struct value raise_exception(struct machine *m, const struct call *c)
 {
-    struct value message = jj_str(m, c->arg[0]);
+    struct value message = gm_jj_str(m, c->arg[0]);
     m->line = 0; /* the message is the template's own, and about the conversation */
-    jj_raise(m, "%.*s", SHOWN(message));
+    gm_jj_raise(m, "%.*s", SHOWN(message));
 }
 
 /* A dataset must give the same tokens on every day, so it is always 26 July 2024, 00:00. That is
@@ -354,27 +363,27 @@ static struct value strftime_now(struct machine *m, const struct call *c)
                                             {"R", "00:00"},
                                             {"c", "Fri Jul 26 00:00:00 2024"},
                                             {"%", "%"}};
-    struct value format = jj_string(m, c->arg[0]);
-    size_t mark = jj_mark(m), count = sizeof fields / sizeof *fields;
+    struct value format = gm_jj_string(m, c->arg[0]);
+    size_t mark = gm_jj_mark(m), count = sizeof fields / sizeof *fields;
     for (size_t at = 0; at < format.size; at++) {
         if (format.text[at] != '%') {
-            jj_put(m, format.text + at, 1);
+            gm_jj_put(m, format.text + at, 1);
             continue;
         }
         size_t size = at + 2 < format.size && format.text[at + 1] == '-' ? 2 : at + 1 < format.size;
         size_t i = 0;
-        while (i < count && !jj_spells(SPAN(format.text + at + 1, size), fields[i][0]))
+        while (i < count && !gm_jj_spells(SPAN(format.text + at + 1, size), fields[i][0]))
             i++;
         if (i == count)
-            jj_refuse(m, "the date format '%.*s'", SHOWN(format));
-        jj_charge(m, 4);
-        jj_puts(m, fields[i][1]);
+            gm_jj_refuse(m, "the date format '%.*s'", SHOWN(format));
+        gm_jj_charge(m, 4);
+        gm_jj_puts(m, fields[i][1]);
         at += size;
     }
-    return jj_take(m, mark, STRING);
+    return gm_jj_take(m, mark, STRING);
 }
 
-const struct builtin jj_globals[] = {
+const struct builtin gm_jj_globals[] = {
     {"range", make_range, "_ _ _", 1, 0},
     {"dict", make_dict, NULL, 0, DICT},
     {"namespace", make_dict, NULL, 0, NAMESPACE},

@@ -37,51 +37,51 @@ static struct value advance(struct parser *p)
 
 static bool is_word(const struct token *token, const char *word)
 {
-    return (token->kind == T_NAME || token->kind == T_SIGN) && jj_spells(token->value, word);
+    return (token->kind == T_NAME || token->kind == T_SIGN) && gm_jj_spells(token->value, word);
 }
 
-bool jj_sees(const struct parser *p, const char *word)
+bool gm_jj_sees(const struct parser *p, const char *word)
 {
     return is_word(p->token, word);
 }
 
-bool jj_accept(struct parser *p, const char *word)
+bool gm_jj_accept(struct parser *p, const char *word)
 {
-    bool seen = jj_sees(p, word);
+    bool seen = gm_jj_sees(p, word);
     if (seen)
         advance(p);
     return seen;
 }
 
-void jj_unexpected(struct parser *p, const char *expected)
+void gm_jj_unexpected(struct parser *p, const char *expected)
 {
     p->m->line = p->token->line;
-    struct value found = jj_str(p->m, p->token->value);
-    jj_raise(p->m, "expected %s, found %.*s", expected, SHOWN(found));
+    struct value found = gm_jj_str(p->m, p->token->value);
+    gm_jj_raise(p->m, "expected %s, found %.*s", expected, SHOWN(found));
 }
 
-void jj_expect(struct parser *p, const char *word)
+void gm_jj_expect(struct parser *p, const char *word)
 {
-    if (!jj_accept(p, word))
-        jj_unexpected(p, word);
+    if (!gm_jj_accept(p, word))
+        gm_jj_unexpected(p, word);
 }
 
-struct node *jj_node(struct parser *p, enum node_kind kind, struct node *a, struct node *b)
+struct node *gm_jj_node(struct parser *p, enum node_kind kind, struct node *a, struct node *b)
 {
     return NEW(p->m, struct node, .kind = kind, .line = p->m->line, .a = a, .b = b);
 }
 
 static struct node *constant(struct parser *p, struct value value)
 {
-    struct node *node = jj_node(p, N_CONSTANT, NULL, NULL);
+    struct node *node = gm_jj_node(p, N_CONSTANT, NULL, NULL);
     node->value = value;
     return node;
 }
 
-struct node *jj_parse_name(struct parser *p)
+struct node *gm_jj_parse_name(struct parser *p)
 {
     if (p->token->kind != T_NAME)
-        jj_unexpected(p, "a name");
+        gm_jj_unexpected(p, "a name");
     struct node *node = constant(p, advance(p));
     node->kind = N_NAME;
     return node;
@@ -92,9 +92,9 @@ struct node *jj_parse_name(struct parser *p)
 /* Whether another item follows in a list that `close` ends. */
 static bool has_item(struct parser *p, const struct node *first, const char *close)
 {
-    if (first && !jj_sees(p, close))
-        jj_expect(p, ",");
-    return !jj_accept(p, close);
+    if (first && !gm_jj_sees(p, close))
+        gm_jj_expect(p, ",");
+    return !gm_jj_accept(p, close);
 }
 
 /* A list or tuple of constants is built once, not in each turn of a loop. */
@@ -102,55 +102,55 @@ static struct node *sequence(struct parser *p, enum node_kind kind, struct node 
 {
     for (const struct node *item = first; item; item = item->next)
         if (item->kind != N_CONSTANT)
-            return jj_node(p, kind, first, NULL);
-    size_t mark = jj_mark(p->m);
+            return gm_jj_node(p, kind, first, NULL);
+    size_t mark = gm_jj_mark(p->m);
     for (const struct node *item = first; item; item = item->next)
-        jj_push(p->m, item->value);
-    return constant(p, jj_take(p->m, mark, kind == N_LIST ? LIST : TUPLE));
+        gm_jj_push(p->m, item->value);
+    return constant(p, gm_jj_take(p->m, mark, kind == N_LIST ? LIST : TUPLE));
 }
 
 static struct node *parse_display(struct parser *p, bool dict)
 {
     struct node *first = NULL, **last = &first;
     while (has_item(p, first, dict ? "}" : "]")) {
-        *last = jj_parse_expression(p);
+        *last = gm_jj_parse_expression(p);
         last = &(*last)->next;
         if (dict) {
-            jj_expect(p, ":");
-            *last = jj_parse_expression(p);
+            gm_jj_expect(p, ":");
+            *last = gm_jj_parse_expression(p);
             last = &(*last)->next;
         }
     }
-    return dict ? jj_node(p, N_DICT, first, NULL) : sequence(p, N_LIST, first);
+    return dict ? gm_jj_node(p, N_DICT, first, NULL) : sequence(p, N_LIST, first);
 }
 
 static struct node *parse_primary(struct parser *p)
 {
-    if (jj_accept(p, "true") || jj_accept(p, "True"))
+    if (gm_jj_accept(p, "true") || gm_jj_accept(p, "True"))
         return constant(p, BOOL_OF(true));
-    if (jj_accept(p, "false") || jj_accept(p, "False"))
+    if (gm_jj_accept(p, "false") || gm_jj_accept(p, "False"))
         return constant(p, BOOL_OF(false));
-    if (jj_accept(p, "none") || jj_accept(p, "None"))
+    if (gm_jj_accept(p, "none") || gm_jj_accept(p, "None"))
         return constant(p, NONE_VALUE);
-    if (jj_accept(p, "["))
+    if (gm_jj_accept(p, "["))
         return parse_display(p, false);
-    if (jj_accept(p, "{"))
+    if (gm_jj_accept(p, "{"))
         return parse_display(p, true);
     struct node *node;
-    if (jj_accept(p, "(")) {
-        node = jj_sees(p, ")") ? sequence(p, N_TUPLE, NULL) : jj_parse_tuple(p, true);
-        jj_expect(p, ")");
+    if (gm_jj_accept(p, "(")) {
+        node = gm_jj_sees(p, ")") ? sequence(p, N_TUPLE, NULL) : gm_jj_parse_tuple(p, true);
+        gm_jj_expect(p, ")");
     } else if (p->token->kind == T_NAME) {
-        node = jj_parse_name(p);
-        jj_mention(p, node, LOAD);
+        node = gm_jj_parse_name(p);
+        gm_jj_mention(p, node, LOAD);
     } else if (p->token->kind == T_LITERAL) {
         node = constant(p, advance(p));
         while (node->value.kind == STRING && p->token->kind == T_LITERAL &&
                p->token->value.kind == STRING)
-            node->value = jj_append(p->m, node->value, advance(p));
+            node->value = gm_jj_append(p->m, node->value, advance(p));
         node->value.growable = false; /* renders share it */
     } else {
-        jj_unexpected(p, "an expression");
+        gm_jj_unexpected(p, "an expression");
     }
     return node;
 }
@@ -162,25 +162,25 @@ static struct node *parse_arguments(struct parser *p)
     bool named = false;
     for (int count = 0; has_item(p, first, ")"); count++, last = &(*last)->next) {
         if (count == MAX_ARGUMENTS)
-            jj_fail(p->m, GM_LIMIT, "a call exceeds the limit of %d arguments", MAX_ARGUMENTS);
-        if (jj_sees(p, "*"))
-            jj_refuse(p->m, "unpacking arguments with *");
-        if (jj_accept(p, "**")) {
-            *last = jj_node(p, N_SPREAD, jj_parse_expression(p), NULL);
-            jj_accept(p, ",");
-            jj_expect(p, ")");
+            gm_jj_fail(p->m, GM_LIMIT, "a call exceeds the limit of %d arguments", MAX_ARGUMENTS);
+        if (gm_jj_sees(p, "*"))
+            gm_jj_refuse(p->m, "unpacking arguments with *");
+        if (gm_jj_accept(p, "**")) {
+            *last = gm_jj_node(p, N_SPREAD, gm_jj_parse_expression(p), NULL);
+            gm_jj_accept(p, ",");
+            gm_jj_expect(p, ")");
             break;
         }
         if (p->token->kind == T_NAME && is_word(p->token->next, "=")) {
             named = true;
-            *last = jj_parse_name(p);
+            *last = gm_jj_parse_name(p);
             advance(p);
             (*last)->kind = N_KEYWORD;
-            (*last)->a = jj_parse_expression(p);
+            (*last)->a = gm_jj_parse_expression(p);
         } else if (named) {
-            jj_unexpected(p, "a named argument");
+            gm_jj_unexpected(p, "a named argument");
         } else {
-            *last = jj_parse_expression(p);
+            *last = gm_jj_parse_expression(p);
         }
     }
     return first;
@@ -188,39 +188,40 @@ static struct node *parse_arguments(struct parser *p)
 
 static struct node *parse_bound(struct parser *p)
 {
-    return jj_sees(p, ":") || jj_sees(p, "]") ? constant(p, NONE_VALUE) : jj_parse_expression(p);
+    return gm_jj_sees(p, ":") || gm_jj_sees(p, "]") ? constant(p, NONE_VALUE)
+                                                    : gm_jj_parse_expression(p);
 }
 
 /* What follows "[". */
 static struct node *parse_subscript(struct parser *p, struct node *object)
 {
-    struct node *key = jj_sees(p, ":") ? parse_bound(p) : jj_parse_expression(p);
-    bool slice = jj_accept(p, ":");
+    struct node *key = gm_jj_sees(p, ":") ? parse_bound(p) : gm_jj_parse_expression(p);
+    bool slice = gm_jj_accept(p, ":");
     if (slice) {
         key->next = parse_bound(p);
-        key->next->next = jj_accept(p, ":") ? parse_bound(p) : constant(p, NONE_VALUE);
+        key->next->next = gm_jj_accept(p, ":") ? parse_bound(p) : constant(p, NONE_VALUE);
     }
-    if (jj_sees(p, ","))
-        jj_refuse(p->m, "a subscript with a comma");
-    jj_expect(p, "]");
-    return jj_node(p, slice ? N_SLICE : N_SUBSCRIPT, object, key);
+    if (gm_jj_sees(p, ","))
+        gm_jj_refuse(p->m, "a subscript with a comma");
+    gm_jj_expect(p, "]");
+    return gm_jj_node(p, slice ? N_SLICE : N_SUBSCRIPT, object, key);
 }
 
 static struct node *parse_postfix(struct parser *p, struct node *node)
 {
     for (;;) {
-        if (jj_accept(p, "[")) {
+        if (gm_jj_accept(p, "[")) {
             node = parse_subscript(p, node);
-        } else if (jj_accept(p, "(")) {
-            node = jj_node(p, N_CALL, node, NULL);
+        } else if (gm_jj_accept(p, "(")) {
+            node = gm_jj_node(p, N_CALL, node, NULL);
             node->b = parse_arguments(p);
-        } else if (!jj_accept(p, ".")) {
+        } else if (!gm_jj_accept(p, ".")) {
             return node;
         } else if (p->token->value.kind == INT) {
-            node = jj_node(p, N_SUBSCRIPT, node, constant(p, advance(p)));
+            node = gm_jj_node(p, N_SUBSCRIPT, node, constant(p, advance(p)));
         } else {
             struct node *object = node;
-            node = jj_parse_name(p);
+            node = gm_jj_parse_name(p);
             node->kind = N_ATTRIBUTE;
             node->a = object;
         }
@@ -229,52 +230,53 @@ static struct node *parse_postfix(struct parser *p, struct node *node)
 
 /* ---- filters and tests ---- */
 
-void jj_refuse_unknown(struct machine *m, const struct node *builtin)
+void gm_jj_refuse_unknown(struct machine *m, const struct node *builtin)
 {
     m->line = builtin->line;
-    jj_refuse(m, "the filter or test '%.*s'", SHOWN(builtin->value));
+    gm_jj_refuse(m, "the filter or test '%.*s'", SHOWN(builtin->value));
 }
 
 static struct node *parse_builtin(struct parser *p, const struct builtin *table,
                                   struct node *operand)
 {
-    struct node *node = jj_parse_name(p);
+    struct node *node = gm_jj_parse_name(p);
     node->kind = N_BUILTIN;
     node->a = operand;
-    while (jj_accept(p, ".")) /* Jinja allows dots in these names */
-        node->value =
-            jj_append(p->m, jj_append(p->m, node->value, TEXT(".")), jj_parse_name(p)->value);
-    node->builtin = jj_builtin(table, node->value);
+    while (gm_jj_accept(p, ".")) /* Jinja allows dots in these names */
+        node->value = gm_jj_append(p->m, gm_jj_append(p->m, node->value, TEXT(".")),
+                                   gm_jj_parse_name(p)->value);
+    node->builtin = gm_jj_builtin(table, node->value);
     if (!node->builtin && !p->unknown)
         p->unknown = node;
-    bool operand_follows = p->token->kind == T_LITERAL || jj_sees(p, "[") || jj_sees(p, "{") ||
-                           (p->token->kind == T_NAME && !jj_sees(p, "else") && !jj_sees(p, "or") &&
-                            !jj_sees(p, "and"));
-    if (jj_accept(p, "("))
+    bool operand_follows = p->token->kind == T_LITERAL || gm_jj_sees(p, "[") ||
+                           gm_jj_sees(p, "{") ||
+                           (p->token->kind == T_NAME && !gm_jj_sees(p, "else") &&
+                            !gm_jj_sees(p, "or") && !gm_jj_sees(p, "and"));
+    if (gm_jj_accept(p, "("))
         node->b = parse_arguments(p);
-    else if (table == jj_tests && jj_sees(p, "is"))
-        jj_raise(p->m, "tests cannot be chained with 'is'");
-    else if (table == jj_tests && operand_follows)
+    else if (table == gm_jj_tests && gm_jj_sees(p, "is"))
+        gm_jj_raise(p->m, "tests cannot be chained with 'is'");
+    else if (table == gm_jj_tests && operand_follows)
         node->b = parse_postfix(p, parse_primary(p));
     return node;
 }
 
-struct node *jj_parse_filter(struct parser *p, struct node *operand)
+struct node *gm_jj_parse_filter(struct parser *p, struct node *operand)
 {
-    return parse_builtin(p, jj_filters, operand);
+    return parse_builtin(p, gm_jj_filters, operand);
 }
 
 static struct node *parse_filters(struct parser *p, struct node *node)
 {
     for (;;) {
-        if (jj_accept(p, "|")) {
-            node = jj_parse_filter(p, node);
-        } else if (jj_accept(p, "is")) {
-            bool negated = jj_accept(p, "not");
-            node = parse_builtin(p, jj_tests, node);
-            node = negated ? jj_node(p, N_NOT, node, NULL) : node;
-        } else if (jj_accept(p, "(")) {
-            node = jj_node(p, N_CALL, node, parse_arguments(p));
+        if (gm_jj_accept(p, "|")) {
+            node = gm_jj_parse_filter(p, node);
+        } else if (gm_jj_accept(p, "is")) {
+            bool negated = gm_jj_accept(p, "not");
+            node = parse_builtin(p, gm_jj_tests, node);
+            node = negated ? gm_jj_node(p, N_NOT, node, NULL) : node;
+        } else if (gm_jj_accept(p, "(")) {
+            node = gm_jj_node(p, N_CALL, node, parse_arguments(p));
         } else {
             return node;
         }
@@ -286,12 +288,12 @@ static struct node *parse_filters(struct parser *p, struct node *node)
 static bool accept_operator(struct parser *p, enum precedence precedence, enum op *op)
 {
     for (*op = OP_EQUAL; *op <= OP_POWER; ++*op) {
-        if (operators[*op].precedence != precedence || !jj_sees(p, operators[*op].sign))
+        if (operators[*op].precedence != precedence || !gm_jj_sees(p, operators[*op].sign))
             continue;
         if (*op == OP_NOT_IN && !is_word(p->token->next, "in"))
             return false;
         advance(p);
-        return *op != OP_NOT_IN || jj_accept(p, "in");
+        return *op != OP_NOT_IN || gm_jj_accept(p, "in");
     }
     return false;
 }
@@ -301,8 +303,8 @@ static struct node *parse_unary(struct parser *p)
     enum op op;
     if (!accept_operator(p, SUM, &op))
         return parse_postfix(p, parse_primary(p));
-    jj_descend(p->m);
-    struct node *node = jj_node(p, N_SIGN, parse_unary(p), NULL);
+    gm_jj_descend(p->m);
+    struct node *node = gm_jj_node(p, N_SIGN, parse_unary(p), NULL);
     node->op = op;
     p->m->depth--;
     return node;
@@ -314,7 +316,7 @@ static struct node *parse_arithmetic(struct parser *p, enum precedence precedenc
         return parse_filters(p, parse_unary(p));
     struct node *node = parse_arithmetic(p, precedence + 1);
     for (enum op op; accept_operator(p, precedence, &op);) {
-        node = jj_node(p, N_OPERATOR, node, NULL);
+        node = gm_jj_node(p, N_OPERATOR, node, NULL);
         node->op = op;
         node->b = parse_arithmetic(p, precedence + 1);
     }
@@ -325,19 +327,19 @@ static struct node *parse_comparison(struct parser *p)
 {
     struct node *left = parse_arithmetic(p, SUM), *first = NULL, **last = &first;
     for (enum op op; accept_operator(p, COMPARISON, &op); last = &(*last)->next) {
-        *last = jj_node(p, N_SIGN, parse_arithmetic(p, SUM), NULL);
+        *last = gm_jj_node(p, N_SIGN, parse_arithmetic(p, SUM), NULL);
         (*last)->op = op;
     }
-    return first ? jj_node(p, N_COMPARE, left, first) : left;
+    return first ? gm_jj_node(p, N_COMPARE, left, first) : left;
 }
 
 static struct node *parse_not(struct parser *p)
 {
     enum { LEVELS = 4 }; /* all brackets pass here, each with many calls on the C stack */
     p->m->depth += LEVELS - 1;
-    jj_descend(p->m);
+    gm_jj_descend(p->m);
     struct node *node =
-        jj_accept(p, "not") ? jj_node(p, N_NOT, parse_not(p), NULL) : parse_comparison(p);
+        gm_jj_accept(p, "not") ? gm_jj_node(p, N_NOT, parse_not(p), NULL) : parse_comparison(p);
     p->m->depth -= LEVELS;
     return node;
 }
@@ -345,43 +347,43 @@ static struct node *parse_not(struct parser *p)
 static struct node *parse_and(struct parser *p)
 {
     struct node *node = parse_not(p);
-    while (jj_accept(p, "and"))
-        node = jj_node(p, N_AND, node, parse_not(p));
+    while (gm_jj_accept(p, "and"))
+        node = gm_jj_node(p, N_AND, node, parse_not(p));
     return node;
 }
 
 static struct node *parse_or(struct parser *p)
 {
     struct node *node = parse_and(p);
-    while (jj_accept(p, "or"))
-        node = jj_node(p, N_OR, node, parse_and(p));
+    while (gm_jj_accept(p, "or"))
+        node = gm_jj_node(p, N_OR, node, parse_and(p));
     return node;
 }
 
-struct node *jj_parse_expression(struct parser *p)
+struct node *gm_jj_parse_expression(struct parser *p)
 {
     const struct node *unknown = p->unknown;
-    jj_descend(p->m);
+    gm_jj_descend(p->m);
     struct node *node = parse_or(p);
-    while (jj_accept(p, "if")) {
-        node = jj_node(p, N_CHOICE, parse_or(p), node);
-        node->c = jj_accept(p, "else") ? jj_parse_expression(p)
-                                       : constant(p, jj_undefined(MISSING, TEXT("else")));
+    while (gm_jj_accept(p, "if")) {
+        node = gm_jj_node(p, N_CHOICE, parse_or(p), node);
+        node->c = gm_jj_accept(p, "else") ? gm_jj_parse_expression(p)
+                                          : constant(p, gm_jj_undefined(MISSING, TEXT("else")));
         p->unknown = unknown;
     }
     p->m->depth--;
     return node;
 }
 
-struct node *jj_parse_tuple(struct parser *p, bool with_choice)
+struct node *gm_jj_parse_tuple(struct parser *p, bool with_choice)
 {
-    struct node *first = with_choice ? jj_parse_expression(p) : parse_or(p);
-    if (!jj_sees(p, ","))
+    struct node *first = with_choice ? gm_jj_parse_expression(p) : parse_or(p);
+    if (!gm_jj_sees(p, ","))
         return first;
-    for (struct node *last = first; jj_accept(p, ","); last = last->next) {
-        if (jj_sees(p, ")") || jj_sees(p, "}}") || jj_sees(p, "%}"))
+    for (struct node *last = first; gm_jj_accept(p, ","); last = last->next) {
+        if (gm_jj_sees(p, ")") || gm_jj_sees(p, "}}") || gm_jj_sees(p, "%}"))
             break;
-        last->next = with_choice ? jj_parse_expression(p) : parse_or(p);
+        last->next = with_choice ? gm_jj_parse_expression(p) : parse_or(p);
     }
     return sequence(p, N_TUPLE, first);
 }

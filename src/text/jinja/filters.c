@@ -15,7 +15,7 @@ static struct value or_else(struct value argument, struct value fallback)
 static struct value fall_back(struct machine *m, const struct call *c)
 {
     (void)m;
-    bool lacking = c->self.kind == UNDEFINED || (jj_truth(c->arg[1]) && !jj_truth(c->self));
+    bool lacking = c->self.kind == UNDEFINED || (gm_jj_truth(c->arg[1]) && !gm_jj_truth(c->self));
     return lacking ? or_else(c->arg[0], TEXT("")) : c->self;
 }
 
@@ -23,60 +23,62 @@ static struct value fall_back(struct machine *m, const struct call *c)
 
 static struct value to_string(struct machine *m, const struct call *c)
 {
-    struct value string = jj_str(m, c->self);
+    struct value string = gm_jj_str(m, c->self);
     string.markup |= c->variant;
     return string;
 }
 
 static struct value escape(struct machine *m, const struct call *c)
 {
-    return jj_escape(m, c->self);
+    return gm_jj_escape(m, c->self);
 }
 
 static struct value trim(struct machine *m, const struct call *c)
 {
-    struct value string = jj_strip(m, jj_str(m, c->self), c->arg[0], BOTH);
+    struct value string = gm_jj_strip(m, gm_jj_str(m, c->self), c->arg[0], BOTH);
     string.markup = c->self.markup;
     return string;
 }
 
 static struct value change_case(struct machine *m, const struct call *c)
 {
-    struct value string = jj_recase(m, jj_str(m, c->self), c->variant);
+    struct value string = gm_jj_recase(m, gm_jj_str(m, c->self), c->variant);
     string.markup = c->self.markup && c->variant != TITLE_FILTER;
     return string;
 }
 
 static struct value replace(struct machine *m, const struct call *c)
 {
-    return jj_replace(m, jj_str(m, c->self), jj_str(m, c->arg[0]), jj_str(m, c->arg[1]), c->arg[2]);
+    return gm_jj_replace(m, gm_jj_str(m, c->self), gm_jj_str(m, c->arg[0]), gm_jj_str(m, c->arg[1]),
+                         c->arg[2]);
 }
 
 static struct value format(struct machine *m, const struct call *c)
 {
     if (c->all.named > 0)
-        jj_refuse(m, "the filter 'format' with named arguments");
+        gm_jj_refuse(m, "the filter 'format' with named arguments");
     struct value tuple = {
         .kind = TUPLE, .size = (uint32_t)c->all.positional, .items = c->all.values};
-    return jj_percent(m, jj_str(m, c->self), tuple);
+    return gm_jj_percent(m, gm_jj_str(m, c->self), tuple);
 }
 
 static struct value indent(struct machine *m, const struct call *c)
 {
     struct value margin = or_else(c->arg[0], INT_OF(4));
     if (margin.kind != STRING)
-        margin = jj_operate(m, OP_MULTIPLY, TEXT(" "), margin);
+        margin = gm_jj_operate(m, OP_MULTIPLY, TEXT(" "), margin);
     if (margin.markup)
-        jj_refuse(m, "indenting by a safe string");
-    struct value lines = jj_lines(m, jj_append(m, jj_string(m, c->self), TEXT("\n")), false);
-    size_t mark = jj_mark(m);
+        gm_jj_refuse(m, "indenting by a safe string");
+    struct value lines =
+        gm_jj_lines(m, gm_jj_append(m, gm_jj_string(m, c->self), TEXT("\n")), false);
+    size_t mark = gm_jj_mark(m);
     for (size_t i = 0; i < lines.size; i++) {
-        jj_puts(m, i > 0 ? "\n" : "");
-        if (i == 0 ? jj_truth(c->arg[1]) : lines.items[i].size > 0 || jj_truth(c->arg[2]))
-            jj_print(m, margin);
-        jj_print(m, lines.items[i]);
+        gm_jj_puts(m, i > 0 ? "\n" : "");
+        if (i == 0 ? gm_jj_truth(c->arg[1]) : lines.items[i].size > 0 || gm_jj_truth(c->arg[2]))
+            gm_jj_print(m, margin);
+        gm_jj_print(m, lines.items[i]);
     }
-    struct value string = jj_take(m, mark, STRING);
+    struct value string = gm_jj_take(m, mark, STRING);
     string.markup = c->self.markup;
     return string;
 }
@@ -86,12 +88,12 @@ static struct value indent(struct machine *m, const struct call *c)
 /* The number that a string spells, or MISSING. */
 static struct value number_in(struct machine *m, struct value string)
 {
-    string = jj_strip(m, string, NOTHING, BOTH);
+    string = gm_jj_strip(m, string, NOTHING, BOTH);
     bool digits = false, unusual = false;
-    jj_charge(m, 16 + string.size);
+    gm_jj_charge(m, 16 + string.size);
     for (size_t at = 0; at < string.size;) {
         uint32_t code;
-        at += jj_read(string, at, &code);
+        at += gm_jj_read(string, at, &code);
         bool digit = gm_char_class(code) == GM_CHAR_NUMBER;
         if (!digit && (code == 0 || code >= 0x80 || !strchr("+-._eEinfatyINFATY", (int)code)))
             return NOTHING;
@@ -99,10 +101,10 @@ static struct value number_in(struct machine *m, struct value string)
         unusual |= code == '_' || code >= 0x80;
     }
     if (digits && unusual)
-        jj_refuse(m, "reading the number '%.*s'", SHOWN(string));
+        gm_jj_refuse(m, "reading the number '%.*s'", SHOWN(string));
     if (string.size == 0)
         return NOTHING;
-    const char *text = jj_append(m, string, SPAN("", 1)).text;
+    const char *text = gm_jj_append(m, string, SPAN("", 1)).text;
     char *end;
     errno = 0;
     long long integer = strtoll(text, &end, 10);
@@ -114,17 +116,17 @@ static struct value number_in(struct machine *m, struct value string)
 
 static struct value to_number(struct machine *m, const struct call *c)
 {
-    struct value v = jj_defined(m, c->self);
-    if (c->arg[1].kind != MISSING && !jj_equal(m, c->arg[1], INT_OF(10)))
-        jj_refuse(m, "the filter 'int' with a base");
+    struct value v = gm_jj_defined(m, c->self);
+    if (c->arg[1].kind != MISSING && !gm_jj_equal(m, c->arg[1], INT_OF(10)))
+        gm_jj_refuse(m, "the filter 'int' with a base");
     if (v.kind == STRING)
         v = number_in(m, v);
-    if (!jj_is_number(v))
+    if (!gm_jj_is_number(v))
         return or_else(c->arg[0], c->variant == INT ? INT_OF(0) : FLOAT_OF(0));
     if (c->variant == FLOAT)
         return v.kind == FLOAT ? v : FLOAT_OF((double)v.integer);
     if (v.kind == FLOAT && !(fabs(v.real) < 0x1p63))
-        jj_refuse(m, "an integer beyond 64 bits");
+        gm_jj_refuse(m, "an integer beyond 64 bits");
     return INT_OF(v.kind == FLOAT ? (int64_t)v.real : v.integer);
 }
 
@@ -132,19 +134,19 @@ static struct value absolute(struct machine *m, const struct call *c)
 {
     if (c->self.kind == FLOAT)
         return FLOAT_OF(fabs(c->self.real));
-    return jj_integer(m, c->self) < 0 ? jj_negate(m, c->self) : INT_OF(c->self.integer);
+    return gm_jj_integer(m, c->self) < 0 ? gm_jj_negate(m, c->self) : INT_OF(c->self.integer);
 }
 
 static struct value round_number(struct machine *m, const struct call *c)
 {
     struct value precision = or_else(c->arg[0], INT_OF(0));
-    if (!jj_is_integer(precision) || precision.integer < 0 || precision.integer > 30 ||
-        !jj_equal(m, or_else(c->arg[1], TEXT("common")), TEXT("common")))
-        jj_refuse(m, "the filter 'round' with this precision or method");
+    if (!gm_jj_is_integer(precision) || precision.integer < 0 || precision.integer > 30 ||
+        !gm_jj_equal(m, or_else(c->arg[1], TEXT("common")), TEXT("common")))
+        gm_jj_refuse(m, "the filter 'round' with this precision or method");
     if (c->self.kind != FLOAT)
-        return INT_OF(jj_integer(m, c->self));
+        return INT_OF(gm_jj_integer(m, c->self));
     char text[400];
-    jj_charge(m, 400);
+    gm_jj_charge(m, 400);
     (void)snprintf(text, sizeof text, "%.*f", (int)precision.integer, c->self.real);
     return FLOAT_OF(strtod(text, NULL));
 }
@@ -155,20 +157,20 @@ static struct value round_number(struct machine *m, const struct call *c)
 static struct value pick(struct machine *m, struct value item, struct value path,
                          struct value fallback)
 {
-    while (jj_given(path)) {
+    while (gm_jj_given(path)) {
         struct value key = path;
         path = NOTHING;
         if (key.kind == STRING) {
-            int64_t dot = jj_find(m, key, TEXT("."), LEFT);
+            int64_t dot = gm_jj_find(m, key, TEXT("."), LEFT);
             if (dot >= 0) {
                 path = SPAN(key.text + dot + 1, key.size - dot - 1);
                 key = SPAN(key.text, dot);
             }
-            if (key.size > 0 && jj_strip(m, key, TEXT("0123456789"), LEFT).size == 0)
+            if (key.size > 0 && gm_jj_strip(m, key, TEXT("0123456789"), LEFT).size == 0)
                 key = to_number(m, &(struct call){.self = key, .variant = INT});
         }
-        item = jj_subscript(m, item, key);
-        if (item.kind == UNDEFINED && jj_given(fallback))
+        item = gm_jj_subscript(m, item, key);
+        if (item.kind == UNDEFINED && gm_jj_given(fallback))
             item = fallback;
     }
     return item;
@@ -178,26 +180,27 @@ static struct value sort_key(struct machine *m, struct value item, struct value 
                              struct value case_sensitive)
 {
     item = pick(m, item, path, NOTHING);
-    return item.kind == STRING && !jj_truth(case_sensitive) ? jj_recase(m, item, LOWER) : item;
+    return item.kind == STRING && !gm_jj_truth(case_sensitive) ? gm_jj_recase(m, item, LOWER)
+                                                               : item;
 }
 
 static struct value length(struct machine *m, const struct call *c)
 {
-    return INT_OF(jj_length(m, c->self));
+    return INT_OF(gm_jj_length(m, c->self));
 }
 
 static struct value to_list(struct machine *m, const struct call *c)
 {
-    return jj_items(m, c->self);
+    return gm_jj_items(m, c->self);
 }
 
 static struct value first_or_last(struct machine *m, const struct call *c)
 {
     if (c->variant == RIGHT && c->self.kind == GENERATOR)
-        jj_raise(m, "'generator' object is not reversible");
-    struct value list = jj_some_items(m, c->self);
+        gm_jj_raise(m, "'generator' object is not reversible");
+    struct value list = gm_jj_some_items(m, c->self);
     if (list.size == 0)
-        return jj_undefined(LIST, TEXT(""));
+        return gm_jj_undefined(LIST, TEXT(""));
     struct value item = list.items[c->variant == LEFT ? 0 : list.size - 1];
     item.markup |= c->self.markup && c->variant == RIGHT; /* reversed() indexes, iter() does not */
     return item;
@@ -205,51 +208,52 @@ static struct value first_or_last(struct machine *m, const struct call *c)
 
 static struct value reverse(struct machine *m, const struct call *c)
 {
-    struct value v = c->self.kind == STRING ? c->self : jj_items(m, c->self);
-    v = jj_slice(m, v, (struct value[]){NOTHING, NOTHING, INT_OF(-1)});
-    return v.kind == STRING || c->self.kind == GENERATOR ? v : jj_generator(m, v);
+    struct value v = c->self.kind == STRING ? c->self : gm_jj_items(m, c->self);
+    v = gm_jj_slice(m, v, (struct value[]){NOTHING, NOTHING, INT_OF(-1)});
+    return v.kind == STRING || c->self.kind == GENERATOR ? v : gm_jj_generator(m, v);
 }
 
 static struct value items(struct machine *m, const struct call *c)
 {
     if (c->self.kind != DICT && c->self.kind != UNDEFINED)
-        jj_raise(m, "Can only get item pairs from a mapping.");
-    return jj_generator(
-        m, jj_items(m, c->self.kind == DICT ? jj_dict_view(m, c->self.dict, BOTH) : c->self));
+        gm_jj_raise(m, "Can only get item pairs from a mapping.");
+    return gm_jj_generator(
+        m, gm_jj_items(m, c->self.kind == DICT ? gm_jj_dict_view(m, c->self.dict, BOTH) : c->self));
 }
 
 static struct value join(struct machine *m, const struct call *c)
 {
-    struct value list = jj_items(m, c->self), separator = jj_str(m, or_else(c->arg[0], TEXT("")));
-    size_t mark = jj_mark(m);
+    struct value list = gm_jj_items(m, c->self),
+                 separator = gm_jj_str(m, or_else(c->arg[0], TEXT("")));
+    size_t mark = gm_jj_mark(m);
     for (size_t i = 0; i < list.size; i++) {
-        jj_print(m, i > 0 ? separator : TEXT(""));
-        jj_print(m, pick(m, list.items[i], c->arg[1], NOTHING));
+        gm_jj_print(m, i > 0 ? separator : TEXT(""));
+        gm_jj_print(m, pick(m, list.items[i], c->arg[1], NOTHING));
     }
-    return jj_take(m, mark, STRING);
+    return gm_jj_take(m, mark, STRING);
 }
 
 static struct value sum(struct machine *m, const struct call *c)
 {
-    struct value list = jj_items(m, c->self), total = or_else(c->arg[1], INT_OF(0));
+    struct value list = gm_jj_items(m, c->self), total = or_else(c->arg[1], INT_OF(0));
     if (total.kind == STRING)
-        jj_raise(m, "sum() can't sum strings");
+        gm_jj_raise(m, "sum() can't sum strings");
     for (size_t i = 0; i < list.size; i++) {
-        jj_charge(m, 2);
-        total = jj_operate(m, OP_ADD, total, pick(m, list.items[i], c->arg[0], NOTHING));
+        gm_jj_charge(m, 2);
+        total = gm_jj_operate(m, OP_ADD, total, pick(m, list.items[i], c->arg[0], NOTHING));
         if (total.kind == FLOAT) /* Python 3.12 changed how it rounds */
-            jj_refuse(m, "the filter 'sum' on floating-point numbers");
+            gm_jj_refuse(m, "the filter 'sum' on floating-point numbers");
     }
     return total;
 }
 
 static struct value extreme(struct machine *m, const struct call *c)
 {
-    struct value list = jj_items(m, c->self), best = jj_undefined(LIST, TEXT("")),
+    struct value list = gm_jj_items(m, c->self), best = gm_jj_undefined(LIST, TEXT("")),
                  best_key = NOTHING;
     for (size_t i = 0; i < list.size; i++) {
         struct value key = sort_key(m, list.items[i], c->arg[1], c->arg[0]);
-        if (i == 0 || jj_order(m, key, best_key) == c->variant) {
+        if (i == 0 || gm_jj_order(m, key, best_key) == c->variant) {
             best = list.items[i];
             best_key = key;
         }
@@ -259,58 +263,58 @@ static struct value extreme(struct machine *m, const struct call *c)
 
 static struct value unique(struct machine *m, const struct call *c)
 {
-    struct value list = jj_items(m, c->self);
-    struct dict *seen = jj_dict(m, DICT, list.size).dict;
-    size_t mark = jj_mark(m);
+    struct value list = gm_jj_items(m, c->self);
+    struct dict *seen = gm_jj_dict(m, DICT, list.size).dict;
+    size_t mark = gm_jj_mark(m);
     for (size_t i = 0; i < list.size; i++) {
         size_t before = seen->count;
-        jj_dict_set(m, seen, sort_key(m, list.items[i], c->arg[1], c->arg[0]), NONE_VALUE);
+        gm_jj_dict_set(m, seen, sort_key(m, list.items[i], c->arg[1], c->arg[0]), NONE_VALUE);
         if (seen->count > before)
-            jj_push(m, list.items[i]);
+            gm_jj_push(m, list.items[i]);
     }
-    return jj_generator(m, jj_take(m, mark, LIST));
+    return gm_jj_generator(m, gm_jj_take(m, mark, LIST));
 }
 
 static struct value sorted(struct machine *m, struct value list, struct value path,
                            struct value case_sensitive, struct value backward)
 {
-    struct value *pairs = jj_alloc(m, 2 * (size_t)list.size * sizeof *pairs);
+    struct value *pairs = gm_jj_alloc(m, 2 * (size_t)list.size * sizeof *pairs);
     for (size_t i = 0; i < list.size; i++) {
         /* Jinja wraps each key in a list, so that equal keys need not have an order. */
-        struct value *key = jj_alloc(m, sizeof *key);
+        struct value *key = gm_jj_alloc(m, sizeof *key);
         *key = sort_key(m, list.items[i], path, case_sensitive);
         pairs[2 * i] = (struct value){.kind = LIST, .size = 1, .items = key};
         pairs[2 * i + 1] = list.items[i];
     }
-    jj_sort(m, pairs, list.size, jj_integer(m, or_else(backward, INT_OF(0))));
-    size_t mark = jj_mark(m);
+    gm_jj_sort(m, pairs, list.size, gm_jj_integer(m, or_else(backward, INT_OF(0))));
+    size_t mark = gm_jj_mark(m);
     for (size_t i = 0; i < list.size; i++)
-        jj_push(m, pairs[2 * i + 1]);
-    return jj_take(m, mark, LIST);
+        gm_jj_push(m, pairs[2 * i + 1]);
+    return gm_jj_take(m, mark, LIST);
 }
 
 static struct value sort(struct machine *m, const struct call *c)
 {
-    if (c->arg[2].kind == STRING && jj_contains(m, c->arg[2], TEXT(",")))
-        jj_refuse(m, "sorting by several attributes");
-    return sorted(m, jj_items(m, c->self), c->arg[2], c->arg[1], c->arg[0]);
+    if (c->arg[2].kind == STRING && gm_jj_contains(m, c->arg[2], TEXT(",")))
+        gm_jj_refuse(m, "sorting by several attributes");
+    return sorted(m, gm_jj_items(m, c->self), c->arg[2], c->arg[1], c->arg[0]);
 }
 
 static struct value dictsort(struct machine *m, const struct call *c)
 {
-    struct value by = jj_string(m, or_else(c->arg[1], TEXT("key")));
-    if (!jj_spells(by, "key") && !jj_spells(by, "value"))
-        jj_raise(m, "You can only sort by either \"key\" or \"value\"");
-    if (jj_defined(m, c->self).kind != DICT)
-        jj_raise(m, "'%s' object has no attribute 'items'", jj_type_name(c->self));
-    return sorted(m, jj_dict_view(m, c->self.dict, BOTH), INT_OF(jj_spells(by, "value")), c->arg[0],
-                  c->arg[2]);
+    struct value by = gm_jj_string(m, or_else(c->arg[1], TEXT("key")));
+    if (!gm_jj_spells(by, "key") && !gm_jj_spells(by, "value"))
+        gm_jj_raise(m, "You can only sort by either \"key\" or \"value\"");
+    if (gm_jj_defined(m, c->self).kind != DICT)
+        gm_jj_raise(m, "'%s' object has no attribute 'items'", gm_jj_type_name(c->self));
+    return sorted(m, gm_jj_dict_view(m, c->self.dict, BOTH), INT_OF(gm_jj_spells(by, "value")),
+                  c->arg[0], c->arg[2]);
 }
 
 static struct value shift(struct machine *m, struct arguments *arguments)
 {
     if (arguments->positional == 0)
-        jj_raise(m, "a filter was given too few arguments");
+        gm_jj_raise(m, "a filter was given too few arguments");
     arguments->positional--;
     return *arguments->values++;
 }
@@ -319,13 +323,13 @@ static struct value shift(struct machine *m, struct arguments *arguments)
 static struct value apply(struct machine *m, const struct builtin *table, struct value item,
                           struct arguments arguments)
 {
-    struct value name = jj_string(m, shift(m, &arguments));
-    const struct builtin *builtin = jj_builtin(table, name);
+    struct value name = gm_jj_string(m, shift(m, &arguments));
+    const struct builtin *builtin = gm_jj_builtin(table, name);
     if (!builtin)
-        jj_refuse(m, "the %s '%.*s'", table == jj_tests ? "test" : "filter", SHOWN(name));
-    jj_charge(m, 4);
-    jj_descend(m);
-    item = jj_call(m, builtin, item, arguments);
+        gm_jj_refuse(m, "the %s '%.*s'", table == gm_jj_tests ? "test" : "filter", SHOWN(name));
+    gm_jj_charge(m, 4);
+    gm_jj_descend(m);
+    item = gm_jj_call(m, builtin, item, arguments);
     m->depth--;
     return item;
 }
@@ -333,25 +337,25 @@ static struct value apply(struct machine *m, const struct builtin *table, struct
 /* map and select take anything false for an empty sequence. */
 static struct value items_if_true(struct machine *m, struct value v)
 {
-    return jj_items(m, jj_truth(v) ? v : TEXT(""));
+    return gm_jj_items(m, gm_jj_truth(v) ? v : TEXT(""));
 }
 
 static struct value map(struct machine *m, const struct call *c)
 {
     struct value list = items_if_true(m, c->self), path = NOTHING, fallback = NOTHING;
     for (size_t i = 0; i < c->all.named && c->all.positional == 0 && list.size > 0; i++) {
-        if (jj_spells(c->all.names[i], "attribute"))
+        if (gm_jj_spells(c->all.names[i], "attribute"))
             path = c->all.values[i];
-        else if (jj_spells(c->all.names[i], "default"))
+        else if (gm_jj_spells(c->all.names[i], "default"))
             fallback = c->all.values[i];
         else
-            jj_raise(m, "Unexpected keyword argument '%.*s'", SHOWN(c->all.names[i]));
+            gm_jj_raise(m, "Unexpected keyword argument '%.*s'", SHOWN(c->all.names[i]));
     }
-    size_t mark = jj_mark(m);
+    size_t mark = gm_jj_mark(m);
     for (size_t i = 0; i < list.size; i++)
-        jj_push(m, path.kind == MISSING ? apply(m, jj_filters, list.items[i], c->all)
-                                        : pick(m, list.items[i], path, fallback));
-    return jj_generator(m, jj_take(m, mark, LIST));
+        gm_jj_push(m, path.kind == MISSING ? apply(m, gm_jj_filters, list.items[i], c->all)
+                                           : pick(m, list.items[i], path, fallback));
+    return gm_jj_generator(m, gm_jj_take(m, mark, LIST));
 }
 
 enum { REJECT = 0, SELECT = 1, BY_ATTRIBUTE = 2 };
@@ -361,18 +365,18 @@ static struct value select_items(struct machine *m, const struct call *c)
     struct arguments test = c->all;
     struct value list = items_if_true(m, c->self);
     struct value path = (c->variant & BY_ATTRIBUTE) && list.size > 0 ? shift(m, &test) : NOTHING;
-    size_t mark = jj_mark(m);
-    jj_charge(m, list.size);
+    size_t mark = gm_jj_mark(m);
+    gm_jj_charge(m, list.size);
     for (size_t i = 0; i < list.size; i++) {
         struct value v = pick(m, list.items[i], path, NOTHING);
-        if (jj_truth(test.positional > 0 ? apply(m, jj_tests, v, test) : v) ==
+        if (gm_jj_truth(test.positional > 0 ? apply(m, gm_jj_tests, v, test) : v) ==
             (c->variant & SELECT))
-            jj_push(m, list.items[i]);
+            gm_jj_push(m, list.items[i]);
     }
-    return jj_generator(m, jj_take(m, mark, LIST));
+    return gm_jj_generator(m, gm_jj_take(m, mark, LIST));
 }
 
-const struct builtin jj_filters[] = {
+const struct builtin gm_jj_filters[] = {
     {"abs", absolute, "", 0, 0},
     {"capitalize", change_case, "", 0, CAPITALIZE},
     {"count", length, "", 0, 0},
@@ -407,7 +411,7 @@ const struct builtin jj_filters[] = {
     {"string", to_string, "", 0, false},
     {"sum", sum, "attribute start", 0, 0},
     {"title", change_case, "", 0, TITLE_FILTER},
-    {"tojson", jj_tojson, "ensure_ascii indent separators sort_keys", 0, 0},
+    {"tojson", gm_jj_tojson, "ensure_ascii indent separators sort_keys", 0, 0},
     {"trim", trim, "chars", 0, 0},
     {"unique", unique, "case_sensitive attribute", 0, 0},
     {"upper", change_case, "", 0, UPPER},

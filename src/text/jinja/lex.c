@@ -35,7 +35,7 @@ static bool skip(struct lexer *x, const char *text)
 
 static void skip_space(struct lexer *x)
 {
-    x->at = jj_strip(x->m, SPAN(x->at, x->end - x->at), NOTHING, LEFT).text;
+    x->at = gm_jj_strip(x->m, SPAN(x->at, x->end - x->at), NOTHING, LEFT).text;
 }
 
 /* Skips "}}", "%}" or "#}" with the whitespace that goes with it. */
@@ -58,9 +58,9 @@ static void lex_text(struct lexer *x, const char *tag)
 {
     struct value text = SPAN(x->at, tag - x->at);
     if (tag[2] == '-') {
-        text = jj_strip(x->m, text, NOTHING, RIGHT);
+        text = gm_jj_strip(x->m, text, NOTHING, RIGHT);
     } else if (tag[2] != '+' && tag[1] != '{') {
-        const char *line = x->at + jj_strip(x->m, text, NOTHING, RIGHT).size;
+        const char *line = x->at + gm_jj_strip(x->m, text, NOTHING, RIGHT).size;
         for (const char *c = line; c < tag; c++)
             line = *c == '\n' ? c + 1 : line;
         if (line == x->begin || line[-1] == '\n')
@@ -84,9 +84,9 @@ static uint32_t lex_code(struct lexer *x, unsigned base, int least, int most)
         code = code * base + (uint32_t)(digit - digits);
     }
     if (count < least || code > 0x10ffff)
-        jj_raise(x->m, "a string has an invalid escape");
+        gm_jj_raise(x->m, "a string has an invalid escape");
     if (code >= 0xd800 && code <= 0xdfff)
-        jj_refuse(x->m, "a surrogate in a string");
+        gm_jj_refuse(x->m, "a surrogate in a string");
     return code;
 }
 
@@ -95,33 +95,33 @@ static void lex_escape(struct lexer *x)
     static const char letters[] = "abfnrtv\\'\"", meanings[] = "\a\b\f\n\r\t\v\\'\"";
     const char *known = memchr(letters, *x->at, sizeof letters - 1);
     if (known) {
-        jj_put(x->m, &meanings[known - letters], 1);
+        gm_jj_put(x->m, &meanings[known - letters], 1);
         x->at++;
     } else if (*x->at >= '0' && *x->at <= '7') {
-        jj_put_char(x->m, lex_code(x, 8, 1, 3));
+        gm_jj_put_char(x->m, lex_code(x, 8, 1, 3));
     } else if (skip(x, "x") || skip(x, "u") || skip(x, "U")) {
         int digits = x->at[-1] == 'x' ? 2 : x->at[-1] == 'u' ? 4 : 8;
-        jj_put_char(x->m, lex_code(x, 16, digits, digits));
+        gm_jj_put_char(x->m, lex_code(x, 16, digits, digits));
     } else if (*x->at == 'N' || (uint8_t)*x->at >= 0x80) {
-        jj_refuse(x->m, "a backslash before N or a character outside ASCII");
+        gm_jj_refuse(x->m, "a backslash before N or a character outside ASCII");
     } else if (!skip(x, "\n")) {
-        jj_puts(x->m, "\\");
+        gm_jj_puts(x->m, "\\");
     }
 }
 
 static void lex_string(struct lexer *x)
 {
-    size_t mark = jj_mark(x->m);
+    size_t mark = gm_jj_mark(x->m);
     for (char quote = *x->at++; *x->at != quote;) {
         if (x->at == x->end)
-            jj_raise(x->m, "a string is not closed");
+            gm_jj_raise(x->m, "a string is not closed");
         if (skip(x, "\\"))
             lex_escape(x);
         else
-            jj_put(x->m, x->at++, 1);
+            gm_jj_put(x->m, x->at++, 1);
     }
     x->at++;
-    emit(x, T_LITERAL, jj_take(x->m, mark, STRING));
+    emit(x, T_LITERAL, gm_jj_take(x->m, mark, STRING));
 }
 
 static bool is_digit(char c)
@@ -149,7 +149,7 @@ static void lex_number(struct lexer *x)
     bool odd =
         number.kind == FLOAT ? isinf(number.real) : errno || (*x->at == '0' && number.integer);
     if (odd || *end == '_' || (*x->at == '0' && *end && strchr("bBoOxX", *end)))
-        jj_refuse(x->m, "a number that is not plain decimal or exceeds 64 bits");
+        gm_jj_refuse(x->m, "a number that is not plain decimal or exceeds 64 bits");
     x->at = end;
     emit(x, T_LITERAL, number);
 }
@@ -159,9 +159,9 @@ static int lex_sign(struct lexer *x)
 {
     const char *sign = x->at;
     if ((uint8_t)*sign >= 0x80)
-        jj_refuse(x->m, "a name outside ASCII");
+        gm_jj_refuse(x->m, "a name outside ASCII");
     if (!strchr("+-/*%~[](){}=<>.:|,!", *sign))
-        jj_raise(x->m, "unexpected character '%c'", *sign);
+        gm_jj_raise(x->m, "unexpected character '%c'", *sign);
     bool pair =
         (strchr("=!<>", *sign) && sign[1] == '=') || (strchr("*/", *sign) && sign[1] == *sign);
     x->at += 1 + pair;
@@ -177,7 +177,7 @@ static void lex_tag(struct lexer *x, bool statement)
         count_lines(x);
         const char *start = x->at;
         if (start == x->end)
-            jj_raise(x->m, "a tag is not closed");
+            gm_jj_raise(x->m, "a tag is not closed");
         if (open <= 0 && skip_close(x, statement ? '%' : '}'))
             break;
         if (is_digit(*start)) {
@@ -221,7 +221,7 @@ static const char *find_tag(const char *at, const char *seconds)
 static void lex_raw(struct lexer *x)
 {
     if (*x->at == '+')
-        jj_raise(x->m, "a raw tag cannot end with +");
+        gm_jj_raise(x->m, "a raw tag cannot end with +");
     if (!skip(x, "%}")) /* trim_blocks does not apply here */
         skip_close(x, '%');
     for (const char *tag = x->at; (tag = find_tag(tag, "%")); tag++) {
@@ -234,26 +234,26 @@ static void lex_raw(struct lexer *x)
             return;
         }
     }
-    jj_raise(x->m, "a raw block is not closed");
+    gm_jj_raise(x->m, "a raw block is not closed");
 }
 
 static void lex_comment(struct lexer *x)
 {
     for (; !skip_close(x, '#'); x->at++)
         if (x->at == x->end)
-            jj_raise(x->m, "a comment is not closed");
+            gm_jj_raise(x->m, "a comment is not closed");
 }
 
 /* A copy with "\n" for every line break, and without the last one. */
 static struct value normalize(struct machine *m, struct gm_bytes source)
 {
     if (!gm_utf8_valid(source))
-        jj_raise(m, "the template is not valid UTF-8");
-    char *text = jj_alloc(m, source.size_bytes + 1);
+        gm_jj_raise(m, "the template is not valid UTF-8");
+    char *text = gm_jj_alloc(m, source.size_bytes + 1);
     size_t size = 0;
     for (size_t i = 0; i < source.size_bytes; i++) {
         if (source.data[i] == '\0')
-            jj_refuse(m, "a zero byte in a template");
+            gm_jj_refuse(m, "a zero byte in a template");
         if (source.data[i] != '\n' || i == 0 || source.data[i - 1] != '\r')
             text[size++] = source.data[i] == '\r' ? '\n' : (char)source.data[i];
     }
@@ -262,7 +262,7 @@ static struct value normalize(struct machine *m, struct gm_bytes source)
     return SPAN(text, size);
 }
 
-const struct token *jj_lex(struct machine *m, struct gm_bytes source)
+const struct token *gm_jj_lex(struct machine *m, struct gm_bytes source)
 {
     struct value text = normalize(m, source);
     struct token *first = NULL;

@@ -17,7 +17,7 @@ struct growth {
     size_t used_bytes, capacity_bytes;
 };
 
-enum gm_status jj_run(struct machine *m, void (*work)(void *), void *ctx, struct gm_error *err)
+enum gm_status gm_jj_run(struct machine *m, void (*work)(void *), void *ctx, struct gm_error *err)
 {
     if (setjmp(m->exit) == 0) {
         work(ctx);
@@ -28,7 +28,7 @@ enum gm_status jj_run(struct machine *m, void (*work)(void *), void *ctx, struct
     return m->error.status;
 }
 
-void jj_fail(struct machine *m, enum gm_status status, const char *format, ...)
+void gm_jj_fail(struct machine *m, enum gm_status status, const char *format, ...)
 {
     char text[GM_ERROR_TEXT_SIZE - 64];
     va_list arguments;
@@ -46,7 +46,7 @@ void jj_fail(struct machine *m, enum gm_status status, const char *format, ...)
     longjmp(m->exit, 1);
 }
 
-void jj_free(struct block *blocks)
+void gm_jj_free(struct block *blocks)
 {
     while (blocks) {
         struct block *next = blocks->next;
@@ -58,17 +58,17 @@ void jj_free(struct block *blocks)
 static char *block_add(struct machine *m, size_t size_bytes)
 {
     if (size_bytes > (uint64_t)m->bytes_left)
-        jj_fail(m, GM_LIMIT, "the template exceeds the limit on memory");
+        gm_jj_fail(m, GM_LIMIT, "the template exceeds the limit on memory");
     m->bytes_left -= (int64_t)size_bytes;
     struct block *block = gm_mem_resize(NULL, 1, sizeof *block + size_bytes);
     if (!block)
-        jj_fail(m, GM_NO_MEMORY, "there is no memory for the template");
+        gm_jj_fail(m, GM_NO_MEMORY, "there is no memory for the template");
     block->next = m->blocks;
     m->blocks = block;
     return (char *)(block + 1);
 }
 
-void *jj_alloc(struct machine *m, size_t size_bytes)
+void *gm_jj_alloc(struct machine *m, size_t size_bytes)
 {
     size_bytes = (size_bytes + 7) & ~(size_t)7;
     if (size_bytes >= m->room_bytes) {
@@ -82,39 +82,40 @@ void *jj_alloc(struct machine *m, size_t size_bytes)
     return m->room - size_bytes;
 }
 
-struct value jj_append(struct machine *m, struct value a, struct value b)
+struct value gm_jj_append(struct machine *m, struct value a, struct value b)
 {
     size_t unit = a.kind == STRING ? 1 : sizeof(struct value);
     size_t a_bytes = a.size * unit, b_bytes = b.size * unit, sum = a_bytes + b_bytes;
     struct growth *g = a.growable ? (struct growth *)a.address - 1 : NULL;
     if (!g || g->used_bytes != a_bytes || g->capacity_bytes < sum) {
         size_t capacity = sum + (g ? sum / 2 : 0) + 32;
-        jj_charge(m, a_bytes / BYTES_PER_STEP);
-        g = jj_alloc(m, sizeof *g + capacity);
+        gm_jj_charge(m, a_bytes / BYTES_PER_STEP);
+        g = gm_jj_alloc(m, sizeof *g + capacity);
         g->capacity_bytes = capacity;
         memcpy(g + 1, a.address, a_bytes);
     }
-    jj_charge(m, b_bytes / BYTES_PER_STEP);
+    gm_jj_charge(m, b_bytes / BYTES_PER_STEP);
     memcpy((char *)(g + 1) + a_bytes, b.address, b_bytes);
     g->used_bytes = sum;
     return (struct value){
         .kind = a.kind, .growable = true, .size = a.size + b.size, .address = g + 1};
 }
 
-void jj_put(struct machine *m, const void *data, size_t size_bytes)
+void gm_jj_put(struct machine *m, const void *data, size_t size_bytes)
 {
-    jj_charge(m, 1 + size_bytes / BYTES_PER_STEP);
-    gm_buf_append(&m->stack, data, size_bytes);
+    gm_jj_charge(m, 1 + size_bytes / BYTES_PER_STEP);
+    if (size_bytes > 0)
+        gm_buf_append(&m->stack, data, size_bytes);
     if (m->stack.status == GM_LIMIT)
-        jj_fail(m, GM_LIMIT, "the template exceeds the limit on output");
+        gm_jj_fail(m, GM_LIMIT, "the template exceeds the limit on output");
     if (m->stack.status != GM_OK)
-        jj_fail(m, m->stack.status, "there is no memory for the template's output");
+        gm_jj_fail(m, m->stack.status, "there is no memory for the template's output");
 }
 
-struct value jj_take(struct machine *m, size_t mark, enum kind kind)
+struct value gm_jj_take(struct machine *m, size_t mark, enum kind kind)
 {
     size_t size_bytes = m->stack.size_bytes - mark;
-    void *copy = jj_alloc(m, size_bytes);
+    void *copy = gm_jj_alloc(m, size_bytes);
     if (size_bytes > 0)
         memcpy(copy, m->stack.data + mark, size_bytes);
     m->stack.size_bytes = mark;

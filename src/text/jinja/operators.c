@@ -3,13 +3,13 @@
 
 #include "text/jinja/value.h"
 
-bool jj_compare(struct machine *m, enum op op, struct value a, struct value b)
+bool gm_jj_compare(struct machine *m, enum op op, struct value a, struct value b)
 {
     if (op == OP_EQUAL || op == OP_UNEQUAL)
-        return jj_equal(m, a, b) == (op == OP_EQUAL);
+        return gm_jj_equal(m, a, b) == (op == OP_EQUAL);
     if (op == OP_IN || op == OP_NOT_IN)
-        return jj_contains(m, b, a) == (op == OP_IN);
-    int order = jj_order(m, a, b);
+        return gm_jj_contains(m, b, a) == (op == OP_IN);
+    int order = gm_jj_order(m, a, b);
     if (order == 0)
         return op == OP_AT_MOST || op == OP_AT_LEAST;
     return (order < 0) == (op == OP_LESS || op == OP_AT_MOST);
@@ -28,7 +28,7 @@ static struct value operate_on_integers(struct machine *m, enum op op, int64_t a
     } else if (op == OP_MULTIPLY) {
         overflow = __builtin_mul_overflow(a, b, &result);
     } else if (op == OP_POWER) {
-        jj_charge(m, b < 64 ? (size_t)b : 64);
+        gm_jj_charge(m, b < 64 ? (size_t)b : 64);
         for (int64_t i = 0; i < b && i < 64 && !overflow; i++)
             overflow = __builtin_mul_overflow(result, a, &result);
     } else if (a == INT64_MIN && b == -1) {
@@ -38,7 +38,7 @@ static struct value operate_on_integers(struct machine *m, enum op op, int64_t a
         result = op == OP_MODULO ? a % b + (down ? b : 0) : a / b - down;
     }
     if (overflow)
-        jj_refuse(m, "an integer beyond 64 bits");
+        gm_jj_refuse(m, "an integer beyond 64 bits");
     return INT_OF(result);
 }
 
@@ -63,14 +63,14 @@ static struct value operate_on_numbers(struct machine *m, enum op op, struct val
                                        struct value b)
 {
     bool whole = a.kind != FLOAT && b.kind != FLOAT;
-    if (op >= OP_DIVIDE && op <= OP_MODULO && !jj_truth(b))
-        jj_raise(m, "division by zero");
+    if (op >= OP_DIVIDE && op <= OP_MODULO && !gm_jj_truth(b))
+        gm_jj_raise(m, "division by zero");
     if (op == OP_POWER && (!whole || a.integer < 0 || b.integer < 0))
-        jj_refuse(m, "** with a negative or floating-point number");
+        gm_jj_refuse(m, "** with a negative or floating-point number");
     if (whole && op != OP_DIVIDE)
         return operate_on_integers(m, op, a.integer, b.integer);
-    jj_charge(m, op > OP_DIVIDE ? 200 : 0); /* fmod takes a step for each bit of the quotient */
-    return FLOAT_OF(operate_on_reals(op, jj_real(m, a), jj_real(m, b)));
+    gm_jj_charge(m, op > OP_DIVIDE ? 200 : 0); /* fmod takes a step for each bit of the quotient */
+    return FLOAT_OF(operate_on_reals(op, gm_jj_real(m, a), gm_jj_real(m, b)));
 }
 
 static bool is_repeatable(struct value v)
@@ -80,47 +80,47 @@ static bool is_repeatable(struct value v)
 
 static struct value repeat(struct machine *m, struct value v, int64_t times)
 {
-    size_t mark = jj_mark(m);
+    size_t mark = gm_jj_mark(m);
     for (int64_t i = 0; i < times && v.size > 0; i++)
-        jj_put(m, v.address, v.size * (v.kind == STRING ? 1 : sizeof v));
-    struct value result = jj_take(m, mark, v.kind);
+        gm_jj_put(m, v.address, v.size * (v.kind == STRING ? 1 : sizeof v));
+    struct value result = gm_jj_take(m, mark, v.kind);
     result.markup = v.markup;
     return result;
 }
 
-struct value jj_operate(struct machine *m, enum op op, struct value a, struct value b)
+struct value gm_jj_operate(struct machine *m, enum op op, struct value a, struct value b)
 {
     static const char *const signs[] = {"+", "-", "~", "*", "/", "//", "%", "**"};
     if (op == OP_CONCAT)
-        return jj_append(m, jj_str(m, a), jj_str(m, b));
+        return gm_jj_append(m, gm_jj_str(m, a), gm_jj_str(m, b));
     if (op == OP_MODULO && a.kind == STRING)
-        return jj_percent(m, a, b);
-    jj_defined(m, a);
-    jj_defined(m, b);
-    if (jj_is_number(a) && jj_is_number(b))
+        return gm_jj_percent(m, a, b);
+    gm_jj_defined(m, a);
+    gm_jj_defined(m, b);
+    if (gm_jj_is_number(a) && gm_jj_is_number(b))
         return operate_on_numbers(m, op, a, b);
     if (op == OP_ADD && a.kind == b.kind && is_repeatable(a)) {
         if (!a.markup && !b.markup)
-            return jj_append(m, a, b);
-        struct value sum = jj_append(m, jj_escape(m, a), jj_escape(m, b));
+            return gm_jj_append(m, a, b);
+        struct value sum = gm_jj_append(m, gm_jj_escape(m, a), gm_jj_escape(m, b));
         sum.markup = true;
         return sum;
     }
-    if (op == OP_MULTIPLY && is_repeatable(a) && jj_is_integer(b))
+    if (op == OP_MULTIPLY && is_repeatable(a) && gm_jj_is_integer(b))
         return repeat(m, a, b.integer);
-    if (op == OP_MULTIPLY && is_repeatable(b) && jj_is_integer(a))
+    if (op == OP_MULTIPLY && is_repeatable(b) && gm_jj_is_integer(a))
         return repeat(m, b, a.integer);
     if (op == OP_SUBTRACT && (a.kind == VIEW || b.kind == VIEW))
-        jj_refuse(m, "a difference of sets");
-    jj_raise(m, "unsupported operand types for %s: '%s' and '%s'", signs[op - OP_ADD],
-             jj_type_name(a), jj_type_name(b));
+        gm_jj_refuse(m, "a difference of sets");
+    gm_jj_raise(m, "unsupported operand types for %s: '%s' and '%s'", signs[op - OP_ADD],
+                gm_jj_type_name(a), gm_jj_type_name(b));
 }
 
-struct value jj_negate(struct machine *m, struct value v)
+struct value gm_jj_negate(struct machine *m, struct value v)
 {
     if (v.kind == FLOAT)
         return FLOAT_OF(-v.real);
-    return operate_on_integers(m, OP_SUBTRACT, 0, jj_integer(m, v));
+    return operate_on_integers(m, OP_SUBTRACT, 0, gm_jj_integer(m, v));
 }
 
 /* ---- attributes and subscripts ---- */
@@ -128,48 +128,49 @@ struct value jj_negate(struct machine *m, struct value v)
 /* Python's getattr: MISSING if there is none, and undefined if the sandbox hides it. */
 static struct value python_attribute(struct machine *m, struct value object, struct value name)
 {
-    const struct builtin *method = jj_method(m, object, name);
+    const struct builtin *method = gm_jj_method(m, object, name);
     if (method && !method->run && method->variant)
-        return jj_undefined(object.kind, name);
+        return gm_jj_undefined(object.kind, name);
     if (method)
         return (struct value){.kind = FUNCTION,
                               .function = NEW(m, struct function, method, object)};
     if (object.kind == NAMESPACE)
-        return jj_dict_get(m, object.dict, name);
-    return object.kind == LOOP ? jj_loop_attribute(m, object.loop, name) : NOTHING;
+        return gm_jj_dict_get(m, object.dict, name);
+    return object.kind == LOOP ? gm_jj_loop_attribute(m, object.loop, name) : NOTHING;
 }
 
-struct value jj_attribute(struct machine *m, struct value object, struct value name)
+struct value gm_jj_attribute(struct machine *m, struct value object, struct value name)
 {
-    struct value found = python_attribute(m, jj_defined(m, object), name);
+    struct value found = python_attribute(m, gm_jj_defined(m, object), name);
     if (found.kind == MISSING && object.kind == DICT)
-        found = jj_dict_get(m, object.dict, name);
-    return found.kind == MISSING ? jj_undefined(object.kind, name) : found;
+        found = gm_jj_dict_get(m, object.dict, name);
+    return found.kind == MISSING ? gm_jj_undefined(object.kind, name) : found;
 }
 
 static struct value chars_of(struct machine *m, struct value string, int64_t begin, int64_t end)
 {
-    struct value part = jj_chars(m, string, (size_t)begin, (size_t)end);
+    struct value part = gm_jj_chars(m, string, (size_t)begin, (size_t)end);
     part.markup = string.markup;
     return part;
 }
 
-struct value jj_subscript(struct machine *m, struct value object, struct value key)
+struct value gm_jj_subscript(struct machine *m, struct value object, struct value key)
 {
     struct value found = NOTHING;
-    if (jj_defined(m, object).kind == DICT && jj_is_hashable(m, key)) {
-        found = jj_dict_get(m, object.dict, key);
-    } else if (object.kind >= STRING && object.kind <= RANGE && jj_is_integer(key)) {
-        int64_t length = (int64_t)jj_length(m, object);
+    if (gm_jj_defined(m, object).kind == DICT && gm_jj_is_hashable(m, key)) {
+        found = gm_jj_dict_get(m, object.dict, key);
+    } else if (object.kind >= STRING && object.kind <= RANGE && gm_jj_is_integer(key)) {
+        int64_t length = (int64_t)gm_jj_length(m, object);
         int64_t i = key.integer < 0 ? key.integer + length : key.integer;
         if (i >= 0 && i < length)
-            return object.kind == STRING ? chars_of(m, object, i, i + 1) : jj_at(object, (size_t)i);
+            return object.kind == STRING ? chars_of(m, object, i, i + 1)
+                                         : gm_jj_at(object, (size_t)i);
     }
     if (found.kind == MISSING && key.kind == STRING)
         found = python_attribute(m, object, key);
     if (found.kind != MISSING)
         return found;
-    return jj_undefined(object.kind, key.kind == STRING ? key : TEXT(""));
+    return gm_jj_undefined(object.kind, key.kind == STRING ? key : TEXT(""));
 }
 
 static int64_t clamp(int64_t v, int64_t low, int64_t high)
@@ -179,8 +180,8 @@ static int64_t clamp(int64_t v, int64_t low, int64_t high)
 
 static int64_t slice_index(struct machine *m, struct value v)
 {
-    if (!jj_is_integer(v))
-        jj_raise(m, "cannot slice with '%s'", jj_type_name(v));
+    if (!gm_jj_is_integer(v))
+        gm_jj_raise(m, "cannot slice with '%s'", gm_jj_type_name(v));
     return v.integer;
 }
 
@@ -188,20 +189,20 @@ static int64_t slice_bound(struct machine *m, struct value bound, int64_t length
                            bool is_start)
 {
     int64_t low = backward ? -1 : 0, high = low + length;
-    if (!jj_given(bound))
+    if (!gm_jj_given(bound))
         return is_start == backward ? high : low;
     int64_t i = slice_index(m, bound);
     return clamp(i < 0 ? i + length : i, low, high);
 }
 
-struct value jj_slice(struct machine *m, struct value v, const struct value bounds[static 3])
+struct value gm_jj_slice(struct machine *m, struct value v, const struct value bounds[static 3])
 {
-    if (jj_defined(m, v).kind < STRING || v.kind > RANGE)
-        jj_raise(m, "cannot slice '%s'", jj_type_name(v));
-    int64_t length = (int64_t)jj_length(m, v);
-    int64_t step = jj_given(bounds[2]) ? slice_index(m, bounds[2]) : 1;
+    if (gm_jj_defined(m, v).kind < STRING || v.kind > RANGE)
+        gm_jj_raise(m, "cannot slice '%s'", gm_jj_type_name(v));
+    int64_t length = (int64_t)gm_jj_length(m, v);
+    int64_t step = gm_jj_given(bounds[2]) ? slice_index(m, bounds[2]) : 1;
     if (step == 0)
-        jj_raise(m, "slice step cannot be zero");
+        gm_jj_raise(m, "slice step cannot be zero");
     step = clamp(step, -length - 1, length + 1);
     int64_t start = slice_bound(m, bounds[0], length, step < 0, true);
     int64_t stop = slice_bound(m, bounds[1], length, step < 0, false);
@@ -216,13 +217,13 @@ struct value jj_slice(struct machine *m, struct value v, const struct value boun
         v.size = (uint32_t)count;
         return v;
     }
-    size_t mark = jj_mark(m);
+    size_t mark = gm_jj_mark(m);
     for (int64_t i = 0, at = start; i < count; i++, at += step)
         if (v.kind == STRING)
-            jj_print(m, chars_of(m, v, at, at + 1));
+            gm_jj_print(m, chars_of(m, v, at, at + 1));
         else
-            jj_push(m, v.items[at]);
-    struct value result = jj_take(m, mark, v.kind);
+            gm_jj_push(m, v.items[at]);
+    struct value result = gm_jj_take(m, mark, v.kind);
     result.markup = v.markup;
     return result;
 }

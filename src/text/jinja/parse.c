@@ -9,8 +9,8 @@ static struct node *parse_body(struct parser *p);
 /* The rest of an opening tag and the statements after it, up to the next tag's first word. */
 static struct node *parse_block(struct parser *p)
 {
-    jj_accept(p, ":");
-    jj_expect(p, "%}");
+    gm_jj_accept(p, ":");
+    gm_jj_expect(p, "%}");
     return parse_body(p);
 }
 
@@ -24,26 +24,26 @@ static struct node *parse_targets(struct parser *p, bool with_attributes)
 {
     struct node *first = NULL, **last = &first;
     bool tuple = false;
-    jj_descend(p->m);
+    gm_jj_descend(p->m);
     for (;; last = &(*last)->next) {
-        if (jj_accept(p, "(")) {
+        if (gm_jj_accept(p, "(")) {
             *last = parse_targets(p, false);
-            jj_expect(p, ")");
+            gm_jj_expect(p, ")");
         } else {
-            *last = jj_parse_name(p);
+            *last = gm_jj_parse_name(p);
         }
-        if (with_attributes && (*last)->kind == N_NAME && jj_accept(p, ".")) {
-            *last = jj_node(p, N_ATTRIBUTE, *last, NULL);
-            (*last)->value = jj_parse_name(p)->value;
+        if (with_attributes && (*last)->kind == N_NAME && gm_jj_accept(p, ".")) {
+            *last = gm_jj_node(p, N_ATTRIBUTE, *last, NULL);
+            (*last)->value = gm_jj_parse_name(p)->value;
         }
-        if (!jj_accept(p, ","))
+        if (!gm_jj_accept(p, ","))
             break;
         tuple = true;
-        if (jj_sees(p, ")"))
+        if (gm_jj_sees(p, ")"))
             break;
     }
     p->m->depth--;
-    return tuple ? jj_node(p, N_TUPLE, first, NULL) : first;
+    return tuple ? gm_jj_node(p, N_TUPLE, first, NULL) : first;
 }
 
 static void mention_targets(struct parser *p, struct node *target, enum use use)
@@ -52,11 +52,11 @@ static void mention_targets(struct parser *p, struct node *target, enum use use)
         for (struct node *item = target->a; item; item = item->next)
             mention_targets(p, item, use);
     } else if (target->kind == N_ATTRIBUTE) {
-        jj_mention(p, target->a, LOAD);
-    } else if (p->scope->in_loop && jj_spells(target->value, "loop")) {
-        jj_raise(p->m, "the variable 'loop' cannot be assigned in a loop");
+        gm_jj_mention(p, target->a, LOAD);
+    } else if (p->scope->in_loop && gm_jj_spells(target->value, "loop")) {
+        gm_jj_raise(p->m, "the variable 'loop' cannot be assigned in a loop");
     } else {
-        jj_mention(p, target, use);
+        gm_jj_mention(p, target, use);
     }
 }
 
@@ -66,21 +66,21 @@ static void parse_if(struct parser *p, struct node *node)
     struct node **last = &node->a;
     p->scope->open_branches++;
     do {
-        *last = jj_node(p, N_CHOICE, jj_parse_tuple(p, false), NULL);
+        *last = gm_jj_node(p, N_CHOICE, gm_jj_parse_tuple(p, false), NULL);
         (*last)->b = parse_block(p);
         last = &(*last)->next;
-    } while (jj_accept(p, "elif"));
-    if (jj_accept(p, "else"))
-        *last = jj_node(p, N_CHOICE, NULL, parse_block(p));
-    jj_expect(p, "endif");
+    } while (gm_jj_accept(p, "elif"));
+    if (gm_jj_accept(p, "else"))
+        *last = gm_jj_node(p, N_CHOICE, NULL, parse_block(p));
+    gm_jj_expect(p, "endif");
     p->scope->open_branches--;
     p->unknown = unknown;
 }
 
 static struct node *open_block(struct parser *p)
 {
-    struct node *block = jj_node(p, N_BLOCK, NULL, NULL);
-    block->scope = jj_scope_open(p);
+    struct node *block = gm_jj_node(p, N_BLOCK, NULL, NULL);
+    block->scope = gm_jj_scope_open(p);
     return block;
 }
 
@@ -101,49 +101,49 @@ static void parse_for(struct parser *p, struct node *node)
 {
     const struct token *targets = p->token;
     parse_targets(p, false);
-    jj_expect(p, "in");
-    node->a = jj_parse_tuple(p, false);
-    if (jj_accept(p, "if")) {
+    gm_jj_expect(p, "in");
+    node->a = gm_jj_parse_tuple(p, false);
+    if (gm_jj_accept(p, "if")) {
         node->c = open_loop_block(p, targets);
-        node->c->b = jj_parse_expression(p);
+        node->c->b = gm_jj_parse_expression(p);
         close_scope(p);
     }
-    if (jj_sees(p, "recursive"))
-        jj_refuse(p->m, "a recursive loop");
+    if (gm_jj_sees(p, "recursive"))
+        gm_jj_refuse(p->m, "a recursive loop");
     node->b = open_loop_block(p, targets);
-    node->b->c = jj_node(p, N_NAME, NULL, NULL);
+    node->b->c = gm_jj_node(p, N_NAME, NULL, NULL);
     node->b->c->value = TEXT("loop");
-    jj_mention(p, node->b->c, PARAMETER);
+    gm_jj_mention(p, node->b->c, PARAMETER);
     node->b->b = parse_block(p);
     close_scope(p);
-    if (jj_accept(p, "else")) {
+    if (gm_jj_accept(p, "else")) {
         node->d = open_block(p);
         node->d->b = parse_block(p);
         close_scope(p);
     }
-    jj_expect(p, "endfor");
+    gm_jj_expect(p, "endfor");
 }
 
 /* {% set a | filters %} and {% filter filters %}, from the filters on. */
 static void parse_capture(struct parser *p, struct node *node)
 {
     node->kind = N_CAPTURE;
-    node->scope = jj_scope_open(p);
-    node->c = jj_node(p, N_CAPTURED, NULL, NULL);
+    node->scope = gm_jj_scope_open(p);
+    node->c = gm_jj_node(p, N_CAPTURED, NULL, NULL);
     if (!node->a)
-        node->c = jj_parse_filter(p, node->c);
-    while (jj_accept(p, "|"))
-        node->c = jj_parse_filter(p, node->c);
+        node->c = gm_jj_parse_filter(p, node->c);
+    while (gm_jj_accept(p, "|"))
+        node->c = gm_jj_parse_filter(p, node->c);
     node->b = parse_block(p);
     close_scope(p);
-    jj_expect(p, node->a ? "endset" : "endfilter");
+    gm_jj_expect(p, node->a ? "endset" : "endfilter");
 }
 
 static void parse_set(struct parser *p, struct node *node)
 {
     node->a = parse_targets(p, true);
-    if (jj_accept(p, "="))
-        node->b = jj_parse_tuple(p, true);
+    if (gm_jj_accept(p, "="))
+        node->b = gm_jj_parse_tuple(p, true);
     else
         parse_capture(p, node);
     mention_targets(p, node->a, STORE);
@@ -151,29 +151,29 @@ static void parse_set(struct parser *p, struct node *node)
 
 static void open_macro_scope(struct parser *p, struct node *node)
 {
-    node->scope = jj_scope_open(p);
+    node->scope = gm_jj_scope_open(p);
     node->scope->in_loop = false;
     node->scope->in_macro = true;
 }
 
 static void parse_macro(struct parser *p, struct node *node)
 {
-    node->a = jj_parse_name(p);
-    jj_mention(p, node->a, STORE);
+    node->a = gm_jj_parse_name(p);
+    gm_jj_mention(p, node->a, STORE);
     p->scope->defines_macro = true;
     open_macro_scope(p, node);
-    jj_expect(p, "(");
-    for (struct node **last = &node->c; !jj_accept(p, ")"); last = &(*last)->next) {
+    gm_jj_expect(p, "(");
+    for (struct node **last = &node->c; !gm_jj_accept(p, ")"); last = &(*last)->next) {
         if (node->c)
-            jj_expect(p, ",");
-        *last = jj_node(p, N_KEYWORD, NULL, jj_parse_name(p));
-        jj_mention(p, (*last)->b, PARAMETER);
-        if (jj_accept(p, "="))
-            (*last)->a = jj_parse_expression(p);
+            gm_jj_expect(p, ",");
+        *last = gm_jj_node(p, N_KEYWORD, NULL, gm_jj_parse_name(p));
+        gm_jj_mention(p, (*last)->b, PARAMETER);
+        if (gm_jj_accept(p, "="))
+            (*last)->a = gm_jj_parse_expression(p);
     }
     node->b = parse_block(p);
     close_scope(p);
-    jj_expect(p, "endmacro");
+    gm_jj_expect(p, "endmacro");
 }
 
 static void parse_generation(struct parser *p, struct node *node)
@@ -182,13 +182,13 @@ static void parse_generation(struct parser *p, struct node *node)
     open_macro_scope(p, node);
     node->b = parse_block(p);
     close_scope(p);
-    jj_expect(p, "endgeneration");
+    gm_jj_expect(p, "endgeneration");
 }
 
 static void parse_jump(struct parser *p, struct node *node)
 {
     if (!p->scope->in_loop)
-        jj_raise(p->m, "'%s' is outside a loop", node->kind == N_BREAK ? "break" : "continue");
+        gm_jj_raise(p->m, "'%s' is outside a loop", node->kind == N_BREAK ? "break" : "continue");
 }
 
 /* NULL if the tag does not begin a statement, as {% else %} does not. */
@@ -207,33 +207,33 @@ static struct node *parse_statement(struct parser *p)
     static const char *const lacking[] = {"autoescape", "block",   "call",  "extends", "from",
                                           "import",     "include", "print", "with"};
     for (size_t i = 0; i < sizeof statements / sizeof *statements; i++) {
-        if (jj_accept(p, statements[i].word)) {
-            struct node *node = jj_node(p, statements[i].kind, NULL, NULL);
+        if (gm_jj_accept(p, statements[i].word)) {
+            struct node *node = gm_jj_node(p, statements[i].kind, NULL, NULL);
             statements[i].parse(p, node);
-            jj_expect(p, "%}");
+            gm_jj_expect(p, "%}");
             return node;
         }
     }
     for (size_t i = 0; i < sizeof lacking / sizeof *lacking; i++)
-        if (jj_accept(p, lacking[i]))
-            jj_refuse(p->m, "the tag '%s'", lacking[i]);
+        if (gm_jj_accept(p, lacking[i]))
+            gm_jj_refuse(p->m, "the tag '%s'", lacking[i]);
     return NULL;
 }
 
 static struct node *parse_body(struct parser *p)
 {
     struct node *first = NULL;
-    jj_descend(p->m);
+    gm_jj_descend(p->m);
     for (struct node **last = &first; p->token->kind != T_END; last = &(*last)->next) {
         if (p->token->kind == T_TEXT) {
-            *last = jj_node(p, N_PRINT, jj_node(p, N_CONSTANT, NULL, NULL), NULL);
+            *last = gm_jj_node(p, N_PRINT, gm_jj_node(p, N_CONSTANT, NULL, NULL), NULL);
             (*last)->a->value = p->token->value;
             p->token = p->token->next;
-        } else if (jj_accept(p, "{{")) {
-            *last = jj_node(p, N_PRINT, jj_parse_tuple(p, true), NULL);
-            jj_expect(p, "}}");
+        } else if (gm_jj_accept(p, "{{")) {
+            *last = gm_jj_node(p, N_PRINT, gm_jj_parse_tuple(p, true), NULL);
+            gm_jj_expect(p, "}}");
         } else {
-            jj_expect(p, "{%");
+            gm_jj_expect(p, "{%");
             *last = parse_statement(p);
             if (!*last)
                 break;
@@ -247,14 +247,14 @@ static void parse_template(void *ctx)
 {
     struct parser *p = ctx;
     struct node *root = &p->template->root;
-    p->token = jj_lex(p->m, p->source);
-    root->scope = jj_scope_open(p);
+    p->token = gm_jj_lex(p->m, p->source);
+    root->scope = gm_jj_scope_open(p);
     root->b = parse_body(p);
     if (p->token->kind != T_END)
-        jj_unexpected(p, "a statement");
+        gm_jj_unexpected(p, "a statement");
     if (p->unknown)
-        jj_refuse_unknown(p->m, p->unknown);
-    jj_bind(p->m, root->scope);
+        gm_jj_refuse_unknown(p->m, p->unknown);
+    gm_jj_bind(p->m, root->scope);
 }
 
 enum gm_status gm_jinja_parse(struct gm_bytes source, struct gm_jinja **out, struct gm_error *err)
@@ -269,7 +269,7 @@ enum gm_status gm_jinja_parse(struct gm_bytes source, struct gm_jinja **out, str
     struct machine m = {.steps_left = MAX_PARSE_STEPS, .bytes_left = MAX_TREE_BYTES};
     struct parser p = {.m = &m, .template = template, .source = source};
     gm_buf_init(&m.stack, MAX_TREE_BYTES);
-    enum gm_status status = jj_run(&m, parse_template, &p, err);
+    enum gm_status status = gm_jj_run(&m, parse_template, &p, err);
     gm_buf_fini(&m.stack);
     template->blocks = m.blocks;
     if (status == GM_OK)
@@ -282,7 +282,7 @@ enum gm_status gm_jinja_parse(struct gm_bytes source, struct gm_jinja **out, str
 void gm_jinja_free(struct gm_jinja *template)
 {
     if (template)
-        jj_free(template->blocks);
+        gm_jj_free(template->blocks);
     gm_mem_free(template);
 }
 

@@ -15,15 +15,15 @@ static void put_formatted(struct machine *m, const char *format, ...)
     va_start(arguments, format);
     (void)vsnprintf(text, sizeof text, format, arguments);
     va_end(arguments);
-    jj_charge(m, 8);
-    jj_puts(m, text);
+    gm_jj_charge(m, 8);
+    gm_jj_puts(m, text);
 }
 
 /* The fewest digits that read back as `x`, which is not negative, as "d.ddde+xx". */
 static void shortest(struct machine *m, double x, char text[static 32])
 {
     for (int decimals = 0; decimals <= 16; decimals++) {
-        jj_charge(m, 100);
+        gm_jj_charge(m, 100);
         (void)snprintf(text, 32, "%.*e", decimals, x);
         double back = strtod(text, NULL);
         if (back == x)
@@ -41,9 +41,9 @@ static void shortest(struct machine *m, double x, char text[static 32])
 static void put_real(struct machine *m, double x, const char *infinity, const char *nan)
 {
     if (signbit(x) && !isnan(x))
-        jj_puts(m, "-");
+        gm_jj_puts(m, "-");
     if (!isfinite(x)) {
-        jj_puts(m, isnan(x) ? nan : infinity);
+        gm_jj_puts(m, isnan(x) ? nan : infinity);
         return;
     }
     char text[32];
@@ -51,7 +51,7 @@ static void put_real(struct machine *m, double x, const char *infinity, const ch
     char *e = strchr(text, 'e');
     int exponent = (int)strtol(e + 1, NULL, 10);
     if (exponent < -4 || exponent >= 16) {
-        jj_puts(m, text);
+        gm_jj_puts(m, text);
         return;
     }
     int count = e == text + 1 ? 1 : (int)(e - text) - 1;
@@ -92,10 +92,10 @@ static void put_escaped(struct machine *m, uint32_t code, enum quoting quoting)
 {
     static const char letters[] = "btn fr";
     if (code == '\\' || code == '"' || code == '\'')
-        jj_put(m, (char[]){'\\', (char)code}, 2);
+        gm_jj_put(m, (char[]){'\\', (char)code}, 2);
     else if (code == '\t' || code == '\n' || code == '\r' ||
              (quoting != PYTHON && (code == '\b' || code == '\f')))
-        jj_put(m, (char[]){'\\', letters[code - '\b']}, 2);
+        gm_jj_put(m, (char[]){'\\', letters[code - '\b']}, 2);
     else if (quoting == PYTHON && code < 0x100)
         put_formatted(m, "\\x%02x", code);
     else if (code < 0x10000)
@@ -112,63 +112,63 @@ static void put_quoted(struct machine *m, struct value s, enum quoting quoting)
         quoting == PYTHON && (!memchr(s.text, '\'', s.size) || memchr(s.text, '"', s.size));
     uint8_t quote = single ? '\'' : '"';
     size_t plain = 0;
-    jj_charge(m, s.size / 2);
-    jj_put(m, &quote, 1);
+    gm_jj_charge(m, s.size / 2);
+    gm_jj_put(m, &quote, 1);
     for (size_t at = 0, width; at < s.size; at += width) {
         uint32_t code = (uint8_t)s.text[at];
-        width = code < 0x80 || quoting == JSON ? 1 : jj_read(s, at, &code);
+        width = code < 0x80 || quoting == JSON ? 1 : gm_jj_read(s, at, &code);
         if (code >= ' ' && code != quote && code != '\\' &&
             (code < 0x7f || quoting == JSON || (quoting == PYTHON && is_printable(code))))
             continue;
-        jj_put(m, s.text + plain, at - plain);
+        gm_jj_put(m, s.text + plain, at - plain);
         put_escaped(m, code, quoting);
         plain = at + width;
     }
-    jj_put(m, s.text + plain, s.size - plain);
-    jj_put(m, &quote, 1);
+    gm_jj_put(m, s.text + plain, s.size - plain);
+    gm_jj_put(m, &quote, 1);
 }
 
 static void put_repr(struct machine *m, struct value v);
 
 static void put_container(struct machine *m, struct value v)
 {
-    const struct value *items = v.kind == DICT ? jj_dict_pairs(m, v.dict) : v.items;
+    const struct value *items = v.kind == DICT ? gm_jj_dict_pairs(m, v.dict) : v.items;
     size_t count = v.kind == DICT ? 2 * v.dict->count : v.size;
     const char *brackets = v.kind == DICT ? "{}" : v.kind == LIST ? "[]" : "()";
-    jj_descend(m);
-    jj_put(m, brackets, 1);
+    gm_jj_descend(m);
+    gm_jj_put(m, brackets, 1);
     for (size_t i = 0; i < count; i++) {
         if (i > 0)
-            jj_puts(m, v.kind == DICT && i % 2 ? ": " : ", ");
+            gm_jj_puts(m, v.kind == DICT && i % 2 ? ": " : ", ");
         put_repr(m, items[i]);
     }
     if (v.kind == TUPLE && count == 1)
-        jj_puts(m, ",");
-    jj_put(m, brackets + 1, 1);
+        gm_jj_puts(m, ",");
+    gm_jj_put(m, brackets + 1, 1);
     m->depth--;
 }
 
 static void put_repr(struct machine *m, struct value v)
 {
     if (v.kind == STRING) {
-        jj_puts(m, v.markup ? "Markup(" : "");
+        gm_jj_puts(m, v.markup ? "Markup(" : "");
         put_quoted(m, v, PYTHON);
-        jj_puts(m, v.markup ? ")" : "");
+        gm_jj_puts(m, v.markup ? ")" : "");
     } else if (v.kind == UNDEFINED) {
-        jj_puts(m, "Undefined");
+        gm_jj_puts(m, "Undefined");
     } else {
-        jj_print(m, v);
+        gm_jj_print(m, v);
     }
 }
 
-void jj_print(struct machine *m, struct value v)
+void gm_jj_print(struct machine *m, struct value v)
 {
     if (v.kind == STRING)
-        jj_put(m, v.text, v.size);
+        gm_jj_put(m, v.text, v.size);
     else if (v.kind == NONE)
-        jj_puts(m, "None");
+        gm_jj_puts(m, "None");
     else if (v.kind == BOOL)
-        jj_puts(m, v.integer ? "True" : "False");
+        gm_jj_puts(m, v.integer ? "True" : "False");
     else if (v.kind == INT)
         put_formatted(m, "%" PRId64, v.integer);
     else if (v.kind == FLOAT)
@@ -176,28 +176,28 @@ void jj_print(struct machine *m, struct value v)
     else if (v.kind == LIST || v.kind == TUPLE || v.kind == DICT)
         put_container(m, v);
     else if (v.kind != UNDEFINED)
-        jj_refuse(m, "printing a %s", jj_type_name(v));
+        gm_jj_refuse(m, "printing a %s", gm_jj_type_name(v));
 }
 
-struct value jj_str(struct machine *m, struct value v)
+struct value gm_jj_str(struct machine *m, struct value v)
 {
     if (v.kind == STRING)
         return v;
-    size_t mark = jj_mark(m);
-    jj_print(m, v);
-    return jj_take(m, mark, STRING);
+    size_t mark = gm_jj_mark(m);
+    gm_jj_print(m, v);
+    return gm_jj_take(m, mark, STRING);
 }
 
-struct value jj_escape(struct machine *m, struct value v)
+struct value gm_jj_escape(struct machine *m, struct value v)
 {
     static const char *const entities[][2] = {
         {"&", "&amp;"}, {"<", "&lt;"}, {">", "&gt;"}, {"'", "&#39;"}, {"\"", "&#34;"}};
     if (v.markup)
         return v;
-    v = jj_str(m, v);
+    v = gm_jj_str(m, v);
     for (size_t i = 0; i < sizeof entities / sizeof *entities; i++)
-        v = jj_replace(m, v, SPAN(entities[i][0], 1), SPAN(entities[i][1], strlen(entities[i][1])),
-                       NOTHING);
+        v = gm_jj_replace(m, v, SPAN(entities[i][0], 1),
+                          SPAN(entities[i][1], strlen(entities[i][1])), NOTHING);
     v.markup = true;
     return v;
 }
@@ -216,38 +216,38 @@ static void put_line_break(struct machine *m, const struct style *style, size_t 
 {
     if (style->indent.kind != STRING)
         return;
-    jj_puts(m, "\n");
+    gm_jj_puts(m, "\n");
     for (size_t i = 0; i < level; i++)
-        jj_print(m, style->indent);
+        gm_jj_print(m, style->indent);
 }
 
 static void put_json_key(struct machine *m, const struct style *style, struct value key)
 {
     if (key.kind > STRING)
-        jj_raise(m, "a %s cannot be a key in JSON", jj_type_name(key));
-    jj_puts(m, key.kind == STRING ? "" : "\"");
+        gm_jj_raise(m, "a %s cannot be a key in JSON", gm_jj_type_name(key));
+    gm_jj_puts(m, key.kind == STRING ? "" : "\"");
     put_json(m, style, key, 0);
-    jj_puts(m, key.kind == STRING ? "" : "\"");
-    jj_print(m, style->colon);
+    gm_jj_puts(m, key.kind == STRING ? "" : "\"");
+    gm_jj_print(m, style->colon);
 }
 
 static void put_json_container(struct machine *m, const struct style *style, struct value v,
                                size_t level)
 {
     bool object = v.kind == DICT;
-    const struct value *items = object ? jj_dict_pairs(m, v.dict) : v.items;
+    const struct value *items = object ? gm_jj_dict_pairs(m, v.dict) : v.items;
     size_t count = object ? v.dict->count : v.size;
     if (object && style->sort_keys) {
         struct value *sorted =
-            memcpy(jj_alloc(m, 2 * count * sizeof v), items, 2 * count * sizeof v);
-        jj_sort(m, sorted, count, false);
+            memcpy(gm_jj_alloc(m, 2 * count * sizeof v), items, 2 * count * sizeof v);
+        gm_jj_sort(m, sorted, count, false);
         items = sorted;
     }
-    jj_descend(m);
-    jj_puts(m, object ? "{" : "[");
+    gm_jj_descend(m);
+    gm_jj_puts(m, object ? "{" : "[");
     for (size_t i = 0; i < count; i++) {
         if (i > 0)
-            jj_print(m, style->comma);
+            gm_jj_print(m, style->comma);
         put_line_break(m, style, level + 1);
         if (object)
             put_json_key(m, style, *items++);
@@ -255,7 +255,7 @@ static void put_json_container(struct machine *m, const struct style *style, str
     }
     if (count > 0)
         put_line_break(m, style, level);
-    jj_puts(m, object ? "}" : "]");
+    gm_jj_puts(m, object ? "}" : "]");
     m->depth--;
 }
 
@@ -264,73 +264,74 @@ static void put_json(struct machine *m, const struct style *style, struct value 
     if (v.kind == STRING)
         put_quoted(m, v, style->quoting);
     else if (v.kind == NONE)
-        jj_puts(m, "null");
+        gm_jj_puts(m, "null");
     else if (v.kind == BOOL)
-        jj_puts(m, v.integer ? "true" : "false");
+        gm_jj_puts(m, v.integer ? "true" : "false");
     else if (v.kind == INT)
-        jj_print(m, v);
+        gm_jj_print(m, v);
     else if (v.kind == FLOAT)
         put_real(m, v.real, "Infinity", "NaN");
     else if (v.kind == LIST || v.kind == TUPLE || v.kind == DICT)
         put_json_container(m, style, v, level);
     else
-        jj_raise(m, "Object of type %s is not JSON serializable", jj_type_name(jj_defined(m, v)));
+        gm_jj_raise(m, "Object of type %s is not JSON serializable",
+                    gm_jj_type_name(gm_jj_defined(m, v)));
 }
 
-struct value jj_tojson(struct machine *m, const struct call *c)
+struct value gm_jj_tojson(struct machine *m, const struct call *c)
 {
-    struct style style = {.quoting = jj_truth(c->arg[0]) ? JSON_ASCII : JSON,
+    struct style style = {.quoting = gm_jj_truth(c->arg[0]) ? JSON_ASCII : JSON,
                           .indent = c->arg[1],
-                          .comma = jj_given(c->arg[1]) ? TEXT(",") : TEXT(", "),
+                          .comma = gm_jj_given(c->arg[1]) ? TEXT(",") : TEXT(", "),
                           .colon = TEXT(": "),
-                          .sort_keys = jj_truth(c->arg[3])};
-    if (jj_given(style.indent) && style.indent.kind != STRING && c->self.kind != STRING)
-        style.indent = jj_operate(m, OP_MULTIPLY, TEXT(" "), style.indent);
-    if (jj_given(c->arg[2])) {
-        struct value separators = jj_items(m, c->arg[2]);
+                          .sort_keys = gm_jj_truth(c->arg[3])};
+    if (gm_jj_given(style.indent) && style.indent.kind != STRING && c->self.kind != STRING)
+        style.indent = gm_jj_operate(m, OP_MULTIPLY, TEXT(" "), style.indent);
+    if (gm_jj_given(c->arg[2])) {
+        struct value separators = gm_jj_items(m, c->arg[2]);
         if (separators.size != 2)
-            jj_raise(m, "tojson takes two separators");
-        style.comma = jj_string(m, separators.items[0]);
-        style.colon = jj_string(m, separators.items[1]);
+            gm_jj_raise(m, "tojson takes two separators");
+        style.comma = gm_jj_string(m, separators.items[0]);
+        style.colon = gm_jj_string(m, separators.items[1]);
     }
     if (style.indent.markup || style.comma.markup || style.colon.markup)
-        jj_refuse(m, "a safe string as an option of tojson");
-    size_t mark = jj_mark(m);
+        gm_jj_refuse(m, "a safe string as an option of tojson");
+    size_t mark = gm_jj_mark(m);
     put_json(m, &style, c->self, 0);
-    return jj_take(m, mark, STRING);
+    return gm_jj_take(m, mark, STRING);
 }
 
 /* ---- formatting ---- */
 
-struct value jj_percent(struct machine *m, struct value format, struct value arguments)
+struct value gm_jj_percent(struct machine *m, struct value format, struct value arguments)
 {
     const struct value *items = arguments.kind == TUPLE ? arguments.items : &arguments;
-    size_t count = arguments.kind == TUPLE ? arguments.size : 1, used = 0, mark = jj_mark(m);
+    size_t count = arguments.kind == TUPLE ? arguments.size : 1, used = 0, mark = gm_jj_mark(m);
     if (format.markup)
-        jj_refuse(m, "formatting a safe string");
+        gm_jj_refuse(m, "formatting a safe string");
     for (size_t at = 0; at < format.size; at++) {
         if (format.text[at] != '%' || (++at < format.size && format.text[at] == '%')) {
-            jj_put(m, format.text + at, 1);
+            gm_jj_put(m, format.text + at, 1);
             continue;
         }
         int letter = at < format.size ? format.text[at] : 0;
         if (letter != 's' && letter != 'r' && letter != 'd')
-            jj_refuse(m, "a format other than %%s, %%r and %%d");
+            gm_jj_refuse(m, "a format other than %%s, %%r and %%d");
         if (used == count)
-            jj_raise(m, "not enough arguments for format string");
+            gm_jj_raise(m, "not enough arguments for format string");
         struct value v = items[used++];
         if (letter == 'd' && v.kind == FLOAT)
-            jj_refuse(m, "%%d with a floating-point number");
+            gm_jj_refuse(m, "%%d with a floating-point number");
         if (letter == 'r')
             put_repr(m, v);
         else
-            jj_print(m, letter == 'd' ? INT_OF(jj_integer(m, v)) : v);
+            gm_jj_print(m, letter == 'd' ? INT_OF(gm_jj_integer(m, v)) : v);
     }
     bool like_mapping = arguments.kind == DICT || arguments.kind == LIST ||
                         arguments.kind == RANGE || arguments.kind == UNDEFINED;
     if (used < count && !like_mapping)
-        jj_raise(m, "not all arguments converted during string formatting");
-    return jj_take(m, mark, STRING);
+        gm_jj_raise(m, "not all arguments converted during string formatting");
+    return gm_jj_take(m, mark, STRING);
 }
 
 static struct value format_field(struct machine *m, struct arguments all, struct value field,
@@ -340,30 +341,30 @@ static struct value format_field(struct machine *m, struct arguments all, struct
     if (field.size == 0 || digit) {
         size_t index = digit ? (size_t)(field.text[0] - '0') : (*next)++;
         if (index >= all.positional)
-            jj_raise(m, "format has too few arguments");
+            gm_jj_raise(m, "format has too few arguments");
         return all.values[index];
     }
     for (size_t i = 0; i < all.named; i++)
-        if (jj_equal(m, all.names[i], field))
+        if (gm_jj_equal(m, all.names[i], field))
             return all.values[all.positional + i];
-    jj_refuse(m, "the format field {%.*s}", SHOWN(field));
+    gm_jj_refuse(m, "the format field {%.*s}", SHOWN(field));
 }
 
-struct value jj_format(struct machine *m, const struct call *c)
+struct value gm_jj_format(struct machine *m, const struct call *c)
 {
-    size_t mark = jj_mark(m), next = 0;
+    size_t mark = gm_jj_mark(m), next = 0;
     for (const char *at = c->self.text, *end = at + c->self.size; at < end; at++) {
         bool brace = *at == '{' || *at == '}';
         if (!brace || (at + 1 < end && at[1] == *at)) {
-            jj_put(m, at, 1);
+            gm_jj_put(m, at, 1);
             at += brace;
             continue;
         }
         const char *close = *at == '{' ? memchr(at, '}', (size_t)(end - at)) : NULL;
         if (!close)
-            jj_raise(m, "single '%c' in a format string", *at);
-        jj_print(m, format_field(m, c->all, SPAN(at + 1, close - at - 1), &next));
+            gm_jj_raise(m, "single '%c' in a format string", *at);
+        gm_jj_print(m, format_field(m, c->all, SPAN(at + 1, close - at - 1), &next));
         at = close;
     }
-    return jj_take(m, mark, STRING);
+    return gm_jj_take(m, mark, STRING);
 }

@@ -22,7 +22,6 @@ struct render {
     struct frame **spare; /* by scope */
     struct value captured;
     unsigned open_captures;
-    uint64_t input_bytes, longest; /* of the variables: their size, and their longest container */
 };
 
 /* A loop's condition is tested only as far as the loop looks ahead, since the body may change what
@@ -55,12 +54,12 @@ static struct frame *frame_open(struct render *r, struct frame *parent, const st
     if (f)
         r->spare[scope->index] = f->parent;
     else
-        f = jj_alloc(&r->m, sizeof *f + scope->symbol_count * sizeof *f->slots);
+        f = gm_jj_alloc(&r->m, sizeof *f + scope->symbol_count * sizeof *f->slots);
     *f = (struct frame){.scope = scope, .parent = parent};
-    jj_charge(&r->m, 1 + scope->symbol_count);
+    gm_jj_charge(&r->m, 1 + scope->symbol_count);
     for (const struct symbol *s = scope->symbols; s; s = s->next)
         f->slots[s->slot] = s->outer              ? *slot_of(parent, s->outer)
-                            : s->starts_undefined ? jj_undefined(MISSING, s->name)
+                            : s->starts_undefined ? gm_jj_undefined(MISSING, s->name)
                                                   : NOTHING;
     return f;
 }
@@ -78,36 +77,35 @@ static struct value load(struct render *r, struct frame *f, const struct node *n
 {
     struct value *slot = slot_of(f, name->symbol);
     if (slot->kind == MISSING)
-        *slot = jj_dict_get(&r->m, r->variables.dict, name->value);
+        *slot = gm_jj_dict_get(&r->m, r->variables.dict, name->value);
     if (slot->kind != MISSING)
         return *slot;
-    const struct builtin *global = jj_builtin(jj_globals, name->value);
+    const struct builtin *global = gm_jj_builtin(gm_jj_globals, name->value);
     *slot = global ? (struct value){.kind = FUNCTION,
                                     .function = NEW(&r->m, struct function, .builtin = global)}
-                   : jj_undefined(MISSING, name->value);
+                   : gm_jj_undefined(MISSING, name->value);
     return *slot;
 }
 
 static void assign(struct render *r, struct frame *f, const struct node *target, struct value v)
 {
     struct machine *m = &r->m;
-    jj_charge(m, 1);
+    gm_jj_charge(m, 1);
     if (target->kind == N_NAME) {
         *slot_of(f, target->symbol) = v;
     } else if (target->kind == N_ATTRIBUTE) {
         struct value object = load(r, f, target->a);
         if (object.kind != NAMESPACE)
-            jj_raise(m, "cannot assign attribute on non-namespace object");
-        if (target->value.text[0] == '_')
-            jj_raise(m, "the attributes of a namespace cannot begin with an underscore");
-        jj_dict_set(m, object.dict, target->value, v);
+            gm_jj_raise(m, "cannot assign attribute on non-namespace object");
+        gm_jj_check_attribute(m, target->value);
+        gm_jj_dict_set(m, object.dict, target->value, v);
     } else {
-        struct value list = jj_items(m, v);
+        struct value list = gm_jj_items(m, v);
         size_t i = 0;
         for (target = target->a; target && i < list.size; target = target->next)
             assign(r, f, target, list.items[i++]);
         if (target || i < list.size)
-            jj_raise(m, "%s values to unpack", target ? "not enough" : "too many");
+            gm_jj_raise(m, "%s values to unpack", target ? "not enough" : "too many");
     }
 }
 
@@ -117,11 +115,11 @@ static void assign(struct render *r, struct frame *f, const struct node *target,
 static size_t argument_for(struct machine *m, struct arguments given, size_t position,
                            struct value name)
 {
-    jj_charge(m, 1);
+    gm_jj_charge(m, 1);
     if (position < given.positional)
         return position;
     for (size_t i = 0; i < given.named; i++)
-        if (jj_equal(m, given.names[i], name))
+        if (gm_jj_equal(m, given.names[i], name))
             return given.positional + i;
     return SIZE_MAX;
 }
@@ -139,8 +137,8 @@ static void bind_parameters(struct render *r, struct frame *f, const struct node
         }
     }
     if (used != given.positional + given.named)
-        jj_raise(&r->m, "macro '%.*s' was given an argument that it does not take",
-                 SHOWN(macro->a->value));
+        gm_jj_raise(&r->m, "macro '%.*s' was given an argument that it does not take",
+                    SHOWN(macro->a->value));
     position = 0;
     for (const struct node *p = macro->c; p; p = p->next)
         if (argument_for(&r->m, given, position++, p->b->value) == SIZE_MAX && p->a)
@@ -150,36 +148,36 @@ static void bind_parameters(struct render *r, struct frame *f, const struct node
 static struct value call_macro(struct render *r, const struct macro *macro, struct arguments given)
 {
     if (macro->frame->closed)
-        jj_refuse(&r->m, "calling a macro after the end of the block that defines it");
+        gm_jj_refuse(&r->m, "calling a macro after the end of the block that defines it");
     struct frame *f = frame_open(r, macro->frame, macro->node->scope);
-    size_t mark = jj_mark(&r->m);
+    size_t mark = gm_jj_mark(&r->m);
     r->open_captures++;
     bind_parameters(r, f, macro->node, given);
     execute(r, f, macro->node->b);
     r->open_captures--;
     frame_close(r, f);
-    return jj_take(&r->m, mark, STRING);
+    return gm_jj_take(&r->m, mark, STRING);
 }
 
 /* The arguments with a dict's items as further named ones. */
 static struct arguments spread(struct machine *m, struct arguments given, struct value dict)
 {
-    if (jj_defined(m, dict).kind != DICT)
-        jj_raise(m, "the argument after ** must be a mapping, not '%s'", jj_type_name(dict));
-    const struct value *pair = jj_dict_pairs(m, dict.dict);
-    size_t mark = jj_mark(m);
-    jj_put(m, given.values, (given.positional + given.named) * sizeof *pair);
+    if (gm_jj_defined(m, dict).kind != DICT)
+        gm_jj_raise(m, "the argument after ** must be a mapping, not '%s'", gm_jj_type_name(dict));
+    const struct value *pair = gm_jj_dict_pairs(m, dict.dict);
+    size_t mark = gm_jj_mark(m);
+    gm_jj_put(m, given.values, (given.positional + given.named) * sizeof *pair);
     for (size_t i = 0; i < dict.dict->count; i++)
-        jj_push(m, pair[2 * i + 1]);
-    given.values = jj_take(m, mark, LIST).items;
+        gm_jj_push(m, pair[2 * i + 1]);
+    given.values = gm_jj_take(m, mark, LIST).items;
     for (size_t i = 0; i < given.named; i++) {
-        if (jj_contains(m, dict, given.names[i]))
-            jj_raise(m, "the argument '%.*s' is given twice", SHOWN(given.names[i]));
-        jj_push(m, given.names[i]);
+        if (gm_jj_contains(m, dict, given.names[i]))
+            gm_jj_raise(m, "the argument '%.*s' is given twice", SHOWN(given.names[i]));
+        gm_jj_push(m, given.names[i]);
     }
     for (size_t i = 0; i < dict.dict->count; i++)
-        jj_push(m, jj_string(m, pair[2 * i]));
-    given.names = jj_take(m, mark, LIST).items;
+        gm_jj_push(m, gm_jj_string(m, pair[2 * i]));
+    given.names = gm_jj_take(m, mark, LIST).items;
     given.named += dict.dict->count;
     return given;
 }
@@ -205,11 +203,11 @@ static struct value call_with_arguments(struct render *r, struct frame *f, const
     }
     r->m.line = n->line;
     if (builtin)
-        return jj_call(&r->m, builtin, self, given);
-    if (jj_defined(&r->m, self).kind == FUNCTION)
-        return jj_call(&r->m, self.function->builtin, self.function->self, given);
+        return gm_jj_call(&r->m, builtin, self, given);
+    if (gm_jj_defined(&r->m, self).kind == FUNCTION)
+        return gm_jj_call(&r->m, self.function->builtin, self.function->self, given);
     if (self.kind != MACRO)
-        jj_raise(&r->m, "'%s' object is not callable", jj_type_name(self));
+        gm_jj_raise(&r->m, "'%s' object is not callable", gm_jj_type_name(self));
     return call_macro(r, self.macro, given);
 }
 
@@ -218,24 +216,24 @@ static struct value evaluate_call(struct render *r, struct frame *f, const struc
     if (n->a->kind != N_ATTRIBUTE)
         return call_with_arguments(r, f, n, NULL, evaluate(r, f, n->a));
     struct value object = evaluate(r, f, n->a->a);
-    const struct builtin *method = jj_method(&r->m, object, n->a->value);
+    const struct builtin *method = gm_jj_method(&r->m, object, n->a->value);
     return call_with_arguments(r, f, n, method,
-                               method ? object : jj_attribute(&r->m, object, n->a->value));
+                               method ? object : gm_jj_attribute(&r->m, object, n->a->value));
 }
 
 /* ---- expressions ---- */
 
 static struct value evaluate_display(struct render *r, struct frame *f, const struct node *n)
 {
-    size_t mark = jj_mark(&r->m);
+    size_t mark = gm_jj_mark(&r->m);
     for (const struct node *item = n->a; item; item = item->next)
-        jj_push(&r->m, evaluate(r, f, item));
-    struct value list = jj_take(&r->m, mark, n->kind == N_TUPLE ? TUPLE : LIST);
+        gm_jj_push(&r->m, evaluate(r, f, item));
+    struct value list = gm_jj_take(&r->m, mark, n->kind == N_TUPLE ? TUPLE : LIST);
     if (n->kind != N_DICT)
         return list;
-    struct value dict = jj_dict(&r->m, DICT, list.size / 2);
+    struct value dict = gm_jj_dict(&r->m, DICT, list.size / 2);
     for (size_t i = 0; i < list.size; i += 2)
-        jj_dict_set(&r->m, dict.dict, list.items[i], list.items[i + 1]);
+        gm_jj_dict_set(&r->m, dict.dict, list.items[i], list.items[i + 1]);
     return dict;
 }
 
@@ -244,7 +242,7 @@ static bool evaluate_comparison(struct render *r, struct frame *f, const struct 
 {
     for (n = n->b; n; n = n->next) {
         struct value right = evaluate(r, f, n->a);
-        if (!jj_compare(&r->m, n->op, left, right))
+        if (!gm_jj_compare(&r->m, n->op, left, right))
             return false;
         left = right;
     }
@@ -258,36 +256,36 @@ static struct value evaluate_on(struct render *r, struct frame *f, const struct 
     struct machine *m = &r->m;
     switch (n->kind) {
     case N_ATTRIBUTE:
-        return jj_attribute(m, a, n->value);
+        return gm_jj_attribute(m, a, n->value);
     case N_SUBSCRIPT:
-        return jj_subscript(m, a, evaluate(r, f, n->b));
+        return gm_jj_subscript(m, a, evaluate(r, f, n->b));
     case N_SLICE: {
         struct value bounds[3];
         for (size_t i = 0; i < 3; i++) {
             n = i == 0 ? n->b : n->next;
             bounds[i] = evaluate(r, f, n);
         }
-        return jj_slice(m, a, bounds);
+        return gm_jj_slice(m, a, bounds);
     }
     case N_BUILTIN:
         if (!n->builtin)
-            jj_refuse_unknown(m, n);
+            gm_jj_refuse_unknown(m, n);
         return call_with_arguments(r, f, n, n->builtin, a);
     case N_NOT:
-        return BOOL_OF(!jj_truth(a));
+        return BOOL_OF(!gm_jj_truth(a));
     case N_SIGN:
-        return n->op == OP_SUBTRACT ? jj_negate(m, a)
+        return n->op == OP_SUBTRACT ? gm_jj_negate(m, a)
                : a.kind == FLOAT    ? a
-                                    : INT_OF(jj_integer(m, a));
+                                    : INT_OF(gm_jj_integer(m, a));
     case N_AND:
     case N_OR:
-        return jj_truth(a) == (n->kind == N_OR) ? a : evaluate(r, f, n->b);
+        return gm_jj_truth(a) == (n->kind == N_OR) ? a : evaluate(r, f, n->b);
     case N_COMPARE:
         return BOOL_OF(evaluate_comparison(r, f, n, a));
     case N_CHOICE:
-        return evaluate(r, f, jj_truth(a) ? n->b : n->c);
+        return evaluate(r, f, gm_jj_truth(a) ? n->b : n->c);
     default:
-        return jj_operate(m, n->op, a, evaluate(r, f, n->b));
+        return gm_jj_operate(m, n->op, a, evaluate(r, f, n->b));
     }
 }
 
@@ -295,7 +293,7 @@ static struct value evaluate(struct render *r, struct frame *f, const struct nod
 {
     struct value v;
     r->m.line = n->line;
-    jj_descend(&r->m);
+    gm_jj_descend(&r->m);
     if (n->kind == N_CONSTANT)
         v = n->value;
     else if (n->kind == N_NAME)
@@ -321,44 +319,44 @@ static bool loop_reaches(struct loop *loop, size_t index)
     while (loop->kept.size <= index && loop->tested < loop->source.size) {
         struct frame *around = loop->frame;
         if (!around)
-            jj_refuse(&r->m, "looking ahead in a loop from outside its body");
-        struct value item = jj_at(loop->source, loop->tested++);
+            gm_jj_refuse(&r->m, "looking ahead in a loop from outside its body");
+        struct value item = gm_jj_at(loop->source, loop->tested++);
         struct frame *f = frame_open(r, around, loop->condition->scope);
         loop->frame = NULL;
         assign(r, f, loop->condition->a, item);
         if (loop->condition->a->kind == N_TUPLE) { /* Jinja packs the targets again */
-            item = jj_items(&r->m, item);
+            item = gm_jj_items(&r->m, item);
             item.kind = TUPLE;
         }
-        if (jj_truth(evaluate(r, f, loop->condition->b)))
-            loop->kept = jj_append(&r->m, loop->kept, (struct value){.size = 1, .items = &item});
+        if (gm_jj_truth(evaluate(r, f, loop->condition->b)))
+            loop->kept = gm_jj_append(&r->m, loop->kept, (struct value){.size = 1, .items = &item});
         loop->frame = around;
         frame_close(r, f);
     }
     return index < loop->kept.size;
 }
 
-struct value jj_loop_attribute(struct machine *m, struct loop *loop, struct value name)
+struct value gm_jj_loop_attribute(struct machine *m, struct loop *loop, struct value name)
 {
     size_t i = loop->index;
-    jj_charge(m, 1);
-    if (jj_spells(name, "index0") || jj_spells(name, "index"))
-        return INT_OF(i + jj_spells(name, "index"));
-    if (jj_spells(name, "first"))
+    gm_jj_charge(m, 1);
+    if (gm_jj_spells(name, "index0") || gm_jj_spells(name, "index"))
+        return INT_OF(i + gm_jj_spells(name, "index"));
+    if (gm_jj_spells(name, "first"))
         return BOOL_OF(i == 0);
-    if (jj_spells(name, "last"))
+    if (gm_jj_spells(name, "last"))
         return BOOL_OF(!loop_reaches(loop, i + 1));
-    if (jj_spells(name, "previtem"))
-        return i > 0 ? jj_at(loop->kept, i - 1) : NOTHING;
-    if (jj_spells(name, "nextitem"))
-        return loop_reaches(loop, i + 1) ? jj_at(loop->kept, i + 1) : NOTHING;
-    if (jj_spells(name, "depth0") || jj_spells(name, "depth"))
-        return INT_OF(jj_spells(name, "depth"));
-    bool whole = jj_spells(name, "length");
-    if (!whole && !jj_spells(name, "revindex") && !jj_spells(name, "revindex0"))
+    if (gm_jj_spells(name, "previtem"))
+        return i > 0 ? gm_jj_at(loop->kept, i - 1) : NOTHING;
+    if (gm_jj_spells(name, "nextitem"))
+        return loop_reaches(loop, i + 1) ? gm_jj_at(loop->kept, i + 1) : NOTHING;
+    if (gm_jj_spells(name, "depth0") || gm_jj_spells(name, "depth"))
+        return INT_OF(gm_jj_spells(name, "depth"));
+    bool whole = gm_jj_spells(name, "length");
+    if (!whole && !gm_jj_spells(name, "revindex") && !gm_jj_spells(name, "revindex0"))
         return NOTHING;
     loop_reaches(loop, SIZE_MAX);
-    return INT_OF(loop->kept.size - (whole ? 0 : i + jj_spells(name, "revindex0")));
+    return INT_OF(loop->kept.size - (whole ? 0 : i + gm_jj_spells(name, "revindex0")));
 }
 
 static enum flow execute_block(struct render *r, struct frame *around, const struct node *n)
@@ -372,8 +370,8 @@ static enum flow execute_block(struct render *r, struct frame *around, const str
 static enum flow execute_for(struct render *r, struct frame *around, const struct node *n)
 {
     struct value iterable = evaluate(r, around, n->a);
-    struct value source = iterable.kind == RANGE ? iterable : jj_some_items(&r->m, iterable);
-    struct value none = jj_take(&r->m, jj_mark(&r->m), LIST);
+    struct value source = iterable.kind == RANGE ? iterable : gm_jj_some_items(&r->m, iterable);
+    struct value none = gm_jj_take(&r->m, gm_jj_mark(&r->m), LIST);
     struct loop *loop =
         NEW(&r->m, struct loop, .r = r, .condition = n->c, .frame = around, .source = source,
             .kept = n->c ? none : source, .tested = n->c ? 0 : source.size);
@@ -382,7 +380,7 @@ static enum flow execute_for(struct render *r, struct frame *around, const struc
     for (size_t i = 0; flow != BREAK && loop_reaches(loop, i); i++) {
         struct frame *f = frame_open(r, around, n->b->scope);
         loop->index = i;
-        assign(r, f, n->b->a, jj_at(loop->kept, i));
+        assign(r, f, n->b->a, gm_jj_at(loop->kept, i));
         assign(r, f, n->b->c, (struct value){.kind = LOOP, .loop = loop});
         flow = execute(r, f, n->b->b);
         completed |= flow == GO_ON;
@@ -399,15 +397,15 @@ static enum flow execute_for(struct render *r, struct frame *around, const struc
 static enum flow execute_capture(struct render *r, struct frame *around, const struct node *n)
 {
     struct frame *f = frame_open(r, around, n->scope);
-    size_t mark = jj_mark(&r->m);
+    size_t mark = gm_jj_mark(&r->m);
     r->open_captures++;
     enum flow flow = execute(r, f, n->b);
     r->open_captures--;
-    r->captured = jj_take(&r->m, mark, STRING);
+    r->captured = gm_jj_take(&r->m, mark, STRING);
     if (flow == GO_ON && n->a)
         assign(r, around, n->a, evaluate(r, f, n->c));
     else if (flow == GO_ON)
-        jj_print(&r->m, jj_string(&r->m, evaluate(r, f, n->c)));
+        gm_jj_print(&r->m, gm_jj_string(&r->m, evaluate(r, f, n->c)));
     frame_close(r, f);
     return flow;
 }
@@ -417,13 +415,14 @@ static void execute_generation(struct render *r, struct frame *f, const struct n
     const struct gm_jinja_output *out = r->m.out;
     r->m.line = n->line;
     if (out->generations && r->open_captures > 0) /* transformers would report a wrong place */
-        jj_refuse(&r->m, "a generation block inside a macro or a set, filter or generation block");
-    size_t span[2] = {out->text->size_bytes + jj_mark(&r->m)};
+        gm_jj_refuse(&r->m,
+                     "a generation block inside a macro or a set, filter or generation block");
+    size_t span[2] = {out->text->size_bytes + gm_jj_mark(&r->m)};
     r->open_captures++;
     execute_block(r, f, n);
     r->open_captures--;
-    span[1] = out->text->size_bytes + jj_mark(&r->m);
-    jj_charge(&r->m, sizeof span);
+    span[1] = out->text->size_bytes + gm_jj_mark(&r->m);
+    gm_jj_charge(&r->m, sizeof span);
     if (out->generations)
         gm_buf_append(out->generations, span, sizeof span);
 }
@@ -432,11 +431,11 @@ static enum flow execute_one(struct render *r, struct frame *f, const struct nod
 {
     switch (n->kind) {
     case N_PRINT:
-        jj_print(&r->m, evaluate(r, f, n->a));
+        gm_jj_print(&r->m, evaluate(r, f, n->a));
         return GO_ON;
     case N_IF:
         for (const struct node *branch = n->a; branch; branch = branch->next)
-            if (!branch->a || jj_truth(evaluate(r, f, branch->a)))
+            if (!branch->a || gm_jj_truth(evaluate(r, f, branch->a)))
                 return execute(r, f, branch->b);
         return GO_ON;
     case N_FOR:
@@ -460,7 +459,7 @@ static enum flow execute_one(struct render *r, struct frame *f, const struct nod
 static enum flow execute(struct render *r, struct frame *f, const struct node *n)
 {
     enum flow flow = GO_ON;
-    jj_descend(&r->m);
+    gm_jj_descend(&r->m);
     for (; n && flow == GO_ON; n = n->next)
         flow = execute_one(r, f, n);
     r->m.depth--;
@@ -469,92 +468,30 @@ static enum flow execute(struct render *r, struct frame *f, const struct node *n
 
 /* ---- a render ---- */
 
-static struct value import(struct render *r, const json_t *json);
-
-static struct value import_container(struct render *r, const json_t *json)
-{
-    size_t count = json_is_array(json) ? json_array_size(json) : json_object_size(json);
-    r->longest = count > r->longest ? count : r->longest;
-    if (json_is_array(json)) {
-        struct value *items = jj_alloc(&r->m, count * sizeof *items);
-        for (size_t i = 0; i < count; i++)
-            items[i] = import(r, json_array_get(json, i));
-        return (struct value){.kind = LIST, .size = (uint32_t)count, .items = items};
-    }
-    struct value v = jj_dict(&r->m, DICT, count), *pair = v.dict->pairs;
-    json_t *object = (json_t *)json; /* jansson's iterators only read it */
-    for (void *at = json_object_iter(object); at; at = json_object_iter_next(object, at)) {
-        *pair++ = SPAN(json_object_iter_key(at), json_object_iter_key_len(at));
-        *pair++ = import(r, json_object_iter_value(at));
-        r->input_bytes += json_object_iter_key_len(at);
-    }
-    v.dict->count = count;
-    v.dict->origin = json;
-    return v;
-}
-
-/* Strings stay where jansson has them. */
-static struct value import(struct render *r, const json_t *json)
-{
-    r->input_bytes += 32 + json_string_length(json);
-    if (r->input_bytes > 1 << 30)
-        jj_fail(&r->m, GM_LIMIT, "the template's variables exceed the limit of 1 GiB");
-    if (json_is_string(json))
-        return SPAN(json_string_value(json), json_string_length(json));
-    if (json_is_number(json))
-        return json_is_real(json) ? FLOAT_OF(json_real_value(json))
-                                  : INT_OF(json_integer_value(json));
-    if (!json_is_array(json) && !json_is_object(json))
-        return json_is_null(json) ? NONE_VALUE : BOOL_OF(json_is_true(json));
-    jj_descend(&r->m);
-    struct value v = import_container(r, json);
-    r->m.depth--;
-    return v;
-}
-
-static int64_t at_most(uint64_t amount, uint64_t cap)
-{
-    return (int64_t)(amount < cap ? amount : cap);
-}
-
-/* The limits grow with the variables. Many templates look at all turns for each turn, hence the
-   squares. The caps keep every size within 32 bits. */
-static void set_limits(struct render *r)
-{
-    uint64_t size = r->input_bytes, square = r->longest * r->longest;
-    r->m.steps_left = 5000000 + 64 * (int64_t)size + at_most(128 * square, 1 << 30);
-    r->m.bytes_left = at_most((32 << 20) + 64 * size + at_most(128 * square, 1 << 29), INT32_MAX);
-    gm_buf_init(&r->m.stack, (size_t)at_most((8 << 20) + 32 * size, INT32_MAX));
-}
-
 static void render(void *ctx)
 {
     struct render *r = ctx;
     struct machine *m = &r->m;
-    r->variables = import(r, r->json);
-    if (r->variables.kind != DICT)
-        jj_raise(m, "the template's variables are not an object");
-    set_limits(r);
+    r->variables = gm_jj_variables(m, r->json);
     size_t spare_bytes = r->template->scope_count * sizeof(struct frame *);
-    r->spare = memset(jj_alloc(m, spare_bytes), 0, spare_bytes);
+    r->spare = memset(gm_jj_alloc(m, spare_bytes), 0, spare_bytes);
     execute_block(r, NULL, &r->template->root);
     m->line = 0;
-    gm_buf_append(m->out->text, m->stack.data, m->stack.size_bytes);
+    if (gm_jj_mark(m) > 0)
+        gm_buf_append(m->out->text, m->stack.data, m->stack.size_bytes);
     enum gm_status status = m->out->text->status;
     if (status == GM_OK && m->out->generations)
         status = m->out->generations->status;
     if (status != GM_OK)
-        jj_fail(m, status, "the template's output does not fit its buffer");
+        gm_jj_fail(m, status, "the template's output does not fit its buffer");
 }
 
 enum gm_status gm_jinja_render(const struct gm_jinja *template, const json_t *variables,
                                const struct gm_jinja_output *out, struct gm_error *err)
 {
-    struct render r = {.m = {.steps_left = INT32_MAX, .bytes_left = INT32_MAX, .out = out},
-                       .template = template,
-                       .json = variables};
-    enum gm_status status = jj_run(&r.m, render, &r, err);
+    struct render r = {.m = {.out = out}, .template = template, .json = variables};
+    enum gm_status status = gm_jj_run(&r.m, render, &r, err);
     gm_buf_fini(&r.m.stack);
-    jj_free(r.m.blocks);
+    gm_jj_free(r.m.blocks);
     return status;
 }

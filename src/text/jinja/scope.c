@@ -9,14 +9,14 @@ struct mention {
     struct mention *next;
 };
 
-struct scope *jj_scope_open(struct parser *p)
+struct scope *gm_jj_scope_open(struct parser *p)
 {
     enum { MAX_SCOPES = 32 }; /* a variable is found by walking through them */
     struct scope *parent = p->scope;
     int depth = 0;
     for (const struct scope *around = parent; around; around = around->parent)
         if (++depth == MAX_SCOPES)
-            jj_fail(p->m, GM_LIMIT, "the template exceeds the limit on nesting");
+            gm_jj_fail(p->m, GM_LIMIT, "the template exceeds the limit on nesting");
     struct scope *scope =
         NEW(p->m, struct scope, .parent = parent, .index = p->template->scope_count++,
             .in_loop = parent && parent->in_loop, .in_macro = parent && parent->in_macro);
@@ -27,7 +27,7 @@ struct scope *jj_scope_open(struct parser *p)
     return scope;
 }
 
-void jj_mention(struct parser *p, struct node *name, enum use use)
+void gm_jj_mention(struct parser *p, struct node *name, enum use use)
 {
     struct scope *scope = p->scope;
     if (use == STORE && scope->open_branches > 0)
@@ -39,9 +39,9 @@ void jj_mention(struct parser *p, struct node *name, enum use use)
 static const struct symbol *find(struct machine *m, const struct scope *scope, struct value name)
 {
     for (; scope; scope = scope->parent) {
-        jj_charge(m, 1);
+        gm_jj_charge(m, 1);
         for (const struct symbol *symbol = scope->symbols; symbol; symbol = symbol->next)
-            if (jj_equal(m, symbol->name, name))
+            if (gm_jj_equal(m, symbol->name, name))
                 return symbol;
     }
     return NULL;
@@ -51,9 +51,10 @@ static const struct symbol *find(struct machine *m, const struct scope *scope, s
 static bool is_special(const struct scope *scope, struct value name, const struct symbol *found)
 {
     if (scope->in_macro && !(found && found->scope->in_macro) &&
-        (jj_spells(name, "varargs") || jj_spells(name, "kwargs") || jj_spells(name, "caller")))
+        (gm_jj_spells(name, "varargs") || gm_jj_spells(name, "kwargs") ||
+         gm_jj_spells(name, "caller")))
         return true;
-    return !found && jj_spells(name, "self");
+    return !found && gm_jj_spells(name, "self");
 }
 
 static const struct symbol *symbol_for(struct machine *m, struct scope *scope, struct value name,
@@ -61,7 +62,7 @@ static const struct symbol *symbol_for(struct machine *m, struct scope *scope, s
 {
     const struct symbol *found = find(m, scope, name);
     if (use == LOAD && is_special(scope, name, found))
-        jj_refuse(m, "the variable '%.*s'", SHOWN(name));
+        gm_jj_refuse(m, "the variable '%.*s'", SHOWN(name));
     if (found && (use == LOAD || found->scope == scope))
         return found;
     scope->symbols =
@@ -71,7 +72,7 @@ static const struct symbol *symbol_for(struct machine *m, struct scope *scope, s
     return scope->symbols;
 }
 
-void jj_bind(struct machine *m, struct scope *root)
+void gm_jj_bind(struct machine *m, struct scope *root)
 {
     for (struct scope *scope = root; scope; scope = scope->next) {
         for (int parameters = 1; parameters >= 0; parameters--) {

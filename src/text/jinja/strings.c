@@ -7,7 +7,7 @@ static bool is_continuation(char byte)
     return ((uint8_t)byte & 0xc0) == 0x80;
 }
 
-size_t jj_read(struct value string, size_t offset, uint32_t *code)
+size_t gm_jj_read(struct value string, size_t offset, uint32_t *code)
 {
     const uint8_t *at = (const uint8_t *)string.text + offset;
     *code = *at;
@@ -21,7 +21,7 @@ static struct value edge(struct value s, enum side side, uint32_t *code)
     size_t at = side == LEFT ? 0 : s.size - 1;
     while (at > 0 && is_continuation(s.text[at]))
         at--;
-    size_t width = jj_read(s, at, code);
+    size_t width = gm_jj_read(s, at, code);
     return SPAN(s.text + at, width);
 }
 
@@ -30,23 +30,23 @@ static struct value drop(struct value s, enum side side, size_t size_bytes)
     return SPAN(s.text + (side == LEFT ? size_bytes : 0), s.size - size_bytes);
 }
 
-void jj_put_char(struct machine *m, uint32_t code)
+void gm_jj_put_char(struct machine *m, uint32_t code)
 {
     uint8_t bytes[4];
-    jj_put(m, bytes, gm_utf8_write(bytes, code));
+    gm_jj_put(m, bytes, gm_utf8_write(bytes, code));
 }
 
-bool jj_is_space(uint32_t code)
+bool gm_jj_is_space(uint32_t code)
 {
     return (code >= 0x1c && code <= 0x1f) || gm_char_class(code) == GM_CHAR_SPACE;
 }
 
-size_t jj_char_count(struct machine *m, struct value string)
+size_t gm_jj_char_count(struct machine *m, struct value string)
 {
     if (m->cursor.string.text == string.text && m->cursor.string.size == string.size)
         return m->cursor.length;
     size_t length = 0;
-    jj_charge(m, string.size / BYTES_PER_STEP);
+    gm_jj_charge(m, string.size / BYTES_PER_STEP);
     for (size_t i = 0; i < string.size; i++)
         length += i == 0 || !is_continuation(string.text[i]);
     if (string.size > 4) { /* a single character must not displace the string that it is from */
@@ -59,11 +59,11 @@ size_t jj_char_count(struct machine *m, struct value string)
 
 static size_t offset_of(struct machine *m, struct value s, size_t index)
 {
-    size_t length = jj_char_count(m, s);
+    size_t length = gm_jj_char_count(m, s);
     if (length == s.size || index == 0 || index == length)
         return index == length ? s.size : index;
     size_t i = s.size > 4 ? m->cursor.index : 0, at = s.size > 4 ? m->cursor.offset : 0;
-    jj_charge(m, (i < index ? index - i : i - index) / 2);
+    gm_jj_charge(m, (i < index ? index - i : i - index) / 2);
     while (i < index)
         i += !is_continuation(s.text[++at]);
     while (i > index)
@@ -75,13 +75,13 @@ static size_t offset_of(struct machine *m, struct value s, size_t index)
     return at;
 }
 
-struct value jj_chars(struct machine *m, struct value string, size_t begin, size_t end)
+struct value gm_jj_chars(struct machine *m, struct value string, size_t begin, size_t end)
 {
     size_t from = offset_of(m, string, begin), to = offset_of(m, string, end);
     return SPAN(string.text + from, to - from);
 }
 
-int64_t jj_find(struct machine *m, struct value string, struct value part, enum side from)
+int64_t gm_jj_find(struct machine *m, struct value string, struct value part, enum side from)
 {
     if (part.size > string.size)
         return -1;
@@ -92,73 +92,73 @@ int64_t jj_find(struct machine *m, struct value string, struct value part, enum 
         if (from == LEFT) {
             const char *hit = memchr(string.text + i, part.text[0], last - i + 1);
             size_t skipped = hit ? (size_t)(hit - string.text) - i : last - i;
-            jj_charge(m, skipped / BYTES_PER_STEP);
+            gm_jj_charge(m, skipped / BYTES_PER_STEP);
             i += skipped;
         }
         size_t at = from == LEFT ? i : last - i;
-        jj_charge(m, 1 + part.size / 64);
+        gm_jj_charge(m, 1 + part.size / 64);
         if (memcmp(string.text + at, part.text, part.size) == 0)
             return (int64_t)at;
     }
     return -1;
 }
 
-struct value jj_strip(struct machine *m, struct value string, struct value chars, enum side side)
+struct value gm_jj_strip(struct machine *m, struct value string, struct value chars, enum side side)
 {
     if (side == BOTH)
-        return jj_strip(m, jj_strip(m, string, chars, LEFT), chars, RIGHT);
-    if (jj_given(chars))
-        jj_string(m, chars);
+        return gm_jj_strip(m, gm_jj_strip(m, string, chars, LEFT), chars, RIGHT);
+    if (gm_jj_given(chars))
+        gm_jj_string(m, chars);
     while (string.size > 0) {
         uint32_t code;
         struct value c = edge(string, side, &code);
-        jj_charge(m, 1);
-        if (jj_given(chars) ? jj_find(m, chars, c, LEFT) < 0 : !jj_is_space(code))
+        gm_jj_charge(m, 1);
+        if (gm_jj_given(chars) ? gm_jj_find(m, chars, c, LEFT) < 0 : !gm_jj_is_space(code))
             break;
         string = drop(string, side, c.size);
     }
     return string;
 }
 
-struct value jj_replace(struct machine *m, struct value string, struct value old, struct value new,
-                        struct value count)
+struct value gm_jj_replace(struct machine *m, struct value string, struct value old,
+                           struct value new, struct value count)
 {
-    int64_t most = jj_given(count) ? jj_integer(m, count) : -1, done = 0;
-    size_t mark = jj_mark(m);
+    int64_t most = gm_jj_given(count) ? gm_jj_integer(m, count) : -1, done = 0;
+    size_t mark = gm_jj_mark(m);
     for (; done != most; done++) {
         uint32_t code;
-        int64_t at = jj_find(m, string, old, LEFT);
+        int64_t at = gm_jj_find(m, string, old, LEFT);
         if (old.size == 0 && done > 0) /* the empty string is found after each character */
-            at = string.size > 0 ? (int64_t)jj_read(string, 0, &code) : -1;
+            at = string.size > 0 ? (int64_t)gm_jj_read(string, 0, &code) : -1;
         if (at < 0)
             break;
-        jj_put(m, string.text, (size_t)at);
-        jj_print(m, new);
+        gm_jj_put(m, string.text, (size_t)at);
+        gm_jj_print(m, new);
         string = drop(string, LEFT, (size_t)at + old.size);
     }
     if (done == 0)
         return SPAN(string.text, string.size);
-    jj_print(m, string);
-    return jj_take(m, mark, STRING);
+    gm_jj_print(m, string);
+    return gm_jj_take(m, mark, STRING);
 }
 
-struct value jj_lines(struct machine *m, struct value string, bool keep_ends)
+struct value gm_jj_lines(struct machine *m, struct value string, bool keep_ends)
 {
-    size_t mark = jj_mark(m), begin = 0;
-    jj_charge(m, string.size / 2);
+    size_t mark = gm_jj_mark(m), begin = 0;
+    gm_jj_charge(m, string.size / 2);
     for (size_t at = 0, width; at < string.size; at += width) {
         uint32_t c;
-        width = jj_read(string, at, &c);
+        width = gm_jj_read(string, at, &c);
         if (!(c >= '\n' && c <= '\r') && !(c >= 0x1c && c <= 0x1e) && c != 0x85 && c != 0x2028 &&
             c != 0x2029)
             continue;
         width += c == '\r' && at + 1 < string.size && string.text[at + 1] == '\n';
-        jj_push(m, SPAN(string.text + begin, at - begin + (keep_ends ? width : 0)));
+        gm_jj_push(m, SPAN(string.text + begin, at - begin + (keep_ends ? width : 0)));
         begin = at + width;
     }
     if (begin < string.size)
-        jj_push(m, drop(string, LEFT, begin));
-    return jj_take(m, mark, LIST);
+        gm_jj_push(m, drop(string, LEFT, begin));
+    return gm_jj_take(m, mark, LIST);
 }
 
 /* ---- case ---- */
@@ -191,7 +191,7 @@ static uint32_t recase(struct machine *m, uint32_t code, bool upper)
         return code;
     for (size_t i = 0; i < sizeof cased / sizeof *cased && code >= cased[i][0]; i++)
         if (code <= cased[i][1])
-            jj_refuse(m, "changing the case of U+%04X", code);
+            gm_jj_refuse(m, "changing the case of U+%04X", code);
     return code;
 }
 
@@ -200,40 +200,40 @@ static bool is_ascii_letter(uint32_t code)
     return (code | 32) >= 'a' && (code | 32) <= 'z';
 }
 
-struct value jj_recase(struct machine *m, struct value string, enum casing casing)
+struct value gm_jj_recase(struct machine *m, struct value string, enum casing casing)
 {
-    size_t mark = jj_mark(m);
+    size_t mark = gm_jj_mark(m);
     bool upper = casing != LOWER;
     for (size_t at = 0; at < string.size;) {
         uint32_t code;
-        at += jj_read(string, at, &code);
+        at += gm_jj_read(string, at, &code);
         if (casing == TITLE_METHOD && code >= 0x80)
-            jj_refuse(m, "title() outside ASCII");
-        jj_charge(m, code < 0x80 ? 0 : 4);
-        jj_put_char(m, recase(m, code, upper));
+            gm_jj_refuse(m, "title() outside ASCII");
+        gm_jj_charge(m, code < 0x80 ? 0 : 4);
+        gm_jj_put_char(m, recase(m, code, upper));
         if (casing == TITLE_FILTER)
-            upper = jj_is_space(code) || (code > 0 && code < 0x80 && strchr("-({[<", (int)code));
+            upper = gm_jj_is_space(code) || (code > 0 && code < 0x80 && strchr("-({[<", (int)code));
         else
             upper = casing == UPPER || (casing == TITLE_METHOD && !is_ascii_letter(code));
     }
-    return jj_take(m, mark, STRING);
+    return gm_jj_take(m, mark, STRING);
 }
 
 /* ---- methods ---- */
 
 static struct value change_case(struct machine *m, const struct call *c)
 {
-    return jj_recase(m, c->self, c->variant);
+    return gm_jj_recase(m, c->self, c->variant);
 }
 
 static struct value strip(struct machine *m, const struct call *c)
 {
-    return jj_strip(m, c->self, c->arg[0], c->variant);
+    return gm_jj_strip(m, c->self, c->arg[0], c->variant);
 }
 
 static bool has_edge(struct machine *m, struct value s, struct value part, enum side side)
 {
-    jj_charge(m, 1 + jj_string(m, part).size / BYTES_PER_STEP);
+    gm_jj_charge(m, 1 + gm_jj_string(m, part).size / BYTES_PER_STEP);
     return part.size <= s.size &&
            memcmp(s.text + (side == LEFT ? 0 : s.size - part.size), part.text, part.size) == 0;
 }
@@ -244,18 +244,18 @@ static bool window(struct machine *m, const struct call *c, struct value *part, 
 {
     *part = c->self;
     *skipped = 0;
-    if (!jj_given(c->arg[1]) && !jj_given(c->arg[2]))
+    if (!gm_jj_given(c->arg[1]) && !gm_jj_given(c->arg[2]))
         return true;
-    int64_t length = (int64_t)jj_char_count(m, c->self), bounds[2] = {0, length};
+    int64_t length = (int64_t)gm_jj_char_count(m, c->self), bounds[2] = {0, length};
     for (int i = 0; i < 2; i++) {
-        int64_t at = jj_given(c->arg[1 + i]) ? jj_integer(m, c->arg[1 + i]) : bounds[i];
+        int64_t at = gm_jj_given(c->arg[1 + i]) ? gm_jj_integer(m, c->arg[1 + i]) : bounds[i];
         bounds[i] = at >= 0 ? at : at + length > 0 ? at + length : 0;
     }
     int64_t end = bounds[1] < length ? bounds[1] : length;
     if (bounds[0] > end)
         return false;
     *skipped = bounds[0];
-    *part = jj_chars(m, c->self, (size_t)bounds[0], (size_t)end);
+    *part = gm_jj_chars(m, c->self, (size_t)bounds[0], (size_t)end);
     return true;
 }
 
@@ -278,53 +278,54 @@ static struct value remove_edge(struct machine *m, const struct call *c)
 
 static struct value find(struct machine *m, const struct call *c)
 {
-    struct value s, part = jj_string(m, c->arg[0]);
-    int64_t skipped, at = window(m, c, &s, &skipped) ? jj_find(m, s, part, c->variant) : -1;
-    return INT_OF(at < 0 ? -1 : skipped + (int64_t)jj_char_count(m, SPAN(s.text, at)));
+    struct value s, part = gm_jj_string(m, c->arg[0]);
+    int64_t skipped, at = window(m, c, &s, &skipped) ? gm_jj_find(m, s, part, c->variant) : -1;
+    return INT_OF(at < 0 ? -1 : skipped + (int64_t)gm_jj_char_count(m, SPAN(s.text, at)));
 }
 
 static struct value find_or_raise(struct machine *m, const struct call *c)
 {
     struct value index = find(m, c);
     if (index.integer < 0)
-        jj_raise(m, "substring not found");
+        gm_jj_raise(m, "substring not found");
     return index;
 }
 
 static struct value count(struct machine *m, const struct call *c)
 {
-    struct value s, part = jj_string(m, c->arg[0]);
+    struct value s, part = gm_jj_string(m, c->arg[0]);
     int64_t skipped, found = 0;
     if (!window(m, c, &s, &skipped))
         return INT_OF(0);
     if (part.size == 0)
-        return INT_OF(jj_char_count(m, s) + 1);
-    for (int64_t at; (at = jj_find(m, s, part, LEFT)) >= 0; found++)
+        return INT_OF(gm_jj_char_count(m, s) + 1);
+    for (int64_t at; (at = gm_jj_find(m, s, part, LEFT)) >= 0; found++)
         s = drop(s, LEFT, (size_t)at + part.size);
     return INT_OF(found);
 }
 
 static struct value replace(struct machine *m, const struct call *c)
 {
-    return jj_replace(m, c->self, jj_string(m, c->arg[0]), jj_string(m, c->arg[1]), c->arg[2]);
+    return gm_jj_replace(m, c->self, gm_jj_string(m, c->arg[0]), gm_jj_string(m, c->arg[1]),
+                         c->arg[2]);
 }
 
 /* How many bytes lie between that side and the first separator, or whitespace if none is given. */
 static size_t field_size(struct machine *m, struct value s, struct value separator, enum side side)
 {
-    if (jj_given(separator)) {
-        int64_t at = jj_find(m, s, separator, side);
+    if (gm_jj_given(separator)) {
+        int64_t at = gm_jj_find(m, s, separator, side);
         return at < 0 ? s.size : side == LEFT ? (size_t)at : s.size - (size_t)at - separator.size;
     }
     struct value rest = s;
     while (rest.size > 0) {
         uint32_t code;
         size_t width = edge(rest, side, &code).size;
-        if (jj_is_space(code))
+        if (gm_jj_is_space(code))
             break;
         rest = drop(rest, side, width);
     }
-    jj_charge(m, s.size - rest.size);
+    gm_jj_charge(m, s.size - rest.size);
     return s.size - rest.size;
 }
 
@@ -332,54 +333,55 @@ static struct value split(struct machine *m, const struct call *c)
 {
     struct value rest = c->self, separator = c->arg[0];
     enum side side = c->variant;
-    int64_t most = c->arg[1].kind == MISSING ? -1 : jj_integer(m, c->arg[1]);
-    if (jj_given(separator) && jj_string(m, separator).size == 0)
-        jj_raise(m, "empty separator");
-    size_t mark = jj_mark(m);
+    int64_t most = c->arg[1].kind == MISSING ? -1 : gm_jj_integer(m, c->arg[1]);
+    if (gm_jj_given(separator) && gm_jj_string(m, separator).size == 0)
+        gm_jj_raise(m, "empty separator");
+    size_t mark = gm_jj_mark(m);
     for (int64_t done = 0;; done++) {
-        if (!jj_given(separator) && (rest = jj_strip(m, rest, NOTHING, side)).size == 0)
+        if (!gm_jj_given(separator) && (rest = gm_jj_strip(m, rest, NOTHING, side)).size == 0)
             break;
         size_t size = done == most ? rest.size : field_size(m, rest, separator, side);
-        jj_push(m, drop(rest, BOTH - side, rest.size - size));
+        gm_jj_push(m, drop(rest, BOTH - side, rest.size - size));
         if (size == rest.size)
             break;
         rest = drop(rest, side, size + separator.size);
     }
-    struct value list = jj_take(m, mark, LIST);
-    return side == LEFT ? list : jj_slice(m, list, (struct value[]){NOTHING, NOTHING, INT_OF(-1)});
+    struct value list = gm_jj_take(m, mark, LIST);
+    return side == LEFT ? list
+                        : gm_jj_slice(m, list, (struct value[]){NOTHING, NOTHING, INT_OF(-1)});
 }
 
 static struct value partition(struct machine *m, const struct call *c)
 {
-    struct value s = c->self, separator = jj_string(m, c->arg[0]);
+    struct value s = c->self, separator = gm_jj_string(m, c->arg[0]);
     if (separator.size == 0)
-        jj_raise(m, "empty separator");
-    int64_t at = jj_find(m, s, separator, c->variant);
+        gm_jj_raise(m, "empty separator");
+    int64_t at = gm_jj_find(m, s, separator, c->variant);
     if (at < 0) {
         at = c->variant == LEFT ? s.size : 0;
         separator = TEXT("");
     }
-    size_t mark = jj_mark(m);
-    jj_push(m, SPAN(s.text, at));
-    jj_push(m, separator);
-    jj_push(m, drop(s, LEFT, (size_t)at + separator.size));
-    return jj_take(m, mark, TUPLE);
+    size_t mark = gm_jj_mark(m);
+    gm_jj_push(m, SPAN(s.text, at));
+    gm_jj_push(m, separator);
+    gm_jj_push(m, drop(s, LEFT, (size_t)at + separator.size));
+    return gm_jj_take(m, mark, TUPLE);
 }
 
 static struct value split_lines(struct machine *m, const struct call *c)
 {
-    return jj_lines(m, c->self, c->arg[0].kind != MISSING && jj_integer(m, c->arg[0]));
+    return gm_jj_lines(m, c->self, c->arg[0].kind != MISSING && gm_jj_integer(m, c->arg[0]));
 }
 
 static struct value join(struct machine *m, const struct call *c)
 {
-    struct value list = jj_items(m, c->arg[0]);
-    size_t mark = jj_mark(m);
+    struct value list = gm_jj_items(m, c->arg[0]);
+    size_t mark = gm_jj_mark(m);
     for (size_t i = 0; i < list.size; i++) {
-        jj_print(m, i > 0 ? c->self : TEXT(""));
-        jj_print(m, jj_string(m, list.items[i]));
+        gm_jj_print(m, i > 0 ? c->self : TEXT(""));
+        gm_jj_print(m, gm_jj_string(m, list.items[i]));
     }
-    return jj_take(m, mark, STRING);
+    return gm_jj_take(m, mark, STRING);
 }
 
 enum { DIGITS = 1, LETTERS = 2, SPACES = 4 };
@@ -388,20 +390,20 @@ static struct value consists_of(struct machine *m, const struct call *c)
 {
     for (size_t at = 0; at < c->self.size;) {
         uint32_t code;
-        at += jj_read(c->self, at, &code);
-        jj_charge(m, 1);
+        at += gm_jj_read(c->self, at, &code);
+        gm_jj_charge(m, code < 0x80 ? 1 : 4);
         enum gm_char_class class = gm_char_class(code);
         if (class == GM_CHAR_NUMBER && code >= 0x80 && (c->variant & DIGITS))
-            jj_refuse(m, "classifying the number U+%04X", code);
+            gm_jj_refuse(m, "classifying the number U+%04X", code);
         int found = (class == GM_CHAR_NUMBER ? DIGITS : 0) |
-                    (class == GM_CHAR_LETTER ? LETTERS : 0) | (jj_is_space(code) ? SPACES : 0);
+                    (class == GM_CHAR_LETTER ? LETTERS : 0) | (gm_jj_is_space(code) ? SPACES : 0);
         if (!(found & c->variant))
             return BOOL_OF(false);
     }
     return BOOL_OF(c->self.size > 0);
 }
 
-const struct builtin jj_string_methods[] = {
+const struct builtin gm_jj_string_methods[] = {
     {"split", split, "sep maxsplit", 0, LEFT},
     {"rsplit", split, "sep maxsplit", 0, RIGHT},
     {"strip", strip, "_", 0, BOTH},
@@ -421,7 +423,7 @@ const struct builtin jj_string_methods[] = {
     {"replace", replace, "_ _ _", 2, 0},
     {"splitlines", split_lines, "keepends", 0, 0},
     {"join", join, "_", 1, 0},
-    {"format", jj_format, NULL, 0, 0},
+    {"format", gm_jj_format, NULL, 0, 0},
     {"lower", change_case, "", 0, LOWER},
     {"upper", change_case, "", 0, UPPER},
     {"capitalize", change_case, "", 0, CAPITALIZE},

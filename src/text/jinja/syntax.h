@@ -104,24 +104,24 @@ struct parser {
 };
 
 /* lex.c */
-const struct token *jj_lex(struct machine *m, struct gm_bytes source);
+const struct token *gm_jj_lex(struct machine *m, struct gm_bytes source);
 
 /* scope.c */
-struct scope *jj_scope_open(struct parser *p); /* p->scope = p->scope->parent closes it */
-void jj_mention(struct parser *p, struct node *name, enum use use);
-void jj_bind(struct machine *m, struct scope *root);
+struct scope *gm_jj_scope_open(struct parser *p); /* p->scope = p->scope->parent closes it */
+void gm_jj_mention(struct parser *p, struct node *name, enum use use);
+void gm_jj_bind(struct machine *m, struct scope *root);
 
 /* expression.c */
-struct node *jj_node(struct parser *p, enum node_kind kind, struct node *a, struct node *b);
-bool jj_sees(const struct parser *p, const char *word);
-bool jj_accept(struct parser *p, const char *word);
-void jj_expect(struct parser *p, const char *word);
-_Noreturn void jj_unexpected(struct parser *p, const char *expected);
-struct node *jj_parse_name(struct parser *p);
-struct node *jj_parse_expression(struct parser *p);
+struct node *gm_jj_node(struct parser *p, enum node_kind kind, struct node *a, struct node *b);
+bool gm_jj_sees(const struct parser *p, const char *word);
+bool gm_jj_accept(struct parser *p, const char *word);
+void gm_jj_expect(struct parser *p, const char *word);
+_Noreturn void gm_jj_unexpected(struct parser *p, const char *expected);
+struct node *gm_jj_parse_name(struct parser *p);
+struct node *gm_jj_parse_expression(struct parser *p);
 /* An expression, or several between commas. */
-struct node *jj_parse_tuple(struct parser *p, bool with_choice);
-struct node *jj_parse_filter(struct parser *p, struct node *operand);
-_Noreturn void jj_refuse_unknown(struct machine *m, const struct node *builtin);
+struct node *gm_jj_parse_tuple(struct parser *p, bool with_choice);
+struct node *gm_jj_parse_filter(struct parser *p, struct node *operand);
+_Noreturn void gm_jj_refuse_unknown(struct machine *m, const struct node *builtin);
 
 #endif

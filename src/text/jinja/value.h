@@ -2,8 +2,8 @@
    folder.
 
    A parse or a render owns one machine. All that it makes lives in the machine's arena until the
-   end, so a failure simply jumps out (jj_fail), and no function here returns a status. Strings are
-   valid UTF-8. Nothing but a namespace ever changes, so values share their bytes freely. */
+   end, so a failure simply jumps out (gm_jj_fail), and no function here returns a status. Strings
+   are valid UTF-8. Nothing but a namespace ever changes, so values share their bytes freely. */
 #ifndef GM_TEXT_JINJA_VALUE_H
 #define GM_TEXT_JINJA_VALUE_H
 
@@ -36,7 +36,7 @@ struct value {
     uint8_t kind;
     uint8_t owner; /* UNDEFINED: the kind that lacks the attribute `text`; MISSING for a variable */
     bool markup;   /* STRING: went through `safe`, so that + escapes the other operand */
-    bool growable; /* STRING, LIST, TUPLE: was made by jj_append */
+    bool growable; /* STRING, LIST, TUPLE: was made by gm_jj_append */
     uint32_t size; /* bytes of `text`, or items of a list, tuple, range or view */
     union {
         int64_t integer; /* also BOOL */
@@ -88,57 +88,57 @@ struct machine {
 /* ---- machine.c ---- */
 
 /* Runs `work`; what it allocated stays in m->blocks, also after a failure. */
-enum gm_status jj_run(struct machine *m, void (*work)(void *), void *ctx, struct gm_error *err);
-void jj_free(struct block *blocks);
-_Noreturn void jj_fail(struct machine *m, enum gm_status status, const char *format, ...)
+enum gm_status gm_jj_run(struct machine *m, void (*work)(void *), void *ctx, struct gm_error *err);
+void gm_jj_free(struct block *blocks);
+_Noreturn void gm_jj_fail(struct machine *m, enum gm_status status, const char *format, ...)
     GM_PRINTF(3, 4);
-#define jj_raise(m, ...) jj_fail(m, GM_INVALID, __VA_ARGS__)
-#define jj_refuse(m, ...)                                                                          \
-    jj_fail(m, GM_UNSUPPORTED, __VA_ARGS__) /* " is not supported" follows                         \
-                                             */
+#define gm_jj_raise(m, ...) gm_jj_fail(m, GM_INVALID, __VA_ARGS__)
+#define gm_jj_refuse(m, ...)                                                                       \
+    gm_jj_fail(m, GM_UNSUPPORTED, __VA_ARGS__) /* " is not supported" follows                      \
+                                                */
 /* The arguments of "%.*s" for a string in a message. */
 #define SHOWN(string) (int)((string).size < 400 ? (string).size : 400), (string).text
 
-void *jj_alloc(struct machine *m, size_t size_bytes); /* not cleared */
+void *gm_jj_alloc(struct machine *m, size_t size_bytes); /* not cleared */
 #define NEW(m, type, ...)                                                                          \
-    ((type *)memcpy(jj_alloc(m, sizeof(type)), &(type){__VA_ARGS__}, sizeof(type)))
+    ((type *)memcpy(gm_jj_alloc(m, sizeof(type)), &(type){__VA_ARGS__}, sizeof(type)))
 /* Two strings, lists or tuples in a row. Appending to the result again and again is linear. */
-struct value jj_append(struct machine *m, struct value a, struct value b);
+struct value gm_jj_append(struct machine *m, struct value a, struct value b);
 
-void jj_put(struct machine *m, const void *data, size_t size_bytes);
-/* Moves what was put since jj_mark from the stack into a string, list, tuple or view. */
-struct value jj_take(struct machine *m, size_t mark, enum kind kind);
+void gm_jj_put(struct machine *m, const void *data, size_t size_bytes);
+/* Moves what was put since gm_jj_mark from the stack into a string, list, tuple or view. */
+struct value gm_jj_take(struct machine *m, size_t mark, enum kind kind);
 
 enum { MAX_DEPTH = 1000, BYTES_PER_STEP = 8 };
 
-static inline void jj_charge(struct machine *m, size_t steps)
+static inline void gm_jj_charge(struct machine *m, size_t steps)
 {
     m->steps_left -= (int64_t)steps;
     if (m->steps_left < 0)
-        jj_fail(m, GM_LIMIT, "the template exceeds the limit on steps");
+        gm_jj_fail(m, GM_LIMIT, "the template exceeds the limit on steps");
 }
 
 /* Guards a recursion; m->depth-- ends it. */
-static inline void jj_descend(struct machine *m)
+static inline void gm_jj_descend(struct machine *m)
 {
-    jj_charge(m, 1);
+    gm_jj_charge(m, 1);
     if (++m->depth > MAX_DEPTH)
-        jj_fail(m, GM_LIMIT, "the template exceeds the limit on nesting");
+        gm_jj_fail(m, GM_LIMIT, "the template exceeds the limit on nesting");
 }
 
-static inline size_t jj_mark(const struct machine *m)
+static inline size_t gm_jj_mark(const struct machine *m)
 {
     return m->stack.size_bytes;
 }
 
-static inline void jj_puts(struct machine *m, const char *text)
+static inline void gm_jj_puts(struct machine *m, const char *text)
 {
-    jj_put(m, text, strlen(text));
+    gm_jj_put(m, text, strlen(text));
 }
 
-static inline void jj_push(struct machine *m, struct value item)
+static inline void gm_jj_push(struct machine *m, struct value item)
 {
-    jj_put(m, &item, sizeof item);
+    gm_jj_put(m, &item, sizeof item);
 }
 
 /* ---- value.c ---- */
@@ -152,62 +152,62 @@ static inline void jj_push(struct machine *m, struct value item)
     ((struct value){.kind = STRING, .size = (uint32_t)(size_bytes), .text = (start)})
 #define TEXT(literal) SPAN(literal, sizeof(literal) - 1)
 
-static inline bool jj_is_integer(struct value v)
+static inline bool gm_jj_is_integer(struct value v)
 {
     return v.kind == BOOL || v.kind == INT;
 }
 
-static inline bool jj_is_number(struct value v)
+static inline bool gm_jj_is_number(struct value v)
 {
     return v.kind >= BOOL && v.kind <= FLOAT;
 }
 
 /* Whether an argument was given and is not None. */
-static inline bool jj_given(struct value v)
+static inline bool gm_jj_given(struct value v)
 {
     return v.kind != MISSING && v.kind != NONE;
 }
 
-static inline bool jj_same_text(struct value a, struct value b)
+static inline bool gm_jj_same_text(struct value a, struct value b)
 {
     return a.size == b.size && memcmp(a.text, b.text, a.size) == 0;
 }
 
-static inline bool jj_spells(struct value string, const char *word)
+static inline bool gm_jj_spells(struct value string, const char *word)
 {
     return string.size > 0 && string.text[0] == word[0] &&
-           jj_same_text(string, SPAN(word, strlen(word)));
+           gm_jj_same_text(string, SPAN(word, strlen(word)));
 }
 
-const char *jj_type_name(struct value v);
-struct value jj_undefined(enum kind owner, struct value name);
+const char *gm_jj_type_name(struct value v);
+struct value gm_jj_undefined(enum kind owner, struct value name);
 /* These raise what Python would if the value is undefined or of another type. */
-struct value jj_defined(struct machine *m, struct value v);
-struct value jj_string(struct machine *m, struct value v);
-int64_t jj_integer(struct machine *m, struct value v);
-double jj_real(struct machine *m, struct value v);
+struct value gm_jj_defined(struct machine *m, struct value v);
+struct value gm_jj_string(struct machine *m, struct value v);
+int64_t gm_jj_integer(struct machine *m, struct value v);
+double gm_jj_real(struct machine *m, struct value v);
 
-bool jj_truth(struct value v);
-bool jj_equal(struct machine *m, struct value a, struct value b);
-int jj_order(struct machine *m, struct value a, struct value b); /* -1, 0 or 1 */
-bool jj_contains(struct machine *m, struct value container, struct value item);
-size_t jj_length(struct machine *m, struct value v);
+bool gm_jj_truth(struct value v);
+bool gm_jj_equal(struct machine *m, struct value a, struct value b);
+int gm_jj_order(struct machine *m, struct value a, struct value b); /* -1, 0 or 1 */
+bool gm_jj_contains(struct machine *m, struct value container, struct value item);
+size_t gm_jj_length(struct machine *m, struct value v);
 /* What iterating over it gives, as a list. It exhausts a generator. */
-struct value jj_items(struct machine *m, struct value v);
+struct value gm_jj_items(struct machine *m, struct value v);
 /* The same for a caller that may stop early. */
-struct value jj_some_items(struct machine *m, struct value v);
-struct value jj_at(struct value sequence, size_t index); /* of a list, tuple or range */
-struct value jj_generator(struct machine *m, struct value list);
+struct value gm_jj_some_items(struct machine *m, struct value v);
+struct value gm_jj_at(struct value sequence, size_t index); /* of a list, tuple or range */
+struct value gm_jj_generator(struct machine *m, struct value list);
 /* Sorts pairs of a key and a value by their keys, stably and in place. */
-void jj_sort(struct machine *m, struct value *pairs, size_t count, bool reverse);
+void gm_jj_sort(struct machine *m, struct value *pairs, size_t count, bool reverse);
 
-bool jj_is_hashable(struct machine *m, struct value key);
-struct value jj_dict(struct machine *m, enum kind kind, size_t capacity);
-void jj_dict_set(struct machine *m, struct dict *dict, struct value key, struct value value);
-struct value jj_dict_get(struct machine *m, const struct dict *dict,
-                         struct value key); /* or MISSING */
+bool gm_jj_is_hashable(struct machine *m, struct value key);
+struct value gm_jj_dict(struct machine *m, enum kind kind, size_t capacity);
+void gm_jj_dict_set(struct machine *m, struct dict *dict, struct value key, struct value value);
+struct value gm_jj_dict_get(struct machine *m, const struct dict *dict,
+                            struct value key); /* or MISSING */
 /* The pairs, for a caller that takes all the values. */
-const struct value *jj_dict_pairs(struct machine *m, const struct dict *dict);
+const struct value *gm_jj_dict_pairs(struct machine *m, const struct dict *dict);
 
 /* ---- operators.c ---- */
 
@@ -230,38 +230,39 @@ enum op {
     OP_POWER,
 };
 
-bool jj_compare(struct machine *m, enum op op, struct value a, struct value b);
-struct value jj_operate(struct machine *m, enum op op, struct value a, struct value b);
-struct value jj_negate(struct machine *m, struct value v);
-struct value jj_attribute(struct machine *m, struct value object, struct value name); /* a.b */
-struct value jj_subscript(struct machine *m, struct value object, struct value key);  /* a[b] */
-struct value jj_slice(struct machine *m, struct value v, const struct value bounds[static 3]);
+bool gm_jj_compare(struct machine *m, enum op op, struct value a, struct value b);
+struct value gm_jj_operate(struct machine *m, enum op op, struct value a, struct value b);
+struct value gm_jj_negate(struct machine *m, struct value v);
+struct value gm_jj_attribute(struct machine *m, struct value object, struct value name); /* a.b */
+struct value gm_jj_subscript(struct machine *m, struct value object, struct value key);  /* a[b] */
+struct value gm_jj_slice(struct machine *m, struct value v, const struct value bounds[static 3]);
 
 /* ---- print.c ---- */
 
-void jj_print(struct machine *m, struct value v); /* puts str(v) */
-struct value jj_str(struct machine *m, struct value v);
-struct value jj_escape(struct machine *m, struct value v);
-struct value jj_percent(struct machine *m, struct value format, struct value arguments);
+void gm_jj_print(struct machine *m, struct value v); /* puts str(v) */
+struct value gm_jj_str(struct machine *m, struct value v);
+struct value gm_jj_escape(struct machine *m, struct value v);
+struct value gm_jj_percent(struct machine *m, struct value format, struct value arguments);
 
 /* ---- strings.c ---- */
 
 enum side { LEFT = 1, RIGHT = 2, BOTH = 3 };
 enum casing { LOWER, UPPER, CAPITALIZE, TITLE_METHOD, TITLE_FILTER };
 
-size_t jj_read(struct value string, size_t offset, uint32_t *code); /* returns its bytes */
-void jj_put_char(struct machine *m, uint32_t code);
-bool jj_is_space(uint32_t code);
-size_t jj_char_count(struct machine *m, struct value string);
-struct value jj_chars(struct machine *m, struct value string, size_t begin, size_t end);
+size_t gm_jj_read(struct value string, size_t offset, uint32_t *code); /* returns its bytes */
+void gm_jj_put_char(struct machine *m, uint32_t code);
+bool gm_jj_is_space(uint32_t code);
+size_t gm_jj_char_count(struct machine *m, struct value string);
+struct value gm_jj_chars(struct machine *m, struct value string, size_t begin, size_t end);
 /* The byte offset of the first match from that side, or -1. */
-int64_t jj_find(struct machine *m, struct value string, struct value part, enum side from);
+int64_t gm_jj_find(struct machine *m, struct value string, struct value part, enum side from);
 /* Strips whitespace unless `chars` is given. */
-struct value jj_strip(struct machine *m, struct value string, struct value chars, enum side side);
-struct value jj_recase(struct machine *m, struct value string, enum casing casing);
-struct value jj_replace(struct machine *m, struct value string, struct value old, struct value new,
-                        struct value count);
-struct value jj_lines(struct machine *m, struct value string, bool keep_ends);
+struct value gm_jj_strip(struct machine *m, struct value string, struct value chars,
+                         enum side side);
+struct value gm_jj_recase(struct machine *m, struct value string, enum casing casing);
+struct value gm_jj_replace(struct machine *m, struct value string, struct value old,
+                           struct value new, struct value count);
+struct value gm_jj_lines(struct machine *m, struct value string, bool keep_ends);
 
 /* ---- builtins.c: filters, tests, methods and global functions ---- */
 
@@ -294,18 +295,24 @@ struct function {
     struct value self;
 };
 
-extern const struct builtin jj_filters[], jj_tests[], jj_globals[], jj_string_methods[];
+extern const struct builtin gm_jj_filters[], gm_jj_tests[], gm_jj_globals[], gm_jj_string_methods[];
 
-const struct builtin *jj_builtin(const struct builtin *table, struct value name); /* or NULL */
-const struct builtin *jj_method(struct machine *m, struct value object, struct value name);
-struct value jj_call(struct machine *m, const struct builtin *builtin, struct value self,
-                     struct arguments arguments);
-struct value jj_dict_view(struct machine *m, const struct dict *dict, enum side side);
-struct value jj_tojson(struct machine *m, const struct call *c);
-struct value jj_format(struct machine *m, const struct call *c);
+const struct builtin *gm_jj_builtin(const struct builtin *table, struct value name); /* or NULL */
+const struct builtin *gm_jj_method(struct machine *m, struct value object, struct value name);
+struct value gm_jj_call(struct machine *m, const struct builtin *builtin, struct value self,
+                        struct arguments arguments);
+struct value gm_jj_dict_view(struct machine *m, const struct dict *dict, enum side side);
+void gm_jj_check_attribute(struct machine *m, struct value name); /* of a namespace */
+struct value gm_jj_tojson(struct machine *m, const struct call *c);
+struct value gm_jj_format(struct machine *m, const struct call *c);
+
+/* ---- variables.c ---- */
+
+/* Also sets the machine's limits, and initializes its stack. */
+struct value gm_jj_variables(struct machine *m, const json_t *object);
 
 /* ---- render.c ---- */
 
-struct value jj_loop_attribute(struct machine *m, struct loop *loop, struct value name);
+struct value gm_jj_loop_attribute(struct machine *m, struct loop *loop, struct value name);
 
 #endif
