@@ -209,9 +209,19 @@ static bool has_messages(const char *cell)
 static enum gm_status value_read(const char *field, struct gm_bytes cell, json_t **out,
                                  struct gm_error *err)
 {
-    static const char *const lists[] = {
-        "messages", "conversations",   "tools",           "functions",      "input_ids",
-        "labels",   "completion_mask", "assistant_masks", "attention_mask", NULL};
+    static const char *const lists[] = {"messages",
+                                        "conversations",
+                                        "tools",
+                                        "functions",
+                                        "input_ids",
+                                        "labels",
+                                        "completion_mask",
+                                        "assistant_masks",
+                                        "attention_mask",
+                                        "history",
+                                        "preferred_output",
+                                        "non_preferred_output",
+                                        NULL};
     static const char *const turns[] = {"prompt", "completion", "chosen", "rejected", NULL};
     const char *text = (const char *)cell.data;
     const bool list = is_among(field, lists);

@@ -119,11 +119,18 @@ static void adapter_tell(const struct gm_composed *composed, const struct tellin
 {
     const struct gm_job_adapter *adapter = &composed->job->adapter;
     const struct gm_model *model = composed->model;
+    uint32_t factors = 0; /* two for each layer; the other tensors are trained in full */
+    char whole[48] = "";
+    for (uint32_t i = 0; i < model->param_count; i++)
+        factors += strstr(model->params[i].name, ".lora_") != NULL;
+    if (model->param_count > factors)
+        (void)snprintf(whole, sizeof whole, ", and %u tensor%s in full",
+                       model->param_count - factors, gm_text_s(model->param_count - factors));
     say(to,
-        "LoRA adapter: rank %" PRIu64 ", alpha %g%s, on %u linear layer%s: %" PRIu64
+        "LoRA adapter: rank %" PRIu64 ", alpha %g%s, on %u linear layer%s%s: %" PRIu64
         " trainable parameters, %" PRIu64 " frozen",
-        adapter->rank, adapter->alpha, adapter->rslora ? " (rslora)" : "", model->param_count / 2,
-        gm_text_s(model->param_count / 2), gm_model_element_count(model),
+        adapter->rank, adapter->alpha, adapter->rslora ? " (rslora)" : "", factors / 2,
+        gm_text_s(factors / 2), whole, gm_model_element_count(model),
         gm_model_element_count(model->base));
 }
 

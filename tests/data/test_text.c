@@ -268,3 +268,36 @@ Test(text, that_does_not_fit_is_counted)
     cr_assert(facts->lengths[2] == 1 && facts->lengths[4] == 3);
     place_close(&place);
 }
+
+/* As TRL with max_length 8: each side keeps 8 tokens, and a prompt of 8 leaves nothing. */
+Test(text, of_preferences_has_a_pair_in_each_row)
+{
+    struct place place = place_open();
+    struct gm_error err = {0};
+    const uint32_t end = gm_tokenizer_find(place.tokenizer, "<|end|>");
+    const struct gm_model_files model = {.tokenizer = place.tokenizer, .end = end};
+    const struct gm_text_rules rules = {
+        .model = &model, .seq = SEQ, .pairs = true, .join = GM_JOIN_ALL};
+    struct gm_dataset set;
+    uint32_t rows[2][2][2 * SEQ];
+    put(&place, "a.csv", "prompt,chosen,rejected\nq,z,xjkvzqxjkv\nzqxjkvzq,w,j\nzqxjkvz,w,j\n");
+    cr_assert_eq(gm_dataset_import_text(place.store, gm_folder_path(&place.folder, "a.csv"), &rules,
+                                        &place.facts, &set, &err),
+                 GM_OK, "%s", err.text);
+    cr_assert(set.fields[0].desc.dims[0] == 2 && set.fields[0].desc.dims[1] == 2 * SEQ);
+    for (int i = 0; i < 2; i++)
+        cr_assert_eq(
+            gm_blob_store_read(place.store, &set.fields[i].root, 0, rows[i], sizeof rows[i], &err),
+            GM_OK);
+    gm_dataset_fini(&set);
+    const uint32_t *first = rows[0][0], q = first[0], z = first[1];
+    const uint32_t x = first[SEQ + 1], j = first[SEQ + 2], k = first[SEQ + 3], v = first[SEQ + 4];
+    const uint32_t inputs[2 * SEQ] = {q, z, 0, 0, 0, 0, 0, 0, q, x, j, k, v, z, q, 0};
+    const uint32_t targets[2 * SEQ] = {z, end, NONE, NONE, NONE, NONE, NONE, NONE,
+                                       x, j,   k,    v,    z,    q,    x,    NONE};
+    cr_assert_arr_eq(rows[0][0], inputs, sizeof inputs);
+    cr_assert_arr_eq(rows[1][0], targets, sizeof targets);
+    cr_assert_eq(rows[1][1][2 * SEQ - 2], j);
+    cr_assert(place.facts.dropped == 1 && place.facts.cut == 2 && place.facts.targets == 11);
+    place_close(&place);
+}
