@@ -176,7 +176,7 @@ def expected(source, variables):
         blocks, spans = [], []
         with template.environment.activate_tracker(blocks, spans):
             for block in template.generate(**variables):
-                blocks.append(block)
+                blocks.append(block)  # noqa: PERF402 (the tracker reads the list as it grows)
         whole = "".join(blocks)
     except Exception as error:  # noqa: BLE001 (a template can raise nearly anything)
         return "failed", error, None

@@ -63,7 +63,9 @@ struct value gm_jj_dict_view(struct machine *m, const struct dict *dict, enum si
     for (size_t i = 0; i < dict->count; i++, pair += 2)
         gm_jj_push(m, side == BOTH ? (struct value){.kind = TUPLE, .size = 2, .items = pair}
                                    : pair[side == RIGHT]);
-    return gm_jj_take(m, mark, VIEW);
+    struct value view = gm_jj_take(m, mark, VIEW);
+    view.of_keys = side == LEFT;
+    return view;
 }
 
 static struct value dict_view(struct machine *m, const struct call *c)
@@ -153,12 +155,13 @@ static const struct builtin loop_methods[] = {
 /* Python's other attributes. They must not pass for undefined. */
 static const char *const lacking[FUNCTION + 1] = {
     [INT] =
-        "as_integer_ratio bit_count bit_length conjugate denominator from_bytes imag is_integer "
-        "numerator real to_bytes",
+        ("as_integer_ratio bit_count bit_length conjugate denominator from_bytes imag is_integer "
+         "numerator real to_bytes"),
     [FLOAT] = "as_integer_ratio conjugate fromhex hex imag is_integer real",
-    [STRING] = "casefold center encode escape expandtabs format_map isascii isdecimal isidentifier "
-               "islower isnumeric isprintable istitle isupper ljust maketrans rjust striptags "
-               "swapcase translate unescape zfill",
+    [STRING] =
+        ("casefold center encode escape expandtabs format_map isascii isdecimal isidentifier "
+         "islower isnumeric isprintable istitle isupper ljust maketrans rjust striptags "
+         "swapcase translate unescape zfill"),
     [RANGE] = "count index start step stop",
     [VIEW] = "isdisjoint mapping",
     [GENERATOR] = "close gi_running gi_suspended gi_yieldfrom send throw",

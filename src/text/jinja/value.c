@@ -80,10 +80,15 @@ bool gm_jj_is_hashable(struct machine *m, struct value key)
     return i == key.size;
 }
 
-static struct value *pair_of(struct machine *m, const struct dict *dict, struct value key)
+static void require_hashable(struct machine *m, struct value key)
 {
     if (!gm_jj_is_hashable(m, key))
         gm_jj_raise(m, "unhashable type: '%s'", gm_jj_type_name(key));
+}
+
+static struct value *pair_of(struct machine *m, const struct dict *dict, struct value key)
+{
+    require_hashable(m, key);
     gm_jj_charge(m, dict->count / 2);
     for (size_t i = 0; i < dict->count; i++) {
         struct value *pair = &dict->pairs[2 * i];
@@ -248,6 +253,8 @@ bool gm_jj_contains(struct machine *m, struct value container, struct value item
         return gm_jj_find(m, container, gm_jj_string(m, item), LEFT) >= 0;
     if (container.kind == DICT)
         return pair_of(m, container.dict, item) != NULL;
+    if (container.kind == VIEW && container.of_keys)
+        require_hashable(m, item);
     struct value list = gm_jj_some_items(m, container);
     for (size_t i = 0; i < list.size; i++)
         if (gm_jj_equal(m, list.items[i], item))

@@ -35,9 +35,10 @@ enum kind {
 struct value {
     uint8_t kind;
     uint8_t owner; /* UNDEFINED: the kind that lacks the attribute `text`; MISSING for a variable */
-    bool markup;   /* STRING: went through `safe`, so that + escapes the other operand */
-    bool growable; /* STRING, LIST, TUPLE: was made by gm_jj_append */
-    uint32_t size; /* bytes of `text`, or items of a list, tuple, range or view */
+    bool markup : 1;  /* STRING: went through `safe`, so that + escapes the other operand */
+    bool of_keys : 1; /* VIEW */
+    bool growable;    /* STRING, LIST, TUPLE: was made by gm_jj_append */
+    uint32_t size;    /* bytes of `text`, or items of a list, tuple, range or view */
     union {
         int64_t integer; /* also BOOL */
         double real;
