@@ -129,7 +129,8 @@ static bool is_added_token(const struct gm_tokenizer *tokenizer, uint32_t id)
            (name[0] != '\0' && gm_tokenizer_find(tokenizer, name) == id);
 }
 
-/* The first special token after the probe's answer; without one, the first word is the mark. */
+/* Finds the first special token after the probe's answer, and the first word there. They differ if
+   the template was made for another tokenizer. */
 static enum gm_status mark_find(struct gm_chat_template *template, int kind, uint32_t *token,
                                 struct gm_buf *mark, struct gm_error *err)
 {
@@ -138,7 +139,7 @@ static enum gm_status mark_find(struct gm_chat_template *template, int kind, uin
     bool written;
     *token = GM_TOKEN_NONE;
     GM_TRY(probe(template, kind, &written, err));
-    struct gm_bytes closing = text_after(template, answer);
+    const struct gm_bytes closing = text_after(template, answer);
     if (closing.size_bytes == 0)
         return GM_OK;
     gm_buf_init(&ids, SIZE_MAX);
@@ -149,13 +150,12 @@ static enum gm_status mark_find(struct gm_chat_template *template, int kind, uin
     }
     gm_buf_fini(&ids);
     GM_TRY(status);
-    if (*token != GM_TOKEN_NONE)
-        closing = gm_tokenizer_text(tokenizer, *token);
     size_t begin = 0, end;
     while (begin < closing.size_bytes && closing.data[begin] <= ' ')
         begin++;
     for (end = begin; end < closing.size_bytes && closing.data[end] > ' ';) {
-        if (closing.data[end++] == '>')
+        const uint8_t byte = closing.data[end++];
+        if (byte == '>' || byte == ']')
             break;
     }
     if (end > begin)
