@@ -358,7 +358,8 @@ enum gm_status gm_dataset_import_text(struct gm_blob_store *store, const char *p
     const struct gm_record_options options = {.model = rules->model,
                                               .vocab = rules->vocab,
                                               .preference = rules->pairs,
-                                              .site = rules->site || rules->discreet};
+                                              .site = rules->site || rules->discreet,
+                                              .stored = rules->discreet};
     if (!rules->validation)
         *facts = (struct gm_text_facts){.turn_end = GM_TOKEN_NONE};
     import.dropped_before = facts->dropped;

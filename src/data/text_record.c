@@ -102,6 +102,8 @@ static enum gm_status site_encode(struct gm_record_reader *reader, const json_t 
 {
     const struct gm_model_files *model = reader->options.model;
     struct gm_record *out = &reader->record;
+    if (!reader->options.stored)
+        GM_TRY(gm_text_record_site_check(record, err));
     gm_text_sample_clear(&reader->sample);
     GM_TRY(gm_text_record_site_read(record, model->chat, &out->kind, &reader->sample, err));
     if (reader->sample.text.size_bytes == 0)

@@ -26,7 +26,8 @@ struct gm_record_options {
     const struct gm_model_files *model; /* outlives the reader */
     uint32_t vocab;                     /* input_ids are below it; 0: the tokenizer's size */
     bool preference;                    /* the objective is DPO: all records are pairs */
-    bool site; /* the records are private: only built-in templates, and no notes */
+    bool site;   /* read as a federated site does: only built-in templates, and no notes */
+    bool stored; /* with `site`: it has taken the records in, so they are not checked again */
 };
 
 struct gm_record_reader;

@@ -177,6 +177,12 @@ static bool is_pair(const json_t *record)
     return (has(record, "chosen") && has(record, "rejected")) || has(record, "preferred_output");
 }
 
+static enum gm_status objective_missing(struct gm_error *err)
+{
+    return gm_error_set(err, GM_INVALID,
+                        "a preference pair, which needs \"objective\": \"dpo\" in the job");
+}
+
 static enum gm_status supervised_find(struct gm_record_format *format, const json_t *record,
                                       bool has_template, struct gm_error *err)
 {
@@ -193,9 +199,14 @@ static enum gm_status supervised_find(struct gm_record_format *format, const jso
             (void)take(format, record, keys[i]);
         return GM_OK;
     }
-    if (has(record, "messages"))
+    const json_t *messages = json_object_get(record, "messages");
+    const bool completes = has(record, "prompt") && json_object_get(record, "completion") != NULL;
+    if (is_pair(record) &&
+        gm_json_has_role(json_array_get(messages, json_array_size(messages) - 1), "user"))
+        return objective_missing(err);
+    if (json_is_array(messages) || (gm_json_is_filled(messages) && !completes))
         return messages_take(format, record, "messages", answer, err);
-    if (has(record, "prompt") && json_object_get(record, "completion") != NULL) {
+    if (completes) {
         GM_TRY(text_take(format, record, "prompt", true, &format->prompt, err));
         return text_take(format, record, "completion", true, answer, err);
     }
@@ -204,8 +215,7 @@ static enum gm_status supervised_find(struct gm_record_format *format, const jso
         return text_take(format, record, "text", false, answer, err);
     }
     if (is_pair(record))
-        return gm_error_set(err, GM_INVALID,
-                            "a preference pair, which needs \"objective\": \"dpo\" in the job");
+        return objective_missing(err);
     if (has(record, "conversations"))
         return messages_take(format, record, "conversations", answer, err);
     const char *output = has(record, "response") && !has(record, "output") ? "response" : "output";

@@ -321,6 +321,11 @@ static bool some_have(const json_t *messages, const char *key)
 
 /* ---- conversations ---- */
 
+static bool wants_mask(const struct gm_conversation *conversation)
+{
+    return conversation->learned != NULL && !conversation->only_built_in_mask;
+}
+
 /* Some releases of Llama 3's template end every text with the generation prompt, which the built-in
    one leaves out. */
 static bool built_in_agrees(const struct gm_chat_template *template,
@@ -385,7 +390,8 @@ static enum gm_status whole_render(struct gm_chat_template *template,
                                   .variables = template->variables,
                                   .reads = json_object(),
                                   .writes_reasoning = template->writes_reasoning};
-    const struct gm_jinja_output output = {&template->text, &template->generations,
+    const struct gm_jinja_output output = {&template->text,
+                                           wants_mask(conversation) ? &template->generations : NULL,
                                            gm_chat_check_on_read, &check};
     template->generations.size_bytes = 0;
     enum gm_status status = check.reads == NULL
@@ -451,7 +457,7 @@ enum gm_status gm_chat_template_write(struct gm_chat_template *template,
         .generations = gm_jinja_has_generation(template->jinja) ? &template->generations : NULL,
         .render = render,
         .ctx = template};
-    if (conversation->learned != NULL && !conversation->only_built_in_mask)
+    if (wants_mask(conversation))
         return gm_chat_mask(&rendering, out, err);
     gm_text_sample_add(out, rendering.text, false);
     return GM_OK;

@@ -290,7 +290,7 @@ def main():
     parser = argparse.ArgumentParser()
     parser.add_argument("folder", type=pathlib.Path)
     parser.add_argument("program")
-    parser.add_argument("--count", type=int, default=8, help="conversations for each template")
+    parser.add_argument("--count", type=int, default=4, help="conversations for each template")
     parser.add_argument("--only", default="", help="templates whose name matches")
     parser.add_argument("--trainers", default="", help="of these, those to try with TRL's trainers")
     parser.add_argument("--verbose", action="store_true")

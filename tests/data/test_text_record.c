@@ -174,6 +174,8 @@ Test(text_record, texts_get_bos_and_eos_once)
           {"{'prompt': 'q', 'completion': 'a', 'system': 's'}", "!\"system\" is not read"},
           {"{'prompt': 'q', 'completion': 'a', 'label': false}", "!should not be learned"},
           {"{'prompt': 'q', 'chosen': 'a', 'rejected': 'b'}", "!needs \"objective\": \"dpo\""},
+          {"{'messages': [" USER("q") "], 'chosen': 'a', 'rejected': 'b'}", "!needs \"objective\""},
+          {"{'messages': '', 'prompt': 'q', 'completion': 'a'}", "<|bos|>q{{a<|eos|>}}"},
           {"{'question': 'q'}", "!found \"question\""}, {CHAT(USER("q")), "!the chat template: "});
 }
 
@@ -392,9 +394,12 @@ Test(text_record, sites_run_no_template_and_take_in_nothing_that_they_would_lose
         {"{'conversations': []}", "a federated site expected"},
         {TWO_TURNS("'weight': 0, 'thinking': null"), ""}};
     examples_check(
-        PLAIN, (struct gm_record_options){.site = true},
+        PLAIN, (struct gm_record_options){.site = true, .stored = true},
         EXAMPLES({CHAT(USER("q")), "!only the built-in chat templates"},
                  {"{'prompt': 'q', 'completion': 'a', 'system': 's'}", "<|bos|>q{{a<|eos|>}}"}));
+    examples_check(
+        PLAIN, (struct gm_record_options){.site = true},
+        EXAMPLES({"{'prompt': 'q', 'completion': 'a', 'system': 's'}", "!would be left out"}));
     for (size_t i = 0; i < sizeof refused / sizeof *refused; i++) {
         struct gm_error err = {0};
         json_t *record = record_parse(refused[i].record);

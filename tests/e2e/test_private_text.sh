@@ -23,6 +23,10 @@ for site in $sites; do
         --dir "$dir/site$site" --json >"$dir/site$site.txt" || fail "site $site keeps no notes"
 done
 text_field card <"$dir/site1.txt" | grep -q '^notes1:text:text:600:' || fail "the card: $(cat "$dir/site1.txt")"
+echo '{"person": "a", "system": "Be brief.", "messages": []}' >"$dir/lossy.jsonl"
+! "$gradmill" data add lossy "$dir/lossy.jsonl" --policy "$dir/policy.json" --dir "$dir/site1" 2>"$dir/said.txt" ||
+    fail "a site takes a record of which it would lose a part"
+grep -q 'lossy.jsonl:1: "system" would be left out' "$dir/said.txt" || fail "$(cat "$dir/said.txt")"
 note_write 3 >"$dir/public.jsonl"
 
 cat >"$dir/notes.json" <<END
@@ -40,6 +44,10 @@ worker_start house
 for site in $sites; do
     worker_start "site$site"
 done
+echo '{{ messages }}' >"$dir/own.jinja"
+! ask submit "$dir/notes.json" --set chat_template=own.jinja 2>"$dir/said.txt" ||
+    fail "sites are asked to run a template"
+grep -q 'only the built-in chat templates' "$dir/said.txt" || fail "$(cat "$dir/said.txt")"
 job_submit notes
 job_wait
 market_fetch
