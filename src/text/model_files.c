@@ -64,7 +64,7 @@ static enum gm_status template_find(const char *folder, const char *file, const 
 {
     char *path = gm_path_join(folder, file);
     enum gm_status status = path == NULL ? no_memory(err) : GM_OK;
-    if (status == GM_OK && access(path, F_OK) == 0)
+    if (path != NULL && access(path, F_OK) == 0)
         status = template_read(path, name, templates, err);
     gm_mem_free(path);
     return status;

@@ -35,7 +35,24 @@ from transformers.utils import chat_template_utils
 
 TEMPLATES = pathlib.Path(trl.__file__).parent / "chat_templates"
 MARK = re.compile(r"<\|[^<>\s'\"{}]+>|<[^<>\s'\"{}]+\|>|<｜[^<>]+｜>|</?[a-z_]+>|\[/?[A-Z_]+\]")
-WORDS = "tide buoy fog keel north 42 fathoms naïve 灯台 🌊 it's \"so\" a&b (x) end. <b>".split()
+WORDS = [
+    "tide",
+    "buoy",
+    "fog",
+    "keel",
+    "north",
+    "42",
+    "fathoms",
+    "naïve",
+    "灯台",
+    "🌊",
+    "it's",
+    '"so"',
+    "a&b",
+    "(x)",
+    "end.",
+    "<b>",
+]
 REFUSALS = {
     "leaves out the field": "the template leaves out the tools",
     "leaves out its reasoning": "the template leaves out the reasoning of the last turn",
@@ -72,7 +89,9 @@ def answer(draw, reasons, **more):
 def conversation(draw, turns, source):
     """Tools and reasoning are rare for a template that has no place for them."""
     calls = draw.random() < (0.5 if "tools" in source else 0.05)
-    reasons = draw.random() < (0.5 if re.search(r"reasoning_content|[.'\"]thinking", source) else 0.05)
+    reasons = draw.random() < (
+        0.5 if re.search(r"reasoning_content|[.'\"]thinking", source) else 0.05
+    )
     messages = [{"role": "system", "content": text(draw)}] if draw.random() < 0.4 else []
     for _ in range(turns):
         messages.append({"role": "user", "content": text(draw)})
@@ -81,14 +100,22 @@ def conversation(draw, turns, source):
             function = {"name": name, "arguments": {"port": text(draw), "days": draw.randint(1, 9)}}
             call = {"type": "function", "id": key, "function": function}
             messages.append(answer(draw, reasons, content="", tool_calls=[call]))
-            messages.append({"role": "tool", "name": name, "tool_call_id": key, "content": text(draw)})
+            messages.append(
+                {"role": "tool", "name": name, "tool_call_id": key, "content": text(draw)}
+            )
         messages.append(answer(draw, reasons))
     record = {"messages": messages}
     if calls:
-        fields = {"port": {"type": "string", "description": "Where"}, "days": {"type": "integer", "description": "How long"}}
+        fields = {
+            "port": {"type": "string", "description": "Where"},
+            "days": {"type": "integer", "description": "How long"},
+        }
         schema = {"type": "object", "properties": fields, "required": ["port"]}
         record["tools"] = [
-            {"type": "function", "function": {"name": name, "description": "Looks it up", "parameters": schema}}
+            {
+                "type": "function",
+                "function": {"name": name, "description": "Looks it up", "parameters": schema},
+            }
             for name in ("get_tide", "get_wind")
         ]
     if draw.random() < 0.15:
@@ -116,7 +143,9 @@ def tokenizer_make(folder, sources):
 
 
 def shown(tokenizer, ids, mask):
-    parts = [f"⟦{tokenizer.decode([i])}⟧" if m else tokenizer.decode([i]) for i, m in zip(ids, mask)]
+    parts = [
+        f"⟦{tokenizer.decode([i])}⟧" if m else tokenizer.decode([i]) for i, m in zip(ids, mask)
+    ]
     return repr("".join(parts).replace("⟧⟦", ""))
 
 
@@ -134,15 +163,21 @@ class Comparison:
     def ours(self, records, objective):
         lines = "".join(json.dumps(record) + "\n" for record in records)
         command = [self.options.program, self.options.folder, self.path, objective]
-        done = subprocess.run(command, input=lines.encode(), stdout=subprocess.PIPE, check=True, timeout=300)
+        done = subprocess.run(
+            command, input=lines.encode(), stdout=subprocess.PIPE, check=True, timeout=300
+        )
         return [json.loads(line) for line in done.stdout.splitlines()]
 
     def apply(self, record, count=None, source=None, **more):
         """None: the template refuses it."""
         try:
             return self.tokenizer.apply_chat_template(
-                record["messages"][:count], tools=record.get("tools"), chat_template=source,
-                **record.get("chat_template_kwargs", {}), **more)
+                record["messages"][:count],
+                tools=record.get("tools"),
+                chat_template=source,
+                **record.get("chat_template_kwargs", {}),
+                **more,
+            )
         except Exception:  # noqa: BLE001 (templates raise whatever Python does)
             return None
 
@@ -166,7 +201,9 @@ class Comparison:
         if ours == theirs:
             self.count(outcome)
         else:
-            self.count(differs, shown(self.tokenizer, ids, ours), shown(self.tokenizer, ids, theirs))
+            self.count(
+                differs, shown(self.tokenizer, ids, ours), shown(self.tokenizer, ids, theirs)
+            )
 
     def prefix_mask(self, record, ids):
         """None unless every prefix is one of the whole, in tokens."""
@@ -175,7 +212,9 @@ class Comparison:
             if message["role"] != "assistant":
                 continue
             ends = [self.apply(record, i, add_generation_prompt=True), self.apply(record, i + 1)]
-            if None in ends or any(end["input_ids"] != ids[: len(end["input_ids"])] for end in ends):
+            if None in ends or any(
+                end["input_ids"] != ids[: len(end["input_ids"])] for end in ends
+            ):
                 return None
             begin, end = (len(end["input_ids"]) for end in ends)
             mask[begin:end] = [1] * (end - begin)
@@ -187,8 +226,14 @@ class Comparison:
             return False
         # Twins differ among themselves in whether white space and special tokens around a turn count.
         theirs = twin["assistant_masks"]
-        other = self.tokenizer.decode([i for i, a, b in zip(ids, mask, theirs) if a != b], skip_special_tokens=True)
-        differs = "twin: other mask" if other.strip() else "twin: differs in white space or special tokens"
+        other = self.tokenizer.decode(
+            [i for i, a, b in zip(ids, mask, theirs) if a != b], skip_special_tokens=True
+        )
+        differs = (
+            "twin: other mask"
+            if other.strip()
+            else "twin: differs in white space or special tokens"
+        )
         reasoning = " ".join(message.get("reasoning_content", "") for message in record["messages"])
         if any(word not in reasoning for word in re.findall(r"w\d{3,}", other)):
             differs = "FAILED: the twin learns other messages"
@@ -198,7 +243,9 @@ class Comparison:
     def conversation_compare(self, record, result):
         expected = self.apply(record, return_assistant_tokens_mask=self.marked)
         if expected is None:
-            self.count("refused by both" if "error" in result else "taken, though transformers refuses")
+            self.count(
+                "refused by both" if "error" in result else "taken, though transformers refuses"
+            )
             return
         if self.refused(record, result, [expected["input_ids"]]):
             return
@@ -206,7 +253,12 @@ class Comparison:
         if ids != expected["input_ids"]:
             self.other_ids(record, ids, expected["input_ids"])
         elif self.marked:
-            self.masks("same ids, and mask of the generation blocks", ids, mask, expected["assistant_masks"])
+            self.masks(
+                "same ids, and mask of the generation blocks",
+                ids,
+                mask,
+                expected["assistant_masks"],
+            )
         else:
             twinned, prefixes = self.twin_compare(record, ids, mask), self.prefix_mask(record, ids)
             if prefixes is not None:
@@ -222,7 +274,10 @@ class Comparison:
             return
         words = [set(re.findall(r"w\d+", each)) for each in texts]
         adapted = words[0] > words[1]
-        self.count("adapted, where transformers loses a part" if adapted else "FAILED: other ids", *map(repr, texts))
+        self.count(
+            "adapted, where transformers loses a part" if adapted else "FAILED: other ids",
+            *map(repr, texts),
+        )
 
     def unstable_compare(self, record, ids, mask, twinned):
         """There is no reference, but what the assistant says is learned, and nothing that others say."""
@@ -234,28 +289,53 @@ class Comparison:
             for word in re.findall(r"w\d{4,}\b", json.dumps(message, ensure_ascii=False))
             if word in whole
         )
-        outcome = "same ids, prefixes unstable, " + ("has a twin" if twinned else "only the assistant's words learned")
-        self.count(outcome if right else "FAILED: other messages learned", shown(self.tokenizer, ids, mask))
+        outcome = "same ids, prefixes unstable, " + (
+            "has a twin" if twinned else "only the assistant's words learned"
+        )
+        self.count(
+            outcome if right else "FAILED: other messages learned", shown(self.tokenizer, ids, mask)
+        )
 
     def conversations(self, draw):
-        records = [conversation(draw, draw.randint(1, 3), self.source) for _ in range(self.options.count)]
+        records = [
+            conversation(draw, draw.randint(1, 3), self.source) for _ in range(self.options.count)
+        ]
         records.append(conversation(draw, 20, self.source))
         for record, result in zip(records, self.ours(records, "sft"), strict=True):
             self.conversation_compare(record, result)
 
     def prepared(self, record):
         """What TRL's trainer makes of one record: (ids, masks), or None."""
-        trainer = types.SimpleNamespace(_tokenizer=self.tokenizer, chat_template=None, completion_only_loss=True)
-        args = types.SimpleNamespace(dataset_num_proc=None, max_length=None, dataset_text_field="text",
-                                     assistant_only_loss=False, shuffle_dataset=False)
-        data = datasets.IterableDataset.from_generator(lambda: iter([json.loads(json.dumps(record))]))
+        trainer = types.SimpleNamespace(
+            _tokenizer=self.tokenizer, chat_template=None, completion_only_loss=True
+        )
+        args = types.SimpleNamespace(
+            dataset_num_proc=None,
+            max_length=None,
+            dataset_text_field="text",
+            assistant_only_loss=False,
+            shuffle_dataset=False,
+        )
+        data = datasets.IterableDataset.from_generator(
+            lambda: iter([json.loads(json.dumps(record))])
+        )
         try:
             if "chosen" in record:
-                row = next(iter(trl.DPOTrainer._prepare_dataset(trainer, data, self.tokenizer, args, "")))
+                row = next(
+                    iter(trl.DPOTrainer._prepare_dataset(trainer, data, self.tokenizer, args, ""))
+                )
                 answers = [row["chosen_ids"], row["rejected_ids"]]
-                return ([row["prompt_ids"] + each for each in answers],
-                        [[0] * len(row["prompt_ids"]) + [1] * len(each) for each in answers])
-            row = next(iter(trl.SFTTrainer._prepare_dataset(trainer, data, self.tokenizer, args, False, None, "")))
+                return (
+                    [row["prompt_ids"] + each for each in answers],
+                    [[0] * len(row["prompt_ids"]) + [1] * len(each) for each in answers],
+                )
+            row = next(
+                iter(
+                    trl.SFTTrainer._prepare_dataset(
+                        trainer, data, self.tokenizer, args, False, None, ""
+                    )
+                )
+            )
             return [row["input_ids"]], [[int(label != -100) for label in row["labels"]]]
         except Exception:  # noqa: BLE001
             return None
@@ -283,7 +363,9 @@ class Comparison:
                 elif result["mask"] == expected[1]:
                     self.count(f"{name}: same ids and masks as the trainer")
                 else:
-                    self.masks("FAILED: other mask", result["ids"][0], result["mask"][0], expected[1][0])
+                    self.masks(
+                        "FAILED: other mask", result["ids"][0], result["mask"][0], expected[1][0]
+                    )
 
 
 def main():
@@ -298,9 +380,12 @@ def main():
     os.environ["TOKENIZERS_PARALLELISM"] = "false"
     transformers.logging.set_verbosity_error()
     trl.trainer.sft_trainer.logger = trl.trainer.dpo_trainer.logger = types.SimpleNamespace(
-        warning_once=lambda *_: None)
+        warning_once=lambda *_: None
+    )
     totals, where = collections.Counter(), collections.defaultdict(list)
-    paths = [path for path in sorted(TEMPLATES.glob("*.jinja")) if re.search(options.only, path.stem)]
+    paths = [
+        path for path in sorted(TEMPLATES.glob("*.jinja")) if re.search(options.only, path.stem)
+    ]
     for path in paths:
         comparison, draw = Comparison(options, path), random.Random(path.stem)
         comparison.conversations(draw)
@@ -309,7 +394,9 @@ def main():
         totals += comparison.counts
         for outcome in comparison.counts:
             where[outcome].append(path.stem)
-    print(f"{len(paths)} templates of trl {trl.__version__}, transformers {transformers.__version__}")
+    print(
+        f"{len(paths)} templates of trl {trl.__version__}, transformers {transformers.__version__}"
+    )
     for outcome, count in sorted(totals.items()):
         names = where[outcome]
         listed = ": " + " ".join(names) if len(names) <= 40 else ""
