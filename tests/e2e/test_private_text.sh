@@ -48,7 +48,8 @@ echo '{{ messages }}' >"$dir/own.jinja"
 ! ask submit "$dir/notes.json" --set chat_template=own.jinja 2>"$dir/said.txt" ||
     fail "sites are asked to run a template"
 grep -q 'only the built-in chat templates' "$dir/said.txt" || fail "$(cat "$dir/said.txt")"
-job_submit notes
+job_submit notes 2>"$dir/said.txt"
+grep -q 'none of the built-in chat templates' "$dir/said.txt" || fail "no warning: $(cat "$dir/said.txt")"
 job_wait
 market_fetch
 [ -f "$dir/fetched/adapter_model.safetensors" ] || fail "no adapter: $(ls "$dir/fetched")"
