@@ -97,7 +97,8 @@ def check(gradmill, at, family, method, conversational):
     loss, wanted = trl_step(trainer, None)
     assert abs(loss - math.log(2)) < 1e-7 and abs(found.pop("loss").item() - loss) < 1e-7
     assert set(found) == set(wanted), set(found) ^ set(wanted)
-    first = max(off(found[n], g) for n, g in wanted.items())
+    # While B is zero, so is the gradient of A.
+    first = max(off(found[n], g) if g.any() else found[n].norm().item() for n, g in wanted.items())
 
     before = train(gradmill, at, "before", f"train.steps={STEPS - 1}")
     after = train(gradmill, at, "after")
