@@ -279,7 +279,7 @@ static void weights_compare(struct gm_faults *faults, size_t index)
     const struct gm_msg_state_info *state = &reply->state_info;
     GM_FAULTS_CHECK(faults,
                     reply->type == GM_MESSAGE_STATE_INFO &&
-                        (!done || state->step == lab->options.step_count),
+                        (!done || state->step == gm_lab_last_step(lab)),
                     "weights: job %zu is done without its last step's weights", index);
     struct gm_hash *alone = calloc(lab->recipe.state_count, sizeof *alone);
     gm_lab_alone(lab, (uint32_t)state->step, alone);

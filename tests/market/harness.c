@@ -19,7 +19,7 @@ static bool blob_has(void *ctx, const struct gm_hash *root)
 static enum gm_status part_read(void *ctx, const struct gm_hash *root, uint64_t offset_bytes,
                                 void *out, size_t size_bytes)
 {
-    const uint32_t word = 0x43000000 | (gm_load_u32(root->bytes) & 0x7fffff);
+    const uint32_t word = gm_lab_word(root);
     (void)offset_bytes;
     const struct gm_sim *sim = ctx;
     if (!gm_blob_set_has(&sim->blobs, root))

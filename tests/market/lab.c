@@ -391,3 +391,34 @@ void gm_lab_alone(const struct gm_lab *lab, uint32_t step, struct gm_hash *out)
         free(updated.roots);
     }
 }
+
+uint32_t gm_lab_word(const struct gm_hash *root)
+{
+    return 0x43000000 | (gm_load_u32(root->bytes) & 0x7fffff);
+}
+
+struct gm_best gm_lab_best(const struct gm_lab *lab)
+{
+    const struct gm_recipe *recipe = &lab->recipe;
+    struct gm_best best = {0};
+    struct results params = {calloc(recipe->state_count, sizeof *params.roots),
+                             recipe->param_count};
+    for (uint32_t step = 1; step <= gm_best_last_step(recipe, best); step++) {
+        if (!gm_graph_evaluates(recipe, step))
+            continue;
+        gm_lab_alone(lab, step, params.roots);
+        struct results made = run(lab, (struct gm_task_id){GM_TASK_EVALUATE, step, 0, 0}, &params);
+        const uint32_t bits = gm_lab_word(&made.roots[GM_OUTPUT_LOSS]);
+        float sum;
+        memcpy(&sum, &bits, sizeof sum);
+        (void)gm_best_add(&best, step, sum / (float)gm_lab_word(&made.roots[GM_OUTPUT_COUNT]));
+        free(made.roots);
+    }
+    free(params.roots);
+    return best;
+}
+
+uint32_t gm_lab_last_step(const struct gm_lab *lab)
+{
+    return gm_best_last_step(&lab->recipe, gm_lab_best(lab));
+}

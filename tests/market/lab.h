@@ -3,6 +3,7 @@
 #ifndef GM_MARKET_LAB_H
 #define GM_MARKET_LAB_H
 
+#include "job/best.h"
 #include "job/graph.h"
 #include "simulate/fake_results.h"
 
@@ -58,5 +59,10 @@ const struct gm_program *gm_lab_program(const struct gm_lab *lab, const struct g
 
 /* The whole job alone: the roots of the state after `step` steps; `out` has state_count. */
 void gm_lab_alone(const struct gm_lab *lab, uint32_t step, struct gm_hash *out);
+/* Every word of a simulated blob. */
+uint32_t gm_lab_word(const struct gm_hash *root);
+/* Of the job alone, by the validation losses that such words give. */
+struct gm_best gm_lab_best(const struct gm_lab *lab);
+uint32_t gm_lab_last_step(const struct gm_lab *lab);
 
 #endif

@@ -1,5 +1,7 @@
 /* What most stories of the market begin and end with. */
+#include "broker/schedule/checkpoints.h"
 #include "broker/state/doubt.h"
+#include "broker/state/table.h"
 #include "gm_test.h"
 
 #include <stdlib.h>
@@ -45,13 +47,24 @@ void gm_sim_expect_alone(const struct gm_sim *sim, size_t index, const struct gm
     /* And the newest checkpoint of which the buyer may redo results, and those for rechecks. */
     const size_t more =
         gm_broker_job_recheckable(job) ? gm_sim_broker(sim)->config.recheck_checkpoints : 0;
-    cr_assert(job->kept_count <= 1 + (job->past_count > 0) + more, "seed %llu",
-              (unsigned long long)seed);
+    const size_t states = 1 + (job->past_count > 0) + more + (lab->recipe.evaluate_every != 0);
+    cr_assert(job->kept_count <=
+                  (gm_recipe_saves(&lab->recipe) ? 2 * (states + GM_SAVES_KEPT) : states),
+              "seed %llu", (unsigned long long)seed);
     const struct gm_broker_kept *last = job->kept[job->kept_count - 1];
     cr_assert_eq(last->step, step);
     gm_lab_alone(lab, step, alone);
     cr_assert_arr_eq(last->roots, alone, lab->recipe.state_count * sizeof *alone,
                      "seed %llu: other weights", (unsigned long long)seed);
+    const uint32_t best =
+        state == GM_JOB_DONE && gm_recipe_saves(&lab->recipe) ? gm_lab_best(lab).step : 0;
+    if (best != 0) {
+        cr_assert_eq(gm_broker_checkpoints_best(job, step), best, "seed %llu",
+                     (unsigned long long)seed);
+        gm_lab_alone(lab, best, alone);
+        cr_assert_arr_eq(gm_broker_kept_find(job, best)->roots, alone,
+                         lab->recipe.state_count * sizeof *alone);
+    }
     free(alone);
 }
 

@@ -185,6 +185,10 @@ static void lab_draw(struct gm_lab *lab, uint64_t *state, size_t index)
     job.evaluate_every = 3 * below(state, 2);
     job.replay_ppm = 100000 * below(state, 2);
     job.given = below(state, 2) == 0;
+    if (job.seed % 4 == 0) { /* it may stop early */
+        job.evaluate_every = 1;
+        job.patience = 2;
+    }
     gm_lab_init(lab, &job);
 }
 

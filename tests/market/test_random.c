@@ -37,6 +37,8 @@ static void job_draw(struct gm_lab *lab, uint64_t *state, const char *name)
         .diverge_step = below(state, 5) == 0 ? below(state, 8) : UINT32_MAX,
     };
     job.update_fanin = below(state, 2) == 0 ? 1 : job.fanin;
+    job.patience = job.evaluate_every == 0 ? 0 : (uint32_t)(job.seed % 3);
+    job.save_every = (uint32_t)(job.seed / 3 % 3);
     gm_lab_init(lab, &job);
 }
 
@@ -92,10 +94,11 @@ static void market_try(uint64_t seed)
     struct gm_sim *sim = gm_sim_run_to_end(&options);
     for (size_t i = 0; i < count; i++) {
         const struct gm_lab_options *job = &labs[i].options;
-        const bool diverges = job->diverge_step < job->step_count;
+        const uint32_t last = gm_lab_last_step(&labs[i]);
+        const bool diverges = job->diverge_step < last;
         if (options.liar_count == 0 && job->profile == GM_PROFILE_EXACT)
             gm_sim_expect_alone(sim, i, &labs[i], diverges ? GM_JOB_DIVERGED : GM_JOB_DONE,
-                                diverges ? job->diverge_step : job->step_count, seed);
+                                diverges ? job->diverge_step : last, seed);
     }
     gm_sim_free(sim);
     for (size_t i = 0; i < count; i++)

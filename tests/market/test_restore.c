@@ -294,7 +294,7 @@ static void market_try(struct gm_lab *labs, uint64_t seed)
     run_to_end(sim);
     for (size_t j = 0; j < JOBS; j++) {
         if (clean[j] && gm_sim_job(sim, j)->state != GM_JOB_CANCELLED)
-            gm_sim_expect_alone(sim, j, &labs[j], GM_JOB_DONE, labs[j].options.step_count, seed);
+            gm_sim_expect_alone(sim, j, &labs[j], GM_JOB_DONE, gm_lab_last_step(&labs[j]), seed);
     }
     operator_fund(sim, OPERATOR_NANO);
     while (!gm_sim_broker_event(sim, &(struct gm_broker_event){.kind = GM_BROKER_TICK}))
@@ -313,7 +313,8 @@ static void labs_init(struct gm_lab labs[static JOBS])
                                            .step_count = i == 0 ? 10 : 4,
                                            .shard_count = 4,
                                            .checkpoint_every = 2,
-                                           .evaluate_every = 3,
+                                           .evaluate_every = i == 0 ? 3 : 1,
+                                           .patience = i == 0 ? 0 : 1,
                                            .replay_ppm = 50000,
                                            .diverge_step = UINT32_MAX};
         gm_lab_init(&labs[i], &job);
@@ -382,7 +383,7 @@ static void recheck_run(struct gm_sim *sim, const struct backup *backup, const s
 {
     (void)backup;
     run_to_end(sim);
-    gm_sim_expect_alone(sim, 0, lab, GM_JOB_DONE, lab->options.step_count, seed);
+    gm_sim_expect_alone(sim, 0, lab, GM_JOB_DONE, gm_lab_last_step(lab), seed);
 }
 
 Test(market_restore, a_ban_after_the_backup_still_has_the_job_rechecked)
@@ -560,7 +561,7 @@ Test(market_restore, a_ban_outlives_a_restore_where_nothing_is_paid)
     cr_assert_eq(sim->broker->book.next, 0);
     cr_assert(gm_sim_banned(sim, liar));
     run_to_end(sim);
-    gm_sim_expect_alone(sim, 0, &labs[0], GM_JOB_DONE, labs[0].options.step_count, 1);
+    gm_sim_expect_alone(sim, 0, &labs[0], GM_JOB_DONE, gm_lab_last_step(&labs[0]), 1);
     backup_fini(&backup);
     gm_sim_free(sim);
     labs_fini(labs);
