@@ -51,6 +51,7 @@ enum gm_status gm_broker_earn_unused(struct gm_broker *broker, struct gm_broker_
     worker->accepted++;
     gm_broker_mark_set(&worker->mark);
     job->tally.accepted++;
+    job->dirty = true;
     return gm_broker_earn(broker, job, lease);
 }
 
