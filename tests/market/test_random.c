@@ -111,6 +111,12 @@ static uint64_t number_of(const char *variable, uint64_t otherwise)
     return value == NULL ? otherwise : strtoull(value, NULL, 10);
 }
 
+/* A step diverges, and the rest of the state before it has to be computed again. */
+Test(market_random, a_job_that_diverges_on_a_state_that_is_not_whole_ends)
+{
+    market_try(119);
+}
+
 Test(market_random, whatever_meets_jobs_end_as_they_do_alone)
 {
     const uint64_t first = number_of("GM_MARKETS_FROM", 1);

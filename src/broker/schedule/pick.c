@@ -254,9 +254,10 @@ static struct gm_broker_task *job_pick(const struct gm_broker *broker,
         !task_fits(broker, job, GM_TASK_GRADIENT, request))
         return NULL;
     struct gm_broker_task *found = first_due(broker, job, urgency, request);
-    /* The job ends where it diverged, once no result is in doubt. */
+    /* The job ends where it diverged, once no result is in doubt and its state is whole. */
     if (found == NULL ||
-        (urgency != REPLAY && urgency != REPLICA && gm_broker_job_diverged(job) != NULL))
+        (urgency != REPLAY && urgency != REPLICA && found != gm_broker_job_behind(job) &&
+         gm_broker_job_diverged(job) != NULL))
         return NULL;
     return is_affordable(broker, job, found, urgency, request) ? found : NULL;
 }
