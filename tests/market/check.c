@@ -8,6 +8,7 @@
 
 #include "broker/schedule/job.h"
 #include "broker/schedule/lease.h"
+#include "broker/state/doubt.h"
 #include "broker/state/query.h"
 #include "broker/state/table.h"
 #include "broker/verify/audit.h"
@@ -68,6 +69,8 @@ static void rebuilt_check(struct gm_sim *sim)
     for (size_t i = 0; i < broker->job_count; i++) {
         const struct gm_broker_job *a = broker->jobs[i];
         const struct gm_broker_job *b = rebuilt->jobs[i];
+        if (gm_broker_job_wanted_step(a) != a->step) /* it does not begin the step anew */
+            continue;
         bool equal = a->task_count == b->task_count;
         for (size_t j = 0; equal && j < a->task_count; j++)
             equal = gm_task_id_equal(a->tasks[j]->id, b->tasks[j]->id) &&
