@@ -50,6 +50,35 @@ Test(best_segments, a_worker_that_still_uploads_the_last_state_gets_no_further_s
     story_fini(&market.story);
 }
 
+/* A key reports the losses of `lied` until step `caught`, with a forged state or without. */
+static void lie_undo(uint32_t forged, uint32_t lied, uint32_t caught, uint32_t honest)
+{
+    struct run run;
+    job_open(0, 2);
+    market.forged[SECOND] = forged;
+    market.best_step = lied;
+    while (run_begin(&market, SECOND, &run) && run.plan.first < caught)
+        run_deliver(&market, &run);
+    cr_assert_geq(run.plan.first, caught);
+    (void)run_commit(&market, &run, 1);
+    run_answer(&market, &run);
+    market_check(&market, GM_BROKER_OUTCOME_WRONG);
+    cr_assert(story_standing(&market.story, SECOND).banned);
+    market.best_step = honest;
+    (void)run_all(&market, FIRST);
+    market_wait(&market, 200, NULL);
+    expect_end(honest + 50);
+    cr_assert_eq(market_job(&market)->doubtful_steps, 0);
+    story_fini(&market.story);
+}
+
+Test(best_segments, after_a_ban_the_losses_of_the_recheck_decide)
+{
+    lie_undo(20, 200, 150, 50);
+    lie_undo(NO_STEP, 200, 150, 50);
+    lie_undo(20, 50, 75, 150);
+}
+
 Test(best_segments, segments_end_where_the_job_saves)
 {
     job_open(111, 0);
