@@ -140,9 +140,11 @@ static gm_value loss_of(struct gm_gen *gen, gm_value x)
         break;
     }
     default:
-        loss = gm_gen_node(gen, GM_OP_CROSS_ENTROPY, 2,
+        loss = gm_gen_node(gen, rows % 3 == 0 ? GM_OP_TOKEN_LOSSES : GM_OP_CROSS_ENTROPY, 2,
                            (gm_value[]){x, gm_gen_index(gen, cols, 1, &rows)}, NULL);
         gm_gen_sink(gen, loss + 1);
+        if (rows % 3 == 0)
+            loss = gm_gen_node(gen, GM_OP_SUM, 1, &loss, NULL);
         break;
     }
     return gm_gen_tame(gen, loss, rows * cols);

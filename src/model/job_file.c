@@ -91,6 +91,9 @@ static enum gm_status places_check(const struct gm_json *doc, struct gm_error *e
         {" objective ", "objective"},
         {" chat_template chat_template_path ", "chat_template"},
         {" beta ", "objective.beta"},
+        {" r lora_r ", "adapter.rank"},
+        {" lora_alpha ", "adapter.alpha"},
+        {" target_modules ", "adapter.modules"},
         {" epochs num_train_epochs ", "train.epochs"},
         {" max_steps ", "train.steps"},
         {" lr learning_rate ", "train.optimizer.lr"},
@@ -100,7 +103,7 @@ static enum gm_status places_check(const struct gm_json *doc, struct gm_error *e
         {" save_steps ", "train.save_every"},
         {" eval_steps ", "train.eval_every"},
     };
-    static const char *const sections[] = {"", "model", "data", "train"};
+    static const char *const sections[] = {"", "model", "adapter", "data", "train"};
     char path[GM_JSON_PATH_CHARS], word[GM_JSON_PATH_CHARS];
     const char *name;
     json_t *value;

@@ -223,6 +223,11 @@ enum gm_status gm_pretrained_open(const char *path, const char *base, struct gm_
     if (base != NULL && !is_adapter)
         return gm_error_set(err, GM_USAGE, "--base: %s is not a folder with an %s", path,
                             gm_adapter_config_file);
+    if (is_folder && !is_adapter && !folder_has(path, "config.json") && folder_has(path, "state"))
+        return gm_error_set(err, GM_NOT_FOUND,
+                            "%s: the run has not ended; name one of its folders checkpoint-N or "
+                            "best, or finish it with train --resume",
+                            path);
     enum gm_status status = !exists      ? pulled_open(out, path, err)
                             : is_adapter ? adapter_open(out, path, base, err)
                                          : whole_open(out, path, is_folder, err);

@@ -237,3 +237,26 @@ void gm_model_files_close(struct gm_model_files *voice)
     json_decref(voice->special_tokens);
     *voice = (struct gm_model_files){0};
 }
+
+static enum gm_status templates_of(const char *folder, json_t *templates, struct gm_error *err)
+{
+    json_t *config;
+    GM_TRY(json_read(folder, "tokenizer_config.json", &config, err));
+    const enum gm_status status = templates_find(folder, config, templates, err);
+    json_decref(config);
+    return status;
+}
+
+enum gm_status gm_model_files_has_own_template(const char *adapter, const char *base, bool *out,
+                                               struct gm_error *err)
+{
+    json_t *own = json_object(), *of_base = json_object();
+    enum gm_status status = template_find(adapter, "chat_template.jinja", "default", own, err);
+    if (status == GM_OK)
+        status = templates_of(base, of_base, err);
+    const json_t *source = json_object_get(own, "default");
+    *out = source != NULL && !json_equal(source, json_object_get(of_base, "default"));
+    json_decref(own);
+    json_decref(of_base);
+    return status;
+}

@@ -33,4 +33,8 @@ void gm_model_files_close(struct gm_model_files *voice);
 /* Adds a token to `stops`, unless it is GM_TOKEN_NONE or there already. */
 void gm_model_files_stop_add(struct gm_model_files *voice, uint32_t id);
 
+/* Whether the adapter's folder has a chat_template.jinja that is not the template of its base. */
+enum gm_status gm_model_files_has_own_template(const char *adapter, const char *base, bool *out,
+                                               struct gm_error *err) GM_MUST_USE;
+
 #endif

@@ -28,6 +28,25 @@ static enum gm_status model_files_open(const struct gm_job *job, struct gm_model
     return status;
 }
 
+enum gm_status gm_compose_template_inherit(struct gm_job *job, struct gm_error *err)
+{
+    bool own = false;
+    if (job->adapter.from == NULL || job->chat_template != NULL)
+        return GM_OK;
+    char *folder = gm_job_path(job, job->adapter.from);
+    const enum gm_status status =
+        folder == NULL ? gm_error_set(err, GM_NO_MEMORY, "not enough memory")
+                       : gm_model_files_has_own_template(folder, job->base, &own, err);
+    gm_mem_free(folder);
+    if (status != GM_OK || !own)
+        return status;
+    json_t *path = json_sprintf("%s/chat_template.jinja", job->adapter.from);
+    if (json_object_set_new(job->doc->root, "chat_template", path) != 0)
+        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    job->chat_template = json_string_value(path);
+    return GM_OK;
+}
+
 static enum gm_status columns_check(const struct gm_job *job, struct gm_error *err)
 {
     const char *field;

@@ -5,6 +5,8 @@
 
 #include "train/compose.h"
 
+/* A job that continues an adapter and names no chat template takes the adapter's. */
+enum gm_status gm_compose_template_inherit(struct gm_job *job, struct gm_error *err) GM_MUST_USE;
 /* Fills the dataset, unless it is shared with an outline. */
 enum gm_status gm_compose_data_import(struct gm_composed *out, struct gm_error *err) GM_MUST_USE;
 /* Also completes the job's numbers that depend on the count of samples. */

@@ -147,6 +147,27 @@ static enum gm_status stop_add(json_t *files, const struct gm_model *model, uint
     return status;
 }
 
+/* An adapter that goes on learning still stops where it did. */
+static enum gm_status stops_inherit(json_t *files, const struct gm_composed *composed,
+                                    struct gm_error *err)
+{
+    char *folder = gm_job_path(composed->job, composed->job->adapter.from);
+    char *path = folder == NULL ? NULL : gm_path_join(folder, names[GENERATION]);
+    enum gm_status status = path == NULL ? no_memory(err) : GM_OK;
+    struct gm_json *use = NULL;
+    if (path != NULL && gm_json_load(path, &use, NULL) == GM_OK) {
+        json_t *stops = stops_list(use->root);
+        for (size_t i = 0; i < json_array_size(stops) && status == GM_OK; i++)
+            status = stop_add(files, composed->model->base,
+                              (uint32_t)json_integer_value(json_array_get(stops, i)), err);
+        json_decref(stops);
+    }
+    gm_json_free(use);
+    gm_mem_free(path);
+    gm_mem_free(folder);
+    return status;
+}
+
 static enum gm_status config_pack(const char *config_text, json_t *files, const char *base_name,
                                   struct gm_buf *out, struct gm_error *err)
 {
@@ -176,6 +197,8 @@ enum gm_status gm_result_files_pack_job(const struct gm_composed *composed, cons
     enum gm_status status = files_add(files, job->base, err);
     if (status == GM_OK && job->chat_template != NULL)
         status = template_add(files, job, err);
+    if (status == GM_OK && job->adapter.from != NULL)
+        status = stops_inherit(files, composed, err);
     if (status == GM_OK && turn_end != GM_TOKEN_NONE)
         status = stop_add(files, model->base != NULL ? model->base : model, turn_end, err);
     if (status == GM_OK)

@@ -23,7 +23,7 @@ awk -v dir="$dir" 'BEGIN { for (i = 0; i < 24; i++) {
 
 job_make() { # NAME FILE FIELDS
     cat >"$dir/$1.json" <<END
-{ "name": "$1", "model": { "base": "base" }, "chat_template": "own.jinja", $3
+{ "name": "$1", "model": { "base": "base" }, $3
   "data": { "path": "$2.jsonl", "validation": 0.2 },
   "train": { "steps": 12, "batch": 4, "shards": 2, "optimizer": { "lr": 0.01 } } }
 END
@@ -39,7 +39,7 @@ dpo_learned() {
 broker_start
 worker_start house
 worker_start liar --lie element
-job_make whole pairs '"objective": "dpo",'
+job_make whole pairs '"objective": "dpo", "chat_template": "own.jinja",'
 dpo_learned
 job_submit whole
 until_true grep -q "key $(key_hex liar) is banned" "$dir/broker.log"
@@ -48,7 +48,7 @@ job_wait
 same_params "DPO of a whole model beside a liar"
 cmp "$dir/fetched/model.safetensors" "$dir/alone-whole/model.safetensors" || fail "the weights' files differ"
 
-job_make chats chats '"adapter": { "rank": 4 },'
+job_make chats chats '"adapter": { "rank": 4 }, "chat_template": "own.jinja",'
 job=$(ask submit "$dir/chats.json" --set train.steps=12 --json | text_field job)
 job_wait
 same_params "conversations with tools"
@@ -65,5 +65,6 @@ dpo_learned
 job_submit adapter
 job_wait
 same_params "DPO of the tuned adapter in segments"
+cmp "$dir/own.jinja" "$dir/fetched/chat_template.jinja" || fail "the adapter lost its template"
 ask verify "$job" --replay 1 --job "$dir/adapter.json" --json >"$dir/report.json" || fail "the replay differs"
 [ "$(number_field segment_audits <"$dir/report.json")" -ge 1 ] || fail "no segment was audited"
