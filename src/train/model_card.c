@@ -288,7 +288,7 @@ static void training_put(struct card *card, const struct gm_run_facts *run)
             run->job->objective == GM_OBJECTIVE_DPO ? "direct preference optimization (DPO)"
                                                     : "supervised training",
             card->adapter != NULL ? "a LoRA adapter" : "all weights",
-            gm_profile_name(run->job->profile));
+            gm_profile_name(run->profile));
     put(card, "- Steps: %" PRIu64 " of %" PRIu64 "\n", run->step, run->step_count);
     loss_put(card, "First training loss", run->loss_first);
     loss_put(card, "Last training loss", run->loss_last);
@@ -296,6 +296,15 @@ static void training_put(struct card *card, const struct gm_run_facts *run)
     put(card, "- Hash of the job: `%s`\n", gm_hash_hex(hex, &run->job_hash));
     put(card, "- Hash of the trained weights (`params`), before any merging or rounding: `%s`\n",
         gm_hash_hex(hex, &run->params));
+    if (run->doubtful)
+        put(card,
+            "\n**These weights are doubtful.** They include unchecked results of a worker who "
+            "was later caught cheating. `gradmill recheck` resolves the doubt.\n");
+    if (run->profile == GM_PROFILE_PRIVATE) {
+        put(card, "\nThis is a federated job. Its data stayed at the sites, which added secret "
+                  "noise, so it cannot be reproduced.\n");
+        return;
+    }
     put(card, "\n## How to reproduce it\n\n");
     if (run->job != NULL)
         job_put(card, run->job);
@@ -304,10 +313,11 @@ static void training_put(struct card *card, const struct gm_run_facts *run)
                   "Save the file that was submitted as `job.json`.\n");
     put(card, "\n```sh\ngradmill train job.json --out result%s%s\n```\n\n",
         run->merge ? " --merge" : "", run->half ? " --half" : "");
-    put(card,
-        "Unless the job uses the profile `fast/1`, the weights after step %" PRIu64
-        " have the hash above on any machine.\n",
-        run->step);
+    if (gm_profile_is_exact(run->profile))
+        put(card, "The weights after step %" PRIu64 " then have the hash above on any machine%s.\n",
+            run->step, run->doubtful ? ", unless these were forged" : "");
+    else
+        put(card, "Under the profile `fast/1` the hash depends on the devices.\n");
 }
 
 enum gm_status gm_model_card_write(const char *folder, const struct gm_run_facts *run,

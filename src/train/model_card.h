@@ -11,6 +11,8 @@
 struct gm_run_facts {
     const struct gm_job *job; /* NULL: the job file is not at hand, as in `fetch` */
     const char *name;
+    enum gm_profile profile;
+    bool doubtful; /* a worker who was later banned had a part in the weights */
     struct gm_hash job_hash, params;
     uint64_t step, step_count;                    /* the weights are those after `step` */
     float loss_first, loss_last, loss_validation; /* NAN: not known */

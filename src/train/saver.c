@@ -130,6 +130,7 @@ static enum gm_status model_write(struct gm_saver *saver, const char *folder, bo
         GM_TRY(gm_local_write_model(saver->local, path, &saver->params, err));
     const struct gm_run_facts facts = {.job = composed->job,
                                        .name = composed->recipe.name,
+                                       .profile = composed->recipe.profile,
                                        .job_hash = composed->recipe_name,
                                        .params = saver->params,
                                        .step = local->step,

@@ -101,3 +101,7 @@ echo "ok: few workers, thin lines and liars show"
 # A job that divides its shards between two profiles has two gradient programs.
 sed -i 's|"name": "planned",|& "profile": { "tensor25/2": 12, "tensor24/2": 4 },|' "$dir/job.json"
 simulate --workers 4
+
+sed -i 's/"steps": 12,/& "eval_every": 1, "early_stopping": 1,/' "$dir/job.json"
+simulate --workers 4
+[ "$(figure job step)" -eq 12 ] || fail "made-up losses stopped the job: $(cat "$dir/out.json")"

@@ -38,6 +38,7 @@ broker_start
 verify_ends 7
 ask fetch "$job" --out "$dir/fetched" >"$dir/fetch.txt" 2>&1 || fail "fetch ended with $?"
 grep -q 'warning: the weights are doubtful' "$dir/fetch.txt" || fail "fetch gave no warning"
+grep -q "These weights are doubtful" "$dir"/*/README.md || fail "the model card gives no warning"
 [ -s "$dir/fetched/model.safetensors" ] || fail "fetch wrote no weights"
 
 ask status "$job" --wait >"$dir/status.txt" 2>&1 || fail "status --wait ended with $?"

@@ -6,6 +6,7 @@
 #include "broker/schedule/job.h"
 #include "broker/segment/choice.h"
 #include "broker/segment/replay.h"
+#include "job/best.h"
 
 static const char *stage_of(const struct gm_broker_job *job,
                             const struct gm_broker_segment *segment)
@@ -66,6 +67,9 @@ bool gm_broker_segments_text(const struct gm_broker_job *job, char out[static GM
         length += snprintf(out + length, GM_WIRE_TEXT_MAX - (size_t)length,
                            "; %u segment%s being replayed, %u waiting for another key",
                            checked - waiting, gm_text_s(checked - waiting), waiting);
+    if (gm_recipe_saves(&job->recipe) && (tip == NULL || waiting > 0))
+        length += snprintf(out + length, GM_WIRE_TEXT_MAX - (size_t)length,
+                           "; workers that predate checkpoints cannot run its segments");
     if (job->failure[0] != '\0' && tip == NULL)
         (void)snprintf(out + length, GM_WIRE_TEXT_MAX - (size_t)length, "; last failure: %.250s",
                        job->failure);

@@ -48,9 +48,11 @@ static void log_write(const struct gm_fetched *fetched, const char *dir)
 }
 
 static enum gm_status folder_finish(const struct gm_args *args, const struct gm_fetched *fetched,
-                                    const char *dir, struct gm_error *err)
+                                    const char *dir, bool doubtful, struct gm_error *err)
 {
     const struct gm_run_facts facts = {.name = fetched->recipe.name,
+                                       .profile = fetched->recipe.profile,
+                                       .doubtful = doubtful,
                                        .job_hash = fetched->job_hash,
                                        .params = fetched->params,
                                        .step = fetched->step,
@@ -131,9 +133,10 @@ static void result_print(const struct gm_args *args, const struct gm_fetched *fe
     gm_mem_free(file);
     if (!isnan(loss))
         (void)printf("loss    validation %.4f\n", (double)loss);
-    if (worse && !asked && !isnan(loss))
-        (void)printf("best    step %u was better, with a validation loss of %.4f: fetch --best\n",
-                     best.step, (double)best.loss);
+    if (worse && !asked)
+        (void)printf("best    step %u was %s, with a validation loss of %.4f: fetch --best\n",
+                     best.step, isnan(loss) ? "the best one evaluated" : "better",
+                     (double)best.loss);
 }
 
 static enum gm_status weights_fetch(const struct gm_args *args, struct gm_market *market,
@@ -153,7 +156,8 @@ static enum gm_status weights_fetch(const struct gm_args *args, struct gm_market
     if (status == GM_OK)
         status = gm_job_view_get(market, id, &after, err);
     if (status == GM_OK)
-        status = folder_finish(args, &fetched, dir, err);
+        status = folder_finish(args, &fetched, dir,
+                               before.doubtful_steps + after.doubtful_steps > 0, err);
     if (status == GM_OK) {
         const struct gm_job_view *view = before.doubtful_steps > 0 ? &before : &after;
         gm_watch_warn(view);

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/file.h"
 #include "base/mem.h"
 #include "cli/figure.h"
 #include "cli/job_options.h"
@@ -161,6 +162,12 @@ static enum gm_status state_begin(struct train *train, struct gm_error *err)
     if (!gm_args_has(train->args, "--resume"))
         return gm_local_start(train->local, err);
     enum gm_status status = gm_local_resume(train->local, train->dir.checkpoint, err);
+    const uint32_t every = train->composed.recipe.evaluate_every;
+    if (status == GM_OK && every != 0 && train->local->step > every && train->local->best.step == 0)
+        (void)fprintf(stderr,
+                      "gradmill train: warning: an earlier release interrupted this run, so the "
+                      "best step is chosen only from step %u on\n",
+                      train->local->step);
     /* Stopped before its first checkpoint: going on means starting. */
     return status == GM_NOT_FOUND ? gm_local_start(train->local, err) : status;
 }
@@ -198,8 +205,10 @@ static void losses_print(const struct train *train)
     if (local->best.step != 0 && local->best.step != local->step) {
         (void)printf("\nbest    step %u was better, with a validation loss of %.4f",
                      local->best.step, (double)local->best.loss);
-        if (train->saver.keep != 0)
-            (void)printf(": %s/best", train->dir.path);
+        char *folder = gm_path_join(train->dir.path, "best");
+        if (folder != NULL && access(folder, F_OK) == 0)
+            (void)printf(": %s", folder);
+        gm_mem_free(folder);
     }
     (void)putchar('\n');
 }

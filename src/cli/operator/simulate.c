@@ -78,11 +78,26 @@ static enum gm_status options_read(const struct gm_args *args, struct gm_simulat
     return GM_OK;
 }
 
+/* Simulated losses never fall, so early stopping gets all the patience that there is. */
+static enum gm_status job_read(const char *path, struct gm_blob_store *store,
+                               struct gm_composed *out, struct gm_error *err)
+{
+    struct gm_job_source source = {.path = path, .settings = {"train.early_stopping=65536"}};
+    struct gm_job *job;
+    GM_TRY(gm_job_load(path, &job, err));
+    source.setting_count = job->train.early_stopping != 0;
+    if (source.setting_count > 0)
+        (void)fprintf(stderr, "gradmill simulate: %s runs all its steps here, but may stop early\n",
+                      job->name);
+    gm_job_free(job);
+    return gm_compose_source(&source, GM_COMPOSE_OUTLINE, store, out, err);
+}
+
 static enum gm_status jobs_read(const struct gm_args *args, struct jobs *jobs, struct gm_error *err)
 {
     for (size_t i = 0; i < args->operand_count; i++) {
         struct gm_composed *composed = &jobs->composed[i];
-        GM_TRY(gm_compose(args->operands[i], GM_COMPOSE_OUTLINE, jobs->store, composed, err));
+        GM_TRY(job_read(args->operands[i], jobs->store, composed, err));
         jobs->list[jobs->count++] = (struct gm_simulate_job){.recipe = &composed->recipe,
                                                              .programs = &composed->programs,
                                                              .blobs = composed->blobs,
