@@ -92,8 +92,8 @@ static enum gm_status header_refuse(struct gm_bytes header, const char *column,
                             column, size, (const char *)header.data);
     return gm_error_set(err, GM_INVALID,
                         "the first line must be a header, and \"columns\" in \"data\" must say "
-                        "which of its columns to train on, as in {\"prompt\": \"question\", "
-                        "\"completion\": \"answer\"}; the line reads %.*s",
+                        "which of its columns to train on, as in {\"instruction\": \"question\", "
+                        "\"output\": \"answer\"}; the line reads %.*s",
                         size, (const char *)header.data);
 }
 
@@ -209,22 +209,9 @@ static bool has_messages(const char *cell)
 static enum gm_status value_read(const char *field, struct gm_bytes cell, json_t **out,
                                  struct gm_error *err)
 {
-    static const char *const lists[] = {"messages",
-                                        "conversations",
-                                        "tools",
-                                        "functions",
-                                        "input_ids",
-                                        "labels",
-                                        "completion_mask",
-                                        "assistant_masks",
-                                        "attention_mask",
-                                        "history",
-                                        "preferred_output",
-                                        "non_preferred_output",
-                                        NULL};
     static const char *const turns[] = {"prompt", "completion", "chosen", "rejected", NULL};
     const char *text = (const char *)cell.data;
-    const bool list = is_among(field, lists);
+    const bool list = gm_text_record_field_is_list(field);
     int line;
     if ((list && text[0] == '[') || (is_among(field, turns) && has_messages(text))) {
         const enum gm_status status =

@@ -15,6 +15,7 @@ struct import {
     struct gm_text_rows rows;
     struct gm_record_reader *reader;
     uint64_t dropped_before;        /* of the training data, when this is the validation data */
+    uint64_t equal_pairs;           /* whose sides are the same within a sample */
     struct gm_sample_tokens lesson; /* a plain file, or the next part of it */
     struct gm_buf text;             /* of a plain file, not yet tokens */
 };
@@ -99,6 +100,15 @@ static enum gm_status tokens_take(struct import *import, const struct gm_sample_
     return gm_text_rows_add(&import->rows, tokens, alone, err);
 }
 
+static bool sides_equal(const struct gm_record *pair, uint64_t room)
+{
+    const struct gm_buf *a = &pair->tokens.ids, *b = &pair->rejected.ids;
+    const uint64_t most = room * sizeof(uint32_t);
+    const size_t size = a->size_bytes < most ? a->size_bytes : most;
+    return size == (b->size_bytes < most ? b->size_bytes : most) &&
+           memcmp(a->data, b->data, size) == 0;
+}
+
 /* `seq` is TRL's max_length here, which counts the last target, too. */
 static enum gm_status pair_take(struct import *import, const struct gm_record *pair,
                                 struct gm_error *err)
@@ -108,6 +118,7 @@ static enum gm_status pair_take(struct import *import, const struct gm_record *p
     import->facts->tokens += pair->tokens.learned.size_bytes + pair->rejected.learned.size_bytes;
     if (!fit_count(import->facts, fit, room))
         return GM_OK;
+    import->equal_pairs += sides_equal(pair, room);
     return gm_text_rows_add_pair(&import->rows, &pair->tokens, &pair->rejected, err);
 }
 
@@ -304,6 +315,15 @@ static enum gm_status notes_take(struct import *import, struct gm_error *err)
     for (; line != NULL; line = strtok_r(NULL, "\n", &rest))
         note_add(import, line);
     gm_buf_fini(&notes);
+    if (import->equal_pairs > 0) {
+        char text[200];
+        (void)snprintf(text, sizeof text,
+                       "In %" PRIu64
+                       " pair%s, both answers are the same within \"seq\" tokens, so nothing is "
+                       "learned. Remove such pairs, or raise \"seq\" if they differ later.",
+                       import->equal_pairs, import->equal_pairs == 1 ? "" : "s");
+        note_add(import, text);
+    }
     if (!import->rules->validation)
         import->facts->turn_end = gm_record_reader_turn_end(import->reader);
     return status == GM_OK ? GM_OK : gm_error_set(err, status, "not enough memory");
@@ -357,6 +377,7 @@ enum gm_status gm_dataset_import_text(struct gm_blob_store *store, const char *p
     struct import import = {.rules = rules, .facts = facts};
     const struct gm_record_options options = {.model = rules->model,
                                               .vocab = rules->vocab,
+                                              .columns = rules->columns,
                                               .preference = rules->pairs,
                                               .site = rules->site || rules->discreet,
                                               .stored = rules->discreet};

@@ -63,39 +63,6 @@ enum gm_text_format gm_text_format_of(const char *path, const json_t *columns)
 
 /* ---- records ---- */
 
-bool gm_dataset_field_known(const char *name)
-{
-    static const char *const fields[] = {"text",
-                                         "prompt",
-                                         "completion",
-                                         "messages",
-                                         "conversations",
-                                         "instruction",
-                                         "input",
-                                         "output",
-                                         "history",
-                                         "context",
-                                         "response",
-                                         "attention_mask",
-                                         "system",
-                                         "tools",
-                                         "functions",
-                                         "chosen",
-                                         "rejected",
-                                         "preferred_output",
-                                         "non_preferred_output",
-                                         "input_ids",
-                                         "labels",
-                                         "completion_mask",
-                                         "assistant_masks",
-                                         "chat_template_kwargs"};
-    for (size_t i = 0; i < sizeof fields / sizeof *fields; i++) {
-        if (strcmp(name, fields[i]) == 0)
-            return true;
-    }
-    return false;
-}
-
 void gm_records_init(struct gm_records *records, struct gm_text_file *text,
                      enum gm_text_format format, const json_t *columns)
 {

@@ -5,13 +5,27 @@
 
 #include "base/plain_text.h"
 #include "data/text_record_format.h"
+#include "data/text_record_ids.h"
 #include "data/text_record_messages.h"
+#include "data/text_record_nulls.h"
 #include "data/text_record_site.h"
 #include "text/chat_json.h"
 
-enum { ID_BYTES = 4, UNREAD_NAMES_MAX = 32, LABEL_IGNORED = -100 };
+enum { ID_BYTES = 4, UNREAD_NAMES_MAX = 32 };
 
-enum note { NOTE_REASONING, NOTE_PROMPT, NOTE_TURN_END, NOTE_NO_STOP, NOTE_ALPACA, NOTE_COUNT };
+enum note {
+    NOTE_REASONING,
+    NOTE_PROMPT,
+    NOTE_TURN_END,
+    NOTE_NO_STOP,
+    NOTE_ALPACA,
+    NOTE_BLANK,
+    NOTE_NAN,
+    NOTE_RAW_TEXT,
+    NOTE_NULLS_REMOVED,
+    NOTE_NULLS_KEPT,
+    NOTE_COUNT
+};
 
 struct gm_record_reader {
     struct gm_record_options options;
@@ -111,69 +125,6 @@ static enum gm_status site_encode(struct gm_record_reader *reader, const json_t 
     return out->kind == GM_RECORD_CHAT
                ? gm_text_sample_encode(&reader->sample, model->tokenizer, &out->tokens, err)
                : text_encode(reader, true, &out->tokens, err);
-}
-
-/* ---- token ids ---- */
-
-/* Whether the list `key`, if the record has it, lets token `index` be learned. */
-static enum gm_status mask_read(const json_t *record, const char *key, size_t index, bool *set,
-                                struct gm_error *err)
-{
-    const json_t *list = gm_json_field(record, key), *ids = json_object_get(record, "input_ids");
-    const json_t *item = json_array_get(list, index), *id = json_array_get(ids, index);
-    const json_int_t value = json_is_boolean(item) ? json_is_true(item) : json_integer_value(item);
-    if (list == NULL)
-        return GM_OK;
-    if (json_array_size(list) != json_array_size(ids))
-        return gm_error_set(err, GM_INVALID, "\"%s\" has %zu items, but \"input_ids\" has %zu", key,
-                            json_array_size(list), json_array_size(ids));
-    const bool labels = strcmp(key, "labels") == 0;
-    if (labels && !json_equal(item, id) && value != LABEL_IGNORED)
-        return gm_error_set(err, GM_INVALID,
-                            "labels[%zu] is neither -100 nor input_ids[%zu]; as in transformers, "
-                            "labels are not shifted",
-                            index, index);
-    if (!labels && (!(json_is_integer(item) || json_is_boolean(item)) || value < 0 || value > 1))
-        return gm_error_set(err, GM_INVALID, "%s[%zu] is neither 0 nor 1", key, index);
-    *set = *set && value != (labels ? LABEL_IGNORED : 0);
-    return GM_OK;
-}
-
-static enum gm_status ids_encode(struct gm_record_reader *reader, const json_t *record,
-                                 struct gm_error *err)
-{
-    const json_t *ids = json_object_get(record, "input_ids"), *id;
-    const uint32_t vocab = reader->options.vocab;
-    struct gm_sample_tokens *out = &reader->record.tokens;
-    size_t i, next = 0; /* after the last token that is not padding */
-    if (!json_is_array(ids))
-        return gm_error_set(err, GM_INVALID, "\"input_ids\" is %s, expected a list of token ids",
-                            gm_record_type_name(ids));
-    json_array_foreach(ids, i, id)
-    {
-        bool attended = true, learned = true;
-        GM_TRY(mask_read(record, "attention_mask", i, &attended, err));
-        GM_TRY(mask_read(record, "labels", i, &learned, err));
-        if (gm_json_field(record, "labels") == NULL) {
-            GM_TRY(mask_read(record, "completion_mask", i, &learned, err));
-            GM_TRY(mask_read(record, "assistant_masks", i, &learned, err));
-        }
-        if (!attended)
-            continue;
-        if (next > 0 && next < i)
-            return gm_error_set(err, GM_UNSUPPORTED,
-                                "attention_mask[%zu] is 0 between tokens; only padding at either "
-                                "end is supported",
-                                next);
-        next = i + 1;
-        if (!json_is_integer(id) || json_integer_value(id) < 0 || json_integer_value(id) >= vocab)
-            return gm_error_set(err, GM_INVALID,
-                                "input_ids[%zu] is not a token id from 0 to %" PRIu32
-                                "; was it made with this model's tokenizer?",
-                                i, vocab - 1);
-        gm_sample_tokens_add(out, (uint32_t)json_integer_value(id), learned);
-    }
-    return GM_OK;
 }
 
 /* ---- prompts ---- */
@@ -294,6 +245,49 @@ static enum gm_status pair_answer_check(const struct gm_record_messages *message
     return GM_OK;
 }
 
+static bool has_blank_answer(const struct gm_record_messages *messages)
+{
+    const json_t *message, *part;
+    size_t i, k;
+    json_array_foreach(messages->list, i, message)
+    {
+        const json_t *content = json_object_get(message, "content");
+        bool blank = messages->learned.data[i] != 0 && is_blank(gm_json_bytes(content)) &&
+                     json_object_get(message, "tool_calls") == NULL;
+        json_array_foreach(content, k, part)
+        {
+            blank = blank && is_blank(gm_json_bytes(json_object_get(part, "text")));
+        }
+        if (blank && is_blank(gm_json_bytes(json_object_get(message, "reasoning_content"))))
+            return true;
+    }
+    return false;
+}
+
+/* A template that writes reasoning would teach an empty one in place of the record's. */
+static enum gm_status reasoning_refuse(const struct gm_record_reader *reader, const json_t *record,
+                                       struct gm_error *err)
+{
+    static const char *const keys[] = {"reasoning", "reasoning_content", "thinking", "thought"};
+    const json_t *list = reader->messages.list;
+    const json_t *last = json_array_get(list, json_array_size(list) - 1);
+    const char *answer = json_string_value(json_object_get(last, "content"));
+    if (last == NULL || gm_json_is_filled(json_object_get(last, "reasoning_content")) ||
+        (answer != NULL && strstr(answer, "</think>") != NULL))
+        return GM_OK;
+    for (size_t i = 0; i < sizeof keys / sizeof *keys; i++) {
+        if (json_string_length(json_object_get(record, keys[i])) > 0 &&
+            (gm_chat_template_mentions(reader->template, "reasoning_content") ||
+             gm_chat_template_mentions(reader->template, "thinking")))
+            return gm_error_set(err, GM_UNSUPPORTED,
+                                "\"%s\" is not read, so the model would learn not to reason; move "
+                                "it into the assistant's message as \"reasoning_content\", or set "
+                                "it to null in \"columns\"",
+                                keys[i]);
+    }
+    return GM_OK;
+}
+
 /* `index` says which of the answers. */
 static enum gm_status conversation_encode(struct gm_record_reader *reader,
                                           const struct gm_record_format *format, json_t *variables,
@@ -309,6 +303,10 @@ static enum gm_status conversation_encode(struct gm_record_reader *reader,
         GM_TRY(pair_answer_check(messages, count, err));
     if (size == 0)
         return GM_OK;
+    GM_TRY(gm_record_nulls_remove(variables, messages->list, &reader->noted[NOTE_NULLS_REMOVED],
+                                  &reader->noted[NOTE_NULLS_KEPT], err));
+    GM_TRY(reasoning_refuse(reader, format->source, err));
+    reader->noted[NOTE_BLANK] |= index == 0 && has_blank_answer(messages);
     /* A completion of one answer is all that follows the prompt; a longer one may hold the turns
        of users and tools, which are not learned. */
     const bool follows = pair || (format->prompt != NULL && count == 1 && size > 1 &&
@@ -367,19 +365,39 @@ static enum gm_status chat_encode(struct gm_record_reader *reader,
 
 /* ---- notes ---- */
 
+static bool is_nan(const json_t *value)
+{
+    return json_string_length(value) == 3 && (strcmp(json_string_value(value), "NaN") == 0 ||
+                                              strcmp(json_string_value(value), "nan") == 0);
+}
+
+static bool has_answer(const json_t *record)
+{
+    return gm_json_is_filled(json_object_get(record, "conversations")) ||
+           (gm_json_is_filled(json_object_get(record, "instruction")) &&
+            (gm_json_field(record, "output") != NULL || gm_json_field(record, "response") != NULL));
+}
+
 static enum gm_status notes_count(struct gm_record_reader *reader, const json_t *record,
                                   const struct gm_record_format *format, struct gm_error *err)
 {
     const char *key;
     json_t *value;
     reader->noted[NOTE_ALPACA] = format->alpaca_prompt;
-    for (int i = 0; i < NOTE_COUNT; i++)
-        reader->note_counts[i] += reader->noted[i];
+    reader->noted[NOTE_RAW_TEXT] = format->kind == GM_RECORD_TEXT && has_answer(format->source);
+    reader->noted[NOTE_BLANK] |= !format->chat && format->prompt != NULL &&
+                                 reader->record.tokens.ids.size_bytes > 0 &&
+                                 is_blank(gm_json_bytes(format->answers[0]));
     json_object_foreach((json_t *)record, key, value)
     {
-        if (gm_json_is_filled(value) && !gm_record_format_reads(format, key))
-            GM_TRY(gm_json_count(reader->unread, key, err));
+        if (gm_record_format_reads(format, key))
+            reader->noted[NOTE_NAN] |= is_nan(value);
+        else if (gm_json_is_filled(value))
+            GM_TRY(gm_json_count(reader->unread,
+                                 gm_record_column_name(reader->options.columns, key), err));
     }
+    for (int i = 0; i < NOTE_COUNT; i++)
+        reader->note_counts[i] += reader->noted[i];
     json_object_foreach(reader->unread, key, value)
     {
         if (json_object_size(reader->unread_counts) < UNREAD_NAMES_MAX ||
@@ -408,7 +426,20 @@ void gm_record_reader_notes(const struct gm_record_reader *reader, struct gm_buf
         [NOTE_NO_STOP] = "the chat template ends the answer with no special token of this "
                          "tokenizer, so the model may not learn to stop",
         [NOTE_ALPACA] = "the instruction is put into Stanford Alpaca's prompt, because the model "
-                        "has no chat template"};
+                        "has no chat template",
+        [NOTE_BLANK] = "an answer is blank, which teaches the model to stop at once. Remove such "
+                       "records unless you want that",
+        [NOTE_NAN] = "a field is just \"NaN\", which is read as text. If it stands for a missing "
+                     "value, empty the cell or remove the record",
+        [NOTE_RAW_TEXT] =
+            "\"text\" is learned whole, with its prompt and without the chat template, although "
+            "the record also has an instruction or a conversation. To learn only the answers, set "
+            "\"columns\": {\"text\": null} in \"data\"",
+        [NOTE_NULLS_REMOVED] = "tools or tool calls had nulls that their schema does not allow, as "
+                               "exports from Arrow and Parquet do. These were removed",
+        [NOTE_NULLS_KEPT] =
+            "a tool call has a null argument, which is learned because \"tools\" does not describe "
+            "the function. If an export added it, remove it or add \"tools\""};
     const char *key, *joint = "These fields are not read: ";
     const json_t *value;
     char text[320];
@@ -482,7 +513,7 @@ static enum gm_status format_encode(struct gm_record_reader *reader, const json_
     if (format->chat)
         return chat_encode(reader, format, err);
     if (format->kind == GM_RECORD_TOKENS)
-        return ids_encode(reader, record, err);
+        return gm_record_ids_read(record, reader->options.vocab, &reader->record.tokens, err);
     if (format->kind == GM_RECORD_PAIR)
         return text_pair_encode(reader, format, err);
     sample_set(reader, format->prompt, format->answers[0]);
@@ -494,14 +525,11 @@ static enum gm_status format_encode(struct gm_record_reader *reader, const json_
 static enum gm_status record_encode(struct gm_record_reader *reader, const json_t *record,
                                     struct gm_error *err)
 {
-    const struct gm_record_options *options = &reader->options;
-    const bool has_template = json_object_get(options->model->templates, "default") != NULL;
     struct gm_record_format format;
     memset(reader->noted, 0, sizeof reader->noted);
     (void)json_object_clear(reader->unread);
     reader->prompt_ids.size_bytes = 0;
-    enum gm_status status =
-        gm_record_format_find(record, options->preference, has_template, &format, err);
+    enum gm_status status = gm_record_format_find(record, &reader->options, &format, err);
     if (status == GM_OK)
         status = format_encode(reader, record, &format, err);
     if (status == GM_OK)

@@ -25,7 +25,8 @@ struct gm_record {
 struct gm_record_options {
     const struct gm_model_files *model; /* outlives the reader */
     uint32_t vocab;                     /* input_ids are below it; 0: the tokenizer's size */
-    bool preference;                    /* the objective is DPO: all records are pairs */
+    const json_t *columns; /* NULL, or the job's, by which the fields have been renamed */
+    bool preference;       /* the objective is DPO: all records are pairs */
     bool site;   /* read as a federated site does: only built-in templates, and no notes */
     bool stored; /* with `site`: it has taken the records in, so they are not checked again */
 };
@@ -57,5 +58,8 @@ enum gm_status gm_text_record_site_check(const json_t *record, struct gm_error *
 
 /* Whether the object is a record of a text dataset at all. */
 bool gm_text_record_known(const json_t *record);
+
+/* Whether the field always holds a list. */
+bool gm_text_record_field_is_list(const char *name);
 
 #endif

@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <stdio.h>
 
+#include "data/dataset.h"
 #include "data/text_record_messages.h"
 #include "text/chat_json.h"
 
@@ -16,18 +17,108 @@ static bool has(const json_t *record, const char *key)
     return gm_json_field(record, key) != NULL;
 }
 
+/* ---- fields ---- */
+
+/* The formats that compete for a record. */
+enum family { ANY, TEXT, MESSAGES, SHAREGPT, COMPLETION, ALPACA, IDS, FAMILY_COUNT };
+
+static const struct field {
+    const char *name;
+    enum family family;
+    bool leads; /* an object that has it is a record */
+    bool list;
+} fields[] = {{"text", TEXT, true, false},
+              {"messages", MESSAGES, true, true},
+              {"conversations", SHAREGPT, true, true},
+              {"prompt", COMPLETION, true, false},
+              {"completion", COMPLETION, false, false},
+              {"instruction", ALPACA, true, false},
+              {"output", ALPACA, false, false},
+              {"response", ALPACA, false, false},
+              {"input", ANY, false, false},
+              {"context", ANY, false, false},
+              {"history", ANY, false, true},
+              {"input_ids", IDS, true, true},
+              {"labels", ANY, false, true},
+              {"attention_mask", ANY, false, true},
+              {"completion_mask", ANY, false, true},
+              {"assistant_masks", ANY, false, true},
+              {"loss_mask", ANY, false, true},
+              {"chosen", ANY, true, false},
+              {"rejected", ANY, false, false},
+              {"preferred_output", ANY, true, true},
+              {"non_preferred_output", ANY, false, true},
+              {"system", ANY, false, false},
+              {"tools", ANY, false, true},
+              {"functions", ANY, false, true},
+              {"chat_template_kwargs", ANY, false, false}};
+enum { FIELD_COUNT = sizeof fields / sizeof *fields };
+
+static const struct field *field_find(const char *name)
+{
+    for (size_t i = 0; i < FIELD_COUNT; i++) {
+        if (strcmp(name, fields[i].name) == 0)
+            return &fields[i];
+    }
+    return NULL;
+}
+
+bool gm_dataset_field_known(const char *name)
+{
+    return field_find(name) != NULL;
+}
+
+bool gm_text_record_field_is_list(const char *name)
+{
+    const struct field *field = field_find(name);
+    return field != NULL && field->list;
+}
+
 bool gm_text_record_known(const json_t *record)
 {
-    static const char *const keys[] = {"messages",    "prompt",    "text",   "conversations",
-                                       "instruction", "input_ids", "chosen", "preferred_output"};
-    for (size_t i = 0; i < sizeof keys / sizeof *keys; i++) {
-        if (json_object_get(record, keys[i]) != NULL)
+    for (size_t i = 0; i < FIELD_COUNT; i++) {
+        if (fields[i].leads && json_object_get(record, fields[i].name) != NULL)
             return true;
     }
     return false;
 }
 
-/* ---- fields ---- */
+const char *gm_record_column_name(const json_t *columns, const char *field)
+{
+    const char *column = json_string_value(json_object_get(columns, field));
+    return column != NULL ? column : field;
+}
+
+/* A format that the job maps goes before the others, and one with a value before one that has only
+   empty cells. */
+static enum gm_status fields_choose(struct gm_record_format *format, const json_t *record,
+                                    const json_t *columns, struct gm_error *err)
+{
+    enum { FILLED = 1, MAPPED = 2 };
+    int ranks[FAMILY_COUNT] = {0}, best = 0;
+    for (size_t i = 0; i < FIELD_COUNT; i++) {
+        const json_t *value = json_object_get(record, fields[i].name);
+        int *rank = &ranks[fields[i].family];
+        if (value == NULL || fields[i].family == ANY)
+            continue;
+        *rank |= has(columns, fields[i].name) ? MAPPED : 0;
+        *rank |= gm_json_is_filled(value) || json_is_array(value) ? FILLED : 0;
+        best = *rank > best ? *rank : best;
+    }
+    for (size_t i = 0; i < FIELD_COUNT; i++) {
+        const char *name = fields[i].name;
+        const bool aliased = (strcmp(name, "output") == 0 && has(columns, "response")) ||
+                             (strcmp(name, "input") == 0 && has(columns, "context"));
+        const bool loses = (fields[i].family != ANY && ranks[fields[i].family] < best) ||
+                           (aliased && !has(columns, name));
+        if (!loses || !has(record, name))
+            continue;
+        if (format->chosen_fields == NULL)
+            GM_TRY(made(format->chosen_fields = json_copy((json_t *)record), err));
+        (void)json_object_del(format->chosen_fields, name);
+    }
+    return GM_OK;
+}
 
 bool gm_record_format_reads(const struct gm_record_format *format, const char *key)
 {
@@ -70,7 +161,36 @@ static enum gm_status messages_take(struct gm_record_format *format, const json_
     return *out != NULL ? GM_OK : made(*out = json_array(), err);
 }
 
-static enum gm_status unknown(const json_t *record, const char *expected, struct gm_error *err)
+/* The first of `keys` that is a string in the record, or NULL. */
+static const char *string_among(const json_t *record, const char *const *keys)
+{
+    while (*keys != NULL && !json_is_string(json_object_get(record, *keys)))
+        keys++;
+    return *keys;
+}
+
+/* The "columns" that would most likely make a record of the object. */
+static void columns_guess(const json_t *record, char *out, size_t size)
+{
+    static const char *const questions[] = {"instruction", "prompt", "question", "query",
+                                            "problem",     "input",  NULL};
+    static const char *const answers[] = {"output", "response", "completion",
+                                          "answer", "solution", NULL};
+    const char *question = string_among(record, questions), *name;
+    const char *answer = string_among(record, answers);
+    json_t *value;
+    (void)snprintf(out, size, "{\"instruction\": \"%s\", \"output\": \"%s\"%s}",
+                   question != NULL ? question : "question", answer != NULL ? answer : "answer",
+                   has(record, "system_prompt") ? ", \"system\": \"system_prompt\"" : "");
+    json_object_foreach((json_t *)record, name, value)
+    {
+        if (has(json_array_get(value, 0), "role") || has(json_array_get(value, 0), "from"))
+            (void)snprintf(out, size, "{\"messages\": \"%.40s\"}", name);
+    }
+}
+
+static enum gm_status unknown(const json_t *record, const char *expected, const char *columns,
+                              struct gm_error *err)
 {
     char names[160] = "";
     size_t at = 0;
@@ -82,8 +202,10 @@ static enum gm_status unknown(const json_t *record, const char *expected, struct
             at += (size_t)snprintf(names + at, sizeof names - at, "%s\"%.40s\"%s",
                                    at > 0 ? ", " : "", name, json_is_null(value) ? " (null)" : "");
     }
-    return gm_error_set(err, GM_INVALID, "expected %s, found %s", expected,
-                        at > 0 ? names : "an empty object");
+    return gm_error_set(
+        err, GM_INVALID,
+        "expected %s, found %s; \"columns\" in \"data\" can rename fields, as in %s", expected,
+        at > 0 ? names : "an empty object", columns);
 }
 
 /* ---- Alpaca ---- */
@@ -186,14 +308,14 @@ static enum gm_status objective_missing(struct gm_error *err)
 static enum gm_status supervised_find(struct gm_record_format *format, const json_t *record,
                                       bool has_template, struct gm_error *err)
 {
-    const bool masked =
-        has(record, "labels") || has(record, "completion_mask") || has(record, "assistant_masks");
+    const bool masked = has(record, "labels") || has(record, "completion_mask") ||
+                        has(record, "assistant_masks") || has(record, "loss_mask");
     const bool texts = has(record, "messages") || has(record, "prompt") || has(record, "text");
     json_t **answer = &format->answers[0];
     format->kind = GM_RECORD_ANSWER;
     if (has(record, "input_ids") && (masked || !texts)) {
-        static const char *const keys[] = {"input_ids", "labels", "completion_mask",
-                                           "assistant_masks", "attention_mask"};
+        static const char *const keys[] = {"input_ids",       "labels",    "completion_mask",
+                                           "assistant_masks", "loss_mask", "attention_mask"};
         format->kind = GM_RECORD_TOKENS;
         for (size_t i = 0; i < sizeof keys / sizeof *keys; i++)
             (void)take(format, record, keys[i]);
@@ -223,10 +345,12 @@ static enum gm_status supervised_find(struct gm_record_format *format, const jso
         GM_TRY(text_take(format, record, output, false, answer, err));
         return alpaca_prompt_read(format, record, has_template, err);
     }
+    char columns[128];
+    columns_guess(record, columns, sizeof columns);
     return unknown(record,
                    "\"text\", \"messages\", \"conversations\", \"prompt\" and \"completion\", "
                    "\"instruction\" and \"output\", or \"input_ids\"",
-                   err);
+                   columns, err);
 }
 
 /* ---- preference pairs ---- */
@@ -278,14 +402,15 @@ static enum gm_status lists_split(struct gm_record_format *format, struct gm_err
 }
 
 static enum gm_status implicit_prompt_find(struct gm_record_format *format, const json_t *record,
-                                           struct gm_error *err)
+                                           bool has_template, struct gm_error *err)
 {
     static const char *const keys[] = {"question", "query", "input", "context"};
     for (size_t i = 0; i < sizeof keys / sizeof *keys && !format->chat; i++) {
         if (gm_json_is_filled(json_object_get(record, keys[i])))
             return gm_error_set(err, GM_UNSUPPORTED,
-                                "\"%s\" is not read; if it is the prompt, call it \"prompt\"",
-                                keys[i]);
+                                "\"%s\" is not read; if it is the prompt, set \"columns\": "
+                                "{\"%s\": \"%s\"} in \"data\"",
+                                keys[i], has_template ? "instruction" : "prompt", keys[i]);
     }
     GM_TRY(format->chat ? lists_split(format, err) : strings_split(format, err));
     if (!gm_json_is_filled(format->prompt))
@@ -317,12 +442,12 @@ static enum gm_status pair_find(struct gm_record_format *format, const json_t *r
     }
     if (!has(record, "chosen") && !has(record, "rejected"))
         return unknown(record, "\"chosen\" and \"rejected\", since the job's objective is \"dpo\"",
-                       err);
+                       "{\"chosen\": \"better\", \"rejected\": \"worse\"}", err);
     GM_TRY(text_take(format, record, "chosen", true, &format->answers[0], err));
     GM_TRY(text_take(format, record, "rejected", true, &format->answers[1], err));
     /* UltraFeedback has whole conversations, and their prompt once more as a string. */
     if (begins_with_question(format->answers[0]))
-        return implicit_prompt_find(format, record, err);
+        return implicit_prompt_find(format, record, has_template, err);
     if (has(record, "prompt"))
         return text_take(format, record, "prompt", true, &format->prompt, err);
     if (has(record, "messages") || has(record, "conversations"))
@@ -330,17 +455,37 @@ static enum gm_status pair_find(struct gm_record_format *format, const json_t *r
                              &format->prompt, err);
     if (has(record, "instruction"))
         return alpaca_prompt_read(format, record, has_template, err);
-    return implicit_prompt_find(format, record, err);
+    return implicit_prompt_find(format, record, has_template, err);
 }
 
 /* ---- all formats ---- */
+
+static enum gm_status system_refuse(const struct gm_record_format *format, const json_t *columns,
+                                    bool has_template, struct gm_error *err)
+{
+    const char *system = gm_record_column_name(columns, "system");
+    char output[80] = "";
+    if (!has_template)
+        return gm_error_set(err, GM_UNSUPPORTED,
+                            "\"%.40s\" is not read, because the model has no chat template; set "
+                            "\"chat_template\" in the job, or \"system\" to null in \"columns\"",
+                            system);
+    if (format->kind != GM_RECORD_PAIR)
+        (void)snprintf(output, sizeof output, ", \"output\": \"%.40s\"",
+                       gm_record_column_name(columns, "completion"));
+    return gm_error_set(err, GM_UNSUPPORTED,
+                        "\"%.40s\" is not read, because a \"prompt\" string bypasses the chat "
+                        "template; to use it, set \"columns\": {\"system\": \"%.40s\", "
+                        "\"instruction\": \"%.40s\"%s} in \"data\"",
+                        system, system, gm_record_column_name(columns, "prompt"), output);
+}
 
 /* Beside a finished text such fields only describe it. */
 static enum gm_status unread_refuse(const struct gm_record_format *format, const json_t *record,
                                     struct gm_error *err)
 {
     static const char *const media[] = {"images", "image", "videos", "video", "audios", "audio"};
-    static const char *const chat[] = {"system", "tools", "functions", "history"};
+    static const char *const chat[] = {"tools", "functions", "history"};
     const json_t *weight = gm_json_field(record, "weight");
     if (format->kind == GM_RECORD_TEXT || format->kind == GM_RECORD_TOKENS)
         return GM_OK;
@@ -370,12 +515,38 @@ static enum gm_status unread_refuse(const struct gm_record_format *format, const
     return GM_OK;
 }
 
-enum gm_status gm_record_format_find(const json_t *record, bool preference, bool has_template,
+/* DataFrame.to_json writes one object of columns by default, each with its cells by row number. */
+static bool is_data_frame(const json_t *record)
+{
+    const char *name;
+    json_t *column;
+    if (has(record, "columns") && has(record, "data") && !gm_text_record_known(record))
+        return true; /* orient="split" */
+    json_object_foreach((json_t *)record, name, column)
+    {
+        const char *row = json_object_iter_key(json_object_iter(column));
+        if (row == NULL || row[strspn(row, "0123456789")] != '\0')
+            return false;
+    }
+    return json_object_size(record) > 0;
+}
+
+enum gm_status gm_record_format_find(const json_t *record, const struct gm_record_options *options,
                                      struct gm_record_format *out, struct gm_error *err)
 {
-    *out = (struct gm_record_format){.source = record};
+    const bool has_template = json_object_get(options->model->templates, "default") != NULL;
+    const bool preference = options->preference;
+    *out = (struct gm_record_format){0};
+    if (is_data_frame(record))
+        return gm_error_set(err, GM_INVALID,
+                            "this is a whole table as pandas writes it, not a record; save it with "
+                            "to_json(path, orient=\"records\", lines=True)");
+    GM_TRY(fields_choose(out, record, options->columns, err));
+    out->source = record = out->chosen_fields != NULL ? out->chosen_fields : record;
     GM_TRY(preference ? pair_find(out, record, has_template, err)
                       : supervised_find(out, record, has_template, err));
+    if (!out->chat && out->prompt != NULL && gm_json_is_filled(json_object_get(record, "system")))
+        return system_refuse(out, options->columns, has_template, err);
     if (out->chat) {
         out->kind = preference ? GM_RECORD_PAIR : GM_RECORD_CHAT;
         if (gm_json_is_filled(json_object_get(record, "system")))
@@ -391,6 +562,7 @@ enum gm_status gm_record_format_find(const json_t *record, bool preference, bool
 
 void gm_record_format_fini(struct gm_record_format *format)
 {
+    json_decref(format->chosen_fields);
     json_decref(format->system);
     json_decref(format->prompt);
     json_decref(format->answers[0]);

@@ -10,23 +10,27 @@ enum { GM_RECORD_FIELDS_MAX = 16 };
    gm_record_messages_add takes. */
 struct gm_record_format {
     enum gm_record_kind kind;
-    bool chat;            /* it goes through the chat template */
-    bool alpaca_prompt;   /* the instruction is in Alpaca's own prompt, for lack of a template */
-    json_t *system;       /* NULL, or a string that is not empty */
-    json_t *prompt;       /* NULL: the text, or all the assistant's messages, are learned */
-    json_t *answers[2];   /* the second is a pair's rejected one */
-    const json_t *source; /* the object that may have tools */
+    bool chat;             /* it goes through the chat template */
+    bool alpaca_prompt;    /* the instruction is in Alpaca's own prompt, for lack of a template */
+    json_t *system;        /* NULL, or a string that is not empty */
+    json_t *prompt;        /* NULL: the text, or all the assistant's messages, are learned */
+    json_t *answers[2];    /* the second is a pair's rejected one */
+    json_t *chosen_fields; /* NULL, or the record without the fields of formats that lost */
+    const json_t *source;  /* the object that may have tools */
     const char *read[GM_RECORD_FIELDS_MAX]; /* the fields of the record that this stands for */
     size_t read_count;
 };
 
 /* GM_UNSUPPORTED names a field that is not read and would change what is learned. Call
    gm_record_format_fini in every case. */
-enum gm_status gm_record_format_find(const json_t *record, bool preference, bool has_template,
+enum gm_status gm_record_format_find(const json_t *record, const struct gm_record_options *options,
                                      struct gm_record_format *out,
                                      struct gm_error *err) GM_MUST_USE;
 void gm_record_format_fini(struct gm_record_format *format);
 
 bool gm_record_format_reads(const struct gm_record_format *format, const char *key);
+
+/* The name that the user's files have for a field. */
+const char *gm_record_column_name(const json_t *columns, const char *field);
 
 #endif

@@ -286,6 +286,10 @@ static enum gm_status weight_read(json_t *message, uint8_t *learned, struct gm_e
     *learned = *learned != 0 && answers && flag == 1;
     if (answers || flag == 0) /* otherwise it is named as unread */
         (void)json_object_del(message, "weight");
+    if (*learned != 0 && json_is_false(json_object_get(message, "label")))
+        return gm_error_set(
+            err, GM_UNSUPPORTED,
+            "\"label\": false is not read; \"weight\": 0 leaves a message out of the loss");
     for (size_t i = 0; i < sizeof others / sizeof *others; i++) {
         const json_t *value = json_object_get(message, others[i]);
         if (gm_json_is_filled(value) && flag_of(value) != *learned)

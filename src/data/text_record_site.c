@@ -178,6 +178,10 @@ static enum gm_status messages_check(const json_t *list, struct gm_error *err)
             !(json_is_number(weight) && (value == 0 || value == 1)))
             status = gm_error_set(err, GM_UNSUPPORTED,
                                   "at a federated site \"weight\" must be the number 0 or 1");
+        if (status == GM_OK && gm_json_has_role(message, "assistant") &&
+            (weight == NULL || value != 0) && json_is_false(json_object_get(message, "label")))
+            status = gm_error_set(err, GM_UNSUPPORTED,
+                                  "\"label\": false is not read; use \"weight\": 0");
         if (status != GM_OK)
             return gm_error_at(err, status, "message %zu", i + 1);
     }

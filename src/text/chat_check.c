@@ -20,13 +20,17 @@ void gm_chat_check_on_read(void *ctx, const json_t *object, const char *key)
 {
     struct gm_chat_check *check = ctx;
     char name[KEY_SIZE];
+    const bool is_call =
+        json_object_get(object, "role") == NULL && (json_object_get(object, "function") != NULL ||
+                                                    json_object_get(object, "arguments") != NULL);
     if (key != NULL && (strcmp(key, "role") == 0 || strcmp(key, "content") == 0))
         return;
     const bool matters = object == check->variables ? key == NULL || strcmp(key, "tools") == 0
                                                     : json_object_size(object) > 2 &&
                                                           json_object_get(object, "role") != NULL;
-    if (matters &&
-        json_object_set_new_nocheck(check->reads, read_key(name, object, key), json_true()) != 0)
+    if ((matters || (is_call && object != check->variables)) &&
+        json_object_set_new_nocheck(check->reads, read_key(name, object, matters ? key : NULL),
+                                    json_true()) != 0)
         check->out_of_memory = true;
 }
 
@@ -35,6 +39,16 @@ static bool was_read(const struct gm_chat_check *check, const json_t *object, co
     char name[KEY_SIZE];
     return json_object_get(check->reads, read_key(name, object, key)) != NULL ||
            json_object_get(check->reads, read_key(name, object, NULL)) != NULL;
+}
+
+/* Some templates write only the first call. Names do not show that if a function is called twice.
+ */
+static bool skips_calls(const struct gm_chat_check *check, const json_t *calls)
+{
+    size_t read = 0;
+    for (size_t i = 0; i < json_array_size(calls); i++)
+        read += was_read(check, json_array_get(calls, i), NULL);
+    return read > 0 && read < json_array_size(calls);
 }
 
 enum gm_status gm_chat_check_unread(const struct gm_chat_check *check, json_t *unread,
@@ -47,6 +61,12 @@ enum gm_status gm_chat_check_unread(const struct gm_chat_check *check, json_t *u
     size_t i;
     json_array_foreach(check->messages, i, message)
     {
+        /* It got past gm_chat_check_text because its words are in another text, too. */
+        if (!check->writes_reasoning &&
+            gm_json_is_filled(json_object_get(message, "reasoning_content")) &&
+            !was_read(check, message, "reasoning_content") &&
+            !was_read(check, message, "thinking") && !was_read(check, message, "reasoning"))
+            GM_TRY(gm_json_count(unread, "messages[].reasoning_content", err));
         json_object_foreach(message, key, value)
         {
             char name[KEY_SIZE];
@@ -164,6 +184,8 @@ static enum gm_status message_check(const struct gm_chat_check *check, const jso
     if (calls != NULL &&
         !(was_read(check, message, "tool_calls") && names_are_written(*written, calls)))
         return lost("its \"tool_calls\"", err);
+    if (skips_calls(check, calls))
+        return lost("one of its \"tool_calls\"", err);
     if (!is_written(&aside, field)) {
         if (!is_history || !check->writes_reasoning)
             return lost("its reasoning (\"reasoning_content\" or \"thinking\")", err);

@@ -299,5 +299,12 @@ Test(text, of_preferences_has_a_pair_in_each_row)
     cr_assert_arr_eq(rows[1][0], targets, sizeof targets);
     cr_assert_eq(rows[1][1][2 * SEQ - 2], j);
     cr_assert(place.facts.dropped == 1 && place.facts.cut == 2 && place.facts.targets == 11);
+    cr_assert_null(strstr(place.facts.notes, "the same"));
+    put(&place, "a.csv", "prompt,chosen,rejected\nq,z,z\nq,xjkvzqxj,xjkvzqxk\nq,z,x\n");
+    cr_assert_eq(gm_dataset_import_text(place.store, gm_folder_path(&place.folder, "a.csv"), &rules,
+                                        &place.facts, &set, &err),
+                 GM_OK, "%s", err.text);
+    gm_dataset_fini(&set);
+    cr_assert_not_null(strstr(place.facts.notes, "In 2 pairs, both answers are the same"));
     place_close(&place);
 }

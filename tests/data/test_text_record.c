@@ -344,6 +344,82 @@ Test(text_record, pairs_share_their_prompt)
                             {CHAT(USER("q")), "!since the job's objective is \"dpo\""}));
 }
 
+/* Whether the record, alone in a dataset, gets a note with this text. */
+static bool is_noted(const char *template, const char *record, const char *text)
+{
+    struct place place;
+    struct gm_buf notes;
+    place_open(&place, template, (struct gm_record_options){0});
+    (void)shown(&place, record);
+    gm_buf_init(&notes, SIZE_MAX);
+    gm_record_reader_notes(place.reader, &notes);
+    gm_buf_append(&notes, "", 1);
+    const bool found = strstr((const char *)notes.data, text) != NULL;
+    gm_buf_fini(&notes);
+    place_close(&place);
+    return found;
+}
+
+#define CALL_OF(arguments) "{'function': {'name': 'f', 'arguments': {" arguments "}}}"
+#define CALLING(calls)     USER("q") "," ANSWER_WITH("", "'tool_calls': [" calls "]")
+
+Test(text_record, nulls_that_a_schema_does_not_allow_are_removed)
+{
+    static const char record[] =
+        "{'tools': [{'name': 'f', 'strict': null, 'parameters': {'properties': {'default': null, "
+        "'a': {'type': 'string'}, 'b': {'type': ['string', 'null'], 'default': null}}}}], "
+        "'messages': [" CALLING(CALL_OF("'a': null, 'b': null, 'default': null")) "]}";
+    CHECK(TOOLS, {record, "!{\"name\": \"f\", \"parameters\": {\"properties\": {\"a\""},
+          {record, "!\"default\": null}}}}]"}, {record, "!\"arguments\": {\"b\": null}"});
+    cr_expect(is_noted(TOOLS, record, "In 1 record, tools or tool calls had nulls"));
+    cr_expect(is_noted(TOOLS, CHAT(CALLING(CALL_OF("'a': null"))), "has a null argument"));
+}
+
+Test(text_record, what_would_change_the_loss_is_honoured_or_refused)
+{
+    CHECK(
+        EACH(TURN("{{ m.content }}{{ m.tool_calls[0].function | tojson if m.tool_calls else '' }}"))
+            ASKS,
+        {CHAT(CALLING(CALL_OF("'a': 1") "," CALL_OF("'a': 2"))), "!one of its \"tool_calls\""});
+    CHECK(TOOLS, {CHAT(CALLING(CALL_OF("'a': 1") "," CALL_OF("'a': 2"))), "!{\"a\": 2}"});
+    CHECK(THINKS, {"{'input_ids': [97, 98], 'loss_mask': [0, 1]}", "a{{b}}"},
+          {"{'input_ids': [97, 98], 'labels': [-100, 98], 'completion_mask': [0, 1]}", "a{{b}}"},
+          {"{'input_ids': [97, 98], 'labels': [97, 98], 'completion_mask': [0, 1]}",
+           "!completion_mask[0] is 0"},
+          {"{'reasoning': 'why', 'messages': [" USER("q") "," ANSWER("a") "]}",
+           "!\"reasoning\" is not read"},
+          {CHAT(USER("q") "," ANSWER_WITH("a", "'label': false")), "!\"label\": false"});
+}
+
+Test(text_record, doubtful_records_are_counted)
+{
+    cr_expect(is_noted(PLAIN, "{'prompt': 'q', 'completion': ' '}", "an answer is blank"));
+    cr_expect(is_noted(PLAIN, "{'instruction': 'q', 'output': ''}", "an answer is blank"));
+    cr_expect(!is_noted(TOOLS, CHAT(CALLING(CALL_OF(""))), "an answer is blank"));
+    cr_expect(is_noted(PLAIN, "{'instruction': 'q', 'input': 'NaN', 'output': 'a'}", "\"NaN\""));
+    cr_expect(
+        is_noted(PLAIN, "{'instruction': 'q', 'output': 'a', 'text': 't'}", "{\"text\": null}"));
+    cr_expect(is_noted(PLAIN, CHAT(USER("q") "," ANSWER_WITH("why so", "'thinking': 'why'")),
+                       "messages[].reasoning_content"));
+}
+
+Test(text_record, mapped_and_filled_fields_decide_the_format)
+{
+    json_t *columns = record_parse("{'prompt': 'question', 'completion': 'answer'}");
+    examples_check(PLAIN, (struct gm_record_options){.columns = columns},
+                   EXAMPLES({"{'prompt': 'q', 'completion': 'a', 'messages': [" USER("old") "]}",
+                             "<|bos|>q{{a<|eos|>}}"},
+                            {"{'prompt': 'q', 'completion': 'a', 'system': 's'}",
+                             "!\"instruction\": \"question\", \"output\": \"answer\"}"}));
+    json_decref(columns);
+    CHECK(PLAIN, {"{'text': 't', 'prompt': '', 'completion': ''}", "<|bos|>{{t<|eos|>}}"},
+          {"{'text': '', 'instruction': 'q', 'output': 'a'}", Q("q") A("a")},
+          {"{'prompt': 'q', 'response': 'a'}",
+           "!{\"instruction\": \"prompt\", \"output\": \"response\"}"},
+          {"{'conversation': [" USER("q") "]}", "!{\"messages\": \"conversation\"}"},
+          {"{'prompt': {'0': 'q'}, 'completion': {'0': 'a'}}", "!orient=\"records\""});
+}
+
 Test(text_record, unread_fields_and_the_end_of_turns_are_told)
 {
     struct place place;
