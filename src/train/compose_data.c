@@ -58,7 +58,7 @@ static enum gm_status columns_check(const struct gm_job *job, struct gm_error *e
             return gm_json_fail(job->doc, gm_json_path(path, "data.columns", field), GM_INVALID,
                                 err,
                                 "is no field of a record; the field comes first and its column "
-                                "second, as in {\"prompt\": \"question\"}");
+                                "second, as in {\"instruction\": \"question\"}");
     }
     return GM_OK;
 }
