@@ -97,4 +97,33 @@ GM_KERNEL void gm_k_padding(gm_u64 count, GM_GLOBAL const float *x, GM_GLOBAL co
         y[sample * n + i] = ids[sample] == id ? 0.0f : gm_f32_canonical(x[sample * n + i]);
 }
 
+#define GM_SAMPLE_BEGINS 0x80000000u /* in the first token of each sample of a packed row */
+
+/* Item: a row of x (B, n). */
+GM_KERNEL void gm_k_unpack(gm_u64 count, GM_GLOBAL const gm_u32 *x, GM_GLOBAL gm_u32 *ids,
+                           GM_GLOBAL gm_u32 *offsets, gm_u64 n GM_ITEM_PARAMS)
+{
+    gm_u64 row = GM_ID(0);
+    if (row >= count)
+        return;
+    gm_u32 offset = 0;
+    for (gm_u64 at = row * n; at < (row + 1) * n; at++) {
+        offset = (x[at] & GM_SAMPLE_BEGINS) != 0 ? 0 : offset;
+        ids[at] = x[at] & ~GM_SAMPLE_BEGINS;
+        offsets[at] = offset++;
+    }
+}
+
+/* A window of 0 wraps around to no limit. Item: (column, row). */
+GM_KERNEL void gm_k_first_keys(gm_u64 count, GM_GLOBAL const gm_u32 *offsets,
+                               GM_GLOBAL gm_u32 *first, gm_u64 n, gm_u32 window GM_ITEM_PARAMS)
+{
+    gm_u64 i = GM_ID(0);
+    gm_u64 at = GM_ID(1) * n + i;
+    if (i >= count)
+        return;
+    gm_u32 back = offsets[at] < window - 1 ? offsets[at] : window - 1;
+    first[at] = back < (gm_u32)i ? (gm_u32)i - back : 0;
+}
+
 #endif

@@ -78,6 +78,25 @@ void gm_lower_padding(struct gm_lowering *l)
     gm_lower_attr_u32(l, 0);
 }
 
+void gm_lower_unpack(struct gm_lowering *l)
+{
+    gm_lower_launch(l, GM_KERNEL_unpack, gm_tensor_rows(l->inputs[0]), 1);
+    gm_lower_in(l, 0);
+    gm_lower_out(l, 0);
+    gm_lower_out(l, 1);
+    gm_lower_u64(l, gm_tensor_cols(l->inputs[0]));
+}
+
+void gm_lower_first_keys(struct gm_lowering *l)
+{
+    uint64_t n = gm_tensor_cols(l->inputs[0]);
+    gm_lower_launch(l, GM_KERNEL_first_keys, n, gm_tensor_rows(l->inputs[0]));
+    gm_lower_in(l, 0);
+    gm_lower_out(l, 0);
+    gm_lower_u64(l, n);
+    gm_lower_attr_u32(l, 0);
+}
+
 /* `links`: a plain kernel, or a group kernel of so many samples. */
 static void embedding_grad(struct gm_lowering *l, enum gm_kernel links, uint64_t group_samples)
 {

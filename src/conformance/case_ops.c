@@ -272,6 +272,20 @@ static void make_padding(struct gm_case *c)
     gm_case_attr(c, gm_draw_u32(&c->draw) % 2);
 }
 
+/* The top bit is set in one token of five. */
+static void make_unpack(struct gm_case *c)
+{
+    const uint64_t samples = gm_case_dim(c, 3, 20);
+    gm_case_input(c, GM_FILL_TARGET, 1000, DIMS(samples, gm_case_dim(c, 50, 700)));
+}
+
+static void make_first_keys(struct gm_case *c)
+{
+    const uint64_t samples = gm_case_dim(c, 3, 20);
+    gm_case_input(c, GM_FILL_TARGET, 60, DIMS(samples, gm_case_dim(c, 50, 700)));
+    gm_case_attr(c, c->seed % 3 * gm_draw_range(&c->draw, 1, 20));
+}
+
 static void make_norm(struct gm_case *c)
 {
     uint64_t n = columns(c);
@@ -550,6 +564,8 @@ const struct gm_case_op gm_case_ops[] = {
     {GM_OP_TOKEN_LOSSES, make_cross_entropy, ULPS(8), true, gm_reference_token_losses, NULL},
     {GM_OP_TOKEN_LOSSES_GRAD, make_token_losses_grad, ULPS(4), false,
      gm_reference_token_losses_grad, NULL},
+    {GM_OP_UNPACK, make_unpack, 0, true, gm_reference_unpack, NULL},
+    {GM_OP_FIRST_KEYS, make_first_keys, 0, false, gm_reference_first_keys, NULL},
 };
 
 const uint32_t gm_case_op_count = sizeof gm_case_ops / sizeof *gm_case_ops;

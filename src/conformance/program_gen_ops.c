@@ -150,6 +150,11 @@ static void embedding(struct gm_gen *gen)
     gm_value index;
     if (gm_gen_random(gen, 2) == 0) {
         index = gm_gen_index(gen, vocab, 2, ids);
+        if (vocab % 2 == 0) {
+            index = gm_gen_node(gen, GM_OP_UNPACK, 1, &index, NULL);
+            gm_gen_sink(gen,
+                        gm_gen_node(gen, GM_OP_FIRST_KEYS, 1, (gm_value[]){index + 1}, &vocab));
+        }
     } else {
         uint64_t scores[] = {ids[0], ids[1], vocab};
         gm_value x = gm_gen_fresh(gen, 3, scores);

@@ -293,6 +293,24 @@ void gm_reference_padding(const struct gm_case *c, double *const *in, double *co
     out[0][i] = c->attrs[1] != 0 && in[1][i / n] == (double)c->attrs[0] ? 0 : in[0][i];
 }
 
+void gm_reference_unpack(const struct gm_case *c, double *const *in, double *const *out)
+{
+    uint64_t n = gm_tensor_cols(IN(0));
+    EACH_OUT(i)
+    {
+        out[0][i] = fmod(in[0][i], 0x1p31);
+        out[1][i] = in[0][i] >= 0x1p31 || i % n == 0 ? 0 : out[1][i - 1] + 1;
+    }
+}
+
+void gm_reference_first_keys(const struct gm_case *c, double *const *in, double *const *out)
+{
+    uint64_t n = gm_tensor_cols(IN(0));
+    double window = c->attrs[0] != 0 ? (double)c->attrs[0] : INFINITY;
+    EACH_OUT(i)
+    out[0][i] = fmax(0, fmax((double)(i % n) - in[0][i], (double)(i % n) - window + 1));
+}
+
 void gm_reference_learning_rate(const struct gm_case *c, double *const *in, double *const *out)
 {
     double step = in[0][0], lr = attr(c, 1), low = attr(c, 2);

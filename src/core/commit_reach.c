@@ -254,6 +254,9 @@ struct gm_reach_need gm_reach_need(const struct gm_program *program, const struc
     case GM_OP_LAYERNORM_GRAD_W:
     case GM_OP_RMSNORM_GRAD_W:
         return norm_grad_w(node, reach, slot);
+    case GM_OP_UNPACK:
+    case GM_OP_FIRST_KEYS:
+        return slot == 0 ? once(reach == GM_REACH_TILE ? GM_REACH_ROWS : GM_REACH_WHOLE) : NOTHING;
     case GM_OP_PADDING:
         return slot == 0 ? once(reach) : slot == 1 ? number_per_row(reach) : NOTHING;
     case GM_OP_ROPE_ANGLES:

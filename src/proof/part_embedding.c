@@ -59,3 +59,16 @@ void gm_part_padding(struct gm_part *part)
     gm_part_take(part, 0, part->wanted);
     gm_part_take_flat(part, 1, part->wanted.row_first, part->wanted.row_count);
 }
+
+/* Rows of indices are short, so they are taken from their beginning. */
+void gm_part_unpack(struct gm_part *part)
+{
+    const struct gm_region *w = &part->wanted;
+    gm_part_take(part, 0, gm_part_rows(w->row_first, w->row_count, w->col_first + w->col_count));
+    part->at_col = w->col_first;
+}
+
+void gm_part_first_keys(struct gm_part *part)
+{
+    gm_part_unpack(part);
+}
