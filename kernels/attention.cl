@@ -1,6 +1,7 @@
 /* Attention: q (B, T, H*D), k and v (B, T, G*D), head h reads head h / (H/G) of k and v. A causal
-   query sees the keys up to its own position; masked keys take no part. Scores are computed again
-   wherever they are needed, so no T x T buffer exists.
+   query sees the keys up to its own position, from the one that `first` (B, T) names if there is
+   that operand; masked keys take no part. Scores are computed again wherever they are needed, so no
+   T x T buffer exists.
 
    These texts define the bits. They are parallel over queries or keys, heads, and chunks of the
    head's dimensions; faster ones keep a tile of scores instead of computing it per chunk. */
@@ -19,6 +20,18 @@ GM_FN gm_u64 gm_attention_keys(gm_u64 t_count, gm_u64 query, gm_u32 causal)
     return causal ? query + 1 : t_count;
 }
 
+/* The value of the argument `causal` that says that `first` is to be read. */
+#define GM_ATTENTION_FROM_FIRST 2u
+
+/* The first key of a query in the sequence that begins at `row`. A query always sees itself. */
+GM_FN gm_u64 gm_attention_first(GM_GLOBAL const gm_u32 *first, gm_u64 row, gm_u64 query,
+                                gm_u32 causal)
+{
+    if (causal != GM_ATTENTION_FROM_FIRST)
+        return 0;
+    return first[row + query] < query ? first[row + query] : query;
+}
+
 /* Where head `head` of row (batch, t) starts in a tensor (B, T, heads * D). */
 GM_FN gm_u64 gm_attention_at(gm_u64 row, gm_u64 heads, gm_u64 head, gm_u64 head_dim)
 {
@@ -33,8 +46,9 @@ GM_FN float gm_attention_score(GM_GLOBAL const float *q, GM_GLOBAL const float *
 
 /* What the kernels take besides their tensors, and hand on. */
 #define GM_ATTENTION_SHAPE                                                                         \
-    gm_u64 t_count, gm_u64 heads, gm_u64 kv_heads, gm_u64 head_dim, gm_u32 causal, float scale
-#define GM_ATTENTION_GIVEN t_count, heads, kv_heads, head_dim, causal, scale
+    gm_u64 t_count, gm_u64 heads, gm_u64 kv_heads, gm_u64 head_dim, gm_u32 causal, float scale, \
+ GM_GLOBAL const gm_u32 *first
+#define GM_ATTENTION_GIVEN t_count, heads, kv_heads, head_dim, causal, scale, first
 
 /* m and l (B, H, T). Item: (query, batch * heads + head). */
 GM_FN void gm_attention_stats_item(gm_u64 count, GM_GLOBAL const float *q, GM_GLOBAL const float *k,
@@ -46,18 +60,21 @@ GM_FN void gm_attention_stats_item(gm_u64 count, GM_GLOBAL const float *q, GM_GL
     gm_u64 row = plane / heads * t_count;
     gm_u64 head = plane % heads;
     gm_u64 kv_head = head / (heads / kv_heads);
+    gm_u64 from = gm_attention_first(first, row, query, causal);
     gm_u64 keys = gm_attention_keys(t_count, query, causal);
     GM_GLOBAL const float *q_at = q + gm_attention_at(row + query, heads, head, head_dim);
     GM_GLOBAL const float *k_at = k + gm_attention_at(row, kv_heads, kv_head, head_dim);
     gm_u64 k_step = kv_heads * head_dim;
 
-    float best = gm_attention_score(q_at, k_at, head_dim, scale, tc);
-    for (gm_u64 j = 1; j < keys; j++)
+    float best = gm_attention_score(q_at, k_at + from * k_step, head_dim, scale, tc);
+    for (gm_u64 j = from + 1; j < keys; j++)
         best = gm_f32_max(best, gm_attention_score(q_at, k_at + j * k_step, head_dim, scale, tc));
     best = gm_f32_max_end(best);
     struct gm_sum sum;
     gm_sum_begin(&sum);
-    for (gm_u64 j = 0; j < keys; j++) {
+    for (gm_u64 j = 0; j < from; j++)
+        gm_sum_skip(&sum);
+    for (gm_u64 j = from; j < keys; j++) {
         float s = gm_attention_score(q_at, k_at + j * k_step, head_dim, scale, tc);
         gm_sum_add(&sum, gm_f32_exp(s - best));
     }
@@ -149,6 +166,7 @@ GM_FN void gm_attention_item(gm_u64 count, GM_GLOBAL const float *q, GM_GLOBAL c
     gm_u64 row = plane / heads * t_count;
     gm_u64 head = plane % heads;
     gm_u64 kv_head = head / (heads / kv_heads);
+    gm_u64 from = gm_attention_first(first, row, query, causal);
     gm_u64 keys = gm_attention_keys(t_count, query, causal);
     gm_u64 q_first = gm_attention_at(row + query, heads, head, head_dim);
     gm_u64 k_first = gm_attention_at(row, kv_heads, kv_head, head_dim);
@@ -157,7 +175,7 @@ GM_FN void gm_attention_item(gm_u64 count, GM_GLOBAL const float *q, GM_GLOBAL c
 
     struct gm_attention_chunk c;
     gm_attention_chunk_begin(&c, item % chunks, head_dim);
-    for (gm_u64 j = 0; j < keys; j++) {
+    for (gm_u64 j = from; j < keys; j++) {
         gm_u64 at = k_first + j * k_step;
         float e = gm_f32_exp(gm_attention_score(q + q_first, k + at, head_dim, scale, tc) - best);
         gm_attention_chunk_term(&c, j, e, v + at, tc);
@@ -224,6 +242,7 @@ GM_FN void gm_attention_grad_q_item(gm_u64 count, GM_GLOBAL const float *q,
     gm_u64 row = plane / heads * t_count;
     gm_u64 head = plane % heads;
     gm_u64 kv_head = head / (heads / kv_heads);
+    gm_u64 from = gm_attention_first(first, row, query, causal);
     gm_u64 keys = gm_attention_keys(t_count, query, causal);
     gm_u64 q_first = gm_attention_at(row + query, heads, head, head_dim);
     gm_u64 k_first = gm_attention_at(row, kv_heads, kv_head, head_dim);
@@ -232,7 +251,7 @@ GM_FN void gm_attention_grad_q_item(gm_u64 count, GM_GLOBAL const float *q,
 
     struct gm_attention_chunk c;
     gm_attention_chunk_begin(&c, item % chunks, head_dim);
-    for (gm_u64 j = 0; j < keys; j++) {
+    for (gm_u64 j = from; j < keys; j++) {
         gm_u64 at = k_first + j * k_step;
         float s = gm_attention_score(q + q_first, k + at, head_dim, scale, tc);
         float p = gm_attention_p(s, m[stat], l[stat]);
@@ -292,6 +311,8 @@ GM_FN void gm_attention_grad_kv_item(gm_u64 count, GM_GLOBAL const float *q,
     gm_attention_chunk_begin(&c_v, chunk, head_dim);
     for (gm_u64 head = kv_head * group; head < (kv_head + 1) * group; head++) {
         for (gm_u64 i = causal ? key : 0; i < t_count; i++) {
+            if (key < gm_attention_first(first, row, i, causal))
+                continue;
             gm_u64 q_at = gm_attention_at(row + i, heads, head, head_dim);
             gm_u64 stat = (batch * heads + head) * t_count + i;
             float s = gm_attention_score(q + q_at, k + at, head_dim, scale, tc);
@@ -340,7 +361,8 @@ GM_KERNEL void gm_k_attention_grad_kv_tc(gm_u64 count, GM_GLOBAL const float *q,
 
 /* ---- the newest positions alone ----
    q (B, T, H*D), k and v (B, T, G*D) of positions past, past + 1, ..., behind the first `past` rows
-   of past_k and past_v (B, room, G*D). Terms and their order are those of the whole sequence. */
+   of past_k and past_v (B, room, G*D). Terms and their order are those of the whole sequence,
+   and so is `first` (B, room + T). */
 
 GM_FN gm_u64 gm_attention_past(GM_GLOBAL const gm_u32 *positions, gm_u64 room)
 {
@@ -354,7 +376,7 @@ GM_KERNEL void gm_k_attention_next_scores(gm_u64 count, GM_GLOBAL const float *q
                                           GM_GLOBAL const gm_u32 *positions,
                                           GM_GLOBAL float *scores, gm_u64 room, gm_u64 t_count,
                                           gm_u64 heads, gm_u64 kv_heads, gm_u64 head_dim,
-                                          float scale GM_ITEM_PARAMS)
+float scale, GM_GLOBAL const gm_u32 *first, gm_u32 causal GM_ITEM_PARAMS)
 {
     gm_u64 key = GM_ID(0);
     gm_u64 query = GM_ID(1) % t_count;
@@ -363,6 +385,8 @@ GM_KERNEL void gm_k_attention_next_scores(gm_u64 count, GM_GLOBAL const float *q
         return;
     gm_u64 plane = GM_ID(1) / t_count;
     gm_u64 batch = plane / heads;
+    if (key < gm_attention_first(first, batch * (room + t_count), past + query, causal))
+        return;
     gm_u64 head = plane % heads;
     gm_u64 kv_head = head / (heads / kv_heads);
     gm_u64 row = key < past ? batch * room + key : batch * t_count + (key - past);
@@ -376,20 +400,23 @@ GM_KERNEL void gm_k_attention_next_scores(gm_u64 count, GM_GLOBAL const float *q
 /* exp(s - m) in place of the scores, and their sums. Item: (batch * heads + head) * T + query. */
 GM_KERNEL void gm_k_attention_next_weights(gm_u64 count, GM_GLOBAL const gm_u32 *positions,
                                            GM_GLOBAL float *scores, GM_GLOBAL float *l, gm_u64 room,
-                                           gm_u64 t_count GM_ITEM_PARAMS)
+                                           gm_u64 t_count, gm_u64 heads, GM_GLOBAL const gm_u32 *first, gm_u32 causal GM_ITEM_PARAMS)
 {
     gm_u64 item = GM_ID(0);
     if (item >= count)
         return;
     gm_u64 keys = gm_attention_past(positions, room) + item % t_count + 1;
+    gm_u64 from = gm_attention_first(first, item / t_count / heads * (room + t_count), keys - 1, causal);
     GM_GLOBAL float *s = scores + item * (room + t_count);
-    float best = s[0];
-    for (gm_u64 j = 1; j < keys; j++)
+    float best = s[from];
+    for (gm_u64 j = from + 1; j < keys; j++)
         best = gm_f32_max(best, s[j]);
     best = gm_f32_max_end(best);
     struct gm_sum sum;
     gm_sum_begin(&sum);
-    for (gm_u64 j = 0; j < keys; j++) {
+    for (gm_u64 j = 0; j < from; j++)
+        gm_sum_skip(&sum);
+    for (gm_u64 j = from; j < keys; j++) {
         s[j] = gm_f32_exp(s[j] - best);
         gm_sum_add(&sum, s[j]);
     }
@@ -401,7 +428,7 @@ GM_KERNEL void gm_k_attention_next(gm_u64 count, GM_GLOBAL const float *v,
                                    GM_GLOBAL const float *past_v, GM_GLOBAL const gm_u32 *positions,
                                    GM_GLOBAL const float *weights, GM_GLOBAL const float *l,
                                    GM_GLOBAL float *o, gm_u64 room, gm_u64 t_count, gm_u64 heads,
-                                   gm_u64 kv_heads, gm_u64 head_dim GM_ITEM_PARAMS)
+                                   gm_u64 kv_heads, gm_u64 head_dim, GM_GLOBAL const gm_u32 *first, gm_u32 causal GM_ITEM_PARAMS)
 {
     if (GM_ID(0) >= count)
         return;
@@ -411,6 +438,7 @@ GM_KERNEL void gm_k_attention_next(gm_u64 count, GM_GLOBAL const float *v,
     gm_u64 head = plane % heads;
     gm_u64 kv_head = head / (heads / kv_heads);
     gm_u64 past = gm_attention_past(positions, room);
+    gm_u64 from = gm_attention_first(first, batch * (room + t_count), past + query, causal);
     gm_u64 step = kv_heads * head_dim;
     GM_GLOBAL const float *e = weights + GM_ID(1) * (room + t_count);
     GM_GLOBAL const float *old =
@@ -419,9 +447,9 @@ GM_KERNEL void gm_k_attention_next(gm_u64 count, GM_GLOBAL const float *v,
 
     struct gm_attention_chunk c;
     gm_attention_chunk_begin(&c, GM_ID(0), head_dim);
-    for (gm_u64 j = 0; j < past; j++)
+    for (gm_u64 j = from; j < past; j++)
         gm_attention_chunk_term(&c, j, e[j], old + j * step, 0);
-    for (gm_u64 j = 0; j <= query; j++)
+    for (gm_u64 j = from > past ? from - past : 0; j <= query; j++)
         gm_attention_chunk_term(&c, past + j, e[past + j], now + j * step, 0);
     gm_u64 at = gm_attention_at(batch * t_count + query, heads, head, head_dim) + c.first;
     for (gm_u64 d = 0; d < c.size; d++)

@@ -18,14 +18,28 @@ static struct shape shape(const struct gm_lowering *l)
     return s;
 }
 
+/* Where an optional last operand is absent the kernels do not read it, and are given another. */
+static void append_last_input(struct gm_lowering *l)
+{
+    gm_lower_in(l, l->node->input_count - 1);
+}
+
+static void append_next_first(struct gm_lowering *l)
+{
+    append_last_input(l);
+    gm_lower_u32(l, gm_node_has_first(l->node) ? GM_ATTENTION_FROM_FIRST : 1);
+}
+
 static void append_shape(struct gm_lowering *l, const struct shape *s)
 {
+    const uint32_t causal = (uint32_t)l->node->attrs[CAUSAL];
     gm_lower_u64(l, s->t_count);
     gm_lower_u64(l, s->heads);
     gm_lower_u64(l, s->kv_heads);
     gm_lower_u64(l, s->head_dim);
-    gm_lower_attr_u32(l, CAUSAL);
+    gm_lower_u32(l, gm_node_has_first(l->node) ? GM_ATTENTION_FROM_FIRST : causal);
     gm_lower_attr_f32(l, SCALE);
+    append_last_input(l);
 }
 
 static void append_next_shape(struct gm_lowering *l, const struct shape *s, uint64_t room)
@@ -104,12 +118,15 @@ void gm_lower_attention_next(struct gm_lowering *l)
     gm_lower_scratch(l, weights);
     append_next_shape(l, &s, room);
     gm_lower_attr_f32(l, 2);
+    append_next_first(l);
     gm_lower_launch(l, GM_KERNEL_attention_next_weights, queries, 1);
     gm_lower_in(l, POSITIONS);
     gm_lower_scratch(l, weights);
     gm_lower_scratch(l, sums);
     gm_lower_u64(l, room);
     gm_lower_u64(l, s.t_count);
+    gm_lower_u64(l, s.heads);
+    append_next_first(l);
     gm_lower_launch(l, GM_KERNEL_attention_next, s.chunks, queries);
     gm_lower_in(l, V);
     gm_lower_in(l, PAST_V);
@@ -118,6 +135,7 @@ void gm_lower_attention_next(struct gm_lowering *l)
     gm_lower_scratch(l, sums);
     gm_lower_out(l, 0);
     append_next_shape(l, &s, room);
+    append_next_first(l);
 }
 
 void gm_lower_rope_angles(struct gm_lowering *l)

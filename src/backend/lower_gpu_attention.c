@@ -76,7 +76,7 @@ static void append_shape(struct gm_lowering *l, const struct shape *s)
 bool gm_lower_gpu_attention(const struct gm_tuning *tuning, struct gm_lowering *l)
 {
     struct shape s = shape_of(l);
-    if (!fits(&s))
+    if (!fits(&s) || gm_node_has_first(l->node))
         return false;
     struct chunks chunks = chunks_of(tuning, GM_TUNING_ATTENTION, &s);
     uint64_t planes = s.batch * s.heads;
@@ -191,7 +191,7 @@ static void lower_grad_kv(struct gm_lowering *l, const struct shape *s, struct c
 bool gm_lower_gpu_attention_grad(const struct gm_tuning *tuning, struct gm_lowering *l)
 {
     struct shape s = shape_of(l);
-    if (!fits(&s))
+    if (!fits(&s) || gm_node_has_first(l->node))
         return false;
     uint64_t dots = gm_lower_scratch_new(l, s.batch * s.heads * s.t_count);
     lower_dots(l, &s, dots);
@@ -234,7 +234,7 @@ bool gm_lower_gpu_tensor_attention(const struct gm_tuning *tuning, struct gm_low
     const struct shape s = shape_of(l);
     uint64_t rows[3];
     (void)tuning;
-    if (!fits_tensor(&s))
+    if (!fits_tensor(&s) || gm_node_has_first(l->node))
         return false;
     for (uint32_t i = 0; i < 3; i++)
         rows[i] = lower_rows(l, &s, i);
@@ -265,7 +265,7 @@ bool gm_lower_gpu_tensor_attention_grad(const struct gm_tuning *tuning, struct g
     const struct shape s = shape_of(l);
     uint64_t rows[4];
     (void)tuning;
-    if (!fits_tensor(&s))
+    if (!fits_tensor(&s) || gm_node_has_first(l->node))
         return false;
     const uint64_t dots = gm_lower_scratch_new(l, s.batch * s.heads * s.t_count);
     lower_dots(l, &s, dots);

@@ -105,7 +105,7 @@ static void append_shape(const struct attention *s, uint64_t planes)
 bool gm_lower_vector_attention(const struct gm_tuning *tuning, struct gm_lowering *l)
 {
     struct attention s = attention(tuning, l);
-    if (!fits(&s))
+    if (!fits(&s) || gm_node_has_first(l->node))
         return false;
     uint64_t planes = s.batch * s.heads;
     uint64_t k_panels = pack(&s, 1, s.kv_heads);
@@ -182,7 +182,7 @@ static void lower_grad_kv(const struct attention *s, uint64_t dots)
 bool gm_lower_vector_attention_grad(const struct gm_tuning *tuning, struct gm_lowering *l)
 {
     struct attention s = attention(tuning, l);
-    if (!fits(&s))
+    if (!fits(&s) || gm_node_has_first(l->node))
         return false;
     uint64_t dots = lower_dots(&s);
     lower_grad_q(&s, dots);

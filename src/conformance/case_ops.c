@@ -566,6 +566,12 @@ const struct gm_case_op gm_case_ops[] = {
      gm_reference_token_losses_grad, NULL},
     {GM_OP_UNPACK, make_unpack, 0, true, gm_reference_unpack, NULL},
     {GM_OP_FIRST_KEYS, make_first_keys, 0, false, gm_reference_first_keys, NULL},
+    {GM_OP_ATTENTION, gm_case_make_attention_first, ULPS(16), true, gm_reference_attention,
+     "attention_first"},
+    {GM_OP_ATTENTION_GRAD, gm_case_make_attention_grad_first, ULPS(32), false,
+     gm_reference_attention_grad, "attention_grad_first"},
+    {GM_OP_ATTENTION_NEXT, gm_case_make_attention_next_first, ULPS(16), false,
+     gm_reference_attention_next, "attention_next_first"},
 };
 
 const uint32_t gm_case_op_count = sizeof gm_case_ops / sizeof *gm_case_ops;

@@ -151,9 +151,10 @@ struct attention {
     uint64_t batch, t, heads, kv_heads, d;
     bool causal;
     double scale;
+    const double *first; /* NULL: none */
 };
 
-static struct attention attention(const struct gm_case *c)
+static struct attention attention(const struct gm_case *c, double *const *in)
 {
     struct attention a = {.batch = IN(0)->dims[0],
                           .t = IN(0)->dims[1],
@@ -162,8 +163,14 @@ static struct attention attention(const struct gm_case *c)
                           .causal = c->attrs[2] != 0,
                           .scale = attr(c, 3)};
     a.d = IN(0)->dims[2] / a.heads;
+    a.first = gm_node_has_first(&c->program->nodes[0]) ? in[c->input_count - 1] : NULL;
     return a;
 }
+
+#define EACH_KEY(j, a, b, i)                                                                       \
+    for (uint64_t j =                                                                              \
+             (a)->first == NULL ? 0 : (uint64_t)fmin((a)->first[(b) * (a)->t + (i)], (double)(i)); \
+         j < ((a)->causal ? (i) + 1 : (a)->t); j++)
 
 /* Offsets of a query's row and of a key's. */
 static uint64_t q_at(const struct attention *a, uint64_t b, uint64_t h, uint64_t i)
@@ -187,13 +194,12 @@ static double dot(const double *x, const double *y, uint64_t n)
 static void attention_row(const struct attention *a, double *const *in, double *const *out,
                           uint64_t b, uint64_t h, uint64_t i)
 {
-    uint64_t keys = a->causal ? i + 1 : a->t;
     const double *q = in[0] + q_at(a, b, h, i);
     double *o = out[0] + q_at(a, b, h, i);
     double m = -INFINITY, l = 0;
-    EACH(j, keys) m = fmax(m, a->scale * dot(q, in[1] + k_at(a, b, h, j), a->d));
+    EACH_KEY(j, a, b, i) m = fmax(m, a->scale * dot(q, in[1] + k_at(a, b, h, j), a->d));
     EACH(d, a->d) o[d] = 0;
-    EACH(j, keys)
+    EACH_KEY(j, a, b, i)
     {
         double e = exp(a->scale * dot(q, in[1] + k_at(a, b, h, j), a->d) - m);
         l += e;
@@ -206,7 +212,7 @@ static void attention_row(const struct attention *a, double *const *in, double *
 
 void gm_reference_attention(const struct gm_case *c, double *const *in, double *const *out)
 {
-    struct attention a = attention(c);
+    struct attention a = attention(c, in);
     EACH(b, a.batch)
     EACH(h, a.heads)
     EACH(i, a.t) attention_row(&a, in, out, b, h, i);
@@ -227,6 +233,8 @@ void gm_reference_attention_next(const struct gm_case *c, double *const *in, dou
         EACH(turn, 2) /* the maximum first */
         EACH(j, past + i + 1)
         {
+            if (c->input_count > 6 && j < past + i && (double)j < in[6][b * (room + t) + past + i])
+                continue;
             uint64_t row = (j < past ? b * room + j : b * t + j - past) * kv + column;
             double s = attr(c, 2) * dot(q, in[j < past ? 3 : 1] + row, d);
             m = fmax(m, s);
@@ -241,10 +249,9 @@ void gm_reference_attention_next(const struct gm_case *c, double *const *in, dou
 static void attention_grad_row(const struct attention *a, double *const *in, double *const *out,
                                uint64_t b, uint64_t h, uint64_t i)
 {
-    uint64_t keys = a->causal ? i + 1 : a->t;
     uint64_t at = q_at(a, b, h, i), stat = (b * a->heads + h) * a->t + i;
     double total = dot(in[6] + at, in[3] + at, a->d);
-    EACH(j, keys)
+    EACH_KEY(j, a, b, i)
     {
         uint64_t kv = k_at(a, b, h, j);
         double s = a->scale * dot(in[0] + at, in[1] + kv, a->d);
@@ -261,7 +268,7 @@ static void attention_grad_row(const struct attention *a, double *const *in, dou
 
 void gm_reference_attention_grad(const struct gm_case *c, double *const *in, double *const *out)
 {
-    struct attention a = attention(c);
+    struct attention a = attention(c, in);
     EACH(j, 3) zero(c, (uint32_t)j, out);
     EACH(b, a.batch)
     EACH(h, a.heads)

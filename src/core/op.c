@@ -31,13 +31,31 @@ bool gm_op_multiplies(enum gm_op op)
     return gm_op_find(op)->heavy && op != GM_OP_ATTENTION_NEXT;
 }
 
+bool gm_node_has_first(const struct gm_node *node)
+{
+    return (node->op == GM_OP_ATTENTION || node->op == GM_OP_ATTENTION_GRAD ||
+            node->op == GM_OP_ATTENTION_NEXT) &&
+           node->input_count > OPS[node->op]->input_count_min;
+}
+
 void gm_op_set_add(struct gm_op_set *set, enum gm_op op)
 {
     set->bytes[op / 8] |= (uint8_t)(1u << op % 8);
 }
 
+void gm_op_set_add_program(struct gm_op_set *set, const struct gm_program *program)
+{
+    for (uint32_t i = 0; i < program->node_count; i++) {
+        gm_op_set_add(set, program->nodes[i].op);
+        if (gm_node_has_first(&program->nodes[i]))
+            gm_op_set_add(set, (enum gm_op)GM_OP_SET_FIRST_KEY);
+    }
+}
+
 void gm_op_set_add_known(struct gm_op_set *set)
 {
+    assert(OPS[GM_OP_SET_FIRST_KEY] == NULL);
+    gm_op_set_add(set, (enum gm_op)GM_OP_SET_FIRST_KEY);
     for (int number = 0; number < GM_OP_LIMIT; number++) {
         if (OPS[number] != NULL && !OPS[number]->planned)
             gm_op_set_add(set, (enum gm_op)number);

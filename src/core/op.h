@@ -40,6 +40,8 @@ struct gm_op_call {
 };
 
 struct gm_builder; /* core/program.h */
+struct gm_program; /* core/program.h */
+struct gm_node;    /* core/program.h */
 struct gm_grad;    /* core/autodiff.h */
 
 struct gm_op_desc {
@@ -73,12 +75,20 @@ struct gm_op_desc {
 const struct gm_op_desc *gm_op_find(uint64_t number);
 /* Whether its products add up as tensor cores add, where the profile says so. */
 bool gm_op_multiplies(enum gm_op op);
+/* Whether it is an attention, of any of the three kinds, with the optional last operand that gives
+   each query a first key. */
+bool gm_node_has_first(const struct gm_node *node);
 
 /* Operations by their numbers: number n is bit n % 8 of byte n / 8. */
 struct gm_op_set {
     uint8_t bytes[GM_OP_LIMIT / 8];
 };
+/* No operation has this number. In a set it stands for the operand of gm_node_has_first, which is
+   younger than the operations that take it. */
+enum { GM_OP_SET_FIRST_KEY = 76 };
 void gm_op_set_add(struct gm_op_set *set, enum gm_op op);
+/* Adds all that one must know to run the program. */
+void gm_op_set_add_program(struct gm_op_set *set, const struct gm_program *program);
 /* Adds all that this program knows. */
 void gm_op_set_add_known(struct gm_op_set *set);
 /* Whether all of `part` are in `whole`. */

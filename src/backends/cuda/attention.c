@@ -15,7 +15,7 @@ bool gm_cuda_attention_serves(const struct gm_cuda_device *device, const struct 
                               const struct gm_node *node)
 {
     return (node->op == GM_OP_ATTENTION || node->op == GM_OP_ATTENTION_GRAD) &&
-           device->tuning.kind == GM_TUNING_GPU &&
+           !gm_node_has_first(node) && device->tuning.kind == GM_TUNING_GPU &&
            q_of(program, node)->dims[2] == HEAD_DIM * node->attrs[HEADS];
 }
 

@@ -63,8 +63,7 @@ static enum gm_status memory_add(struct gm_broker_job *job, enum gm_task_kind ki
         job->flops[kind] = gm_program_flops(program);
     if (gm_cost_house_flops(program) > job->house_flops[kind])
         job->house_flops[kind] = gm_cost_house_flops(program);
-    for (uint32_t i = 0; i < program->node_count; i++)
-        gm_op_set_add(&job->operations[kind], program->nodes[i].op);
+    gm_op_set_add_program(&job->operations[kind], program);
     if (program->profile != GM_PROFILE_EXACT)
         job->features[kind] |= GM_FEATURE_TENSOR;
     if (program->profile >= GM_PROFILE_TENSOR25)

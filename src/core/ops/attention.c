@@ -4,7 +4,7 @@
 #include <inttypes.h>
 
 enum { HEADS, KV_HEADS, CAUSAL, SCALE };
-enum { Q, K, V, PAST_K, PAST_V, POSITIONS };
+enum { Q, K, V, PAST_K, PAST_V, POSITIONS, NEXT_FIRST };
 
 /* q, k and v; all operations here start with them, heads and kv_heads. */
 static enum gm_status want_qkv(const struct gm_op_desc *desc, const struct gm_op_call *call,
@@ -26,6 +26,18 @@ static enum gm_status want_qkv(const struct gm_op_desc *desc, const struct gm_op
     return gm_rule_want_desc(desc, call, 2, &kv, err);
 }
 
+/* The optional last operand of attention and of its gradient. */
+static enum gm_status want_first(const struct gm_op_desc *desc, const struct gm_op_call *call,
+                                 struct gm_error *err)
+{
+    if (call->input_count == desc->input_count_min)
+        return GM_OK;
+    struct gm_tensor_desc first = gm_tensor_desc_make(GM_DTYPE_U32, 2, call->inputs[Q].dims);
+    GM_TRY(gm_rule_want_attr(desc, call, CAUSAL, call->attrs[CAUSAL] != 0, err,
+                             "1 with the operand first"));
+    return gm_rule_want_desc(desc, call, desc->input_count_min, &first, err);
+}
+
 /* m and l: one number per query and head. */
 static struct gm_tensor_desc per_query(const struct gm_op_call *call)
 {
@@ -38,6 +50,7 @@ static enum gm_status infer_attention(const struct gm_op_call *call, struct gm_t
                                       struct gm_error *err)
 {
     GM_TRY(want_qkv(&gm_op_desc_attention, call, err));
+    GM_TRY(want_first(&gm_op_desc_attention, call, err));
     outputs[0] = call->inputs[0];
     outputs[1] = per_query(call);
     outputs[2] = outputs[1];
@@ -48,8 +61,10 @@ static enum gm_status infer_grad(const struct gm_op_call *call, struct gm_tensor
                                  struct gm_error *err)
 {
     const struct gm_op_desc *desc = &gm_op_desc_attention_grad;
-    GM_TRY(gm_rule_want_f32(desc, call, err));
+    for (uint32_t i = 0; i < desc->input_count_min; i++)
+        GM_TRY(gm_rule_want_dtype(desc, call, i, GM_DTYPE_F32, err));
     GM_TRY(want_qkv(desc, call, err));
+    GM_TRY(want_first(desc, call, err));
     struct gm_tensor_desc numbers = per_query(call);
     GM_TRY(gm_rule_want_desc(desc, call, 3, &call->inputs[0], err));
     GM_TRY(gm_rule_want_desc(desc, call, 4, &numbers, err));
@@ -74,6 +89,10 @@ static enum gm_status infer_next(const struct gm_op_call *call, struct gm_tensor
     GM_TRY(gm_rule_want_desc(desc, call, PAST_K, &past, err));
     GM_TRY(gm_rule_want_desc(desc, call, PAST_V, &past, err));
     GM_TRY(gm_rule_want_vector(desc, call, POSITIONS, GM_DTYPE_U32, q->dims[1], err));
+    const uint64_t whole[] = {q->dims[0], past.dims[1] + q->dims[1]};
+    struct gm_tensor_desc first = gm_tensor_desc_make(GM_DTYPE_U32, 2, whole);
+    if (call->input_count > NEXT_FIRST)
+        GM_TRY(gm_rule_want_desc(desc, call, NEXT_FIRST, &first, err));
     outputs[0] = *q;
     return GM_OK;
 }
@@ -87,7 +106,7 @@ static uint64_t flops_next(const struct gm_op_call *call, const struct gm_tensor
 }
 
 /* Query-key pairs that take part times q's columns: every pair costs two operations per column and
-   product. */
+   product. Costs go by shapes, so pairs that `first` hides count too. */
 static uint64_t pair_cost(const struct gm_op_call *call, uint64_t products)
 {
     const struct gm_tensor_desc *q = &call->inputs[0];
@@ -120,9 +139,11 @@ static enum gm_status differentiate(struct gm_grad *grad, struct gm_error *err)
                          gm_rule_output(grad, 0),
                          gm_rule_output(grad, 1),
                          gm_rule_output(grad, 2),
-                         grad->output_gradients[0]};
-    gm_value dq =
-        gm_builder_node(grad->builder, GM_OP_ATTENTION_GRAD, 7, inputs, grad->node->attrs, 0, NULL);
+                         grad->output_gradients[0],
+                         in[grad->node->input_count - 1]};
+    const uint32_t count = gm_node_has_first(grad->node) ? 8 : 7;
+    gm_value dq = gm_builder_node(grad->builder, GM_OP_ATTENTION_GRAD, count, inputs,
+                                  grad->node->attrs, 0, NULL);
     for (uint32_t i = 0; i < 3 && dq != GM_VALUE_NONE; i++)
         grad->input_gradients[i] = dq + i;
     return GM_OK;
@@ -140,8 +161,8 @@ const struct gm_op_desc gm_op_desc_attention = {
     .op = GM_OP_ATTENTION,
     .name = "attention",
     .input_count_min = 3,
-    .input_count_max = 3,
-    .inputs = {"q", "k", "v"},
+    .input_count_max = 4,
+    .inputs = {"q", "k", "v", "first"},
     .output_count = 3,
     .attr_count = 4,
     .attrs = ATTENTION_ATTRS,
@@ -155,8 +176,8 @@ const struct gm_op_desc gm_op_desc_attention_grad = {
     .op = GM_OP_ATTENTION_GRAD,
     .name = "attention_grad",
     .input_count_min = 7,
-    .input_count_max = 7,
-    .inputs = {"q", "k", "v", "o", "m", "l", "do"},
+    .input_count_max = 8,
+    .inputs = {"q", "k", "v", "o", "m", "l", "do", "first"},
     .output_count = 3,
     .attr_count = 4,
     .attrs = ATTENTION_ATTRS,
@@ -169,8 +190,8 @@ const struct gm_op_desc gm_op_desc_attention_next = {
     .op = GM_OP_ATTENTION_NEXT,
     .name = "attention_next",
     .input_count_min = 6,
-    .input_count_max = 6,
-    .inputs = {"q", "k", "v", "past_k", "past_v", "positions"},
+    .input_count_max = 7,
+    .inputs = {"q", "k", "v", "past_k", "past_v", "positions", "first"},
     .output_count = 1,
     .attr_count = 3,
     .attrs = {{"heads", GM_ATTR_U64, 1 << 16},
