@@ -188,6 +188,7 @@ static void end_find(struct gm_model_files *voice, const json_t *config, const j
                                       : GM_TOKEN_NONE;
     gm_model_files_stop_add(voice, voice->end);
     stops_add(voice, model);
+    stops_add(voice, json_object_get(model, "text_config"));
     stops_add(voice, use);
     if (voice->end == GM_TOKEN_NONE && voice->stop_count > 0)
         voice->end = voice->stops[0];

@@ -6,6 +6,9 @@
 
 #define CONTRACTIONS "(?i:'s|'t|'re|'ve|'m|'ll|'d)"
 #define SPACES       "\\s*[\\r\\n]+|\\s+(?!\\S)|\\s+"
+#define LEAD         "[^\\r\\n\\p{L}\\p{N}]?"
+#define UPPER        "[\\p{Lu}\\p{Lt}\\p{Lm}\\p{Lo}\\p{M}]"
+#define LOWER        "[\\p{Ll}\\p{Lm}\\p{Lo}\\p{M}]"
 
 static const struct rule {
     const char *regex;
@@ -13,19 +16,25 @@ static const struct rule {
                         line ends belong to what is before them */
     bool marks;      /* belong to letters */
     uint8_t numbers; /* in a row at most; 0: any, and a space may begin them */
+    bool cased;      /* a capital after a small letter begins a word; contractions belong to the
+                        word before them, and slashes to the line ends before them */
 } rules[] = {
     [GM_PRETOKENIZE_GPT2] =
         {"'s|'t|'re|'ve|'m|'ll|'d| ?\\p{L}+| ?\\p{N}+| ?[^\\s\\p{L}\\p{N}]+|\\s+(?!\\S)|\\s+",
-         false, false, 0},
+         false, false, 0, false},
     [GM_PRETOKENIZE_LLAMA3] = {CONTRACTIONS "|[^\\r\\n\\p{L}\\p{N}]?\\p{L}+|\\p{N}{1,3}|"
                                             " ?[^\\s\\p{L}\\p{N}]+[\\r\\n]*|" SPACES,
-                               true, false, 3},
+                               true, false, 3, false},
     [GM_PRETOKENIZE_QWEN2] = {CONTRACTIONS "|[^\\r\\n\\p{L}\\p{N}]?\\p{L}+|\\p{N}|"
                                            " ?[^\\s\\p{L}\\p{N}]+[\\r\\n]*|" SPACES,
-                              true, false, 1},
+                              true, false, 1, false},
     [GM_PRETOKENIZE_QWEN35] = {CONTRACTIONS "|[^\\r\\n\\p{L}\\p{N}]?[\\p{L}\\p{M}]+|\\p{N}|"
                                             " ?[^\\s\\p{L}\\p{M}\\p{N}]+[\\r\\n]*|" SPACES,
-                               true, true, 1},
+                               true, true, 1, false},
+    [GM_PRETOKENIZE_O200K] = {LEAD UPPER "*" LOWER "+" CONTRACTIONS "?|" LEAD UPPER "+" LOWER
+                                         "*" CONTRACTIONS
+                                         "?|\\p{N}{1,3}| ?[^\\s\\p{L}\\p{N}]+[\\r\\n/]*|" SPACES,
+                              true, false, 3, true},
 };
 
 bool gm_pretokenize_find(const char *regex, enum gm_pretokenize *out)
@@ -75,7 +84,7 @@ static size_t contraction(const struct rule *rule, struct gm_bytes text)
 {
     static const char *const ends[] = {"s", "t", "re", "ve", "m", "ll", "d"};
     const uint8_t fold = rule->modern ? 0x20 : 0;
-    if (text.data[0] != '\'')
+    if (text.size_bytes == 0 || text.data[0] != '\'')
         return 0;
     for (size_t i = 0; i < sizeof ends / sizeof *ends; i++) {
         size_t size = strlen(ends[i]), same = 0;
@@ -106,15 +115,52 @@ static size_t spaces(const struct rule *rule, struct gm_bytes text)
     return at == text.size_bytes || last == 0 ? at : last;
 }
 
+/* Whether any one character may stand before a word of letters. */
+static bool may_lead(struct mark first)
+{
+    return first.class != GM_CHAR_LETTER && first.class != GM_CHAR_NUMBER && first.code != '\r' &&
+           first.code != '\n';
+}
+
+/* Marks and letters without case count as both capitals and small letters. Returns where capitals
+   and then at least one small letter end, or 0; *capitals_end is where the capitals do. */
+static size_t small_end(struct gm_bytes text, size_t at, size_t *capitals_end)
+{
+    const struct rule *with_marks = &rules[GM_PRETOKENIZE_QWEN35];
+    size_t end = 0;
+    bool small = false;
+    for (struct mark next; (next = look(with_marks, text, at)).class == GM_CHAR_LETTER;) {
+        const enum gm_char_case kind = gm_char_case(next.code);
+        if (small && kind == GM_CASE_UPPER)
+            break;
+        small = small || kind == GM_CASE_LOWER;
+        at += next.size;
+        end = kind == GM_CASE_UPPER ? end : at;
+    }
+    *capitals_end = at;
+    return end;
+}
+
+/* The expression's alternatives in their order. A mark may lead a word, or else be one. */
+static size_t cased_word(const struct rule *rule, struct gm_bytes text, struct mark first)
+{
+    const size_t from = may_lead(first) ? first.size : 0;
+    size_t capitals_end, end = small_end(text, from, &capitals_end);
+    if (end == 0 && gm_char_class(first.code) == GM_CHAR_MARK)
+        end = first.size;
+    if (end == 0 && capitals_end > from)
+        end = capitals_end;
+    if (end == 0)
+        return 0;
+    return end + contraction(rule, (struct gm_bytes){text.data + end, text.size_bytes - end});
+}
+
 /* Letters, numbers, or what is neither; the first character or, where it may stand before them, the
    second decides. */
 static size_t word(const struct rule *rule, struct gm_bytes text, struct mark first)
 {
     const bool space = first.code == ' ';
-    const bool leads = rule->modern
-                           ? first.class != GM_CHAR_LETTER && first.class != GM_CHAR_NUMBER &&
-                                 first.code != '\r' && first.code != '\n'
-                           : space;
+    const bool leads = rule->modern ? may_lead(first) : space;
     struct mark second = look(rule, text, first.size);
     if (leads && second.size > 0 && second.class == GM_CHAR_LETTER)
         return run_end(rule, text, first.size, GM_CHAR_LETTER, SIZE_MAX);
@@ -129,7 +175,8 @@ static size_t word(const struct rule *rule, struct gm_bytes text, struct mark fi
     if (end == from)
         return 0;
     while (rule->modern && end < text.size_bytes &&
-           (text.data[end] == '\r' || text.data[end] == '\n'))
+           (text.data[end] == '\r' || text.data[end] == '\n' ||
+            (rule->cased && text.data[end] == '/')))
         end++;
     return end;
 }
@@ -148,8 +195,9 @@ size_t gm_pretokenize_next(enum gm_pretokenize cut, struct gm_bytes text)
         return at;
     }
     const struct rule *rule = &rules[cut];
-    size_t size = contraction(rule, text);
+    const struct mark first = look(rule, text, 0);
+    size_t size = rule->cased ? cased_word(rule, text, first) : contraction(rule, text);
     if (size == 0)
-        size = word(rule, text, look(rule, text, 0));
+        size = word(rule, text, first);
     return size > 0 ? size : spaces(rule, text);
 }

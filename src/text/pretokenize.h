@@ -9,9 +9,10 @@
 enum gm_pretokenize {
     GM_PRETOKENIZE_NONE,   /* all is one word */
     GM_PRETOKENIZE_GPT2,   /* also SmolLM2, after digits are cut out */
-    GM_PRETOKENIZE_LLAMA3, /* also SmolLM3, Mistral's newer ones */
+    GM_PRETOKENIZE_LLAMA3, /* also SmolLM3, Phi-4, OLMo 2 and 3 */
     GM_PRETOKENIZE_QWEN2,  /* also Qwen 2.5 and 3 */
     GM_PRETOKENIZE_QWEN35,
+    GM_PRETOKENIZE_O200K,       /* Phi-4-mini */
     GM_PRETOKENIZE_SPACES,      /* before a space that follows something else */
     GM_PRETOKENIZE_EVERY_SPACE, /* before each space */
 };

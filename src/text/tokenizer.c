@@ -33,6 +33,8 @@ static enum gm_status words_encode(struct encode *encode, struct gm_bytes text)
     for (size_t at = 0, size; at < text.size_bytes; at += size) {
         struct gm_bytes rest = part(text, at, text.size_bytes);
         size = gm_pretokenize_next(encode->tokenizer->cut, rest);
+        while (size < rest.size_bytes && encode->tokenizer->joins_space[rest.data[size - 1]])
+            size += gm_pretokenize_next(encode->tokenizer->cut, part(rest, size, rest.size_bytes));
         GM_TRY(
             gm_bpe_word(&encode->tokenizer->bpe, &encode->room, part(rest, 0, size), encode->ids));
     }
@@ -314,7 +316,8 @@ static uint32_t code_before(struct gm_bytes text, size_t at)
     return gm_utf8_read(part(text, from, at), &code) == 0 ? 0 : code;
 }
 
-/* Whatever the rule, a word of letters ends where no letter follows, and no rule looks back. */
+/* A word of letters ends where no letter follows, unless it takes a contraction or a token spans
+   the space. No rule looks back. */
 static bool is_border(const struct gm_tokenizer *tokenizer, struct gm_bytes text, size_t at)
 {
     uint32_t code;
@@ -322,6 +325,9 @@ static bool is_border(const struct gm_tokenizer *tokenizer, struct gm_bytes text
         ((tokenizer->cut == GM_PRETOKENIZE_SPACES ||
           tokenizer->cut == GM_PRETOKENIZE_EVERY_SPACE) &&
          code != ' '))
+        return false;
+    if (tokenizer->joins_space[text.data[at - 1]] ||
+        (tokenizer->cut == GM_PRETOKENIZE_O200K && code == '\''))
         return false;
     enum gm_char_class next = gm_char_class(code);
     return (next == GM_CHAR_SPACE || next == GM_CHAR_OTHER) &&

@@ -87,7 +87,9 @@ static enum gm_status split_read(struct load *load, const json_t *object)
     const char *regex = text_of(pattern, "Regex");
     if (is(text_of(pattern, "String"), " ") && load->tokenizer->spaces)
         return GM_OK; /* none is left */
-    if (regex == NULL || !is(text_of(object, "behavior"), "Isolated") || flag_of(object, "invert"))
+    /* The expressions match all of a text, so removing what they do not match removes nothing. */
+    const char *behavior = flag_of(object, "invert") ? "Removed" : "Isolated";
+    if (regex == NULL || !is(text_of(object, "behavior"), behavior))
         return refuse(load, "the way to split", text_of(object, "behavior"));
     return gm_pretokenize_find(regex, &load->tokenizer->cut)
                ? GM_OK
@@ -241,7 +243,6 @@ static enum gm_status vocab_read(struct load *load, json_t *vocab)
     struct gm_tokenizer *t = load->tokenizer;
     const char *name;
     json_t *value;
-    bool inner_spaces = false;
     if (gm_vocab_init(&t->bpe.vocab, json_object_size(vocab)) != GM_OK)
         return broken(load, "not enough memory");
     json_object_foreach(vocab, name, value)
@@ -255,11 +256,14 @@ static enum gm_status vocab_read(struct load *load, json_t *vocab)
         if (gm_vocab_add(&t->bpe.vocab, text, id) != GM_OK)
             return broken(load, "not enough memory");
         for (size_t i = 1; i < text.size_bytes; i++)
-            inner_spaces |= text.data[i] == ' ' && text.data[i - 1] != ' ';
+            t->joins_space[text.data[i - 1]] |=
+                t->spaces && text.data[i] == ' ' && text.data[i - 1] != ' ';
     }
-    /* No merge crosses such a border, so words need not be as long as the text. */
-    if (t->spaces && !inner_spaces && t->cut != GM_PRETOKENIZE_EVERY_SPACE)
+    /* No merge crosses the other borders, so words need not be as long as the text. */
+    if (t->spaces && t->cut == GM_PRETOKENIZE_NONE)
         t->cut = GM_PRETOKENIZE_SPACES;
+    if (t->cut != GM_PRETOKENIZE_SPACES)
+        memset(t->joins_space, 0, sizeof t->joins_space);
     return GM_OK;
 }
 
@@ -439,6 +443,9 @@ static enum gm_status root_read(struct load *load, const json_t *root)
     t->first = GM_TOKEN_NONE;
     GM_TRY(normalizer_read(load, json_object_get(root, "normalizer")));
     GM_TRY(pre_tokenizer_read(load, json_object_get(root, "pre_tokenizer")));
+    if (t->spaces && t->cut != GM_PRETOKENIZE_NONE && t->cut != GM_PRETOKENIZE_EVERY_SPACE)
+        return refuse(load, "beside an expression that splits, a mark for spaces such as",
+                      space_mark);
     if (t->nfc && t->spaces)
         return refuse(load, "beside other normalizers,", "NFC");
     first_read(load, json_object_get(root, "post_processor"));

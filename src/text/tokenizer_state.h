@@ -44,6 +44,7 @@ struct gm_tokenizer {
                     cut out */
     bool digits; /* each is a word */
     enum gm_pretokenize cut;
+    bool joins_space[256]; /* a token has a space after this byte, as Gemma's "> </" */
 };
 
 /* Where a piece of text stands. */

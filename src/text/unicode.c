@@ -42,6 +42,13 @@ enum gm_char_class gm_char_class(uint32_t code)
     return (enum gm_char_class)value_at(class_starts, COUNT_OF(class_starts), 2, code);
 }
 
+enum gm_char_case gm_char_case(uint32_t code)
+{
+    if (code >= 'a' && code <= 'z')
+        return GM_CASE_LOWER;
+    return (enum gm_char_case)value_at(case_starts, COUNT_OF(case_starts), 2, code);
+}
+
 static uint32_t order_of(uint32_t code)
 {
     return code < 0x300 ? 0 : value_at(order_starts, COUNT_OF(order_starts), 8, code);

@@ -14,6 +14,13 @@ enum gm_char_class {
 };
 enum gm_char_class gm_char_class(uint32_t code);
 
+enum gm_char_case {
+    GM_CASE_NONE,
+    GM_CASE_UPPER, /* \p{Lu} and \p{Lt} */
+    GM_CASE_LOWER, /* \p{Ll} */
+};
+enum gm_char_case gm_char_case(uint32_t code);
+
 /* Appends the text in Normalization Form C; `text` is valid UTF-8. Faults stick to `out`. */
 void gm_text_nfc(struct gm_bytes text, struct gm_buf *out);
 

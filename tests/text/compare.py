@@ -17,6 +17,18 @@ HERE = pathlib.Path(__file__).parent
 MARK = "\u2581"
 PIECES = ["the", "light", "e", " ", " ", "  ", MARK, "\n", ".", "12", "\u00e9", "\u6c34"]
 PIECES += ["<|im_end|>", "<|end|>", "<plain>", "WORD", "<strip>", "<|"]
+# For the expressions: capitals, a title-case letter, letters without case, marks and contractions.
+PIECES += ["A", "LL", "\u01c5", "\u02b0", "\u0301", "'", "'s", "'Re", "/", "\r", ">", "> </"]
+ENDINGS = "(?i:'s|'t|'re|'ve|'m|'ll|'d)"
+LEAD = r"[^\r\n\p{L}\p{N}]?"
+UPPER, LOWER = r"[\p{Lu}\p{Lt}\p{Lm}\p{Lo}\p{M}]", r"[\p{Ll}\p{Lm}\p{Lo}\p{M}]"
+SPACES = r"|\s*[\r\n]+|\s+(?!\S)|\s+"
+EXPRESSIONS = {
+    "cl100k": rf"{ENDINGS}|{LEAD}\p{{L}}+|\p{{N}}{{1,3}}| ?[^\s\p{{L}}\p{{N}}]+[\r\n]*",
+    "o200k": f"{LEAD}{UPPER}*{LOWER}+{ENDINGS}?|{LEAD}{UPPER}+{LOWER}*{ENDINGS}?"
+    r"|\p{N}{1,3}| ?[^\s\p{L}\p{N}]+[\r\n/]*",
+    "qwen3_5": ENDINGS + "|" + LEAD + r"[\p{L}\p{M}]+|\p{N}| ?[^\s\p{L}\p{M}\p{N}]+[\r\n]*",
+}
 
 
 def family(name, merges=()):
@@ -25,7 +37,8 @@ def family(name, merges=()):
     file.pop("normalizer", None)
     vocab = file["model"]["vocab"]
     for left, right in merges:
-        vocab[left + right] = len(vocab)
+        for name in (left, right, left + right):
+            vocab.setdefault(name, len(vocab))
         file["model"]["merges"].insert(0, [left, right])
     special = file["added_tokens"][0]
     file["added_tokens"] += [
@@ -38,7 +51,41 @@ def family(name, merges=()):
     return file
 
 
+def published():
+    """The steps of published tokenizers. Most pairs of bytes merge, so a wrong border shows."""
+    names = list(family("gpt2")["model"]["vocab"])
+    edges = {byte for piece in PIECES for byte in (piece.encode()[0], piece.encode()[-1])}
+    pairs = list(itertools.product([names[byte] for byte in sorted(edges)], repeat=2))
+    random.Random(1).shuffle(pairs)
+    files = {}
+    for name, expression in EXPRESSIONS.items():
+        file = files[name] = family("qwen2", pairs)
+        split = file["pre_tokenizer"]["pretokenizers"][0]
+        split["pattern"]["Regex"] = expression + SPACES
+        if name == "qwen3_5":
+            file["normalizer"] = {"type": "NFC"}
+        else:
+            split.update(behavior="Removed", invert=True)
+        file["decoder"] = file["pre_tokenizer"]["pretokenizers"][1]
+    replace = {"type": "Replace", "pattern": {"String": " "}, "content": MARK}
+    back = {"type": "Replace", "pattern": {"String": MARK}, "content": " "}
+    decoder = {"type": "Sequence", "decoders": [back, {"type": "ByteFallback"}, {"type": "Fuse"}]}
+    prepend = {"type": "Prepend", "prepend": MARK}
+    files["phi3"] = family("mistral") | {
+        "normalizer": {"type": "Sequence", "normalizers": [prepend, replace]},
+        "decoder": decoder,
+    }
+    split = {"type": "Split", "pattern": {"String": " "}, "behavior": "MergedWithPrevious"}
+    files["gemma"] = family("mistral", [(">" + MARK, "</"), ("<", "/"), (">", MARK)]) | {
+        "normalizer": replace,
+        "pre_tokenizer": {**split, "invert": False},
+        "decoder": decoder,
+    }
+    return files
+
+
 def written():
+    yield from published().items()
     forms = [
         {"prepend_scheme": scheme, "split": split}
         for scheme in ("always", "first", "never")

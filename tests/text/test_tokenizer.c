@@ -5,6 +5,7 @@
 #include <jansson.h>
 
 #include "gm_folder.h"
+#include "text/pretokenize.h"
 #include "text/tokenizer.h"
 
 #define HERE GM_SOURCE_FOLDER "/tests/text/"
@@ -158,6 +159,22 @@ Test(tokenizer, loses_nothing)
             gm_buf_fini(&said);
         }
         gm_tokenizer_free(tokenizer);
+    }
+}
+
+Test(tokenizer, splits_by_case_under_o200k)
+{
+    static const char *const words[] = {"Camel", "Case's", " HTTPServer", " DON'T", "\u6c34",
+                                        "AB",    "123",    "4",           "\u0301", "X",
+                                        ".\n/",  "x",      " ",           " y"};
+    char text[128];
+    size_t size = 0, at = 0;
+    for (size_t i = 0; i < sizeof words / sizeof *words; i++)
+        size += (size_t)snprintf(text + size, sizeof text - size, "%s", words[i]);
+    for (size_t i = 0; i < sizeof words / sizeof *words; at += strlen(words[i++])) {
+        const struct gm_bytes rest = {(const uint8_t *)text + at, size - at};
+        cr_assert_eq(gm_pretokenize_next(GM_PRETOKENIZE_O200K, rest), strlen(words[i]), "%s",
+                     words[i]);
     }
 }
 
