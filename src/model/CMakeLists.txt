@@ -3,7 +3,9 @@ gm_library(NAME gm_model FOLDER model
           json_read.c local_weights.c model.c pretrained.c reduce_program.c robust_aggregate.c
           safetensors_header.c safetensors_index.c safetensors_read.c safetensors_types.c
           safetensors_write.c train_programs.c tree_sum.c update_program.c weight_read.c weights.c
-          families/convnet.c families/gpt2.c families/llama.c families/llama_config.c families/mlp.c
+          families/convnet.c families/gpt2.c families/mlp.c
+          families/decoder.c families/decoder_config.c families/decoder_kinds.c families/rotary.c
+          families/rotary_config.c
           families/net.c
           adapter_ends.c
   DEPENDS gm_base gm_trust gm_hub gm_core gm_kernels PkgConfig::JANSSON)

@@ -280,9 +280,8 @@ static enum gm_status fit_check(const struct gm_job *job, const struct gm_model 
                             model->tokens ? "text, tokens or bytes" : "arrays");
     if (model->tokens && job->train.seq > model->positions)
         return gm_json_fail(job->doc, "train.seq", GM_INVALID, err,
-                            "%" PRIu64 " is more than the model's %" PRIu32 " positions%s",
-                            job->train.seq, model->positions,
-                            model->windowed ? ", its sliding_window" : "");
+                            "%" PRIu64 " is more than the model's %" PRIu32 " positions",
+                            job->train.seq, model->positions);
     if (job->data.kind == GM_DATA_BYTES && model->vocab < 256)
         return gm_json_fail(job->doc, "data.kind", GM_INVALID, err,
                             "\"bytes\" needs a vocabulary of 256 or more, the model has %" PRIu32,

@@ -60,7 +60,8 @@ struct gm_field {
 };
 
 /* Reads `object`, which stands at `path` ("" for the root), into `target` (the struct the offsets
-   point into). Fields that the table does not name are refused, with the nearest name. */
+   point into). Fields that the table does not name are refused, with the nearest name. Of two
+   with one name the first counts, so a table can overrule a shared list that follows. */
 enum gm_status gm_json_read(const struct gm_json *doc, const json_t *object, const char *path,
                             const struct gm_field *fields, size_t field_count, void *target,
                             struct gm_error *err) GM_MUST_USE;

@@ -64,6 +64,15 @@ static enum gm_status unknown_refuse(const struct gm_json *doc, const char *path
     return gm_json_fail(doc, full, GM_INVALID, err, "unknown field");
 }
 
+/* The first of that name, or `field_count`. */
+static size_t field_find(const struct gm_field *fields, size_t field_count, const char *name)
+{
+    size_t i = 0;
+    while (i < field_count && strcmp(fields[i].name, name) != 0)
+        i++;
+    return i;
+}
+
 static enum gm_status unknown_check(const struct gm_json *doc, const json_t *object,
                                     const char *path, const struct gm_field *fields,
                                     size_t field_count, struct gm_error *err)
@@ -71,10 +80,7 @@ static enum gm_status unknown_check(const struct gm_json *doc, const json_t *obj
     void *at = json_object_iter((json_t *)object);
     for (; at != NULL; at = json_object_iter_next((json_t *)object, at)) {
         const char *name = json_object_iter_key(at);
-        size_t i = 0;
-        while (i < field_count && strcmp(fields[i].name, name) != 0)
-            i++;
-        if (i == field_count)
+        if (field_find(fields, field_count, name) == field_count)
             return unknown_refuse(doc, path, name, fields, field_count, err);
     }
     return GM_OK;
@@ -195,6 +201,8 @@ enum gm_status gm_json_read(const struct gm_json *doc, const json_t *object, con
         const json_t *value = json_object_get(object, fields[i].name);
         bool absent = value == NULL || (fields[i].nullable && json_is_null(value));
         gm_json_path(full, path, fields[i].name);
+        if (!absent && field_find(fields, field_count, fields[i].name) < i)
+            continue;
         if (absent && fields[i].required)
             return gm_json_fail(doc, full, GM_INVALID, err, "is missing");
         if (!absent)

@@ -11,28 +11,39 @@
 
 static const struct gm_model_family *const families[] = {
     &gm_family_gpt2,  &gm_family_llama,   &gm_family_mistral, &gm_family_qwen2,
-    &gm_family_qwen3, &gm_family_smollm3, &gm_family_mlp,     &gm_family_convnet,
+    &gm_family_qwen3, &gm_family_smollm3, &gm_family_gemma3,  &gm_family_gemma3_text,
+    &gm_family_phi3,  &gm_family_olmo2,   &gm_family_olmo3,   &gm_family_granite,
+    &gm_family_mlp,   &gm_family_convnet,
 };
 enum { FAMILY_COUNT = sizeof families / sizeof *families };
 
-static const char expected[] = "gpt2, llama, mistral, qwen2, qwen3, smollm3, gradmill-mlp or "
-                               "gradmill-convnet";
-
 const char gm_model_head_name[] = "lm_head.weight";
 
-static enum gm_status family_find(const struct gm_json *doc, const struct gm_model_family **out,
-                                  struct gm_error *err)
+const struct gm_model_family *gm_model_family_of(const struct gm_json *doc)
 {
+    const char *type = json_string_value(json_object_get(doc->root, "model_type"));
+    for (size_t i = 0; i < FAMILY_COUNT && type != NULL; i++) {
+        if (strcmp(type, families[i]->model_type) == 0)
+            return families[i];
+    }
+    return NULL;
+}
+
+static enum gm_status family_refuse(const struct gm_json *doc, struct gm_error *err)
+{
+    char expected[FAMILY_COUNT * 24] = "";
+    for (size_t i = 0; i < FAMILY_COUNT; i++) {
+        const size_t size = strlen(expected);
+        (void)snprintf(expected + size, sizeof expected - size, "%s%s",
+                       i == 0                 ? ""
+                       : i + 1 < FAMILY_COUNT ? ", "
+                                              : " or ",
+                       families[i]->model_type);
+    }
     const json_t *type = json_object_get(doc->root, "model_type");
     if (type == NULL)
         return gm_json_fail(doc, "model_type", GM_INVALID, err, "is missing (expected %s)",
                             expected);
-    for (size_t i = 0; i < FAMILY_COUNT && json_is_string(type); i++) {
-        if (strcmp(json_string_value(type), families[i]->model_type) == 0) {
-            *out = families[i];
-            return GM_OK;
-        }
-    }
     return gm_json_fail(doc, "model_type", GM_UNSUPPORTED, err,
                         "\"%.40s\" is not supported (expected %s)",
                         json_is_string(type) ? json_string_value(type) : "?", expected);
@@ -120,8 +131,11 @@ static enum gm_status model_fill(struct gm_model *model, const struct gm_json *d
         return gm_error_at(err, status, "%s", doc->name);
     qsort(model->params, model->param_count, sizeof *model->params, gm_param_compare);
     head_describe(model);
+    const json_t *ends = json_object_get(doc->root, "eos_token_id");
+    if (ends == NULL || json_is_null(ends))
+        ends = json_object_get(json_object_get(doc->root, "text_config"), "eos_token_id");
     if (model->tokens)
-        ends_take(model, json_object_get(doc->root, "eos_token_id"));
+        ends_take(model, ends);
     return GM_OK;
 }
 
@@ -129,8 +143,9 @@ enum gm_status gm_model_new(const struct gm_json *config, bool dropout_off, stru
                             struct gm_error *err)
 {
     *out = NULL;
-    const struct gm_model_family *family = NULL;
-    GM_TRY(family_find(config, &family, err));
+    const struct gm_model_family *family = gm_model_family_of(config);
+    if (family == NULL)
+        return family_refuse(config, err);
     struct gm_model *model = gm_mem_new(1, sizeof *model);
     if (model == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "%s: not enough memory", config->name);
@@ -249,12 +264,16 @@ gm_value gm_model_forward_next(const struct gm_model *model, struct gm_builder *
                                const gm_value *params, gm_value x, gm_value positions,
                                const struct gm_kept *past, struct gm_kept *now)
 {
-    struct gm_net net = {model, builder, params, positions, past, now, NULL, NULL};
+    struct gm_net net = {model, builder, params, positions, past, now, NULL, NULL, GM_VALUE_NONE};
     if (model->base != NULL) {
         net.model = model->base;
         net.params = params + model->param_count;
         net.adapter = model;
         net.adapter_params = params;
+    }
+    if (now == NULL && (model->packed || net.model->packed)) {
+        x = gm_net_node(&net, GM_OP_UNPACK, 1, &x, NULL);
+        net.offsets = x == GM_VALUE_NONE ? x : x + 1;
     }
     return model->family->forward(&net, x);
 }

@@ -1,5 +1,5 @@
 /* A model: what a config file describes, as a list of parameters and a way to build the forward
-   computation. One contract; families in gpt2.c, llama.c, mlp.c and convnet.c.
+   computation. One contract; families are in families/.
 
    Parameters have the names and shapes of Hugging Face's files (ours for mlp and convnet: those of
    torch.nn) and stand in canonical order, sorted by name as bytes: that order is used wherever
@@ -17,6 +17,7 @@ enum {
     GM_PARAM_NAME_MAX = GM_PROGRAM_NAME_MAX - 8,
     GM_MODEL_PARAMS_MAX = 1800, /* a reduction of 8 stays under GM_PROGRAM_INPUTS_MAX */
     GM_MODEL_ENDS_MAX = 16,
+    GM_MODEL_LAYERS_MAX = 128,
 };
 
 enum gm_init { GM_INIT_ZERO, GM_INIT_ONE, GM_INIT_NORMAL, GM_INIT_UNIFORM };
@@ -43,10 +44,18 @@ struct gm_model {
     bool tokens;        /* inputs are token ids (B, T); otherwise rows of f32 */
     uint32_t vocab;     /* tokens: number of ids; else the outputs or classes */
     uint32_t positions; /* tokens: the longest sequence; else 1 */
-    bool windowed;      /* that is the config's sliding_window: beyond it attention is another */
+    /* Rows hold several samples, and the top bit of x marks the first token of each. No token sees
+       another sample, and positions start anew. Set it after loading, before a program is built. */
+    bool packed;
     /* Tokens: layers whose keys and values may be kept for the next tokens, and columns of each. */
     uint32_t kept_count;
     uint32_t kept_cols;
+    /* The longest sequence for which they may: beyond it LongRoPE changes those of all tokens. */
+    uint32_t kept_positions;
+    /* Layers that keep a state instead, and the shapes of its two parts, which stand in the places
+       of keys and values. The next tokens replace it. */
+    bool stateful[GM_MODEL_LAYERS_MAX];
+    struct gm_tensor_desc state[2];
     /* Any of these ends a text: the config's "eos_token_id". */
     uint32_t end_count;
     uint32_t ends[GM_MODEL_ENDS_MAX];

@@ -81,9 +81,8 @@ enum gm_status gm_train_loss_program(const struct gm_model *model, const struct 
     params_input(&draft);
     if (model->tokens && seq > model->positions)
         gm_builder_fail(draft.builder, GM_INVALID,
-                        "a sequence of %llu tokens is longer than the model's %u positions%s",
-                        (unsigned long long)seq, model->positions,
-                        model->windowed ? ", its sliding_window" : "");
+                        "a sequence of %llu tokens is longer than the model's %u positions",
+                        (unsigned long long)seq, model->positions);
     if (dpo != NULL)
         built = gm_dpo_loss(dpo, model, draft.builder, draft.params, batch, seq);
     else

@@ -4,7 +4,8 @@
 
 #include "model/model.h"
 
-struct gm_net; /* below */
+struct gm_net;          /* below */
+struct gm_decoder_kind; /* decoder.h */
 
 struct gm_model_family {    /* static const; every function is mandatory */
     const char *model_type; /* the config's "model_type" */
@@ -15,6 +16,8 @@ struct gm_model_family {    /* static const; every function is mandatory */
     /* Sets the model's input and output fields and adds every parameter, in any order. */
     enum gm_status (*describe)(struct gm_model *model, struct gm_error *err);
     gm_value (*forward)(const struct gm_net *net, gm_value x);
+
+    const struct gm_decoder_kind *decoder; /* NULL: the family has a forward pass of its own */
 
     /* What files of others may hold; NULL where there is nothing of the kind. */
     const char *prefix;          /* of most names, left out in files of the bare model */
@@ -33,8 +36,17 @@ extern const struct gm_model_family gm_family_mistral;
 extern const struct gm_model_family gm_family_qwen2;
 extern const struct gm_model_family gm_family_qwen3;
 extern const struct gm_model_family gm_family_smollm3;
+extern const struct gm_model_family gm_family_gemma3_text;
+extern const struct gm_model_family gm_family_gemma3;
+extern const struct gm_model_family gm_family_phi3;
+extern const struct gm_model_family gm_family_olmo2;
+extern const struct gm_model_family gm_family_olmo3;
+extern const struct gm_model_family gm_family_granite;
 extern const struct gm_model_family gm_family_mlp;
 extern const struct gm_model_family gm_family_convnet;
+
+/* By the config's "model_type"; NULL: there is none. */
+const struct gm_model_family *gm_model_family_of(const struct gm_json *doc);
 
 /* How a parameter starts, and whether weight decay shrinks it. */
 struct gm_param_init {
@@ -70,6 +82,7 @@ struct gm_net {
     /* What stands beside the linear layers, and its values; NULL: nothing. */
     const struct gm_model *adapter;
     const gm_value *adapter_params;
+    gm_value offsets; /* packed: u32 (B, T), each token's position in its sample; else NONE */
 };
 
 /* An adapter's copy of the parameter, if it trains one. */
@@ -78,6 +91,8 @@ gm_value gm_net_node(const struct gm_net *net, enum gm_op op, uint32_t input_cou
                      const gm_value *inputs, const uint64_t *attrs);
 gm_value gm_net_add(const struct gm_net *net, gm_value a, gm_value b);
 gm_value gm_net_mul(const struct gm_net *net, gm_value a, gm_value b);
+gm_value gm_net_scale(const struct gm_net *net, gm_value x, double factor); /* by 1: x itself */
+gm_value gm_net_reshape(const struct gm_net *net, gm_value x, uint32_t rank, const uint64_t *dims);
 /* x (..., in) by w: (in, out), or (out, in) when `transposed`; bias (out) may be NONE. With what an
    adapter adds. */
 gm_value gm_net_linear(const struct gm_net *net, gm_value x, gm_value w, bool transposed,
@@ -91,13 +106,19 @@ gm_value gm_net_head(const struct gm_net *net, gm_value x);
 gm_value gm_net_layernorm(const struct gm_net *net, gm_value x, gm_value w, gm_value b, double eps);
 gm_value gm_net_rmsnorm(const struct gm_net *net, gm_value x, gm_value w, double eps);
 gm_value gm_net_cols(const struct gm_net *net, gm_value x, uint64_t start, uint64_t count);
+
+/* The first key that each query sees, which hides other samples and what lies beyond a window of so
+   many keys (0: none). NONE, and no node, if nothing is hidden at this length. */
+gm_value gm_net_first_keys(const struct gm_net *net, uint64_t batch, uint64_t seq, uint64_t window);
 /* Causal, behind the layer's past if there is one; q (B, T, heads * D), k and v
    (B, T, kv_heads * D). */
 gm_value gm_net_attention(const struct gm_net *net, unsigned layer, gm_value q, gm_value k,
-                          gm_value v, uint64_t heads, uint64_t kv_heads, double scale);
+                          gm_value v, uint64_t heads, uint64_t kv_heads, double scale,
+                          gm_value first);
 
 /* "relu|gelu|gelu_new|gelu_pytorch_tanh|silu", and the node for an index into it. */
 extern const char gm_activation_choices[];
+enum { GM_ACTIVATION_GELU_TANH = 3, GM_ACTIVATION_SILU = 4 };
 gm_value gm_net_activation(const struct gm_net *net, uint32_t activation, gm_value x);
 
 #endif

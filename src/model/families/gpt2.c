@@ -17,7 +17,7 @@ struct gpt2 {
 };
 
 static const struct gm_field fields[] = {
-    GM_COUNT(n_layer, struct gpt2, true, 1, 128),
+    GM_COUNT(n_layer, struct gpt2, true, 1, GM_MODEL_LAYERS_MAX),
     GM_COUNT(n_head, struct gpt2, true, 1, 1024),
     GM_COUNT(n_embd, struct gpt2, true, 1, 65536),
     GM_COUNT(n_positions, struct gpt2, true, 1, 1 << 20),
@@ -109,7 +109,7 @@ static enum gm_status gpt2_describe(struct gm_model *model, struct gm_error *err
     const struct gm_param_init table = {GM_INIT_NORMAL, c->initializer_range, true};
     model->tokens = true;
     model->vocab = (uint32_t)c->vocab_size;
-    model->positions = (uint32_t)c->n_positions;
+    model->positions = model->kept_positions = (uint32_t)c->n_positions;
     model->loss = GM_LOSS_CROSS_ENTROPY;
     model->kept_count = (uint32_t)c->n_layer;
     model->kept_cols = (uint32_t)c->n_embd;
@@ -139,7 +139,8 @@ static gm_value norm(const struct gm_net *g, const struct gpt2 *c, gm_value x, c
 }
 
 /* x (B, T, C) -> (B, T, C), without the residual */
-static gm_value attention(const struct gm_net *g, const struct gpt2 *c, gm_value x, unsigned layer)
+static gm_value attention(const struct gm_net *g, const struct gpt2 *c, gm_value x, unsigned layer,
+                          gm_value first)
 {
     gm_value qkv = conv1d(g, x, layer, "attn.c_attn"); /* (B, T, 3C) */
     gm_value q = gm_net_cols(g, qkv, 0, c->n_embd);
@@ -148,7 +149,7 @@ static gm_value attention(const struct gm_net *g, const struct gpt2 *c, gm_value
     double scale = c->scale_attn_weights ? 1.0 / sqrt((double)(c->n_embd / c->n_head)) : 1.0;
     if (c->scale_attn_by_inverse_layer_idx)
         scale /= (double)(layer + 1);
-    gm_value o = gm_net_attention(g, layer, q, k, v, c->n_head, c->n_head, scale);
+    gm_value o = gm_net_attention(g, layer, q, k, v, c->n_head, c->n_head, scale, first);
     return conv1d(g, o, layer, "attn.c_proj");
 }
 
@@ -165,8 +166,10 @@ static gm_value gpt2_forward(const struct gm_net *g, gm_value ids)
     if (desc == NULL)
         return GM_VALUE_NONE;
     uint64_t shape[2] = {desc->dims[0], desc->dims[1]}; /* (B, T) */
+    const gm_value first = gm_net_first_keys(g, shape[0], shape[1], 0);
     gm_value positions =
-        g->positions != GM_VALUE_NONE
+        g->offsets != GM_VALUE_NONE ? g->offsets
+        : g->positions != GM_VALUE_NONE
             ? gm_builder_node(g->builder, GM_OP_RESHAPE, 1, &g->positions, NULL, 2, shape)
             : gm_builder_node(g->builder, GM_OP_IOTA, 0, NULL, &shape[1], 2, shape);
     gm_value wpe = gm_net_param(g, "transformer.wpe.weight");
@@ -175,7 +178,7 @@ static gm_value gpt2_forward(const struct gm_net *g, gm_value ids)
     for (unsigned layer = 0; layer < c->n_layer; layer++) {
         char name[32];
         (void)snprintf(name, sizeof name, "h.%u.ln_1", layer);
-        x = gm_net_add(g, x, attention(g, c, norm(g, c, x, name), layer));
+        x = gm_net_add(g, x, attention(g, c, norm(g, c, x, name), layer, first));
         (void)snprintf(name, sizeof name, "h.%u.ln_2", layer);
         x = gm_net_add(g, x, mlp(g, c, norm(g, c, x, name), layer));
     }

@@ -48,6 +48,17 @@ gm_value gm_net_mul(const struct gm_net *net, gm_value a, gm_value b)
     return gm_net_node(net, GM_OP_MUL, 2, (gm_value[]){a, b}, NULL);
 }
 
+gm_value gm_net_scale(const struct gm_net *net, gm_value x, double factor)
+{
+    const uint64_t attr = gm_attr_from_f32((float)factor);
+    return factor == 1 ? x : gm_net_node(net, GM_OP_SCALE, 1, &x, &attr);
+}
+
+gm_value gm_net_reshape(const struct gm_net *net, gm_value x, uint32_t rank, const uint64_t *dims)
+{
+    return gm_builder_node(net->builder, GM_OP_RESHAPE, 1, &x, NULL, rank, dims);
+}
+
 /* trans_a, trans_b, batched */
 static const uint64_t by_rows[3] = {0, 1, 0}, by_columns[3] = {0, 0, 0};
 
@@ -63,8 +74,7 @@ static const struct gm_param *param_of(const struct gm_net *net, gm_value w)
 
 static gm_value scaled(const struct gm_net *net, gm_value z)
 {
-    const uint64_t scale = gm_attr_from_f32(net->adapter->adapter_scale);
-    return net->adapter->adapter_scale == 1 ? z : gm_net_node(net, GM_OP_SCALE, 1, &z, &scale);
+    return gm_net_scale(net, z, (double)net->adapter->adapter_scale);
 }
 
 /* y and what the adapter of the layer with this weight adds, if there is one. A head that shares
@@ -174,18 +184,43 @@ gm_value gm_net_cols(const struct gm_net *net, gm_value x, uint64_t start, uint6
     return gm_net_node(net, GM_OP_SLICE_COLS, 1, &x, attrs);
 }
 
+/* Rows of keys that the layers with attention keep. */
+static uint64_t past_room(const struct gm_net *net)
+{
+    for (uint32_t i = 0; i < net->model->kept_count; i++) {
+        const struct gm_tensor_desc *desc = gm_builder_desc(net->builder, net->past[i].k);
+        if (!net->model->stateful[i] && desc != NULL)
+            return desc->dims[1];
+    }
+    return 0;
+}
+
+gm_value gm_net_first_keys(const struct gm_net *net, uint64_t batch, uint64_t seq, uint64_t window)
+{
+    const uint64_t keys = seq + (net->past != NULL ? past_room(net) : 0);
+    gm_value offsets = net->offsets;
+    window = keys > window ? window : 0;
+    if (offsets == GM_VALUE_NONE && window == 0)
+        return GM_VALUE_NONE;
+    if (offsets == GM_VALUE_NONE)
+        offsets =
+            gm_builder_node(net->builder, GM_OP_IOTA, 0, NULL, &keys, 2, (uint64_t[]){batch, keys});
+    return gm_net_node(net, GM_OP_FIRST_KEYS, 1, &offsets, &window);
+}
+
 gm_value gm_net_attention(const struct gm_net *net, unsigned layer, gm_value q, gm_value k,
-                          gm_value v, uint64_t heads, uint64_t kv_heads, double scale)
+                          gm_value v, uint64_t heads, uint64_t kv_heads, double scale,
+                          gm_value first)
 {
     const uint64_t factor = gm_attr_from_f32((float)scale);
     if (net->now != NULL)
         net->now[layer] = (struct gm_kept){k, v};
     if (net->past == NULL)
-        return gm_net_node(net, GM_OP_ATTENTION, 3, (gm_value[]){q, k, v},
-                           (uint64_t[]){heads, kv_heads, 1, factor});
+        return gm_net_node(net, GM_OP_ATTENTION, first == GM_VALUE_NONE ? 3 : 4,
+                           (gm_value[]){q, k, v, first}, (uint64_t[]){heads, kv_heads, 1, factor});
     const struct gm_kept *past = &net->past[layer];
-    return gm_net_node(net, GM_OP_ATTENTION_NEXT, 6,
-                       (gm_value[]){q, k, v, past->k, past->v, net->positions},
+    return gm_net_node(net, GM_OP_ATTENTION_NEXT, first == GM_VALUE_NONE ? 6 : 7,
+                       (gm_value[]){q, k, v, past->k, past->v, net->positions, first},
                        (uint64_t[]){heads, kv_heads, factor});
 }
 

@@ -1,0 +1,251 @@
+/* The dense families: for each the fields of its config, and what transformers' classes take where
+   a field is absent. */
+#include <math.h>
+
+#include "model/families/decoder.h"
+
+#define COUNT GM_DECODER_COUNT
+#define REAL  GM_DECODER_REAL
+#define FLAG  GM_DECODER_FLAG
+
+#define SHARED                                                                                     \
+    GM_DECODER_SHARED_FIELDS, GM_DECODER_HIDDEN_ACT, GM_FIXED("partial_rotary_factor", "1")
+#define WINDOW GM_COUNT_OR_NULL(sliding_window, struct gm_decoder, 1, 1 << 24)
+#define TYPES  GM_DECODER_NODE(layer_types)
+#define QWEN_WINDOW                                                                                \
+    WINDOW, TYPES, FLAG(use_sliding_window),                                                       \
+        GM_COUNT_OR_NULL(max_window_layers, struct gm_decoder, 0, 1 << 24)
+
+#define FAMILY(name, linears_)                                                                     \
+    const struct gm_model_family gm_family_##name = {GM_DECODER_FAMILY(#name, &(name), "model."),  \
+                                                     .config_bytes = sizeof(struct gm_decoder),    \
+                                                     .linears = (linears_)}
+
+/* ---- Llama, Mistral, Qwen 2 and 3, SmolLM3 ---- */
+
+static const struct gm_field llama_fields[] = {
+    SHARED,
+    FLAG(attention_bias),
+    FLAG(mlp_bias),
+    GM_IGNORED("pretraining_tp"), /* the same products, cut for several devices */
+    /* Of models that nanotron has trained. */
+    GM_FIXED("rope_interleaved", "false"),
+    GM_IGNORED("is_llama_config"),
+};
+static const struct gm_decoder_kind llama = {
+    GM_DECODER_FIELDS(llama_fields),
+    .absent = {.rope.rope_theta = 1e4},
+};
+FAMILY(llama, GM_DECODER_LINEARS);
+
+static const struct gm_field mistral_fields[] = {
+    SHARED, WINDOW, TYPES, GM_FIXED("attention_bias", "false"), GM_FIXED("mlp_bias", "false"),
+};
+static const struct gm_decoder_kind mistral = {
+    GM_DECODER_FIELDS(mistral_fields),
+    .absent = {.rope.rope_theta = 1e4,
+               .num_key_value_heads = 8,
+               .sliding_window = 4096,
+               .use_sliding_window = true},
+};
+FAMILY(mistral, GM_DECODER_LINEARS);
+
+static const struct gm_field qwen2_fields[] = {
+    SHARED,
+    QWEN_WINDOW,
+    GM_IGNORED("attention_bias"), /* whatever it says: q, k and v have one, o has none */
+    GM_FIXED("mlp_bias", "false"),
+    GM_FIXED("use_mrope", "false"),
+};
+static const struct gm_decoder_kind qwen2 = {
+    GM_DECODER_FIELDS(qwen2_fields),
+    .absent = {.rope.rope_theta = 1e4,
+               .num_key_value_heads = 32,
+               .sliding_window = 4096,
+               .max_window_layers = 28,
+               .qkv_bias = true},
+};
+FAMILY(qwen2, GM_DECODER_LINEARS);
+
+static const struct gm_field qwen3_fields[] = {
+    SHARED,
+    QWEN_WINDOW,
+    FLAG(attention_bias),
+    GM_FIXED("mlp_bias", "false"),
+};
+static const struct gm_decoder_kind qwen3 = {
+    GM_DECODER_FIELDS(qwen3_fields),
+    .absent = {.rope.rope_theta = 1e4,
+               .num_key_value_heads = 32,
+               .sliding_window = 4096,
+               .max_window_layers = 28,
+               .head_dim = 128,
+               .qk_norm = GM_QK_NORM_HEAD},
+};
+FAMILY(qwen3, GM_DECODER_LINEARS);
+
+static const struct gm_field smollm3_fields[] = {
+    SHARED,
+    QWEN_WINDOW,
+    FLAG(attention_bias),
+    FLAG(mlp_bias),
+    COUNT(no_rope_layer_interval, 1, 1 << 24),
+    GM_DECODER_NODE(no_rope_layers),
+    GM_IGNORED("pretraining_tp"),
+};
+static const struct gm_decoder_kind smollm3 = {
+    GM_DECODER_FIELDS(smollm3_fields),
+    .absent = {.rope.rope_theta = 2e6,
+               .num_key_value_heads = 4,
+               .no_rope_layer_interval = 4,
+               .has_padding = true,
+               .padding = 128004,
+               .tie_word_embeddings = true},
+};
+FAMILY(smollm3, GM_DECODER_LINEARS);
+
+/* ---- Gemma 3 ---- */
+
+static const struct gm_field gemma3_text_fields[] = {
+    GM_DECODER_SHARED_FIELDS,
+    WINDOW,
+    TYPES,
+    FLAG(attention_bias),
+    REAL(query_pre_attn_scalar, 1e-6, 1e12),
+    GM_DECODER_AS("hidden_activation", GM_FIELD_CHOICE, hidden_act,
+                  .choices = gm_activation_choices),
+    GM_DECODER_AS("rope_local_base_freq", GM_FIELD_REAL, sliding_rope.rope_theta, .low = 1,
+                  .high = 1e12),
+    GM_DECODER_AS("sliding_window_pattern", GM_FIELD_U64, full_interval, .nullable = true, .min = 1,
+                  .max = 1 << 24),
+    GM_IGNORED("_sliding_window_pattern"), /* written beside the "layer_types" that it gave */
+    GM_IGNORED("cache_implementation"),
+    GM_FIXED("attn_logit_softcapping", "null"),
+    GM_FIXED("final_logit_softcapping", "null"),
+    GM_FIXED("use_bidirectional_attention", "false"),
+};
+
+static enum gm_status gemma3_finish(const struct gm_json *doc, const char *path,
+                                    struct gm_decoder *c, struct gm_error *err)
+{
+    (void)doc, (void)path, (void)err;
+    c->embedding_multiplier = sqrt((double)c->hidden_size);
+    c->attention_multiplier = 1 / sqrt(c->query_pre_attn_scalar);
+    return GM_OK;
+}
+
+/* Published configs leave out even sizes where they are these. */
+#define GEMMA3                                                                                     \
+    GM_DECODER_FIELDS(gemma3_text_fields), .finish = gemma3_finish,                                \
+                                           .absent = {.vocab_size = 262208,                        \
+                                                      .hidden_size = 2304,                         \
+                                                      .intermediate_size = 9216,                   \
+                                                      .num_hidden_layers = 26,                     \
+                                                      .num_attention_heads = 8,                    \
+                                                      .num_key_value_heads = 4,                    \
+                                                      .head_dim = 256,                             \
+                                                      .max_position_embeddings = 131072,           \
+                                                      .hidden_act = GM_ACTIVATION_GELU_TANH,       \
+                                                      .query_pre_attn_scalar = 256,                \
+                                                      .rope.rope_theta = 1e6,                      \
+                                                      .sliding_rope.rope_theta = 1e4,              \
+                                                      .sliding_window = 4096,                      \
+                                                      .use_sliding_window = true,                  \
+                                                      .full_interval = 6,                          \
+                                                      .norms = GM_NORMS_AROUND,                    \
+                                                      .norms_plus_one = true,                      \
+                                                      .qk_norm = GM_QK_NORM_HEAD,                  \
+                                                      .has_padding = true,                         \
+                                                      .tie_word_embeddings = true}
+
+static const struct gm_decoder_kind gemma3_text = {GEMMA3};
+FAMILY(gemma3_text, GM_DECODER_LINEARS);
+
+static const struct gm_field gemma3_fields[] = {
+    GM_HF_COMMON_FIELDS,
+    FLAG(tie_word_embeddings),
+    GM_IGNORED("text_config"),
+    GM_IGNORED("vision_config"),
+    GM_IGNORED("mm_tokens_per_image"),
+    GM_IGNORED("boi_token_index"),
+    GM_IGNORED("eoi_token_index"),
+    GM_IGNORED("image_token_index"),
+    GM_IGNORED("initializer_range"),
+    GM_IGNORED("hidden_size"), /* a copy that trainers leave for DeepSpeed */
+};
+static const struct gm_decoder_kind gemma3 = {GEMMA3, GM_DECODER_OUTER_FIELDS(gemma3_fields)};
+const struct gm_model_family gm_family_gemma3 = {
+    GM_DECODER_FAMILY("gemma3", &gemma3, "model.language_model."),
+    .config_bytes = sizeof(struct gm_decoder),
+    .linears = GM_DECODER_LINEARS,
+};
+
+/* ---- Phi-3 and Phi-4 ---- */
+
+static const struct gm_field phi3_fields[] = {
+    GM_IGNORED("auto_map"), /* code from before transformers had the family */
+    GM_DECODER_SHARED_FIELDS,
+    GM_DECODER_HIDDEN_ACT,
+    GM_DECODER_PARTIAL_ROPE,
+    WINDOW,
+    REAL(resid_pdrop, 0, 1),
+    REAL(embd_pdrop, 0, 1),
+    GM_DECODER_AS("original_max_position_embeddings", GM_FIELD_U64,
+                  rope.original_max_position_embeddings, .min = 1, .max = 1 << 24),
+    GM_FIXED("attention_bias", "false"),
+    GM_FIXED("mlp_bias", "false"),
+    GM_FIXED("lm_head_bias", "false"),
+    GM_FIXED("full_attn_mod", "1"),
+    GM_FIXED("interpolate_factor", "1"),
+};
+static const struct gm_decoder_kind phi3 = {
+    GM_DECODER_FIELDS(phi3_fields),
+    .absent = {.rope = {.rope_theta = 1e4,
+                        .partial_rotary_factor = 1,
+                        .original_max_position_embeddings = 4096,
+                        .phi3 = true},
+               .rms_norm_eps = 1e-5,
+               .use_sliding_window = true,
+               .fused = true,
+               .has_padding = true,
+               .padding = 32000},
+};
+FAMILY(phi3, "qkv_proj|o_proj|gate_up_proj|down_proj");
+
+/* ---- OLMo 2 and 3 ---- */
+
+#define OLMO                                                                                       \
+    .rms_norm_eps = 1e-5, .norms = GM_NORMS_AFTER, .qk_norm = GM_QK_NORM_WHOLE,                    \
+    .has_padding = true, .padding = 1
+
+static const struct gm_field olmo2_fields[] = {SHARED, FLAG(attention_bias)};
+static const struct gm_decoder_kind olmo2 = {
+    GM_DECODER_FIELDS(olmo2_fields),
+    .absent = {OLMO, .rope.rope_theta = 1e4},
+};
+FAMILY(olmo2, GM_DECODER_LINEARS);
+
+static const struct gm_field olmo3_fields[] = {SHARED, FLAG(attention_bias), WINDOW, TYPES};
+static const struct gm_decoder_kind olmo3 = {
+    GM_DECODER_FIELDS(olmo3_fields),
+    .absent = {OLMO, .rope.rope_theta = 5e5, .sliding_rope.rope_theta = 5e5, .sliding_window = 4096,
+               .use_sliding_window = true, .full_interval = 4},
+};
+FAMILY(olmo3, GM_DECODER_LINEARS);
+
+/* ---- Granite ---- */
+
+static const struct gm_field granite_fields[] = {
+    SHARED,
+    FLAG(attention_bias),
+    FLAG(mlp_bias),
+    REAL(embedding_multiplier, 1e-6, 1e6),
+    REAL(attention_multiplier, 1e-6, 1e6),
+    REAL(residual_multiplier, 1e-6, 1e6),
+    REAL(logits_scaling, 1e-6, 1e6),
+};
+static const struct gm_decoder_kind granite = {
+    GM_DECODER_FIELDS(granite_fields),
+    .absent = {.rope.rope_theta = 1e4, .attention_multiplier = 1},
+};
+FAMILY(granite, GM_DECODER_LINEARS);

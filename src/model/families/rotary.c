@@ -1,0 +1,134 @@
+#include "model/families/rotary.h"
+
+uint64_t gm_rotary_steady_positions(const struct gm_rotary *rotary, uint64_t positions)
+{
+    const uint64_t original = rotary->original_max_position_embeddings;
+    return rotary->type == GM_ROTARY_LONGROPE && original < positions ? original : positions;
+}
+
+static gm_value positions_of(const struct gm_net *net, uint64_t batch, uint64_t seq)
+{
+    if (net->offsets != GM_VALUE_NONE)
+        return gm_net_reshape(net, net->offsets, 1, (uint64_t[]){batch * seq});
+    if (net->positions != GM_VALUE_NONE)
+        return net->positions;
+    return gm_builder_node(net->builder, GM_OP_IOTA, 0, NULL, &seq, 1, &seq);
+}
+
+/* Every frequency divided by `factor`: Llama 3's rule with an original length of one position,
+   than which every wave is longer. */
+static gm_value angles_divided(const struct gm_net *net, gm_value positions, uint64_t dim,
+                               double theta, double factor)
+{
+    const uint64_t attrs[6] = {dim,
+                               gm_attr_from_f32((float)theta),
+                               gm_attr_from_f32((float)factor),
+                               gm_attr_from_f32(1),
+                               gm_attr_from_f32(2),
+                               gm_attr_from_f32(1)};
+    return gm_net_node(net, GM_OP_ROPE_ANGLES, 1, &positions, attrs);
+}
+
+static gm_value angles_llama3(const struct gm_net *net, gm_value positions,
+                              const struct gm_rotary *r)
+{
+    const uint64_t attrs[6] = {r->dim,
+                               gm_attr_from_f32((float)r->rope_theta),
+                               gm_attr_from_f32((float)r->factor),
+                               gm_attr_from_f32((float)r->low_freq_factor),
+                               gm_attr_from_f32((float)r->high_freq_factor),
+                               gm_attr_from_f32((float)r->original_max_position_embeddings)};
+    return gm_net_node(net, GM_OP_ROPE_ANGLES, 1, &positions, attrs);
+}
+
+static struct gm_rotary_tables tables_of(gm_value cos, uint64_t dim)
+{
+    return (struct gm_rotary_tables){cos, cos == GM_VALUE_NONE ? cos : cos + 1, dim};
+}
+
+/* Overwrites `columns`. */
+static gm_value columns_join(const struct gm_net *net, gm_value *columns, uint32_t count)
+{
+    while (count > 1) {
+        uint32_t joined = 0;
+        for (uint32_t i = 0; i < count; i += GM_OP_INPUTS_MAX) {
+            const uint32_t n = count - i < GM_OP_INPUTS_MAX ? count - i : GM_OP_INPUTS_MAX;
+            columns[joined++] =
+                n == 1 ? columns[i] : gm_net_node(net, GM_OP_CONCAT_COLS, n, columns + i, NULL);
+        }
+        count = joined;
+    }
+    return columns[0];
+}
+
+/* A head of one pair has the frequency 1, so dividing it gives any other: a column for each pair,
+   once in a program. */
+static struct gm_rotary_tables tables_by_pair(const struct gm_net *net, gm_value positions,
+                                              const struct gm_rotary *r, const float *divisors)
+{
+    gm_value cos[GM_ROTARY_PAIRS_MAX] = {0}, sin[GM_ROTARY_PAIRS_MAX] = {0};
+    const uint32_t pairs = (uint32_t)(r->dim / 2);
+    for (uint32_t i = 0; i < pairs; i++) {
+        const struct gm_rotary_tables pair =
+            tables_of(angles_divided(net, positions, 2, 1, (double)divisors[i]), 2);
+        cos[i] = pair.cos;
+        sin[i] = pair.sin;
+    }
+    struct gm_rotary_tables tables = {.dim = r->dim};
+    tables.cos = gm_net_scale(net, columns_join(net, cos, pairs), r->attention_factor);
+    tables.sin = gm_net_scale(net, columns_join(net, sin, pairs), r->attention_factor);
+    return tables;
+}
+
+struct gm_rotary_tables gm_rotary_tables(const struct gm_net *net, const struct gm_rotary *rotary,
+                                         uint64_t batch, uint64_t seq)
+{
+    const struct gm_rotary *r = rotary;
+    if (r->type == GM_ROTARY_DEFAULT && net->positions == GM_VALUE_NONE &&
+        net->offsets == GM_VALUE_NONE) {
+        const uint64_t attrs[3] = {seq, r->dim, gm_attr_from_f32((float)r->rope_theta)};
+        return tables_of(gm_net_node(net, GM_OP_ROPE_TABLE, 0, NULL, attrs), r->dim);
+    }
+    const gm_value positions = positions_of(net, batch, seq);
+    if (r->type == GM_ROTARY_LLAMA3)
+        return tables_of(angles_llama3(net, positions, r), r->dim);
+    if (r->type == GM_ROTARY_DEFAULT || r->type == GM_ROTARY_LINEAR) {
+        const double factor = r->type == GM_ROTARY_LINEAR ? r->factor : 1;
+        return tables_of(angles_divided(net, positions, r->dim, r->rope_theta, factor), r->dim);
+    }
+    /* Generation stays within the model's kept_positions, whatever its padding. */
+    const bool beyond = net->now == NULL && gm_rotary_steady_positions(r, seq) < seq;
+    return tables_by_pair(net, positions, r, r->divisors[beyond]);
+}
+
+/* x (B, T, n). Packed rows have positions of their own, so they are rotated as one long row. */
+static gm_value rotated(const struct gm_net *net, const struct gm_rotary_tables *tables, gm_value x,
+                        const uint64_t dims[3])
+{
+    const bool one_row = net->offsets != GM_VALUE_NONE && dims[0] > 1;
+    if (one_row)
+        x = gm_net_reshape(net, x, 3, (uint64_t[]){1, dims[0] * dims[1], dims[2]});
+    x = gm_net_node(net, GM_OP_ROPE, 3, (gm_value[]){x, tables->cos, tables->sin},
+                    (uint64_t[]){tables->dim, 0});
+    return one_row ? gm_net_reshape(net, x, 3, dims) : x;
+}
+
+gm_value gm_rotary_apply(const struct gm_net *net, const struct gm_rotary_tables *tables,
+                         gm_value x, uint64_t head_dim)
+{
+    const struct gm_tensor_desc *desc = gm_builder_desc(net->builder, x);
+    if (desc == NULL)
+        return GM_VALUE_NONE;
+    const uint64_t batch = desc->dims[0], seq = desc->dims[1], heads = desc->dims[2] / head_dim;
+    const uint64_t dim = tables->dim, front[3] = {batch, seq, heads * dim};
+    if (dim == head_dim)
+        return rotated(net, tables, x, front);
+    x = gm_net_reshape(net, x, 4, (uint64_t[]){batch, seq, heads, head_dim});
+    gm_value parts[2];
+    parts[0] =
+        rotated(net, tables, gm_net_reshape(net, gm_net_cols(net, x, 0, dim), 3, front), front);
+    parts[0] = gm_net_reshape(net, parts[0], 4, (uint64_t[]){batch, seq, heads, dim});
+    parts[1] = gm_net_cols(net, x, dim, head_dim - dim);
+    x = gm_net_node(net, GM_OP_CONCAT_COLS, 2, parts, NULL);
+    return gm_net_reshape(net, x, 3, (uint64_t[]){batch, seq, heads * head_dim});
+}
