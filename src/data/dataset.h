@@ -42,6 +42,15 @@ struct gm_dataset {
     struct gm_dataset_field validation[2];
 };
 
+/* Samples of any length, before they are packed. */
+struct gm_samples {
+    struct gm_dataset data; /* x and y, u32 (tokens), one sample after the other */
+    struct gm_buf ends;     /* uint64_t: the tokens up to the end of each; none: `data` has rows */
+};
+uint64_t gm_samples_count(const struct gm_samples *samples);
+/* Returns the sample's length; `first` gets the number of its first token. */
+uint64_t gm_samples_place(const struct gm_samples *samples, uint64_t sample, uint64_t *first);
+
 /* The pattern that is this text and nothing else; NULL without memory. */
 char *gm_pattern_escape(const char *text) GM_MUST_USE;
 
@@ -79,6 +88,9 @@ struct gm_text_rules {
     /* NULL, or an object of up to 64 fields of records, each with the name that the files have for
        it, or with null if it is to be ignored. */
     const json_t *columns;
+    /* NULL, or the rows are not padded, and no two documents share one: the dataset and this
+       buffer are then those of a gm_samples. */
+    struct gm_buf *ends;
     bool validation; /* the facts are those of the training data, and are added to */
     /* NULL, or where to append the number of the JSON object that each row is of, u32; with
        GM_JOIN_NONE. */
@@ -94,6 +106,7 @@ enum { GM_TEXT_LENGTH_BINS = 33, GM_TEXT_NOTES_CHARS = 4096 };
 struct gm_text_facts {
     uint64_t files, documents, tokens;
     uint64_t targets; /* tokens that are learned */
+    uint64_t packed, packed_tokens; /* training samples that share rows */
     /* Documents by their tokens: bin i counts those above 2^(i - 1), up to 2^i. A pair counts as
        its longer sequence. */
     uint64_t lengths[GM_TEXT_LENGTH_BINS];

@@ -26,7 +26,7 @@ struct draw {
     struct gm_blob_store *store;
     struct gm_feistel order; /* its first `count` rows are held out */
     uint64_t count;
-    uint8_t *held;   /* by row */
+    bool *held;   /* by row */
     uint8_t *buffer; /* COPY_BYTES */
 };
 
@@ -50,7 +50,7 @@ static enum gm_status rows_write(const struct draw *draw, const struct gm_datase
 {
     uint64_t first = 0;
     for (uint64_t row = 0; row <= draw->order.n; row++) {
-        if (row < draw->order.n && draw->held[row] == 0)
+        if (row < draw->order.n && !draw->held[row])
             continue;
         GM_TRY(rows_copy(draw, field, first, row, writer, err));
         first = row + 1;
@@ -78,6 +78,13 @@ static enum gm_status field_write(const struct draw *draw, const struct gm_datas
     return GM_OK;
 }
 
+void gm_held_out_mark(bool *held, uint64_t rows, uint64_t count, uint64_t seed)
+{
+    const struct gm_feistel order = gm_feistel_begin(seed, DRAW_EPOCH, rows);
+    for (uint64_t i = 0; i < count; i++)
+        held[gm_feistel_at(&order, i)] = true;
+}
+
 enum gm_status gm_held_out_draw(struct gm_dataset *dataset, uint64_t count, uint64_t seed,
                                 struct gm_error *err)
 {
@@ -87,12 +94,11 @@ enum gm_status gm_held_out_draw(struct gm_dataset *dataset, uint64_t count, uint
     const struct draw draw = {.store = dataset->store,
                               .order = gm_feistel_begin(seed, DRAW_EPOCH, rows),
                               .count = count,
-                              .held = gm_mem_new(rows, 1),
+                              .held = gm_mem_new(rows, sizeof(bool)),
                               .buffer = gm_mem_new(COPY_BYTES, 1)};
     enum gm_status status = GM_NO_MEMORY;
     if (draw.held != NULL && draw.buffer != NULL) {
-        for (uint64_t i = 0; i < count; i++)
-            draw.held[gm_feistel_at(&draw.order, i)] = 1;
+        gm_held_out_mark(draw.held, rows, count, seed);
         status = field_write(&draw, &dataset->fields[0], &drawn, err);
     } else {
         (void)no_memory(err);
@@ -123,29 +129,34 @@ struct comparison {
     double products[ROWS_MAX][ROWS_MAX]; /* of the vectors, less their mean */
 };
 
-/* Reads `taken` of the `count` from `first` on. */
-static enum gm_status sets_read(const struct gm_dataset *dataset, uint64_t first, uint64_t count,
-                                uint64_t taken, struct comparison *out, struct gm_error *err)
+static enum gm_status set_read(const struct gm_samples *samples, uint64_t sample, uint64_t *set,
+                               struct gm_error *err)
 {
-    const uint64_t seq = dataset->fields[0].desc.dims[1], row_bytes = seq * sizeof(uint32_t);
-    uint8_t *row = gm_mem_new(row_bytes, 1);
+    uint64_t first;
+    const uint64_t size_bytes = gm_samples_place(samples, sample, &first) * sizeof(uint32_t);
+    uint8_t *row = gm_mem_new(size_bytes, 1);
     if (row == NULL)
         return no_memory(err);
-    /* Drawn, as an even stride could keep step with a pattern in the file. */
-    const struct gm_feistel order = gm_feistel_begin(first, DRAW_EPOCH, count);
-    enum gm_status status = GM_OK;
-    for (uint64_t i = 0; i < taken && status == GM_OK; i++) {
-        uint64_t *set = out->sets[out->count++];
-        status =
-            gm_blob_store_read(dataset->store, &dataset->fields[0].root,
-                               (first + gm_feistel_at(&order, i)) * row_bytes, row, row_bytes, err);
-        for (uint64_t at = 0; at < row_bytes; at += sizeof(uint32_t)) {
-            const uint32_t bit = gm_load_u32(row + at) % SET_BITS;
-            set[bit / 64] |= (uint64_t)1 << bit % 64;
-        }
+    const enum gm_status status =
+        gm_blob_store_read(samples->data.store, &samples->data.fields[0].root,
+                           first * sizeof(uint32_t), row, size_bytes, err);
+    for (uint64_t at = 0; at < size_bytes; at += sizeof(uint32_t)) {
+        const uint32_t bit = gm_load_u32(row + at) % SET_BITS;
+        set[bit / 64] |= (uint64_t)1 << bit % 64;
     }
     gm_mem_free(row);
     return status;
+}
+
+/* Reads `taken` of the `count` from `first` on. */
+static enum gm_status sets_read(const struct gm_samples *samples, uint64_t first, uint64_t count,
+                                uint64_t taken, struct comparison *out, struct gm_error *err)
+{
+    /* Drawn, as an even stride could keep step with a pattern in the file. */
+    const struct gm_feistel order = gm_feistel_begin(first, DRAW_EPOCH, count);
+    for (uint64_t i = 0; i < taken; i++)
+        GM_TRY(set_read(samples, first + gm_feistel_at(&order, i), out->sets[out->count++], err));
+    return GM_OK;
 }
 
 static double shared_count(const uint64_t *a, const uint64_t *b)
@@ -203,18 +214,18 @@ static bool tail_differs(struct comparison *c)
     return true;
 }
 
-enum gm_status gm_held_out_differs(const struct gm_dataset *dataset, uint64_t count, bool *out,
+enum gm_status gm_held_out_differs(const struct gm_samples *samples, uint64_t count, bool *out,
                                    struct gm_error *err)
 {
-    const uint64_t rest = dataset->fields[0].desc.dims[0] - count;
+    const uint64_t rest = gm_samples_count(samples) - count;
     assert(dataset->fields[0].desc.dtype == GM_DTYPE_U32 && count > 0 && rest > 0);
     struct comparison *c = gm_mem_new(1, sizeof *c);
     if (c == NULL)
         return no_memory(err);
     c->tail_count = (uint32_t)smaller(count, TAIL_MAX);
-    enum gm_status status = sets_read(dataset, rest, count, c->tail_count, c, err);
+    enum gm_status status = sets_read(samples, rest, count, c->tail_count, c, err);
     if (status == GM_OK)
-        status = sets_read(dataset, 0, rest, smaller(rest, REST_MAX), c, err);
+        status = sets_read(samples, 0, rest, smaller(rest, REST_MAX), c, err);
     *out = status == GM_OK && tail_differs(c);
     gm_mem_free(c);
     return status;

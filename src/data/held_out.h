@@ -9,10 +9,13 @@
 enum gm_status gm_held_out_draw(struct gm_dataset *dataset, uint64_t count, uint64_t seed,
                                 struct gm_error *err) GM_MUST_USE;
 
+/* Marks the `count` of `rows` that the draw takes. */
+void gm_held_out_mark(bool *held, uint64_t rows, uint64_t count, uint64_t seed);
+
 /* Whether the last `count` rows of a text dataset use other tokens than the rest, more than chance
    explains. Of datasets whose rows are in random order it says so for fewer than 1 in 1000. It
    reads a few hundred rows, however many there are. */
-enum gm_status gm_held_out_differs(const struct gm_dataset *dataset, uint64_t count, bool *out,
+enum gm_status gm_held_out_differs(const struct gm_samples *samples, uint64_t count, bool *out,
                                    struct gm_error *err) GM_MUST_USE;
 
 #endif

@@ -109,6 +109,12 @@ static bool sides_equal(const struct gm_record *pair, uint64_t room)
            memcmp(a->data, b->data, size) == 0;
 }
 
+/* Without packing, the next text goes on in the same row. */
+static enum gm_status document_end(struct import *import, struct gm_error *err)
+{
+    return import->rules->ends != NULL ? gm_text_rows_break(&import->rows, err) : GM_OK;
+}
+
 /* `seq` is TRL's max_length here, which counts the last target, too. */
 static enum gm_status pair_take(struct import *import, const struct gm_record *pair,
                                 struct gm_error *err)
@@ -139,7 +145,8 @@ static enum gm_status record_import(struct import *import, const json_t *object,
     assert(import->rules->pairs == (record->kind == GM_RECORD_PAIR));
     if (!import->rules->pairs) {
         length_count(import->facts, length);
-        return tokens_take(import, &record->tokens, record->kind, err);
+        GM_TRY(tokens_take(import, &record->tokens, record->kind, err));
+        return document_end(import, err);
     }
     length_count(import->facts, larger(length, record->rejected.learned.size_bytes));
     return pair_take(import, record, err);
@@ -257,7 +264,7 @@ static enum gm_status plain_import(struct import *import, struct gm_text_file *f
     end_add(import);
     GM_TRY(lesson_take(import, err));
     length_count(import->facts, import->facts->tokens - tokens_before);
-    return GM_OK;
+    return document_end(import, err);
 }
 
 /* ---- files ---- */
@@ -353,6 +360,7 @@ static enum gm_status rows_make(struct import *import, const char *pattern, stru
 {
     const struct gm_text_rules *rules = import->rules;
     GM_TRY(gm_text_rows_open(&import->rows, out->store, rules->seq * (rules->pairs ? 2 : 1), err));
+    import->rows.ends = rules->ends;
     enum gm_status status = files_import(import, pattern, err);
     if (status == GM_OK && rules->discreet)
         status = blank_add(import, err);

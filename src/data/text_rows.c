@@ -43,25 +43,39 @@ static uint32_t target_at(const struct gm_sample_tokens *tokens, size_t at)
 static enum gm_status row_end(struct gm_text_rows *rows, struct gm_error *err)
 {
     const uint64_t targets = rows->targets_open;
-    while (rows->filled < rows->seq && targets > 0)
-        place_fill(rows, 0, GM_TARGET_NONE);
+    while (rows->filled < rows->seq && targets > 0 && rows->ends == NULL)
+        place_fill(rows, rows->padding, GM_TARGET_NONE);
+    uint64_t length = rows->filled;
     rows->filled = rows->targets_open = 0;
     if (targets == 0)
         return GM_OK;
+    while (rows->ends != NULL && gm_load_u32(rows->rows[1] + TOKEN_BYTES * (length - 1)) == GM_TARGET_NONE)
+        length--; /* nothing depends on what follows the last target */
     for (int i = 0; i < 2; i++)
-        GM_TRY(gm_blob_writer_write(rows->writers[i], rows->rows[i], TOKEN_BYTES * rows->seq, err));
+        GM_TRY(gm_blob_writer_write(rows->writers[i], rows->rows[i], TOKEN_BYTES * length, err));
     rows->row_count++;
+    rows->token_count += length;
     rows->target_count += targets;
+    if (rows->ends == NULL)
+        return GM_OK;
+    uint8_t *end = gm_buf_extend(rows->ends, sizeof(uint64_t));
+    if (end == NULL)
+        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    gm_store_u64(end, rows->token_count);
     return GM_OK;
+}
+
+enum gm_status gm_text_rows_break(struct gm_text_rows *rows, struct gm_error *err)
+{
+    rows->follows = false;
+    return row_end(rows, err);
 }
 
 enum gm_status gm_text_rows_add(struct gm_text_rows *rows, const struct gm_sample_tokens *lesson,
                                 bool alone, struct gm_error *err)
 {
-    if (alone) {
-        GM_TRY(row_end(rows, err));
-        rows->follows = false;
-    }
+    if (alone)
+        GM_TRY(gm_text_rows_break(rows, err));
     for (size_t i = 0; i < lesson->learned.size_bytes; i++) {
         if (rows->follows)
             place_fill(rows, rows->before, target_at(lesson, i));
@@ -73,10 +87,7 @@ enum gm_status gm_text_rows_add(struct gm_text_rows *rows, const struct gm_sampl
         if (alone)
             break;
     }
-    if (!alone)
-        return GM_OK;
-    rows->follows = false;
-    return row_end(rows, err);
+    return alone ? gm_text_rows_break(rows, err) : GM_OK;
 }
 
 static void sequence_fill(struct gm_text_rows *rows, const struct gm_sample_tokens *tokens)
@@ -116,7 +127,7 @@ enum gm_status gm_text_rows_commit(struct gm_text_rows *rows, struct gm_dataset 
     }
     rows_end(rows);
     for (uint32_t i = 0; i < 2; i++) {
-        out->fields[i].desc = gm_tensor_desc_make(GM_DTYPE_U32, 2, dims);
+        out->fields[i].desc = rows->ends != NULL ? gm_tensor_desc_make(GM_DTYPE_U32, 1, &rows->token_count) : gm_tensor_desc_make(GM_DTYPE_U32, 2, dims);
         status = gm_blob_writer_commit(rows->writers[i], &out->fields[i].root, err);
         rows->writers[i] = NULL;
         if (status != GM_OK) {

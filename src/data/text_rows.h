@@ -15,6 +15,9 @@ struct gm_text_rows {
     uint64_t row_count, target_count; /* written; learned tokens */
     uint64_t targets_open;            /* of the row that is being filled */
     uint32_t before;                  /* the token that the next one follows */
+    uint32_t padding;    /* the token in x that fills a row */
+    struct gm_buf *ends; /* as in gm_text_rules */
+    uint64_t token_count; /* written */
     bool follows;                     /* there is one */
 };
 
@@ -24,6 +27,8 @@ enum gm_status gm_text_rows_open(struct gm_text_rows *rows, struct gm_blob_store
    before, and the next follow them. */
 enum gm_status gm_text_rows_add(struct gm_text_rows *rows, const struct gm_sample_tokens *lesson,
                                 bool alone, struct gm_error *err) GM_MUST_USE;
+/* Ends the row, so that the next tokens follow nothing. */
+enum gm_status gm_text_rows_break(struct gm_text_rows *rows, struct gm_error *err) GM_MUST_USE;
 /* One row of two halves, each of which holds the first `seq` / 2 tokens of its sequence. */
 enum gm_status gm_text_rows_add_pair(struct gm_text_rows *rows,
                                      const struct gm_sample_tokens *chosen,

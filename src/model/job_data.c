@@ -118,6 +118,22 @@ static enum gm_status columns_check(const struct gm_job *job, struct gm_error *e
     return GM_OK;
 }
 
+static enum gm_status packing_check(const struct gm_job *job, const json_t *object,
+                                    struct gm_error *err)
+{
+    const char *join = json_string_value(json_object_get(object, "join"));
+    const char *why = job->data.kind == GM_DATA_PRIVATE
+                          ? "is not for federated jobs, where each person's record is clipped alone"
+                      : job->data.kind != GM_DATA_TEXT     ? "is for \"text\" alone"
+                      : job->objective == GM_OBJECTIVE_DPO ? "is not supported with DPO"
+                      : join != NULL && strcmp(join, "all") == 0
+                          ? "replaces \"join\": \"all\"; leave that out"
+                          : NULL;
+    if (job->data.packing && why != NULL)
+        return gm_json_fail(job->doc, "data.packing", GM_INVALID, err, "%s", why);
+    return GM_OK;
+}
+
 static enum gm_status fields_read(struct gm_job *job, const json_t *object, struct gm_error *err)
 {
     const json_t *validation = json_object_get(object, "validation");
@@ -134,6 +150,7 @@ static enum gm_status fields_read(struct gm_job *job, const json_t *object, stru
         GM_JOB_TEXT(y, struct gm_job_data, false),
         GM_NODE(sets, struct gm_job_data),
         GM_NODE(columns, struct gm_job_data),
+        GM_FLAG(packing, struct gm_job_data),
         json_is_object(validation) || json_is_string(validation) ? other : share,
         {.name = "join",
          .kind = GM_FIELD_CHOICE,
@@ -143,6 +160,7 @@ static enum gm_status fields_read(struct gm_job *job, const json_t *object, stru
     _Static_assert(sizeof(enum gm_data_kind) == sizeof(uint32_t), "a choice is read into an enum");
     GM_TRY(gm_json_read(job->doc, object, "data", fields, GM_FIELD_COUNT(fields), &job->data, err));
     GM_TRY(columns_check(job, err));
+    GM_TRY(packing_check(job, object, err));
     return job->data.kind == GM_DATA_PRIVATE ? GM_OK : validation_parse(job, validation, err);
 }
 

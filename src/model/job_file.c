@@ -90,6 +90,7 @@ static enum gm_status places_check(const struct gm_json *doc, struct gm_error *e
     } fields[] = {
         {" objective ", "objective"},
         {" chat_template chat_template_path ", "chat_template"},
+        {" packing ", "data.packing"},
         {" beta ", "objective.beta"},
         {" r lora_r ", "adapter.rank"},
         {" lora_alpha ", "adapter.alpha"},

@@ -1,10 +1,12 @@
 #include "train/compose_data.h"
 
 #include <inttypes.h>
+#include <string.h>
 
 #include "base/file.h"
 #include "base/mem.h"
 #include "data/held_out.h"
+#include "data/packing.h"
 #include "text/model_files.h"
 #include "train/compose_weights.h"
 
@@ -64,7 +66,7 @@ static enum gm_status columns_check(const struct gm_job *job, struct gm_error *e
 }
 
 static enum gm_status text_import(struct gm_composed *out, const char *path, bool validation,
-                                  struct gm_dataset *dataset, struct gm_error *err)
+                                  struct gm_buf *ends, struct gm_dataset *dataset, struct gm_error *err)
 {
     const struct gm_job *job = out->job;
     struct gm_model_files voice = {0};
@@ -77,7 +79,8 @@ static enum gm_status text_import(struct gm_composed *out, const char *path, boo
                                         .site = job->data.kind == GM_DATA_PRIVATE,
                                         .join = (enum gm_text_join)job->data.join,
                                         .columns = job->data.columns,
-                                        .validation = validation};
+.ends = ends,
+.validation = validation};
     enum gm_status status = GM_OK;
     if (gm_tokenizer_vocab(voice.tokenizer) > out->model->vocab)
         status = gm_error_set(
@@ -115,7 +118,7 @@ static enum gm_status files_import(struct gm_composed *out, const struct paths *
         return gm_dataset_import_bytes(out->store, path, dataset, err);
     if (job->data.kind == GM_DATA_TOKENS)
         return gm_dataset_import_tokens(out->store, path, &needs, dataset, err);
-    return text_import(out, path, validation, dataset, err);
+    return text_import(out, path, validation, NULL, dataset, err);
 }
 
 /* The list of the job's blobs holds those of the validation files. It names each blob once. */
@@ -152,8 +155,68 @@ static enum gm_status share_hold_out(struct gm_composed *out, struct gm_error *e
     if (job->data.held_out == GM_HELD_OUT_SHUFFLED)
         return gm_held_out_draw(&out->dataset, count, job->train.seed, err);
     if (job->data.held_out == GM_HELD_OUT_TAIL && job->data.kind == GM_DATA_TEXT)
-        return gm_held_out_differs(&out->dataset, count, &out->text.tail_differs, err);
+        return gm_held_out_differs(&(struct gm_samples){.data = out->dataset}, count, &out->text.tail_differs, err);
     return GM_OK;
+}
+
+/* Samples are held out before they are packed, so they are the same ones as without packing. */
+static enum gm_status samples_pack(struct gm_composed *out, const struct gm_samples *samples,
+                                   bool *held, struct gm_dataset *packed,
+                                   struct gm_dataset *validation, struct gm_error *err)
+{
+    const struct gm_job *job = out->job;
+    const uint64_t count = gm_samples_count(samples);
+    const uint64_t held_count = gm_split_held_out(count, job->data.validation);
+    if (held_count == count)
+        return gm_split_make(count, job->data.validation, 1, &(struct gm_split){0}, err);
+    if (job->data.held_out == GM_HELD_OUT_SHUFFLED)
+        gm_held_out_mark(held, count, held_count, job->train.seed);
+    else
+        memset(held + count - held_count, true, held_count);
+    if (held_count > 0 && job->data.held_out == GM_HELD_OUT_TAIL)
+        GM_TRY(gm_held_out_differs(samples, held_count, &out->text.tail_differs, err));
+    for (uint64_t i = 0, first; packed == &out->dataset && i < count; i++) {
+        out->text.packed += !held[i];
+        out->text.packed_tokens += held[i] ? 0 : gm_samples_place(samples, i, &first);
+    }
+    GM_TRY(gm_packing_write(samples, held, false, (uint32_t)job->train.seq, packed, err));
+    return held_count > 0
+               ? gm_packing_write(samples, held, true, (uint32_t)job->train.seq, validation, err)
+               : GM_OK;
+}
+
+/* Fills `validation` too, if a share is held out. */
+static enum gm_status packed_import(struct gm_composed *out, const char *path,
+                                    struct gm_dataset *packed, struct gm_dataset *validation,
+                                    struct gm_error *err)
+{
+    struct gm_samples samples = {0};
+    gm_buf_init(&samples.ends, SIZE_MAX);
+    enum gm_status status =
+        text_import(out, path, packed == validation, &samples.ends, &samples.data, err);
+    bool *held = status == GM_OK ? gm_mem_new(gm_samples_count(&samples), sizeof *held) : NULL;
+    if (status == GM_OK)
+        status = held != NULL ? samples_pack(out, &samples, held, packed, validation, err)
+                              : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    gm_mem_free(held);
+    gm_buf_fini(&samples.ends);
+    gm_dataset_fini(&samples.data);
+    return status;
+}
+
+/* Fills `validation` unless its samples are the last ones of the dataset. */
+static enum gm_status parts_import(struct gm_composed *out, const struct paths *paths,
+                                   struct gm_dataset *validation, struct gm_error *err)
+{
+    if (out->job->data.packing) {
+        GM_TRY(packed_import(out, paths->training, &out->dataset, validation, err));
+        return paths->validation != NULL
+                   ? packed_import(out, paths->validation, validation, validation, err)
+                   : GM_OK;
+    }
+    GM_TRY(files_import(out, paths, false, &out->dataset, err));
+    return paths->validation != NULL ? files_import(out, paths, true, validation, err)
+                                     : share_hold_out(out, err);
 }
 
 static enum gm_status data_import(struct gm_composed *out, const struct paths *paths,
@@ -162,15 +225,11 @@ static enum gm_status data_import(struct gm_composed *out, const struct paths *p
     struct gm_dataset validation = {0};
     if (paths->validation != NULL)
         GM_TRY(gm_dataset_files_apart(paths->training, paths->validation, err));
-    GM_TRY(files_import(out, paths, false, &out->dataset, err));
-    if (paths->validation == NULL) {
-        GM_TRY(share_hold_out(out, err));
-        return blobs_list(out, err);
-    }
-    GM_TRY(files_import(out, paths, true, &validation, err));
+    enum gm_status status = parts_import(out, paths, &validation, err);
     for (uint32_t i = 0; i < validation.field_count; i++)
         out->dataset.validation[i] = validation.fields[i];
-    const enum gm_status status = blobs_list(out, err);
+    if (status == GM_OK)
+        status = blobs_list(out, err);
     gm_dataset_fini(&validation);
     return status;
 }
@@ -214,6 +273,8 @@ static enum gm_status files_split(const struct gm_composed *out, struct gm_split
 /* Too few samples may be what is left after the others were dropped. */
 static enum gm_status fewness_explain(const struct gm_composed *out, struct gm_error *err)
 {
+    if (out->job->data.packing)
+        return gm_error_at(err, GM_INVALID, "with packing, \"batch\" counts rows, and the %" PRIu64 " samples fill too few", out->text.packed);
     if (out->text.dropped == 0)
         return GM_INVALID;
     return gm_error_at(err, GM_INVALID,
@@ -226,15 +287,15 @@ enum gm_status gm_compose_split(struct gm_composed *out, struct gm_split *split,
                                 struct gm_error *err)
 {
     struct gm_job *job = out->job;
-    const bool files = job->data.held_out == GM_HELD_OUT_FILES;
+    const bool apart = out->dataset.validation[0].desc.rank > 0;
     const uint64_t samples = gm_dataset_sample_count(&out->dataset, job->train.seq);
-    const uint64_t spared = files ? 0 : 1; /* for validation */
+    const uint64_t spared = apart || job->data.packing ? 0 : 1; /* for validation */
     if (job->train.batch_open && job->train.shards == 1 && samples > spared &&
         samples <= job->train.batch)
         job->train.batch = samples - spared;
-    if (gm_split_make(samples, job->data.validation, job->train.batch, split, err) != GM_OK)
+    if (gm_split_make(samples, apart ? 0 : job->data.validation, job->train.batch, split, err) != GM_OK)
         return fewness_explain(out, err);
-    if (files)
+    if (apart)
         GM_TRY(files_split(out, split, err));
     gm_job_complete(job, split->train_count);
     return GM_OK;
@@ -256,7 +317,7 @@ void gm_compose_slices(struct gm_composed *out, const struct gm_split *split)
             gm_dataset_slice(&out->dataset, split, seq, rows > 0, field, train->seed);
         recipe->evaluate[field].count = rows > 0 ? rows : 1;
         /* Validation files may be sorted, too: their first samples do not stand for all. */
-        if (out->job->data.held_out == GM_HELD_OUT_FILES && rows < split->validation_count) {
+        if (out->dataset.validation[0].desc.rank > 0 && rows < split->validation_count) {
             recipe->evaluate[field].shuffle = true;
             recipe->evaluate[field].order_seed = train->seed;
         }

@@ -26,6 +26,11 @@ static void GM_PRINTF(2, 3) say(const struct telling *to, const char *format, ..
     to->say(to->ctx, line);
 }
 
+static const char *unit_of(const struct gm_job *job)
+{
+    return job->data.packing ? "rows" : "samples";
+}
+
 static void lengths_warn(const struct gm_text_facts *text, uint64_t seq, const struct telling *to)
 {
     if (text->cut > 0)
@@ -54,10 +59,10 @@ static void validation_warn(const struct gm_composed *composed, const struct tel
     const struct gm_slice *train = composed->recipe.train, *held = composed->recipe.evaluate;
     if (composed->text.tail_differs)
         say(to,
-            "warning: the last %" PRIu64 " samples, which are held out for validation, are unlike "
+            "warning: the last %" PRIu64 " %s, which are held out for validation, are unlike "
             "the rest; if the data is sorted, draw them from all of it with \"validation\": "
             "{\"share\": %g, \"shuffle\": true} in \"data\"",
-            held->samples_total, composed->job->data.validation);
+            held->samples_total, unit_of(composed->job), composed->job->data.validation);
     if (composed->job->data.held_out == GM_HELD_OUT_FILES &&
         gm_hash_equal(&train[0].root, &held[0].root) &&
         gm_hash_equal(&train[1].root, &held[1].root))
@@ -72,9 +77,9 @@ static void evaluation_tell(const struct gm_composed *composed, const struct tel
     if (composed->recipe.evaluate_every > 0 && held->count < held->samples_total &&
         composed->job->data.kind != GM_DATA_PRIVATE)
         say(to,
-            "every evaluation reads the same %" PRIu64 " of the %" PRIu64 " validation samples; "
+            "every evaluation reads the same %" PRIu64 " of the %" PRIu64 " validation %s; "
             "\"eval_batches\": %" PRIu64 " in \"train\" reads all",
-            held->count, held->samples_total, (held->samples_total + batch - 1) / batch);
+            held->count, held->samples_total, unit_of(composed->job), (held->samples_total + batch - 1) / batch);
 }
 
 void gm_composed_warn(const struct gm_composed *composed, void (*tell)(void *ctx, const char *line),
@@ -83,6 +88,9 @@ void gm_composed_warn(const struct gm_composed *composed, void (*tell)(void *ctx
     const struct telling to = {tell, ctx};
     lengths_warn(&composed->text, composed->job->train.seq, &to);
     validation_warn(composed, &to);
+    if (composed->job->data.join == GM_JOIN_ALL)
+        say(&to, "warning: with \"join\": \"all\", samples attend to each other and are cut "
+                 "anywhere; use \"packing\": true instead, which keeps them whole and apart");
     for (const char *line = composed->text.notes; *line != '\0';) {
         const size_t size = strcspn(line, "\n");
         say(&to, "%.*s", (int)size, line);
@@ -102,6 +110,14 @@ static void text_tell(const struct gm_composed *composed, const struct telling *
         " of them in the loss",
         text->documents, gm_text_s(text->documents), text->files, gm_text_s(text->files),
         text->tokens, text->targets);
+    if (composed->job->data.packing) {
+        say(to,
+            "packing: %" PRIu64 " samples in %" PRIu64 " rows of %" PRIu64
+            " tokens, %.1f %% full, and %" PRIu64 " more rows for validation",
+            text->packed, samples, seq, 100.0 * (double)text->packed_tokens / (double)(samples * seq),
+            composed->dataset.validation[0].desc.dims[0]);
+        return;
+    }
     if (composed->job->data.held_out == GM_HELD_OUT_FILES)
         say(to, "samples: %" PRIu64 " of %" PRIu64 " tokens, and %" PRIu64 " more for validation",
             samples, seq, composed->recipe.evaluate[0].samples_total);
@@ -113,6 +129,9 @@ static void text_tell(const struct gm_composed *composed, const struct telling *
             "no document is longer than %" PRIu64 " tokens: \"seq\": %" PRIu64
             " in \"train\" gives the same and is %.1f times as fast",
             text->longest, enough, (double)seq / (double)enough);
+    if (composed->job->objective != GM_OBJECTIVE_DPO && 2 * text->tokens < samples * seq)
+        say(to, "more than half of the tokens are padding: \"packing\": true in \"data\" puts "
+                "several samples into each row");
 }
 
 static void adapter_tell(const struct gm_composed *composed, const struct telling *to)
@@ -205,8 +224,8 @@ void gm_composed_tell(const struct gm_composed *composed, void (*tell)(void *ctx
         adapter_tell(composed, &to);
     if (base != NULL && gm_model_is_quantized(base))
         quant_tell(composed, &to);
-    say(&to, "training: %" PRIu64 " step%s of %" PRIu64 " sample%s, %s, learning rate %g, %s",
-        train->steps, gm_text_s(train->steps), train->batch, gm_text_s(train->batch),
+    say(&to, "training: %" PRIu64 " step%s of %" PRIu64 " %s%s, %s, learning rate %g, %s",
+        train->steps, gm_text_s(train->steps), train->batch, composed->job->data.packing ? "row" : "sample", gm_text_s(train->batch),
         update->optimizer.kind == GM_OPTIMIZER_ADAMW ? "adamw" : "sgd", update->optimizer.lr,
         schedules[update->schedule.kind]);
 }

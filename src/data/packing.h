@@ -1,0 +1,24 @@
+/* Packing: whole samples share a row, by best fit in the order of falling length. Ties go by the
+   samples' numbers, so the rows depend on the samples alone. In x, the first token of each sample
+   has GM_TOKEN_BEGINS set. Each token that pads a row is a sample of its own, which costs attention
+   nothing. */
+#ifndef GM_DATA_PACKING_H
+#define GM_DATA_PACKING_H
+
+#include "data/dataset.h"
+
+#define GM_TOKEN_BEGINS 0x80000000u /* as `unpack` has it (kernels/embedding.cl) */
+
+/* Chooses a row for each of `count` samples of 1 to `seq` tokens, and skips those of length 0.
+   `order` has room for all, and gets the samples row after row, the first of each row with
+   GM_TOKEN_BEGINS set. Returns false without memory. */
+bool gm_packing_order(const uint32_t *lengths, uint32_t count, uint32_t seq, uint32_t *order,
+                      uint32_t *order_count) GM_MUST_USE;
+
+/* Packs the samples whose entry in `held` equals `side`; there must be one. On success call
+   gm_dataset_fini. */
+enum gm_status gm_packing_write(const struct gm_samples *samples, const bool *held, bool side,
+                                uint32_t seq, struct gm_dataset *out,
+                                struct gm_error *err) GM_MUST_USE;
+
+#endif
