@@ -20,10 +20,10 @@ static enum gm_status alarms_count(struct gm_dataset *dataset, uint64_t orders,
     bool own, differs;
     if (samples < 2)
         return gm_error_set(err, GM_INVALID, "the file has only one sample");
-    GM_TRY(gm_held_out_differs(dataset, held, &own, err));
+    GM_TRY(gm_held_out_differs(&(struct gm_samples){.data = *dataset}, held, &own, err));
     for (uint64_t seed = 0; seed < orders; seed++) {
         GM_TRY(gm_held_out_draw(dataset, held, seed, err));
-        GM_TRY(gm_held_out_differs(dataset, held, &differs, err));
+        GM_TRY(gm_held_out_differs(&(struct gm_samples){.data = *dataset}, held, &differs, err));
         alarms += differs;
     }
     (void)printf("%" PRIu64 " samples; as they are: %s; false alarms: %" PRIu64 " of %" PRIu64 "\n",

@@ -218,7 +218,7 @@ enum gm_status gm_held_out_differs(const struct gm_samples *samples, uint64_t co
                                    struct gm_error *err)
 {
     const uint64_t rest = gm_samples_count(samples) - count;
-    assert(dataset->fields[0].desc.dtype == GM_DTYPE_U32 && count > 0 && rest > 0);
+    assert(samples->data.fields[0].desc.dtype == GM_DTYPE_U32 && count > 0 && rest > 0);
     struct comparison *c = gm_mem_new(1, sizeof *c);
     if (c == NULL)
         return no_memory(err);

@@ -89,7 +89,7 @@ static bool differs(uint64_t seed, uint64_t count, uint64_t held, uint64_t sorte
         }
     }
     struct gm_dataset set = dataset_make(count);
-    cr_assert_eq(gm_held_out_differs(&set, held, &out, NULL), GM_OK);
+    cr_assert_eq(gm_held_out_differs(&(struct gm_samples){.data = set}, held, &out, NULL), GM_OK);
     gm_dataset_fini(&set);
     return out;
 }
