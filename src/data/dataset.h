@@ -105,7 +105,7 @@ enum { GM_TEXT_LENGTH_BINS = 33, GM_TEXT_NOTES_CHARS = 4096 };
 /* What was found. */
 struct gm_text_facts {
     uint64_t files, documents, tokens;
-    uint64_t targets; /* tokens that are learned */
+    uint64_t targets;               /* tokens that are learned */
     uint64_t packed, packed_tokens; /* training samples that share rows */
     /* Documents by their tokens: bin i counts those above 2^(i - 1), up to 2^i. A pair counts as
        its longer sequence. */

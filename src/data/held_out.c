@@ -26,7 +26,7 @@ struct draw {
     struct gm_blob_store *store;
     struct gm_feistel order; /* its first `count` rows are held out */
     uint64_t count;
-    bool *held;   /* by row */
+    bool *held;      /* by row */
     uint8_t *buffer; /* COPY_BYTES */
 };
 

@@ -49,7 +49,8 @@ static enum gm_status row_end(struct gm_text_rows *rows, struct gm_error *err)
     rows->filled = rows->targets_open = 0;
     if (targets == 0)
         return GM_OK;
-    while (rows->ends != NULL && gm_load_u32(rows->rows[1] + TOKEN_BYTES * (length - 1)) == GM_TARGET_NONE)
+    while (rows->ends != NULL &&
+           gm_load_u32(rows->rows[1] + TOKEN_BYTES * (length - 1)) == GM_TARGET_NONE)
         length--; /* nothing depends on what follows the last target */
     for (int i = 0; i < 2; i++)
         GM_TRY(gm_blob_writer_write(rows->writers[i], rows->rows[i], TOKEN_BYTES * length, err));
@@ -127,7 +128,9 @@ enum gm_status gm_text_rows_commit(struct gm_text_rows *rows, struct gm_dataset 
     }
     rows_end(rows);
     for (uint32_t i = 0; i < 2; i++) {
-        out->fields[i].desc = rows->ends != NULL ? gm_tensor_desc_make(GM_DTYPE_U32, 1, &rows->token_count) : gm_tensor_desc_make(GM_DTYPE_U32, 2, dims);
+        out->fields[i].desc = rows->ends != NULL
+                                  ? gm_tensor_desc_make(GM_DTYPE_U32, 1, &rows->token_count)
+                                  : gm_tensor_desc_make(GM_DTYPE_U32, 2, dims);
         status = gm_blob_writer_commit(rows->writers[i], &out->fields[i].root, err);
         rows->writers[i] = NULL;
         if (status != GM_OK) {

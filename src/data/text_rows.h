@@ -15,9 +15,9 @@ struct gm_text_rows {
     uint64_t row_count, target_count; /* written; learned tokens */
     uint64_t targets_open;            /* of the row that is being filled */
     uint32_t before;                  /* the token that the next one follows */
-    uint32_t padding;    /* the token in x that fills a row */
-    struct gm_buf *ends; /* as in gm_text_rules */
-    uint64_t token_count; /* written */
+    uint32_t padding;                 /* the token in x that fills a row */
+    struct gm_buf *ends;              /* as in gm_text_rules */
+    uint64_t token_count;             /* written */
     bool follows;                     /* there is one */
 };
 

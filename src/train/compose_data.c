@@ -66,7 +66,8 @@ static enum gm_status columns_check(const struct gm_job *job, struct gm_error *e
 }
 
 static enum gm_status text_import(struct gm_composed *out, const char *path, bool validation,
-                                  struct gm_buf *ends, struct gm_dataset *dataset, struct gm_error *err)
+                                  struct gm_buf *ends, struct gm_dataset *dataset,
+                                  struct gm_error *err)
 {
     const struct gm_job *job = out->job;
     struct gm_model_files voice = {0};
@@ -79,8 +80,8 @@ static enum gm_status text_import(struct gm_composed *out, const char *path, boo
                                         .site = job->data.kind == GM_DATA_PRIVATE,
                                         .join = (enum gm_text_join)job->data.join,
                                         .columns = job->data.columns,
-.ends = ends,
-.validation = validation};
+                                        .ends = ends,
+                                        .validation = validation};
     enum gm_status status = GM_OK;
     if (gm_tokenizer_vocab(voice.tokenizer) > out->model->vocab)
         status = gm_error_set(
@@ -155,7 +156,8 @@ static enum gm_status share_hold_out(struct gm_composed *out, struct gm_error *e
     if (job->data.held_out == GM_HELD_OUT_SHUFFLED)
         return gm_held_out_draw(&out->dataset, count, job->train.seed, err);
     if (job->data.held_out == GM_HELD_OUT_TAIL && job->data.kind == GM_DATA_TEXT)
-        return gm_held_out_differs(&(struct gm_samples){.data = out->dataset}, count, &out->text.tail_differs, err);
+        return gm_held_out_differs(&(struct gm_samples){.data = out->dataset}, count,
+                                   &out->text.tail_differs, err);
     return GM_OK;
 }
 
@@ -274,7 +276,10 @@ static enum gm_status files_split(const struct gm_composed *out, struct gm_split
 static enum gm_status fewness_explain(const struct gm_composed *out, struct gm_error *err)
 {
     if (out->job->data.packing)
-        return gm_error_at(err, GM_INVALID, "with packing, \"batch\" counts rows, and the %" PRIu64 " samples fill too few", out->text.packed);
+        return gm_error_at(err, GM_INVALID,
+                           "with packing, \"batch\" counts rows, and the %" PRIu64
+                           " samples fill too few",
+                           out->text.packed);
     if (out->text.dropped == 0)
         return GM_INVALID;
     return gm_error_at(err, GM_INVALID,
@@ -293,7 +298,8 @@ enum gm_status gm_compose_split(struct gm_composed *out, struct gm_split *split,
     if (job->train.batch_open && job->train.shards == 1 && samples > spared &&
         samples <= job->train.batch)
         job->train.batch = samples - spared;
-    if (gm_split_make(samples, apart ? 0 : job->data.validation, job->train.batch, split, err) != GM_OK)
+    if (gm_split_make(samples, apart ? 0 : job->data.validation, job->train.batch, split, err) !=
+        GM_OK)
         return fewness_explain(out, err);
     if (apart)
         GM_TRY(files_split(out, split, err));

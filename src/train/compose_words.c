@@ -79,7 +79,8 @@ static void evaluation_tell(const struct gm_composed *composed, const struct tel
         say(to,
             "every evaluation reads the same %" PRIu64 " of the %" PRIu64 " validation %s; "
             "\"eval_batches\": %" PRIu64 " in \"train\" reads all",
-            held->count, held->samples_total, unit_of(composed->job), (held->samples_total + batch - 1) / batch);
+            held->count, held->samples_total, unit_of(composed->job),
+            (held->samples_total + batch - 1) / batch);
 }
 
 void gm_composed_warn(const struct gm_composed *composed, void (*tell)(void *ctx, const char *line),
@@ -114,7 +115,8 @@ static void text_tell(const struct gm_composed *composed, const struct telling *
         say(to,
             "packing: %" PRIu64 " samples in %" PRIu64 " rows of %" PRIu64
             " tokens, %.1f %% full, and %" PRIu64 " more rows for validation",
-            text->packed, samples, seq, 100.0 * (double)text->packed_tokens / (double)(samples * seq),
+            text->packed, samples, seq,
+            100.0 * (double)text->packed_tokens / (double)(samples * seq),
             composed->dataset.validation[0].desc.dims[0]);
         return;
     }
@@ -225,7 +227,8 @@ void gm_composed_tell(const struct gm_composed *composed, void (*tell)(void *ctx
     if (base != NULL && gm_model_is_quantized(base))
         quant_tell(composed, &to);
     say(&to, "training: %" PRIu64 " step%s of %" PRIu64 " %s%s, %s, learning rate %g, %s",
-        train->steps, gm_text_s(train->steps), train->batch, composed->job->data.packing ? "row" : "sample", gm_text_s(train->batch),
+        train->steps, gm_text_s(train->steps), train->batch,
+        composed->job->data.packing ? "row" : "sample", gm_text_s(train->batch),
         update->optimizer.kind == GM_OPTIMIZER_ADAMW ? "adamw" : "sgd", update->optimizer.lr,
         schedules[update->schedule.kind]);
 }

@@ -51,7 +51,8 @@ Test(packing, every_sample_is_placed_once_and_by_best_fit)
 Test(packing, ties_go_by_number)
 {
     const uint32_t lengths[] = {2, 6, 0, 2, 6, 3, 2};
-    const uint32_t want[] = {GM_TOKEN_BEGINS | 1, 3, GM_TOKEN_BEGINS | 4, 0, GM_TOKEN_BEGINS | 5, 6};
+    const uint32_t want[] = {GM_TOKEN_BEGINS | 1, 3, GM_TOKEN_BEGINS | 4, 0,
+                             GM_TOKEN_BEGINS | 5, 6};
     uint32_t order[7], placed;
     cr_assert(gm_packing_order(lengths, 7, 8, order, &placed));
     cr_assert_eq(placed, 6);
