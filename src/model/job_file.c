@@ -316,8 +316,10 @@ enum gm_status gm_job_model_load(struct gm_job *job, struct gm_model **out, stru
         gm_model_leave_padding_out(*out);
     if (status == GM_OK && job->base != NULL && job->train.seq == 0 && (*out)->tokens)
         job->train.seq = gm_job_base_seq(job, *out);
-    if (status == GM_OK)
+    if (status == GM_OK) {
+        (*out)->packed = job->data.packing;
         status = fit_check(job, *out, err);
+    }
     if (status != GM_OK) {
         gm_model_free(*out);
         *out = NULL;
