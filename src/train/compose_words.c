@@ -131,7 +131,8 @@ static void text_tell(const struct gm_composed *composed, const struct telling *
             "no document is longer than %" PRIu64 " tokens: \"seq\": %" PRIu64
             " in \"train\" gives the same and is %.1f times as fast",
             text->longest, enough, (double)seq / (double)enough);
-    if (composed->job->objective != GM_OBJECTIVE_DPO && 2 * text->tokens < samples * seq)
+    const uint64_t all = samples + composed->dataset.validation[0].desc.dims[0];
+    if (composed->job->objective != GM_OBJECTIVE_DPO && 2 * text->tokens < all * seq)
         say(to, "more than half of the tokens are padding: \"packing\": true in \"data\" puts "
                 "several samples into each row");
 }

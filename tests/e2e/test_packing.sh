@@ -1,0 +1,35 @@
+#!/bin/sh
+# Packed rows end in the same hash alone and through a broker, beside a liar who is banned, and in segments.
+# shellcheck disable=SC1091,SC2154 # what market.sh sets
+here=$(cd "$(dirname "$0")" && pwd)
+. "$here/market.sh"
+market_open "$1"
+
+base_make "$here"
+awk 'BEGIN { for (i = 0; i < 90; i++) printf "{\"prompt\": \"%d:\", \"completion\": \" %d\"}\n", i, i * i }' >"$dir/data.jsonl"
+cat >"$dir/packed.json" <<'END'
+{ "name": "packed", "model": { "base": "base" }, "data": { "path": "data.jsonl", "packing": true, "validation": 0.2 },
+  "train": { "steps": 10, "batch": 4, "shards": 2, "optimizer": { "lr": 0.01 } } }
+END
+train_alone packed
+
+broker_start
+worker_start house
+worker_start liar --lie element
+job_submit packed
+until_true grep -q "key $(key_hex liar) is banned" "$dir/broker.log"
+worker_start a
+job_wait
+same_params "packed rows beside a liar"
+
+for name in a house broker; do
+    finish TERM $name
+done
+rm -rf "$dir/broker" "$dir/fetched"
+broker_start --segments always --segment-time 100ms
+worker_start house --no-segments
+worker_start a
+job_submit packed
+job_wait
+same_params "packed rows in segments"
+ask verify "$job" --replay 1 --job "$dir/packed.json" >/dev/null || fail "the replay differs"
