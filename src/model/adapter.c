@@ -72,6 +72,8 @@ void gm_adapter_tie(struct gm_adapter *adapter, const struct gm_model *base)
 bool gm_adapter_names(const struct gm_param *param, const char *module)
 {
     const size_t whole = (size_t)layer_size(param), size = strlen(module);
+    if (strcmp(param->name + whole, ".weight") != 0 && strcmp(param->name + whole, ".bias") != 0)
+        return false; /* it belongs to a module of several layers, as Qwen3.5's A_log does */
     if (size == 0 || size > whole || memcmp(param->name + whole - size, module, size) != 0)
         return false;
     return size == whole || param->name[whole - size - 1] == '.';
@@ -143,8 +145,8 @@ static enum gm_status copy_add(struct gm_model *model, const struct gm_model *ba
                             "modules_to_save: %s is quantized and cannot be trained as a whole",
                             gm_adapter_layer(name, param));
     const struct gm_param_init init = {.init = GM_INIT_ZERO, .decay = param->decay};
-    return gm_model_param_add(model, init, param->desc.dims[0],
-                              param->desc.rank > 1 ? param->desc.dims[1] : 0, 0, 0, err, "%s",
+    return gm_model_param_add(model, init, param->desc.dims[0], param->desc.dims[1],
+                              param->desc.dims[2], 0, err, "%s",
                               gm_adapter_name(name, base, param, GM_ADAPTER_COPY));
 }
 

@@ -8,6 +8,7 @@
 #include "model/families/family.h"
 #include "model/json.h"
 #include "model/safetensors.h"
+#include "model/wrapper.h"
 
 const char gm_adapter_config_file[] = "adapter_config.json";
 const char gm_adapter_weights_file[] = "adapter_model.safetensors";
@@ -249,10 +250,14 @@ static json_t *modules_make(const struct gm_adapter *adapter, const struct gm_mo
 /* These fields are left out where they are off: the text is part of the job's hash. */
 static bool extras_add(json_t *root, const struct gm_adapter *adapter, const struct gm_model *base)
 {
+    /* PEFT would also adapt the layers of a vision tower that have the same names. */
+    static const char tower[] = "(.*\\.)?(visual|vision_tower)\\..*";
     json_t *saved = json_array();
     const bool done =
         layers_append(saved, base, adapter->saved, false) &&
         (json_array_size(saved) == 0 || json_object_set(root, "modules_to_save", saved) == 0) &&
+        (!gm_wrapper_is(base) ||
+         json_object_set_new(root, "exclude_modules", json_string(tower)) == 0) &&
         (!adapter->tied || json_object_set(root, "ensure_weight_tying", json_true()) == 0);
     json_decref(saved);
     return done;

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "model/wrapper.h"
 
 enum { PART = 4096 };
 
@@ -14,19 +15,19 @@ const struct gm_safetensors_entry *gm_adapter_entry(const struct gm_safetensors 
                                                     enum gm_adapter_part part)
 {
     char name[GM_PARAM_NAME_MAX + 1];
-    return gm_safetensors_find(file, gm_adapter_name(name, base, param, part));
+    return gm_wrapper_find(base, file, gm_adapter_name(name, base, param, part));
 }
 
-bool gm_adapter_is_extra(const struct gm_model *adapted, const char *name)
+bool gm_adapter_is_extra(const struct gm_model *adapted, const struct gm_safetensors *file,
+                         const struct gm_safetensors_entry *entry)
 {
     const struct gm_model *base = adapted->base;
     const struct gm_param *param;
-    char known[GM_PARAM_NAME_MAX + 1];
     for (uint32_t i = 0; (param = gm_adapter_target(base, i)) != NULL; i++) {
         const bool shared = adapted->adapter_tied && param == &base->head;
         for (int part = shared ? GM_ADAPTER_A : GM_ADAPTER_COPY;
              part <= GM_ADAPTER_FROZEN && gm_adapter_is_end(base, param); part++) {
-            if (strcmp(name, gm_adapter_name(known, base, param, (enum gm_adapter_part)part)) == 0)
+            if (entry == gm_adapter_entry(file, base, param, (enum gm_adapter_part)part))
                 return true;
         }
     }

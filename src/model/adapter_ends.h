@@ -12,8 +12,9 @@ const struct gm_safetensors_entry *gm_adapter_entry(const struct gm_safetensors 
                                                     const struct gm_model *base,
                                                     const struct gm_param *param,
                                                     enum gm_adapter_part part);
-/* Whether a tensor of this name, which is no parameter of the adapter, may be in its file. */
-bool gm_adapter_is_extra(const struct gm_model *adapted, const char *name);
+/* Whether this tensor, which is no parameter of the adapter, may be in its file. */
+bool gm_adapter_is_extra(const struct gm_model *adapted, const struct gm_safetensors *file,
+                         const struct gm_safetensors_entry *entry);
 
 /* Refuses an adapter that was trained on another number of tokens than the base has. */
 enum gm_status gm_adapter_rows_check(const struct gm_safetensors *file, const struct gm_model *base,

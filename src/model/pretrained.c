@@ -10,6 +10,7 @@
 #include "hub/hub.h"
 #include "model/adapter_ends.h"
 #include "model/families/family.h"
+#include "model/wrapper.h"
 #include "trust/blake3.h"
 
 static enum gm_status no_memory(struct gm_error *err)
@@ -231,6 +232,47 @@ enum gm_status gm_pretrained_open(const char *path, const char *base, struct gm_
     enum gm_status status = !exists      ? pulled_open(out, path, err)
                             : is_adapter ? adapter_open(out, path, base, err)
                                          : whole_open(out, path, is_folder, err);
+    if (status != GM_OK)
+        gm_pretrained_close(out);
+    return status;
+}
+
+static enum gm_status tower_check(const struct gm_model *model, const struct gm_weights *base,
+                                  struct gm_error *err)
+{
+    bool found = false;
+    for (uint32_t i = 0; i < base->file->count; i++)
+        found = found || gm_wrapper_in_tower(model, base->file->entries[i].name);
+    if (!found)
+        return gm_error_set(err, GM_INVALID, "%s: has no vision tower for this model",
+                            base->file->path);
+    for (uint32_t i = 0; i < base->model->param_count; i++) {
+        const struct gm_param *param = &base->model->params[i];
+        const uint32_t at = gm_model_param_find(model, param->name);
+        if (at == UINT32_MAX || !gm_tensor_desc_equal(&param->desc, &model->params[at].desc))
+            return gm_error_set(err, GM_INVALID,
+                                "%s: is not the base of this model: tensor \"%s\" does not fit",
+                                base->file->path, param->name);
+    }
+    return GM_OK;
+}
+
+enum gm_status gm_pretrained_tower_open(const struct gm_model *model, const char *base,
+                                        struct gm_pretrained *out, struct gm_error *err)
+{
+    char *folder = NULL;
+    bool pulled;
+    *out = (struct gm_pretrained){0};
+    if (gm_pretrained_find(base, base, &folder, &pulled, NULL) != GM_OK)
+        return gm_error_set(
+            err, GM_NOT_FOUND,
+            "the base \"%.200s\" has the vision tower, but is neither a folder with a config.json "
+            "nor a pulled model; pull it, or name its place with --base",
+            base);
+    enum gm_status status = whole_open(out, folder, true, err);
+    gm_mem_free(folder);
+    if (status == GM_OK)
+        status = tower_check(model, out->weights, err);
     if (status != GM_OK)
         gm_pretrained_close(out);
     return status;

@@ -26,6 +26,12 @@ enum gm_status gm_pretrained_open(const char *path, const char *base, struct gm_
                                   struct gm_error *err) GM_MUST_USE;
 void gm_pretrained_close(struct gm_pretrained *pretrained);
 
+/* Opens `base`, a folder or the name of a pulled model, for its vision tower (model/wrapper.h). Its
+   text model must have the parameters of `model`. On failure nothing is held. */
+enum gm_status gm_pretrained_tower_open(const struct gm_model *model, const char *base,
+                                        struct gm_pretrained *out,
+                                        struct gm_error *err) GM_MUST_USE;
+
 /* Notes in the folder of an adapter which base it has, so that another one can be noticed later.
    Where the base cannot be opened, nothing is noted. */
 extern const char gm_pretrained_fingerprint_file[];

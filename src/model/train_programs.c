@@ -129,16 +129,24 @@ enum gm_status gm_train_logits_program(const struct gm_model *model, uint64_t se
     return draft_finish(&draft, out, err);
 }
 
+struct gm_tensor_desc gm_train_past_desc(const struct gm_model *model, uint32_t index,
+                                         uint64_t room)
+{
+    if (model->stateful[index / 2])
+        return model->state[index % 2];
+    return gm_tensor_desc_make(GM_DTYPE_F32, 3, (uint64_t[]){1, room, model->kept_cols});
+}
+
 static void past_input(struct draft *draft, uint64_t room, struct gm_kept *past)
 {
-    const uint64_t dims[3] = {1, room, draft->model->kept_cols};
-    const struct gm_tensor_desc desc = gm_tensor_desc_make(GM_DTYPE_F32, 3, dims);
     char name[32];
     for (uint32_t i = 0; i < draft->model->kept_count; i++) {
         (void)snprintf(name, sizeof name, "past.%u.k", i);
-        past[i].k = gm_builder_input(draft->builder, GM_SOURCE_TENSOR, name, desc);
+        past[i].k = gm_builder_input(draft->builder, GM_SOURCE_TENSOR, name,
+                                     gm_train_past_desc(draft->model, 2 * i, room));
         (void)snprintf(name, sizeof name, "past.%u.v", i);
-        past[i].v = gm_builder_input(draft->builder, GM_SOURCE_TENSOR, name, desc);
+        past[i].v = gm_builder_input(draft->builder, GM_SOURCE_TENSOR, name,
+                                     gm_train_past_desc(draft->model, (2 * i) + 1, room));
     }
 }
 

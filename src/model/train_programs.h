@@ -44,6 +44,10 @@ enum gm_status gm_train_logits_program(const struct gm_model *model, uint64_t se
 enum gm_status gm_train_next_program(const struct gm_model *model, uint64_t seq, uint64_t room,
                                      bool logits, struct gm_program **out,
                                      struct gm_error *err) GM_MUST_USE;
+/* The shape of input `index` of that past, two for each layer. A stateful layer's outputs have the
+   same shapes and replace them; they include every token of x, so x must not be padded. */
+struct gm_tensor_desc gm_train_past_desc(const struct gm_model *model, uint32_t index,
+                                         uint64_t room);
 
 enum gm_optimizer { GM_OPTIMIZER_ADAMW, GM_OPTIMIZER_SGD };
 

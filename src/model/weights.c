@@ -9,12 +9,13 @@
 #include "core/quant.h"
 #include "model/adapter_ends.h"
 #include "model/families/family.h"
+#include "model/wrapper.h"
 
 static const struct gm_safetensors_entry *entry_find(const struct gm_model *model,
                                                      const struct gm_safetensors *file,
                                                      const char *name)
 {
-    const struct gm_safetensors_entry *entry = gm_safetensors_find(file, name);
+    const struct gm_safetensors_entry *entry = gm_wrapper_find(model, file, name);
     const char *prefix = model->family->prefix;
     if (entry == NULL && prefix != NULL && strncmp(name, prefix, strlen(prefix)) == 0)
         entry = gm_safetensors_find(file, name + strlen(prefix));
@@ -87,11 +88,11 @@ static enum gm_status param_find(const struct gm_model *model, const struct gm_s
     return shape_check(out, &out_in, err);
 }
 
-static bool is_quant_state(const struct gm_weights *weights,
-                           const struct gm_safetensors_entry *entry)
+/* A parameter, or part of the state of a quantized one. */
+static bool is_read(const struct gm_weights *weights, const struct gm_safetensors_entry *entry)
 {
     for (uint32_t i = 0; i < weights->model->param_count; i++) {
-        if (gm_bnb_has(&weights->params[i].bnb, entry))
+        if (weights->params[i].entry == entry || gm_bnb_has(&weights->params[i].bnb, entry))
             return true;
     }
     return false;
@@ -146,19 +147,13 @@ static enum gm_status strangers_check(const struct gm_weights *weights, struct g
     const struct gm_model *model = weights->model;
     for (uint32_t i = 0; i < weights->file->count; i++) {
         const struct gm_safetensors_entry *entry = &weights->file->entries[i];
-        const char *prefix = model->family->prefix;
-        char full[GM_SAFETENSORS_NAME_MAX + GM_PARAM_NAME_MAX];
-        (void)snprintf(full, sizeof full, "%s%s", prefix == NULL ? "" : prefix, entry->name);
-        uint32_t index = gm_model_param_find(model, entry->name);
-        if (index == UINT32_MAX)
-            index = gm_model_param_find(model, full);
-        if (index != UINT32_MAX && weights->params[index].entry == entry)
+        if (is_read(weights, entry) || is_buffer(model, entry->name))
             continue;
-        if (is_buffer(model, entry->name) || is_quant_state(weights, entry))
+        if (model->base != NULL ? gm_adapter_is_extra(model, weights->file, entry)
+                                : gm_wrapper_in_tower(model, entry->name))
             continue;
-        if (model->base != NULL && gm_adapter_is_extra(model, entry->name))
-            continue;
-        if (model->base == NULL && model->tied && strcmp(entry->name, gm_model_head_name) == 0) {
+        if (model->base == NULL && model->tied &&
+            entry == gm_wrapper_find(model, weights->file, gm_model_head_name)) {
             GM_TRY(head_check(weights, entry, err));
             continue;
         }
@@ -232,6 +227,8 @@ static enum gm_dtype config_dtype(const json_t *config)
     const char *name = json_string_value(json_object_get(config, "dtype"));
     if (name == NULL)
         name = json_string_value(json_object_get(config, "torch_dtype"));
+    if (name == NULL && json_object_get(config, "text_config") != NULL)
+        return config_dtype(json_object_get(config, "text_config"));
     if (name != NULL && strcmp(name, "bfloat16") == 0)
         return GM_DTYPE_BF16;
     return name != NULL && strcmp(name, "float16") == 0 ? GM_DTYPE_F16 : GM_DTYPE_F32;

@@ -343,19 +343,19 @@ enum gm_status gm_model_card_write(const char *folder, const struct gm_run_facts
 enum gm_status gm_model_card_derive(const char *folder, const char *adapter, const char *base,
                                     struct gm_error *err)
 {
-    struct card card = {
-        .adapter = config_read(adapter, gm_adapter_config_file), .merged = true, .language = true};
+    struct card card = {.adapter = config_read(adapter, gm_adapter_config_file), .language = true};
+    card.merged = card.adapter != NULL; /* else only a vision tower was added */
     char *text = readme_read(adapter);
     const char *training = seal_remove(text) ? strstr(text, training_heading) : NULL;
     gm_buf_init(&card.text, CARD_MAX);
     word_set(card.name, last_part(folder));
     base_find(&card, base);
     summary_put(&card);
-    if (training != NULL) {
+    if (training != NULL)
         gm_buf_append(&card.text, training, strlen(training));
+    if (training != NULL && card.merged)
         put(&card,
             "That gives the adapter, and `gradmill merge result --out merged` gives this model.\n");
-    }
     gm_mem_free(text);
     return card_finish(&card, folder, err);
 }

@@ -8,7 +8,9 @@
 #include "base/mem.h"
 #include "model/adapter_ends.h"
 #include "model/json.h"
+#include "model/wrapper.h"
 #include "text/tokenizer.h"
+#include "train/result_weights.h"
 
 enum { FILE_MAX = 64 << 20 };
 
@@ -26,13 +28,20 @@ static const char *const names[] = {
     "LICENSE.txt",
     "LICENSE.md",
     "NOTICE",
+    "chat_template.json", /* from here on, only of a model with a vision tower */
+    "preprocessor_config.json",
+    "processor_config.json",
+    "video_preprocessor_config.json",
+    "missing_tower.json", /* names the base whose tower the weights still lack */
 };
 enum {
     TOKENIZER_CONFIG = 1,
     TEMPLATE = 4,
     GENERATION,
     LICENCES,
-    NAMES = sizeof names / sizeof *names
+    PROCESSOR_TEMPLATE = LICENCES + 4,
+    NAMES = sizeof names / sizeof *names,
+    TOWER_NOTE = NAMES - 1
 };
 
 static bool is_adapter(const json_t *config)
@@ -63,9 +72,10 @@ static enum gm_status file_add(json_t *files, const char *name, char *path, stru
 }
 
 /* Those that the folder has take the place of those in `files`. */
-static enum gm_status files_add(json_t *files, const char *folder, struct gm_error *err)
+static enum gm_status files_add(json_t *files, const struct gm_model *model, const char *folder,
+                                struct gm_error *err)
 {
-    for (int i = 0; i < NAMES; i++) {
+    for (int i = 0; i < (gm_wrapper_is(model) ? NAMES : PROCESSOR_TEMPLATE); i++) {
         const enum gm_status status =
             file_add(files, names[i], gm_path_join(folder, names[i]), err);
         /* An old encoding is no reason not to train. */
@@ -90,6 +100,7 @@ static enum gm_status json_append(const json_t *root, size_t flags, struct gm_bu
 static enum gm_status template_add(json_t *files, const struct gm_job *job, struct gm_error *err)
 {
     GM_TRY(file_add(files, names[TEMPLATE], gm_job_path(job, job->chat_template), err));
+    (void)json_object_del(files, names[PROCESSOR_TEMPLATE]);
     const char *text = json_string_value(json_object_get(files, names[TOKENIZER_CONFIG]));
     const char *field = text == NULL ? NULL : strstr(text, template_field);
     if (field == NULL)
@@ -126,6 +137,9 @@ static enum gm_status stop_add(json_t *files, const struct gm_model *model, uint
     json_t *use = text == NULL ? NULL : json_loads(text, 0, NULL);
     if (!json_is_object(use)) {
         json_t *config = json_loads(model->config_text, 0, NULL);
+        json_t *inner = json_object_get(config, "text_config");
+        if (inner != NULL)
+            (void)json_object_update_missing(config, inner);
         json_decref(use);
         use = json_pack("{sO*sO*sO*}", "bos_token_id", json_object_get(config, "bos_token_id"),
                         "eos_token_id", json_object_get(config, "eos_token_id"), "pad_token_id",
@@ -182,6 +196,20 @@ static enum gm_status config_pack(const char *config_text, json_t *files, const 
     return status;
 }
 
+/* A base that lacks its tower has such a note already. */
+static enum gm_status tower_note_add(json_t *files, const char *base_name, struct gm_error *err)
+{
+    if (json_object_get(files, names[TOWER_NOTE]) != NULL)
+        return GM_OK;
+    json_t *note = json_pack("{ss}", "base", base_name);
+    char *text = json_dumps(note, 0);
+    const bool done = text != NULL && json_object_set_new(files, names[TOWER_NOTE],
+                                                          json_sprintf("%s\n", text)) == 0;
+    gm_mem_free(text);
+    json_decref(note);
+    return done ? GM_OK : no_memory(err);
+}
+
 enum gm_status gm_result_files_pack_job(const struct gm_composed *composed, const char *base_name,
                                         struct gm_buf *out, struct gm_error *err)
 {
@@ -194,7 +222,9 @@ enum gm_status gm_result_files_pack_job(const struct gm_composed *composed, cons
     const uint32_t turn_end =
         job->data.kind == GM_DATA_TEXT ? composed->text.turn_end : GM_TOKEN_NONE;
     json_t *files = json_object();
-    enum gm_status status = files_add(files, job->base, err);
+    enum gm_status status = files_add(files, model, job->base, err);
+    if (status == GM_OK && model->base == NULL && gm_wrapper_is(model))
+        status = tower_note_add(files, base_name != NULL ? base_name : job->model.base, err);
     if (status == GM_OK && job->chat_template != NULL)
         status = template_add(files, job, err);
     if (status == GM_OK && job->adapter.from != NULL)
@@ -220,9 +250,20 @@ static enum gm_status text_write(const char *folder, const char *name, struct gm
     return status;
 }
 
+static enum gm_status file_remove(const char *folder, const char *name, struct gm_error *err)
+{
+    char *path = gm_path_join(folder, name);
+    enum gm_status status = path == NULL ? no_memory(err) : GM_OK;
+    if (path != NULL && unlink(path) != 0 && errno != ENOENT)
+        status = gm_error_errno(err, errno, path, "cannot remove");
+    gm_mem_free(path);
+    return status;
+}
+
 /* Only files that we know are written, whatever the text names. */
 static enum gm_status files_write(const json_t *files, const char *folder, struct gm_error *err)
 {
+    GM_TRY(file_remove(folder, names[TOWER_NOTE], err)); /* that of an earlier result */
     for (int i = 0; i < NAMES; i++) {
         const json_t *text = json_object_get(files, names[i]);
         if (json_is_string(text))
@@ -239,6 +280,10 @@ static bool type_mend(json_t *config, const char *right)
 {
     static const char *const fields[] = {"dtype", "torch_dtype"}; /* the new name, the old one */
     bool changed = false;
+    if (json_object_get(config, "text_config") != NULL) {
+        changed = type_mend(json_object_get(config, "text_config"), right);
+        changed = type_mend(json_object_get(config, "vision_config"), right) || changed;
+    }
     for (int i = 0; i < 2; i++) {
         const char *type = json_string_value(json_object_get(config, fields[i]));
         if (type == NULL || strcmp(type, right) == 0)
@@ -310,72 +355,6 @@ char *gm_result_files_weights(const char *folder)
 
 /* ---- half the size ---- */
 
-enum { PART = 1 << 16 };
-
-/* To the nearest, among two equally near to the even one; what is no number stays none. */
-static uint16_t bf16_of(float value)
-{
-    uint32_t bits;
-    memcpy(&bits, &value, sizeof bits);
-    if (value != value)
-        return (uint16_t)(bits >> 16 | 0x40);
-    return (uint16_t)((bits + 0x7fff + (bits >> 16 & 1)) >> 16);
-}
-
-static enum gm_status halves_write(const float *values, uint64_t count,
-                                   struct gm_safetensors_writer *writer, struct gm_error *err)
-{
-    uint8_t halves[2 * PART];
-    for (uint64_t first = 0; first < count; first += PART) {
-        const uint64_t part = count - first < PART ? count - first : PART;
-        for (uint64_t i = 0; i < part; i++) {
-            const uint16_t half = bf16_of(values[first + i]);
-            halves[2 * i] = (uint8_t)half;
-            halves[2 * i + 1] = (uint8_t)(half >> 8);
-        }
-        GM_TRY(gm_safetensors_writer_write(writer, halves, 2 * part, err));
-    }
-    return GM_OK;
-}
-
-static enum gm_status tensor_halve(const struct gm_safetensors *file,
-                                   const struct gm_safetensors_entry *entry, float *values,
-                                   struct gm_safetensors_writer *writer, struct gm_error *err)
-{
-    const uint64_t count = gm_safetensors_element_count(entry);
-    for (uint64_t first = 0; first < count; first += PART) {
-        const uint64_t part = count - first < PART ? count - first : PART;
-        GM_TRY(gm_safetensors_read_f32(file, entry, first, part, values, err));
-        GM_TRY(halves_write(values, part, writer, err));
-    }
-    return GM_OK;
-}
-
-static enum gm_status model_halve(const struct gm_safetensors *file, const char *path,
-                                  struct gm_error *err)
-{
-    struct gm_safetensors_writer *writer = NULL;
-    struct gm_safetensors_item *items = gm_mem_new(file->count, sizeof *items);
-    float *values = gm_mem_new(PART, sizeof *values);
-    enum gm_status status = items == NULL || values == NULL
-                                ? gm_error_set(err, GM_NO_MEMORY, "not enough memory")
-                                : GM_OK;
-    for (uint32_t i = 0; i < file->count && status == GM_OK; i++)
-        items[i] = (struct gm_safetensors_item){
-            file->entries[i].name,
-            gm_tensor_desc_make(GM_DTYPE_BF16, file->entries[i].rank, file->entries[i].dims)};
-    if (status == GM_OK)
-        status = gm_safetensors_writer_new(path, file->count, items, &writer, err);
-    for (uint32_t i = 0; i < file->count && status == GM_OK; i++)
-        status = tensor_halve(file, &file->entries[i], values, writer, err);
-    gm_mem_free(items);
-    gm_mem_free(values);
-    if (status == GM_OK)
-        return gm_safetensors_writer_commit(writer, err);
-    gm_safetensors_writer_discard(writer);
-    return status;
-}
-
 static enum gm_status config_halve(const char *folder, struct gm_error *err)
 {
     struct gm_buf text, out;
@@ -400,24 +379,7 @@ static enum gm_status config_halve(const char *folder, struct gm_error *err)
     return status;
 }
 
-/* Rounds to bfloat16, as most models are published, and a model's config says so. */
-static enum gm_status folder_halve(const char *folder, struct gm_error *err)
-{
-    struct gm_safetensors *file;
-    char *path = gm_result_files_weights(folder);
-    if (path == NULL)
-        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    const bool whole = strcmp(strrchr(path, '/') + 1, gm_adapter_weights_file) != 0;
-    enum gm_status status = gm_safetensors_open(path, &file, err);
-    if (status == GM_OK) {
-        status = model_halve(file, path, err);
-        gm_safetensors_close(file);
-    }
-    gm_mem_free(path);
-    return status == GM_OK && whole ? config_halve(folder, err) : status;
-}
-
-/* ---- an adapter and its base as one ---- */
+/* ---- the tower ---- */
 
 static bool folder_has(const char *folder, const char *name)
 {
@@ -427,39 +389,62 @@ static bool folder_has(const char *folder, const char *name)
     return found;
 }
 
-/* `whole`: the base, or the base with a head of its own. */
-static enum gm_status model_write(const struct gm_pretrained *model, struct gm_model *whole,
-                                  const char *path, bool half, struct gm_error *err)
+bool gm_result_files_lack_tower(const char *folder)
 {
-    struct gm_safetensors_writer *writer;
-    for (uint32_t i = 0; i < whole->param_count && half; i++)
-        whole->params[i].desc.dtype = GM_DTYPE_BF16;
-    GM_TRY(gm_weights_writer_new(whole, path, &writer, err));
-    enum gm_status status = GM_OK;
-    for (uint32_t i = 0; i < whole->param_count && status == GM_OK; i++) {
-        const uint64_t count = gm_tensor_count(&whole->params[i].desc);
-        const uint32_t found = gm_model_param_find(model->model, whole->params[i].name);
-        const uint32_t target = found != UINT32_MAX ? found : model->model->param_count;
-        float *data = gm_mem_new(count, sizeof *data);
-        status = data == NULL ? no_memory(err) : gm_pretrained_read(model, target, data, err);
-        if (status == GM_OK)
-            status = half ? halves_write(data, count, writer, err)
-                          : gm_safetensors_writer_write(writer, data, count * sizeof *data, err);
-        gm_mem_free(data);
-    }
+    return folder_has(folder, names[TOWER_NOTE]) && !folder_has(folder, gm_adapter_config_file);
+}
+
+/* The weights of `base`, or if that is NULL, of the base that the folder's note names. They must
+   fit the result's `model`. */
+static enum gm_status tower_open(const char *folder, const struct gm_model *model, const char *base,
+                                 struct gm_pretrained *out, struct gm_error *err)
+{
+    struct gm_json *note = NULL;
+    char *path = gm_path_join(folder, names[TOWER_NOTE]);
+    enum gm_status status = path == NULL ? no_memory(err) : gm_json_load(path, &note, err);
+    if (status == GM_OK && base == NULL)
+        base = json_string_value(json_object_get(note->root, "base"));
     if (status == GM_OK)
-        return gm_safetensors_writer_commit(writer, err);
-    gm_safetensors_writer_discard(writer);
+        status = gm_pretrained_tower_open(model, base == NULL ? "" : base, out, err);
+    gm_json_free(note);
+    gm_mem_free(path);
     return status;
 }
+
+/* Adds the tower if the base is at hand. With `half`, rounds to bfloat16, as most models are
+   published, and a model's config says so. */
+static enum gm_status folder_rewrite(const char *folder, bool half, struct gm_error *err)
+{
+    struct gm_pretrained result = {0}, base = {0};
+    const bool joins = gm_result_files_lack_tower(folder) &&
+                       gm_pretrained_open(folder, NULL, &result, NULL) == GM_OK &&
+                       tower_open(folder, result.model, NULL, &base, NULL) == GM_OK;
+    char *path = gm_result_files_weights(folder);
+    enum gm_status status = path == NULL ? no_memory(err) : GM_OK;
+    if (status == GM_OK && (half || joins))
+        status = gm_result_weights_rewrite(path, base.weights, half, err);
+    gm_mem_free(path);
+    gm_pretrained_close(&base);
+    gm_pretrained_close(&result);
+    if (status == GM_OK && joins)
+        status = file_remove(folder, names[TOWER_NOTE], err);
+    return status == GM_OK && half && !folder_has(folder, gm_adapter_weights_file)
+               ? config_halve(folder, err)
+               : status;
+}
+
+/* ---- an adapter and its base as one ---- */
 
 /* The model that merging gives: its ends are not tied if the adapter made them differ. */
 static enum gm_status whole_make(const struct gm_pretrained *model, struct gm_model **out,
                                  struct gm_error *err)
 {
     json_t *config = json_loads(model->model->config_text, 0, NULL);
-    const bool done = !gm_adapter_unties(model->adapted) ||
-                      json_object_set(config, "tie_word_embeddings", json_false()) == 0;
+    json_t *inner = json_object_get(config, "text_config");
+    const bool done = model->adapted == NULL || !gm_adapter_unties(model->adapted) ||
+                      (json_object_set(config, "tie_word_embeddings", json_false()) == 0 &&
+                       (!json_is_object(inner) ||
+                        json_object_set(inner, "tie_word_embeddings", json_false()) == 0));
     const struct gm_json doc = {
         .name = model->folder, .text = done ? json_dumps(config, 0) : NULL, .root = config};
     const enum gm_status status =
@@ -477,9 +462,11 @@ static enum gm_status merged_files_write(const struct gm_model *whole, const cha
     struct gm_buf packed;
     json_t *files = json_object(), *own = json_object();
     gm_buf_init(&packed, SIZE_MAX);
-    enum gm_status status = files_add(files, base, err);
+    enum gm_status status = files_add(files, whole, base, err);
     if (status == GM_OK)
-        status = files_add(own, adapter, err);
+        status = files_add(own, whole, adapter, err);
+    if (json_object_get(own, names[TEMPLATE]) != NULL)
+        (void)json_object_del(files, names[PROCESSOR_TEMPLATE]);
     const char *config = json_string_value(json_object_get(own, names[TOKENIZER_CONFIG]));
     if (config != NULL && strstr(config, template_field) != NULL)
         (void)json_object_del(files, names[TEMPLATE]);
@@ -496,14 +483,15 @@ static enum gm_status merged_files_write(const struct gm_model *whole, const cha
 }
 
 /* The weights come first, so that a merge that is interrupted leaves nothing in the way. */
-static enum gm_status merged_write(const struct gm_pretrained *model, const char *adapter,
+static enum gm_status merged_write(const struct gm_pretrained *model,
+                                   const struct gm_weights *tower, const char *adapter,
                                    const char *folder, bool half, struct gm_error *err)
 {
     struct gm_model *whole = NULL;
     char *path = gm_path_join(folder, "model.safetensors");
     enum gm_status status = path == NULL ? no_memory(err) : whole_make(model, &whole, err);
     if (status == GM_OK)
-        status = model_write(model, whole, path, half, err);
+        status = gm_result_weights_merge(model, whole, path, tower, half, err);
     if (status == GM_OK)
         status = merged_files_write(whole, model->folder, adapter, folder, err);
     if (status == GM_OK && half)
@@ -513,19 +501,39 @@ static enum gm_status merged_write(const struct gm_pretrained *model, const char
     return status;
 }
 
-enum gm_status gm_result_files_merge_to(const struct gm_pretrained *model, const char *adapter,
-                                        const char *folder, bool half, struct gm_error *err)
+static enum gm_status out_make(const char *folder, struct gm_error *err)
 {
     const char *const taken[] = {"model.safetensors", "config.json", gm_adapter_config_file};
-    if (model->adapted == NULL)
-        return gm_error_set(err, GM_USAGE, "%s holds no adapter, but a whole model", adapter);
     for (size_t i = 0; i < sizeof taken / sizeof *taken; i++) {
         if (folder_has(folder, taken[i]))
             return gm_error_set(err, GM_EXISTS, "%s/%s: exists already; choose another --out",
                                 folder, taken[i]);
     }
-    GM_TRY(gm_dir_make(folder, 0755, err));
-    return merged_write(model, adapter, folder, half, err);
+    return gm_dir_make(folder, 0755, err);
+}
+
+enum gm_status gm_result_files_merge_to(const struct gm_pretrained *model, const char *adapter,
+                                        const char *folder, bool half, struct gm_error *err)
+{
+    if (model->adapted == NULL)
+        return gm_error_set(err, GM_USAGE, "%s holds no adapter, but a whole model", adapter);
+    GM_TRY(out_make(folder, err));
+    return merged_write(model, model->weights, adapter, folder, half, err);
+}
+
+enum gm_status gm_result_files_tower_add(const char *result, const char *base, const char *folder,
+                                         bool half, struct gm_error *err)
+{
+    struct gm_pretrained model, tower = {0};
+    GM_TRY(gm_pretrained_open(result, NULL, &model, err));
+    enum gm_status status = tower_open(result, model.model, base, &tower, err);
+    if (status == GM_OK)
+        status = out_make(folder, err);
+    if (status == GM_OK)
+        status = merged_write(&model, tower.weights, result, folder, half, err);
+    gm_pretrained_close(&tower);
+    gm_pretrained_close(&model);
+    return status == GM_OK ? file_remove(folder, names[TOWER_NOTE], err) : status;
 }
 
 static enum gm_status adapter_merge(const char *folder, bool half, struct gm_error *err)
@@ -535,7 +543,7 @@ static enum gm_status adapter_merge(const char *folder, bool half, struct gm_err
     const enum gm_status status =
         model.adapted == NULL
             ? gm_error_set(err, GM_USAGE, "--merge: %s holds no adapter, but a whole model", folder)
-            : merged_write(&model, folder, folder, half, err);
+            : merged_write(&model, model.weights, folder, folder, half, err);
     gm_pretrained_close(&model);
     return status;
 }
@@ -544,16 +552,9 @@ static enum gm_status adapter_remove(const char *folder, struct gm_error *err)
 {
     const char *const files[] = {gm_adapter_config_file, gm_adapter_weights_file,
                                  gm_adapter_quant_file, gm_pretrained_fingerprint_file};
-    enum gm_status status = GM_OK;
-    for (size_t i = 0; i < sizeof files / sizeof *files && status == GM_OK; i++) {
-        char *path = gm_path_join(folder, files[i]);
-        if (path == NULL)
-            status = no_memory(err);
-        else if (unlink(path) != 0 && errno != ENOENT)
-            status = gm_error_errno(err, errno, path, "cannot remove");
-        gm_mem_free(path);
-    }
-    return status;
+    for (size_t i = 0; i < sizeof files / sizeof *files; i++)
+        GM_TRY(file_remove(folder, files[i], err));
+    return GM_OK;
 }
 
 /* ---- the last touches ---- */
@@ -580,8 +581,8 @@ enum gm_status gm_result_files_finish(const char *folder, const struct gm_run_fa
         GM_TRY(adapter_complete(folder, err));
     if (run->merge)
         GM_TRY(adapter_merge(folder, run->half, err));
-    else if (run->half)
-        GM_TRY(folder_halve(folder, err));
+    else
+        GM_TRY(folder_rewrite(folder, run->half, err));
     GM_TRY(gm_model_card_write(folder, run, err));
     return run->merge ? adapter_remove(folder, err) : GM_OK;
 }

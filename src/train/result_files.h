@@ -20,7 +20,8 @@ enum gm_status gm_result_files_write(struct gm_bytes packed, const char *folder,
                                      struct gm_error *err) GM_MUST_USE;
 
 /* Completes a folder whose files and weights are written: gives an adapter what PEFT needs to load
-   it, merges and halves as `run` says, and writes the model card. */
+   it, merges and halves as `run` says, adds the vision tower if the base is at hand, and writes the
+   model card. */
 enum gm_status gm_result_files_finish(const char *folder, const struct gm_run_facts *run,
                                       struct gm_error *err) GM_MUST_USE;
 
@@ -28,6 +29,14 @@ enum gm_status gm_result_files_finish(const char *folder, const struct gm_run_fa
 enum gm_status gm_result_files_merge_to(const struct gm_pretrained *model, const char *adapter,
                                         const char *folder, bool half,
                                         struct gm_error *err) GM_MUST_USE;
+
+/* Whether the folder has a whole text model without the vision tower of its base, because that was
+   not at hand when the folder was finished. */
+bool gm_result_files_lack_tower(const char *folder);
+/* Writes such a result with the tower into a folder that holds no model. `base`: a folder or a
+   pulled model; NULL: the one that the result names. */
+enum gm_status gm_result_files_tower_add(const char *result, const char *base, const char *folder,
+                                         bool half, struct gm_error *err) GM_MUST_USE;
 
 /* The file of weights in the folder: a model's, or an adapter's. On the heap, NULL without memory.
  */

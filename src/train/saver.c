@@ -14,6 +14,7 @@
 #include "base/scratch.h"
 #include "model/adapter.h"
 #include "model/json.h"
+#include "model/wrapper.h"
 #include "train/result_files.h"
 
 enum { NAME_CHARS = 32 };
@@ -123,7 +124,7 @@ static enum gm_status model_write(struct gm_saver *saver, const char *folder, bo
     char path[PATH_MAX];
     const struct gm_local *local = saver->local;
     const struct gm_composed *composed = local->composed;
-    const bool changed = saver->half || is_adapter(saver);
+    const bool changed = saver->half || is_adapter(saver) || gm_wrapper_is(composed->model);
     (void)path_make(path, folder, weights_name(saver));
     GM_TRY(gm_result_files_write(gm_buf_view(&saver->files), folder, err));
     if (changed || !weights_link(saver, path))

@@ -6,7 +6,7 @@
 #include "model/adapter.h"
 #include "model/train_programs.h"
 
-enum { SEQ_MIN = 16, ROOM_MIN = 256 };
+enum { SEQ_MIN = 16, ROOM_MIN = 256, PIECE_MAX = 512 };
 
 /* ---- opening ---- */
 
@@ -19,6 +19,11 @@ static enum gm_status no_memory(struct gm_error *err)
 static uint32_t kept_count(const struct gm_writer *writer)
 {
     return 2 * writer->model->kept_count;
+}
+
+static bool has_state(const struct gm_model *model)
+{
+    return memchr(model->stateful, true, model->kept_count) != NULL;
 }
 
 /* Where an adapter stands beside its base and is not merged into it, its values come first. */
@@ -72,10 +77,12 @@ static enum gm_status model_load(struct gm_writer *writer, const char *path, con
         writer->model = adapted;
     if (!writer->model->tokens)
         return gm_error_set(err, GM_UNSUPPORTED, "%s: not a model of text", path);
-    if (window > writer->model->positions)
-        return gm_error_set(err, GM_USAGE, "--window: %u, but the model has %u positions", window,
-                            writer->model->positions);
-    writer->window = window > 0 ? window : writer->model->positions;
+    const uint32_t most = writer->model->kept_positions;
+    if (window > most)
+        return gm_error_set(
+            err, GM_USAGE, "--window: %u, but the model has %u positions%s", window, most,
+            most < writer->model->positions ? " before LongRoPE changes them all" : "");
+    writer->window = window > 0 ? window : most;
     return weights_load(writer, err);
 }
 
@@ -150,7 +157,10 @@ static enum gm_status room_make(struct gm_writer *writer, uint32_t count, struct
     writer->known = known;
     for (uint32_t i = 0; i < kept_count(writer); i++) {
         struct gm_buffer *old = writer->kept[i], *new;
-        GM_TRY(ops->buffer_new(writer->device, room * row_bytes, &new, err));
+        const struct gm_tensor_desc desc = gm_train_past_desc(writer->model, i, room);
+        if (old != NULL && writer->model->stateful[i / 2])
+            continue;
+        GM_TRY(ops->buffer_new(writer->device, gm_tensor_size_bytes(&desc), &new, err));
         writer->kept[i] = new;
         enum gm_status status = writer->known_count > 0
                                     ? ops->copy(new, old, writer->known_count * row_bytes, err)
@@ -189,7 +199,8 @@ static enum gm_status run_make(struct gm_writer *writer, struct gm_writer_run *r
                        err);
 }
 
-/* Keys and values of `count` tokens that were computed go behind the known ones. */
+/* Keys and values of `count` tokens that were computed go behind the known ones. A state
+   is replaced. */
 static enum gm_status kept_append(struct gm_writer *writer, const struct gm_writer_run *run,
                                   uint32_t count, struct gm_error *err)
 {
@@ -200,6 +211,11 @@ static enum gm_status kept_append(struct gm_writer *writer, const struct gm_writ
         return no_memory(err);
     enum gm_status status = GM_OK;
     for (uint32_t i = 0; i < kept_count(writer) && status == GM_OK; i++) {
+        if (writer->model->stateful[i / 2]) {
+            status = ops->copy(writer->kept[i], run->outputs[i],
+                               gm_tensor_size_bytes(&writer->model->state[i % 2]), err);
+            continue;
+        }
         status = ops->read(run->outputs[i], 0, rows, count * row_bytes, err);
         if (status == GM_OK)
             status = ops->write(writer->kept[i], writer->known_count * row_bytes, rows,
@@ -245,6 +261,15 @@ static enum gm_status tokens_run(struct gm_writer *writer, struct gm_writer_run 
     return GM_OK;
 }
 
+/* A state would take in padding, too, so the tokens go in pieces that fill their programs. */
+static uint32_t piece_for(uint32_t count)
+{
+    uint32_t size = PIECE_MAX;
+    while (size > count)
+        size /= 2;
+    return size;
+}
+
 /* The logits that follow the last of `count` tokens, at most `window`. */
 static enum gm_status logits_make(struct gm_writer *writer, const uint32_t *tokens, uint32_t count,
                                   struct gm_error *err)
@@ -252,13 +277,15 @@ static enum gm_status logits_make(struct gm_writer *writer, const uint32_t *toke
     uint32_t same = 0;
     while (same < writer->known_count && same + 1 < count && writer->known[same] == tokens[same])
         same++;
-    writer->known_count = same;
+    const bool stateful = has_state(writer->model);
+    if (same < writer->known_count)
+        writer->known_count = stateful ? 0 : same; /* a state cannot go back */
     GM_TRY(room_make(writer, count, err));
-    if (same + 1 < count) {
-        const uint32_t more = count - 1 - same;
-        GM_TRY(run_make(writer, &writer->many, size_for(writer, SEQ_MIN, more),
-                        same > 0 ? writer->room : 0, false, err));
-        GM_TRY(tokens_run(writer, &writer->many, tokens + same, more, err));
+    while (writer->known_count + 1 < count) {
+        const uint32_t known = writer->known_count, more = count - 1 - known;
+        const uint32_t seq = stateful ? piece_for(more) : size_for(writer, SEQ_MIN, more);
+        GM_TRY(run_make(writer, &writer->many, seq, known > 0 ? writer->room : 0, false, err));
+        GM_TRY(tokens_run(writer, &writer->many, tokens + known, more < seq ? more : seq, err));
     }
     GM_TRY(run_make(writer, &writer->one, 1, writer->room, true, err));
     GM_TRY(tokens_run(writer, &writer->one, tokens + count - 1, 1, err));

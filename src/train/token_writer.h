@@ -36,7 +36,7 @@ struct gm_writer {
     struct gm_buffer **weights;   /* one per parameter */
     float *logits;                /* of the last answer */
     /* The first `known_count` tokens of the last question, and of each layer their keys and values,
-       f32 (1, room, kept_cols). */
+       f32 (1, room, kept_cols), or the state after them. */
     uint32_t room, known_count;
     uint32_t *known;
     struct gm_buffer **kept;

@@ -27,3 +27,4 @@ gm_script_test(NAME test_model_peft SCRIPT compare_peft.sh ARGS $<TARGET_FILE:gr
 gm_script_test(NAME test_model_trl_dpo SCRIPT compare_dpo.sh ARGS $<TARGET_FILE:gradmill> LABELS all)
 gm_script_test(NAME test_model_bitsandbytes SCRIPT compare_bitsandbytes.sh
                ARGS $<TARGET_FILE:gradmill> LABELS all)
+gm_script_test(NAME test_model_qwen35 SCRIPT compare_qwen35.sh ARGS $<TARGET_FILE:gradmill> LABELS all)

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/plain_text.h"
 #include "cli/buyer/watch.h"
 #include "cli/figure.h"
 #include "cli/local/loss_log.h"
@@ -63,7 +64,14 @@ static enum gm_status folder_finish(const struct gm_args *args, const struct gm_
                                        .merge = gm_args_has(args, "--merge"),
                                        .half = gm_args_has(args, "--half")};
     log_write(fetched, dir);
-    return gm_result_files_finish(dir, &facts, err);
+    GM_TRY(gm_result_files_finish(dir, &facts, err));
+    if (gm_result_files_lack_tower(dir))
+        gm_plain_print(
+            stderr,
+            "gradmill: warning: %s has the text model without its vision tower, because the base "
+            "model is not on this machine; add it with: gradmill merge %s --base MODEL --out DIR\n",
+            dir, dir);
+    return GM_OK;
 }
 
 /* A download that fails only knows that a blob is not there. The job's status says why. */

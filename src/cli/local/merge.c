@@ -6,17 +6,25 @@
 #include "cli/verb.h"
 #include "train/result_files.h"
 
+static enum gm_status adapter_merge(const char *adapter, const char *base, const char *out,
+                                    bool half, struct gm_error *err)
+{
+    struct gm_pretrained model;
+    GM_TRY(gm_pretrained_open(adapter, base, &model, err));
+    gm_generator_base_warn(&model);
+    const enum gm_status status = gm_result_files_merge_to(&model, adapter, out, half, err);
+    gm_pretrained_close(&model);
+    return status;
+}
+
 static enum gm_status merge_run(const struct gm_args *args, struct gm_error *err)
 {
     const char *adapter = args->operands[0], *base = gm_args_value(args, "--base"), *out;
-    struct gm_pretrained model;
+    const bool half = gm_args_has(args, "--half");
     GM_TRY(gm_args_required(args, "--out", &out, err));
-    GM_TRY(gm_pretrained_open(adapter, base, &model, err));
-    gm_generator_base_warn(&model);
-    const enum gm_status status =
-        gm_result_files_merge_to(&model, adapter, out, gm_args_has(args, "--half"), err);
-    gm_pretrained_close(&model);
-    GM_TRY(status);
+    GM_TRY(gm_result_files_lack_tower(adapter)
+               ? gm_result_files_tower_add(adapter, base, out, half, err)
+               : adapter_merge(adapter, base, out, half, err));
     GM_TRY(gm_model_card_derive(out, adapter, base, err));
     gm_plain_print(stdout, "model   %s/model.safetensors\n", out);
     return GM_OK;
@@ -39,7 +47,8 @@ const struct gm_verb gm_verb_merge = {
              .details = "ADAPTER is a folder that Gradmill or PEFT wrote; it is not changed. DIR "
                         "receives a full model with its tokenizer, which transformers loads and "
                         "llama.cpp converts. The weights are those that train --merge writes. One "
-                        "tensor at a time is held in memory.",
+                        "tensor at a time is held in memory. Given a model that was fetched "
+                        "without its vision tower, it adds the tower from the base.",
              .options = merge_options,
              .operands_min = 1,
              .operands_max = 1},

@@ -176,6 +176,8 @@ static const struct gm_field gemma3_fields[] = {
 static const struct gm_decoder_kind gemma3 = {GEMMA3, GM_DECODER_OUTER_FIELDS(gemma3_fields)};
 const struct gm_model_family gm_family_gemma3 = {
     GM_DECODER_FAMILY("gemma3", &gemma3, "model.language_model."),
+    .tower =
+        "vision_tower.|multi_modal_projector.|model.vision_tower.|model.multi_modal_projector.",
     .config_bytes = sizeof(struct gm_decoder),
     .linears = GM_DECODER_LINEARS,
 };

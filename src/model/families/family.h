@@ -23,6 +23,7 @@ struct gm_model_family {    /* static const; every function is mandatory */
     const char *prefix;          /* of most names, left out in files of the bare model */
     const char *table;           /* what a tied head repeats */
     const char *buffer_suffixes; /* "a|b": tensors that are no parameters */
+    const char *tower; /* "a|b": how the names of a vision tower's tensors begin (wrapper.h) */
 
     /* Its linear layers by the last part of their names, "a|b": an adapter may stand beside them.
      */
@@ -35,6 +36,8 @@ extern const struct gm_model_family gm_family_llama;
 extern const struct gm_model_family gm_family_mistral;
 extern const struct gm_model_family gm_family_qwen2;
 extern const struct gm_model_family gm_family_qwen3;
+extern const struct gm_model_family gm_family_qwen3_5;
+extern const struct gm_model_family gm_family_qwen3_5_text;
 extern const struct gm_model_family gm_family_smollm3;
 extern const struct gm_model_family gm_family_gemma3_text;
 extern const struct gm_model_family gm_family_gemma3;

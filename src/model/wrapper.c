@@ -1,0 +1,74 @@
+#include "model/wrapper.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "model/families/family.h"
+
+/* How names in the text model and in its head begin. */
+static const struct spelling {
+    const char *text, *head;
+} spellings[] = {
+    {"model.language_model.", "lm_head."},
+    {"language_model.model.", "language_model.lm_head."}, /* Gemma 3 as it is published */
+    {"model.", "lm_head."},                               /* the text model loaded alone */
+};
+enum { SPELLINGS = sizeof spellings / sizeof *spellings };
+
+/* The size of `start` if the name begins with it, else 0. */
+static size_t start_size(const char *name, const char *start)
+{
+    return strncmp(name, start, strlen(start)) == 0 ? strlen(start) : 0;
+}
+
+bool gm_wrapper_is(const struct gm_model *model)
+{
+    return model->family->table != NULL && start_size(model->family->table, spellings[0].text) > 0;
+}
+
+static const char *respell(char out[static GM_SAFETENSORS_NAME_MAX + 1],
+                           const struct gm_model *model, const char *name,
+                           const struct spelling *to)
+{
+    const size_t peft = start_size(name, "base_model.model.");
+    const size_t text = start_size(name + peft, model->family->prefix);
+    const size_t head = start_size(name + peft, spellings[0].head);
+    (void)snprintf(out, GM_SAFETENSORS_NAME_MAX + 1, "%.*s%s%s", (int)peft, name,
+                   text > 0   ? to->text
+                   : head > 0 ? to->head
+                              : "",
+                   name + peft + text + head);
+    return out;
+}
+
+const struct gm_safetensors_entry *gm_wrapper_find(const struct gm_model *model,
+                                                   const struct gm_safetensors *file,
+                                                   const char *name)
+{
+    char other[GM_SAFETENSORS_NAME_MAX + 1];
+    const struct gm_safetensors_entry *entry = gm_safetensors_find(file, name);
+    for (size_t i = 0; i < SPELLINGS && entry == NULL && model->family->tower != NULL; i++)
+        entry = gm_safetensors_find(file, respell(other, model, name, &spellings[i]));
+    return entry;
+}
+
+void gm_wrapper_spell(char out[static GM_SAFETENSORS_NAME_MAX + 1], const struct gm_model *model,
+                      const struct gm_safetensors *file, const char *name)
+{
+    size_t i = SPELLINGS - 1;
+    while (i > 0 && gm_safetensors_find(
+                        file, respell(out, model, model->family->table, &spellings[i])) == NULL)
+        i--;
+    (void)respell(out, model, name, &spellings[i]);
+}
+
+bool gm_wrapper_in_tower(const struct gm_model *model, const char *name)
+{
+    for (const char *at = model->family->tower; at != NULL && *at != '\0'; at += *at == '|') {
+        const size_t size = strcspn(at, "|");
+        if (strncmp(name, at, size) == 0)
+            return true;
+        at += size;
+    }
+    return false;
+}

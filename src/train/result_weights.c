@@ -1,0 +1,227 @@
+#include "train/result_weights.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/mem.h"
+#include "model/safetensors_types.h"
+#include "model/wrapper.h"
+
+/* A tensor of the new file. */
+struct piece {
+    char name[GM_SAFETENSORS_NAME_MAX + 1];
+    struct gm_tensor_desc desc;
+    struct gm_weight source; /* without an entry, it is this target of the merged model */
+    uint32_t target;
+};
+
+struct plan {
+    const struct gm_pretrained *merged;
+    const struct gm_weights *tower;
+    enum gm_dtype dtype;
+    uint32_t count;
+    struct piece *pieces;
+};
+
+static enum gm_status no_memory(struct gm_error *err)
+{
+    return gm_error_set(err, GM_NO_MEMORY, "not enough memory for a model's weights");
+}
+
+/* ---- one tensor ---- */
+
+enum { PART = 1 << 16 };
+
+/* To the nearest, among two equally near to the even one; what is no number stays none. */
+static uint16_t bf16_of(float value)
+{
+    uint32_t bits;
+    memcpy(&bits, &value, sizeof bits);
+    if (value != value)
+        return (uint16_t)(bits >> 16 | 0x40);
+    return (uint16_t)((bits + 0x7fff + (bits >> 16 & 1)) >> 16);
+}
+
+static enum gm_status halves_write(const float *values, uint64_t count,
+                                   struct gm_safetensors_writer *writer, struct gm_error *err)
+{
+    uint8_t halves[2 * PART];
+    for (uint64_t first = 0; first < count; first += PART) {
+        const uint64_t part = count - first < PART ? count - first : PART;
+        for (uint64_t i = 0; i < part; i++) {
+            const uint16_t half = bf16_of(values[first + i]);
+            halves[2 * i] = (uint8_t)half;
+            halves[2 * i + 1] = (uint8_t)(half >> 8);
+        }
+        GM_TRY(gm_safetensors_writer_write(writer, halves, 2 * part, err));
+    }
+    return GM_OK;
+}
+
+/* Values of 16 bits that keep their type are copied as bytes. */
+static enum gm_status source_write(const struct piece *piece, struct gm_safetensors_writer *writer,
+                                   struct gm_error *err)
+{
+    const struct gm_weight *source = &piece->source;
+    const uint64_t count = gm_tensor_count(&piece->desc);
+    const bool same =
+        source->bnb.state == NULL && gm_safetensors_type_bytes(source->entry->type) == 2;
+    float *values = gm_mem_new(PART, sizeof *values);
+    enum gm_status status = values == NULL ? no_memory(err) : GM_OK;
+    for (uint64_t first = 0; first < count && status == GM_OK; first += PART) {
+        const uint64_t part = count - first < PART ? count - first : PART;
+        status = same ? gm_safetensors_read_bytes(source->file, source->entry, 2 * first, 2 * part,
+                                                  values, err)
+                      : gm_weight_read(source, GM_DTYPE_F32, first, part, values, err);
+        if (status == GM_OK)
+            status = !same && piece->desc.dtype == GM_DTYPE_BF16
+                         ? halves_write(values, part, writer, err)
+                         : gm_safetensors_writer_write(writer, values, part * (same ? 2 : 4), err);
+    }
+    gm_mem_free(values);
+    return status;
+}
+
+static enum gm_status target_write(const struct gm_pretrained *model, const struct piece *piece,
+                                   struct gm_safetensors_writer *writer, struct gm_error *err)
+{
+    const uint64_t count = gm_tensor_count(&piece->desc);
+    float *data = gm_mem_new(count, sizeof *data);
+    enum gm_status status =
+        data == NULL ? no_memory(err) : gm_pretrained_read(model, piece->target, data, err);
+    if (status == GM_OK)
+        status = piece->desc.dtype == GM_DTYPE_BF16
+                     ? halves_write(data, count, writer, err)
+                     : gm_safetensors_writer_write(writer, data, count * sizeof *data, err);
+    gm_mem_free(data);
+    return status;
+}
+
+/* ---- the file ---- */
+
+/* With room for `count` tensors besides the tower's. */
+static enum gm_status plan_init(struct plan *plan, uint32_t count, const struct gm_weights *tower,
+                                bool half, struct gm_error *err)
+{
+    *plan = (struct plan){.tower = tower != NULL && gm_wrapper_is(tower->model) ? tower : NULL,
+                          .dtype = half ? GM_DTYPE_BF16 : GM_DTYPE_F32};
+    plan->pieces = gm_mem_new((size_t)count + (plan->tower != NULL ? tower->file->count : 0),
+                              sizeof *plan->pieces);
+    return plan->pieces == NULL ? no_memory(err) : GM_OK;
+}
+
+static struct piece *piece_add(struct plan *plan, const char *name, struct gm_tensor_desc desc)
+{
+    struct piece *piece = &plan->pieces[plan->count++];
+    if (plan->tower != NULL)
+        gm_wrapper_spell(piece->name, plan->tower->model, plan->tower->file, name);
+    else
+        (void)snprintf(piece->name, sizeof piece->name, "%s", name);
+    piece->desc = desc;
+    piece->desc.dtype = plan->dtype;
+    return piece;
+}
+
+static void source_add(struct plan *plan, const struct gm_weight *source)
+{
+    struct piece *piece = piece_add(plan, source->entry->name, gm_weight_desc(source));
+    piece->source = *source;
+    if (source->bnb.state == NULL && gm_safetensors_type_bytes(source->entry->type) == 2)
+        piece->desc.dtype =
+            source->entry->type == GM_SAFETENSORS_F16 ? GM_DTYPE_F16 : GM_DTYPE_BF16;
+}
+
+/* Quantized matrices are decoded, so their scales ("x.weight.absmax") are left out. So are buffers
+   of integers, which transformers computes itself. */
+static enum gm_status tower_add(struct plan *plan, struct gm_error *err)
+{
+    for (uint32_t i = 0; plan->tower != NULL && i < plan->tower->file->count; i++) {
+        const struct gm_safetensors_entry *entry = &plan->tower->file->entries[i];
+        struct gm_weight source = {.file = plan->tower->file, .entry = entry};
+        if (!gm_wrapper_in_tower(plan->tower->model, entry->name) ||
+            strstr(entry->name, ".weight.") != NULL)
+            continue;
+        GM_TRY(gm_bnb_open(source.file, entry, &source.bnb, err));
+        if (source.bnb.state != NULL)
+            source.quant = GM_DTYPE_NF4;
+        if (source.bnb.state != NULL || gm_safetensors_type_is_float(entry->type))
+            source_add(plan, &source);
+    }
+    return GM_OK;
+}
+
+static int piece_compare(const void *left, const void *right)
+{
+    return strcmp(((const struct piece *)left)->name, ((const struct piece *)right)->name);
+}
+
+static enum gm_status writer_new(const struct plan *plan, const char *path,
+                                 struct gm_safetensors_writer **out, struct gm_error *err)
+{
+    qsort(plan->pieces, plan->count, sizeof *plan->pieces, piece_compare);
+    for (uint32_t i = 1; i < plan->count; i++) {
+        if (piece_compare(&plan->pieces[i - 1], &plan->pieces[i]) == 0)
+            return gm_error_set(err, GM_INVALID, "%s: would have tensor \"%s\" twice", path,
+                                plan->pieces[i].name);
+    }
+    struct gm_safetensors_item *items = gm_mem_new(plan->count, sizeof *items);
+    if (items == NULL)
+        return no_memory(err);
+    for (uint32_t i = 0; i < plan->count; i++)
+        items[i] = (struct gm_safetensors_item){plan->pieces[i].name, plan->pieces[i].desc};
+    const enum gm_status status = gm_safetensors_writer_new(path, plan->count, items, out, err);
+    gm_mem_free(items);
+    return status;
+}
+
+/* Adds the tower, writes the file, and frees the plan. */
+static enum gm_status plan_finish(struct plan *plan, const char *path, struct gm_error *err)
+{
+    struct gm_safetensors_writer *writer = NULL;
+    enum gm_status status = tower_add(plan, err);
+    if (status == GM_OK)
+        status = writer_new(plan, path, &writer, err);
+    for (uint32_t i = 0; i < plan->count && status == GM_OK; i++) {
+        const struct piece *piece = &plan->pieces[i];
+        status = piece->source.entry != NULL ? source_write(piece, writer, err)
+                                             : target_write(plan->merged, piece, writer, err);
+    }
+    gm_mem_free(plan->pieces);
+    if (status == GM_OK)
+        return gm_safetensors_writer_commit(writer, err);
+    gm_safetensors_writer_discard(writer);
+    return status;
+}
+
+enum gm_status gm_result_weights_rewrite(const char *path, const struct gm_weights *tower,
+                                         bool half, struct gm_error *err)
+{
+    struct gm_safetensors *file;
+    struct plan plan;
+    GM_TRY(gm_safetensors_open(path, &file, err));
+    enum gm_status status = plan_init(&plan, file->count, tower, half, err);
+    for (uint32_t i = 0; i < file->count && status == GM_OK; i++)
+        source_add(&plan, &(struct gm_weight){.file = file, .entry = &file->entries[i]});
+    if (status == GM_OK)
+        status = plan_finish(&plan, path, err);
+    gm_safetensors_close(file);
+    return status;
+}
+
+enum gm_status gm_result_weights_merge(const struct gm_pretrained *model,
+                                       const struct gm_model *whole, const char *path,
+                                       const struct gm_weights *tower, bool half,
+                                       struct gm_error *err)
+{
+    struct plan plan;
+    GM_TRY(plan_init(&plan, whole->param_count, tower, half, err));
+    plan.merged = model;
+    for (uint32_t i = 0; i < whole->param_count; i++) {
+        const struct gm_param *param = &whole->params[i];
+        const uint32_t found = gm_model_param_find(model->model, param->name);
+        piece_add(&plan, param->name, param->desc)->target =
+            found != UINT32_MAX ? found : model->model->param_count;
+    }
+    return plan_finish(&plan, path, err);
+}

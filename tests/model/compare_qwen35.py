@@ -1,0 +1,176 @@
+"""Qwen3.5, and checkpoints with a vision tower, beside transformers and PEFT.
+
+  compare_qwen35.py GRADMILL DIR [CASE...]
+
+Gradients of a whole model and of an adapter are compared in float64: per tensor
+||g - r|| / ||r|| <= 1e-5. Results must load with the classes that load the base, with no tensor
+missing, with the base's tower, and with the logits that the trained model has.
+"""
+import json
+import os
+import sys
+import warnings
+
+import numpy as np
+import peft
+import torch
+import torch.nn.functional as F
+import transformers as hf
+from compare_peft import job_write, off, run
+from safetensors.torch import load_file, save_file
+from torch.overrides import TorchFunctionMode
+
+TEXT = {"hidden_size": 48, "intermediate_size": 80, "num_hidden_layers": 2, "vocab_size": 104,
+        "num_attention_heads": 4, "num_key_value_heads": 2, "head_dim": 16,
+        "max_position_embeddings": 256}
+QWEN = TEXT | {"linear_num_key_heads": 2, "linear_num_value_heads": 4, "linear_key_head_dim": 12,
+               "linear_value_head_dim": 10, "layer_types": ["linear_attention", "full_attention"]}
+ODD = QWEN | {"num_hidden_layers": 4, "layer_types": None, "linear_conv_kernel_dim": 2,
+              "linear_num_key_heads": 3, "linear_num_value_heads": 3, "attention_bias": True,
+              "partial_rotary_factor": 0.5, "tie_word_embeddings": True, "pad_token_id": 5}
+QWEN_TOWER = {"depth": 1, "hidden_size": 16, "intermediate_size": 24, "num_heads": 2,
+              "out_hidden_size": 48, "patch_size": 2, "num_position_embeddings": 16}
+GEMMA_TOWER = {"num_hidden_layers": 1, "hidden_size": 16, "intermediate_size": 24,
+               "num_attention_heads": 2, "image_size": 8, "patch_size": 2}
+CASES = {
+    "text": hf.Qwen3_5TextConfig(**QWEN),
+    "text-odd": hf.Qwen3_5TextConfig(**ODD),
+    "wrapped": hf.Qwen3_5Config(text_config=QWEN, vision_config=QWEN_TOWER),
+    "wrapped-tied": hf.Qwen3_5Config(text_config=QWEN | {"tie_word_embeddings": True},
+                                     vision_config=QWEN_TOWER, tie_word_embeddings=True),
+    "gemma3": hf.Gemma3Config(text_config=TEXT | {"sliding_window": 9}, vision_config=GEMMA_TOWER,
+                              mm_tokens_per_image=4),
+}
+CASES["gemma3-new-names"] = CASES["gemma3"]
+
+
+class Float64(TorchFunctionMode):
+    """transformers computes norms and the delta rule in float32, whatever the model's type."""
+
+    def __torch_function__(self, func, types, args=(), kwargs=None):
+        if func is torch.Tensor.float:
+            return args[0].double()
+        args = [torch.float64 if each is torch.float32 else each for each in args]
+        return func(*args, **(kwargs or {}))
+
+
+def auto_of(config):
+    wraps = hasattr(config, "vision_config")
+    return hf.AutoModelForImageTextToText if wraps else hf.AutoModelForCausalLM
+
+
+def load(auto, folder):
+    model, report = auto.from_pretrained(folder, dtype=torch.float32, attn_implementation="eager",
+                                         output_loading_info=True)
+    assert not any(report.values()), f"{folder}: {report}"
+    return model.eval()
+
+
+def base_write(at, name, config):
+    torch.manual_seed(7)
+    model = auto_of(config).from_config(config)
+    with torch.no_grad():
+        for each, p in model.named_parameters():
+            p.copy_(each.endswith("linear_attn.norm.weight") + 0.15 * torch.randn(p.shape))
+    model.to(torch.bfloat16).save_pretrained(at, save_original_format=name != "gemma3-new-names")
+    if name.startswith("wrapped"):
+        tensors = load_file(at + "/model.safetensors") | {"mtp.fc.weight": torch.randn(48, 96)}
+        save_file(tensors, at + "/model.safetensors", {"format": "pt"})
+    with open(at + "/preprocessor_config.json", "w", encoding="utf-8") as file:
+        file.write("{}")
+
+
+def job_of(at, name, adapter):
+    path = f"{at}/{name}.json"
+    job_write(path, adapter)
+    with open(path, encoding="utf-8") as file:
+        job = {key: value for key, value in json.load(file).items() if value is not None}
+    job["train"] |= {"seq": 70, "batch": 2}  # the delta rule's state is saved every 64 tokens
+    with open(path, "w", encoding="utf-8") as file:
+        json.dump(job, file)
+    return path
+
+
+def gradients_check(gradmill, job, model):
+    run(gradmill, "grad", job, "--out", job + ".grads", "--batch-out", job + ".batch")
+    batch, found = load_file(job + ".batch"), load_file(job + ".grads")
+    with Float64():
+        logits = model.double()(input_ids=batch["x"].long(), use_cache=False).logits
+    loss = F.cross_entropy(logits.flatten(0, 1), batch["y"].long().flatten())
+    loss.backward()
+    wanted = {n.replace(".default", ""): p.grad for n, p in model.named_parameters()
+              if p.grad is not None} | {"loss": loss}
+    assert set(found) == set(wanted), set(found) ^ set(wanted)
+    worst = max((off(found[n], g), n) for n, g in wanted.items())
+    assert worst[0] <= 1e-5, f"{job}: {worst}"
+    return worst[0]
+
+
+def whole_check(at, auto, result):
+    """The same names as in the base, and the same values outside the text model."""
+    model = load(auto, f"{at}/{result}")
+    load(hf.AutoModelForCausalLM, f"{at}/{result}")
+    if auto is hf.AutoModelForImageTextToText:
+        base, ours = (load_file(f"{at}/{each}/model.safetensors") for each in ("base", result))
+        assert set(base) == set(ours), set(base) ^ set(ours)
+        tower = [n for n in base if "language_model" not in n and "lm_head" not in n]
+        assert tower and all(torch.equal(base[n].to(ours[n].dtype), ours[n]) for n in tower)
+        assert os.path.exists(f"{at}/{result}/preprocessor_config.json")
+    return model
+
+
+def generate_check(gradmill, folder, model):
+    prompt = list(range(7, 30))
+    tokens = json.loads(run(gradmill, "generate", folder, "--prompt-tokens", ",".join(map(str, prompt)),
+                            "--json", "--temperature", "0", "--tokens", "8", "--threads", "1"))["tokens"]
+    likeliest = model(input_ids=torch.tensor([prompt + tokens])).logits.argmax(-1)[0]
+    assert tokens and tokens == likeliest[len(prompt) - 1:-1].tolist(), f"{folder}: other tokens"
+
+
+def adapted_load(auto, at, adapter):
+    with warnings.catch_warnings():
+        warnings.filterwarnings("error", ".*missing adapter keys")
+        return peft.PeftModel.from_pretrained(load(auto, at + "/base"), f"{at}/{adapter}",
+                                              is_trainable=True).eval()
+
+
+def adapter_check(gradmill, at, auto):
+    job = job_of(at, "lora", {"rank": 4})
+    run(gradmill, "train", job, "--out", at + "/lora", "--threads", "1")
+    run(gradmill, "merge", at + "/lora", "--out", at + "/merged")
+    tuned = adapted_load(auto, at, "lora")
+    every = peft.get_peft_model(load(auto, at + "/base"), peft.LoraConfig(target_modules="all-linear"))
+    linears = {n for n in every.targeted_module_names if "vis" not in n}
+    assert set(tuned.targeted_module_names) == linears, set(tuned.targeted_module_names) ^ linears
+    x = torch.arange(7, 90)[None]
+    logits = tuned(input_ids=x).logits
+    assert off(whole_check(at, auto, "merged")(input_ids=x).logits, logits) <= 1e-4
+    assert off(load(auto, at + "/base")(input_ids=x).logits, logits) > 1e-2, "nothing was learned"
+    causal = adapted_load(hf.AutoModelForCausalLM, at, "lora")
+    assert off(causal(input_ids=x).logits, logits) <= 1e-4
+    generate_check(gradmill, at + "/lora", tuned)
+    causal.save_pretrained(at + "/saved")
+    return gradients_check(gradmill, job_of(at, "again", {"from": "saved"}), tuned)
+
+
+def check(gradmill, at, name):
+    auto = auto_of(CASES[name])
+    base_write(at + "/base", name, CASES[name])
+    np.save(at + "/tokens.npy", torch.randint(97, (2000,)).numpy())
+    job = job_of(at, "whole", None)
+    worst = gradients_check(gradmill, job, load(auto, at + "/base"))
+    run(gradmill, "train", job, "--out", at + "/whole", "--threads", "1")
+    run(gradmill, "train", job, "--out", at + "/half", "--threads", "1", "--half")
+    generate_check(gradmill, at + "/whole", whole_check(at, auto, "whole"))
+    whole_check(at, auto, "half")
+    adapter = adapter_check(gradmill, at, auto)
+    print(f"{name}: gradients off by at most {worst:.1e}, an adapter's by {adapter:.1e}", flush=True)
+
+
+if __name__ == "__main__":
+    if len(sys.argv) < 3:
+        sys.exit(__doc__)
+    torch.set_num_threads(1)
+    hf.utils.logging.disable_progress_bar()
+    for case in sys.argv[3:] or CASES:
+        check(sys.argv[1], os.path.join(sys.argv[2], case), case)
