@@ -1,5 +1,5 @@
 /* Attention on GPUs: tiles of 64 queries by 64 keys, as kernels/groups/attention.h says, and 64 or
-   128 dimensions of a head at a time. On tensor cores 128 queries by 64 keys, heads of up to 128
+   128 dimensions of a head at a time. On tensor cores 128 queries by 64 keys, heads of up to 256
    dimensions (src/backends/cuda/tensor_attention.cu). */
 #include "backend/lower_gpu.h"
 
@@ -17,10 +17,11 @@ enum {
     BLOCKS_MAX = 32, /* of the Sum rule along T: one level above the first */
     COUNT_MAX = 1 << 30,
     TENSOR_DIM = 64, /* of a panel */
-    TENSOR_PANELS_MAX = 2,
+    TENSOR_PANELS_MAX = 4,
     TENSOR_EIGHT = 8,  /* dimensions that are fetched together */
     TENSOR_ROWS = 128, /* queries or keys of a group */
-    TENSOR_BLOCKS_MAX = 2,
+    TENSOR_WARPS = 8,
+    TENSOR_FIRST = 2, /* GM_TA_FIRST of tensor_attention_tile.h */
 };
 
 struct shape {
@@ -202,17 +203,45 @@ bool gm_lower_gpu_attention_grad(const struct gm_tuning *tuning, struct gm_lower
 
 /* ---- on tensor cores ---- */
 
-static bool fits_tensor(const struct shape *s)
+/* The kernels for heads of up to so many panels. */
+struct tensor_kernels {
+    uint64_t panels;
+    enum gm_kernel forward, grad_q, grad_kv;
+};
+
+static const struct tensor_kernels TENSOR_KERNELS[] = {
+    {1, GM_KERNEL_tensor_attention, GM_KERNEL_tensor_attention_grad_q,
+     GM_KERNEL_tensor_attention_grad_kv},
+    {2, GM_KERNEL_tensor_attention_128, GM_KERNEL_tensor_attention_grad_q_128,
+     GM_KERNEL_tensor_attention_grad_kv_128},
+    {TENSOR_PANELS_MAX, GM_KERNEL_tensor_attention_256, GM_KERNEL_tensor_attention_grad_q_256,
+     GM_KERNEL_tensor_attention_grad_kv_256},
+};
+
+static uint64_t panels_of(const struct shape *s)
 {
-    return fits(s) && s->head_dim % TENSOR_EIGHT == 0 &&
-           s->head_dim <= TENSOR_PANELS_MAX * TENSOR_DIM &&
-           gm_lower_blocks(s->t_count) <= TENSOR_BLOCKS_MAX;
+    return (s->head_dim + TENSOR_DIM - 1) / TENSOR_DIM;
 }
 
-/* Whether heads are of two panels, which other kernels make, each by a group of its own. */
-static bool is_wide(const struct shape *s)
+/* The denominator is at most two levels of the Sum rule. */
+static bool fits_tensor(const struct shape *s)
 {
-    return s->head_dim > TENSOR_DIM;
+    return s->batch > 0 && s->t_count > 0 && s->head_dim > 0 && s->head_dim % TENSOR_EIGHT == 0 &&
+           panels_of(s) <= TENSOR_PANELS_MAX && gm_lower_blocks(s->t_count) <= GM_SUM_BLOCK &&
+           s->heads * s->head_dim <= COUNT_MAX && s->batch * s->t_count <= COUNT_MAX;
+}
+
+static const struct tensor_kernels *tensor_kernels_of(const struct shape *s)
+{
+    const struct tensor_kernels *kernels = TENSOR_KERNELS;
+    while (kernels->panels < panels_of(s))
+        kernels++;
+    return kernels;
+}
+
+static uint64_t tensor_blocks(const struct shape *s)
+{
+    return (s->t_count + TENSOR_ROWS - 1) / TENSOR_ROWS;
 }
 
 static uint64_t lower_rows(struct gm_lowering *l, const struct shape *s, uint32_t input)
@@ -223,10 +252,22 @@ static uint64_t lower_rows(struct gm_lowering *l, const struct shape *s, uint32_
 }
 
 static void tensor_launch(struct gm_lowering *l, const struct shape *s, enum gm_kernel kernel,
-                          uint64_t groups_per_head)
+                          uint64_t groups_per_panel)
 {
-    gm_lower_launch(l, kernel, (s->t_count + TENSOR_ROWS - 1) / TENSOR_ROWS,
-                    s->batch * s->heads * groups_per_head);
+    gm_lower_launch(l, kernel, tensor_blocks(s),
+                    s->batch * s->heads * panels_of(s) * groups_per_panel);
+}
+
+/* The operand `first`, which is not read where there is none, and the shape. */
+static void append_tensor_shape(struct gm_lowering *l, const struct shape *s)
+{
+    gm_lower_in(l, l->node->input_count - 1);
+    gm_lower_u32(l, (uint32_t)s->t_count);
+    gm_lower_u32(l, (uint32_t)s->heads);
+    gm_lower_u32(l, (uint32_t)s->kv_heads);
+    gm_lower_u32(l, (uint32_t)s->head_dim);
+    gm_lower_u32(l, gm_node_has_first(l->node) ? TENSOR_FIRST : l->node->attrs[CAUSAL] != 0);
+    gm_lower_attr_f32(l, SCALE);
 }
 
 bool gm_lower_gpu_tensor_attention(const struct gm_tuning *tuning, struct gm_lowering *l)
@@ -234,18 +275,17 @@ bool gm_lower_gpu_tensor_attention(const struct gm_tuning *tuning, struct gm_low
     const struct shape s = shape_of(l);
     uint64_t rows[3];
     (void)tuning;
-    if (!fits_tensor(&s) || gm_node_has_first(l->node))
+    if (!fits_tensor(&s))
         return false;
     for (uint32_t i = 0; i < 3; i++)
         rows[i] = lower_rows(l, &s, i);
-    tensor_launch(l, &s, is_wide(&s) ? GM_KERNEL_tensor_attention_128 : GM_KERNEL_tensor_attention,
-                  is_wide(&s) ? 2 : 1);
+    tensor_launch(l, &s, tensor_kernels_of(&s)->forward, 1);
     for (uint32_t i = 0; i < 3; i++)
         gm_lower_scratch(l, rows[i]);
     gm_lower_out(l, 1);
     gm_lower_out(l, 2);
     gm_lower_out(l, 0);
-    append_shape(l, &s);
+    append_tensor_shape(l, &s);
     return true;
 }
 
@@ -259,33 +299,44 @@ static void append_tensor_inputs(struct gm_lowering *l, const uint64_t rows[4], 
     gm_lower_scratch(l, dots);
 }
 
+/* Where the queries that see each block of keys end. Without `first` nothing reads it. */
+static uint64_t lower_tensor_ends(struct gm_lowering *l, const struct shape *s)
+{
+    if (!gm_node_has_first(l->node))
+        return 0;
+    const uint64_t ends = gm_lower_scratch_new(l, s->batch * tensor_blocks(s));
+    gm_lower_launch(l, GM_KERNEL_tensor_attention_ends,
+                    (tensor_blocks(s) + TENSOR_WARPS - 1) / TENSOR_WARPS, s->batch);
+    gm_lower_in(l, l->node->input_count - 1);
+    gm_lower_scratch(l, ends);
+    gm_lower_u32(l, (uint32_t)s->t_count);
+    return ends;
+}
+
 bool gm_lower_gpu_tensor_attention_grad(const struct gm_tuning *tuning, struct gm_lowering *l)
 {
     static const uint32_t inputs[4] = {0, 1, 2, 6};
     const struct shape s = shape_of(l);
     uint64_t rows[4];
     (void)tuning;
-    if (!fits_tensor(&s) || gm_node_has_first(l->node))
+    if (!fits_tensor(&s))
         return false;
+    const struct tensor_kernels *kernels = tensor_kernels_of(&s);
     const uint64_t dots = gm_lower_scratch_new(l, s.batch * s.heads * s.t_count);
     lower_dots(l, &s, dots);
     for (uint32_t i = 0; i < 4; i++)
         rows[i] = lower_rows(l, &s, inputs[i]);
-    tensor_launch(l, &s,
-                  is_wide(&s) ? GM_KERNEL_tensor_attention_grad_q_128
-                              : GM_KERNEL_tensor_attention_grad_q,
-                  is_wide(&s) ? 2 : 1);
+    tensor_launch(l, &s, kernels->grad_q, 1);
     append_tensor_inputs(l, rows, dots);
     gm_lower_out(l, 0);
-    append_shape(l, &s);
+    append_tensor_shape(l, &s);
+    const uint64_t ends = lower_tensor_ends(l, &s);
     const struct heads heads = heads_new(l, &s);
-    tensor_launch(l, &s,
-                  is_wide(&s) ? GM_KERNEL_tensor_attention_grad_kv_128
-                              : GM_KERNEL_tensor_attention_grad_kv,
-                  is_wide(&s) ? 4 : 1); /* dk and dv apart */
+    tensor_launch(l, &s, kernels->grad_kv, kernels->panels > 1 ? 2 : 1); /* dk and dv apart */
     append_tensor_inputs(l, rows, dots);
+    gm_lower_scratch(l, ends);
     append_heads(l, &heads);
-    append_shape(l, &s);
+    append_tensor_shape(l, &s);
     lower_heads(l, &s, &heads);
     return true;
 }

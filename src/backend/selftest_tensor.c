@@ -38,6 +38,7 @@ static const struct product VECTORS = {.batch = 1,
 struct attention {
     uint64_t t_count, heads, kv_heads, head_dim;
     bool infinite; /* the last of its values */
+    bool first;    /* it has that operand: each query has a window of its own */
 };
 
 /* Causal all: a mask cuts through a step, which an infinity makes a case of its own. What
@@ -46,6 +47,8 @@ static const struct attention ATTENTIONS[] = {
     {.t_count = 150, .heads = 2, .kv_heads = 1, .head_dim = 64},
     {.t_count = 70, .heads = 1, .kv_heads = 1, .head_dim = 64, .infinite = true},
     {.t_count = 70, .heads = 1, .kv_heads = 1, .head_dim = 104}, /* two panels */
+    {.t_count = 30, .heads = 1, .kv_heads = 1, .head_dim = 200}, /* four */
+    {.t_count = 200, .heads = 1, .kv_heads = 1, .head_dim = 8, .infinite = true, .first = true},
 };
 
 struct convolution {
@@ -64,9 +67,10 @@ enum {
     ATTENTION_COUNT = sizeof ATTENTIONS / sizeof *ATTENTIONS,
     CONVOLUTION_COUNT = sizeof CONVOLUTIONS / sizeof *CONVOLUTIONS,
     VECTOR_INPUTS = 2,
-    INPUTS_MAX = VECTOR_INPUTS + 3 * PRODUCT_COUNT + 4 * ATTENTION_COUNT + 3 * CONVOLUTION_COUNT,
-    ORDINARY = 131, /* `top` of products */
-    MODERATE = 129, /* of the others, where the softmax is to have more than one term */
+    INPUTS_MAX = VECTOR_INPUTS + 3 * PRODUCT_COUNT + 5 * ATTENTION_COUNT + 3 * CONVOLUTION_COUNT,
+    WINDOW_MAX = 40, /* so that whole tiles are masked */
+    ORDINARY = 131,  /* `top` of products */
+    MODERATE = 129,  /* of the others, where the softmax is to have more than one term */
 };
 
 /* About one in `odd` is out of the ordinary: any bits, zero, subnormal or tiny, or a significand
@@ -140,22 +144,33 @@ static void product_add(struct trial *t, const struct product *p, uint64_t units
     outputs_add(t, gm_builder_node(t->builder, GM_OP_MATMUL, 2 + p->bias, in, attrs, 0, NULL), 1);
 }
 
+static gm_value first_add(struct trial *t, uint64_t t_count)
+{
+    char name[16];
+    (void)snprintf(name, sizeof name, "x%u", t->count++);
+    return gm_builder_input(t->builder, GM_SOURCE_TENSOR, name,
+                            gm_tensor_desc_make(GM_DTYPE_U32, 2, (uint64_t[]){1, t_count}));
+}
+
 static void attention_add(struct trial *t, const struct attention *a)
 {
     const uint64_t wide[3] = {1, a->t_count, a->heads * a->head_dim};
     const uint64_t narrow[3] = {1, a->t_count, a->kv_heads * a->head_dim};
     const uint64_t attrs[4] = {a->heads, a->kv_heads, 1, gm_attr_from_f32(0.125f)};
-    gm_value in[7]; /* q, k, v; o, m, l; what comes back to o */
+    gm_value in[8]; /* q, k, v; o, m, l; what comes back to o; first */
     in[0] = input_add(t, 3, wide, 0, MODERATE);
     in[1] = input_add(t, 3, narrow, 0, MODERATE);
     in[2] = input_add(t, 3, narrow, 0, MODERATE);
     t->values[t->count - 1].infinite = a->infinite;
     in[6] = input_add(t, 3, wide, 0, MODERATE);
-    in[3] = gm_builder_node(t->builder, GM_OP_ATTENTION, 3, in, attrs, 0, NULL);
+    if (a->first)
+        in[3] = in[7] = first_add(t, a->t_count);
+    in[3] = gm_builder_node(t->builder, GM_OP_ATTENTION, 3 + a->first, in, attrs, 0, NULL);
     in[4] = in[3] + 1;
     in[5] = in[3] + 2;
     outputs_add(t, in[3], 3);
-    outputs_add(t, gm_builder_node(t->builder, GM_OP_ATTENTION_GRAD, 7, in, attrs, 0, NULL), 3);
+    outputs_add(
+        t, gm_builder_node(t->builder, GM_OP_ATTENTION_GRAD, 7 + a->first, in, attrs, 0, NULL), 3);
 }
 
 static void convolution_add(struct trial *t, const struct convolution *c)
@@ -198,6 +213,13 @@ static enum gm_status program_build(struct trial *t, struct gm_error *err)
 
 static void input_fill(const struct trial *t, uint32_t index, uint32_t *words, uint64_t count)
 {
+    if (t->program->inputs[index].desc.dtype == GM_DTYPE_U32) {
+        for (uint64_t i = 0; i < count; i++) {
+            const uint64_t window = gm_philox(t->seed, index, i).word[0] % WINDOW_MAX;
+            words[i] = (uint32_t)(i > window ? i - window : 0);
+        }
+        return;
+    }
     if (index >= VECTOR_INPUTS) {
         for (uint64_t i = 0; i < count; i++)
             words[i] = drawn(t->seed, index, i, t->values[index].odd, t->values[index].top);

@@ -66,6 +66,8 @@ gm_cuda_test(NAME test_cuda_halves SOURCES test_halves.c image_fake.c kit.c
 if(NOT GM_SANITIZE) # these look at what the kernels compute, which sanitizers do not see
   gm_cuda_test(NAME test_cuda_tensor SOURCES test_tensor.c image_fake.c kit.c
     DEPENDS gm_cuda gm_registry gm_conformance)
+  gm_cuda_test(NAME test_cuda_tensor_attention SOURCES test_tensor_attention.c image_fake.c kit.c
+    DEPENDS gm_cuda gm_registry gm_conformance)
   gm_cuda_test(NAME test_cuda_host_training
     SOURCES ../backend/test_host_training.c ../backend/devices.c image_fake.c
     DEPENDS gm_cuda gm_registry gm_conformance gm_train)

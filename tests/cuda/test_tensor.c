@@ -1,16 +1,13 @@
 /* Tensor profiles on tensor cores, which the fake driver has as the PTX ISA lays out their
    operands: the bits are those of whole numbers, whatever the shape, and a device whose cores add
    otherwise is found out. */
-#include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "backend/selftest.h"
 #include "backends/cuda/device.h"
-#include "base/mem.h"
 #include "conformance/conformance.h"
-#include "conformance/host_run.h"
 #include "gm_test.h"
 #include "kit.h"
 
@@ -110,92 +107,14 @@ Test(cuda_tensor, convolutions_of_hopper_and_blackwell_are_exact)
     expect_convolutions("90", GM_PROFILE_TENSOR25);
 }
 
-/* ---- attention ---- */
-
-/* Values below 2^(top - 127); in the last position of the first sample infinity, which a causal
-   mask hides from all queries but one. */
-static struct gm_tensor drawn(const struct gm_tensor_desc *desc, uint64_t stream, uint32_t top)
+/* test_tensor_attention.c has shapes of its own choice. */
+Test(cuda_tensor, the_suites_attention_with_first_keys_is_exact)
 {
-    const uint64_t count = gm_tensor_count(desc);
-    float *x = gm_mem_new(count, sizeof *x);
-    cr_assert_not_null(x);
-    gm_selftest_fill(x, count, stream, 6, top - 6);
-    x[desc->dims[1] * desc->dims[2] - 1] = INFINITY;
-    return (struct gm_tensor){*desc, x};
-}
-
-static void expect_attention(struct gm_device *device, struct gm_device *processor,
-                             const struct attention *s, bool gradients, uint32_t top)
-{
-    const struct gm_exec_args args = {.iterations = 1};
-    struct gm_program *program = program_attention(s, gradients);
-    struct gm_tensor in[4], want[ATTENTION_OUTPUTS], got[ATTENTION_OUTPUTS];
-    struct gm_error err = {0};
-    gm_program_profile_set(program, device->native);
-    for (uint32_t i = 0; i < 4; i++)
-        in[i] = drawn(&program->inputs[i].desc, 8 * s->t_count + i, top);
-    cr_assert_eq(gm_host_run(processor, program, GM_PROFILE_EXACT, &args, in, want, &err),
-                 GM_DIVERGED, "%s", err.text);
-    cr_assert_eq(gm_host_run(device, program, GM_PROFILE_EXACT, &args, in, got, &err), GM_DIVERGED,
-                 "%s", err.text);
-    for (uint32_t j = 0; j < program->output_count; j++) {
-        const uint32_t *x = want[j].data, *y = got[j].data;
-        uint64_t count = gm_tensor_count(&want[j].desc), differing = 0;
-        for (uint64_t i = 0; i < count; i++)
-            differing += x[i] != y[i];
-        cr_expect_eq(differing, 0, "T %llu, %s: %llu of %llu values differ",
-                     (unsigned long long)s->t_count, program->outputs[j].name,
-                     (unsigned long long)differing, (unsigned long long)count);
-        gm_mem_free(want[j].data);
-        gm_mem_free(got[j].data);
-    }
-    for (int i = 0; i < 4; i++)
-        gm_mem_free(in[i].data);
-    gm_program_free(program);
-}
-
-static void expect_attentions(const char *capability, enum gm_profile native)
-{
-    static const struct attention shapes[] = {
-        {1, 1, 1, 1, true, 64},    {2, 17, 4, 2, true, 64},  {1, 64, 1, 1, false, 64},
-        {1, 65, 2, 1, true, 64},   {1, 129, 2, 2, true, 64}, {2, 200, 3, 1, false, 64},
-        {1, 1041, 1, 1, true, 64}, {2, 70, 3, 1, true, 32},  {1, 130, 3, 3, false, 40},
-        {1, 140, 2, 1, true, 80},  {2, 33, 1, 1, false, 96}, {1, 150, 2, 1, true, 128},
-        {1, 1041, 1, 1, true, 72},
-    };
-    struct gm_device *device = open_of(capability, native);
-    struct gm_device *processor = processor_open();
-    uint64_t before = cuda_counter("gm_k_tensor_attention_grad_kv");
-    uint64_t before_wide = cuda_counter("gm_k_tensor_attention_grad_kv_128");
-    for (size_t i = 0; i < sizeof shapes / sizeof *shapes; i++) {
-        expect_attention(device, processor, &shapes[i], true, 127);
-        if (shapes[i].t_count < 1000)
-            expect_attention(device, processor, &shapes[i], true, 130);
-    }
-    cr_assert_gt(cuda_counter("gm_k_tensor_attention_grad_kv"), before);
-    cr_assert_gt(cuda_counter("gm_k_tensor_attention_grad_kv_128"), before_wide);
+    struct gm_device *device = open_of("86", GM_PROFILE_TENSOR24);
+    expect_exact(device, GM_PROFILE_TENSOR24, "attention_first");
+    expect_exact(device, GM_PROFILE_TENSOR24, "attention_grad_first");
+    cr_assert_gt(cuda_counter("gm_k_tensor_attention_ends"), 0);
     device->ops->close(device);
-    processor->ops->close(processor);
-}
-
-Test(cuda_tensor, attention_of_ampere_and_ada_is_exact)
-{
-    expect_attentions("80", GM_PROFILE_TENSOR24);
-}
-
-Test(cuda_tensor, attention_of_hopper_and_blackwell_is_exact)
-{
-    expect_attentions("90", GM_PROFILE_TENSOR25);
-}
-
-/* Sums of weights are then of two blocks. */
-Test(cuda_tensor, attention_over_more_than_4096_keys_is_exact)
-{
-    struct gm_device *device = open_of("90", GM_PROFILE_TENSOR25);
-    struct gm_device *processor = processor_open();
-    expect_attention(device, processor, &(struct attention){1, 4130, 1, 1, true, 64}, false, 127);
-    device->ops->close(device);
-    processor->ops->close(processor);
 }
 
 Test(cuda_tensor, quantized_weights_are_exact_on_tensor_cores_and_beside_them)

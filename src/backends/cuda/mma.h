@@ -174,6 +174,12 @@ GM_FN bool gm_any(bool x)
     return __any_sync(0xffffffffu, x);
 }
 
+/* The x of another lane of the warp. */
+GM_FN gm_u32 gm_lane_value(gm_u32 x, gm_u32 lane)
+{
+    return __shfl_sync(0xffffffffu, x, lane);
+}
+
 /* Of the four lanes of a group. */
 GM_FN float gm_quad_max(float x)
 {

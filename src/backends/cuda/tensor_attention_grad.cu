@@ -24,6 +24,12 @@ static __device__ __forceinline__ void gm_ta_close(const gm_ta_head<float> &y, g
     }
 }
 
+/* Whether the terms from `begin` to before `end` lie in one segment. */
+static __device__ __forceinline__ bool gm_ta_is_one_segment(gm_u32 begin, gm_u32 end)
+{
+    return begin / GM_DOT_SEGMENT == (end - 1) / GM_DOT_SEGMENT;
+}
+
 /* A weight p and what comes back to its score. */
 struct gm_ta_slope {
     float p, ds;
@@ -37,155 +43,239 @@ static __device__ __forceinline__ gm_ta_slope gm_ta_slope_of(float score, float 
     return {p, p * (dp - dot) * scale};
 }
 
+/* dp of wide heads: the rows of `left` from `block` on by those of `right` from `first` on. Neither
+   registers nor shared memory hold these beside the operands of the scores, so the left one is
+   read again every time, and the right one passes through the tiles before those do. */
+static __device__ __forceinline__ void gm_ta_wide_dots(float dp[GM_AT_COLUMNS][4],
+                                                       const gm_ta_head<const gm_half> &left, gm_u32 block,
+                                                       const gm_ta_head<const gm_half> &right, gm_u32 first,
+                                                       gm_u32 (*tiles)[GM_AT_TILE_WORDS], bool wanted)
+{
+    __syncthreads(); /* all have done with the last */
+    gm_ta_fetch_all<GM_TA_WIDE>(tiles, right, first);
+    gm_at_arrived();
+    gm_at_zero(dp);
+    _Pragma("unroll 1") for (gm_u32 panel = 0; wanted && GM_AT_DIM * panel < left.dims; panel++)
+    {
+        gm_u32 a[GM_AT_STEPS][4];
+        gm_ta_left_panel(a, left, panel, block);
+        gm_at_product(dp, a, tiles[panel]);
+    }
+}
+
 /* dq (B, T, H * dims). Group as gm_ta_forward. */
 template <gm_u32 PANELS>
 static __device__ __forceinline__ void gm_ta_grad_q(const gm_ta_args &x, float *dq, gm_u64 group)
 {
-    enum { STAGES = 2 / PANELS };
+    enum { STAGES = gm_ta_pair<PANELS>::STAGES };
     __shared__ __align__(16) gm_ta_pair<PANELS> stages[STAGES];
-    const gm_ta_plane p = gm_ta_plane_of(group / PANELS, x);
-    const gm_u32 panel = group % PANELS;
+    const gm_ta_plane p = gm_ta_plane_of(group / gm_ta_panels<PANELS>(x.dims), x);
+    const gm_u32 panel = group % gm_ta_panels<PANELS>(x.dims);
     const gm_ta_head<const gm_half> k = gm_ta_operand(x.k, x, p.batch, x.kv_heads, p.kv_head);
     const gm_ta_head<const gm_half> v = gm_ta_operand(x.v, x, p.batch, x.kv_heads, p.kv_head);
+    const gm_ta_head<const gm_half> d_o = gm_ta_operand(x.d_o, x, p.batch, x.heads, p.head);
     const gm_ta_head<float> y = gm_ta_result(dq, x, p);
-    const gm_u32 end = gm_at_end(x.t_count, p.first + GM_AT_ROWS - 1, x.causal);
-    gm_u32 queries[PANELS][GM_AT_STEPS][4], outs[PANELS][GM_AT_STEPS][4], left[GM_AT_STEPS][4];
-    gm_u32 ends[2];
+    const gm_ta_sight sight = gm_ta_sight_of(x, p);
+    const gm_u32 begin = sight.begin, end = sight.end;
+    gm_u32 queries[PANELS][GM_AT_STEPS][4], outs[PANELS][GM_AT_STEPS][4];
     float s[GM_AT_COLUMNS][4], dp[GM_AT_COLUMNS][4], chain[GM_AT_COLUMNS][4], of[2][3];
     auto fetch = [&](gm_u32 turn, gm_u32 first) {
-        gm_ta_fetch_pair<PANELS>(stages[turn], k, v, first);
+        gm_ta_fetch_all<PANELS>(stages[turn].x, k, first);
+        if constexpr (PANELS < GM_TA_WIDE)
+            gm_ta_fetch_all<PANELS>(stages[turn].y, v, first);
     };
     gm_at_zero(chain);
-    gm_ta_left<PANELS>(queries, stages[0], gm_ta_operand(x.q, x, p.batch, x.heads, p.head),
-                       p.first);
-    gm_ta_left<PANELS>(outs, stages[0], gm_ta_operand(x.d_o, x, p.batch, x.heads, p.head), p.first);
+    gm_ta_left<PANELS>(queries, gm_ta_operand(x.q, x, p.batch, x.heads, p.head), p.first);
+    if constexpr (PANELS < GM_TA_WIDE)
+        gm_ta_left<PANELS>(outs, d_o, p.first);
     GM_UNROLL
     for (gm_u32 half = 0; half < 2; half++) {
         const gm_u32 query = p.first + gm_at_row(2 * half);
         const gm_u64 at = p.plane * x.t_count + (query < x.t_count ? query : 0);
-        ends[half] = gm_at_end(x.t_count, query, x.causal);
         of[half][0] = x.m[at], of[half][1] = x.l[at], of[half][2] = x.dots[at];
     }
-    for (gm_u32 first = 0, turn = 0; first < end; first += GM_AT_TILE, turn ^= STAGES - 1) {
-        gm_ta_next<STAGES>(first, 0, end, turn, fetch);
-        if (first > 0 && first % GM_DOT_SEGMENT == 0)
-            gm_ta_close(y, panel, gm_late(p.first), chain, first == GM_DOT_SEGMENT);
+    for (gm_u32 first = begin, turn = 0; first < end; first += GM_AT_TILE, turn ^= STAGES - 1) {
+        const gm_u32 seen = gm_ta_keys_seen(sight, first);
+        const bool wanted = gm_any(seen != 0);
+        if (first > begin && first % GM_DOT_SEGMENT == 0)
+            gm_ta_close(y, panel, gm_late(p.first), chain, gm_ta_is_one_segment(begin, first));
+        if constexpr (PANELS == GM_TA_WIDE)
+            gm_ta_wide_dots(dp, d_o, p.first, v, first, stages[0].x, wanted);
+        gm_ta_next<STAGES>(first, begin, end, turn, fetch);
+        if (!wanted)
+            continue;
         gm_ta_scores<PANELS>(s, queries, stages[turn].x, x.scale);
-        gm_ta_dots<PANELS>(dp, outs, stages[turn].y);
+        if constexpr (PANELS < GM_TA_WIDE)
+            gm_ta_dots<PANELS>(dp, outs, stages[turn].y);
         GM_UNROLL
         for (gm_u32 i = 0; i < 4 * GM_AT_COLUMNS; i++) {
             float &ds = dp[i / 4][i % 4];
             const float *row = of[i % 4 / 2];
             ds = gm_ta_slope_of(s[i / 4][i % 4], ds, row[0], row[1], row[2], x.scale).ds;
-            ds = first + gm_at_column(i / 4, i % 4) < ends[i % 4 / 2] ? ds : 0.0f;
+            ds = gm_ta_has(seen, i) ? ds : 0.0f;
         }
-        gm_at_result_left(left, dp);
-        gm_ta_product<GM_TA_UP_TO>(chain, left, stages[turn].x[panel], first, p.row, x.causal);
+        gm_ta_product(chain, dp, stages[turn].x[panel], seen);
     }
-    gm_ta_close(y, panel, gm_late(p.first), chain, end <= GM_DOT_SEGMENT);
+    gm_ta_close(y, panel, gm_late(p.first), chain, gm_ta_is_one_segment(begin, end));
 }
 
-/* Tiles of queries, of what comes back to their results, and of what is known of them: m, l and
-   the dots. */
+/* ends (B, blocks of 128 keys): no query from there on sees a key of the block. A warp takes a
+   block. Group: (8 blocks, batch). */
+GM_GROUP_KERNEL(256)
+void gm_k_tensor_attention_ends(const gm_u32 *first, gm_u32 *ends, gm_u32 t_count GM_GROUP_PARAMS)
+{
+    const gm_u32 blocks = (t_count + GM_AT_ROWS - 1) / GM_AT_ROWS;
+    const gm_u32 block = blockIdx.x * 8 + threadIdx.x / 32, after = (block + 1) * GM_AT_ROWS;
+    const gm_u64 batch = GM_GROUP(1);
+    gm_u32 end = after < t_count ? after : t_count;
+    for (gm_u32 query = after + threadIdx.x % 32; query < t_count; query += 32)
+        end = first[batch * t_count + query] < after ? query + 1 : end;
+    end = ~gm_ta_warp_min(~end);
+    if (block < blocks && threadIdx.x % 32 == 0)
+        ends[batch * blocks + block] = end;
+}
+
+/* Tiles of queries, of what comes back to their results, and of what is known of them: m, l, the
+   dots and their first keys. */
 template <gm_u32 PANELS> struct gm_ta_queries {
     gm_ta_pair<PANELS> tiles;
     float known[3][GM_AT_TILE];
+    gm_u32 begins[GM_AT_TILE];
 };
+
+template <gm_u32 PANELS>
+static __device__ __forceinline__ void gm_ta_fetch_known(gm_ta_queries<PANELS> &to,
+                                                         const gm_ta_args &x, const gm_ta_plane &p,
+                                                         gm_u32 first)
+{
+    const gm_u32 query = first + threadIdx.x;
+    if (threadIdx.x >= GM_AT_TILE)
+        return;
+    const gm_u64 at = p.plane * x.t_count + (query < x.t_count ? query : 0);
+    to.known[0][threadIdx.x] = x.m[at];
+    to.known[1][threadIdx.x] = x.l[at];
+    to.known[2][threadIdx.x] = x.dots[at];
+    to.begins[threadIdx.x] = gm_ta_begin(x, p.batch, query);
+}
+
+/* The mask of the tile of queries that begins at `first`, for the keys from `block` on. */
+static __device__ __forceinline__ gm_u32 gm_ta_queries_seen(const gm_ta_args &x,
+                                                            const gm_u32 *begins, gm_u32 block,
+                                                            gm_u32 first)
+{
+    if (x.causal != GM_TA_FIRST && first + GM_AT_TILE <= x.t_count &&
+        (!x.causal || block + gm_at_row(2) <= first))
+        return ~0u;
+    gm_u32 seen = 0;
+    GM_UNROLL
+    for (gm_u32 i = 0; i < 4 * GM_AT_COLUMNS; i++) {
+        const gm_u32 column = gm_at_column(i / 4, i % 4), key = block + gm_at_row(i % 4);
+        seen |= (gm_u32)(key >= begins[column] && (!x.causal || key <= first + column)) << i;
+    }
+    return seen;
+}
 
 /* Scores of keys by queries to p, and dp to ds; +0 where masked. */
 static __device__ __forceinline__ void gm_ta_slopes(float s[GM_AT_COLUMNS][4],
                                                     float dp[GM_AT_COLUMNS][4],
-                                                    const float (*known)[GM_AT_TILE], gm_u32 first,
-                                                    gm_u32 end, const gm_u32 begins[2], float scale)
+                                                    const float (*known)[GM_AT_TILE], gm_u32 seen, float scale)
 {
     GM_UNROLL
     for (gm_u32 i = 0; i < 4 * GM_AT_COLUMNS; i++) {
-        const gm_u32 column = gm_at_column(i / 4, i % 4), query = first + column;
-        const bool seen = query < end && query >= begins[i % 4 / 2];
+        const gm_u32 column = gm_at_column(i / 4, i % 4);
         const gm_ta_slope x = gm_ta_slope_of(s[i / 4][i % 4], dp[i / 4][i % 4], known[0][column],
                                              known[1][column], known[2][column], scale);
-        s[i / 4][i % 4] = seen ? x.p : 0.0f;
-        dp[i / 4][i % 4] = seen ? x.ds : 0.0f;
+        s[i / 4][i % 4] = gm_ta_has(seen, i) ? x.p : 0.0f;
+        dp[i / 4][i % 4] = gm_ta_has(seen, i) ? x.ds : 0.0f;
     }
 }
 
 /* A panel of dk, of dv or of both, of every query head by itself, (B, T, H * dims); rows are keys,
    columns queries. */
 template <gm_u32 PANELS, bool DK, bool DV>
-static __device__ __forceinline__ void gm_ta_grad_of(const gm_ta_args &x, float *dk, float *dv,
+static __device__ __forceinline__ void gm_ta_grad_of(const gm_ta_args &x, const gm_u32 *ends, float *dk, float *dv,
                                                      gm_ta_queries<PANELS> *stages, gm_u64 plane,
                                                      gm_u32 panel)
 {
-    enum { STAGES = 2 / PANELS };
+    enum { STAGES = gm_ta_pair<PANELS>::STAGES };
+    constexpr bool wide = PANELS == GM_TA_WIDE;
     const gm_ta_plane p = gm_ta_plane_of(plane, x);
     const gm_ta_head<const gm_half> q = gm_ta_operand(x.q, x, p.batch, x.heads, p.head);
     const gm_ta_head<const gm_half> d_o = gm_ta_operand(x.d_o, x, p.batch, x.heads, p.head);
-    const gm_ta_head<float> y_k = gm_ta_result(dk, x, p), y_v = gm_ta_result(dv, x, p);
-    const gm_u64 of_head = p.plane * x.t_count;
-    const gm_u32 begins[2] = {x.causal ? p.first + gm_at_row(0) : 0,
-                              x.causal ? p.first + gm_at_row(2) : 0};
+    const gm_ta_head<const gm_half> v = gm_ta_operand(x.v, x, p.batch, x.kv_heads, p.kv_head);
+    const gm_u32 blocks = (x.t_count + GM_AT_ROWS - 1) / GM_AT_ROWS;
     const gm_u32 begin = x.causal ? p.first : 0;
-    gm_u32 segment = begin / GM_DOT_SEGMENT * GM_DOT_SEGMENT; /* the first with terms */
-    gm_u32 keys[PANELS][GM_AT_STEPS][4], values[PANELS][GM_AT_STEPS][4], left[GM_AT_STEPS][4];
+    const gm_u32 end = x.causal == GM_TA_FIRST ? ends[p.batch * blocks + blockIdx.x] : x.t_count;
+    gm_u32 keys[PANELS][GM_AT_STEPS][4], values[PANELS][GM_AT_STEPS][4];
     float chain_k[GM_AT_COLUMNS][4], chain_v[GM_AT_COLUMNS][4];
     float s[GM_AT_COLUMNS][4], dp[GM_AT_COLUMNS][4];
     auto fetch = [&](gm_u32 turn, gm_u32 first) {
-        gm_ta_fetch_pair<PANELS>(stages[turn].tiles, q, d_o, first);
-        if (threadIdx.x < GM_AT_TILE) {
-            const gm_u64 at = of_head + (first + threadIdx.x < x.t_count ? first + threadIdx.x : 0);
-            stages[turn].known[0][threadIdx.x] = x.m[at];
-            stages[turn].known[1][threadIdx.x] = x.l[at];
-            stages[turn].known[2][threadIdx.x] = x.dots[at];
-        }
+        gm_ta_fetch_all<PANELS>(stages[turn].tiles.x, q, first);
+        if constexpr (DK && !wide)
+            gm_ta_fetch_all<PANELS>(stages[turn].tiles.y, d_o, first);
+        else if constexpr (DV)
+            gm_ta_fetch(stages[turn].tiles.y[0], d_o, panel, first);
+        gm_ta_fetch_known(stages[turn], x, p, first);
+    };
+    auto close = [&](gm_u32 at) {
+        const bool is_first = gm_ta_is_one_segment(begin, at);
+        if (DK)
+            gm_ta_close(gm_ta_result(dk, x, p), panel, gm_late(p.first), chain_k, is_first);
+        if (DV)
+            gm_ta_close(gm_ta_result(dv, x, p), panel, gm_late(p.first), chain_v, is_first);
     };
     gm_at_zero(chain_k);
     gm_at_zero(chain_v);
     gm_at_zero(dp);
-    gm_ta_left<PANELS>(keys, stages[0].tiles, gm_ta_operand(x.k, x, p.batch, x.kv_heads, p.kv_head),
-                       p.first);
-    if (DK)
-        gm_ta_left<PANELS>(values, stages[0].tiles,
-                           gm_ta_operand(x.v, x, p.batch, x.kv_heads, p.kv_head), p.first);
-    for (gm_u32 first = begin, turn = 0; first < x.t_count;
-         first += GM_AT_TILE, turn ^= STAGES - 1) {
-        gm_ta_next<STAGES>(first, begin, x.t_count, turn, fetch);
+    gm_ta_left<PANELS>(keys, gm_ta_operand(x.k, x, p.batch, x.kv_heads, p.kv_head), p.first);
+    if constexpr (DK && !wide)
+        gm_ta_left<PANELS>(values, v, p.first);
+    for (gm_u32 first = begin, turn = 0; first < end; first += GM_AT_TILE, turn ^= STAGES - 1) {
+        if (first > begin && first % GM_DOT_SEGMENT == 0)
+            close(first);
+        if constexpr (DK && wide)
+            gm_ta_wide_dots(dp, v, p.first, d_o, first, stages[0].tiles.x, true);
+        gm_ta_next<STAGES>(first, begin, end, turn, fetch);
         const gm_ta_queries<PANELS> &at = stages[turn];
-        if (first > begin && first % GM_DOT_SEGMENT == 0) {
-            const bool is_first = first == segment + GM_DOT_SEGMENT;
-            if (DK)
-                gm_ta_close(y_k, panel, gm_late(p.first), chain_k, is_first);
-            if (DV)
-                gm_ta_close(y_v, panel, gm_late(p.first), chain_v, is_first);
-        }
+        const gm_u32 seen = gm_ta_queries_seen(x, at.begins, p.first, first);
+        if (!gm_any(seen != 0))
+            continue;
         gm_ta_scores<PANELS>(s, keys, at.tiles.x, x.scale);
-        if (DK)
+        if constexpr (DK && !wide)
             gm_ta_dots<PANELS>(dp, values, at.tiles.y);
-        gm_ta_slopes(s, dp, at.known, first, x.t_count, begins, x.scale);
-        if (DV) {
-            gm_at_result_left(left, s);
-            gm_ta_product<GM_TA_FROM>(chain_v, left, at.tiles.y[panel], first, p.row, x.causal);
-        }
-        if (DK) {
-            gm_at_result_left(left, dp);
-            gm_ta_product<GM_TA_FROM>(chain_k, left, at.tiles.x[panel], first, p.row, x.causal);
-        }
+        gm_ta_slopes(s, dp, at.known, seen, x.scale);
+        if (DV)
+            gm_ta_product(chain_v, s, at.tiles.y[0], seen);
+        if (DK)
+            gm_ta_product(chain_k, dp, at.tiles.x[panel], seen);
     }
-    const bool is_first = x.t_count <= segment + GM_DOT_SEGMENT;
-    if (DK)
-        gm_ta_close(y_k, panel, gm_late(p.first), chain_k, is_first);
-    if (DV)
-        gm_ta_close(y_v, panel, gm_late(p.first), chain_v, is_first);
+    close(end);
+}
+
+/* Of heads of several panels: registers have no room for both dk and dv. Group: (128 keys,
+   ((batch * heads + head) * panels + panel) * 2 + (dk ? 1 : 0)). */
+template <gm_u32 PANELS>
+static __device__ __forceinline__ void gm_ta_grad_apart(const gm_ta_args &x, const gm_u32 *ends,
+                                                        float *dk, float *dv, gm_u64 group)
+{
+    __shared__ __align__(16) gm_ta_queries<PANELS> stages[1];
+    const gm_u64 plane = group / 2 / gm_ta_panels<PANELS>(x.dims);
+    const gm_u32 panel = group / 2 % gm_ta_panels<PANELS>(x.dims);
+    if (group % 2 != 0)
+        gm_ta_grad_of<PANELS, true, false>(x, ends, dk, dv, stages, plane, panel);
+    else
+        gm_ta_grad_of<PANELS, false, true>(x, ends, dk, dv, stages, plane, panel);
 }
 
 #define GM_TA_GRADIENT(name, ...)                                                                  \
     GM_GROUP_KERNEL(256)                                                                           \
     void gm_k_##name(const gm_half *q, const gm_half *k, const gm_half *v, const gm_half *d_o,     \
                      const float *m, const float *l, const float *dots, __VA_ARGS__,               \
-                     gm_u32 t_count, gm_u32 heads, gm_u32 kv_heads, gm_u32 dims, gm_u32 causal,    \
+                     const gm_u32 *first, gm_u32 t_count, gm_u32 heads, gm_u32 kv_heads, gm_u32 dims, gm_u32 causal,    \
                      float scale GM_GROUP_PARAMS)
 #define GM_TA_GIVEN                                                                                \
     {                                                                                              \
-        q, k, v, d_o, m, l, dots, t_count, heads, kv_heads, dims, causal, scale                    \
+        q, k, v, d_o, m, l, dots, first, t_count, heads, kv_heads, dims, causal, scale             \
     }
 
 GM_TA_GRADIENT(tensor_attention_grad_q, float *dq)
@@ -198,21 +288,24 @@ GM_TA_GRADIENT(tensor_attention_grad_q_128, float *dq)
     gm_ta_grad_q<2>(GM_TA_GIVEN, dq, GM_GROUP(1));
 }
 
-/* Group: (128 keys, batch * heads + head). */
-GM_TA_GRADIENT(tensor_attention_grad_kv, float *dk, float *dv)
+GM_TA_GRADIENT(tensor_attention_grad_q_256, float *dq)
 {
-    __shared__ __align__(16) gm_ta_queries<1> stages[2];
-    gm_ta_grad_of<1, true, true>(GM_TA_GIVEN, dk, dv, stages, GM_GROUP(1), 0);
+    gm_ta_grad_q<4>(GM_TA_GIVEN, dq, GM_GROUP(1));
 }
 
-/* Registers have no room for both. Group: (128 keys, ((batch * heads + head) * 2 + panel) * 2 +
-   (dk ? 1 : 0)). */
-GM_TA_GRADIENT(tensor_attention_grad_kv_128, float *dk, float *dv)
+/* Group: (128 keys, batch * heads + head). */
+GM_TA_GRADIENT(tensor_attention_grad_kv, const gm_u32 *ends, float *dk, float *dv)
 {
-    __shared__ __align__(16) gm_ta_queries<2> stages[1];
-    const gm_u64 group = GM_GROUP(1);
-    if (group % 2 != 0)
-        gm_ta_grad_of<2, true, false>(GM_TA_GIVEN, dk, dv, stages, group / 4, group / 2 % 2);
-    else
-        gm_ta_grad_of<2, false, true>(GM_TA_GIVEN, dk, dv, stages, group / 4, group / 2 % 2);
+    __shared__ __align__(16) gm_ta_queries<1> stages[2];
+    gm_ta_grad_of<1, true, true>(GM_TA_GIVEN, ends, dk, dv, stages, GM_GROUP(1), 0);
+}
+
+GM_TA_GRADIENT(tensor_attention_grad_kv_128, const gm_u32 *ends, float *dk, float *dv)
+{
+    gm_ta_grad_apart<2>(GM_TA_GIVEN, ends, dk, dv, GM_GROUP(1));
+}
+
+GM_TA_GRADIENT(tensor_attention_grad_kv_256, const gm_u32 *ends, float *dk, float *dv)
+{
+    gm_ta_grad_apart<4>(GM_TA_GIVEN, ends, dk, dv, GM_GROUP(1));
 }

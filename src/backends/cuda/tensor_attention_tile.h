@@ -1,13 +1,15 @@
-/* Attention of the tensor profiles on tensor cores, for heads of up to 128 dimensions in whole
+/* Attention of the tensor profiles on tensor cores, for heads of up to 256 dimensions in whole
    eights: the rules of kernels/attention.cl, by the tiles of attention_tile.h. Operands come in
    bf16, as tensor.cu lays them down; the rest is f32. Products go 16 terms at a time, upwards.
 
-   A head is one panel of 64 dimensions or two, with zeros for those it lacks. Scores go over all of
-   them; of a result each group makes one panel.
+   A head is one, two or four panels of 64 dimensions, with zeros for those it lacks. Scores go over
+   all of them; of a result each group makes one panel.
 
+   The mask of a tile is a word `seen` in each item: bit i is set if the item's element
+   [i / 4][i % 4] of the scores has a term. A warp skips the tiles and steps in which it has none.
    A masked term is two zeros, of which tensor cores are given one: the weight. That is the same
-   unless the other factor is infinite or NaN. Where one of those stands on the diagonal, every row
-   has a product of its own. */
+   unless the other factor is infinite or NaN. Where a partly masked step has one of those, every
+   row has a product of its own. */
 #ifndef GM_CUDA_TENSOR_ATTENTION_TILE_H
 #define GM_CUDA_TENSOR_ATTENTION_TILE_H
 
@@ -16,26 +18,26 @@
 #include "kernels/num/dot.h"
 #include "kernels/num/exp.h"
 
-/* What a causal mask leaves a row: terms up to its own place, or from there on. */
-enum gm_ta_mask { GM_TA_UP_TO, GM_TA_FROM };
+enum {
+    GM_TA_WIDE = 4, /* panels of the widest heads: shared memory holds one operand's at a time */
+    GM_TA_FIRST = 2 /* `causal` of a node that has the operand `first` */
+};
 
-template <gm_ta_mask MASK> static __device__ __forceinline__ bool gm_ta_has(gm_u32 row, gm_u32 term)
+static __device__ __forceinline__ bool gm_ta_has(gm_u32 seen, gm_u32 i)
 {
-    return MASK == GM_TA_UP_TO ? term <= row : term >= row;
+    return (seen >> i & 1) != 0;
 }
 
-/* A pair of terms, +0 in the place of those that the row lacks. */
-template <gm_ta_mask MASK>
-static __device__ __forceinline__ gm_u32 gm_ta_keep(gm_u32 pair, gm_u32 row, gm_u32 term)
+/* A pair of terms, +0 in the place of those that the two lowest bits of `seen` lack. */
+static __device__ __forceinline__ gm_u32 gm_ta_keep(gm_u32 pair, gm_u32 seen)
 {
-    return (gm_ta_has<MASK>(row, term) ? pair & 0xffffu : 0) |
-           (gm_ta_has<MASK>(row, term + 1) ? pair & 0xffff0000u : 0);
+    return (gm_ta_has(seen, 0) ? pair & 0xffffu : 0) |
+           (gm_ta_has(seen, 1) ? pair & 0xffff0000u : 0);
 }
 
-/* c += a . b where the diagonal goes through. */
-template <gm_ta_mask MASK>
+/* c += a . b for a step that is partly masked; `seen` has the step's eight bits. */
 static __device__ __forceinline__ void gm_ta_mma_cut(float c[4], const gm_u32 a[4], gm_u32 b0,
-                                                     gm_u32 b1)
+                                                     gm_u32 b1, gm_u32 seen)
 {
     /* One more than the exponent of an infinity or NaN carries into the place of the sign. */
     const gm_u32 exponents = 0x7f807f80u, ones = 0x00800080u, signs = 0x80008000u;
@@ -48,9 +50,10 @@ static __device__ __forceinline__ void gm_ta_mma_cut(float c[4], const gm_u32 a[
     for (gm_u32 half = 0; half < 2; half++) {
         _Pragma("unroll 1") for (gm_u32 row = 0; row < 8; row++)
         {
+            /* That lane has the row's weights for the terms that this one has of b. */
+            const gm_u32 of_row = gm_lane_value(seen, 4 * row + gm_at_place()) >> 2 * half;
             float made[4] = {before[0], before[1], before[2], before[3]};
-            gm_mma(made, a, gm_ta_keep<MASK>(b0, 8 * half + row, 2 * gm_at_place()),
-                   gm_ta_keep<MASK>(b1, 8 * half + row, 2 * gm_at_place() + 8));
+            gm_mma(made, a, gm_ta_keep(b0, of_row), gm_ta_keep(b1, of_row >> 4));
             if (row == gm_at_group()) {
                 c[2 * half] = made[2 * half];
                 c[2 * half + 1] = made[2 * half + 1];
@@ -59,26 +62,27 @@ static __device__ __forceinline__ void gm_ta_mma_cut(float c[4], const gm_u32 a[
     }
 }
 
-/* c (16, 64) += a (16, 64) . tile. Terms stand at `first` and on, the warp's rows at `row`. */
-template <gm_ta_mask MASK>
+/* c (16, 64) += weights (16, 64) . tile. The weights are +0 where they are masked. */
 static __device__ __forceinline__ void gm_ta_product(float c[GM_AT_COLUMNS][4],
-                                                     const gm_u32 a[GM_AT_STEPS][4],
-                                                     const gm_u32 *tile, gm_u32 first, gm_u32 row,
-                                                     gm_u32 causal)
+                                                     const float weights[GM_AT_COLUMNS][4],
+                                                     const gm_u32 *tile, gm_u32 seen)
 {
+    gm_u32 a[GM_AT_STEPS][4];
+    gm_at_result_left(a, weights);
     tile += gm_at_below_first();
     GM_UNROLL
     for (gm_u32 step = 0; step < GM_AT_STEPS; step++) {
-        const gm_u32 term = first + 16 * step;
-        if (causal && !gm_ta_has<MASK>(row, term))
+        const gm_u32 of_step = seen >> 8 * step & 0xffu;
+        const bool cut = gm_any(of_step != 0xffu);
+        if (cut && !gm_any(of_step != 0))
             continue;
         GM_UNROLL
         for (gm_u32 j = 0; j < GM_AT_COLUMNS; j += 2) {
             gm_u32 b[4];
             gm_matrices_turned(b, tile + 16 * step * GM_AT_PITCH + 4 * j);
-            if (causal && term == row) {
-                gm_ta_mma_cut<MASK>(c[j], a[step], b[0], b[1]);
-                gm_ta_mma_cut<MASK>(c[j + 1], a[step], b[2], b[3]);
+            if (cut) {
+                gm_ta_mma_cut(c[j], a[step], b[0], b[1], of_step);
+                gm_ta_mma_cut(c[j + 1], a[step], b[2], b[3], of_step);
             } else {
                 gm_mma(c[j], a[step], b[0], b[1]);
                 gm_mma(c[j + 1], a[step], b[2], b[3]);
@@ -102,6 +106,7 @@ static __device__ __forceinline__ void gm_ta_segment_end(float total[GM_AT_COLUM
 struct gm_ta_args {
     const gm_half *q, *k, *v, *d_o;
     const float *m, *l, *dots;
+    const gm_u32 *first; /* (B, T); read only if `causal` is GM_TA_FIRST */
     gm_u32 t_count, heads, kv_heads, dims, causal;
     float scale;
 };
@@ -113,11 +118,10 @@ template <class T> struct gm_ta_head {
     gm_u32 rows, dims;
 };
 
-/* One head of one sample, and where a warp stands in it. */
+/* One head of one sample, and where a block stands in it. */
 struct gm_ta_plane {
     gm_u64 plane, batch, head, kv_head;
     gm_u32 first; /* of the block's 128 rows */
-    gm_u32 row;   /* of the warp's 16 */
 };
 
 static __device__ __forceinline__ gm_ta_plane gm_ta_plane_of(gm_u64 plane, const gm_ta_args &x)
@@ -128,7 +132,6 @@ static __device__ __forceinline__ gm_ta_plane gm_ta_plane_of(gm_u64 plane, const
     p.head = plane % x.heads;
     p.kv_head = p.head / (x.heads / x.kv_heads);
     p.first = blockIdx.x * GM_AT_ROWS;
-    p.row = p.first + threadIdx.x / 32 * 16;
     return p;
 }
 
@@ -149,6 +152,83 @@ static __device__ __forceinline__ gm_ta_head<float> gm_ta_result(float *y, const
     return {y + p.batch * of.t_count * step + p.head * of.dims, step, of.t_count, of.dims};
 }
 
+/* How many panels of a head have dimensions. */
+template <gm_u32 PANELS> static __device__ __forceinline__ gm_u32 gm_ta_panels(gm_u32 dims)
+{
+    return PANELS < GM_TA_WIDE ? PANELS : (dims + GM_AT_DIM - 1) / GM_AT_DIM;
+}
+
+/* ---- masks ---- */
+
+/* The first key that a query sees; T for a query beyond the last. */
+static __device__ __forceinline__ gm_u32 gm_ta_begin(const gm_ta_args &x, gm_u64 batch,
+                                                     gm_u32 query)
+{
+    if (query >= x.t_count)
+        return x.t_count;
+    const gm_u32 first = x.causal == GM_TA_FIRST ? x.first[batch * x.t_count + query] : 0;
+    return first < query ? first : query;
+}
+
+static __device__ __forceinline__ gm_u32 gm_ta_warp_min(gm_u32 x)
+{
+    GM_UNROLL
+    for (gm_u32 distance = 16; distance > 0; distance /= 2) {
+        const gm_u32 other = gm_lane_value(x, threadIdx.x % 32 ^ distance);
+        x = other < x ? other : x;
+    }
+    return x;
+}
+
+/* The keys that queries see. */
+struct gm_ta_sight {
+    gm_u32 begin, end;           /* of all of the block's; `begin` is a multiple of a tile */
+    gm_u32 begins[2], counts[2]; /* of the item's own two */
+};
+
+static __device__ __forceinline__ gm_ta_sight gm_ta_sight_of(const gm_ta_args &x,
+                                                             const gm_ta_plane &p)
+{
+    gm_ta_sight s;
+    gm_u32 least = p.first;
+    GM_UNROLL
+    for (gm_u32 row = 0; row < GM_AT_ROWS; row += 32) {
+        const gm_u32 begin = gm_ta_begin(x, p.batch, p.first + row + threadIdx.x % 32);
+        least = begin < least ? begin : least;
+    }
+    s.begin = gm_ta_warp_min(least) / GM_AT_TILE * GM_AT_TILE;
+    s.end = gm_at_end(x.t_count, p.first + GM_AT_ROWS - 1, x.causal);
+    GM_UNROLL
+    for (gm_u32 half = 0; half < 2; half++) {
+        const gm_u32 query = p.first + gm_at_row(2 * half);
+        s.begins[half] = gm_ta_begin(x, p.batch, query);
+        s.counts[half] = gm_at_end(x.t_count, query, x.causal) - s.begins[half];
+    }
+    return s;
+}
+
+/* Before its first key the difference wraps around, so one comparison serves both ends. */
+static __device__ __forceinline__ bool gm_ta_sees(const gm_ta_sight &s, gm_u32 half, gm_u32 key)
+{
+    return key - s.begins[half] < s.counts[half];
+}
+
+/* The mask of the tile of keys that begins at `first`. */
+static __device__ __forceinline__ gm_u32 gm_ta_keys_seen(const gm_ta_sight &s, gm_u32 first)
+{
+    const gm_u32 last = first + GM_AT_TILE - 1;
+    if (gm_ta_sees(s, 0, first) && gm_ta_sees(s, 0, last) && gm_ta_sees(s, 1, first) &&
+        gm_ta_sees(s, 1, last))
+        return ~0u;
+    gm_u32 seen = 0;
+    GM_UNROLL
+    for (gm_u32 i = 0; i < 4 * GM_AT_COLUMNS; i++)
+        seen |= (gm_u32)gm_ta_sees(s, i % 4 / 2, first + gm_at_column(i / 4, i % 4)) << i;
+    return seen;
+}
+
+/* ---- tiles ---- */
+
 /* Rows `first` and on of a panel; +0 where there are none. */
 static __device__ __forceinline__ void gm_ta_fetch(gm_u32 *tile, const gm_ta_head<const gm_half> &x,
                                                    gm_u32 panel, gm_u32 first)
@@ -162,40 +242,47 @@ static __device__ __forceinline__ void gm_ta_fetch(gm_u32 *tile, const gm_ta_hea
     }
 }
 
-/* Tiles of two operands, which come together. */
-template <gm_u32 PANELS> struct gm_ta_pair {
-    gm_u32 x[PANELS][GM_AT_TILE_WORDS], y[PANELS][GM_AT_TILE_WORDS];
-};
-
 template <gm_u32 PANELS>
-static __device__ __forceinline__ void gm_ta_fetch_pair(gm_ta_pair<PANELS> &tiles,
-                                                        const gm_ta_head<const gm_half> &x,
-                                                        const gm_ta_head<const gm_half> &y,
-                                                        gm_u32 first)
+static __device__ __forceinline__ void gm_ta_fetch_all(gm_u32 (*tiles)[GM_AT_TILE_WORDS],
+                                                       const gm_ta_head<const gm_half> &x,
+                                                       gm_u32 first)
 {
     GM_UNROLL
-    for (gm_u32 panel = 0; panel < PANELS; panel++) {
-        gm_ta_fetch(tiles.x[panel], x, panel, first);
-        gm_ta_fetch(tiles.y[panel], y, panel, first);
+    for (gm_u32 panel = 0; panel < PANELS; panel++)
+        gm_ta_fetch(tiles[panel], x, panel, first);
+}
+
+/* Tiles of two operands, which come together; of wide heads only one panel of the second. */
+template <gm_u32 PANELS> struct gm_ta_pair {
+    enum { STAGES = PANELS == 1 ? 2 : 1 }; /* so many pairs fit in shared memory */
+    gm_u32 x[PANELS][GM_AT_TILE_WORDS], y[PANELS < GM_TA_WIDE ? PANELS : 1][GM_AT_TILE_WORDS];
+};
+
+/* A panel of the warp's rows of the block's 128, as a left operand. */
+static __device__ __forceinline__ void gm_ta_left_panel(gm_u32 a[GM_AT_STEPS][4],
+                                                        const gm_ta_head<const gm_half> &x,
+                                                        gm_u32 panel, gm_u32 first)
+{
+    GM_UNROLL
+    for (gm_u32 half = 0; half < 2; half++) {
+        const gm_u32 row = first + gm_at_row(2 * half);
+        const gm_u32 *pairs =
+            reinterpret_cast<const gm_u32 *>(x.at + (row < x.rows ? row : 0) * x.step);
+        GM_UNROLL
+        for (gm_u32 j = 0; j < GM_AT_COLUMNS; j++) {
+            const gm_u32 dim = GM_AT_DIM * panel + 8 * j;
+            a[j / 2][j % 2 * 2 + half] = dim < x.dims ? pairs[dim / 2 + gm_at_place()] : 0;
+        }
     }
 }
 
-/* The warp's rows of the block's 128, as a left operand; uses the tiles. */
 template <gm_u32 PANELS>
 static __device__ __forceinline__ void gm_ta_left(gm_u32 a[PANELS][GM_AT_STEPS][4],
-                                                  gm_ta_pair<PANELS> &tiles,
                                                   const gm_ta_head<const gm_half> &x, gm_u32 first)
 {
     GM_UNROLL
-    for (gm_u32 panel = 0; panel < PANELS; panel++) {
-        gm_ta_fetch(tiles.x[panel], x, panel, first);
-        gm_ta_fetch(tiles.y[panel], x, panel, first + GM_AT_TILE);
-    }
-    gm_at_arrived();
-    GM_UNROLL
     for (gm_u32 panel = 0; panel < PANELS; panel++)
-        gm_at_left_read(a[panel], tiles.x[panel], tiles.y[panel]);
-    __syncthreads();
+        gm_ta_left_panel(a[panel], x, panel, first);
 }
 
 /* What begins at `first` is in stage `turn` after this. Where there are two, the next is on its way

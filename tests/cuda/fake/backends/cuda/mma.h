@@ -178,6 +178,11 @@ static inline bool gm_any(bool x)
     return any;
 }
 
+static inline unsigned gm_lane_value(unsigned x, unsigned lane)
+{
+    return static_cast<const unsigned *>(fake_warp_exchange(&x, sizeof x))[lane];
+}
+
 static inline float gm_quad_max(float x)
 {
     x = std::fmax(x, __shfl_xor_sync(0xffffffffu, x, 1));
