@@ -204,6 +204,28 @@ static void rope(struct gm_gen *gen)
     gm_gen_keep(gen, gm_gen_node(gen, GM_OP_ROPE, 3, (gm_value[]){x, cosines, cosines + 1}, attrs));
 }
 
+/* A linear attention, three times as long as `like`, so that some have a second chunk. */
+static void delta_rule(struct gm_gen *gen, gm_value like, uint64_t heads, uint64_t key_heads)
+{
+    const struct gm_tensor_desc v = gm_gen_desc(gen, like);
+    const uint64_t t_count = 3 * v.dims[1], dims[] = {v.dims[0], t_count, v.dims[2]};
+    const uint64_t period = 50, taps[] = {v.dims[2], 3}, gate[] = {v.dims[0], t_count, 2 * heads};
+    const uint64_t keys[] = {0, v.dims[2] / heads * key_heads}, minus = f32(-1.0F);
+    const uint64_t small = f32(0.2F);
+    gm_value offsets = gm_builder_node(gen->builder, GM_OP_IOTA, 0, NULL, &period, 2, dims);
+    gm_value conv[] = {gm_gen_fresh(gen, 3, dims), gm_gen_fresh(gen, 2, taps), offsets};
+    gm_value y = gm_gen_node(gen, GM_OP_CAUSAL_CONV, 3, conv, NULL);
+    gm_value q = gm_gen_node(gen, GM_OP_SLICE_COLS, 1, &y, keys);
+    gm_value k = gm_gen_node(gen, GM_OP_SIGMOID, 1, &q, NULL);
+    k = gm_gen_node(gen, GM_OP_SCALE, 1, &k, &small);
+    gm_value gates = gm_gen_fresh(gen, 3, gate);
+    gates = gm_gen_node(gen, GM_OP_EXP, 1, &gates, NULL);
+    gates = gm_gen_node(gen, GM_OP_SOFTPLUS, 1, &gates, NULL);
+    gates = gm_gen_node(gen, GM_OP_SCALE, 1, &gates, &minus);
+    gm_gen_keep(gen, gm_gen_node(gen, GM_OP_DELTA_RULE, 5, (gm_value[]){q, k, y, gates, offsets},
+                                 (uint64_t[]){heads, key_heads}));
+}
+
 static void attention(struct gm_gen *gen)
 {
     uint64_t kv_heads = 1 + gm_gen_random(gen, 3);
@@ -214,6 +236,8 @@ static void attention(struct gm_gen *gen)
     uint64_t attrs[] = {heads, kv_heads, gm_gen_random(gen, 2), f32(0.3F)};
     gm_value inputs[] = {gm_gen_fresh(gen, 3, q), gm_gen_fresh(gen, 3, kv),
                          gm_gen_fresh(gen, 3, kv)};
+    if (head_dim == 5 || head_dim == 16)
+        delta_rule(gen, inputs[0], heads, kv_heads);
     if (gm_gen_random(gen, 3) != 0) {
         gm_gen_keep(gen, gm_gen_node(gen, GM_OP_ATTENTION, 3, inputs, attrs));
         return;

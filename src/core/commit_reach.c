@@ -185,6 +185,41 @@ static struct gm_reach_need conv(const struct gm_program *program, const struct 
     return is_image ? part(GM_REACH_WHOLE, 1, desc->dims[0]) : once(GM_REACH_WHOLE);
 }
 
+/* A tile reads the tokens of one chunk, of one head or of those that share a key head. */
+static struct gm_reach_need delta_rule(const struct gm_program *program, const struct gm_node *node,
+                                       uint32_t slot)
+{
+    enum { CHUNK_TILES = 4, GATES = 3 };
+    const uint64_t heads = node->attrs[0], key_heads = node->attrs[1];
+    const uint64_t key_tiles =
+        (program->values[node->inputs[0]].dims[2] / key_heads + GM_TILE_SIDE - 1) / GM_TILE_SIDE;
+    const uint64_t value_tiles =
+        (program->values[node->inputs[2]].dims[2] / heads + GM_TILE_SIDE - 1) / GM_TILE_SIDE;
+    uint64_t across = slot < 2 ? key_tiles : 1;
+    if (slot >= node->input_count)
+        return slot == node->input_count + 1 ? times(GM_REACH_TILE, key_tiles) : NOTHING;
+    if (node->op == GM_OP_DELTA_RULE_GRAD_QK)
+        across = slot < 2 ? 1 : value_tiles * (heads / key_heads);
+    if (node->op == GM_OP_DELTA_RULE_GRAD_GATES)
+        across = value_tiles * (heads < GM_TILE_SIDE ? heads : GM_TILE_SIDE);
+    return times(GM_REACH_TILE, CHUNK_TILES * (slot == GATES ? 2 : across));
+}
+
+/* x or dy, w, offsets, [past]; the gradient of w has x, dy, offsets. */
+static struct gm_reach_need causal_conv(const struct gm_node *node, enum gm_reach reach,
+                                        uint32_t slot)
+{
+    if (slot >= node->input_count)
+        return NOTHING;
+    if (node->op == GM_OP_CAUSAL_CONV_GRAD_W)
+        return once(slot < 2 && reach == GM_REACH_TILE ? GM_REACH_COLUMNS : GM_REACH_WHOLE);
+    if (slot == 0)
+        return times(reach, reach == GM_REACH_TILE || reach == GM_REACH_ROWS ? 2 : 1);
+    return slot == 2 ? number_per_row(reach)
+                     : once(reach == GM_REACH_TILE || reach == GM_REACH_COLUMNS ? GM_REACH_TILE
+                                                                                : GM_REACH_WHOLE);
+}
+
 bool gm_reach_is_elementwise(enum gm_op op)
 {
     switch (op) {
@@ -205,6 +240,10 @@ bool gm_reach_is_elementwise(enum gm_op op)
     case GM_OP_GELU_GRAD:
     case GM_OP_GELU_TANH_GRAD:
     case GM_OP_SILU_GRAD:
+    case GM_OP_SIGMOID:
+    case GM_OP_SIGMOID_GRAD:
+    case GM_OP_SOFTPLUS:
+    case GM_OP_EXP:
         return true;
     default:
         return false;
@@ -228,6 +267,15 @@ struct gm_reach_need gm_reach_need(const struct gm_program *program, const struc
     case GM_OP_CONV2D_GRAD_X:
     case GM_OP_CONV2D_GRAD_W:
         return slot < node->input_count ? conv(program, node, slot) : NOTHING;
+    case GM_OP_CAUSAL_CONV:
+    case GM_OP_CAUSAL_CONV_GRAD_X:
+    case GM_OP_CAUSAL_CONV_GRAD_W:
+        return causal_conv(node, reach, slot);
+    case GM_OP_DELTA_RULE:
+    case GM_OP_DELTA_RULE_GRAD_V:
+    case GM_OP_DELTA_RULE_GRAD_QK:
+    case GM_OP_DELTA_RULE_GRAD_GATES:
+        return delta_rule(program, node, slot);
     case GM_OP_SUM:
     case GM_OP_SUM_SQUARES:
     case GM_OP_SUM_CHANNELS:

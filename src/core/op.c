@@ -28,6 +28,8 @@ const struct gm_op_desc *gm_op_find(uint64_t number)
 /* attention_next serves those who write, and no training: it keeps the dot rule. */
 bool gm_op_multiplies(enum gm_op op)
 {
+    if (op >= GM_OP_DELTA_RULE && op <= GM_OP_DELTA_RULE_GRAD_GATES)
+        return false; /* a recurrence, which is f32 under every profile */
     return gm_op_find(op)->heavy && op != GM_OP_ATTENTION_NEXT;
 }
 

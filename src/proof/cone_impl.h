@@ -112,7 +112,7 @@ static inline gm_value gm_cone_slot(const struct gm_node *node, uint32_t slot)
 static inline uint32_t gm_cone_target(const struct gm_cone_step *step,
                                       const struct gm_part_operand *operand)
 {
-    return operand->slot < step->node->input_count || step->part.extent != GM_PART_ALL
+    return operand->slot < step->node->input_count || gm_part_is_direct(&step->part)
                ? operand->to
                : step->part.small.input_count + (operand->slot - step->node->input_count);
 }

@@ -43,7 +43,7 @@ static enum gm_status check_operand(const struct gm_cone_step *step, struct gm_p
 {
     const struct gm_part *part = &step->part;
     uint32_t slots = step->node->input_count + part->desc->output_count;
-    bool to_input = o->slot < step->node->input_count || part->extent != GM_PART_ALL;
+    bool to_input = o->slot < step->node->input_count || gm_part_is_direct(part);
     if (o->slot >= slots || (to_input && o->to >= part->small.input_count))
         return wrong_rule(part, "an operand of no input", err);
     const struct gm_tensor_desc *value = &values[gm_cone_slot(step->node, o->slot)];

@@ -5,10 +5,13 @@
 #include "backend/tc_tile.h"
 
 #include "kernels/attention.cl"
+#include "kernels/causal_conv.cl"
 #include "kernels/check.cl"
 #include "kernels/conv.cl"
+#include "kernels/delta.cl"
 #include "kernels/elementwise.cl"
 #include "kernels/embedding.cl"
+#include "kernels/gate.cl"
 #include "kernels/hash.cl"
 #include "kernels/loss.cl"
 #include "kernels/matmul.cl"

@@ -102,7 +102,8 @@ struct gm_part {
     uint32_t output;                      /* this one */
     struct gm_region wanted;              /* of its matrix */
     /* By slot: the value is a leaf (committed, or an input of the program). An output of the node
-       that is known need not be computed again: an operand may name it. Not `output` itself. */
+       that is known need not be computed again: an operand may name it. Not `output` itself:
+       but if that is committed, a rule that computes may name rows before the wanted ones. */
     bool known[GM_PART_SLOTS];
     enum gm_part_extent extent;
     struct gm_stages stages; /* but for ALL */

@@ -28,6 +28,10 @@ ELEMENTWISE(relu_grad, 2)
 ELEMENTWISE(gelu_grad, 2)
 ELEMENTWISE(gelu_tanh_grad, 2)
 ELEMENTWISE(silu_grad, 2)
+ELEMENTWISE(sigmoid, 1)
+ELEMENTWISE(sigmoid_grad, 2)
+ELEMENTWISE(softplus, 1)
+ELEMENTWISE(exp, 1)
 
 void gm_part_scale_by(struct gm_part *part)
 {

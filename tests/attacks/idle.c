@@ -31,7 +31,18 @@ static uint32_t enough(const struct gm_node *node)
     case GM_OP_GELU_GRAD:
     case GM_OP_GELU_TANH_GRAD:
     case GM_OP_SILU_GRAD:
+    case GM_OP_SIGMOID_GRAD:
+    case GM_OP_CAUSAL_CONV:
+    case GM_OP_CAUSAL_CONV_GRAD_X:
+    case GM_OP_CAUSAL_CONV_GRAD_W:
         return 1 | 2;
+    case GM_OP_DELTA_RULE:
+    case GM_OP_DELTA_RULE_GRAD_V:
+    case GM_OP_DELTA_RULE_GRAD_QK:
+    case GM_OP_DELTA_RULE_GRAD_GATES:
+        /* A beta of zero leaves the state empty. A decay of zero, or offsets of zero, clear it at
+           every token, and then next to no work is left. The liar is granted all of it. */
+        return 1 | 2 | 4 | 8 | 16;
     case GM_OP_EMBEDDING_GRAD:
     case GM_OP_MAX_POOL2D_GRAD:
         return 2;
@@ -81,9 +92,11 @@ static void set_states(const struct gm_node *node, uint8_t *states)
 {
     enum idle_state state = state_of(node, states);
     states[node->output_first] = (uint8_t)state;
+    const bool statistics = node->op != GM_OP_ATTENTION_GRAD &&
+                            (node->op < GM_OP_DELTA_RULE || node->op > GM_OP_DELTA_RULE_GRAD_GATES);
     for (uint32_t j = 1; j < output_count(node); j++)
         states[node->output_first + j] =
-            node->op != GM_OP_ATTENTION_GRAD && state == IDLE_ZEROS ? IDLE_KNOWN : (uint8_t)state;
+            statistics && state == IDLE_ZEROS ? IDLE_KNOWN : (uint8_t)state;
 }
 
 static void tell(const struct gm_node *node, uint64_t iteration, const struct idle_lie *lies,

@@ -35,4 +35,9 @@ const struct gm_cpu_fast GM_LEVEL(gm_cpu_fast)[GM_OP_LIMIT] = {
     [GM_OP_MAX_POOL2D_GRAD] = ALONE(max_pool2d_grad),
     [GM_OP_MSE] = WITH_SCRATCH(mse),
     [GM_OP_ADAMW] = ALONE(adamw),
+    [GM_OP_CAUSAL_CONV] = ALONE(causal_conv),
+    [GM_OP_CAUSAL_CONV_GRAD_X] = ALONE(causal_conv),
+    [GM_OP_DELTA_RULE] = ALONE(delta_rule),
+    [GM_OP_DELTA_RULE_GRAD_V] = ALONE(delta_rule),
+    [GM_OP_DELTA_RULE_GRAD_QK] = ALONE(delta_rule_grad_qk),
 };

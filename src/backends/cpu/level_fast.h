@@ -24,7 +24,10 @@ GM_FAST(sum_squares)
 /* Without scratch memory. */
 #define GM_FAST(name) void GM_LEVEL(gm_cpu_##name##_run)(const struct gm_cpu_call *call);
 GM_FAST(adamw)
+GM_FAST(causal_conv)
 GM_FAST(cross_entropy_grad)
+GM_FAST(delta_rule)
+GM_FAST(delta_rule_grad_qk)
 GM_FAST(embedding)
 GM_FAST(layernorm_grad_w)
 GM_FAST(layernorm_grad_x)

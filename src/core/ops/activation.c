@@ -76,3 +76,34 @@ ACTIVATION(RELU, relu, flops_compare);
 ACTIVATION(GELU, gelu, flops_function);
 ACTIVATION(GELU_TANH, gelu_tanh, flops_function);
 ACTIVATION(SILU, silu, flops_function);
+ACTIVATION(SIGMOID, sigmoid, flops_function);
+
+/* A function whose derivative `slope` is a value that other operations give. */
+#define FUNCTION(NAME, name_, slope)                                                               \
+    static enum gm_status infer_##name_(const struct gm_op_call *call,                             \
+                                        struct gm_tensor_desc *outputs, struct gm_error *err)      \
+    {                                                                                              \
+        return infer_forward(&gm_op_desc_##name_, call, outputs, err);                             \
+    }                                                                                              \
+    static enum gm_status grad_##name_(struct gm_grad *grad, struct gm_error *err)                 \
+    {                                                                                              \
+        (void)err;                                                                                 \
+        grad->input_gradients[0] =                                                                 \
+            gm_rule_node2(grad, GM_OP_MUL, (slope), grad->output_gradients[0], NULL);              \
+        return GM_OK;                                                                              \
+    }                                                                                              \
+    const struct gm_op_desc gm_op_desc_##name_ = {                                                 \
+        .op = GM_OP_##NAME,                                                                        \
+        .name = #name_,                                                                            \
+        .input_count_min = 1,                                                                      \
+        .input_count_max = 1,                                                                      \
+        .inputs = {"x"},                                                                           \
+        .output_count = 1,                                                                         \
+        .inplace = {1},                                                                            \
+        .infer = infer_##name_,                                                                    \
+        .flops = flops_function,                                                                   \
+        .grad = grad_##name_,                                                                      \
+    }
+
+FUNCTION(SOFTPLUS, softplus, gm_rule_node1(grad, GM_OP_SIGMOID, grad->node->inputs[0], NULL));
+FUNCTION(EXP, exp, gm_rule_output(grad, 0));

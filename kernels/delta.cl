@@ -1,0 +1,240 @@
+/* The gated delta rule and its gradients (docs/internals/numerics.md). Each head has a state S of
+   key_dim rows and value_dim columns, and each token does
+
+       S = decay S;  e = v - k S;  S = S + k (beta e);  o = q S.
+
+   The columns of S, and of its gradient D, do not depend on each other. Once e and dv are known the
+   rows do not either. So a work-item owns one line, a column or a row, and no state is ever stored
+   for a single token. */
+#ifndef GM_KERNELS_DELTA_CL
+#define GM_KERNELS_DELTA_CL
+
+#include "kernels/num/delta.h"
+
+/* ---- a line of n numbers ---- */
+
+GM_FN void gm_line_load(float *line, gm_u64 n, GM_GLOBAL const float *from, gm_u64 stride)
+{
+    for (gm_u64 i = 0; i < n; i++)
+        line[i] = from[i * stride];
+}
+
+GM_FN void gm_line_store(const float *line, gm_u64 n, GM_GLOBAL float *to, gm_u64 stride)
+{
+    for (gm_u64 i = 0; i < n; i++)
+        to[i * stride] = gm_f32_canonical(line[i]);
+}
+
+GM_FN void gm_line_decay(float *line, gm_u64 n, float decay)
+{
+    for (gm_u64 i = 0; i < n; i++)
+        line[i] = gm_delta_decayed(line[i], decay);
+}
+
+GM_FN void gm_line_add(float *line, gm_u64 n, GM_GLOBAL const float *x, float factor)
+{
+    for (gm_u64 i = 0; i < n; i++)
+        line[i] = GM_FMA(x[i], factor, line[i]);
+}
+
+/* Term i goes to chain i % 4, so that no processor waits for its own last multiply-add. */
+#define GM_DELTA_DOT(name, space)                                                                  \
+    GM_FN float name(space const float *a, gm_u64 n, GM_GLOBAL const float *b)                     \
+    {                                                                                              \
+        float c[4] = {0.0f, 0.0f, 0.0f, 0.0f};                                                     \
+        gm_u64 i = 0;                                                                              \
+        for (; i + 4 <= n; i += 4) {                                                               \
+            for (gm_u64 r = 0; r < 4; r++)                                                         \
+                c[r] = GM_FMA(a[i + r], b[i + r], c[r]);                                           \
+        }                                                                                          \
+        for (gm_u64 r = 0; r < 3; r++)                                                             \
+            c[r] = i + r < n ? GM_FMA(a[i + r], b[i + r], c[r]) : c[r];                            \
+        return (c[0] + c[1]) + (c[2] + c[3]);                                                      \
+    }
+GM_DELTA_DOT(gm_line_dot, )
+GM_DELTA_DOT(gm_delta_dot, GM_GLOBAL)
+
+/* ---- one chunk of one head; audits call these too ---- */
+
+/* Takes `s`, column j of the state, through the chunk. */
+GM_FN void gm_delta_column(struct gm_delta z, struct gm_delta_span span, gm_u64 j, float *s,
+                           GM_GLOBAL const float *q, GM_GLOBAL const float *k,
+                           GM_GLOBAL const float *v, GM_GLOBAL const float *gates,
+                           GM_GLOBAL const gm_u32 *offsets, GM_GLOBAL float *o, GM_GLOBAL float *e)
+{
+    for (gm_u64 row = span.first; row < span.end; row++) {
+        gm_u64 key = gm_delta_key_at(z, row, span.head);
+        gm_u64 at = gm_delta_value_at(z, row, span.head) + j;
+        gm_u64 gate = gm_delta_gate_at(z, row, span.head);
+        gm_line_decay(s, z.key_dim, gm_delta_decay(gates[gate], offsets[row]));
+        float error = v[at] - gm_line_dot(s, z.key_dim, k + key);
+        gm_line_add(s, z.key_dim, k + key, gm_f32_exp(gates[gate + z.heads]) * error);
+        e[at] = gm_f32_canonical(error);
+        o[at] = gm_f32_canonical(gm_line_dot(s, z.key_dim, q + key));
+    }
+}
+
+/* Takes `d`, column j of the state's gradient, back through the chunk. */
+GM_FN void gm_delta_column_back(struct gm_delta z, struct gm_delta_span span, gm_u64 j, float *d,
+                                GM_GLOBAL const float *q, GM_GLOBAL const float *k,
+                                GM_GLOBAL const float *d_o, GM_GLOBAL const float *factors,
+                                GM_GLOBAL float *dv)
+{
+    for (gm_u64 row = span.end; row-- > span.first;) {
+        gm_u64 key = gm_delta_key_at(z, row, span.head);
+        gm_u64 at = gm_delta_value_at(z, row, span.head) + j;
+        gm_u64 gate = gm_delta_gate_at(z, row, span.head);
+        gm_line_add(d, z.key_dim, q + key, d_o[at]);
+        float gradient = factors[gate + z.heads] * gm_line_dot(d, z.key_dim, k + key);
+        gm_line_add(d, z.key_dim, k + key, -gradient);
+        gm_line_decay(d, z.key_dim, factors[gate]);
+        dv[at] = gm_f32_canonical(gradient);
+    }
+}
+
+/* Adds the head's share to element i of dq and dk; the first head of a key head starts them at +0.
+   `state` and `dstate` are the head's checkpoints before and after the chunk. */
+GM_FN void gm_delta_row(struct gm_delta z, struct gm_delta_span span, gm_u64 i,
+                        GM_GLOBAL const float *q, GM_GLOBAL const float *k,
+                        GM_GLOBAL const float *e, GM_GLOBAL const float *factors,
+                        GM_GLOBAL const float *d_o, GM_GLOBAL const float *dv,
+                        GM_GLOBAL const float *state, GM_GLOBAL const float *dstate,
+                        GM_GLOBAL float *dq, GM_GLOBAL float *dk)
+{
+    float line[GM_DELTA_DIM_MAX];
+    gm_u64 n = z.value_dim;
+    bool starts = span.head % (z.heads / z.key_heads) == 0;
+    gm_line_load(line, n, state + i * n, 1);
+    for (gm_u64 row = span.first; row < span.end; row++) {
+        gm_u64 key = gm_delta_key_at(z, row, span.head) + i;
+        gm_u64 at = gm_delta_value_at(z, row, span.head);
+        gm_u64 gate = gm_delta_gate_at(z, row, span.head);
+        gm_line_decay(line, n, factors[gate]);
+        dk[key] = (starts ? 0.0f : dk[key]) - gm_line_dot(line, n, dv + at);
+        gm_line_add(line, n, e + at, factors[gate + z.heads] * k[key]);
+        dq[key] = gm_f32_canonical((starts ? 0.0f : dq[key]) + gm_line_dot(line, n, d_o + at));
+    }
+    gm_line_load(line, n, dstate + i * n, 1);
+    for (gm_u64 row = span.end; row-- > span.first;) {
+        gm_u64 key = gm_delta_key_at(z, row, span.head) + i;
+        gm_u64 at = gm_delta_value_at(z, row, span.head);
+        gm_u64 gate = gm_delta_gate_at(z, row, span.head);
+        gm_line_add(line, n, d_o + at, q[key]);
+        float written = gm_line_dot(line, n, e + at);
+        dk[key] = gm_f32_canonical(GM_FMA(factors[gate + z.heads], written, dk[key]));
+        gm_line_add(line, n, dv + at, -k[key]);
+        gm_line_decay(line, n, factors[gate]);
+    }
+}
+
+/* The gradient of a token's log decay is the sum of S D over the state before it, which is that sum
+   after it plus do . o - dv . v. `carry` is the sum after the chunk. */
+GM_FN void gm_delta_gates(struct gm_delta z, struct gm_delta_span span, float carry,
+                          GM_GLOBAL const float *v, GM_GLOBAL const float *o,
+                          GM_GLOBAL const float *e, GM_GLOBAL const float *factors,
+                          GM_GLOBAL const float *d_o, GM_GLOBAL const float *dv,
+                          GM_GLOBAL float *dgates)
+{
+    gm_u64 n = z.value_dim;
+    for (gm_u64 row = span.end; row-- > span.first;) {
+        gm_u64 at = gm_delta_value_at(z, row, span.head);
+        gm_u64 gate = gm_delta_gate_at(z, row, span.head);
+        carry += gm_delta_dot(d_o + at, n, o + at) - gm_delta_dot(dv + at, n, v + at);
+        carry = gm_f32_select((gm_u32)(factors[gate] == 0.0f), 0.0f, carry);
+        dgates[gate] = gm_f32_canonical(carry);
+        dgates[gate + z.heads] = gm_f32_canonical(gm_delta_dot(dv + at, n, e + at));
+    }
+}
+
+/* The sum of S D over one head, row by row. */
+GM_FN float gm_delta_carry(struct gm_delta z, GM_GLOBAL const float *state,
+                           GM_GLOBAL const float *dstate)
+{
+    float sum = 0.0f;
+    for (gm_u64 i = 0; i < z.key_dim; i++)
+        sum += gm_delta_dot(state + i * z.value_dim, z.value_dim, dstate + i * z.value_dim);
+    return sum;
+}
+
+/* ---- kernels ---- */
+
+/* Item: (column of v, sequence). */
+GM_KERNEL void gm_k_delta_rule(gm_u64 count, GM_GLOBAL const float *q, GM_GLOBAL const float *k,
+                               GM_GLOBAL const float *v, GM_GLOBAL const float *gates,
+                               GM_GLOBAL const gm_u32 *offsets, GM_GLOBAL const float *initial,
+                               GM_GLOBAL float *o, GM_GLOBAL float *last, GM_GLOBAL float *states,
+                               GM_GLOBAL float *e, GM_DELTA_PARAMS,
+                               gm_u32 has_initial GM_ITEM_PARAMS)
+{
+    if (GM_ID(0) >= count)
+        return;
+    struct gm_delta z = GM_DELTA_SIZES;
+    gm_u64 head = GM_ID(0) / value_dim, j = GM_ID(0) % value_dim, batch = GM_ID(1);
+    gm_u64 own = gm_delta_state_at(z, batch, head) + j;
+    float s[GM_DELTA_DIM_MAX];
+    for (gm_u64 i = 0; i < key_dim; i++)
+        s[i] = has_initial != 0 ? initial[own + i * value_dim] : 0.0f;
+    for (gm_u64 c = batch * gm_delta_chunks(z); c < (batch + 1) * gm_delta_chunks(z); c++) {
+        gm_line_store(s, key_dim, states + gm_delta_state_at(z, c, head) + j, value_dim);
+        gm_delta_column(z, gm_delta_span_of(z, c, head), j, s, q, k, v, gates, offsets, o, e);
+    }
+    gm_line_store(s, key_dim, last + own, value_dim);
+}
+
+/* Item: (column of dv, sequence). */
+GM_KERNEL void gm_k_delta_rule_grad_v(gm_u64 count, GM_GLOBAL const float *q,
+                                      GM_GLOBAL const float *k, GM_GLOBAL const float *d_o,
+                                      GM_GLOBAL const float *factors, GM_GLOBAL float *dv,
+                                      GM_GLOBAL float *dstates, GM_DELTA_PARAMS GM_ITEM_PARAMS)
+{
+    if (GM_ID(0) >= count)
+        return;
+    struct gm_delta z = GM_DELTA_SIZES;
+    gm_u64 head = GM_ID(0) / value_dim, j = GM_ID(0) % value_dim, batch = GM_ID(1);
+    float d[GM_DELTA_DIM_MAX];
+    for (gm_u64 i = 0; i < key_dim; i++)
+        d[i] = 0.0f;
+    for (gm_u64 c = batch * gm_delta_chunks(z); c < (batch + 1) * gm_delta_chunks(z); c++) {
+        struct gm_delta_span span = gm_delta_span_of(z, gm_delta_mirror(z, c), head);
+        gm_line_store(d, key_dim, dstates + gm_delta_state_at(z, c, head) + j, value_dim);
+        gm_delta_column_back(z, span, j, d, q, k, d_o, factors, dv);
+    }
+}
+
+/* Item: (column of dq and dk, chunk). */
+GM_KERNEL void gm_k_delta_rule_grad_qk(gm_u64 count, GM_GLOBAL const float *q,
+                                       GM_GLOBAL const float *k, GM_GLOBAL const float *e,
+                                       GM_GLOBAL const float *factors, GM_GLOBAL const float *d_o,
+                                       GM_GLOBAL const float *dv, GM_GLOBAL const float *states,
+                                       GM_GLOBAL const float *dstates, GM_GLOBAL float *dq,
+                                       GM_GLOBAL float *dk, GM_DELTA_PARAMS GM_ITEM_PARAMS)
+{
+    if (GM_ID(0) >= count)
+        return;
+    struct gm_delta z = GM_DELTA_SIZES;
+    gm_u64 key_head = GM_ID(0) / key_dim, c = GM_ID(1), group = heads / key_heads;
+    for (gm_u64 head = key_head * group; head < (key_head + 1) * group; head++)
+        gm_delta_row(z, gm_delta_span_of(z, c, head), GM_ID(0) % key_dim, q, k, e, factors, d_o, dv,
+                     states + gm_delta_state_at(z, c, head),
+                     dstates + gm_delta_state_at(z, gm_delta_mirror(z, c), head), dq, dk);
+}
+
+/* Item: a head of a chunk. */
+GM_KERNEL void gm_k_delta_rule_grad_gates(
+    gm_u64 count, GM_GLOBAL const float *v, GM_GLOBAL const float *o, GM_GLOBAL const float *e,
+    GM_GLOBAL const float *factors, GM_GLOBAL const float *d_o, GM_GLOBAL const float *dv,
+    GM_GLOBAL const float *states, GM_GLOBAL const float *dstates, GM_GLOBAL float *dgates,
+    GM_DELTA_PARAMS GM_ITEM_PARAMS)
+{
+    if (GM_ID(0) >= count)
+        return;
+    struct gm_delta z = GM_DELTA_SIZES;
+    gm_u64 head = GM_ID(0) % heads, c = GM_ID(0) / heads;
+    float carry = 0.0f;
+    if ((c + 1) % gm_delta_chunks(z) != 0)
+        carry = gm_delta_carry(z, states + gm_delta_state_at(z, c + 1, head),
+                               dstates + gm_delta_state_at(z, gm_delta_mirror(z, c), head));
+    gm_delta_gates(z, gm_delta_span_of(z, c, head), carry, v, o, e, factors, d_o, dv, dgates);
+}
+
+#endif

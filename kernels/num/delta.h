@@ -1,0 +1,82 @@
+/* The sizes of the gated delta rule, and where things lie in its tensors. */
+#ifndef GM_KERNELS_NUM_DELTA_H
+#define GM_KERNELS_NUM_DELTA_H
+
+#include "kernels/num/exp.h"
+
+#define GM_DELTA_CHUNK   64u /* tokens between two checkpoints of the state */
+#define GM_DELTA_DIM_MAX 256u
+
+struct gm_delta {
+    gm_u64 t_count, heads, key_heads, key_dim, value_dim;
+};
+
+/* As arguments of a kernel. */
+#define GM_DELTA_PARAMS                                                                            \
+    gm_u64 t_count, gm_u64 heads, gm_u64 key_heads, gm_u64 key_dim, gm_u64 value_dim
+#define GM_DELTA_SIZES                                                                             \
+    {                                                                                              \
+        t_count, heads, key_heads, key_dim, value_dim                                              \
+    }
+
+/* The tokens of one chunk, as rows of (B * T, ...), and one value head. */
+struct gm_delta_span {
+    gm_u64 first, end, head;
+};
+
+/* Of one sequence. Chunks are numbered through all sequences. */
+GM_FN gm_u64 gm_delta_chunks(struct gm_delta z)
+{
+    return (z.t_count + GM_DELTA_CHUNK - 1) / GM_DELTA_CHUNK;
+}
+
+GM_FN struct gm_delta_span gm_delta_span_of(struct gm_delta z, gm_u64 chunk, gm_u64 head)
+{
+    gm_u64 t = chunk % gm_delta_chunks(z) * GM_DELTA_CHUNK;
+    gm_u64 first = chunk / gm_delta_chunks(z) * z.t_count + t;
+    gm_u64 count = z.t_count - t < GM_DELTA_CHUNK ? z.t_count - t : GM_DELTA_CHUNK;
+    struct gm_delta_span span = {first, first + count, head};
+    return span;
+}
+
+/* The same place counted from the end of its sequence. Checkpoints are stored in the order in which
+   they are computed, so that the first tile in which two results differ has operands that agree. */
+GM_FN gm_u64 gm_delta_mirror(struct gm_delta z, gm_u64 chunk)
+{
+    gm_u64 chunks = gm_delta_chunks(z);
+    return chunk / chunks * chunks + (chunks - 1 - chunk % chunks);
+}
+
+GM_FN gm_u64 gm_delta_key_at(struct gm_delta z, gm_u64 row, gm_u64 head)
+{
+    return (row * z.key_heads + head / (z.heads / z.key_heads)) * z.key_dim;
+}
+
+GM_FN gm_u64 gm_delta_value_at(struct gm_delta z, gm_u64 row, gm_u64 head)
+{
+    return (row * z.heads + head) * z.value_dim;
+}
+
+/* Of the decay; beta is `heads` further on. */
+GM_FN gm_u64 gm_delta_gate_at(struct gm_delta z, gm_u64 row, gm_u64 head)
+{
+    return row * 2 * z.heads + head;
+}
+
+GM_FN gm_u64 gm_delta_state_at(struct gm_delta z, gm_u64 number, gm_u64 head)
+{
+    return (number * z.heads + head) * z.key_dim * z.value_dim;
+}
+
+GM_FN float gm_delta_decay(float log_decay, gm_u32 offset)
+{
+    return gm_f32_select((gm_u32)(offset == 0), 0.0f, gm_f32_exp(log_decay));
+}
+
+/* A decay of zero clears by selection, so that not even a NaN reaches the next sample. */
+GM_FN float gm_delta_decayed(float x, float decay)
+{
+    return gm_f32_select((gm_u32)(decay == 0.0f), 0.0f, x * decay);
+}
+
+#endif
