@@ -50,6 +50,16 @@ const struct gm_training_setup gm_training_setups[] = {
      .batch = 9,
      .seq = 1,
      .update = {SGD, .schedule = {.kind = GM_SCHEDULE_CONSTANT, .total_steps = 12}}},
+    /* A sliding layer and a full one, each with its rope; norms of heads, with 1 + w. */
+    {.name = "gemma3",
+     .config = "{\"model_type\":\"gemma3_text\",\"vocab_size\":43,\"hidden_size\":20,"
+               "\"intermediate_size\":28,\"num_hidden_layers\":2,\"num_attention_heads\":2,"
+               "\"num_key_value_heads\":1,\"head_dim\":6,\"query_pre_attn_scalar\":7,"
+               "\"sliding_window\":9,\"sliding_window_pattern\":2,"
+               "\"rope_scaling\":{\"rope_type\":\"yarn\",\"factor\":8}}",
+     .batch = 2,
+     .seq = 21,
+     .update = {ADAMW, .schedule = {.kind = GM_SCHEDULE_CONSTANT, .total_steps = 12}}},
 };
 
 const uint32_t gm_training_setup_count = sizeof gm_training_setups / sizeof *gm_training_setups;

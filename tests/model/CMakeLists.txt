@@ -14,6 +14,10 @@ gm_test(NAME test_model_combine SOURCES test_combine.c run.c
         DEPENDS gm_model gm_backend gm_registry)
 gm_test(NAME test_model_adapter SOURCES test_adapter.c run.c DEPENDS gm_model gm_backend gm_registry)
 gm_test(NAME test_model_dpo SOURCES test_dpo.c run.c DEPENDS gm_model gm_backend gm_registry)
+gm_test(NAME test_model_released SOURCES test_released.c run.c
+        DEPENDS gm_model gm_backend gm_registry)
+gm_test(NAME test_model_families SOURCES test_families.c run.c
+        DEPENDS gm_model gm_backend gm_registry)
 gm_test(NAME test_model_next SOURCES test_next.c run.c DEPENDS gm_model gm_backend gm_registry)
 
 gm_program(NAME random_base SOURCES random_base.c DEPENDS gm_model)

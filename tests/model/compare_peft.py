@@ -33,6 +33,12 @@ ADAPTERS = {
     "qwen2": {"target_modules": r".*\.1\..*_proj"},
     "qwen3": {"target_modules": "all-linear", "init_lora_weights": "gaussian"},
     "smollm3": {"target_modules": ["up_proj", "o_proj"], "lora_dropout": 0.1},
+    "gemma3": {"target_modules": "all-linear"},
+    "phi3-short": {"target_modules": "all-linear"},
+    "phi3-window": {"target_modules": ["qkv_proj", "down_proj"]},
+    "olmo2": {"target_modules": ["k_proj", "up_proj"]},
+    "olmo3": {"target_modules": "all-linear"},
+    "granite": {"target_modules": "all-linear"},
 }
 TIE = {"ensure_weight_tying": True}
 ENDS = ["embed_tokens", "lm_head"]
@@ -48,6 +54,10 @@ END_ADAPTERS = [
     ("gpt2", {"target_modules": ["c_attn", "wte", "lm_head"], **TIE}),
     ("gpt2", {"target_modules": ["c_attn", "lm_head"], "modules_to_save": ["wte", "wpe", "ln_f"]}),
     ("gpt2", {"target_modules": ["c_attn"], "modules_to_save": ["wte", "lm_head", "c_fc"], **TIE}),
+    # Their embeddings or logits are scaled, and so is what an adapter adds to them.
+    ("gemma3", {"target_modules": ["q_proj", *ENDS]}),
+    ("gemma3", {"target_modules": ["q_proj"], "modules_to_save": [*ENDS, "q_norm"], **TIE}),
+    ("granite", {"target_modules": ["q_proj", *ENDS]}),
 ]
 
 

@@ -6,6 +6,7 @@ A small model of every family is made from the family's own config class and wri
 writes it, config and weights in several files, so that both are read as people have them. Criterion:
 per tensor ||g - r|| / ||r|| <= 1e-5, and the loss within 1e-5.
 """
+import json
 import os
 import subprocess
 import sys
@@ -20,6 +21,11 @@ SHAPE = {"hidden_size": 48, "intermediate_size": 80, "num_hidden_layers": 3, "vo
              "initializer_range": 0.15, "pad_token_id": None, "bos_token_id": 1, "eos_token_id": 2}
 LLAMA3 = {"rope_type": "llama3", "rope_theta": 500000.0, "factor": 8.0, "low_freq_factor": 1.0,
               "high_freq_factor": 4.0, "original_max_position_embeddings": 32}
+YARN = {"rope_type": "yarn", "rope_theta": 500000.0, "factor": 8.0,
+        "original_max_position_embeddings": 32}
+LONGROPE = {"rope_type": "longrope", "rope_theta": 10000.0, "partial_rotary_factor": 0.75,
+            "short_factor": [1.0, 1.1, 1.7], "long_factor": [1.2, 3.0, 19.0]}
+SLIDES = ["sliding_attention", "full_attention", "sliding_attention"]
 CASES = {
     "gpt2": hf.GPT2Config(n_layer=2, n_head=4, n_embd=48, n_positions=40, vocab_size=97,
                           resid_pdrop=0.0, embd_pdrop=0.0, attn_pdrop=0.0, initializer_range=0.15),
@@ -33,6 +39,46 @@ CASES = {
     "qwen3": hf.Qwen3Config(**SHAPE, head_dim=16, tie_word_embeddings=True),
     "qwen3-biases": hf.Qwen3Config(**SHAPE, head_dim=10, attention_bias=True),
     "smollm3": hf.SmolLM3Config(**SHAPE | {"pad_token_id": 7}, no_rope_layer_interval=2),
+    "llama-linear": hf.LlamaConfig(**SHAPE, rope_parameters={"rope_type": "linear", "factor": 3.0}),
+    "mistral-beyond": hf.MistralConfig(**SHAPE, sliding_window=9),
+    "qwen2-beyond": hf.Qwen2Config(**SHAPE, use_sliding_window=True, sliding_window=32,
+                                   max_window_layers=1),
+    "qwen3-yarn": hf.Qwen3Config(**SHAPE, head_dim=36, use_sliding_window=True, sliding_window=5,
+                                 layer_types=SLIDES, rope_parameters=YARN | {"truncate": False}),
+    "smollm3-beyond": hf.SmolLM3Config(**SHAPE, no_rope_layer_interval=2, use_sliding_window=True,
+                                       sliding_window=7),
+    "gemma3": hf.Gemma3TextConfig(**SHAPE | {"pad_token_id": 0}, head_dim=16, sliding_window=8,
+                                  query_pre_attn_scalar=24, layer_types=SLIDES,
+                                  rope_scaling={"rope_type": "linear", "factor": 8.0}),
+    "gemma3-within": hf.Gemma3TextConfig(**SHAPE, head_dim=8, attention_bias=True,
+                                         tie_word_embeddings=False),
+    "phi3": hf.Phi3Config(**SHAPE),
+    "phi3-window": hf.Phi3Config(**SHAPE | {"pad_token_id": 3}, sliding_window=11),
+    "phi3-short": hf.Phi3Config(**SHAPE, rope_parameters=dict(LONGROPE), tie_word_embeddings=True,
+                                original_max_position_embeddings=33),
+    "phi3-long": hf.Phi3Config(**SHAPE, rope_parameters=dict(LONGROPE),
+                               original_max_position_embeddings=32),
+    "olmo2": hf.Olmo2Config(**SHAPE | {"pad_token_id": 1}),
+    "olmo2-biases": hf.Olmo2Config(**SHAPE, attention_bias=True, tie_word_embeddings=True),
+    "olmo3": hf.Olmo3Config(**SHAPE, sliding_window=8, layer_types=SLIDES, rope_scaling=dict(YARN)),
+    "olmo3-factors": hf.Olmo3Config(
+        **SHAPE | {"num_hidden_layers": 4},
+        rope_scaling=YARN | {"attention_factor": 1.1, "beta_fast": 2.0, "beta_slow": 0.01}),
+    "granite": hf.GraniteConfig(**SHAPE, embedding_multiplier=12.0, attention_multiplier=0.125,
+                                residual_multiplier=0.22, logits_scaling=6.0,
+                                tie_word_embeddings=True),
+    "granite-plain": hf.GraniteConfig(**SHAPE | {"hidden_size": 24}, attention_bias=True,
+                                      mlp_bias=True),
+}
+# Configs as they were published before transformers 5: these fields replace the written ones.
+OLDER = {
+    "gemma3": {"rope_parameters": None, "layer_types": None, "sliding_window_pattern": 2,
+               "rope_scaling": {"rope_type": "linear", "factor": 8.0}, "rope_theta": 1000000,
+               "rope_local_base_freq": 10000},
+    "phi3-long": {"rope_parameters": None, "partial_rotary_factor": 0.75,
+                  "rope_scaling": {"type": "su", "short_factor": LONGROPE["short_factor"],
+                                   "long_factor": LONGROPE["long_factor"]}},
+    "olmo3": {"rope_parameters": None, "rope_scaling": YARN},
 }
 
 
@@ -43,15 +89,18 @@ def model_make(config, seed):
     model = hf.AutoModelForCausalLM.from_config(config).float()
     with torch.no_grad():
         for name, p in model.named_parameters():
-            p.copy_((1.0 if "norm" in name or "ln_" in name else 0.0) * (p.dim() == 1)
-                    + 0.15 * torch.randn(p.shape))
+            one = ("norm" in name or "ln_" in name) and not config.model_type.startswith("gemma")
+            p.copy_(float(one and p.dim() == 1) + 0.15 * torch.randn(p.shape))
     return model
 
 
-def check(tool, folder, name, config):
+def check(tool, folder, name, config, fields):
     at = os.path.join(folder, name)
     model = model_make(config, 7)
     model.save_pretrained(at, max_shard_size="40KB")
+    if fields:
+        with open(at + "/config.json", "w", encoding="utf-8") as file:
+            json.dump(config.to_diff_dict() | fields, file)
     x, y = torch.randint(97, (2, 3, 33), generator=torch.Generator().manual_seed(3))
     pad = config.pad_token_id
     if pad is not None:
@@ -88,4 +137,6 @@ if __name__ == "__main__":
         sys.exit(__doc__)
     torch.set_num_threads(1)
     for case, settings in CASES.items():
-        check(sys.argv[1], sys.argv[2], case, settings)
+        check(sys.argv[1], sys.argv[2], case, settings, None)
+    for case, older in OLDER.items():
+        check(sys.argv[1], sys.argv[2], case + "-older", CASES[case], older)

@@ -13,6 +13,10 @@
     ",\"hidden_size\":12,\"intermediate_size\":20,\"num_hidden_layers\":1,"                        \
     "\"num_attention_heads\":2,\"vocab_size\":11,\"max_position_embeddings\":32"
 #define LLAMA "\"model_type\":\"llama\"" LLAMA_SHAPE
+#define PHI3  "\"model_type\":\"phi3\"" LLAMA_SHAPE
+#define TYPES                                                                                      \
+    "gpt2, llama, mistral, qwen2, qwen3, smollm3, gemma3, gemma3_text, phi3, olmo2, olmo3, "       \
+    "granite, gradmill-mlp or gradmill-convnet"
 #define CONVNET                                                                                    \
     "\"model_type\":\"gradmill-convnet\",\"input\":[1,9,9],\"channels\":[3,4],"                    \
     "\"outputs\":5"
@@ -88,17 +92,27 @@ Test(config, relatives_of_llama_differ_as_their_library_says)
 {
     static const struct {
         const char *type, *rest, *there, *absent;
-        uint32_t positions;
+        uint32_t seq_default_max;
     } cases[] = {
         {"mistral", "\"sliding_window\":16", "lm_head.weight", "self_attn.q_proj.bias", 16},
-        {"mistral", "\"sliding_window\":null", "lm_head.weight", "self_attn.q_norm.weight", 32},
+        {"mistral", "\"sliding_window\":null", "lm_head.weight", "self_attn.q_norm.weight", 0},
         {"qwen2", "\"sliding_window\":16,\"use_sliding_window\":false,\"unsloth_fixed\":true",
-         "model.layers.0.self_attn.v_proj.bias", "model.layers.0.self_attn.o_proj.bias", 32},
+         "model.layers.0.self_attn.v_proj.bias", "model.layers.0.self_attn.o_proj.bias", 0},
         {"qwen2", "\"sliding_window\":16,\"use_sliding_window\":true",
          "model.layers.0.self_attn.q_proj.bias", "model.layers.0.self_attn.q_norm.weight", 16},
         {"qwen3", "\"unsloth_version\":\"2026.1\"", "model.layers.0.self_attn.k_norm.weight",
-         "model.layers.0.self_attn.q_proj.bias", 32},
-        {"smollm3", "\"no_rope_layers\":[0]", "model.norm.weight", "lm_head.weight", 32},
+         "model.layers.0.self_attn.q_proj.bias", 0},
+        {"smollm3", "\"no_rope_layers\":[0]", "model.norm.weight", "lm_head.weight", 0},
+        {"gemma3_text", "\"sliding_window\":16,\"cache_implementation\":\"hybrid\"",
+         "model.layers.0.pre_feedforward_layernorm.weight", "lm_head.weight", 0},
+        {"phi3", "\"auto_map\":{\"AutoConfig\":\"a.B\"}", "model.layers.0.mlp.gate_up_proj.weight",
+         "model.layers.0.self_attn.q_proj.weight", 0},
+        {"olmo2", "\"rope_scaling\":null", "model.layers.0.post_feedforward_layernorm.weight",
+         "model.layers.0.input_layernorm.weight", 0},
+        {"olmo3", "\"rope_parameters\":{\"rope_type\":\"yarn\",\"factor\":8}",
+         "model.layers.0.self_attn.k_norm.weight", "model.layers.0.input_layernorm.weight", 0},
+        {"granite", "\"mlp_bias\":true", "model.layers.0.mlp.up_proj.bias",
+         "model.layers.0.self_attn.q_proj.bias", 0},
     };
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         char text[512];
@@ -109,7 +123,8 @@ Test(config, relatives_of_llama_differ_as_their_library_says)
         cr_assert_eq(load(text, false, &model, &err), GM_OK, "%s", err.text);
         cr_assert_neq(gm_model_param_find(model, cases[i].there), UINT32_MAX, "%s", text);
         cr_assert_eq(gm_model_param_find(model, cases[i].absent), UINT32_MAX, "%s", text);
-        cr_assert_eq(model->positions, cases[i].positions, "%s", text);
+        cr_assert_eq(model->seq_default_max, cases[i].seq_default_max, "%s", text);
+        cr_assert_eq(model->positions, 32);
         gm_model_free(model);
     }
 }
@@ -131,11 +146,33 @@ Test(config, what_cannot_be_computed_is_refused_by_name)
     static const struct {
         const char *text, *message;
     } cases[] = {
-        {"{}", "config.json:1: model_type: is missing (expected gpt2, llama, mistral, qwen2, "
-         "qwen3, smollm3, gradmill-mlp or gradmill-convnet)"},
+        {"{}", "config.json:1: model_type: is missing (expected " TYPES ")"},
         {"{\"model_type\":\"bert\"}",
-         "config.json:1: model_type: \"bert\" is not supported (expected gpt2, llama, "
-         "mistral, qwen2, qwen3, smollm3, gradmill-mlp or gradmill-convnet)"},
+         "config.json:1: model_type: \"bert\" is not supported (expected " TYPES ")"},
+        {"{\"model_type\":\"olmo2\",\"hidden_size\":12}",
+         "config.json:1: intermediate_size: is missing"},
+        {"{\"model_type\":\"gemma3\"}", "config.json:1: text_config: expected an object: { ... }"},
+        {"{\"model_type\":\"gemma3\",\"text_config\":{\"final_logit_softcapping\":30}}",
+         "config.json:1: text_config.final_logit_softcapping: 30 is not supported (expected null)"},
+        {"{\"model_type\":\"gemma3_text\",\"use_bidirectional_attention\":true}",
+         "config.json:1: use_bidirectional_attention: true is not supported (expected false)"},
+        {"{\"model_type\":\"gemma3_text\",\"layer_types\":[\"full_attention\"]}",
+         "config.json:1: layer_types: expected an array with a type for each of the 26 layers"},
+        {"{\"model_type\":\"olmo3\"" LLAMA_SHAPE ",\"layer_types\":[\"linear_attention\"]}",
+         "config.json:1: layer_types: the type of layer 0 is not supported (expected "
+         "full_attention|sliding_attention)"},
+        {"{" PHI3 ",\"rope_scaling\":{\"type\":\"su\",\"short_factor\":[1,1]}}",
+         "config.json:1: rope_scaling.short_factor: expected an array of 3 numbers from 1e-06 to "
+         "1e+06"},
+        {"{" PHI3 ",\"partial_rotary_factor\":0.5}",
+         "config.json:1: partial_rotary_factor: 0.5 of a head are 3 elements, and rotary positions "
+         "turn pairs"},
+        {"{" PHI3 ",\"resid_pdrop\":0.2}",
+         "config.json:1: resid_pdrop: 0.2: dropout is not supported (expected 0, or "
+         "\"dropout\": 0 in the job's \"train\")"},
+        {"{" LLAMA ",\"rope_parameters\":{\"partial_rotary_factor\":0.7}}",
+         "config.json:1: rope_parameters.partial_rotary_factor: 0.7 is not supported (expected 1)"},
+        {"{" LLAMA ",\"auto_map\":{}}", "config.json:1: auto_map: {} is not supported (expected null)"},
         {"{" GPT2 "}",
          "config.json:1: resid_pdrop: 0.1: dropout is not supported (expected 0, or "
          "\"dropout\": 0 in the job's \"train\")"},
@@ -163,9 +200,9 @@ Test(config, what_cannot_be_computed_is_refused_by_name)
          "config.json:1: num_key_value_heads: 3 does not divide num_attention_heads, 2"},
         {"{" LLAMA ",\"head_dim\":5}",
          "config.json:1: head_dim: 5 is odd, and rotary positions turn pairs"},
-        {"{" LLAMA ",\"rope_scaling\":{\"rope_type\":\"yarn\"}}",
-         "config.json:1: rope_scaling.rope_type: \"yarn\" is not supported (expected "
-         "default|llama3)"},
+        {"{" LLAMA ",\"rope_scaling\":{\"rope_type\":\"dynamic\"}}",
+         "config.json:1: rope_scaling.rope_type: \"dynamic\" is not supported (expected "
+         "default|llama3|linear|yarn|longrope|su)"},
         {"{" LLAMA ",\"rope_scaling\":{\"type\":\"llama3\",\"factor\":8}}",
          "config.json:1: rope_scaling.low_freq_factor: is missing"},
         {"{" LLAMA ",\"rope_parameters\":{\"rope_type\":\"default\",\"factor\":8}}",

@@ -6,13 +6,9 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "families.h"
 #include "model/train_programs.h"
 #include "run.h"
-
-#define SHAPE                                                                                      \
-    "\"hidden_size\":12,\"intermediate_size\":20,\"num_hidden_layers\":2,\"vocab_size\":17,"       \
-    "\"num_attention_heads\":3,\"num_key_value_heads\":1,\"initializer_range\":0.4,"               \
-    "\"max_position_embeddings\":2048"
 
 /* What a sequence has left behind: keys and values of every layer, `room` rows each. */
 struct story {
@@ -118,22 +114,15 @@ static void expect_same_bits(const char *config, uint64_t first, uint64_t total)
 
 Test(next, tokens_alone_have_the_bits_of_the_whole_sequence)
 {
-    expect_same_bits("{\"model_type\":\"gpt2\",\"n_layer\":2,\"n_head\":2,\"n_embd\":12,"
-                     "\"n_positions\":64,\"vocab_size\":17,\"initializer_range\":0.4}",
-                     9, 20);
-    expect_same_bits("{\"model_type\":\"llama\"," SHAPE
-                     ",\"rope_scaling\":{\"rope_type\":\"llama3\",\"factor\":8,"
-                     "\"low_freq_factor\":1,\"high_freq_factor\":4,"
-                     "\"original_max_position_embeddings\":32}}",
-                     9, 20);
-    expect_same_bits("{\"model_type\":\"mistral\"," SHAPE "}", 1, 7);
-    expect_same_bits("{\"model_type\":\"qwen2\"," SHAPE "}", 1, 7);
-    expect_same_bits("{\"model_type\":\"qwen3\"," SHAPE "}", 1, 7);
-    expect_same_bits("{\"model_type\":\"smollm3\"," SHAPE ",\"no_rope_layer_interval\":2}", 1, 7);
+    for (size_t i = 0; i < FAMILY_CONFIGS; i++) {
+        expect_same_bits(family_configs[i], 9, 20);
+        expect_same_bits(family_configs[i], 1, 7);
+    }
 }
 
 /* Sums over keys are cut at 1024. */
 Test(next, a_long_past_is_cut_where_the_whole_sequence_is)
 {
-    expect_same_bits("{\"model_type\":\"llama\"," SHAPE "}", 1019, 1030);
+    expect_same_bits(FAMILY("llama", ""), 1019, 1030);
+    expect_same_bits(FAMILY("mistral", ",\"sliding_window\":9"), 1019, 1030);
 }

@@ -92,6 +92,7 @@ enum gm_status gm_decoder_describe(struct gm_model *model, struct gm_error *err)
     model->vocab = (uint32_t)c->vocab_size;
     model->positions = (uint32_t)c->max_position_embeddings;
     model->kept_positions = (uint32_t)gm_rotary_steady_positions(&c->rope, model->positions);
+    model->seq_default_max = c->seq_within_window ? (uint32_t)c->sliding_window : 0;
     model->loss = GM_LOSS_CROSS_ENTROPY;
     model->kept_count = (uint32_t)c->num_hidden_layers;
     model->kept_cols = (uint32_t)(c->num_key_value_heads * c->head_dim);

@@ -41,6 +41,9 @@ struct gm_decoder {
     /* 0 is the usual: 1, and for attention 1 / sqrt(head_dim). Logits are divided. */
     double embedding_multiplier, attention_multiplier, residual_multiplier, logits_scaling;
 
+    /* Jobs without a "seq" stay within the window. They did when no job could go beyond it, and
+       their hashes must not change. */
+    bool seq_within_window;
     bool qkv_bias; /* queries, keys and values have a bias; attention_bias: the output, too */
     bool fused;    /* qkv_proj and gate_up_proj in place of five matrices */
     enum gm_norm_places norms;

@@ -56,21 +56,22 @@ static enum gm_status rope_read(struct source *s, const struct gm_decoder *c, co
                           c->max_position_embeddings, rope, err);
 }
 
-/* With two ropes "rope_parameters" has one for each type of layer, and "rope_scaling" is the full
-   layers' alone. */
+/* With two ropes "rope_parameters" has one for each type of layer. Settings that name no type, as
+   older files have them, are the full layers' alone. */
 static enum gm_status ropes_read(struct source *s, struct gm_decoder *c, struct gm_error *err)
 {
     const json_t *all = c->rope_parameters;
     GM_TRY(rope_read(s, c, c->rope_scaling, "rope_scaling", &c->rope, err));
-    if (c->sliding_rope.rope_theta == 0)
-        return rope_read(s, c, all, "rope_parameters", &c->rope, err);
     const json_t *full = json_object_get(all, "full_attention");
     const json_t *sliding = json_object_get(all, "sliding_attention");
-    if (all != NULL && (!json_is_object(all) ||
-                        json_object_size(all) != (size_t)(full != NULL) + (sliding != NULL)))
+    const size_t typed = (size_t)(full != NULL) + (size_t)(sliding != NULL);
+    if (c->sliding_rope.rope_theta == 0)
+        return rope_read(s, c, all, "rope_parameters", &c->rope, err);
+    if (typed == 0)
+        GM_TRY(rope_read(s, c, all, "rope_parameters", &c->rope, err));
+    else if (typed < json_object_size(all))
         return gm_json_fail(s->doc, at(s, "rope_parameters"), GM_INVALID, err,
-                            "expected settings for each type of layer: {\"full_attention\": {...}, "
-                            "\"sliding_attention\": {...}}");
+                            "expected nothing beside \"full_attention\" and \"sliding_attention\"");
     GM_TRY(rope_read(s, c, full, "rope_parameters.full_attention", &c->rope, err));
     return rope_read(s, c, sliding, "rope_parameters.sliding_attention", &c->sliding_rope, err);
 }

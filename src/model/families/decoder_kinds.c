@@ -44,6 +44,7 @@ static const struct gm_field mistral_fields[] = {
 static const struct gm_decoder_kind mistral = {
     GM_DECODER_FIELDS(mistral_fields),
     .absent = {.rope.rope_theta = 1e4,
+               .seq_within_window = true,
                .num_key_value_heads = 8,
                .sliding_window = 4096,
                .use_sliding_window = true},
@@ -60,6 +61,7 @@ static const struct gm_field qwen2_fields[] = {
 static const struct gm_decoder_kind qwen2 = {
     GM_DECODER_FIELDS(qwen2_fields),
     .absent = {.rope.rope_theta = 1e4,
+               .seq_within_window = true,
                .num_key_value_heads = 32,
                .sliding_window = 4096,
                .max_window_layers = 28,
@@ -76,6 +78,7 @@ static const struct gm_field qwen3_fields[] = {
 static const struct gm_decoder_kind qwen3 = {
     GM_DECODER_FIELDS(qwen3_fields),
     .absent = {.rope.rope_theta = 1e4,
+               .seq_within_window = true,
                .num_key_value_heads = 32,
                .sliding_window = 4096,
                .max_window_layers = 28,
@@ -96,6 +99,7 @@ static const struct gm_field smollm3_fields[] = {
 static const struct gm_decoder_kind smollm3 = {
     GM_DECODER_FIELDS(smollm3_fields),
     .absent = {.rope.rope_theta = 2e6,
+               .seq_within_window = true,
                .num_key_value_heads = 4,
                .no_rope_layer_interval = 4,
                .has_padding = true,

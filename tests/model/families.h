@@ -1,0 +1,38 @@
+/* A small model of every family of tokens, with its options at work within ten tokens. */
+#ifndef GM_TESTS_MODEL_FAMILIES_H
+#define GM_TESTS_MODEL_FAMILIES_H
+
+#define FAMILY_SHAPE                                                                               \
+    "\"hidden_size\":12,\"intermediate_size\":20,\"num_hidden_layers\":2,\"vocab_size\":17,"       \
+    "\"num_attention_heads\":3,\"num_key_value_heads\":1,\"initializer_range\":0.4,"               \
+    "\"max_position_embeddings\":2048"
+#define FAMILY(type, rest) ("{\"model_type\":\"" type "\"," FAMILY_SHAPE rest "}")
+#define FAMILY_WINDOW      ",\"sliding_window\":4"
+
+static const char *const family_configs[] = {
+    ("{\"model_type\":\"gpt2\",\"n_layer\":2,\"n_head\":2,\"n_embd\":12,\"n_positions\":64,"
+     "\"vocab_size\":17,\"initializer_range\":0.4}"),
+    FAMILY("llama",
+           ",\"rope_scaling\":{\"rope_type\":\"llama3\",\"factor\":8,\"low_freq_factor\":1,"
+           "\"high_freq_factor\":4,\"original_max_position_embeddings\":32}"),
+    FAMILY("mistral", FAMILY_WINDOW),
+    FAMILY("qwen2", FAMILY_WINDOW ",\"use_sliding_window\":true,\"max_window_layers\":1"),
+    FAMILY("qwen3", ",\"head_dim\":6"),
+    FAMILY("smollm3", FAMILY_WINDOW ",\"use_sliding_window\":true,\"no_rope_layer_interval\":2"),
+    FAMILY("gemma3_text",
+           FAMILY_WINDOW ",\"head_dim\":6,\"sliding_window_pattern\":2,\"query_pre_attn_scalar\":5,"
+                         "\"rope_scaling\":{\"rope_type\":\"linear\",\"factor\":8}"),
+    ("{\"model_type\":\"gemma3\",\"text_config\":{" FAMILY_SHAPE FAMILY_WINDOW ",\"head_dim\":6}}"),
+    FAMILY("phi3",
+           FAMILY_WINDOW ",\"head_dim\":8,\"partial_rotary_factor\":0.75,"
+                         "\"original_max_position_embeddings\":20,\"rope_scaling\":{\"type\":"
+                         "\"longrope\",\"short_factor\":[1,1.5,2],\"long_factor\":[2,3,9]}"),
+    FAMILY("olmo2", ""),
+    FAMILY("olmo3", FAMILY_WINDOW ",\"layer_types\":[\"sliding_attention\",\"full_attention\"],"
+                                  "\"rope_scaling\":{\"rope_type\":\"yarn\",\"factor\":8}"),
+    FAMILY("granite", ",\"embedding_multiplier\":3,\"attention_multiplier\":0.3,"
+                      "\"residual_multiplier\":0.22,\"logits_scaling\":5"),
+};
+enum { FAMILY_CONFIGS = sizeof family_configs / sizeof *family_configs };
+
+#endif

@@ -1,0 +1,150 @@
+/* In every family, samples that share a row are computed as if each were alone. */
+#include "gm_test.h"
+
+#include <math.h>
+#include <string.h>
+
+#include "base/mem.h"
+#include "families.h"
+#include "model/train_programs.h"
+#include "run.h"
+
+enum { VOCAB = 17, ROWS = 2, SEQ = 14, TOKENS = ROWS * SEQ };
+static const uint32_t BEGINS = 0x80000000, NO_TARGET = 0xffffffff;
+/* Where samples begin, row after row. Some are longer than the windows, and one is a single token.
+ */
+static const uint32_t starts[] = {0, 3, 11, SEQ, SEQ + 1, SEQ + 5, TOKENS};
+enum { SAMPLES = (sizeof starts / sizeof *starts) - 1 };
+
+struct subject {
+    struct gm_device *device;
+    struct gm_model *model;
+    void **params;
+    uint32_t x[TOKENS], y[TOKENS];
+};
+
+static void subject_open(struct subject *s, const char *config)
+{
+    struct gm_error err = {0};
+    struct gm_json *doc;
+    struct gm_program *init;
+    *s = (struct subject){.device = run_device_open()};
+    run_check(
+        gm_json_parse("c", (struct gm_bytes){(const uint8_t *)config, strlen(config)}, &doc, &err),
+        &err);
+    run_check(gm_model_new(doc, true, &s->model, &err), &err);
+    gm_json_free(doc);
+    run_check(gm_train_init_program(s->model, GM_OPTIMIZER_SGD, false, &init, &err), &err);
+    s->params = run_outputs_new(init);
+    run_program(s->device, init, 5, 0, (const void *[1]){NULL}, s->params);
+    gm_program_free(init);
+    for (uint32_t i = 0; i < TOKENS; i++) {
+        s->x[i] = ((i * i) + 2) % VOCAB;
+        s->y[i] = ((5 * i) + 1) % VOCAB;
+    }
+    for (int i = 0; i < SAMPLES; i++)
+        s->x[starts[i]] |= BEGINS;
+}
+
+static void subject_close(struct subject *s)
+{
+    run_tensors_free(s->params, 2 * s->model->param_count);
+    gm_model_free(s->model);
+    run_device_close(s->device);
+}
+
+/* `y` is not read by a program without targets. */
+static void **outputs_of(const struct subject *s, const struct gm_program *program,
+                         const uint32_t *x, const uint32_t *y)
+{
+    const uint32_t count = s->model->param_count;
+    const void **inputs = gm_mem_new(count + 2, sizeof *inputs);
+    memcpy(inputs, s->params, count * sizeof *inputs);
+    inputs[count] = x;
+    inputs[count + 1] = y;
+    void **outputs = run_outputs_new(program);
+    run_program(s->device, program, 0, 0, inputs, outputs);
+    gm_mem_free(inputs);
+    return outputs;
+}
+
+static void expect_no_leak(const char *config)
+{
+    struct subject s;
+    struct gm_error err = {0};
+    struct gm_program *program;
+    subject_open(&s, config);
+    s.model->packed = true;
+    run_check(gm_train_logits_program(s.model, SEQ, &program, &err), &err);
+    void **before = outputs_of(&s, program, s.x, NULL);
+    for (int kept = 0; starts[kept] < SEQ; kept++) {
+        uint32_t x[SEQ];
+        for (uint32_t i = 0; i < SEQ; i++) {
+            const bool own = i >= starts[kept] && i < starts[kept + 1];
+            x[i] = own ? s.x[i] : (s.x[i] & BEGINS) | (((s.x[i] & ~BEGINS) + 3) % VOCAB);
+        }
+        void **after = outputs_of(&s, program, x, NULL);
+        for (size_t i = 0; i < SEQ; i++) {
+            const size_t row = VOCAB * sizeof(float);
+            const bool same =
+                memcmp((char *)before[0] + (i * row), (char *)after[0] + (i * row), row) == 0;
+            cr_assert_eq(same, x[i] == s.x[i], "token %zu of %s", i, config);
+        }
+        run_tensors_free(after, 1);
+    }
+    run_tensors_free(before, 1);
+    gm_program_free(program);
+    subject_close(&s);
+}
+
+Test(families, a_packed_sample_has_the_same_bits_whatever_its_neighbours_are)
+{
+    for (size_t i = 0; i < FAMILY_CONFIGS; i++)
+        expect_no_leak(family_configs[i]);
+}
+
+static double distance(const float *found, const float *wanted, uint64_t count)
+{
+    double error = 0, size = 0;
+    for (uint64_t i = 0; i < count; i++) {
+        error += pow((double)found[i] - (double)wanted[i], 2);
+        size += pow((double)wanted[i], 2);
+    }
+    return sqrt(error / size);
+}
+
+static void expect_same_gradients(const char *config)
+{
+    struct subject s;
+    struct gm_error err = {0};
+    struct gm_program *padded, *packed;
+    uint32_t x[SAMPLES * SEQ], y[SAMPLES * SEQ];
+    subject_open(&s, config);
+    for (uint32_t i = 0; i < SAMPLES * SEQ; i++) {
+        const uint32_t at = starts[i / SEQ] + (i % SEQ), end = starts[(i / SEQ) + 1];
+        x[i] = at < end ? s.x[at] & ~BEGINS : 0;
+        y[i] = at < end ? s.y[at] : NO_TARGET;
+    }
+    run_check(gm_train_grad_program(s.model, SAMPLES, SEQ, &padded, &err), &err);
+    s.model->packed = true;
+    run_check(gm_train_grad_program(s.model, ROWS, SEQ, &packed, &err), &err);
+    void **wanted = outputs_of(&s, padded, x, y), **found = outputs_of(&s, packed, s.x, s.y);
+    cr_assert_leq(distance(found[0], wanted[0], 1), 1e-6, "the loss of %s", config);
+    cr_assert_eq(*(uint32_t *)found[1], TOKENS);
+    for (uint32_t i = 0; i < s.model->param_count; i++) {
+        const struct gm_param *param = &s.model->params[i];
+        cr_assert_leq(distance(found[i + 2], wanted[i + 2], gm_tensor_count(&param->desc)), 1e-5,
+                      "%s of %s", param->name, config);
+    }
+    run_tensors_free(wanted, padded->output_count);
+    run_tensors_free(found, packed->output_count);
+    gm_program_free(padded);
+    gm_program_free(packed);
+    subject_close(&s);
+}
+
+Test(families, packed_samples_have_the_loss_and_gradients_of_padded_ones)
+{
+    for (size_t i = 0; i < FAMILY_CONFIGS; i++)
+        expect_same_gradients(family_configs[i]);
+}
