@@ -19,19 +19,19 @@ static const struct {
 } released[] = {
     {"{\"model_type\":\"gpt2\",\"n_layer\":2,\"n_head\":2,\"n_embd\":12,\"n_positions\":64,"
      "\"vocab_size\":17}",
-     "@0"},
-    {"{\"model_type\":\"llama\"," SHAPE "}", "@1"},
+     "22d5424a5d0af54a"},
+    {"{\"model_type\":\"llama\"," SHAPE "}", "05cf038fc9aace0f"},
     {"{\"model_type\":\"llama\"," SHAPE ",\"attention_bias\":true,\"mlp_bias\":true,"
      "\"pad_token_id\":3,\"tie_word_embeddings\":true,\"hidden_act\":\"relu\",\"rope_scaling\":"
      "{\"rope_type\":\"llama3\",\"factor\":8,\"low_freq_factor\":1,\"high_freq_factor\":4,"
      "\"original_max_position_embeddings\":32}}",
-     "@2"},
-    {"{\"model_type\":\"mistral\"," SHAPE ",\"sliding_window\":16}", "@3"},
+     "e2b3c885b94a382e"},
+    {"{\"model_type\":\"mistral\"," SHAPE ",\"sliding_window\":16}", "05cf038fc9aace0f"},
     {"{\"model_type\":\"qwen2\"," SHAPE ",\"use_sliding_window\":true,\"sliding_window\":16,"
      "\"max_window_layers\":1}",
-     "@4"},
-    {"{\"model_type\":\"qwen3\"," SHAPE ",\"head_dim\":6}", "@5"},
-    {"{\"model_type\":\"smollm3\"," SHAPE ",\"no_rope_layer_interval\":2}", "@6"},
+     "df37c2cff95b1968"},
+    {"{\"model_type\":\"qwen3\"," SHAPE ",\"head_dim\":6}", "5118841b02c9c52b"},
+    {"{\"model_type\":\"smollm3\"," SHAPE ",\"no_rope_layer_interval\":2}", "8aef8be09ec4328a"},
 };
 
 static void programs_append(const struct gm_model *model, struct gm_buf *all)
