@@ -3,7 +3,6 @@
 
 #include "backends/cpu/level_fast.h"
 #include "backends/cpu/level_rows.h"
-#include "kernels/attention.cl"
 
 struct forward {
     const struct gm_cpu_call *call;
@@ -34,6 +33,17 @@ static void exp_line(float *s, size_t count, float best)
         s[i] = gm_f32_exp(s[i] - best);
 }
 
+/* Sum of line[from, seen) by the Sum rule, whose lanes and blocks count from position 0. Zeros take
+   the place of the hidden terms: as few as keep the others in their lanes and blocks. */
+static float sum_line(float *line, size_t from, size_t seen)
+{
+    const bool one_block = from / GM_SUM_BLOCK == (seen - 1) / GM_SUM_BLOCK;
+    const size_t start = one_block ? from / GM_SUM_LANES * GM_SUM_LANES : 0;
+    for (size_t i = start; i < from; i++)
+        line[i] = 0.0f;
+    return gm_f32_canonical(gm_sum_f32(line + start, seen - start));
+}
+
 static void divide_line(float *o, size_t count, float sum)
 {
     GM_INDEPENDENT
@@ -48,7 +58,8 @@ static void redo_line(const struct forward *f, size_t plane, size_t query)
     union gm_cpu_arg args[GM_LAUNCH_ARGS_MAX] = {
         {.p = call->in[0]},     {.p = call->in[1]},  {.p = call->in[2]},   {.p = call->out[1]},
         {.p = call->out[2]},    {.p = call->out[0]}, {.u64 = f->s.t},      {.u64 = f->s.heads},
-        {.u64 = f->s.kv_heads}, {.u64 = f->s.d},     {.u32 = f->s.causal}, {.f32 = f->s.scale}};
+        {.u64 = f->s.kv_heads}, {.u64 = f->s.d},     {.u32 = f->s.causal}, {.f32 = f->s.scale},
+        {.p = f->s.first}};
     call->ops->kernels[GM_KERNEL_attention](
         args, &(struct gm_cpu_range){query, query + 1, plane * chunks, (plane + 1) * chunks});
 }
@@ -62,7 +73,7 @@ static void forward_strip(const struct forward *f, size_t plane, size_t first, s
     size_t batch = plane / s->heads;
     size_t head = plane % s->heads;
     size_t kv_head = head / (s->heads / s->kv_heads);
-    size_t keys = s->causal ? last : s->t;
+    struct gm_strip_span keys = gm_strip_keys(s, batch, first, last);
     size_t q_stride = s->heads * s->d;
     size_t kv_stride = s->kv_heads * s->d;
     size_t kv_at = gm_strip_at(s, s->kv_heads, batch, kv_head, 0);
@@ -72,19 +83,21 @@ static void forward_strip(const struct forward *f, size_t plane, size_t first, s
     float *l = (float *)call->out[2] + plane * s->t;
     float *strip = (float *)(void *)(scratch + f->workspace_bytes);
 
-    gm_strip_across(call, scratch, q, q_stride, last - first, (const float *)call->in[1] + kv_at,
-                    kv_stride, keys, s->d, strip, s->row);
+    gm_strip_across(call, scratch, q, q_stride, last - first,
+                    (const float *)call->in[1] + kv_at + keys.first * kv_stride, kv_stride,
+                    keys.last - keys.first, s->d, strip + keys.first, s->row);
     for (size_t i = first; i < last; i++) {
         float *line = strip + (i - first) * s->row;
         size_t seen = s->causal ? i + 1 : s->t;
-        scale_line(line, seen, s->scale);
-        m[i] = gm_row_max(line, seen);
-        exp_line(line, seen, m[i]);
-        l[i] = gm_f32_canonical(gm_sum_f32(line, seen));
-        gm_strip_mask(call, line, 0, seen, keys);
+        size_t from = gm_strip_first_key(s, batch, i);
+        scale_line(line + from, seen - from, s->scale);
+        m[i] = gm_row_max(line + from, seen - from);
+        exp_line(line + from, seen - from, m[i]);
+        l[i] = sum_line(line, from, seen);
+        gm_strip_mask(call, line, from, seen, keys);
     }
-    gm_strip_along(call, scratch, strip, s->row, last - first, (const float *)call->in[2] + kv_at,
-                   kv_stride, s->d, keys, o, q_stride);
+    gm_strip_along(call, s, scratch, strip, last - first, (const float *)call->in[2] + kv_at,
+                   kv_stride, keys, o, q_stride);
     for (size_t i = first; i < last; i++) {
         float *line = o + (i - first) * q_stride;
         divide_line(line, s->d, l[i]);

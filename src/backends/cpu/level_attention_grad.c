@@ -4,7 +4,6 @@
 #include "backends/cpu/level_attention.h"
 
 #include "backends/cpu/level_fast.h"
-#include "kernels/attention.cl"
 
 enum { Q, K, V, O, M, L, D_O };
 
@@ -18,7 +17,6 @@ struct backward {
     size_t workspace_bytes;
     size_t strip_bytes; /* of all strips of a head if `whole` */
     bool whole;         /* heads are computed one by one, for all three gradients */
-    size_t head_bytes;  /* one head's part of dK or dV for a strip */
     size_t thread_bytes;
     float *dots; /* (B, H, T), at the start of the scratch memory */
     unsigned char *threads;
@@ -36,8 +34,7 @@ static struct backward backward_of(const struct gm_cpu_call *call)
     b.whole = 2 * b.s.t * b.s.row * sizeof(float) <= HEAD_BYTES_MAX &&
               b.s.batch * b.s.kv_heads >= 2 * gm_pool_thread_count(call->pool);
     b.strip_bytes = (b.whole ? b.s.t : b.s.block) * b.s.row * sizeof(float);
-    b.head_bytes = (b.s.block * b.s.d * sizeof(float) + 63) / 64 * 64;
-    b.thread_bytes = b.workspace_bytes + 2 * b.strip_bytes + b.head_bytes;
+    b.thread_bytes = b.workspace_bytes + 2 * b.strip_bytes + gm_strip_head_bytes(&b.s);
     b.dots = (float *)(void *)call->scratch;
     b.threads = call->scratch == NULL ? NULL : call->scratch + dots_bytes(&b.s);
     return b;
@@ -77,8 +74,9 @@ static void redo(const struct backward *b, enum gm_kernel kernel, size_t line, s
     const struct gm_cpu_call *call = b->call;
     bool of_q = kernel == GM_KERNEL_attention_grad_q;
     size_t chunks = (b->s.d + GM_ATTENTION_CHUNK - 1) / GM_ATTENTION_CHUNK;
-    const union gm_cpu_arg shape[] = {{.u64 = b->s.t}, {.u64 = b->s.heads},  {.u64 = b->s.kv_heads},
-                                      {.u64 = b->s.d}, {.u32 = b->s.causal}, {.f32 = b->s.scale}};
+    const union gm_cpu_arg shape[] = {
+        {.u64 = b->s.t},      {.u64 = b->s.heads}, {.u64 = b->s.kv_heads}, {.u64 = b->s.d},
+        {.u32 = b->s.causal}, {.f32 = b->s.scale}, {.p = b->s.first}};
     union gm_cpu_arg args[GM_LAUNCH_ARGS_MAX] = {
         {.p = call->in[Q]}, {.p = call->in[K]},   {.p = call->in[V]}, {.p = call->in[M]},
         {.p = call->in[L]}, {.p = call->in[D_O]}, {.p = b->dots}};
@@ -120,7 +118,9 @@ static void query_strip(const struct backward *b, size_t plane, size_t first, si
     size_t batch = plane / s->heads;
     size_t head = plane % s->heads;
     size_t kv_head = head / (s->heads / s->kv_heads);
-    size_t keys = s->causal ? last : s->t;
+    struct gm_strip_span keys = gm_strip_keys(s, batch, first, last);
+    /* Strips of keys read kept lines further to the left. */
+    struct gm_strip_span written = {b->whole ? 0 : keys.first, keys.last};
     size_t q_stride = s->heads * s->d;
     size_t kv_stride = s->kv_heads * s->d;
     size_t q_at = gm_strip_at(s, s->heads, batch, head, first);
@@ -128,20 +128,24 @@ static void query_strip(const struct backward *b, size_t plane, size_t first, si
     float *dq = (float *)b->call->out[0] + q_at;
 
     gm_strip_across(b->call, area->workspace, input(b, Q) + q_at, q_stride, last - first,
-                    input(b, K) + kv_at, kv_stride, keys, s->d, area->p, s->row);
+                    input(b, K) + kv_at + keys.first * kv_stride, kv_stride, keys.last - keys.first,
+                    s->d, area->p + keys.first, s->row);
     gm_strip_across(b->call, area->workspace, input(b, D_O) + q_at, q_stride, last - first,
-                    input(b, V) + kv_at, kv_stride, keys, s->d, area->ds, s->row);
+                    input(b, V) + kv_at + keys.first * kv_stride, kv_stride, keys.last - keys.first,
+                    s->d, area->ds + keys.first, s->row);
     for (size_t i = first; i < last; i++) {
         size_t stat = plane * s->t + i;
         size_t seen = s->causal ? i + 1 : s->t;
         float *p = area->p + (i - first) * s->row;
         float *ds = area->ds + (i - first) * s->row;
-        ds_of_query(p, ds, seen, input(b, M)[stat], input(b, L)[stat], b->dots[stat], s->scale);
-        gm_strip_mask(b->call, p, 0, seen, keys);
-        gm_strip_mask(b->call, ds, 0, seen, keys);
+        size_t from = gm_strip_first_key(s, batch, i);
+        ds_of_query(p + from, ds + from, seen - from, input(b, M)[stat], input(b, L)[stat],
+                    b->dots[stat], s->scale);
+        gm_strip_mask(b->call, p, from, seen, written);
+        gm_strip_mask(b->call, ds, from, seen, written);
     }
-    gm_strip_along(b->call, area->workspace, area->ds, s->row, last - first, input(b, K) + kv_at,
-                   kv_stride, s->d, keys, dq, q_stride);
+    gm_strip_along(b->call, s, area->workspace, area->ds, last - first, input(b, K) + kv_at,
+                   kv_stride, keys, dq, q_stride);
     for (size_t i = first; i < last; i++) {
         if (gm_strip_is_doubtful(b->call, dq + (i - first) * q_stride, s->d))
             redo(b, GM_KERNEL_attention_grad_q, i, plane);
@@ -182,14 +186,15 @@ static void add_head(float *sum, size_t sum_stride, const float *part, size_t m,
     }
 }
 
-/* The first query whose terms are computed: masked ones before it are left out, but only whole
-   segments of the dot rule unless all that is left lies in one. */
-static size_t first_query(const struct gm_strip_shape *s, size_t key)
+/* Hides a key from the later queries, up to `end`, whose first key lies beyond it. */
+static void hide_key(float *p, float *ds, const uint32_t *first, size_t key, size_t end,
+                     float absent)
 {
-    if (!s->causal)
-        return 0;
-    size_t segment = key / GM_DOT_SEGMENT * GM_DOT_SEGMENT;
-    return s->t - segment <= GM_DOT_SEGMENT ? key : segment;
+    GM_INDEPENDENT
+    for (size_t i = key + 1; i < end; i++) {
+        p[i] = gm_f32_select(first[i] > key, absent, p[i]);
+        ds[i] = gm_f32_select(first[i] > key, absent, ds[i]);
+    }
 }
 
 /* One head's terms of keys [first, last). */
@@ -200,31 +205,34 @@ static void key_strip_head(const struct backward *b, size_t batch, size_t head, 
     size_t kv_head = head / (s->heads / s->kv_heads);
     size_t q_stride = s->heads * s->d;
     size_t kv_stride = s->kv_heads * s->d;
-    size_t start = first_query(s, first);
-    size_t queries = s->t - start;
-    size_t q_at = gm_strip_at(s, s->heads, batch, head, start);
+    struct gm_strip_span queries = gm_strip_queries(s, batch, first, last);
+    size_t q_at = gm_strip_at(s, s->heads, batch, head, 0);
     size_t kv_at = gm_strip_at(s, s->kv_heads, batch, kv_head, first);
-    size_t stat = (batch * s->heads + head) * s->t + start;
+    size_t stat = (batch * s->heads + head) * s->t;
 
     gm_strip_across(b->call, area->workspace, input(b, K) + kv_at, kv_stride, last - first,
-                    input(b, Q) + q_at, q_stride, queries, s->d, area->p, s->row);
+                    input(b, Q) + q_at + queries.first * q_stride, q_stride,
+                    queries.last - queries.first, s->d, area->p + queries.first, s->row);
     gm_strip_across(b->call, area->workspace, input(b, V) + kv_at, kv_stride, last - first,
-                    input(b, D_O) + q_at, q_stride, queries, s->d, area->ds, s->row);
+                    input(b, D_O) + q_at + queries.first * q_stride, q_stride,
+                    queries.last - queries.first, s->d, area->ds + queries.first, s->row);
     for (size_t j = first; j < last; j++) {
         float *p = area->p + (j - first) * s->row;
         float *ds = area->ds + (j - first) * s->row;
-        size_t hidden = s->causal ? j - start : 0;
-        ds_of_key(p + hidden, ds + hidden, queries - hidden, input(b, M) + stat + hidden,
+        size_t hidden = s->causal ? j : 0;
+        ds_of_key(p + hidden, ds + hidden, queries.last - hidden, input(b, M) + stat + hidden,
                   input(b, L) + stat + hidden, b->dots + stat + hidden, s->scale);
-        gm_strip_mask(b->call, p, hidden, queries, queries);
-        gm_strip_mask(b->call, ds, hidden, queries, queries);
+        gm_strip_mask(b->call, p, hidden, queries.last, queries);
+        gm_strip_mask(b->call, ds, hidden, queries.last, queries);
+        if (s->first != NULL)
+            hide_key(p, ds, s->first + batch * s->t, j, queries.last, gm_cpu_absent(b->call));
     }
-    gm_strip_along(b->call, area->workspace, area->ds, s->row, last - first, input(b, Q) + q_at,
-                   q_stride, s->d, queries, area->head, s->d);
+    gm_strip_along(b->call, s, area->workspace, area->ds, last - first, input(b, Q) + q_at,
+                   q_stride, queries, area->head, s->d);
     add_head((float *)b->call->out[1] + kv_at, kv_stride, area->head, last - first, s->d,
              first_head);
-    gm_strip_along(b->call, area->workspace, area->p, s->row, last - first, input(b, D_O) + q_at,
-                   q_stride, s->d, queries, area->head, s->d);
+    gm_strip_along(b->call, s, area->workspace, area->p, last - first, input(b, D_O) + q_at,
+                   q_stride, queries, area->head, s->d);
     add_head((float *)b->call->out[2] + kv_at, kv_stride, area->head, last - first, s->d,
              first_head);
 }
@@ -267,7 +275,8 @@ static void key_strip_down(const struct backward *b, size_t batch, size_t head, 
 {
     const struct gm_strip_shape *s = &b->s;
     const size_t group = s->heads / s->kv_heads;
-    const size_t start = s->causal ? first : 0;
+    const struct gm_strip_span queries = gm_strip_queries(s, batch, first, last);
+    const size_t start = queries.first;
     const size_t q_stride = s->heads * s->d;
     const size_t kv_stride = s->kv_heads * s->d;
     const size_t q_at = gm_strip_at(s, s->heads, batch, head, start);
@@ -276,8 +285,8 @@ static void key_strip_down(const struct backward *b, size_t batch, size_t head, 
     const float *const lines[2] = {input(b, Q), input(b, D_O)};
     for (int i = 0; i < 2; i++) {
         gm_strip_down(b->call, area->workspace, terms[i] + start * s->row + first, s->row,
-                      last - first, lines[i] + q_at, q_stride, s->d, s->t - start, area->head,
-                      s->d);
+                      last - first, lines[i] + q_at, q_stride, s->d, queries.last - start,
+                      area->head, s->d);
         add_head((float *)b->call->out[1 + i] + kv_at, kv_stride, area->head, last - first, s->d,
                  head % group == 0);
     }
