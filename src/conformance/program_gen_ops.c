@@ -235,11 +235,14 @@ static void attention(struct gm_gen *gen)
     uint64_t kv[] = {q[0], q[1], kv_heads * head_dim};
     uint64_t attrs[] = {heads, kv_heads, gm_gen_random(gen, 2), f32(0.3F)};
     gm_value inputs[] = {gm_gen_fresh(gen, 3, q), gm_gen_fresh(gen, 3, kv),
-                         gm_gen_fresh(gen, 3, kv)};
+                         gm_gen_fresh(gen, 3, kv), GM_VALUE_NONE};
     if (head_dim == 5 || head_dim == 16)
         delta_rule(gen, inputs[0], heads, kv_heads);
     if (gm_gen_random(gen, 3) != 0) {
-        gm_gen_keep(gen, gm_gen_node(gen, GM_OP_ATTENTION, 3, inputs, attrs));
+        const bool masked = attrs[2] != 0 && q[1] % 2 != 0;
+        if (masked)
+            inputs[3] = gm_builder_node(gen->builder, GM_OP_IOTA, 0, NULL, &head_dim, 2, q);
+        gm_gen_keep(gen, gm_gen_node(gen, GM_OP_ATTENTION, masked ? 4 : 3, inputs, attrs));
         return;
     }
     uint64_t past[] = {q[0], gm_gen_size(gen, 33), kv[2]};

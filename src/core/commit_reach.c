@@ -166,6 +166,8 @@ static struct gm_reach_need attention(const struct gm_program *program, const st
     bool along_keys = node->op == GM_OP_ATTENTION_GRAD && output > 0;
     if (slot >= node->input_count)
         return NOTHING;
+    if (gm_node_has_first(node) && slot == node->input_count - 1)
+        return once(along_keys ? GM_REACH_ROWS : GM_REACH_TILE);
     if (node->op == GM_OP_ATTENTION_GRAD && (slot == 4 || slot == 5))
         return along_keys ? part(GM_REACH_WHOLE, 1, q->dims[0] * heads) : once(GM_REACH_TILE);
     if (of_keys == along_keys)

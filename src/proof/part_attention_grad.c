@@ -28,6 +28,7 @@ static void take(struct gm_part *part, const struct gm_part_heads *h,
     gm_part_heads_take_stats(part, h, M, queries);
     gm_part_heads_take_stats(part, h, L, queries);
     gm_part_heads_take_q(part, h, DO, queries);
+    gm_part_heads_take_first(part, h, queries);
 }
 
 static void run_dots(struct gm_part *part, const struct gm_part_heads *h,
@@ -118,7 +119,8 @@ static struct weights weights_of(const struct gm_stage_heads *x, uint64_t batch,
 static void dq_terms(const struct gm_stage_heads *x, struct gm_stage_cell *c)
 {
     const uint64_t kv_head = c->head / (x->box.heads / x->box.kv_heads);
-    for (uint64_t j = x->box.term_first; j < gm_stage_heads_keys_end(x, c->position); j++)
+    for (uint64_t j = gm_stage_heads_keys_begin(x, c->batch, c->position);
+         j < gm_stage_heads_keys_end(x, c->position); j++)
         gm_stage_cell_add(c, j, weights_of(x, c->batch, c->head, c->position, j).ds,
                           gm_stage_heads_kv(x, K, c->batch, j, kv_head));
 }
@@ -132,6 +134,8 @@ static void dkv_terms(const struct gm_stage_heads *x, struct gm_stage_cell *c, b
     if (h->causal && c->position > first)
         first = c->position;
     for (uint64_t i = first; i < h->term_end; i++) {
+        if (c->position < gm_stage_heads_first_key(x, c->batch, i))
+            continue;
         struct weights w = weights_of(x, c->batch, head, i, c->position);
         gm_stage_cell_add(c, i, of_v ? w.p : w.ds,
                           gm_stage_heads_q(x, of_v ? DO : Q, c->batch, i, head));

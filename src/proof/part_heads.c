@@ -252,6 +252,23 @@ void gm_part_heads_take_stats(struct gm_part *part, const struct gm_part_heads *
     }
 }
 
+void gm_part_heads_take_first(struct gm_part *part, const struct gm_part_heads *h,
+                              enum gm_part_positions queries)
+{
+    if (!gm_node_has_first(part->node))
+        return;
+    const uint32_t slot = part->node->input_count - 1;
+    /* A box over more than two batches has the same positions in each, or short sequences. */
+    const uint64_t rows = h->batch_count > 2 ? h->batch_count : 1;
+    gm_part_shape(part, slot, 2, (uint64_t[]){h->batch_count, h->small_t_count});
+    for (uint64_t b = 0; b < h->batch_count; b += rows) {
+        struct gm_part_span span = gm_part_heads_span(h, queries, rows > 1 ? 1 : b);
+        struct gm_region region = {h->batch_first + b, rows, span.first, span.count};
+        if (span.count > 0)
+            gm_part_operand(part, slot, region, b, span.first);
+    }
+}
+
 void gm_part_heads_run(struct gm_part *part, const struct gm_part_heads *h, uint32_t launch,
                        enum gm_part_positions positions, const struct gm_part_rows_of *rows)
 {

@@ -55,6 +55,10 @@ void gm_part_heads_take_kv(struct gm_part *part, const struct gm_part_heads *h, 
                            enum gm_part_positions positions);
 void gm_part_heads_take_stats(struct gm_part *part, const struct gm_part_heads *h, uint32_t slot,
                               enum gm_part_positions positions);
+/* Of the operand `first`, if the node has it, the numbers of these queries. Rules know no contents,
+   so they take the keys and queries that a causal mask alone would leave. */
+void gm_part_heads_take_first(struct gm_part *part, const struct gm_part_heads *h,
+                              enum gm_part_positions queries);
 /* Of v's columns those that the wanted ones of o come from. */
 void gm_part_heads_take_wanted(struct gm_part *part, const struct gm_part_heads *h, uint32_t slot,
                                enum gm_part_positions positions);

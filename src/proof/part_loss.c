@@ -65,7 +65,7 @@ static void softmax_go_on(const struct gm_part *part, void *const *slots, float 
         if (part->output == M_OUTPUT)
             gm_stage_max(state, span.first, scores, span.count);
         else
-            gm_stage_sum_exp(state, span.first, scores, span.count, m[row]);
+            gm_stage_sum_exp(state, span.first, 0, scores, span.count, m[row]);
         state += part->stages.state_words;
     }
 }

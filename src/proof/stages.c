@@ -215,12 +215,13 @@ void gm_stage_max(float *state, uint64_t first, const float *scores, uint64_t co
     *state = best;
 }
 
-void gm_stage_sum_exp(float *state, uint64_t first, const float *scores, uint64_t count, float m)
+void gm_stage_sum_exp(float *state, uint64_t first, uint64_t hidden, const float *scores,
+                      uint64_t count, float m)
 {
     if (first % GM_SUM_BLOCK == 0)
         memset(state, 0, GM_SUM_LANES * sizeof *state);
     for (uint64_t i = 0; i < count; i++)
-        state[(first + i) % GM_SUM_LANES] += gm_f32_exp(scores[i] - m);
+        state[(first + hidden + i) % GM_SUM_LANES] += gm_f32_exp(scores[i] - m);
 }
 
 static float block_end(const struct gm_part *part, const float *states, uint64_t at, uint64_t first)

@@ -36,7 +36,9 @@ void gm_stage_end_totals(const struct gm_part *part, void *const *slots, const f
 
 /* Scores [first, + count) of the row whose element has this state. */
 void gm_stage_max(float *state, uint64_t first, const float *scores, uint64_t count);
-void gm_stage_sum_exp(float *state, uint64_t first, const float *scores, uint64_t count, float m);
+/* The same, behind `hidden` terms that a mask leaves out. */
+void gm_stage_sum_exp(float *state, uint64_t first, uint64_t hidden, const float *scores,
+                      uint64_t count, float m);
 /* m or l, of which it is, of element `at`, whose row has `terms` scores. */
 float gm_stage_softmax_end(const struct gm_part *part, const float *states, uint64_t at,
                            uint64_t terms);

@@ -7,8 +7,10 @@ enum { SCALE = 3 }; /* attribute */
 struct gm_stage_heads gm_stage_heads_of(const struct gm_part *part, const struct gm_part_heads *box,
                                         void *const *slots)
 {
-    return (struct gm_stage_heads){*box, slots, gm_attr_to_f32(part->node->attrs[SCALE]),
-                                   part->node->tc};
+    const uint32_t inputs = part->node->input_count;
+    return (struct gm_stage_heads){
+        *box,           slots,  gm_attr_to_f32(part->node->attrs[SCALE]),
+        part->node->tc, inputs, gm_node_has_first(part->node) ? slots[inputs - 1] : NULL};
 }
 
 const float *gm_stage_heads_q(const struct gm_stage_heads *x, uint32_t slot, uint64_t batch,
@@ -35,6 +37,20 @@ float gm_stage_heads_stat(const struct gm_stage_heads *x, uint32_t slot, uint64_
     const struct gm_part_heads *h = &x->box;
     uint64_t plane = batch * h->small_heads + head - h->small_head_first;
     return ((const float *)x->slots[slot])[plane * h->small_t_count + position];
+}
+
+uint64_t gm_stage_heads_first_key(const struct gm_stage_heads *x, uint64_t batch, uint64_t query)
+{
+    if (x->first == NULL)
+        return 0;
+    return gm_attention_first(x->first, batch * x->box.small_t_count, query,
+                              GM_ATTENTION_FROM_FIRST);
+}
+
+uint64_t gm_stage_heads_keys_begin(const struct gm_stage_heads *x, uint64_t batch, uint64_t query)
+{
+    uint64_t key = gm_stage_heads_first_key(x, batch, query);
+    return key > x->box.term_first ? key : x->box.term_first;
 }
 
 uint64_t gm_stage_heads_keys_end(const struct gm_stage_heads *x, uint64_t query)

@@ -11,7 +11,9 @@ struct gm_stage_heads {
     struct gm_part_heads box;
     void *const *slots;
     float scale;
-    uint32_t tc; /* the node's */
+    uint32_t tc;           /* the node's */
+    uint32_t outputs;      /* the slot of the node's first output */
+    const uint32_t *first; /* NULL: the node has no such operand */
 };
 struct gm_stage_heads gm_stage_heads_of(const struct gm_part *part, const struct gm_part_heads *box,
                                         void *const *slots);
@@ -26,7 +28,10 @@ const float *gm_stage_heads_kv(const struct gm_stage_heads *x, uint32_t slot, ui
 float gm_stage_heads_stat(const struct gm_stage_heads *x, uint32_t slot, uint64_t batch,
                           uint64_t position, uint64_t head);
 
-/* The stage's keys end here for a query. */
+/* The first key that a query sees, in any stage. */
+uint64_t gm_stage_heads_first_key(const struct gm_stage_heads *x, uint64_t batch, uint64_t query);
+/* The stage's keys begin and end here for a query; it has none unless the end is the greater. */
+uint64_t gm_stage_heads_keys_begin(const struct gm_stage_heads *x, uint64_t batch, uint64_t query);
 uint64_t gm_stage_heads_keys_end(const struct gm_stage_heads *x, uint64_t query);
 
 /* Wanted dimensions [dim, + count) of one head at one position, and their chains. */

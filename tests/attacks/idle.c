@@ -52,8 +52,9 @@ static uint32_t enough(const struct gm_node *node)
     case GM_OP_LAYERNORM_GRAD_W:
     case GM_OP_RMSNORM_GRAD_X:
     case GM_OP_RMSNORM_GRAD_W:
+        return last | last >> 1; /* dy; rstd */
     case GM_OP_ATTENTION_GRAD:
-        return last | last >> 1; /* dy; rstd, or l so large that it is like zero */
+        return 64 | 32; /* do; l so large that it is like zero */
     case GM_OP_CROSS_ENTROPY_GRAD:
     case GM_OP_TOKEN_LOSSES_GRAD:
     case GM_OP_MSE_GRAD:

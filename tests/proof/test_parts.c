@@ -117,7 +117,7 @@ static void attention_input(struct gm_case *c, enum gm_fill fill, uint64_t b, ui
 
 static void make_attention(struct gm_case *c)
 {
-    const uint64_t *a = ATTENTIONS[c->seed / 2 % ATTENTION_COUNT];
+    const uint64_t *a = ATTENTIONS[c->seed / 3 % ATTENTION_COUNT];
     attention_input(c, GM_FILL_NORMAL, a[0], a[1], a[2] * a[4]);
     attention_input(c, GM_FILL_NORMAL, a[0], a[1], a[3] * a[4]);
     attention_input(c, GM_FILL_NORMAL, a[0], a[1], a[3] * a[4]);
@@ -127,9 +127,11 @@ static void make_attention(struct gm_case *c)
         attention_input(c, GM_FILL_POSITIVE, a[0], a[2], a[1]);
         attention_input(c, GM_FILL_NORMAL, a[0], a[1], a[2] * a[4]);
     }
+    if (c->seed % 3 == 2)
+        gm_case_input(c, GM_FILL_SMALL_U32, a[1], 2, a); /* first */
     gm_case_attr(c, a[2]);
     gm_case_attr(c, a[3]);
-    gm_case_attr(c, c->seed % 2);
+    gm_case_attr(c, c->seed % 3 != 0);
     gm_case_attr_f32(c, 0.3f);
 }
 
@@ -139,9 +141,9 @@ Test(parts, of_attention_cut_out_batches_heads_and_positions_of_any_shape)
                                      {.op = GM_OP_ATTENTION_GRAD, .make = make_attention}};
     struct gm_device *device = test_cpu_open(NULL, 1);
     struct audit_cost cost = {0};
-    for (uint64_t seed = 0; seed < 2 * ATTENTION_COUNT; seed++) {
+    for (uint64_t seed = 0; seed < 3 * ATTENTION_COUNT; seed++) {
         for (int i = 0; i < 2; i++)
-            audit_case(&ops[i], seed % 3 == 0 ? GM_PROFILE_TENSOR25 : GM_PROFILE_EXACT,
+            audit_case(&ops[i], seed % 4 == 0 ? GM_PROFILE_TENSOR25 : GM_PROFILE_EXACT,
                        GM_CASE_PLAIN, seed, device, &cost);
     }
     (void)fprintf(stderr, "%llu tiles\n", (unsigned long long)cost.tiles);

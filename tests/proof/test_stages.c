@@ -4,16 +4,11 @@
 #include <string.h>
 
 #include "conformance/case.h"
+#include "conformance/case_make.h"
 #include "gm_test.h"
 #include "kit.h"
 
 enum { CHUNKS_OF_OUTPUT = 4 };
-
-#define DIMS(...)                                                                                  \
-    sizeof((uint64_t[]){__VA_ARGS__}) / sizeof(uint64_t), (uint64_t[])                             \
-    {                                                                                              \
-        __VA_ARGS__                                                                                \
-    }
 
 enum { ROWS = 1300, COLS = 21 };
 
@@ -64,9 +59,8 @@ static const uint64_t ATTENTIONS[][5] = {
     {2, 300, 4, 2, 24}, {2, 270, 6, 2, 5}, {1, 1100, 2, 1, 16}, {1, 4200, 1, 1, 2}};
 enum { ATTENTION_COUNT = sizeof ATTENTIONS / sizeof *ATTENTIONS };
 
-static void make_attention(struct gm_case *c)
+static void attention_inputs(struct gm_case *c, const uint64_t *a)
 {
-    const uint64_t *a = ATTENTIONS[c->seed / 2 % ATTENTION_COUNT];
     gm_case_input(c, GM_FILL_NORMAL, 0, DIMS(a[0], a[1], a[2] * a[4]));
     gm_case_input(c, GM_FILL_NORMAL, 0, DIMS(a[0], a[1], a[3] * a[4]));
     gm_case_input(c, GM_FILL_NORMAL, 0, DIMS(a[0], a[1], a[3] * a[4]));
@@ -78,7 +72,28 @@ static void make_attention(struct gm_case *c)
     }
     gm_case_attr(c, a[2]);
     gm_case_attr(c, a[3]);
+}
+
+static void make_attention(struct gm_case *c)
+{
+    attention_inputs(c, ATTENTIONS[c->seed / 2 % ATTENTION_COUNT]);
     gm_case_attr(c, c->seed % 2); /* causal */
+    gm_case_attr_f32(c, 0.3f);
+}
+
+/* First keys anywhere up to 300 before their query, or beyond it: stages are hidden wholly and in
+   part, and the first keys do not rise. */
+static void make_attention_first(struct gm_case *c)
+{
+    const uint64_t *a = ATTENTIONS[c->seed % ATTENTION_COUNT];
+    attention_inputs(c, a);
+    gm_case_input(c, GM_FILL_SMALL_U32, 320, DIMS(a[0], a[1]));
+    uint32_t *first = c->inputs[c->input_count - 1].data;
+    for (uint64_t i = 0; i < a[0] * a[1]; i++) {
+        const uint32_t beyond = (uint32_t)(i % a[1]) + 20;
+        first[i] = beyond > first[i] ? beyond - first[i] : 0;
+    }
+    gm_case_attr(c, 1);
     gm_case_attr_f32(c, 0.3f);
 }
 
@@ -99,6 +114,8 @@ static const struct sum SUMS[] = {
     {{.op = GM_OP_TOKEN_LOSSES, .make = make_cross_entropy}, 13, 2},
     {{.op = GM_OP_ATTENTION, .make = make_attention}, 7, 2 * ATTENTION_COUNT},
     {{.op = GM_OP_ATTENTION_GRAD, .make = make_attention}, 7, 2 * (ATTENTION_COUNT - 1)},
+    {{.op = GM_OP_ATTENTION, .make = make_attention_first}, 7, ATTENTION_COUNT},
+    {{.op = GM_OP_ATTENTION_GRAD, .make = make_attention_first}, 7, ATTENTION_COUNT - 1},
 };
 
 /* test_audit computes what it audits in stages as well, where there are any. */
