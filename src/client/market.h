@@ -84,6 +84,8 @@ struct gm_composed;
 enum gm_status gm_market_send(struct gm_market *market, const struct gm_composed *composed,
                               double share, const struct gm_market_budget *budget,
                               struct gm_market_sent *sent, struct gm_error *err) GM_MUST_USE;
+/* What the job needs that a broker with these features is too old for, in words; NULL: nothing. */
+const char *gm_market_broker_lacks(const struct gm_composed *composed, uint64_t features);
 
 /* ---- from one broker to another (move.c) ---- */
 

@@ -105,13 +105,62 @@ static bool reads_quantized(const struct gm_program *program)
     return false;
 }
 
-static bool is_dpo(const struct gm_program *program)
+static bool has_operation(const struct gm_program *program, enum gm_op op)
 {
     for (uint32_t i = 0; i < program->node_count; i++) {
-        if (program->nodes[i].op == GM_OP_TOKEN_LOSSES)
+        if (program->nodes[i].op == op)
             return true;
     }
     return false;
+}
+
+/* A broker does not list its operations. Without GM_FEATURE_BEST it knows these at most. */
+static struct gm_op_set operations_before_best(void)
+{
+    static const enum gm_op added[] = {GM_OP_MIDDLE, GM_OP_PADDING, GM_OP_ROPE_ANGLES,
+                                       GM_OP_ATTENTION_NEXT};
+    struct gm_op_set set = gm_op_set_first;
+    for (size_t i = 0; i < sizeof added / sizeof *added; i++)
+        gm_op_set_add(&set, added[i]);
+    return set;
+}
+
+/* What in a job takes newer operations than those, as its owner would call it; NULL if nothing. */
+static const char *newer_operations(const struct gm_recipe_programs *programs)
+{
+    const struct gm_program *const all[] = {programs->init, programs->gradient, programs->second,
+                                            programs->update, programs->evaluate};
+    const struct gm_op_set old = operations_before_best();
+    struct gm_op_set needed = {{0}};
+    for (size_t i = 0; i < sizeof all / sizeof(const struct gm_program *); i++) {
+        if (all[i] != NULL)
+            gm_op_set_add_program(&needed, all[i]);
+    }
+    if (gm_op_set_holds(&old, &needed))
+        return NULL;
+    if (has_operation(programs->gradient, GM_OP_TOKEN_LOSSES))
+        return "DPO";
+    return has_operation(programs->gradient, GM_OP_UNPACK) ? "data.packing"
+                                                           : "newer operations for its model";
+}
+
+const char *gm_market_broker_lacks(const struct gm_composed *composed, uint64_t features)
+{
+    const struct gm_recipe *recipe = &composed->recipe;
+    const char *newer = newer_operations(&composed->programs);
+    const char *lacks = NULL;
+    if (gm_profile_is_tensor(recipe->profile) && recipe->profile >= GM_PROFILE_TENSOR25 &&
+        (features & GM_FEATURE_TENSOR_2) == 0)
+        lacks = gm_profile_name(recipe->profile);
+    if (recipe->sum_version == GM_SECAGG_V2 && (features & GM_FEATURE_SECAGG_V2) == 0)
+        lacks = "version 2 of secure aggregation";
+    if (reads_quantized(composed->programs.gradient) && (features & GM_FEATURE_QUANT) == 0)
+        lacks = "quantized weights";
+    if (gm_recipe_saves(recipe) && (features & GM_FEATURE_BEST) == 0)
+        lacks = recipe->patience != 0 ? "train.early_stopping" : "train.save_every";
+    if (newer != NULL && (features & GM_FEATURE_BEST) == 0)
+        lacks = newer;
+    return lacks;
 }
 
 /* Whether the broker is new enough for the job. That comes before the upload, which can take hours.
@@ -119,20 +168,7 @@ static bool is_dpo(const struct gm_program *program)
 static enum gm_status broker_check(struct gm_market *market, const struct gm_composed *composed,
                                    struct gm_error *err)
 {
-    const struct gm_recipe *recipe = &composed->recipe;
-    const uint64_t known = gm_client_features(market->client);
-    const char *lacks = NULL;
-    if (gm_profile_is_tensor(recipe->profile) && recipe->profile >= GM_PROFILE_TENSOR25 &&
-        (known & GM_FEATURE_TENSOR_2) == 0)
-        lacks = gm_profile_name(recipe->profile);
-    if (recipe->sum_version == GM_SECAGG_V2 && (known & GM_FEATURE_SECAGG_V2) == 0)
-        lacks = "version 2 of secure aggregation";
-    if (reads_quantized(composed->programs.gradient) && (known & GM_FEATURE_QUANT) == 0)
-        lacks = "quantized weights";
-    if (gm_recipe_saves(recipe) && (known & GM_FEATURE_BEST) == 0)
-        lacks = recipe->patience != 0 ? "train.early_stopping" : "train.save_every";
-    if (is_dpo(composed->programs.gradient) && (known & GM_FEATURE_BEST) == 0)
-        lacks = "DPO";
+    const char *lacks = gm_market_broker_lacks(composed, gm_client_features(market->client));
     if (lacks == NULL)
         return GM_OK;
     return gm_error_set(err, GM_UNSUPPORTED,

@@ -1,0 +1,72 @@
+/* Operations and operands that an earlier release lacks: its workers are not given them, and its
+   brokers are not sent them. */
+#include "gm_test.h"
+
+#include "broker/schedule/fit.h"
+#include "client/market.h"
+#include "train/compose.h"
+
+enum kind { CAUSAL, MASKED, PACKED };
+
+static struct gm_program *attention_program(enum kind kind)
+{
+    const uint64_t dims[] = {1, 8, 4}, attrs[] = {1, 1, 1, gm_attr_from_f32(0.5f)};
+    struct gm_builder *b = gm_builder_new();
+    struct gm_program *program;
+    struct gm_error err = {.text = ""};
+    gm_value x =
+        gm_builder_input(b, GM_SOURCE_TENSOR, "x", gm_tensor_desc_make(GM_DTYPE_F32, 3, dims));
+    gm_value first =
+        gm_builder_input(b, GM_SOURCE_DATA, "first", gm_tensor_desc_make(GM_DTYPE_U32, 2, dims));
+    if (kind == PACKED)
+        first = gm_builder_node(b, GM_OP_UNPACK, 1, &first, NULL, 0, NULL);
+    gm_builder_output(b, "o",
+                      gm_builder_node(b, GM_OP_ATTENTION, kind == CAUSAL ? 3 : 4,
+                                      (gm_value[]){x, x, x, first}, attrs, 0, NULL));
+    cr_assert_eq(gm_builder_finish(b, &program, &err), GM_OK, "%s", err.text);
+    return program;
+}
+
+static bool is_given(enum kind kind, const struct gm_op_set *worker)
+{
+    struct gm_program *program = attention_program(kind);
+    struct gm_broker_job job = {.work = 0};
+    gm_op_set_add_program(&job.operations[GM_TASK_GRADIENT], program);
+    gm_program_free(program);
+    return gm_broker_knows(NULL, worker, &job, GM_TASK_GRADIENT);
+}
+
+Test(operations, a_worker_that_knows_every_operation_but_not_the_operand_first_is_not_given_it)
+{
+    struct gm_op_set old = {{0}}, now = {{0}};
+    gm_op_set_add_known(&now);
+    for (int op = 0; op < GM_OP_LIMIT; op++) {
+        if (gm_op_find((uint64_t)op) != NULL)
+            gm_op_set_add(&old, (enum gm_op)op);
+    }
+    cr_assert(is_given(CAUSAL, &gm_op_set_first));
+    cr_assert(is_given(CAUSAL, &old));
+    cr_assert(!is_given(MASKED, &gm_op_set_first));
+    cr_assert(!is_given(MASKED, &old));
+    cr_assert(is_given(MASKED, &now));
+}
+
+static const char *lacks(enum kind gradient, enum kind evaluate, uint64_t features)
+{
+    const struct gm_composed composed = {.programs = {.gradient = attention_program(gradient),
+                                                      .evaluate = attention_program(evaluate)}};
+    const char *what = gm_market_broker_lacks(&composed, features);
+    gm_program_free(composed.programs.gradient);
+    gm_program_free(composed.programs.evaluate);
+    return what == NULL ? "nothing" : what;
+}
+
+Test(operations, an_old_broker_is_refused_for_those_of_any_program_of_a_job)
+{
+    const uint64_t old = GM_FEATURE_BEST - 1;
+    cr_assert_str_eq(lacks(CAUSAL, CAUSAL, old), "nothing");
+    cr_assert_str_eq(lacks(MASKED, CAUSAL, old), "newer operations for its model");
+    cr_assert_str_eq(lacks(CAUSAL, MASKED, old), "newer operations for its model");
+    cr_assert_str_eq(lacks(PACKED, PACKED, old), "data.packing");
+    cr_assert_str_eq(lacks(MASKED, PACKED, GM_FEATURES_ALL), "nothing");
+}
