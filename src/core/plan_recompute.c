@@ -149,6 +149,17 @@ static int compare_candidates(const void *a, const void *b)
     return x->value < y->value ? -1 : x->value > y->value;
 }
 
+/* Where a branch ends in a norm, as in Gemma and OLMo, the norm's input is saved, and the sums
+   along the residual stream look free. Dropped first, they would join all layers into one group and
+   leave no room in it for anything else. So such a sum is priced with the branch that it ends. */
+static double branch_flops(const struct chooser *c, const struct gm_node *node, gm_value term)
+{
+    const struct gm_node *norm = &c->program->nodes[c->lives[term].first];
+    if (node->op != GM_OP_ADD || norm->op != GM_OP_RMSNORM || c->fates[norm->inputs[0]] != SAVED)
+        return 0;
+    return c->members[c->lives[norm->inputs[0]].first].chain_flops;
+}
+
 static void candidates_find(struct chooser *c)
 {
     for (uint32_t n = 0; n <= c->from->turn && n < c->program->node_count; n++) {
@@ -157,7 +168,8 @@ static void candidates_find(struct chooser *c)
         member->flops = member->chain_flops = (double)gm_node_flops(c->program, node);
         for (uint32_t i = 0; i < node->input_count; i++) {
             if (c->fates[node->inputs[i]] == DROPPED)
-                member->chain_flops += c->members[c->lives[node->inputs[i]].first].chain_flops;
+                member->chain_flops += c->members[c->lives[node->inputs[i]].first].chain_flops +
+                                       branch_flops(c, node, node->inputs[i]);
         }
         for (gm_value v = node->output_first; v < node->output_first + output_count_of(node); v++) {
             if (c->fates[v] != SAVED)

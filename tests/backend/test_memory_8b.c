@@ -44,6 +44,18 @@ Test(memory_8b, it_fits_the_cards_that_people_rent_out)
     }
 }
 
+Test(memory_8b, norms_after_the_branches_leave_checkpoints_too)
+{
+    static const char gemma_12b[] =
+        "{\"model_type\":\"gemma3_text\",\"hidden_size\":3840,\"intermediate_size\":15360,"
+        "\"num_hidden_layers\":48,\"num_attention_heads\":16,\"num_key_value_heads\":8,"
+        "\"sliding_window\":1024}";
+    struct gm_program *program =
+        shape_program(&(struct shape){gemma_12b, 1, 2048, 16, GM_DTYPE_NF4});
+    cr_assert_leq(fit_of(program, 15 * GB, 0).device_bytes, 15 * GB);
+    gm_program_free(program);
+}
+
 Test(memory_8b, a_preference_pair_takes_no_more_than_a_sample_of_its_tokens)
 {
     struct gm_program *program =
