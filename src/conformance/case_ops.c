@@ -564,7 +564,7 @@ const struct gm_case_op gm_case_ops[] = {
     {GM_OP_TOKEN_LOSSES, make_cross_entropy, ULPS(8), true, gm_reference_token_losses, NULL},
     {GM_OP_TOKEN_LOSSES_GRAD, make_token_losses_grad, ULPS(4), false,
      gm_reference_token_losses_grad, NULL},
-    {GM_OP_UNPACK, make_unpack, 0, true, gm_reference_unpack, NULL},
+    {GM_OP_UNPACK, make_unpack, 0, false, gm_reference_unpack, NULL},
     {GM_OP_FIRST_KEYS, make_first_keys, 0, false, gm_reference_first_keys, NULL},
     {GM_OP_ATTENTION, gm_case_make_attention_first, ULPS(16), true, gm_reference_attention,
      "attention_first"},

@@ -19,12 +19,14 @@ static bool is_over_very_many_terms(const struct gm_program *program, gm_value v
     return gm_stages_of(program, gm_stages_behind(program, value)).terms > TERMS_DEAR;
 }
 
-/* Elements in a strip: one where each takes a plane of every sample, or very many terms. */
+/* Elements in a strip: one where each takes a plane of every sample, the checkpoints of a
+   head, or very many terms. */
 static uint32_t strip_elements(const struct gm_program *program, gm_value value)
 {
     const struct gm_node *node = gm_cone_node(program, value);
     bool dear = value >= program->input_count &&
                 (node->op == GM_OP_CONV2D_GRAD_W || node->op == GM_OP_SUM_CHANNELS ||
+                 node->op == GM_OP_DELTA_RULE_GRAD_GATES ||
                  (is_linear(&program->values[value]) && is_over_very_many_terms(program, value)));
     return dear ? 1 : GM_CONE_STRIP_MAX;
 }

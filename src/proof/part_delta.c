@@ -48,9 +48,8 @@ static void set_chunks(struct box *box, uint64_t first, uint64_t last)
 }
 
 /* For an output whose rows are tokens, with heads of `dim` columns. */
-static struct box box_of_tokens(const struct gm_part *part, uint64_t dim)
+static struct box box_of_tokens(const struct gm_part *part, const struct gm_region *w, uint64_t dim)
 {
-    const struct gm_region *w = &part->wanted;
     struct box box = {.z = gm_delta_of(part->node, part->inputs),
                       .heads = range_of(w->col_first, w->col_count, dim),
                       .lines = {0, dim}};
@@ -200,7 +199,7 @@ static struct scan scan_of(const struct gm_part *part)
     const struct gm_delta z = gm_delta_of(part->node, part->inputs);
     const uint64_t all = z.heads * z.key_dim, chunks = gm_delta_chunks(z);
     if (wants_tokens(part)) {
-        const struct box box = box_of_tokens(part, z.value_dim);
+        const struct box box = box_of_tokens(part, w, z.value_dim);
         return (struct scan){box, is_forward(part) ? box.chunks : mirrored(&box), {0, 0}};
     }
     struct scan s = {.box = {.z = z, .heads = {0, z.heads}},
@@ -345,7 +344,7 @@ void gm_part_delta_rule_grad_v(struct gm_part *part)
 static struct box qk_box(const struct gm_part *part)
 {
     const struct gm_delta z = gm_delta_of(part->node, part->inputs);
-    struct box box = box_of_tokens(part, z.key_dim);
+    struct box box = box_of_tokens(part, &part->wanted, z.key_dim);
     box.heads.first *= z.heads / z.key_heads;
     box.heads.end *= z.heads / z.key_heads;
     return box;
@@ -389,9 +388,20 @@ void gm_part_delta_rule_grad_qk(struct gm_part *part)
 
 /* ---- the gradient of the gates ---- */
 
+/* The output is one column. This is the region of the gates that holds what is wanted of it. */
+static struct gm_region gates_wanted(const struct gm_part *part)
+{
+    const struct gm_region *w = &part->wanted;
+    const uint64_t cols = gm_tensor_cols(part->inputs[GATES]);
+    const struct range rows = range_of(w->row_first, w->row_count, cols);
+    return size(rows) == 1 ? (struct gm_region){rows.first, 1, w->row_first % cols, w->row_count}
+                           : gm_part_rows(rows.first, size(rows), cols);
+}
+
 static struct box gates_box(const struct gm_part *part)
 {
-    struct box box = box_of_tokens(part, 1);
+    const struct gm_region wanted = gates_wanted(part);
+    struct box box = box_of_tokens(part, &wanted, 1);
     const uint64_t heads = box.z.heads;
     if (box.heads.first >= heads)
         box.heads = (struct range){box.heads.first - heads, box.heads.end - heads};
@@ -402,7 +412,7 @@ static struct box gates_box(const struct gm_part *part)
 
 static bool wants_decays(const struct gm_part *part)
 {
-    return part->wanted.col_first < part->node->attrs[0];
+    return gates_wanted(part).col_first < part->node->attrs[0];
 }
 
 static void gates_compute(const struct gm_part *part, void *const *slots, void *out)
@@ -420,26 +430,28 @@ static void gates_compute(const struct gm_part *part, void *const *slots, void *
                            slots[GATES], slots[DO], slots[DV], slots[GRAD]);
         }
     }
-    give(part, slots, box.rows.first, out);
+    give(part, slots, box.rows.first * 2 * box.z.heads, out);
 }
 
 /* The tokens before the wanted ones are not opened, and for a beta not those after them either. */
 static void gates_take(struct gm_part *part, const struct box *box, uint32_t slot, uint64_t dim)
 {
-    const struct gm_region *w = &part->wanted;
-    const uint64_t rows = wants_decays(part) ? box->rows.end - w->row_first : w->row_count;
-    const struct gm_region region = {w->row_first, rows, box->heads.first * dim,
+    const struct gm_region w = gates_wanted(part);
+    const uint64_t rows = wants_decays(part) ? box->rows.end - w.row_first : w.row_count;
+    const struct gm_region region = {w.row_first, rows, box->heads.first * dim,
                                      size(box->heads) * dim};
-    gm_part_operand(part, slot, region, w->row_first - box->rows.first, region.col_first);
+    gm_part_operand(part, slot, region, w.row_first - box->rows.first, region.col_first);
 }
 
 void gm_part_delta_rule_grad_gates(struct gm_part *part)
 {
     const struct box box = gates_box(part);
     const struct range rows = {0, box.z.key_dim}, cols = {0, box.z.value_dim};
+    const struct gm_region wanted = gates_wanted(part);
     begin(part, &box, gates_compute);
+    part->shapes[GRAD] = part->shapes[GATES];
     gates_take(part, &box, DV, cols.end);
-    if (part->wanted.col_first + part->wanted.col_count > box.z.heads)
+    if (wanted.col_first + wanted.col_count > box.z.heads)
         gates_take(part, &box, V, cols.end);
     part->flops = size(box.heads) * cols.end * (6 * size(box.rows) + 2 * rows.end);
     if (!wants_decays(part))

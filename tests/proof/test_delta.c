@@ -183,7 +183,7 @@ Test(delta, computes_a_checkpoint_from_earlier_rows_only)
     struct gm_program *program = program_of((struct sizes){200, 2, 1, 24}, false);
     uint32_t own = 0;
     for (gm_value v = program->input_count; v < program->value_count; v++) {
-        for (uint64_t c = 0; program->values[v].rank == 4 && c < value_chunks(program, v); c++) {
+        for (uint64_t c = 0; program->values[v].dims[3] > 1 && c < value_chunks(program, v); c++) {
             struct gm_cone *cone;
             uint32_t count;
             cr_assert_eq(gm_cone_new(program, v, c, &cone, NULL), GM_OK);
@@ -221,7 +221,7 @@ Test(delta, at_8192_tokens_has_tiles_that_can_be_drawn_and_small_proofs)
                                                      &expensive, NULL),
                          GM_OK);
             cr_assert_eq(proof_size_most(&sizes, &tile, &proof_bytes, &piece, NULL), GM_OK);
-            cr_assert_eq(gm_cone_new(program, value, tile.chunk, &cone, NULL), GM_OK);
+            cr_assert_eq(gm_cone_strip_new(program, value, tile.chunk, 0, &cone, NULL), GM_OK);
             (void)fprintf(stderr, "%s.%u: opens %llu bytes, proof of %llu\n", desc->name, j,
                           (unsigned long long)gm_cone_leaf_bytes(cone),
                           (unsigned long long)proof_bytes);

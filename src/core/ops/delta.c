@@ -101,7 +101,9 @@ static enum gm_status infer_grad_gates(const struct gm_op_call *call,
     GM_TRY(want_start(desc, call, HEADS, err));
     GM_TRY(gm_rule_want_desc(desc, call, V, &call->inputs[0], err));
     GM_TRY(gm_rule_want_rank(desc, call, GRAD_STATES, 4, err));
+    /* A column, so that an audit can take a single element: 16 heads would open 4 MB. */
     outputs[0] = call->inputs[GATES];
+    outputs[0].dims[outputs[0].rank++] = 1;
     return want_end(desc, call, call->inputs[GRAD_STATES].dims[2] / call->attrs[HEADS], err);
 }
 
@@ -160,9 +162,12 @@ static enum gm_status differentiate(struct gm_grad *grad, struct gm_error *err)
     }
     inputs[0] = in[V];
     inputs[1] = gm_rule_output(grad, O);
-    if (grad->wanted[GATES])
-        grad->input_gradients[GATES] =
+    if (grad->wanted[GATES]) {
+        struct gm_tensor_desc gates = gm_rule_input_desc(grad, GATES);
+        gm_value column =
             gm_builder_node(grad->builder, GM_OP_DELTA_RULE_GRAD_GATES, 8, inputs, attrs, 0, NULL);
+        grad->input_gradients[GATES] = gm_rule_reshape(grad, column, &gates);
+    }
     return GM_OK;
 }
 

@@ -1,0 +1,73 @@
+/* bench_delta [TOKENS]: processor time of the delta rule's operations on one thread, with the heads
+   of Qwen3.5-9B. It includes copying the tensors to the device and back. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <time.h>
+
+#include "backend/registry.h"
+#include "conformance/case_make.h"
+
+enum { HEADS = 32, KEY_HEADS = 16, DIM = 128, CHUNK = 64, ROUNDS = 3 };
+
+/* Of numbers shift + factor x, with x in [0.25, 4). */
+static void input(struct gm_case *c, uint64_t cols, float factor, float shift)
+{
+    gm_case_input(c, GM_FILL_POSITIVE, 0, DIMS(1, c->seed, cols));
+    float *data = c->inputs[c->input_count - 1].data;
+    for (uint64_t i = 0; data != NULL && i < c->seed * cols; i++)
+        data[i] = shift + factor * data[i];
+}
+
+/* The case's seed is its number of tokens. */
+static void make(struct gm_case *c)
+{
+    const uint64_t values = (uint64_t)HEADS * DIM, keys = (uint64_t)KEY_HEADS * DIM;
+    for (int i = 0; i < 2; i++)
+        input(c, c->op == GM_OP_DELTA_RULE_GRAD_GATES ? values : keys, 0.04f, -0.08f);
+    input(c, values, 1.0f, -2.0f);
+    input(c, (uint64_t)2 * HEADS, -0.05f, c->op == GM_OP_DELTA_RULE ? 0.0f : 1.0f);
+    if (c->op == GM_OP_DELTA_RULE)
+        gm_case_input(c, GM_FILL_SMALL_U32, 1000, DIMS(1, c->seed));
+    for (int i = 0; c->op > GM_OP_DELTA_RULE_GRAD_V && i < 2; i++)
+        input(c, values, 1.0f, -2.0f);
+    for (int i = 0; c->op > GM_OP_DELTA_RULE_GRAD_V && i < 2; i++)
+        gm_case_input(c, GM_FILL_POSITIVE, 0, DIMS(1, (c->seed + CHUNK - 1) / CHUNK, values, DIM));
+    gm_case_attr(c, HEADS);
+    gm_case_attr(c, KEY_HEADS);
+}
+
+static enum gm_status measure(struct gm_device *device, enum gm_op op, uint64_t tokens,
+                              struct gm_error *err)
+{
+    struct gm_case c;
+    double best_ms = 0;
+    enum gm_status status =
+        gm_case_init(&c, &(struct gm_case_op){.op = op, .make = make}, GM_CASE_PLAIN, tokens, err);
+    for (int round = 0; status == GM_OK && round < ROUNDS; round++) {
+        const clock_t start = clock();
+        status = gm_case_run(&c, device, GM_PROFILE_EXACT, err);
+        const double ms = 1e3 * (double)(clock() - start) / CLOCKS_PER_SEC;
+        best_ms = round == 0 || ms < best_ms ? ms : best_ms;
+    }
+    if (status == GM_OK)
+        (void)printf("| `%s` | %.0f ms | %.1f GFLOP/s |\n", gm_op_find(op)->name, best_ms,
+                     (double)gm_program_flops(c.program) / best_ms / 1e6);
+    gm_case_fini(&c);
+    return status;
+}
+
+int main(int argc, char **argv)
+{
+    const uint64_t tokens = argc > 1 ? strtoull(argv[1], NULL, 10) : 2048;
+    struct gm_device *device = NULL;
+    struct gm_error err = {0};
+    enum gm_status status =
+        gm_device_open("cpu", &(struct gm_device_options){.thread_count = 1}, &device, &err);
+    for (int op = GM_OP_DELTA_RULE; status == GM_OK && op <= GM_OP_DELTA_RULE_GRAD_GATES; op++)
+        status = measure(device, (enum gm_op)op, tokens, &err);
+    if (status != GM_OK)
+        (void)fprintf(stderr, "%s\n", err.text);
+    if (device != NULL)
+        device->ops->close(device);
+    return status == GM_OK ? 0 : 1;
+}
