@@ -39,13 +39,12 @@ extern const char gm_model_head_name[]; /* "lm_head.weight" */
 
 struct gm_model {
     const struct gm_model_family *family;
-    const void *config; /* the family's struct */
-    char *config_text;  /* the file's text, to be written beside trained weights */
-    bool tokens;        /* inputs are token ids (B, T); otherwise rows of f32 */
-    uint32_t vocab;     /* tokens: number of ids; else the outputs or classes */
-    uint32_t positions; /* tokens: the longest sequence; else 1 */
-    uint32_t
-        seq_default_max; /* what a job that names no "seq" stays within; 0: no limit of its own */
+    const void *config;       /* the family's struct */
+    char *config_text;        /* the file's text, to be written beside trained weights */
+    bool tokens;              /* inputs are token ids (B, T); otherwise rows of f32 */
+    uint32_t vocab;           /* tokens: number of ids; else the outputs or classes */
+    uint32_t positions;       /* tokens: the longest sequence; else 1 */
+    uint32_t seq_default_max; /* a job that names no "seq" stays within it, unless it is 0 */
     /* Rows hold several samples, and the top bit of x marks the first token of each. No token sees
        another sample, and positions start anew. Set it after loading, before a program is built. */
     bool packed;
