@@ -237,6 +237,28 @@ static bool dpo_play(struct gm_training_setup setup)
     return holds;
 }
 
+/* Attention with first keys: of packed rows, of a sliding window, or of both. */
+static bool masked_play(const char *name, const char *config, bool packed)
+{
+    struct gm_training_setup setup = gm_training_setups[0];
+    struct gm_training training;
+    struct gm_program *program = NULL;
+    setup.config = config;
+    bool holds = gm_training_init(&training, &setup, 1, NULL) == GM_OK;
+    if (holds)
+        training.model->packed = packed;
+    holds = holds && gm_train_grad_program(training.model, 2, 1024, &program, NULL) == GM_OK &&
+            game_play(name, program, 1);
+    gm_program_free(program);
+    gm_training_fini(&training);
+    return holds;
+}
+
+#define MISTRAL(window)                                                                            \
+    "{\"model_type\":\"mistral\",\"hidden_size\":256,\"intermediate_size\":512,"                   \
+    "\"num_hidden_layers\":4,\"num_attention_heads\":4,\"num_key_value_heads\":2,"                 \
+    "\"vocab_size\":1024,\"max_position_embeddings\":1024,\"sliding_window\":" #window "}"
+
 static bool random_play(uint64_t seed)
 {
     const struct gm_program_gen_options options = {
@@ -256,7 +278,9 @@ int main(int argc, char **argv)
 {
     uint64_t programs = argc > 1 ? strtoull(argv[1], NULL, 10) : PROGRAMS_DEFAULT;
     uint64_t seed = argc > 2 ? strtoull(argv[2], NULL, 10) : 1;
-    bool holds = true;
+    bool holds = masked_play("packed", MISTRAL(null), true);
+    holds = masked_play("window", MISTRAL(256), false) && holds;
+    holds = masked_play("packed, window", MISTRAL(256), true) && holds;
     for (uint32_t i = 0; i < PEOPLES_MODELS; i++)
         holds = dpo_play(peoples_model(i)) && holds;
     for (uint32_t i = 0; i < gm_training_setup_count; i++)

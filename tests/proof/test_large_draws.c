@@ -88,12 +88,9 @@ static uint32_t expect_drawable(const struct proof_sizes *sizes, struct gm_audit
     return older;
 }
 
-static void expect_all_drawable(const char *shape, int layers, uint64_t rank,
-                                enum gm_profile profile)
+static void expect_program_drawable(const struct gm_program *program, int layers)
 {
-    struct model m;
     struct proof_sizes sizes;
-    const struct gm_program *program = model_init(&m, shape, layers, rank, profile);
     uint32_t older = 0;
     cr_assert_eq(proof_sizes_init(&sizes, program, NULL), GM_OK);
     for (uint32_t n = 0; n < program->node_count; n++) {
@@ -107,6 +104,13 @@ static void expect_all_drawable(const char *shape, int layers, uint64_t rank,
     /* Old challenges keep their tiles: no dk and dv of the first keys, and no dx of the head. */
     cr_assert_geq(older, 2 * (uint32_t)layers + 2);
     proof_sizes_fini(&sizes);
+}
+
+static void expect_all_drawable(const char *shape, int layers, uint64_t rank,
+                                enum gm_profile profile)
+{
+    struct model m;
+    expect_program_drawable(model_init(&m, shape, layers, rank, profile), layers);
     gm_training_fini(&m.training);
 }
 
@@ -123,6 +127,40 @@ Test(large_draws, reach_every_tile_of_each_family_under_each_profile)
             expect_all_drawable(MODELS[i], 3, 0, profiles[p]);
             expect_all_drawable(MODELS[i], 3, 16, profiles[p]);
         }
+    }
+}
+
+/* Mistral 7B and Gemma 3 12B, whose heads are of 256, have sliding windows. */
+Test(large_draws, reach_every_tile_of_packed_rows_and_fit_an_answer)
+{
+    static const char *const shapes[] = {
+        LLAMA_8B,
+        "\"model_type\":\"mistral\",\"hidden_size\":4096,\"intermediate_size\":14336,"
+        "\"num_attention_heads\":32,\"num_key_value_heads\":8,\"sliding_window\":4096",
+        "\"model_type\":\"gemma3_text\",\"hidden_size\":3840,\"intermediate_size\":15360,"
+        "\"num_attention_heads\":16,\"num_key_value_heads\":8,\"head_dim\":256,"
+        "\"sliding_window\":1024"};
+    for (size_t i = 0; i < sizeof shapes / sizeof *shapes; i++) {
+        struct model m;
+        struct gm_program *program;
+        struct gm_answer_shape shape;
+        struct gm_error err = {.text = ""};
+        (void)model_init(&m, shapes[i], 6, 16, GM_PROFILE_EXACT);
+        m.training.model->packed = true;
+        cr_assert_eq(gm_train_grad_program(m.training.model, 1, TOKENS, &program, &err), GM_OK,
+                     "%s", err.text);
+        expect_program_drawable(program, 6);
+        const struct gm_challenge_token challenge = {
+            .kind = GM_CHALLENGE_TILES, .draw = GM_CHALLENGE_BY_OUTPUTS, .samples = 32};
+        const struct gm_attestation attestation = {0};
+        const struct gm_audit_case audit = {.program = program,
+                                            .task = &(struct gm_task){.iterations = 1},
+                                            .attestation = &attestation,
+                                            .challenge = &challenge};
+        cr_assert_eq(gm_answer_shape_init(&shape, &audit, &err), GM_OK, "%s", err.text);
+        gm_answer_shape_fini(&shape);
+        gm_program_free(program);
+        gm_training_fini(&m.training);
     }
 }
 
