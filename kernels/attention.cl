@@ -46,8 +46,8 @@ GM_FN float gm_attention_score(GM_GLOBAL const float *q, GM_GLOBAL const float *
 
 /* What the kernels take besides their tensors, and hand on. */
 #define GM_ATTENTION_SHAPE                                                                         \
-    gm_u64 t_count, gm_u64 heads, gm_u64 kv_heads, gm_u64 head_dim, gm_u32 causal, float scale, \
- GM_GLOBAL const gm_u32 *first
+    gm_u64 t_count, gm_u64 heads, gm_u64 kv_heads, gm_u64 head_dim, gm_u32 causal, float scale,    \
+        GM_GLOBAL const gm_u32 *first
 #define GM_ATTENTION_GIVEN t_count, heads, kv_heads, head_dim, causal, scale, first
 
 /* m and l (B, H, T). Item: (query, batch * heads + head). */
@@ -376,7 +376,8 @@ GM_KERNEL void gm_k_attention_next_scores(gm_u64 count, GM_GLOBAL const float *q
                                           GM_GLOBAL const gm_u32 *positions,
                                           GM_GLOBAL float *scores, gm_u64 room, gm_u64 t_count,
                                           gm_u64 heads, gm_u64 kv_heads, gm_u64 head_dim,
-float scale, GM_GLOBAL const gm_u32 *first, gm_u32 causal GM_ITEM_PARAMS)
+                                          float scale, GM_GLOBAL const gm_u32 *first,
+                                          gm_u32 causal GM_ITEM_PARAMS)
 {
     gm_u64 key = GM_ID(0);
     gm_u64 query = GM_ID(1) % t_count;
@@ -400,13 +401,16 @@ float scale, GM_GLOBAL const gm_u32 *first, gm_u32 causal GM_ITEM_PARAMS)
 /* exp(s - m) in place of the scores, and their sums. Item: (batch * heads + head) * T + query. */
 GM_KERNEL void gm_k_attention_next_weights(gm_u64 count, GM_GLOBAL const gm_u32 *positions,
                                            GM_GLOBAL float *scores, GM_GLOBAL float *l, gm_u64 room,
-                                           gm_u64 t_count, gm_u64 heads, GM_GLOBAL const gm_u32 *first, gm_u32 causal GM_ITEM_PARAMS)
+                                           gm_u64 t_count, gm_u64 heads,
+                                           GM_GLOBAL const gm_u32 *first,
+                                           gm_u32 causal GM_ITEM_PARAMS)
 {
     gm_u64 item = GM_ID(0);
     if (item >= count)
         return;
     gm_u64 keys = gm_attention_past(positions, room) + item % t_count + 1;
-    gm_u64 from = gm_attention_first(first, item / t_count / heads * (room + t_count), keys - 1, causal);
+    gm_u64 from =
+        gm_attention_first(first, item / t_count / heads * (room + t_count), keys - 1, causal);
     GM_GLOBAL float *s = scores + item * (room + t_count);
     float best = s[from];
     for (gm_u64 j = from + 1; j < keys; j++)
@@ -428,7 +432,8 @@ GM_KERNEL void gm_k_attention_next(gm_u64 count, GM_GLOBAL const float *v,
                                    GM_GLOBAL const float *past_v, GM_GLOBAL const gm_u32 *positions,
                                    GM_GLOBAL const float *weights, GM_GLOBAL const float *l,
                                    GM_GLOBAL float *o, gm_u64 room, gm_u64 t_count, gm_u64 heads,
-                                   gm_u64 kv_heads, gm_u64 head_dim, GM_GLOBAL const gm_u32 *first, gm_u32 causal GM_ITEM_PARAMS)
+                                   gm_u64 kv_heads, gm_u64 head_dim, GM_GLOBAL const gm_u32 *first,
+                                   gm_u32 causal GM_ITEM_PARAMS)
 {
     if (GM_ID(0) >= count)
         return;

@@ -116,7 +116,8 @@ static void expect_gradient(struct gradient_test *t, uint32_t g)
     enum { ELEMENTS = 25 };
     uint32_t input = t->wanted[g];
     uint64_t count = gm_tensor_count(&t->c.inputs[input].desc);
-    double greatest = 1e-3;
+    /* Where every query sees only itself, dq and dk are the rounding left of terms that cancel. */
+    double greatest = gm_node_has_first(&t->c.program->nodes[0]) ? 0.1 : 1e-3;
     for (uint64_t i = 0; i < count; i++)
         greatest = fmax(greatest, fabs(gm_tensor_element(&t->gradients[g], i)));
     for (uint32_t n = 0; n < ELEMENTS; n++) {

@@ -255,16 +255,16 @@ Test(encode, what_is_wrong_with_a_strangers_program_is_said)
     cr_assert_str_eq(
         gm_hash_hex(text_of_name, &name), /* docs/internals/format-program.md; by b3sum */
         "47e879b17dcaa5d13581e3afcc0e2c37a1e49637c388b46807227344e6fdd712");
-    /* operation 111 is none */
+    /* operation 76 is none */
     cr_assert_str_eq(refusal(HEAD "04"
                                   "81"
                                   "85"
-                                  "186f"
+                                  "184c"
                                   "8100"
                                   "80"
                                   "80"
                                   "01" TAIL),
-                     "program: operation 0: unknown operation 111");
+                     "program: operation 0: unknown operation 76");
     /* relu of its own result */
     cr_assert_str_eq(refusal(HEAD "04"
                                   "81"

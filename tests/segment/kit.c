@@ -52,20 +52,23 @@ static void text_write(const struct kit_job *job, const char *name, const char *
 
 static void files_write(const struct kit_job *job, struct kit_shape shape)
 {
-    char text[20000];
+    char text[20000], family[64] = "\"model_type\": \"llama\"";
     uint32_t word = 1;
     for (size_t i = 0; i < sizeof text; i++) {
         word = word * 1664525u + 1013904223u;
         text[i] = (char)(' ' + (word >> 16) % 90);
     }
     gm_folder_write(&job->folder, "text.txt", text, sizeof text);
+    if (shape.window > 0)
+        (void)snprintf(family, sizeof family, "\"model_type\": \"mistral\", \"sliding_window\": %d",
+                       shape.window);
     if (shape.adapter)
         (void)snprintf(
             text, sizeof text,
-            "{\"model_type\": \"llama\", \"num_hidden_layers\": %d, \"hidden_size\": %d,"
+            "{%s, \"num_hidden_layers\": %d, \"hidden_size\": %d,"
             " \"intermediate_size\": %d, \"num_attention_heads\": 2, \"vocab_size\": 256,"
             " \"num_key_value_heads\": 1, \"max_position_embeddings\": %d}",
-            shape.layers, shape.width, 2 * shape.width, shape.seq);
+            family, shape.layers, shape.width, 2 * shape.width, shape.seq);
     else
         (void)snprintf(text, sizeof text,
                        "{\"model_type\": \"gpt2\", \"n_layer\": %d, \"n_embd\": %d, \"n_head\": 2,"
@@ -135,7 +138,8 @@ void kit_job_open(struct kit_job *job, struct kit_shape shape)
     struct gm_device *device = device_open();
     struct gm_hash name;
     if (shape.width == 0)
-        shape = (struct kit_shape){shape.shards, shape.eval_every, shape.adapter, 32, 1, 16};
+        shape = (struct kit_shape){shape.shards, shape.eval_every, shape.adapter, 32, 1,
+                                   16,           shape.window};
     *job = (struct kit_job){.folder = gm_folder_new(), .recipe = &job->composed.recipe};
     files_write(job, shape);
     MUST(gm_blob_store_open(gm_folder_path(&job->folder, "blobs"), 0, &job->store, &kit_err));

@@ -22,6 +22,7 @@ struct kit_shape {
     int eval_every;         /* 0: there is no validation data */
     bool adapter;           /* on a Llama; otherwise all of a GPT-2 is trained */
     int width, layers, seq; /* 0: tiny */
+    int window;             /* of an adapter's base: keys that a query sees; 0: all */
 };
 
 struct kit_job {

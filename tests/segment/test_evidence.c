@@ -242,6 +242,18 @@ Test(evidence, a_challenge_beyond_the_limits_does_not_hide_the_others)
 
 /* ---- lies ---- */
 
+Test(evidence, a_sliding_window_is_right_and_a_lie_under_it_is_proven)
+{
+    const struct kit_shape shape = {.shards = 1, .adapter = true, .window = 5};
+    struct kit_query q;
+    for (int lies = 0; lies < 2; lies++) {
+        begin(shape, lies ? GM_LIE_DEEP : GM_LIE_NONE, 2);
+        full_set_init(&q, 1, 0);
+        cr_assert_eq(outcome_of(&q), lies ? GM_AUDIT_WRONG : GM_AUDIT_RIGHT, "%s", q.result.text);
+        end();
+    }
+}
+
 Test(evidence, lies_about_every_task_give_fraud_proofs)
 {
     static const enum gm_lie lies[] = {GM_LIE_SCALED,    GM_LIE_ZERO, GM_LIE_RANDOM,
