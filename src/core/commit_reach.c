@@ -252,6 +252,29 @@ bool gm_reach_is_elementwise(enum gm_op op)
     }
 }
 
+/* Operations on tokens' positions, and all that are elementwise. */
+static struct gm_reach_need by_position(const struct gm_node *node, enum gm_reach reach,
+                                        uint32_t slot)
+{
+    switch (node->op) {
+    case GM_OP_UNPACK:
+    case GM_OP_FIRST_KEYS:
+        return slot == 0 ? once(reach == GM_REACH_TILE ? GM_REACH_ROWS : GM_REACH_WHOLE) : NOTHING;
+    case GM_OP_PADDING:
+        return slot == 0 ? once(reach) : slot == 1 ? number_per_row(reach) : NOTHING;
+    case GM_OP_ROPE_ANGLES:
+        return slot == 0 ? number_per_row(reach) : NOTHING;
+    case GM_OP_ATTENTION_NEXT:
+        return slot < node->input_count ? once(GM_REACH_WHOLE) : NOTHING;
+    case GM_OP_ROPE:
+        return slot > 0 || reach == GM_REACH_ROWS || reach == GM_REACH_WHOLE
+                   ? once(slot < node->input_count ? reach : GM_REACH_NONE)
+                   : times(reach, 2);
+    default: /* elementwise, or close to it */
+        return slot < node->input_count ? once(reach) : NOTHING;
+    }
+}
+
 struct gm_reach_need gm_reach_need(const struct gm_program *program, const struct gm_node *node,
                                    uint32_t output, enum gm_reach reach, uint32_t slot)
 {
@@ -304,19 +327,6 @@ struct gm_reach_need gm_reach_need(const struct gm_program *program, const struc
     case GM_OP_LAYERNORM_GRAD_W:
     case GM_OP_RMSNORM_GRAD_W:
         return norm_grad_w(node, reach, slot);
-    case GM_OP_UNPACK:
-    case GM_OP_FIRST_KEYS:
-        return slot == 0 ? once(reach == GM_REACH_TILE ? GM_REACH_ROWS : GM_REACH_WHOLE) : NOTHING;
-    case GM_OP_PADDING:
-        return slot == 0 ? once(reach) : slot == 1 ? number_per_row(reach) : NOTHING;
-    case GM_OP_ROPE_ANGLES:
-        return slot == 0 ? number_per_row(reach) : NOTHING;
-    case GM_OP_ATTENTION_NEXT:
-        return slot < node->input_count ? once(GM_REACH_WHOLE) : NOTHING;
-    case GM_OP_ROPE:
-        return slot > 0 || reach == GM_REACH_ROWS || reach == GM_REACH_WHOLE
-                   ? once(slot < node->input_count ? reach : GM_REACH_NONE)
-                   : times(reach, 2);
     case GM_OP_CROSS_ENTROPY:
         return cross_entropy(node, output, reach, slot);
     case GM_OP_TOKEN_LOSSES:
@@ -326,8 +336,8 @@ struct gm_reach_need gm_reach_need(const struct gm_program *program, const struc
         return slot < node->input_count ? cross_entropy_grad(node, reach, slot) : NOTHING;
     case GM_OP_MAX_POOL2D:
         return slot == 0 ? times(reach, node->attrs[0] * node->attrs[1]) : NOTHING;
-    default: /* elementwise, or close to it */
-        return slot < node->input_count ? once(reach) : NOTHING;
+    default:
+        return by_position(node, reach, slot);
     }
 }
 
