@@ -214,6 +214,8 @@ enum gm_status gm_model_files_open_with(const char *folder, const char *template
     if (status == GM_OK)
         status = json_read(folder, "generation_config.json", &use, err);
     if (status == GM_OK) {
+        gm_tokenizer_fit(out->tokenizer,
+                         (uint32_t)json_integer_value(json_object_get(model, "vocab_size")));
         end_find(out, config, model, use);
         status = chat_find(folder, template_path, config, out, err);
     }

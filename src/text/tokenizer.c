@@ -4,6 +4,8 @@
 #include "text/tokenizer_state.h"
 #include "text/unicode.h"
 
+static const char image_token[] = "<image_soft_token>";
+
 /* Where offsets of a text come to lie, for gm_tokenizer_places. */
 struct places {
     const uint8_t *text;
@@ -136,6 +138,8 @@ static enum gm_status added_put(struct encode *encode, uint32_t id, struct gm_by
         places_take(places, start + name.size_bytes);
         return GM_OK;
     }
+    if (id >= encode->tokenizer->token_count)
+        return GM_UNSUPPORTED;
     uint8_t *out = gm_buf_extend(encode->ids, sizeof id);
     if (out == NULL)
         return encode->ids->status;
@@ -256,6 +260,8 @@ enum gm_status gm_tokenizer_encode(const struct gm_tokenizer *tokenizer, struct 
     gm_bpe_room_fini(&encode.room);
     if (status == GM_INVALID)
         return gm_error_set(err, status, "not valid UTF-8");
+    if (status == GM_UNSUPPORTED)
+        return gm_error_set(err, status, "has %s, but the model has no such token", image_token);
     return status == GM_OK
                ? GM_OK
                : gm_error_set(err, status, "%zu bytes of text need more memory", text.size_bytes);
@@ -365,6 +371,12 @@ size_t gm_tokenizer_part(const struct gm_tokenizer *tokenizer, struct gm_bytes t
 uint32_t gm_tokenizer_vocab(const struct gm_tokenizer *tokenizer)
 {
     return tokenizer->token_count;
+}
+
+void gm_tokenizer_fit(struct gm_tokenizer *tokenizer, uint32_t rows)
+{
+    if (tokenizer->token_count == rows + 1 && gm_tokenizer_find(tokenizer, image_token) == rows)
+        tokenizer->token_count = rows;
 }
 
 struct gm_bytes gm_tokenizer_text(const struct gm_tokenizer *tokenizer, uint32_t id)

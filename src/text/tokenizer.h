@@ -35,6 +35,9 @@ size_t gm_tokenizer_part(const struct gm_tokenizer *tokenizer, struct gm_bytes t
 
 /* One more than the largest id. */
 uint32_t gm_tokenizer_vocab(const struct gm_tokenizer *tokenizer);
+/* Gemma 3's text-only models have a row for every token but the last, which stands for images. For
+   such a model that token is taken out, and texts that have it are refused. */
+void gm_tokenizer_fit(struct gm_tokenizer *tokenizer, uint32_t rows);
 /* The bytes that a token stands for, perhaps a part of a character; empty for ids without one. */
 struct gm_bytes gm_tokenizer_text(const struct gm_tokenizer *tokenizer, uint32_t id);
 /* Stands for no text, but for something about it: its beginning, its end, who speaks. */

@@ -395,13 +395,24 @@ static enum gm_status added_read(struct load *load, const json_t *object)
     return status == GM_OK ? added_check(load, added, id) : broken(load, "not enough memory");
 }
 
+static bool is_blank(struct gm_bytes text)
+{
+    size_t size = 0;
+    while (size < text.size_bytes && text.data[size] == ' ')
+        size++;
+    return size > 0 && size == text.size_bytes;
+}
+
 static void texts_note(struct gm_tokenizer *t, const struct gm_vocab *names)
 {
     for (size_t i = 0; i < names->place_count; i++) {
         const struct gm_vocab_entry *name = &names->places[i];
-        if (name->value != GM_VOCAB_ENTRY_NONE)
-            t->tokens[name->value].text =
-                (struct gm_bytes){names->text.data + name->at, name->size};
+        if (name->value == GM_VOCAB_ENTRY_NONE)
+            continue;
+        /* Gemma's added tokens include runs of the mark for spaces, which merges make, too. */
+        struct gm_bytes *text = &t->tokens[name->value].text;
+        if (!t->spaces || names != &t->added[0].names || !is_blank(*text))
+            *text = (struct gm_bytes){names->text.data + name->at, name->size};
     }
 }
 

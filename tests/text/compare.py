@@ -76,11 +76,13 @@ def published():
         "decoder": decoder,
     }
     split = {"type": "Split", "pattern": {"String": " "}, "behavior": "MergedWithPrevious"}
-    files["gemma"] = family("mistral", [(">" + MARK, "</"), ("<", "/"), (">", MARK)]) | {
+    files["gemma"] = family("mistral", [(">" + MARK, "</"), ("<", "/"), (">", MARK), (MARK, MARK)]) | {
         "normalizer": replace,
         "pre_tokenizer": {**split, "invert": False},
         "decoder": decoder,
     }
+    vocab, added = files["gemma"]["model"]["vocab"], files["gemma"]["added_tokens"]
+    added.append({**added[0], "id": vocab[2 * MARK], "content": 2 * MARK, "special": False})
     return files
 
 

@@ -5,7 +5,6 @@ compare_chat.py CHAT_TOKENS FOLDER [MODEL_FOLDER END_OF_TURN]...
 The templates are trl's copies. The vocabularies are small, with each family's steps and flags.
 """
 
-import datetime
 import importlib.util
 import json
 import pathlib
@@ -13,9 +12,9 @@ import subprocess
 import sys
 
 import compare
+import compare_jinja
 from transformers import AutoTokenizer, TokenizersBackend
 
-TODAY = datetime.date(2024, 7, 26)  # for templates, in every job
 IM = ["<|im_end|>", "<|endoftext|>", "<|im_start|>"]
 PHI = ["<|end|>", "<|endoftext|>", "<|user|>", "<|assistant|>", "<|system|>"]
 # template, tokenizer, added tokens (the end of a turn, the end of a text, others), their flags
@@ -30,7 +29,7 @@ FAMILIES = [
     ("qwen3_5_nothink", "qwen3_5", [*IM, "<think>", "</think>"], []),
 ]
 ASKED = ["Is QUESTION's the light on?", " QUESTION two\n"]
-ANSWERS = ["It's on: 1234 水.", "No, <b> </b> it isn't"]
+ANSWERS = ["It's on: 1234 水.", "No,  <b> </b> it isn't"]
 TURNS = [
     {"role": role, "content": text}
     for pair in zip(ASKED, ANSWERS)
@@ -43,7 +42,7 @@ def model_write(folder, template, kind, names, flags):
     file = compare.published()[kind]
     first = len(file["model"]["vocab"])
     plain = file["added_tokens"][0]
-    file["added_tokens"] = [
+    file["added_tokens"] = [token for token in file["added_tokens"] if token["id"] < first] + [
         {**plain, "id": first + i, "content": name, **dict.fromkeys(flags, True)}
         for i, name in enumerate(names)
     ]
@@ -63,7 +62,7 @@ def faults(program, folder, ends):
     if theirs.convert_ids_to_tokens(int(stop)) != ends[-1]:
         yield f"stops at {stop}"
     for chat, line in zip(CHATS, lines, strict=True):
-        wanted = theirs.apply_chat_template(chat, strftime_now=TODAY.strftime)["input_ids"]
+        wanted = theirs.apply_chat_template(chat)["input_ids"]
         if list(map(int, line.split())) != wanted:
             yield f"other ids for {len(chat)} messages"
         learned = theirs.decode([int(i) for i in line.split() if i[0] == "+"])

@@ -126,3 +126,23 @@ Test(added_tokens, beyond_the_limits_are_refused)
     cr_assert_eq(tokenizer_make(names_make(8193, NAME_MAX_BYTES), &tokenizer, &err), GM_LIMIT);
     cr_assert_not_null(strstr(err.text, "the limit of 8 MiB in all"), "%s", err.text);
 }
+
+Test(added_tokens, an_image_token_without_a_row_is_refused_only_in_texts)
+{
+    const struct gm_bytes text = {(const uint8_t *)"ab<image_soft_token>", 20};
+    struct gm_error err = {0};
+    struct gm_tokenizer *tokenizer;
+    struct gm_buf ids;
+    gm_buf_init(&ids, 1024);
+    cr_assert_eq(tokenizer_make(json_pack("[ss]", "ab", "<image_soft_token>"), &tokenizer, &err),
+                 GM_OK);
+    gm_tokenizer_fit(tokenizer, FIRST_ID);
+    cr_assert_eq(gm_tokenizer_encode(tokenizer, text, true, &ids, &err), GM_OK);
+    gm_tokenizer_fit(tokenizer, FIRST_ID + 1);
+    cr_assert_eq(gm_tokenizer_vocab(tokenizer), FIRST_ID + 1);
+    cr_assert_eq(gm_tokenizer_encode(tokenizer, (struct gm_bytes){text.data, 5}, true, &ids, &err),
+                 GM_OK);
+    cr_assert_eq(gm_tokenizer_encode(tokenizer, text, true, &ids, &err), GM_UNSUPPORTED);
+    gm_buf_fini(&ids);
+    gm_tokenizer_free(tokenizer);
+}
