@@ -60,6 +60,15 @@ const struct gm_training_setup gm_training_setups[] = {
      .batch = 2,
      .seq = 21,
      .update = {ADAMW, .schedule = {.kind = GM_SCHEDULE_CONSTANT, .total_steps = 12}}},
+    {.name = "qwen3_5",
+     .config = "{\"model_type\":\"qwen3_5_text\",\"vocab_size\":61,\"hidden_size\":24,"
+               "\"intermediate_size\":40,\"num_hidden_layers\":2,\"full_attention_interval\":2,"
+               "\"num_attention_heads\":2,\"num_key_value_heads\":1,\"head_dim\":16,"
+               "\"linear_num_key_heads\":2,\"linear_num_value_heads\":4,"
+               "\"linear_key_head_dim\":12,\"linear_value_head_dim\":10,\"initializer_range\":0.1}",
+     .batch = 1,
+     .seq = 70,
+     .update = {ADAMW, .schedule = {.kind = GM_SCHEDULE_CONSTANT, .total_steps = 12}}},
 };
 
 const uint32_t gm_training_setup_count = sizeof gm_training_setups / sizeof *gm_training_setups;

@@ -8,5 +8,5 @@ gm_library(NAME gm_model FOLDER model
           families/rotary_config.c
           families/net.c
           adapter_ends.c
-          wrapper.c
+          wrapper.c families/qwen35.c
   DEPENDS gm_base gm_trust gm_hub gm_core gm_kernels PkgConfig::JANSSON)

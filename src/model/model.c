@@ -10,10 +10,10 @@
 #include "model/families/family.h"
 
 static const struct gm_model_family *const families[] = {
-    &gm_family_gpt2,  &gm_family_llama,   &gm_family_mistral, &gm_family_qwen2,
-    &gm_family_qwen3, &gm_family_smollm3, &gm_family_gemma3,  &gm_family_gemma3_text,
-    &gm_family_phi3,  &gm_family_olmo2,   &gm_family_olmo3,   &gm_family_granite,
-    &gm_family_mlp,   &gm_family_convnet,
+    &gm_family_gpt2,    &gm_family_llama,        &gm_family_mistral, &gm_family_qwen2,
+    &gm_family_qwen3,   &gm_family_smollm3,      &gm_family_gemma3,  &gm_family_gemma3_text,
+    &gm_family_phi3,    &gm_family_olmo2,        &gm_family_olmo3,   &gm_family_granite,
+    &gm_family_qwen3_5, &gm_family_qwen3_5_text, &gm_family_mlp,     &gm_family_convnet,
 };
 enum { FAMILY_COUNT = sizeof families / sizeof *families };
 

@@ -8,6 +8,9 @@
     "\"max_position_embeddings\":2048"
 #define FAMILY(type, rest) ("{\"model_type\":\"" type "\"," FAMILY_SHAPE rest "}")
 #define FAMILY_WINDOW      ",\"sliding_window\":4"
+#define FAMILY_DELTA                                                                               \
+    ",\"head_dim\":8,\"full_attention_interval\":2,\"linear_num_key_heads\":2,"                    \
+    "\"linear_num_value_heads\":4,\"linear_key_head_dim\":6,\"linear_value_head_dim\":5"
 
 static const char *const family_configs[] = {
     ("{\"model_type\":\"gpt2\",\"n_layer\":2,\"n_head\":2,\"n_embd\":12,\"n_positions\":64,"
@@ -32,6 +35,8 @@ static const char *const family_configs[] = {
                                   "\"rope_scaling\":{\"rope_type\":\"yarn\",\"factor\":8}"),
     FAMILY("granite", ",\"embedding_multiplier\":3,\"attention_multiplier\":0.3,"
                       "\"residual_multiplier\":0.22,\"logits_scaling\":5"),
+    FAMILY("qwen3_5_text", FAMILY_DELTA),
+    ("{\"model_type\":\"qwen3_5\",\"text_config\":{" FAMILY_SHAPE FAMILY_DELTA "}}"),
 };
 enum { FAMILY_CONFIGS = sizeof family_configs / sizeof *family_configs };
 

@@ -16,7 +16,7 @@
 #define PHI3  "\"model_type\":\"phi3\"" LLAMA_SHAPE
 #define TYPES                                                                                      \
     "gpt2, llama, mistral, qwen2, qwen3, smollm3, gemma3, gemma3_text, phi3, olmo2, olmo3, "       \
-    "granite, gradmill-mlp or gradmill-convnet"
+    "granite, qwen3_5, qwen3_5_text, gradmill-mlp or gradmill-convnet"
 #define CONVNET                                                                                    \
     "\"model_type\":\"gradmill-convnet\",\"input\":[1,9,9],\"channels\":[3,4],"                    \
     "\"outputs\":5"
@@ -147,6 +147,10 @@ Test(config, what_cannot_be_computed_is_refused_by_name)
         const char *text, *message;
     } cases[] = {
         {"{}", "config.json:1: model_type: is missing (expected " TYPES ")"},
+        {"{\"model_type\":\"qwen3_5_moe\"}",
+         "config.json:1: model_type: \"qwen3_5_moe\" is not supported (expected " TYPES ")"},
+        {"{\"model_type\":\"qwen3_5_text\",\"linear_num_key_heads\":5}",
+         "config.json:1: linear_num_key_heads: 5 does not divide linear_num_value_heads, 32"},
         {"{\"model_type\":\"bert\"}",
          "config.json:1: model_type: \"bert\" is not supported (expected " TYPES ")"},
         {"{\"model_type\":\"olmo2\",\"hidden_size\":12}",

@@ -40,8 +40,9 @@ static void story_open(struct story *s, const char *config, uint64_t room)
     for (uint64_t i = 0; i < room; i++)
         s->tokens[i] = (uint32_t)(i * i % 17);
     for (uint32_t i = 0; i < 2 * s->model->kept_count; i++) {
-        s->kept[i] = gm_mem_new(room * s->model->kept_cols, sizeof(float));
-        for (uint64_t j = 0; j < room * s->model->kept_cols; j++)
+        const struct gm_tensor_desc desc = gm_train_past_desc(s->model, i, room);
+        s->kept[i] = gm_mem_new(gm_tensor_count(&desc), sizeof(float));
+        for (uint64_t j = 0; j < gm_tensor_count(&desc); j++)
             s->kept[i][j] = NAN; /* of rows that are not there yet nothing may be read */
     }
 }
@@ -78,8 +79,12 @@ static void go_on(struct story *s, uint64_t first, uint64_t count, float *logits
     void **outputs = run_outputs_new(program);
     run_program(s->device, program, 0, 0, inputs, outputs);
     memcpy(logits, outputs[2 * layers], count * s->model->vocab * sizeof *logits);
-    for (uint32_t i = 0; i < 2 * layers; i++)
-        memcpy(s->kept[i] + first * row, outputs[i], count * row * sizeof(float));
+    for (uint32_t i = 0; i < 2 * layers; i++) {
+        if (s->model->stateful[i / 2])
+            memcpy(s->kept[i], outputs[i], gm_tensor_size_bytes(&s->model->state[i % 2]));
+        else
+            memcpy(s->kept[i] + first * row, outputs[i], count * row * sizeof(float));
+    }
     run_tensors_free(outputs, program->output_count);
     gm_mem_free(positions);
     gm_mem_free(inputs);
@@ -125,4 +130,10 @@ Test(next, a_long_past_is_cut_where_the_whole_sequence_is)
 {
     expect_same_bits(FAMILY("llama", ""), 1019, 1030);
     expect_same_bits(FAMILY("mistral", ",\"sliding_window\":9"), 1019, 1030);
+}
+
+/* The delta rule goes in chunks of 64 tokens. */
+Test(next, a_kept_state_crosses_a_chunk_as_the_whole_sequence_does)
+{
+    expect_same_bits(FAMILY("qwen3_5_text", FAMILY_DELTA), 62, 70);
 }

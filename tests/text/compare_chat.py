@@ -78,6 +78,7 @@ def faults(program, folder, ends):
 
 
 def main(program, folder, *models):
+    compare_jinja.reference.datetime = compare_jinja.FixedDate
     found = {name: list(faults(program, name, [end])) for name, end in zip(models[::2], models[1::2])}
     for template, kind, names, flags in FAMILIES:
         model_write(pathlib.Path(folder), template, kind, names, flags)
