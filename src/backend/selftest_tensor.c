@@ -47,7 +47,7 @@ static const struct attention ATTENTIONS[] = {
     {.t_count = 150, .heads = 2, .kv_heads = 1, .head_dim = 64},
     {.t_count = 70, .heads = 1, .kv_heads = 1, .head_dim = 64, .infinite = true},
     {.t_count = 70, .heads = 1, .kv_heads = 1, .head_dim = 104}, /* two panels */
-    {.t_count = 30, .heads = 1, .kv_heads = 1, .head_dim = 200}, /* four */
+    {.t_count = 66, .heads = 1, .kv_heads = 1, .head_dim = 136}, /* three, in two tiles */
     {.t_count = 200, .heads = 1, .kv_heads = 1, .head_dim = 8, .infinite = true, .first = true},
 };
 

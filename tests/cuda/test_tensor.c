@@ -107,16 +107,6 @@ Test(cuda_tensor, convolutions_of_hopper_and_blackwell_are_exact)
     expect_convolutions("90", GM_PROFILE_TENSOR25);
 }
 
-/* test_tensor_attention.c has shapes of its own choice. */
-Test(cuda_tensor, the_suites_attention_with_first_keys_is_exact)
-{
-    struct gm_device *device = open_of("86", GM_PROFILE_TENSOR24);
-    expect_exact(device, GM_PROFILE_TENSOR24, "attention_first");
-    expect_exact(device, GM_PROFILE_TENSOR24, "attention_grad_first");
-    cr_assert_gt(cuda_counter("gm_k_tensor_attention_ends"), 0);
-    device->ops->close(device);
-}
-
 Test(cuda_tensor, quantized_weights_are_exact_on_tensor_cores_and_beside_them)
 {
     struct gm_device *device = open_of("89", GM_PROFILE_TENSOR24);

@@ -161,13 +161,13 @@ static void expect_exact(struct devices d, const struct shape *s, struct trial t
                  "%s", err.text);
     cr_assert_eq(gm_host_run(d.cuda, program, GM_PROFILE_EXACT, &args, in, got, &err), status, "%s",
                  err.text);
-    cr_expect_eq(launches(s->head_dim) - before, trial.gradients ? 3 : 1);
+    cr_assert_eq(launches(s->head_dim) - before, trial.gradients ? 3 : 1);
     for (uint32_t j = 0; j < program->output_count; j++) {
         const uint32_t *x = want[j].data, *y = got[j].data;
         uint64_t count = gm_tensor_count(&want[j].desc), differing = 0;
         for (uint64_t i = 0; i < count; i++)
             differing += x[i] != y[i];
-        cr_expect_eq(differing, 0,
+        cr_assert_eq(differing, 0,
                      "T %llu, head of %llu, mask %d, infinite %u, %s: %llu of %llu values differ",
                      (unsigned long long)s->t_count, (unsigned long long)s->head_dim, (int)s->mask,
                      trial.infinite, program->outputs[j].name, (unsigned long long)differing,
@@ -281,8 +281,8 @@ Test(cuda_tensor_attention, plans_count_scratch_memory_that_is_linear_in_the_len
     cr_assert_eq(gm_exec_plan(d.cuda, program, GM_PROFILE_EXACT, GM_TRACE_NONE, UINT64_MAX, &plan,
                               &memory, &err),
                  GM_OK, "%s", err.text);
-    cr_expect_gt(memory.overhead_bytes, scratch_bytes);
-    cr_expect_lt(memory.overhead_bytes, scratch_bytes + q_bytes / 100);
+    cr_assert_gt(memory.overhead_bytes, scratch_bytes);
+    cr_assert_lt(memory.overhead_bytes, scratch_bytes + q_bytes / 100);
     gm_plan_free(plan);
     gm_program_free(program);
     devices_close(d);
