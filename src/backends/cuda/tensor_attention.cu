@@ -143,12 +143,10 @@ static __device__ __forceinline__ void gm_ta_forward(const gm_ta_args &x, float 
     const gm_ta_head<float> y = gm_ta_result(o, x, p);
     const gm_ta_keys of = {gm_ta_operand(x.k, x, p.batch, x.kv_heads, p.kv_head),
                            gm_ta_operand(x.v, x, p.batch, x.kv_heads, p.kv_head),
-                           gm_ta_sight_of(x, p),
-                           x.scale};
+                           gm_ta_sight_of(x, p), x.scale};
     gm_u32 queries[PANELS][GM_AT_STEPS][4];
     float total[GM_AT_COLUMNS][4], best[2], sum[2];
-    gm_ta_left<PANELS>(queries, gm_ta_operand(x.q, x, p.batch, x.heads, p.head),
-                       p.first);
+    gm_ta_left<PANELS>(queries, gm_ta_operand(x.q, x, p.batch, x.heads, p.head), p.first);
     gm_ta_best<PANELS>(best, queries, of, stages);
     gm_ta_values<PANELS>(total, sum, best, queries, of, stages, panel);
     GM_UNROLL
@@ -170,15 +168,15 @@ static __device__ __forceinline__ void gm_ta_forward(const gm_ta_args &x, float 
     }
 }
 
-#define GM_TA_FORWARD(name, panels) \
-    GM_GROUP_KERNEL(256) \
-    void gm_k_##name(const gm_half *q, const gm_half *k, const gm_half *v, float *m, float *l, \
-                     float *o, const gm_u32 *first, gm_u32 t_count, gm_u32 heads, gm_u32 kv_heads, gm_u32 dims, \
-                     gm_u32 causal, float scale GM_GROUP_PARAMS) \
-    { \
-        const gm_ta_args x = {q, k, v, nullptr, nullptr, nullptr, nullptr, first, \
-                              t_count, heads, kv_heads, dims, causal, scale}; \
-        gm_ta_forward<panels>(x, m, l, o, GM_GROUP(1)); \
+#define GM_TA_FORWARD(name, panels)                                                                \
+    GM_GROUP_KERNEL(256)                                                                           \
+    void gm_k_##name(const gm_half *q, const gm_half *k, const gm_half *v, float *m, float *l,     \
+                     float *o, const gm_u32 *first, gm_u32 t_count, gm_u32 heads, gm_u32 kv_heads, \
+                     gm_u32 dims, gm_u32 causal, float scale GM_GROUP_PARAMS)                      \
+    {                                                                                              \
+        const gm_ta_args x = {q,     k,       v,     nullptr,  nullptr, nullptr, nullptr,          \
+                              first, t_count, heads, kv_heads, dims,    causal,  scale};           \
+        gm_ta_forward<panels>(x, m, l, o, GM_GROUP(1));                                            \
     }
 
 GM_TA_FORWARD(tensor_attention, 1)

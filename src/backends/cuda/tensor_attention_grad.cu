@@ -46,10 +46,10 @@ static __device__ __forceinline__ gm_ta_slope gm_ta_slope_of(float score, float 
 /* dp of wide heads: the rows of `left` from `block` on by those of `right` from `first` on. Neither
    registers nor shared memory hold these beside the operands of the scores, so the left one is
    read again every time, and the right one passes through the tiles before those do. */
-static __device__ __forceinline__ void gm_ta_wide_dots(float dp[GM_AT_COLUMNS][4],
-                                                       const gm_ta_head<const gm_half> &left, gm_u32 block,
-                                                       const gm_ta_head<const gm_half> &right, gm_u32 first,
-                                                       gm_u32 (*tiles)[GM_AT_TILE_WORDS], bool wanted)
+static __device__ __forceinline__ void gm_ta_wide_dots(
+    float dp[GM_AT_COLUMNS][4], const gm_ta_head<const gm_half> &left, gm_u32 block,
+    const gm_ta_head<const gm_half> &right, gm_u32 first, gm_u32 (*tiles)[GM_AT_TILE_WORDS],
+    bool wanted)
 {
     __syncthreads(); /* all have done with the last */
     gm_ta_fetch_all<GM_TA_WIDE>(tiles, right, first);
@@ -178,7 +178,8 @@ static __device__ __forceinline__ gm_u32 gm_ta_queries_seen(const gm_ta_args &x,
 /* Scores of keys by queries to p, and dp to ds; +0 where masked. */
 static __device__ __forceinline__ void gm_ta_slopes(float s[GM_AT_COLUMNS][4],
                                                     float dp[GM_AT_COLUMNS][4],
-                                                    const float (*known)[GM_AT_TILE], gm_u32 seen, float scale)
+                                                    const float (*known)[GM_AT_TILE], gm_u32 seen,
+                                                    float scale)
 {
     GM_UNROLL
     for (gm_u32 i = 0; i < 4 * GM_AT_COLUMNS; i++) {
@@ -193,7 +194,8 @@ static __device__ __forceinline__ void gm_ta_slopes(float s[GM_AT_COLUMNS][4],
 /* A panel of dk, of dv or of both, of every query head by itself, (B, T, H * dims); rows are keys,
    columns queries. */
 template <gm_u32 PANELS, bool DK, bool DV>
-static __device__ __forceinline__ void gm_ta_grad_of(const gm_ta_args &x, const gm_u32 *ends, float *dk, float *dv,
+static __device__ __forceinline__ void gm_ta_grad_of(const gm_ta_args &x, const gm_u32 *ends,
+                                                     float *dk, float *dv,
                                                      gm_ta_queries<PANELS> *stages, gm_u64 plane,
                                                      gm_u32 panel)
 {
@@ -271,8 +273,8 @@ static __device__ __forceinline__ void gm_ta_grad_apart(const gm_ta_args &x, con
     GM_GROUP_KERNEL(256)                                                                           \
     void gm_k_##name(const gm_half *q, const gm_half *k, const gm_half *v, const gm_half *d_o,     \
                      const float *m, const float *l, const float *dots, __VA_ARGS__,               \
-                     const gm_u32 *first, gm_u32 t_count, gm_u32 heads, gm_u32 kv_heads, gm_u32 dims, gm_u32 causal,    \
-                     float scale GM_GROUP_PARAMS)
+                     const gm_u32 *first, gm_u32 t_count, gm_u32 heads, gm_u32 kv_heads,           \
+                     gm_u32 dims, gm_u32 causal, float scale GM_GROUP_PARAMS)
 #define GM_TA_GIVEN                                                                                \
     {                                                                                              \
         q, k, v, d_o, m, l, dots, first, t_count, heads, kv_heads, dims, causal, scale             \
