@@ -140,101 +140,103 @@ Test(config, a_convnet_keeps_its_sides_until_it_pools)
     gm_model_free(model);
 }
 
+/* clang-format off */
+static const struct {
+    const char *text, *message;
+} refusals[] = {
+    {"{}", "config.json:1: model_type: is missing (expected " TYPES ")"},
+    {"{\"model_type\":\"qwen3_5_moe\"}",
+     "config.json:1: model_type: \"qwen3_5_moe\" is not supported (expected " TYPES ")"},
+    {"{\"model_type\":\"qwen3_5_text\",\"linear_num_key_heads\":5}",
+     "config.json:1: linear_num_key_heads: 5 does not divide linear_num_value_heads, 32"},
+    {"{\"model_type\":\"bert\"}",
+     "config.json:1: model_type: \"bert\" is not supported (expected " TYPES ")"},
+    {"{\"model_type\":\"olmo2\",\"hidden_size\":12}",
+     "config.json:1: intermediate_size: is missing"},
+    {"{\"model_type\":\"gemma3\"}", "config.json:1: text_config: expected an object: { ... }"},
+    {"{\"model_type\":\"gemma3\",\"text_config\":{\"final_logit_softcapping\":30}}",
+     "config.json:1: text_config.final_logit_softcapping: 30 is not supported (expected null)"},
+    {"{\"model_type\":\"gemma3_text\",\"use_bidirectional_attention\":true}",
+     "config.json:1: use_bidirectional_attention: true is not supported (expected false)"},
+    {"{\"model_type\":\"gemma3_text\",\"layer_types\":[\"full_attention\"]}",
+     "config.json:1: layer_types: expected an array with a type for each of the 26 layers"},
+    {"{\"model_type\":\"olmo3\"" LLAMA_SHAPE ",\"layer_types\":[\"linear_attention\"]}",
+     "config.json:1: layer_types: the type of layer 0 is not supported (expected "
+     "full_attention|sliding_attention)"},
+    {"{" PHI3 ",\"rope_scaling\":{\"type\":\"su\",\"short_factor\":[1,1]}}",
+     "config.json:1: rope_scaling.short_factor: expected an array of 3 numbers from 1e-06 to "
+     "1e+06"},
+    {"{" PHI3 ",\"partial_rotary_factor\":0.5}",
+     "config.json:1: partial_rotary_factor: 0.5 of a head are 3 elements, and rotary positions "
+     "turn pairs"},
+    {"{" PHI3 ",\"resid_pdrop\":0.2}",
+     "config.json:1: resid_pdrop: 0.2: dropout is not supported (expected 0, or "
+     "\"dropout\": 0 in the job's \"train\")"},
+    {"{" LLAMA ",\"rope_parameters\":{\"partial_rotary_factor\":0.7}}",
+     "config.json:1: rope_parameters.partial_rotary_factor: 0.7 is not supported (expected 1)"},
+    {"{" LLAMA ",\"auto_map\":{}}",
+     "config.json:1: auto_map: {} is not supported (expected null)"},
+    {"{" GPT2 "}",
+     "config.json:1: resid_pdrop: 0.1: dropout is not supported (expected 0, or "
+     "\"dropout\": 0 in the job's \"train\")"},
+    {"{" GPT2 NO_DROPOUT ",\n\"n_embed\":8}",
+     "config.json:2: n_embed: unknown field, did you mean \"n_embd\"?"},
+    {"{" GPT2 NO_DROPOUT ",\n\n\"activation_function\":\"tanh\"}",
+     "config.json:3: activation_function: \"tanh\" is not supported (expected "
+     "relu|gelu|gelu_new|gelu_pytorch_tanh|silu)"},
+    {"{" GPT2 NO_DROPOUT ",\"add_cross_attention\":true}",
+     "config.json:1: add_cross_attention: true is not supported (expected false)"},
+    {"{" GPT2 NO_DROPOUT ",\"layer_norm_epsilon\":-1}",
+     "config.json:1: layer_norm_epsilon: -1 is out of range (expected 1e-12 to 1)"},
+    {"{\"model_type\":\"gpt2\",\n\"n_layer\":2,\n\"n_head\":3,\n\"n_embd\":8,\n"
+     "\"n_positions\":16,\"vocab_size\":11" NO_DROPOUT "}",
+     "config.json:4: n_embd: 8 is not a multiple of n_head, 3"},
+    {"{\"model_type\":\"gpt2\",\"n_layer\":0,\"n_head\":3,\"n_embd\":8,"
+     "\"n_positions\":16,\"vocab_size\":11}",
+     "config.json:1: n_layer: 0 is out of range (expected 1 to 128)"},
+    {"{\"model_type\":\"gpt2\",\"n_layer\":1e9,\"n_head\":3,\"n_embd\":8,"
+     "\"n_positions\":16,\"vocab_size\":11}",
+     "config.json:1: n_layer: 1e9 is not an integer"},
+    {"{\"model_type\":\"gpt2\",\"n_layer\":1,\"n_head\":3,\"n_embd\":6,\"n_positions\":16}",
+     "config.json:1: vocab_size: is missing"},
+    {"{" LLAMA ",\"num_key_value_heads\":3}",
+     "config.json:1: num_key_value_heads: 3 does not divide num_attention_heads, 2"},
+    {"{" LLAMA ",\"head_dim\":5}",
+     "config.json:1: head_dim: 5 is odd, and rotary positions turn pairs"},
+    {"{" LLAMA ",\"rope_scaling\":{\"rope_type\":\"dynamic\"}}",
+     "config.json:1: rope_scaling.rope_type: \"dynamic\" is not supported (expected "
+     "default|llama3|linear|yarn|longrope|su)"},
+    {"{" LLAMA ",\"rope_scaling\":{\"type\":\"llama3\",\"factor\":8}}",
+     "config.json:1: rope_scaling.low_freq_factor: is missing"},
+    {"{" LLAMA ",\"rope_parameters\":{\"rope_type\":\"default\",\"factor\":8}}",
+     "config.json:1: rope_parameters.factor: 8 is not supported (expected 1)"},
+    {"{" LLAMA ",\"rope_interleaved\":true}",
+     "config.json:1: rope_interleaved: true is not supported (expected false)"},
+    {"{" LLAMA ",\"attention_dropout\":0.2}",
+     "config.json:1: attention_dropout: 0.2: dropout is not supported (expected 0, or "
+     "\"dropout\": 0 in the job's \"train\")"},
+    {"{" LLAMA ",\"sliding_window\":128}", "config.json:1: sliding_window: unknown field"},
+    {"{\"model_type\":\"gradmill-mlp\",\"inputs\":4,\"outputs\":2,\"hidden\":[3,0]}",
+     "config.json:1: hidden[1]: 0 is out of range (expected 1 to 1048576)"},
+    {"{" CONVNET ",\"kernel\":4}",
+     "config.json:1: kernel: 4 is even (expected an odd size, which keeps height and "
+     "width)"},
+    {"{" CONVNET ",\"pool\":4}",
+     "config.json:1: channels: 2 poolings by 4 leave nothing of an image of 9 by 9"},
+    {"{\"model_type\":\"gpt2\" \"n_layer\":1}",
+     "config.json:1: not valid JSON: '}' expected near '\"n_layer\"'"},
+    {"[]", "config.json:1: expected a JSON object: { ... }"},
+};
+/* clang-format on */
+
 Test(config, what_cannot_be_computed_is_refused_by_name)
 {
-    /* clang-format off */
-    static const struct {
-        const char *text, *message;
-    } cases[] = {
-        {"{}", "config.json:1: model_type: is missing (expected " TYPES ")"},
-        {"{\"model_type\":\"qwen3_5_moe\"}",
-         "config.json:1: model_type: \"qwen3_5_moe\" is not supported (expected " TYPES ")"},
-        {"{\"model_type\":\"qwen3_5_text\",\"linear_num_key_heads\":5}",
-         "config.json:1: linear_num_key_heads: 5 does not divide linear_num_value_heads, 32"},
-        {"{\"model_type\":\"bert\"}",
-         "config.json:1: model_type: \"bert\" is not supported (expected " TYPES ")"},
-        {"{\"model_type\":\"olmo2\",\"hidden_size\":12}",
-         "config.json:1: intermediate_size: is missing"},
-        {"{\"model_type\":\"gemma3\"}", "config.json:1: text_config: expected an object: { ... }"},
-        {"{\"model_type\":\"gemma3\",\"text_config\":{\"final_logit_softcapping\":30}}",
-         "config.json:1: text_config.final_logit_softcapping: 30 is not supported (expected null)"},
-        {"{\"model_type\":\"gemma3_text\",\"use_bidirectional_attention\":true}",
-         "config.json:1: use_bidirectional_attention: true is not supported (expected false)"},
-        {"{\"model_type\":\"gemma3_text\",\"layer_types\":[\"full_attention\"]}",
-         "config.json:1: layer_types: expected an array with a type for each of the 26 layers"},
-        {"{\"model_type\":\"olmo3\"" LLAMA_SHAPE ",\"layer_types\":[\"linear_attention\"]}",
-         "config.json:1: layer_types: the type of layer 0 is not supported (expected "
-         "full_attention|sliding_attention)"},
-        {"{" PHI3 ",\"rope_scaling\":{\"type\":\"su\",\"short_factor\":[1,1]}}",
-         "config.json:1: rope_scaling.short_factor: expected an array of 3 numbers from 1e-06 to "
-         "1e+06"},
-        {"{" PHI3 ",\"partial_rotary_factor\":0.5}",
-         "config.json:1: partial_rotary_factor: 0.5 of a head are 3 elements, and rotary positions "
-         "turn pairs"},
-        {"{" PHI3 ",\"resid_pdrop\":0.2}",
-         "config.json:1: resid_pdrop: 0.2: dropout is not supported (expected 0, or "
-         "\"dropout\": 0 in the job's \"train\")"},
-        {"{" LLAMA ",\"rope_parameters\":{\"partial_rotary_factor\":0.7}}",
-         "config.json:1: rope_parameters.partial_rotary_factor: 0.7 is not supported (expected 1)"},
-        {"{" LLAMA ",\"auto_map\":{}}", "config.json:1: auto_map: {} is not supported (expected null)"},
-        {"{" GPT2 "}",
-         "config.json:1: resid_pdrop: 0.1: dropout is not supported (expected 0, or "
-         "\"dropout\": 0 in the job's \"train\")"},
-        {"{" GPT2 NO_DROPOUT ",\n\"n_embed\":8}",
-         "config.json:2: n_embed: unknown field, did you mean \"n_embd\"?"},
-        {"{" GPT2 NO_DROPOUT ",\n\n\"activation_function\":\"tanh\"}",
-         "config.json:3: activation_function: \"tanh\" is not supported (expected "
-         "relu|gelu|gelu_new|gelu_pytorch_tanh|silu)"},
-        {"{" GPT2 NO_DROPOUT ",\"add_cross_attention\":true}",
-         "config.json:1: add_cross_attention: true is not supported (expected false)"},
-        {"{" GPT2 NO_DROPOUT ",\"layer_norm_epsilon\":-1}",
-         "config.json:1: layer_norm_epsilon: -1 is out of range (expected 1e-12 to 1)"},
-        {"{\"model_type\":\"gpt2\",\n\"n_layer\":2,\n\"n_head\":3,\n\"n_embd\":8,\n"
-         "\"n_positions\":16,\"vocab_size\":11" NO_DROPOUT "}",
-         "config.json:4: n_embd: 8 is not a multiple of n_head, 3"},
-        {"{\"model_type\":\"gpt2\",\"n_layer\":0,\"n_head\":3,\"n_embd\":8,"
-         "\"n_positions\":16,\"vocab_size\":11}",
-         "config.json:1: n_layer: 0 is out of range (expected 1 to 128)"},
-        {"{\"model_type\":\"gpt2\",\"n_layer\":1e9,\"n_head\":3,\"n_embd\":8,"
-         "\"n_positions\":16,\"vocab_size\":11}",
-         "config.json:1: n_layer: 1e9 is not an integer"},
-        {"{\"model_type\":\"gpt2\",\"n_layer\":1,\"n_head\":3,\"n_embd\":6,\"n_positions\":16}",
-         "config.json:1: vocab_size: is missing"},
-        {"{" LLAMA ",\"num_key_value_heads\":3}",
-         "config.json:1: num_key_value_heads: 3 does not divide num_attention_heads, 2"},
-        {"{" LLAMA ",\"head_dim\":5}",
-         "config.json:1: head_dim: 5 is odd, and rotary positions turn pairs"},
-        {"{" LLAMA ",\"rope_scaling\":{\"rope_type\":\"dynamic\"}}",
-         "config.json:1: rope_scaling.rope_type: \"dynamic\" is not supported (expected "
-         "default|llama3|linear|yarn|longrope|su)"},
-        {"{" LLAMA ",\"rope_scaling\":{\"type\":\"llama3\",\"factor\":8}}",
-         "config.json:1: rope_scaling.low_freq_factor: is missing"},
-        {"{" LLAMA ",\"rope_parameters\":{\"rope_type\":\"default\",\"factor\":8}}",
-         "config.json:1: rope_parameters.factor: 8 is not supported (expected 1)"},
-        {"{" LLAMA ",\"rope_interleaved\":true}",
-         "config.json:1: rope_interleaved: true is not supported (expected false)"},
-        {"{" LLAMA ",\"attention_dropout\":0.2}",
-         "config.json:1: attention_dropout: 0.2: dropout is not supported (expected 0, or "
-         "\"dropout\": 0 in the job's \"train\")"},
-        {"{" LLAMA ",\"sliding_window\":128}", "config.json:1: sliding_window: unknown field"},
-        {"{\"model_type\":\"gradmill-mlp\",\"inputs\":4,\"outputs\":2,\"hidden\":[3,0]}",
-         "config.json:1: hidden[1]: 0 is out of range (expected 1 to 1048576)"},
-        {"{" CONVNET ",\"kernel\":4}",
-         "config.json:1: kernel: 4 is even (expected an odd size, which keeps height and "
-         "width)"},
-        {"{" CONVNET ",\"pool\":4}",
-         "config.json:1: channels: 2 poolings by 4 leave nothing of an image of 9 by 9"},
-        {"{\"model_type\":\"gpt2\" \"n_layer\":1}",
-         "config.json:1: not valid JSON: '}' expected near '\"n_layer\"'"},
-        {"[]", "config.json:1: expected a JSON object: { ... }"},
-    };
-    /* clang-format on */
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+    for (size_t i = 0; i < sizeof refusals / sizeof *refusals; i++) {
         struct gm_error err = {0};
         struct gm_model *model;
-        cr_assert_neq(load(cases[i].text, false, &model, &err), GM_OK, "%s", cases[i].text);
+        cr_assert_neq(load(refusals[i].text, false, &model, &err), GM_OK, "%s", refusals[i].text);
         cr_assert_null(model);
-        cr_assert_str_eq(err.text, cases[i].message);
+        cr_assert_str_eq(err.text, refusals[i].message);
     }
 }
 
