@@ -4,8 +4,8 @@
    A group is 128 items, 4 warps of 4 by 8 items. Of a tile of 64 rows by 64 columns, item (row,
    col) has rows row .. row + 3 and columns col .. col + 3 and col + 32 .. col + 35. In the forward
    direction columns are keys, so its columns belong to 4 lanes of the Sum rule, which stay in
-   registers. Tiles begin at multiples of 64 along T: only where both begin at one place does a
-   causal mask cut through a tile. */
+   registers. Tiles begin at multiples of 64 along T. Those beyond the reach of the mask are
+   skipped; in those that it cuts through, a hidden weight is -0 and no other is. */
 #ifndef GM_KERNELS_GROUPS_ATTENTION_H
 #define GM_KERNELS_GROUPS_ATTENTION_H
 
@@ -17,16 +17,31 @@
 #define GM_ATT_TILE    64u
 #define GM_ATT_PITCH   68u /* floats from one k to the next in a tile in local memory */
 #define GM_ATT_STEP    16u /* dimensions, or keys, that are in local memory at a time */
+#define GM_ATT_HIDDEN  gm_bits_f32(GM_F32_SIGN)
 #define GM_ATT_WEIGHTS (GM_ATT_TILE * GM_ATT_PITCH)
 #define GM_ATT_STAGE   (2 * GM_ATT_STEP * GM_ATT_PITCH)
 #define GM_ATT_LOCAL   (GM_ATT_WEIGHTS + GM_ATT_STAGE) /* 26 KB: every OpenCL device has 32 */
+
+/* The operand `first` for one tile of queries, as attention_tile_firsts leaves it. */
+struct gm_att_firsts {
+    gm_u32 key[GM_ATT_TILE]; /* min(first[i], i) */
+    gm_u32 least, most;      /* of those */
+};
 
 struct gm_att_shape {
     gm_u32 t_count, heads, kv_heads;
     gm_u32 head_dim; /* a multiple of 4 */
     gm_u32 causal;
     float scale;
+    gm_u32 has_first;               /* else `firsts` is not read */
+    GM_GLOBAL const gm_u32 *firsts; /* (B, tiles) of struct gm_att_firsts */
 };
+
+/* The parameters that every kernel ends with, and a gm_att_shape of them. */
+#define GM_ATT_SHAPE_PARAMS                                                                        \
+    gm_u32 t_count, gm_u32 heads, gm_u32 kv_heads, gm_u32 head_dim, gm_u32 causal, float scale,    \
+        gm_u32 has_first, GM_GLOBAL const gm_u32 *firsts
+#define GM_ATT_SHAPE_GIVEN t_count, heads, kv_heads, head_dim, causal, scale, has_first, firsts
 
 /* 64 rows (or less) of one head of a tensor (B, T, heads * head_dim). */
 struct gm_att_rows {
@@ -38,7 +53,7 @@ struct gm_att_rows {
 /* One head of one sample, and the dimensions of it that a group makes. */
 struct gm_att_plane {
     gm_u64 plane; /* batch * heads + head */
-    gm_u64 batch;
+    gm_u32 batch;
     gm_u32 head, kv_head;
     gm_u32 first_dim;
 };
@@ -49,7 +64,7 @@ GM_FN struct gm_att_plane gm_att_plane(const struct gm_att_shape *shape, gm_u64 
     gm_u32 chunks = (shape->head_dim + dims - 1) / dims;
     struct gm_att_plane p;
     p.plane = index / chunks;
-    p.batch = p.plane / shape->heads;
+    p.batch = (gm_u32)(p.plane / shape->heads);
     p.head = (gm_u32)(p.plane % shape->heads);
     p.kv_head = p.head / (shape->heads / shape->kv_heads);
     p.first_dim = (gm_u32)(index % chunks) * dims;
@@ -68,6 +83,50 @@ GM_FN gm_u32 gm_att_keys(const struct gm_att_shape *shape, gm_u32 query)
 {
     gm_u32 keys = shape->causal ? query + GM_ATT_TILE : shape->t_count;
     return keys < shape->t_count ? keys : shape->t_count;
+}
+
+GM_FN GM_GLOBAL const struct gm_att_firsts *gm_att_firsts(const struct gm_att_shape *shape,
+                                                          gm_u32 batch, gm_u32 query)
+{
+    gm_u32 tiles = (shape->t_count + GM_ATT_TILE - 1) / GM_ATT_TILE;
+    return (GM_GLOBAL const struct gm_att_firsts *)shape->firsts +
+           (batch * tiles + query / GM_ATT_TILE);
+}
+
+/* The first tile of keys that a tile of queries meets. It meets all from there to its own. */
+GM_FN gm_u32 gm_att_first_key(const struct gm_att_shape *shape, gm_u32 batch, gm_u32 query)
+{
+    return shape->has_first ? gm_att_firsts(shape, batch, query)->least / GM_ATT_TILE * GM_ATT_TILE
+                            : 0;
+}
+
+/* The tiles of queries from here on do not meet a tile of keys. */
+GM_FN gm_u32 gm_att_queries_end(const struct gm_att_shape *shape, gm_u32 batch, gm_u32 key)
+{
+    gm_u32 query = gm_att_query(shape, 0);
+    while (gm_att_first_key(shape, batch, query) > key)
+        query -= GM_ATT_TILE;
+    return query + GM_ATT_TILE;
+}
+
+/* A tile of queries and a tile of keys. */
+struct gm_att_pair {
+    gm_u32 batch, query, key;
+    gm_u32 cut; /* the mask hides some of their terms */
+};
+
+GM_FN struct gm_att_pair gm_att_pair(const struct gm_att_shape *shape, gm_u32 batch, gm_u32 query,
+                                     gm_u32 key)
+{
+    struct gm_att_pair pair = {batch, query, key, shape->causal && key == query};
+    if (shape->has_first && key < gm_att_firsts(shape, batch, query)->most)
+        pair.cut = 1;
+    return pair;
+}
+
+GM_FN gm_u32 gm_att_one_segment(gm_u32 a, gm_u32 b)
+{
+    return a / GM_DOT_SEGMENT == b / GM_DOT_SEGMENT;
 }
 
 /* Where an item stands in a tile. */
@@ -165,6 +224,33 @@ GM_FN void gm_att_scores(float score[4][8], struct gm_att_rows x, struct gm_att_
     }
 }
 
+/* Puts `hidden` where a query does not see a key, or either is beyond T; there, other zeros become
+   +0, which changes no sum. Rows are queries, or keys if `turned`. */
+GM_FN void gm_att_hide(float x[4][8], float hidden, const struct gm_att_shape *shape,
+                       struct gm_att_pair pair, const gm_u32 turned, struct gm_att_item item)
+{
+    if (!pair.cut && (turned ? pair.query : pair.key) + GM_ATT_TILE <= shape->t_count)
+        return;
+    GM_UNROLL
+    for (gm_u32 a = 0; a < 8; a++) {
+        if (!turned && a >= 4)
+            continue;
+        gm_u32 at = turned ? gm_att_col(item, a) : item.row + a;
+        gm_u32 query = pair.query + at;
+        gm_u32 first = shape->has_first ? gm_att_firsts(shape, pair.batch, pair.query)->key[at] : 0;
+        gm_u32 end = shape->causal ? query + 1 : shape->t_count;
+        gm_u32 count = query < shape->t_count ? end - first : 0;
+        GM_UNROLL
+        for (gm_u32 b = 0; b < 8; b++) {
+            if (turned && b >= 4)
+                continue;
+            gm_u32 key = pair.key + (turned ? item.row + b : gm_att_col(item, b));
+            gm_u32 i = turned ? b : a, j = turned ? a : b;
+            x[i][j] = key - first < count ? x[i][j] + 0.0f : hidden;
+        }
+    }
+}
+
 /* Hands an item's 4 by 8 weights over: weights[column][row]. */
 GM_FN void gm_att_put(float weight[4][8], GM_LOCAL_MEM float *weights, struct gm_att_item item)
 {
@@ -240,10 +326,9 @@ GM_FN float gm_att_max(float best, float x)
     return take ? x : best;
 }
 
-/* p from scores where rows are keys and columns `count` queries, +0 where masked. `cut`: queries
-   before the key are. */
+/* p from scores where rows are keys and columns `count` queries. */
 GM_FN void gm_att_column_p(float p[4][8], GM_GLOBAL const float *m, GM_GLOBAL const float *l,
-                           gm_u32 count, gm_u32 cut, float scale, struct gm_att_item item)
+                           gm_u32 count, float scale, struct gm_att_item item)
 {
     GM_UNROLL
     for (gm_u32 j = 0; j < 8; j++) {
@@ -251,27 +336,22 @@ GM_FN void gm_att_column_p(float p[4][8], GM_GLOBAL const float *m, GM_GLOBAL co
         float best = m[col < count ? col : 0];
         float sum = l[col < count ? col : 0];
         GM_UNROLL
-        for (gm_u32 i = 0; i < 4; i++) {
-            gm_u32 there = col < count && (!cut || col >= item.row + i);
-            float e = gm_f32_exp(p[i][j] * scale - best);
-            p[i][j] = there ? GM_DIV(e, sum) : 0.0f;
-        }
+        for (gm_u32 i = 0; i < 4; i++)
+            p[i][j] = GM_DIV(gm_f32_exp(p[i][j] * scale - best), sum);
     }
 }
 
 /* ds likewise, from dp in `ds`. */
 GM_FN void gm_att_column_ds(float ds[4][8], float p[4][8], GM_GLOBAL const float *dots,
-                            gm_u32 count, gm_u32 cut, float scale, struct gm_att_item item)
+                            gm_u32 count, float scale, struct gm_att_item item)
 {
     GM_UNROLL
     for (gm_u32 j = 0; j < 8; j++) {
         gm_u32 col = gm_att_col(item, j);
         float dot = dots[col < count ? col : 0];
         GM_UNROLL
-        for (gm_u32 i = 0; i < 4; i++) {
-            gm_u32 there = col < count && (!cut || col >= item.row + i);
-            ds[i][j] = there ? p[i][j] * (ds[i][j] - dot) * scale : 0.0f;
-        }
+        for (gm_u32 i = 0; i < 4; i++)
+            ds[i][j] = p[i][j] * (ds[i][j] - dot) * scale;
     }
 }
 

@@ -14,12 +14,10 @@
 GM_GROUP_KERNEL(128) void gm_k_attention_tile_64(GM_GLOBAL const float *q, GM_GLOBAL const float *k,
                                                  GM_GLOBAL const float *v, GM_GLOBAL const float *m,
                                                  GM_GLOBAL float *l, GM_GLOBAL float *o,
-                                                 GM_GLOBAL float *part, gm_u32 t_count,
-                                                 gm_u32 heads, gm_u32 kv_heads, gm_u32 head_dim,
-                                                 gm_u32 causal, float scale GM_GROUP_PARAMS)
+                                                 GM_GLOBAL float *part, GM_ATT_SHAPE_PARAMS GM_GROUP_PARAMS)
 {
     GM_LOCAL GM_ALIGNED16 float tiles[GM_ATT_LOCAL];
-    struct gm_att_shape shape = {t_count, heads, kv_heads, head_dim, causal, scale};
+    struct gm_att_shape shape = {GM_ATT_SHAPE_GIVEN};
     GM_ATT_NAME(forward)
     (q, k, v, m, l, o, part, shape, (gm_u32)GM_GROUP(0), GM_GROUP(1), tiles, GM_LOCAL_ID);
 }
@@ -27,11 +25,10 @@ GM_GROUP_KERNEL(128) void gm_k_attention_tile_64(GM_GLOBAL const float *q, GM_GL
 GM_GROUP_KERNEL(128) void gm_k_attention_tile_grad_q_64(
     GM_GLOBAL const float *q, GM_GLOBAL const float *k, GM_GLOBAL const float *v,
     GM_GLOBAL const float *m, GM_GLOBAL const float *l, GM_GLOBAL const float *d_o,
-    GM_GLOBAL const float *dots, GM_GLOBAL float *dq, gm_u32 t_count, gm_u32 heads, gm_u32 kv_heads,
-    gm_u32 head_dim, gm_u32 causal, float scale GM_GROUP_PARAMS)
+    GM_GLOBAL const float *dots, GM_GLOBAL float *dq, GM_ATT_SHAPE_PARAMS GM_GROUP_PARAMS)
 {
     GM_LOCAL GM_ALIGNED16 float tiles[GM_ATT_LOCAL];
-    struct gm_att_shape shape = {t_count, heads, kv_heads, head_dim, causal, scale};
+    struct gm_att_shape shape = {GM_ATT_SHAPE_GIVEN};
     GM_ATT_NAME(grad_q)
     (q, k, v, m, l, d_o, dots, dq, shape, (gm_u32)GM_GROUP(0), GM_GROUP(1), tiles, GM_LOCAL_ID);
 }
@@ -39,11 +36,10 @@ GM_GROUP_KERNEL(128) void gm_k_attention_tile_grad_q_64(
 GM_GROUP_KERNEL(128) void gm_k_attention_tile_grad_kv_64(
     GM_GLOBAL const float *q, GM_GLOBAL const float *k, GM_GLOBAL const float *v,
     GM_GLOBAL const float *m, GM_GLOBAL const float *l, GM_GLOBAL const float *d_o,
-    GM_GLOBAL const float *dots, GM_GLOBAL float *dk, GM_GLOBAL float *dv, gm_u32 t_count,
-    gm_u32 heads, gm_u32 kv_heads, gm_u32 head_dim, gm_u32 causal, float scale GM_GROUP_PARAMS)
+    GM_GLOBAL const float *dots, GM_GLOBAL float *dk, GM_GLOBAL float *dv, GM_ATT_SHAPE_PARAMS GM_GROUP_PARAMS)
 {
     GM_LOCAL GM_ALIGNED16 float tiles[GM_ATT_LOCAL];
-    struct gm_att_shape shape = {t_count, heads, kv_heads, head_dim, causal, scale};
+    struct gm_att_shape shape = {GM_ATT_SHAPE_GIVEN};
     GM_ATT_NAME(grad_kv)
     (q, k, v, m, l, d_o, dots, dk, dv, shape, (gm_u32)GM_GROUP(0), GM_GROUP(1), tiles, GM_LOCAL_ID);
 }

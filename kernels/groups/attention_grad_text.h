@@ -12,6 +12,7 @@ GM_FN void GM_ATT_NAME(grad_q)(GM_GLOBAL const float *q, GM_GLOBAL const float *
     struct gm_att_item item = gm_att_item(item_id);
     struct gm_att_plane plane = gm_att_plane(&shape, plane_chunk, GM_ATT_OUT);
     gm_u32 query = gm_att_query(&shape, group);
+    gm_u32 begin = gm_att_first_key(&shape, plane.batch, query);
     gm_u32 keys = gm_att_keys(&shape, query);
     struct gm_att_rows q_rows = gm_att_rows(q, &shape, plane.batch, shape.heads, plane.head, query);
     struct gm_att_rows o_rows =
@@ -28,17 +29,16 @@ GM_FN void GM_ATT_NAME(grad_q)(GM_GLOBAL const float *q, GM_GLOBAL const float *
         dot[i] = dots[stat];
     }
     GM_ATT_NAME(clear)(out);
-    for (gm_u32 key = 0; key < keys; key += GM_ATT_TILE) {
+    for (gm_u32 key = begin; key < keys; key += GM_ATT_TILE) {
         float p[4][8], ds[4][8];
         struct gm_att_rows k_rows =
             gm_att_rows(k, &shape, plane.batch, shape.kv_heads, plane.kv_head, key);
         struct gm_att_rows v_rows =
             gm_att_rows(v, &shape, plane.batch, shape.kv_heads, plane.kv_head, key);
-        gm_u32 cut = shape.causal && key == query;
-        if (key > 0 && key % GM_DOT_SEGMENT == 0)
+        if (key > begin && key % GM_DOT_SEGMENT == 0)
             GM_ATT_NAME(close)
-        (out, y, q_rows.step, q_rows.count, plane.first_dim, shape.head_dim, key == GM_DOT_SEGMENT,
-         0, best, item);
+        (out, y, q_rows.step, q_rows.count, plane.first_dim, shape.head_dim,
+         gm_att_one_segment(begin, key - 1), 0, best, item);
         gm_att_scores(p, q_rows, k_rows, shape.head_dim, stage, item);
         GM_UNROLL
         for (gm_u32 i = 0; i < 4; i++) {
@@ -52,19 +52,18 @@ GM_FN void GM_ATT_NAME(grad_q)(GM_GLOBAL const float *q, GM_GLOBAL const float *
         GM_UNROLL
         for (gm_u32 i = 0; i < 4; i++) {
             GM_UNROLL
-            for (gm_u32 j = 0; j < 8; j++) {
-                gm_u32 col = gm_att_col(item, j);
-                gm_u32 there = col < k_rows.count && (!cut || col <= item.row + i);
-                ds[i][j] = there ? p[i][j] * (ds[i][j] - dot[i]) * shape.scale : 0.0f;
-            }
+            for (gm_u32 j = 0; j < 8; j++)
+                ds[i][j] = p[i][j] * (ds[i][j] - dot[i]) * shape.scale;
         }
+        struct gm_att_pair pair = gm_att_pair(&shape, plane.batch, query, key);
+        gm_att_hide(ds, GM_ATT_HIDDEN, &shape, pair, 0, item);
         gm_att_put(ds, weights, item);
         GM_ATT_NAME(accumulate)
-        (out, k_rows, plane.first_dim, shape.head_dim, cut ? 0 : -1, weights, stage, item);
+        (out, k_rows, plane.first_dim, shape.head_dim, pair.cut, weights, stage, item);
     }
     GM_ATT_NAME(close)
-    (out, y, q_rows.step, q_rows.count, plane.first_dim, shape.head_dim, keys <= GM_DOT_SEGMENT, 0,
-     best, item);
+    (out, y, q_rows.step, q_rows.count, plane.first_dim, shape.head_dim,
+     gm_att_one_segment(begin, keys - 1), 0, best, item);
 }
 
 /* dk and dv of every query head by itself, (B, T, heads * head_dim). Group: (key tile, plane *
@@ -87,7 +86,7 @@ GM_FN void GM_ATT_NAME(grad_kv)(GM_GLOBAL const float *q, GM_GLOBAL const float 
     struct gm_att_rows y_rows = gm_att_rows(q, &shape, plane.batch, shape.heads, plane.head, key);
     gm_u64 y_at = y_rows.at - q;
     gm_u32 start = shape.causal ? key : 0;
-    gm_u32 segment = start / GM_DOT_SEGMENT * GM_DOT_SEGMENT; /* the first with terms */
+    gm_u32 end = gm_att_queries_end(&shape, plane.batch, key);
 
     float out_k[4][4 * GM_ATT_OUT4], out_v[4][4 * GM_ATT_OUT4], unused[4];
     GM_UNROLL
@@ -95,16 +94,15 @@ GM_FN void GM_ATT_NAME(grad_kv)(GM_GLOBAL const float *q, GM_GLOBAL const float 
         unused[i] = 1.0f;
     GM_ATT_NAME(clear)(out_k);
     GM_ATT_NAME(clear)(out_v);
-    for (gm_u32 query = start; query < shape.t_count; query += GM_ATT_TILE) {
+    for (gm_u32 query = start; query < end; query += GM_ATT_TILE) {
         float p[4][8], ds[4][8];
         struct gm_att_rows q_rows =
             gm_att_rows(q, &shape, plane.batch, shape.heads, plane.head, query);
         struct gm_att_rows o_rows =
             gm_att_rows(d_o, &shape, plane.batch, shape.heads, plane.head, query);
-        gm_u32 cut = shape.causal && key == query;
         gm_u64 stat = plane.plane * shape.t_count + query;
         if (query > start && query % GM_DOT_SEGMENT == 0) {
-            gm_u32 first = query == segment + GM_DOT_SEGMENT;
+            gm_u32 first = gm_att_one_segment(start, query - 1);
             GM_ATT_NAME(close)
             (out_k, dk + y_at, y_rows.step, y_rows.count, plane.first_dim, shape.head_dim, first, 0,
              unused, item);
@@ -113,18 +111,21 @@ GM_FN void GM_ATT_NAME(grad_kv)(GM_GLOBAL const float *q, GM_GLOBAL const float 
              unused, item);
         }
         gm_att_scores(p, k_rows, q_rows, shape.head_dim, stage, item);
-        gm_att_column_p(p, m + stat, l + stat, q_rows.count, cut, shape.scale, item);
+        struct gm_att_pair pair = gm_att_pair(&shape, plane.batch, query, key);
+        gm_att_column_p(p, m + stat, l + stat, q_rows.count, shape.scale, item);
+        gm_att_hide(p, GM_ATT_HIDDEN, &shape, pair, 1, item);
         gm_att_put(p, weights, item);
         GM_ATT_NAME(accumulate)
-        (out_v, o_rows, plane.first_dim, shape.head_dim, cut ? 1 : -1, weights, stage, item);
+        (out_v, o_rows, plane.first_dim, shape.head_dim, pair.cut, weights, stage, item);
         gm_att_scores(ds, v_rows, o_rows, shape.head_dim, stage, item);
         gm_att_get(p, weights, item);
-        gm_att_column_ds(ds, p, dots + stat, q_rows.count, cut, shape.scale, item);
+        gm_att_column_ds(ds, p, dots + stat, q_rows.count, shape.scale, item);
+        gm_att_hide(ds, GM_ATT_HIDDEN, &shape, pair, 1, item);
         gm_att_put(ds, weights, item);
         GM_ATT_NAME(accumulate)
-        (out_k, q_rows, plane.first_dim, shape.head_dim, cut ? 1 : -1, weights, stage, item);
+        (out_k, q_rows, plane.first_dim, shape.head_dim, pair.cut, weights, stage, item);
     }
-    gm_u32 first = shape.t_count <= segment + GM_DOT_SEGMENT;
+    gm_u32 first = gm_att_one_segment(start, end - 1);
     GM_ATT_NAME(close)
     (out_k, dk + y_at, y_rows.step, y_rows.count, plane.first_dim, shape.head_dim, first, 0, unused,
      item);

@@ -10,10 +10,10 @@
 #define GM_ATT_OUT       (32 * GM_ATT_OUT4)
 #define GM_ATT_OUT_PITCH (GM_ATT_OUT + 4)
 
-/* out[row][dimension] += weights[k][row] * z[k][dimension], k upwards. `diagonal` -1: all terms;
-   0: those with k <= row; 1: those with k >= row. Others are not added, whatever they are. */
+/* out[row][dimension] += weights[k][row] * z[k][dimension], k upwards. If `cut`, terms with
+   hidden weights are not added, whatever z is. */
 GM_FN void GM_ATT_NAME(accumulate)(float out[4][4 * GM_ATT_OUT4], struct gm_att_rows z,
-                                   gm_u32 first_dim, gm_u32 head_dim, gm_i32 diagonal,
+                                   gm_u32 first_dim, gm_u32 head_dim, gm_u32 cut,
                                    GM_LOCAL_MEM const float *weights, GM_LOCAL_MEM float *stage,
                                    struct gm_att_item item)
 {
@@ -41,7 +41,7 @@ GM_FN void GM_ATT_NAME(accumulate)(float out[4][4 * GM_ATT_OUT4], struct gm_att_
         GM_UNROLL
         for (gm_u32 f = 0; f < GM_ATT_OUT4; f++)
             next[f] = gm_tile_fetch(&from[f], 0, 1, left);
-        if (diagonal < 0) {
+        if (!cut) {
             GM_UNROLL
             for (gm_u32 k = 0; k < GM_ATT_STEP; k++) {
                 float a[4], b[4 * GM_ATT_OUT4];
@@ -71,8 +71,7 @@ GM_FN void GM_ATT_NAME(accumulate)(float out[4][4 * GM_ATT_OUT4], struct gm_att_
                                                                item.col + 32 * g));
                 GM_UNROLL
                 for (gm_u32 i = 0; i < 4; i++) {
-                    gm_u32 row = item.row + i;
-                    gm_u32 takes = diagonal == 0 ? first + k <= row : first + k >= row;
+                    gm_u32 takes = gm_f32_bits(a[i]) != gm_f32_bits(GM_ATT_HIDDEN);
                     GM_UNROLL
                     for (gm_u32 d = 0; d < 4 * GM_ATT_OUT4; d++)
                         out[i][d] = takes ? GM_FMA(a[i], b[d], out[i][d]) : out[i][d];
@@ -153,32 +152,32 @@ GM_FN void GM_ATT_NAME(forward)(GM_GLOBAL const float *q, GM_GLOBAL const float 
     float total = 0.0f;
     GM_GLOBAL float *row_part = part + (plane_chunk * shape.t_count + query + item.item) * blocks;
     for (gm_u32 block = 0; block < keys; block += GM_SUM_BLOCK) {
+        /* Read anew at each use: kept in a register, it would cost a third of the occupancy. */
+        gm_u32 begin = gm_att_first_key(&shape, plane.batch, query);
         gm_u32 last = keys - block < GM_SUM_BLOCK ? keys : block + GM_SUM_BLOCK;
-        for (gm_u32 key = block; key < last; key += GM_ATT_TILE) {
+        for (gm_u32 key = block > begin ? block : begin; key < last; key += GM_ATT_TILE) {
             float e[4][8];
             struct gm_att_rows k_rows =
                 gm_att_rows(k, &shape, plane.batch, shape.kv_heads, plane.kv_head, key);
             struct gm_att_rows v_rows =
                 gm_att_rows(v, &shape, plane.batch, shape.kv_heads, plane.kv_head, key);
-            gm_u32 cut = shape.causal && key == query;
-            if (key > 0 && key % GM_DOT_SEGMENT == 0)
+            if (key % GM_DOT_SEGMENT == 0 && key > gm_att_first_key(&shape, plane.batch, query))
                 GM_ATT_NAME(close)
             (out, y, q_rows.step, q_rows.count, plane.first_dim, shape.head_dim,
-             key == GM_DOT_SEGMENT, 0, best, item);
+             gm_att_one_segment(gm_att_first_key(&shape, plane.batch, query), key - 1), 0, best,
+             item);
             gm_att_scores(e, q_rows, k_rows, shape.head_dim, stage, item);
+            struct gm_att_pair pair = gm_att_pair(&shape, plane.batch, query, key);
             GM_UNROLL
-            for (gm_u32 j = 0; j < 8; j++) {
-                gm_u32 col = gm_att_col(item, j);
-                GM_UNROLL
-                for (gm_u32 i = 0; i < 4; i++) {
-                    gm_u32 there = col < k_rows.count && (!cut || col <= item.row + i);
-                    e[i][j] = there ? gm_f32_exp(e[i][j] * shape.scale - best[i]) : 0.0f;
-                    lane[i][j % 4] += e[i][j];
-                }
-            }
+            for (gm_u32 n = 0; n < 32; n++)
+                e[n % 4][n / 4] = gm_f32_exp(e[n % 4][n / 4] * shape.scale - best[n % 4]);
+            gm_att_hide(e, GM_ATT_HIDDEN, &shape, pair, 0, item);
+            GM_UNROLL
+            for (gm_u32 n = 0; n < 32; n++)
+                lane[n % 4][n / 4 % 4] += e[n % 4][n / 4];
             gm_att_put(e, weights, item);
             GM_ATT_NAME(accumulate)
-            (out, v_rows, plane.first_dim, shape.head_dim, cut ? 0 : -1, weights, stage, item);
+            (out, v_rows, plane.first_dim, shape.head_dim, pair.cut, weights, stage, item);
         }
         total = gm_att_lanes_close(lane, weights, item);
         if (blocks > 1 && item.item < q_rows.count)
@@ -196,6 +195,6 @@ GM_FN void GM_ATT_NAME(forward)(GM_GLOBAL const float *q, GM_GLOBAL const float 
     for (gm_u32 i = 0; i < 4; i++)
         sum[i] = weights[item.row + i];
     GM_ATT_NAME(close)
-    (out, y, q_rows.step, q_rows.count, plane.first_dim, shape.head_dim, keys <= GM_DOT_SEGMENT, 1,
-     sum, item);
+    (out, y, q_rows.step, q_rows.count, plane.first_dim, shape.head_dim,
+     gm_att_one_segment(gm_att_first_key(&shape, plane.batch, query), keys - 1), 1, sum, item);
 }

@@ -18,7 +18,8 @@ GM_FN void gm_vector_attention_queries(const struct gm_vector_attention *s, gm_u
     gm_u64 batch = plane / s->heads;
     gm_u64 head = plane % s->heads;
     gm_u64 kv_head = head / (s->heads / s->kv_heads);
-    struct gm_vector_rows rows = gm_vector_attention_rows(s, tile);
+    struct gm_vector_rows rows = gm_vector_attention_rows(s, batch, tile);
+    gm_u64 begin = gm_vector_attention_begin(s, rows);
     gm_u64 keys = s->causal ? rows.first + GM_VECTOR_ROWS : s->t_count;
     gm_u64 q_row = s->heads * s->head_dim;
     gm_u64 at = gm_vector_attention_at(s, s->heads, batch, head, rows.first);
@@ -26,12 +27,15 @@ GM_FN void gm_vector_attention_queries(const struct gm_vector_attention *s, gm_u
 
     gm_vector_attention_strip(
         s, strip, q + at, q_row,
-        k_panels + gm_vector_attention_panels(s, batch * s->kv_heads + kv_head), 0, keys);
+        k_panels + gm_vector_attention_panels(s, batch * s->kv_heads + kv_head), begin, keys);
     for (gm_u32 i = 0; i < GM_VECTOR_ROWS; i++) {
         GM_GLOBAL float *line = strip + i * s->strip;
         gm_u64 seen = s->causal ? rows.first + i + 1 : s->t_count;
-        float most = gm_vector_row_scale_max(line, seen, s->scale);
-        sums[i] = gm_vector_row_exp_sum(line, seen, gm_vector_attention_whole(keys), most);
+        gm_u64 first = gm_vector_attention_first_key(s, batch, rows.first + i);
+        float most = gm_vector_row_scale_max(line + first, seen - first, s->scale);
+        /* These become +0, or NaN in a row whose own weights are all NaN. */
+        gm_vector_attention_fill(line, begin, first, gm_bits_f32(GM_F32_INF_BITS | GM_F32_SIGN));
+        sums[i] = gm_vector_row_exp_sum(line, begin, seen, gm_vector_attention_whole(keys), most);
         if (i >= rows.row_first) {
             m[plane * s->t_count + rows.first + i] = gm_f32_canonical(most);
             l[plane * s->t_count + rows.first + i] = gm_f32_canonical(sums[i]);
@@ -41,8 +45,8 @@ GM_FN void gm_vector_attention_queries(const struct gm_vector_attention *s, gm_u
     for (gm_u64 block = 0; block < s->head_dim; block += GM_VECTOR_COLUMNS) {
         gm_u64 d = gm_vector_attention_block(s, block);
         gm_vec total[GM_VECTOR_ROWS][GM_VECTOR_COUNT];
-        gm_vector_attention_product(s, total, strip, v + d, s->kv_heads * s->head_dim, 0, keys,
-                                    rows.first, 0);
+        gm_vector_attention_product(s, total, strip, v + d, s->kv_heads * s->head_dim, begin, keys,
+                                    rows, 0);
         for (gm_u32 i = rows.row_first; i < GM_VECTOR_ROWS; i++) {
             for (int c = 0; c < GM_VECTOR_COUNT; c++)
                 GM_VEC_STORE(gm_vec_canonical(GM_VEC_DIV(total[i][c], GM_VEC_ALL(sums[i]))),
@@ -55,10 +59,9 @@ GM_FN void gm_vector_attention_queries(const struct gm_vector_attention *s, gm_u
 GM_VECTOR_KERNEL void gm_k_vector_attention(
     GM_GLOBAL const float *q, GM_GLOBAL const float *k_panels, GM_GLOBAL const float *v,
     GM_GLOBAL float *o, GM_GLOBAL float *m, GM_GLOBAL float *l, GM_GLOBAL float *strips,
-    gm_u64 strip, gm_u64 work, gm_u64 t_count, gm_u64 heads, gm_u64 kv_heads, gm_u64 head_dim,
-    gm_u32 causal, float scale GM_GROUP_PARAMS)
+    gm_u64 strip, gm_u64 work, GM_VECTOR_ATTENTION_PARAMS GM_GROUP_PARAMS)
 {
-    struct gm_vector_attention s = {t_count, heads, kv_heads, head_dim, causal, scale, strip};
+    struct gm_vector_attention s = {GM_VECTOR_ATTENTION_GIVEN};
     gm_u64 tiles = gm_vector_attention_tiles(&s);
     gm_u64 per_item = (work + get_num_groups(0) - 1) / get_num_groups(0);
     gm_u64 first = GM_GROUP(0) * per_item;

@@ -76,8 +76,10 @@ GM_FN float gm_vector_row_scale_max(GM_GLOBAL float *x, gm_u64 count, float scal
     return gm_f32_max_end(lane[0]);
 }
 
-/* x = exp(x - most) and the sum of that; +0 up to `end`, a multiple of 32. */
-GM_FN float gm_vector_row_exp_sum(GM_GLOBAL float *x, gm_u64 count, gm_u64 end, float most)
+/* x = exp(x - most) from `begin` on and the sum of that; +0 from `count` up to `end`. Both `begin`
+   and `end` are multiples of 32. */
+GM_FN float gm_vector_row_exp_sum(GM_GLOBAL float *x, gm_u64 begin, gm_u64 count, gm_u64 end,
+                                  float most)
 {
     struct gm_vector_blocks blocks;
     gm_vector_blocks_begin(&blocks);
@@ -85,7 +87,7 @@ GM_FN float gm_vector_row_exp_sum(GM_GLOBAL float *x, gm_u64 count, gm_u64 end, 
         gm_u64 last = end - first < GM_SUM_BLOCK ? end : first + GM_SUM_BLOCK;
         struct gm_vector_sum sum;
         gm_vector_sum_begin(&sum);
-        for (gm_u64 i = first; i < last; i += GM_SUM_LANES) {
+        for (gm_u64 i = first > begin ? first : begin; i < last; i += GM_SUM_LANES) {
             GM_UNROLL
             for (int v = 0; v < GM_VECTOR_LANES; v++) {
                 gm_u64 at = i + (gm_u64)(v * GM_VECTOR_WIDTH);

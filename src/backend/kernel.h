@@ -20,7 +20,7 @@ enum gm_kernel {
     GM_KERNEL_ALL_COUNT
 };
 
-enum { GM_LAUNCH_ARGS_MAX = 20 };
+enum { GM_LAUNCH_ARGS_MAX = 22 };
 
 /* "gm_k_add": the name of the entry point. */
 const char *gm_kernel_name(enum gm_kernel kernel);

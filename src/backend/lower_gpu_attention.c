@@ -12,9 +12,10 @@ enum {
     CAUSAL,
     SCALE,
     TILE = 64,
-    ROW_SETS = 8,    /* rows of one group of attention_tile_dots */
-    ITEMS = 256,     /* elements of one group of attention_tile_heads */
-    BLOCKS_MAX = 32, /* of the Sum rule along T: one level above the first */
+    FIRSTS_WORDS = TILE + 2, /* of a struct gm_att_firsts */
+    ROW_SETS = 8,            /* rows of one group of attention_tile_dots */
+    ITEMS = 256,             /* elements of one group of attention_tile_heads */
+    BLOCKS_MAX = 32,         /* of the Sum rule along T: one level above the first */
     COUNT_MAX = 1 << 30,
     TENSOR_DIM = 64, /* of a panel */
     TENSOR_PANELS_MAX = 4,
@@ -61,7 +62,7 @@ static bool fits(const struct shape *s)
 {
     return s->batch > 0 && s->t_count > 0 && s->head_dim > 0 && s->head_dim % 4 == 0 &&
            s->head_dim <= GM_DOT_SEGMENT && gm_lower_blocks(s->t_count) <= BLOCKS_MAX &&
-           s->heads * s->head_dim <= COUNT_MAX;
+           s->heads * s->head_dim <= COUNT_MAX && s->batch * s->tiles <= COUNT_MAX;
 }
 
 static void append_shape(struct gm_lowering *l, const struct shape *s)
@@ -74,22 +75,43 @@ static void append_shape(struct gm_lowering *l, const struct shape *s)
     gm_lower_attr_f32(l, SCALE);
 }
 
+/* The operand `first` by tiles; returns where that is. */
+static uint64_t lower_firsts(struct gm_lowering *l, const struct shape *s)
+{
+    if (!gm_node_has_first(l->node))
+        return 0;
+    uint64_t firsts = gm_lower_scratch_new(l, s->batch * s->tiles * FIRSTS_WORDS);
+    gm_lower_launch(l, GM_KERNEL_attention_tile_firsts, s->tiles, s->batch);
+    gm_lower_in(l, l->node->input_count - 1);
+    gm_lower_scratch(l, firsts);
+    gm_lower_u32(l, (uint32_t)s->t_count);
+    return firsts;
+}
+
+static void append_tile_shape(struct gm_lowering *l, const struct shape *s, uint64_t firsts)
+{
+    append_shape(l, s);
+    gm_lower_u32(l, gm_node_has_first(l->node));
+    gm_lower_scratch(l, firsts);
+}
+
 bool gm_lower_gpu_attention(const struct gm_tuning *tuning, struct gm_lowering *l)
 {
     struct shape s = shape_of(l);
-    if (!fits(&s) || gm_node_has_first(l->node))
+    if (!fits(&s))
         return false;
     struct chunks chunks = chunks_of(tuning, GM_TUNING_ATTENTION, &s);
     uint64_t planes = s.batch * s.heads;
     uint64_t blocks = gm_lower_blocks(s.t_count);
     uint64_t part =
         gm_lower_scratch_new(l, blocks > 1 ? planes * chunks.count * s.t_count * blocks : 1);
+    uint64_t firsts = lower_firsts(l, &s);
 
     gm_lower_launch(l, GM_KERNEL_attention_tile_max, s.tiles, planes);
     gm_lower_in(l, 0);
     gm_lower_in(l, 1);
     gm_lower_out(l, 1);
-    append_shape(l, &s);
+    append_tile_shape(l, &s, firsts);
 
     gm_lower_launch(l, chunks.narrow ? GM_KERNEL_attention_tile_64 : GM_KERNEL_attention_tile_128,
                     s.tiles, planes * chunks.count);
@@ -99,7 +121,7 @@ bool gm_lower_gpu_attention(const struct gm_tuning *tuning, struct gm_lowering *
     gm_lower_out(l, 2);
     gm_lower_out(l, 0);
     gm_lower_scratch(l, part);
-    append_shape(l, &s);
+    append_tile_shape(l, &s, firsts);
     return true;
 }
 
@@ -165,18 +187,18 @@ static void lower_heads(struct gm_lowering *l, const struct shape *s, const stru
 }
 
 static void lower_grad_q(struct gm_lowering *l, const struct shape *s, struct chunks chunks,
-                         uint64_t dots)
+                         uint64_t dots, uint64_t firsts)
 {
     gm_lower_launch(
         l, chunks.narrow ? GM_KERNEL_attention_tile_grad_q_64 : GM_KERNEL_attention_tile_grad_q_128,
         s->tiles, s->batch * s->heads * chunks.count);
     append_grad_inputs(l, dots);
     gm_lower_out(l, 0);
-    append_shape(l, s);
+    append_tile_shape(l, s, firsts);
 }
 
 static void lower_grad_kv(struct gm_lowering *l, const struct shape *s, struct chunks chunks,
-                          uint64_t dots)
+                          uint64_t dots, uint64_t firsts)
 {
     const struct heads heads = heads_new(l, s);
     gm_lower_launch(l,
@@ -185,19 +207,20 @@ static void lower_grad_kv(struct gm_lowering *l, const struct shape *s, struct c
                     s->tiles, s->batch * s->heads * chunks.count);
     append_grad_inputs(l, dots);
     append_heads(l, &heads);
-    append_shape(l, s);
+    append_tile_shape(l, s, firsts);
     lower_heads(l, s, &heads);
 }
 
 bool gm_lower_gpu_attention_grad(const struct gm_tuning *tuning, struct gm_lowering *l)
 {
     struct shape s = shape_of(l);
-    if (!fits(&s) || gm_node_has_first(l->node))
+    if (!fits(&s))
         return false;
     uint64_t dots = gm_lower_scratch_new(l, s.batch * s.heads * s.t_count);
+    uint64_t firsts = lower_firsts(l, &s);
     lower_dots(l, &s, dots);
-    lower_grad_q(l, &s, chunks_of(tuning, GM_TUNING_ATTENTION_GRAD_Q, &s), dots);
-    lower_grad_kv(l, &s, chunks_of(tuning, GM_TUNING_ATTENTION_GRAD_KV, &s), dots);
+    lower_grad_q(l, &s, chunks_of(tuning, GM_TUNING_ATTENTION_GRAD_Q, &s), dots, firsts);
+    lower_grad_kv(l, &s, chunks_of(tuning, GM_TUNING_ATTENTION_GRAD_KV, &s), dots, firsts);
     return true;
 }
 

@@ -100,12 +100,14 @@ static void append_shape(const struct attention *s, uint64_t planes)
     gm_lower_u64(s->l, s->head_dim);
     gm_lower_attr_u32(s->l, CAUSAL);
     gm_lower_attr_f32(s->l, SCALE);
+    gm_lower_u32(s->l, gm_node_has_first(s->l->node));
+    gm_lower_in(s->l, s->l->node->input_count - 1); /* not read unless it is `first` */
 }
 
 bool gm_lower_vector_attention(const struct gm_tuning *tuning, struct gm_lowering *l)
 {
     struct attention s = attention(tuning, l);
-    if (!fits(&s) || gm_node_has_first(l->node))
+    if (!fits(&s))
         return false;
     uint64_t planes = s.batch * s.heads;
     uint64_t k_panels = pack(&s, 1, s.kv_heads);
@@ -182,7 +184,7 @@ static void lower_grad_kv(const struct attention *s, uint64_t dots)
 bool gm_lower_vector_attention_grad(const struct gm_tuning *tuning, struct gm_lowering *l)
 {
     struct attention s = attention(tuning, l);
-    if (!fits(&s) || gm_node_has_first(l->node))
+    if (!fits(&s))
         return false;
     uint64_t dots = lower_dots(&s);
     lower_grad_q(&s, dots);

@@ -46,6 +46,8 @@ gm_test(NAME test_memory_8b SOURCES test_memory_8b.c shapes.c DEPENDS gm_model L
 gm_test(NAME test_scratch SOURCES test_scratch.c shapes.c DEPENDS gm_backend gm_job gm_model LABELS ci)
 if(NOT GM_SANITIZE)
   gm_test(NAME test_host_training SOURCES test_host_training.c DEPENDS gm_backend_kit gm_train LABELS all)
+  gm_test(NAME test_attention_masks SOURCES test_attention_masks.c DEPENDS gm_backend_kit gm_cuda gm_opencl
+          LABELS all)
   gm_test(NAME test_slices SOURCES test_slices.c DEPENDS gm_backend_kit gm_cuda gm_opencl LABELS all)
 endif()
 gm_test(NAME test_trace SOURCES test_trace.c DEPENDS gm_backend_kit)

@@ -13,10 +13,10 @@ struct lowering {
 static void lower(struct lowering *l, enum gm_op op, uint32_t input_count,
                   const struct gm_tensor_desc *inputs, const uint64_t *attrs)
 {
-    static const char *const names[] = {"a", "b", "c"};
+    static const char *const names[] = {"a", "b", "c", "d"};
     struct gm_builder *builder = gm_builder_new();
     struct gm_error err = {0};
-    gm_value values[3];
+    gm_value values[4];
     for (uint32_t i = 0; i < input_count; i++)
         values[i] = gm_builder_input(builder, GM_SOURCE_TENSOR, names[i], inputs[i]);
     gm_value y = gm_builder_node(builder, op, input_count, values, attrs, 0, NULL);
@@ -217,6 +217,18 @@ Test(lower_gpu, attention_takes_the_tile_that_fits_the_head)
     cr_assert_eq(wide.lowered.launches[1].rows, 2 * 2); /* two chunks of dimensions */
     gm_program_free(narrow.program);
     gm_program_free(wide.program);
+}
+
+Test(lower_gpu, attention_with_first_keys_runs_in_groups)
+{
+    const uint64_t dims[] = {1, 1024, 512}, attrs[] = {2, 2, 1, gm_attr_from_f32(0.0625f)};
+    const struct gm_tensor_desc qkv = gm_tensor_desc_make(GM_DTYPE_F32, 3, dims);
+    const struct gm_tensor_desc first = gm_tensor_desc_make(GM_DTYPE_U32, 2, dims);
+    struct lowering l;
+    lower(&l, GM_OP_ATTENTION, 4, (struct gm_tensor_desc[]){qkv, qkv, qkv, first}, attrs);
+    cr_assert_eq(l.lowered.launches[0].kernel, GM_KERNEL_attention_tile_firsts);
+    cr_assert_eq(l.lowered.launches[2].kernel, GM_KERNEL_attention_tile_128);
+    gm_program_free(l.program);
 }
 
 Test(lower_gpu, a_wide_head_is_cut_as_the_table_says)

@@ -73,6 +73,9 @@ if(NOT GM_SANITIZE) # these look at what the kernels compute, which sanitizers d
     DEPENDS gm_cuda gm_registry gm_conformance gm_train)
   gm_cuda_test(NAME test_cuda_slices SOURCES ../backend/test_slices.c ../backend/devices.c image_fake.c
     DEPENDS gm_cuda gm_opencl gm_registry gm_conformance)
+  gm_cuda_test(NAME test_cuda_attention_masks
+    SOURCES ../backend/test_attention_masks.c ../backend/devices.c image_fake.c
+    DEPENDS gm_cuda gm_opencl gm_registry gm_conformance)
   gm_cuda_test(NAME test_cuda_memory_plan
     SOURCES ../backend/test_memory_plan.c ../backend/shapes.c ../backend/devices.c image_fake.c
     DEPENDS gm_cuda gm_registry gm_conformance gm_model)

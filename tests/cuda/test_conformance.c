@@ -50,10 +50,11 @@ Test(cuda_conformance, kernels_that_work_in_groups_are_exact)
 Test(cuda_conformance, wide_heads_are_exact_in_narrow_parts)
 {
     const struct gm_tuning tuning = {.gpu = {{100, 80, 50}, {64, 64, 64}}};
-    device_passes(cuda_open_tuned(&tuning), GM_PROFILE_EXACT, 1u << GM_CONFORMANCE_OPERATIONS,
-                  "attention");
-    device_passes(cuda_open_tuned(&tuning), GM_PROFILE_EXACT, 1u << GM_CONFORMANCE_OPERATIONS,
-                  "attention_grad");
+    static const char *const names[] = {"attention", "attention_grad", "attention_first",
+                                        "attention_grad_first"};
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+        device_passes(cuda_open_tuned(&tuning), GM_PROFILE_EXACT, 1u << GM_CONFORMANCE_OPERATIONS,
+                      names[i]);
 }
 
 Test(cuda_conformance, plain_kernels_are_exact)

@@ -15,7 +15,7 @@ bool gm_cuda_attention_serves(const struct gm_cuda_device *device, const struct 
                               const struct gm_node *node)
 {
     return (node->op == GM_OP_ATTENTION || node->op == GM_OP_ATTENTION_GRAD) &&
-           !gm_node_has_first(node) && device->tuning.kind == GM_TUNING_GPU &&
+           device->tuning.kind == GM_TUNING_GPU &&
            q_of(program, node)->dims[2] == HEAD_DIM * node->attrs[HEADS];
 }
 
@@ -78,7 +78,7 @@ static void add_stats(struct adding *a)
     gm_cuda_param_add(a->prepared, (union gm_cuda_param){.address = a->prepared->scratch});
 }
 
-/* The shape, by which every parameter list ends. */
+/* The shape and the mask, by which every parameter list ends. */
 static void end(struct adding *a)
 {
     const uint64_t *attrs = a->node->attrs;
@@ -87,6 +87,10 @@ static void end(struct adding *a)
     add_u64(a, attrs[KV_HEADS]);
     gm_cuda_param_add(a->prepared, (union gm_cuda_param){.u32 = (uint32_t)attrs[CAUSAL]});
     gm_cuda_param_add(a->prepared, (union gm_cuda_param){.f32 = gm_attr_to_f32(attrs[SCALE])});
+    if (gm_node_has_first(a->node))
+        gm_cuda_param_value(a->prepared, a->node->inputs[a->node->input_count - 1]);
+    else
+        gm_cuda_param_add(a->prepared, (union gm_cuda_param){.address = 0});
     gm_cuda_launch_end(a->prepared, a->launch);
 }
 
