@@ -11,10 +11,10 @@
 #include "kernels/groups/attention_text.h"
 #include "kernels/groups/attention_grad_text.h"
 
-GM_GROUP_KERNEL(128) void gm_k_attention_tile_64(GM_GLOBAL const float *q, GM_GLOBAL const float *k,
-                                                 GM_GLOBAL const float *v, GM_GLOBAL const float *m,
-                                                 GM_GLOBAL float *l, GM_GLOBAL float *o,
-                                                 GM_GLOBAL float *part, GM_ATT_SHAPE_PARAMS GM_GROUP_PARAMS)
+GM_GROUP_KERNEL(128) void gm_k_attention_tile_64(
+    GM_GLOBAL const float *q, GM_GLOBAL const float *k, GM_GLOBAL const float *v,
+    GM_GLOBAL const float *m, GM_GLOBAL float *l, GM_GLOBAL float *o, GM_GLOBAL float *part,
+    GM_ATT_SHAPE_PARAMS GM_GROUP_PARAMS)
 {
     GM_LOCAL GM_ALIGNED16 float tiles[GM_ATT_LOCAL];
     struct gm_att_shape shape = {GM_ATT_SHAPE_GIVEN};
@@ -36,7 +36,8 @@ GM_GROUP_KERNEL(128) void gm_k_attention_tile_grad_q_64(
 GM_GROUP_KERNEL(128) void gm_k_attention_tile_grad_kv_64(
     GM_GLOBAL const float *q, GM_GLOBAL const float *k, GM_GLOBAL const float *v,
     GM_GLOBAL const float *m, GM_GLOBAL const float *l, GM_GLOBAL const float *d_o,
-    GM_GLOBAL const float *dots, GM_GLOBAL float *dk, GM_GLOBAL float *dv, GM_ATT_SHAPE_PARAMS GM_GROUP_PARAMS)
+    GM_GLOBAL const float *dots, GM_GLOBAL float *dk, GM_GLOBAL float *dv,
+    GM_ATT_SHAPE_PARAMS GM_GROUP_PARAMS)
 {
     GM_LOCAL GM_ALIGNED16 float tiles[GM_ATT_LOCAL];
     struct gm_att_shape shape = {GM_ATT_SHAPE_GIVEN};

@@ -5,8 +5,8 @@
 #include "kernels/groups/attention.h"
 
 /* firsts (B, tiles) of struct gm_att_firsts from first (B, T). Group: (query tile, batch). */
-GM_GROUP_KERNEL(64) void gm_k_attention_tile_firsts(GM_GLOBAL const gm_u32 *first, GM_GLOBAL gm_u32 *firsts,
-                                                    gm_u32 t_count GM_GROUP_PARAMS)
+GM_GROUP_KERNEL(64) void gm_k_attention_tile_firsts(
+    GM_GLOBAL const gm_u32 *first, GM_GLOBAL gm_u32 *firsts, gm_u32 t_count GM_GROUP_PARAMS)
 {
     GM_LOCAL gm_u32 keys[GM_ATT_TILE];
     gm_u32 tiles = (t_count + GM_ATT_TILE - 1) / GM_ATT_TILE;
@@ -45,7 +45,8 @@ GM_FN void gm_att_max_tile(GM_GLOBAL const float *q, GM_GLOBAL const float *k, G
     GM_UNROLL
     for (gm_u32 i = 0; i < 4; i++)
         best[i] = least;
-    for (gm_u32 key = gm_att_first_key(&shape, plane.batch, query); key < keys; key += GM_ATT_TILE) {
+    for (gm_u32 key = gm_att_first_key(&shape, plane.batch, query); key < keys;
+         key += GM_ATT_TILE) {
         float s[4][8];
         struct gm_att_rows k_rows =
             gm_att_rows(k, &shape, plane.batch, shape.kv_heads, plane.kv_head, key);

@@ -16,7 +16,8 @@ GM_FN gm_vec gm_vector_attention_p(gm_vec score, float scale, gm_vec m, gm_vec l
 /* The row's m, l and D are the same in all columns [begin, end). +0 from `seen` on. */
 GM_FN void gm_vector_attention_query_row(const struct gm_vector_attention *s,
                                          GM_GLOBAL float *scores, GM_GLOBAL const float *dp,
-                                         gm_u64 begin, gm_u64 seen, gm_u64 end, float m, float l, float dot)
+                                         gm_u64 begin, gm_u64 seen, gm_u64 end, float m, float l,
+                                         float dot)
 {
     for (gm_u64 j = begin; j < end; j += GM_VECTOR_WIDTH) {
         gm_vec p =
@@ -54,8 +55,10 @@ GM_FN void gm_vector_attention_grad_queries(const struct gm_vector_attention *s,
     gm_u64 at = gm_vector_attention_at(s, s->heads, batch, head, rows.first);
     gm_u64 panels = gm_vector_attention_panels(s, kv_plane);
 
-    gm_vector_attention_strip(s, g->strips[0], g->q + at, q_row, g->panels[0] + panels, begin, keys);
-    gm_vector_attention_strip(s, g->strips[1], g->d_o + at, q_row, g->panels[1] + panels, begin, keys);
+    gm_vector_attention_strip(s, g->strips[0], g->q + at, q_row, g->panels[0] + panels, begin,
+                              keys);
+    gm_vector_attention_strip(s, g->strips[1], g->d_o + at, q_row, g->panels[1] + panels, begin,
+                              keys);
     for (gm_u32 i = 0; i < GM_VECTOR_ROWS; i++) {
         gm_u64 query = rows.first + i;
         gm_u64 stat = plane * s->t_count + query;
@@ -63,13 +66,15 @@ GM_FN void gm_vector_attention_grad_queries(const struct gm_vector_attention *s,
                                       begin, s->causal ? query + 1 : s->t_count,
                                       gm_vector_attention_whole(keys), g->m[stat], g->l[stat],
                                       g->dots[stat]);
-        gm_vector_attention_fill(g->strips[0] + i * s->strip, begin, gm_vector_attention_first_key(s, batch, query), 0.0f);
+        gm_vector_attention_fill(g->strips[0] + i * s->strip, begin,
+                                 gm_vector_attention_first_key(s, batch, query), 0.0f);
     }
     GM_GLOBAL const float *k = g->k + gm_vector_attention_at(s, s->kv_heads, batch, kv_head, 0);
     for (gm_u64 block = 0; block < s->head_dim; block += GM_VECTOR_COLUMNS) {
         gm_u64 d = gm_vector_attention_block(s, block);
         gm_vec total[GM_VECTOR_ROWS][GM_VECTOR_COUNT];
-        gm_vector_attention_product(s, total, g->strips[0], k + d, s->kv_heads * s->head_dim, begin, keys, rows, 0);
+        gm_vector_attention_product(s, total, g->strips[0], k + d, s->kv_heads * s->head_dim, begin,
+                                    keys, rows, 0);
         for (gm_u32 i = rows.row_first; i < GM_VECTOR_ROWS; i++) {
             for (int c = 0; c < GM_VECTOR_COUNT; c++)
                 GM_VEC_STORE(gm_vec_canonical(total[i][c]),
@@ -125,7 +130,8 @@ GM_FN void gm_vector_attention_key_row(const struct gm_vector_attention *s,
 }
 
 /* The queries from here on see no key of the tile. */
-GM_FN gm_u64 gm_vector_attention_end(const struct gm_vector_attention *s, struct gm_vector_rows rows)
+GM_FN gm_u64 gm_vector_attention_end(const struct gm_vector_attention *s,
+                                     struct gm_vector_rows rows)
 {
     gm_u64 end = s->t_count;
     while (gm_vector_attention_first_key(s, rows.batch, end - 1) >= rows.first + GM_VECTOR_ROWS)
@@ -134,7 +140,8 @@ GM_FN gm_u64 gm_vector_attention_end(const struct gm_vector_attention *s, struct
 }
 
 /* +0 in both strips where a key is before the first one of a query. */
-GM_FN void gm_vector_attention_hide(const struct gm_vector_attention *s, const struct gm_vector_attention_grad *g,
+GM_FN void gm_vector_attention_hide(const struct gm_vector_attention *s,
+                                    const struct gm_vector_attention_grad *g,
                                     struct gm_vector_rows rows, gm_u64 last)
 {
     for (gm_u64 query = rows.first; s->first && query < last; query++) {
@@ -147,8 +154,8 @@ GM_FN void gm_vector_attention_hide(const struct gm_vector_attention *s, const s
 /* Adds one head's part to d of a tile of keys: strip times x. */
 GM_FN void gm_vector_attention_grad_add(const struct gm_vector_attention *s,
                                         struct gm_vector_rows rows, GM_GLOBAL const float *strip,
-                                        GM_GLOBAL const float *x, GM_GLOBAL float *d, gm_u64 first, gm_u64 last,
-                                        gm_u32 begins, gm_u32 ends)
+                                        GM_GLOBAL const float *x, GM_GLOBAL float *d, gm_u64 first,
+                                        gm_u64 last, gm_u32 begins, gm_u32 ends)
 {
     gm_u64 kv_row = s->kv_heads * s->head_dim;
     for (gm_u64 block = 0; block < s->head_dim; block += GM_VECTOR_COLUMNS) {
@@ -189,15 +196,18 @@ GM_FN void gm_vector_attention_grad_keys(const struct gm_vector_attention *s,
         gm_u64 x = gm_vector_attention_at(s, s->heads, batch, head, 0);
         gm_u32 begins = head == kv_head * group;
         gm_u32 ends = head + 1 == (kv_head + 1) * group;
-        gm_vector_attention_strip(s, g->strips[0], g->k + at, kv_row, g->panels[0] + panels, first, last);
-        gm_vector_attention_strip(s, g->strips[1], g->v + at, kv_row, g->panels[1] + panels, first, last);
+        gm_vector_attention_strip(s, g->strips[0], g->k + at, kv_row, g->panels[0] + panels, first,
+                                  last);
+        gm_vector_attention_strip(s, g->strips[1], g->v + at, kv_row, g->panels[1] + panels, first,
+                                  last);
         for (gm_u64 i = 0; i < GM_VECTOR_ROWS; i++)
             gm_vector_attention_key_row(s, g, plane * s->t_count, i, first, last,
                                         s->causal ? rows.first + i : 0);
         gm_vector_attention_hide(s, g, rows, last);
-        gm_vector_attention_grad_add(s, rows, g->strips[0], g->d_o + x, dv + at, first, last, begins,
+        gm_vector_attention_grad_add(s, rows, g->strips[0], g->d_o + x, dv + at, first, last,
+                                     begins, ends);
+        gm_vector_attention_grad_add(s, rows, g->strips[1], g->q + x, dk + at, first, last, begins,
                                      ends);
-        gm_vector_attention_grad_add(s, rows, g->strips[1], g->q + x, dk + at, first, last, begins, ends);
     }
 }
 

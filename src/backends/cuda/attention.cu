@@ -12,7 +12,8 @@
 /* ---- the operand `first` ----
    `firsts` is a sample's row of it, or null. Every warp finds the bounds of its block by itself. */
 
-static __device__ __forceinline__ gm_u32 gm_at_first_key(const gm_u32 *firsts, gm_u32 rows, gm_u32 query)
+static __device__ __forceinline__ gm_u32 gm_at_first_key(const gm_u32 *firsts, gm_u32 rows,
+                                                         gm_u32 query)
 {
     query = query < rows ? query : rows - 1;
     return firsts == nullptr ? 0 : firsts[query] < query ? firsts[query] : query;
@@ -29,7 +30,8 @@ static __device__ __forceinline__ gm_u32 gm_at_warp_least(gm_u32 x)
 }
 
 /* The first tile of keys that a block of queries sees. */
-static __device__ __forceinline__ gm_u32 gm_at_begin(const gm_u32 *firsts, gm_u32 rows, gm_u32 q_first)
+static __device__ __forceinline__ gm_u32 gm_at_begin(const gm_u32 *firsts, gm_u32 rows,
+                                                     gm_u32 q_first)
 {
     if (firsts == nullptr)
         return 0;
@@ -46,7 +48,8 @@ struct gm_at_reach {
     gm_u32 cut, end;
 };
 
-static __device__ __forceinline__ gm_at_reach gm_at_reach_of(const gm_u32 *firsts, gm_u32 rows, gm_u32 k_first)
+static __device__ __forceinline__ gm_at_reach gm_at_reach_of(const gm_u32 *firsts, gm_u32 rows,
+                                                             gm_u32 k_first)
 {
     if (firsts == nullptr)
         return {0xffffffffu, rows};
@@ -60,8 +63,9 @@ static __device__ __forceinline__ gm_at_reach gm_at_reach_of(const gm_u32 *first
 }
 
 /* Rows are keys: weights are +0 where the key is before its query's first one. */
-static __device__ __forceinline__ void gm_at_cut_keys(float p[GM_AT_COLUMNS][4], const gm_u32 *firsts,
-                                                      gm_u32 rows, gm_u32 q_first, const gm_u32 key[2])
+static __device__ __forceinline__ void gm_at_cut_keys(float p[GM_AT_COLUMNS][4],
+                                                      const gm_u32 *firsts, gm_u32 rows,
+                                                      gm_u32 q_first, const gm_u32 key[2])
 {
     _Pragma("unroll")
     for (gm_u32 i = 0; i < 2 * GM_AT_COLUMNS; i++) {
@@ -74,8 +78,9 @@ static __device__ __forceinline__ void gm_at_cut_keys(float p[GM_AT_COLUMNS][4],
 }
 
 /* Puts `hidden` outside the columns [begin[half], end[half]) of a tile that begins at `first`. */
-static __device__ __forceinline__ void gm_at_cut(float x[GM_AT_COLUMNS][4], float hidden, gm_u32 first,
-                                                 const gm_u32 begin[2], const gm_u32 end[2])
+static __device__ __forceinline__ void gm_at_cut(float x[GM_AT_COLUMNS][4], float hidden,
+                                                 gm_u32 first, const gm_u32 begin[2],
+                                                 const gm_u32 end[2])
 {
     if (first >= begin[0] && first >= begin[1] && first + GM_AT_TILE <= end[0])
         return;
@@ -224,10 +229,10 @@ static __device__ __forceinline__ void gm_at_weight(float &s, float power, const
 /* Block: (128 queries, batch * heads + head). Rows beyond the last are +0 on either side, and so is
    what they add; `scale` comes in at the end. */
 template <class T>
-static __device__ __forceinline__ void
-gm_at_grad_q(const T *q, const T *k, const T *v, const gm_at_stat *stats, const T *d_o, T *dq,
-             gm_u64 q_step, gm_u64 k_step, gm_u64 v_step, gm_u64 d_o_step, gm_u64 dq_step,
-             gm_u64 t_count, gm_u64 heads, gm_u64 kv_heads, gm_u32 causal, float scale, const gm_u32 *firsts, gm_u64 row_first)
+static __device__ __forceinline__ void gm_at_grad_q(
+    const T *q, const T *k, const T *v, const gm_at_stat *stats, const T *d_o, T *dq, gm_u64 q_step,
+    gm_u64 k_step, gm_u64 v_step, gm_u64 d_o_step, gm_u64 dq_step, gm_u64 t_count, gm_u64 heads,
+    gm_u64 kv_heads, gm_u32 causal, float scale, const gm_u32 *firsts, gm_u64 row_first)
 {
     __shared__ __align__(16) gm_u32 keys[2][GM_AT_TILE_WORDS], values[2][GM_AT_TILE_WORDS];
     gm_u64 plane = row_first + blockIdx.y;
@@ -366,19 +371,18 @@ gm_at_grad_kv(const T *q, const T *k, const T *v, const gm_at_stat *stats, const
 #define GM_AT_KERNEL extern "C" __global__ __launch_bounds__(GM_AT_ITEMS) void
 
 #define GM_AT_KERNELS(name, T)                                                                     \
-    GM_AT_KERNEL gm_k_##name##_attention(const T *q, const T *k, const T *v, T *o, float *m,       \
-                                         float *l, gm_u64 q_step, gm_u64 k_step, gm_u64 v_step,    \
-                                         gm_u64 o_step, gm_u64 t_count, gm_u64 heads,              \
-                                         gm_u64 kv_heads, gm_u32 causal, float scale, const gm_u32 *firsts, \
-                                         gm_u64 row_first)                                         \
+    GM_AT_KERNEL gm_k_##name##_attention(                                                          \
+        const T *q, const T *k, const T *v, T *o, float *m, float *l, gm_u64 q_step,               \
+        gm_u64 k_step, gm_u64 v_step, gm_u64 o_step, gm_u64 t_count, gm_u64 heads,                 \
+        gm_u64 kv_heads, gm_u32 causal, float scale, const gm_u32 *firsts, gm_u64 row_first)       \
     {                                                                                              \
         gm_at_forward(q, k, v, o, m, l, q_step, k_step, v_step, o_step, t_count, heads, kv_heads,  \
-                      causal, scale, firsts, row_first);                                                   \
+                      causal, scale, firsts, row_first);                                           \
     }                                                                                              \
-    GM_AT_KERNEL gm_k_##name##_attention_stats(                                                    \
-        const T *o, const T *d_o, const float *m, const float *l, gm_at_stat *stats,               \
-        gm_u64 o_step, gm_u64 d_o_step, gm_u64 planes, gm_u64 t_count, gm_u64 heads,               \
-        gm_u64 row_first)                                                                          \
+    GM_AT_KERNEL gm_k_##name##_attention_stats(const T *o, const T *d_o, const float *m,           \
+                                               const float *l, gm_at_stat *stats, gm_u64 o_step,   \
+                                               gm_u64 d_o_step, gm_u64 planes, gm_u64 t_count,     \
+                                               gm_u64 heads, gm_u64 row_first)                     \
     {                                                                                              \
         (void)row_first;                                                                           \
         gm_at_stats(o, d_o, m, l, stats, o_step, d_o_step, planes, t_count, heads);                \
@@ -386,20 +390,20 @@ gm_at_grad_kv(const T *q, const T *k, const T *v, const gm_at_stat *stats, const
     GM_AT_KERNEL gm_k_##name##_attention_grad_q(                                                   \
         const T *q, const T *k, const T *v, const gm_at_stat *stats, const T *d_o, T *dq,          \
         gm_u64 q_step, gm_u64 k_step, gm_u64 v_step, gm_u64 d_o_step, gm_u64 dq_step,              \
-        gm_u64 t_count, gm_u64 heads, gm_u64 kv_heads, gm_u32 causal, float scale, const gm_u32 *firsts, \
-        gm_u64 row_first)                                                                          \
+        gm_u64 t_count, gm_u64 heads, gm_u64 kv_heads, gm_u32 causal, float scale,                 \
+        const gm_u32 *firsts, gm_u64 row_first)                                                    \
     {                                                                                              \
         gm_at_grad_q(q, k, v, stats, d_o, dq, q_step, k_step, v_step, d_o_step, dq_step, t_count,  \
-                     heads, kv_heads, causal, scale, firsts, row_first);                                   \
+                     heads, kv_heads, causal, scale, firsts, row_first);                           \
     }                                                                                              \
     GM_AT_KERNEL gm_k_##name##_attention_grad_kv(                                                  \
         const T *q, const T *k, const T *v, const gm_at_stat *stats, const T *d_o, T *dk, T *dv,   \
         gm_u64 q_step, gm_u64 k_step, gm_u64 v_step, gm_u64 d_o_step, gm_u64 dk_step,              \
-        gm_u64 dv_step, gm_u64 t_count, gm_u64 heads, gm_u64 kv_heads, gm_u32 causal, float scale, const gm_u32 *firsts, \
-        gm_u64 row_first)                                                                          \
+        gm_u64 dv_step, gm_u64 t_count, gm_u64 heads, gm_u64 kv_heads, gm_u32 causal, float scale, \
+        const gm_u32 *firsts, gm_u64 row_first)                                                    \
     {                                                                                              \
         gm_at_grad_kv(q, k, v, stats, d_o, dk, dv, q_step, k_step, v_step, d_o_step, dk_step,      \
-                      dv_step, t_count, heads, kv_heads, causal, scale, firsts, row_first);                \
+                      dv_step, t_count, heads, kv_heads, causal, scale, firsts, row_first);        \
     }
 
 GM_AT_KERNELS(fast, float)
