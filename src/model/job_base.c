@@ -112,7 +112,10 @@ enum gm_status gm_job_base_find_config(struct gm_job *job, struct gm_error *err)
 uint64_t gm_job_base_seq(const struct gm_job *job, const struct gm_model *model)
 {
     const uint64_t seq = job->objective == GM_OBJECTIVE_DPO ? SEQ_DPO : SEQ;
-    return model->positions < seq ? model->positions : seq;
+    const uint64_t most = model->seq_default_max > 0 && model->seq_default_max < model->positions
+                              ? model->seq_default_max
+                              : model->positions;
+    return most < seq ? most : seq;
 }
 
 void gm_job_complete(struct gm_job *job, uint64_t sample_count)
