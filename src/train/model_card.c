@@ -218,6 +218,10 @@ static void summary_put(struct card *card)
         put(card, "- LoRA: rank %g, alpha %g\n",
             json_number_value(json_object_get(card->adapter->root, "r")),
             json_number_value(json_object_get(card->adapter->root, "lora_alpha")));
+    if (!card->merged && text_get(card->adapter, "exclude_modules") != NULL)
+        put(card,
+            "- Load the base with `AutoModelForImageTextToText`: the adapter has the names of "
+            "that class.\n");
 }
 
 /* Cuts absolute paths down to their last part. True: there was one. */

@@ -3,7 +3,10 @@
   compare_qwen35.py GRADMILL DIR [CASE...]
 
 Gradients of a whole model and of an adapter are compared in float64: per tensor
-||g - r|| / ||r|| <= 1e-5, and 2e-4 for DECAYS.
+||g - r|| / ||r|| <= 1e-5. Some random models of Qwen3.5 magnify rounding so that transformers itself
+misses that in float32; the bound is then three times its error. A_log and dt_bias, whose gradients
+are long sums of differences, may be off by 1e-4.
+
 Results must load with the classes that load the base, with no tensor
 missing, with the base's tower, and with the logits that the trained model has. Where
 bitsandbytes is installed, the base is also quantized by it.
@@ -46,8 +49,6 @@ CASES = {
                               mm_tokens_per_image=4),
 }
 CASES["gemma3-new-names"] = CASES["gemma3"]
-# Their gradients sum those of the decay over all tokens, each of which is a sum of differences.
-DECAYS = ("A_log", "dt_bias")
 
 
 class Float64(TorchFunctionMode):
@@ -97,20 +98,27 @@ def job_of(at, name, adapter):
     return path
 
 
+def gradients_of(model, batch):
+    model.zero_grad()
+    logits = model(input_ids=batch["x"].long(), use_cache=False).logits
+    loss = F.cross_entropy(logits.flatten(0, 1), batch["y"].long().flatten())
+    loss.backward()
+    return {n.replace(".default", ""): p.grad.clone() for n, p in model.named_parameters()
+            if p.grad is not None} | {"loss": loss}
+
+
 def gradients_check(gradmill, job, model):
     run(gradmill, "grad", job, "--out", job + ".grads", "--batch-out", job + ".batch")
     batch, found = load_file(job + ".batch"), load_file(job + ".grads")
+    single = gradients_of(model, batch)
     with Float64():
-        logits = model.double()(input_ids=batch["x"].long(), use_cache=False).logits
-    loss = F.cross_entropy(logits.flatten(0, 1), batch["y"].long().flatten())
-    loss.backward()
-    wanted = {n.replace(".default", ""): p.grad for n, p in model.named_parameters()
-              if p.grad is not None} | {"loss": loss}
+        wanted = gradients_of(model.double(), batch)
     assert set(found) == set(wanted), set(found) ^ set(wanted)
-    errors = {n: off(found[n], g) for n, g in wanted.items()}
-    for name, error in errors.items():
-        assert error <= (2e-4 if name.endswith(DECAYS) else 1e-5), f"{job}: {name}: {error:.1e}"
-    return max(errors.values())
+    ours, name = max((off(found[n], g), n) for n, g in wanted.items())
+    theirs = max(off(single[n], g) for n, g in wanted.items())
+    bound = max(1e-4 if name.endswith(("A_log", "dt_bias")) else 1e-5, 3 * theirs)
+    assert ours <= bound, f"{job}: {name}: {ours:.1e}"
+    return f"{ours:.1e} ({name}; transformers in float32: {theirs:.1e})"
 
 
 def whole_check(at, auto, result):
@@ -134,11 +142,11 @@ def generate_check(gradmill, folder, model):
     assert tokens and tokens == likeliest[len(prompt) - 1:-1].tolist(), f"{folder}: other tokens"
 
 
-def adapted_load(auto, at, adapter):
+def adapted_load(auto, at, adapter, **options):
     with warnings.catch_warnings():
         warnings.filterwarnings("error", ".*missing adapter keys")
         return peft.PeftModel.from_pretrained(load(auto, at + "/base"), f"{at}/{adapter}",
-                                              is_trainable=True).eval()
+                                              is_trainable=True, **options).eval()
 
 
 def adapter_check(gradmill, at, auto):
@@ -153,7 +161,9 @@ def adapter_check(gradmill, at, auto):
     logits = tuned(input_ids=x).logits
     assert off(whole_check(at, auto, "merged")(input_ids=x).logits, logits) <= 1e-4
     assert off(load(auto, at + "/base")(input_ids=x).logits, logits) > 1e-2, "nothing was learned"
-    causal = adapted_load(hf.AutoModelForCausalLM, at, "lora")
+    # For Qwen3.5 that class is the text model alone, whose modules have shorter names.
+    shorter = {r"^model\.language_model\.": "model."} if "qwen" in tuned.config.model_type else None
+    causal = adapted_load(hf.AutoModelForCausalLM, at, "lora", key_mapping=shorter)
     assert off(causal(input_ids=x).logits, logits) <= 1e-4
     generate_check(gradmill, at + "/lora", tuned)
     causal.save_pretrained(at + "/saved")
@@ -194,7 +204,7 @@ def check(gradmill, at, name):
     adapter = adapter_check(gradmill, at, auto)
     if importlib.util.find_spec("bitsandbytes") is not None:
         quantized_check(gradmill, at, auto)
-    print(f"{name}: gradients off by at most {worst:.1e}, an adapter's by {adapter:.1e}", flush=True)
+    print(f"{name}: gradients off by at most {worst}, an adapter's by {adapter}", flush=True)
 
 
 if __name__ == "__main__":
