@@ -68,7 +68,9 @@ static enum gm_status source_write(const struct piece *piece, struct gm_safetens
     const bool same =
         source->bnb.state == NULL && gm_safetensors_type_bytes(source->entry->type) == 2;
     float *values = gm_mem_new(PART, sizeof *values);
-    enum gm_status status = values == NULL ? no_memory(err) : GM_OK;
+    if (values == NULL)
+        return no_memory(err);
+    enum gm_status status = GM_OK;
     for (uint64_t first = 0; first < count && status == GM_OK; first += PART) {
         const uint64_t part = count - first < PART ? count - first : PART;
         status = same ? gm_safetensors_read_bytes(source->file, source->entry, 2 * first, 2 * part,
@@ -88,8 +90,9 @@ static enum gm_status target_write(const struct gm_pretrained *model, const stru
 {
     const uint64_t count = gm_tensor_count(&piece->desc);
     float *data = gm_mem_new(count, sizeof *data);
-    enum gm_status status =
-        data == NULL ? no_memory(err) : gm_pretrained_read(model, piece->target, data, err);
+    if (data == NULL)
+        return no_memory(err);
+    enum gm_status status = gm_pretrained_read(model, piece->target, data, err);
     if (status == GM_OK)
         status = piece->desc.dtype == GM_DTYPE_BF16
                      ? halves_write(data, count, writer, err)
