@@ -9,13 +9,22 @@
 
 enum { HEADS = 32, KEY_HEADS = 16, DIM = 128, CHUNK = 64, ROUNDS = 3 };
 
-/* Of numbers shift + factor x, with x in [0.25, 4). */
+/* Of numbers shift + factor x, with x in [0, 4). */
+static void tensor(struct gm_case *c, uint32_t rank, const uint64_t *dims, float factor,
+                   float shift)
+{
+    const struct gm_tensor_desc desc = gm_tensor_desc_make(GM_DTYPE_F32, rank, dims);
+    const uint64_t count = gm_tensor_count(&desc);
+    struct gm_tensor *x = &c->inputs[c->input_count++];
+    if (gm_host_tensor_new(&desc, x, &c->fault) != GM_OK)
+        return;
+    for (uint64_t i = 0; i < count; i++)
+        ((float *)x->data)[i] = shift + factor * 0x1p-30f * (float)(uint32_t)(i * i * 2654435761U);
+}
+
 static void input(struct gm_case *c, uint64_t cols, float factor, float shift)
 {
-    gm_case_input(c, GM_FILL_POSITIVE, 0, DIMS(1, c->seed, cols));
-    float *data = c->inputs[c->input_count - 1].data;
-    for (uint64_t i = 0; data != NULL && i < c->seed * cols; i++)
-        data[i] = shift + factor * data[i];
+    tensor(c, DIMS(1, c->seed, cols), factor, shift);
 }
 
 /* The case's seed is its number of tokens. */
@@ -31,7 +40,7 @@ static void make(struct gm_case *c)
     for (int i = 0; c->op > GM_OP_DELTA_RULE_GRAD_V && i < 2; i++)
         input(c, values, 1.0f, -2.0f);
     for (int i = 0; c->op > GM_OP_DELTA_RULE_GRAD_V && i < 2; i++)
-        gm_case_input(c, GM_FILL_POSITIVE, 0, DIMS(1, (c->seed + CHUNK - 1) / CHUNK, values, DIM));
+        tensor(c, DIMS(1, (c->seed + CHUNK - 1) / CHUNK, values, DIM), 1.0f, -2.0f);
     gm_case_attr(c, HEADS);
     gm_case_attr(c, KEY_HEADS);
 }

@@ -220,6 +220,21 @@ static bool setup_play(struct gm_training_setup setup)
     return holds;
 }
 
+/* Four layers of Qwen3.5-0.8B, with a small vocabulary: the delta rule has as large a share of the
+   work here as anywhere, so gates that make it trivial spare the most. */
+static struct gm_training_setup delta_model(void)
+{
+    struct gm_training_setup setup = gm_training_setups[0];
+    setup.name = "Qwen3.5, 4 layers";
+    setup.config = "{\"model_type\":\"qwen3_5_text\",\"vocab_size\":4096,\"hidden_size\":1024,"
+                   "\"intermediate_size\":3584,\"num_hidden_layers\":4,\"num_attention_heads\":8,"
+                   "\"num_key_value_heads\":2,\"head_dim\":256,\"linear_num_key_heads\":16,"
+                   "\"linear_num_value_heads\":16}";
+    setup.batch = 1;
+    setup.seq = 512;
+    return setup;
+}
+
 /* The same model on preference pairs, against a copy of itself. */
 static bool dpo_play(struct gm_training_setup setup)
 {
@@ -281,6 +296,7 @@ int main(int argc, char **argv)
     bool holds = masked_play("packed", MISTRAL(null), true);
     holds = masked_play("window", MISTRAL(256), false) && holds;
     holds = masked_play("packed, window", MISTRAL(256), true) && holds;
+    holds = setup_play(delta_model()) && holds;
     for (uint32_t i = 0; i < PEOPLES_MODELS; i++)
         holds = dpo_play(peoples_model(i)) && holds;
     for (uint32_t i = 0; i < gm_training_setup_count; i++)

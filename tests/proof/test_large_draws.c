@@ -164,6 +164,20 @@ Test(large_draws, reach_every_tile_of_packed_rows_and_fit_an_answer)
     }
 }
 
+/* Three layers with the delta rule, then one with attention. */
+Test(large_draws, reach_every_tile_of_qwen3_5_9b)
+{
+    static const char shape[] =
+        "\"model_type\":\"qwen3_5_text\",\"hidden_size\":4096,\"intermediate_size\":12288,"
+        "\"num_attention_heads\":16,\"num_key_value_heads\":4,\"head_dim\":256,"
+        "\"linear_num_key_heads\":16,\"linear_num_value_heads\":32,\"tie_word_embeddings\":false";
+    for (uint64_t i = 0; i < 2; i++) {
+        struct model m;
+        expect_program_drawable(model_init(&m, shape, 4, i == 0 ? 16 : 0, GM_PROFILE_EXACT), 1);
+        gm_training_fini(&m.training);
+    }
+}
+
 /* Unlike a summed loss, the tokens' losses decide the gradient. */
 Test(large_draws, reach_every_tile_of_dpo_on_8b_and_fit_an_answer)
 {
