@@ -1,4 +1,5 @@
 /* The causal convolution and the delta rule in double precision. */
+#include <assert.h>
 #include <math.h>
 
 #include "conformance/case.h"
@@ -36,6 +37,7 @@ void gm_reference_causal_conv(const struct gm_case *c, double *const *in, double
 {
     const uint64_t t_count = c->inputs[0].desc.dims[1], n = c->inputs[0].desc.dims[2];
     const uint64_t kept = gm_tensor_cols(&c->inputs[1].desc) - 1;
+    assert(kept > 0);
     clear(c, out, 0);
     EACH(at, out_count(c, 0))
     {

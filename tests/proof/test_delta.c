@@ -77,6 +77,7 @@ static void layer_init(struct layer *l, struct sizes z, bool goes_on, uint32_t s
 {
     struct gm_draw draw = {.seed = 5};
     *l = (struct layer){.program = program_of(z, goes_on)};
+    cr_assert(l->program->input_count > OFFSETS);
     for (uint32_t i = 0; i < l->program->input_count; i++) {
         l->in[i] = test_tensor_new(&l->program->values[i]);
         if (i != OFFSETS)

@@ -2,6 +2,7 @@
    k. Its gradient is three operations, which find each token's state again from checkpoints. */
 #include "core/ops/rules.h"
 
+#include <assert.h>
 #include <inttypes.h>
 
 enum { HEADS, KEY_HEADS };
@@ -14,6 +15,7 @@ enum { CHUNK_TOKENS = 64, HEAD_DIM_MAX = 256 }; /* as in kernels/num/delta.h */
 static enum gm_status want_heads(const struct gm_op_desc *desc, const struct gm_op_call *call,
                                  uint32_t input, uint64_t heads, struct gm_error *err)
 {
+    assert(heads > 0);
     GM_TRY(gm_rule_want_dtype(desc, call, input, GM_DTYPE_F32, err));
     GM_TRY(gm_rule_want_rank(desc, call, input, 3, err));
     uint64_t cols = call->inputs[input].dims[2];
