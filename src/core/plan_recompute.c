@@ -289,21 +289,56 @@ static enum gm_status peak_with(const struct chooser *c, struct gm_plan_moves dr
     return status;
 }
 
+struct best {
+    double bound_bytes;
+    uint64_t peak_bytes;
+};
+
+static enum gm_status bound_try(struct chooser *c, double bound_bytes, struct best *best,
+                                struct gm_plan_moves *drops)
+{
+    uint64_t bytes;
+    drops_choose(c, bound_bytes, drops);
+    GM_TRY(peak_with(c, *drops, &bytes));
+    if (bytes < best->peak_bytes)
+        *best = (struct best){bound_bytes, bytes};
+    return GM_OK;
+}
+
+/* The same for a bound in between, which must also keep to the share of operations in the derived
+   program: drops_choose only estimates them. */
+static enum gm_status bound_refine(struct chooser *c, double bound_bytes, struct best *best,
+                                   struct gm_plan_moves *drops)
+{
+    struct best tried = *best;
+    GM_TRY(bound_try(c, bound_bytes, &tried, drops));
+    if (tried.peak_bytes == best->peak_bytes)
+        return GM_OK;
+    struct gm_derived *derived = gm_derive_recompute(c->from, *drops);
+    if (derived == NULL)
+        return GM_NO_MEMORY;
+    if ((double)derived->recompute_flops <=
+        (double)gm_program_flops(c->program) * GM_PLAN_RECOMPUTE_PERCENT / 100)
+        *best = tried;
+    gm_derived_free(derived);
+    return GM_OK;
+}
+
 static enum gm_status best_choose(struct chooser *c, struct gm_plan_moves *out)
 {
-    double best_bound = 0;
-    uint64_t least_bytes;
-    GM_TRY(peak_with(c, *out, &least_bytes));
+    struct best best = {0};
+    GM_TRY(peak_with(c, *out, &best.peak_bytes));
     candidates_find(c);
-    for (uint32_t k = 0; k < BOUNDS_MAX && c->candidate_count > 0; k++) {
-        const double bound_bytes = c->saved_bytes / (1U << k);
-        uint64_t bytes;
-        drops_choose(c, bound_bytes, out);
-        GM_TRY(peak_with(c, *out, &bytes));
-        best_bound = bytes < least_bytes ? bound_bytes : best_bound;
-        least_bytes = bytes < least_bytes ? bytes : least_bytes;
+    for (uint32_t k = 0; k < BOUNDS_MAX && c->candidate_count > 0; k++)
+        GM_TRY(bound_try(c, c->saved_bytes / (1U << k), &best, out));
+    /* Where layers differ in size, as in Qwen3.5, halving can skip the bound that holds one each.
+     */
+    const double near_bytes = best.bound_bytes;
+    if (near_bytes > 0) {
+        GM_TRY(bound_refine(c, 1.5 * near_bytes, &best, out));
+        GM_TRY(bound_refine(c, 0.75 * near_bytes, &best, out));
     }
-    drops_choose(c, best_bound, out);
+    drops_choose(c, best.bound_bytes, out);
     return GM_OK;
 }
 
