@@ -117,8 +117,8 @@ struct gm_text_facts {
     uint64_t unfinished; /* of those, cut inside of what is learned, so that it has no end mark */
     uint64_t dropped;    /* nothing is learned within a sample's length */
     uint64_t prompt_least, prompt_most; /* tokens of those before the first that is learned */
-    uint32_t turn_end; /* the token that ends the assistant's turns, or GM_TOKEN_NONE */
-    bool tail_differs; /* the rows that are held out from the end are unlike the others */
+    uint32_t turn_end;    /* the token that ends the assistant's turns, or GM_TOKEN_NONE */
+    uint64_t unlike_tail; /* the samples held out from the end, if they are unlike the others */
     char notes[GM_TEXT_NOTES_CHARS]; /* for the user: lines that quote the data */
 };
 /* As the others. Messages name file, line and cause. */

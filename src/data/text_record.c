@@ -345,6 +345,19 @@ static enum gm_status variables_note(struct gm_record_reader *reader, json_t *va
     return GM_OK;
 }
 
+/* For retrieval-augmented chats. To a template without them it is a field like any other. */
+static enum gm_status documents_add(struct gm_record_reader *reader, const json_t *record,
+                                    json_t *variables, struct gm_error *err)
+{
+    json_t *list;
+    if (!gm_json_is_filled(json_object_get(record, "documents")))
+        return GM_OK;
+    if (!gm_chat_template_mentions(reader->template, "documents"))
+        return gm_json_count(reader->unread, "documents", err);
+    GM_TRY(gm_record_json_get(record, "documents", JSON_ARRAY, &list, err));
+    return json_object_set_new(variables, "documents", list) == 0 ? GM_OK : no_memory(err);
+}
+
 static enum gm_status chat_encode(struct gm_record_reader *reader,
                                   const struct gm_record_format *format, struct gm_error *err)
 {
@@ -353,6 +366,8 @@ static enum gm_status chat_encode(struct gm_record_reader *reader,
     enum gm_status status = variables == NULL
                                 ? no_memory(err)
                                 : gm_record_variables_get(format->source, variables, err);
+    if (status == GM_OK)
+        status = documents_add(reader, format->source, variables, err);
     for (int i = 0; i < 2 && status == GM_OK && format->answers[i] != NULL; i++)
         status = conversation_encode(reader, format, variables, i, err);
     if (status == GM_OK)

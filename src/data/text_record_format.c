@@ -51,6 +51,7 @@ static const struct field {
               {"system", ANY, false, false},
               {"tools", ANY, false, true},
               {"functions", ANY, false, true},
+              {"documents", ANY, false, false},
               {"chat_template_kwargs", ANY, false, false}};
 enum { FIELD_COUNT = sizeof fields / sizeof *fields };
 
@@ -555,6 +556,7 @@ enum gm_status gm_record_format_find(const json_t *record, const struct gm_recor
     if (out->chat && out->source == record) {
         (void)take(out, record, "tools");
         (void)take(out, record, "functions");
+        (void)take(out, record, "documents");
         (void)take(out, record, "chat_template_kwargs");
     }
     return unread_refuse(out, record, err);

@@ -23,12 +23,12 @@ static void token_add(struct gm_text_spans *out, const struct gm_tokenizer *toke
 static void tokens_add(struct gm_text_spans *out, const struct gm_tokenizer *tokenizer,
                        const uint8_t *x, const uint8_t *y, uint64_t seq)
 {
+    for (uint64_t i = 1; i < seq; i++)
+        seq = (gm_load_u32(x + TOKEN_BYTES * i) & GM_TOKEN_BEGINS) != 0 ? i : seq;
     while (seq > 0 && gm_load_u32(y + TOKEN_BYTES * (seq - 1)) == GM_TARGET_NONE)
         seq--;
+    token_add(out, tokenizer, gm_load_u32(x) & ~GM_TOKEN_BEGINS, false);
     for (uint64_t i = 0; i < seq; i++) {
-        const uint32_t token = gm_load_u32(x + TOKEN_BYTES * i);
-        if (i == 0 || (token & GM_TOKEN_BEGINS) != 0)
-            token_add(out, tokenizer, token & ~GM_TOKEN_BEGINS, false);
         const uint32_t target = gm_load_u32(y + TOKEN_BYTES * i);
         const bool learned = target != GM_TARGET_NONE;
         token_add(out, tokenizer, learned ? target : gm_load_u32(x + TOKEN_BYTES * (i + 1)),
@@ -42,7 +42,7 @@ enum gm_status gm_text_spans_read(const struct gm_dataset *dataset,
 {
     const uint64_t size = TOKEN_BYTES * seq;
     uint8_t *rows = gm_mem_new(2, size);
-    *out = (struct gm_text_spans){.spans = gm_mem_new(2 * seq, sizeof *out->spans)};
+    *out = (struct gm_text_spans){.spans = gm_mem_new(seq + 1, sizeof *out->spans)};
     gm_buf_init(&out->text, SIZE_MAX);
     enum gm_status status = rows != NULL && out->spans != NULL ? GM_OK : GM_NO_MEMORY;
     for (uint32_t i = 0; i < 2 && status == GM_OK; i++)

@@ -18,7 +18,7 @@ struct gm_text_spans {
 };
 
 /* Decodes the `seq` places from `place` on, counted through all rows, up to the last token that is
-   learned. On success call gm_text_spans_fini. */
+   learned; of a packed row, only the first sample. On success call gm_text_spans_fini. */
 enum gm_status gm_text_spans_read(const struct gm_dataset *dataset,
                                   const struct gm_tokenizer *tokenizer, uint64_t place,
                                   uint64_t seq, struct gm_text_spans *out,

@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "hub/hub.h"
 #include "model/adapter.h"
+#include "model/families/family.h"
 #include "model/hf_fields.h"
 
 enum { LAYERS_MAX = 128 };
@@ -85,8 +86,9 @@ static enum gm_status names_choose(const struct gm_job *job, const struct gm_mod
     const char *path = pairs ? "adapter.modules" : "adapter.modules_to_save";
     if (!json_is_array(names) || (pairs && json_array_size(names) == 0))
         return gm_json_fail(job->doc, path, GM_INVALID, err,
-                            "expected names of layers: [\"%s\", ...]",
-                            pairs ? "q_proj" : "lm_head");
+                            "expected names of layers: [\"%s\", ...]%s",
+                            pairs ? "q_proj" : "lm_head",
+                            pairs ? "; without this field, all linear layers are adapted" : "");
     for (size_t m = 0; m < json_array_size(names); m++) {
         const char *name = json_string_value(json_array_get(names, m));
         const struct gm_param *param;
@@ -98,8 +100,9 @@ static enum gm_status names_choose(const struct gm_job *job, const struct gm_mod
         }
         if (!found)
             return gm_json_fail(job->doc, path, GM_INVALID, err,
-                                "\"%.60s\": the model has no such %s", name == NULL ? "" : name,
-                                pairs ? "linear layer or token embedding" : "layer");
+                                "\"%.60s\": the model has no such %s%s", name == NULL ? "" : name,
+                                pairs ? "linear layer or token embedding; it has " : "layer",
+                                pairs ? base->family->linears : "");
     }
     return GM_OK;
 }

@@ -142,6 +142,36 @@ static enum gm_status head_check(const struct gm_weights *weights,
     return status;
 }
 
+/* PEFT puts LoRA beside the tower's layers too. After training on text alone, B is still zero. */
+static enum gm_status tower_lora_check(const struct gm_weights *weights,
+                                       const struct gm_safetensors_entry *entry,
+                                       struct gm_error *err)
+{
+    float values[1024];
+    const uint64_t most = sizeof values / sizeof *values;
+    const uint64_t count =
+        strstr(entry->name, ".lora_A.") != NULL ? 0 : gm_safetensors_element_count(entry);
+    for (uint64_t first = 0; first < count; first += most) {
+        const uint64_t part = count - first < most ? count - first : most;
+        GM_TRY(gm_safetensors_read_f32(weights->file, entry, first, part, values, err));
+        for (uint64_t i = 0; i < part; i++) {
+            if (values[i] != 0)
+                return gm_error_set(err, GM_UNSUPPORTED,
+                                    "%s: the adapter also changes the vision tower (\"%s\"), which "
+                                    "gradmill does not run; merge it with PEFT",
+                                    weights->file->path, entry->name);
+        }
+    }
+    return GM_OK;
+}
+
+static bool is_tower_lora(const struct gm_model *model, const char *name)
+{
+    static const char prefix[] = "base_model.model.";
+    return model->base != NULL && strncmp(name, prefix, sizeof prefix - 1) == 0 &&
+           gm_wrapper_in_tower(model->base, name + sizeof prefix - 1);
+}
+
 static enum gm_status strangers_check(const struct gm_weights *weights, struct gm_error *err)
 {
     const struct gm_model *model = weights->model;
@@ -152,6 +182,10 @@ static enum gm_status strangers_check(const struct gm_weights *weights, struct g
         if (model->base != NULL ? gm_adapter_is_extra(model, weights->file, entry)
                                 : gm_wrapper_in_tower(model, entry->name))
             continue;
+        if (is_tower_lora(model, entry->name)) {
+            GM_TRY(tower_lora_check(weights, entry, err));
+            continue;
+        }
         if (model->base == NULL && model->tied &&
             entry == gm_wrapper_find(model, weights->file, gm_model_head_name)) {
             GM_TRY(head_check(weights, entry, err));

@@ -146,6 +146,15 @@ static enum gm_status blobs_list(struct gm_composed *out, struct gm_error *err)
     return validation_hold(out, err);
 }
 
+static enum gm_status tail_compare(struct gm_composed *out, const struct gm_samples *samples,
+                                   uint64_t count, struct gm_error *err)
+{
+    bool differs;
+    GM_TRY(gm_held_out_differs(samples, count, &differs, err));
+    out->text.unlike_tail = differs ? count : 0;
+    return GM_OK;
+}
+
 static enum gm_status share_hold_out(struct gm_composed *out, struct gm_error *err)
 {
     const struct gm_job *job = out->job;
@@ -156,8 +165,7 @@ static enum gm_status share_hold_out(struct gm_composed *out, struct gm_error *e
     if (job->data.held_out == GM_HELD_OUT_SHUFFLED)
         return gm_held_out_draw(&out->dataset, count, job->train.seed, err);
     if (job->data.held_out == GM_HELD_OUT_TAIL && job->data.kind == GM_DATA_TEXT)
-        return gm_held_out_differs(&(struct gm_samples){.data = out->dataset}, count,
-                                   &out->text.tail_differs, err);
+        return tail_compare(out, &(struct gm_samples){.data = out->dataset}, count, err);
     return GM_OK;
 }
 
@@ -176,7 +184,7 @@ static enum gm_status samples_pack(struct gm_composed *out, const struct gm_samp
     else
         memset(held + count - held_count, true, held_count);
     if (held_count > 0 && job->data.held_out == GM_HELD_OUT_TAIL)
-        GM_TRY(gm_held_out_differs(samples, held_count, &out->text.tail_differs, err));
+        GM_TRY(tail_compare(out, samples, held_count, err));
     for (uint64_t i = 0, first; packed == &out->dataset && i < count; i++) {
         out->text.packed += !held[i];
         out->text.packed_tokens += held[i] ? 0 : gm_samples_place(samples, i, &first);
@@ -276,10 +284,10 @@ static enum gm_status files_split(const struct gm_composed *out, struct gm_split
 static enum gm_status fewness_explain(const struct gm_composed *out, struct gm_error *err)
 {
     if (out->job->data.packing)
-        return gm_error_at(err, GM_INVALID,
-                           "with packing, \"batch\" counts rows, and the %" PRIu64
-                           " samples fill too few",
-                           out->text.packed);
+        return gm_json_fail(out->job->doc, "train.batch", GM_INVALID, err,
+                            "with packing it counts rows, and the %" PRIu64
+                            " training samples fill only %" PRIu64 "; lower it, or \"seq\"",
+                            out->text.packed, out->dataset.fields[0].desc.dims[0]);
     if (out->text.dropped == 0)
         return GM_INVALID;
     return gm_error_at(err, GM_INVALID,

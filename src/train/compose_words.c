@@ -57,12 +57,12 @@ static void lengths_warn(const struct gm_text_facts *text, uint64_t seq, const s
 static void validation_warn(const struct gm_composed *composed, const struct telling *to)
 {
     const struct gm_slice *train = composed->recipe.train, *held = composed->recipe.evaluate;
-    if (composed->text.tail_differs)
+    if (composed->text.unlike_tail > 0)
         say(to,
-            "warning: the last %" PRIu64 " %s, which are held out for validation, are unlike "
+            "warning: the last %" PRIu64 " samples, which are held out for validation, are unlike "
             "the rest; if the data is sorted, draw them from all of it with \"validation\": "
             "{\"share\": %g, \"shuffle\": true} in \"data\"",
-            held->samples_total, unit_of(composed->job), composed->job->data.validation);
+            composed->text.unlike_tail, composed->job->data.validation);
     if (composed->job->data.held_out == GM_HELD_OUT_FILES &&
         gm_hash_equal(&train[0].root, &held[0].root) &&
         gm_hash_equal(&train[1].root, &held[1].root))
@@ -83,12 +83,25 @@ static void evaluation_tell(const struct gm_composed *composed, const struct tel
             (held->samples_total + batch - 1) / batch);
 }
 
+static void rope_warn(const struct gm_composed *composed, const struct telling *to)
+{
+    const struct gm_model *model = composed->model;
+    const uint32_t most = (model->base != NULL ? model->base : model)->kept_positions;
+    if (composed->job->train.seq > most && composed->text.longest > 0)
+        say(to,
+            "warning: with \"seq\" above %u, LongRoPE takes its long factors for all samples, "
+            "but inference takes the short ones up to that length; the longest sample has %" PRIu64
+            " tokens",
+            most, composed->text.longest);
+}
+
 void gm_composed_warn(const struct gm_composed *composed, void (*tell)(void *ctx, const char *line),
                       void *ctx)
 {
     const struct telling to = {tell, ctx};
     lengths_warn(&composed->text, composed->job->train.seq, &to);
     validation_warn(composed, &to);
+    rope_warn(composed, &to);
     if (composed->job->data.join == GM_JOIN_ALL)
         say(&to, "warning: with \"join\": \"all\", samples attend to each other and are cut "
                  "anywhere; use \"packing\": true instead, which keeps them whole and apart");
@@ -113,9 +126,9 @@ static void text_tell(const struct gm_composed *composed, const struct telling *
         text->tokens, text->targets);
     if (composed->job->data.packing) {
         say(to,
-            "packing: %" PRIu64 " samples in %" PRIu64 " rows of %" PRIu64
-            " tokens, %.1f %% full, and %" PRIu64 " more rows for validation",
-            text->packed, samples, seq,
+            "packing: %" PRIu64 " samples in %" PRIu64 " row%s of %" PRIu64
+            " tokens, %.1f %% full, and %" PRIu64 " more for validation",
+            text->packed, samples, gm_text_s(samples), seq,
             100.0 * (double)text->packed_tokens / (double)(samples * seq),
             composed->dataset.validation[0].desc.dims[0]);
         return;

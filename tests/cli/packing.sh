@@ -32,7 +32,7 @@ for validation in 0.25 '{"share": 0.25, "shuffle": true}' other.jsonl; do
     losses "$@" --set train.batch=$count >alone.txt
     says 'more than half of the tokens are padding'
     expect 0 "packing: $count samples in" train text.json --dry-run "$@" --set data.packing=true --set train.batch=1
-    rows=$(sed -n 's/^packing: [0-9]* samples in \([0-9]*\) rows.*/\1/p' said.txt)
+    rows=$(sed -n 's/^packing: [0-9]* samples in \([0-9]*\) row.*/\1/p' said.txt)
     [ $((3 * rows)) -le $count ] || fail "$count samples take $rows rows"
     losses "$@" --set data.packing=true --set train.batch="$rows" >packed.txt
     paste alone.txt packed.txt | awk '{ d = $1 / $2 - 1; bad += d * d > 1e-11 } END { exit bad || NR != 7 }' ||
@@ -49,4 +49,4 @@ expect 0 "$learned" train text.json "$@" --set data.packing=true
 expect 0 'use "packing": true' train text.json "$@" --set data.join=all
 expect 3 'replaces "join": "all"' train text.json "$@" --set data.join=all --set data.packing=true
 expect 3 'not supported with DPO' train text.json "$@" --set objective=dpo --set data.packing=true
-expect 3 'counts rows' train text.json --dry-run --set data.packing=true
+expect 3 'counts rows, and the 30 training samples fill only' train text.json --dry-run --set data.packing=true

@@ -21,7 +21,7 @@ cat >"$dir/job.json" <<END
   "train": { "steps": 12, "batch": 64, "seq": 32, "shards": 16, "seed": 3,
              "optimizer": { "name": "adamw", "lr": 1e-3 }, "schedule": { "name": "constant" } } }
 END
-cp "$dir/job.json" "$dir/first.json"
+cp "$dir/job.json" "$dir/planned.json"
 
 # simulate [OPTIONS]: the figures in $dir/out.json
 simulate() {
@@ -103,6 +103,6 @@ echo "ok: few workers, thin lines and liars show"
 sed -i 's|"name": "planned",|& "profile": { "tensor25/2": 12, "tensor24/2": 4 },|' "$dir/job.json"
 simulate --workers 4
 
-sed 's/"steps": 12,/& "eval_every": 1, "early_stopping": 1,/' "$dir/first.json" >"$dir/job.json"
+sed 's/"steps": 12,/& "eval_every": 1, "early_stopping": 1,/' "$dir/planned.json" >"$dir/job.json"
 simulate --workers 4
 [ "$(figure job step)" -eq 12 ] || fail "made-up losses stopped the job: $(cat "$dir/out.json")"

@@ -363,6 +363,15 @@ static bool is_noted(const char *template, const char *record, const char *text)
 #define CALL_OF(arguments) "{'function': {'name': 'f', 'arguments': {" arguments "}}}"
 #define CALLING(calls)     USER("q") "," ANSWER_WITH("", "'tool_calls': [" calls "]")
 
+Test(text_record, documents_go_to_a_template_that_writes_them)
+{
+    static const char record[] =
+        "{'documents': [{'text': 'tides'}], 'messages': [" USER("q") "," ANSWER("a") "]}";
+    CHECK("{{ documents[0].text }}" PLAIN, {record, "!tides<|start|>user"});
+    cr_expect(!is_noted("{{ documents[0].text }}" PLAIN, record, "documents"));
+    cr_expect(is_noted(PLAIN, record, "\"documents\""));
+}
+
 Test(text_record, nulls_that_a_schema_does_not_allow_are_removed)
 {
     static const char record[] =

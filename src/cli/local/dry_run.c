@@ -71,8 +71,9 @@ static void report_print(const struct report *r)
     const struct gm_recipe *recipe = &r->composed->recipe;
     char peak[GM_TEXT_SIZE_CHARS], limit[GM_TEXT_SIZE_CHARS], least[GM_SIZE_OPTION_CHARS];
     (void)gm_size_option(least, r->least.peak_bytes);
-    (void)printf("steps        %u, each of %u sample%s in %u shard%s\n", recipe->step_count,
-                 recipe->samples_per_step, gm_text_s(recipe->samples_per_step), recipe->shard_count,
+    (void)printf("steps        %u, each of %u %s%s in %u shard%s\n", recipe->step_count,
+                 recipe->samples_per_step, r->composed->job->data.packing ? "row" : "sample",
+                 gm_text_s(recipe->samples_per_step), recipe->shard_count,
                  gm_text_s(recipe->shard_count));
     if (r->composed->model->tokens)
         (void)printf("tokens       %" PRIu64 ", %u in a sample\n", r->tokens,

@@ -244,7 +244,7 @@ void gm_dry_run_data_print_json(const struct gm_dry_run_data *data)
                  facts->documents, recipe->train[0].samples_total,
                  evaluates ? recipe->evaluate[0].samples_total : 0,
                  evaluates ? recipe->evaluate[0].count : 0, facts->cut, facts->unfinished,
-                 facts->dropped, facts->empty, facts->tail_differs ? "true" : "false");
+                 facts->dropped, facts->empty, facts->unlike_tail > 0 ? "true" : "false");
     for (unsigned i = bins.first; i < bins.end; i++)
         (void)printf("%s{\"min\":%" PRIu64 ",\"max\":%" PRIu64 ",\"documents\":%" PRIu64 "}",
                      i > bins.first ? "," : "", bin_least(i), bin_most(i), facts->lengths[i]);
