@@ -127,33 +127,89 @@ GM_FN void gm_delta_row(struct gm_delta z, struct gm_delta_span span, gm_u64 i,
     }
 }
 
-/* The gradient of a token's log decay is the sum of S D over the state before it, which is that sum
-   after it plus do . o - dv . v. `carry` is the sum after the chunk. */
-GM_FN void gm_delta_gates(struct gm_delta z, struct gm_delta_span span, float carry,
-                          GM_GLOBAL const float *v, GM_GLOBAL const float *o,
+/* x M y over `width` columns of M. */
+GM_FN float gm_delta_form_block(struct gm_delta z, gm_u64 width, GM_GLOBAL const float *x,
+                                GM_GLOBAL const float *m, GM_GLOBAL const float *y)
+{
+    float line[GM_DELTA_BLOCK] = {0.0f};
+    for (gm_u64 i = 0; i < z.key_dim; i++)
+        gm_line_add(line, width, m + i * z.value_dim, x[i]);
+    return gm_line_dot(line, width, y);
+}
+
+/* x M y for a checkpoint M. Full blocks have a constant width, so that they stay in registers. */
+GM_FN float gm_delta_form(struct gm_delta z, GM_GLOBAL const float *x, GM_GLOBAL const float *m,
+                          GM_GLOBAL const float *y)
+{
+    float sum = 0.0f;
+    gm_u64 j = 0;
+    for (; j + GM_DELTA_BLOCK <= z.value_dim; j += GM_DELTA_BLOCK)
+        sum += gm_delta_form_block(z, GM_DELTA_BLOCK, x, m + j, y + j);
+    return j < z.value_dim ? sum + gm_delta_form_block(z, z.value_dim - j, x, m + j, y + j) : sum;
+}
+
+/* The gradient of a token's log decay is a sum over all pairs of a write to the state before the
+   token and a read from the token on. A running sum of differences would be cheaper, but its
+   rounding errors would not decay, and would drown the gradient of a head that forgets quickly.
+
+   These are one token's GM_DELTA_TERMS pairs, without their decays: it reads the checkpoint, it
+   reads what each earlier token wrote, and (last) what it writes is read after the chunk. */
+GM_FN void gm_delta_terms(struct gm_delta z, struct gm_delta_span span, gm_u64 row,
+                          GM_GLOBAL const float *q, GM_GLOBAL const float *k,
                           GM_GLOBAL const float *e, GM_GLOBAL const float *factors,
                           GM_GLOBAL const float *d_o, GM_GLOBAL const float *dv,
-                          GM_GLOBAL float *dgates)
+                          GM_GLOBAL const float *state, GM_GLOBAL const float *dstate,
+                          GM_GLOBAL float *terms)
 {
-    gm_u64 n = z.value_dim;
-    for (gm_u64 row = span.end; row-- > span.first;) {
-        gm_u64 at = gm_delta_value_at(z, row, span.head);
-        gm_u64 gate = gm_delta_gate_at(z, row, span.head);
-        carry += gm_delta_dot(d_o + at, n, o + at) - gm_delta_dot(dv + at, n, v + at);
-        carry = gm_f32_select((gm_u32)(factors[gate] == 0.0f), 0.0f, carry);
-        dgates[gate] = gm_f32_canonical(carry);
-        dgates[gate + z.heads] = gm_f32_canonical(gm_delta_dot(dv + at, n, e + at));
+    gm_u64 key = gm_delta_key_at(z, row, span.head), at = gm_delta_value_at(z, row, span.head);
+    GM_GLOBAL const float *k_s = k + gm_delta_key_at(z, span.first, span.head);
+    terms[0] =
+        gm_delta_form(z, q + key, state, d_o + at) - gm_delta_form(z, k + key, state, dv + at);
+    for (gm_u64 s = span.first; s < row; s++, k_s += z.key_heads * z.key_dim) {
+        GM_GLOBAL const float *e_s = e + gm_delta_value_at(z, s, span.head);
+        float by_o =
+            gm_delta_dot(q + key, z.key_dim, k_s) * gm_delta_dot(d_o + at, z.value_dim, e_s);
+        float by_e =
+            gm_delta_dot(k + key, z.key_dim, k_s) * gm_delta_dot(dv + at, z.value_dim, e_s);
+        terms[1 + s - span.first] =
+            factors[gm_delta_gate_at(z, s, span.head) + z.heads] * (by_o - by_e);
+    }
+    terms[GM_DELTA_CHUNK] = factors[gm_delta_gate_at(z, row, span.head) + z.heads] *
+                            gm_delta_form(z, k + key, dstate, e + at);
+}
+
+/* Sums the terms of the chunk's tokens. read[0] is what is read of the checkpoint from token t on,
+   and read[1 + s] what is read of the write of token s. */
+GM_FN void gm_delta_decays(struct gm_delta z, struct gm_delta_span span,
+                           GM_GLOBAL const float *factors, GM_GLOBAL const float *state,
+                           GM_GLOBAL const float *dstate, GM_GLOBAL const float *terms,
+                           GM_GLOBAL float *dgates)
+{
+    gm_u64 gate = gm_delta_gate_at(z, span.first, span.head), step = 2 * z.heads;
+    float read[GM_DELTA_TERMS] = {0.0f};
+    for (gm_u64 i = 0; i < z.key_dim; i++)
+        read[0] += gm_delta_dot(state + i * z.value_dim, z.value_dim, dstate + i * z.value_dim);
+    gm_line_load(read + 1, span.end - span.first, terms + GM_DELTA_CHUNK, GM_DELTA_TERMS);
+    for (gm_u64 t = span.end - span.first; t-- > 0;) {
+        float decay = factors[gate + t * step];
+        for (gm_u64 s = 0; s <= t; s++)
+            read[s] = gm_delta_decayed(read[s] + terms[t * GM_DELTA_TERMS + s], decay);
+        float sum = read[0];
+        for (gm_u64 s = 0; s < t; s++)
+            sum = gm_delta_decayed(sum, factors[gate + s * step]) + read[1 + s];
+        dgates[gate + t * step] =
+            gm_f32_canonical(gm_f32_select((gm_u32)(decay == 0.0f), 0.0f, sum));
     }
 }
 
-/* The sum of S D over one head, row by row. */
-GM_FN float gm_delta_carry(struct gm_delta z, GM_GLOBAL const float *state,
-                           GM_GLOBAL const float *dstate)
+GM_FN void gm_delta_betas(struct gm_delta z, struct gm_delta_span span, GM_GLOBAL const float *e,
+                          GM_GLOBAL const float *dv, GM_GLOBAL float *dgates)
 {
-    float sum = 0.0f;
-    for (gm_u64 i = 0; i < z.key_dim; i++)
-        sum += gm_delta_dot(state + i * z.value_dim, z.value_dim, dstate + i * z.value_dim);
-    return sum;
+    for (gm_u64 row = span.first; row < span.end; row++) {
+        gm_u64 at = gm_delta_value_at(z, row, span.head);
+        dgates[gm_delta_gate_at(z, row, span.head) + z.heads] =
+            gm_f32_canonical(gm_delta_dot(dv + at, z.value_dim, e + at));
+    }
 }
 
 /* ---- kernels ---- */
@@ -219,22 +275,42 @@ GM_KERNEL void gm_k_delta_rule_grad_qk(gm_u64 count, GM_GLOBAL const float *q,
                      dstates + gm_delta_state_at(z, gm_delta_mirror(z, c), head), dq, dk);
 }
 
-/* Item: a head of a chunk. */
-GM_KERNEL void gm_k_delta_rule_grad_gates(
-    gm_u64 count, GM_GLOBAL const float *v, GM_GLOBAL const float *o, GM_GLOBAL const float *e,
+/* Item: (token of the chunk in a head, chunk). */
+GM_KERNEL void gm_k_delta_rule_grad_terms(
+    gm_u64 count, GM_GLOBAL const float *q, GM_GLOBAL const float *k, GM_GLOBAL const float *e,
     GM_GLOBAL const float *factors, GM_GLOBAL const float *d_o, GM_GLOBAL const float *dv,
-    GM_GLOBAL const float *states, GM_GLOBAL const float *dstates, GM_GLOBAL float *dgates,
+    GM_GLOBAL const float *states, GM_GLOBAL const float *dstates, GM_GLOBAL float *terms,
     GM_DELTA_PARAMS GM_ITEM_PARAMS)
 {
     if (GM_ID(0) >= count)
         return;
     struct gm_delta z = GM_DELTA_SIZES;
+    gm_u64 head = GM_ID(0) / GM_DELTA_CHUNK, t = GM_ID(0) % GM_DELTA_CHUNK, c = GM_ID(1);
+    struct gm_delta_span span = gm_delta_span_of(z, c, head);
+    if (span.first + t < span.end)
+        gm_delta_terms(z, span, span.first + t, q, k, e, factors, d_o, dv,
+                       states + gm_delta_state_at(z, c, head),
+                       dstates + gm_delta_state_at(z, gm_delta_mirror(z, c), head),
+                       terms + gm_delta_terms_at(z, span) + t * GM_DELTA_TERMS);
+}
+
+/* Item: a head of a chunk. */
+GM_KERNEL void gm_k_delta_rule_grad_gates(gm_u64 count, GM_GLOBAL const float *e,
+                                          GM_GLOBAL const float *factors, GM_GLOBAL const float *dv,
+                                          GM_GLOBAL const float *states,
+                                          GM_GLOBAL const float *dstates,
+                                          GM_GLOBAL const float *terms, GM_GLOBAL float *dgates,
+                                          GM_DELTA_PARAMS GM_ITEM_PARAMS)
+{
+    if (GM_ID(0) >= count)
+        return;
+    struct gm_delta z = GM_DELTA_SIZES;
     gm_u64 head = GM_ID(0) % heads, c = GM_ID(0) / heads;
-    float carry = 0.0f;
-    if ((c + 1) % gm_delta_chunks(z) != 0)
-        carry = gm_delta_carry(z, states + gm_delta_state_at(z, c + 1, head),
-                               dstates + gm_delta_state_at(z, gm_delta_mirror(z, c), head));
-    gm_delta_gates(z, gm_delta_span_of(z, c, head), carry, v, o, e, factors, d_o, dv, dgates);
+    struct gm_delta_span span = gm_delta_span_of(z, c, head);
+    gm_delta_decays(z, span, factors, states + gm_delta_state_at(z, c, head),
+                    dstates + gm_delta_state_at(z, gm_delta_mirror(z, c), head),
+                    terms + gm_delta_terms_at(z, span), dgates);
+    gm_delta_betas(z, span, e, dv, dgates);
 }
 
 #endif

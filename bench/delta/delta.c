@@ -32,7 +32,7 @@ static void make(struct gm_case *c)
 {
     const uint64_t values = (uint64_t)HEADS * DIM, keys = (uint64_t)KEY_HEADS * DIM;
     for (int i = 0; i < 2; i++)
-        input(c, c->op == GM_OP_DELTA_RULE_GRAD_GATES ? values : keys, 0.04f, -0.08f);
+        input(c, keys, 0.04f, -0.08f);
     input(c, values, 1.0f, -2.0f);
     input(c, (uint64_t)2 * HEADS, -0.05f, c->op == GM_OP_DELTA_RULE ? 0.0f : 1.0f);
     if (c->op == GM_OP_DELTA_RULE)

@@ -6,6 +6,8 @@
 
 #define GM_DELTA_CHUNK   64u /* tokens between two checkpoints of the state */
 #define GM_DELTA_DIM_MAX 256u
+#define GM_DELTA_BLOCK   32u /* columns of a checkpoint that are multiplied at once */
+#define GM_DELTA_TERMS   (GM_DELTA_CHUNK + 1) /* of the decays' gradient, for each token and head */
 
 struct gm_delta {
     gm_u64 t_count, heads, key_heads, key_dim, value_dim;
@@ -66,6 +68,11 @@ GM_FN gm_u64 gm_delta_gate_at(struct gm_delta z, gm_u64 row, gm_u64 head)
 GM_FN gm_u64 gm_delta_state_at(struct gm_delta z, gm_u64 number, gm_u64 head)
 {
     return (number * z.heads + head) * z.key_dim * z.value_dim;
+}
+
+GM_FN gm_u64 gm_delta_terms_at(struct gm_delta z, struct gm_delta_span span)
+{
+    return (span.first * z.heads + span.head * (span.end - span.first)) * GM_DELTA_TERMS;
 }
 
 GM_FN float gm_delta_decay(float log_decay, gm_u32 offset)

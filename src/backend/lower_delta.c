@@ -82,27 +82,29 @@ void gm_lower_causal_conv_grad_w(struct gm_lowering *l)
 struct gm_delta gm_delta_of(const struct gm_node *node, const struct gm_tensor_desc *const *inputs)
 {
     const uint64_t heads = node->attrs[0], key_heads = node->attrs[1];
-    const uint64_t key_dim = node->op == GM_OP_DELTA_RULE_GRAD_GATES
-                                 ? inputs[6]->dims[2] / heads
-                                 : inputs[0]->dims[2] / key_heads;
-    return (struct gm_delta){inputs[0]->dims[1], heads, key_heads, key_dim,
+    return (struct gm_delta){inputs[0]->dims[1], heads, key_heads, inputs[0]->dims[2] / key_heads,
                              inputs[2]->dims[2] / heads};
+}
+
+static void delta_sizes(struct gm_lowering *l)
+{
+    const struct gm_delta z = gm_delta_of(l->node, l->inputs);
+    gm_lower_u64(l, z.t_count);
+    gm_lower_u64(l, z.heads);
+    gm_lower_u64(l, z.key_heads);
+    gm_lower_u64(l, z.key_dim);
+    gm_lower_u64(l, z.value_dim);
 }
 
 void gm_lower_delta_args(struct gm_lowering *l)
 {
-    const struct gm_delta z = gm_delta_of(l->node, l->inputs);
     const bool forward = l->node->op == GM_OP_DELTA_RULE, has_state = l->node->input_count > 5;
     all_inputs(l);
     if (forward && !has_state)
         gm_lower_in(l, 0); /* not read */
     for (uint32_t j = 0; j < gm_op_find(l->node->op)->output_count; j++)
         gm_lower_out(l, j);
-    gm_lower_u64(l, z.t_count);
-    gm_lower_u64(l, z.heads);
-    gm_lower_u64(l, z.key_heads);
-    gm_lower_u64(l, z.key_dim);
-    gm_lower_u64(l, z.value_dim);
+    delta_sizes(l);
     if (forward)
         gm_lower_u32(l, has_state);
 }
@@ -128,8 +130,22 @@ void gm_lower_delta_rule_grad_qk(struct gm_lowering *l)
 
 void gm_lower_delta_rule_grad_gates(struct gm_lowering *l)
 {
-    const uint64_t *states = l->inputs[6]->dims;
-    gm_lower_launch(l, GM_KERNEL_delta_rule_grad_gates, states[0] * states[1] * l->node->attrs[0],
-                    1);
-    gm_lower_delta_args(l);
+    enum { E = 2, FACTORS, DV = 5, STATES, DSTATES };
+    const uint64_t heads = l->node->attrs[0];
+    const uint64_t chunks = l->inputs[STATES]->dims[0] * l->inputs[STATES]->dims[1];
+    const uint64_t terms =
+        gm_lower_scratch_new(l, gm_tensor_rows(l->inputs[E]) * heads * GM_DELTA_TERMS);
+    gm_lower_launch(l, GM_KERNEL_delta_rule_grad_terms, heads * GM_DELTA_CHUNK, chunks);
+    all_inputs(l);
+    gm_lower_scratch(l, terms);
+    delta_sizes(l);
+    gm_lower_launch(l, GM_KERNEL_delta_rule_grad_gates, chunks * heads, 1);
+    gm_lower_in(l, E);
+    gm_lower_in(l, FACTORS);
+    gm_lower_in(l, DV);
+    gm_lower_in(l, STATES);
+    gm_lower_in(l, DSTATES);
+    gm_lower_scratch(l, terms);
+    gm_lower_out(l, 0);
+    delta_sizes(l);
 }

@@ -85,13 +85,9 @@ static void values(struct gm_case *c, const struct delta *s)
 static struct delta delta_begin(struct gm_case *c)
 {
     const struct delta s = delta_shape(c);
-    for (int i = 0; i < 2; i++) {
-        if (c->op == GM_OP_DELTA_RULE_GRAD_GATES)
-            values(c, &s);
-        else
-            (void)tokens(c, &s, GM_FILL_NORMAL, s.key_heads * s.key_dim,
-                         0.5f / sqrtf((float)s.key_dim), 0.0f);
-    }
+    for (int i = 0; i < 2; i++)
+        (void)tokens(c, &s, GM_FILL_NORMAL, s.key_heads * s.key_dim, 0.5f / sqrtf((float)s.key_dim),
+                     0.0f);
     values(c, &s);
     const bool forward = c->op == GM_OP_DELTA_RULE;
     float *gates = tokens(c, &s, GM_FILL_POSITIVE, 2 * s.heads, -0x1p-6f, forward ? 0.0f : 1.0f);
@@ -121,8 +117,13 @@ void gm_case_make_delta_rule_state(struct gm_case *c)
 void gm_case_make_delta_rule_grad(struct gm_case *c)
 {
     const struct delta s = delta_begin(c);
+    /* In some cases the decay is strong. dv is as small, or the betas would set the tolerance. */
+    const float scale = c->op == GM_OP_DELTA_RULE_GRAD_GATES && c->seed % 3 == 0 ? 0x1p-13f : 1.0f;
+    float *factors = c->inputs[3].data;
+    for (uint64_t i = 0; factors != NULL && i < s.batch * s.t_count * s.heads; i++)
+        factors[i / s.heads * 2 * s.heads + i % s.heads] *= scale;
     values(c, &s);
-    values(c, &s);
+    (void)tokens(c, &s, GM_FILL_NORMAL, s.heads * s.value_dim, scale, 0.0f);
     for (int i = 0; i < 2; i++)
         gm_case_input(c, GM_FILL_NORMAL, 0,
                       DIMS(s.batch, (s.t_count + 63) / 64, s.heads * s.key_dim, s.value_dim));

@@ -94,8 +94,7 @@ static void each_column(const struct gm_case *c, double *const *in, double *cons
                        .heads = c->attrs[0],
                        .key_heads = c->attrs[1],
                        .value_dim = v[2] / c->attrs[0]};
-    x.key_dim = c->input_count == 8 ? c->inputs[6].desc.dims[2] / x.heads
-                                    : c->inputs[0].desc.dims[2] / x.key_heads;
+    x.key_dim = c->inputs[0].desc.dims[2] / x.key_heads;
     EACH(j, c->output_count) clear(c, out, (uint32_t)j);
     EACH(n, v[0] * v[2])
     {
@@ -198,22 +197,30 @@ static void grad_qk(const struct gm_case *c, const struct column *x, double *con
     }
 }
 
+/* By the definition: the decayed state before each token, times its gradient. */
 static void grad_gates(const struct gm_case *c, const struct column *x, double *const *in,
                        double *const *out)
 {
-    double sum = 0;
     (void)c;
-    for (uint64_t t = x->t_count; t-- > 0;) {
-        const struct place p = place_of(x, t);
-        if (ends_chunk(x, t) && t + 1 < x->t_count) {
-            sum = 0;
-            EACH(i, x->key_dim)
-            sum += in[6][state_at(x, x->chunks, t / CHUNK + 1, i)] * in[7][dstate_at(x, t, i)];
+    EACH(n, x->chunks * x->key_dim)
+    {
+        const uint64_t i = n % x->key_dim, first = n / x->key_dim * CHUNK;
+        const uint64_t count = x->t_count - first < CHUNK ? x->t_count - first : CHUNK;
+        double before[CHUNK], s = in[6][state_at(x, x->chunks, first / CHUNK, i)];
+        double d = in[7][dstate_at(x, first, i)];
+        EACH(t, count)
+        {
+            const struct place p = place_of(x, first + t);
+            before[t] = in[3][p.decay] * s;
+            s = before[t] + in[3][p.beta] * in[1][p.key + i] * in[2][p.value];
         }
-        sum += in[4][p.value] * in[1][p.value] - in[5][p.value] * in[0][p.value];
-        sum = in[3][p.decay] == 0 ? 0 : sum;
-        out[0][p.decay] += sum;
-        out[0][p.beta] += in[5][p.value] * in[2][p.value];
+        for (uint64_t t = count; t-- > 0;) {
+            const struct place p = place_of(x, first + t);
+            d += in[0][p.key + i] * in[4][p.value] - in[1][p.key + i] * in[5][p.value];
+            out[0][p.decay] += before[t] * d;
+            out[0][p.beta] += i == 0 ? in[5][p.value] * in[2][p.value] : 0;
+            d *= in[3][p.decay];
+        }
     }
 }
 

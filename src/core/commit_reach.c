@@ -203,7 +203,8 @@ static struct gm_reach_need delta_rule(const struct gm_program *program, const s
     if (node->op == GM_OP_DELTA_RULE_GRAD_QK)
         across = slot < 2 ? 1 : value_tiles * (heads / key_heads);
     if (node->op == GM_OP_DELTA_RULE_GRAD_GATES)
-        across = value_tiles * (heads < GM_TILE_SIDE ? heads : GM_TILE_SIDE);
+        across =
+            (slot < 2 ? key_tiles : value_tiles) * (heads < GM_TILE_SIDE ? heads : GM_TILE_SIDE);
     return times(GM_REACH_TILE, CHUNK_TILES * (slot == GATES ? 2 : across));
 }
 

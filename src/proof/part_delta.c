@@ -415,56 +415,64 @@ static bool wants_decays(const struct gm_part *part)
     return gates_wanted(part).col_first < part->node->attrs[0];
 }
 
+static void decays_compute(void *const *slots, const struct box *box, uint64_t chunk, uint64_t head)
+{
+    const struct gm_delta_span span = small_span(box, chunk, head);
+    const float *state = state_of(box, slots[STATES], chunk - box->chunks.first, head);
+    const float *dstate =
+        state_of(box, slots[DSTATES], gm_delta_mirror(box->z, chunk) - mirrored(box).first, head);
+    float terms[GM_DELTA_CHUNK * GM_DELTA_TERMS] = {0};
+    for (uint64_t row = span.first; row < span.end; row++)
+        gm_delta_terms(box->z, span, row, slots[Q], slots[K], slots[V], slots[GATES], slots[DO],
+                       slots[DV], state, dstate, terms + (row - span.first) * GM_DELTA_TERMS);
+    gm_delta_decays(box->z, span, slots[GATES], state, dstate, terms, slots[GRAD]);
+}
+
 static void gates_compute(const struct gm_part *part, void *const *slots, void *out)
 {
     const struct box box = gates_box(part);
-    const uint64_t back = mirrored(&box).first;
     for (uint64_t c = box.chunks.first; c < box.chunks.end; c++) {
         for (uint64_t h = box.heads.first; h < box.heads.end; h++) {
-            float carry = 0.0f;
-            if (wants_decays(part) && (c + 1) % gm_delta_chunks(box.z) != 0)
-                carry = gm_delta_carry(
-                    box.z, state_of(&box, slots[STATES], c - box.chunks.first, h),
-                    state_of(&box, slots[DSTATES], gm_delta_mirror(box.z, c) - back, h));
-            gm_delta_gates(box.z, small_span(&box, c, h), carry, slots[0], slots[1], slots[V],
-                           slots[GATES], slots[DO], slots[DV], slots[GRAD]);
+            if (wants_decays(part))
+                decays_compute(slots, &box, c, h);
+            gm_delta_betas(box.z, small_span(&box, c, h), slots[V], slots[DV], slots[GRAD]);
         }
     }
     give(part, slots, box.rows.first * 2 * box.z.heads, out);
 }
 
-/* The tokens before the wanted ones are not opened, and for a beta not those after them either. */
-static void gates_take(struct gm_part *part, const struct box *box, uint32_t slot, uint64_t dim)
+/* Opens the tokens `rows` only. */
+static void gates_take(struct gm_part *part, const struct box *box, uint32_t slot,
+                       struct range rows)
 {
-    const struct gm_region w = gates_wanted(part);
-    const uint64_t rows = wants_decays(part) ? box->rows.end - w.row_first : w.row_count;
-    const struct gm_region region = {w.row_first, rows, box->heads.first * dim,
+    const uint64_t dim = box->z.value_dim;
+    const struct gm_region region = {rows.first, size(rows), box->heads.first * dim,
                                      size(box->heads) * dim};
-    gm_part_operand(part, slot, region, w.row_first - box->rows.first, region.col_first);
+    gm_part_operand(part, slot, region, rows.first - box->rows.first, region.col_first);
 }
 
+/* A beta needs its own token. A decay needs the writes before it and the reads from it on. */
 void gm_part_delta_rule_grad_gates(struct gm_part *part)
 {
     const struct box box = gates_box(part);
     const struct range rows = {0, box.z.key_dim}, cols = {0, box.z.value_dim};
-    const struct gm_region wanted = gates_wanted(part);
+    const struct gm_region w = gates_wanted(part);
+    const struct range own = {w.row_first, w.row_first + w.row_count};
+    const struct range writes = {box.rows.first, own.end}, reads = {own.first, box.rows.end};
+    const bool decays = wants_decays(part);
     begin(part, &box, gates_compute);
     part->shapes[GRAD] = part->shapes[GATES];
-    gates_take(part, &box, DV, cols.end);
-    if (wanted.col_first + wanted.col_count > box.z.heads)
-        gates_take(part, &box, V, cols.end);
-    part->flops = size(box.heads) * cols.end * (6 * size(box.rows) + 2 * rows.end);
-    if (!wants_decays(part))
+    gates_take(part, &box, V, decays ? writes : own);
+    gates_take(part, &box, DV, decays ? reads : own);
+    part->flops = 2 * size(box.rows) * size(box.heads) * cols.end;
+    if (!decays)
         return;
-    gates_take(part, &box, 0, cols.end);
-    gates_take(part, &box, 1, cols.end);
-    gates_take(part, &box, DO, cols.end);
-    gates_take(part, &box, GATES, 1);
-    /* A sequence's last chunk has no checkpoint after it. */
-    const struct range after = {box.chunks.first + 1,
-                                box.chunks.end + (box.chunks.end % gm_delta_chunks(box.z) != 0)};
-    if (size(after) == 0)
-        return;
-    take_states(part, &box, STATES, after, rows, cols);
+    gates_take(part, &box, DO, reads);
+    take_heads(part, &box, Q, key_heads_of(&box), rows.end);
+    take_heads(part, &box, K, key_heads_of(&box), rows.end);
+    take_gates(part, &box);
+    take_states(part, &box, STATES, box.chunks, rows, cols);
     take_states(part, &box, DSTATES, mirrored(&box), rows, cols);
+    part->flops += size(box.rows) * size(box.heads) *
+                   (6 * rows.end * cols.end + 2 * (rows.end + cols.end) * GM_DELTA_CHUNK);
 }

@@ -3,9 +3,7 @@
   compare_qwen35.py GRADMILL DIR [CASE...]
 
 Gradients of a whole model and of an adapter are compared in float64: per tensor
-||g - r|| / ||r|| <= 1e-5. Some random models of Qwen3.5 magnify rounding so that transformers itself
-misses that in float32; the bound is then three times its error. A_log and dt_bias, whose gradients
-are long sums of differences, may be off by 1e-4.
+||g - r|| / ||r|| <= 1e-5. The error of transformers' own float32 is printed beside ours.
 
 Results must load with the classes that load the base, with no tensor
 missing, with the base's tower, and with the logits that the trained model has. Where
@@ -42,6 +40,7 @@ GEMMA_TOWER = {"num_hidden_layers": 1, "hidden_size": 16, "intermediate_size": 2
 CASES = {
     "text": hf.Qwen3_5TextConfig(**QWEN),
     "text-odd": hf.Qwen3_5TextConfig(**ODD),
+    "text-strong-decay": hf.Qwen3_5TextConfig(**QWEN),
     "wrapped": hf.Qwen3_5Config(text_config=QWEN, vision_config=QWEN_TOWER),
     "wrapped-tied": hf.Qwen3_5Config(text_config=QWEN | {"tie_word_embeddings": True},
                                      vision_config=QWEN_TOWER, tie_word_embeddings=True),
@@ -73,12 +72,26 @@ def load(auto, folder):
     return model.eval()
 
 
+def condition(layer, strong_decay):
+    """A head's output is about (q . k) v. Unrelated q and k bring it near zero at some tokens, where
+    the gated norm magnifies any program's rounding. So each key is made to resemble its query."""
+    for weight in (layer.in_proj_qkv.weight, layer.conv1d.weight):
+        q, k = weight[:layer.key_dim], weight[layer.key_dim:2 * layer.key_dim]
+        k.copy_(q + 0.3 * k)
+    if strong_decay:  # the upper half of the range that transformers starts with
+        layer.A_log.copy_(torch.linspace(8, 16, len(layer.A_log)).log())
+        layer.dt_bias.fill_(1)
+
+
 def base_write(at, name, config):
     torch.manual_seed(7)
     model = auto_of(config).from_config(config)
     with torch.no_grad():
         for each, p in model.named_parameters():
             p.copy_(each.endswith("linear_attn.norm.weight") + 0.15 * torch.randn(p.shape))
+        for each, layer in model.named_modules():
+            if each.endswith("linear_attn"):
+                condition(layer, name.endswith("strong-decay"))
     model.to(torch.bfloat16).save_pretrained(at, save_original_format=name != "gemma3-new-names")
     if name.startswith("wrapped"):
         tensors = load_file(at + "/model.safetensors") | {"mtp.fc.weight": torch.randn(48, 96)}
@@ -116,8 +129,7 @@ def gradients_check(gradmill, job, model):
     assert set(found) == set(wanted), set(found) ^ set(wanted)
     ours, name = max((off(found[n], g), n) for n, g in wanted.items())
     theirs = max(off(single[n], g) for n, g in wanted.items())
-    bound = max(1e-4 if name.endswith(("A_log", "dt_bias")) else 1e-5, 3 * theirs)
-    assert ours <= bound, f"{job}: {name}: {ours:.1e}"
+    assert ours <= 1e-5, f"{job}: {name}: {ours:.1e} (transformers in float32: {theirs:.1e})"
     return f"{ours:.1e} ({name}; transformers in float32: {theirs:.1e})"
 
 

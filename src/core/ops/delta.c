@@ -25,15 +25,15 @@ static enum gm_status want_heads(const struct gm_op_desc *desc, const struct gm_
     return gm_rule_want_desc(desc, call, input, &expected, err);
 }
 
-/* All four operations begin with two tensors of one shape, one like v, and one like the gates. */
+/* All four operations begin with q, k, a tensor like v, and one like the gates. */
 static enum gm_status want_start(const struct gm_op_desc *desc, const struct gm_op_call *call,
-                                 uint32_t first_heads, struct gm_error *err)
+                                 struct gm_error *err)
 {
     uint64_t heads = call->attrs[HEADS], key_heads = call->attrs[KEY_HEADS];
     GM_TRY(gm_rule_want_attr(desc, call, HEADS, heads > 0, err, "at least 1"));
     GM_TRY(gm_rule_want_attr(desc, call, KEY_HEADS, key_heads > 0 && heads % key_heads == 0, err,
                              "a divisor of heads"));
-    GM_TRY(want_heads(desc, call, Q, call->attrs[first_heads], err));
+    GM_TRY(want_heads(desc, call, Q, key_heads, err));
     GM_TRY(gm_rule_want_desc(desc, call, K, &call->inputs[Q], err));
     GM_TRY(want_heads(desc, call, V, heads, err));
     struct gm_tensor_desc gates = gm_rule_with_cols(&call->inputs[Q], 2 * heads);
@@ -45,11 +45,11 @@ static uint64_t key_dim_of(const struct gm_op_call *call)
     return call->inputs[Q].dims[2] / call->attrs[KEY_HEADS];
 }
 
-static struct gm_tensor_desc checkpoints(const struct gm_op_call *call, uint64_t key_dim)
+static struct gm_tensor_desc checkpoints(const struct gm_op_call *call)
 {
     const uint64_t *v = call->inputs[V].dims;
-    uint64_t dims[] = {v[0], (v[1] + CHUNK_TOKENS - 1) / CHUNK_TOKENS, call->attrs[HEADS] * key_dim,
-                       v[2] / call->attrs[HEADS]};
+    uint64_t dims[] = {v[0], (v[1] + CHUNK_TOKENS - 1) / CHUNK_TOKENS,
+                       call->attrs[HEADS] * key_dim_of(call), v[2] / call->attrs[HEADS]};
     return gm_tensor_desc_make(GM_DTYPE_F32, 4, dims);
 }
 
@@ -57,11 +57,11 @@ static enum gm_status infer_rule(const struct gm_op_call *call, struct gm_tensor
                                  struct gm_error *err)
 {
     const struct gm_op_desc *desc = &gm_op_desc_delta_rule;
-    GM_TRY(want_start(desc, call, KEY_HEADS, err));
+    GM_TRY(want_start(desc, call, err));
     struct gm_tensor_desc offsets = gm_tensor_desc_make(GM_DTYPE_U32, 2, call->inputs[Q].dims);
     GM_TRY(gm_rule_want_desc(desc, call, OFFSETS, &offsets, err));
     outputs[O] = outputs[E] = call->inputs[V];
-    outputs[STATES] = checkpoints(call, key_dim_of(call));
+    outputs[STATES] = checkpoints(call);
     const uint64_t *dims = outputs[STATES].dims;
     outputs[LAST] = gm_tensor_desc_make(GM_DTYPE_F32, 3, (uint64_t[]){dims[0], dims[2], dims[3]});
     return call->input_count > STATE ? gm_rule_want_desc(desc, call, STATE, &outputs[LAST], err)
@@ -71,17 +71,17 @@ static enum gm_status infer_rule(const struct gm_op_call *call, struct gm_tensor
 static enum gm_status infer_grad_v(const struct gm_op_call *call, struct gm_tensor_desc *outputs,
                                    struct gm_error *err)
 {
-    GM_TRY(want_start(&gm_op_desc_delta_rule_grad_v, call, KEY_HEADS, err));
+    GM_TRY(want_start(&gm_op_desc_delta_rule_grad_v, call, err));
     outputs[0] = call->inputs[V];
-    outputs[1] = checkpoints(call, key_dim_of(call));
+    outputs[1] = checkpoints(call);
     return GM_OK;
 }
 
 /* do, dv, states, dstates */
 static enum gm_status want_end(const struct gm_op_desc *desc, const struct gm_op_call *call,
-                               uint64_t key_dim, struct gm_error *err)
+                               struct gm_error *err)
 {
-    struct gm_tensor_desc states = checkpoints(call, key_dim);
+    struct gm_tensor_desc states = checkpoints(call);
     for (uint32_t i = GRAD_DO; i < call->input_count; i++)
         GM_TRY(gm_rule_want_desc(desc, call, i, i < GRAD_STATES ? &call->inputs[V] : &states, err));
     return GM_OK;
@@ -91,22 +91,20 @@ static enum gm_status infer_grad_qk(const struct gm_op_call *call, struct gm_ten
                                     struct gm_error *err)
 {
     const struct gm_op_desc *desc = &gm_op_desc_delta_rule_grad_qk;
-    GM_TRY(want_start(desc, call, KEY_HEADS, err));
+    GM_TRY(want_start(desc, call, err));
     outputs[0] = outputs[1] = call->inputs[Q];
-    return want_end(desc, call, key_dim_of(call), err);
+    return want_end(desc, call, err);
 }
 
 static enum gm_status infer_grad_gates(const struct gm_op_call *call,
                                        struct gm_tensor_desc *outputs, struct gm_error *err)
 {
     const struct gm_op_desc *desc = &gm_op_desc_delta_rule_grad_gates;
-    GM_TRY(want_start(desc, call, HEADS, err));
-    GM_TRY(gm_rule_want_desc(desc, call, V, &call->inputs[0], err));
-    GM_TRY(gm_rule_want_rank(desc, call, GRAD_STATES, 4, err));
+    GM_TRY(want_start(desc, call, err));
     /* A column, so that an audit can take a single element: 16 heads would open 4 MB. */
     outputs[0] = call->inputs[GATES];
     outputs[0].dims[outputs[0].rank++] = 1;
-    return want_end(desc, call, call->inputs[GRAD_STATES].dims[2] / call->attrs[HEADS], err);
+    return want_end(desc, call, err);
 }
 
 /* For each token and element of the state: the decay, and three multiply-adds. */
@@ -122,11 +120,17 @@ static uint64_t flops_grad_qk(const struct gm_op_call *call, const struct gm_ten
     return gm_rule_cost(2, flops_scan(call, outputs), 1, 1);
 }
 
+/* Each token has three products with a checkpoint, and four dot products with each earlier token
+   of its chunk. */
 static uint64_t flops_grad_gates(const struct gm_op_call *call,
                                  const struct gm_tensor_desc *outputs)
 {
+    const uint64_t *v = call->inputs[V].dims, rest = v[1] % CHUNK_TOKENS;
+    const uint64_t heads = call->attrs[HEADS], key_dim = key_dim_of(call), value_dim = v[2] / heads;
+    const uint64_t pairs = ((v[1] - rest) * (CHUNK_TOKENS - 1) + rest * rest - rest) / 2;
     (void)outputs;
-    return 6 * gm_tensor_count(&call->inputs[V]) + 2 * gm_tensor_count(&call->inputs[GRAD_STATES]);
+    return gm_rule_cost(v[0], heads,
+                        6 * v[1] * key_dim * value_dim + 4 * pairs * (key_dim + value_dim), 1);
 }
 
 /* The decays and betas themselves, with a decay of +0 where a sample begins. */
@@ -162,8 +166,6 @@ static enum gm_status differentiate(struct gm_grad *grad, struct gm_error *err)
         grad->input_gradients[Q] = dq;
         grad->input_gradients[K] = dq == GM_VALUE_NONE ? dq : dq + 1;
     }
-    inputs[0] = in[V];
-    inputs[1] = gm_rule_output(grad, O);
     if (grad->wanted[GATES]) {
         struct gm_tensor_desc gates = gm_rule_input_desc(grad, GATES);
         gm_value column =
@@ -221,7 +223,7 @@ const struct gm_op_desc gm_op_desc_delta_rule_grad_gates = {
     .name = "delta_rule_grad_gates",
     .input_count_min = 8,
     .input_count_max = 8,
-    .inputs = {"v", "o", "e", "factors", "do", "dv", "states", "dstates"},
+    .inputs = {"q", "k", "e", "factors", "do", "dv", "states", "dstates"},
     .output_count = 1,
     .attr_count = 2,
     .attrs = {{"heads", GM_ATTR_U64, 1 << 16}, {"key_heads", GM_ATTR_U64, 1 << 16}},
