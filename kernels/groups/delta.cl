@@ -130,6 +130,7 @@ GM_GROUP_KERNEL(128) void gm_k_delta_rule_128(
             gm_u64 at = gm_delta_value_at(z, row + t, head) + j;
             gm_head_decay(s, fs[2 * t]);
             float error = vs[t * GM_HEAD_DIM + j] - gm_head_dot(s, ks + t * GM_HEAD_DIM);
+            GM_BARRIER(); /* so that k is read again, and not kept in 128 more registers */
             gm_head_add(s, ks + t * GM_HEAD_DIM, fs[2 * t + 1] * error);
             e[at] = gm_f32_canonical(error);
             o[at] = gm_f32_canonical(gm_head_dot(s, qs + t * GM_HEAD_DIM));
@@ -169,6 +170,7 @@ GM_GROUP_KERNEL(128) void gm_k_delta_rule_grad_v_128(
         for (gm_u32 t = count; t-- > 0;) {
             gm_head_add(d, qs + t * GM_HEAD_DIM, dos[t * GM_HEAD_DIM + j]);
             float gradient = fs[2 * t + 1] * gm_head_dot(d, ks + t * GM_HEAD_DIM);
+            GM_BARRIER(); /* as in gm_k_delta_rule_128 */
             gm_head_add(d, ks + t * GM_HEAD_DIM, -gradient);
             gm_head_decay(d, fs[2 * t]);
             dv[gm_delta_value_at(z, row + t, head) + j] = gm_f32_canonical(gradient);

@@ -52,6 +52,11 @@ worker_start house --no-segments
 worker_start a
 job=$(ask submit --state "$dir/way" --json | text_field job)
 same_end "moved, and in segments"
+# The same folder as a release wrote it: job.state in version 2, with a best state.
+mkdir "$dir/stored"
+tar -xJf "$(dirname "$0")/../stored/job-state2.txz" -C "$dir/stored" --no-same-owner
+job=$(ask submit --state "$dir/stored" --json | text_field job)
+same_end "moved from a stored folder"
 job_submit job
 same_end "in segments"
 grep -q ': ran [0-9]* step' "$dir/a.log" || fail "no segment was run"
