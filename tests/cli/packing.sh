@@ -29,11 +29,11 @@ cp data.jsonl other.jsonl
 for validation in 0.25 '{"share": 0.25, "shuffle": true}' other.jsonl; do
     set -- --set "data.validation=$validation"
     [ "$validation" = other.jsonl ] && count=40 || count=30
-    losses "$@" --set train.batch=$count >alone.txt
+    losses "$@" --set train.batch="$count" >alone.txt
     says 'more than half of the tokens are padding'
     expect 0 "packing: $count samples in" train text.json --dry-run "$@" --set data.packing=true --set train.batch=1
     rows=$(sed -n 's/^packing: [0-9]* samples in \([0-9]*\) row.*/\1/p' said.txt)
-    [ $((3 * rows)) -le $count ] || fail "$count samples take $rows rows"
+    [ $((3 * rows)) -le "$count" ] || fail "$count samples take $rows rows"
     losses "$@" --set data.packing=true --set train.batch="$rows" >packed.txt
     paste alone.txt packed.txt | awk '{ d = $1 / $2 - 1; bad += d * d > 1e-11 } END { exit bad || NR != 7 }' ||
         fail "$validation: other losses: $(paste alone.txt packed.txt)"

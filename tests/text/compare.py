@@ -37,8 +37,8 @@ def family(name, merges=()):
     file.pop("normalizer", None)
     vocab = file["model"]["vocab"]
     for left, right in merges:
-        for name in (left, right, left + right):
-            vocab.setdefault(name, len(vocab))
+        for token in (left, right, left + right):
+            vocab.setdefault(token, len(vocab))
         file["model"]["merges"].insert(0, [left, right])
     special = file["added_tokens"][0]
     file["added_tokens"] += [
