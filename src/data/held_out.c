@@ -78,10 +78,10 @@ static enum gm_status field_write(const struct draw *draw, const struct gm_datas
     return GM_OK;
 }
 
-void gm_held_out_mark(bool *held, uint64_t rows, uint64_t count, uint64_t seed)
+void gm_held_out_mark(bool *held, uint64_t count, uint64_t held_count, uint64_t seed)
 {
-    const struct gm_feistel order = gm_feistel_begin(seed, DRAW_EPOCH, rows);
-    for (uint64_t i = 0; i < count; i++)
+    const struct gm_feistel order = gm_feistel_begin(seed, DRAW_EPOCH, count);
+    for (uint64_t i = 0; i < held_count; i++)
         held[gm_feistel_at(&order, i)] = true;
 }
 
@@ -98,7 +98,7 @@ enum gm_status gm_held_out_draw(struct gm_dataset *dataset, uint64_t count, uint
                               .buffer = gm_mem_new(COPY_BYTES, 1)};
     enum gm_status status = GM_NO_MEMORY;
     if (draw.held != NULL && draw.buffer != NULL) {
-        gm_held_out_mark(draw.held, rows, count, seed);
+        gm_held_out_mark(draw.held, draw.order.n, draw.count, seed);
         status = field_write(&draw, &dataset->fields[0], &drawn, err);
     } else {
         (void)no_memory(err);

@@ -9,8 +9,8 @@
 enum gm_status gm_held_out_draw(struct gm_dataset *dataset, uint64_t count, uint64_t seed,
                                 struct gm_error *err) GM_MUST_USE;
 
-/* Marks the `count` of `rows` that the draw takes. */
-void gm_held_out_mark(bool *held, uint64_t rows, uint64_t count, uint64_t seed);
+/* Marks the `held_count` of `count` rows that the draw takes. */
+void gm_held_out_mark(bool *held, uint64_t count, uint64_t held_count, uint64_t seed);
 
 /* Whether the last `count` rows of a text dataset use other tokens than the rest, more than chance
    explains. Of datasets whose rows are in random order it says so for fewer than 1 in 1000. It
