@@ -22,6 +22,7 @@ cat >"$dir/job.json" <<END
              "optimizer": { "name": "adamw", "lr": 1e-3 }, "schedule": { "name": "constant" } } }
 END
 cp "$dir/job.json" "$dir/planned.json"
+cp "$dir/config.json" "$dir/planned-config.json"
 
 # simulate [OPTIONS]: the figures in $dir/out.json
 simulate() {
@@ -100,7 +101,8 @@ code=0
 echo "ok: few workers, thin lines and liars show"
 
 # A job that divides its shards between two profiles has two gradient programs.
-sed -i 's|"name": "planned",|& "profile": { "tensor25/2": 12, "tensor24/2": 4 },|' "$dir/job.json"
+cp "$dir/planned-config.json" "$dir/config.json"
+sed 's|"name": "planned",|& "profile": { "tensor25/2": 12, "tensor24/2": 4 },|' "$dir/planned.json" >"$dir/job.json"
 simulate --workers 4
 
 sed 's/"steps": 12,/& "eval_every": 1, "early_stopping": 1,/' "$dir/planned.json" >"$dir/job.json"
