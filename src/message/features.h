@@ -1,0 +1,46 @@
+/* The protocol features that peers negotiate at the start of a session. */
+#ifndef GM_MESSAGE_FEATURES_H
+#define GM_MESSAGE_FEATURES_H
+
+#include <stdint.h>
+
+/* What was added since the first release. Whoever speaks first in a session says which of it he
+   knows and is told the same; to who knows less, fields and choices that need it are never sent. */
+enum gm_feature {
+    GM_FEATURE_OPERATIONS = 1 << 0, /* LEASE_ASK says which operations the slot computes */
+    GM_FEATURE_HOLDING = 1 << 1,    /* PUT_HAVE may ask for PUT_SHOW */
+    GM_FEATURE_TRAIL = 1 << 2,      /* challenges may be drawn by the trail */
+    GM_FEATURE_STATUS = 1 << 3,     /* until when jobs are kept; what workers are worth */
+    GM_FEATURE_CREDITS = 1 << 4,    /* prices, budgets, accounts; losses by step */
+    GM_FEATURE_LONG = 1 << 5,       /* tasks and lists of roots may be as long as any message */
+    GM_FEATURE_FROZEN = 1 << 6,     /* programs may read frozen weights, in bf16 and f16, too */
+    GM_FEATURE_TENSOR = 1 << 7,     /* programs may be for tensor25/1 and tensor24/1 */
+    GM_FEATURE_PRIVATE = 1 << 8,    /* tasks about data that stays where it is */
+    GM_FEATURE_OWNERS = 1 << 9,   /* LEASE says whose job it is, LEASE_ASK whose slots are one's */
+    GM_FEATURE_PAYOUT = 1 << 10,  /* credits may go to chains, and into bonds */
+    GM_FEATURE_BROKERS = 1 << 11, /* FEATURES names the brokers that stand in for this one */
+    GM_FEATURE_SITES = 1 << 12,   /* HELLO and OFFER say what data stays; sites take local steps */
+    GM_FEATURE_NATIVE = 1 << 13,  /* HELLO and OFFER say what a device's tensor cores compute */
+    GM_FEATURE_PARTITIONS = 1 << 14,  /* several brokers share one market */
+    GM_FEATURE_BUCKET = 1 << 15,      /* TREE says where else the blob is */
+    GM_FEATURE_SECAGG = 1 << 16,      /* sums of sites' results of which nobody sees a part */
+    GM_FEATURE_SECAGG_V2 = 1 << 17,   /* version 2 of that secure aggregation protocol */
+    GM_FEATURE_TENSOR_2 = 1 << 18,    /* programs may be for tensor25/2 and tensor24/2 */
+    GM_FEATURE_HELLO_AGAIN = 1 << 19, /* LEASE and LEASE_NONE may ask for another HELLO */
+    GM_FEATURE_REQUESTS = 1 << 20,    /* ids of requests are kept for good; REQUEST_ASK */
+    GM_FEATURE_PAID_ONLY = 1 << 21,   /* LEASE marks unpaid tasks, LEASE_ASK declines them */
+    GM_FEATURE_OUTPUTS = 1 << 22,     /* challenges may also draw tiles of the outputs */
+    GM_FEATURE_CLAIM = 1 << 24,       /* REQUEST_ASK may claim an id for a partition */
+    GM_FEATURE_RECHECK = 1 << 25,     /* JOB_INFO marks doubtful weights, BUDGET rechecks them */
+    GM_FEATURE_QUANT = 1 << 26,       /* programs may read weights in NF4 and Q8 */
+    GM_FEATURE_RECOMPUTE = 1 << 28,   /* workers recompute to fit, and say their host memory */
+    GM_FEATURE_SEGMENTS = 1 << 29,    /* a lease may be for many steps (segment/segment.h) */
+    GM_FEATURE_BEST = 1 << 30, /* recipes may save checkpoints and stop early; GM_STATE_BEST */
+};
+/* An enumerator has no room for further bits. */
+#define GM_FEATURE_MEMBERS  (UINT64_C(1) << 31) /* members, invitations, quotas and priorities */
+#define GM_FEATURE_QUOTES   (UINT64_C(1) << 32) /* quotes of cost and time; earnings by period */
+#define GM_FEATURE_ONE_PORT (UINT64_C(1) << 33) /* the control port also serves blobs */
+#define GM_FEATURES_ALL     ((UINT64_C(1) << 34) - 1)
+
+#endif

@@ -1,0 +1,180 @@
+/* The messages that submit jobs and ask about jobs, workers and the broker. */
+#ifndef GM_MESSAGE_JOB_H
+#define GM_MESSAGE_JOB_H
+
+#include "message/limits.h"
+
+/* In JOB_INFO's text of a job whose blobs are missing; a running one has "paused: " before it. */
+#define GM_JOB_MISSING_TEXT "the broker is missing"
+/* In the same of a job in which a recheck has proved a step wrong. */
+#define GM_JOB_WRONG_TEXT ", so these are wrong"
+
+enum gm_job_state {
+    GM_JOB_RUNNING = 1,
+    GM_JOB_DONE = 2,
+    GM_JOB_CANCELLED = 3,
+    GM_JOB_DIVERGED = 4,
+    GM_JOB_FAILED = 5,
+};
+
+struct gm_msg_submit {
+    uint8_t request[GM_ID_BYTES]; /* idempotency */
+    uint8_t recipe[GM_ROOT_BYTES];
+    uint64_t budget_nano; /* this and the next two as in BUDGET */
+    uint64_t price_max, redo_ppm;
+    struct gm_bytes payees; /* keys that are paid for work that nobody checks, too: under fast/1 */
+};
+struct gm_msg_submitted {
+    uint8_t job[GM_ID_BYTES];
+    struct gm_bytes warning; /* text; empty: none */
+};
+/* How a GM_NOT_FOUND begins that says more than those of the other partitions. */
+#define GM_WIRE_JOB_LOST "this job was lost"
+struct gm_msg_job_ask {
+    uint8_t job[GM_ID_BYTES];
+};
+struct gm_msg_job_info {
+    uint8_t job[GM_ID_BYTES];
+    struct gm_bytes name;
+    uint64_t state; /* enum gm_job_state */
+    uint64_t step;
+    uint64_t step_count;
+    uint64_t loss_first; /* bits of an f32, mean loss of step 0; 0xffffffff: none yet */
+    uint64_t loss_last;
+    uint64_t loss_validation;
+    uint64_t tokens_per_s;
+    uint64_t workers;
+    uint64_t reissued; /* leases that ended without a result */
+    uint64_t rejected; /* results proven wrong */
+    uint64_t rewinds;
+    struct gm_bytes text;    /* why it waits, or why it ended */
+    struct gm_bytes profile; /* of its gradients and evaluations */
+    /* An ended job is there at least until then; 0: it runs, or stays for good. */
+    uint64_t kept_unix_ms;
+    uint64_t given_nano, left_nano; /* of its budget; both 0: it costs nothing */
+    uint64_t doubtful_steps;        /* not 0: its weights may depend on a wrong result */
+    uint64_t rechecking;            /* 1: it is recomputing them, also if it has ended */
+    uint64_t clean_step;            /* of the newest checkpoint before them; `step`: none is kept */
+};
+struct gm_msg_job_list {
+    char unused;
+};
+struct gm_msg_job_listed {
+    struct gm_bytes jobs; /* 16 bytes per job, oldest first */
+};
+struct gm_msg_cancel {
+    uint8_t job[GM_ID_BYTES];
+};
+/* The stored state with the lowest validation loss. */
+#define GM_STATE_BEST (UINT64_MAX - 1)
+struct gm_msg_state_ask {
+    uint8_t job[GM_ID_BYTES];
+    uint64_t step; /* of the state before it; UINT64_MAX: the newest; or GM_STATE_BEST */
+};
+struct gm_msg_state_info {
+    uint64_t step;
+    uint8_t recipe[GM_ROOT_BYTES];
+    struct gm_bytes roots; /* 32 bytes per tensor of the state: parameters first */
+};
+struct gm_msg_broker_ask {
+    char unused;
+};
+struct gm_msg_broker_info {
+    uint64_t workers;
+    uint64_t jobs_running;
+    uint64_t blob_bytes;
+    uint64_t blob_bytes_max;
+    struct gm_bytes banned; /* 32-byte keys, newest last */
+    uint64_t known;         /* workers that WORKER_ASK tells of; 0 for all but the broker's key */
+};
+struct gm_msg_worker_ask {
+    uint8_t after[GM_KEY_BYTES]; /* the next one by key is meant; all zero: the first */
+};
+/* Work is in floating-point operations. */
+struct gm_msg_worker_info {
+    uint8_t key[GM_KEY_BYTES]; /* all zero: there is no next one */
+    uint64_t house;
+    uint64_t slots; /* devices that are here now; memory and claims are theirs */
+    uint64_t memory_bytes, flops_per_s;
+    uint64_t proven_memory_bytes, proven_flops_per_s; /* of all its devices */
+    uint64_t verified, held, released, voided; /* pay held back, free, and lost by a ban or a lie */
+    uint64_t banned_unix_ms;                   /* 0: it is not */
+    struct gm_bytes why;                       /* text */
+};
+
+struct gm_msg_curve_ask {
+    uint8_t job[GM_ID_BYTES];
+    uint64_t first; /* step */
+};
+struct gm_msg_curve {
+    /* Of each step from there on, as many as fit: its mean loss, and that on the data that is held
+       back before it; bits of f32, little endian, NaN where there is none. */
+    struct gm_bytes points;
+};
+struct gm_msg_explain_ask {
+    struct gm_bytes what; /* a job's or a lease's id, or a worker's key */
+};
+struct gm_msg_explain {
+    struct gm_bytes text; /* sentences, one a line; what peers said may be in it */
+};
+struct gm_msg_offer_ask {
+    uint8_t key[GM_KEY_BYTES]; /* the next device by key and slot is meant; all zero: the first */
+    uint64_t slot;
+};
+struct gm_msg_offer {
+    uint8_t key[GM_KEY_BYTES]; /* all zero: there is no next one */
+    uint64_t slot;
+    struct gm_bytes name; /* text */
+    uint64_t profiles, memory_bytes, flops_per_s;
+    uint64_t proven_memory_bytes, proven_flops_per_s, proven_unix_ms; /* 0: never */
+    uint64_t price_min;                                               /* as in TERMS */
+    uint64_t accepted, dropped; /* tasks of the key: done, and leased but not done */
+    struct gm_bytes sites;      /* as in HELLO */
+    uint64_t native;            /* as HELLO said */
+    uint64_t recomputes;        /* 1: its worker knows GM_FEATURE_RECOMPUTE */
+    uint64_t host_memory_bytes; /* as LEASE_ASK said */
+};
+struct gm_msg_job_audit_ask {
+    uint8_t job[GM_ID_BYTES];
+};
+/* Of results that others than house workers gave in exact tasks, since the job began. */
+struct gm_msg_job_audit {
+    uint8_t job[GM_ID_BYTES];
+    uint64_t results; /* that a receipt was given for */
+    uint64_t accepted;
+    uint64_t audits;    /* answered challenges that were right */
+    uint64_t full_sets; /* of them, those of every record */
+    uint64_t tiles;     /* recomputed in them */
+    uint64_t replays;   /* whole results that a house worker gave again */
+    uint64_t replicas;  /* whole results that another operator's worker gave again */
+    uint64_t wrong;     /* results proven wrong, by tile, replay or replica */
+    uint64_t silent;    /* challenges without a valid answer */
+    /* What chance looked at, of results that counted without a replay: docs/internals/audits.md. */
+    uint64_t drawn, drawn_wrong;     /* whole replays: the same; not */
+    uint64_t sampled, sampled_wrong; /* tiles of audits: right; of audits that were not */
+    /* Of the steps that others than house workers ran in segments; the counts above leave them out,
+       except `wrong` and `silent`. */
+    uint64_t segment_steps;
+    uint64_t segment_audits;     /* steps that passed one */
+    uint64_t segment_audit_ppm;  /* the least chance that a step's update was audited */
+    uint64_t segment_replayed;   /* steps to which a second key has committed the same roots */
+    uint64_t segment_unreplayed; /* steps that were drawn for a replay when nobody was at hand */
+};
+struct gm_msg_kept_ask {
+    uint8_t job[GM_ID_BYTES];
+};
+/* Accepted gradients of one step whose state is there. */
+struct gm_msg_kept {
+    uint64_t step;
+    struct gm_bytes results; /* of GM_KEPT_BYTES each, by shard: its number, little endian, and the
+                                hash of the attestation */
+};
+struct gm_msg_result_ask {
+    uint8_t job[GM_ID_BYTES];
+    uint64_t step, shard;
+};
+struct gm_msg_result {
+    struct gm_bytes attestation; /* token */
+};
+
+#endif
