@@ -2,6 +2,7 @@
 #ifndef GM_CLIENT_MARKET_H
 #define GM_CLIENT_MARKET_H
 
+#include "base/money.h"
 #include "core/profile.h"
 #include "job/recipe.h"
 #include "model/job_source.h"
@@ -22,6 +23,7 @@ struct gm_market {
        to know. */
     void (*expect)(void *ctx, uint64_t total_bytes);
     void *expect_ctx;
+    char currency[GM_CURRENCY_CHARS]; /* see gm_market_currency */
 };
 
 /* Opens a client with what is before it in `market`. On failure nothing is held. */
