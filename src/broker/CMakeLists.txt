@@ -12,6 +12,7 @@ gm_library(NAME gm_broker FOLDER broker
           segment/choice.c segment/commit.c segment/plan.c segment/query.c segment/replay.c segment/settle.c
           state/segments.c state/codec.c state/decisions.c state/drift.c state/escrow.c state/invariant.c state/list.c
           state/mark.c state/proven.c state/query.c state/reply.c state/table.c state/job_index.c state/table_job.c
+          state/members.c
           state/tokens.c state/doubt.c state/provenance.c
           verify/audit.c verify/ban.c verify/compare.c verify/kept_results.c verify/policy.c
           verify/prove.c verify/prove_again.c verify/recheck.c

@@ -57,7 +57,11 @@ struct gm_broker_requests {
 /* When jobs run in segments. AUTO: where the measured rates make that much faster than shards. */
 enum gm_broker_segments { GM_SEGMENTS_AUTO, GM_SEGMENTS_ALWAYS, GM_SEGMENTS_NEVER };
 
+/* Whom the broker serves. KEEP: as it is stored, which for a new broker is open. */
+enum gm_broker_access { GM_ACCESS_KEEP, GM_ACCESS_OPEN, GM_ACCESS_CLOSED };
+
 struct gm_broker_config {
+    enum gm_broker_access access;
     const struct gm_key *key; /* signs leases, receipts, verdicts; outlives the broker */
     const struct gm_key_public *house;
     size_t house_count;

@@ -276,6 +276,10 @@ static const struct gm_field result_ask_fields[] = {ID(result_ask, job), U64(res
                                                     U64(result_ask, shard), END};
 static const struct gm_field result_fields[] = {BYTES(result, attestation, TOKEN_MAX), END};
 
+static const struct gm_field redeem_fields[] = {ID(redeem, code), TEXT(redeem, name), END};
+static const struct gm_field redeemed_fields[] = {TEXT(redeemed, name), TEXT(redeemed, groups),
+                                                  UP_TO(redeemed, roles, GM_ROLES_ALL), END};
+
 static const struct gm_field prove_ask_fields[] = {ID(prove_ask, request),
                                                    ID(prove_ask, device),
                                                    U64(prove_ask, memory_bytes),

@@ -10,6 +10,7 @@
 #include "message/blob.h"
 #include "message/features.h"
 #include "message/job.h"
+#include "message/member.h"
 #include "message/worker.h"
 
 enum gm_message_type {

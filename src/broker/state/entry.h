@@ -26,6 +26,9 @@ enum gm_entry_kind {
     GM_ENTRY_LETTER = 16,     /* desk, number: for the broker there */
     GM_ENTRY_PROVENANCE = 17, /* job, block: the state roots of steps, and who computed them */
     GM_ENTRY_SEGMENT = 18,    /* lease, block: its encoding, and the roots of its steps */
+    GM_ENTRY_MEMBER = 19,     /* key: the operator's record of it (members.h) */
+    GM_ENTRY_INVITATION = 20, /* the hash of its code */
+    GM_ENTRY_ACCESS = 21,     /* without a key: whether the broker is closed */
     /* Without a key: the ledger was brought up to date from its replica, and the jobs do not know
        it yet. Holds the place in the log that they knew of. */
     GM_ENTRY_RESTORED = 32,

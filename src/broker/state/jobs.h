@@ -149,6 +149,7 @@ struct gm_broker_job {
     struct gm_buf curve;               /* losses (loss_curve.h)... */
     uint32_t curve_fresh;              /* ...of which blocks from here on are not stored yet */
     struct gm_broker_text payees;      /* keys that are paid for work that nobody checks */
+    struct gm_broker_text workers;     /* who may compute it (members.h); empty: anybody */
     char text[GM_WIRE_TEXT_MAX];       /* why it ended */
     struct gm_broker_marks *marks;     /* the broker's */
     struct gm_broker_job_index *index; /* the same */

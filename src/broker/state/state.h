@@ -12,6 +12,7 @@
 #include "broker/state/job_index.h"
 #include "broker/state/jobs.h"
 #include "broker/state/leases.h"
+#include "broker/state/members.h"
 #include "broker/state/partitions.h"
 #include "broker/state/workers.h"
 
@@ -28,6 +29,12 @@ struct gm_broker {
     size_t lease_count, lease_capacity, by_key_capacity;
     struct gm_broker_worker **workers; /* sorted by key */
     size_t worker_count, worker_capacity;
+    struct gm_broker_member **members; /* sorted by key */
+    size_t member_count, member_capacity;
+    struct gm_broker_invitation **invitations; /* sorted by id */
+    size_t invitation_count, invitation_capacity;
+    bool closed; /* only members are served (GM_ENTRY_ACCESS) */
+    uint64_t closed_version;
     struct gm_broker_staged **staged; /* sorted by key, root */
     size_t staged_count, staged_capacity;
     struct gm_broker_peer **peers; /* sorted by key */
