@@ -189,6 +189,20 @@ static bool host_is_local(const struct gm_http *http, void *connection)
             ntohl(address.s_addr) >> 24 == IN_LOOPBACKNET);
 }
 
+const char *gm_http_argument(const struct gm_http_answer *answer, const char *name)
+{
+    const char *value =
+        answer->http->MHD_lookup_connection_value(answer->connection, KIND_ARGUMENT, name);
+    return value != NULL ? value : "";
+}
+
+bool gm_http_wants_html(const struct gm_http_answer *answer)
+{
+    const char *accepted =
+        answer->http->MHD_lookup_connection_value(answer->connection, KIND_HEADER, "Accept");
+    return accepted != NULL && strstr(accepted, "text/html") != NULL;
+}
+
 static void refuse(struct gm_http_answer *answer, unsigned code, const char *text)
 {
     answer->code = code;
@@ -226,7 +240,8 @@ static int request_take(void *ctx, void *connection, const char *url, const char
         {"Content-Security-Policy", "default-src 'self'; frame-ancestors 'none'"},
     };
     const struct gm_http *http = ctx;
-    struct gm_http_answer answer = {.code = 200, .type = "text/plain; charset=utf-8"};
+    struct gm_http_answer answer = {
+        .code = 200, .type = "text/plain; charset=utf-8", .http = http, .connection = connection};
     (void)version;
     (void)upload;
     (void)kept;

@@ -6,11 +6,20 @@
 
 #include "base/bytes.h"
 
+struct gm_http;
+
 struct gm_http_answer {
-    unsigned code;      /* 200 */
-    const char *type;   /* static: "text/html; charset=utf-8" */
-    struct gm_buf body; /* of gm_buf_init; the server frees it */
+    unsigned code;              /* 200 */
+    const char *type;           /* static: "text/html; charset=utf-8" */
+    struct gm_buf body;         /* of gm_buf_init; the server frees it */
+    const struct gm_http *http; /* these two are for the functions below */
+    void *connection;
 };
+
+/* An argument after the '?' of the request that is being answered, decoded; "" if it is absent. */
+const char *gm_http_argument(const struct gm_http_answer *answer, const char *name);
+/* Whether that request accepts HTML by name, as a browser's does and curl's does not. */
+bool gm_http_wants_html(const struct gm_http_answer *answer);
 
 /* In a thread of the server's, several at a time. `path` begins with '/', without what follows a
  * '?'. */
@@ -22,8 +31,6 @@ struct gm_http_config {
     gm_http_serve *serve;
     void *ctx;
 };
-
-struct gm_http;
 
 /* Whether the library is here. */
 bool gm_http_possible(void);

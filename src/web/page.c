@@ -7,6 +7,8 @@ static const char *type_of(const char *name)
     const char *dot = strrchr(name, '.');
     if (dot != NULL && strcmp(dot, ".js") == 0)
         return "text/javascript; charset=utf-8";
+    if (dot != NULL && strcmp(dot, ".svg") == 0)
+        return "image/svg+xml";
     return dot != NULL && strcmp(dot, ".css") == 0 ? "text/css; charset=utf-8"
                                                    : "text/html; charset=utf-8";
 }
@@ -23,4 +25,11 @@ bool gm_page_serve(const char *path, struct gm_http_answer *answer)
         return true;
     }
     return false;
+}
+
+bool gm_page_serve_worker(const char *path, struct gm_http_answer *answer)
+{
+    if (strcmp(path, "/") != 0)
+        return gm_page_serve(path, answer);
+    return gm_http_wants_html(answer) && gm_page_serve("/worker.html", answer);
 }

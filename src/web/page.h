@@ -1,5 +1,5 @@
-/* The status page: files that travel in the program (src/web/page/). What they show they ask for at
-   v1/overview, as gm_broker_overview writes it. */
+/* The status pages of the broker and the worker: files that are embedded in the program
+   (src/web/page/). They fetch their data as JSON (docs/reference/monitoring.md). */
 #ifndef GM_WEB_PAGE_H
 #define GM_WEB_PAGE_H
 
@@ -14,5 +14,7 @@ extern const size_t gm_page_file_count;
 
 /* Answers with the file of this path, "/" for index.html; false: it is none of the page's. */
 bool gm_page_serve(const char *path, struct gm_http_answer *answer);
+/* The same for a worker. Its "/" is a page only for browsers: the caller answers others in text. */
+bool gm_page_serve_worker(const char *path, struct gm_http_answer *answer);
 
 #endif
