@@ -12,7 +12,7 @@ enum gm_status gm_market_keys(const struct gm_args *args, struct gm_market *out,
 {
     const char *broker;
     const char *key;
-    *out = (struct gm_market){0};
+    *out = (struct gm_market){.proxy = gm_args_value(args, "--proxy")};
     GM_TRY(gm_args_required(args, "--broker", &out->address, err));
     GM_TRY(gm_args_required(args, "--broker-key", &broker, err));
     GM_TRY(gm_args_required(args, "--key", &key, err));

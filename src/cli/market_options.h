@@ -14,6 +14,10 @@
      "addresses separated by commas",                                                              \
      NULL},                                                                                        \
     {"--broker-key", "KEY", "the broker's public key, pinned: a file or 64 hex digits", NULL},     \
+    {"--proxy", "URL",                                                                             \
+     "connect through this HTTP proxy, such as http://host:3128, or none; by default "             \
+     "HTTPS_PROXY is used when a direct connection fails",                                         \
+     NULL},                                                                                        \
     {"--key", "FILE", "your secret key (gradmill key new FILE creates one)", NULL}
 #define GM_ID_OPTION                                                                               \
     {"--id", "TEXT",                                                                               \

@@ -24,7 +24,9 @@ enum gm_status gm_market_dial(struct gm_market *market, struct gm_error *err)
                                       .key = &market->key,
                                       .broker = market->broker,
                                       .tell = market->tell,
-                                      .tell_ctx = market->tell_ctx};
+                                      .tell_ctx = market->tell_ctx,
+                                      .proxy = market->proxy,
+                                      .upload_bytes_per_s = market->upload_bytes_per_s};
     enum gm_status status =
         gm_s3_direct_open(market->address, market->tell, market->tell_ctx, &market->bypass, err);
     if (status == GM_OK)

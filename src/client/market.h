@@ -15,6 +15,8 @@ struct gm_market {
     /* As gm_client_config has them. */
     void (*tell)(void *ctx, const char *text);
     void *tell_ctx;
+    const char *proxy;
+    uint64_t upload_bytes_per_s;
     atomic_bool delay_told; /* `tell` has heard that the broker puts requests off */
     struct gm_client *client;
     struct gm_s3_direct *bypass;

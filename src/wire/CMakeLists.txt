@@ -3,7 +3,7 @@ find_path(NNG_INCLUDE nng/nng.h REQUIRED)
 find_library(NNG_LIBRARY nng REQUIRED)
 
 gm_library(NAME gm_wire FOLDER wire
-  SOURCES address.c client.c frame.c server.c session_table.c transport_dialer.c
+  SOURCES address.c client.c frame.c meter.c server.c session_table.c transport_dialer.c
           transport_link.c transport_listener.c transport_nng.c
           transport_socket.c
   DEPENDS gm_base gm_trust gm_message

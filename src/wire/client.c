@@ -20,6 +20,7 @@ struct gm_client {
     struct gm_client_config config;
     char *address;
     struct gm_dialer *dialers[GM_PORT_COUNT];
+    struct gm_meter meter;
     pthread_mutex_t lock;    /* guards what follows; never held while the broker is waited for */
     pthread_cond_t settled;  /* a handshake has ended */
     bool making;             /* a thread shakes hands; others wait for what comes of it */
@@ -50,8 +51,10 @@ enum { FRAME_BYTES_MAX = GM_WIRE_BYTES_MAX + GM_FRAME_HEADER_BYTES + GM_NOISE_TA
 static enum gm_status dialer_open(struct gm_client *client, enum gm_port port, const char *address,
                                   struct gm_error *err)
 {
-    return gm_dialer_open(address, FRAME_BYTES_MAX, client->config.tell, client->config.tell_ctx,
-                          &client->dialers[port], err);
+    const struct gm_dialer_config config = {
+        FRAME_BYTES_MAX, client->config.tell, client->config.tell_ctx, &client->meter,
+        port == GM_PORT_BLOBS && client->meter.upload_bytes_per_s != 0};
+    return gm_dialer_open(address, &config, &client->dialers[port], err);
 }
 
 static enum gm_status dialers_open(struct gm_client *client, struct gm_error *err)
@@ -75,6 +78,7 @@ enum gm_status gm_client_open(const struct gm_client_config *config, struct gm_c
     }
     client->config = *config;
     client->config.address = client->address;
+    client->meter.upload_bytes_per_s = config->upload_bytes_per_s;
     enum gm_status status = dialers_open(client, err);
     if (status != GM_OK) {
         gm_client_close(client);
@@ -459,6 +463,18 @@ void gm_reply_fini(struct gm_reply *reply)
 {
     gm_buf_fini(&reply->bytes);
     *reply = (struct gm_reply){0};
+}
+
+struct gm_traffic gm_client_traffic(struct gm_client *client)
+{
+    return (struct gm_traffic){atomic_load(&client->meter.sent_bytes),
+                               atomic_load(&client->meter.received_bytes)};
+}
+
+void gm_client_traffic_add(struct gm_client *client, struct gm_traffic traffic)
+{
+    gm_meter_sent(&client->meter, traffic.sent_bytes, gm_clock_monotonic_ns());
+    gm_meter_received(&client->meter, traffic.received_bytes);
 }
 
 uint32_t gm_client_partition(struct gm_client *client, uint32_t *count)

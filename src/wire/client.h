@@ -19,6 +19,18 @@ struct gm_client_config {
     void (*tell)(void *ctx, const char *text);
     void *tell_ctx;
     uint64_t unknown; /* features that we pretend not to know; 0 but in tests */
+    /* An HTTP proxy for all connections, or "none". NULL: that of HTTPS_PROXY, if a direct
+       connection fails. */
+    const char *proxy;
+    /* For all threads together; 0: no limit. Control messages and requests for downloads count
+       against it, but never wait. The time that an upload waits for it is not part of wait_ms. */
+    uint64_t upload_bytes_per_s;
+};
+
+/* Bytes since the client was opened: all that went through its TCP connections, with handshakes,
+   framing and repeated requests, and downloads from buckets. TCP/IP's own headers are not seen. */
+struct gm_traffic {
+    uint64_t sent_bytes, received_bytes;
 };
 
 /* An answer and the bytes its views point into. */
@@ -42,6 +54,11 @@ enum gm_status gm_client_call(struct gm_client *client, enum gm_port port,
                               const struct gm_message *request, uint32_t wait_ms,
                               struct gm_reply *reply, struct gm_error *err) GM_MUST_USE;
 void gm_reply_fini(struct gm_reply *reply);
+
+/* From any thread. */
+struct gm_traffic gm_client_traffic(struct gm_client *client);
+/* Counts traffic that took another way on the client's behalf. */
+void gm_client_traffic_add(struct gm_client *client, struct gm_traffic traffic);
 
 /* Brokers that share their work have a desk each. Whoever has talked to one stays at that desk, and
    follows it to the broker that takes it over. Returns where we are, of *count; 0 of 0: there are

@@ -9,6 +9,7 @@
 
 #include "base/bytes.h"
 #include "wire/address.h"
+#include "wire/meter.h"
 
 struct gm_listener;
 struct gm_inbound; /* a request that waits for its reply */
@@ -51,14 +52,22 @@ struct gm_dialer;
    given up. Called from a thread of the dialer's; may block. */
 typedef void gm_dialer_tell_fn(void *ctx, const char *text);
 
+struct gm_dialer_config {
+    size_t frame_bytes_max;
+    gm_dialer_tell_fn *tell; /* may be NULL */
+    void *tell_ctx;
+    struct gm_meter *meter; /* not owned */
+    bool paced; /* keeps to the meter's limit; the wait for a reply begins when the request has left
+                 */
+};
+
 /* Connects in the background when something is to be sent, and keeps the connection for what comes
    next. `address` may be several, with commas between them. They are tried in their order, and of
    a name all of its addresses, looked up anew each time. A connection is given up
    after some seconds without a sign of life; that something has arrived at the other end is one.
-   GM_USAGE: not an address. `tell` may be NULL. */
-enum gm_status gm_dialer_open(const char *address, size_t frame_bytes_max, gm_dialer_tell_fn *tell,
-                              void *tell_ctx, struct gm_dialer **out,
-                              struct gm_error *err) GM_MUST_USE;
+   GM_USAGE: not an address. */
+enum gm_status gm_dialer_open(const char *address, const struct gm_dialer_config *config,
+                              struct gm_dialer **out, struct gm_error *err) GM_MUST_USE;
 /* These are tried as well, in the place of those that it was told of before; the one of
    gm_dialer_go stays. From any thread, as the next four. */
 void gm_dialer_also(struct gm_dialer *dialer, const char *addresses);

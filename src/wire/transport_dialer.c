@@ -18,6 +18,7 @@ enum {
     SILENCE_S = 12,         /* who works is to be back within half a minute */
     CONNECT_WAIT_MS = 2000, /* at first: there may be another address */
     GREET_WAIT_MS = 10000,
+    PACED_LOOK_MS = 100,
     RETRY_MS_MIN = 50,
     RETRY_MS_MAX = 3000,
     ATTEMPTS_MAX = 16, /* at addresses, one after the other */
@@ -39,9 +40,7 @@ struct exchange {
 struct gm_dialer {
     char *address;
     char host[GM_ADDRESS_CHARS], port[GM_ADDRESS_CHARS]; /* that is being tried */
-    size_t frame_bytes_max;
-    gm_dialer_tell_fn *tell;
-    void *tell_ctx;
+    struct gm_dialer_config config;
     pthread_t keeper;
 
     pthread_mutex_t lock;    /* guards what follows */
@@ -123,11 +122,11 @@ static const struct gm_link_events link_events = {link_ready, link_arrived, link
 static void say(struct gm_dialer *dialer, const char *address, const char *what, const char *why)
 {
     char text[2 * GM_ERROR_TEXT_SIZE];
-    if (dialer->tell == NULL || dialer->stopped)
+    if (dialer->config.tell == NULL || dialer->stopped)
         return;
     (void)snprintf(text, sizeof text, "%s: %s%s", address, what, why);
     (void)pthread_mutex_unlock(&dialer->lock);
-    dialer->tell(dialer->tell_ctx, text);
+    dialer->config.tell(dialer->config.tell_ctx, text);
     (void)pthread_mutex_lock(&dialer->lock);
 }
 
@@ -185,10 +184,11 @@ static int link_begin(struct gm_dialer *dialer, nng_stream *stream)
     dialer->stream = stream;
     dialer->socket = -1;
     dialer->asked_ns = 0;
-    if (gm_link_new(stream, GM_LINK_ASKS, dialer->frame_bytes_max, &link_events, dialer,
+    if (gm_link_new(stream, GM_LINK_ASKS, dialer->config.frame_bytes_max, &link_events, dialer,
                     &dialer->link) != GM_OK)
         return NNG_ENOMEM;
     dialer->greeted = dialer->ended = dialer->died = dialer->answered = false;
+    gm_link_meter(dialer->link, dialer->config.meter, dialer->config.paced);
     gm_link_start(dialer->link);
     return 0;
 }
@@ -384,19 +384,35 @@ static void exchange_send(struct gm_dialer *dialer, struct exchange *exchange,
         exchange->state = EXCHANGE_SENT;
 }
 
-static int exchange_await(struct gm_dialer *dialer, struct exchange *exchange,
-                          struct gm_bytes request, const struct timespec *until)
+/* Time that a request spends waiting for the upload limit is not the peer's fault. */
+static bool exchange_is_paced(const struct gm_dialer *dialer, const struct exchange *exchange)
 {
-    while (exchange->state != EXCHANGE_ANSWERED) {
+    return dialer->config.paced && exchange->state == EXCHANGE_SENT &&
+           gm_link_is_sending(dialer->link, exchange->number);
+}
+
+static int exchange_await(struct gm_dialer *dialer, struct exchange *exchange,
+                          struct gm_bytes request, uint32_t wait_ms)
+{
+    struct timespec until, look;
+    gm_clock_deadline(&until, wait_ms);
+    for (bool late = false; exchange->state != EXCHANGE_ANSWERED;) {
         if (dialer->stopped)
             return NNG_ECLOSED;
         if (exchange->state == EXCHANGE_LOST)
             return NNG_ECONNRESET;
-        if (exchange->state == EXCHANGE_WAITS)
+        if (exchange->state == EXCHANGE_WAITS && !late)
             exchange_send(dialer, exchange, request);
-        if (pthread_cond_timedwait(&dialer->changed, &dialer->lock, until) == ETIMEDOUT &&
-            exchange->state != EXCHANGE_ANSWERED)
-            return dialer->stopped ? NNG_ECLOSED : NNG_ETIMEDOUT;
+        const bool paced = exchange_is_paced(dialer, exchange);
+        if (late && !paced)
+            return NNG_ETIMEDOUT;
+        if (paced) {
+            gm_clock_deadline(&look, PACED_LOOK_MS);
+            gm_clock_deadline(&until, (uint64_t)PACED_LOOK_MS + wait_ms);
+        }
+        const int rv =
+            pthread_cond_timedwait(&dialer->changed, &dialer->lock, paced ? &look : &until);
+        late = rv == ETIMEDOUT && !paced;
     }
     return 0;
 }
@@ -412,7 +428,7 @@ static void exchange_end(struct gm_dialer *dialer, struct exchange *exchange)
 }
 
 static int exchange_run(struct gm_dialer *dialer, struct exchange *exchange,
-                        struct gm_bytes request, const struct timespec *until)
+                        struct gm_bytes request, uint32_t wait_ms)
 {
     if (!dialer->kept && pthread_create(&dialer->keeper, NULL, keeper_main, dialer) != 0)
         return NNG_ENOMEM;
@@ -420,7 +436,7 @@ static int exchange_run(struct gm_dialer *dialer, struct exchange *exchange,
     exchange->next = dialer->running;
     dialer->running = exchange;
     (void)pthread_cond_broadcast(&dialer->changed);
-    int rv = exchange_await(dialer, exchange, request, until);
+    int rv = exchange_await(dialer, exchange, request, wait_ms);
     exchange_end(dialer, exchange);
     return rv;
 }
@@ -440,10 +456,8 @@ enum gm_status gm_dialer_exchange(struct gm_dialer *dialer, struct gm_bytes requ
                                   uint32_t wait_ms, struct gm_buf *reply, struct gm_error *err)
 {
     struct exchange exchange = {.state = EXCHANGE_WAITS};
-    struct timespec until;
-    gm_clock_deadline(&until, wait_ms);
     (void)pthread_mutex_lock(&dialer->lock);
-    int rv = exchange_run(dialer, &exchange, request, &until);
+    int rv = exchange_run(dialer, &exchange, request, wait_ms);
     const enum gm_status status = rv == 0 ? GM_OK : exchange_failed(dialer, rv, err);
     (void)pthread_mutex_unlock(&dialer->lock);
     if (rv == 0)
@@ -466,8 +480,8 @@ static enum gm_status addresses_check(const char *list, struct gm_error *err)
     return GM_OK;
 }
 
-enum gm_status gm_dialer_open(const char *address, size_t frame_bytes_max, gm_dialer_tell_fn *tell,
-                              void *tell_ctx, struct gm_dialer **out, struct gm_error *err)
+enum gm_status gm_dialer_open(const char *address, const struct gm_dialer_config *config,
+                              struct gm_dialer **out, struct gm_error *err)
 {
     struct gm_dialer *dialer = gm_mem_new(1, sizeof *dialer);
     if (dialer == NULL || (dialer->address = gm_mem_copy_text(address)) == NULL ||
@@ -477,9 +491,7 @@ enum gm_status gm_dialer_open(const char *address, size_t frame_bytes_max, gm_di
         gm_mem_free(dialer);
         return gm_error_set(err, GM_NO_MEMORY, "%s: not enough memory", address);
     }
-    dialer->frame_bytes_max = frame_bytes_max;
-    dialer->tell = tell;
-    dialer->tell_ctx = tell_ctx;
+    dialer->config = *config;
     dialer->retry_ms = RETRY_MS_MIN;
     const enum gm_status status = addresses_check(address, err);
     if (status != GM_OK) {

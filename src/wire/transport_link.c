@@ -12,6 +12,8 @@ enum {
     NUMBER_BYTES = 4,
     HEAD_BYTES = LENGTH_BYTES + NUMBER_BYTES,
     UNREAD_BYTES_MAX = 64 << 20, /* that wait for a peer to read them */
+    PAUSE_MS_MAX = 50,           /* a pause is never cancelled, so closing waits for it */
+    STALLED_MS = 1000,
 };
 
 /* In every number that nng's protocol takes for a request's. */
@@ -29,11 +31,13 @@ enum part { PART_GREETING, PART_HEAD, PART_FRAME };
 
 struct gm_link {
     nng_stream *stream;
-    nng_aio *reading, *writing;
+    nng_aio *reading, *writing, *pausing;
     const struct gm_link_events *events;
     void *ctx;
     enum gm_link_side side;
     size_t frame_bytes_max;
+    struct gm_meter *meter; /* NULL: nothing is counted */
+    bool paced;
 
     /* Of what comes in: touched by one callback at a time. */
     enum part part;
@@ -192,6 +196,8 @@ static void read_done(void *arg)
     bool going = nng_aio_result(link->reading) == 0;
     if (going)
         link->have_bytes += nng_aio_count(link->reading);
+    if (going && link->meter != NULL)
+        gm_meter_received(link->meter, nng_aio_count(link->reading));
     going = going && length_fits(link);
     if (going && link->have_bytes == link->want_bytes)
         going = part_take(link);
@@ -212,8 +218,31 @@ static void write_begin(struct gm_link *link)
 {
     struct parcel *parcel = link->first;
     nng_iov rest = {parcel->bytes + link->sent_bytes, parcel->size_bytes - link->sent_bytes};
+    if (link->paced) {
+        const uint64_t wait_ms = gm_meter_wait_ms(link->meter, gm_clock_monotonic_ns());
+        moved_note(link);
+        if (wait_ms > 0) {
+            nng_sleep_aio(wait_ms < PAUSE_MS_MAX ? (nng_duration)wait_ms : PAUSE_MS_MAX,
+                          link->pausing);
+            return;
+        }
+        if (rest.iov_len > gm_meter_burst_bytes(link->meter))
+            rest.iov_len = gm_meter_burst_bytes(link->meter);
+    }
     (void)nng_aio_set_iov(link->writing, 1, &rest);
     nng_stream_send(link->stream, link->writing);
+}
+
+static void pause_done(void *arg)
+{
+    struct gm_link *link = arg;
+    (void)pthread_mutex_lock(&link->lock);
+    if (link->closed) {
+        direction_end(link);
+        return;
+    }
+    write_begin(link);
+    (void)pthread_mutex_unlock(&link->lock);
 }
 
 static void parcel_remove(struct gm_link *link, struct parcel **at)
@@ -236,6 +265,8 @@ static void write_done(void *arg)
         return;
     }
     moved_note(link);
+    if (link->meter != NULL)
+        gm_meter_sent(link->meter, nng_aio_count(link->writing), gm_clock_monotonic_ns());
     link->sent_bytes += nng_aio_count(link->writing);
     if (link->sent_bytes == link->first->size_bytes) {
         parcel_remove(link, &link->first);
@@ -310,6 +341,18 @@ void gm_link_forget(struct gm_link *link, uint32_t number)
     (void)pthread_mutex_unlock(&link->lock);
 }
 
+bool gm_link_is_sending(struct gm_link *link, uint32_t number)
+{
+    (void)pthread_mutex_lock(&link->lock);
+    const struct parcel *at = link->first;
+    while (at != NULL && at->number != (number | request_bit))
+        at = at->next;
+    const bool sending =
+        at != NULL && gm_clock_monotonic_ns() / 1000000 < link->moved_ms + STALLED_MS;
+    (void)pthread_mutex_unlock(&link->lock);
+    return sending;
+}
+
 /* ---- life ---- */
 
 void gm_link_free(struct gm_link *link)
@@ -317,6 +360,7 @@ void gm_link_free(struct gm_link *link)
     /* Waits for callbacks that are about to return. */
     nng_aio_free(link->reading);
     nng_aio_free(link->writing);
+    nng_aio_free(link->pausing);
     nng_stream_free(link->stream);
     while (link->first != NULL)
         parcel_remove(link, &link->first);
@@ -342,7 +386,8 @@ enum gm_status gm_link_new(nng_stream *stream, enum gm_link_side side, size_t fr
     link->end = &link->first;
     struct parcel *greeting = parcel_new(0, GREETING_BYTES);
     if (greeting == NULL || nng_aio_alloc(&link->reading, read_done, link) != 0 ||
-        nng_aio_alloc(&link->writing, write_done, link) != 0) {
+        nng_aio_alloc(&link->writing, write_done, link) != 0 ||
+        nng_aio_alloc(&link->pausing, pause_done, link) != 0) {
         gm_mem_free(greeting);
         gm_link_free(link);
         return GM_NO_MEMORY;
@@ -354,6 +399,12 @@ enum gm_status gm_link_new(nng_stream *stream, enum gm_link_side side, size_t fr
     part_begin(link, PART_GREETING, GREETING_BYTES);
     *out = link;
     return GM_OK;
+}
+
+void gm_link_meter(struct gm_link *link, struct gm_meter *meter, bool paced)
+{
+    link->meter = meter;
+    link->paced = paced;
 }
 
 void gm_link_start(struct gm_link *link)

@@ -10,6 +10,7 @@
 #include <nng/nng.h>
 
 #include "base/bytes.h"
+#include "wire/meter.h"
 
 struct gm_link;
 
@@ -32,11 +33,15 @@ struct gm_link_events {
 enum gm_status gm_link_new(nng_stream *stream, enum gm_link_side side, size_t frame_bytes_max,
                            const struct gm_link_events *events, void *ctx,
                            struct gm_link **out) GM_MUST_USE;
+/* Before gm_link_start: counts its bytes there and, if `paced`, keeps to the meter's limit. */
+void gm_link_meter(struct gm_link *link, struct gm_meter *meter, bool paced);
 void gm_link_start(struct gm_link *link);
 /* Never blocks. False: the link has ended, or its peer has not read for too long. */
 bool gm_link_send(struct gm_link *link, uint32_t number, struct gm_bytes frame);
 /* Forgets what has this number, unless it is on its way already. */
 void gm_link_forget(struct gm_link *link, uint32_t number);
+/* Whether the frame with this number has yet to leave, over a link that is making progress. */
+bool gm_link_is_sending(struct gm_link *link, uint32_t number);
 /* When the last bytes came or went, of the monotonic clock. */
 uint64_t gm_link_moved_ms(struct gm_link *link);
 /* From any thread, events too; `ended` follows. */

@@ -365,6 +365,7 @@ static const struct gm_option bench_options[] = {
     {"--broker", "ADDRESS",
      "also measure latency and bandwidth to this broker, such as tcp://host:7700", NULL},
     {"--broker-key", "KEY", "the broker's public key, pinned: a file or 64 hex digits", NULL},
+    {"--proxy", "URL", "connect to the broker through this HTTP proxy, or none", NULL},
     {"--prove", NULL,
      "have the broker challenge each device's throughput and memory, and put the proofs in the "
      "report; needs --broker, --broker-key and --key",

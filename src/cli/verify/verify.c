@@ -132,6 +132,7 @@ static const struct gm_option verify_options[] = {
      NULL},
     {"--broker", "ADDRESS", "for a job: the broker's control port, such as tcp://host:7700", NULL},
     {"--broker-key", "KEY", "for a job: the broker's public key, pinned", NULL},
+    {"--proxy", "URL", "connect to the broker through this HTTP proxy, or none", NULL},
     {"--replay", "N", "for a job: recompute N stored results, sampled on this machine", "0"},
     {"--job", "FILE", "for a job: the job file that it must have come from", NULL},
     GM_SET_OPTION,
