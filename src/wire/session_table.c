@@ -48,6 +48,13 @@ static bool session_over(const struct gm_session *session, uint64_t now_ms)
            now_ms - session->used_ms > allowed_ms;
 }
 
+static bool matters_less(const struct gm_session *a, const struct gm_session *b)
+{
+    if (a->rank != b->rank)
+        return a->rank < b->rank;
+    return a->proven != b->proven ? b->proven : a->used_ms < b->used_ms;
+}
+
 static struct gm_session *place_find(struct gm_session_table *table, uint64_t now_ms)
 {
     struct gm_session *least = &table->sessions[0];
@@ -55,7 +62,7 @@ static struct gm_session *place_find(struct gm_session_table *table, uint64_t no
         struct gm_session *session = &table->sessions[i];
         if (session->number == 0 || session_over(session, now_ms))
             return session;
-        if (session->proven != least->proven ? least->proven : session->used_ms < least->used_ms)
+        if (matters_less(session, least))
             least = session;
     }
     return least;
@@ -145,6 +152,15 @@ void gm_session_table_know(struct gm_session_table *table, uint64_t number, uint
     struct gm_session *session = session_find(table, number);
     if (session != NULL)
         session->features = features;
+    (void)pthread_mutex_unlock(&table->lock);
+}
+
+void gm_session_table_rank(struct gm_session_table *table, uint64_t number, bool served)
+{
+    (void)pthread_mutex_lock(&table->lock);
+    struct gm_session *session = session_find(table, number);
+    if (session != NULL)
+        session->rank = served ? 1 : -1;
     (void)pthread_mutex_unlock(&table->lock);
 }
 

@@ -27,6 +27,7 @@ struct gm_session {
     uint32_t open_requests;
     uint64_t features; /* that the peer says it knows (message/message.h) */
     bool proven;
+    int8_t rank; /* 1: its key is served; -1: it is not; 0: nobody has said yet */
 };
 
 struct gm_session_table {
@@ -38,8 +39,8 @@ enum gm_status gm_session_table_init(struct gm_session_table *table) GM_MUST_USE
 void gm_session_table_fini(struct gm_session_table *table);
 
 /* Takes the session over and gives it a number that nobody can guess. In a full table it takes the
-   place of the session that matters least: one that nobody has proven, else the one that was unused
-   longest; its peer makes a new one when it comes back. */
+   place of the session that matters least: that of the lowest rank, of those one that nobody has
+   proven, else the one that was unused longest; its peer makes a new one when it comes back. */
 uint64_t gm_session_table_add(struct gm_session_table *table, struct gm_noise_session *noise,
                               const struct gm_key_public *peer, uint64_t now_ms) GM_MUST_USE;
 
@@ -52,6 +53,8 @@ enum gm_status gm_session_table_open(struct gm_session_table *table, uint64_t nu
                                      struct gm_key_public *peer, uint64_t *features) GM_MUST_USE;
 /* The peer has said what it knows: of requests that are opened from now on. */
 void gm_session_table_know(struct gm_session_table *table, uint64_t number, uint64_t features);
+/* Says whether the session's key is served, so that strangers do not displace members. */
+void gm_session_table_rank(struct gm_session_table *table, uint64_t number, bool served);
 /* The cipher and the next counter for a reply; closes the request. GM_NOT_FOUND: it has gone. */
 enum gm_status gm_session_table_next(struct gm_session_table *table, uint64_t number,
                                      struct gm_noise_cipher *cipher, uint64_t *counter) GM_MUST_USE;
