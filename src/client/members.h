@@ -9,7 +9,7 @@ struct gm_member_view {
     struct gm_key_public key;
     char name[GM_MEMBER_NAME_SIZE];     /* "": none */
     char groups[GM_MEMBER_GROUPS_SIZE]; /* separated by commas */
-    uint64_t roles;                     /* a set of enum gm_role */
+    uint64_t roles;                     /* a set of enum gm_member_role */
 };
 
 /* Makes the market's key a member; doing it again costs no further use of the invitation. `name`

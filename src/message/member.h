@@ -10,7 +10,7 @@ enum {
     GM_INVITATION_CODE_BYTES = 16,
 };
 
-enum gm_role { GM_ROLE_WORKER = 1, GM_ROLE_BUYER = 2, GM_ROLES_ALL = 3 };
+enum gm_member_role { GM_ROLE_WORKER = 1, GM_ROLE_BUYER = 2, GM_ROLES_ALL = 3 };
 
 struct gm_msg_redeem {
     uint8_t code[GM_INVITATION_CODE_BYTES];

@@ -17,7 +17,7 @@ struct gm_broker_member {
     struct gm_key_public key;
     char name[GM_MEMBER_NAME_SIZE];     /* letters, digits, '.', '_', '-' and '@'; "": none */
     char groups[GM_MEMBER_GROUPS_SIZE]; /* such names, separated by commas */
-    uint64_t roles;                     /* a set of enum gm_role */
+    uint64_t roles;                     /* a set of enum gm_member_role */
     bool banned;                        /* by the operator; a proven lie is in gm_broker_worker */
     bool removed;
     /* The operator's settings for this key; 0: the broker's default. */
