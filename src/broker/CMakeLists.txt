@@ -13,7 +13,7 @@ gm_library(NAME gm_broker FOLDER broker
           state/segments.c state/codec.c state/decisions.c state/drift.c state/escrow.c state/invariant.c state/list.c
           state/mark.c state/proven.c state/query.c state/reply.c state/table.c state/job_index.c state/table_job.c
           state/members.c
-          state/tokens.c state/doubt.c state/provenance.c
+          state/tokens.c state/doubt.c state/provenance.c state/uploads.c
           verify/audit.c verify/ban.c verify/compare.c verify/kept_results.c verify/policy.c
           verify/prove.c verify/prove_again.c verify/recheck.c
           verify/result.c verify/trust.c verify/unanswered.c

@@ -14,6 +14,7 @@
 #include "broker/state/leases.h"
 #include "broker/state/members.h"
 #include "broker/state/partitions.h"
+#include "broker/state/uploads.h"
 #include "broker/state/workers.h"
 
 struct gm_broker {
@@ -73,6 +74,7 @@ struct gm_broker {
     struct gm_broker_missing missing;
     struct gm_broker_alarms alarms;
     struct gm_broker_counts counts;
+    struct gm_broker_uploads uploads;
     uint64_t offers_serial; /* counts changes of what slots offer */
     uint64_t loaded_mono_ms;
     bool checks_wanted;     /* some answer may wait for its check */
