@@ -2,8 +2,8 @@
    and sees, for the gradient task of a model of any size. RANK is that of a LoRA adapter on every
    linear layer of a bf16 base, or 0 for the whole model. Sizes follow from the shapes. Tiles are
    recomputed on made-up numbers, as in bench_cones, so the time leaves out reading weights and
-   hashing; it is the mean of the first three draws. A second table lists the values whose tiles are
-   too expensive to be drawn. */
+   hashing; it is the mean of the first three draws. Further tables say what the bytes of an answer
+   are, and list the values whose tiles are too expensive to be drawn. */
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -157,6 +157,99 @@ static void row_print(const struct bench *b, const char *name, enum gm_challenge
                  (double)f.too_large / (double)b->draws);
 }
 
+/* Why a tile was drawn. */
+enum purpose { WORK, OUTPUTS, OUTPUTS_TRAIL, PURPOSES };
+
+/* Bytes of answers, summed over the draws. A chunk counts for the first tile that needs it. */
+struct split {
+    double chunks[PURPOSES][UINT8_MAX + 1]; /* by the tile's operation */
+    double siblings, states, roots, all;
+    double of_result; /* chunks that the broker also receives as part of the result */
+};
+
+static bool is_output(const struct gm_program *program, gm_value value)
+{
+    for (uint32_t j = 0; j < program->output_count; j++) {
+        if (program->outputs[j].value == value)
+            return true;
+    }
+    return false;
+}
+
+static enum purpose purpose_of(const struct gm_program *program, const struct gm_audit_tile *tile)
+{
+    if (!tile->for_outputs)
+        return WORK;
+    return is_output(program, program->nodes[tile->node].output_first + tile->output)
+               ? OUTPUTS
+               : OUTPUTS_TRAIL;
+}
+
+static enum gm_status split_add(struct split *split, const struct gm_answer_shape *shape)
+{
+    const struct gm_program *program = shape->view.program;
+    struct gm_audit_needs needs = {0};
+    enum gm_status status = GM_OK;
+    for (enum purpose purpose = WORK; purpose < PURPOSES; purpose++) {
+        for (uint32_t i = 0; i < shape->tiles.count && status == GM_OK; i++) {
+            const struct gm_audit_tile *tile = &shape->tiles.tiles[i];
+            const uint64_t before = needs.chunk_count;
+            if (purpose_of(program, tile) == purpose)
+                status = gm_audit_needs_add_tile(&needs, &shape->view, tile, NULL);
+            split->chunks[purpose][(uint8_t)program->nodes[tile->node].op] +=
+                (double)((needs.chunk_count - before) * GM_TILE_BYTES);
+        }
+    }
+    for (uint32_t i = 0; i < needs.count; i++) {
+        const struct gm_audit_need *need = &needs.needs[i];
+        split->siblings += (double)(gm_audit_need_siblings(need) * GM_HASH_SIZE);
+        if (is_output(program, need->value))
+            split->of_result += (double)(gm_audit_need_chunks(need) * GM_TILE_BYTES);
+    }
+    split->states += (double)shape->states_bytes;
+    split->roots += (double)(shape->root_count * GM_HASH_SIZE);
+    split->all += (double)gm_answer_size(shape);
+    gm_audit_needs_fini(&needs);
+    return status;
+}
+
+static void split_print(const struct bench *b)
+{
+    struct gm_challenge_token challenge = {
+        .samples = b->samples, .kind = GM_CHALLENGE_TILES, .draw = GM_CHALLENGE_BY_OUTPUTS};
+    const struct gm_task task = {.iterations = 1};
+    const struct gm_attestation attestation = {0};
+    const struct gm_audit_case audit = {
+        .program = b->program, .task = &task, .attestation = &attestation, .challenge = &challenge};
+    struct split split = {.all = 0};
+    for (uint64_t i = 0; i < b->draws; i++) {
+        struct gm_answer_shape shape;
+        gm_store_u64(challenge.nonce, i);
+        if (gm_answer_shape_init(&shape, &audit, NULL) != GM_OK)
+            return;
+        const enum gm_status status = split_add(&split, &shape);
+        gm_answer_shape_fini(&shape);
+        if (status != GM_OK)
+            return;
+    }
+    const double unit = (double)b->draws * MIB;
+    double framing = split.all - split.siblings - split.states - split.roots;
+    (void)printf(
+        "| MiB of chunks for tiles of | samples and their trail | outputs | their trail |\n");
+    for (int op = 0; op <= UINT8_MAX; op++) {
+        const double work = split.chunks[WORK][op], outputs = split.chunks[OUTPUTS][op],
+                     trail = split.chunks[OUTPUTS_TRAIL][op];
+        framing -= work + outputs + trail;
+        if (work + outputs + trail > 0)
+            (void)printf("| %s | %.2f | %.2f | %.2f |\n", gm_op_find((enum gm_op)op)->name,
+                         work / unit, outputs / unit, trail / unit);
+    }
+    (void)printf("Siblings take %.3f MiB, states %.3f, roots %.3f and CBOR %.3f. Of the chunks, "
+                 "%.3f are also in the result.\n",
+                 split.siblings / unit, split.states / unit, split.roots / unit, framing / unit,
+                 split.of_result / unit);
+}
+
 /* Of tiles evenly spread over the value. */
 static double expensive_share(const struct gm_program *program, struct gm_audit_tile tile,
                               enum gm_challenge_draw draw)
@@ -207,6 +300,7 @@ static void table_print(const struct bench *b)
     row_print(b, "by cost, with a trail", GM_CHALLENGE_TILES, GM_CHALLENGE_BY_TRAIL);
     row_print(b, "and the outputs", GM_CHALLENGE_TILES, GM_CHALLENGE_BY_OUTPUTS);
     row_print(b, "full set", GM_CHALLENGE_FULL_SET, GM_CHALLENGE_BY_OUTPUTS);
+    split_print(b);
     (void)fflush(stdout);
     expensive_print(b->program);
 }
