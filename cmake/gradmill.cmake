@@ -95,6 +95,7 @@ endfunction()
 file(MAKE_DIRECTORY ${CMAKE_BINARY_DIR}/cache/pocl)
 set(GM_TEST_ENVIRONMENT
   XDG_CACHE_HOME=${CMAKE_BINARY_DIR}/cache
+  XDG_CONFIG_HOME=${CMAKE_BINARY_DIR}/config
   POCL_CACHE_DIR=${CMAKE_BINARY_DIR}/cache/pocl
   ASAN_OPTIONS=allocator_may_return_null=1
   LSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/tests/lsan.txt:print_suppressions=0

@@ -1,6 +1,6 @@
 gm_program(NAME gradmill
   SOURCES args.c dir_lock.c figure.c http_options.c job_options.c json_print.c key.c main.c market_options.c progress.c
-          stop.c
+          join.c stop.c
           billing/account.c billing/bond.c billing/claim.c billing/credit.c billing/payout.c
           billing/settle.c billing/terms.c
           buyer/amount.c buyer/budget.c buyer/cancel.c buyer/explain.c buyer/fetch.c buyer/offers.c

@@ -6,6 +6,31 @@
 
 #include "base/plain_text.h"
 #include "cli/progress.h"
+#include "client/config.h"
+
+/* Like the command line and the environment, it has to last as long as the process. */
+static struct gm_config remembered;
+
+static enum gm_status setting(const struct gm_args *args, const char *name, const char *fallback,
+                              const char **out, struct gm_error *err)
+{
+    *out = gm_args_value(args, name);
+    if (*out != NULL)
+        return GM_OK;
+    GM_TRY(gm_config_load(&remembered, err));
+    *out = fallback;
+    if (fallback[0] != '\0')
+        return GM_OK;
+    return gm_error_set(err, GM_USAGE,
+                        "%s is needed, or gradmill join first (see gradmill %s --help)", name,
+                        args->text->name);
+}
+
+bool gm_market_named(const struct gm_args *args)
+{
+    const char *address;
+    return setting(args, "--broker", remembered.broker, &address, NULL) == GM_OK;
+}
 
 enum gm_status gm_market_keys(const struct gm_args *args, struct gm_market *out,
                               struct gm_error *err)
@@ -13,9 +38,12 @@ enum gm_status gm_market_keys(const struct gm_args *args, struct gm_market *out,
     const char *broker;
     const char *key;
     *out = (struct gm_market){.proxy = gm_args_value(args, "--proxy")};
-    GM_TRY(gm_args_required(args, "--broker", &out->address, err));
-    GM_TRY(gm_args_required(args, "--broker-key", &broker, err));
-    GM_TRY(gm_args_required(args, "--key", &key, err));
+    GM_TRY(setting(args, "--broker", remembered.broker, &out->address, err));
+    GM_TRY(setting(args, "--broker-key", remembered.broker_key, &broker, err));
+    GM_TRY(setting(args, "--key", remembered.key, &key, err));
+    /* The remembered proxy is the way to the remembered broker, and perhaps to no other. */
+    if (out->proxy == NULL && out->address == remembered.broker && remembered.proxy[0] != '\0')
+        out->proxy = remembered.proxy;
     GM_TRY(gm_key_public_load(&out->broker, broker, err));
     return gm_key_load(&out->key, key, err);
 }
@@ -29,13 +57,19 @@ static void say(void *ctx, const char *text)
     gm_plain_print(stderr, "gradmill %s: %s\n", args->text->name, text);
 }
 
+enum gm_status gm_market_dial_telling(const struct gm_args *args, struct gm_market *market,
+                                      struct gm_error *err)
+{
+    market->tell = say;
+    market->tell_ctx = (void *)args;
+    return gm_market_dial(market, err);
+}
+
 enum gm_status gm_market_open(const struct gm_args *args, struct gm_market *out,
                               struct gm_error *err)
 {
     GM_TRY(gm_market_keys(args, out, err));
-    out->tell = say;
-    out->tell_ctx = (void *)args;
-    return gm_market_dial(out, err);
+    return gm_market_dial_telling(args, out, err);
 }
 
 const char *gm_market_id(const struct gm_args *args)

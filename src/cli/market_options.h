@@ -5,7 +5,7 @@
 
 #include "cli/args.h"
 #include "cli/buyer/amount.h"
-#include "client/market.h"
+#include "client/jobs.h"
 
 /* clang-format off */
 #define GM_MARKET_OPTIONS                                                                          \
@@ -26,10 +26,16 @@
      NULL}
 /* clang-format on */
 
-/* Reads the keys. GM_USAGE when an option is missing. */
+/* Whether an option, the environment or the config file names a broker. */
+bool gm_market_named(const struct gm_args *args);
+/* Reads the keys. What neither an option nor the environment sets comes from the config file
+   (client/config.h); GM_USAGE when it is not there either. */
 enum gm_status gm_market_keys(const struct gm_args *args, struct gm_market *out,
                               struct gm_error *err) GM_MUST_USE;
-/* The same, and a client. On failure nothing is held. */
+/* As gm_market_dial, with trouble on the connection told on standard error. */
+enum gm_status gm_market_dial_telling(const struct gm_args *args, struct gm_market *market,
+                                      struct gm_error *err) GM_MUST_USE;
+/* Both of the above. On failure nothing is held. */
 enum gm_status gm_market_open(const struct gm_args *args, struct gm_market *out,
                               struct gm_error *err) GM_MUST_USE;
 

@@ -60,14 +60,6 @@ void gm_market_close(struct gm_market *market)
     *market = (struct gm_market){0};
 }
 
-enum gm_status gm_job_id_parse(const char *text, uint8_t id[static GM_ID_BYTES],
-                               struct gm_error *err)
-{
-    if (!gm_hex_decode(id, GM_ID_BYTES, text))
-        return gm_error_set(err, GM_USAGE, "\"%s\" is not a job's id (32 hex digits)", text);
-    return GM_OK;
-}
-
 enum gm_status gm_market_ask(struct gm_market *market, const struct gm_message *request,
                              enum gm_message_type expected, struct gm_reply *reply,
                              struct gm_error *err)

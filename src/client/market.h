@@ -38,8 +38,6 @@ void gm_market_close(struct gm_market *market);
 
 /* A job's id as 32 hex digits. */
 enum { GM_JOB_HEX_SIZE = 2 * GM_ID_BYTES + 1 };
-enum gm_status gm_job_id_parse(const char *text, uint8_t id[static GM_ID_BYTES],
-                               struct gm_error *err) GM_MUST_USE;
 
 /* One control question, repeated for a while when the broker does not answer. What one broker of a
    market has not, another one is asked for. */

@@ -148,7 +148,9 @@ static const struct gm_field job_info_fields[] = {
     NEWER(job_info, rechecking, GM_FEATURE_RECHECK),
     NEWER(job_info, clean_step, GM_FEATURE_RECHECK),
     END};
-static const struct gm_field job_list_fields[] = {END};
+static const struct gm_field job_list_fields[] = {
+    FIELD(TEXT, job_list, match, GM_WIRE_TEXT_MAX, 1, GM_FEATURE_MEMBERS),
+    NEWER(job_list, running, GM_FEATURE_MEMBERS), NEWER(job_list, own, GM_FEATURE_MEMBERS), END};
 static const struct gm_field job_listed_fields[] = {
     LIST(job_listed, jobs, GM_ID_BYTES, CONTENT_MAX), END};
 static const struct gm_field cancel_fields[] = {ID(cancel, job), END};

@@ -56,11 +56,15 @@ struct gm_msg_job_info {
     uint64_t rechecking;            /* 1: it is recomputing them, also if it has ended */
     uint64_t clean_step;            /* of the newest checkpoint before them; `step`: none is kept */
 };
+enum { GM_JOBS_LISTED_MAX = 2048, GM_JOB_PREFIX_DIGITS_MIN = 4 };
+/* Whether the text is the job's name or the start of its id in hex. An empty one is neither. */
+bool gm_job_matches(struct gm_bytes text, const uint8_t id[static GM_ID_BYTES], const char *name);
 struct gm_msg_job_list {
-    char unused;
+    struct gm_bytes match; /* text for gm_job_matches; empty: any job */
+    uint64_t running, own; /* 1: only running jobs; only the sender's */
 };
 struct gm_msg_job_listed {
-    struct gm_bytes jobs; /* 16 bytes per job, oldest first */
+    struct gm_bytes jobs; /* 16 bytes for each of the newest jobs, the oldest of them first */
 };
 struct gm_msg_cancel {
     uint8_t job[GM_ID_BYTES];

@@ -31,6 +31,17 @@ struct gm_bytes gm_message_text(const char *text)
     return view;
 }
 
+bool gm_job_matches(struct gm_bytes text, const uint8_t id[static GM_ID_BYTES], const char *name)
+{
+    char hex[2 * GM_ID_BYTES + 1];
+    const size_t size = text.size_bytes;
+    if (size != 0 && size == strlen(name) && memcmp(text.data, name, size) == 0)
+        return true;
+    gm_hex_encode(hex, id, GM_ID_BYTES);
+    return size >= GM_JOB_PREFIX_DIGITS_MIN && size < sizeof hex &&
+           memcmp(text.data, hex, size) == 0;
+}
+
 static bool field_known(const struct gm_field *field, uint64_t features)
 {
     return (field->since & ~features) == 0;

@@ -25,6 +25,7 @@ gm_program(NAME e2e_slander SOURCES slander.c DEPENDS gm_trust)
 
 e2e_story(same_hash)
 e2e_story(best)
+e2e_story(join LABELS asan)
 e2e_story(killed LABELS ci)
 e2e_story(segments LABELS ci tsan)
 e2e_story(segment_liars LABELS ci)

@@ -13,7 +13,7 @@
 #include "broker/state/table.h"
 #include "broker/verify/recheck.h"
 
-enum { BANNED_SHOWN_MAX = 256, JOBS_SHOWN_MAX = 2048 };
+enum { BANNED_SHOWN_MAX = 256 };
 
 bool gm_broker_job_visible(const struct gm_broker *broker, const struct gm_broker_job *job,
                            const struct gm_key_public *key)
@@ -86,20 +86,32 @@ enum gm_status gm_broker_job_ask(struct gm_broker *broker, const struct gm_msg_j
     return gm_broker_out_reply(broker->out, broker->event->handle, &reply);
 }
 
+static bool job_listed(const struct gm_broker *broker, const struct gm_broker_job *job)
+{
+    const struct gm_msg_job_list *filter = &broker->event->message->job_list;
+    const struct gm_key_public *key = &broker->event->peer;
+    return (filter->own != 0 ? gm_key_public_equal(&job->owner, key)
+                             : gm_broker_job_visible(broker, job, key)) &&
+           (filter->running == 0 || job->state == GM_JOB_RUNNING) &&
+           (filter->match.size_bytes == 0 ||
+            gm_job_matches(filter->match, job->id.bytes, job->loaded ? job->recipe.name : ""));
+}
+
 enum gm_status gm_broker_job_list(struct gm_broker *broker)
 {
     struct gm_message reply = {.type = GM_MESSAGE_JOB_LISTED};
-    uint8_t *ids = gm_broker_out_room(broker->out, (size_t)JOBS_SHOWN_MAX * GM_ID_BYTES);
-    size_t count = 0;
+    const size_t room_bytes = (size_t)GM_JOBS_LISTED_MAX * GM_ID_BYTES;
+    uint8_t *ids = gm_broker_out_room(broker->out, room_bytes);
+    size_t at = room_bytes;
     if (ids == NULL)
         return GM_NO_MEMORY;
-    for (size_t i = 0; i < broker->job_count && count < JOBS_SHOWN_MAX; i++) {
-        if (!gm_broker_job_visible(broker, broker->jobs[i], &broker->event->peer))
+    for (size_t i = broker->job_count; i-- > 0 && at > 0;) {
+        if (!job_listed(broker, broker->jobs[i]))
             continue;
-        memcpy(ids + count * GM_ID_BYTES, broker->jobs[i]->id.bytes, GM_ID_BYTES);
-        count++;
+        at -= GM_ID_BYTES;
+        memcpy(ids + at, broker->jobs[i]->id.bytes, GM_ID_BYTES);
     }
-    reply.job_listed.jobs = (struct gm_bytes){ids, count * GM_ID_BYTES};
+    reply.job_listed.jobs = (struct gm_bytes){ids + at, room_bytes - at};
     return gm_broker_out_reply(broker->out, broker->event->handle, &reply);
 }
 

@@ -46,7 +46,8 @@ static enum gm_status budget_ask(const struct gm_args *args, struct gm_market *m
     struct gm_reply reply;
     struct gm_job_view view;
     char left[GM_TEXT_CREDITS_CHARS], given[GM_TEXT_CREDITS_CHARS];
-    GM_TRY(gm_job_id_parse(args->operands[0], request.budget.job, err));
+    GM_TRY(gm_market_job_find(market, args->operands[0], GM_JOB_ONLY_RUNNING, request.budget.job,
+                              err));
     GM_TRY(gm_text_credits("AMOUNT", args->operands[1], &request.budget.nano, err));
     GM_TRY(gm_budget_price(args, GM_AS_IT_IS, &request.budget.price_max, err));
     GM_TRY(gm_budget_redo(args, GM_AS_IT_IS, &request.budget.redo_ppm, err));
@@ -59,11 +60,13 @@ static enum gm_status budget_ask(const struct gm_args *args, struct gm_market *m
         return gm_error_at(err, status, "the budget is booked, but the job cannot be shown");
     (void)gm_text_from_credits(left, view.left_nano);
     (void)gm_text_from_credits(given, view.given_nano);
+    char hex[GM_JOB_HEX_SIZE];
+    gm_hex_encode(hex, view.job, GM_ID_BYTES);
     if (gm_args_has(args, "--json"))
         (void)printf("{\"event\":\"budget\",\"job\":\"%s\",\"budget\":\"%s\",\"left\":\"%s\"}\n",
-                     args->operands[0], given, left);
+                     hex, given, left);
     else
-        (void)printf("%s of %s credits are left for %s\n", left, given, args->operands[0]);
+        (void)printf("%s of %s credits are left for %s\n", left, given, hex);
     return GM_OK;
 }
 

@@ -7,15 +7,19 @@
 #include "cli/market_options.h"
 #include "cli/verb.h"
 
-/* An id of 32 hex digits, or a key: 64 of them, or a file. */
-static enum gm_status what_read(const char *text, uint8_t out[static GM_KEY_BYTES],
-                                struct gm_bytes *what, struct gm_error *err)
+/* A job, a lease's id, or a key: 64 hex digits or a file. */
+static enum gm_status what_read(struct gm_market *market, const char *text,
+                                uint8_t out[static GM_KEY_BYTES], struct gm_bytes *what,
+                                struct gm_error *err)
 {
     struct gm_key_public key;
     *what = (struct gm_bytes){out, GM_ID_BYTES};
     if (gm_hex_decode(out, GM_ID_BYTES, text))
         return GM_OK;
-    GM_TRY(gm_key_public_load(&key, text, err));
+    const enum gm_status status = gm_key_public_load(&key, text, err);
+    if (status == GM_NOT_FOUND && strchr(text, '/') == NULL && strstr(text, ".pub") == NULL)
+        return gm_market_job_find(market, text, GM_JOB_ONLY_RUNNING, out, err);
+    GM_TRY(status);
     memcpy(out, key.bytes, GM_KEY_BYTES);
     what->size_bytes = GM_KEY_BYTES;
     return GM_OK;
@@ -27,7 +31,7 @@ static enum gm_status explain_ask(const struct gm_args *args, struct gm_market *
     struct gm_message request = {.type = GM_MESSAGE_EXPLAIN_ASK};
     struct gm_reply reply;
     uint8_t what[GM_KEY_BYTES];
-    GM_TRY(what_read(args->operands[0], what, &request.explain_ask.what, err));
+    GM_TRY(what_read(market, args->operands[0], what, &request.explain_ask.what, err));
     GM_TRY(gm_market_ask(market, &request, GM_MESSAGE_EXPLAIN, &reply, err));
     const struct gm_bytes text = reply.message.explain.text;
     enum gm_status status = GM_OK;

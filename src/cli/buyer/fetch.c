@@ -183,7 +183,7 @@ static enum gm_status fetch_do(const struct gm_args *args, struct gm_market *mar
     const bool best = gm_args_has(args, "--best"), state = gm_args_has(args, "--state");
     const bool numbered = gm_args_value(args, "--step") != NULL;
     uint64_t step = best ? GM_STATE_BEST : UINT64_MAX;
-    GM_TRY(gm_job_id_parse(args->operands[0], id, err));
+    GM_TRY(gm_market_job_find(market, args->operands[0], GM_JOB_ONLY, id, err));
     GM_TRY(gm_args_required(args, "--out", &dir, err));
     if (best + numbered + state > 1)
         return gm_error_set(err, GM_USAGE, "give only one of --best, --step and --state");

@@ -17,7 +17,7 @@ static enum gm_status recheck_ask(const struct gm_args *args, struct gm_market *
     const bool wait = gm_args_has(args, "--wait");
     uint8_t id[GM_ID_BYTES];
     struct gm_job_view view;
-    GM_TRY(gm_job_id_parse(args->operands[0], id, err));
+    GM_TRY(gm_market_job_find(market, args->operands[0], GM_JOB_ONLY, id, err));
     if (choice.keep && (budget != NULL || wait))
         return gm_error_set(err, GM_USAGE, "--keep takes neither --budget nor --wait");
     if (budget != NULL)

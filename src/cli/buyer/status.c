@@ -21,27 +21,25 @@ static enum gm_status one_show(struct gm_market *market, const uint8_t *id, bool
     return GM_OK;
 }
 
-static enum gm_status broker_show(struct gm_market *market, bool json, size_t *count,
-                                  struct gm_error *err)
+struct listing {
+    bool json;
+    size_t count;
+};
+
+static enum gm_status listed_show(void *ctx, const struct gm_job_view *job, struct gm_error *err)
 {
-    struct gm_message request = {.type = GM_MESSAGE_JOB_LIST};
-    struct gm_reply reply;
-    GM_TRY(gm_market_ask(market, &request, GM_MESSAGE_JOB_LISTED, &reply, err));
-    struct gm_bytes jobs = reply.message.job_listed.jobs;
-    enum gm_status status = GM_OK;
-    *count += jobs.size_bytes / GM_ID_BYTES;
-    for (size_t at = 0; at + GM_ID_BYTES <= jobs.size_bytes && status == GM_OK; at += GM_ID_BYTES)
-        status = one_show(market, jobs.data + at, json, err);
-    gm_reply_fini(&reply);
-    return status;
+    struct listing *listing = ctx;
+    (void)err;
+    listing->count++;
+    gm_job_view_print(job, listing->json);
+    return GM_OK;
 }
 
 static enum gm_status all_show(struct gm_market *market, bool json, struct gm_error *err)
 {
-    size_t count = 0;
-    for (struct gm_market_tour tour = {0}; gm_market_tour_next(market, &tour);)
-        GM_TRY(broker_show(market, json, &count, err));
-    if (count == 0 && !json)
+    struct listing listing = {.json = json};
+    GM_TRY(gm_market_jobs(market, &(struct gm_jobs_filter){0}, listed_show, &listing, err));
+    if (listing.count == 0 && !json)
         (void)printf("no jobs\n");
     return GM_OK;
 }
@@ -156,7 +154,7 @@ static enum gm_status status_show(const struct gm_args *args, struct gm_market *
             GM_TRY(workers_show(market, json, err));
         return GM_OK;
     }
-    GM_TRY(gm_job_id_parse(args->operands[0], id, err));
+    GM_TRY(gm_market_job_find(market, args->operands[0], GM_JOB_ONLY, id, err));
     if (!gm_args_has(args, "--wait"))
         return one_show(market, id, json, err);
     struct gm_job_view view;

@@ -79,8 +79,7 @@ static enum gm_status sustain_read(struct bench *bench, struct gm_error *err)
 /* What would end in no proof is told before minutes of measuring. */
 static enum gm_status prove_check(const struct gm_args *args, struct gm_error *err)
 {
-    if (gm_args_value(args, "--broker") == NULL || gm_args_value(args, "--broker-key") == NULL ||
-        gm_args_value(args, "--key") == NULL)
+    if (!gm_market_named(args))
         return gm_error_set(err, GM_USAGE,
                             "--prove needs --broker ADDRESS, --broker-key KEY and --key FILE");
     if (gm_args_has(args, "--show"))

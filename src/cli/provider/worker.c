@@ -343,7 +343,8 @@ static enum gm_status broker_find(struct worker *worker, struct gm_error *err)
     GM_TRY(gm_join_keys(worker->args, &worker->join, &worker->keys, err));
     worker->keys.tell = connection_log;
     worker->keys.tell_ctx = worker;
-    return gm_market_dial(&worker->keys, err);
+    GM_TRY(gm_market_dial(&worker->keys, err));
+    return gm_join_redeem(&worker->join, &worker->keys, err);
 }
 
 static enum gm_status worker_do(struct worker *worker, struct gm_error *err)

@@ -89,11 +89,14 @@ static enum gm_status report(const struct verify *verify, struct gm_bytes bytes,
     return GM_OK;
 }
 
-/* A job's id, unless there is a file of that name. */
-static bool names_job(const char *operand)
+/* A job, unless there is a file of that name or it looks like the name of one. */
+static bool names_job(const struct gm_args *args)
 {
+    const char *operand = args->operands[0];
     uint8_t id[GM_ID_BYTES];
-    return gm_job_id_parse(operand, id, NULL) == GM_OK && access(operand, F_OK) != 0;
+    return access(operand, F_OK) != 0 &&
+           (gm_hex_decode(id, sizeof id, operand) ||
+            (strpbrk(operand, "./") == NULL && gm_market_named(args)));
 }
 
 static bool is_folder(const char *path)
@@ -104,7 +107,7 @@ static bool is_folder(const char *path)
 
 static enum gm_status verify_run(const struct gm_args *args, struct gm_error *err)
 {
-    if (names_job(args->operands[0]))
+    if (names_job(args))
         return gm_verify_job(args, err);
     struct verify verify = {.path = args->operands[0], .json = gm_args_has(args, "--json")};
     struct gm_buf bytes;

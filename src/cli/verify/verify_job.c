@@ -298,7 +298,7 @@ static enum gm_status job_verify(const struct gm_args *args, struct gm_market *m
     struct job_checks checks = {.asked = false};
     uint8_t id[GM_ID_BYTES];
     uint64_t count;
-    GM_TRY(gm_job_id_parse(args->operands[0], id, err));
+    GM_TRY(gm_market_job_find(market, args->operands[0], GM_JOB_ONLY, id, err));
     GM_TRY(gm_args_u64(args, "--replay", 0, REDO_MAX, &count, err));
     GM_TRY(gm_job_view_get(market, id, &checks.view, err));
     GM_TRY(audit_get(market, id, &checks.audit, err));

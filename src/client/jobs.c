@@ -1,0 +1,105 @@
+#include "client/jobs.h"
+
+#include <stdio.h>
+#include <string.h>
+
+/* An older broker ignores the filter. */
+static bool job_passes(const struct gm_jobs_filter *filter, const struct gm_job_view *job)
+{
+    return (!filter->running || job->state == GM_JOB_RUNNING) &&
+           (filter->match == NULL ||
+            gm_job_matches(gm_message_text(filter->match), job->job, job->name));
+}
+
+static enum gm_status partition_visit(struct gm_market *market, const struct gm_jobs_filter *filter,
+                                      gm_jobs_visit_fn *visit, void *ctx, struct gm_error *err)
+{
+    const struct gm_message request = {
+        .type = GM_MESSAGE_JOB_LIST,
+        .job_list = {.match = gm_message_text(filter->match != NULL ? filter->match : ""),
+                     .running = filter->running,
+                     .own = filter->own}};
+    struct gm_reply reply;
+    GM_TRY(gm_market_ask(market, &request, GM_MESSAGE_JOB_LISTED, &reply, err));
+    const struct gm_bytes ids = reply.message.job_listed.jobs;
+    enum gm_status status = GM_OK;
+    if (filter->own && (gm_client_features(market->client) & GM_FEATURE_MEMBERS) == 0)
+        status = gm_error_set(err, GM_UNSUPPORTED,
+                              "this broker is too old to say whose jobs they are; name each job");
+    for (size_t at = 0; at < ids.size_bytes && status == GM_OK; at += GM_ID_BYTES) {
+        struct gm_job_view job;
+        status = gm_job_view_get(market, ids.data + at, &job, err);
+        if (status == GM_OK && job_passes(filter, &job))
+            status = visit(ctx, &job, err);
+        else if (status == GM_NOT_FOUND) /* it has expired since it was listed */
+            status = GM_OK;
+    }
+    gm_reply_fini(&reply);
+    return status;
+}
+
+enum gm_status gm_market_jobs(struct gm_market *market, const struct gm_jobs_filter *filter,
+                              gm_jobs_visit_fn *visit, void *ctx, struct gm_error *err)
+{
+    for (struct gm_market_tour tour = {0}; gm_market_tour_next(market, &tour);)
+        GM_TRY(partition_visit(market, filter, visit, ctx, err));
+    return GM_OK;
+}
+
+enum { SHOWN_MAX = 4, SHORT_ID_BYTES = 4 };
+
+struct matches {
+    size_t count, running_count;
+    uint8_t running[GM_ID_BYTES];
+    struct gm_job_view newest[SHOWN_MAX]; /* a ring */
+};
+
+static enum gm_status match_add(void *ctx, const struct gm_job_view *job, struct gm_error *err)
+{
+    struct matches *matches = ctx;
+    (void)err;
+    matches->newest[matches->count++ % SHOWN_MAX] = *job;
+    if (job->state == GM_JOB_RUNNING) {
+        matches->running_count++;
+        memcpy(matches->running, job->job, GM_ID_BYTES);
+    }
+    return GM_OK;
+}
+
+static enum gm_status ambiguous(const struct matches *matches, const char *text,
+                                struct gm_error *err)
+{
+    char list[SHOWN_MAX * 64] = "", hex[GM_JOB_HEX_SIZE];
+    size_t length = 0;
+    for (size_t i = 1; i <= matches->count && i <= SHOWN_MAX; i++) {
+        const struct gm_job_view *job = &matches->newest[(matches->count - i) % SHOWN_MAX];
+        gm_hex_encode(hex, job->job, SHORT_ID_BYTES);
+        length += (size_t)snprintf(list + length, sizeof list - length, "%s%s (%s, step %llu)",
+                                   i > 1 ? ", " : "", hex, gm_job_state_name(job->state),
+                                   (unsigned long long)job->step);
+    }
+    return gm_error_set(err, GM_USAGE,
+                        "\"%.64s\" matches %zu jobs, so give the start of an id. The newest are %s",
+                        text, matches->count, list);
+}
+
+enum gm_status gm_market_job_find(struct gm_market *market, const char *text,
+                                  enum gm_job_choice choice, uint8_t id[static GM_ID_BYTES],
+                                  struct gm_error *err)
+{
+    struct matches matches = {.count = 0};
+    if (gm_hex_decode(id, GM_ID_BYTES, text))
+        return GM_OK;
+    GM_TRY(
+        gm_market_jobs(market, &(struct gm_jobs_filter){.match = text}, match_add, &matches, err));
+    if (matches.count == 0)
+        return gm_error_set(err, GM_USAGE,
+                            "\"%.64s\" is not a job's id, its first %d digits or more, or a job's "
+                            "name (gradmill status lists your jobs)",
+                            text, GM_JOB_PREFIX_DIGITS_MIN);
+    const bool running = choice == GM_JOB_ONLY_RUNNING && matches.running_count == 1;
+    if (matches.count > 1 && !running)
+        return ambiguous(&matches, text, err);
+    memcpy(id, running ? matches.running : matches.newest[0].job, GM_ID_BYTES);
+    return GM_OK;
+}

@@ -1,0 +1,33 @@
+/* Lists a buyer's jobs on all partitions, and finds one by its name or the start of its id. */
+#ifndef GM_CLIENT_JOBS_H
+#define GM_CLIENT_JOBS_H
+
+#include "client/market.h"
+
+struct gm_jobs_filter {
+    const char *match; /* a name or the start of an id; NULL: any job */
+    bool running;      /* only jobs that are running */
+    bool own;          /* only this key's jobs, although it may see others */
+};
+
+typedef enum gm_status gm_jobs_visit_fn(void *ctx, const struct gm_job_view *job,
+                                        struct gm_error *err);
+
+/* Visits each partition's newest GM_JOBS_LISTED_MAX matching jobs, the oldest first, until `visit`
+   fails. GM_UNSUPPORTED: the broker is too old for `own`. */
+enum gm_status gm_market_jobs(struct gm_market *market, const struct gm_jobs_filter *filter,
+                              gm_jobs_visit_fn *visit, void *ctx, struct gm_error *err) GM_MUST_USE;
+
+/* Which job is meant when a text matches several. */
+enum gm_job_choice {
+    GM_JOB_ONLY,        /* none: the text has to be unique */
+    GM_JOB_ONLY_RUNNING /* the running one, if only one is running */
+};
+
+/* `text` is an id, the start of one, or a name. GM_USAGE: it matches no job, or several, which
+   the message lists. A whole id is taken without asking the broker. */
+enum gm_status gm_market_job_find(struct gm_market *market, const char *text,
+                                  enum gm_job_choice choice, uint8_t id[static GM_ID_BYTES],
+                                  struct gm_error *err) GM_MUST_USE;
+
+#endif

@@ -1,0 +1,105 @@
+#include "client/join.h"
+
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/file.h"
+#include "base/mem.h"
+
+/* Mail programs turn quotation marks and spaces into others, which are not ASCII. */
+static bool separates(char c)
+{
+    return (unsigned char)c <= ' ' || (unsigned char)c > '~' || strchr("'\"`<>", c) != NULL;
+}
+
+/* Copies the next word, cut off if it is too long for an address; false: there is none. */
+static bool word_take(const char **at, char word[static GM_ADDRESSES_CHARS])
+{
+    while (**at != '\0' && separates(**at))
+        ++*at;
+    const char *start = *at;
+    while (!separates(**at))
+        ++*at;
+    (void)snprintf(word, GM_ADDRESSES_CHARS, "%.*s", (int)(*at - start), start);
+    return word[0] != '\0';
+}
+
+static bool starts_with(const char *text, const char *start)
+{
+    return strncmp(text, start, strlen(start)) == 0;
+}
+
+enum gm_status gm_join_line_parse(const char *line, struct gm_join_line *out, struct gm_error *err)
+{
+    char word[GM_ADDRESSES_CHARS], hex[GM_KEY_HEX_SIZE] = "";
+    uint8_t bytes[GM_KEY_SIZE];
+    bool invited = false;
+    *out = (struct gm_join_line){.address = ""};
+    for (const char *at = line; word_take(&at, word);) {
+        if (gm_hex_decode(bytes, GM_KEY_SIZE, word))
+            memcpy(hex, word, sizeof hex);
+        if (invited && gm_hex_decode(bytes, GM_ID_BYTES, word))
+            memcpy(out->invitation, word, sizeof out->invitation);
+        if (starts_with(word, "tcp://"))
+            memcpy(out->address, word, strlen(word) + 1);
+        invited |= out->address[0] != '\0' && strcmp(word, "invitation") == 0;
+    }
+    if (hex[0] == '\0' || out->address[0] == '\0')
+        return gm_error_set(
+            err, GM_USAGE, "\"%.200s\" is not of the form \"broker KEY at tcp://HOST:7700\"", line);
+    if (invited && out->invitation[0] == '\0')
+        return gm_error_set(err, GM_USAGE,
+                            "the invitation's code is not %d hex digits: was the line cut off?",
+                            2 * GM_ID_BYTES);
+    if (starts_with(out->address, "tcp://0.0.0.0:") || starts_with(out->address, "tcp://*:") ||
+        starts_with(out->address, "tcp://[::]:"))
+        return gm_error_set(err, GM_USAGE,
+                            "%.200s is a wildcard address: replace it with the broker's host name",
+                            out->address);
+    return gm_key_public_load(&out->broker, hex, err);
+}
+
+enum gm_status gm_market_join(struct gm_market *market, const struct gm_join_line *line,
+                              const char *name, struct gm_joined *out, struct gm_error *err)
+{
+    *out = (struct gm_joined){.member.key = market->key.public_key};
+    if (line->invitation[0] != '\0')
+        return gm_market_redeem(market, line->invitation, name, &out->member, err);
+    const struct gm_message request = {.type = GM_MESSAGE_JOB_LIST, .job_list.own = 1};
+    struct gm_reply reply;
+    struct gm_error why = {.text = ""};
+    const enum gm_status status =
+        gm_market_ask(market, &request, GM_MESSAGE_JOB_LISTED, &reply, &why);
+    if (status == GM_OK)
+        gm_reply_fini(&reply);
+    else if (status == GM_REFUSED)
+        memcpy(out->refusal, why.text, sizeof out->refusal);
+    else
+        return gm_error_set(err, status, "%s", why.text);
+    return GM_OK;
+}
+
+static enum gm_status key_create(const char *path, struct gm_key *out, struct gm_error *err)
+{
+    char public_path[PATH_MAX];
+    char *folder = gm_path_folder(path);
+    const enum gm_status status = folder != NULL
+                                      ? gm_dir_make(folder, 0755, err)
+                                      : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    gm_mem_free(folder);
+    GM_TRY(status);
+    GM_TRY(gm_key_generate(out, err));
+    GM_TRY(gm_key_save(out, path, err));
+    (void)snprintf(public_path, sizeof public_path, "%s.pub", path);
+    return gm_key_public_save(&out->public_key, public_path, err);
+}
+
+enum gm_status gm_join_key_ensure(const char *path, struct gm_key *out, struct gm_error *err)
+{
+    enum gm_status status = gm_key_load(out, path, err);
+    if (status == GM_NOT_FOUND)
+        status = key_create(path, out, err);
+    /* Another process was faster. */
+    return status == GM_EXISTS ? gm_key_load(out, path, err) : status;
+}
