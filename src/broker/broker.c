@@ -7,6 +7,7 @@
 #include "broker/billing/bond.h"
 #include "broker/billing/budget.h"
 #include "broker/billing/credits.h"
+#include "broker/billing/income.h"
 #include "broker/billing/ledger.h"
 #include "broker/billing/pay.h"
 #include "broker/billing/payout.h"
@@ -23,6 +24,7 @@
 #include "broker/schedule/loss_curve.h"
 #include "broker/schedule/missing.h"
 #include "broker/schedule/requester.h"
+#include "broker/schedule/upload_cap.h"
 #include "broker/segment/choice.h"
 #include "broker/segment/commit.h"
 #include "broker/segment/settle.h"
@@ -202,6 +204,7 @@ static enum gm_status hello(struct gm_broker *broker, const struct gm_msg_hello 
         .uplink_bytes_per_s = slot->uplink_bytes_per_s, /* the line is the same */
         .uplink_mono_ms = slot->uplink_mono_ms,
         .uplink_slow_ms = slot->uplink_slow_ms,
+        .upload_cap_bytes_per_s = slot->upload_cap_bytes_per_s,
         .pace = memcmp(slot->device, hello->device, GM_ID_BYTES) == 0
                     ? slot->pace
                     : (struct gm_broker_pace){.flops_per_s = 0},
@@ -234,6 +237,7 @@ static enum gm_status lease_ask(struct gm_broker *broker, const struct gm_msg_le
     broker->offers_serial += !slot->asked;
     slot->there = slot->asked = true;
     slot->segment_bytes = ask->segment_bytes;
+    gm_broker_upload_cap_note(slot, ask->upload_bytes_per_s, broker->event->now.mono_ms);
     slot->paid_only = ask->paid_only != 0;
     slot->heard_mono_ms = broker->event->now.mono_ms;
     slot->memory_bytes = ask->memory_bytes;
@@ -306,7 +310,9 @@ static enum gm_status release(struct gm_broker *broker, const struct gm_msg_rele
         release_failed(release->reason) ? "its worker failed" : "its worker gave it back";
     if (release_failed(release->reason) && job != NULL)
         job_rest(broker, release, job, &peer->slots[lease->slot]);
-    if (lease->segment != NULL)
+    if (gm_broker_is_declined(broker, lease, release))
+        GM_TRY(gm_broker_decline(broker, lease));
+    else if (lease->segment != NULL)
         GM_TRY(gm_broker_segment_lose(broker, lease->segment, why));
     else if (gm_broker_answer_owed(lease))
         GM_TRY(gm_broker_silence(broker, lease, why));
@@ -405,6 +411,10 @@ static enum gm_status request(struct gm_broker *broker, struct gm_broker_peer *p
                                             : gm_broker_budget(broker, &message->budget);
     case GM_MESSAGE_ACCOUNT_ASK:
         return gm_broker_account_ask(broker, &message->account_ask);
+    case GM_MESSAGE_EARNINGS_ASK:
+        return gm_broker_earnings_ask(broker, &message->earnings_ask);
+    case GM_MESSAGE_LOAD_ASK:
+        return gm_broker_load_ask(broker);
     case GM_MESSAGE_PAYOUT:
         return gm_broker_payout_ask(broker, &message->payout);
     case GM_MESSAGE_SETTLE:

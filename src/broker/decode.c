@@ -444,6 +444,9 @@ static enum gm_status worker_more_read(struct gm_broker_worker *worker, struct g
         GM_TRY(numbers_take(r, "bond", &worker->bond.notice_nano, GM_BROKER_BOND_NUMBERS, NULL));
     if (gm_cbor_map_try_key(r, 20))
         GM_TRY(numbers_take(r, "tensor rates", worker->tensor_flops_per_s[1][0], rate_count, NULL));
+    if (gm_cbor_map_try_key(r, 21))
+        GM_TRY(numbers_take(r, "income", &worker->purse.income.unix_s, GM_BROKER_INCOME_NUMBERS,
+                            NULL));
     return GM_OK;
 }
 

@@ -65,6 +65,7 @@ static const struct gm_field lease_ask_fields[] = {
     NEWER(lease_ask, host_memory_bytes, GM_FEATURE_RECOMPUTE),
     NEWER(lease_ask, segment_bytes, GM_FEATURE_SEGMENTS),
     FIELD(EXACT, lease_ask, continues, GM_ID_BYTES, 1, GM_FEATURE_SEGMENTS),
+    NEWER(lease_ask, upload_bytes_per_s, GM_FEATURE_QUOTES),
     END};
 static const struct gm_field lease_fields[] = {
     BYTES(lease, token, TOKEN_MAX),
@@ -97,7 +98,8 @@ static const struct gm_field verdict_ask_fields[] = {ID(verdict_ask, lease), END
 static const struct gm_field verdict_fields[] = {U64(verdict, state),
                                                  BYTES(verdict, token, TOKEN_MAX), END};
 static const struct gm_field release_fields[] = {ID(release, lease), U64(release, reason),
-                                                 TEXT(release, text), END};
+                                                 TEXT(release, text),
+                                                 NEWER(release, declined, GM_FEATURE_QUOTES), END};
 static const struct gm_field answer_fields[] = {ID(answer, lease), BYTES(answer, token, TOKEN_MAX),
                                                 END};
 static const struct gm_field commit_fields[] = {ID(commit, lease),
@@ -209,6 +211,24 @@ static const struct gm_field account_fields[] = {U64(account, free_nano),
                                                  BYTES(account, postings, CONTENT_MAX),
                                                  U64(account, next),
                                                  END};
+static const struct gm_field earnings_ask_fields[] = {
+    FIELD(EXACT, earnings_ask, key, GM_KEY_BYTES, 1, 0), END};
+static const struct gm_field earnings_fields[] = {U64(earnings, earned_nano),
+                                                  U64(earnings, held_nano),
+                                                  U64(earnings, fee_nano),
+                                                  U64(earnings, fee_ppm),
+                                                  TEXT(earnings, currency),
+                                                  U64(earnings, unix_s),
+                                                  LIST(earnings, periods, 8, 8 * GM_INCOME_PERIODS),
+                                                  END};
+static const struct gm_field load_ask_fields[] = {END};
+static const struct gm_field load_fields[] = {U64(load, devices),
+                                              U64(load, devices_busy),
+                                              U64(load, jobs),
+                                              U64(load, busy_ms),
+                                              U64(load, idle_ms),
+                                              U64(load, yield_ppm),
+                                              END};
 static const struct gm_field curve_ask_fields[] = {ID(curve_ask, job), U64(curve_ask, first), END};
 static const struct gm_field curve_fields[] = {LIST(curve, points, GM_POINT_BYTES, CONTENT_MAX),
                                                END};

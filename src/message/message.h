@@ -8,6 +8,7 @@
 
 #include "message/billing.h"
 #include "message/blob.h"
+#include "message/earnings.h"
 #include "message/features.h"
 #include "message/job.h"
 #include "message/member.h"

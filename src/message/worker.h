@@ -49,6 +49,7 @@ struct gm_msg_lease_ask {
     uint64_t host_memory_bytes; /* that the slot may use beside memory_bytes */
     uint64_t segment_bytes;     /* of host memory for states and evidence; 0: it runs no segments */
     uint8_t continues[GM_ID_BYTES]; /* the segment whose last state the slot holds; or all zero */
+    uint64_t upload_bytes_per_s;    /* the slot's share of its owner's cap; 0: there is none */
 };
 struct gm_msg_lease {
     struct gm_bytes token; /* lease token, trust/token.h */
@@ -108,6 +109,7 @@ struct gm_msg_release {
     uint8_t lease[GM_ID_BYTES];
     uint64_t reason; /* enum gm_release_reason */
     struct gm_bytes text;
+    uint64_t declined; /* 1: nothing failed; its owner's limits do not allow the lease */
 };
 struct gm_msg_answer {
     uint8_t lease[GM_ID_BYTES];

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/money.h"
 #include "base/text.h"
 #include "base/utf8.h"
 #include "broker/billing/bond.h"
@@ -50,10 +51,10 @@ enum gm_status gm_broker_credits_lack(struct gm_broker *broker, const struct gm_
     if (coming)
         return gm_broker_out_error(broker->out, broker->event->handle, GM_BUSY, GATHER_LOOK_MS,
                                    "the credits are being transferred from another broker");
-    char have[GM_TEXT_CREDITS_CHARS], want[GM_TEXT_CREDITS_CHARS];
-    return gm_broker_out_error(
-        broker->out, broker->event->handle, GM_REFUSED, 0, "only %s credits are available, not %s",
-        gm_text_from_credits(have, there_nano), gm_text_from_credits(want, wanted_nano));
+    const char *currency = broker->config.currency;
+    return gm_broker_out_error(broker->out, broker->event->handle, GM_REFUSED, 0,
+                               "only %s are available, not %s", GM_MONEY(there_nano, currency),
+                               GM_MONEY(wanted_nano, currency));
 }
 
 static void note_copy(char out[static GM_POSTING_NOTE_SIZE], struct gm_bytes note)
@@ -174,15 +175,22 @@ static enum gm_status postings_read(struct gm_broker *broker, const struct gm_ac
     return status;
 }
 
-enum gm_status gm_broker_account_ask(struct gm_broker *broker, const struct gm_msg_account_ask *ask)
+bool gm_broker_account_named(const struct gm_broker *broker,
+                             const uint8_t named[static GM_KEY_BYTES], struct gm_key_public *out)
 {
     static const uint8_t own[GM_KEY_BYTES];
-    struct gm_key_public key = broker->event->peer;
+    *out = broker->event->peer;
+    if (memcmp(named, own, GM_KEY_BYTES) != 0)
+        memcpy(out->bytes, named, GM_KEY_BYTES);
+    return gm_key_public_equal(out, &broker->event->peer) || is_operator(broker);
+}
+
+enum gm_status gm_broker_account_ask(struct gm_broker *broker, const struct gm_msg_account_ask *ask)
+{
+    struct gm_key_public key;
     struct gm_message reply = {.type = GM_MESSAGE_ACCOUNT};
     char text[GM_WIRE_TEXT_MAX] = "";
-    if (memcmp(ask->key, own, GM_KEY_BYTES) != 0)
-        memcpy(key.bytes, ask->key, GM_KEY_BYTES);
-    if (!gm_key_public_equal(&key, &broker->event->peer) && !is_operator(broker))
+    if (!gm_broker_account_named(broker, ask->key, &key))
         return gm_broker_refuse(broker, GM_REFUSED, "this account belongs to another key");
     struct gm_broker_worker *worker = gm_broker_worker_find(broker, &key);
     if (worker != NULL) {

@@ -13,6 +13,9 @@ enum gm_status gm_broker_credit(struct gm_broker *broker,
                                 const struct gm_msg_credit *credit) GM_MUST_USE;
 enum gm_status gm_broker_budget(struct gm_broker *broker,
                                 const struct gm_msg_budget *budget) GM_MUST_USE;
+/* The key whose account a request names; false: the sender may not see it. */
+bool gm_broker_account_named(const struct gm_broker *broker,
+                             const uint8_t named[static GM_KEY_BYTES], struct gm_key_public *out);
 enum gm_status gm_broker_account_ask(struct gm_broker *broker,
                                      const struct gm_msg_account_ask *ask) GM_MUST_USE;
 

@@ -8,6 +8,7 @@
 #include "broker/billing/bond.h"
 #include "broker/billing/budget.h"
 #include "broker/billing/history.h"
+#include "broker/billing/income.h"
 #include "broker/billing/ledger.h"
 #include "broker/billing/payout.h"
 #include "broker/billing/terms.h"
@@ -167,6 +168,7 @@ enum gm_status gm_broker_earn(struct gm_broker *broker, struct gm_broker_job *jo
     const uint64_t nano = gm_cost_nano(posting.flops, posting.price, &worker->purse.pay_rest);
     worker->purse.paid_flops += posting.flops;
     broker->market.epoch.delivered += posting.flops;
+    broker->market.load.paid_flops += (double)posting.flops;
     gm_broker_mark_set(&worker->mark);
     if (nano == 0)
         return GM_OK;
@@ -180,6 +182,7 @@ enum gm_status gm_broker_earn(struct gm_broker *broker, struct gm_broker_job *jo
     GM_TRY(gm_broker_purse_release(broker, worker));
     gm_broker_escrow_wait(&worker->purse.escrow, broker->event->now.unix_ms);
     gm_broker_escrow_hold(&worker->purse.escrow, nano, broker->event->now.unix_ms);
+    gm_broker_income_add(&worker->purse.income, nano, broker->event->now.unix_ms / 1000);
     GM_TRY(lot_fill(broker, job, &lease->key, nano));
     GM_TRY(gm_broker_budget_spend(broker, job, nano));
     return gm_broker_post(broker, &posting);
@@ -266,6 +269,10 @@ enum gm_status gm_broker_purse_release(struct gm_broker *broker, struct gm_broke
     const struct gm_broker_fee shared = gm_broker_fee_take(broker, worker, fee, due, held);
     assert(shared.back + shared.burnt <= fee && due <= held);
     const uint64_t kept = fee - shared.back;
+    if (purse->income.unix_s != 0) {
+        purse->income.released_nano += due;
+        purse->income.fee_nano += kept;
+    }
     GM_TRY(lots_take(broker, worker, due, kept));
     return release_post(broker, worker, due - kept, kept - shared.burnt, shared.burnt);
 }
@@ -273,6 +280,7 @@ enum gm_status gm_broker_purse_release(struct gm_broker *broker, struct gm_broke
 enum gm_status gm_broker_purses_tick(struct gm_broker *broker)
 {
     const uint64_t now = broker->event->now.mono_ms;
+    gm_broker_load_tick(broker);
     if (now - broker->paid_mono_ms < LOOK_MS)
         return GM_OK;
     broker->paid_mono_ms = now;
@@ -300,6 +308,7 @@ enum gm_status gm_broker_forfeit(struct gm_broker *broker, struct gm_broker_work
 {
     size_t at;
     GM_TRY(gm_broker_forfeit_share(broker, &worker->key));
+    gm_broker_income_forfeit(&worker->purse.income, gm_broker_escrow_held(&worker->purse.escrow));
     gm_broker_escrow_void(&worker->purse.escrow);
     gm_broker_mark_set(&worker->mark);
     while (lot_first(broker, &worker->key, &at)) {

@@ -6,6 +6,7 @@
 #include "broker/state/id.h"
 #include "broker/state/mark.h"
 #include "log/leaf.h"
+#include "message/earnings.h"
 #include "trust/account.h"
 #include "trust/token_terms.h"
 
@@ -34,12 +35,21 @@ struct gm_broker_escrow {
     uint64_t released, voided;
 };
 
+/* A worker's pay over time (income.h). Stored in this order. */
+struct gm_broker_income {
+    uint64_t unix_s;                  /* is in the newest periods; 0: nothing was counted yet */
+    uint64_t released_nano, fee_nano; /* pay that left the escrow since then, and its fees */
+    uint64_t nano[GM_INCOME_PERIODS];
+};
+enum { GM_BROKER_INCOME_NUMBERS = 3 + GM_INCOME_PERIODS };
+
 /* A worker's pay. The lots (below) are what is held of it. */
 struct gm_broker_purse {
     struct gm_broker_escrow escrow;
     uint64_t pay_rest;   /* less than a nano-credit, in parts of GM_COST_UNIT */
     uint64_t fee_rest;   /* the same of the fee, in parts of a million */
     uint64_t paid_flops; /* accepted work that was paid */
+    struct gm_broker_income income;
 };
 
 /* Pay that is held back: of one key, for work of one day on one job. */
@@ -80,7 +90,14 @@ struct gm_broker_book {
 struct gm_broker_epoch {
     uint64_t waiting, idle, able, delivered; /* operations (terms.h) */
 };
+/* How busy providers' devices are (income.h). The sums fade within about a day. */
+struct gm_broker_load {
+    uint64_t sampled_mono_ms, busy, idle;
+    double busy_ms, idle_ms;
+    double able_flops, paid_flops; /* what the busy ones could do by their benchmarks, and did */
+};
 struct gm_broker_market {
+    struct gm_broker_load load;
     struct gm_broker_epoch epoch;
     uint64_t looks, looked_mono_ms, begun_mono_ms;
 };

@@ -418,8 +418,10 @@ void gm_broker_worker_encode(const struct gm_broker_worker *worker, struct gm_bu
                       worker->payout_count > 0 || worker->bond.notice_day != 0;
     const uint64_t *bond = &worker->bond.notice_nano;
     const bool bonded = bond[0] != 0 || bond[1] != 0 || bond[2] != 0;
-    gm_cbor_put_map(out, 14 + (more ? 3 : 0) +
-                             (size_t)(has_1 + has_2 + (worker->payout_count > 0) + bonded));
+    const bool has_income = purse->income.unix_s != 0;
+    gm_cbor_put_map(out,
+                    14 + (more ? 3 : 0) +
+                        (size_t)(has_1 + has_2 + (worker->payout_count > 0) + bonded + has_income));
     put_u64(out, 0, worker->confirmed);
     put_numbers(out, 1, &worker->flops_per_s[0][0], (size_t)GM_SLOTS_MAX * GM_PROFILE_COUNT);
     put_u64(out, 2, worker->banned);
@@ -450,6 +452,8 @@ void gm_broker_worker_encode(const struct gm_broker_worker *worker, struct gm_bu
         put_numbers(out, 19, bond, GM_BROKER_BOND_NUMBERS);
     if (has_2)
         put_numbers(out, 20, rates_2, rate_count);
+    if (has_income)
+        put_numbers(out, 21, &purse->income.unix_s, GM_BROKER_INCOME_NUMBERS);
 }
 
 void gm_broker_staged_encode(const struct gm_broker_staged *staged, struct gm_buf *out)

@@ -73,10 +73,12 @@ struct gm_broker_slot {
     struct gm_op_set operations;    /* that it last asked with */
     struct gm_broker_id failed_job; /* gave this one back as failed: not again before... */
     uint64_t failed_until_mono_ms;
-    uint64_t uplink_bytes_per_s; /* measured; 0: unknown */
-    uint64_t uplink_mono_ms;     /* when */
-    uint64_t uplink_slow_ms;     /* that its last uploads took together, while each was slow */
-    uint64_t leased_mono_ms;     /* when it got its first task of a job; 0: never */
+    uint64_t uplink_bytes_per_s;     /* measured; 0: unknown */
+    uint64_t uplink_mono_ms;         /* when */
+    uint64_t uplink_slow_ms;         /* that its last uploads took together, while each was slow */
+    uint64_t upload_cap_bytes_per_s; /* that it last asked with; 0: none */
+    uint64_t sampled_mono_ms;        /* when it was last counted for the load (income.h) */
+    uint64_t leased_mono_ms;         /* when it got its first task of a job; 0: never */
     struct gm_broker_pace {
         struct gm_hash program; /* of the gradients that it computed last */
         double flops_per_s;     /* without transfers */

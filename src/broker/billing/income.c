@@ -1,0 +1,152 @@
+#include "broker/billing/income.h"
+
+#include <string.h>
+
+#include "base/clock.h"
+#include "broker/billing/credits.h"
+#include "broker/billing/ledger.h"
+#include "broker/billing/pay.h"
+#include "broker/state/escrow.h"
+#include "broker/state/query.h"
+#include "broker/state/reply.h"
+#include "broker/state/table.h"
+
+enum {
+    SAMPLE_MS = 200,
+    SAMPLE_MS_MAX = 10000, /* a longer gap is an outage */
+    YIELD_BUSY_MS = 10000, /* less work than this says nothing about the yield */
+};
+
+__extension__ typedef unsigned __int128 wide;
+
+/* ---- pay over time ---- */
+
+/* While a clock is set back, pay counts for the newest periods. */
+static void income_advance(struct gm_broker_income *income, uint64_t unix_s)
+{
+    if (unix_s <= income->unix_s)
+        return;
+    for (size_t i = 0; i < GM_INCOME_SERIES; i++) {
+        const struct gm_income_series series = gm_income_series[i];
+        const uint64_t passed = unix_s / series.period_s - income->unix_s / series.period_s;
+        const size_t shift = passed < series.count ? (size_t)passed : series.count;
+        uint64_t *nano = income->nano + series.first;
+        memmove(nano + shift, nano, (series.count - shift) * sizeof *nano);
+        memset(nano, 0, shift * sizeof *nano);
+    }
+    income->unix_s = unix_s;
+}
+
+void gm_broker_income_add(struct gm_broker_income *income, uint64_t nano, uint64_t unix_s)
+{
+    income_advance(income, unix_s);
+    for (size_t i = 0; i < GM_INCOME_SERIES; i++)
+        income->nano[gm_income_series[i].first] += nano;
+}
+
+void gm_broker_income_forfeit(struct gm_broker_income *income, uint64_t nano)
+{
+    for (size_t i = 0; i < GM_INCOME_SERIES; i++) {
+        uint64_t left = nano;
+        for (size_t j = 0; j < gm_income_series[i].count; j++) {
+            uint64_t *period = &income->nano[gm_income_series[i].first + j];
+            const uint64_t taken = *period < left ? *period : left;
+            *period -= taken;
+            left -= taken;
+        }
+    }
+}
+
+/* Earlier versions did not add up fees: what they released counts at today's rate. */
+static uint64_t fee_taken(const struct gm_broker *broker, const struct gm_broker_purse *purse)
+{
+    const uint64_t uncounted = purse->escrow.released - purse->income.released_nano;
+    return purse->income.fee_nano + (uint64_t)((wide)uncounted * broker->config.fee_ppm / GM_PPM);
+}
+
+enum gm_status gm_broker_earnings_ask(struct gm_broker *broker,
+                                      const struct gm_msg_earnings_ask *ask)
+{
+    struct gm_key_public key;
+    if (!gm_broker_account_named(broker, ask->key, &key))
+        return gm_broker_refuse(broker, GM_REFUSED, "this account belongs to another key");
+    struct gm_broker_worker *worker = gm_broker_worker_find(broker, &key);
+    if (worker != NULL)
+        GM_TRY(gm_broker_purse_release(broker, worker));
+    struct gm_broker_purse purse = worker != NULL ? worker->purse : (struct gm_broker_purse){0};
+    uint8_t periods[sizeof purse.income.nano];
+    income_advance(&purse.income, broker->event->now.unix_ms / 1000);
+    for (size_t i = 0; i < GM_INCOME_PERIODS; i++)
+        gm_store_u64(periods + i * sizeof(uint64_t), purse.income.nano[i]);
+    struct gm_message reply = {.type = GM_MESSAGE_EARNINGS};
+    reply.earnings = (struct gm_msg_earnings){
+        .earned_nano = gm_broker_escrow_held(&purse.escrow) + purse.escrow.released,
+        .held_nano = gm_broker_balance(broker, gm_account_make(GM_ACCOUNT_HELD, key.bytes)),
+        .fee_nano = fee_taken(broker, &purse),
+        .fee_ppm = broker->config.fee_ppm,
+        .currency = gm_message_text(broker->config.currency),
+        .unix_s = purse.income.unix_s,
+    };
+    GM_TRY(gm_broker_out_copy(broker->out, (struct gm_bytes){periods, sizeof periods},
+                              &reply.earnings.periods));
+    return gm_broker_out_reply(broker->out, broker->event->handle, &reply);
+}
+
+/* ---- the load ---- */
+
+/* A provider's slot, the first time that this sample meets it; else NULL. */
+static const struct gm_broker_slot *slot_sample(struct gm_broker *broker,
+                                                const struct gm_key_public *key, uint32_t number)
+{
+    struct gm_broker_peer *peer = gm_broker_peer_find(broker, key);
+    const uint64_t now_ms = broker->event->now.mono_ms;
+    if (peer == NULL || peer->house || peer->slots[number].sampled_mono_ms == now_ms)
+        return NULL;
+    peer->slots[number].sampled_mono_ms = now_ms;
+    return &peer->slots[number];
+}
+
+/* Waiting slots come first: one that waits while it uploads has an idle device. */
+void gm_broker_load_tick(struct gm_broker *broker)
+{
+    struct gm_broker_load *load = &broker->market.load;
+    const uint64_t passed_ms = broker->event->now.mono_ms - load->sampled_mono_ms;
+    if (passed_ms < SAMPLE_MS)
+        return;
+    const double ms = passed_ms < SAMPLE_MS_MAX ? (double)passed_ms : 0;
+    const double kept = 1 - ms / GM_DAY_MS;
+    double flops_per_s = 0;
+    load->sampled_mono_ms = broker->event->now.mono_ms;
+    load->idle = load->busy = 0;
+    for (size_t i = 0; i < broker->parked_count; i++)
+        load->idle += slot_sample(broker, &broker->parked[i].key, broker->parked[i].slot) != NULL;
+    for (size_t i = 0; i < broker->lease_count; i++) {
+        const struct gm_broker_lease *lease = broker->leases[i];
+        const struct gm_broker_slot *slot =
+            gm_broker_lease_open(lease) ? slot_sample(broker, &lease->key, lease->slot) : NULL;
+        load->busy += slot != NULL;
+        flops_per_s += slot != NULL ? (double)slot->flops_claimed : 0;
+    }
+    load->idle_ms = load->idle_ms * kept + (double)load->idle * ms;
+    load->busy_ms = load->busy_ms * kept + (double)load->busy * ms;
+    load->able_flops = load->able_flops * kept + flops_per_s * ms / 1000;
+    load->paid_flops *= kept;
+}
+
+enum gm_status gm_broker_load_ask(struct gm_broker *broker)
+{
+    const struct gm_broker_load *load = &broker->market.load;
+    const bool known = load->busy_ms >= YIELD_BUSY_MS && load->able_flops > 0;
+    const double yield_ppm = known ? load->paid_flops / load->able_flops * GM_PPM : 0;
+    struct gm_message reply = {.type = GM_MESSAGE_LOAD};
+    reply.load = (struct gm_msg_load){
+        .devices = load->busy + load->idle,
+        .devices_busy = load->busy,
+        .busy_ms = (uint64_t)load->busy_ms,
+        .idle_ms = (uint64_t)load->idle_ms,
+        .yield_ppm = yield_ppm < UINT32_MAX ? (uint64_t)yield_ppm : UINT32_MAX,
+    };
+    for (size_t i = 0; i < broker->index.active_count; i++)
+        reply.load.jobs += broker->index.active[i]->state == GM_JOB_RUNNING;
+    return gm_broker_out_reply(broker->out, broker->event->handle, &reply);
+}
