@@ -5,6 +5,7 @@ gm_library(NAME gm_broker FOLDER broker
           billing/income.c schedule/upload_cap.c
           report/alarm.c report/explain.c report/info.c report/metrics.c report/offers.c report/operator.c
           report/overview.c report/segments.c report/standing.c
+          report/supply.c
           schedule/access.c schedule/ask.c schedule/blob_grants.c schedule/checkpoints.c
           schedule/fit.c schedule/job.c
           schedule/job_end.c schedule/job_open.c schedule/lease.c schedule/loss_curve.c schedule/pick.c

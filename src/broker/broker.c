@@ -16,6 +16,7 @@
 #include "broker/partitions.h"
 #include "broker/report/alarm.h"
 #include "broker/report/explain.h"
+#include "broker/report/supply.h"
 #include "broker/restore.h"
 #include "broker/schedule/checkpoints.h"
 #include "broker/schedule/job.h"
@@ -402,6 +403,8 @@ static enum gm_status request(struct gm_broker *broker, struct gm_broker_peer *p
         return gm_broker_offer_ask(broker, &message->offer_ask);
     case GM_MESSAGE_EXPLAIN_ASK:
         return gm_broker_explain_ask(broker, &message->explain_ask);
+    case GM_MESSAGE_SUPPLY_ASK:
+        return gm_broker_supply_ask(broker, &message->supply_ask);
     case GM_MESSAGE_TERMS_ASK:
         return gm_broker_terms_ask(broker);
     case GM_MESSAGE_CREDIT:

@@ -73,6 +73,7 @@ struct gm_broker_config {
     uint32_t fee_ppm;     /* of what workers earn */
     uint64_t notice_ms;   /* from the announcement of other terms until they hold */
     const char *currency; /* what people call a credit; not owned */
+    const char *credits_help; /* how buyers get credits; NULL: not said; not owned */
     /* So many of them must sign other terms than those that hold; not owned. */
     uint32_t operators_needed;
     const struct gm_key_public *operators;

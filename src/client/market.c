@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "client/terms.h"
 
 enum { PATIENCE_MS = 30000 };
 
@@ -138,6 +139,8 @@ enum gm_status gm_job_view_get(struct gm_market *market, const uint8_t id[static
         .kept_unix_ms = info->kept_unix_ms,
         .given_nano = info->given_nano,
         .left_nano = info->left_nano,
+        .cost_nano = (gm_client_features(market->client) & GM_FEATURE_QUOTES) != 0 ? info->cost_nano
+                                                                                   : UINT64_MAX,
         .doubtful_steps = info->doubtful_steps,
         .clean_step = info->clean_step,
         .rechecking = info->rechecking != 0,
@@ -147,6 +150,8 @@ enum gm_status gm_job_view_get(struct gm_market *market, const uint8_t id[static
     text_copy(out->text, sizeof out->text, info->text);
     text_copy(out->profile, sizeof out->profile, info->profile);
     gm_reply_fini(&reply);
+    if (out->given_nano != 0)
+        (void)snprintf(out->currency, sizeof out->currency, "%s", gm_market_currency(market));
     return GM_OK;
 }
 

@@ -73,6 +73,7 @@ struct gm_market_sent {
     enum gm_profile profile;
     struct gm_market_natives natives;   /* counted only for a job under a tensor profile */
     char warning[GM_WIRE_TEXT_MAX + 1]; /* the broker's; "": none */
+    char waits[2 * GM_WIRE_TEXT_MAX]; /* why its budget stops it, and what to do; "": it does not */
 };
 
 /* Composes the job file and sends it: blobs first, then the recipe. `market->tell` hears first what
@@ -110,7 +111,9 @@ struct gm_job_view {
     char text[GM_WIRE_TEXT_MAX + 1];
     char profile[32];
     uint64_t kept_unix_ms; /* until then an ended job is there; 0: not known, or for good */
-    uint64_t given_nano, left_nano; /* of its budget */
+    uint64_t given_nano, left_nano;   /* of its budget */
+    uint64_t cost_nano;               /* so far; UINT64_MAX: the broker is too old to say */
+    char currency[GM_CURRENCY_CHARS]; /* of a job with a budget */
     uint64_t doubtful_steps, clean_step;
     bool rechecking;
 };

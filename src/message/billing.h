@@ -7,14 +7,47 @@
 /* Credits travel in units of 10^-9. A price is for what one TFLOPS does in an hour. */
 enum { GM_REDO_PPM = 200000 }; /* usually */
 #define GM_CREDIT_NANO UINT64_C(1000000000)
+enum { GM_CREDITS_HELP_MAX = 256 };
 struct gm_msg_terms_ask {
     char unused;
 };
 struct gm_msg_terms {
-    uint64_t price;           /* 0: nothing is paid here */
-    uint64_t fee_ppm;         /* of what workers earn */
-    struct gm_bytes currency; /* text: what the operator calls a credit */
-    uint64_t desk;            /* where there is most room for a job; 0: here */
+    uint64_t price;              /* 0: nothing is paid here */
+    uint64_t fee_ppm;            /* of what workers earn */
+    struct gm_bytes currency;    /* text: what the operator calls a credit */
+    uint64_t desk;               /* where there is most room for a job; 0: here */
+    struct gm_bytes help;        /* text: how to get credits; empty: the operator has not said */
+    struct gm_bytes token, next; /* signed terms that hold, and that are announced; or empty */
+};
+struct gm_msg_supply_ask {
+    uint64_t profile;               /* of the job's gradients: enum gm_profile */
+    uint64_t memory_bytes;          /* untrusted devices with less are only counted */
+    uint8_t program[GM_ROOT_BYTES]; /* of the gradients, as a device may have been timed on it */
+};
+/* A row of SUPPLY: these numbers, little endian, then a set of operations as in LEASE_ASK. */
+enum gm_supply_column {
+    GM_SUPPLY_OWNER, /* the same for the devices of one key */
+    GM_SUPPLY_HOUSE,
+    GM_SUPPLY_FEATURES,
+    GM_SUPPLY_PROFILES,
+    GM_SUPPLY_MEMORY_BYTES,
+    GM_SUPPLY_HOST_BYTES,
+    GM_SUPPLY_SEGMENT_BYTES,
+    GM_SUPPLY_PRICE_MIN,
+    GM_SUPPLY_FLOPS_PER_S,
+    GM_SUPPLY_UP_BYTES_PER_S, /* 0: not measured; UINT64_MAX: fast */
+    GM_SUPPLY_VERIFIED_FLOPS,
+    GM_SUPPLY_COLUMNS,
+};
+enum { GM_SUPPLY_ROW_BYTES = 8 * GM_SUPPLY_COLUMNS + GM_OPERATIONS_BYTES, GM_SUPPLY_ROWS = 256 };
+struct gm_msg_supply {
+    uint64_t price_moves;
+    uint64_t replay_first, audit_full_every, replica_ppm; /* as in trust/token_terms.h */
+    uint64_t segments;                                    /* 0: where faster; 1: always; 2: never */
+    uint64_t segment_ms;
+    uint64_t jobs_running;
+    uint64_t device_count; /* of all that are connected */
+    struct gm_bytes rows;  /* as many as fit, trusted ones first */
 };
 struct gm_msg_credit {
     uint8_t request[GM_ID_BYTES]; /* idempotency */

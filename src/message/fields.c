@@ -149,6 +149,7 @@ static const struct gm_field job_info_fields[] = {
     NEWER(job_info, doubtful_steps, GM_FEATURE_RECHECK),
     NEWER(job_info, rechecking, GM_FEATURE_RECHECK),
     NEWER(job_info, clean_step, GM_FEATURE_RECHECK),
+    NEWER(job_info, cost_nano, GM_FEATURE_QUOTES),
     END};
 static const struct gm_field job_list_fields[] = {
     FIELD(TEXT, job_list, match, GM_WIRE_TEXT_MAX, 1, GM_FEATURE_MEMBERS),
@@ -187,9 +188,28 @@ static const struct gm_field worker_info_fields[] = {
     TEXT(worker_info, why),
     END};
 static const struct gm_field terms_ask_fields[] = {END};
-static const struct gm_field terms_fields[] = {U64(terms, price), U64(terms, fee_ppm),
-                                               TEXT(terms, currency),
-                                               NEWER(terms, desk, GM_FEATURE_PARTITIONS), END};
+static const struct gm_field terms_fields[] = {
+    U64(terms, price),
+    U64(terms, fee_ppm),
+    TEXT(terms, currency),
+    NEWER(terms, desk, GM_FEATURE_PARTITIONS),
+    FIELD(TEXT, terms, help, GM_WIRE_TEXT_MAX, 1, GM_FEATURE_QUOTES),
+    FIELD(BYTES, terms, token, TOKEN_MAX, 1, GM_FEATURE_QUOTES),
+    FIELD(BYTES, terms, next, TOKEN_MAX, 1, GM_FEATURE_QUOTES),
+    END};
+static const struct gm_field supply_ask_fields[] = {
+    U64(supply_ask, profile), U64(supply_ask, memory_bytes), ROOT(supply_ask, program), END};
+static const struct gm_field supply_fields[] = {
+    UP_TO(supply, price_moves, 1),
+    U64(supply, replay_first),
+    U64(supply, audit_full_every),
+    U64(supply, replica_ppm),
+    UP_TO(supply, segments, 2),
+    U64(supply, segment_ms),
+    U64(supply, jobs_running),
+    U64(supply, device_count),
+    LIST(supply, rows, GM_SUPPLY_ROW_BYTES, GM_SUPPLY_ROWS *GM_SUPPLY_ROW_BYTES),
+    END};
 static const struct gm_field credit_fields[] = {
     ID(credit, request), FIELD(EXACT, credit, key, GM_KEY_BYTES, 1, 0),
     U64(credit, nano),   UP_TO(credit, out, 1),

@@ -6,6 +6,9 @@
 
 /* In JOB_INFO's text of a job whose blobs are missing; a running one has "paused: " before it. */
 #define GM_JOB_MISSING_TEXT "the broker is missing"
+/* How it begins for a job that its budget stops. */
+#define GM_JOB_CREDITS_TEXT "waits for credits"
+#define GM_JOB_PRICE_TEXT   "waits for a lower price"
 /* In the same of a job in which a recheck has proved a step wrong. */
 #define GM_JOB_WRONG_TEXT ", so these are wrong"
 
@@ -55,6 +58,7 @@ struct gm_msg_job_info {
     uint64_t doubtful_steps;        /* not 0: its weights may depend on a wrong result */
     uint64_t rechecking;            /* 1: it is recomputing them, also if it has ended */
     uint64_t clean_step;            /* of the newest checkpoint before them; `step`: none is kept */
+    uint64_t cost_nano;             /* to its owner so far, less refunds */
 };
 enum { GM_JOBS_LISTED_MAX = 2048, GM_JOB_PREFIX_DIGITS_MIN = 4 };
 /* Whether the text is the job's name or the start of its id in hex. An empty one is neither. */

@@ -6,7 +6,9 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "base/money.h"
 #include "base/text.h"
+#include "broker/billing/budget.h"
 #include "broker/billing/credits.h"
 #include "broker/billing/ledger.h"
 #include "broker/billing/request.h"
@@ -92,17 +94,17 @@ void gm_broker_bond_tell(const struct gm_broker *broker, const struct gm_broker_
 {
     const uint64_t there = gm_broker_balance(broker, bond_of(worker));
     const size_t length = strlen(text);
-    char amount[GM_TEXT_CREDITS_CHARS], back[GM_TEXT_CREDITS_CHARS], day[GM_TEXT_SIZE_CHARS];
+    const char *currency = broker->config.currency;
+    char day[GM_TEXT_SIZE_CHARS];
     if (there == 0)
         return;
     if (worker->bond.notice_nano == 0)
         (void)snprintf(text + length, size_bytes - length, "%sa stake of %s",
-                       length > 0 ? "; " : "", gm_text_from_credits(amount, there));
+                       length > 0 ? "; " : "", GM_MONEY(there, currency));
     else
         (void)snprintf(text + length, size_bytes - length,
                        "%sa stake of %s, of which %s are returned on %s", length > 0 ? "; " : "",
-                       gm_text_from_credits(amount, there),
-                       gm_text_from_credits(back, worker->bond.notice_nano),
+                       GM_MONEY(there, currency), GM_MONEY(worker->bond.notice_nano, currency),
                        gm_text_from_day(day, worker->bond.notice_day + NOTICE_DAYS));
 }
 
@@ -225,10 +227,7 @@ static enum gm_status debt_pay(struct gm_broker *broker, const struct gm_broker_
 {
     struct gm_broker_job *job = gm_broker_job_find(broker, &debt->job);
     const bool runs = job != NULL && job->state == GM_JOB_RUNNING;
-    if (runs) {
-        job->budget.returned_nano += nano;
-        job->dirty = true;
-    }
+    gm_broker_budget_repaid(job, nano);
     return gm_broker_move(broker, GM_POSTING_AMENDS, bond_of(worker),
                           runs ? gm_account_make(GM_ACCOUNT_JOB, debt->job.bytes)
                                : gm_broker_account_free(broker, &debt->owner),

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/text.h"
+#include "base/money.h"
 #include "broker/billing/bond.h"
 #include "broker/billing/ledger.h"
 #include "broker/billing/pay.h"
@@ -189,6 +189,25 @@ enum gm_status gm_broker_budget_spend(struct gm_broker *broker, struct gm_broker
                               excess(budget->redone_nano, budget->returned_nano) - lost);
 }
 
+uint64_t gm_broker_job_cost_nano(const struct gm_broker_job *job)
+{
+    return excess(job->budget.spent_nano, job->budget.returned_nano);
+}
+
+/* What the owner gets after the end allows no further work, but lowers the cost all the same. */
+void gm_broker_budget_repaid(struct gm_broker_job *job, uint64_t nano)
+{
+    if (job == NULL)
+        return;
+    if (job->state == GM_JOB_RUNNING) {
+        job->budget.returned_nano += nano;
+    } else {
+        job->budget.spent_nano = excess(job->budget.spent_nano, nano);
+        gm_broker_job_visit(job);
+    }
+    job->dirty = true;
+}
+
 /* ---- what is spare ---- */
 
 static uint64_t segments_cost(const struct gm_broker_job *job)
@@ -255,23 +274,25 @@ bool gm_broker_budget_stops(const struct gm_broker *broker, const struct gm_brok
                             char out[static GM_WIRE_TEXT_MAX])
 {
     const struct gm_broker_budget *budget = &job->budget;
-    char amount[GM_TEXT_CREDITS_CHARS], other[GM_TEXT_CREDITS_CHARS];
+    const char *currency = broker->config.currency;
+    char id[2 * GM_ID_BYTES + 1];
     if (!budget->priced || gm_broker_price(broker) == 0 || job->state != GM_JOB_RUNNING ||
         job->recheck.closing)
         return false;
+    gm_hex_encode(id, job->id.bytes, GM_ID_BYTES);
     if (is_too_dear(broker, job)) {
-        (void)snprintf(
-            out, GM_WIRE_TEXT_MAX,
-            "waits for a lower price: it is %s per TFLOPS-hour, and the job pays at most %s",
-            gm_text_from_credits(amount, gm_broker_price(broker)),
-            gm_text_from_credits(other, price_most(broker, job)));
+        (void)snprintf(out, GM_WIRE_TEXT_MAX,
+                       GM_JOB_PRICE_TEXT ": it is %s per TFLOPS-hour, and the job pays at most %s; "
+                                         "to pay more, run gradmill budget %s 0 --max-price PRICE",
+                       GM_MONEY(gm_broker_price(broker), currency),
+                       GM_MONEY(price_most(broker, job), currency), id);
         return true;
     }
     if (is_redone_too_much(job)) {
         (void)snprintf(out, GM_WIRE_TEXT_MAX,
-                       "waits for its owner: work worth %s credits had to be redone after proven "
+                       "waits for its owner: work worth %s had to be redone after proven "
                        "fraud, more than --redo allows",
-                       gm_text_from_credits(amount, budget->redone_nano - budget->returned_nano));
+                       GM_MONEY(budget->redone_nano - budget->returned_nano, currency));
         return true;
     }
     /* What is under way may cost less than was set aside for it. */
@@ -279,20 +300,20 @@ bool gm_broker_budget_stops(const struct gm_broker *broker, const struct gm_brok
     const bool lacks =
         need != UINT64_MAX && need > usable(broker, job) && set_aside(broker, job) == 0;
     if (recheck_is_too_dear(broker, job) || (lacks && need <= left(broker, job))) {
-        (void)snprintf(
-            out, GM_WIRE_TEXT_MAX,
-            "waits for its owner: the recheck needs more than the %s credits that --redo "
-            "leaves; gradmill recheck pays, and with --keep goes on without it",
-            gm_text_from_credits(amount, gm_broker_redo_left_nano(job)));
+        (void)snprintf(out, GM_WIRE_TEXT_MAX,
+                       "waits for its owner: the recheck needs more than the %s that --redo "
+                       "leaves; gradmill recheck pays, and with --keep goes on without it",
+                       GM_MONEY(gm_broker_redo_left_nano(job), currency));
         return true;
     }
     if (!lacks)
         return false;
     (void)snprintf(out, GM_WIRE_TEXT_MAX,
-                   "waits for credits: %s are left of %s, and the next task may cost %s",
-                   gm_text_from_credits(amount, left(broker, job)),
-                   gm_text_from_credits(other, budget->given_nano),
-                   gm_text_from_credits((char[GM_TEXT_CREDITS_CHARS]){0}, need));
+                   GM_JOB_CREDITS_TEXT
+                   ": its budget has %s left, and the next task may cost %s; "
+                   "add to it with gradmill budget %s AMOUNT (gradmill terms says how to get "
+                   "credits)",
+                   GM_MONEY(left(broker, job), currency), GM_MONEY(need, currency), id);
     return true;
 }
 

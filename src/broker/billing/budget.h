@@ -19,6 +19,14 @@ uint64_t gm_broker_need_nano(const struct gm_broker *broker, const struct gm_bro
 bool gm_broker_budget_stops(const struct gm_broker *broker, const struct gm_broker_job *job,
                             char out[static GM_WIRE_TEXT_MAX]);
 
+/* What the job has cost its owner so far. Pay that liars forfeited is not part of it, nor is work
+   that was lost, which the operator refunds. */
+uint64_t gm_broker_job_cost_nano(const struct gm_broker_job *job);
+
+/* A liar's escrow or stake goes to the job, or to its owner once it has ended. `job` may be NULL.
+ */
+void gm_broker_budget_repaid(struct gm_broker_job *job, uint64_t nano);
+
 /* Whether what is left pays for all that is under way. */
 bool gm_broker_budget_covers(const struct gm_broker *broker, const struct gm_broker_job *job);
 

@@ -37,6 +37,12 @@ enum gm_status gm_broker_terms_ask(struct gm_broker *broker)
                                         .fee_ppm = broker->config.fee_ppm,
                                         .currency = {(const uint8_t *)currency, strlen(currency)},
                                         .desk = gm_broker_partition_with_room(broker)};
+    if (broker->config.credits_help != NULL)
+        reply.terms.help = gm_message_text(broker->config.credits_help);
+    GM_TRY(gm_broker_out_copy(broker->out, gm_broker_text_view(&broker->book.terms),
+                              &reply.terms.token));
+    GM_TRY(gm_broker_out_copy(broker->out, gm_broker_text_view(&broker->book.terms_next),
+                              &reply.terms.next));
     return gm_broker_out_reply(broker->out, broker->event->handle, &reply);
 }
 
@@ -155,7 +161,7 @@ static void account_text(const struct gm_broker *broker, const struct gm_broker_
                        "not paid: %s operations, because their leases stated no price",
                        gm_text_from_count(count, accepted - worker->purse.paid_flops));
     if (!worker->banned)
-        gm_broker_payout_tell(worker, out, GM_WIRE_TEXT_MAX);
+        gm_broker_payout_tell(worker, broker->config.currency, out, GM_WIRE_TEXT_MAX);
     gm_broker_bond_tell(broker, worker, out, GM_WIRE_TEXT_MAX);
 }
 

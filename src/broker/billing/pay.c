@@ -293,10 +293,7 @@ static enum gm_status lot_return(struct gm_broker *broker, const struct gm_broke
 {
     struct gm_broker_job *job = gm_broker_job_find(broker, &lot->job);
     const bool runs = job != NULL && job->state == GM_JOB_RUNNING;
-    if (runs) {
-        job->budget.returned_nano += lot->nano;
-        job->dirty = true;
-    }
+    gm_broker_budget_repaid(job, lot->nano);
     return gm_broker_move(broker, GM_POSTING_FORFEIT,
                           gm_account_make(GM_ACCOUNT_HELD, lot->key.bytes),
                           runs ? gm_account_make(GM_ACCOUNT_JOB, lot->job.bytes)

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/money.h"
 #include "base/text.h"
 #include "broker/billing/ledger.h"
 #include "broker/billing/pay.h"
@@ -144,20 +145,21 @@ void gm_broker_payout_add(struct gm_broker_worker *worker, uint64_t day, uint64_
         worker->payouts[at - 1].due_nano += nano;
 }
 
-void gm_broker_payout_tell(const struct gm_broker_worker *worker, char *text, size_t size_bytes)
+void gm_broker_payout_tell(const struct gm_broker_worker *worker, const char *currency, char *text,
+                           size_t size_bytes)
 {
     const size_t first = worker->payout_count > 2 ? worker->payout_count - 2 : 0;
     for (size_t i = first; i < worker->payout_count; i++) {
         const struct gm_broker_payout *payout = &worker->payouts[i];
         char chain[GM_CHAIN_CHARS], address[GM_CHAIN_ADDRESS_CHARS];
-        char day[GM_TEXT_SIZE_CHARS], due[GM_TEXT_CREDITS_CHARS];
+        char day[GM_TEXT_SIZE_CHARS];
         const size_t length = strlen(text);
         (void)snprintf(
             text + length, size_bytes - length, "%spaid to %s on chain %s%s%s: %s due",
             length > 0 ? "; " : "", gm_chain_address_text(address, payout->chain, payout->address),
             gm_chain_text(chain, payout->chain), payout->from_day > 0 ? " for work from " : "",
             payout->from_day > 0 ? gm_text_from_day(day, payout->from_day) : "",
-            gm_text_from_credits(due, payout->due_nano));
+            GM_MONEY(payout->due_nano, currency));
     }
 }
 

@@ -17,7 +17,8 @@ enum gm_status gm_broker_settle(struct gm_broker *broker,
 /* Pay for that day's work has become free. */
 void gm_broker_payout_add(struct gm_broker_worker *worker, uint64_t day, uint64_t nano);
 /* Adds to a text for people where the key is paid, and from when on elsewhere. */
-void gm_broker_payout_tell(const struct gm_broker_worker *worker, char *text, size_t size_bytes);
+void gm_broker_payout_tell(const struct gm_broker_worker *worker, const char *currency, char *text,
+                           size_t size_bytes);
 
 /* For loading: the list that a stored worker has. */
 enum gm_status gm_broker_payouts_read(struct gm_broker_worker *worker,

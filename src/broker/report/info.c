@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/text.h"
+#include "broker/billing/budget.h"
 #include "broker/billing/ledger.h"
 #include "broker/schedule/checkpoints.h"
 #include "broker/schedule/job.h"
@@ -74,6 +75,7 @@ enum gm_status gm_broker_job_ask(struct gm_broker *broker, const struct gm_msg_j
         .kept_unix_ms = kept_unix_ms(broker, job),
         .given_nano = job->budget.given_nano,
         .left_nano = gm_broker_balance(broker, gm_account_make(GM_ACCOUNT_JOB, job->id.bytes)),
+        .cost_nano = gm_broker_job_cost_nano(job),
         .doubtful_steps = job->doubtful_steps,
         .rechecking = gm_broker_job_rechecking(job),
         .clean_step = gm_broker_recheck_first(job),

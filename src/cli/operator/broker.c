@@ -128,6 +128,12 @@ static enum gm_status prices_read(struct broker *broker, struct gm_broker_config
     GM_TRY(gm_args_duration(broker->args, "--notice", &rules->notice_ms, err));
     if (strlen(rules->currency) > CURRENCY_MAX)
         return gm_error_set(err, GM_USAGE, "--currency: at most %d bytes", CURRENCY_MAX);
+    rules->credits_help = gm_args_value(broker->args, "--credits-help");
+    if (rules->credits_help != NULL &&
+        (strlen(rules->credits_help) > GM_CREDITS_HELP_MAX ||
+         gm_message_text(rules->credits_help).size_bytes != strlen(rules->credits_help)))
+        return gm_error_set(err, GM_USAGE, "--credits-help: at most %d bytes of UTF-8",
+                            GM_CREDITS_HELP_MAX);
     GM_TRY(share_read(broker->args, "--burn", &rules->burn_ppm, err));
     GM_TRY(share_read(broker->args, "--fee-to-bonds", &rules->bond_ppm, err));
     GM_TRY(share_read(broker->args, "--fee-to-demand", &rules->demand_ppm, err));
@@ -359,6 +365,7 @@ static const struct gm_option broker_options[] = {
      "0%"},
     {"--fee-to-demand", "SHARE", "the same rebate for work at a price above --price", "0%"},
     {"--currency", "NAME", "the display name of a credit", "credits"},
+    {"--credits-help", "TEXT", "tells buyers how to get credits: a sentence or a URL", NULL},
     {"--pays-on", "CHAIN:CONTRACT:DECIMALS",
      "a blockchain for payouts, its smart contract and the decimals of its token; may be given "
      "once per chain",

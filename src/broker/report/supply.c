@@ -1,0 +1,95 @@
+#include "broker/report/supply.h"
+
+#include <string.h>
+
+#include "broker/schedule/lease.h"
+#include "broker/schedule/uplink.h"
+#include "broker/state/query.h"
+#include "broker/state/reply.h"
+#include "broker/state/table.h"
+#include "broker/verify/trust.h"
+
+/* As the choice between shards and segments counts it. */
+static uint64_t up_bytes_per_s(const struct gm_broker *broker, const struct gm_broker_peer *peer,
+                               uint32_t slot)
+{
+    const uint64_t bytes = UINT64_C(1) << 30;
+    const double ms = gm_broker_upload_ms(broker, &peer->key, slot, bytes);
+    if (ms > 0)
+        return (uint64_t)((double)bytes * 1000 / ms) + 1;
+    return peer->house || peer->slots[slot].uplink_bytes_per_s != 0 ? UINT64_MAX : 0;
+}
+
+static void row_write(const struct gm_broker *broker, const struct gm_msg_supply_ask *ask,
+                      size_t owner, uint32_t number, uint8_t out[static GM_SUPPLY_ROW_BYTES])
+{
+    const struct gm_broker_peer *peer = broker->peers[owner];
+    const struct gm_broker_slot *slot = &peer->slots[number];
+    const struct gm_broker_worker *worker = gm_broker_worker_find(broker, &peer->key);
+    const bool timed = slot->pace.flops_per_s >= 1 && slot->pace.flops_per_s < 1e18 &&
+                       memcmp(slot->pace.program.bytes, ask->program, GM_ROOT_BYTES) == 0;
+    const uint64_t columns[GM_SUPPLY_COLUMNS] = {
+        [GM_SUPPLY_OWNER] = owner,
+        [GM_SUPPLY_HOUSE] = peer->house,
+        [GM_SUPPLY_FEATURES] = slot->features,
+        [GM_SUPPLY_PROFILES] = slot->profiles,
+        [GM_SUPPLY_MEMORY_BYTES] = slot->memory_bytes,
+        [GM_SUPPLY_HOST_BYTES] = slot->host_memory_bytes,
+        [GM_SUPPLY_SEGMENT_BYTES] = slot->segment_bytes,
+        [GM_SUPPLY_PRICE_MIN] = slot->price_min,
+        [GM_SUPPLY_FLOPS_PER_S] = timed ? (uint64_t)slot->pace.flops_per_s
+                                        : gm_broker_rate_claimed(broker, &peer->key, number,
+                                                                 (enum gm_profile)ask->profile),
+        [GM_SUPPLY_UP_BYTES_PER_S] = up_bytes_per_s(broker, peer, number),
+        [GM_SUPPLY_VERIFIED_FLOPS] = worker == NULL ? 0 : worker->verified_flops,
+    };
+    for (size_t i = 0; i < GM_SUPPLY_COLUMNS; i++, out += 8)
+        gm_store_u64(out, columns[i]);
+    memcpy(out, slot->operations.bytes, GM_OPERATIONS_BYTES);
+}
+
+/* Keys are random, so those that come first are a fair sample of a large market. */
+static void rows_add(const struct gm_broker *broker, const struct gm_msg_supply_ask *ask,
+                     bool house, uint8_t *rows, struct gm_msg_supply *out)
+{
+    for (size_t i = 0; i < broker->peer_count; i++) {
+        const struct gm_broker_peer *peer = broker->peers[i];
+        const struct gm_broker_worker *worker = gm_broker_worker_find(broker, &peer->key);
+        if (peer->house != house || (worker != NULL && worker->banned))
+            continue;
+        for (uint32_t slot = 0; slot < GM_SLOTS_MAX; slot++) {
+            if (!peer->slots[slot].asked ||
+                !gm_broker_slot_heard(broker, peer, slot, broker->event->now.mono_ms))
+                continue;
+            out->device_count++;
+            if (out->rows.size_bytes / GM_SUPPLY_ROW_BYTES == GM_SUPPLY_ROWS ||
+                (!house && peer->slots[slot].memory_bytes < ask->memory_bytes))
+                continue;
+            row_write(broker, ask, i, slot, rows + out->rows.size_bytes);
+            out->rows.size_bytes += GM_SUPPLY_ROW_BYTES;
+        }
+    }
+}
+
+enum gm_status gm_broker_supply_ask(struct gm_broker *broker, const struct gm_msg_supply_ask *ask)
+{
+    const struct gm_broker_config *config = &broker->config;
+    struct gm_message reply = {.type = GM_MESSAGE_SUPPLY};
+    if (ask->profile >= GM_PROFILE_END)
+        return gm_broker_refuse(broker, GM_UNSUPPORTED, "the broker does not know this profile");
+    uint8_t *rows = gm_broker_out_room(broker->out, (size_t)GM_SUPPLY_ROWS * GM_SUPPLY_ROW_BYTES);
+    if (rows == NULL)
+        return GM_NO_MEMORY;
+    reply.supply = (struct gm_msg_supply){
+        .price_moves = config->price_moves,
+        .replay_first = config->replay_first,
+        .audit_full_every = config->audit_samples == 0 ? 0 : config->audit_full_every,
+        .replica_ppm = config->replica_ppm_min,
+        .segments = config->segments,
+        .segment_ms = config->segment_ms,
+        .jobs_running = gm_broker_jobs_running(broker),
+        .rows = {rows, 0}};
+    rows_add(broker, ask, true, rows, &reply.supply);
+    rows_add(broker, ask, false, rows, &reply.supply);
+    return gm_broker_out_reply(broker->out, broker->event->handle, &reply);
+}
