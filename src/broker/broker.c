@@ -24,7 +24,9 @@
 #include "broker/schedule/lease.h"
 #include "broker/schedule/loss_curve.h"
 #include "broker/schedule/missing.h"
+#include "broker/schedule/quota.h"
 #include "broker/schedule/requester.h"
+#include "broker/schedule/share.h"
 #include "broker/schedule/upload_cap.h"
 #include "broker/segment/choice.h"
 #include "broker/segment/commit.h"
@@ -63,7 +65,8 @@ void gm_broker_config_init(struct gm_broker_config *config)
         .leases_per_slot = 4,
         .parked_max = 1024,
         .leases_kept = 1024,
-        .jobs_max = 256,
+        .jobs_max = 1024,
+        .quotas = {.jobs = 256, .deposit_nano = 1000000000, .unfunded_jobs = 8, .unfunded_bytes = (uint64_t)24 << 30, .half_life_ms = (uint64_t)7 * 24 * 3600 * 1000},
         .heartbeat_ms = 5000,
         .lease_ms_min = 120000,
         .lease_ms_unknown = 3600000,
@@ -104,6 +107,7 @@ void gm_broker_free(struct gm_broker *broker)
         gm_broker_peer_free(broker->peers[i]);
     gm_mem_free(broker->jobs);
     gm_broker_index_fini(&broker->index);
+    gm_broker_buyers_fini(&broker->buyers);
     gm_mem_free(broker->leases);
     gm_mem_free(broker->by_key);
     gm_mem_free(broker->workers);
@@ -177,7 +181,7 @@ enum gm_status gm_broker_load_finish(struct gm_broker *broker, struct gm_broker_
     }
     broker->house_mono_ms = broker->loaded_mono_ms = now.mono_ms;
     broker->checks_wanted = true;
-    return GM_OK;
+    return gm_broker_buyers_survey(broker, now.unix_ms);
 }
 
 /* ---- requests of workers that need no file of their own ---- */
@@ -381,6 +385,10 @@ static enum gm_status request(struct gm_broker *broker, struct gm_broker_peer *p
         return gm_broker_job_list(broker);
     case GM_MESSAGE_CANCEL:
         return gm_broker_cancel(broker, &message->cancel);
+    case GM_MESSAGE_PRIORITY:
+        return gm_broker_priority_ask(broker, &message->priority);
+    case GM_MESSAGE_SHARE_ASK:
+        return gm_broker_share_ask(broker, &message->share_ask);
     case GM_MESSAGE_STATE_ASK:
         return gm_broker_state_ask(broker, &message->state_ask);
     case GM_MESSAGE_JOB_AUDIT_ASK:
@@ -431,6 +439,13 @@ static enum gm_status request(struct gm_broker *broker, struct gm_broker_peer *p
     }
 }
 
+static enum gm_status request_within_quota(struct gm_broker *broker, struct gm_broker_peer *peer)
+{
+    bool refused;
+    GM_TRY(gm_broker_throttle(broker, &refused));
+    return refused ? GM_OK : request(broker, peer);
+}
+
 bool gm_broker_is_look(enum gm_message_type type)
 {
     return type == GM_MESSAGE_JOB_ASK || type == GM_MESSAGE_JOB_LIST ||
@@ -444,7 +459,7 @@ enum gm_status gm_broker_look(struct gm_broker *broker, const struct gm_broker_e
 {
     broker->event = event;
     broker->out = out;
-    enum gm_status status = request(broker, NULL); /* of no worker */
+    enum gm_status status = request_within_quota(broker, NULL); /* of no worker */
     broker->event = NULL;
     broker->out = NULL;
     return status;
@@ -511,7 +526,7 @@ static enum gm_status event_take(struct gm_broker *broker)
     switch (event->kind) {
     case GM_BROKER_REQUEST:
         GM_TRY(peer_note(broker, &peer));
-        return request(broker, peer);
+        return request_within_quota(broker, peer);
     case GM_BROKER_STAGE:
         return gm_broker_stage(broker);
     case GM_BROKER_GONE:

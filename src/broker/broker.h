@@ -60,6 +60,18 @@ enum gm_broker_segments { GM_SEGMENTS_AUTO, GM_SEGMENTS_ALWAYS, GM_SEGMENTS_NEVE
 /* Whom the broker serves. KEEP: as it is stored, which for a new broker is open. */
 enum gm_broker_access { GM_ACCESS_KEEP, GM_ACCESS_OPEN, GM_ACCESS_CLOSED };
 
+/* The defaults for each key, beside stage_bytes_max (docs/reference/quotas.md). */
+struct gm_broker_quotas {
+    uint64_t jobs; /* running */
+    uint64_t requests_per_s; /* 0: any number */
+    /* On a broker with a price, a key gets the next two once for each deposit that it has, and once
+       if it has none; 0: credits make no difference. */
+    uint64_t deposit_nano;
+    uint64_t unfunded_jobs, unfunded_bytes;
+    uint64_t disk_bytes; /* for all blobs; 0: no limit */
+    uint64_t half_life_ms; /* of usage; not 0 */
+};
+
 struct gm_broker_config {
     enum gm_broker_access access;
     const struct gm_key *key; /* signs leases, receipts, verdicts; outlives the broker */
@@ -106,6 +118,7 @@ struct gm_broker_config {
     uint64_t stage_ms;         /* how long blobs for a submission wait for it */
     uint64_t stage_bytes_max;  /* per key */
     uint64_t stage_bytes_total_max;
+    struct gm_broker_quotas quotas;
     uint64_t job_kept_ms; /* how long an ended job's weights are kept; 0: for good */
     /* Of brokers that share one market: this one's desk, from 1, of so many; 0 of 0: it is alone.
      */

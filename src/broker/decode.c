@@ -165,6 +165,7 @@ static enum gm_status job_load(struct gm_broker *broker, const struct gm_entry_k
         return gm_error_set(r->err, GM_INVALID, "two jobs have one number");
     GM_TRY(status);
     GM_TRY(exact_read(r, 1, "owner", job->owner.bytes, GM_KEY_SIZE));
+    GM_TRY(gm_broker_buyer_get(broker, &job->owner, &job->buyer));
     GM_TRY(exact_read(r, 2, "recipe", job->recipe_root.bytes, GM_HASH_SIZE));
     GM_TRY(u64_read(r, 3, "state", GM_JOB_FAILED, &state));
     job->state = (enum gm_job_state)state;
@@ -181,6 +182,8 @@ static enum gm_status job_load(struct gm_broker *broker, const struct gm_entry_k
     GM_TRY(numbers_read(r, 13, "tally", counts, GM_BROKER_TALLY_COUNT, NULL));
     memcpy(&job->tally, counts, sizeof counts);
     GM_TRY(job_credits_read(job, r));
+    if (gm_cbor_map_try_key(r, 17))
+        GM_TRY(gm_cbor_read_u64(r, "priority", &job->priority));
     if (gm_cbor_map_try_key(r, 20))
         GM_TRY(numbers_take(r, "restore", &job->restore.step, GM_BROKER_RESTORE_LOSS_COUNT, NULL));
     if (gm_cbor_map_try_key(r, 21))
@@ -579,6 +582,7 @@ enum gm_status gm_broker_load(struct gm_broker *broker, const struct gm_entry *e
         [GM_ENTRY_DESK] = gm_broker_partition_load,
         [GM_ENTRY_PROVENANCE] = gm_broker_provenance_load,
         [GM_ENTRY_SEGMENT] = gm_broker_segment_block_load,
+        [GM_ENTRY_USAGE] = gm_broker_buyer_load,
         [GM_ENTRY_RESTORED] = gm_broker_restored_load,
         [GM_ENTRY_BAN_DUE] = gm_broker_ban_due_load,
     };

@@ -68,6 +68,9 @@ static enum gm_status object_put(struct flush *f, const struct gm_broker_mark *m
         gm_broker_worker_encode(worker, &f->value);
         return put(f, gm_broker_worker_key(&worker->key),
                    gm_broker_worker_broken(f->broker, worker));
+    case GM_ENTRY_USAGE:
+        gm_broker_buyer_encode(mark->object, &f->value);
+        return put(f, gm_broker_buyer_key(mark->object), NULL);
     case GM_ENTRY_STAGE:
         gm_broker_staged_encode(mark->object, &f->value);
         return put(f, gm_broker_staged_key(mark->object), NULL);
@@ -184,6 +187,10 @@ static enum gm_status all_put(struct flush *f)
     }
     TABLE_PUT(f, broker->leases, broker->lease_count);
     TABLE_PUT(f, broker->workers, broker->worker_count);
+    for (size_t i = 0; i < broker->buyers.count; i++) {
+        if (broker->buyers.at[i]->charged.unix_ms != 0)
+            GM_TRY(object_put(f, &broker->buyers.at[i]->mark));
+    }
     TABLE_PUT(f, broker->staged, broker->staged_count);
     TABLE_PUT(f, broker->accounts, broker->account_count);
     TABLE_PUT(f, broker->lots, broker->lot_count);

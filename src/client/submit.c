@@ -231,6 +231,7 @@ static enum gm_status recipe_submit(struct gm_market *market, const struct gm_co
     request.submit.price_max = budget->price_max;
     request.submit.redo_ppm = budget->redo_ppm;
     request.submit.payees = budget->payees;
+    request.submit.priority = budget->priority;
     GM_TRY(gm_order_send(market, order, &request, GM_MESSAGE_SUBMITTED, &reply, err));
     const struct gm_bytes warning = reply.message.submitted.warning;
     memcpy(sent->id, reply.message.submitted.job, GM_ID_BYTES);

@@ -12,6 +12,7 @@
 #include "message/features.h"
 #include "message/job.h"
 #include "message/member.h"
+#include "message/share.h"
 #include "message/worker.h"
 
 enum gm_message_type {

@@ -11,6 +11,7 @@
 #include "broker/schedule/fit.h"
 #include "broker/schedule/lease.h"
 #include "broker/schedule/requester.h"
+#include "broker/schedule/share.h"
 #include "broker/schedule/straggler.h"
 #include "broker/segment/choice.h"
 #include "broker/segment/replay.h"
@@ -104,6 +105,7 @@ static void job_tell(const struct gm_broker *broker, const struct gm_broker_job 
     if (job->state != GM_JOB_RUNNING || job->broken)
         return;
     segments_tell(job, out);
+    gm_broker_share_tell(broker, job, out);
     const bool repeats = gm_broker_job_repeats(job);
     if (repeats)
         say(out, "its newest state is at step %u of %u, and its recheck is at step %u",

@@ -4,6 +4,7 @@
 #include "broker/schedule/fit.h"
 #include "broker/schedule/job.h"
 #include "broker/schedule/lease.h"
+#include "broker/schedule/share.h"
 #include "broker/segment/choice.h"
 #include "broker/segment/plan.h"
 #include "broker/segment/settle.h"
@@ -94,12 +95,33 @@ static void parked_remove(struct gm_broker *broker, size_t at)
     broker->parked_count--;
 }
 
+/* 2 for a trusted worker, 1 for a key with verified work, 0 for one that anybody can make. */
+static int standing(const struct gm_broker *broker, const struct gm_broker_parked *request)
+{
+    const struct gm_broker_worker *worker = gm_broker_worker_find(broker, &request->key);
+    return request->house ? 2 : worker != NULL && worker->verified_flops > 0;
+}
+
+static enum gm_status crowded_reply(struct gm_broker *broker, uint64_t handle)
+{
+    return gm_broker_none_reply(broker, handle,
+                                RETRY_MS * (1 + broker->peer_count / broker->config.parked_max),
+                                "too many workers are waiting already");
+}
+
+/* Where all places are taken, the newest request of a lower standing gives way. */
 static enum gm_status park(struct gm_broker *broker, const struct gm_broker_parked *request)
 {
-    if (broker->parked_count >= broker->config.parked_max)
-        return gm_broker_none_reply(broker, request->handle,
-                                    RETRY_MS * (1 + broker->peer_count / broker->config.parked_max),
-                                    "too many workers are waiting already");
+    if (broker->parked_count >= broker->config.parked_max) {
+        const int own = standing(broker, request);
+        size_t end = own == 0 ? 0 : broker->parked_count;
+        while (end > 0 && standing(broker, &broker->parked[end - 1]) >= own)
+            end--;
+        if (end == 0)
+            return crowded_reply(broker, request->handle);
+        GM_TRY(crowded_reply(broker, broker->parked[end - 1].handle));
+        parked_remove(broker, end - 1);
+    }
     GM_TRY(GM_LIST_ROOM(broker->parked, broker->parked_count, broker->parked_capacity));
     broker->parked[broker->parked_count++] = *request;
     return GM_OK;
@@ -119,7 +141,7 @@ struct work {
     struct gm_broker_segment_offer segment;
 };
 
-/* What other jobs wait for goes first, and new work to the job that has been given the least. */
+/* What other jobs wait for goes first, and new work to the job whose turn it is. */
 static bool work_pick(const struct gm_broker *broker, const struct gm_broker_parked *request,
                       struct work *out)
 {
@@ -129,7 +151,7 @@ static bool work_pick(const struct gm_broker *broker, const struct gm_broker_par
     if (found && out->segment.job != NULL &&
         (task->role != GM_BROKER_RESULT || task->task->id.kind != GM_TASK_GRADIENT ||
          (out->segment.plan.purpose == GM_SEGMENT_TRAIN &&
-          task->job->work < out->segment.job->work)))
+          gm_broker_job_precedes(task->job, out->segment.job))))
         out->segment.job = NULL;
     return found || out->segment.job != NULL;
 }

@@ -9,6 +9,7 @@
 #include "broker/billing/terms.h"
 #include "broker/schedule/fit.h"
 #include "broker/schedule/job.h"
+#include "broker/schedule/share.h"
 #include "broker/schedule/straggler.h"
 #include "broker/schedule/uplink.h"
 #include "broker/segment/settle.h"
@@ -189,12 +190,6 @@ enum gm_status gm_broker_lease_begin(struct gm_broker *broker, const struct gm_b
     return GM_OK;
 }
 
-void gm_broker_work_add(struct gm_broker_job *job, uint64_t flops)
-{
-    job->work = job->work > UINT64_MAX - flops ? UINT64_MAX : job->work + flops;
-    job->dirty = true;
-}
-
 enum gm_status gm_broker_grant(struct gm_broker *broker, const struct gm_broker_offer *offer,
                                const struct gm_broker_parked *request)
 {
@@ -224,7 +219,7 @@ enum gm_status gm_broker_grant(struct gm_broker *broker, const struct gm_broker_
         task_take(gm_broker_task_find(job, id), lease);
     if (peer != NULL)
         gm_broker_model_note(peer, job, id.kind);
-    gm_broker_work_add(job, gm_graph_flops(&job->recipe, &job->programs, lease->task));
+    gm_broker_share_charge(broker, job, gm_graph_flops(&job->recipe, &job->programs, lease->task));
     return gm_broker_lease_reply(broker, lease, request->handle);
 }
 

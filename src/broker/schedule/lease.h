@@ -29,8 +29,6 @@ bool gm_broker_made_state(const struct gm_broker_job *job, const struct gm_key_p
 enum gm_status gm_broker_lease_begin(struct gm_broker *broker, const struct gm_broker_job *job,
                                      const struct gm_broker_parked *request,
                                      struct gm_broker_lease **out) GM_MUST_USE;
-/* Counts what the job was given, for fairness. */
-void gm_broker_work_add(struct gm_broker_job *job, uint64_t flops);
 /* Leases the task and replies with the lease. */
 enum gm_status gm_broker_grant(struct gm_broker *broker, const struct gm_broker_offer *offer,
                                const struct gm_broker_parked *request) GM_MUST_USE;

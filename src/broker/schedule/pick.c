@@ -4,6 +4,7 @@
 #include "broker/schedule/fit.h"
 #include "broker/schedule/job.h"
 #include "broker/schedule/lease.h"
+#include "broker/schedule/share.h"
 #include "broker/schedule/sites.h"
 #include "broker/schedule/straggler.h"
 #include "broker/segment/choice.h"
@@ -302,16 +303,12 @@ static bool owed_pick(const struct gm_broker *broker, const struct gm_broker_par
     return false;
 }
 
-/* Jobs take turns by the work that was given out. One whose model the worker would have to fetch
-   first stands back for some tasks. */
-static uint64_t turn_of(const struct gm_broker_job *job, const struct gm_broker_peer *peer,
-                        enum urgency urgency)
+/* A job whose model the worker would have to fetch first stands back for some tasks. */
+static struct gm_broker_claim claim_of(const struct gm_broker_job *job, const struct gm_broker_peer *peer, enum urgency urgency)
 {
     const uint64_t flops = job->flops[GM_TASK_GRADIENT];
     const bool fetched = urgency == CHAIN || gm_broker_has_model(peer, job);
-    if (fetched || flops > (UINT64_MAX - job->work) / FETCH_TASKS)
-        return job->work;
-    return job->work + FETCH_TASKS * flops;
+    return (struct gm_broker_claim){job, fetched || flops > UINT64_MAX / FETCH_TASKS ? 0 : FETCH_TASKS * flops};
 }
 
 bool gm_broker_pick(const struct gm_broker *broker, const struct gm_broker_parked *request,
@@ -330,20 +327,20 @@ bool gm_broker_pick(const struct gm_broker *broker, const struct gm_broker_parke
                 return true;
             continue;
         }
-        uint64_t best = UINT64_MAX;
+        struct gm_broker_claim best = {NULL, 0};
         out->role = role_of((enum urgency)urgency);
         for (size_t i = 0; i < broker->index.active_count; i++) {
             struct gm_broker_job *job = broker->index.active[i];
             if (job->state != GM_JOB_RUNNING || job->broken)
                 continue;
-            const uint64_t turn = turn_of(job, peer, (enum urgency)urgency);
-            if (out->job != NULL && turn >= best)
+            const struct gm_broker_claim claim = claim_of(job, peer, (enum urgency)urgency);
+            if (best.job != NULL && !gm_broker_claim_precedes(claim, best))
                 continue;
             struct gm_broker_task *task = job_pick(broker, job, (enum urgency)urgency, request);
             if (task != NULL) {
                 out->job = job;
                 out->task = task;
-                best = turn;
+                best = claim;
             }
         }
         if (out->job != NULL)

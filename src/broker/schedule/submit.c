@@ -12,7 +12,9 @@
 #include "broker/schedule/job_end.h"
 #include "broker/schedule/loss_curve.h"
 #include "broker/schedule/missing.h"
+#include "broker/schedule/quota.h"
 #include "broker/schedule/requester.h"
+#include "broker/schedule/share.h"
 #include "broker/segment/choice.h"
 #include "broker/state/provenance.h"
 #include "broker/state/reply.h"
@@ -21,55 +23,6 @@
 #include "broker/verify/unanswered.h"
 #include "job/move.h"
 #include "trust/blake3.h"
-
-/* ---- blobs that wait for a submission ---- */
-
-enum gm_status gm_broker_stage(struct gm_broker *broker)
-{
-    const struct gm_broker_event *event = broker->event;
-    uint64_t own = 0;
-    uint64_t all = 0;
-    struct gm_broker_staged *staged = gm_broker_staged_find(broker, &event->peer, &event->root);
-    for (size_t i = 0; i < broker->staged_count; i++) {
-        const struct gm_broker_staged *other = broker->staged[i];
-        if (other == staged)
-            continue;
-        all += other->size_bytes;
-        if (gm_key_public_equal(&other->key, &event->peer))
-            own += other->size_bytes;
-    }
-    const struct gm_broker_config *config = &broker->config;
-    if (own > config->stage_bytes_max || event->size_bytes > config->stage_bytes_max - own)
-        return gm_broker_out_error(broker->out, event->handle, GM_NO_SPACE, 0,
-                                   "blobs for submissions of one key may take %llu bytes",
-                                   (unsigned long long)config->stage_bytes_max);
-    if (all > config->stage_bytes_total_max ||
-        event->size_bytes > config->stage_bytes_total_max - all)
-        return gm_broker_out_error(broker->out, event->handle, GM_NO_SPACE, 60000,
-                                   "the storage for submissions is full for now");
-    if (staged == NULL)
-        GM_TRY(gm_broker_staged_add(broker, &event->peer, &event->root, &staged));
-    if (staged->size_bytes != event->size_bytes || (event->held && !staged->held)) {
-        staged->held = event->held;
-        staged->size_bytes = event->size_bytes;
-        gm_broker_mark_set(&staged->mark);
-    }
-    staged->since_mono_ms = event->now.mono_ms;
-    return gm_broker_ok(broker);
-}
-
-enum gm_status gm_broker_stages_tick(struct gm_broker *broker)
-{
-    for (size_t i = broker->staged_count; i-- > 0;) {
-        uint64_t since = broker->staged[i]->since_mono_ms;
-        uint64_t now = broker->event->now.mono_ms;
-        if (now > since && now - since > broker->config.stage_ms)
-            GM_TRY(gm_broker_staged_remove(broker, i));
-    }
-    return GM_OK;
-}
-
-/* ---- jobs ---- */
 
 /* A function of who submits and the request's id: repeated, it names the same job. */
 static struct gm_broker_id job_id(const struct gm_key_public *key,
@@ -91,19 +44,6 @@ static enum gm_status submitted_reply(struct gm_broker *broker, struct gm_broker
         gm_broker_choice_warns(broker, job, warning))
         GM_TRY(gm_broker_out_copy(broker->out, gm_message_text(warning), &reply.submitted.warning));
     return gm_broker_out_reply(broker->out, broker->event->handle, &reply);
-}
-
-/* A new job has done as much as the one that has done least: it neither overtakes for its past nor
-   waits for the past of others. */
-static uint64_t work_begin(const struct gm_broker *broker)
-{
-    uint64_t least = UINT64_MAX;
-    for (size_t i = 0; i < broker->index.active_count; i++) {
-        const struct gm_broker_job *job = broker->index.active[i];
-        if (job->state == GM_JOB_RUNNING && job->work < least)
-            least = job->work;
-    }
-    return least == UINT64_MAX ? 0 : least;
 }
 
 static bool state_is_there(const struct gm_broker *broker, const struct gm_broker_kept *kept)
@@ -228,7 +168,6 @@ static enum gm_status job_admit(struct gm_broker *broker, const struct gm_broker
 {
     struct gm_error err = {.text = ""};
     struct gm_broker_job *job;
-    uint64_t work = work_begin(broker);
     size_t count = broker->job_count;
     uint64_t number = count == 0 ? 1 : broker->jobs[count - 1]->number + 1;
     GM_TRY(gm_broker_job_add(broker, number, *id, &job));
@@ -236,7 +175,8 @@ static enum gm_status job_admit(struct gm_broker *broker, const struct gm_broker
     job->recipe_root = move->recipe;
     job->state = GM_JOB_RUNNING;
     job->loss_first = job->loss_last = job->loss_validation = UINT32_MAX;
-    job->work = work;
+    GM_TRY(gm_broker_buyer_get(broker, &job->owner, &job->buyer));
+    gm_broker_priority_set(broker, job, submit->priority);
     job->budget = budget_begin(broker, submit);
     if (submit->payees.size_bytes != 0)
         GM_TRY(gm_broker_text_set(&job->payees, submit->payees));
@@ -249,6 +189,7 @@ static enum gm_status job_admit(struct gm_broker *broker, const struct gm_broker
                                   gm_text_s(job->recipe.step_count), job->recipe.shard_count,
                                   gm_text_s(job->recipe.shard_count)));
         GM_TRY(gm_broker_budget_add(broker, job, submit->budget_nano));
+        job->buyer->given_nano += submit->budget_nano;
         GM_TRY(job_start(broker, job, move));
         GM_TRY(gm_broker_job_record(broker, job));
         GM_TRY(gm_broker_request_record(broker));
@@ -340,10 +281,6 @@ enum gm_status gm_broker_submit(struct gm_broker *broker, const struct gm_msg_su
     if (gm_broker_recheck_knows(broker, &move))
         return gm_broker_recheck_refuse(broker);
     bool brought;
-    if (gm_broker_jobs_running(broker) >= broker->config.jobs_max)
-        return gm_broker_out_error(broker->out, handle, GM_BUSY, 60000,
-                                   "this broker's limit of running jobs is reached: %u",
-                                   broker->config.jobs_max);
     GM_TRY(recipe_look(broker, &move.recipe, &brought));
     if (!brought)
         return gm_broker_out_error(broker->out, handle, GM_NOT_FOUND, 0,
@@ -353,6 +290,11 @@ enum gm_status gm_broker_submit(struct gm_broker *broker, const struct gm_msg_su
         gm_broker_balance(broker, gm_broker_account_free(broker, &broker->event->peer));
     if (there < submit->budget_nano)
         return gm_broker_credits_lack(broker, &broker->event->peer, there, submit->budget_nano);
+    struct gm_broker_buyer *buyer;
+    struct gm_broker_excess excess;
+    GM_TRY(gm_broker_buyer_get(broker, &broker->event->peer, &buyer));
+    if (gm_broker_jobs_exceed(broker, buyer, &excess))
+        return gm_broker_excess_reply(broker, &excess);
     return job_admit(broker, &id, &move, submit);
 }
 
@@ -365,8 +307,18 @@ enum gm_status gm_broker_cancel(struct gm_broker *broker, const struct gm_msg_ca
     if (job->state == GM_JOB_RUNNING) {
         GM_TRY(gm_broker_job_cancel(broker, job));
         GM_TRY(gm_broker_job_record(broker, job));
+        gm_broker_stages_release(broker);
+        /* The budget is back in the account, and must not count twice. */
+        GM_TRY(gm_broker_buyers_survey(broker, broker->event->now.unix_ms));
     }
     return gm_broker_ok(broker);
+}
+
+enum gm_status gm_broker_job_forget(struct gm_broker *broker, struct gm_broker_job *job)
+{
+    GM_TRY(gm_broker_unanswered_drop(broker, &job->id, NULL));
+    GM_TRY(gm_broker_job_record_drop(broker, &job->id));
+    return gm_broker_job_remove(broker, job);
 }
 
 enum gm_status gm_broker_jobs_tick(struct gm_broker *broker)
@@ -384,9 +336,7 @@ enum gm_status gm_broker_jobs_tick(struct gm_broker *broker)
                                   "job %s ended %s ago: its weights are removed",
                                   job->loaded ? job->recipe.name : "?",
                                   gm_text_from_seconds(after, (double)kept_ms / 1000)));
-        GM_TRY(gm_broker_unanswered_drop(broker, &job->id, NULL));
-        GM_TRY(gm_broker_job_record_drop(broker, &job->id));
-        GM_TRY(gm_broker_job_remove(broker, job));
+        GM_TRY(gm_broker_job_forget(broker, job));
     }
     return GM_OK;
 }

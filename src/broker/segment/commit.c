@@ -277,6 +277,7 @@ static void arrival_note(struct gm_broker *broker, struct gm_broker_job *job,
         return;
     query->state = GM_BROKER_QUERY_ARRIVED;
     segment->sent_bytes += query->size_bytes;
+broker->uploads.evidence_bytes += query->size_bytes;
     *mean = *mean == 0 ? query->size_bytes : *mean - *mean / 8 + query->size_bytes / 8;
     broker->checks_wanted = true;
     if (segment->plan.purpose == GM_SEGMENT_DISPUTE && segment->finish)

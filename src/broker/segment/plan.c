@@ -5,6 +5,7 @@
 #include "broker/schedule/job.h"
 #include "broker/schedule/lease.h"
 #include "broker/schedule/loss_curve.h"
+#include "broker/schedule/share.h"
 #include "broker/schedule/uplink.h"
 #include "broker/segment/choice.h"
 #include "broker/segment/replay.h"
@@ -461,7 +462,7 @@ struct gm_broker_segment_offer gm_broker_segment_pick(const struct gm_broker *br
          purpose--) {
         for (size_t i = 0; i < broker->index.active_count; i++) {
             struct gm_broker_job *job = broker->index.active[i];
-            if ((best.job == NULL || job->work < best.job->work) &&
+            if ((best.job == NULL || gm_broker_job_precedes(job, best.job)) &&
                 job_offer(broker, job, request, (enum gm_segment_purpose)purpose, &next))
                 best = next;
         }
@@ -537,7 +538,7 @@ enum gm_status gm_broker_segment_grant(struct gm_broker *broker,
     gm_broker_segment_extend(broker, job, segment);
     gm_broker_segment_touch(job, segment);
     gm_broker_model_note(gm_broker_peer_find(broker, &request->key), job, GM_TASK_GRADIENT);
-    gm_broker_work_add(job, gm_broker_segment_flops(job, segment));
+    gm_broker_share_charge(broker, job, gm_broker_segment_flops(job, segment));
     const struct gm_broker_work work = {
         .name = &job->recipe_root, .profile = job->recipe.profile, .steps = plan->count};
     GM_TRY(gm_broker_sign_lease(broker, &work, lease, 0));

@@ -10,6 +10,7 @@
 #include "broker/schedule/job_end.h"
 #include "broker/schedule/lease.h"
 #include "broker/schedule/loss_curve.h"
+#include "broker/schedule/share.h"
 #include "broker/segment/choice.h"
 #include "broker/segment/plan.h"
 #include "broker/segment/replay.h"
@@ -31,7 +32,7 @@ void gm_broker_segment_unplan(struct gm_broker_job *job, const struct gm_broker_
     const uint64_t unused = gm_broker_segment_flops(job, segment) -
                             gm_segment_flops(&job->recipe, job->segments.cost, segment->plan.first,
                                              gm_broker_segment_done(segment));
-    job->work -= unused < job->work ? unused : job->work;
+    gm_broker_share_refund(job, unused);
 }
 
 /* A dispute ends with either of the two runs that it is about. */

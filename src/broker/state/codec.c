@@ -256,7 +256,7 @@ void gm_broker_job_encode(const struct gm_broker_job *job, struct gm_buf *out)
     const bool segments = any_nonzero(&job->segments.chosen, GM_BROKER_SEGMENTING_NUMBERS);
     const bool zeros = segments && job->segments.zeros_step != 0;
     gm_cbor_put_map(out, (size_t)(14 + 2 * segments + job->budget.priced + payees + restored +
-                                  recheck + liar + (job->lost[1] != 0) + zeros));
+                                  recheck + liar + (job->lost[1] != 0) + zeros + (job->priority != 0)));
     put_u64(out, 0, job->number);
     put_bytes(out, 1, job->owner.bytes, GM_KEY_SIZE);
     put_bytes(out, 2, job->recipe_root.bytes, GM_HASH_SIZE);
@@ -275,6 +275,8 @@ void gm_broker_job_encode(const struct gm_broker_job *job, struct gm_buf *out)
         put_numbers(out, 14, &job->budget.price_max, GM_BROKER_BUDGET_COUNT);
     if (payees)
         put_token(out, 15, &job->payees);
+    if (job->priority != 0)
+        put_u64(out, 17, job->priority);
     if (restored)
         put_numbers(out, 20, &job->restore.step, GM_BROKER_RESTORE_LOSS_COUNT);
     if (recheck)

@@ -138,7 +138,10 @@ struct gm_broker_job {
     uint32_t step; /* the running one; during a recheck, earlier than the newest state */
     uint32_t loss_first, loss_last, loss_validation; /* bits of an f32 */
     uint64_t reissued, rejected, rewinds;
-    uint64_t work; /* flops handed out, for fairness */
+    uint64_t work; /* flops leased: its owner's jobs of one priority take turns by it */
+    uint64_t priority;
+    struct gm_broker_buyer *buyer; /* its owner */
+    bool released; /* it was cancelled, and its staged blobs are spare; not stored */
     struct gm_broker_tally tally;
     struct gm_broker_budget budget;
     struct gm_broker_restore_loss restore;

@@ -9,6 +9,7 @@
 #include "broker/broker.h"
 #include "broker/state/accounts.h"
 #include "broker/state/alarms.h"
+#include "broker/state/buyers.h"
 #include "broker/state/job_index.h"
 #include "broker/state/jobs.h"
 #include "broker/state/leases.h"
@@ -25,6 +26,7 @@ struct gm_broker {
     struct gm_broker_job **jobs; /* by number */
     size_t job_count, job_capacity;
     struct gm_broker_job_index index;
+    struct gm_broker_buyers buyers;
     struct gm_broker_lease **leases; /* sorted by id */
     struct gm_broker_lease **by_key; /* the same, sorted by key, id */
     size_t lease_count, lease_capacity, by_key_capacity;

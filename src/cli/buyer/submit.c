@@ -81,6 +81,7 @@ static enum gm_status submit_open(const struct gm_args *args, struct gm_market *
     GM_TRY(gm_budget_price(args, 0, &budget.price_max, err));
     GM_TRY(gm_budget_redo(args, GM_REDO_PPM, &budget.redo_ppm, err));
     GM_TRY(payees_read(args, payees, &budget.payees, err));
+    GM_TRY(gm_args_u64(args, "--priority", 0, GM_PRIORITY_MAX, &budget.priority, err));
     if (!json)
         gm_market_progress_begin(&progress, market, "sending");
     enum gm_status status = state != NULL ? gm_market_give(market, state, &budget, &sent, err)
@@ -125,6 +126,7 @@ static const struct gm_option submit_options[] = {
      "a worker that may be paid for work under fast/1, which cannot be verified; may be given "
      "several times",
      NULL},
+    {"--priority", "N", "from 0 to 1000: among your own jobs, the highest goes first", "0"},
     GM_SET_OPTION,
     GM_ID_OPTION,
     {"--wait", NULL, "show its progress until it ends", NULL},

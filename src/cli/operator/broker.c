@@ -10,6 +10,7 @@
 #include "broker/server/store/store.h"
 #include "cli/http_options.h"
 #include "cli/operator/broker_backup.h"
+#include "cli/operator/quota_options.h"
 #include "cli/operator/segment_options.h"
 #include "cli/stop.h"
 #include "cli/verb.h"
@@ -157,6 +158,7 @@ static enum gm_status rules_make(struct broker *broker, struct gm_broker_config 
     GM_TRY(gm_args_duration(broker->args, "--keep-jobs", &rules->job_kept_ms, err));
     GM_TRY(gm_segment_options_read(broker->args, &rules->segments, &rules->segment_ms, err));
     GM_TRY(prices_read(broker, rules, err));
+    GM_TRY(gm_quota_options_read(broker->args, rules, err));
     if (rules->heartbeat_ms < 100)
         return gm_error_set(err, GM_USAGE, "--heartbeat: at least 100ms");
     rules->key = &broker->key;
@@ -324,6 +326,7 @@ static const struct gm_option broker_options[] = {
      "be given several times",
      NULL},
     {"--disk", "SIZE", "the disk quota for blobs; 0: no limit", "0"},
+    GM_QUOTA_OPTIONS,
     {"--keep-checkpoints", "N", "the newest checkpoints kept per running job", "2"},
     {"--recheck-checkpoints", "N",
      "the most checkpoints kept per job for rechecks after a ban, also when it has ended", "20"},

@@ -1,0 +1,300 @@
+#include "broker/schedule/quota.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "base/mem.h"
+#include "base/money.h"
+#include "base/text.h"
+#include "broker/billing/ledger.h"
+#include "broker/billing/terms.h"
+#include "broker/schedule/share.h"
+#include "broker/state/members.h"
+#include "broker/state/table.h"
+
+enum {
+    POOL_JOBS_PART = 8,   /* of the broker's places, for all unfunded keys together */
+    POOL_BYTES_PART = 4,  /* of its staging space, and of its disk */
+    POOL_BLOBS = 1 << 16, /* since a blob of a few bytes costs memory, too */
+    UNFUNDED_RATE_PART = 10,
+    BURST_US = 10000000, /* a full bucket holds the requests of this time */
+    FULL_RETRY_MS = 60000,
+};
+
+static uint64_t least(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
+/* ---- the limits ---- */
+
+static uint64_t pool_jobs(const struct gm_broker_config *config)
+{
+    return (config->jobs_max + (uint64_t)POOL_JOBS_PART - 1) / POOL_JOBS_PART;
+}
+
+static uint64_t pool_bytes(const struct gm_broker_config *config)
+{
+    const uint64_t disk_bytes = config->quotas.disk_bytes;
+    return least(config->stage_bytes_total_max, disk_bytes == 0 ? UINT64_MAX : disk_bytes) /
+           POOL_BYTES_PART;
+}
+
+/* How many times the key has the deposit; UINT64_MAX where none is asked of it. */
+static uint64_t deposits(const struct gm_broker *broker, const struct gm_broker_buyer *buyer)
+{
+    const uint64_t deposit_nano = broker->config.quotas.deposit_nano;
+    if (gm_broker_price(broker) == 0 || deposit_nano == 0 ||
+        gm_broker_is_house(broker, &buyer->key) ||
+        gm_key_public_equal(&buyer->key, &broker->config.key->public_key))
+        return UINT64_MAX;
+    return (gm_broker_balance(broker, gm_broker_account_free(broker, &buyer->key)) +
+            buyer->given_nano) /
+           deposit_nano;
+}
+
+static uint64_t scaled(uint64_t each, uint64_t times, uint64_t most)
+{
+    if (times == 0)
+        return least(each, most);
+    return each == 0 || times > most / each ? most : each * times;
+}
+
+struct gm_broker_quota gm_broker_quota(const struct gm_broker *broker,
+                                       const struct gm_broker_buyer *buyer)
+{
+    const struct gm_broker_config *config = &broker->config;
+    const struct gm_broker_quotas *rules = &config->quotas;
+    const struct gm_broker_member *member = gm_broker_member_find(broker, &buyer->key);
+    const uint64_t times = deposits(broker, buyer);
+    struct gm_broker_quota quota = {
+        .jobs = scaled(rules->unfunded_jobs, times, rules->jobs),
+        .bytes = scaled(least(rules->unfunded_bytes, pool_bytes(config)), times,
+                        config->stage_bytes_max),
+        .requests_per_s =
+            times > 0 ? rules->requests_per_s
+                      : (rules->requests_per_s + UNFUNDED_RATE_PART - 1) / UNFUNDED_RATE_PART,
+        .unfunded = times == 0};
+    if (member == NULL)
+        return quota;
+    quota.jobs = member->jobs_max != 0 ? member->jobs_max : quota.jobs;
+    quota.bytes = member->stage_bytes_max != 0 ? member->stage_bytes_max : quota.bytes;
+    quota.requests_per_s =
+        member->requests_per_s != 0 ? member->requests_per_s : quota.requests_per_s;
+    quota.unfunded = quota.unfunded && member->jobs_max == 0 && member->stage_bytes_max == 0;
+    return quota;
+}
+
+/* ---- what keys hold ---- */
+
+enum gm_status gm_broker_buyers_survey(struct gm_broker *broker, uint64_t unix_ms)
+{
+    struct gm_broker_buyer *buyer = NULL;
+    for (size_t i = 0; i < broker->buyers.count; i++) {
+        buyer = broker->buyers.at[i];
+        buyer->competes = buyer->has_jobs = false;
+        buyer->job_count = buyer->given_nano = buyer->staged_count = buyer->staged_bytes = 0;
+    }
+    for (size_t i = 0; i < broker->job_count; i++) {
+        const struct gm_broker_job *job = broker->jobs[i];
+        job->buyer->has_jobs = true;
+        if (job->state != GM_JOB_RUNNING)
+            continue;
+        job->buyer->job_count++;
+        job->buyer->given_nano += job->budget.given_nano;
+        job->buyer->competes |= !job->broken && job->budget.stopped_unix_ms == 0;
+    }
+    for (size_t i = 0; i < broker->staged_count; i++) {
+        const struct gm_broker_staged *staged = broker->staged[i];
+        if (buyer == NULL || !gm_key_public_equal(&buyer->key, &staged->key))
+            GM_TRY(gm_broker_buyer_get(broker, &staged->key, &buyer));
+        buyer->staged_count++;
+        buyer->staged_bytes += staged->size_bytes;
+    }
+    for (size_t i = 0; i < broker->buyers.count; i++)
+        broker->buyers.at[i]->unfunded = gm_broker_quota(broker, broker->buyers.at[i]).unfunded;
+    gm_broker_shares_survey(broker, unix_ms);
+    return GM_OK;
+}
+
+enum gm_status gm_broker_buyers_tick(struct gm_broker *broker)
+{
+    struct gm_broker_buyers *all = &broker->buyers;
+    enum gm_status status = gm_broker_buyers_survey(broker, broker->event->now.unix_ms);
+    size_t kept = 0;
+    for (size_t i = 0; i < all->count; i++) {
+        struct gm_broker_buyer *buyer = all->at[i];
+        if (status != GM_OK || buyer->has_jobs || buyer->staged_count > 0 ||
+            buyer->refilled_mono_us > broker->event->now.mono_ms * 1000 ||
+            !gm_broker_usage_spent(broker, buyer)) {
+            all->at[kept++] = buyer;
+            continue;
+        }
+        if (buyer->charged.unix_ms != 0)
+            status = gm_broker_out_drop(broker->out, gm_broker_buyer_key(buyer));
+        gm_broker_mark_clear(&buyer->mark);
+        gm_mem_free(buyer);
+    }
+    all->count = kept;
+    return status;
+}
+
+/* ---- refusals ---- */
+
+static bool exceed(struct gm_broker_excess *out, enum gm_status status, uint64_t retry_ms,
+                   const char *format, ...) GM_PRINTF(4, 5);
+static bool exceed(struct gm_broker_excess *out, enum gm_status status, uint64_t retry_ms,
+                   const char *format, ...)
+{
+    va_list arguments;
+    out->status = status;
+    out->retry_ms = retry_ms;
+    va_start(arguments, format);
+    (void)vsnprintf(out->text, sizeof out->text, format, arguments);
+    va_end(arguments);
+    return true;
+}
+
+static bool key_exceeds(const struct gm_broker *broker, enum gm_status status, const char *limit,
+                        bool grows, struct gm_broker_excess *out)
+{
+    const struct gm_broker_config *config = &broker->config;
+    if (!grows || gm_broker_price(broker) == 0)
+        return exceed(out, status, 0,
+                      "this key's quota is %s: cancel a job, wait for one to end, or ask the "
+                      "operator for a larger quota",
+                      limit);
+    return exceed(out, status, 0,
+                  "this key's quota is %s, and grows with every %s in its account and budgets: "
+                  "cancel a job, or get credits (gradmill terms says how)",
+                  limit, GM_MONEY(config->quotas.deposit_nano, config->currency));
+}
+
+static bool pool_exceeds(const struct gm_broker *broker, enum gm_status status, const char *limit,
+                         struct gm_broker_excess *out)
+{
+    return exceed(out, status, 0,
+                  "keys with less than %s share %s, and there is no room left: get credits first "
+                  "(gradmill terms says how), or try again later",
+                  GM_MONEY(broker->config.quotas.deposit_nano, broker->config.currency), limit);
+}
+
+bool gm_broker_jobs_exceed(const struct gm_broker *broker, const struct gm_broker_buyer *buyer,
+                           struct gm_broker_excess *out)
+{
+    const struct gm_broker_config *config = &broker->config;
+    const struct gm_broker_quota quota = gm_broker_quota(broker, buyer);
+    uint64_t own = 0, pooled = 0, all = 0;
+    char limit[64];
+    for (size_t i = 0; i < broker->index.active_count; i++) {
+        const struct gm_broker_job *job = broker->index.active[i];
+        if (job->state != GM_JOB_RUNNING)
+            continue;
+        all++;
+        own += job->buyer == buyer;
+        pooled += job->buyer->unfunded;
+    }
+    const uint64_t most = own >= quota.jobs ? quota.jobs : pool_jobs(config);
+    (void)snprintf(limit, sizeof limit, "%llu running job%s", (unsigned long long)most,
+                   gm_text_s(most));
+    if (own >= quota.jobs)
+        return key_exceeds(broker, GM_REFUSED, limit, quota.jobs < config->quotas.jobs, out);
+    if (quota.unfunded && pooled >= most)
+        return pool_exceeds(broker, GM_REFUSED, limit, out);
+    return all >= config->jobs_max &&
+           exceed(out, GM_BUSY, FULL_RETRY_MS,
+                  "this broker's limit of running jobs is reached: %u; try again when one has "
+                  "ended, or ask the operator to raise --max-jobs",
+                  config->jobs_max);
+}
+
+static bool overflows(uint64_t used, uint64_t more, uint64_t most)
+{
+    return used > most || more > most - used;
+}
+
+bool gm_broker_bytes_exceed(const struct gm_broker *broker, const struct gm_broker_buyer *buyer,
+                            uint64_t size_bytes, struct gm_broker_excess *out)
+{
+    const struct gm_broker_config *config = &broker->config;
+    const struct gm_broker_quota quota = gm_broker_quota(broker, buyer);
+    uint64_t pooled_bytes = 0, pooled_count = 0, all_bytes = 0;
+    char size[GM_TEXT_SIZE_CHARS], limit[128];
+    for (size_t i = 0; i < broker->buyers.count; i++) {
+        const struct gm_broker_buyer *other = broker->buyers.at[i];
+        const bool pooled = other == buyer || other->unfunded;
+        all_bytes += other->staged_bytes;
+        pooled_bytes += pooled ? other->staged_bytes : 0;
+        pooled_count += pooled ? other->staged_count : 0;
+    }
+    const bool own = overflows(buyer->staged_bytes, size_bytes, quota.bytes);
+    (void)snprintf(limit, sizeof limit, "%s for the last hour's uploads and for jobs that wait",
+                   gm_text_from_size(size, own ? quota.bytes : pool_bytes(config)));
+    if (own)
+        return key_exceeds(broker, GM_NO_SPACE, limit, quota.bytes < config->stage_bytes_max, out);
+    if (quota.unfunded &&
+        (overflows(pooled_bytes, size_bytes, pool_bytes(config)) || pooled_count >= POOL_BLOBS))
+        return pool_exceeds(broker, GM_NO_SPACE, limit, out);
+    return overflows(all_bytes, size_bytes, config->stage_bytes_total_max) &&
+           exceed(out, GM_NO_SPACE, FULL_RETRY_MS,
+                  "the broker's %s for submissions are in use: try again later, or ask the "
+                  "operator to raise --max-staged",
+                  gm_text_from_size(size, config->stage_bytes_total_max));
+}
+
+enum gm_status gm_broker_excess_reply(struct gm_broker *broker,
+                                      const struct gm_broker_excess *excess)
+{
+    return gm_broker_out_error(broker->out, broker->event->handle, excess->status, excess->retry_ms,
+                               "%s", excess->text);
+}
+
+/* ---- requests ---- */
+
+/* A delay could cost a worker its lease, and small tasks take many requests a second. */
+static bool is_at_work(const struct gm_broker *broker)
+{
+    switch (broker->event->message->type) {
+    case GM_MESSAGE_HELLO:
+    case GM_MESSAGE_LEASE_ASK:
+    case GM_MESSAGE_HEARTBEAT:
+    case GM_MESSAGE_ATTEST:
+    case GM_MESSAGE_RECALL:
+    case GM_MESSAGE_ANSWER:
+    case GM_MESSAGE_COMMIT:
+    case GM_MESSAGE_EVIDENCE:
+    case GM_MESSAGE_EARLY:
+    case GM_MESSAGE_UPLOADED:
+    case GM_MESSAGE_VERDICT_ASK:
+    case GM_MESSAGE_RELEASE:
+        return gm_broker_leases_of(broker, &broker->event->peer).count > 0;
+    default:
+        return false;
+    }
+}
+
+enum gm_status gm_broker_throttle(struct gm_broker *broker, bool *refused)
+{
+    const struct gm_broker_event *event = broker->event;
+    struct gm_broker_buyer *buyer;
+    *refused = false;
+    if (is_at_work(broker) || gm_broker_is_house(broker, &event->peer) ||
+        gm_key_public_equal(&event->peer, &broker->config.key->public_key))
+        return GM_OK;
+    GM_TRY(gm_broker_buyer_get(broker, &event->peer, &buyer));
+    const uint64_t rate = gm_broker_quota(broker, buyer).requests_per_s;
+    if (rate == 0)
+        return GM_OK;
+    const uint64_t now_us = event->now.mono_ms * 1000;
+    const uint64_t refilled_us =
+        (buyer->refilled_mono_us > now_us ? buyer->refilled_mono_us : now_us) + 1000000 / rate;
+    *refused = refilled_us > now_us + BURST_US;
+    if (*refused)
+        return gm_broker_out_error(
+            broker->out, event->handle, GM_BUSY, (refilled_us - now_us - BURST_US + 999) / 1000,
+            "this key's quota is %llu request%s a second: ask less often, or ask the operator for "
+            "a larger quota",
+            (unsigned long long)rate, gm_text_s(rate));
+    buyer->refilled_mono_us = refilled_us;
+    return GM_OK;
+}

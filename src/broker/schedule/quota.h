@@ -1,0 +1,40 @@
+/* Quotas: how many jobs, bytes and requests a key may have. On a broker with a price they grow with
+   the key's credits, and all keys without credits share one pool. docs/reference/quotas.md states
+   the rules. */
+#ifndef GM_BROKER_SCHEDULE_QUOTA_H
+#define GM_BROKER_SCHEDULE_QUOTA_H
+
+#include "broker/state/state.h"
+
+struct gm_broker_quota {
+    uint64_t jobs, bytes;
+    uint64_t requests_per_s; /* 0: any number */
+    bool unfunded;
+};
+struct gm_broker_quota gm_broker_quota(const struct gm_broker *broker,
+                                       const struct gm_broker_buyer *buyer);
+
+/* Counts what each key holds, and brings the shares up to date: after loading, and with each tick.
+ */
+enum gm_status gm_broker_buyers_survey(struct gm_broker *broker, uint64_t unix_ms) GM_MUST_USE;
+/* The same, and forgets keys that hold nothing. */
+enum gm_status gm_broker_buyers_tick(struct gm_broker *broker) GM_MUST_USE;
+
+/* Why the buyer may not have another job, or stage another blob. False: it may. */
+struct gm_broker_excess {
+    enum gm_status status;
+    uint64_t retry_ms;
+    char text[GM_WIRE_TEXT_MAX];
+};
+bool gm_broker_jobs_exceed(const struct gm_broker *broker, const struct gm_broker_buyer *buyer,
+                           struct gm_broker_excess *out);
+bool gm_broker_bytes_exceed(const struct gm_broker *broker, const struct gm_broker_buyer *buyer,
+                            uint64_t size_bytes, struct gm_broker_excess *out);
+enum gm_status gm_broker_excess_reply(struct gm_broker *broker,
+                                      const struct gm_broker_excess *excess) GM_MUST_USE;
+
+/* Takes a token from the bucket of the event's key. *refused: there was none, and the request has
+   been answered. It changes nothing that is stored, so it also serves gm_broker_look. */
+enum gm_status gm_broker_throttle(struct gm_broker *broker, bool *refused) GM_MUST_USE;
+
+#endif

@@ -1,0 +1,166 @@
+/* Blobs that were uploaded for a submission. They count against their key's quota for an hour, and
+   beyond that for as long as a job holds them that does not get on. Those of a cancelled job are
+   spare: they save a corrected submission the upload, but go as soon as anybody needs the room. */
+#include "broker/billing/terms.h"
+#include "broker/schedule/job.h"
+#include "broker/schedule/quota.h"
+#include "broker/schedule/requester.h"
+#include "broker/state/reply.h"
+#include "broker/state/table.h"
+
+enum { UNPAID_KEPT = 256 }; /* cancelled jobs that have cost nothing */
+
+/* It has computed nothing, but keeps the weights that came with it. */
+static bool ended_unpaid(const struct gm_broker *broker, const struct gm_broker_job *job)
+{
+    return job->state == GM_JOB_CANCELLED && job->budget.priced && gm_broker_price(broker) != 0 &&
+           job->budget.spent_nano == 0;
+}
+
+enum touch { KEEP, SPARE, NEEDED };
+struct touching {
+    struct gm_broker *broker;
+    const struct gm_broker_job *job;
+    enum touch how;
+};
+
+static void blob_touch(void *ctx, const struct gm_hash *root)
+{
+    const struct touching *touching = ctx;
+    struct gm_broker *broker = touching->broker;
+    struct gm_broker_staged *staged = gm_broker_staged_find(broker, &touching->job->owner, root);
+    if (staged == NULL)
+        return;
+    if (touching->how == KEEP)
+        staged->since_mono_ms = broker->event->now.mono_ms;
+    else
+        staged->spare = touching->how == SPARE;
+}
+
+static void job_touch(struct gm_broker *broker, const struct gm_broker_job *job, enum touch how)
+{
+    struct touching touching = {broker, job, how};
+    if (how == SPARE && job->loaded)
+        gm_recipe_blobs(&job->recipe, blob_touch, &touching);
+    gm_broker_job_inputs(job, blob_touch, &touching);
+    gm_broker_job_checkpoints(job, blob_touch, &touching);
+}
+
+void gm_broker_stages_release(struct gm_broker *broker)
+{
+    bool any = false;
+    for (size_t i = 0; i < broker->job_count; i++) {
+        struct gm_broker_job *job = broker->jobs[i];
+        if (job->state != GM_JOB_CANCELLED || job->released)
+            continue;
+        job->released = any = true;
+        job_touch(broker, job, SPARE);
+    }
+    for (size_t i = 0; any && i < broker->index.active_count; i++) {
+        if (broker->index.active[i]->state == GM_JOB_RUNNING)
+            job_touch(broker, broker->index.active[i], NEEDED);
+    }
+    broker->buyers.spares |= any;
+}
+
+/* All but the newest `kept`. */
+static enum gm_status unpaid_forget(struct gm_broker *broker, size_t kept)
+{
+    size_t count = 0;
+    for (size_t i = broker->job_count; i-- > 0;) {
+        if (ended_unpaid(broker, broker->jobs[i]) && count++ >= kept)
+            GM_TRY(gm_broker_job_forget(broker, broker->jobs[i]));
+    }
+    return GM_OK;
+}
+
+static enum gm_status spares_drop(struct gm_broker *broker)
+{
+    broker->buyers.spares = false;
+    GM_TRY(unpaid_forget(broker, 0));
+    for (size_t i = broker->staged_count; i-- > 0;) {
+        if (broker->staged[i]->spare)
+            GM_TRY(gm_broker_staged_remove(broker, i));
+    }
+    return gm_broker_buyers_survey(broker, broker->event->now.unix_ms);
+}
+
+enum gm_status gm_broker_stage(struct gm_broker *broker)
+{
+    const struct gm_broker_event *event = broker->event;
+    struct gm_broker_staged *staged = gm_broker_staged_find(broker, &event->peer, &event->root);
+    const uint64_t known_bytes = staged != NULL ? staged->size_bytes : 0;
+    struct gm_broker_buyer *buyer;
+    struct gm_broker_excess excess;
+    GM_TRY(gm_broker_buyer_get(broker, &event->peer, &buyer));
+    buyer->unfunded = gm_broker_quota(broker, buyer).unfunded;
+    if (staged != NULL)
+        staged->spare = false;
+    if (staged == NULL || event->size_bytes > known_bytes) {
+        const uint64_t more_bytes = event->size_bytes - known_bytes;
+        if (broker->buyers.spares && gm_broker_bytes_exceed(broker, buyer, more_bytes, &excess))
+            GM_TRY(spares_drop(broker));
+        if (gm_broker_bytes_exceed(broker, buyer, more_bytes, &excess))
+            return gm_broker_excess_reply(broker, &excess);
+    } else if (event->size_bytes < known_bytes) { /* or the bytes that have come would be free */
+        return gm_broker_refuse(broker, GM_INVALID, "this blob was announced with a larger size");
+    }
+    buyer->staged_count += staged == NULL;
+    buyer->staged_bytes += event->size_bytes - known_bytes;
+    if (staged == NULL)
+        GM_TRY(gm_broker_staged_add(broker, &event->peer, &event->root, &staged));
+    if (staged->size_bytes != event->size_bytes || (event->held && !staged->held)) {
+        staged->held = event->held;
+        staged->size_bytes = event->size_bytes;
+        gm_broker_mark_set(&staged->mark);
+    }
+    staged->since_mono_ms = event->now.mono_ms;
+    return gm_broker_ok(broker);
+}
+
+static bool is_expired(const struct gm_broker *broker, const struct gm_broker_staged *staged)
+{
+    const uint64_t now = broker->event->now.mono_ms;
+    return now > staged->since_mono_ms && now - staged->since_mono_ms > broker->config.stage_ms;
+}
+
+static bool holds_idly(const struct gm_broker *broker, const struct gm_broker_job *job)
+{
+    if (job->state != GM_JOB_RUNNING)
+        return ended_unpaid(broker, job);
+    return job->step == 0 || job->budget.stopped_unix_ms != 0 || job->buyer->unfunded;
+}
+
+static enum gm_status expired_drop(struct gm_broker *broker)
+{
+    bool any = false;
+    for (size_t i = 0; !any && i < broker->staged_count; i++)
+        any = is_expired(broker, broker->staged[i]);
+    for (size_t i = 0; any && i < broker->job_count; i++) {
+        if (holds_idly(broker, broker->jobs[i]))
+            job_touch(broker, broker->jobs[i], KEEP);
+    }
+    for (size_t i = broker->staged_count; any && i-- > 0;) {
+        if (is_expired(broker, broker->staged[i]))
+            GM_TRY(gm_broker_staged_remove(broker, i));
+    }
+    return GM_OK;
+}
+
+static bool disk_is_short(const struct gm_broker *broker)
+{
+    const struct gm_broker_blobs *blobs = &broker->config.blobs;
+    uint64_t used_bytes, max_bytes;
+    blobs->usage(blobs->ctx, &used_bytes, &max_bytes);
+    return broker->config.quotas.disk_bytes != 0 && used_bytes > max_bytes / 2;
+}
+
+enum gm_status gm_broker_stages_tick(struct gm_broker *broker)
+{
+    gm_broker_stages_release(broker);
+    if (broker->buyers.spares && disk_is_short(broker))
+        GM_TRY(spares_drop(broker));
+    GM_TRY(unpaid_forget(broker, UNPAID_KEPT));
+    GM_TRY(expired_drop(broker));
+    return gm_broker_buyers_tick(broker);
+}

@@ -1,0 +1,55 @@
+#include "client/shares.h"
+
+#include <string.h>
+
+static enum gm_status ask(struct gm_market *market, const struct gm_message *request,
+                          enum gm_message_type expected, struct gm_reply *reply,
+                          struct gm_error *err)
+{
+    const enum gm_status status = gm_market_ask(market, request, expected, reply, err);
+    if (status != GM_UNSUPPORTED)
+        return status;
+    return gm_error_set(err, status,
+                        "this broker is too old for fair share and priorities: its jobs take "
+                        "equal turns");
+}
+
+enum gm_status gm_market_priority_set(struct gm_market *market,
+                                      const uint8_t id[static GM_ID_BYTES], uint64_t priority,
+                                      struct gm_error *err)
+{
+    struct gm_message request = {.type = GM_MESSAGE_PRIORITY, .priority.priority = priority};
+    struct gm_reply reply;
+    memcpy(request.priority.job, id, GM_ID_BYTES);
+    GM_TRY(ask(market, &request, GM_MESSAGE_OK, &reply, err));
+    gm_reply_fini(&reply);
+    return GM_OK;
+}
+
+static enum gm_status partition_visit(struct gm_market *market, gm_share_visit visit, void *ctx,
+                                      struct gm_error *err)
+{
+    struct gm_message request = {.type = GM_MESSAGE_SHARE_ASK};
+    enum gm_status status = GM_OK;
+    for (bool more = true; more && status == GM_OK;) {
+        struct gm_reply reply;
+        uint32_t count;
+        GM_TRY(ask(market, &request, GM_MESSAGE_SHARE, &reply, err));
+        const uint32_t partition = gm_client_partition(market->client, &count);
+        const struct gm_msg_share *share = &reply.message.share;
+        more = share->weight != 0 && memcmp(share->key, request.share_ask.after, GM_KEY_BYTES) > 0;
+        if (more)
+            status = visit(ctx, share, count > 1 ? partition : 0, err);
+        memcpy(request.share_ask.after, share->key, GM_KEY_BYTES);
+        gm_reply_fini(&reply);
+    }
+    return status;
+}
+
+enum gm_status gm_market_shares(struct gm_market *market, gm_share_visit visit, void *ctx,
+                                struct gm_error *err)
+{
+    for (struct gm_market_tour tour = {0}; gm_market_tour_next(market, &tour);)
+        GM_TRY(partition_visit(market, visit, ctx, err));
+    return GM_OK;
+}
