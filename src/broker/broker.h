@@ -62,13 +62,13 @@ enum gm_broker_access { GM_ACCESS_KEEP, GM_ACCESS_OPEN, GM_ACCESS_CLOSED };
 
 /* The defaults for each key, beside stage_bytes_max (docs/reference/quotas.md). */
 struct gm_broker_quotas {
-    uint64_t jobs; /* running */
+    uint64_t jobs;           /* running */
     uint64_t requests_per_s; /* 0: any number */
     /* On a broker with a price, a key gets the next two once for each deposit that it has, and once
        if it has none; 0: credits make no difference. */
     uint64_t deposit_nano;
     uint64_t unfunded_jobs, unfunded_bytes;
-    uint64_t disk_bytes; /* for all blobs; 0: no limit */
+    uint64_t disk_bytes;   /* for all blobs; 0: no limit */
     uint64_t half_life_ms; /* of usage; not 0 */
 };
 

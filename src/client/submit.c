@@ -250,6 +250,8 @@ enum gm_status gm_market_send(struct gm_market *market, const struct gm_composed
     GM_TRY(terms_heed(market, composed, share, budget, err));
     GM_TRY(gm_order_begin(market, &order, err));
     GM_TRY(broker_check(market, composed, err));
+    if (budget->priority != 0 && (gm_client_features(market->client) & GM_FEATURE_MEMBERS) == 0)
+        return gm_error_set(err, GM_UNSUPPORTED, "--priority: this broker is too old for it");
     natives_tell(market, &composed->recipe, sent);
     gm_offer_memory_tell(market, composed);
     if (!order.repeated)

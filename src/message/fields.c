@@ -157,9 +157,25 @@ static const struct gm_field job_list_fields[] = {
     NEWER(job_list, running, GM_FEATURE_MEMBERS), NEWER(job_list, own, GM_FEATURE_MEMBERS), END};
 static const struct gm_field job_listed_fields[] = {
     LIST(job_listed, jobs, GM_ID_BYTES, CONTENT_MAX), END};
-static const struct gm_field priority_fields[] = {ID(priority, job), UP_TO(priority, priority, GM_PRIORITY_MAX), END};
-static const struct gm_field share_ask_fields[] = {FIELD(EXACT, share_ask, after, GM_KEY_BYTES, 1, 0), END};
-static const struct gm_field share_fields[] = {FIELD(EXACT, share, key, GM_KEY_BYTES, 1, 0), TEXT(share, name), U64(share, weight), U64(share, usage_mflops), U64(share, weight_ppm), U64(share, usage_ppm), U64(share, factor_ppm), U64(share, half_life_ms), U64(share, jobs), U64(share, jobs_max), U64(share, staged_bytes), U64(share, staged_bytes_max), U64(share, requests_per_s), UP_TO(share, unfunded, 1), END};
+static const struct gm_field priority_fields[] = {ID(priority, job),
+                                                  UP_TO(priority, priority, GM_PRIORITY_MAX), END};
+static const struct gm_field share_ask_fields[] = {
+    FIELD(EXACT, share_ask, after, GM_KEY_BYTES, 1, 0), END};
+static const struct gm_field share_fields[] = {FIELD(EXACT, share, key, GM_KEY_BYTES, 1, 0),
+                                               TEXT(share, name),
+                                               U64(share, weight),
+                                               U64(share, usage_mflops),
+                                               U64(share, weight_ppm),
+                                               U64(share, usage_ppm),
+                                               U64(share, factor_ppm),
+                                               U64(share, half_life_ms),
+                                               U64(share, jobs),
+                                               U64(share, jobs_max),
+                                               U64(share, staged_bytes),
+                                               U64(share, staged_bytes_max),
+                                               U64(share, requests_per_s),
+                                               UP_TO(share, unfunded, 1),
+                                               END};
 static const struct gm_field cancel_fields[] = {ID(cancel, job), END};
 static const struct gm_field state_ask_fields[] = {ID(state_ask, job), U64(state_ask, step), END};
 static const struct gm_field state_info_fields[] = {

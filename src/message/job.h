@@ -26,7 +26,7 @@ struct gm_msg_submit {
     uint64_t budget_nano; /* this and the next two as in BUDGET */
     uint64_t price_max, redo_ppm;
     struct gm_bytes payees; /* keys that are paid for work that nobody checks, too: under fast/1 */
-    uint64_t priority; /* as in PRIORITY */
+    uint64_t priority;      /* as in PRIORITY */
 };
 struct gm_msg_submitted {
     uint8_t job[GM_ID_BYTES];

@@ -120,16 +120,30 @@ static enum gm_status broker_load(struct gm_market_sim *sim, struct gm_error *er
     return gm_broker_load_finish(sim->broker, gm_simulate_broker_now(sim), err);
 }
 
-static enum gm_status credit(struct gm_market_sim *sim, struct gm_error *err)
+/* Buyers sign nothing, so any bytes will do. */
+static struct gm_key_public buyer_key(const struct gm_market_sim *sim, const struct gm_sim_job *job)
 {
-    struct gm_message message = {.type = GM_MESSAGE_CREDIT, .credit = {.nano = INT64_MAX / 4}};
+    struct gm_key_public key = sim->requester.public_key;
+    key.bytes[0] ^= job->given->buyer;
+    return key;
+}
+
+static uint64_t budget_nano(const struct gm_market_sim *sim)
+{
+    return sim->options.price == 0 ? 0 : INT64_MAX / 8 / (sim->job_count + 1);
+}
+
+static enum gm_status credit(struct gm_market_sim *sim, size_t job, struct gm_error *err)
+{
+    struct gm_message message = {.type = GM_MESSAGE_CREDIT, .credit = {.nano = budget_nano(sim)}};
     struct gm_broker_event event = {.kind = GM_BROKER_REQUEST,
                                     .handle = 1,
                                     .peer = sim->key.public_key,
                                     .features = GM_FEATURES_ALL,
                                     .message = &message};
-    memcpy(message.credit.key, sim->requester.public_key.bytes, GM_KEY_BYTES);
-    message.credit.request[0] = 1;
+    const struct gm_key_public key = buyer_key(sim, &sim->jobs[job]);
+    memcpy(message.credit.key, key.bytes, GM_KEY_BYTES);
+    gm_store_u64(message.credit.request, job + 1);
     return gm_simulate_broker_event(sim, &event, err);
 }
 
@@ -147,8 +161,7 @@ enum gm_status gm_simulate_broker_open(struct gm_market_sim *sim, struct gm_erro
     sim->config.blobs = (struct gm_broker_blobs){
         .ctx = sim, .has = blob_has, .read = part_read, .usage = usage, .lookup = {sim, lookup}};
     GM_TRY(gm_store_mem_open(&sim->store));
-    GM_TRY(broker_load(sim, err));
-    return sim->options.price == 0 ? GM_OK : credit(sim, err);
+    return broker_load(sim, err);
 }
 
 enum gm_status gm_simulate_broker_restart(struct gm_market_sim *sim, struct gm_error *err)
@@ -296,7 +309,7 @@ static enum gm_status blobs_stage(struct gm_market_sim *sim, const struct gm_sim
     for (size_t i = 0; i < count; i++) {
         struct gm_broker_event event = {.kind = GM_BROKER_STAGE,
                                         .handle = 1,
-                                        .peer = sim->requester.public_key,
+                                        .peer = buyer_key(sim, job),
                                         .root = roots[i],
                                         .held = true};
         if (!gm_blob_store_has(job->given->store, &roots[i], &event.size_bytes)) {
@@ -324,13 +337,15 @@ enum gm_status gm_simulate_broker_submit(struct gm_market_sim *sim, size_t job,
     struct gm_message message = {.type = GM_MESSAGE_SUBMIT, .submit = {.redo_ppm = GM_PPM}};
     struct gm_broker_event event = {.kind = GM_BROKER_REQUEST,
                                     .handle = 1,
-                                    .peer = sim->requester.public_key,
+                                    .peer = buyer_key(sim, &sim->jobs[job]),
                                     .features = GM_FEATURES_ALL,
                                     .message = &message};
+    if (sim->options.price != 0)
+        GM_TRY(credit(sim, job, err));
     GM_TRY(stage(sim, &sim->jobs[job], err));
     memcpy(message.submit.recipe, sim->jobs[job].name.bytes, GM_ROOT_BYTES);
     gm_store_u64(message.submit.request, job + 1);
-    message.submit.budget_nano = sim->options.price == 0 ? 0 : INT64_MAX / 8 / (sim->job_count + 1);
+    message.submit.budget_nano = budget_nano(sim);
     GM_TRY(gm_simulate_broker_event(sim, &event, err));
     const struct gm_message *reply = &sim->decided.replies[0].message;
     if (reply->type != GM_MESSAGE_SUBMITTED)

@@ -43,6 +43,8 @@ struct gm_simulate_job {
     const struct gm_hash *blobs; /* what it needs, in `store` */
     size_t blob_count;
     struct gm_blob_store *store;
+    uint8_t buyer;   /* jobs with the same number have one owner... */
+    uint32_t weight; /* ...who has this weight in fair share; 0: the default */
 };
 
 struct gm_simulated_job {

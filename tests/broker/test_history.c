@@ -46,6 +46,7 @@ static void job_add(struct world *world, uint32_t round)
     const uint64_t number = count == 0 ? 1 : broker->jobs[count - 1]->number + 1;
     gm_store_u32(id.bytes + 1, round);
     cr_assert_eq(gm_broker_job_add(broker, number, id, &job), GM_OK);
+    cr_assert_eq(gm_broker_buyer_get(broker, &job->owner, &job->buyer), GM_OK);
     job->recipe_root = world->roots[draw(world, BLOBS)];
     job->state = GM_JOB_RUNNING;
 }

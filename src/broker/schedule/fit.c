@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/money.h"
 #include "base/text.h"
 #include "broker/billing/pay.h"
 #include "broker/billing/terms.h"
@@ -206,12 +207,11 @@ void gm_broker_idle_text(const struct gm_broker *broker, const struct gm_broker_
 {
     const bool house = gm_broker_is_house(broker, &request->key);
     uint64_t least_bytes = UINT64_MAX;
-    char price[GM_TEXT_CREDITS_CHARS];
     snprintf(out, GM_WIRE_TEXT_MAX, "no task is ready");
     if (!house && request->price_min > gm_broker_price(broker)) {
         snprintf(out, GM_WIRE_TEXT_MAX,
                  "no task pays this worker's minimum price: this broker pays %s per TFLOPS-hour",
-                 gm_text_from_credits(price, gm_broker_price(broker)));
+                 GM_MONEY(gm_broker_price(broker), broker->config.currency));
         return;
     }
     for (size_t i = 0; i < broker->index.active_count; i++) {

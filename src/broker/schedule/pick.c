@@ -304,11 +304,13 @@ static bool owed_pick(const struct gm_broker *broker, const struct gm_broker_par
 }
 
 /* A job whose model the worker would have to fetch first stands back for some tasks. */
-static struct gm_broker_claim claim_of(const struct gm_broker_job *job, const struct gm_broker_peer *peer, enum urgency urgency)
+static struct gm_broker_claim claim_of(const struct gm_broker_job *job,
+                                       const struct gm_broker_peer *peer, enum urgency urgency)
 {
     const uint64_t flops = job->flops[GM_TASK_GRADIENT];
     const bool fetched = urgency == CHAIN || gm_broker_has_model(peer, job);
-    return (struct gm_broker_claim){job, fetched || flops > UINT64_MAX / FETCH_TASKS ? 0 : FETCH_TASKS * flops};
+    return (struct gm_broker_claim){
+        job, fetched || flops > UINT64_MAX / FETCH_TASKS ? 0 : FETCH_TASKS * flops};
 }
 
 bool gm_broker_pick(const struct gm_broker *broker, const struct gm_broker_parked *request,

@@ -9,7 +9,8 @@ enum gm_status gm_broker_stage(struct gm_broker *broker) GM_MUST_USE;
 /* Marks the staged blobs of jobs that were cancelled as spare. */
 void gm_broker_stages_release(struct gm_broker *broker);
 /* Removes a job that has ended, with all that is known of it. */
-enum gm_status gm_broker_job_forget(struct gm_broker *broker, struct gm_broker_job *job) GM_MUST_USE;
+enum gm_status gm_broker_job_forget(struct gm_broker *broker,
+                                    struct gm_broker_job *job) GM_MUST_USE;
 enum gm_status gm_broker_stages_tick(struct gm_broker *broker) GM_MUST_USE;
 
 /* Whether the peer has brought the blob, or has a job that names it. */

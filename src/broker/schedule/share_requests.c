@@ -131,12 +131,11 @@ void gm_broker_share_tell(const struct gm_broker *broker, const struct gm_broker
         rivals += other->buyer != buyer;
         ahead += other->buyer != buyer && gm_broker_job_precedes(other, job);
     }
-    (void)snprintf(text, sizeof text,
-                   "its owner is entitled to %.0f %% of the work and has had %.0f %%; %s",
-                   100 * weight_part(&broker->buyers, buyer),
-                   100 * usage_part(&broker->buyers, buyer),
-                   ahead > 0 ? "it waits while other buyers have their turn"
-                             : "no other buyer is ahead of it");
+    (void)snprintf(
+        text, sizeof text, "its owner is entitled to %.0f %% of the work and has had %.0f %%; %s",
+        100 * weight_part(&broker->buyers, buyer), 100 * usage_part(&broker->buyers, buyer),
+        ahead > 0 ? "it waits while other buyers have their turn"
+                  : "no other buyer is ahead of it");
     if (rivals > 0)
         line_append(out, "fair share: ", text);
     (void)snprintf(text, sizeof text,

@@ -277,7 +277,7 @@ static void arrival_note(struct gm_broker *broker, struct gm_broker_job *job,
         return;
     query->state = GM_BROKER_QUERY_ARRIVED;
     segment->sent_bytes += query->size_bytes;
-broker->uploads.evidence_bytes += query->size_bytes;
+    broker->uploads.evidence_bytes += query->size_bytes;
     *mean = *mean == 0 ? query->size_bytes : *mean - *mean / 8 + query->size_bytes / 8;
     broker->checks_wanted = true;
     if (segment->plan.purpose == GM_SEGMENT_DISPUTE && segment->finish)
@@ -422,6 +422,7 @@ enum gm_status gm_broker_segment_uploaded(struct gm_broker *broker,
                                    "the state cannot be read now");
     if (uploads_state(segment))
         gm_broker_uplink_note(broker, lease, job->segments.state_bytes + segment->sent_bytes, true);
+    gm_broker_uploads_note(broker, lease, uploads_state(segment) ? job->segments.state_bytes : 0);
     lease->state = GM_BROKER_LEASE_DONE;
     lease->verdict = GM_VERDICT_PENDING;
     gm_broker_segment_touch(job, segment);

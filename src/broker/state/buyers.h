@@ -40,7 +40,7 @@ struct gm_broker_buyers {
     size_t count, capacity;
     uint64_t unix_ms;              /* for which every `usage` holds */
     struct gm_broker_usage served; /* of the buyer who got the last lease, before it */
-    bool spares; /* some staged blobs may be spare */
+    bool spares;                   /* some staged blobs may be spare */
     double flops, weight;          /* of all who compete */
 };
 

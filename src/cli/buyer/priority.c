@@ -14,7 +14,7 @@ static enum gm_status priority_ask(const struct gm_args *args, struct gm_market 
     uint8_t id[GM_ID_BYTES];
     uint64_t priority;
     GM_TRY(gm_text_u64("N", args->operands[1], 0, GM_PRIORITY_MAX, &priority, err));
-    GM_TRY(gm_market_job_find(market, args->operands[0], id, err));
+    GM_TRY(gm_market_job_find(market, args->operands[0], GM_JOB_ONLY_RUNNING, id, err));
     GM_TRY(gm_market_priority_set(market, id, priority, err));
     if (gm_args_has(args, "--json"))
         return gm_json_print(json_pack("{s:s, s:o, s:i}", "event", "priority", "job",

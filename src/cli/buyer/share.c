@@ -29,16 +29,17 @@ static enum gm_status json_visit(void *ctx, const struct gm_msg_share *share, ui
 {
     (void)ctx;
     return gm_json_print(
-        json_pack("{s:s, s:o, s:o, s:i, s:I, s:f, s:f, s:f, s:f, s:I, s:I, s:I, s:I, s:I, s:I, s:b}",
-                  "event", "share", "key", gm_json_hex(share->key, GM_KEY_BYTES), "name",
-                  gm_json_text((const char *)share->name.data, share->name.size_bytes), "partition",
-                  (int)partition, "weight", whole(share->weight), "weight_share",
-                  (double)share->weight_ppm / 1e6, "usage_flops", (double)share->usage_mflops * 1e6,
-                  "usage_share", (double)share->usage_ppm / 1e6, "factor",
-                  (double)share->factor_ppm / 1e6, "half_life_ms", whole(share->half_life_ms),
-                  "jobs", whole(share->jobs), "jobs_max", whole(share->jobs_max), "staged_bytes",
-                  whole(share->staged_bytes), "staged_bytes_max", whole(share->staged_bytes_max),
-                  "requests_per_s", whole(share->requests_per_s), "unfunded", share->unfunded != 0),
+        json_pack(
+            "{s:s, s:o, s:o, s:i, s:I, s:f, s:f, s:f, s:f, s:I, s:I, s:I, s:I, s:I, s:I, s:b}",
+            "event", "share", "key", gm_json_hex(share->key, GM_KEY_BYTES), "name",
+            gm_json_text((const char *)share->name.data, share->name.size_bytes), "partition",
+            (int)partition, "weight", whole(share->weight), "weight_share",
+            (double)share->weight_ppm / 1e6, "usage_flops", (double)share->usage_mflops * 1e6,
+            "usage_share", (double)share->usage_ppm / 1e6, "factor",
+            (double)share->factor_ppm / 1e6, "half_life_ms", whole(share->half_life_ms), "jobs",
+            whole(share->jobs), "jobs_max", whole(share->jobs_max), "staged_bytes",
+            whole(share->staged_bytes), "staged_bytes_max", whole(share->staged_bytes_max),
+            "requests_per_s", whole(share->requests_per_s), "unfunded", share->unfunded != 0),
         err);
 }
 
@@ -69,8 +70,7 @@ static enum gm_status row_visit(void *ctx, const struct gm_msg_share *share, uin
                  (double)share->usage_ppm / 1e4,
                  (double)share->usage_mflops / MFLOPS_PER_TFLOPS_HOUR,
                  (double)share->factor_ppm / 1e6, jobs, bytes, rate);
-    gm_plain_print(stdout, share->name);
-    (void)printf("\n");
+    gm_plain_print(stdout, "%.*s\n", (int)share->name.size_bytes, (const char *)share->name.data);
     return GM_OK;
 }
 
@@ -85,7 +85,8 @@ static enum gm_status table_print(struct gm_market *market, struct gm_error *err
         (void)printf("Usage halves every %s.\n",
                      gm_text_from_seconds(time, (double)table.half_life_ms / 1000));
     if (table.unfunded)
-        (void)printf("* The quotas of a key without credits; gradmill terms says how to get some.\n");
+        (void)printf(
+            "* The quotas of a key without credits; gradmill terms says how to get some.\n");
     return GM_OK;
 }
 
