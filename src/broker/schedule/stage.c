@@ -3,6 +3,7 @@
    spare: they save a corrected submission the upload, but go as soon as anybody needs the room. */
 #include "broker/billing/terms.h"
 #include "broker/schedule/job.h"
+#include "broker/schedule/missing.h"
 #include "broker/schedule/quota.h"
 #include "broker/schedule/requester.h"
 #include "broker/state/reply.h"

@@ -488,7 +488,9 @@ void gm_broker_segment_extend(const struct gm_broker *broker, const struct gm_br
         ms += least((job->segments.frozen_bytes + job->segments.state_bytes) / SLOW_BYTES_PER_MS,
                     config->lease_ms_unknown);
     if (gm_broker_segment_owed(segment) > 0 || lease->state == GM_BROKER_LEASE_COMMITTED)
-        ms += config->upload_ms + gm_broker_capped_ms(broker, lease, job->segments.evidence_bytes + job->upload_bytes[GM_TASK_GRADIENT]);
+        ms += config->upload_ms + gm_broker_capped_ms(broker, lease,
+                                                      job->segments.evidence_bytes +
+                                                          job->upload_bytes[GM_TASK_GRADIENT]);
     if (lease->state == GM_BROKER_LEASE_COMMITTED)
         ms += clamp(SLOWEST_PART *
                         upload_ms(broker, &lease->key, lease->slot, job->segments.state_bytes),
