@@ -1,6 +1,7 @@
 /* Challenges, answers and checks, request by request. */
 #include "gm_test.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "broker/state/table.h"
@@ -27,7 +28,10 @@ Test(audit, a_challenge_is_what_the_lease_committed_to_and_stays_the_same)
     cr_assert(gm_hash_equal(&commitment, &lease.audit));
     cr_assert(gm_hash_equal(&attestation, &challenge.attestation));
     cr_assert_arr_eq(challenge.lease, lease.lease, GM_ID_BYTES);
-    cr_assert_eq(challenge.samples, 4 * 8, "a new key is looked at four times as closely");
+    cr_assert_eq(challenge.samples, 8, "a new key is replayed, so it needs no more tiles");
+    const struct gm_task_id gradient = {.kind = GM_TASK_GRADIENT};
+    cr_assert_eq(gm_broker_task_find(story.desk.broker->jobs[0], gradient)->replay,
+                 GM_BROKER_FORCED);
     cr_assert_gt(challenge.deadline_unix_ms, story.desk.unix_ms);
     for (int i = 0; i < 2; i++, gm_desk_restart(&story.desk)) {
         const struct gm_message *again = gm_desk_attest(&story.desk, GM_DESK_WORKER, &story.work);

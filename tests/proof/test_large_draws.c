@@ -217,7 +217,7 @@ Test(large_draws, reach_every_tile_of_dpo_on_8b_and_fit_an_answer)
     gm_training_fini(&m.training);
 }
 
-/* An answer over the limit would have the task replayed. A new key gets 32 samples. */
+/* An answer over the limit would have the task replayed. A job may ask for 32 samples. */
 Test(large_draws, fit_an_answer_and_ask_for_the_long_sums)
 {
     struct model m;

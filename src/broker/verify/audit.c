@@ -18,22 +18,19 @@
 #include "proof/audit.h"
 #include "trust/audit_seed.h"
 
-enum { NEW_KEY_TIMES = 4 }; /* as many samples of a key that is new to work of this size */
-
 /* An older worker's full set may be twice what the outputs' trail opens. Beyond that its uplink is
    spared, and the result is replayed. */
 enum { OLDER_ANSWER_BYTES_MAX = 2 * GM_AUDIT_OUTPUT_SAMPLES_MIN * GM_AUDIT_TRAIL_SAMPLE_BYTES };
 
 /* ---- the challenge ---- */
 
-static uint64_t samples_of(const struct gm_broker *broker, const struct gm_broker_job *job,
-                           const struct gm_broker_lease *lease)
+/* A new key gets no more than others: each of its results is replayed before it is accepted, which
+   finds whatever further tiles could. */
+static uint64_t samples_of(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
     uint64_t samples = broker->config.audit_samples;
     if (job->recipe.audit_samples > samples)
         samples = job->recipe.audit_samples;
-    if (gm_broker_key_is_new(broker, &lease->key, gm_broker_task_flops(job, lease->task)))
-        samples *= NEW_KEY_TIMES;
     return samples < GM_AUDIT_SAMPLES_MAX ? samples : GM_AUDIT_SAMPLES_MAX;
 }
 
@@ -105,7 +102,7 @@ enum gm_status gm_broker_audit_begin(struct gm_broker *broker, const struct gm_b
     lease->kind = older ? GM_CHALLENGE_FULL_SET : kind_of(broker, &seed);
     for (;;) {
         GM_TRY(gm_broker_sign_challenge(broker, lease, nonce, (enum gm_challenge_kind)lease->kind,
-                                        samples_of(broker, job, lease)));
+                                        samples_of(broker, job)));
         enum gm_status status = answer_size(broker, job, lease, &lease->answer_bytes);
         if (status == GM_OK && older && lease->kind == GM_CHALLENGE_FULL_SET &&
             lease->answer_bytes > OLDER_ANSWER_BYTES_MAX)
