@@ -4,7 +4,7 @@ gm_program(NAME gradmill
           billing/account.c billing/bond.c billing/claim.c billing/credit.c billing/payout.c
           billing/settle.c billing/terms.c
           buyer/amount.c buyer/budget.c buyer/cancel.c buyer/explain.c buyer/fetch.c buyer/offers.c
-          buyer/recheck.c buyer/status.c buyer/submit.c buyer/watch.c
+          buyer/quote_print.c buyer/recheck.c buyer/status.c buyer/submit.c buyer/watch.c
           buyer/priority.c buyer/share.c operator/quota_options.c
           demo/children.c demo/demo.c demo/demo_stage.c
           hardware/bench.c hardware/bench_json.c hardware/bench_network.c hardware/bench_print.c

@@ -177,6 +177,12 @@ enum gm_status gm_job_points_get(struct gm_market *market, const uint8_t id[stat
                                 : gm_error_set(err, out->status, "no memory for a job's losses");
 }
 
+bool gm_job_view_unfunded(const struct gm_job_view *view)
+{
+    return strstr(view->text, GM_JOB_CREDITS_TEXT) != NULL ||
+           strstr(view->text, GM_JOB_PRICE_TEXT) != NULL;
+}
+
 const char *gm_job_state_name(uint64_t state)
 {
     static const char *const names[] = {"?", "running", "done", "cancelled", "diverged", "failed"};

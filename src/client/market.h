@@ -83,10 +83,10 @@ enum gm_status gm_market_submit(struct gm_market *market, const struct gm_job_so
                                 const struct gm_market_budget *budget, struct gm_market_sent *sent,
                                 struct gm_error *err) GM_MUST_USE;
 
-/* Sends what is composed in the same way. `share` is that of the job's steps which are left. */
+/* Sends what is composed in the same way. The job goes on from `first_step`. */
 struct gm_composed;
 enum gm_status gm_market_send(struct gm_market *market, const struct gm_composed *composed,
-                              double share, const struct gm_market_budget *budget,
+                              uint32_t first_step, const struct gm_market_budget *budget,
                               struct gm_market_sent *sent, struct gm_error *err) GM_MUST_USE;
 /* What the job needs that a broker with these features is too old for, in words; NULL: nothing. */
 const char *gm_market_broker_lacks(const struct gm_composed *composed, uint64_t features);
@@ -123,6 +123,8 @@ enum gm_status gm_job_view_get(struct gm_market *market, const uint8_t id[static
 /* The losses of a job's steps, GM_POINT_BYTES each, appended; older brokers have none. */
 enum gm_status gm_job_points_get(struct gm_market *market, const uint8_t id[static GM_ID_BYTES],
                                  struct gm_buf *out, struct gm_error *err) GM_MUST_USE;
+/* Whether its budget or its price limit keeps the job waiting. */
+bool gm_job_view_unfunded(const struct gm_job_view *view);
 /* "running", "done", ... */
 const char *gm_job_state_name(uint64_t state);
 /* The status that a waiting caller ends with: GM_OK for done, GM_BUSY while it runs. */

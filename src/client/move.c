@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "client/market.h"
 #include "client/recheck.h"
+#include "client/terms.h"
 #include "job/best.h"
 #include "job/move.h"
 #include "train/compose.h"
@@ -266,10 +267,17 @@ static enum gm_status program_bytes(void *ctx, const struct gm_hash *name, struc
     return GM_OK;
 }
 
+/* The job is quoted if `sent` is NULL. */
+struct giving {
+    const struct gm_market_budget *budget;
+    struct gm_market_sent *sent;
+    struct gm_market_quote *quoted;
+};
+
 /* As if it had been composed here, with the state in the place of the recipe. */
 static enum gm_status job_give(struct gm_market *market, struct gm_composed *composed,
-                               const struct gm_move *move, const struct gm_market_budget *budget,
-                               struct gm_market_sent *sent, struct gm_error *err)
+                               const struct gm_move *move, const struct giving *giving,
+                               struct gm_error *err)
 {
     struct gm_buf names;
     struct programs programs = {.store = composed->store};
@@ -285,8 +293,13 @@ static enum gm_status job_give(struct gm_market *market, struct gm_composed *com
     if (status == GM_OK)
         status = gm_recipe_programs_load(&composed->recipe, &lookup, &composed->programs, err);
     if (status == GM_OK) {
-        const double all = composed->recipe.step_count;
-        status = gm_market_send(market, composed, (all - move->step) / all, budget, sent, err);
+        const uint32_t step = move->step < composed->recipe.step_count
+                                  ? (uint32_t)move->step
+                                  : composed->recipe.step_count;
+        status = giving->sent != NULL
+                     ? gm_market_send(market, composed, step, giving->budget, giving->sent, err)
+                     : gm_market_quote_composed(market, composed, step, giving->budget,
+                                                giving->quoted, err);
         if (status == GM_INVALID)
             (void)gm_error_at(err, status, "this broker may be too old to resume a job");
         gm_recipe_programs_fini(&composed->programs);
@@ -297,8 +310,7 @@ static enum gm_status job_give(struct gm_market *market, struct gm_composed *com
 }
 
 static enum gm_status folder_give(struct gm_market *market, const struct folder *folder,
-                                  const struct gm_market_budget *budget,
-                                  struct gm_market_sent *sent, struct gm_error *err)
+                                  const struct giving *giving, struct gm_error *err)
 {
     struct gm_composed composed = {.store = folder->store};
     struct gm_buf bytes;
@@ -312,7 +324,7 @@ static enum gm_status folder_give(struct gm_market *market, const struct folder 
     if (status == GM_OK) {
         status = gm_blob_store_put(folder->store, gm_buf_view(&bytes), &composed.recipe_name, err);
         if (status == GM_OK) {
-            status = job_give(market, &composed, &move, budget, sent, err);
+            status = job_give(market, &composed, &move, giving, err);
             gm_blob_store_release(folder->store, &composed.recipe_name);
         }
         gm_recipe_fini(&composed.recipe);
@@ -321,9 +333,8 @@ static enum gm_status folder_give(struct gm_market *market, const struct folder 
     return status;
 }
 
-enum gm_status gm_market_give(struct gm_market *market, const char *dir,
-                              const struct gm_market_budget *budget, struct gm_market_sent *sent,
-                              struct gm_error *err)
+static enum gm_status dir_give(struct gm_market *market, const char *dir,
+                               const struct giving *giving, struct gm_error *err)
 {
     struct folder folder;
     char *file = gm_path_join(dir, "job.state");
@@ -333,7 +344,21 @@ enum gm_status gm_market_give(struct gm_market *market, const char *dir,
         return gm_error_set(err, GM_NOT_FOUND, "%s: no job was fetched there with --state", dir);
     enum gm_status status = folder_open(&folder, dir, err);
     if (status == GM_OK)
-        status = folder_give(market, &folder, budget, sent, err);
+        status = folder_give(market, &folder, giving, err);
     folder_close(&folder);
     return status;
+}
+
+enum gm_status gm_market_give(struct gm_market *market, const char *dir,
+                              const struct gm_market_budget *budget, struct gm_market_sent *sent,
+                              struct gm_error *err)
+{
+    return dir_give(market, dir, &(struct giving){budget, sent, NULL}, err);
+}
+
+enum gm_status gm_market_quote_state(struct gm_market *market, const char *dir,
+                                     const struct gm_market_budget *budget,
+                                     struct gm_market_quote *out, struct gm_error *err)
+{
+    return dir_give(market, dir, &(struct giving){budget, NULL, out}, err);
 }

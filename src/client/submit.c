@@ -8,8 +8,8 @@
 #include "client/market.h"
 #include "client/offers.h"
 #include "client/order.h"
+#include "client/terms.h"
 #include "job/best.h"
-#include "job/cost.h"
 #include "train/compose_words.h"
 
 static enum gm_status blob_read(void *ctx, const struct gm_hash *root, uint64_t offset_bytes,
@@ -39,61 +39,92 @@ static enum gm_status blobs_send(struct gm_market *market, const struct gm_compo
     return status;
 }
 
-static const char *cost_text(char out[static GM_TEXT_CREDITS_CHARS], double flops, uint64_t price)
-{
-    const double nano = flops * (double)price / (double)GM_COST_UNIT;
-    return gm_text_from_credits(out, nano < 1e18 ? (uint64_t)nano : (uint64_t)1e18);
-}
-
 /* The job's cost, and the cost of having every step computed under two keys. */
-static void cost_tell(const struct gm_market *market, const struct gm_composed *composed,
-                      double share, uint64_t price)
+static void cost_tell(const struct gm_market *market, const struct gm_recipe *recipe,
+                      const struct gm_market_quote *quoted)
 {
-    char text[GM_WIRE_TEXT_MAX], cost[GM_TEXT_CREDITS_CHARS], rate[GM_TEXT_CREDITS_CHARS];
-    struct gm_recipe recipe = composed->recipe;
-    const double flops = share * gm_cost_job_flops(&recipe, &composed->programs);
-    const bool replicated = recipe.replicate_ppm == GM_PPM;
-    recipe.replicate_ppm = replicated ? 0 : GM_PPM;
-    const double other_flops = share * gm_cost_job_flops(&recipe, &composed->programs);
-    if (price != 0) {
+    char text[GM_WIRE_TEXT_MAX];
+    const char *currency = market->currency;
+    const double nano = quoted->quote.cost_nano, other_nano = quoted->other.cost_nano;
+    const bool replicated = recipe->replicate_ppm == GM_PPM;
+    if (quoted->terms.price != 0) {
         (void)snprintf(text, sizeof text,
-                       "about %s credits at today's price of %s per TFLOPS-hour, replays included; "
+                       "%s%s at today's price of %s per TFLOPS-hour, replays included; "
                        "what is left of the budget is refunded",
-                       cost_text(cost, flops, price), gm_text_from_credits(rate, price));
+                       nano < 1 ? "" : "about ", GM_MONEY_ROUNDED(nano, currency),
+                       GM_MONEY(quoted->terms.price, currency));
         market->tell(market->tell_ctx, text);
     }
-    if (!gm_profile_is_exact(recipe.profile) || (price == 0 && !replicated))
+    if (!gm_profile_is_exact(recipe->profile) || (quoted->terms.price == 0 && !replicated))
         return;
     if (replicated)
         (void)snprintf(text, sizeof text,
                        "\"verify\": {\"replicate\": 1} has every step computed under two keys: "
-                       "that is up to twice the work, %s credits more, and needs a second provider",
-                       cost_text(cost, flops - other_flops, price));
+                       "that is up to twice the work, %s more, and needs a second provider",
+                       GM_MONEY_ROUNDED(nano - other_nano, currency));
     else
         (void)snprintf(text, sizeof text,
                        "with \"verify\": {\"replicate\": 1}, which has every step computed under "
-                       "two keys, it would cost %s credits",
-                       cost_text(cost, other_flops, price));
+                       "two keys, it would cost %s",
+                       GM_MONEY_ROUNDED(other_nano, currency));
     market->tell(market->tell_ctx, text);
 }
 
-/* What it costs, and which broker has room for it. Older brokers have no prices. */
-static enum gm_status terms_heed(struct gm_market *market, const struct gm_composed *composed,
-                                 double share, const struct gm_market_budget *budget,
-                                 struct gm_error *err)
+/* Gets the terms, and goes to the partition that has room. Older brokers have no prices. */
+static enum gm_status terms_heed(struct gm_market *market, const struct gm_market_budget *budget,
+                                 struct gm_market_quote *out, struct gm_error *err)
 {
-    struct gm_message request = {.type = GM_MESSAGE_TERMS_ASK};
-    struct gm_reply reply;
-    const enum gm_status status = gm_market_ask(market, &request, GM_MESSAGE_TERMS, &reply, err);
+    *out = (struct gm_market_quote){.knows_devices = false};
+    const enum gm_status status = gm_market_terms_get(market, &out->terms, err);
     if (status != GM_OK)
         return status == GM_UNSUPPORTED && budget->nano == 0 ? GM_OK : status;
-    const struct gm_msg_terms terms = reply.message.terms;
-    gm_reply_fini(&reply);
-    if (terms.desk != 0 && budget->id == NULL)
-        gm_client_go(market->client, (uint32_t)terms.desk);
-    if (market->tell != NULL)
-        cost_tell(market, composed, share, terms.price);
+    if (out->terms.desk != 0 && budget->id == NULL)
+        gm_client_go(market->client, out->terms.desk);
     return GM_OK;
+}
+
+/* Says why the budget keeps the new job from starting, if it does, and how to end that. */
+static void wait_note(struct gm_market *market, const struct gm_market_quote *quoted,
+                      struct gm_market_sent *sent)
+{
+    char id[GM_JOB_HEX_SIZE], amount[GM_TEXT_CREDITS_CHARS];
+    struct gm_job_view view;
+    uint64_t balance_nano;
+    if (quoted->terms.price == 0 || gm_job_view_get(market, sent->id, &view, NULL) != GM_OK)
+        return;
+    if (view.state != GM_JOB_RUNNING || view.given_nano != 0 || quoted->quote.budget_nano == 0) {
+        if (gm_job_view_unfunded(&view))
+            (void)snprintf(sent->waits, sizeof sent->waits, "the job %s", view.text);
+        return;
+    }
+    const bool lacks = gm_market_balance_get(market, &balance_nano, NULL) == GM_OK &&
+                       balance_nano < quoted->quote.budget_nano;
+    gm_hex_encode(id, sent->id, GM_ID_BYTES);
+    int length =
+        snprintf(sent->waits, sizeof sent->waits,
+                 "the job has no budget, and will wait until it gets one (30 days at most).\n");
+    if (lacks)
+        length += snprintf(sent->waits + length, sizeof sent->waits - (size_t)length,
+                           "Your balance is %s. To get credits: %s\n",
+                           GM_MONEY(balance_nano, market->currency), quoted->terms.help);
+    (void)snprintf(sent->waits + length, sizeof sent->waits - (size_t)length,
+                   "%s with: gradmill budget %s %s", lacks ? "Then start it" : "Start it", id,
+                   gm_text_from_credits(amount, quoted->quote.budget_nano));
+}
+
+/* A budget that was refused for a lack of credits gets a word on how to obtain them. */
+static enum gm_status refusal_explain(struct gm_market *market,
+                                      const struct gm_market_quote *quoted, uint64_t budget_nano,
+                                      enum gm_status status)
+{
+    char text[GM_WIRE_TEXT_MAX + 32];
+    uint64_t balance_nano;
+    if (status == GM_REFUSED && market->tell != NULL && budget_nano != 0 &&
+        gm_market_balance_get(market, &balance_nano, NULL) == GM_OK && balance_nano < budget_nano) {
+        (void)snprintf(text, sizeof text, "to get credits: %s", quoted->terms.help);
+        market->tell(market->tell_ctx, text);
+    }
+    return status;
 }
 
 static bool reads_quantized(const struct gm_program *program)
@@ -243,11 +274,17 @@ static enum gm_status recipe_submit(struct gm_market *market, const struct gm_co
 }
 
 enum gm_status gm_market_send(struct gm_market *market, const struct gm_composed *composed,
-                              double share, const struct gm_market_budget *budget,
+                              uint32_t first_step, const struct gm_market_budget *budget,
                               struct gm_market_sent *sent, struct gm_error *err)
 {
     struct gm_order order = {.name = budget->id};
-    GM_TRY(terms_heed(market, composed, share, budget, err));
+    struct gm_market_quote quoted;
+    GM_TRY(terms_heed(market, budget, &quoted, err));
+    /* The job can do without a quote. */
+    if ((quoted.terms.price == 0 ||
+         gm_market_quote_make(market, composed, first_step, budget, &quoted, NULL) == GM_OK) &&
+        market->tell != NULL)
+        cost_tell(market, &composed->recipe, &quoted);
     GM_TRY(gm_order_begin(market, &order, err));
     GM_TRY(broker_check(market, composed, err));
     if (budget->priority != 0 && (gm_client_features(market->client) & GM_FEATURE_MEMBERS) == 0)
@@ -256,25 +293,43 @@ enum gm_status gm_market_send(struct gm_market *market, const struct gm_composed
     gm_offer_memory_tell(market, composed);
     if (!order.repeated)
         GM_TRY(blobs_send(market, composed, err));
-    GM_TRY(recipe_submit(market, composed, budget, &order, sent, err));
-    if (!order.repeated || !job_lacks_blobs(market, sent->id))
-        return GM_OK;
-    GM_TRY(blobs_send(market, composed, err));
-    return recipe_submit(market, composed, budget, &order, sent, err);
+    GM_TRY(refusal_explain(market, &quoted, budget->nano,
+                           recipe_submit(market, composed, budget, &order, sent, err)));
+    if (order.repeated && job_lacks_blobs(market, sent->id)) {
+        GM_TRY(blobs_send(market, composed, err));
+        GM_TRY(recipe_submit(market, composed, budget, &order, sent, err));
+    }
+    wait_note(market, &quoted, sent);
+    return GM_OK;
 }
 
+enum gm_status gm_market_quote_composed(struct gm_market *market,
+                                        const struct gm_composed *composed, uint32_t first_step,
+                                        const struct gm_market_budget *budget,
+                                        struct gm_market_quote *out, struct gm_error *err)
+{
+    GM_TRY(terms_heed(market, budget, out, err));
+    GM_TRY(broker_check(market, composed, err));
+    GM_TRY(gm_market_quote_make(market, composed, first_step, budget, out, err));
+    return out->terms.price == 0 ? GM_OK : gm_market_balance_get(market, &out->balance_nano, err);
+}
+
+/* It is quoted if `sent` is NULL. */
 static enum gm_status job_send(struct gm_market *market, const struct gm_job_source *source,
                                const struct gm_market_budget *budget, const char *scratch,
-                               struct gm_market_sent *sent, struct gm_error *err)
+                               struct gm_market_sent *sent, struct gm_market_quote *quoted,
+                               struct gm_error *err)
 {
     struct gm_blob_store *store;
     struct gm_composed composed;
     GM_TRY(gm_blob_store_open(scratch, 0, &store, err));
-    enum gm_status status = gm_compose_source(source, GM_COMPOSE_TRAINING, store, &composed, err);
+    enum gm_status status = gm_compose_source(
+        source, sent != NULL ? GM_COMPOSE_TRAINING : GM_COMPOSE_OUTLINE, store, &composed, err);
     if (status == GM_OK) {
         if (market->tell != NULL)
             gm_composed_tell(&composed, market->tell, market->tell_ctx);
-        status = gm_market_send(market, &composed, 1, budget, sent, err);
+        status = sent != NULL ? gm_market_send(market, &composed, 0, budget, sent, err)
+                              : gm_market_quote_composed(market, &composed, 0, budget, quoted, err);
         gm_composed_fini(&composed);
     }
     gm_blob_store_close(store);
@@ -287,7 +342,18 @@ enum gm_status gm_market_submit(struct gm_market *market, const struct gm_job_so
 {
     char *scratch;
     GM_TRY(gm_scratch_make(&scratch, err));
-    enum gm_status status = job_send(market, source, budget, scratch, sent, err);
+    enum gm_status status = job_send(market, source, budget, scratch, sent, NULL, err);
+    gm_scratch_remove(scratch);
+    return status;
+}
+
+enum gm_status gm_market_quote_job(struct gm_market *market, const struct gm_job_source *source,
+                                   const struct gm_market_budget *budget,
+                                   struct gm_market_quote *out, struct gm_error *err)
+{
+    char *scratch;
+    GM_TRY(gm_scratch_make(&scratch, err));
+    enum gm_status status = job_send(market, source, budget, scratch, NULL, out, err);
     gm_scratch_remove(scratch);
     return status;
 }

@@ -1,22 +1,157 @@
 #include "client/terms.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "base/plain_text.h"
+#include "train/compose.h"
 
-const char *gm_market_currency(struct gm_market *market)
+static void currency_keep(struct gm_market *market, struct gm_bytes name)
+{
+    if (name.size_bytes == 0)
+        name = gm_message_text("credits");
+    (void)snprintf(market->currency, sizeof market->currency, "%.*s", (int)name.size_bytes,
+                   (const char *)name.data);
+    gm_plain_text(market->currency);
+}
+
+static void help_write(const struct gm_market *market, struct gm_bytes said,
+                       char out[static GM_WIRE_TEXT_MAX])
+{
+    char key[GM_KEY_HEX_SIZE];
+    (void)gm_key_public_hex(key, &market->key.public_key);
+    if (said.size_bytes == 0)
+        (void)snprintf(out, GM_WIRE_TEXT_MAX,
+                       "ask the broker's operator, who adds them with: gradmill credit %s AMOUNT",
+                       key);
+    else
+        (void)snprintf(out, GM_WIRE_TEXT_MAX, "%.*s (your key is %s)",
+                       said.size_bytes < GM_CREDITS_HELP_MAX ? (int)said.size_bytes
+                                                             : GM_CREDITS_HELP_MAX,
+                       (const char *)said.data, key);
+    gm_plain_text(out);
+}
+
+static bool token_open(const struct gm_market *market, struct gm_bytes token,
+                       struct gm_terms_token *out)
+{
+    return token.size_bytes > 0 && gm_terms_token_open(out, token, NULL) == GM_OK &&
+           gm_key_public_equal(&out->broker, &market->broker);
+}
+
+enum gm_status gm_market_terms_get(struct gm_market *market, struct gm_market_terms *out,
+                                   struct gm_error *err)
 {
     const struct gm_message request = {.type = GM_MESSAGE_TERMS_ASK};
     struct gm_reply reply;
-    if (market->currency[0] == '\0' &&
-        gm_market_ask(market, &request, GM_MESSAGE_TERMS, &reply, NULL) == GM_OK) {
-        const struct gm_bytes name = reply.message.terms.currency;
-        (void)snprintf(market->currency, sizeof market->currency, "%.*s", (int)name.size_bytes,
-                       (const char *)name.data);
-        gm_plain_text(market->currency);
+    *out = (struct gm_market_terms){.price = 0};
+    GM_TRY(gm_market_ask(market, &request, GM_MESSAGE_TERMS, &reply, err));
+    const struct gm_msg_terms *said = &reply.message.terms;
+    out->price = said->price;
+    out->fee_ppm = said->fee_ppm;
+    out->desk = (uint32_t)said->desk;
+    out->has_held = token_open(market, said->token, &out->held);
+    out->has_next = token_open(market, said->next, &out->next);
+    help_write(market, said->help, out->help);
+    currency_keep(market, said->currency);
+    gm_reply_fini(&reply);
+    return GM_OK;
+}
+
+const char *gm_market_currency(struct gm_market *market)
+{
+    struct gm_market_terms terms;
+    if (market->currency[0] == '\0' && gm_market_terms_get(market, &terms, NULL) != GM_OK)
+        currency_keep(market, (struct gm_bytes){NULL, 0});
+    return market->currency;
+}
+
+enum gm_status gm_market_balance_get(struct gm_market *market, uint64_t *out_nano,
+                                     struct gm_error *err)
+{
+    const struct gm_message request = {.type = GM_MESSAGE_ACCOUNT_ASK,
+                                       .account_ask.first = INT64_MAX};
+    struct gm_market_tour tour = {0};
+    enum gm_status status = GM_OK;
+    *out_nano = 0;
+    while (status == GM_OK && gm_market_tour_next(market, &tour)) {
+        struct gm_reply reply;
+        status = gm_market_ask(market, &request, GM_MESSAGE_ACCOUNT, &reply, err);
+        if (status != GM_OK)
+            break;
+        *out_nano += reply.message.account.free_nano;
         gm_reply_fini(&reply);
     }
-    if (market->currency[0] == '\0')
-        (void)snprintf(market->currency, sizeof market->currency, "credits");
-    return market->currency;
+    if (tour.first != 0)
+        gm_client_go(market->client, tour.first);
+    return status;
+}
+
+/* ---- quotes ---- */
+
+static struct gm_quote_device device_read(const uint8_t row[static GM_SUPPLY_ROW_BYTES])
+{
+    uint64_t at[GM_SUPPLY_COLUMNS];
+    for (size_t i = 0; i < GM_SUPPLY_COLUMNS; i++, row += 8)
+        at[i] = gm_load_u64(row);
+    struct gm_quote_device device = {.owner = at[GM_SUPPLY_OWNER],
+                                     .house = at[GM_SUPPLY_HOUSE] != 0,
+                                     .features = at[GM_SUPPLY_FEATURES],
+                                     .profiles = at[GM_SUPPLY_PROFILES],
+                                     .memory_bytes = at[GM_SUPPLY_MEMORY_BYTES],
+                                     .host_bytes = at[GM_SUPPLY_HOST_BYTES],
+                                     .segment_bytes = at[GM_SUPPLY_SEGMENT_BYTES],
+                                     .price_min = at[GM_SUPPLY_PRICE_MIN],
+                                     .flops_per_s = at[GM_SUPPLY_FLOPS_PER_S],
+                                     .up_bytes_per_s = at[GM_SUPPLY_UP_BYTES_PER_S],
+                                     .verified_flops = at[GM_SUPPLY_VERIFIED_FLOPS]};
+    memcpy(device.operations.bytes, row, GM_OPERATIONS_BYTES);
+    return device;
+}
+
+static enum gm_status supply_get(struct gm_market *market, const struct gm_quote_job *job,
+                                 struct gm_quote_market *supply, struct gm_market_quote *out,
+                                 struct gm_error *err)
+{
+    struct gm_message request = {
+        .type = GM_MESSAGE_SUPPLY_ASK,
+        .supply_ask = {.profile = out->at_sites ? GM_PROFILE_EXACT : job->recipe.profile,
+                       .memory_bytes = job->gradient.offloaded_bytes}};
+    struct gm_reply reply;
+    memcpy(request.supply_ask.program, job->recipe.gradient_program.bytes, GM_ROOT_BYTES);
+    const enum gm_status status = gm_market_ask(market, &request, GM_MESSAGE_SUPPLY, &reply, err);
+    out->knows_devices = status == GM_OK;
+    if (status != GM_OK)
+        return status == GM_UNSUPPORTED ? GM_OK : status;
+    const struct gm_msg_supply *said = &reply.message.supply;
+    supply->replay_first = said->replay_first;
+    supply->audit_full_every = said->audit_full_every;
+    supply->replica_ppm = said->replica_ppm;
+    supply->segments = (enum gm_quote_segments)said->segments;
+    supply->segment_ms = said->segment_ms;
+    supply->device_count = said->rows.size_bytes / GM_SUPPLY_ROW_BYTES;
+    for (size_t i = 0; i < supply->device_count; i++)
+        supply->devices[i] = device_read(said->rows.data + i * GM_SUPPLY_ROW_BYTES);
+    out->price_moves = said->price_moves != 0;
+    out->device_count = said->device_count;
+    out->jobs_running = said->jobs_running;
+    gm_reply_fini(&reply);
+    return GM_OK;
+}
+
+enum gm_status gm_market_quote_make(struct gm_market *market, const struct gm_composed *composed,
+                                    uint32_t first_step, const struct gm_market_budget *budget,
+                                    struct gm_market_quote *out, struct gm_error *err)
+{
+    enum { USUAL_REPLICA_PPM = 10000 };
+    struct gm_quote_market supply = {.price = out->terms.price, .replica_ppm = USUAL_REPLICA_PPM};
+    struct gm_quote_job job;
+    GM_TRY(gm_quote_job_make(&composed->recipe, &composed->programs, first_step, &job, err));
+    job.unpaid = job.unpaid && budget->payees.size_bytes == 0;
+    out->at_sites = job.recipe.site_count > 0;
+    GM_TRY(supply_get(market, &job, &supply, out, err));
+    out->quote = gm_quote_make(&job, &supply, budget->nano);
+    job.recipe.replicate_ppm = job.recipe.replicate_ppm == GM_PPM ? 0 : GM_PPM;
+    out->other = gm_quote_make(&job, &supply, budget->nano);
+    return GM_OK;
 }

@@ -1,12 +1,60 @@
-/* What a broker charges, and in which currency. */
+/* What a broker charges, in which currency, and what a job would cost there. */
 #ifndef GM_CLIENT_TERMS_H
 #define GM_CLIENT_TERMS_H
 
 #include "base/money.h"
 #include "client/market.h"
+#include "client/quote.h"
+#include "trust/token_terms.h"
 
 /* The operator's name for a credit, safe to show. The broker is asked once. "credits" if it is too
    old or does not answer. The text lives as long as `market`. */
 const char *gm_market_currency(struct gm_market *market);
+
+struct gm_market_terms {
+    uint64_t price, fee_ppm;
+    uint32_t desk;               /* the partition with most room for a job; 0: this one */
+    char help[GM_WIRE_TEXT_MAX]; /* how this key gets credits, as a sentence; safe to show */
+    /* The signed terms, and those that are announced. Older brokers send neither. */
+    bool has_held, has_next;
+    struct gm_terms_token held, next;
+};
+/* GM_UNSUPPORTED: the broker is older than prices. */
+enum gm_status gm_market_terms_get(struct gm_market *market, struct gm_market_terms *out,
+                                   struct gm_error *err) GM_MUST_USE;
+
+/* The key's available credits, at all partitions together. */
+enum gm_status gm_market_balance_get(struct gm_market *market, uint64_t *out_nano,
+                                     struct gm_error *err) GM_MUST_USE;
+
+/* A quote, and what it rests on. */
+struct gm_market_quote {
+    struct gm_quote quote;
+    struct gm_quote other; /* with verify.replicate at 1; if the job has that, at 0 */
+    struct gm_market_terms terms;
+    bool knows_devices; /* false: the broker is too old to list them */
+    bool at_sites;      /* a federated job */
+    bool price_moves;
+    uint64_t device_count, jobs_running;
+    uint64_t balance_nano; /* set by gm_market_quote_job and gm_market_quote_state alone */
+};
+/* Quotes a job from `first_step` on, under `out->terms`, which the caller has set. */
+enum gm_status gm_market_quote_make(struct gm_market *market, const struct gm_composed *composed,
+                                    uint32_t first_step, const struct gm_market_budget *budget,
+                                    struct gm_market_quote *out, struct gm_error *err) GM_MUST_USE;
+
+/* As gm_market_submit, gm_market_send and gm_market_give, but nothing is uploaded or booked. A job
+   file's weights are not read. */
+enum gm_status gm_market_quote_job(struct gm_market *market, const struct gm_job_source *source,
+                                   const struct gm_market_budget *budget,
+                                   struct gm_market_quote *out, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_market_quote_composed(struct gm_market *market,
+                                        const struct gm_composed *composed, uint32_t first_step,
+                                        const struct gm_market_budget *budget,
+                                        struct gm_market_quote *out,
+                                        struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_market_quote_state(struct gm_market *market, const char *dir,
+                                     const struct gm_market_budget *budget,
+                                     struct gm_market_quote *out, struct gm_error *err) GM_MUST_USE;
 
 #endif

@@ -1,3 +1,3 @@
 gm_library(NAME gm_http FOLDER http
-  SOURCES curl.c
+  SOURCES curl.c get.c
   DEPENDS gm_base)

@@ -40,6 +40,12 @@ static double reductions(const struct gm_recipe *recipe, const struct gm_recipe_
     return sum;
 }
 
+double gm_cost_sums_flops(const struct gm_recipe *recipe, const struct gm_recipe_programs *programs)
+{
+    return reductions(recipe, programs) +
+           house(recipe, programs, (struct gm_task_id){GM_TASK_UPDATE, 0, 0, 0});
+}
+
 double gm_cost_job_flops(const struct gm_recipe *recipe, const struct gm_recipe_programs *programs)
 {
     const struct gm_task_id gradient = {GM_TASK_GRADIENT, 0, 0, 0};
@@ -47,8 +53,7 @@ double gm_cost_job_flops(const struct gm_recipe *recipe, const struct gm_recipe_
     const double replicas = (double)recipe->replicate_ppm / GM_PPM;
     const double task = (double)gm_program_flops(programs->gradient) * (1 + replicas) +
                         house(recipe, programs, gradient) * replays;
-    const double step = task * recipe->shard_count + reductions(recipe, programs) +
-                        house(recipe, programs, (struct gm_task_id){GM_TASK_UPDATE, 0, 0, 0});
+    const double step = task * recipe->shard_count + gm_cost_sums_flops(recipe, programs);
     double sum = step * recipe->step_count;
     if (recipe->given_count < recipe->state_count)
         sum += house(recipe, programs, (struct gm_task_id){GM_TASK_INIT, 0, 0, 0});

@@ -21,6 +21,10 @@ enum { GM_COST_FLOPS_A_BYTE = 100 };
 /* Operations, or the bytes of all tensors in and out, whichever counts for more; saturates. */
 uint64_t gm_cost_house_flops(const struct gm_program *program);
 
+/* The same of a step's reductions and its update. */
+double gm_cost_sums_flops(const struct gm_recipe *recipe,
+                          const struct gm_recipe_programs *programs);
+
 /* All of a job, if nothing has to be done again but what is drawn for replays: a figure to tell
    people beforehand. */
 double gm_cost_job_flops(const struct gm_recipe *recipe, const struct gm_recipe_programs *programs);

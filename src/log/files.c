@@ -7,6 +7,7 @@
 
 #include "base/file.h"
 #include "base/mem.h"
+#include "http/get.h"
 
 char *gm_log_path(char out[GM_LOG_PATH_SIZE], int level, uint64_t index, unsigned width)
 {
@@ -30,7 +31,12 @@ enum gm_status gm_log_file_read(const char *folder, const char *name, struct gm_
     char *path = gm_path_join(folder, name);
     if (path == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "%s: not enough memory", folder);
-    enum gm_status status = gm_file_read(path, out, err);
+    /* To a web server, two slashes are not one. */
+    const size_t length = strlen(folder);
+    if (length > 0 && folder[length - 1] == '/')
+        memmove(path + length, path + length + 1, strlen(name) + 1);
+    enum gm_status status =
+        gm_http_is_url(folder) ? gm_http_get(path, out, err) : gm_file_read(path, out, err);
     if (status == GM_LIMIT)
         status = gm_error_set(err, GM_INVALID, "%s: longer than such a file can be", path);
     gm_mem_free(path);

@@ -2,7 +2,8 @@
      checkpoint             signed
      vkey                   the key that signs it, as a line of text
      tile/LEVEL/NNN         256 hashes of a level; tile/LEVEL/NNN.p/W: the W that there are so far
-     tile/entries/NNN       the leaves behind those of level 0 */
+     tile/entries/NNN       the leaves behind those of level 0
+   Where a function only reads, `folder` may be the http or https URL of such a folder. */
 #ifndef GM_LOG_FILES_H
 #define GM_LOG_FILES_H
 

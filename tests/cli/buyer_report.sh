@@ -47,11 +47,11 @@ END
     expect 0 'warning: <?\[2J' submit job.json --id a "$@"
 }
 submit ''
-plain=$(sed -n 's/.*about \([0-9.]*\) credits.*/\1/p' said.txt)
-quoted=$(sed -n 's/.*"replicate": 1.* would cost \([0-9.]*\) credits.*/\1/p' said.txt)
+plain=$(sed -n 's/.*about \([0-9.]*\) <.*/\1/p' said.txt)
+quoted=$(sed -n 's/.*"replicate": 1.* would cost \([0-9.]*\) <.*/\1/p' said.txt)
 awk "BEGIN { exit !($quoted > 1.8 * $plain && $quoted <= 2 * $plain) }" || fail "$plain credits, and $quoted under two keys"
 submit '"replicate": 1' --json
-says "about $quoted credits"
+says "about $quoted <"
 says 'under two keys: that is up to twice the work'
 says '"event":"submitted".*"warning":"<\\u001[bB]'
 exec 9>&-

@@ -66,7 +66,12 @@ static void reply_fill(const struct gm_message *request, struct gm_bytes token,
         break;
     case GM_MESSAGE_TERMS_ASK:
         reply->type = GM_MESSAGE_TERMS;
-        reply->terms = (struct gm_msg_terms){.price = 1000000000000, .currency = text};
+        reply->terms =
+            (struct gm_msg_terms){.price = 1000000000000, .currency = text, .help = text};
+        break;
+    case GM_MESSAGE_SUPPLY_ASK:
+        reply->type = GM_MESSAGE_SUPPLY;
+        reply->supply.replica_ppm = 10000;
         break;
     case GM_MESSAGE_ACCOUNT_ASK:
         reply->type = GM_MESSAGE_ACCOUNT;

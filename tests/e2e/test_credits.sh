@@ -22,7 +22,7 @@ grep -q '100.5 credits are available' "$dir/refused.txt" || fail "the refusal sa
 
 job=$(ask submit "$dir/paid.json" --budget 0.00001 --json 2>"$dir/told.txt" | text_field job)
 [ -n "$job" ] || fail "no job was submitted: $(cat "$dir/told.txt")"
-grep -q 'about .* credits at today' "$dir/told.txt" || fail "no word about its cost: $(cat "$dir/told.txt")"
+grep -q 'about .* pearls at today' "$dir/told.txt" || fail "no word about its cost: $(cat "$dir/told.txt")"
 until_true waits_for_credits
 ask budget "$job" 90 >/dev/null || fail "the budget was refused"
 job_wait

@@ -6,6 +6,7 @@
 #include "cli/market_options.h"
 #include "cli/verb.h"
 #include "client/order.h"
+#include "client/terms.h"
 
 static enum gm_status bond_ask(const struct gm_args *args, struct gm_market *market,
                                struct gm_error *err)
@@ -25,7 +26,7 @@ static enum gm_status bond_ask(const struct gm_args *args, struct gm_market *mar
         (void)printf("{\"event\":\"%s\",\"credits\":\"%s\"}\n",
                      request.bond.out != 0 ? "notice" : "bond", amount);
     else
-        (void)printf("%s credits %s\n", amount,
+        (void)printf("%s %s\n", GM_MONEY(request.bond.nano, gm_market_currency(market)),
                      request.bond.out != 0 ? "will be returned in 14 days" : "are staked");
     return GM_OK;
 }

@@ -6,6 +6,7 @@
 #include "cli/market_options.h"
 #include "cli/verb.h"
 #include "client/order.h"
+#include "client/terms.h"
 
 static enum gm_status credit_ask(const struct gm_args *args, bool out, struct gm_market *market,
                                  struct gm_error *err)
@@ -31,7 +32,8 @@ static enum gm_status credit_ask(const struct gm_args *args, bool out, struct gm
         (void)printf("{\"event\":\"%s\",\"key\":\"%s\",\"credits\":\"%s\"}\n",
                      out ? "debited" : "credited", hex, amount);
     else
-        (void)printf("%s credits %s %s\n", amount, out ? "out of the account of" : "for", hex);
+        (void)printf("%s %s %s\n", GM_MONEY(request.credit.nano, gm_market_currency(market)),
+                     out ? "out of the account of" : "for", hex);
     return GM_OK;
 }
 

@@ -7,6 +7,7 @@
 #include "cli/market_options.h"
 #include "cli/verb.h"
 #include "client/order.h"
+#include "client/terms.h"
 
 enum { PPM_PER_CENT = 10000 };
 
@@ -66,7 +67,8 @@ static enum gm_status budget_ask(const struct gm_args *args, struct gm_market *m
         (void)printf("{\"event\":\"budget\",\"job\":\"%s\",\"budget\":\"%s\",\"left\":\"%s\"}\n",
                      hex, given, left);
     else
-        (void)printf("%s of %s credits are left for %s\n", left, given, hex);
+        (void)printf("%s of %s are left for %s\n", left,
+                     GM_MONEY(view.given_nano, gm_market_currency(market)), hex);
     return GM_OK;
 }
 

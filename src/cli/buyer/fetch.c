@@ -109,8 +109,9 @@ static enum gm_status job_take(const struct gm_args *args, struct gm_market *mar
 }
 
 static void result_print(const struct gm_args *args, const struct gm_fetched *fetched,
-                         const char *dir, uint64_t doubtful_steps)
+                         const char *dir, const struct gm_job_view *view)
 {
+    const uint64_t doubtful_steps = view->doubtful_steps;
     char hex[GM_HASH_HEX_SIZE];
     const struct gm_best best =
         gm_best_find(&fetched->recipe, gm_buf_view(&fetched->curve), UINT32_MAX);
@@ -131,6 +132,7 @@ static void result_print(const struct gm_args *args, const struct gm_fetched *fe
                      (unsigned long long)doubtful_steps);
         gm_figure_print("loss_validation", loss);
         gm_figure_print_best(best.step, best.loss);
+        gm_job_cost_print_fields(view);
         (void)printf("}\n");
         return;
     }
@@ -141,6 +143,7 @@ static void result_print(const struct gm_args *args, const struct gm_fetched *fe
     gm_mem_free(file);
     if (!isnan(loss))
         (void)printf("loss    validation %.4f\n", (double)loss);
+    gm_job_cost_print(view, false);
     if (worse && !asked)
         (void)printf("best    step %u was %s, with a validation loss of %.4f: fetch --best\n",
                      best.step, isnan(loss) ? "the best one evaluated" : "better",
@@ -169,7 +172,7 @@ static enum gm_status weights_fetch(const struct gm_args *args, struct gm_market
     if (status == GM_OK) {
         const struct gm_job_view *view = before.doubtful_steps > 0 ? &before : &after;
         gm_watch_warn(view);
-        result_print(args, &fetched, dir, view->doubtful_steps);
+        result_print(args, &fetched, dir, view);
     }
     gm_fetched_fini(&fetched);
     return failure_explain(&before, status, err);

@@ -5,6 +5,7 @@
 #include "base/plain_text.h"
 #include "base/text.h"
 #include "cli/buyer/budget_options.h"
+#include "cli/buyer/quote_print.h"
 #include "cli/buyer/watch.h"
 #include "cli/job_options.h"
 #include "cli/json_print.h"
@@ -30,6 +31,8 @@ static enum gm_status submitted_json(const struct gm_market_sent *sent, struct g
     if (sent->warning[0] != '\0')
         (void)json_object_set_new(object, "warning",
                                   gm_json_text(sent->warning, strlen(sent->warning)));
+    if (sent->waits[0] != '\0')
+        (void)json_object_set_new(object, "waits", gm_json_text(sent->waits, strlen(sent->waits)));
     return gm_json_print(object, err);
 }
 
@@ -61,6 +64,18 @@ static enum gm_status payees_read(const struct gm_args *args,
     return GM_OK;
 }
 
+static enum gm_status dry_run(const struct gm_args *args, struct gm_market *market,
+                              const struct gm_job_source *source,
+                              const struct gm_market_budget *budget, struct gm_error *err)
+{
+    struct gm_market_quote quoted;
+    const char *state = gm_args_value(args, "--state");
+    GM_TRY(state != NULL ? gm_market_quote_state(market, state, budget, &quoted, err)
+                         : gm_market_quote_job(market, source, budget, &quoted, err));
+    return gm_quote_print(&quoted, budget, gm_market_currency(market), gm_args_has(args, "--json"),
+                          err);
+}
+
 static enum gm_status submit_open(const struct gm_args *args, struct gm_market *market,
                                   struct gm_error *err)
 {
@@ -82,6 +97,8 @@ static enum gm_status submit_open(const struct gm_args *args, struct gm_market *
     GM_TRY(gm_budget_redo(args, GM_REDO_PPM, &budget.redo_ppm, err));
     GM_TRY(payees_read(args, payees, &budget.payees, err));
     GM_TRY(gm_args_u64(args, "--priority", 0, GM_PRIORITY_MAX, &budget.priority, err));
+    if (gm_args_has(args, "--dry-run"))
+        return dry_run(args, market, &source, &budget, err);
     if (!json)
         gm_market_progress_begin(&progress, market, "sending");
     enum gm_status status = state != NULL ? gm_market_give(market, state, &budget, &sent, err)
@@ -97,10 +114,16 @@ static enum gm_status submit_open(const struct gm_args *args, struct gm_market *
     (void)fflush(stdout);
     if (sent.warning[0] != '\0')
         gm_plain_print(stderr, "gradmill submit: warning: %s\n", sent.warning);
+    if (sent.waits[0] != '\0') {
+        (void)fputs("gradmill submit: ", stderr);
+        gm_plain_print_lines(stderr,
+                             (struct gm_bytes){(const uint8_t *)sent.waits, strlen(sent.waits)});
+    }
     if (!gm_args_has(args, "--wait"))
         return GM_OK;
     struct gm_job_view view;
     GM_TRY(gm_watch(market, sent.id, json, &view, err));
+    gm_job_cost_print(&view, json);
     return gm_watch_result(&view, err);
 }
 
@@ -129,6 +152,7 @@ static const struct gm_option submit_options[] = {
     {"--priority", "N", "from 0 to 1000: among your own jobs, the highest goes first", "0"},
     GM_SET_OPTION,
     GM_ID_OPTION,
+    {"--dry-run", NULL, "quote cost and time, without uploading or submitting anything", NULL},
     {"--wait", NULL, "show its progress until it ends", NULL},
     {"--json", NULL, "print one JSON object per line", NULL},
     {NULL, NULL, NULL, NULL},

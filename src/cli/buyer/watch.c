@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/money.h"
 #include "base/plain_text.h"
 #include "base/text.h"
 #include "cli/figure.h"
@@ -22,12 +23,13 @@ enum gm_status gm_watch(struct gm_market *market, const uint8_t id[static GM_ID_
     gm_progress_init(&progress, (uint32_t)out->step_count, json);
     for (;;) {
         /* The progress line has no room for what the buyer can do about it. */
-        const bool missing = strstr(out->text, GM_JOB_MISSING_TEXT) != NULL;
-        if (missing && !told) {
+        const bool stuck =
+            strstr(out->text, GM_JOB_MISSING_TEXT) != NULL || gm_job_view_unfunded(out);
+        if (stuck && !told) {
             gm_progress_break(&progress);
             gm_plain_print(stderr, "%s\n", out->text);
         }
-        told = missing;
+        told = stuck;
         struct gm_progress_figures figures = {
             .step = (uint32_t)out->step,
             .loss = out->loss_last,
@@ -95,6 +97,46 @@ enum gm_status gm_watch_result(const struct gm_job_view *view, struct gm_error *
                         view->text[0] != '\0' ? ": " : "", view->text);
 }
 
+static bool has_cost(const struct gm_job_view *view)
+{
+    return view->given_nano != 0 && view->cost_nano != UINT64_MAX;
+}
+
+void gm_job_cost_print_fields(const struct gm_job_view *view)
+{
+    char amount[GM_TEXT_CREDITS_CHARS];
+    if (!has_cost(view))
+        return;
+    gm_figure_print_text("cost", gm_text_from_credits(amount, view->cost_nano));
+    gm_figure_print_text("currency", view->currency);
+}
+
+void gm_job_cost_print(const struct gm_job_view *view, bool json)
+{
+    if (has_cost(view) && json) {
+        (void)printf("{\"event\":\"cost\"");
+        gm_job_cost_print_fields(view);
+        (void)printf("}\n");
+    } else if (has_cost(view)) {
+        (void)printf("cost    %s%s\n", GM_MONEY(view->cost_nano, view->currency),
+                     view->state == GM_JOB_RUNNING || view->left_nano != 0 ? " so far" : "");
+    }
+}
+
+/* A job that has ended keeps credits only for tasks that are under way, or for a recheck. */
+static void budget_print(const struct gm_job_view *view)
+{
+    char left[GM_TEXT_CREDITS_CHARS];
+    const bool open = view->state == GM_JOB_RUNNING || view->left_nano != 0;
+    if (has_cost(view))
+        (void)printf("  cost %s%s", GM_MONEY(view->cost_nano, view->currency),
+                     open ? " so far," : "");
+    if (view->given_nano != 0 && (open || !has_cost(view)))
+        (void)printf("%s%s of %s left", has_cost(view) ? " " : "  ",
+                     gm_text_from_credits(left, view->left_nano),
+                     GM_MONEY(view->given_nano, view->currency));
+}
+
 static void view_print_json(const struct gm_job_view *view)
 {
     char hex[GM_JOB_HEX_SIZE];
@@ -122,6 +164,7 @@ static void view_print_json(const struct gm_job_view *view)
         gm_figure_print_text("budget", gm_text_from_credits(amount, view->given_nano));
         gm_figure_print_text("left", gm_text_from_credits(amount, view->left_nano));
     }
+    gm_job_cost_print_fields(view);
     if (view->kept_unix_ms == 0)
         (void)printf(",\"kept_until\":null}\n");
     else
@@ -133,7 +176,6 @@ void gm_job_view_print(const struct gm_job_view *view, bool json)
 {
     char hex[GM_JOB_HEX_SIZE];
     char kept[GM_TEXT_TIME_CHARS];
-    char left[GM_TEXT_CREDITS_CHARS], given[GM_TEXT_CREDITS_CHARS];
     if (json) {
         view_print_json(view);
         return;
@@ -153,9 +195,7 @@ void gm_job_view_print(const struct gm_job_view *view, bool json)
                    view->name);
     if (view->text[0] != '\0' && strcmp(view->text, gm_job_state_name(view->state)) != 0)
         gm_plain_print(stdout, "  (%s)", view->text);
-    if (view->given_nano != 0)
-        (void)printf("  %s of %s credits left", gm_text_from_credits(left, view->left_nano),
-                     gm_text_from_credits(given, view->given_nano));
+    budget_print(view);
     if (view->kept_unix_ms != 0)
         (void)printf("  kept until %s", gm_text_from_time(kept, view->kept_unix_ms / 1000));
     (void)putchar('\n');

@@ -18,6 +18,10 @@ void gm_watch_warn(const struct gm_job_view *view);
 /* GM_OK for a job that is done, else why it ended. Doubtful weights only get the warning. */
 enum gm_status gm_watch_result(const struct gm_job_view *view, struct gm_error *err) GM_MUST_USE;
 
+/* A line with what the job has cost, if it had a budget and the broker says. */
+void gm_job_cost_print(const struct gm_job_view *view, bool json);
+/* The same as fields of a JSON object that is being printed. */
+void gm_job_cost_print_fields(const struct gm_job_view *view);
 /* One job as a person or a program reads it, on standard output. */
 void gm_job_view_print(const struct gm_job_view *view, bool json);
 

@@ -30,7 +30,7 @@ static enum gm_status log_run(const struct gm_args *args, struct gm_error *err)
                    : gm_error_set(err, GM_USAGE, "unexpected argument \"%s\"", args->operands[1]);
     if (args->operand_count == 1)
         return gm_error_set(err, GM_USAGE,
-                            "expected verify or witness, and a log's folder; or key");
+                            "expected verify or witness, and a log's folder or URL; or key");
     if (strcmp(what, "verify") == 0)
         return gm_log_verify(args, err);
     if (strcmp(what, "witness") == 0)
@@ -62,8 +62,8 @@ static const struct gm_option log_options[] = {
 };
 
 static const char log_details[] =
-    "DIR is a copy of the transparency log that a broker publishes (docs/internals/format-log.md); "
-    "no network is needed.\n"
+    "DIR is a copy of the transparency log that a broker publishes (docs/internals/format-log.md), "
+    "or its URL, such as http://broker:8080/log/.\n"
     "\n"
     "verify recomputes every hash up to the signed Merkle root, and then every day's balances. If "
     "something is wrong, it names the file or the day and exits with 7. With --entries, each token "

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/plain_text.h"
 #include "base/text.h"
 #include "cli/json_print.h"
 #include "cli/verify/log.h"
@@ -26,10 +27,39 @@ static void row_print(const char *name, const int64_t *nano, size_t count)
         (void)printf(" %14s", gm_text_from_nano(amount, nano[i]));
 }
 
+static bool has_rows(const struct gm_log_replay *replay)
+{
+    bool any = false;
+    for (size_t i = 0; i + 1 < replay->day_count; i++)
+        any = any || !replay->has_account || replay->days[i].touched > 0;
+    return any;
+}
+
+/* What the table does not show, and why. */
+static void gaps_print(const struct gm_log_replay *replay)
+{
+    const uint64_t open = replay->books.entries;
+    const char *currency = replay->books.assent.held.currency;
+    if (replay->day_count == 1)
+        (void)printf(
+            "The log is valid, but has no balances yet: they are added when a day ends, at "
+            "midnight UTC.\n");
+    else if (!has_rows(replay))
+        (void)printf("The log is valid, but no day that has ended changed this account.\n");
+    else if (currency[0] != '\0')
+        gm_plain_print(stdout, "\nAmounts are in %s.\n", currency);
+    if (open > 0)
+        (void)printf("The current day has %" PRIu64 " entr%s so far, which the log holds only as "
+                     "hashes. gradmill account shows yours.\n",
+                     open, open == 1 ? "y" : "ies");
+}
+
 static void days_print(const struct gm_log_replay *replay)
 {
     char name[GM_TEXT_SIZE_CHARS];
     const size_t ended = replay->day_count - 1;
+    if (!has_rows(replay))
+        return;
     if (replay->has_account)
         (void)printf("%-10s %14s %14s\n", "day", "available", "escrow");
     else
@@ -108,6 +138,7 @@ static void summary_print(const struct verify *verify)
         (void)putchar('\n');
         entries_print(replay);
     }
+    gaps_print(replay);
     (void)printf("\nlog  %" PRIu64 " leaves, signed %s\nkey  %s\n", checkpoint->size,
                  checkpoint->unix_s > 0 ? gm_text_from_time(when, checkpoint->unix_s)
                                         : "at its start",
@@ -158,14 +189,15 @@ static enum gm_status json_show(const struct verify *verify, struct gm_error *er
         if (!replay->has_account || day->touched > 0)
             (void)json_array_append_new(days, day_json(replay, day));
     }
-    return gm_json_print(json_pack("{s:s, s:b, s:I, s:o, s:I, s:o, s:o, s:I, s:I}", "vkey",
+    return gm_json_print(json_pack("{s:s, s:b, s:I, s:o, s:I, s:o, s:o, s:I, s:I, s:I}", "vkey",
                                    gm_vkey_text(vkey, &replay->vkey), "vouched", verify->vouched,
                                    "leaves", (json_int_t)replay->checkpoint.size, "root",
                                    gm_json_hex(replay->checkpoint.root.bytes, GM_HASH_SIZE),
                                    "signed_unix_s", (json_int_t)replay->checkpoint.unix_s, "days",
                                    days, "payouts", gm_log_payouts_json(&verify->payouts),
                                    "others_noted", (json_int_t)replay->others.noted,
-                                   "others_compared", (json_int_t)replay->others.compared),
+                                   "others_compared", (json_int_t)replay->others.compared,
+                                   "entries_today", (json_int_t)replay->books.entries),
                          err);
 }
 

@@ -7,9 +7,10 @@
 #include "cli/dir_lock.h"
 #include "cli/json_print.h"
 #include "cli/verify/log.h"
+#include "http/get.h"
 #include "log/witness.h"
 
-enum { NAP_MS = 20 };
+enum { NAP_MS = 20, URL_NAP_MS = 1000 };
 
 static enum gm_status note_print(struct gm_bytes note, bool json, struct gm_error *err)
 {
@@ -41,9 +42,10 @@ static enum gm_status look(struct gm_witness *witness, const struct gm_args *arg
 static enum gm_status follow(struct gm_witness *witness, const struct gm_args *args,
                              struct gm_error *err)
 {
-    for (enum gm_status last = GM_OK;; gm_clock_wait_ms(NAP_MS)) {
+    const bool remote = gm_http_is_url(args->operands[1]);
+    for (enum gm_status last = GM_OK;; gm_clock_wait_ms(remote ? URL_NAP_MS : NAP_MS)) {
         const enum gm_status status = look(witness, args, false, err);
-        if (status != GM_OK && status != GM_NOT_FOUND)
+        if (status != GM_OK && status != GM_NOT_FOUND && status != GM_PEER && status != GM_TIMEOUT)
             return status;
         if (status != GM_OK && last == GM_OK)
             gm_plain_print(stderr, "waiting: %s\n", err->text);

@@ -1,0 +1,154 @@
+#include "cli/buyer/quote_print.h"
+
+#include <math.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/text.h"
+#include "cli/json_print.h"
+#include "job/cost.h"
+
+enum { NOTES_MAX = 8 };
+
+/* What the figures alone do not say. */
+struct notes {
+    size_t count;
+    char at[NOTES_MAX][GM_WIRE_TEXT_MAX];
+};
+#define NOTE(notes, ...)                                                                           \
+    (void)snprintf((notes)->at[(notes)->count++], GM_WIRE_TEXT_MAX, __VA_ARGS__)
+
+static void devices_note(const struct gm_market_quote *quoted, struct notes *notes)
+{
+    const struct gm_quote *quote = &quoted->quote;
+    char text[GM_TEXT_SIZE_CHARS];
+    if (!quoted->knows_devices)
+        NOTE(notes, "The broker is too old to describe its devices. The cost assumes established "
+                    "providers, and the time is unknown.");
+    else if (quoted->at_sites)
+        NOTE(notes,
+             "The sites compute the gradients. They are not paid, and their speed is unknown.");
+    else if (quote->device_count == 0)
+        NOTE(notes,
+             "No connected device can run this job (the broker has %llu), so it would wait. It "
+             "needs one with at least %s of memory that accepts the price. The cost assumes "
+             "established providers.",
+             (unsigned long long)quoted->device_count,
+             gm_text_from_size(text, quote->memory_bytes));
+    else if (!quote->has_house || quote->lacks_house)
+        NOTE(notes, "No trusted worker %s, so the job would wait for the operator to start one.",
+             quote->has_house ? "has the memory for this job" : "is connected");
+    if (quote->seconds_high > 1.25 * quote->seconds + 5)
+        NOTE(notes,
+             "Some providers' links have not been measured yet. If they are home connections, the "
+             "job takes about %s.",
+             gm_text_from_seconds(text, quote->seconds_high));
+    if (quoted->jobs_running > 0)
+        NOTE(notes, "The broker is running %llu job%s. Sharing its devices takes longer.",
+             (unsigned long long)quoted->jobs_running, gm_text_s(quoted->jobs_running));
+}
+
+static void notes_make(const struct gm_market_quote *quoted, const struct gm_market_budget *budget,
+                       const char *currency, struct notes *notes)
+{
+    const struct gm_quote *quote = &quoted->quote;
+    devices_note(quoted, notes);
+    if (quote->stops_early)
+        NOTE(notes, "The figures are for all steps. With early stopping they are an upper bound.");
+    if (quoted->terms.price == 0)
+        return;
+    if (quote->cost_high_nano > 1.1 * quote->cost_nano)
+        NOTE(notes,
+             "Chance decides which work is checked and who gets it, so the cost may reach %s. The "
+             "suggested budget covers that.",
+             GM_MONEY_ROUNDED(quote->cost_high_nano, currency));
+    if (quoted->price_moves)
+        NOTE(notes, "This broker's price follows demand, between half and twice the day's first "
+                    "price, and the cost follows it. --max-price sets a limit.");
+    else if (quoted->terms.has_next && quoted->terms.next.terms.price != quoted->terms.price)
+        NOTE(notes, "A new price of %s per TFLOPS-hour is announced: see gradmill terms.",
+             GM_MONEY(quoted->terms.next.terms.price, currency));
+    if (budget->price_max != 0 && budget->price_max < quoted->terms.price)
+        NOTE(notes, "The price is above your --max-price, so the job would wait.");
+    if (budget->nano != 0 && budget->nano < quote->budget_nano)
+        NOTE(notes, "With your --budget of %s, the job %s wait for more before its end.",
+             GM_MONEY(budget->nano, currency),
+             (double)budget->nano < quote->cost_nano ? "would" : "may");
+}
+
+static void text_print(const struct gm_market_quote *quoted, uint64_t wanted_nano,
+                       const char *currency)
+{
+    const struct gm_quote *quote = &quoted->quote;
+    const char *about = quote->stops_early ? "at most about" : "about";
+    char text[GM_TEXT_SIZE_CHARS];
+    if (quoted->terms.price == 0)
+        (void)printf("cost     nothing: this broker has no price\n");
+    else
+        (void)printf("cost     %s%s%s, of which %s for verification\nprice    %s per TFLOPS-hour\n",
+                     quote->cost_nano < 1 ? "" : about, quote->cost_nano < 1 ? "" : " ",
+                     GM_MONEY_ROUNDED(quote->cost_nano, currency),
+                     GM_MONEY_ROUNDED(quote->checks_nano, currency),
+                     GM_MONEY(quoted->terms.price, currency));
+    if (quote->seconds > 0)
+        (void)printf(
+            "time     %s %s, in %s with %u suitable device%s, plus the upload of the job\n", about,
+            gm_text_from_seconds(text, fmax(1, quote->seconds)),
+            quote->in_segments ? "segments" : "shards", quote->device_count,
+            gm_text_s(quote->device_count));
+    else
+        (void)printf("time     unknown\n");
+    if (quoted->terms.price == 0)
+        return;
+    (void)printf("budget   --budget %s is suggested; what the job does not spend is refunded\n"
+                 "balance  %s\n",
+                 gm_text_from_credits(text, quote->budget_nano),
+                 GM_MONEY(quoted->balance_nano, currency));
+    if (quoted->balance_nano < wanted_nano)
+        (void)printf("You need %s more for that budget. To get credits: %s\n",
+                     GM_MONEY(wanted_nano - quoted->balance_nano, currency), quoted->terms.help);
+}
+
+static json_t *amount_json(double nano)
+{
+    char text[GM_TEXT_CREDITS_CHARS];
+    return json_string(
+        gm_text_from_credits(text, (uint64_t)ceil(fmin(nano, (double)GM_COST_NANO_MAX))));
+}
+
+static json_t *quote_json(const struct gm_market_quote *quoted, const char *currency,
+                          const struct notes *notes)
+{
+    const struct gm_quote *quote = &quoted->quote;
+    char price[GM_TEXT_CREDITS_CHARS], budget[GM_TEXT_CREDITS_CHARS], has[GM_TEXT_CREDITS_CHARS];
+    json_t *list = json_array();
+    for (size_t i = 0; i < notes->count; i++)
+        (void)json_array_append_new(list, gm_json_text(notes->at[i], strlen(notes->at[i])));
+    return json_pack(
+        "{s:s, s:o, s:o, s:o, s:s, s:s, s:s, s:s, s:b, s:b, s:o, s:o, s:s, s:I, s:s, s:o}", "event",
+        "quote", "cost", amount_json(quote->cost_nano), "cost_high",
+        amount_json(quote->cost_high_nano), "verification", amount_json(quote->checks_nano),
+        "budget", gm_text_from_credits(budget, quote->budget_nano), "balance",
+        gm_text_from_credits(has, quoted->balance_nano), "currency", currency, "price",
+        gm_text_from_credits(price, quoted->terms.price), "price_moves", quoted->price_moves,
+        "upper_bound", quote->stops_early, "seconds",
+        quote->seconds > 0 ? json_real(quote->seconds) : json_null(), "seconds_high",
+        quote->seconds > 0 ? json_real(quote->seconds_high) : json_null(), "mode",
+        quote->in_segments ? "segments" : "shards", "devices", (json_int_t)quote->device_count,
+        "credits_help", quoted->terms.help, "notes", list);
+}
+
+enum gm_status gm_quote_print(const struct gm_market_quote *quoted,
+                              const struct gm_market_budget *budget, const char *currency,
+                              bool json, struct gm_error *err)
+{
+    struct notes notes = {.count = 0};
+    notes_make(quoted, budget, currency, &notes);
+    if (json)
+        return gm_json_print(quote_json(quoted, currency, &notes), err);
+    text_print(quoted, budget->nano != 0 ? budget->nano : quoted->quote.budget_nano, currency);
+    for (size_t i = 0; i < notes.count; i++)
+        (void)printf("%s\n", notes.at[i]);
+    (void)printf("Nothing was submitted.\n");
+    return GM_OK;
+}

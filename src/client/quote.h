@@ -1,0 +1,73 @@
+/* What a job will cost at a broker, and how long it will take there. Pure: the caller brings the
+   job's sizes, the broker's terms and its devices. The model follows the broker's rules for pay,
+   trust and the choice of segments (docs/reference/billing.md); bench/results/quotes.md compares it
+   with real runs. */
+#ifndef GM_CLIENT_QUOTE_H
+#define GM_CLIENT_QUOTE_H
+
+#include "job/memory.h"
+#include "message/billing.h"
+#include "segment/segment.h"
+
+/* A job, reduced to the numbers that decide its cost. */
+struct gm_quote_job {
+    struct gm_recipe recipe; /* a shallow copy */
+    uint32_t first_step;
+    bool unpaid; /* providers get nothing for its gradients, which cannot be verified */
+    struct gm_segment_cost work;
+    double gradient_flops;
+    /* What a trusted worker is paid for (job/cost.h). `sums`: a step's reductions and update. */
+    double house_gradient_flops, house_sums_flops, house_evaluate_flops, house_init_flops;
+    uint64_t result_bytes, state_bytes, frozen_bytes;
+    struct gm_task_memory gradient, evaluate, update;
+    struct gm_op_set operations;
+};
+/* Plans the tasks' memory, which takes some tenths of a second for a model of 8B parameters. */
+enum gm_status gm_quote_job_make(const struct gm_recipe *recipe,
+                                 const struct gm_recipe_programs *programs, uint32_t first_step,
+                                 struct gm_quote_job *out, struct gm_error *err) GM_MUST_USE;
+
+/* As enum gm_supply_column has them. */
+struct gm_quote_device {
+    uint64_t owner;
+    bool house;
+    uint64_t features, profiles, memory_bytes, host_bytes, segment_bytes, price_min;
+    uint64_t flops_per_s, up_bytes_per_s, verified_flops;
+    struct gm_op_set operations;
+};
+
+enum gm_quote_segments { GM_QUOTE_WHERE_FASTER, GM_QUOTE_ALWAYS, GM_QUOTE_NEVER };
+
+struct gm_quote_market {
+    uint64_t price;
+    uint64_t replay_first, audit_full_every, replica_ppm;
+    enum gm_quote_segments segments;
+    uint64_t segment_ms;
+    size_t device_count;
+    struct gm_quote_device devices[GM_SUPPLY_ROWS];
+};
+
+/* Amounts are in nano-credits. */
+struct gm_quote {
+    double cost_nano;   /* if no worker lies; the operator's fee comes out of it */
+    double checks_nano; /* of that, for replays and replicas */
+    /* If the draws of replays, the division of the work or the links turn out badly. */
+    double cost_high_nano;
+    uint64_t budget_nano; /* a budget at which the job is not expected to wait */
+    /* With the devices to itself, and without moving the model and the data; 0: unknown. */
+    double seconds;
+    double seconds_high;   /* if the links that are not measured yet are home connections */
+    uint64_t memory_bytes; /* that a device needs for a gradient at least */
+    uint32_t device_count; /* that can compute the job; 0: the cost assumes established ones */
+    bool has_house;        /* a trusted worker is there, without which no job starts */
+    bool lacks_house;      /* the job would run in shards, and no trusted worker is able to */
+    bool in_segments;
+    bool stops_early; /* the job may end before its last step, and then costs less */
+};
+
+/* New keys are paid less once a tenth of the budget has gone into their replays, so the cost
+   depends on `budget_nano`; 0 stands for the suggested one. */
+struct gm_quote gm_quote_make(const struct gm_quote_job *job, const struct gm_quote_market *market,
+                              uint64_t budget_nano);
+
+#endif

@@ -1,0 +1,145 @@
+/* Quotes a job, runs it in the simulated market, and prints both as a row of a table:
+     quoted JOB WORKERS GFLOPS UP_MBIT HOUSE_GFLOPS HOUSE_GIB auto|always|never SEEDS
+   The workers are new, equal, and have 24 GiB. It fails if the quote is more than a tenth from the
+   median cost, if a run costs more than the suggested budget, or if the mode is not the broker's.
+ */
+#include <math.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/scratch.h"
+#include "client/quote.h"
+#include "simulate/simulate.h"
+#include "train/compose.h"
+
+enum { SEEDS_MAX = 100, GIGA = 1000000000 };
+
+static uint64_t number(const char *text)
+{
+    return strtoull(text, NULL, 10);
+}
+
+static struct gm_simulate_options options_read(char **argv)
+{
+    return (struct gm_simulate_options){.worker_count = (uint32_t)number(argv[2]),
+                                        .house_count = 1,
+                                        .flops_per_s = number(argv[3]) * GIGA,
+                                        .up_bytes_per_s = number(argv[4]) * 125000,
+                                        .down_bytes_per_s = number(argv[4]) * 125000 * 5,
+                                        .identical = true,
+                                        .memory_bytes = UINT64_C(24) << 30,
+                                        .segment_bytes = UINT64_C(16) << 30,
+                                        .house_flops_per_s = number(argv[5]) * GIGA,
+                                        .house_memory_bytes = number(argv[6]) << 30,
+                                        .copy_count = 1,
+                                        .segments =
+                                            strcmp(argv[7], "always") == 0  ? GM_SEGMENTS_ALWAYS
+                                            : strcmp(argv[7], "never") == 0 ? GM_SEGMENTS_NEVER
+                                                                            : GM_SEGMENTS_AUTO,
+                                        .segment_ms = 600000,
+                                        .broker_bytes_per_s = 1250000000,
+                                        .price = UINT64_C(1000000) * GIGA / number(argv[3]),
+                                        .limit_ms = UINT64_C(7) * 24 * 3600000};
+}
+
+static void market_make(const struct gm_simulate_options *options, struct gm_quote_market *out)
+{
+    struct gm_broker_config config;
+    gm_broker_config_init(&config);
+    *out = (struct gm_quote_market){.price = options->price,
+                                    .replay_first = config.replay_first,
+                                    .audit_full_every = config.audit_full_every,
+                                    .replica_ppm = config.replica_ppm_min,
+                                    .segments = (enum gm_quote_segments)options->segments,
+                                    .segment_ms = options->segment_ms,
+                                    .device_count = 1 + (size_t)options->worker_count};
+    for (size_t i = 0; i < out->device_count; i++) {
+        out->devices[i] = (struct gm_quote_device){
+            .owner = i,
+            .house = i == 0,
+            .features = GM_FEATURES_ALL,
+            .profiles = GM_PROFILES_ALL,
+            .memory_bytes = i == 0 ? options->house_memory_bytes : options->memory_bytes,
+            .segment_bytes = options->segment_bytes,
+            .flops_per_s = i == 0 ? options->house_flops_per_s : options->flops_per_s,
+            .up_bytes_per_s = i == 0 ? UINT64_MAX : options->up_bytes_per_s};
+        gm_op_set_add_known(&out->devices[i].operations);
+    }
+}
+
+static int doubles_compare(const void *a, const void *b)
+{
+    return (*(const double *)a > *(const double *)b) - (*(const double *)a < *(const double *)b);
+}
+
+static enum gm_status compare(char **argv, const struct gm_composed *composed, struct gm_error *err)
+{
+    static struct gm_quote_market market;
+    struct gm_simulate_options options = options_read(argv);
+    const struct gm_simulate_job given = {&composed->recipe, &composed->programs, composed->blobs,
+                                          composed->blob_count, composed->store};
+    const size_t count = number(argv[8]);
+    double costs[SEEDS_MAX], seconds[SEEDS_MAX];
+    size_t near = 0, segmented = 0;
+    struct gm_quote_job job;
+    if (count == 0 || count > SEEDS_MAX || options.worker_count >= GM_SUPPLY_ROWS)
+        return gm_error_set(err, GM_USAGE, "too many seeds or workers");
+    market_make(&options, &market);
+    GM_TRY(gm_quote_job_make(given.recipe, given.programs, 0, &job, err));
+    const struct gm_quote quote = gm_quote_make(&job, &market, UINT64_MAX); /* as simulated */
+    for (size_t i = 0; i < count; i++) {
+        struct gm_simulated ran;
+        options.seed = i + 1;
+        GM_TRY(gm_simulate(&options, &given, 1, &ran, err));
+        const bool done = ran.jobs->state == GM_JOB_DONE;
+        costs[i] = (double)ran.jobs->spent_nano;
+        seconds[i] = (double)ran.jobs->ended_ms / 1000;
+        near += fabs(costs[i] / quote.cost_nano - 1) <= 0.1;
+        segmented += ran.segments > 0;
+        gm_simulated_fini(&ran);
+        if (!done)
+            return gm_error_set(err, GM_TIMEOUT, "seed %zu: the job did not finish", i + 1);
+    }
+    qsort(costs, count, sizeof *costs, doubles_compare);
+    qsort(seconds, count, sizeof *seconds, doubles_compare);
+    const double median = costs[count / 2] / quote.cost_nano - 1;
+    (void)printf("| %s | %.4g | %+.1f %% | %+.1f to %+.1f %% | %zu of %zu | %.0f s | %.0f s |\n",
+                 quote.in_segments ? "segments" : "shards", quote.cost_nano / GIGA, 100 * median,
+                 100 * (costs[0] / quote.cost_nano - 1),
+                 100 * (costs[count - 1] / quote.cost_nano - 1), near, count, quote.seconds,
+                 seconds[count / 2]);
+    if (quote.in_segments != (2 * segmented > count))
+        return gm_error_set(err, GM_INVALID, "the broker chose the other mode");
+    if (fabs(median) > 0.1 || costs[count - 1] > (double)quote.budget_nano)
+        return gm_error_set(err, GM_INVALID, "the cost is too far from the quote");
+    return GM_OK;
+}
+
+static enum gm_status run(char **argv, const char *scratch, struct gm_error *err)
+{
+    struct gm_blob_store *store;
+    struct gm_composed composed;
+    GM_TRY(gm_blob_store_open(scratch, 0, &store, err));
+    enum gm_status status = gm_compose(argv[1], GM_COMPOSE_OUTLINE, store, &composed, err);
+    if (status == GM_OK) {
+        status = compare(argv, &composed, err);
+        gm_composed_fini(&composed);
+    }
+    gm_blob_store_close(store);
+    return status;
+}
+
+int main(int argc, char **argv)
+{
+    struct gm_error err = {.text = "expected eight arguments"};
+    char *scratch;
+    enum gm_status status = argc == 9 ? gm_scratch_make(&scratch, &err) : GM_USAGE;
+    if (status == GM_OK) {
+        status = run(argv, scratch, &err);
+        gm_scratch_remove(scratch);
+    }
+    if (status != GM_OK)
+        (void)fprintf(stderr, "quoted: %s\n", err.text);
+    return status != GM_OK;
+}

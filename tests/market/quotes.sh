@@ -1,0 +1,47 @@
+#!/bin/sh
+# Quotes against the simulated market, as a table: quotes.sh QUOTED [all]. With "all" there are more seeds, and longer
+# and larger jobs: the table of bench/results/quotes.md.
+set -eu
+quoted=$1 all=${2:-}
+seeds=3
+[ -z "$all" ] || seeds=11
+dir=$(mktemp -d)
+trap 'rm -rf "$dir"' EXIT
+head -c 8000000 /dev/zero >"$dir/tokens.bin"
+
+model() { # NAME VOCABULARY WIDTH INNER LAYERS HEADS KEY-HEADS
+    mkdir "$dir/$1"
+    cat >"$dir/$1/config.json" <<END
+{ "model_type": "llama", "vocab_size": $2, "max_position_embeddings": 4096, "hidden_size": $3, "intermediate_size": $4,
+  "num_hidden_layers": $5, "num_attention_heads": $6, "num_key_value_heads": $7, "torch_dtype": "bfloat16" }
+END
+}
+model small 8192 512 1536 2 8 8
+model 8b 128256 4096 14336 32 32 8
+whole='"model": { "config": "small/config.json" }'
+adapter='"model": { "base": "small" }, "adapter": { "rank": 8 }'
+large='"model": { "base": "8b" }, "adapter": { "rank": 16 }, "precision": "bf16"'
+
+failed=0
+row() { # TEXT JOB-FIELDS TRAIN-FIELDS MARKET...
+    cat >"$dir/job.json" <<END
+{ "name": "quoted", $2, "data": { "kind": "tokens", "path": "tokens.bin", "validation": 0.1 }, "train": { "seq": 2048, $3 } }
+END
+    printf '| %s ' "$1"
+    shift 3
+    "$quoted" "$dir/job.json" "$@" "$seeds" || failed=1
+}
+
+row 'full training, 5 steps, 3 providers' "$whole" '"steps": 5, "batch": 8, "shards": 4' 3 100 1000 100 24 auto
+row 'full training, 60 steps, 4 providers' "$whole" '"steps": 60, "batch": 8, "shards": 4' 4 100 1000 100 24 auto
+row 'adapter, validation every 2 steps' "$adapter" '"steps": 30, "batch": 2, "shards": 2, "eval_every": 2' 1 100 1000 100 24 never
+row 'adapter, every step under two keys' "$adapter"', "verify": { "replicate": 1 }' '"steps": 40, "batch": 2, "shards": 2' 3 100 1000 100 24 never
+row 'full training behind 20 Mbit/s' "$whole" '"steps": 600, "batch": 4, "shards": 4' 2 1000 20 10 24 auto
+row 'adapter, segments under two keys' "$adapter"', "verify": { "replicate": 1 }' '"steps": 50, "batch": 2, "shards": 2' 2 100 20 10 24 always
+[ -n "$all" ] || exit "$failed"
+row 'full training, 500 steps, 12 providers' "$whole" '"steps": 500, "batch": 8, "shards": 8' 12 100 1000 100 24 auto
+row '8B adapter, 100 steps, 2 providers' "$large" '"steps": 100, "batch": 4, "shards": 4' 2 80000 20 100 4 auto
+row '8B adapter, 3,280 steps, 1 provider' "$large" '"steps": 3280, "batch": 4, "shards": 4' 1 80000 20 100 4 auto
+row '8B adapter, 3,280 steps, 4 providers' "$large" '"steps": 3280, "batch": 4, "shards": 4' 4 80000 20 100 4 auto
+row '8B adapter, 100 steps, 4 providers in a lab' "$large" '"steps": 100, "batch": 4, "shards": 4' 4 80000 10000 80000 24 auto
+exit "$failed"
