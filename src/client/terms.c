@@ -89,28 +89,28 @@ enum gm_status gm_market_balance_get(struct gm_market *market, uint64_t *out_nan
 
 /* ---- quotes ---- */
 
-static struct gm_quote_device device_read(const uint8_t row[static GM_SUPPLY_ROW_BYTES])
+static struct gm_estimate_device device_read(const uint8_t row[static GM_SUPPLY_ROW_BYTES])
 {
     uint64_t at[GM_SUPPLY_COLUMNS];
     for (size_t i = 0; i < GM_SUPPLY_COLUMNS; i++, row += 8)
         at[i] = gm_load_u64(row);
-    struct gm_quote_device device = {.owner = at[GM_SUPPLY_OWNER],
-                                     .house = at[GM_SUPPLY_HOUSE] != 0,
-                                     .features = at[GM_SUPPLY_FEATURES],
-                                     .profiles = at[GM_SUPPLY_PROFILES],
-                                     .memory_bytes = at[GM_SUPPLY_MEMORY_BYTES],
-                                     .host_bytes = at[GM_SUPPLY_HOST_BYTES],
-                                     .segment_bytes = at[GM_SUPPLY_SEGMENT_BYTES],
-                                     .price_min = at[GM_SUPPLY_PRICE_MIN],
-                                     .flops_per_s = at[GM_SUPPLY_FLOPS_PER_S],
-                                     .up_bytes_per_s = at[GM_SUPPLY_UP_BYTES_PER_S],
-                                     .verified_flops = at[GM_SUPPLY_VERIFIED_FLOPS]};
+    struct gm_estimate_device device = {.owner = at[GM_SUPPLY_OWNER],
+                                        .house = at[GM_SUPPLY_HOUSE] != 0,
+                                        .features = at[GM_SUPPLY_FEATURES],
+                                        .profiles = at[GM_SUPPLY_PROFILES],
+                                        .memory_bytes = at[GM_SUPPLY_MEMORY_BYTES],
+                                        .host_bytes = at[GM_SUPPLY_HOST_BYTES],
+                                        .segment_bytes = at[GM_SUPPLY_SEGMENT_BYTES],
+                                        .price_min = at[GM_SUPPLY_PRICE_MIN],
+                                        .flops_per_s = at[GM_SUPPLY_FLOPS_PER_S],
+                                        .up_bytes_per_s = at[GM_SUPPLY_UP_BYTES_PER_S],
+                                        .verified_flops = at[GM_SUPPLY_VERIFIED_FLOPS]};
     memcpy(device.operations.bytes, row, GM_OPERATIONS_BYTES);
     return device;
 }
 
-static enum gm_status supply_get(struct gm_market *market, const struct gm_quote_job *job,
-                                 struct gm_quote_market *supply, struct gm_market_quote *out,
+static enum gm_status supply_get(struct gm_market *market, const struct gm_estimate_job *job,
+                                 struct gm_estimate_market *supply, struct gm_market_quote *out,
                                  struct gm_error *err)
 {
     struct gm_message request = {
@@ -127,7 +127,7 @@ static enum gm_status supply_get(struct gm_market *market, const struct gm_quote
     supply->replay_first = said->replay_first;
     supply->audit_full_every = said->audit_full_every;
     supply->replica_ppm = said->replica_ppm;
-    supply->segments = (enum gm_quote_segments)said->segments;
+    supply->segments = (enum gm_estimate_segments)said->segments;
     supply->segment_ms = said->segment_ms;
     supply->device_count = said->rows.size_bytes / GM_SUPPLY_ROW_BYTES;
     for (size_t i = 0; i < supply->device_count; i++)
@@ -144,14 +144,15 @@ enum gm_status gm_market_quote_make(struct gm_market *market, const struct gm_co
                                     struct gm_market_quote *out, struct gm_error *err)
 {
     enum { USUAL_REPLICA_PPM = 10000 };
-    struct gm_quote_market supply = {.price = out->terms.price, .replica_ppm = USUAL_REPLICA_PPM};
-    struct gm_quote_job job;
-    GM_TRY(gm_quote_job_make(&composed->recipe, &composed->programs, first_step, &job, err));
+    struct gm_estimate_market supply = {.price = out->terms.price,
+                                        .replica_ppm = USUAL_REPLICA_PPM};
+    struct gm_estimate_job job;
+    GM_TRY(gm_estimate_job_make(&composed->recipe, &composed->programs, first_step, &job, err));
     job.unpaid = job.unpaid && budget->payees.size_bytes == 0;
     out->at_sites = job.recipe.site_count > 0;
     GM_TRY(supply_get(market, &job, &supply, out, err));
-    out->quote = gm_quote_make(&job, &supply, budget->nano);
+    out->quote = gm_estimate_make(&job, &supply, budget->nano);
     job.recipe.replicate_ppm = job.recipe.replicate_ppm == GM_PPM ? 0 : GM_PPM;
-    out->other = gm_quote_make(&job, &supply, budget->nano);
+    out->other = gm_estimate_make(&job, &supply, budget->nano);
     return GM_OK;
 }

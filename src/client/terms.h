@@ -3,8 +3,8 @@
 #define GM_CLIENT_TERMS_H
 
 #include "base/money.h"
+#include "client/estimate.h"
 #include "client/market.h"
-#include "client/quote.h"
 #include "trust/token_terms.h"
 
 /* The operator's name for a credit, safe to show. The broker is asked once. "credits" if it is too
@@ -29,8 +29,8 @@ enum gm_status gm_market_balance_get(struct gm_market *market, uint64_t *out_nan
 
 /* A quote, and what it rests on. */
 struct gm_market_quote {
-    struct gm_quote quote;
-    struct gm_quote other; /* with verify.replicate at 1; if the job has that, at 0 */
+    struct gm_estimate quote;
+    struct gm_estimate other; /* with verify.replicate at 1; if the job has that, at 0 */
     struct gm_market_terms terms;
     bool knows_devices; /* false: the broker is too old to list them */
     bool at_sites;      /* a federated job */

@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "base/scratch.h"
-#include "client/quote.h"
+#include "client/estimate.h"
 #include "simulate/simulate.h"
 #include "train/compose.h"
 
@@ -43,19 +43,19 @@ static struct gm_simulate_options options_read(char **argv)
                                         .limit_ms = UINT64_C(7) * 24 * 3600000};
 }
 
-static void market_make(const struct gm_simulate_options *options, struct gm_quote_market *out)
+static void market_make(const struct gm_simulate_options *options, struct gm_estimate_market *out)
 {
     struct gm_broker_config config;
     gm_broker_config_init(&config);
-    *out = (struct gm_quote_market){.price = options->price,
-                                    .replay_first = config.replay_first,
-                                    .audit_full_every = config.audit_full_every,
-                                    .replica_ppm = config.replica_ppm_min,
-                                    .segments = (enum gm_quote_segments)options->segments,
-                                    .segment_ms = options->segment_ms,
-                                    .device_count = 1 + (size_t)options->worker_count};
+    *out = (struct gm_estimate_market){.price = options->price,
+                                       .replay_first = config.replay_first,
+                                       .audit_full_every = config.audit_full_every,
+                                       .replica_ppm = config.replica_ppm_min,
+                                       .segments = (enum gm_estimate_segments)options->segments,
+                                       .segment_ms = options->segment_ms,
+                                       .device_count = 1 + (size_t)options->worker_count};
     for (size_t i = 0; i < out->device_count; i++) {
-        out->devices[i] = (struct gm_quote_device){
+        out->devices[i] = (struct gm_estimate_device){
             .owner = i,
             .house = i == 0,
             .features = GM_FEATURES_ALL,
@@ -75,19 +75,22 @@ static int doubles_compare(const void *a, const void *b)
 
 static enum gm_status compare(char **argv, const struct gm_composed *composed, struct gm_error *err)
 {
-    static struct gm_quote_market market;
+    static struct gm_estimate_market market;
     struct gm_simulate_options options = options_read(argv);
-    const struct gm_simulate_job given = {&composed->recipe, &composed->programs, composed->blobs,
-                                          composed->blob_count, composed->store};
+    const struct gm_simulate_job given = {.recipe = &composed->recipe,
+                                          .programs = &composed->programs,
+                                          .blobs = composed->blobs,
+                                          .blob_count = composed->blob_count,
+                                          .store = composed->store};
     const size_t count = number(argv[8]);
     double costs[SEEDS_MAX], seconds[SEEDS_MAX];
     size_t near = 0, segmented = 0;
-    struct gm_quote_job job;
+    struct gm_estimate_job job;
     if (count == 0 || count > SEEDS_MAX || options.worker_count >= GM_SUPPLY_ROWS)
         return gm_error_set(err, GM_USAGE, "too many seeds or workers");
     market_make(&options, &market);
-    GM_TRY(gm_quote_job_make(given.recipe, given.programs, 0, &job, err));
-    const struct gm_quote quote = gm_quote_make(&job, &market, UINT64_MAX); /* as simulated */
+    GM_TRY(gm_estimate_job_make(given.recipe, given.programs, 0, &job, err));
+    const struct gm_estimate quote = gm_estimate_make(&job, &market, UINT64_MAX); /* as simulated */
     for (size_t i = 0; i < count; i++) {
         struct gm_simulated ran;
         options.seed = i + 1;

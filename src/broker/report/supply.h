@@ -1,4 +1,4 @@
-/* What a buyer needs to know of the market to quote a job (client/quote.h): the rules of
+/* What a buyer needs to know of the market to quote a job (client/estimate.h): the rules of
    verification, and the connected devices without their keys. */
 #ifndef GM_BROKER_REPORT_SUPPLY_H
 #define GM_BROKER_REPORT_SUPPLY_H

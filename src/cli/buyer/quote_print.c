@@ -20,7 +20,7 @@ struct notes {
 
 static void devices_note(const struct gm_market_quote *quoted, struct notes *notes)
 {
-    const struct gm_quote *quote = &quoted->quote;
+    const struct gm_estimate *quote = &quoted->quote;
     char text[GM_TEXT_SIZE_CHARS];
     if (!quoted->knows_devices)
         NOTE(notes, "The broker is too old to describe its devices. The cost assumes established "
@@ -51,7 +51,7 @@ static void devices_note(const struct gm_market_quote *quoted, struct notes *not
 static void notes_make(const struct gm_market_quote *quoted, const struct gm_market_budget *budget,
                        const char *currency, struct notes *notes)
 {
-    const struct gm_quote *quote = &quoted->quote;
+    const struct gm_estimate *quote = &quoted->quote;
     devices_note(quoted, notes);
     if (quote->stops_early)
         NOTE(notes, "The figures are for all steps. With early stopping they are an upper bound.");
@@ -79,7 +79,7 @@ static void notes_make(const struct gm_market_quote *quoted, const struct gm_mar
 static void text_print(const struct gm_market_quote *quoted, uint64_t wanted_nano,
                        const char *currency)
 {
-    const struct gm_quote *quote = &quoted->quote;
+    const struct gm_estimate *quote = &quoted->quote;
     const char *about = quote->stops_early ? "at most about" : "about";
     char text[GM_TEXT_SIZE_CHARS];
     if (quoted->terms.price == 0)
@@ -119,7 +119,7 @@ static json_t *amount_json(double nano)
 static json_t *quote_json(const struct gm_market_quote *quoted, const char *currency,
                           const struct notes *notes)
 {
-    const struct gm_quote *quote = &quoted->quote;
+    const struct gm_estimate *quote = &quoted->quote;
     char price[GM_TEXT_CREDITS_CHARS], budget[GM_TEXT_CREDITS_CHARS], has[GM_TEXT_CREDITS_CHARS];
     json_t *list = json_array();
     for (size_t i = 0; i < notes->count; i++)
@@ -138,9 +138,9 @@ static json_t *quote_json(const struct gm_market_quote *quoted, const char *curr
         "credits_help", quoted->terms.help, "notes", list);
 }
 
-enum gm_status gm_quote_print(const struct gm_market_quote *quoted,
-                              const struct gm_market_budget *budget, const char *currency,
-                              bool json, struct gm_error *err)
+enum gm_status gm_market_quote_print(const struct gm_market_quote *quoted,
+                                     const struct gm_market_budget *budget, const char *currency,
+                                     bool json, struct gm_error *err)
 {
     struct notes notes = {.count = 0};
     notes_make(quoted, budget, currency, &notes);

@@ -4,8 +4,8 @@
 
 #include "client/terms.h"
 
-enum gm_status gm_quote_print(const struct gm_market_quote *quoted,
-                              const struct gm_market_budget *budget, const char *currency,
-                              bool json, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_market_quote_print(const struct gm_market_quote *quoted,
+                                     const struct gm_market_budget *budget, const char *currency,
+                                     bool json, struct gm_error *err) GM_MUST_USE;
 
 #endif

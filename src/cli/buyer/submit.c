@@ -72,8 +72,8 @@ static enum gm_status dry_run(const struct gm_args *args, struct gm_market *mark
     const char *state = gm_args_value(args, "--state");
     GM_TRY(state != NULL ? gm_market_quote_state(market, state, budget, &quoted, err)
                          : gm_market_quote_job(market, source, budget, &quoted, err));
-    return gm_quote_print(&quoted, budget, gm_market_currency(market), gm_args_has(args, "--json"),
-                          err);
+    return gm_market_quote_print(&quoted, budget, gm_market_currency(market),
+                                 gm_args_has(args, "--json"), err);
 }
 
 static enum gm_status submit_open(const struct gm_args *args, struct gm_market *market,

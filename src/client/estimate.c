@@ -1,4 +1,4 @@
-#include "client/quote.h"
+#include "client/estimate.h"
 
 #include <math.h>
 
@@ -43,13 +43,13 @@ static enum gm_status memory_plan(const struct gm_program *program, enum gm_prof
     return gm_task_memory_lower(program, profile, out, err);
 }
 
-enum gm_status gm_quote_job_make(const struct gm_recipe *recipe,
-                                 const struct gm_recipe_programs *programs, uint32_t first_step,
-                                 struct gm_quote_job *out, struct gm_error *err)
+enum gm_status gm_estimate_job_make(const struct gm_recipe *recipe,
+                                    const struct gm_recipe_programs *programs, uint32_t first_step,
+                                    struct gm_estimate_job *out, struct gm_error *err)
 {
     const struct gm_program *gradient = programs->gradient, *evaluate = programs->evaluate;
     const bool initialises = first_step == 0 && recipe->given_count < recipe->state_count;
-    *out = (struct gm_quote_job){
+    *out = (struct gm_estimate_job){
         .recipe = *recipe,
         .first_step = first_step,
         .unpaid = !gm_profile_is_exact(recipe->profile),
@@ -71,12 +71,12 @@ enum gm_status gm_quote_job_make(const struct gm_recipe *recipe,
     return gm_task_memory_plain(programs->update, &out->update, err);
 }
 
-static double steps_of(const struct gm_quote_job *job)
+static double steps_of(const struct gm_estimate_job *job)
 {
     return job->recipe.step_count - job->first_step;
 }
 
-static double evaluations_of(const struct gm_quote_job *job)
+static double evaluations_of(const struct gm_estimate_job *job)
 {
     return (double)gm_segment_flops(&job->recipe, (struct gm_segment_cost){0, 1}, job->first_step,
                                     job->recipe.step_count - job->first_step);
@@ -86,18 +86,18 @@ static double evaluations_of(const struct gm_quote_job *job)
 
 /* The market under one assumption. */
 struct view {
-    const struct gm_quote_job *job;
-    const struct gm_quote_market *market;
+    const struct gm_estimate_job *job;
+    const struct gm_estimate_market *market;
     bool slow_links;        /* those that are not measured are home connections */
     double newcomers_flops; /* of replays for new keys, after which these get half the price */
 };
 
-static double compute_s(const struct gm_quote_device *device, double flops)
+static double compute_s(const struct gm_estimate_device *device, double flops)
 {
     return flops / fmax(1, (double)device->flops_per_s);
 }
 
-static double upload_s(const struct view *view, const struct gm_quote_device *device,
+static double upload_s(const struct view *view, const struct gm_estimate_device *device,
                        uint64_t bytes)
 {
     if (device->up_bytes_per_s == 0)
@@ -105,7 +105,7 @@ static double upload_s(const struct view *view, const struct gm_quote_device *de
     return (double)bytes / (double)device->up_bytes_per_s;
 }
 
-static bool holds(const struct gm_quote_device *device, const struct gm_task_memory *memory,
+static bool holds(const struct gm_estimate_device *device, const struct gm_task_memory *memory,
                   uint64_t beside_bytes)
 {
     const struct gm_task_room room = {(device->features & GM_FEATURE_RECOMPUTE) != 0,
@@ -113,25 +113,25 @@ static bool holds(const struct gm_quote_device *device, const struct gm_task_mem
     return gm_task_memory_needed(memory, room) + beside_bytes <= device->memory_bytes;
 }
 
-static bool computes(const struct view *view, const struct gm_quote_device *device)
+static bool computes(const struct view *view, const struct gm_estimate_device *device)
 {
-    const struct gm_quote_job *job = view->job;
+    const struct gm_estimate_job *job = view->job;
     return job->recipe.site_count == 0 && holds(device, &job->gradient, 0) &&
            (device->profiles >> gm_profile_offer(job->recipe.profile) & 1) != 0 &&
            gm_op_set_holds(&device->operations, &job->operations) &&
            (device->house || device->price_min <= view->market->price);
 }
 
-static bool takes_shards(const struct view *view, const struct gm_quote_device *device)
+static bool takes_shards(const struct view *view, const struct gm_estimate_device *device)
 {
     const double up_s = upload_s(view, device, view->job->result_bytes);
     return computes(view, device) && (device->house || up_s <= UPLOAD_S_FREE ||
                                       up_s <= compute_s(device, view->job->gradient_flops));
 }
 
-static bool takes_segments(const struct view *view, const struct gm_quote_device *device)
+static bool takes_segments(const struct view *view, const struct gm_estimate_device *device)
 {
-    const struct gm_quote_job *job = view->job;
+    const struct gm_estimate_job *job = view->job;
     const struct gm_recipe *recipe = &job->recipe;
     if (!computes(view, device) || !gm_segment_suits(recipe))
         return false;
@@ -157,11 +157,11 @@ struct plan {
 };
 
 /* The fastest trusted device that can do all that shards leave to it; NULL: none. */
-static const struct gm_quote_device *house_find(const struct view *view)
+static const struct gm_estimate_device *house_find(const struct view *view)
 {
-    const struct gm_quote_device *best = NULL;
+    const struct gm_estimate_device *best = NULL;
     for (size_t i = 0; i < view->market->device_count; i++) {
-        const struct gm_quote_device *device = &view->market->devices[i];
+        const struct gm_estimate_device *device = &view->market->devices[i];
         if (device->house && computes(view, device) && holds(device, &view->job->update, 0) &&
             holds(device, &view->job->evaluate, 0) &&
             (best == NULL || device->flops_per_s > best->flops_per_s))
@@ -174,8 +174,8 @@ static const struct gm_quote_device *house_find(const struct view *view)
    are waiting already when a trusted worker ends the update, so they come first. */
 static double shards_deal(const struct view *view, double shards[static GM_SUPPLY_ROWS])
 {
-    const struct gm_quote_job *job = view->job;
-    const struct gm_quote_device *devices = view->market->devices;
+    const struct gm_estimate_job *job = view->job;
+    const struct gm_estimate_device *devices = view->market->devices;
     const size_t count = view->market->device_count;
     double free_s[GM_SUPPLY_ROWS], end_s = 0, providers = 0;
     for (size_t i = 0; i < count; i++) {
@@ -209,7 +209,7 @@ struct checks {
 static void checks_add(const struct view *view, double trust, double tasks, bool has_peer,
                        struct checks *checks)
 {
-    const struct gm_quote_market *market = view->market;
+    const struct gm_estimate_market *market = view->market;
     const struct gm_recipe *recipe = &view->job->recipe;
     const double replay = (double)recipe->replay_ppm / GM_PPM;
     const double least = fmax((double)market->replica_ppm, recipe->replicate_ppm) / GM_PPM;
@@ -231,7 +231,7 @@ static void checks_add(const struct view *view, double trust, double tasks, bool
 
 static struct checks checks_count(const struct view *view, const double shards[])
 {
-    const struct gm_quote_device *devices = view->market->devices;
+    const struct gm_estimate_device *devices = view->market->devices;
     const size_t count = view->market->device_count;
     struct checks checks = {0, 0, 0};
     for (size_t i = 0; i < count; i++) {
@@ -252,15 +252,15 @@ static struct checks checks_count(const struct view *view, const double shards[]
 
 static struct plan shards_plan(const struct view *view)
 {
-    const struct gm_quote_job *job = view->job;
-    const struct gm_quote_device *house = house_find(view);
+    const struct gm_estimate_job *job = view->job;
+    const struct gm_estimate_device *house = house_find(view);
     const double own = job->gradient_flops, replay = job->house_gradient_flops;
     const double steps = steps_of(job), tasks = steps * job->recipe.shard_count;
     double shards[GM_SUPPLY_ROWS] = {0}, by_house = 0, house_devices = 0;
     const double step_s = shards_deal(view, shards);
     struct plan plan = {0};
     for (size_t i = 0; i < view->market->device_count; i++) {
-        const struct gm_quote_device *device = &view->market->devices[i];
+        const struct gm_estimate_device *device = &view->market->devices[i];
         plan.device_count += takes_shards(view, device);
         house_devices += device->house && takes_shards(view, device);
         by_house += device->house ? shards[i] * steps : 0;
@@ -292,12 +292,12 @@ static struct plan shards_plan(const struct view *view)
 
 /* The fastest device that takes segments and is not `owner`'s; a provider's if that is not much
    slower. NULL: none. */
-static const struct gm_quote_device *taker_find(const struct view *view, const uint64_t *owner)
+static const struct gm_estimate_device *taker_find(const struct view *view, const uint64_t *owner)
 {
-    const struct gm_quote_device *best = NULL;
+    const struct gm_estimate_device *best = NULL;
     double best_rate = -1;
     for (size_t i = 0; i < view->market->device_count; i++) {
-        const struct gm_quote_device *device = &view->market->devices[i];
+        const struct gm_estimate_device *device = &view->market->devices[i];
         const double rate = (double)device->flops_per_s / (device->house ? 2 : 1);
         if (rate > best_rate && (owner == NULL || device->owner != *owner) &&
             takes_segments(view, device)) {
@@ -310,9 +310,9 @@ static const struct gm_quote_device *taker_find(const struct view *view, const u
 
 /* A whole segment is replayed or not, so a job of few segments does not cost the mean. This takes
    the median number of replays. */
-static struct plan segments_plan(const struct view *view, const struct gm_quote_device *taker)
+static struct plan segments_plan(const struct view *view, const struct gm_estimate_device *taker)
 {
-    const struct gm_quote_job *job = view->job;
+    const struct gm_estimate_job *job = view->job;
     const struct gm_recipe *recipe = &job->recipe;
     const double flops = steps_of(job) * (double)job->work.step_flops +
                          evaluations_of(job) * (double)job->work.evaluate_flops;
@@ -321,7 +321,7 @@ static struct plan segments_plan(const struct view *view, const struct gm_quote_
     const double length_s = fmin(fmax(UPLOAD_TIMES * up_s, shortest_s), LONGEST_TIMES * shortest_s);
     const double cuts = gm_recipe_saves(recipe) ? evaluations_of(job) - 1 : 1;
     const double count = fmax(1, fmin(steps_of(job), fmax(cuts, ceil(work_s / length_s))));
-    const struct gm_quote_device *second = taker_find(view, &taker->owner);
+    const struct gm_estimate_device *second = taker_find(view, &taker->owner);
     const bool replayable =
         second != NULL &&
         (second->flops_per_s >= taker->flops_per_s / SLOWEST_PART ||
@@ -344,13 +344,13 @@ static struct plan segments_plan(const struct view *view, const struct gm_quote_
 }
 
 /* How long the broker expects a step in shards to take, when it chooses. */
-static double surveyed_s(const struct view *view, const struct gm_quote_device *house)
+static double surveyed_s(const struct view *view, const struct gm_estimate_device *house)
 {
-    const struct gm_quote_job *job = view->job;
+    const struct gm_estimate_job *job = view->job;
     const double shards = job->recipe.shard_count;
     double count = 0, sum_s = 0, per_s = 0;
     for (size_t i = 0; i < view->market->device_count; i++) {
-        const struct gm_quote_device *device = &view->market->devices[i];
+        const struct gm_estimate_device *device = &view->market->devices[i];
         if (!takes_shards(view, device))
             continue;
         const double own_s =
@@ -365,11 +365,11 @@ static double surveyed_s(const struct view *view, const struct gm_quote_device *
 
 static struct plan plan_choose(const struct view *view)
 {
-    const struct gm_quote_job *job = view->job;
-    const struct gm_quote_device *taker = taker_find(view, NULL), *house = house_find(view);
-    if (taker == NULL || view->market->segments == GM_QUOTE_NEVER)
+    const struct gm_estimate_job *job = view->job;
+    const struct gm_estimate_device *taker = taker_find(view, NULL), *house = house_find(view);
+    if (taker == NULL || view->market->segments == GM_ESTIMATE_NEVER)
         return shards_plan(view);
-    if (view->market->segments == GM_QUOTE_ALWAYS || house == NULL ||
+    if (view->market->segments == GM_ESTIMATE_ALWAYS || house == NULL ||
         compute_s(house, job->gradient_flops) > HOUSE_GRADIENT_S_MAX)
         return segments_plan(view, taker);
     const double shards_s = surveyed_s(view, house);
@@ -382,17 +382,18 @@ static struct plan plan_choose(const struct view *view)
 /* ---- the quote ---- */
 
 /* Where nobody can compute the job yet, its cost is that with two established providers. */
-static struct plan plan_assume(const struct gm_quote_job *job, const struct gm_quote_market *market)
+static struct plan plan_assume(const struct gm_estimate_job *job,
+                               const struct gm_estimate_market *market)
 {
-    struct gm_quote_market assumed = *market;
-    assumed.segments = GM_QUOTE_NEVER;
+    struct gm_estimate_market assumed = *market;
+    assumed.segments = GM_ESTIMATE_NEVER;
     assumed.device_count = 2;
     for (size_t i = 0; i < assumed.device_count; i++)
-        assumed.devices[i] = (struct gm_quote_device){.owner = i,
-                                                      .profiles = UINT64_MAX,
-                                                      .memory_bytes = UINT64_MAX,
-                                                      .verified_flops = UINT64_MAX,
-                                                      .operations = job->operations};
+        assumed.devices[i] = (struct gm_estimate_device){.owner = i,
+                                                         .profiles = UINT64_MAX,
+                                                         .memory_bytes = UINT64_MAX,
+                                                         .verified_flops = UINT64_MAX,
+                                                         .operations = job->operations};
     struct plan plan = shards_plan(&(struct view){job, &assumed, false, HUGE_VAL});
     plan.device_count = 0;
     return plan;
@@ -414,16 +415,16 @@ static uint64_t round_up(double nano)
     return (whole + unit - 1) / unit * unit;
 }
 
-struct gm_quote gm_quote_make(const struct gm_quote_job *job, const struct gm_quote_market *market,
-                              uint64_t budget_nano)
+struct gm_estimate gm_estimate_make(const struct gm_estimate_job *job,
+                                    const struct gm_estimate_market *market, uint64_t budget_nano)
 {
     const double nano_per_flop = (double)market->price / (double)GM_COST_UNIT;
     const struct plan fast = plan_make(&(struct view){job, market, false, HUGE_VAL});
     const struct plan slow = plan_make(&(struct view){job, market, true, HUGE_VAL});
     const double high = fmax(fast.flops + fast.spread_flops, slow.flops + slow.spread_flops);
-    struct gm_quote quote = {.cost_high_nano = high * nano_per_flop,
-                             .memory_bytes = job->gradient.offloaded_bytes,
-                             .stops_early = job->recipe.patience != 0};
+    struct gm_estimate quote = {.cost_high_nano = high * nano_per_flop,
+                                .memory_bytes = job->gradient.offloaded_bytes,
+                                .stops_early = job->recipe.patience != 0};
     /* The broker rounds what it sets aside for each task up to a whole nano-credit. */
     if (market->price != 0)
         quote.budget_nano = round_up((RESERVE * high + fast.reserve_flops) * nano_per_flop +

@@ -2,15 +2,15 @@
    job's sizes, the broker's terms and its devices. The model follows the broker's rules for pay,
    trust and the choice of segments (docs/reference/billing.md); bench/results/quotes.md compares it
    with real runs. */
-#ifndef GM_CLIENT_QUOTE_H
-#define GM_CLIENT_QUOTE_H
+#ifndef GM_CLIENT_ESTIMATE_H
+#define GM_CLIENT_ESTIMATE_H
 
 #include "job/memory.h"
 #include "message/billing.h"
 #include "segment/segment.h"
 
 /* A job, reduced to the numbers that decide its cost. */
-struct gm_quote_job {
+struct gm_estimate_job {
     struct gm_recipe recipe; /* a shallow copy */
     uint32_t first_step;
     bool unpaid; /* providers get nothing for its gradients, which cannot be verified */
@@ -23,12 +23,12 @@ struct gm_quote_job {
     struct gm_op_set operations;
 };
 /* Plans the tasks' memory, which takes some tenths of a second for a model of 8B parameters. */
-enum gm_status gm_quote_job_make(const struct gm_recipe *recipe,
-                                 const struct gm_recipe_programs *programs, uint32_t first_step,
-                                 struct gm_quote_job *out, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_estimate_job_make(const struct gm_recipe *recipe,
+                                    const struct gm_recipe_programs *programs, uint32_t first_step,
+                                    struct gm_estimate_job *out, struct gm_error *err) GM_MUST_USE;
 
 /* As enum gm_supply_column has them. */
-struct gm_quote_device {
+struct gm_estimate_device {
     uint64_t owner;
     bool house;
     uint64_t features, profiles, memory_bytes, host_bytes, segment_bytes, price_min;
@@ -36,19 +36,19 @@ struct gm_quote_device {
     struct gm_op_set operations;
 };
 
-enum gm_quote_segments { GM_QUOTE_WHERE_FASTER, GM_QUOTE_ALWAYS, GM_QUOTE_NEVER };
+enum gm_estimate_segments { GM_ESTIMATE_WHERE_FASTER, GM_ESTIMATE_ALWAYS, GM_ESTIMATE_NEVER };
 
-struct gm_quote_market {
+struct gm_estimate_market {
     uint64_t price;
     uint64_t replay_first, audit_full_every, replica_ppm;
-    enum gm_quote_segments segments;
+    enum gm_estimate_segments segments;
     uint64_t segment_ms;
     size_t device_count;
-    struct gm_quote_device devices[GM_SUPPLY_ROWS];
+    struct gm_estimate_device devices[GM_SUPPLY_ROWS];
 };
 
 /* Amounts are in nano-credits. */
-struct gm_quote {
+struct gm_estimate {
     double cost_nano;   /* if no worker lies; the operator's fee comes out of it */
     double checks_nano; /* of that, for replays and replicas */
     /* If the draws of replays, the division of the work or the links turn out badly. */
@@ -67,7 +67,7 @@ struct gm_quote {
 
 /* New keys are paid less once a tenth of the budget has gone into their replays, so the cost
    depends on `budget_nano`; 0 stands for the suggested one. */
-struct gm_quote gm_quote_make(const struct gm_quote_job *job, const struct gm_quote_market *market,
-                              uint64_t budget_nano);
+struct gm_estimate gm_estimate_make(const struct gm_estimate_job *job,
+                                    const struct gm_estimate_market *market, uint64_t budget_nano);
 
 #endif
