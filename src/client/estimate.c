@@ -290,22 +290,38 @@ static struct plan shards_plan(const struct view *view)
     return plan;
 }
 
-/* The fastest device that takes segments and is not `owner`'s; a provider's if that is not much
-   slower. NULL: none. */
-static const struct gm_estimate_device *taker_find(const struct view *view, const uint64_t *owner)
+/* The fastest device that takes segments; a provider's if that is not much slower. NULL: none. */
+static const struct gm_estimate_device *taker_find(const struct view *view)
 {
     const struct gm_estimate_device *best = NULL;
     double best_rate = -1;
     for (size_t i = 0; i < view->market->device_count; i++) {
         const struct gm_estimate_device *device = &view->market->devices[i];
         const double rate = (double)device->flops_per_s / (device->house ? 2 : 1);
-        if (rate > best_rate && (owner == NULL || device->owner != *owner) &&
-            takes_segments(view, device)) {
+        if (rate > best_rate && takes_segments(view, device)) {
             best = device;
             best_rate = rate;
         }
     }
     return best;
+}
+
+/* Who would replay a segment of so many operations: a trusted worker if one can. NULL: nobody. */
+static const struct gm_estimate_device *replayer_find(const struct view *view,
+                                                      const struct gm_estimate_device *taker,
+                                                      double flops)
+{
+    const double longest_s = SLOWEST_PART * LONGEST_TIMES * (double)view->market->segment_ms / 1000;
+    const struct gm_estimate_device *found = NULL;
+    for (size_t i = 0; i < view->market->device_count; i++) {
+        const struct gm_estimate_device *device = &view->market->devices[i];
+        if (device->owner != taker->owner && takes_segments(view, device) &&
+            (device->flops_per_s >= taker->flops_per_s / SLOWEST_PART ||
+             compute_s(device, flops) <= longest_s) &&
+            (found == NULL || (device->house && !found->house)))
+            found = device;
+    }
+    return found;
 }
 
 /* A whole segment is replayed or not, so a job of few segments does not cost the mean. This takes
@@ -321,13 +337,9 @@ static struct plan segments_plan(const struct view *view, const struct gm_estima
     const double length_s = fmin(fmax(UPLOAD_TIMES * up_s, shortest_s), LONGEST_TIMES * shortest_s);
     const double cuts = gm_recipe_saves(recipe) ? evaluations_of(job) - 1 : 1;
     const double count = fmax(1, fmin(steps_of(job), fmax(cuts, ceil(work_s / length_s))));
-    const struct gm_estimate_device *second = taker_find(view, &taker->owner);
-    const bool replayable =
-        second != NULL &&
-        (second->flops_per_s >= taker->flops_per_s / SLOWEST_PART ||
-         compute_s(second, flops / count) <= SLOWEST_PART * LONGEST_TIMES * shortest_s);
+    const struct gm_estimate_device *second = replayer_find(view, taker, flops / count);
     const double chance =
-        taker->house || !(replayable || recipe->replicate_ppm == GM_PPM)
+        taker->house || (second == NULL && recipe->replicate_ppm != GM_PPM)
             ? 0
             : fmin(1, (double)(recipe->replay_ppm + recipe->replicate_ppm) / GM_PPM);
     const double replays = floor(count * chance + 1 - log(2));
@@ -337,6 +349,8 @@ static struct plan segments_plan(const struct view *view, const struct gm_estima
                         .reserve_flops = (double)job->work.step_flops,
                         .seconds = fmax(work_s, count * up_s) + 2 * up_s,
                         .in_segments = true};
+    if (second != NULL && replays > 0)
+        plan.seconds = fmax(plan.seconds, work_s / count + compute_s(second, plan.checks_flops));
     plan.flops = flops + plan.checks_flops + job->house_init_flops;
     for (size_t i = 0; i < view->market->device_count; i++)
         plan.device_count += takes_segments(view, &view->market->devices[i]);
@@ -366,7 +380,7 @@ static double surveyed_s(const struct view *view, const struct gm_estimate_devic
 static struct plan plan_choose(const struct view *view)
 {
     const struct gm_estimate_job *job = view->job;
-    const struct gm_estimate_device *taker = taker_find(view, NULL), *house = house_find(view);
+    const struct gm_estimate_device *taker = taker_find(view), *house = house_find(view);
     if (taker == NULL || view->market->segments == GM_ESTIMATE_NEVER)
         return shards_plan(view);
     if (view->market->segments == GM_ESTIMATE_ALWAYS || house == NULL ||

@@ -64,6 +64,16 @@ static enum gm_status payees_read(const struct gm_args *args,
     return GM_OK;
 }
 
+/* From the command line only: GRADMILL_PRIORITY is a worker's scheduling class. */
+static enum gm_status priority_read(const struct gm_args *args, uint64_t *out, struct gm_error *err)
+{
+    for (size_t i = 0; i < args->repeat_count; i++) {
+        if (strcmp(args->repeats[i].name, "--priority") == 0)
+            GM_TRY(gm_text_u64("--priority", args->repeats[i].value, 0, GM_PRIORITY_MAX, out, err));
+    }
+    return GM_OK;
+}
+
 static enum gm_status dry_run(const struct gm_args *args, struct gm_market *market,
                               const struct gm_job_source *source,
                               const struct gm_market_budget *budget, struct gm_error *err)
@@ -96,7 +106,7 @@ static enum gm_status submit_open(const struct gm_args *args, struct gm_market *
     GM_TRY(gm_budget_price(args, 0, &budget.price_max, err));
     GM_TRY(gm_budget_redo(args, GM_REDO_PPM, &budget.redo_ppm, err));
     GM_TRY(payees_read(args, payees, &budget.payees, err));
-    GM_TRY(gm_args_u64(args, "--priority", 0, GM_PRIORITY_MAX, &budget.priority, err));
+    GM_TRY(priority_read(args, &budget.priority, err));
     if (gm_args_has(args, "--dry-run"))
         return dry_run(args, market, &source, &budget, err);
     if (!json)
