@@ -76,21 +76,14 @@ void gm_address_add(char *list, size_t size, const char *address)
         (void)snprintf(list + length, size - length, "%s%s", length > 0 ? "," : "", address);
 }
 
-enum gm_status gm_address_next_ports(const char *list, char out[static GM_ADDRESSES_CHARS],
-                                     struct gm_error *err)
+enum gm_status gm_address_list_check(const char *list, struct gm_error *err)
 {
-    size_t length = 0;
+    char address[GM_ADDRESS_CHARS], host[GM_ADDRESS_CHARS], port[GM_ADDRESS_CHARS];
+    if (strlen(list) >= GM_ADDRESSES_CHARS)
+        return gm_error_set(err, GM_USAGE, "%.40s...: too many addresses", list);
     for (const char *rest = list; rest != NULL;) {
-        char one[GM_ADDRESS_CHARS], next[GM_ADDRESS_CHARS];
-        uint32_t port;
-        rest = gm_address_first(rest, one);
-        GM_TRY(gm_address_port(one, &port, err));
-        GM_TRY(gm_address_with_port(one, port + 1, next, err));
-        const int chars = snprintf(out + length, GM_ADDRESSES_CHARS - length, "%s%s",
-                                   length > 0 ? "," : "", next);
-        length += (size_t)chars;
-        if (length >= GM_ADDRESSES_CHARS)
-            return gm_error_set(err, GM_USAGE, "%.40s...: too many addresses", list);
+        rest = gm_address_first(rest, address);
+        GM_TRY(gm_address_split(address, host, port, err));
     }
     return GM_OK;
 }

@@ -10,6 +10,10 @@
 
 enum { GM_ADDRESS_CHARS = 256, GM_ADDRESSES_CHARS = 1024 };
 
+/* The two kinds of connection to a broker. Old clients make them to two adjacent TCP ports, new
+   ones both to the first. */
+enum gm_port { GM_PORT_CONTROL = 0, GM_PORT_BLOBS = 1, GM_PORT_COUNT = 2 };
+
 /* The same host with another port. GM_USAGE: no address, or a port above 65535. */
 enum gm_status gm_address_with_port(const char *address, uint32_t port,
                                     char out[static GM_ADDRESS_CHARS],
@@ -29,9 +33,8 @@ const char *gm_address_first(const char *list, char out[static GM_ADDRESS_CHARS]
 bool gm_address_listed(const char *list, const char *address);
 /* Appends it to a list in `size` bytes, unless it is there already or does not fit. */
 void gm_address_add(char *list, size_t size, const char *address);
-/* Each with the next port. */
-enum gm_status gm_address_next_ports(const char *list, char out[static GM_ADDRESSES_CHARS],
-                                     struct gm_error *err) GM_MUST_USE;
+/* GM_USAGE: one of them names no machine and port, or there are too many. */
+enum gm_status gm_address_list_check(const char *list, struct gm_error *err) GM_MUST_USE;
 /* Whether the address leaves the port to the system (port 0). */
 bool gm_address_port_is_free(const char *address);
 

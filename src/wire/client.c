@@ -12,27 +12,38 @@
 #include "trust/noise.h"
 #include "wire/address.h"
 #include "wire/frame.h"
-#include "wire/transport.h"
+#include "wire/handshake.h"
 
 enum { HANDSHAKE_WAIT_MS = 5000, DESK_WAIT_MS = 15000, DESK_LOOK_MS = 100, SILENT_MS = 4000 };
+
+/* The connections. Uploads under a rate limit have one of their own, or else requests for downloads
+   would wait behind them. */
+enum lane { LANE_CONTROL, LANE_BLOBS, LANE_PACED, LANE_COUNT };
+
+struct session {
+    bool making;             /* a thread shakes hands; others wait for what comes of it */
+    uint64_t handshakes;     /* ended so far */
+    struct gm_error failure; /* of the last one */
+    uint64_t number;         /* 0: none */
+    uint64_t features;       /* that the broker knows, too */
+    uint64_t send_counter;
+    struct gm_noise_session noise;
+    struct gm_noise_window window;
+};
 
 struct gm_client {
     struct gm_client_config config;
     char *address;
-    struct gm_dialer *dialers[GM_PORT_COUNT];
+    struct gm_dialer *dialers[LANE_COUNT];
     struct gm_meter meter;
-    pthread_mutex_t lock;    /* guards what follows; never held while the broker is waited for */
-    pthread_cond_t settled;  /* a handshake has ended */
-    bool making;             /* a thread shakes hands; others wait for what comes of it */
-    uint64_t handshakes;     /* ended so far */
-    struct gm_error failure; /* of the last one */
-    uint64_t session;        /* 0: none */
-    uint64_t features;       /* that the broker knows, too */
-    uint32_t desk, desks;    /* where we want to be, and of how many; 0: anywhere */
-    bool pinned;             /* no other partition will do */
-    uint64_t send_counter;
-    struct gm_noise_session noise;
-    struct gm_noise_window window;
+    struct gm_proxy proxy;
+    pthread_mutex_t lock;   /* guards what follows; never held while the broker is waited for */
+    pthread_cond_t settled; /* a handshake has ended */
+    /* A paced upload may be overtaken by more requests than the broker's replay window holds, so
+       those have a session of their own. */
+    struct session main, paced;
+    uint32_t desk, desks; /* where we want to be, and of how many; 0: anywhere */
+    bool pinned;          /* no other partition will do */
 };
 
 /* What one request needs of the session, copied so that it may be replaced meanwhile. */
@@ -48,21 +59,22 @@ struct ticket {
 
 enum { FRAME_BYTES_MAX = GM_WIRE_BYTES_MAX + GM_FRAME_HEADER_BYTES + GM_NOISE_TAG_BYTES };
 
-static enum gm_status dialer_open(struct gm_client *client, enum gm_port port, const char *address,
-                                  struct gm_error *err)
-{
-    const struct gm_dialer_config config = {
-        FRAME_BYTES_MAX, client->config.tell, client->config.tell_ctx, &client->meter,
-        port == GM_PORT_BLOBS && client->meter.upload_bytes_per_s != 0};
-    return gm_dialer_open(address, &config, &client->dialers[port], err);
-}
-
 static enum gm_status dialers_open(struct gm_client *client, struct gm_error *err)
 {
-    char next[GM_ADDRESSES_CHARS];
-    GM_TRY(gm_address_next_ports(client->address, next, err));
-    GM_TRY(dialer_open(client, GM_PORT_CONTROL, client->address, err));
-    return dialer_open(client, GM_PORT_BLOBS, next, err);
+    GM_TRY(gm_proxy_init(&client->proxy, client->config.proxy, err));
+    for (int lane = 0; lane < LANE_COUNT; lane++) {
+        const struct gm_dialer_config config = {
+            .kind = lane == LANE_CONTROL ? GM_PORT_CONTROL : GM_PORT_BLOBS,
+            .frame_bytes_max = FRAME_BYTES_MAX,
+            .tell = client->config.tell,
+            .tell_ctx = client->config.tell_ctx,
+            .meter = &client->meter,
+            .proxy = &client->proxy,
+            .paced = lane == LANE_PACED,
+        };
+        GM_TRY(gm_dialer_open(client->address, &config, &client->dialers[lane], err));
+    }
+    return GM_OK;
 }
 
 enum gm_status gm_client_open(const struct gm_client_config *config, struct gm_client **out,
@@ -90,7 +102,7 @@ enum gm_status gm_client_open(const struct gm_client_config *config, struct gm_c
 
 void gm_client_stop(struct gm_client *client)
 {
-    for (int i = 0; i < GM_PORT_COUNT; i++)
+    for (int i = 0; i < LANE_COUNT; i++)
         gm_dialer_stop(client->dialers[i]);
 }
 
@@ -98,11 +110,12 @@ void gm_client_close(struct gm_client *client)
 {
     if (client == NULL)
         return;
-    for (int i = 0; i < GM_PORT_COUNT; i++)
+    for (int i = 0; i < LANE_COUNT; i++)
         gm_dialer_close(client->dialers[i]);
     (void)pthread_cond_destroy(&client->settled);
     (void)pthread_mutex_destroy(&client->lock);
-    gm_noise_session_wipe(&client->noise);
+    gm_noise_session_wipe(&client->main.noise);
+    gm_noise_session_wipe(&client->paced.noise);
     gm_mem_free(client->address);
     gm_mem_free(client);
 }
@@ -128,14 +141,23 @@ static enum gm_status request_seal(const struct ticket *ticket, const struct gm_
     return GM_OK;
 }
 
+/* With the lock held. NULL: it was replaced. */
+static struct session *session_find(struct gm_client *client, uint64_t number)
+{
+    if (client->main.number == number)
+        return &client->main;
+    return client->paced.number == number ? &client->paced : NULL;
+}
+
 /* Answers of a session that was replaced meanwhile are taken too: their cipher is in the ticket.
    Only the running session's window is kept. */
 static bool counter_take(struct gm_client *client, const struct ticket *ticket, uint64_t counter)
 {
     bool fresh = true;
     (void)pthread_mutex_lock(&client->lock);
-    if (client->session == ticket->session)
-        fresh = gm_noise_window_take(&client->window, counter);
+    struct session *session = session_find(client, ticket->session);
+    if (session != NULL)
+        fresh = gm_noise_window_take(&session->window, counter);
     (void)pthread_mutex_unlock(&client->lock);
     return fresh;
 }
@@ -174,32 +196,33 @@ struct made {
     struct gm_noise_window window;
 };
 
-/* Both connections stay with the broker that has the session. */
-static void broker_follow(struct gm_client *client)
+/* All connections stay with the broker that has the session. */
+static void broker_follow(struct gm_client *client, uint64_t features)
 {
-    char here[GM_ADDRESS_CHARS], next[GM_ADDRESSES_CHARS];
-    gm_dialer_at(client->dialers[GM_PORT_CONTROL], here);
-    if (gm_address_next_ports(here, next, NULL) != GM_OK)
-        return;
-    gm_dialer_go(client->dialers[GM_PORT_CONTROL], here);
-    gm_dialer_go(client->dialers[GM_PORT_BLOBS], next);
+    char here[GM_ADDRESS_CHARS];
+    gm_dialer_at(client->dialers[LANE_CONTROL], here);
+    for (int lane = 0; lane < LANE_COUNT; lane++) {
+        gm_dialer_use_next_port(client->dialers[lane],
+                                lane != LANE_CONTROL && (features & GM_FEATURE_ONE_PORT) == 0);
+        gm_dialer_go(client->dialers[lane], here);
+    }
 }
 
 /* Should this broker die, the session is made with one of those. It need not name itself. */
 static void brokers_learn(struct gm_client *client, struct gm_bytes brokers)
 {
-    char list[GM_WIRE_TEXT_MAX + 1], next[GM_ADDRESSES_CHARS];
+    char list[GM_WIRE_TEXT_MAX + 1];
     (void)snprintf(list, sizeof list, "%.*s", (int)brokers.size_bytes, (const char *)brokers.data);
-    if (brokers.size_bytes == 0 || gm_address_next_ports(list, next, NULL) != GM_OK)
+    if (brokers.size_bytes == 0 || gm_address_list_check(list, NULL) != GM_OK)
         return;
-    gm_dialer_also(client->dialers[GM_PORT_CONTROL], list);
-    gm_dialer_also(client->dialers[GM_PORT_BLOBS], next);
+    for (int lane = 0; lane < LANE_COUNT; lane++)
+        gm_dialer_also(client->dialers[lane], list);
 }
 
 /* The first words of a session, on its first counter. A broker of the first release does not know
    them: then we know no more than it does. */
-static enum gm_status features_ask(struct gm_client *client, uint32_t wait_ms, struct made *made,
-                                   struct gm_error *err)
+static enum gm_status features_ask(struct gm_client *client, enum lane lane, uint32_t wait_ms,
+                                   struct made *made, struct gm_error *err)
 {
     const uint64_t known = GM_FEATURES_ALL & ~client->config.unknown;
     const struct gm_message ours = {.type = GM_MESSAGE_FEATURES, .features = {.known = known}};
@@ -212,96 +235,37 @@ static enum gm_status features_ask(struct gm_client *client, uint32_t wait_ms, s
     gm_buf_init(&answer, FRAME_BYTES_MAX);
     enum gm_status status = request_seal(&ticket, &ours, &question);
     if (status == GM_OK)
-        status = gm_dialer_exchange(client->dialers[GM_PORT_CONTROL], gm_buf_view(&question),
-                                    wait_ms < HANDSHAKE_WAIT_MS ? wait_ms : HANDSHAKE_WAIT_MS,
-                                    &answer, err);
+        status = gm_dialer_exchange(client->dialers[lane], gm_buf_view(&question), wait_ms, &answer,
+                                    err);
     if (status == GM_OK)
         status = answer_open(client, &ticket, &answer, &theirs, err);
     if (status == GM_OK)
         status = gm_frame_decode(gm_buf_view(&answer), &frame);
-    if (status == GM_OK)
-        broker_follow(client);
-    if (status == GM_OK && gm_noise_window_take(&made->window, frame.counter) &&
-        theirs.type == GM_MESSAGE_FEATURES) {
+    const bool told = status == GM_OK && gm_noise_window_take(&made->window, frame.counter) &&
+                      theirs.type == GM_MESSAGE_FEATURES;
+    if (told) {
         made->features = theirs.features.known & known;
         made->desk = (uint32_t)theirs.features.desk;
         made->desks = (uint32_t)theirs.features.desks;
-        brokers_learn(client, theirs.features.brokers);
     }
+    if (status == GM_OK && lane == LANE_CONTROL)
+        broker_follow(client, made->features);
+    if (told && lane == LANE_CONTROL)
+        brokers_learn(client, theirs.features.brokers);
     sodium_memzero(&ticket, sizeof ticket);
     gm_buf_fini(&answer);
     gm_buf_fini(&question);
     return status;
 }
 
-static enum gm_status refused(const struct gm_client *client, struct gm_error *err)
-{
-    char hex[GM_KEY_HEX_SIZE];
-    return gm_error_set(err, GM_UNTRUSTED,
-                        "%s: no session: the server there does not hold the pinned key %s",
-                        client->address, gm_key_public_hex(hex, &client->config.broker));
-}
-
-static enum gm_status handshake_finish(const struct gm_client *client,
-                                       struct gm_noise_handshake *handshake, struct gm_bytes answer,
-                                       struct made *made, struct gm_error *err)
-{
-    struct gm_frame frame;
-    struct gm_buf payload;
-    if (gm_frame_decode(answer, &frame) != GM_OK)
-        return gm_error_set(err, GM_PEER, "%s: the answer is not of this protocol",
-                            client->address);
-    if (frame.type != GM_FRAME_HANDSHAKE_2 || frame.session == 0)
-        return refused(client, err);
-    gm_buf_init(&payload, GM_NOISE_MESSAGE_BYTES_MAX);
-    enum gm_status status = gm_noise_read(handshake, frame.payload, &payload, NULL);
-    gm_buf_fini(&payload);
-    if (status != GM_OK)
-        return refused(client, err);
-    gm_noise_split(handshake, &made->noise);
-    made->session = frame.session;
-    return GM_OK;
-}
-
-static enum gm_status handshake_send(struct gm_client *client, struct gm_noise_handshake *handshake,
-                                     uint32_t wait_ms, struct gm_buf *frame, struct gm_buf *answer,
-                                     struct gm_error *err)
-{
-    uint8_t *header = gm_buf_extend(frame, GM_FRAME_HEADER_BYTES);
-    if (header != NULL)
-        gm_frame_header_put(header, &(struct gm_frame){.type = GM_FRAME_HANDSHAKE_1});
-    const struct gm_key_public *own = &client->config.key->public_key;
-    GM_TRY(gm_noise_write(handshake, (struct gm_bytes){own->bytes, sizeof own->bytes}, frame, err));
-    return gm_dialer_exchange(client->dialers[GM_PORT_CONTROL], gm_buf_view(frame),
-                              wait_ms < HANDSHAKE_WAIT_MS ? wait_ms : HANDSHAKE_WAIT_MS, answer,
-                              err);
-}
-
-static enum gm_status handshake_run(struct gm_client *client, uint32_t wait_ms, struct made *made,
-                                    struct gm_error *err)
-{
-    struct gm_noise_handshake handshake;
-    struct gm_buf frame;
-    struct gm_buf answer;
-    GM_TRY(gm_noise_initiator_init(&handshake, client->config.key, &client->config.broker,
-                                   gm_frame_prologue(), err));
-    gm_buf_init(&frame, GM_NOISE_MESSAGE_BYTES_MAX);
-    gm_buf_init(&answer, GM_NOISE_MESSAGE_BYTES_MAX);
-    enum gm_status status = handshake_send(client, &handshake, wait_ms, &frame, &answer, err);
-    if (status == GM_OK)
-        status = handshake_finish(client, &handshake, gm_buf_view(&answer), made, err);
-    gm_noise_wipe(&handshake);
-    gm_buf_fini(&answer);
-    gm_buf_fini(&frame);
-    return status;
-}
-
-static enum gm_status made_try(struct gm_client *client, uint32_t wait_ms, struct made *made,
-                               struct gm_error *err)
+static enum gm_status made_try(struct gm_client *client, enum lane lane, uint32_t wait_ms,
+                               struct made *made, struct gm_error *err)
 {
     *made = (struct made){0};
-    GM_TRY(handshake_run(client, wait_ms, made, err));
-    return features_ask(client, wait_ms, made, err);
+    wait_ms = wait_ms < HANDSHAKE_WAIT_MS ? wait_ms : HANDSHAKE_WAIT_MS;
+    GM_TRY(gm_handshake_run(&client->config, client->dialers[lane], wait_ms, &made->session,
+                            &made->noise, err));
+    return features_ask(client, lane, wait_ms, made, err);
 }
 
 /* One broker after the other, until one is at the desk. It may take some seconds until another
@@ -309,45 +273,61 @@ static enum gm_status made_try(struct gm_client *client, uint32_t wait_ms, struc
 static enum gm_status made_find(struct gm_client *client, uint32_t desk, uint32_t wait_ms,
                                 struct made *made, struct gm_error *err)
 {
-    struct gm_dialer *control = client->dialers[GM_PORT_CONTROL];
+    struct gm_dialer *control = client->dialers[LANE_CONTROL];
     const uint64_t begun_ns = gm_clock_monotonic_ns();
-    enum gm_status status = made_try(client, wait_ms, made, err);
+    enum gm_status status = made_try(client, LANE_CONTROL, wait_ms, made, err);
     if (status == GM_TIMEOUT && gm_dialer_next(control, SILENT_MS))
-        status = made_try(client, wait_ms, made, err);
+        status = made_try(client, LANE_CONTROL, wait_ms, made, err);
     while (status == GM_OK && desk != 0 && made->desk != desk && made->desk != 0 &&
            gm_clock_monotonic_ns() - begun_ns < (uint64_t)DESK_WAIT_MS * 1000000) {
         gm_noise_session_wipe(&made->noise);
         gm_clock_wait_ms(DESK_LOOK_MS);
         (void)gm_dialer_next(control, 0);
-        status = made_try(client, wait_ms, made, err);
+        status = made_try(client, LANE_CONTROL, wait_ms, made, err);
     }
     return status;
 }
 
+/* With the lock held. The main session decides where we are, and the paced one has to be there too.
+ */
+static enum gm_status desk_settle(struct gm_client *client, const struct session *session,
+                                  const struct made *made, struct gm_error *err)
+{
+    const bool paced = session == &client->paced;
+    if (made->desk != client->desk && (client->pinned || paced)) {
+        client->main.number = 0;
+        return gm_error_set(err, GM_PEER, "%s: no broker serves partition %u", client->address,
+                            (unsigned)client->desk);
+    }
+    client->desk = made->desk;
+    client->desks = made->desks;
+    return GM_OK;
+}
+
 /* With the lock held, which is let go meanwhile. */
-static enum gm_status session_make(struct gm_client *client, uint32_t wait_ms, struct gm_error *err)
+static enum gm_status session_make(struct gm_client *client, struct session *session,
+                                   uint32_t wait_ms, struct gm_error *err)
 {
     struct made made;
     struct gm_error why = {.status = GM_OK};
     const uint32_t desk = client->desk;
-    client->making = true;
+    session->making = true;
     (void)pthread_mutex_unlock(&client->lock);
-    enum gm_status status = made_find(client, desk, wait_ms, &made, &why);
+    enum gm_status status = session == &client->paced
+                                ? made_try(client, LANE_PACED, wait_ms, &made, &why)
+                                : made_find(client, desk, wait_ms, &made, &why);
     (void)pthread_mutex_lock(&client->lock);
-    if (status == GM_OK && client->pinned && made.desk != client->desk)
-        status = gm_error_set(&why, GM_PEER, "%s: no broker serves partition %u", client->address,
-                              (unsigned)client->desk);
-    client->making = false;
-    client->handshakes++;
-    client->failure = why;
+    if (status == GM_OK)
+        status = desk_settle(client, session, &made, &why);
+    session->making = false;
+    session->handshakes++;
+    session->failure = why;
     if (status == GM_OK) {
-        client->session = made.session;
-        client->features = made.features;
-        client->desk = made.desk;
-        client->desks = made.desks;
-        client->noise = made.noise;
-        client->send_counter = 1;
-        client->window = made.window;
+        session->number = made.session;
+        session->features = made.features;
+        session->noise = made.noise;
+        session->send_counter = 1;
+        session->window = made.window;
     } else if (err != NULL) {
         *err = why;
     }
@@ -357,54 +337,80 @@ static enum gm_status session_make(struct gm_client *client, uint32_t wait_ms, s
 }
 
 /* With the lock held: waits for what comes of another thread's handshake. */
-static enum gm_status session_await(struct gm_client *client, const struct timespec *until,
-                                    struct gm_error *err)
+static enum gm_status session_await(struct gm_client *client, const struct session *session,
+                                    const struct timespec *until, struct gm_error *err)
 {
-    uint64_t seen = client->handshakes;
-    while (client->handshakes == seen) {
+    uint64_t seen = session->handshakes;
+    while (session->handshakes == seen) {
         if (pthread_cond_timedwait(&client->settled, &client->lock, until) == ETIMEDOUT)
             return gm_error_set(err, GM_TIMEOUT, "%s: no session yet", client->address);
     }
-    if (client->failure.status != GM_OK && err != NULL)
-        *err = client->failure;
-    return client->failure.status;
+    if (session->failure.status != GM_OK && err != NULL)
+        *err = session->failure;
+    return session->failure.status;
 }
 
-static enum gm_status ticket_take(struct gm_client *client, uint32_t wait_ms, struct ticket *ticket,
-                                  struct gm_error *err)
+/* With the lock held, which may be let go meanwhile. */
+static enum gm_status session_ensure(struct gm_client *client, struct session *session,
+                                     uint32_t wait_ms, struct gm_error *err)
 {
     struct timespec until;
     gm_clock_deadline(&until, wait_ms);
-    enum gm_status status = GM_OK;
+    while (session->number == 0)
+        GM_TRY(session->making ? session_await(client, session, &until, err)
+                               : session_make(client, session, wait_ms, err));
+    return GM_OK;
+}
+
+/* A new paced connection begins with a handshake: the broker hangs up on one that has proven
+   nothing after some seconds, and an upload may take longer. */
+static enum gm_status ticket_take(struct gm_client *client, enum lane lane, uint32_t wait_ms,
+                                  struct ticket *ticket, struct gm_error *err)
+{
+    struct session *session = lane == LANE_PACED ? &client->paced : &client->main;
     (void)pthread_mutex_lock(&client->lock);
-    while (status == GM_OK && client->session == 0)
-        status = client->making ? session_await(client, &until, err)
-                                : session_make(client, wait_ms, err);
+    enum gm_status status = session_ensure(client, &client->main, wait_ms, err);
+    if (status == GM_OK && lane == LANE_PACED) {
+        if (!gm_dialer_is_connected(client->dialers[lane]))
+            session->number = 0;
+        status = session_ensure(client, session, wait_ms, err);
+    }
     if (status == GM_OK)
-        *ticket = (struct ticket){client->session, client->features, client->send_counter++,
-                                  client->noise.send, client->noise.receive};
+        *ticket = (struct ticket){session->number, session->features, session->send_counter++,
+                                  session->noise.send, session->noise.receive};
     (void)pthread_mutex_unlock(&client->lock);
     return status;
 }
 
 /* The broker does not know the session: forget it, unless another thread has done so already. */
-static void session_forget(struct gm_client *client, uint64_t session)
+static void session_forget(struct gm_client *client, uint64_t number)
 {
     (void)pthread_mutex_lock(&client->lock);
-    if (client->session == session)
-        client->session = 0;
+    struct session *session = session_find(client, number);
+    if (session != NULL)
+        session->number = 0;
     (void)pthread_mutex_unlock(&client->lock);
 }
 
 /* ---- calls ---- */
 
-static enum gm_status call_once(struct gm_client *client, enum gm_port port,
+static enum lane lane_choose(const struct gm_client *client, enum gm_port port,
+                             enum gm_message_type type)
+{
+    const bool download =
+        type == GM_MESSAGE_TREE_ASK || type == GM_MESSAGE_PIECE_ASK || type == GM_MESSAGE_MANY_ASK;
+    if (port == GM_PORT_CONTROL)
+        return LANE_CONTROL;
+    return download || client->meter.upload_bytes_per_s == 0 ? LANE_BLOBS : LANE_PACED;
+}
+
+static enum gm_status call_once(struct gm_client *client, enum lane lane,
                                 const struct gm_message *request, uint32_t wait_ms,
                                 struct gm_reply *reply, uint64_t *session, struct gm_error *err)
 {
     struct ticket ticket;
     struct gm_buf frame;
-    GM_TRY(ticket_take(client, wait_ms, &ticket, err));
+    GM_TRY(ticket_take(client, lane, wait_ms, &ticket, err));
     *session = ticket.session;
     gm_buf_init(&frame, FRAME_BYTES_MAX);
     enum gm_status status = request_seal(&ticket, request, &frame);
@@ -416,7 +422,7 @@ static enum gm_status call_once(struct gm_client *client, enum gm_port port,
         (void)gm_error_set(err, status, "%s: the request does not fit a message",
                            gm_message_name(request->type));
     if (status == GM_OK)
-        status = gm_dialer_exchange(client->dialers[port], gm_buf_view(&frame), wait_ms,
+        status = gm_dialer_exchange(client->dialers[lane], gm_buf_view(&frame), wait_ms,
                                     &reply->bytes, err);
     if (status == GM_OK)
         status = answer_open(client, &ticket, &reply->bytes, &reply->message, err);
@@ -426,31 +432,37 @@ static enum gm_status call_once(struct gm_client *client, enum gm_port port,
 }
 
 /* A broker that is frozen, or cut off from its database, keeps its connections open while a standby
-   takes over. Blobs may only be slow: for them a new handshake shows whether it still answers. */
-static void silence_note(struct gm_client *client, enum gm_port port, uint64_t session)
+   takes over. Blobs may only be slow: for them a new handshake shows whether it still answers, and
+   on which port it takes them now. */
+static void silence_note(struct gm_client *client, enum lane lane)
 {
-    if (port == GM_PORT_CONTROL)
-        (void)gm_dialer_next(client->dialers[GM_PORT_CONTROL], SILENT_MS);
-    else if (gm_dialer_has_others(client->dialers[GM_PORT_CONTROL]))
-        session_forget(client, session);
+    if (lane == LANE_CONTROL) {
+        (void)gm_dialer_next(client->dialers[lane], SILENT_MS);
+    } else if (gm_dialer_has_others(client->dialers[lane]) ||
+               !gm_dialer_is_connected(client->dialers[lane])) {
+        (void)pthread_mutex_lock(&client->lock);
+        client->main.number = 0;
+        (void)pthread_mutex_unlock(&client->lock);
+    }
 }
 
 enum gm_status gm_client_call(struct gm_client *client, enum gm_port port,
                               const struct gm_message *request, uint32_t wait_ms,
                               struct gm_reply *reply, struct gm_error *err)
 {
+    const enum lane lane = lane_choose(client, port, request->type);
     enum gm_status status = GM_OK;
     /* A session that ended did nothing with the request, so it is safe to ask once more. */
     for (int round = 0; round < 2; round++) {
         uint64_t session = 0;
         *reply = (struct gm_reply){0};
         gm_buf_init(&reply->bytes, FRAME_BYTES_MAX);
-        status = call_once(client, port, request, wait_ms, reply, &session, err);
+        status = call_once(client, lane, request, wait_ms, reply, &session, err);
         if (status == GM_OK)
             return GM_OK;
         gm_buf_fini(&reply->bytes);
         if (status == GM_TIMEOUT)
-            silence_note(client, port, session);
+            silence_note(client, lane);
         if (status != GM_NOT_FOUND)
             return status;
         session_forget(client, session);
@@ -477,6 +489,11 @@ void gm_client_traffic_add(struct gm_client *client, struct gm_traffic traffic)
     gm_meter_received(&client->meter, traffic.received_bytes);
 }
 
+const struct gm_proxy *gm_client_proxy(const struct gm_client *client)
+{
+    return &client->proxy;
+}
+
 uint32_t gm_client_partition(struct gm_client *client, uint32_t *count)
 {
     (void)pthread_mutex_lock(&client->lock);
@@ -489,7 +506,7 @@ uint32_t gm_client_partition(struct gm_client *client, uint32_t *count)
 uint64_t gm_client_features(struct gm_client *client)
 {
     (void)pthread_mutex_lock(&client->lock);
-    const uint64_t features = client->features;
+    const uint64_t features = client->main.features;
     (void)pthread_mutex_unlock(&client->lock);
     return features;
 }
@@ -498,7 +515,7 @@ void gm_client_go(struct gm_client *client, uint32_t desk)
 {
     (void)pthread_mutex_lock(&client->lock);
     if (client->desk != desk)
-        client->session = 0;
+        client->main.number = 0;
     client->desk = desk;
     (void)pthread_mutex_unlock(&client->lock);
 }

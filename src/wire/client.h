@@ -8,11 +8,12 @@
 #include "wire/server.h"
 
 struct gm_client;
+struct gm_proxy;
 
 struct gm_client_config {
-    const char *address;      /* the control port; blobs are on the next one; several, with commas
-                                 between them, of brokers that stand in for each other */
-    const struct gm_key *key; /* ours; not owned */
+    const char
+        *address; /* several, with commas between them, of brokers that stand in for each other */
+    const struct gm_key *key;    /* ours; not owned */
     struct gm_key_public broker; /* pinned */
     /* Told a line for people whenever the broker cannot be reached, or can again; from threads of
        the client's. NULL: nobody wants to know. */
@@ -59,6 +60,9 @@ void gm_reply_fini(struct gm_reply *reply);
 struct gm_traffic gm_client_traffic(struct gm_client *client);
 /* Counts traffic that took another way on the client's behalf. */
 void gm_client_traffic_add(struct gm_client *client, struct gm_traffic traffic);
+
+/* Its proxy (wire/proxy.h), for those who connect elsewhere on its behalf. */
+const struct gm_proxy *gm_client_proxy(const struct gm_client *client);
 
 /* Brokers that share their work have a desk each. Whoever has talked to one stays at that desk, and
    follows it to the broker that takes it over. Returns where we are, of *count; 0 of 0: there are

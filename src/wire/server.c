@@ -16,21 +16,16 @@ enum {
     BUSY_RETRY_MS = 250,
 };
 
-struct port {
-    struct gm_server *server;
-    enum gm_port kind;
-    struct gm_listener *listener;
-};
-
 struct gm_server {
     struct gm_server_config config;
     struct gm_session_table sessions;
-    struct port ports[GM_PORT_COUNT];
-    _Atomic uint64_t open_bytes;
+    struct gm_listener *listener;
+    _Atomic uint64_t open_bytes[GM_PORT_COUNT];
 };
 
 struct gm_request {
-    struct port *port;
+    struct gm_server *server;
+    enum gm_port kind;
     struct gm_inbound *inbound;
     uint64_t session;
     struct gm_key_public peer;
@@ -123,58 +118,62 @@ static void handshake_receive(struct gm_server *server, struct gm_inbound *inbou
 
 static void request_free(struct gm_request *request)
 {
-    (void)atomic_fetch_sub(&request->port->server->open_bytes, request->size_bytes);
+    (void)atomic_fetch_sub(&request->server->open_bytes[request->kind], request->size_bytes);
     gm_mem_free(request);
 }
 
-static struct gm_request *request_new(struct port *port, struct gm_inbound *inbound,
+static struct gm_request *request_new(struct gm_server *server, struct gm_inbound *inbound,
                                       const struct gm_frame *frame)
 {
     struct gm_request *request = gm_mem_new(1, sizeof *request + frame->payload.size_bytes);
     if (request == NULL)
         return NULL;
-    request->port = port;
+    request->server = server;
+    request->kind = gm_inbound_kind(inbound);
     request->inbound = inbound;
     request->session = frame->session;
     request->size_bytes = frame->payload.size_bytes;
-    (void)atomic_fetch_add(&port->server->open_bytes, request->size_bytes);
+    (void)atomic_fetch_add(&server->open_bytes[request->kind], request->size_bytes);
     return request;
 }
 
 /* The first words of a session: what the peer knows, and what we do. */
 static void features_answer(struct gm_request *request)
 {
-    const char *brokers = request->port->server->config.brokers;
+    const char *brokers = request->server->config.brokers;
     struct gm_message ours = {.type = GM_MESSAGE_FEATURES, .features = {.known = GM_FEATURES_ALL}};
-    ours.features.desk = request->port->server->config.desk;
-    ours.features.desks = request->port->server->config.desks;
+    ours.features.desk = request->server->config.desk;
+    ours.features.desks = request->server->config.desks;
     if (brokers != NULL)
         ours.features.brokers = (struct gm_bytes){(const uint8_t *)brokers, strlen(brokers)};
     request->features = request->message.features.known & GM_FEATURES_ALL;
-    gm_session_table_know(&request->port->server->sessions, request->session, request->features);
+    gm_session_table_know(&request->server->sessions, request->session, request->features);
     gm_request_reply(request, &ours);
 }
 
 /* The request is open in its session: only replies from here on. */
 static void request_accept(struct gm_request *request, struct gm_bytes plain, bool busy)
 {
-    struct gm_server *server = request->port->server;
+    struct gm_server *server = request->server;
     struct gm_error err = {.status = GM_OK};
     if (gm_message_decode(plain, &request->message, &err) != GM_OK)
         gm_request_refuse(request, GM_INVALID, 0, err.text);
     else if (request->message.type == GM_MESSAGE_FEATURES)
         features_answer(request); /* however busy we are: a refusal would count for the session */
-    else if (busy || atomic_load(&server->open_bytes) > server->config.open_bytes_max)
+    else if (server->config.one_port && (request->features & GM_FEATURE_ONE_PORT) == 0)
+        gm_request_refuse(request, GM_UNSUPPORTED, 0,
+                          "this broker has a single port, and your gradmill needs two: upgrade it");
+    else if (busy ||
+             atomic_load(&server->open_bytes[request->kind]) > server->config.open_bytes_max)
         gm_request_refuse(request, GM_BUSY, BUSY_RETRY_MS, "too many requests at once");
     else
         server->config.handler(server->config.ctx, request);
 }
 
-static void data_receive(struct port *port, struct gm_inbound *inbound,
+static void data_receive(struct gm_server *server, struct gm_inbound *inbound,
                          const struct gm_frame *frame)
 {
-    struct gm_server *server = port->server;
-    struct gm_request *request = request_new(port, inbound, frame);
+    struct gm_request *request = request_new(server, inbound, frame);
     if (request == NULL) {
         gm_inbound_drop(inbound);
         return;
@@ -197,21 +196,21 @@ static void data_receive(struct port *port, struct gm_inbound *inbound,
 
 static void frame_receive(void *ctx, struct gm_inbound *inbound)
 {
-    struct port *port = ctx;
+    struct gm_server *server = ctx;
     struct gm_frame frame;
     if (gm_frame_decode(gm_inbound_frame(inbound), &frame) != GM_OK)
         gm_inbound_drop(inbound);
     else if (frame.type == GM_FRAME_HANDSHAKE_1)
-        handshake_receive(port->server, inbound, frame.payload);
+        handshake_receive(server, inbound, frame.payload);
     else if (frame.type == GM_FRAME_DATA)
-        data_receive(port, inbound, &frame);
+        data_receive(server, inbound, &frame);
     else
         gm_inbound_drop(inbound);
 }
 
 enum gm_port gm_request_port(const struct gm_request *request)
 {
-    return request->port->kind;
+    return request->kind;
 }
 
 const struct gm_key_public *gm_request_peer(const struct gm_request *request)
@@ -241,8 +240,7 @@ static enum gm_status reply_seal(struct gm_request *request, const struct gm_mes
     (void)gm_buf_extend(frame, GM_NOISE_TAG_BYTES);
     if (frame->status != GM_OK)
         return frame->status;
-    GM_TRY(gm_session_table_next(&request->port->server->sessions, request->session, &cipher,
-                                 &counter));
+    GM_TRY(gm_session_table_next(&request->server->sessions, request->session, &cipher, &counter));
     gm_frame_header_put(
         frame->data,
         &(struct gm_frame){.type = GM_FRAME_DATA, .session = request->session, .counter = counter});
@@ -259,13 +257,13 @@ bool gm_request_connected(const struct gm_request *request)
 
 uint64_t gm_server_losses(const struct gm_server *server, enum gm_port port)
 {
-    return gm_listener_losses(server->ports[port].listener);
+    return gm_listener_losses(server->listener, port);
 }
 
 void gm_request_reply(struct gm_request *request, const struct gm_message *message)
 {
     struct gm_buf frame;
-    gm_buf_init(&frame, frame_bytes_max(request->port->kind, request->features));
+    gm_buf_init(&frame, frame_bytes_max(request->kind, request->features));
     enum gm_status status = reply_seal(request, message, &frame);
     if (status == GM_OK) {
         gm_inbound_reply(request->inbound, gm_buf_view(&frame));
@@ -290,37 +288,40 @@ void gm_request_refuse(struct gm_request *request, enum gm_status status, uint64
 
 void gm_request_drop(struct gm_request *request)
 {
-    gm_session_table_forget(&request->port->server->sessions, request->session);
+    gm_session_table_forget(&request->server->sessions, request->session);
     gm_inbound_drop(request->inbound);
     request_free(request);
 }
 
 /* ---- life ---- */
 
-static enum gm_status port_open(struct port *port, const char *address, struct gm_error *err)
+static enum gm_status blob_port_open(struct gm_server *server, struct gm_error *err)
 {
-    return gm_listener_open(address, frame_bytes_max(port->kind, GM_FEATURES_ALL),
-                            port->server->config.connections_max, frame_receive, port,
-                            &port->listener, err);
+    char next[GM_ADDRESS_CHARS];
+    const uint32_t port = gm_server_port(server, GM_PORT_CONTROL);
+    enum gm_status status = gm_address_with_port(server->config.address, port + 1, next, err);
+    if (status == GM_OK)
+        status = gm_listener_add_blob_port(server->listener, next, err);
+    if (status == GM_OK)
+        return GM_OK;
+    return gm_error_at(err, status,
+                       "the second port, for old clients (--one-port leaves it closed)");
 }
 
-/* The blob port is the control port plus one; with port 0 pairs are tried until one is free. */
+/* With port 0, pairs are tried until one is free. */
 static enum gm_status ports_open(struct gm_server *server, struct gm_error *err)
 {
-    enum gm_status status = GM_OK;
-    for (int i = 0; i < PORT_TRIES; i++) {
-        char next[GM_ADDRESS_CHARS];
-        GM_TRY(port_open(&server->ports[GM_PORT_CONTROL], server->config.address, err));
-        uint16_t port = gm_server_port(server, GM_PORT_CONTROL);
-        status = gm_address_with_port(server->config.address, (uint32_t)port + 1, next, err);
-        if (status == GM_OK)
-            status = port_open(&server->ports[GM_PORT_BLOBS], next, err);
-        if (status == GM_OK || !gm_address_port_is_free(server->config.address))
+    const struct gm_server_config *config = &server->config;
+    for (int tries = 1;; tries++) {
+        GM_TRY(gm_listener_open(config->address, frame_bytes_max(GM_PORT_BLOBS, GM_FEATURES_ALL),
+                                config->connections_max, frame_receive, server, &server->listener,
+                                err));
+        const enum gm_status status = config->one_port ? GM_OK : blob_port_open(server, err);
+        if (status == GM_OK || tries == PORT_TRIES || !gm_address_port_is_free(config->address))
             return status;
-        gm_listener_close(server->ports[GM_PORT_CONTROL].listener);
-        server->ports[GM_PORT_CONTROL].listener = NULL;
+        gm_listener_close(server->listener);
+        server->listener = NULL;
     }
-    return status;
 }
 
 enum gm_status gm_server_open(const struct gm_server_config *config, struct gm_server **out,
@@ -332,8 +333,6 @@ enum gm_status gm_server_open(const struct gm_server_config *config, struct gm_s
         return gm_error_set(err, GM_NO_MEMORY, "%s: not enough memory", config->address);
     }
     server->config = *config;
-    for (int i = 0; i < GM_PORT_COUNT; i++)
-        server->ports[i] = (struct port){server, (enum gm_port)i, NULL};
     enum gm_status status = ports_open(server, err);
     if (status != GM_OK) {
         gm_server_close(server);
@@ -345,33 +344,25 @@ enum gm_status gm_server_open(const struct gm_server_config *config, struct gm_s
 
 void gm_server_stop(struct gm_server *server)
 {
-    for (int i = 0; i < GM_PORT_COUNT; i++) {
-        if (server->ports[i].listener != NULL)
-            gm_listener_stop(server->ports[i].listener);
-    }
+    gm_listener_stop(server->listener);
 }
 
 void gm_server_close(struct gm_server *server)
 {
     if (server == NULL)
         return;
-    gm_server_stop(server); /* both ports, before the sessions they share go */
-    for (int i = 0; i < GM_PORT_COUNT; i++)
-        gm_listener_close(server->ports[i].listener);
+    gm_listener_close(server->listener);
     gm_session_table_fini(&server->sessions);
     gm_mem_free(server);
 }
 
 uint16_t gm_server_port(const struct gm_server *server, enum gm_port port)
 {
-    return gm_listener_port(server->ports[port].listener);
+    return gm_listener_port(server->listener, port);
 }
 
 bool gm_server_tick(struct gm_server *server, uint64_t time_ms)
 {
-    bool full = false;
     gm_session_table_sweep(&server->sessions, time_ms);
-    for (int i = 0; i < GM_PORT_COUNT; i++)
-        full = gm_listener_sweep(server->ports[i].listener, time_ms) || full;
-    return full;
+    return gm_listener_sweep(server->listener, time_ms);
 }

@@ -1,12 +1,11 @@
-/* The broker's side of the wire: two ports, sessions, and requests that arrive decrypted with the
+/* The broker's side of the wire: connections, sessions, and requests that arrive decrypted with the
    key of who sent them. */
 #ifndef GM_WIRE_SERVER_H
 #define GM_WIRE_SERVER_H
 
 #include "message/message.h"
 #include "trust/key.h"
-
-enum gm_port { GM_PORT_CONTROL = 0, GM_PORT_BLOBS = 1, GM_PORT_COUNT = 2 };
+#include "wire/address.h"
 
 struct gm_server;
 struct gm_request; /* waits for its reply */
@@ -17,15 +16,17 @@ typedef void gm_server_fn(void *ctx, struct gm_request *request);
 
 struct gm_server_config {
     const struct gm_key *key; /* not owned; outlives the server */
-    /* "tcp://host:port" of the control port; blobs are served on the next port. Port 0 takes two
-       free ones. */
+    /* "tcp://host:port", for control messages and blobs. Old clients send blobs to the next port.
+       Port 0 takes two free ones. */
     const char *address;
+    bool one_port;        /* the next port is not opened, and old clients are refused */
     const char *brokers;  /* that stand in for this one, as clients reach them; NULL: none */
     uint32_t desk, desks; /* of brokers that share their work, from 1; 0: there is but this one */
     gm_server_fn *handler;
     void *ctx;
+    /* Both limits hold for each kind of connection, so that blobs cannot crowd out the rest. */
     uint64_t open_bytes_max; /* of requests that wait for replies; beyond it peers get BUSY */
-    size_t connections_max; /* on each port; whoever comes then waits for one to end. 0: no limit */
+    size_t connections_max;  /* whoever comes then has to try again. 0: no limit */
 };
 
 enum gm_status gm_server_open(const struct gm_server_config *config, struct gm_server **out,
@@ -35,9 +36,11 @@ enum gm_status gm_server_open(const struct gm_server_config *config, struct gm_s
 void gm_server_stop(struct gm_server *server);
 /* Stops. Every request must have been replied to or dropped. NULL is allowed. */
 void gm_server_close(struct gm_server *server);
+/* 0: that port is not open. */
 uint16_t gm_server_port(const struct gm_server *server, enum gm_port port);
 /* About every second, from one thread: ends connections that prove nothing, and sessions nobody
-   uses. True: a port has as many connections as it may, of which those that rest end as well. */
+   uses. True: there are as many connections of a kind as there may be, of which those that rest end
+   as well. */
 bool gm_server_tick(struct gm_server *server, uint64_t now_ms);
 
 enum gm_port gm_request_port(const struct gm_request *request);
@@ -49,7 +52,7 @@ const struct gm_message *gm_request_message(const struct gm_request *request);
 
 /* False: who asked has hung up. A request that waits for long should not be served then. */
 bool gm_request_connected(const struct gm_request *request);
-/* Connections to that port that have ended so far: as long as it is the same, so are the answers
+/* Connections of that kind that have ended so far: as long as it is the same, so are the answers
    above. */
 uint64_t gm_server_losses(const struct gm_server *server, enum gm_port port);
 

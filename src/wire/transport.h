@@ -10,6 +10,7 @@
 #include "base/bytes.h"
 #include "wire/address.h"
 #include "wire/meter.h"
+#include "wire/proxy.h"
 
 struct gm_listener;
 struct gm_inbound; /* a request that waits for its reply */
@@ -19,16 +20,21 @@ struct gm_inbound; /* a request that waits for its reply */
 typedef void gm_inbound_fn(void *ctx, struct gm_inbound *inbound);
 
 /* `address` is "tcp://host:port"; port 0 takes a free one. Frames longer than frame_bytes_max end
-   the connection before memory is taken. Who comes when there are connections_max connections (0:
-   no limit) waits for one to end. GM_IO names the address and the reason ("address in use"). */
+   the connection before memory is taken. There may be connections_max connections (0: no limit) of
+   each kind; who comes then is hung up on before the greeting, and tries again. GM_IO names the
+   address and the reason ("address in use"). */
 enum gm_status gm_listener_open(const char *address, size_t frame_bytes_max, size_t connections_max,
                                 gm_inbound_fn *handler, void *ctx, struct gm_listener **out,
                                 struct gm_error *err) GM_MUST_USE;
+/* Listens at a second address, where all connections are for blobs. Once at most. */
+enum gm_status gm_listener_add_blob_port(struct gm_listener *listener, const char *address,
+                                         struct gm_error *err) GM_MUST_USE;
 /* Ends all connections and waits for running handlers: none is called afterwards. Requests may
    still be replied to, which reaches nobody, and must be ended before the listener is closed. */
 void gm_listener_stop(struct gm_listener *listener);
 void gm_listener_close(struct gm_listener *listener); /* stops; NULL is allowed */
-uint16_t gm_listener_port(const struct gm_listener *listener);
+/* 0: it has no such port. */
+uint16_t gm_listener_port(const struct gm_listener *listener, enum gm_port port);
 
 /* Ends connections that have not proven who they are after seconds, and, when there are as many as
    there may be, those that rest: their peers connect again when they have something to say. True:
@@ -36,12 +42,13 @@ uint16_t gm_listener_port(const struct gm_listener *listener);
 bool gm_listener_sweep(struct gm_listener *listener, uint64_t now_ms);
 
 struct gm_bytes gm_inbound_frame(const struct gm_inbound *inbound); /* valid until reply or drop */
+enum gm_port gm_inbound_kind(const struct gm_inbound *inbound);     /* of its connection */
 /* The connection that it came by has proven who it is. */
 void gm_inbound_admit(struct gm_inbound *inbound);
 /* Whether a reply would still find the connection that the request came by. */
 bool gm_inbound_connected(const struct gm_inbound *inbound);
 /* Connections that have ended so far: as long as it is the same, so is the answer above. */
-uint64_t gm_listener_losses(struct gm_listener *listener);
+uint64_t gm_listener_losses(struct gm_listener *listener, enum gm_port kind);
 /* Never blocks; a peer that is gone gets nothing. */
 void gm_inbound_reply(struct gm_inbound *inbound, struct gm_bytes frame);
 void gm_inbound_drop(struct gm_inbound *inbound);
@@ -53,10 +60,12 @@ struct gm_dialer;
 typedef void gm_dialer_tell_fn(void *ctx, const char *text);
 
 struct gm_dialer_config {
+    enum gm_port kind;
     size_t frame_bytes_max;
     gm_dialer_tell_fn *tell; /* may be NULL */
     void *tell_ctx;
     struct gm_meter *meter; /* not owned */
+    struct gm_proxy *proxy; /* not owned */
     bool paced; /* keeps to the meter's limit; the wait for a reply begins when the request has left
                  */
 };
@@ -69,7 +78,7 @@ struct gm_dialer_config {
 enum gm_status gm_dialer_open(const char *address, const struct gm_dialer_config *config,
                               struct gm_dialer **out, struct gm_error *err) GM_MUST_USE;
 /* These are tried as well, in the place of those that it was told of before; the one of
-   gm_dialer_go stays. From any thread, as the next four. */
+   gm_dialer_go stays. From any thread, as the next six. */
 void gm_dialer_also(struct gm_dialer *dialer, const char *addresses);
 /* The address that it is connected to, or was last. */
 void gm_dialer_at(struct gm_dialer *dialer, char out[static GM_ADDRESS_CHARS]);
@@ -79,6 +88,9 @@ void gm_dialer_go(struct gm_dialer *dialer, const char *address);
 /* Goes to the next address, if there is another one and the peer has let a request wait so long
    without answering any (0: in any case). Returns whether it does. */
 bool gm_dialer_next(struct gm_dialer *dialer, uint32_t silent_ms);
+/* For brokers without GM_FEATURE_ONE_PORT: new connections go to the port after the address's. */
+void gm_dialer_use_next_port(struct gm_dialer *dialer, bool next_port);
+bool gm_dialer_is_connected(struct gm_dialer *dialer);
 /* Whether it knows more than one address. */
 bool gm_dialer_has_others(struct gm_dialer *dialer);
 /* From any thread: running exchanges end with GM_CANCELLED, and so do all later ones. */

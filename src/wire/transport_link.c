@@ -14,6 +14,7 @@ enum {
     UNREAD_BYTES_MAX = 64 << 20, /* that wait for a peer to read them */
     PAUSE_MS_MAX = 50,           /* a pause is never cancelled, so closing waits for it */
     STALLED_MS = 1000,
+    UNPACED_BYTES = 512, /* at first: a broker waits only seconds for the handshake */
 };
 
 /* In every number that nng's protocol takes for a request's. */
@@ -54,7 +55,10 @@ struct gm_link {
     struct parcel *first, **end;
     size_t sent_bytes;    /* of the first */
     size_t waiting_bytes; /* in all */
+    uint64_t written_bytes;
 };
+
+static void write_begin(struct gm_link *link);
 
 /* ---- the end ---- */
 
@@ -114,7 +118,8 @@ static uint32_t number_of(const uint8_t number[static NUMBER_BYTES])
 
 static void greeting_put(uint8_t out[static GREETING_BYTES], enum gm_link_side side)
 {
-    const uint8_t greeting[GREETING_BYTES] = {0, 'S', 'P', 0, 0, (uint8_t)side, 0, 0};
+    const uint8_t greeting[GREETING_BYTES] = {0, 'S',           'P', 0,
+                                              0, (uint8_t)side, 0,   (uint8_t)(side >> 8)};
     memcpy(out, greeting, sizeof greeting);
 }
 
@@ -125,15 +130,28 @@ static void part_begin(struct gm_link *link, enum part part, size_t want_bytes)
     link->have_bytes = 0;
 }
 
+/* With the lock held. The greeting has been the first parcel from the start. */
+static void greeting_send(struct gm_link *link)
+{
+    link->running++;
+    write_begin(link);
+}
+
 static bool greeting_take(struct gm_link *link)
 {
     uint8_t expected[GREETING_BYTES];
-    greeting_put(expected, link->side == GM_LINK_ASKS ? GM_LINK_REPLIES : GM_LINK_ASKS);
-    if (memcmp(link->head, expected, sizeof expected) != 0)
+    const bool replies = link->side == GM_LINK_REPLIES;
+    const enum gm_link_side asks =
+        link->head[GREETING_BYTES - 1] != 0 ? GM_LINK_ASKS_BLOBS : GM_LINK_ASKS;
+    const enum gm_link_side peer = replies ? asks : GM_LINK_REPLIES;
+    greeting_put(expected, peer);
+    if (memcmp(link->head, expected, sizeof expected) != 0 || !link->events->ready(link->ctx, peer))
         return false;
-    if (link->events->ready != NULL)
-        link->events->ready(link->ctx);
     part_begin(link, PART_HEAD, HEAD_BYTES);
+    (void)pthread_mutex_lock(&link->lock);
+    if (replies && !link->closed)
+        greeting_send(link);
+    (void)pthread_mutex_unlock(&link->lock);
     return true;
 }
 
@@ -218,7 +236,7 @@ static void write_begin(struct gm_link *link)
 {
     struct parcel *parcel = link->first;
     nng_iov rest = {parcel->bytes + link->sent_bytes, parcel->size_bytes - link->sent_bytes};
-    if (link->paced) {
+    if (link->paced && link->written_bytes + rest.iov_len > UNPACED_BYTES) {
         const uint64_t wait_ms = gm_meter_wait_ms(link->meter, gm_clock_monotonic_ns());
         moved_note(link);
         if (wait_ms > 0) {
@@ -267,6 +285,7 @@ static void write_done(void *arg)
     moved_note(link);
     if (link->meter != NULL)
         gm_meter_sent(link->meter, nng_aio_count(link->writing), gm_clock_monotonic_ns());
+    link->written_bytes += nng_aio_count(link->writing);
     link->sent_bytes += nng_aio_count(link->writing);
     if (link->sent_bytes == link->first->size_bytes) {
         parcel_remove(link, &link->first);
@@ -410,9 +429,10 @@ void gm_link_meter(struct gm_link *link, struct gm_meter *meter, bool paced)
 void gm_link_start(struct gm_link *link)
 {
     (void)pthread_mutex_lock(&link->lock);
-    link->running = 2;
+    link->running = 1;
     moved_note(link);
-    write_begin(link);
+    if (link->side != GM_LINK_REPLIES)
+        greeting_send(link);
     read_begin(link);
     (void)pthread_mutex_unlock(&link->lock);
 }

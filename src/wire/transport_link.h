@@ -16,20 +16,21 @@ struct gm_link;
 
 enum { GM_LINK_NUMBER_MAX = 0x7fffffff };
 
-/* Who greets how; the numbers are nng's. */
-enum gm_link_side { GM_LINK_ASKS = 0x30, GM_LINK_REPLIES = 0x31 };
+/* Who greets how; the low bytes are nng's. A connection for blobs to the control port says so in
+   the greeting's last byte, which nng reserves. The side that replies greets second. */
+enum gm_link_side { GM_LINK_ASKS = 0x30, GM_LINK_REPLIES = 0x31, GM_LINK_ASKS_BLOBS = 0x130 };
 
 /* Called from nng's threads, with none of the link's locks held; must not block. */
 struct gm_link_events {
-    /* The peer has greeted. NULL: nobody wants to know. */
-    void (*ready)(void *ctx);
+    /* The peer has greeted. False: it is hung up on. */
+    bool (*ready)(void *ctx, enum gm_link_side peer);
     /* A frame came; `data` is the callee's, to gm_mem_free. */
     void (*arrived)(void *ctx, uint32_t number, uint8_t *data, size_t size_bytes);
     /* The last call. */
     void (*ended)(void *ctx);
 };
 
-/* Takes the stream over, and greets. No event comes before gm_link_start. */
+/* Takes the stream over. No event comes before gm_link_start. */
 enum gm_status gm_link_new(nng_stream *stream, enum gm_link_side side, size_t frame_bytes_max,
                            const struct gm_link_events *events, void *ctx,
                            struct gm_link **out) GM_MUST_USE;

@@ -24,28 +24,36 @@ struct connection {
     struct gm_link *link;
     uint64_t since_ms;
     /* Guarded by the listener's lock, as `next` is. */
-    bool admitted, ended;
+    enum gm_port kind; /* its port's, until it has greeted */
+    bool greeted, admitted, ended;
     size_t request_count; /* that were not replied to yet, and keep it alive */
 };
 
-struct gm_listener {
-    nng_stream_listener *port_listener;
+/* A TCP port. */
+struct port {
+    struct gm_listener *listener;
+    nng_stream_listener *socket;
     nng_aio *accepting;
+    uint16_t number;
+    bool open, accept_runs, accept_failed; /* guarded by the listener's lock */
+};
+
+struct gm_listener {
+    struct port ports[GM_PORT_COUNT];
     size_t frame_bytes_max;
-    size_t connections_max; /* 0: no limit */
+    size_t connections_max; /* of each kind; 0: no limit */
     gm_inbound_fn *handler;
     void *ctx;
-    uint16_t port;
     pthread_t keeper;
     bool kept; /* the keeper runs */
 
     pthread_mutex_t lock;   /* guards what follows */
     pthread_cond_t changed; /* something for the keeper, or for who stops */
     struct connection *connections;
-    struct connection *spent; /* for the keeper to free */
-    size_t connection_count;  /* that are not freed: each has a descriptor */
-    uint64_t losses;
-    bool accept_runs, accept_failed;
+    struct connection *spent;             /* for the keeper to free */
+    size_t connection_count;              /* that are not freed: each has a descriptor */
+    size_t greeted_counts[GM_PORT_COUNT]; /* of those that have not ended, by kind */
+    uint64_t losses[GM_PORT_COUNT];
     bool stopped, closing;
 };
 
@@ -68,6 +76,33 @@ static void connection_spend(struct connection *connection)
     connection->next = listener->spent;
     listener->spent = connection;
     (void)pthread_cond_broadcast(&listener->changed);
+}
+
+/* With the lock held, as the next one. */
+static bool is_full(const struct gm_listener *listener)
+{
+    return listener->connections_max != 0 &&
+           listener->connection_count >= GM_PORT_COUNT * listener->connections_max;
+}
+
+static bool kind_is_full(const struct gm_listener *listener, enum gm_port kind)
+{
+    return listener->connections_max != 0 &&
+           listener->greeted_counts[kind] >= listener->connections_max;
+}
+
+/* One that waited here for room would hold a descriptor that the other kind may need. */
+static bool connection_greeted(void *ctx, enum gm_link_side peer)
+{
+    struct connection *connection = ctx;
+    struct gm_listener *listener = connection->listener;
+    (void)pthread_mutex_lock(&listener->lock);
+    if (peer == GM_LINK_ASKS_BLOBS)
+        connection->kind = GM_PORT_BLOBS;
+    const bool room = connection->greeted = !kind_is_full(listener, connection->kind);
+    listener->greeted_counts[connection->kind] += room;
+    (void)pthread_mutex_unlock(&listener->lock);
+    return room;
 }
 
 static void connection_arrived(void *ctx, uint32_t number, uint8_t *data, size_t size_bytes)
@@ -96,17 +131,18 @@ static void connection_ended(void *ctx)
         at = &(*at)->next;
     *at = connection->next;
     connection->ended = true;
-    listener->losses++;
+    listener->greeted_counts[connection->kind] -= connection->greeted;
+    listener->losses[connection->kind] += connection->greeted;
     connection_spend(connection);
     (void)pthread_cond_broadcast(&listener->changed);
     (void)pthread_mutex_unlock(&listener->lock);
 }
 
-static const struct gm_link_events connection_events = {.arrived = connection_arrived,
-                                                        .ended = connection_ended};
+static const struct gm_link_events connection_events = {connection_greeted, connection_arrived,
+                                                        connection_ended};
 
 /* With the lock held. A connection for which there is no memory is hung up on. */
-static void connection_add(struct gm_listener *listener, nng_stream *stream)
+static void connection_add(struct gm_listener *listener, enum gm_port kind, nng_stream *stream)
 {
     struct connection *connection = gm_mem_new(1, sizeof *connection);
     if (connection == NULL) {
@@ -114,6 +150,7 @@ static void connection_add(struct gm_listener *listener, nng_stream *stream)
         return;
     }
     *connection = (struct connection){.listener = listener,
+                                      .kind = kind,
                                       .since_ms = gm_clock_monotonic_ns() / 1000000,
                                       .next = listener->connections};
     if (gm_link_new(stream, GM_LINK_REPLIES, listener->frame_bytes_max, &connection_events,
@@ -124,13 +161,6 @@ static void connection_add(struct gm_listener *listener, nng_stream *stream)
     listener->connections = connection;
     listener->connection_count++;
     gm_link_start(connection->link);
-}
-
-/* With the lock held. */
-static bool is_full(const struct gm_listener *listener)
-{
-    return listener->connections_max != 0 &&
-           listener->connection_count >= listener->connections_max;
 }
 
 static bool is_unwanted(const struct connection *connection, bool full, uint64_t now_ms)
@@ -144,19 +174,20 @@ static bool is_unwanted(const struct connection *connection, bool full, uint64_t
 bool gm_listener_sweep(struct gm_listener *listener, uint64_t now_ms)
 {
     (void)pthread_mutex_lock(&listener->lock);
-    const bool full = is_full(listener);
+    const bool full[GM_PORT_COUNT] = {is_full(listener) || kind_is_full(listener, GM_PORT_CONTROL),
+                                      is_full(listener) || kind_is_full(listener, GM_PORT_BLOBS)};
     for (struct connection *at = listener->connections; at != NULL; at = at->next) {
-        if (is_unwanted(at, full, now_ms))
+        if (is_unwanted(at, full[at->kind], now_ms))
             gm_link_close(at->link);
     }
     (void)pthread_mutex_unlock(&listener->lock);
-    return full;
+    return full[GM_PORT_CONTROL] || full[GM_PORT_BLOBS];
 }
 
-uint64_t gm_listener_losses(struct gm_listener *listener)
+uint64_t gm_listener_losses(struct gm_listener *listener, enum gm_port kind)
 {
     (void)pthread_mutex_lock(&listener->lock);
-    uint64_t losses = listener->losses;
+    uint64_t losses = listener->losses[kind];
     (void)pthread_mutex_unlock(&listener->lock);
     return losses;
 }
@@ -164,27 +195,28 @@ uint64_t gm_listener_losses(struct gm_listener *listener)
 /* ---- accepting ---- */
 
 /* With the lock held. */
-static void accept_begin(struct gm_listener *listener)
+static void accept_begin(struct port *port)
 {
-    listener->accept_runs = true;
-    nng_stream_listener_accept(listener->port_listener, listener->accepting);
+    port->accept_runs = true;
+    nng_stream_listener_accept(port->socket, port->accepting);
 }
 
 /* When there are as many as there may be, or one failed, the keeper begins the next. */
 static void accepted(void *arg)
 {
-    struct gm_listener *listener = arg;
-    const int rv = nng_aio_result(listener->accepting);
-    nng_stream *stream = rv == 0 ? nng_aio_get_output(listener->accepting, 0) : NULL;
+    struct port *port = arg;
+    struct gm_listener *listener = port->listener;
+    const int rv = nng_aio_result(port->accepting);
+    nng_stream *stream = rv == 0 ? nng_aio_get_output(port->accepting, 0) : NULL;
     (void)pthread_mutex_lock(&listener->lock);
-    listener->accept_runs = false;
+    port->accept_runs = false;
     if (stream != NULL && listener->stopped)
         nng_stream_free(stream);
     else if (stream != NULL)
-        connection_add(listener, stream);
-    listener->accept_failed = rv != 0;
+        connection_add(listener, (enum gm_port)(port - listener->ports), stream);
+    port->accept_failed = rv != 0;
     if (rv == 0 && !listener->stopped && !is_full(listener))
-        accept_begin(listener);
+        accept_begin(port);
     (void)pthread_cond_broadcast(&listener->changed);
     (void)pthread_mutex_unlock(&listener->lock);
 }
@@ -204,16 +236,26 @@ static void spent_free(struct gm_listener *listener)
 }
 
 /* After a while when the last one failed: there may be no descriptor left. */
-static void accept_next(struct gm_listener *listener)
+static void accept_next(struct port *port)
 {
     struct timespec until;
-    if (listener->accept_failed) {
+    if (port->accept_failed) {
         gm_clock_deadline(&until, ACCEPT_AGAIN_MS);
-        (void)pthread_cond_timedwait(&listener->changed, &listener->lock, &until);
-        listener->accept_failed = false;
+        (void)pthread_cond_timedwait(&port->listener->changed, &port->listener->lock, &until);
+        port->accept_failed = false;
         return;
     }
-    accept_begin(listener);
+    accept_begin(port);
+}
+
+/* One that should accept and does not; NULL: there is none. */
+static struct port *port_idle(struct gm_listener *listener)
+{
+    for (int i = 0; i < GM_PORT_COUNT && !listener->stopped && !is_full(listener); i++) {
+        if (listener->ports[i].open && !listener->ports[i].accept_runs)
+            return &listener->ports[i];
+    }
+    return NULL;
 }
 
 static void *keeper_main(void *arg)
@@ -221,12 +263,13 @@ static void *keeper_main(void *arg)
     struct gm_listener *listener = arg;
     (void)pthread_mutex_lock(&listener->lock);
     while (!listener->closing || listener->spent != NULL) {
+        struct port *idle = port_idle(listener);
         if (listener->spent != NULL)
             spent_free(listener);
-        else if (listener->accept_runs || listener->stopped || is_full(listener))
-            (void)pthread_cond_wait(&listener->changed, &listener->lock);
+        else if (idle != NULL)
+            accept_next(idle);
         else
-            accept_next(listener);
+            (void)pthread_cond_wait(&listener->changed, &listener->lock);
     }
     (void)pthread_mutex_unlock(&listener->lock);
     return NULL;
@@ -237,6 +280,11 @@ static void *keeper_main(void *arg)
 struct gm_bytes gm_inbound_frame(const struct gm_inbound *inbound)
 {
     return (struct gm_bytes){inbound->data, inbound->size_bytes};
+}
+
+enum gm_port gm_inbound_kind(const struct gm_inbound *inbound)
+{
+    return inbound->connection->kind; /* has not changed since the greeting */
 }
 
 void gm_inbound_admit(struct gm_inbound *inbound)
@@ -276,7 +324,7 @@ void gm_inbound_drop(struct gm_inbound *inbound)
 
 /* ---- life ---- */
 
-static int address_open(struct gm_listener *listener, const char *scheme, const char *rest)
+static int address_open(struct port *port, const char *scheme, const char *rest)
 {
     char address[GM_ADDRESS_CHARS + 16];
     nng_stream_listener *made;
@@ -287,7 +335,7 @@ static int address_open(struct gm_listener *listener, const char *scheme, const 
     if ((rv = nng_stream_listener_set_bool(made, NNG_OPT_TCP_KEEPALIVE, true)) == 0 &&
         (rv = nng_stream_listener_set_bool(made, NNG_OPT_TCP_NODELAY, true)) == 0 &&
         (rv = nng_stream_listener_listen(made)) == 0)
-        listener->port_listener = made;
+        port->socket = made;
     else
         nng_stream_listener_free(made);
     return rv;
@@ -296,29 +344,37 @@ static int address_open(struct gm_listener *listener, const char *scheme, const 
 /* "*" is IPv6, which takes what comes by IPv4, too, or IPv4 where that is all there is. A name such
    as localhost may stand for both: IPv4 is what people write in figures elsewhere, and who writes
    the name tries both. */
-static int any_open(struct gm_listener *listener, const char *address)
+static int any_open(struct port *port, const char *address)
 {
     const char *rest = address + strlen("tcp://");
     const bool all = *rest == '*';
-    int rv = all ? address_open(listener, "tcp://[::]", rest + 1)
-                 : address_open(listener, "tcp4://", rest);
-    if (rv == 0 || rv == NNG_EADDRINUSE)
+    int rv = all ? address_open(port, "tcp://[::]", rest + 1) : address_open(port, "tcp4://", rest);
+    if (rv == 0 || rv == NNG_EADDRINUSE || rv == NNG_EPERM)
         return rv;
-    return all ? address_open(listener, "tcp://0.0.0.0", rest + 1)
-               : address_open(listener, "tcp://", rest);
+    return all ? address_open(port, "tcp://0.0.0.0", rest + 1) : address_open(port, "tcp://", rest);
 }
 
-static int port_open(struct gm_listener *listener, const char *address)
+static enum gm_status port_open(struct gm_listener *listener, enum gm_port kind,
+                                const char *address, struct gm_error *err)
 {
-    int port = 0;
+    struct port *port = &listener->ports[kind];
+    int number = 0;
     int rv;
-    if ((rv = nng_aio_alloc(&listener->accepting, accepted, listener)) ||
-        (rv = any_open(listener, address)) ||
-        (rv = nng_stream_listener_get_int(listener->port_listener, NNG_OPT_TCP_BOUND_PORT, &port)))
-        return rv;
-    listener->port = (uint16_t)port;
-    gm_socket_watch(gm_socket_at(listener->port), SILENCE_S);
-    return pthread_create(&listener->keeper, NULL, keeper_main, listener) == 0 ? 0 : NNG_ENOMEM;
+    port->listener = listener;
+    if ((rv = nng_aio_alloc(&port->accepting, accepted, port)) || (rv = any_open(port, address)) ||
+        (rv = nng_stream_listener_get_int(port->socket, NNG_OPT_TCP_BOUND_PORT, &number)))
+        return gm_nng_error(
+            err, rv, address,
+            rv == NNG_EPERM
+                ? "cannot listen (ports below 1024 need the capability CAP_NET_BIND_SERVICE)"
+                : "cannot listen");
+    port->number = (uint16_t)number;
+    gm_socket_watch(gm_socket_at(port->number), SILENCE_S);
+    (void)pthread_mutex_lock(&listener->lock);
+    port->open = true;
+    (void)pthread_cond_broadcast(&listener->changed);
+    (void)pthread_mutex_unlock(&listener->lock);
+    return GM_OK;
 }
 
 enum gm_status gm_listener_open(const char *address, size_t frame_bytes_max, size_t connections_max,
@@ -336,25 +392,36 @@ enum gm_status gm_listener_open(const char *address, size_t frame_bytes_max, siz
     listener->connections_max = connections_max;
     listener->handler = handler;
     listener->ctx = ctx;
-    int rv = port_open(listener, address);
-    if (rv != 0) {
+    enum gm_status status = port_open(listener, GM_PORT_CONTROL, address, err);
+    if (status == GM_OK && pthread_create(&listener->keeper, NULL, keeper_main, listener) != 0)
+        status = gm_error_set(err, GM_NO_MEMORY, "%s: cannot start a thread", address);
+    if (status != GM_OK) {
         gm_listener_close(listener);
-        return gm_nng_error(err, rv, address, "cannot listen");
+        return status;
     }
     listener->kept = true;
     *out = listener;
     return GM_OK;
 }
 
+enum gm_status gm_listener_add_blob_port(struct gm_listener *listener, const char *address,
+                                         struct gm_error *err)
+{
+    return port_open(listener, GM_PORT_BLOBS, address, err);
+}
+
 void gm_listener_stop(struct gm_listener *listener)
 {
     (void)pthread_mutex_lock(&listener->lock);
     listener->stopped = true;
-    if (listener->port_listener != NULL)
-        nng_stream_listener_close(listener->port_listener);
+    for (int i = 0; i < GM_PORT_COUNT; i++) {
+        if (listener->ports[i].socket != NULL)
+            nng_stream_listener_close(listener->ports[i].socket);
+    }
     for (struct connection *at = listener->connections; at != NULL; at = at->next)
         gm_link_close(at->link);
-    while (listener->accept_runs || listener->connections != NULL)
+    while (listener->ports[GM_PORT_CONTROL].accept_runs ||
+           listener->ports[GM_PORT_BLOBS].accept_runs || listener->connections != NULL)
         (void)pthread_cond_wait(&listener->changed, &listener->lock);
     (void)pthread_mutex_unlock(&listener->lock);
 }
@@ -375,15 +442,17 @@ void gm_listener_close(struct gm_listener *listener)
     gm_listener_stop(listener);
     if (listener->kept)
         keeper_end(listener);
-    nng_aio_free(listener->accepting);
-    if (listener->port_listener != NULL)
-        nng_stream_listener_free(listener->port_listener);
+    for (int i = 0; i < GM_PORT_COUNT; i++) {
+        nng_aio_free(listener->ports[i].accepting);
+        if (listener->ports[i].socket != NULL)
+            nng_stream_listener_free(listener->ports[i].socket);
+    }
     (void)pthread_cond_destroy(&listener->changed);
     (void)pthread_mutex_destroy(&listener->lock);
     gm_mem_free(listener);
 }
 
-uint16_t gm_listener_port(const struct gm_listener *listener)
+uint16_t gm_listener_port(const struct gm_listener *listener, enum gm_port port)
 {
-    return listener->port;
+    return listener->ports[port].number;
 }

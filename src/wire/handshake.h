@@ -1,0 +1,15 @@
+/* The client's side of the Noise handshake. */
+#ifndef GM_WIRE_HANDSHAKE_H
+#define GM_WIRE_HANDSHAKE_H
+
+#include "trust/noise.h"
+#include "wire/client.h"
+#include "wire/transport.h"
+
+/* Gives the new session's number and ciphers. GM_UNTRUSTED: the peer does not hold the pinned key;
+   other failures are those of gm_dialer_exchange. */
+enum gm_status gm_handshake_run(const struct gm_client_config *config, struct gm_dialer *dialer,
+                                uint32_t wait_ms, uint64_t *session, struct gm_noise_session *noise,
+                                struct gm_error *err) GM_MUST_USE;
+
+#endif

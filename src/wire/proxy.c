@@ -1,0 +1,223 @@
+#include "wire/proxy.h"
+
+#include <arpa/inet.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+#include <sodium.h>
+
+#include "base/text.h"
+
+enum { DEFAULT_PORT = 1080 /* as in curl */, SCHEME_CHARS_MAX = 16 };
+
+#define ALPHANUMERIC "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
+
+/* ---- the URL ---- */
+
+static bool host_is_plain(const char *host)
+{
+    return host[0] != '\0' && host[strspn(host, ALPHANUMERIC ".-_:%")] == '\0';
+}
+
+static void authority_write(char *out, size_t out_size, const char *host, const char *port)
+{
+    const bool brackets = strchr(host, ':') != NULL;
+    (void)snprintf(out, out_size, "%s%s%s:%s", brackets ? "[" : "", host, brackets ? "]" : "",
+                   port);
+}
+
+/* A % without two hex digits stands for itself. False: too long, or with a zero byte. */
+static bool percent_decode(const char *at, const char *end, char out[static GM_PROXY_SECRET_CHARS])
+{
+    size_t length = 0;
+    for (; at < end && length + 1 < GM_PROXY_SECRET_CHARS; at++) {
+        unsigned char byte;
+        if (*at == '%' && end - at > 2 &&
+            sodium_hex2bin(&byte, 1, at + 1, 2, NULL, NULL, NULL) == 0)
+            at += 2;
+        else
+            byte = (unsigned char)*at;
+        out[length++] = (char)byte;
+    }
+    out[length] = '\0';
+    return at == end && strlen(out) == length;
+}
+
+static bool credentials_parse(struct gm_proxy *proxy, const char *at, const char *end)
+{
+    const char *colon = memchr(at, ':', (size_t)(end - at));
+    return percent_decode(at, colon != NULL ? colon : end, proxy->user) &&
+           percent_decode(colon != NULL ? colon + 1 : end, end, proxy->password);
+}
+
+/* "host", "host:port" or "[::1]:port", with or without a slash behind it. */
+static bool authority_parse(struct gm_proxy *proxy, const char *text)
+{
+    char digits[sizeof proxy->port];
+    uint64_t port = DEFAULT_PORT;
+    const bool brackets = *text == '[';
+    const size_t host_chars = strcspn(text + brackets, brackets ? "]" : ":/");
+    const char *rest = text + brackets + host_chars;
+    if (host_chars >= sizeof proxy->host || (brackets && *rest++ != ']'))
+        return false;
+    if (*rest == ':') {
+        const size_t chars = strcspn(++rest, "/");
+        (void)snprintf(digits, sizeof digits, "%.*s", (int)chars, rest);
+        if (chars >= sizeof digits || gm_text_u64("", digits, 1, UINT16_MAX, &port, NULL) != GM_OK)
+            return false;
+        rest += chars;
+    }
+    (void)snprintf(proxy->host, sizeof proxy->host, "%.*s", (int)host_chars, text + brackets);
+    (void)snprintf(proxy->port, sizeof proxy->port, "%u", (unsigned)(uint16_t)port);
+    authority_write(proxy->name, sizeof proxy->name, proxy->host, proxy->port);
+    return host_is_plain(proxy->host) && (*rest == '\0' || *rest == '/');
+}
+
+static enum gm_status url_parse(struct gm_proxy *proxy, const char *source, const char *url,
+                                struct gm_error *err)
+{
+    const size_t scheme_chars = strspn(url, ALPHANUMERIC "+");
+    if (scheme_chars <= SCHEME_CHARS_MAX && strncmp(url + scheme_chars, "://", 3) == 0) {
+        if (strncasecmp(url, "http://", 7) != 0)
+            return gm_error_set(err, GM_USAGE,
+                                "%s: %.*s:// proxies are not supported, only http://HOST:PORT",
+                                source, (int)scheme_chars, url);
+        url += scheme_chars + 3;
+    }
+    const char *sign =
+        strrchr(url, '@'); /* the last one: people do not encode those in passwords */
+    if ((sign == NULL || credentials_parse(proxy, url, sign)) &&
+        authority_parse(proxy, sign != NULL ? sign + 1 : url))
+        return GM_OK;
+    proxy->host[0] = '\0';
+    return gm_error_set(err, GM_USAGE,
+                        "%s: expected a proxy such as http://[USER:PASSWORD@]HOST:PORT", source);
+}
+
+/* The lower-case variable wins, as in curl. */
+static const char *variable_choose(const char *lower, const char *upper)
+{
+    const char *value = getenv(lower);
+    return value != NULL && value[0] != '\0' ? lower : upper;
+}
+
+enum gm_status gm_proxy_init(struct gm_proxy *proxy, const char *option, struct gm_error *err)
+{
+    *proxy = (struct gm_proxy){.always = option != NULL};
+    if (option != NULL && (option[0] == '\0' || strcmp(option, "none") == 0))
+        return GM_OK;
+    if (option != NULL)
+        return url_parse(proxy, "--proxy", option, err);
+    const char *variable = variable_choose("https_proxy", "HTTPS_PROXY"), *url = getenv(variable);
+    proxy->exempt = getenv(variable_choose("no_proxy", "NO_PROXY"));
+    if (url != NULL && url[0] != '\0')
+        proxy->unusable.status = url_parse(proxy, variable, url, &proxy->unusable);
+    return GM_OK;
+}
+
+/* ---- NO_PROXY ---- */
+
+/* "example.org" and ".example.org" both match that name and all names below it. */
+static bool name_matches(const char *host, const char *pattern)
+{
+    pattern += *pattern == '.';
+    size_t host_chars = strlen(host), chars = strlen(pattern);
+    host_chars -= host_chars > 0 && host[host_chars - 1] == '.';
+    chars -= chars > 0 && pattern[chars - 1] == '.';
+    if (chars == 0 || chars > host_chars)
+        return false;
+    const char *tail = host + host_chars - chars;
+    return strncasecmp(tail, pattern, chars) == 0 && (tail == host || tail[-1] == '.');
+}
+
+/* An address, or a network such as "10.0.0.0/8". Changes the pattern. */
+static bool network_matches(int family, const uint8_t *address, char *pattern)
+{
+    uint8_t network[sizeof(struct in6_addr)];
+    uint64_t bits = family == AF_INET ? 32 : 128;
+    char *slash = strchr(pattern, '/');
+    if (slash != NULL)
+        *slash = '\0';
+    if (inet_pton(family, pattern, network) != 1 ||
+        (slash != NULL && gm_text_u64("", slash + 1, 0, bits, &bits, NULL) != GM_OK))
+        return false;
+    for (uint64_t i = 0; i < bits; i++) {
+        if (((address[i / 8] ^ network[i / 8]) >> (7 - i % 8) & 1) != 0)
+            return false;
+    }
+    return true;
+}
+
+static bool is_exempt(const char *list, const char *host)
+{
+    uint8_t address[sizeof(struct in6_addr)];
+    const int family = strchr(host, ':') != NULL ? AF_INET6 : AF_INET;
+    const bool numeric = inet_pton(family, host, address) == 1;
+    if (strcmp(list, "*") == 0)
+        return true;
+    while (*(list += strspn(list, ", \t")) != '\0') {
+        char pattern[GM_ADDRESS_CHARS];
+        const size_t chars = strcspn(list, ", \t");
+        (void)snprintf(pattern, sizeof pattern, "%.*s", (int)chars, list);
+        if (numeric ? network_matches(family, address, pattern) : name_matches(host, pattern))
+            return true;
+        list += chars;
+    }
+    return false;
+}
+
+bool gm_proxy_serves(const struct gm_proxy *proxy, const char *host)
+{
+    return proxy->host[0] != '\0' && (proxy->exempt == NULL || !is_exempt(proxy->exempt, host));
+}
+
+/* ---- CONNECT ---- */
+
+static bool has_credentials(const struct gm_proxy *proxy)
+{
+    return proxy->user[0] != '\0' || proxy->password[0] != '\0';
+}
+
+bool gm_proxy_request(const struct gm_proxy *proxy, const char *host, const char *port,
+                      char out[static GM_PROXY_REQUEST_CHARS])
+{
+    char target[GM_ADDRESS_CHARS + 16], pair[2 * GM_PROXY_SECRET_CHARS];
+    char encoded[sodium_base64_ENCODED_LEN(sizeof pair, sodium_base64_VARIANT_ORIGINAL)] = "";
+    const bool basic = has_credentials(proxy);
+    authority_write(target, sizeof target, host, port);
+    (void)snprintf(pair, sizeof pair, "%s:%s", proxy->user, proxy->password);
+    if (basic)
+        (void)sodium_bin2base64(encoded, sizeof encoded, (const unsigned char *)pair, strlen(pair),
+                                sodium_base64_VARIANT_ORIGINAL);
+    (void)snprintf(out, GM_PROXY_REQUEST_CHARS,
+                   "CONNECT %s HTTP/1.1\r\nHost: %s\r\nUser-Agent: gradmill\r\n%s%s%s\r\n", target,
+                   target, basic ? "Proxy-Authorization: Basic " : "", encoded,
+                   basic ? "\r\n" : "");
+    return host_is_plain(host); /* brokers name other brokers, and must not add headers */
+}
+
+enum gm_status gm_proxy_response(const struct gm_proxy *proxy, const char *response,
+                                 const char *port, struct gm_error *err)
+{
+    const char *space = strchr(response, ' ');
+    if (strncmp(response, "HTTP/", 5) != 0 || space == NULL || strspn(space + 1, "0123456789") != 3)
+        return gm_error_set(err, GM_PEER, "no HTTP proxy answers there");
+    const long code = strtol(space + 1, NULL, 10);
+    if (code / 100 == 2)
+        return GM_OK;
+    if (code == 407 || code == 401) /* tinyproxy answers a wrong password with 401 */
+        return gm_error_set(
+            err, GM_PEER, "HTTP %ld: %s", code,
+            has_credentials(proxy)
+                ? "it rejects the user name and password (Basic authentication)"
+                : "it needs a user name and password: http://USER:PASSWORD@HOST:PORT");
+    if (code == 403)
+        return gm_error_set(err, GM_PEER,
+                            "HTTP 403: it forbids a connection to the broker at port %s%s", port,
+                            strcmp(port, "443") != 0 ? " (many proxies allow only port 443)" : "");
+    if (code / 100 == 5)
+        return gm_error_set(err, GM_PEER, "HTTP %ld: it cannot reach the broker", code);
+    return gm_error_set(err, GM_PEER, "HTTP %ld: it does not open a tunnel (CONNECT)", code);
+}

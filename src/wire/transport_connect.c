@@ -1,0 +1,422 @@
+/* How a dialer gets its connection: to one address after the other, directly or through a proxy. */
+#include "wire/transport_dialer.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/socket.h>
+
+#include "base/clock.h"
+#include "base/mem.h"
+#include "wire/lookup.h"
+#include "wire/transport_socket.h"
+
+enum {
+    CONNECT_WAIT_MS = 2000, /* at first: there may be another address */
+    GREET_WAIT_MS = 10000,
+    TUNNEL_WAIT_MS = 10000,
+    LOOKUP_WAIT_MS = 60000,
+    DIRECT_WAIT_MS = 3000, /* at first, for all of a direct connection if a proxy is left to try */
+    RETRY_MS_MAX = 3000,
+    ATTEMPTS_MAX = 16, /* at addresses, one after the other */
+    RESPONSE_CHARS = 16384,
+};
+
+/* ---- what the link tells ---- */
+
+static bool link_ready(void *ctx, enum gm_link_side peer)
+{
+    struct gm_dialer *dialer = ctx;
+    (void)peer;
+    (void)pthread_mutex_lock(&dialer->lock);
+    /* Not before: nng 1.5.2 calls some connected that are not yet, and have no far end. */
+    dialer->socket = gm_socket_of(dialer->stream);
+    gm_socket_watch(dialer->socket, GM_DIALER_SILENCE_S);
+    dialer->greeted = true;
+    (void)pthread_cond_broadcast(&dialer->changed);
+    (void)pthread_mutex_unlock(&dialer->lock);
+    return true;
+}
+
+static void link_arrived(void *ctx, uint32_t number, uint8_t *data, size_t size_bytes)
+{
+    struct gm_dialer *dialer = ctx;
+    (void)pthread_mutex_lock(&dialer->lock);
+    dialer->answered = true;
+    dialer->asked_ns = 0;
+    dialer->retry_ms = GM_DIALER_RETRY_MS_MIN;
+    struct exchange *exchange = dialer->running;
+    while (exchange != NULL && (exchange->state != EXCHANGE_SENT || exchange->number != number))
+        exchange = exchange->next;
+    if (exchange != NULL) {
+        exchange->data = data;
+        exchange->size_bytes = size_bytes;
+        exchange->state = EXCHANGE_ANSWERED;
+        (void)pthread_cond_broadcast(&dialer->changed);
+    }
+    (void)pthread_mutex_unlock(&dialer->lock);
+    if (exchange == NULL)
+        gm_mem_free(data); /* nobody waits for it any more */
+}
+
+static void link_ended(void *ctx)
+{
+    struct gm_dialer *dialer = ctx;
+    (void)pthread_mutex_lock(&dialer->lock);
+    dialer->ended = true;
+    dialer->died = dialer->died || gm_socket_died(dialer->socket);
+    for (struct exchange *at = dialer->running; at != NULL; at = at->next) {
+        if (at->state == EXCHANGE_SENT)
+            at->state = EXCHANGE_LOST;
+    }
+    (void)pthread_cond_broadcast(&dialer->changed);
+    (void)pthread_mutex_unlock(&dialer->lock);
+}
+
+static const struct gm_link_events link_events = {link_ready, link_arrived, link_ended};
+
+/* ---- the keeper, with the lock held, which is let go for what takes long ---- */
+
+static void say(struct gm_dialer *dialer, const char *address, const char *what, const char *why)
+{
+    char text[2 * GM_ERROR_TEXT_SIZE];
+    if (dialer->config.tell == NULL || dialer->stopped)
+        return;
+    (void)snprintf(text, sizeof text, "%s: %s%s", address, what, why);
+    (void)pthread_mutex_unlock(&dialer->lock);
+    dialer->config.tell(dialer->config.tell_ctx, text);
+    (void)pthread_mutex_lock(&dialer->lock);
+}
+
+/* Longer each time, and not as long as others who lost the same broker. */
+static void retry_wait(struct gm_dialer *dialer)
+{
+    struct timespec until;
+    const uint64_t some_ms = gm_clock_monotonic_ns() / 1000 % dialer->retry_ms;
+    gm_clock_deadline(&until, (dialer->retry_ms + some_ms) / 2);
+    dialer->retry_ms = dialer->retry_ms < RETRY_MS_MAX / 2 ? 2 * dialer->retry_ms : RETRY_MS_MAX;
+    while (!dialer->stopped &&
+           pthread_cond_timedwait(&dialer->changed, &dialer->lock, &until) != ETIMEDOUT)
+        continue;
+}
+
+static void link_free(struct gm_dialer *dialer)
+{
+    struct gm_link *link = dialer->link;
+    dialer->link = NULL;
+    (void)pthread_mutex_unlock(&dialer->lock);
+    gm_link_free(link);
+    (void)pthread_mutex_lock(&dialer->lock);
+}
+
+void gm_dialer_leave(struct gm_dialer *dialer)
+{
+    if (dialer->link == NULL || strcmp(dialer->at, dialer->first) == 0)
+        return;
+    dialer->greeted = false; /* nothing more is sent there */
+    gm_link_close(dialer->link);
+}
+
+void gm_dialer_drop(struct gm_dialer *dialer)
+{
+    const bool answered = dialer->answered;
+    link_free(dialer);
+    if (dialer->died)
+        say(dialer, dialer->at, "no heartbeat: reconnecting", "");
+    if (!answered)
+        retry_wait(dialer);
+}
+
+/* ---- one way to one broker ---- */
+
+/* One round over all addresses. */
+struct round {
+    struct gm_dialer *dialer;
+    char host[GM_ADDRESS_CHARS], port[GM_ADDRESS_CHARS]; /* of the broker that is being tried */
+    enum gm_link_side side;
+    bool proxied;
+    uint64_t until_ns;            /* when this way is given up; 0: each step takes its own time */
+    char why[GM_ERROR_TEXT_SIZE]; /* all that has failed */
+    /* Each of nng's dialers serves for one attempt: after a timeout 1.5.2 may still be busy with
+     * it. */
+    nng_stream_dialer *attempts[2 * ATTEMPTS_MAX];
+    int attempt_counts[2]; /* direct, and through the proxy */
+};
+
+static uint32_t wait_limit_ms(const struct round *round, uint32_t wait_ms)
+{
+    const uint64_t now_ns = gm_clock_monotonic_ns();
+    const uint64_t left_ms = round->until_ns > now_ns ? (round->until_ns - now_ns) / 1000000 : 0;
+    return round->until_ns == 0 || left_ms >= wait_ms ? wait_ms : (uint32_t)left_ms + 1;
+}
+
+static void why_add(struct round *round, const char *host, const char *why)
+{
+    const size_t length = strlen(round->why);
+    const char *comma = length > 0 ? ", " : "";
+    const bool brackets = strchr(host, ':') != NULL;
+    char *end = round->why + length;
+    if (round->proxied)
+        (void)snprintf(end, sizeof round->why - length, "%sproxy %s: %s", comma,
+                       round->dialer->config.proxy->name, why);
+    else
+        (void)snprintf(end, sizeof round->why - length, "%s%s%s%s:%s: %s", comma,
+                       brackets ? "[" : "", host, brackets ? "]" : "", round->port, why);
+}
+
+/* Waits for what was begun with the lock held, so that gm_dialer_stop comes before it or ends it.
+ */
+static int aio_await(struct gm_dialer *dialer)
+{
+    nng_aio *aio = dialer->connecting;
+    (void)pthread_mutex_unlock(&dialer->lock);
+    nng_aio_wait(aio);
+    (void)pthread_mutex_lock(&dialer->lock);
+    return nng_aio_result(aio);
+}
+
+/* Sends or receives exactly these bytes. */
+static int bytes_move(struct round *round, nng_stream *stream, bool sending, nng_iov rest)
+{
+    struct gm_dialer *dialer = round->dialer;
+    while (rest.iov_len > 0) {
+        if (dialer->stopped)
+            return NNG_ECLOSED;
+        if (gm_clock_monotonic_ns() > round->until_ns)
+            return NNG_ETIMEDOUT;
+        nng_aio_set_timeout(dialer->connecting, (nng_duration)wait_limit_ms(round, TUNNEL_WAIT_MS));
+        (void)nng_aio_set_iov(dialer->connecting, 1, &rest);
+        (sending ? nng_stream_send : nng_stream_recv)(stream, dialer->connecting);
+        const int rv = aio_await(dialer);
+        if (rv != 0)
+            return rv;
+        const size_t moved_bytes = nng_aio_count(dialer->connecting);
+        if (sending)
+            gm_meter_sent(dialer->config.meter, moved_bytes, gm_clock_monotonic_ns());
+        else
+            gm_meter_received(dialer->config.meter, moved_bytes);
+        rest = (nng_iov){(char *)rest.iov_buf + moved_bytes, rest.iov_len - moved_bytes};
+    }
+    return 0;
+}
+
+static bool response_is_whole(const char *response, size_t length)
+{
+    return (length >= 2 && strcmp(response + length - 2, "\n\n") == 0) ||
+           (length >= 3 && strcmp(response + length - 3, "\n\r\n") == 0) ||
+           (length == 5 && strcmp(response, "HTTP/") != 0);
+}
+
+/* The response is read byte by byte, because an old broker's greeting may follow it at once. */
+static enum gm_status tunnel_open(struct round *round, nng_stream *stream, struct gm_error *err)
+{
+    const struct gm_proxy *proxy = round->dialer->config.proxy;
+    char request[GM_PROXY_REQUEST_CHARS], response[RESPONSE_CHARS] = "";
+    if (!gm_proxy_request(proxy, round->host, round->port, request))
+        return gm_error_set(err, GM_USAGE, "the broker's host name is not valid");
+    round->until_ns = gm_clock_monotonic_ns() + (uint64_t)TUNNEL_WAIT_MS * 1000000;
+    int rv = bytes_move(round, stream, true, (nng_iov){request, strlen(request)});
+    for (size_t length = 0; rv == 0 && !response_is_whole(response, length); length++)
+        rv = length + 1 < sizeof response
+                 ? bytes_move(round, stream, false, (nng_iov){response + length, 1})
+                 : NNG_EMSGSIZE;
+    round->until_ns = 0;
+    if (rv != 0)
+        return gm_error_set(err, GM_PEER, "no response to CONNECT: %s", nng_strerror(rv));
+    return gm_proxy_response(proxy, response, round->port, err);
+}
+
+static enum gm_status stream_open(struct round *round, nng_stream_dialer *attempt, nng_stream **out,
+                                  struct gm_error *err)
+{
+    struct gm_dialer *dialer = round->dialer;
+    if (nng_aio_alloc(&dialer->connecting, NULL, NULL) != 0)
+        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    /* The more often it failed, the longer the line may be. */
+    const uint32_t wait_ms = wait_limit_ms(round, CONNECT_WAIT_MS + 2 * dialer->retry_ms);
+    (void)nng_stream_dialer_set_bool(attempt, NNG_OPT_TCP_NODELAY, true);
+    nng_aio_set_timeout(dialer->connecting, (nng_duration)wait_ms);
+    nng_stream_dialer_dial(attempt, dialer->connecting);
+    const int rv = aio_await(dialer);
+    *out = rv == 0 ? nng_aio_get_output(dialer->connecting, 0) : NULL;
+    enum gm_status status = rv == 0 ? GM_OK : gm_error_set(err, GM_PEER, "%s", nng_strerror(rv));
+    if (status == GM_OK && round->proxied)
+        status = tunnel_open(round, *out, err);
+    if (status == GM_OK && dialer->stopped)
+        status = gm_error_set(err, GM_CANCELLED, "stopped");
+    nng_aio_free(dialer->connecting);
+    dialer->connecting = NULL;
+    if (status != GM_OK && *out != NULL)
+        nng_stream_free(*out);
+    return status;
+}
+
+/* Takes the stream over. Who does not greet is no broker, or has no room. */
+static enum gm_status link_open(struct round *round, nng_stream *stream, struct gm_error *err)
+{
+    struct gm_dialer *dialer = round->dialer;
+    struct timespec until;
+    dialer->stream = stream;
+    dialer->socket = -1;
+    dialer->asked_ns = 0;
+    dialer->proxied = round->proxied;
+    if (gm_link_new(stream, round->side, dialer->config.frame_bytes_max, &link_events, dialer,
+                    &dialer->link) != GM_OK)
+        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    dialer->greeted = dialer->ended = dialer->died = dialer->answered = false;
+    gm_link_meter(dialer->link, dialer->config.meter, dialer->config.paced);
+    gm_link_start(dialer->link);
+    gm_clock_deadline(&until, wait_limit_ms(round, GREET_WAIT_MS));
+    while (!dialer->greeted && !dialer->ended) {
+        if (pthread_cond_timedwait(&dialer->changed, &dialer->lock, &until) == ETIMEDOUT)
+            gm_link_close(dialer->link);
+    }
+    if (dialer->greeted)
+        return GM_OK;
+    link_free(dialer);
+    return gm_error_set(err, GM_PEER, "no broker answers there, or it has too many connections");
+}
+
+static void address_try(struct round *round, const struct addrinfo *at, const char *port)
+{
+    char host[GM_ADDRESS_CHARS], address[2 * GM_ADDRESS_CHARS + 16];
+    nng_stream_dialer **attempt =
+        &round->attempts[round->attempt_counts[false] + round->attempt_counts[true]];
+    nng_stream *stream = NULL;
+    struct gm_error err;
+    const bool brackets = at->ai_family == AF_INET6;
+    round->attempt_counts[round->proxied]++;
+    if (getnameinfo(at->ai_addr, at->ai_addrlen, host, sizeof host, NULL, 0, NI_NUMERICHOST) != 0)
+        return;
+    (void)snprintf(address, sizeof address, "tcp://%s%s%s:%s", brackets ? "[" : "", host,
+                   brackets ? "]" : "", port);
+    const int rv = nng_stream_dialer_alloc(attempt, address);
+    if (rv != 0)
+        why_add(round, host, nng_strerror(rv));
+    else if (stream_open(round, *attempt, &stream, &err) != GM_OK ||
+             link_open(round, stream, &err) != GM_OK)
+        why_add(round, host, err.text);
+}
+
+static bool round_goes_on(const struct round *round)
+{
+    return round->dialer->link == NULL && !round->dialer->stopped &&
+           round->attempt_counts[round->proxied] < ATTEMPTS_MAX &&
+           (round->until_ns == 0 || gm_clock_monotonic_ns() < round->until_ns);
+}
+
+/* All that the name of the broker or the proxy stands for now, unless there is a link already. */
+static void way_try(struct round *round, bool proxied, uint32_t limit_ms)
+{
+    struct gm_dialer *dialer = round->dialer;
+    const char *host = proxied ? dialer->config.proxy->host : round->host;
+    const char *port = proxied ? dialer->config.proxy->port : round->port;
+    struct addrinfo *found;
+    round->proxied = proxied;
+    round->until_ns = limit_ms == 0 ? 0 : gm_clock_monotonic_ns() + (uint64_t)limit_ms * 1000000;
+    if (!round_goes_on(round))
+        return;
+    (void)pthread_mutex_unlock(&dialer->lock);
+    const int rv =
+        gm_lookup(host, port, wait_limit_ms(round, LOOKUP_WAIT_MS), &dialer->stopped, &found);
+    (void)pthread_mutex_lock(&dialer->lock);
+    if (rv != 0) {
+        why_add(round, host, gai_strerror(rv));
+        return;
+    }
+    for (const struct addrinfo *at = found; at != NULL && round_goes_on(round); at = at->ai_next)
+        address_try(round, at, port);
+    freeaddrinfo(found);
+}
+
+/* ---- all ways to all brokers ---- */
+
+/* The way that worked last comes first. */
+static void broker_try(struct round *round)
+{
+    struct gm_dialer *dialer = round->dialer;
+    struct gm_proxy *proxy = dialer->config.proxy;
+    if (!gm_proxy_serves(proxy, round->host)) {
+        way_try(round, false, 0);
+        return;
+    }
+    const bool proxy_first = proxy->always || atomic_load(&proxy->preferred);
+    if (proxy_first)
+        way_try(round, true, 0);
+    if (!proxy->always)
+        way_try(round, false, DIRECT_WAIT_MS + 2 * dialer->retry_ms);
+    if (!proxy_first)
+        way_try(round, true, 0);
+    if (dialer->link != NULL)
+        atomic_store(&proxy->preferred, dialer->proxied);
+}
+
+/* The host, port and greeting for the dialer's present address. */
+static bool round_aim(struct round *round)
+{
+    const struct gm_dialer *dialer = round->dialer;
+    char address[GM_ADDRESS_CHARS];
+    uint32_t port;
+    const bool shares_port = dialer->config.kind == GM_PORT_BLOBS && !dialer->next_port;
+    round->side = shares_port ? GM_LINK_ASKS_BLOBS : GM_LINK_ASKS;
+    return gm_address_port(dialer->at, &port, NULL) == GM_OK &&
+           gm_address_with_port(dialer->at, port + dialer->next_port, address, NULL) == GM_OK &&
+           gm_address_split(address, round->host, round->port, NULL) == GM_OK;
+}
+
+void gm_dialer_address_after(const struct gm_dialer *dialer, const char *address,
+                             char out[static GM_ADDRESS_CHARS])
+{
+    char one[GM_ADDRESS_CHARS] = "";
+    const char *rest = dialer->known;
+    while (rest != NULL && strcmp(one, address) != 0)
+        rest = gm_address_first(rest, one);
+    (void)gm_address_first(rest != NULL ? rest : dialer->known, out);
+}
+
+/* All of them in turn, until there is a link. We may be sent elsewhere meanwhile. */
+static void addresses_try(struct round *round)
+{
+    struct gm_dialer *dialer = round->dialer;
+    char first[GM_ADDRESS_CHARS];
+    memcpy(first, dialer->first, sizeof first);
+    memcpy(dialer->at, first, sizeof first);
+    do {
+        if (round_aim(round))
+            broker_try(round);
+        if (dialer->link != NULL)
+            break;
+        gm_dialer_address_after(dialer, dialer->at, dialer->at);
+    } while (!dialer->stopped && strcmp(dialer->at, first) != 0 &&
+             strcmp(dialer->first, first) == 0);
+    if (strcmp(dialer->first, first) != 0)
+        gm_dialer_leave(dialer);
+}
+
+/* Nng's dialers are freed last, when it has cleaned up after a failure: how the two agree on who is
+   the last to hold one is hidden from the thread sanitizer. */
+void gm_dialer_connect(struct gm_dialer *dialer)
+{
+    struct round round = {.dialer = dialer};
+    const struct gm_proxy *proxy = dialer->config.proxy;
+    const bool told = dialer->why[0] != '\0';
+    addresses_try(&round);
+    const size_t length = strlen(round.why);
+    if (proxy->unusable.status != GM_OK)
+        (void)snprintf(round.why + length, sizeof round.why - length, ", %.200s",
+                       proxy->unusable.text);
+    if (dialer->link != NULL)
+        round.why[0] = '\0';
+    memcpy(dialer->why, round.why, sizeof dialer->why);
+    if (dialer->link != NULL && told)
+        say(dialer, dialer->at, dialer->proxied ? "connected through the proxy " : "connected",
+            dialer->proxied ? proxy->name : "");
+    if (dialer->link == NULL && !told)
+        say(dialer, dialer->address, "cannot connect, and tries again: ", dialer->why);
+    if (dialer->link == NULL)
+        retry_wait(dialer);
+    for (int i = 0; i < 2 * ATTEMPTS_MAX; i++) {
+        if (round.attempts[i] != NULL)
+            nng_stream_dialer_free(round.attempts[i]);
+    }
+}
