@@ -93,7 +93,9 @@ endfunction()
 # Sizes that cannot be had must give NULL under AddressSanitizer too, as they do without it.
 # What OpenCL's drivers and we keep of built kernels stays in the build folder.
 file(MAKE_DIRECTORY ${CMAKE_BINARY_DIR}/cache/pocl)
+# No test may fall back to the proxy of the machine that it runs on.
 set(GM_TEST_ENVIRONMENT
+  https_proxy= HTTPS_PROXY= no_proxy= NO_PROXY=
   XDG_CACHE_HOME=${CMAKE_BINARY_DIR}/cache
   XDG_CONFIG_HOME=${CMAKE_BINARY_DIR}/config
   POCL_CACHE_DIR=${CMAKE_BINARY_DIR}/cache/pocl

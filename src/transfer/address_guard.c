@@ -1,14 +1,14 @@
 #include "transfer/address_guard.h"
 
+#include <stdio.h>
 #include <string.h>
 
-#include <netdb.h>
 #include <netinet/in.h>
 
 #include "base/bytes.h"
-#include "wire/address.h"
+#include "wire/lookup.h"
 
-enum { LINK_ONLY = 2 };
+enum { LINK_ONLY = 2, LOOKUP_WAIT_MS = 6000 };
 
 /* The first bits of an address, and what it is then: near, or LINK_ONLY. */
 struct net {
@@ -72,17 +72,44 @@ bool gm_address_guard_allows(const struct sockaddr *address, bool broker_is_near
     return kind == 0 || (kind != LINK_ONLY && broker_is_near);
 }
 
-static bool host_is_near(const char *host)
+/* The nearest kind among its addresses; 0 also if it has none. */
+static int host_kind(const char *host)
 {
-    const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
     struct addrinfo *found;
-    bool near = false;
-    if (getaddrinfo(host, NULL, &hints, &found) != 0)
-        return false;
+    int kind = 0;
+    if (gm_lookup(host, NULL, LOOKUP_WAIT_MS, NULL, &found) != 0)
+        return 0;
     for (const struct addrinfo *at = found; at != NULL; at = at->ai_next)
-        near = near || gm_address_guard_is(at->ai_addr);
+        kind = kind_of(at->ai_addr) > kind ? kind_of(at->ai_addr) : kind;
     freeaddrinfo(found);
-    return near;
+    return kind;
+}
+
+bool gm_address_guard_host(const char *url, char out[static GM_ADDRESS_CHARS])
+{
+    static const char name[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_";
+    const char *host = strstr(url, "://");
+    if (host == NULL)
+        return false;
+    const bool brackets = host[3] == '[';
+    host += 3 + brackets;
+    const size_t chars = strspn(host, brackets ? "0123456789abcdefABCDEF:." : name);
+    const char *rest = host + chars;
+    if (chars == 0 || chars >= GM_ADDRESS_CHARS || (brackets && *rest++ != ']'))
+        return false;
+    if (*rest == ':')
+        rest += 1 + strspn(rest + 1, "0123456789");
+    (void)snprintf(out, GM_ADDRESS_CHARS, "%.*s", (int)chars, host);
+    return *rest == '/';
+}
+
+bool gm_address_guard_allows_proxied(const char *url, bool broker_is_near)
+{
+    char host[GM_ADDRESS_CHARS];
+    if (!gm_address_guard_host(url, host) || (!broker_is_near && strncmp(url, "https://", 8) != 0))
+        return false;
+    const int kind = host_kind(host);
+    return kind == 0 || (kind != LINK_ONLY && broker_is_near);
 }
 
 bool gm_address_guard_has_broker(const char *brokers)
@@ -90,7 +117,7 @@ bool gm_address_guard_has_broker(const char *brokers)
     while (brokers != NULL) {
         char one[GM_ADDRESS_CHARS], host[GM_ADDRESS_CHARS], port[GM_ADDRESS_CHARS];
         brokers = gm_address_first(brokers, one);
-        if (gm_address_split(one, host, port, NULL) == GM_OK && host_is_near(host))
+        if (gm_address_split(one, host, port, NULL) == GM_OK && host_kind(host) != 0)
             return true;
     }
     return false;

@@ -10,6 +10,7 @@
 #include "http/curl.h"
 #include "transfer/address_guard.h"
 #include "transfer/parts.h"
+#include "wire/proxy.h"
 
 enum {
     IDLE_MAX = 8,
@@ -19,12 +20,16 @@ enum {
     REST_MS = 60000, /* after trouble, and then twice as long */
     REST_MS_MAX = 3600000,
     HTTP_PART = 206,
+    CODE_FORBIDDEN = -1, /* in the place of one of libcurl's: the address guard says no */
 };
+
+enum way { WAY_UNKNOWN, WAY_DIRECT, WAY_PROXY };
 
 struct gm_s3_direct {
     char *brokers;
     void (*tell)(void *ctx, const char *text);
     void *tell_ctx;
+    atomic_int way;       /* by which the last pieces came */
     pthread_mutex_t lock; /* over what follows */
     bool looked;          /* for libcurl, and where the broker is */
     bool useless;         /* without it */
@@ -33,6 +38,8 @@ struct gm_s3_direct {
     void *idle[IDLE_MAX]; /* handles that are kept, with their connections */
     size_t idle_count;
     uint64_t rest_ms, rest_until_ms;
+    char allowed[GM_ADDRESS_CHARS +
+                 16]; /* the scheme and host that the guard last let a proxy fetch */
 };
 
 /* An answer that is coming. */
@@ -41,8 +48,9 @@ struct pour {
     const struct gm_transfer *transfer;
     const struct gm_incoming *blob;
     void *handle;
-    uint64_t next, end; /* pieces */
-    uint8_t *room;      /* for one */
+    const struct gm_proxy *proxy; /* NULL: directly */
+    uint64_t next, end;           /* pieces */
+    uint8_t *room;                /* for one */
     size_t filled_bytes;
     enum gm_status kept; /* what became of the last one */
     char refusal[256];   /* the start of an error response */
@@ -121,11 +129,16 @@ static void handle_give(struct gm_s3_direct *bypass, void *handle)
 
 /* ---- a run of pieces ---- */
 
+static long info_get(const struct pour *pour, int info)
+{
+    long value = 0;
+    (void)pour->bypass->curl.curl_easy_getinfo(pour->handle, info, &value);
+    return value;
+}
+
 static long http_code(const struct pour *pour)
 {
-    long code = 0;
-    (void)pour->bypass->curl.curl_easy_getinfo(pour->handle, GM_CURL_INFO_RESPONSE_CODE, &code);
-    return code;
+    return info_get(pour, GM_CURL_INFO_RESPONSE_CODE);
 }
 
 static bool piece_keep(struct pour *pour)
@@ -151,6 +164,8 @@ static size_t bytes_take(char *data, size_t one, size_t size_bytes, void *ctx)
     struct pour *pour = ctx;
     size_t taken = 0;
     (void)one;
+    gm_client_traffic_add(pour->transfer->client,
+                          (struct gm_traffic){.received_bytes = size_bytes});
     if (http_code(pour) != HTTP_PART)
         return refusal_take(pour, data, size_bytes);
     while (taken < size_bytes && pour->next < pour->end) {
@@ -175,15 +190,27 @@ static int stop_ask(void *ctx, int64_t total, int64_t now, int64_t up_total, int
 
 static int socket_open(void *ctx, int purpose, const struct gm_curl_address *to)
 {
-    const struct gm_s3_direct *bypass = ((const struct pour *)ctx)->bypass;
+    const struct pour *pour = ctx;
     (void)purpose;
-    return gm_address_guard_allows(&to->address, bypass->near)
+    return pour->proxy != NULL || gm_address_guard_allows(&to->address, pour->bypass->near)
                ? socket(to->family, to->type | SOCK_CLOEXEC, to->protocol)
                : -1;
 }
 
-/* No redirects, which libcurl does not follow unless it is told to, no other protocol, and nobody
-   on the way: a proxy would connect to whatever it likes. */
+/* libcurl is not to choose a proxy by the environment: the address guard would not see the host. */
+static void proxy_set(const struct pour *pour)
+{
+    const struct gm_curl *curl = &pour->bypass->curl;
+    const struct gm_proxy *proxy = pour->proxy;
+    (void)curl->curl_easy_setopt(pour->handle, GM_CURL_PROXY, proxy != NULL ? proxy->name : "");
+    (void)curl->curl_easy_setopt(pour->handle, GM_CURL_NOPROXY, "");
+    if (proxy == NULL || (proxy->user[0] == '\0' && proxy->password[0] == '\0'))
+        return;
+    (void)curl->curl_easy_setopt(pour->handle, GM_CURL_PROXYUSERNAME, proxy->user);
+    (void)curl->curl_easy_setopt(pour->handle, GM_CURL_PROXYPASSWORD, proxy->password);
+}
+
+/* No redirects, which libcurl does not follow unless it is told to, and no other protocol. */
 static int bytes_ask(struct pour *pour)
 {
     const struct gm_curl *curl = &pour->bypass->curl;
@@ -197,13 +224,9 @@ static int bytes_ask(struct pour *pour)
         int option;
         const void *value;
     } pointers[] = {
-        {GM_CURL_URL, pour->blob->tree.url},
-        {GM_CURL_RANGE, range},
-        {GM_CURL_PROXY, ""},
-        {GM_CURL_USERAGENT, "gradmill"},
-        {GM_CURL_OPENSOCKETDATA, pour},
-        {GM_CURL_WRITEDATA, pour},
-        {GM_CURL_XFERINFODATA, pour},
+        {GM_CURL_URL, pour->blob->tree.url}, {GM_CURL_RANGE, range},
+        {GM_CURL_USERAGENT, "gradmill"},     {GM_CURL_OPENSOCKETDATA, pour},
+        {GM_CURL_WRITEDATA, pour},           {GM_CURL_XFERINFODATA, pour},
     };
     const struct {
         int option;
@@ -223,7 +246,66 @@ static int bytes_ask(struct pour *pour)
     (void)curl->curl_easy_setopt(pour->handle, GM_CURL_OPENSOCKETFUNCTION, socket_open);
     (void)curl->curl_easy_setopt(pour->handle, GM_CURL_WRITEFUNCTION, bytes_take);
     (void)curl->curl_easy_setopt(pour->handle, GM_CURL_XFERINFOFUNCTION, stop_ask);
-    return curl->curl_easy_perform(pour->handle);
+    proxy_set(pour);
+    const int code = curl->curl_easy_perform(pour->handle);
+    gm_client_traffic_add(pour->transfer->client,
+                          (struct gm_traffic){(uint64_t)info_get(pour, GM_CURL_INFO_REQUEST_SIZE),
+                                              (uint64_t)info_get(pour, GM_CURL_INFO_HEADER_SIZE)});
+    return code;
+}
+
+/* ---- directly, or through the proxy ---- */
+
+/* The answer is kept, since a lookup may take seconds where only the proxy resolves names. */
+static bool guard_allows(struct gm_s3_direct *bypass, const char *url)
+{
+    char origin[sizeof bypass->allowed];
+    const char *host = strstr(url, "://") + 3;
+    const int chars =
+        snprintf(origin, sizeof origin, "%.*s", (int)(host - url) + (int)strcspn(host, "/"), url);
+    (void)pthread_mutex_lock(&bypass->lock);
+    const bool allowed =
+        (size_t)chars < sizeof origin && (strcmp(origin, bypass->allowed) == 0 ||
+                                          gm_address_guard_allows_proxied(url, bypass->near));
+    if (allowed)
+        memcpy(bypass->allowed, origin, sizeof origin);
+    (void)pthread_mutex_unlock(&bypass->lock);
+    return allowed;
+}
+
+static int way_ask(struct gm_s3_direct *bypass, struct pour *pour, const struct gm_proxy *proxy)
+{
+    pour->proxy = proxy;
+    if (proxy != NULL && !guard_allows(bypass, pour->blob->tree.url))
+        return CODE_FORBIDDEN;
+    return bytes_ask(pour);
+}
+
+/* As with the broker: the way that worked last, and the other one if that delivers nothing. */
+static int ways_ask(struct gm_s3_direct *bypass, struct pour *pour)
+{
+    const struct gm_proxy *proxy = gm_client_proxy(pour->transfer->client);
+    const uint64_t first = pour->next;
+    char host[GM_ADDRESS_CHARS];
+    if (!gm_address_guard_host(pour->blob->tree.url, host))
+        return proxy->always && proxy->host[0] != '\0' ? CODE_FORBIDDEN
+                                                       : way_ask(bypass, pour, NULL);
+    if (!gm_proxy_serves(proxy, host))
+        return way_ask(bypass, pour, NULL);
+    if (proxy->always)
+        return way_ask(bypass, pour, proxy);
+    const int last = atomic_load(&bypass->way);
+    const bool proxied = last == WAY_UNKNOWN ? atomic_load(&proxy->preferred) : last == WAY_PROXY;
+    int code = way_ask(bypass, pour, proxied ? proxy : NULL);
+    if (pour->next == first && pour->kept == GM_OK && !gm_transfer_stopped(pour->transfer) &&
+        (proxied || http_code(pour) == 0)) {
+        pour->filled_bytes = 0;
+        memset(pour->refusal, 0, sizeof pour->refusal);
+        code = way_ask(bypass, pour, proxied ? NULL : proxy);
+    }
+    if (pour->next > first)
+        atomic_store(&bypass->way, pour->proxy != NULL ? WAY_PROXY : WAY_DIRECT);
+    return code;
 }
 
 /* ---- trouble ---- */
@@ -246,9 +328,13 @@ static void trouble_tell(const struct pour *pour, int code, uint64_t rest_ms)
     const long http = http_code(pour);
     char text[GM_ERROR_TEXT_SIZE], refusal[64];
     refusal_write(pour, refusal, sizeof refusal);
-    const char *why = http != 0 && http != HTTP_PART ? refusal
-                      : pour->kept == GM_UNTRUSTED   ? "it gives other bytes"
-                                                     : bypass->curl.curl_easy_strerror(code);
+    const long tunnel = info_get(pour, GM_CURL_INFO_CONNECT_CODE);
+    if (tunnel >= 300)
+        (void)snprintf(refusal, sizeof refusal, "the proxy answers HTTP %ld", tunnel);
+    const char *why = code == CODE_FORBIDDEN ? "a proxy is not asked for this address"
+                      : tunnel >= 300 || (http != 0 && http != HTTP_PART) ? refusal
+                      : pour->kept == GM_UNTRUSTED                        ? "it gives other bytes"
+                                                   : bypass->curl.curl_easy_strerror(code);
     (void)snprintf(text, sizeof text,
                    "%.*s: %s; for %" PRIu64 " min blobs are fetched from the broker instead",
                    (int)(host - url) + (int)strcspn(host, "/?#"), url, why, rest_ms / 60000);
@@ -291,7 +377,7 @@ uint64_t gm_s3_direct_get(const struct gm_transfer *transfer, const struct gm_in
                         .end = first + count,
                         .room = gm_mem_new(1, GM_BLOB_PIECE_BYTES)};
     if (pour.room != NULL)
-        answer_judge(bypass, &pour, bytes_ask(&pour));
+        answer_judge(bypass, &pour, ways_ask(bypass, &pour));
     gm_mem_free(pour.room);
     handle_give(bypass, handle);
     return pour.next - first;

@@ -250,6 +250,11 @@ static enum gm_status reply_seal(struct gm_request *request, const struct gm_mes
     return GM_OK;
 }
 
+void gm_request_rank(const struct gm_request *request, bool served)
+{
+    gm_session_table_rank(&request->server->sessions, request->session, served);
+}
+
 bool gm_request_connected(const struct gm_request *request)
 {
     return gm_inbound_connected(request->inbound);

@@ -50,6 +50,9 @@ uint64_t gm_request_features(const struct gm_request *request);
 /* Decoded; its views live as long as the request. */
 const struct gm_message *gm_request_message(const struct gm_request *request);
 
+/* Says whether the sender's key is served: sessions of keys that are not give way first. */
+void gm_request_rank(const struct gm_request *request, bool served);
+
 /* False: who asked has hung up. A request that waits for long should not be served then. */
 bool gm_request_connected(const struct gm_request *request);
 /* Connections of that kind that have ended so far: as long as it is the same, so are the answers

@@ -141,7 +141,9 @@ static void server_start(struct net *net, const char *address)
                                       .desks = net->desks,
                                       .handler = request_arrived,
                                       .ctx = net,
-                                      .open_bytes_max = 64 << 20,
+                                      .one_port = net->one_port,
+                                      .open_bytes_max =
+                                          net->open_bytes_max != 0 ? net->open_bytes_max : 64 << 20,
                                       .connections_max = net->connections_max};
     enum gm_status status = gm_server_open(&config, &net->server, &err);
     cr_assert_eq(status, GM_OK, "%s", err.text);

@@ -20,10 +20,12 @@ struct net {
     struct gm_key worker;
     char address[NET_ADDRESS_CHARS];
     struct gm_server *server;
-    size_t connections_max; /* from net_reopen on... */
-    const char *brokers;    /* ...too... */
-    uint32_t desk, desks;   /* ...and these */
-    pthread_mutex_t lock;   /* guards what follows */
+    size_t connections_max;  /* from net_reopen on... */
+    uint64_t open_bytes_max; /* (0: plenty) */
+    bool one_port;
+    const char *brokers;  /* ...too... */
+    uint32_t desk, desks; /* ...and these */
+    pthread_mutex_t lock; /* guards what follows */
     pthread_cond_t heard_one;
     uint64_t heard;            /* requests that reached the handler */
     struct gm_key_public peer; /* of the last one */

@@ -1,5 +1,6 @@
 /* Blobs that a worker fetches past its broker, from a bucket that is right, wrong, or not to be
    reached: the bytes are always those of the blob. */
+#include "../wire/tinyproxy.h"
 #include "gm_test.h"
 
 #include <string.h>
@@ -124,6 +125,39 @@ Test(bypass, a_broker_elsewhere_opens_no_way_into_this_network)
     cr_assert_eq(atomic_load(&way.shelf.asked), 0);
     cr_assert_eq(way.depot.pieces_given, PIECES);
     way_close(&way);
+}
+
+/* The proxy would connect for anybody, so the guard has to look at the URL. */
+Test(bypass, a_proxy_carries_downloads_but_opens_no_way_into_this_network)
+{
+    static struct way way;
+    struct tinyproxy proxy;
+    char url[64], broker[64];
+    tinyproxy_open(&proxy, "BasicAuth me secret");
+    (void)snprintf(url, sizeof url, "me:secret@%s", proxy.name);
+    for (int near = 0; near < 2; near++) {
+        way_open(&way, near ? "tcp://127.0.0.1:7700" : "tcp://192.0.2.1:7700");
+        gm_client_close(way.transfer.client);
+        (void)snprintf(broker, sizeof broker, "tcp://127.0.0.1:%u",
+                       gm_server_port(way.depot.server, GM_PORT_CONTROL));
+        const struct gm_client_config config = {.address = broker,
+                                                .key = &way.depot.key,
+                                                .broker = way.depot.key.public_key,
+                                                .proxy = url};
+        cr_assert_eq(gm_client_open(&config, &way.transfer.client, NULL), GM_OK);
+        blob_comes(&way);
+        cr_assert_eq(way.depot.pieces_given, near ? 0 : PIECES, "%s", way.told);
+        cr_assert_eq(atomic_load(&way.shelf.asked) > 0, near == 1);
+        cr_assert(near || strstr(way.told, "a proxy is not asked") != NULL, "%s", way.told);
+        cr_assert_gt(gm_client_traffic(way.transfer.client).received_bytes, BLOB_BYTES);
+        way_close(&way);
+    }
+    tinyproxy_close(&proxy);
+    cr_assert(gm_address_guard_allows_proxied("https://192.0.2.1:9000/a", false));
+    cr_assert_not(gm_address_guard_allows_proxied("http://192.0.2.1/a", false));
+    cr_assert_not(gm_address_guard_allows_proxied("https://[::1]/a", false));
+    cr_assert_not(gm_address_guard_allows_proxied("https://2130706433/a", false));
+    cr_assert_not(gm_address_guard_allows_proxied("https://192.0.2.1:1@127.0.0.1/a", false));
 }
 
 Test(bypass, what_is_no_address_is_not_tried)

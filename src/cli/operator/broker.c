@@ -183,6 +183,8 @@ static enum gm_status ready_print(const struct broker *broker, struct gm_error *
         (void)printf("{\"event\":\"ready\",\"address\":\"%s\",\"port\":%u,\"key\":\"%s\"%s%s%s}\n",
                      address, port, key, url == NULL ? "" : ",\"page\":\"", url == NULL ? "" : url,
                      url == NULL ? "" : "\"");
+    else if (gm_args_has(broker->args, "--one-port"))
+        (void)printf("broker %s at %s\n", key, address);
     else
         (void)printf("broker %s at %s (blobs at port %u)\n", key, address, (unsigned)port + 1);
     if (url != NULL && !gm_args_has(broker->args, "--json"))
@@ -216,8 +218,7 @@ static enum gm_status store_check(const struct gm_broker_runner_config *config,
         return gm_error_set(err, GM_USAGE, "--store: expected postgres://USER@HOST/DATABASE");
     if (config->brokers != NULL && strlen(config->brokers) > GM_WIRE_TEXT_MAX)
         return gm_error_set(err, GM_USAGE, "--others: at most %d bytes", GM_WIRE_TEXT_MAX);
-    char next[GM_ADDRESSES_CHARS];
-    return config->brokers == NULL ? GM_OK : gm_address_next_ports(config->brokers, next, err);
+    return config->brokers == NULL ? GM_OK : gm_address_list_check(config->brokers, err);
 }
 
 static enum gm_status desks_read(const struct gm_args *args, struct gm_broker_runner_config *config,
@@ -244,6 +245,7 @@ static enum gm_status broker_do(struct broker *broker, struct gm_error *err)
     const char *key;
     struct gm_broker_runner_config config = {
         .address = gm_args_value(broker->args, "--listen"),
+        .one_port = gm_args_has(broker->args, "--one-port"),
         .folder = gm_args_value(broker->args, "--dir"),
         .brokers = gm_args_value(broker->args, "--others"),
         .store_url = gm_args_value(broker->args, "--store"),
@@ -297,8 +299,10 @@ static enum gm_status broker_run(const struct gm_args *args, struct gm_error *er
 }
 
 static const struct gm_option broker_options[] = {
-    {"--listen", "ADDRESS", "the control port; blobs are served on the next one",
+    {"--listen", "ADDRESS", "the address and port; older clients also need the next port",
      "tcp://127.0.0.1:7700"},
+    {"--one-port", NULL, "do not open the next port, and refuse the older clients that need it",
+     NULL},
     {"--dir", "DIR", "the folder for the state and the blobs", "gradmill-broker"},
     {"--store", "URL",
      "keep the state in PostgreSQL instead of in DIR: postgres://USER@HOST/DATABASE", NULL},
