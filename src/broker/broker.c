@@ -13,6 +13,11 @@
 #include "broker/billing/payout.h"
 #include "broker/billing/request.h"
 #include "broker/billing/terms.h"
+#include "broker/heartbeat.h"
+#include "broker/members/admitted.h"
+#include "broker/members/expel.h"
+#include "broker/members/records.h"
+#include "broker/members/requests.h"
 #include "broker/partitions.h"
 #include "broker/report/alarm.h"
 #include "broker/report/explain.h"
@@ -44,7 +49,7 @@
 #include "broker/verify/trust.h"
 #include "broker/verify/unanswered.h"
 
-enum { FAILED_REST_MS = 30000, PEERS_MAX = 4096 };
+enum { PEERS_MAX = 4096 };
 
 void gm_broker_config_init(struct gm_broker_config *config)
 {
@@ -90,6 +95,7 @@ enum gm_status gm_broker_new(const struct gm_broker_config *config, struct gm_br
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory for the broker");
     broker->config = *config;
     broker->wanted = *config;
+    broker->closed = config->access == GM_ACCESS_CLOSED;
     broker->audience = gm_key_thumbprint(&config->key->public_key);
     *out = broker;
     return GM_OK;
@@ -132,6 +138,7 @@ void gm_broker_free(struct gm_broker *broker)
     gm_mem_free(broker->debts);
     gm_mem_free(broker->orders);
     gm_mem_free(broker->parked);
+    gm_broker_members_free(broker);
     gm_mem_free(broker);
 }
 
@@ -259,98 +266,18 @@ static enum gm_status lease_ask(struct gm_broker *broker, const struct gm_msg_le
     return gm_broker_lease_ask(broker, ask);
 }
 
-static struct gm_broker_lease *lease_of(struct gm_broker *broker,
-                                        const uint8_t bytes[static GM_ID_BYTES])
-{
-    struct gm_broker_id id = gm_broker_id_of(bytes);
-    struct gm_broker_lease *lease = gm_broker_lease_find(broker, &id);
-    if (lease == NULL || !gm_key_public_equal(&lease->key, &broker->event->peer))
-        return NULL;
-    return lease;
-}
-
-static enum gm_status heartbeat(struct gm_broker *broker, const struct gm_msg_heartbeat *heartbeat,
-                                struct gm_broker_peer *peer)
-{
-    struct gm_message reply = {.type = GM_MESSAGE_HEARTBEAT_OK};
-    struct gm_broker_lease *lease = lease_of(broker, heartbeat->lease);
-    uint64_t now = broker->event->now.mono_ms;
-    if (lease != NULL && gm_broker_lease_open(lease)) {
-        GM_TRY(gm_alarm_beat(broker, lease, now - lease->heard_mono_ms));
-        peer->slots[lease->slot].heard_mono_ms = now;
-        lease->heard_mono_ms = now; /* late, but nobody else has been given the task yet */
-        reply.heartbeat_ok.deadline_ms = gm_broker_lease_left_ms(broker, lease, now);
-        reply.heartbeat_ok.live = reply.heartbeat_ok.deadline_ms > 0;
-    }
-    return gm_broker_out_reply(broker->out, broker->event->handle, &reply);
-}
-
-static bool release_failed(uint64_t reason)
-{
-    return reason == GM_RELEASE_FAILURE || reason == GM_RELEASE_FAULT;
-}
-
-/* A job that the slot could not run rests for this slot, so that others go first. */
-static void job_rest(const struct gm_broker *broker, const struct gm_msg_release *release,
-                     struct gm_broker_job *job, struct gm_broker_slot *slot)
-{
-    slot->failed_job = job->id;
-    slot->failed_until_mono_ms = broker->event->now.mono_ms + FAILED_REST_MS;
-    size_t size = release->text.size_bytes;
-    size = size < sizeof job->failure - 1 ? size : sizeof job->failure - 1;
-    if (size != 0)
-        memcpy(job->failure, release->text.data, size);
-    job->failure[size] = '\0';
-}
-
-/* Who owes an answer has none, whatever the reason. */
-static enum gm_status release(struct gm_broker *broker, const struct gm_msg_release *release,
-                              struct gm_broker_peer *peer)
-{
-    struct gm_broker_lease *lease = lease_of(broker, release->lease);
-    if (lease == NULL || !gm_broker_lease_open(lease))
-        return gm_broker_ok(broker);
-    if (lease->role == GM_BROKER_PROOF) {
-        GM_TRY(gm_broker_prove_silence(broker, lease, "its worker gave it back"));
-        return gm_broker_ok(broker);
-    }
-    struct gm_broker_job *job = gm_broker_job_find(broker, &lease->job);
-    const char *why =
-        release_failed(release->reason) ? "its worker failed" : "its worker gave it back";
-    if (release_failed(release->reason) && job != NULL)
-        job_rest(broker, release, job, &peer->slots[lease->slot]);
-    if (gm_broker_is_declined(broker, lease, release))
-        GM_TRY(gm_broker_decline(broker, lease));
-    else if (lease->segment != NULL)
-        GM_TRY(gm_broker_segment_lose(broker, lease->segment, why));
-    else if (gm_broker_answer_owed(lease))
-        GM_TRY(gm_broker_silence(broker, lease, why));
-    else
-        GM_TRY(gm_broker_lease_end(broker, lease, why));
-    return gm_broker_ok(broker);
-}
-
-static enum gm_status banned_reply(struct gm_broker *broker, const struct gm_broker_worker *worker)
-{
-    return gm_broker_out_error(broker->out, broker->event->handle, GM_REFUSED, 0,
-                               "this key is banned: %.400s", worker->why);
-}
-
 static enum gm_status worker_request(struct gm_broker *broker, const struct gm_message *message,
                                      struct gm_broker_peer *peer)
 {
-    const struct gm_broker_worker *worker = gm_broker_worker_find(broker, &peer->key);
-    bool banned = worker != NULL && worker->banned;
     switch (message->type) {
     case GM_MESSAGE_HELLO:
-        return banned ? banned_reply(broker, worker) : hello(broker, &message->hello, peer);
+        return hello(broker, &message->hello, peer);
     case GM_MESSAGE_LEASE_ASK:
-        return banned ? banned_reply(broker, worker) : lease_ask(broker, &message->lease_ask, peer);
+        return lease_ask(broker, &message->lease_ask, peer);
     case GM_MESSAGE_PROVE_ASK:
-        return banned ? banned_reply(broker, worker)
-                      : gm_broker_prove_ask(broker, &message->prove_ask);
+        return gm_broker_prove_ask(broker, &message->prove_ask);
     case GM_MESSAGE_HEARTBEAT:
-        return heartbeat(broker, &message->heartbeat, peer);
+        return gm_broker_heartbeat(broker, &message->heartbeat, peer);
     case GM_MESSAGE_ATTEST:
         return gm_broker_attest(broker, &message->attest);
     case GM_MESSAGE_RECALL:
@@ -368,7 +295,7 @@ static enum gm_status worker_request(struct gm_broker *broker, const struct gm_m
     case GM_MESSAGE_VERDICT_ASK:
         return gm_broker_verdict_ask(broker, &message->verdict_ask);
     case GM_MESSAGE_RELEASE:
-        return release(broker, &message->release, peer);
+        return gm_broker_release(broker, &message->release, peer);
     default:
         return gm_broker_out_error(broker->out, broker->event->handle, GM_PEER, 0,
                                    "%s is not a request for the control port",
@@ -376,9 +303,20 @@ static enum gm_status worker_request(struct gm_broker *broker, const struct gm_m
     }
 }
 
+static enum gm_status refuse(struct gm_broker *broker, const struct gm_error *err)
+{
+    return gm_broker_refuse(broker, err->status, err->text);
+}
+
+/* `peer` is NULL on the read-only path, and for keys that are not served. */
 static enum gm_status request(struct gm_broker *broker, struct gm_broker_peer *peer)
 {
     const struct gm_message *message = broker->event->message;
+    struct gm_error err;
+    if (gm_broker_may_send(broker, &broker->event->peer, message->type, &err) != GM_OK)
+        return refuse(broker, &err);
+    if (gm_broker_is_members_request(message->type))
+        return gm_broker_members_request(broker);
     switch (message->type) {
     case GM_MESSAGE_SUBMIT:
         return gm_broker_submit(broker, &message->submit);
@@ -438,6 +376,8 @@ static enum gm_status request(struct gm_broker *broker, struct gm_broker_peer *p
         return gm_broker_request_ask(broker, &message->request_ask);
     case GM_MESSAGE_BOND:
         return gm_broker_bond_ask(broker, &message->bond);
+    case GM_MESSAGE_ADMITTED_ASK:
+        return gm_broker_admitted_ask(broker, &message->admitted_ask);
     default:
         return worker_request(broker, message, peer);
     }
@@ -445,8 +385,10 @@ static enum gm_status request(struct gm_broker *broker, struct gm_broker_peer *p
 
 static enum gm_status request_within_quota(struct gm_broker *broker, struct gm_broker_peer *peer)
 {
-    bool refused;
-    GM_TRY(gm_broker_throttle(broker, &refused));
+    const struct gm_key_public *key = &broker->event->peer;
+    bool refused = false;
+    if (gm_broker_serves(broker, key) || gm_broker_member_record(broker, key) != NULL)
+        GM_TRY(gm_broker_throttle(broker, &refused)); /* it would keep a record of a stranger */
     return refused ? GM_OK : request(broker, peer);
 }
 
@@ -526,12 +468,16 @@ static enum gm_status tick(struct gm_broker *broker)
 static enum gm_status event_take(struct gm_broker *broker)
 {
     const struct gm_broker_event *event = broker->event;
-    struct gm_broker_peer *peer;
+    struct gm_broker_peer *peer = NULL;
+    struct gm_error err;
     switch (event->kind) {
     case GM_BROKER_REQUEST:
-        GM_TRY(peer_note(broker, &peer));
+        if (gm_broker_serves(broker, &event->peer)) /* nothing is kept of strangers */
+            GM_TRY(peer_note(broker, &peer));
         return request_within_quota(broker, peer);
     case GM_BROKER_STAGE:
+        if (gm_broker_may_send(broker, &event->peer, GM_MESSAGE_SUBMIT, &err) != GM_OK)
+            return refuse(broker, &err);
         return gm_broker_stage(broker);
     case GM_BROKER_GONE:
         gm_broker_parked_gone(broker, event->handle);
@@ -560,7 +506,9 @@ static enum gm_status reconcile(struct gm_broker *broker)
     broker->reconciled = true;
     GM_TRY(gm_broker_missing_begin(broker));
     GM_TRY(gm_broker_bans_enforce(broker));
-    return gm_broker_restore_reconcile(broker);
+    GM_TRY(gm_broker_restore_reconcile(broker));
+    GM_TRY(gm_broker_members_begin(broker));
+    return gm_broker_expel(broker);
 }
 
 enum gm_status gm_broker_step(struct gm_broker *broker, const struct gm_broker_event *event,

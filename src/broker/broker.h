@@ -229,6 +229,14 @@ bool gm_broker_is_look(enum gm_message_type type);
 enum gm_status gm_broker_look(struct gm_broker *broker, const struct gm_broker_event *event,
                               struct gm_broker_out *out) GM_MUST_USE;
 
+/* Whether the key may send such a request at all (members/rules.c). Else `err` tells it what to do:
+   GM_REFUSED, or GM_PEER for a message that is no request. */
+enum gm_status gm_broker_may_send(const struct gm_broker *broker, const struct gm_key_public *key,
+                                  enum gm_message_type type, struct gm_error *err) GM_MUST_USE;
+/* Whether the key may work or buy here. */
+bool gm_broker_serves(const struct gm_broker *broker, const struct gm_key_public *key);
+bool gm_broker_is_closed(const struct gm_broker *broker);
+
 /* May this key read the blob? Inputs of its live leases; of its own jobs recipe, programs, data and
    states. */
 bool gm_broker_may_read(const struct gm_broker *broker, const struct gm_key_public *key,

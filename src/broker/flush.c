@@ -1,5 +1,6 @@
 #include <assert.h>
 
+#include "broker/members/records.h"
 #include "broker/schedule/loss_curve.h"
 #include "broker/state/codec.h"
 #include "broker/state/invariant.h"
@@ -196,7 +197,7 @@ static enum gm_status all_put(struct flush *f)
     TABLE_PUT(f, broker->lots, broker->lot_count);
     TABLE_PUT(f, broker->debts, broker->debt_count);
     TABLE_PUT(f, broker->orders, broker->order_count);
-    return GM_OK;
+    return gm_broker_members_snapshot(broker, f->out);
 }
 
 enum gm_status gm_broker_snapshot(const struct gm_broker *broker, struct gm_broker_out *out)

@@ -5,6 +5,7 @@
 
 #include "broker/billing/ledger.h"
 #include "broker/billing/record.h"
+#include "broker/members/records.h"
 #include "broker/state/codec.h"
 #include "broker/state/table.h"
 #include "broker/verify/result.h"
@@ -20,13 +21,18 @@ enum {
     LETTER_BYTES = GM_WIRE_TEXT_MAX + 128, /* at most */
 };
 
-enum letter_kind { LETTER_WANT = 1, LETTER_GIVE = 2, LETTER_BAN = 3 }; /* stored */
+enum letter_kind {
+    LETTER_WANT = 1,
+    LETTER_GIVE = 2,
+    LETTER_BAN = 3,
+    LETTER_MEMBER = 4
+}; /* stored */
 
 struct letter {
     enum letter_kind kind;
     struct gm_key_public key;
-    uint64_t nano;   /* that are wanted, or given */
-    const char *why; /* BAN; "" else */
+    uint64_t nano;       /* that are wanted, or given; MEMBER: the kind of its entry */
+    struct gm_bytes why; /* BAN: the reason; MEMBER: the entry's value */
 };
 
 static bool is_there(const struct gm_broker *broker, uint32_t desk)
@@ -50,7 +56,7 @@ static enum gm_status letter_send(struct gm_broker *broker, uint32_t desk,
     gm_cbor_put_u64(&value, 2);
     gm_cbor_put_u64(&value, letter->nano);
     gm_cbor_put_u64(&value, 3);
-    gm_cbor_put_bytes(&value, letter->why, strlen(letter->why));
+    gm_cbor_put_bytes(&value, letter->why.data, letter->why.size_bytes);
     enum gm_status status = value.status;
     if (status == GM_OK)
         status = gm_broker_out_put(broker->out, gm_broker_letter_key(desk, ++to->sent),
@@ -60,8 +66,7 @@ static enum gm_status letter_send(struct gm_broker *broker, uint32_t desk,
     return status == GM_OK ? gm_broker_ledger_revise(broker) : status;
 }
 
-static enum gm_status letter_read(struct gm_bytes bytes, char why[static GM_WIRE_TEXT_MAX],
-                                  struct letter *out)
+static enum gm_status letter_read(struct gm_bytes bytes, struct letter *out)
 {
     struct gm_cbor_reader r;
     struct gm_bytes key, text;
@@ -80,8 +85,7 @@ static enum gm_status letter_read(struct gm_bytes bytes, char why[static GM_WIRE
         return GM_INVALID;
     out->kind = (enum letter_kind)kind;
     memcpy(out->key.bytes, key.data, GM_KEY_SIZE);
-    (void)snprintf(why, GM_WIRE_TEXT_MAX, "%.*s", (int)text.size_bytes, (const char *)text.data);
-    out->why = why;
+    out->why = text;
     return GM_OK;
 }
 
@@ -118,7 +122,7 @@ static enum gm_status gathering_begin(struct gm_broker *broker, const struct gm_
                                       uint64_t nano, bool *begun)
 {
     struct gm_broker_gathering *oldest = broker->gatherings;
-    const struct letter letter = {LETTER_WANT, *key, nano, ""};
+    const struct letter letter = {.kind = LETTER_WANT, .key = *key, .nano = nano};
     uint32_t open = 0;
     for (uint32_t desk = 1; desk <= broker->config.desks; desk++) {
         if (!is_there(broker, desk))
@@ -173,8 +177,8 @@ static enum gm_status wanted_give(struct gm_broker *broker, const struct letter 
                                   uint32_t desk)
 {
     const uint64_t there = gm_broker_balance(broker, gm_broker_account_free(broker, &want->key));
-    const struct letter give = {LETTER_GIVE, want->key, there < want->nano ? there : want->nano,
-                                ""};
+    const struct letter give = {
+        .kind = LETTER_GIVE, .key = want->key, .nano = there < want->nano ? there : want->nano};
     GM_TRY(credits_post(broker, &want->key, give.nano, true, desk));
     return letter_send(broker, desk, &give);
 }
@@ -207,7 +211,7 @@ static enum gm_status given_take(struct gm_broker *broker, const struct letter *
 enum gm_status gm_broker_ban_tell(struct gm_broker *broker, const struct gm_key_public *key,
                                   const char *why)
 {
-    const struct letter letter = {LETTER_BAN, *key, 0, why};
+    const struct letter letter = {LETTER_BAN, *key, 0, gm_names_view(why)};
     for (uint32_t desk = 1; desk <= broker->config.desks; desk++) {
         if (desk != broker->config.desk)
             GM_TRY(letter_send(broker, desk, &letter));
@@ -218,8 +222,43 @@ enum gm_status gm_broker_ban_tell(struct gm_broker *broker, const struct gm_key_
 static enum gm_status banned_take(struct gm_broker *broker, const struct letter *letter)
 {
     const struct gm_broker_worker *worker = gm_broker_worker_find(broker, &letter->key);
-    return worker != NULL && worker->banned ? GM_OK
-                                            : gm_broker_ban(broker, &letter->key, letter->why);
+    char why[GM_WIRE_TEXT_MAX];
+    (void)snprintf(why, sizeof why, "%.*s", (int)letter->why.size_bytes,
+                   (const char *)letter->why.data);
+    return worker != NULL && worker->banned ? GM_OK : gm_broker_ban(broker, &letter->key, why);
+}
+
+/* ---- members ---- */
+
+enum gm_status gm_broker_members_tell(struct gm_broker *broker, const struct gm_entry *entry)
+{
+    struct letter letter = {.kind = LETTER_MEMBER, .nano = entry->key.kind, .why = entry->value};
+    memcpy(letter.key.bytes, entry->key.bytes, entry->key.size_bytes);
+    for (uint32_t desk = 2; desk <= broker->config.desks; desk++) {
+        GM_TRY(letter_send(broker, desk, &letter));
+        broker->desks[desk - 1].members_sent = broker->desks[desk - 1].sent;
+    }
+    return GM_OK;
+}
+
+bool gm_broker_members_told(const struct gm_broker *broker)
+{
+    for (uint32_t desk = 2; desk <= broker->config.desks; desk++) {
+        const struct gm_broker_partition *to = &broker->desks[desk - 1];
+        if (is_there(broker, desk) && to->gone < to->members_sent)
+            return false;
+    }
+    return true;
+}
+
+static enum gm_status member_take(struct gm_broker *broker, const struct letter *letter)
+{
+    struct gm_entry entry = {.key.kind = GM_ENTRY_ACCESS, .value = letter->why};
+    if (letter->nano == GM_ENTRY_MEMBER) {
+        entry.key = gm_broker_worker_key(&letter->key);
+        entry.key.kind = GM_ENTRY_MEMBER;
+    }
+    return gm_broker_members_take(broker, &entry);
 }
 
 /* ---- what others tell ---- */
@@ -228,14 +267,13 @@ enum gm_status gm_broker_letter_take(struct gm_broker *broker)
 {
     const struct gm_broker_event *event = broker->event;
     struct gm_broker_partition *from = &broker->desks[event->desk - 1];
-    char why[GM_WIRE_TEXT_MAX];
     struct letter letter;
     if (event->number != from->seen + 1)
         return GM_OK; /* it was taken already */
-    if (letter_read(event->letter, why, &letter) != GM_OK)
+    if (letter_read(event->letter, &letter) != GM_OK)
         return gm_error_set(&broker->out->err, GM_INTERNAL,
                             "a malformed message from another partition");
-    if (letter.kind > LETTER_BAN) /* it waits, and so do those behind it */
+    if (letter.kind > LETTER_MEMBER) /* it waits, and so do those behind it */
         return gm_broker_out_line(broker->out, GM_LOG_WARN,
                                   "partition %u runs a newer gradmill: upgrade this broker too",
                                   (unsigned)event->desk);
@@ -249,6 +287,8 @@ enum gm_status gm_broker_letter_take(struct gm_broker *broker)
         return given_take(broker, &letter, event->desk);
     case LETTER_BAN:
         return banned_take(broker, &letter);
+    case LETTER_MEMBER:
+        return member_take(broker, &letter);
     }
     return GM_INTERNAL;
 }

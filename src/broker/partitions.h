@@ -27,6 +27,12 @@ enum gm_status gm_broker_credits_gather(struct gm_broker *broker, const struct g
 enum gm_status gm_broker_ban_tell(struct gm_broker *broker, const struct gm_key_public *key,
                                   const char *why) GM_MUST_USE;
 
+/* The first partition passes a member's entry, or whether it is closed, on to the others. */
+enum gm_status gm_broker_members_tell(struct gm_broker *broker,
+                                      const struct gm_entry *entry) GM_MUST_USE;
+/* Whether all partitions that are being served have taken those. */
+bool gm_broker_members_told(const struct gm_broker *broker);
+
 /* Into the log at a day's end: how far the others' logs are. Whoever has one of them sees whether
    another was rewritten. */
 enum gm_status gm_broker_logs_note(struct gm_broker *broker) GM_MUST_USE;

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/money.h"
 #include "base/text.h"
 #include "broker/billing/bond.h"
 #include "broker/billing/budget.h"
@@ -180,7 +181,6 @@ static enum gm_status leases_cover(struct gm_broker *broker, struct gm_broker_jo
 static enum gm_status loss_note(struct gm_broker *broker, struct gm_broker_job *job,
                                 const struct gm_broker_history *history)
 {
-    char amount[GM_TEXT_CREDITS_CHARS];
     job->budget.priced = true;
     job->budget.given_nano += history->given;
     job->dirty = true;
@@ -193,9 +193,9 @@ static enum gm_status loss_note(struct gm_broker *broker, struct gm_broker_job *
     job->restore.step = job->step;
     return gm_broker_out_line(broker->out, GM_LOG_WARN,
                               "job %s: restored at step %u; the operator's account refunds %s "
-                              "credits that were paid for later work",
+                              "that were paid for later work",
                               job->recipe.name, job->step,
-                              gm_text_from_credits(amount, history->paid));
+                              GM_MONEY(history->paid, broker->config.currency));
 }
 
 /* The job agreed with the ledger at the backup, so the postings since then give the new balance
@@ -487,29 +487,29 @@ enum gm_status gm_broker_restore_job_ask(struct gm_broker *broker, const struct 
                             "again, with a new --id if it had one");
 }
 
-void gm_broker_restore_tell(const struct gm_broker_job *job, char text[static GM_WIRE_TEXT_MAX])
+void gm_broker_restore_tell(const struct gm_broker_job *job, const char *currency,
+                            char text[static GM_WIRE_TEXT_MAX])
 {
-    char amount[GM_TEXT_CREDITS_CHARS];
+    const char *amount = GM_MONEY(job->restore.lost_nano, currency);
     size_t length = strlen(text);
     if (job->restore.lost_nano == 0)
         return;
     const bool ended = gm_broker_job_shown_state(job) != GM_JOB_RUNNING;
-    (void)gm_text_from_credits(amount, job->restore.lost_nano);
     if (ended && job->restore.step >= job->recipe.step_count)
         (void)snprintf(text + length, GM_WIRE_TEXT_MAX - length,
                        "; the broker was restored from a backup: work on the finished job, worth "
-                       "%s credits, was lost and is refunded by the operator",
+                       "%s, was lost and is refunded by the operator",
                        amount);
     else
         (void)snprintf(text + length, GM_WIRE_TEXT_MAX - length,
-                       "; the broker was restored from a backup: work after step %llu, worth %s "
-                       "credits, is %s by the operator",
+                       "; the broker was restored from a backup: work after step %llu, worth %s"
+                       ", is %s by the operator",
                        (unsigned long long)job->restore.step, amount,
                        job->state == GM_JOB_CANCELLED ? "refunded" : "recomputed and paid");
     length = strlen(text);
     if (job->restore.owed_nano != 0)
         (void)snprintf(text + length, GM_WIRE_TEXT_MAX - length, ", who still owes %s",
-                       gm_text_from_credits(amount, job->restore.owed_nano));
+                       GM_MONEY(job->restore.owed_nano, currency));
     length = strlen(text);
     if (ended && gm_broker_job_doubtful(job) && !gm_broker_job_rechecking(job))
         (void)snprintf(text + length, GM_WIRE_TEXT_MAX - length,

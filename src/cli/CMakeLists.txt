@@ -5,7 +5,7 @@ gm_program(NAME gradmill
           billing/settle.c billing/terms.c
           buyer/amount.c buyer/budget.c buyer/cancel.c buyer/explain.c buyer/fetch.c buyer/offers.c
           buyer/quote_print.c buyer/recheck.c buyer/status.c buyer/submit.c buyer/watch.c
-          buyer/priority.c buyer/share.c operator/quota_options.c
+          buyer/priority.c buyer/share.c buyer/workers_option.c operator/quota_options.c
           demo/children.c demo/demo.c demo/demo_stage.c
           hardware/bench.c hardware/bench_json.c hardware/bench_network.c hardware/bench_print.c
           hardware/bench_prove.c hardware/device.c hardware/devices.c hardware/price.c
@@ -16,7 +16,7 @@ gm_program(NAME gradmill
           local/event_file.c
           local/outdir.c local/profile.c local/pull.c local/token_io.c local/train.c local/train_devices.c
           local/dry_run_data.c
-          operator/broker.c operator/broker_backup.c operator/segment_options.c operator/simulate.c
+          operator/broker.c operator/broker_backup.c operator/members.c operator/segment_options.c operator/simulate.c
           provider/control_client.c provider/data.c provider/job_policy.c provider/join.c
           provider/lending.c provider/owner.c provider/pause.c provider/top.c
           provider/worker.c provider/worker_pages.c

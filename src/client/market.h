@@ -59,6 +59,7 @@ struct gm_market_budget {
     uint64_t price_max, redo_ppm; /* as in GM_MESSAGE_BUDGET */
     struct gm_bytes payees;       /* as in GM_MESSAGE_SUBMIT */
     uint64_t priority;            /* among the key's jobs */
+    struct gm_bytes workers;      /* the same */
     const char *id;               /* the name of the request (order.h); NULL: one is drawn */
 };
 

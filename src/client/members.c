@@ -1,10 +1,39 @@
 #include "client/members.h"
 
 #include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/file.h"
+#include "base/mem.h"
+
+#define WORKERS_FILE "job.workers"
 
 static void text_copy(char *out, size_t size, struct gm_bytes text)
 {
     (void)snprintf(out, size, "%.*s", (int)text.size_bytes, (const char *)text.data);
+}
+
+static enum gm_status too_old(enum gm_status status, const char *what, struct gm_error *err)
+{
+    if (status != GM_UNSUPPORTED)
+        return status;
+    return gm_error_set(err, status,
+                        "the broker is too old for %s: its operator has to update gradmill", what);
+}
+
+enum gm_status gm_market_members_ask(struct gm_market *market, const struct gm_message *request,
+                                     enum gm_message_type expected, struct gm_reply *reply,
+                                     struct gm_error *err)
+{
+    const struct gm_transfer *transfer = &market->transfer;
+    enum gm_status status =
+        gm_transfer_ask(transfer, GM_PORT_CONTROL, request, expected, reply, err);
+    if (status == GM_STALE) {
+        gm_client_go(market->client, 1);
+        status = gm_transfer_ask(transfer, GM_PORT_CONTROL, request, expected, reply, err);
+    }
+    return too_old(status, "members and invitations", err);
 }
 
 enum gm_status gm_market_redeem(struct gm_market *market, const char *code_hex, const char *name,
@@ -16,7 +45,7 @@ enum gm_status gm_market_redeem(struct gm_market *market, const char *code_hex, 
         return gm_error_set(err, GM_USAGE,
                             "the invitation's code must be 32 hex digits: copy the whole line");
     request.redeem.name = gm_message_text(name == NULL ? "" : name);
-    GM_TRY(gm_market_ask(market, &request, GM_MESSAGE_REDEEMED, &reply, err));
+    GM_TRY(gm_market_members_ask(market, &request, GM_MESSAGE_REDEEMED, &reply, err));
     const struct gm_msg_redeemed *member = &reply.message.redeemed;
     *out = (struct gm_member_view){.key = market->key.public_key, .roles = member->roles};
     text_copy(out->name, sizeof out->name, member->name);
@@ -25,8 +54,71 @@ enum gm_status gm_market_redeem(struct gm_market *market, const char *code_hex, 
     return GM_OK;
 }
 
-const char *gm_roles_name(uint64_t roles)
+enum gm_status gm_member_word_add(struct gm_buf *list, const char *word, struct gm_error *err)
 {
-    static const char *const names[] = {"none", "worker", "buyer", "worker,buyer"};
-    return names[roles & GM_ROLES_ALL];
+    const char *dot = strrchr(word, '.');
+    struct gm_key_public key;
+    char hex[GM_KEY_HEX_SIZE];
+    if (strchr(word, '/') != NULL || (dot != NULL && access(word, F_OK) == 0) ||
+        (dot != NULL && strcmp(dot, ".pub") == 0)) {
+        GM_TRY(gm_key_public_load(&key, word, err));
+        word = gm_key_public_hex(hex, &key);
+    }
+    gm_buf_append(list, ",", list->size_bytes > 0);
+    gm_buf_append(list, word, strlen(word));
+    return list->status == GM_OK ? GM_OK
+                                 : gm_error_set(err, list->status, "too many names or keys");
+}
+
+enum gm_status gm_market_workers_check(struct gm_market *market, struct gm_bytes workers,
+                                       struct gm_error *err)
+{
+    const struct gm_message request = {.type = GM_MESSAGE_ADMITTED_ASK,
+                                       .admitted_ask.workers = workers};
+    struct gm_reply reply;
+    if (workers.size_bytes == 0)
+        return GM_OK;
+    GM_TRY(too_old(gm_market_ask(market, &request, GM_MESSAGE_ADMITTED, &reply, err), "--workers",
+                   err));
+    gm_reply_fini(&reply);
+    if (market->tell != NULL)
+        market->tell(market->tell_ctx,
+                     "the job's data goes only to the workers that --workers names, to the broker, "
+                     "and to its operator's trusted workers");
+    return GM_OK;
+}
+
+enum gm_status gm_market_workers_save(struct gm_market *market,
+                                      const uint8_t id[static GM_ID_BYTES], const char *dir,
+                                      struct gm_error *err)
+{
+    struct gm_message request = {.type = GM_MESSAGE_ADMITTED_ASK};
+    struct gm_reply reply;
+    memcpy(request.admitted_ask.job, id, GM_ID_BYTES);
+    enum gm_status status = gm_market_ask(market, &request, GM_MESSAGE_ADMITTED, &reply, err);
+    if (status != GM_OK)
+        return status == GM_UNSUPPORTED ? GM_OK : status; /* such a broker restricts no job */
+    char *path = gm_path_join(dir, WORKERS_FILE);
+    if (path == NULL)
+        status = gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    else if (reply.message.admitted.workers.size_bytes > 0)
+        status = gm_file_write(path, 0644, reply.message.admitted.workers, err);
+    gm_mem_free(path);
+    gm_reply_fini(&reply);
+    return status;
+}
+
+enum gm_status gm_moved_job_is_unrestricted(const char *dir, struct gm_error *err)
+{
+    char *path = gm_path_join(dir, WORKERS_FILE);
+    enum gm_status status = GM_OK;
+    if (path == NULL)
+        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    if (access(path, F_OK) == 0)
+        status = gm_error_set(err, GM_USAGE,
+                              "this job was restricted to the workers in %s: name its workers at "
+                              "this broker with --workers, or allow all with --workers any",
+                              path);
+    gm_mem_free(path);
+    return status;
 }

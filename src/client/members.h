@@ -19,7 +19,23 @@ struct gm_member_view {
 enum gm_status gm_market_redeem(struct gm_market *market, const char *code_hex, const char *name,
                                 struct gm_member_view *out, struct gm_error *err) GM_MUST_USE;
 
-/* "worker", "buyer", "worker,buyer" or "none". */
-const char *gm_roles_name(uint64_t roles);
+/* Asks a request about members of the partition that keeps them. */
+enum gm_status gm_market_members_ask(struct gm_market *market, const struct gm_message *request,
+                                     enum gm_message_type expected, struct gm_reply *reply,
+                                     struct gm_error *err) GM_MUST_USE;
+
+/* Appends a word that names a member or a group to a list with commas; a public key file becomes
+   its key. */
+enum gm_status gm_member_word_add(struct gm_buf *list, const char *word,
+                                  struct gm_error *err) GM_MUST_USE;
+/* Whether the broker can restrict a job to these workers; an empty list is not asked about. */
+enum gm_status gm_market_workers_check(struct gm_market *market, struct gm_bytes workers,
+                                       struct gm_error *err) GM_MUST_USE;
+/* Notes in the folder of a job that is being moved to whom it is restricted, if it is. */
+enum gm_status gm_market_workers_save(struct gm_market *market,
+                                      const uint8_t id[static GM_ID_BYTES], const char *dir,
+                                      struct gm_error *err) GM_MUST_USE;
+/* GM_USAGE if there is such a note: names and groups mean other keys at another broker. */
+enum gm_status gm_moved_job_is_unrestricted(const char *dir, struct gm_error *err) GM_MUST_USE;
 
 #endif

@@ -6,6 +6,7 @@
 #include "base/file.h"
 #include "base/mem.h"
 #include "client/market.h"
+#include "client/members.h"
 #include "client/recheck.h"
 #include "client/terms.h"
 #include "job/best.h"
@@ -206,6 +207,8 @@ enum gm_status gm_market_take(struct gm_market *market, const uint8_t id[static 
     enum gm_status status = folder_open(&folder, dir, err);
     if (status == GM_OK && access(folder.file, F_OK) == 0)
         status = gm_error_set(err, GM_EXISTS, "%s: exists already", folder.file);
+    if (status == GM_OK)
+        status = gm_market_workers_save(market, id, dir, err);
     if (status == GM_OK) {
         struct taking taking = {.market = market, .store = folder.store, .err = err};
         status = job_take(&taking, id, folder.file, step);

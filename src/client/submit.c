@@ -6,6 +6,7 @@
 #include "base/scratch.h"
 #include "base/text.h"
 #include "client/market.h"
+#include "client/members.h"
 #include "client/offers.h"
 #include "client/order.h"
 #include "client/terms.h"
@@ -263,6 +264,7 @@ static enum gm_status recipe_submit(struct gm_market *market, const struct gm_co
     request.submit.redo_ppm = budget->redo_ppm;
     request.submit.payees = budget->payees;
     request.submit.priority = budget->priority;
+    request.submit.workers = budget->workers;
     GM_TRY(gm_order_send(market, order, &request, GM_MESSAGE_SUBMITTED, &reply, err));
     const struct gm_bytes warning = reply.message.submitted.warning;
     memcpy(sent->id, reply.message.submitted.job, GM_ID_BYTES);
@@ -289,6 +291,7 @@ enum gm_status gm_market_send(struct gm_market *market, const struct gm_composed
     GM_TRY(broker_check(market, composed, err));
     if (budget->priority != 0 && (gm_client_features(market->client) & GM_FEATURE_MEMBERS) == 0)
         return gm_error_set(err, GM_UNSUPPORTED, "--priority: this broker is too old for it");
+    GM_TRY(gm_market_workers_check(market, budget->workers, err));
     natives_tell(market, &composed->recipe, sent);
     gm_offer_memory_tell(market, composed);
     if (!order.repeated)

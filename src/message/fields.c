@@ -123,6 +123,7 @@ static const struct gm_field submit_fields[] = {
     NEWER(submit, redo_ppm, GM_FEATURE_CREDITS),
     FIELD(BYTES, submit, payees, GM_PAYEES_MAX *GM_KEY_BYTES, GM_KEY_BYTES, GM_FEATURE_CREDITS),
     FIELD(U64, submit, priority, GM_PRIORITY_MAX, 1, GM_FEATURE_MEMBERS),
+    FIELD(BYTES, submit, workers, GM_ADMITTED_BYTES_MAX, 1, GM_FEATURE_MEMBERS),
     END};
 static const struct gm_field submitted_fields[] = {
     ID(submitted, job), FIELD(TEXT, submitted, warning, GM_WIRE_TEXT_MAX, 1, GM_FEATURE_SEGMENTS),
@@ -341,6 +342,33 @@ static const struct gm_field result_fields[] = {BYTES(result, attestation, TOKEN
 static const struct gm_field redeem_fields[] = {ID(redeem, code), TEXT(redeem, name), END};
 static const struct gm_field redeemed_fields[] = {TEXT(redeemed, name), TEXT(redeemed, groups),
                                                   UP_TO(redeemed, roles, GM_ROLES_ALL), END};
+static const struct gm_field member_set_fields[] = {UP_TO(member_set, action, GM_MEMBER_REMOVE),
+                                                    TEXT(member_set, who),
+                                                    TEXT(member_set, name),
+                                                    TEXT(member_set, groups),
+                                                    U64(member_set, roles),
+                                                    U64(member_set, weight),
+                                                    U64(member_set, jobs_max),
+                                                    U64(member_set, stage_bytes_max),
+                                                    U64(member_set, requests_per_s),
+                                                    END};
+static const struct gm_field members_ask_fields[] = {ROOT(members_ask, first), END};
+static const struct gm_field invite_fields[] = {ID(invite, code),
+                                                TEXT(invite, name),
+                                                TEXT(invite, groups),
+                                                UP_TO(invite, roles, GM_ROLES_ALL),
+                                                UP_TO(invite, uses, UINT32_MAX),
+                                                UP_TO(invite, valid_ms, INT64_MAX / 2),
+                                                END};
+static const struct gm_field invitations_ask_fields[] = {ROOT(invitations_ask, first), END};
+static const struct gm_field revoke_fields[] = {TEXT(revoke, which), END};
+static const struct gm_field listing_fields[] = {BYTES(listing, rows, GM_LISTING_BYTES_MAX),
+                                                 ROOT(listing, next), UP_TO(listing, closed, 1),
+                                                 END};
+static const struct gm_field admitted_ask_fields[] = {
+    BYTES(admitted_ask, workers, GM_ADMITTED_BYTES_MAX), ID(admitted_ask, job), END};
+static const struct gm_field admitted_fields[] = {BYTES(admitted, workers, GM_ADMITTED_BYTES_MAX),
+                                                  END};
 
 static const struct gm_field prove_ask_fields[] = {ID(prove_ask, request),
                                                    ID(prove_ask, device),

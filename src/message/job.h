@@ -25,8 +25,9 @@ struct gm_msg_submit {
     uint8_t recipe[GM_ROOT_BYTES];
     uint64_t budget_nano; /* this and the next two as in BUDGET */
     uint64_t price_max, redo_ppm;
-    struct gm_bytes payees; /* keys that are paid for work that nobody checks, too: under fast/1 */
-    uint64_t priority;      /* as in PRIORITY */
+    struct gm_bytes payees;  /* keys that are paid for work that nobody checks, too: under fast/1 */
+    uint64_t priority;       /* as in PRIORITY */
+    struct gm_bytes workers; /* who may compute it, as in ADMITTED_ASK; empty: anybody */
 };
 struct gm_msg_submitted {
     uint8_t job[GM_ID_BYTES];

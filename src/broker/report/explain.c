@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/text.h"
+#include "broker/members/admitted.h"
 #include "broker/report/alarm.h"
 #include "broker/report/overview.h"
 #include "broker/report/segments.h"
@@ -104,6 +105,8 @@ static void job_tell(const struct gm_broker *broker, const struct gm_broker_job 
     slow_tell(broker, job, out);
     if (job->state != GM_JOB_RUNNING || job->broken)
         return;
+    if (gm_broker_admitted_text(broker, job, text))
+        say(out, "%s", text);
     segments_tell(job, out);
     gm_broker_share_tell(broker, job, out);
     const bool repeats = gm_broker_job_repeats(job);

@@ -281,7 +281,7 @@ void gm_broker_job_text(const struct gm_broker *broker, const struct gm_broker_j
     standing_text(broker, job, mono_ms, out);
     gm_broker_recheck_tell(broker, job, out);
     empty_rounds_append(job, out);
-    gm_broker_restore_tell(job, out);
+    gm_broker_restore_tell(job, broker->config.currency, out);
     const char *more = "";
     if (job->loaded && job->recipe.profile == GM_PROFILE_PRIVATE)
         more = "; private/1: gradients unchecked";

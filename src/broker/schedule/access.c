@@ -136,7 +136,7 @@ bool gm_broker_may_read(const struct gm_broker *broker, const struct gm_key_publ
         if (lease->state != GM_BROKER_LEASE_LIVE && !gm_broker_answer_due(lease))
             continue;
         const struct gm_broker_job *job = gm_broker_job_find(broker, &lease->job);
-        if (job == NULL || !job->loaded)
+        if (job == NULL || !job->loaded || !gm_broker_job_admits(broker, job, key))
             continue;
         if (lease->segment != NULL) {
             segment_inputs(job, lease->segment, search_visit, &search);

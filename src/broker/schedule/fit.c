@@ -87,6 +87,8 @@ enum gm_broker_lack gm_broker_lacks(const struct gm_broker *broker, const struct
     const struct gm_broker_peer *peer = gm_broker_peer_find(broker, &request->key);
     const struct gm_broker_slot *slot = peer == NULL ? NULL : &peer->slots[request->slot];
     struct gm_broker_waits waits;
+    if (!gm_broker_job_admits(broker, job, &request->key))
+        return GM_BROKER_LACKS_ADMISSION;
     if (slot != NULL && broker->event->now.mono_ms < slot->failed_until_mono_ms &&
         gm_broker_id_equal(&slot->failed_job, &job->id))
         return GM_BROKER_LACKS_LUCK;
@@ -159,6 +161,9 @@ static void lack_text(const struct gm_broker *broker, const struct gm_broker_par
         snprintf(out, size, "%s take %llu s to upload over this link, and %llu s to compute", begin,
                  (unsigned long long)waits.upload_ms / 1000,
                  (unsigned long long)waits.compute_ms / 1000);
+        break;
+    case GM_BROKER_LACKS_ADMISSION:
+        snprintf(out, size, "%s are restricted to other workers", begin);
         break;
     case GM_BROKER_LACKS_DATA:
         snprintf(out, size, "%s use a dataset of another site", begin);

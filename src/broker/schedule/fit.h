@@ -11,9 +11,10 @@ enum gm_broker_lack {
     GM_BROKER_LACKS_PROFILE,
     GM_BROKER_LACKS_MEMORY,
     GM_BROKER_LACKS_OPERATION,
-    GM_BROKER_LACKS_LINE, /* the upload would take longer than computing it */
-    GM_BROKER_LACKS_LUCK, /* it has just failed at the job */
-    GM_BROKER_LACKS_DATA, /* the job's stays elsewhere */
+    GM_BROKER_LACKS_LINE,      /* the upload would take longer than computing it */
+    GM_BROKER_LACKS_LUCK,      /* it has just failed at the job */
+    GM_BROKER_LACKS_ADMISSION, /* the job is restricted to other workers */
+    GM_BROKER_LACKS_DATA,      /* the job's stays elsewhere */
 };
 enum gm_broker_lack gm_broker_lacks(const struct gm_broker *broker, const struct gm_broker_job *job,
                                     enum gm_task_kind kind, const struct gm_broker_parked *request);

@@ -173,6 +173,7 @@ enum gm_status gm_broker_lease_begin(struct gm_broker *broker, const struct gm_b
 {
     const struct gm_broker_time *now = &broker->event->now;
     struct gm_broker_worker *worker;
+    assert(gm_broker_job_admits(broker, job, &request->key));
     GM_TRY(gm_broker_worker_get(broker, &request->key, &worker));
     GM_TRY(gm_broker_lease_add(broker, &request->lease, &request->key, out));
     struct gm_broker_lease *lease = *out;

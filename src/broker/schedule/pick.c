@@ -64,6 +64,7 @@ static bool replica_fit(const struct gm_broker *broker, const struct gm_broker_j
     if (first != NULL && first->price == 0 && job->restore.lost_nano != 0)
         return false;
     return worker != NULL && !worker->banned && !gm_broker_is_house(broker, key) &&
+           gm_broker_job_admits(broker, job, key) && gm_broker_serves(broker, key) &&
            !gm_key_public_equal(&task->key, key) &&
            !gm_broker_key_is_new(broker, key, gm_broker_task_flops(job, task->id));
 }

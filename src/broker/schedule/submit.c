@@ -8,6 +8,7 @@
 #include "broker/billing/record.h"
 #include "broker/billing/request.h"
 #include "broker/billing/terms.h"
+#include "broker/members/admitted.h"
 #include "broker/schedule/job.h"
 #include "broker/schedule/job_end.h"
 #include "broker/schedule/loss_curve.h"
@@ -170,7 +171,13 @@ static enum gm_status job_admit(struct gm_broker *broker, const struct gm_broker
     struct gm_broker_job *job;
     size_t count = broker->job_count;
     uint64_t number = count == 0 ? 1 : broker->jobs[count - 1]->number + 1;
+    struct gm_bytes workers;
+    bool refused;
+    GM_TRY(gm_broker_admitted_resolve(broker, submit->workers, &workers, &refused));
+    if (refused)
+        return GM_OK;
     GM_TRY(gm_broker_job_add(broker, number, *id, &job));
+    GM_TRY(gm_broker_text_set(&job->workers, workers));
     job->owner = broker->event->peer;
     job->recipe_root = move->recipe;
     job->state = GM_JOB_RUNNING;

@@ -1,4 +1,5 @@
 /* A runner's beginning and end. */
+#include <arpa/inet.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -10,6 +11,7 @@
 #include "broker/server/backup/link_tree.h"
 #include "broker/server/state.h"
 #include "broker/server/store/requests.h"
+#include "wire/address.h"
 
 /* The database, the ports, nng's own, and what threads open for a moment. */
 enum { FILES_LEAST = 32, ARRIVAL_FILES = 2, STANDBY_LOOK_MS = 500, PULL_LOOKS = 10 };
@@ -273,6 +275,28 @@ static void locks_init(struct gm_broker_runner *runner)
     atomic_init(&runner->stopped, false);
 }
 
+static bool is_loopback(const char *address)
+{
+    char host[GM_ADDRESS_CHARS], port[GM_ADDRESS_CHARS];
+    struct in_addr v4;
+    if (gm_address_split(address, host, port, NULL) != GM_OK)
+        return false;
+    return strcmp(host, "localhost") == 0 || strcmp(host, "::1") == 0 ||
+           (inet_pton(AF_INET, host, &v4) == 1 && ntohl(v4.s_addr) >> 24 == 127);
+}
+
+static void access_tell(const struct gm_broker_runner *runner)
+{
+    if (gm_broker_is_closed(runner->broker))
+        gm_log(runner->config.log, GM_LOG_INFO,
+               "this broker is closed: it serves only members (gradmill invite, gradmill members)");
+    else if (!is_loopback(runner->config.address))
+        gm_log(runner->config.log, GM_LOG_WARN,
+               "this broker is open: anyone who can reach %s and knows its public key may submit "
+               "jobs and, as a worker, read their data; --closed admits only members",
+               runner->config.address);
+}
+
 enum gm_status gm_broker_runner_new(const struct gm_broker_runner_config *config,
                                     struct gm_broker_runner **out, struct gm_error *err)
 {
@@ -291,6 +315,7 @@ enum gm_status gm_broker_runner_new(const struct gm_broker_runner_config *config
     if (status == GM_OK)
         status = ledger_open(runner, err);
     if (status == GM_OK) {
+        access_tell(runner);
         if (!gm_broker_missing(runner->broker).unread)
             gm_blob_store_unspare(runner->blobs, NULL, NULL);
         gm_blob_store_sweep(runner->blobs);

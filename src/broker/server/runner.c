@@ -127,6 +127,7 @@ static enum gm_status call_step(struct gm_broker_runner *runner, struct gm_broke
     if (call->request != NULL) {
         event.message = gm_request_message(call->request);
         event.features = gm_request_features(call->request);
+        gm_request_rank(call->request, gm_broker_serves(runner->broker, &call->peer));
     }
     return step(runner, &event);
 }
@@ -248,12 +249,13 @@ static enum gm_status batch_step(struct gm_broker_runner *runner, struct gm_brok
 }
 
 /* A credit, a debit or a settlement stands for money elsewhere, so it is confirmed only when both
-   copies of the ledger have it. */
-static bool moves_money_outside(const struct gm_broker_out *out)
+   copies of the ledger have it. So is a change of members, which no restore may undo. */
+static bool needs_both_copies(const struct gm_broker_out *out)
 {
     bool moves = false;
     for (size_t i = 0; i < out->entry_count; i++)
-        moves = moves || out->entries[i].key.kind == GM_ENTRY_ORDER;
+        moves = moves || out->entries[i].key.kind == GM_ENTRY_ORDER ||
+                gm_entry_is_membership(out->entries[i].key.kind);
     for (size_t i = 0; i < out->reply_count; i++)
         moves = moves || out->replies[i].message.type == GM_MESSAGE_SETTLED;
     return moves;
@@ -269,7 +271,7 @@ static enum gm_status batch_store(struct gm_broker_runner *runner, struct gm_err
     (void)pthread_mutex_lock(&runner->core);
     runner->ahead = false;
     (void)pthread_mutex_unlock(&runner->core);
-    if (moves_money_outside(&runner->out))
+    if (needs_both_copies(&runner->out))
         gm_broker_ledger_replica_sync(&runner->second);
     return GM_OK;
 }

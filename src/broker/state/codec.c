@@ -249,6 +249,7 @@ void gm_broker_job_encode(const struct gm_broker_job *job, struct gm_buf *out)
     uint64_t counts[GM_BROKER_TALLY_COUNT];
     memcpy(counts, &job->tally, sizeof counts);
     const bool payees = job->payees.size_bytes != 0;
+    const bool workers = job->workers.size_bytes != 0;
     const bool restored = job->restore.lost_nano != 0 || job->restore.owed_nano != 0;
     static const struct gm_key_public nobody;
     const bool recheck = any_nonzero(&job->recheck.outcome, GM_BROKER_RECHECK_COUNT);
@@ -256,8 +257,8 @@ void gm_broker_job_encode(const struct gm_broker_job *job, struct gm_buf *out)
     const bool segments = any_nonzero(&job->segments.chosen, GM_BROKER_SEGMENTING_NUMBERS);
     const bool zeros = segments && job->segments.zeros_step != 0;
     gm_cbor_put_map(out,
-                    (size_t)(14 + 2 * segments + job->budget.priced + payees + restored + recheck +
-                             liar + (job->lost[1] != 0) + zeros + (job->priority != 0)));
+                    (size_t)(14 + 2 * segments + job->budget.priced + payees + workers + restored +
+                             recheck + liar + (job->lost[1] != 0) + zeros + (job->priority != 0)));
     put_u64(out, 0, job->number);
     put_bytes(out, 1, job->owner.bytes, GM_KEY_SIZE);
     put_bytes(out, 2, job->recipe_root.bytes, GM_HASH_SIZE);
@@ -276,6 +277,8 @@ void gm_broker_job_encode(const struct gm_broker_job *job, struct gm_buf *out)
         put_numbers(out, 14, &job->budget.price_max, GM_BROKER_BUDGET_COUNT);
     if (payees)
         put_token(out, 15, &job->payees);
+    if (workers)
+        put_token(out, 16, &job->workers);
     if (job->priority != 0)
         put_u64(out, 17, job->priority);
     if (restored)

@@ -57,6 +57,11 @@ struct gm_entry {
     struct gm_bytes value; /* not owned */
 };
 
+static inline bool gm_entry_is_membership(enum gm_entry_kind kind)
+{
+    return kind >= GM_ENTRY_MEMBER && kind <= GM_ENTRY_ACCESS;
+}
+
 /* By kind, then by key as memcmp, a prefix first. */
 int gm_entry_key_compare(const struct gm_entry_key *a, const struct gm_entry_key *b);
 

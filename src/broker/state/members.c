@@ -1,6 +1,7 @@
 #include "broker/state/members.h"
 
 #include <string.h>
+#include <strings.h>
 
 #include "broker/state/list.h"
 #include "broker/state/table.h"
@@ -11,12 +12,18 @@ static int compare_member(const void *key, const void *element)
     return memcmp(key, member->key.bytes, GM_KEY_SIZE);
 }
 
+size_t gm_broker_member_place(const struct gm_broker *broker, const struct gm_key_public *key,
+                              int *found)
+{
+    return gm_list_find((void *const *)broker->members, broker->member_count, key->bytes,
+                        compare_member, found);
+}
+
 struct gm_broker_member *gm_broker_member_record(const struct gm_broker *broker,
                                                  const struct gm_key_public *key)
 {
     int found;
-    const size_t at = gm_list_find((void *const *)broker->members, broker->member_count, key->bytes,
-                                   compare_member, &found);
+    const size_t at = gm_broker_member_place(broker, key, &found);
     return found ? broker->members[at] : NULL;
 }
 
@@ -27,8 +34,45 @@ struct gm_broker_member *gm_broker_member_find(const struct gm_broker *broker,
     return member != NULL && !member->removed ? member : NULL;
 }
 
+struct gm_bytes gm_names_view(const char *text)
+{
+    return (struct gm_bytes){(const uint8_t *)text, strlen(text)};
+}
+
+bool gm_names_next(struct gm_bytes *list, struct gm_bytes *item)
+{
+    if (list->size_bytes == 0)
+        return false;
+    const uint8_t *comma = memchr(list->data, ',', list->size_bytes);
+    *item = (struct gm_bytes){list->data,
+                              comma == NULL ? list->size_bytes : (size_t)(comma - list->data)};
+    const size_t taken = item->size_bytes + (comma != NULL);
+    *list = (struct gm_bytes){list->data + taken, list->size_bytes - taken};
+    return true;
+}
+
+bool gm_names_have(struct gm_bytes list, struct gm_bytes name)
+{
+    for (struct gm_bytes item; name.size_bytes > 0 && gm_names_next(&list, &item);) {
+        if (item.size_bytes == name.size_bytes &&
+            strncasecmp((const char *)item.data, (const char *)name.data, name.size_bytes) == 0)
+            return true;
+    }
+    return false;
+}
+
 bool gm_broker_job_admits(const struct gm_broker *broker, const struct gm_broker_job *job,
                           const struct gm_key_public *key)
 {
-    return job->workers.size_bytes == 0 || gm_broker_is_house(broker, key);
+    const struct gm_bytes admitted = {job->workers.data, job->workers.size_bytes};
+    char hex[GM_KEY_HEX_SIZE];
+    if (admitted.size_bytes == 0 || gm_broker_is_house(broker, key))
+        return true;
+    const struct gm_broker_member *member = gm_broker_member_find(broker, key);
+    struct gm_bytes groups = gm_names_view(member == NULL ? "" : member->groups);
+    for (struct gm_bytes group; gm_names_next(&groups, &group);) {
+        if (gm_names_have(admitted, group))
+            return true;
+    }
+    return gm_names_have(admitted, gm_names_view(gm_key_public_hex(hex, key)));
 }

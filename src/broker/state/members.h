@@ -3,7 +3,6 @@
 #ifndef GM_BROKER_STATE_MEMBERS_H
 #define GM_BROKER_STATE_MEMBERS_H
 
-#include "broker/state/mark.h"
 #include "message/member.h"
 #include "trust/hash.h"
 #include "trust/key.h"
@@ -25,7 +24,18 @@ struct gm_broker_member {
     uint64_t jobs_max, stage_bytes_max, requests_per_s;
     uint64_t joined_unix_ms;
     uint64_t version; /* of two copies of a record, the one with the greater version holds */
-    struct gm_broker_mark mark;
+    /* The version at which the operator last set its roles or groups, or removed it. Older
+       invitations do not undo that. */
+    uint64_t decided_version;
+};
+
+/* Kept until it has expired, also when it is used up or revoked. */
+struct gm_broker_invitation {
+    struct gm_hash id; /* the hash of its code */
+    char name[GM_MEMBER_NAME_SIZE], groups[GM_MEMBER_GROUPS_SIZE];
+    uint64_t roles, uses, used, expires_unix_ms;
+    bool revoked;
+    uint64_t version, first_version;
 };
 
 /* NULL if the key has no record, or was removed. */
@@ -34,6 +44,16 @@ struct gm_broker_member *gm_broker_member_find(const struct gm_broker *broker,
 /* The same, including removed keys. */
 struct gm_broker_member *gm_broker_member_record(const struct gm_broker *broker,
                                                  const struct gm_key_public *key);
+
+/* Where the record of a key is among broker->members, or would be. */
+size_t gm_broker_member_place(const struct gm_broker *broker, const struct gm_key_public *key,
+                              int *found);
+
+/* Takes the first item off a list that is separated by commas. False: the list is empty. */
+bool gm_names_next(struct gm_bytes *list, struct gm_bytes *item);
+/* Whether such a list has the name. Case does not matter. */
+bool gm_names_have(struct gm_bytes list, struct gm_bytes name);
+struct gm_bytes gm_names_view(const char *text);
 
 /* Whether the key may get the job's tasks and read their inputs (submit --workers). */
 bool gm_broker_job_admits(const struct gm_broker *broker, const struct gm_broker_job *job,

@@ -11,6 +11,7 @@ struct gm_broker_partition {
     bool dirty;
     /* Of this process: its last notice, and who was sent there since. */
     struct gm_broker_notice notice;
+    uint64_t members_sent; /* the number of the last letter about members */
     uint64_t guests, guests_mono_ms;
 };
 

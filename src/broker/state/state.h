@@ -36,8 +36,12 @@ struct gm_broker {
     size_t member_count, member_capacity;
     struct gm_broker_invitation **invitations; /* sorted by id */
     size_t invitation_count, invitation_capacity;
-    bool closed; /* only members are served (GM_ENTRY_ACCESS) */
-    uint64_t closed_version;
+    bool closed; /* only members are served */
+    struct gm_broker_stored_access {
+        uint64_t version, closed;
+        uint64_t desks;               /* partitions that have been sent all records */
+    } access;                         /* GM_ENTRY_ACCESS */
+    uint64_t members_version;         /* the greatest of any record */
     struct gm_broker_staged **staged; /* sorted by key, root */
     size_t staged_count, staged_capacity;
     struct gm_broker_peer **peers; /* sorted by key */

@@ -70,6 +70,7 @@ void gm_broker_job_free(struct gm_broker_job *job)
     }
     gm_broker_provenance_fini(job);
     gm_broker_text_fini(&job->payees);
+    gm_broker_text_fini(&job->workers);
     gm_buf_fini(&job->curve);
     gm_mem_free((void *)job->segments.at);
     gm_mem_free(job->tasks);

@@ -10,6 +10,7 @@
 #include "broker/state/reply.h"
 #include "broker/state/table.h"
 #include "broker/state/tokens.h"
+#include "broker/state/uploads.h"
 #include "broker/verify/audit.h"
 #include "broker/verify/result.h"
 #include "proof/audit.h"
@@ -308,6 +309,7 @@ enum gm_status gm_broker_prove_uploaded(struct gm_broker *broker, struct gm_brok
     GM_TRY(gm_broker_answer_missing(broker, lease, &missing));
     if (missing)
         return GM_OK;
+    gm_broker_uploads_note(broker, lease, 0);
     lease->state = GM_BROKER_LEASE_DONE;
     lease->verdict = GM_VERDICT_PENDING;
     lease->audit = GM_BROKER_AUDIT_ANSWERED;

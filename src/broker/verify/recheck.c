@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/money.h"
 #include "base/text.h"
 #include "broker/billing/budget.h"
 #include "broker/billing/credits.h"
@@ -253,8 +254,8 @@ static enum gm_status recheck_fund(struct gm_broker *broker, struct gm_broker_jo
         return gm_broker_credits_lack(broker, &job->owner, there,
                                       nano > least_nano ? nano : least_nano);
     return gm_broker_out_error(broker->out, broker->event->handle, GM_REFUSED, 0,
-                               "the recheck needs a budget of at least %s credits",
-                               gm_text_from_credits((char[GM_TEXT_CREDITS_CHARS]){0}, least_nano));
+                               "the recheck needs a budget of at least %s",
+                               GM_MONEY(least_nano, broker->config.currency));
 }
 
 enum gm_status gm_broker_recheck_ask(struct gm_broker *broker, const struct gm_msg_budget *ask)
@@ -290,16 +291,15 @@ enum gm_status gm_broker_recheck_ask(struct gm_broker *broker, const struct gm_m
 static void cost_tell(const struct gm_broker *broker, const struct gm_broker_job *job, char *text,
                       size_t size_bytes)
 {
-    char least[GM_TEXT_CREDITS_CHARS], most[GM_TEXT_CREDITS_CHARS];
     const struct gm_broker_recheck_cost cost = gm_broker_recheck_cost(broker, job);
     if (job->state != GM_JOB_RUNNING && !can_reopen(job))
         (void)snprintf(text, size_bytes, "what a recheck needs is no longer kept");
     else if (cost.most_nano == 0)
         (void)snprintf(text, size_bytes, "gradmill recheck recomputes what is in doubt");
     else
-        (void)snprintf(text, size_bytes, "gradmill recheck costs about %s credits, at most %s",
-                       gm_text_from_credits(least, cost.least_nano),
-                       gm_text_from_credits(most, cost.most_nano));
+        (void)snprintf(text, size_bytes, "gradmill recheck costs about %s, at most %s",
+                       GM_MONEY(cost.least_nano, broker->config.currency),
+                       GM_MONEY(cost.most_nano, broker->config.currency));
 }
 
 void gm_broker_recheck_tell(const struct gm_broker *broker, const struct gm_broker_job *job,

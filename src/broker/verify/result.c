@@ -17,6 +17,7 @@
 #include "broker/state/reply.h"
 #include "broker/state/table.h"
 #include "broker/state/tokens.h"
+#include "broker/state/uploads.h"
 #include "broker/verify/audit.h"
 #include "broker/verify/compare.h"
 #include "broker/verify/prove.h"
@@ -228,6 +229,7 @@ enum gm_status gm_broker_uploaded(struct gm_broker *broker, const struct gm_msg_
         return GM_OK;
     gm_broker_uplink_note(broker, lease, job->upload_bytes[lease->task.kind], true);
     gm_broker_duration_note(broker, job, lease);
+    gm_broker_uploads_note(broker, lease, job->upload_bytes[lease->task.kind]);
     lease->state = GM_BROKER_LEASE_DONE;
     lease->verdict = GM_VERDICT_PENDING;
     gm_broker_mark_set(&lease->mark);

@@ -7,6 +7,7 @@
 #include "cli/buyer/budget_options.h"
 #include "cli/buyer/quote_print.h"
 #include "cli/buyer/watch.h"
+#include "cli/buyer/workers_option.h"
 #include "cli/job_options.h"
 #include "cli/json_print.h"
 #include "cli/market_options.h"
@@ -106,6 +107,8 @@ static enum gm_status submit_open(const struct gm_args *args, struct gm_market *
     GM_TRY(gm_budget_price(args, 0, &budget.price_max, err));
     GM_TRY(gm_budget_redo(args, GM_REDO_PPM, &budget.redo_ppm, err));
     GM_TRY(payees_read(args, payees, &budget.payees, err));
+    uint8_t workers[GM_ADMITTED_BYTES_MAX];
+    GM_TRY(gm_workers_option_read(args, workers, &budget.workers, err));
     GM_TRY(priority_read(args, &budget.priority, err));
     if (gm_args_has(args, "--dry-run"))
         return dry_run(args, market, &source, &budget, err);
@@ -155,6 +158,7 @@ static const struct gm_option submit_options[] = {
     {"--budget", "CREDITS",
      "the most that the job may spend, replays included; the rest is refunded", NULL},
     GM_BUDGET_OPTIONS,
+    GM_WORKERS_OPTION,
     {"--pay", "KEY",
      "a worker that may be paid for work under fast/1, which cannot be verified; may be given "
      "several times",

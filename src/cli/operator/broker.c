@@ -161,6 +161,11 @@ static enum gm_status rules_make(struct broker *broker, struct gm_broker_config 
     GM_TRY(gm_quota_options_read(broker->args, rules, err));
     if (rules->heartbeat_ms < 100)
         return gm_error_set(err, GM_USAGE, "--heartbeat: at least 100ms");
+    const bool closed = gm_args_has(broker->args, "--closed");
+    if (closed && gm_args_has(broker->args, "--open"))
+        return gm_error_set(err, GM_USAGE, "give either --closed or --open");
+    if (closed || gm_args_has(broker->args, "--open"))
+        rules->access = closed ? GM_ACCESS_CLOSED : GM_ACCESS_OPEN;
     rules->key = &broker->key;
     rules->house = broker->house;
     rules->house_count = broker->house_count;
@@ -329,6 +334,9 @@ static const struct gm_option broker_options[] = {
      "the public key of a trusted worker, which the operator runs (a file or 64 hex digits); may "
      "be given several times",
      NULL},
+    {"--closed", NULL,
+     "serve only members (gradmill invite); the broker stays closed after a restart", NULL},
+    {"--open", NULL, "serve any key again after --closed; a new broker is open", NULL},
     {"--disk", "SIZE", "the disk quota for blobs; 0: no limit", "0"},
     GM_QUOTA_OPTIONS,
     {"--keep-checkpoints", "N", "the newest checkpoints kept per running job", "2"},

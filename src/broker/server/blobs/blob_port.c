@@ -418,7 +418,7 @@ static bool echo_allowed(struct gm_broker_runner *runner, uint64_t size_bytes, u
     return allowed;
 }
 
-/* Whoever has a key may time the way here: nothing is stored, and nothing is told. */
+/* Whoever is served may time the way here: nothing is stored, and nothing is told. */
 static void echo_serve(struct gm_broker_runner *runner, struct gm_request *request,
                        const struct gm_msg_echo_ask *ask)
 {
@@ -438,9 +438,26 @@ static void echo_serve(struct gm_broker_runner *runner, struct gm_request *reque
     gm_mem_free(zeros);
 }
 
+/* False: the request has been refused. */
+static bool is_allowed(struct gm_broker_runner *runner, struct gm_request *request)
+{
+    const struct gm_key_public *key = gm_request_peer(request);
+    struct gm_error err;
+    (void)pthread_mutex_lock(&runner->core);
+    gm_request_rank(request, gm_broker_serves(runner->broker, key));
+    const enum gm_status status =
+        gm_broker_may_send(runner->broker, key, gm_request_message(request)->type, &err);
+    (void)pthread_mutex_unlock(&runner->core);
+    if (status != GM_OK)
+        gm_request_refuse(request, status, 0, err.text);
+    return status == GM_OK;
+}
+
 void gm_broker_blob_serve(struct gm_broker_runner *runner, struct gm_request *request)
 {
     const struct gm_message *message = gm_request_message(request);
+    if (!is_allowed(runner, request))
+        return;
     switch (message->type) {
     case GM_MESSAGE_TREE_ASK:
         tree_serve(runner, request, &message->tree_ask);

@@ -14,7 +14,7 @@ enum { CHUNK_ENTRIES = 512 };
 
 bool gm_broker_ledger_has(enum gm_entry_kind kind)
 {
-    return kind == GM_ENTRY_KEY || kind >= GM_ENTRY_LOADED ||
+    return kind == GM_ENTRY_KEY || kind >= GM_ENTRY_LOADED || gm_entry_is_membership(kind) ||
            (kind >= GM_ENTRY_ACCOUNT && kind <= GM_ENTRY_LETTER && kind != GM_ENTRY_CURVE);
 }
 
@@ -244,4 +244,49 @@ enum gm_status gm_broker_bans_merge(struct gm_store *store, struct gm_store *cop
     gm_broker_free(ours);
     gm_broker_free(theirs);
     return status;
+}
+
+/* ---- members ---- */
+
+/* An entry about members begins with its version, as the book does with its length. */
+static enum gm_status newer_copy(struct gm_store *from, struct gm_store *to, bool *copied,
+                                 struct gm_error *err)
+{
+    const struct gm_entry_key first = {.kind = GM_ENTRY_MEMBER};
+    const struct gm_entry_key end = {.kind = GM_ENTRY_ACCESS + 1};
+    struct load load = {.to = to}, old = {.to = to};
+    size_t at = 0, count = 0;
+    gm_broker_out_init(&load.out);
+    gm_broker_out_init(&old.out);
+    enum gm_status status = gm_store_range(from, &first, &end, entry_load, &load, err);
+    if (status == GM_OK)
+        status = gm_store_range(to, &first, &end, entry_load, &old, err);
+    for (size_t i = 0; i < load.out.entry_count && status == GM_OK; i++) {
+        const struct gm_entry *entry = &load.out.entries[i];
+        uint64_t version = 0, old_version = 0;
+        int order = -1;
+        while (at < old.out.entry_count &&
+               (order = gm_entry_key_compare(&old.out.entries[at].key, &entry->key)) < 0)
+            at++;
+        status = next_read(&version, entry, err);
+        if (status == GM_OK && order == 0)
+            status = next_read(&old_version, &old.out.entries[at], err);
+        if (version > old_version)
+            load.out.entries[count++] = *entry;
+    }
+    load.out.entry_count = count;
+    if (status == GM_OK && count > 0)
+        status = load_store(&load, err);
+    *copied = count > 0;
+    gm_broker_out_fini(&load.out);
+    gm_broker_out_fini(&old.out);
+    return status;
+}
+
+enum gm_status gm_broker_members_merge(struct gm_store *store, struct gm_store *copy, bool *changed,
+                                       struct gm_error *err)
+{
+    bool copied;
+    GM_TRY(newer_copy(copy, store, changed, err));
+    return newer_copy(store, copy, &copied, err);
 }

@@ -210,13 +210,15 @@ static enum gm_status places_level(struct gm_broker_ledger_replica *second, stru
                                    bool *restored, struct gm_error *err)
 {
     char *path = gm_path_join(second->folder, "ledger.db");
-    bool copied;
+    bool copied, members;
     if (path == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "%s: not enough memory", second->folder);
     enum gm_status status = gm_store_sqlite_open(path, &second->store, err);
     gm_mem_free(path);
     GM_TRY(status);
+    GM_TRY(gm_broker_members_merge(store, second->store, &members, err));
     GM_TRY(gm_broker_ledger_copy(second->store, store, true, restored, err));
+    *restored = *restored || members;
     return gm_broker_ledger_copy(store, second->store, false, &copied, err);
 }
 

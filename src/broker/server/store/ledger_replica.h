@@ -54,6 +54,10 @@ enum gm_status gm_broker_restored_mark(struct gm_store *store, struct gm_error *
 enum gm_status gm_broker_bans_merge(struct gm_store *store, struct gm_store *copy,
                                     const struct gm_broker_config *rules, bool *noted,
                                     struct gm_error *err) GM_MUST_USE;
+/* Gives both stores the newer version of each entry about members, whichever of them comes to
+   replace the other. *changed: `store` has taken some. */
+enum gm_status gm_broker_members_merge(struct gm_store *store, struct gm_store *copy, bool *changed,
+                                       struct gm_error *err) GM_MUST_USE;
 /* Of a store: the next place in the log. */
 enum gm_status gm_broker_ledger_next(struct gm_store *store, uint64_t *out,
                                      struct gm_error *err) GM_MUST_USE;

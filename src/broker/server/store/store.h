@@ -34,11 +34,11 @@ struct gm_store_ops {
 };
 
 /* Of entries, wherever they are: each is an entry of the next version, which has fields that may be
-   absent (4), entries of new kinds (5) and segments (7). */
+   absent (4), entries of new kinds (5), segments (7) and members (9). */
 enum {
-    GM_STORE_VERSION = 7,
-    GM_STORE_PARTITIONS_VERSION = 8, /* of a database that several brokers share: has letters */
-    GM_STORE_PARTITIONS_OLDEST = 6,
+    GM_STORE_VERSION = 9,
+    GM_STORE_PARTITIONS_VERSION = 10, /* of a database that several brokers share: has letters */
+    GM_STORE_PARTITIONS_OLDEST = 6,   /* from here on the even versions are of such databases */
 };
 
 /* Instances begin with this. */

@@ -158,8 +158,8 @@ static enum gm_status row_read(struct store_postgres *postgres, int64_t row[stat
         return gm_error_set(err, GM_UNSUPPORTED,
                             "postgres: version %d, written by a newer gradmill; this one knows %d",
                             (int)row[ROW_VERSION], GM_STORE_PARTITIONS_VERSION);
-    if (postgres->desk == 0 && (row[ROW_VERSION] == GM_STORE_PARTITIONS_VERSION ||
-                                row[ROW_VERSION] == GM_STORE_PARTITIONS_OLDEST))
+    if (postgres->desk == 0 && row[ROW_VERSION] >= GM_STORE_PARTITIONS_OLDEST &&
+        row[ROW_VERSION] % 2 == 0)
         return gm_error_set(
             err, GM_UNSUPPORTED,
             "postgres: this database is partitioned: give the number of partitions with --desks");

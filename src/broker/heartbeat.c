@@ -1,0 +1,88 @@
+#include "broker/heartbeat.h"
+
+#include <string.h>
+
+#include "broker/report/alarm.h"
+#include "broker/schedule/lease.h"
+#include "broker/schedule/upload_cap.h"
+#include "broker/segment/settle.h"
+#include "broker/state/query.h"
+#include "broker/state/reply.h"
+#include "broker/state/table.h"
+#include "broker/verify/audit.h"
+#include "broker/verify/prove.h"
+#include "broker/verify/unanswered.h"
+
+enum { FAILED_REST_MS = 30000 };
+
+static struct gm_broker_lease *lease_of(struct gm_broker *broker,
+                                        const uint8_t bytes[static GM_ID_BYTES])
+{
+    struct gm_broker_id id = gm_broker_id_of(bytes);
+    struct gm_broker_lease *lease = gm_broker_lease_find(broker, &id);
+    if (lease == NULL || !gm_key_public_equal(&lease->key, &broker->event->peer))
+        return NULL;
+    return lease;
+}
+
+enum gm_status gm_broker_heartbeat(struct gm_broker *broker,
+                                   const struct gm_msg_heartbeat *heartbeat,
+                                   struct gm_broker_peer *peer)
+{
+    struct gm_message reply = {.type = GM_MESSAGE_HEARTBEAT_OK};
+    struct gm_broker_lease *lease = lease_of(broker, heartbeat->lease);
+    uint64_t now = broker->event->now.mono_ms;
+    if (lease != NULL && gm_broker_lease_open(lease)) {
+        GM_TRY(gm_alarm_beat(broker, lease, now - lease->heard_mono_ms));
+        peer->slots[lease->slot].heard_mono_ms = now;
+        lease->heard_mono_ms = now; /* late, but nobody else has been given the task yet */
+        reply.heartbeat_ok.deadline_ms = gm_broker_lease_left_ms(broker, lease, now);
+        reply.heartbeat_ok.live = reply.heartbeat_ok.deadline_ms > 0;
+    }
+    return gm_broker_out_reply(broker->out, broker->event->handle, &reply);
+}
+
+static bool release_failed(uint64_t reason)
+{
+    return reason == GM_RELEASE_FAILURE || reason == GM_RELEASE_FAULT;
+}
+
+/* A job that the slot could not run rests for this slot, so that others go first. */
+static void job_rest(const struct gm_broker *broker, const struct gm_msg_release *release,
+                     struct gm_broker_job *job, struct gm_broker_slot *slot)
+{
+    slot->failed_job = job->id;
+    slot->failed_until_mono_ms = broker->event->now.mono_ms + FAILED_REST_MS;
+    size_t size = release->text.size_bytes;
+    size = size < sizeof job->failure - 1 ? size : sizeof job->failure - 1;
+    if (size != 0)
+        memcpy(job->failure, release->text.data, size);
+    job->failure[size] = '\0';
+}
+
+/* Who owes an answer has none, whatever the reason. */
+enum gm_status gm_broker_release(struct gm_broker *broker, const struct gm_msg_release *release,
+                                 struct gm_broker_peer *peer)
+{
+    struct gm_broker_lease *lease = lease_of(broker, release->lease);
+    if (lease == NULL || !gm_broker_lease_open(lease))
+        return gm_broker_ok(broker);
+    if (lease->role == GM_BROKER_PROOF) {
+        GM_TRY(gm_broker_prove_silence(broker, lease, "its worker gave it back"));
+        return gm_broker_ok(broker);
+    }
+    struct gm_broker_job *job = gm_broker_job_find(broker, &lease->job);
+    const char *why =
+        release_failed(release->reason) ? "its worker failed" : "its worker gave it back";
+    if (release_failed(release->reason) && job != NULL)
+        job_rest(broker, release, job, &peer->slots[lease->slot]);
+    if (gm_broker_is_declined(broker, lease, release))
+        GM_TRY(gm_broker_decline(broker, lease));
+    else if (lease->segment != NULL)
+        GM_TRY(gm_broker_segment_lose(broker, lease->segment, why));
+    else if (gm_broker_answer_owed(lease))
+        GM_TRY(gm_broker_silence(broker, lease, why));
+    else
+        GM_TRY(gm_broker_lease_end(broker, lease, why));
+    return gm_broker_ok(broker);
+}

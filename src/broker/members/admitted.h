@@ -1,0 +1,22 @@
+/* Jobs that are restricted to certain workers (submit --workers). */
+#ifndef GM_BROKER_MEMBERS_ADMITTED_H
+#define GM_BROKER_MEMBERS_ADMITTED_H
+
+#include "broker/state/state.h"
+
+/* Replaces the names in a list of workers by keys, so that a job does not follow a name to another
+   key; groups stay. *out is memory of the step, and empty if `workers` is. If a word is unknown,
+   the request is answered and *refused is set. */
+enum gm_status gm_broker_admitted_resolve(struct gm_broker *broker, struct gm_bytes workers,
+                                          struct gm_bytes *out, bool *refused) GM_MUST_USE;
+enum gm_status gm_broker_admitted_ask(struct gm_broker *broker,
+                                      const struct gm_msg_admitted_ask *ask) GM_MUST_USE;
+/* Of a job's entry, where it may be absent. */
+struct gm_cbor_reader;
+enum gm_status gm_broker_admitted_read(struct gm_broker_job *job,
+                                       struct gm_cbor_reader *r) GM_MUST_USE;
+/* For explain: a sentence about a restricted job. False: the job is not restricted. */
+bool gm_broker_admitted_text(const struct gm_broker *broker, const struct gm_broker_job *job,
+                             char out[static GM_WIRE_TEXT_MAX]);
+
+#endif

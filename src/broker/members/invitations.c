@@ -1,0 +1,174 @@
+/* Invitations are made, revoked and redeemed. Only the hash of a code is kept. */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/mem.h"
+#include "broker/members/names.h"
+#include "broker/members/records.h"
+#include "broker/members/requests.h"
+#include "broker/state/list.h"
+#include "trust/blake3.h"
+
+/* So long an expired one is still told apart from one that never was. */
+#define EXPIRED_KEPT_MS (UINT64_C(30) * 24 * 3600 * 1000)
+
+static struct gm_hash id_of(const uint8_t code[static GM_INVITATION_CODE_BYTES])
+{
+    return gm_blake3_derive("gradmill 2026-12-26 invitation 1", code, GM_INVITATION_CODE_BYTES);
+}
+
+static struct gm_broker_invitation *find(const struct gm_broker *broker, const struct gm_hash *id)
+{
+    int found;
+    const size_t at = gm_broker_invitation_place(broker, id, &found);
+    return found ? broker->invitations[at] : NULL;
+}
+
+static enum gm_status expired_drop(struct gm_broker *broker)
+{
+    for (size_t i = broker->invitation_count; i-- > 0;) {
+        struct gm_broker_invitation *invitation = broker->invitations[i];
+        struct gm_entry_key key = {.kind = GM_ENTRY_INVITATION, .size_bytes = GM_HASH_SIZE};
+        if (broker->event->now.unix_ms < invitation->expires_unix_ms + EXPIRED_KEPT_MS)
+            continue;
+        memcpy(key.bytes, invitation->id.bytes, GM_HASH_SIZE);
+        GM_TRY(gm_broker_out_drop(broker->out, key));
+        gm_list_remove((void **)broker->invitations, &broker->invitation_count, i);
+        gm_mem_free(invitation);
+    }
+    return GM_OK;
+}
+
+static enum gm_status invitation_fill(const struct gm_broker *broker,
+                                      const struct gm_msg_invite *invite,
+                                      struct gm_broker_invitation *out, struct gm_error *err)
+{
+    out->roles = invite->roles;
+    out->uses = invite->uses;
+    out->expires_unix_ms = broker->event->now.unix_ms + invite->valid_ms;
+    if (invite->roles == 0 || invite->uses == 0 || invite->valid_ms == 0)
+        return gm_error_set(err, GM_USAGE, "an invitation needs a role, a use and time to use it");
+    if (invite->name.size_bytes > 0 && invite->uses > 1)
+        return gm_error_set(err, GM_USAGE,
+                            "a name is for one key, so an invitation with --name has one use; "
+                            "--group can name several");
+    if (invite->name.size_bytes > 0)
+        GM_TRY(gm_broker_name_take(broker, invite->name, NULL, true, out->name, err));
+    return gm_broker_groups_add(broker, invite->groups, out->name, out->groups, err);
+}
+
+enum gm_status gm_broker_invite(struct gm_broker *broker, const struct gm_msg_invite *invite,
+                                struct gm_hash *id, struct gm_error *err)
+{
+    struct gm_broker_invitation invitation = {.id = id_of(invite->code)};
+    *id = invitation.id;
+    if (find(broker, id) != NULL || invitation_fill(broker, invite, &invitation, err) != GM_OK)
+        return GM_OK;
+    GM_TRY(expired_drop(broker));
+    invitation.first_version = gm_broker_members_version(broker);
+    return gm_broker_invitation_store(broker, &invitation);
+}
+
+static const struct gm_broker_invitation *named_find(const struct gm_broker *broker,
+                                                     const char *text)
+{
+    uint8_t bytes[GM_INVITATION_CODE_BYTES];
+    if (gm_hex_decode(bytes, sizeof bytes, text)) {
+        const struct gm_hash id = id_of(bytes);
+        return find(broker, &id);
+    }
+    const bool is_id = gm_hex_decode(bytes, GM_INVITATION_ID_BYTES, text);
+    for (size_t i = 0; is_id && i < broker->invitation_count; i++) {
+        if (memcmp(broker->invitations[i]->id.bytes, bytes, GM_INVITATION_ID_BYTES) == 0)
+            return broker->invitations[i];
+    }
+    return NULL;
+}
+
+enum gm_status gm_broker_revoke(struct gm_broker *broker, const struct gm_msg_revoke *revoke,
+                                struct gm_hash *id, struct gm_error *err)
+{
+    char text[GM_WIRE_TEXT_MAX + 1];
+    (void)snprintf(text, sizeof text, "%.*s", (int)revoke->which.size_bytes,
+                   (const char *)revoke->which.data);
+    const struct gm_broker_invitation *found = named_find(broker, text);
+    if (found == NULL) {
+        (void)gm_error_set(err, GM_NOT_FOUND,
+                           "there is no such invitation: give its code, or the id that members "
+                           "invitations shows");
+        return GM_OK;
+    }
+    struct gm_broker_invitation invitation = *found;
+    invitation.revoked = true;
+    *id = invitation.id;
+    return found->revoked ? GM_OK : gm_broker_invitation_store(broker, &invitation);
+}
+
+/* Why the invitation gives this key nothing; NULL: it is good. */
+static const char *flaw_of(const struct gm_broker *broker,
+                           const struct gm_broker_invitation *invitation,
+                           const struct gm_broker_member *record)
+{
+    if (invitation == NULL)
+        return "is not known to this broker";
+    if (invitation->revoked)
+        return "was revoked";
+    if (record != NULL && invitation->first_version < record->decided_version)
+        return "is older than the removal of this key";
+    if (invitation->used >= invitation->uses)
+        return "is used up";
+    return gm_broker_invitation_usable(broker, invitation) ? NULL : "has expired";
+}
+
+static enum gm_status member_grant(const struct gm_broker *broker,
+                                   const struct gm_broker_invitation *invitation,
+                                   struct gm_bytes wanted_name, struct gm_broker_member *member,
+                                   struct gm_error *err)
+{
+    member->roles |= invitation->roles;
+    if (invitation->name[0] != '\0')
+        memcpy(member->name, invitation->name, sizeof member->name);
+    else if (member->joined_unix_ms == 0 && wanted_name.size_bytes > 0)
+        GM_TRY(gm_broker_name_take(broker, wanted_name, &member->key, false, member->name, err));
+    if (member->joined_unix_ms == 0)
+        member->joined_unix_ms = broker->event->now.unix_ms;
+    return gm_broker_groups_add(broker, gm_names_view(invitation->groups), member->name,
+                                member->groups, err);
+}
+
+/* A service redeems its invitation at every start, so a member is never refused for an old one. */
+enum gm_status gm_broker_redeem(struct gm_broker *broker, const struct gm_msg_redeem *redeem,
+                                struct gm_error *err)
+{
+    const struct gm_key_public *key = &broker->event->peer;
+    const struct gm_hash id = id_of(redeem->code);
+    const struct gm_broker_invitation *found = find(broker, &id);
+    const struct gm_broker_member *record = gm_broker_member_record(broker, key);
+    const struct gm_broker_member *before = gm_broker_member_find(broker, key);
+    const char *flaw = flaw_of(broker, found, record);
+    char hex[GM_KEY_HEX_SIZE];
+    if (record != NULL && record->banned)
+        (void)gm_error_set(err, GM_REFUSED,
+                           "the operator has banned this key: ask them to lift the ban");
+    else if (flaw != NULL && before == NULL)
+        (void)gm_error_set(err, GM_REFUSED, "the invitation %s: ask the operator for a new one",
+                           flaw);
+    if (flaw != NULL || err->status != GM_OK)
+        return GM_OK;
+    struct gm_broker_member member = {.key = *key};
+    if (before != NULL)
+        member = *before;
+    else if (record != NULL)
+        member.decided_version = record->decided_version;
+    if (member_grant(broker, found, redeem->name, &member, err) != GM_OK ||
+        (before != NULL && before->roles == member.roles &&
+         strcmp(before->name, member.name) == 0 && strcmp(before->groups, member.groups) == 0))
+        return GM_OK;
+    struct gm_broker_invitation invitation = *found;
+    invitation.used++;
+    GM_TRY(gm_broker_invitation_store(broker, &invitation));
+    GM_TRY(gm_broker_member_store(broker, &member));
+    return gm_broker_out_line(broker->out, GM_LOG_INFO, "key %s has joined by invitation%s%s",
+                              gm_key_public_hex(hex, key), member.name[0] == '\0' ? "" : " as ",
+                              member.name);
+}

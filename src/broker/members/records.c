@@ -1,0 +1,272 @@
+#include "broker/members/records.h"
+
+#include <string.h>
+
+#include "base/mem.h"
+#include "broker/billing/record.h"
+#include "broker/members/expel.h"
+#include "broker/partitions.h"
+#include "broker/state/list.h"
+#include "trust/cbor.h"
+
+/* All three kinds are stored as {0: version, 1: name, 2: groups, 3: [numbers]}. The version comes
+   first, so that two stores can be merged without knowing the rest. */
+enum { NUMBERS = 9 };
+struct record {
+    enum gm_entry_kind kind;
+    const uint8_t *key; /* GM_KEY_SIZE bytes; NULL: none */
+    uint64_t version;
+    const char *name, *groups;
+    uint64_t numbers[NUMBERS];
+};
+
+static struct record member_record(const struct gm_broker_member *m)
+{
+    return (struct record){GM_ENTRY_MEMBER,
+                           m->key.bytes,
+                           m->version,
+                           m->name,
+                           m->groups,
+                           {m->roles, m->banned, m->removed, m->weight, m->jobs_max,
+                            m->stage_bytes_max, m->requests_per_s, m->joined_unix_ms,
+                            m->decided_version}};
+}
+
+static struct record invitation_record(const struct gm_broker_invitation *i)
+{
+    return (struct record){
+        GM_ENTRY_INVITATION,
+        i->id.bytes,
+        i->version,
+        i->name,
+        i->groups,
+        {i->roles, i->uses, i->used, i->expires_unix_ms, i->revoked, i->first_version}};
+}
+
+static struct record access_record(const struct gm_broker_stored_access *a)
+{
+    return (struct record){GM_ENTRY_ACCESS, NULL, a->version, "", "", {a->closed, a->desks}};
+}
+
+static enum gm_status record_put(struct gm_broker_out *out, struct record record)
+{
+    struct gm_entry_key key = {.kind = record.kind};
+    struct gm_buf value;
+    if (record.key != NULL)
+        memcpy(key.bytes, record.key, key.size_bytes = GM_KEY_SIZE);
+    gm_buf_init(&value, GM_WIRE_TEXT_MAX - 1); /* what a letter holds */
+    gm_cbor_put_map(&value, 4);
+    gm_cbor_put_u64(&value, 0);
+    gm_cbor_put_u64(&value, record.version);
+    gm_cbor_put_u64(&value, 1);
+    gm_cbor_put_text(&value, record.name);
+    gm_cbor_put_u64(&value, 2);
+    gm_cbor_put_text(&value, record.groups);
+    gm_cbor_put_u64(&value, 3);
+    gm_cbor_put_array(&value, NUMBERS);
+    for (size_t i = 0; i < NUMBERS; i++)
+        gm_cbor_put_u64(&value, record.numbers[i]);
+    const enum gm_status status =
+        value.status != GM_OK ? value.status : gm_broker_out_put(out, key, gm_buf_view(&value));
+    gm_buf_fini(&value);
+    return status;
+}
+
+/* Also for the ledger's replica and the other partitions. */
+static enum gm_status record_publish(struct gm_broker *broker, struct record record)
+{
+    GM_TRY(record_put(broker->out, record));
+    const struct gm_entry entry = broker->out->entries[broker->out->entry_count - 1];
+    if (record.kind != GM_ENTRY_INVITATION && broker->config.desk == 1)
+        GM_TRY(gm_broker_members_tell(broker, &entry));
+    return gm_broker_ledger_revise(broker);
+}
+
+/* ---- in memory ---- */
+
+static int compare_invitation(const void *id, const void *element)
+{
+    const struct gm_broker_invitation *invitation = element;
+    return memcmp(id, invitation->id.bytes, GM_HASH_SIZE);
+}
+
+size_t gm_broker_invitation_place(const struct gm_broker *broker, const struct gm_hash *id,
+                                  int *found)
+{
+    return gm_list_find((void *const *)broker->invitations, broker->invitation_count, id->bytes,
+                        compare_invitation, found);
+}
+
+static enum gm_status member_set(struct gm_broker *broker, const struct gm_broker_member *member)
+{
+    int found;
+    const size_t at = gm_broker_member_place(broker, &member->key, &found);
+    struct gm_broker_member *own = found ? broker->members[at] : gm_mem_new(1, sizeof *own);
+    if (own == NULL)
+        return GM_NO_MEMORY;
+    *own = *member;
+    return found ? GM_OK
+                 : gm_list_insert((void ***)&broker->members, &broker->member_count,
+                                  &broker->member_capacity, at, own);
+}
+
+static enum gm_status invitation_set(struct gm_broker *broker,
+                                     const struct gm_broker_invitation *invitation)
+{
+    int found;
+    const size_t at = gm_broker_invitation_place(broker, &invitation->id, &found);
+    struct gm_broker_invitation *own = found ? broker->invitations[at] : gm_mem_new(1, sizeof *own);
+    if (own == NULL)
+        return GM_NO_MEMORY;
+    *own = *invitation;
+    return found ? GM_OK
+                 : gm_list_insert((void ***)&broker->invitations, &broker->invitation_count,
+                                  &broker->invitation_capacity, at, own);
+}
+
+void gm_broker_members_free(struct gm_broker *broker)
+{
+    for (size_t i = 0; i < broker->member_count; i++)
+        gm_mem_free(broker->members[i]);
+    for (size_t i = 0; i < broker->invitation_count; i++)
+        gm_mem_free(broker->invitations[i]);
+    gm_mem_free((void *)broker->members);
+    gm_mem_free((void *)broker->invitations);
+}
+
+/* ---- storing ---- */
+
+uint64_t gm_broker_members_version(struct gm_broker *broker)
+{
+    const uint64_t now_ms = broker->event->now.unix_ms;
+    broker->members_version =
+        now_ms > broker->members_version ? now_ms : broker->members_version + 1;
+    return broker->members_version;
+}
+
+enum gm_status gm_broker_member_store(struct gm_broker *broker,
+                                      const struct gm_broker_member *member)
+{
+    struct gm_broker_member copy = *member;
+    copy.version = gm_broker_members_version(broker);
+    GM_TRY(member_set(broker, &copy));
+    return record_publish(broker, member_record(&copy));
+}
+
+enum gm_status gm_broker_invitation_store(struct gm_broker *broker,
+                                          const struct gm_broker_invitation *invitation)
+{
+    struct gm_broker_invitation copy = *invitation;
+    copy.version = gm_broker_members_version(broker);
+    GM_TRY(invitation_set(broker, &copy));
+    return record_publish(broker, invitation_record(&copy));
+}
+
+enum gm_status gm_broker_members_begin(struct gm_broker *broker)
+{
+    struct gm_broker_stored_access *access = &broker->access;
+    const uint32_t desks = broker->config.desk == 1 ? broker->config.desks : 0;
+    const bool grown = desks > access->desks && (broker->member_count > 0 || broker->closed);
+    if (!grown && access->closed == broker->closed)
+        return GM_OK;
+    for (size_t i = 0; grown && i < broker->member_count; i++)
+        GM_TRY(record_publish(broker, member_record(broker->members[i])));
+    *access =
+        (struct gm_broker_stored_access){gm_broker_members_version(broker), broker->closed, desks};
+    return record_publish(broker, access_record(access));
+}
+
+enum gm_status gm_broker_members_snapshot(const struct gm_broker *broker, struct gm_broker_out *out)
+{
+    for (size_t i = 0; i < broker->member_count; i++)
+        GM_TRY(record_put(out, member_record(broker->members[i])));
+    for (size_t i = 0; i < broker->invitation_count; i++)
+        GM_TRY(record_put(out, invitation_record(broker->invitations[i])));
+    return broker->access.version == 0 ? GM_OK : record_put(out, access_record(&broker->access));
+}
+
+/* ---- loading ---- */
+
+static enum gm_status member_load(struct gm_broker *broker, const struct record *record)
+{
+    const uint64_t *n = record->numbers;
+    struct gm_broker_member member = {
+        .roles = n[0] & GM_ROLES_ALL,
+        .banned = n[1] != 0,
+        .removed = n[2] != 0,
+        .weight = n[3],
+        .jobs_max = n[4],
+        .stage_bytes_max = n[5],
+        .requests_per_s = n[6],
+        .joined_unix_ms = n[7],
+        .decided_version = n[8],
+        .version = record->version,
+    };
+    memcpy(member.key.bytes, record->key, GM_KEY_SIZE);
+    memcpy(member.name, record->name, sizeof member.name);
+    memcpy(member.groups, record->groups, sizeof member.groups);
+    return member_set(broker, &member);
+}
+
+static enum gm_status invitation_load(struct gm_broker *broker, const struct record *record)
+{
+    const uint64_t *n = record->numbers;
+    struct gm_broker_invitation invitation = {
+        .roles = n[0] & GM_ROLES_ALL,
+        .uses = n[1],
+        .used = n[2],
+        .expires_unix_ms = n[3],
+        .revoked = n[4] != 0,
+        .first_version = n[5],
+        .version = record->version,
+    };
+    memcpy(invitation.id.bytes, record->key, GM_HASH_SIZE);
+    memcpy(invitation.name, record->name, sizeof invitation.name);
+    memcpy(invitation.groups, record->groups, sizeof invitation.groups);
+    return invitation_set(broker, &invitation);
+}
+
+enum gm_status gm_broker_members_load(struct gm_broker *broker, const struct gm_entry_key *key,
+                                      struct gm_cbor_reader *r)
+{
+    char name[GM_MEMBER_NAME_SIZE] = "", groups[GM_MEMBER_GROUPS_SIZE] = "";
+    struct record record = {.key = key->bytes, .name = name, .groups = groups};
+    uint64_t count;
+    if (key->size_bytes != (key->kind == GM_ENTRY_ACCESS ? 0 : GM_KEY_SIZE))
+        return gm_error_set(r->err, GM_INVALID, "entry of kind %d: key of %u bytes", (int)key->kind,
+                            (unsigned)key->size_bytes);
+    GM_TRY(gm_cbor_map_key(r, 0, "version"));
+    GM_TRY(gm_cbor_read_u64_max(r, "version", INT64_MAX, &record.version));
+    GM_TRY(gm_cbor_map_key(r, 1, "name"));
+    GM_TRY(gm_cbor_read_string(r, "name", name, sizeof name));
+    GM_TRY(gm_cbor_map_key(r, 2, "groups"));
+    GM_TRY(gm_cbor_read_string(r, "groups", groups, sizeof groups));
+    GM_TRY(gm_cbor_map_key(r, 3, "numbers"));
+    GM_TRY(gm_cbor_array_begin(r, "numbers", &count));
+    for (size_t i = 0; i < NUMBERS; i++)
+        GM_TRY(gm_cbor_read_u64(r, "numbers", &record.numbers[i]));
+    GM_TRY(gm_cbor_end(r));
+    if (record.version > broker->members_version)
+        broker->members_version = record.version;
+    if (key->kind != GM_ENTRY_ACCESS)
+        return (key->kind == GM_ENTRY_MEMBER ? member_load : invitation_load)(broker, &record);
+    broker->access =
+        (struct gm_broker_stored_access){record.version, record.numbers[0] != 0, record.numbers[1]};
+    if (broker->wanted.access == GM_ACCESS_KEEP)
+        broker->closed = broker->access.closed;
+    return GM_OK;
+}
+
+enum gm_status gm_broker_members_take(struct gm_broker *broker, const struct gm_entry *entry)
+{
+    struct gm_cbor_reader r;
+    gm_cbor_reader_init(&r, entry->value, &broker->out->err);
+    enum gm_status status = gm_cbor_map_begin(&r, "member", NULL);
+    if (status == GM_OK)
+        status = gm_broker_members_load(broker, &entry->key, &r);
+    if (status != GM_OK)
+        return status == GM_NO_MEMORY ? status : GM_INTERNAL;
+    GM_TRY(gm_broker_out_put(broker->out, entry->key, entry->value));
+    GM_TRY(gm_broker_members_begin(broker)); /* its own --closed or --open holds */
+    return gm_broker_expel(broker);
+}
