@@ -43,8 +43,8 @@ services:
     volumes: ["broker:/home/gradmill/broker"]
     working_dir: /home/gradmill/broker
     command: broker --key own.key --house house.pub --listen tcp://0.0.0.0:7700
-    # For buyers and workers on this machine; "7700-7701:7700-7701" lets others in.
-    ports: ["127.0.0.1:7700-7701:7700-7701"]
+    # For buyers and workers on this machine; "7700:7700" or "443:7700" lets others in.
+    ports: ["127.0.0.1:7700:7700"]
     healthcheck:
       test: gradmill status --key own.key --broker tcp://127.0.0.1:7700 --broker-key own.key.pub
       interval: 30s

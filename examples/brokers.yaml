@@ -22,7 +22,7 @@ spec:
   selector: {app: gradmill-broker}
   ports:
     - {name: control, port: 7700}
-    - {name: blobs, port: 7701}
+    # Only for workers and buyers of older versions: - {name: blobs, port: 7701}
 ---
 apiVersion: apps/v1
 kind: StatefulSet

@@ -1,4 +1,4 @@
-/* A broker at work: carries out what gm_broker_step decides, with two ports, a folder and threads.
+/* A broker at work: carries out what gm_broker_step decides, with a port, a folder and threads.
 
    One thread, the caller of gm_broker_runner_run, takes up to 64 requests at once, steps, stores
    all of it in one transaction, and then answers. It waits for no blob: another one sees that those
