@@ -19,6 +19,7 @@ gm_program(NAME gradmill
           operator/broker.c operator/broker_backup.c operator/members.c operator/segment_options.c operator/simulate.c
           provider/control_client.c provider/data.c provider/job_policy.c provider/join.c
           provider/lending.c provider/owner.c provider/pause.c provider/top.c
+          provider/earnings_feed.c provider/earnings_view.c provider/worker_folder.c hardware/price_broker.c
           provider/worker.c provider/worker_pages.c
           verify/log.c verify/log_payouts.c verify/log_verify.c verify/log_witness.c
           verify/token_text.c verify/token_text_broker.c verify/token_text_facts.c

@@ -42,6 +42,9 @@ static void heard(struct gm_lend *lend, const struct gm_lend_event *event, uint6
     case GM_LEND_GIVE_BACK:
         lend->given_back = true;
         break;
+    case GM_LEND_CONTINUE:
+        lend->given_back = false;
+        break;
     case GM_LEND_RESUME:
         lend->paused = lend->given_back = false;
         break;
@@ -230,8 +233,12 @@ void gm_lend_step(struct gm_lend *lend, const struct gm_lend_event *event,
     const bool closes = !has_time(sight, open_for_ms(lend, sight));
     if (closes)
         because(out->why, "its hours end before another task would");
-    if (stopped || closes)
+    const bool capped = sight->traffic[0] != '\0';
+    because(out->why, "%s", sight->traffic);
+    if (stopped || closes || capped)
         out->word = GM_LEND_LAST;
+    if (capped && sight->workless_ms >= KEEP_MS)
+        out->word = GM_LEND_REST; /* it may be for weeks: the owner gets the memory back */
     if (lend->given_back) {
         because(out->why, "its owner wants the machine");
         out->word = out->still ? GM_LEND_GONE : GM_LEND_REST;

@@ -42,13 +42,15 @@ struct gm_lend_sight {
     uint64_t leased_ms;   /* for how long the one that runs has run; 0: none does */
     uint64_t workless_ms; /* since the last one */
     bool has_steps;       /* of a segment, which are lost unless their audits are answered */
+    char traffic[GM_LEND_WHY_SIZE]; /* why the cap on traffic allows no new lease; "": it does */
 };
 
 enum gm_lend_event_kind {
     GM_LEND_LOOK,      /* time passed */
     GM_LEND_PAUSE,     /* the owner wants the machine: for_ms, 0 until he says otherwise */
     GM_LEND_GIVE_BACK, /* and its memory, now */
-    GM_LEND_RESUME,
+    GM_LEND_CONTINUE, /* ends GIVE_BACK, but no pause: systemd says it whenever it stops a service */
+    GM_LEND_RESUME, /* ends both */
     GM_LEND_FINISH, /* end after the task that runs */
     GM_LEND_LEAVE,  /* the same, told by who will end the process after the grace */
 };

@@ -128,7 +128,7 @@ static void task_failed(struct gm_worker *worker, const struct gm_worker_event *
     }
     if (gm_worker_segment_survives(worker, event, out))
         return;
-    if (worker->command != NULL && event->status == GM_REFUSED) {
+    if (event->declined || (worker->command != NULL && event->status == GM_REFUSED)) {
         gm_worker_deal_leave(worker, event->text, event, out);
         return;
     }

@@ -18,12 +18,12 @@ static void deal_read(struct gm_worker *worker, const struct gm_msg_lease *messa
         gm_hex_encode(deal->owner, message->owner, GM_KEY_BYTES);
 }
 
-/* "takes job ... of exact-f32/1 at 0.02 credits for a TFLOPS-hour, owner=..." */
+/* "takes job ... of exact-f32/1 at 0.02 per TFLOPS-hour, owner ..." */
 static void deal_write(const struct gm_worker *worker, const char *what, char out[GM_WIRE_TEXT_MAX])
 {
     const struct gm_policy_deal *deal = &worker->deal;
     char price[GM_TEXT_CREDITS_CHARS];
-    (void)snprintf(out, GM_WIRE_TEXT_MAX, "%.240s job %s of %s at %s credits per TFLOPS-hour%s%s",
+    (void)snprintf(out, GM_WIRE_TEXT_MAX, "%.240s job %s of %s at %s per TFLOPS-hour%s%s",
                    what, deal->job, deal->profile, gm_text_from_credits(price, deal->price),
                    deal->owner[0] != '\0' ? ", owner " : "", deal->owner);
 }
@@ -33,6 +33,7 @@ void gm_worker_deal_leave(struct gm_worker *worker, const char *why,
 {
     char text[GM_WIRE_TEXT_MAX];
     deal_write(worker, why, text);
+    worker->unwanted = true;
     gm_worker_lease_release(worker, GM_RELEASE_FAILURE, GM_WORKER_ASKING, text, event, out);
     out->usual = true;
 }

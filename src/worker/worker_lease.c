@@ -42,6 +42,7 @@ void gm_worker_ask_lease(struct gm_worker *worker)
     worker->ask.lease_ask.profiles = worker->turn.offer.profiles;
     worker->ask.lease_ask.price_min = worker->config.price_min;
     worker->ask.lease_ask.paid_only = worker->config.paid_only;
+    worker->ask.lease_ask.upload_bytes_per_s = worker->config.upload_bytes_per_s;
     worker->ask.lease_ask.sites = worker->config.sites;
     struct gm_op_set known = {{0}};
     gm_op_set_add_known(&known);
@@ -82,6 +83,7 @@ void gm_worker_ask_release(struct gm_worker *worker)
     worker->ask = (struct gm_message){.type = GM_MESSAGE_RELEASE};
     memcpy(worker->ask.release.lease, worker->lease.lease, GM_ID_BYTES);
     worker->ask.release.reason = worker->release_reason;
+    worker->ask.release.declined = worker->unwanted;
     worker->ask.release.text = gm_message_text(worker->text);
 }
 
@@ -144,6 +146,7 @@ enum gm_status gm_worker_lease_take(struct gm_worker *worker, const struct gm_ms
         !gm_worker_buf_set(&worker->lease_token, message->token, GM_TOKEN_BYTES_MAX))
         return gm_error_set(err, GM_NO_MEMORY, "a lease: not enough memory");
     worker->lease = lease;
+    worker->unwanted = false;
     worker->lease_ns = event->now_ns;
     worker->chain =
         (struct gm_capacity_shape){(uint32_t)message->chain_size, (uint32_t)message->chain_steps};

@@ -8,6 +8,8 @@
 #include "base/text.h"
 #include "cli/json_print.h"
 #include "cli/market_options.h"
+#include "cli/provider/earnings_view.h"
+#include "cli/provider/worker_folder.h"
 #include "cli/verb.h"
 #include "trust/token_folder.h"
 #include "trust/token_posting.h"
@@ -96,39 +98,36 @@ static enum gm_status posting_take(void *ctx, const char *file, struct gm_bytes 
     return posting_print(account, &posting, err);
 }
 
+static void earnings_row(void *ctx, const char *name, const char *text)
+{
+    (void)ctx;
+    gm_plain_print(stdout, "  %-8s%s\n", name, text);
+}
+
 static enum gm_status sum_print(const struct account *account, const struct gm_msg_account *said,
-                                const char *currency, struct gm_error *err)
+                                const struct gm_earned *pay, struct gm_error *err)
 {
     char there[GM_TEXT_CREDITS_CHARS], held[GM_TEXT_CREDITS_CHARS], earned[GM_TEXT_CREDITS_CHARS];
     char hex[GM_KEY_HEX_SIZE];
     (void)gm_text_from_credits(there, said->free_nano);
-    (void)gm_text_from_credits(held, said->held_nano);
-    (void)gm_text_from_credits(earned, said->earned_nano);
+    (void)gm_text_from_credits(held, pay->held_nano);
+    (void)gm_text_from_credits(earned, pay->total_nano);
     (void)gm_key_public_hex(hex, &account->key);
     if (account->json)
         return gm_json_print(
-            json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:o}", "event", "account", "key", hex, "free",
-                      there, "held", held, "earned", earned, "currency", currency, "text",
+            json_pack("{s:s, s:s, s:s, s:s, s:s, s:o, s:o, s:o}", "event", "account", "key", hex, "free",
+                      there, "held", held, "earned", earned, "currency", gm_json_text(pay->currency, strlen(pay->currency)), "earnings", gm_earnings_json(pay, ""), "text",
                       gm_json_text((const char *)said->text.data, said->text.size_bytes)),
             err);
     (void)printf("%s\n", hex);
-    gm_plain_print(stdout, "  %s %s available, %s in escrow, %s earned in all\n", there, currency,
+    gm_plain_print(stdout, "  %s %s available, %s in escrow, %s earned in all\n", there, pay->currency,
                    held, earned);
+    json_t *earnings = pay->total_nano != 0 ? gm_earnings_json(pay, "") : NULL;
+    gm_earnings_rows(earnings, earnings_row, NULL);
+    json_decref(earnings);
     if (said->text.size_bytes != 0)
         gm_plain_print(stdout, "  %.*s\n", (int)said->text.size_bytes,
                        (const char *)said->text.data);
-    return GM_OK;
-}
-
-static enum gm_status currency_get(struct gm_market *market, char out[static 64],
-                                   struct gm_error *err)
-{
-    struct gm_message request = {.type = GM_MESSAGE_TERMS_ASK};
-    struct gm_reply reply;
-    GM_TRY(gm_market_ask(market, &request, GM_MESSAGE_TERMS, &reply, err));
-    const struct gm_bytes currency = reply.message.terms.currency;
-    (void)snprintf(out, 64, "%.*s", (int)currency.size_bytes, (const char *)currency.data);
-    gm_reply_fini(&reply);
     return GM_OK;
 }
 
@@ -139,23 +138,22 @@ static enum gm_status sum_show(const struct account *account, struct gm_market *
     struct gm_message request = {.type = GM_MESSAGE_ACCOUNT_ASK,
                                  .account_ask = {.first = UINT64_MAX}};
     struct gm_msg_account sum = {.free_nano = 0};
-    char currency[64], text[GM_WIRE_TEXT_MAX + 1] = "";
+    struct gm_earned pay;
+    char text[GM_WIRE_TEXT_MAX + 1] = "";
     memcpy(request.account_ask.key, account->key.bytes, GM_KEY_BYTES);
     for (struct gm_market_tour tour = {0}; gm_market_tour_next(market, &tour);) {
         struct gm_reply reply;
-        GM_TRY(currency_get(market, currency, err));
         GM_TRY(gm_market_ask(market, &request, GM_MESSAGE_ACCOUNT, &reply, err));
         const struct gm_msg_account *said = &reply.message.account;
         sum.free_nano += said->free_nano;
-        sum.held_nano += said->held_nano;
-        sum.earned_nano += said->earned_nano;
         if (said->text.size_bytes > 0)
             (void)snprintf(text, sizeof text, "%.*s", (int)said->text.size_bytes,
                            (const char *)said->text.data);
         gm_reply_fini(&reply);
     }
     sum.text = (struct gm_bytes){(const uint8_t *)text, strlen(text)};
-    return sum_print(account, &sum, currency, err);
+    GM_TRY(gm_market_earned(market, &account->key, &pay, err));
+    return sum_print(account, &sum, &pay, err);
 }
 
 /* As many answers as it takes. */
@@ -199,7 +197,9 @@ static enum gm_status account_open(const struct gm_args *args, struct gm_market 
 static enum gm_status account_run(const struct gm_args *args, struct gm_error *err)
 {
     struct gm_market market;
-    GM_TRY(gm_market_open(args, &market, err));
+    struct gm_config texts;
+    GM_TRY(gm_worker_folder_keys(args, &texts, &market, err));
+    GM_TRY(gm_market_dial_telling(args, &market, err));
     enum gm_status status = account_open(args, &market, err);
     gm_market_close(&market);
     return status;
@@ -207,6 +207,7 @@ static enum gm_status account_run(const struct gm_args *args, struct gm_error *e
 
 static const struct gm_option account_options[] = {
     GM_MARKET_OPTIONS,
+    {"--dir", "DIR", "use the broker and the key of the worker in this folder (never read from the environment)", NULL},
     {"--keep", "DIR",
      "write every entry into DIR as the broker signed it; gradmill log verify --entries finds them "
      "in the transparency log",
@@ -217,7 +218,7 @@ static const struct gm_option account_options[] = {
 
 const struct gm_verb gm_verb_account = {
     .text = {.name = "account",
-             .usage = "[KEY] --broker ADDRESS --broker-key KEY --key FILE [options]",
+             .usage = "[KEY] --broker ADDRESS --broker-key KEY --key FILE [options], or --dir DIR",
              .summary = "show your balance, escrow, earnings and ledger entries",
              .details = "With the broker's own key, this shows the operator's account, or the "
                         "account of any KEY.",

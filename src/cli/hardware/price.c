@@ -8,8 +8,11 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "cli/hardware/bench.h"
+#include "cli/hardware/device.h"
+#include "cli/hardware/price_broker.h"
 #include "cli/hardware/price_hook.h"
 #include "cli/json_print.h"
+#include "cli/market_options.h"
 #include "cli/verb.h"
 #include "job/cost.h"
 #include "pricing/quote.h"
@@ -228,6 +231,8 @@ static enum gm_status pricing_do(const struct gm_args *args, struct pricing *pri
 
 static enum gm_status price_run(const struct gm_args *args, struct gm_error *err)
 {
+    if (args->operand_count == 0)
+        return gm_price_at_broker(args, err);
     struct pricing *pricing = gm_mem_new(1, sizeof *pricing);
     if (pricing == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
@@ -247,21 +252,24 @@ static const struct gm_option price_options[] = {
      "a pricing policy: prices in JSON, or a command that computes them (default: those of "
      "docs/reference/bench.md)",
      NULL},
+    {"--join", "LINE", "instead of --broker and --broker-key: an invitation, which is not used up, or the broker's line", NULL},
+    GM_MARKET_OPTIONS,
+    GM_DEVICES_OPTIONS,
     {"--json", NULL, "print one JSON object", NULL},
     {NULL, NULL, NULL, NULL},
 };
 
 const struct gm_verb gm_verb_price = {
     .text = {.name = "price",
-             .usage = "REPORT [--trust KEY]... [--policy FILE] [--json]",
-             .summary = "estimate an hourly price from a benchmark report",
-             .details = "Verifies the report's signature and its proofs of capacity, and turns its "
+             .usage = "--join LINE [options], or REPORT [--trust KEY]... [--policy FILE] [--json]",
+             .summary = "estimate earnings at a broker, or a price from a benchmark report",
+             .details = "Without REPORT, benchmarks the devices and shows what they would earn at the broker, and how busy it is; no key is needed. With REPORT, verifies the report's signature and its proofs of capacity, and turns its "
                         "measurements into a price. What was proven to a broker named with --trust "
                         "counts fully; everything else is a claim and counts in part. The exit "
                         "code is 3 if REPORT is not a report, 7 if its signature is wrong, and 6 "
                         "if the policy's command times out (docs/reference/bench.md).",
              .options = price_options,
-             .operands_min = 1,
+             .operands_min = 0,
              .operands_max = 1},
     .run = price_run,
 };

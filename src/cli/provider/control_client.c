@@ -76,6 +76,35 @@ void gm_owner_state_print(const json_t *view)
 {
     const char *why = text_of(view, "why");
     row_print("state", "%s%s%s", text_of(view, "state"), why[0] != '\0' ? ": " : "", why);
+    if (text_of(view, "warning")[0] != '\0')
+        row_print("warning", "%s", text_of(view, "warning"));
+}
+
+static void earnings_row(void *ctx, const char *name, const char *text)
+{
+    (void)ctx;
+    row_print(name, "%s", text);
+}
+
+static void traffic_print(const json_t *traffic)
+{
+    char a[GM_TRAFFIC_CHARS], b[GM_TRAFFIC_CHARS], c[GM_TRAFFIC_CHARS], day[GM_TRAFFIC_CHARS];
+    char cap[2 * GM_TRAFFIC_CHARS] = "";
+    const uint64_t up = number_of(traffic, "up_bytes"), down = number_of(traffic, "down_bytes");
+    if (number_of(traffic, "upload_cap_bytes_per_s") != 0)
+        (void)snprintf(cap, sizeof cap, " (cap %s)",
+                       gm_traffic_rate_text(a, number_of(traffic, "upload_cap_bytes_per_s")));
+    row_print("traffic", "%s up%s, %s down", gm_traffic_rate_text(a, number_of(traffic, "up_bytes_per_s")),
+              cap, gm_traffic_rate_text(b, number_of(traffic, "down_bytes_per_s")));
+    cap[0] = '\0';
+    if (number_of(traffic, "cap_bytes") != 0)
+        (void)snprintf(cap, sizeof cap, " of %s", gm_traffic_size_text(a, number_of(traffic, "cap_bytes")));
+    row_print("month", "%s%s (%s up, %s down), until %s", gm_traffic_size_text(a, up + down), cap,
+              gm_traffic_size_text(b, up), gm_traffic_size_text(c, down),
+              gm_traffic_day_text(day, number_of(traffic, "reset")));
+    row_print("sent", "%s of results and %s of answers to audits since the start",
+              gm_traffic_size_text(a, number_of(traffic, "result_bytes")),
+              gm_traffic_size_text(b, number_of(traffic, "audit_bytes")));
 }
 
 void gm_owner_view_print(const json_t *view)
@@ -86,15 +115,15 @@ void gm_owner_view_print(const json_t *view)
     size_t i;
     row_print("worker", "%s", text_of(view, "worker"));
     gm_owner_state_print(view);
-    row_print("earned", "%s credits: %llu task%s accepted in %s, %s operations",
-              text_of(view, "credits"), (unsigned long long)accepted, gm_text_s(accepted),
-              gm_text_from_seconds(time, (double)number_of(view, "seconds")),
+    if (json_object_get(view, "earnings") != NULL)
+        gm_earnings_rows(json_object_get(view, "earnings"), earnings_row, NULL);
+    else /* an older worker */
+        row_print("earned", "%s credits since the start, before the fee", text_of(view, "credits"));
+    row_print("work", "%llu task%s accepted in %s, %s operations", (unsigned long long)accepted,
+              gm_text_s(accepted), gm_text_from_seconds(time, (double)number_of(view, "seconds")),
               gm_text_from_count(operations, number_of(view, "operations")));
-    if (number_of(view, "accepted_earlier") > 0)
-        row_print(
-            "",
-            "not counting the pay for %llu of them from before this start: see gradmill account",
-            (unsigned long long)number_of(view, "accepted_earlier"));
+    if (json_object_get(view, "traffic") != NULL)
+        traffic_print(json_object_get(view, "traffic"));
     json_array_foreach(slots, i, slot)
     {
         const uint64_t steps = number_of(slot, "segment_steps");

@@ -3,7 +3,7 @@
 #include "base/clock.h"
 #include "lend/server/sd_notify.h"
 
-enum { DEGREES_MAX = 150, WATTS_MAX = 1000000, DAY_S = 24 * 3600 };
+enum { DEGREES_MAX = 150, WATTS_MAX = 1000000, DAY_S = 24 * 3600, MONTH_DAYS_MAX = 31 };
 
 static const uint64_t ALIVE_NS = UINT64_C(10) * 1000000000;
 
@@ -70,7 +70,26 @@ static enum gm_status limits_read(const struct gm_args *args, struct gm_lend_lim
     return schedule != NULL ? gm_hours_parse("--schedule", schedule, &out->hours, err) : GM_OK;
 }
 
+static enum gm_status caps_read(const struct gm_args *args, struct gm_traffic_caps *out,
+                                struct gm_error *err)
+{
+    uint64_t day;
+    GM_TRY(gm_args_u64(args, "--traffic-reset-day", 1, MONTH_DAYS_MAX, &day, err));
+    out->reset_day = (uint32_t)day;
+    GM_TRY(gm_traffic_rate_parse("--max-upload", gm_args_value(args, "--max-upload"),
+                                 &out->upload_bytes_per_s, err));
+    return gm_traffic_size_parse("--max-traffic", gm_args_value(args, "--max-traffic"),
+                                 &out->month_bytes, err);
+}
+
 /* ---- between keeper and worker ---- */
+
+uint64_t gm_lending_traffic_left(void *ctx)
+{
+    const struct gm_lending *lending = ctx;
+    const struct gm_meter_reading reading = gm_meter_read(lending->meter);
+    return gm_traffic_left_bytes(&lending->caps, &reading.month);
+}
 
 static void leases_look(void *ctx, struct gm_lend_sight *sight)
 {
@@ -84,6 +103,8 @@ static void leases_look(void *ctx, struct gm_lend_sight *sight)
         gm_sd_notify("WATCHDOG=1");
     if (runner == NULL)
         return;
+    const struct gm_meter_reading reading = gm_meter_read(lending->meter);
+    (void)gm_traffic_holds(&lending->caps, &reading.month, &look.demand, sight->traffic);
     sight->lease_ms = 0;
     for (int i = 0; i < GM_RUNNER_LEASES; i++) {
         if (look.lease_ms[i] > sight->lease_ms)
@@ -120,6 +141,7 @@ enum gm_status gm_lending_start(struct gm_lending *lending, const struct gm_args
     struct gm_keeper_config config = {
         .root = "", .log = log, .look = leases_look, .order = order_carry_out, .ctx = lending};
     GM_TRY(limits_read(args, &config.limits, err));
+    GM_TRY(caps_read(args, &lending->caps, err));
     return gm_keeper_start(&config, &lending->keeper, err);
 }
 

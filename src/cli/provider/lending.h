@@ -5,6 +5,7 @@
 
 #include "cli/args.h"
 #include "lend/server/keeper.h"
+#include "lend/server/meter.h"
 #include "worker/server/runner.h"
 
 /* clang-format off */
@@ -17,6 +18,10 @@
     {"--gpu-alone", NULL, "do not work while another program computes on a GPU", NULL},            \
     {"--max-temperature", "DEGREES", "pause while a device is hotter than this (Celsius)", NULL},  \
     {"--max-power", "WATTS", "pause while the devices' mean power draw is above this", NULL},      \
+    {"--max-upload", "RATE", "the cap on the upload rate, such as 20Mbit or 2MiB; 0: none", "0"},  \
+    {"--max-traffic", "SIZE",                                                                      \
+     "the cap on a month's traffic, up and down together, such as 500GB; 0: none", "0"},           \
+    {"--traffic-reset-day", "DAY", "the day of the month on which that count starts anew", "1"},   \
     {"--until", "TIME",                                                                            \
      "exit by this time of day, such as 07:00, and take no task that would run past it", NULL},    \
     {"--for", "TIME", "the same, as a duration, such as 55m", NULL},                               \
@@ -29,6 +34,8 @@
 
 struct gm_lending {
     struct gm_keeper *keeper;
+    struct gm_traffic_caps caps;
+    struct gm_meter *meter; /* not owned; there before the runner is */
     _Atomic(struct gm_runner *) runner; /* NULL: not yet, or no more */
 };
 
@@ -45,5 +52,7 @@ enum gm_status gm_lending_result(struct gm_lending *lending, struct gm_error *er
 void gm_lending_end(struct gm_lending *lending);
 /* From any thread, at any time between. */
 void gm_lending_tell(struct gm_lending *lending, enum gm_lend_event_kind kind, uint64_t for_ms);
+/* For gm_runner_config; `ctx` is the lending. */
+uint64_t gm_lending_traffic_left(void *ctx);
 
 #endif

@@ -1,12 +1,18 @@
 #include "cli/provider/owner.h"
 
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include <jansson.h>
 
 #include "base/clock.h"
+#include "base/file.h"
+#include "base/mem.h"
 #include "base/text.h"
+#include "cli/json_print.h"
+#include "lend/server/numbers_file.h"
 
 /* What a slot does in each phase, if nothing holds it. */
 static const char *phase_text(enum gm_worker_phase phase)
@@ -68,47 +74,89 @@ static json_t *slots_view(const struct gm_owner *owner, bool still)
     return slots;
 }
 
-static json_t *view_make(struct gm_owner *owner)
+static json_t *traffic_view(const struct gm_lending *lending)
+{
+    const struct gm_meter_reading reading = gm_meter_read(lending->meter);
+    struct gm_runner *runner = atomic_load(&lending->runner);
+    struct gm_runner_look look = {.now_ns = 0};
+    if (runner != NULL)
+        gm_runner_look(runner, &look);
+    return json_pack("{s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I}",
+        "up_bytes_per_s", (json_int_t)reading.up_bytes_per_s,
+        "down_bytes_per_s", (json_int_t)reading.down_bytes_per_s,
+        "up_bytes", (json_int_t)reading.month.up_bytes, "down_bytes", (json_int_t)reading.month.down_bytes,
+        "cap_bytes", (json_int_t)lending->caps.month_bytes,
+        "upload_cap_bytes_per_s", (json_int_t)lending->caps.upload_bytes_per_s,
+        "reset", (json_int_t)gm_traffic_reset_s(lending->caps.reset_day, reading.month.counted_s),
+        "result_bytes", (json_int_t)look.result_bytes, "audit_bytes", (json_int_t)look.audit_bytes);
+}
+
+/* With `fresh` the broker is waited for, which a command must not do. */
+static json_t *view_make(struct gm_owner *owner, bool fresh)
 {
     struct gm_lend_order order;
-    char hex[GM_KEY_HEX_SIZE], credits[GM_TEXT_CREDITS_CHARS];
+    char hex[GM_KEY_HEX_SIZE];
+    json_t *earnings = gm_earnings_feed_json(owner->feed, fresh);
+    const char *total = json_string_value(json_object_get(earnings, "total"));
     const struct gm_earnings_sum sum = gm_earnings_sum(&owner->earnings);
     gm_keeper_order(owner->lending->keeper, &order);
     return json_pack(
-        "{s:s, s:s, s:s, s:I, s:I, s:I, s:I, s:s, s:o}", "worker",
+        "{s:s, s:s, s:s, s:I, s:I, s:I, s:I, s:s, s:o, s:o, s:o}", "worker",
         gm_key_public_hex(hex, owner->key), "state", state_name(&order), "why", order.why,
         "seconds", (json_int_t)((gm_clock_monotonic_ns() - owner->start_ns) / 1000000000),
         "accepted", (json_int_t)sum.accepted, "accepted_earlier", (json_int_t)sum.earlier,
-        "operations", (json_int_t)sum.operations, "credits",
-        gm_text_from_credits(credits, sum.nano), "slots", slots_view(owner, order.still));
+        "operations", (json_int_t)sum.operations, "credits", total != NULL ? total : "0",
+        "slots", slots_view(owner, order.still), "traffic", traffic_view(owner->lending), "earnings", earnings);
 }
 
-/* False: the words are none of these. */
-static bool obey(struct gm_owner *owner, const char *ask)
+/* ---- commands ---- */
+
+/* The file holds the Unix time at which the pause ends, or 0. */
+static enum gm_status pause_begin(struct gm_owner *owner, uint64_t for_ms, struct gm_error *err)
+{
+    const uint64_t until_s = for_ms != 0 ? gm_clock_unix_s() + (for_ms + 999) / 1000 : 0;
+    gm_lending_tell(owner->lending, GM_LEND_PAUSE, for_ms);
+    const enum gm_status status = gm_numbers_file_write(owner->pause_path, &until_s, 1, err);
+    return status == GM_OK ? GM_OK : gm_error_at(err, status, "a restart will end this pause");
+}
+
+static enum gm_status pause_end(struct gm_owner *owner, struct gm_error *err)
+{
+    gm_lending_tell(owner->lending, GM_LEND_RESUME, 0);
+    if (unlink(owner->pause_path) == 0)
+        return gm_file_name_sync(owner->pause_path, err);
+    return errno == ENOENT ? GM_OK
+                           : gm_error_set(err, GM_IO, "a restart will pause the worker again, because %s "
+                                          "cannot be removed", owner->pause_path);
+}
+
+/* GM_USAGE: the words are no command. Otherwise it is carried out, but may not last. */
+static enum gm_status obey(struct gm_owner *owner, const char *ask, struct gm_error *err)
 {
     static const char pause[] = "pause ";
     uint64_t for_ms;
-    if (strcmp(ask, "top") == 0)
-        return true;
     if (strcmp(ask, "resume") == 0)
-        gm_lending_tell(owner->lending, GM_LEND_RESUME, 0);
-    else if (strcmp(ask, "finish") == 0)
-        gm_lending_tell(owner->lending, GM_LEND_FINISH, 0);
-    else if (strncmp(ask, pause, sizeof pause - 1) == 0 &&
-             gm_text_u64("pause", ask + sizeof pause - 1, 0, UINT64_MAX / 2, &for_ms, NULL) ==
-                 GM_OK)
-        gm_lending_tell(owner->lending, GM_LEND_PAUSE, for_ms);
-    else
-        return false;
-    return true;
+        return pause_end(owner, err);
+    if (strncmp(ask, pause, sizeof pause - 1) == 0 &&
+        gm_text_u64("pause", ask + sizeof pause - 1, 0, UINT64_MAX / 2, &for_ms, NULL) == GM_OK)
+        return pause_begin(owner, for_ms, err);
+    if (strcmp(ask, "finish") != 0)
+        return GM_USAGE;
+    gm_lending_tell(owner->lending, GM_LEND_FINISH, 0);
+    return GM_OK;
 }
 
 static void answer(void *ctx, const char *ask, struct gm_buf *out)
 {
     struct gm_owner *owner = ctx;
-    json_t *view = obey(owner, ask)
-                       ? view_make(owner)
+    struct gm_error err;
+    const bool looks = strcmp(ask, "top") == 0;
+    const enum gm_status status = looks ? GM_OK : obey(owner, ask, &err);
+    json_t *view = status != GM_USAGE
+                       ? view_make(owner, looks)
                        : json_pack("{s:s}", "error", "this worker does not know that command");
+    if (status != GM_OK && status != GM_USAGE)
+        (void)json_object_set_new(view, "warning", gm_json_text(err.text, strlen(err.text)));
     char *text = view != NULL ? json_dumps(view, JSON_COMPACT | JSON_ENSURE_ASCII) : NULL;
     if (text != NULL)
         gm_buf_append(out, text, strlen(text));
@@ -121,15 +169,38 @@ void gm_owner_view(struct gm_owner *owner, struct gm_buf *out)
     answer(owner, "top", out);
 }
 
-enum gm_status gm_owner_open(struct gm_owner *owner, const char *folder, struct gm_lending *lending,
-                             const struct gm_key_public *key, struct gm_error *err)
+/* A file that cannot be read still shows that the owner wanted the machine. */
+static void pause_restore(struct gm_owner *owner)
+{
+    char when[GM_TEXT_TIME_CHARS];
+    const uint64_t now_s = gm_clock_unix_s();
+    uint64_t until_s;
+    const enum gm_status status = gm_numbers_file_read(owner->pause_path, &until_s, 1, NULL);
+    if (status != GM_OK)
+        until_s = 0;
+    if (status == GM_NOT_FOUND || (until_s != 0 && until_s <= now_s))
+        return;
+    until_s = until_s - now_s < UINT32_MAX ? until_s : 0;
+    gm_log(owner->log, GM_LOG_INFO, "starts paused, until %s%sgradmill resume",
+           until_s != 0 ? gm_text_from_time(when, until_s) : "", until_s != 0 ? " or " : "");
+    gm_lending_tell(owner->lending, GM_LEND_PAUSE, until_s != 0 ? (until_s - now_s) * 1000 : 0);
+}
+
+enum gm_status gm_owner_start(struct gm_owner *owner, const char *folder, struct gm_error *err)
+{
+    gm_earnings_init(&owner->earnings);
+    owner->start_ns = gm_clock_monotonic_ns();
+    owner->pause_path = gm_path_join(folder, "paused");
+    if (owner->pause_path == NULL)
+        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    pause_restore(owner);
+    return GM_OK;
+}
+
+enum gm_status gm_owner_open(struct gm_owner *owner, const char *folder, struct gm_error *err)
 {
     const char *runtime = getenv("RUNTIME_DIRECTORY");
     const bool service = runtime != NULL && strcmp(runtime, GM_OWNER_SERVICE_FOLDER) == 0;
-    gm_earnings_init(&owner->earnings);
-    owner->lending = lending;
-    owner->key = key;
-    owner->start_ns = gm_clock_monotonic_ns();
     return gm_control_open(service ? runtime : folder, service, answer, owner, &owner->control,
                            err);
 }
@@ -145,5 +216,7 @@ void gm_owner_slots(struct gm_owner *owner, const struct gm_runner_slot *slots, 
 void gm_owner_close(struct gm_owner *owner)
 {
     gm_control_close(owner->control);
+    gm_mem_free(owner->pause_path);
     owner->control = NULL;
+    owner->pause_path = NULL;
 }

@@ -3,6 +3,7 @@
 #ifndef GM_CLI_PROVIDER_OWNER_H
 #define GM_CLI_PROVIDER_OWNER_H
 
+#include "cli/provider/earnings_feed.h"
 #include "cli/provider/lending.h"
 #include "lend/server/control.h"
 #include "trust/key.h"
@@ -15,6 +16,9 @@ struct gm_owner {
     struct gm_control *control; /* NULL: there is none */
     struct gm_lending *lending;
     struct gm_earnings earnings;
+    struct gm_earnings_feed *feed;
+    const struct gm_log *log;
+    char *pause_path; /* of the file that keeps a pause across restarts */
     const struct gm_key_public *key;
     uint64_t start_ns;
     /* What follows counts once the lending has a runner. */
@@ -22,9 +26,10 @@ struct gm_owner {
     struct gm_runner_slot slots[GM_SLOTS_MAX]; /* as they were opened first */
 };
 
-/* In `folder`, or where systemd says that a service's socket belongs. */
-enum gm_status gm_owner_open(struct gm_owner *owner, const char *folder, struct gm_lending *lending,
-                             const struct gm_key_public *key, struct gm_error *err) GM_MUST_USE;
+/* `lending`, `feed`, `log` and `key` are set. Puts a pause that is kept in `folder` into force. */
+enum gm_status gm_owner_start(struct gm_owner *owner, const char *folder, struct gm_error *err) GM_MUST_USE;
+/* The socket: in `folder`, or where systemd says that a service's socket belongs. */
+enum gm_status gm_owner_open(struct gm_owner *owner, const char *folder, struct gm_error *err) GM_MUST_USE;
 void gm_owner_slots(struct gm_owner *owner, const struct gm_runner_slot *slots, uint32_t count,
                     uint32_t first);
 /* What "top" is told. */

@@ -52,7 +52,8 @@ const struct gm_verb gm_verb_pause = {
              .usage = "[--for TIME] [options]",
              .summary = "pause the worker on this machine immediately",
              .details = "The worker keeps its task and its memory for a minute, and then releases "
-                        "both. Without --for it stays paused until gradmill resume.",
+                        "both. Without --for it stays paused until gradmill resume. A pause "
+                        "lasts across restarts.",
              .options = pause_options,
              .operands_min = 0,
              .operands_max = 0},

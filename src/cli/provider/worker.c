@@ -15,6 +15,7 @@
 #include "cli/provider/join.h"
 #include "cli/provider/lending.h"
 #include "cli/provider/owner.h"
+#include "cli/provider/worker_folder.h"
 #include "cli/provider/worker_pages.h"
 #include "cli/stop.h"
 #include "cli/verb.h"
@@ -38,6 +39,7 @@ struct worker {
     const struct gm_args *args;
     struct gm_join join;
     struct gm_market keys;
+    struct gm_earnings_feed feed;
     struct gm_dir_lock lock;
     struct gm_stop stop;
     bool stopping;
@@ -112,7 +114,7 @@ static void drain(void *ctx)
 static void suspend(void *ctx, bool pause)
 {
     struct worker *worker = ctx;
-    gm_lending_tell(&worker->lending, pause ? GM_LEND_GIVE_BACK : GM_LEND_RESUME, 0);
+    gm_lending_tell(&worker->lending, pause ? GM_LEND_GIVE_BACK : GM_LEND_CONTINUE, 0);
 }
 
 /* ---- the machine ---- */
@@ -317,6 +319,9 @@ static enum gm_status runner_make(struct worker *worker, struct gm_error *err)
         .keep_ctx = worker,
         .segments = !gm_args_has(worker->args, "--no-segments"),
         .paid_only = gm_args_has(worker->args, "--paid-only"),
+        .upload_bytes_per_s = worker->lending.caps.upload_bytes_per_s,
+        .traffic_left = worker->lending.caps.month_bytes != 0 ? gm_lending_traffic_left : NULL,
+        .traffic_ctx = &worker->lending,
     };
     const char *price = gm_args_value(worker->args, "--min-price");
     GM_TRY(gm_text_credits("--min-price", price, &config.price_min, err));
@@ -343,8 +348,37 @@ static enum gm_status broker_find(struct worker *worker, struct gm_error *err)
     GM_TRY(gm_join_keys(worker->args, &worker->join, &worker->keys, err));
     worker->keys.tell = connection_log;
     worker->keys.tell_ctx = worker;
+    worker->keys.upload_bytes_per_s = worker->lending.caps.upload_bytes_per_s;
+    GM_TRY(gm_earnings_feed_start(&worker->feed, &worker->keys, err));
     GM_TRY(gm_market_dial(&worker->keys, err));
     return gm_join_redeem(&worker->join, &worker->keys, err);
+}
+
+static void traffic_read(void *ctx, uint64_t *up_bytes, uint64_t *down_bytes)
+{
+    const struct worker *worker = ctx;
+    const struct gm_traffic work = gm_client_traffic(worker->keys.client);
+    const struct gm_traffic feed = gm_client_traffic(worker->feed.market.client);
+    *up_bytes = work.sent_bytes + feed.sent_bytes;
+    *down_bytes = work.received_bytes + feed.received_bytes;
+}
+
+/* What the folder remembers, and what the owner can see and say before the devices are open. */
+static enum gm_status owner_open(struct worker *worker, struct gm_error *err)
+{
+    const char *dir = gm_args_value(worker->args, "--dir");
+    const struct gm_meter_config meter = {.caps = worker->lending.caps, .folder = dir,
+                                          .log = &worker->log, .read = traffic_read, .ctx = worker};
+    GM_TRY(gm_meter_start(&meter, &worker->lending.meter, err));
+    worker->owner = (struct gm_owner){.lending = &worker->lending, .feed = &worker->feed,
+                                      .log = &worker->log, .key = &worker->keys.key.public_key};
+    GM_TRY(gm_owner_start(&worker->owner, dir, err));
+    if (gm_worker_folder_note(worker->args, &worker->keys, err) != GM_OK)
+        gm_log(&worker->log, GM_LOG_WARN, "gradmill account --dir will not work: %s", err->text);
+    if (gm_owner_open(&worker->owner, dir, err) != GM_OK)
+        gm_log(&worker->log, GM_LOG_WARN,
+               "gradmill top and gradmill pause will not find this worker: %s", err->text);
+    return gm_worker_pages_open(&worker->pages, worker->args, &worker->owner, err);
 }
 
 static enum gm_status worker_do(struct worker *worker, struct gm_error *err)
@@ -358,14 +392,10 @@ static enum gm_status worker_do(struct worker *worker, struct gm_error *err)
     GM_TRY(gm_job_policy_read(&worker->deals, worker->args, err));
     GM_TRY(broker_find(worker, err));
     GM_TRY(folders_open(worker, err));
-    if (gm_owner_open(&worker->owner, gm_args_value(worker->args, "--dir"), &worker->lending,
-                      &worker->keys.key.public_key, err) != GM_OK)
-        gm_log(&worker->log, GM_LOG_WARN,
-               "gradmill top and gradmill pause will not find this worker: %s", err->text);
+    GM_TRY(owner_open(worker, err));
     gm_sd_notify("READY=1"); /* the devices may have to wait for the owner to leave */
     GM_TRY(devices_open(worker, err));
     GM_TRY(runner_make(worker, err));
-    GM_TRY(gm_worker_pages_open(&worker->pages, worker->args, &worker->owner, err));
     account_begin(&worker->account);
     GM_TRY(gm_runner_run(worker->runner, err));
     return gm_lending_result(&worker->lending, err);
@@ -381,6 +411,8 @@ static void worker_fini(struct worker *worker)
     if (worker->runner != NULL)
         account_tell(worker);
     gm_runner_free(worker->runner);
+    gm_meter_stop(worker->lending.meter);
+    gm_earnings_feed_stop(&worker->feed);
     gm_cli_devices_close(&worker->devices);
     gm_site_close(worker->site);
     gm_blob_store_close(worker->store);
@@ -442,7 +474,7 @@ const struct gm_verb gm_verb_worker = {
                  "The worker computes tasks until SIGTERM or Ctrl-C: the first lets the current "
                  "task or step finish, and the second exits at once. SIGUSR1 frees the machine and "
                  "returns "
-                 "the lease without penalty; SIGCONT resumes. No foreign code runs here: a task is "
+                 "the lease without penalty; SIGCONT undoes that. No foreign code runs here: a task is "
                  "a list of known tensor operations. The broker's signed receipts are kept in "
                  "DIR/receipts, and gradmill verify reads them.",
              .options = worker_options,

@@ -5,6 +5,8 @@
 
 #include <jansson.h>
 
+#include "web/page.h"
+
 static void say(struct gm_buf *out, const char *format, ...) GM_PRINTF(2, 3);
 static void say(struct gm_buf *out, const char *format, ...)
 {
@@ -27,6 +29,11 @@ static long long count(const json_t *view, const char *name)
     return json_integer_value(json_object_get(view, name));
 }
 
+static void row_say(void *ctx, const char *name, const char *text)
+{
+    say(ctx, "%-8s%s\n", name, text);
+}
+
 /* As text: a browser shows it as it is, whatever a device is called. */
 static void page_write(const json_t *view, struct gm_buf *out)
 {
@@ -38,35 +45,61 @@ static void page_write(const json_t *view, struct gm_buf *out)
         say(out, "slot %lld  %s: %s\n", count(slot, "slot"), word(slot, "device"),
             word(slot, "does"));
     }
-    say(out, "\n%lld tasks accepted, worth %s credits\n", count(view, "accepted"),
-        word(view, "credits"));
+    say(out, "\n%lld tasks accepted\n", count(view, "accepted"));
+    gm_earnings_rows(json_object_get(view, "earnings"), row_say, out);
 }
 
-static void figure(struct gm_buf *out, const char *name, const char *type, const char *help,
-                   const char *value)
+/* A number of the view, or of one of its objects. Those that are not known are left out. */
+static const struct metric {
+    const char *name, *type, *object, *field, *help;
+} metrics[] = {
+    {"tasks_total", "counter", NULL, "accepted", "Tasks and segments whose results were accepted."},
+    {"flops_total", "counter", NULL, "operations", "Floating-point operations of accepted tasks."},
+    {"credits_total", "counter", "earnings", "total", "All that the key has earned, before the fee."},
+    {"fee_credits_total", "counter", "earnings", "fee", "Fees taken from these earnings so far."},
+    {"escrow_credits", "gauge", "earnings", "escrow", "Earnings that are still in escrow."},
+    {"result_bytes_total", "counter", "traffic", "result_bytes", "Results and states delivered."},
+    {"audit_bytes_total", "counter", "traffic", "audit_bytes", "Answers to audits delivered."},
+    {"upload_bytes_per_second", "gauge", "traffic", "up_bytes_per_s", "The current upload rate."},
+    {"download_bytes_per_second", "gauge", "traffic", "down_bytes_per_s", "The current download rate."},
+    {"upload_cap_bytes_per_second", "gauge", "traffic", "upload_cap_bytes_per_s", "The cap on the upload rate; 0: none."},
+    {"month_upload_bytes", "gauge", "traffic", "up_bytes", "Uploads in this billing month."},
+    {"month_download_bytes", "gauge", "traffic", "down_bytes", "Downloads in this billing month."},
+    {"month_cap_bytes", "gauge", "traffic", "cap_bytes", "The cap on a month's traffic; 0: none."},
+};
+
+static void metric_write(struct gm_buf *out, const struct metric *metric, const char *value)
 {
-    say(out, "# HELP %s %s\n# TYPE %s %s\n%s %s\n", name, help, name, type, name, value);
+    say(out, "# HELP gradmill_worker_%s %s\n# TYPE gradmill_worker_%s %s\ngradmill_worker_%s %s\n",
+        metric->name, metric->help, metric->name, metric->type, metric->name, value);
 }
 
 static void metrics_write(const json_t *view, struct gm_buf *out)
 {
-    char accepted[32], operations[32];
-    (void)snprintf(accepted, sizeof accepted, "%lld", count(view, "accepted"));
-    (void)snprintf(operations, sizeof operations, "%lld", count(view, "operations"));
-    figure(out, "gradmill_worker_working", "gauge", "1 while the worker may take tasks.",
-           strcmp(word(view, "state"), "working") == 0 ? "1" : "0");
-    figure(out, "gradmill_worker_tasks_total", "counter", "Tasks whose results were accepted.",
-           accepted);
-    figure(out, "gradmill_worker_flops_total", "counter",
-           "Floating-point operations of accepted tasks.", operations);
-    figure(out, "gradmill_worker_credits_total", "counter", "Credits earned by accepted tasks.",
-           word(view, "credits"));
+    static const struct metric working = {"working", "gauge", NULL, NULL, "1 while the worker may take tasks."};
+    metric_write(out, &working, strcmp(word(view, "state"), "working") == 0 ? "1" : "0");
+    for (size_t i = 0; i < sizeof metrics / sizeof *metrics; i++) {
+        const struct metric *metric = &metrics[i];
+        const json_t *object = metric->object != NULL ? json_object_get(view, metric->object) : view;
+        const json_t *value = json_object_get(object, metric->field);
+        char number[32];
+        (void)snprintf(number, sizeof number, "%lld", count(object, metric->field));
+        if (json_is_string(value) || json_is_integer(value))
+            metric_write(out, metric, json_is_string(value) ? json_string_value(value) : number);
+    }
 }
 
 static void serve(void *ctx, const char *path, struct gm_http_answer *answer)
 {
     const struct gm_worker_pages *pages = ctx;
     struct gm_buf text;
+    if (gm_page_serve_worker(path, answer))
+        return;
+    if (strcmp(path, "/healthz") == 0) { /* it must not depend on the broker */
+        answer->type = "text/plain; charset=utf-8";
+        say(&answer->body, "ok\n");
+        return;
+    }
     gm_buf_init(&text, GM_CONTROL_ANSWER_BYTES);
     gm_owner_view(pages->owner, &text);
     json_t *view = json_loadb((const char *)text.data, text.size_bytes, 0, NULL);
@@ -81,8 +114,6 @@ static void serve(void *ctx, const char *path, struct gm_http_answer *answer)
     } else if (strcmp(path, "/metrics") == 0) {
         answer->type = "text/plain; version=0.0.4; charset=utf-8";
         metrics_write(view, &answer->body);
-    } else if (strcmp(path, "/healthz") == 0) {
-        say(&answer->body, "ok\n");
     } else {
         answer->code = 404;
         say(&answer->body, "there is no such page\n");

@@ -2,9 +2,7 @@
 
 #include <string.h>
 
-#include "job/cost.h"
 #include "trust/attestation.h"
-#include "trust/token_lease.h"
 #include "trust/token_verdict.h"
 
 static struct gm_earnings_lease *lease_find(struct gm_earnings *earnings, const uint8_t *lease)
@@ -23,16 +21,9 @@ static struct gm_earnings_lease *lease_get(struct gm_earnings *earnings, const u
     if (open != NULL)
         return open;
     open = &earnings->open[earnings->open_count++ % GM_EARNINGS_OPEN_MAX];
-    *open = (struct gm_earnings_lease){.price = 0};
+    *open = (struct gm_earnings_lease){.accepted = false};
     memcpy(open->lease, lease, sizeof open->lease);
     return open;
-}
-
-static void lease_note(struct gm_earnings *earnings, struct gm_bytes token)
-{
-    struct gm_lease_token lease;
-    if (gm_lease_token_open(&lease, token, NULL) == GM_OK)
-        lease_get(earnings, lease.lease)->price = lease.price;
 }
 
 static void result_note(struct gm_earnings *earnings, struct gm_bytes token)
@@ -52,17 +43,15 @@ static void verdict_note(struct gm_earnings *earnings, struct gm_bytes token)
         (verdict.finding != GM_FINDING_ACCEPTED && verdict.finding != GM_FINDING_REPLAYED &&
          verdict.finding != GM_FINDING_AUDITED))
         return;
-    earnings->sum.accepted++;
-    struct gm_earnings_lease *open = lease_find(earnings, verdict.lease);
-    if (open == NULL) {
-        earnings->sum.earlier++;
+    const bool earlier = lease_find(earnings, verdict.lease) == NULL;
+    struct gm_earnings_lease *open = lease_get(earnings, verdict.lease);
+    if (open->accepted)
         return;
-    }
-    uint64_t rest = 0;
+    open->accepted = true;
+    earnings->sum.accepted++;
+    earnings->sum.earlier += earlier;
     earnings->sum.operations += open->operations;
     earnings->sum.busy_ns += open->busy_ns;
-    earnings->sum.nano += gm_cost_nano(open->operations, open->price, &rest);
-    open->operations = open->busy_ns = 0; /* a verdict may come twice */
 }
 
 void gm_earnings_init(struct gm_earnings *earnings)
@@ -74,9 +63,6 @@ void gm_earnings_add(struct gm_earnings *earnings, struct gm_bytes token)
 {
     (void)pthread_mutex_lock(&earnings->lock);
     switch (gm_token_kind_of(token)) {
-    case GM_TOKEN_LEASE:
-        lease_note(earnings, token);
-        break;
     case GM_TOKEN_ATTESTATION:
         result_note(earnings, token);
         break;

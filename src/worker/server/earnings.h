@@ -1,6 +1,5 @@
-/* Earnings of a worker: what its accepted tasks are worth at the prices of their leases. They are
-   counted from the tokens that it keeps, before the broker has paid and without asking it. Any
-   thread may call these functions. */
+/* The work that a worker has had accepted since it started, counted from the tokens that it keeps.
+   What it is paid for that is in the broker's ledger alone. Any thread may call these functions. */
 #ifndef GM_WORKER_SERVER_EARNINGS_H
 #define GM_WORKER_SERVER_EARNINGS_H
 
@@ -10,17 +9,17 @@
 
 enum { GM_EARNINGS_OPEN_MAX = 1024 };
 
-/* A lease that may still be paid. */
+/* A lease that may still be accepted. */
 struct gm_earnings_lease {
     uint8_t lease[GM_TOKEN_ID_BYTES];
-    uint64_t price, operations, busy_ns;
+    uint64_t operations, busy_ns;
+    bool accepted; /* a verdict may come twice */
 };
 
 struct gm_earnings_sum {
     uint64_t accepted;            /* tasks */
     uint64_t earlier;             /* of them, those whose lease is not known, as after a restart */
     uint64_t operations, busy_ns; /* of these tasks; the time is the device's */
-    uint64_t nano;                /* billionths of credits, rounded down for each task */
 };
 
 struct gm_earnings {

@@ -73,5 +73,7 @@ enum gm_status gm_evidence_send(struct gm_hand *hand, const uint8_t *lease, uint
             name = (struct gm_blob_name){blob->root, blob->bytes.size_bytes};
     }
     (void)pthread_mutex_unlock(&list->lock);
-    return gm_transfer_put(&hand->transfer, lease, &name, 1, &source, err);
+    GM_TRY(gm_transfer_put(&hand->transfer, lease, &name, 1, &source, err));
+    gm_hand_sent(hand, 0, name.size_bytes);
+    return GM_OK;
 }

@@ -50,6 +50,7 @@ void gm_runner_look_note(struct gm_runner *runner)
         }
         look->phases[i] = slot_phase(&runner->slots[i]);
     }
+    gm_runner_demand_note(runner);
     if (look->leased_ns != 0 || look->workless_ns == 0)
         look->workless_ns = look->now_ns;
     (void)pthread_mutex_unlock(&runner->lock);

@@ -174,6 +174,7 @@ enum gm_status gm_slot_segment_open(struct gm_slot *slot, const struct gm_lane_j
     if (segment->held == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "a segment: not enough memory");
     GM_TRY(job_load(slot, err));
+    GM_TRY(gm_slot_segment_admit(slot, err));
     GM_TRY(engine_make(slot, gm_buf_view(&job->lease_token), err));
     notice->event.kind = GM_WORKER_SEGMENT_OPENED;
     notice->opened = (struct gm_worker_opened){

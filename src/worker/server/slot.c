@@ -330,6 +330,7 @@ static enum gm_status hand_init(struct gm_slot *slot, uint32_t number, struct gm
         .offer = gm_slot_offer(slot),
         .wait_ms = LEASE_WAIT_MS,
         .price_min = config->price_min,
+        .upload_bytes_per_s = config->upload_bytes_per_s / config->slot_count,
         .paid_only = config->paid_only,
         .policy = config->policy,
         .sites = site_roots(config->site),
@@ -390,6 +391,8 @@ void gm_slot_fini(struct gm_slot *slot)
         gm_worker_free(slot->hands[i].worker);
     }
     gm_slot_executor_drop(slot);
+    for (int i = 0; i < GM_SLOT_PROGRAMS; i++)
+        gm_program_free(slot->admitted[i].program);
     gm_buf_fini(&slot->roots);
     gm_buf_fini(&slot->answer);
     gm_market_source_fini(&slot->source);

@@ -87,6 +87,8 @@ struct gm_hand {
     uint64_t stepped_ns;  /* when its last step ended */
     uint32_t steps;       /* that it has run of it */
     uint64_t taken_bytes; /* as gm_slot_segment has it */
+    uint64_t fetch_bytes, send_bytes; /* under the runner's lock: the traffic that its lease needs */
+    bool declined; /* the work lane's: the lease does not fit the cap */
     struct gm_evidence_list evidence;
     struct gm_parcel parcel; /* until then the work lane's */
     struct gm_transfer transfer;
@@ -95,7 +97,12 @@ struct gm_hand {
     struct gm_lane evidence_lane;
 };
 
-enum { GM_HANDS = 2 };
+enum { GM_HANDS = 2, GM_SLOT_PROGRAMS = 4 };
+
+struct gm_slot_program {
+    struct gm_hash name;
+    struct gm_program *program; /* NULL: none */
+};
 
 /* One device at work. What is its work lane's is touched by no other thread while that lane runs.
  */
@@ -124,6 +131,7 @@ struct gm_slot {
     bool challenged;        /* once at least: values are kept for the next time */
     enum gm_lie lie;        /* told about it: a drill */
     uint64_t run_count;     /* tasks begun */
+    struct gm_slot_program admitted[GM_SLOT_PROGRAMS]; /* the last used first (admit.c) */
     struct gm_slot_segment segment;
     struct gm_lane work_lane;
 };
@@ -153,6 +161,8 @@ struct gm_runner {
     bool drain_asked;
     bool drain_told;
     enum gm_worker_event_kind wanted, told; /* of the owner: RESUME, LAST, SUSPEND, LEAVE */
+    uint64_t declined_ns; /* when a lease last did not fit the cap on traffic */
+    uint64_t answer_bytes; /* of the largest answer to an audit */
     struct gm_runner_look look;
 };
 
@@ -162,6 +172,17 @@ void gm_runner_notify(struct gm_runner *runner, const struct gm_notice *notice);
 /* What the owner sees (look.c). The deciding thread's. */
 void gm_runner_look_note(struct gm_runner *runner);
 void gm_hand_step_note(struct gm_hand *hand); /* a step of its segment is done */
+
+/* The cap on traffic (admit.c). The work lane's: GM_REFUSED, and hand->declined, unless all that the
+   lease would transfer fits. The segment's job has been loaded. */
+enum gm_status gm_slot_task_admit(struct gm_slot *slot, const struct gm_task *task,
+                                  struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_slot_segment_admit(struct gm_slot *slot, struct gm_error *err) GM_MUST_USE;
+/* From any thread: the lease's inputs have come; so much has been uploaded for it. */
+void gm_hand_fetched(struct gm_hand *hand);
+void gm_hand_sent(struct gm_hand *hand, uint64_t result_bytes, uint64_t audit_bytes);
+/* The deciding thread's, under the lock: brings look.demand up to date. */
+void gm_runner_demand_note(struct gm_runner *runner);
 
 /* Goes to the desk where work is, once nothing of ours is with this broker (desk.c). The deciding
    thread's. True: all slots are to hear of it. */

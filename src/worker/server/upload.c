@@ -204,8 +204,13 @@ static enum gm_status blobs_send(struct gm_hand *hand, const uint8_t *lease, str
         GM_TRY(gm_transfer_put(&hand->transfer, lease, parcel->blobs, early, &source, err));
         early_tell(hand, lease);
     }
-    return gm_transfer_put(&hand->transfer, lease, parcel->blobs + early,
-                           parcel->blob_count - early, &source, err);
+    GM_TRY(gm_transfer_put(&hand->transfer, lease, parcel->blobs + early,
+                           parcel->blob_count - early, &source, err));
+    uint64_t bytes = 0;
+    for (size_t i = 0; i < parcel->blob_count; i++)
+        bytes += parcel->blobs[i].size_bytes;
+    gm_hand_sent(hand, bytes - parcel->answer.size_bytes, parcel->answer.size_bytes);
+    return GM_OK;
 }
 
 /* The broker measures how fast the line is by how long an upload takes: they go one by one. */

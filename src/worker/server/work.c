@@ -16,6 +16,7 @@ void gm_hand_fail(struct gm_hand *hand, enum gm_worker_event_kind kind, uint64_t
     struct gm_notice notice = {.slot = hand->slot->number,
                                .hand = hand->number,
                                .event = {.kind = kind, .number = number, .status = status}};
+    notice.event.declined = kind == GM_WORKER_TASK_FAILED && hand->declined;
     (void)snprintf(notice.text, sizeof notice.text, "%s", err->text);
     gm_runner_notify(hand->slot->runner, &notice);
 }
@@ -74,6 +75,7 @@ static enum gm_status lease_begin(struct gm_slot *slot, const struct gm_lane_job
                                   struct gm_error *err)
 {
     const struct gm_runner_config *config = &slot->runner->config;
+    slot->hand->declined = false;
     gm_parcel_drop(slot->hand);
     gm_evidence_drop(&slot->hand->evidence, UINT32_MAX);
     gm_slot_segment_close(&slot->segment);
@@ -98,7 +100,9 @@ static enum gm_status task_run(struct gm_slot *slot, const struct gm_lane_job *j
     GM_TRY(gm_task_decode(gm_buf_view(&job->bytes), &task, err));
     room_await(slot, &task);
     gm_executor_set_keeping(slot->executor, slot->challenged || job->chain.size != 0);
-    enum gm_status status = task_compute(slot, &task, err);
+    enum gm_status status = gm_slot_task_admit(slot, &task, err);
+    if (status == GM_OK)
+        status = task_compute(slot, &task, err);
     gm_task_fini(&task);
     if (status != GM_OK)
         return status;
@@ -342,6 +346,8 @@ void gm_slot_work(void *ctx, struct gm_lane_job *job)
     flag_arm(&hand->stop, &hand->halted, job->serial);
     flag_arm(&hand->abandon, &hand->abandoned, job->serial);
     const enum gm_status status = job_do(slot, job, &notice, &err);
+    if (notice.event.kind == GM_WORKER_TASK_DONE || notice.event.kind == GM_WORKER_STEP_DONE)
+        gm_hand_fetched(hand);
     if (status == GM_OK)
         gm_runner_notify(slot->runner, &notice);
     else

@@ -1,0 +1,227 @@
+/* Under a cap on traffic, a lease begins only if all that it would download and upload fits. */
+#include <string.h>
+
+#include "base/clock.h"
+#include "lend/traffic.h"
+#include "worker/server/state.h"
+
+enum {
+    ANSWER_BYTES = 8 << 20, /* for an audit's answer, unless a larger one was seen */
+    SPARE_BYTES = 2 << 20,  /* for messages and programs */
+};
+
+struct need {
+    struct gm_slot *slot;
+    uint64_t fetch_bytes, send_bytes;
+    uint64_t model_bytes;          /* frozen weights that are neither on the device nor cached... */
+    const struct gm_input *weight; /* ...and the first of them */
+    const struct gm_hash *weight_root;
+    struct gm_hash data; /* the dataset that was counted last */
+};
+
+/* ---- what a lease needs ---- */
+
+static void tensor_count(struct need *need, const struct gm_input *input, const struct gm_hash *root)
+{
+    struct gm_slot *slot = need->slot;
+    if (gm_executor_hold(slot->executor, root, &input->desc) == GM_OK) {
+        gm_executor_release(slot->executor, root, &input->desc);
+    } else if (!input->frozen) {
+        need->fetch_bytes += gm_tensor_size_bytes(&input->desc);
+    } else if (!gm_data_sets_have(&slot->runner->data, root)) {
+        if (need->weight == NULL) {
+            need->weight = input;
+            need->weight_root = root;
+        }
+        need->model_bytes += gm_tensor_size_bytes(&input->desc);
+    }
+}
+
+static void slice_count(struct need *need, const struct gm_slice *slice)
+{
+    if (slice->count == 0 || gm_hash_equal(&slice->root, &need->data) ||
+        gm_data_sets_have(&need->slot->runner->data, &slice->root))
+        return;
+    need->data = slice->root;
+    need->fetch_bytes += gm_tensor_size_bytes(&slice->desc);
+}
+
+static uint64_t outputs_bytes(const struct gm_program *program)
+{
+    uint64_t bytes = 0;
+    for (uint32_t i = 0; i < program->output_count; i++)
+        bytes += gm_tensor_size_bytes(&program->values[program->outputs[i].value]);
+    return bytes;
+}
+
+static enum gm_status discard(void *ctx, uint64_t offset_bytes, const void *data, uint64_t size_bytes,
+                              struct gm_error *err)
+{
+    (void)ctx, (void)offset_bytes, (void)data, (void)size_bytes, (void)err;
+    return GM_OK;
+}
+
+/* A model is in the owner's folders as a whole, or not at all. */
+static uint64_t download_bytes(const struct need *need)
+{
+    const struct gm_source_models *models = &need->slot->source.models;
+    const struct gm_tensor_sink nowhere = {.write = discard};
+    const bool local = need->weight != NULL && models->read != NULL &&
+                       models->read(models->ctx, need->weight, need->weight_root, &nowhere);
+    return need->fetch_bytes + (local ? 0 : need->model_bytes);
+}
+
+/* ---- whether it fits ---- */
+
+/* Under the runner's lock. */
+static uint64_t others_bytes(const struct gm_hand *own)
+{
+    const struct gm_runner *runner = own->slot->runner;
+    uint64_t bytes = 0;
+    for (uint32_t i = 0; i < runner->config.slot_count * GM_HANDS; i++) {
+        const struct gm_hand *hand = &runner->slots[i / GM_HANDS].hands[i % GM_HANDS];
+        bytes += hand != own ? hand->fetch_bytes + hand->send_bytes : 0;
+    }
+    return bytes;
+}
+
+/* Under the runner's lock. Twice the spare bytes, so that a lease is not at once too much. */
+static uint64_t least_bytes(const struct gm_runner *runner)
+{
+    return (runner->answer_bytes > ANSWER_BYTES ? runner->answer_bytes : ANSWER_BYTES) + 2 * (uint64_t)SPARE_BYTES;
+}
+
+static enum gm_status admit(const struct need *need, struct gm_error *err)
+{
+    struct gm_hand *hand = need->slot->hand;
+    struct gm_runner *runner = need->slot->runner;
+    struct gm_traffic_demand *demand = &runner->look.demand;
+    char size[GM_TRAFFIC_CHARS];
+    const uint64_t fetch_bytes = download_bytes(need);
+    const uint64_t left_bytes = runner->config.traffic_left(runner->config.traffic_ctx);
+    (void)pthread_mutex_lock(&runner->lock);
+    const uint64_t bytes = fetch_bytes + need->send_bytes + least_bytes(runner);
+    hand->declined = bytes + others_bytes(hand) > left_bytes;
+    hand->fetch_bytes = hand->declined ? 0 : fetch_bytes;
+    hand->send_bytes = hand->declined ? 0 : bytes - fetch_bytes - 2 * (uint64_t)SPARE_BYTES;
+    demand->declined_count = hand->declined ? demand->declined_count + 1 : 0;
+    demand->declined_bytes = bytes;
+    runner->declined_ns = gm_clock_monotonic_ns();
+    (void)pthread_mutex_unlock(&runner->lock);
+    if (!hand->declined)
+        return GM_OK;
+    return gm_error_set(err, GM_REFUSED, "the monthly traffic cap does not leave the %s needed for",
+                        gm_traffic_size_text(size, gm_traffic_billed_bytes(bytes)));
+}
+
+/* Programs of a job take turns, and fetching one again would be traffic of its own. */
+static enum gm_status program_find(struct gm_slot *slot, const struct gm_hash *name,
+                                   const struct gm_program **out, struct gm_error *err)
+{
+    struct gm_slot_program *kept = slot->admitted;
+    size_t at = 0;
+    while (at + 1 < GM_SLOT_PROGRAMS && !gm_hash_equal(&kept[at].name, name))
+        at++;
+    struct gm_slot_program found = kept[at];
+    if (found.program == NULL || !gm_hash_equal(&found.name, name)) {
+        struct gm_buf bytes;
+        gm_buf_init(&bytes, GM_PROGRAM_ENCODED_MAX);
+        enum gm_status status = gm_transfer_get(&slot->transfer, name, &bytes, err);
+        if (status == GM_OK)
+            status = gm_program_decode(gm_buf_view(&bytes), &found.program, err);
+        gm_buf_fini(&bytes);
+        GM_TRY(status);
+        gm_program_free(kept[at].program);
+        found.name = *name;
+    }
+    memmove(kept + 1, kept, at * sizeof *kept);
+    kept[0] = found;
+    *out = found.program;
+    return GM_OK;
+}
+
+enum gm_status gm_slot_task_admit(struct gm_slot *slot, const struct gm_task *task,
+                                  struct gm_error *err)
+{
+    const struct gm_program *program;
+    if (slot->runner->config.traffic_left == NULL || slot->source.chain.size != 0)
+        return GM_OK;
+    GM_TRY(program_find(slot, &task->program, &program, err));
+    /* The answer to an audit of a large task is about as large as its result. */
+    struct need need = {.slot = slot, .send_bytes = 2 * outputs_bytes(program)};
+    for (uint32_t i = 0; i < task->input_count && i < program->input_count; i++) {
+        const struct gm_task_input *input = &task->inputs[i];
+        if (input->kind == GM_TASK_INPUT_TENSOR)
+            tensor_count(&need, &program->inputs[i], &input->root);
+        if (input->kind == GM_TASK_INPUT_SLICE && task->profile != GM_PROFILE_PRIVATE)
+            slice_count(&need, &input->slice);
+    }
+    return admit(&need, err);
+}
+
+/* It can end after any step, so its last state and the evidence of one audit are all that it must
+   be able to send. */
+enum gm_status gm_slot_segment_admit(struct gm_slot *slot, struct gm_error *err)
+{
+    const struct gm_slot_segment *segment = &slot->segment;
+    const struct gm_recipe *recipe = &segment->recipe;
+    const struct gm_program *gradient = segment->programs.gradient;
+    if (slot->runner->config.traffic_left == NULL)
+        return GM_OK;
+    const uint64_t state_bytes = outputs_bytes(segment->programs.update);
+    const bool has_state = segment->last != NULL && segment->terms.state_count > 0 &&
+                           gm_hash_equal(gm_state_copy_roots(segment->last), segment->terms.state);
+    struct need need = {.slot = slot,
+                        .fetch_bytes = has_state ? 0 : state_bytes,
+                        .send_bytes = state_bytes + outputs_bytes(gradient)};
+    for (uint32_t i = 0, frozen = 0; i < gradient->input_count && frozen < recipe->frozen_count; i++) {
+        if (gradient->inputs[i].frozen)
+            tensor_count(&need, &gradient->inputs[i], &recipe->frozen[frozen++]);
+    }
+    for (size_t i = 0; i < GM_RECIPE_DATA_FIELDS; i++) {
+        struct gm_slice train = recipe->train[i];
+        train.count = train.samples_total; /* the recipe leaves it to each task */
+        slice_count(&need, &train);
+        slice_count(&need, &recipe->evaluate[i]);
+    }
+    return admit(&need, err);
+}
+
+/* ---- while it runs ---- */
+
+void gm_hand_fetched(struct gm_hand *hand)
+{
+    struct gm_runner *runner = hand->slot->runner;
+    (void)pthread_mutex_lock(&runner->lock);
+    hand->fetch_bytes = 0;
+    (void)pthread_mutex_unlock(&runner->lock);
+}
+
+void gm_hand_sent(struct gm_hand *hand, uint64_t result_bytes, uint64_t audit_bytes)
+{
+    struct gm_runner *runner = hand->slot->runner;
+    (void)pthread_mutex_lock(&runner->lock);
+    runner->look.result_bytes += result_bytes;
+    runner->look.audit_bytes += audit_bytes;
+    if (audit_bytes > runner->answer_bytes)
+        runner->answer_bytes = audit_bytes;
+    (void)pthread_mutex_unlock(&runner->lock);
+}
+
+/* Only a running segment can still be cut short: the uploads of the others are on their way, and
+   partly counted already. */
+void gm_runner_demand_note(struct gm_runner *runner)
+{
+    struct gm_traffic_demand *demand = &runner->look.demand;
+    uint64_t owed_bytes = 0;
+    bool steps = false;
+    for (uint32_t i = 0; i < runner->config.slot_count * GM_HANDS; i++) {
+        struct gm_hand *hand = &runner->slots[i / GM_HANDS].hands[i % GM_HANDS];
+        if (!gm_worker_lease_held(hand->worker))
+            hand->fetch_bytes = hand->send_bytes = 0;
+        owed_bytes += hand->send_bytes;
+        steps = steps || (hand->steps > 0 && !hand->copied);
+    }
+    demand->least_bytes = steps ? owed_bytes + SPARE_BYTES : owed_bytes > 0 ? 0 : least_bytes(runner);
+    demand->declined_ms = (runner->look.now_ns - runner->declined_ns) / 1000000;
+}
