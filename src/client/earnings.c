@@ -82,7 +82,8 @@ static void periods_add(struct gm_earned *sum, const struct gm_msg_earnings *sai
         return;
     for (size_t i = 0; i < GM_INCOME_SERIES; i++) {
         const struct gm_income_series series = gm_income_series[i];
-        const uint64_t ours = sum->unix_s / series.period_s, theirs = said->unix_s / series.period_s;
+        const uint64_t ours = sum->unix_s / series.period_s,
+                       theirs = said->unix_s / series.period_s;
         for (size_t j = 0; j < series.count; j++) {
             const uint64_t age = ours + j > theirs ? ours + j - theirs : 0;
             if (age < series.count)
@@ -182,5 +183,6 @@ double gm_prospect_hour_nano(const struct gm_prospect *prospect, uint64_t flops_
 {
     const double yield = prospect->load.yield_ppm != 0 ? (double)prospect->load.yield_ppm / PPM : 1;
     const double kept = (double)prospect->fee_ppm < PPM ? 1 - (double)prospect->fee_ppm / PPM : 0;
-    return (double)flops_per_s * yield * 3600 / (double)GM_COST_UNIT * (double)prospect->price * kept;
+    return (double)flops_per_s * yield * 3600 / (double)GM_COST_UNIT * (double)prospect->price *
+           kept;
 }

@@ -49,10 +49,11 @@ enum gm_lend_event_kind {
     GM_LEND_LOOK,      /* time passed */
     GM_LEND_PAUSE,     /* the owner wants the machine: for_ms, 0 until he says otherwise */
     GM_LEND_GIVE_BACK, /* and its memory, now */
-    GM_LEND_CONTINUE, /* ends GIVE_BACK, but no pause: systemd says it whenever it stops a service */
-    GM_LEND_RESUME, /* ends both */
-    GM_LEND_FINISH, /* end after the task that runs */
-    GM_LEND_LEAVE,  /* the same, told by who will end the process after the grace */
+    GM_LEND_CONTINUE,  /* ends GIVE_BACK, but no pause: systemd says it whenever it stops a service
+                        */
+    GM_LEND_RESUME,    /* ends both */
+    GM_LEND_FINISH,    /* end after the task that runs */
+    GM_LEND_LEAVE,     /* the same, told by who will end the process after the grace */
 };
 
 struct gm_lend_event {

@@ -1,12 +1,13 @@
 #include "lend/traffic.h"
 
+#include <stddef.h>
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
 #include <time.h>
 
 enum {
-    OVERHEAD_PART = 20,            /* TCP/IP adds about 5 % */
+    OVERHEAD_PART = 20,             /* TCP/IP adds about 5 % */
     UPLOAD_BYTES_PER_S_MIN = 32000, /* the slowest upload that brokers wait for */
     DECLINES_MAX = 3,
     DECLINED_REST_MS = 3600000, /* then the broker may have smaller jobs */
@@ -46,7 +47,8 @@ enum gm_status gm_traffic_rate_parse(const char *what, const char *text, uint64_
 {
     const char *unit;
     const double amount = amount_read(text, &unit);
-    const bool bytes = strcmp(unit, "B") == 0 || strcmp(unit, "B/s") == 0 || strcmp(unit, "Bps") == 0;
+    const bool bytes =
+        strcmp(unit, "B") == 0 || strcmp(unit, "B/s") == 0 || strcmp(unit, "Bps") == 0;
     const bool bits = strcasecmp(unit, "bit") == 0 || strcasecmp(unit, "bit/s") == 0 ||
                       strcmp(unit, "bps") == 0 || strcmp(unit, "b/s") == 0;
     if (amount < 0 || (amount > 0 && !bytes && !bits))
@@ -65,8 +67,8 @@ enum gm_status gm_traffic_size_parse(const char *what, const char *text, uint64_
     const char *unit;
     const double amount = amount_read(text, &unit);
     if (amount < 0 || (amount > 0 && (amount < 1 || strcmp(unit, "B") != 0)))
-        return gm_error_set(err, GM_USAGE, "%s: \"%s\" is not a size such as 500GB, 1.2TB or 100GiB",
-                            what, text);
+        return gm_error_set(err, GM_USAGE,
+                            "%s: \"%s\" is not a size such as 500GB, 1.2TB or 100GiB", what, text);
     *out_bytes = (uint64_t)amount;
     return GM_OK;
 }
@@ -165,9 +167,9 @@ bool gm_traffic_holds(const struct gm_traffic_caps *caps, const struct gm_traffi
     char size[GM_TRAFFIC_CHARS], day[GM_TRAFFIC_CHARS];
     const uint64_t left_bytes = gm_traffic_left_bytes(caps, month);
     const bool spent = left_bytes < demand->least_bytes;
-    const bool declines = demand->declined_count != 0 && demand->declined_count % DECLINES_MAX == 0 &&
-                          demand->declined_ms < DECLINED_REST_MS &&
-                          left_bytes < demand->declined_bytes;
+    const bool declines =
+        demand->declined_count != 0 && demand->declined_count % DECLINES_MAX == 0 &&
+        demand->declined_ms < DECLINED_REST_MS && left_bytes < demand->declined_bytes;
     why[0] = '\0';
     if (!spent && !declines)
         return false;
@@ -180,6 +182,7 @@ bool gm_traffic_holds(const struct gm_traffic_caps *caps, const struct gm_traffi
         (void)snprintf(why, GM_LEND_WHY_SIZE,
                        "the broker's tasks need %.10s of traffic, more than the monthly cap leaves "
                        "until %.10s; looks for smaller ones every hour",
-                       gm_traffic_size_text(size, gm_traffic_billed_bytes(demand->declined_bytes)), day);
+                       gm_traffic_size_text(size, gm_traffic_billed_bytes(demand->declined_bytes)),
+                       day);
     return true;
 }

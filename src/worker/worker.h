@@ -69,7 +69,7 @@ struct gm_worker_config {
     struct gm_worker_offer offer;
     uint64_t wait_ms;               /* how long a lease request may wait at the broker */
     uint64_t price_min;             /* nano-credits for a TFLOPS-hour: no task for less */
-    uint64_t upload_bytes_per_s; /* as LEASE_ASK has it */
+    uint64_t upload_bytes_per_s;    /* as LEASE_ASK has it */
     bool paid_only;                 /* no unpaid task from a broker that has a price */
     const struct gm_policy *policy; /* what it takes besides; not owned; NULL: anything */
     struct gm_bytes sites;          /* as LEASE_ASK has them; not owned */
@@ -171,7 +171,7 @@ struct gm_worker_event {
     const struct gm_worker_opened *opened;
     const struct gm_worker_stepped *stepped;
     uint64_t other_bytes;  /* always: gm_worker_held_bytes of the other worker at the device */
-    bool declined; /* TASK_FAILED: the owner's limits do not allow the lease; text */
+    bool declined;         /* TASK_FAILED: the owner's limits do not allow the lease; text */
     enum gm_status status; /* UNREACHED, *_FAILED, DEVICE_MISSING */
     const char *text;      /* the same, ANSWER_SICK and DEVICE_OPENED */
 };

@@ -23,8 +23,8 @@ static void deal_write(const struct gm_worker *worker, const char *what, char ou
 {
     const struct gm_policy_deal *deal = &worker->deal;
     char price[GM_TEXT_CREDITS_CHARS];
-    (void)snprintf(out, GM_WIRE_TEXT_MAX, "%.240s job %s of %s at %s per TFLOPS-hour%s%s",
-                   what, deal->job, deal->profile, gm_text_from_credits(price, deal->price),
+    (void)snprintf(out, GM_WIRE_TEXT_MAX, "%.240s job %s of %s at %s per TFLOPS-hour%s%s", what,
+                   deal->job, deal->profile, gm_text_from_credits(price, deal->price),
                    deal->owner[0] != '\0' ? ", owner " : "", deal->owner);
 }
 

@@ -90,7 +90,7 @@ struct gm_worker {
     struct gm_lease_token lease;     /* the running one */
     uint64_t lease_ns;               /* when it came: the attestation's nonce time */
     uint64_t release_reason;
-    bool unwanted; /* the owner's limits or policy do not allow the lease */
+    bool unwanted;                  /* the owner's limits or policy do not allow the lease */
     struct gm_policy_deal deal;     /* what it was offered as */
     const char *command;            /* that is asked whether it is taken; NULL: none */
     struct gm_buf task;             /* its encoding */

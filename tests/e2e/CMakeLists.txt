@@ -86,6 +86,7 @@ if(TEST e2e_readme) # trains a published model twice
 endif()
 e2e_story(policy LABELS all)
 e2e_story(owner LABELS all tsan)
+e2e_story(provider LABELS asan tsan)
 e2e_story(slots LABELS all tsan)
 e2e_story(far HELPER e2e_far LABELS all)
 e2e_story(closed HELPER e2e_thief LABELS all asan)

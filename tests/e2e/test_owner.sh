@@ -25,7 +25,7 @@ until_true own_says '"accepted":[1-9]'
 # As wide as the terminal, and plain text through a pipe.
 for columns in 80 120; do
     COLUMNS=$columns own top >"$dir/top.txt" || fail "top ended with $?"
-    for part in '^worker  [0-9a-f]\{64\}$' '^state   working$' '^earned  0 credits: [0-9]* task' '^slot 0  cpu'; do
+    for part in '^worker  [0-9a-f]\{64\}$' '^state   working$' '^earned  0 credits in all' '^work    [0-9]* task' '^slot 0  cpu'; do
         grep -q "$part" "$dir/top.txt" || fail "no $part in: $(cat "$dir/top.txt")"
     done
     [ -z "$(awk -v columns=$columns 'length >= columns' "$dir/top.txt")" ] || fail "wider than $columns"

@@ -1,4 +1,4 @@
-gm_test(NAME test_lend SOURCES test_lend.c test_hours.c test_policy.c DEPENDS gm_lend)
+gm_test(NAME test_lend SOURCES test_lend.c test_hours.c test_policy.c test_traffic.c DEPENDS gm_lend)
 gm_test(NAME test_lend_read SOURCES test_read.c DEPENDS gm_lend_server)
 gm_test(NAME test_lend_control SOURCES test_control.c DEPENDS gm_lend_server LABELS tsan)
 gm_program(NAME lend_idle_hint SOURCES idle_hint.c DEPENDS gm_lend_server)

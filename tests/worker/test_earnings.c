@@ -1,10 +1,9 @@
-/* A worker's earnings, from its tokens, and the pay formula that it shares with the broker. */
+/* A worker's accepted work, from its tokens, and the pay formula. */
 #include <string.h>
 
 #include "gm_test.h"
 #include "job/cost.h"
 #include "trust/attestation.h"
-#include "trust/token_lease.h"
 #include "trust/token_verdict.h"
 #include "worker/server/earnings.h"
 
@@ -24,13 +23,6 @@ static void keep(enum gm_status signing)
     cr_assert_eq(signing, GM_OK);
     gm_earnings_add(&earnings, gm_buf_view(&token));
     token.size_bytes = 0;
-}
-
-static void lease(uint8_t id, uint64_t price)
-{
-    const struct gm_lease_token said = {
-        .lease = {id}, .iterations = 1, .profile = "exact-f32/1", .price = price};
-    keep(gm_lease_token_sign(&said, &key, &token, NULL));
 }
 
 static void result(uint8_t id, uint64_t flops)
@@ -53,27 +45,22 @@ static enum gm_status verdict(uint8_t id, enum gm_finding finding)
     return gm_verdict_token_sign(&said, &key, &token, NULL);
 }
 
-Test(earnings, accepted_tasks_are_paid_at_the_prices_of_their_own_leases)
+Test(earnings, only_accepted_tasks_count)
 {
     begin();
-    for (uint8_t id = 1; id <= (uint8_t)GM_FINDING_SILENT; id++) {
-        lease(id, UINT64_C(1) << id);
+    for (uint8_t id = 1; id <= (uint8_t)GM_FINDING_SILENT; id++)
         result(id, GM_COST_UNIT);
-    }
-    cr_assert_eq(gm_earnings_sum(&earnings).nano, 0);
+    cr_assert_eq(gm_earnings_sum(&earnings).operations, 0);
     for (uint8_t id = GM_FINDING_SILENT; id > 0; id--)
         keep(verdict(id, (enum gm_finding)id));
     const struct gm_earnings_sum sum = gm_earnings_sum(&earnings);
     cr_assert(sum.accepted == 3 && sum.operations == 3 * GM_COST_UNIT && sum.busy_ns == 30);
-    cr_assert_eq(sum.nano,
-                 1 << GM_FINDING_ACCEPTED | 1 << GM_FINDING_REPLAYED | 1 << GM_FINDING_AUDITED);
     gm_buf_fini(&token);
 }
 
-Test(earnings, a_damaged_or_repeated_verdict_pays_nothing)
+Test(earnings, a_damaged_or_repeated_verdict_does_not_count)
 {
     begin();
-    lease(1, 49);
     result(1, GM_COST_UNIT);
     cr_assert_eq(verdict(1, GM_FINDING_ACCEPTED), GM_OK);
     token.data[token.size_bytes - 1] ^= 1;
@@ -82,21 +69,13 @@ Test(earnings, a_damaged_or_repeated_verdict_pays_nothing)
     keep(verdict(1, GM_FINDING_ACCEPTED));
     keep(verdict(1, GM_FINDING_ACCEPTED));
     const struct gm_earnings_sum sum = gm_earnings_sum(&earnings);
-    cr_assert(sum.nano == 49 && sum.operations == GM_COST_UNIT && sum.busy_ns == 10);
+    cr_assert(sum.accepted == 1 && sum.operations == GM_COST_UNIT && sum.busy_ns == 10);
     gm_buf_fini(&token);
 }
 
-Test(earnings, pay_is_exact_and_a_result_without_its_lease_is_unpaid_work)
+Test(earnings, a_verdict_without_its_result_is_of_an_earlier_run)
 {
     begin();
-    lease(1, GM_COST_UNIT);
-    result(1, (UINT64_C(1) << 53) + 1); /* which no double holds */
-    result(2, 5);
-    keep(verdict(1, GM_FINDING_ACCEPTED));
-    keep(verdict(2, GM_FINDING_ACCEPTED));
-    const struct gm_earnings_sum sum = gm_earnings_sum(&earnings);
-    cr_assert(sum.nano == (UINT64_C(1) << 53) + 1 && sum.operations == sum.nano + 5);
-    cr_assert_eq(sum.earlier, 0);
     keep(verdict(3, GM_FINDING_ACCEPTED)); /* fetched after a restart */
     cr_assert_eq(gm_earnings_sum(&earnings).earlier, 1);
     gm_buf_fini(&token);

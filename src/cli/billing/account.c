@@ -115,13 +115,15 @@ static enum gm_status sum_print(const struct account *account, const struct gm_m
     (void)gm_key_public_hex(hex, &account->key);
     if (account->json)
         return gm_json_print(
-            json_pack("{s:s, s:s, s:s, s:s, s:s, s:o, s:o, s:o}", "event", "account", "key", hex, "free",
-                      there, "held", held, "earned", earned, "currency", gm_json_text(pay->currency, strlen(pay->currency)), "earnings", gm_earnings_json(pay, ""), "text",
+            json_pack("{s:s, s:s, s:s, s:s, s:s, s:o, s:o, s:o}", "event", "account", "key", hex,
+                      "free", there, "held", held, "earned", earned, "currency",
+                      gm_json_text(pay->currency, strlen(pay->currency)), "earnings",
+                      gm_earnings_json(pay, ""), "text",
                       gm_json_text((const char *)said->text.data, said->text.size_bytes)),
             err);
     (void)printf("%s\n", hex);
-    gm_plain_print(stdout, "  %s %s available, %s in escrow, %s earned in all\n", there, pay->currency,
-                   held, earned);
+    gm_plain_print(stdout, "  %s %s available, %s in escrow, %s earned in all\n", there,
+                   pay->currency, held, earned);
     json_t *earnings = pay->total_nano != 0 ? gm_earnings_json(pay, "") : NULL;
     gm_earnings_rows(earnings, earnings_row, NULL);
     json_decref(earnings);
@@ -207,7 +209,9 @@ static enum gm_status account_run(const struct gm_args *args, struct gm_error *e
 
 static const struct gm_option account_options[] = {
     GM_MARKET_OPTIONS,
-    {"--dir", "DIR", "use the broker and the key of the worker in this folder (never read from the environment)", NULL},
+    {"--dir", "DIR",
+     "use the broker and the key of the worker in this folder (never read from the environment)",
+     NULL},
     {"--keep", "DIR",
      "write every entry into DIR as the broker signed it; gradmill log verify --entries finds them "
      "in the transparency log",

@@ -252,7 +252,10 @@ static const struct gm_option price_options[] = {
      "a pricing policy: prices in JSON, or a command that computes them (default: those of "
      "docs/reference/bench.md)",
      NULL},
-    {"--join", "LINE", "instead of --broker and --broker-key: an invitation, which is not used up, or the broker's line", NULL},
+    {"--join", "LINE",
+     "instead of --broker and --broker-key: an invitation, which is not used up, or the broker's "
+     "line",
+     NULL},
     GM_MARKET_OPTIONS,
     GM_DEVICES_OPTIONS,
     {"--json", NULL, "print one JSON object", NULL},
@@ -263,7 +266,9 @@ const struct gm_verb gm_verb_price = {
     .text = {.name = "price",
              .usage = "--join LINE [options], or REPORT [--trust KEY]... [--policy FILE] [--json]",
              .summary = "estimate earnings at a broker, or a price from a benchmark report",
-             .details = "Without REPORT, benchmarks the devices and shows what they would earn at the broker, and how busy it is; no key is needed. With REPORT, verifies the report's signature and its proofs of capacity, and turns its "
+             .details = "Without REPORT, benchmarks the devices and shows what they would earn at "
+                        "the broker, and how busy it is; no key is needed. With REPORT, verifies "
+                        "the report's signature and its proofs of capacity, and turns its "
                         "measurements into a price. What was proven to a broker named with --trust "
                         "counts fully; everything else is a claim and counts in part. The exit "
                         "code is 3 if REPORT is not a report, 7 if its signature is wrong, and 6 "

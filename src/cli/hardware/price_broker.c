@@ -24,7 +24,8 @@ struct estimate {
 /* ---- the broker ---- */
 
 static enum gm_status broker_find(const struct gm_args *args, struct gm_join_line *line,
-                                  struct gm_config *config, struct gm_market *out, struct gm_error *err)
+                                  struct gm_config *config, struct gm_market *out,
+                                  struct gm_error *err)
 {
     const char *join = gm_args_value(args, "--join"), *key = gm_args_value(args, "--broker-key");
     *out = (struct gm_market){.address = gm_args_value(args, "--broker"),
@@ -87,8 +88,9 @@ static json_t *load_json(const struct gm_msg_load *load)
 {
     return json_pack("{s:I, s:I, s:I, s:o, s:o}", "jobs", (json_int_t)load->jobs, "devices",
                      (json_int_t)load->devices, "devices_busy", (json_int_t)load->devices_busy,
-                     "busy_share", busy_share(load) >= 0 ? json_real(busy_share(load)) : json_null(),
-                     "yield", load->yield_ppm != 0 ? json_real((double)load->yield_ppm / 1e6) : json_null());
+                     "busy_share",
+                     busy_share(load) >= 0 ? json_real(busy_share(load)) : json_null(), "yield",
+                     load->yield_ppm != 0 ? json_real((double)load->yield_ppm / 1e6) : json_null());
 }
 
 static enum gm_status estimate_json(const struct estimate *estimate, struct gm_error *err)
@@ -105,7 +107,8 @@ static enum gm_status estimate_json(const struct estimate *estimate, struct gm_e
                              gm_json_text(prospect->currency, strlen(prospect->currency)), "price",
                              gm_text_from_credits(price, prospect->price), "fee_ppm",
                              (json_int_t)prospect->fee_ppm, "market",
-                             prospect->has_load ? load_json(&prospect->load) : json_null(), "devices", devices);
+                             prospect->has_load ? load_json(&prospect->load) : json_null(),
+                             "devices", devices);
     (void)json_object_update(all, more);
     json_decref(more);
     return gm_json_print(all, err);
@@ -131,15 +134,17 @@ static void load_print(const struct estimate *estimate)
         (void)printf("This broker is too old to say how busy it is.\n");
         return;
     }
-    (void)printf("The market has %llu running job%s, and %llu of %llu providers' devices are busy.\n",
-                 (unsigned long long)load->jobs, gm_text_s(load->jobs),
-                 (unsigned long long)load->devices_busy, (unsigned long long)load->devices);
+    (void)printf(
+        "The market has %llu running job%s, and %llu of %llu providers' devices are busy.\n",
+        (unsigned long long)load->jobs, gm_text_s(load->jobs),
+        (unsigned long long)load->devices_busy, (unsigned long long)load->devices);
     if (share >= 0)
         (void)printf("Lately they had work %.0f%% of the time", share * 100);
     if (share >= 0 && prospect->price != 0)
         (void)printf(", which would make %s%s per day", load->yield_ppm != 0 ? "" : "up to ",
                      GM_MONEY_ROUNDED(gm_prospect_hour_nano(prospect, estimate->all_flops_per_s) *
-                                          DAY_HOURS * share, prospect->currency));
+                                          DAY_HOURS * share,
+                                      prospect->currency));
     if (share >= 0)
         (void)printf(".\n");
 }
@@ -160,11 +165,13 @@ static void estimate_print(const struct estimate *estimate)
     if (estimate->devices.count > 1)
         pay_print(prospect, "together", estimate->all_flops_per_s);
     if (prospect->load.yield_ppm != 0)
-        (void)printf("This assumes %.0f%% of the benchmark, which devices reach on this broker's jobs.\n",
-                     (double)prospect->load.yield_ppm / 1e4);
+        (void)printf(
+            "This assumes %.0f%% of the benchmark, which devices reach on this broker's jobs.\n",
+            (double)prospect->load.yield_ppm / 1e4);
     else
-        (void)printf("This assumes the benchmark's speed, because the broker has not measured any\n"
-                     "paid work. Real jobs reach only a part of it, and small models a small part.\n");
+        (void)printf(
+            "This assumes the benchmark's speed, because the broker has not measured any\n"
+            "paid work. Real jobs reach only a part of it, and small models a small part.\n");
     load_print(estimate);
 }
 

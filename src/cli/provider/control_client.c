@@ -94,11 +94,13 @@ static void traffic_print(const json_t *traffic)
     if (number_of(traffic, "upload_cap_bytes_per_s") != 0)
         (void)snprintf(cap, sizeof cap, " (cap %s)",
                        gm_traffic_rate_text(a, number_of(traffic, "upload_cap_bytes_per_s")));
-    row_print("traffic", "%s up%s, %s down", gm_traffic_rate_text(a, number_of(traffic, "up_bytes_per_s")),
-              cap, gm_traffic_rate_text(b, number_of(traffic, "down_bytes_per_s")));
+    row_print("traffic", "%s up%s, %s down",
+              gm_traffic_rate_text(a, number_of(traffic, "up_bytes_per_s")), cap,
+              gm_traffic_rate_text(b, number_of(traffic, "down_bytes_per_s")));
     cap[0] = '\0';
     if (number_of(traffic, "cap_bytes") != 0)
-        (void)snprintf(cap, sizeof cap, " of %s", gm_traffic_size_text(a, number_of(traffic, "cap_bytes")));
+        (void)snprintf(cap, sizeof cap, " of %s",
+                       gm_traffic_size_text(a, number_of(traffic, "cap_bytes")));
     row_print("month", "%s%s (%s up, %s down), until %s", gm_traffic_size_text(a, up + down), cap,
               gm_traffic_size_text(b, up), gm_traffic_size_text(c, down),
               gm_traffic_day_text(day, number_of(traffic, "reset")));

@@ -59,8 +59,8 @@ static void refresh(struct gm_earnings_feed *feed, bool wait)
         feed->wanted_ms = now_ms();
         (void)pthread_cond_broadcast(&feed->wake);
     }
-    for (uint64_t passed_ms = now_ms() - feed->wanted_ms; wait && feed->wanted && passed_ms < WAIT_MS;
-         passed_ms = now_ms() - feed->wanted_ms) {
+    for (uint64_t passed_ms = now_ms() - feed->wanted_ms;
+         wait && feed->wanted && passed_ms < WAIT_MS; passed_ms = now_ms() - feed->wanted_ms) {
         struct timespec until;
         gm_clock_deadline(&until, WAIT_MS - passed_ms);
         (void)pthread_cond_timedwait(&feed->wake, &feed->lock, &until);

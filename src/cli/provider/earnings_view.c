@@ -36,8 +36,9 @@ static json_t *note_json(const struct gm_earned *earned, const char *trouble)
         (void)snprintf(note, sizeof note, "these are the broker's figures of %s: %s",
                        gm_text_from_time(when, earned->unix_s), trouble);
     else if (!earned->detailed)
-        (void)snprintf(note, sizeof note,
-                       "this broker is too old to report earnings by hour or day, or the fees taken");
+        (void)snprintf(
+            note, sizeof note,
+            "this broker is too old to report earnings by hour or day, or the fees taken");
     return gm_json_text(note, strlen(note));
 }
 
@@ -47,15 +48,16 @@ json_t *gm_earnings_json(const struct gm_earned *earned, const char *trouble)
         return json_pack("{s:b, s:o}", "known", 0, "note", note_json(NULL, trouble));
     const bool detailed = earned->detailed;
     return json_pack(
-        "{s:b, s:o, s:I, s:o, s:I, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "known", 1, "note",
-        note_json(earned, trouble), "time", (json_int_t)earned->unix_s, "currency",
+        "{s:b, s:o, s:I, s:o, s:I, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "known", 1,
+        "note", note_json(earned, trouble), "time", (json_int_t)earned->unix_s, "currency",
         gm_json_text(earned->currency, strlen(earned->currency)), "fee_ppm",
-        (json_int_t)earned->fee_ppm, "last_hour", amount_json(detailed, gm_earned_in(earned, MINUTES)),
-        "last_day", amount_json(detailed, gm_earned_in(earned, HOURS)), "total",
+        (json_int_t)earned->fee_ppm, "last_hour",
+        amount_json(detailed, gm_earned_in(earned, MINUTES)), "last_day",
+        amount_json(detailed, gm_earned_in(earned, HOURS)), "total",
         amount_json(true, earned->total_nano), "fee", amount_json(detailed, earned->fee_nano),
         "escrow", amount_json(true, earned->held_nano), "net",
-        amount_json(detailed, gm_earned_net(earned)), "minutes", series_json(earned, MINUTES), "hours",
-        series_json(earned, HOURS), "days", series_json(earned, DAYS));
+        amount_json(detailed, gm_earned_net(earned)), "minutes", series_json(earned, MINUTES),
+        "hours", series_json(earned, HOURS), "days", series_json(earned, DAYS));
 }
 
 /* NULL: the object does not have it. */
@@ -68,8 +70,8 @@ static const char *money(char out[static GM_MONEY_CHARS], const json_t *earnings
     return gm_money_text(out, nano, json_string_value(json_object_get(earnings, "currency")));
 }
 
-void gm_earnings_rows(const json_t *earnings, void (*row)(void *ctx, const char *name, const char *text),
-                      void *ctx)
+void gm_earnings_rows(const json_t *earnings,
+                      void (*row)(void *ctx, const char *name, const char *text), void *ctx)
 {
     char text[TEXT_SIZE], total[GM_MONEY_CHARS], a[GM_MONEY_CHARS], b[GM_MONEY_CHARS];
     const char *note = json_string_value(json_object_get(earnings, "note"));
@@ -87,13 +89,14 @@ void gm_earnings_rows(const json_t *earnings, void (*row)(void *ctx, const char 
     if (!known || strncmp(total, "0 ", 2) == 0)
         return;
     if (money(a, earnings, "net") != NULL && money(b, earnings, "fee") != NULL)
-        (void)snprintf(text, sizeof text, "%g%% of that, which leaves you %s; taken so far: %s", percent,
-                       a, b);
+        (void)snprintf(text, sizeof text, "%g%% of that, which leaves you %s; taken so far: %s",
+                       percent, a, b);
     else
         (void)snprintf(text, sizeof text, "%g%% of that", percent);
     row(ctx, "fee", text);
     if (money(a, earnings, "escrow") != NULL) {
-        (void)snprintf(text, sizeof text, "%s, released less the fee after about 7 days at most", a);
+        (void)snprintf(text, sizeof text, "%s, released less the fee after about 7 days at most",
+                       a);
         row(ctx, "escrow", text);
     }
 }

@@ -7,10 +7,11 @@
 
 #include "client/earnings.h"
 
-/* `earned` is NULL if nothing is known. `trouble` says why the figures are missing or old; else "". */
+/* `earned` is NULL if nothing is known. `trouble` says why the figures are missing or old; else "".
+ */
 json_t *gm_earnings_json(const struct gm_earned *earned, const char *trouble);
 /* Calls `row` with a short name, which may be "", and a text for each row. */
-void gm_earnings_rows(const json_t *earnings, void (*row)(void *ctx, const char *name, const char *text),
-                      void *ctx);
+void gm_earnings_rows(const json_t *earnings,
+                      void (*row)(void *ctx, const char *name, const char *text), void *ctx);
 
 #endif

@@ -35,7 +35,7 @@
 struct gm_lending {
     struct gm_keeper *keeper;
     struct gm_traffic_caps caps;
-    struct gm_meter *meter; /* not owned; there before the runner is */
+    struct gm_meter *meter;             /* not owned; there before the runner is */
     _Atomic(struct gm_runner *) runner; /* NULL: not yet, or no more */
 };
 

@@ -81,13 +81,14 @@ static json_t *traffic_view(const struct gm_lending *lending)
     struct gm_runner_look look = {.now_ns = 0};
     if (runner != NULL)
         gm_runner_look(runner, &look);
-    return json_pack("{s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I}",
-        "up_bytes_per_s", (json_int_t)reading.up_bytes_per_s,
-        "down_bytes_per_s", (json_int_t)reading.down_bytes_per_s,
-        "up_bytes", (json_int_t)reading.month.up_bytes, "down_bytes", (json_int_t)reading.month.down_bytes,
-        "cap_bytes", (json_int_t)lending->caps.month_bytes,
-        "upload_cap_bytes_per_s", (json_int_t)lending->caps.upload_bytes_per_s,
-        "reset", (json_int_t)gm_traffic_reset_s(lending->caps.reset_day, reading.month.counted_s),
+    return json_pack(
+        "{s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I}", "up_bytes_per_s",
+        (json_int_t)reading.up_bytes_per_s, "down_bytes_per_s",
+        (json_int_t)reading.down_bytes_per_s, "up_bytes", (json_int_t)reading.month.up_bytes,
+        "down_bytes", (json_int_t)reading.month.down_bytes, "cap_bytes",
+        (json_int_t)lending->caps.month_bytes, "upload_cap_bytes_per_s",
+        (json_int_t)lending->caps.upload_bytes_per_s, "reset",
+        (json_int_t)gm_traffic_reset_s(lending->caps.reset_day, reading.month.counted_s),
         "result_bytes", (json_int_t)look.result_bytes, "audit_bytes", (json_int_t)look.audit_bytes);
 }
 
@@ -100,13 +101,14 @@ static json_t *view_make(struct gm_owner *owner, bool fresh)
     const char *total = json_string_value(json_object_get(earnings, "total"));
     const struct gm_earnings_sum sum = gm_earnings_sum(&owner->earnings);
     gm_keeper_order(owner->lending->keeper, &order);
-    return json_pack(
-        "{s:s, s:s, s:s, s:I, s:I, s:I, s:I, s:s, s:o, s:o, s:o}", "worker",
-        gm_key_public_hex(hex, owner->key), "state", state_name(&order), "why", order.why,
-        "seconds", (json_int_t)((gm_clock_monotonic_ns() - owner->start_ns) / 1000000000),
-        "accepted", (json_int_t)sum.accepted, "accepted_earlier", (json_int_t)sum.earlier,
-        "operations", (json_int_t)sum.operations, "credits", total != NULL ? total : "0",
-        "slots", slots_view(owner, order.still), "traffic", traffic_view(owner->lending), "earnings", earnings);
+    return json_pack("{s:s, s:s, s:s, s:I, s:I, s:I, s:I, s:s, s:o, s:o, s:o}", "worker",
+                     gm_key_public_hex(hex, owner->key), "state", state_name(&order), "why",
+                     order.why, "seconds",
+                     (json_int_t)((gm_clock_monotonic_ns() - owner->start_ns) / 1000000000),
+                     "accepted", (json_int_t)sum.accepted, "accepted_earlier",
+                     (json_int_t)sum.earlier, "operations", (json_int_t)sum.operations, "credits",
+                     total != NULL ? total : "0", "slots", slots_view(owner, order.still),
+                     "traffic", traffic_view(owner->lending), "earnings", earnings);
 }
 
 /* ---- commands ---- */
@@ -126,8 +128,10 @@ static enum gm_status pause_end(struct gm_owner *owner, struct gm_error *err)
     if (unlink(owner->pause_path) == 0)
         return gm_file_name_sync(owner->pause_path, err);
     return errno == ENOENT ? GM_OK
-                           : gm_error_set(err, GM_IO, "a restart will pause the worker again, because %s "
-                                          "cannot be removed", owner->pause_path);
+                           : gm_error_set(err, GM_IO,
+                                          "a restart will pause the worker again, because %s "
+                                          "cannot be removed",
+                                          owner->pause_path);
 }
 
 /* GM_USAGE: the words are no command. Otherwise it is carried out, but may not last. */

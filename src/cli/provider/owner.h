@@ -27,9 +27,11 @@ struct gm_owner {
 };
 
 /* `lending`, `feed`, `log` and `key` are set. Puts a pause that is kept in `folder` into force. */
-enum gm_status gm_owner_start(struct gm_owner *owner, const char *folder, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_owner_start(struct gm_owner *owner, const char *folder,
+                              struct gm_error *err) GM_MUST_USE;
 /* The socket: in `folder`, or where systemd says that a service's socket belongs. */
-enum gm_status gm_owner_open(struct gm_owner *owner, const char *folder, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_owner_open(struct gm_owner *owner, const char *folder,
+                             struct gm_error *err) GM_MUST_USE;
 void gm_owner_slots(struct gm_owner *owner, const struct gm_runner_slot *slots, uint32_t count,
                     uint32_t first);
 /* What "top" is told. */

@@ -367,11 +367,16 @@ static void traffic_read(void *ctx, uint64_t *up_bytes, uint64_t *down_bytes)
 static enum gm_status owner_open(struct worker *worker, struct gm_error *err)
 {
     const char *dir = gm_args_value(worker->args, "--dir");
-    const struct gm_meter_config meter = {.caps = worker->lending.caps, .folder = dir,
-                                          .log = &worker->log, .read = traffic_read, .ctx = worker};
+    const struct gm_meter_config meter = {.caps = worker->lending.caps,
+                                          .folder = dir,
+                                          .log = &worker->log,
+                                          .read = traffic_read,
+                                          .ctx = worker};
     GM_TRY(gm_meter_start(&meter, &worker->lending.meter, err));
-    worker->owner = (struct gm_owner){.lending = &worker->lending, .feed = &worker->feed,
-                                      .log = &worker->log, .key = &worker->keys.key.public_key};
+    worker->owner = (struct gm_owner){.lending = &worker->lending,
+                                      .feed = &worker->feed,
+                                      .log = &worker->log,
+                                      .key = &worker->keys.key.public_key};
     GM_TRY(gm_owner_start(&worker->owner, dir, err));
     if (gm_worker_folder_note(worker->args, &worker->keys, err) != GM_OK)
         gm_log(&worker->log, GM_LOG_WARN, "gradmill account --dir will not work: %s", err->text);
@@ -466,19 +471,20 @@ static const struct gm_option worker_options[] = {
 };
 
 const struct gm_verb gm_verb_worker = {
-    .text = {.name = "worker",
-             .usage =
-                 "--broker ADDRESS --broker-key KEY --key FILE [options], or --join LINE [options]",
-             .summary = "run a worker, which computes a broker's tasks on this machine",
-             .details =
-                 "The worker computes tasks until SIGTERM or Ctrl-C: the first lets the current "
-                 "task or step finish, and the second exits at once. SIGUSR1 frees the machine and "
-                 "returns "
-                 "the lease without penalty; SIGCONT undoes that. No foreign code runs here: a task is "
-                 "a list of known tensor operations. The broker's signed receipts are kept in "
-                 "DIR/receipts, and gradmill verify reads them.",
-             .options = worker_options,
-             .operands_min = 0,
-             .operands_max = 0},
+    .text =
+        {.name = "worker",
+         .usage =
+             "--broker ADDRESS --broker-key KEY --key FILE [options], or --join LINE [options]",
+         .summary = "run a worker, which computes a broker's tasks on this machine",
+         .details =
+             "The worker computes tasks until SIGTERM or Ctrl-C: the first lets the current "
+             "task or step finish, and the second exits at once. SIGUSR1 frees the machine and "
+             "returns "
+             "the lease without penalty; SIGCONT undoes that. No foreign code runs here: a task is "
+             "a list of known tensor operations. The broker's signed receipts are kept in "
+             "DIR/receipts, and gradmill verify reads them.",
+         .options = worker_options,
+         .operands_min = 0,
+         .operands_max = 0},
     .run = worker_run,
 };

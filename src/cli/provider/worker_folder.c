@@ -35,8 +35,9 @@ enum gm_status gm_worker_folder_note(const struct gm_args *args, const struct gm
 {
     char path[PATH_SIZE], hex[GM_KEY_HEX_SIZE];
     GM_TRY(key_path_find(args, path, err));
-    json_t *note = json_pack("{s:s, s:s, s:s, s:s*}", "broker", market->address, "broker_key",
-                             gm_key_public_hex(hex, &market->broker), "key", path, "proxy", market->proxy);
+    json_t *note =
+        json_pack("{s:s, s:s, s:s, s:s*}", "broker", market->address, "broker_key",
+                  gm_key_public_hex(hex, &market->broker), "key", path, "proxy", market->proxy);
     char *text = note != NULL ? json_dumps(note, JSON_INDENT(2)) : NULL;
     json_decref(note);
     if (text == NULL)
@@ -66,15 +67,17 @@ static enum gm_status note_read(const char *dir, struct gm_config *out, struct g
     (void)snprintf(path, sizeof path, "%s/worker.json", dir);
     gm_buf_init(&text, sizeof *out * 8);
     enum gm_status status = gm_file_read(path, &text, err);
-    json_t *note = status == GM_OK ? json_loadb((const char *)text.data, text.size_bytes, 0, NULL) : NULL;
+    json_t *note =
+        status == GM_OK ? json_loadb((const char *)text.data, text.size_bytes, 0, NULL) : NULL;
     gm_buf_fini(&text);
     if (status == GM_NOT_FOUND)
         return gm_error_set(err, status,
                             "no worker of this version has run in %s: start it once, or give "
-                            "--broker, --broker-key and --key instead of --dir", dir);
+                            "--broker, --broker-key and --key instead of --dir",
+                            dir);
     GM_TRY(status);
-    if (json_unpack(note, "{s:s, s:s, s:s, s?s}", "broker", &broker, "broker_key", &broker_key, "key",
-                    &key, "proxy", &proxy) == 0) {
+    if (json_unpack(note, "{s:s, s:s, s:s, s?s}", "broker", &broker, "broker_key", &broker_key,
+                    "key", &key, "proxy", &proxy) == 0) {
         (void)snprintf(out->broker, sizeof out->broker, "%s", broker);
         (void)snprintf(out->broker_key, sizeof out->broker_key, "%s", broker_key);
         (void)snprintf(out->key, sizeof out->key, "%s%s%s", key[0] != '/' ? dir : "",

@@ -1,4 +1,5 @@
-/* DIR/worker.json says which broker and key the worker in DIR uses, for `gradmill account --dir`. */
+/* DIR/worker.json says which broker and key the worker in DIR uses, for `gradmill account --dir`.
+ */
 #ifndef GM_CLI_PROVIDER_WORKER_FOLDER_H
 #define GM_CLI_PROVIDER_WORKER_FOLDER_H
 

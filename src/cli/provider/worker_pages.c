@@ -55,14 +55,17 @@ static const struct metric {
 } metrics[] = {
     {"tasks_total", "counter", NULL, "accepted", "Tasks and segments whose results were accepted."},
     {"flops_total", "counter", NULL, "operations", "Floating-point operations of accepted tasks."},
-    {"credits_total", "counter", "earnings", "total", "All that the key has earned, before the fee."},
+    {"credits_total", "counter", "earnings", "total",
+     "All that the key has earned, before the fee."},
     {"fee_credits_total", "counter", "earnings", "fee", "Fees taken from these earnings so far."},
     {"escrow_credits", "gauge", "earnings", "escrow", "Earnings that are still in escrow."},
     {"result_bytes_total", "counter", "traffic", "result_bytes", "Results and states delivered."},
     {"audit_bytes_total", "counter", "traffic", "audit_bytes", "Answers to audits delivered."},
     {"upload_bytes_per_second", "gauge", "traffic", "up_bytes_per_s", "The current upload rate."},
-    {"download_bytes_per_second", "gauge", "traffic", "down_bytes_per_s", "The current download rate."},
-    {"upload_cap_bytes_per_second", "gauge", "traffic", "upload_cap_bytes_per_s", "The cap on the upload rate; 0: none."},
+    {"download_bytes_per_second", "gauge", "traffic", "down_bytes_per_s",
+     "The current download rate."},
+    {"upload_cap_bytes_per_second", "gauge", "traffic", "upload_cap_bytes_per_s",
+     "The cap on the upload rate; 0: none."},
     {"month_upload_bytes", "gauge", "traffic", "up_bytes", "Uploads in this billing month."},
     {"month_download_bytes", "gauge", "traffic", "down_bytes", "Downloads in this billing month."},
     {"month_cap_bytes", "gauge", "traffic", "cap_bytes", "The cap on a month's traffic; 0: none."},
@@ -76,11 +79,13 @@ static void metric_write(struct gm_buf *out, const struct metric *metric, const 
 
 static void metrics_write(const json_t *view, struct gm_buf *out)
 {
-    static const struct metric working = {"working", "gauge", NULL, NULL, "1 while the worker may take tasks."};
+    static const struct metric working = {"working", "gauge", NULL, NULL,
+                                          "1 while the worker may take tasks."};
     metric_write(out, &working, strcmp(word(view, "state"), "working") == 0 ? "1" : "0");
     for (size_t i = 0; i < sizeof metrics / sizeof *metrics; i++) {
         const struct metric *metric = &metrics[i];
-        const json_t *object = metric->object != NULL ? json_object_get(view, metric->object) : view;
+        const json_t *object =
+            metric->object != NULL ? json_object_get(view, metric->object) : view;
         const json_t *value = json_object_get(object, metric->field);
         char number[32];
         (void)snprintf(number, sizeof number, "%lld", count(object, metric->field));

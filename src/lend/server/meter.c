@@ -56,7 +56,8 @@ static void rates_note(struct gm_meter *meter)
         meter->looks[i] = i + 1 < RATE_LOOKS ? meter->looks[i + 1] : now;
 }
 
-static enum gm_status save(struct gm_meter *meter, struct gm_traffic_month month, struct gm_error *err)
+static enum gm_status save(struct gm_meter *meter, struct gm_traffic_month month,
+                           struct gm_error *err)
 {
     const uint64_t numbers[] = {month.counted_s, month.up_bytes, month.down_bytes};
     GM_TRY(gm_numbers_file_write(meter->path, numbers, 3, err));
@@ -75,7 +76,8 @@ static void save_if_due(struct gm_meter *meter, struct gm_traffic_month month, b
         return;
     const bool failed = save(meter, month, &err) != GM_OK;
     if (failed && !meter->failing)
-        gm_log(meter->config.log, GM_LOG_WARN, "this month's traffic cannot be saved: %s", err.text);
+        gm_log(meter->config.log, GM_LOG_WARN, "this month's traffic cannot be saved: %s",
+               err.text);
     meter->failing = failed;
 }
 
@@ -110,7 +112,8 @@ static enum gm_status month_load(struct gm_meter *meter, struct gm_error *err)
     if (meter->config.caps.month_bytes == 0)
         return GM_OK;
     if (status != GM_OK && status != GM_NOT_FOUND)
-        return gm_error_at(err, status, "this month's traffic is unknown (to count from 0, delete the file)");
+        return gm_error_at(err, status,
+                           "this month's traffic is unknown (to count from 0, delete the file)");
     return save(meter, meter->reading.month, err);
 }
 
@@ -132,8 +135,9 @@ enum gm_status gm_meter_start(const struct gm_meter_config *config, struct gm_me
     }
     meter->config = *config;
     meter->path = gm_path_join(config->folder, "traffic");
-    enum gm_status status = meter->path != NULL ? month_load(meter, err)
-                                                : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    enum gm_status status = meter->path != NULL
+                                ? month_load(meter, err)
+                                : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     if (status == GM_OK && pthread_create(&meter->thread, NULL, meter_main, meter) != 0)
         status = gm_error_set(err, GM_NO_MEMORY, "no thread for counting traffic");
     if (status == GM_OK)

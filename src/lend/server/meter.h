@@ -16,7 +16,7 @@ struct gm_meter_config {
 };
 
 struct gm_meter_reading {
-    struct gm_traffic_month month;                 /* as it is billed */
+    struct gm_traffic_month month;             /* as it is billed */
     uint64_t up_bytes_per_s, down_bytes_per_s; /* payload, over the last seconds */
 };
 

@@ -21,7 +21,8 @@ struct need {
 
 /* ---- what a lease needs ---- */
 
-static void tensor_count(struct need *need, const struct gm_input *input, const struct gm_hash *root)
+static void tensor_count(struct need *need, const struct gm_input *input,
+                         const struct gm_hash *root)
 {
     struct gm_slot *slot = need->slot;
     if (gm_executor_hold(slot->executor, root, &input->desc) == GM_OK) {
@@ -54,8 +55,8 @@ static uint64_t outputs_bytes(const struct gm_program *program)
     return bytes;
 }
 
-static enum gm_status discard(void *ctx, uint64_t offset_bytes, const void *data, uint64_t size_bytes,
-                              struct gm_error *err)
+static enum gm_status discard(void *ctx, uint64_t offset_bytes, const void *data,
+                              uint64_t size_bytes, struct gm_error *err)
 {
     (void)ctx, (void)offset_bytes, (void)data, (void)size_bytes, (void)err;
     return GM_OK;
@@ -88,7 +89,8 @@ static uint64_t others_bytes(const struct gm_hand *own)
 /* Under the runner's lock. Twice the spare bytes, so that a lease is not at once too much. */
 static uint64_t least_bytes(const struct gm_runner *runner)
 {
-    return (runner->answer_bytes > ANSWER_BYTES ? runner->answer_bytes : ANSWER_BYTES) + 2 * (uint64_t)SPARE_BYTES;
+    return (runner->answer_bytes > ANSWER_BYTES ? runner->answer_bytes : ANSWER_BYTES) +
+           2 * (uint64_t)SPARE_BYTES;
 }
 
 static enum gm_status admit(const struct need *need, struct gm_error *err)
@@ -174,7 +176,8 @@ enum gm_status gm_slot_segment_admit(struct gm_slot *slot, struct gm_error *err)
     struct need need = {.slot = slot,
                         .fetch_bytes = has_state ? 0 : state_bytes,
                         .send_bytes = state_bytes + outputs_bytes(gradient)};
-    for (uint32_t i = 0, frozen = 0; i < gradient->input_count && frozen < recipe->frozen_count; i++) {
+    for (uint32_t i = 0, frozen = 0; i < gradient->input_count && frozen < recipe->frozen_count;
+         i++) {
         if (gradient->inputs[i].frozen)
             tensor_count(&need, &gradient->inputs[i], &recipe->frozen[frozen++]);
     }
@@ -222,6 +225,8 @@ void gm_runner_demand_note(struct gm_runner *runner)
         owed_bytes += hand->send_bytes;
         steps = steps || (hand->steps > 0 && !hand->copied);
     }
-    demand->least_bytes = steps ? owed_bytes + SPARE_BYTES : owed_bytes > 0 ? 0 : least_bytes(runner);
+    demand->least_bytes = steps            ? owed_bytes + SPARE_BYTES
+                          : owed_bytes > 0 ? 0
+                                           : least_bytes(runner);
     demand->declined_ms = (runner->look.now_ns - runner->declined_ns) / 1000000;
 }

@@ -60,8 +60,8 @@ struct gm_runner_config {
     enum gm_status (*consult)(const char *command, const struct gm_policy_deal *deal,
                               struct gm_error *err);
     uint64_t upload_bytes_per_s; /* the client's cap, of which the broker is told; 0: none */
-    /* The bytes that a cap on traffic still allows; from the threads of the slots' work. NULL: there
-       is no cap. */
+    /* The bytes that a cap on traffic still allows; from the threads of the slots' work. NULL:
+       there is no cap. */
     uint64_t (*traffic_left)(void *ctx);
     void *traffic_ctx;
     /* One proof of capacity instead of tasks (worker/worker.h); NULL: tasks. */
@@ -83,7 +83,7 @@ struct gm_runner_look {
     uint64_t workless_ns;                /* since when there has been none, or from the start */
     enum gm_worker_phase phases[GM_SLOTS_MAX]; /* of who is at the slot's device */
     uint32_t steps[GM_SLOTS_MAX]; /* of a segment that still needs that device; 0: there is none */
-    struct gm_traffic_demand demand; /* under a cap on traffic */
+    struct gm_traffic_demand demand;    /* under a cap on traffic */
     uint64_t result_bytes, audit_bytes; /* uploaded: results and states; answers to audits */
 };
 

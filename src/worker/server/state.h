@@ -87,8 +87,9 @@ struct gm_hand {
     uint64_t stepped_ns;  /* when its last step ended */
     uint32_t steps;       /* that it has run of it */
     uint64_t taken_bytes; /* as gm_slot_segment has it */
-    uint64_t fetch_bytes, send_bytes; /* under the runner's lock: the traffic that its lease needs */
-    bool declined; /* the work lane's: the lease does not fit the cap */
+    uint64_t fetch_bytes,
+        send_bytes; /* under the runner's lock: the traffic that its lease needs */
+    bool declined;  /* the work lane's: the lease does not fit the cap */
     struct gm_evidence_list evidence;
     struct gm_parcel parcel; /* until then the work lane's */
     struct gm_transfer transfer;
@@ -161,8 +162,8 @@ struct gm_runner {
     bool drain_asked;
     bool drain_told;
     enum gm_worker_event_kind wanted, told; /* of the owner: RESUME, LAST, SUSPEND, LEAVE */
-    uint64_t declined_ns; /* when a lease last did not fit the cap on traffic */
-    uint64_t answer_bytes; /* of the largest answer to an audit */
+    uint64_t declined_ns;                   /* when a lease last did not fit the cap on traffic */
+    uint64_t answer_bytes;                  /* of the largest answer to an audit */
     struct gm_runner_look look;
 };
 
@@ -173,8 +174,8 @@ void gm_runner_notify(struct gm_runner *runner, const struct gm_notice *notice);
 void gm_runner_look_note(struct gm_runner *runner);
 void gm_hand_step_note(struct gm_hand *hand); /* a step of its segment is done */
 
-/* The cap on traffic (admit.c). The work lane's: GM_REFUSED, and hand->declined, unless all that the
-   lease would transfer fits. The segment's job has been loaded. */
+/* The cap on traffic (admit.c). The work lane's: GM_REFUSED, and hand->declined, unless all that
+   the lease would transfer fits. The segment's job has been loaded. */
 enum gm_status gm_slot_task_admit(struct gm_slot *slot, const struct gm_task *task,
                                   struct gm_error *err) GM_MUST_USE;
 enum gm_status gm_slot_segment_admit(struct gm_slot *slot, struct gm_error *err) GM_MUST_USE;

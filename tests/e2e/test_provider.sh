@@ -1,0 +1,75 @@
+#!/bin/sh
+# A provider's earnings, traffic and pause, across restarts of the worker and the broker.
+# shellcheck source=tests/e2e/market.sh
+. "$(dirname "$0")/market.sh"
+
+own() { # VERB [OPTIONS]: of worker a
+    verb=$1
+    shift
+    "$gradmill" "$verb" --dir "$dir/a" "$@"
+}
+own_says() { own top --json 2>/dev/null | grep -q "$1"; }
+own_start() {
+    start a worker --join "$line" --dir "$dir/a" --threads 1 --max-upload 80Mbit "$@"
+    until_true own_says '"state"'
+}
+pay_rows() { COLUMNS=400 own "$1" | sed -En 's/^ *(earned|fee|escrow) +/\1 /p'; }
+pay_agrees() { [ "$(pay_rows top)" = "$(pay_rows account)" ]; }
+uploaded() { own top --json | number_field up_bytes; }
+
+market_open "$1"
+job_write job 3 2 0
+broker_start --price 1000 --fee 1.5% --currency euros
+line="broker $(key_hex broker) at $address"
+"$gradmill" price --join "$line" --threads 1 | grep -q 'up to .* euros per hour, .* euros per day' ||
+    fail "price names no pay"
+operate credit "$dir/requester.key.pub" 5 >/dev/null || fail "no credits"
+own_start --max-traffic 1GB
+until_true own_says '"slots":\[{'
+job=$(ask submit "$dir/job.json" --budget 1 --json | text_field job)
+worker_start house
+job_wait
+until_true own_says '"last_hour":"0\.[0-9]'
+until_true pay_agrees
+pay_rows top | grep -q '^fee 1.5% of that, which leaves you 0\.[0-9]* euros' || fail "$(own top)"
+[ "$(own top --json | number_field result_bytes)" -gt 0 ] || fail "no results were counted"
+
+# A pause outlasts SIGCONT, which systemd sends after SIGTERM.
+sent=$(uploaded)
+own pause >/dev/null
+signal_taken a CONT
+finish TERM a
+finish KILL broker
+own_start
+own_says '"why":"paused by its owner"' || fail "the pause was lost"
+grep -q 'starts paused, until gradmill resume' "$dir/a.log" || fail "it does not say that it is paused"
+own_says '"known":false' || fail "earnings without a broker: $(own top)"
+[ "$(uploaded)" -ge "$sent" ] || fail "the month's traffic was lost"
+broker_start --price 1000 --fee 1.5% --currency euros
+until_true own_says '"last_hour":"0\.[0-9]'
+until_true pay_agrees
+own pause --for 1h >/dev/null
+finish KILL a
+own_start --max-traffic 1MB
+grep -q 'starts paused, until 2.* or gradmill resume' "$dir/a.log" || fail "the timed pause was lost"
+own resume >/dev/null
+until_true own_says 'monthly traffic cap of 1.00 MB; resumes on 2'
+
+# In a new month it works again. A job that does not fit is declined before its data is fetched.
+finish KILL a
+echo "1000000000 999999999 999999999" >"$dir/a/traffic"
+own_start --max-traffic 15MB
+until_true own_says '"state":"working".*"slots":\[{'
+head -c 5000000 /dev/zero >"$dir/text.txt"
+job_write large 2 2 0
+finish TERM house
+job=$(ask submit "$dir/large.json" --budget 1 --json | text_field job)
+worker_start house
+until_true grep -q 'monthly traffic cap does not leave' "$dir/a.log"
+[ "$(own top --json | number_field down_bytes)" -lt 1000000 ] || fail "it fetched the data: $(own top)"
+job_wait
+
+finish TERM a
+echo damaged >"$dir/a/traffic"
+"$gradmill" worker --join "$line" --dir "$dir/a" --max-traffic 1GB 2>&1 | grep -q 'traffic is damaged' ||
+    fail "a damaged count was not refused"
