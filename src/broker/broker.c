@@ -37,6 +37,7 @@
 #include "broker/segment/commit.h"
 #include "broker/segment/settle.h"
 #include "broker/state/codec.h"
+#include "broker/state/devices.h"
 #include "broker/state/escrow.h"
 #include "broker/state/query.h"
 #include "broker/state/reply.h"
@@ -123,6 +124,7 @@ void gm_broker_free(struct gm_broker *broker)
     gm_mem_free(broker->workers);
     gm_mem_free(broker->staged);
     gm_mem_free(broker->peers);
+    gm_broker_devices_fini(broker);
     for (size_t i = 0; i < broker->account_count; i++)
         gm_mem_free(broker->accounts[i]);
     for (size_t i = 0; i < broker->lot_count; i++)
@@ -453,6 +455,7 @@ static enum gm_status tick(struct gm_broker *broker)
     GM_TRY(gm_broker_jobs_tick(broker));
     GM_TRY(gm_broker_checkpoints_tick(broker));
     GM_TRY(gm_alarm_tick(broker));
+    GM_TRY(gm_broker_devices_tick(broker));
     gm_broker_pay_tick(broker);
     GM_TRY(gm_broker_ledger_tick(broker));
     GM_TRY(gm_broker_terms_tick(broker));

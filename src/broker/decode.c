@@ -13,6 +13,7 @@
 #include "broker/schedule/job.h"
 #include "broker/schedule/loss_curve.h"
 #include "broker/state/codec.h"
+#include "broker/state/devices.h"
 #include "broker/state/escrow.h"
 #include "broker/state/provenance.h"
 #include "broker/state/table.h"
@@ -500,6 +501,7 @@ enum gm_status gm_broker_load(struct gm_broker *broker, const struct gm_entry *e
         [GM_ENTRY_INVITATION] = gm_broker_members_load,
         [GM_ENTRY_ACCESS] = gm_broker_members_load,
         [GM_ENTRY_USAGE] = gm_broker_buyer_load,
+        [GM_ENTRY_DEVICE] = gm_broker_device_load,
         [GM_ENTRY_RESTORED] = gm_broker_restored_load,
         [GM_ENTRY_BAN_DUE] = gm_broker_ban_due_load,
     };

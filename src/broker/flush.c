@@ -3,6 +3,7 @@
 #include "broker/members/records.h"
 #include "broker/schedule/loss_curve.h"
 #include "broker/state/codec.h"
+#include "broker/state/devices.h"
 #include "broker/state/invariant.h"
 #include "broker/state/provenance.h"
 #include "broker/state/query.h"
@@ -192,6 +193,7 @@ static enum gm_status all_put(struct flush *f)
         if (broker->buyers.at[i]->charged.unix_ms != 0)
             GM_TRY(object_put(f, &broker->buyers.at[i]->mark));
     }
+    GM_TRY(gm_broker_devices_snapshot(broker, f->out));
     TABLE_PUT(f, broker->staged, broker->staged_count);
     TABLE_PUT(f, broker->accounts, broker->account_count);
     TABLE_PUT(f, broker->lots, broker->lot_count);

@@ -309,6 +309,7 @@ static const struct gm_field offer_fields[] = {
     NATIVE(offer),
     FIELD(U64, offer, recomputes, 1, 1, GM_FEATURE_RECOMPUTE),
     NEWER(offer, host_memory_bytes, GM_FEATURE_RECOMPUTE),
+    FIELD(TEXT, offer, member, GM_WIRE_TEXT_MAX, 1, GM_FEATURE_MEMBERS),
     END};
 static const struct gm_field job_audit_ask_fields[] = {ID(job_audit_ask, job), END};
 static const struct gm_field job_audit_fields[] = {

@@ -143,6 +143,7 @@ struct gm_msg_offer {
     uint64_t native;            /* as HELLO said */
     uint64_t recomputes;        /* 1: its worker knows GM_FEATURE_RECOMPUTE */
     uint64_t host_memory_bytes; /* as LEASE_ASK said */
+    struct gm_bytes member;     /* text: the name of its key; may be empty */
 };
 struct gm_msg_job_audit_ask {
     uint8_t job[GM_ID_BYTES];

@@ -65,6 +65,8 @@ if(NOT GM_SANITIZE AND NOT GM_PORTABLE) # a library is preloaded, to stand befor
   add_dependencies(quick e2e_tap)
   e2e_story(private_wire HELPER e2e_tap)
 endif()
+e2e_story(page_data)
+e2e_story(page LABELS all)
 e2e_story(watching LABELS all)
 e2e_story(outlier_gradients LABELS all)
 e2e_story(audits LABELS all)

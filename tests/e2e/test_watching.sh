@@ -17,7 +17,7 @@ page_read() { # WIDTH
         --user-data-dir="$dir/chromium" --dump-dom "$url" 2>/dev/null >"$dir/page.html"
 }
 
-cards() { grep -o '<article' "$dir/page.html" | wc -l; }
+rows() { grep -o '<tr data-key' "$dir/page.html" | wc -l; }
 
 page_has() { grep -qF "$1" "$dir/page.html" || fail "the page lacks: $1"; }
 
@@ -26,8 +26,7 @@ broker_start --http 127.0.0.1:0 --price 1 --currency '<img src=x onerror=alert(1
 url=$(page_url)
 
 page_read 390
-page_has 'No job has been submitted yet'
-page_has 'No worker has connected yet'
+page_has 'No jobs yet'
 
 for _ in 1 2 3; do
     ask submit "$dir/plain.json" >/dev/null || fail "no job was submitted"
@@ -36,9 +35,9 @@ worker_start house
 until_true sh -c "curl -s '$url'metrics | grep -q '^gradmill_house_workers 1'"
 page_read 390
 page_has '&lt;img src=x onerror=alert(1)&gt;&amp;'
-page_has '1 worker online'
-grep -q '<img' "$dir/page.html" && fail "a text became markup"
-[ "$(cards)" = 4 ] || fail "three jobs and a worker are $(cards) cards"
+page_has '1 device'
+grep -q '<img src="x"' "$dir/page.html" && fail "a text became markup"
+[ "$(rows)" = 3 ] || fail "three jobs are $(rows) rows"
 curl -s "${url}v1/overview" | python3 -c 'import json, sys; assert len(json.load(sys.stdin)["jobs"]) == 3' ||
     fail "the overview does not hold three jobs"
 
@@ -85,5 +84,6 @@ for _ in $(seq 197); do
     ask submit "$dir/plain.json" >/dev/null || fail "no job was submitted"
 done
 page_read 1440
-[ "$(cards)" = 202 ] || fail "two hundred jobs and two workers are $(cards) cards"
+[ "$(rows)" = 25 ] || fail "the first page of two hundred jobs has $(rows) rows"
+page_has '25 of 200'
 say "ok: a browser and Prometheus see the market as it is"

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/money.h"
 #include "base/text.h"
 #include "broker/members/admitted.h"
 #include "broker/report/alarm.h"
@@ -173,7 +174,7 @@ static void lease_tell(const struct gm_broker *broker, const struct gm_broker_le
                        struct gm_buf *out)
 {
     const struct gm_broker_time now = broker->event->now;
-    char hex[GM_KEY_HEX_SIZE], when[GM_TEXT_SIZE_CHARS], price[GM_TEXT_CREDITS_CHARS];
+    char hex[GM_KEY_HEX_SIZE], when[GM_TEXT_SIZE_CHARS];
     char text[GM_WIRE_TEXT_MAX];
     say(out, "lease of %s, given to %s %s ago", work_text(lease, text),
         gm_key_public_hex(hex, &lease->key), ago(when, now.unix_ms, lease->granted_unix_ms));
@@ -184,7 +185,7 @@ static void lease_tell(const struct gm_broker *broker, const struct gm_broker_le
         say(out, "a trusted worker's replay of the task will show whether the result was wrong");
     if (lease->price != 0)
         say(out, "it is paid at %s per TFLOPS-hour, once its result is accepted",
-            gm_text_from_credits(price, lease->price));
+            GM_MONEY(lease->price, broker->config.currency));
     else
         say(out, "it is not paid: it stated no price");
 }

@@ -7,7 +7,8 @@
 #include "broker/billing/terms.h"
 #include "broker/report/alarm.h"
 #include "broker/report/overview.h"
-#include "broker/state/escrow.h"
+#include "broker/report/tables.h"
+#include "broker/state/doubt.h"
 #include "broker/state/table.h"
 
 static void line(struct gm_buf *out, const char *format, ...) GM_PRINTF(2, 3);
@@ -47,38 +48,54 @@ static void label_put(struct gm_buf *out, const char *text)
     }
 }
 
-struct sums {
-    struct gm_broker_counts counts;
-    uint64_t running, workers, house, banned;
-};
-
-static struct sums sums_of(const struct gm_broker *broker, uint64_t now)
+static void keys_count(const struct gm_broker *broker, struct gm_broker_census *census)
 {
-    struct sums sums = {.counts = broker->counts};
-    for (size_t i = 0; i < broker->job_count; i++) {
-        gm_broker_counts_add(&sums.counts, broker->jobs[i], 1);
-        sums.running += broker->jobs[i]->state == GM_JOB_RUNNING;
-    }
     for (size_t i = 0; i < broker->worker_count; i++)
-        sums.banned += broker->workers[i]->banned;
-    for (size_t i = 0; i < broker->peer_count; i++) {
-        const bool here = now - broker->peers[i]->heard_mono_ms < 60000;
-        sums.workers += here && !broker->peers[i]->house;
-        sums.house += here && broker->peers[i]->house;
+        census->banned += broker->workers[i]->banned;
+    for (size_t i = 0; i < broker->member_count; i++) {
+        const struct gm_broker_member *member = broker->members[i];
+        const struct gm_broker_worker *worker = gm_broker_worker_find(broker, &member->key);
+        if (member->removed)
+            continue;
+        census->members++;
+        census->worker_members += (member->roles & GM_ROLE_WORKER) != 0;
+        census->buyer_members += (member->roles & GM_ROLE_BUYER) != 0;
+        census->banned += member->banned && (worker == NULL || !worker->banned);
     }
-    return sums;
 }
 
-static void results_put(const struct sums *sums, struct gm_buf *out)
+struct gm_broker_census gm_broker_census_take(const struct gm_broker *broker, uint64_t mono_ms)
 {
-    const struct gm_broker_tally *tally = &sums->counts.tally;
+    struct gm_broker_census census = {0};
+    for (size_t i = 0; i < broker->job_count; i++)
+        census.jobs_running += gm_broker_job_shown_state(broker->jobs[i]) == GM_JOB_RUNNING;
+    for (size_t i = 0; i < broker->peer_count; i++) {
+        const struct gm_broker_peer *peer = broker->peers[i];
+        const uint64_t before = census.devices;
+        struct gm_broker_description said;
+        for (uint32_t slot = 0; slot < GM_SLOTS_MAX; slot++) {
+            if (!gm_broker_device_online(broker, peer, slot, mono_ms, &said))
+                continue;
+            census.devices++;
+            census.memory_bytes += said.figures.memory_bytes;
+        }
+        *(peer->house ? &census.house_workers : &census.workers) += census.devices > before;
+    }
+    keys_count(broker, &census);
+    return census;
+}
+
+static void results_put(const struct gm_broker_counts *counts, struct gm_buf *out)
+{
+    const struct gm_broker_tally *tally = &counts->tally;
     const struct {
         const char *finding;
         uint64_t count;
-    } rows[] = {{"accepted", tally->accepted}, {"audited", tally->audits},
-                {"replayed", tally->replays},  {"replicated", tally->replicas},
-                {"wrong", tally->wrong},       {"silent", tally->silent}};
-    family(out, "gradmill_results_total", "counter", "Results of workers, by verdict.");
+    } rows[] = {{"accepted", counts->accepted}, {"audited", tally->audits},
+                {"replayed", tally->replays},   {"replicated", tally->replicas},
+                {"wrong", tally->wrong},        {"silent", tally->silent}};
+    family(out, "gradmill_results_total", "counter",
+           "Results of untrusted workers, by what happened to them. One may count under several.");
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
         line(out, "gradmill_results_total{finding=\"%s\"} %" PRIu64 "\n", rows[i].finding,
              rows[i].count);
@@ -99,12 +116,30 @@ static void jobs_put(const struct gm_broker *broker, struct gm_buf *out)
     for (size_t i = 0; i < broker->job_count; i++) {
         const struct gm_broker_job *job = broker->jobs[i];
         char id[GM_ID_BYTES * 2 + 1];
-        if (job->state != GM_JOB_RUNNING || !job->loaded)
+        if (gm_broker_job_shown_state(job) != GM_JOB_RUNNING || !job->loaded)
             continue;
         gm_hex_encode(id, job->id.bytes, GM_ID_BYTES);
         line(out, "gradmill_job_steps{job=\"%s\",name=\"", id);
         label_put(out, job->recipe.name);
-        line(out, "\"} %" PRIu32 "\n", job->step);
+        line(out, "\"} %" PRIu32 "\n", gm_broker_job_progress(job));
+    }
+}
+
+/* Only of buyers with running jobs, whose number is bounded as that of the jobs is. */
+static void buyers_put(const struct gm_broker *broker, struct gm_buf *out)
+{
+    family(out, "gradmill_buyer_usage_flops", "gauge",
+           "Decayed floating-point operations of each buyer with a running job, as fair share "
+           "counts them.");
+    for (size_t i = 0; i < broker->buyers.count; i++) {
+        const struct gm_broker_buyer *buyer = broker->buyers.at[i];
+        char hex[GM_KEY_HEX_SIZE];
+        if (buyer->job_count == 0)
+            continue;
+        line(out, "gradmill_buyer_usage_flops{buyer=\"%s\",name=\"",
+             gm_key_public_hex(hex, &buyer->key));
+        label_put(out, gm_broker_key_name(broker, &buyer->key));
+        line(out, "\"} %.17g\n", buyer->usage.flops);
     }
 }
 
@@ -121,31 +156,56 @@ static void ledger_put(const struct gm_broker *broker, struct gm_buf *out)
              (double)sums[i] * 1e-9);
 }
 
+static void counts_put(const struct gm_broker *broker, struct gm_buf *out)
+{
+    struct gm_broker_counts counts = broker->counts;
+    for (size_t i = 0; i < broker->job_count; i++)
+        gm_broker_counts_add(&counts, broker->jobs[i], 1);
+    results_put(&counts, out);
+    figure(out, "gradmill_work_flops_total", "counter",
+           "Floating-point operations of accepted results of untrusted workers.",
+           counts.accepted_flops);
+    figure(out, "gradmill_leases_reissued_total", "counter",
+           "Leases that ended without a usable result.", (double)counts.reissued);
+    figure(out, "gradmill_rewinds_total", "counter", "Rechecks that found a wrong step.",
+           (double)counts.rewinds);
+}
+
+static void census_put(const struct gm_broker_census *census, struct gm_buf *out)
+{
+    figure(out, "gradmill_jobs_running", "gauge", "Running jobs.", (double)census->jobs_running);
+    figure(out, "gradmill_workers", "gauge",
+           "Untrusted workers with a device that was heard in the last minute.",
+           (double)census->workers);
+    figure(out, "gradmill_house_workers", "gauge",
+           "Trusted workers with a device that was heard in the last minute.",
+           (double)census->house_workers);
+    figure(out, "gradmill_devices", "gauge", "Devices of both kinds of worker.",
+           (double)census->devices);
+    figure(out, "gradmill_keys_banned", "gauge",
+           "Keys banned by the operator or for a wrong result.", (double)census->banned);
+    family(out, "gradmill_members", "gauge", "Members with each role. One may have both.");
+    line(out, "gradmill_members{role=\"worker\"} %" PRIu64 "\n", census->worker_members);
+    line(out, "gradmill_members{role=\"buyer\"} %" PRIu64 "\n", census->buyer_members);
+}
+
 void gm_broker_metrics(const struct gm_broker *broker, struct gm_broker_time now,
                        struct gm_buf *out)
 {
-    const struct sums sums = sums_of(broker, now.mono_ms);
-    results_put(&sums, out);
-    figure(out, "gradmill_work_flops_total", "counter",
-           "Floating-point operations of accepted results of workers.",
-           (double)sums.counts.work_flops);
-    figure(out, "gradmill_leases_reissued_total", "counter", "Leases that ended without a result.",
-           (double)sums.counts.reissued);
-    figure(out, "gradmill_rewinds_total", "counter", "Rechecks that found a wrong step.",
-           (double)sums.counts.rewinds);
-    figure(out, "gradmill_paused", "gauge", "1 while no leases are issued because a disk is full.",
+    const struct gm_broker_census census = gm_broker_census_take(broker, now.mono_ms);
+    counts_put(broker, out);
+    census_put(&census, out);
+    figure(out, "gradmill_paused", "gauge",
+           "1 while no leases are issued because the broker cannot write.",
            broker->paused[0] != '\0');
-    figure(out, "gradmill_jobs_running", "gauge", "Running jobs.", (double)sums.running);
-    figure(out, "gradmill_workers", "gauge", "Workers that sent a heartbeat in the last minute.",
-           (double)sums.workers);
-    figure(out, "gradmill_house_workers", "gauge",
-           "Trusted workers that sent a heartbeat in the last minute.", (double)sums.house);
-    figure(out, "gradmill_keys_banned", "gauge", "Banned keys.", (double)sums.banned);
-    figure(out, "gradmill_price_credits", "gauge", "Price of a TFLOPS-hour.",
-           (double)gm_broker_price(broker) * 1e-9);
+    figure(out, "gradmill_price_credits", "gauge",
+           "Price of a TFLOPS-hour, in the operator's currency.",
+           (double)gm_broker_price(broker) / 1e9);
     figure(out, "gradmill_log_entries_total", "counter", "Entries in the ledger.",
            (double)broker->book.next);
+    gm_broker_uploads_metrics(&broker->uploads, out);
     ledger_put(broker, out);
     alarms_put(broker, out);
     jobs_put(broker, out);
+    buyers_put(broker, out);
 }

@@ -1,6 +1,7 @@
 /* The devices that are here, for whoever wants to rent them. */
 #include <string.h>
 
+#include "broker/report/tables.h"
 #include "broker/schedule/requester.h"
 #include "broker/state/proven.h"
 #include "broker/state/query.h"
@@ -18,35 +19,42 @@ static int compare(const struct gm_key_public *key, uint64_t slot, const uint8_t
 static bool is_offered(const struct gm_broker *broker, const struct gm_broker_peer *peer)
 {
     const struct gm_broker_worker *worker = gm_broker_worker_find(broker, &peer->key);
-    return !peer->house && (worker == NULL || !worker->banned);
+    const struct gm_broker_member *member = gm_broker_member_record(broker, &peer->key);
+    return !peer->house && (worker == NULL || !worker->banned) &&
+           (member == NULL || (!member->banned && !(member->removed && broker->closed)));
+}
+
+/* A device that has been busy since before a restart has only sent heartbeats. */
+static bool is_heard(const struct gm_broker *broker, const struct gm_broker_peer *peer,
+                     uint32_t number, struct gm_broker_description *said)
+{
+    const uint64_t now = broker->event->now.mono_ms;
+    return gm_broker_device_describe(broker, peer, number, said) &&
+           (now <= peer->slots[number].heard_mono_ms + 3 * broker->config.heartbeat_ms ||
+            gm_broker_slot_heard(broker, peer, number, now));
 }
 
 static const struct gm_broker_peer *next_find(const struct gm_broker *broker,
-                                              const struct gm_msg_offer_ask *ask, uint32_t *slot)
+                                              const struct gm_msg_offer_ask *ask, uint32_t *slot,
+                                              struct gm_broker_description *said)
 {
-    const struct gm_broker_peer *next = NULL;
     for (size_t i = 0; i < broker->peer_count; i++) {
         const struct gm_broker_peer *peer = broker->peers[i];
-        if (memcmp(peer->key.bytes, ask->key, GM_KEY_BYTES) < 0 ||
-            (next != NULL && memcmp(peer->key.bytes, next->key.bytes, GM_KEY_BYTES) > 0) ||
-            !is_offered(broker, peer))
+        if (memcmp(peer->key.bytes, ask->key, GM_KEY_BYTES) < 0 || !is_offered(broker, peer))
             continue;
-        for (uint32_t j = 0; j < GM_SLOTS_MAX; j++) {
-            if (compare(&peer->key, j, ask->key, ask->slot) <= 0 ||
-                !gm_broker_slot_heard(broker, peer, j, broker->event->now.mono_ms))
-                continue;
-            next = peer;
-            *slot = j;
-            break;
+        for (*slot = 0; *slot < GM_SLOTS_MAX; ++*slot) {
+            if (compare(&peer->key, *slot, ask->key, ask->slot) > 0 &&
+                is_heard(broker, peer, *slot, said))
+                return peer;
         }
     }
-    return next;
+    return NULL;
 }
 
-static void record_add(const struct gm_broker_worker *worker, const struct gm_broker_slot *slot,
-                       struct gm_msg_offer *offer)
+static void record_add(const struct gm_broker_worker *worker,
+                       const uint8_t device[static GM_ID_BYTES], struct gm_msg_offer *offer)
 {
-    const struct gm_broker_proven *proven = gm_broker_proven_find(worker, slot->device);
+    const struct gm_broker_proven *proven = gm_broker_proven_find(worker, device);
     offer->accepted = worker->accepted;
     offer->dropped = worker->dropped;
     if (proven == NULL)
@@ -60,25 +68,26 @@ enum gm_status gm_broker_offer_ask(struct gm_broker *broker, const struct gm_msg
 {
     struct gm_message reply = {.type = GM_MESSAGE_OFFER};
     struct gm_msg_offer *offer = &reply.offer;
+    struct gm_broker_description said;
     uint32_t number = 0;
-    const struct gm_broker_peer *peer = next_find(broker, ask, &number);
+    const struct gm_broker_peer *peer = next_find(broker, ask, &number, &said);
     if (peer == NULL)
         return gm_broker_out_reply(broker->out, broker->event->handle, &reply);
-    const struct gm_broker_slot *slot = &peer->slots[number];
     const struct gm_broker_worker *worker = gm_broker_worker_find(broker, &peer->key);
     memcpy(offer->key, peer->key.bytes, GM_KEY_BYTES);
     offer->slot = number;
-    offer->name = gm_message_text(slot->name);
-    offer->profiles = slot->profiles;
-    offer->native = slot->native;
-    offer->memory_bytes = slot->memory_bytes;
-    offer->recomputes = (slot->features & GM_FEATURE_RECOMPUTE) != 0;
-    offer->host_memory_bytes = slot->host_memory_bytes;
-    offer->flops_per_s = slot->flops_claimed;
-    offer->price_min = slot->price_min;
-    if (number == peer->sites_slot)
-        offer->sites = gm_broker_text_view(&peer->sites);
+    offer->profiles = said.figures.profiles;
+    offer->native = said.figures.native;
+    offer->memory_bytes = said.figures.memory_bytes;
+    offer->recomputes = said.figures.recomputes;
+    offer->host_memory_bytes = said.figures.host_memory_bytes;
+    offer->flops_per_s = said.figures.flops_claimed;
+    offer->price_min = said.figures.price_min;
+    GM_TRY(gm_broker_out_copy(broker->out, gm_message_text(said.name), &offer->name));
+    GM_TRY(gm_broker_out_copy(broker->out, said.sites, &offer->sites));
+    GM_TRY(gm_broker_out_copy(broker->out, gm_message_text(gm_broker_key_name(broker, &peer->key)),
+                              &offer->member));
     if (worker != NULL)
-        record_add(worker, slot, offer);
+        record_add(worker, said.device, offer);
     return gm_broker_out_reply(broker->out, broker->event->handle, &reply);
 }

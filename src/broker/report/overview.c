@@ -7,14 +7,12 @@
 #include "broker/billing/ledger.h"
 #include "broker/billing/terms.h"
 #include "broker/report/alarm.h"
-#include "broker/schedule/lease.h"
-#include "broker/schedule/loss_curve.h"
+#include "broker/report/tables.h"
 #include "broker/schedule/requester.h"
 #include "broker/state/doubt.h"
-#include "broker/state/escrow.h"
 #include "broker/state/table.h"
 
-enum { CURVE_POINTS = 120, JOBS_SHOWN = 200, HERE_MS = 60000 };
+enum { OVERVIEW_BUCKETS = 59, OVERVIEW_JOBS = 200, CHART_BUCKETS = 600 };
 
 static void credits_put(struct gm_buf *out, const char *name, uint64_t nano)
 {
@@ -24,153 +22,67 @@ static void credits_put(struct gm_buf *out, const char *name, uint64_t nano)
 
 /* ---- jobs ---- */
 
-static double float_from(uint32_t bits)
-{
-    float value;
-    memcpy(&value, &bits, sizeof value);
-    return value;
-}
-
-/* [step, loss] pairs, as many as a small drawing can show; the newest is among them. */
-static void curve_put(struct gm_buf *out, const struct gm_broker_job *job, const char *name,
-                      size_t at_bytes)
-{
-    const size_t points = job->curve.size_bytes / GM_POINT_BYTES;
-    const size_t end = (size_t)gm_broker_job_head(job) + 1;
-    const size_t count = points < end ? points : end;
-    const size_t every = count / CURVE_POINTS + 1;
-    size_t seen = 0;
-    gm_json_write_open(out, name, '[');
-    for (size_t i = count; i-- > 0;) {
-        const uint32_t bits = gm_load_u32(job->curve.data + i * GM_POINT_BYTES + at_bytes);
-        if (bits >= GM_BROKER_LOSS_EMPTY_ROUND || seen++ % every != 0)
-            continue;
-        gm_json_write_open(out, NULL, '[');
-        gm_json_write_u64(out, NULL, i);
-        gm_json_write_real(out, NULL, float_from(bits));
-        gm_json_write_close(out, ']');
-    }
-    gm_json_write_close(out, ']');
-}
-
-static uint64_t seconds_left(const struct gm_broker_job *job)
-{
-    const struct gm_recipe *recipe = &job->recipe;
-    const uint64_t tokens = (uint64_t)recipe->samples_per_step * recipe->tokens_per_sample;
-    return job->tokens_per_s == 0
-               ? 0
-               : tokens *
-                     (recipe->step_count - gm_broker_job_head(job) + gm_broker_recheck_steps(job)) /
-                     job->tokens_per_s;
-}
-
+/* Leaves the object open. */
 static void job_put(const struct gm_broker *broker, const struct gm_broker_job *job, uint64_t now,
                     struct gm_buf *out)
 {
-    static const char *const states[] = {"", "running", "done", "cancelled", "diverged", "failed"};
     char text[GM_WIRE_TEXT_MAX];
+    struct gm_row row;
+    gm_broker_job_row(broker, job, &row);
     gm_broker_job_text(broker, job, now, text);
     gm_json_write_open(out, NULL, '{');
-    gm_json_write_hex(out, "id", job->id.bytes, GM_ID_BYTES);
-    gm_json_write_text(out, "name", job->loaded ? job->recipe.name : "?");
-    gm_json_write_text(out, "state", states[gm_broker_job_shown_state(job)]);
-    gm_json_write_text(out, "profile", job->loaded ? gm_profile_name(job->recipe.profile) : "?");
+    gm_row_write(&row, out);
     gm_json_write_text(out, "text", text);
-    gm_json_write_u64(out, "step", gm_broker_job_head(job));
-    gm_json_write_u64(out, "steps", job->loaded ? job->recipe.step_count : 0);
-    gm_json_write_real(out, "loss", float_from(gm_broker_loss_newest(job)));
-    gm_json_write_real(out, "loss_validation", float_from(gm_broker_loss_curve_validation(job)));
-    gm_json_write_u64(out, "tokens_per_s", job->state == GM_JOB_RUNNING ? job->tokens_per_s : 0);
-    gm_json_write_u64(out, "seconds_left",
-                      job->loaded && job->state == GM_JOB_RUNNING ? seconds_left(job) : 0);
-    gm_json_write_u64(out, "reissued", job->reissued);
-    gm_json_write_u64(out, "rejected", job->rejected);
-    gm_json_write_u64(out, "rewinds", job->rewinds);
-    gm_json_write_u64(out, "doubtful_steps", job->doubtful_steps);
     if (job->budget.priced) {
         credits_put(out, "budget", job->budget.given_nano);
         credits_put(out, "spent", job->budget.spent_nano);
     }
-    curve_put(out, job, "losses", 0);
-    curve_put(out, job, "validation", 4);
+}
+
+static void curves_put(const struct gm_broker_job *job, struct gm_curve_range range, size_t buckets,
+                       bool newest_first, struct gm_buf *out)
+{
+    const struct gm_bytes points = gm_buf_view(&job->curve);
+    const uint64_t end = (uint64_t)gm_broker_job_head(job) + 1;
+    const struct gm_curve_choice choice = {
+        {range.first, range.end < end ? range.end : end}, buckets, newest_first};
+    gm_curve_write(out, "losses", points, false, &choice);
+    gm_curve_write(out, "validation", points, true, &choice);
+}
+
+bool gm_broker_job_write(const struct gm_broker *broker, struct gm_broker_time now,
+                         const uint8_t id[static GM_ID_BYTES], const struct gm_curve_range *range,
+                         struct gm_buf *out)
+{
+    const struct gm_broker_id sought = gm_broker_id_of(id);
+    const struct gm_broker_job *job = gm_broker_job_find(broker, &sought);
+    if (job == NULL)
+        return false;
+    job_put(broker, job, now.mono_ms, out);
+    if (range != NULL)
+        curves_put(job, *range, CHART_BUCKETS, false, out);
     gm_json_write_close(out, '}');
+    return true;
 }
 
 /* ---- workers ---- */
 
-/* As cheap as can be: hundreds are looked at while others wait. */
-static bool is_here(const struct gm_broker_slot *slot, uint64_t now)
-{
-    return slot->there && (now <= slot->heard_mono_ms || now - slot->heard_mono_ms < HERE_MS);
-}
-
-static void slots_put(const struct gm_broker *broker, const struct gm_broker_peer *peer,
-                      uint64_t now, struct gm_buf *out)
-{
-    uint64_t memory_bytes = 0;
-    uint64_t flops_per_s = 0;
-    uint64_t count = 0;
-    uint64_t price_min = 0;
-    gm_json_write_open(out, "names", '[');
-    for (uint32_t i = 0; peer != NULL && i < GM_SLOTS_MAX; i++) {
-        if (!is_here(&peer->slots[i], now))
-            continue;
-        count++;
-        gm_json_write_text(out, NULL, peer->slots[i].name);
-        if (price_min == 0 || peer->slots[i].price_min < price_min)
-            price_min = peer->slots[i].price_min;
-        memory_bytes += peer->slots[i].memory_bytes;
-        flops_per_s += gm_broker_rate(broker, &peer->key, i, GM_PROFILE_EXACT);
-    }
-    gm_json_write_close(out, ']');
-    gm_json_write_u64(out, "devices", count);
-    gm_json_write_u64(out, "memory_bytes", memory_bytes);
-    gm_json_write_u64(out, "flops_per_s", flops_per_s);
-    credits_put(out, "price_min", price_min);
-}
-
-static void record_put(const struct gm_broker_worker *worker, struct gm_buf *out)
-{
-    const struct gm_broker_escrow *pay = &worker->purse.escrow;
-    uint64_t proven = 0;
-    for (uint32_t i = 0; i < worker->proven_count; i++)
-        proven += worker->proven[i].flops_per_s;
-    gm_json_write_u64(out, "proven_flops_per_s", proven);
-    gm_json_write_u64(out, "verified_flops", worker->verified_flops);
-    gm_json_write_u64(out, "tasks_done", worker->accepted);
-    gm_json_write_u64(out, "tasks_dropped", worker->dropped);
-    gm_json_write_u64(out, "accepted_flops",
-                      gm_broker_escrow_held(&worker->escrow) + worker->escrow.released);
-    credits_put(out, "earned", gm_broker_escrow_held(pay) + pay->released);
-    gm_json_write_text(out, "banned", worker->banned ? worker->why : "");
-}
-
 static void worker_put(const struct gm_broker *broker, const struct gm_key_public *key,
-                       const struct gm_broker_worker *worker, uint64_t now, struct gm_buf *out)
+                       uint64_t now, struct gm_buf *out)
 {
-    static const struct gm_broker_worker unknown; /* has done nothing yet */
+    const struct gm_broker_peer *peer = gm_broker_peer_find(broker, key);
+    struct gm_broker_description said;
+    struct gm_row row;
+    gm_broker_worker_row(broker, key, now, &row);
     gm_json_write_open(out, NULL, '{');
-    gm_json_write_hex(out, "key", key->bytes, GM_KEY_SIZE);
-    gm_json_write_bool(out, "house", gm_broker_is_house(broker, key));
-    slots_put(broker, gm_broker_peer_find(broker, key), now, out);
-    record_put(worker != NULL ? worker : &unknown, out);
-    gm_json_write_close(out, '}');
-}
-
-static void workers_put(const struct gm_broker *broker, uint64_t now, struct gm_buf *out)
-{
-    gm_json_write_open(out, "workers", '[');
-    for (size_t i = 0; i < broker->worker_count; i++)
-        worker_put(broker, &broker->workers[i]->key, broker->workers[i], now, out);
-    for (size_t i = 0; i < broker->peer_count; i++) {
-        const struct gm_broker_peer *peer = broker->peers[i];
-        bool here = false;
-        for (uint32_t j = 0; j < GM_SLOTS_MAX; j++)
-            here = here || is_here(&peer->slots[j], now);
-        if (here && gm_broker_worker_find(broker, &peer->key) == NULL)
-            worker_put(broker, &peer->key, NULL, now, out);
+    gm_row_write(&row, out);
+    gm_json_write_open(out, "names", '[');
+    for (uint32_t i = 0; i < GM_SLOTS_MAX; i++) {
+        if (gm_broker_device_online(broker, peer, i, now, &said))
+            gm_json_write_text(out, NULL, said.name);
     }
     gm_json_write_close(out, ']');
+    gm_json_write_close(out, '}');
 }
 
 /* ---- all ---- */
@@ -211,21 +123,59 @@ static void alarms_put(const struct gm_broker *broker, struct gm_buf *out)
     gm_json_write_close(out, ']');
 }
 
-void gm_broker_overview(const struct gm_broker *broker, struct gm_broker_time now,
-                        struct gm_buf *out)
+/* Leaves the object open. */
+static void market_put(const struct gm_broker *broker, struct gm_broker_time now,
+                       struct gm_buf *out)
 {
-    const size_t first = broker->job_count > JOBS_SHOWN ? broker->job_count - JOBS_SHOWN : 0;
     gm_json_write_open(out, NULL, '{');
     gm_json_write_u64(out, "unix_ms", now.unix_ms);
     gm_json_write_text(out, "paused", broker->paused);
+    gm_json_write_bool(out, "closed", broker->closed);
     credits_put(out, "price", gm_broker_price(broker));
     gm_json_write_text(out, "currency", broker->config.currency);
     ledger_put(broker, out);
     gm_json_write_u64(out, "jobs_known", broker->job_count);
+}
+
+void gm_broker_summary(const struct gm_broker *broker, struct gm_broker_time now,
+                       struct gm_buf *out)
+{
+    const struct gm_broker_census census = gm_broker_census_take(broker, now.mono_ms);
+    market_put(broker, now, out);
+    gm_json_write_u64(out, "jobs_running", census.jobs_running);
+    gm_json_write_u64(out, "workers_online", census.workers + census.house_workers);
+    gm_json_write_u64(out, "devices_online", census.devices);
+    gm_json_write_u64(out, "memory_bytes", census.memory_bytes);
+    gm_json_write_u64(out, "members", census.members);
+    gm_json_write_u64(out, "anomalies", broker->alarms.total);
+    gm_json_write_close(out, '}');
+}
+
+void gm_broker_events(const struct gm_broker *broker, struct gm_buf *out)
+{
+    gm_json_write_open(out, NULL, '{');
+    alarms_put(broker, out);
+}
+
+void gm_broker_overview(const struct gm_broker *broker, struct gm_broker_time now,
+                        struct gm_buf *out)
+{
+    const size_t first = broker->job_count > OVERVIEW_JOBS ? broker->job_count - OVERVIEW_JOBS : 0;
+    market_put(broker, now, out);
     gm_json_write_open(out, "jobs", '[');
-    for (size_t i = broker->job_count; i-- > first;)
+    for (size_t i = broker->job_count; i-- > first;) {
         job_put(broker, broker->jobs[i], now.mono_ms, out);
+        curves_put(broker->jobs[i], (struct gm_curve_range){0, UINT64_MAX}, OVERVIEW_BUCKETS, true,
+                   out);
+        gm_json_write_close(out, '}');
+    }
     gm_json_write_close(out, ']');
-    workers_put(broker, now.mono_ms, out);
+    gm_json_write_open(out, "workers", '[');
+    for (size_t i = 0; i < gm_broker_worker_places(broker); i++) {
+        const struct gm_key_public *key = gm_broker_worker_at(broker, i, now.mono_ms);
+        if (key != NULL)
+            worker_put(broker, key, now.mono_ms, out);
+    }
+    gm_json_write_close(out, ']');
     alarms_put(broker, out);
 }

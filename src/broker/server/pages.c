@@ -1,16 +1,18 @@
 /* What the broker shows to browsers and to Prometheus. In the server's threads; the broker is asked
-   under its lock, and once for all who watch at the same time. */
+   under its lock. */
 #include <stdio.h>
 #include <string.h>
 
 #include "base/file.h"
 #include "base/json_write.h"
 #include "base/mem.h"
+#include "base/text.h"
 #include "broker/report/overview.h"
+#include "broker/report/tables.h"
 #include "broker/server/state.h"
 #include "web/page.h"
 
-enum { FRESH_MS = 1000, ALIVE_MS = 30000, LOG_FILE_BYTES_MAX = 20 << 20 };
+enum { FRESH_MS = 1000, ALIVE_MS = 30000, LOG_FILE_BYTES_MAX = 20 << 20, FILTER_BYTES_MAX = 200 };
 
 static void text_answer(struct gm_http_answer *answer, unsigned code, const char *text)
 {
@@ -20,20 +22,27 @@ static void text_answer(struct gm_http_answer *answer, unsigned code, const char
 
 /* ---- the overview ---- */
 
+/* Adds the recent log lines to an object, and closes it. */
+static void log_put(struct gm_broker_runner *runner, struct gm_buf *out)
+{
+    char line[GM_LOG_RECENT_SIZE];
+    gm_json_write_open(out, "log", '[');
+    for (unsigned i = 0; gm_log_recent(runner->config.log, i, line); i++)
+        gm_json_write_text(out, NULL, line);
+    gm_json_write_close(out, ']');
+    gm_json_write_close(out, '}');
+}
+
+/* It is large, so it is made once for all who ask at the same time. */
 static void overview_make(struct gm_broker_runner *runner)
 {
     struct gm_broker_pages *pages = &runner->pages;
-    char line[GM_LOG_RECENT_SIZE];
     gm_buf_fini(&pages->overview);
     gm_buf_init(&pages->overview, GM_OVERVIEW_BYTES_MAX);
     (void)pthread_mutex_lock(&runner->core);
     gm_broker_overview(runner->broker, gm_broker_time_now(), &pages->overview);
     (void)pthread_mutex_unlock(&runner->core);
-    gm_json_write_open(&pages->overview, "log", '[');
-    for (unsigned i = 0; gm_log_recent(runner->config.log, i, line); i++)
-        gm_json_write_text(&pages->overview, NULL, line);
-    gm_json_write_close(&pages->overview, ']');
-    gm_json_write_close(&pages->overview, '}');
+    log_put(runner, &pages->overview);
 }
 
 static void overview_serve(struct gm_broker_runner *runner, struct gm_http_answer *answer)
@@ -52,18 +61,101 @@ static void overview_serve(struct gm_broker_runner *runner, struct gm_http_answe
     (void)pthread_mutex_unlock(&pages->lock);
 }
 
+/* ---- the parts of the page ---- */
+
+/* Leaves *out alone if the argument is absent. */
+static enum gm_status number_read(const struct gm_http_answer *answer, const char *name,
+                                  uint64_t min, uint64_t max, uint64_t *out, struct gm_error *err)
+{
+    const char *text = gm_http_argument(answer, name);
+    return text[0] == '\0' ? GM_OK : gm_text_u64(name, text, min, max, out, err);
+}
+
+static enum gm_status table_write(const struct gm_broker *broker, const char *name,
+                                  struct gm_http_answer *answer, struct gm_error *err)
+{
+    const char *sort = gm_http_argument(answer, "sort");
+    struct gm_listing_query query = {.filter = gm_http_argument(answer, "filter"),
+                                     .state = gm_http_argument(answer, "state"),
+                                     .sort = sort + (sort[0] == '-'),
+                                     .descending = sort[0] == '-',
+                                     .limit = GM_LISTING_ROWS_DEFAULT};
+    GM_TRY(number_read(answer, "offset", 0, UINT32_MAX, &query.offset, err));
+    GM_TRY(number_read(answer, "limit", 1, GM_LISTING_ROWS_MAX, &query.limit, err));
+    if (strlen(query.filter) > FILTER_BYTES_MAX)
+        return gm_error_set(err, GM_USAGE, "filter: more than %d bytes", FILTER_BYTES_MAX);
+    const enum gm_status status =
+        gm_broker_table_write(broker, gm_broker_time_now().mono_ms, name, &query, &answer->body);
+    if (status == GM_USAGE)
+        return gm_error_set(err, status, "sort: the table has no such field");
+    return status == GM_OK ? GM_OK
+                           : gm_error_set(err, status, "%s",
+                                          status == GM_NOT_FOUND ? "there is no such page"
+                                                                 : "not enough memory");
+}
+
+static enum gm_status job_write(const struct gm_broker *broker, const char *hex, bool curves,
+                                struct gm_http_answer *answer, struct gm_error *err)
+{
+    struct gm_curve_range range = {0, UINT32_MAX};
+    uint8_t id[GM_ID_BYTES];
+    GM_TRY(number_read(answer, "from", 0, UINT32_MAX, &range.first, err));
+    GM_TRY(number_read(answer, "to", 0, UINT32_MAX, &range.end, err));
+    range.end++;
+    if (strlen(hex) != 2 * sizeof id || !gm_hex_decode(id, sizeof id, hex) ||
+        !gm_broker_job_write(broker, gm_broker_time_now(), id, curves ? &range : NULL,
+                             &answer->body))
+        return gm_error_set(err, GM_NOT_FOUND, "the broker has no such job");
+    return GM_OK;
+}
+
+/* `name` is what follows "/v1/". */
+static void part_serve(struct gm_broker_runner *runner, const char *name,
+                       struct gm_http_answer *answer)
+{
+    static const char job[] = "jobs/", curves[] = "curves/";
+    const bool events = strcmp(name, "events") == 0;
+    enum gm_status status = GM_OK;
+    struct gm_error err;
+    (void)pthread_mutex_lock(&runner->core);
+    if (events)
+        gm_broker_events(runner->broker, &answer->body);
+    else if (strcmp(name, "summary") == 0)
+        gm_broker_summary(runner->broker, gm_broker_time_now(), &answer->body);
+    else if (strncmp(name, job, sizeof job - 1) == 0)
+        status = job_write(runner->broker, name + sizeof job - 1, false, answer, &err);
+    else if (strncmp(name, curves, sizeof curves - 1) == 0)
+        status = job_write(runner->broker, name + sizeof curves - 1, true, answer, &err);
+    else
+        status = table_write(runner->broker, name, answer, &err);
+    (void)pthread_mutex_unlock(&runner->core);
+    if (events)
+        log_put(runner, &answer->body);
+    if (status == GM_OK) {
+        answer->type = "application/json";
+        return;
+    }
+    text_answer(answer,
+                status == GM_NOT_FOUND   ? 404
+                : status == GM_NO_MEMORY ? 503
+                                         : 400,
+                err.text);
+    gm_buf_append(&answer->body, "\n", 1);
+}
+
 /* ---- the rest ---- */
 
 static void metrics_serve(struct gm_broker_runner *runner, struct gm_http_answer *answer)
 {
     char traffic[256];
-    (void)snprintf(traffic, sizeof traffic,
-                   "# HELP gradmill_blob_bytes_total Bytes of tensors and data received and sent.\n"
-                   "# TYPE gradmill_blob_bytes_total counter\n"
-                   "gradmill_blob_bytes_total{way=\"in\"} %llu\n"
-                   "gradmill_blob_bytes_total{way=\"out\"} %llu\n",
-                   (unsigned long long)atomic_load(&runner->blob_in_bytes),
-                   (unsigned long long)atomic_load(&runner->blob_out_bytes));
+    (void)snprintf(
+        traffic, sizeof traffic,
+        "# HELP gradmill_blob_bytes_total Bytes of blobs that passed through the broker.\n"
+        "# TYPE gradmill_blob_bytes_total counter\n"
+        "gradmill_blob_bytes_total{way=\"in\"} %llu\n"
+        "gradmill_blob_bytes_total{way=\"out\"} %llu\n",
+        (unsigned long long)atomic_load(&runner->blob_in_bytes),
+        (unsigned long long)atomic_load(&runner->blob_out_bytes));
     gm_buf_append(&answer->body, traffic, strlen(traffic));
     answer->type = "text/plain; version=0.0.4; charset=utf-8";
     (void)pthread_mutex_lock(&runner->core);
@@ -114,7 +206,7 @@ static void log_serve(const struct gm_broker_runner *runner, const char *name,
 
 static void serve(void *ctx, const char *path, struct gm_http_answer *answer)
 {
-    static const char log[] = "/log/", story[] = "/v1/explain/";
+    static const char log[] = "/log/", story[] = "/v1/explain/", part[] = "/v1/";
     struct gm_broker_runner *runner = ctx;
     if (gm_page_serve(path, answer))
         return;
@@ -126,6 +218,8 @@ static void serve(void *ctx, const char *path, struct gm_http_answer *answer)
         health_serve(runner, answer);
     else if (strncmp(path, story, sizeof story - 1) == 0)
         story_serve(runner, path + sizeof story - 1, answer);
+    else if (strncmp(path, part, sizeof part - 1) == 0)
+        part_serve(runner, path + sizeof part - 1, answer);
     else if (strncmp(path, log, sizeof log - 1) == 0)
         log_serve(runner, path + sizeof log - 1, answer);
     else

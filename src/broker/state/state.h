@@ -46,7 +46,9 @@ struct gm_broker {
     size_t staged_count, staged_capacity;
     struct gm_broker_peer **peers; /* sorted by key */
     size_t peer_count, peer_capacity;
-    size_t peers_trim_at;                /* so many: it is time to forget those who are gone */
+    size_t peers_trim_at;              /* so many: it is time to forget those who are gone */
+    struct gm_broker_device **devices; /* sorted by key, slot (devices.h) */
+    size_t device_count, device_capacity;
     struct gm_broker_account **accounts; /* sorted by name */
     size_t account_count, account_capacity;
     struct gm_broker_lot **lots; /* sorted by key, day, job */

@@ -2,12 +2,14 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/money.h"
 #include "base/plain_text.h"
 #include "base/text.h"
 #include "cli/json_print.h"
 #include "cli/market_options.h"
 #include "cli/verb.h"
 #include "client/offers.h"
+#include "client/terms.h"
 #include "hw/figure.h"
 #include "job/card.h"
 
@@ -71,15 +73,19 @@ static json_t *sites_json(struct gm_bytes sites)
 
 /* ---- devices ---- */
 
-static void offer_print(const struct gm_msg_offer *offer)
+static void offer_print(const struct gm_msg_offer *offer, const char *currency)
 {
-    char memory[GM_TEXT_SIZE_CHARS], rate[GM_FIGURE_TEXT_SIZE], price[GM_TEXT_CREDITS_CHARS];
+    char memory[GM_TEXT_SIZE_CHARS], rate[GM_FIGURE_TEXT_SIZE];
     char hex[GM_KEY_HEX_SIZE], when[GM_TEXT_TIME_CHARS];
     const bool proven = offer->proven_flops_per_s != 0;
     const uint64_t flops_per_s = proven ? offer->proven_flops_per_s : offer->flops_per_s;
     const uint64_t leases = offer->accepted + offer->dropped;
     gm_hex_encode(hex, offer->key, GM_KEY_BYTES);
-    gm_plain_print(stdout, "%s  %.*s, %s, %s %s", hex, (int)offer->name.size_bytes,
+    (void)printf("%s  ", hex);
+    if (offer->member.size_bytes > 0)
+        gm_plain_print(stdout, "%.*s: ", (int)offer->member.size_bytes,
+                       (const char *)offer->member.data);
+    gm_plain_print(stdout, "%.*s, %s, %s %s", (int)offer->name.size_bytes,
                    (const char *)offer->name.data, gm_text_from_size(memory, offer->memory_bytes),
                    gm_figure_text(rate, GM_FIGURE_MATMUL, (double)flops_per_s),
                    proven ? "proven " : "claimed");
@@ -90,8 +96,7 @@ static void offer_print(const struct gm_msg_offer *offer)
     if (offer->native != 0)
         (void)printf("; %s natively", gm_profile_name((enum gm_profile)offer->native));
     if (offer->price_min != 0)
-        (void)printf("; minimum price %s per TFLOPS-hour",
-                     gm_text_from_credits(price, offer->price_min));
+        (void)printf("; minimum price %s per TFLOPS-hour", GM_MONEY(offer->price_min, currency));
     if (leases != 0)
         (void)printf("; completed %.1f %% of %llu tasks",
                      100.0 * (double)offer->accepted / (double)leases, (unsigned long long)leases);
@@ -121,6 +126,10 @@ static enum gm_status offer_json(const struct gm_msg_offer *offer, struct gm_err
         (void)json_object_set_new(object, "host_memory_bytes",
                                   json_integer((json_int_t)offer->host_memory_bytes));
     }
+    if (object != NULL && offer->member.size_bytes > 0)
+        (void)json_object_set_new(
+            object, "member",
+            gm_json_text((const char *)offer->member.data, offer->member.size_bytes));
     if (object != NULL && offer->native != 0)
         (void)json_object_set_new(object, "native",
                                   json_string(gm_profile_name((enum gm_profile)offer->native)));
@@ -141,7 +150,7 @@ static enum gm_status offers_show(struct gm_market *market, bool json, uint64_t 
         if (more && json)
             status = offer_json(offer, err);
         else if (more)
-            offer_print(offer);
+            offer_print(offer, offer->price_min != 0 ? gm_market_currency(market) : NULL);
         gm_reply_fini(&reply);
         GM_TRY(status);
     }

@@ -97,6 +97,8 @@ static void metrics_write(const json_t *view, struct gm_buf *out)
 static void serve(void *ctx, const char *path, struct gm_http_answer *answer)
 {
     const struct gm_worker_pages *pages = ctx;
+    if (gm_page_serve_worker(path, answer))
+        return;
     struct gm_buf text;
     if (gm_page_serve_worker(path, answer))
         return;

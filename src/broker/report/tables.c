@@ -1,0 +1,311 @@
+#include "broker/report/tables.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/mem.h"
+#include "broker/billing/budget.h"
+#include "broker/schedule/lease.h"
+#include "broker/schedule/loss_curve.h"
+#include "broker/state/doubt.h"
+#include "broker/state/escrow.h"
+#include "broker/state/query.h"
+#include "broker/state/table.h"
+
+enum { ONLINE_MS = 60000, DEVICES_TEXT_SIZE = GM_SLOTS_MAX * (GM_BROKER_DEVICE_NAME_SIZE + 8) };
+
+struct source {
+    const struct gm_broker *broker;
+    uint64_t mono_ms;
+    const struct gm_broker_job **by_owner; /* these two are for the table of buyers */
+    double usage_flops;
+};
+
+const char *gm_broker_key_name(const struct gm_broker *broker, const struct gm_key_public *key)
+{
+    const struct gm_broker_member *member = gm_broker_member_find(broker, key);
+    return member != NULL ? member->name : "";
+}
+
+/* ---- jobs ---- */
+
+static double loss_from(uint32_t bits)
+{
+    float value;
+    memcpy(&value, &bits, sizeof value);
+    return value;
+}
+
+static uint64_t seconds_left(const struct gm_broker_job *job)
+{
+    const struct gm_recipe *recipe = &job->recipe;
+    if (!job->loaded || job->state != GM_JOB_RUNNING || job->tokens_per_s == 0)
+        return 0;
+    const uint64_t tokens = (uint64_t)recipe->samples_per_step * recipe->tokens_per_sample;
+    return tokens * (recipe->step_count - gm_broker_job_head(job) + gm_broker_recheck_steps(job)) /
+           job->tokens_per_s;
+}
+
+void gm_broker_job_row(const struct gm_broker *broker, const struct gm_broker_job *job,
+                       struct gm_row *row)
+{
+    static const char *const states[] = {"", "running", "done", "cancelled", "diverged", "failed"};
+    const enum gm_job_state state = gm_broker_job_shown_state(job);
+    const uint32_t step = gm_broker_job_head(job);
+    const uint32_t steps = job->loaded ? job->recipe.step_count : 0;
+    /* Running jobs come first, then the newest. */
+    gm_row_begin(row, states[state],
+                 (state == GM_JOB_RUNNING ? INT64_MAX : UINT64_MAX) - job->number);
+    gm_row_id(row, "id", job->id.bytes, GM_ID_BYTES);
+    gm_row_count(row, "number", job->number);
+    gm_row_text(row, "name", job->loaded ? job->recipe.name : "?");
+    gm_row_id(row, "owner", job->owner.bytes, GM_KEY_SIZE);
+    gm_row_text(row, "owner_name", gm_broker_key_name(broker, &job->owner));
+    gm_row_text(row, "profile", job->loaded ? gm_profile_name(job->recipe.profile) : "?");
+    gm_row_count(row, "step", step);
+    gm_row_count(row, "steps", steps);
+    gm_row_real(row, "progress", steps > 0 ? (double)step / steps : 0);
+    gm_row_real(row, "loss", loss_from(gm_broker_loss_newest(job)));
+    gm_row_real(row, "loss_validation", loss_from(gm_broker_loss_curve_validation(job)));
+    gm_row_count(row, "tokens_per_s", job->state == GM_JOB_RUNNING ? job->tokens_per_s : 0);
+    gm_row_count(row, "seconds_left", seconds_left(job));
+    gm_row_count(row, "reissued", job->reissued);
+    gm_row_count(row, "rejected", job->rejected);
+    gm_row_count(row, "rewinds", job->rewinds);
+    gm_row_count(row, "doubtful_steps", job->doubtful_steps);
+    gm_row_credits(row, "cost", gm_broker_job_cost_nano(job));
+}
+
+static bool job_get(const void *ctx, size_t at, struct gm_row *row)
+{
+    const struct source *source = ctx;
+    gm_broker_job_row(source->broker, source->broker->jobs[at], row);
+    return true;
+}
+
+/* ---- workers ---- */
+
+bool gm_broker_device_online(const struct gm_broker *broker, const struct gm_broker_peer *peer,
+                             uint32_t slot, uint64_t mono_ms, struct gm_broker_description *out)
+{
+    return peer != NULL && mono_ms < peer->slots[slot].heard_mono_ms + ONLINE_MS &&
+           gm_broker_device_describe(broker, peer, slot, out);
+}
+
+uint32_t gm_broker_devices_online(const struct gm_broker *broker, const struct gm_broker_peer *peer,
+                                  uint64_t mono_ms)
+{
+    struct gm_broker_description said;
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < GM_SLOTS_MAX; i++)
+        count += gm_broker_device_online(broker, peer, i, mono_ms, &said);
+    return count;
+}
+
+size_t gm_broker_worker_places(const struct gm_broker *broker)
+{
+    return broker->worker_count + broker->peer_count;
+}
+
+const struct gm_key_public *gm_broker_worker_at(const struct gm_broker *broker, size_t at,
+                                                uint64_t mono_ms)
+{
+    if (at < broker->worker_count)
+        return &broker->workers[at]->key;
+    const struct gm_broker_peer *peer = broker->peers[at - broker->worker_count];
+    const bool listed = gm_broker_worker_find(broker, &peer->key) == NULL &&
+                        gm_broker_devices_online(broker, peer, mono_ms) > 0;
+    return listed ? &peer->key : NULL;
+}
+
+/* "2 x NVIDIA A100, CPU" */
+static void names_join(const struct gm_broker_description *devices, uint32_t count,
+                       char out[static DEVICES_TEXT_SIZE])
+{
+    int length = 0;
+    out[0] = '\0';
+    for (uint32_t i = 0, same = 1; i < count; i++, same++) {
+        if (i + 1 < count && strcmp(devices[i].name, devices[i + 1].name) == 0)
+            continue;
+        char times[16] = "";
+        if (same > 1)
+            (void)snprintf(times, sizeof times, "%u \u00d7 ", same);
+        length += snprintf(out + length, DEVICES_TEXT_SIZE - (size_t)length, "%s%s%s",
+                           length > 0 ? ", " : "", times,
+                           devices[i].name[0] != '\0' ? devices[i].name : "unnamed device");
+        same = 0;
+    }
+}
+
+static void devices_add(const struct gm_broker *broker, const struct gm_key_public *key,
+                        uint64_t mono_ms, struct gm_row *row)
+{
+    const struct gm_broker_peer *peer = gm_broker_peer_find(broker, key);
+    struct gm_broker_description devices[GM_SLOTS_MAX];
+    uint64_t memory_bytes = 0, flops_per_s = 0, price_min = 0;
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < GM_SLOTS_MAX; i++) {
+        if (!gm_broker_device_online(broker, peer, i, mono_ms, &devices[count]))
+            continue;
+        const struct gm_broker_figures *said = &devices[count++].figures;
+        const uint64_t rate = gm_broker_rate(broker, key, i, GM_PROFILE_EXACT);
+        if (price_min == 0 || said->price_min < price_min)
+            price_min = said->price_min;
+        memory_bytes += said->memory_bytes;
+        flops_per_s += rate != 0 ? rate : said->flops_claimed;
+    }
+    char *names = gm_row_room(row, DEVICES_TEXT_SIZE);
+    names_join(devices, count, names);
+    gm_row_text(row, "hardware", names);
+    gm_row_count(row, "devices", count);
+    gm_row_count(row, "memory_bytes", memory_bytes);
+    gm_row_count(row, "flops_per_s", flops_per_s);
+    gm_row_credits(row, "price_min", price_min);
+}
+
+static void record_add(const struct gm_broker_worker *worker, struct gm_row *row)
+{
+    const struct gm_broker_escrow *pay = &worker->purse.escrow;
+    uint64_t proven = 0;
+    for (uint32_t i = 0; i < worker->proven_count; i++)
+        proven += worker->proven[i].flops_per_s;
+    gm_row_count(row, "proven_flops_per_s", proven);
+    gm_row_count(row, "verified_flops", worker->verified_flops);
+    gm_row_count(row, "tasks_done", worker->accepted);
+    gm_row_count(row, "tasks_dropped", worker->dropped);
+    gm_row_count(row, "accepted_flops",
+                 gm_broker_escrow_held(&worker->escrow) + worker->escrow.released);
+    gm_row_credits(row, "earned", gm_broker_escrow_held(pay) + pay->released);
+}
+
+static bool is_busy(const struct gm_broker *broker, const struct gm_key_public *key)
+{
+    const struct gm_broker_leases own = gm_broker_leases_of(broker, key);
+    for (size_t i = 0; i < own.count; i++) {
+        if (gm_broker_lease_open(own.at[i]))
+            return true;
+    }
+    return false;
+}
+
+void gm_broker_worker_row(const struct gm_broker *broker, const struct gm_key_public *key,
+                          uint64_t mono_ms, struct gm_row *row)
+{
+    static const struct gm_broker_worker unknown; /* has done nothing yet */
+    const struct gm_broker_worker *worker = gm_broker_worker_find(broker, key);
+    const struct gm_broker_member *member = gm_broker_member_find(broker, key);
+    const char *banned = member != NULL && member->banned ? "banned by the operator" : NULL;
+    if (worker != NULL && worker->banned)
+        banned = worker->why;
+    /* Busy and idle workers rank alike, so that rows do not change places with every task. */
+    if (banned != NULL)
+        gm_row_begin(row, "banned", 1);
+    else if (gm_broker_devices_online(broker, gm_broker_peer_find(broker, key), mono_ms) == 0)
+        gm_row_begin(row, "offline", 2);
+    else
+        gm_row_begin(row, is_busy(broker, key) ? "busy" : "idle", 0);
+    gm_row_id(row, "key", key->bytes, GM_KEY_SIZE);
+    gm_row_text(row, "name", member != NULL ? member->name : "");
+    gm_row_text(row, "groups", member != NULL ? member->groups : "");
+    gm_row_flag(row, "house", gm_broker_is_house(broker, key));
+    gm_row_text(row, "banned", banned != NULL ? banned : "");
+    devices_add(broker, key, mono_ms, row);
+    record_add(worker != NULL ? worker : &unknown, row);
+}
+
+static bool worker_get(const void *ctx, size_t at, struct gm_row *row)
+{
+    const struct source *source = ctx;
+    const struct gm_key_public *key = gm_broker_worker_at(source->broker, at, source->mono_ms);
+    if (key != NULL)
+        gm_broker_worker_row(source->broker, key, source->mono_ms, row);
+    return key != NULL;
+}
+
+/* ---- buyers and members ---- */
+
+static int owner_compare(const void *left, const void *right)
+{
+    const struct gm_broker_job *const *a = left, *const *b = right;
+    return memcmp((*a)->owner.bytes, (*b)->owner.bytes, GM_KEY_SIZE);
+}
+
+/* A buyer's row is at the place of the first of its jobs. */
+static bool buyer_get(const void *ctx, size_t at, struct gm_row *row)
+{
+    const struct source *source = ctx;
+    const struct gm_broker *broker = source->broker;
+    const struct gm_broker_job **jobs = source->by_owner + at;
+    uint64_t count = 0, running = 0, spent_nano = 0;
+    if (at > 0 && owner_compare(jobs - 1, jobs) == 0)
+        return false;
+    for (; at + count < broker->job_count && owner_compare(jobs, jobs + count) == 0; count++) {
+        running += gm_broker_job_shown_state(jobs[count]) == GM_JOB_RUNNING;
+        spent_nano += gm_broker_job_cost_nano(jobs[count]);
+    }
+    const struct gm_key_public *key = &jobs[0]->owner;
+    const struct gm_broker_buyer *buyer = jobs[0]->buyer;
+    gm_row_begin(row, running > 0 ? "active" : "idle", running == 0);
+    gm_row_id(row, "key", key->bytes, GM_KEY_SIZE);
+    gm_row_text(row, "name", gm_broker_key_name(broker, key));
+    gm_row_count(row, "jobs", count);
+    gm_row_count(row, "jobs_running", running);
+    gm_row_credits(row, "cost", spent_nano);
+    gm_row_count(row, "weight", buyer->weight);
+    gm_row_real(row, "usage_flops", buyer->usage.flops);
+    gm_row_real(row, "usage_share",
+                source->usage_flops > 0 ? buyer->usage.flops / source->usage_flops : 0);
+    gm_row_count(row, "staged_bytes", buyer->staged_bytes);
+    return true;
+}
+
+static bool member_get(const void *ctx, size_t at, struct gm_row *row)
+{
+    static const char *const roles[] = {"", "worker", "buyer", "worker, buyer"};
+    const struct gm_broker_member *member = ((const struct source *)ctx)->broker->members[at];
+    gm_row_begin(row, member->banned ? "banned" : "active", member->joined_unix_ms);
+    gm_row_id(row, "key", member->key.bytes, GM_KEY_SIZE);
+    gm_row_text(row, "name", member->name);
+    gm_row_text(row, "roles", roles[member->roles & GM_ROLES_ALL]);
+    gm_row_text(row, "groups", member->groups);
+    gm_row_count(row, "joined_unix_ms", member->joined_unix_ms);
+    return !member->removed;
+}
+
+static enum gm_status buyers_write(struct source *source, const struct gm_listing_query *query,
+                                   struct gm_buf *out)
+{
+    const size_t count = source->broker->job_count;
+    source->by_owner = gm_mem_new(count + 1, sizeof(void *));
+    if (source->by_owner == NULL)
+        return GM_NO_MEMORY;
+    for (size_t i = 0; i < count; i++)
+        source->by_owner[i] = source->broker->jobs[i];
+    for (size_t i = 0; i < source->broker->buyers.count; i++)
+        source->usage_flops += source->broker->buyers.at[i]->usage.flops;
+    qsort(source->by_owner, count, sizeof(void *), owner_compare);
+    const enum gm_status status =
+        gm_listing_write(&(struct gm_listing){count, buyer_get, source}, query, out);
+    gm_mem_free(source->by_owner);
+    return status;
+}
+
+enum gm_status gm_broker_table_write(const struct gm_broker *broker, uint64_t mono_ms,
+                                     const char *name, const struct gm_listing_query *query,
+                                     struct gm_buf *out)
+{
+    struct source source = {.broker = broker, .mono_ms = mono_ms};
+    struct gm_listing listing;
+    if (strcmp(name, "buyers") == 0)
+        return buyers_write(&source, query, out);
+    if (strcmp(name, "jobs") == 0)
+        listing = (struct gm_listing){broker->job_count, job_get, &source};
+    else if (strcmp(name, "workers") == 0)
+        listing = (struct gm_listing){gm_broker_worker_places(broker), worker_get, &source};
+    else if (strcmp(name, "members") == 0)
+        listing = (struct gm_listing){broker->member_count, member_get, &source};
+    else
+        return GM_NOT_FOUND;
+    return gm_listing_write(&listing, query, out);
+}

@@ -1,0 +1,33 @@
+/* The rows of the status page's tables: jobs, workers, buyers and members. Like overview.h, this is
+   the operator's view. docs/reference/monitoring.md lists the fields. */
+#ifndef GM_BROKER_REPORT_TABLES_H
+#define GM_BROKER_REPORT_TABLES_H
+
+#include "broker/report/listing.h"
+#include "broker/state/devices.h"
+
+/* One page of the table of this name. GM_NOT_FOUND: there is no such table. */
+enum gm_status gm_broker_table_write(const struct gm_broker *broker, uint64_t mono_ms,
+                                     const char *name, const struct gm_listing_query *query,
+                                     struct gm_buf *out) GM_MUST_USE;
+
+void gm_broker_job_row(const struct gm_broker *broker, const struct gm_broker_job *job,
+                       struct gm_row *row);
+void gm_broker_worker_row(const struct gm_broker *broker, const struct gm_key_public *key,
+                          uint64_t mono_ms, struct gm_row *row);
+
+/* The member's name; "" if the key has none. */
+const char *gm_broker_key_name(const struct gm_broker *broker, const struct gm_key_public *key);
+
+/* Workers with a record come first, then connected ones that have none yet. NULL: the key at this
+   place is not a worker's, or has an earlier place. */
+size_t gm_broker_worker_places(const struct gm_broker *broker);
+const struct gm_key_public *gm_broker_worker_at(const struct gm_broker *broker, size_t at,
+                                                uint64_t mono_ms);
+/* Whether the device was heard in the last minute. `peer` may be NULL. */
+bool gm_broker_device_online(const struct gm_broker *broker, const struct gm_broker_peer *peer,
+                             uint32_t slot, uint64_t mono_ms, struct gm_broker_description *out);
+uint32_t gm_broker_devices_online(const struct gm_broker *broker, const struct gm_broker_peer *peer,
+                                  uint64_t mono_ms);
+
+#endif

@@ -1,0 +1,96 @@
+"""Uses the status pages as a person would: page.py PROFILE BROKER-URL WORKER-URL JOB."""
+
+import sys
+import time
+
+from browser import Browser
+
+NAMES = "[...document.querySelectorAll('td.main a')].map((link) => link.textContent)"
+MARKUP = "<img src=x onerror=alert(1)>"
+
+
+def texts(selector: str) -> str:
+    return f"[...document.querySelectorAll({selector!r})].map((node) => node.textContent)"
+
+
+def refresh_await(browser: Browser) -> None:
+    def count() -> int:
+        return sum(url.endswith("v1/summary") for url in browser.requests())
+    wanted = count() + 2
+    while count() < wanted:
+        time.sleep(0.2)
+
+
+def tables_check(browser: Browser, url: str) -> None:
+    browser.open(url, 1440)
+    browser.until(f"{NAMES}.length", 25)
+    browser.focus("[aria-label='Next page']")
+    browser.press("Enter")
+    browser.until(f"{NAMES}.includes({MARKUP!r})")
+    assert browser.value("document.querySelector('main img')") is None
+    browser.focus("th.main button")
+    browser.press("Enter")
+    browser.until(f"{NAMES}.slice(0, 3)", [MARKUP, "sweep-1", "sweep-2"])
+    browser.focus("tbody tr:nth-child(2) input")
+    browser.press(" ")
+    browser.focus("[type=search]")
+    for key in "p-1":
+        browser.press(key)
+    browser.until(f"{NAMES}.length", 11)
+    refresh_await(browser)
+    assert browser.value("document.activeElement.value") == "p-1"
+    assert browser.value(f"{NAMES}.slice(0, 2)") == ["sweep-1", "sweep-10"]
+    assert browser.value("document.querySelectorAll('tbody :checked').length") == 1
+    browser.value("getSelection().selectAllChildren(document.querySelector('td.main a'))")
+    refresh_await(browser)
+    assert browser.value("getSelection().toString().trim()") == "sweep-1"
+    assert not any("curves" in request or "overview" in request for request in browser.requests())
+    browser.focus("tbody tr:nth-child(2) input")
+    browser.press(" ")
+    browser.until(texts(".compare span"), ["2 selected"])
+    browser.focus(".compare a")
+    browser.press("Enter")
+    browser.until(texts("h1"), ["Comparison of 2 jobs"])
+
+
+def chart_check(browser: Browser, url: str, job: str) -> None:
+    browser.open(f"{url}#/jobs/{job}", 1440)
+    browser.until(texts(".axes .title"), ["Step", "Loss"])
+    assert browser.value("document.querySelectorAll('.series path[d^=M]').length") == 2
+    browser.focus(".chart")
+    browser.press("Home")
+    browser.press("ArrowRight")
+    browser.until(texts(".tip strong"), ["step 1"])
+    browser.mouse("mouseMoved", ".chart", 0.999)
+    browser.until(texts(".tip strong"), ["step 8"])
+    for kind, across in (("mousePressed", 0.45), ("mouseMoved", 0.7), ("mouseReleased", 0.7)):
+        browser.mouse(kind, ".chart", across)
+    browser.until("location.hash.split('?')[1]", "from=3&to=6")
+    browser.focus("[data-key='Log scale']")
+    browser.press("Enter")
+    browser.until(texts(".axes .title"), ["Step", "Loss (log scale)"])
+    browser.open(f"{url}#/jobs/{'0' * 32}", 1440)
+    browser.until(texts("h1"), ["Not found"])
+
+
+def main() -> None:
+    profile, url, worker_url, job = sys.argv[1:]
+    browser = Browser(profile)
+    try:
+        tables_check(browser, url)
+        chart_check(browser, url, job)
+        for page in ("jobs", f"jobs/{job}", "workers", "buyers", "members", "events"):
+            browser.open(f"{url}#/{page}", 390, "dark")
+            assert browser.value("document.documentElement.scrollWidth") == 390, page
+        browser.open(worker_url, 390)
+        browser.until("document.querySelectorAll('#earnings .series rect').length", 24)
+        browser.until("document.querySelectorAll('#traffic .series').length", 2)
+        assert browser.value("document.documentElement.scrollWidth") == 390
+        assert all(request.startswith((url, worker_url)) for request in browser.requests())
+        assert browser.problems() == [], browser.problems()
+    finally:
+        browser.close()
+
+
+if __name__ == "__main__":
+    main()

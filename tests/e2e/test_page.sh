@@ -1,0 +1,27 @@
+#!/bin/sh
+# The broker's and the worker's pages in a real browser, by keyboard and mouse (page.py).
+# shellcheck source=tests/e2e/market.sh
+. "$(dirname "$0")/market.sh"
+for program in chromium python3; do
+    command -v "$program" >/dev/null || { say "skipped: there is no $program"; exit 77; }
+done
+market_open "$1"
+
+job_write plain 8 2 0
+broker_start --http 127.0.0.1:0 --price 1 --currency '<b>euros</b>'
+operate credit "$dir/requester.key.pub" 5 >/dev/null || fail "no credits"
+worker_start house
+worker_start a --http 127.0.0.1:0
+sed 's/"plain"/"<img src=x onerror=alert(1)>"/' "$dir/plain.json" >"$dir/named.json"
+job=$(ask submit "$dir/named.json" --budget 1 --json | text_field job)
+[ -n "$job" ] || fail "no job was submitted"
+job_wait
+finish TERM house
+for number in $(seq 27); do
+    sed "s/\"plain\"/\"sweep-$number\"/" "$dir/plain.json" >"$dir/named.json"
+    ask submit "$dir/named.json" >/dev/null 2>&1 || fail "job $number was not submitted"
+done
+
+python3 -B "$(dirname "$0")/page.py" "$dir/chromium" "$(text_field page <"$dir/broker.log")" \
+    "$(sed -n 's/.*status page at //p' "$dir/a.log")" "$job" || fail "the page is not as it should be"
+say "ok: the pages work in a browser"
