@@ -62,7 +62,9 @@ over() { # FILES COMMAND...
 }
 
 case $1 in
-    clang-tidy) over "$(sources "$2")" clang-tidy -p "$2" --quiet ;;
+    # For a header it borrows the options of a source with a similar name, which may see other layers.
+    clang-tidy) over "$(sources "$2")" clang-tidy -p "$2" --quiet \
+        --extra-arg="-idirafter$PWD/src" --extra-arg="-idirafter$PWD/tests" ;;
     shellcheck) over "$(of '[.]sh$' '[/ ](ba|da)?sh')" shellcheck -x ;;
     ruff) over "$(of '[.]py$' python)" $tools/ruff check --quiet --line-length 100 --cache-dir build-lint/ruff ;;
     # What a test imports, or a file of the list, is read and not judged.
