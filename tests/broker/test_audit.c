@@ -464,3 +464,39 @@ Test(audit, a_full_set_that_does_not_fit_becomes_a_replay)
     cr_assert(gm_hash_equal(&task, &story.work.said.work.task), "no replay");
     story_fini(&story);
 }
+
+Test(audit, uploads_are_counted_once_by_their_purpose)
+{
+    static const uint32_t every[][2] = {{0, 0}, {1, 0}, {0, 1}}; /* full sets, whole matmuls */
+    static const char *const kinds[] = {"audit_tiles", "audit_full_set", "audit_operation"};
+    for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
+        struct story story;
+        struct gm_buf text;
+        char line[96];
+        story_init(&story, 0);
+        struct gm_broker *broker = story.desk.broker;
+        broker->config.audit_full_every = every[i][0];
+        broker->config.audit_whole_every = every[i][1];
+        story_begin(&story, GM_DESK_WORKER, 1);
+        story_attest(&story, GM_DESK_WORKER);
+        const struct gm_broker_job *job = broker->jobs[0];
+        const uint64_t answer_bytes = sizeof story.work.answer_bytes;
+        cr_assert_eq(broker->uploads.result_bytes, 0);
+        for (int time = 0; time < 2; time++)
+            (void)gm_desk_upload(&story.desk, GM_DESK_WORKER, &story.work);
+
+        const struct gm_broker_uploads *uploads = &broker->uploads;
+        cr_assert_eq(uploads->result_bytes, job->upload_bytes[GM_TASK_GRADIENT]);
+        cr_assert_eq(uploads->trusted_bytes, job->upload_bytes[GM_TASK_INIT]);
+        cr_assert_eq(uploads->tiles_bytes + uploads->full_set_bytes + uploads->operation_bytes,
+                     answer_bytes);
+        gm_buf_init(&text, 1 << 12);
+        gm_broker_uploads_metrics(uploads, &text);
+        gm_buf_append(&text, "", 1);
+        (void)snprintf(line, sizeof line, "\ngradmill_upload_bytes_total{kind=\"%s\"} %llu\n",
+                       kinds[i], (unsigned long long)answer_bytes);
+        cr_assert_not_null(strstr((const char *)text.data, line), "%s", text.data);
+        gm_buf_fini(&text);
+        story_fini(&story);
+    }
+}
