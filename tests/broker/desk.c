@@ -168,6 +168,7 @@ void gm_desk_submit(struct gm_desk *desk, struct gm_lab *lab, uint8_t job[GM_ID_
     submit.submit.price_max = desk->price_max;
     submit.submit.redo_ppm = GM_REDO_PPM;
     submit.submit.payees = desk->payees;
+    submit.submit.workers = desk->workers;
     memcpy(submit.submit.recipe, lab->recipe_root.bytes, GM_ROOT_BYTES);
     const struct gm_message *reply = gm_desk_ask(desk, GM_DESK_REQUESTER, &submit);
     cr_assert_eq(reply->type, GM_MESSAGE_SUBMITTED);

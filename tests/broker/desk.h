@@ -22,7 +22,7 @@ struct gm_desk {
     uint64_t now_ms, unix_ms;
     uint64_t features;               /* that everybody knows */
     uint64_t budget_nano, price_max; /* of jobs that are submitted... */
-    struct gm_bytes payees;          /* ...too */
+    struct gm_bytes payees, workers; /* ...too */
     uint64_t handle;
     uint32_t filling; /* every word of a blob but the first */
     int unreadable;   /* so many times a blob cannot be read */

@@ -17,7 +17,8 @@ struct office {
     struct gm_broker_runner *runner;
     pthread_t thread;
     uint16_t port;
-    enum gm_status ended; /* once it is closed */
+    enum gm_broker_access access; /* from the next office_open on */
+    enum gm_status ended;         /* once it is closed */
     struct gm_error err;
 };
 

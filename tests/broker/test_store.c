@@ -97,13 +97,13 @@ Test(store, files_of_others_and_of_the_future_are_refused)
 
     cr_assert_eq(gm_store_sqlite_open(place.path, &store, NULL), GM_OK);
     gm_store_close(store);
-    header_write(place.path, 60, 8);
+    header_write(place.path, 60, 10);
     cr_assert_eq(gm_store_sqlite_open(place.path, &store, &err), GM_UNSUPPORTED);
     cr_assert_not_null(strstr(err.text, "newer"), "%s", err.text);
     header_write(place.path, 60, 1);
     cr_assert_eq(gm_store_sqlite_open(place.path, &store, &err), GM_INVALID);
-    cr_assert_not_null(strstr(err.text, "version 1, expected 3 to 7"), "%s", err.text);
-    header_write(place.path, 60, 7);
+    cr_assert_not_null(strstr(err.text, "version 1, expected 3 to 9"), "%s", err.text);
+    header_write(place.path, 60, 9);
     header_write(place.path, 68, 7);
     cr_assert_eq(gm_store_sqlite_open(place.path, &store, &err), GM_INVALID);
     cr_assert_not_null(strstr(err.text, "another program"), "%s", err.text);
@@ -121,7 +121,7 @@ static uint32_t header_read(const char *path, long at)
     return (uint32_t)bytes[0] << 24 | (uint32_t)bytes[1] << 16 | (uint32_t)bytes[2] << 8 | bytes[3];
 }
 
-Test(store, an_older_file_is_brought_up_to_date_and_kept_until_the_next_start)
+static void migration_check(unsigned version)
 {
     struct place place = place_make();
     struct gm_store *store;
@@ -131,19 +131,25 @@ Test(store, an_older_file_is_brought_up_to_date_and_kept_until_the_next_start)
     cr_assert_eq(gm_store_sqlite_open(place.path, &store, NULL), GM_OK);
     cr_assert_eq(gm_store_apply(store, &entry, 1, NULL), GM_OK);
     gm_store_close(store);
-    header_write(place.path, 60, 3);
+    header_write(place.path, 60, version);
 
     cr_assert_eq(gm_store_sqlite_open(place.path, &store, NULL), GM_OK);
     store_expect(store, "1:a=one ");
     gm_store_close(store);
-    cr_assert_eq(header_read(place.path, 60), 7);
-    cr_assert_eq(header_read(older, 60), 3);
+    cr_assert_eq(header_read(place.path, 60), 9);
+    cr_assert_eq(header_read(older, 60), version);
 
     cr_assert_eq(gm_store_sqlite_open(place.path, &store, NULL), GM_OK);
     store_expect(store, "1:a=one ");
     gm_store_close(store);
     cr_assert_neq(access(older, F_OK), 0, "the copy outlived the next start");
     place_clear(&place);
+}
+
+Test(store, an_older_file_is_brought_up_to_date_and_kept_until_the_next_start)
+{
+    migration_check(3);
+    migration_check(7);
 }
 
 /* The limit on file sizes stands in for a full disk: a write beyond it fails. SQLite then speaks of
