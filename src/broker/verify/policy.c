@@ -104,7 +104,6 @@ static enum gm_status accepted_note(struct gm_broker *broker, struct gm_broker_j
     gm_broker_escrow_hold(&worker->escrow, gm_broker_task_flops(job, task->id),
                           broker->event->now.unix_ms);
     worker->accepted++;
-    broker->counts.work_flops += gm_broker_task_flops(job, task->id);
     gm_broker_mark_set(&worker->mark);
     if (worker->banned) /* since a replay confirmed this one */
         gm_broker_escrow_void(&worker->escrow);
