@@ -21,8 +21,9 @@ enum {
     HOME_BYTES_PER_S = 2500000,
     DOWN_TIMES = 5, /* a home connection's downlink against its uplink */
 };
-static const double TASK_S = 0.01; /* the messages around a task */
-static const double RESERVE = 1.1; /* of a suggested budget */
+static const double TASK_S = 0.01;         /* the messages around a task */
+static const double MEDIAN_OFFSET = 0.307; /* 1 - ln 2: a Poisson count's median from its mean */
+static const double RESERVE = 1.1;         /* of a suggested budget */
 
 /* ---- the job ---- */
 
@@ -170,16 +171,20 @@ static const struct gm_estimate_device *house_find(const struct view *view)
     return best;
 }
 
-/* Deals a step's shards to whoever is free first, and returns when the last one arrives. Providers
-   are waiting already when a trusted worker ends the update, so they come first. */
-static double shards_deal(const struct view *view, double shards[static GM_SUPPLY_ROWS])
+/* Deals a step's shards to whoever is free first, adds them to `shards` with a weight, and returns
+   when the last one arrives. Providers are waiting already when a trusted worker ends the update,
+   and it may have `chores_flops` to do first. */
+static double shards_deal(const struct view *view, double chores_flops, double weight,
+                          double shards[static GM_SUPPLY_ROWS])
 {
     const struct gm_estimate_job *job = view->job;
     const struct gm_estimate_device *devices = view->market->devices;
     const size_t count = view->market->device_count;
-    double free_s[GM_SUPPLY_ROWS], end_s = 0, providers = 0;
+    double free_s[GM_SUPPLY_ROWS], dealt[GM_SUPPLY_ROWS] = {0}, end_s = 0, providers = 0;
     for (size_t i = 0; i < count; i++) {
-        free_s[i] = !takes_shards(view, &devices[i]) ? HUGE_VAL : devices[i].house ? TASK_S / 2 : 0;
+        const double start_s =
+            devices[i].house ? TASK_S / 2 + compute_s(&devices[i], chores_flops) : 0;
+        free_s[i] = takes_shards(view, &devices[i]) ? start_s : HUGE_VAL;
         providers += free_s[i] == 0;
     }
     /* With more providers than shards, they take turns. */
@@ -192,12 +197,25 @@ static double shards_deal(const struct view *view, double shards[static GM_SUPPL
             break;
         const double own_s = compute_s(&devices[next], job->gradient_flops) + TASK_S;
         const double up_s = upload_s(view, &devices[next], job->result_bytes);
-        shards[next] += part;
+        shards[next] += weight * part;
+        dealt[next]++;
         free_s[next] += own_s;
         end_s =
-            fmax(end_s, fmax(free_s[next] + up_s, own_s + shards[next] * up_s) + up_s / DOWN_TIMES);
+            fmax(end_s, fmax(free_s[next] + up_s, own_s + dealt[next] * up_s) + up_s / DOWN_TIMES);
     }
-    return end_s;
+    return weight * end_s;
+}
+
+/* Some steps begin with an evaluation, and some with a replay that the step before has drawn. */
+static double steps_deal(const struct view *view, double shards[static GM_SUPPLY_ROWS])
+{
+    const struct gm_estimate_job *job = view->job;
+    const double evaluates = fmin(1, evaluations_of(job) / fmax(1, steps_of(job)));
+    const double unseen =
+        fmax(0, 1 - (double)job->recipe.replay_ppm / GM_PPM * job->recipe.shard_count);
+    return shards_deal(view, job->house_evaluate_flops, evaluates, shards) +
+           shards_deal(view, job->house_gradient_flops, (1 - evaluates) * (1 - unseen), shards) +
+           shards_deal(view, 0, (1 - evaluates) * unseen, shards);
 }
 
 /* Expected counts of what is done again. */
@@ -257,7 +275,7 @@ static struct plan shards_plan(const struct view *view)
     const double own = job->gradient_flops, replay = job->house_gradient_flops;
     const double steps = steps_of(job), tasks = steps * job->recipe.shard_count;
     double shards[GM_SUPPLY_ROWS] = {0}, by_house = 0, house_devices = 0;
-    const double step_s = shards_deal(view, shards);
+    const double step_s = steps_deal(view, shards);
     struct plan plan = {0};
     for (size_t i = 0; i < view->market->device_count; i++) {
         const struct gm_estimate_device *device = &view->market->devices[i];
@@ -342,7 +360,7 @@ static struct plan segments_plan(const struct view *view, const struct gm_estima
         taker->house || (second == NULL && recipe->replicate_ppm != GM_PPM)
             ? 0
             : fmin(1, (double)(recipe->replay_ppm + recipe->replicate_ppm) / GM_PPM);
-    const double replays = floor(count * chance + 1 - log(2));
+    const double replays = floor(count * chance + MEDIAN_OFFSET);
     const double most = fmin(count, ceil(count * chance + 3 * sqrt(count * chance * (1 - chance))));
     struct plan plan = {.checks_flops = replays * flops / count,
                         .spread_flops = (most - replays) * flops / count,

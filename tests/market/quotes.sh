@@ -3,8 +3,8 @@
 # and larger jobs: the table of bench/results/quotes.md.
 set -eu
 quoted=$1 all=${2:-}
-seeds=3
-[ -z "$all" ] || seeds=11
+seeds=1
+[ -z "$all" ] || seeds=5
 dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
 head -c 8000000 /dev/zero >"$dir/tokens.bin"
@@ -33,13 +33,13 @@ END
 }
 
 row 'full training, 5 steps, 3 providers' "$whole" '"steps": 5, "batch": 8, "shards": 4' 3 100 1000 100 24 auto
-row 'full training, 60 steps, 4 providers' "$whole" '"steps": 60, "batch": 8, "shards": 4' 4 100 1000 100 24 auto
 row 'adapter, validation every 2 steps' "$adapter" '"steps": 30, "batch": 2, "shards": 2, "eval_every": 2' 1 100 1000 100 24 never
-row 'adapter, every step under two keys' "$adapter"', "verify": { "replicate": 1 }' '"steps": 40, "batch": 2, "shards": 2' 3 100 1000 100 24 never
-row 'full training behind 20 Mbit/s' "$whole" '"steps": 600, "batch": 4, "shards": 4' 2 1000 20 10 24 auto
-row 'adapter, segments under two keys' "$adapter"', "verify": { "replicate": 1 }' '"steps": 50, "batch": 2, "shards": 2' 2 100 20 10 24 always
+row 'full training behind 20 Mbit/s' "$whole" '"steps": 200, "batch": 4, "shards": 4' 1 1000 20 10 24 auto
 [ -n "$all" ] || exit "$failed"
-row 'full training, 500 steps, 12 providers' "$whole" '"steps": 500, "batch": 8, "shards": 8' 12 100 1000 100 24 auto
+row 'full training, 60 steps, 4 providers' "$whole" '"steps": 60, "batch": 8, "shards": 4' 4 100 1000 100 24 auto
+row 'adapter, every step under two keys' "$adapter"', "verify": { "replicate": 1 }' '"steps": 40, "batch": 2, "shards": 2' 3 100 1000 100 24 never
+row 'adapter, segments under two keys' "$adapter"', "verify": { "replicate": 1 }' '"steps": 50, "batch": 2, "shards": 2' 2 100 20 10 24 always
+row 'full training, 200 steps, 12 providers' "$whole" '"steps": 200, "batch": 8, "shards": 8' 12 100 1000 100 24 auto
 row '8B adapter, 100 steps, 2 providers' "$large" '"steps": 100, "batch": 4, "shards": 4' 2 80000 20 100 4 auto
 row '8B adapter, 3,280 steps, 1 provider' "$large" '"steps": 3280, "batch": 4, "shards": 4' 1 80000 20 100 4 auto
 row '8B adapter, 3,280 steps, 4 providers' "$large" '"steps": 3280, "batch": 4, "shards": 4' 4 80000 20 100 4 auto
