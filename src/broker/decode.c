@@ -107,6 +107,8 @@ static enum gm_status job_load(struct gm_broker *broker, const struct gm_entry_k
         return gm_error_set(r->err, GM_INVALID, "recheck: an unknown outcome");
     if (gm_cbor_map_try_key(r, 22))
         GM_TRY(gm_cbor_read_exact(r, "liar", job->recheck.liar.bytes, GM_KEY_SIZE));
+    if (gm_cbor_map_try_key(r, 29))
+        GM_TRY(gm_cbor_read_u64(r, "repaid", &job->budget.repaid_nano));
     if (gm_cbor_map_try_key(r, 30))
         GM_TRY(numbers_take(r, "lost", job->lost, GM_BROKER_LOST_NUMBERS, NULL));
     if (gm_cbor_map_try_key(r, 31)) {

@@ -216,8 +216,7 @@ static enum gm_status job_balance(struct gm_broker *broker, struct gm_broker_job
     const uint64_t received = history->refunded + lost;
     job->restore.owed_nano = excess(due, received);
     lots_assign(broker, &job->id, &job->owner);
-    if (job->state == GM_JOB_RUNNING)
-        job->budget.returned_nano += history->forfeited - lost + history->amends;
+    gm_broker_budget_repaid(job, history->forfeited - lost + history->amends);
     if (job->state == GM_JOB_RUNNING && !history->cancelled)
         GM_TRY(budget_renew(broker, job, excess(history->to_owner, history->again)));
     GM_TRY(refund_take_back(broker, job, excess(received, due)));

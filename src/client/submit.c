@@ -313,6 +313,7 @@ enum gm_status gm_market_quote_composed(struct gm_market *market,
 {
     GM_TRY(terms_heed(market, budget, out, err));
     GM_TRY(broker_check(market, composed, err));
+    GM_TRY(gm_market_workers_check(market, budget->workers, err));
     GM_TRY(gm_market_quote_make(market, composed, first_step, budget, out, err));
     return out->terms.price == 0 ? GM_OK : gm_market_balance_get(market, &out->balance_nano, err);
 }

@@ -110,13 +110,14 @@ static struct gm_estimate_device device_read(const uint8_t row[static GM_SUPPLY_
 }
 
 static enum gm_status supply_get(struct gm_market *market, const struct gm_estimate_job *job,
-                                 struct gm_estimate_market *supply, struct gm_market_quote *out,
-                                 struct gm_error *err)
+                                 struct gm_bytes workers, struct gm_estimate_market *supply,
+                                 struct gm_market_quote *out, struct gm_error *err)
 {
     struct gm_message request = {
         .type = GM_MESSAGE_SUPPLY_ASK,
         .supply_ask = {.profile = out->at_sites ? GM_PROFILE_EXACT : job->recipe.profile,
-                       .memory_bytes = job->gradient.offloaded_bytes}};
+                       .memory_bytes = job->gradient.offloaded_bytes,
+                       .workers = workers}};
     struct gm_reply reply;
     memcpy(request.supply_ask.program, job->recipe.gradient_program.bytes, GM_ROOT_BYTES);
     const enum gm_status status = gm_market_ask(market, &request, GM_MESSAGE_SUPPLY, &reply, err);
@@ -150,7 +151,7 @@ enum gm_status gm_market_quote_make(struct gm_market *market, const struct gm_co
     GM_TRY(gm_estimate_job_make(&composed->recipe, &composed->programs, first_step, &job, err));
     job.unpaid = job.unpaid && budget->payees.size_bytes == 0;
     out->at_sites = job.recipe.site_count > 0;
-    GM_TRY(supply_get(market, &job, &supply, out, err));
+    GM_TRY(supply_get(market, &job, budget->workers, &supply, out, err));
     out->quote = gm_estimate_make(&job, &supply, budget->nano);
     job.recipe.replicate_ppm = job.recipe.replicate_ppm == GM_PPM ? 0 : GM_PPM;
     out->other = gm_estimate_make(&job, &supply, budget->nano);

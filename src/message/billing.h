@@ -23,6 +23,7 @@ struct gm_msg_supply_ask {
     uint64_t profile;               /* of the job's gradients: enum gm_profile */
     uint64_t memory_bytes;          /* untrusted devices with less are only counted */
     uint8_t program[GM_ROOT_BYTES]; /* of the gradients, as a device may have been timed on it */
+    struct gm_bytes workers;        /* as in SUBMIT */
 };
 /* A row of SUPPLY: these numbers, little endian, then a set of operations as in LEASE_ASK. */
 enum gm_supply_column {
@@ -46,7 +47,7 @@ struct gm_msg_supply {
     uint64_t segments;                                    /* 0: where faster; 1: always; 2: never */
     uint64_t segment_ms;
     uint64_t jobs_running;
-    uint64_t device_count; /* of all that are connected */
+    uint64_t device_count; /* of all that are connected and admitted */
     struct gm_bytes rows;  /* as many as fit, trusted ones first */
 };
 struct gm_msg_credit {

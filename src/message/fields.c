@@ -219,7 +219,8 @@ static const struct gm_field terms_fields[] = {
     FIELD(BYTES, terms, next, TOKEN_MAX, 1, GM_FEATURE_QUOTES),
     END};
 static const struct gm_field supply_ask_fields[] = {
-    U64(supply_ask, profile), U64(supply_ask, memory_bytes), ROOT(supply_ask, program), END};
+    U64(supply_ask, profile), U64(supply_ask, memory_bytes), ROOT(supply_ask, program),
+    BYTES(supply_ask, workers, GM_ADMITTED_BYTES_MAX), END};
 static const struct gm_field supply_fields[] = {
     UP_TO(supply, price_moves, 1),
     U64(supply, replay_first),

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/log.h"
+#include "base/money.h"
 #include "base/text.h"
 
 Test(text, whole_numbers_within_bounds_and_nothing_else)
@@ -259,4 +260,16 @@ Test(log, an_endless_message_is_cut_and_the_line_still_ends)
     cr_assert_lt(out.size, 1200u);
     cr_assert_eq(out.text[out.size - 1], '\n');
     capture_end(&out);
+}
+
+Test(text, amounts_have_their_currency_and_only_nothing_is_zero)
+{
+    cr_assert_str_eq(GM_MONEY(12500000000, "euros"), "12.5 euros");
+    cr_assert_str_eq(GM_MONEY(1, NULL), "0.000000001 credits");
+    cr_assert_str_eq(GM_MONEY(0, "\033[2J"), "0 ?[2J");
+    cr_assert_str_eq(GM_MONEY_ROUNDED(1234567891234.0, ""), "1234.57 credits");
+    cr_assert_str_eq(GM_MONEY_ROUNDED(15649.0, "euros"), "0.0000156 euros");
+    cr_assert_str_eq(GM_MONEY_ROUNDED(0.2, "euros"), "less than 0.000000001 euros");
+    cr_assert_str_eq(GM_MONEY_ROUNDED(0.0, "euros"), "0 euros");
+    cr_assert_str_eq(GM_MONEY_ROUNDED(1e30, "euros"), "more than 9000000000 euros");
 }

@@ -28,6 +28,8 @@ says 'above your --max-price'
 said ask status
 says 'no jobs'
 
+ask submit "$dir/paid.json" --dry-run --workers nobody 2>/dev/null && fail "an unknown worker got a quote"
+
 worker_start house
 until_true timed
 quote=$(text_field cost <"$dir/quote.json")

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "broker/billing/budget.h"
 #include "broker/billing/ledger.h"
 #include "broker/server/store/ledger_replica.h"
 #include "broker/state/codec.h"
@@ -231,6 +232,7 @@ static void books_check(const struct gm_sim *sim)
                               .liar = gm_account_make(GM_ACCOUNT_HELD, last->key.public_key.bytes)};
         cr_assert_eq(gm_store_range(sim->store, &from, &to, tally_add, &tally, NULL), GM_OK);
         cr_assert_eq(job->budget.spent_nano, tally.held, "seed %llu", seed);
+        cr_assert_eq(gm_broker_job_cost_nano(job), tally.due, "seed %llu", seed);
         due += tally.due;
     }
     cr_assert_eq(gm_broker_issued_nano(sim->broker), BUYER_NANO + OPERATOR_NANO);

@@ -191,7 +191,7 @@ enum gm_status gm_broker_budget_spend(struct gm_broker *broker, struct gm_broker
 
 uint64_t gm_broker_job_cost_nano(const struct gm_broker_job *job)
 {
-    return excess(job->budget.spent_nano, job->budget.returned_nano);
+    return excess(job->budget.spent_nano, job->budget.returned_nano + job->budget.repaid_nano);
 }
 
 /* What the owner gets after the end allows no further work, but lowers the cost all the same. */
@@ -202,7 +202,7 @@ void gm_broker_budget_repaid(struct gm_broker_job *job, uint64_t nano)
     if (job->state == GM_JOB_RUNNING) {
         job->budget.returned_nano += nano;
     } else {
-        job->budget.spent_nano = excess(job->budget.spent_nano, nano);
+        job->budget.repaid_nano += nano;
         gm_broker_job_visit(job);
     }
     job->dirty = true;

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "broker/members/admitted.h"
 #include "broker/schedule/lease.h"
 #include "broker/schedule/uplink.h"
 #include "broker/state/query.h"
@@ -50,12 +51,14 @@ static void row_write(const struct gm_broker *broker, const struct gm_msg_supply
 
 /* Keys are random, so those that come first are a fair sample of a large market. */
 static void rows_add(const struct gm_broker *broker, const struct gm_msg_supply_ask *ask,
-                     bool house, uint8_t *rows, struct gm_msg_supply *out)
+                     const struct gm_broker_job *job, bool house, uint8_t *rows,
+                     struct gm_msg_supply *out)
 {
     for (size_t i = 0; i < broker->peer_count; i++) {
         const struct gm_broker_peer *peer = broker->peers[i];
         const struct gm_broker_worker *worker = gm_broker_worker_find(broker, &peer->key);
-        if (peer->house != house || (worker != NULL && worker->banned))
+        if (peer->house != house || (worker != NULL && worker->banned) ||
+            !gm_broker_job_admits(broker, job, &peer->key))
             continue;
         for (uint32_t slot = 0; slot < GM_SLOTS_MAX; slot++) {
             if (!peer->slots[slot].asked ||
@@ -77,6 +80,12 @@ enum gm_status gm_broker_supply_ask(struct gm_broker *broker, const struct gm_ms
     struct gm_message reply = {.type = GM_MESSAGE_SUPPLY};
     if (ask->profile >= GM_PROFILE_END)
         return gm_broker_refuse(broker, GM_UNSUPPORTED, "the broker does not know this profile");
+    struct gm_bytes workers;
+    bool refused;
+    GM_TRY(gm_broker_admitted_resolve(broker, ask->workers, &workers, &refused));
+    if (refused)
+        return GM_OK;
+    const struct gm_broker_job job = {.workers = {(uint8_t *)workers.data, workers.size_bytes}};
     uint8_t *rows = gm_broker_out_room(broker->out, (size_t)GM_SUPPLY_ROWS * GM_SUPPLY_ROW_BYTES);
     if (rows == NULL)
         return GM_NO_MEMORY;
@@ -89,7 +98,7 @@ enum gm_status gm_broker_supply_ask(struct gm_broker *broker, const struct gm_ms
         .segment_ms = config->segment_ms,
         .jobs_running = gm_broker_jobs_running(broker),
         .rows = {rows, 0}};
-    rows_add(broker, ask, true, rows, &reply.supply);
-    rows_add(broker, ask, false, rows, &reply.supply);
+    rows_add(broker, ask, &job, true, rows, &reply.supply);
+    rows_add(broker, ask, &job, false, rows, &reply.supply);
     return gm_broker_out_reply(broker->out, broker->event->handle, &reply);
 }

@@ -22,6 +22,7 @@ struct gm_broker_budget {
     uint64_t newcomers_nano; /* spent on replays for no other reason than that a key is new */
     uint64_t rest;           /* of a trusted worker's work: less than a nano-credit, in its parts */
     uint64_t stopped_unix_ms; /* since when the budget keeps it from going on; 0: it does not */
+    uint64_t repaid_nano;     /* by liars to the owner, after the job's end; stored apart */
 };
 enum { GM_BROKER_BUDGET_COUNT = 9 }; /* numbers after `priced`, stored in this order */
 

@@ -256,9 +256,9 @@ void gm_broker_job_encode(const struct gm_broker_job *job, struct gm_buf *out)
     const bool liar = !gm_key_public_equal(&job->recheck.liar, &nobody);
     const bool segments = any_nonzero(&job->segments.chosen, GM_BROKER_SEGMENTING_NUMBERS);
     const bool zeros = segments && job->segments.zeros_step != 0;
-    gm_cbor_put_map(out,
-                    (size_t)(14 + 2 * segments + job->budget.priced + payees + workers + restored +
-                             recheck + liar + (job->lost[1] != 0) + zeros + (job->priority != 0)));
+    gm_cbor_put_map(out, (size_t)(14 + 2 * segments + job->budget.priced + payees + workers +
+                                  restored + recheck + liar + (job->lost[1] != 0) + zeros +
+                                  (job->priority != 0) + (job->budget.repaid_nano != 0)));
     put_u64(out, 0, job->number);
     put_bytes(out, 1, job->owner.bytes, GM_KEY_SIZE);
     put_bytes(out, 2, job->recipe_root.bytes, GM_HASH_SIZE);
@@ -287,6 +287,8 @@ void gm_broker_job_encode(const struct gm_broker_job *job, struct gm_buf *out)
         put_numbers(out, 21, &job->recheck.outcome, GM_BROKER_RECHECK_COUNT);
     if (liar)
         put_bytes(out, 22, job->recheck.liar.bytes, GM_KEY_SIZE);
+    if (job->budget.repaid_nano != 0)
+        put_u64(out, 29, job->budget.repaid_nano);
     if (job->lost[1] != 0)
         put_numbers(out, 30, job->lost, GM_BROKER_LOST_NUMBERS);
     if (!segments)
