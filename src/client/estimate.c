@@ -106,6 +106,12 @@ static double upload_s(const struct view *view, const struct gm_estimate_device 
     return (double)bytes / (double)device->up_bytes_per_s;
 }
 
+/* Of the base model, which a worker may have already. */
+static double fetch_s(const struct view *view, const struct gm_estimate_device *device)
+{
+    return upload_s(view, device, view->job->frozen_bytes) / DOWN_TIMES;
+}
+
 static bool holds(const struct gm_estimate_device *device, const struct gm_task_memory *memory,
                   uint64_t beside_bytes)
 {
@@ -274,13 +280,14 @@ static struct plan shards_plan(const struct view *view)
     const struct gm_estimate_device *house = house_find(view);
     const double own = job->gradient_flops, replay = job->house_gradient_flops;
     const double steps = steps_of(job), tasks = steps * job->recipe.shard_count;
-    double shards[GM_SUPPLY_ROWS] = {0}, by_house = 0, house_devices = 0;
+    double shards[GM_SUPPLY_ROWS] = {0}, by_house = 0, house_devices = 0, start_s = 0;
     const double step_s = steps_deal(view, shards);
     struct plan plan = {0};
     for (size_t i = 0; i < view->market->device_count; i++) {
         const struct gm_estimate_device *device = &view->market->devices[i];
         plan.device_count += takes_shards(view, device);
         house_devices += device->house && takes_shards(view, device);
+        start_s = fmax(start_s, shards[i] > 0 ? fetch_s(view, device) : 0);
         by_house += device->house ? shards[i] * steps : 0;
     }
     const struct checks checks = gm_profile_is_exact(job->recipe.profile)
@@ -302,7 +309,7 @@ static struct plan shards_plan(const struct view *view)
     plan.reserve_flops = job->recipe.shard_count * (2 * own + replay);
     if (house != NULL) {
         const double again = (checks.forced + checks.replays + by_house) * own;
-        plan.seconds = steps * TASK_S + compute_s(house, sums + checks.forced * own) +
+        plan.seconds = start_s + steps * TASK_S + compute_s(house, sums + checks.forced * own) +
                        fmax(steps * step_s, compute_s(house, again + evaluations) / house_devices);
     }
     return plan;
@@ -365,7 +372,7 @@ static struct plan segments_plan(const struct view *view, const struct gm_estima
     struct plan plan = {.checks_flops = replays * flops / count,
                         .spread_flops = (most - replays) * flops / count,
                         .reserve_flops = (double)job->work.step_flops,
-                        .seconds = fmax(work_s, count * up_s) + 2 * up_s,
+                        .seconds = fetch_s(view, taker) + fmax(work_s, count * up_s) + 2 * up_s,
                         .in_segments = true};
     if (second != NULL && replays > 0)
         plan.seconds = fmax(plan.seconds, work_s / count + compute_s(second, plan.checks_flops));

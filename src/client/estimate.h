@@ -54,7 +54,7 @@ struct gm_estimate {
     /* If the draws of replays, the division of the work or the links turn out badly. */
     double cost_high_nano;
     uint64_t budget_nano; /* a budget at which the job is not expected to wait */
-    /* With the devices to itself, and without moving the model and the data; 0: unknown. */
+    /* With the devices to itself, and without the upload of the job; 0: unknown. */
     double seconds;
     double seconds_high;   /* if the links that are not measured yet are home connections */
     uint64_t memory_bytes; /* that a device needs for a gradient at least */

@@ -18,7 +18,7 @@ ask credit "$dir/requester.key.pub" 5 2>"$dir/refused.txt" && fail "a requester 
 grep -q "only the operator" "$dir/refused.txt" || fail "the refusal says: $(cat "$dir/refused.txt")"
 operate credit "$dir/requester.key.pub" 100.5 --note "invoice <17>" >/dev/null || fail "no credits came in"
 ask submit "$dir/paid.json" --budget 101 2>"$dir/refused.txt" && fail "more was spent than there is"
-grep -q '100.5 credits are available' "$dir/refused.txt" || fail "the refusal says: $(cat "$dir/refused.txt")"
+grep -q '100.5 pearls are available' "$dir/refused.txt" || fail "the refusal says: $(cat "$dir/refused.txt")"
 
 job=$(ask submit "$dir/paid.json" --budget 0.00001 --json 2>"$dir/told.txt" | text_field job)
 [ -n "$job" ] || fail "no job was submitted: $(cat "$dir/told.txt")"

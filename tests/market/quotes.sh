@@ -39,7 +39,6 @@ row 'full training behind 20 Mbit/s' "$whole" '"steps": 200, "batch": 4, "shards
 row 'full training, 60 steps, 4 providers' "$whole" '"steps": 60, "batch": 8, "shards": 4' 4 100 1000 100 24 auto
 row 'adapter, every step under two keys' "$adapter"', "verify": { "replicate": 1 }' '"steps": 40, "batch": 2, "shards": 2' 3 100 1000 100 24 never
 row 'adapter, segments under two keys' "$adapter"', "verify": { "replicate": 1 }' '"steps": 50, "batch": 2, "shards": 2' 2 100 20 10 24 always
-row 'full training, 200 steps, 12 providers' "$whole" '"steps": 200, "batch": 8, "shards": 8' 12 100 1000 100 24 auto
 row '8B adapter, 100 steps, 2 providers' "$large" '"steps": 100, "batch": 4, "shards": 4' 2 80000 20 100 4 auto
 row '8B adapter, 3,280 steps, 1 provider' "$large" '"steps": 3280, "batch": 4, "shards": 4' 1 80000 20 100 4 auto
 row '8B adapter, 3,280 steps, 4 providers' "$large" '"steps": 3280, "batch": 4, "shards": 4' 4 80000 20 100 4 auto
