@@ -28,7 +28,7 @@ services:
       bucket: {condition: service_healthy}
     environment: {<<: *bucket, AWS_ENDPOINT_URL: "http://bucket:8333"}
     command: >
-      broker --key own.key --house house.pub --listen tcp://0.0.0.0:7700 --dir first --standby
+      broker --key own.key --house house.pub --listen tcp://0.0.0.0:7700 --one-port --dir first --standby
       --store postgres://gradmill:gradmill@database/gradmill --blobs s3://gradmill/blobs
 
   second:
@@ -41,7 +41,7 @@ services:
     volumes: ["broker:/home/gradmill/broker"] # for the keys
     working_dir: /home/gradmill/broker
     command: >
-      broker --key own.key --house house.pub --listen tcp://0.0.0.0:7700 --dir second --standby
+      broker --key own.key --house house.pub --listen tcp://0.0.0.0:7700 --one-port --dir second --standby
       --store postgres://gradmill:gradmill@database/gradmill --blobs s3://gradmill/blobs
 
   house:

@@ -32,6 +32,7 @@ static bool link_ready(void *ctx, enum gm_link_side peer)
     /* Not before: nng 1.5.2 calls some connected that are not yet, and have no far end. */
     dialer->socket = gm_socket_of(dialer->stream);
     gm_socket_watch(dialer->socket, GM_DIALER_SILENCE_S);
+    atomic_store(&dialer->config.proxy->preferred, dialer->proxied);
     dialer->greeted = true;
     (void)pthread_cond_broadcast(&dialer->changed);
     (void)pthread_mutex_unlock(&dialer->lock);
@@ -347,8 +348,6 @@ static void broker_try(struct round *round)
         way_try(round, false, DIRECT_WAIT_MS + 2 * dialer->retry_ms);
     if (!proxy_first)
         way_try(round, true, 0);
-    if (dialer->link != NULL)
-        atomic_store(&proxy->preferred, dialer->proxied);
 }
 
 /* The host, port and greeting for the dialer's present address. */
