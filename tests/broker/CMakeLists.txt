@@ -9,6 +9,7 @@ gm_script_test(NAME broker_postgres_faults SCRIPT postgres.sh ARGS $<TARGET_FILE
 gm_test(NAME broker_journal SOURCES test_journal.c DEPENDS gm_broker_server)
 gm_test(NAME broker SOURCES test_broker.c DEPENDS gm_broker_kit)
 gm_test(NAME broker_escrow SOURCES test_escrow.c DEPENDS gm_broker)
+gm_test(NAME broker_quotas SOURCES test_quotas.c DEPENDS gm_broker_kit)
 gm_test(NAME broker_drift SOURCES test_drift.c DEPENDS gm_broker)
 gm_test(NAME broker_listing SOURCES test_listing.c DEPENDS gm_broker)
 gm_test(NAME broker_history SOURCES test_history.c DEPENDS gm_broker_kit)

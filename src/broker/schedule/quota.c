@@ -245,6 +245,8 @@ bool gm_broker_bytes_exceed(const struct gm_broker *broker, const struct gm_brok
 enum gm_status gm_broker_excess_reply(struct gm_broker *broker,
                                       const struct gm_broker_excess *excess)
 {
+    struct gm_broker_refusals *refused = &broker->buyers.refused;
+    (*(excess->status == GM_NO_SPACE ? &refused->bytes : &refused->jobs))++;
     return gm_broker_out_error(broker->out, broker->event->handle, excess->status, excess->retry_ms,
                                "%s", excess->text);
 }
@@ -289,6 +291,7 @@ enum gm_status gm_broker_throttle(struct gm_broker *broker, bool *refused)
     const uint64_t refilled_us =
         (buyer->refilled_mono_us > now_us ? buyer->refilled_mono_us : now_us) + 1000000 / rate;
     *refused = refilled_us > now_us + BURST_US;
+    broker->buyers.refused.requests += *refused;
     if (*refused)
         return gm_broker_out_error(
             broker->out, event->handle, GM_BUSY, (refilled_us - now_us - BURST_US + 999) / 1000,

@@ -42,6 +42,9 @@ struct gm_broker_buyers {
     struct gm_broker_usage served; /* of the buyer who got the last lease, before it */
     bool spares;                   /* some staged blobs may be spare */
     double flops, weight;          /* of all who compete */
+    struct gm_broker_refusals {
+ uint64_t jobs, bytes, requests;
+ } refused; /* by quotas, in this process */
 };
 
 /* Where the key stands, or would. */

@@ -1,0 +1,169 @@
+/* Fair share in the simulated market: one buyer runs a sweep of twelve jobs, another a single job.
+ */
+#include "gm_test.h"
+
+#include <stdio.h>
+
+#include "base/scratch.h"
+#include "lab.h"
+#include "simulate/simulate.h"
+
+enum { SWEEP = 12, MINUTE_MS = 60000 };
+
+struct contest {
+    uint32_t sweep_samples, single_samples; /* of a shard */
+    uint32_t sweep_weight, single_weight;
+    uint32_t workers;
+    double house_speed; /* beside a worker's */
+    bool segments;
+    uint64_t minutes, trouble_ms;
+};
+
+struct entrant {
+    struct gm_lab lab;
+    struct gm_hash blobs[GM_LAB_FILES_MAX];
+    struct gm_simulate_job job;
+    double step_flops;
+};
+
+static void entrant_init(struct entrant *entrant, struct gm_blob_store *store, uint32_t samples)
+{
+    struct gm_lab *lab = &entrant->lab;
+    gm_lab_init(lab, &(struct gm_lab_options){.name = "contest",
+                                              .step_count = 20000,
+                                              .shard_count = 4,
+                                              .checkpoint_every = 1,
+                                              .shard_samples = samples,
+                                              .hidden = true,
+                                              .diverge_step = UINT32_MAX});
+    for (size_t i = 0; i < lab->file_count; i++) {
+        const struct gm_bytes bytes = {lab->files[i].data, lab->files[i].size_bytes};
+        cr_assert_eq(gm_blob_store_put(store, bytes, &entrant->blobs[i], NULL), GM_OK);
+    }
+    entrant->job = (struct gm_simulate_job){.recipe = &lab->recipe,
+                                            .programs = &lab->programs,
+                                            .blobs = entrant->blobs,
+                                            .blob_count = lab->file_count,
+                                            .store = store};
+    entrant->step_flops = (double)gm_segment_cost(&lab->recipe, &lab->programs).step_flops;
+}
+
+static struct gm_simulate_options options_of(struct contest contest, double step_flops)
+{
+    const uint64_t flops_per_s = (uint64_t)(step_flops / 16); /* a shard takes about 4 s */
+    return (struct gm_simulate_options){
+        .seed = 1,
+        .worker_count = contest.workers,
+        .house_count = 1,
+        .flops_per_s = flops_per_s,
+        .house_flops_per_s = (uint64_t)((double)flops_per_s * contest.house_speed),
+        .up_bytes_per_s = 1 << 26,
+        .down_bytes_per_s = 1 << 26,
+        .broker_bytes_per_s = 1 << 30,
+        .identical = true,
+        .memory_bytes = 1 << 30,
+        .house_memory_bytes = 1 << 30,
+        .segment_bytes = 1 << 30,
+        .copy_count = 1,
+        .segments = contest.segments ? GM_SEGMENTS_ALWAYS : GM_SEGMENTS_NEVER,
+        .segment_ms = (uint64_t)5 * MINUTE_MS,
+        .trouble_ms = contest.trouble_ms,
+        .limit_ms = contest.minutes * MINUTE_MS};
+}
+
+/* The single job's part of all steps that were finished, by their cost. */
+static double single_part(struct contest contest, double *at_work)
+{
+    struct gm_error err = {.text = ""};
+    struct gm_blob_store *store;
+    struct entrant sweep, single;
+    struct gm_recipe recipes[SWEEP];
+    struct gm_simulate_job jobs[SWEEP + 1];
+    struct gm_simulated out;
+    char *folder;
+    cr_assert_eq(gm_scratch_make(&folder, NULL), GM_OK);
+    cr_assert_eq(gm_blob_store_open(folder, 0, &store, NULL), GM_OK);
+    entrant_init(&sweep, store, contest.sweep_samples);
+    entrant_init(&single, store, contest.single_samples);
+    for (size_t i = 0; i < SWEEP; i++) {
+        recipes[i] = sweep.lab.recipe;
+        recipes[i].seed += 1 + i;
+        jobs[i] = sweep.job;
+        jobs[i].recipe = &recipes[i];
+        jobs[i].weight = contest.sweep_weight;
+    }
+    jobs[SWEEP] = single.job;
+    jobs[SWEEP].buyer = 1;
+    jobs[SWEEP].weight = contest.single_weight;
+    const struct gm_simulate_options options = options_of(contest, sweep.step_flops);
+    cr_assert_eq(gm_simulate(&options, jobs, SWEEP + 1, &out, &err), GM_OK, "%s", err.text);
+    double sweep_flops = 0;
+    for (size_t i = 0; i < SWEEP; i++)
+        sweep_flops += out.jobs[i].step * sweep.step_flops;
+    const double single_flops = out.jobs[SWEEP].step * single.step_flops;
+    const double part = single_flops / (single_flops + sweep_flops);
+    (void)fprintf(stderr, "%s: %.1f %% in %u steps; workers busy %.0f %%\n",
+                  criterion_current_test->name, 100 * part, out.jobs[SWEEP].step,
+                  100 * out.at_work);
+    *at_work = out.at_work;
+    gm_simulated_fini(&out);
+    gm_lab_fini(&sweep.lab);
+    gm_lab_fini(&single.lab);
+    gm_blob_store_close(store);
+    gm_scratch_remove(folder);
+    return part;
+}
+
+/* Returns the part of their time in which the workers had a task. */
+static double expect_part(struct contest contest, double wanted)
+{
+    double at_work;
+    cr_assert_float_eq(single_part(contest, &at_work), wanted, 0.05);
+    return at_work;
+}
+
+Test(shares, shards)
+{
+    cr_assert_gt(expect_part((struct contest){32, 32, 0, 0, 2, 1, false, 30, 0}, 0.5), 0.9);
+}
+
+Test(shares, larger_shards_in_the_sweep)
+{
+    (void)expect_part((struct contest){64, 32, 0, 0, 2, 1, false, 30, 0}, 0.5);
+}
+
+Test(shares, larger_shards_in_the_single_job)
+{
+    (void)expect_part((struct contest){32, 128, 0, 0, 2, 1, false, 30, 0}, 0.5);
+}
+
+Test(shares, a_slow_trusted_worker)
+{
+    cr_assert_lt(expect_part((struct contest){32, 32, 0, 0, 8, 0.02, false, 300, 0}, 0.5), 0.7);
+}
+
+Test(shares, restarts)
+{
+    (void)expect_part((struct contest){32, 32, 0, 0, 2, 1, false, 40, (uint64_t)5 * MINUTE_MS}, 0.5);
+}
+
+Test(shares, segments)
+{
+    cr_assert_gt(expect_part((struct contest){32, 32, 0, 0, 1, 0.01, true, 600, 0}, 0.5), 0.9);
+}
+
+Test(shares, segments_on_two_workers)
+{
+    (void)expect_part((struct contest){32, 32, 0, 0, 2, 0.01, true, 300, 0}, 0.5);
+}
+
+Test(shares, weights_in_shards)
+{
+    (void)expect_part((struct contest){32, 32, 3, 1, 2, 1, false, 30, 0}, 0.25);
+    (void)expect_part((struct contest){32, 32, 1, 3, 1, 0.3, false, 60, 0}, 0.75);
+}
+
+Test(shares, weights_in_segments)
+{
+    (void)expect_part((struct contest){32, 32, 1, 3, 1, 0.01, true, 600, 0}, 0.75);
+}
