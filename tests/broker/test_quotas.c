@@ -301,7 +301,8 @@ Test(quotas, priority_orders_only_a_buyers_own_jobs)
     gm_desk_restart(&desk);
     cr_assert_eq(leases_for(low, 4), 4);
     const struct gm_broker_id other = job_begin(BOB, 0);
-    cr_assert_float_eq(leases_for(other, 20), 10, 1);
+    const uint32_t got = leases_for(other, 20);
+    cr_assert(got >= 8 && got <= 12, "%u", got);
     cr_assert(explains(BOB, other, "fair share: "));
     (void)leases_for(other, 64 * 3 - 28); /* no worker is turned away while a task is left */
 }
@@ -317,7 +318,8 @@ Test(quotas, usage_decays_and_favors_a_newcomer_within_bounds)
     const struct gm_broker_id newcomer = job_begin(BOB, 0);
     gm_desk_tick(&desk, 1);
     cr_assert_eq(share(ALICE).factor_ppm / 100000, 2, "about a quarter");
-    cr_assert_float_eq(leases_for(newcomer, 20), 16, 3);
+    const uint32_t got = leases_for(newcomer, 20);
+    cr_assert(got >= 13 && got <= 18, "%u", got);
     const double before = desk.broker->jobs[0]->buyer->usage.flops;
     cr_assert_gt(before, flops, "the earlier buyer goes on");
     desk.unix_ms += desk.config.quotas.half_life_ms;

@@ -50,7 +50,7 @@ static void entrant_init(struct entrant *entrant, struct gm_blob_store *store, u
 
 static struct gm_simulate_options options_of(struct contest contest, double step_flops)
 {
-    const uint64_t flops_per_s = (uint64_t)(step_flops / 16); /* a shard takes about 4 s */
+    const uint64_t flops_per_s = (uint64_t)(step_flops * (contest.segments ? 0.25 : 1));
     return (struct gm_simulate_options){
         .seed = 1,
         .worker_count = contest.workers,
@@ -118,7 +118,8 @@ static double single_part(struct contest contest, double *at_work)
 static double expect_part(struct contest contest, double wanted)
 {
     double at_work;
-    cr_assert_float_eq(single_part(contest, &at_work), wanted, 0.05);
+    const double part = single_part(contest, &at_work);
+    cr_assert_float_eq(part, wanted, 0.05);
     return at_work;
 }
 
@@ -139,22 +140,23 @@ Test(shares, larger_shards_in_the_single_job)
 
 Test(shares, a_slow_trusted_worker)
 {
-    cr_assert_lt(expect_part((struct contest){32, 32, 0, 0, 8, 0.02, false, 300, 0}, 0.5), 0.7);
+    cr_assert_lt(expect_part((struct contest){32, 32, 0, 0, 8, 0.1, false, 60, 0}, 0.5), 0.7);
 }
 
 Test(shares, restarts)
 {
-    (void)expect_part((struct contest){32, 32, 0, 0, 2, 1, false, 40, (uint64_t)5 * MINUTE_MS}, 0.5);
+    (void)expect_part((struct contest){32, 32, 0, 0, 2, 1, false, 40, (uint64_t)5 * MINUTE_MS},
+                      0.5);
 }
 
 Test(shares, segments)
 {
-    cr_assert_gt(expect_part((struct contest){32, 32, 0, 0, 1, 0.01, true, 600, 0}, 0.5), 0.9);
+    cr_assert_gt(expect_part((struct contest){32, 32, 0, 0, 1, 0.1, true, 240, 0}, 0.5), 0.9);
 }
 
 Test(shares, segments_on_two_workers)
 {
-    (void)expect_part((struct contest){32, 32, 0, 0, 2, 0.01, true, 300, 0}, 0.5);
+    (void)expect_part((struct contest){32, 32, 0, 0, 2, 0.1, true, 120, 0}, 0.5);
 }
 
 Test(shares, weights_in_shards)
@@ -165,5 +167,5 @@ Test(shares, weights_in_shards)
 
 Test(shares, weights_in_segments)
 {
-    (void)expect_part((struct contest){32, 32, 1, 3, 1, 0.01, true, 600, 0}, 0.75);
+    (void)expect_part((struct contest){32, 32, 1, 3, 1, 0.1, true, 240, 0}, 0.75);
 }

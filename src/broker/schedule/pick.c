@@ -22,6 +22,7 @@ enum {
     REPLICA_WAIT_MS = 60000, /* a peer that was heard since may still ask */
     MAKER_WAIT_MS = 500,     /* from the end of a slot's lease until it has asked for the next */
     FETCH_TASKS = 64,        /* gradients that make it worth while to fetch another model */
+    PACE_TIMES = 2,          /* the usual duration of a gradient */
 };
 
 /* The order in which tasks are given; REPLICA is for untrusted workers, GRADIENT and LATE are for
@@ -314,6 +315,49 @@ static struct gm_broker_claim claim_of(const struct gm_broker_job *job,
         job, fetched || flops > UINT64_MAX / FETCH_TASKS ? 0 : FETCH_TASKS * flops};
 }
 
+/* A small CPU beside the broker must not keep every update waiting while it does a GPU's task. */
+static bool keeps_pace(const struct gm_broker *broker, const struct gm_broker_job *job,
+                       const struct gm_broker_parked *request)
+{
+    const double rate =
+        (double)gm_broker_rate(broker, &request->key, request->slot, job->recipe.profile);
+    return (double)job->flops[GM_TASK_GRADIENT] * 1000 <= PACE_TIMES * rate * (double)job->usual_ms;
+}
+
+/* Of the jobs that have a task of this urgency, the one whose turn it is. It replaces a more
+   urgent offer only if that is for a buyer whose turn comes later. */
+static void urgency_pick(const struct gm_broker *broker, enum urgency urgency,
+                         const struct gm_broker_parked *request, struct gm_broker_offer *out)
+{
+    const struct gm_broker_peer *peer = gm_broker_peer_find(broker, &request->key);
+    const struct gm_broker_job *urgent = out->job;
+    struct gm_broker_claim best = {urgent, 0};
+    for (size_t i = 0; i < broker->index.active_count; i++) {
+        struct gm_broker_job *job = broker->index.active[i];
+        if (job->state != GM_JOB_RUNNING || job->broken ||
+            (urgent != NULL && job->buyer == urgent->buyer))
+            continue;
+        const struct gm_broker_claim claim = claim_of(job, peer, urgency);
+        if ((best.job != NULL && !gm_broker_claim_precedes(claim, best)) ||
+            (urgent != NULL && urgency == GRADIENT && !keeps_pace(broker, job, request)))
+            continue;
+        struct gm_broker_task *task = job_pick(broker, job, urgency, request);
+        if (task != NULL) {
+            *out = (struct gm_broker_offer){.job = job, .task = task, .role = role_of(urgency)};
+            best = claim;
+        }
+    }
+}
+
+/* Urgency comes first. But a sweep always has updates to do, which would keep a trusted worker from
+   all other tasks of a buyer whose turn it is. */
+static bool may_overtake(const struct gm_broker *broker, enum urgency urgency,
+                         const struct gm_broker_parked *request, const struct gm_broker_job *urgent)
+{
+    return request->house && broker->buyers.weight > (double)urgent->buyer->weight &&
+           (urgency == REPLAY || urgency == EVALUATION || urgency == GRADIENT);
+}
+
 bool gm_broker_pick(const struct gm_broker *broker, const struct gm_broker_parked *request,
                     struct gm_broker_offer *out)
 {
@@ -325,29 +369,12 @@ bool gm_broker_pick(const struct gm_broker *broker, const struct gm_broker_parke
     const int end = slot != NULL && slot->sick ? GRADIENT : all;
     *out = (struct gm_broker_offer){.job = NULL};
     for (int urgency = house ? CHAIN : REPLICA; urgency < end; urgency++) {
-        if (urgency == OWED) {
-            if (owed_pick(broker, request, out))
-                return true;
+        if (out->job != NULL && !may_overtake(broker, (enum urgency)urgency, request, out->job))
             continue;
-        }
-        struct gm_broker_claim best = {NULL, 0};
-        out->role = role_of((enum urgency)urgency);
-        for (size_t i = 0; i < broker->index.active_count; i++) {
-            struct gm_broker_job *job = broker->index.active[i];
-            if (job->state != GM_JOB_RUNNING || job->broken)
-                continue;
-            const struct gm_broker_claim claim = claim_of(job, peer, (enum urgency)urgency);
-            if (best.job != NULL && !gm_broker_claim_precedes(claim, best))
-                continue;
-            struct gm_broker_task *task = job_pick(broker, job, (enum urgency)urgency, request);
-            if (task != NULL) {
-                out->job = job;
-                out->task = task;
-                best = claim;
-            }
-        }
-        if (out->job != NULL)
+        if (urgency != OWED)
+            urgency_pick(broker, (enum urgency)urgency, request, out);
+        else if (owed_pick(broker, request, out))
             return true;
     }
-    return false;
+    return out->job != NULL;
 }

@@ -43,8 +43,8 @@ struct gm_broker_buyers {
     bool spares;                   /* some staged blobs may be spare */
     double flops, weight;          /* of all who compete */
     struct gm_broker_refusals {
- uint64_t jobs, bytes, requests;
- } refused; /* by quotas, in this process */
+        uint64_t jobs, bytes, requests;
+    } refused; /* by quotas, in this process */
 };
 
 /* Where the key stands, or would. */
