@@ -156,6 +156,7 @@ enum gm_status gm_simulate_broker_open(struct gm_market_sim *sim, struct gm_erro
     sim->config.price = sim->options.price;
     sim->config.segments = sim->options.segments;
     sim->config.segment_ms = sim->options.segment_ms;
+    sim->config.quotas.jobs = sim->config.jobs_max;
     sim->config.heartbeat_ms = 10000;
     sim->config.prove_every_ms = 0; /* nobody claims what he has not */
     sim->config.blobs = (struct gm_broker_blobs){
@@ -331,6 +332,25 @@ static enum gm_status stage(struct gm_market_sim *sim, const struct gm_sim_job *
     return blobs_stage(sim, job, &job->name, 1, err);
 }
 
+static enum gm_status weight_set(struct gm_market_sim *sim, const struct gm_sim_job *job,
+                                 struct gm_error *err)
+{
+    char hex[GM_KEY_HEX_SIZE];
+    const struct gm_key_public key = buyer_key(sim, job);
+    const struct gm_message message = {
+        .type = GM_MESSAGE_MEMBER_SET,
+        .member_set = {.action = GM_MEMBER_ADD,
+                       .who = gm_message_text(gm_key_public_hex(hex, &key)),
+                       .roles = GM_ROLE_BUYER,
+                       .weight = job->given->weight}};
+    struct gm_broker_event event = {.kind = GM_BROKER_REQUEST,
+                                    .handle = 1,
+                                    .peer = sim->key.public_key,
+                                    .features = GM_FEATURES_ALL,
+                                    .message = &message};
+    return gm_simulate_broker_event(sim, &event, err);
+}
+
 enum gm_status gm_simulate_broker_submit(struct gm_market_sim *sim, size_t job,
                                          struct gm_error *err)
 {
@@ -342,6 +362,8 @@ enum gm_status gm_simulate_broker_submit(struct gm_market_sim *sim, size_t job,
                                     .message = &message};
     if (sim->options.price != 0)
         GM_TRY(credit(sim, job, err));
+    if (sim->jobs[job].given->weight != 0)
+        GM_TRY(weight_set(sim, &sim->jobs[job], err));
     GM_TRY(stage(sim, &sim->jobs[job], err));
     memcpy(message.submit.recipe, sim->jobs[job].name.bytes, GM_ROOT_BYTES);
     gm_store_u64(message.submit.request, job + 1);
