@@ -301,10 +301,11 @@ Test(quotas, priority_orders_only_a_buyers_own_jobs)
     gm_desk_restart(&desk);
     cr_assert_eq(leases_for(low, 4), 4);
     const struct gm_broker_id other = job_begin(BOB, 0);
+    (void)leases_for(other, 10);
     const uint32_t got = leases_for(other, 20);
-    cr_assert(got >= 8 && got <= 12, "%u", got);
+    cr_assert(got >= 12 && got <= 14, "%u: by factors of 1 and 0.5, not by priorities", got);
     cr_assert(explains(BOB, other, "fair share: "));
-    (void)leases_for(other, 64 * 3 - 28); /* no worker is turned away while a task is left */
+    (void)leases_for(other, 64 * 3 - 38); /* no worker is turned away while a task is left */
 }
 
 Test(quotas, usage_decays_and_favors_a_newcomer_within_bounds)

@@ -9,7 +9,7 @@ if(NOT GM_SANITIZE) # whole nights, to count alarms; the market's other tests go
   gm_test(NAME market_alarm SOURCES test_alarm.c DEPENDS gm_market_kit LABELS all)
 endif()
 gm_test(NAME market_economy SOURCES test_economy.c DEPENDS gm_market_kit)
-gm_test(NAME market_shares SOURCES test_shares.c DEPENDS gm_market_kit)
+gm_test(NAME market_shares SOURCES test_shares.c DEPENDS gm_simulate gm_train LABELS all)
 gm_test(NAME market_restore SOURCES test_restore.c DEPENDS gm_market_kit LABELS ci)
 gm_test(NAME market_random SOURCES test_random.c DEPENDS gm_market_kit)
 gm_test(NAME market_faults SOURCES test_faults.c faults_clients.c faults_disk.c faults_ledger.c faults_oracle.c

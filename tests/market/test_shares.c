@@ -3,12 +3,14 @@
 #include "gm_test.h"
 
 #include <stdio.h>
+#include <string.h>
 
+#include "base/file.h"
 #include "base/scratch.h"
-#include "lab.h"
 #include "simulate/simulate.h"
+#include "train/compose.h"
 
-enum { SWEEP = 12, MINUTE_MS = 60000 };
+enum { SWEEP = 12, MINUTE_MS = 60000, PATH_SIZE = 1024 };
 
 struct contest {
     uint32_t sweep_samples, single_samples; /* of a shard */
@@ -20,45 +22,61 @@ struct contest {
 };
 
 struct entrant {
-    struct gm_lab lab;
-    struct gm_hash blobs[GM_LAB_FILES_MAX];
+    struct gm_composed composed;
     struct gm_simulate_job job;
     double step_flops;
 };
 
-static void entrant_init(struct entrant *entrant, struct gm_blob_store *store, uint32_t samples)
+static void file_write(char path[static PATH_SIZE], const char *folder, const char *name,
+                       const char *text)
 {
-    struct gm_lab *lab = &entrant->lab;
-    gm_lab_init(lab, &(struct gm_lab_options){.name = "contest",
-                                              .step_count = 20000,
-                                              .shard_count = 4,
-                                              .checkpoint_every = 1,
-                                              .shard_samples = samples,
-                                              .hidden = true,
-                                              .diverge_step = UINT32_MAX});
-    for (size_t i = 0; i < lab->file_count; i++) {
-        const struct gm_bytes bytes = {lab->files[i].data, lab->files[i].size_bytes};
-        cr_assert_eq(gm_blob_store_put(store, bytes, &entrant->blobs[i], NULL), GM_OK);
-    }
-    entrant->job = (struct gm_simulate_job){.recipe = &lab->recipe,
-                                            .programs = &lab->programs,
-                                            .blobs = entrant->blobs,
-                                            .blob_count = lab->file_count,
+    const struct gm_bytes bytes = {(const uint8_t *)text, strlen(text)};
+    (void)snprintf(path, PATH_SIZE, "%s/%s", folder, name);
+    cr_assert_eq(gm_file_write(path, 0600, bytes, NULL), GM_OK);
+}
+
+static void entrant_init(struct entrant *entrant, const char *folder, struct gm_blob_store *store,
+                         uint32_t samples)
+{
+    static char data[100000];
+    struct gm_composed *composed = &entrant->composed;
+    struct gm_error err = {.text = ""};
+    char path[PATH_SIZE], job[512];
+    memset(data, 'x', sizeof data - 1);
+    file_write(path, folder, "text.txt", data);
+    file_write(path, folder, "config.json",
+               "{\"model_type\": \"gpt2\", \"vocab_size\": 256, \"n_positions\": 64,"
+               " \"n_embd\": 512, \"n_layer\": 1, \"n_head\": 2}");
+    (void)snprintf(
+        job, sizeof job,
+        "{\"name\": \"contest\", \"model\": {\"config\": \"config.json\"},"
+        " \"data\": {\"kind\": \"bytes\", \"path\": \"text.txt\", \"validation\": 0},"
+        " \"train\": {\"steps\": 20000, \"batch\": %u, \"seq\": 64, \"shards\": 4, \"dropout\": 0,"
+        " \"optimizer\": {\"name\": \"sgd\", \"lr\": 1}}}",
+        4 * samples);
+    file_write(path, folder, "job.json", job);
+    cr_assert_eq(gm_compose(path, GM_COMPOSE_OUTLINE, store, composed, &err), GM_OK, "%s",
+                 err.text);
+    entrant->job = (struct gm_simulate_job){.recipe = &composed->recipe,
+                                            .programs = &composed->programs,
+                                            .blobs = composed->blobs,
+                                            .blob_count = composed->blob_count,
                                             .store = store};
-    entrant->step_flops = (double)gm_segment_cost(&lab->recipe, &lab->programs).step_flops;
+    entrant->step_flops =
+        (double)gm_segment_cost(&composed->recipe, &composed->programs).step_flops;
 }
 
 static struct gm_simulate_options options_of(struct contest contest, double step_flops)
 {
-    const uint64_t flops_per_s = (uint64_t)(step_flops * (contest.segments ? 0.25 : 1));
+    const uint64_t flops_per_s = (uint64_t)(step_flops / 20); /* a shard takes about 5 s */
     return (struct gm_simulate_options){
         .seed = 1,
         .worker_count = contest.workers,
         .house_count = 1,
         .flops_per_s = flops_per_s,
         .house_flops_per_s = (uint64_t)((double)flops_per_s * contest.house_speed),
-        .up_bytes_per_s = 1 << 26,
-        .down_bytes_per_s = 1 << 26,
+        .up_bytes_per_s = 1 << 28,
+        .down_bytes_per_s = 1 << 28,
         .broker_bytes_per_s = 1 << 30,
         .identical = true,
         .memory_bytes = 1 << 30,
@@ -83,10 +101,10 @@ static double single_part(struct contest contest, double *at_work)
     char *folder;
     cr_assert_eq(gm_scratch_make(&folder, NULL), GM_OK);
     cr_assert_eq(gm_blob_store_open(folder, 0, &store, NULL), GM_OK);
-    entrant_init(&sweep, store, contest.sweep_samples);
-    entrant_init(&single, store, contest.single_samples);
+    entrant_init(&sweep, folder, store, contest.sweep_samples);
+    entrant_init(&single, folder, store, contest.single_samples);
     for (size_t i = 0; i < SWEEP; i++) {
-        recipes[i] = sweep.lab.recipe;
+        recipes[i] = sweep.composed.recipe;
         recipes[i].seed += 1 + i;
         jobs[i] = sweep.job;
         jobs[i].recipe = &recipes[i];
@@ -107,8 +125,8 @@ static double single_part(struct contest contest, double *at_work)
                   100 * out.at_work);
     *at_work = out.at_work;
     gm_simulated_fini(&out);
-    gm_lab_fini(&sweep.lab);
-    gm_lab_fini(&single.lab);
+    gm_composed_fini(&sweep.composed);
+    gm_composed_fini(&single.composed);
     gm_blob_store_close(store);
     gm_scratch_remove(folder);
     return part;
@@ -125,47 +143,47 @@ static double expect_part(struct contest contest, double wanted)
 
 Test(shares, shards)
 {
-    cr_assert_gt(expect_part((struct contest){32, 32, 0, 0, 2, 1, false, 30, 0}, 0.5), 0.9);
+    cr_assert_gt(expect_part((struct contest){32, 32, 0, 0, 2, 1, false, 20, 0}, 0.5), 0.9);
 }
 
 Test(shares, larger_shards_in_the_sweep)
 {
-    (void)expect_part((struct contest){64, 32, 0, 0, 2, 1, false, 30, 0}, 0.5);
+    (void)expect_part((struct contest){64, 32, 0, 0, 1, 0.2, false, 30, 0}, 0.5);
 }
 
 Test(shares, larger_shards_in_the_single_job)
 {
-    (void)expect_part((struct contest){32, 128, 0, 0, 2, 1, false, 30, 0}, 0.5);
+    (void)expect_part((struct contest){32, 128, 0, 0, 2, 1, false, 20, 0}, 0.5);
 }
 
 Test(shares, a_slow_trusted_worker)
 {
-    cr_assert_lt(expect_part((struct contest){32, 32, 0, 0, 8, 0.1, false, 60, 0}, 0.5), 0.7);
+    cr_assert_lt(expect_part((struct contest){32, 32, 0, 0, 8, 0.2, false, 40, 0}, 0.5), 0.7);
 }
 
 Test(shares, restarts)
 {
-    (void)expect_part((struct contest){32, 32, 0, 0, 2, 1, false, 40, (uint64_t)5 * MINUTE_MS},
+    (void)expect_part((struct contest){32, 32, 0, 0, 2, 1, false, 20, (uint64_t)5 * MINUTE_MS},
                       0.5);
 }
 
 Test(shares, segments)
 {
-    cr_assert_gt(expect_part((struct contest){32, 32, 0, 0, 1, 0.1, true, 240, 0}, 0.5), 0.9);
+    cr_assert_gt(expect_part((struct contest){32, 32, 0, 0, 1, 0.02, true, 240, 0}, 0.5), 0.9);
 }
 
 Test(shares, segments_on_two_workers)
 {
-    (void)expect_part((struct contest){32, 32, 0, 0, 2, 0.1, true, 120, 0}, 0.5);
+    (void)expect_part((struct contest){32, 32, 0, 0, 2, 0.02, true, 120, 0}, 0.5);
 }
 
 Test(shares, weights_in_shards)
 {
-    (void)expect_part((struct contest){32, 32, 3, 1, 2, 1, false, 30, 0}, 0.25);
-    (void)expect_part((struct contest){32, 32, 1, 3, 1, 0.3, false, 60, 0}, 0.75);
+    (void)expect_part((struct contest){32, 32, 3, 1, 2, 1, false, 20, 0}, 0.25);
+    (void)expect_part((struct contest){32, 32, 1, 3, 1, 0.2, false, 30, 0}, 0.75);
 }
 
 Test(shares, weights_in_segments)
 {
-    (void)expect_part((struct contest){32, 32, 1, 3, 1, 0.1, true, 240, 0}, 0.75);
+    (void)expect_part((struct contest){32, 32, 1, 3, 1, 0.02, true, 240, 0}, 0.75);
 }

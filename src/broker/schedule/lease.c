@@ -220,7 +220,8 @@ enum gm_status gm_broker_grant(struct gm_broker *broker, const struct gm_broker_
         task_take(gm_broker_task_find(job, id), lease);
     if (peer != NULL)
         gm_broker_model_note(peer, job, id.kind);
-    gm_broker_share_charge(broker, job, gm_graph_flops(&job->recipe, &job->programs, lease->task));
+    gm_broker_share_charge(broker, job, lease,
+                           gm_graph_flops(&job->recipe, &job->programs, lease->task));
     return gm_broker_lease_reply(broker, lease, request->handle);
 }
 

@@ -29,6 +29,8 @@ bool gm_broker_made_state(const struct gm_broker_job *job, const struct gm_key_p
 enum gm_status gm_broker_lease_begin(struct gm_broker *broker, const struct gm_broker_job *job,
                                      const struct gm_broker_parked *request,
                                      struct gm_broker_lease **out) GM_MUST_USE;
+/* Some job has waited for what only a trusted worker does. */
+bool gm_broker_house_is_needed(const struct gm_broker *broker);
 /* Leases the task and replies with the lease. */
 enum gm_status gm_broker_grant(struct gm_broker *broker, const struct gm_broker_offer *offer,
                                const struct gm_broker_parked *request) GM_MUST_USE;

@@ -378,3 +378,22 @@ bool gm_broker_pick(const struct gm_broker *broker, const struct gm_broker_parke
     }
     return out->job != NULL;
 }
+
+bool gm_broker_house_is_needed(const struct gm_broker *broker)
+{
+    for (size_t i = 0; i < broker->index.active_count; i++) {
+        const struct gm_broker_job *job = broker->index.active[i];
+        if (job->state != GM_JOB_RUNNING || job->broken || job->budget.stopped_unix_ms != 0 ||
+            gm_broker_in_segments(job) ||
+            broker->event->now.mono_ms - job->step_mono_ms < broker->config.heartbeat_ms)
+            continue;
+        for (size_t j = 0; j < job->task_count; j++) {
+            const struct gm_broker_task *task = job->tasks[j];
+            if (task->state == GM_BROKER_READY
+                    ? task->id.kind != GM_TASK_GRADIENT
+                    : task->replay == GM_BROKER_FORCED && !task->replaying)
+                return true;
+        }
+    }
+    return false;
+}

@@ -15,6 +15,19 @@ enum {
 };
 static const double FACTOR_MIN = 0.25;
 
+/* 2^-times, with the same bits on every machine. A float would round away a second's decay. */
+static double halved(double times)
+{
+    enum { TERMS = 18, TIMES_MAX = 1000 };
+    if (times > TIMES_MAX)
+        return 0;
+    const double x = (floor(times) - times) * 0.6931471805599453;
+    double power = 1;
+    for (int n = TERMS; n > 0; n--)
+        power = 1 + power * x / n;
+    return ldexp(power, -(int)times);
+}
+
 static uint64_t turn_half_life_ms(const struct gm_broker *broker)
 {
     const uint64_t ms = TURN_SEGMENTS * broker->config.segment_ms;
@@ -30,8 +43,8 @@ static struct gm_broker_usage decayed(const struct gm_broker *broker, struct gm_
 {
     const double ms = (double)age_ms(broker, usage);
     return (struct gm_broker_usage){
-        .flops = usage.flops * exp2(-ms / (double)broker->config.quotas.half_life_ms),
-        .turn = usage.turn * exp2(-ms / (double)turn_half_life_ms(broker)),
+        .flops = usage.flops * halved(ms / (double)broker->config.quotas.half_life_ms),
+        .turn = usage.turn * halved(ms / (double)turn_half_life_ms(broker)),
         .unix_ms = broker->buyers.unix_ms};
 }
 
@@ -88,31 +101,39 @@ void gm_broker_priority_set(const struct gm_broker *broker, struct gm_broker_job
 
 /* ---- usage ---- */
 
-static void usage_add(struct gm_broker_buyer *buyer, double flops)
+static void usage_add(struct gm_broker_buyer *buyer, double flops, double turn)
 {
     buyer->usage.flops = fmax(0, buyer->usage.flops + flops);
-    buyer->usage.turn = fmax(0, buyer->usage.turn + turn_of(buyer, flops));
+    buyer->usage.turn = fmax(0, buyer->usage.turn + turn);
     buyer->charged = buyer->usage;
     gm_broker_mark_set(&buyer->mark);
 }
 
-void gm_broker_share_charge(struct gm_broker *broker, struct gm_broker_job *job, uint64_t flops)
+void gm_broker_share_charge(struct gm_broker *broker, struct gm_broker_job *job,
+                            struct gm_broker_lease *lease, uint64_t flops)
 {
     struct gm_broker_buyer *buyer = job->buyer;
     /* Time away earns no run of turns: a newcomer joins the others where they are. */
     if (age_ms(broker, buyer->charged) > turn_half_life_ms(broker))
         buyer->usage.turn = fmax(buyer->usage.turn, decayed(broker, broker->buyers.served).turn);
     broker->buyers.served = buyer->usage;
-    usage_add(buyer, (double)flops);
+    lease->turn_per_flop = turn_of(buyer, 1);
+    usage_add(buyer, (double)flops, (double)flops * lease->turn_per_flop);
     job->work = sum(job->work, flops);
     job->dirty = true;
 }
 
-void gm_broker_share_refund(struct gm_broker_job *job, uint64_t flops)
+void gm_broker_share_refund(const struct gm_broker *broker, struct gm_broker_job *job,
+                            const struct gm_broker_lease *lease, uint64_t flops)
 {
     if (flops == 0)
         return;
-    usage_add(job->buyer, -(double)flops);
+    /* What is left of the charge by now. A restart forgets the rate. */
+    const double rate = lease->turn_per_flop != 0 ? lease->turn_per_flop : turn_of(job->buyer, 1);
+    const struct gm_broker_usage left =
+        decayed(broker, (struct gm_broker_usage){(double)flops, (double)flops * rate,
+                                                 lease->granted_unix_ms});
+    usage_add(job->buyer, -left.flops, -left.turn);
     job->work -= flops < job->work ? flops : job->work;
 }
 
@@ -129,7 +150,8 @@ static double factor_of(const struct gm_broker_buyers *all, const struct gm_brok
     const double weight = all->weight + (buyer->competes ? 0 : (double)buyer->weight);
     if (flops == 0)
         return 1;
-    return fmax(FACTOR_MIN, exp2(-(buyer->usage.flops / flops) / ((double)buyer->weight / weight)));
+    return fmax(FACTOR_MIN,
+                halved((buyer->usage.flops / flops) / ((double)buyer->weight / weight)));
 }
 
 void gm_broker_shares_survey(struct gm_broker *broker, uint64_t unix_ms)

@@ -17,8 +17,10 @@ bool gm_broker_job_precedes(const struct gm_broker_job *a, const struct gm_broke
 
 /* Work is charged when it is leased, so a segment counts in full while it runs. What it has left
    undone at its end is refunded. */
-void gm_broker_share_charge(struct gm_broker *broker, struct gm_broker_job *job, uint64_t flops);
-void gm_broker_share_refund(struct gm_broker_job *job, uint64_t flops);
+void gm_broker_share_charge(struct gm_broker *broker, struct gm_broker_job *job,
+                            struct gm_broker_lease *lease, uint64_t flops);
+void gm_broker_share_refund(const struct gm_broker *broker, struct gm_broker_job *job,
+                            const struct gm_broker_lease *lease, uint64_t flops);
 
 /* The job joins its owner's other jobs of this priority, neither ahead of them nor behind. */
 void gm_broker_priority_set(const struct gm_broker *broker, struct gm_broker_job *job,

@@ -347,7 +347,7 @@ enum gm_status gm_broker_segment_attest(struct gm_broker *broker, struct gm_brok
         GM_TRY(gm_broker_segment_lose(broker, segment, err.text));
         return gm_broker_refuse(broker, status, err.text);
     }
-    gm_broker_segment_unplan(job, segment);
+    gm_broker_segment_unplan(broker, job, segment);
     GM_TRY(gm_broker_text_set(&lease->attestation, attest->token));
     GM_TRY(gm_broker_sign_receipt(broker, lease));
     lease->state = GM_BROKER_LEASE_COMMITTED;

@@ -541,7 +541,7 @@ enum gm_status gm_broker_segment_grant(struct gm_broker *broker,
     gm_broker_segment_extend(broker, job, segment);
     gm_broker_segment_touch(job, segment);
     gm_broker_model_note(gm_broker_peer_find(broker, &request->key), job, GM_TASK_GRADIENT);
-    gm_broker_share_charge(broker, job, gm_broker_segment_flops(job, segment));
+    gm_broker_share_charge(broker, job, lease, gm_broker_segment_flops(job, segment));
     const struct gm_broker_work work = {
         .name = &job->recipe_root, .profile = job->recipe.profile, .steps = plan->count};
     GM_TRY(gm_broker_sign_lease(broker, &work, lease, 0));
@@ -564,26 +564,6 @@ static bool is_summoned(const struct gm_broker *broker, const struct gm_broker_l
     return false;
 }
 
-/* Some job has waited for what only a trusted worker does. */
-static bool house_is_needed(const struct gm_broker *broker)
-{
-    for (size_t i = 0; i < broker->index.active_count; i++) {
-        const struct gm_broker_job *job = broker->index.active[i];
-        if (job->state != GM_JOB_RUNNING || job->broken || job->budget.stopped_unix_ms != 0 ||
-            gm_broker_in_segments(job) ||
-            broker->event->now.mono_ms - job->step_mono_ms < broker->config.heartbeat_ms)
-            continue;
-        for (size_t j = 0; j < job->task_count; j++) {
-            const struct gm_broker_task *task = job->tasks[j];
-            if (task->state == GM_BROKER_READY
-                    ? task->id.kind != GM_TASK_GRADIENT
-                    : task->replay == GM_BROKER_FORCED && !task->replaying)
-                return true;
-        }
-    }
-    return false;
-}
-
 bool gm_broker_segment_yields(const struct gm_broker *broker, const struct gm_broker_job *job,
                               const struct gm_broker_segment *segment)
 {
@@ -594,7 +574,7 @@ bool gm_broker_segment_yields(const struct gm_broker *broker, const struct gm_br
     if (segment->plan.purpose == GM_SEGMENT_DISPUTE)
         return false;
     if (job->recheck.closing || is_summoned(broker, lease) ||
-        (gm_broker_is_house(broker, &lease->key) && house_is_needed(broker)))
+        (gm_broker_is_house(broker, &lease->key) && gm_broker_house_is_needed(broker)))
         return true;
     if (segment->plan.purpose == GM_SEGMENT_REPLAY)
         return ran_ms > 2 * SLOWEST_PART * longest_ms + broker->config.lease_ms_min;

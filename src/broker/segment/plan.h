@@ -13,7 +13,7 @@ struct gm_broker_segment_offer {
     uint64_t price;
 };
 
-/* Disputes first, then replays, then the job that has been given the least work. */
+/* Disputes first, then replays, then the job whose turn it is. */
 struct gm_broker_segment_offer gm_broker_segment_pick(const struct gm_broker *broker,
                                                       const struct gm_broker_parked *request);
 /* Leases it, and replies with the lease. */

@@ -27,12 +27,13 @@
 
 /* ---- leaving the job ---- */
 
-void gm_broker_segment_unplan(struct gm_broker_job *job, const struct gm_broker_segment *segment)
+void gm_broker_segment_unplan(const struct gm_broker *broker, struct gm_broker_job *job,
+                              const struct gm_broker_segment *segment)
 {
     const uint64_t unused = gm_broker_segment_flops(job, segment) -
                             gm_segment_flops(&job->recipe, job->segments.cost, segment->plan.first,
                                              gm_broker_segment_done(segment));
-    gm_broker_share_refund(job, unused);
+    gm_broker_share_refund(broker, job, segment->lease, unused);
 }
 
 /* A dispute ends with either of the two runs that it is about. */
@@ -118,7 +119,7 @@ enum gm_status gm_broker_segment_void(struct gm_broker *broker, struct gm_broker
             "job %s: the segment from step %u by key %s is void after %u step%s: %s",
             job->recipe.name, segment->plan.first, gm_key_public_hex(hex, &lease->key),
             gm_broker_segment_done(segment), gm_text_s(gm_broker_segment_done(segment)), why));
-    gm_broker_segment_unplan(job, segment);
+    gm_broker_segment_unplan(broker, job, segment);
     GM_TRY(gm_broker_lease_void(broker, &lease->id));
     return segment_remove(broker, job, segment);
 }

@@ -24,7 +24,8 @@ enum gm_status gm_broker_segment_lose(struct gm_broker *broker, struct gm_broker
                                       const char *why) GM_MUST_USE;
 
 /* It computes no further step: those that it was allowed do not count as the job's work. */
-void gm_broker_segment_unplan(struct gm_broker_job *job, const struct gm_broker_segment *segment);
+void gm_broker_segment_unplan(const struct gm_broker *broker, struct gm_broker_job *job,
+                              const struct gm_broker_segment *segment);
 /* Takes one token from the front of COMMIT's `results`. */
 enum gm_status gm_broker_result_next(struct gm_bytes *results, struct gm_bytes *token,
                                      struct gm_error *err) GM_MUST_USE;
