@@ -1,6 +1,7 @@
 #!/bin/sh
 # A closed broker with real processes: an invitation, a restricted job, a removal, and a restore from
 # a backup that is older than the removal.
+# shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 market_open "$1"
 
