@@ -1,14 +1,14 @@
 #!/bin/sh
-# A worker that reaches only the broker's first port takes no lease and says why. It works as soon as
-# the blob port is forwarded too.
+# A worker works through one forwarded port. While its connection for blobs does not get through, it
+# takes no lease and says why.
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 market_open "$1"
 
-# forward FROM TO: relays a port for as long as this script runs.
+# forward FROM TO: relays a port for as long as this script runs, but blobs only once $dir/open exists.
 forward() {
-    python3 - "$1" "$2" <<'END' >/dev/null 2>&1 &
-import socket, sys, threading
+    python3 - "$1" "$2" "$dir/open" <<'END' >/dev/null 2>&1 &
+import os, socket, sys, threading
 def pump(source, sink):
     while data := source.recv(65536):
         sink.sendall(data)
@@ -16,6 +16,10 @@ def pump(source, sink):
 server = socket.create_server(("127.0.0.1", int(sys.argv[1])))
 while True:
     near = server.accept()[0]
+    greeting = near.recv(8, socket.MSG_PEEK | socket.MSG_WAITALL)
+    if greeting.endswith(b"\1") and not os.path.exists(sys.argv[3]):
+        near.close()
+        continue
     far = socket.create_connection(("127.0.0.1", int(sys.argv[2])))
     for pair in (near, far), (far, near):
         threading.Thread(target=pump, args=pair, daemon=True).start()
@@ -23,12 +27,12 @@ END
     echo $! >"$dir/relay$1.pid"
 }
 
-complains() { grep -q "no task is taken until the broker's blob port" "$dir/half.log"; }
+complains() { grep -q "no task is taken until the connection for blobs" "$dir/half.log"; }
 has_lease() { tokens_count half lease && [ "$kept" -gt 0 ]; }
 
 job_write first 3 2 0.2
 job_write second 2000 4 0.2
-broker_start --replay-first 0
+broker_start --replay-first 0 --one-port
 direct=$address broker_port=$port
 port_draw
 forward "$port" "$broker_port"
@@ -38,8 +42,8 @@ worker_start house
 until_true complains
 job=$(ask submit "$dir/first.json" --json | text_field job)
 job_wait
-has_lease && fail "a worker without the blob port took a lease"
+has_lease && fail "a worker without blobs took a lease"
 
-forward $((port + 1)) $((broker_port + 1))
+: >"$dir/open"
 ask submit "$dir/second.json" >/dev/null || fail "no second job"
 until_true has_lease

@@ -28,8 +28,7 @@ static enum gm_status blob_port_probe(struct gm_hand *hand, struct gm_error *err
     const enum gm_status status =
         gm_client_call(hand->transfer.client, GM_PORT_BLOBS, &echo, PROBE_WAIT_MS, &reply, err);
     if (status != GM_OK)
-        return gm_error_at(err, status,
-                           "no task is taken until the broker's blob port (its port + 1) answers");
+        return gm_error_at(err, status, "no task is taken until the connection for blobs works");
     gm_reply_fini(&reply);
     atomic_store(&hand->slot->reaches_blobs, true);
     return GM_OK;
