@@ -43,7 +43,7 @@ static void curves_put(const struct gm_broker_job *job, struct gm_curve_range ra
                        bool newest_first, struct gm_buf *out)
 {
     const struct gm_bytes points = gm_buf_view(&job->curve);
-    const uint64_t end = (uint64_t)gm_broker_job_head(job) + 1;
+    const uint64_t end = (uint64_t)gm_broker_job_progress(job) + 1;
     const struct gm_curve_choice choice = {
         {range.first, range.end < end ? range.end : end}, buckets, newest_first};
     gm_curve_write(out, "losses", points, false, &choice);

@@ -43,7 +43,7 @@ static uint64_t seconds_left(const struct gm_broker_job *job)
     if (!job->loaded || job->state != GM_JOB_RUNNING || job->tokens_per_s == 0)
         return 0;
     const uint64_t tokens = (uint64_t)recipe->samples_per_step * recipe->tokens_per_sample;
-    return tokens * (recipe->step_count - gm_broker_job_head(job) + gm_broker_recheck_steps(job)) /
+    return tokens * (recipe->step_count - gm_broker_job_progress(job) + gm_broker_recheck_steps(job)) /
            job->tokens_per_s;
 }
 
@@ -52,7 +52,7 @@ void gm_broker_job_row(const struct gm_broker *broker, const struct gm_broker_jo
 {
     static const char *const states[] = {"", "running", "done", "cancelled", "diverged", "failed"};
     const enum gm_job_state state = gm_broker_job_shown_state(job);
-    const uint32_t step = gm_broker_job_head(job);
+    const uint32_t step = gm_broker_job_progress(job);
     const uint32_t steps = job->loaded ? job->recipe.step_count : 0;
     /* Running jobs come first, then the newest. */
     gm_row_begin(row, states[state],

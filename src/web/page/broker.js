@@ -5,7 +5,7 @@ import { badge, facts, follow, html, load, panel, render, soft } from "./dom.js"
 import { dateTime, duration, loss, memory, metric, money, plural, shortKey, whole } from "./format.js";
 import { tablePath, tableView } from "./table.js";
 
-const COMPARED_MAX = 8;
+const COMPARED_MAX = 8, CURVES_KEPT_MS = 30000;
 const view = document.getElementById("view");
 const chart = new Chart();
 const picked = new Set(); /* ids of jobs to compare */
@@ -40,7 +40,7 @@ function tiles(summary) {
   return facts("tiles", [
     ["Jobs running", whole(summary.jobs_running), `of ${plural(summary.jobs_known, "job")}`],
     ["Workers online", whole(summary.workers_online), plural(summary.devices_online, "device")],
-    ["Device memory", memory(summary.memory_bytes), "offered by them"],
+    ["Device memory", memory(summary.memory_bytes), "of these workers"],
     summary.price !== "0" ? ["Price", money(summary.price, currency), "per TFLOPS-hour"] : ["Price", "Free"],
   ]);
 }
@@ -90,7 +90,9 @@ async function jobsLoad(ids, query) {
     const job = await load(`v1/jobs/${encodeURIComponent(id)}`);
     if (job === null) return null;
     const path = `v1/curves/${job.id}${zoom ? `?from=${zoom[0]}&to=${zoom[1]}` : ""}`;
-    const version = [path, job.state, job.step, job.loss, job.loss_validation, job.rewinds, job.doubtful_steps].join();
+    /* An evaluation of an earlier step can arrive without changing any of the job's figures. */
+    const period = job.state === "running" && Math.floor(Date.now() / CURVES_KEPT_MS);
+    const version = [path, period, job.step, job.loss, job.loss_validation, job.rewinds, job.doubtful_steps].join();
     const curves = curvesKept.get(version) ?? await load(path);
     kept.set(version, curves);
     return curves && { ...curves, ...job };
@@ -157,12 +159,13 @@ async function jobPage({ id, query }) {
   });
 }
 
-function runsTable(jobs) {
+function runsTable(jobs, zoomed) {
   const best = (job) => job.validation.reduce((low, [, value]) => (low === null || (value ?? low) < low ? value : low), null);
   const cells = (tag, values) => values.map((value, i) => html(tag,
     { class: ["main", "wide owner", "wide", "number wide", "number", "number"][i] }, value));
   return html("table", { "aria-label": "Compared jobs" },
-    html("thead", {}, html("tr", {}, cells("th", ["Job", "Owner", "State", "Step", "Loss", "Best validation"]))),
+    html("thead", {}, html("tr", {}, cells("th", ["Job", "Owner", "State", "Step", "Loss",
+      zoomed ? "Best validation shown" : "Best validation"]))),
     html("tbody", {}, jobs.map((job, color) => html("tr", { "data-key": job.id }, cells("td", [
       html("div", { class: "beside" }, swatch({ color }), html("a", { class: "clip", href: `#/jobs/${job.id}` }, job.name)),
       ownerLink(job), badge(job.state), whole(job.step), loss(job.loss), loss(best(job))])))));
@@ -178,7 +181,7 @@ async function comparePage({ query }) {
       jobs.length < ids.length && soft(`The broker no longer has ${plural(ids.length - jobs.length, "other job")}.`),
       lossPanel(query, html("div", { class: "legend" }, html("span", {}, swatch({ color: "none" }), "Training"),
         html("span", {}, swatch({ color: "none", dashed: true }), "Validation"))),
-      html("section", { class: "panel list", "data-key": "runs" }, runsTable(jobs))],
+      html("section", { class: "panel list", "data-key": "runs" }, runsTable(jobs, zoomOf(query)))],
     after: () => lossDraw(jobs, jobs.flatMap((job, color) => lossSeries(job, color, query, true)), query),
   });
 }

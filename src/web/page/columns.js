@@ -20,7 +20,7 @@ export const isPaid = (summary) => summary.price !== "0" || summary.ledger.issue
 
 const jobs = (summary, picker) => ({
   name: "jobs", key: "id", states: ["running", "done", "failed", "diverged", "cancelled"],
-  hint: "Filter by name, owner or id",
+  hint: "Name, owner or id",
   empty: note("No jobs yet", "Submit one with ", code("gradmill submit job.json"), "."),
   columns: [
     { title: "Compare", kind: "pick", cell: picker },
@@ -40,7 +40,7 @@ const jobs = (summary, picker) => ({
 });
 
 const workers = (summary) => ({
-  name: "workers", key: "key", states: ["busy", "idle", "offline", "banned"], hint: "Filter by name, GPU or key",
+  name: "workers", key: "key", states: ["busy", "idle", "offline", "banned"], hint: "Name, GPU or key",
   empty: note("No workers yet", summary.closed ? ["Invite one with ", code("gradmill invite --role worker")] :
     ["Start one with ", code("gradmill worker")], "."),
   columns: [
@@ -59,7 +59,7 @@ const workers = (summary) => ({
 });
 
 const buyers = (summary) => ({
-  name: "buyers", key: "key", states: ["active", "idle"], hint: "Filter by name or key",
+  name: "buyers", key: "key", states: ["active", "idle"], hint: "Name or key",
   empty: note("No buyers yet", "Everybody who has submitted a job is listed here."),
   columns: [
     { title: "Buyer", field: "name", kind: "main", cell: (buyer) =>
@@ -77,7 +77,7 @@ const buyers = (summary) => ({
 });
 
 const members = () => ({
-  name: "members", key: "key", states: ["active", "banned"], hint: "Filter by name, role or group",
+  name: "members", key: "key", states: ["active", "banned"], hint: "Name, role or group",
   empty: note("No members yet", "Invite somebody with ", code("gradmill invite"), "."),
   columns: [
     { title: "Member", field: "name", kind: "main", cell: (member) =>

@@ -54,8 +54,9 @@ export function tableView(table, data, query, change) {
   if (data.total === 0) return html("section", { class: "panel empty", "data-key": "empty" }, table.empty);
   return html("section", { class: "panel list", "data-key": table.name },
     html("div", { class: "tools", "data-key": "tools" },
-      html("input", { type: "search", maxlength: 50, value: query.get("filter") ?? "", placeholder: table.hint,
-        "aria-label": table.hint, oninput: (event) => change({ filter: event.target.value, offset: "" }) }),
+      html("input", { type: "search", maxlength: 50, value: query.get("filter") ?? "", placeholder: `${table.hint}…`,
+        "aria-label": `Filter ${table.name}`,
+        oninput: (event) => change({ filter: event.target.value, offset: "" }) }),
       sortMenu(columns, sort, change), stateButtons(table, data, query, change)),
     html("div", { class: "scroll", "data-key": "rows" }, html("table", { "aria-label": table.name },
       html("thead", {}, html("tr", {}, columns.map((column) => heading(column, sort, change)))),
