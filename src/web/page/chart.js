@@ -33,7 +33,7 @@ function yRange(spec) {
   const values = spec.series.flatMap((series) => series.points.map(([, y]) => y)).filter((y) => drawable(spec, y));
   if (values.length === 0) return spec.log ? [0.1, 1] : [0, 1];
   const low = Math.min(...values), high = Math.max(...values);
-  if (spec.fromZero) return [0, high * 1.08 || 1];
+  if (spec.fromZero) return [0, Math.max(high * 1.08, spec.yLeast ?? 0) || 1];
   if (spec.log) {
     const margin = low < high ? (high / low) ** 0.05 : 1.5;
     return [low / margin, high * margin];
@@ -101,7 +101,7 @@ const nearest = (points, at) =>
   points.reduce((best, point) => (Math.abs(point[0] - at) < Math.abs(best[0] - at) ? point : best));
 
 /* A spec has: series [{name, color, dashed, points}], xRange, xTitle, yTitle, xText, yText and empty; and it may have
-   log, fromZero, barWidth, height, xTicks, xTick, yTick and zoom(range or null). */
+   log, fromZero, yLeast, barWidth, height, xTicks, xTick, yTick and zoom(range or null). */
 export class Chart {
   #plot = svg("svg", { "aria-hidden": "true" });
   #cursorLayer = svg("svg", { class: "cursor", "aria-hidden": "true" });

@@ -60,7 +60,8 @@ function trafficDraw(traffic) {
   trafficChart.show("traffic", {
     series: ["Upload", "Download"].map((name, color) =>
       ({ name, color, points: rates.map((sample) => [sample[0] - now, sample[1 + color]]) })),
-    fromZero: true, height: 200, xRange: [Math.min(-60, rates[0][0] - now), 0], xTick: ago, xText: ago,
+    fromZero: true, yLeast: 1000, height: 200,
+    xRange: [Math.min(-60, rates[0][0] - now), 0], xTick: ago, xText: ago,
     xTitle: "Time since this page was opened", yTitle: "Rate", yTick: rate, yText: rate,
   });
 }
