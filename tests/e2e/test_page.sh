@@ -8,12 +8,11 @@ done
 market_open "$1"
 
 job_write plain 8 2 0
-broker_start --http 127.0.0.1:0 --price 1 --currency '<b>euros</b>'
+broker_start --http 127.0.0.1:0 --price 1 --currency '<img src=x onerror=alert(1)>'
 operate credit "$dir/requester.key.pub" 5 >/dev/null || fail "no credits"
 worker_start house
 worker_start a --http 127.0.0.1:0
-sed 's/"plain"/"<img src=x onerror=alert(1)>"/' "$dir/plain.json" >"$dir/named.json"
-job=$(ask submit "$dir/named.json" --budget 1 --json | text_field job)
+job=$(ask submit "$dir/plain.json" --budget 1 --json | text_field job)
 [ -n "$job" ] || fail "no job was submitted"
 job_wait
 finish TERM house
