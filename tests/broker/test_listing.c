@@ -66,11 +66,11 @@ Test(curve, a_long_curve_keeps_its_spikes_and_its_ends)
 Test(curve, a_short_or_sparse_curve_is_whole)
 {
     cr_assert(strcmp(curve(true, (struct gm_curve_choice){{0, STEPS}, 2, false}),
-                    "[[500,3],[501,4],[502,5]]") == 0);
+                     "[[500,3],[501,4],[502,5]]") == 0);
     cr_assert(strcmp(curve(false, (struct gm_curve_choice){{54320, 54322}, 9, false}),
-                    "[[54320,2],[54321,9]]") == 0);
+                     "[[54320,2],[54321,9]]") == 0);
     cr_assert(strcmp(curve(false, (struct gm_curve_choice){{STEPS + 1, UINT64_MAX}, 9, true}),
-                    "[]") == 0);
+                     "[]") == 0);
 }
 
 /* ---- tables ---- */
@@ -123,5 +123,5 @@ Test(listing, rows_are_filtered_and_paged)
     NAMES_ARE("run-10 ", "", "", "", false, 50, 2);
     NAMES_ARE("other ", "", "done", "", false, 0, 9);
     cr_assert(strstr(text, "\"total\":3,\"states\":{\"running\":2,\"done\":1},\"matched\":1") !=
-             NULL);
+              NULL);
 }

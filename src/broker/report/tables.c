@@ -43,7 +43,8 @@ static uint64_t seconds_left(const struct gm_broker_job *job)
     if (!job->loaded || job->state != GM_JOB_RUNNING || job->tokens_per_s == 0)
         return 0;
     const uint64_t tokens = (uint64_t)recipe->samples_per_step * recipe->tokens_per_sample;
-    return tokens * (recipe->step_count - gm_broker_job_progress(job) + gm_broker_recheck_steps(job)) /
+    return tokens *
+           (recipe->step_count - gm_broker_job_progress(job) + gm_broker_recheck_steps(job)) /
            job->tokens_per_s;
 }
 
