@@ -143,6 +143,14 @@ static void buyers_put(const struct gm_broker *broker, struct gm_buf *out)
     }
 }
 
+static void refusals_put(const struct gm_broker_refusals *refused, struct gm_buf *out)
+{
+    family(out, "gradmill_quota_refusals_total", "counter", "Requests that a quota refused.");
+    line(out, "gradmill_quota_refusals_total{quota=\"jobs\"} %" PRIu64 "\n", refused->jobs);
+    line(out, "gradmill_quota_refusals_total{quota=\"bytes\"} %" PRIu64 "\n", refused->bytes);
+    line(out, "gradmill_quota_refusals_total{quota=\"requests\"} %" PRIu64 "\n", refused->requests);
+}
+
 static void ledger_put(const struct gm_broker *broker, struct gm_buf *out)
 {
     static const char *const names[GM_ACCOUNT_KINDS] = {"outside", "free",   "held",  "jobs",
@@ -208,4 +216,5 @@ void gm_broker_metrics(const struct gm_broker *broker, struct gm_broker_time now
     alarms_put(broker, out);
     jobs_put(broker, out);
     buyers_put(broker, out);
+    refusals_put(&broker->buyers.refused, out);
 }
