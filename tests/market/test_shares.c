@@ -21,6 +21,8 @@ struct contest {
     uint64_t minutes, trouble_ms;
 };
 
+static uint32_t replay_ppm; /* of the jobs; 0: the default */
+
 struct entrant {
     struct gm_composed composed;
     struct gm_simulate_job job;
@@ -57,6 +59,8 @@ static void entrant_init(struct entrant *entrant, const char *folder, struct gm_
     file_write(path, folder, "job.json", job);
     cr_assert_eq(gm_compose(path, GM_COMPOSE_OUTLINE, store, composed, &err), GM_OK, "%s",
                  err.text);
+    if (replay_ppm != 0)
+        composed->recipe.replay_ppm = replay_ppm;
     entrant->job = (struct gm_simulate_job){.recipe = &composed->recipe,
                                             .programs = &composed->programs,
                                             .blobs = composed->blobs,
@@ -148,7 +152,7 @@ Test(shares, shards)
 
 Test(shares, larger_shards_in_the_sweep)
 {
-    (void)expect_part((struct contest){64, 32, 0, 0, 1, 0.2, false, 30, 0}, 0.5);
+    (void)expect_part((struct contest){64, 32, 0, 0, 1, 0.2, false, 60, 0}, 0.5);
 }
 
 Test(shares, larger_shards_in_the_single_job)
@@ -156,14 +160,15 @@ Test(shares, larger_shards_in_the_single_job)
     (void)expect_part((struct contest){32, 128, 0, 0, 2, 1, false, 20, 0}, 0.5);
 }
 
-Test(shares, a_slow_trusted_worker)
+Test(shares, a_trusted_worker_that_is_the_bottleneck)
 {
-    cr_assert_lt(expect_part((struct contest){32, 32, 0, 0, 8, 0.2, false, 40, 0}, 0.5), 0.7);
+    replay_ppm = GM_PPM;
+    cr_assert_lt(expect_part((struct contest){32, 32, 0, 0, 3, 0.4, false, 150, 0}, 0.5), 0.7);
 }
 
 Test(shares, restarts)
 {
-    (void)expect_part((struct contest){32, 32, 0, 0, 2, 1, false, 20, (uint64_t)5 * MINUTE_MS},
+    (void)expect_part((struct contest){32, 32, 0, 0, 2, 1, false, 40, (uint64_t)5 * MINUTE_MS},
                       0.5);
 }
 

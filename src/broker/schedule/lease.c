@@ -385,6 +385,8 @@ enum gm_status gm_broker_lease_void(struct gm_broker *broker, const struct gm_br
 enum gm_status gm_broker_lease_judge(struct gm_broker *broker, struct gm_broker_lease *lease,
                                      enum gm_verdict_state verdict)
 {
+    if (verdict == GM_VERDICT_ACCEPTED)
+        gm_broker_accepted_count(broker, lease);
     lease->verdict = verdict;
     lease->over_mono_ms = broker->event->now.mono_ms;
     gm_broker_mark_set(&lease->mark);

@@ -77,7 +77,6 @@ enum gm_status gm_broker_segment_pay(struct gm_broker *broker, struct gm_broker_
         gm_broker_trust_add(worker, segment->audits * job->flops[GM_TASK_GRADIENT]);
     gm_broker_escrow_hold(&worker->escrow, flops, broker->event->now.unix_ms);
     worker->accepted++;
-    broker->counts.work_flops += flops;
     gm_broker_mark_set(&worker->mark);
     gm_broker_pay_release(broker, worker);
     GM_TRY(gm_broker_earn(broker, job, lease));
