@@ -359,8 +359,8 @@ static const struct gm_field invite_fields[] = {ID(invite, code),
                                                 TEXT(invite, name),
                                                 TEXT(invite, groups),
                                                 UP_TO(invite, roles, GM_ROLES_ALL),
-                                                UP_TO(invite, uses, UINT32_MAX),
-                                                UP_TO(invite, valid_ms, INT64_MAX / 2),
+                                                U64(invite, uses),
+                                                U64(invite, valid_ms),
                                                 END};
 static const struct gm_field invitations_ask_fields[] = {ROOT(invitations_ask, first), END};
 static const struct gm_field revoke_fields[] = {TEXT(revoke, which), END};

@@ -231,6 +231,22 @@ Test(members, a_banned_buyer_gets_its_budget_back_and_a_banned_worker_loses_its_
     story_fini(&market.story);
 }
 
+Test(members, closing_a_broker_ends_the_leases_of_strangers_and_leaves_their_jobs_and_accounts)
+{
+    const struct gm_message account = {.type = GM_MESSAGE_ACCOUNT_ASK};
+    struct story story;
+    struct gm_desk *desk = &story.desk;
+    story_init(&story, 0);
+    cr_assert_eq(gm_desk_lease(desk, FIRST, 1)->type, GM_MESSAGE_LEASE);
+    access_set(desk, GM_ACCESS_CLOSED);
+    cr_assert_eq(gm_desk_ask(desk, FIRST, &account)->type, GM_MESSAGE_ACCOUNT);
+    story_expect_error(gm_desk_ask(desk, STRANGER, &account), GM_REFUSED);
+    cr_assert_eq(change(desk, GM_MEMBER_ADD, BUYER, "", ""), GM_OK);
+    const struct gm_msg_job_info job = gm_desk_job(desk, story.job);
+    cr_assert(job.state == GM_JOB_RUNNING && job.reissued == 1);
+    story_fini(&story);
+}
+
 /* ---- restricted jobs ---- */
 
 Test(members, a_restricted_job_reaches_its_workers_and_follows_their_group)

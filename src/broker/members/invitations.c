@@ -48,6 +48,8 @@ static enum gm_status invitation_fill(const struct gm_broker *broker,
     out->expires_unix_ms = broker->event->now.unix_ms + invite->valid_ms;
     if (invite->roles == 0 || invite->uses == 0 || invite->valid_ms == 0)
         return gm_error_set(err, GM_USAGE, "an invitation needs a role, a use and time to use it");
+    if (invite->uses > UINT32_MAX || invite->valid_ms > INT64_MAX / 2)
+        return gm_error_set(err, GM_LIMIT, "the invitation has too many uses, or lasts too long");
     if (invite->name.size_bytes > 0 && invite->uses > 1)
         return gm_error_set(err, GM_USAGE,
                             "a name is for one key, so an invitation with --name has one use; "

@@ -1,5 +1,6 @@
 #include "broker/members/rules.h"
 
+#include "broker/billing/ledger.h"
 #include "broker/state/table.h"
 
 /* What a key is to the broker; it may be several of these. On an open broker every key that the
@@ -9,7 +10,7 @@ enum {
     BUYER = GM_ROLE_BUYER,
     OPERATOR = 4, /* the broker's own key */
     SIGNER = 8,   /* of the terms: --operator */
-    KNOWN = 16,   /* it is or was a member, so the broker may hold credits of its */
+    KNOWN = 16,   /* it is or was a member, or has worked or paid here before the broker closed */
     ANYONE = 32,
     MEMBER = WORKER | BUYER,
 };
@@ -95,6 +96,12 @@ static bool signs_terms(const struct gm_broker_config *config, const struct gm_k
     return false;
 }
 
+static bool may_have_money(const struct gm_broker *broker, const struct gm_key_public *key)
+{
+    return gm_broker_worker_find(broker, key) != NULL ||
+           gm_broker_balance(broker, gm_broker_account_free(broker, key)) > 0;
+}
+
 static unsigned classes_of(const struct gm_broker *broker, const struct gm_key_public *key)
 {
     if (gm_key_public_equal(key, &broker->config.key->public_key))
@@ -106,7 +113,9 @@ static unsigned classes_of(const struct gm_broker *broker, const struct gm_key_p
         return classes;
     if (!broker->closed || gm_broker_is_house(broker, key))
         return classes | MEMBER;
-    return classes | (record == NULL || record->removed ? 0 : (unsigned)record->roles);
+    if (record == NULL)
+        return classes | (may_have_money(broker, key) ? KNOWN : 0);
+    return classes | (record->removed ? 0 : (unsigned)record->roles);
 }
 
 bool gm_broker_has_role(const struct gm_broker *broker, const struct gm_key_public *key,
@@ -127,7 +136,7 @@ bool gm_broker_is_closed(const struct gm_broker *broker)
 
 bool gm_broker_is_expelled(const struct gm_broker *broker, const struct gm_key_public *key)
 {
-    return (classes_of(broker, key) & (KNOWN | MEMBER)) == KNOWN;
+    return gm_broker_member_record(broker, key) != NULL && !gm_broker_serves(broker, key);
 }
 
 static enum gm_status refusal(const struct gm_broker *broker, const struct gm_key_public *key,
