@@ -91,3 +91,12 @@ total=$(for key in '' requester a b c; do
 done | awk '{ sum += $1 + $2 } END { printf "%.6f", sum }')
 [ "$total" = 1000.000000 ] || fail "of 1000 credits there are $total"
 say "ok: the ledgers add up"
+
+earned() { # WORKER VERB
+    "$gradmill" "$2" --dir "$dir/$1" --json | sed -n '1s/.*\("last_hour".*"net":"[0-9.]*"\).*/\1/p'
+}
+earnings_agree() { [ -n "$(earned "$1" top)" ] && [ "$(earned "$1" top)" = "$(earned "$1" account)" ]; }
+for name in a b c; do
+    until_true earnings_agree $name
+done
+say "ok: top and account show the same earnings"

@@ -104,6 +104,9 @@ static void traffic_print(const json_t *traffic)
     row_print("month", "%s%s (%s up, %s down), until %s", gm_traffic_size_text(a, up + down), cap,
               gm_traffic_size_text(b, up), gm_traffic_size_text(c, down),
               gm_traffic_day_text(day, number_of(traffic, "reset")));
+    if (number_of(traffic, "declined_bytes") != 0)
+        row_print("", "declined the last task: the cap does not leave the %s that it needs",
+                  gm_traffic_size_text(a, number_of(traffic, "declined_bytes")));
     row_print("sent", "%s of results and %s of answers to audits since the start",
               gm_traffic_size_text(a, number_of(traffic, "result_bytes")),
               gm_traffic_size_text(b, number_of(traffic, "audit_bytes")));

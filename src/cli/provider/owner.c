@@ -14,6 +14,8 @@
 #include "cli/json_print.h"
 #include "lend/server/numbers_file.h"
 
+enum { DECLINED_SHOWN_MS = 3600000 };
+
 /* What a slot does in each phase, if nothing holds it. */
 static const char *phase_text(enum gm_worker_phase phase)
 {
@@ -81,15 +83,20 @@ static json_t *traffic_view(const struct gm_lending *lending)
     struct gm_runner_look look = {.now_ns = 0};
     if (runner != NULL)
         gm_runner_look(runner, &look);
+    const bool declines =
+        look.demand.declined_count > 0 && look.demand.declined_ms < DECLINED_SHOWN_MS;
+    const uint64_t declined_bytes =
+        declines ? gm_traffic_billed_bytes(look.demand.declined_bytes) : 0;
     return json_pack(
-        "{s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I}", "up_bytes_per_s",
+        "{s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I}", "up_bytes_per_s",
         (json_int_t)reading.up_bytes_per_s, "down_bytes_per_s",
         (json_int_t)reading.down_bytes_per_s, "up_bytes", (json_int_t)reading.month.up_bytes,
         "down_bytes", (json_int_t)reading.month.down_bytes, "cap_bytes",
         (json_int_t)lending->caps.month_bytes, "upload_cap_bytes_per_s",
         (json_int_t)lending->caps.upload_bytes_per_s, "reset",
         (json_int_t)gm_traffic_reset_s(lending->caps.reset_day, reading.month.counted_s),
-        "result_bytes", (json_int_t)look.result_bytes, "audit_bytes", (json_int_t)look.audit_bytes);
+        "result_bytes", (json_int_t)look.result_bytes, "audit_bytes", (json_int_t)look.audit_bytes,
+        "declined_bytes", (json_int_t)declined_bytes);
 }
 
 /* With `fresh` the broker is waited for, which a command must not do. */

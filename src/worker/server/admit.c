@@ -105,7 +105,7 @@ static enum gm_status admit(const struct need *need, struct gm_error *err)
     const uint64_t bytes = fetch_bytes + need->send_bytes + least_bytes(runner);
     hand->declined = bytes + others_bytes(hand) > left_bytes;
     hand->fetch_bytes = hand->declined ? 0 : fetch_bytes;
-    hand->send_bytes = hand->declined ? 0 : bytes - fetch_bytes - 2 * (uint64_t)SPARE_BYTES;
+    hand->send_bytes = hand->declined ? 0 : need->send_bytes;
     demand->declined_count = hand->declined ? demand->declined_count + 1 : 0;
     demand->declined_bytes = bytes;
     runner->declined_ns = gm_clock_monotonic_ns();
@@ -225,7 +225,7 @@ void gm_runner_demand_note(struct gm_runner *runner)
         owed_bytes += hand->send_bytes;
         steps = steps || (hand->steps > 0 && !hand->copied);
     }
-    demand->least_bytes = steps            ? owed_bytes + SPARE_BYTES
+    demand->least_bytes = steps            ? owed_bytes + least_bytes(runner) - SPARE_BYTES
                           : owed_bytes > 0 ? 0
                                            : least_bytes(runner);
     demand->declined_ms = (runner->look.now_ns - runner->declined_ns) / 1000000;
