@@ -30,4 +30,6 @@ before=$(net second)
 sleep "$seconds"
 say "-- earned per hour, after the fee"
 awk -v a="$before" -v b="$(net second)" -v s="$seconds" 'BEGIN { print (b - a) * 3600 / s }'
-"$gradmill" top --dir "$dir/second"
+"$gradmill" top --dir "$dir/second" | grep "^slot"
+say "-- while it works"
+price

@@ -3,7 +3,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/clock.h"
 #include "base/plain_text.h"
 #include "job/cost.h"
 
@@ -66,7 +65,6 @@ static enum gm_status account_add(struct gm_market *market, const struct earning
     GM_TRY(terms_get(market, &terms, err));
     GM_TRY(gm_market_ask(market, &request, GM_MESSAGE_ACCOUNT, &reply, err));
     sum->detailed = false;
-    sum->unix_s = gm_clock_unix_s();
     sum->total_nano += reply.message.account.earned_nano;
     sum->held_nano += reply.message.account.held_nano;
     sum->fee_ppm = terms.fee_ppm;

@@ -27,8 +27,10 @@ static void *feed_main(void *arg)
         const bool answered =
             gm_market_earned(&feed->market, &feed->market.key.public_key, &earned, &err) == GM_OK;
         (void)pthread_mutex_lock(&feed->lock);
-        if (answered)
+        if (answered) {
             feed->earned = earned;
+            feed->earned.unix_s = earned.unix_s != 0 ? earned.unix_s : gm_clock_unix_s();
+        }
         (void)snprintf(feed->trouble, sizeof feed->trouble, "%s", answered ? "" : err.text);
         feed->known = feed->known || answered;
         feed->wanted = false;

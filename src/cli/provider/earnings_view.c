@@ -48,8 +48,9 @@ json_t *gm_earnings_json(const struct gm_earned *earned, const char *trouble)
         return json_pack("{s:b, s:o}", "known", 0, "note", note_json(NULL, trouble));
     const bool detailed = earned->detailed;
     return json_pack(
-        "{s:b, s:o, s:I, s:o, s:I, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "known", 1,
-        "note", note_json(earned, trouble), "time", (json_int_t)earned->unix_s, "currency",
+        "{s:b, s:o, s:o, s:o, s:I, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "known", 1,
+        "note", note_json(earned, trouble), "time",
+        earned->unix_s != 0 ? json_integer((json_int_t)earned->unix_s) : json_null(), "currency",
         gm_json_text(earned->currency, strlen(earned->currency)), "fee_ppm",
         (json_int_t)earned->fee_ppm, "last_hour",
         amount_json(detailed, gm_earned_in(earned, MINUTES)), "last_day",

@@ -225,8 +225,7 @@ void gm_runner_demand_note(struct gm_runner *runner)
         owed_bytes += hand->send_bytes;
         steps = steps || (hand->steps > 0 && !hand->copied);
     }
-    demand->least_bytes = steps            ? owed_bytes + least_bytes(runner) - SPARE_BYTES
-                          : owed_bytes > 0 ? 0
-                                           : least_bytes(runner);
+    demand->least_bytes =
+        steps ? least_bytes(runner) + owed_bytes - SPARE_BYTES : least_bytes(runner);
     demand->declined_ms = (runner->look.now_ns - runner->declined_ns) / 1000000;
 }
