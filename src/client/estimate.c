@@ -93,9 +93,10 @@ struct view {
     double newcomers_flops; /* of replays for new keys, after which these get half the price */
 };
 
+/* As for the broker, a device of unknown speed is never too slow. */
 static double compute_s(const struct gm_estimate_device *device, double flops)
 {
-    return flops / fmax(1, (double)device->flops_per_s);
+    return device->flops_per_s == 0 ? 0 : flops / (double)device->flops_per_s;
 }
 
 static double upload_s(const struct view *view, const struct gm_estimate_device *device,
@@ -396,7 +397,7 @@ static double surveyed_s(const struct view *view, const struct gm_estimate_devic
             compute_s(device, job->gradient_flops) + upload_s(view, device, job->result_bytes);
         count++;
         sum_s += own_s;
-        per_s += 1 / own_s;
+        per_s += own_s > 0 ? 1 / own_s : HUGE_VAL;
     }
     return fmax(fmax(sum_s / count, shards / per_s),
                 shards * compute_s(house, job->gradient_flops) * job->recipe.replay_ppm / GM_PPM);
@@ -413,7 +414,8 @@ static struct plan plan_choose(const struct view *view)
         return segments_plan(view, taker);
     const double shards_s = surveyed_s(view, house);
     const double alone_s = compute_s(taker, (double)job->work.step_flops);
-    return shards_s >= GAIN_TIMES * alone_s && (shards_s - alone_s) * steps_of(job) >= GAIN_S
+    return alone_s > 0 && shards_s >= GAIN_TIMES * alone_s &&
+                   (shards_s - alone_s) * steps_of(job) >= GAIN_S
                ? segments_plan(view, taker)
                : shards_plan(view);
 }
@@ -481,7 +483,7 @@ struct gm_estimate gm_estimate_make(const struct gm_estimate_job *job,
     quote.checks_nano = plan.checks_flops * nano_per_flop;
     quote.device_count = plan.device_count;
     quote.in_segments = plan.in_segments;
-    quote.lacks_house = plan.device_count > 0 && plan.seconds == 0;
+    quote.lacks_house = plan.device_count > 0 && !plan.in_segments && plan.seconds == 0;
     quote.seconds = quote.has_house && rated ? plan.seconds : 0;
     quote.seconds_high = quote.seconds > 0 ? fmax(quote.seconds, slow.seconds) : 0;
     return quote;

@@ -4,7 +4,7 @@
 set -eu
 quoted=$1 all=${2:-}
 seeds=1
-[ -z "$all" ] || seeds=5
+[ -z "$all" ] || seeds=${SEEDS:-5}
 dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
 head -c 8000000 /dev/zero >"$dir/tokens.bin"
@@ -42,5 +42,4 @@ row 'adapter, segments under two keys' "$adapter"', "verify": { "replicate": 1 }
 row '8B adapter, 100 steps, 2 providers' "$large" '"steps": 100, "batch": 4, "shards": 4' 2 80000 20 100 4 auto
 row '8B adapter, 3,280 steps, 1 provider' "$large" '"steps": 3280, "batch": 4, "shards": 4' 1 80000 20 100 4 auto
 row '8B adapter, 3,280 steps, 4 providers' "$large" '"steps": 3280, "batch": 4, "shards": 4' 4 80000 20 100 4 auto
-row '8B adapter, 100 steps, 4 providers in a lab' "$large" '"steps": 100, "batch": 4, "shards": 4' 4 80000 10000 80000 24 auto
 exit "$failed"

@@ -21,14 +21,24 @@ static uint64_t up_bytes_per_s(const struct gm_broker *broker, const struct gm_b
     return peer->house || peer->slots[slot].uplink_bytes_per_s != 0 ? UINT64_MAX : 0;
 }
 
+/* 0: unknown, as after a restart. Rates of earlier tasks say little: those may have been tiny. */
+static uint64_t flops_per_s(const struct gm_broker *broker, const struct gm_msg_supply_ask *ask,
+                            const struct gm_broker_peer *peer, uint32_t slot)
+{
+    const enum gm_profile profile = (enum gm_profile)ask->profile;
+    const struct gm_broker_pace *pace = &peer->slots[slot].pace;
+    if (pace->flops_per_s >= 1 && pace->flops_per_s < 1e18 &&
+        memcmp(pace->program.bytes, ask->program, GM_ROOT_BYTES) == 0)
+        return (uint64_t)pace->flops_per_s;
+    return gm_broker_rate_claimed(broker, &peer->key, slot, profile);
+}
+
 static void row_write(const struct gm_broker *broker, const struct gm_msg_supply_ask *ask,
                       size_t owner, uint32_t number, uint8_t out[static GM_SUPPLY_ROW_BYTES])
 {
     const struct gm_broker_peer *peer = broker->peers[owner];
     const struct gm_broker_slot *slot = &peer->slots[number];
     const struct gm_broker_worker *worker = gm_broker_worker_find(broker, &peer->key);
-    const bool timed = slot->pace.flops_per_s >= 1 && slot->pace.flops_per_s < 1e18 &&
-                       memcmp(slot->pace.program.bytes, ask->program, GM_ROOT_BYTES) == 0;
     const uint64_t columns[GM_SUPPLY_COLUMNS] = {
         [GM_SUPPLY_OWNER] = owner,
         [GM_SUPPLY_HOUSE] = peer->house,
@@ -38,9 +48,7 @@ static void row_write(const struct gm_broker *broker, const struct gm_msg_supply
         [GM_SUPPLY_HOST_BYTES] = slot->host_memory_bytes,
         [GM_SUPPLY_SEGMENT_BYTES] = slot->segment_bytes,
         [GM_SUPPLY_PRICE_MIN] = slot->price_min,
-        [GM_SUPPLY_FLOPS_PER_S] = timed ? (uint64_t)slot->pace.flops_per_s
-                                        : gm_broker_rate_claimed(broker, &peer->key, number,
-                                                                 (enum gm_profile)ask->profile),
+        [GM_SUPPLY_FLOPS_PER_S] = flops_per_s(broker, ask, peer, number),
         [GM_SUPPLY_UP_BYTES_PER_S] = up_bytes_per_s(broker, peer, number),
         [GM_SUPPLY_VERIFIED_FLOPS] = worker == NULL ? 0 : worker->verified_flops,
     };

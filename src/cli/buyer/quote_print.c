@@ -38,6 +38,8 @@ static void devices_note(const struct gm_market_quote *quoted, struct notes *not
     else if (!quote->has_house || quote->lacks_house)
         NOTE(notes, "No trusted worker %s, so the job would wait for the operator to start one.",
              quote->has_house ? "has the memory for this job" : "is connected");
+    else if (quote->seconds == 0)
+        NOTE(notes, "The broker does not know the speed of all its devices yet.");
     if (quote->seconds_high > 1.25 * quote->seconds + 5)
         NOTE(notes,
              "Some providers' links have not been measured yet. If they are home connections, the "
