@@ -24,6 +24,7 @@ page_has() { grep -qF "$1" "$dir/page.html" || fail "the page lacks: $1"; }
 job_write plain 4 2 0
 broker_start --http 127.0.0.1:0 --price 1 --currency '<img src=x onerror=alert(1)>&'
 url=$(page_url)
+operate credit "$dir/requester.key.pub" 500 >/dev/null || fail "no credits for a quota of 200 jobs"
 
 page_read 390
 page_has 'No jobs yet'

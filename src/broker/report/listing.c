@@ -143,6 +143,8 @@ static enum gm_status place_fill(struct place *place, const struct gm_row *row, 
 static int text_compare(const char *a, const char *b)
 {
     for (;;) {
+        for (; *a == *b && *a > '9'; a++) /* most of a sweep's names is the same letters */
+            b++;
         const size_t digits_a = strspn(a, "0123456789"), digits_b = strspn(b, "0123456789");
         if (digits_a > 0 && digits_b > 0 && digits_a != digits_b)
             return digits_a < digits_b ? -1 : 1;

@@ -38,7 +38,6 @@ struct gm_broker_counts {
     uint64_t reissued, rewinds;
     uint64_t accepted; /* results of untrusted workers; this and the next are whole */
     double accepted_flops;
-    uint64_t work_flops; /* accepted of workers; this one is whole */
 };
 
 #endif
