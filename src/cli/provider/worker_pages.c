@@ -100,8 +100,6 @@ static void serve(void *ctx, const char *path, struct gm_http_answer *answer)
     if (gm_page_serve_worker(path, answer))
         return;
     struct gm_buf text;
-    if (gm_page_serve_worker(path, answer))
-        return;
     if (strcmp(path, "/healthz") == 0) { /* it must not depend on the broker */
         answer->type = "text/plain; charset=utf-8";
         say(&answer->body, "ok\n");
