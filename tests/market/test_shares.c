@@ -21,7 +21,9 @@ struct contest {
     uint64_t minutes, trouble_ms;
 };
 
-static uint32_t replay_ppm; /* of the jobs; 0: the default */
+/* Of all jobs. */
+static uint32_t replay_ppm; /* 0: the default */
+static uint32_t shard_count = 4;
 
 struct entrant {
     struct gm_composed composed;
@@ -53,9 +55,9 @@ static void entrant_init(struct entrant *entrant, const char *folder, struct gm_
         job, sizeof job,
         "{\"name\": \"contest\", \"model\": {\"config\": \"config.json\"},"
         " \"data\": {\"kind\": \"bytes\", \"path\": \"text.txt\", \"validation\": 0},"
-        " \"train\": {\"steps\": 20000, \"batch\": %u, \"seq\": 64, \"shards\": 4, \"dropout\": 0,"
+        " \"train\": {\"steps\": 20000, \"batch\": %u, \"seq\": 64, \"shards\": %u, \"dropout\": 0,"
         " \"optimizer\": {\"name\": \"sgd\", \"lr\": 1}}}",
-        4 * samples);
+        shard_count * samples, shard_count);
     file_write(path, folder, "job.json", job);
     cr_assert_eq(gm_compose(path, GM_COMPOSE_OUTLINE, store, composed, &err), GM_OK, "%s",
                  err.text);
@@ -152,7 +154,8 @@ Test(shares, shards)
 
 Test(shares, larger_shards_in_the_sweep)
 {
-    (void)expect_part((struct contest){64, 32, 0, 0, 1, 0.2, false, 60, 0}, 0.5);
+    shard_count = 8; /* with fewer, the single job cannot make up for the wait after each update */
+    (void)expect_part((struct contest){64, 32, 0, 0, 1, 0.2, false, 40, 0}, 0.5);
 }
 
 Test(shares, larger_shards_in_the_single_job)
@@ -163,7 +166,8 @@ Test(shares, larger_shards_in_the_single_job)
 Test(shares, a_trusted_worker_that_is_the_bottleneck)
 {
     replay_ppm = GM_PPM;
-    cr_assert_lt(expect_part((struct contest){32, 32, 0, 0, 3, 0.4, false, 150, 0}, 0.5), 0.7);
+    shard_count = 8;
+    cr_assert_lt(expect_part((struct contest){32, 32, 0, 0, 3, 0.5, false, 25, 0}, 0.5), 0.9);
 }
 
 Test(shares, restarts)

@@ -136,13 +136,14 @@ void gm_broker_share_tell(const struct gm_broker *broker, const struct gm_broker
         100 * weight_part(&broker->buyers, buyer), 100 * usage_part(&broker->buyers, buyer),
         ahead > 0 ? "it waits while other buyers have their turn"
                   : "no other buyer is ahead of it");
-    if (rivals > 0)
+    const bool able = job->budget.stopped_unix_ms == 0;
+    if (able && rivals > 0)
         line_append(out, "fair share: ", text);
     (void)snprintf(text, sizeof text,
                    "%llu; it waits behind %zu job%s of its owner with a higher priority, and takes "
                    "turns with %zu; gradmill priority changes that",
                    (unsigned long long)job->priority, higher, gm_text_s(higher), equal);
-    if (higher + equal > 0 || job->priority != 0)
+    if (able && higher + equal > 0)
         line_append(out, "priority: ", text);
     if (gm_broker_jobs_exceed(broker, buyer, &excess))
         line_append(out, "no quota delays this job, but another would be refused: ", excess.text);
