@@ -1,5 +1,5 @@
 gm_program(NAME gradmill
-  SOURCES args.c dir_lock.c figure.c http_options.c job_options.c json_print.c key.c main.c market_options.c progress.c
+  SOURCES call.c help.c dir_lock.c figure.c http_options.c json_print.c key.c main.c market_options.c progress.c
           join.c stop.c
           billing/account.c billing/bond.c billing/claim.c billing/credit.c billing/payout.c
           billing/settle.c billing/terms.c
@@ -25,6 +25,6 @@ gm_program(NAME gradmill
           verify/token_text.c verify/token_text_broker.c verify/token_text_facts.c
           verify/token_text_json.c verify/token_text_worker.c verify/verify.c verify/verify_fraud.c
           verify/verify_job.c verify/verify_papers.c verify/verify_report.c
-  DEPENDS gm_base gm_trust gm_log gm_hub gm_settlement gm_core gm_registry gm_hw gm_pricing gm_model gm_conformance gm_data
+  DEPENDS gm_api gm_base gm_trust gm_log gm_hub gm_settlement gm_core gm_registry gm_hw gm_pricing gm_model gm_conformance gm_data
           gm_job gm_wire gm_client gm_worker_server gm_broker_server gm_lend_server gm_proof gm_simulate gm_web)
 gm_include_root(gradmill cli PRIVATE)

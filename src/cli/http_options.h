@@ -2,7 +2,7 @@
 #ifndef GM_CLI_HTTP_OPTIONS_H
 #define GM_CLI_HTTP_OPTIONS_H
 
-#include "cli/args.h"
+#include "api/args.h"
 
 enum { GM_HTTP_TOKEN_SIZE = 257 };
 

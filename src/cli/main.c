@@ -3,10 +3,11 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "api/version.h"
 #include "base/plain_text.h"
+#include "cli/help.h"
 #include "cli/progress.h"
 #include "cli/verb.h"
-#include "cli/version.h"
 
 static const struct gm_verb *const verbs[] = {
 #define GM_VERB_GROUP(heading)

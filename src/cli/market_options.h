@@ -3,7 +3,7 @@
 #ifndef GM_CLI_MARKET_OPTIONS_H
 #define GM_CLI_MARKET_OPTIONS_H
 
-#include "cli/args.h"
+#include "api/args.h"
 #include "cli/buyer/amount.h"
 #include "client/jobs.h"
 

@@ -3,7 +3,7 @@
 #ifndef GM_CLI_VERB_H
 #define GM_CLI_VERB_H
 
-#include "cli/args.h"
+#include "api/args.h"
 
 struct gm_verb {
     struct gm_verb_text text;

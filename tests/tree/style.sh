@@ -8,7 +8,7 @@ set -eu
 cd "${1:-.}"
 faults=0
 
-files=$(find src kernels bench tests packaging -name '*.[ch]' -o -name '*.cl' -o -name '*.cu' -o -name '*.def' | sort)
+files=$(find include src kernels bench tests packaging -name '*.[ch]' -o -name '*.cl' -o -name '*.cu' -o -name '*.def' | sort)
 # shellcheck disable=SC2086 # one path per word; the tree holds no blanks in names
 awk '
     function fault(text) { printf "%s:%d: %s\n", FILENAME, FNR, text; bad = 1 }

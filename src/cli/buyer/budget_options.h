@@ -2,7 +2,7 @@
 #ifndef GM_CLI_BUYER_BUDGET_OPTIONS_H
 #define GM_CLI_BUYER_BUDGET_OPTIONS_H
 
-#include "cli/args.h"
+#include "api/args.h"
 
 /* clang-format off */
 #define GM_BUDGET_OPTIONS                                                                          \

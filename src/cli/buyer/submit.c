@@ -2,13 +2,13 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "api/job_options.h"
 #include "base/plain_text.h"
 #include "base/text.h"
 #include "cli/buyer/budget_options.h"
 #include "cli/buyer/quote_print.h"
 #include "cli/buyer/watch.h"
 #include "cli/buyer/workers_option.h"
-#include "cli/job_options.h"
 #include "cli/json_print.h"
 #include "cli/market_options.h"
 #include "cli/verb.h"

@@ -2,7 +2,7 @@
 #ifndef GM_CLI_BUYER_WORKERS_OPTION_H
 #define GM_CLI_BUYER_WORKERS_OPTION_H
 
-#include "cli/args.h"
+#include "api/args.h"
 #include "message/member.h"
 
 /* clang-format off */

@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "api/version.h"
 #include "backend/select.h"
 #include "base/clock.h"
 #include "base/file.h"
@@ -19,7 +20,6 @@
 #include "cli/progress.h"
 #include "cli/stop.h"
 #include "cli/verb.h"
-#include "cli/version.h"
 #include "hw/bench.h"
 #include "hw/busy.h"
 #include "hw/place.h"

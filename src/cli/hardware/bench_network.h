@@ -2,7 +2,7 @@
 #ifndef GM_CLI_HARDWARE_BENCH_NETWORK_H
 #define GM_CLI_HARDWARE_BENCH_NETWORK_H
 
-#include "cli/args.h"
+#include "api/args.h"
 #include "hw/bench.h"
 
 /* Appends the round trip to --broker and the bandwidth there and back, with --broker-key and --key;

@@ -5,10 +5,10 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "api/version.h"
 #include "base/mem.h"
 #include "base/text.h"
 #include "cli/market_options.h"
-#include "cli/version.h"
 #include "hw/price.h"
 #include "proof/capacity_proof.h"
 #include "worker/server/runner.h"

@@ -4,7 +4,7 @@
 
 #include <stdatomic.h>
 
-#include "cli/args.h"
+#include "api/args.h"
 #include "cli/hardware/device.h"
 #include "hw/report.h"
 

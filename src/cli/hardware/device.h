@@ -2,9 +2,9 @@
 #ifndef GM_CLI_HARDWARE_DEVICE_H
 #define GM_CLI_HARDWARE_DEVICE_H
 
+#include "api/args.h"
 #include "backend/registry.h"
 #include "backend/select.h"
-#include "cli/args.h"
 
 /* clang-format off */
 #define GM_DEVICE_OPTIONS                                                                          \

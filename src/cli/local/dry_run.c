@@ -3,9 +3,9 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "api/job_options.h"
 #include "base/scratch.h"
 #include "base/text.h"
-#include "cli/job_options.h"
 #include "cli/local/dry_run_data.h"
 #include "cli/local/train_devices.h"
 #include "cli/progress.h"

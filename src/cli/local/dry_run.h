@@ -2,7 +2,7 @@
 #ifndef GM_CLI_LOCAL_DRY_RUN_H
 #define GM_CLI_LOCAL_DRY_RUN_H
 
-#include "cli/args.h"
+#include "api/args.h"
 #include "train/local_memory.h"
 
 /* On standard error: the data, the model, the device and the memory. */

@@ -2,7 +2,7 @@
 #ifndef GM_CLI_LOCAL_GENERATOR_H
 #define GM_CLI_LOCAL_GENERATOR_H
 
-#include "cli/args.h"
+#include "api/args.h"
 #include "cli/local/token_io.h"
 #include "train/token_writer.h"
 

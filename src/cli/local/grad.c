@@ -4,9 +4,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "api/job_options.h"
 #include "base/scratch.h"
 #include "cli/hardware/device.h"
-#include "cli/job_options.h"
 #include "cli/json_print.h"
 #include "cli/local/dry_run.h"
 #include "cli/local/grad_write.h"

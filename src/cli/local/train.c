@@ -6,11 +6,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "api/job_options.h"
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/mem.h"
 #include "cli/figure.h"
-#include "cli/job_options.h"
 #include "cli/local/dry_run.h"
 #include "cli/local/loss_log.h"
 #include "cli/local/outdir.h"

@@ -2,8 +2,8 @@
 #ifndef GM_CLI_OPERATOR_QUOTA_OPTIONS_H
 #define GM_CLI_OPERATOR_QUOTA_OPTIONS_H
 
+#include "api/args.h"
 #include "broker/broker.h"
-#include "cli/args.h"
 
 /* clang-format off */
 #define GM_QUOTA_OPTIONS                                                                           \

@@ -4,7 +4,7 @@
 
 #include <jansson.h>
 
-#include "cli/args.h"
+#include "api/args.h"
 
 /* clang-format off */
 #define GM_OWNER_OPTIONS                                                                           \

@@ -2,7 +2,7 @@
 #ifndef GM_CLI_PROVIDER_JOB_POLICY_H
 #define GM_CLI_PROVIDER_JOB_POLICY_H
 
-#include "cli/args.h"
+#include "api/args.h"
 #include "lend/policy.h"
 
 /* clang-format off */

@@ -3,7 +3,7 @@
 #ifndef GM_CLI_PROVIDER_JOIN_H
 #define GM_CLI_PROVIDER_JOIN_H
 
-#include "cli/args.h"
+#include "api/args.h"
 #include "client/join.h"
 
 /* clang-format off */

@@ -3,7 +3,7 @@
 #ifndef GM_CLI_PROVIDER_LENDING_H
 #define GM_CLI_PROVIDER_LENDING_H
 
-#include "cli/args.h"
+#include "api/args.h"
 #include "lend/server/keeper.h"
 #include "lend/server/meter.h"
 #include "worker/server/runner.h"

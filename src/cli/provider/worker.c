@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "api/version.h"
 #include "backend/registry.h"
 #include "base/clock.h"
 #include "base/file.h"
@@ -19,7 +20,6 @@
 #include "cli/provider/worker_pages.h"
 #include "cli/stop.h"
 #include "cli/verb.h"
-#include "cli/version.h"
 #include "hw/figure.h"
 #include "hw/memory.h"
 #include "hw/rate.h"

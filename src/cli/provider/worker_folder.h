@@ -3,7 +3,7 @@
 #ifndef GM_CLI_PROVIDER_WORKER_FOLDER_H
 #define GM_CLI_PROVIDER_WORKER_FOLDER_H
 
-#include "cli/args.h"
+#include "api/args.h"
 #include "client/config.h"
 #include "client/market.h"
 

@@ -1,5 +1,5 @@
 #include "cli/verify/verify_job.h"
-#include "cli/job_options.h"
+#include "api/job_options.h"
 
 #include <math.h>
 #include <stdio.h>

@@ -1,8 +1,8 @@
 /* The option with which several verbs change a job file's settings. */
-#ifndef GM_CLI_JOB_OPTIONS_H
-#define GM_CLI_JOB_OPTIONS_H
+#ifndef GM_API_JOB_OPTIONS_H
+#define GM_API_JOB_OPTIONS_H
 
-#include "cli/args.h"
+#include "api/args.h"
 #include "model/job_source.h"
 
 #define GM_SET_OPTION                                                                              \

@@ -1,4 +1,4 @@
-#include "cli/args.h"
+#include "api/args.h"
 
 #include <assert.h>
 #include <ctype.h>
@@ -6,18 +6,22 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "cli/progress.h"
 
-enum { HELP_SIZE = 1024, NARROW_COLUMNS = 50 };
+const struct gm_option *gm_option_find(const struct gm_option *table, const char *name,
+                                       size_t length)
+{
+    for (; table->name != NULL; table++) {
+        if (strlen(table->name + 2) == length && strncmp(table->name + 2, name, length) == 0)
+            return table;
+    }
+    return NULL;
+}
 
 static size_t option_index(const struct gm_verb_text *text, const char *name, size_t length)
 {
-    for (size_t i = 0; text->options[i].name != NULL; i++) {
-        if (strlen(text->options[i].name) == length &&
-            strncmp(text->options[i].name, name, length) == 0)
-            return i;
-    }
-    return SIZE_MAX;
+    const struct gm_option *option =
+        strncmp(name, "--", 2) == 0 ? gm_option_find(text->options, name + 2, length - 2) : NULL;
+    return option != NULL ? (size_t)(option - text->options) : SIZE_MAX;
 }
 
 static size_t option_known(const struct gm_args *args, const char *name)
@@ -127,39 +131,24 @@ enum gm_status gm_args_parse(const struct gm_verb_text *text, int argc, char **a
     return operands_check(out, err);
 }
 
-/* What an option is for stands beside it, or below where there is little room. */
-static void option_help(const struct gm_option *option, FILE *stream)
+enum gm_status gm_args_from_list(const struct gm_verb_text *text, const char *const *list,
+                                 struct gm_args *out, struct gm_error *err)
 {
-    char help[HELP_SIZE];
-    int indent = gm_screen_columns(stream) < NARROW_COLUMNS ? 6 : 27;
-    int chars = fprintf(stream, "  %s%s%s", option->name, option->value != NULL ? " " : "",
-                        option->value != NULL ? option->value : "");
-    if (chars < indent)
-        (void)fprintf(stream, "%*s", indent - chars, "");
-    else
-        (void)fprintf(stream, "\n%*s", indent, "");
-    (void)snprintf(
-        help, sizeof help, "%s%s%s%s", option->help, option->standard != NULL ? " (default: " : "",
-        option->standard != NULL ? option->standard : "", option->standard != NULL ? ")" : "");
-    gm_screen_words(stream, (size_t)indent, help);
-    (void)fputc('\n', stream);
-}
-
-void gm_args_help(const struct gm_verb_text *text, FILE *stream)
-{
-    static const struct gm_option help = {"--help", NULL, "print this help", NULL};
-    int chars = fprintf(stream, "usage: gradmill %s ", text->name);
-    gm_screen_words(stream, (size_t)chars, text->usage);
-    (void)fputs("\n\n", stream);
-    gm_screen_words(stream, 0, text->summary);
-    if (text->details != NULL) {
-        (void)fputs("\n\n", stream);
-        gm_screen_words(stream, 0, text->details);
+    *out = (struct gm_args){.text = text, .program = "gradmill"};
+    for (; list != NULL && *list != NULL; list++) {
+        const size_t length = strcspn(*list, "=");
+        const bool has_value = (*list)[length] == '=';
+        const struct gm_option *option = gm_option_find(text->options, *list, length);
+        if (option == NULL)
+            return gm_error_set(err, GM_USAGE, "%s has no option \"%.*s\"", text->name, (int)length,
+                                *list);
+        if (has_value != (option->value != NULL))
+            return gm_error_set(err, GM_USAGE, "the option \"%s\" %s", option->name + 2,
+                                has_value ? "takes no value" : "needs a value");
+        GM_TRY(value_take(out, (size_t)(option - text->options), *list + length + has_value, err));
     }
-    (void)fputs("\n\noptions:\n", stream);
-    for (size_t i = 0; text->options[i].name != NULL; i++)
-        option_help(&text->options[i], stream);
-    option_help(&help, stream);
+    defaults_take(out);
+    return GM_OK;
 }
 
 const char *gm_args_value(const struct gm_args *args, const char *name)

@@ -1,7 +1,7 @@
-/* Command lines: one table of options per verb gives parsing, --help and errors. A value comes from
+/* Options: one table of options per verb gives parsing, --help and errors. A value comes from
    the flag, else from the environment (GRADMILL_THREADS for --threads), else from the default. */
-#ifndef GM_CLI_ARGS_H
-#define GM_CLI_ARGS_H
+#ifndef GM_API_ARGS_H
+#define GM_API_ARGS_H
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -46,7 +46,12 @@ struct gm_args {
 /* `argv` begins after the verb and must outlive the result. GM_USAGE names the argument. */
 enum gm_status gm_args_parse(const struct gm_verb_text *text, int argc, char **argv,
                              struct gm_args *out, struct gm_error *err) GM_MUST_USE;
-void gm_args_help(const struct gm_verb_text *text, FILE *stream);
+/* The same from the library's list of "name=value" and "name", which has no operands. */
+enum gm_status gm_args_from_list(const struct gm_verb_text *text, const char *const *list,
+                                 struct gm_args *out, struct gm_error *err) GM_MUST_USE;
+/* By its name without the dashes; NULL: the table has none. */
+const struct gm_option *gm_option_find(const struct gm_option *table, const char *name,
+                                       size_t length);
 
 /* The option must be in the table. */
 const char *gm_args_value(const struct gm_args *args, const char *name);

@@ -1,4 +1,4 @@
-#include "cli/job_options.h"
+#include "api/job_options.h"
 
 #include <string.h>
 

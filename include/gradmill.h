@@ -1,0 +1,163 @@
+/* libgradmill: train, generate, buy training from a broker and run a worker, inside your process.
+   docs/reference/library.md lists the options, results and events of each function.
+
+   A function that can fail takes a context and returns a status. The context then has the error's
+   message or the result. It also carries the callback for progress, and cancels.
+
+   Options are a list of "name=value", or "name" for a switch, that ends with NULL; NULL is an empty
+   list. They are those of the verb of the same name without the dashes, and have the same defaults
+   and environment variables.
+
+   Calls block. Use a context for one call at a time; calls with different contexts may run in
+   different threads. Nothing that is passed in has to outlive the call. The library prints nothing,
+   installs no signal handler and never exits; only a failed assertion, which is our bug, aborts. */
+#ifndef GRADMILL_H
+#define GRADMILL_H
+
+#include <stddef.h>
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+#pragma GCC visibility push(default)
+
+/* Later versions may add codes. */
+typedef enum gradmill_status {
+    GRADMILL_OK = 0,
+    GRADMILL_INTERNAL = 1,
+    GRADMILL_USAGE = 2,       /* an argument or option is wrong */
+    GRADMILL_INVALID = 3,     /* a file's content is wrong */
+    GRADMILL_UNSUPPORTED = 4, /* valid, but not supported */
+    GRADMILL_NOT_FOUND = 5,
+    GRADMILL_EXISTS = 6,
+    GRADMILL_IO = 7,
+    GRADMILL_NO_SPACE = 8,
+    GRADMILL_NO_MEMORY = 9,
+    GRADMILL_LIMIT = 10,
+    GRADMILL_PEER = 11, /* the broker cannot be reached, or the job failed there */
+    GRADMILL_TIMEOUT = 12,
+    GRADMILL_BUSY = 13,
+    GRADMILL_REFUSED = 14,
+    GRADMILL_UNTRUSTED = 15, /* a key, signature or hash is not the expected one */
+    GRADMILL_STALE = 16,
+    GRADMILL_DIVERGED = 17,
+    GRADMILL_CANCELLED = 18,
+    GRADMILL_UNAVAILABLE = 19, /* no such device or feature here */
+    GRADMILL_PREEMPTED = 20,
+} gradmill_status;
+
+typedef const char *const *gradmill_options;
+typedef struct gradmill_context gradmill_context;
+typedef struct gradmill_record gradmill_record; /* a result or an event: a JSON object */
+typedef struct gradmill_model gradmill_model;
+typedef struct gradmill_broker gradmill_broker;
+typedef struct gradmill_worker gradmill_worker;
+
+const char *gradmill_version(void);                       /* "0.1.0" */
+const char *gradmill_status_name(gradmill_status status); /* "NOT_FOUND" */
+
+/* ---- contexts ---- */
+
+/* The event's field "event" says what it is: "log" has "level" and "text", and "step" has "step",
+   "steps" and "loss". Ignore those that you do not know. It is called for one event at a time, from
+   any thread, and only until the call returns. It may cancel, and read the event until it returns.
+ */
+typedef void gradmill_callback(void *user, const gradmill_record *event);
+
+/* `callback` may be NULL. Returns NULL without memory. */
+gradmill_context *gradmill_context_new(gradmill_callback *callback, void *user);
+void gradmill_context_free(gradmill_context *context); /* as all that free or close, takes NULL */
+
+/* Asks the running call to stop: training saves a checkpoint, and a worker finishes its tasks. The
+   context stays cancelled, and later calls return GRADMILL_CANCELLED at once. Safe from any thread
+   and from a signal handler. */
+void gradmill_context_cancel(gradmill_context *context);
+
+/* Of the last call, until the next one. Neither is ever NULL. */
+const char *gradmill_context_error(const gradmill_context *context); /* "" after success */
+const gradmill_record *gradmill_context_result(const gradmill_context *context);
+
+/* ---- records ---- */
+
+/* A path names a field, with dots between the levels: "loss", "devices.0.name". Strings are UTF-8,
+   and live as long as the record. */
+const char *gradmill_record_text(const gradmill_record *record, const char *path); /* or "" */
+double gradmill_record_number(const gradmill_record *record,
+                              const char *path);                               /* or NaN; true: 1 */
+size_t gradmill_record_count(const gradmill_record *record, const char *path); /* of an array */
+const char *gradmill_record_json(const gradmill_record *record);               /* one line */
+
+/* ---- this machine ---- */
+
+gradmill_status gradmill_devices(gradmill_context *context, gradmill_options options);
+gradmill_status gradmill_bench(gradmill_context *context, gradmill_options options);
+
+/* Downloads a model from the Hugging Face Hub into its cache. */
+gradmill_status gradmill_pull(gradmill_context *context, const char *model,
+                              gradmill_options options);
+/* Trains the job of a job file, into the folder of the option "out". */
+gradmill_status gradmill_train(gradmill_context *context, const char *job_file,
+                               gradmill_options options);
+/* Checks a fraud proof, a token, a benchmark report or a folder of receipts. */
+gradmill_status gradmill_verify(gradmill_context *context, const char *path,
+                                gradmill_options options);
+
+/* ---- generation: one call at a time for each model ---- */
+
+/* `name` is a folder with a model or an adapter, or the name of a model that has been pulled. */
+gradmill_status gradmill_model_open(gradmill_context *context, const char *name,
+                                    gradmill_options options, gradmill_model **model);
+/* Continues the prompt. Each piece of the text is also an event "token". */
+gradmill_status gradmill_model_generate(gradmill_context *context, gradmill_model *model,
+                                        const char *prompt, gradmill_options options);
+/* Answers a conversation: a JSON array of objects with "role" and "content". */
+gradmill_status gradmill_model_chat(gradmill_context *context, gradmill_model *model,
+                                    const char *messages_json, gradmill_options options);
+void gradmill_model_close(gradmill_model *model);
+
+/* ---- buying: several threads may share a broker ---- */
+
+/* `line` is an invitation or "broker KEY at tcp://HOST:7700". With NULL, the options, the
+   environment or `gradmill join` name the broker. */
+gradmill_status gradmill_broker_open(gradmill_context *context, const char *line,
+                                     gradmill_options options, gradmill_broker **broker);
+gradmill_status gradmill_broker_account(gradmill_context *context, gradmill_broker *broker);
+gradmill_status gradmill_broker_jobs(gradmill_context *context, gradmill_broker *broker);
+/* The result's "job" is the new job's id. With the option "dry-run" the result is a quote. */
+gradmill_status gradmill_broker_submit(gradmill_context *context, gradmill_broker *broker,
+                                       const char *job_file, gradmill_options options);
+void gradmill_broker_close(gradmill_broker *broker);
+
+/* `job` is an id, the start of one, or a name. */
+gradmill_status gradmill_job_status(gradmill_context *context, gradmill_broker *broker,
+                                    const char *job);
+/* Reports progress until the job ends; GRADMILL_OK if it is done. Cancelling the context leaves the
+   job running. */
+gradmill_status gradmill_job_watch(gradmill_context *context, gradmill_broker *broker,
+                                   const char *job);
+gradmill_status gradmill_job_fetch(gradmill_context *context, gradmill_broker *broker,
+                                   const char *job, gradmill_options options);
+gradmill_status gradmill_job_cancel(gradmill_context *context, gradmill_broker *broker,
+                                    const char *job);
+
+/* ---- selling: while a worker runs, other threads may pause it and ask for its status ---- */
+
+/* `line` is as for gradmill_broker_open. */
+gradmill_status gradmill_worker_open(gradmill_context *context, const char *line,
+                                     gradmill_options options, gradmill_worker **worker);
+/* Computes tasks until the context is cancelled, which is GRADMILL_OK. Call it once. */
+gradmill_status gradmill_worker_run(gradmill_context *context, gradmill_worker *worker);
+gradmill_status gradmill_worker_status(gradmill_context *context, gradmill_worker *worker);
+/* Gives tasks back without a penalty, and takes no others until it is resumed. */
+void gradmill_worker_pause(gradmill_worker *worker);
+void gradmill_worker_resume(gradmill_worker *worker);
+void gradmill_worker_close(gradmill_worker *worker); /* not while it runs */
+
+#pragma GCC visibility pop
+
+#ifdef __cplusplus
+}
+#endif
+
+#endif

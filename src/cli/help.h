@@ -1,0 +1,11 @@
+/* A verb's --help, from its table of options. */
+#ifndef GM_CLI_HELP_H
+#define GM_CLI_HELP_H
+
+#include <stdio.h>
+
+#include "api/args.h"
+
+void gm_args_help(const struct gm_verb_text *text, FILE *stream);
+
+#endif
