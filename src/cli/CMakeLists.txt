@@ -11,10 +11,9 @@ gm_program(NAME gradmill
           hardware/bench_prove.c hardware/device.c hardware/devices.c hardware/price.c
           hardware/price_hook.c hardware/selftest.c hardware/selftest_bench.c
           hardware/selftest_report.c
-          local/chat.c local/generate.c local/generator.c local/grad.c local/grad_write.c local/dry_run.c local/loss_log.c
+          local/chat.c local/generate.c local/generator.c local/grad.c local/grad_write.c local/dry_run.c
           local/merge.c
-          local/event_file.c
-          local/outdir.c local/profile.c local/pull.c local/token_io.c local/train.c local/train_devices.c
+          local/profile.c local/pull.c local/token_io.c local/train.c local/train_devices.c
           local/dry_run_data.c
           operator/broker.c operator/broker_backup.c operator/members.c operator/segment_options.c operator/simulate.c
           provider/control_client.c provider/data.c provider/job_policy.c provider/join.c

@@ -3,11 +3,11 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "api/local/loss_log.h"
 #include "base/mem.h"
 #include "base/plain_text.h"
 #include "cli/buyer/watch.h"
 #include "cli/figure.h"
-#include "cli/local/loss_log.h"
 #include "cli/market_options.h"
 #include "cli/verb.h"
 #include "job/best.h"

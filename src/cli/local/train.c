@@ -7,13 +7,13 @@
 #include <unistd.h>
 
 #include "api/job_options.h"
+#include "api/local/loss_log.h"
+#include "api/local/outdir.h"
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/mem.h"
 #include "cli/figure.h"
 #include "cli/local/dry_run.h"
-#include "cli/local/loss_log.h"
-#include "cli/local/outdir.h"
 #include "cli/local/profile.h"
 #include "cli/local/train_devices.h"
 #include "cli/progress.h"

@@ -1,8 +1,8 @@
 /* The figures of a training run, written beside its model: log.jsonl has a line for every step and
    every evaluation, runs/ has the same for TensorBoard, and loss.svg plots the losses. A failure to
    write them does not fail the run. */
-#ifndef GM_CLI_LOCAL_LOSS_LOG_H
-#define GM_CLI_LOCAL_LOSS_LOG_H
+#ifndef GM_API_LOCAL_LOSS_LOG_H
+#define GM_API_LOCAL_LOSS_LOG_H
 
 #include <stdint.h>
 #include <stdio.h>

@@ -1,4 +1,4 @@
-#include "cli/local/loss_log.h"
+#include "api/local/loss_log.h"
 
 #include <math.h>
 #include <string.h>
@@ -6,9 +6,9 @@
 
 #include <jansson.h>
 
+#include "api/local/event_file.h"
 #include "base/file.h"
 #include "base/mem.h"
-#include "cli/local/event_file.h"
 #include "hw/plot_panel.h"
 #include "train/local_job.h"
 

@@ -1,7 +1,7 @@
 /* The folder that `train` writes into. train/saver.h writes the result and the checkpoints that
    load as models; state/ has what --resume needs, and goes when the job is done. */
-#ifndef GM_CLI_LOCAL_OUTDIR_H
-#define GM_CLI_LOCAL_OUTDIR_H
+#ifndef GM_API_LOCAL_OUTDIR_H
+#define GM_API_LOCAL_OUTDIR_H
 
 #include <stdbool.h>
 

@@ -1,7 +1,7 @@
 /* Scalars for TensorBoard, in FOLDER/runs/events.out.tfevents.*: TFRecords of Event messages. Each
    run writes a file of its own, as a reader does not expect one to change. */
-#ifndef GM_CLI_LOCAL_EVENT_FILE_H
-#define GM_CLI_LOCAL_EVENT_FILE_H
+#ifndef GM_API_LOCAL_EVENT_FILE_H
+#define GM_API_LOCAL_EVENT_FILE_H
 
 #include <stdint.h>
 #include <stdio.h>

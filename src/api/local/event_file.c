@@ -1,4 +1,4 @@
-#include "cli/local/event_file.h"
+#include "api/local/event_file.h"
 
 #include <assert.h>
 #include <dirent.h>

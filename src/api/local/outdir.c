@@ -1,4 +1,4 @@
-#include "cli/local/outdir.h"
+#include "api/local/outdir.h"
 
 #include <string.h>
 #include <sys/stat.h>
