@@ -8,7 +8,7 @@ gm_program(NAME gradmill
           buyer/priority.c buyer/share.c buyer/workers_option.c operator/quota_options.c
           demo/children.c demo/demo.c demo/demo_stage.c
           hardware/bench.c hardware/bench_json.c hardware/bench_network.c hardware/bench_print.c
-          hardware/bench_prove.c hardware/device.c hardware/devices.c hardware/price.c
+          hardware/bench_prove.c hardware/device_notes.c hardware/devices.c hardware/price.c
           hardware/price_hook.c hardware/selftest.c hardware/selftest_bench.c
           hardware/selftest_report.c
           local/chat.c local/generate.c local/generator.c local/grad.c local/grad_write.c local/dry_run.c

@@ -14,7 +14,7 @@
 #include "base/mem.h"
 #include "cli/hardware/bench_network.h"
 #include "cli/hardware/bench_prove.h"
-#include "cli/hardware/device.h"
+#include "cli/hardware/device_notes.h"
 #include "cli/json_print.h"
 #include "cli/market_options.h"
 #include "cli/progress.h"
@@ -38,7 +38,7 @@ struct bench {
     struct gm_key key;
     bool has_key;
     struct gm_report *report, *old;
-    struct gm_cli_devices devices;
+    struct gm_devices devices;
     struct gm_stop stop;
     char measuring[GM_REPORT_LABEL_SIZE]; /* the device at hand */
     double others;                        /* what they had of the processors meanwhile */
@@ -242,12 +242,13 @@ static enum gm_status measure(struct bench *bench, struct gm_error *err)
 static enum gm_status opened_measure(struct bench *bench, struct gm_error *err)
 {
     GM_TRY(gm_stop_start(&bench->stop, (struct gm_stop_calls){.ctx = NULL}, err));
-    enum gm_status status = gm_devices_from_args(bench->args, &bench->devices, err);
+    enum gm_status status =
+        gm_devices_from_args(bench->args, gm_cli_device_notes(bench->args), &bench->devices, err);
     if (status == GM_OK)
         status = measure(bench, err);
     if (bench->terminal)
         gm_screen_clear();
-    gm_cli_devices_close(&bench->devices);
+    gm_devices_close(&bench->devices);
     gm_stop_end(&bench->stop);
     return status;
 }

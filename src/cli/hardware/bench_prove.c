@@ -247,7 +247,7 @@ static void proofs_take(const struct prover *p, struct gm_report *report)
         report->proofs[report->proof_count++] = p->proofs[i];
 }
 
-enum gm_status gm_bench_prove(const struct gm_args *args, const struct gm_cli_devices *devices,
+enum gm_status gm_bench_prove(const struct gm_args *args, const struct gm_devices *devices,
                               const atomic_bool *stop, struct gm_report *report,
                               struct gm_error *err)
 {

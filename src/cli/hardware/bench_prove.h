@@ -5,14 +5,14 @@
 #include <stdatomic.h>
 
 #include "api/args.h"
-#include "cli/hardware/device.h"
+#include "api/device.h"
 #include "hw/report.h"
 
 /* Has each device of the report that is offered for the exact profile prove its measured rate, and
    then its memory, to the broker of `args`, and adds the tokens to the report. All rates are proven
    in the same seconds: what devices prove one after the other, one of them could have done alone
    (proof/capacity_together.h). On failure the report is as it was, and leases go back. */
-enum gm_status gm_bench_prove(const struct gm_args *args, const struct gm_cli_devices *devices,
+enum gm_status gm_bench_prove(const struct gm_args *args, const struct gm_devices *devices,
                               const atomic_bool *stop, struct gm_report *report,
                               struct gm_error *err) GM_MUST_USE;
 

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "cli/hardware/device.h"
+#include "cli/hardware/device_notes.h"
 #include "cli/json_print.h"
 #include "cli/market_options.h"
 #include "client/config.h"
@@ -17,7 +17,7 @@ enum { DAY_HOURS = 24 };
 
 struct estimate {
     struct gm_prospect prospect;
-    struct gm_cli_devices devices;
+    struct gm_devices devices;
     uint64_t flops_per_s[GM_DEVICES_MAX], all_flops_per_s;
 };
 
@@ -180,7 +180,7 @@ enum gm_status gm_price_at_broker(const struct gm_args *args, struct gm_error *e
 {
     struct estimate estimate = {.all_flops_per_s = 0};
     GM_TRY(prospect_get(args, &estimate.prospect, err));
-    GM_TRY(gm_devices_from_args(args, &estimate.devices, err));
+    GM_TRY(gm_devices_from_args(args, gm_cli_device_notes(args), &estimate.devices, err));
     enum gm_status status = GM_OK;
     for (uint32_t i = 0; i < estimate.devices.count && status == GM_OK; i++) {
         status = gm_hw_rate_measure(estimate.devices.devices[i], &estimate.flops_per_s[i], err);
@@ -190,6 +190,6 @@ enum gm_status gm_price_at_broker(const struct gm_args *args, struct gm_error *e
         status = estimate_json(&estimate, err);
     else if (status == GM_OK)
         estimate_print(&estimate);
-    gm_cli_devices_close(&estimate.devices);
+    gm_devices_close(&estimate.devices);
     return status;
 }

@@ -138,7 +138,7 @@ static enum gm_status job_outline(const struct gm_args *args, struct gm_blob_sto
     enum gm_status status = gm_train_devices_open(&devices, args, &composed, err);
     if (status == GM_OK)
         status = job_report(args, &composed, &devices.placement.devices[0], err);
-    gm_cli_devices_close(&devices.opened);
+    gm_devices_close(&devices.opened);
     gm_composed_fini(&composed);
     return status;
 }

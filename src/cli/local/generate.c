@@ -2,8 +2,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "api/device.h"
 #include "base/text.h"
-#include "cli/hardware/device.h"
 #include "cli/local/chat.h"
 #include "cli/verb.h"
 

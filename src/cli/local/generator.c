@@ -6,7 +6,7 @@
 
 #include "base/mem.h"
 #include "base/plain_text.h"
-#include "cli/hardware/device.h"
+#include "cli/hardware/device_notes.h"
 
 enum { TOKENS_MAX = 1 << 24, BEFORE_MAX = 1 << 20 };
 
@@ -42,7 +42,7 @@ enum gm_status gm_generator_open(const struct gm_args *args, struct gm_generator
     GM_TRY(gm_args_u64(args, "--top-k", 0, UINT32_MAX, &top, err));
     GM_TRY(gm_args_u64(args, "--seed", 0, UINT64_MAX, &seed, err));
     GM_TRY(gm_args_u64(args, "--window", 0, UINT32_MAX, &window, err));
-    GM_TRY(gm_device_from_args(args, &teller->device, err));
+    GM_TRY(gm_device_from_args(args, gm_cli_device_notes(args), &teller->device, err));
     GM_TRY(gm_writer_open(args->operands[0], gm_args_value(args, "--base"), (uint32_t)window,
                           teller->device, &teller->writer, err));
     gm_generator_base_warn(&teller->writer.source);

@@ -6,7 +6,7 @@
 
 #include "api/job_options.h"
 #include "base/scratch.h"
-#include "cli/hardware/device.h"
+#include "cli/hardware/device_notes.h"
 #include "cli/json_print.h"
 #include "cli/local/dry_run.h"
 #include "cli/local/grad_write.h"
@@ -114,7 +114,7 @@ static enum gm_status grad_do(struct grad *grad, const char *scratch, struct gm_
     GM_TRY(gm_compose_source(&source, GM_COMPOSE_GRADIENTS, grad->store, &grad->composed, err));
     gm_dry_run_warn(&grad->composed);
     GM_TRY(gm_args_u64(grad->args, "--step", 0, grad->composed.recipe.step_count - 1, &step, err));
-    GM_TRY(gm_device_from_args(grad->args, &grad->device, err));
+    GM_TRY(gm_device_from_args(grad->args, gm_cli_device_notes(grad->args), &grad->device, err));
     GM_TRY(gm_local_new(&grad->composed, grad->device, &grad->local, err));
     GM_TRY(gm_local_start(grad->local, err));
     grad->local->step = (uint32_t)step;

@@ -347,7 +347,7 @@ static void train_fini(struct train *train, bool done)
     gm_local_free(train->local);
     for (uint32_t i = 0; i < train->devices.placement.used_count; i++)
         gm_profiler_fini(&train->profilers[i]);
-    gm_cli_devices_close(&train->devices.opened);
+    gm_devices_close(&train->devices.opened);
     if (train->store != NULL)
         gm_composed_fini(&train->composed);
     gm_blob_store_close(train->store);

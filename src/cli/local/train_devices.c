@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/text.h"
+#include "cli/hardware/device_notes.h"
 
 static void role_tell(const struct gm_placed *placed, const struct gm_placement *placement,
                       uint32_t shard_count)
@@ -31,7 +32,7 @@ static void role_tell(const struct gm_placed *placed, const struct gm_placement 
     }
 }
 
-static void device_close(struct gm_cli_devices *opened, struct gm_placed *placed)
+static void device_close(struct gm_devices *opened, struct gm_placed *placed)
 {
     for (uint32_t i = 0; i < opened->count; i++) {
         if (opened->devices[i] == placed->device)
@@ -44,9 +45,10 @@ static void device_close(struct gm_cli_devices *opened, struct gm_placed *placed
 enum gm_status gm_train_devices_open(struct gm_train_devices *devices, const struct gm_args *args,
                                      const struct gm_composed *composed, struct gm_error *err)
 {
-    struct gm_cli_devices *opened = &devices->opened;
+    struct gm_devices *opened = &devices->opened;
     struct gm_placement *placement = &devices->placement;
-    GM_TRY(gm_devices_for_training(args, composed->recipe.profile, opened, err));
+    GM_TRY(gm_devices_for_training(args, gm_cli_device_notes(args), composed->recipe.profile,
+                                   opened, err));
     placement->count = opened->count;
     for (uint32_t i = 0; i < opened->count; i++)
         placement->devices[i] =

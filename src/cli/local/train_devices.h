@@ -2,11 +2,11 @@
 #ifndef GM_CLI_LOCAL_TRAIN_DEVICES_H
 #define GM_CLI_LOCAL_TRAIN_DEVICES_H
 
-#include "cli/hardware/device.h"
+#include "api/device.h"
 #include "train/placement.h"
 
 struct gm_train_devices {
-    struct gm_cli_devices opened; /* gm_cli_devices_close, also after a failure */
+    struct gm_devices opened; /* gm_devices_close, also after a failure */
     struct gm_placement placement;
 };
 

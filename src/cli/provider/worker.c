@@ -10,7 +10,7 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "cli/dir_lock.h"
-#include "cli/hardware/device.h"
+#include "cli/hardware/device_notes.h"
 #include "cli/market_options.h"
 #include "cli/provider/job_policy.h"
 #include "cli/provider/join.h"
@@ -43,7 +43,7 @@ struct worker {
     struct gm_dir_lock lock;
     struct gm_stop stop;
     bool stopping;
-    struct gm_cli_devices devices;
+    struct gm_devices devices;
     struct gm_runner_slot slots[GM_SLOTS_MAX];
     uint64_t slot_first; /* of the key's */
     struct gm_blob_store *store;
@@ -171,7 +171,8 @@ static enum gm_status slot_fill(struct worker *worker, uint32_t number, struct g
 static enum gm_status devices_open(struct worker *worker, struct gm_error *err)
 {
     GM_TRY(gm_args_u64(worker->args, "--slot", 0, GM_SLOTS_MAX - 1, &worker->slot_first, err));
-    GM_TRY(gm_devices_from_args(worker->args, &worker->devices, err));
+    GM_TRY(gm_devices_from_args(worker->args, gm_cli_device_notes(worker->args), &worker->devices,
+                                err));
     if (worker->slot_first + worker->devices.count > GM_SLOTS_MAX)
         return gm_error_set(err, GM_USAGE,
                             "--device: %u devices from slot %u on, a key has %d slots",
@@ -188,7 +189,7 @@ static enum gm_status device_reopen(void *ctx, uint32_t number, struct gm_runner
 {
     struct worker *worker = ctx;
     slot->device = NULL;
-    GM_TRY(gm_cli_device_reopen(&worker->devices, number, err));
+    GM_TRY(gm_devices_reopen(&worker->devices, number, err));
     GM_TRY(slot_fill(worker, number, err));
     *slot = worker->slots[number];
     return GM_OK;
@@ -418,7 +419,7 @@ static void worker_fini(struct worker *worker)
     gm_runner_free(worker->runner);
     gm_meter_stop(worker->lending.meter);
     gm_earnings_feed_stop(&worker->feed);
-    gm_cli_devices_close(&worker->devices);
+    gm_devices_close(&worker->devices);
     gm_site_close(worker->site);
     gm_blob_store_close(worker->store);
     gm_dir_lock_release(&worker->lock);

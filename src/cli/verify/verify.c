@@ -4,9 +4,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "api/device.h"
 #include "api/job_options.h"
 #include "base/file.h"
-#include "cli/hardware/device.h"
 #include "cli/json_print.h"
 #include "cli/market_options.h"
 #include "cli/verb.h"

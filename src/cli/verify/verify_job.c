@@ -8,7 +8,7 @@
 #include "base/plain_text.h"
 #include "base/scratch.h"
 #include "base/text.h"
-#include "cli/hardware/device.h"
+#include "cli/hardware/device_notes.h"
 #include "cli/json_print.h"
 #include "cli/market_options.h"
 #include "client/own_replays.h"
@@ -70,7 +70,7 @@ static enum gm_status redo_some(const struct gm_args *args, struct gm_market *ma
     const struct gm_job_source source = gm_args_job(args, job_path);
     if (job_path != NULL)
         GM_TRY(recipe_of(&source, &recipe, err));
-    GM_TRY(gm_device_from_args(args, &device, err));
+    GM_TRY(gm_device_from_args(args, gm_cli_device_notes(args), &device, err));
     enum gm_status status = gm_redo_run(market, id, device, job_path != NULL ? &recipe : NULL,
                                         count, &checks->redo, err);
     device->ops->close(device);

@@ -1,8 +1,8 @@
 /* The device options that several verbs share, and the devices they ask for. */
-#ifndef GM_CLI_HARDWARE_DEVICE_H
-#define GM_CLI_HARDWARE_DEVICE_H
+#ifndef GM_API_DEVICE_H
+#define GM_API_DEVICE_H
 
-#include "api/args.h"
+#include "api/context.h"
 #include "backend/registry.h"
 #include "backend/select.h"
 
@@ -34,13 +34,22 @@
      "how much of the currently free memory to leave free, on each GPU and in RAM", "0"}
 /* clang-format on */
 
-/* One device, opened and tested; standard error says which, if it is not the usual one. The caller
+/* Where sentences for people go: which device is used, and which is left out. */
+struct gm_device_notes {
+    void (*tell)(void *ctx, const char *text);
+    void *ctx;
+};
+
+/* Notes become the call's "log" events. */
+struct gm_device_notes gm_call_device_notes(struct gm_call *call);
+
+/* One device, opened and tested; a note says which, if it is not the usual one. The caller
    closes it. The options are GM_DEVICE_OPTIONS. */
-enum gm_status gm_device_from_args(const struct gm_args *args, struct gm_device **out,
-                                   struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_device_from_args(const struct gm_args *args, struct gm_device_notes notes,
+                                   struct gm_device **out, struct gm_error *err) GM_MUST_USE;
 
 /* In the order in which they were named. */
-struct gm_cli_devices {
+struct gm_devices {
     uint32_t count; /* at least 1 after success */
     struct gm_device *devices[GM_DEVICES_MAX];
     char labels[GM_DEVICES_MAX][GM_DEVICE_LABEL_CHARS]; /* "cuda:1" */
@@ -53,18 +62,18 @@ struct gm_cli_devices {
    has. Beside other devices the processor computes with one thread less for each of these, which
    feeds it, unless --threads says how many. Each leaves --reserve-memory free. Nothing is left open
    after a failure. */
-enum gm_status gm_devices_from_args(const struct gm_args *args, struct gm_cli_devices *out,
-                                    struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_devices_from_args(const struct gm_args *args, struct gm_device_notes notes,
+                                    struct gm_devices *out, struct gm_error *err) GM_MUST_USE;
 /* The same for a job under this profile. Here "all" means the GPUs that open and are offered for
-   the job, or the CPU if there is none; standard error names the GPUs that are left out. */
-enum gm_status gm_devices_for_training(const struct gm_args *args, enum gm_profile profile,
-                                       struct gm_cli_devices *out,
+   the job, or the CPU if there is none; notes name the GPUs that are left out. */
+enum gm_status gm_devices_for_training(const struct gm_args *args, struct gm_device_notes notes,
+                                       enum gm_profile profile, struct gm_devices *out,
                                        struct gm_error *err) GM_MUST_USE;
 /* Closes a device that was lost and opens it as before; on failure its place is NULL, and it may be
    tried again. Several threads at once, each for a device of its own. */
-enum gm_status gm_cli_device_reopen(struct gm_cli_devices *devices, uint32_t index,
-                                    struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_devices_reopen(struct gm_devices *devices, uint32_t index,
+                                 struct gm_error *err) GM_MUST_USE;
 /* Zeroed is allowed. */
-void gm_cli_devices_close(struct gm_cli_devices *devices);
+void gm_devices_close(struct gm_devices *devices);
 
 #endif

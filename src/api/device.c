@@ -1,5 +1,6 @@
-#include "cli/hardware/device.h"
+#include "api/device.h"
 
+#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -7,10 +8,11 @@
 #include "base/text.h"
 #include "hw/memory.h"
 
-enum { THREADS_MAX = 4096, NAME_CHARS = 80 };
+enum { THREADS_MAX = 4096, NAME_CHARS = 80, NOTE_CHARS = 2048 };
 
 /* The devices that are meant, before any of them is opened. */
 struct choice {
+    struct gm_device_notes notes;
     struct gm_device_list list; /* all that were found */
     uint32_t count;
     const struct gm_device_info *infos[GM_DEVICES_MAX];
@@ -21,6 +23,26 @@ struct choice {
     bool optional[GM_DEVICES_MAX]; /* a GPU that was not named, and is left out if it fails */
     bool fallback;                 /* "all" found no GPU to train on; a name takes its place */
 };
+
+static void note_log(void *call, const char *text)
+{
+    gm_call_log(call, GM_LOG_INFO, "%s", text);
+}
+
+struct gm_device_notes gm_call_device_notes(struct gm_call *call)
+{
+    return (struct gm_device_notes){note_log, call};
+}
+
+GM_PRINTF(2, 3) static void note(const struct choice *choice, const char *format, ...)
+{
+    char text[NOTE_CHARS];
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(text, sizeof text, format, arguments);
+    va_end(arguments);
+    choice->notes.tell(choice->notes.ctx, text);
+}
 
 /* ---- which ---- */
 
@@ -192,13 +214,13 @@ static void device_tell(const struct gm_args *args, const struct choice *choice,
         return;
     device->ops->info(device, &info);
     gm_device_label(label, &choice->list, choice->infos[index]);
-    (void)fprintf(stderr, "gradmill %s: on %s, %s%s%s\n", args->text->name, label, info.name,
-                  device->reason[0] != '\0' ? "; not for " : "", device->reason);
+    note(choice, "on %s, %s%s%s", label, info.name, device->reason[0] != '\0' ? "; not for " : "",
+         device->reason);
 }
 
 /* Through the backend that is preferred, or, unless it was named, through another that serves the
    same GPU. */
-static enum gm_status device_open(const struct gm_args *args, struct choice *choice, uint32_t index,
+static enum gm_status device_open(struct choice *choice, uint32_t index,
                                   const struct gm_device_options *options, struct gm_device **out,
                                   struct gm_error *err)
 {
@@ -209,9 +231,8 @@ static enum gm_status device_open(const struct gm_args *args, struct choice *cho
     GM_TRY(
         gm_device_open_hardware(&choice->list, &choice->infos[index], options, out, &passed, err));
     if (passed.text[0] != '\0')
-        (void)fprintf(stderr, "gradmill %s: %s is used in place of another backend: %s\n",
-                      args->text->name, gm_device_label(label, &choice->list, choice->infos[index]),
-                      passed.text);
+        note(choice, "%s is used in place of another backend: %s",
+             gm_device_label(label, &choice->list, choice->infos[index]), passed.text);
     return GM_OK;
 }
 
@@ -223,14 +244,14 @@ static bool is_offered(const struct gm_device *device, enum gm_profile profile)
 
 /* Opens a device of the choice as the next of `out`. */
 static enum gm_status device_add(const struct gm_args *args, struct choice *choice, uint32_t index,
-                                 const struct gm_device_options *all, struct gm_cli_devices *out,
+                                 const struct gm_device_options *all, struct gm_devices *out,
                                  struct gm_error *err)
 {
     struct gm_device *device;
     struct gm_device_options *options = &out->options[out->count];
     *options = gm_device_share(choice->infos, choice->count, index, all);
     GM_TRY(memory_reserve(args, choice, index, &options->memory_bytes_max, err));
-    GM_TRY(device_open(args, choice, index, options, &device, err));
+    GM_TRY(device_open(choice, index, options, &device, err));
     if (choice->optional[index] && !is_offered(device, choice->profile)) {
         (void)gm_error_set(err, GM_UNSUPPORTED, "it is not offered for %s", device->reason);
         device->ops->close(device);
@@ -244,7 +265,7 @@ static enum gm_status device_add(const struct gm_args *args, struct choice *choi
 }
 
 static enum gm_status choice_open(const struct gm_args *args, struct choice *choice,
-                                  struct gm_cli_devices *out, struct gm_error *err)
+                                  struct gm_devices *out, struct gm_error *err)
 {
     struct gm_device_options all = {0};
     GM_TRY(options_read(args, choice, &all, err));
@@ -254,21 +275,22 @@ static enum gm_status choice_open(const struct gm_args *args, struct choice *cho
         if (!choice->optional[i])
             GM_TRY(device_add(args, choice, i, &all, out, err));
         else if (device_add(args, choice, i, &all, out, &why) != GM_OK)
-            (void)fprintf(stderr, "gradmill %s: %s is left out: %s\n", args->text->name,
-                          gm_device_label(label, &choice->list, choice->infos[i]), why.text);
+            note(choice, "%s is left out: %s",
+                 gm_device_label(label, &choice->list, choice->infos[i]), why.text);
     }
     return GM_OK;
 }
 
-enum gm_status gm_devices_for_training(const struct gm_args *args, enum gm_profile profile,
-                                       struct gm_cli_devices *out, struct gm_error *err)
+enum gm_status gm_devices_for_training(const struct gm_args *args, struct gm_device_notes notes,
+                                       enum gm_profile profile, struct gm_devices *out,
+                                       struct gm_error *err)
 {
-    struct choice choice = {.training = true, .profile = profile};
+    struct choice choice = {.notes = notes, .training = true, .profile = profile};
     out->count = 0;
     GM_TRY(choice_read(args, &choice, err));
     enum gm_status status = choice_open(args, &choice, out, err);
     if (status != GM_OK)
-        gm_cli_devices_close(out);
+        gm_devices_close(out);
     if (status != GM_OK || out->count > 0)
         return status;
     if (gm_args_value(args, "--backend") != NULL)
@@ -279,19 +301,19 @@ enum gm_status gm_devices_for_training(const struct gm_args *args, enum gm_profi
     return choice_open(args, &choice, out, err);
 }
 
-enum gm_status gm_devices_from_args(const struct gm_args *args, struct gm_cli_devices *out,
-                                    struct gm_error *err)
+enum gm_status gm_devices_from_args(const struct gm_args *args, struct gm_device_notes notes,
+                                    struct gm_devices *out, struct gm_error *err)
 {
-    struct choice choice = {0};
+    struct choice choice = {.notes = notes};
     out->count = 0;
     GM_TRY(choice_read(args, &choice, err));
     enum gm_status status = choice_open(args, &choice, out, err);
     if (status != GM_OK)
-        gm_cli_devices_close(out);
+        gm_devices_close(out);
     return status;
 }
 
-static void one_close(struct gm_cli_devices *devices, uint32_t index)
+static void one_close(struct gm_devices *devices, uint32_t index)
 {
     struct gm_device *device = devices->devices[index];
     devices->devices[index] = NULL;
@@ -299,8 +321,7 @@ static void one_close(struct gm_cli_devices *devices, uint32_t index)
         device->ops->close(device);
 }
 
-enum gm_status gm_cli_device_reopen(struct gm_cli_devices *devices, uint32_t index,
-                                    struct gm_error *err)
+enum gm_status gm_devices_reopen(struct gm_devices *devices, uint32_t index, struct gm_error *err)
 {
     struct gm_device *device;
     one_close(devices, index);
@@ -309,18 +330,18 @@ enum gm_status gm_cli_device_reopen(struct gm_cli_devices *devices, uint32_t ind
     return GM_OK;
 }
 
-void gm_cli_devices_close(struct gm_cli_devices *devices)
+void gm_devices_close(struct gm_devices *devices)
 {
     for (uint32_t i = 0; i < devices->count; i++)
         one_close(devices, i);
     devices->count = 0;
 }
 
-enum gm_status gm_device_from_args(const struct gm_args *args, struct gm_device **out,
-                                   struct gm_error *err)
+enum gm_status gm_device_from_args(const struct gm_args *args, struct gm_device_notes notes,
+                                   struct gm_device **out, struct gm_error *err)
 {
-    struct choice choice = {0};
-    struct gm_cli_devices one = {0};
+    struct choice choice = {.notes = notes};
+    struct gm_devices one = {0};
     GM_TRY(choice_read(args, &choice, err));
     if (choice.count != 1)
         return gm_error_set(err, GM_USAGE, "--device: gradmill %s computes on one device, not %u",
