@@ -23,6 +23,7 @@ endif()
 # In the order of the arrows: a folder may link only what stands above it.
 add_subdirectory(kernels)
 add_subdirectory(src)
+include(library)
 include(install)
 if(GM_PORTABLE)
   add_subdirectory(packaging)

@@ -1,0 +1,24 @@
+# libgradmill.so: src/api and the layers below it, behind include/gradmill.h. See
+# docs/adr/0012-library-and-wheel.md.
+set(exports ${PROJECT_SOURCE_DIR}/packaging/libgradmill.map)
+
+add_library(gradmill_shared SHARED $<TARGET_OBJECTS:gm_api>)
+target_link_libraries(gradmill_shared PRIVATE gm_api)
+target_include_directories(gradmill_shared INTERFACE
+  $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/include>)
+set_target_properties(gradmill_shared PROPERTIES
+  OUTPUT_NAME gradmill
+  EXPORT_NAME gradmill
+  LIBRARY_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/src/api
+  LINK_DEPENDS ${exports})
+# A wheel cannot hold symbolic links, and nothing is linked against its copy.
+if(NOT SKBUILD)
+  set_target_properties(gradmill_shared PROPERTIES VERSION ${PROJECT_VERSION} SOVERSION 0)
+endif()
+# nodelete: nng's threads outlive our calls, so dlclose must not unmap their code.
+target_link_options(gradmill_shared PRIVATE
+  LINKER:--version-script=${exports} LINKER:--gc-sections LINKER:-z,nodelete)
+# clang leaves a sanitizer's runtime to the program.
+if(NOT GM_SANITIZE)
+  target_link_options(gradmill_shared PRIVATE LINKER:-z,defs)
+endif()
