@@ -11,8 +11,8 @@
    Calls block. Use a context for one call at a time; calls with different contexts may run in
    different threads. Nothing that is passed in has to outlive the call. The library prints nothing,
    installs no signal handler and never exits; only a failed assertion, which is our bug, aborts. */
-#ifndef GRADMILL_H
-#define GRADMILL_H
+#ifndef GM_GRADMILL_H
+#define GM_GRADMILL_H
 
 #include <stddef.h>
 
