@@ -1,6 +1,7 @@
 gm_library(NAME gm_api FOLDER api
   SOURCES args.c context.c device.c job_options.c json.c record.c
           local/event_file.c local/loss_log.c local/outdir.c
+          market/settings.c
   DEPENDS gm_base gm_trust gm_hub gm_core gm_hw gm_model gm_conformance gm_data gm_job gm_proof gm_wire
           gm_client gm_worker_server gm_lend_server gm_web PkgConfig::JANSSON)
 target_include_directories(gm_api PUBLIC ${PROJECT_SOURCE_DIR}/include)

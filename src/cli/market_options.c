@@ -6,46 +6,16 @@
 
 #include "base/plain_text.h"
 #include "cli/progress.h"
-#include "client/config.h"
-
-/* Like the command line and the environment, it has to last as long as the process. */
-static struct gm_config remembered;
-
-static enum gm_status setting(const struct gm_args *args, const char *name, const char *fallback,
-                              const char **out, struct gm_error *err)
-{
-    *out = gm_args_value(args, name);
-    if (*out != NULL)
-        return GM_OK;
-    GM_TRY(gm_config_load(&remembered, err));
-    *out = fallback;
-    if (fallback[0] != '\0')
-        return GM_OK;
-    return gm_error_set(err, GM_USAGE,
-                        "%s is needed, or gradmill join first (see gradmill %s --help)", name,
-                        args->text->name);
-}
-
-bool gm_market_named(const struct gm_args *args)
-{
-    const char *address;
-    return setting(args, "--broker", remembered.broker, &address, NULL) == GM_OK;
-}
 
 enum gm_status gm_market_keys(const struct gm_args *args, struct gm_market *out,
                               struct gm_error *err)
 {
-    const char *broker;
-    const char *key;
-    *out = (struct gm_market){.proxy = gm_args_value(args, "--proxy")};
-    GM_TRY(setting(args, "--broker", remembered.broker, &out->address, err));
-    GM_TRY(setting(args, "--broker-key", remembered.broker_key, &broker, err));
-    GM_TRY(setting(args, "--key", remembered.key, &key, err));
-    /* The remembered proxy is the way to the remembered broker, and perhaps to no other. */
-    if (out->proxy == NULL && out->address == remembered.broker && remembered.proxy[0] != '\0')
-        out->proxy = remembered.proxy;
-    GM_TRY(gm_key_public_load(&out->broker, broker, err));
-    return gm_key_load(&out->key, key, err);
+    /* Like the command line and the environment, it has to last as long as the process. */
+    static struct gm_market_settings settings;
+    const enum gm_status status = gm_market_settings_read(args, NULL, &settings, err);
+    *out = gm_market_of(&settings);
+    gm_key_wipe(&settings.key);
+    return status;
 }
 
 /* On a line of its own, in the place of a progress that is drawn again. */

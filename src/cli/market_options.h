@@ -3,22 +3,11 @@
 #ifndef GM_CLI_MARKET_OPTIONS_H
 #define GM_CLI_MARKET_OPTIONS_H
 
-#include "api/args.h"
+#include "api/market/settings.h"
 #include "cli/buyer/amount.h"
 #include "client/jobs.h"
 
 /* clang-format off */
-#define GM_MARKET_OPTIONS                                                                          \
-    {"--broker", "ADDRESS",                                                                        \
-     "the broker's control port, such as tcp://host:7700; with standby brokers, all "              \
-     "addresses separated by commas",                                                              \
-     NULL},                                                                                        \
-    {"--broker-key", "KEY", "the broker's public key, pinned: a file or 64 hex digits", NULL},     \
-    {"--proxy", "URL",                                                                             \
-     "connect through this HTTP proxy, such as http://host:3128, or none; by default "             \
-     "HTTPS_PROXY is used when a direct connection fails",                                         \
-     NULL},                                                                                        \
-    {"--key", "FILE", "your secret key (gradmill key new FILE creates one)", NULL}
 #define GM_ID_OPTION                                                                               \
     {"--id", "TEXT",                                                                               \
      "a name for this request: repeated with the same id, it is booked only once "                 \
@@ -26,8 +15,6 @@
      NULL}
 /* clang-format on */
 
-/* Whether an option, the environment or the config file names a broker. */
-bool gm_market_named(const struct gm_args *args);
 /* Reads the keys. What neither an option nor the environment sets comes from the config file
    (client/config.h); GM_USAGE when it is not there either. */
 enum gm_status gm_market_keys(const struct gm_args *args, struct gm_market *out,

@@ -1,0 +1,93 @@
+#include "api/market/settings.h"
+
+#include <stdio.h>
+#include <string.h>
+
+/* The config file is read only when it is needed, so that a broken one stops nobody else. */
+static enum gm_status setting(const struct gm_args *args, const char *name,
+                              struct gm_config *config, const char *remembered, const char **out,
+                              struct gm_error *err)
+{
+    *out = gm_args_value(args, name);
+    if (*out != NULL)
+        return GM_OK;
+    GM_TRY(gm_config_load(config, err));
+    *out = remembered;
+    if (remembered[0] != '\0')
+        return GM_OK;
+    return gm_error_set(err, GM_USAGE,
+                        "%s is needed, or gradmill join first (see gradmill %s --help)", name,
+                        args->text->name);
+}
+
+bool gm_market_named(const struct gm_args *args)
+{
+    struct gm_config config = {.broker = ""};
+    const char *address;
+    return setting(args, "--broker", &config, config.broker, &address, NULL) == GM_OK;
+}
+
+/* The remembered proxy is the way to the remembered broker, and perhaps to no other. */
+static enum gm_status proxy_choose(const struct gm_args *args, const struct gm_config *config,
+                                   bool remembered, struct gm_market_settings *out,
+                                   struct gm_error *err)
+{
+    const char *proxy = gm_args_value(args, "--proxy");
+    if (proxy == NULL && remembered && config->proxy[0] != '\0')
+        proxy = config->proxy;
+    out->has_proxy = proxy != NULL;
+    if (proxy != NULL &&
+        snprintf(out->proxy, sizeof out->proxy, "%s", proxy) >= GM_CONFIG_TEXT_SIZE)
+        return gm_error_set(err, GM_USAGE, "--proxy is too long");
+    return GM_OK;
+}
+
+static enum gm_status options_read(const struct gm_args *args, struct gm_market_settings *out,
+                                   struct gm_error *err)
+{
+    struct gm_config config = {.broker = ""};
+    const char *address, *broker, *key;
+    GM_TRY(setting(args, "--broker", &config, config.broker, &address, err));
+    GM_TRY(setting(args, "--broker-key", &config, config.broker_key, &broker, err));
+    GM_TRY(setting(args, "--key", &config, config.key, &key, err));
+    if (snprintf(out->line.address, sizeof out->line.address, "%s", address) >= GM_ADDRESSES_CHARS)
+        return gm_error_set(err, GM_USAGE, "--broker is too long");
+    GM_TRY(proxy_choose(args, &config, address == config.broker, out, err));
+    GM_TRY(gm_key_public_load(&out->line.broker, broker, err));
+    return gm_key_load(&out->key, key, err);
+}
+
+static enum gm_status line_read(const struct gm_args *args, const char *line,
+                                struct gm_market_settings *out, struct gm_error *err)
+{
+    struct gm_config config = {.broker = ""};
+    const char *key = gm_args_value(args, "--key");
+    for (size_t i = 0; i < args->repeat_count; i++) {
+        const char *name = args->repeats[i].name;
+        if (strcmp(name, "--broker") == 0 || strcmp(name, "--broker-key") == 0)
+            return gm_error_set(err, GM_USAGE, "give either the broker's line or %s", name);
+    }
+    GM_TRY(gm_join_line_parse(line, &out->line, err));
+    if (key == NULL)
+        GM_TRY(gm_config_load(&config, err));
+    GM_TRY(proxy_choose(args, &config, strcmp(config.broker, out->line.address) == 0, out, err));
+    if (key != NULL || config.key[0] != '\0')
+        return gm_key_load(&out->key, key != NULL ? key : config.key, err);
+    GM_TRY(gm_config_path("user.key", config.key, err));
+    return gm_join_key_ensure(config.key, &out->key, err);
+}
+
+enum gm_status gm_market_settings_read(const struct gm_args *args, const char *line,
+                                       struct gm_market_settings *out, struct gm_error *err)
+{
+    *out = (struct gm_market_settings){.has_proxy = false};
+    return line != NULL ? line_read(args, line, out, err) : options_read(args, out, err);
+}
+
+struct gm_market gm_market_of(const struct gm_market_settings *settings)
+{
+    return (struct gm_market){.key = settings->key,
+                              .broker = settings->line.broker,
+                              .address = settings->line.address,
+                              .proxy = settings->has_proxy ? settings->proxy : NULL};
+}
