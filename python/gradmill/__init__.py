@@ -1,0 +1,30 @@
+"""Reproducible training on this machine or through a broker. See docs/reference/python.md."""
+
+from . import _library
+from ._errors import CancelledError, Error, InputError, NotFoundError, RefusedError
+from ._local import Model, Run, bench, devices, dry_run, pull, train, verify
+from ._market import Broker, Job, Worker
+
+__all__ = [
+    "Broker",
+    "CancelledError",
+    "Error",
+    "InputError",
+    "Job",
+    "Model",
+    "NotFoundError",
+    "RefusedError",
+    "Run",
+    "Worker",
+    "bench",
+    "devices",
+    "dry_run",
+    "pull",
+    "train",
+    "verify",
+]
+__version__: str = _library.version()
+
+# Tracebacks and pickles use the names that are promised, not those of the private modules.
+for _name in __all__:
+    globals()[_name].__module__ = __name__

@@ -1,0 +1,144 @@
+"""Writes rows from Python as JSON Lines. It imports none of the libraries whose objects it takes."""
+
+from __future__ import annotations
+
+import datetime
+import decimal
+import glob
+import json
+import math
+import os
+import sys
+import uuid
+from collections.abc import Iterable, Iterator, Mapping
+from typing import IO, Any
+
+from ._errors import error
+from ._progress import Progress
+
+_PARQUET_BATCH_ROWS = 256
+_VALIDATION_SPLITS = ("validation", "valid", "val", "dev", "eval", "test")
+
+
+def _is_a(value: object, module: str, *classes: str) -> bool:
+    """Nobody has an object of a library that has not been imported."""
+    loaded = sys.modules.get(module)
+    return loaded is not None and isinstance(value, tuple(getattr(loaded, c) for c in classes))
+
+
+def plain(value: Any) -> Any:
+    """The value in JSON's types. Whatever stands for a missing value becomes None."""
+    if value is None or isinstance(value, (str, int)):
+        return value
+    if isinstance(value, float):
+        return value if math.isfinite(value) else None
+    if isinstance(value, Mapping):
+        return {key if isinstance(key, str) else plain(key): plain(v) for key, v in value.items()}
+    if isinstance(value, (list, tuple)):
+        return [plain(item) for item in value]
+    pandas = sys.modules.get("pandas")
+    if pandas is not None and (value is pandas.NA or value is pandas.NaT):
+        return None
+    if isinstance(value, (datetime.date, datetime.time)):
+        return value.isoformat()
+    if isinstance(value, (datetime.timedelta, uuid.UUID)):
+        return str(value)
+    if isinstance(value, decimal.Decimal) or _is_a(value, "numpy", "floating"):
+        return plain(float(value))
+    if isinstance(value, os.PathLike):
+        return os.fsdecode(value)
+    if hasattr(value, "tolist"):  # numpy, PyTorch and Arrow
+        return plain(value.tolist())
+    raise TypeError(f"a value of type {type(value).__name__} cannot be written as JSON")
+
+
+def splits(data: Any) -> tuple[Any, Any]:
+    """The training and validation data of a DatasetDict. Other data has only the first."""
+    if not isinstance(data, Mapping):
+        return data, None
+    if "train" not in data:
+        raise error(
+            "USAGE",
+            f'data: a dict needs a split "train", but has {list(data)[:8]}; '
+            "pass one split or a list of rows",
+        )
+    return data["train"], next((data[name] for name in _VALIDATION_SPLITS if name in data), None)
+
+
+def is_path(data: object) -> bool:
+    return isinstance(data, (str, os.PathLike))
+
+
+def is_parquet(data: Any) -> bool:
+    return is_path(data) and os.fsdecode(data).lower().endswith((".parquet", ".pq"))
+
+
+def _parquet_rows(pattern: str) -> Iterator[Any]:
+    paths = [pattern] if os.path.isfile(pattern) else sorted(glob.glob(pattern, recursive=True))
+    if not paths:
+        raise error("NOT_FOUND", f"{pattern}: no such file")
+    try:
+        import pyarrow.parquet  # type: ignore[import-not-found,import-untyped,unused-ignore]
+    except ImportError:
+        raise error("UNSUPPORTED", f"{pattern}: Parquet needs `pip install pyarrow`") from None
+    for path in paths:
+        try:
+            with pyarrow.parquet.ParquetFile(path, pre_buffer=False, buffer_size=1 << 20) as file:
+                for batch in file.iter_batches(_PARQUET_BATCH_ROWS):
+                    yield from batch.to_pylist()
+        except (pyarrow.ArrowException, OSError) as cause:
+            raise error("INVALID", f"{path}: {cause}") from None
+
+
+def _rows(what: str, data: Any) -> Iterable[Any]:
+    if is_parquet(data):
+        return _parquet_rows(os.fsdecode(data))
+    if _is_a(data, "pandas", "DataFrame"):
+        names = list(data.columns)
+        if len(set(names)) < len(names):
+            raise error("INVALID", f"{what}: two columns have the same name")
+        return (dict(zip(names, row)) for row in data.itertuples(index=False, name=None))
+    if _is_a(data, "polars", "DataFrame"):  # iterating over it would give the columns
+        return iter(data.iter_rows(named=True))
+    if not isinstance(data, (bytes, Mapping)):
+        try:
+            return iter(data)
+        except TypeError:
+            pass
+    raise error(
+        "USAGE",
+        f"{what}: expected a path, rows, a data frame or a dataset, not {type(data).__name__}",
+    )
+
+
+def _line(row: Any) -> bytes:
+    if isinstance(row, str):
+        row = {"text": row}
+    if not isinstance(row, Mapping):
+        raise TypeError(f"expected a dict or a string, not {type(row).__name__}")
+    record = {}
+    for name, value in row.items():
+        try:
+            record[str(name)] = plain(value)
+        except (TypeError, RecursionError) as cause:
+            raise TypeError(f'"{name}": {cause}') from None
+    return json.dumps(record, ensure_ascii=False).encode() + b"\n"
+
+
+def write(what: str, data: Any, file: IO[bytes], progress: Progress) -> None:
+    """Row N, counted from 0, becomes line N + 1."""
+    count = 0
+    try:
+        for row in _rows(what, data):
+            progress.check()
+            try:
+                file.write(_line(row))
+            except (TypeError, ValueError) as cause:
+                raise error("INVALID", f"{what}, row {count}: {cause}") from None
+            count += 1
+            if count % 1000 == 0:
+                progress.show(what, count, None, " rows")
+    finally:
+        progress.end_bar()
+    if count == 0:
+        raise error("INVALID", f"{what} has no rows")

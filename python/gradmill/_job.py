@@ -1,0 +1,269 @@
+"""Makes a job file from keywords. The library checks its fields and knows their defaults."""
+
+from __future__ import annotations
+
+import contextlib
+import difflib
+import filecmp
+import glob
+import itertools
+import json
+import numbers
+import os
+import re
+import tempfile
+import uuid
+from collections.abc import Iterator, Mapping, Sequence
+from pathlib import Path
+from typing import IO, Any
+
+from . import _data
+from ._errors import Error, error
+from ._library import Record, StrPath, options, text
+from ._progress import Progress
+
+# A keyword sets the field of its name in this object. Objects come before their parts.
+_KEYWORDS = {
+    "": "name adapter objective chat_template precision profile verify",
+    "model.": "base quantize",
+    "data.": "validation columns packing join",
+    "train.": "steps epochs batch seq shards seed clip_norm dropout eval_every eval_batches "
+    "save_every early_stopping optimizer schedule",
+    "train.optimizer.": "lr",
+}
+FIELDS = {name: at + name for at, names in _KEYWORDS.items() for name in names.split()}
+FIELDS["data"] = "data.path"
+
+_GLOBS = ("data.path", "data.validation")
+_PATHS = ("chat_template", "model.config", "model.weights", "adapter.from", "data.x", "data.y")
+_REPLACES = {
+    "train.steps": "train.epochs",
+    "train.epochs": "train.steps",
+    "precision": "profile",
+    "profile": "precision",
+}
+_JOB_FILE_MAX_BYTES = 1 << 20
+
+
+def _get(job: Record, field: str) -> Any:
+    value: Any = job
+    for name in field.split("."):
+        value = value.get(name) if isinstance(value, dict) else None
+    return value
+
+
+def _put(job: Record, field: str, value: Any) -> None:
+    """None removes the field."""
+    *parents, last = field.split(".")
+    if value is None and _get(job, field) is None:
+        return
+    for name in parents:
+        job = job.setdefault(name, {})
+        if not isinstance(job, dict):
+            raise error("USAGE", f'{field}: "{name}" is not an object')
+    if value is None:
+        del job[last]
+    else:
+        job[last] = value
+
+
+def _anchor(job: Record, folder: Path) -> None:
+    """Makes the paths that are relative to `folder` absolute."""
+    for field in (*_GLOBS, *_PATHS, "model.base"):
+        value = _get(job, field)
+        if not isinstance(value, str):
+            continue
+        path = folder / os.path.expanduser(value)
+        if field == "model.base" and not (path.is_dir() or value.startswith((".", "/", "~"))):
+            continue  # a name on the Hub
+        if field in _GLOBS and path.exists():
+            path = Path(glob.escape(str(path)))
+        elif field in _GLOBS:
+            path = Path(glob.escape(str(folder)), os.path.expanduser(value))
+        _put(job, field, str(path))
+
+
+def _unique(pairs: list[tuple[str, Any]]) -> Record:
+    names = [name for name, _ in pairs]
+    if len(set(names)) < len(names):
+        raise ValueError(f'the field "{max(names, key=names.count)}" is given twice')
+    return dict(pairs)
+
+
+def _read(path: Path) -> Record:
+    try:
+        with path.open("rb") as file:
+            content = file.read(_JOB_FILE_MAX_BYTES + 1)
+        if len(content) > _JOB_FILE_MAX_BYTES:
+            raise error("LIMIT", f"{path}: a job file may have up to 1 MiB")
+        job = json.loads(content, object_pairs_hook=_unique)
+    except FileNotFoundError:
+        raise error("NOT_FOUND", f"{path}: no such job file") from None
+    except (ValueError, RecursionError) as cause:
+        raise error("INVALID", f"{path}: not a job file: {cause}") from None
+    if not isinstance(job, dict):
+        raise error("INVALID", f"{path}: a job file is a JSON object")
+    _anchor(job, path.absolute().parent)
+    return job
+
+
+def _setting(field: str, value: Any) -> Any:
+    # In data NaN is a missing value. Here that would silently select the default.
+    if isinstance(value, Mapping):
+        return {k: _setting(f"{field}.{k}", v) for k, v in value.items() if v is not None}
+    try:
+        result = _data.plain(value)
+    except TypeError as cause:
+        raise error("USAGE", f"{field}: {cause}") from None
+    if result is None and value is not None:
+        raise error("USAGE", f"{field}: {value} is not a valid value")
+    return result
+
+
+def _numbered(folder: Path, name: str) -> Iterator[Path]:
+    yield folder / name
+    for number in itertools.count(2):
+        yield folder / name.replace(".", f"-{number}.", 1)
+
+
+def latest(folder: Path) -> Path:
+    """The job file of the last run in the folder."""
+    found = itertools.takewhile(Path.exists, _numbered(folder, "job.json"))
+    return [folder / "job.json", *found][-1]
+
+
+class JobFile:
+    """A job, with the rows that it takes from Python and the options of its verb."""
+
+    def __init__(
+        self, path: StrPath | None, keywords: Record, verb_options: Sequence[str], progress: Progress
+    ) -> None:
+        known = [*FIELDS, "set", *verb_options]
+        for keyword in keywords.keys() - known:
+            close = difflib.get_close_matches(keyword, known, 1)
+            hint = f', did you mean "{close[0]}"?' if close else ""
+            raise error("USAGE", f'unknown keyword "{keyword}"{hint}')
+        if path is not None and not _data.is_path(path):
+            raise error("USAGE", f"job: expected a job file's path, not {type(path).__name__}")
+        self._options = {k: v for k, v in keywords.items() if k in verb_options}
+        self._progress = progress
+        self._rows: Record = {}
+        self._row_files: dict[str, Path] = {}
+        self._created: list[Path] = []
+        self._job = _read(Path(path)) if path is not None else {}
+        changes = self._changes({k: v for k, v in keywords.items() if v is not None})
+        self._source = Path(path) if path is not None and not (changes or self._rows) else None
+        self._apply(changes)
+        if path is None:
+            self._complete()
+        self.path = Path()
+
+    def _changes(self, given: Record) -> Record:
+        if "data" in given:
+            given["data"], validation = _data.splits(given["data"])
+            if validation is not None:
+                given.setdefault("validation", validation)
+        for what in ("data", "validation"):
+            value = given.get(what)
+            is_share = what == "validation" and isinstance(value, (numbers.Real, Mapping))
+            is_file = _data.is_path(value) and not _data.is_parquet(value)
+            if value is not None and not is_share and not is_file:
+                self._rows[what] = given.pop(what)
+        changes = {field: given[name] for name, field in FIELDS.items() if name in given}
+        if not isinstance(given.get("set", {}), Mapping):
+            raise error("USAGE", 'set: expected a dict such as {"train.seed": 2}')
+        changes.update(given.get("set", {}))
+        # In `columns` a null has a meaning of its own.
+        return {
+            field: _data.plain(value) if field == "data.columns" else _setting(field, value)
+            for field, value in changes.items()
+        }
+
+    def _apply(self, changes: Record) -> None:
+        for field, value in changes.items():
+            if value is not None and field in _REPLACES and _REPLACES[field] not in changes:
+                _put(self._job, _REPLACES[field], None)
+        fresh: Record = {}
+        for field, value in changes.items():
+            _put(fresh, field, value)
+        _anchor(fresh, Path.cwd())
+        for field in changes:
+            _put(self._job, field, _get(fresh, field))
+
+    def _complete(self) -> None:
+        if "model" not in self._job:
+            raise error("USAGE", "give a job file, or base= and data=")
+        if "data" not in self._job and "data" not in self._rows:
+            raise error("USAGE", "data= is missing")
+        base = Path(str(_get(self._job, "model.base") or "")).name
+        name = re.sub(r"[^A-Za-z0-9._-]+", "-", base).lstrip(".-")[:64] or "job"
+        self._job = {"name": name, **self._job}
+
+    @contextlib.contextmanager
+    def _new(self, folder: Path, name: str) -> Iterator[IO[bytes]]:
+        """Writes a file and sets self.path. It never replaces one: an earlier run may need it."""
+        partial = folder / f".{name}.{uuid.uuid4().hex}"
+        try:
+            with partial.open("xb") as file:
+                yield file
+            for self.path in _numbered(folder, name):  # noqa: B020
+                if not os.path.lexists(self.path):
+                    self._created.append(self.path)
+                    partial.rename(self.path)
+                    break
+                if filecmp.cmp(partial, self.path, shallow=False):
+                    break
+        finally:
+            partial.unlink(missing_ok=True)
+
+    def write(self, folder: Path) -> None:
+        folder.mkdir(parents=True, exist_ok=True)
+        if self._source is not None and self._source.resolve().parent == folder.resolve():
+            self.path = self._source
+            return
+        for what, rows in self._rows.items():
+            with self._new(folder, f"{what}.jsonl") as file:
+                _data.write(what, rows, file, self._progress)
+            self._row_files[what] = self.path
+            _put(self._job, FIELDS[what], self.path.name)
+        with self._new(folder, "job.json") as file:
+            file.write(text(json.dumps(self._job, indent=2, ensure_ascii=False) + "\n"))
+
+    def discard(self) -> None:
+        """Removes the files that `write` has added."""
+        for path in self._created:
+            path.unlink(missing_ok=True)
+
+    def _reworded(self, failure: Error) -> Error:
+        """Names rows and fields, since the user has not written these files."""
+        message = failure.message
+        for what, path in self._row_files.items():
+            message = re.sub(
+                rf"{re.escape(str(path))}(?::(\d+)(?::\d+)?)?",
+                lambda at, what=what: f"{what}, row {int(at[1]) - 1}" if at[1] else what,  # type: ignore[misc]
+                message,
+            )
+        if self._source is None:
+            message = re.sub(rf"{re.escape(str(self.path))}(:\d+)*: ", "", message)
+        return error(failure.status, message, failure.result)
+
+    def call(self, function: str, *handle: object, **more: object) -> Record:
+        """Gives the job to the library. If that lacks the base model, it is pulled."""
+        arguments = (*handle, text(self._source or self.path), options({**self._options, **more}))
+        base = _get(self._job, "model.base")
+        try:
+            try:
+                return self._progress.call(function, *arguments)
+            except Error as failure:
+                if f"`gradmill pull {base}`" not in failure.message:
+                    raise
+            self._progress.call("pull", text(base), options({}))
+            return self._progress.call(function, *arguments)
+        except Error as failure:
+            raise self._reworded(failure) from None
+
+    def call_once(self, function: str, *handle: object, **more: object) -> Record:
+        """For calls that have no output folder."""
+        with tempfile.TemporaryDirectory(prefix="gradmill-") as folder:
+            self.write(Path(folder))
+            return self.call(function, *handle, **more)

@@ -1,0 +1,250 @@
+"""Calls libgradmill. Each call runs in a thread of its own, because Python handles Ctrl-C only in
+the main thread and only between two calls of C. The caller's thread meanwhile handles the events."""
+
+from __future__ import annotations
+
+import contextlib
+import ctypes
+import decimal
+import json
+import logging
+import os
+import queue
+import threading
+import weakref
+from collections.abc import Callable, Iterator, Mapping
+from pathlib import Path
+from typing import Any, Union
+
+from ._errors import error
+
+Record = dict[str, Any]
+Listener = Callable[[Record], object]
+StrPath = Union[str, "os.PathLike[str]"]
+
+logger = logging.getLogger("gradmill")
+
+_POLL_S = 0.05
+_CALLBACK = ctypes.CFUNCTYPE(None, ctypes.c_void_p, ctypes.c_void_p)
+
+
+def _load() -> ctypes.CDLL:
+    beside = sorted(Path(__file__).parent.glob("libgradmill.so*"))
+    path = os.environ.get("GRADMILL_LIBRARY") or str(beside[0] if beside else "libgradmill.so")
+    try:
+        library = ctypes.CDLL(path)
+    except OSError as cause:
+        raise ImportError(
+            f"cannot load libgradmill ({cause}); install the wheel, or set GRADMILL_LIBRARY"
+        ) from None
+    for name in ("version", "status_name", "context_error", "record_json"):
+        getattr(library, f"gradmill_{name}").restype = ctypes.c_char_p
+    library.gradmill_context_new.restype = _Pointer
+    library.gradmill_context_result.restype = _Pointer
+    return library
+
+
+class _Pointer(ctypes.c_void_p):
+    """ctypes would turn a plain c_void_p into an int, and pass that on as 32 bits."""
+
+
+_c = _load()
+
+
+def version() -> str:
+    return str(_c.gradmill_version().decode())
+
+
+def _record(pointer: ctypes.c_void_p) -> Record:
+    return dict(json.loads(_c.gradmill_record_json(pointer).decode(errors="replace")))
+
+
+def text(value: object) -> bytes:
+    """A path, number or string as the library reads it."""
+    if isinstance(value, os.PathLike):
+        value = os.fsdecode(value)
+    elif isinstance(value, float):
+        value = format(decimal.Decimal(str(value)), "f")  # credits are not read as 1e-05
+    if "\0" in str(value):
+        raise error("USAGE", "an argument contains a null character")
+    try:
+        return str(value).encode(errors="surrogateescape")
+    except UnicodeError as cause:
+        raise error("USAGE", f"an argument is not valid Unicode: {cause}") from None
+
+
+def options(keywords: Mapping[str, object]) -> object:
+    """True is a switch, None and False are left out, and a list repeats the option."""
+    words = []
+    for keyword, given in keywords.items():
+        name = text(keyword.rstrip("_").replace("_", "-"))  # for_="8h"
+        for value in given if isinstance(given, (list, tuple)) else [given]:
+            if value is not None and value is not False:
+                words.append(name if value is True else name + b"=" + text(value))
+    return (ctypes.c_char_p * (len(words) + 1))(*words, None)
+
+
+class Handle:
+    """A model, broker or worker. It is freed once it is closed and no call uses it any more."""
+
+    def __init__(self, kind: str, *, exclusive: bool = False) -> None:
+        self.kind = kind
+        self.pointer = _Pointer()
+        self.turn = threading.Lock() if exclusive else None
+        self._lock = threading.Lock()
+        self._users = 0
+        self._closed = False
+        self._free = weakref.finalize(self, getattr(_c, f"gradmill_{kind}_close"), self.pointer)
+        self._free.atexit = False  # a daemon thread may still be inside a call
+
+    def open(
+        self, name: object, keywords: Mapping[str, object], cancel: threading.Event | None = None
+    ) -> Record:
+        first = None if name is None else text(name)
+        place = ctypes.byref(self.pointer)
+        # The call holds on to `self`, in case it outlives a caller who pressed Ctrl-C twice.
+        return _Call(f"{self.kind}_open", (first, options(keywords), place), self).run(cancel, None)
+
+    @contextlib.contextmanager
+    def used(self) -> Iterator[_Pointer]:
+        with self._lock:
+            if self._closed:
+                raise error("USAGE", f"the {self.kind} is closed")
+            self._users += 1
+        try:
+            yield self.pointer
+        finally:
+            with self._lock:
+                self._users -= 1
+                if self._closed and self._users == 0:
+                    self._free()
+
+    def tell(self, verb: str) -> None:
+        with self.used() as pointer:
+            getattr(_c, f"gradmill_{self.kind}_{verb}")(pointer)
+
+    def close(self) -> None:
+        with self._lock:
+            self._closed = True
+            if self._users == 0:
+                self._free()
+
+
+class _Call:
+    def __init__(self, name: str, arguments: tuple[object, ...], handle: Handle | None) -> None:
+        self._function = getattr(_c, f"gradmill_{name}")
+        self._arguments = arguments
+        self._handle = handle
+        self._events: queue.SimpleQueue[Record | None] = queue.SimpleQueue()
+        self._handled: queue.SimpleQueue[None] = queue.SimpleQueue()
+        self._ended = threading.Event()
+        self._cancelled = False
+        self._abandoned = False
+        self._result: Record = {}
+        self._failure: Exception | None = None
+        self._context = _Pointer()
+        self._context_lock = threading.Lock()
+
+    def _on_event(self, _user: int, event: int) -> None:
+        # Waiting means that an exception in a callback stops the run at that very step, and that
+        # a checkpoint still exists when the callback hears of it.
+        if not self._abandoned:
+            self._events.put(_record(_Pointer(event)))
+            self._handled.get()
+
+    def _cancel(self) -> None:
+        with self._context_lock:
+            self._cancelled = True
+            if self._context:
+                _c.gradmill_context_cancel(self._context)
+
+    @contextlib.contextmanager
+    def _context_opened(self) -> Iterator[_Pointer]:
+        callback = _CALLBACK(self._on_event)
+        with self._context_lock:
+            self._context = _c.gradmill_context_new(callback, None)
+        if not self._context:
+            raise error("NO_MEMORY", "out of memory")
+        try:
+            if self._cancelled:
+                self._cancel()
+            yield self._context
+        finally:
+            with self._context_lock:
+                _c.gradmill_context_free(self._context)
+                self._context = _Pointer()
+
+    def _compute(self) -> None:
+        with contextlib.ExitStack() as stack:
+            if self._handle is not None:
+                stack.enter_context(self._handle.used())
+                if self._handle.turn is not None:
+                    while not self._handle.turn.acquire(timeout=_POLL_S):
+                        if self._cancelled:
+                            raise error("CANCELLED", "cancelled")
+                    stack.callback(self._handle.turn.release)
+            context = stack.enter_context(self._context_opened())
+            status = self._function(context, *self._arguments)
+            self._result = _record(_c.gradmill_context_result(context))
+            if status != 0:
+                message = _c.gradmill_context_error(context).decode(errors="replace")
+                raise error(_c.gradmill_status_name(status).decode(), message, self._result)
+
+    def _thread_main(self) -> None:
+        try:
+            self._compute()
+        except Exception as failure:  # noqa: BLE001 - raised again in the caller's thread
+            self._failure = failure
+        finally:
+            self._ended.set()
+            self._events.put(None)
+
+    def _handle_events(self, cancel: threading.Event | None, listener: Listener | None) -> None:
+        while True:
+            try:
+                event = self._events.get(timeout=_POLL_S)
+            except queue.Empty:
+                event = {}
+            if event is None:
+                return
+            if event.get("event") == "log":
+                level = logging.getLevelName(event["level"].upper())
+                logger.log(level if isinstance(level, int) else logging.INFO, "%s", event["text"])
+            if event and listener is not None:
+                listener(event)
+            if cancel is not None and cancel.is_set():
+                self._cancel()
+            if event:
+                self._handled.put(None)
+
+    def run(self, cancel: threading.Event | None, listener: Listener | None) -> Record:
+        self._cancelled = cancel is not None and cancel.is_set()
+        thread = threading.Thread(target=self._thread_main, name="gradmill")
+        try:
+            thread.start()
+            self._handle_events(cancel, listener)
+        except BaseException:
+            self._cancel()
+            self._abandoned = True
+            self._handled.put(None)
+            # This waits for the checkpoint. Another Ctrl-C ends the wait, but not the saving.
+            while thread.is_alive() and not self._ended.wait(_POLL_S):
+                pass
+            raise
+        thread.join()
+        if self._failure is not None:
+            raise self._failure.with_traceback(None)
+        return self._result
+
+
+def call(
+    name: str,
+    *arguments: object,
+    cancel: threading.Event | None = None,
+    listener: Listener | None = None,
+) -> Record:
+    """Calls gradmill_NAME with a new context, and returns its result. A Handle goes first."""
+    handle = arguments[0] if isinstance(arguments[0], Handle) else None
+    if handle is not None:
+        arguments = (handle.pointer, *arguments[1:])
+    return _Call(name, arguments, handle).run(cancel, listener)

@@ -1,0 +1,189 @@
+"""What runs on this machine: training, generation and the tools."""
+
+from __future__ import annotations
+
+import dataclasses
+import json
+import threading
+from collections.abc import Callable, Mapping, Sequence
+from pathlib import Path
+from typing import Any, TypeVar
+
+from . import _data, _job
+from ._errors import error
+from ._library import Handle, Listener, Record, StrPath, call, options, text
+from ._progress import Callback, Progress
+
+TRAIN_OPTIONS = (
+    *("keep_checkpoints", "merge", "half", "profile_out"),
+    *("device", "backend", "threads", "level", "memory", "host_memory", "reserve_memory"),
+)
+
+_Self = TypeVar("_Self", bound="Closing")
+
+
+class Closing:
+    _handle: Handle
+
+    def close(self) -> None:
+        """Frees it, as soon as the calls that are running have returned."""
+        self._handle.close()
+
+    def __enter__(self: _Self) -> _Self:  # noqa: PYI019 - Self needs Python 3.11
+        return self
+
+    def __exit__(self, *exception: object) -> None:
+        self.close()
+
+
+@dataclasses.dataclass(frozen=True)
+class Run:
+    """A trained model in the folder `out`. `params` is the hash of its weights."""
+
+    out: Path
+    params: str
+    step: int
+    job_file: Path | None
+    history: list[Record] = dataclasses.field(repr=False)
+    result: Record = dataclasses.field(repr=False)
+
+
+def train(
+    job: StrPath | None = None,
+    *,
+    out: StrPath,
+    resume: bool = False,
+    callback: Callback | None = None,
+    progress: bool | None = None,
+    cancel: threading.Event | None = None,
+    on_event: Listener | None = None,
+    **settings: Any,
+) -> Run:
+    """Trains on this machine, into the folder `out`.
+
+    The job is a job file, or settings such as base, data, validation, adapter, objective, epochs,
+    batch, seq and lr, or both. `data` is a path, rows, a pandas frame or a Hugging Face dataset.
+    `callback` gets the metrics of every step and evaluation. Ctrl-C leaves a checkpoint, from which
+    `resume=True` continues.
+    """
+    folder = Path(out).expanduser().absolute()
+    if resume and job is None and not settings.keys() & {"base", "data", "set"}:
+        job = _job.latest(folder)
+    watch = Progress(progress, cancel, on_event, callback)
+    job_file = _job.JobFile(job, settings, TRAIN_OPTIONS, watch)
+    saved_before = _has_state(folder)
+    try:
+        job_file.write(folder)
+        result = job_file.call("train", out=folder, resume=bool(resume))
+    except BaseException:
+        if not watch.history and (saved_before or not _has_state(folder)):
+            job_file.discard()
+        raise
+    return Run(folder, result["params"], result["step"], job_file.path, watch.history, result)
+
+
+def _has_state(folder: Path) -> bool:
+    return any(path.is_file() for path in folder.glob("state/*"))
+
+
+def dry_run(
+    job: StrPath | None = None,
+    *,
+    progress: bool | None = None,
+    cancel: threading.Event | None = None,
+    on_event: Listener | None = None,
+    **settings: Any,
+) -> Record:
+    """Checks a job and its data, and returns the steps, tokens and memory that `train` needs."""
+    job_file = _job.JobFile(job, settings, TRAIN_OPTIONS, Progress(progress, cancel, on_event))
+    return job_file.call_once("train", dry_run=True)
+
+
+def pull(
+    model: str,
+    *,
+    revision: str | None = None,
+    progress: bool | None = None,
+    cancel: threading.Event | None = None,
+    on_event: Listener | None = None,
+) -> Record:
+    """Downloads a model from the Hugging Face Hub into its cache."""
+    watch = Progress(progress, cancel, on_event)
+    return watch.call("pull", text(model), options({"revision": revision}))
+
+
+def devices(**settings: Any) -> list[Record]:
+    """This machine's devices. The field "device" of each is its name for `device=`."""
+    return list(call("devices", options(settings))["devices"])
+
+
+def bench(
+    *, cancel: threading.Event | None = None, on_event: Listener | None = None, **settings: Any
+) -> Record:
+    """Measures the devices, which takes minutes, or seconds with `quick=True`."""
+    return call("bench", options(settings), cancel=cancel, listener=on_event)
+
+
+def verify(path: StrPath, **settings: Any) -> Record:
+    """Checks a fraud proof, token, benchmark report or folder of receipts. Raises if it fails."""
+    return call("verify", text(path), options(settings))
+
+
+def _json(what: str, value: object) -> str:
+    try:
+        return json.dumps(_data.plain(value))
+    except TypeError as cause:
+        raise error("USAGE", f"{what}: {cause}") from None
+
+
+class Model(Closing):
+    """A model or adapter that is loaded for generation. Calls from several threads take turns."""
+
+    def __init__(
+        self, name: StrPath | Run, *, cancel: threading.Event | None = None, **settings: Any
+    ) -> None:
+        self._handle = Handle("model", exclusive=True)
+        self.info = self._handle.open(name.out if isinstance(name, Run) else name, settings, cancel)
+
+    def generate(
+        self,
+        prompt: str,
+        *,
+        on_text: Callable[[str], object] | None = None,
+        cancel: threading.Event | None = None,
+        **settings: Any,
+    ) -> Record:
+        """Continues the prompt. The result has "text"; `on_text` gets it piece by piece."""
+        if not isinstance(prompt, str):
+            raise error("USAGE", f"prompt: expected a string, not {type(prompt).__name__}")
+        return self._answer("model_generate", prompt, on_text, cancel, settings)
+
+    def chat(
+        self,
+        messages: str | Sequence[Mapping[str, Any]],
+        *,
+        on_text: Callable[[str], object] | None = None,
+        cancel: threading.Event | None = None,
+        **settings: Any,
+    ) -> Record:
+        """Answers a conversation, or one message of the user. The rest is as for `generate`."""
+        if isinstance(messages, str):
+            messages = [{"role": "user", "content": messages}]
+        if not isinstance(settings.get("tools"), (str, type(None))):
+            settings["tools"] = _json("tools", settings["tools"])
+        return self._answer("model_chat", _json("messages", messages), on_text, cancel, settings)
+
+    def _answer(
+        self,
+        function: str,
+        prompt: str,
+        on_text: Callable[[str], object] | None,
+        cancel: threading.Event | None,
+        settings: Record,
+    ) -> Record:
+        def hear(event: Record) -> None:
+            if on_text is not None and event["event"] == "token" and event.get("text"):
+                on_text(event["text"])
+
+        arguments = (self._handle, text(prompt), options(settings))
+        return call(function, *arguments, cancel=cancel, listener=hear)

@@ -1,0 +1,147 @@
+"""Buying training from a broker, and selling this machine's time to one."""
+
+from __future__ import annotations
+
+import threading
+from pathlib import Path
+from typing import Any
+
+from ._job import JobFile
+from ._library import Handle, Listener, Record, StrPath, call, options, text
+from ._local import Closing, Run
+from ._progress import Callback, Progress
+
+SUBMIT_OPTIONS = ("budget", "max_price", "redo", "workers", "pay", "priority", "id")
+
+
+def _order(job: StrPath | None, settings: Record, progress: Progress) -> JobFile:
+    # The option is one list with commas. Repeating it would keep only the last worker.
+    if isinstance(settings.get("workers"), (list, tuple)):
+        settings["workers"] = ",".join(settings["workers"])
+    return JobFile(job, settings, SUBMIT_OPTIONS, progress)
+
+
+class Broker(Closing):
+    """A broker, named by an invitation or its line, or else the one that `gradmill join` chose."""
+
+    def __init__(
+        self, line: str | None = None, *, cancel: threading.Event | None = None, **settings: Any
+    ) -> None:
+        self._handle = Handle("broker")
+        self.info = self._handle.open(line, settings, cancel)
+
+    def submit(
+        self,
+        job: StrPath | None = None,
+        *,
+        progress: bool | None = None,
+        cancel: threading.Event | None = None,
+        on_event: Listener | None = None,
+        **settings: Any,
+    ) -> Job:
+        """Uploads and starts a job, given as for `train`. It may spend `budget` credits."""
+        watch = Progress(progress, cancel, on_event)
+        result = _order(job, settings, watch).call_once("broker_submit", self._handle)
+        watch.note_waiting(result)
+        return Job(self, result["job"], result)
+
+    def quote(
+        self,
+        job: StrPath | None = None,
+        *,
+        progress: bool | None = None,
+        cancel: threading.Event | None = None,
+        on_event: Listener | None = None,
+        **settings: Any,
+    ) -> Record:
+        """What `submit` would cost, and how long the job would take. Nothing is uploaded."""
+        order = _order(job, settings, Progress(progress, cancel, on_event))
+        return order.call_once("broker_submit", self._handle, dry_run=True)
+
+    def job(self, id: str) -> Job:
+        """The job with this id, start of an id, or name."""
+        return Job(self, call("job_status", self._handle, text(id))["job"])
+
+    def jobs(self) -> list[Record]:
+        """The status of each job, the oldest first."""
+        return list(call("broker_jobs", self._handle)["jobs"])
+
+    def account(self) -> Record:
+        """Your key and balance, and the broker's price."""
+        return call("broker_account", self._handle)
+
+
+class Job:
+    """A job at a broker. It keeps running when this process ends."""
+
+    def __init__(self, broker: Broker, id: str, submission: Record | None = None) -> None:
+        self.id = id
+        self.submission = submission or {}
+        self._job = (broker._handle, text(id))
+        self._history: list[Record] = []
+
+    def __repr__(self) -> str:
+        return f"Job({self.id!r})"
+
+    def status(self) -> Record:
+        """The job's "state", "step", "steps", losses and cost."""
+        return call("job_status", *self._job)
+
+    def wait(
+        self,
+        *,
+        callback: Callback | None = None,
+        progress: bool | None = None,
+        cancel: threading.Event | None = None,
+        on_event: Listener | None = None,
+    ) -> Record:
+        """Returns the status once the job is done. Ctrl-C and `cancel` leave the job running."""
+        watch = Progress(progress, cancel, on_event, callback)
+        self._history = watch.history
+        return watch.call("job_watch", *self._job)
+
+    def fetch(
+        self,
+        out: StrPath,
+        *,
+        progress: bool | None = None,
+        cancel: threading.Event | None = None,
+        on_event: Listener | None = None,
+        **settings: Any,
+    ) -> Run:
+        """Downloads the latest weights into the folder `out`."""
+        folder = Path(out).expanduser().absolute()
+        watch = Progress(progress, cancel, on_event)
+        result = watch.call("job_fetch", *self._job, options({**settings, "out": folder}))
+        params = result.get("params", "")
+        return Run(folder, params, result["step"], None, list(self._history), result)
+
+    def cancel(self) -> Record:
+        """Stops the job at the broker, and returns its status."""
+        return call("job_cancel", *self._job)
+
+
+class Worker(Closing):
+    """Computes a broker's tasks. Other threads may pause it and ask for its status."""
+
+    def __init__(self, line: str | None = None, **settings: Any) -> None:
+        self._handle = Handle("worker")
+        self.info = self._handle.open(line, settings)
+
+    def run(
+        self, *, cancel: threading.Event | None = None, on_event: Listener | None = None
+    ) -> Record:
+        """Works until `cancel` is set or Ctrl-C is pressed, and finishes its tasks. Call it once."""
+        return call("worker_run", self._handle, cancel=cancel, listener=on_event)
+
+    def status(self) -> Record:
+        """What `gradmill top` shows."""
+        return call("worker_status", self._handle)
+
+    def pause(self) -> None:
+        """Gives tasks back without a penalty, and takes no others until `resume`."""
+        self._handle.tell("pause")
+
+    def resume(self) -> None:
+        """Takes tasks again."""
+        self._handle.tell("resume")

@@ -1,0 +1,113 @@
+"""Turns the library's events into progress bars and metrics."""
+
+from __future__ import annotations
+
+import sys
+import threading
+import warnings
+from collections.abc import Callable
+from typing import Any
+
+from . import _library
+from ._errors import error
+from ._library import Listener, Record
+
+Callback = Callable[[dict[str, Any]], object]
+
+_METRICS = {
+    "step": ("step", "loss", "learning_rate", "grad_norm", "tokens_per_s"),
+    "evaluation": ("step", "loss_validation"),
+}
+
+
+def _metrics(event: Record) -> Record:
+    metrics = {name: event.get(name) for name in _METRICS[event["event"]]}
+    for name, value in (event.get("rewards") or {}).items():
+        metrics[f"rewards_{name}"] = value
+    return {name: value for name, value in metrics.items() if value is not None}
+
+
+def _someone_watches() -> bool:
+    shell = sys.modules["IPython"].get_ipython() if "IPython" in sys.modules else None
+    return hasattr(shell, "kernel") or (sys.stderr is not None and sys.stderr.isatty())
+
+
+class Progress:
+    """What the user has asked to hear of an operation, and the way to cancel it."""
+
+    def __init__(
+        self,
+        bars: bool | None,
+        cancel: threading.Event | None,
+        on_event: Listener | None,
+        callback: Callback | None = None,
+    ) -> None:
+        for name, function in (("callback", callback), ("on_event", on_event)):
+            if function is not None and not callable(function):
+                raise error("USAGE", f"{name} must be a function")
+        self.history: list[Record] = []
+        self._bars = _someone_watches() if bars is None else bars
+        self._cancel = cancel
+        self._on_event = on_event
+        self._callback = callback
+        self._bar: Any = None
+        self._title = ""
+        self._losses: Record = {}
+        self._waiting = ""
+
+    def call(self, name: str, *arguments: object) -> Record:
+        try:
+            return _library.call(name, *arguments, cancel=self._cancel, listener=self._hear)
+        finally:
+            self.end_bar()
+
+    def check(self) -> None:
+        if self._cancel is not None and self._cancel.is_set():
+            raise error("CANCELLED", "cancelled")
+
+    def show(self, title: str, done: int, total: int | None, unit: str) -> None:
+        if not self._bars:
+            return
+        if self._bar is None or title != self._title:
+            self.end_bar()
+            with warnings.catch_warnings():
+                warnings.simplefilter("ignore")  # without ipywidgets, a notebook gets a text bar
+                from tqdm.auto import tqdm
+            self._title = title
+            self._bar = tqdm(
+                desc=title, total=total, initial=done, unit=unit, unit_scale=unit == "B"
+            )
+        self._bar.total = total
+        self._bar.set_postfix(self._losses, refresh=False)
+        self._bar.update(done - self._bar.n)
+
+    def end_bar(self) -> None:
+        if self._bar is not None:
+            self._bar.close()
+            self._bar = None
+
+    def note_waiting(self, status: Record) -> None:
+        """A job that waits for credits would otherwise just seem slow."""
+        reason = status.get("waiting") or ""
+        if reason and reason != self._waiting:
+            _library.logger.warning("%s", reason)
+        self._waiting = reason
+
+    def _hear(self, event: Record) -> None:
+        kind = event["event"]
+        if kind in _METRICS:
+            metrics = _metrics(event)
+            self.history.append(metrics)
+            self._losses.update({k: v for k, v in metrics.items() if k.startswith("loss")})
+            if kind == "step":
+                self.show("training", event["step"], event["steps"], "step")
+            if self._callback is not None:
+                self._callback(dict(metrics))  # wandb.log adds to the dict that it gets
+        elif kind == "transfer":
+            self.show(event["what"], event["bytes"], event["total_bytes"] or None, "B")
+        elif kind == "status":
+            self.note_waiting(event)
+            if self._bar is None:
+                self.show("training", 0, event["steps"], "step")
+        if self._on_event is not None:
+            self._on_event(event)
