@@ -2,7 +2,12 @@ gm_library(NAME gm_api FOLDER api
   SOURCES args.c context.c device.c job_options.c json.c record.c
           local/event_file.c local/loss_log.c local/outdir.c
           market/settings.c
-  DEPENDS gm_base gm_trust gm_hub gm_core gm_hw gm_model gm_conformance gm_data gm_job gm_proof gm_wire
+          hardware/bench.c hardware/bench_json.c hardware/bench_network.c hardware/bench_prove.c
+          hardware/bench_report.c hardware/devices.c
+          verify/token_text.c verify/token_text_broker.c verify/token_text_facts.c
+          verify/token_text_json.c verify/token_text_worker.c verify/verify.c verify/verify_fraud.c
+          verify/verify_papers.c verify/verify_report.c
+  DEPENDS gm_base gm_trust gm_hub gm_core gm_hw gm_pricing gm_model gm_conformance gm_data gm_job gm_proof gm_wire
           gm_client gm_worker_server gm_lend_server gm_web PkgConfig::JANSSON)
 target_include_directories(gm_api PUBLIC ${PROJECT_SOURCE_DIR}/include)
 target_link_libraries(gm_api PUBLIC gm_registry)

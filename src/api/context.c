@@ -173,6 +173,13 @@ enum gm_status gm_call_result(struct gm_call *call, json_t *result, struct gm_er
     return result != NULL ? GM_OK : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
 }
 
+void gm_call_attach(struct gm_call *call, void *data, void (*data_free)(void *data))
+{
+    assert(call->context->result.attachment == NULL);
+    call->context->result.attachment = data;
+    call->context->result.attachment_free = data_free;
+}
+
 void gm_call_log(struct gm_call *call, enum gm_log_level level, const char *format, ...)
 {
     static const char *const levels[] = {"debug", "info", "warning", "error"};

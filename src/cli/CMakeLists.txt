@@ -7,8 +7,8 @@ gm_program(NAME gradmill
           buyer/quote_print.c buyer/recheck.c buyer/status.c buyer/submit.c buyer/watch.c
           buyer/priority.c buyer/share.c buyer/workers_option.c operator/quota_options.c
           demo/children.c demo/demo.c demo/demo_stage.c
-          hardware/bench.c hardware/bench_json.c hardware/bench_network.c hardware/bench_print.c
-          hardware/bench_prove.c hardware/device_notes.c hardware/devices.c hardware/price.c
+          hardware/bench.c hardware/bench_print.c
+          hardware/device_notes.c hardware/devices.c hardware/price.c
           hardware/price_hook.c hardware/selftest.c hardware/selftest_bench.c
           hardware/selftest_report.c
           local/chat.c local/generate.c local/generator.c local/grad.c local/grad_write.c local/dry_run.c
@@ -21,9 +21,8 @@ gm_program(NAME gradmill
           provider/earnings_feed.c provider/earnings_view.c provider/worker_folder.c hardware/price_broker.c
           provider/worker.c provider/worker_pages.c
           verify/log.c verify/log_payouts.c verify/log_verify.c verify/log_witness.c
-          verify/token_text.c verify/token_text_broker.c verify/token_text_facts.c
-          verify/token_text_json.c verify/token_text_worker.c verify/verify.c verify/verify_fraud.c
-          verify/verify_job.c verify/verify_papers.c verify/verify_report.c
+          verify/verify.c
+          verify/verify_job.c verify/verify_print.c
   DEPENDS gm_api gm_base gm_trust gm_log gm_hub gm_settlement gm_core gm_registry gm_hw gm_pricing gm_model gm_conformance gm_data
           gm_job gm_wire gm_client gm_worker_server gm_broker_server gm_lend_server gm_proof gm_simulate gm_web)
 gm_include_root(gradmill cli PRIVATE)

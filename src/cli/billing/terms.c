@@ -5,7 +5,7 @@
 #include "cli/json_print.h"
 #include "cli/market_options.h"
 #include "cli/verb.h"
-#include "cli/verify/token_text.h"
+#include "cli/verify/verify_print.h"
 #include "client/terms.h"
 #include "trust/token_terms.h"
 

@@ -5,10 +5,10 @@
 #include <string.h>
 
 #include "api/device.h"
+#include "api/hardware/bench.h"
 #include "base/clock.h"
 #include "base/mem.h"
 #include "base/text.h"
-#include "cli/hardware/bench.h"
 #include "cli/hardware/price_broker.h"
 #include "cli/hardware/price_hook.h"
 #include "cli/json_print.h"

@@ -1,93 +1,16 @@
 /* gradmill verify: what a token says, what that proves, and whether its signer is trusted. */
-#include <stdio.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "api/device.h"
 #include "api/job_options.h"
-#include "base/file.h"
+#include "api/verify/verify.h"
+#include "cli/call.h"
 #include "cli/json_print.h"
 #include "cli/market_options.h"
 #include "cli/verb.h"
-#include "cli/verify/token_text.h"
-#include "cli/verify/verify_fraud.h"
 #include "cli/verify/verify_job.h"
-#include "cli/verify/verify_papers.h"
-#include "cli/verify/verify_report.h"
-#include "hw/report.h"
-#include "proof/fraud.h"
-#include "trust/cose.h"
-
-enum { VERIFY_KEYS_MAX = GM_ARGS_VALUES_MAX };
-
-struct verify {
-    const char *path;
-    bool json;
-    size_t key_count; /* named with --key */
-    struct gm_key_public keys[VERIFY_KEYS_MAX];
-};
-
-/* From the command line alone: for other verbs GRADMILL_KEY is a secret key, which is not who a
-   person trusts. */
-static enum gm_status keys_read(const struct gm_args *args, struct verify *verify,
-                                struct gm_error *err)
-{
-    for (size_t i = 0; i < args->repeat_count; i++) {
-        if (strcmp(args->repeats[i].name, "--key") != 0)
-            continue;
-        GM_TRY(gm_key_public_load(&verify->keys[verify->key_count++], args->repeats[i].value, err));
-    }
-    return GM_OK;
-}
-
-static bool signer_named(const struct verify *verify, const struct gm_key_public *signer)
-{
-    for (size_t i = 0; i < verify->key_count; i++) {
-        if (gm_key_public_equal(&verify->keys[i], signer))
-            return true;
-    }
-    return false;
-}
-
-/* Says why bytes are no token at all. */
-static enum gm_status not_a_token(const char *path, struct gm_bytes bytes, struct gm_error *err)
-{
-    struct gm_cose cose;
-    enum gm_status status = gm_cose_parse(&cose, bytes, err);
-    if (status == GM_OK)
-        return gm_error_set(err, GM_INVALID,
-                            "%s: a signed message of type \"%s\", no token of ours", path,
-                            cose.typ);
-    return gm_error_at(err, status, "%s: not a token", path);
-}
-
-static enum gm_status report(const struct verify *verify, struct gm_bytes bytes,
-                             struct gm_error *err)
-{
-    struct gm_token_text token;
-    if (gm_fraud_recognise(bytes))
-        return gm_verify_fraud(verify->path, bytes, verify->json, verify->keys, verify->key_count,
-                               err);
-    if (gm_report_recognise(bytes))
-        return gm_verify_report(verify->path, bytes, verify->json, verify->keys, verify->key_count,
-                                err);
-    if (gm_token_kind_of(bytes) == GM_TOKEN_UNKNOWN)
-        return not_a_token(verify->path, bytes, err);
-    enum gm_status status = gm_token_text_open(&token, bytes, err);
-    if (status != GM_OK)
-        return gm_error_at(err, status, "%s: not valid", verify->path);
-    bool trusted = signer_named(verify, &token.signer);
-    if (verify->json)
-        GM_TRY(gm_token_text_json(&token, trusted, err));
-    else
-        gm_token_text_print(&token, trusted, verify->key_count > 0);
-    if (verify->key_count > 0 && !trusted)
-        return gm_error_set(err, GM_UNTRUSTED,
-                            "%s: valid, but signed by a key that --key does not name",
-                            verify->path);
-    return GM_OK;
-}
+#include "cli/verify/verify_print.h"
 
 /* A job, unless there is a file of that name or it looks like the name of one. */
 static bool names_job(const struct gm_args *args)
@@ -99,47 +22,55 @@ static bool names_job(const struct gm_args *args)
             (strpbrk(operand, "./") == NULL && gm_market_named(args)));
 }
 
-static bool is_folder(const char *path)
+static bool keys_named(const struct gm_args *args)
 {
-    struct stat about;
-    return stat(path, &about) == 0 && S_ISDIR(about.st_mode);
+    for (size_t i = 0; i < args->repeat_count; i++) {
+        if (strcmp(args->repeats[i].name, "--key") == 0)
+            return true;
+    }
+    return false;
+}
+
+/* Without the fields that only the library has. */
+static json_t *result_json(const gradmill_record *result)
+{
+    json_t *object = json_copy(result->object);
+    (void)json_object_del(object, "proves");
+    if (strcmp(gradmill_record_text(result, "kind"), "receipts") == 0)
+        (void)json_object_del(object, "kind");
+    return object;
+}
+
+/* What is valid but not trusted is printed too. */
+static enum gm_status path_verify(struct gm_cli_call *call)
+{
+    const gradmill_status status =
+        gradmill_verify(call->context, call->args->operands[0], call->options);
+    const gradmill_record *result = gradmill_context_result(call->context);
+    if (result->object != NULL && gm_args_has(call->args, "--json"))
+        GM_TRY(gm_json_print(result_json(result), call->err));
+    else if (result->object != NULL)
+        gm_verify_print(result, keys_named(call->args));
+    return gm_cli_status(call, status);
 }
 
 static enum gm_status verify_run(const struct gm_args *args, struct gm_error *err)
 {
     if (names_job(args))
         return gm_verify_job(args, err);
-    struct verify verify = {.path = args->operands[0], .json = gm_args_has(args, "--json")};
-    struct gm_buf bytes;
-    GM_TRY(keys_read(args, &verify, err));
-    if (is_folder(verify.path))
-        return gm_verify_papers(verify.path, gm_args_value(args, "--unpack"), verify.json,
-                                verify.keys, verify.key_count, err);
-    gm_buf_init(&bytes, GM_FRAUD_BYTES_MAX);
-    enum gm_status status = gm_file_read(verify.path, &bytes, err);
-    if (status == GM_LIMIT ||
-        (status == GM_OK && bytes.size_bytes > GM_TOKEN_BYTES_MAX &&
-         !gm_fraud_recognise(gm_buf_view(&bytes)) && !gm_report_recognise(gm_buf_view(&bytes))))
-        status = gm_error_set(err, GM_INVALID, "%s: not a token: no token is longer than %d bytes",
-                              verify.path, GM_TOKEN_BYTES_MAX);
-    if (status == GM_OK)
-        status = report(&verify, gm_buf_view(&bytes), err);
-    gm_buf_fini(&bytes);
-    return status;
+    return gm_cli_call_run(&(struct gm_cli_call){.args = args}, gm_verify_options, path_verify,
+                           err);
 }
 
 static const struct gm_option verify_options[] = {
-    {"--key", "KEY",
-     "a public key that you trust, as a file or 64 hex digits; may be given several times. For a "
-     "job: your secret key",
-     NULL},
+    GM_VERIFY_KEY_OPTION,
     {"--broker", "ADDRESS", "for a job: the broker's control port, such as tcp://host:7700", NULL},
     {"--broker-key", "KEY", "for a job: the broker's public key, pinned", NULL},
     {"--proxy", "URL", "connect to the broker through this HTTP proxy, or none", NULL},
     {"--replay", "N", "for a job: recompute N stored results, sampled on this machine", "0"},
     {"--job", "FILE", "for a job: the job file that it must have come from", NULL},
     GM_SET_OPTION,
-    {"--unpack", "DIR", "for a folder: write each of its tokens into DIR as a separate file", NULL},
+    GM_VERIFY_UNPACK_OPTION,
     GM_DEVICE_OPTIONS,
     {"--json", NULL, "print one JSON object", NULL},
     {NULL, NULL, NULL, NULL},

@@ -1,4 +1,4 @@
-#include "cli/verify/token_text_facts.h"
+#include "api/verify/token_text_facts.h"
 
 #include <assert.h>
 #include <inttypes.h>

@@ -1,9 +1,6 @@
-#include "cli/verify/token_text.h"
+#include "api/verify/token_text.h"
 
-#include <stdio.h>
-
-#include "base/plain_text.h"
-#include "cli/verify/token_text_facts.h"
+#include "api/verify/token_text_facts.h"
 
 static const char attestation_proves[] =
     "The holder of the signer's key states that this task gave these outputs. Together\n"
@@ -54,7 +51,7 @@ static const char payout_proves[] =
     "The holder of the signer's key wants its pay there. From when on it does,\n"
     "and what has gone there, the broker's transparency log says.";
 
-static const char *kind_proves(enum gm_token_kind kind)
+const char *gm_token_text_proves(enum gm_token_kind kind)
 {
     switch (kind) {
     case GM_TOKEN_ATTESTATION:
@@ -110,25 +107,4 @@ enum gm_status gm_token_text_open(struct gm_token_text *out, struct gm_bytes tok
         break;
     }
     return gm_error_set(err, GM_INVALID, "not a token");
-}
-
-/* ---- output ---- */
-
-void gm_token_text_print(const struct gm_token_text *token, bool trusted, bool asked)
-{
-    char hex[GM_HASH_HEX_SIZE];
-    struct gm_hash print = gm_key_thumbprint(&token->signer);
-    const char *trust = trusted ? "trusted: you named its signer"
-                        : asked ? "NOT trusted: --key names another key"
-                                : "not trusted: no key was named with --key";
-    (void)printf("%s: valid, %s\n\n", gm_token_kind_name(token->kind), trust);
-    (void)printf("  %-22s %s\n", "token", gm_hash_hex(hex, &token->name));
-    (void)printf("  %-22s %s\n", "signer", gm_key_public_hex(hex, &token->signer));
-    (void)printf("  %-22s %s\n\nsays\n", "signer_thumbprint", gm_hash_hex(hex, &print));
-    for (size_t i = 0; i < token->fact_count; i++)
-        gm_plain_print(stdout, "  %-22s %s\n", token->facts[i].name, token->facts[i].text);
-    (void)printf("\nproves\n  ");
-    for (const char *c = kind_proves(token->kind); *c != '\0'; c++)
-        (void)printf("%c%s", *c, *c == '\n' ? "  " : "");
-    (void)printf("\n");
 }

@@ -1,30 +1,19 @@
-#include "cli/verify/verify_report.h"
-
-#include <stdio.h>
-#include <string.h>
-
-#include "base/text.h"
-#include "cli/hardware/bench.h"
-#include "cli/json_print.h"
+/* A benchmark report: its signer, its proofs of capacity and its claims. */
+#include "api/hardware/bench.h"
+#include "api/verify/verify.h"
 #include "pricing/quote.h"
 #include "trust/token_lease.h"
 
 struct checked {
     const struct gm_report *report;
-    const struct gm_key_public *keys;
-    size_t key_count;
+    const struct gm_verify *verify;
     bool trusted;
     struct gm_error broken; /* the first proof that does not hold */
 };
 
-static bool named(const struct checked *checked, const struct gm_key_public *key)
-{
-    for (size_t i = 0; i < checked->key_count; i++) {
-        if (gm_key_public_equal(&checked->keys[i], key))
-            return true;
-    }
-    return false;
-}
+static const char proves[] =
+    "The holder of the signer's key claims these measurements. Only the entries of \"proven\" that "
+    "hold were checked by someone else: the broker that each of them names timed a challenge.";
 
 /* To the broker that its lease names: whether that one is to be believed is the reader's affair. */
 static enum gm_status proof_check(struct checked *checked, const struct gm_report_proof *at,
@@ -39,33 +28,11 @@ static enum gm_status proof_check(struct checked *checked, const struct gm_repor
         status = gm_capacity_proof_check(&proof, &checked->report->worker, broker, out, &err);
     }
     if (status == GM_OK)
-        checked->trusted = checked->trusted || named(checked, broker);
+        checked->trusted = checked->trusted || gm_verify_names(checked->verify, broker);
     else if (checked->broken.status == GM_OK)
         (void)gm_error_set(&checked->broken, status, "%s: %s",
                            checked->report->devices[at->device].label, err.text);
     return status;
-}
-
-static void proofs_print(struct checked *checked)
-{
-    char hex[GM_KEY_HEX_SIZE];
-    char rate[GM_FIGURE_TEXT_SIZE];
-    char memory[GM_TEXT_SIZE_CHARS];
-    for (uint32_t i = 0; i < checked->report->proof_count; i++) {
-        const struct gm_report_proof *at = &checked->report->proofs[i];
-        struct gm_capacity_proven proven;
-        struct gm_key_public broker;
-        if (proof_check(checked, at, &broker, &proven) != GM_OK) {
-            (void)printf("proof    %s: DOES NOT HOLD\n",
-                         checked->report->devices[at->device].label);
-            continue;
-        }
-        (void)printf("proof    %s: %s", checked->report->devices[at->device].label,
-                     gm_figure_text(rate, GM_FIGURE_MATMUL, (double)proven.flops_per_s));
-        if (proven.memory_bytes != 0)
-            (void)printf(" and %s", gm_text_from_size(memory, proven.memory_bytes));
-        (void)printf(", to broker %s\n", gm_key_public_hex(hex, &broker));
-    }
 }
 
 static json_t *proofs_json(struct checked *checked)
@@ -86,7 +53,7 @@ static json_t *proofs_json(struct checked *checked)
     return list;
 }
 
-static enum gm_status result_json(struct checked *checked, struct gm_error *err)
+static json_t *result_json(struct checked *checked)
 {
     json_t *object = gm_bench_json(checked->report, NULL);
     json_t *proven = proofs_json(checked);
@@ -97,27 +64,18 @@ static enum gm_status result_json(struct checked *checked, struct gm_error *err)
         object = NULL;
     }
     json_decref(head);
-    return gm_json_print(object, err);
+    return object;
 }
 
-static enum gm_status result_show(struct checked *checked, const char *path, bool json,
-                                  struct gm_error *err)
+static enum gm_status report_check(struct checked *checked, struct gm_error *err)
 {
-    char hex[GM_KEY_HEX_SIZE];
-    checked->trusted = named(checked, &checked->report->worker);
-    if (json) {
-        GM_TRY(result_json(checked, err));
-    } else {
-        (void)printf("report   valid, signed by %s\n",
-                     gm_key_public_hex(hex, &checked->report->worker));
-        proofs_print(checked);
-        (void)printf("claims   all that follows\n\n");
-        gm_bench_print(checked->report, NULL, NULL);
-    }
+    const char *path = checked->verify->path;
+    checked->trusted = gm_verify_names(checked->verify, &checked->report->worker);
+    GM_TRY(gm_verify_result(checked->verify, result_json(checked), proves, err));
     if (checked->broken.status != GM_OK)
         return gm_error_set(err, GM_UNTRUSTED, "%s: a proof in it does not hold: %s", path,
                             checked->broken.text);
-    if (checked->key_count > 0 && !checked->trusted)
+    if (checked->verify->key_count > 0 && !checked->trusted)
         return gm_error_set(err, GM_UNTRUSTED,
                             "%s: valid, but --key names neither its signer nor a broker to whom "
                             "something was proven",
@@ -125,16 +83,19 @@ static enum gm_status result_show(struct checked *checked, const char *path, boo
     return GM_OK;
 }
 
-enum gm_status gm_verify_report(const char *path, struct gm_bytes bytes, bool json,
-                                const struct gm_key_public *keys, size_t key_count,
+static void report_free(void *report)
+{
+    gm_report_free(report);
+}
+
+enum gm_status gm_verify_report(const struct gm_verify *verify, struct gm_bytes bytes,
                                 struct gm_error *err)
 {
     struct gm_report *report;
     enum gm_status status = gm_report_open(bytes, &report, err);
     if (status != GM_OK)
-        return gm_error_at(err, status, "%s: not valid", path);
-    struct checked checked = {.report = report, .keys = keys, .key_count = key_count};
-    status = result_show(&checked, path, json, err);
-    gm_report_free(report);
+        return gm_error_at(err, status, "%s: not valid", verify->path);
+    status = report_check(&(struct checked){.verify = verify, .report = report}, err);
+    gm_call_attach(verify->call, report, report_free);
     return status;
 }

@@ -1,8 +1,8 @@
 /* The benchmark report as one JSON object: what --json prints and what a pricing command reads. */
 #include <string.h>
 
-#include "cli/hardware/bench.h"
-#include "cli/json_print.h"
+#include "api/hardware/bench.h"
+#include "api/json.h"
 
 static json_t *text_or_null(const char *text)
 {

@@ -1,14 +1,13 @@
-#include "cli/hardware/bench_prove.h"
+#include "api/hardware/bench_prove.h"
 
 #include <inttypes.h>
 #include <pthread.h>
-#include <stdio.h>
 #include <string.h>
 
+#include "api/hardware/bench_network.h"
 #include "api/version.h"
 #include "base/mem.h"
 #include "base/text.h"
-#include "cli/market_options.h"
 #include "hw/price.h"
 #include "proof/capacity_proof.h"
 #include "worker/server/runner.h"
@@ -17,12 +16,12 @@ enum { SECONDS = 10, SECONDS_QUICK = 2 };
 
 /* A device, and what it is about to prove. */
 struct prover {
-    const struct gm_args *args;
-    const atomic_bool *stop;
+    struct gm_call *call;
     const struct gm_report *report; /* with what was measured */
     uint32_t index;                 /* of the device in it */
     struct gm_runner_slot slot;     /* what is claimed of the device */
     struct gm_worker_proof asked;
+    struct gm_market_settings settings;
     struct gm_market market;
     struct gm_runner *runner; /* NULL: there is nothing to prove */
     struct gm_capacity_proven proven;
@@ -79,12 +78,12 @@ static enum gm_status proof_verify(struct prover *p, struct gm_error *err)
 
 static void rate_tell(const struct prover *p)
 {
-    (void)fprintf(stderr,
-                  "gradmill bench: proven %.1f GFLOP/s of %.1f claimed: %" PRIu32
-                  " matmuls of size %" PRIu32 " in %.2f s, %" PRIu64 " elements checked\n",
-                  (double)p->proven.flops_per_s * 1e-9, (double)p->slot.flops_per_s * 1e-9,
-                  p->asked.chain.steps, p->asked.chain.size, (double)p->proven.elapsed_ns * 1e-9,
-                  p->proven.tile_count);
+    gm_call_log(p->call, GM_LOG_INFO,
+                "proven %.1f GFLOP/s of %.1f claimed: %" PRIu32 " matmuls of size %" PRIu32
+                " in %.2f s, %" PRIu64 " elements checked",
+                (double)p->proven.flops_per_s * 1e-9, (double)p->slot.flops_per_s * 1e-9,
+                p->asked.chain.steps, p->asked.chain.size, (double)p->proven.elapsed_ns * 1e-9,
+                p->proven.tile_count);
 }
 
 static void memory_tell(const struct prover *p)
@@ -92,12 +91,12 @@ static void memory_tell(const struct prover *p)
     const struct gm_capacity_shape *chain = &p->asked.chain;
     const uint64_t all = (uint64_t)4 * chain->size * chain->size * chain->steps;
     char proven[GM_TEXT_SIZE_CHARS], products[GM_TEXT_SIZE_CHARS];
-    (void)fprintf(stderr,
-                  "gradmill bench: proven %s of memory: %s of matmul results, named %.0f ms after "
-                  "the receipt; any memory will do that takes %.2f GB/s\n",
-                  gm_text_from_size(proven, p->proven.memory_bytes),
-                  gm_text_from_size(products, all), (double)p->proven.recall_ns * 1e-6,
-                  (double)gm_capacity_stream(chain, p->proven.elapsed_ns) * 1e-9);
+    gm_call_log(p->call, GM_LOG_INFO,
+                "proven %s of memory: %s of matmul results, named %.0f ms after "
+                "the receipt; any memory will do that takes %.2f GB/s",
+                gm_text_from_size(proven, p->proven.memory_bytes), gm_text_from_size(products, all),
+                (double)p->proven.recall_ns * 1e-6,
+                (double)gm_capacity_stream(chain, p->proven.elapsed_ns) * 1e-9);
 }
 
 /* ---- one device ---- */
@@ -122,7 +121,9 @@ static bool chain_choose(struct prover *p, enum gm_capacity_kind kind)
 
 static enum gm_status stop_check(const struct prover *p, struct gm_error *err)
 {
-    return atomic_load(p->stop) ? gm_error_set(err, GM_CANCELLED, "stopped while proving") : GM_OK;
+    return atomic_load(p->call->cancelled)
+               ? gm_error_set(err, GM_CANCELLED, "stopped while proving")
+               : GM_OK;
 }
 
 static void prover_close(struct prover *p)
@@ -135,7 +136,7 @@ static void prover_close(struct prover *p)
 /* Up to where the challenge is asked for. */
 static enum gm_status prover_open(struct prover *p, struct gm_error *err)
 {
-    GM_TRY(gm_market_open(p->args, &p->market, err));
+    GM_TRY(gm_bench_dial(p->call, &p->settings, &p->market, err));
     const struct gm_runner_config config = {
         .key = &p->market.key,
         .client = p->market.client,
@@ -146,7 +147,7 @@ static enum gm_status prover_open(struct prover *p, struct gm_error *err)
         .proof = &p->asked,
         .keep = token_keep,
         .keep_ctx = p,
-        .stop = p->stop,
+        .stop = p->call->cancelled,
     };
     GM_TRY(gm_runner_new(&config, &p->runner, err));
     return stop_check(p, err);
@@ -173,9 +174,9 @@ static enum gm_status rate_prepare(struct prover *p, struct gm_error *err)
 }
 
 /* Which is no failure: the rate is proven all the same. */
-static enum gm_status nothing_tell(const char *why)
+static enum gm_status nothing_tell(const struct prover *p, const char *why)
 {
-    (void)fprintf(stderr, "gradmill bench: no memory is proven: %s\n", why);
+    gm_call_log(p->call, GM_LOG_INFO, "no memory is proven: %s", why);
     return GM_OK;
 }
 
@@ -188,14 +189,14 @@ static enum gm_status prove(struct prover *p, struct gm_error *err)
     p->proof_count++;
     const uint64_t flops_per_s = p->proven.flops_per_s;
     if (!chain_choose(p, GM_CAPACITY_MEMORY))
-        return nothing_tell("the memory is filled faster than a challenge can be answered");
+        return nothing_tell(p, "the memory is filled faster than a challenge can be answered");
     GM_TRY(prover_open(p, err));
     GM_TRY(challenge_meet(p, err));
     if (p->proven.memory_bytes == 0)
-        return nothing_tell("there was enough time to recompute the answer");
+        return nothing_tell(p, "there was enough time to recompute the answer");
     if (!gm_capacity_memory_counts(p->proven.flops_per_s, flops_per_s))
         return nothing_tell(
-            "the device was less than half as fast as when it proved its throughput");
+            p, "the device was less than half as fast as when it proved its throughput");
     memory_tell(p);
     p->proof_count++;
     return GM_OK;
@@ -247,16 +248,15 @@ static void proofs_take(const struct prover *p, struct gm_report *report)
         report->proofs[report->proof_count++] = p->proofs[i];
 }
 
-enum gm_status gm_bench_prove(const struct gm_args *args, const struct gm_devices *devices,
-                              const atomic_bool *stop, struct gm_report *report,
-                              struct gm_error *err)
+enum gm_status gm_bench_prove(struct gm_call *call, const struct gm_devices *devices,
+                              struct gm_report *report, struct gm_error *err)
 {
     uint32_t count = devices->count < GM_REPORT_PROOFS_MAX ? devices->count : GM_REPORT_PROOFS_MAX;
     struct prover *provers = gm_mem_new(count, sizeof *provers);
     if (provers == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     for (uint32_t i = 0; i < count; i++) {
-        provers[i] = (struct prover){.args = args, .stop = stop, .report = report, .index = i};
+        provers[i] = (struct prover){.call = call, .report = report, .index = i};
         prover_init(&provers[i], devices->devices[i]);
     }
     enum gm_status status = all_do(provers, count, rate_prepare, err);

@@ -2,7 +2,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "cli/verify/token_text_facts.h"
+#include "api/verify/token_text_facts.h"
 #include "trust/attestation.h"
 #include "trust/token_answer.h"
 #include "trust/token_payout.h"

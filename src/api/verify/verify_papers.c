@@ -1,16 +1,15 @@
-#include "cli/verify/verify_papers.h"
-
+/* What the tokens of a folder prove together, lease by lease. */
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "api/verify/verify.h"
 #include "base/file.h"
 #include "base/mem.h"
-#include "cli/json_print.h"
 #include "client/lease_papers.h"
 #include "trust/token_folder.h"
 
 struct folder {
-    const char *path;
+    const struct gm_verify *verify;
     const char *unpacked; /* where each token gets a file of its own; NULL: nowhere */
     struct gm_paper *papers;
     size_t count, capacity;
@@ -38,11 +37,13 @@ static enum gm_status paper_add(void *ctx, const char *file, struct gm_bytes tok
                                 struct gm_error *err)
 {
     struct folder *folder = ctx;
+    if (atomic_load(folder->verify->call->cancelled))
+        return gm_error_set(err, GM_CANCELLED, "stopped while verifying");
     if (folder->count == folder->capacity) {
         size_t capacity = 2 * folder->capacity + 64;
         struct gm_paper *papers = gm_mem_resize(folder->papers, capacity, sizeof *papers);
         if (papers == NULL)
-            return gm_error_set(err, GM_NO_MEMORY, "%s: not enough memory", folder->path);
+            return gm_error_set(err, GM_NO_MEMORY, "%s: not enough memory", folder->verify->path);
         folder->papers = papers;
         folder->capacity = capacity;
     }
@@ -57,24 +58,14 @@ static enum gm_status folder_read(struct folder *folder, struct gm_error *err)
 {
     if (folder->unpacked != NULL)
         GM_TRY(gm_dir_make(folder->unpacked, 0755, err));
-    GM_TRY(gm_token_folder_read(folder->path, paper_add, folder, err));
+    GM_TRY(gm_token_folder_read(folder->verify->path, paper_add, folder, err));
     if (folder->count == 0)
-        return gm_error_set(err, GM_NOT_FOUND, "%s: no tokens", folder->path);
+        return gm_error_set(err, GM_NOT_FOUND, "%s: no tokens", folder->verify->path);
     qsort(folder->papers, folder->count, sizeof *folder->papers, gm_paper_compare);
     return GM_OK;
 }
 
-/* ---- showing ---- */
-
-static void say_print(const char *lease, const char *broker, const struct gm_papers_say *say)
-{
-    (void)printf("%s  result %s, answer %s, %s\n", lease, say->received ? "received" : "-",
-                 say->answered ? "received" : "-",
-                 say->finding == 0 ? "no verdict" : gm_finding_name(say->finding));
-    if (say->broken != NULL)
-        (void)printf("  THE BROKER CONTRADICTS ITSELF: %s\n  signed by thumbprint %s\n",
-                     say->broken, broker);
-}
+/* ---- judging ---- */
 
 static json_t *say_json(const char *lease, const char *broker, const struct gm_papers_say *say)
 {
@@ -84,29 +75,26 @@ static json_t *say_json(const char *lease, const char *broker, const struct gm_p
                      say->broken == NULL ? "" : say->broken);
 }
 
-static const char together[] =
-    "\n"
+const char gm_verify_papers_prove[] =
     "Together these prove that the broker leased each task, and that it had every result\n"
     "and audit answer that is marked \"received\": it can neither deny them nor call such a\n"
-    "worker silent. They do not prove that its verdicts are right.\n";
+    "worker silent. They do not prove that its verdicts are right.";
 
-static bool named(const struct gm_hash *broker, const struct gm_key_public *keys, size_t key_count)
+static bool named(const struct gm_verify *verify, const struct gm_hash *broker)
 {
-    for (size_t i = 0; i < key_count; i++) {
-        struct gm_hash print = gm_key_thumbprint(&keys[i]);
+    for (size_t i = 0; i < verify->key_count; i++) {
+        struct gm_hash print = gm_key_thumbprint(&verify->keys[i]);
         if (gm_hash_equal(&print, broker))
             return true;
     }
-    return key_count == 0;
+    return verify->key_count == 0;
 }
 
 struct sums {
     size_t broken, strangers; /* leases */
 };
 
-/* Lease by lease; into `list`, when there is one. */
-static struct sums leases_show(const struct folder *folder, json_t *list,
-                               const struct gm_key_public *keys, size_t key_count)
+static struct sums leases_judge(const struct folder *folder, json_t *list)
 {
     struct sums sums = {0, 0};
     size_t next;
@@ -122,45 +110,36 @@ static struct sums leases_show(const struct folder *folder, json_t *list,
         gm_hex_encode(lease, paper->lease, GM_TOKEN_ID_BYTES);
         (void)gm_hash_hex(broker, &paper->broker);
         sums.broken += say.broken != NULL;
-        sums.strangers += !named(&paper->broker, keys, key_count);
-        if (list == NULL)
-            say_print(lease, broker, &say);
-        else
-            (void)json_array_append_new(list, say_json(lease, broker, &say));
+        sums.strangers += !named(folder->verify, &paper->broker);
+        (void)json_array_append_new(list, say_json(lease, broker, &say));
     }
     return sums;
 }
 
-static enum gm_status folder_judge(const struct folder *folder, bool json,
-                                   const struct gm_key_public *keys, size_t key_count,
-                                   struct gm_error *err)
+static enum gm_status folder_judge(const struct folder *folder, struct gm_error *err)
 {
-    json_t *list = json ? json_array() : NULL;
-    if (json && list == NULL)
-        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    const struct sums sums = leases_show(folder, list, keys, key_count);
-    if (json)
-        GM_TRY(gm_json_print(json_pack("{s:o}", "leases", list), err));
-    else
-        (void)fputs(together, stdout);
+    json_t *list = json_array();
+    const struct sums sums = leases_judge(folder, list);
+    GM_TRY(gm_verify_result(folder->verify,
+                            json_pack("{s:s, s:o}", "kind", "receipts", "leases", list),
+                            gm_verify_papers_prove, err));
     if (sums.strangers > 0)
         return gm_error_set(err, GM_UNTRUSTED,
-                            "%s: %zu leases are of a broker that --key does not name", folder->path,
-                            sums.strangers);
+                            "%s: %zu leases are of a broker that --key does not name",
+                            folder->verify->path, sums.strangers);
     if (sums.broken > 0)
         return gm_error_set(err, GM_UNTRUSTED, "%s: the broker contradicts itself in %zu leases",
-                            folder->path, sums.broken);
+                            folder->verify->path, sums.broken);
     return GM_OK;
 }
 
-enum gm_status gm_verify_papers(const char *path, const char *unpacked, bool json,
-                                const struct gm_key_public *keys, size_t key_count,
-                                struct gm_error *err)
+enum gm_status gm_verify_papers(const struct gm_verify *verify, struct gm_error *err)
 {
-    struct folder folder = {.path = path, .unpacked = unpacked};
+    struct folder folder = {.verify = verify,
+                            .unpacked = gm_args_value(&verify->call->args, "--unpack")};
     enum gm_status status = folder_read(&folder, err);
     if (status == GM_OK)
-        status = folder_judge(&folder, json, keys, key_count, err);
+        status = folder_judge(&folder, err);
     gm_mem_free(folder.papers);
     return status;
 }

@@ -1,10 +1,7 @@
-#include "cli/hardware/bench_network.h"
-
-#include <stdio.h>
+#include "api/hardware/bench_network.h"
 
 #include "base/clock.h"
 #include "base/mem.h"
-#include "cli/market_options.h"
 
 enum {
     SAMPLES = 5,
@@ -15,6 +12,8 @@ enum {
 };
 
 struct way {
+    struct gm_call *call;
+    struct gm_market_settings settings;
     struct gm_market market;
     const struct gm_bench_calls *calls;
     struct gm_report_figures *out;
@@ -125,8 +124,8 @@ static enum gm_status line_measure(struct way *way, enum gm_figure_kind kind, st
     if (status == GM_OK)
         figure_add(way, &figure);
     else if (status == GM_BUSY)
-        (void)fprintf(stderr, "gradmill bench: bytes %s are not measured: %s\n",
-                      gm_figure_kind_name(kind), fault.text);
+        gm_call_log(way->call, GM_LOG_INFO, "bytes %s are not measured: %s",
+                    gm_figure_kind_name(kind), fault.text);
     else
         return gm_error_set(err, status, "%s", fault.text);
     return GM_OK;
@@ -139,14 +138,38 @@ static enum gm_status way_measure(struct way *way, struct gm_error *err)
     return line_measure(way, GM_FIGURE_DOWNLINK, err);
 }
 
-enum gm_status gm_bench_network(const struct gm_args *args, const struct gm_bench_calls *calls,
+static void trouble_log(void *call, const char *text)
+{
+    gm_call_log(call, GM_LOG_INFO, "%s", text);
+}
+
+enum gm_status gm_bench_dial(struct gm_call *call, struct gm_market_settings *settings,
+                             struct gm_market *out, struct gm_error *err)
+{
+    GM_TRY(gm_market_settings_read(&call->args, NULL, settings, err));
+    *out = gm_market_of(settings);
+    gm_key_wipe(&settings->key);
+    out->tell = trouble_log;
+    out->tell_ctx = call;
+    return gm_market_dial(out, err);
+}
+
+static void client_stop(void *client)
+{
+    gm_client_stop(client);
+}
+
+enum gm_status gm_bench_network(struct gm_call *call, const struct gm_bench_calls *calls,
                                 struct gm_report_figures *out, struct gm_error *err)
 {
-    struct way way = {.calls = calls, .out = out};
-    if (gm_args_value(args, "--broker") == NULL)
+    struct way way = {.call = call, .calls = calls, .out = out};
+    if (gm_args_value(&call->args, "--broker") == NULL)
         return GM_OK;
-    GM_TRY(gm_market_open(args, &way.market, err));
-    enum gm_status status = way_measure(&way, err);
+    GM_TRY(gm_bench_dial(call, &way.settings, &way.market, err));
+    enum gm_status status = gm_call_wake_begin(call, client_stop, way.market.client, err);
+    if (status == GM_OK)
+        status = way_measure(&way, err);
+    gm_call_wake_end(call);
     gm_market_close(&way.market);
     return status;
 }

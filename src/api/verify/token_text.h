@@ -1,10 +1,11 @@
 /* A token opened for reading: its claims as a list of names and values, and in words what they
    prove. What people and programs see of a token comes from this list. */
-#ifndef GM_CLI_VERIFY_TOKEN_TEXT_H
-#define GM_CLI_VERIFY_TOKEN_TEXT_H
+#ifndef GM_API_VERIFY_TOKEN_TEXT_H
+#define GM_API_VERIFY_TOKEN_TEXT_H
 
 #include <stdbool.h>
 
+#include "api/json.h"
 #include "trust/key.h"
 #include "trust/token.h"
 
@@ -30,10 +31,9 @@ struct gm_token_text {
 enum gm_status gm_token_text_open(struct gm_token_text *out, struct gm_bytes token,
                                   struct gm_error *err) GM_MUST_USE;
 
-/* Onto standard output, for people and as one JSON object. `trusted`: the signer's key was named;
-   `asked`: some key was. */
-void gm_token_text_print(const struct gm_token_text *token, bool trusted, bool asked);
-enum gm_status gm_token_text_json(const struct gm_token_text *token, bool trusted,
-                                  struct gm_error *err) GM_MUST_USE;
+/* A paragraph, in lines. */
+const char *gm_token_text_proves(enum gm_token_kind kind);
+/* `trusted`: the signer's key was named. NULL without memory. */
+json_t *gm_token_text_json(const struct gm_token_text *token, bool trusted);
 
 #endif

@@ -2,8 +2,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "api/verify/token_text_facts.h"
 #include "base/text.h"
-#include "cli/verify/token_text_facts.h"
 #include "trust/audit_seed.h"
 #include "trust/token_challenge.h"
 #include "trust/token_lease.h"

@@ -1,8 +1,8 @@
 /* Facts of a token, added one by one. Names are texts of the program; values are the signer's. */
-#ifndef GM_CLI_VERIFY_TOKEN_TEXT_FACTS_H
-#define GM_CLI_VERIFY_TOKEN_TEXT_FACTS_H
+#ifndef GM_API_VERIFY_TOKEN_TEXT_FACTS_H
+#define GM_API_VERIFY_TOKEN_TEXT_FACTS_H
 
-#include "cli/verify/token_text.h"
+#include "api/verify/token_text.h"
 
 /* Control characters become '?': a signer may have put anything into a text, and a terminal must
    not obey it. */

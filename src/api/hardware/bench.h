@@ -1,0 +1,61 @@
+/* gradmill_bench: its options, and reports from files, compared and as JSON. */
+#ifndef GM_API_HARDWARE_BENCH_H
+#define GM_API_HARDWARE_BENCH_H
+
+#include <jansson.h>
+
+#include "api/device.h"
+#include "hw/report.h"
+
+/* clang-format off */
+#define GM_BENCH_REPORT_OPTIONS                                                                    \
+    {"--quick", NULL, "small sizes and short samples: a few seconds on a CPU", NULL},              \
+    {"--out", "FILE", "write a signed report; needs --key", NULL},                                 \
+    {"--key", "FILE", "the worker's secret key, which signs the report", NULL},                    \
+    {"--svg", "FILE", "draw a roofline plot", NULL},                                               \
+    {"--compare", "FILE", "compare with an older report, and print the speedups", NULL},           \
+    {"--show", "FILE", "measure nothing: show this report", NULL}
+#define GM_BENCH_MEASURE_OPTIONS                                                                   \
+    {"--sustain", "DURATION",                                                                      \
+     "the duration of the sustained-load run on each device; 0: none (default: 10s, or 2s "        \
+     "with --quick)",                                                                              \
+     NULL},                                                                                        \
+    {"--dir", "DIR", "the folder whose disk is measured", "."},                                    \
+    {"--broker", "ADDRESS",                                                                        \
+     "also measure latency and bandwidth to this broker, such as tcp://host:7700", NULL},          \
+    {"--broker-key", "KEY", "the broker's public key, pinned: a file or 64 hex digits", NULL},     \
+    {"--proxy", "URL", "connect to the broker through this HTTP proxy, or none", NULL},            \
+    {"--prove", NULL,                                                                              \
+     "have the broker challenge each device's throughput and memory, and put the proofs in the "   \
+     "report; needs --broker, --broker-key and --key",                                             \
+     NULL},                                                                                        \
+    {"--device", "ID,...",                                                                         \
+     "the devices to measure: ids, PCI addresses or backends as gradmill devices shows them, "     \
+     "or cuda:1; may be given several times",                                                      \
+     "all"},                                                                                       \
+    GM_DEVICE_LIMIT_OPTIONS
+/* clang-format on */
+
+extern const struct gm_option gm_bench_options[];
+
+/* The attachment of the result. */
+struct gm_bench_reports {
+    struct gm_report *report;
+    struct gm_report *old; /* of --compare; NULL: none */
+};
+
+/* Opens a report from a file: GM_INVALID and GM_UNTRUSTED name it. */
+enum gm_status gm_bench_load(const char *path, struct gm_report **out,
+                             struct gm_error *err) GM_MUST_USE;
+
+/* The device of an older report that a device is compared with: the one of the same id, else of the
+   same name, else of the same label; NULL: there is none. */
+const struct gm_report_device *gm_bench_match(const struct gm_report *old,
+                                              const struct gm_report_device *device);
+const struct gm_figure *gm_bench_match_figure(const struct gm_report_figures *old,
+                                              const struct gm_figure *figure);
+
+/* One object of all that the report says, with medians; NULL without memory. */
+json_t *gm_bench_json(const struct gm_report *report, const struct gm_report *old);
+
+#endif

@@ -1,0 +1,133 @@
+#include "api/verify/verify.h"
+
+#include <string.h>
+#include <sys/stat.h>
+
+#include "api/verify/token_text.h"
+#include "base/file.h"
+#include "base/mem.h"
+#include "hw/report.h"
+#include "proof/fraud.h"
+#include "trust/cose.h"
+
+enum { PROVES_CHARS = 512 };
+
+/* Never from the environment: for other verbs GRADMILL_KEY is a secret key, which is not who a
+   person trusts. */
+static enum gm_status keys_read(const struct gm_args *args, struct gm_verify *verify,
+                                struct gm_error *err)
+{
+    for (size_t i = 0; i < args->repeat_count; i++) {
+        if (strcmp(args->repeats[i].name, "--key") != 0)
+            continue;
+        GM_TRY(gm_key_public_load(&verify->keys[verify->key_count++], args->repeats[i].value, err));
+    }
+    return GM_OK;
+}
+
+bool gm_verify_names(const struct gm_verify *verify, const struct gm_key_public *key)
+{
+    for (size_t i = 0; i < verify->key_count; i++) {
+        if (gm_key_public_equal(&verify->keys[i], key))
+            return true;
+    }
+    return false;
+}
+
+/* Says why bytes are no token at all. */
+static enum gm_status not_a_token(const char *path, struct gm_bytes bytes, struct gm_error *err)
+{
+    struct gm_cose cose;
+    enum gm_status status = gm_cose_parse(&cose, bytes, err);
+    if (status == GM_OK)
+        return gm_error_set(err, GM_INVALID,
+                            "%s: a signed message of type \"%s\", no token of ours", path,
+                            cose.typ);
+    return gm_error_at(err, status, "%s: not a token", path);
+}
+
+enum gm_status gm_verify_result(const struct gm_verify *verify, json_t *result, const char *proves,
+                                struct gm_error *err)
+{
+    char line[PROVES_CHARS];
+    (void)snprintf(line, sizeof line, "%s", proves);
+    for (char *at = line; (at = strchr(at, '\n')) != NULL;)
+        *at = ' ';
+    (void)json_object_set_new(result, "proves", json_string(line));
+    return gm_call_result(verify->call, result, err);
+}
+
+static enum gm_status token_check(const struct gm_verify *verify, struct gm_bytes bytes,
+                                  struct gm_token_text *token, struct gm_error *err)
+{
+    enum gm_status status = gm_token_text_open(token, bytes, err);
+    if (status != GM_OK)
+        return gm_error_at(err, status, "%s: not valid", verify->path);
+    const bool trusted = gm_verify_names(verify, &token->signer);
+    GM_TRY(gm_verify_result(verify, gm_token_text_json(token, trusted),
+                            gm_token_text_proves(token->kind), err));
+    if (verify->key_count > 0 && !trusted)
+        return gm_error_set(err, GM_UNTRUSTED,
+                            "%s: valid, but signed by a key that --key does not name",
+                            verify->path);
+    return GM_OK;
+}
+
+static enum gm_status too_long(const char *path, struct gm_error *err)
+{
+    return gm_error_set(err, GM_INVALID, "%s: not a token: no token is longer than %d bytes", path,
+                        GM_TOKEN_BYTES_MAX);
+}
+
+static enum gm_status bytes_check(const struct gm_verify *verify, struct gm_bytes bytes,
+                                  struct gm_error *err)
+{
+    if (gm_fraud_recognise(bytes))
+        return gm_verify_fraud(verify, bytes, err);
+    if (gm_report_recognise(bytes))
+        return gm_verify_report(verify, bytes, err);
+    if (bytes.size_bytes > GM_TOKEN_BYTES_MAX)
+        return too_long(verify->path, err);
+    if (gm_token_kind_of(bytes) == GM_TOKEN_UNKNOWN)
+        return not_a_token(verify->path, bytes, err);
+    struct gm_token_text *token = gm_mem_new(1, sizeof *token);
+    if (token == NULL)
+        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    enum gm_status status = token_check(verify, bytes, token, err);
+    gm_call_attach(verify->call, token, gm_mem_free);
+    return status;
+}
+
+static bool is_folder(const char *path)
+{
+    struct stat about;
+    return stat(path, &about) == 0 && S_ISDIR(about.st_mode);
+}
+
+static enum gm_status verify_run(struct gm_call *call, void *path, struct gm_error *err)
+{
+    struct gm_verify verify = {.call = call, .path = path};
+    struct gm_buf bytes;
+    if (path == NULL)
+        return gm_error_set(err, GM_USAGE, "verify needs the path of a file or folder");
+    GM_TRY(keys_read(&call->args, &verify, err));
+    if (is_folder(path))
+        return gm_verify_papers(&verify, err);
+    gm_buf_init(&bytes, GM_FRAUD_BYTES_MAX);
+    enum gm_status status = gm_file_read(path, &bytes, err);
+    if (status == GM_LIMIT)
+        status = too_long(path, err);
+    if (status == GM_OK)
+        status = bytes_check(&verify, gm_buf_view(&bytes), err);
+    gm_buf_fini(&bytes);
+    return status;
+}
+
+const struct gm_option gm_verify_options[] = {
+    GM_VERIFY_KEY_OPTION, GM_VERIFY_UNPACK_OPTION, {NULL, NULL, NULL, NULL}};
+
+gradmill_status gradmill_verify(gradmill_context *context, const char *path,
+                                gradmill_options options)
+{
+    return gm_call_run(context, "verify", gm_verify_options, options, verify_run, (void *)path);
+}

@@ -1,0 +1,47 @@
+/* gradmill_verify: its options, and the checks of each kind of file. A file that is valid has a
+   result, also when it is not trusted. The result's attachment depends on its "kind": a struct
+   gm_fraud_report, gm_report or gm_token_text, and none for receipts. */
+#ifndef GM_API_VERIFY_VERIFY_H
+#define GM_API_VERIFY_VERIFY_H
+
+#include "api/context.h"
+#include "base/bytes.h"
+#include "trust/key.h"
+
+/* clang-format off */
+#define GM_VERIFY_KEY_OPTION                                                                       \
+    {"--key", "KEY",                                                                               \
+     "a public key that you trust, as a file or 64 hex digits; may be given several times. "       \
+     "For a job: your secret key", NULL}
+#define GM_VERIFY_UNPACK_OPTION                                                                    \
+    {"--unpack", "DIR", "for a folder: write each of its tokens into DIR as a separate file", NULL}
+/* clang-format on */
+
+extern const struct gm_option gm_verify_options[];
+
+/* What the tokens of a folder prove, in lines. */
+extern const char gm_verify_papers_prove[];
+
+struct gm_verify {
+    struct gm_call *call;
+    const char *path;
+    size_t key_count; /* named with --key */
+    struct gm_key_public keys[GM_ARGS_VALUES_MAX];
+};
+
+bool gm_verify_names(const struct gm_verify *verify, const struct gm_key_public *key);
+/* Takes the result, and adds "proves" to it, as one line. */
+enum gm_status gm_verify_result(const struct gm_verify *verify, json_t *result, const char *proves,
+                                struct gm_error *err) GM_MUST_USE;
+
+/* If keys are named, the accused worker must be among them. */
+enum gm_status gm_verify_fraud(const struct gm_verify *verify, struct gm_bytes proof,
+                               struct gm_error *err) GM_MUST_USE;
+/* If keys are named, the signer must be among them, or a broker to whom something was proven. */
+enum gm_status gm_verify_report(const struct gm_verify *verify, struct gm_bytes report,
+                                struct gm_error *err) GM_MUST_USE;
+/* A folder of tokens, lease by lease. GM_UNTRUSTED if keys are named and a broker is not among
+   them, or if a broker's signed statements contradict each other. */
+enum gm_status gm_verify_papers(const struct gm_verify *verify, struct gm_error *err) GM_MUST_USE;
+
+#endif
