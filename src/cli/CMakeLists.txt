@@ -13,8 +13,7 @@ gm_program(NAME gradmill
           hardware/selftest_report.c
           local/chat.c local/generate.c local/generator.c local/grad.c local/grad_write.c local/dry_run.c
           local/merge.c
-          local/profile.c local/pull.c local/token_io.c local/train.c local/train_devices.c
-          local/dry_run_data.c
+          local/pull.c local/token_io.c local/train.c local/stoppable.c
           operator/broker.c operator/broker_backup.c operator/members.c operator/segment_options.c operator/simulate.c
           provider/control_client.c provider/data.c provider/job_policy.c provider/join.c
           provider/lending.c provider/owner.c provider/pause.c provider/top.c

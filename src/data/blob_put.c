@@ -43,10 +43,17 @@ enum gm_status gm_blob_writer_new(struct gm_blob_store *store, struct gm_blob_wr
     return GM_OK;
 }
 
+void gm_blob_store_cancel_on(struct gm_blob_store *store, const atomic_bool *cancelled)
+{
+    store->cancelled = cancelled;
+}
+
 enum gm_status gm_blob_writer_write(struct gm_blob_writer *writer, const void *data,
                                     uint64_t size_bytes, struct gm_error *err)
 {
     struct gm_blob_store *store = writer->store;
+    if (store->cancelled != NULL && atomic_load(store->cancelled))
+        return gm_error_set(err, GM_CANCELLED, "stopped");
     (void)pthread_mutex_lock(&store->lock);
     enum gm_status status = gm_blob_reserve_locked(store, size_bytes, err);
     (void)pthread_mutex_unlock(&store->lock);

@@ -36,6 +36,7 @@ struct gm_blob_store {
     char *folder;
     int folder_fd;
     uint64_t quota_bytes;
+    const atomic_bool *cancelled; /* may be NULL */
     /* Held by whoever gives files their names or takes them away, one at a time, and taken before
        `lock`. Without it no entry comes, goes, becomes whole, opens or closes. */
     pthread_mutex_t naming;

@@ -2,157 +2,259 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 
-#include "api/job_options.h"
-#include "base/scratch.h"
+#include "base/mem.h"
+#include "base/plain_text.h"
 #include "base/text.h"
-#include "cli/local/dry_run_data.h"
-#include "cli/local/train_devices.h"
+#include "base/utf8.h"
 #include "cli/progress.h"
-#include "train/compose_words.h"
+#include "text/chat_json.h"
 #include "train/refusal.h"
 
-static void say(void *ctx, const char *line)
+enum { SPANS_SHOWN = 12, HEAD_CHARS = 240, TAIL_CHARS = 120, BAR_CHARS = 30 };
+enum { INDENT = 11, ESCAPE_CHARS = 16 };
+
+static uint64_t whole(const json_t *object, const char *key)
 {
-    (void)ctx;
-    gm_screen_say(stderr, 0, "%s", line);
+    return (uint64_t)json_integer_value(json_object_get(object, key));
 }
 
-static double recompute_share(const struct gm_local_memory *memory)
+static bool is_set(const json_t *object, const char *key)
 {
-    return memory->step_flops == 0 ? 0
-                                   : (double)memory->recompute_flops / (double)memory->step_flops;
+    return json_is_true(json_object_get(object, key));
 }
 
-void gm_dry_run_tell(const struct gm_composed *composed, const struct gm_device *device,
-                     const struct gm_local_memory *memory)
+/* ---- samples ---- */
+
+/* The span's exact bytes, which may be in `room`. */
+static struct gm_bytes text_of(const json_t *span, struct gm_buf *room)
 {
-    const struct gm_recipe *recipe = &composed->recipe;
-    char total[GM_TEXT_SIZE_CHARS], tensors[GM_TEXT_SIZE_CHARS], arenas[GM_TEXT_SIZE_CHARS];
-    char overhead[GM_TEXT_SIZE_CHARS], host[GM_TEXT_SIZE_CHARS];
-    struct gm_device_info info;
-    device->ops->info(device, &info);
-    gm_composed_tell(composed, say, NULL);
-    gm_screen_say(stderr, 0, "%s: %" PRIu64 " parameters in %u tensor%s on %s, %u thread%s, %s",
-                  recipe->name, gm_model_element_count(composed->model), recipe->param_count,
-                  gm_text_s(recipe->param_count), info.name, info.thread_count,
-                  gm_text_s(info.thread_count), gm_profile_name(recipe->profile));
-    gm_screen_say(stderr, 0,
-                  "memory: %s at the peak: weights, optimizer and gradients %s, intermediate "
-                  "values %s, overhead %s",
-                  gm_text_from_size(total, memory->peak_bytes),
-                  gm_text_from_size(tensors, memory->tensor_bytes),
-                  gm_text_from_size(arenas, memory->arena_bytes),
-                  gm_text_from_size(overhead, memory->overhead_bytes));
-    if (memory->fits && recompute_share(memory) >= 0.0005)
-        gm_screen_say(stderr, 0, "to fit %s, activations are recomputed: %.1f %% more operations",
-                      gm_text_from_size(total, memory->limit_bytes), 100 * recompute_share(memory));
-    if (memory->host_bytes > 0)
-        gm_screen_say(stderr, 0, "host memory: %s of frozen weights and activations",
-                      gm_text_from_size(host, memory->host_bytes));
-    gm_composed_tell_native(recipe, device->native, info.name, say, NULL);
+    const json_t *hex = json_object_get(span, "bytes");
+    const size_t size_bytes = json_string_length(hex) / 2;
+    gm_buf_init(room, SIZE_MAX);
+    uint8_t *bytes = size_bytes > 0 ? gm_buf_extend(room, size_bytes) : NULL;
+    if (bytes != NULL && gm_hex_decode(bytes, size_bytes, json_string_value(hex)))
+        return gm_buf_view(room);
+    return gm_json_bytes(json_object_get(span, "text"));
 }
 
-void gm_dry_run_warn(const struct gm_composed *composed)
+/* Takes a character off the text, and writes it as it would stand in a string of JSON, with
+   everything escaped that a terminal might obey. Returns its columns, about. */
+static size_t char_take(struct gm_bytes *text, bool json, char out[ESCAPE_CHARS])
 {
-    gm_composed_warn(composed, say, NULL);
+    static const char plain[] = "\n\t\r\"\\", named[] = "ntr\"\\";
+    enum { WIDE_FIRST = 0x2e80 };
+    uint32_t code = 0;
+    const size_t size = gm_utf8_read(*text, &code);
+    const char *name = size == 1 && code != 0 ? strchr(plain, (int)code) : NULL;
+    if (size == 0 && json)
+        (void)snprintf(out, ESCAPE_CHARS, "\\ufffd");
+    else if (size == 0)
+        (void)snprintf(out, ESCAPE_CHARS, "\\x%02x", text->data[0]);
+    else if (name != NULL)
+        (void)snprintf(out, ESCAPE_CHARS, "\\%c", named[name - plain]);
+    else if (gm_char_is_control(code))
+        (void)snprintf(out, ESCAPE_CHARS, "\\u%04" PRIx32, code);
+    else
+        (void)snprintf(out, ESCAPE_CHARS, "%.*s", (int)size, (const char *)text->data);
+    const size_t taken = size > 0 ? size : 1;
+    *text = (struct gm_bytes){text->data + taken, text->size_bytes - taken};
+    return out[0] == '\\' ? strlen(out) : 1 + (size_t)(code >= WIDE_FIRST);
 }
 
-struct report {
-    const struct gm_composed *composed;
-    struct gm_local_memory memory, least;
-    uint64_t tokens;
-    double flops;
-    struct gm_dry_run_data data;
-};
-
-static void report_print(const struct report *r)
+static void piece_print(const char *piece, size_t width, size_t columns, size_t *column)
 {
-    const struct gm_recipe *recipe = &r->composed->recipe;
+    if (*column + width > columns && *column > INDENT) {
+        (void)printf("\n%*s", INDENT, "");
+        *column = INDENT;
+    }
+    (void)fputs(piece, stdout);
+    *column += width;
+}
+
+/* The label is in a margin that the text cannot reach, so the text cannot forge it. */
+static void span_print(bool learned, struct gm_bytes text)
+{
+    const size_t columns = gm_screen_columns(stdout);
+    char piece[ESCAPE_CHARS], gap[64];
+    size_t count = 0, column = INDENT + 1;
+    for (struct gm_bytes rest = text; rest.size_bytes > 0; count++)
+        (void)char_take(&rest, false, piece);
+    const size_t left_out = count > 2 * HEAD_CHARS ? count - HEAD_CHARS - TAIL_CHARS : 0;
+    (void)snprintf(gap, sizeof gap, "\" (%zu more characters) \"", left_out);
+    (void)printf("  %-*s\"", INDENT - 2, learned ? "LEARNED" : "context");
+    for (size_t i = 0; i < count; i++) {
+        const size_t width = char_take(&text, false, piece);
+        if (i < HEAD_CHARS || i >= HEAD_CHARS + left_out)
+            piece_print(piece, width, columns, &column);
+        else if (i == HEAD_CHARS)
+            piece_print(gap, strlen(gap), columns, &column);
+    }
+    piece_print("\"\n", 1, columns, &column);
+}
+
+static void sample_print(const json_t *sample)
+{
+    const json_t *spans = json_object_get(sample, "spans"), *span;
+    const char *side = json_string_value(json_object_get(sample, "side"));
+    const size_t count = json_array_size(spans);
+    const size_t left_out = count > SPANS_SHOWN + 2 ? count - SPANS_SHOWN : 0;
+    uint64_t tokens = 0, targets = 0;
+    size_t i;
+    json_array_foreach(spans, i, span)
+    {
+        tokens += whole(span, "tokens");
+        targets += is_set(span, "learned") ? whole(span, "tokens") : 0;
+    }
+    (void)printf("sample %" PRIu64 "%s%s: %" PRIu64 " tokens, %" PRIu64 " of them learned\n",
+                 whole(sample, "sample"), side != NULL ? ", " : "", side != NULL ? side : "",
+                 tokens, targets);
+    json_array_foreach(spans, i, span)
+    {
+        struct gm_buf room;
+        const struct gm_bytes text = text_of(span, &room);
+        if (i < SPANS_SHOWN / 2 || i >= SPANS_SHOWN / 2 + left_out)
+            span_print(is_set(span, "learned"), text);
+        else if (i == SPANS_SHOWN / 2)
+            (void)printf("  (%zu more spans)\n", left_out);
+        gm_buf_fini(&room);
+    }
+    (void)putchar('\n');
+}
+
+/* ---- as text ---- */
+
+static void lengths_print(const json_t *bins)
+{
+    const json_t *bin;
+    uint64_t fullest = 1;
+    char bar[BAR_CHARS], range[48];
+    size_t i;
+    memset(bar, '#', sizeof bar);
+    json_array_foreach(bins, i, bin)
+    {
+        fullest = whole(bin, "documents") > fullest ? whole(bin, "documents") : fullest;
+    }
+    (void)printf("%20s  %9s\n", "length in tokens", "documents");
+    json_array_foreach(bins, i, bin)
+    {
+        const uint64_t count = whole(bin, "documents");
+        const int size = (int)((count * BAR_CHARS + fullest - 1) / fullest);
+        (void)snprintf(range, sizeof range, "%" PRIu64 " to %" PRIu64, whole(bin, "min"),
+                       whole(bin, "max"));
+        (void)printf("%20s  %9" PRIu64 "%s%.*s\n", range, count, size > 0 ? "  " : "", size, bar);
+    }
+    (void)putchar('\n');
+}
+
+static void data_print(const json_t *data)
+{
+    const json_t *samples = json_object_get(data, "samples");
+    const uint64_t documents = whole(data, "documents");
+    (void)putchar('\n');
+    for (size_t i = 0; i < json_array_size(samples); i++)
+        sample_print(json_array_get(samples, i));
+    lengths_print(json_object_get(data, "lengths"));
+    (void)printf(
+        "truncated    %" PRIu64 " of %" PRIu64 " document%s, %" PRIu64 " without the end mark\n",
+        whole(data, "truncated"), documents, gm_text_s(documents), whole(data, "end_mark_cut"));
+    (void)printf("dropped      %" PRIu64 " with too long a prompt, %" PRIu64
+                 " with nothing to learn\n",
+                 whole(data, "dropped"), whole(data, "empty"));
+}
+
+static void report_print(const json_t *report)
+{
     char peak[GM_TEXT_SIZE_CHARS], limit[GM_TEXT_SIZE_CHARS], least[GM_SIZE_OPTION_CHARS];
-    (void)gm_size_option(least, r->least.peak_bytes);
-    (void)printf("steps        %u, each of %u %s%s in %u shard%s\n", recipe->step_count,
-                 recipe->samples_per_step, r->composed->job->data.packing ? "row" : "sample",
-                 gm_text_s(recipe->samples_per_step), recipe->shard_count,
-                 gm_text_s(recipe->shard_count));
-    if (r->composed->model->tokens)
-        (void)printf("tokens       %" PRIu64 ", %u in a sample\n", r->tokens,
-                     recipe->tokens_per_sample);
-    const bool large = r->flops >= 1e15;
+    const uint64_t batch = whole(report, "batch"), shards = whole(report, "shards");
+    const double flops = json_number_value(json_object_get(report, "flops"));
+    if (json_object_get(report, "data") != NULL)
+        data_print(json_object_get(report, "data"));
+    (void)gm_size_option(least, whole(report, "least_bytes"));
+    (void)printf("steps        %" PRIu64 ", each of %" PRIu64 " %s%s in %" PRIu64 " shard%s\n",
+                 whole(report, "steps"), batch, is_set(report, "packing") ? "row" : "sample",
+                 gm_text_s(batch), shards, gm_text_s(shards));
+    if (whole(report, "seq") > 0)
+        (void)printf("tokens       %" PRIu64 ", %" PRIu64 " in a sample\n", whole(report, "tokens"),
+                     whole(report, "seq"));
+    const bool large = flops >= 1e15;
     (void)printf("operations   %.4g %s, and %.1f %% more for recomputation\n",
-                 r->flops / (large ? 1e15 : 1e12), large ? "PFLOP" : "TFLOP",
-                 100 * recompute_share(&r->memory));
+                 flops / (large ? 1e15 : 1e12), large ? "PFLOP" : "TFLOP",
+                 100 * json_number_value(json_object_get(report, "recompute_share")));
     (void)printf("peak memory  %s of %s; the least that the job runs in is %s\n",
-                 gm_text_from_size(peak, r->memory.peak_bytes),
-                 gm_text_from_size(limit, r->memory.limit_bytes), least);
-    if (r->memory.host_bytes > 0)
-        (void)printf("host memory  %s\n", gm_text_from_size(peak, r->memory.host_bytes));
+                 gm_text_from_size(peak, whole(report, "peak_bytes")),
+                 gm_text_from_size(limit, whole(report, "limit_bytes")), least);
+    if (whole(report, "host_bytes") > 0)
+        (void)printf("host memory  %s\n", gm_text_from_size(peak, whole(report, "host_bytes")));
 }
 
-static void report_print_json(const struct report *r)
+/* ---- as JSON ---- */
+
+static void text_print_json(const json_t *span)
 {
-    const struct gm_recipe *recipe = &r->composed->recipe;
-    (void)printf("{\"event\":\"dry_run\",\"profile\":\"%s\",\"steps\":%u,\"tokens\":%" PRIu64
-                 ",\"flops\":%.9g,\"fits\":%s,\"peak_bytes\":%" PRIu64 ",\"limit_bytes\":%" PRIu64
-                 ",\"least_bytes\":%" PRIu64 ",\"host_bytes\":%" PRIu64 ",\"recompute_share\":%.6g",
-                 gm_profile_name(recipe->profile), recipe->step_count, r->tokens, r->flops,
-                 r->memory.fits ? "true" : "false", r->memory.peak_bytes, r->memory.limit_bytes,
-                 r->least.peak_bytes, r->memory.host_bytes, recompute_share(&r->memory));
-    gm_dry_run_data_print_json(&r->data);
+    char piece[ESCAPE_CHARS];
+    struct gm_buf room;
+    (void)putchar('"');
+    for (struct gm_bytes rest = text_of(span, &room); rest.size_bytes > 0;) {
+        (void)char_take(&rest, true, piece);
+        (void)fputs(piece, stdout);
+    }
+    (void)putchar('"');
+    gm_buf_fini(&room);
+}
+
+/* Jansson would leave characters in a span's text that a terminal obeys. */
+static void data_print_json(json_t *value) /* NOLINT(misc-no-recursion): five levels */
+{
+    const char *key, *gap = "";
+    json_t *member;
+    if (!json_is_array(value) && !json_is_object(value)) {
+        (void)json_dumpf(value, stdout, JSON_ENCODE_ANY);
+        return;
+    }
+    (void)putchar(json_is_array(value) ? '[' : '{');
+    for (size_t i = 0; i < json_array_size(value); i++) {
+        (void)fputs(i > 0 ? "," : "", stdout);
+        data_print_json(json_array_get(value, i));
+    }
+    json_object_foreach(value, key, member)
+    {
+        if (strcmp(key, "bytes") == 0)
+            continue;
+        (void)printf("%s\"%s\":", gap, key);
+        gap = ",";
+        if (strcmp(key, "text") == 0)
+            text_print_json(value);
+        else
+            data_print_json(member);
+    }
+    (void)putchar(json_is_array(value) ? ']' : '}');
+}
+
+static void report_print_json(const json_t *report)
+{
+    (void)printf(
+        "{\"event\":\"dry_run\",\"profile\":\"%s\",\"steps\":%" PRIu64 ",\"tokens\":%" PRIu64
+        ",\"flops\":%.9g,\"fits\":%s,\"peak_bytes\":%" PRIu64 ",\"limit_bytes\":%" PRIu64
+        ",\"least_bytes\":%" PRIu64 ",\"host_bytes\":%" PRIu64 ",\"recompute_share\":%.6g",
+        json_string_value(json_object_get(report, "profile")), whole(report, "steps"),
+        whole(report, "tokens"), json_number_value(json_object_get(report, "flops")),
+        is_set(report, "fits") ? "true" : "false", whole(report, "peak_bytes"),
+        whole(report, "limit_bytes"), whole(report, "least_bytes"), whole(report, "host_bytes"),
+        json_number_value(json_object_get(report, "recompute_share")));
+    if (json_object_get(report, "data") != NULL) {
+        (void)printf(",\"data\":");
+        data_print_json(json_object_get(report, "data"));
+    }
     (void)printf("}\n");
 }
 
-static enum gm_status job_report(const struct gm_args *args, const struct gm_composed *composed,
-                                 const struct gm_placed *placed, struct gm_error *err)
+void gm_dry_run_print(const json_t *report, bool json)
 {
-    const struct gm_recipe *recipe = &composed->recipe;
-    const struct gm_device *device = placed->device;
-    struct report r = {.composed = composed, .memory = placed->memory};
-    struct gm_device_info info;
-    device->ops->info(device, &info);
-    GM_TRY(gm_local_memory_least(composed, device, info.host_memory_bytes, &r.least, err));
-    r.tokens = (uint64_t)recipe->step_count * recipe->samples_per_step * recipe->tokens_per_sample;
-    r.flops = (double)r.memory.step_flops * recipe->step_count;
-    GM_TRY(gm_dry_run_data_read(composed, &r.data, err));
-    if (gm_args_has(args, "--json")) {
-        gm_dry_run_warn(composed);
-        report_print_json(&r);
-    } else {
-        gm_dry_run_tell(composed, device, &r.memory);
-        gm_dry_run_data_print(&r.data);
-        report_print(&r);
-    }
-    gm_dry_run_data_fini(&r.data);
+    if (json)
+        report_print_json(report);
+    else
+        report_print(report);
     (void)fflush(stdout);
-    return r.memory.fits ? GM_OK
-                         : gm_local_refuse(args->operands[0], composed, device, &r.memory, err);
-}
-
-static enum gm_status job_outline(const struct gm_args *args, struct gm_blob_store *store,
-                                  struct gm_error *err)
-{
-    struct gm_composed composed;
-    struct gm_train_devices devices = {0};
-    const struct gm_job_source source = gm_args_job(args, args->operands[0]);
-    GM_TRY(gm_compose_source(&source, GM_COMPOSE_OUTLINE, store, &composed, err));
-    enum gm_status status = gm_train_devices_open(&devices, args, &composed, err);
-    if (status == GM_OK)
-        status = job_report(args, &composed, &devices.placement.devices[0], err);
-    gm_devices_close(&devices.opened);
-    gm_composed_fini(&composed);
-    return status;
-}
-
-enum gm_status gm_dry_run(const struct gm_args *args, struct gm_error *err)
-{
-    char *scratch;
-    struct gm_blob_store *store;
-    GM_TRY(gm_scratch_make(&scratch, err));
-    enum gm_status status = gm_blob_store_open(scratch, 0, &store, err);
-    if (status == GM_OK) {
-        status = job_outline(args, store, err);
-        gm_blob_store_close(store);
-    }
-    gm_scratch_remove(scratch);
-    return status;
 }

@@ -8,10 +8,11 @@
 #include "base/scratch.h"
 #include "cli/hardware/device_notes.h"
 #include "cli/json_print.h"
-#include "cli/local/dry_run.h"
 #include "cli/local/grad_write.h"
+#include "cli/progress.h"
 #include "cli/stop.h"
 #include "cli/verb.h"
+#include "train/compose_words.h"
 #include "train/file_hash.h"
 
 struct grad {
@@ -106,13 +107,19 @@ static enum gm_status gradients_make(struct grad *grad, struct gm_error *err)
     return status == GM_OK ? report(grad, &figures, err) : status;
 }
 
+static void line_say(void *ctx, const char *line)
+{
+    (void)ctx;
+    gm_screen_say(stderr, 0, "%s", line);
+}
+
 static enum gm_status grad_do(struct grad *grad, const char *scratch, struct gm_error *err)
 {
     uint64_t step;
     GM_TRY(gm_blob_store_open(scratch, 0, &grad->store, err));
     const struct gm_job_source source = gm_args_job(grad->args, grad->args->operands[0]);
     GM_TRY(gm_compose_source(&source, GM_COMPOSE_GRADIENTS, grad->store, &grad->composed, err));
-    gm_dry_run_warn(&grad->composed);
+    gm_composed_warn(&grad->composed, line_say, NULL);
     GM_TRY(gm_args_u64(grad->args, "--step", 0, grad->composed.recipe.step_count - 1, &step, err));
     GM_TRY(gm_device_from_args(grad->args, gm_cli_device_notes(grad->args), &grad->device, err));
     GM_TRY(gm_local_new(&grad->composed, grad->device, &grad->local, err));

@@ -1,33 +1,31 @@
-#include "cli/local/train_devices.h"
-
-#include <stdio.h>
+#include "api/local/train_devices.h"
 
 #include "base/text.h"
-#include "cli/hardware/device_notes.h"
 
-static void role_tell(const struct gm_placed *placed, const struct gm_placement *placement,
-                      uint32_t shard_count)
+static void role_tell(struct gm_call *call, const struct gm_placed *placed,
+                      const struct gm_placement *placement, uint32_t shard_count)
 {
     char peak[GM_TEXT_SIZE_CHARS], limit[GM_TEXT_SIZE_CHARS];
     (void)gm_text_from_size(peak, placed->memory.peak_bytes);
     (void)gm_text_from_size(limit, placed->memory.limit_bytes);
-    (void)fprintf(stderr, "gradmill train: %s ", placed->name);
     switch (placed->role) {
     case GM_PLACED_MAIN:
-        (void)fprintf(stderr, "is the main device, in %s of %s\n", peak, limit);
+        gm_call_log(call, GM_LOG_INFO, "%s is the main device, in %s of %s", placed->name, peak,
+                    limit);
         break;
     case GM_PLACED_SHARDS:
-        (void)fprintf(stderr, "computes shards, in %s of %s\n", peak, limit);
+        gm_call_log(call, GM_LOG_INFO, "%s computes shards, in %s of %s", placed->name, peak,
+                    limit);
         break;
     case GM_PLACED_TOO_SMALL:
-        (void)fprintf(stderr, "is left out: %s needs %s of memory, and it has %s\n",
-                      placement->used_count > 0 ? "a shard" : "the job", peak, limit);
+        gm_call_log(call, GM_LOG_INFO, "%s is left out: %s needs %s of memory, and it has %s",
+                    placed->name, placement->used_count > 0 ? "a shard" : "the job", peak, limit);
         break;
     case GM_PLACED_SPARE:
-        (void)fprintf(stderr,
-                      "is left out: a step has only %u shard%s; set \"shards\" in the job to at "
-                      "least the number of devices\n",
-                      shard_count, gm_text_s(shard_count));
+        gm_call_log(call, GM_LOG_INFO,
+                    "%s is left out: a step has only %u shard%s; set \"shards\" in the job to at "
+                    "least the number of devices",
+                    placed->name, shard_count, gm_text_s(shard_count));
         break;
     }
 }
@@ -42,28 +40,28 @@ static void device_close(struct gm_devices *opened, struct gm_placed *placed)
     placed->device = NULL;
 }
 
-enum gm_status gm_train_devices_open(struct gm_train_devices *devices, const struct gm_args *args,
+enum gm_status gm_train_devices_open(struct gm_train_devices *devices, struct gm_call *call,
                                      const struct gm_composed *composed, struct gm_error *err)
 {
     struct gm_devices *opened = &devices->opened;
     struct gm_placement *placement = &devices->placement;
-    GM_TRY(gm_devices_for_training(args, gm_cli_device_notes(args), composed->recipe.profile,
-                                   opened, err));
+    GM_TRY(gm_devices_for_training(&call->args, gm_call_device_notes(call),
+                                   composed->recipe.profile, opened, err));
     placement->count = opened->count;
     for (uint32_t i = 0; i < opened->count; i++)
         placement->devices[i] =
             (struct gm_placed){.device = opened->devices[i], .name = opened->labels[i]};
     GM_TRY(gm_placement_choose(placement, composed, err));
     for (uint32_t i = 0; placement->count > 1 && i < placement->count; i++) {
-        role_tell(&placement->devices[i], placement, composed->recipe.shard_count);
+        role_tell(call, &placement->devices[i], placement, composed->recipe.shard_count);
         if (i > 0 && i >= placement->used_count)
             device_close(opened, &placement->devices[i]);
     }
     /* The refusal that follows names limits for one device. */
     if (placement->count > 1 && placement->used_count == 0)
-        (void)fprintf(stderr,
-                      "gradmill train: the job must fit one device, and --memory and "
-                      "--host-memory are divided among all %u\n",
-                      placement->count);
+        gm_call_log(call, GM_LOG_INFO,
+                    "the job must fit one device, and --memory and "
+                    "--host-memory are divided among all %u",
+                    placement->count);
     return GM_OK;
 }

@@ -1,6 +1,7 @@
-#include "cli/local/profile.h"
+#include "api/local/profile.h"
 
 #include <inttypes.h>
+#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -154,20 +155,30 @@ static int by_time(const void *a, const void *b)
     return (left < right) - (left > right);
 }
 
-static void row_print(const char *label, double count, double time_ns, double steps,
-                      double elapsed_ns)
+static void GM_PRINTF(2, 3) put(struct gm_buf *out, const char *format, ...)
 {
-    (void)fprintf(stderr, "%10.3f %5.1f %7.1f", time_ns / steps * 1e-6,
-                  100.0 * time_ns / elapsed_ns, count / steps);
-    (void)fprintf(stderr, "  %s", label);
+    char line[LINE_CHARS];
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(line, sizeof line, format, arguments);
+    va_end(arguments);
+    gm_buf_append(out, line, strlen(line));
 }
 
-static void kinds_print(const struct gm_profile_kind **sorted, size_t count, uint64_t elapsed_ns,
-                        uint32_t steps)
+static void row_print(struct gm_buf *out, const char *label, double count, double time_ns,
+                      double steps, double elapsed_ns)
+{
+    put(out, "%10.3f %5.1f %7.1f", time_ns / steps * 1e-6, 100.0 * time_ns / elapsed_ns,
+        count / steps);
+    put(out, "  %s", label);
+}
+
+static void kinds_print(struct gm_buf *out, const struct gm_profile_kind **sorted, size_t count,
+                        uint64_t elapsed_ns, uint32_t steps)
 {
     char label[LABEL_CHARS];
     double rest_ns = 0, rest_count = 0;
-    (void)fputs("   ms/step     %   calls  operation  (GFLOP/s, GB/s)\n", stderr);
+    put(out, "   ms/step     %%   calls  operation  (GFLOP/s, GB/s)\n");
     for (size_t i = 0; i < count; i++) {
         const struct gm_profile_kind *kind = sorted[i];
         double time_ns = (double)kind->time_ns + 1;
@@ -176,18 +187,19 @@ static void kinds_print(const struct gm_profile_kind **sorted, size_t count, uin
             rest_count += (double)kind->count;
             continue;
         }
-        row_print(label_of(kind, label), (double)kind->count, time_ns, steps, (double)elapsed_ns);
-        (void)fprintf(stderr, "  (%.1f, %.1f)\n",
-                      (double)kind->count * (double)kind->flops / time_ns,
-                      (double)kind->count * (double)kind->bytes / time_ns);
+        row_print(out, label_of(kind, label), (double)kind->count, time_ns, steps,
+                  (double)elapsed_ns);
+        put(out, "  (%.1f, %.1f)\n", (double)kind->count * (double)kind->flops / time_ns,
+            (double)kind->count * (double)kind->bytes / time_ns);
     }
     if (rest_count > 0) {
-        row_print("all others", rest_count, rest_ns, steps, (double)elapsed_ns);
-        (void)fputc('\n', stderr);
+        row_print(out, "all others", rest_count, rest_ns, steps, (double)elapsed_ns);
+        put(out, "\n");
     }
 }
 
-void gm_profiler_print(const struct gm_profiler *profiler, uint64_t elapsed_ns, uint32_t steps)
+void gm_profiler_print(const struct gm_profiler *profiler, uint64_t elapsed_ns, uint32_t steps,
+                       struct gm_buf *out)
 {
     const struct gm_profile_kind **sorted =
         gm_mem_new(profiler->kind_count, sizeof(struct gm_profile_kind *));
@@ -201,11 +213,12 @@ void gm_profiler_print(const struct gm_profiler *profiler, uint64_t elapsed_ns, 
         inside_ns += sorted[i]->time_ns;
     }
     qsort(sorted, profiler->kind_count, sizeof(struct gm_profile_kind *), by_time);
-    kinds_print(sorted, profiler->kind_count, elapsed_ns, steps);
-    row_print("between operations", 0, (double)(elapsed_ns - inside_ns), steps, (double)elapsed_ns);
-    (void)fputc('\n', stderr);
+    kinds_print(out, sorted, profiler->kind_count, elapsed_ns, steps);
+    row_print(out, "between operations", 0, (double)(elapsed_ns - inside_ns), steps,
+              (double)elapsed_ns);
+    put(out, "\n");
     if (profiler->partial)
-        (void)fputs("some operations are missing: there was no memory to count them\n", stderr);
+        put(out, "some operations are missing: there was no memory to count them\n");
     gm_mem_free(sorted);
 }
 

@@ -3,8 +3,8 @@
    (chrome://tracing, ui.perfetto.dev).
 
    Threads: one at a time. */
-#ifndef GM_CLI_LOCAL_PROFILE_H
-#define GM_CLI_LOCAL_PROFILE_H
+#ifndef GM_API_LOCAL_PROFILE_H
+#define GM_API_LOCAL_PROFILE_H
 
 #include "backend/backend.h"
 #include "base/file.h"
@@ -34,8 +34,9 @@ enum gm_status gm_profiler_init_beside(struct gm_profiler *profiler,
                                        struct gm_error *err) GM_MUST_USE;
 void gm_profiler_fini(struct gm_profiler *profiler); /* a zeroed one is allowed */
 
-/* The table, on standard error: a step is what is left of the run's time divided by `steps`. */
-void gm_profiler_print(const struct gm_profiler *profiler, uint64_t elapsed_ns, uint32_t steps);
+/* Appends the table: a step is what is left of the run's time divided by `steps`. */
+void gm_profiler_print(const struct gm_profiler *profiler, uint64_t elapsed_ns, uint32_t steps,
+                       struct gm_buf *out);
 /* The first GM_PROFILER_EVENTS operations of each profiler in the Trace Event Format, a track for
    each; nothing if the first has no path. */
 enum { GM_PROFILER_EVENTS = 1 << 18 };

@@ -1,0 +1,263 @@
+#include "api/local/dry_run.h"
+
+#include <inttypes.h>
+#include <stdarg.h>
+#include <string.h>
+
+#include "api/job_options.h"
+#include "api/local/train_devices.h"
+#include "api/local/value.h"
+#include "base/file.h"
+#include "base/mem.h"
+#include "base/scratch.h"
+#include "base/text.h"
+#include "base/utf8.h"
+#include "data/text_spans.h"
+#include "train/compose_words.h"
+#include "train/refusal.h"
+
+enum { LINE_SIZE = 1024, SAMPLES = 3, PAIRS = 2 };
+
+/* ---- sentences ---- */
+
+struct telling {
+    struct gm_call *call;
+    json_t *warnings; /* its keys are the lines that warn */
+};
+
+static void warning_note(void *ctx, const char *line)
+{
+    const struct telling *to = ctx;
+    (void)json_object_set_new_nocheck(to->warnings, line, json_null());
+}
+
+static void line_tell(void *ctx, const char *line)
+{
+    static const char prefix[] = "warning: ";
+    const struct telling *to = ctx;
+    const bool warns = json_object_get(to->warnings, line) != NULL;
+    const char *text =
+        warns && strncmp(line, prefix, strlen(prefix)) == 0 ? line + strlen(prefix) : line;
+    gm_call_event(to->call, json_pack("{s:s, s:s, s:o, s:o}", "event", "log", "level",
+                                      warns ? "warning" : "info", "text", gm_value_text(text),
+                                      "line", gm_value_text(line)));
+}
+
+static void GM_PRINTF(2, 3) tell(struct telling *to, const char *format, ...)
+{
+    char line[LINE_SIZE];
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(line, sizeof line, format, arguments);
+    va_end(arguments);
+    line_tell(to, line);
+}
+
+static double recompute_share(const struct gm_local_memory *memory)
+{
+    return memory->step_flops == 0 ? 0
+                                   : (double)memory->recompute_flops / (double)memory->step_flops;
+}
+
+void gm_dry_run_tell(struct gm_call *call, const struct gm_composed *composed,
+                     const struct gm_placed *placed)
+{
+    struct telling to = {call, json_object()};
+    const struct gm_device *device = placed->device;
+    const struct gm_local_memory *memory = &placed->memory;
+    const struct gm_recipe *recipe = &composed->recipe;
+    char total[GM_TEXT_SIZE_CHARS], tensors[GM_TEXT_SIZE_CHARS], arenas[GM_TEXT_SIZE_CHARS];
+    char overhead[GM_TEXT_SIZE_CHARS], host[GM_TEXT_SIZE_CHARS];
+    struct gm_device_info info;
+    device->ops->info(device, &info);
+    gm_composed_warn(composed, warning_note, &to);
+    gm_composed_tell(composed, line_tell, &to);
+    tell(&to, "%s: %" PRIu64 " parameters in %u tensor%s on %s, %u thread%s, %s", recipe->name,
+         gm_model_element_count(composed->model), recipe->param_count,
+         gm_text_s(recipe->param_count), info.name, info.thread_count, gm_text_s(info.thread_count),
+         gm_profile_name(recipe->profile));
+    tell(&to,
+         "memory: %s at the peak: weights, optimizer and gradients %s, intermediate "
+         "values %s, overhead %s",
+         gm_text_from_size(total, memory->peak_bytes),
+         gm_text_from_size(tensors, memory->tensor_bytes),
+         gm_text_from_size(arenas, memory->arena_bytes),
+         gm_text_from_size(overhead, memory->overhead_bytes));
+    if (memory->fits && recompute_share(memory) >= 0.0005)
+        tell(&to, "to fit %s, activations are recomputed: %.1f %% more operations",
+             gm_text_from_size(total, memory->limit_bytes), 100 * recompute_share(memory));
+    if (memory->host_bytes > 0)
+        tell(&to, "host memory: %s of frozen weights and activations",
+             gm_text_from_size(host, memory->host_bytes));
+    gm_composed_tell_native(recipe, device->native, info.name, line_tell, &to);
+    json_decref(to.warnings);
+}
+
+/* ---- a dataset of text ---- */
+
+static json_t *whole(uint64_t number)
+{
+    return json_integer((json_int_t)number);
+}
+
+/* A span may end inside a character; "bytes" then has it exactly. */
+static json_t *span_json(const struct gm_text_spans *spans, const struct gm_text_span *span)
+{
+    const struct gm_bytes text = {span->size_bytes > 0 ? spans->text.data + span->from : NULL,
+                                  span->size_bytes};
+    return json_pack("{s:b, s:o, s:o, s:o*}", "learned", span->learned, "tokens",
+                     whole(span->tokens), "text",
+                     gm_json_text((const char *)text.data, text.size_bytes), "bytes",
+                     gm_utf8_valid(text) ? NULL : gm_json_hex(text.data, text.size_bytes));
+}
+
+/* The first samples of the training; a pair gives two. */
+static enum gm_status samples_add(json_t *samples, const struct gm_composed *composed,
+                                  const struct gm_tokenizer *tokenizer, struct gm_error *err)
+{
+    static const char *const sides[] = {"chosen", "rejected"};
+    const struct gm_slice *train = &composed->recipe.train[0];
+    const uint64_t seq = composed->job->train.seq;
+    const uint64_t halves = composed->job->objective == GM_OBJECTIVE_DPO ? 2 : 1;
+    const uint64_t most = halves == 2 ? 2 * PAIRS : SAMPLES;
+    for (uint64_t i = 0; i < most && i / halves < train->samples_total; i++) {
+        const uint64_t position = i / halves, half = i % halves;
+        struct gm_text_spans spans;
+        GM_TRY(gm_text_spans_read(&composed->dataset, tokenizer,
+                                  (gm_slice_sample(train, position) * halves + half) * seq, seq,
+                                  &spans, err));
+        json_t *list = json_array();
+        int failed = 0;
+        for (size_t k = 0; k < spans.count; k++)
+            failed |= json_array_append_new(list, span_json(&spans, &spans.spans[k]));
+        gm_text_spans_fini(&spans);
+        failed |= json_array_append_new(
+            samples, json_pack("{s:o, s:s*, s:o}", "sample", whole(position + 1), "side",
+                               halves == 2 ? sides[half] : NULL, "spans", list));
+        if (failed != 0)
+            return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    }
+    return GM_OK;
+}
+
+/* From the first bin that is not empty to the last. */
+static json_t *lengths_json(const struct gm_text_facts *facts)
+{
+    json_t *bins = json_array();
+    unsigned end = GM_TEXT_LENGTH_BINS;
+    while (end > 0 && facts->lengths[end - 1] == 0)
+        end--;
+    for (unsigned i = 0; i < end; i++) {
+        const uint64_t most = (uint64_t)1 << i;
+        if (facts->lengths[i] > 0 || json_array_size(bins) > 0)
+            (void)json_array_append_new(bins, json_pack("{s:o, s:o, s:o}", "min",
+                                                        whole(most / 2 + 1), "max", whole(most),
+                                                        "documents", whole(facts->lengths[i])));
+    }
+    return bins;
+}
+
+static json_t *text_json(const struct gm_composed *composed, json_t *samples)
+{
+    const struct gm_text_facts *facts = &composed->text;
+    const struct gm_recipe *recipe = &composed->recipe;
+    const bool evaluates = recipe->evaluate_every > 0;
+    return json_pack("{s:o, s:o, s:{s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:b, s:o, s:O}}",
+                     "data_tokens", whole(facts->tokens), "data_targets", whole(facts->targets),
+                     "data", "documents", whole(facts->documents), "training_samples",
+                     whole(recipe->train[0].samples_total), "validation_samples",
+                     whole(evaluates ? recipe->evaluate[0].samples_total : 0), "evaluated_samples",
+                     whole(evaluates ? recipe->evaluate[0].count : 0), "truncated",
+                     whole(facts->cut), "end_mark_cut", whole(facts->unfinished), "dropped",
+                     whole(facts->dropped), "empty", whole(facts->empty), "tail_differs",
+                     facts->unlike_tail > 0, "lengths", lengths_json(facts), "samples", samples);
+}
+
+static enum gm_status text_add(json_t *report, const struct gm_composed *composed,
+                               struct gm_error *err)
+{
+    struct gm_tokenizer *tokenizer = NULL;
+    json_t *samples = json_array();
+    char *path = gm_path_join(composed->job->base, "tokenizer.json");
+    enum gm_status status = path != NULL ? gm_tokenizer_open(path, &tokenizer, err)
+                                         : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    if (status == GM_OK)
+        status = samples_add(samples, composed, tokenizer, err);
+    if (status == GM_OK && json_object_update_new(report, text_json(composed, samples)) != 0)
+        status = gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    json_decref(samples);
+    gm_tokenizer_free(tokenizer);
+    gm_mem_free(path);
+    return status;
+}
+
+/* ---- the job ---- */
+
+static json_t *report_json(const struct gm_composed *composed, const struct gm_local_memory *memory,
+                           uint64_t least_bytes)
+{
+    const struct gm_recipe *recipe = &composed->recipe;
+    const uint64_t samples = (uint64_t)recipe->step_count * recipe->samples_per_step;
+    return json_pack(
+        "{s:s, s:o, s:o, s:f, s:b, s:o, s:o, s:o, s:o, s:f, s:o, s:o*, s:o, s:b}", "profile",
+        gm_profile_name(recipe->profile), "steps", whole(recipe->step_count), "tokens",
+        whole(samples * recipe->tokens_per_sample), "flops",
+        (double)memory->step_flops * recipe->step_count, "fits", memory->fits, "peak_bytes",
+        whole(memory->peak_bytes), "limit_bytes", whole(memory->limit_bytes), "least_bytes",
+        whole(least_bytes), "host_bytes", whole(memory->host_bytes), "recompute_share",
+        recompute_share(memory), "batch", whole(recipe->samples_per_step), "seq",
+        composed->model->tokens ? whole(recipe->tokens_per_sample) : NULL, "shards",
+        whole(recipe->shard_count), "packing", composed->job->data.packing);
+}
+
+static enum gm_status job_report(struct gm_call *call, const char *job_path,
+                                 const struct gm_composed *composed, const struct gm_placed *placed,
+                                 struct gm_error *err)
+{
+    const struct gm_device *device = placed->device;
+    struct gm_local_memory least;
+    struct gm_device_info info;
+    device->ops->info(device, &info);
+    GM_TRY(gm_local_memory_least(composed, device, info.host_memory_bytes, &least, err));
+    json_t *report = report_json(composed, &placed->memory, least.peak_bytes);
+    const enum gm_status status =
+        composed->job->data.kind == GM_DATA_TEXT ? text_add(report, composed, err) : GM_OK;
+    if (status != GM_OK) {
+        json_decref(report);
+        return status;
+    }
+    GM_TRY(gm_call_result(call, report, err));
+    gm_dry_run_tell(call, composed, placed);
+    return placed->memory.fits ? GM_OK
+                               : gm_local_refuse(job_path, composed, device, &placed->memory, err);
+}
+
+static enum gm_status job_outline(struct gm_call *call, const char *job_path,
+                                  struct gm_blob_store *store, struct gm_error *err)
+{
+    struct gm_composed composed;
+    struct gm_train_devices devices = {0};
+    const struct gm_job_source source = gm_args_job(&call->args, job_path);
+    GM_TRY(gm_compose_source(&source, GM_COMPOSE_OUTLINE, store, &composed, err));
+    enum gm_status status = gm_train_devices_open(&devices, call, &composed, err);
+    if (status == GM_OK)
+        status = job_report(call, job_path, &composed, &devices.placement.devices[0], err);
+    gm_devices_close(&devices.opened);
+    gm_composed_fini(&composed);
+    return status;
+}
+
+enum gm_status gm_dry_run(struct gm_call *call, const char *job_path, struct gm_error *err)
+{
+    char *scratch;
+    struct gm_blob_store *store;
+    GM_TRY(gm_scratch_make(&scratch, err));
+    enum gm_status status = gm_blob_store_open(scratch, 0, &store, err);
+    if (status == GM_OK) {
+        gm_blob_store_cancel_on(store, call->cancelled);
+        status = job_outline(call, job_path, store, err);
+        gm_blob_store_close(store);
+    }
+    gm_scratch_remove(scratch);
+    return status;
+}

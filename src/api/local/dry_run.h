@@ -1,0 +1,17 @@
+/* What training says of a job before it runs, and the dry run, which stops there. */
+#ifndef GM_API_LOCAL_DRY_RUN_H
+#define GM_API_LOCAL_DRY_RUN_H
+
+#include "api/context.h"
+#include "train/placement.h"
+
+/* "log" events about the data, the model, the device and the memory. Their field "line" is the
+   sentence as the command line shows it. */
+void gm_dry_run_tell(struct gm_call *call, const struct gm_composed *composed,
+                     const struct gm_placed *placed);
+
+/* The options are those of training. GM_LIMIT, with a result: the job does not fit. */
+enum gm_status gm_dry_run(struct gm_call *call, const char *job_path,
+                          struct gm_error *err) GM_MUST_USE;
+
+#endif

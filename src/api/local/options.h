@@ -1,0 +1,29 @@
+/* The options of training, pulling and generating, which the library and the verbs share. */
+#ifndef GM_API_LOCAL_OPTIONS_H
+#define GM_API_LOCAL_OPTIONS_H
+
+#include "api/device.h"
+#include "api/job_options.h"
+
+/* clang-format off */
+#define GM_TRAIN_OPTIONS \
+    {"--out", "DIR", "the output folder; it is created if needed", NULL}, \
+    GM_SET_OPTION, \
+    {"--dry-run", NULL, \
+     "print steps, tokens, operations and peak memory, and train nothing; needs no weights " \
+     "and no --out, and --memory may be more than this machine has", \
+     NULL}, \
+    {"--resume", NULL, "resume an interrupted run from its checkpoint in DIR", NULL}, \
+    {"--keep-checkpoints", "N", \
+     "keep the newest N of the folders DIR/checkpoint-STEP; 0 writes none, and no DIR/best", "5"}, \
+    {"--merge", NULL, "merge a LoRA adapter into its base model and write the full model", NULL}, \
+    {"--half", NULL, "write the weights as bfloat16: half the size, lower precision", NULL}
+#define GM_PROFILE_OPTIONS \
+    {"--profile", NULL, "print where the time went, by operation and shape", NULL}, \
+    {"--profile-out", "FILE", "also write that profile as a trace for ui.perfetto.dev", NULL}
+#define GM_PULL_OPTIONS {"--revision", "REV", "a branch, a tag or a commit instead of main", NULL}
+/* clang-format on */
+
+extern const struct gm_option gm_train_options[], gm_pull_options[];
+
+#endif

@@ -1,0 +1,399 @@
+/* gradmill_train: a whole job in this process. */
+#include <math.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "api/local/dry_run.h"
+#include "api/local/loss_log.h"
+#include "api/local/options.h"
+#include "api/local/outdir.h"
+#include "api/local/profile.h"
+#include "api/local/train_devices.h"
+#include "api/local/value.h"
+#include "base/clock.h"
+#include "base/file.h"
+#include "base/mem.h"
+#include "model/adapter.h"
+#include "train/local_job.h"
+#include "train/refusal.h"
+#include "train/saver.h"
+
+enum { CHECKPOINT_S = 20 };
+
+struct train {
+    struct gm_call *call;
+    const struct gm_args *args; /* the call's */
+    const char *job_path;
+    struct gm_outdir dir;
+    struct gm_blob_store *store;
+    struct gm_composed composed;
+    struct gm_train_devices devices;
+    struct gm_local *local;
+    struct gm_saver saver;
+    struct gm_loss_log log;
+    struct gm_profiler profilers[GM_DEVICES_MAX]; /* in the order of the placement */
+    uint64_t start_ns;
+    uint64_t saved_ns;
+    uint32_t start_step;
+};
+
+/* What the job trains an adapter for; NULL: it trains the whole model. */
+static const struct gm_model *base_of(const struct train *train)
+{
+    return train->composed.model->base;
+}
+
+static bool is_done(const struct train *train)
+{
+    return train->local->step >= gm_best_last_step(&train->composed.recipe, train->local->best);
+}
+
+/* ---- events and the result ---- */
+
+/* NULL: the job has none. */
+static json_t *rewards_json(const struct gm_rewards *rewards)
+{
+    if (isnan(rewards->accuracy))
+        return NULL;
+    return json_pack("{s:o, s:o, s:o, s:o}", "chosen", gm_value_number(rewards->chosen), "rejected",
+                     gm_value_number(rewards->rejected), "margin",
+                     gm_value_number(rewards->chosen - rewards->rejected), "accuracy",
+                     gm_value_number(rewards->accuracy));
+}
+
+/* The path of a folder in the output folder, or null if it is not there. */
+static json_t *folder_json(const struct train *train, const char *name)
+{
+    char *path = gm_path_join(train->dir.path, name);
+    json_t *value = path != NULL && access(path, F_OK) == 0 ? gm_value_text(path) : json_null();
+    gm_mem_free(path);
+    return value;
+}
+
+/* Who computed how many shards; NULL: there is one device. */
+static json_t *shards_json(const struct train *train)
+{
+    const struct gm_placement *placement = &train->devices.placement;
+    struct gm_replicas *replicas = train->local->replicas;
+    json_t *shards = replicas != NULL ? json_object() : NULL;
+    for (uint32_t i = 0; shards != NULL && i < placement->used_count; i++)
+        (void)json_object_set_new(shards, placement->devices[i].name,
+                                  json_integer((json_int_t)gm_replicas_shard_count(replicas, i)));
+    return shards;
+}
+
+static double tokens_per_s(const struct train *train, uint32_t steps, uint64_t since_ns)
+{
+    const struct gm_recipe *recipe = &train->composed.recipe;
+    const double seconds = (double)(gm_clock_monotonic_ns() - since_ns) * 1e-9;
+    const double tokens = (double)steps * recipe->samples_per_step * recipe->tokens_per_sample;
+    return seconds > 0 ? tokens / seconds : NAN;
+}
+
+static void step_tell(struct train *train, const struct gm_step_figures *figures)
+{
+    const struct gm_recipe *recipe = &train->composed.recipe;
+    const uint32_t step = train->local->step;
+    const double mean = tokens_per_s(train, step - train->start_step, train->start_ns);
+    gm_call_event(train->call,
+                  json_pack("{s:s, s:I, s:I, s:o, s:o, s:o, s:o, s:o, s:o, s:b, s:b}", "event",
+                            "step", "step", (json_int_t)step, "steps",
+                            (json_int_t)recipe->step_count, "loss", gm_value_number(figures->loss),
+                            "learning_rate", gm_value_number(figures->learning_rate), "grad_norm",
+                            gm_value_number(figures->grad_norm), "tokens_per_s",
+                            gm_value_number(figures->tokens_per_s), "mean_tokens_per_s",
+                            gm_value_number(mean), "loss_validation",
+                            gm_value_number(train->local->loss_validation), "evaluates",
+                            gm_graph_evaluates(recipe, step), "last", is_done(train)));
+}
+
+static json_t *result_json(const struct train *train, const struct gm_hash *params)
+{
+    const struct gm_local *local = train->local;
+    const struct gm_recipe *recipe = &train->composed.recipe;
+    const bool adapter = base_of(train) != NULL && !train->saver.merge;
+    const bool best = local->best.step != 0;
+    char hex[GM_HASH_HEX_SIZE];
+    return json_pack(
+        "{s:s, s:s, s:o, s:s, s:I, s:I, s:b, s:o, s:o, s:o, s:o, s:o, s:o, s:o*, s:o*}", "params",
+        gm_hash_hex(hex, params), "profile", gm_profile_name(recipe->profile), "path",
+        gm_value_text(train->dir.path), "weights",
+        adapter ? gm_adapter_weights_file : "model.safetensors", "step", (json_int_t)local->step,
+        "steps", (json_int_t)recipe->step_count, "stopped_early", local->step < recipe->step_count,
+        "loss_first", gm_value_number(local->loss_first), "loss_last",
+        gm_value_number(local->loss_last), "loss_validation",
+        gm_value_number(local->loss_validation), "best_step",
+        best ? json_integer(local->best.step) : json_null(), "best_loss_validation",
+        gm_value_number(best ? local->best.loss : NAN), "best_path",
+        best ? folder_json(train, "best") : json_null(), "rewards", rewards_json(&local->rewards),
+        "shards", shards_json(train));
+}
+
+/* ---- the run ---- */
+
+/* By time, not by steps: what a crash may cost is a person's time. It changes no result. */
+static bool checkpoint_due(const struct train *train)
+{
+    return gm_clock_monotonic_ns() - train->saved_ns > (uint64_t)CHECKPOINT_S * 1000000000u &&
+           !is_done(train);
+}
+
+static enum gm_status checkpoint_save(struct train *train, struct gm_error *err)
+{
+    GM_TRY(gm_local_save(train->local, train->dir.checkpoint, err));
+    train->saved_ns = gm_clock_monotonic_ns();
+    return GM_OK;
+}
+
+static enum gm_status folder_save(struct train *train, struct gm_error *err)
+{
+    char name[32];
+    if (train->saver.keep == 0)
+        return GM_OK;
+    GM_TRY(gm_saver_checkpoint(&train->saver, err));
+    (void)snprintf(name, sizeof name, "checkpoint-%u", train->local->step);
+    gm_call_event(train->call,
+                  json_pack("{s:s, s:I, s:o}", "event", "checkpoint", "step",
+                            (json_int_t)train->local->step, "path", folder_json(train, name)));
+    return GM_OK;
+}
+
+static enum gm_status evaluate(struct train *train, struct gm_error *err)
+{
+    struct gm_local *local = train->local;
+    if (!gm_graph_evaluates(&train->composed.recipe, local->step))
+        return GM_OK;
+    GM_TRY(gm_local_evaluate(local, err));
+    gm_loss_log_evaluation(&train->log, local->step, local->loss_validation, &local->rewards);
+    const bool best = local->step > 0 && local->best.step == local->step;
+    if (best)
+        GM_TRY(gm_saver_best(&train->saver, err));
+    gm_call_event(train->call,
+                  json_pack("{s:s, s:I, s:o, s:b, s:b, s:o*}", "event", "evaluation", "step",
+                            (json_int_t)local->step, "loss_validation",
+                            gm_value_number(local->loss_validation), "best", best, "last",
+                            is_done(train), "rewards", rewards_json(&local->rewards)));
+    return GM_OK;
+}
+
+static enum gm_status step_run(struct train *train, struct gm_error *err)
+{
+    struct gm_local *local = train->local;
+    const uint64_t begin_ns = gm_clock_monotonic_ns();
+    GM_TRY(gm_local_step(local, err));
+    const struct gm_step_figures figures = {
+        .loss = local->loss_last,
+        .learning_rate = gm_graph_learning_rate(train->composed.programs.update, local->step - 1),
+        .grad_norm = local->grad_norm,
+        .tokens_per_s = (float)tokens_per_s(train, 1, begin_ns),
+    };
+    gm_loss_log_step(&train->log, local->step, figures);
+    step_tell(train, &figures);
+    return evaluate(train, err);
+}
+
+/* The state comes first, as who has cancelled may not wait for long. */
+static enum gm_status steps_stop(struct train *train, bool saved, struct gm_error *err)
+{
+    GM_TRY(checkpoint_save(train, err));
+    if (!saved)
+        GM_TRY(folder_save(train, err));
+    const uint32_t step = train->local->step;
+    GM_TRY(gm_call_result(train->call,
+                          json_pack("{s:I, s:I}", "step", (json_int_t)step, "steps",
+                                    (json_int_t)train->composed.recipe.step_count),
+                          err));
+    char model[GM_ERROR_TEXT_SIZE] = "";
+    if (train->saver.keep != 0)
+        (void)snprintf(model, sizeof model, ", and %s/checkpoint-%u loads as a model",
+                       train->dir.path, step);
+    return gm_error_set(err, GM_CANCELLED,
+                        "stopped after step %u of %u; --resume continues from there%s", step,
+                        train->composed.recipe.step_count, model);
+}
+
+/* A step's state is saved after its folders, so a run that was killed in between writes them again.
+ */
+static enum gm_status steps_run(struct train *train, struct gm_error *err)
+{
+    const uint32_t save_every = train->composed.recipe.save_every;
+    if (train->local->step == 0)
+        GM_TRY(evaluate(train, err));
+    while (!is_done(train)) {
+        GM_TRY(step_run(train, err));
+        const bool saves = save_every != 0 && train->local->step % save_every == 0;
+        if (saves)
+            GM_TRY(folder_save(train, err));
+        if (atomic_load(train->call->cancelled))
+            return steps_stop(train, saves, err);
+        if (checkpoint_due(train))
+            GM_TRY(checkpoint_save(train, err));
+    }
+    return GM_OK;
+}
+
+static enum gm_status state_begin(struct train *train, struct gm_error *err)
+{
+    if (!gm_args_has(train->args, "--resume"))
+        return gm_local_start(train->local, err);
+    enum gm_status status = gm_local_resume(train->local, train->dir.checkpoint, err);
+    const uint32_t every = train->composed.recipe.evaluate_every;
+    if (status == GM_OK && every != 0 && train->local->step > every && train->local->best.step == 0)
+        gm_call_log(train->call, GM_LOG_WARN,
+                    "an earlier release interrupted this run, so the best step is "
+                    "chosen only from step %u on",
+                    train->local->step);
+    /* Stopped before its first checkpoint: going on means starting. */
+    return status == GM_NOT_FOUND ? gm_local_start(train->local, err) : status;
+}
+
+static enum gm_status train_prepare(struct train *train, struct gm_error *err)
+{
+    const char *out, *job_path = train->job_path;
+    const struct gm_placed *first = &train->devices.placement.devices[0];
+    uint64_t keep;
+    GM_TRY(gm_args_required(train->args, "--out", &out, err));
+    GM_TRY(gm_args_u64(train->args, "--keep-checkpoints", 0, UINT32_MAX, &keep, err));
+    GM_TRY(gm_outdir_open(&train->dir, out, gm_args_has(train->args, "--resume"), err));
+    GM_TRY(gm_blob_store_open(train->dir.blobs, 0, &train->store, err));
+    gm_blob_store_cancel_on(train->store, train->call->cancelled);
+    const struct gm_job_source source = gm_args_job(train->args, job_path);
+    GM_TRY(gm_compose_source(&source, GM_COMPOSE_OUTLINE, train->store, &train->composed, err));
+    const struct gm_model *whole = base_of(train) != NULL ? base_of(train) : train->composed.model;
+    const bool merge = gm_args_has(train->args, "--merge");
+    if (merge && whole == train->composed.model)
+        return gm_error_set(err, GM_USAGE, "--merge: the job trains no adapter");
+    if (!gm_args_has(train->args, "--resume") && (merge || whole == train->composed.model))
+        GM_TRY(gm_outdir_config_check(&train->dir, whole->config_text, err));
+    GM_TRY(gm_train_devices_open(&train->devices, train->call, &train->composed, err));
+    gm_dry_run_tell(train->call, &train->composed, first);
+    if (!first->memory.fits)
+        return gm_local_refuse(job_path, &train->composed, first->device, &first->memory, err);
+    GM_TRY(gm_composed_complete(job_path, &train->composed, err));
+    gm_blob_store_cancel_on(train->store, NULL); /* a cancelled run writes its checkpoint */
+    GM_TRY(gm_local_new(&train->composed, first->device, &train->local, err));
+    train->saver = (struct gm_saver){.local = train->local,
+                                     .out = train->dir.path,
+                                     .scratch = train->dir.state,
+                                     .keep = (uint32_t)keep,
+                                     .merge = merge,
+                                     .half = gm_args_has(train->args, "--half")};
+    GM_TRY(gm_saver_begin(&train->saver, err));
+    return gm_local_spread(train->local, &train->devices.placement, gm_clock_monotonic_ns, err);
+}
+
+static enum gm_status profile_begin(struct train *train, struct gm_error *err)
+{
+    const struct gm_placement *placement = &train->devices.placement;
+    const char *path = gm_args_value(train->args, "--profile-out");
+    if (path == NULL && !gm_args_has(train->args, "--profile"))
+        return GM_OK;
+    GM_TRY(gm_profiler_init(&train->profilers[0], path, err));
+    for (uint32_t i = 1; i < placement->used_count; i++)
+        GM_TRY(gm_profiler_init_beside(&train->profilers[i], &train->profilers[0], err));
+    for (uint32_t i = 0; i < placement->used_count; i++)
+        placement->devices[i].device->watch = &train->profilers[i].watch;
+    return GM_OK;
+}
+
+static enum gm_status profile_end(struct train *train, struct gm_error *err)
+{
+    const struct gm_placement *placement = &train->devices.placement;
+    uint64_t elapsed_ns = gm_clock_monotonic_ns() - train->start_ns;
+    if (placement->devices[0].device->watch == NULL)
+        return GM_OK;
+    struct gm_buf table;
+    gm_buf_init(&table, SIZE_MAX);
+    for (uint32_t i = 0; i < placement->used_count; i++) {
+        const struct gm_placed *placed = &placement->devices[i];
+        placed->device->watch = NULL;
+        if (placement->used_count > 1) {
+            gm_buf_append(&table, placed->name, strlen(placed->name));
+            gm_buf_append(&table, ":\n", 2);
+        }
+        gm_profiler_print(&train->profilers[i], elapsed_ns, train->local->step - train->start_step,
+                          &table);
+    }
+    gm_call_event(train->call, json_pack("{s:s, s:o}", "event", "profile", "text",
+                                         gm_json_text((const char *)table.data, table.size_bytes)));
+    gm_buf_fini(&table);
+    return gm_profiler_write(train->profilers, placement->used_count, err);
+}
+
+/* An interrupted run has a profile as well. */
+static enum gm_status steps_profiled(struct train *train, struct gm_error *err)
+{
+    GM_TRY(profile_begin(train, err));
+    enum gm_status status = steps_run(train, err);
+    enum gm_status profiled = profile_end(train, status == GM_OK ? err : NULL);
+    return status == GM_OK ? profiled : status;
+}
+
+static enum gm_status train_do(struct train *train, struct gm_error *err)
+{
+    struct gm_hash params;
+    enum gm_status status = train_prepare(train, err);
+    if (status == GM_CANCELLED)
+        return gm_error_set(err, status, "stopped while the data and the weights were being read");
+    GM_TRY(status);
+    GM_TRY(state_begin(train, err));
+    gm_blob_store_sweep(train->store);
+    train->start_ns = gm_clock_monotonic_ns();
+    train->saved_ns = train->start_ns;
+    train->start_step = train->local->step;
+    gm_loss_log_open(&train->log, train->dir.path, train->start_step);
+    status = steps_profiled(train, err);
+    gm_loss_log_close(&train->log, train->dir.path, train->composed.recipe.name);
+    GM_TRY(status);
+    GM_TRY(gm_saver_result(&train->saver, &params, err));
+    return gm_call_result(train->call, result_json(train, &params), err);
+}
+
+static void train_fini(struct train *train, bool done)
+{
+    gm_saver_fini(&train->saver);
+    gm_local_free(train->local);
+    for (uint32_t i = 0; i < train->devices.placement.used_count; i++)
+        gm_profiler_fini(&train->profilers[i]);
+    gm_devices_close(&train->devices.opened);
+    if (train->store != NULL)
+        gm_composed_fini(&train->composed);
+    gm_blob_store_close(train->store);
+    if (done)
+        gm_outdir_clean(&train->dir);
+    gm_outdir_fini(&train->dir);
+}
+
+static enum gm_status train_run(struct gm_call *call, void *ctx, struct gm_error *err)
+{
+    const char *job_path = *(const char **)ctx;
+    if (job_path == NULL)
+        return gm_error_set(err, GM_USAGE, "train needs a job file");
+    if (gm_args_has(&call->args, "--dry-run"))
+        return gm_dry_run(call, job_path, err);
+    struct train *train =
+        gm_mem_new(1, sizeof *train); /* the host's thread may have a small stack */
+    if (train == NULL)
+        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    train->call = call;
+    train->args = &call->args;
+    train->job_path = job_path;
+    const enum gm_status status = train_do(train, err);
+    train_fini(train, status == GM_OK);
+    gm_mem_free(train);
+    return status;
+}
+
+const struct gm_option gm_train_options[] = {
+    GM_TRAIN_OPTIONS,
+    GM_PROFILE_OPTIONS,
+    GM_DEVICES_OPTIONS,
+    {NULL, NULL, NULL, NULL},
+};
+
+gradmill_status gradmill_train(gradmill_context *context, const char *job_file,
+                               gradmill_options options)
+{
+    return gm_call_run(context, "train", gm_train_options, options, train_run, (void *)&job_file);
+}
