@@ -10,6 +10,7 @@ set(GM_SANITIZE "" CACHE STRING "sanitizers to build with: '', 'address,undefine
 
 list(APPEND CMAKE_MODULE_PATH ${CMAKE_CURRENT_SOURCE_DIR}/cmake)
 include(gradmill)
+include(needs)
 
 # ThreadSanitizer's tests bring a runner of their own.
 if(GM_TESTS STREQUAL "AUTO" AND NOT GM_SANITIZE MATCHES "thread" AND NOT GM_FUZZ)
@@ -24,7 +25,11 @@ endif()
 add_subdirectory(kernels)
 add_subdirectory(src)
 include(library)
-include(install)
+if(SKBUILD)
+  include(wheel)
+else()
+  include(install)
+endif()
 if(GM_PORTABLE)
   add_subdirectory(packaging)
   enable_testing()

@@ -31,7 +31,7 @@ set(CMAKE_C_FLAGS_SANITIZE "-O1 -g1")
 if(GM_PORTABLE)
   include(portable)
 endif()
-find_package(PkgConfig REQUIRED)
+find_package(PkgConfig) # needs.cmake says what is missing
 find_package(Threads REQUIRED)
 
 add_library(gm_options INTERFACE)
@@ -41,6 +41,9 @@ target_compile_options(gm_options INTERFACE
   -ffp-contract=off -fno-math-errno -fno-strict-aliasing -fvisibility=hidden)
 target_compile_definitions(gm_options INTERFACE _POSIX_C_SOURCE=200809L _DEFAULT_SOURCE)
 target_link_libraries(gm_options INTERFACE Threads::Threads m)
+if(SKBUILD) # a newer compiler's warning must not fail `pip install`
+  target_compile_options(gm_options INTERFACE -Wno-error)
+endif()
 if(GM_FUZZ)
   if(NOT CMAKE_C_COMPILER_ID STREQUAL "Clang")
     message(FATAL_ERROR "GM_FUZZ needs clang: set CC=clang")

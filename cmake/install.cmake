@@ -1,5 +1,5 @@
-# cmake --install: the program, its manual page and the documents that the page names. The page is made
-# of what the program says of itself, so it is written when there is one: at the installation.
+# cmake --install: the program, its manual page, the documents that the page names, and the library. The
+# page is made of what the program says of itself, so it is written when there is one: at the installation.
 include(GNUInstallDirs)
 install(TARGETS gradmill)
 install(CODE "
@@ -13,3 +13,17 @@ install(DIRECTORY examples DESTINATION ${CMAKE_INSTALL_DOCDIR} PATTERN "*.npy" E
 install(DIRECTORY bench/results DESTINATION ${CMAKE_INSTALL_DOCDIR}/bench)
 # What `gradmill demo` trains on where Debian's texts are not.
 install(FILES LICENSE DESTINATION ${CMAKE_INSTALL_DOCDIR}/licences)
+
+# The component "library" is also what packaging/pack takes. Its files name no absolute path, so the
+# prefix can be moved.
+include(CMakePackageConfigHelpers)
+set(package ${CMAKE_INSTALL_LIBDIR}/cmake/gradmill)
+file(RELATIVE_PATH to_include ${CMAKE_INSTALL_FULL_LIBDIR} ${CMAKE_INSTALL_FULL_INCLUDEDIR})
+configure_file(packaging/gradmill.pc.in gradmill.pc @ONLY)
+write_basic_package_version_file(gradmill-config-version.cmake COMPATIBILITY SameMajorVersion)
+install(TARGETS gradmill_shared EXPORT gradmill LIBRARY COMPONENT library
+        INCLUDES DESTINATION ${CMAKE_INSTALL_INCLUDEDIR})
+install(FILES include/gradmill.h TYPE INCLUDE COMPONENT library)
+install(FILES ${PROJECT_BINARY_DIR}/gradmill.pc DESTINATION ${CMAKE_INSTALL_LIBDIR}/pkgconfig COMPONENT library)
+install(EXPORT gradmill NAMESPACE gradmill:: FILE gradmill-config.cmake DESTINATION ${package} COMPONENT library)
+install(FILES ${PROJECT_BINARY_DIR}/gradmill-config-version.cmake DESTINATION ${package} COMPONENT library)

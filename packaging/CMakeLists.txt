@@ -5,7 +5,11 @@ target_include_directories(gm_portable PRIVATE ${PROJECT_SOURCE_DIR})
 target_link_libraries(gm_portable PRIVATE gm_options)
 target_compile_options(gm_portable PRIVATE -ffunction-sections) # the linker drops what nobody calls
 
-# The linker's own list of what went in: packaging/pack takes the licences from it.
+target_sources(gradmill_shared PRIVATE streams.c)
+target_link_libraries(gradmill_shared PRIVATE gm_portable)
+target_link_options(gradmill_shared PRIVATE LINKER:--wrap=stdin,--wrap=stdout,--wrap=stderr)
+
+# The linker's own list of what went in: packaging/licences takes the licences from it.
 set(map ${CMAKE_BINARY_DIR}/packaging/gradmill.map)
 target_link_options(gradmill PRIVATE -Wl,-Map=${map})
 
@@ -33,6 +37,6 @@ file(GENERATE OUTPUT ${CMAKE_BINARY_DIR}/packaging/kernels.txt CONTENT "CUDA ker
 
 add_custom_target(dist
   COMMAND ${PROJECT_SOURCE_DIR}/packaging/pack $<TARGET_FILE:gradmill> ${map} ${CMAKE_BINARY_DIR}/dist
-  DEPENDS gradmill
+  DEPENDS gradmill gradmill_shared
   WORKING_DIRECTORY ${PROJECT_SOURCE_DIR}
   VERBATIM)

@@ -14,7 +14,10 @@ cmp "$archive" "$work/again/${archive##*/}" || fail "packed again, the archive h
 tar -tvzf "$archive" >"$work/list"
 grep -q '^-rwxr-xr-x 0/0 .*/bin/gradmill$' "$work/list" || fail "bin/gradmill is not as it should be"
 if grep -v ' gradmill-[^/]*/' "$work/list"; then fail "something lies outside the archive's one folder"; fi
-if grep -vE '^(d|-)(rwxr-xr-x|rw-r--r--) 0/0 ' "$work/list"; then fail "another mode or owner than expected"; fi
+if grep -vE '^([d-](rwxr-xr-x|rw-r--r--)|lrwxrwxrwx) 0/0 ' "$work/list"; then fail "another mode or owner than expected"; fi
+for file in include/gradmill.h lib/libgradmill.so.0 lib/pkgconfig/gradmill.pc lib/cmake/gradmill/gradmill-config.cmake; do
+    grep -q "/$file" "$work/list" || fail "$file is missing"
+done
 # Licences come from the packages, and all that was linked is named.
 for library in sodium nng mbedtls hwloc sqlite3 jansson cbor; do
     grep -q "/licences/lib$library.*\.txt$" "$work/list" || fail "the licence of $library is missing"

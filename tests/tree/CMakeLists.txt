@@ -14,7 +14,7 @@ gm_script_test(NAME tree_format SCRIPT format.sh)
 gm_script_test(NAME tree_install_deps SCRIPT install_deps.sh)
 gm_script_test(NAME tree_gpu_scripts SCRIPT gpu_scripts.sh)
 gm_script_test(NAME tree_install SCRIPT install.sh
-               ARGS ${CMAKE_COMMAND} ${CMAKE_BINARY_DIR} $<TARGET_FILE:gradmill>)
+               ARGS ${CMAKE_COMMAND} ${CMAKE_BINARY_DIR} $<TARGET_FILE:gradmill> $<TARGET_FILE:gradmill_shared>)
 
 foreach(linter clang-tidy shellcheck ruff mypy)
   gm_script_test(NAME lint_${linter} SCRIPT lint.sh ARGS ${linter} ${CMAKE_BINARY_DIR} LABELS lint)

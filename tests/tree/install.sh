@@ -1,8 +1,8 @@
 #!/bin/sh
-# cmake --install puts the program, its manual page and the licence below the prefix it is told, and
+# cmake --install puts the program, the library, the manual page and the licence below the prefix it is told, and
 # below DESTDIR where packages are made.
 #
-#   install.sh CMAKE BUILD-FOLDER PROGRAM
+#   install.sh CMAKE BUILD-FOLDER PROGRAM LIBRARY
 set -eu
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
@@ -12,6 +12,7 @@ version=$("$3" --version)
 installed_check() {
     [ "$("$1/bin/gradmill" --version)" = "$version" ]
     grep -q '^\.SS worker' "$1/share/man/man1/gradmill.1"
+    [ -f "$(find "$1" -name libgradmill.so.0)" ]
     cmp LICENSE "$1/share/doc/gradmill/LICENSE"
     cmp docs/reference/cli.md "$1/share/doc/gradmill/docs/reference/cli.md"
 }
