@@ -1,0 +1,30 @@
+#!/bin/sh
+# The library exports what the header declares and packaging/libgradmill.map lists, each under a version.
+# It imports nothing that would end or disturb its host, and the program's verbs go through it.
+#
+#   symbols.sh LIBRARY FOLDER-OF-THE-PROGRAM
+set -eu
+# shellcheck source=tests/dist/lib.sh
+. tests/dist/lib.sh
+export LC_ALL=C
+
+grep -v '^typedef' include/gradmill.h | grep -o 'gradmill_[a-z_]*(' | tr -d '(' | sort -u >"$work/declared"
+awk '/^GRADMILL_/ { version = $1 } sub(/;$/, "", $1) && $1 ~ /^gradmill_/ { print $1 "@@" version }' \
+    packaging/libgradmill.map | sort >"$work/listed"
+nm -D --defined-only "$1" | awk '$2 != "A" { print $3 }' | sort >"$work/exported"
+sed 's/@.*//' "$work/listed" | sort | diff - "$work/declared" || fail "the list (<) and the header (>) differ"
+diff "$work/listed" "$work/exported" || fail "the list (<) and the library (>) differ"
+readelf -d "$1" | grep -q 'SONAME.*\[libgradmill\.so\.0\]' || fail "the SONAME has changed"
+
+nm -D --undefined-only "$1" | sed 's/.* //; s/@.*//' >"$work/imported"
+grep -qx malloc "$work/imported" || fail "the imports were not read"
+if grep -xE '_?exit|_Exit|quick_exit|(__sysv_|bsd_)?signal|sigaction|chdir|umask|setenv|putenv|setlocale' "$work/imported"; then
+    fail "the library imports these"
+fi
+
+# The verbs and the library are one path.
+find "$2" -name '*.o' -exec nm --undefined-only {} + | sed 's/.* //' | sort -u >"$work/called"
+for name in devices bench pull train verify model_open model_generate model_chat broker_open broker_submit \
+    job_status job_watch job_fetch job_cancel worker_open worker_run; do
+    grep -qx "gradmill_$name" "$work/called" || fail "no verb calls gradmill_$name"
+done
