@@ -56,6 +56,8 @@ expect 0 "$single" ann status single
 expect 0 "$single" ann status "$(echo "$single" | cut -c1-8)"
 expect 0 . ann explain single
 expect 0 . ann verify single
+expect 4 'receipts: no such file, folder or job' ann verify receipts
+expect 2 'matches 3 jobs' ann verify sweep
 expect 0 "$other" bob status sweep
 expect 2 'matches 3 jobs' ann cancel sweep
 expect 2 "is not a job's id" ann cancel ""

@@ -292,13 +292,37 @@ static enum gm_status checks_json(const struct job_checks *checks, struct gm_err
     return gm_json_print(object, err);
 }
 
+static enum gm_status match_note(void *found, const struct gm_job_view *job, struct gm_error *err)
+{
+    (void)job;
+    (void)err;
+    *(bool *)found = true;
+    return GM_OK;
+}
+
+/* A word that matches no job may have been meant as a file, so it is not a mistake of usage. */
+static enum gm_status job_find(struct gm_market *market, const char *text,
+                               uint8_t id[static GM_ID_BYTES], struct gm_error *err)
+{
+    bool found = false;
+    const enum gm_status status = gm_market_job_find(market, text, GM_JOB_ONLY, id, err);
+    if (status != GM_USAGE)
+        return status;
+    GM_TRY(
+        gm_market_jobs(market, &(struct gm_jobs_filter){.match = text}, match_note, &found, err));
+    return found ? status
+                 : gm_error_set(err, GM_NOT_FOUND,
+                                "%s: no such file, folder or job (gradmill status lists your jobs)",
+                                text);
+}
+
 static enum gm_status job_verify(const struct gm_args *args, struct gm_market *market,
                                  struct gm_error *err)
 {
     struct job_checks checks = {.asked = false};
     uint8_t id[GM_ID_BYTES];
     uint64_t count;
-    GM_TRY(gm_market_job_find(market, args->operands[0], GM_JOB_ONLY, id, err));
+    GM_TRY(job_find(market, args->operands[0], id, err));
     GM_TRY(gm_args_u64(args, "--replay", 0, REDO_MAX, &count, err));
     GM_TRY(gm_job_view_get(market, id, &checks.view, err));
     GM_TRY(audit_get(market, id, &checks.audit, err));
