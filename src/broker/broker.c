@@ -133,6 +133,8 @@ void gm_broker_free(struct gm_broker *broker)
         gm_mem_free(broker->orders[i]);
     gm_broker_text_fini(&broker->book.terms);
     gm_broker_text_fini(&broker->book.terms_next);
+    for (size_t i = 0; i < broker->book.assent_count; i++)
+        gm_broker_text_fini(&broker->book.assents[i]);
     gm_mem_free(broker->accounts);
     gm_mem_free(broker->lots);
     for (size_t i = 0; i < broker->debt_count; i++)

@@ -473,8 +473,17 @@ static enum gm_status book_load(struct gm_broker *broker, const struct gm_entry_
     GM_TRY(u64_read(r, 3, "day's price", UINT64_MAX, &broker->book.day_price));
     GM_TRY(blob_read(r, 4, "terms", &broker->book.terms));
     GM_TRY(blob_read(r, 5, "next terms", &broker->book.terms_next));
-    return gm_cbor_map_try_key(r, 6) ? gm_cbor_read_u64(r, "settled", &broker->book.settled_day)
-                                     : GM_OK;
+    if (gm_cbor_map_try_key(r, 6))
+        GM_TRY(gm_cbor_read_u64(r, "settled", &broker->book.settled_day));
+    for (size_t i = 0;
+         i < GM_TERMS_OPERATORS_MAX && gm_cbor_map_try_key(r, GM_BOOK_ASSENT_KEY + (int64_t)i);
+         i++) {
+        struct gm_bytes token;
+        GM_TRY(gm_cbor_read_bytes(r, "signature", &token));
+        GM_TRY(gm_broker_text_set(&broker->book.assents[i], token));
+        broker->book.assent_count++;
+    }
+    return GM_OK;
 }
 
 enum gm_status gm_broker_load(struct gm_broker *broker, const struct gm_entry *entry,

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/json_decode.h"
 #include "base/mem.h"
 
 #define WORKERS_FILE "job.workers"
@@ -34,6 +35,44 @@ enum gm_status gm_market_members_ask(struct gm_market *market, const struct gm_m
         status = gm_transfer_ask(transfer, GM_PORT_CONTROL, request, expected, reply, err);
     }
     return too_old(status, "members and invitations", err);
+}
+
+/* A change that sets nothing is answered with the member's row. */
+static enum gm_status member_find(struct gm_market *market, const char *text,
+                                  struct gm_key_public *out, struct gm_error *err)
+{
+    const struct gm_message request = {.type = GM_MESSAGE_MEMBER_SET,
+                                       .member_set = {.action = GM_MEMBER_SET,
+                                                      .who = gm_message_text(text),
+                                                      .roles = GM_AS_IT_IS,
+                                                      .weight = GM_AS_IT_IS,
+                                                      .jobs_max = GM_AS_IT_IS,
+                                                      .stage_bytes_max = GM_AS_IT_IS,
+                                                      .requests_per_s = GM_AS_IT_IS}};
+    struct gm_reply reply;
+    json_t *rows;
+    int line;
+    GM_TRY(gm_market_members_ask(market, &request, GM_MESSAGE_LISTING, &reply, err));
+    enum gm_status status =
+        gm_json_decode(reply.message.listing.rows, 0, GM_LISTING_BYTES_MAX, &rows, &line, err);
+    const char *hex = json_string_value(json_object_get(json_array_get(rows, 0), "key"));
+    if (status == GM_OK && (hex == NULL || !gm_hex_decode(out->bytes, GM_KEY_SIZE, hex)))
+        status = gm_error_set(err, GM_PEER, "the broker's list cannot be read");
+    json_decref(rows);
+    gm_reply_fini(&reply);
+    return status;
+}
+
+enum gm_status gm_market_key_find(struct gm_market *market, const char *text,
+                                  struct gm_key_public *out, struct gm_error *err)
+{
+    const enum gm_status status = gm_key_public_load(out, text, err);
+    if (status != GM_NOT_FOUND || !gm_key_public_equal(&market->key.public_key, &market->broker))
+        return status;
+    return member_find(market, text, out, NULL) == GM_OK
+               ? GM_OK
+               : gm_error_set(err, status, "%s: neither 64 hex digits nor a file nor a member",
+                              text);
 }
 
 enum gm_status gm_market_redeem(struct gm_market *market, const char *code_hex, const char *name,

@@ -24,6 +24,11 @@ enum gm_status gm_market_members_ask(struct gm_market *market, const struct gm_m
                                      enum gm_message_type expected, struct gm_reply *reply,
                                      struct gm_error *err) GM_MUST_USE;
 
+/* A key as a file or 64 hex digits; for the operator also a member's name or the start of its key.
+ */
+enum gm_status gm_market_key_find(struct gm_market *market, const char *text,
+                                  struct gm_key_public *out, struct gm_error *err) GM_MUST_USE;
+
 /* Appends a word that names a member or a group to a list with commas; a public key file becomes
    its key. */
 enum gm_status gm_member_word_add(struct gm_buf *list, const char *word,

@@ -51,7 +51,9 @@ enum gm_status gm_market_terms_get(struct gm_market *market, struct gm_market_te
     out->fee_ppm = said->fee_ppm;
     out->desk = (uint32_t)said->desk;
     out->has_held = token_open(market, said->token, &out->held);
-    out->has_next = token_open(market, said->next, &out->next);
+    out->has_next =
+        token_open(market, said->next, &out->next) &&
+        !(out->has_held && gm_terms_equal(&out->next.terms, &out->held.terms)); /* withdrawn */
     help_write(market, said->help, out->help);
     currency_keep(market, said->currency);
     gm_reply_fini(&reply);

@@ -210,12 +210,18 @@ static void refuse(struct gm_http_answer *answer, unsigned code, const char *tex
     gm_buf_append(&answer->body, text, strlen(text));
 }
 
+static bool is_public(const struct gm_http *http, const char *path)
+{
+    const char *prefix = http->config.public_prefix;
+    return prefix != NULL && strncmp(path, prefix, strlen(prefix)) == 0;
+}
+
 static void answer_make(const struct gm_http *http, void *connection, const char *path,
                         const char *method, struct gm_http_answer *answer)
 {
     if (strcmp(method, "GET") != 0 && strcmp(method, "HEAD") != 0)
         refuse(answer, 405, "this server is read-only\n");
-    else if (http->token[0] != '\0' && !token_shown(http, connection))
+    else if (http->token[0] != '\0' && !is_public(http, path) && !token_shown(http, connection))
         refuse(answer, 401, "a token is needed: http://.../?token=...\n");
     else if (http->token[0] == '\0' && !host_is_local(http, connection))
         refuse(answer, 403, "this page is served to localhost only\n");
@@ -256,7 +262,7 @@ static int request_take(void *ctx, void *connection, const char *url, const char
     (void)http->MHD_add_response_header(response, "Content-Type", answer.type);
     for (size_t i = 0; i < sizeof headers / sizeof *headers; i++)
         (void)http->MHD_add_response_header(response, headers[i].name, headers[i].value);
-    if (http->token[0] != '\0' && answer.code != 401)
+    if (http->token[0] != '\0' && token_shown(http, connection)) /* the cookie holds the token */
         (void)http->MHD_add_response_header(response, "Set-Cookie", http->cookie);
     const int queued = http->MHD_queue_response(connection, answer.code, response);
     http->MHD_destroy_response(response);

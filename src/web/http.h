@@ -26,8 +26,9 @@ bool gm_http_wants_html(const struct gm_http_answer *answer);
 typedef void gm_http_serve(void *ctx, const char *path, struct gm_http_answer *out);
 
 struct gm_http_config {
-    const char *address; /* "127.0.0.1:7780", "[::1]:0" */
-    const char *token;   /* letters, digits, - and _; NULL: for the loopback alone */
+    const char *address;       /* "127.0.0.1:7780", "[::1]:0" */
+    const char *token;         /* letters, digits, - and _; NULL: for the loopback alone */
+    const char *public_prefix; /* paths that begin so need no token; NULL: none */
     gm_http_serve *serve;
     void *ctx;
 };

@@ -505,6 +505,16 @@ Test(credits, terms_follow_others_only_when_enough_operators_have_signed)
     memcpy(proposed, said.token.data, said.token.size_bytes);
     const struct gm_bytes token = {proposed, said.token.size_bytes};
     cr_assert_eq(assent(desk, 3, token)->type, GM_MESSAGE_ERROR);
+    /* A signature survives a restart, unless the options then propose something else. */
+    cr_assert_eq(assent(desk, 4, token)->type, GM_MESSAGE_OK);
+    for (uint64_t times = 2; times <= 3; times++) {
+        desk->config.price = times * PRICE;
+        gm_desk_restart(desk);
+        gm_desk_tick(desk, 1000);
+        cr_assert_eq(gm_desk_ask(desk, 4, &ask)->proposed.lacking, times - 1);
+    }
+    desk->config.price = 2 * PRICE;
+    gm_desk_restart(desk);
     cr_assert_eq(assent(desk, 4, token)->type, GM_MESSAGE_OK);
     cr_assert_eq(assent(desk, 4, token)->type, GM_MESSAGE_OK);
     gm_desk_tick(desk, 1000);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/money.h"
 #include "base/text.h"
 #include "broker/billing/ledger.h"
 #include "broker/state/codec.h"
@@ -47,6 +48,8 @@ static struct gm_terms terms_wanted(const struct gm_broker *broker)
 static void terms_take(struct gm_broker *broker, const struct gm_terms *terms)
 {
     struct gm_broker_config *config = &broker->config;
+    memcpy(broker->currency, terms->currency, sizeof broker->currency);
+    config->currency = broker->currency;
     config->price = terms->price;
     config->price_moves = terms->moves != 0;
     config->fee_ppm = (uint32_t)terms->fee_ppm;
@@ -94,8 +97,8 @@ static enum gm_status terms_sign(const struct gm_broker *broker, const struct gm
 
 static void assents_drop(struct gm_broker *broker)
 {
-    while (broker->assent_count > 0)
-        gm_broker_text_fini(&broker->assents[--broker->assent_count]);
+    while (broker->book.assent_count > 0)
+        gm_broker_text_fini(&broker->book.assents[--broker->book.assent_count]);
     broker->assent_told = false;
 }
 
@@ -104,8 +107,8 @@ static enum gm_status terms_announce(struct gm_broker *broker, const struct gm_t
                                      uint64_t from_s)
 {
     struct gm_buf token;
-    for (size_t i = 0; i < broker->assent_count; i++)
-        GM_TRY(leaf_add(broker, gm_broker_text_view(&broker->assents[i])));
+    for (size_t i = 0; i < broker->book.assent_count; i++)
+        GM_TRY(leaf_add(broker, gm_broker_text_view(&broker->book.assents[i])));
     enum gm_status status = terms_sign(broker, terms, from_s, &token);
     if (status == GM_OK)
         status = gm_broker_text_set(&broker->book.terms_next, gm_buf_view(&token));
@@ -152,9 +155,9 @@ static enum gm_status assents_lacking(const struct gm_broker *broker, const stru
                                       const struct gm_terms *wanted, uint64_t *lacking)
 {
     struct gm_terms_token signed_by[GM_TERMS_OPERATORS_MAX];
-    for (size_t i = 0; i < broker->assent_count; i++)
-        GM_TRY(terms_read(&broker->assents[i], &signed_by[i]));
-    *lacking = gm_log_assent_lacks(newest, wanted, signed_by, broker->assent_count);
+    for (size_t i = 0; i < broker->book.assent_count; i++)
+        GM_TRY(terms_read(&broker->book.assents[i], &signed_by[i]));
+    *lacking = gm_log_assent_lacks(newest, wanted, signed_by, broker->book.assent_count);
     return GM_OK;
 }
 
@@ -176,11 +179,29 @@ static enum gm_status terms_change(struct gm_broker *broker, const struct gm_ter
     char wait[GM_TEXT_SIZE_CHARS];
     GM_TRY(terms_announce(broker, wanted, from_s));
     broker->book.dirty = true;
-    return from_s <= now_s
-               ? GM_OK
-               : gm_broker_out_line(broker->out, GM_LOG_INFO,
-                                    "new terms are announced and take effect in %s",
-                                    gm_text_from_seconds(wait, (double)(from_s - now_s)));
+    if (from_s <= now_s)
+        return GM_OK;
+    /* An operator who has only forgotten an option must notice. */
+    return gm_broker_out_line(broker->out, GM_LOG_WARN,
+                              "new terms are announced and take effect in %s: %s per TFLOPS-hour "
+                              "and a fee of %g %%, as the options of this start say",
+                              gm_text_from_seconds(wait, (double)(from_s - now_s)),
+                              GM_MONEY(wanted->price, wanted->currency),
+                              (double)wanted->fee_ppm / 1e4);
+}
+
+/* The broker may have been restarted with other options since they were signed. */
+static enum gm_status assents_review(struct gm_broker *broker, const struct gm_terms *wanted)
+{
+    struct gm_terms_token first;
+    if (broker->book.assent_count == 0)
+        return GM_OK;
+    GM_TRY(terms_read(&broker->book.assents[0], &first));
+    if (!gm_terms_equal(&first.terms, wanted)) {
+        assents_drop(broker);
+        broker->book.dirty = true;
+    }
+    return GM_OK;
 }
 
 enum gm_status gm_broker_terms_tick(struct gm_broker *broker)
@@ -192,6 +213,7 @@ enum gm_status gm_broker_terms_tick(struct gm_broker *broker)
     uint64_t lacking = 0;
     if (begins && wanted.price == 0)
         return GM_OK;
+    GM_TRY(assents_review(broker, &wanted));
     GM_TRY(newest_read(broker, &newest));
     const bool changes = begins || !gm_terms_equal(&wanted, &newest.terms);
     if (changes)
@@ -236,7 +258,6 @@ static bool is_operator(const struct gm_terms *terms, const struct gm_key_public
     return false;
 }
 
-/* Known until the broker ends: then they sign again. */
 enum gm_status gm_broker_assent(struct gm_broker *broker, const struct gm_msg_assent *assent)
 {
     const struct gm_terms wanted = terms_wanted(broker);
@@ -251,12 +272,14 @@ enum gm_status gm_broker_assent(struct gm_broker *broker, const struct gm_msg_as
                                 "only an operator named in the current terms may sign new ones");
     if (said.from_s != 0 || !gm_terms_equal(&said.terms, &wanted))
         return gm_broker_refuse(broker, GM_STALE, "these are not the terms that are proposed");
-    for (size_t i = 0; i < broker->assent_count; i++) {
-        GM_TRY(terms_read(&broker->assents[i], &other));
+    GM_TRY(assents_review(broker, &wanted));
+    for (size_t i = 0; i < broker->book.assent_count; i++) {
+        GM_TRY(terms_read(&broker->book.assents[i], &other));
         if (gm_key_public_equal(&other.broker, &said.broker))
             return gm_broker_ok(broker);
     }
-    GM_TRY(gm_broker_text_set(&broker->assents[broker->assent_count], assent->token));
-    broker->assent_count++;
+    GM_TRY(gm_broker_text_set(&broker->book.assents[broker->book.assent_count], assent->token));
+    broker->book.assent_count++;
+    broker->book.dirty = true;
     return gm_broker_ok(broker);
 }

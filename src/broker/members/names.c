@@ -97,10 +97,12 @@ enum gm_status gm_broker_name_take(const struct gm_broker *broker, struct gm_byt
 {
     GM_TRY(name_check(name, err));
     if (name_used(broker, name, key, !by_operator) || group_used(broker, name, !by_operator))
-        return gm_error_set(err, GM_EXISTS,
-                            "a member, a group or an invitation already has the name %.*s: choose "
-                            "another with --name",
-                            (int)name.size_bytes, (const char *)name.data);
+        return gm_error_set(
+            err, GM_EXISTS,
+            "a member, a group or an invitation already has the name %.*s%s: choose "
+            "another with --name",
+            (int)name.size_bytes, (const char *)name.data,
+            by_operator ? "" : ", or had it, and only the operator can reuse a name");
     (void)snprintf(out, GM_MEMBER_NAME_SIZE, "%.*s", (int)name.size_bytes, (const char *)name.data);
     return GM_OK;
 }

@@ -76,6 +76,10 @@ void gm_broker_job_row(const struct gm_broker *broker, const struct gm_broker_jo
     gm_row_count(row, "rewinds", job->rewinds);
     gm_row_count(row, "doubtful_steps", job->doubtful_steps);
     gm_row_credits(row, "cost", gm_broker_job_cost_nano(job));
+    char why[GM_WIRE_TEXT_MAX];
+    gm_row_count(row, "waits_for_budget",
+                 job->loaded && state == GM_JOB_RUNNING &&
+                     gm_broker_budget_stops(broker, job, why));
 }
 
 static bool job_get(const void *ctx, size_t at, struct gm_row *row)

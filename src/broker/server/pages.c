@@ -230,6 +230,8 @@ enum gm_status gm_broker_pages_open(struct gm_broker_runner *runner, struct gm_e
 {
     const struct gm_http_config config = {.address = runner->config.http_address,
                                           .token = runner->config.http_token,
+                                          .public_prefix =
+                                              runner->config.public_log ? "/log/" : NULL,
                                           .serve = serve,
                                           .ctx = runner};
     (void)pthread_mutex_init(&runner->pages.lock, NULL);

@@ -28,6 +28,7 @@ struct gm_broker_runner_config {
                                  price; NULL: log/ in the folder */
     uint64_t disk_bytes_max;  /* of blobs; 0: no limit */
     const char *http_address; /* of the status page (web/http.h); NULL: there is none */
+    bool public_log;          /* /log/ needs no token */
     const char *http_token;   /* NULL: it is for this machine alone */
     size_t files_max;         /* that this process may have open; 0: no limit */
     const struct gm_log *log;

@@ -85,6 +85,9 @@ struct gm_broker_book {
     struct gm_broker_text terms, terms_next; /* tokens: that hold, and that were announced */
     uint64_t settled_day;                    /* the last one on which chains were; 0: none */
     bool dirty;
+    /* Operators who have signed what the broker was started with (terms.h). */
+    struct gm_broker_text assents[GM_TERMS_OPERATORS_MAX];
+    size_t assent_count;
 };
 
 /* Figures for the next price, since the last one; of this process. */

@@ -527,7 +527,7 @@ void gm_broker_partition_encode(const struct gm_broker_partition *desk, struct g
 
 void gm_broker_book_encode(const struct gm_broker_book *book, struct gm_buf *out)
 {
-    gm_cbor_put_map(out, book->settled_day != 0 ? 7 : 6);
+    gm_cbor_put_map(out, 6 + (book->settled_day != 0) + book->assent_count);
     put_u64(out, 0, book->next);
     put_u64(out, 1, book->day);
     put_u64(out, 2, book->price);
@@ -536,4 +536,6 @@ void gm_broker_book_encode(const struct gm_broker_book *book, struct gm_buf *out
     put_token(out, 5, &book->terms_next);
     if (book->settled_day != 0)
         put_u64(out, 6, book->settled_day);
+    for (size_t i = 0; i < book->assent_count; i++)
+        put_token(out, GM_BOOK_ASSENT_KEY + i, &book->assents[i]);
 }

@@ -48,6 +48,7 @@ void gm_broker_lot_encode(const struct gm_broker_lot *lot, struct gm_buf *out);
 void gm_broker_debt_encode(const struct gm_broker_debt *debt, struct gm_buf *out);
 void gm_broker_order_encode(const struct gm_broker_order *order, struct gm_buf *out);
 void gm_broker_partition_encode(const struct gm_broker_partition *desk, struct gm_buf *out);
+enum { GM_BOOK_ASSENT_KEY = 64 }; /* of the first signature in the entry; the others follow */
 void gm_broker_book_encode(const struct gm_broker_book *book, struct gm_buf *out);
 
 /* Writes all dirty objects into the step's output. */

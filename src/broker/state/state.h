@@ -19,9 +19,10 @@
 #include "broker/state/workers.h"
 
 struct gm_broker {
-    struct gm_broker_config config; /* as the terms have it */
-    struct gm_broker_config wanted; /* as it was started */
-    struct gm_hash audience;        /* thumbprint of the broker's key */
+    struct gm_broker_config config;                             /* as the terms have it */
+    struct gm_broker_config wanted;                             /* as it was started */
+    char currency[sizeof(((struct gm_terms *)NULL)->currency)]; /* of the terms that hold */
+    struct gm_hash audience;                                    /* thumbprint of the broker's key */
 
     struct gm_broker_job **jobs; /* by number */
     size_t job_count, job_capacity;
@@ -68,10 +69,7 @@ struct gm_broker {
     uint64_t paid_mono_ms;           /* when it was last looked what pay is free */
     struct gm_broker_parked *parked; /* in order of arrival */
     size_t parked_count, parked_capacity;
-    char paused[GM_WIRE_TEXT_MAX]; /* why; empty: not */
-    /* Operators who have signed what the broker was started with (terms.h). */
-    struct gm_broker_text assents[GM_TERMS_OPERATORS_MAX];
-    size_t assent_count;
+    char paused[GM_WIRE_TEXT_MAX];                              /* why; empty: not */
     struct gm_broker_partition desks[GM_BROKER_PARTITIONS_MAX]; /* by number, from 1 */
     struct gm_broker_gathering gatherings[GM_BROKER_GATHERINGS];
     struct gm_broker_wants {

@@ -11,6 +11,8 @@
 #include "cli/provider/earnings_view.h"
 #include "cli/provider/worker_folder.h"
 #include "cli/verb.h"
+#include "client/members.h"
+#include "client/terms.h"
 #include "trust/token_folder.h"
 #include "trust/token_posting.h"
 
@@ -19,6 +21,13 @@ struct account {
     bool json;
     bool house;       /* the broker's own key asks about itself */
     const char *keep; /* a folder for the tokens; NULL: nowhere */
+    bool each;        /* a line for each task, too */
+    const char *currency;
+    /* Pay and fees for tasks, summed up since the last line. */
+    struct {
+        uint64_t last_s, task_count;
+        int64_t pay_nano, fee_nano;
+    } run;
 };
 
 /* What the posting gives the account, less what it takes from there. Held pay is the account's, and
@@ -43,8 +52,52 @@ static int64_t change_of(const struct account *account, const struct gm_posting_
     return sum;
 }
 
-static enum gm_status posting_print(const struct account *account,
-                                    const struct gm_posting_token *posting, struct gm_error *err)
+static void line_print(const struct account *account, uint64_t unix_s, const char *kind,
+                       int64_t nano, const char *job, const char *note)
+{
+    char when[GM_TEXT_TIME_CHARS];
+    gm_plain_print(stdout, "%s  %-8s %s%-22s %s%s%s\n", gm_text_from_time(when, unix_s), kind,
+                   nano < 0 ? "-" : " ",
+                   GM_MONEY(nano < 0 ? (uint64_t)-nano : (uint64_t)nano, account->currency), job,
+                   job[0] != '\0' && note[0] != '\0' ? "  " : "", note);
+}
+
+static void run_print(struct account *account)
+{
+    char tasks[48];
+    const uint64_t count = account->run.task_count;
+    (void)snprintf(tasks, sizeof tasks, "%llu task%s", (unsigned long long)count, gm_text_s(count));
+    if (count > 0)
+        line_print(account, account->run.last_s,
+                   gm_posting_kind_name(account->house ? GM_POSTING_HOUSE : GM_POSTING_PAY),
+                   account->run.pay_nano, "", tasks);
+    if (account->run.fee_nano != 0)
+        line_print(account, account->run.last_s, "fee", account->run.fee_nano, "", "");
+    memset(&account->run, 0, sizeof account->run);
+}
+
+/* A release only moves pay out of escrow, so what it changes is the fee. */
+static void posting_show(struct account *account, const struct gm_posting_token *posting,
+                         int64_t change, const char *job)
+{
+    enum { DAY_S = 86400 };
+    const bool fee = posting->kind == GM_POSTING_RELEASE;
+    const bool pay = posting->kind == GM_POSTING_PAY || posting->kind == GM_POSTING_HOUSE;
+    const bool summed = !account->each && (fee || pay);
+    if (!summed || posting->issued_s / DAY_S != account->run.last_s / DAY_S)
+        run_print(account);
+    if (summed) {
+        account->run.last_s = posting->issued_s;
+        account->run.task_count += pay;
+        *(pay ? &account->run.pay_nano : &account->run.fee_nano) += change;
+    } else if (!fee || change != 0) {
+        line_print(account, posting->issued_s, fee ? "fee" : gm_posting_kind_name(posting->kind),
+                   change, job, posting->note);
+    }
+}
+
+static enum gm_status posting_print(struct account *account, const struct gm_posting_token *posting,
+                                    struct gm_error *err)
 {
     static const uint8_t none[GM_TOKEN_ID_BYTES];
     char when[GM_TEXT_TIME_CHARS], amount[GM_TEXT_CREDITS_CHARS], job[GM_JOB_HEX_SIZE] = "";
@@ -55,11 +108,7 @@ static enum gm_status posting_print(const struct account *account,
     if (memcmp(posting->job, none, sizeof none) != 0)
         gm_hex_encode(job, posting->job, GM_ID_BYTES);
     if (!account->json) {
-        if (posting->kind == GM_POSTING_RELEASE && change == 0)
-            return GM_OK; /* from escrow to the same key's available credits */
-        gm_plain_print(stdout, "%s  %-8s %s%-14s %s%s%s\n", when,
-                       gm_posting_kind_name(posting->kind), change < 0 ? "-" : " ", amount, job,
-                       job[0] != '\0' && posting->note[0] != '\0' ? "  " : "", posting->note);
+        posting_show(account, posting, change, job);
         return GM_OK;
     }
     char text[GM_TEXT_CREDITS_CHARS + 1];
@@ -90,7 +139,7 @@ static enum gm_status posting_keep(const struct account *account, uint64_t numbe
 static enum gm_status posting_take(void *ctx, const char *file, struct gm_bytes token,
                                    struct gm_error *err)
 {
-    const struct account *account = ctx;
+    struct account *account = ctx;
     (void)file;
     struct gm_posting_token posting;
     GM_TRY(gm_posting_token_open(&posting, token, err));
@@ -184,15 +233,18 @@ static enum gm_status account_open(const struct gm_args *args, struct gm_market 
 {
     struct account account = {.key = market->key.public_key,
                               .json = gm_args_has(args, "--json"),
+                              .each = gm_args_has(args, "--each"),
+                              .currency = gm_market_currency(market),
                               .keep = gm_args_value(args, "--keep")};
     if (args->operand_count > 0)
-        GM_TRY(gm_key_public_load(&account.key, args->operands[0], err));
+        GM_TRY(gm_market_key_find(market, args->operands[0], &account.key, err));
     account.house = gm_key_public_equal(&account.key, &market->broker);
     if (account.keep != NULL)
         GM_TRY(gm_dir_make(account.keep, 0755, err));
     GM_TRY(sum_show(&account, market, err));
     for (struct gm_market_tour tour = {0}; gm_market_tour_next(market, &tour);)
         GM_TRY(entries_show(&account, market, err));
+    run_print(&account);
     return GM_OK;
 }
 
@@ -216,6 +268,7 @@ static const struct gm_option account_options[] = {
      "write every entry into DIR as the broker signed it; gradmill log verify --entries finds them "
      "in the transparency log",
      NULL},
+    {"--each", NULL, "list the pay for each task, instead of a sum for each day", NULL},
     {"--json", NULL, "print one JSON object for the balance and one for each entry", NULL},
     {NULL, NULL, NULL, NULL},
 };

@@ -5,6 +5,7 @@
 #include "base/text.h"
 #include "cli/market_options.h"
 #include "cli/verb.h"
+#include "client/members.h"
 #include "client/order.h"
 #include "client/terms.h"
 
@@ -17,7 +18,7 @@ static enum gm_status credit_ask(const struct gm_args *args, bool out, struct gm
     struct gm_reply reply;
     char hex[GM_KEY_HEX_SIZE], amount[GM_TEXT_CREDITS_CHARS];
     const char *note = gm_args_value(args, "--note");
-    GM_TRY(gm_key_public_load(&key, args->operands[0], err));
+    GM_TRY(gm_market_key_find(market, args->operands[0], &key, err));
     GM_TRY(gm_text_credits("AMOUNT", args->operands[1], &request.credit.nano, err));
     memcpy(request.credit.key, key.bytes, GM_KEY_BYTES);
     request.credit.out = out;
@@ -70,7 +71,7 @@ const struct gm_verb gm_verb_credit = {
              .usage = "KEY AMOUNT --broker ADDRESS --broker-key KEY --key BROKER.KEY",
              .summary = "add credits to an account after a payment came in",
              .details = "Only the operator (the broker's own key) may do this. KEY is a public "
-                        "key, as a file or 64 hex digits.",
+                        "key, as a file or 64 hex digits, or a member's name.",
              .options = credit_options,
              .operands_min = 2,
              .operands_max = 2},

@@ -6,6 +6,7 @@
 #include "cli/json_print.h"
 #include "cli/market_options.h"
 #include "cli/verb.h"
+#include "client/members.h"
 
 /* A job, a lease's id, or a key: 64 hex digits or a file. */
 static enum gm_status what_read(struct gm_market *market, const char *text,
@@ -16,7 +17,7 @@ static enum gm_status what_read(struct gm_market *market, const char *text,
     *what = (struct gm_bytes){out, GM_ID_BYTES};
     if (gm_hex_decode(out, GM_ID_BYTES, text))
         return GM_OK;
-    const enum gm_status status = gm_key_public_load(&key, text, err);
+    const enum gm_status status = gm_market_key_find(market, text, &key, err);
     if (status == GM_NOT_FOUND && strchr(text, '/') == NULL && strstr(text, ".pub") == NULL)
         return gm_market_job_find(market, text, GM_JOB_ONLY_RUNNING, out, err);
     GM_TRY(status);

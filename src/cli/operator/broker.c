@@ -269,6 +269,7 @@ static enum gm_status broker_do(struct broker *broker, struct gm_error *err)
     GM_TRY(gm_key_load(&broker->key, key, err));
     GM_TRY(house_read(broker, err));
     GM_TRY(gm_http_token_read(broker->args, broker->token, err));
+    config.public_log = gm_args_has(broker->args, "--public-log");
     config.http_token = broker->token[0] != '\0' ? broker->token : NULL;
     GM_TRY(rules_make(broker, &config.rules, err));
     GM_TRY(desks_read(broker->args, &config, err));
@@ -390,6 +391,7 @@ static const struct gm_option broker_options[] = {
      "another disk (default: log/ in --dir)",
      NULL},
     GM_HTTP_OPTIONS,
+    {"--public-log", NULL, "serve the transparency log at /log/ without that token", NULL},
     {"--heartbeat", "TIME", "the interval between workers' heartbeats", "2s"},
     {"--json", NULL, "print a JSON object when ready", NULL},
     {NULL, NULL, NULL, NULL},

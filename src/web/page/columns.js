@@ -11,7 +11,8 @@ const number = (title, field, text, kind = "wide") =>
   ({ title, field, kind: `number ${kind}`, cell: (row) => (Number(row[field]) ? text(row[field]) : soft(NONE)) });
 const lossColumn = (title, field, kind) =>
   ({ title, field, kind: `number ${kind}`, cell: (job) => (job[field] === null ? soft(NONE) : loss(job[field])) });
-const stateColumn = (kind) => ({ title: "State", field: "state", kind, cell: (row) => badge(row.state) });
+export const stateOf = (row) => row.waits_for_budget ? "unfunded" : row.state;
+const stateColumn = (kind) => ({ title: "State", field: "state", kind, cell: (row) => badge(stateOf(row)) });
 
 export const ownerLink = (job) => keyLink(`#/jobs?filter=${job.owner.slice(0, 16)}`, job.owner_name, job.owner);
 export const progressBar = (job) =>
@@ -25,7 +26,7 @@ const jobs = (summary, picker) => ({
   columns: [
     { title: "Compare", kind: "pick", cell: picker },
     { title: "Job", field: "name", kind: "main", cell: (job) => [link(`#/jobs/${job.id}`, job.name, "clip"),
-      below(html("span", { class: `state ${job.state}` }, job.state),
+      below(html("span", { class: `state ${stateOf(job)}` }, stateOf(job)),
         job.state === "running" && ` ${Math.floor(100 * job.progress)} %`, ` · ${job.owner_name || shortKey(job.owner)}`)] },
     { title: "ID", field: "id", kind: "wide extra", cell: (job) => html("span", { class: "key soft" }, shortKey(job.id)) },
     { title: "Owner", field: "owner_name", kind: "wide owner", cell: ownerLink },
@@ -51,7 +52,7 @@ const workers = (summary) => ({
     { title: "Devices", field: "hardware", kind: "wide main",
       cell: ({ hardware }) => html("span", { class: "clip", title: hardware }, hardware || soft(NONE)) },
     number("Memory", "memory_bytes", memory),
-    number("Speed", "flops_per_s", (rate) => metric(rate, "FLOP/s")),
+    number("Speed on jobs", "flops_per_s", (rate) => metric(rate, "FLOP/s")),
     number("Tasks done", "tasks_done", whole),
     number("Dropped", "tasks_dropped", whole, "wide extra"),
     isPaid(summary) && number(`Earned (${summary.currency})`, "earned", amount),
