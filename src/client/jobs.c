@@ -6,7 +6,7 @@
 /* An older broker ignores the filter. */
 static bool job_passes(const struct gm_jobs_filter *filter, const struct gm_job_view *job)
 {
-    return (!filter->running || job->state == GM_JOB_RUNNING) &&
+    return (!filter->running || job->state == GM_JOB_RUNNING || job->rechecking) &&
            (filter->match == NULL ||
             gm_job_matches(gm_message_text(filter->match), job->job, job->name));
 }

@@ -161,7 +161,7 @@ static void request_accept(struct gm_request *request, struct gm_bytes plain, bo
     else if (request->message.type == GM_MESSAGE_FEATURES)
         features_answer(request); /* however busy we are: a refusal would count for the session */
     else if (server->config.one_port && (request->features & GM_FEATURE_ONE_PORT) == 0)
-        gm_request_refuse(request, GM_UNSUPPORTED, 0,
+        gm_request_refuse(request, GM_REFUSED, 0, /* an old submit would ignore GM_UNSUPPORTED */
                           "this broker has a single port, and your gradmill needs two: upgrade it");
     else if (busy ||
              atomic_load(&server->open_bytes[request->kind]) > server->config.open_bytes_max)

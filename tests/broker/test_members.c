@@ -241,9 +241,11 @@ Test(members, closing_a_broker_ends_the_leases_of_strangers_and_leaves_their_job
     access_set(desk, GM_ACCESS_CLOSED);
     cr_assert_eq(gm_desk_ask(desk, FIRST, &account)->type, GM_MESSAGE_ACCOUNT);
     story_expect_error(gm_desk_ask(desk, STRANGER, &account), GM_REFUSED);
-    cr_assert_eq(change(desk, GM_MEMBER_ADD, BUYER, "", ""), GM_OK);
     const struct gm_msg_job_info job = gm_desk_job(desk, story.job);
     cr_assert(job.state == GM_JOB_RUNNING && job.reissued == 1);
+    struct gm_message cancel = {.type = GM_MESSAGE_CANCEL};
+    memcpy(cancel.cancel.job, story.job, GM_ID_BYTES);
+    cr_assert_eq(gm_desk_ask(desk, BUYER, &cancel)->type, GM_MESSAGE_OK, "it pays for the job");
     story_fini(&story);
 }
 
@@ -283,6 +285,9 @@ Test(members, a_restricted_job_reaches_its_workers_and_follows_their_group)
     cr_assert_eq(change(desk, GM_MEMBER_SET, THIRD, "", "lab"), GM_OK);
     cr_assert_eq(gm_desk_lease(desk, THIRD, 2)->type, GM_MESSAGE_LEASE);
     cr_assert_eq(gm_desk_lease(desk, THIRD, 3)->type, GM_MESSAGE_LEASE);
+    cr_assert_eq(change(desk, GM_MEMBER_REMOVE, FIRST, "", ""), GM_OK);
+    cr_assert_not(gm_broker_may_read(desk->broker, &desk->keys[FIRST].public_key, program));
+    cr_assert(holds(gm_desk_lease(desk, FIRST, 2)->lease_none.reason, "restricted"));
     story_fini(&story);
 }
 

@@ -226,6 +226,17 @@ Test(quotas, a_waiting_job_holds_its_bytes_until_it_is_cancelled)
     cr_assert_eq(desk.broker->job_count, 0, "nothing refers to the files any more");
 }
 
+Test(quotas, a_strangers_upload_removes_no_job_of_a_paying_buyer)
+{
+    open_at(CREDIT);
+    credit(ALICE, CREDIT);
+    cancel(ALICE, admitted(submit(ALICE, 0, 0)));
+    gm_desk_tick(&desk, 1000);
+    cr_assert_not(stages(BOB, 1, (uint64_t)1 << 40));
+    gm_desk_tick(&desk, 1000);
+    cr_assert_eq(desk.broker->job_count, 1);
+}
+
 Test(quotas, cancelling_frees_a_disk_that_is_short)
 {
     open_at(0);

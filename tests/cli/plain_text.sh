@@ -35,7 +35,7 @@ exact() {
 plain 0 3 status --key broker.key
 plain 6 4 status $job --wait --key broker.key
 plain 0 1 offers --key broker.key
-plain 0 3 account --key broker.key
+plain 0 4 account --key broker.key
 plain 0 1 verify $job --key broker.key
 plain 0 1 verify entry.cose
 plain 7 1 cancel $job --key broker.key

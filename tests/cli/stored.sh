@@ -46,7 +46,18 @@ sample_open() {
     expect 0 "$(cat market.expected)" fetch "$job" --out fetched --key keys/me.key $at
     [ ! -f credits.txt ] || credits_add
     [ ! -d site ] || site_check
+    [ ! -f invitation.txt ] || members_check
     market_stop
+}
+
+# The broker is still closed, knows its members, and honours its invitation.
+# shellcheck disable=SC2086
+members_check() {
+    expect 0 '^desk .* worker  *office' members --key keys/broker.key $at
+    expect 0 . key new guest.key
+    expect 7 'not a member' status --key guest.key $at
+    XDG_CONFIG_HOME=$PWD/config expect 0 'name  *guest' join --key guest.key \
+        "broker $(tail -n 1 keys/broker.key.pub) at tcp://127.0.0.1:$port invitation $(cat invitation.txt)"
 }
 
 # What a site has, and what it has spent.

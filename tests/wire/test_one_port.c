@@ -67,7 +67,7 @@ Test(one_port, a_broker_without_the_second_port_tells_old_clients_why)
     cr_assert_eq(gm_server_port(net.server, GM_PORT_BLOBS), 0);
     struct gm_client *old =
         client_open(&net, (struct gm_client_config){.unknown = GM_FEATURE_ONE_PORT});
-    cr_assert_eq(net_try_job(old, GM_PORT_CONTROL, 1, &err), GM_UNSUPPORTED);
+    cr_assert_eq(net_try_job(old, GM_PORT_CONTROL, 1, &err), GM_REFUSED);
     cr_assert_not_null(strstr(err.text, "upgrade"), "%s", err.text);
     gm_client_close(old);
     net_close(&net);

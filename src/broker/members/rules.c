@@ -12,6 +12,7 @@ enum {
     SIGNER = 8,   /* of the terms: --operator */
     KNOWN = 16,   /* it is or was a member, or has worked or paid here before the broker closed */
     ANYONE = 32,
+    OWNER = 64, /* it is no buyer any more, but must be able to end the jobs that it pays for */
     MEMBER = WORKER | BUYER,
 };
 
@@ -39,9 +40,9 @@ static const struct rule rules[] = {
 
     [GM_MESSAGE_SUBMIT] = {.who = BUYER},
     [GM_MESSAGE_ADMITTED_ASK] = {.who = BUYER},
-    [GM_MESSAGE_JOB_ASK] = {.who = BUYER},
-    [GM_MESSAGE_JOB_LIST] = {.who = BUYER},
-    [GM_MESSAGE_CANCEL] = {.who = BUYER},
+    [GM_MESSAGE_JOB_ASK] = {.who = BUYER | OWNER},
+    [GM_MESSAGE_JOB_LIST] = {.who = BUYER | OWNER},
+    [GM_MESSAGE_CANCEL] = {.who = BUYER | OWNER},
     [GM_MESSAGE_STATE_ASK] = {.who = BUYER},
     [GM_MESSAGE_JOB_AUDIT_ASK] = {.who = BUYER},
     [GM_MESSAGE_KEPT_ASK] = {.who = BUYER},
@@ -102,6 +103,13 @@ static bool may_have_money(const struct gm_broker *broker, const struct gm_key_p
            gm_broker_balance(broker, gm_broker_account_free(broker, key)) > 0;
 }
 
+static bool has_jobs(const struct gm_broker *broker, const struct gm_key_public *key)
+{
+    const size_t at = gm_broker_buyer_place(broker, key);
+    return at < broker->buyers.count && gm_key_public_equal(&broker->buyers.at[at]->key, key) &&
+           broker->buyers.at[at]->has_jobs;
+}
+
 static unsigned classes_of(const struct gm_broker *broker, const struct gm_key_public *key)
 {
     if (gm_key_public_equal(key, &broker->config.key->public_key))
@@ -113,9 +121,10 @@ static unsigned classes_of(const struct gm_broker *broker, const struct gm_key_p
         return classes;
     if (!broker->closed || gm_broker_is_house(broker, key))
         return classes | MEMBER;
+    const unsigned owner = has_jobs(broker, key) ? OWNER : 0;
     if (record == NULL)
-        return classes | (may_have_money(broker, key) ? KNOWN : 0);
-    return classes | (record->removed ? 0 : (unsigned)record->roles);
+        return classes | owner | (may_have_money(broker, key) ? KNOWN : 0);
+    return classes | (record->removed ? 0 : owner | (unsigned)record->roles);
 }
 
 bool gm_broker_has_role(const struct gm_broker *broker, const struct gm_key_public *key,

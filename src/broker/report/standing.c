@@ -223,7 +223,7 @@ static void standing_text(const struct gm_broker *broker, const struct gm_broker
     else if (gm_broker_job_shown_state(job) != GM_JOB_RUNNING && !gm_broker_job_rechecking(job))
         snprintf(out, size, "%s", job->text);
     else if ((job->loaded && gm_broker_budget_stops(broker, job, short_of)) ||
-             gm_broker_sites_outdated(broker, job, short_of))
+             gm_broker_sites_left_out(broker, job, short_of))
         snprintf(out, size, "%s", short_of);
     else if (broker->paused[0] != '\0')
         snprintf(out, size, "paused: %.400s", broker->paused);

@@ -6,6 +6,7 @@
 
 #include "base/mem.h"
 #include "broker/state/list.h"
+#include "broker/state/members.h"
 #include "broker/state/table.h"
 #include "job/card.h"
 
@@ -155,13 +156,14 @@ static bool house_outdated(const struct gm_broker *broker)
     return any;
 }
 
-bool gm_broker_sites_outdated(const struct gm_broker *broker, const struct gm_broker_job *job,
+bool gm_broker_sites_left_out(const struct gm_broker *broker, const struct gm_broker_job *job,
                               char out[static GM_WIRE_TEXT_MAX])
 {
     static const char lacks[] = "needs a newer gradmill for version 2 of secure aggregation";
-    if (!job->loaded || job->recipe.sum_version != GM_SECAGG_V2)
+    if (!job->loaded || job->recipe.site_count == 0)
         return false;
-    if (house_outdated(broker)) {
+    const bool v2 = job->recipe.sum_version == GM_SECAGG_V2;
+    if (v2 && house_outdated(broker)) {
         (void)snprintf(out, GM_WIRE_TEXT_MAX, "waits for the trusted worker, which %s", lacks);
         return true;
     }
@@ -169,11 +171,12 @@ bool gm_broker_sites_outdated(const struct gm_broker *broker, const struct gm_br
         const struct gm_broker_parked *request = &broker->parked[i];
         const size_t number = set_number(job, request);
         const struct gm_broker_peer *peer = gm_broker_peer_find(broker, &request->key);
-        if (number > 0 && !knows_v2(peer)) {
+        const bool admitted = gm_broker_job_admits(broker, job, &request->key);
+        if (number > 0 && (!admitted || (v2 && !knows_v2(peer)))) {
             char label[GM_CARD_TEXT_SIZE];
             set_label(job, peer, number, label);
             (void)snprintf(out, GM_WIRE_TEXT_MAX, "dataset %.40s is left out: its worker %s", label,
-                           lacks);
+                           admitted ? lacks : "is not among the job's --workers");
             return true;
         }
     }

@@ -64,21 +64,31 @@ void gm_broker_stages_release(struct gm_broker *broker)
     broker->buyers.spares |= any;
 }
 
-/* All but the newest `kept`. */
-static enum gm_status unpaid_forget(struct gm_broker *broker, size_t kept)
+/* All but the newest `kept` of those that belong to unfunded keys or to `needy`; with `anybody`, of
+   all. A stranger's upload must not cost a paying buyer a job. */
+static enum gm_status unpaid_forget(struct gm_broker *broker, size_t kept,
+                                    const struct gm_broker_buyer *needy, bool anybody)
 {
     size_t count = 0;
     for (size_t i = broker->job_count; i-- > 0;) {
-        if (ended_unpaid(broker, broker->jobs[i]) && count++ >= kept)
-            GM_TRY(gm_broker_job_forget(broker, broker->jobs[i]));
+        struct gm_broker_job *job = broker->jobs[i];
+        char hex[2 * GM_ID_BYTES + 1];
+        if (!ended_unpaid(broker, job) ||
+            !(anybody || job->buyer == needy || job->buyer->unfunded) || count++ < kept)
+            continue;
+        gm_hex_encode(hex, job->id.bytes, GM_ID_BYTES);
+        GM_TRY(gm_broker_out_line(broker->out, GM_LOG_INFO,
+                                  "job %s was cancelled unpaid, and is removed to make room", hex));
+        GM_TRY(gm_broker_job_forget(broker, job));
     }
     return GM_OK;
 }
 
-static enum gm_status spares_drop(struct gm_broker *broker)
+/* For the upload of `needy`; NULL: for the disk. */
+static enum gm_status spares_drop(struct gm_broker *broker, const struct gm_broker_buyer *needy)
 {
     broker->buyers.spares = false;
-    GM_TRY(unpaid_forget(broker, 0));
+    GM_TRY(unpaid_forget(broker, 0, needy, false));
     for (size_t i = broker->staged_count; i-- > 0;) {
         if (broker->staged[i]->spare)
             GM_TRY(gm_broker_staged_remove(broker, i));
@@ -100,7 +110,7 @@ enum gm_status gm_broker_stage(struct gm_broker *broker)
     if (staged == NULL || event->size_bytes > known_bytes) {
         const uint64_t more_bytes = event->size_bytes - known_bytes;
         if (broker->buyers.spares && gm_broker_bytes_exceed(broker, buyer, more_bytes, &excess))
-            GM_TRY(spares_drop(broker));
+            GM_TRY(spares_drop(broker, buyer));
         if (gm_broker_bytes_exceed(broker, buyer, more_bytes, &excess))
             return gm_broker_excess_reply(broker, &excess);
     } else if (event->size_bytes < known_bytes) { /* or the bytes that have come would be free */
@@ -159,9 +169,10 @@ static bool disk_is_short(const struct gm_broker *broker)
 enum gm_status gm_broker_stages_tick(struct gm_broker *broker)
 {
     gm_broker_stages_release(broker);
-    if (broker->buyers.spares && disk_is_short(broker))
-        GM_TRY(spares_drop(broker));
-    GM_TRY(unpaid_forget(broker, UNPAID_KEPT));
+    const bool is_short = disk_is_short(broker);
+    if (broker->buyers.spares && is_short)
+        GM_TRY(spares_drop(broker, NULL));
+    GM_TRY(unpaid_forget(broker, is_short ? 0 : UNPAID_KEPT, NULL, is_short));
     GM_TRY(expired_drop(broker));
     return gm_broker_buyers_tick(broker);
 }

@@ -68,7 +68,9 @@ bool gm_broker_job_admits(const struct gm_broker *broker, const struct gm_broker
     char hex[GM_KEY_HEX_SIZE];
     if (admitted.size_bytes == 0 || gm_broker_is_house(broker, key))
         return true;
-    const struct gm_broker_member *member = gm_broker_member_find(broker, key);
+    const struct gm_broker_member *member = gm_broker_member_record(broker, key);
+    if (member != NULL && member->removed) /* which an open broker still serves */
+        return false;
     struct gm_bytes groups = gm_names_view(member == NULL ? "" : member->groups);
     for (struct gm_bytes group; gm_names_next(&groups, &group);) {
         if (gm_names_have(admitted, group))
