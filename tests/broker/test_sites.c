@@ -104,13 +104,13 @@ Test(sites, the_status_names_the_dataset_of_an_outdated_site)
                                                  .profiles = GM_PROFILES_ALL,
                                                  .sites = {root.bytes, GM_HASH_SIZE}}};
     (void)gm_desk_ask(&s.desk, GM_DESK_WORKER, &ask);
-    cr_assert(gm_broker_sites_outdated(s.desk.broker, job, text));
+    cr_assert(gm_broker_sites_left_out(s.desk.broker, job, text));
     cr_assert_not_null(strstr(text, "dataset number 3 "), "%s", text);
     const struct gm_message hello = {
         .type = GM_MESSAGE_HELLO,
         .hello = {.profiles = GM_PROFILES_ALL, .sites = {(const uint8_t *)line, sizeof line - 1}}};
     (void)gm_desk_ask(&s.desk, GM_DESK_WORKER, &hello);
-    cr_assert(gm_broker_sites_outdated(s.desk.broker, job, text));
+    cr_assert(gm_broker_sites_left_out(s.desk.broker, job, text));
     cr_assert_not_null(strstr(text, "dataset \"xrays\" "), "%s", text);
     scene_close(&s);
 }

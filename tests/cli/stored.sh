@@ -56,7 +56,9 @@ members_check() {
     expect 0 '^desk .* worker  *office' members --key keys/broker.key $at
     expect 0 . key new guest.key
     expect 7 'not a member' status --key guest.key $at
-    XDG_CONFIG_HOME=$PWD/config expect 0 'name  *guest' join --key guest.key \
+    [ "$(date +%Y)" -lt 2036 ] || return 0 # no invitation lasts more than ten years
+    export XDG_CONFIG_HOME="$PWD/config"
+    expect 0 'name  *guest' join --key guest.key \
         "broker $(tail -n 1 keys/broker.key.pub) at tcp://127.0.0.1:$port invitation $(cat invitation.txt)"
 }
 

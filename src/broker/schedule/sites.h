@@ -26,7 +26,7 @@ struct gm_broker_task *gm_broker_site_pick(const struct gm_broker *broker,
                                            const struct gm_broker_job *job,
                                            const struct gm_broker_parked *request);
 /* Whether a site or a trusted worker asks for work with a release that lacks the job's version of
-   secure aggregation; then `out` says so. */
+   secure aggregation, or a site that the job does not admit; then `out` says so. */
 bool gm_broker_sites_left_out(const struct gm_broker *broker, const struct gm_broker_job *job,
                               char out[static GM_WIRE_TEXT_MAX]);
 /* The shard's result has come, or a trusted worker's word in its place. */
