@@ -11,9 +11,9 @@ gm_program(NAME gradmill
           hardware/device_notes.c hardware/devices.c hardware/price.c
           hardware/price_hook.c hardware/selftest.c hardware/selftest_bench.c
           hardware/selftest_report.c
-          local/chat.c local/generate.c local/generator.c local/grad.c local/grad_write.c local/dry_run.c
+          local/generate.c local/grad.c local/grad_write.c local/dry_run.c
           local/merge.c
-          local/pull.c local/token_io.c local/train.c local/stoppable.c
+          local/pull.c local/train.c local/stoppable.c
           operator/broker.c operator/broker_backup.c operator/members.c operator/segment_options.c operator/simulate.c
           provider/control_client.c provider/data.c provider/job_policy.c provider/join.c
           provider/lending.c provider/owner.c provider/pause.c provider/top.c

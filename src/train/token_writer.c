@@ -50,7 +50,8 @@ static enum gm_status weight_load(struct gm_writer *writer, uint32_t index, stru
     return status;
 }
 
-static enum gm_status weights_load(struct gm_writer *writer, struct gm_error *err)
+static enum gm_status weights_load(struct gm_writer *writer, const atomic_bool *cancelled,
+                                   struct gm_error *err)
 {
     uint32_t count = gm_model_value_count(writer->model);
     writer->weights = gm_mem_new(count, sizeof(struct gm_buffer *));
@@ -58,13 +59,16 @@ static enum gm_status weights_load(struct gm_writer *writer, struct gm_error *er
     writer->kept = gm_mem_new(kept_count(writer), sizeof(struct gm_buffer *));
     if (writer->weights == NULL || writer->logits == NULL || writer->kept == NULL)
         return no_memory(err);
-    for (uint32_t i = 0; i < count; i++)
+    for (uint32_t i = 0; i < count; i++) {
+        if (cancelled != NULL && atomic_load(cancelled))
+            return gm_error_set(err, GM_CANCELLED, "stopped while the weights were being read");
         GM_TRY(weight_load(writer, i, err));
+    }
     return GM_OK;
 }
 
-static enum gm_status model_load(struct gm_writer *writer, const char *path, const char *base,
-                                 uint32_t window, struct gm_error *err)
+static enum gm_status source_open(struct gm_writer *writer, const char *path, const char *base,
+                                  uint32_t window, struct gm_error *err)
 {
     GM_TRY(gm_pretrained_open(path, base, &writer->source, err));
     writer->model = writer->source.model;
@@ -83,14 +87,23 @@ static enum gm_status model_load(struct gm_writer *writer, const char *path, con
             err, GM_USAGE, "--window: %u, but the model has %u positions%s", window, most,
             most < writer->model->positions ? " before LongRoPE changes them all" : "");
     writer->window = window > 0 ? window : most;
-    return weights_load(writer, err);
+    return GM_OK;
 }
 
 enum gm_status gm_writer_open(const char *path, const char *base, uint32_t window,
                               struct gm_device *device, struct gm_writer *out, struct gm_error *err)
 {
+    return gm_writer_open_until(path, base, window, device, NULL, out, err);
+}
+
+enum gm_status gm_writer_open_until(const char *path, const char *base, uint32_t window,
+                                    struct gm_device *device, const atomic_bool *cancelled,
+                                    struct gm_writer *out, struct gm_error *err)
+{
     *out = (struct gm_writer){.device = device};
-    enum gm_status status = model_load(out, path, base, window, err);
+    enum gm_status status = source_open(out, path, base, window, err);
+    if (status == GM_OK)
+        status = weights_load(out, cancelled, err);
     if (status != GM_OK)
         gm_writer_close(out);
     return status;

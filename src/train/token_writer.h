@@ -15,6 +15,8 @@
 #ifndef GM_TRAIN_TOKEN_WRITER_H
 #define GM_TRAIN_TOKEN_WRITER_H
 
+#include <stdatomic.h>
+
 #include "backend/exec.h"
 #include "model/pretrained.h"
 #include "train/sampler.h"
@@ -49,6 +51,10 @@ struct gm_writer {
 enum gm_status gm_writer_open(const char *path, const char *base, uint32_t window,
                               struct gm_device *device, struct gm_writer *out,
                               struct gm_error *err) GM_MUST_USE;
+/* The same, and GM_CANCELLED once *cancelled is set; it may be NULL. */
+enum gm_status gm_writer_open_until(const char *path, const char *base, uint32_t window,
+                                    struct gm_device *device, const atomic_bool *cancelled,
+                                    struct gm_writer *out, struct gm_error *err) GM_MUST_USE;
 void gm_writer_close(struct gm_writer *writer);
 
 /* The token that comes after `count` tokens (at least 1), each below the vocabulary; only the last

@@ -6,24 +6,41 @@
 #include "api/job_options.h"
 
 /* clang-format off */
-#define GM_TRAIN_OPTIONS \
-    {"--out", "DIR", "the output folder; it is created if needed", NULL}, \
-    GM_SET_OPTION, \
-    {"--dry-run", NULL, \
-     "print steps, tokens, operations and peak memory, and train nothing; needs no weights " \
-     "and no --out, and --memory may be more than this machine has", \
-     NULL}, \
-    {"--resume", NULL, "resume an interrupted run from its checkpoint in DIR", NULL}, \
-    {"--keep-checkpoints", "N", \
+#define GM_TRAIN_OPTIONS                                                                           \
+    {"--out", "DIR", "the output folder; it is created if needed", NULL},                          \
+    GM_SET_OPTION,                                                                                 \
+    {"--dry-run", NULL,                                                                            \
+     "print steps, tokens, operations and peak memory, and train nothing; needs no weights "       \
+     "and no --out, and --memory may be more than this machine has",                               \
+     NULL},                                                                                        \
+    {"--resume", NULL, "resume an interrupted run from its checkpoint in DIR", NULL},              \
+    {"--keep-checkpoints", "N",                                                                    \
      "keep the newest N of the folders DIR/checkpoint-STEP; 0 writes none, and no DIR/best", "5"}, \
-    {"--merge", NULL, "merge a LoRA adapter into its base model and write the full model", NULL}, \
+    {"--merge", NULL, "merge a LoRA adapter into its base model and write the full model", NULL},  \
     {"--half", NULL, "write the weights as bfloat16: half the size, lower precision", NULL}
-#define GM_PROFILE_OPTIONS \
-    {"--profile", NULL, "print where the time went, by operation and shape", NULL}, \
+#define GM_PROFILE_OPTIONS                                                                         \
+    {"--profile", NULL, "print where the time went, by operation and shape", NULL},                \
     {"--profile-out", "FILE", "also write that profile as a trace for ui.perfetto.dev", NULL}
 #define GM_PULL_OPTIONS {"--revision", "REV", "a branch, a tag or a commit instead of main", NULL}
+#define GM_PROMPT_TOKENS_OPTION                                                                    \
+    {"--prompt-tokens", "IDS", "the prompt as token ids, such as 1,2,3; works with any model",     \
+     NULL}
+#define GM_BASE_OPTION                                                                             \
+    {"--base", "MODEL",                                                                            \
+     "for an adapter: its base model, a folder or the name of a pulled model, instead of the one " \
+     "that it names",                                                                              \
+     NULL}
+#define GM_SAMPLING_OPTIONS                                                                        \
+    {"--tokens", "N", "the maximum number of new tokens", "200"},                                  \
+    {"--temperature", "T", "the sampling temperature; 0: greedy decoding", "0.8"},                 \
+    {"--top-k", "K", "sample from the K likeliest tokens only; 0: all", "0"},                      \
+    {"--seed", "S", "the random seed for sampling", "0"}
+#define GM_WINDOW_OPTION                                                                           \
+    {"--window", "N",                                                                              \
+     "the context length in tokens, ideally the one used in training; 0: the model's maximum", "0"}
 /* clang-format on */
 
 extern const struct gm_option gm_train_options[], gm_pull_options[];
+extern const struct gm_option gm_model_open_options[], gm_generate_options[], gm_chat_options[];
 
 #endif

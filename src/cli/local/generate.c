@@ -1,137 +1,223 @@
 /* gradmill generate: lets a trained model go on with a text, or answer. */
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
-#include "api/device.h"
-#include "base/text.h"
-#include "cli/local/chat.h"
+#include "api/local/model.h"
+#include "api/local/options.h"
+#include "base/plain_text.h"
+#include "base/utf8.h"
+#include "cli/call.h"
+#include "cli/json_print.h"
 #include "cli/verb.h"
+#include "text/chat_json.h"
 
-/* ---- the prompt ---- */
-
-/* "1,2,3" */
-static enum gm_status numbers_read(const char *text, uint32_t vocab, struct gm_buf *ids,
-                                   struct gm_error *err)
-{
-    while (*text != '\0' || ids->size_bytes == 0) {
-        char id[24];
-        uint64_t value;
-        size_t size = strcspn(text, ",");
-        (void)snprintf(id, sizeof id, "%.*s", (int)(size < sizeof id ? size : sizeof id), text);
-        GM_TRY(gm_text_u64("--prompt-tokens", id, 0, vocab - 1, &value, err));
-        uint8_t *at = gm_buf_extend(ids, sizeof(uint32_t));
-        if (at == NULL)
-            return gm_error_set(err, ids->status, "not enough memory");
-        gm_store_u32(at, (uint32_t)value);
-        text += size + (text[size] == ',');
-    }
-    return GM_OK;
-}
-
-static enum gm_status prompt_begin(const struct gm_args *args, struct gm_generator *teller,
-                                   struct gm_error *err)
-{
-    const char *text = gm_args_value(args, "--prompt");
-    const char *numbers = gm_args_value(args, "--prompt-tokens");
-    struct gm_buf ids;
-    if ((text == NULL) == (numbers == NULL))
-        return gm_error_set(err, GM_USAGE, "one of --prompt and --prompt-tokens is needed");
-    gm_buf_init(&ids, SIZE_MAX);
-    enum gm_status status = text != NULL
-                                ? gm_token_io_read(&teller->speech, text, &ids, err)
-                                : numbers_read(numbers, teller->writer.model->vocab, &ids, err);
-    if (status == GM_OK)
-        status = gm_generator_begin(teller, gm_buf_view(&ids), err);
-    gm_buf_fini(&ids);
-    return status;
-}
+struct generate {
+    bool json, chat;
+    bool terminal;  /* standard output is one */
+    uint8_t before; /* the last byte printed */
+    gradmill_model *model;
+    struct gm_cli_options options; /* of each answer */
+    json_t *messages;
+    struct gm_buf answer;
+};
 
 /* ---- output ---- */
 
-static json_t *tokens_json(const uint32_t *tokens, size_t count)
+/* What a model makes up must not steer a terminal: control characters show as "?". A pipe gets
+   every byte as it is. */
+static void byte_print(struct generate *run, uint8_t byte)
 {
-    json_t *array = json_array();
-    for (size_t i = 0; array != NULL && i < count; i++) {
-        if (json_array_append_new(array, json_integer(tokens[i])) != 0) {
-            json_decref(array);
-            return NULL;
-        }
-    }
-    return array;
+    bool control = (byte < 0x20 && byte != '\n' && byte != '\t') || byte == 0x7f;
+    /* The second byte of U+0080 to U+009F, which some terminals obey. */
+    bool control_c1 = byte >= 0x80 && byte < 0xa0 && run->before == 0xc2;
+    (void)fputc(run->terminal && (control || control_c1) ? '?' : byte, stdout);
+    run->before = byte;
 }
 
-static enum gm_status result_json(const struct gm_generator *teller, struct gm_error *err)
+/* The exact bytes, because a model of bytes need not write UTF-8. */
+static void bytes_show(struct generate *run, const char *hex)
 {
-    const uint32_t *chosen = teller->tokens + teller->before_count;
-    const size_t count = teller->count - teller->before_count;
-    json_t *object =
-        json_pack("{s:o, s:o}", "prompt_tokens", tokens_json(teller->tokens, teller->before_count),
-                  "tokens", tokens_json(chosen, count));
-    struct gm_buf text;
-    gm_buf_init(&text, SIZE_MAX);
-    gm_token_io_text(&teller->speech, chosen, count, &text);
-    if (object != NULL && teller->speech.kind != GM_TOKEN_IO_NUMBERS &&
-        json_object_set_new(object, "text",
-                            gm_json_text((const char *)text.data, text.size_bytes)) != 0) {
-        json_decref(object);
-        object = NULL;
+    uint8_t byte;
+    for (; hex[0] != '\0' && gm_hex_decode(&byte, 1, (char[]){hex[0], hex[1], '\0'}); hex += 2) {
+        if (!run->json)
+            byte_print(run, byte);
+        gm_buf_append(&run->answer, &byte, 1);
     }
-    gm_buf_fini(&text);
-    return gm_json_print(object, err);
 }
 
-static enum gm_status answered(const struct gm_generator *teller, struct gm_error *err)
+static void ids_print(const gradmill_record *event)
 {
-    if (teller->quiet)
-        return result_json(teller, err);
+    const json_t *prompt = json_object_get(event->object, "prompt_tokens");
+    for (size_t i = 0; i < json_array_size(prompt); i++)
+        (void)printf("%s%lld", i > 0 ? "," : "", json_integer_value(json_array_get(prompt, i)));
+    if (prompt == NULL)
+        (void)printf(",%.0f", gradmill_record_number(event, "id"));
+}
+
+static bool event_show(struct gm_cli_call *call, const gradmill_record *event)
+{
+    struct generate *run = call->ctx;
+    const char *kind = gradmill_record_text(event, "event");
+    if (strcmp(gradmill_record_text(event, "level"), "warning") == 0) {
+        gm_plain_print(stderr, "gradmill: warning: %s\n", gradmill_record_text(event, "text"));
+        return true;
+    }
+    if (strcmp(kind, "token") != 0 && (strcmp(kind, "prompt") != 0 || run->chat))
+        return false;
+    if (!run->json && run->model->speech.kind == GM_TOKEN_IO_NUMBERS)
+        ids_print(event);
+    bytes_show(run, gradmill_record_text(event, "bytes"));
+    (void)fflush(stdout);
+    return true;
+}
+
+static enum gm_status answer_end(struct gm_cli_call *call, gradmill_status status)
+{
+    const struct generate *run = call->ctx;
+    const json_t *result = gradmill_context_result(call->context)->object;
+    GM_TRY(gm_cli_status(call, status));
+    if (run->json)
+        return gm_json_print(json_pack("{s:O, s:O, s:O*}", "prompt_tokens",
+                                       json_object_get(result, "prompt_tokens"), "tokens",
+                                       json_object_get(result, "tokens"), "text",
+                                       json_object_get(result, "text")),
+                             call->err);
     (void)fputc('\n', stdout);
     (void)fflush(stdout);
     return GM_OK;
 }
 
-/* ---- the run ---- */
+/* ---- a chat ---- */
 
-static enum gm_status generate_do(const struct gm_args *args, struct gm_generator *teller,
+static enum gm_status message_add(struct generate *run, const char *role, struct gm_bytes text,
                                   struct gm_error *err)
 {
-    const char *system = gm_args_value(args, "--system");
-    if (system != NULL && !gm_args_has(args, "--chat"))
-        return gm_error_set(err, GM_USAGE, "--system needs --chat");
-    GM_TRY(gm_generator_open(args, teller, err));
-    if (gm_args_has(args, "--chat"))
-        return gm_chat_run(teller, system, gm_args_value(args, "--prompt"), answered, err);
-    GM_TRY(prompt_begin(args, teller, err));
-    for (size_t i = 0; i < teller->count && !teller->quiet; i++)
-        gm_token_io_print(&teller->speech, teller->tokens[i], i == 0);
-    GM_TRY(gm_generator_go(teller, err));
-    return answered(teller, err);
+    if (!gm_utf8_valid(text))
+        return gm_error_set(err, GM_INVALID, "the %s message is not valid UTF-8", role);
+    json_t *message = json_pack("{s:s,s:o}", "role", role, "content", gm_json_from_bytes(text));
+    return json_array_append_new(run->messages, message) == 0
+               ? GM_OK
+               : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+}
+
+static enum gm_status question_answer(struct gm_cli_call *call, struct gm_bytes question)
+{
+    struct generate *run = call->ctx;
+    GM_TRY(message_add(run, "user", question, call->err));
+    json_t *text = gm_json_to_string(run->messages);
+    if (text == NULL)
+        return gm_error_set(call->err, GM_NO_MEMORY, "not enough memory");
+    run->answer.size_bytes = 0;
+    const gradmill_status status =
+        gradmill_model_chat(call->context, run->model, json_string_value(text), run->options.list);
+    json_decref(text);
+    GM_TRY(answer_end(call, status));
+    const size_t dropped =
+        (size_t)gradmill_record_number(gradmill_context_result(call->context), "dropped");
+    for (size_t i = 0; i < dropped; i++)
+        (void)json_array_remove(run->messages, gm_args_has(call->args, "--system") ? 1 : 0);
+    run->answer.size_bytes =
+        gm_utf8_prefix(gm_buf_view(&run->answer)); /* it may end amid a character */
+    return message_add(run, "assistant", gm_buf_view(&run->answer), call->err);
+}
+
+/* The next line that says something; false after the last. */
+static bool line_read(char **line, size_t *room, struct gm_bytes *out)
+{
+    ssize_t size;
+    do {
+        if (isatty(STDIN_FILENO) == 1) {
+            (void)fputs("> ", stderr);
+            (void)fflush(stderr);
+        }
+        size = getline(line, room, stdin);
+        while (size > 0 && strchr("\r\n", (*line)[size - 1]) != NULL)
+            size--;
+    } while (size == 0);
+    *out = (struct gm_bytes){(const uint8_t *)*line, size > 0 ? (size_t)size : 0};
+    return size > 0;
+}
+
+static enum gm_status lines_answer(struct gm_cli_call *call)
+{
+    char *line = NULL;
+    size_t room = 0;
+    struct gm_bytes question;
+    enum gm_status status = GM_OK;
+    while (status == GM_OK && line_read(&line, &room, &question))
+        status = question_answer(call, question);
+    free(line); /* getline's */
+    return status;
+}
+
+static enum gm_status chat_run(struct gm_cli_call *call)
+{
+    struct generate *run = call->ctx;
+    const char *system = gm_args_value(call->args, "--system"),
+               *prompt = gm_args_value(call->args, "--prompt");
+    const struct gm_error *why = &run->model->no_template;
+    if (run->model->template == NULL) /* before anyone types a question */
+        return gm_error_set(call->err, why->status, "%s", why->text);
+    size_t count = 0;
+    while (run->options.list[count] != NULL)
+        count++;
+    run->options.list[count] = "truncate"; /* in the place that --chat has left free */
+    if (system != NULL)
+        GM_TRY(message_add(run, "system",
+                           (struct gm_bytes){(const uint8_t *)system, strlen(system)}, call->err));
+    return prompt == NULL
+               ? lines_answer(call)
+               : question_answer(call, (struct gm_bytes){(const uint8_t *)prompt, strlen(prompt)});
+}
+
+/* ---- the run ---- */
+
+static enum gm_status generate_work(struct gm_cli_call *call)
+{
+    struct generate *run = call->ctx;
+    const struct gm_args *args = call->args;
+    if (gm_args_has(args, "--system") && !run->chat)
+        return gm_error_set(call->err, GM_USAGE, "--system needs --chat");
+    GM_TRY(
+        gm_sampling_read(args, &(struct gm_sampling){0}, call->err)); /* before the model loads */
+    GM_TRY(gm_cli_options_pick(&run->options, args,
+                               run->chat ? gm_chat_options : gm_generate_options, call->err));
+    GM_TRY(gm_cli_status(
+        call, gradmill_model_open(call->context, args->operands[0], call->options, &run->model)));
+    if (run->chat)
+        return chat_run(call);
+    return answer_end(call,
+                      gradmill_model_generate(call->context, run->model,
+                                              gm_args_value(args, "--prompt"), run->options.list));
 }
 
 static enum gm_status generate_run(const struct gm_args *args, struct gm_error *err)
 {
-    struct gm_generator teller = {.quiet = gm_args_has(args, "--json")};
-    enum gm_status status = generate_do(args, &teller, err);
-    gm_generator_close(&teller);
+    struct generate run = {.json = gm_args_has(args, "--json"),
+                           .chat = gm_args_has(args, "--chat"),
+                           .terminal = isatty(STDOUT_FILENO) == 1,
+                           .messages = json_array()};
+    struct gm_cli_call call = {.args = args, .show = event_show, .ctx = &run};
+    gm_buf_init(&run.answer, SIZE_MAX);
+    const enum gm_status status = gm_cli_call_run(&call, gm_model_open_options, generate_work, err);
+    gradmill_model_close(run.model);
+    gm_cli_options_fini(&run.options);
+    json_decref(run.messages);
+    gm_buf_fini(&run.answer);
     return status;
 }
 
 static const struct gm_option generate_options[] = {
     {"--prompt", "TEXT", "the text to continue, or with --chat the user's message", NULL},
-    {"--prompt-tokens", "IDS", "the prompt as token ids, such as 1,2,3; works with any model",
-     NULL},
+    GM_PROMPT_TOKENS_OPTION,
     {"--chat", NULL,
      "use the model's chat template to answer --prompt, or each line of standard input", NULL},
     {"--system", "TEXT", "with --chat: the system prompt", NULL},
-    {"--base", "MODEL",
-     "for an adapter: its base model, a folder or the name of a pulled model, instead of the one "
-     "that it names",
-     NULL},
-    {"--tokens", "N", "the maximum number of new tokens", "200"},
-    {"--temperature", "T", "the sampling temperature; 0: greedy decoding", "0.8"},
-    {"--top-k", "K", "sample from the K likeliest tokens only; 0: all", "0"},
-    {"--seed", "S", "the random seed for sampling", "0"},
-    {"--window", "N",
-     "the context length in tokens, ideally the one used in training; 0: the model's maximum", "0"},
+    GM_BASE_OPTION,
+    GM_SAMPLING_OPTIONS,
+    GM_WINDOW_OPTION,
     {"--json", NULL, "print one JSON object per answer, with the token ids", NULL},
     GM_DEVICE_OPTIONS,
     {NULL, NULL, NULL, NULL},

@@ -1,8 +1,8 @@
 /* gradmill merge: an adapter and its base as one model. */
 #include <stdio.h>
 
+#include "api/local/model.h"
 #include "base/plain_text.h"
-#include "cli/local/generator.h"
 #include "cli/verb.h"
 #include "train/result_files.h"
 
@@ -11,7 +11,8 @@ static enum gm_status adapter_merge(const char *adapter, const char *base, const
 {
     struct gm_pretrained model;
     GM_TRY(gm_pretrained_open(adapter, base, &model, err));
-    gm_generator_base_warn(&model);
+    if (model.other_base)
+        gm_plain_print(stderr, "gradmill: warning: " GM_OTHER_BASE_WARNING "\n", model.folder);
     const enum gm_status status = gm_result_files_merge_to(&model, adapter, out, half, err);
     gm_pretrained_close(&model);
     return status;

@@ -1,9 +1,8 @@
 /* Converts between text and tokens: as bytes, with a published model's tokenizer, or as numeric ids
    when the model has no tokenizer. */
-#ifndef GM_CLI_LOCAL_TOKEN_IO_H
-#define GM_CLI_LOCAL_TOKEN_IO_H
+#ifndef GM_API_LOCAL_TOKEN_IO_H
+#define GM_API_LOCAL_TOKEN_IO_H
 
-#include "cli/json_print.h"
 #include "text/model_files.h"
 
 enum gm_token_io_kind { GM_TOKEN_IO_NUMBERS, GM_TOKEN_IO_BYTES, GM_TOKEN_IO_WORDS };
@@ -11,8 +10,6 @@ enum gm_token_io_kind { GM_TOKEN_IO_NUMBERS, GM_TOKEN_IO_BYTES, GM_TOKEN_IO_WORD
 struct gm_token_io {
     enum gm_token_io_kind kind;
     struct gm_model_files voice; /* WORDS */
-    bool terminal;               /* standard output is one */
-    uint8_t before;              /* the last byte printed */
 };
 
 /* `path` is the model's folder, or its weights, of which others lie beside. */
@@ -29,7 +26,5 @@ bool gm_token_io_ends(const struct gm_token_io *speech, uint32_t token);
 /* Appends what the tokens say; nothing for numbers. */
 void gm_token_io_text(const struct gm_token_io *speech, const uint32_t *tokens, size_t count,
                       struct gm_buf *out);
-/* Shows the token; `first`: no number was shown before it. */
-void gm_token_io_print(struct gm_token_io *speech, uint32_t token, bool first);
 
 #endif

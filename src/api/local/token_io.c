@@ -1,9 +1,7 @@
-#include "cli/local/token_io.h"
+#include "api/local/token_io.h"
 
-#include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <unistd.h>
 
 #include "base/file.h"
 #include "base/mem.h"
@@ -14,7 +12,7 @@ enum gm_status gm_token_io_open(const char *path, uint32_t vocab, struct gm_toke
                                 struct gm_error *err)
 {
     struct stat info;
-    *out = (struct gm_token_io){.terminal = isatty(STDOUT_FILENO) == 1};
+    *out = (struct gm_token_io){0};
     char *folder = stat(path, &info) == 0 && S_ISDIR(info.st_mode) ? gm_mem_copy_text(path)
                                                                    : gm_path_folder(path);
     if (folder == NULL)
@@ -89,26 +87,4 @@ void gm_token_io_text(const struct gm_token_io *speech, const uint32_t *tokens, 
         const struct gm_bytes text = token_text(speech, tokens[i], &room);
         gm_buf_append(out, text.data, text.size_bytes);
     }
-}
-
-/* What a model makes up must not steer a terminal: control characters show as "?". A pipe gets
-   every byte as it is. */
-static void byte_print(struct gm_token_io *speech, uint8_t byte)
-{
-    bool control = (byte < 0x20 && byte != '\n' && byte != '\t') || byte == 0x7f;
-    /* The second byte of U+0080 to U+009F, which some terminals obey. */
-    bool control_c1 = byte >= 0x80 && byte < 0xa0 && speech->before == 0xc2;
-    (void)fputc(speech->terminal && (control || control_c1) ? '?' : byte, stdout);
-    speech->before = byte;
-}
-
-void gm_token_io_print(struct gm_token_io *speech, uint32_t token, bool first)
-{
-    uint8_t room;
-    const struct gm_bytes text = token_text(speech, token, &room);
-    if (speech->kind == GM_TOKEN_IO_NUMBERS)
-        (void)printf("%s%u", first ? "" : ",", token);
-    for (size_t i = 0; i < text.size_bytes; i++)
-        byte_print(speech, text.data[i]);
-    (void)fflush(stdout);
 }

@@ -1,0 +1,98 @@
+/* gradmill_model_open and gradmill_model_close. */
+#include "api/local/model.h"
+
+#include <unistd.h>
+
+#include "api/local/options.h"
+#include "base/mem.h"
+
+struct opening {
+    const char *name;
+    gradmill_model **out;
+};
+
+static enum gm_status speech_open(gradmill_model *model, const char *name, struct gm_error *err)
+{
+    const uint32_t vocab = model->writer.model->vocab;
+    const char *folder = model->writer.source.folder;
+    GM_TRY(gm_token_io_open(access(name, F_OK) == 0 ? name : folder, vocab, &model->speech, err));
+    if (model->speech.kind != GM_TOKEN_IO_WORDS) /* an adapter may leave words to its base */
+        GM_TRY(gm_token_io_open(folder, vocab, &model->speech, err));
+    /* A template that cannot be used is no reason not to continue a text. */
+    struct gm_chat_template *template;
+    const enum gm_status status =
+        gm_chat_template_open(&model->speech.voice, &template, &model->no_template);
+    model->no_template.status = status;
+    if (status == GM_OK)
+        model->template = template;
+    else if (status == GM_NOT_FOUND)
+        (void)gm_error_set(&model->no_template, GM_UNSUPPORTED,
+                           "--chat: the model has no chat template; use --prompt alone to "
+                           "continue a text");
+    return GM_OK;
+}
+
+static enum gm_status model_load(struct gm_call *call, const char *name, gradmill_model *model,
+                                 struct gm_error *err)
+{
+    const struct gm_args *args = &call->args;
+    struct gm_writer *writer = &model->writer;
+    uint64_t window;
+    GM_TRY(gm_args_u64(args, "--window", 0, UINT32_MAX, &window, err));
+    GM_TRY(gm_device_from_args(args, gm_call_device_notes(call), &model->device, err));
+    GM_TRY(gm_writer_open_until(name, gm_args_value(args, "--base"), (uint32_t)window,
+                                model->device, call->cancelled, writer, err));
+    if (writer->source.other_base)
+        gm_call_log(call, GM_LOG_WARN, GM_OTHER_BASE_WARNING, writer->source.folder);
+    GM_TRY(speech_open(model, name, err));
+    return gm_call_result(call,
+                          json_pack("{s:I, s:I, s:b}", "window", (json_int_t)writer->window,
+                                    "vocab", (json_int_t)writer->model->vocab, "chat",
+                                    model->template != NULL),
+                          err);
+}
+
+static enum gm_status open_run(struct gm_call *call, void *ctx, struct gm_error *err)
+{
+    const struct opening *opening = ctx;
+    if (opening->name == NULL || opening->out == NULL)
+        return gm_error_set(err, GM_USAGE, "opening a model needs its name, and a place for it");
+    gradmill_model *model = gm_mem_new(1, sizeof *model);
+    if (model == NULL)
+        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    const enum gm_status status = model_load(call, opening->name, model, err);
+    if (status == GM_OK)
+        *opening->out = model;
+    else
+        gradmill_model_close(model);
+    return status;
+}
+
+const struct gm_option gm_model_open_options[] = {
+    GM_BASE_OPTION,
+    GM_WINDOW_OPTION,
+    GM_DEVICE_OPTIONS,
+    {NULL, NULL, NULL, NULL},
+};
+
+gradmill_status gradmill_model_open(gradmill_context *context, const char *name,
+                                    gradmill_options options, gradmill_model **model)
+{
+    if (model != NULL)
+        *model = NULL;
+    return gm_call_run(context, "generate", gm_model_open_options, options, open_run,
+                       &(struct opening){name, model});
+}
+
+void gradmill_model_close(gradmill_model *model)
+{
+    if (model == NULL)
+        return;
+    gm_chat_template_free(model->template);
+    gm_token_io_close(&model->speech);
+    if (model->writer.model != NULL)
+        gm_writer_close(&model->writer);
+    if (model->device != NULL)
+        model->device->ops->close(model->device);
+    gm_mem_free(model);
+}

@@ -1,0 +1,32 @@
+/* A model that is open for generation. */
+#ifndef GM_API_LOCAL_MODEL_H
+#define GM_API_LOCAL_MODEL_H
+
+#include "api/context.h"
+#include "api/local/token_io.h"
+#include "text/chat_template.h"
+#include "train/token_writer.h"
+
+#define GM_OTHER_BASE_WARNING                                                                      \
+    "%s has other weights than the base model that this adapter was trained on"
+
+struct gradmill_model {
+    atomic_bool busy;
+    struct gm_device *device;
+    struct gm_writer writer; /* keeps the keys and values of the last call's tokens */
+    struct gm_token_io speech;
+    struct gm_chat_template *template;
+    struct gm_error no_template; /* why it is NULL */
+};
+
+struct gm_sampling {
+    uint64_t tokens; /* at most */
+    float temperature;
+    uint64_t top, seed;
+};
+
+/* Reads GM_SAMPLING_OPTIONS. */
+enum gm_status gm_sampling_read(const struct gm_args *args, struct gm_sampling *out,
+                                struct gm_error *err) GM_MUST_USE;
+
+#endif
