@@ -5,9 +5,10 @@ target_include_directories(gm_portable PRIVATE ${PROJECT_SOURCE_DIR})
 target_link_libraries(gm_portable PRIVATE gm_options)
 target_compile_options(gm_portable PRIVATE -ffunction-sections) # the linker drops what nobody calls
 
-target_sources(gradmill_shared PRIVATE streams.c)
+target_sources(gradmill_shared PRIVATE glibc_data.c)
 target_link_libraries(gradmill_shared PRIVATE gm_portable)
-target_link_options(gradmill_shared PRIVATE LINKER:--wrap=stdin,--wrap=stdout,--wrap=stderr)
+target_link_options(gradmill_shared PRIVATE
+  LINKER:--wrap=stdin,--wrap=stdout,--wrap=stderr,--wrap=program_invocation_name)
 
 # The linker's own list of what went in: packaging/licences takes the licences from it.
 set(map ${CMAKE_BINARY_DIR}/packaging/gradmill.map)
