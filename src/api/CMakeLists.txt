@@ -3,7 +3,8 @@ gm_library(NAME gm_api FOLDER api
           local/event_file.c local/loss_log.c local/outdir.c
           local/generate.c local/model.c local/token_io.c
           local/dry_run.c local/profile.c local/pull.c local/train.c local/train_devices.c
-          market/settings.c
+          market/budget.c market/buyer.c market/fetch.c market/job.c market/job_json.c market/quote.c
+          market/settings.c market/submit.c
           hardware/bench.c hardware/bench_json.c hardware/bench_network.c hardware/bench_prove.c
           hardware/bench_report.c hardware/devices.c
           verify/token_text.c verify/token_text_broker.c verify/token_text_facts.c

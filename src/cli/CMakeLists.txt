@@ -4,8 +4,8 @@ gm_program(NAME gradmill
           billing/account.c billing/bond.c billing/claim.c billing/credit.c billing/payout.c
           billing/settle.c billing/terms.c
           buyer/amount.c buyer/budget.c buyer/cancel.c buyer/explain.c buyer/fetch.c buyer/offers.c
-          buyer/quote_print.c buyer/recheck.c buyer/status.c buyer/submit.c buyer/watch.c
-          buyer/priority.c buyer/share.c buyer/workers_option.c operator/quota_options.c
+          buyer/broker_call.c buyer/recheck.c buyer/status.c buyer/submit.c buyer/watch.c
+          buyer/priority.c buyer/share.c operator/quota_options.c
           demo/children.c demo/demo.c demo/demo_stage.c
           hardware/bench.c hardware/bench_print.c
           hardware/device_notes.c hardware/devices.c hardware/price.c

@@ -41,38 +41,3 @@ enum gm_status gm_market_open(const struct gm_args *args, struct gm_market *out,
     GM_TRY(gm_market_keys(args, out, err));
     return gm_market_dial_telling(args, out, err);
 }
-
-const char *gm_market_id(const struct gm_args *args)
-{
-    const char *id = NULL;
-    for (size_t i = 0; i < args->repeat_count; i++) {
-        if (strcmp(args->repeats[i].name, "--id") == 0)
-            id = args->repeats[i].value;
-    }
-    return id;
-}
-
-static void expect(void *ctx, uint64_t total_bytes)
-{
-    struct gm_market_progress *progress = ctx;
-    gm_amount_begin(&progress->amount, progress->what, total_bytes);
-    progress->begun = true;
-    progress->market->transfer.moved = gm_amount_add;
-    progress->market->transfer.moved_ctx = &progress->amount;
-}
-
-void gm_market_progress_begin(struct gm_market_progress *progress, struct gm_market *market,
-                              const char *what)
-{
-    *progress = (struct gm_market_progress){.market = market, .what = what};
-    market->expect = expect;
-    market->expect_ctx = progress;
-}
-
-void gm_market_progress_end(struct gm_market_progress *progress)
-{
-    progress->market->expect = NULL;
-    progress->market->transfer.moved = NULL;
-    if (progress->begun)
-        gm_amount_end(&progress->amount);
-}

@@ -202,8 +202,12 @@ static void json_print(const struct gm_progress *progress,
                  progress->step_count);
     gm_figure_print("loss", figures->loss);
     gm_figure_print("loss_validation", figures->loss_validation);
-    (void)printf(",\"tokens_per_s\":%.1f,\"workers\":%u}\n", figures->tokens_per_s,
-                 figures->workers);
+    (void)printf(",\"tokens_per_s\":%.1f,\"workers\":%u", figures->tokens_per_s, figures->workers);
+    if (figures->cost != NULL) {
+        gm_figure_print_text("cost", figures->cost);
+        gm_figure_print_text("currency", figures->currency);
+    }
+    (void)printf("}\n");
     (void)fflush(stdout);
 }
 

@@ -44,8 +44,9 @@ struct gm_progress_figures {
     float loss;    /* NaN: not known */
     float loss_validation;
     double tokens_per_s;
-    uint32_t workers; /* 0: not a market */
-    const char *note; /* NULL: none */
+    uint32_t workers;            /* 0: not a market */
+    const char *note;            /* NULL: none */
+    const char *cost, *currency; /* for JSON; NULL: none */
 };
 
 void gm_progress_init(struct gm_progress *progress, uint32_t step_count, bool json);

@@ -98,8 +98,12 @@ enum gm_status gm_config_load(struct gm_config *out, struct gm_error *err)
     enum gm_status status = gm_file_read(path, &text, err);
     if (status == GM_OK) {
         status = settings_read(gm_buf_view(&text), out, err);
-        if (status != GM_OK)
-            status = gm_error_at(err, status, "%s", path);
+        if (status != GM_OK && err != NULL) {
+            const struct gm_error why = *err;
+            status = gm_error_set(
+                err, status, "%s: %s; correct the file, or delete it and run gradmill join again",
+                path, why.text);
+        }
     }
     gm_buf_fini(&text);
     return status;

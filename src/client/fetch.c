@@ -266,7 +266,7 @@ static enum gm_status all_fetch(struct fetch *fetch, const uint8_t id[static GM_
     GM_TRY(gradient_get(fetch, err));
     GM_TRY(files_write(fetch, dir, &out->params, err));
     GM_TRY(program_get(fetch, &fetch->recipe.update_program, &out->update, err));
-    return gm_job_points_get(fetch->market, id, &out->curve, err);
+    return gm_job_points_get(fetch->market, id, 0, &out->curve, err);
 }
 
 enum gm_status gm_market_fetch(struct gm_market *market, const uint8_t id[static GM_ID_BYTES],

@@ -103,3 +103,14 @@ enum gm_status gm_market_job_find(struct gm_market *market, const char *text,
     memcpy(id, running ? matches.running : matches.newest[0].job, GM_ID_BYTES);
     return GM_OK;
 }
+
+enum gm_status gm_market_job_cancel(struct gm_market *market, const uint8_t id[static GM_ID_BYTES],
+                                    struct gm_error *err)
+{
+    struct gm_message request = {.type = GM_MESSAGE_CANCEL};
+    struct gm_reply reply;
+    memcpy(request.cancel.job, id, GM_ID_BYTES);
+    GM_TRY(gm_market_ask(market, &request, GM_MESSAGE_OK, &reply, err));
+    gm_reply_fini(&reply);
+    return GM_OK;
+}

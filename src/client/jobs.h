@@ -1,4 +1,4 @@
-/* Lists a buyer's jobs on all partitions, and finds one by its name or the start of its id. */
+/* Lists a buyer's jobs on all partitions, finds one by name or id, and cancels one. */
 #ifndef GM_CLIENT_JOBS_H
 #define GM_CLIENT_JOBS_H
 
@@ -29,5 +29,8 @@ enum gm_job_choice {
 enum gm_status gm_market_job_find(struct gm_market *market, const char *text,
                                   enum gm_job_choice choice, uint8_t id[static GM_ID_BYTES],
                                   struct gm_error *err) GM_MUST_USE;
+
+enum gm_status gm_market_job_cancel(struct gm_market *market, const uint8_t id[static GM_ID_BYTES],
+                                    struct gm_error *err) GM_MUST_USE;
 
 #endif

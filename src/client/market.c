@@ -1,5 +1,6 @@
 #include "client/market.h"
 
+#include <math.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -156,9 +157,9 @@ enum gm_status gm_job_view_get(struct gm_market *market, const uint8_t id[static
 }
 
 enum gm_status gm_job_points_get(struct gm_market *market, const uint8_t id[static GM_ID_BYTES],
-                                 struct gm_buf *out, struct gm_error *err)
+                                 uint64_t first, struct gm_buf *out, struct gm_error *err)
 {
-    struct gm_message request = {.type = GM_MESSAGE_CURVE_ASK};
+    struct gm_message request = {.type = GM_MESSAGE_CURVE_ASK, .curve_ask.first = first};
     size_t count = 1;
     memcpy(request.curve_ask.job, id, GM_ID_BYTES);
     while (count > 0) {
@@ -177,10 +178,21 @@ enum gm_status gm_job_points_get(struct gm_market *market, const uint8_t id[stat
                                 : gm_error_set(err, out->status, "no memory for a job's losses");
 }
 
+float gm_job_point_loss(struct gm_bytes points, uint32_t index)
+{
+    if (index >= points.size_bytes / GM_POINT_BYTES)
+        return NAN;
+    return float_from(gm_load_u32(points.data + (size_t)index * GM_POINT_BYTES));
+}
+
+bool gm_job_view_needs_credits(const struct gm_job_view *view)
+{
+    return strstr(view->text, GM_JOB_CREDITS_TEXT) != NULL;
+}
+
 bool gm_job_view_unfunded(const struct gm_job_view *view)
 {
-    return strstr(view->text, GM_JOB_CREDITS_TEXT) != NULL ||
-           strstr(view->text, GM_JOB_PRICE_TEXT) != NULL;
+    return gm_job_view_needs_credits(view) || strstr(view->text, GM_JOB_PRICE_TEXT) != NULL;
 }
 
 const char *gm_job_state_name(uint64_t state)
@@ -203,4 +215,14 @@ enum gm_status gm_job_state_status(uint64_t state)
     default:
         return GM_PEER;
     }
+}
+
+enum gm_status gm_job_view_outcome(const struct gm_job_view *view, struct gm_error *err)
+{
+    enum gm_status status = gm_job_state_status(view->state);
+    if (status == GM_OK)
+        return GM_OK;
+    return gm_error_set(err, status, "the job is %s after step %llu%s%s",
+                        gm_job_state_name(view->state), (unsigned long long)view->step,
+                        view->text[0] != '\0' ? ": " : "", view->text);
 }

@@ -76,6 +76,7 @@ struct gm_market_sent {
     struct gm_market_natives natives;   /* counted only for a job under a tensor profile */
     char warning[GM_WIRE_TEXT_MAX + 1]; /* the broker's; "": none */
     char waits[2 * GM_WIRE_TEXT_MAX]; /* why its budget stops it, and what to do; "": it does not */
+    bool needs_credits; /* it waits for them; also set if the budget is refused for that reason */
 };
 
 /* Composes the job file and sends it: blobs first, then the recipe. `market->tell` hears first what
@@ -121,15 +122,22 @@ struct gm_job_view {
 };
 enum gm_status gm_job_view_get(struct gm_market *market, const uint8_t id[static GM_ID_BYTES],
                                struct gm_job_view *out, struct gm_error *err) GM_MUST_USE;
-/* The losses of a job's steps, GM_POINT_BYTES each, appended; older brokers have none. */
+/* The losses from step `first` on, GM_POINT_BYTES each, appended; older brokers have none. */
 enum gm_status gm_job_points_get(struct gm_market *market, const uint8_t id[static GM_ID_BYTES],
-                                 struct gm_buf *out, struct gm_error *err) GM_MUST_USE;
+                                 uint64_t first, struct gm_buf *out,
+                                 struct gm_error *err) GM_MUST_USE;
+/* The training loss of a point; NaN if there is none. */
+float gm_job_point_loss(struct gm_bytes points, uint32_t index);
+bool gm_job_view_needs_credits(const struct gm_job_view *view);
 /* Whether its budget or its price limit keeps the job waiting. */
 bool gm_job_view_unfunded(const struct gm_job_view *view);
 /* "running", "done", ... */
 const char *gm_job_state_name(uint64_t state);
 /* The status that a waiting caller ends with: GM_OK for done, GM_BUSY while it runs. */
 enum gm_status gm_job_state_status(uint64_t state);
+/* GM_OK for a job that is done, else why it ended. */
+enum gm_status gm_job_view_outcome(const struct gm_job_view *view,
+                                   struct gm_error *err) GM_MUST_USE;
 
 /* A state of a job's, by the roots of its tensors. */
 struct gm_state_view {

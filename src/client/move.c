@@ -156,7 +156,7 @@ static enum gm_status file_write(struct taking *taking, const uint8_t id[static 
     struct gm_buf losses, bytes;
     gm_buf_init(&losses, GM_MOVE_ENCODED_MAX / 2);
     gm_buf_init(&bytes, GM_MOVE_ENCODED_MAX);
-    enum gm_status status = gm_job_points_get(taking->market, id, &losses, err);
+    enum gm_status status = gm_job_points_get(taking->market, id, 0, &losses, err);
     if (status == GM_OK)
         status = best_take(taking, id, recipe, gm_buf_view(&losses), (uint32_t)state->step, &best);
     if (status == GM_OK)

@@ -94,10 +94,12 @@ static void wait_note(struct gm_market *market, const struct gm_market_quote *qu
     if (quoted->terms.price == 0 || gm_job_view_get(market, sent->id, &view, NULL) != GM_OK)
         return;
     if (view.state != GM_JOB_RUNNING || view.given_nano != 0 || quoted->quote.budget_nano == 0) {
+        sent->needs_credits = gm_job_view_needs_credits(&view);
         if (gm_job_view_unfunded(&view))
             (void)snprintf(sent->waits, sizeof sent->waits, "the job %s", view.text);
         return;
     }
+    sent->needs_credits = true;
     const bool lacks = gm_market_balance_get(market, &balance_nano, NULL) == GM_OK &&
                        balance_nano < quoted->quote.budget_nano;
     gm_hex_encode(id, sent->id, GM_ID_BYTES);
@@ -116,16 +118,17 @@ static void wait_note(struct gm_market *market, const struct gm_market_quote *qu
 /* A budget that was refused for a lack of credits gets a word on how to obtain them. */
 static enum gm_status refusal_explain(struct gm_market *market,
                                       const struct gm_market_quote *quoted, uint64_t budget_nano,
-                                      enum gm_status status)
+                                      struct gm_market_sent *sent, enum gm_status status,
+                                      struct gm_error *err)
 {
-    char text[GM_WIRE_TEXT_MAX + 32];
     uint64_t balance_nano;
-    if (status == GM_REFUSED && market->tell != NULL && budget_nano != 0 &&
-        gm_market_balance_get(market, &balance_nano, NULL) == GM_OK && balance_nano < budget_nano) {
-        (void)snprintf(text, sizeof text, "to get credits: %s", quoted->terms.help);
-        market->tell(market->tell_ctx, text);
-    }
-    return status;
+    sent->needs_credits = status == GM_REFUSED && budget_nano != 0 &&
+                          gm_market_balance_get(market, &balance_nano, NULL) == GM_OK &&
+                          balance_nano < budget_nano;
+    if (!sent->needs_credits || err == NULL)
+        return status;
+    const struct gm_error why = *err;
+    return gm_error_set(err, status, "%s; to get credits: %s", why.text, quoted->terms.help);
 }
 
 static bool reads_quantized(const struct gm_program *program)
@@ -296,8 +299,8 @@ enum gm_status gm_market_send(struct gm_market *market, const struct gm_composed
     gm_offer_memory_tell(market, composed);
     if (!order.repeated)
         GM_TRY(blobs_send(market, composed, err));
-    GM_TRY(refusal_explain(market, &quoted, budget->nano,
-                           recipe_submit(market, composed, budget, &order, sent, err)));
+    GM_TRY(refusal_explain(market, &quoted, budget->nano, sent,
+                           recipe_submit(market, composed, budget, &order, sent, err), err));
     if (order.repeated && job_lacks_blobs(market, sent->id)) {
         GM_TRY(blobs_send(market, composed, err));
         GM_TRY(recipe_submit(market, composed, budget, &order, sent, err));
@@ -327,6 +330,7 @@ static enum gm_status job_send(struct gm_market *market, const struct gm_job_sou
     struct gm_blob_store *store;
     struct gm_composed composed;
     GM_TRY(gm_blob_store_open(scratch, 0, &store, err));
+    gm_blob_store_cancel_on(store, market->transfer.stop);
     enum gm_status status = gm_compose_source(
         source, sent != NULL ? GM_COMPOSE_TRAINING : GM_COMPOSE_OUTLINE, store, &composed, err);
     if (status == GM_OK) {

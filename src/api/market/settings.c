@@ -27,6 +27,15 @@ bool gm_market_named(const struct gm_args *args)
     return setting(args, "--broker", &config, config.broker, &address, NULL) == GM_OK;
 }
 
+enum gm_status gm_market_settings_check(const struct gm_args *args, struct gm_error *err)
+{
+    struct gm_config config = {.broker = ""};
+    const char *value;
+    GM_TRY(setting(args, "--broker", &config, config.broker, &value, err));
+    GM_TRY(setting(args, "--broker-key", &config, config.broker_key, &value, err));
+    return setting(args, "--key", &config, config.key, &value, err);
+}
+
 /* The remembered proxy is the way to the remembered broker, and perhaps to no other. */
 static enum gm_status proxy_choose(const struct gm_args *args, const struct gm_config *config,
                                    bool remembered, struct gm_market_settings *out,

@@ -31,6 +31,9 @@ struct gm_market_settings {
 
 /* Whether an option, the environment or the config file names a broker. */
 bool gm_market_named(const struct gm_args *args);
+/* GM_USAGE names a setting that is nowhere. No key is read. */
+enum gm_status gm_market_settings_check(const struct gm_args *args,
+                                        struct gm_error *err) GM_MUST_USE;
 /* `args` has GM_MARKET_OPTIONS, and `line` may be NULL. GM_USAGE: a setting is nowhere. With a line
    and no key, user.key in the config folder is used, and created if need be. Nobody is dialled:
    gm_market_join redeems the invitation of out->line. */

@@ -3,41 +3,10 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "cli/buyer/budget_options.h"
 #include "cli/market_options.h"
 #include "cli/verb.h"
 #include "client/order.h"
 #include "client/terms.h"
-
-enum { PPM_PER_CENT = 10000 };
-
-enum gm_status gm_budget_price(const struct gm_args *args, uint64_t usual, uint64_t *out,
-                               struct gm_error *err)
-{
-    const char *price = gm_args_value(args, "--max-price");
-    *out = price == NULL ? usual : GM_PRICE_LASTS;
-    return price == NULL || strcmp(price, "auto") == 0
-               ? GM_OK
-               : gm_text_credits("--max-price", price, out, err);
-}
-
-enum gm_status gm_budget_redo(const struct gm_args *args, uint64_t usual, uint64_t *out_ppm,
-                              struct gm_error *err)
-{
-    const char *share = gm_args_value(args, "--redo");
-    char number[4] = "";
-    *out_ppm = usual;
-    if (share == NULL)
-        return GM_OK;
-    const size_t length = strlen(share);
-    if (length < 2 || length > sizeof number || share[length - 1] != '%')
-        return gm_error_set(err, GM_USAGE, "--redo: \"%s\" is not a percentage such as 30%%",
-                            share);
-    memcpy(number, share, length - 1);
-    GM_TRY(gm_text_u64("--redo", number, 0, 100, out_ppm, err));
-    *out_ppm *= PPM_PER_CENT;
-    return GM_OK;
-}
 
 static enum gm_status budget_ask(const struct gm_args *args, struct gm_market *market,
                                  struct gm_error *err)

@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "api/market/buyer.h"
 #include "base/mem.h"
 #include "base/plain_text.h"
 #include "base/text.h"
@@ -12,36 +13,16 @@
 #include "cli/verb.h"
 #include "hw/figure.h"
 
-static enum gm_status one_show(struct gm_market *market, const uint8_t *id, bool json,
-                               struct gm_error *err)
+static enum gm_status jobs_show(struct gm_broker_call *buyer)
 {
-    struct gm_job_view view;
-    GM_TRY(gm_job_view_get(market, id, &view, err));
-    gm_job_view_print(&view, json);
-    return GM_OK;
-}
-
-struct listing {
-    bool json;
-    size_t count;
-};
-
-static enum gm_status listed_show(void *ctx, const struct gm_job_view *job, struct gm_error *err)
-{
-    struct listing *listing = ctx;
-    (void)err;
-    listing->count++;
-    gm_job_view_print(job, listing->json);
-    return GM_OK;
-}
-
-static enum gm_status all_show(struct gm_market *market, bool json, struct gm_error *err)
-{
-    struct listing listing = {.json = json};
-    GM_TRY(gm_market_jobs(market, &(struct gm_jobs_filter){0}, listed_show, &listing, err));
-    if (listing.count == 0 && !json)
+    const gradmill_status status = gradmill_broker_jobs(buyer->call.context, buyer->broker);
+    const json_t *jobs =
+        json_object_get(gradmill_context_result(buyer->call.context)->object, "jobs");
+    for (size_t i = 0; i < json_array_size(jobs); i++)
+        gm_job_print(&(gradmill_record){.object = json_array_get(jobs, i)}, buyer->json);
+    if (status == GRADMILL_OK && json_array_size(jobs) == 0 && !buyer->json)
         (void)printf("no jobs\n");
-    return GM_OK;
+    return gm_cli_status(&buyer->call, status);
 }
 
 /* ---- the workers, for who holds the broker's own key ---- */
@@ -141,37 +122,36 @@ static enum gm_status workers_show(struct gm_market *market, bool json, struct g
     return GM_OK;
 }
 
-static enum gm_status status_show(const struct gm_args *args, struct gm_market *market,
-                                  struct gm_error *err)
+static enum gm_status all_workers_show(const struct gm_broker_call *buyer, struct gm_error *err)
 {
-    bool json = gm_args_has(args, "--json");
-    uint8_t id[GM_ID_BYTES];
-    if (args->operand_count == 0) {
-        GM_TRY(all_show(market, json, err));
-        if (!gm_key_public_equal(&market->key.public_key, &market->broker))
-            return GM_OK;
-        for (struct gm_market_tour tour = {0}; gm_market_tour_next(market, &tour);)
-            GM_TRY(workers_show(market, json, err));
-        return GM_OK;
+    struct gm_market market = gm_market_of(gm_broker_settings(buyer->broker));
+    enum gm_status status = GM_OK;
+    GM_TRY(gm_market_dial_telling(buyer->call.args, &market, err));
+    for (struct gm_market_tour tour = {0}; status == GM_OK && gm_market_tour_next(&market, &tour);)
+        status = workers_show(&market, buyer->json, err);
+    gm_market_close(&market);
+    return status;
+}
+
+static enum gm_status status_show(struct gm_broker_call *buyer)
+{
+    struct gm_cli_call *call = &buyer->call;
+    if (buyer->operand == NULL) {
+        GM_TRY(jobs_show(buyer));
+        return buyer->is_operator ? all_workers_show(buyer, call->err) : GM_OK;
     }
-    GM_TRY(gm_market_job_find(market, args->operands[0], GM_JOB_ONLY, id, err));
-    if (!gm_args_has(args, "--wait"))
-        return one_show(market, id, json, err);
-    struct gm_job_view view;
-    GM_TRY(gm_watch(market, id, json, &view, err));
-    gm_job_view_print(&view, json);
-    return gm_watch_result(&view, err);
+    if (gm_args_has(call->args, "--wait"))
+        return gm_watch(buyer, buyer->operand, false);
+    GM_TRY(gm_cli_status(call, gradmill_job_status(call->context, buyer->broker, buyer->operand)));
+    gm_job_print(gradmill_context_result(call->context), buyer->json);
+    return GM_OK;
 }
 
 static enum gm_status status_run(const struct gm_args *args, struct gm_error *err)
 {
-    struct gm_market market;
     if (gm_args_has(args, "--worker"))
         return gm_owner_show(args, err);
-    GM_TRY(gm_market_open(args, &market, err));
-    enum gm_status status = status_show(args, &market, err);
-    gm_market_close(&market);
-    return status;
+    return gm_broker_call_run(args, NULL, status_show, err);
 }
 
 static const struct gm_option status_options[] = {

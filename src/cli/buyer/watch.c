@@ -4,52 +4,98 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "api/market/job_json.h"
 #include "base/clock.h"
 #include "base/money.h"
 #include "base/plain_text.h"
 #include "base/text.h"
 #include "cli/figure.h"
 #include "cli/progress.h"
-#include "client/recheck.h"
 
-enum { WATCH_MS = 200, REFUND_MS = 10000 };
+enum { WATCH_MS = 200 };
 
-enum gm_status gm_watch(struct gm_market *market, const uint8_t id[static GM_ID_BYTES], bool json,
-                        struct gm_job_view *out, struct gm_error *err)
+static bool is_running(const gradmill_record *job)
 {
+    return strcmp(gradmill_record_text(job, "state"), "running") == 0;
+}
+
+static bool has_cost(const gradmill_record *job)
+{
+    return gradmill_record_text(job, "cost")[0] != '\0';
+}
+
+static unsigned long long count_of(const gradmill_record *job, const char *name)
+{
+    return (unsigned long long)json_integer_value(json_object_get(job->object, name));
+}
+
+/* ---- progress ---- */
+
+struct watch {
     struct gm_progress progress;
-    bool told = false;
-    GM_TRY(gm_job_view_get(market, id, out, err));
-    gm_progress_init(&progress, (uint32_t)out->step_count, json);
-    for (;;) {
-        /* The progress line has no room for what the buyer can do about it. */
-        const bool stuck =
-            strstr(out->text, GM_JOB_MISSING_TEXT) != NULL || gm_job_view_unfunded(out);
-        if (stuck && !told) {
-            gm_progress_break(&progress);
-            gm_plain_print(stderr, "%s\n", out->text);
-        }
-        told = stuck;
-        struct gm_progress_figures figures = {
-            .step = (uint32_t)out->step,
-            .loss = out->loss_last,
-            .loss_validation = out->loss_validation,
-            .tokens_per_s = (double)out->tokens_per_s,
-            .workers = (uint32_t)out->workers,
-            .note = out->text[0] != '\0' ? out->text : NULL,
-        };
-        progress.step_count = (uint32_t)out->step_count; /* 0 while the broker lacks the recipe */
-        const bool ended = out->state != GM_JOB_RUNNING && !out->rechecking;
-        gm_progress_show(&progress, &figures, ended);
-        if (ended)
-            return GM_OK;
-        gm_clock_wait_ms(WATCH_MS);
-        enum gm_status status = gm_job_view_get(market, id, out, err);
-        if (status != GM_OK) {
-            gm_progress_break(&progress);
-            return status;
-        }
+    gradmill_record job; /* its last status */
+    bool cost_only, stuck, ended;
+};
+
+static void progress_show(struct watch *watch)
+{
+    const gradmill_record *job = &watch->job;
+    const char *text = gradmill_record_text(job, "text");
+    /* The progress line has no room for what the buyer can do about it. */
+    const bool stuck = gradmill_record_text(job, "waiting")[0] != '\0';
+    if (stuck && !watch->stuck) {
+        gm_progress_break(&watch->progress);
+        gm_plain_print(stderr, "%s\n", text);
     }
+    watch->stuck = stuck;
+    struct gm_progress_figures figures = {
+        .step = (uint32_t)count_of(job, "step"),
+        .loss = (float)gradmill_record_number(job, "loss_last"),
+        .loss_validation = (float)gradmill_record_number(job, "loss_validation"),
+        .tokens_per_s = gradmill_record_number(job, "tokens_per_s"),
+        .workers = (uint32_t)count_of(job, "workers"),
+        .note = text[0] != '\0' ? text : NULL,
+    };
+    /* 0 while the broker lacks the recipe */
+    watch->progress.step_count = (uint32_t)count_of(job, "steps");
+    watch->ended = !is_running(job) && gradmill_record_number(job, "rechecking") == 0;
+    if (watch->ended && watch->cost_only && has_cost(job)) {
+        figures.cost = gradmill_record_text(job, "cost");
+        figures.currency = gradmill_record_text(job, "currency");
+    }
+    gm_progress_show(&watch->progress, &figures, watch->ended);
+}
+
+static bool watch_show(struct gm_cli_call *call, const gradmill_record *event)
+{
+    struct watch *watch = call->ctx;
+    if (gm_event_is(event, "status")) {
+        gm_record_fini(&watch->job);
+        watch->job.object = json_incref(event->object);
+    } else if (!gm_event_is(event, "tick")) {
+        return gm_broker_call_show(call, event);
+    }
+    progress_show(watch);
+    return true;
+}
+
+enum gm_status gm_watch(struct gm_broker_call *buyer, const char *job, bool cost_only)
+{
+    struct watch watch = {.cost_only = cost_only};
+    gm_progress_init(&watch.progress, 0, buyer->json);
+    buyer->call.show = watch_show;
+    buyer->call.ctx = &watch;
+    const gradmill_status status = gradmill_job_watch(buyer->call.context, buyer->broker, job);
+    buyer->call.show = NULL;
+    buyer->call.ctx = NULL;
+    if (!watch.ended)
+        gm_progress_break(&watch.progress);
+    else if (!cost_only)
+        gm_job_print(&watch.job, buyer->json);
+    else if (!buyer->json)
+        gm_job_cost_print(&watch.job);
+    gm_record_fini(&watch.job);
+    return gm_cli_status(&buyer->call, status);
 }
 
 enum gm_status gm_watch_recheck(struct gm_market *market, const uint8_t id[static GM_ID_BYTES],
@@ -67,136 +113,112 @@ enum gm_status gm_watch_recheck(struct gm_market *market, const uint8_t id[stati
     }
 }
 
-uint64_t gm_watch_refund_nano(struct gm_market *market, const uint8_t id[static GM_ID_BYTES])
+/* ---- status ---- */
+
+static void field_print(const char *name, const json_t *value)
 {
-    struct gm_job_view view;
-    for (unsigned waited_ms = 0; gm_job_view_get(market, id, &view, NULL) == GM_OK;
-         waited_ms += WATCH_MS) {
-        if (view.left_nano == 0 || waited_ms >= REFUND_MS)
-            return view.left_nano;
-        gm_clock_wait_ms(WATCH_MS);
+    if (json_is_string(value))
+        gm_figure_print_text(name, json_string_value(value));
+    else if (json_is_integer(value))
+        (void)printf(",\"%s\":%llu", name, (unsigned long long)json_integer_value(value));
+    else if (json_is_boolean(value))
+        (void)printf(",\"%s\":%s", name, json_is_true(value) ? "true" : "false");
+    else if (value != NULL)
+        gm_figure_print(name, json_is_real(value) ? (float)json_real_value(value) : NAN);
+}
+
+void gm_fields_print(const gradmill_record *record, const char *names)
+{
+    while (*names != '\0') {
+        char name[32];
+        const size_t length = strcspn(names, " ");
+        (void)snprintf(name, sizeof name, "%.*s", (int)length, names);
+        field_print(name, json_object_get(record->object, name));
+        names += length + (names[length] == ' ');
     }
-    return 0;
 }
 
-void gm_watch_warn(const struct gm_job_view *view)
+uint64_t gm_field_nano(const gradmill_record *record, const char *name)
 {
-    struct gm_error doubt;
-    if (gm_job_view_clean(view, &doubt) != GM_OK)
-        (void)fprintf(stderr, "gradmill: warning: %s\n", doubt.text);
-}
-
-enum gm_status gm_watch_result(const struct gm_job_view *view, struct gm_error *err)
-{
-    gm_watch_warn(view);
-    enum gm_status status = gm_job_state_status(view->state);
-    if (status == GM_OK)
-        return GM_OK;
-    return gm_error_set(err, status, "the job is %s after step %llu%s%s",
-                        gm_job_state_name(view->state), (unsigned long long)view->step,
-                        view->text[0] != '\0' ? ": " : "", view->text);
-}
-
-static bool has_cost(const struct gm_job_view *view)
-{
-    return view->given_nano != 0 && view->cost_nano != UINT64_MAX;
-}
-
-void gm_job_cost_print_fields(const struct gm_job_view *view)
-{
-    char amount[GM_TEXT_CREDITS_CHARS];
-    if (!has_cost(view))
-        return;
-    gm_figure_print_text("cost", gm_text_from_credits(amount, view->cost_nano));
-    gm_figure_print_text("currency", view->currency);
-}
-
-void gm_job_cost_print(const struct gm_job_view *view, bool json)
-{
-    if (has_cost(view) && json) {
-        (void)printf("{\"event\":\"cost\"");
-        gm_job_cost_print_fields(view);
-        (void)printf("}\n");
-    } else if (has_cost(view)) {
-        (void)printf("cost    %s%s\n", GM_MONEY(view->cost_nano, view->currency),
-                     view->state == GM_JOB_RUNNING || view->left_nano != 0 ? " so far" : "");
-    }
+    uint64_t nano;
+    return gm_text_credits(name, gradmill_record_text(record, name), &nano, NULL) == GM_OK ? nano
+                                                                                           : 0;
 }
 
 /* A job that has ended keeps credits only for tasks that are under way, or for a recheck. */
-static void budget_print(const struct gm_job_view *view)
+static bool is_open(const gradmill_record *job)
 {
-    char left[GM_TEXT_CREDITS_CHARS];
-    const bool open = view->state == GM_JOB_RUNNING || view->left_nano != 0;
-    if (has_cost(view))
-        (void)printf("  cost %s%s", GM_MONEY(view->cost_nano, view->currency),
-                     open ? " so far," : "");
-    if (view->given_nano != 0 && (open || !has_cost(view)))
-        (void)printf("%s%s of %s left", has_cost(view) ? " " : "  ",
-                     gm_text_from_credits(left, view->left_nano),
-                     GM_MONEY(view->given_nano, view->currency));
+    return is_running(job) || gm_field_nano(job, "left") != 0;
 }
 
-static void view_print_json(const struct gm_job_view *view)
+#define MONEY(job, name) GM_MONEY(gm_field_nano(job, name), gradmill_record_text(job, "currency"))
+
+void gm_job_cost_print_fields(const gradmill_record *job)
 {
-    char hex[GM_JOB_HEX_SIZE];
-    char kept[GM_TEXT_TIME_CHARS];
-    char amount[GM_TEXT_CREDITS_CHARS];
-    gm_hex_encode(hex, view->job, GM_ID_BYTES);
-    (void)printf("{\"job\":\"%s\"", hex);
-    gm_figure_print_text("name", view->name);
-    gm_figure_print_text("state", gm_job_state_name(view->state));
-    gm_figure_print_text("profile", view->profile);
-    (void)printf(",\"step\":%llu,\"steps\":%llu", (unsigned long long)view->step,
-                 (unsigned long long)view->step_count);
-    gm_figure_print("loss_first", view->loss_first);
-    gm_figure_print("loss_last", view->loss_last);
-    gm_figure_print("loss_validation", view->loss_validation);
-    (void)printf(",\"tokens_per_s\":%llu,\"workers\":%llu,\"reissued\":%llu,\"rejected\":%llu,"
-                 "\"rewinds\":%llu",
-                 (unsigned long long)view->tokens_per_s, (unsigned long long)view->workers,
-                 (unsigned long long)view->reissued, (unsigned long long)view->rejected,
-                 (unsigned long long)view->rewinds);
-    (void)printf(",\"doubtful_steps\":%llu,\"rechecking\":%s",
-                 (unsigned long long)view->doubtful_steps, view->rechecking ? "true" : "false");
-    gm_figure_print_text("text", view->text);
-    if (view->given_nano != 0) {
-        gm_figure_print_text("budget", gm_text_from_credits(amount, view->given_nano));
-        gm_figure_print_text("left", gm_text_from_credits(amount, view->left_nano));
+    if (has_cost(job))
+        gm_fields_print(job, "cost currency");
+}
+
+void gm_job_cost_print(const gradmill_record *job)
+{
+    if (has_cost(job))
+        (void)printf("cost    %s%s\n", MONEY(job, "cost"), is_open(job) ? " so far" : "");
+}
+
+static void budget_print(const gradmill_record *job)
+{
+    if (has_cost(job))
+        (void)printf("  cost %s%s", MONEY(job, "cost"), is_open(job) ? " so far," : "");
+    if (gm_field_nano(job, "budget") != 0 && (is_open(job) || !has_cost(job)))
+        (void)printf("%s%s of %s left", has_cost(job) ? " " : "  ",
+                     gradmill_record_text(job, "left"), MONEY(job, "budget"));
+}
+
+static void job_print_json(const gradmill_record *job)
+{
+    (void)printf("{\"job\":\"%s\"", gradmill_record_text(job, "job"));
+    gm_fields_print(job, "name state profile step steps loss_first loss_last loss_validation "
+                         "tokens_per_s workers reissued rejected rewinds doubtful_steps "
+                         "rechecking text budget left");
+    gm_job_cost_print_fields(job);
+    gm_fields_print(job, "kept_until");
+    (void)printf("}\n");
+}
+
+void gm_job_print(const gradmill_record *job, bool json)
+{
+    const char *state = gradmill_record_text(job, "state"),
+               *text = gradmill_record_text(job, "text");
+    const char *kept = gradmill_record_text(job, "kept_until");
+    const double loss = gradmill_record_number(job, "loss_last");
+    const double validation = gradmill_record_number(job, "loss_validation");
+    if (json) {
+        job_print_json(job);
+        return;
     }
-    gm_job_cost_print_fields(view);
-    if (view->kept_unix_ms == 0)
-        (void)printf(",\"kept_until\":null}\n");
-    else
-        (void)printf(",\"kept_until\":\"%s\"}\n",
-                     gm_text_from_time(kept, view->kept_unix_ms / 1000));
+    (void)printf("%s  %-9s step %llu", gradmill_record_text(job, "job"), state,
+                 count_of(job, "step"));
+    if (count_of(job, "steps") != 0) /* unknown while the broker lacks the recipe */
+        (void)printf("/%llu", count_of(job, "steps"));
+    if (!isnan(loss))
+        (void)printf("  loss %.4f", loss);
+    if (!isnan(validation))
+        (void)printf("  validation %.4f", validation);
+    gm_plain_print(stdout, "  %llu worker%s, %llu reissued, %llu rejected  %s",
+                   count_of(job, "workers"), gm_text_s(count_of(job, "workers")),
+                   count_of(job, "reissued"), count_of(job, "rejected"),
+                   gradmill_record_text(job, "name"));
+    if (text[0] != '\0' && strcmp(text, state) != 0)
+        gm_plain_print(stdout, "  (%s)", text);
+    budget_print(job);
+    if (kept[0] != '\0')
+        (void)printf("  kept until %s", kept);
+    (void)putchar('\n');
 }
 
 void gm_job_view_print(const struct gm_job_view *view, bool json)
 {
-    char hex[GM_JOB_HEX_SIZE];
-    char kept[GM_TEXT_TIME_CHARS];
-    if (json) {
-        view_print_json(view);
-        return;
-    }
-    gm_hex_encode(hex, view->job, GM_ID_BYTES);
-    (void)printf("%s  %-9s step %llu", hex, gm_job_state_name(view->state),
-                 (unsigned long long)view->step);
-    if (view->step_count != 0) /* unknown while the broker lacks the recipe */
-        (void)printf("/%llu", (unsigned long long)view->step_count);
-    if (!isnan(view->loss_last))
-        (void)printf("  loss %.4f", (double)view->loss_last);
-    if (!isnan(view->loss_validation))
-        (void)printf("  validation %.4f", (double)view->loss_validation);
-    gm_plain_print(stdout, "  %llu worker%s, %llu reissued, %llu rejected  %s",
-                   (unsigned long long)view->workers, gm_text_s(view->workers),
-                   (unsigned long long)view->reissued, (unsigned long long)view->rejected,
-                   view->name);
-    if (view->text[0] != '\0' && strcmp(view->text, gm_job_state_name(view->state)) != 0)
-        gm_plain_print(stdout, "  (%s)", view->text);
-    budget_print(view);
-    if (view->kept_unix_ms != 0)
-        (void)printf("  kept until %s", gm_text_from_time(kept, view->kept_unix_ms / 1000));
-    (void)putchar('\n');
+    gradmill_record job = {.object = gm_job_view_json(view)};
+    gm_job_print(&job, json);
+    gm_record_fini(&job);
 }

@@ -113,7 +113,7 @@ static enum gm_status job_watch(struct story *story, struct gm_error *err)
         bool over = view->state != GM_JOB_RUNNING;
         gm_progress_show(&story->progress, &figures, over);
         if (over)
-            return gm_watch_result(view, err);
+            return gm_job_view_outcome(view, err);
         if (atomic_load(&story->stop.asked))
             return gm_error_set(err, GM_CANCELLED, "stopped");
         GM_TRY(events_play(story, err));

@@ -1,11 +1,12 @@
-#include "cli/buyer/quote_print.h"
+#include "api/market/quote.h"
 
 #include <math.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
+#include "api/market/job_json.h"
 #include "base/text.h"
-#include "cli/json_print.h"
 #include "job/cost.h"
 
 enum { NOTES_MAX = 8 };
@@ -78,48 +79,48 @@ static void notes_make(const struct gm_market_quote *quoted, const struct gm_mar
              (double)budget->nano < quote->cost_nano ? "would" : "may");
 }
 
-static void text_print(const struct gm_market_quote *quoted, uint64_t wanted_nano,
+static void text_write(FILE *out, const struct gm_market_quote *quoted, uint64_t wanted_nano,
                        const char *currency)
 {
     const struct gm_estimate *quote = &quoted->quote;
     const char *about = quote->stops_early ? "at most about" : "about";
     char text[GM_TEXT_SIZE_CHARS];
     if (quoted->terms.price == 0)
-        (void)printf("cost     nothing: this broker has no price\n");
+        (void)fprintf(out, "cost     nothing: this broker has no price\n");
     else
-        (void)printf("cost     %s%s%s, of which %s for verification\nprice    %s per TFLOPS-hour\n",
-                     quote->cost_nano < 1 ? "" : about, quote->cost_nano < 1 ? "" : " ",
-                     GM_MONEY_ROUNDED(quote->cost_nano, currency),
-                     GM_MONEY_ROUNDED(quote->checks_nano, currency),
-                     GM_MONEY(quoted->terms.price, currency));
+        (void)fprintf(
+            out, "cost     %s%s%s, of which %s for verification\nprice    %s per TFLOPS-hour\n",
+            quote->cost_nano < 1 ? "" : about, quote->cost_nano < 1 ? "" : " ",
+            GM_MONEY_ROUNDED(quote->cost_nano, currency),
+            GM_MONEY_ROUNDED(quote->checks_nano, currency),
+            GM_MONEY(quoted->terms.price, currency));
     if (quote->seconds > 0)
-        (void)printf(
-            "time     %s %s, in %s with %u suitable device%s, plus the upload of the job\n", about,
-            gm_text_from_seconds(text, fmax(1, quote->seconds)),
+        (void)fprintf(
+            out, "time     %s %s, in %s with %u suitable device%s, plus the upload of the job\n",
+            about, gm_text_from_seconds(text, fmax(1, quote->seconds)),
             quote->in_segments ? "segments" : "shards", quote->device_count,
             gm_text_s(quote->device_count));
     else
-        (void)printf("time     unknown\n");
+        (void)fprintf(out, "time     unknown\n");
     if (quoted->terms.price == 0)
         return;
-    (void)printf("budget   --budget %s is suggested; what the job does not spend is refunded\n"
-                 "balance  %s\n",
-                 gm_text_from_credits(text, quote->budget_nano),
-                 GM_MONEY(quoted->balance_nano, currency));
+    (void)fprintf(out,
+                  "budget   --budget %s is suggested; what the job does not spend is refunded\n"
+                  "balance  %s\n",
+                  gm_text_from_credits(text, quote->budget_nano),
+                  GM_MONEY(quoted->balance_nano, currency));
     if (quoted->balance_nano < wanted_nano)
-        (void)printf("You need %s more for that budget. To get credits: %s\n",
-                     GM_MONEY(wanted_nano - quoted->balance_nano, currency), quoted->terms.help);
+        (void)fprintf(out, "You need %s more for that budget. To get credits: %s\n",
+                      GM_MONEY(wanted_nano - quoted->balance_nano, currency), quoted->terms.help);
 }
 
 static json_t *amount_json(double nano)
 {
-    char text[GM_TEXT_CREDITS_CHARS];
-    return json_string(
-        gm_text_from_credits(text, (uint64_t)ceil(fmin(nano, (double)GM_COST_NANO_MAX))));
+    return gm_credits_json((uint64_t)ceil(fmin(nano, (double)GM_COST_NANO_MAX)));
 }
 
 static json_t *quote_json(const struct gm_market_quote *quoted, const char *currency,
-                          const struct notes *notes)
+                          const struct notes *notes, const char *text)
 {
     const struct gm_estimate *quote = &quoted->quote;
     char price[GM_TEXT_CREDITS_CHARS], budget[GM_TEXT_CREDITS_CHARS], has[GM_TEXT_CREDITS_CHARS];
@@ -127,8 +128,8 @@ static json_t *quote_json(const struct gm_market_quote *quoted, const char *curr
     for (size_t i = 0; i < notes->count; i++)
         (void)json_array_append_new(list, gm_json_text(notes->at[i], strlen(notes->at[i])));
     return json_pack(
-        "{s:s, s:o, s:o, s:o, s:s, s:s, s:s, s:s, s:b, s:b, s:o, s:o, s:s, s:I, s:s, s:o}", "event",
-        "quote", "cost", amount_json(quote->cost_nano), "cost_high",
+        "{s:s, s:o, s:o, s:o, s:s, s:s, s:s, s:s, s:b, s:b, s:o, s:o, s:s, s:I, s:s, s:o, s:o}",
+        "event", "quote", "cost", amount_json(quote->cost_nano), "cost_high",
         amount_json(quote->cost_high_nano), "verification", amount_json(quote->checks_nano),
         "budget", gm_text_from_credits(budget, quote->budget_nano), "balance",
         gm_text_from_credits(has, quoted->balance_nano), "currency", currency, "price",
@@ -137,20 +138,23 @@ static json_t *quote_json(const struct gm_market_quote *quoted, const char *curr
         quote->seconds > 0 ? json_real(quote->seconds) : json_null(), "seconds_high",
         quote->seconds > 0 ? json_real(quote->seconds_high) : json_null(), "mode",
         quote->in_segments ? "segments" : "shards", "devices", (json_int_t)quote->device_count,
-        "credits_help", quoted->terms.help, "notes", list);
+        "credits_help", quoted->terms.help, "notes", list, "text", gm_text_json(text));
 }
 
-enum gm_status gm_market_quote_print(const struct gm_market_quote *quoted,
-                                     const struct gm_market_budget *budget, const char *currency,
-                                     bool json, struct gm_error *err)
+json_t *gm_market_quote_json(const struct gm_market_quote *quoted,
+                             const struct gm_market_budget *budget, const char *currency)
 {
     struct notes notes = {.count = 0};
+    char *text = NULL;
+    size_t length;
+    FILE *out = open_memstream(&text, &length);
+    if (out == NULL)
+        return NULL;
     notes_make(quoted, budget, currency, &notes);
-    if (json)
-        return gm_json_print(quote_json(quoted, currency, &notes), err);
-    text_print(quoted, budget->nano != 0 ? budget->nano : quoted->quote.budget_nano, currency);
+    text_write(out, quoted, budget->nano != 0 ? budget->nano : quoted->quote.budget_nano, currency);
     for (size_t i = 0; i < notes.count; i++)
-        (void)printf("%s\n", notes.at[i]);
-    (void)printf("Nothing was submitted.\n");
-    return GM_OK;
+        (void)fprintf(out, "%s\n", notes.at[i]);
+    json_t *quote = fclose(out) == 0 ? quote_json(quoted, currency, &notes, text) : NULL;
+    free(text);
+    return quote;
 }

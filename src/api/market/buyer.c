@@ -1,0 +1,240 @@
+#include "api/market/buyer.h"
+
+#include <string.h>
+
+#include "api/market/job_json.h"
+#include "api/market/options.h"
+#include "base/clock.h"
+#include "base/mem.h"
+#include "client/recheck.h"
+#include "client/terms.h"
+
+enum { TRANSFER_EVERY_NS = 100 * 1000 * 1000 };
+
+struct gradmill_broker {
+    struct gm_market_settings settings;
+};
+
+/* ---- events ---- */
+
+static void tell(void *ctx, const char *text)
+{
+    static const char prefix[] = "warning: ";
+    const struct gm_buyer *buyer = ctx;
+    if (strncmp(text, prefix, strlen(prefix)) == 0)
+        gm_call_log(buyer->call, GM_LOG_WARN, "%s", text + strlen(prefix));
+    else
+        gm_call_log(buyer->call, GM_LOG_INFO, "%s", text);
+}
+
+void gm_buyer_doubt_tell(struct gm_buyer *buyer, const struct gm_job_view *view)
+{
+    struct gm_error doubt;
+    if (gm_job_view_clean(view, &doubt) != GM_OK)
+        gm_call_log(buyer->call, GM_LOG_WARN, "%s", doubt.text);
+}
+
+void gm_buyer_unsettled_tell(struct gm_buyer *buyer, const struct gm_job_view *view)
+{
+    if (view->state == GM_JOB_CANCELLED && view->left_nano != 0 && !view->rechecking)
+        gm_call_log(
+            buyer->call, GM_LOG_WARN,
+            "the job's cost and weights are not final yet, because tasks that were under way are "
+            "still delivered and paid for; fetch again when its status shows no credits left");
+}
+
+static void transfer_tell(struct gm_buyer *buyer)
+{
+    buyer->transfer.told_ns = gm_clock_monotonic_ns();
+    gm_call_event(buyer->call,
+                  json_pack("{s:s, s:s, s:I, s:I}", "event", "transfer", "what",
+                            buyer->transfer.what, "bytes", (json_int_t)buyer->transfer.bytes,
+                            "total_bytes", (json_int_t)buyer->transfer.total_bytes));
+}
+
+/* More than the total may move, because small blobs travel with their lengths. */
+static void transfer_moved(void *ctx, uint64_t size_bytes)
+{
+    struct gm_buyer *buyer = ctx;
+    (void)pthread_mutex_lock(&buyer->transfer.mutex);
+    const uint64_t left_bytes = buyer->transfer.total_bytes - buyer->transfer.bytes;
+    buyer->transfer.bytes += size_bytes < left_bytes ? size_bytes : left_bytes;
+    if (left_bytes > 0 && (size_bytes >= left_bytes ||
+                           gm_clock_monotonic_ns() - buyer->transfer.told_ns >= TRANSFER_EVERY_NS))
+        transfer_tell(buyer);
+    (void)pthread_mutex_unlock(&buyer->transfer.mutex);
+}
+
+static void transfer_expect(void *ctx, uint64_t total_bytes)
+{
+    struct gm_buyer *buyer = ctx;
+    if (buyer->transfer.what == NULL)
+        return;
+    buyer->transfer.bytes = 0;
+    buyer->transfer.total_bytes = total_bytes;
+    transfer_tell(buyer);
+}
+
+/* ---- a call ---- */
+
+static void client_stop(void *client)
+{
+    gm_client_stop(client);
+}
+
+static enum gm_status dial(struct gm_buyer *buyer, struct gm_call *call,
+                           const gradmill_broker *broker, struct gm_error *err)
+{
+    struct gm_market *market = &buyer->market;
+    *buyer = (struct gm_buyer){.call = call, .market = gm_market_of(&broker->settings)};
+    market->tell = tell;
+    market->expect = transfer_expect;
+    market->tell_ctx = market->expect_ctx = buyer;
+    GM_TRY(gm_market_dial(market, err));
+    market->transfer.stop = call->cancelled;
+    market->transfer.moved = transfer_moved;
+    market->transfer.moved_ctx = buyer;
+    const enum gm_status status = gm_call_wake_begin(call, client_stop, market->client, err);
+    if (status == GM_OK)
+        (void)pthread_mutex_init(&buyer->transfer.mutex, NULL);
+    else
+        gm_market_close(market);
+    return status;
+}
+
+/* A search that is cut short can look like another failure, such as a job that is not found. */
+static enum gm_status hang_up(struct gm_buyer *buyer, enum gm_status status, struct gm_error *err)
+{
+    gm_call_wake_end(buyer->call);
+    gm_market_close(&buyer->market);
+    (void)pthread_mutex_destroy(&buyer->transfer.mutex);
+    if (status != GM_OK && status != GM_CANCELLED && atomic_load(buyer->call->cancelled))
+        return gm_error_at(err, GM_CANCELLED, "stopped");
+    return status;
+}
+
+struct request {
+    const gradmill_broker *broker;
+    const char *operand;
+    gm_buyer_fn *work;
+};
+
+static enum gm_status request_serve(struct gm_call *call, void *ctx, struct gm_error *err)
+{
+    const struct request *request = ctx;
+    struct gm_buyer buyer;
+    if (request->broker == NULL)
+        return gm_error_set(err, GM_USAGE, "the broker is NULL");
+    GM_TRY(dial(&buyer, call, request->broker, err));
+    buyer.operand = request->operand;
+    return hang_up(&buyer, request->work(&buyer, err), err);
+}
+
+gradmill_status gm_buyer_run(gradmill_context *context, const gradmill_broker *broker,
+                             const char *verb, const struct gm_option *table,
+                             gradmill_options options, const char *operand, gm_buyer_fn *work)
+{
+    struct request request = {broker, operand, work};
+    return gm_call_run(context, verb, table, options, request_serve, &request);
+}
+
+enum gm_status gm_buyer_job_find(struct gm_buyer *buyer, enum gm_job_choice choice,
+                                 uint8_t id[static GM_ID_BYTES], struct gm_error *err)
+{
+    if (buyer->operand == NULL)
+        return gm_error_set(err, GM_USAGE, "the job is NULL");
+    return gm_market_job_find(&buyer->market, buyer->operand, choice, id, err);
+}
+
+/* ---- the handle ---- */
+
+const struct gm_option gm_market_options[] = {GM_MARKET_OPTIONS, {NULL, NULL, NULL, NULL}};
+
+struct opening {
+    const char *line;
+    gradmill_broker **out;
+};
+
+static enum gm_status broker_set_up(struct gm_call *call, const char *line, gradmill_broker *broker,
+                                    struct gm_error *err)
+{
+    const struct gm_market_settings *settings = &broker->settings;
+    struct gm_joined joined = {.refusal = ""};
+    struct gm_buyer buyer;
+    GM_TRY(gm_market_settings_read(&call->args, line, &broker->settings, err));
+    if (line != NULL) {
+        GM_TRY(dial(&buyer, call, broker, err));
+        GM_TRY(hang_up(&buyer, gm_market_join(&buyer.market, &settings->line, NULL, &joined, err),
+                       err));
+    }
+    return gm_call_result(
+        call,
+        json_pack("{s:o, s:o, s:o, s:o}", "broker", gm_text_json(settings->line.address),
+                  "broker_key", gm_json_hex(settings->line.broker.bytes, GM_KEY_BYTES), "public",
+                  gm_json_hex(settings->key.public_key.bytes, GM_KEY_BYTES), "refusal",
+                  gm_text_json(joined.refusal)),
+        err);
+}
+
+static enum gm_status broker_open(struct gm_call *call, void *ctx, struct gm_error *err)
+{
+    const struct opening *opening = ctx;
+    if (opening->out == NULL)
+        return gm_error_set(err, GM_USAGE, "the place for the broker is NULL");
+    gradmill_broker *broker = gm_mem_new(1, sizeof *broker);
+    if (broker == NULL)
+        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    const enum gm_status status = broker_set_up(call, opening->line, broker, err);
+    if (status == GM_OK)
+        *opening->out = broker;
+    else
+        gradmill_broker_close(broker);
+    return status;
+}
+
+gradmill_status gradmill_broker_open(gradmill_context *context, const char *line,
+                                     gradmill_options options, gradmill_broker **broker)
+{
+    struct opening opening = {line, broker};
+    if (broker != NULL)
+        *broker = NULL;
+    return gm_call_run(context, "join", gm_market_options, options, broker_open, &opening);
+}
+
+const struct gm_market_settings *gm_broker_settings(const gradmill_broker *broker)
+{
+    return &broker->settings;
+}
+
+void gradmill_broker_close(gradmill_broker *broker)
+{
+    if (broker != NULL)
+        gm_key_wipe(&broker->settings.key);
+    gm_mem_free(broker);
+}
+
+enum gm_status gm_buyer_account_get(struct gm_buyer *buyer, json_t **out, struct gm_error *err)
+{
+    struct gm_market *market = &buyer->market;
+    struct gm_market_terms terms;
+    uint64_t balance_nano;
+    GM_TRY(gm_market_terms_get(market, &terms, err));
+    GM_TRY(gm_market_balance_get(market, &balance_nano, err));
+    *out = json_pack(
+        "{s:o, s:o, s:o, s:o, s:o}", "key", gm_json_hex(market->key.public_key.bytes, GM_KEY_BYTES),
+        "balance", gm_credits_json(balance_nano), "currency", gm_text_json(market->currency),
+        "price", gm_credits_json(terms.price), "credits_help", gm_text_json(terms.help));
+    return GM_OK;
+}
+
+static enum gm_status account_get(struct gm_buyer *buyer, struct gm_error *err)
+{
+    json_t *account;
+    GM_TRY(gm_buyer_account_get(buyer, &account, err));
+    return gm_call_result(buyer->call, account, err);
+}
+
+gradmill_status gradmill_broker_account(gradmill_context *context, gradmill_broker *broker)
+{
+    return gm_buyer_run(context, broker, "account", NULL, NULL, NULL, account_get);
+}

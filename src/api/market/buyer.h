@@ -1,0 +1,42 @@
+/* What the buyer's functions share: each call has a connection of its own, which a cancel ends. */
+#ifndef GM_API_MARKET_BUYER_H
+#define GM_API_MARKET_BUYER_H
+
+#include <pthread.h>
+
+#include "api/context.h"
+#include "api/market/settings.h"
+#include "client/jobs.h"
+
+struct gm_buyer {
+    struct gm_call *call;
+    struct gm_market market;
+    const char *operand; /* the job, or the job file; may be NULL */
+    struct {
+        pthread_mutex_t mutex;
+        const char *what; /* "sending"; NULL: there are no "transfer" events */
+        uint64_t bytes, total_bytes, told_ns;
+    } transfer;
+};
+
+typedef enum gm_status gm_buyer_fn(struct gm_buyer *buyer, struct gm_error *err);
+
+const struct gm_market_settings *gm_broker_settings(const gradmill_broker *broker);
+
+/* As gm_call_run, with a market that is dialled. */
+gradmill_status gm_buyer_run(gradmill_context *context, const gradmill_broker *broker,
+                             const char *verb, const struct gm_option *table,
+                             gradmill_options options, const char *operand, gm_buyer_fn *work);
+
+/* The job that the operand names. */
+enum gm_status gm_buyer_job_find(struct gm_buyer *buyer, enum gm_job_choice choice,
+                                 uint8_t id[static GM_ID_BYTES], struct gm_error *err) GM_MUST_USE;
+/* The key's balance and the broker's price; *out is NULL without memory. */
+enum gm_status gm_buyer_account_get(struct gm_buyer *buyer, json_t **out,
+                                    struct gm_error *err) GM_MUST_USE;
+/* A warning, if the job's weights are in doubt. */
+void gm_buyer_doubt_tell(struct gm_buyer *buyer, const struct gm_job_view *view);
+/* A warning, if the job has been cancelled and still pays for tasks that are under way. */
+void gm_buyer_unsettled_tell(struct gm_buyer *buyer, const struct gm_job_view *view);
+
+#endif

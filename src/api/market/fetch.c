@@ -1,0 +1,186 @@
+/* Downloading a job's weights or its state. */
+#include <math.h>
+#include <string.h>
+
+#include "api/local/loss_log.h"
+#include "api/market/buyer.h"
+#include "api/market/job_json.h"
+#include "api/market/options.h"
+#include "base/mem.h"
+#include "job/best.h"
+#include "job/graph.h"
+#include "train/result_files.h"
+
+const struct gm_option gm_fetch_options[] = {GM_FETCH_OPTIONS, {NULL, NULL, NULL, NULL}};
+
+/* The training loss of the step that led to the weights of `step`. */
+static float loss_of(const struct gm_fetched *fetched, uint32_t step)
+{
+    return step > 0 ? gm_job_point_loss(gm_buf_view(&fetched->curve), step - 1) : NAN;
+}
+
+static float validation_of(const struct gm_fetched *fetched, uint32_t step)
+{
+    return gm_best_loss(gm_buf_view(&fetched->curve), step);
+}
+
+/* What `train` leaves beside the model, as far as a broker records it. */
+static void log_write(const struct gm_fetched *fetched, const char *dir)
+{
+    struct gm_loss_log log;
+    gm_loss_log_open(&log, dir, 0);
+    for (uint32_t step = 0; step < fetched->curve.size_bytes / GM_POINT_BYTES; step++) {
+        const struct gm_step_figures figures = {.loss = loss_of(fetched, step + 1),
+                                                .learning_rate =
+                                                    gm_graph_learning_rate(fetched->update, step),
+                                                .grad_norm = NAN,
+                                                .tokens_per_s = NAN};
+        gm_loss_log_evaluation(&log, step, validation_of(fetched, step), NULL);
+        gm_loss_log_step(&log, step + 1, figures);
+    }
+    gm_loss_log_close(&log, dir, fetched->recipe.name);
+}
+
+static enum gm_status folder_finish(struct gm_call *call, const struct gm_fetched *fetched,
+                                    const char *dir, bool doubtful, struct gm_error *err)
+{
+    const struct gm_run_facts facts = {.name = fetched->recipe.name,
+                                       .profile = fetched->recipe.profile,
+                                       .doubtful = doubtful,
+                                       .job_hash = fetched->job_hash,
+                                       .params = fetched->params,
+                                       .step = fetched->step,
+                                       .step_count = fetched->recipe.step_count,
+                                       .loss_first = loss_of(fetched, 1),
+                                       .loss_last = loss_of(fetched, fetched->step),
+                                       .loss_validation = validation_of(fetched, fetched->step),
+                                       .merge = gm_args_has(&call->args, "--merge"),
+                                       .half = gm_args_has(&call->args, "--half")};
+    log_write(fetched, dir);
+    GM_TRY(gm_result_files_finish(dir, &facts, err));
+    if (gm_result_files_lack_tower(dir))
+        gm_call_log(
+            call, GM_LOG_WARN,
+            "%s has the text model without its vision tower, because the base "
+            "model is not on this machine; add it with: gradmill merge %s --base MODEL --out DIR",
+            dir, dir);
+    return GM_OK;
+}
+
+/* A download that fails only knows that a blob is not there. The job's status says why. */
+static enum gm_status failure_explain(const struct gm_job_view *view, enum gm_status status,
+                                      struct gm_error *err)
+{
+    const char *why = strstr(view->text, GM_JOB_MISSING_TEXT);
+    return status == GM_NOT_FOUND && why != NULL ? gm_error_set(err, status, "%s", why) : status;
+}
+
+/* All that another broker needs to go on with it. */
+static enum gm_status job_take(struct gm_buyer *buyer, const uint8_t id[static GM_ID_BYTES],
+                               const char *dir, struct gm_error *err)
+{
+    struct gm_market *market = &buyer->market;
+    uint64_t step;
+    struct gm_job_view view;
+    GM_TRY(gm_job_view_get(market, id, &view, err));
+    GM_TRY(failure_explain(&view, gm_market_take(market, id, dir, &step, err), err));
+    GM_TRY(gm_job_view_get(market, id, &view, err));
+    const bool before_doubt = view.doubtful_steps > 0 && step <= view.clean_step;
+    if (before_doubt)
+        gm_call_log(buyer->call, GM_LOG_WARN,
+                    "the weights after step %llu are doubtful, so this is the "
+                    "last checkpoint before the doubt, after step %llu",
+                    (unsigned long long)view.step, (unsigned long long)step);
+    else
+        gm_buyer_doubt_tell(buyer, &view); /* the doubt arose during the download */
+    return gm_call_result(
+        buyer->call,
+        json_pack("{s:I, s:b}", "step", (json_int_t)step, "before_doubt", before_doubt), err);
+}
+
+/* A broker may know the loss of a step whose weights it does not keep. */
+static bool best_is_kept(struct gm_market *market, const uint8_t id[static GM_ID_BYTES],
+                         uint32_t step)
+{
+    struct gm_state_view state;
+    if (gm_state_view_get(market, id, GM_STATE_BEST, &state, NULL) != GM_OK)
+        return false;
+    gm_state_view_fini(&state);
+    return state.step == step;
+}
+
+static enum gm_status result_set(struct gm_buyer *buyer, const struct gm_fetched *fetched,
+                                 const char *dir, const struct gm_job_view *view,
+                                 struct gm_error *err)
+{
+    const struct gm_best best =
+        gm_best_find(&fetched->recipe, gm_buf_view(&fetched->curve), UINT32_MAX);
+    const bool worse = best.step != 0 && best.step != fetched->step;
+    const bool asked = gm_args_has(&buyer->call->args, "--best");
+    gm_buyer_doubt_tell(buyer, view);
+    gm_buyer_unsettled_tell(buyer, view);
+    if (worse && asked)
+        gm_call_log(buyer->call, GM_LOG_WARN,
+                    "step %u was better, but the broker did not have its weights%s", best.step,
+                    gm_recipe_saves(&fetched->recipe)
+                        ? ""
+                        : "; set train.save_every or train.early_stopping to have them kept");
+    char *file = gm_result_files_weights(dir);
+    json_t *result = json_pack(
+        "{s:I, s:o, s:o, s:I, s:o, s:o, s:o}", "step", (json_int_t)fetched->step, "params",
+        gm_json_hex(fetched->params.bytes, GM_HASH_SIZE), "model",
+        gm_text_json(file != NULL ? file : dir), "doubtful_steps", (json_int_t)view->doubtful_steps,
+        "loss_validation", gm_loss_json(validation_of(fetched, fetched->step)), "best_step",
+        best.step != 0 ? json_integer(best.step) : json_null(), "best_loss_validation",
+        gm_loss_json(best.loss));
+    gm_mem_free(file);
+    (void)json_object_set_new(
+        result, "better_kept",
+        json_boolean(worse && !asked && best_is_kept(&buyer->market, view->job, best.step)));
+    (void)json_object_set_new(result, "state", json_string(gm_job_state_name(view->state)));
+    return gm_call_result(buyer->call, gm_job_money_add(result, view), err);
+}
+
+static enum gm_status weights_fetch(struct gm_buyer *buyer, const uint8_t id[static GM_ID_BYTES],
+                                    uint64_t step, const char *dir, struct gm_error *err)
+{
+    struct gm_market *market = &buyer->market;
+    struct gm_fetched fetched;
+    struct gm_job_view before, after; /* a doubt may arise, or be resolved, during the download */
+    GM_TRY(gm_job_view_get(market, id, &before, err));
+    enum gm_status status = gm_market_fetch(market, id, step, dir, &fetched, err);
+    if (status == GM_OK)
+        status = gm_job_view_get(market, id, &after, err);
+    if (status == GM_OK)
+        status = folder_finish(buyer->call, &fetched, dir,
+                               before.doubtful_steps + after.doubtful_steps > 0, err);
+    if (status == GM_OK)
+        status =
+            result_set(buyer, &fetched, dir, before.doubtful_steps > 0 ? &before : &after, err);
+    gm_fetched_fini(&fetched);
+    return failure_explain(&before, status, err);
+}
+
+static enum gm_status job_fetch(struct gm_buyer *buyer, struct gm_error *err)
+{
+    const struct gm_args *args = &buyer->call->args;
+    uint8_t id[GM_ID_BYTES];
+    const char *dir;
+    const bool best = gm_args_has(args, "--best"), state = gm_args_has(args, "--state");
+    const bool numbered = gm_args_value(args, "--step") != NULL;
+    uint64_t step = best ? GM_STATE_BEST : UINT64_MAX;
+    GM_TRY(gm_buyer_job_find(buyer, GM_JOB_ONLY, id, err));
+    GM_TRY(gm_args_required(args, "--out", &dir, err));
+    if (best + numbered + state > 1)
+        return gm_error_set(err, GM_USAGE, "give only one of --best, --step and --state");
+    if (numbered)
+        GM_TRY(gm_args_u64(args, "--step", 0, INT32_MAX, &step, err));
+    buyer->transfer.what = "fetching";
+    return state ? job_take(buyer, id, dir, err) : weights_fetch(buyer, id, step, dir, err);
+}
+
+gradmill_status gradmill_job_fetch(gradmill_context *context, gradmill_broker *broker,
+                                   const char *job, gradmill_options options)
+{
+    return gm_buyer_run(context, broker, "fetch", gm_fetch_options, options, job, job_fetch);
+}

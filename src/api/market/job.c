@@ -1,0 +1,212 @@
+/* Listing, watching and cancelling jobs. */
+#include <math.h>
+#include <string.h>
+
+#include "api/market/buyer.h"
+#include "api/market/job_json.h"
+#include "base/clock.h"
+#include "job/best.h"
+
+enum { POLL_MS = 200, REFUND_MS = 10000 };
+
+static enum gm_status job_list(void *list, const struct gm_job_view *job, struct gm_error *err)
+{
+    if (json_array_append_new(list, gm_job_view_json(job)) != 0)
+        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    return GM_OK;
+}
+
+static enum gm_status jobs_list(struct gm_buyer *buyer, struct gm_error *err)
+{
+    json_t *list = json_array();
+    GM_TRY(gm_call_result(buyer->call, json_pack("{s:o}", "jobs", list), err));
+    return gm_market_jobs(&buyer->market, &(struct gm_jobs_filter){0}, job_list, list, err);
+}
+
+gradmill_status gradmill_broker_jobs(gradmill_context *context, gradmill_broker *broker)
+{
+    return gm_buyer_run(context, broker, "status", NULL, NULL, NULL, jobs_list);
+}
+
+static enum gm_status view_find(struct gm_buyer *buyer, enum gm_job_choice choice,
+                                struct gm_job_view *out, struct gm_error *err)
+{
+    uint8_t id[GM_ID_BYTES];
+    GM_TRY(gm_buyer_job_find(buyer, choice, id, err));
+    return gm_job_view_get(&buyer->market, id, out, err);
+}
+
+static enum gm_status job_status(struct gm_buyer *buyer, struct gm_error *err)
+{
+    struct gm_job_view view;
+    GM_TRY(view_find(buyer, GM_JOB_ONLY, &view, err));
+    return gm_call_result(buyer->call, gm_job_view_json(&view), err);
+}
+
+gradmill_status gradmill_job_status(gradmill_context *context, gradmill_broker *broker,
+                                    const char *job)
+{
+    return gm_buyer_run(context, broker, "status", NULL, NULL, job, job_status);
+}
+
+/* ---- watching ---- */
+
+struct watch {
+    struct gm_buyer *buyer;
+    struct gm_job_view view;
+    json_t *status;          /* the last such event */
+    uint64_t step;           /* the last that was reported */
+    struct gm_buf evaluated; /* a byte for each step up to the last evaluation: it was reported */
+    float loss_validation;   /* the job's, when the curve was last read */
+};
+
+static void evaluation_tell(struct watch *watch, uint64_t step, float loss)
+{
+    struct gm_buf *told = &watch->evaluated;
+    while (told->size_bytes <= step && told->status == GM_OK)
+        gm_buf_append(told, "", 1);
+    if (told->status != GM_OK || told->data[step] != 0)
+        return;
+    told->data[step] = 1;
+    gm_call_event(watch->buyer->call,
+                  json_pack("{s:s, s:I, s:o}", "event", "evaluation", "step", (json_int_t)step,
+                            "loss_validation", gm_loss_json(loss)));
+}
+
+static void step_tell(struct watch *watch, float loss)
+{
+    watch->step++;
+    gm_call_event(watch->buyer->call,
+                  json_pack("{s:s, s:I, s:I, s:o, s:n, s:n, s:I}", "event", "step", "step",
+                            (json_int_t)watch->step, "steps", (json_int_t)watch->view.step_count,
+                            "loss", gm_loss_json(loss), "learning_rate", "grad_norm",
+                            "tokens_per_s", (json_int_t)watch->view.tokens_per_s));
+}
+
+/* Point N has the evaluation after N steps, and the loss of step N + 1. */
+static void points_tell(struct watch *watch, uint64_t first, struct gm_bytes points)
+{
+    for (uint32_t i = 0; i < points.size_bytes / GM_POINT_BYTES; i++) {
+        if (first + i > watch->view.step || atomic_load(watch->buyer->call->cancelled))
+            return;
+        if (gm_best_loss_bits(points, i) != GM_LOSS_UNKNOWN)
+            evaluation_tell(watch, first + i, gm_best_loss(points, i));
+        if (first + i == watch->step && watch->step < watch->view.step)
+            step_tell(watch, gm_job_point_loss(points, i));
+    }
+}
+
+/* Only what is new is read, as a long job's curve has megabytes. Evaluations run beside the
+   training, and one that a later one has overtaken is found at the end. */
+static enum gm_status curve_tell(struct watch *watch, bool ended, struct gm_error *err)
+{
+    const float before = watch->loss_validation, now = watch->view.loss_validation;
+    const bool evaluated = !isnan(now) && now != before;
+    uint64_t first = ended ? 0 : watch->step;
+    struct gm_buf points;
+    if (!ended && !evaluated && watch->view.step <= watch->step)
+        return GM_OK;
+    if (evaluated && watch->evaluated.size_bytes < first)
+        first = watch->evaluated.size_bytes;
+    watch->loss_validation = now;
+    gm_buf_init(&points, SIZE_MAX);
+    const enum gm_status status =
+        gm_job_points_get(&watch->buyer->market, watch->view.job, first, &points, err);
+    if (status == GM_OK)
+        points_tell(watch, first, gm_buf_view(&points));
+    gm_buf_fini(&points);
+    if (atomic_load(watch->buyer->call->cancelled))
+        return gm_error_set(err, GM_CANCELLED, "stopped");
+    if (watch->evaluated.status != GM_OK)
+        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    return status;
+}
+
+static enum gm_status status_tell(struct watch *watch, struct gm_error *err)
+{
+    struct gm_call *call = watch->buyer->call;
+    json_t *status = gm_job_view_json(&watch->view);
+    GM_TRY(gm_call_result(call, status, err));
+    json_t *event = json_copy(status);
+    (void)json_object_set_new(event, "event", json_string("status"));
+    const bool same = json_equal(event, watch->status) != 0;
+    json_decref(watch->status);
+    watch->status = event;
+    gm_call_event(call, same ? json_pack("{s:s}", "event", "tick") : json_incref(event));
+    return GM_OK;
+}
+
+static enum gm_status watch_run(struct watch *watch, struct gm_error *err)
+{
+    struct gm_job_view *view = &watch->view;
+    uint8_t id[GM_ID_BYTES];
+    GM_TRY(gm_buyer_job_find(watch->buyer, GM_JOB_ONLY, id, err));
+    for (;; gm_clock_wait_ms(POLL_MS)) {
+        GM_TRY(gm_job_view_get(&watch->buyer->market, id, view, err));
+        const bool ended = view->state != GM_JOB_RUNNING && !view->rechecking;
+        GM_TRY(curve_tell(watch, ended, err));
+        GM_TRY(status_tell(watch, err));
+        if (ended)
+            break;
+    }
+    gm_buyer_doubt_tell(watch->buyer, view);
+    return gm_job_view_outcome(view, err);
+}
+
+static enum gm_status job_watch(struct gm_buyer *buyer, struct gm_error *err)
+{
+    struct watch watch = {.buyer = buyer, .loss_validation = NAN};
+    gm_buf_init(&watch.evaluated, SIZE_MAX);
+    const enum gm_status status = watch_run(&watch, err);
+    gm_buf_fini(&watch.evaluated);
+    json_decref(watch.status);
+    return status;
+}
+
+gradmill_status gradmill_job_watch(gradmill_context *context, gradmill_broker *broker,
+                                   const char *job)
+{
+    return gm_buyer_run(context, broker, "status", NULL, NULL, job, job_watch);
+}
+
+/* ---- cancelling ---- */
+
+/* The job is cancelled whatever happens here, so a failure only leaves the view as it was. */
+static void refund_wait(struct gm_market *market, struct gm_job_view *view)
+{
+    for (unsigned waited_ms = 0;; waited_ms += POLL_MS) {
+        struct gm_job_view now;
+        const enum gm_status status = gm_job_view_get(market, view->job, &now, NULL);
+        if (status == GM_OK)
+            *view = now;
+        if (status == GM_NOT_FOUND)
+            view->left_nano = 0;
+        if (status != GM_OK || view->left_nano == 0 || waited_ms >= REFUND_MS)
+            return;
+        gm_clock_wait_ms(POLL_MS);
+    }
+}
+
+static enum gm_status job_cancel(struct gm_buyer *buyer, struct gm_error *err)
+{
+    struct gm_job_view view;
+    GM_TRY(view_find(buyer, GM_JOB_ONLY_RUNNING, &view, err));
+    GM_TRY(gm_market_job_cancel(&buyer->market, view.job, err));
+    const char *was = gm_job_state_name(view.state);
+    json_t *event = gm_job_view_json(&view);
+    (void)json_object_set_new(event, "event", json_string("cancelled"));
+    gm_call_event(buyer->call, event);
+    if (view.state == GM_JOB_RUNNING)
+        view.state = GM_JOB_CANCELLED;
+    refund_wait(&buyer->market, &view);
+    gm_buyer_unsettled_tell(buyer, &view);
+    json_t *result = gm_job_view_json(&view);
+    (void)json_object_set_new(result, "was", json_string(was));
+    return gm_call_result(buyer->call, result, err);
+}
+
+gradmill_status gradmill_job_cancel(gradmill_context *context, gradmill_broker *broker,
+                                    const char *job)
+{
+    return gm_buyer_run(context, broker, "cancel", NULL, NULL, job, job_cancel);
+}

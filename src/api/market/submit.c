@@ -1,0 +1,82 @@
+/* Sending a job to a broker, or asking what it would cost. */
+#include "api/market/buyer.h"
+#include "api/market/job_json.h"
+#include "api/market/options.h"
+#include "api/market/quote.h"
+
+const struct gm_option gm_submit_options[] = {GM_SUBMIT_OPTIONS, {NULL, NULL, NULL, NULL}};
+
+static json_t *natives_json(const struct gm_market_natives *natives)
+{
+    json_t *counts = json_object();
+    for (int p = GM_PROFILE_COUNT; p < GM_PROFILE_END; p++)
+        (void)json_object_set_new(counts, gm_profile_name((enum gm_profile)p),
+                                  json_integer(natives->of[p]));
+    return json_pack("{s:I, s:o}", "devices", (json_int_t)natives->device_count, "native", counts);
+}
+
+static json_t *sent_json(const struct gm_market_sent *sent)
+{
+    json_t *object =
+        json_pack("{s:o, s:s, s:b, s:o, s:o, s:b}", "job", gm_json_hex(sent->id, GM_ID_BYTES),
+                  "profile", gm_profile_name(sent->profile), "checked",
+                  gm_profile_is_exact(sent->profile), "warning", gm_text_json(sent->warning),
+                  "waiting", gm_text_json(sent->waits), "needs_credits", sent->needs_credits);
+    if (sent->natives.device_count > 0)
+        (void)json_object_update_new(object, natives_json(&sent->natives));
+    return object;
+}
+
+/* The refusal is the error, so the balance is left out if it cannot be had. */
+static enum gm_status lack_report(struct gm_buyer *buyer, struct gm_error *err)
+{
+    json_t *result = NULL;
+    if (gm_buyer_account_get(buyer, &result, NULL) != GM_OK)
+        result = json_object();
+    (void)json_object_set_new(result, "needs_credits", json_true());
+    GM_TRY(gm_call_result(buyer->call, result, err));
+    return GM_REFUSED;
+}
+
+static enum gm_status job_quote(struct gm_buyer *buyer, const struct gm_job_source *source,
+                                const char *state, const struct gm_market_budget *budget,
+                                struct gm_error *err)
+{
+    struct gm_market *market = &buyer->market;
+    struct gm_market_quote quoted;
+    GM_TRY(state != NULL ? gm_market_quote_state(market, state, budget, &quoted, err)
+                         : gm_market_quote_job(market, source, budget, &quoted, err));
+    return gm_call_result(buyer->call,
+                          gm_market_quote_json(&quoted, budget, gm_market_currency(market)), err);
+}
+
+static enum gm_status job_submit(struct gm_buyer *buyer, struct gm_error *err)
+{
+    const struct gm_args *args = &buyer->call->args;
+    const char *state = gm_args_value(args, "--state");
+    const struct gm_job_source source = gm_args_job(args, buyer->operand);
+    struct gm_budget_options limits;
+    struct gm_market_sent sent = {.needs_credits = false};
+    if ((state != NULL) == (buyer->operand != NULL))
+        return gm_error_set(err, GM_USAGE, "give either a job file or --state DIR");
+    if (state != NULL && source.setting_count > 0)
+        return gm_error_set(err, GM_USAGE, "--set needs a job file: a resumed job cannot change");
+    GM_TRY(gm_budget_read(args, &limits, err));
+    if (gm_args_has(args, "--dry-run"))
+        return job_quote(buyer, &source, state, &limits.budget, err);
+    buyer->transfer.what = "sending";
+    const enum gm_status status =
+        state != NULL ? gm_market_give(&buyer->market, state, &limits.budget, &sent, err)
+                      : gm_market_submit(&buyer->market, &source, &limits.budget, &sent, err);
+    if (status == GM_REFUSED && sent.needs_credits)
+        return lack_report(buyer, err);
+    GM_TRY(status);
+    return gm_call_result(buyer->call, sent_json(&sent), err);
+}
+
+gradmill_status gradmill_broker_submit(gradmill_context *context, gradmill_broker *broker,
+                                       const char *job_file, gradmill_options options)
+{
+    return gm_buyer_run(context, broker, "submit", gm_submit_options, options, job_file,
+                        job_submit);
+}

@@ -1,0 +1,77 @@
+#include "cli/buyer/broker_call.h"
+
+#include <string.h>
+
+#include "api/market/options.h"
+#include "api/market/settings.h"
+#include "base/plain_text.h"
+
+bool gm_event_is(const gradmill_record *event, const char *name)
+{
+    return strcmp(gradmill_record_text(event, "event"), name) == 0;
+}
+
+static void transfer_end(struct gm_broker_call *buyer)
+{
+    if (buyer->amount.what != NULL)
+        gm_amount_end(&buyer->amount);
+    buyer->amount.what = NULL;
+}
+
+static bool transfer_show(struct gm_cli_call *call, const gradmill_record *event)
+{
+    struct gm_broker_call *buyer = (struct gm_broker_call *)call;
+    if (!gm_event_is(event, "transfer") || buyer->transfer == NULL || buyer->json)
+        return false;
+    const uint64_t bytes = (uint64_t)gradmill_record_number(event, "bytes");
+    if (buyer->amount.what == NULL)
+        gm_amount_begin(&buyer->amount, buyer->transfer,
+                        (uint64_t)gradmill_record_number(event, "total_bytes"));
+    gm_amount_add(&buyer->amount, bytes - buyer->amount.done_bytes);
+    return true;
+}
+
+bool gm_broker_call_show(struct gm_cli_call *call, const gradmill_record *event)
+{
+    if (strcmp(gradmill_record_text(event, "level"), "warning") != 0)
+        return transfer_show(call, event);
+    transfer_end((struct gm_broker_call *)call);
+    gm_plain_print(stderr, "gradmill: warning: %s\n", gradmill_record_text(event, "text"));
+    return true;
+}
+
+enum gm_status gm_broker_call_status(struct gm_broker_call *buyer, gradmill_status status)
+{
+    transfer_end(buyer);
+    return gm_cli_status(&buyer->call, status);
+}
+
+static enum gm_status broker_use(struct gm_cli_call *call)
+{
+    struct gm_broker_call *buyer = (struct gm_broker_call *)call;
+    struct gm_cli_options options;
+    enum gm_status status = gm_cli_options_pick(&options, call->args, gm_market_options, call->err);
+    if (status == GM_OK)
+        status = gm_cli_status(
+            call, gradmill_broker_open(call->context, NULL, options.list, &buyer->broker));
+    gm_cli_options_fini(&options);
+    GM_TRY(status);
+    const gradmill_record *keys = gradmill_context_result(call->context);
+    buyer->is_operator =
+        strcmp(gradmill_record_text(keys, "public"), gradmill_record_text(keys, "broker_key")) == 0;
+    status = buyer->work(buyer);
+    gradmill_broker_close(buyer->broker);
+    return status;
+}
+
+enum gm_status gm_broker_call_run(const struct gm_args *args, const struct gm_option *table,
+                                  enum gm_status (*work)(struct gm_broker_call *buyer),
+                                  struct gm_error *err)
+{
+    struct gm_broker_call buyer = {.call = {.args = args, .show = transfer_show},
+                                   .operand = args->operand_count > 0 ? args->operands[0] : NULL,
+                                   .json = gm_args_has(args, "--json"),
+                                   .work = work};
+    GM_TRY(gm_market_settings_check(args, err)); /* its message names this verb's help */
+    return gm_cli_call_run(&buyer.call, table, broker_use, err);
+}
