@@ -10,7 +10,12 @@ gm_library(NAME gm_api FOLDER api
           verify/token_text.c verify/token_text_broker.c verify/token_text_facts.c
           verify/token_text_json.c verify/token_text_worker.c verify/verify.c verify/verify_fraud.c
           verify/verify_papers.c verify/verify_report.c
+          dir_lock.c http_options.c price_hook.c
+          worker/earnings_feed.c worker/earnings_view.c worker/events.c worker/folder.c
+          worker/job_policy.c worker/join.c worker/lending.c worker/owner.c worker/pages.c
+          worker/run.c worker/worker.c
   DEPENDS gm_base gm_trust gm_hub gm_core gm_hw gm_pricing gm_model gm_conformance gm_data gm_job gm_proof gm_wire
           gm_client gm_worker_server gm_lend_server gm_web PkgConfig::JANSSON)
 target_include_directories(gm_api PUBLIC ${PROJECT_SOURCE_DIR}/include)
 target_link_libraries(gm_api PUBLIC gm_registry)
+set_source_files_properties(price_hook.c PROPERTIES COMPILE_DEFINITIONS _GNU_SOURCE)

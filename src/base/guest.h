@@ -1,17 +1,24 @@
-/* Process priority and other courtesies on a provider's machine. */
+/* Priority and other courtesies on a provider's machine. They apply to the threads that have
+   entered a guest, which are one worker's own, and to no other thread of the process. */
 #ifndef GM_BASE_GUEST_H
 #define GM_BASE_GUEST_H
 
 #include <stdatomic.h>
 #include <stdbool.h>
 
-/* Called once, before there are threads: those that compute have the CPU when nobody else
-   wants it. The others answer as before: a broker takes silence for death. */
-void gm_guest_begin(void);
+struct gm_guest {
+    /* Threads that compute have the CPU when nobody else wants it. The others answer as before: a
+       broker takes silence for death. */
+    bool idle;
+    atomic_bool held; /* nothing computes from the next piece of work on */
+};
+
+/* The calling thread belongs to `guest`, which outlives it. NULL: to none, as every new thread. */
+void gm_guest_enter(const struct gm_guest *guest);
+/* The calling thread's, for the threads that it starts to enter. */
+const struct gm_guest *gm_guest_current(void);
 /* Called by each thread that computes, first thing. There is no way back for it. */
 void gm_guest_compute(void);
-/* From any thread: nothing computes from the next piece of work on, until it is taken back. */
-void gm_guest_hold(bool hold);
 /* Called between pieces of work: comes back when nobody holds, or *stop is true. NULL: never is. */
 void gm_guest_wait(const atomic_bool *stop);
 /* The system gets back what was freed and is kept for the next block of memory. */

@@ -45,7 +45,8 @@ static bool is_due(struct gm_log_said *said, const char *text, time_t now, unsig
 void gm_log(const struct gm_log *log, enum gm_log_level level, const char *format, ...)
 {
     static const char *const names[] = {"debug", "info ", "warn ", "error"};
-    if (log == NULL || log->stream == NULL || level < log->level || level >= GM_LOG_NONE)
+    if (log == NULL || (log->stream == NULL && log->take == NULL) || level < log->level ||
+        level >= GM_LOG_NONE)
         return;
     char stamp[32];
     char times[48] = "";
@@ -64,8 +65,15 @@ void gm_log(const struct gm_log *log, enum gm_log_level level, const char *forma
     if (level != GM_LOG_WARN || log->said == NULL || is_due(log->said, text, now, &more)) {
         if (more > 0)
             (void)snprintf(times, sizeof times, " (repeated %u times)", more);
-        (void)fprintf(log->stream, "%s %s %s: %s%s\n", stamp, names[level], log->part, text, times);
-        (void)fflush(log->stream);
+        if (log->take != NULL) {
+            char line[sizeof text + sizeof times];
+            (void)snprintf(line, sizeof line, "%s%s", text, times);
+            log->take(log->take_ctx, level, line);
+        } else {
+            (void)fprintf(log->stream, "%s %s %s: %s%s\n", stamp, names[level], log->part, text,
+                          times);
+            (void)fflush(log->stream);
+        }
         if (log->recent != NULL)
             (void)snprintf(log->recent->lines[log->recent->count++ % GM_LOG_RECENT],
                            GM_LOG_RECENT_SIZE, "%s %s %.200s", stamp, names[level], text);

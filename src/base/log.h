@@ -34,6 +34,9 @@ struct gm_log {
     enum gm_log_level level;      /* what is below is dropped */
     struct gm_log_said *said;     /* GM_LOG_SAID of them, zeroed; not owned; NULL: all is written */
     struct gm_log_recent *recent; /* zeroed; not owned; NULL: none are kept */
+    /* Gets each line's text instead of the stream, from any thread; it must not log. */
+    void (*take)(void *ctx, enum gm_log_level level, const char *text);
+    void *take_ctx;
 };
 
 /* `log` may be NULL. */

@@ -1,5 +1,5 @@
 gm_program(NAME gradmill
-  SOURCES call.c help.c dir_lock.c figure.c http_options.c json_print.c key.c main.c market_options.c progress.c
+  SOURCES call.c help.c figure.c json_print.c key.c main.c market_options.c progress.c
           join.c stop.c
           billing/account.c billing/bond.c billing/claim.c billing/credit.c billing/payout.c
           billing/settle.c billing/terms.c
@@ -9,16 +9,16 @@ gm_program(NAME gradmill
           demo/children.c demo/demo.c demo/demo_stage.c
           hardware/bench.c hardware/bench_print.c
           hardware/device_notes.c hardware/devices.c hardware/price.c
-          hardware/price_hook.c hardware/selftest.c hardware/selftest_bench.c
+          hardware/selftest.c hardware/selftest_bench.c
           hardware/selftest_report.c
           local/generate.c local/grad.c local/grad_write.c local/dry_run.c
           local/merge.c
           local/pull.c local/train.c local/stoppable.c
           operator/broker.c operator/broker_backup.c operator/members.c operator/segment_options.c operator/simulate.c
-          provider/control_client.c provider/data.c provider/job_policy.c provider/join.c
-          provider/lending.c provider/owner.c provider/pause.c provider/top.c
-          provider/earnings_feed.c provider/earnings_view.c provider/worker_folder.c hardware/price_broker.c
-          provider/worker.c provider/worker_pages.c
+          provider/control_client.c provider/data.c
+          provider/pause.c provider/top.c
+          provider/worker_folder.c hardware/price_broker.c
+          provider/worker.c
           verify/log.c verify/log_payouts.c verify/log_verify.c verify/log_witness.c
           verify/verify.c
           verify/verify_job.c verify/verify_print.c

@@ -40,7 +40,7 @@ static void *stop_main(void *arg)
     }
 }
 
-enum gm_status gm_stop_block(struct gm_stop_calls calls, struct gm_error *err)
+static enum gm_status signals_block(struct gm_stop_calls calls, struct gm_error *err)
 {
     sigset_t signals;
     signals_fill(&calls, &signals);
@@ -53,7 +53,7 @@ enum gm_status gm_stop_start(struct gm_stop *stop, struct gm_stop_calls calls, s
 {
     memset(stop, 0, sizeof *stop);
     stop->calls = calls;
-    GM_TRY(gm_stop_block(calls, err));
+    GM_TRY(signals_block(calls, err));
     if (pthread_create(&stop->thread, NULL, stop_main, stop) != 0)
         return gm_error_set(err, GM_NO_MEMORY, "no thread for signals");
     return GM_OK;

@@ -24,9 +24,6 @@ struct gm_stop {
     struct gm_stop_calls calls;
 };
 
-/* Threads that are started afterwards leave the signals to the one below. For whoever needs some
-   before they can be heard. */
-enum gm_status gm_stop_block(struct gm_stop_calls calls, struct gm_error *err) GM_MUST_USE;
 /* Call it before any other thread is started: they inherit the blocked signals. */
 enum gm_status gm_stop_start(struct gm_stop *stop, struct gm_stop_calls calls,
                              struct gm_error *err) GM_MUST_USE;

@@ -41,8 +41,9 @@ struct share {
 
 struct gm_pool {
     size_t thread_count;
-    unsigned spin_count;  /* 0 when there are more threads than cores */
-    struct share *shares; /* one per thread */
+    unsigned spin_count;          /* 0 when there are more threads than cores */
+    struct share *shares;         /* one per thread */
+    const struct gm_guest *guest; /* that of the thread that made it */
 
     /* The job: written by the caller while nobody is inside. */
     void (*fn)(void *ctx, size_t item_index, size_t thread_index);
@@ -178,6 +179,7 @@ static void *worker_main(void *arg)
 {
     struct worker *self = arg;
     struct gm_pool *pool = self->pool;
+    gm_guest_enter(pool->guest);
     gm_guest_compute();
     /* A system that refuses to bind costs speed, not correctness. */
     if (self->cpuset != NULL)
@@ -333,6 +335,7 @@ static struct gm_pool *pool_alloc(size_t thread_count, const struct gm_cpu_topol
     }
     pool->thread_count = thread_count;
     pool->spin_count = thread_count > topology->core_count ? 0 : SPIN_COUNT;
+    pool->guest = gm_guest_current();
     pool->workers = workers;
     pool->shares = shares;
     pool->topology = *topology;

@@ -2,13 +2,13 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "api/worker/earnings_view.h"
 #include "base/file.h"
 #include "base/mem.h"
 #include "base/plain_text.h"
 #include "base/text.h"
 #include "cli/json_print.h"
 #include "cli/market_options.h"
-#include "cli/provider/earnings_view.h"
 #include "cli/provider/worker_folder.h"
 #include "cli/verb.h"
 #include "client/members.h"

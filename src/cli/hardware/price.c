@@ -6,11 +6,11 @@
 
 #include "api/device.h"
 #include "api/hardware/bench.h"
+#include "api/price_hook.h"
 #include "base/clock.h"
 #include "base/mem.h"
 #include "base/text.h"
 #include "cli/hardware/price_broker.h"
-#include "cli/hardware/price_hook.h"
 #include "cli/json_print.h"
 #include "cli/market_options.h"
 #include "cli/verb.h"

@@ -2,11 +2,11 @@
 
 #include <stdarg.h>
 
+#include "api/worker/owner.h"
 #include "base/plain_text.h"
 #include "base/text.h"
 #include "cli/json_print.h"
 #include "cli/progress.h"
-#include "cli/provider/owner.h"
 #include "hw/figure.h"
 
 enum { INDENT = 8, ROW_SIZE = 512 };

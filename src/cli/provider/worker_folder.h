@@ -1,5 +1,4 @@
-/* DIR/worker.json says which broker and key the worker in DIR uses, for `gradmill account --dir`.
- */
+/* Reads DIR/worker.json (api/worker/folder.h) for `gradmill account --dir`. */
 #ifndef GM_CLI_PROVIDER_WORKER_FOLDER_H
 #define GM_CLI_PROVIDER_WORKER_FOLDER_H
 
@@ -7,9 +6,6 @@
 #include "client/config.h"
 #include "client/market.h"
 
-/* `args` are the worker's, and `market` is what it made of them. */
-enum gm_status gm_worker_folder_note(const struct gm_args *args, const struct gm_market *market,
-                                     struct gm_error *err) GM_MUST_USE;
 /* As gm_market_keys; with --dir on the command line, they are that worker's, and only the command
    line overrides them. `texts` must outlive the market. */
 enum gm_status gm_worker_folder_keys(const struct gm_args *args, struct gm_config *texts,

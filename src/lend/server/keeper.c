@@ -6,7 +6,6 @@
 #include <time.h>
 
 #include "base/clock.h"
-#include "base/guest.h"
 #include "base/mem.h"
 #include "hw/sensors.h"
 #include "lend/server/read.h"
@@ -113,7 +112,6 @@ static void step(struct gm_keeper *keeper, struct gm_lend_event event)
     struct gm_lend_order order;
     sight_take(keeper);
     gm_lend_step(&keeper->lend, &event, &keeper->sight, &order);
-    gm_guest_hold(order.still);
     order_log(keeper, &order);
     keeper->order = order;
     keeper->config.order(keeper->config.ctx, &order);
@@ -158,7 +156,6 @@ enum gm_status gm_keeper_start(const struct gm_keeper_config *config, struct gm_
     keeper->lend.limits = config->limits;
     step(keeper, (struct gm_lend_event){.kind = GM_LEND_LOOK});
     if (pthread_create(&keeper->thread, NULL, keeper_main, keeper) != 0) {
-        gm_guest_hold(false);
         keeper_free(keeper);
         return gm_error_set(err, GM_NO_MEMORY, "no thread for the owner's limits");
     }
@@ -209,6 +206,5 @@ void gm_keeper_stop(struct gm_keeper *keeper)
     (void)pthread_cond_signal(&keeper->wake);
     (void)pthread_mutex_unlock(&keeper->lock);
     (void)pthread_join(keeper->thread, NULL);
-    gm_guest_hold(false);
     keeper_free(keeper);
 }

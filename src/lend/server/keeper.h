@@ -1,5 +1,5 @@
-/* Enforces a provider's limits: it reads the sensors, decides by lend/lend.h, pauses computation,
-   and says what is to happen to leases. A thread of its own; all calls from any other. */
+/* Enforces a provider's limits: it reads the sensors, decides by lend/lend.h, and says what is to
+   happen to computation and leases. A thread of its own; all calls from any other. */
 #ifndef GM_LEND_SERVER_KEEPER_H
 #define GM_LEND_SERVER_KEEPER_H
 
@@ -23,7 +23,7 @@ struct gm_keeper;
 /* Seconds since Monday's 0:00, by the clock on the wall. */
 uint32_t gm_keeper_week_s(uint64_t unix_s);
 
-/* What the machine looks like counts from here on: whoever computes afterwards waits if it must. */
+/* The first order has been given when it returns. */
 enum gm_status gm_keeper_start(const struct gm_keeper_config *config, struct gm_keeper **out,
                                struct gm_error *err) GM_MUST_USE;
 /* Heat, power and who else computes are read of these. Until then there is nothing to read. */
@@ -32,6 +32,6 @@ enum gm_status gm_keeper_watch(struct gm_keeper *keeper, const struct gm_device_
 /* The owner speaks; what follows has been ordered when it returns. */
 void gm_keeper_tell(struct gm_keeper *keeper, struct gm_lend_event event);
 void gm_keeper_order(struct gm_keeper *keeper, struct gm_lend_order *out); /* the last one */
-void gm_keeper_stop(struct gm_keeper *keeper); /* NULL is allowed; nothing is held afterwards */
+void gm_keeper_stop(struct gm_keeper *keeper);                             /* NULL is allowed */
 
 #endif

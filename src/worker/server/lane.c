@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "base/guest.h"
+
 static void job_fini(struct gm_lane_job *job)
 {
     gm_buf_fini(&job->bytes);
@@ -12,6 +14,7 @@ static void job_fini(struct gm_lane_job *job)
 static void *lane_main(void *arg)
 {
     struct gm_lane *lane = arg;
+    gm_guest_enter(lane->guest);
     (void)pthread_mutex_lock(&lane->lock);
     while (!lane->closing) {
         if (!lane->waiting) {
@@ -32,7 +35,7 @@ static void *lane_main(void *arg)
 enum gm_status gm_lane_start(struct gm_lane *lane, void (*work)(void *ctx, struct gm_lane_job *job),
                              void *ctx)
 {
-    *lane = (struct gm_lane){.work = work, .ctx = ctx};
+    *lane = (struct gm_lane){.work = work, .ctx = ctx, .guest = gm_guest_current()};
     if (pthread_mutex_init(&lane->lock, NULL) != 0)
         return GM_NO_MEMORY;
     if (pthread_cond_init(&lane->wake, NULL) != 0) {

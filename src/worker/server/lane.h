@@ -46,6 +46,7 @@ struct gm_lane_job {
 
 struct gm_lane {
     pthread_t thread;
+    const struct gm_guest *guest; /* that of the thread that started it */
     pthread_mutex_t lock;
     pthread_cond_t wake;
     bool started;

@@ -7,7 +7,6 @@
 
 #include "base/clock.h"
 #include "base/file.h"
-#include "base/guest.h"
 #include "base/mem.h"
 #include "worker/server/state.h"
 
@@ -312,7 +311,6 @@ void gm_runner_free(struct gm_runner *runner)
     uint32_t count = runner->slots != NULL ? runner->config.slot_count : 0;
     for (uint32_t i = 0; i < count * GM_HANDS; i++)
         gm_hand_stop(&runner->slots[i / GM_HANDS].hands[i % GM_HANDS]);
-    gm_guest_hold(false);                  /* or who computes would not look at it */
     gm_client_stop(runner->config.client); /* an idle worker waits at the broker for a lease */
     for (uint32_t i = 0; i < count; i++)
         gm_slot_fini(&runner->slots[i]);

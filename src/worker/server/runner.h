@@ -106,6 +106,7 @@ void gm_runner_tell(struct gm_runner *runner, enum gm_worker_event_kind word);
 void gm_runner_pace(struct gm_runner *runner, uint32_t rests_percent);
 /* From any thread. */
 void gm_runner_look(struct gm_runner *runner, struct gm_runner_look *out);
-void gm_runner_free(struct gm_runner *runner); /* after run; NULL is allowed */
+/* After run, and while the guest is not held (base/guest.h); NULL is allowed. */
+void gm_runner_free(struct gm_runner *runner);
 
 #endif

@@ -1,4 +1,4 @@
-#include "cli/dir_lock.h"
+#include "api/dir_lock.h"
 
 #include <unistd.h>
 

@@ -1,11 +1,11 @@
 /* A worker's copy of its earnings in the broker's ledger. The broker is asked only when somebody
    looks, in a thread of its own, so an absent broker delays nobody for long. */
-#ifndef GM_CLI_PROVIDER_EARNINGS_FEED_H
-#define GM_CLI_PROVIDER_EARNINGS_FEED_H
+#ifndef GM_API_WORKER_EARNINGS_FEED_H
+#define GM_API_WORKER_EARNINGS_FEED_H
 
 #include <pthread.h>
 
-#include "cli/provider/earnings_view.h"
+#include "api/worker/earnings_view.h"
 
 struct gm_earnings_feed {
     struct gm_market market; /* a second connection: it visits every partition */

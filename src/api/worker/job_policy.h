@@ -1,6 +1,6 @@
 /* `worker --policy FILE`: which jobs a provider accepts, by rules and by external commands. */
-#ifndef GM_CLI_PROVIDER_JOB_POLICY_H
-#define GM_CLI_PROVIDER_JOB_POLICY_H
+#ifndef GM_API_WORKER_JOB_POLICY_H
+#define GM_API_WORKER_JOB_POLICY_H
 
 #include "api/args.h"
 #include "lend/policy.h"

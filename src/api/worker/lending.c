@@ -1,7 +1,6 @@
-#include "cli/provider/lending.h"
+#include "api/worker/lending.h"
 
 #include "base/clock.h"
-#include "lend/server/sd_notify.h"
 
 enum { DEGREES_MAX = 150, WATTS_MAX = 1000000, DAY_S = 24 * 3600, MONTH_DAYS_MAX = 31 };
 
@@ -91,18 +90,39 @@ uint64_t gm_lending_traffic_left(void *ctx)
     return gm_traffic_left_bytes(&lending->caps, &reading.month);
 }
 
+bool gm_lending_look(struct gm_lending *lending, struct gm_runner_look *out)
+{
+    *out = (struct gm_runner_look){.now_ns = 0};
+    (void)pthread_mutex_lock(&lending->lock);
+    const bool runs = lending->runner != NULL;
+    if (runs)
+        gm_runner_look(lending->runner, out);
+    (void)pthread_mutex_unlock(&lending->lock);
+    return runs;
+}
+
+static uint64_t awaited_ms(struct gm_lending *lending)
+{
+    (void)pthread_mutex_lock(&lending->lock);
+    const uint64_t passed_ns =
+        lending->awaited != NULL ? gm_clock_monotonic_ns() - lending->awaited_ns : 0;
+    (void)pthread_mutex_unlock(&lending->lock);
+    return passed_ns / 1000000;
+}
+
 static void leases_look(void *ctx, struct gm_lend_sight *sight)
 {
     struct gm_lending *lending = ctx;
-    struct gm_runner *runner = atomic_load(&lending->runner);
-    struct gm_runner_look look = {.now_ns = 0};
-    if (runner != NULL)
-        gm_runner_look(runner, &look);
+    struct gm_runner_look look;
+    const bool runs = gm_lending_look(lending, &look);
+    const uint64_t now_ns = gm_clock_monotonic_ns();
     /* Who decides has looked at its slots lately. */
-    if (look.now_ns == 0 || gm_clock_monotonic_ns() - look.now_ns < ALIVE_NS)
-        gm_sd_notify("WATCHDOG=1");
-    if (runner == NULL)
+    if (look.now_ns == 0 || now_ns - look.now_ns < ALIVE_NS)
+        atomic_store(&lending->alive_ns, now_ns);
+    if (!runs) {
+        sight->workless_ms = awaited_ms(lending);
         return;
+    }
     const struct gm_meter_reading reading = gm_meter_read(lending->meter);
     (void)gm_traffic_holds(&lending->caps, &reading.month, &look.demand, sight->traffic);
     sight->lease_ms = 0;
@@ -126,13 +146,18 @@ static void order_carry_out(void *ctx, const struct gm_lend_order *order)
         [GM_LEND_GONE] = GM_WORKER_LEAVE,
     };
     struct gm_lending *lending = ctx;
-    struct gm_runner *runner = atomic_load(&lending->runner);
-    if (runner == NULL)
-        return;
-    gm_runner_tell(runner, words[order->word]);
-    gm_runner_pace(runner, order->rests_percent);
-    if (order->end)
-        gm_runner_drain(runner);
+    (void)pthread_mutex_lock(&lending->lock);
+    atomic_store(&lending->guest.held, order->still && !lending->ended);
+    atomic_store(&lending->ending, order->end);
+    if (order->end && lending->awaited != NULL)
+        gm_client_stop(lending->awaited);
+    if (lending->runner != NULL) {
+        gm_runner_tell(lending->runner, words[order->word]);
+        gm_runner_pace(lending->runner, order->rests_percent);
+        if (order->end)
+            gm_runner_drain(lending->runner);
+    }
+    (void)pthread_mutex_unlock(&lending->lock);
 }
 
 enum gm_status gm_lending_start(struct gm_lending *lending, const struct gm_args *args,
@@ -145,6 +170,14 @@ enum gm_status gm_lending_start(struct gm_lending *lending, const struct gm_args
     return gm_keeper_start(&config, &lending->keeper, err);
 }
 
+void gm_lending_await(struct gm_lending *lending, struct gm_client *client)
+{
+    (void)pthread_mutex_lock(&lending->lock);
+    lending->awaited = client;
+    lending->awaited_ns = gm_clock_monotonic_ns();
+    (void)pthread_mutex_unlock(&lending->lock);
+}
+
 enum gm_status gm_lending_join(struct gm_lending *lending, struct gm_runner *runner,
                                const struct gm_runner_slot *slots, uint32_t count,
                                struct gm_error *err)
@@ -154,7 +187,9 @@ enum gm_status gm_lending_join(struct gm_lending *lending, struct gm_runner *run
         slots[i].device->ops->info(slots[i].device, &info);
         GM_TRY(gm_keeper_watch(lending->keeper, &info, err));
     }
-    atomic_store(&lending->runner, runner);
+    (void)pthread_mutex_lock(&lending->lock);
+    lending->runner = runner;
+    (void)pthread_mutex_unlock(&lending->lock);
     gm_lending_tell(lending, GM_LEND_LOOK, 0); /* what was said before there was one */
     return GM_OK;
 }
@@ -170,9 +205,19 @@ enum gm_status gm_lending_result(struct gm_lending *lending, struct gm_error *er
 
 void gm_lending_end(struct gm_lending *lending)
 {
-    gm_keeper_stop(lending->keeper);
-    lending->keeper = NULL;
-    atomic_store(&lending->runner, NULL);
+    (void)pthread_mutex_lock(&lending->lock);
+    lending->runner = NULL;
+    lending->ended = true;
+    atomic_store(&lending->guest.held, false);
+    (void)pthread_mutex_unlock(&lending->lock);
+}
+
+bool gm_lending_has_ended(struct gm_lending *lending)
+{
+    (void)pthread_mutex_lock(&lending->lock);
+    const bool ended = lending->ended;
+    (void)pthread_mutex_unlock(&lending->lock);
+    return ended;
 }
 
 void gm_lending_tell(struct gm_lending *lending, enum gm_lend_event_kind kind, uint64_t for_ms)

@@ -1,7 +1,8 @@
-#include "cli/hardware/price_hook.h"
+#include "api/price_hook.h"
 
 #include <errno.h>
 #include <fcntl.h>
+#include <locale.h>
 #include <math.h>
 #include <poll.h>
 #include <signal.h>
@@ -16,6 +17,7 @@
 #include "base/file.h"
 
 enum { OUTPUT_MAX = 256, LOOK_MS = 20, CANNOT_START = 127 };
+enum { CLOSE_RANGE = 436 }; /* the system call, on every architecture; older C libraries lack it */
 
 struct hook {
     const char *name;
@@ -31,8 +33,8 @@ struct hook {
 
 /* ---- starting ---- */
 
-/* Between fork and exec: only calls that are safe there. Output that nobody reads any more ends the
-   command, as it would in a shell. */
+/* Between vfork and exec, with all signals blocked: only system calls. No handler of the host may
+   run here, and none of its descriptors but standard error is passed on. */
 static _Noreturn void child_become(char *const *argv, int input, int output, pid_t parent)
 {
     sigset_t none;
@@ -42,23 +44,29 @@ static _Noreturn void child_become(char *const *argv, int input, int output, pid
     (void)setpgid(0, 0);
     (void)dup2(input, STDIN_FILENO);
     (void)dup2(output, STDOUT_FILENO);
-    (void)signal(SIGPIPE, SIG_DFL);
-    (void)signal(SIGXFSZ, SIG_DFL);
+    (void)fcntl(STDIN_FILENO, F_SETFD, 0); /* dup2 does nothing if the host had closed it */
+    (void)syscall(CLOSE_RANGE, STDERR_FILENO + 1, ~0U, 0);
+    for (int number = 1; number < NSIG; number++)
+        (void)signal(number, SIG_DFL);
     (void)sigemptyset(&none);
     (void)sigprocmask(SIG_SETMASK, &none, NULL);
     (void)execvp(argv[0], argv);
     _exit(CANNOT_START);
 }
 
-static bool pipe_make(int ends[2])
+/* fork would run the host's atfork handlers and copy its page tables, and posix_spawn cannot make
+   the command end with us. */
+static pid_t child_start(char *const *argv, int input, int output)
 {
-    if (pipe(ends) != 0) {
-        ends[0] = ends[1] = -1;
-        return false;
-    }
-    for (int i = 0; i < 2; i++)
-        (void)fcntl(ends[i], F_SETFD, FD_CLOEXEC);
-    return true;
+    sigset_t all, before;
+    const pid_t parent = getpid();
+    (void)sigfillset(&all);
+    (void)pthread_sigmask(SIG_SETMASK, &all, &before);
+    const pid_t pid = vfork();
+    if (pid == 0)
+        child_become(argv, input, output, parent);
+    (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
+    return pid;
 }
 
 static void end_close(int *fd)
@@ -74,11 +82,8 @@ static enum gm_status hook_start(struct hook *hook, const char *const *argv, str
     int input[2] = {-1, -1}, output[2] = {-1, -1};
     for (size_t i = 0; argv[i] != NULL; i++)
         args[i] = (char *)(size_t)argv[i]; /* execvp takes char *, and changes nothing */
-    pid_t parent = getpid();
-    bool piped = pipe_make(input) && pipe_make(output);
-    hook->pid = piped ? fork() : -1;
-    if (hook->pid == 0)
-        child_become(args, input[0], output[1], parent);
+    bool piped = pipe2(input, O_CLOEXEC) == 0 && pipe2(output, O_CLOEXEC) == 0;
+    hook->pid = piped ? child_start(args, input[0], output[1]) : -1;
     int error_number = errno;
     end_close(&input[0]);
     end_close(&output[1]);
@@ -135,7 +140,8 @@ static bool hook_step(struct hook *hook)
     (void)poll(ends, 2, LOOK_MS);
     input_give(hook);
     output_take(hook);
-    hook->ended = waitpid(hook->pid, &hook->state, WNOHANG) == hook->pid;
+    /* It fails if the host has reaped the command; then only what that printed counts. */
+    hook->ended = waitpid(hook->pid, &hook->state, WNOHANG) != 0;
     if (hook->ended)
         output_take(hook); /* what it said last */
     return hook->ended || hook->too_much;
@@ -159,7 +165,11 @@ static enum gm_status number_read(struct hook *hook, double *out, struct gm_erro
     char *end;
     hook->output[hook->output_size] = '\0';
     hook->output[strcspn(hook->output, "\r\n")] = '\0';
-    double value = strtod(hook->output, &end);
+    const locale_t c_locale = newlocale(LC_ALL_MASK, "C", (locale_t)0);
+    if (c_locale == (locale_t)0)
+        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    double value = strtod_l(hook->output, &end, c_locale);
+    freelocale(c_locale);
     if (end != hook->output && *end == '\0' && isfinite(value) && value >= 0 &&
         strcspn(hook->output, "xX") == strlen(hook->output)) {
         *out = value;

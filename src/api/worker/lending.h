@@ -1,9 +1,12 @@
 /* The provider's limits (idle time, hours, temperature, power): their options, and how they are
    applied to the worker. */
-#ifndef GM_CLI_PROVIDER_LENDING_H
-#define GM_CLI_PROVIDER_LENDING_H
+#ifndef GM_API_WORKER_LENDING_H
+#define GM_API_WORKER_LENDING_H
+
+#include <pthread.h>
 
 #include "api/args.h"
+#include "base/guest.h"
 #include "lend/server/keeper.h"
 #include "lend/server/meter.h"
 #include "worker/server/runner.h"
@@ -35,21 +38,33 @@
 struct gm_lending {
     struct gm_keeper *keeper;
     struct gm_traffic_caps caps;
-    struct gm_meter *meter;             /* not owned; there before the runner is */
-    _Atomic(struct gm_runner *) runner; /* NULL: not yet, or no more */
+    struct gm_meter *meter; /* not owned; there before the runner is */
+    struct gm_guest guest;
+    _Atomic uint64_t alive_ns; /* when keeper and runner were last seen to be awake */
+    atomic_bool ending;
+    pthread_mutex_t lock; /* guards what follows; it has to be initialized */
+    struct gm_client *awaited;
+    uint64_t awaited_ns;
+    struct gm_runner *runner; /* NULL: not yet, or no more */
+    bool ended;
 };
 
-/* Computing waits from here on whenever a limit says so. */
+/* The guest's computing waits from here on whenever a limit says so. */
 enum gm_status gm_lending_start(struct gm_lending *lending, const struct gm_args *args,
                                 const struct gm_log *log, struct gm_error *err) GM_MUST_USE;
+/* Until it is called with NULL, the worker has no work, and its end stops this client. */
+void gm_lending_await(struct gm_lending *lending, struct gm_client *client);
 /* The worker is there, with these devices. */
 enum gm_status gm_lending_join(struct gm_lending *lending, struct gm_runner *runner,
                                const struct gm_runner_slot *slots, uint32_t count,
                                struct gm_error *err) GM_MUST_USE;
 /* GM_PREEMPTED when others need the place of a worker that has ended. */
 enum gm_status gm_lending_result(struct gm_lending *lending, struct gm_error *err) GM_MUST_USE;
-/* Before the runner goes. */
+/* Before the runner goes; nothing is held from then on. */
 void gm_lending_end(struct gm_lending *lending);
+bool gm_lending_has_ended(struct gm_lending *lending);
+/* False, with a zeroed look, while there is no runner. */
+bool gm_lending_look(struct gm_lending *lending, struct gm_runner_look *out);
 /* From any thread, at any time between. */
 void gm_lending_tell(struct gm_lending *lending, enum gm_lend_event_kind kind, uint64_t for_ms);
 /* For gm_runner_config; `ctx` is the lending. */

@@ -1,4 +1,4 @@
-#include "cli/http_options.h"
+#include "api/http_options.h"
 
 #include <string.h>
 

@@ -1,10 +1,10 @@
 /* The commands of a worker's control socket (lend/server/control.h): "top", "pause MS", "resume"
    and "finish" each return one JSON object (docs/reference/cli.md). */
-#ifndef GM_CLI_PROVIDER_OWNER_H
-#define GM_CLI_PROVIDER_OWNER_H
+#ifndef GM_API_WORKER_OWNER_H
+#define GM_API_WORKER_OWNER_H
 
-#include "cli/provider/earnings_feed.h"
-#include "cli/provider/lending.h"
+#include "api/worker/earnings_feed.h"
+#include "api/worker/lending.h"
 #include "lend/server/control.h"
 #include "trust/key.h"
 #include "worker/server/earnings.h"
@@ -34,8 +34,9 @@ enum gm_status gm_owner_open(struct gm_owner *owner, const char *folder,
                              struct gm_error *err) GM_MUST_USE;
 void gm_owner_slots(struct gm_owner *owner, const struct gm_runner_slot *slots, uint32_t count,
                     uint32_t first);
-/* What "top" is told. */
-void gm_owner_view(struct gm_owner *owner, struct gm_buf *out);
+/* What "top" is told, also after the close. With `fresh` the broker is waited for, which a command
+   must not do. */
+json_t *gm_owner_view(struct gm_owner *owner, bool fresh);
 void gm_owner_close(struct gm_owner *owner);
 
 #endif

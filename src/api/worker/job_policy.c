@@ -1,12 +1,12 @@
-#include "cli/provider/job_policy.h"
+#include "api/worker/job_policy.h"
 
 #include <pthread.h>
 #include <stdio.h>
 #include <string.h>
 
+#include "api/price_hook.h"
 #include "base/file.h"
 #include "base/text.h"
-#include "cli/hardware/price_hook.h"
 
 enum { POLICY_BYTES = 64 << 10, COMMAND_MS = 5000, DEAL_SIZE = 512 };
 
@@ -29,7 +29,8 @@ enum gm_status gm_job_policy_read(struct gm_job_policy *deals, const struct gm_a
 enum gm_status gm_job_policy_consult(const char *command, const struct gm_policy_deal *deal,
                                      struct gm_error *err)
 {
-    static pthread_mutex_t one_at_a_time = PTHREAD_MUTEX_INITIALIZER; /* as the hook wants it */
+    /* A command need not expect to run beside itself. */
+    static pthread_mutex_t one_at_a_time = PTHREAD_MUTEX_INITIALIZER;
     const char *const argv[] = {command, NULL};
     char text[DEAL_SIZE], price[GM_TEXT_CREDITS_CHARS];
     double wanted;

@@ -1,4 +1,4 @@
-#include "cli/provider/worker_pages.h"
+#include "api/worker/pages.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -94,20 +94,23 @@ static void metrics_write(const json_t *view, struct gm_buf *out)
     }
 }
 
+static int json_append(const char *text, size_t size_bytes, void *out)
+{
+    gm_buf_append(out, text, size_bytes);
+    return 0;
+}
+
 static void serve(void *ctx, const char *path, struct gm_http_answer *answer)
 {
     const struct gm_worker_pages *pages = ctx;
     if (gm_page_serve_worker(path, answer))
         return;
-    struct gm_buf text;
     if (strcmp(path, "/healthz") == 0) { /* it must not depend on the broker */
         answer->type = "text/plain; charset=utf-8";
         say(&answer->body, "ok\n");
         return;
     }
-    gm_buf_init(&text, GM_CONTROL_ANSWER_BYTES);
-    gm_owner_view(pages->owner, &text);
-    json_t *view = json_loadb((const char *)text.data, text.size_bytes, 0, NULL);
+    json_t *view = gm_owner_view(pages->owner, true);
     answer->type = "text/plain; charset=utf-8";
     if (view == NULL) {
         answer->code = 503;
@@ -115,7 +118,8 @@ static void serve(void *ctx, const char *path, struct gm_http_answer *answer)
         page_write(view, &answer->body);
     } else if (strcmp(path, "/v1/status") == 0) {
         answer->type = "application/json";
-        gm_buf_append(&answer->body, text.data, text.size_bytes);
+        (void)json_dump_callback(view, json_append, &answer->body,
+                                 JSON_COMPACT | JSON_ENSURE_ASCII);
     } else if (strcmp(path, "/metrics") == 0) {
         answer->type = "text/plain; version=0.0.4; charset=utf-8";
         metrics_write(view, &answer->body);
@@ -124,7 +128,6 @@ static void serve(void *ctx, const char *path, struct gm_http_answer *answer)
         say(&answer->body, "there is no such page\n");
     }
     json_decref(view);
-    gm_buf_fini(&text);
 }
 
 enum gm_status gm_worker_pages_open(struct gm_worker_pages *pages, const struct gm_args *args,
@@ -136,11 +139,7 @@ enum gm_status gm_worker_pages_open(struct gm_worker_pages *pages, const struct 
                                           .token = pages->token[0] != '\0' ? pages->token : NULL,
                                           .serve = serve,
                                           .ctx = pages};
-    if (config.address == NULL)
-        return GM_OK;
-    GM_TRY(gm_http_open(&config, &pages->http, err));
-    (void)fprintf(stderr, "gradmill worker: status page at %s\n", gm_http_url(pages->http));
-    return GM_OK;
+    return config.address != NULL ? gm_http_open(&config, &pages->http, err) : GM_OK;
 }
 
 void gm_worker_pages_close(struct gm_worker_pages *pages)

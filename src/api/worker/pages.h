@@ -1,9 +1,9 @@
 /* A worker's status page and Prometheus metrics, with the same content as `gradmill top`. */
-#ifndef GM_CLI_PROVIDER_WORKER_PAGES_H
-#define GM_CLI_PROVIDER_WORKER_PAGES_H
+#ifndef GM_API_WORKER_PAGES_H
+#define GM_API_WORKER_PAGES_H
 
-#include "cli/http_options.h"
-#include "cli/provider/owner.h"
+#include "api/http_options.h"
+#include "api/worker/owner.h"
 #include "web/http.h"
 
 struct gm_worker_pages {

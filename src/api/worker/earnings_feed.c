@@ -1,4 +1,4 @@
-#include "cli/provider/earnings_feed.h"
+#include "api/worker/earnings_feed.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -1,6 +1,6 @@
 /* The options for serving a status page and metrics: --http and --http-token. */
-#ifndef GM_CLI_HTTP_OPTIONS_H
-#define GM_CLI_HTTP_OPTIONS_H
+#ifndef GM_API_HTTP_OPTIONS_H
+#define GM_API_HTTP_OPTIONS_H
 
 #include "api/args.h"
 

@@ -1,7 +1,7 @@
 /* Earnings as `top` and `account` show them: one JSON object (docs/reference/worker.md), and the
    text that is made of it. */
-#ifndef GM_CLI_PROVIDER_EARNINGS_VIEW_H
-#define GM_CLI_PROVIDER_EARNINGS_VIEW_H
+#ifndef GM_API_WORKER_EARNINGS_VIEW_H
+#define GM_API_WORKER_EARNINGS_VIEW_H
 
 #include <jansson.h>
 

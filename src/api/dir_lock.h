@@ -1,6 +1,6 @@
 /* One process at a time in a folder. */
-#ifndef GM_CLI_DIR_LOCK_H
-#define GM_CLI_DIR_LOCK_H
+#ifndef GM_API_DIR_LOCK_H
+#define GM_API_DIR_LOCK_H
 
 #include "base/status.h"
 

@@ -1,4 +1,4 @@
-#include "cli/provider/owner.h"
+#include "api/worker/owner.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -7,11 +7,11 @@
 
 #include <jansson.h>
 
+#include "api/json.h"
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/mem.h"
 #include "base/text.h"
-#include "cli/json_print.h"
 #include "lend/server/numbers_file.h"
 
 enum { DECLINED_SHOWN_MS = 3600000 };
@@ -58,12 +58,10 @@ static const char *state_name(const struct gm_lend_order *order)
 
 static json_t *slots_view(const struct gm_owner *owner, bool still)
 {
-    struct gm_runner *runner = atomic_load(&owner->lending->runner);
     struct gm_runner_look look;
     json_t *slots = json_array();
-    if (runner != NULL)
-        gm_runner_look(runner, &look);
-    for (uint32_t i = 0; runner != NULL && i < owner->slot_count; i++) {
+    const bool has_slots = gm_lending_look(owner->lending, &look);
+    for (uint32_t i = 0; has_slots && i < owner->slot_count; i++) {
         const bool runs =
             look.phases[i] == GM_WORKER_RUNNING || look.phases[i] == GM_WORKER_ANSWERING;
         (void)json_array_append_new(
@@ -76,13 +74,11 @@ static json_t *slots_view(const struct gm_owner *owner, bool still)
     return slots;
 }
 
-static json_t *traffic_view(const struct gm_lending *lending)
+static json_t *traffic_view(struct gm_lending *lending)
 {
     const struct gm_meter_reading reading = gm_meter_read(lending->meter);
-    struct gm_runner *runner = atomic_load(&lending->runner);
-    struct gm_runner_look look = {.now_ns = 0};
-    if (runner != NULL)
-        gm_runner_look(runner, &look);
+    struct gm_runner_look look;
+    (void)gm_lending_look(lending, &look);
     const bool declines =
         look.demand.declined_count > 0 && look.demand.declined_ms < DECLINED_SHOWN_MS;
     const uint64_t declined_bytes =
@@ -99,8 +95,7 @@ static json_t *traffic_view(const struct gm_lending *lending)
         "declined_bytes", (json_int_t)declined_bytes);
 }
 
-/* With `fresh` the broker is waited for, which a command must not do. */
-static json_t *view_make(struct gm_owner *owner, bool fresh)
+json_t *gm_owner_view(struct gm_owner *owner, bool fresh)
 {
     struct gm_lend_order order;
     char hex[GM_KEY_HEX_SIZE];
@@ -108,9 +103,10 @@ static json_t *view_make(struct gm_owner *owner, bool fresh)
     const char *total = json_string_value(json_object_get(earnings, "total"));
     const struct gm_earnings_sum sum = gm_earnings_sum(&owner->earnings);
     gm_keeper_order(owner->lending->keeper, &order);
+    const char *state = gm_lending_has_ended(owner->lending) ? "ended" : state_name(&order);
     return json_pack("{s:s, s:s, s:s, s:I, s:I, s:I, s:I, s:s, s:o, s:o, s:o}", "worker",
-                     gm_key_public_hex(hex, owner->key), "state", state_name(&order), "why",
-                     order.why, "seconds",
+                     gm_key_public_hex(hex, owner->key), "state", state, "why", order.why,
+                     "seconds",
                      (json_int_t)((gm_clock_monotonic_ns() - owner->start_ns) / 1000000000),
                      "accepted", (json_int_t)sum.accepted, "accepted_earlier",
                      (json_int_t)sum.earlier, "operations", (json_int_t)sum.operations, "credits",
@@ -164,7 +160,7 @@ static void answer(void *ctx, const char *ask, struct gm_buf *out)
     const bool looks = strcmp(ask, "top") == 0;
     const enum gm_status status = looks ? GM_OK : obey(owner, ask, &err);
     json_t *view = status != GM_USAGE
-                       ? view_make(owner, looks)
+                       ? gm_owner_view(owner, looks)
                        : json_pack("{s:s}", "error", "this worker does not know that command");
     if (status != GM_OK && status != GM_USAGE)
         (void)json_object_set_new(view, "warning", gm_json_text(err.text, strlen(err.text)));
@@ -173,11 +169,6 @@ static void answer(void *ctx, const char *ask, struct gm_buf *out)
         gm_buf_append(out, text, strlen(text));
     free(text); /* jansson took it */
     json_decref(view);
-}
-
-void gm_owner_view(struct gm_owner *owner, struct gm_buf *out)
-{
-    answer(owner, "top", out);
 }
 
 /* A file that cannot be read still shows that the owner wanted the machine. */

@@ -1,10 +1,10 @@
-#include "cli/provider/earnings_view.h"
+#include "api/worker/earnings_view.h"
 
 #include <stdio.h>
 #include <string.h>
 
+#include "api/json.h"
 #include "base/text.h"
-#include "cli/json_print.h"
 
 enum { TEXT_SIZE = GM_ERROR_TEXT_SIZE + 256, MINUTES = 0, HOURS = 1, DAYS = 2 };
 
