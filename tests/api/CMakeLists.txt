@@ -3,3 +3,7 @@ gm_test(NAME api_hardware SOURCES test_hardware.c DEPENDS gm_api)
 if(TARGET api_hardware)
   set_tests_properties(api_hardware PROPERTIES WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
 endif()
+gm_program(NAME api_worker_host SOURCES worker_host.c DEPENDS gm_api)
+target_compile_definitions(api_worker_host PRIVATE _GNU_SOURCE) # affinity and SCHED_IDLE
+gm_script_test(NAME api_worker SCRIPT test_worker.sh
+               ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE:api_worker_host> LABELS e2e asan tsan)

@@ -1,0 +1,40 @@
+#!/bin/sh
+# A worker that is invited while its broker is away, and workers inside another program.
+# shellcheck source=tests/e2e/market.sh
+. tests/e2e/market.sh
+market_open "$(realpath "$1")"
+host=$(realpath "$2")
+job_write job 100000 2 0
+
+broker_start --closed
+line=$(operate invite --role worker --name ada --json | text_field line)
+finish TERM broker
+top_says() { "$gradmill" top --dir "$dir/ada" --json 2>/dev/null | grep -q "$1"; }
+start ada worker --join "$line" --dir "$dir/ada" --threads 1
+until_true top_says '"slots":\[\]'
+finish INT ada
+[ "$code" -eq 0 ] || fail "Ctrl-C while it waits for the broker gave exit code $code"
+start ada worker --join "$line" --dir "$dir/ada" --threads 1
+until_true top_says '"slots":\[\]'
+broker_start --closed
+joined() { operate members | grep -q '^ada .* member  *worker'; }
+until_true joined
+until_true top_says '"slots":\[{'
+finish TERM ada
+finish TERM broker
+
+rm -r "$dir/broker"
+broker_start --segments never
+job_submit job
+worker_start house
+mkdir -p "$dir/host/held"
+cd "$dir/host" || exit 1
+echo 0 >held/paused
+printf '#!/bin/sh\necho >>asked\necho 0\n' >decide
+chmod +x decide
+echo "ask $PWD/decide" >policy
+code=0
+timeout "$patience_s" "$host" "broker $(key_hex broker) at $address" policy=policy >"$dir/host.log" 2>&1 || code=$?
+[ "$code" -ne 77 ] || exit 77
+[ "$code" -eq 0 ] || fail "the host ended with $code"
+[ "$(wc -l <asked)" -ge 2 ] || fail "the policy's command was not asked in both runs"
