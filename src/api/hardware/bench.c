@@ -160,10 +160,9 @@ static enum gm_status devices_measure(struct bench *bench, const struct gm_bench
                                       struct gm_error *err)
 {
     struct gm_device_list *list = gm_mem_new(1, sizeof *list);
-    enum gm_status status =
-        list == NULL ? gm_error_set(err, GM_NO_MEMORY, "not enough memory") : GM_OK;
-    if (status == GM_OK)
-        status = gm_backend_probe_all(list, NULL, err);
+    if (list == NULL)
+        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    enum gm_status status = gm_backend_probe_all(list, NULL, err);
     for (uint32_t i = 0; status == GM_OK && i < bench->devices.count; i++)
         status = device_measure(bench, calls, list, i, err);
     gm_mem_free(list);

@@ -171,5 +171,6 @@ enum gm_status gm_bench_network(struct gm_call *call, const struct gm_bench_call
         status = way_measure(&way, err);
     gm_call_wake_end(call);
     gm_market_close(&way.market);
+    GM_TRY(stop_check(&way, err));
     return status;
 }
