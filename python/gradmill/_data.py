@@ -10,7 +10,7 @@ import math
 import os
 import sys
 import uuid
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from typing import IO, Any
 
 from ._errors import error
@@ -90,7 +90,7 @@ def _parquet_rows(pattern: str) -> Iterator[Any]:
             raise error("INVALID", f"{path}: {cause}") from None
 
 
-def _rows(what: str, data: Any) -> Iterable[Any]:
+def _rows(what: str, data: Any) -> Any:
     if is_parquet(data):
         return _parquet_rows(os.fsdecode(data))
     if _is_a(data, "pandas", "DataFrame"):
@@ -99,7 +99,7 @@ def _rows(what: str, data: Any) -> Iterable[Any]:
             raise error("INVALID", f"{what}: two columns have the same name")
         return (dict(zip(names, row)) for row in data.itertuples(index=False, name=None))
     if _is_a(data, "polars", "DataFrame"):  # iterating over it would give the columns
-        return iter(data.iter_rows(named=True))
+        return data.iter_rows(named=True)
     if not isinstance(data, (bytes, Mapping)):
         try:
             return iter(data)

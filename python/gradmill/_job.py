@@ -120,6 +120,11 @@ def _setting(field: str, value: Any) -> Any:
     return result
 
 
+def _in_rows(message: str, path: Path, what: str) -> str:
+    place = rf"{re.escape(str(path))}(?::(\d+)(?::\d+)?)?"
+    return re.sub(place, lambda at: f"{what}, row {int(at[1]) - 1}" if at[1] else what, message)
+
+
 def _numbered(folder: Path, name: str) -> Iterator[Path]:
     yield folder / name
     for number in itertools.count(2):
@@ -156,6 +161,8 @@ class JobFile:
         self._apply(changes)
         if path is None:
             self._complete()
+        if self._rows and _get(self._job, "data.kind") not in (None, "text"):
+            raise error("USAGE", 'rows need "data.kind": "text"; other kinds take a path')
         self.path = Path()
 
     def _changes(self, given: Record) -> Record:
@@ -206,7 +213,7 @@ class JobFile:
         try:
             with partial.open("xb") as file:
                 yield file
-            for self.path in _numbered(folder, name):  # noqa: B020
+            for self.path in _numbered(folder, name):
                 if not os.path.lexists(self.path):
                     self._created.append(self.path)
                     partial.rename(self.path)
@@ -238,11 +245,7 @@ class JobFile:
         """Names rows and fields, since the user has not written these files."""
         message = failure.message
         for what, path in self._row_files.items():
-            message = re.sub(
-                rf"{re.escape(str(path))}(?::(\d+)(?::\d+)?)?",
-                lambda at, what=what: f"{what}, row {int(at[1]) - 1}" if at[1] else what,  # type: ignore[misc]
-                message,
-            )
+            message = _in_rows(message, path, what)
         if self._source is None:
             message = re.sub(rf"{re.escape(str(self.path))}(:\d+)*: ", "", message)
         return error(failure.status, message, failure.result)

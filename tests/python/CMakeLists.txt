@@ -1,0 +1,2 @@
+gm_script_test(NAME python_package SCRIPT run.sh LABELS ci
+               ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE:gradmill_shared> tests/python/package)

@@ -1,0 +1,137 @@
+"""A tiny chat model, a Hub on the loopback that serves it, and a market of real processes."""
+
+import contextlib
+import json
+import os
+import pathlib
+import shutil
+import socket
+import subprocess
+import sys
+import types
+
+import pytest
+
+SOURCES = pathlib.Path(__file__).parents[3]
+PUBLISHED = "HuggingFaceTB/SmolLM2-135M-Instruct"
+TEMPLATE = (
+    "{% for m in messages %}{{ m['role'] + ':' + m['content'] + '<|im_end|>' }}{% endfor %}"
+    "{% if add_generation_prompt %}{{ 'assistant:' }}{% endif %}"
+)
+CONFIG = {
+    "model_type": "llama",
+    "vocab_size": 379,
+    "max_position_embeddings": 64,
+    "hidden_size": 16,
+    "intermediate_size": 32,
+    "num_hidden_layers": 1,
+    "num_attention_heads": 2,
+    "initializer_range": 0.2,
+}
+
+
+def command(*words):
+    """The last line of the program's JSON output."""
+    words = [os.environ["GM_PROGRAM"], *map(str, words), "--json"]
+    output = subprocess.run(words, check=True, stdout=subprocess.PIPE, timeout=120).stdout
+    return json.loads(output.splitlines()[-1])
+
+
+@contextlib.contextmanager
+def started(*words):
+    with subprocess.Popen(list(map(str, words)), stdout=subprocess.PIPE, text=True) as process:
+        try:
+            yield process
+        finally:
+            process.kill()
+
+
+@pytest.fixture(scope="session")
+def cli():
+    return command
+
+
+@pytest.fixture(scope="session", autouse=True)
+def base(tmp_path_factory):
+    home = tmp_path_factory.mktemp("home")
+    for name in [n for n in os.environ if n.startswith(("HF_", "HUGGINGFACE_"))]:
+        del os.environ[name]
+    folder = home / "hub" / PUBLISHED
+    folder.mkdir(parents=True)
+    with started(sys.executable, SOURCES / "tests/cli/hub_server.py", home / "hub") as hub:
+        os.environ.update(
+            HF_ENDPOINT=f"http://127.0.0.1:{hub.stdout.readline().strip()}",
+            HF_HOME=str(home / "cache"),
+            XDG_CONFIG_HOME=str(home / "config"),
+            no_proxy="127.0.0.1",
+            GRADMILL_THREADS="1",
+            GRADMILL_PRIORITY="normal",
+            OCL_ICD_VENDORS=str(home / "hub"),
+            CUDA_VISIBLE_DEVICES="",
+        )
+        (home / "config.json").write_text(json.dumps(CONFIG))
+        (home / "text.txt").write_text("the tide turns " * 20)
+        job = {
+            "name": "base",
+            "model": {"config": "config.json"},
+            "data": {"kind": "bytes", "path": "text.txt"},
+            "train": {"steps": 1, "batch": 2, "seq": 8, "optimizer": {"lr": 0.001}},
+        }
+        (home / "job.json").write_text(json.dumps(job))
+        command("train", home / "job.json", "--out", home / "first")
+        for name in ("config.json", "model.safetensors"):
+            shutil.copy(home / "first" / name, folder)
+        shutil.copy(SOURCES / "tests/text/gpt2.json", folder / "tokenizer.json")
+        tokenizer = {"eos_token": "<|im_end|>", "chat_template": TEMPLATE}
+        (folder / "tokenizer_config.json").write_text(json.dumps(tokenizer))
+        yield folder
+
+
+@pytest.fixture(autouse=True)
+def empty_directory(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+
+
+@pytest.fixture
+def chats():
+    return [
+        {"messages": [{"role": "user", "content": f"{n}?"}, {"role": "assistant", "content": "é"}]}
+        for n in range(20)
+    ]
+
+
+@pytest.fixture
+def job(base, chats):
+    return {"base": base, "data": chats, "adapter": {"rank": 2}, "steps": 6, "batch": 2, "seq": 32}
+
+
+def free_ports():
+    """The first of two. They are below those that the system gives to outgoing connections."""
+    for port in range(10000 + os.getpid() % 10000 * 2, 32000, 2):
+        with socket.socket() as control, socket.socket() as blobs, contextlib.suppress(OSError):
+            control.bind(("127.0.0.1", port))
+            blobs.bind(("127.0.0.1", port + 1))
+            return port
+    raise OSError("no free ports")
+
+
+@pytest.fixture(scope="session")
+def market(tmp_path_factory):
+    """A broker with a price. A worker with the key `house` is trusted."""
+    home = tmp_path_factory.mktemp("market")
+    program = os.environ["GM_PROGRAM"]
+    for name in ("broker", "house"):
+        subprocess.run([program, "key", "new", home / name], check=True, capture_output=True)
+    address = f"tcp://127.0.0.1:{free_ports()}"
+    with started(
+        *(program, "broker", "--listen", address, "--dir", home / "state", "--json"),
+        *("--key", home / "broker", "--house", home / "house.pub", "--price", "1"),
+    ) as broker:
+        assert any('"ready"' in line for line in broker.stdout)
+        key = next(w for w in (home / "broker.pub").read_text().split() if len(w) == 64)
+        operator = ("--broker", address, "--broker-key", key, "--key", home / "broker")
+        yield types.SimpleNamespace(
+            line=f"broker {key} at {address}",
+            house=home / "house",
+            credit=lambda account, amount: command("credit", account, amount, *operator),
+        )
