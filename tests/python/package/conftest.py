@@ -102,7 +102,8 @@ def chats():
 
 @pytest.fixture
 def job(base, chats):
-    return {"base": base, "data": chats, "adapter": {"rank": 2}, "steps": 6, "batch": 2, "seq": 32}
+    train = {"steps": 6, "batch": 2, "seq": 32, "eval_every": 1000}
+    return {"base": base, "data": chats, "adapter": {"rank": 2}, **train}
 
 
 def free_ports():

@@ -31,7 +31,7 @@ def working(market):
 
 def test_a_broker_gives_the_local_hash(market, broker, job):
     run = gradmill.train(**job, out="bot")
-    assert broker.quote(**job)["steps"] == 6
+    assert 0 < float(broker.quote(**job)["cost"]) < 5
     bought = broker.submit(**job, budget=5, id="request-1")
     assert broker.submit(**job, budget=5, id="request-1").id == bought.id
     seen = []

@@ -45,7 +45,7 @@ def test_metrics_logs_and_bars(job, chats, caplog, capfd):
 
     job["data"] = {"train": chats[:16], "test": chats[16:]}
     with caplog.at_level(logging.INFO, "gradmill"):
-        run = gradmill.train(**job, eval_every=3, out="out [1]", callback=log)
+        run = gradmill.train(**{**job, "eval_every": 3}, out="out [1]", callback=log)
     assert steps(seen) == [1, 2, 3, 4, 5, 6]
     assert [m["step"] for m in seen if "loss_validation" in m] == [0, 3, 6]
     assert all(isinstance(value, (int, float)) for m in seen for value in m.values())
