@@ -31,6 +31,7 @@ c++ -std=c++11 -x c++ "$dir/source/submit.c" -o "$dir/submit++" $flags || fail "
 
 job_write job 4 2 0
 train_alone job
+# shellcheck disable=SC2119 # no options
 broker_start
 line="broker $(key_hex broker) at $address"
 "$dir/embedded" "$line" "key=$dir/house.key" "dir=$dir/house" threads=1 >"$dir/worker.log" 2>&1 &
