@@ -27,7 +27,8 @@ if [ "$2" = wheel ]; then
         grep -vE "lib(c|m|dl|pthread)\.so|=> $dir/venv/"; then
         fail "the wheel uses these libraries of the machine"
     fi
-    "$dir/venv/bin/python" -c 'import gradmill.server' || fail "the extra lacks something"
+    "$dir/venv/bin/python" -c 'import gradmill.server._serve' || fail "the extra lacks something"
+    "$dir/venv/bin/gradmill-server" --help >/dev/null || fail "gradmill-server does not start"
 else
     "$dir/venv/bin/pip" install "git+file://$sources" >"$dir/pip.log" 2>&1 || fail "pip did not build the commit"
 fi

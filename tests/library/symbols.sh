@@ -17,10 +17,14 @@ diff "$work/listed" "$work/exported" || fail "the list (<) and the library (>) d
 readelf -d "$1" | grep -q 'SONAME.*\[libgradmill\.so\.0\]' || fail "the SONAME has changed"
 
 nm -D --undefined-only "$1" | sed 's/.* //; s/@.*//' >"$work/imported"
-grep -qx malloc "$work/imported" || fail "the imports were not read"
-if grep -xE '_?exit|_Exit|quick_exit|(__sysv_|bsd_)?signal|sigaction|chdir|umask|setenv|putenv|setlocale' "$work/imported"; then
+grep -qx free "$work/imported" || fail "the imports were not read"
+if grep -xE 'exit|_Exit|quick_exit|(__sysv_|bsd_)signal|sigaction|fork|chdir|umask|setenv|putenv|setlocale' "$work/imported"; then
     fail "the library imports these"
 fi
+# A job policy's child process calls these two before its exec, where they do not affect the host.
+users=$(find "$2/.." -name 'libgm_*.a' -exec nm -A --undefined-only {} + | grep -E ' (_exit|signal)$' |
+    grep -v ':price_hook\.c\.o:') || true
+[ -z "$users" ] || fail "$users"
 
 # The verbs and the library are one path.
 find "$2" -name '*.o' -exec nm --undefined-only {} + | sed 's/.* //' | sort -u >"$work/called"
