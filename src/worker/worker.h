@@ -219,6 +219,9 @@ void gm_worker_free(struct gm_worker *worker);
 void gm_worker_step(struct gm_worker *worker, const struct gm_worker_event *event,
                     struct gm_worker_actions *out);
 enum gm_worker_phase gm_worker_phase(const struct gm_worker *worker);
+enum { GM_WORKER_HINDRANCE_SIZE = 256 };
+/* Why its last request brought no task: the broker's reason, or why there was no answer; or "". */
+const char *gm_worker_hindrance(const struct gm_worker *worker);
 bool gm_worker_lease_held(const struct gm_worker *worker);
 /* Of host memory, for its segment. */
 uint64_t gm_worker_held_bytes(const struct gm_worker *worker);

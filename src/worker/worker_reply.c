@@ -39,6 +39,17 @@ static void lease_arrived(struct gm_worker *worker, const struct gm_worker_event
 }
 
 /* The owner wants to know why nothing runs, but not every two seconds. */
+const char *gm_worker_hindrance(const struct gm_worker *worker)
+{
+    return worker->hindrance;
+}
+
+static void hindrance_note(struct gm_worker *worker, const char *text)
+{
+    (void)snprintf(worker->hindrance, sizeof worker->hindrance, "%.*s",
+                   GM_WORKER_HINDRANCE_SIZE - 1, text);
+}
+
 static void lease_declined(struct gm_worker *worker, const struct gm_worker_event *event,
                            struct gm_worker_actions *out)
 {
@@ -51,6 +62,7 @@ static void lease_declined(struct gm_worker *worker, const struct gm_worker_even
     out->desk = (uint32_t)none->desk;
     (void)snprintf(reason, sizeof reason, "%.*s", (int)none->reason.size_bytes,
                    (const char *)none->reason.data);
+    hindrance_note(worker, reason);
     if (reason[0] != '\0' && strcmp(reason, worker->declined) != 0) {
         (void)snprintf(text, sizeof text, "the broker has no task for this device: %.400s", reason);
         gm_worker_mention(worker, out, text);
@@ -145,6 +157,7 @@ static void error_arrived(struct gm_worker *worker, const struct gm_worker_event
                (error->status == GM_INVALID && worker->phase == GM_WORKER_GREETING)) {
         gm_worker_end(worker, out, (enum gm_status)error->status, text);
     } else {
+        hindrance_note(worker, text);
         gm_worker_say(worker, out, text);
         gm_worker_rest(worker, worker->phase, error->retry_ms, event);
     }
@@ -209,6 +222,7 @@ void gm_worker_reply_take(struct gm_worker *worker, const struct gm_worker_event
         return;
     }
     worker->failures = 0;
+    hindrance_note(worker, "");
     if (worker->phase == GM_WORKER_GREETING && type == GM_MESSAGE_HELLO_OK) {
         uint64_t heartbeat_ms = event->message->hello_ok.heartbeat_ms;
         if (heartbeat_ms > 0)
@@ -257,6 +271,7 @@ void gm_worker_reply_miss(struct gm_worker *worker, const struct gm_worker_event
         gm_worker_commit_heard(worker, event, out);
         return;
     }
+    hindrance_note(worker, event->text);
     gm_worker_say(worker, out, event->text);
     if (worker->phase == GM_WORKER_RELEASING)
         gm_worker_enter(worker, worker->next, event, out); /* its deadline ends it anyway */

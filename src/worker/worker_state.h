@@ -87,8 +87,9 @@ struct gm_worker {
     bool asking; /* `request` waits for its lease and must be asked again */
     uint8_t request[GM_ID_BYTES];
     char declined[GM_WIRE_TEXT_MAX]; /* why the broker gave no lease last, as it was said */
-    struct gm_lease_token lease;     /* the running one */
-    uint64_t lease_ns;               /* when it came: the attestation's nonce time */
+    char hindrance[GM_WORKER_HINDRANCE_SIZE]; /* see gm_worker_hindrance */
+    struct gm_lease_token lease;              /* the running one */
+    uint64_t lease_ns;                        /* when it came: the attestation's nonce time */
     uint64_t release_reason;
     bool unwanted;                  /* the owner's limits or policy do not allow the lease */
     struct gm_policy_deal deal;     /* what it was offered as */

@@ -11,17 +11,18 @@ line=$(operate invite --role worker --name ada --json | text_field line)
 finish TERM broker
 top_says() { "$gradmill" top --dir "$dir/ada" --json 2>/dev/null | grep -q "$1"; }
 start ada worker --join "$line" --dir "$dir/ada" --threads 1
-until_true top_says '"slots":\[\]'
+until_true top_says 'to redeem its invitation'
 finish INT ada
 [ "$code" -eq 0 ] || fail "Ctrl-C while it waits for the broker gave exit code $code"
 start ada worker --join "$line" --dir "$dir/ada" --threads 1
-until_true top_says '"slots":\[\]'
+until_true top_says 'to redeem its invitation'
 broker_start --closed
 joined() { operate members | grep -q '^ada .* member  *worker'; }
 until_true joined
 until_true top_says '"slots":\[{'
-finish TERM ada
 finish TERM broker
+until_true top_says '"why":"[^"]*127.0.0.1'
+finish TERM ada
 
 rm -r "$dir/broker"
 broker_start --segments never

@@ -1,6 +1,7 @@
 /* A program that embeds workers, for test_worker.sh: worker_host LINE POLICY-OPTION, in an empty
    folder, while the broker of LINE has a long job. */
 #include <dirent.h>
+#include <poll.h>
 #include <pthread.h>
 #include <sched.h>
 #include <signal.h>
@@ -169,7 +170,9 @@ int main(int argc, char **argv)
     (void)signal(SIGCHLD, SIG_IGN);
     work_once(argv[1], argv[2]);
     CHECK(signal(SIGCHLD, SIG_DFL) == SIG_IGN && forks == 0);
-    CHECK(entries_count("/proc/self/fd", -1) <= descriptors);
+    /* nng closes its sockets in the background; the script ends a wait that is in vain. */
+    while (entries_count("/proc/self/fd", -1) > descriptors)
+        (void)poll(NULL, 0, 10);
     CHECK(entries_count("/proc/self/task", SCHED_IDLE) == 0);
     return 0;
 }

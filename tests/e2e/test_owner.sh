@@ -25,9 +25,10 @@ until_true own_says '"accepted":[1-9]'
 # As wide as the terminal, and plain text through a pipe.
 for columns in 80 120; do
     COLUMNS=$columns own top >"$dir/top.txt" || fail "top ended with $?"
-    for part in '^worker  [0-9a-f]\{64\}$' '^state   working$' '^earned  0 credits in all' '^work    [0-9]* task' '^slot 0  cpu'; do
+    for part in '^worker  [0-9a-f]\{64\}$' '^state   working$' '^work    [0-9]* task' '^slot 0  cpu'; do
         grep -q "$part" "$dir/top.txt" || fail "no $part in: $(cat "$dir/top.txt")"
     done
+    ! grep -q '^earned' "$dir/top.txt" || fail "top shows earnings at a free broker"
     [ -z "$(awk -v columns=$columns 'length >= columns' "$dir/top.txt")" ] || fail "wider than $columns"
     [ -z "$(LC_ALL=C tr -d '\n -~' <"$dir/top.txt")" ] || fail "top writes more than plain text"
 done

@@ -20,7 +20,7 @@ printf 'take owner=%s\nleave\n' "$(key_hex requester)" >"$dir/friends"
 worker_start friend --policy "$dir/friends"
 job_submit job
 worker_start house
-until_true said choosy "line 2 of the policy leaves job [0-9a-f]\{32\} of exact-f32/1 at 0 credits .*, owner $(key_hex requester)"
+until_true said choosy "line 2 of the policy leaves job [0-9a-f]\{32\} of exact-f32/1 at 0 .*, owner $(key_hex requester)"
 until_true said asking "wants 1: leaves job"
 until_true said friend "takes job .*, owner $(key_hex requester)"
 job_wait

@@ -12,6 +12,18 @@ static uint64_t now_ms(void)
     return gm_clock_monotonic_ns() / 1000000;
 }
 
+static bool broker_is_free(struct gm_market *market)
+{
+    const struct gm_message request = {.type = GM_MESSAGE_TERMS_ASK};
+    struct gm_reply reply;
+    struct gm_error err;
+    if (gm_market_ask(market, &request, GM_MESSAGE_TERMS, &reply, &err) != GM_OK)
+        return false;
+    const bool is_free = reply.message.terms.price == 0;
+    gm_reply_fini(&reply);
+    return is_free;
+}
+
 static void *feed_main(void *arg)
 {
     struct gm_earnings_feed *feed = arg;
@@ -26,9 +38,11 @@ static void *feed_main(void *arg)
         (void)pthread_mutex_unlock(&feed->lock);
         const bool answered =
             gm_market_earned(&feed->market, &feed->market.key.public_key, &earned, &err) == GM_OK;
+        const bool unpaid = answered && earned.total_nano == 0 && broker_is_free(&feed->market);
         (void)pthread_mutex_lock(&feed->lock);
         if (answered) {
             feed->earned = earned;
+            feed->unpaid = unpaid;
             feed->earned.unix_s = earned.unix_s != 0 ? earned.unix_s : gm_clock_unix_s();
         }
         (void)snprintf(feed->trouble, sizeof feed->trouble, "%s", answered ? "" : err.text);
@@ -76,6 +90,8 @@ json_t *gm_earnings_feed_json(struct gm_earnings_feed *feed, bool fresh)
     const bool late = feed->wanted && feed->trouble[0] == '\0';
     json_t *json = gm_earnings_json(feed->known ? &feed->earned : NULL,
                                     late ? "it has not answered yet" : feed->trouble);
+    if (feed->unpaid)
+        (void)json_object_set_new(json, "free", json_true());
     (void)pthread_mutex_unlock(&feed->lock);
     return json;
 }

@@ -14,6 +14,7 @@ struct gm_earnings_feed {
     pthread_mutex_t lock; /* guards what follows */
     pthread_cond_t wake;
     bool closing, wanted, known;
+    bool unpaid; /* the broker has no price, and the key has never earned anything */
     uint64_t wanted_ms, answered_ms;
     struct gm_earned earned;
     char trouble[GM_ERROR_TEXT_SIZE];

@@ -78,6 +78,8 @@ void gm_earnings_rows(const json_t *earnings,
     const char *note = json_string_value(json_object_get(earnings, "note"));
     const double percent = (double)json_integer_value(json_object_get(earnings, "fee_ppm")) / 1e4;
     const bool known = money(total, earnings, "total") != NULL;
+    if (json_is_true(json_object_get(earnings, "free")))
+        return;
     if (known) {
         const int length = snprintf(text, sizeof text, "%s in all", total);
         if (money(a, earnings, "last_hour") != NULL && money(b, earnings, "last_day") != NULL)

@@ -101,7 +101,7 @@ bool gm_lending_look(struct gm_lending *lending, struct gm_runner_look *out)
     return runs;
 }
 
-static uint64_t awaited_ms(struct gm_lending *lending)
+uint64_t gm_lending_awaited_ms(struct gm_lending *lending)
 {
     (void)pthread_mutex_lock(&lending->lock);
     const uint64_t passed_ns =
@@ -120,7 +120,7 @@ static void leases_look(void *ctx, struct gm_lend_sight *sight)
     if (look.now_ns == 0 || now_ns - look.now_ns < ALIVE_NS)
         atomic_store(&lending->alive_ns, now_ns);
     if (!runs) {
-        sight->workless_ms = awaited_ms(lending);
+        sight->workless_ms = gm_lending_awaited_ms(lending);
         return;
     }
     const struct gm_meter_reading reading = gm_meter_read(lending->meter);

@@ -54,6 +54,7 @@ enum gm_status gm_lending_start(struct gm_lending *lending, const struct gm_args
                                 const struct gm_log *log, struct gm_error *err) GM_MUST_USE;
 /* Until it is called with NULL, the worker has no work, and its end stops this client. */
 void gm_lending_await(struct gm_lending *lending, struct gm_client *client);
+uint64_t gm_lending_awaited_ms(struct gm_lending *lending); /* 0: it does not wait */
 /* The worker is there, with these devices. */
 enum gm_status gm_lending_join(struct gm_lending *lending, struct gm_runner *runner,
                                const struct gm_runner_slot *slots, uint32_t count,

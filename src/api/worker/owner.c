@@ -1,6 +1,7 @@
 #include "api/worker/owner.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -15,6 +16,8 @@
 #include "lend/server/numbers_file.h"
 
 enum { DECLINED_SHOWN_MS = 3600000 };
+
+static const char WAITS[] = "waits for a task";
 
 /* What a slot does in each phase, if nothing holds it. */
 static const char *phase_text(enum gm_worker_phase phase)
@@ -44,7 +47,7 @@ static const char *phase_text(enum gm_worker_phase phase)
     case GM_WORKER_RESTING:
         break;
     }
-    return "waits for a task";
+    return WAITS;
 }
 
 /* Numbers and words of the state are for scripts, `why` is for people. */
@@ -56,7 +59,26 @@ static const char *state_name(const struct gm_lend_order *order)
                                                                         : "suspended";
 }
 
-static json_t *slots_view(const struct gm_owner *owner, bool still)
+/* A request fails only after many seconds, so the connection's own news come first. */
+void gm_owner_connection_note(struct gm_owner *owner, const char *text)
+{
+    const bool lost = strstr(text, ": cannot connect") != NULL;
+    (void)pthread_mutex_lock(&owner->lock);
+    if (lost || strstr(text, ": connected") != NULL)
+        (void)snprintf(owner->unreachable, sizeof owner->unreachable, "%s", lost ? text : "");
+    (void)pthread_mutex_unlock(&owner->lock);
+}
+
+static json_t *hindrance_view(struct gm_owner *owner, const char *hindrance)
+{
+    (void)pthread_mutex_lock(&owner->lock);
+    const char *text = owner->unreachable[0] != '\0' ? owner->unreachable : hindrance;
+    json_t *view = gm_json_text(text, strlen(text));
+    (void)pthread_mutex_unlock(&owner->lock);
+    return view;
+}
+
+static json_t *slots_view(struct gm_owner *owner, bool still)
 {
     struct gm_runner_look look;
     json_t *slots = json_array();
@@ -64,12 +86,13 @@ static json_t *slots_view(const struct gm_owner *owner, bool still)
     for (uint32_t i = 0; has_slots && i < owner->slot_count; i++) {
         const bool runs =
             look.phases[i] == GM_WORKER_RUNNING || look.phases[i] == GM_WORKER_ANSWERING;
+        const char *does = runs && still ? "stands still" : phase_text(look.phases[i]);
+        json_t *why = does == WAITS ? hindrance_view(owner, look.hindrances[i]) : json_string("");
         (void)json_array_append_new(
-            slots, json_pack("{s:I, s:s, s:s, s:I, s:I}", "slot", (json_int_t)owner->slot_first + i,
-                             "device", owner->slots[i].name, "does",
-                             runs && still ? "stands still" : phase_text(look.phases[i]),
-                             "flops_per_s", (json_int_t)owner->slots[i].flops_per_s,
-                             "segment_steps", (json_int_t)look.steps[i]));
+            slots, json_pack("{s:I, s:s, s:s, s:I, s:I, s:o}", "slot",
+                             (json_int_t)owner->slot_first + i, "device", owner->slots[i].name,
+                             "does", does, "flops_per_s", (json_int_t)owner->slots[i].flops_per_s,
+                             "segment_steps", (json_int_t)look.steps[i], "why", why));
     }
     return slots;
 }
@@ -103,6 +126,9 @@ json_t *gm_owner_view(struct gm_owner *owner, bool fresh)
     const char *total = json_string_value(json_object_get(earnings, "total"));
     const struct gm_earnings_sum sum = gm_earnings_sum(&owner->earnings);
     gm_keeper_order(owner->lending->keeper, &order);
+    if (order.why[0] == '\0' && gm_lending_awaited_ms(owner->lending) > 0)
+        (void)snprintf(order.why, sizeof order.why,
+                       "waits for the broker, to redeem its invitation");
     const char *state = gm_lending_has_ended(owner->lending) ? "ended" : state_name(&order);
     return json_pack("{s:s, s:s, s:s, s:I, s:I, s:I, s:I, s:s, s:o, s:o, s:o}", "worker",
                      gm_key_public_hex(hex, owner->key), "state", state, "why", order.why,

@@ -21,17 +21,22 @@ struct gm_owner {
     char *pause_path; /* of the file that keeps a pause across restarts */
     const struct gm_key_public *key;
     uint64_t start_ns;
+    pthread_mutex_t lock;                       /* guards the next */
+    char unreachable[GM_WORKER_HINDRANCE_SIZE]; /* why the broker is; "": it is not */
     /* What follows counts once the lending has a runner. */
     uint32_t slot_count, slot_first;
     struct gm_runner_slot slots[GM_SLOTS_MAX]; /* as they were opened first */
 };
 
-/* `lending`, `feed`, `log` and `key` are set. Puts a pause that is kept in `folder` into force. */
+/* `lending`, `feed`, `log`, `key` and `lock` are set. Puts a pause that is kept in `folder` into
+ * force. */
 enum gm_status gm_owner_start(struct gm_owner *owner, const char *folder,
                               struct gm_error *err) GM_MUST_USE;
 /* The socket: in `folder`, or where systemd says that a service's socket belongs. */
 enum gm_status gm_owner_open(struct gm_owner *owner, const char *folder,
                              struct gm_error *err) GM_MUST_USE;
+/* What the client tells of its connection, from any thread. */
+void gm_owner_connection_note(struct gm_owner *owner, const char *text);
 void gm_owner_slots(struct gm_owner *owner, const struct gm_runner_slot *slots, uint32_t count,
                     uint32_t first);
 /* What "top" is told, also after the close. With `fresh` the broker is waited for, which a command

@@ -42,8 +42,8 @@ static void page_write(const json_t *view, struct gm_buf *out)
         word(view, "why")[0] != '\0' ? ": " : "", word(view, "why"));
     for (size_t i = 0; i < json_array_size(slots); i++) {
         const json_t *slot = json_array_get(slots, i);
-        say(out, "slot %lld  %s: %s\n", count(slot, "slot"), word(slot, "device"),
-            word(slot, "does"));
+        say(out, "slot %lld  %s: %s%s%s\n", count(slot, "slot"), word(slot, "device"),
+            word(slot, "does"), word(slot, "why")[0] != '\0' ? ": " : "", word(slot, "why"));
     }
     say(out, "\n%lld tasks accepted\n", count(view, "accepted"));
     gm_earnings_rows(json_object_get(view, "earnings"), row_say, out);

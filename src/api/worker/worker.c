@@ -119,7 +119,8 @@ static enum gm_status folders_open(gradmill_worker *worker, struct gm_error *err
 
 static void connection_log(void *ctx, const char *text)
 {
-    const gradmill_worker *worker = ctx;
+    gradmill_worker *worker = ctx;
+    gm_owner_connection_note(&worker->owner, text);
     gm_log(&worker->log, GM_LOG_WARN, "%s", text);
 }
 
@@ -153,10 +154,10 @@ static enum gm_status owner_open(gradmill_worker *worker, struct gm_error *err)
                                           .read = traffic_read,
                                           .ctx = worker};
     GM_TRY(gm_meter_start(&meter, &worker->lending.meter, err));
-    worker->owner = (struct gm_owner){.lending = &worker->lending,
-                                      .feed = &worker->feed,
-                                      .log = &worker->log,
-                                      .key = &worker->keys.key.public_key};
+    worker->owner.lending = &worker->lending;
+    worker->owner.feed = &worker->feed;
+    worker->owner.log = &worker->log;
+    worker->owner.key = &worker->keys.key.public_key;
     GM_TRY(gm_owner_start(&worker->owner, dir, err));
     if (gm_worker_folder_note(&worker->args, &worker->keys, err) != GM_OK)
         gm_log(&worker->log, GM_LOG_WARN, "gradmill account --dir will not work: %s", err->text);
@@ -207,6 +208,7 @@ static enum gm_status worker_open(struct gm_call *call, void *ctx, struct gm_err
     }
     gm_buf_init(&worker->args_text, SIZE_MAX);
     (void)pthread_mutex_init(&worker->lending.lock, NULL);
+    (void)pthread_mutex_init(&worker->owner.lock, NULL);
     worker->lock.fd = -1;
     worker->log = (struct gm_log){.level = GM_LOG_INFO,
                                   .said = worker->said,
@@ -249,6 +251,7 @@ void gradmill_worker_close(gradmill_worker *worker)
     gm_buf_fini(&worker->args_text);
     gm_events_fini(&worker->events);
     (void)pthread_mutex_destroy(&worker->lending.lock);
+    (void)pthread_mutex_destroy(&worker->owner.lock);
     gm_mem_free(worker);
 }
 

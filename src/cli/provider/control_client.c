@@ -137,9 +137,10 @@ void gm_owner_view_print(const json_t *view)
             (void)snprintf(progress, sizeof progress, ", %llu step%s into a segment",
                            (unsigned long long)steps, gm_text_s(steps));
         (void)snprintf(name, sizeof name, "slot %u", (unsigned)number_of(slot, "slot"));
-        row_print(name, "%s, %s: %s%s", text_of(slot, "device"),
+        row_print(name, "%s, %s: %s%s%s%s", text_of(slot, "device"),
                   gm_figure_text(speed, GM_FIGURE_MATMUL, (double)number_of(slot, "flops_per_s")),
-                  text_of(slot, "does"), progress);
+                  text_of(slot, "does"), progress, text_of(slot, "why")[0] != '\0' ? ": " : "",
+                  text_of(slot, "why"));
     }
 }
 

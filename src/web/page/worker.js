@@ -72,7 +72,7 @@ const devicesTable = (slots) => html("section", { class: "panel list", "data-key
       html("th", {}, "Activity"), html("th", { class: "number wide" }, "Speed"))),
     html("tbody", {}, slots.map((slot) => html("tr", {}, html("td", { class: "wide" }, whole(slot.slot)),
       html("td", { class: "wraps" }, slot.device),
-      html("td", { class: "wraps" }, slot.does,
+      html("td", { class: "wraps" }, slot.does, Boolean(slot.why) && `: ${slot.why}`,
         slot.segment_steps > 0 && `, ${plural(slot.segment_steps, "step")} into a segment`),
       html("td", { class: "number wide" }, metric(slot.flops_per_s, "FLOP/s")))))));
 

@@ -1,3 +1,5 @@
+#include <string.h>
+
 #include "base/clock.h"
 #include "worker/server/state.h"
 
@@ -27,12 +29,12 @@ void gm_hand_step_note(struct gm_hand *hand)
 }
 
 /* Of two who take turns, the one that is at the device. */
-static enum gm_worker_phase slot_phase(const struct gm_slot *slot)
+static const struct gm_worker *slot_worker(const struct gm_slot *slot)
 {
     const enum gm_worker_phase first = gm_worker_phase(slot->hands[0].worker);
     const enum gm_worker_phase second = gm_worker_phase(slot->hands[1].worker);
     const bool waits = first == GM_WORKER_WAITING || slot->hands[0].copied;
-    return waits && second != GM_WORKER_WAITING ? second : first;
+    return slot->hands[waits && second != GM_WORKER_WAITING].worker;
 }
 
 void gm_runner_look_note(struct gm_runner *runner)
@@ -48,7 +50,9 @@ void gm_runner_look_note(struct gm_runner *runner)
             hand_note(look, hand);
             look->steps[i] += hand->copied ? 0 : hand->steps;
         }
-        look->phases[i] = slot_phase(&runner->slots[i]);
+        const struct gm_worker *worker = slot_worker(&runner->slots[i]);
+        look->phases[i] = gm_worker_phase(worker);
+        memcpy(look->hindrances[i], gm_worker_hindrance(worker), GM_WORKER_HINDRANCE_SIZE);
     }
     gm_runner_demand_note(runner);
     if (look->leased_ns != 0 || look->workless_ns == 0)

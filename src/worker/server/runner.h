@@ -81,7 +81,8 @@ struct gm_runner_look {
     uint64_t lease_count;                /* ever */
     uint64_t leased_ns;                  /* since when the oldest is held; 0: there is none */
     uint64_t workless_ns;                /* since when there has been none, or from the start */
-    enum gm_worker_phase phases[GM_SLOTS_MAX]; /* of who is at the slot's device */
+    enum gm_worker_phase phases[GM_SLOTS_MAX];               /* of who is at the slot's device */
+    char hindrances[GM_SLOTS_MAX][GM_WORKER_HINDRANCE_SIZE]; /* likewise */
     uint32_t steps[GM_SLOTS_MAX]; /* of a segment that still needs that device; 0: there is none */
     struct gm_traffic_demand demand;    /* under a cap on traffic */
     uint64_t result_bytes, audit_bytes; /* uploaded: results and states; answers to audits */
