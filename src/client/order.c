@@ -185,10 +185,11 @@ enum gm_status gm_order_send(struct gm_market *market, const struct gm_order *or
         return status;
     if (!order->durable)
         return gm_error_at(err, status,
-                           "the outcome is unknown: the broker may have booked this, so check "
+                           GM_ORDER_UNKNOWN_TEXT
+                           ", so check "
                            "gradmill account and gradmill status before you repeat it");
     return gm_error_at(err, status,
-                       "the outcome is unknown: the broker may have booked this; it is safe to "
-                       "repeat the command with %s%s",
+                       GM_ORDER_UNKNOWN_TEXT "; it is safe to "
+                                             "repeat the command with %s%s",
                        order->name != NULL ? "the same --id" : "--id ", order->drawn);
 }

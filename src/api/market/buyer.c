@@ -6,6 +6,7 @@
 #include "api/market/options.h"
 #include "base/clock.h"
 #include "base/mem.h"
+#include "client/order.h"
 #include "client/recheck.h"
 #include "client/terms.h"
 
@@ -108,9 +109,11 @@ static enum gm_status hang_up(struct gm_buyer *buyer, enum gm_status status, str
     gm_call_wake_end(buyer->call);
     gm_market_close(&buyer->market);
     (void)pthread_mutex_destroy(&buyer->transfer.mutex);
-    if (status != GM_OK && status != GM_CANCELLED && atomic_load(buyer->call->cancelled))
+    if (status == GM_OK || !atomic_load(buyer->call->cancelled))
+        return status;
+    if (strstr(err->text, GM_ORDER_UNKNOWN_TEXT) != NULL)
         return gm_error_at(err, GM_CANCELLED, "stopped");
-    return status;
+    return gm_error_set(err, GM_CANCELLED, "stopped");
 }
 
 struct request {
