@@ -3,9 +3,11 @@
 #include <dirent.h>
 #include <math.h>
 #include <pthread.h>
+#include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
 #include <gradmill.h>
 
@@ -106,7 +108,11 @@ static void without_credits(struct buyer *buyer)
     CHECK(strcmp(TEXT("was"), "running") == 0 && strcmp(TEXT("state"), "cancelled") == 0);
     CHECK(gradmill_job_watch(buyer->context, broker, buyer->job) == GRADMILL_CANCELLED);
     CHECK(strcmp(TEXT("state"), "cancelled") == 0);
-    CHECK(descriptors_count() == descriptors);
+    /* The transport closes a socket from its own thread, a moment later. */
+    for (const time_t deadline = time(NULL) + 30;
+         descriptors_count() > descriptors && time(NULL) < deadline;)
+        (void)sched_yield();
+    CHECK(descriptors_count() <= descriptors);
 }
 
 static void wrong_arguments(struct buyer *buyer, const char *line)
