@@ -58,7 +58,8 @@ export HF_ENDPOINT HF_HOME="$dir/cache" no_proxy=127.0.0.1 GRADMILL_THREADS=1 GR
 
 head -n 24 "$sources/examples/chat/chats.jsonl" >chats.jsonl
 cat >job.json <<'END'
-{"model": {"base": "HuggingFaceTB/SmolLM2-135M-Instruct"}, "adapter": {"rank": 16}, "data": {"kind": "text", "path": "chats.jsonl"}}
+{"name": "bot", "model": {"base": "HuggingFaceTB/SmolLM2-135M-Instruct"}, "adapter": {"rank": 16},
+ "data": {"kind": "text", "path": "chats.jsonl"}}
 END
 cp "$sources/tests/library/pip_example.py" .
 broker_start --price 1
