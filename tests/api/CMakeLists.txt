@@ -1,4 +1,8 @@
 gm_test(NAME api_context SOURCES test_context.c DEPENDS gm_api LABELS tsan)
+gm_test(NAME api_local SOURCES test_local.c DEPENDS gm_api LABELS tsan)
+if(TARGET api_local)
+  set_tests_properties(api_local PROPERTIES WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
+endif()
 gm_test(NAME api_hardware SOURCES test_hardware.c DEPENDS gm_api)
 if(TARGET api_hardware)
   set_tests_properties(api_hardware PROPERTIES WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
