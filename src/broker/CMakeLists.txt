@@ -13,7 +13,7 @@ gm_library(NAME gm_broker FOLDER broker
           schedule/fit.c schedule/job.c
           schedule/job_end.c schedule/job_open.c schedule/lease.c schedule/loss_curve.c schedule/pick.c
           schedule/missing.c
-          schedule/quota.c schedule/share.c schedule/share_requests.c schedule/stage.c state/buyers.c
+          schedule/quota.c schedule/reserve.c schedule/share.c schedule/share_requests.c schedule/stage.c state/buyers.c
           schedule/sites.c schedule/straggler.c schedule/submit.c schedule/task_inputs.c schedule/uplink.c
           segment/choice.c segment/commit.c segment/plan.c segment/query.c segment/replay.c segment/settle.c
           state/segments.c state/codec.c state/decisions.c state/drift.c state/escrow.c state/invariant.c state/list.c

@@ -144,6 +144,11 @@ static void state_judge(const struct gm_broker_job *job, struct gm_simulated_job
         return;
     out->forged = gm_fake_taint(&job->kept[job->kept_count - 1]->roots[0]) != 0;
     out->doubtful_steps = job->doubtful_steps;
+    for (size_t i = 0; i < job->task_count; i++) {
+        const struct gm_broker_task *task = job->tasks[i];
+        out->shards += task->id.kind == GM_TASK_GRADIENT && task->id.step == job->step &&
+                       task->state == GM_BROKER_ACCEPTED;
+    }
 }
 
 static double share(double part, double whole)

@@ -95,7 +95,13 @@ static struct gm_simulate_options options_of(struct contest contest, double step
         .limit_ms = contest.minutes * MINUTE_MS};
 }
 
-/* The single job's part of all steps that were finished, by their cost. */
+/* A sweep's jobs advance side by side, so whole steps alone would miss a shard or more of each. */
+static double steps_done(const struct gm_simulated_job *job)
+{
+    return job->step + (double)job->shards / shard_count;
+}
+
+/* The single job's part of all shards that were accepted, by their cost. */
 static double single_part(struct contest contest, double *at_work)
 {
     struct gm_error err = {.text = ""};
@@ -123,12 +129,12 @@ static double single_part(struct contest contest, double *at_work)
     cr_assert_eq(gm_simulate(&options, jobs, SWEEP + 1, &out, &err), GM_OK, "%s", err.text);
     double sweep_flops = 0;
     for (size_t i = 0; i < SWEEP; i++)
-        sweep_flops += out.jobs[i].step * sweep.step_flops;
-    const double single_flops = out.jobs[SWEEP].step * single.step_flops;
+        sweep_flops += steps_done(&out.jobs[i]) * sweep.step_flops;
+    const double single_flops = steps_done(&out.jobs[SWEEP]) * single.step_flops;
     const double part = single_flops / (single_flops + sweep_flops);
-    (void)fprintf(stderr, "%s: %.1f %% in %u steps; workers busy %.0f %%\n",
+    (void)fprintf(stderr, "%s: %.1f %% in %u steps; %.0f steps' worth in all; workers busy %.0f %%\n",
                   criterion_current_test->name, 100 * part, out.jobs[SWEEP].step,
-                  100 * out.at_work);
+                  (single_flops + sweep_flops) / single.step_flops, 100 * out.at_work);
     *at_work = out.at_work;
     gm_simulated_fini(&out);
     gm_composed_fini(&sweep.composed);
@@ -152,9 +158,22 @@ Test(shares, shards)
     cr_assert_gt(expect_part((struct contest){32, 32, 0, 0, 2, 1, false, 20, 0}, 0.5), 0.9);
 }
 
+Test(shares, two_shards)
+{
+    shard_count = 2;
+    cr_assert_gt(expect_part((struct contest){32, 32, 0, 0, 2, 1, false, 20, 0}, 0.5), 0.75);
+}
+
+Test(shares, a_small_job_does_not_idle_a_large_pool)
+{
+    double at_work;
+    shard_count = 2;
+    cr_assert_lt(single_part((struct contest){32, 32, 0, 0, 10, 8, false, 10, 0}, &at_work), 0.25);
+    cr_assert_gt(at_work, 0.9);
+}
+
 Test(shares, larger_shards_in_the_sweep)
 {
-    shard_count = 8; /* with fewer, the single job cannot make up for the wait after each update */
     (void)expect_part((struct contest){64, 32, 0, 0, 1, 0.2, false, 40, 0}, 0.5);
 }
 
@@ -166,7 +185,6 @@ Test(shares, larger_shards_in_the_single_job)
 Test(shares, a_trusted_worker_that_is_the_bottleneck)
 {
     replay_ppm = GM_PPM;
-    shard_count = 8;
     cr_assert_lt(expect_part((struct contest){32, 32, 0, 0, 3, 0.5, false, 25, 0}, 0.5), 0.9);
 }
 

@@ -4,6 +4,7 @@
 #include "broker/schedule/fit.h"
 #include "broker/schedule/job.h"
 #include "broker/schedule/lease.h"
+#include "broker/schedule/reserve.h"
 #include "broker/schedule/share.h"
 #include "broker/segment/choice.h"
 #include "broker/segment/plan.h"
@@ -64,6 +65,8 @@ enum gm_status gm_broker_repeated_reply(struct gm_broker *broker,
 
 static const char *const held_enough =
     "this slot has reached its limit of open leases and unanswered challenges";
+
+static const char *const reserved = "this slot is reserved for a job that is about to have tasks";
 
 /* Why there is no task for this key now; NULL when there may be one. */
 static const char *refusal(const struct gm_broker *broker, const struct gm_broker_parked *request)
@@ -156,6 +159,13 @@ static bool work_pick(const struct gm_broker *broker, const struct gm_broker_par
     return found || out->segment.job != NULL;
 }
 
+/* Whether the slot had better wait for a buyer who is behind. */
+static bool work_waits(const struct gm_broker *broker, const struct work *work,
+                       struct gm_broker_parked *request)
+{
+    return work->segment.job == NULL && gm_broker_hold_begin(broker, request, &work->task);
+}
+
 static enum gm_status work_grant(struct gm_broker *broker, const struct work *work,
                                  const struct gm_broker_parked *request)
 {
@@ -222,7 +232,7 @@ enum gm_status gm_broker_lease_ask(struct gm_broker *broker, const struct gm_msg
     GM_TRY(gm_broker_prove_again(broker, &request, ready, &given));
     if (given)
         return GM_OK;
-    if (ready)
+    if (ready && (ask->wait_ms == 0 || !work_waits(broker, &work, &request)))
         return work_grant(broker, &work, &request);
     if (ask->wait_ms == 0)
         return idle_reply(broker, &request, RETRY_MS);
@@ -264,16 +274,20 @@ static bool news_take(struct gm_broker *broker)
 }
 
 /* *served: it got its answer, and waits no more. */
-static enum gm_status parked_try(struct gm_broker *broker, const struct gm_broker_parked *request,
+static enum gm_status parked_try(struct gm_broker *broker, struct gm_broker_parked *request,
                                  bool *served)
 {
     struct work work;
     const char *why = refusal(broker, request);
     *served = true;
+    gm_broker_hold_end(broker, request);
     if (why == NULL && work_pick(broker, request, &work)) {
-        if (leases_held(broker, request) < broker->config.leases_per_slot)
+        if (leases_held(broker, request) >= broker->config.leases_per_slot)
+            return gm_broker_none_reply(broker, request->handle, RETRY_MS, held_enough);
+        if (!work_waits(broker, &work, request))
             return work_grant(broker, &work, request);
-        why = held_enough;
+        *served = broker->event->now.mono_ms >= request->until_mono_ms;
+        return *served ? gm_broker_none_reply(broker, request->handle, 0, reserved) : GM_OK;
     }
     if (why != NULL)
         return gm_broker_none_reply(broker, request->handle, RETRY_MS, why);
@@ -286,6 +300,13 @@ static enum gm_status parked_try(struct gm_broker *broker, const struct gm_broke
     return GM_OK;
 }
 
+/* When the request must be looked at again, whatever happens. */
+static uint64_t due_mono_ms(const struct gm_broker_parked *request)
+{
+    const uint64_t held = request->hold.until_mono_ms;
+    return held != 0 && held < request->until_mono_ms ? held : request->until_mono_ms;
+}
+
 /* Those first who have what may be asked of them, then all in order of arrival. */
 enum gm_status gm_broker_parked_serve(struct gm_broker *broker)
 {
@@ -293,14 +314,12 @@ enum gm_status gm_broker_parked_serve(struct gm_broker *broker)
     const bool none = brings_none(broker->event);
     for (int everybody = 0; everybody <= 1; everybody++) {
         for (size_t i = 0; i < broker->parked_count;) {
-            const struct gm_broker_parked *waits = &broker->parked[i];
+            struct gm_broker_parked *waits = &broker->parked[i];
             bool served = false;
-            if ((news || (waits->house && !none) ||
-                 broker->event->now.mono_ms >= waits->until_mono_ms) &&
-                (everybody || has_state(broker, waits))) {
-                const struct gm_broker_parked request = *waits;
-                GM_TRY(parked_try(broker, &request, &served));
-            }
+            if ((news || ((waits->house || waits->hold.until_mono_ms != 0) && !none) ||
+                 broker->event->now.mono_ms >= due_mono_ms(waits)) &&
+                (everybody || has_state(broker, waits)))
+                GM_TRY(parked_try(broker, waits, &served));
             if (served)
                 parked_remove(broker, i);
             else
@@ -322,7 +341,7 @@ uint64_t gm_broker_wait_ms(const struct gm_broker *broker, uint64_t mono_ms)
 {
     uint64_t wait = UINT64_MAX;
     for (size_t i = 0; i < broker->parked_count; i++) {
-        uint64_t until = broker->parked[i].until_mono_ms;
+        uint64_t until = due_mono_ms(&broker->parked[i]);
         uint64_t left = until > mono_ms ? until - mono_ms : 0;
         if (left < wait)
             wait = left;

@@ -230,6 +230,7 @@ static void rate_note(struct gm_broker_job *job, uint64_t now_mono_ms)
     uint64_t took_ms = now_mono_ms - job->step_mono_ms;
     uint64_t rate = took_ms == 0 ? tokens * 1000 : tokens * 1000 / took_ms;
     job->tokens_per_s = job->tokens_per_s == 0 ? rate : (job->tokens_per_s * 3 + rate) / 4;
+    job->step_ms = job->step_ms == 0 ? took_ms : (job->step_ms + took_ms) / 2;
 }
 
 uint32_t gm_broker_job_oldest(const struct gm_broker_job *job)

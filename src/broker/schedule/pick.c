@@ -161,6 +161,16 @@ static bool answer_late(const struct gm_broker *broker, const struct gm_broker_t
     return lease != NULL && gm_broker_lease_late(broker, lease);
 }
 
+/* A trusted worker that is shared between buyers may never run out of updates, and so the turns of
+   a buyer would all go to these. An evaluation gives way only until the job's next one is due. */
+static bool evaluation_overdue(const struct gm_broker *broker, const struct gm_broker_job *job,
+                               const struct gm_broker_task *task)
+{
+    return task->id.kind == GM_TASK_EVALUATE && job->step > 0 &&
+           broker->buyers.weight > (double)job->buyer->weight &&
+           (job->step >= (uint64_t)task->id.step + job->recipe.evaluate_every || gm_broker_job_at_end(job));
+}
+
 static bool task_due(const struct gm_broker *broker, const struct gm_broker_job *job,
                      const struct gm_broker_task *task, enum urgency urgency,
                      const struct gm_broker_parked *request)
@@ -177,7 +187,7 @@ static bool task_due(const struct gm_broker *broker, const struct gm_broker_job 
     case BACKUP:
         return gm_broker_backup_due(broker, job, task, request);
     default:
-        return task->state == GM_BROKER_READY && urgency_of(task->id.kind) == urgency &&
+        return task->state == GM_BROKER_READY && (urgency_of(task->id.kind) == urgency || (urgency == CHAIN && evaluation_overdue(broker, job, task))) &&
                !kept_for_maker(broker, job, task, request);
     }
 }
@@ -322,6 +332,16 @@ static bool keeps_pace(const struct gm_broker *broker, const struct gm_broker_jo
     const double rate =
         (double)gm_broker_rate(broker, &request->key, request->slot, job->recipe.profile);
     return (double)job->flops[GM_TASK_GRADIENT] * 1000 <= PACE_TIMES * rate * (double)job->usual_ms;
+}
+
+bool gm_broker_could_serve(const struct gm_broker *broker, const struct gm_broker_job *job,
+                           const struct gm_broker_parked *request)
+{
+    const enum gm_task_kind kind = request->house ? GM_TASK_UPDATE : GM_TASK_GRADIENT;
+    const struct gm_broker_task next = {.id = {kind, job->step, 0, 0}, .state = GM_BROKER_READY};
+    return task_fits(broker, job, kind, request) && !is_suspect(broker, job, request) &&
+           is_affordable(broker, job, &next, urgency_of(kind), request) &&
+           gm_broker_has_model(gm_broker_peer_find(broker, &request->key), job);
 }
 
 /* Of the jobs that have a task of this urgency, the one whose turn it is. It replaces a more

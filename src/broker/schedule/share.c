@@ -42,9 +42,11 @@ static uint64_t age_ms(const struct gm_broker *broker, struct gm_broker_usage us
 static struct gm_broker_usage decayed(const struct gm_broker *broker, struct gm_broker_usage usage)
 {
     const double ms = (double)age_ms(broker, usage);
+    const double kept = halved(ms / (double)turn_half_life_ms(broker));
     return (struct gm_broker_usage){
         .flops = usage.flops * halved(ms / (double)broker->config.quotas.half_life_ms),
-        .turn = usage.turn * halved(ms / (double)turn_half_life_ms(broker)),
+        .turn = usage.turn * kept,
+.recent = usage.recent * kept,
         .unix_ms = broker->buyers.unix_ms};
 }
 
@@ -101,8 +103,9 @@ void gm_broker_priority_set(const struct gm_broker *broker, struct gm_broker_job
 
 /* ---- usage ---- */
 
-static void usage_add(struct gm_broker_buyer *buyer, double flops, double turn)
+static void usage_add(struct gm_broker_buyer *buyer, double flops, double turn, double recent)
 {
+    buyer->usage.recent = fmax(0, buyer->usage.recent + recent / (double)buyer->weight);
     buyer->usage.flops = fmax(0, buyer->usage.flops + flops);
     buyer->usage.turn = fmax(0, buyer->usage.turn + turn);
     buyer->charged = buyer->usage;
@@ -114,11 +117,14 @@ void gm_broker_share_charge(struct gm_broker *broker, struct gm_broker_job *job,
 {
     struct gm_broker_buyer *buyer = job->buyer;
     /* Time away earns no run of turns: a newcomer joins the others where they are. */
-    if (age_ms(broker, buyer->charged) > turn_half_life_ms(broker))
-        buyer->usage.turn = fmax(buyer->usage.turn, decayed(broker, broker->buyers.served).turn);
+    if (age_ms(broker, buyer->charged) > turn_half_life_ms(broker)) {
+        const struct gm_broker_usage served = decayed(broker, broker->buyers.served);
+        buyer->usage.turn = fmax(buyer->usage.turn, served.turn);
+        buyer->usage.recent = fmax(buyer->usage.recent, served.recent);
+    }
     broker->buyers.served = buyer->usage;
     lease->turn_per_flop = turn_of(buyer, 1);
-    usage_add(buyer, (double)flops, (double)flops * lease->turn_per_flop);
+    usage_add(buyer, (double)flops, (double)flops * lease->turn_per_flop, (double)flops);
     job->work = sum(job->work, flops);
     job->dirty = true;
 }
@@ -132,8 +138,8 @@ void gm_broker_share_refund(const struct gm_broker *broker, struct gm_broker_job
     const double rate = lease->turn_per_flop != 0 ? lease->turn_per_flop : turn_of(job->buyer, 1);
     const struct gm_broker_usage left =
         decayed(broker, (struct gm_broker_usage){(double)flops, (double)flops * rate,
-                                                 lease->granted_unix_ms});
-    usage_add(job->buyer, -left.flops, -left.turn);
+                                                 lease->granted_unix_ms, (double)flops});
+    usage_add(job->buyer, -left.flops, -left.turn, -left.recent);
     job->work -= flops < job->work ? flops : job->work;
 }
 

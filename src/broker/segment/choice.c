@@ -303,6 +303,7 @@ static void survey_make(struct gm_broker *broker, struct gm_broker_job *job)
     }
     survey->house_able =
         crowd.house_ms >= 0 && crowd.house_ms <= (double)broker->config.lease_ms_min;
+    survey->slots = (uint64_t)crowd.count;
     survey->shards_ms = shards_ms(job, &crowd);
     if (crowd.best_rate > 0)
         survey->alone_ms = (double)job->segments.cost.step_flops * 1000 / crowd.best_rate;

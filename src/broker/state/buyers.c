@@ -1,6 +1,7 @@
 #include "broker/state/buyers.h"
 
 #include <math.h>
+#include <stddef.h>
 #include <string.h>
 
 #include "base/mem.h"
@@ -57,7 +58,7 @@ struct gm_entry_key gm_broker_buyer_key(const struct gm_broker_buyer *buyer)
 }
 
 /* The figures are stored as the bits of doubles. */
-enum { USAGE_NUMBERS = sizeof(struct gm_broker_usage) / sizeof(uint64_t) };
+enum { USAGE_NUMBERS = offsetof(struct gm_broker_usage, recent) / sizeof(uint64_t) };
 
 void gm_broker_buyer_encode(const struct gm_broker_buyer *buyer, struct gm_buf *out)
 {
@@ -74,14 +75,14 @@ enum gm_status gm_broker_buyer_load(struct gm_broker *broker, const struct gm_en
                                     struct gm_cbor_reader *r)
 {
     uint64_t numbers[USAGE_NUMBERS];
-    struct gm_broker_usage usage;
+    struct gm_broker_usage usage = {0};
     struct gm_broker_buyer *buyer;
     struct gm_key_public owner;
     for (int i = 0; i < USAGE_NUMBERS; i++) {
         GM_TRY(gm_cbor_map_key(r, i, "usage"));
         GM_TRY(gm_cbor_read_u64(r, "usage", &numbers[i]));
     }
-    memcpy(&usage, numbers, sizeof usage);
+    memcpy(&usage, numbers, sizeof numbers);
     if (key->size_bytes != GM_KEY_SIZE || !isfinite(usage.flops + usage.turn) || usage.flops < 0 ||
         usage.turn < 0)
         return gm_error_set(r->err, GM_INVALID, "a buyer's usage is damaged");

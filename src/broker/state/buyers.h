@@ -9,11 +9,12 @@
 struct gm_broker;
 struct gm_cbor_reader;
 
-/* Both figures decay, so they hold for one moment. */
+/* The figures decay, so they hold for one moment. */
 struct gm_broker_usage {
     double flops; /* leased for the key's jobs */
     double turn;  /* the same of the recent past, divided by weight and factor: the least is next */
     uint64_t unix_ms;
+    double recent; /* like `turn` without the factor, for reservations; not stored */
 };
 
 struct gm_broker_buyer {

@@ -212,6 +212,7 @@ struct gm_broker_job {
     bool *away; /* by shard, under private/1: the last time its site did not come; NULL: all did */
     uint32_t away_count;
     uint64_t tokens_per_s;
+    uint64_t step_ms;  /* that a step in shards has taken lately; 0: unknown */
     uint64_t usual_ms; /* from the lease of a gradient to its upload; 0: unknown */
     bool held_up;      /* a task of it has got a backup lease in this process */
     struct gm_drift usual_loss, usual_shard;

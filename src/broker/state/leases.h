@@ -115,6 +115,11 @@ struct gm_broker_parked {
     bool paid_only;
     uint32_t site_count;
     struct gm_hash sites[GM_SITES_MAX]; /* private datasets that are there */
+    /* It waits although there is a task for it (schedule/reserve.h). */
+    struct gm_broker_hold {
+        struct gm_key_public buyer;
+        uint64_t since_mono_ms, until_mono_ms; /* until 0: it is not held */
+    } hold;
 };
 
 #endif

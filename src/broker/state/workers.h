@@ -79,6 +79,7 @@ struct gm_broker_slot {
     uint64_t upload_cap_bytes_per_s; /* that it last asked with; 0: none */
     uint64_t sampled_mono_ms;        /* when it was last counted for the load (income.h) */
     uint64_t leased_mono_ms;         /* when it got its first task of a job; 0: never */
+    uint64_t repaid_mono_ms;         /* when it has made up for being held (reserve.h) */
     struct gm_broker_pace {
         struct gm_hash program; /* of the gradients that it computed last */
         double flops_per_s;     /* without transfers */

@@ -1,0 +1,138 @@
+#include "broker/schedule/reserve.h"
+
+#include "broker/schedule/share.h"
+#include "broker/segment/choice.h"
+#include "broker/state/table.h"
+
+enum {
+    LATE_TASKS = 2,  /* of the rival's, by which a step may be late before it counts as stalled */
+    DEBT_TIMES = 3,  /* a slot is held for at most a third of its time... */
+    DEBT_TASKS = 16, /* ...over about so many of the rival's tasks */
+    YIELD_TIMES = 2, /* the rival's operations per second, against the job's */
+    POOL_TIMES = 2,  /* the job's shards */
+    SLOW_TIMES = 3,  /* the time of the fastest slot */
+};
+static const double BEHIND = 0.9; /* of what the rival's buyer has had */
+
+static uint64_t least(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
+/* A job whose tasks are mostly overhead would turn the slot's time into little work. */
+static bool is_worthwhile(struct gm_reserve_side job, struct gm_reserve_side rival)
+{
+    return job.task_ms != 0 &&
+           YIELD_TIMES * job.flops * (double)rival.task_ms >= rival.flops * (double)job.task_ms;
+}
+
+uint64_t gm_reserve_ms(const struct gm_reserve_case *c)
+{
+    if (c->step_ms == 0 || c->job.served >= BEHIND * c->rival.served ||
+        !is_worthwhile(c->job, c->rival))
+        return 0;
+    if (c->slowness > SLOW_TIMES) /* the whole step would wait for its shard */
+        return 0;
+    if (!c->trusted && c->slots >= c->shards)
+        return 0;
+    /* In a larger pool a slot is soon free anyway, and all might wait for a held trusted one. */
+    if (c->pool > POOL_TIMES * c->shards)
+        return 0;
+    /* Earlier, the rival's task fits into the gap (Slurm's backfill). Later, the job has stalled. */
+    const uint64_t end_ms = c->step_ms + LATE_TASKS * c->rival.task_ms;
+    const uint64_t limit_ms = DEBT_TASKS * c->rival.task_ms;
+    if (c->elapsed_ms + c->busy_ms < c->step_ms || c->elapsed_ms >= end_ms || c->debt_ms >= limit_ms)
+        return 0;
+    return least(end_ms - c->elapsed_ms, (limit_ms - c->debt_ms) / DEBT_TIMES);
+}
+
+/* Without the fair-share factor: a newcomer's bonus, which lasts for days, is worth no idle time. */
+static struct gm_reserve_side side_of(const struct gm_broker_job *job)
+{
+    return (struct gm_reserve_side){.served = job->buyer->usage.recent,
+                                    .flops = (double)job->flops[GM_TASK_GRADIENT],
+                                    .task_ms = job->usual_ms};
+}
+
+static void slots_count(const struct gm_broker *broker, const struct gm_broker_job *job,
+                        struct gm_reserve_case *c)
+{
+    for (size_t i = 0; i < job->task_count; i++)
+        c->slots +=
+            job->tasks[i]->id.kind == GM_TASK_GRADIENT && job->tasks[i]->state == GM_BROKER_LEASED;
+    for (size_t i = 0; i < broker->parked_count; i++) {
+        const struct gm_broker_parked *other = &broker->parked[i];
+        if (other->hold.until_mono_ms == 0 || !gm_key_public_equal(&other->hold.buyer, &job->owner))
+            continue;
+        c->slots++;
+        c->trusted = c->trusted && !other->house;
+    }
+}
+
+/* It goes from step to step in shards, and another step will follow. */
+static bool is_under_way(const struct gm_broker_job *job)
+{
+    return job->state == GM_JOB_RUNNING && !job->broken && job->budget.stopped_unix_ms == 0 &&
+           !job->recheck.closing && job->recipe.site_count == 0 &&
+           job->step + 1 < job->recipe.step_count && !gm_broker_in_segments(job);
+}
+
+static uint64_t hold_ms(const struct gm_broker *broker, const struct gm_broker_job *job,
+                        const struct gm_broker_parked *request, struct gm_reserve_case c)
+{
+    c.job = side_of(job);
+    c.step_ms = job->step_ms;
+    c.elapsed_ms = broker->event->now.mono_ms - job->step_mono_ms;
+    c.shards = job->recipe.shard_count;
+    c.pool = job->segments.survey.slots;
+    /* Most jobs are out before anything has to be counted. */
+    if (gm_reserve_ms(&c) == 0 || !gm_broker_could_serve(broker, job, request))
+        return 0;
+    const double pace = gm_broker_pace(broker, job, &request->key, request->slot);
+    const double best_ms = job->segments.survey.alone_ms;
+    if (pace > 0 && best_ms > 0)
+        c.slowness = (double)job->segments.cost.step_flops * 1000 / pace / best_ms;
+    slots_count(broker, job, &c);
+    return gm_reserve_ms(&c);
+}
+
+bool gm_broker_hold_begin(const struct gm_broker *broker, struct gm_broker_parked *request,
+                          const struct gm_broker_offer *offer)
+{
+    const uint64_t now = broker->event->now.mono_ms;
+    const struct gm_broker_job *rival = offer->job;
+    const struct gm_broker_peer *peer = gm_broker_peer_find(broker, &request->key);
+    if (peer == NULL || offer->role == GM_BROKER_REDO ||
+        broker->buyers.weight <= (double)rival->buyer->weight)
+        return false;
+    const uint64_t repaid = peer->slots[request->slot].repaid_mono_ms;
+    const uint64_t rate = gm_broker_rate(broker, &request->key, request->slot, rival->recipe.profile);
+    const struct gm_reserve_case c = {.rival = side_of(rival),
+    .busy_ms = rate == 0 ? rival->usual_ms : (uint64_t)((double)rival->flops[GM_TASK_GRADIENT] * 1000 / (double)rate),
+                                      .trusted = request->house,
+                                      .debt_ms = repaid > now ? repaid - now : 0};
+    for (size_t i = 0; i < broker->index.active_count; i++) {
+        const struct gm_broker_job *job = broker->index.active[i];
+        if (job->buyer == rival->buyer || !is_under_way(job) || !gm_broker_job_precedes(job, rival))
+            continue;
+        const uint64_t ms = hold_ms(broker, job, request, c);
+        if (ms != 0) {
+            request->hold = (struct gm_broker_hold){job->owner, now, now + ms};
+            return true;
+        }
+    }
+    return false;
+}
+
+void gm_broker_hold_end(struct gm_broker *broker, struct gm_broker_parked *request)
+{
+    const struct gm_broker_hold hold = request->hold;
+    struct gm_broker_peer *peer =
+        hold.until_mono_ms == 0 ? NULL : gm_broker_peer_find(broker, &request->key);
+    request->hold.until_mono_ms = 0;
+    if (peer == NULL)
+        return;
+    uint64_t *repaid = &peer->slots[request->slot].repaid_mono_ms;
+    *repaid = (*repaid > hold.since_mono_ms ? *repaid : hold.since_mono_ms) +
+              DEBT_TIMES * (broker->event->now.mono_ms - hold.since_mono_ms);
+}
