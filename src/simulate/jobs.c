@@ -146,6 +146,7 @@ static void state_judge(const struct gm_broker_job *job, struct gm_simulated_job
     out->doubtful_steps = job->doubtful_steps;
     for (size_t i = 0; i < job->task_count; i++) {
         const struct gm_broker_task *task = job->tasks[i];
+        out->evaluations += task->id.kind == GM_TASK_EVALUATE;
         out->shards += task->id.kind == GM_TASK_GRADIENT && task->id.step == job->step &&
                        task->state == GM_BROKER_ACCEPTED;
     }

@@ -50,8 +50,9 @@ struct gm_simulate_job {
 struct gm_simulated_job {
     uint64_t state; /* enum gm_job_state */
     uint32_t step;
-    uint32_t shards;   /* of that step, whose results have been accepted */
-    uint64_t ended_ms; /* since all began; 0: it did not */
+    uint32_t shards;      /* of that step, whose results have been accepted */
+    uint32_t evaluations; /* that have not been made yet */
+    uint64_t ended_ms;    /* since all began; 0: it did not */
     uint64_t spent_nano, reissued, rewinds;
     bool forged; /* its newest state follows from a lie */
     uint32_t doubtful_steps;

@@ -14,11 +14,11 @@ static const struct gm_reserve_case usual = {
     .shards = 2,
     .pool = 3};
 
-#define EXPECT_MS(field, value, ms) \
-    do { \
-        struct gm_reserve_case changed = usual; \
-        changed.field = (value); \
-        cr_expect_eq(gm_reserve_ms(&changed), (ms), #field " = " #value); \
+#define EXPECT_MS(field, value, ms)                                                                \
+    do {                                                                                           \
+        struct gm_reserve_case changed = usual;                                                    \
+        changed.field = (value);                                                                   \
+        cr_expect_eq(gm_reserve_ms(&changed), (ms), #field " = " #value);                          \
     } while (0)
 
 Test(reserve, only_for_a_buyer_who_is_clearly_behind)

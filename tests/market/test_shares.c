@@ -24,6 +24,7 @@ struct contest {
 /* Of all jobs. */
 static uint32_t replay_ppm; /* 0: the default */
 static uint32_t shard_count = 4;
+static bool evaluated; /* after every step */
 
 struct entrant {
     struct gm_composed composed;
@@ -54,10 +55,10 @@ static void entrant_init(struct entrant *entrant, const char *folder, struct gm_
     (void)snprintf(
         job, sizeof job,
         "{\"name\": \"contest\", \"model\": {\"config\": \"config.json\"},"
-        " \"data\": {\"kind\": \"bytes\", \"path\": \"text.txt\", \"validation\": 0},"
+        " \"data\": {\"kind\": \"bytes\", \"path\": \"text.txt\", \"validation\": %s},"
         " \"train\": {\"steps\": 20000, \"batch\": %u, \"seq\": 64, \"shards\": %u, \"dropout\": 0,"
-        " \"optimizer\": {\"name\": \"sgd\", \"lr\": 1}}}",
-        shard_count * samples, shard_count);
+        " \"eval_every\": 1, \"eval_batches\": 1, \"optimizer\": {\"name\": \"sgd\", \"lr\": 1}}}",
+        evaluated ? "0.2" : "0", shard_count * samples, shard_count);
     file_write(path, folder, "job.json", job);
     cr_assert_eq(gm_compose(path, GM_COMPOSE_OUTLINE, store, composed, &err), GM_OK, "%s",
                  err.text);
@@ -132,10 +133,13 @@ static double single_part(struct contest contest, double *at_work)
         sweep_flops += steps_done(&out.jobs[i]) * sweep.step_flops;
     const double single_flops = steps_done(&out.jobs[SWEEP]) * single.step_flops;
     const double part = single_flops / (single_flops + sweep_flops);
-    (void)fprintf(stderr, "%s: %.1f %% in %u steps; %.0f steps' worth in all; workers busy %.0f %%\n",
+    (void)fprintf(stderr,
+                  "%s: %.1f %% in %u steps; %.0f steps' worth in all; workers busy %.0f %%\n",
                   criterion_current_test->name, 100 * part, out.jobs[SWEEP].step,
                   (single_flops + sweep_flops) / single.step_flops, 100 * out.at_work);
     *at_work = out.at_work;
+    for (size_t i = 0; i <= SWEEP; i++)
+        cr_expect_leq(out.jobs[i].evaluations, 2, "job %zu: %u", i, out.jobs[i].evaluations);
     gm_simulated_fini(&out);
     gm_composed_fini(&sweep.composed);
     gm_composed_fini(&single.composed);
@@ -186,6 +190,15 @@ Test(shares, a_trusted_worker_that_is_the_bottleneck)
 {
     replay_ppm = GM_PPM;
     cr_assert_lt(expect_part((struct contest){32, 32, 0, 0, 3, 0.5, false, 25, 0}, 0.5), 0.9);
+}
+
+Test(shares, evaluations_keep_up_on_a_busy_trusted_worker)
+{
+    double at_work;
+    evaluated = true;
+    replay_ppm = GM_PPM;
+    shard_count = 2;
+    (void)single_part((struct contest){32, 32, 0, 0, 3, 1, false, 20, 0}, &at_work);
 }
 
 Test(shares, restarts)

@@ -318,8 +318,12 @@ enum gm_status gm_broker_parked_serve(struct gm_broker *broker)
             bool served = false;
             if ((news || ((waits->house || waits->hold.until_mono_ms != 0) && !none) ||
                  broker->event->now.mono_ms >= due_mono_ms(waits)) &&
-                (everybody || has_state(broker, waits)))
-                GM_TRY(parked_try(broker, waits, &served));
+                (everybody || has_state(broker, waits))) {
+                struct gm_broker_parked request = *waits;
+                GM_TRY(parked_try(broker, &request, &served));
+                if (!served)
+                    waits->hold = request.hold;
+            }
             if (served)
                 parked_remove(broker, i);
             else

@@ -24,7 +24,7 @@ bool gm_broker_pick(const struct gm_broker *broker, const struct gm_broker_parke
                     struct gm_broker_offer *out);
 /* Whether the slot would get the job's next tasks, and has its model. */
 bool gm_broker_could_serve(const struct gm_broker *broker, const struct gm_broker_job *job,
- const struct gm_broker_parked *request);
+                           const struct gm_broker_parked *request);
 /* The key's slot made the running state, and so has it on its device. */
 bool gm_broker_made_state(const struct gm_broker_job *job, const struct gm_key_public *key,
                           uint32_t slot);

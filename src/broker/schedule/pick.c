@@ -168,7 +168,8 @@ static bool evaluation_overdue(const struct gm_broker *broker, const struct gm_b
 {
     return task->id.kind == GM_TASK_EVALUATE && job->step > 0 &&
            broker->buyers.weight > (double)job->buyer->weight &&
-           (job->step >= (uint64_t)task->id.step + job->recipe.evaluate_every || gm_broker_job_at_end(job));
+           (job->step >= (uint64_t)task->id.step + job->recipe.evaluate_every ||
+            gm_broker_job_at_end(job));
 }
 
 static bool task_due(const struct gm_broker *broker, const struct gm_broker_job *job,
@@ -187,7 +188,9 @@ static bool task_due(const struct gm_broker *broker, const struct gm_broker_job 
     case BACKUP:
         return gm_broker_backup_due(broker, job, task, request);
     default:
-        return task->state == GM_BROKER_READY && (urgency_of(task->id.kind) == urgency || (urgency == CHAIN && evaluation_overdue(broker, job, task))) &&
+        return task->state == GM_BROKER_READY &&
+               (urgency_of(task->id.kind) == urgency ||
+                (urgency == CHAIN && evaluation_overdue(broker, job, task))) &&
                !kept_for_maker(broker, job, task, request);
     }
 }

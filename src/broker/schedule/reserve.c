@@ -38,15 +38,18 @@ uint64_t gm_reserve_ms(const struct gm_reserve_case *c)
     /* In a larger pool a slot is soon free anyway, and all might wait for a held trusted one. */
     if (c->pool > POOL_TIMES * c->shards)
         return 0;
-    /* Earlier, the rival's task fits into the gap (Slurm's backfill). Later, the job has stalled. */
+    /* Earlier, the rival's task fits into the gap (Slurm's backfill). Later, the job has stalled.
+     */
     const uint64_t end_ms = c->step_ms + LATE_TASKS * c->rival.task_ms;
     const uint64_t limit_ms = DEBT_TASKS * c->rival.task_ms;
-    if (c->elapsed_ms + c->busy_ms < c->step_ms || c->elapsed_ms >= end_ms || c->debt_ms >= limit_ms)
+    if (c->elapsed_ms + c->busy_ms < c->step_ms || c->elapsed_ms >= end_ms ||
+        c->debt_ms >= limit_ms)
         return 0;
     return least(end_ms - c->elapsed_ms, (limit_ms - c->debt_ms) / DEBT_TIMES);
 }
 
-/* Without the fair-share factor: a newcomer's bonus, which lasts for days, is worth no idle time. */
+/* Without the fair-share factor: a newcomer's bonus, which lasts for days, is worth no idle time.
+ */
 static struct gm_reserve_side side_of(const struct gm_broker_job *job)
 {
     return (struct gm_reserve_side){.served = job->buyer->usage.recent,
@@ -106,11 +109,15 @@ bool gm_broker_hold_begin(const struct gm_broker *broker, struct gm_broker_parke
         broker->buyers.weight <= (double)rival->buyer->weight)
         return false;
     const uint64_t repaid = peer->slots[request->slot].repaid_mono_ms;
-    const uint64_t rate = gm_broker_rate(broker, &request->key, request->slot, rival->recipe.profile);
-    const struct gm_reserve_case c = {.rival = side_of(rival),
-    .busy_ms = rate == 0 ? rival->usual_ms : (uint64_t)((double)rival->flops[GM_TASK_GRADIENT] * 1000 / (double)rate),
-                                      .trusted = request->house,
-                                      .debt_ms = repaid > now ? repaid - now : 0};
+    const uint64_t rate =
+        gm_broker_rate(broker, &request->key, request->slot, rival->recipe.profile);
+    const struct gm_reserve_case c = {
+        .rival = side_of(rival),
+        .busy_ms = rate == 0
+                       ? rival->usual_ms
+                       : (uint64_t)((double)rival->flops[GM_TASK_GRADIENT] * 1000 / (double)rate),
+        .trusted = request->house,
+        .debt_ms = repaid > now ? repaid - now : 0};
     for (size_t i = 0; i < broker->index.active_count; i++) {
         const struct gm_broker_job *job = broker->index.active[i];
         if (job->buyer == rival->buyer || !is_under_way(job) || !gm_broker_job_precedes(job, rival))

@@ -16,15 +16,15 @@ struct gm_reserve_side {
 /* A slot could start a task of `rival` now, or wait for one of `job`. */
 struct gm_reserve_case {
     struct gm_reserve_side job, rival;
-    uint64_t busy_ms; /* that the slot would compute a gradient of the rival */
+    uint64_t busy_ms;    /* that the slot would compute a gradient of the rival */
     uint64_t step_ms;    /* that a step of the job usually takes; 0: unknown */
     uint64_t elapsed_ms; /* of its running step */
-    double slowness; /* of the slot at the job, as a multiple of the fastest one's time */
+    double slowness;     /* of the slot at the job, as a multiple of the fastest one's time */
     uint64_t shards;
-    uint64_t slots;      /* that compute for the job, or are held for its buyer */
-    uint64_t pool;       /* slots that could compute for the job */
-    bool trusted;        /* the slot is a trusted worker's, and no other such slot is held */
-    uint64_t debt_ms;    /* until the slot has made up for the time that it was held */
+    uint64_t slots;   /* that compute for the job, or are held for its buyer */
+    uint64_t pool;    /* slots that could compute for the job */
+    bool trusted;     /* the slot is a trusted worker's, and no other such slot is held */
+    uint64_t debt_ms; /* until the slot has made up for the time that it was held */
 };
 /* For how long at most the slot is held; 0: it takes the rival's task. */
 uint64_t gm_reserve_ms(const struct gm_reserve_case *c);

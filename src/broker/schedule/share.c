@@ -46,7 +46,7 @@ static struct gm_broker_usage decayed(const struct gm_broker *broker, struct gm_
     return (struct gm_broker_usage){
         .flops = usage.flops * halved(ms / (double)broker->config.quotas.half_life_ms),
         .turn = usage.turn * kept,
-.recent = usage.recent * kept,
+        .recent = usage.recent * kept,
         .unix_ms = broker->buyers.unix_ms};
 }
 

@@ -115,7 +115,7 @@ struct gm_broker_segmenting {
     bool stalled;                 /* a segment was lost, and no long one has been delivered since */
     struct gm_key_public suspect; /* whose steps are rechecked without a proof against it */
     struct gm_broker_survey {
-    uint64_t slots; /* that could compute its shards */
+        uint64_t slots;           /* that could compute its shards */
         uint64_t mono_ms, serial; /* when it was made, and of which offers */
         enum gm_broker_choice choice;
         double shards_ms, alone_ms; /* of a step, as expected; 0: unknown */
