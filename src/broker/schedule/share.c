@@ -123,8 +123,11 @@ void gm_broker_share_charge(struct gm_broker *broker, struct gm_broker_job *job,
         buyer->usage.recent = fmax(buyer->usage.recent, served.recent);
     }
     broker->buyers.served = buyer->usage;
+    const bool trains = lease->role == GM_BROKER_SEGMENT ||
+                        (lease->role == GM_BROKER_RESULT && lease->task.kind == GM_TASK_GRADIENT);
     lease->turn_per_flop = turn_of(buyer, 1);
-    usage_add(buyer, (double)flops, (double)flops * lease->turn_per_flop, (double)flops);
+    usage_add(buyer, (double)flops, (double)flops * lease->turn_per_flop,
+              trains ? (double)flops : 0);
     job->work = sum(job->work, flops);
     job->dirty = true;
 }

@@ -14,7 +14,7 @@ struct gm_broker_usage {
     double flops; /* leased for the key's jobs */
     double turn;  /* the same of the recent past, divided by weight and factor: the least is next */
     uint64_t unix_ms;
-    double recent; /* like `turn` without the factor, for reservations; not stored */
+    double recent; /* like `turn`, of gradients alone and without the factor; not stored */
 };
 
 struct gm_broker_buyer {
