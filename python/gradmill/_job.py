@@ -5,7 +5,6 @@ from __future__ import annotations
 import contextlib
 import difflib
 import filecmp
-import glob
 import itertools
 import json
 import numbers
@@ -67,6 +66,11 @@ def _put(job: Record, field: str, value: Any) -> None:
         job[last] = value
 
 
+def _escaped(path: Path) -> Path:
+    """The pattern of the library that matches just this path."""
+    return Path(re.sub(r"([*?\[\\])", r"\\\1", str(path)))
+
+
 def _anchor(job: Record, folder: Path) -> None:
     """Makes the paths that are relative to `folder` absolute."""
     for field in (*_GLOBS, *_PATHS, "model.base"):
@@ -77,9 +81,9 @@ def _anchor(job: Record, folder: Path) -> None:
         if field == "model.base" and not (path.is_dir() or value.startswith((".", "/", "~"))):
             continue  # a name on the Hub
         if field in _GLOBS and path.exists():
-            path = Path(glob.escape(str(path)))
+            path = _escaped(path)
         elif field in _GLOBS:
-            path = Path(glob.escape(str(folder)), os.path.expanduser(value))
+            path = _escaped(folder) / os.path.expanduser(value)
         _put(job, field, str(path))
 
 

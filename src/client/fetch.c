@@ -1,4 +1,6 @@
 /* A job's weights, from the broker's blobs to a file that transformers loads. */
+#include <errno.h>
+#include <limits.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -232,6 +234,21 @@ static bool is_adapter(const struct fetch *fetch)
            strncmp(fetch->gradient->inputs[0].name, peft, strlen(peft)) == 0;
 }
 
+/* An earlier adapter in the folder would be loaded instead of a whole model. */
+static enum gm_status adapter_set_aside(const char *dir, struct gm_error *err)
+{
+    const char *const names[] = {gm_adapter_config_file, gm_adapter_weights_file};
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+        char from[PATH_MAX], to[PATH_MAX];
+        if (snprintf(from, sizeof from, "%s/%s", dir, names[i]) >= PATH_MAX ||
+            snprintf(to, sizeof to, "%s/%s.old", dir, names[i]) >= PATH_MAX)
+            return gm_error_set(err, GM_LIMIT, "%s: the path is too long", dir);
+        if (rename(from, to) != 0 && errno != ENOENT)
+            return gm_error_errno(err, errno, "%s", from);
+    }
+    return GM_OK;
+}
+
 static enum gm_status files_write(struct fetch *fetch, const char *dir, struct gm_hash *name,
                                   struct gm_error *err)
 {
@@ -243,6 +260,8 @@ static enum gm_status files_write(struct fetch *fetch, const char *dir, struct g
         status = config_write(fetch, dir, err);
     if (status == GM_OK)
         status = model_write(fetch, model, err);
+    if (status == GM_OK && !is_adapter(fetch))
+        status = adapter_set_aside(dir, err);
     if (status == GM_OK)
         status = sites_write(fetch, dir, err);
     if (status == GM_OK)

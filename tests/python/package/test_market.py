@@ -34,13 +34,17 @@ def test_a_broker_gives_the_local_hash(market, broker, job):
     assert 0 < float(broker.quote(**job)["cost"]) < 5
     bought = broker.submit(**job, budget=5, id="request-1")
     assert broker.submit(**job, budget=5, id="request-1").id == bought.id
+    whole = broker.submit(**{**job, "adapter": None, "steps": 1}, budget=1)
     seen = []
     with working(market) as worker:
         worker.pause()
         worker.resume()
         assert bought.wait(callback=seen.append)["state"] == "done"
+        whole.wait()
     assert [m["step"] for m in seen if "loss" in m] == [1, 2, 3, 4, 5, 6]
     assert bought.fetch("fetched").params == run.params
+    assert whole.fetch("bot").result["model"] == str(run.out / "model.safetensors")
+    assert [path.suffix for path in run.out.glob("adapter_*")] == [".old", ".old"]
     assert bought.id in [status["job"] for status in broker.jobs()]
 
 

@@ -69,6 +69,13 @@ def test_a_job_file_with_changes(job, cli):
     assert gradmill.dry_run(first.job_file, **changes)["steps"] == changed.step
 
 
+def test_a_glob_below_a_folder_with_brackets(job, monkeypatch):
+    pathlib.Path("a [1]/b").mkdir(parents=True)
+    monkeypatch.chdir("a [1]")
+    pathlib.Path("b/c.jsonl").write_text("".join(json.dumps(row) + "\n" for row in job["data"]))
+    assert gradmill.dry_run(**{**job, "data": "**/*.jsonl"})["data"]["documents"] == 20
+
+
 @pytest.mark.parametrize(
     ("mistake", "message"),
     [
