@@ -7,7 +7,6 @@ import pathlib
 import shutil
 import socket
 import subprocess
-import sys
 import types
 
 import pytest
@@ -58,9 +57,9 @@ def base(tmp_path_factory):
         del os.environ[name]
     folder = home / "hub" / PUBLISHED
     folder.mkdir(parents=True)
-    with started(sys.executable, SOURCES / "tests/cli/hub_server.py", home / "hub") as hub:
+    with started("python3", SOURCES / "tests/cli/hub_server.py", home / "hub") as hub:
         os.environ.update(
-            HF_ENDPOINT=f"http://127.0.0.1:{hub.stdout.readline().strip()}",
+            HF_ENDPOINT=f"http://127.0.0.1:{int(hub.stdout.readline())}",
             HF_HOME=str(home / "cache"),
             XDG_CONFIG_HOME=str(home / "config"),
             no_proxy="127.0.0.1",
