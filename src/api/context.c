@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "api/version.h"
+#include "base/fpmode.h"
 #include "base/mem.h"
 
 #define GM_STATUS(code, number, exit_code, sentence)                                               \
@@ -133,6 +134,7 @@ gradmill_status gm_call_run(gradmill_context *context, const char *verb,
     context->result = (struct gradmill_record){.object = NULL};
     signals_block(&signals);
     const locale_t locale = uselocale(context->c_locale);
+    const uint64_t fp_mode = gm_fpmode_enter();
 
     enum gm_status status = atomic_load(&context->cancelled)
                                 ? GM_CANCELLED
@@ -146,6 +148,7 @@ gradmill_status gm_call_run(gradmill_context *context, const char *verb,
         (void)gm_error_set(&err, status, "%s", gm_status_sentence(status));
     context->err = err;
 
+    gm_fpmode_restore(fp_mode);
     (void)uselocale(locale);
     signals_restore(&signals);
     gm_record_fini(&last);

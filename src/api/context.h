@@ -19,8 +19,8 @@ struct gm_call {
 
 typedef enum gm_status gm_call_fn(struct gm_call *call, void *ctx, struct gm_error *err);
 
-/* Runs `work` in the C locale and without SIGPIPE, whatever the host has set. `verb` names the call
-   in messages, and `table` lists the options that it takes (NULL: none). */
+/* Runs `work` in the C locale, with IEEE rounding and without SIGPIPE, whatever the host has set.
+   `verb` names the call in messages, and `table` lists the options that it takes (NULL: none). */
 gradmill_status gm_call_run(gradmill_context *context, const char *verb,
                             const struct gm_option *table, gradmill_options options,
                             gm_call_fn *work, void *ctx);

@@ -119,7 +119,8 @@ void gm_broker_load_tick(struct gm_broker *broker)
     load->sampled_mono_ms = broker->event->now.mono_ms;
     load->idle = load->busy = 0;
     for (size_t i = 0; i < broker->parked_count; i++)
-        load->idle += slot_sample(broker, &broker->parked[i].key, broker->parked[i].slot) != NULL;
+        load->idle += broker->parked[i].hold.until_mono_ms == 0 &&
+                      slot_sample(broker, &broker->parked[i].key, broker->parked[i].slot) != NULL;
     for (size_t i = 0; i < broker->lease_count; i++) {
         const struct gm_broker_lease *lease = broker->leases[i];
         const struct gm_broker_slot *slot =

@@ -75,7 +75,7 @@ static void epoch_look(struct gm_broker *broker, uint64_t passed_ms)
         market->epoch.waiting += waiting_flops(broker, broker->index.active[i]);
     for (size_t i = 0; i < broker->parked_count; i++) {
         const struct gm_broker_parked *parked = &broker->parked[i];
-        if (parked->price_min <= gm_broker_price(broker))
+        if (parked->hold.until_mono_ms == 0 && parked->price_min <= gm_broker_price(broker))
             market->epoch.idle += paid_rate(broker, &parked->key, parked->slot) * passed_ms / 1000;
     }
     for (size_t i = 0; i < broker->peer_count; i++) {
