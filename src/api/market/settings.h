@@ -10,15 +10,15 @@
 /* clang-format off */
 #define GM_MARKET_OPTIONS                                                                          \
     {"--broker", "ADDRESS",                                                                        \
-     "the broker's control port, such as tcp://host:7700; with standby brokers, all "              \
-     "addresses separated by commas",                                                              \
+     "the broker's address, such as tcp://host:7700; with standby brokers, all "                   \
+     "addresses separated by commas (default: the one of gradmill join)",                          \
      NULL},                                                                                        \
     {"--broker-key", "KEY", "the broker's public key, pinned: a file or 64 hex digits", NULL},     \
     {"--proxy", "URL",                                                                             \
      "connect through this HTTP proxy, such as http://host:3128, or none; by default "             \
      "HTTPS_PROXY is used when a direct connection fails",                                         \
      NULL},                                                                                        \
-    {"--key", "FILE", "your secret key (gradmill key new FILE creates one)", NULL}
+    {"--key", "FILE", "your secret key (gradmill join or key new creates one)", NULL}
 /* clang-format on */
 
 /* It holds copies, and may be copied. Wipe the key when done (gm_key_wipe). */

@@ -275,7 +275,7 @@ static const struct gm_option account_options[] = {
 
 const struct gm_verb gm_verb_account = {
     .text = {.name = "account",
-             .usage = "[KEY] --broker ADDRESS --broker-key KEY --key FILE [options], or --dir DIR",
+             .usage = "[KEY] [options], or --dir DIR",
              .summary = "show your balance, escrow, earnings and ledger entries",
              .details = "With the broker's own key, this shows the operator's account, or the "
                         "account of any KEY.",

@@ -50,7 +50,7 @@ static const struct gm_option bond_options[] = {
 
 const struct gm_verb gm_verb_bond = {
     .text = {.name = "bond",
-             .usage = "AMOUNT [--back] --broker ADDRESS --broker-key KEY --key FILE",
+             .usage = "AMOUNT [--back] [options]",
              .summary = "stake credits on your worker's honesty, for a fee rebate",
              .details = "This works where the broker's terms rebate a share of the fee to workers "
                         "with a stake. Proven fraud slashes the stake: it compensates those who "

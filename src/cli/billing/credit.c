@@ -68,7 +68,7 @@ static const struct gm_option credit_options[] = {
 
 const struct gm_verb gm_verb_credit = {
     .text = {.name = "credit",
-             .usage = "KEY AMOUNT --broker ADDRESS --broker-key KEY --key BROKER.KEY",
+             .usage = "KEY AMOUNT [options]",
              .summary = "add credits to an account after a payment came in",
              .details = "Only the operator (the broker's own key) may do this. KEY is a public "
                         "key, as a file or 64 hex digits, or a member's name.",
@@ -80,7 +80,7 @@ const struct gm_verb gm_verb_credit = {
 
 const struct gm_verb gm_verb_debit = {
     .text = {.name = "debit",
-             .usage = "KEY AMOUNT --broker ADDRESS --broker-key KEY --key BROKER.KEY",
+             .usage = "KEY AMOUNT [options]",
              .summary = "take credits from an account after it was paid out",
              .details = "Only available credits can be debited, not those in escrow. With the "
                         "broker's own key as KEY, this debits the operator's account.",

@@ -60,7 +60,7 @@ static const struct gm_option payout_options[] = {
 
 const struct gm_verb gm_verb_payout = {
     .text = {.name = "payout",
-             .usage = "ADDRESS --chain CHAIN --broker ADDRESS --broker-key KEY --key FILE",
+             .usage = "ADDRESS --chain CHAIN [options]",
              .summary = "set the blockchain address that receives your pay",
              .details = "The first address receives everything that the key has earned. After a "
                         "change, the new address receives what is earned from one week later on. "

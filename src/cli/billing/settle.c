@@ -103,7 +103,7 @@ static const struct gm_option settle_options[] = {
 
 const struct gm_verb gm_verb_settle = {
     .text = {.name = "settle",
-             .usage = "[--out DIR] --broker ADDRESS --broker-key KEY --key BROKER.KEY",
+             .usage = "[--out DIR] [options]",
              .summary = "settle the payouts that are due on blockchains",
              .details = "Once a day, this moves the available credits of keys that named a payout "
                         "address out of the ledger, and writes what each address may claim. It "

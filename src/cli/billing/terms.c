@@ -146,7 +146,7 @@ static const struct gm_option terms_options[] = {
 const struct gm_verb gm_verb_terms = {
     .text =
         {.name = "terms",
-         .usage = "[--sign] --broker ADDRESS --broker-key KEY --key FILE",
+         .usage = "[--sign] [options]",
          .summary = "show the broker's price and fee, and how to get credits",
          .details =
              "A broker with several operators (--operator) changes its price, fee or verification "

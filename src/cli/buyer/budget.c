@@ -60,7 +60,7 @@ static const struct gm_option budget_options[] = {
 
 const struct gm_verb gm_verb_budget = {
     .text = {.name = "budget",
-             .usage = "ID AMOUNT --broker ADDRESS --broker-key KEY --key FILE [options]",
+             .usage = "JOB AMOUNT [options]",
              .summary = "add credits from your account to a job's budget",
              .details =
                  "A job that was waiting for credits resumes. AMOUNT may be 0, to change only the "

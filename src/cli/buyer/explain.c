@@ -64,7 +64,7 @@ static const struct gm_option explain_options[] = {
 const struct gm_verb gm_verb_explain = {
     .text =
         {.name = "explain",
-         .usage = "JOB|LEASE|KEY --broker ADDRESS --broker-key KEY --key FILE",
+         .usage = "JOB|LEASE|KEY [options]",
          .summary = "explain why a job waits, a lease is unpaid or a worker is idle",
          .details =
              "Buyers may ask about their own jobs and those jobs' leases, workers about themselves "

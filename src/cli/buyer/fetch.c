@@ -74,7 +74,7 @@ static const struct gm_option fetch_options[] = {
 
 const struct gm_verb gm_verb_fetch = {
     .text = {.name = "fetch",
-             .usage = "ID --out DIR --broker ADDRESS --broker-key KEY --key FILE",
+             .usage = "JOB --out DIR [options]",
              .summary = "download a job's weights from a broker",
              .details = "While the job is running, this downloads its latest accepted weights. "
                         "docs/reference/checkpoints.md says which earlier ones a broker keeps.",

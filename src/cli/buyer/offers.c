@@ -180,7 +180,7 @@ static const struct gm_option offers_options[] = {
 
 const struct gm_verb gm_verb_offers = {
     .text = {.name = "offers",
-             .usage = "--broker ADDRESS --broker-key KEY --key FILE",
+             .usage = "[options]",
              .summary = "list the devices on offer at a broker, and their reliability",
              .details =
                  "Proven numbers were measured by the broker (gradmill bench --prove); the others "

@@ -60,7 +60,7 @@ static const struct gm_option recheck_options[] = {
 
 const struct gm_verb gm_verb_recheck = {
     .text = {.name = "recheck",
-             .usage = "ID --broker ADDRESS --broker-key KEY --key FILE [options]",
+             .usage = "JOB [options]",
              .summary = "recompute the steps of a job that a cheating worker took part in",
              .details = "For a running or finished job whose weights status calls doubtful; status "
                         "also says what the recheck costs. If a step proves wrong, all later steps "

@@ -165,7 +165,7 @@ static const struct gm_option status_options[] = {
 
 const struct gm_verb gm_verb_status = {
     .text = {.name = "status",
-             .usage = "[ID] --broker ADDRESS --broker-key KEY --key FILE [options]",
+             .usage = "[JOB] [options]",
              .summary = "show the progress of your jobs on a broker",
              .details = "The operator (the broker's own key) sees all jobs, and what every worker "
                         "offers, has proven and has earned.",

@@ -96,7 +96,7 @@ static const struct gm_option submit_options[] = {
 
 const struct gm_verb gm_verb_submit = {
     .text = {.name = "submit",
-             .usage = "JOB | --state DIR --broker ADDRESS --broker-key KEY --key FILE [options]",
+             .usage = "JOB | --state DIR [options]",
              .summary = "submit a training job to a broker",
              .details = "Prints the job's id and profile. Only the key that submits a job may "
                         "cancel it or fetch "

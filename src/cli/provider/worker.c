@@ -160,8 +160,7 @@ static const struct gm_option worker_options[] = {
 const struct gm_verb gm_verb_worker = {
     .text =
         {.name = "worker",
-         .usage =
-             "--broker ADDRESS --broker-key KEY --key FILE [options], or --join LINE [options]",
+         .usage = "[--join LINE] [options]",
          .summary = "run a worker, which computes a broker's tasks on this machine",
          .details =
              "The worker computes tasks until SIGTERM or Ctrl-C: the first lets the current "

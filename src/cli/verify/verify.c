@@ -64,7 +64,7 @@ static enum gm_status verify_run(const struct gm_args *args, struct gm_error *er
 
 static const struct gm_option verify_options[] = {
     GM_VERIFY_KEY_OPTION,
-    {"--broker", "ADDRESS", "for a job: the broker's control port, such as tcp://host:7700", NULL},
+    {"--broker", "ADDRESS", "for a job: the broker's address, such as tcp://host:7700", NULL},
     {"--broker-key", "KEY", "for a job: the broker's public key, pinned", NULL},
     {"--proxy", "URL", "connect to the broker through this HTTP proxy, or none", NULL},
     {"--replay", "N", "for a job: recompute N stored results, sampled on this machine", "0"},
@@ -98,14 +98,12 @@ static const char verify_details[] =
     "7 if a result is wrong or missing.";
 
 const struct gm_verb gm_verb_verify = {
-    .text =
-        {.name = "verify",
-         .usage =
-             "FILE|DIR [--key KEY]... [--json] | JOB --broker ADDRESS --broker-key KEY --key FILE",
-         .summary = "verify signed tokens, fraud proofs, benchmark reports or a job",
-         .details = verify_details,
-         .options = verify_options,
-         .operands_min = 1,
-         .operands_max = 1},
+    .text = {.name = "verify",
+             .usage = "FILE|DIR [--key KEY]... [--json] | JOB [options]",
+             .summary = "verify signed tokens, fraud proofs, benchmark reports or a job",
+             .details = verify_details,
+             .options = verify_options,
+             .operands_min = 1,
+             .operands_max = 1},
     .run = verify_run,
 };
