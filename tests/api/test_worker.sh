@@ -5,6 +5,7 @@
 market_open "$(realpath "$1")"
 host=$(realpath "$2")
 job_write job 100000 2 0
+job_write short 2 1 0
 
 broker_start --closed
 line=$(operate invite --role worker --name ada --json | text_field line)

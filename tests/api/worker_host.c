@@ -142,6 +142,15 @@ static void work_once(const char *line, const char *policy)
     guest_close(&guest);
 }
 
+static void train_once(void)
+{
+    gradmill_context *context = gradmill_context_new(NULL, NULL);
+    CHECK(gradmill_train(context, "../short.json", (const char *[]){"out=out", NULL}) ==
+          GRADMILL_OK);
+    CHECK(sched_getscheduler(0) != SCHED_IDLE);
+    gradmill_context_free(context);
+}
+
 int main(int argc, char **argv)
 {
     struct guest held;
@@ -155,10 +164,11 @@ int main(int argc, char **argv)
         _exit(42);
     CHECK(pthread_atfork(fork_count, NULL, NULL) == 0);
 
-    /* Its owner has paused this one, which holds up no other. */
+    /* Its owner has paused this one, which holds up neither another worker nor training. */
     guest_open(&held, argv[1], (const char *[]){"dir=held", "threads=1", NULL});
     CHECK(pthread_create(&thread, NULL, guest_run, &held) == 0);
     work_once(argv[1], argv[2]);
+    train_once();
     CHECK(state_is(held.worker, "waiting"));
     gradmill_context_cancel(held.context);
     CHECK(pthread_join(thread, NULL) == 0 && held.tasks == 0);
