@@ -1,0 +1,186 @@
+"""Chat completions, to try a result: one model is loaded, and answers one request at a time."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import secrets
+import threading
+import time
+from collections.abc import AsyncGenerator, AsyncIterator, Callable
+from pathlib import Path
+
+from starlette.requests import Request
+from starlette.responses import JSONResponse, Response, StreamingResponse
+
+import gradmill
+
+from ._errors import ApiError
+from ._requests import ChatRequest
+from ._store import Record
+
+_TOKENS_DEFAULT = 1024
+
+
+class StopFilter:
+    """Passes text on up to a stop sequence, and holds back what may be the start of one."""
+
+    def __init__(self, stops: str | list[str]) -> None:
+        self._stops = [stop for stop in ([stops] if isinstance(stops, str) else stops) if stop]
+        self.held = ""
+        self.stopped = False
+
+    def feed(self, piece: str) -> str:
+        if self.stopped:
+            return ""
+        text = self.held + piece
+        if found := [text.index(stop) for stop in self._stops if stop in text]:
+            self.stopped, self.held = True, ""
+            return text[: min(found)]
+        starts = (n for n in range(len(text)) if any(s.startswith(text[n:]) for s in self._stops))
+        safe = next(starts, len(text))
+        self.held = text[safe:]
+        return text[:safe]
+
+
+class Chat:
+    def __init__(self, device: Record) -> None:
+        self._device = device
+        self._lock = threading.Lock()
+        self._loaded: tuple[str, gradmill.Model] | None = None
+
+    def _unload(self) -> None:
+        if self._loaded is not None:
+            self._loaded[1].close()
+            self._loaded = None
+
+    def unload(self) -> None:
+        with self._lock:
+            self._unload()
+
+    def _model(self, source: str, cancel: threading.Event) -> gradmill.Model:
+        if self._loaded is None or self._loaded[0] != source:
+            self._unload()
+            try:
+                model = gradmill.Model(source, cancel=cancel, **self._device)
+            except gradmill.NotFoundError:
+                if Path(source).is_absolute():
+                    raise
+                gradmill.pull(source, progress=False, cancel=cancel)
+                model = gradmill.Model(source, cancel=cancel, **self._device)
+            self._loaded = (source, model)
+        return self._loaded[1]
+
+    def _answer(
+        self, source: str, asked: ChatRequest, emit: Callable[[str], None], cancel: threading.Event
+    ) -> Record:
+        stops = StopFilter(asked.stop)
+
+        def on_text(piece: str) -> None:
+            emit(stops.feed(piece))
+            if stops.stopped:
+                cancel.set()
+
+        with self._lock:
+            model = self._model(source, cancel)
+            tokens = asked.max_completion_tokens or asked.max_tokens
+            try:
+                result = model.chat(
+                    asked.messages,
+                    on_text=on_text,
+                    cancel=cancel,
+                    tokens=tokens or min(_TOKENS_DEFAULT, model.info["window"]),
+                    temperature=asked.temperature,
+                    top_k=asked.top_k,
+                    seed=secrets.randbits(32) if asked.seed is None else asked.seed % (1 << 63),
+                )
+            except gradmill.CancelledError as cancelled:
+                if not stops.stopped:
+                    raise
+                result = cancelled.result
+        emit(stops.held)
+        read, written = len(result["prompt_tokens"]), len(result["tokens"])
+        usage = {
+            "prompt_tokens": read,
+            "completion_tokens": written,
+            "total_tokens": read + written,
+        }
+        return {"reason": "stop" if stops.stopped else result["finish_reason"], "usage": usage}
+
+    async def _pieces(
+        self, source: str, asked: ChatRequest, request: Request
+    ) -> AsyncGenerator[str | Record, None]:
+        """The text in pieces, and then how it ended. Generation stops when the client leaves."""
+        loop, cancel = asyncio.get_running_loop(), threading.Event()
+        queue: asyncio.Queue[str | None] = asyncio.Queue()
+
+        def emit(piece: str) -> None:
+            if piece:
+                loop.call_soon_threadsafe(queue.put_nowait, piece)
+
+        def ended(task: asyncio.Future[Record]) -> None:
+            queue.put_nowait(None)
+            if not task.cancelled():
+                task.exception()  # or asyncio would log the error of a client that has left
+
+        answer = loop.run_in_executor(None, self._answer, source, asked, emit, cancel)
+        answer.add_done_callback(ended)
+        leaving = asyncio.ensure_future(request.receive())
+        leaving.add_done_callback(lambda _: cancel.set())
+        try:
+            while (piece := await queue.get()) is not None:
+                yield piece
+            yield await answer
+        except gradmill.Error as failure:
+            raise _api_error(failure) from None
+        finally:
+            leaving.cancel()
+
+    async def complete(self, source: str, asked: ChatRequest, request: Request) -> Response:
+        head = {
+            "id": f"chatcmpl-{secrets.token_hex(12)}",
+            "created": int(time.time()),
+            "model": asked.model,
+        }
+        pieces = self._pieces(source, asked, request)
+        first = await pieces.__anext__()  # until now, an error can still be the HTTP status
+        if asked.stream:
+            events = _stream(head, first, pieces, bool(asked.stream_options.include_usage))
+            return StreamingResponse(events, media_type="text/event-stream")
+        *texts, end = [first, *[piece async for piece in pieces]]
+        assert isinstance(end, dict)
+        message = {"role": "assistant", "content": "".join(map(str, texts)), "refusal": None}
+        choice = {"index": 0, "message": message, "finish_reason": end["reason"], "logprobs": None}
+        return JSONResponse(
+            {**head, "object": "chat.completion", "choices": [choice], "usage": end["usage"]}
+        )
+
+
+def _api_error(failure: gradmill.Error) -> ApiError:
+    if failure.status == "LIMIT" and "window" in failure.message:
+        return ApiError(400, "context_length_exceeded", failure.message, "messages")
+    is_clients = isinstance(failure, (gradmill.InputError, gradmill.CancelledError))
+    return ApiError(400 if is_clients else 500, failure.status.lower(), failure.message)
+
+
+async def _stream(
+    head: Record, piece: str | Record, rest: AsyncIterator[str | Record], with_usage: bool
+) -> AsyncIterator[str]:
+    def chunk(**fields: object) -> str:
+        return f"data: {json.dumps({**head, 'object': 'chat.completion.chunk', **fields})}\n\n"
+
+    def delta(reason: str | None = None, **fields: str) -> str:
+        return chunk(choices=[{"index": 0, "delta": fields, "finish_reason": reason}])
+
+    yield delta(role="assistant", content="")
+    try:
+        while isinstance(piece, str):
+            yield delta(content=piece)
+            piece = await rest.__anext__()
+    except ApiError as failure:
+        yield f"data: {json.dumps(failure.body())}\n\n"
+        return
+    yield delta(piece["reason"])
+    if with_usage:
+        yield chunk(choices=[], usage=piece["usage"])
+    yield "data: [DONE]\n\n"

@@ -1,0 +1,42 @@
+"""Errors in OpenAI's form."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from starlette.exceptions import HTTPException
+from starlette.responses import JSONResponse
+
+
+class ApiError(HTTPException):
+    """The answer to a request that fails, or the reason why a job does."""
+
+    def __init__(self, status: int, code: str, message: str, param: str | None = None) -> None:
+        # A message may quote a request, whose JSON can hold half of a surrogate pair.
+        super().__init__(status, _encodable(message))
+        self.fields = {"code": code, "message": self.detail, "param": param and _encodable(param)}
+
+    def body(self) -> dict[str, Any]:
+        kind = "server_error" if self.status_code >= 500 else "invalid_request_error"
+        kind = "insufficient_quota" if self.status_code == 402 else kind
+        return {"error": {**self.fields, "type": kind}}
+
+    def response(self) -> JSONResponse:
+        return JSONResponse(self.body(), self.status_code, {"x-should-retry": "false"})
+
+
+def _encodable(text: str) -> str:
+    return text.encode(errors="replace").decode()
+
+
+def invalid(param: str, message: str) -> ApiError:
+    return ApiError(400, "invalid_value", f"{param}: {message}", param)
+
+
+def no_credits(account: dict[str, Any], need: str = "") -> ApiError:
+    """`account` is the broker's answer about an account, a quote or a refused job."""
+    message = (
+        f"Not enough credits: {need}the balance at the broker is {account.get('balance', 'lower')}. "
+        f"To get credits: {account.get('credits_help') or 'ask its operator.'}"
+    )
+    return ApiError(402, "insufficient_quota", message.strip())

@@ -1,0 +1,67 @@
+"""Decides who may ask, and how much they may send, before a request's body is read."""
+
+from __future__ import annotations
+
+import hashlib
+import hmac
+import re
+
+from starlette.datastructures import Headers
+from starlette.types import ASGIApp, Message, Receive, Scope, Send
+
+from ._errors import ApiError
+from ._options import Options, is_loopback
+
+_JSON_MAX_BYTES = 4 << 20
+_FORM_OVERHEAD_BYTES = 16 << 10
+
+
+def too_large(limit_bytes: int) -> ApiError:
+    return ApiError(413, "too_large", f"This request may have up to {limit_bytes >> 20} MiB.")
+
+
+def _digest(text: str) -> bytes:
+    return hashlib.sha256(text.encode()).digest()
+
+
+def _refusal(headers: Headers, token: str | None) -> ApiError | None:
+    if token is not None:
+        scheme, _, key = headers.get("authorization", "").partition(" ")
+        # Digests have one length, so the time does not reveal the token's either.
+        if hmac.compare_digest(_digest(key), _digest(token)) and scheme.lower() == "bearer":
+            return None
+        return ApiError(401, "invalid_api_key", "The API key is not this server's token.")
+    # Any web page can send requests to the loopback, or point a name of its own at it.
+    host = headers.get("host", "")
+    if not is_loopback(re.sub(r":[0-9]+$", "", host).strip("[]").lower()):
+        return ApiError(403, "foreign_host", "Without a token, the host must be the loopback.")
+    if headers.get("origin", f"http://{host}") != f"http://{host}":
+        return ApiError(403, "foreign_origin", "Without a token, web pages are refused.")
+    return None
+
+
+class Guard:
+    def __init__(self, app: ASGIApp, options: Options) -> None:
+        self._app = app
+        self._options = options
+
+    async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
+        if scope["type"] == "lifespan":
+            return await self._app(scope, receive, send)
+        headers = Headers(scope=scope)
+        is_upload = scope["path"] == "/v1/files"
+        limit = self._options.max_upload_bytes if is_upload else _JSON_MAX_BYTES
+        left = limit + _FORM_OVERHEAD_BYTES * is_upload
+
+        async def receive_within_limit() -> Message:
+            nonlocal left
+            message = await receive()
+            left -= len(message.get("body", b""))
+            if left < 0:
+                raise too_large(limit)
+            return message
+
+        refusal = _refusal(headers, self._options.token)
+        if refusal is None and int(headers.get("content-length", 0)) > left:
+            refusal = too_large(limit)
+        await (refusal.response() if refusal else self._app)(scope, receive_within_limit, send)

@@ -1,0 +1,186 @@
+"""Records what becomes of one job: its status, events, checkpoints and models."""
+
+from __future__ import annotations
+
+import json
+import math
+import re
+import shutil
+import time
+from pathlib import Path
+
+from ._store import CHECKPOINT, EVENT, FILE, JOB, MODEL, Record, Row, Store, new_id
+
+ENDED = ("succeeded", "failed", "cancelled")
+_METRICS_MAX = 1000  # of steps, and again of evaluations
+_EVENTS_MAX = 2500  # beyond this, only metrics and changes of status are recorded
+
+
+class Journal:
+    """After a restart the same things are recorded again, so each has an id that repeats."""
+
+    def __init__(self, store: Store, id: str) -> None:
+        self.id = id
+        self.folder = store.folder / "jobs" / id
+        self.job_file = self.folder / "job.json"
+        self.out = self.folder / "model"
+        self._store = store
+        self._losses: dict[int, Record] = {}
+        self._first: tuple[int, float] | None = None
+
+    def row(self) -> Row:
+        return self._store.get(JOB, self.id)
+
+    def update(self, fields: Record, **private: object) -> None:
+        self._store.update(self.id, fields, **private)
+
+    def reworded(self, text: str) -> str:
+        """Names the request's fields in place of the server's files."""
+        text = re.sub(rf"{re.escape(str(self.job_file))}(:\d+)*: ", "", text)
+        text = text.replace(f"{self.folder}/", "").replace(f"{self._store.folder}/", "")
+        return re.sub(
+            r"\b((?:training|validation)_file)\.[a-z]+(?::(\d+))?(?::(\d+))?",
+            lambda at: (
+                at[1]
+                + (f", line {at[2]}" if at[2] else "")
+                + (f", column {at[3]}" if at[3] else "")
+            ),
+            text,
+        )
+
+    def _event(self, key: object, message: str, level: str, data: Record | None = None) -> None:
+        kind = "metrics" if data else "message"
+        fields = {"level": level, "message": message, "type": kind, "data": data or {}}
+        self._store.add(EVENT, new_id(EVENT, self.id, key), fields, self.id)
+
+    def say(self, message: str, level: str = "info", key: str = "") -> None:
+        """Records a message once, or only the first of those with one key."""
+        if self._store.count(EVENT, self.id) < _EVENTS_MAX:
+            self._event(key or message, self.reworded(message), level)
+
+    def advance(self, status: str, message: str, **fields: object) -> None:
+        """A job that has ended stays as it is."""
+        with self._store.transaction():
+            if self.row().public["status"] in (*ENDED, status):
+                return
+            if status in ENDED:
+                fields |= {"finished_at": int(time.time()), "estimated_finish": None}
+            self.update({"status": status, **fields})
+            self._event(status, message, "error" if status == "failed" else "info")
+
+    def hear(self, event: Record) -> None:
+        """Takes the library's events."""
+        kind = event["event"]
+        if kind == "log" and event["level"] != "debug":
+            self.say(event["text"], "info" if event["level"] == "info" else "warn")
+        elif kind == "step":
+            more = {name: event.get(name) for name in ("learning_rate", "grad_norm")}
+            self._metrics(event["step"], "train_loss", event["loss"], more)
+        elif kind == "evaluation":
+            more = {f"rewards_{name}": x for name, x in (event.get("rewards") or {}).items()}
+            self._metrics(event["step"], "valid_loss", event["loss_validation"], more)
+        elif kind == "checkpoint":
+            self.checkpoint(event["step"], Path(event["path"]))
+
+    def _metrics(self, step: int, name: str, loss: float | None, more: Record) -> None:
+        self._losses.setdefault(step, {})[name] = loss
+        steps = self.row().private["steps"]
+        stride = math.ceil(steps / _METRICS_MAX)
+        if name == "train_loss" and step % stride and step != steps:
+            return
+        title = "training loss" if name == "train_loss" else "validation loss"
+        message = f"Step {step}/{steps}: {title}={math.nan if loss is None else loss:.4f}"
+        data = {"step": step, "total_steps": steps, name: loss, **more}
+        with self._store.transaction():
+            if self.row().public["status"] in ENDED:
+                return
+            self._event((name, math.ceil(step / stride), step == steps), message, "info", data)
+            if name == "train_loss":
+                self._estimate(step, steps)
+
+    def _estimate(self, step: int, steps: int) -> None:
+        now = time.time()
+        first, since = self._first = self._first or (step, now)
+        if step > first:
+            left_s = (now - since) / (step - first) * (steps - step)
+            self.update({"estimated_finish": int(now + left_s)})
+
+    def _model_name(self) -> str:
+        job, private = self.row()
+        base = private["base_name"]
+        return f"ft:{base}:gradmill:{job['user_provided_suffix'] or ''}:{self.id[-12:]}"
+
+    def _model(self, name: str, folder: Path) -> None:
+        path = str(folder.relative_to(self._store.folder))
+        self._store.add(MODEL, name, {"owned_by": "user"}, self.id, path=path)
+
+    def checkpoint(self, step: int, folder: Path) -> list[str]:
+        """Offers a folder as a model and as files, the weights first. Returns the files' ids."""
+        paths = [p for p in folder.iterdir() if p.is_file() and not p.name.startswith((".", "job"))]
+        paths.sort(key=lambda path: (path.suffix != ".safetensors", path.name))
+        files = [new_id(FILE, self.id, step, folder.name, path.name) for path in paths]
+        name = f"{self._model_name()}:ckpt-step-{step}"
+        fields = {
+            "fine_tuning_job_id": self.id,
+            "fine_tuned_model_checkpoint": name,
+            "step_number": step,
+            "metrics": {"step": step, **self._losses.get(step, {})},
+            "result_files": files,
+        }
+        id, relative = new_id(CHECKPOINT, self.id, step), folder.relative_to(self._store.folder)
+        with self._store.transaction():
+            for file, path in zip(files, paths):
+                self._store.add_file(file, path, path.name, self.id)
+            self._model(name, folder)
+            self._store.add(CHECKPOINT, id, fields, self.id)
+            # The step may be known from another folder, such as checkpoint-N before best.
+            self._forget(set(self._store.get(CHECKPOINT, id).public["result_files"]) - set(files))
+            self._store.update(id, {"result_files": files}, path=str(relative))
+            self._store.update(name, {}, path=str(relative))
+            self._forget_removed()
+        return files
+
+    def _forget(self, ids: set[str]) -> None:
+        for id in ids:
+            self._store.delete(id)
+
+    def _forget_removed(self) -> None:
+        """Training keeps only its newest checkpoints."""
+        for shown, private in self._store.rows(CHECKPOINT, "job = ?", self.id):
+            if not (self._store.folder / private["path"]).is_dir():
+                name = shown["fine_tuned_model_checkpoint"]
+                self._forget({shown["id"], name, *shown["result_files"]})
+
+    def succeed(self, step: int, params: str) -> None:
+        with self._store.transaction():
+            job, private = self.row()
+            files = self.checkpoint(step, self.out)
+            if job["status"] in ENDED:
+                return
+            name = self._model_name()
+            self._model(name, self.out)
+            self.advance(
+                "succeeded",
+                f"The job has successfully completed. The model is {name}",
+                fine_tuned_model=name,
+                result_files=files,
+                trained_tokens=private["tokens"] * step // private["steps"],
+                gradmill=job["gradmill"] | {"params": params},
+            )
+
+    def remove_data(self) -> None:
+        """What an ended job no longer needs, so that deleting an upload frees its space."""
+        for path in self.folder.glob("*_file.*"):
+            path.unlink()
+        shutil.rmtree(self.out / "state", ignore_errors=True)
+
+    def remove_weights(self) -> None:
+        with self._store.transaction():
+            for kind in (FILE, CHECKPOINT, MODEL):
+                self._forget(
+                    {row.public["id"] for row in self._store.rows(kind, "job = ?", self.id)}
+                )
+        shutil.rmtree(self.out, ignore_errors=True)
+
+    def settings(self) -> Record:
+        return dict(json.loads(self.job_file.read_bytes()))

@@ -1,0 +1,126 @@
+"""The operator's options."""
+
+from __future__ import annotations
+
+import argparse
+import dataclasses
+import ipaddress
+import os
+import re
+from decimal import Decimal
+from pathlib import Path
+from typing import Any
+
+_HUB_NAME = re.compile(r"\w[\w.-]*/\w[\w.-]*(@[\w./-]+)?")
+
+
+class StartError(Exception):
+    """Why the server cannot start."""
+
+
+@dataclasses.dataclass(frozen=True)
+class Options:
+    folder: Path
+    models: dict[str, str]  # the name that clients use, and the folder or the name on the Hub
+    host: str
+    port: int
+    token: str | None
+    max_upload_bytes: int
+    broker: str | None  # "" is the broker that `gradmill join` chose
+    key: str | None
+    max_budget: Decimal
+    device: dict[str, Any]
+
+
+def is_loopback(host: str) -> bool:
+    try:
+        return ipaddress.ip_address(host).is_loopback
+    except ValueError:
+        return host == "localhost"
+
+
+def _model(word: str) -> tuple[str, str]:
+    name, _, source = word.partition("=")
+    folder = Path(source or name).expanduser().resolve()
+    if not name or name.startswith("ft:"):
+        raise argparse.ArgumentTypeError(f'"{name}" cannot be the name of a base model')
+    if folder.is_dir():
+        return name if source else folder.name, str(folder)
+    if not _HUB_NAME.fullmatch(source or name):
+        raise argparse.ArgumentTypeError(f"{source or name} is neither a folder nor ORG/NAME")
+    return name, source or name
+
+
+def _credits(word: str) -> Decimal:
+    if not re.fullmatch(r"[0-9]+(\.[0-9]{1,9})?", word):
+        raise argparse.ArgumentTypeError(f'"{word}" is not an amount such as 2.50')
+    return Decimal(word)
+
+
+def _parser() -> argparse.ArgumentParser:
+    parser = argparse.ArgumentParser(
+        prog="gradmill-server",
+        description="Serves OpenAI's fine-tuning API. It trains here, or through a broker.",
+        allow_abbrev=False,
+    )
+    add = parser.add_argument
+    add("--dir", type=Path, required=True, help="the folder for files, jobs and weights")
+    add(
+        "--model",
+        type=_model,
+        action="append",
+        required=True,
+        metavar="[NAME=]MODEL",
+        help="a base model that clients may use: ORG/NAME on the Hub or a folder; repeat for more",
+    )
+    add("--host", default="127.0.0.1", help="the address; all but the loopback need a token")
+    add("--port", type=int, default=8000, help="default 8000; 0 takes a free one")
+    add("--token-file", type=Path, metavar="FILE", help="the API key, or $GRADMILL_SERVER_TOKEN")
+    add("--max-upload", type=int, default=2048, metavar="MIB", help="for one file; default 2048")
+    add(
+        "--broker",
+        nargs="?",
+        const="",
+        metavar="LINE",
+        help="train through this broker; without a line, the one of `gradmill join`",
+    )
+    add("--key", metavar="FILE", help="your key at the broker")
+    add("--max-budget", type=_credits, metavar="CREDITS", help="the most that one job may spend")
+    add("--device", help="the device for local training and chat, as for `gradmill train`")
+    add("--threads", type=int, metavar="N", help="the number of CPU threads for them")
+    return parser
+
+
+def parse() -> Options:
+    parser = _parser()
+    given = parser.parse_args()
+    token = os.environ.get("GRADMILL_SERVER_TOKEN")
+    if given.token_file is not None:
+        try:
+            token = given.token_file.read_text(encoding="utf-8-sig").strip()
+        except (OSError, ValueError) as failure:
+            parser.error(f"--token-file: {failure}")
+    if token is not None and not re.fullmatch(r"[!-~]{16,}", token):
+        parser.error("the token needs at least 16 ASCII characters, without spaces")
+    if token is None and not is_loopback(given.host):
+        parser.error(f"listening on {given.host} needs --token-file or $GRADMILL_SERVER_TOKEN")
+    if given.broker is not None and given.max_budget is None:
+        parser.error("--broker needs --max-budget, the most that one job may spend")
+    if given.broker is None and (given.key or given.max_budget is not None):
+        parser.error("--key and --max-budget need --broker")
+    if len(dict(given.model)) < len(given.model):
+        parser.error("two models have the same name: use --model NAME=MODEL")
+    if not 0 <= given.port <= 65535 or given.max_upload < 1:
+        parser.error("--port is 0 to 65535, and --max-upload at least 1")
+    return Options(
+        folder=given.dir.expanduser().resolve(),
+        models=dict(given.model),
+        host=given.host,
+        port=given.port,
+        token=token,
+        max_upload_bytes=given.max_upload << 20,
+        broker=given.broker,
+        key=given.key,
+        max_budget=given.max_budget or Decimal(0),
+        device={"device": given.device, "threads": given.threads},
+    )

@@ -1,0 +1,269 @@
+"""Takes a job to its end, here or at a broker, from wherever an earlier process left it."""
+
+from __future__ import annotations
+
+import contextlib
+import re
+import threading
+from collections.abc import Callable, Iterator
+from decimal import Decimal
+from typing import TypeVar
+
+import gradmill
+
+from ._errors import ApiError, invalid, no_credits
+from ._journal import Journal
+from ._options import Options
+from ._requests import shown_method
+from ._store import Record
+
+_Result = TypeVar("_Result")
+_CHECKPOINTS_KEPT = 5  # by a broker
+_RETRY_S = 5
+_ACCOUNT_TIMEOUT_S = 5
+
+
+class Turns:
+    """Lets one job at a time do something, the oldest of those that wait first."""
+
+    def __init__(self) -> None:
+        self._changed = threading.Condition()
+        self._waiting: set[int] = set()
+        self._taken = False
+
+    @contextlib.contextmanager
+    def take(self, journal: Journal, stop: threading.Event) -> Iterator[None]:
+        number = journal.row().private["number"]
+        with self._changed:
+            self._waiting.add(number)
+            try:
+                while self._taken or number != min(self._waiting):
+                    if stop.is_set():
+                        raise gradmill.CancelledError("cancelled", "CANCELLED")
+                    self._changed.wait(0.2)
+            finally:
+                self._waiting.remove(number)
+            self._taken = True
+        try:
+            yield
+        finally:
+            with self._changed:
+                self._taken = False
+                self._changed.notify_all()
+
+
+def _plan(journal: Journal, stop: threading.Event, reading: Turns, device: Record) -> None:
+    """Reads the data, which finds its faults and settles what the request has left open."""
+    job, private = journal.row()
+    if "steps" in private:
+        return
+    try:
+        with reading.take(journal, stop):
+            plan = gradmill.dry_run(
+                journal.job_file, progress=False, cancel=stop, on_event=journal.hear, **device
+            )
+    except gradmill.Error as failure:
+        if failure.result.get("fits") is not False:
+            raise
+        plan = failure.result  # what counts is the memory when and where the job is trained
+    chosen = job["hyperparameters"] | {"batch_size": plan["batch"], "context_length": plan["seq"]}
+    fields = shown_method(job["method"]["type"], chosen)
+    journal.update(fields, steps=plan["steps"], tokens=plan["tokens"])
+
+
+class Local:
+    place = "this machine"
+
+    def __init__(self, options: Options, free_device: Callable[[], None]) -> None:
+        self._device = options.device
+        self._free_device = free_device
+        self._reading = Turns()
+        self._training = Turns()
+
+    def admit(self, budget: Decimal | None) -> None:
+        """Every job is welcome."""
+
+    def run(self, journal: Journal, stop: threading.Event) -> None:
+        _plan(journal, stop, self._reading, self._device)
+        if journal.row().public["status"] == "validating_files":
+            journal.advance("queued", "The files are valid. Jobs train one at a time.")
+        with self._training.take(journal, stop):
+            journal.advance("running", "Training has started.")
+            self._free_device()
+            # After a crash between the last step and its record, train would refuse the folder.
+            for weights in journal.out.glob("*.safetensors*"):
+                weights.unlink()
+            run = gradmill.train(
+                journal.job_file,
+                out=journal.out,
+                resume=True,
+                progress=False,
+                cancel=stop,
+                on_event=journal.hear,
+                **self._device,
+            )
+        if run.result.get("best_path") and run.result["best_step"] != run.step:
+            journal.checkpoint(run.result["best_step"], journal.out / "best")
+        journal.succeed(run.step, run.params)
+
+    def release(self, journal: Journal, stop: threading.Event) -> None:
+        """Nothing runs once `run` has returned."""
+
+
+def _budget(quote: Record, asked: Decimal | None, most: Decimal) -> Decimal:
+    """The client's budget or one from the quote, within the operator's limit. 0 if it is free."""
+    if Decimal(quote["price"]) == 0:
+        return Decimal(0)
+    suggested, balance = Decimal(quote["budget"]), Decimal(quote["balance"])
+    least = min(asked or suggested, most)
+    if Decimal(quote["cost"]) > least:
+        limit = "the server's --max-budget" if least == most else "its budget"
+        message = f"The job would cost {quote['cost']} {quote['currency']}; {limit} is {least:f}."
+        raise ApiError(402, "budget_exceeded", message)
+    if least > balance:
+        raise no_credits(quote, f"the job needs a budget of {least:f}, and ")
+    # A client cannot add to a budget, and what is not spent comes back.
+    return asked or min(2 * suggested, most, balance)
+
+
+def _out_of_credits(status: Record) -> ApiError:
+    message = (
+        f"The job's budget of {status.get('budget', 0)} has run out at step {status['step']}. "
+        f"`gradmill fetch {status['job']}` gives the weights so far."
+    )
+    return ApiError(402, "insufficient_quota", message)
+
+
+class Market:
+    """A job's id is also its name at the broker, and the id of the request that submits it."""
+
+    def __init__(self, options: Options) -> None:
+        self._broker = gradmill.Broker(options.broker or None, key=options.key)
+        self._max_budget = options.max_budget
+        self._device = options.device
+        self._reading = Turns()
+        self._submitting = Turns()
+        info = self._broker.info
+        self.place = f"the broker {info['broker_key']} with the key {info['public']}"
+
+    def admit(self, budget: Decimal | None) -> None:
+        """Refuses a job that is sure to lack credits. A slow broker does not delay the answer."""
+        if budget is not None and budget > self._max_budget:
+            raise invalid("gradmill.budget", f"this server allows up to {self._max_budget:f}")
+        account: Record = {}
+
+        def ask() -> None:
+            with contextlib.suppress(gradmill.Error):
+                account.update(self._broker.account())
+
+        asking = threading.Thread(target=ask, daemon=True)
+        asking.start()
+        asking.join(_ACCOUNT_TIMEOUT_S)
+        if account and Decimal(account["price"]) > 0:
+            balance = Decimal(account["balance"])
+            if balance <= 0 or balance < (budget or 0):
+                raise no_credits(account)
+
+    def _patiently(
+        self, journal: Journal, stop: threading.Event, action: Callable[[], _Result]
+    ) -> _Result:
+        """A job that is paid for must outlast a broker's absence."""
+        while True:
+            try:
+                return action()
+            except gradmill.Error as failure:
+                absent = failure.status in ("PEER", "TIMEOUT", "BUSY")
+                if not absent or failure.result.get("state") == "failed":
+                    raise
+                journal.say(f"Waiting for the broker: {failure.message}", "warn")
+            if stop.wait(_RETRY_S):
+                raise gradmill.CancelledError("cancelled", "CANCELLED")
+
+    def _find(self, journal: Journal) -> gradmill.Job | None:
+        job, private = journal.row()
+        if "broker_job" in job["gradmill"]:
+            return self._broker.job(job["gradmill"]["broker_job"])
+        # The budget is stored before the submission, whose answer may have been lost.
+        for status in self._broker.jobs() if "budget" in private else []:
+            if status["name"] == journal.id:
+                return self._broker.job(status["job"])
+        return None
+
+    def _submit(self, journal: Journal, stop: threading.Event) -> gradmill.Job:
+        control: Record = {"progress": False, "cancel": stop, "on_event": journal.hear}
+        with self._submitting.take(journal, stop):
+            private = journal.row().private
+            if "budget" not in private:
+                quote = self._broker.quote(journal.job_file, **control)
+                asked = private["asked_budget"] and Decimal(private["asked_budget"])
+                budget = _budget(quote, asked, self._max_budget)
+                journal.update({}, budget=f"{budget:f}" if budget else None)
+            amount = journal.row().private["budget"]
+            try:
+                return self._broker.submit(
+                    journal.job_file, id=journal.id, budget=amount, **control
+                )
+            except gradmill.RefusedError as refusal:
+                if refusal.result.get("needs_credits"):
+                    raise no_credits(refusal.result, f"the job needs {amount}, and ") from None
+                raise
+
+    def _note(self, journal: Journal, **facts: object) -> None:
+        journal.update({"gradmill": journal.row().public["gradmill"] | facts})
+
+    def _note_cost(self, journal: Journal, status: Record) -> None:
+        self._note(journal, **{k: status[k] for k in ("budget", "cost", "currency") if k in status})
+
+    def _watch(self, journal: Journal, stop: threading.Event, job: gradmill.Job) -> Record:
+        def hear(event: Record) -> None:
+            if event["event"] == "status":
+                self._note_cost(journal, event)
+                if event["step"] > 0 or event["workers"]:
+                    journal.advance("running", "Training has started.")
+                if event["needs_credits"]:
+                    raise _out_of_credits(event)
+                for reason in re.findall(r"(?:waits for|paused:).*", event["text"]):
+                    reason = re.sub(r" since [^:]*", "", reason)  # or each second has its event
+                    journal.say(f"The broker says: {reason}", "warn", key=reason.split(":")[0])
+            journal.hear(event)
+
+        return job.wait(progress=False, cancel=stop, on_event=hear)
+
+    def _fetch(self, journal: Journal, stop: threading.Event, job: gradmill.Job) -> gradmill.Run:
+        run = job.fetch(journal.out, progress=False, cancel=stop, on_event=journal.hear)
+        every = journal.settings()["train"].get("save_every")
+        steps = set(range(every, run.step, every)[-_CHECKPOINTS_KEPT:] if every else ())
+        steps.add(run.result.get("best_step") or run.step)
+        for step in sorted(steps - {run.step}):
+            with contextlib.suppress(gradmill.NotFoundError):
+                folder = journal.out / f"checkpoint-{step}"
+                job.fetch(folder, step=step, progress=False, cancel=stop)
+                journal.checkpoint(step, folder)
+        if run.result.get("doubtful_steps"):
+            journal.say(f"The weights are doubtful: see `gradmill status {job.id}`.", "warn")
+        return run
+
+    def run(self, journal: Journal, stop: threading.Event) -> None:
+        _plan(journal, stop, self._reading, self._device)
+        job = self._patiently(
+            journal, stop, lambda: self._find(journal) or self._submit(journal, stop)
+        )
+        self._note(journal, broker_job=job.id)
+        if journal.row().public["status"] == "validating_files":
+            journal.advance("queued", f"The broker has accepted the job as {job.id}.")
+        status = self._patiently(journal, stop, lambda: self._watch(journal, stop, job))
+        self._note_cost(journal, status)
+        run = self._patiently(journal, stop, lambda: self._fetch(journal, stop, job))
+        journal.succeed(run.step, run.params)
+
+    def release(self, journal: Journal, stop: threading.Event) -> None:
+        """Makes sure that a job that failed or was cancelled spends nothing more."""
+
+        def cancel() -> None:
+            with contextlib.suppress(gradmill.NotFoundError):
+                job = self._find(journal)
+                if job is not None:
+                    self._note(journal, broker_job=job.id)
+                    self._note_cost(journal, job.cancel())
+
+        self._patiently(journal, stop, cancel)
