@@ -69,12 +69,12 @@ case $1 in
     ruff) over "$(of '[.]py$' python)" $tools/ruff check --quiet --line-length 100 --cache-dir build-lint/ruff ;;
     # What a test imports, or a file of the list, is read and not judged.
     mypy)
-        over "$(of '[.]py$' python | grep -v '^tests/\|^python/')" \
-            $tools/mypy --strict --follow-imports=silent --ignore-missing-imports --no-error-summary \
-            --cache-dir build-lint/mypy
         # The package is checked as a whole, against the types of what it imports.
         over python/gradmill $tools/mypy --strict --python-executable build-python/bin/python \
             --no-error-summary --cache-dir build-lint/mypy-package
+        over "$(of '[.]py$' python | grep -v '^tests/\|^python/')" \
+            $tools/mypy --strict --follow-imports=silent --ignore-missing-imports --no-error-summary \
+            --cache-dir build-lint/mypy
         ;;
     *) echo "lint.sh: unknown linter \"$1\""; exit 2 ;;
 esac
