@@ -390,7 +390,7 @@ static enum gm_status worker_load(struct gm_broker *broker, const struct gm_entr
     GM_TRY(u64_read(r, 6, "dropped", UINT64_MAX, &worker->dropped));
     GM_TRY(u64_read(r, 7, "faults", UINT64_MAX, &worker->faults));
     uint64_t held[HELD_TASKS_MAX];
-    size_t held_count;
+    size_t held_count = 0;
     GM_TRY(numbers_read(r, 8, "held", held, HELD_TASKS_MAX, &held_count));
     GM_TRY(u64_read(r, 9, "released", UINT64_MAX, &worker->escrow.released));
     GM_TRY(u64_read(r, 10, "void", UINT64_MAX, &worker->escrow.voided));
