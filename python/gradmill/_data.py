@@ -131,6 +131,12 @@ def write(what: str, data: Any, file: IO[bytes], progress: Progress) -> None:
     try:
         for row in _rows(what, data):
             progress.check()
+            if count == 0 and is_path(row) and os.path.isfile(row):
+                raise error(
+                    "USAGE",
+                    f"{what}: {row} is a file, but a list holds rows; name files with one path "
+                    'or pattern, such as "data/*.jsonl"',
+                )
             try:
                 file.write(_line(row))
             except (TypeError, ValueError) as cause:

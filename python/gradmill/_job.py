@@ -33,6 +33,17 @@ _KEYWORDS = {
 FIELDS = {name: at + name for at, names in _KEYWORDS.items() for name in names.split()}
 FIELDS["data"] = "data.path"
 
+# What transformers, TRL and OpenAI call them.
+_ELSEWHERE = {
+    "model": "base",
+    "learning_rate": "lr",
+    "train_dataset": "data",
+    "eval_dataset": "validation",
+    "max_length": "seq",
+    "max_steps": "steps",
+    "num_train_epochs": "epochs",
+    "peft_config": "adapter",
+}
 _GLOBS = ("data.path", "data.validation")
 _PATHS = ("chat_template", "model.config", "model.weights", "adapter.from", "data.x", "data.y")
 _REPLACES = {
@@ -149,7 +160,7 @@ class JobFile:
     ) -> None:
         known = [*FIELDS, "set", *verb_options]
         for keyword in keywords.keys() - known:
-            close = difflib.get_close_matches(keyword, known, 1)
+            close = difflib.get_close_matches(_ELSEWHERE.get(keyword, keyword), known, 1)
             hint = f', did you mean "{close[0]}"?' if close else ""
             raise error("USAGE", f'unknown keyword "{keyword}"{hint}')
         if path is not None and not _data.is_path(path):

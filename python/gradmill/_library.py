@@ -84,17 +84,37 @@ def options(keywords: Mapping[str, object]) -> object:
     return (ctypes.c_char_p * (len(words) + 1))(*words, None)
 
 
+def _free(kind: str, pointer: _Pointer, pid: int) -> None:
+    if os.getpid() == pid:  # a forked child would wait for threads that it does not have
+        getattr(_c, f"gradmill_{kind}_close")(pointer)
+
+
+def _refuse_fork(pid: int) -> None:
+    if os.getpid() != pid:
+        raise error(
+            "USAGE",
+            "a forked process cannot use its parent's objects, nor a broker once its parent has; "
+            'start it with multiprocessing.get_context("spawn")',
+        )
+
+
 class Handle:
     """A model, broker or worker. It is freed once it is closed and no call uses it any more."""
 
+    _network_pid = 0  # of the process that first used nng, which aborts in a forked child
+
     def __init__(self, kind: str, *, exclusive: bool = False) -> None:
+        self._pid = os.getpid()
+        if kind != "model":
+            Handle._network_pid = Handle._network_pid or self._pid
+            _refuse_fork(Handle._network_pid)
         self.kind = kind
         self.pointer = _Pointer()
         self.turn = threading.Lock() if exclusive else None
         self._lock = threading.Lock()
         self._users = 0
         self._closed = False
-        self._free = weakref.finalize(self, getattr(_c, f"gradmill_{kind}_close"), self.pointer)
+        self._free = weakref.finalize(self, _free, kind, self.pointer, self._pid)
         self._free.atexit = False  # a daemon thread may still be inside a call
 
     def open(
@@ -107,6 +127,7 @@ class Handle:
 
     @contextlib.contextmanager
     def used(self) -> Iterator[_Pointer]:
+        _refuse_fork(self._pid)
         with self._lock:
             if self._closed:
                 raise error("USAGE", f"the {self.kind} is closed")

@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from ._job import JobFile
-from ._library import Handle, Listener, Record, StrPath, call, options, text
+from ._library import Handle, Listener, Record, StrPath, call, logger, options, text
 from ._local import Closing, Run
 from ._progress import Callback, Progress
 
@@ -113,6 +113,8 @@ class Job:
         folder = Path(out).expanduser().absolute()
         watch = Progress(progress, cancel, on_event)
         result = watch.call("job_fetch", *self._job, options({**settings, "out": folder}))
+        if (folder / "job.json").exists():
+            logger.warning("%s had another run: its job.json and best/ are not this job's", folder)
         params = result.get("params", "")
         return Run(folder, params, result["step"], None, list(self._history), result)
 

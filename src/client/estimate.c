@@ -436,6 +436,11 @@ static struct plan plan_assume(const struct gm_estimate_job *job,
                                                          .verified_flops = UINT64_MAX,
                                                          .operations = job->operations};
     struct plan plan = shards_plan(&(struct view){job, &assumed, false, HUGE_VAL});
+    /* The budget must also last if only a trusted worker comes. */
+    assumed.device_count = 1;
+    assumed.devices[0].house = true;
+    const struct plan alone = shards_plan(&(struct view){job, &assumed, false, HUGE_VAL});
+    plan.spread_flops = fmax(plan.spread_flops, alone.flops - plan.flops);
     plan.device_count = 0;
     return plan;
 }

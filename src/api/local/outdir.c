@@ -53,17 +53,21 @@ static enum gm_status open_checked(struct gm_outdir *dir, const char *path, bool
     const char *there = file_exists(dir->model) ? dir->model : dir->adapter;
     if (file_exists(there))
         return gm_error_set(err, GM_EXISTS, "%s: exists already; choose another --out", there);
+    GM_TRY(gm_dir_make(dir->blobs, 0755, err));
+    const enum gm_status status = gm_dir_lock_take(&dir->lock, dir->state, err);
+    if (status == GM_BUSY)
+        return gm_error_set(err, status, "%s: another run is using this folder", path);
+    GM_TRY(status);
     if (file_exists(dir->checkpoint) && !resume)
         return gm_error_set(err, GM_EXISTS, "%s: holds an interrupted run; --resume continues it",
                             dir->checkpoint);
-    GM_TRY(gm_dir_make(dir->blobs, 0755, err));
     return folder_try(path, err);
 }
 
 enum gm_status gm_outdir_open(struct gm_outdir *dir, const char *path, bool resume,
                               struct gm_error *err)
 {
-    *dir = (struct gm_outdir){0};
+    *dir = (struct gm_outdir){.lock.fd = -1};
     enum gm_status status = open_checked(dir, path, resume, err);
     if (status != GM_OK)
         gm_outdir_fini(dir);
@@ -86,6 +90,8 @@ enum gm_status gm_outdir_config_check(const struct gm_outdir *dir, const char *t
 
 void gm_outdir_fini(struct gm_outdir *dir)
 {
+    if (dir->path != NULL) /* a zeroed one holds no descriptor 0 */
+        gm_dir_lock_release(&dir->lock);
     gm_mem_free(dir->path);
     gm_mem_free(dir->model);
     gm_mem_free(dir->adapter);

@@ -5,7 +5,7 @@
 
 #include <stdbool.h>
 
-#include "base/status.h"
+#include "api/dir_lock.h"
 
 struct gm_outdir {
     char *path;
@@ -15,10 +15,11 @@ struct gm_outdir {
     char *state;
     char *checkpoint;
     char *blobs;
+    struct gm_dir_lock lock; /* of state/ */
 };
 
 /* Makes the folders. GM_EXISTS: a model is there already, or a checkpoint and `resume` is false:
-   neither is overwritten. On failure nothing is held. */
+   neither is overwritten. GM_BUSY: another run has the folder. On failure nothing is held. */
 enum gm_status gm_outdir_open(struct gm_outdir *dir, const char *path, bool resume,
                               struct gm_error *err) GM_MUST_USE;
 /* GM_EXISTS: a config.json is there already that is not `text`. */

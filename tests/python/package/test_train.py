@@ -29,6 +29,7 @@ def test_the_manuals_example_pulls_and_equals_the_command_line(cli, monkeypatch,
         "model": {"base": "HuggingFaceTB/SmolLM2-135M-Instruct"},
         "adapter": {"rank": 16},
         "data": {"path": "rows.jsonl"},
+        "train": {"seq": 128},
     }
     pathlib.Path("job.json").write_text(json.dumps(by_hand))
     assert cli("train", "job.json", "--out", "by-hand")["params"] == names["run"].params
@@ -82,6 +83,8 @@ def test_a_glob_below_a_folder_with_brackets(job, monkeypatch):
         ({"epoch": 1}, 'unknown keyword "epoch", did you mean "epochs"'),
         ({"adapter": {"rnak": 1}}, '^adapter.rnak: unknown field, did you mean "rank"'),
         ({"set": {"train.sed": 1}}, "^train.sed: unknown field"),
+        ({"learning_rate": 1}, 'did you mean "lr"'),
+        ({"data": [__file__]}, "is a file, but a list holds rows"),
         ({"batch": 0}, "^train.batch: 0 is out of range"),
         ({"lr": math.nan}, "train.optimizer.lr: nan"),
         ({"optimizer": "sgd", "lr": 1}, '"optimizer" is not an object'),
@@ -124,6 +127,33 @@ def test_a_stopped_run_resumes_to_the_same_hash(job, stop):
     resumed = gradmill.train(out="out", resume=True)
     assert steps(resumed.history)[0] > 3
     assert resumed.params == gradmill.train(**job, out="whole").params
+
+
+def test_a_folder_has_one_run_at_a_time(job):
+    def intrude(metrics):
+        if steps([metrics]) == [2]:
+            with pytest.raises(gradmill.Error, match="another run is using"):
+                gradmill.train(out="out", resume=True)
+
+    run = gradmill.train(**job, out="out", callback=intrude)
+    assert run.params == gradmill.train(**job, out="alone").params
+
+
+@pytest.mark.filterwarnings("ignore:.*fork:DeprecationWarning")
+def test_a_forked_child_is_refused_instead_of_hanging(base):
+    with gradmill.Model(base, threads=2) as model:
+        child = os.fork()
+        if child == 0:
+            try:
+                signal.alarm(60)
+                model.generate("a", tokens=1)
+            except gradmill.InputError:
+                model.close()
+                os._exit(0)
+            finally:
+                os._exit(1)
+        assert os.waitpid(child, 0)[1] == 0
+        assert model.generate("a", tokens=1)["tokens"]
 
 
 def test_sigint_while_the_library_computes(job):
