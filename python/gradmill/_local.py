@@ -83,7 +83,7 @@ def train(
 
 
 def _has_state(folder: Path) -> bool:
-    return any(path.is_file() and path.name != "lock" for path in folder.glob("state/*"))
+    return any(path.is_file() for path in folder.glob("state/*"))
 
 
 def dry_run(

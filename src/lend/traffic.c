@@ -4,7 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
-#include <time.h>
+
+#include "base/text.h"
 
 enum {
     OVERHEAD_PART = 20,             /* TCP/IP adds about 5 % */
@@ -96,41 +97,31 @@ char *gm_traffic_rate_text(char out[static GM_TRAFFIC_CHARS], uint64_t bytes_per
 
 /* ---- the month ---- */
 
-static struct tm local_time(uint64_t unix_s)
-{
-    const time_t time = (time_t)unix_s;
-    struct tm local = {0};
-    (void)localtime_r(&time, &local);
-    return local;
-}
+enum { DAY_S = 86400, DATE_CHARS = sizeof "2027-01-01" - 1 };
 
 char *gm_traffic_day_text(char out[static GM_TRAFFIC_CHARS], uint64_t unix_s)
 {
-    const struct tm local = local_time(unix_s);
-    (void)strftime(out, GM_TRAFFIC_CHARS, "%Y-%m-%d", &local);
+    char time[GM_TEXT_TIME_CHARS];
+    (void)snprintf(out, GM_TRAFFIC_CHARS, "%.*s", DATE_CHARS, gm_text_from_time(time, unix_s));
     return out;
 }
 
-/* Day 0 is the last of the month before, as mktime has it. */
-static uint64_t midnight_s(int year, int month, int day)
+static uint32_t day_of_month(uint64_t unix_s)
 {
-    struct tm local = {.tm_year = year, .tm_mon = month, .tm_mday = day, .tm_isdst = -1};
-    const time_t time = mktime(&local);
-    return time > 0 ? (uint64_t)time : 0;
-}
-
-static uint64_t reset_in(int year, int month, uint32_t reset_day)
-{
-    const uint64_t wanted_s = midnight_s(year, month, (int)reset_day);
-    const uint64_t last_s = midnight_s(year, month + 1, 0);
-    return wanted_s < last_s ? wanted_s : last_s;
+    char date[GM_TRAFFIC_CHARS] = "";
+    const char *day = gm_traffic_day_text(date, unix_s) + DATE_CHARS - 2;
+    return (uint32_t)(10 * (day[0] - '0') + day[1] - '0');
 }
 
 uint64_t gm_traffic_reset_s(uint32_t reset_day, uint64_t unix_s)
 {
-    const struct tm local = local_time(unix_s);
-    const uint64_t this_s = reset_in(local.tm_year, local.tm_mon, reset_day);
-    return this_s > unix_s ? this_s : reset_in(local.tm_year, local.tm_mon + 1, reset_day);
+    uint64_t midnight_s = unix_s - unix_s % DAY_S + DAY_S;
+    for (int days = 1; days < 31; days++, midnight_s += DAY_S) {
+        const uint32_t day = day_of_month(midnight_s);
+        if (day == reset_day || (day < reset_day && day_of_month(midnight_s + DAY_S) == 1))
+            break;
+    }
+    return midnight_s;
 }
 
 void gm_traffic_count(struct gm_traffic_month *month, uint32_t reset_day, uint64_t unix_s,

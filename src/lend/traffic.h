@@ -21,10 +21,10 @@ enum gm_status gm_traffic_size_parse(const char *what, const char *text, uint64_
 enum { GM_TRAFFIC_CHARS = 32 };
 char *gm_traffic_size_text(char out[static GM_TRAFFIC_CHARS], uint64_t bytes);
 char *gm_traffic_rate_text(char out[static GM_TRAFFIC_CHARS], uint64_t bytes_per_s);
-/* "2027-01-01", in local time. */
+/* "2027-01-01", in UTC. */
 char *gm_traffic_day_text(char out[static GM_TRAFFIC_CHARS], uint64_t unix_s);
 
-/* The traffic of a billing month, which begins at local midnight. */
+/* The traffic of a billing month, which begins at midnight UTC. */
 struct gm_traffic_month {
     uint64_t counted_s; /* Unix time of the last count */
     uint64_t up_bytes, down_bytes;

@@ -77,6 +77,10 @@ static void reply_fill(const struct gm_message *request, struct gm_bytes token,
         reply->type = GM_MESSAGE_ACCOUNT;
         reply->account = (struct gm_msg_account){.text = text, .postings = token};
         break;
+    case GM_MESSAGE_EARNINGS_ASK:
+        reply->type = GM_MESSAGE_EARNINGS;
+        reply->earnings.currency = text;
+        break;
     case GM_MESSAGE_EXPLAIN_ASK:
         reply->type = GM_MESSAGE_EXPLAIN;
         reply->explain.text = text;

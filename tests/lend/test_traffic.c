@@ -1,7 +1,5 @@
 /* Caps on traffic: units, billing months, and when they stop the worker. */
-#include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "gm_test.h"
 #include "lend/traffic.h"
@@ -10,12 +8,6 @@ enum { DAY_S = 86400 };
 
 static const uint64_t GB = 1000000000;
 static const uint64_t NEW_YEAR_S = 1798761600; /* 2027-01-01, UTC */
-
-static void zone_set(const char *zone)
-{
-    cr_assert_eq(setenv("TZ", zone, 1), 0);
-    tzset();
-}
 
 Test(traffic, units_are_read_as_people_write_them)
 {
@@ -51,17 +43,14 @@ Test(traffic, units_are_read_as_people_write_them)
     cr_assert_eq(gm_traffic_size_parse("", "500Gbit", &bytes, NULL), GM_USAGE);
 }
 
-Test(traffic, a_month_ends_at_local_midnight_or_on_its_last_day)
+Test(traffic, a_month_ends_at_midnight_or_on_its_last_day)
 {
     char day[GM_TRAFFIC_CHARS];
-    zone_set("UTC0");
     cr_assert_eq(gm_traffic_reset_s(1, NEW_YEAR_S - 1), NEW_YEAR_S);
     cr_assert_str_eq(gm_traffic_day_text(day, gm_traffic_reset_s(1, NEW_YEAR_S)), "2027-02-01");
     const uint64_t short_s = gm_traffic_reset_s(31, NEW_YEAR_S + (uint64_t)30 * DAY_S);
     cr_assert_str_eq(gm_traffic_day_text(day, short_s), "2027-02-28");
     cr_assert_str_eq(gm_traffic_day_text(day, gm_traffic_reset_s(31, short_s)), "2027-03-31");
-    zone_set("CET-1");
-    cr_assert_eq(gm_traffic_reset_s(1, NEW_YEAR_S - DAY_S), NEW_YEAR_S - 3600);
 }
 
 Test(traffic, a_spent_cap_holds_until_the_reset_whatever_the_clock_does)
@@ -70,7 +59,6 @@ Test(traffic, a_spent_cap_holds_until_the_reset_whatever_the_clock_does)
     const struct gm_traffic_demand demand = {.least_bytes = GB};
     struct gm_traffic_month month = {0};
     char why[GM_LEND_WHY_SIZE];
-    zone_set("UTC0");
     gm_traffic_count(&month, 15, NEW_YEAR_S, 49 * GB, 49 * GB);
     cr_assert(!gm_traffic_holds(&caps, &month, &demand, why));
     gm_traffic_count(&month, 15, 1000, 0, GB); /* booted without the time */

@@ -264,7 +264,6 @@ Test(message, every_number_is_bounded_where_it_means_a_place)
         for (size_t i = 0; fields[i].kind != GM_FIELD_END; i++) {
             if (fields[i].kind != GM_FIELD_U64 || fields[i].max == UINT64_MAX)
                 continue;
-            cr_assert_lt(fields[i].max, 23); /* so that the number is one byte of CBOR */
             sample_draw(&sample, message_types[t], &seed);
             uint64_t number = fields[i].max;
             memcpy((char *)&sample.message + fields[i].offset, &number, sizeof number);

@@ -1,6 +1,9 @@
 #include "api/local/outdir.h"
 
+#include <errno.h>
+#include <fcntl.h>
 #include <string.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -54,10 +57,10 @@ static enum gm_status open_checked(struct gm_outdir *dir, const char *path, bool
     if (file_exists(there))
         return gm_error_set(err, GM_EXISTS, "%s: exists already; choose another --out", there);
     GM_TRY(gm_dir_make(dir->blobs, 0755, err));
-    const enum gm_status status = gm_dir_lock_take(&dir->lock, dir->state, err);
-    if (status == GM_BUSY)
-        return gm_error_set(err, status, "%s: another run is using this folder", path);
-    GM_TRY(status);
+    /* The folder itself is locked, so that a run that fails leaves no file. NFS cannot do that. */
+    dir->lock_fd = open(dir->state, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (flock(dir->lock_fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK)
+        return gm_error_set(err, GM_BUSY, "%s: another run is using this folder", path);
     if (file_exists(dir->checkpoint) && !resume)
         return gm_error_set(err, GM_EXISTS, "%s: holds an interrupted run; --resume continues it",
                             dir->checkpoint);
@@ -67,7 +70,7 @@ static enum gm_status open_checked(struct gm_outdir *dir, const char *path, bool
 enum gm_status gm_outdir_open(struct gm_outdir *dir, const char *path, bool resume,
                               struct gm_error *err)
 {
-    *dir = (struct gm_outdir){.lock.fd = -1};
+    *dir = (struct gm_outdir){.lock_fd = -1};
     enum gm_status status = open_checked(dir, path, resume, err);
     if (status != GM_OK)
         gm_outdir_fini(dir);
@@ -90,8 +93,8 @@ enum gm_status gm_outdir_config_check(const struct gm_outdir *dir, const char *t
 
 void gm_outdir_fini(struct gm_outdir *dir)
 {
-    if (dir->path != NULL) /* a zeroed one holds no descriptor 0 */
-        gm_dir_lock_release(&dir->lock);
+    if (dir->path != NULL && dir->lock_fd >= 0) /* a zeroed one holds no descriptor 0 */
+        (void)close(dir->lock_fd);
     gm_mem_free(dir->path);
     gm_mem_free(dir->model);
     gm_mem_free(dir->adapter);

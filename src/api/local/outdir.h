@@ -5,7 +5,7 @@
 
 #include <stdbool.h>
 
-#include "api/dir_lock.h"
+#include "base/status.h"
 
 struct gm_outdir {
     char *path;
@@ -15,7 +15,7 @@ struct gm_outdir {
     char *state;
     char *checkpoint;
     char *blobs;
-    struct gm_dir_lock lock; /* of state/ */
+    int lock_fd; /* of state/ */
 };
 
 /* Makes the folders. GM_EXISTS: a model is there already, or a checkpoint and `resume` is false:

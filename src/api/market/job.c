@@ -119,7 +119,7 @@ static enum gm_status curve_tell(struct watch *watch, bool ended, struct gm_erro
         return gm_error_set(err, GM_CANCELLED, "stopped");
     if (watch->evaluated.status != GM_OK)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    return status;
+    return status == GM_REFUSED ? GM_OK : status; /* a former buyer may still see the status */
 }
 
 static enum gm_status status_tell(struct watch *watch, struct gm_error *err)
