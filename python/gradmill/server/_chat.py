@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import json
 import secrets
 import threading
 import time
-from collections.abc import AsyncGenerator, AsyncIterator, Callable
+from collections.abc import AsyncGenerator, AsyncIterator, Callable, Iterator
 from pathlib import Path
 
 from starlette.requests import Request
@@ -20,6 +21,7 @@ from ._requests import ChatRequest
 from ._store import Record
 
 _TOKENS_DEFAULT = 1024
+NO_ROOM = ("NO_MEMORY", "LIMIT")  # the library's statuses for what does not fit
 
 
 class StopFilter:
@@ -47,7 +49,9 @@ class Chat:
     def __init__(self, device: Record) -> None:
         self._device = device
         self._lock = threading.Lock()
-        self._loaded: tuple[str, gradmill.Model] | None = None
+        self._loaded: tuple[object, gradmill.Model] | None = None
+        self._barred = False
+        self.loads = 0
 
     def _unload(self) -> None:
         if self._loaded is not None:
@@ -58,9 +62,24 @@ class Chat:
         with self._lock:
             self._unload()
 
+    @contextlib.contextmanager
+    def barred(self) -> Iterator[None]:
+        """Leaves all memory to training."""
+        self._barred = True
+        try:
+            self.unload()
+            yield
+        finally:
+            self._barred = False
+
     def _model(self, source: str, cancel: threading.Event) -> gradmill.Model:
-        if self._loaded is None or self._loaded[0] != source:
+        if self._barred:
+            raise gradmill.Error("training needs all of it", "NO_MEMORY")
+        # A recheck replaces the weights in their folder.
+        version = source, [path.stat().st_mtime_ns for path in Path(source).glob("*.safetensors")]
+        if self._loaded is None or self._loaded[0] != version:
             self._unload()
+            self.loads += 1
             try:
                 model = gradmill.Model(source, cancel=cancel, **self._device)
             except gradmill.NotFoundError:
@@ -68,7 +87,7 @@ class Chat:
                     raise
                 gradmill.pull(source, progress=False, cancel=cancel)
                 model = gradmill.Model(source, cancel=cancel, **self._device)
-            self._loaded = (source, model)
+            self._loaded = (version, model)
         return self._loaded[1]
 
     def _answer(
@@ -94,10 +113,12 @@ class Chat:
                     top_k=asked.top_k,
                     seed=secrets.randbits(32) if asked.seed is None else asked.seed % (1 << 63),
                 )
-            except gradmill.CancelledError as cancelled:
-                if not stops.stopped:
+            except gradmill.Error as failure:
+                if _does_not_fit(failure):
+                    self._unload()
+                if not (stops.stopped and failure.status == "CANCELLED"):
                     raise
-                result = cancelled.result
+                result = failure.result
         emit(stops.held)
         read, written = len(result["prompt_tokens"]), len(result["tokens"])
         usage = {
@@ -156,8 +177,23 @@ class Chat:
         )
 
 
+def _is_too_long(failure: gradmill.Error) -> bool:
+    return failure.status == "LIMIT" and "window" in failure.message
+
+
+def _does_not_fit(failure: gradmill.Error) -> bool:
+    return failure.status in NO_ROOM and not _is_too_long(failure)
+
+
 def _api_error(failure: gradmill.Error) -> ApiError:
-    if failure.status == "LIMIT" and "window" in failure.message:
+    if _does_not_fit(failure):
+        message = (
+            f"The model does not fit into the free memory: {failure.message}. Try again when no "
+            "job is training here. The operator can also choose a larger --device, train through "
+            "a --broker, or serve the result files on another machine."
+        )
+        return ApiError(503, "insufficient_memory", message)
+    if _is_too_long(failure):
         return ApiError(400, "context_length_exceeded", failure.message, "messages")
     is_clients = isinstance(failure, (gradmill.InputError, gradmill.CancelledError))
     return ApiError(400 if is_clients else 500, failure.status.lower(), failure.message)

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import errno
 import hashlib
 import json
 import logging
+import math
 import os
 import shutil
+import sqlite3
 import threading
 import time
 from pathlib import Path
@@ -17,12 +20,23 @@ from ._errors import ApiError, invalid
 from ._journal import ENDED, Journal
 from ._options import Options, StartError
 from ._requests import JobRequest, job_file, shown_method
-from ._store import FILE, JOB, MODEL, Record, Store, new_id, sync
+from ._store import FILE, JOB, MODEL, Record, Row, Store, new_id, sync
 from ._trainers import Local, Market
 
 _UNFINISHED_MAX = 100
 _RETRY_WINDOW_S = 30 * 60  # the client's three attempts may wait ten minutes each
+_PAUSE_MAX_S = 60  # between attempts on a full disk
+_REVIEW_EVERY_S = 10
+_REVIEW_WAIT_S = 0.5
 _log = logging.getLogger("gradmill.server")
+
+
+def _is_disk_trouble(failure: Exception) -> bool:
+    if isinstance(failure, OSError):
+        return failure.errno in (errno.ENOSPC, errno.EDQUOT, errno.EIO)
+    if isinstance(failure, gradmill.Error):
+        return failure.status == "NO_SPACE"
+    return isinstance(failure, sqlite3.Error)
 
 
 def _job_error(journal: Journal, failure: Exception) -> Record:
@@ -31,6 +45,10 @@ def _job_error(journal: Journal, failure: Exception) -> Record:
     if not isinstance(failure, (gradmill.Error, OSError)):
         _log.error("%s failed", journal.id, exc_info=failure)
     message = journal.reworded(str(failure))
+    message = message.replace(
+        '"chosen" and "rejected", since',
+        '"preferred_output" and "non_preferred_output", or "chosen" and "rejected", since',
+    )
     if not isinstance(failure, gradmill.Error):
         return {"code": "server_error", "message": message, "param": None}
     for param in ("validation_file", "training_file"):
@@ -47,6 +65,9 @@ class Jobs:
         self._creating = threading.Lock()
         self._closing = threading.Event()
         self._active: dict[str, tuple[threading.Thread, threading.Event]] = {}
+        self._reviewed: dict[str, float] = {}  # when; infinite while a review runs
+        self._replacing: set[str] = set()
+        self._reviewing = threading.Lock()
         self._unfinished = store.rows(JOB, "NOT json_extract(private, '$.released')")
         for job, private in self._unfinished:
             if private["place"] != trainer.place:
@@ -77,28 +98,96 @@ class Jobs:
     def _train(self, journal: Journal, stop: threading.Event) -> None:
         try:
             self._trainer.run(journal, stop)
-        except Exception as failure:  # noqa: BLE001 - whatever it is, the client must hear of it
+        except Exception as failure:  # whatever it is, the client must hear of it
+            if _is_disk_trouble(failure):
+                raise
             if isinstance(failure, gradmill.Error) and failure.result.get("state") == "cancelled":
                 journal.advance("cancelled", "The job was cancelled at the broker.")
             elif not stop.is_set():
                 error = _job_error(journal, failure)
                 journal.advance("failed", error["message"], error=error)
 
+    def _finish(self, journal: Journal, stop: threading.Event) -> None:
+        if journal.row().public["status"] not in ENDED:
+            self._train(journal, stop)
+        status = journal.row().public["status"]
+        if status in ("failed", "cancelled"):
+            self._trainer.release(journal, self._closing)
+        if status in ENDED:
+            journal.remove_data()
+            journal.update({}, released=True)
+
     def _attend(self, id: str, stop: threading.Event) -> None:
-        journal = Journal(self._store, id)
+        """Ends only when the job is released, or when the server closes."""
+        journal, warning, pause_s = Journal(self._store, id), "", 1
+        while not self._closing.is_set():
+            try:
+                if warning:  # a full disk may not have taken it when it happened
+                    journal.say(warning, "warn", key="trouble")
+                self._finish(journal, stop)
+                break
+            except Exception as failure:  # noqa: BLE001 - a broker may still be billing
+                if not self._closing.is_set():
+                    _log.warning("%s will be tried again: %s", id, failure)
+                warning = f"The server has a problem, and the job waits until it ends: {failure}"
+            (self._closing if stop.is_set() else stop).wait(pause_s)
+            pause_s = min(2 * pause_s, _PAUSE_MAX_S)
+        del self._active[id]
+
+    def _review(self, market: Market, journal: Journal) -> None:
         try:
-            if journal.row().public["status"] not in ENDED:
-                self._train(journal, stop)
-            status = journal.row().public["status"]
-            if status in ("failed", "cancelled"):
-                self._trainer.release(journal, self._closing)
-            if status in ENDED:
-                journal.remove_data()
-                journal.update({}, released=True)
-        except gradmill.CancelledError:
-            pass  # the server is closing, and the next one goes on from here
+            if status := market.review(journal):
+                with self._creating:
+                    if not self._store.rows(MODEL, "job = ?", journal.id):
+                        return
+                    if user := self._user_of(journal.id):
+                        message = f"The rechecked weights are not fetched while {user} needs these."
+                        journal.say(message, "warn")
+                        return
+                    self._replacing.add(journal.id)
+                market.fetch_again(journal, status, self._closing)
+        except gradmill.NotFoundError:
+            journal.update({}, forgotten=True)
+        except (gradmill.Error, sqlite3.Error, OSError) as failure:
+            _log.info("%s was not reviewed: %s", journal.id, failure)
         finally:
-            del self._active[id]
+            self._replacing.discard(journal.id)
+            self._reviewed[journal.id] = time.monotonic()
+
+    def _start_review(self, id: str) -> threading.Thread | None:
+        job, private = self._store.get(JOB, id)
+        market = self._trainer
+        is_kept = private["place"] == market.place and not private.get("forgotten")
+        if not (isinstance(market, Market) and is_kept and job["status"] == "succeeded"):
+            return None
+        with self._reviewing:
+            if time.monotonic() < self._reviewed.get(id, -math.inf) + _REVIEW_EVERY_S:
+                return None
+            self._reviewed[id] = math.inf
+        journal = Journal(self._store, id)
+        thread = threading.Thread(target=self._review, args=(market, journal), daemon=True)
+        thread.start()
+        return thread
+
+    def retrieve(self, id: str) -> Record:
+        """Fraud may come to light after a job, or one that it started from, has succeeded."""
+        line = [id]
+        while parent := self._store.get(JOB, line[-1]).private.get("parent"):
+            line.append(parent)
+        deadline = time.monotonic() + _REVIEW_WAIT_S
+        for thread in [thread for job in line if (thread := self._start_review(job))]:
+            thread.join(max(0, deadline - time.monotonic()))
+        return self._store.get(JOB, id).public
+
+    def model(self, name: str) -> Row:
+        """A fine-tuned model or a checkpoint."""
+        for row in self._store.rows(MODEL, "id = ?", name):
+            return row
+        message = (
+            f'There is no model "{name}". This server offers {", ".join(self._models)}, '
+            "and the fine-tuned models that /v1/models lists."
+        )
+        raise ApiError(404, "model_not_found", message, "model")
 
     def _earlier(self, digest: str, key: str | None, is_retry: bool) -> Record | None:
         """The job that an earlier attempt of this request has made."""
@@ -117,15 +206,21 @@ class Jobs:
         """What a job starts from: one of the operator's bases, or a result of an earlier job."""
         if model in self._models:
             return {"base": self._models[model], "name": model}
-        private = self._store.get(MODEL, model, "model").private
+        private = self.model(model).private
         folder = self._store.folder / private["path"]
         earlier = Journal(self._store, Path(private["path"]).parts[1])
         name, settings = earlier.row().private["base_name"], earlier.settings()
         if name not in self._models:
             raise invalid("model", f"its base {name} is no longer allowed")
+        self._refuse_if_replacing(earlier.id)
+        origin = {"name": name, "parent": earlier.row().public}
         if "adapter" not in settings:
-            return {"base": str(folder), "name": name}
-        return {**settings["model"], "adapter": str(folder), "name": name}
+            return {"base": str(folder), **origin}
+        return {**settings["model"], "adapter": str(folder), **origin}
+
+    def _refuse_if_replacing(self, id: str) -> None:
+        if id in self._replacing:
+            raise ApiError(409, "model_in_use", "Its rechecked weights are being fetched.")
 
     def _write(self, journal: Journal, request: JobRequest, origin: Record) -> None:
         """The job links to its data, so that the client may delete the uploads at once."""
@@ -161,7 +256,10 @@ class Jobs:
             origin = self._origin(request.model)
             self._write(journal, request, origin)
             budget = request.gradmill.budget
+            parent = origin.get("parent")
             private = {
+                "parent": parent and parent["id"],
+                "parent_params": parent and parent["gradmill"].get("params"),
                 "number": self._store.count(JOB, ""),
                 "place": self._trainer.place,
                 "base_name": origin["name"],
@@ -171,8 +269,11 @@ class Jobs:
                 "released": False,
             }
             with self._store.transaction():
-                job = self._store.add(JOB, journal.id, _new_job(request), "", **private)
+                self._store.add(JOB, journal.id, _new_job(request), "", **private)
                 journal.say(f"Created fine-tuning job: {journal.id}")
+                if parent and self._store.get(JOB, parent["id"]).private.get("doubts"):
+                    Journal(self._store, parent["id"]).doubt()
+                job = journal.row().public
             self._start(journal.id)
             return job
 
@@ -184,22 +285,37 @@ class Jobs:
             raise ApiError(400, "job_ended", f"The job has already {job['status']}.")
         if active := self._active.get(id):
             active[1].set()
+        else:
+            with self._creating:
+                if id not in self._active and not journal.row().private["released"]:
+                    self._start(id)
         return job
+
+    def _user_of(self, id: str) -> str | None:
+        """An unfinished job that needs this job's weights, or an adapter on top of them."""
+        for other in (Journal(self._store, active) for active in list(self._active)):
+            uses_it = other.id == id or id in json.dumps(other.settings())
+            if uses_it and other.row().public["status"] not in ENDED:
+                return other.id
+        for model, private in self._store.rows(MODEL, "job != ?", id, order="DESC"):
+            settings = Journal(self._store, Path(private["path"]).parts[1]).settings()
+            if "adapter" in settings and id in settings["model"]["base"]:
+                return str(model["id"])
+        return None
 
     def delete_model(self, name: str) -> None:
         """Removes all weights of the job that made it."""
         if name in self._models:
             raise invalid("model", "a base model cannot be deleted")
         with self._creating:
-            id = Path(self._store.get(MODEL, name, "model").private["path"]).parts[1]
+            id = Path(self.model(name).private["path"]).parts[1]
             journal = Journal(self._store, id)
             job = journal.row().public
             if job["fine_tuned_model"] not in (None, name):
                 raise invalid("model", f"its checkpoints go with {job['fine_tuned_model']}")
-            for other in (Journal(self._store, active) for active in list(self._active)):
-                uses_it = other.id == id or id in json.dumps(other.settings())
-                if uses_it and other.row().public["status"] not in ENDED:
-                    raise ApiError(409, "model_in_use", f"{other.id} still needs this model.")
+            self._refuse_if_replacing(id)
+            if user := self._user_of(id):
+                raise ApiError(409, "model_in_use", f"{user} still needs this model.")
             journal.remove_weights()
 
 

@@ -34,6 +34,36 @@ class Journal:
     def update(self, fields: Record, **private: object) -> None:
         self._store.update(self.id, fields, **private)
 
+    def note(self, **facts: object) -> None:
+        """Changes the job's field "gradmill". None removes a fact."""
+        with self._store.transaction():
+            known = self.row().public["gradmill"] | facts
+            self.update({"gradmill": {k: v for k, v in known.items() if v is not None}})
+
+    def doubt(self, **steps: int) -> None:
+        """Records the doubtful steps, `own` or `inherited`, and passes them on to later jobs."""
+        with self._store.transaction():
+            job, private = self.row()
+            doubts, params = private.get("doubts", {}) | steps, job["gradmill"].get("params")
+            total = sum(doubts.values())
+            self.update({}, doubts=doubts)
+            self.note(doubtful_steps=total)
+            if total:
+                message = (
+                    f"The weights are doubtful: {total} steps of this job, or of those that it "
+                    "started from, used unverified results of a worker that has cheated. The "
+                    "server's operator can have them recomputed with `gradmill recheck`."
+                )
+                self._event(("doubt", total), message, "warn")
+            for later, its in self._store.rows(
+                JOB, "json_extract(private, '$.parent') = ?", self.id
+            ):
+                replaced = its["parent_params"] not in (None, params)
+                before = its.get("doubts", {}).get("inherited", 0)
+                Journal(self._store, later["id"]).doubt(
+                    inherited=max(before, 1) if replaced else total
+                )
+
     def reworded(self, text: str) -> str:
         """Names the request's fields in place of the server's files."""
         text = re.sub(rf"{re.escape(str(self.job_file))}(:\d+)*: ", "", text)
@@ -131,6 +161,7 @@ class Journal:
         with self._store.transaction():
             for file, path in zip(files, paths):
                 self._store.add_file(file, path, path.name, self.id)
+                self._store.update(file, {"bytes": path.stat().st_size})  # after a recheck
             self._model(name, folder)
             self._store.add(CHECKPOINT, id, fields, self.id)
             # The step may be known from another folder, such as checkpoint-N before best.
@@ -151,7 +182,7 @@ class Journal:
                 name = shown["fine_tuned_model_checkpoint"]
                 self._forget({shown["id"], name, *shown["result_files"]})
 
-    def succeed(self, step: int, params: str) -> None:
+    def succeed(self, step: int, params: str, best_step: int | None) -> None:
         with self._store.transaction():
             job, private = self.row()
             files = self.checkpoint(step, self.out)
@@ -159,6 +190,11 @@ class Journal:
                 return
             name = self._model_name()
             self._model(name, self.out)
+            if step < private["steps"]:
+                message = f"Early stopping ended the job at step {step} of {private['steps']}."
+                for best, _ in self._store.rows(MODEL, "id = ?", f"{name}:ckpt-step-{best_step}"):
+                    message += f" The best checkpoint is {best['id']}"
+                self._event("stopped early", message, "info")
             self.advance(
                 "succeeded",
                 f"The job has successfully completed. The model is {name}",

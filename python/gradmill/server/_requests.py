@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+import json
 from decimal import Decimal
 from typing import Annotated, Any, Literal
 
-from pydantic import BaseModel, ConfigDict, Field, model_validator
+from pydantic import BaseModel, ConfigDict, Field, ValidationInfo, field_validator, model_validator
 
 from ._errors import invalid
 from ._store import Record
@@ -176,12 +177,21 @@ class ChatRequest(Strict):
     stream: bool = False
     stream_options: StreamOptions = StreamOptions()
     # Frameworks send these by habit. Each is accepted with the value that changes nothing.
-    n: Literal[1] = 1
-    top_p: Annotated[float, Field(ge=1, le=1)] = 1
-    frequency_penalty: Annotated[float, Field(ge=0, le=0)] = 0
-    presence_penalty: Annotated[float, Field(ge=0, le=0)] = 0
-    logprobs: Literal[False] = False
-    store: Literal[False] = False
+    n: int = 1
+    top_p: float = 1
+    frequency_penalty: float = 0
+    presence_penalty: float = 0
+    logprobs: bool = False
+    store: bool = False
     response_format: dict[Literal["type"], Literal["text"]] | None = None
     user: str | None = None
     metadata: dict[str, str] | None = None
+
+    @field_validator("n", "top_p", "frequency_penalty", "presence_penalty", "logprobs", "store")
+    @classmethod
+    def _neutral(cls, value: float, info: ValidationInfo) -> float:
+        name = str(info.field_name)
+        neutral = cls.model_fields[name].default
+        if value != neutral:
+            raise invalid(name, f"it is not supported; leave it out, or send {json.dumps(neutral)}")
+        return value

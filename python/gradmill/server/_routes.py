@@ -32,7 +32,13 @@ def file_routes(store: Store, options: Options) -> APIRouter:
     router = APIRouter(prefix="/v1/files")
 
     @router.post("")
-    def upload(file: UploadFile, purpose: Annotated[Literal["fine-tune"], Form()]) -> Record:
+    def upload(
+        file: UploadFile,
+        purpose: Annotated[Literal["fine-tune"], Form()],
+        expiry: Annotated[str | None, Form(alias="expires_after[seconds]")] = None,
+    ) -> Record:
+        if expiry is not None:
+            raise invalid("expires_after", "it is not supported; a file stays until it is deleted")
         if not file.size:
             raise invalid("file", "it is empty")
         if file.size > options.max_upload_bytes:
@@ -104,7 +110,7 @@ def job_routes(store: Store, jobs: Jobs) -> APIRouter:
 
     @router.get("/{id}")
     def job(id: str) -> Record:
-        return store.get(JOB, id).public
+        return jobs.retrieve(id)
 
     @router.post("/{id}/cancel")
     def cancel(id: str) -> Record:
@@ -131,7 +137,7 @@ def model_routes(store: Store, options: Options, jobs: Jobs, chat: Chat) -> APIR
     def source(name: str) -> str:
         if name in bases:
             return options.models[name]
-        return str(store.folder / Path(store.get(MODEL, name, "model").private["path"]))
+        return str(store.folder / Path(jobs.model(name).private["path"]))
 
     @router.get("/models")
     def models() -> Record:
@@ -140,7 +146,7 @@ def model_routes(store: Store, options: Options, jobs: Jobs, chat: Chat) -> APIR
 
     @router.get("/models/{name:path}")
     def model(name: str) -> Record:
-        return bases.get(name) or store.get(MODEL, name, "model").public
+        return bases.get(name) or jobs.model(name).public
 
     @router.delete("/models/{name:path}")
     def delete(name: str) -> Record:

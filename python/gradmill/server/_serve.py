@@ -35,7 +35,11 @@ def _api_error(request: Request, failure: Exception) -> ApiError:
         message = "this server does not support it" if unknown else first["msg"]
         return invalid(".".join(map(str, first["loc"][1:])), message)
     if isinstance(failure, HTTPException):
-        message = f"{request.method} {request.url.path}: {failure.detail}"
+        detail = failure.detail
+        if failure.status_code in (404, 405):
+            is_api = request.url.path.startswith("/v1/")
+            detail = "it is not supported" if is_api else "the base URL must end in /v1"
+        message = f"{request.method} {request.url.path}: {detail}"
         return ApiError(failure.status_code, "invalid_request", message)
     cause = failure.strerror if isinstance(failure, OSError) else "see its log"
     return ApiError(500, "server_error", f"The server has failed: {cause}.")
@@ -47,7 +51,7 @@ async def _answer_error(request: Request, failure: Exception) -> Response:
 
 def _app(store: Store, options: Options) -> FastAPI:
     chat = Chat(options.device)
-    trainer = Local(options, chat.unload) if options.broker is None else Market(options)
+    trainer = Local(options, chat) if options.broker is None else Market(options)
     jobs = Jobs(store, options, trainer)
 
     @contextlib.asynccontextmanager

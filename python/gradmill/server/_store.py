@@ -136,8 +136,7 @@ class Store:
     def get(self, kind: str, id: str, param: str | None = None) -> Row:
         for row in self.rows(kind, "id = ?", id):
             return row
-        code = "model_not_found" if kind == MODEL else "not_found"
-        raise ApiError(404, code, f'There is no {kind} "{id}".', param)
+        raise ApiError(404, "not_found", f'There is no {kind} "{id}".', param)
 
     def count(self, kind: str, job: str) -> int:
         statement = "SELECT count(*) FROM objects WHERE kind = ? AND job = ?"

@@ -5,12 +5,14 @@ from __future__ import annotations
 import contextlib
 import re
 import threading
+import time
 from collections.abc import Callable, Iterator
 from decimal import Decimal
 from typing import TypeVar
 
 import gradmill
 
+from ._chat import NO_ROOM, Chat
 from ._errors import ApiError, invalid, no_credits
 from ._journal import Journal
 from ._options import Options
@@ -19,7 +21,8 @@ from ._store import Record
 
 _Result = TypeVar("_Result")
 _CHECKPOINTS_KEPT = 5  # by a broker
-_RETRY_S = 5
+_RETRY_S = 2
+_QUOTA_RETRY_S = 300  # other keys and the operator can make room too
 _ACCOUNT_TIMEOUT_S = 5
 
 
@@ -74,14 +77,23 @@ def _plan(journal: Journal, stop: threading.Event, reading: Turns, device: Recor
 class Local:
     place = "this machine"
 
-    def __init__(self, options: Options, free_device: Callable[[], None]) -> None:
+    def __init__(self, options: Options, chat: Chat) -> None:
         self._device = options.device
-        self._free_device = free_device
+        self._chat = chat
         self._reading = Turns()
         self._training = Turns()
 
     def admit(self, budget: Decimal | None) -> None:
         """Every job is welcome."""
+
+    def _train(self, journal: Journal, stop: threading.Event) -> gradmill.Run:
+        # After a crash between the last step and its record, train would refuse the folder.
+        for weights in journal.out.glob("*.safetensors*"):
+            weights.unlink()
+        control: Record = {"progress": False, "cancel": stop, "on_event": journal.hear}
+        return gradmill.train(
+            journal.job_file, out=journal.out, resume=True, **control, **self._device
+        )
 
     def run(self, journal: Journal, stop: threading.Event) -> None:
         _plan(journal, stop, self._reading, self._device)
@@ -89,22 +101,19 @@ class Local:
             journal.advance("queued", "The files are valid. Jobs train one at a time.")
         with self._training.take(journal, stop):
             journal.advance("running", "Training has started.")
-            self._free_device()
-            # After a crash between the last step and its record, train would refuse the folder.
-            for weights in journal.out.glob("*.safetensors*"):
-                weights.unlink()
-            run = gradmill.train(
-                journal.job_file,
-                out=journal.out,
-                resume=True,
-                progress=False,
-                cancel=stop,
-                on_event=journal.hear,
-                **self._device,
-            )
+            loads = self._chat.loads
+            self._chat.unload()
+            try:
+                run = self._train(journal, stop)
+            except gradmill.Error as failure:
+                if failure.status not in NO_ROOM or self._chat.loads == loads:
+                    raise
+                journal.say("Chat took memory that training needs, and is off for now.", "warn")
+                with self._chat.barred():
+                    run = self._train(journal, stop)
         if run.result.get("best_path") and run.result["best_step"] != run.step:
             journal.checkpoint(run.result["best_step"], journal.out / "best")
-        journal.succeed(run.step, run.params)
+        journal.succeed(run.step, run.params, run.result.get("best_step"))
 
     def release(self, journal: Journal, stop: threading.Event) -> None:
         """Nothing runs once `run` has returned."""
@@ -134,6 +143,24 @@ def _out_of_credits(status: Record) -> ApiError:
     return ApiError(402, "insufficient_quota", message)
 
 
+def _stopped_by_fraud(status: Record) -> ApiError:
+    message = (
+        f"A worker has cheated, and redoing its work would cost more than the job may spend on "
+        f"that. The job was stopped at step {status['step']}. Create it again."
+    )
+    return ApiError(402, "redo_limit_exceeded", message)
+
+
+def _version(status: Record) -> list[object]:
+    """A status does not name the weights, but a recheck that replaces them changes one of these."""
+    return [status.get(name) for name in ("cost", "rewinds", "loss_last")]
+
+
+def _pause(stop: threading.Event) -> None:
+    if stop.wait(_RETRY_S):
+        raise gradmill.CancelledError("cancelled", "CANCELLED")
+
+
 class Market:
     """A job's id is also its name at the broker, and the id of the request that submits it."""
 
@@ -143,6 +170,7 @@ class Market:
         self._device = options.device
         self._reading = Turns()
         self._submitting = Turns()
+        self._over_quota = Turns()
         info = self._broker.info
         self.place = f"the broker {info['broker_key']} with the key {info['public']}"
 
@@ -176,8 +204,7 @@ class Market:
                 if not absent or failure.result.get("state") == "failed":
                     raise
                 journal.say(f"Waiting for the broker: {failure.message}", "warn")
-            if stop.wait(_RETRY_S):
-                raise gradmill.CancelledError("cancelled", "CANCELLED")
+            _pause(stop)
 
     def _find(self, journal: Journal) -> gradmill.Job | None:
         job, private = journal.row()
@@ -203,16 +230,40 @@ class Market:
                 return self._broker.submit(
                     journal.job_file, id=journal.id, budget=amount, **control
                 )
-            except gradmill.RefusedError as refusal:
+            except gradmill.Error as refusal:
                 if refusal.result.get("needs_credits"):
                     raise no_credits(refusal.result, f"the job needs {amount}, and ") from None
+                if refusal.status == "NO_SPACE":  # it may never fit, and nothing is paid yet
+                    raise ApiError(507, "no_space", journal.reworded(refusal.message)) from None
                 raise
 
-    def _note(self, journal: Journal, **facts: object) -> None:
-        journal.update({"gradmill": journal.row().public["gradmill"] | facts})
+    def _running(self) -> int:
+        return sum(status["state"] == "running" for status in self._broker.jobs())
+
+    def _submit_in_quota(self, journal: Journal, stop: threading.Event) -> gradmill.Job:
+        """A submission reads all data, so only the oldest job tries again, when another ends."""
+
+        def attempt() -> gradmill.Job | None:
+            try:
+                return self._submit(journal, stop)
+            except gradmill.RefusedError as refusal:
+                if not refusal.result.get("too_many_jobs"):
+                    raise
+            journal.advance("queued", "The job waits for room in the broker's quota of jobs.")
+            return None
+
+        if job := attempt():
+            return job
+        with self._over_quota.take(journal, stop):
+            while True:
+                running, deadline = self._running(), time.monotonic() + _QUOTA_RETRY_S
+                if job := attempt():
+                    return job
+                while self._running() >= running and time.monotonic() < deadline:
+                    _pause(stop)
 
     def _note_cost(self, journal: Journal, status: Record) -> None:
-        self._note(journal, **{k: status[k] for k in ("budget", "cost", "currency") if k in status})
+        journal.note(**{k: status[k] for k in ("budget", "cost", "currency") if k in status})
 
     def _watch(self, journal: Journal, stop: threading.Event, job: gradmill.Job) -> Record:
         def hear(event: Record) -> None:
@@ -222,6 +273,8 @@ class Market:
                     journal.advance("running", "Training has started.")
                 if event["needs_credits"]:
                     raise _out_of_credits(event)
+                if event.get("needs_owner") and event["state"] == "running":
+                    raise _stopped_by_fraud(event)
                 for reason in re.findall(r"(?:waits for|paused:).*", event["text"]):
                     reason = re.sub(r" since [^:]*", "", reason)  # or each second has its event
                     journal.say(f"The broker says: {reason}", "warn", key=reason.split(":")[0])
@@ -239,31 +292,72 @@ class Market:
                 folder = journal.out / f"checkpoint-{step}"
                 job.fetch(folder, step=step, progress=False, cancel=stop)
                 journal.checkpoint(step, folder)
-        if run.result.get("doubtful_steps"):
-            journal.say(f"The weights are doubtful: see `gradmill status {job.id}`.", "warn")
         return run
 
     def run(self, journal: Journal, stop: threading.Event) -> None:
         _plan(journal, stop, self._reading, self._device)
+        try:
+            self._buy(journal, stop)
+        except gradmill.NotFoundError as failure:
+            if "job was lost" not in failure.message:
+                raise
+            journal.note(cost=None)
+            message = (
+                "The job was lost when the broker was restored from a backup. The broker's "
+                "operator refunds what it cost. Create the job again."
+            )
+            raise ApiError(404, "job_lost", message) from None
+
+    def _buy(self, journal: Journal, stop: threading.Event) -> None:
         job = self._patiently(
-            journal, stop, lambda: self._find(journal) or self._submit(journal, stop)
+            journal, stop, lambda: self._find(journal) or self._submit_in_quota(journal, stop)
         )
-        self._note(journal, broker_job=job.id)
+        journal.note(broker_job=job.id)
         if journal.row().public["status"] == "validating_files":
             journal.advance("queued", f"The broker has accepted the job as {job.id}.")
         status = self._patiently(journal, stop, lambda: self._watch(journal, stop, job))
         self._note_cost(journal, status)
         run = self._patiently(journal, stop, lambda: self._fetch(journal, stop, job))
-        journal.succeed(run.step, run.params)
+        journal.update({}, version=_version(status))
+        journal.doubt(own=run.result["doubtful_steps"])
+        journal.succeed(run.step, run.params, run.result.get("best_step"))
+
+    def review(self, journal: Journal) -> Record | None:
+        """Notes what has become of a finished job. Returns its status if it may have new weights."""
+        shown, private = journal.row()
+        status = self._broker.job(shown["gradmill"]["broker_job"]).status()
+        self._note_cost(journal, status)
+        if status["doubtful_steps"]:
+            journal.doubt(own=status["doubtful_steps"])
+        if status["doubtful_steps"] or status["rechecking"] or status["state"] != "done":
+            return None
+        was_doubtful = private.get("doubts", {}).get("own")
+        return status if was_doubtful or private.get("version") != _version(status) else None
+
+    def fetch_again(self, journal: Journal, status: Record, stop: threading.Event) -> None:
+        before = journal.row().public["gradmill"]
+        run = self._fetch(journal, stop, self._broker.job(status["job"]))
+        journal.update({"result_files": journal.checkpoint(run.step, journal.out)})
+        journal.note(params=run.params)
+        journal.doubt(own=run.result["doubtful_steps"])
+        journal.update({}, version=_version(status))
+        if run.params != before["params"]:
+            message = f"A recheck has replaced the weights with {run.params}. Download them again."
+            journal.say(message, "warn")
+        elif (
+            before.get("doubtful_steps") and not journal.row().public["gradmill"]["doubtful_steps"]
+        ):
+            journal.say("A recheck has confirmed the weights.")
 
     def release(self, journal: Journal, stop: threading.Event) -> None:
         """Makes sure that a job that failed or was cancelled spends nothing more."""
 
         def cancel() -> None:
-            with contextlib.suppress(gradmill.NotFoundError):
+            # A broker that removes or bans a key cancels its jobs itself.
+            with contextlib.suppress(gradmill.NotFoundError, gradmill.RefusedError):
                 job = self._find(journal)
                 if job is not None:
-                    self._note(journal, broker_job=job.id)
                     self._note_cost(journal, job.cancel())
+                    journal.note(broker_job=job.id)
 
         self._patiently(journal, stop, cancel)

@@ -104,7 +104,7 @@ def test_chat(server, done):
     assert chat("tiny").choices == chat(PUBLISHED).choices != answer.choices
     with refused(400, "window"):
         chat(messages=[said("user", "tide " * 100)], stream=True)
-    with refused(400, "top_p"):
+    with refused(400, "top_p: it is not supported"):
         chat(top_p=0.5)
     with chat(stream=True, max_tokens=ENDLESS, temperature=0) as abandoned:
         next(abandoned)
@@ -241,3 +241,35 @@ def test_a_job_survives_sigterm_and_sigkill(tmp_path, trained):
         assert server.wait(short).gradmill == short.gradmill
         events = server.jobs.list_events(job.id, limit=500)
         assert [e.data["step"] for e in events if e.data] == list(range(1002, 0, -2))
+
+
+def test_the_base_of_an_adapter_cannot_be_deleted(server):
+    whole = server.wait(server.create(steps=1, hyperparameters={"lora": False})).fine_tuned_model
+    adapter = server.wait(server.create(steps=1, model=whole)).fine_tuned_model
+    with refused(409, adapter):
+        server.client.models.delete(whole)
+    assert server.client.models.delete(adapter).deleted
+    assert server.client.models.delete(whole).deleted
+
+
+def test_early_stopping_names_the_best_checkpoint(server):
+    extra = {"gradmill": {"steps": 200, "eval_every": 1, "early_stopping": 1}}
+    fields = {"hyperparameters": {**SMALL, "learning_rate": 1}, "extra_body": extra}
+    job = server.wait(server.create(validation_file=server.upload(), **fields))
+    message = server.jobs.list_events(job.id).data[1].message
+    assert message.startswith("Early stopping")
+    assert server.client.models.retrieve(message.split()[-1]).id != job.fine_tuned_model
+
+
+def test_refusals_say_what_to_do(server, done):
+    with refused(404, "tiny"):
+        server.create(model="gpt-4o")
+    with refused(404, "/v1"):
+        server.client.with_options(base_url=server.url.removesuffix("/v1")).models.list()
+    with refused(404, "not supported"):
+        server.jobs.pause(done.id)
+    with refused(400, "expires_after"):
+        expiry = {"anchor": "created_at", "seconds": 3600}
+        server.client.files.create(file=("a", CHATS), purpose="fine-tune", expires_after=expiry)
+    job = server.wait(server.create(method={"type": "dpo"}))
+    assert '"preferred_output" and "non_preferred_output"' in job.error.message

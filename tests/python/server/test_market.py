@@ -74,3 +74,17 @@ def test_jobs_survive_sigkill_and_are_billed_once(server, market, broker, traine
     assert len(broker.jobs()) == 3
     assert Decimal(job.gradmill["cost"]) > 0
     until(lambda: before - balance(broker) == Decimal(job.gradmill["cost"]))
+
+
+def test_a_job_beyond_the_quota_stays_queued(market, cli, tmp_path):
+    key = tmp_path / "key"
+    cli("key", "new", key)
+    words = ("--broker", market.line, "--key", key, "--max-budget", "0.01")
+    with gradmill.Broker(market.line, key=key) as broker, Server(tmp_path / "s", *words) as server:
+        market.credit(broker.account()["key"], "0.5")
+        *first, last = (server.wait(server.create(seed=n), "queued", "running") for n in range(9))
+        assert (last.status, last.gradmill) == ("queued", {})
+        server.jobs.cancel(first[0].id)
+        until(lambda: "broker_job" in server.jobs.retrieve(last.id).gradmill)
+        for status in broker.jobs():
+            broker.job(status["job"]).cancel()
