@@ -12,6 +12,33 @@
 /* ESC, LF, CR, DEL, CSI, a right-to-left override and its end; then a letter. */
 #define HOSTILE "<\033[2J\n\r\177\302\233\342\200\256\342\200\254\303\251>"
 
+static void money_reply(const struct gm_message *request, struct gm_bytes token,
+                        struct gm_bytes text, struct gm_message *reply)
+{
+    switch (request->type) {
+    case GM_MESSAGE_TERMS_ASK:
+        reply->type = GM_MESSAGE_TERMS;
+        reply->terms =
+            (struct gm_msg_terms){.price = 1000000000000, .currency = text, .help = text};
+        break;
+    case GM_MESSAGE_SUPPLY_ASK:
+        reply->type = GM_MESSAGE_SUPPLY;
+        reply->supply.replica_ppm = 10000;
+        break;
+    case GM_MESSAGE_ACCOUNT_ASK:
+        reply->type = GM_MESSAGE_ACCOUNT;
+        reply->account = (struct gm_msg_account){.text = text, .postings = token};
+        break;
+    case GM_MESSAGE_EARNINGS_ASK:
+        reply->type = GM_MESSAGE_EARNINGS;
+        reply->earnings.currency = text;
+        break;
+    default:
+        reply->type = GM_MESSAGE_ERROR;
+        reply->error = (struct gm_msg_error){.status = GM_REFUSED, .text = text};
+    }
+}
+
 static void reply_fill(const struct gm_message *request, struct gm_bytes token,
                        struct gm_message *reply)
 {
@@ -64,30 +91,12 @@ static void reply_fill(const struct gm_message *request, struct gm_bytes token,
         reply->offer = (struct gm_msg_offer){
             .key = {1}, .name = text, .sites = gm_message_text(HOSTILE " " HOSTILE)};
         break;
-    case GM_MESSAGE_TERMS_ASK:
-        reply->type = GM_MESSAGE_TERMS;
-        reply->terms =
-            (struct gm_msg_terms){.price = 1000000000000, .currency = text, .help = text};
-        break;
-    case GM_MESSAGE_SUPPLY_ASK:
-        reply->type = GM_MESSAGE_SUPPLY;
-        reply->supply.replica_ppm = 10000;
-        break;
-    case GM_MESSAGE_ACCOUNT_ASK:
-        reply->type = GM_MESSAGE_ACCOUNT;
-        reply->account = (struct gm_msg_account){.text = text, .postings = token};
-        break;
-    case GM_MESSAGE_EARNINGS_ASK:
-        reply->type = GM_MESSAGE_EARNINGS;
-        reply->earnings.currency = text;
-        break;
     case GM_MESSAGE_EXPLAIN_ASK:
         reply->type = GM_MESSAGE_EXPLAIN;
         reply->explain.text = text;
         break;
     default:
-        reply->type = GM_MESSAGE_ERROR;
-        reply->error = (struct gm_msg_error){.status = GM_REFUSED, .text = text};
+        money_reply(request, token, text, reply);
     }
 }
 
