@@ -8,22 +8,22 @@ job_write job 100000 2 0
 job_write short 2 1 0
 
 broker_start --closed
-line=$(operate invite --role worker --name ada --json | text_field line)
+line=$(operate invite --role worker --name desk --json | text_field line)
 finish TERM broker
-top_says() { "$gradmill" top --dir "$dir/ada" --json 2>/dev/null | grep -q "$1"; }
-start ada worker --join "$line" --dir "$dir/ada" --threads 1
+top_says() { "$gradmill" top --dir "$dir/desk" --json 2>/dev/null | grep -q "$1"; }
+start desk worker --join "$line" --dir "$dir/desk" --threads 1
 until_true top_says 'to redeem its invitation'
-finish INT ada
+finish INT desk
 [ "$code" -eq 0 ] || fail "Ctrl-C while it waits for the broker gave exit code $code"
-start ada worker --join "$line" --dir "$dir/ada" --threads 1
+start desk worker --join "$line" --dir "$dir/desk" --threads 1
 until_true top_says 'to redeem its invitation'
 broker_start --closed
-joined() { operate members | grep -q '^ada .* member  *worker'; }
+joined() { operate members | grep -q '^desk .* member  *worker'; }
 until_true joined
 until_true top_says '"slots":\[{'
 finish TERM broker
 until_true top_says '"why":"[^"]*127.0.0.1'
-finish TERM ada
+finish TERM desk
 
 rm -r "$dir/broker"
 broker_start --segments never

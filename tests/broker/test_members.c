@@ -110,13 +110,13 @@ Test(members, an_invitation_is_used_up_expires_and_can_be_revoked)
     cr_assert_eq(redeem(&desk, FIRST, 1, "LAB"), GM_EXISTS);
     cr_assert_eq(redeem(&desk, FIRST, 1, "a\033[2J"), GM_USAGE);
     cr_assert_eq(redeem(&desk, FIRST, 1, "deadbeef"), GM_USAGE);
-    cr_assert_eq(redeem(&desk, FIRST, 1, "ada"), GM_OK);
-    cr_assert_eq(redeem(&desk, FIRST, 1, "ada"), GM_OK);
+    cr_assert_eq(redeem(&desk, FIRST, 1, "desk"), GM_OK);
+    cr_assert_eq(redeem(&desk, FIRST, 1, "desk"), GM_OK);
     cr_assert_eq(redeem(&desk, SECOND, 1, "Ada"), GM_EXISTS);
     cr_assert_eq(redeem(&desk, SECOND, 1, ""), GM_OK);
     gm_desk_restart(&desk);
     cr_assert_eq(redeem(&desk, THIRD, 1, ""), GM_REFUSED);
-    cr_assert_eq(redeem(&desk, FIRST, 1, "ada"), GM_OK);
+    cr_assert_eq(redeem(&desk, FIRST, 1, "desk"), GM_OK);
     cr_assert(serves(&desk, FIRST) && serves(&desk, SECOND) && !serves(&desk, THIRD));
 
     invite(&desk, 2, 1, "");
@@ -257,12 +257,12 @@ Test(members, a_restricted_job_reaches_its_workers_and_follows_their_group)
     struct gm_desk *desk = &story.desk;
     gm_lab_init(&story.lab, &story_usual);
     gm_desk_init(desk);
-    cr_assert_eq(change(desk, GM_MEMBER_ADD, FIRST, "ada", ""), GM_OK);
-    cr_assert_eq(change(desk, GM_MEMBER_ADD, SECOND, "bob", "lab"), GM_OK);
+    cr_assert_eq(change(desk, GM_MEMBER_ADD, FIRST, "desk", ""), GM_OK);
+    cr_assert_eq(change(desk, GM_MEMBER_ADD, SECOND, "node", "lab"), GM_OK);
     const struct gm_message typo = {.type = GM_MESSAGE_ADMITTED_ASK,
-                                    .admitted_ask.workers = gm_message_text("ada,lba")};
+                                    .admitted_ask.workers = gm_message_text("desk,lba")};
     story_expect_error(gm_desk_ask(desk, BUYER, &typo), GM_USAGE);
-    desk->workers = gm_message_text("ada,lab");
+    desk->workers = gm_message_text("desk,lab");
     story_submit(&story);
     struct gm_message explain = {.type = GM_MESSAGE_EXPLAIN_ASK,
                                  .explain_ask.what = {story.job, GM_ID_BYTES}};
@@ -270,7 +270,7 @@ Test(members, a_restricted_job_reaches_its_workers_and_follows_their_group)
 
     /* The name goes to another key, and the job does not. */
     cr_assert_eq(change(desk, GM_MEMBER_SET, FIRST, "none", ""), GM_OK);
-    cr_assert_eq(change(desk, GM_MEMBER_ADD, THIRD, "ada", ""), GM_OK);
+    cr_assert_eq(change(desk, GM_MEMBER_ADD, THIRD, "desk", ""), GM_OK);
     gm_desk_restart(desk);
     cr_assert(holds(gm_desk_lease(desk, THIRD, 1)->lease_none.reason, "restricted"));
     cr_assert_eq(gm_desk_lease(desk, FIRST, 1)->type, GM_MESSAGE_LEASE);
@@ -372,7 +372,7 @@ Test(members, a_new_partition_learns_the_members_and_changes_are_confirmed_when_
 {
     struct gm_desk first, second;
     closed_init(&first);
-    cr_assert_eq(change(&first, GM_MEMBER_ADD, FIRST, "ada", "lab"), GM_OK);
+    cr_assert_eq(change(&first, GM_MEMBER_ADD, FIRST, "desk", "lab"), GM_OK);
     gm_desk_init(&second);
     first.config.desks = second.config.desks = second.config.desk = 2;
     first.config.desk = 1;

@@ -8,7 +8,7 @@
 #include "desk.h"
 
 enum { OPERATOR = 1, CROWD = 3000, CREDIT = 1000000000, HOUR_MS = 3600000, MIB = 1 << 20 };
-enum { ALICE = 100000, BOB }; /* the crowd's keys are numbered from 1 */
+enum { BUYER_A = 100000, BUYER_B }; /* the crowd's keys are numbered from 1 */
 
 static struct gm_desk desk;
 static struct gm_lab lab;
@@ -166,39 +166,41 @@ Test(quotas, a_crowd_of_new_keys_keeps_no_paying_buyer_out)
     cr_assert_leq(staged_bytes, (uint64_t)256 * MIB);
     gm_desk_restart(&desk);
     expect_refusal(submit(1, 0, 0), GM_REFUSED, "share 8 running jobs");
-    expect_refusal(submit(BOB, 0, 0), GM_NO_SPACE, "share 256 MiB");
-    credit(ALICE, CREDIT);
-    cr_assert(stages(ALICE, 1, (uint64_t)200 * MIB));
-    (void)admitted(submit(ALICE, CREDIT, 0));
+    expect_refusal(submit(BUYER_B, 0, 0), GM_NO_SPACE, "share 256 MiB");
+    credit(BUYER_A, CREDIT);
+    cr_assert(stages(BUYER_A, 1, (uint64_t)200 * MIB));
+    (void)admitted(submit(BUYER_A, CREDIT, 0));
     gm_desk_tick(&desk, 1000);
-    cr_assert_not(share(ALICE).unfunded, "credits in a budget count");
+    cr_assert_not(share(BUYER_A).unfunded, "credits in a budget count");
     cr_assert_lt(desk.broker->buyers.count, 100, "keys that hold nothing are forgotten");
 }
 
 Test(quotas, quotas_grow_with_credits)
 {
     open_at(CREDIT);
-    cr_assert(stages(ALICE, 1, (uint64_t)17 << 30), "an 8B model and its data, before any credit");
-    expect_refusal(stage(ALICE, (struct gm_hash){{2}}, (uint64_t)8 << 30), GM_NO_SPACE, "24.0 GiB");
-    expect_refusal(stage(ALICE, (struct gm_hash){{1}}, 1), GM_INVALID, "larger size");
+    cr_assert(stages(BUYER_A, 1, (uint64_t)17 << 30),
+              "an 8B model and its data, before any credit");
+    expect_refusal(stage(BUYER_A, (struct gm_hash){{2}}, (uint64_t)8 << 30), GM_NO_SPACE,
+                   "24.0 GiB");
+    expect_refusal(stage(BUYER_A, (struct gm_hash){{1}}, 1), GM_INVALID, "larger size");
     for (int i = 0; i < 8; i++)
-        (void)admitted(submit(ALICE, 0, 0));
-    expect_refusal(submit(ALICE, 0, 0), GM_REFUSED, "8 running jobs, and grows");
-    credit(ALICE, (uint64_t)2 * CREDIT);
-    (void)admitted(submit(ALICE, 0, 0));
-    cr_assert_eq(share(ALICE).jobs_max, 16);
-    credit(ALICE, (uint64_t)1000 * CREDIT);
-    cr_assert_eq(share(ALICE).jobs_max, 256);
-    cr_assert_eq(share(ALICE).staged_bytes_max, (uint64_t)64 << 30);
+        (void)admitted(submit(BUYER_A, 0, 0));
+    expect_refusal(submit(BUYER_A, 0, 0), GM_REFUSED, "8 running jobs, and grows");
+    credit(BUYER_A, (uint64_t)2 * CREDIT);
+    (void)admitted(submit(BUYER_A, 0, 0));
+    cr_assert_eq(share(BUYER_A).jobs_max, 16);
+    credit(BUYER_A, (uint64_t)1000 * CREDIT);
+    cr_assert_eq(share(BUYER_A).jobs_max, 256);
+    cr_assert_eq(share(BUYER_A).staged_bytes_max, (uint64_t)64 << 30);
 }
 
 Test(quotas, a_sweep_on_a_free_broker_leaves_room)
 {
     open_at(0);
     for (int i = 0; i < 256; i++)
-        (void)admitted(submit(ALICE, 0, 0));
-    expect_refusal(submit(ALICE, 0, 0), GM_REFUSED, "256 running jobs: cancel a job");
-    (void)admitted(submit(BOB, 0, 0));
+        (void)admitted(submit(BUYER_A, 0, 0));
+    expect_refusal(submit(BUYER_A, 0, 0), GM_REFUSED, "256 running jobs: cancel a job");
+    (void)admitted(submit(BUYER_B, 0, 0));
 }
 
 Test(quotas, a_waiting_job_holds_its_bytes_until_it_is_cancelled)
@@ -207,20 +209,20 @@ Test(quotas, a_waiting_job_holds_its_bytes_until_it_is_cancelled)
     const uint64_t job_bytes = lab.file_count * MIB;
     desk.config.quotas.unfunded_bytes = job_bytes;
     gm_desk_restart(&desk);
-    const struct gm_broker_id first = admitted(submit(ALICE, 0, 0));
-    const struct gm_broker_id second = admitted(submit(ALICE, 0, 0));
+    const struct gm_broker_id first = admitted(submit(BUYER_A, 0, 0));
+    const struct gm_broker_id second = admitted(submit(BUYER_A, 0, 0));
     gm_desk_tick(&desk, (uint64_t)2 * HOUR_MS);
     gm_desk_restart(&desk);
     gm_desk_tick(&desk, (uint64_t)2 * HOUR_MS);
-    cr_assert_eq(share(ALICE).staged_bytes, job_bytes, "shared files count once");
-    cancel(ALICE, first);
-    cr_assert_not(stages(ALICE, 1, MIB), "the other job needs the same files");
-    cancel(ALICE, second);
-    cr_assert_eq(share(ALICE).staged_bytes, 0);
+    cr_assert_eq(share(BUYER_A).staged_bytes, job_bytes, "shared files count once");
+    cancel(BUYER_A, first);
+    cr_assert_not(stages(BUYER_A, 1, MIB), "the other job needs the same files");
+    cancel(BUYER_A, second);
+    cr_assert_eq(share(BUYER_A).staged_bytes, 0);
     cr_assert_eq(desk.broker->staged_count, lab.file_count, "kept until the room is needed");
     gm_desk_restart(&desk);
     gm_desk_tick(&desk, 1000);
-    cr_assert(stages(ALICE, 1, job_bytes));
+    cr_assert(stages(BUYER_A, 1, job_bytes));
     cr_assert(desk.out.sweep);
     cr_assert_eq(desk.broker->staged_count, 1);
     cr_assert_eq(desk.broker->job_count, 0, "nothing refers to the files any more");
@@ -229,10 +231,10 @@ Test(quotas, a_waiting_job_holds_its_bytes_until_it_is_cancelled)
 Test(quotas, a_strangers_upload_removes_no_job_of_a_paying_buyer)
 {
     open_at(CREDIT);
-    credit(ALICE, CREDIT);
-    cancel(ALICE, admitted(submit(ALICE, 0, 0)));
+    credit(BUYER_A, CREDIT);
+    cancel(BUYER_A, admitted(submit(BUYER_A, 0, 0)));
     gm_desk_tick(&desk, 1000);
-    cr_assert_not(stages(BOB, 1, (uint64_t)1 << 40));
+    cr_assert_not(stages(BUYER_B, 1, (uint64_t)1 << 40));
     gm_desk_tick(&desk, 1000);
     cr_assert_eq(desk.broker->job_count, 1);
 }
@@ -242,7 +244,7 @@ Test(quotas, cancelling_frees_a_disk_that_is_short)
     open_at(0);
     desk.config.quotas.disk_bytes = (uint64_t)1024 * MIB; /* the desk says that most is in use */
     gm_desk_restart(&desk);
-    cancel(ALICE, admitted(submit(ALICE, 0, 0)));
+    cancel(BUYER_A, admitted(submit(BUYER_A, 0, 0)));
     gm_desk_tick(&desk, 1000);
     cr_assert_eq(desk.broker->staged_count, 0);
     cr_assert_eq(desk.broker->job_count, 1);
@@ -260,7 +262,7 @@ Test(quotas, a_trusted_worker_can_wait_among_a_crowd)
     const struct gm_message message = lease_ask(HOUR_MS);
     cr_assert_null(gm_desk_ask(&desk, GM_DESK_HOUSE, &message));
     cr_assert_eq(desk.out.replies[0].message.type, GM_MESSAGE_LEASE_NONE, "one has given way");
-    (void)admitted(submit(ALICE, 0, 0));
+    (void)admitted(submit(BUYER_A, 0, 0));
     cr_assert_eq(desk.broker->lease_count, 1);
 }
 
@@ -302,34 +304,34 @@ static bool explains(uint32_t who, struct gm_broker_id job, const char *words)
 Test(quotas, priority_orders_only_a_buyers_own_jobs)
 {
     open_at(0);
-    const struct gm_broker_id low = job_begin(ALICE, 0), high = job_begin(ALICE, 5);
+    const struct gm_broker_id low = job_begin(BUYER_A, 0), high = job_begin(BUYER_A, 5);
     struct gm_message raise = {.type = GM_MESSAGE_PRIORITY, .priority.priority = 9};
     memcpy(raise.priority.job, low.bytes, GM_ID_BYTES);
     cr_assert_eq(leases_for(high, 4), 4);
-    cr_assert(explains(ALICE, low, "waits behind 1 job of its owner"));
-    cr_assert_eq(ask(BOB, &raise)->error.status, GM_NOT_FOUND);
-    cr_assert_eq(ask(ALICE, &raise)->type, GM_MESSAGE_OK);
+    cr_assert(explains(BUYER_A, low, "waits behind 1 job of its owner"));
+    cr_assert_eq(ask(BUYER_B, &raise)->error.status, GM_NOT_FOUND);
+    cr_assert_eq(ask(BUYER_A, &raise)->type, GM_MESSAGE_OK);
     gm_desk_restart(&desk);
     cr_assert_eq(leases_for(low, 4), 4);
-    const struct gm_broker_id other = job_begin(BOB, 0);
+    const struct gm_broker_id other = job_begin(BUYER_B, 0);
     (void)leases_for(other, 10);
     const uint32_t got = leases_for(other, 20);
     cr_assert(got >= 12 && got <= 14, "%u: by factors of 1 and 0.5, not by priorities", got);
-    cr_assert(explains(BOB, other, "fair share: "));
+    cr_assert(explains(BUYER_B, other, "fair share: "));
     (void)leases_for(other, 64 * 3 - 38); /* no worker is turned away while a task is left */
 }
 
 Test(quotas, usage_decays_and_favors_a_newcomer_within_bounds)
 {
     open_at(0);
-    (void)job_begin(ALICE, 0);
-    (void)job_begin(ALICE, 0);
+    (void)job_begin(BUYER_A, 0);
+    (void)job_begin(BUYER_A, 0);
     for (int i = 0; i < 60; i++)
         (void)next_lease();
     const double flops = desk.broker->jobs[0]->buyer->usage.flops;
-    const struct gm_broker_id newcomer = job_begin(BOB, 0);
+    const struct gm_broker_id newcomer = job_begin(BUYER_B, 0);
     gm_desk_tick(&desk, 1);
-    cr_assert_eq(share(ALICE).factor_ppm / 100000, 2, "about a quarter");
+    cr_assert_eq(share(BUYER_A).factor_ppm / 100000, 2, "about a quarter");
     const uint32_t got = leases_for(newcomer, 20);
     cr_assert(got >= 13 && got <= 18, "%u", got);
     const double before = desk.broker->jobs[0]->buyer->usage.flops;
@@ -342,14 +344,14 @@ Test(quotas, usage_decays_and_favors_a_newcomer_within_bounds)
 Test(quotas, only_the_operator_sees_every_share)
 {
     struct gm_message message = {.type = GM_MESSAGE_SHARE_ASK};
-    const struct gm_key_public alice = key_of(ALICE), bob = key_of(BOB);
+    const struct gm_key_public alice = key_of(BUYER_A), bob = key_of(BUYER_B);
     open_at(0);
-    (void)admitted(submit(ALICE, 0, 0));
-    (void)admitted(submit(BOB, 0, 0));
+    (void)admitted(submit(BUYER_A, 0, 0));
+    (void)admitted(submit(BUYER_B, 0, 0));
     cr_assert_arr_eq(gm_desk_ask(&desk, OPERATOR, &message)->share.key, alice.bytes, GM_KEY_BYTES);
     memcpy(message.share_ask.after, alice.bytes, GM_KEY_BYTES);
     cr_assert_arr_eq(gm_desk_ask(&desk, OPERATOR, &message)->share.key, bob.bytes, GM_KEY_BYTES);
-    cr_assert_eq(ask(ALICE, &message)->share.weight, 0);
+    cr_assert_eq(ask(BUYER_A, &message)->share.weight, 0);
 }
 
 Test(quotas, requests_are_throttled_but_not_a_workers_heartbeats)
@@ -359,7 +361,7 @@ Test(quotas, requests_are_throttled_but_not_a_workers_heartbeats)
     open_at(0);
     desk.config.quotas.requests_per_s = 2;
     gm_desk_restart(&desk);
-    (void)job_begin(ALICE, 0);
+    (void)job_begin(BUYER_A, 0);
     const struct gm_broker_lease *lease = next_lease();
     const uint32_t worker = requests;
     for (int i = 0; i < 19; i++)
@@ -376,7 +378,7 @@ Test(quotas, requests_are_throttled_but_not_a_workers_heartbeats)
     memcpy(beat.heartbeat.lease, lease->id.bytes, GM_ID_BYTES);
     for (int i = 0; i < 100; i++)
         cr_assert_eq(ask(worker, &beat)->heartbeat_ok.live, 1);
-    cr_assert_neq(ask(BOB, &list)->type, GM_MESSAGE_ERROR);
+    cr_assert_neq(ask(BUYER_B, &list)->type, GM_MESSAGE_ERROR);
     gm_desk_tick(&desk, 500);
     cr_assert_neq(ask(worker, &list)->type, GM_MESSAGE_ERROR);
     cr_assert_eq(ask(worker, &list)->type, GM_MESSAGE_ERROR);

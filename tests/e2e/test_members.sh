@@ -18,29 +18,29 @@ broker_start --closed --segments never
 job_write job 100000 2 0
 refused 7 'members add' ask submit "$dir/job.json"
 operate members add "$dir/requester.key.pub" --name bea --role buyer >/dev/null || fail "no buyer"
-line=$(operate invite --role worker --name ada --group lab --json | text_field line)
-for name in ada eve; do key_make $name; done
-operate members add "$(key_hex eve)" --role worker >/dev/null || fail "no second worker"
-start ada worker --join "$line" --key "$dir/ada.key" --dir "$dir/ada" --threads 1
-worker_start eve
-joined() { operate members | grep -q '^ada .* member  *worker  *lab'; }
+line=$(operate invite --role worker --name desk --group lab --json | text_field line)
+for name in desk outsider; do key_make $name; done
+operate members add "$(key_hex outsider)" --role worker >/dev/null || fail "no second worker"
+start desk worker --join "$line" --key "$dir/desk.key" --dir "$dir/desk" --threads 1
+worker_start outsider
+joined() { operate members | grep -q '^desk .* member  *worker  *lab'; }
 until_true joined
 
 refused 2 'knows no "lba"' ask submit "$dir/job.json" --workers lba
 refused 2 'a name is missing' ask submit "$dir/job.json" --workers ''
 job=$(ask submit "$dir/job.json" --workers lab --json | text_field job)
 worker_start house
-has_worked() { tokens_count ada attestation && [ "$kept" -ge 4 ]; }
+has_worked() { tokens_count desk attestation && [ "$kept" -ge 4 ]; }
 until_true has_worked
-tokens_count eve lease
+tokens_count outsider lease
 [ "$kept" -eq 0 ] || fail "a worker outside the group got a lease"
 
 "$gradmill" broker backup "$dir/broker" "$dir/backup" >/dev/null || fail "no backup"
-operate members remove ada >/dev/null || fail "no removal"
+operate members remove desk >/dev/null || fail "no removal"
 code=0
-wait "$(pid_of ada)" || code=$?
-rm "$dir/ada.pid"
-if [ "$code" -ne 7 ] || ! grep -q 'has removed this key' "$dir/ada.log"; then
+wait "$(pid_of desk)" || code=$?
+rm "$dir/desk.pid"
+if [ "$code" -ne 7 ] || ! grep -q 'has removed this key' "$dir/desk.log"; then
     fail "the removed worker ended with $code"
 fi
 ask explain "$job" | grep -q 'no admitted worker' || fail "explain does not miss the group"
@@ -56,6 +56,6 @@ rm -r "$dir/broker"
 "$gradmill" broker restore "$dir/backup" "$dir/broker" --log "$dir/log" >/dev/null || fail "no restore"
 broker_start --log "$dir/log"
 refused 7 'older than the removal' \
-    "$gradmill" worker --join "$line" --key "$dir/ada.key" --dir "$dir/ada" --threads 1
-operate members --all --json | grep -q '"name":"ada","state":"removed"' || fail "ada is back"
+    "$gradmill" worker --join "$line" --key "$dir/desk.key" --dir "$dir/desk" --threads 1
+operate members --all --json | grep -q '"name":"desk","state":"removed"' || fail "desk is back"
 grep -q 'this broker is closed' "$dir/broker.log" || fail "the broker has opened"
