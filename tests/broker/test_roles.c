@@ -178,7 +178,7 @@ static void table_check(enum gm_broker_access access)
     for (const struct row *row = table; row < table + sizeof table / sizeof *table; row++) {
         const char *allowed = access == GM_ACCESS_CLOSED ? row->closed : row->open;
         for (size_t i = 0; i < KINDS; i++)
-            cr_expect_eq(is_allowed(&people[i], row, &err), strchr(allowed, kinds[i]) != NULL,
+            cr_assert_eq(is_allowed(&people[i], row, &err), strchr(allowed, kinds[i]) != NULL,
                          "%s from %c: %s", gm_message_name(row->type), kinds[i], err.text);
     }
     struct gm_lab lab;

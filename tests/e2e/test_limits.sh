@@ -11,7 +11,7 @@ told() { job_text text | grep -q "$1"; }
 
 job_write long 240 2 0.1
 train_alone long
-broker_start
+broker_start --segments never # or the large worker would run the wide job alone
 worker_start house
 worker_start idle --json --threads 0
 until_true ready idle
