@@ -139,7 +139,7 @@ static double single_part(struct contest contest, double *at_work)
                   (single_flops + sweep_flops) / single.step_flops, 100 * out.at_work);
     *at_work = out.at_work;
     for (size_t i = 0; i <= SWEEP; i++)
-        cr_expect_leq(out.jobs[i].evaluations, 2, "job %zu: %u", i, out.jobs[i].evaluations);
+        cr_assert_leq(out.jobs[i].evaluations, 2, "job %zu: %u", i, out.jobs[i].evaluations);
     gm_simulated_fini(&out);
     gm_composed_fini(&sweep.composed);
     gm_composed_fini(&single.composed);
