@@ -53,7 +53,7 @@ job=$(ask submit "$dir/chats.json" --set train.steps=12 --json | text_field job)
 job_wait
 same_params "conversations with tools"
 
-for name in a house broker; do
+for name in liar a house broker; do # the next broker knows of no ban
     finish TERM $name
 done
 rm -rf "$dir/broker"

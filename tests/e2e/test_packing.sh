@@ -22,7 +22,7 @@ worker_start a
 job_wait
 same_params "packed rows beside a liar"
 
-for name in a house broker; do
+for name in liar a house broker; do # the next broker knows of no ban
     finish TERM $name
 done
 rm -rf "$dir/broker" "$dir/fetched"
