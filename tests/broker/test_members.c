@@ -112,7 +112,7 @@ Test(members, an_invitation_is_used_up_expires_and_can_be_revoked)
     cr_assert_eq(redeem(&desk, FIRST, 1, "deadbeef"), GM_USAGE);
     cr_assert_eq(redeem(&desk, FIRST, 1, "desk"), GM_OK);
     cr_assert_eq(redeem(&desk, FIRST, 1, "desk"), GM_OK);
-    cr_assert_eq(redeem(&desk, SECOND, 1, "Ada"), GM_EXISTS);
+    cr_assert_eq(redeem(&desk, SECOND, 1, "Desk"), GM_EXISTS);
     cr_assert_eq(redeem(&desk, SECOND, 1, ""), GM_OK);
     gm_desk_restart(&desk);
     cr_assert_eq(redeem(&desk, THIRD, 1, ""), GM_REFUSED);
