@@ -179,7 +179,8 @@ int main(int argc, char **argv)
     const int descriptors = entries_count("/proc/self/fd", -1);
     (void)signal(SIGCHLD, SIG_IGN);
     work_once(argv[1], argv[2]);
-    CHECK(signal(SIGCHLD, SIG_DFL) == SIG_IGN && forks == 0);
+    CHECK(signal(SIGCHLD, SIG_DFL) == SIG_IGN);
+    CHECK(forks == 0 || VFORK_IS_FORK);
     /* nng closes its sockets in the background; the script ends a wait that is in vain. */
     while (entries_count("/proc/self/fd", -1) > descriptors)
         (void)poll(NULL, 0, 10);
