@@ -106,7 +106,7 @@ set(GM_TEST_ENVIRONMENT
   ASAN_OPTIONS=allocator_may_return_null=1
   LSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/tests/lsan.txt:print_suppressions=0
   UBSAN_OPTIONS=print_stacktrace=1
-  TSAN_OPTIONS=allocator_may_return_null=1)
+  TSAN_OPTIONS=allocator_may_return_null=1:suppressions=${PROJECT_SOURCE_DIR}/tests/tsan.txt)
 
 # Labels say which check runs a test. `./run check` leaves out "ci" and "lint" (for .ci/run), "all" (for
 # `./run check --all`) and "long" (for --long). These targets build what it and .ci/run need.

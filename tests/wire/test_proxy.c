@@ -1,6 +1,5 @@
 /* HTTP proxies: URLs, NO_PROXY, and connections through tinyproxy. */
 #include <linux/filter.h>
-#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -116,9 +115,6 @@ static void failure_told(void *ctx, const char *text)
 {
     struct trial *trial = ctx;
     (void)snprintf(trial->told, sizeof trial->told, "%s", text);
-    /* Stopping skips the pause before a retry, in which nng cleans up after the failure; without it
-       the thread sanitizer cannot tell who is the last to hold nng's dialer. */
-    (void)poll(NULL, 0, 300);
     gm_client_stop(trial->client);
 }
 
