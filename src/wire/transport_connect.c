@@ -227,23 +227,19 @@ static enum gm_status tunnel_open(struct round *round, nng_stream *stream, struc
     return gm_proxy_response(proxy, response, round->port, err);
 }
 
-static enum gm_status stream_open(struct round *round, nng_stream_dialer **attempt,
-                                  nng_stream **out, struct gm_error *err)
+static enum gm_status stream_open(struct round *round, nng_stream_dialer *attempt, nng_stream **out,
+                                  struct gm_error *err)
 {
     struct gm_dialer *dialer = round->dialer;
     if (nng_aio_alloc(&dialer->connecting, NULL, NULL) != 0)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     /* The more often it failed, the longer the line may be. */
     const uint32_t wait_ms = wait_limit_ms(round, CONNECT_WAIT_MS + 2 * dialer->retry_ms);
-    (void)nng_stream_dialer_set_bool(*attempt, NNG_OPT_TCP_NODELAY, true);
+    (void)nng_stream_dialer_set_bool(attempt, NNG_OPT_TCP_NODELAY, true);
     nng_aio_set_timeout(dialer->connecting, (nng_duration)wait_ms);
-    nng_stream_dialer_dial(*attempt, dialer->connecting);
+    nng_stream_dialer_dial(attempt, dialer->connecting);
     const int rv = aio_await(dialer);
     *out = rv == 0 ? nng_aio_get_output(dialer->connecting, 0) : NULL;
-    if (rv == 0) { /* the stream is then the last to hold it, in an order that sanitizers see */
-        nng_stream_dialer_free(*attempt);
-        *attempt = NULL;
-    }
     enum gm_status status = rv == 0 ? GM_OK : gm_error_set(err, GM_PEER, "%s", nng_strerror(rv));
     if (status == GM_OK && round->proxied)
         status = tunnel_open(round, *out, err);
@@ -298,7 +294,7 @@ static void address_try(struct round *round, const struct addrinfo *at, const ch
     const int rv = nng_stream_dialer_alloc(attempt, address);
     if (rv != 0)
         why_add(round, host, nng_strerror(rv));
-    else if (stream_open(round, attempt, &stream, &err) != GM_OK ||
+    else if (stream_open(round, *attempt, &stream, &err) != GM_OK ||
              link_open(round, stream, &err) != GM_OK)
         why_add(round, host, err.text);
 }
@@ -396,8 +392,8 @@ static void addresses_try(struct round *round)
         gm_dialer_leave(dialer);
 }
 
-/* Nng's dialers that failed are freed last, when it has cleaned up after them: how the two agree on
-   who is the last to hold one is hidden from the thread sanitizer. */
+/* Nng's dialers are freed last, when it has cleaned up after a failure: how the two agree on who is
+   the last to hold one is hidden from the thread sanitizer. */
 void gm_dialer_connect(struct gm_dialer *dialer)
 {
     struct round round = {.dialer = dialer};
