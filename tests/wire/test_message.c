@@ -264,6 +264,8 @@ Test(message, every_number_is_bounded_where_it_means_a_place)
         for (size_t i = 0; fields[i].kind != GM_FIELD_END; i++) {
             if (fields[i].kind != GM_FIELD_U64 || fields[i].max == UINT64_MAX)
                 continue;
+            /* So that the number is one byte of CBOR. A priority is no place, and goes to 1000. */
+            cr_assert_lt(fields[i].max, strcmp(fields[i].name, "priority") == 0 ? 1001 : 23);
             sample_draw(&sample, message_types[t], &seed);
             uint64_t number = fields[i].max;
             memcpy((char *)&sample.message + fields[i].offset, &number, sizeof number);
