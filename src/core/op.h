@@ -21,6 +21,13 @@ enum {
 /* learning_rate's attribute `kind`; numbers are stable. */
 enum gm_schedule { GM_SCHEDULE_CONSTANT, GM_SCHEDULE_LINEAR, GM_SCHEDULE_COSINE };
 
+/* pack_int4 gives a group of 128 elements one word with two scales, and 16 words of codes. */
+enum { GM_INT4_GROUP = 128, GM_INT4_GROUP_WORDS = 17 };
+static inline uint64_t gm_int4_words(uint64_t count)
+{
+    return (count + GM_INT4_GROUP - 1) / GM_INT4_GROUP * GM_INT4_GROUP_WORDS;
+}
+
 /* An attribute is 64 bits: a whole number, or the bits of an f32 in the low half. */
 enum gm_attr_kind { GM_ATTR_U64, GM_ATTR_F32 };
 

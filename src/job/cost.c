@@ -1,5 +1,9 @@
 #include "job/cost.h"
 
+#include <math.h>
+
+#include "job/diloco.h"
+
 static uint64_t add(uint64_t a, uint64_t b)
 {
     return a > UINT64_MAX - b ? UINT64_MAX : a + b;
@@ -46,8 +50,27 @@ double gm_cost_sums_flops(const struct gm_recipe *recipe, const struct gm_recipe
            house(recipe, programs, (struct gm_task_id){GM_TASK_UPDATE, 0, 0, 0});
 }
 
+/* Replicas and evaluations run in segments. */
+static double rounds_flops(const struct gm_recipe *recipe,
+                           const struct gm_recipe_programs *programs)
+{
+    const struct gm_recipe inner = gm_diloco_inner(recipe);
+    const struct gm_recipe_programs inner_programs = gm_diloco_inner_programs(programs);
+    const double runs = 1 + fmin(1, (double)(recipe->replay_ppm + recipe->replicate_ppm) / GM_PPM);
+    double leased = (double)gm_graph_step_flops(&inner, &inner_programs) * recipe->shard_count *
+                    recipe->diloco.step_count;
+    if (recipe->evaluate_every != 0) {
+        const uint32_t evaluations = (recipe->step_count - 1) / recipe->evaluate_every + 2;
+        leased += (double)gm_program_flops(programs->evaluate) * evaluations;
+    }
+    return runs * leased + gm_cost_sums_flops(recipe, programs) * recipe->step_count +
+           house(recipe, programs, (struct gm_task_id){GM_TASK_INIT, 0, 0, 0});
+}
+
 double gm_cost_job_flops(const struct gm_recipe *recipe, const struct gm_recipe_programs *programs)
 {
+    if (gm_diloco_is_outer(recipe))
+        return rounds_flops(recipe, programs);
     const struct gm_task_id gradient = {GM_TASK_GRADIENT, 0, 0, 0};
     const double replays = (double)recipe->replay_ppm / GM_PPM;
     const double replicas = (double)recipe->replicate_ppm / GM_PPM;

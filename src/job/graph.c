@@ -5,13 +5,15 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "job/diloco.h"
 #include "job/learning_rate.h"
 #include "kernels/num/philox.h"
 #include "trust/blake3.h"
 
 const char *gm_task_kind_name(enum gm_task_kind kind)
 {
-    static const char *const names[] = {"?", "init", "gradient", "reduce", "update", "evaluate"};
+    static const char *const names[] = {"?",      "init",     "gradient", "reduce",
+                                        "update", "evaluate", "pack",     "apply"};
     return (size_t)kind < sizeof names / sizeof *names ? names[kind] : names[0];
 }
 
@@ -81,15 +83,24 @@ static enum gm_secagg_part part_of(const struct gm_recipe *recipe, struct gm_tas
 
 static bool is_second(const struct gm_recipe *recipe, struct gm_task_id id)
 {
-    return recipe->second_first != 0 && id.kind == GM_TASK_GRADIENT &&
-           id.index >= recipe->second_first;
+    if (recipe->second_first == 0 || id.kind != GM_TASK_GRADIENT)
+        return false;
+    /* One device runs all shards of a replica, so they have one profile. */
+    if (gm_diloco_is_inner(recipe))
+        id = gm_diloco_run_at(&recipe->diloco, id.step).task;
+    return id.index >= recipe->second_first;
+}
+
+static bool is_replica(const struct gm_recipe *recipe, struct gm_task_id id)
+{
+    return id.kind == GM_TASK_GRADIENT && gm_diloco_is_outer(recipe);
 }
 
 const struct gm_hash *gm_graph_program_name(const struct gm_recipe *recipe, struct gm_task_id id)
 {
     if (part_of(recipe, id) != GM_SECAGG_NONE)
         return &recipe->gradient_program; /* the others follow from it */
-    switch (id.kind) {
+    switch (is_replica(recipe, id) ? GM_TASK_PACK : id.kind) {
     case GM_TASK_INIT:
         return &recipe->init_program;
     case GM_TASK_GRADIENT:
@@ -100,6 +111,10 @@ const struct gm_hash *gm_graph_program_name(const struct gm_recipe *recipe, stru
         return &recipe->update_program;
     case GM_TASK_EVALUATE:
         return &recipe->evaluate_program;
+    case GM_TASK_PACK:
+        return &recipe->diloco.programs[GM_DILOCO_PACK];
+    case GM_TASK_APPLY:
+        return &recipe->diloco.programs[GM_DILOCO_APPLY];
     }
     assert(false);
     return NULL;
@@ -111,7 +126,7 @@ const struct gm_program *gm_graph_program(const struct gm_recipe *recipe,
 {
     if (part_of(recipe, id) != GM_SECAGG_NONE)
         return programs->sum[part_of(recipe, id)];
-    switch (id.kind) {
+    switch (is_replica(recipe, id) ? GM_TASK_PACK : id.kind) {
     case GM_TASK_INIT:
         return programs->init;
     case GM_TASK_GRADIENT:
@@ -122,6 +137,10 @@ const struct gm_program *gm_graph_program(const struct gm_recipe *recipe,
         return programs->update;
     case GM_TASK_EVALUATE:
         return programs->evaluate;
+    case GM_TASK_PACK:
+        return programs->diloco[GM_DILOCO_PACK];
+    case GM_TASK_APPLY:
+        return programs->diloco[GM_DILOCO_APPLY];
     }
     assert(false);
     return NULL;
@@ -149,9 +168,23 @@ static uint32_t iterations_of(const struct gm_recipe *recipe, enum gm_task_kind 
     return by_person ? recipe->samples_per_step / recipe->shard_count : 1;
 }
 
+static uint64_t replica_flops(const struct gm_recipe *recipe,
+                              const struct gm_recipe_programs *programs, struct gm_task_id id)
+{
+    const struct gm_recipe inner = gm_diloco_inner(recipe);
+    const struct gm_recipe_programs inner_programs = gm_diloco_inner_programs(programs);
+    uint64_t flops;
+    return gm_u64_mul(gm_graph_step_flops(&inner, &inner_programs),
+                      gm_diloco_run_of(&recipe->diloco, id).count, &flops)
+               ? flops
+               : UINT64_MAX;
+}
+
 uint64_t gm_graph_flops(const struct gm_recipe *recipe, const struct gm_recipe_programs *programs,
                         struct gm_task_id id)
 {
+    if (is_replica(recipe, id))
+        return replica_flops(recipe, programs, id);
     const enum gm_secagg_part part = part_of(recipe, id);
     uint64_t flops = gm_program_flops(
         part == GM_SECAGG_MASK ? programs->gradient : gm_graph_program(recipe, programs, id));
@@ -161,6 +194,21 @@ uint64_t gm_graph_flops(const struct gm_recipe *recipe, const struct gm_recipe_p
     const uint64_t runs =
         (uint64_t)iterations_of(recipe, id.kind) * (local ? recipe->local.count : 1);
     return gm_u64_mul(flops, runs, &flops) ? flops : UINT64_MAX;
+}
+
+uint64_t gm_graph_step_flops(const struct gm_recipe *recipe,
+                             const struct gm_recipe_programs *programs)
+{
+    __extension__ unsigned __int128 flops = gm_program_flops(programs->gradient);
+    flops = flops * recipe->shard_count + gm_program_flops(programs->update);
+    for (uint32_t level = gm_graph_levels(recipe); level > 0; level--) {
+        for (uint32_t i = 0; i < gm_graph_width(recipe, level); i++) {
+            const struct gm_task_id id = {GM_TASK_REDUCE, 0, level, i};
+            if (gm_graph_operands(recipe, id).count > 1)
+                flops += gm_graph_flops(recipe, programs, id);
+        }
+    }
+    return flops == 0 ? 1 : flops > UINT64_MAX ? UINT64_MAX : (uint64_t)flops;
 }
 
 uint32_t gm_graph_frozen_count(const struct gm_recipe *recipe, enum gm_task_kind kind)
@@ -212,9 +260,22 @@ static struct gm_slice task_slice(const struct gm_recipe *recipe, struct gm_task
         return slice;
     }
     uint32_t per_shard = recipe->samples_per_step / recipe->shard_count;
-    slice.position = (uint64_t)id.step * recipe->samples_per_step + (uint64_t)id.index * per_shard;
+    const uint64_t batch = (uint64_t)recipe->samples_per_step *
+                           (gm_diloco_is_inner(recipe) ? recipe->diloco.replicas : 1);
+    slice.position = id.step * batch + (uint64_t)id.index * per_shard;
     slice.count = per_shard;
     return slice;
+}
+
+/* A replica's tasks have the samples, seeds and step that they would have without DiLoCo. */
+static struct gm_task_id job_id(const struct gm_recipe *recipe, struct gm_task_id id)
+{
+    if (!gm_diloco_is_inner(recipe))
+        return id;
+    if (id.kind == GM_TASK_GRADIENT)
+        id.index += gm_diloco_run_at(&recipe->diloco, id.step).task.index * recipe->shard_count;
+    id.step = gm_diloco_job_step(recipe, id.step);
+    return id;
 }
 
 static enum gm_status task_make(const struct gm_recipe *recipe,
@@ -223,12 +284,13 @@ static enum gm_status task_make(const struct gm_recipe *recipe,
                                 struct gm_task *out)
 {
     const struct gm_program *program = gm_graph_program(recipe, programs, id);
-    if (program == NULL)
+    const struct gm_task_id in_job = job_id(recipe, id);
+    if (program == NULL || is_replica(recipe, id))
         return GM_INTERNAL;
     GM_TRY(gm_task_init(out, program->input_count));
     out->program = *gm_graph_program_name(recipe, id);
-    out->seed = task_seed(recipe, id);
-    out->step = id.step;
+    out->seed = task_seed(recipe, in_job);
+    out->step = in_job.step;
     out->iterations = iterations_of(recipe, id.kind);
     out->profile = gm_graph_task_profile(recipe, id);
     if (out->profile == GM_PROFILE_PRIVATE) {
@@ -249,7 +311,7 @@ static enum gm_status task_make(const struct gm_recipe *recipe,
             tensor++;
         } else if (program->inputs[i].source == GM_SOURCE_DATA && field < GM_RECIPE_DATA_FIELDS) {
             input->kind = GM_TASK_INPUT_SLICE;
-            input->slice = task_slice(recipe, id, field++);
+            input->slice = task_slice(recipe, in_job, field++);
         } else if (program->inputs[i].source == GM_SOURCE_TENSOR ||
                    program->inputs[i].source == GM_SOURCE_DATA) {
             gm_task_fini(out);

@@ -20,6 +20,8 @@ enum gm_task_kind {
     GM_TASK_REDUCE = 3,
     GM_TASK_UPDATE = 4,
     GM_TASK_EVALUATE = 5,
+    GM_TASK_PACK = 6, /* these two: of a DiLoCo job's inner recipe (job/diloco.h) */
+    GM_TASK_APPLY = 7,
 };
 
 struct gm_task_id {
@@ -48,7 +50,8 @@ struct gm_graph_span {
 };
 struct gm_graph_span gm_graph_operands(const struct gm_recipe *recipe, struct gm_task_id id);
 
-/* The name of the program that a task runs, the program itself, and its number of outputs. */
+/* The name of the program that a task runs, and the program itself. A replica of a DiLoCo job runs
+   many; this is its last one, which gives its result. */
 const struct gm_hash *gm_graph_program_name(const struct gm_recipe *recipe, struct gm_task_id id);
 const struct gm_program *gm_graph_program(const struct gm_recipe *recipe,
                                           const struct gm_recipe_programs *programs,
@@ -66,6 +69,10 @@ enum gm_profile gm_graph_task_profile(const struct gm_recipe *recipe, struct gm_
 uint64_t gm_graph_flops(const struct gm_recipe *recipe, const struct gm_recipe_programs *programs,
                         struct gm_task_id id);
 
+/* The same of a step's gradients, reductions and update; at least 1, and it saturates. */
+uint64_t gm_graph_step_flops(const struct gm_recipe *recipe,
+                             const struct gm_recipe_programs *programs);
+
 /* How many of the recipe's frozen tensors such a task reads, behind the others: all or none. */
 uint32_t gm_graph_frozen_count(const struct gm_recipe *recipe, enum gm_task_kind kind);
 
@@ -79,7 +86,8 @@ float gm_graph_learning_rate(const struct gm_program *update, uint32_t step);
      GRADIENT, EVALUATE: the parameters; before them, at level 1, every site's first output;
      REDUCE: every operand's outputs, operand after operand; then those of level 1;
      UPDATE: the whole state, then the same;
-     INIT: none.
+     INIT: none;
+     PACK, APPLY: see job/diloco.h.
    Frozen tensors are added here. `tensor_count` must be what the program takes, else GM_INTERNAL.
  */
 enum gm_status gm_graph_task(const struct gm_recipe *recipe,

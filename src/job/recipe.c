@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "job/graph.h"
+#include "job/diloco.h"
 #include "job/recipe_check.h"
 #include "job/secagg.h"
 
@@ -31,6 +31,8 @@ void gm_recipe_blobs(const struct gm_recipe *recipe,
         if (!gm_hash_equal(&recipe->reduce_programs[i], &none))
             visit(ctx, &recipe->reduce_programs[i]);
     }
+    for (int i = 0; i < GM_DILOCO_PROGRAMS && recipe->diloco.replicas != 0; i++)
+        visit(ctx, &recipe->diloco.programs[i]);
     for (uint32_t i = 0; i < recipe->given_count; i++)
         visit(ctx, &recipe->given[i]);
     for (uint32_t i = 0; i < recipe->frozen_count; i++)
@@ -72,7 +74,8 @@ static enum gm_status programs_load(const struct gm_recipe *recipe,
 {
     static const struct gm_hash none = {{0}};
     bool used[GM_RECIPE_FANIN + 1];
-    arities_find(recipe, used);
+    const struct gm_recipe inner = gm_diloco_inner(recipe);
+    arities_find(&inner, used);
     GM_TRY(program_load(lookup, &recipe->init_program, "init", &out->init, err));
     GM_TRY(program_load(lookup, &recipe->gradient_program, "gradient", &out->gradient, err));
     if (recipe->second_first != 0)
@@ -83,6 +86,8 @@ static enum gm_status programs_load(const struct gm_recipe *recipe,
             GM_TRY(
                 program_load(lookup, &recipe->reduce_programs[k], "reduce", &out->reduce[k], err));
     }
+    for (int i = 0; i < GM_DILOCO_PROGRAMS && recipe->diloco.replicas != 0; i++)
+        GM_TRY(program_load(lookup, &recipe->diloco.programs[i], "DiLoCo", &out->diloco[i], err));
     if (!gm_hash_equal(&recipe->evaluate_program, &none))
         GM_TRY(program_load(lookup, &recipe->evaluate_program, "evaluate", &out->evaluate, err));
     else if (recipe->evaluate_every != 0)
@@ -113,5 +118,7 @@ void gm_recipe_programs_fini(struct gm_recipe_programs *programs)
     gm_program_free(programs->evaluate);
     for (int part = 0; part <= GM_SECAGG_TAKE; part++)
         gm_program_free(programs->sum[part]);
+    for (int i = 0; i < GM_DILOCO_PROGRAMS; i++)
+        gm_program_free(programs->diloco[i]);
     *programs = (struct gm_recipe_programs){0};
 }

@@ -22,6 +22,26 @@ enum {
 /* Parts of a million, for shares. */
 enum { GM_PPM = 1000000 };
 
+/* Numbers are stable. */
+enum gm_diloco_program {
+    GM_DILOCO_INIT,
+    GM_DILOCO_UPDATE,
+    GM_DILOCO_PACK,
+    GM_DILOCO_APPLY,
+    GM_DILOCO_PROGRAMS
+};
+
+/* job/diloco.h says what this means for the other fields of a recipe. */
+struct gm_diloco {
+    uint32_t replicas;    /* 0: the job does not use DiLoCo */
+    uint32_t inner_steps; /* of a round */
+    uint32_t step_count;  /* of each replica, in all rounds */
+    /* Of the inner recipe. */
+    uint32_t shard_count, update_fanin, state_count;
+    struct gm_hash programs[GM_DILOCO_PROGRAMS];
+    bool inner; /* the recipe is the inner one, which is never encoded */
+};
+
 struct gm_recipe {
     char name[GM_RECIPE_NAME_MAX + 1];
     uint64_t seed;
@@ -80,6 +100,7 @@ struct gm_recipe {
     uint32_t replay_ppm;    /* share of results that the house replays */
     uint32_t replicate_ppm; /* share of tasks that go to a second operator too */
     uint32_t audit_samples; /* tiles of every audit at least; 0: as many as the broker takes */
+    struct gm_diloco diloco;
 };
 
 void gm_recipe_fini(struct gm_recipe *recipe);
@@ -105,6 +126,7 @@ struct gm_recipe_programs {
     struct gm_program *update;
     struct gm_program *evaluate;                /* NULL: none */
     struct gm_program *sum[GM_SECAGG_TAKE + 1]; /* by part (job/secagg.h); NULL: results are seen */
+    struct gm_program *diloco[GM_DILOCO_PROGRAMS]; /* NULL: none */
 };
 
 /* Looks a program's bytes up by name. The view must stay valid until the next call. */

@@ -4,7 +4,7 @@
 
 #include <math.h>
 
-#include "job/graph.h"
+#include "job/diloco.h"
 
 static enum gm_status fault(struct gm_error *err, const char *field, uint64_t value,
                             const char *expected)
@@ -29,7 +29,7 @@ static enum gm_status sum_check(const struct gm_recipe *recipe, struct gm_error 
     return GM_OK;
 }
 
-enum gm_status gm_recipe_check(const struct gm_recipe *recipe, struct gm_error *err)
+static enum gm_status numbers_check(const struct gm_recipe *recipe, struct gm_error *err)
 {
     if (recipe->name[0] == '\0')
         return gm_error_set(err, GM_INVALID, "recipe: name: empty");
@@ -39,7 +39,9 @@ enum gm_status gm_recipe_check(const struct gm_recipe *recipe, struct gm_error *
         return fault(err, "shards", recipe->shard_count, "1 to 4096");
     if (recipe->fanin != 2 && recipe->fanin != 4 && recipe->fanin != 8)
         return fault(err, "fan-in", recipe->fanin, "2, 4 or 8");
-    const uint32_t at_once = recipe->site_count > 0 ? GM_RECIPE_SITES_AT_ONCE : recipe->fanin;
+    const uint32_t at_once = recipe->site_count > 0 || gm_diloco_is_outer(recipe)
+                                 ? GM_RECIPE_SITES_AT_ONCE
+                                 : recipe->fanin;
     if (recipe->update_fanin == 0 || recipe->update_fanin > at_once)
         return fault(err, "update fan-in", recipe->update_fanin, "1 to the fan-in");
     if (recipe->samples_per_step == 0 || recipe->samples_per_step % recipe->shard_count != 0)
@@ -54,7 +56,7 @@ enum gm_status gm_recipe_check(const struct gm_recipe *recipe, struct gm_error *
     const bool is_private = recipe->profile == GM_PROFILE_PRIVATE;
     if (recipe->profile >= GM_PROFILE_END && !is_private)
         return fault(err, "profile", recipe->profile, "one that there is");
-    if (recipe->second_first != 0 &&
+    if (recipe->second_first != 0 && !gm_diloco_is_inner(recipe) &&
         (recipe->second_first >= recipe->shard_count || !gm_profile_is_tensor(recipe->profile) ||
          !gm_profile_is_tensor(recipe->second_profile) ||
          recipe->profile == recipe->second_profile))
@@ -90,6 +92,16 @@ enum gm_status gm_recipe_check(const struct gm_recipe *recipe, struct gm_error *
         GM_TRY(gm_slice_check(&recipe->evaluate[i], err));
     }
     return GM_OK;
+}
+
+enum gm_status gm_recipe_check(const struct gm_recipe *recipe, struct gm_error *err)
+{
+    GM_TRY(numbers_check(recipe, err));
+    if (!gm_diloco_is_outer(recipe))
+        return GM_OK;
+    GM_TRY(gm_diloco_check(recipe, err));
+    const struct gm_recipe inner = gm_diloco_inner(recipe);
+    return numbers_check(&inner, err);
 }
 
 /* How many inputs of one source a program has. */
@@ -277,9 +289,8 @@ static enum gm_status second_check(const struct gm_recipe *recipe, struct gm_pro
     return GM_OK;
 }
 
-enum gm_status gm_recipe_programs_check(const struct gm_recipe *recipe,
-                                        const struct gm_recipe_programs *programs,
-                                        struct gm_error *err)
+static enum gm_status steps_check(const struct gm_recipe *recipe,
+                                  const struct gm_recipe_programs *programs, struct gm_error *err)
 {
     uint32_t gradients = recipe->param_count + GM_OUTPUT_GRADIENTS;
     GM_TRY(
@@ -302,4 +313,62 @@ enum gm_status gm_recipe_programs_check(const struct gm_recipe *recipe,
     GM_TRY(state_check(recipe, programs, err));
     GM_TRY(frozen_check(recipe, programs, err));
     return gradients_check(recipe, programs, err);
+}
+
+/* The program's tensors from `first` on are like the outputs of `source` from `from` on. */
+static enum gm_status feed_check(const struct gm_program *program, const char *name, uint32_t first,
+                                 const struct gm_program *source, uint32_t from, uint32_t count,
+                                 struct gm_error *err)
+{
+    for (uint32_t i = 0; i < count; i++)
+        GM_TRY(desc_check(tensor_input(program, first + i), output_desc(source, from + i), name,
+                          first + i, err));
+    return GM_OK;
+}
+
+static enum gm_status exact_check(const struct gm_recipe *recipe, const struct gm_program *program,
+                                  const char *name, uint32_t tensors, uint32_t outputs,
+                                  struct gm_error *err)
+{
+    GM_TRY(counts_check(program, name, tensors, 0, outputs, err));
+    GM_TRY(profile_check(recipe, program, GM_TASK_UPDATE, err));
+    return frozen_last(program, name, UINT32_MAX, err);
+}
+
+static enum gm_status rounds_check(const struct gm_recipe *recipe,
+                                   const struct gm_recipe_programs *programs, struct gm_error *err)
+{
+    const struct gm_program *outer = programs->update, *inner = programs->diloco[GM_DILOCO_UPDATE];
+    const struct gm_program *pack = programs->diloco[GM_DILOCO_PACK];
+    const struct gm_program *apply = programs->diloco[GM_DILOCO_APPLY];
+    const uint32_t params = recipe->param_count, state = recipe->state_count;
+    GM_TRY(exact_check(recipe, programs->init, "init", 0, state - recipe->given_count, err));
+    GM_TRY(exact_check(recipe, outer, "update", state + recipe->shard_count * GM_REPLICA_OUTPUTS,
+                       state + GM_UPDATE_FIGURES, err));
+    GM_TRY(
+        exact_check(recipe, pack, "pack", gm_diloco_pack_count(recipe), GM_REPLICA_OUTPUTS, err));
+    GM_TRY(exact_check(recipe, apply, "apply", params + 1, params, err));
+    GM_TRY(state_check(recipe, programs, err));
+    for (uint32_t k = 0; k < recipe->shard_count; k++)
+        GM_TRY(feed_check(outer, "update", state + k * GM_REPLICA_OUTPUTS, pack, 0,
+                          GM_REPLICA_OUTPUTS, err));
+    GM_TRY(feed_check(pack, "pack", 0, inner, 0, params, err));
+    GM_TRY(feed_check(pack, "pack", params, inner, recipe->diloco.state_count - GM_DILOCO_COUNTERS,
+                      GM_DILOCO_COUNTERS, err));
+    GM_TRY(feed_check(pack, "pack", params + GM_DILOCO_COUNTERS, outer, 0, params, err));
+    GM_TRY(feed_check(apply, "apply", 0, outer, 0, params, err));
+    GM_TRY(feed_check(apply, "apply", 0, apply, 0, params, err));
+    for (uint32_t i = state - GM_DILOCO_UPDATES_KEPT; i < state; i++)
+        GM_TRY(feed_check(apply, "apply", params, outer, i, 1, err));
+    return GM_OK;
+}
+
+enum gm_status gm_recipe_programs_check(const struct gm_recipe *recipe,
+                                        const struct gm_recipe_programs *programs,
+                                        struct gm_error *err)
+{
+    const struct gm_recipe inner = gm_diloco_inner(recipe);
+    const struct gm_recipe_programs inner_programs = gm_diloco_inner_programs(programs);
+    GM_TRY(steps_check(&inner, &inner_programs, err));
+    return gm_diloco_is_outer(recipe) ? rounds_check(recipe, programs, err) : GM_OK;
 }

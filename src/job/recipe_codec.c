@@ -47,6 +47,7 @@ enum recipe_key {
     KEY_SUM_VERSION,
     KEY_SAVE_EVERY,
     KEY_PATIENCE,
+    KEY_DILOCO,
     KEY_COUNT
 };
 
@@ -87,6 +88,19 @@ static void optional_put(struct gm_buf *out, enum recipe_key key, uint64_t value
         number_put(out, key, value);
 }
 
+static void diloco_put(struct gm_buf *out, const struct gm_diloco *diloco)
+{
+    const uint32_t numbers[] = {diloco->replicas,    diloco->inner_steps,  diloco->step_count,
+                                diloco->shard_count, diloco->update_fanin, diloco->state_count};
+    if (diloco->replicas == 0)
+        return;
+    gm_cbor_put_u64(out, KEY_DILOCO);
+    gm_cbor_put_array(out, sizeof numbers / sizeof *numbers + 1);
+    for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++)
+        gm_cbor_put_u64(out, numbers[i]);
+    gm_cbor_put_bytes(out, diloco->programs, sizeof diloco->programs);
+}
+
 enum gm_status gm_recipe_encode(const struct gm_recipe *recipe, struct gm_buf *out)
 {
     bool exact = recipe->profile == GM_PROFILE_EXACT;
@@ -95,7 +109,8 @@ enum gm_status gm_recipe_encode(const struct gm_recipe *recipe, struct gm_buf *o
                              2 * (recipe->site_count != 0) + (recipe->local.count != 0) +
                              recipe->judges + recipe->texts + 3 * (recipe->second_first != 0) +
                              (recipe->keys != NULL) + (recipe->sum_version != GM_SECAGG_V1) +
-                             (recipe->save_every != 0) + (recipe->patience != 0));
+                             (recipe->save_every != 0) + (recipe->patience != 0) +
+                             (recipe->diloco.replicas != 0));
     number_put(out, KEY_VERSION, RECIPE_VERSION);
     gm_cbor_put_u64(out, KEY_NAME);
     gm_cbor_put_text(out, recipe->name);
@@ -157,6 +172,7 @@ enum gm_status gm_recipe_encode(const struct gm_recipe *recipe, struct gm_buf *o
     }
     optional_put(out, KEY_SAVE_EVERY, recipe->save_every);
     optional_put(out, KEY_PATIENCE, recipe->patience);
+    diloco_put(out, &recipe->diloco);
     return out->status;
 }
 
@@ -328,6 +344,24 @@ static enum gm_status update_fanin_read(struct gm_cbor_reader *reader, uint32_t 
     return GM_OK;
 }
 
+static enum gm_status diloco_read(struct gm_cbor_reader *reader, struct gm_diloco *out)
+{
+    uint32_t *numbers[] = {&out->replicas,    &out->inner_steps,  &out->step_count,
+                           &out->shard_count, &out->update_fanin, &out->state_count};
+    if (!gm_cbor_map_try_key(reader, KEY_DILOCO))
+        return GM_OK;
+    GM_TRY(gm_cbor_array_begin(reader, "DiLoCo", NULL));
+    for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++) {
+        uint64_t value;
+        GM_TRY(gm_cbor_read_u64_max(reader, "DiLoCo", UINT32_MAX, &value));
+        if (value == 0)
+            return gm_error_set(reader->err, GM_INVALID, "recipe: DiLoCo: a number is 0");
+        *numbers[i] = (uint32_t)value;
+    }
+    GM_TRY(gm_cbor_read_exact(reader, "DiLoCo programs", out->programs, sizeof out->programs));
+    return gm_cbor_end(reader);
+}
+
 static enum gm_status fields_read(struct gm_cbor_reader *reader, struct gm_recipe *out)
 {
     uint64_t version;
@@ -368,6 +402,7 @@ static enum gm_status fields_read(struct gm_cbor_reader *reader, struct gm_recip
     GM_TRY(keys_read(reader, out));
     GM_TRY(optional_read(reader, KEY_SAVE_EVERY, "save every", UINT32_MAX, &out->save_every));
     GM_TRY(optional_read(reader, KEY_PATIENCE, "patience", UINT32_MAX, &out->patience));
+    GM_TRY(diloco_read(reader, &out->diloco));
     GM_TRY(gm_cbor_end(reader));
     return gm_cbor_read_done(reader);
 }

@@ -100,7 +100,8 @@ static enum gm_status part_check(struct check *c, uint32_t index, const struct g
     c->out->outcome = result.outcome;
     c->out->tile_count += result.tile_count;
     /* A new adapter has zeros until its first update, which a warmup may put off by a step. */
-    c->out->idle |= result.idle_forward && query->kind == GM_QUERY_AUDIT && query->step > 1 &&
+    c->out->idle |= result.idle_forward && query->kind == GM_QUERY_AUDIT &&
+                    gm_diloco_job_step(c->evidence->recipe, query->step) > 1 &&
                     (kind == GM_TASK_GRADIENT || kind == GM_TASK_EVALUATE);
     (void)snprintf(c->out->text, sizeof c->out->text, "step %u, %s: %.400s", query->step,
                    gm_task_kind_name(kind), result.text);

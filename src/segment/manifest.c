@@ -16,6 +16,19 @@ static uint32_t update_index(const struct gm_recipe *recipe, uint32_t step)
     return gm_segment_task_index(recipe, step, (struct gm_task_id){GM_TASK_UPDATE, step, 0, 0});
 }
 
+static uint32_t weight_count(const struct gm_recipe *recipe)
+{
+    return gm_diloco_is_inner(recipe) ? recipe->param_count : 0;
+}
+
+uint32_t gm_manifest_input_count(const struct gm_recipe *recipe, uint32_t step)
+{
+    return (gm_segment_trains(recipe, step) ? recipe->state_count : 0) + weight_count(recipe);
+}
+
+_Static_assert((int)GM_REPLICA_OUTPUTS == (int)GM_OUTPUT_GRADIENTS,
+               "PACK takes the room of an evaluation");
+
 size_t gm_manifest_at(const struct gm_recipe *recipe, uint32_t step, uint32_t task)
 {
     const uint32_t first =
@@ -24,8 +37,8 @@ size_t gm_manifest_at(const struct gm_recipe *recipe, uint32_t step, uint32_t ta
     const size_t sums = task <= first ? 0 : (task < update ? task : update) - first;
     const size_t updates = task > update;
     const size_t evaluations = task - sums - updates;
-    return recipe->state_count + (size_t)task + evaluations * GM_OUTPUT_GRADIENTS +
-           sums * (GM_OUTPUT_GRADIENTS + recipe->param_count) +
+    return gm_manifest_input_count(recipe, step) + (size_t)task +
+           evaluations * GM_OUTPUT_GRADIENTS + sums * (GM_OUTPUT_GRADIENTS + recipe->param_count) +
            updates * (recipe->state_count + GM_UPDATE_FIGURES);
 }
 
@@ -47,6 +60,44 @@ const struct gm_hash *gm_manifest_outputs(const struct gm_manifest *manifest, ui
 const struct gm_hash *gm_manifest_state_after(const struct gm_manifest *manifest)
 {
     return gm_manifest_outputs(manifest, update_index(manifest->recipe, manifest->step));
+}
+
+/* Two ranges of the manifest's roots, of which the second may be empty. */
+struct after {
+    const struct gm_hash *roots[2];
+    uint32_t counts[2];
+};
+
+static struct after after_find(const struct gm_manifest *manifest)
+{
+    const struct gm_recipe *recipe = manifest->recipe;
+    const struct gm_hash *roots = manifest->roots;
+    const uint32_t last = gm_segment_task_count(recipe, manifest->step) - 1;
+    if (!gm_segment_trains(recipe, manifest->step))
+        return (struct after){{roots, roots}, {recipe->param_count, 0}};
+    if (gm_segment_packs(recipe, manifest->step))
+        return (struct after){{gm_manifest_outputs(manifest, last), roots},
+                              {GM_REPLICA_OUTPUTS, 0}};
+    return (struct after){{gm_manifest_state_after(manifest), roots + recipe->state_count},
+                          {recipe->state_count, weight_count(recipe)}};
+}
+
+uint32_t gm_manifest_roots_after(const struct gm_manifest *manifest, struct gm_hash *out)
+{
+    const struct after after = after_find(manifest);
+    memcpy(out, after.roots[0], after.counts[0] * sizeof *out);
+    memcpy(out + after.counts[0], after.roots[1], after.counts[1] * sizeof *out);
+    return after.counts[0] + after.counts[1];
+}
+
+static struct gm_hash root_after(const struct gm_manifest *manifest)
+{
+    const struct after after = after_find(manifest);
+    struct gm_blake3 hasher;
+    gm_blake3_init_derive(&hasher, GM_STATE_ROOT_CONTEXT);
+    for (int i = 0; i < 2; i++)
+        gm_blake3_update(&hasher, after.roots[i], after.counts[i] * sizeof(struct gm_hash));
+    return gm_blake3_final(&hasher);
 }
 
 /* ---- tasks ---- */
@@ -81,6 +132,21 @@ static enum gm_status sum_task(const struct gm_manifest *manifest, struct gm_tas
     return status;
 }
 
+static enum gm_status pack_task(const struct gm_manifest *manifest, struct gm_task_id id,
+                                struct gm_task *out)
+{
+    const struct gm_recipe *recipe = manifest->recipe;
+    struct gm_hash *tensors = gm_mem_new(gm_diloco_pack_count(recipe), sizeof *tensors);
+    if (tensors == NULL)
+        return GM_NO_MEMORY;
+    gm_diloco_pack_inputs(recipe, gm_manifest_state_after(manifest),
+                          manifest->roots + recipe->state_count, tensors);
+    const enum gm_status status =
+        gm_graph_task(recipe, manifest->programs, id, tensors, gm_diloco_pack_count(recipe), out);
+    gm_mem_free(tensors);
+    return status;
+}
+
 enum gm_status gm_manifest_task(const struct gm_manifest *manifest, uint32_t task,
                                 struct gm_task *out, struct gm_error *err)
 {
@@ -89,8 +155,9 @@ enum gm_status gm_manifest_task(const struct gm_manifest *manifest, uint32_t tas
     const struct gm_hash *state =
         id.step == manifest->step ? manifest->roots : gm_manifest_state_after(manifest);
     const enum gm_status status =
-        id.kind == GM_TASK_REDUCE || id.kind == GM_TASK_UPDATE
-            ? sum_task(manifest, id, out)
+        id.kind == GM_TASK_REDUCE || id.kind == GM_TASK_UPDATE ? sum_task(manifest, id, out)
+        : id.kind == GM_TASK_PACK
+            ? pack_task(manifest, id, out)
             : gm_graph_task(recipe, manifest->programs, id, state, recipe->param_count, out);
     if (status != GM_OK)
         return gm_error_set(err, status, "step %u: the %s task cannot be made", manifest->step,
@@ -123,7 +190,8 @@ enum gm_status gm_manifest_outputs_root(const struct gm_manifest *manifest, uint
 static bool evaluation_find(const struct gm_manifest *manifest, uint32_t which, uint32_t *task)
 {
     *task = which == 0 ? 0 : gm_segment_task_count(manifest->recipe, manifest->step) - 1;
-    return gm_segment_task(manifest->recipe, manifest->step, *task).kind == GM_TASK_EVALUATE;
+    const struct gm_task_id id = gm_segment_task(manifest->recipe, manifest->step, *task);
+    return id.kind == GM_TASK_EVALUATE && id.step == manifest->step + which;
 }
 
 /* Processors differ in the NaN that a division gives, and the chain must not. */
@@ -142,13 +210,14 @@ static uint32_t mean_bits(const uint32_t figures[static GM_OUTPUT_GRADIENTS])
 struct gm_step_commit gm_manifest_commit(const struct gm_manifest *manifest)
 {
     const struct gm_recipe *recipe = manifest->recipe;
-    const size_t count = root_count(recipe, manifest->step) - recipe->state_count;
-    struct gm_step_commit commit = {
-        .trace = gm_blake3_derive("gradmill 2026-12-26 step trace 1",
-                                  manifest->roots + recipe->state_count, count * GM_HASH_SIZE),
-        .state = gm_state_root(gm_manifest_state_after(manifest), recipe->state_count),
-        .loss = manifest->loss,
-        .task_count = gm_segment_task_count(recipe, manifest->step)};
+    const uint32_t inputs = gm_manifest_input_count(recipe, manifest->step);
+    const size_t count = root_count(recipe, manifest->step) - inputs;
+    struct gm_step_commit commit = {.trace = gm_blake3_derive("gradmill 2026-12-26 step trace 1",
+                                                              manifest->roots + inputs,
+                                                              count * GM_HASH_SIZE),
+                                    .state = root_after(manifest),
+                                    .loss = manifest->loss,
+                                    .task_count = gm_segment_task_count(recipe, manifest->step)};
     for (uint32_t i = 0, task; i < 2; i++)
         commit.validation[i] = evaluation_find(manifest, i, &task)
                                    ? mean_bits(manifest->evaluations[i])
@@ -167,9 +236,10 @@ static bool names_number(const struct gm_hash *root, uint32_t bits)
 
 static bool figures_fit(const struct gm_manifest *manifest)
 {
-    const struct gm_hash *figures =
-        gm_manifest_state_after(manifest) + manifest->recipe->state_count;
-    bool fit = names_number(&figures[GM_UPDATE_MEAN_LOSS], manifest->loss);
+    const uint32_t loss = manifest->recipe->state_count + GM_UPDATE_MEAN_LOSS;
+    bool fit = gm_segment_trains(manifest->recipe, manifest->step)
+                   ? names_number(&gm_manifest_state_after(manifest)[loss], manifest->loss)
+                   : manifest->loss == 0;
     for (uint32_t i = 0, task; i < 2; i++) {
         const bool there = evaluation_find(manifest, i, &task);
         for (uint32_t j = 0; j < GM_OUTPUT_GRADIENTS; j++) {
@@ -181,12 +251,60 @@ static bool figures_fit(const struct gm_manifest *manifest)
     return fit;
 }
 
+static struct gm_hash zeros_root(uint64_t size_bytes)
+{
+    static const uint8_t zeros[64 * GM_TILE_BYTES];
+    struct gm_blake3 hasher;
+    gm_blake3_init(&hasher);
+    for (; size_bytes > sizeof zeros; size_bytes -= sizeof zeros)
+        gm_blake3_update(&hasher, zeros, sizeof zeros);
+    gm_blake3_update(&hasher, zeros, size_bytes);
+    return gm_blake3_final(&hasher);
+}
+
+static uint64_t blob_bytes(const struct gm_program *program, uint32_t output)
+{
+    struct gm_tile_layout layout;
+    const struct gm_tensor_desc *desc = &program->values[program->outputs[output].value];
+    return gm_tensor_layout(desc, &layout, NULL) == GM_OK ? layout.blob_bytes : 0;
+}
+
+/* The input is the round's weights, followed by zeros. Each size of zeros is hashed once. */
+static bool is_restarted(const struct gm_manifest *manifest)
+{
+    const struct gm_recipe *recipe = manifest->recipe;
+    const struct gm_program *update = manifest->programs->update;
+    const struct gm_hash *roots = manifest->roots;
+    if (memcmp(roots, roots + recipe->state_count, recipe->param_count * sizeof *roots) != 0)
+        return false;
+    for (uint32_t i = recipe->param_count; i < recipe->state_count; i++) {
+        const uint64_t size_bytes = blob_bytes(update, i);
+        uint32_t like = recipe->param_count;
+        while (like < i && blob_bytes(update, like) != size_bytes)
+            like++;
+        const struct gm_hash zeros = like < i ? roots[like] : zeros_root(size_bytes);
+        if (!gm_hash_equal(&roots[i], &zeros))
+            return false;
+    }
+    return true;
+}
+
+static bool begins_with(const struct gm_manifest *manifest, const struct gm_hash *before)
+{
+    const struct gm_recipe *recipe = manifest->recipe;
+    const bool restarts = gm_diloco_is_inner(recipe) && gm_segment_trains(recipe, manifest->step) &&
+                          gm_diloco_run_at(&recipe->diloco, manifest->step).first == manifest->step;
+    const struct gm_hash root =
+        gm_state_root(manifest->roots, restarts ? recipe->param_count
+                                                : gm_manifest_input_count(recipe, manifest->step));
+    return gm_hash_equal(&root, before) && (!restarts || is_restarted(manifest));
+}
+
 static enum gm_status manifest_check(const struct gm_manifest *manifest,
                                      const struct gm_evidence_case *evidence, struct gm_error *err)
 {
-    const struct gm_hash before = gm_state_root(manifest->roots, manifest->recipe->state_count);
     const struct gm_step_commit commit = gm_manifest_commit(manifest);
-    if (!gm_hash_equal(&before, &evidence->before))
+    if (!begins_with(manifest, &evidence->before))
         return gm_error_set(err, GM_UNTRUSTED, "the step began with another state");
     if (!gm_hash_equal(&commit.trace, &evidence->commit.trace))
         return gm_error_set(err, GM_UNTRUSTED, "the roots are not those of the committed step");

@@ -1,6 +1,10 @@
 /* A step's manifest: the roots of its input state, and of every task's trace and outputs. The
    step's commit follows from it, and so does each of its tasks. All evidence begins with it. Pure.
- */
+
+   Under DiLoCo the round's weights stand behind the input state, and a state root covers them, too.
+   There are three exceptions. Before a replica's first step the root is that of the weights alone,
+   from which the state follows. After its last step it is that of PACK's outputs. And an evaluation
+   has the weights alone, before and after. */
 #ifndef GM_SEGMENT_MANIFEST_H
 #define GM_SEGMENT_MANIFEST_H
 
@@ -18,11 +22,18 @@ struct gm_manifest {
     uint32_t evaluations[2][GM_OUTPUT_GRADIENTS]; /* before and after; zeros where there is none */
 };
 
+/* The roots that stand before those of the tasks. */
+uint32_t gm_manifest_input_count(const struct gm_recipe *recipe, uint32_t step);
 /* Where a task's roots begin; for the count of tasks, the count of all roots. */
 size_t gm_manifest_at(const struct gm_recipe *recipe, uint32_t step, uint32_t task);
 const struct gm_hash *gm_manifest_trace(const struct gm_manifest *manifest, uint32_t task);
 const struct gm_hash *gm_manifest_outputs(const struct gm_manifest *manifest, uint32_t task);
+/* The update's outputs, of a step that has one. */
 const struct gm_hash *gm_manifest_state_after(const struct gm_manifest *manifest);
+
+/* Writes the roots whose gm_state_root the commit names, and returns their count, which is never
+   more than gm_manifest_input_count. */
+uint32_t gm_manifest_roots_after(const struct gm_manifest *manifest, struct gm_hash *out);
 
 const struct gm_program *gm_manifest_program(const struct gm_manifest *manifest, uint32_t task);
 /* On success gm_task_fini. */

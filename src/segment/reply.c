@@ -29,7 +29,7 @@ enum gm_status gm_reply_limit_check(const struct gm_audit_case *audit, enum gm_t
                                     struct gm_error *err)
 {
     const int limit_bytes =
-        kind == GM_TASK_REDUCE || kind == GM_TASK_UPDATE ? SUM_BYTES_MAX : HEAVY_BYTES_MAX;
+        kind == GM_TASK_GRADIENT || kind == GM_TASK_EVALUATE ? HEAVY_BYTES_MAX : SUM_BYTES_MAX;
     uint64_t size_bytes;
     GM_TRY(gm_audit_opened_size(audit, &size_bytes, err));
     if (size_bytes > (uint64_t)limit_bytes)

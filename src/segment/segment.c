@@ -11,12 +11,16 @@
 #define CHAIN_CONTEXT "gradmill 2026-12-26 segment chain 1"
 
 enum {
-    VERSION = 1,
+    VERSION = 2,         /* which has updates; a segment without any is written as version 1 */
     STAKE_PPM = 1500000, /* a step's chance of an audit, as a multiple of its share of the work */
     SUMS_EVERY = 4,      /* audits: they need the whole step to run again... */
     SUMS_TOKENS = 4096,  /* ...and are a small part of one that has so many tokens */
     OUTPUTS_EVERY = 4,   /* audits: at 8B the outputs' trail makes an answer nine times as large */
 };
+
+_Static_assert((int)GM_DILOCO_INNER_STEPS_MAX <= (int)GM_SEGMENT_STEPS_MAX &&
+                   (int)GM_DILOCO_SHARDS_MAX <= (int)GM_SEGMENT_SHARDS_MAX,
+               "a replica is a segment");
 
 __extension__ typedef unsigned __int128 wide;
 
@@ -24,14 +28,17 @@ __extension__ typedef unsigned __int128 wide;
 
 void gm_segment_encode(const struct gm_segment *segment, struct gm_buf *out)
 {
-    gm_cbor_put_array(out, 7);
-    gm_cbor_put_u64(out, VERSION);
+    const bool updates = segment->update_count > 0;
+    gm_cbor_put_array(out, updates ? 8 : 7);
+    gm_cbor_put_u64(out, updates ? VERSION : 1);
     gm_cbor_put_bytes(out, segment->recipe.bytes, GM_HASH_SIZE);
     gm_cbor_put_u64(out, segment->purpose);
     gm_cbor_put_u64(out, segment->first);
     gm_cbor_put_u64(out, segment->count);
     gm_cbor_put_u64(out, segment->audit_ppm);
     gm_cbor_put_bytes(out, segment->state, segment->state_count * sizeof *segment->state);
+    if (updates)
+        gm_cbor_put_bytes(out, segment->updates, segment->update_count * sizeof *segment->updates);
 }
 
 enum gm_status gm_segment_decode(struct gm_bytes bytes, struct gm_segment *out,
@@ -39,7 +46,7 @@ enum gm_status gm_segment_decode(struct gm_bytes bytes, struct gm_segment *out,
 {
     struct gm_cbor_reader r;
     struct gm_hash recipe;
-    struct gm_bytes state;
+    struct gm_bytes state, updates = {NULL, 0};
     uint64_t version, purpose, first, count, audit_ppm;
     gm_cbor_reader_init(&r, bytes, err);
     GM_TRY(gm_cbor_array_begin(&r, "segment", NULL));
@@ -50,11 +57,15 @@ enum gm_status gm_segment_decode(struct gm_bytes bytes, struct gm_segment *out,
     GM_TRY(gm_cbor_read_u64_max(&r, "steps", GM_SEGMENT_STEPS_MAX, &count));
     GM_TRY(gm_cbor_read_u64_max(&r, "audited share", GM_PPM, &audit_ppm));
     GM_TRY(gm_cbor_read_bytes(&r, "state", &state));
+    if (version == VERSION)
+        GM_TRY(gm_cbor_read_bytes(&r, "updates", &updates));
     GM_TRY(gm_cbor_end(&r));
     GM_TRY(gm_cbor_read_done(&r));
     if (version == 0 || purpose == 0 || count == 0 || first + count > UINT32_MAX ||
         state.size_bytes % GM_HASH_SIZE != 0 ||
-        state.size_bytes / GM_HASH_SIZE > GM_RECIPE_TENSORS_MAX)
+        state.size_bytes / GM_HASH_SIZE > GM_RECIPE_TENSORS_MAX ||
+        updates.size_bytes % GM_HASH_SIZE != 0 || (version == VERSION && updates.size_bytes == 0) ||
+        updates.size_bytes / GM_HASH_SIZE > GM_DILOCO_UPDATES_KEPT)
         return gm_error_set(err, GM_INVALID, "segment: a field is out of range");
     *out = (struct gm_segment){.recipe = recipe,
                                .purpose = (enum gm_segment_purpose)purpose,
@@ -62,13 +73,15 @@ enum gm_status gm_segment_decode(struct gm_bytes bytes, struct gm_segment *out,
                                .count = (uint32_t)count,
                                .audit_ppm = (uint32_t)audit_ppm,
                                .state_count = (uint32_t)(state.size_bytes / GM_HASH_SIZE),
-                               .state = (const struct gm_hash *)state.data};
+                               .state = (const struct gm_hash *)state.data,
+                               .update_count = (uint32_t)(updates.size_bytes / GM_HASH_SIZE),
+                               .updates = (const struct gm_hash *)updates.data};
     return GM_OK;
 }
 
 struct gm_hash gm_state_root(const struct gm_hash *roots, size_t count)
 {
-    return gm_blake3_derive("gradmill 2026-12-26 state root 1", roots, count * sizeof *roots);
+    return gm_blake3_derive(GM_STATE_ROOT_CONTEXT, roots, count * sizeof *roots);
 }
 
 /* ---- the tasks of a step ---- */
@@ -79,9 +92,31 @@ bool gm_segment_suits(const struct gm_recipe *recipe)
            recipe->shard_count <= GM_SEGMENT_SHARDS_MAX;
 }
 
+bool gm_segment_trains(const struct gm_recipe *recipe, uint32_t step)
+{
+    assert(!gm_diloco_is_outer(recipe));
+    return !gm_diloco_is_inner(recipe) ||
+           gm_diloco_run_at(&recipe->diloco, step).task.kind == GM_TASK_GRADIENT;
+}
+
+bool gm_segment_packs(const struct gm_recipe *recipe, uint32_t step)
+{
+    if (!gm_diloco_is_inner(recipe))
+        return false;
+    const struct gm_diloco_run run = gm_diloco_run_at(&recipe->diloco, step);
+    return run.task.kind == GM_TASK_GRADIENT && step + 1 == run.first + run.count;
+}
+
+bool gm_segment_uploads(const struct gm_segment *segment, const struct gm_recipe *recipe,
+                        uint32_t count)
+{
+    return count > 0 &&
+           (!gm_diloco_is_inner(recipe) || gm_segment_packs(recipe, segment->first + count - 1));
+}
+
 static uint32_t evaluations_before(const struct gm_recipe *recipe, uint32_t step)
 {
-    return step == 0 && gm_graph_evaluates(recipe, 0);
+    return (step == 0 && gm_graph_evaluates(recipe, 0)) || !gm_segment_trains(recipe, step);
 }
 
 /* The last block of a level needs no task if it has one operand. */
@@ -100,8 +135,10 @@ static uint32_t reductions(const struct gm_recipe *recipe)
 
 uint32_t gm_segment_task_count(const struct gm_recipe *recipe, uint32_t step)
 {
+    if (!gm_segment_trains(recipe, step))
+        return 1;
     return evaluations_before(recipe, step) + recipe->shard_count + reductions(recipe) + 1 +
-           gm_graph_evaluates(recipe, step + 1);
+           (gm_graph_evaluates(recipe, step + 1) || gm_segment_packs(recipe, step));
 }
 
 struct gm_task_id gm_segment_task(const struct gm_recipe *recipe, uint32_t step, uint32_t index)
@@ -118,8 +155,10 @@ struct gm_task_id gm_segment_task(const struct gm_recipe *recipe, uint32_t step,
             return (struct gm_task_id){GM_TASK_REDUCE, step, level, index};
         index -= reductions_at(recipe, level);
     }
-    return index == 0 ? (struct gm_task_id){GM_TASK_UPDATE, step, 0, 0}
-                      : (struct gm_task_id){GM_TASK_EVALUATE, step + 1, 0, 0};
+    if (index == 0)
+        return (struct gm_task_id){GM_TASK_UPDATE, step, 0, 0};
+    return gm_segment_packs(recipe, step) ? (struct gm_task_id){GM_TASK_PACK, step, 0, 0}
+                                          : (struct gm_task_id){GM_TASK_EVALUATE, step + 1, 0, 0};
 }
 
 uint32_t gm_segment_task_index(const struct gm_recipe *recipe, uint32_t step, struct gm_task_id id)
@@ -130,8 +169,8 @@ uint32_t gm_segment_task_index(const struct gm_recipe *recipe, uint32_t step, st
     if (id.kind == GM_TASK_EVALUATE)
         return id.step == step ? 0 : gm_segment_task_count(recipe, step) - 1;
     index += recipe->shard_count;
-    if (id.kind == GM_TASK_UPDATE)
-        return index + reductions(recipe);
+    if (id.kind == GM_TASK_UPDATE || id.kind == GM_TASK_PACK)
+        return index + reductions(recipe) + (id.kind == GM_TASK_PACK);
     for (uint32_t level = 1; level < id.level; level++)
         index += reductions_at(recipe, level);
     return index + id.index;
@@ -145,12 +184,8 @@ static uint64_t saturated(wide value)
 struct gm_segment_cost gm_segment_cost(const struct gm_recipe *recipe,
                                        const struct gm_recipe_programs *programs)
 {
-    const uint32_t first = evaluations_before(recipe, 0) + recipe->shard_count;
-    wide flops = (wide)gm_program_flops(programs->gradient) * recipe->shard_count;
-    for (uint32_t i = 0; i <= reductions(recipe); i++)
-        flops += gm_graph_flops(recipe, programs, gm_segment_task(recipe, 0, first + i));
     return (struct gm_segment_cost){
-        .step_flops = flops == 0 ? 1 : saturated(flops),
+        .step_flops = gm_graph_step_flops(recipe, programs),
         .evaluate_flops = programs->evaluate == NULL ? 0 : gm_program_flops(programs->evaluate)};
 }
 
@@ -166,6 +201,8 @@ static uint64_t evaluations_until(const struct gm_recipe *recipe, uint32_t step)
 uint64_t gm_segment_flops(const struct gm_recipe *recipe, struct gm_segment_cost cost,
                           uint32_t first, uint32_t count)
 {
+    if (!gm_segment_trains(recipe, first))
+        return saturated((wide)(cost.evaluate_flops == 0 ? 1 : cost.evaluate_flops) * count);
     const uint64_t evaluations =
         evaluations_until(recipe, first + count) - evaluations_until(recipe, first);
     return saturated((wide)cost.step_flops * count + (wide)cost.evaluate_flops * evaluations);
@@ -301,6 +338,11 @@ struct gm_segment_draw gm_segment_draw(const struct gm_segment *segment,
     struct gm_segment_draw draw = {.outputs = gm_load_u64(seed.bytes + 24) % OUTPUTS_EVERY == 0};
     if (gm_load_u64(seed.bytes) % GM_PPM >= gm_segment_audit_ppm(segment, recipe, cost, step))
         return draw;
+    if (!gm_segment_trains(recipe, step)) {
+        draw.count = 1;
+        return draw;
+    }
+    const bool packs = gm_segment_packs(recipe, step);
     const uint32_t heavy = heavy_draw(recipe, cost, step, gm_load_u64(seed.bytes + 8));
     const uint32_t sums = evaluations_before(recipe, step) + recipe->shard_count;
     const uint32_t reduction_count = reductions(recipe);
@@ -308,11 +350,13 @@ struct gm_segment_draw gm_segment_draw(const struct gm_segment *segment,
         gm_load_u64(seed.bytes + 24) / OUTPUTS_EVERY % gm_segment_sums_every(recipe) == 0;
     if (heavy < sums)
         draw.tasks[draw.count++] = heavy;
-    if (summed && reduction_count > 0)
+    if (summed && reduction_count > 0 && !packs)
         draw.tasks[draw.count++] =
             sums + (uint32_t)(gm_load_u64(seed.bytes + 16) % reduction_count);
     if (summed)
         draw.tasks[draw.count++] = sums + reduction_count;
+    if (summed && packs)
+        draw.tasks[draw.count++] = sums + reduction_count + 1;
     if (heavy >= sums)
         draw.tasks[draw.count++] = heavy;
     return draw;

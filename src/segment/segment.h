@@ -1,10 +1,13 @@
 /* A segment: consecutive steps of a job that one worker runs and commits to one by one. This is
    what broker and worker must agree on: the tasks of a step, the hash chain, the nonces and the
-   draw. docs/adr/0011-segments.md has the reasons. Pure. */
+   draw. docs/adr/0011-segments.md has the reasons. Pure.
+
+   Of a DiLoCo job, everything in this folder takes the inner recipe and its programs. A segment
+   then begins with the first step of a replica or of an evaluation (job/diloco.h). */
 #ifndef GM_SEGMENT_SEGMENT_H
 #define GM_SEGMENT_SEGMENT_H
 
-#include "job/graph.h"
+#include "job/diloco.h"
 #include "trust/attestation.h"
 
 enum {
@@ -29,7 +32,11 @@ struct gm_segment {
     uint32_t first, count; /* steps; the worker may stop earlier */
     uint32_t audit_ppm;    /* the least chance that a step is audited; 0: none is */
     uint32_t state_count;
-    const struct gm_hash *state; /* before step `first`; not owned */
+    const struct gm_hash
+        *state; /* before step `first`; of DiLoCo, the round's weights; not owned */
+    /* Of DiLoCo: the updates that led to those weights, the newest first; not owned. */
+    uint32_t update_count;
+    const struct gm_hash *updates;
 };
 
 void gm_segment_encode(const struct gm_segment *segment, struct gm_buf *out);
@@ -38,17 +45,29 @@ enum gm_status gm_segment_decode(struct gm_bytes bytes, struct gm_segment *out,
                                  struct gm_error *err) GM_MUST_USE;
 
 /* The root of a state, from those of its tensors. */
+#define GM_STATE_ROOT_CONTEXT "gradmill 2026-12-26 state root 1"
 struct gm_hash gm_state_root(const struct gm_hash *roots, size_t count);
 
 /* ---- the tasks of a step ----
    In this order, in which each reads only earlier ones: in step 0 the evaluation of the initial
-   state; the gradients; the reductions, level by level; the update; the evaluation of its state. */
+   state; the gradients; the reductions, level by level; the update; the evaluation of its state.
+   The last step of a replica ends with PACK instead, and an evaluation of DiLoCo has no other task.
+ */
 
 /* Whether the job's steps give the same bits on every worker, and all of them may be seen. */
 bool gm_segment_suits(const struct gm_recipe *recipe);
 uint32_t gm_segment_task_count(const struct gm_recipe *recipe, uint32_t step);
 struct gm_task_id gm_segment_task(const struct gm_recipe *recipe, uint32_t step, uint32_t index);
 uint32_t gm_segment_task_index(const struct gm_recipe *recipe, uint32_t step, struct gm_task_id id);
+
+/* Whether the step has gradients and an update, and whether PACK follows these. */
+bool gm_segment_trains(const struct gm_recipe *recipe, uint32_t step);
+bool gm_segment_packs(const struct gm_recipe *recipe, uint32_t step);
+
+/* Whether its worker uploads what a segment that was leased for TRAIN has left after so many steps:
+   the last state, or the result of a whole replica. */
+bool gm_segment_uploads(const struct gm_segment *segment, const struct gm_recipe *recipe,
+                        uint32_t count);
 
 /* The operations of a job's steps. */
 struct gm_segment_cost {
@@ -68,7 +87,7 @@ uint64_t gm_segment_flops(const struct gm_recipe *recipe, struct gm_segment_cost
 /* What a worker says of a step. Only the attestations depend on who it is. */
 struct gm_step_commit {
     struct gm_hash trace; /* over the trace root and the output roots of every task */
-    struct gm_hash state; /* gm_state_root after the step */
+    struct gm_hash state; /* gm_state_root after the step (segment/manifest.h) */
     uint32_t loss;        /* bits of an f32: the update's mean loss */
     /* The same on the validation data, of the state before and after; or GM_STEP_NO_LOSS. */
     uint32_t validation[2];

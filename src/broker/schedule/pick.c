@@ -36,6 +36,8 @@ static enum urgency urgency_of(enum gm_task_kind kind)
     case GM_TASK_INIT:
     case GM_TASK_REDUCE:
     case GM_TASK_UPDATE:
+    case GM_TASK_PACK:
+    case GM_TASK_APPLY:
         return CHAIN;
     case GM_TASK_EVALUATE:
         return EVALUATION;

@@ -44,6 +44,8 @@ void gm_broker_task_tensors(const struct gm_broker_job *job, struct gm_task_id i
     const struct gm_broker_kept *state = gm_broker_kept_find(job, id.step);
     switch (id.kind) {
     case GM_TASK_INIT:
+    case GM_TASK_PACK: /* these two are only run inside segments */
+    case GM_TASK_APPLY:
         return;
     case GM_TASK_GRADIENT:
         if (id.level > 0)

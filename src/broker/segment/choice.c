@@ -358,6 +358,7 @@ void gm_broker_choice_text(const struct gm_broker_job *job, char out[static GM_W
         [GM_BROKER_SHARDS_FAST_ENOUGH] = "segments would not save much",
         [GM_BROKER_SHARDS_DIVERGING] = "a trusted worker is to confirm that this step diverges",
         [GM_BROKER_SEGMENTS_FORCED] = "the operator prefers them",
+        [GM_BROKER_SEGMENTS_DILOCO] = "each replica of a DiLoCo job is one",
         [GM_BROKER_SEGMENTS_FASTER] = "shards would be slower",
         [GM_BROKER_SEGMENTS_NO_REPLAYS] =
             "no trusted worker has the memory and speed for its shards and evaluations",

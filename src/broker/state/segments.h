@@ -56,7 +56,9 @@ struct gm_broker_segment {
     uint64_t second;   /* enum gm_broker_second_run */
     uint64_t contest;  /* enum gm_broker_contest */
     uint64_t summoned; /* of an open contest, bit i: side i has been given its lease */
-    uint64_t side;     /* of a dispute: 0 for the first worker, 1 for the replayer */
+    /* Of a dispute: 0 for the first worker, 1 for the replayer. Of a replica: 1 once another run of
+       it has been adopted, whose replay it is from then on, although its lease says TRAIN. */
+    uint64_t side;
 
     /* TRAIN: the segment whose state it began from, before that had arrived; REPLAY: the one that
        it replays; DISPUTE: that replay. */
@@ -77,6 +79,7 @@ struct gm_broker_segment {
     uint32_t paced_count;        /* steps at `paced_mono_ms`, from which its rate is measured */
     uint64_t paced_mono_ms;      /* 0: it has not committed yet */
     uint64_t waits_mono_ms;      /* since when for a replayer, or for the sides of its contest */
+    uint64_t due_mono_ms;        /* a replica without a sign of progress by then is late */
     uint64_t sent_bytes;         /* of evidence, since the attestation */
     uint32_t takers, taker_rank; /* slots that could replay it, of the best rank among them */
 };
@@ -90,6 +93,7 @@ enum gm_broker_choice {
     GM_BROKER_SHARDS_FAST_ENOUGH,
     GM_BROKER_SHARDS_DIVERGING,
     GM_BROKER_SEGMENTS_FORCED,
+    GM_BROKER_SEGMENTS_DILOCO,
     GM_BROKER_SEGMENTS_FASTER,
     GM_BROKER_SEGMENTS_NO_REPLAYS, /* no trusted worker could replay its shards */
 };
@@ -98,7 +102,7 @@ enum gm_broker_choice {
 struct gm_broker_segmenting {
     /* Stored in this order. All but the first three are as in gm_msg_job_audit. */
     uint64_t chosen;   /* 1: its next steps go out in segments */
-    uint64_t diverges; /* + 1: the step of which `claimant` says so */
+    uint64_t diverges; /* + 1: the step, or a replica's first, of which `claimant` says so */
     uint64_t claims;   /* keys that do */
     uint64_t steps, audits, audit_ppm, replayed, unreplayed;
 
@@ -108,11 +112,14 @@ struct gm_broker_segmenting {
     size_t count, capacity;
 
     /* Of this process only. */
+    struct gm_recipe inner; /* of a DiLoCo job: a view (gm_broker_segment_recipe) */
     struct gm_segment_cost cost;
     uint64_t state_bytes, frozen_bytes;
-    uint64_t evidence_bytes;      /* of an audit, on average; 0: unknown */
-    bool logged;                  /* `chosen`, as the log last said */
-    bool stalled;                 /* a segment was lost, and no long one has been delivered since */
+    uint64_t upload_bytes;   /* at a segment's end: its state, or a replica's result */
+    uint64_t weights_bytes;  /* of a round of DiLoCo, which a worker keeps on the host; else 0 */
+    uint64_t evidence_bytes; /* of an audit, on average; 0: unknown */
+    bool logged;             /* `chosen`, as the log last said */
+    bool stalled;            /* a segment was lost, and no long one has been delivered since */
     struct gm_key_public suspect; /* whose steps are rechecked without a proof against it */
     struct gm_broker_survey {
         uint64_t slots;           /* that could compute its shards */
@@ -158,6 +165,14 @@ struct gm_broker_query *gm_broker_query_find(const struct gm_broker_segment *seg
 
 /* ---- questions ---- */
 
+/* What the job's segments run, and count their steps by. */
+const struct gm_recipe *gm_broker_segment_recipe(const struct gm_broker_job *job);
+bool gm_broker_is_diloco(const struct gm_broker_job *job);
+/* The job's step at which it begins: of a DiLoCo job its round, or the step that it evaluates. */
+uint32_t gm_broker_segment_step(const struct gm_broker_segment *segment);
+/* Its worker uploads what its committed steps have left, as outputs of this program; NULL: not. */
+const struct gm_program *gm_broker_segment_uploads(const struct gm_broker_job *job,
+                                                   const struct gm_broker_segment *segment);
 uint32_t gm_broker_segment_done(const struct gm_broker_segment *segment); /* steps */
 uint32_t gm_broker_segment_end(const struct gm_broker_segment *segment);  /* the step after them */
 /* After so many of its steps. */
@@ -175,7 +190,8 @@ uint32_t gm_broker_segment_owed(const struct gm_broker_segment *segment);
 struct gm_broker_segment *gm_broker_segment_next(const struct gm_broker_job *job,
                                                  const struct gm_broker_segment *about,
                                                  enum gm_segment_purpose purpose, size_t *at);
-/* The last of the segments that carry the job on and are not adopted yet; NULL: there is none. */
+/* The last of the segments that carry the job on and are not adopted yet; NULL: there is none.
+   Those of a DiLoCo job run side by side, and this is any of them. */
 struct gm_broker_segment *gm_broker_segment_tip(const struct gm_broker_job *job);
 /* The steps that are computed, also those whose state has not arrived. */
 uint32_t gm_broker_job_progress(const struct gm_broker_job *job);

@@ -84,6 +84,10 @@ struct gm_broker_slot {
         struct gm_hash program; /* of the gradients that it computed last */
         double flops_per_s;     /* without transfers */
     } pace;
+    struct gm_broker_round {
+        struct gm_broker_id job;
+        uint32_t step;
+    } round; /* of DiLoCo: whose weights it was last given */
     struct gm_broker_habits {
         struct gm_drift rate, line, clock;
     } habits; /* what is usual of it (alarm.h) */

@@ -152,6 +152,8 @@ static enum gm_status accept(struct gm_broker *broker, struct gm_broker_job *job
     case GM_TASK_GRADIENT:
     case GM_TASK_REDUCE:
     case GM_TASK_EVALUATE:
+    case GM_TASK_PACK:
+    case GM_TASK_APPLY:
         break;
     }
     return gm_broker_job_follow(job, task);
