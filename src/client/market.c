@@ -117,6 +117,11 @@ static void text_copy(char *out, size_t size, struct gm_bytes text)
     (void)snprintf(out, size, "%.*s", (int)text.size_bytes, (const char *)text.data);
 }
 
+const char *gm_job_view_unit(const struct gm_job_view *view)
+{
+    return view->replicas != 0 ? "round" : "step";
+}
+
 enum gm_status gm_job_view_get(struct gm_market *market, const uint8_t id[static GM_ID_BYTES],
                                struct gm_job_view *out, struct gm_error *err)
 {
@@ -145,6 +150,9 @@ enum gm_status gm_job_view_get(struct gm_market *market, const uint8_t id[static
         .doubtful_steps = info->doubtful_steps,
         .clean_step = info->clean_step,
         .rechecking = info->rechecking != 0,
+        .replicas = info->replicas,
+        .inner_steps = info->inner_steps,
+        .inner_step_count = info->inner_step_count,
     };
     memcpy(out->job, info->job, GM_ID_BYTES);
     text_copy(out->name, sizeof out->name, info->name);

@@ -119,7 +119,10 @@ struct gm_job_view {
     char currency[GM_CURRENCY_CHARS]; /* of a job with a budget */
     uint64_t doubtful_steps, clean_step;
     bool rechecking;
+    uint64_t replicas, inner_steps, inner_step_count; /* not 0: its steps are rounds of DiLoCo */
 };
+/* "step" or "round". */
+const char *gm_job_view_unit(const struct gm_job_view *view);
 enum gm_status gm_job_view_get(struct gm_market *market, const uint8_t id[static GM_ID_BYTES],
                                struct gm_job_view *out, struct gm_error *err) GM_MUST_USE;
 /* The losses from step `first` on, GM_POINT_BYTES each, appended; older brokers have none. */

@@ -11,6 +11,7 @@
 #include "client/order.h"
 #include "client/terms.h"
 #include "job/best.h"
+#include "job/diloco.h"
 #include "train/compose_words.h"
 
 static enum gm_status blob_read(void *ctx, const struct gm_hash *root, uint64_t offset_bytes,
@@ -195,6 +196,8 @@ const char *gm_market_broker_lacks(const struct gm_composed *composed, uint64_t 
         lacks = recipe->patience != 0 ? "train.early_stopping" : "train.save_every";
     if (newer != NULL && (features & GM_FEATURE_BEST) == 0)
         lacks = newer;
+    if (gm_diloco_is_outer(recipe) && (features & GM_FEATURE_DILOCO) == 0)
+        lacks = "train.diloco";
     return lacks;
 }
 

@@ -152,6 +152,9 @@ static const struct gm_field job_info_fields[] = {
     NEWER(job_info, rechecking, GM_FEATURE_RECHECK),
     NEWER(job_info, clean_step, GM_FEATURE_RECHECK),
     NEWER(job_info, cost_nano, GM_FEATURE_QUOTES),
+    NEWER(job_info, replicas, GM_FEATURE_DILOCO),
+    NEWER(job_info, inner_steps, GM_FEATURE_DILOCO),
+    NEWER(job_info, inner_step_count, GM_FEATURE_DILOCO),
     END};
 static const struct gm_field job_list_fields[] = {
     FIELD(TEXT, job_list, match, GM_WIRE_TEXT_MAX, 1, GM_FEATURE_MEMBERS),

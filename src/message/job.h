@@ -61,6 +61,8 @@ struct gm_msg_job_info {
     uint64_t rechecking;            /* 1: it is recomputing them, also if it has ended */
     uint64_t clean_step;            /* of the newest checkpoint before them; `step`: none is kept */
     uint64_t cost_nano;             /* to its owner so far, less refunds */
+    /* As in gm_diloco. Not 0: the job uses DiLoCo, and the steps above are its rounds. */
+    uint64_t replicas, inner_steps, inner_step_count;
 };
 enum { GM_JOBS_LISTED_MAX = 2048, GM_JOB_PREFIX_DIGITS_MIN = 4 };
 /* Whether the text is the job's name or the start of its id in hex. An empty one is neither. */

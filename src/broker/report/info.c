@@ -79,6 +79,9 @@ enum gm_status gm_broker_job_ask(struct gm_broker *broker, const struct gm_msg_j
         .doubtful_steps = job->doubtful_steps,
         .rechecking = gm_broker_job_rechecking(job),
         .clean_step = gm_broker_recheck_first(job),
+        .replicas = job->recipe.diloco.replicas,
+        .inner_steps = job->recipe.diloco.inner_steps,
+        .inner_step_count = job->recipe.diloco.step_count,
     };
     memcpy(reply.job_info.job, job->id.bytes, GM_ID_BYTES);
     GM_TRY(text_copy(broker, job->loaded ? job->recipe.name : "", &reply.job_info.name));
