@@ -2,6 +2,7 @@
 #ifndef GM_KERNELS_MOVE_CL
 #define GM_KERNELS_MOVE_CL
 
+#include "kernels/num/int4.h"
 #include "kernels/num/quant.h"
 
 GM_KERNEL void gm_k_copy_f32(gm_u64 count, GM_GLOBAL const float *x,
@@ -57,6 +58,24 @@ GM_KERNEL void gm_k_copy_cols(gm_u64 count, GM_GLOBAL const float *x, GM_GLOBAL 
     gm_u64 row = GM_ID(1);
     if (i < count)
         y[row * y_cols + y_first + i] = gm_f32_canonical(x[row * x_cols + x_first + i]);
+}
+
+/* Work-item: one word. The eight items of a block each find its scale, from the same addresses at
+   the same time, so x comes from memory once and no scratch memory is needed. */
+GM_KERNEL void gm_k_pack_int4(gm_u64 count, GM_GLOBAL const float *x, GM_GLOBAL gm_u32 *packed,
+                              gm_u64 n GM_ITEM_PARAMS)
+{
+    gm_u64 i = GM_ID(0);
+    if (i < count)
+        packed[i] = gm_int4_word_at(x, n, i);
+}
+
+GM_KERNEL void gm_k_unpack_int4(gm_u64 count, GM_GLOBAL const gm_u32 *packed, GM_GLOBAL float *y,
+                                gm_u64 start GM_ITEM_PARAMS)
+{
+    gm_u64 i = GM_ID(0);
+    if (i < count)
+        y[i] = gm_int4_element_at(packed + start, i);
 }
 
 #endif

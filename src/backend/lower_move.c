@@ -33,8 +33,27 @@ void gm_lower_slice_cols(struct gm_lowering *l)
     gm_lower_u64(l, 0);
 }
 
+/* Words must keep their bits, also where they look like a NaN. */
+static void concat_words(struct gm_lowering *l)
+{
+    uint64_t first = 0;
+    for (uint32_t i = 0; i < l->node->input_count; i++) {
+        uint64_t count = gm_tensor_count(l->inputs[i]);
+        gm_lower_launch(l, GM_KERNEL_copy_words, count, 1);
+        gm_lower_in(l, i);
+        gm_lower_out(l, 0);
+        gm_lower_u64(l, 0);
+        gm_lower_u64(l, first);
+        first += count;
+    }
+}
+
 void gm_lower_concat_cols(struct gm_lowering *l)
 {
+    if (l->outputs[0].dtype == GM_DTYPE_U32) {
+        concat_words(l);
+        return;
+    }
     uint64_t first = 0;
     for (uint32_t i = 0; i < l->node->input_count; i++) {
         uint64_t count = gm_tensor_cols(l->inputs[i]);
@@ -47,6 +66,18 @@ void gm_lower_concat_cols(struct gm_lowering *l)
         gm_lower_u64(l, first);
         first += count;
     }
+}
+
+void gm_lower_pack_int4(struct gm_lowering *l)
+{
+    gm_lower_elementwise(l, GM_KERNEL_pack_int4, 1);
+    gm_lower_u64(l, gm_tensor_count(l->inputs[0]));
+}
+
+void gm_lower_unpack_int4(struct gm_lowering *l)
+{
+    gm_lower_elementwise(l, GM_KERNEL_unpack_int4, 1);
+    gm_lower_attr_u64(l, 0);
 }
 
 void gm_lower_embedding(struct gm_lowering *l)

@@ -42,7 +42,10 @@ void gm_part_concat_cols(struct gm_part *part)
         if (end > first && from < to) {
             struct gm_region region = {w->row_first, w->row_count, from, to - from};
             gm_part_operand(part, i, region, 0, 0)->to = taken;
-            gm_part_shape(part, taken++, 2, (uint64_t[]){w->row_count, to - from});
+            if (part->inputs[i]->rank == 1)
+                gm_part_shape(part, taken++, 1, &region.col_count);
+            else
+                gm_part_shape(part, taken++, 2, (uint64_t[]){w->row_count, to - from});
         }
         first += cols;
     }

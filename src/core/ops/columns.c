@@ -52,9 +52,10 @@ static enum gm_status infer_concat(const struct gm_op_call *call, struct gm_tens
                                    struct gm_error *err)
 {
     const struct gm_op_desc *desc = &gm_op_desc_concat_cols;
-    GM_TRY(gm_rule_want_f32(desc, call, err));
+    const bool words = call->inputs[0].dtype == GM_DTYPE_U32 && call->inputs[0].rank == 1;
     uint64_t cols = 0;
     for (uint32_t i = 0; i < call->input_count; i++) {
+        GM_TRY(gm_rule_want_dtype(desc, call, i, words ? GM_DTYPE_U32 : GM_DTYPE_F32, err));
         const struct gm_tensor_desc *x = &call->inputs[i];
         size_t leading_bytes = (x->rank - 1) * sizeof(x->dims[0]);
         bool same = x->rank == call->inputs[0].rank &&
