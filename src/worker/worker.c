@@ -339,6 +339,7 @@ static void suspend(struct gm_worker *worker, const struct gm_worker_event *even
                     struct gm_worker_actions *out)
 {
     worker->suspended = true;
+    worker->keeps = event->kind == GM_WORKER_LAST;
     if (event->kind == GM_WORKER_LAST && gm_worker_lease_held(worker))
         return;
     if (event->kind != GM_WORKER_LAST) /* the device's memory goes back to the owner */
@@ -346,7 +347,7 @@ static void suspend(struct gm_worker *worker, const struct gm_worker_event *even
     out->segment.abandon = worker->segment.device == GM_DOES_STEP;
     if (gm_worker_segment_has_steps(worker) ||
         (ends_its_lease(worker) && (event->kind == GM_WORKER_SUSPEND || is_computed(worker)))) {
-        gm_worker_mention(worker, out, "suspended as soon as the last result is with the broker");
+        gm_worker_mention(worker, out, gm_worker_suspension_text(worker));
         return;
     }
     if (gm_worker_lease_held(worker)) {

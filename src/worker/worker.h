@@ -225,6 +225,10 @@ const char *gm_worker_hindrance(const struct gm_worker *worker);
 bool gm_worker_lease_held(const struct gm_worker *worker);
 /* Of host memory, for its segment. */
 uint64_t gm_worker_held_bytes(const struct gm_worker *worker);
+/* The replica or evaluation of DiLoCo that it runs; the count is 0 if there is none. */
+struct gm_diloco_run gm_worker_run(const struct gm_worker *worker);
+/* Whether it runs a replica that would be lost if it ended now. */
+bool gm_worker_in_replica(const struct gm_worker *worker);
 /* Appends the leases whose verdict is still to come. */
 void gm_worker_unsettled(const struct gm_worker *worker, struct gm_buf *out);
 /* Leases that ended in an accepted or pending verdict so far. */

@@ -173,7 +173,8 @@ static enum gm_status committed_take(struct gm_worker *worker, const struct gm_m
     }
     GM_TRY(steps_store(segment, (uint32_t)reply->count, err));
     memcpy(segment->nonce, reply->nonce, sizeof nonce);
-    segment->ending = segment->ending || reply->finish != 0;
+    segment->finished = segment->finished || reply->finish != 0;
+    segment->ending = segment->ending || segment->finished;
     segment->more = segment->more && reply->more != 0;
     (void)gm_worker_evidence_peek(&segment->evidence);
     return GM_OK;

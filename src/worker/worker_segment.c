@@ -62,6 +62,26 @@ bool gm_worker_segment_waits(const struct gm_worker *worker)
            worker->now_ms - worker->segment.heard_ms < DRAIN_PATIENCE_MS;
 }
 
+struct gm_diloco_run gm_worker_run(const struct gm_worker *worker)
+{
+    return worker->segment.run;
+}
+
+bool gm_worker_in_replica(const struct gm_worker *worker)
+{
+    const struct gm_worker_segment *segment = &worker->segment;
+    return segment->run.task.kind == GM_TASK_GRADIENT &&
+           segment->terms.purpose == GM_SEGMENT_TRAIN && !segment->finished && !segment->diverged &&
+           segment->head.count < segment->terms.count;
+}
+
+const char *gm_worker_suspension_text(const struct gm_worker *worker)
+{
+    return gm_worker_in_replica(worker)
+               ? "suspended as soon as the audits of the unfinished replica are answered"
+               : "suspended as soon as the last result is with the broker";
+}
+
 /* ---- what the device reports ---- */
 
 static void opened(struct gm_worker *worker, const struct gm_worker_event *event,
@@ -75,6 +95,8 @@ static void opened(struct gm_worker *worker, const struct gm_worker_event *event
         return;
     }
     worker->segment.opened = *event->opened;
+    if (gm_diloco_is_inner(recipe))
+        worker->segment.run = gm_diloco_run_at(&recipe->diloco, worker->segment.terms.first);
     worker->segment.first_ns = event->now_ns;
     worker->segment.commit_ms = worker->now_ms;
 }
@@ -101,6 +123,9 @@ static void stepped(struct gm_worker *worker, const struct gm_worker_event *even
     segment->head.count++;
     segment->head.chain = gm_segment_chain_add(&segment->head.chain, &step->commit);
     segment->head.state = step->commit.state;
+    segment->uploads =
+        segment->terms.purpose == GM_SEGMENT_TRAIN &&
+        gm_segment_uploads(&segment->terms, segment->opened.recipe, segment->head.count);
     segment->step_bytes = step->held_bytes;
     segment->busy_ns += step->busy_ns;
     worker->failed_tasks = 0;
@@ -191,10 +216,12 @@ static bool step_fits(const struct gm_worker *worker, const struct gm_worker_eve
 
 /* ---- what comes next ---- */
 
-/* An owner who resumes within the running step does not cut the segment short. */
+/* An owner who resumes within the running step does not cut the segment short. A replica counts
+   only when it is whole, so it goes on for as long as the owner lets the worker keep its lease. */
 static bool is_ending(const struct gm_worker *worker)
 {
-    return worker->segment.ending || worker->draining || worker->suspended;
+    return worker->segment.ending || worker->draining ||
+           (worker->suspended && !(worker->keeps && gm_worker_in_replica(worker)));
 }
 
 static void device_advance(struct gm_worker *worker, const struct gm_worker_event *event,
@@ -231,6 +258,28 @@ struct gm_worker_done gm_worker_segment_done(const struct gm_worker *worker, uin
                                    .busy_ns = segment->busy_ns};
 }
 
+enum { STEPS_CHARS = 200 };
+
+/* "8 steps of job ... from step 16". People count rounds and replicas from 1. */
+static const char *steps_text(const struct gm_worker *worker, char out[static STEPS_CHARS])
+{
+    const struct gm_worker_segment *segment = &worker->segment;
+    const struct gm_task_id task = segment->run.task;
+    const uint32_t count = segment->head.count;
+    char place[64] = "";
+    if (task.kind == GM_TASK_GRADIENT)
+        (void)snprintf(place, sizeof place, " (round %u, replica %u)", task.step + 1,
+                       task.index + 1);
+    if (task.kind == GM_TASK_EVALUATE)
+        (void)snprintf(out, STEPS_CHARS, "the evaluation of job %s after %u round%s",
+                       worker->deal.job, task.step, gm_text_s(task.step));
+    else
+        (void)snprintf(out, STEPS_CHARS, "%u step%s of job %s from step %u%s", count,
+                       gm_text_s(count), worker->deal.job,
+                       gm_diloco_job_step(segment->opened.recipe, segment->terms.first), place);
+    return out;
+}
+
 static void summary_mention(struct gm_worker *worker, struct gm_worker_actions *out)
 {
     static const char *const verbs[] = {[GM_SEGMENT_TRAIN] = "ran",
@@ -238,14 +287,12 @@ static void summary_mention(struct gm_worker *worker, struct gm_worker_actions *
                                         [GM_SEGMENT_DISPUTE] = "repeated for a dispute"};
     const struct gm_worker_segment *segment = &worker->segment;
     const uint64_t took_ms = worker->now_ms - worker->lease_ns / 1000000;
-    char text[GM_ERROR_TEXT_SIZE], size[GM_TEXT_SIZE_CHARS];
-    (void)snprintf(
-        text, sizeof text,
-        "%s %u step%s of job %s from step %u in %.1f s; %u audit%s, %s of evidence%s",
-        verbs[segment->terms.purpose], segment->head.count, gm_text_s(segment->head.count),
-        worker->deal.job, segment->terms.first, (double)took_ms / 1000, segment->evidence.count,
-        gm_text_s(segment->evidence.count), gm_text_from_size(size, segment->evidence.all_bytes),
-        segment->diverged ? "; the next step diverges" : "");
+    char text[GM_ERROR_TEXT_SIZE], size[GM_TEXT_SIZE_CHARS], steps[STEPS_CHARS];
+    (void)snprintf(text, sizeof text, "%s %s in %.1f s; %u audit%s, %s of evidence%s",
+                   verbs[segment->terms.purpose], steps_text(worker, steps), (double)took_ms / 1000,
+                   segment->evidence.count, gm_text_s(segment->evidence.count),
+                   gm_text_from_size(size, segment->evidence.all_bytes),
+                   segment->diverged ? "; the next step diverges" : "");
     gm_worker_mention(worker, out, text);
 }
 
@@ -268,6 +315,23 @@ static void segment_attest(struct gm_worker *worker, const struct gm_worker_even
     }
 }
 
+/* The evidence that is owed goes first: leaving without it would look like evading an audit. */
+static void replica_give_back(struct gm_worker *worker, const struct gm_worker_event *event,
+                              struct gm_worker_actions *out)
+{
+    const enum gm_release_reason reason = worker->draining    ? GM_RELEASE_DRAIN
+                                          : worker->suspended ? GM_RELEASE_SUSPEND
+                                                              : GM_RELEASE_FAILURE;
+    char text[GM_ERROR_TEXT_SIZE], steps[STEPS_CHARS];
+    if (worker->segment.evidence.delivered < worker->segment.evidence.count)
+        return;
+    (void)snprintf(text, sizeof text,
+                   "lost without pay: %s, because a replica counts only with all of its %u steps",
+                   steps_text(worker, steps), worker->segment.terms.count);
+    gm_worker_lease_release(worker, reason, GM_WORKER_ASKING, text, event, out);
+    out->usual = reason != GM_RELEASE_FAILURE;
+}
+
 /* The owner does not wait for the rounds of a dispute, which may take as long as a segment. */
 static bool is_computed(const struct gm_worker *worker)
 {
@@ -287,7 +351,10 @@ static void running_advance(struct gm_worker *worker, const struct gm_worker_eve
         segment->ending = true;
     device_advance(worker, event, out);
     if (is_computed(worker)) {
-        segment_attest(worker, event, out);
+        if (gm_worker_in_replica(worker) && segment->head.count > 0)
+            replica_give_back(worker, event, out);
+        else
+            segment_attest(worker, event, out);
         return;
     }
     /* With half of the room left, the answer can come before the device must wait for it. */
@@ -316,7 +383,7 @@ void gm_worker_segment_advance(struct gm_worker *worker, const struct gm_worker_
         worker->phase == GM_WORKER_RUNNING ? first_held(segment) : segment->head.count;
     out->segment.active = true;
     out->segment.number = segment->number;
-    out->segment.state = segment->terms.purpose == GM_SEGMENT_TRAIN && segment->head.count > 0;
+    out->segment.state = segment->uploads;
     out->segment.keep_step = segment->terms.first + held;
     out->segment.keep_query = segment->evidence.kept;
 }

@@ -22,7 +22,8 @@
 
 /* The first state is on the device. */
 struct gm_worker_opened {
-    const struct gm_recipe *recipe; /* must live for as long as the worker is RUNNING */
+    /* Of DiLoCo, the inner one. It must live for as long as the worker is RUNNING. */
+    const struct gm_recipe *recipe;
     struct gm_segment_cost cost;
 };
 
@@ -30,7 +31,7 @@ struct gm_worker_opened {
 struct gm_worker_stepped {
     bool diverged; /* then nothing else is set */
     struct gm_step_commit commit;
-    struct gm_bytes roots;   /* of the state after it, 32 bytes for each tensor */
+    struct gm_bytes roots;   /* gm_manifest_roots_after, 32 bytes each */
     struct gm_bytes results; /* of the segment's first step: as COMMIT has them */
     uint64_t held_bytes;     /* of host memory, for its input state */
     uint64_t busy_ns;
@@ -47,7 +48,7 @@ struct gm_worker_segment_actions {
     const struct gm_message *tell; /* an EVIDENCE to send; NULL: none */
     bool upload;                   /* send the evidence for the query `upload_query` */
     uint32_t upload_query;
-    bool state; /* of the other `upload`: the last state is sent; otherwise nothing is */
+    bool state; /* of the other `upload`: the last state or the replica's result is sent */
 
     /* These only grow. */
     uint32_t keep_step;  /* free the inputs of the job's steps before this one */

@@ -36,11 +36,14 @@ struct gm_worker_segment {
     uint64_t number;                /* of `run` */
     struct gm_segment terms;        /* points into the worker's `task` */
     struct gm_worker_opened opened; /* without a recipe until then */
+    struct gm_diloco_run run;       /* of DiLoCo, once it is opened; otherwise its count is 0 */
 
     enum { GM_DOES_NOTHING, GM_DOES_STEP, GM_DOES_EVIDENCE } device;
     uint64_t retry_ms; /* the device is given nothing before then */
     bool ending;       /* no further step is begun */
+    bool finished;     /* the broker wants no more steps */
     bool diverged;
+    bool uploads;                /* there is a state or a result to send */
     struct gm_segment_head head; /* of the steps that were computed */
     uint64_t step_bytes;         /* that one step's input holds */
     uint64_t first_ns, busy_ns;
@@ -68,6 +71,7 @@ struct gm_worker {
     enum gm_worker_phase next; /* after RESTING, or what RELEASING leads to */
     bool draining;
     bool suspended; /* the owner wants the machine: nothing new is begun */
+    bool keeps;     /* while it is suspended: the lease that is held may be finished */
     bool has_turn;
     struct gm_worker_turn turn; /* as it was when it went, if it did */
     bool lost;                  /* the device is */
@@ -190,6 +194,8 @@ bool gm_worker_segment_survives(struct gm_worker *worker, const struct gm_worker
 /* After every event: begins whatever is due. */
 void gm_worker_segment_advance(struct gm_worker *worker, const struct gm_worker_event *event,
                                struct gm_worker_actions *out);
+/* What the log says when the owner's pause has to wait for the broker. */
+const char *gm_worker_suspension_text(const struct gm_worker *worker);
 /* Whether the lease has steps that would be lost with it. */
 bool gm_worker_segment_has_steps(const struct gm_worker *worker);
 /* Whether a worker that drains still waits for a broker that is away. */
