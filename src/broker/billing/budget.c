@@ -53,7 +53,7 @@ static uint64_t task_cost(const struct gm_broker *broker, const struct gm_broker
 static double whole_flops(const struct gm_broker_job *job)
 {
     const struct gm_recipe *recipe = &job->recipe;
-    if (!job->segments.chosen)
+    if (!job->segments.chosen || gm_broker_is_diloco(job))
         return job->whole_flops;
     const double replayed = fmin(1, (double)(recipe->replay_ppm + recipe->replicate_ppm) / GM_PPM);
     return (1 + replayed) *
@@ -237,15 +237,32 @@ uint64_t gm_broker_spare_nano(const struct gm_broker *broker, const struct gm_br
     return excess(usable(broker, job), set_aside(broker, job));
 }
 
+/* Of the shortest segment that would do such a task; 0: it is leased as a task. */
+static uint64_t segment_least_flops(const struct gm_broker_job *job, enum gm_task_kind kind)
+{
+    const struct gm_segment_cost cost = job->segments.cost;
+    if (kind == GM_TASK_EVALUATE && gm_broker_is_diloco(job))
+        return cost.evaluate_flops;
+    if (kind != GM_TASK_GRADIENT)
+        return 0;
+    if (!gm_broker_is_diloco(job))
+        return job->segments.chosen && job->step < job->recipe.step_count
+                   ? gm_segment_flops(&job->recipe, cost, job->step, 1)
+                   : 0;
+    const uint32_t round = job->step < job->recipe.step_count ? job->step : 0;
+    const struct gm_diloco_run run =
+        gm_diloco_run_of(&job->recipe.diloco, (struct gm_task_id){kind, round, 0, 0});
+    return gm_segment_flops(&job->segments.inner, cost, run.first, run.count);
+}
+
 uint64_t gm_broker_need_nano(const struct gm_broker *broker, const struct gm_broker_job *job,
                              enum gm_task_kind kind)
 {
     const uint64_t price = job->budget.priced ? gm_broker_price(broker) : 0;
-    if (kind != GM_TASK_GRADIENT || !job->segments.chosen || job->step >= job->recipe.step_count)
+    const uint64_t flops = segment_least_flops(job, kind);
+    if (flops == 0)
         return cost_most(job, kind, price);
-    const uint64_t step =
-        value(gm_segment_flops(&job->recipe, job->segments.cost, job->step, 1), price);
-    return job->recipe.replicate_ppm == GM_PPM ? 2 * step : step;
+    return value(flops, price) * (job->recipe.replicate_ppm == GM_PPM ? 2 : 1);
 }
 
 bool gm_broker_budget_has(const struct gm_broker *broker, const struct gm_broker_job *job,

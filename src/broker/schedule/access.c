@@ -45,6 +45,8 @@ static void job_files(const struct gm_broker_job *job, gm_broker_visit visit, vo
         program_visit(&recipe->reduce_programs[i], visit, ctx);
     program_visit(&recipe->update_program, visit, ctx);
     program_visit(&recipe->evaluate_program, visit, ctx);
+    for (int i = 0; i < GM_DILOCO_PROGRAMS; i++)
+        program_visit(&recipe->diloco.programs[i], visit, ctx);
 }
 
 /* What gradients are computed from: the buyer may redo those that are kept. */
@@ -107,8 +109,9 @@ static void segment_inputs(const struct gm_broker_job *job, const struct gm_brok
     job_training(job, visit, ctx);
     for (int i = 0; i < GM_RECIPE_DATA_FIELDS && job->recipe.evaluate_every != 0; i++)
         visit(ctx, &job->recipe.evaluate[i].root);
-    if (segment->plan.first <= job->step)
+    if (gm_broker_segment_step(segment) <= job->step)
         roots_visit(segment->plan.state, segment->plan.state_count, visit, ctx);
+    roots_visit(segment->plan.updates, segment->plan.update_count, visit, ctx);
 }
 
 static void segments_roots(const struct gm_broker_job *job, gm_broker_visit visit, void *ctx)
@@ -116,6 +119,7 @@ static void segments_roots(const struct gm_broker_job *job, gm_broker_visit visi
     for (size_t i = 0; i < job->segments.count; i++) {
         const struct gm_broker_segment *segment = job->segments.at[i];
         roots_visit(segment->plan.state, segment->plan.state_count, visit, ctx);
+        roots_visit(segment->plan.updates, segment->plan.update_count, visit, ctx);
         roots_visit((const struct gm_hash *)segment->roots.data,
                     segment->roots.size_bytes / GM_HASH_SIZE, visit, ctx);
         for (size_t j = 0; j < segment->query_count; j++) {
@@ -191,7 +195,7 @@ static enum gm_status segment_write(const struct gm_broker *broker,
     for (uint32_t i = 0; job->loaded && i < segment->roots.size_bytes / sizeof *roots; i++) {
         if (!gm_hash_equal(&roots[i], root))
             continue;
-        if (!size_fits(job->programs.update, i, size_bytes))
+        if (!size_fits(gm_broker_segment_uploads(job, segment), i, size_bytes))
             return GM_REFUSED;
         status = GM_OK;
     }

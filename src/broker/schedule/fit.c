@@ -182,7 +182,7 @@ static void segment_lack_text(const struct gm_broker *broker,
 {
     static const char *const begin = "no ready task fits this worker; a job runs in segments";
     const size_t size = GM_WIRE_TEXT_MAX;
-    const uint64_t held_bytes = GM_BROKER_HELD_STATES * job->segments.state_bytes;
+    const uint64_t held_bytes = gm_broker_held_bytes(job);
     struct gm_broker_parked roomy = *request;
     roomy.memory_bytes = UINT64_MAX;
     if (request->segment_bytes == 0)
@@ -229,7 +229,8 @@ void gm_broker_idle_text(const struct gm_broker *broker, const struct gm_broker_
         else if (least_bytes == UINT64_MAX && job->segments.chosen && !house &&
                  !gm_broker_segment_fits(broker, job, request))
             segment_lack_text(broker, request, job, out);
-        else if (least_bytes == UINT64_MAX && gm_broker_segment_tip(job) != NULL)
+        else if (least_bytes == UINT64_MAX && gm_broker_segment_tip(job) != NULL &&
+                 !gm_broker_is_diloco(job))
             snprintf(out, GM_WIRE_TEXT_MAX,
                      "no task is ready; a job that runs in segments uses one device at a time");
         for (int kind = 0; !job->segments.chosen && kind <= GM_TASK_EVALUATE; kind++) {

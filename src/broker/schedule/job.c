@@ -337,7 +337,8 @@ enum gm_status gm_broker_job_complete(struct gm_broker *broker, struct gm_broker
 enum gm_status gm_broker_task_void(struct gm_broker *broker, struct gm_broker_job *job,
                                    struct gm_broker_task *task)
 {
-    if (task->state != GM_BROKER_READY)
+    /* The segment that gave a replica's result gets its own verdict. */
+    if (task->state != GM_BROKER_READY && gm_broker_segment_find(broker, &task->lease) == NULL)
         GM_TRY(gm_broker_lease_void(broker, &task->lease));
     if (task->replaying)
         GM_TRY(gm_broker_lease_void(broker, &task->replay_lease));

@@ -84,17 +84,31 @@ static enum gm_status memory_add(struct gm_broker_job *job, enum gm_task_kind ki
     return GM_OK;
 }
 
+static enum gm_status diloco_find(struct gm_broker_job *job, struct gm_error *err)
+{
+    struct gm_program *const *programs = job->programs.diloco;
+    job->segments.upload_bytes = upload_bytes(programs[GM_DILOCO_PACK]);
+    job->segments.weights_bytes = upload_bytes(programs[GM_DILOCO_APPLY]);
+    job->features[GM_TASK_GRADIENT] |= GM_FEATURE_DILOCO;
+    for (int i = 0; i < GM_DILOCO_PROGRAMS; i++)
+        GM_TRY(memory_add(job, GM_TASK_PACK, programs[i], err));
+    return GM_OK;
+}
+
 static enum gm_status memory_find(struct gm_broker_job *job, struct gm_error *err)
 {
     const struct gm_recipe_programs *programs = &job->programs;
     job->whole_flops = gm_cost_job_flops(&job->recipe, programs);
-    job->segments.state_bytes = upload_bytes(programs->update);
+    const struct gm_recipe_programs inner = gm_diloco_inner_programs(programs);
+    job->segments.state_bytes = job->segments.upload_bytes = upload_bytes(inner.update);
+    if (gm_broker_is_diloco(job))
+        GM_TRY(diloco_find(job, err));
     job->segments.frozen_bytes = 0;
     for (uint32_t i = 0; i < job->recipe.frozen_count; i++)
         job->segments.frozen_bytes +=
             gm_tensor_size_bytes(&programs->gradient->inputs[job->recipe.param_count + i].desc);
     if (job->recipe.site_count == 0)
-        job->segments.cost = gm_segment_cost(&job->recipe, programs);
+        job->segments.cost = gm_segment_cost(gm_broker_segment_recipe(job), &inner);
     GM_TRY(memory_add(job, GM_TASK_INIT, programs->init, err));
     GM_TRY(memory_add(job, GM_TASK_GRADIENT, programs->gradient, err));
     GM_TRY(memory_add(job, GM_TASK_GRADIENT, programs->second, err));
@@ -155,10 +169,12 @@ static enum gm_status memory_lower(const struct gm_broker *broker, struct gm_bro
 /* Of outputs whose roots, beside an attestation, any worker can name in one message. */
 enum { SHORT_ROOTS_MAX = (GM_WIRE_CONTROL_BYTES_MAX - GM_TOKEN_BYTES_MAX - 256) / GM_ROOT_BYTES };
 
-static enum gm_status task_fit(struct gm_broker_job *job, struct gm_task_id id,
-                               struct gm_error *err)
+static enum gm_status task_fit(struct gm_broker_job *job, const struct gm_recipe *recipe,
+                               struct gm_task_id id, struct gm_error *err)
 {
-    const struct gm_program *program = gm_graph_program(&job->recipe, &job->programs, id);
+    const struct gm_recipe_programs programs =
+        gm_diloco_is_inner(recipe) ? gm_diloco_inner_programs(&job->programs) : job->programs;
+    const struct gm_program *program = gm_graph_program(recipe, &programs, id);
     uint32_t tensor_count = 0;
     for (uint32_t i = 0; i < program->input_count; i++)
         tensor_count += program->inputs[i].source == GM_SOURCE_TENSOR;
@@ -168,8 +184,7 @@ static enum gm_status task_fit(struct gm_broker_job *job, struct gm_task_id id,
     struct gm_buf bytes;
     if (roots == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "no memory for a task");
-    enum gm_status status =
-        gm_graph_task(&job->recipe, &job->programs, id, roots, tensor_count, &task);
+    enum gm_status status = gm_graph_task(recipe, &programs, id, roots, tensor_count, &task);
     gm_mem_free(roots);
     if (status != GM_OK)
         return gm_error_set(err, status, "the %s program does not fit the recipe",
@@ -191,27 +206,32 @@ static enum gm_status task_fit(struct gm_broker_job *job, struct gm_task_id id,
 /* One task of every program: what does not fit must be refused now, not in the middle of a job. */
 static enum gm_status tasks_fit(struct gm_broker_job *job, struct gm_error *err)
 {
-    const struct gm_recipe *recipe = &job->recipe;
+    const struct gm_recipe *recipe = gm_broker_segment_recipe(job);
     bool seen[GM_RECIPE_FANIN + 1] = {false};
     if (recipe->given_count < recipe->state_count)
-        GM_TRY(task_fit(job, (struct gm_task_id){GM_TASK_INIT, 0, 0, 0}, err));
-    GM_TRY(task_fit(job, (struct gm_task_id){GM_TASK_GRADIENT, 0, 0, 0}, err));
+        GM_TRY(task_fit(job, recipe, (struct gm_task_id){GM_TASK_INIT, 0, 0, 0}, err));
+    GM_TRY(task_fit(job, recipe, (struct gm_task_id){GM_TASK_GRADIENT, 0, 0, 0}, err));
     if (recipe->second_first != 0)
-        GM_TRY(
-            task_fit(job, (struct gm_task_id){GM_TASK_GRADIENT, 0, 0, recipe->second_first}, err));
-    GM_TRY(task_fit(job, (struct gm_task_id){GM_TASK_UPDATE, 0, 0, 0}, err));
-    if (recipe->evaluate_every != 0)
-        GM_TRY(task_fit(job, (struct gm_task_id){GM_TASK_EVALUATE, 0, 0, 0}, err));
+        GM_TRY(task_fit(job, recipe,
+                        (struct gm_task_id){GM_TASK_GRADIENT, 0, 0, recipe->second_first}, err));
+    GM_TRY(task_fit(job, recipe, (struct gm_task_id){GM_TASK_UPDATE, 0, 0, 0}, err));
+    if (gm_broker_is_diloco(job)) {
+        GM_TRY(task_fit(job, recipe, (struct gm_task_id){GM_TASK_PACK, 0, 0, 0}, err));
+        GM_TRY(task_fit(job, &job->recipe, (struct gm_task_id){GM_TASK_INIT, 0, 0, 0}, err));
+        GM_TRY(task_fit(job, &job->recipe, (struct gm_task_id){GM_TASK_UPDATE, 0, 0, 0}, err));
+    }
+    if (job->recipe.evaluate_every != 0)
+        GM_TRY(task_fit(job, recipe, (struct gm_task_id){GM_TASK_EVALUATE, 0, 0, 0}, err));
     if (recipe->keys != NULL) {
-        GM_TRY(task_fit(job, (struct gm_task_id){GM_TASK_GRADIENT, 0, 1, 0}, err));
-        return task_fit(job, (struct gm_task_id){GM_TASK_REDUCE, 0, 1, 0}, err);
+        GM_TRY(task_fit(job, recipe, (struct gm_task_id){GM_TASK_GRADIENT, 0, 1, 0}, err));
+        return task_fit(job, recipe, (struct gm_task_id){GM_TASK_REDUCE, 0, 1, 0}, err);
     }
     for (uint32_t level = 1; level <= gm_graph_levels(recipe); level++) {
         for (uint32_t i = 0; i < gm_graph_width(recipe, level); i++) {
             struct gm_task_id id = {GM_TASK_REDUCE, 0, level, i};
             uint32_t count = gm_graph_operands(recipe, id).count;
             if (count > 1 && !seen[count])
-                GM_TRY(task_fit(job, id, err));
+                GM_TRY(task_fit(job, recipe, id, err));
             seen[count] = true;
         }
     }
@@ -236,6 +256,7 @@ static enum gm_status job_prepare(struct gm_broker_job *job, struct gm_error *er
 {
     if (gm_broker_sites_sort(job) != GM_OK)
         return gm_error_set(err, GM_NO_MEMORY, "no memory for a job's sites");
+    job->segments.inner = gm_diloco_inner(&job->recipe);
     GM_TRY(tasks_fit(job, err));
     return memory_find(job, err);
 }

@@ -159,8 +159,8 @@ static enum gm_status lease_expire(struct gm_broker *broker, struct gm_broker_le
             broker, lease, gm_broker_job_find(broker, &lease->job)->upload_bytes[lease->task.kind],
             false);
     if (!silent && lease->segment != NULL && lease->segment->roots.size_bytes != 0)
-        gm_broker_uplink_note(broker, lease,
-                              gm_broker_job_find(broker, &lease->job)->segments.state_bytes, false);
+        gm_broker_uplink_note(
+            broker, lease, gm_broker_job_find(broker, &lease->job)->segments.upload_bytes, false);
     if (lease->segment != NULL)
         return gm_broker_segment_lose(broker, lease->segment, why);
     return gm_broker_answer_owed(lease) ? gm_broker_silence(broker, lease, why)
@@ -256,7 +256,8 @@ enum gm_status gm_broker_lease_reply(struct gm_broker *broker, const struct gm_b
                          !gm_broker_is_house(broker, &lease->key);
     if (job != NULL)
         memcpy(reply.lease.owner, job->owner.bytes, GM_KEY_BYTES);
-    if (lease->role == GM_BROKER_RESULT && lease->task.kind == GM_TASK_UPDATE) {
+    if (lease->role == GM_BROKER_RESULT && lease->task.kind == GM_TASK_UPDATE &&
+        !gm_broker_is_diloco(job)) {
         /* Gradients are computed from the weights alone. */
         reply.lease.late_first = job->recipe.param_count;
         reply.lease.late_count = job->recipe.state_count - job->recipe.param_count;

@@ -91,5 +91,10 @@ enum gm_status gm_broker_lease_judge(struct gm_broker *broker, struct gm_broker_
                                      enum gm_verdict_state verdict) GM_MUST_USE;
 /* Ends leases whose time is over, forgets the oldest ended ones. */
 enum gm_status gm_broker_leases_tick(struct gm_broker *broker) GM_MUST_USE;
+/* The task is under that one of the job's two tensor profiles which, by the slot's own word, its
+   tensor cores do not compute. */
+bool gm_broker_for_other_cores(const struct gm_broker *broker, const struct gm_broker_job *job,
+                               const struct gm_broker_task *task,
+                               const struct gm_broker_parked *request);
 
 #endif

@@ -174,6 +174,11 @@ static bool evaluation_overdue(const struct gm_broker *broker, const struct gm_b
             gm_broker_job_at_end(job));
 }
 
+static bool is_for_segments(const struct gm_broker_job *job, const struct gm_broker_task *task)
+{
+    return gm_broker_is_diloco(job) && urgency_of(task->id.kind) != CHAIN;
+}
+
 static bool task_due(const struct gm_broker *broker, const struct gm_broker_job *job,
                      const struct gm_broker_task *task, enum urgency urgency,
                      const struct gm_broker_parked *request)
@@ -190,7 +195,7 @@ static bool task_due(const struct gm_broker *broker, const struct gm_broker_job 
     case BACKUP:
         return gm_broker_backup_due(broker, job, task, request);
     default:
-        return task->state == GM_BROKER_READY &&
+        return task->state == GM_BROKER_READY && !is_for_segments(job, task) &&
                (urgency_of(task->id.kind) == urgency ||
                 (urgency == CHAIN && evaluation_overdue(broker, job, task))) &&
                !kept_for_maker(broker, job, task, request);
@@ -212,10 +217,9 @@ static bool is_affordable(const struct gm_broker *broker, const struct gm_broker
            gm_broker_price_for(broker, job, task, role, &request->key) >= request->price_min;
 }
 
-/* Which of a job's two tensor profiles the slot computes natively it says itself. */
-static bool for_other_cores(const struct gm_broker *broker, const struct gm_broker_job *job,
-                            const struct gm_broker_task *task,
-                            const struct gm_broker_parked *request)
+bool gm_broker_for_other_cores(const struct gm_broker *broker, const struct gm_broker_job *job,
+                               const struct gm_broker_task *task,
+                               const struct gm_broker_parked *request)
 {
     const struct gm_broker_peer *peer = gm_broker_peer_find(broker, &request->key);
     const uint64_t native = peer == NULL ? 0 : peer->slots[request->slot].native;
@@ -238,7 +242,7 @@ static struct gm_broker_task *first_due(const struct gm_broker *broker,
         if (!task_due(broker, job, task, urgency, request) ||
             !task_fits(broker, job, task->id.kind, request))
             continue;
-        if (!for_other_cores(broker, job, task, request))
+        if (!gm_broker_for_other_cores(broker, job, task, request))
             return task;
         found = found == NULL ? task : found;
     }
@@ -409,13 +413,13 @@ bool gm_broker_house_is_needed(const struct gm_broker *broker)
     for (size_t i = 0; i < broker->index.active_count; i++) {
         const struct gm_broker_job *job = broker->index.active[i];
         if (job->state != GM_JOB_RUNNING || job->broken || job->budget.stopped_unix_ms != 0 ||
-            gm_broker_in_segments(job) ||
+            (gm_broker_in_segments(job) && !gm_broker_is_diloco(job)) ||
             broker->event->now.mono_ms - job->step_mono_ms < broker->config.heartbeat_ms)
             continue;
         for (size_t j = 0; j < job->task_count; j++) {
             const struct gm_broker_task *task = job->tasks[j];
             if (task->state == GM_BROKER_READY
-                    ? task->id.kind != GM_TASK_GRADIENT
+                    ? task->id.kind != GM_TASK_GRADIENT && !is_for_segments(job, task)
                     : task->replay == GM_BROKER_FORCED && !task->replaying)
                 return true;
         }

@@ -164,6 +164,16 @@ static struct gm_broker_budget budget_begin(const struct gm_broker *broker,
     };
 }
 
+static enum gm_status size_log(struct gm_broker *broker, const struct gm_broker_job *job)
+{
+    const struct gm_recipe *recipe = &job->recipe;
+    const bool diloco = gm_broker_is_diloco(job);
+    return gm_broker_out_line(broker->out, GM_LOG_INFO, "job %s: %u %s%s of %u %s%s", recipe->name,
+                              recipe->step_count, diloco ? "round" : "step",
+                              gm_text_s(recipe->step_count), recipe->shard_count,
+                              diloco ? "replica" : "shard", gm_text_s(recipe->shard_count));
+}
+
 static enum gm_status job_admit(struct gm_broker *broker, const struct gm_broker_id *id,
                                 const struct gm_move *move, const struct gm_msg_submit *submit)
 {
@@ -190,11 +200,11 @@ static enum gm_status job_admit(struct gm_broker *broker, const struct gm_broker
     enum gm_status status = gm_broker_job_open(broker, job, &err);
     if (status == GM_OK)
         status = move_check(broker, job, move, &err);
+    if (status == GM_OK && gm_broker_is_diloco(job) && broker->config.segments == GM_SEGMENTS_NEVER)
+        status = gm_error_set(&err, GM_REFUSED,
+                              "DiLoCo needs segments, which this broker's operator has turned off");
     if (status == GM_OK) {
-        GM_TRY(gm_broker_out_line(broker->out, GM_LOG_INFO, "job %s: %u step%s of %u shard%s",
-                                  job->recipe.name, job->recipe.step_count,
-                                  gm_text_s(job->recipe.step_count), job->recipe.shard_count,
-                                  gm_text_s(job->recipe.shard_count)));
+        GM_TRY(size_log(broker, job));
         GM_TRY(gm_broker_budget_add(broker, job, submit->budget_nano));
         job->buyer->given_nano += submit->budget_nano;
         GM_TRY(job_start(broker, job, move));

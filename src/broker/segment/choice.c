@@ -18,6 +18,8 @@ enum {
     GAIN_MS = 30000,  /* ...and save this much of the job's time */
     RETURN_TIMES = 3, /* and shards this much, before a job goes back to them */
     WARN_TIMES = 3,
+    HELD_STATES = 3,
+    HELD_ROUNDS = 2,
     STEP_SECONDS_MAX = 1800,
     LOCAL_BYTES_PER_MS = 100000,
     SURVEY_MS = 1000,
@@ -49,23 +51,27 @@ uint64_t gm_broker_segment_price(const struct gm_broker *broker, const struct gm
 /* What stays on the device beside a task of this kind. */
 static uint64_t resident_bytes(const struct gm_broker_job *job, enum gm_task_kind kind)
 {
-    const struct gm_recipe *recipe = &job->recipe;
+    const struct gm_recipe *recipe = gm_broker_segment_recipe(job);
     const uint32_t levels = gm_graph_levels(recipe);
     const uint64_t result_bytes = job->upload_bytes[GM_TASK_GRADIENT];
     const uint64_t results = gm_graph_width(recipe, levels) - 1 + levels * (recipe->fanin - 1);
-    if (kind == GM_TASK_UPDATE)
+    if (kind == GM_TASK_UPDATE || kind == GM_TASK_PACK)
         return job->segments.frozen_bytes;
     return job->segments.state_bytes + (kind == GM_TASK_EVALUATE ? 0 : results * result_bytes) +
            (kind == GM_TASK_REDUCE ? job->segments.frozen_bytes : 0);
+}
+
+uint64_t gm_broker_held_bytes(const struct gm_broker_job *job)
+{
+    return HELD_STATES * job->segments.state_bytes + HELD_ROUNDS * job->segments.weights_bytes;
 }
 
 bool gm_broker_segment_fits(const struct gm_broker *broker, const struct gm_broker_job *job,
                             const struct gm_broker_parked *request)
 {
     const struct gm_broker_worker *worker = gm_broker_worker_find(broker, &request->key);
-    if (request->segment_bytes / GM_BROKER_HELD_STATES < job->segments.state_bytes ||
-        request->segment_bytes == 0 || (worker != NULL && worker->banned) ||
-        gm_broker_unpaid_declined(broker, job, request) ||
+    if (request->segment_bytes < gm_broker_held_bytes(job) || request->segment_bytes == 0 ||
+        (worker != NULL && worker->banned) || gm_broker_unpaid_declined(broker, job, request) ||
         (!request->house && gm_broker_segment_price(broker, job) < request->price_min))
         return false;
     /* Only the worker of a segment reads the recipe, and an older one would refuse this one. */
@@ -77,9 +83,10 @@ bool gm_broker_segment_fits(const struct gm_broker *broker, const struct gm_brok
     const double rate = gm_broker_pace(broker, job, &request->key, request->slot);
     if (rate > 0 && (double)job->segments.cost.step_flops / rate > STEP_SECONDS_MAX)
         return false;
-    for (enum gm_task_kind kind = GM_TASK_GRADIENT; kind <= GM_TASK_EVALUATE; kind++) {
+    for (enum gm_task_kind kind = GM_TASK_GRADIENT; kind <= GM_TASK_PACK; kind++) {
         struct gm_broker_parked rest = *request;
-        if (job->memory[kind].plain_bytes == 0)
+        if (job->memory[kind].plain_bytes == 0 ||
+            (kind == GM_TASK_UPDATE && gm_broker_is_diloco(job)))
             continue;
         /* Frozen weights that a plan leaves in host memory are not on the device. */
         uint64_t held_bytes = resident_bytes(job, kind);
@@ -253,11 +260,13 @@ static enum gm_broker_choice choice_of(const struct gm_broker *broker,
     const struct gm_broker_survey *survey = &all->survey;
     const bool waited =
         broker->event->now.mono_ms - survey->taker_mono_ms > broker->config.lease_ms_min;
+    if (gm_broker_is_diloco(job))
+        return GM_BROKER_SEGMENTS_DILOCO;
     if (!gm_segment_suits(&job->recipe))
         return GM_BROKER_SHARDS_UNSUITED;
     if (broker->config.segments == GM_SEGMENTS_NEVER)
         return GM_BROKER_SHARDS_FORCED;
-    if (all->diverges == (uint64_t)job->step + 1 && survey->house_able)
+    if (gm_broker_divergence_claimed(job) && survey->house_able)
         return GM_BROKER_SHARDS_DIVERGING;
     const bool forced = broker->config.segments == GM_SEGMENTS_ALWAYS;
     if (survey->takers == 0 &&
@@ -342,7 +351,7 @@ bool gm_broker_shards_begun(const struct gm_broker_job *job)
 
 bool gm_broker_in_segments(const struct gm_broker_job *job)
 {
-    return gm_broker_segment_tip(job) != NULL ||
+    return gm_broker_is_diloco(job) || gm_broker_segment_tip(job) != NULL ||
            (job->segments.chosen && !gm_broker_shards_begun(job));
 }
 
@@ -367,7 +376,7 @@ void gm_broker_choice_text(const struct gm_broker_job *job, char out[static GM_W
     const int length =
         snprintf(out, GM_WIRE_TEXT_MAX, "it runs in %s, because %s",
                  job->segments.chosen ? "segments" : "shards", reasons[survey->choice]);
-    if (survey->shards_ms > 0 && survey->alone_ms > 0 &&
+    if (survey->shards_ms > 0 && survey->alone_ms > 0 && !gm_broker_is_diloco(job) &&
         survey->choice != GM_BROKER_SEGMENTS_NO_REPLAYS)
         (void)snprintf(
             out + length, GM_WIRE_TEXT_MAX - (size_t)length,

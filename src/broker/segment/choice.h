@@ -14,8 +14,9 @@ bool gm_broker_shards_begun(const struct gm_broker_job *job);
 
 /* The slot's last request for a lease, as far as it is known. */
 struct gm_broker_parked gm_broker_slot_request(const struct gm_broker_peer *peer, uint32_t slot);
-/* In a worker's host memory: two for audits, and one that is uploaded. */
-enum { GM_BROKER_HELD_STATES = 3 };
+/* Of a worker's host memory: two states for audits, one that is uploaded, and two rounds' weights.
+ */
+uint64_t gm_broker_held_bytes(const struct gm_broker_job *job);
 /* Whether the slot can run the job's segments, and would at today's price. */
 bool gm_broker_segment_fits(const struct gm_broker *broker, const struct gm_broker_job *job,
                             const struct gm_broker_parked *request);

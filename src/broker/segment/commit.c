@@ -40,8 +40,9 @@ static enum gm_status head_check(const struct gm_broker *broker, const struct gm
                                  bool *diverged, struct gm_error *err)
 {
     const struct gm_broker_lease *lease = segment->lease;
-    const struct gm_work work = gm_segment_work(&segment->plan, &job->recipe, job->segments.cost,
-                                                head, &lease->task_name, lease->id.bytes);
+    const struct gm_work work =
+        gm_segment_work(&segment->plan, gm_broker_segment_recipe(job), job->segments.cost, head,
+                        &lease->task_name, lease->id.bytes);
     struct gm_attestation said;
     GM_TRY(gm_broker_attestation_open(broker, lease, token, &said, err));
     *diverged = said.work.status == GM_WORK_DIVERGED;
@@ -92,6 +93,12 @@ static enum gm_status results_check(const struct gm_recipe *recipe, uint32_t ste
     return GM_OK;
 }
 
+/* It carries the job on step by step. A DiLoCo job moves only by its outer steps. */
+static bool leads(const struct gm_broker_job *job, const struct gm_broker_segment *segment)
+{
+    return segment->plan.purpose == GM_SEGMENT_TRAIN && !gm_broker_is_diloco(job);
+}
+
 /* Changes nothing. A step that is stored is never replaced, since its nonce is known. */
 static enum gm_status commit_check(const struct gm_broker *broker, const struct gm_broker_job *job,
                                    const struct gm_broker_segment *segment,
@@ -109,9 +116,9 @@ static enum gm_status commit_check(const struct gm_broker *broker, const struct 
         struct gm_step_commit commit;
         if (head.count == plan->count)
             return gm_error_set(err, GM_INVALID, "commit: more steps than the lease allows");
-        GM_TRY(gm_step_commit_take(&job->recipe, plan->first + head.count, &steps, &commit, err));
-        if (head.count == 0 && gm_broker_segment_done(segment) == 0 &&
-            plan->purpose == GM_SEGMENT_TRAIN)
+        GM_TRY(gm_step_commit_take(gm_broker_segment_recipe(job), plan->first + head.count, &steps,
+                                   &commit, err));
+        if (head.count == 0 && gm_broker_segment_done(segment) == 0 && leads(job, segment))
             GM_TRY(results_check(&job->recipe, plan->first, &commit, message->results, err));
         head = (struct gm_segment_head){head.count + 1, gm_segment_chain_add(&head.chain, &commit),
                                         commit.state};
@@ -123,6 +130,21 @@ static enum gm_status commit_check(const struct gm_broker *broker, const struct 
     return head_check(broker, job, segment, &head, message->token, &diverged, err);
 }
 
+/* The NaN that stands for no loss would have the job wait for this evaluation. */
+static uint32_t validation_bits(uint32_t bits)
+{
+    return bits - (bits == GM_STEP_NO_LOSS);
+}
+
+/* Until the segment is paid. */
+static enum gm_status evaluation_keep(struct gm_broker_segment *segment,
+                                      const struct gm_step_commit *commit)
+{
+    uint8_t bits[4];
+    gm_store_u32(bits, validation_bits(commit->validation[0]));
+    return gm_broker_text_set(&segment->results, (struct gm_bytes){bits, sizeof bits});
+}
+
 static enum gm_status losses_note(struct gm_broker_job *job, uint32_t step,
                                   const struct gm_step_commit *commit)
 {
@@ -132,9 +154,7 @@ static enum gm_status losses_note(struct gm_broker_job *job, uint32_t step,
     for (uint32_t after = 0; after <= 1; after++) {
         if ((after == 0 && step != 0) || !gm_graph_evaluates(&job->recipe, step + after))
             continue;
-        /* The NaN that stands for no loss would have the job wait for this evaluation. */
-        job->loss_validation =
-            commit->validation[after] - (commit->validation[after] == GM_STEP_NO_LOSS);
+        job->loss_validation = validation_bits(commit->validation[after]);
         GM_TRY(gm_broker_loss_curve_note(job, step + after, true, job->loss_validation));
     }
     return gm_broker_loss_curve_note(job, step, false, commit->loss);
@@ -152,7 +172,7 @@ static enum gm_status steps_take(struct gm_broker *broker, struct gm_broker_job 
         return GM_NO_MEMORY;
     for (uint32_t step = (uint32_t)message->first; steps.size_bytes > 0; step++) {
         struct gm_step_commit commit;
-        GM_TRY(gm_step_commit_take(&job->recipe, step, &steps, &commit, NULL));
+        GM_TRY(gm_step_commit_take(gm_broker_segment_recipe(job), step, &steps, &commit, NULL));
         if (step < end)
             continue;
         const struct gm_segment_head before =
@@ -162,8 +182,10 @@ static enum gm_status steps_take(struct gm_broker *broker, struct gm_broker_job 
         gm_buf_append(&segment->links, &link, sizeof link);
         GM_TRY(segment->links.status);
         GM_TRY(gm_broker_step_query(broker, job, segment, &commit, nonces[step - end].bytes));
-        if (segment->plan.purpose == GM_SEGMENT_TRAIN)
+        if (leads(job, segment))
             GM_TRY(losses_note(job, step, &commit));
+        if (segment->lease->task.kind == GM_TASK_EVALUATE)
+            GM_TRY(evaluation_keep(segment, &commit));
     }
     return GM_OK;
 }
@@ -174,7 +196,7 @@ static void pace_note(struct gm_broker *broker, struct gm_broker_job *job,
 {
     const uint64_t now = broker->event->now.mono_ms, took_ms = now - segment->paced_mono_ms;
     const uint32_t count = gm_broker_segment_done(segment) - segment->paced_count;
-    if (segment->plan.purpose == GM_SEGMENT_TRAIN)
+    if (leads(job, segment))
         job->step_mono_ms = now;
     if (segment->paced_mono_ms == 0) {
         segment->paced_mono_ms = now;
@@ -183,13 +205,15 @@ static void pace_note(struct gm_broker *broker, struct gm_broker_job *job,
     }
     if (took_ms < PACE_MS)
         return;
-    /* The first steps are mostly audited, and say little about the others. */
-    if (count >= 8 * GM_BROKER_PROBATION_AUDITS)
+    /* The first steps are mostly audited, and say little about the others. But a short replica has
+       no others. */
+    if (count >= 8 * GM_BROKER_PROBATION_AUDITS ||
+        (gm_broker_is_diloco(job) && 2 * count >= segment->plan.count))
         gm_broker_pace_note(broker, job, segment->lease,
-                            gm_segment_flops(&job->recipe, job->segments.cost,
+                            gm_segment_flops(gm_broker_segment_recipe(job), job->segments.cost,
                                              segment->plan.first + segment->paced_count, count),
                             (double)took_ms);
-    if (segment->plan.purpose == GM_SEGMENT_TRAIN)
+    if (leads(job, segment))
         job->tokens_per_s =
             (uint64_t)((double)job->recipe.samples_per_step * job->recipe.tokens_per_sample *
                        count * 1000 / (double)took_ms);
@@ -229,7 +253,7 @@ static enum gm_status commit_take(struct gm_broker *broker, struct gm_broker_job
     GM_TRY(steps_take(broker, job, segment, commit));
     if (gm_broker_segment_done(segment) == before)
         return GM_OK;
-    if (before == 0 && segment->plan.purpose == GM_SEGMENT_TRAIN)
+    if (before == 0 && leads(job, segment))
         GM_TRY(gm_broker_text_set(&segment->results, commit->results));
     pace_note(broker, job, segment);
     if (!segment->finish)
@@ -312,11 +336,6 @@ enum gm_status gm_broker_evidence(struct gm_broker *broker, const struct gm_msg_
 
 /* ---- ATTEST and UPLOADED ---- */
 
-static bool uploads_state(const struct gm_broker_segment *segment)
-{
-    return segment->plan.purpose == GM_SEGMENT_TRAIN && gm_broker_segment_done(segment) > 0;
-}
-
 static enum gm_status end_check(const struct gm_broker *broker, const struct gm_broker_job *job,
                                 const struct gm_broker_segment *segment,
                                 const struct gm_msg_attest *attest, bool *diverged,
@@ -327,7 +346,9 @@ static enum gm_status end_check(const struct gm_broker *broker, const struct gm_
     const struct gm_hash state = gm_state_root((const struct gm_hash *)attest->roots.data,
                                                attest->roots.size_bytes / GM_ROOT_BYTES);
     GM_TRY(head_check(broker, job, segment, &head, attest->token, diverged, err));
-    if (attest->roots.size_bytes != (size_t)job->recipe.state_count * GM_ROOT_BYTES ||
+    const size_t count = gm_broker_is_diloco(job) ? GM_REPLICA_OUTPUTS : job->recipe.state_count;
+    if ((attest->roots.size_bytes != count * GM_ROOT_BYTES &&
+         gm_broker_segment_uploads(job, segment) != NULL) ||
         !gm_hash_equal(&state, &head.state))
         return gm_error_set(err, GM_UNTRUSTED, "the roots are not those of the committed state");
     if (*diverged ? head.count == segment->plan.count : head.count == 0)
@@ -354,7 +375,7 @@ enum gm_status gm_broker_segment_attest(struct gm_broker *broker, struct gm_brok
     lease->upload_mono_ms = broker->event->now.mono_ms;
     segment->diverged = diverged;
     segment->sent_bytes = 0;
-    if (uploads_state(segment)) {
+    if (gm_broker_segment_uploads(job, segment) != NULL) {
         GM_TRY(gm_broker_text_set(&segment->roots, attest->roots));
         lease->brought = gm_mem_new(job->recipe.state_count / 8 + 1, 1);
         if (lease->brought == NULL)
@@ -386,11 +407,11 @@ static enum gm_status padding_check(const struct gm_broker_blobs *blobs, const s
 static enum gm_status state_check(const struct gm_broker *broker, const struct gm_broker_job *job,
                                   const struct gm_broker_segment *segment)
 {
-    const struct gm_program *update = job->programs.update;
+    const struct gm_program *program = gm_broker_segment_uploads(job, segment);
     const struct gm_hash *roots = (const struct gm_hash *)segment->roots.data;
     for (size_t i = 0; i < segment->roots.size_bytes / sizeof *roots; i++) {
         struct gm_tile_layout layout;
-        GM_TRY(gm_tensor_layout(&update->values[update->outputs[i].value], &layout, NULL));
+        GM_TRY(gm_tensor_layout(&program->values[program->outputs[i].value], &layout, NULL));
         GM_TRY(padding_check(&broker->config.blobs, &roots[i], &layout));
     }
     return GM_OK;
@@ -420,9 +441,10 @@ enum gm_status gm_broker_segment_uploaded(struct gm_broker *broker,
     if (status != GM_OK)
         return gm_broker_out_error(broker->out, broker->event->handle, GM_BUSY, BUSY_MS,
                                    "the state cannot be read now");
-    if (uploads_state(segment))
-        gm_broker_uplink_note(broker, lease, job->segments.state_bytes + segment->sent_bytes, true);
-    gm_broker_uploads_note(broker, lease, uploads_state(segment) ? job->segments.state_bytes : 0);
+    const uint64_t bytes = segment->roots.size_bytes == 0 ? 0 : job->segments.upload_bytes;
+    if (bytes > 0)
+        gm_broker_uplink_note(broker, lease, bytes + segment->sent_bytes, true);
+    gm_broker_uploads_note(broker, lease, bytes);
     lease->state = GM_BROKER_LEASE_DONE;
     lease->verdict = GM_VERDICT_PENDING;
     gm_broker_segment_touch(job, segment);

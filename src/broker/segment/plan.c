@@ -9,6 +9,7 @@
 #include "broker/schedule/uplink.h"
 #include "broker/schedule/upload_cap.h"
 #include "broker/segment/choice.h"
+#include "broker/segment/diloco_plan.h"
 #include "broker/segment/replay.h"
 #include "broker/state/doubt.h"
 #include "broker/state/provenance.h"
@@ -46,8 +47,8 @@ static uint64_t clamp(double value, uint64_t low, uint64_t high)
     return value < (double)low ? low : value > (double)high ? high : (uint64_t)value;
 }
 
-static double upload_ms(const struct gm_broker *broker, const struct gm_key_public *key,
-                        uint32_t slot, uint64_t bytes)
+double gm_broker_segment_upload_ms(const struct gm_broker *broker, const struct gm_key_public *key,
+                                   uint32_t slot, uint64_t bytes)
 {
     const struct gm_broker_peer *peer = gm_broker_peer_find(broker, key);
     return peer != NULL && peer->slots[slot].uplink_bytes_per_s != 0
@@ -67,7 +68,8 @@ static uint64_t value_nano(const struct gm_broker_job *job, uint32_t first, uint
                            uint64_t price)
 {
     uint64_t rest = 0;
-    const uint64_t flops = gm_segment_flops(&job->recipe, job->segments.cost, first, count);
+    const uint64_t flops =
+        gm_segment_flops(gm_broker_segment_recipe(job), job->segments.cost, first, count);
     return price == 0 ? 0 : gm_cost_nano(flops, price, &rest) + 1;
 }
 
@@ -77,9 +79,9 @@ static uint32_t audit_ppm(const struct gm_broker *broker, const struct gm_broker
                           const struct gm_broker_parked *request)
 {
     const uint64_t known_bytes = job->segments.evidence_bytes;
-    const double ms =
-        upload_ms(broker, &request->key, request->slot,
-                  known_bytes != 0 ? known_bytes : job->upload_bytes[GM_TASK_GRADIENT]);
+    const double ms = gm_broker_segment_upload_ms(
+        broker, &request->key, request->slot,
+        known_bytes != 0 ? known_bytes : job->upload_bytes[GM_TASK_GRADIENT]);
     if (request->house || broker->config.audit_samples == 0)
         return 0;
     const double step = step_ms(broker, job, &request->key, request->slot);
@@ -124,9 +126,10 @@ static uint32_t steps_wanted(const struct gm_broker *broker, const struct gm_bro
 {
     const uint64_t shortest_ms = broker->config.segment_ms;
     const double step = step_ms(broker, job, &request->key, request->slot);
-    const uint64_t ms = clamp(
-        UPLOAD_TIMES * upload_ms(broker, &request->key, request->slot, job->segments.state_bytes),
-        shortest_ms, LONGEST_TIMES * shortest_ms);
+    const uint64_t ms =
+        clamp(UPLOAD_TIMES * gm_broker_segment_upload_ms(broker, &request->key, request->slot,
+                                                         job->segments.state_bytes),
+              shortest_ms, LONGEST_TIMES * shortest_ms);
     const uint32_t left = end_max(job, first) - first;
     most = least(most, GM_SEGMENT_STEPS_MAX);
     const uint32_t count = (uint32_t)clamp(step == 0 ? TRUSTED_STEPS : (double)ms / step, 1, most);
@@ -167,20 +170,27 @@ static uint64_t unpaid_max(const struct gm_broker *broker, const struct gm_broke
                        2, UNPAID_MAX);
 }
 
+/* The replicas of a running round share one state, and so do not count. */
+static bool has_room(const struct gm_broker *broker, const struct gm_broker_job *job)
+{
+    uint64_t unpaid = 0;
+    for (size_t i = 0; i < job->segments.count; i++) {
+        const struct gm_broker_segment *segment = job->segments.at[i];
+        unpaid += segment->plan.purpose == GM_SEGMENT_TRAIN &&
+                  (!gm_broker_is_diloco(job) || gm_broker_segment_step(segment) < job->step);
+    }
+    /* Segments that wait for a recheck must leave room for it. */
+    return unpaid < unpaid_max(broker, job) * (gm_broker_job_repeats(job) ? 2 : 1);
+}
+
 /* Whether the job may begin a segment, if a worker has the state for it. */
 static bool goes_on(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
     const struct gm_broker_segmenting *all = &job->segments;
-    /* Segments that wait for a recheck must leave room for it. */
-    const uint64_t most = unpaid_max(broker, job) * (gm_broker_job_repeats(job) ? 2 : 1);
-    uint64_t unpaid = 0;
-    for (size_t i = 0; i < all->count; i++)
-        unpaid += all->at[i]->plan.purpose == GM_SEGMENT_TRAIN;
-    return all->chosen && unpaid < most && !job->recheck.closing &&
+    return all->chosen && has_room(broker, job) && !job->recheck.closing &&
            gm_broker_kept_find(job, job->step) != NULL && !gm_broker_job_at_end(job) &&
            gm_broker_job_wanted_step(job) == job->step && gm_broker_job_behind(job) == NULL &&
-           !gm_broker_shards_begun(job) &&
-           (all->diverges != (uint64_t)job->step + 1 || all->claims < 2);
+           !gm_broker_shards_begun(job) && (!gm_broker_divergence_claimed(job) || all->claims < 2);
 }
 
 /* The last step would cost this slot a second upload of the whole state, with nothing to compute
@@ -215,8 +225,7 @@ static bool may_take(const struct gm_broker *broker, const struct gm_broker_job 
     const bool suspect =
         gm_key_public_equal(&request->key, &all->suspect) || (worker != NULL && worker->faults > 0);
     if (!gm_broker_segment_fits(broker, job, request) ||
-        (all->diverges == (uint64_t)job->step + 1 &&
-         gm_key_public_equal(&request->key, &all->claimant)))
+        (gm_broker_divergence_claimed(job) && gm_key_public_equal(&request->key, &all->claimant)))
         return false;
     if (request->house) /* a small CPU beside the broker must not take a GPU's place */
         return is_left_to_house(broker, job) ||
@@ -331,6 +340,22 @@ static bool train_offer(const struct gm_broker *broker, struct gm_broker_job *jo
     return out->plan.count > 0;
 }
 
+static bool diloco_offer(const struct gm_broker *broker, struct gm_broker_job *job,
+                         const struct gm_broker_parked *request,
+                         struct gm_broker_segment_offer *out)
+{
+    const struct gm_broker_task *task =
+        gm_broker_diloco_pick(broker, job, request, has_room(broker, job));
+    if (task == NULL)
+        return false;
+    *out = (struct gm_broker_segment_offer){.job = job,
+                                            .plan = gm_broker_diloco_plan(job, task->id),
+                                            .price = gm_broker_segment_price(broker, job)};
+    out->plan.audit_ppm = audit_ppm(broker, job, request);
+    return steps_affordable(broker, job, out->plan.first, out->plan.count, out->price) ==
+           out->plan.count;
+}
+
 /* ---- who replays ---- */
 
 /* 0: the slot may not. Otherwise 1 for a new key, 2 for an established one, 3 for a trusted one. */
@@ -395,7 +420,10 @@ static bool is_drawn(const struct gm_broker *broker, const struct gm_broker_job 
     const uint32_t rank = replayer_rank(broker, job, segment, request);
     const uint64_t among =
         (uint64_t)segment->takers >> least(waited_ms / broker->config.heartbeat_ms, 32);
-    if (rank == 0 || (rank < segment->taker_rank && waited_ms < broker->config.segment_ms))
+    const bool needed = gm_broker_is_diloco(job) && has_room(broker, job) &&
+                        gm_broker_diloco_needs(broker, job, request);
+    if (rank == 0 ||
+        ((rank < segment->taker_rank || needed) && waited_ms < broker->config.segment_ms))
         return false;
     return among <= 1 ||
            gm_audit_lot(broker->config.key, segment->lease->id.bytes, &request->key) % among == 0;
@@ -445,7 +473,7 @@ static bool job_offer(const struct gm_broker *broker, struct gm_broker_job *job,
     if (job->state != GM_JOB_RUNNING || job->broken || job->recheck.closing)
         return false;
     if (purpose == GM_SEGMENT_TRAIN)
-        return train_offer(broker, job, request, out);
+        return (gm_broker_is_diloco(job) ? diloco_offer : train_offer)(broker, job, request, out);
     for (size_t i = 0; i < job->segments.count; i++) {
         if ((purpose == GM_SEGMENT_REPLAY ? replay_offer : dispute_offer)(
                 broker, job, job->segments.at[i], request, out))
@@ -492,9 +520,11 @@ void gm_broker_segment_extend(const struct gm_broker *broker, const struct gm_br
                                                       job->segments.evidence_bytes +
                                                           job->upload_bytes[GM_TASK_GRADIENT]);
     if (lease->state == GM_BROKER_LEASE_COMMITTED)
-        ms += clamp(SLOWEST_PART *
-                        upload_ms(broker, &lease->key, lease->slot, job->segments.state_bytes),
-                    0, job->segments.state_bytes / SLOWEST_BYTES_PER_MS);
+        ms += clamp(SLOWEST_PART * gm_broker_segment_upload_ms(broker, &lease->key, lease->slot,
+                                                               job->segments.upload_bytes),
+                    0, job->segments.upload_bytes / SLOWEST_BYTES_PER_MS);
+    if (gm_broker_is_diloco(job) && segment->plan.purpose == GM_SEGMENT_TRAIN)
+        gm_broker_diloco_progress(broker, job, segment);
     lease->length_ms =
         (uint64_t)((int64_t)broker->event->now.mono_ms - lease->granted_mono_ms) + ms;
     gm_broker_mark_set(&lease->mark);
@@ -522,7 +552,9 @@ enum gm_status gm_broker_segment_grant(struct gm_broker *broker,
     struct gm_broker_segment *segment;
     GM_TRY(gm_broker_lease_begin(broker, job, request, &lease));
     lease->role = GM_BROKER_SEGMENT;
-    lease->task = (struct gm_task_id){GM_TASK_GRADIENT, plan->first, 0, 0};
+    lease->task = gm_broker_is_diloco(job)
+                      ? gm_diloco_run_at(&job->recipe.diloco, plan->first).task
+                      : (struct gm_task_id){GM_TASK_GRADIENT, plan->first, 0, 0};
     lease->price = offer->price;
     GM_TRY(gm_broker_segment_add(job, lease, &segment));
     GM_TRY(plan_set(segment, plan));
@@ -539,6 +571,8 @@ enum gm_status gm_broker_segment_grant(struct gm_broker *broker,
     lease->task_name = gm_blake3(segment->encoding.data, segment->encoding.size_bytes);
     lease->inputs_root = gm_state_root(plan->state, plan->state_count);
     gm_broker_segment_extend(broker, job, segment);
+    if (gm_broker_is_diloco(job) && plan->purpose == GM_SEGMENT_TRAIN)
+        gm_broker_diloco_begin(broker, job, segment);
     gm_broker_segment_touch(job, segment);
     gm_broker_model_note(gm_broker_peer_find(broker, &request->key), job, GM_TASK_GRADIENT);
     gm_broker_share_charge(broker, job, lease, gm_broker_segment_flops(job, segment));
@@ -573,8 +607,11 @@ bool gm_broker_segment_yields(const struct gm_broker *broker, const struct gm_br
         segment->paced_mono_ms == 0 ? 0 : broker->event->now.mono_ms - segment->paced_mono_ms;
     if (segment->plan.purpose == GM_SEGMENT_DISPUTE)
         return false;
-    if (job->recheck.closing || is_summoned(broker, lease) ||
-        (gm_broker_is_house(broker, &lease->key) && gm_broker_house_is_needed(broker)))
+    if (job->recheck.closing || is_summoned(broker, lease))
+        return true;
+    if (gm_broker_is_diloco(job) && segment->plan.purpose == GM_SEGMENT_TRAIN)
+        return false; /* a part of a replica is of no use */
+    if (gm_broker_is_house(broker, &lease->key) && gm_broker_house_is_needed(broker))
         return true;
     if (segment->plan.purpose == GM_SEGMENT_REPLAY)
         return ran_ms > 2 * SLOWEST_PART * longest_ms + broker->config.lease_ms_min;

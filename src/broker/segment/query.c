@@ -88,17 +88,18 @@ static enum gm_status audit_fill(struct gm_broker *broker, const struct gm_broke
                                  const uint8_t nonce[static GM_TOKEN_NONCE_BYTES],
                                  struct gm_query *query)
 {
+    const struct gm_recipe *recipe = gm_broker_segment_recipe(job);
     const uint32_t step = gm_broker_segment_end(segment) - 1;
     const struct gm_segment_head head =
         gm_broker_segment_head(segment, gm_broker_segment_done(segment));
     const struct gm_segment_draw draw =
-        gm_segment_draw(&segment->plan, &job->recipe, job->segments.cost, step, nonce, &head.chain);
+        gm_segment_draw(&segment->plan, recipe, job->segments.cost, step, nonce, &head.chain);
     /* Half of a shard's: each tile stops the device for long, and the stake needs only one. */
     const uint64_t least = (broker->config.audit_samples + 1) / 2;
     const uint64_t samples = job->recipe.audit_samples > least ? job->recipe.audit_samples : least;
     for (uint32_t i = 0; i < draw.count; i++) {
-        const enum gm_task_kind kind = gm_segment_task(&job->recipe, step, draw.tasks[i]).kind;
-        const bool sum = kind == GM_TASK_REDUCE || kind == GM_TASK_UPDATE;
+        const enum gm_task_kind kind = gm_segment_task(recipe, step, draw.tasks[i]).kind;
+        const bool sum = kind != GM_TASK_GRADIENT && kind != GM_TASK_EVALUATE;
         struct gm_challenge_token token = {.kind = GM_CHALLENGE_TILES,
                                            .samples = sum ? SUM_SAMPLES_TIMES * samples : samples,
                                            .draw = sum            ? GM_CHALLENGE_BY_COST
@@ -145,8 +146,8 @@ enum gm_status gm_broker_round_query(struct gm_broker *broker, struct gm_broker_
                                        .chunk = place.chunk};
     struct gm_bytes bytes = gm_broker_text_view(&side->queries->commit);
     struct gm_step_commit commit;
-    GM_TRY(
-        gm_step_commit_take(&job->recipe, gm_broker_segment_end(side) - 1, &bytes, &commit, NULL));
+    GM_TRY(gm_step_commit_take(gm_broker_segment_recipe(job), gm_broker_segment_end(side) - 1,
+                               &bytes, &commit, NULL));
     gm_broker_nonce(broker, side, side->plan.count, token.nonce);
     if (kind == GM_QUERY_TILE)
         GM_TRY(challenge_add(broker, side->lease, &commit, place.task, token, &query));
@@ -229,7 +230,7 @@ static enum gm_status convict(struct gm_broker *broker, struct gm_broker_job *jo
                               struct gm_broker_lease *lease,
                               const struct gm_broker_checked *checked)
 {
-    char why[GM_WIRE_TEXT_MAX];
+    char why[GM_WIRE_TEXT_MAX], name[GM_BROKER_SEGMENT_NAME_SIZE];
     const struct gm_broker_worker *worker = gm_broker_worker_find(broker, &lease->key);
     if (worker->banned)
         return GM_OK;
@@ -238,9 +239,8 @@ static enum gm_status convict(struct gm_broker *broker, struct gm_broker_job *jo
     job->rejected++;
     job->tally.wrong++;
     job->dirty = true;
-    (void)snprintf(why, sizeof why,
-                   "job %.128s, segment from step %u: an audit proved it wrong: %.300s",
-                   job->recipe.name, lease->task.step, checked->text);
+    (void)snprintf(why, sizeof why, "job %.128s, %s: an audit proved it wrong: %.280s",
+                   job->recipe.name, gm_broker_segment_name(job, lease->task, name), checked->text);
     return gm_broker_ban(broker, &lease->key, why);
 }
 

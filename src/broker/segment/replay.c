@@ -1,6 +1,7 @@
 #include "broker/segment/replay.h"
 
 #include "broker/schedule/job.h"
+#include "broker/segment/diloco_settle.h"
 #include "broker/segment/plan.h"
 #include "broker/segment/query.h"
 #include "broker/segment/settle.h"
@@ -91,6 +92,13 @@ struct gm_broker_segment *gm_broker_dispute_side(const struct gm_broker_job *job
 
 /* ---- disputes ---- */
 
+/* The first step in which two runs differ, as the job file counts. */
+static uint32_t differing_step(const struct gm_broker_job *job, const struct gm_broker_segment *run,
+                               uint32_t agreed)
+{
+    return gm_diloco_job_step(gm_broker_segment_recipe(job), run->plan.first + agreed);
+}
+
 void gm_broker_dispute_end(struct gm_broker *broker, struct gm_broker_job *job,
                            struct gm_broker_segment *replay, int loser)
 {
@@ -123,11 +131,14 @@ static enum gm_status third_key_call(struct gm_broker *broker, struct gm_broker_
     struct gm_broker_segment *segment = gm_broker_segment_find(broker, &replay->other);
     gm_broker_dispute_end(broker, job, replay, -1);
     replay->contest = why;
+    if (segment->second == GM_BROKER_SECOND_NONE) /* the replay was a run that came second */
+        segment->second = GM_BROKER_SECOND_DRAWN;
+    gm_broker_segment_touch(job, segment);
     segment->waits_mono_ms = broker->event->now.mono_ms;
     return gm_broker_out_line(
         broker->out, GM_LOG_WARN,
         "job %s: the dispute about step %u is left to a third key, because %s", job->recipe.name,
-        replay->plan.first + gm_broker_agreed(segment, replay),
+        differing_step(job, replay, gm_broker_agreed(segment, replay)),
         why == GM_BROKER_CONTEST_SILENT ? "the first worker did not answer"
                                         : "no tile could decide it");
 }
@@ -194,10 +205,11 @@ static enum gm_status dispute_settle(struct gm_broker *broker, struct gm_broker_
 static enum gm_status steps_doubt(struct gm_broker *broker, struct gm_broker_job *job,
                                   const struct gm_broker_segment *segment, uint32_t agreed)
 {
-    const uint32_t step = segment->plan.first + agreed;
+    const uint32_t step = differing_step(job, segment, agreed);
     job->segments.suspect = segment->lease->key;
     job->step_mono_ms = broker->event->now.mono_ms;
-    GM_TRY(gm_broker_provenance_doubt(job, step, false));
+    GM_TRY(gm_broker_is_diloco(job) ? gm_broker_diloco_doubt(broker, job, segment)
+                                    : gm_broker_provenance_doubt(job, step, false));
     return gm_broker_out_line(broker->out, GM_LOG_WARN,
                               "job %s: step %u is in doubt, because a replay of it differs",
                               job->recipe.name, step);
@@ -208,15 +220,21 @@ static enum gm_status agreement(struct gm_broker *broker, struct gm_broker_job *
 {
     struct gm_broker_segment *contested = gm_broker_contested(job, segment);
     const uint32_t done = gm_broker_segment_done(replay);
+    /* Nobody has drawn the run that came second, so it cannot stand in for a replay. */
+    if (replay->side != 0 && done > 0)
+        return gm_broker_replay_close(broker, job, replay);
     if (done < gm_broker_segment_done(segment) &&
         (contested != NULL || segment->second != GM_BROKER_SECOND_DRAWN || done == 0))
         return gm_broker_segment_void(broker, job, replay, "it ended before the segment's end");
     if (contested != NULL)
         GM_TRY(replayer_loses(broker, job, contested, "a third key agrees with the first"));
-    for (uint32_t i = 0; gm_broker_is_house(broker, &replay->lease->key) && i < done; i++)
+    /* A round stays unverified, as the key may have run other replicas of it. */
+    const bool verified =
+        gm_broker_is_house(broker, &replay->lease->key) && !gm_broker_is_diloco(job);
+    for (uint32_t i = 0; verified && i < done; i++)
         GM_TRY(gm_broker_provenance_author(broker, job, segment->plan.first + i,
                                            &segment->lease->key, true));
-    job->segments.replayed += done;
+    job->segments.replayed += segment->lease->task.kind == GM_TASK_EVALUATE ? 0 : done;
     job->segments.unreplayed += gm_broker_segment_done(segment) - done;
     GM_TRY(gm_broker_segment_pay(broker, job, replay));
     return gm_broker_segment_pay(broker, job, segment);
@@ -302,7 +320,9 @@ enum gm_status gm_broker_replay_settle(struct gm_broker *broker, struct gm_broke
         return *changed ? dispute_settle(broker, job, replay, changed) : GM_OK;
     const uint32_t agreed = gm_broker_agreed(segment, replay);
     struct gm_broker_segment *contested = gm_broker_contested(job, segment);
-    if (agreed == gm_broker_segment_done(segment) && segment->second == GM_BROKER_SECOND_SUSPECT)
+    /* A round's weights come from a trusted worker, and cannot be forged. */
+    if (agreed == gm_broker_segment_done(segment) && segment->second == GM_BROKER_SECOND_SUSPECT &&
+        !gm_broker_is_diloco(job))
         return zeros_settle(broker, job, segment, replay, changed);
     if (agreed == gm_broker_segment_done(replay) && !replay->diverged)
         return agreement(broker, job, segment, replay);
@@ -321,7 +341,7 @@ enum gm_status gm_broker_replay_settle(struct gm_broker *broker, struct gm_broke
     gm_broker_segment_touch(job, replay);
     return gm_broker_out_line(broker->out, GM_LOG_WARN,
                               "job %s: a replay differs in step %u; both workers run it again",
-                              job->recipe.name, replay->plan.first + agreed);
+                              job->recipe.name, differing_step(job, replay, agreed));
 }
 
 enum gm_status gm_broker_unreplayed_settle(struct gm_broker *broker, struct gm_broker_job *job,
@@ -360,7 +380,8 @@ enum gm_status gm_broker_segment_unreplayed(struct gm_broker *broker, struct gm_
         silent |= replay->contest == GM_BROKER_CONTEST_SILENT;
         differs = true;
     }
-    if (!differs && segment->second != GM_BROKER_SECOND_NONE)
+    if (!differs && segment->second != GM_BROKER_SECOND_NONE &&
+        segment->lease->task.kind != GM_TASK_EVALUATE)
         job->segments.unreplayed += gm_broker_segment_done(segment);
     if (silent)
         gm_broker_trust_reset(gm_broker_worker_find(broker, &segment->lease->key));

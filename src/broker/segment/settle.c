@@ -12,6 +12,7 @@
 #include "broker/schedule/loss_curve.h"
 #include "broker/schedule/share.h"
 #include "broker/segment/choice.h"
+#include "broker/segment/diloco_settle.h"
 #include "broker/segment/plan.h"
 #include "broker/segment/replay.h"
 #include "broker/state/doubt.h"
@@ -31,8 +32,8 @@ void gm_broker_segment_unplan(const struct gm_broker *broker, struct gm_broker_j
                               const struct gm_broker_segment *segment)
 {
     const uint64_t unused = gm_broker_segment_flops(job, segment) -
-                            gm_segment_flops(&job->recipe, job->segments.cost, segment->plan.first,
-                                             gm_broker_segment_done(segment));
+                            gm_segment_flops(gm_broker_segment_recipe(job), job->segments.cost,
+                                             segment->plan.first, gm_broker_segment_done(segment));
     gm_broker_share_refund(broker, job, segment->lease, unused);
 }
 
@@ -65,6 +66,7 @@ enum gm_status gm_broker_segment_pay(struct gm_broker *broker, struct gm_broker_
     struct gm_broker_lease *lease = segment->lease;
     struct gm_broker_worker *worker = gm_broker_worker_find(broker, &lease->key);
     const uint64_t flops = gm_broker_segment_flops(job, segment);
+    GM_TRY(gm_broker_diloco_confirm(broker, job, segment));
     /* During a restore the ledger is newer than the job, and may have paid already. */
     if (broker->restored.pending || !gm_broker_budget_has(broker, job, flops, lease->price))
         lease->price = 0;
@@ -104,8 +106,9 @@ enum gm_status gm_broker_segment_void(struct gm_broker *broker, struct gm_broker
 {
     struct gm_broker_lease *lease = segment->lease;
     struct gm_broker_segment *next;
-    char hex[GM_KEY_HEX_SIZE];
-    if (segment->plan.purpose == GM_SEGMENT_TRAIN && !segment->adopted) {
+    char hex[GM_KEY_HEX_SIZE], name[GM_BROKER_SEGMENT_NAME_SIZE];
+    if (segment->plan.purpose == GM_SEGMENT_TRAIN && !segment->adopted &&
+        !gm_broker_is_diloco(job)) {
         size_t at = 0;
         if ((next = gm_broker_segment_next(job, segment, GM_SEGMENT_TRAIN, &at)) != NULL)
             GM_TRY(gm_broker_segment_void(broker, job, next, "the segment before it is void"));
@@ -114,10 +117,10 @@ enum gm_status gm_broker_segment_void(struct gm_broker *broker, struct gm_broker
     }
     if (segment->plan.purpose != GM_SEGMENT_DISPUTE || !segment->finish)
         GM_TRY(gm_broker_out_line(
-            broker->out, GM_LOG_INFO,
-            "job %s: the segment from step %u by key %s is void after %u step%s: %s",
-            job->recipe.name, segment->plan.first, gm_key_public_hex(hex, &lease->key),
-            gm_broker_segment_done(segment), gm_text_s(gm_broker_segment_done(segment)), why));
+            broker->out, GM_LOG_INFO, "job %s: %s by key %s is void after %u step%s: %s",
+            job->recipe.name, gm_broker_segment_name(job, lease->task, name),
+            gm_key_public_hex(hex, &lease->key), gm_broker_segment_done(segment),
+            gm_text_s(gm_broker_segment_done(segment)), why));
     gm_broker_segment_unplan(broker, job, segment);
     GM_TRY(gm_broker_lease_void(broker, &lease->id));
     return segment_remove(broker, job, segment);
@@ -185,18 +188,19 @@ static void checks_note(struct gm_broker *broker, struct gm_broker_job *job,
                         struct gm_broker_segment *segment, bool changed, bool contradicts)
 {
     struct gm_broker_segmenting *all = &job->segments;
+    const struct gm_recipe *recipe = gm_broker_segment_recipe(job);
     uint8_t drawn[8];
     if (gm_broker_is_house(broker, &segment->lease->key))
         return;
-    const uint64_t ppm = gm_segment_audit_ppm(&segment->plan, &job->recipe, all->cost,
-                                              gm_broker_segment_end(segment) - 1);
+    const uint64_t ppm =
+        gm_segment_audit_ppm(&segment->plan, recipe, all->cost, gm_broker_segment_end(segment) - 1);
     /* A step that evaluates has a better chance than the one before it. */
-    const uint64_t last_ppm = gm_graph_evaluates(&job->recipe, gm_broker_segment_end(segment)) &&
+    const uint64_t last_ppm = gm_graph_evaluates(recipe, gm_broker_segment_end(segment)) &&
                                       gm_broker_segment_done(segment) > 1
-                                  ? gm_segment_audit_ppm(&segment->plan, &job->recipe, all->cost,
+                                  ? gm_segment_audit_ppm(&segment->plan, recipe, all->cost,
                                                          gm_broker_segment_end(segment) - 2)
                                   : ppm;
-    const uint64_t whole_ppm = last_ppm / gm_segment_sums_every(&job->recipe);
+    const uint64_t whole_ppm = last_ppm / gm_segment_sums_every(recipe);
     all->audit_ppm = all->steps == 0 || whole_ppm < all->audit_ppm ? whole_ppm : all->audit_ppm;
     all->steps += changed ? gm_broker_segment_done(segment) : 0;
     all->audits += changed ? segment->audits : 0;
@@ -231,6 +235,30 @@ static enum gm_status steps_adopt(struct gm_broker *broker, struct gm_broker_job
     return gm_broker_job_fill(job); /* its last doubts may have gone only now */
 }
 
+static void adopted_note(struct gm_broker *broker, struct gm_broker_job *job,
+                         struct gm_broker_segment *segment)
+{
+    segment->adopted = 1;
+    broker->offers_serial++;
+    job->segments.stalled = job->segments.stalled && segment->plan.audit_ppm == GM_PPM;
+    segment->waits_mono_ms = broker->event->now.mono_ms;
+    gm_broker_segment_touch(job, segment);
+}
+
+static enum gm_status run_adopt(struct gm_broker *broker, struct gm_broker_job *job,
+                                struct gm_broker_segment *segment)
+{
+    if (gm_broker_segment_done(segment) < segment->plan.count)
+        return gm_broker_diloco_unfinished(broker, job, segment);
+    const bool counts = segment->lease->task.kind == GM_TASK_GRADIENT &&
+                        (!gm_broker_job_repeats(job) ||
+                         gm_broker_provenance_is(job, GM_BROKER_STEPS_STALE, job->step));
+    checks_note(broker, job, segment, counts,
+                gm_key_public_equal(&segment->lease->key, &job->segments.suspect));
+    adopted_note(broker, job, segment);
+    return gm_broker_diloco_adopt(broker, job, segment);
+}
+
 static enum gm_status adopt(struct gm_broker *broker, struct gm_broker_job *job,
                             struct gm_broker_segment *segment)
 {
@@ -240,19 +268,15 @@ static enum gm_status adopt(struct gm_broker *broker, struct gm_broker_job *job,
     else
         segment->second = GM_BROKER_SECOND_NONE;
     if (segment->diverged) {
-        const bool again = all->diverges == (uint64_t)job->step + 1;
+        const bool again = gm_broker_divergence_claimed(job);
         all->claims = again ? 2 : 1;
         all->diverges = (uint64_t)job->step + 1;
         all->claimant = segment->lease->key;
         all->survey.mono_ms = 0;
     }
-    segment->adopted = 1;
-    broker->offers_serial++;
-    all->stalled = all->stalled && segment->plan.audit_ppm == GM_PPM;
-    segment->waits_mono_ms = broker->event->now.mono_ms;
+    adopted_note(broker, job, segment);
     gm_broker_text_fini(&segment->roots);
     gm_broker_text_fini(&segment->results);
-    gm_broker_segment_touch(job, segment);
     return GM_OK;
 }
 
@@ -279,11 +303,14 @@ static enum gm_status segment_settle(struct gm_broker *broker, struct gm_broker_
                    ? gm_broker_segment_pay(broker, job, segment)
                    : gm_broker_segment_void(broker, job, segment, "it left the dispute");
     }
-    *changed = segment->adopted || segment->plan.first == job->step;
+    if (segment->adopted) { /* a run that came second may still contest it */
+        *changed = gm_broker_segment_next(job, segment, GM_SEGMENT_REPLAY, &(size_t){0}) == NULL;
+        return *changed ? gm_broker_segment_pay(broker, job, segment) : GM_OK;
+    }
+    *changed = gm_broker_is_diloco(job) || segment->plan.first == job->step;
     if (!*changed)
         return GM_OK;
-    return segment->adopted ? gm_broker_segment_pay(broker, job, segment)
-                            : adopt(broker, job, segment);
+    return (gm_broker_is_diloco(job) ? run_adopt : adopt)(broker, job, segment);
 }
 
 /* No trusted worker can confirm it, and no further key will be asked. */
@@ -291,14 +318,15 @@ static enum gm_status divergence_settle(struct gm_broker *broker, struct gm_brok
 {
     const struct gm_broker_segmenting *all = &job->segments;
     char text[GM_WIRE_TEXT_MAX];
-    if (all->diverges != (uint64_t)job->step + 1 || all->count > 0 || !all->chosen ||
+    if (!gm_broker_divergence_claimed(job) || all->count > 0 || !all->chosen ||
         all->survey.mono_ms == 0 || gm_broker_job_wanted_step(job) != job->step ||
         (all->claims < 2 &&
          (all->survey.others > 0 ||
           broker->event->now.mono_ms - job->step_mono_ms < 3 * broker->config.heartbeat_ms)))
         return GM_OK;
-    (void)snprintf(text, sizeof text, "diverged at step %u: it gives NaN or infinity, %s",
-                   job->step,
+    (void)snprintf(text, sizeof text, "diverged %s %u: it gives NaN or infinity, %s",
+                   gm_broker_is_diloco(job) ? "in round" : "at step",
+                   job->step + gm_broker_is_diloco(job),
                    all->claims < 2 ? "by the word of one key (not replayed)" : "as two keys agree");
     return gm_broker_job_end(broker, job, GM_JOB_DIVERGED, text);
 }
@@ -319,6 +347,7 @@ static bool is_squatting(const struct gm_broker *broker, const struct gm_broker_
 {
     const struct gm_broker_lease *lease = segment->lease;
     if (segment->plan.purpose != GM_SEGMENT_TRAIN || gm_broker_segment_done(segment) > 0 ||
+        gm_broker_is_diloco(job) ||
         (int64_t)broker->event->now.mono_ms - lease->granted_mono_ms <
             (int64_t)broker->config.lease_ms_min ||
         gm_broker_is_veteran(broker, job, &lease->key))
@@ -354,7 +383,7 @@ static enum gm_status job_tick(struct gm_broker *broker, struct gm_broker_job *j
         GM_TRY(gm_broker_tasks_close(broker, job, job->step));
         GM_TRY(gm_broker_job_fill(job));
     }
-    job->touched |= all->count > 0 || all->diverges == (uint64_t)job->step + 1;
+    job->touched |= all->count > 0 || gm_broker_divergence_claimed(job);
     for (size_t i = 0; i < all->count; i++) {
         struct gm_broker_segment *segment = all->at[i];
         if (segment->lease->state != GM_BROKER_LEASE_LIVE)
@@ -386,7 +415,7 @@ static struct gm_broker_segment *next_to_close(const struct gm_broker_job *job, 
     for (size_t i = 0; i < job->segments.count; i++) {
         struct gm_broker_segment *segment = job->segments.at[i];
         const bool stays = segment->awaits_recheck && job->state == GM_JOB_RUNNING;
-        const bool over = job->broken || (segment->plan.first >= step && !stays);
+        const bool over = job->broken || (gm_broker_segment_step(segment) >= step && !stays);
         if (over && (found == NULL || segment->plan.purpose < found->plan.purpose))
             found = segment;
     }

@@ -68,10 +68,8 @@ static enum gm_status side_load(struct gm_broker_checker *checker,
                                 struct gm_buf *evidence, struct gm_error *err)
 {
     struct gm_bytes query = side->query, commit = side->commit;
-    *out = (struct gm_evidence_case){.recipe = &checker->recipe,
-                                     .programs = &checker->programs,
-                                     .worker = side->key,
-                                     .before = side->before};
+    out->worker = side->key;
+    out->before = side->before;
     GM_TRY(gm_query_take(&query, &out->query, err));
     GM_TRY(gm_step_commit_take(out->recipe, out->query.step, &commit, &out->commit, err));
     const enum gm_status status = gm_broker_checker_load(checker->blobs, &side->evidence,
@@ -100,7 +98,10 @@ static enum gm_status sides_check(struct gm_broker_checker *checker,
                                   struct gm_buf evidence[static 2], struct gm_broker_finding *out,
                                   struct gm_error *err)
 {
-    struct gm_evidence_case cases[2];
+    const struct gm_recipe recipe = gm_diloco_inner(&checker->recipe);
+    const struct gm_recipe_programs programs = gm_diloco_inner_programs(&checker->programs);
+    struct gm_evidence_case cases[2] = {{.recipe = &recipe, .programs = &programs},
+                                        {.recipe = &recipe, .programs = &programs}};
     for (uint32_t i = 0; i < check->side_count; i++)
         GM_TRY(side_load(checker, &check->sides[i], &cases[i], &evidence[i], err));
     const struct gm_bytes bytes[2] = {gm_buf_view(&evidence[0]), gm_buf_view(&evidence[1])};

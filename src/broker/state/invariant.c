@@ -205,10 +205,15 @@ static const char *segment_broken(const struct gm_broker *broker,
         return "a segment of a job that is over";
     if (worker == NULL || worker->banned)
         return "a segment of a banned key";
-    if (segment->plan.purpose == GM_SEGMENT_TRAIN && !segment->adopted &&
-        segment->plan.first != job->step && gm_broker_segment_find(broker, &segment->other) == NULL)
-        return "a segment begins from no state";
-    return NULL;
+    if (segment->plan.purpose != GM_SEGMENT_TRAIN || segment->adopted)
+        return NULL;
+    const struct gm_broker_task *task = gm_broker_task_find(job, lease->task);
+    if (gm_broker_is_diloco(job))
+        return task == NULL || task->state != GM_BROKER_READY ? "a segment runs for no task" : NULL;
+    return job->loaded && segment->plan.first != job->step &&
+                   gm_broker_segment_find(broker, &segment->other) == NULL
+               ? "a segment begins from no state"
+               : NULL;
 }
 
 const char *gm_broker_lease_broken(const struct gm_broker *broker,

@@ -1,5 +1,6 @@
 #include "broker/state/segments.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "base/mem.h"
@@ -29,7 +30,10 @@ enum gm_status gm_broker_segment_plan_set(struct gm_broker_segment *segment,
                                           struct gm_bytes encoding, struct gm_error *err)
 {
     GM_TRY(gm_broker_text_set(&segment->encoding, encoding));
-    return gm_segment_decode(gm_broker_text_view(&segment->encoding), &segment->plan, err);
+    GM_TRY(gm_segment_decode(gm_broker_text_view(&segment->encoding), &segment->plan, err));
+    if (segment->plan.purpose == GM_SEGMENT_TRAIN && segment->side != 0)
+        segment->plan.purpose = GM_SEGMENT_REPLAY;
+    return GM_OK;
 }
 
 void gm_broker_segment_free(struct gm_broker_segment *segment)
@@ -84,6 +88,9 @@ void gm_broker_segment_touch(struct gm_broker_job *job, struct gm_broker_segment
 void gm_broker_segments_discount(struct gm_broker_job *job, uint32_t steps)
 {
     struct gm_broker_segmenting *all = &job->segments;
+    const struct gm_diloco *diloco = &job->recipe.diloco;
+    if (gm_broker_is_diloco(job))
+        steps = diloco->replicas * gm_diloco_steps_after(diloco, steps);
     all->steps -= steps < all->steps ? steps : all->steps;
     all->audits -= steps < all->audits ? steps : all->audits;
     all->replayed -= steps < all->replayed ? steps : all->replayed;
@@ -120,6 +127,55 @@ struct gm_broker_query *gm_broker_query_find(const struct gm_broker_segment *seg
 
 /* ---- questions ---- */
 
+bool gm_broker_is_diloco(const struct gm_broker_job *job)
+{
+    return gm_diloco_is_outer(&job->recipe);
+}
+
+const struct gm_recipe *gm_broker_segment_recipe(const struct gm_broker_job *job)
+{
+    return gm_broker_is_diloco(job) ? &job->segments.inner : &job->recipe;
+}
+
+uint32_t gm_broker_segment_step(const struct gm_broker_segment *segment)
+{
+    return segment->lease->task.step;
+}
+
+const struct gm_program *gm_broker_segment_uploads(const struct gm_broker_job *job,
+                                                   const struct gm_broker_segment *segment)
+{
+    const bool trains = segment->plan.purpose == GM_SEGMENT_TRAIN ||
+                        (segment->plan.purpose == GM_SEGMENT_REPLAY && segment->side != 0);
+    if (!trains || !gm_segment_uploads(&segment->plan, gm_broker_segment_recipe(job),
+                                       gm_broker_segment_done(segment)))
+        return NULL;
+    return gm_broker_is_diloco(job) ? job->programs.diloco[GM_DILOCO_PACK] : job->programs.update;
+}
+
+bool gm_broker_divergence_claimed(const struct gm_broker_job *job)
+{
+    const uint64_t diverges = job->segments.diverges;
+    if (diverges == 0 || !gm_broker_is_diloco(job))
+        return diverges == (uint64_t)job->step + 1;
+    const struct gm_broker_task *task = gm_broker_task_find(
+        job, gm_diloco_run_at(&job->recipe.diloco, (uint32_t)diverges - 1).task);
+    return task != NULL && task->state == GM_BROKER_READY;
+}
+
+const char *gm_broker_segment_name(const struct gm_broker_job *job, struct gm_task_id task,
+                                   char out[static GM_BROKER_SEGMENT_NAME_SIZE])
+{
+    const size_t size = GM_BROKER_SEGMENT_NAME_SIZE;
+    if (!gm_broker_is_diloco(job))
+        (void)snprintf(out, size, "the segment from step %u", task.step);
+    else if (task.kind == GM_TASK_EVALUATE)
+        (void)snprintf(out, size, "the evaluation after round %u", task.step);
+    else
+        (void)snprintf(out, size, "replica %u of round %u", task.index, task.step + 1);
+    return out;
+}
+
 uint32_t gm_broker_segment_done(const struct gm_broker_segment *segment)
 {
     return (uint32_t)(segment->links.size_bytes / sizeof(struct gm_broker_link));
@@ -145,7 +201,7 @@ uint64_t gm_broker_segment_flops(const struct gm_broker_job *job,
                                  const struct gm_broker_segment *segment)
 {
     const bool live = segment->lease->state == GM_BROKER_LEASE_LIVE;
-    return gm_segment_flops(&job->recipe, job->segments.cost, segment->plan.first,
+    return gm_segment_flops(gm_broker_segment_recipe(job), job->segments.cost, segment->plan.first,
                             live ? segment->plan.count : gm_broker_segment_done(segment));
 }
 
@@ -199,7 +255,9 @@ uint32_t gm_broker_job_progress(const struct gm_broker_job *job)
 {
     const struct gm_broker_segment *tip = gm_broker_segment_tip(job);
     const uint32_t head = gm_broker_job_head(job);
-    return tip != NULL && gm_broker_segment_end(tip) > head ? gm_broker_segment_end(tip) : head;
+    return tip != NULL && !gm_broker_is_diloco(job) && gm_broker_segment_end(tip) > head
+               ? gm_broker_segment_end(tip)
+               : head;
 }
 
 /* ---- storage ---- */

@@ -173,6 +173,12 @@ uint32_t gm_broker_segment_step(const struct gm_broker_segment *segment);
 /* Its worker uploads what its committed steps have left, as outputs of this program; NULL: not. */
 const struct gm_program *gm_broker_segment_uploads(const struct gm_broker_job *job,
                                                    const struct gm_broker_segment *segment);
+/* A key says that the running step diverges, or a replica of the running round that is not done. */
+bool gm_broker_divergence_claimed(const struct gm_broker_job *job);
+/* "the segment from step 5", "replica 2 of round 7", "the evaluation after round 7" */
+enum { GM_BROKER_SEGMENT_NAME_SIZE = 64 };
+const char *gm_broker_segment_name(const struct gm_broker_job *job, struct gm_task_id task,
+                                   char out[static GM_BROKER_SEGMENT_NAME_SIZE]);
 uint32_t gm_broker_segment_done(const struct gm_broker_segment *segment); /* steps */
 uint32_t gm_broker_segment_end(const struct gm_broker_segment *segment);  /* the step after them */
 /* After so many of its steps. */

@@ -31,9 +31,9 @@ bool gm_broker_step_shown(const struct gm_broker_job *job, uint32_t step)
 static bool worth_keeping(const struct gm_broker *broker, const struct gm_broker_job *job,
                           const struct gm_broker_task *task, const struct gm_broker_lease *lease)
 {
-    return task->id.kind == GM_TASK_GRADIENT && task->state == GM_BROKER_ACCEPTED && task->traced &&
-           gm_broker_step_shown(job, task->id.step) && lease != NULL &&
-           lease->attestation.size_bytes != 0 &&
+    return task->id.kind == GM_TASK_GRADIENT && task->state == GM_BROKER_ACCEPTED &&
+           (task->traced || gm_broker_is_diloco(job)) && gm_broker_step_shown(job, task->id.step) &&
+           lease != NULL && lease->attestation.size_bytes != 0 &&
            past_count(job, task->id.step) < broker->config.past_max;
 }
 

@@ -1,0 +1,298 @@
+#include "broker/segment/diloco_plan.h"
+
+#include "broker/schedule/fit.h"
+#include "broker/schedule/job.h"
+#include "broker/schedule/lease.h"
+#include "broker/segment/choice.h"
+#include "broker/segment/plan.h"
+#include "broker/state/doubt.h"
+#include "broker/state/table.h"
+
+enum {
+    RUNS_MAX = 2,             /* of one task at a time */
+    PATIENCE_STEPS = 4,       /* without a commit; an audit alone may take two */
+    PACED_STEPS = 4,          /* after which a run's own speed is known */
+    HOUSE_PART = 4,           /* of the best speed, which a trusted worker must have */
+    DOWN_BYTES_PER_MS = 10000 /* a home connection */
+};
+
+/* ---- how long a slot takes ---- */
+
+static bool has_weights(const struct gm_broker *broker, const struct gm_broker_job *job,
+                        const struct gm_key_public *key, uint32_t slot)
+{
+    const struct gm_broker_peer *peer = gm_broker_peer_find(broker, key);
+    return peer != NULL && gm_broker_id_equal(&peer->slots[slot].round.job, &job->id) &&
+           job->step - peer->slots[slot].round.step <= 1;
+}
+
+static double download_ms(const struct gm_broker *broker, const struct gm_broker_job *job,
+                          const struct gm_key_public *key, uint32_t slot)
+{
+    const struct gm_broker_segmenting *all = &job->segments;
+    const bool has_model = gm_broker_has_model(gm_broker_peer_find(broker, key), job);
+    return (double)((has_weights(broker, job, key, slot) ? all->upload_bytes : all->weights_bytes) +
+                    (has_model ? 0 : all->frozen_bytes)) /
+           DOWN_BYTES_PER_MS;
+}
+
+/* Of one of the task's steps; 0: unknown. */
+static double step_ms(const struct gm_broker *broker, const struct gm_broker_job *job,
+                      struct gm_task_id task, const struct gm_key_public *key, uint32_t slot)
+{
+    const struct gm_segment_cost cost = job->segments.cost;
+    const double rate = gm_broker_pace(broker, job, key, slot);
+    const uint64_t flops = task.kind == GM_TASK_EVALUATE ? cost.evaluate_flops : cost.step_flops;
+    return rate == 0 ? 0 : (double)flops * 1000 / rate;
+}
+
+static double whole_ms(const struct gm_broker *broker, const struct gm_broker_job *job,
+                       struct gm_task_id task, const struct gm_broker_parked *request)
+{
+    const uint64_t upload_bytes = task.kind == GM_TASK_EVALUATE ? 0 : job->segments.upload_bytes;
+    return download_ms(broker, job, &request->key, request->slot) +
+           gm_diloco_run_of(&job->recipe.diloco, task).count *
+               step_ms(broker, job, task, &request->key, request->slot) +
+           gm_broker_segment_upload_ms(broker, &request->key, request->slot, upload_bytes);
+}
+
+/* ---- runs that are late ---- */
+
+void gm_broker_diloco_progress(const struct gm_broker *broker, const struct gm_broker_job *job,
+                               struct gm_broker_segment *segment)
+{
+    const struct gm_broker_lease *lease = segment->lease;
+    const struct gm_broker_segmenting *all = &job->segments;
+    uint64_t bytes = gm_broker_segment_owed(segment) * all->evidence_bytes;
+    bytes += lease->state == GM_BROKER_LEASE_COMMITTED ? all->upload_bytes : 0;
+    const double ms = PATIENCE_STEPS * step_ms(broker, job, lease->task, &lease->key, lease->slot) +
+                      2 * gm_broker_segment_upload_ms(broker, &lease->key, lease->slot, bytes);
+    segment->due_mono_ms = broker->event->now.mono_ms + 3 * broker->config.heartbeat_ms +
+                           (ms < UINT32_MAX ? (uint64_t)ms : UINT32_MAX);
+}
+
+void gm_broker_diloco_begin(struct gm_broker *broker, const struct gm_broker_job *job,
+                            struct gm_broker_segment *segment)
+{
+    const struct gm_broker_lease *lease = segment->lease;
+    segment->due_mono_ms += 2 * (uint64_t)download_ms(broker, job, &lease->key, lease->slot);
+    /* A replay of an earlier round leaves the worker its newest weights. */
+    if (lease->task.step == job->step)
+        gm_broker_peer_find(broker, &lease->key)->slots[lease->slot].round =
+            (struct gm_broker_round){job->id, job->step};
+}
+
+/* It has fallen silent or stands still, or the slot would overtake it from the beginning. */
+static bool is_late(const struct gm_broker *broker, const struct gm_broker_job *job,
+                    const struct gm_broker_segment *run, const struct gm_broker_parked *request)
+{
+    const struct gm_broker_lease *lease = run->lease;
+    const uint64_t now = broker->event->now.mono_ms, grace_ms = 3 * broker->config.heartbeat_ms;
+    const uint64_t due_ms = run->due_mono_ms != 0
+                                ? run->due_mono_ms
+                                : broker->loaded_mono_ms + broker->config.lease_ms_min;
+    const uint32_t done = gm_broker_segment_done(run);
+    if (lease->state == GM_BROKER_LEASE_DONE)
+        return false;
+    if (now > due_ms || now > lease->heard_mono_ms + grace_ms)
+        return true;
+    if (run->paced_mono_ms == 0 || done - run->paced_count < PACED_STEPS)
+        return false;
+    const double left_ms =
+        (double)(now - run->paced_mono_ms) / (done - run->paced_count) * (run->plan.count - done);
+    return left_ms > 1.5 * whole_ms(broker, job, lease->task, request) + (double)grace_ms;
+}
+
+static bool is_run_of(const struct gm_broker_segment *segment, struct gm_task_id task)
+{
+    return segment->plan.purpose == GM_SEGMENT_TRAIN &&
+           gm_task_id_equal(segment->lease->task, task) &&
+           (!segment->adopted || task.kind == GM_TASK_EVALUATE);
+}
+
+static uint32_t run_count(const struct gm_broker_job *job, struct gm_task_id task)
+{
+    uint32_t count = 0;
+    for (size_t i = 0; i < job->segments.count; i++)
+        count += is_run_of(job->segments.at[i], task);
+    return count;
+}
+
+/* ---- who may run a task ---- */
+
+/* A slot that takes longer for one replica than a running one for all of them gains nothing. */
+static bool is_too_slow(const struct gm_broker *broker, const struct gm_broker_job *job,
+                        const struct gm_broker_parked *request)
+{
+    const double rate = gm_broker_pace(broker, job, &request->key, request->slot);
+    for (size_t i = 0; rate > 0 && i < job->segments.count; i++) {
+        const struct gm_broker_segment *run = job->segments.at[i];
+        const struct gm_broker_lease *lease = run->lease;
+        if (lease->state == GM_BROKER_LEASE_LIVE && broker->event->now.mono_ms < run->due_mono_ms &&
+            gm_broker_pace_known(broker, job, &lease->key, lease->slot) &&
+            gm_broker_pace(broker, job, &lease->key, lease->slot) > rate * job->recipe.shard_count)
+            return true;
+    }
+    return false;
+}
+
+/* A trusted worker must be free for the outer step, and leaves the pay to idle providers. */
+static bool house_may_run(const struct gm_broker *broker, const struct gm_broker_job *job,
+                          const struct gm_broker_parked *request)
+{
+    const struct gm_broker_survey *survey = &job->segments.survey;
+    const uint64_t waited_ms = broker->event->now.mono_ms - job->step_mono_ms;
+    const double rate = gm_broker_pace(broker, job, &request->key, request->slot);
+    if (survey->idle_rate * HOUSE_PART >= rate && survey->idle_rate > 0 &&
+        waited_ms < 3 * broker->config.heartbeat_ms)
+        return false;
+    return rate * HOUSE_PART >= survey->best_rate ||
+           (job->segments.count == 0 && waited_ms > broker->config.segment_ms);
+}
+
+/* A claim that a replica diverges goes to a trusted worker if one is able, or else to another key.
+   In a recheck, a key that was found wrong would confirm its own error. */
+static bool key_may_run(const struct gm_broker *broker, const struct gm_broker_job *job,
+                        struct gm_task_id task, const struct gm_broker_parked *request)
+{
+    const struct gm_broker_segmenting *all = &job->segments;
+    const struct gm_broker_worker *worker = gm_broker_worker_find(broker, &request->key);
+    const bool early = broker->event->now.mono_ms - job->step_mono_ms < broker->config.segment_ms;
+    const bool suspect =
+        gm_key_public_equal(&request->key, &all->suspect) || (worker != NULL && worker->faults > 0);
+    if (task.kind == GM_TASK_GRADIENT && gm_broker_divergence_claimed(job)) {
+        if (gm_key_public_equal(&request->key, &all->claimant))
+            return false;
+        const struct gm_diloco_run run = gm_diloco_run_of(&job->recipe.diloco, task);
+        const double house_ms = all->survey.house_step_ms * run.count;
+        if (all->diverges == run.first + 1u && early && house_ms > 0 &&
+            house_ms <= (double)broker->config.segment_ms)
+            return request->house;
+    }
+    if (request->house)
+        return house_may_run(broker, job, request);
+    return !(suspect && gm_broker_job_repeats(job) && all->survey.others > 0 && early);
+}
+
+static bool may_run(const struct gm_broker *broker, const struct gm_broker_job *job,
+                    struct gm_task_id task, const struct gm_broker_parked *request)
+{
+    uint32_t count = 0;
+    for (size_t i = 0; i < job->segments.count; i++) {
+        const struct gm_broker_segment *run = job->segments.at[i];
+        if (is_run_of(run, task) &&
+            (++count == RUNS_MAX || gm_key_public_equal(&run->lease->key, &request->key) ||
+             !is_late(broker, job, run, request)))
+            return false;
+    }
+    return key_may_run(broker, job, task, request);
+}
+
+/* ---- who goes first ---- */
+
+/* Established keys come before new ones, whose benchmarks are only their word. Then the quicker
+   slot wins, and one that lacks the weights has to be twice as quick. */
+struct rank {
+    uint32_t tier;
+    double ms;
+};
+
+static struct rank rank_of(const struct gm_broker *broker, const struct gm_broker_job *job,
+                           struct gm_task_id task, const struct gm_broker_parked *request)
+{
+    const uint32_t tier = request->house                                     ? 2
+                          : gm_broker_is_veteran(broker, job, &request->key) ? 0
+                                                                             : 1;
+    return (struct rank){tier,
+                         whole_ms(broker, job, task, request) *
+                             (has_weights(broker, job, &request->key, request->slot) ? 1 : 2)};
+}
+
+/* Enough better slots are waiting for the `open` tasks like this one. */
+static bool stands_back(const struct gm_broker *broker, const struct gm_broker_job *job,
+                        struct gm_task_id task, uint32_t open,
+                        const struct gm_broker_parked *request)
+{
+    const struct rank own = rank_of(broker, job, task, request);
+    uint32_t better = 0;
+    for (size_t i = 0; i < broker->parked_count && better < open; i++) {
+        const struct gm_broker_parked *other = &broker->parked[i];
+        const struct rank rank = rank_of(broker, job, task, other);
+        better += (rank.tier != own.tier ? rank.tier < own.tier : rank.ms < own.ms) &&
+                  gm_broker_segment_fits(broker, job, other) && !is_too_slow(broker, job, other) &&
+                  may_run(broker, job, task, other);
+    }
+    return better == open;
+}
+
+/* Tasks that nobody runs come before late ones, and those for the slot's own tensor cores first. */
+static const struct gm_broker_task *kind_pick(const struct gm_broker *broker,
+                                              const struct gm_broker_job *job,
+                                              enum gm_task_kind kind,
+                                              const struct gm_broker_parked *request)
+{
+    const struct gm_broker_task *best = NULL;
+    uint32_t open = 0, best_cost = UINT32_MAX;
+    for (size_t i = 0; i < job->task_count; i++) {
+        const struct gm_broker_task *task = job->tasks[i];
+        if (task->id.kind != kind || task->state != GM_BROKER_READY)
+            continue;
+        const uint32_t runs = run_count(job, task->id);
+        const uint32_t cost = 2 * runs + gm_broker_for_other_cores(broker, job, task, request);
+        open += runs == 0;
+        if (cost < best_cost && may_run(broker, job, task->id, request)) {
+            best = task;
+            best_cost = cost;
+        }
+    }
+    if (best == NULL || (request->house && gm_broker_divergence_claimed(job)))
+        return best;
+    return stands_back(broker, job, best->id, open > 0 ? open : 1, request) ? NULL : best;
+}
+
+/* A job that has to move for a recheck first ends a round that has begun. */
+static bool round_goes_on(const struct gm_broker_job *job)
+{
+    bool begun = gm_broker_job_wanted_step(job) == job->step;
+    for (size_t i = 0; i < job->task_count && !begun; i++) {
+        const struct gm_broker_task *task = job->tasks[i];
+        begun = task->id.kind == GM_TASK_GRADIENT &&
+                (task->state != GM_BROKER_READY || run_count(job, task->id) > 0);
+    }
+    return begun && !(gm_broker_divergence_claimed(job) && job->segments.claims >= 2);
+}
+
+const struct gm_broker_task *gm_broker_diloco_pick(const struct gm_broker *broker,
+                                                   const struct gm_broker_job *job,
+                                                   const struct gm_broker_parked *request,
+                                                   bool replicas)
+{
+    if (!gm_broker_segment_fits(broker, job, request) || is_too_slow(broker, job, request))
+        return NULL;
+    const struct gm_broker_task *replica =
+        replicas && round_goes_on(job) ? kind_pick(broker, job, GM_TASK_GRADIENT, request) : NULL;
+    return replica != NULL ? replica : kind_pick(broker, job, GM_TASK_EVALUATE, request);
+}
+
+struct gm_segment gm_broker_diloco_plan(const struct gm_broker_job *job, struct gm_task_id task)
+{
+    const struct gm_diloco_run run = gm_diloco_run_of(&job->recipe.diloco, task);
+    const struct gm_hash *state = gm_broker_kept_find(job, task.step)->roots;
+    return (struct gm_segment){
+        .recipe = job->recipe_root,
+        .purpose = GM_SEGMENT_TRAIN,
+        .first = run.first,
+        .count = run.count,
+        .state_count = job->recipe.param_count,
+        .state = state,
+        .update_count = task.step < GM_DILOCO_UPDATES_KEPT ? task.step : GM_DILOCO_UPDATES_KEPT,
+        .updates = state + job->recipe.state_count - GM_DILOCO_UPDATES_KEPT};
+}
+
+bool gm_broker_diloco_needs(const struct gm_broker *broker, const struct gm_broker_job *job,
+                            const struct gm_broker_parked *request)
+{
+    return job->segments.survey.takers >= job->recipe.shard_count && !gm_broker_job_at_end(job) &&
+           gm_broker_job_wanted_step(job) == job->step &&
+           has_weights(broker, job, &request->key, request->slot);
+}

@@ -1,0 +1,109 @@
+#include "broker/segment/diloco_settle.h"
+
+#include "broker/schedule/job.h"
+#include "broker/schedule/loss_curve.h"
+#include "broker/segment/plan.h"
+#include "broker/segment/replay.h"
+#include "broker/segment/settle.h"
+#include "broker/state/provenance.h"
+#include "broker/state/table.h"
+#include "broker/verify/compare.h"
+
+/* Its steps were real work, and the winner's chain shows whether they were right. */
+static void loser_turn(struct gm_broker *broker, struct gm_broker_job *job,
+                       struct gm_broker_segment *loser, const struct gm_broker_segment *winner)
+{
+    loser->side = 1;
+    loser->plan.purpose = GM_SEGMENT_REPLAY;
+    loser->other = winner->lease->id;
+    loser->due_mono_ms = 0;
+    if (loser->second == GM_BROKER_SECOND_REQUIRED)
+        loser->second = GM_BROKER_SECOND_NONE;
+    if (loser->lease->state == GM_BROKER_LEASE_LIVE && !loser->finish) {
+        loser->finish = 1;
+        gm_broker_segment_extend(broker, job, loser);
+    }
+    gm_broker_segment_touch(job, loser);
+}
+
+enum gm_status gm_broker_diloco_adopt(struct gm_broker *broker, struct gm_broker_job *job,
+                                      struct gm_broker_segment *segment)
+{
+    const struct gm_broker_lease *lease = segment->lease;
+    for (size_t i = 0; i < job->segments.count; i++) {
+        struct gm_broker_segment *other = job->segments.at[i];
+        if (other != segment && other->plan.purpose == GM_SEGMENT_TRAIN && !other->adopted &&
+            gm_task_id_equal(other->lease->task, lease->task))
+            loser_turn(broker, job, other, segment);
+    }
+    if (lease->task.kind == GM_TASK_EVALUATE)
+        return GM_OK;
+    struct gm_broker_task *task = gm_broker_task_find(job, lease->task);
+    const struct gm_broker_given given = {.roots = (const struct gm_hash *)segment->roots.data,
+                                          .root_count = GM_REPLICA_OUTPUTS};
+    GM_TRY(gm_broker_result_take(task, lease, &given));
+    task->state = GM_BROKER_ACCEPTED;
+    gm_broker_text_fini(&segment->roots);
+    return gm_broker_job_follow(job, task);
+}
+
+/* Only claims about one replica add up. The lowest one stands, since that is given out first. */
+static void claim_note(const struct gm_broker *broker, struct gm_broker_job *job,
+                       const struct gm_broker_segment *segment)
+{
+    struct gm_broker_segmenting *all = &job->segments;
+    const uint64_t diverges = (uint64_t)segment->plan.first + 1;
+    const bool open = gm_broker_divergence_claimed(job);
+    const bool confirms = gm_broker_is_house(broker, &segment->lease->key) ||
+                          (open && all->diverges == diverges &&
+                           !gm_key_public_equal(&all->claimant, &segment->lease->key));
+    if (open && (all->claims >= 2 || (!confirms && all->diverges <= diverges)))
+        return;
+    all->claims = confirms ? 2 : 1;
+    all->diverges = diverges;
+    all->claimant = segment->lease->key;
+    all->survey.mono_ms = 0;
+    job->step_mono_ms = broker->event->now.mono_ms;
+}
+
+/* Nobody could check such steps against another run, so they are paid only if the broker has ended
+   them. */
+enum gm_status gm_broker_diloco_unfinished(struct gm_broker *broker, struct gm_broker_job *job,
+                                           struct gm_broker_segment *segment)
+{
+    if (segment->diverged && segment->lease->task.kind == GM_TASK_GRADIENT) {
+        claim_note(broker, job, segment);
+        return gm_broker_segment_void(broker, job, segment, "its next step gives NaN or infinity");
+    }
+    return segment->finish && !segment->diverged
+               ? gm_broker_replay_close(broker, job, segment)
+               : gm_broker_segment_lose(broker, segment, "its worker has ended it early");
+}
+
+enum gm_status gm_broker_diloco_confirm(struct gm_broker *broker, struct gm_broker_job *job,
+                                        const struct gm_broker_segment *segment)
+{
+    struct gm_broker_task *task = gm_broker_task_find(job, segment->lease->task);
+    if (!segment->adopted || task == NULL || task->id.kind != GM_TASK_EVALUATE)
+        return GM_OK;
+    job->loss_validation = gm_load_u32(segment->results.data);
+    GM_TRY(gm_broker_loss_curve_note(job, task->id.step, true, job->loss_validation));
+    GM_TRY(gm_broker_task_remove(broker, job, task));
+    return job->state == GM_JOB_RUNNING ? gm_broker_job_evaluated(broker, job) : GM_OK;
+}
+
+/* A result that is not in the weights yet is simply computed again. */
+enum gm_status gm_broker_diloco_doubt(struct gm_broker *broker, struct gm_broker_job *job,
+                                      const struct gm_broker_segment *segment)
+{
+    const struct gm_broker_lease *lease = segment->lease;
+    struct gm_broker_task *task = gm_broker_task_find(job, lease->task);
+    if (lease->task.kind == GM_TASK_EVALUATE)
+        return GM_OK;
+    if (lease->task.step != job->step)
+        return gm_broker_provenance_doubt(job, lease->task.step, false);
+    return task != NULL && task->state == GM_BROKER_ACCEPTED &&
+                   gm_broker_id_equal(&task->lease, &lease->id)
+               ? gm_broker_job_reset(broker, job, task)
+               : GM_OK;
+}
