@@ -15,7 +15,7 @@ gm_library(NAME gm_broker FOLDER broker
           schedule/missing.c
           schedule/quota.c schedule/reserve.c schedule/share.c schedule/share_requests.c schedule/stage.c state/buyers.c
           schedule/sites.c schedule/straggler.c schedule/submit.c schedule/task_inputs.c schedule/uplink.c
-          segment/choice.c segment/commit.c segment/diloco_plan.c segment/diloco_settle.c
+          segment/choice.c segment/commit.c segment/deadline.c segment/diloco_plan.c segment/diloco_settle.c
           segment/plan.c segment/query.c segment/replay.c segment/settle.c
           state/segments.c state/codec.c state/decisions.c state/drift.c state/escrow.c state/invariant.c state/list.c
           state/mark.c state/proven.c state/query.c state/reply.c state/table.c state/job_index.c state/table_job.c

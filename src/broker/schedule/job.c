@@ -410,11 +410,11 @@ enum gm_status gm_broker_job_move(struct gm_broker *broker, struct gm_broker_job
     GM_TRY(gm_broker_tasks_close(broker, job, 0));
     GM_TRY(gm_broker_out_line(
         broker->out, GM_LOG_INFO,
-        step < gm_broker_job_head(job) ? "job %s: rechecks from step %u"
+        step < gm_broker_job_head(job) ? "job %s: rechecks from %s %u"
         : job->recheck.choice == GM_RECHECK_KEEP
-            ? "job %s: its buyer keeps the doubtful weights, and the job is at step %u"
-            : "job %s: the recheck has ended, and the job is at step %u",
-        job->recipe.name, step));
+            ? "job %s: its buyer keeps the doubtful weights, and the job is at %s %u"
+            : "job %s: the recheck has ended, and the job is at %s %u",
+        job->recipe.name, gm_broker_step_word(job), step));
     gm_broker_job_step_set(job, step);
     return step_begin(broker, job, false);
 }

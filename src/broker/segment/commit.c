@@ -7,7 +7,7 @@
 #include "broker/schedule/loss_curve.h"
 #include "broker/schedule/uplink.h"
 #include "broker/segment/choice.h"
-#include "broker/segment/plan.h"
+#include "broker/segment/deadline.h"
 #include "broker/segment/query.h"
 #include "broker/segment/settle.h"
 #include "broker/state/query.h"
@@ -196,6 +196,8 @@ static void pace_note(struct gm_broker *broker, struct gm_broker_job *job,
 {
     const uint64_t now = broker->event->now.mono_ms, took_ms = now - segment->paced_mono_ms;
     const uint32_t count = gm_broker_segment_done(segment) - segment->paced_count;
+    if (segment->plan.purpose == GM_SEGMENT_TRAIN)
+        job->segments.progress_mono_ms = now;
     if (leads(job, segment))
         job->step_mono_ms = now;
     if (segment->paced_mono_ms == 0) {

@@ -4,7 +4,7 @@
 #include "broker/schedule/job.h"
 #include "broker/schedule/lease.h"
 #include "broker/segment/choice.h"
-#include "broker/segment/plan.h"
+#include "broker/segment/deadline.h"
 #include "broker/state/doubt.h"
 #include "broker/state/table.h"
 

@@ -2,7 +2,7 @@
 
 #include "broker/schedule/job.h"
 #include "broker/schedule/loss_curve.h"
-#include "broker/segment/plan.h"
+#include "broker/segment/deadline.h"
 #include "broker/segment/replay.h"
 #include "broker/segment/settle.h"
 #include "broker/state/provenance.h"

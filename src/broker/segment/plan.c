@@ -7,8 +7,8 @@
 #include "broker/schedule/loss_curve.h"
 #include "broker/schedule/share.h"
 #include "broker/schedule/uplink.h"
-#include "broker/schedule/upload_cap.h"
 #include "broker/segment/choice.h"
+#include "broker/segment/deadline.h"
 #include "broker/segment/diloco_plan.h"
 #include "broker/segment/replay.h"
 #include "broker/state/doubt.h"
@@ -32,9 +32,6 @@ enum {
     SLOWEST_PART = 4,     /* of the speed of the worker whose place it takes */
     UNPAID_MAX = 16,      /* segments of a job, which may wait for their replays for long */
     QUOTA_PART = 4,       /* of the broker's blob storage, for their states */
-    DEADLINE_TIMES = 8,
-    SLOW_BYTES_PER_MS = 1000,  /* a download that is waited for */
-    SLOWEST_BYTES_PER_MS = 32, /* an upload that is */
 };
 
 static uint64_t least(uint64_t a, uint64_t b)
@@ -45,15 +42,6 @@ static uint64_t least(uint64_t a, uint64_t b)
 static uint64_t clamp(double value, uint64_t low, uint64_t high)
 {
     return value < (double)low ? low : value > (double)high ? high : (uint64_t)value;
-}
-
-double gm_broker_segment_upload_ms(const struct gm_broker *broker, const struct gm_key_public *key,
-                                   uint32_t slot, uint64_t bytes)
-{
-    const struct gm_broker_peer *peer = gm_broker_peer_find(broker, key);
-    return peer != NULL && peer->slots[slot].uplink_bytes_per_s != 0
-               ? gm_broker_upload_ms(broker, key, slot, bytes)
-               : (double)bytes / GM_BROKER_HOME_BYTES_PER_MS;
 }
 
 /* 0: unknown. */
@@ -500,35 +488,6 @@ struct gm_broker_segment_offer gm_broker_segment_pick(const struct gm_broker *br
 }
 
 /* ---- the lease ---- */
-
-void gm_broker_segment_extend(const struct gm_broker *broker, const struct gm_broker_job *job,
-                              struct gm_broker_segment *segment)
-{
-    const struct gm_broker_config *config = &broker->config;
-    struct gm_broker_lease *lease = segment->lease;
-    const struct gm_segment_cost cost = job->segments.cost;
-    const double rate = gm_broker_pace(broker, job, &lease->key, lease->slot);
-    const double flops = (double)cost.step_flops + 2 * (double)cost.evaluate_flops;
-    uint64_t ms =
-        rate == 0 ? config->lease_ms_unknown
-                  : clamp(DEADLINE_TIMES * flops * 1000 / rate, config->lease_ms_min, UINT32_MAX);
-    if (gm_broker_segment_done(segment) == 0)
-        ms += least((job->segments.frozen_bytes + job->segments.state_bytes) / SLOW_BYTES_PER_MS,
-                    config->lease_ms_unknown);
-    if (gm_broker_segment_owed(segment) > 0 || lease->state == GM_BROKER_LEASE_COMMITTED)
-        ms += config->upload_ms + gm_broker_capped_ms(broker, lease,
-                                                      job->segments.evidence_bytes +
-                                                          job->upload_bytes[GM_TASK_GRADIENT]);
-    if (lease->state == GM_BROKER_LEASE_COMMITTED)
-        ms += clamp(SLOWEST_PART * gm_broker_segment_upload_ms(broker, &lease->key, lease->slot,
-                                                               job->segments.upload_bytes),
-                    0, job->segments.upload_bytes / SLOWEST_BYTES_PER_MS);
-    if (gm_broker_is_diloco(job) && segment->plan.purpose == GM_SEGMENT_TRAIN)
-        gm_broker_diloco_progress(broker, job, segment);
-    lease->length_ms =
-        (uint64_t)((int64_t)broker->event->now.mono_ms - lease->granted_mono_ms) + ms;
-    gm_broker_mark_set(&lease->mark);
-}
 
 static enum gm_status plan_set(struct gm_broker_segment *segment, const struct gm_segment *plan)
 {

@@ -21,12 +21,6 @@ enum gm_status gm_broker_segment_grant(struct gm_broker *broker,
                                        const struct gm_broker_segment_offer *offer,
                                        const struct gm_broker_parked *request) GM_MUST_USE;
 
-/* An uplink that has not been measured counts as a home connection's. */
-double gm_broker_segment_upload_ms(const struct gm_broker *broker, const struct gm_key_public *key,
-                                   uint32_t slot, uint64_t bytes);
-/* The segment has shown progress: its deadline is as far ahead as its next sign may take. */
-void gm_broker_segment_extend(const struct gm_broker *broker, const struct gm_broker_job *job,
-                              struct gm_broker_segment *segment);
 /* Whether the job or the market is better off if this segment ends now. */
 bool gm_broker_segment_yields(const struct gm_broker *broker, const struct gm_broker_job *job,
                               const struct gm_broker_segment *segment);

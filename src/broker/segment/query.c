@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "broker/schedule/lease.h"
-#include "broker/segment/plan.h"
+#include "broker/segment/deadline.h"
 #include "broker/segment/replay.h"
 #include "broker/segment/settle.h"
 #include "broker/state/reply.h"

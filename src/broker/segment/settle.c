@@ -12,6 +12,7 @@
 #include "broker/schedule/loss_curve.h"
 #include "broker/schedule/share.h"
 #include "broker/segment/choice.h"
+#include "broker/segment/deadline.h"
 #include "broker/segment/diloco_settle.h"
 #include "broker/segment/plan.h"
 #include "broker/segment/replay.h"
@@ -241,7 +242,7 @@ static void adopted_note(struct gm_broker *broker, struct gm_broker_job *job,
     segment->adopted = 1;
     broker->offers_serial++;
     job->segments.stalled = job->segments.stalled && segment->plan.audit_ppm == GM_PPM;
-    segment->waits_mono_ms = broker->event->now.mono_ms;
+    segment->waits_mono_ms = job->segments.progress_mono_ms = broker->event->now.mono_ms;
     gm_broker_segment_touch(job, segment);
 }
 

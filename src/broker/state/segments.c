@@ -137,6 +137,11 @@ const struct gm_recipe *gm_broker_segment_recipe(const struct gm_broker_job *job
     return gm_broker_is_diloco(job) ? &job->segments.inner : &job->recipe;
 }
 
+const char *gm_broker_step_word(const struct gm_broker_job *job)
+{
+    return gm_broker_is_diloco(job) ? "round" : "step";
+}
+
 uint32_t gm_broker_segment_step(const struct gm_broker_segment *segment)
 {
     return segment->lease->task.step;
@@ -172,7 +177,7 @@ const char *gm_broker_segment_name(const struct gm_broker_job *job, struct gm_ta
     else if (task.kind == GM_TASK_EVALUATE)
         (void)snprintf(out, size, "the evaluation after round %u", task.step);
     else
-        (void)snprintf(out, size, "replica %u of round %u", task.index, task.step + 1);
+        (void)snprintf(out, size, "replica %u of round %u", task.index + 1, task.step + 1);
     return out;
 }
 

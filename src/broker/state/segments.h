@@ -115,11 +115,12 @@ struct gm_broker_segmenting {
     struct gm_recipe inner; /* of a DiLoCo job: a view (gm_broker_segment_recipe) */
     struct gm_segment_cost cost;
     uint64_t state_bytes, frozen_bytes;
-    uint64_t upload_bytes;   /* at a segment's end: its state, or a replica's result */
-    uint64_t weights_bytes;  /* of a round of DiLoCo, which a worker keeps on the host; else 0 */
-    uint64_t evidence_bytes; /* of an audit, on average; 0: unknown */
-    bool logged;             /* `chosen`, as the log last said */
-    bool stalled;            /* a segment was lost, and no long one has been delivered since */
+    uint64_t upload_bytes;     /* at a segment's end: its state, or a replica's result */
+    uint64_t weights_bytes;    /* of a round of DiLoCo, which a worker keeps on the host; else 0 */
+    uint64_t evidence_bytes;   /* of an audit, on average; 0: unknown */
+    uint64_t progress_mono_ms; /* when a segment last committed a step or was adopted */
+    bool logged;               /* `chosen`, as the log last said */
+    bool stalled;              /* a segment was lost, and no long one has been delivered since */
     struct gm_key_public suspect; /* whose steps are rechecked without a proof against it */
     struct gm_broker_survey {
         uint64_t slots;           /* that could compute its shards */
@@ -168,6 +169,8 @@ struct gm_broker_query *gm_broker_query_find(const struct gm_broker_segment *seg
 /* What the job's segments run, and count their steps by. */
 const struct gm_recipe *gm_broker_segment_recipe(const struct gm_broker_job *job);
 bool gm_broker_is_diloco(const struct gm_broker_job *job);
+/* What people call one of the job's steps: "step" or "round". */
+const char *gm_broker_step_word(const struct gm_broker_job *job);
 /* The job's step at which it begins: of a DiLoCo job its round, or the step that it evaluates. */
 uint32_t gm_broker_segment_step(const struct gm_broker_segment *segment);
 /* Its worker uploads what its committed steps have left, as outputs of this program; NULL: not. */

@@ -69,10 +69,10 @@ enum gm_status gm_broker_recheck_begin(struct gm_broker *broker, const struct gm
         if (key != NULL)
             job->recheck.liar = *key;
         GM_TRY(gm_broker_out_line(broker->out, GM_LOG_WARN,
-                                  "job %s: a key that is no longer trusted took part in %u step%s, "
+                                  "job %s: a key that is no longer trusted took part in %u %s%s, "
                                   "and its results in %u of them were not verified",
-                                  job->recipe.name, doubted.computed, gm_text_s(doubted.computed),
-                                  doubted.unverified));
+                                  job->recipe.name, doubted.computed, gm_broker_step_word(job),
+                                  gm_text_s(doubted.computed), doubted.unverified));
         if (forfeit_pays(broker, job, key) && programs_read(broker, job))
             GM_TRY(job_reopen(broker, job));
     }
@@ -113,9 +113,11 @@ enum gm_status gm_broker_recheck_rewind(struct gm_broker *broker, struct gm_brok
     gm_broker_segments_discount(job, gm_broker_job_head(job) - job->step);
     job->tally.drawn = gm_broker_kept_find(job, job->step)->drawn;
     return gm_broker_out_line(broker->out, GM_LOG_WARN,
-                              "job %s: step %u gives another state than before, so the steps up to "
+                              "job %s: %s %u gives another state than before, so the %ss up to "
                               "%u are recomputed",
-                              job->recipe.name, step, gm_broker_job_head(job));
+                              job->recipe.name, gm_broker_step_word(job),
+                              step + gm_broker_is_diloco(job), gm_broker_step_word(job),
+                              gm_broker_job_head(job));
 }
 
 bool gm_broker_recheck_awaits_replays(const struct gm_broker_job *job)
@@ -317,14 +319,17 @@ void gm_broker_recheck_tell(const struct gm_broker *broker, const struct gm_brok
         return;
     }
     if (stale < head)
-        (void)snprintf(why, sizeof why, "a recheck gave other weights by step %u%s", stale,
+        (void)snprintf(why, sizeof why, "a recheck gave other weights by %s %u%s",
+                       gm_broker_step_word(job), stale,
                        gm_profile_is_exact(job->recipe.profile) ? GM_JOB_WRONG_TEXT : "");
     else
-        (void)snprintf(why, sizeof why, "%u step%s used unverified results of a key that cheated",
-                       job->doubtful_steps, gm_text_s(job->doubtful_steps));
+        (void)snprintf(why, sizeof why, "%u %s%s used unverified results of a key that cheated",
+                       job->doubtful_steps, gm_broker_step_word(job),
+                       gm_text_s(job->doubtful_steps));
     if (gm_broker_job_rechecking(job) && job->budget.stopped_unix_ms == 0)
-        (void)snprintf(then, sizeof then, "the recheck is at step %u, with %u to go",
-                       gm_broker_recheck_first(job), gm_broker_recheck_steps(job));
+        (void)snprintf(then, sizeof then, "the recheck is at %s %u, with %u to go",
+                       gm_broker_step_word(job), gm_broker_recheck_first(job),
+                       gm_broker_recheck_steps(job));
     else
         cost_tell(broker, job, then, sizeof then);
     (void)snprintf(text + length, GM_WIRE_TEXT_MAX - length, "; DOUBTFUL weights: %s; %s", why,
