@@ -27,5 +27,8 @@ void gm_case_make_conv2d_grad_x(struct gm_case *c);
 void gm_case_make_conv2d_grad_w(struct gm_case *c);
 void gm_case_make_max_pool2d(struct gm_case *c);
 void gm_case_make_max_pool2d_grad(struct gm_case *c);
+void gm_case_make_pack_int4(struct gm_case *c);
+void gm_case_make_unpack_int4(struct gm_case *c);
+void gm_case_make_concat_u32(struct gm_case *c);
 
 #endif

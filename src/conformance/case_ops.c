@@ -592,6 +592,9 @@ const struct gm_case_op gm_case_ops[] = {
      gm_reference_delta_rule_grad_qk, NULL},
     {GM_OP_DELTA_RULE_GRAD_GATES, gm_case_make_delta_rule_grad, ULPS(16), false,
      gm_reference_delta_rule_grad_gates, NULL},
+    {GM_OP_PACK_INT4, gm_case_make_pack_int4, 0, false, gm_reference_pack_int4, NULL},
+    {GM_OP_UNPACK_INT4, gm_case_make_unpack_int4, 0, false, gm_reference_unpack_int4, NULL},
+    {GM_OP_CONCAT_COLS, gm_case_make_concat_u32, 0, false, gm_reference_concat_cols, "concat_u32"},
 };
 
 const uint32_t gm_case_op_count = sizeof gm_case_ops / sizeof *gm_case_ops;

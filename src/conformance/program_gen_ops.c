@@ -89,11 +89,29 @@ static void rows(struct gm_gen *gen)
     gm_gen_keep(gen, gm_gen_tame(gen, sums, gm_tensor_rows(&desc)));
 }
 
+/* x and y travel as one vector of words, from which y comes back. Nothing here has a gradient. */
+static void quantize(struct gm_gen *gen, gm_value x, gm_value y)
+{
+    const struct gm_tensor_desc before = gm_gen_desc(gen, x), desc = gm_gen_desc(gen, y);
+    const uint64_t start = gm_int4_words(gm_tensor_count(&before));
+    gm_value parts[2];
+    parts[0] = gm_gen_node(gen, GM_OP_PACK_INT4, 1, &x, NULL);
+    parts[1] = gm_gen_node(gen, GM_OP_PACK_INT4, 1, &y, NULL);
+    const gm_value words = gm_gen_node(gen, GM_OP_CONCAT_COLS, 2, parts, NULL);
+    if (start % 2 == 0)
+        gm_gen_sink(gen, words);
+    gm_gen_sink(gen, gm_builder_node(gen->builder, GM_OP_UNPACK_INT4, 1, &words, &start, desc.rank,
+                                     desc.dims));
+}
+
 static void activation(struct gm_gen *gen)
 {
     static const enum gm_op OPS[] = {GM_OP_RELU, GM_OP_GELU, GM_OP_GELU_TANH, GM_OP_SILU};
     gm_value x = gm_gen_pick(gen);
-    if (gm_gen_random(gen, 8) == 0) {
+    const uint64_t extra = gm_gen_random(gen, 8);
+    if (extra == 1)
+        quantize(gen, gen->pool[0], x);
+    if (extra == 0) {
         uint64_t stream = gm_gen_random(gen, 1000);
         gm_value inputs[] = {x, gen->seed};
         gm_gen_sink(gen, gm_gen_node(gen, GM_OP_MIX, 2, inputs, &stream)); /* has no gradient */

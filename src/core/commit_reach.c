@@ -142,6 +142,28 @@ static struct gm_reach_need embedding_grad(enum gm_reach reach, uint32_t slot)
     return once(GM_REACH_COLUMNS);
 }
 
+static bool is_tiled(const struct gm_tensor_desc *desc)
+{
+    return desc->rank > 1 && gm_tensor_cols(desc) >= GM_TILE_SIDE;
+}
+
+/* A chunk of words holds a run of 8 chunks of elements, which may take one row of each tile. */
+static struct gm_reach_need pack_int4(const struct gm_tensor_desc *x, enum gm_reach reach)
+{
+    if (reach != GM_REACH_TILE)
+        return once(GM_REACH_WHOLE);
+    return times(reach, is_tiled(x) ? 8 * GM_TILE_SIDE : 8);
+}
+
+/* Every row of a tile has its words elsewhere, and y may be a small part of what is packed. */
+static struct gm_reach_need unpack_int4(const struct gm_tensor_desc *y, enum gm_reach reach)
+{
+    if (reach == GM_REACH_TILE)
+        return times(reach, is_tiled(y) ? GM_TILE_SIDE : 1);
+    const uint64_t count = gm_reach_elements(y, reach == GM_REACH_ROWS ? reach : GM_REACH_WHOLE);
+    return times(GM_REACH_TILE, gm_int4_words(count) / CHUNK_ELEMENTS + 1);
+}
+
 /* ---- heavy operations: one tile ---- */
 
 static struct gm_reach_need matmul(const struct gm_node *node, uint32_t slot)
@@ -335,6 +357,10 @@ struct gm_reach_need gm_reach_need(const struct gm_program *program, const struc
     case GM_OP_CROSS_ENTROPY_GRAD:
     case GM_OP_TOKEN_LOSSES_GRAD:
         return slot < node->input_count ? cross_entropy_grad(node, reach, slot) : NOTHING;
+    case GM_OP_PACK_INT4:
+        return slot == 0 ? pack_int4(&program->values[node->inputs[0]], reach) : NOTHING;
+    case GM_OP_UNPACK_INT4:
+        return slot == 0 ? unpack_int4(&program->values[node->output_first], reach) : NOTHING;
     case GM_OP_MAX_POOL2D:
         return slot == 0 ? times(reach, node->attrs[0] * node->attrs[1]) : NOTHING;
     default:

@@ -41,6 +41,7 @@ if(TARGET test_answer_rerun)
 endif()
 gm_test(NAME test_fraud SOURCES test_fraud.c DEPENDS gm_proof_scene)
 gm_test(NAME test_quantized_audit SOURCES test_quantized.c DEPENDS gm_proof_scene)
+gm_test(NAME test_int4 SOURCES test_int4.c DEPENDS gm_proof_scene gm_proof_kit)
 gm_test(NAME test_long_sums SOURCES test_long_sums.c DEPENDS gm_proof_scene LABELS ci)
 if(NOT GM_SANITIZE) # shapes alone; test_long_sums has sanitizers look at the same code
   gm_test(NAME test_large_draws SOURCES test_large_draws.c proof_size.c DEPENDS gm_proof_scene LABELS ci)

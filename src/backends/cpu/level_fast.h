@@ -33,6 +33,7 @@ GM_FAST(layernorm_grad_w)
 GM_FAST(layernorm_grad_x)
 GM_FAST(max_pool2d)
 GM_FAST(max_pool2d_grad)
+GM_FAST(pack_int4)
 GM_FAST(random_normal)
 GM_FAST(random_uniform)
 GM_FAST(relu)
@@ -41,6 +42,7 @@ GM_FAST(rmsnorm_grad_x)
 GM_FAST(rope)
 GM_FAST(sum_channels)
 GM_FAST(sum_rows)
+GM_FAST(unpack_int4)
 #undef GM_FAST
 
 #endif
