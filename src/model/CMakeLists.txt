@@ -7,6 +7,6 @@ gm_library(NAME gm_model FOLDER model
           families/decoder.c families/decoder_config.c families/decoder_kinds.c families/rotary.c
           families/rotary_config.c
           families/net.c
-          adapter_ends.c
+          adapter_ends.c diloco_programs.c job_diloco.c
           wrapper.c families/qwen35.c
   DEPENDS gm_base gm_trust gm_hub gm_core gm_kernels PkgConfig::JANSSON)

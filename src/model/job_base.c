@@ -37,7 +37,9 @@ static bool train_complete(const struct gm_job *job, json_t *train)
     json_t *optimizer = json_object_get(train, "optimizer");
     const char *name = json_string_value(json_object_get(optimizer, "name"));
     const json_int_t said = json_integer_value(json_object_get(train, "shards"));
-    const json_int_t shards = said > 0 && said <= GM_JOB_SHARDS_MAX ? said : 1;
+    const json_int_t usual =
+        job->train.diloco.outer.replicas > 0 ? (json_int_t)job->train.shards : 1;
+    const json_int_t shards = said > 0 && said <= GM_JOB_SHARDS_MAX ? said : usual;
     return default_add(train, "batch", json_integer((BATCH + shards - 1) / shards * shards)) &&
            default_add(json_object_get(train, "schedule"), "name", json_string("linear")) &&
            ((name != NULL && strcmp(name, "adamw") != 0) ||
@@ -127,6 +129,8 @@ void gm_job_complete(struct gm_job *job, uint64_t sample_count)
         train->steps = (samples + train->batch - 1) / train->batch;
         train->steps = train->steps > 0 ? train->steps : 1;
     }
+    if (train->diloco.inner_steps > train->steps)
+        train->diloco.inner_steps = train->steps;
     if (train->eval_every == 0)
         train->eval_every = (train->steps + EVALUATIONS - 1) / EVALUATIONS;
     struct gm_schedule_config *schedule = &train->update.schedule;

@@ -103,6 +103,9 @@ static enum gm_status places_check(const struct gm_json *doc, struct gm_error *e
         {" max_length max_seq_length ", "train.seq"},
         {" save_steps ", "train.save_every"},
         {" eval_steps ", "train.eval_every"},
+        {" diloco ", "train.diloco"},
+        {" replicas ", "train.diloco.replicas"},
+        {" inner_steps ", "train.diloco.inner_steps"},
     };
     static const char *const sections[] = {"", "model", "adapter", "data", "train"};
     char path[GM_JSON_PATH_CHARS], word[GM_JSON_PATH_CHARS];
@@ -184,6 +187,7 @@ static enum gm_status job_fill(struct gm_job *job, struct gm_error *err)
     job->name = parts.name;
     job->chat_template = parts.chat_template;
     GM_TRY(gm_job_profile_parse(job, &parts.given, parts.train, err));
+    GM_TRY(gm_job_diloco_parse(job, parts.train, err));
     GM_TRY(name_check(job->doc, job->name, err));
     GM_TRY(model_parse(job, parts.model, err));
     GM_TRY(gm_job_adapter_parse(job, parts.adapter, err));

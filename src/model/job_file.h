@@ -4,9 +4,9 @@
 #define GM_MODEL_JOB_FILE_H
 
 #include "core/profile.h"
+#include "model/diloco_programs.h"
 #include "model/job_data.h"
 #include "model/job_source.h"
-#include "model/train_programs.h"
 
 struct gm_job_model {
     const char *base;    /* a folder or a name; NULL: config and what follows say it */
@@ -38,6 +38,11 @@ struct gm_job_rounds {
     double trim;      /* TRIMMED: share that is left out at either end */
 };
 
+struct gm_job_diloco {
+    struct gm_outer_config outer; /* no replicas: the job does not use DiLoCo */
+    uint64_t inner_steps, inner_warmup;
+};
+
 struct gm_job_train {
     uint64_t steps;          /* 0: gm_job_complete counts them from the epochs */
     double epochs;           /* 0: the file does not say */
@@ -54,6 +59,7 @@ struct gm_job_train {
     bool dropout_off;        /* the file says "dropout": 0 */
     struct gm_update_config update;
     struct gm_job_rounds rounds; /* PRIVATE */
+    struct gm_job_diloco diloco;
 };
 
 struct gm_job_verify {

@@ -1,4 +1,4 @@
-/* The parsers of a job file's larger sections, and what they share. Only job_file.c calls them. */
+/* The parsers of a job file's larger sections, and what they share. Only job_*.c call them. */
 #ifndef GM_MODEL_JOB_SECTIONS_H
 #define GM_MODEL_JOB_SECTIONS_H
 
@@ -16,6 +16,10 @@
 
 enum gm_status gm_job_data_parse(struct gm_job *job, const json_t *object,
                                  struct gm_error *err) GM_MUST_USE;
+/* Comes first, because the defaults of "shards" and "batch" follow from the replicas. */
+enum gm_status gm_job_diloco_parse(struct gm_job *job, const json_t *train,
+                                   struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_job_diloco_check(const struct gm_job *job, struct gm_error *err) GM_MUST_USE;
 /* Needs the job's model and data. */
 enum gm_status gm_job_train_parse(struct gm_job *job, const json_t *object,
                                   struct gm_error *err) GM_MUST_USE;

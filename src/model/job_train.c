@@ -218,6 +218,7 @@ enum gm_status gm_job_train_parse(struct gm_job *job, const json_t *object, stru
          .required = true},
         GM_NODE(schedule, struct train),
         GM_NODE(rounds, struct train),
+        GM_IGNORED("diloco"),
     };
     struct train train = {.values = job->train};
     GM_TRY(gm_json_read(job->doc, object, "train", fields, GM_FIELD_COUNT(fields), &train, err));
@@ -225,6 +226,7 @@ enum gm_status gm_job_train_parse(struct gm_job *job, const json_t *object, stru
     job->train.epochs = train.epochs;
     job->train.dropout_off = json_is_number(json_object_get(object, "dropout"));
     job->train.update.clip_norm = train.clip_norm;
+    GM_TRY(gm_job_diloco_check(job, err));
     GM_TRY(counts_check(job, err));
     GM_TRY(rounds_parse(job, train.rounds, err));
     GM_TRY(optimizer_parse(job, train.optimizer, err));

@@ -187,9 +187,10 @@ enum gm_status gm_train_next_program(const struct gm_model *model, uint64_t seq,
     return draft_finish(&draft, out, err);
 }
 
-static gm_value param_init(struct draft *draft, gm_value seed, uint32_t index)
+static gm_value param_init(const struct gm_model *model, struct gm_builder *builder, gm_value seed,
+                           uint32_t index)
 {
-    const struct gm_param *param = &draft->model->params[index];
+    const struct gm_param *param = &model->params[index];
     const uint64_t scale = gm_attr_from_f32((float)param->scale);
     uint64_t attrs[3] = {index, 0, 0};
     enum gm_op op = GM_OP_FILL;
@@ -197,8 +198,7 @@ static gm_value param_init(struct draft *draft, gm_value seed, uint32_t index)
     case GM_INIT_ZERO:
     case GM_INIT_ONE:
         attrs[0] = gm_attr_from_f32(param->init == GM_INIT_ONE ? 1.0f : 0.0f);
-        return gm_builder_node(draft->builder, op, 0, NULL, attrs, param->desc.rank,
-                               param->desc.dims);
+        return gm_builder_node(builder, op, 0, NULL, attrs, param->desc.rank, param->desc.dims);
     case GM_INIT_NORMAL:
         op = GM_OP_RANDOM_NORMAL; /* stream, mean, std */
         attrs[2] = scale;
@@ -209,20 +209,20 @@ static gm_value param_init(struct draft *draft, gm_value seed, uint32_t index)
         attrs[2] = scale;
         break;
     }
-    return gm_builder_node(draft->builder, op, 1, &seed, attrs, param->desc.rank, param->desc.dims);
+    return gm_builder_node(builder, op, 1, &seed, attrs, param->desc.rank, param->desc.dims);
 }
 
-/* The optimizer's tensors start as zeros. */
-static void state_init(struct draft *draft, const char *prefix)
+void gm_train_zeros_output(const struct gm_model *model, struct gm_builder *builder,
+                           const char *prefix)
 {
     const uint64_t zero = gm_attr_from_f32(0.0f);
-    for (uint32_t i = 0; i < draft->model->param_count; i++) {
-        const struct gm_param *param = &draft->model->params[i];
+    for (uint32_t i = 0; i < model->param_count; i++) {
+        const struct gm_param *param = &model->params[i];
         char name[GM_PROGRAM_NAME_MAX + 1];
         (void)snprintf(name, sizeof name, "%s%s", prefix, param->name);
-        gm_builder_output(draft->builder, name,
-                          gm_builder_node(draft->builder, GM_OP_FILL, 0, NULL, &zero,
-                                          param->desc.rank, param->desc.dims));
+        gm_builder_output(builder, name,
+                          gm_builder_node(builder, GM_OP_FILL, 0, NULL, &zero, param->desc.rank,
+                                          param->desc.dims));
     }
 }
 
@@ -233,6 +233,17 @@ static bool is_random(const struct gm_model *model)
             return true;
     }
     return false;
+}
+
+void gm_train_weights_output(const struct gm_model *model, struct gm_builder *builder)
+{
+    const uint64_t words = 2;
+    gm_value seed = GM_VALUE_NONE;
+    if (is_random(model))
+        seed = gm_builder_input(builder, GM_SOURCE_SEED, "seed",
+                                gm_tensor_desc_make(GM_DTYPE_U32, 1, &words));
+    for (uint32_t i = 0; i < model->param_count; i++)
+        gm_builder_output(builder, model->params[i].name, param_init(model, builder, seed, i));
 }
 
 enum gm_status gm_train_init_program(const struct gm_model *model, enum gm_optimizer optimizer,
@@ -250,15 +261,10 @@ enum gm_status gm_train_judged_init_program(const struct gm_model *model,
     const uint64_t zero = gm_attr_from_f32(0.0f), count = sites;
     struct draft draft;
     GM_TRY(draft_init(&draft, model, err));
-    const uint64_t words = 2;
-    gm_value seed = GM_VALUE_NONE;
-    if (!params_given && is_random(model))
-        seed = gm_builder_input(draft.builder, GM_SOURCE_SEED, "seed",
-                                gm_tensor_desc_make(GM_DTYPE_U32, 1, &words));
-    for (uint32_t i = 0; i < model->param_count && !params_given; i++)
-        gm_builder_output(draft.builder, model->params[i].name, param_init(&draft, seed, i));
+    if (!params_given)
+        gm_train_weights_output(model, draft.builder);
     for (uint32_t s = 0; s < gm_optimizer_state_count(optimizer); s++)
-        state_init(&draft, gm_optimizer_state_prefix(optimizer, s));
+        gm_train_zeros_output(model, draft.builder, gm_optimizer_state_prefix(optimizer, s));
     if (sites > 0)
         gm_builder_output(draft.builder, "brought",
                           gm_builder_node(draft.builder, GM_OP_FILL, 0, NULL, &zero, 1, &count));

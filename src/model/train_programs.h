@@ -64,6 +64,11 @@ enum gm_status gm_train_init_program(const struct gm_model *model, enum gm_optim
                                      bool params_given, struct gm_program **out,
                                      struct gm_error *err) GM_MUST_USE;
 
+/* Parts of such programs: the outputs <p> with their "seed", and zeros in the shapes of <p>. */
+void gm_train_weights_output(const struct gm_model *model, struct gm_builder *builder);
+void gm_train_zeros_output(const struct gm_model *model, struct gm_builder *builder,
+                           const char *prefix);
+
 /* The same of a job whose update judges so many sites (struct gm_aggregate): behind all that
    "brought" f32 (sites), zeros. */
 enum gm_status gm_train_judged_init_program(const struct gm_model *model,
@@ -124,5 +129,14 @@ struct gm_update_config {
 enum gm_status gm_train_update_program(const struct gm_model *model,
                                        const struct gm_update_config *config, uint32_t k,
                                        struct gm_program **out, struct gm_error *err) GM_MUST_USE;
+
+/* The same for a replica of a DiLoCo job, whose optimizer starts anew in every round. The state
+   ends with "steps" u32 (1) and "loss_sum" f32 (1) of the round. The schedule follows "step"; the
+   bias correction, and a linear warmup by which the rate is multiplied, follow "steps". */
+enum gm_status gm_train_inner_update_program(const struct gm_model *model,
+                                             const struct gm_update_config *config,
+                                             uint64_t warmup_steps, uint32_t k,
+                                             struct gm_program **out,
+                                             struct gm_error *err) GM_MUST_USE;
 
 #endif

@@ -18,6 +18,9 @@ struct draft {
     gm_value *gradients;        /* sums over all operands */
     gm_value *squares;
     uint32_t operand_count;
+    bool inner; /* of a replica; then also: */
+    uint64_t round_warmup_steps;
+    gm_value round_steps, loss_sum;
 };
 
 uint32_t gm_optimizer_state_count(enum gm_optimizer kind)
@@ -240,6 +243,27 @@ static gm_value brought_take(struct draft *draft, const struct gm_site_results *
                                     combine->people, x, y));
 }
 
+static gm_value round_warmup(struct draft *draft, gm_value lr)
+{
+    const uint64_t one = gm_attr_from_f32(1);
+    const uint64_t attrs[5] = {GM_SCHEDULE_CONSTANT, one, one, draft->round_warmup_steps,
+                               draft->round_warmup_steps};
+    return node2(draft, GM_OP_MUL, lr,
+                 node1(draft, GM_OP_LEARNING_RATE, draft->round_steps, attrs));
+}
+
+static void round_output(struct draft *draft, gm_value mean_loss)
+{
+    /* No operation fills a u32 tensor, but 1 is the place of the greater of 0 and 1. */
+    gm_value pair[2];
+    pair[0] = number(draft, 0);
+    pair[1] = number(draft, 1);
+    const gm_value one = node1(draft, GM_OP_ARGMAX, gm_columns_join(draft->builder, pair, 2), NULL);
+    gm_builder_output(draft->builder, "steps", node2(draft, GM_OP_ADD, draft->round_steps, one));
+    gm_builder_output(draft->builder, "loss_sum",
+                      node2(draft, GM_OP_ADD, draft->loss_sum, mean_loss));
+}
+
 static void update_build(struct draft *draft)
 {
     const struct gm_aggregate *combine = &draft->config->combine;
@@ -253,6 +277,10 @@ static void update_build(struct draft *draft)
     if (combine->judge_count > 0)
         brought = gm_builder_input(draft->builder, GM_SOURCE_TENSOR, "brought",
                                    gm_tensor_desc_make(GM_DTYPE_F32, 1, &sites));
+    if (draft->inner) {
+        draft->round_steps = scalar_input(draft, GM_SOURCE_TENSOR, "steps", GM_DTYPE_U32);
+        draft->loss_sum = scalar_input(draft, GM_SOURCE_TENSOR, "loss_sum", GM_DTYPE_F32);
+    }
     const struct gm_site_results results = {operands_input(draft), draft->operand_count,
                                             draft->model->param_count};
     gm_value step = scalar_input(draft, GM_SOURCE_STEP, "step", GM_DTYPE_U32);
@@ -263,6 +291,10 @@ static void update_build(struct draft *draft)
     gm_value scale;
     gm_value squares = gradients_scale(draft, reciprocal, &scale);
     gm_value lr = learning_rate(draft, step);
+    if (draft->inner) {
+        lr = round_warmup(draft, lr);
+        step = draft->round_steps;
+    }
     for (uint32_t i = 0; i < draft->model->param_count; i++)
         param_step(draft, i, lr, step, scale);
 
@@ -271,7 +303,10 @@ static void update_build(struct draft *draft)
         group_output(draft, gm_optimizer_state_prefix(kind, s), draft->state[s]);
     if (combine->judge_count > 0)
         gm_builder_output(draft->builder, "brought", brought);
-    gm_builder_output(draft->builder, "mean_loss", node2(draft, GM_OP_MUL, loss, reciprocal));
+    loss = node2(draft, GM_OP_MUL, loss, reciprocal);
+    if (draft->inner)
+        round_output(draft, loss);
+    gm_builder_output(draft->builder, "mean_loss", loss);
     gm_builder_output(draft->builder, "grad_squares", squares);
 }
 
@@ -284,6 +319,22 @@ enum gm_status gm_train_update_program(const struct gm_model *model,
                                                        : (uint32_t)GM_REDUCE_INPUTS_MAX));
     if (!draft_init(&draft, model, config, k))
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory to build a program");
+    update_build(&draft);
+    draft_free(&draft);
+    return gm_builder_finish(draft.builder, out, err);
+}
+
+enum gm_status gm_train_inner_update_program(const struct gm_model *model,
+                                             const struct gm_update_config *config,
+                                             uint64_t warmup_steps, uint32_t k,
+                                             struct gm_program **out, struct gm_error *err)
+{
+    struct draft draft;
+    assert(k >= 1 && k <= GM_REDUCE_INPUTS_MAX && config->combine.percent == 0);
+    if (!draft_init(&draft, model, config, k))
+        return gm_error_set(err, GM_NO_MEMORY, "not enough memory to build a program");
+    draft.inner = true;
+    draft.round_warmup_steps = warmup_steps;
     update_build(&draft);
     draft_free(&draft);
     return gm_builder_finish(draft.builder, out, err);

@@ -5,6 +5,7 @@
 
 #include "base/file.h"
 #include "base/mem.h"
+#include "job/diloco.h"
 #include "job/secagg.h"
 #include "model/job_base.h"
 #include "train/compose_data.h"
@@ -84,7 +85,7 @@ static uint32_t update_fanin_choose(const struct gm_composed *out, enum gm_compo
 
 static enum gm_status reductions_make(struct gm_composed *out, struct gm_error *err)
 {
-    struct gm_recipe *recipe = &out->recipe;
+    const struct gm_recipe inner = gm_diloco_inner(&out->recipe), *recipe = &inner;
     if (recipe->keys != NULL)
         return gm_secagg_programs(recipe, &out->programs, err);
     for (uint32_t level = 1; level <= gm_graph_levels(recipe); level++) {
@@ -94,8 +95,8 @@ static enum gm_status reductions_make(struct gm_composed *out, struct gm_error *
             if (count < 2 || out->programs.reduce[count] != NULL)
                 continue;
             GM_TRY(gm_train_reduce_program(out->model, count, &out->programs.reduce[count], err));
-            GM_TRY(program_put(out, out->programs.reduce[count], &recipe->reduce_programs[count],
-                               err));
+            GM_TRY(program_put(out, out->programs.reduce[count],
+                               &out->recipe.reduce_programs[count], err));
         }
     }
     return GM_OK;
@@ -114,21 +115,53 @@ enum gm_status gm_composed_loss_program(const struct gm_composed *composed,
     return GM_OK;
 }
 
-static enum gm_status programs_make(struct gm_composed *out, struct gm_error *err)
+static enum gm_status update_make(struct gm_composed *out, struct gm_error *err)
+{
+    const struct gm_update_config *config = &out->job->train.update;
+    const struct gm_recipe *recipe = &out->recipe;
+    const struct gm_task_id update = {.kind = GM_TASK_UPDATE};
+    GM_TRY(gm_train_judged_init_program(out->model, config->optimizer.kind, recipe->given_count > 0,
+                                        recipe->judges ? recipe->shard_count : 0,
+                                        &out->programs.init, err));
+    return gm_train_update_program(out->model, config, gm_graph_operands(recipe, update).count,
+                                   &out->programs.update, err);
+}
+
+static enum gm_status rounds_make(struct gm_composed *out, struct gm_error *err)
 {
     const struct gm_job_train *train = &out->job->train;
     const struct gm_model *model = out->model;
+    const struct gm_recipe inner = gm_diloco_inner(&out->recipe);
+    const struct gm_task_id update = {.kind = GM_TASK_UPDATE};
+    struct gm_program **own = out->programs.diloco;
+    if (gm_diloco_outer_program(model, &train->diloco.outer, &out->programs.update, err) != GM_OK)
+        return gm_error_at(
+            err, err->status,
+            "train.diloco: this model is too large for an outer step over %u replicas",
+            out->recipe.diloco.replicas);
+    GM_TRY(
+        gm_diloco_outer_init_program(model, out->recipe.given_count > 0, &out->programs.init, err));
+    GM_TRY(gm_diloco_inner_init_program(model, train->update.optimizer.kind, &own[GM_DILOCO_INIT],
+                                        err));
+    GM_TRY(gm_train_inner_update_program(model, &train->update, train->diloco.inner_warmup,
+                                         gm_graph_operands(&inner, update).count,
+                                         &own[GM_DILOCO_UPDATE], err));
+    GM_TRY(gm_diloco_pack_program(model, &own[GM_DILOCO_PACK], err));
+    GM_TRY(gm_diloco_apply_program(model, &own[GM_DILOCO_APPLY], err));
+    for (int i = 0; i < GM_DILOCO_PROGRAMS; i++)
+        GM_TRY(program_put(out, own[i], &out->recipe.diloco.programs[i], err));
+    return GM_OK;
+}
+
+static enum gm_status programs_make(struct gm_composed *out, struct gm_error *err)
+{
+    const struct gm_job_train *train = &out->job->train;
     struct gm_recipe *recipe = &out->recipe;
     struct gm_recipe_programs *programs = &out->programs;
-    struct gm_task_id update = {.kind = GM_TASK_UPDATE};
-    GM_TRY(gm_train_judged_init_program(
-        model, train->update.optimizer.kind, recipe->given_count > 0,
-        recipe->judges ? recipe->shard_count : 0, &programs->init, err));
     const uint64_t samples = recipe->site_count > 0 ? 1 : train->batch / train->shards;
     GM_TRY(gm_composed_loss_program(out, GM_LOSS_WITH_GRADIENTS, samples, recipe->profile,
                                     &programs->gradient, err));
-    GM_TRY(gm_train_update_program(model, &train->update, gm_graph_operands(recipe, update).count,
-                                   &programs->update, err));
+    GM_TRY(gm_diloco_is_outer(recipe) ? rounds_make(out, err) : update_make(out, err));
     if (recipe->second_first != 0) {
         GM_TRY(gm_composed_loss_program(out, GM_LOSS_WITH_GRADIENTS, samples,
                                         recipe->second_profile, &programs->second, err));
@@ -174,6 +207,35 @@ static void numbers_set(struct gm_composed *out, enum gm_compose_aim aim)
     recipe->replay_ppm = (uint32_t)(job->verify.replay * GM_PPM);
     recipe->replicate_ppm = (uint32_t)(job->verify.replicate * GM_PPM);
     recipe->audit_samples = (uint32_t)job->verify.samples;
+}
+
+_Static_assert((int)GM_OUTER_REPLICAS_MAX == GM_DILOCO_REPLICAS_MAX &&
+                   (int)GM_OUTER_UPDATES_KEPT == GM_DILOCO_UPDATES_KEPT,
+               "the outer step is built as recipes describe it");
+
+/* Turns the numbers of an ordinary job into those of the same job in rounds. */
+static void rounds_set(struct gm_composed *out)
+{
+    struct gm_recipe *recipe = &out->recipe;
+    const uint32_t replicas = (uint32_t)out->job->train.diloco.outer.replicas;
+    const uint32_t steps = (uint32_t)out->job->train.diloco.inner_steps;
+    recipe->shard_count /= replicas;
+    recipe->state_count += GM_DILOCO_COUNTERS;
+    recipe->diloco =
+        (struct gm_diloco){.replicas = replicas,
+                           .inner_steps = steps,
+                           .step_count = recipe->step_count,
+                           .shard_count = recipe->shard_count,
+                           .update_fanin = update_fanin_choose(out, GM_COMPOSE_TRAINING),
+                           .state_count = recipe->state_count};
+    recipe->second_first /= recipe->shard_count;
+    recipe->shard_count = recipe->update_fanin = replicas;
+    recipe->step_count = gm_diloco_rounds(&recipe->diloco);
+    recipe->samples_per_step *= steps;
+    recipe->state_count = 3 * recipe->param_count + GM_DILOCO_UPDATES_KEPT;
+    recipe->checkpoint_every = (recipe->step_count - 1) / CHECKPOINTS_PER_JOB + 1;
+    recipe->evaluate_every = (recipe->evaluate_every + steps - 1) / steps;
+    recipe->save_every = (recipe->save_every + steps - 1) / steps;
 }
 
 static enum gm_status recipe_put(struct gm_composed *out, struct gm_error *err)
@@ -229,6 +291,9 @@ static enum gm_status compose(const struct gm_job_source *source, enum gm_compos
                                 (unsigned long long)out->job->train.steps, GM_JOB_STEPS_MAX);
         numbers_set(out, aim);
         gm_compose_slices(out, &split);
+        /* The gradients of a whole batch are those of the job without replicas. */
+        if (out->job->train.diloco.outer.replicas > 0 && aim != GM_COMPOSE_GRADIENTS)
+            rounds_set(out);
     }
     /* Texts that are cut shorter may give more samples than the shared data has. */
     if (changes->seq != 0 && out->job->data.kind == GM_DATA_TEXT) {
@@ -315,6 +380,6 @@ void gm_composed_fini(struct gm_composed *composed)
 
 uint64_t gm_composed_state_bytes(const struct gm_composed *composed)
 {
-    uint64_t per_param = composed->recipe.state_count / composed->recipe.param_count;
-    return gm_model_size_bytes(composed->model) * per_param;
+    const enum gm_optimizer kind = composed->job->train.update.optimizer.kind;
+    return gm_model_size_bytes(composed->model) * (1 + gm_optimizer_state_count(kind));
 }
