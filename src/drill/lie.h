@@ -22,5 +22,7 @@ enum gm_status gm_lie_find(const char *name, size_t length, enum gm_lie *out) GM
 /* From now on every task of the executor is lied about. What an auditor must catch. SILENT,
    SELECTIVE, DELIVERED and ANSWER are left to who speaks with the broker. */
 void gm_lie_set(struct gm_executor *executor, enum gm_lie lie);
+/* Switches POISON on or off. It is meant for PACK alone, so gm_lie_set leaves it off. */
+void gm_lie_poison(struct gm_executor *executor, bool on);
 
 #endif

@@ -19,7 +19,9 @@ static enum gm_lie lie_of(const struct gm_executor *executor)
 
 static bool input_is_weights(const struct gm_run *run, uint32_t index)
 {
-    return run->held[index] && run->program->program->inputs[index].desc.dtype == GM_DTYPE_F32;
+    const struct gm_tensor_desc *desc = &run->program->program->inputs[index].desc;
+    const bool is_loss = lie_of(run->executor) == GM_LIE_POISON && gm_tensor_count(desc) == 1;
+    return run->held[index] && desc->dtype == GM_DTYPE_F32 && !is_loss;
 }
 
 static void floats_change(enum gm_lie lie, uint32_t *bits, uint64_t count)
@@ -29,6 +31,8 @@ static void floats_change(enum gm_lie lie, uint32_t *bits, uint64_t count)
         memcpy(&value, &bits[i], sizeof value);
         if (lie == GM_LIE_DEEP)
             value *= 1.0009765625f;
+        if (lie == GM_LIE_POISON) /* the weights before and after, and so their difference */
+            value *= -1024.0f;
         memcpy(&bits[i], &value, sizeof value);
         if (lie == GM_LIE_LOW)
             bits[i] &= 0xffff0000u;
@@ -168,6 +172,7 @@ static enum gm_status before(struct gm_run *run, struct gm_error *err)
     switch (lie_of(run->executor)) {
     case GM_LIE_DEEP:
     case GM_LIE_LOW:
+    case GM_LIE_POISON:
         return inputs_change(run, err);
     case GM_LIE_SKIP:
     case GM_LIE_WIRING:
@@ -335,8 +340,15 @@ static bool instead(struct gm_executor *executor, const struct gm_task *task,
     return false;
 }
 
+static const struct gm_run_hooks hooks = {instead, before, after};
+
 void gm_lie_set(struct gm_executor *executor, enum gm_lie lie)
 {
-    static const struct gm_run_hooks hooks = {instead, before, after};
-    gm_executor_set_hooks(executor, lie == GM_LIE_NONE ? NULL : &hooks, lie);
+    gm_executor_set_hooks(executor, lie == GM_LIE_NONE || lie == GM_LIE_POISON ? NULL : &hooks,
+                          lie);
+}
+
+void gm_lie_poison(struct gm_executor *executor, bool on)
+{
+    gm_executor_set_hooks(executor, on ? &hooks : NULL, GM_LIE_POISON);
 }

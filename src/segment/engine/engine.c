@@ -46,13 +46,13 @@ static enum gm_status tensor_load(struct gm_engine *engine, const struct gm_hash
 }
 
 static enum gm_status missing_announce(struct gm_engine *engine, const struct gm_hash *roots,
-                                       const bool *held, struct gm_error *err)
+                                       const bool *held, uint32_t held_count, struct gm_error *err)
 {
-    struct gm_hash *missing = gm_mem_new(engine->config.recipe->state_count, sizeof *missing);
+    struct gm_hash *missing = gm_mem_new(held_count, sizeof *missing);
     size_t count = 0;
     if (missing == NULL)
         return no_memory(err);
-    for (uint32_t i = 0; i < engine->config.recipe->state_count; i++) {
+    for (uint32_t i = 0; i < held_count; i++) {
         if (!held[i])
             missing[count++] = roots[i];
     }
@@ -63,16 +63,16 @@ static enum gm_status missing_announce(struct gm_engine *engine, const struct gm
 }
 
 /* What is there is held first, so that it does not give way to the rest. */
-enum gm_status gm_engine_hold(struct gm_engine *engine, const struct gm_hash *roots,
+enum gm_status gm_engine_hold(struct gm_engine *engine, const struct gm_hash *roots, uint32_t count,
                               const struct gm_state_copy *copy, struct gm_error *err)
 {
     struct gm_executor *executor = engine->config.executor;
     const struct gm_program *update = engine->config.programs->update;
-    const uint32_t count = engine->config.recipe->state_count;
     bool held[GM_RECIPE_TENSORS_MAX];
     for (uint32_t i = 0; i < count; i++)
         held[i] = gm_executor_hold(executor, &roots[i], output_desc(update, i)) == GM_OK;
-    enum gm_status status = copy == NULL ? missing_announce(engine, roots, held, err) : GM_OK;
+    enum gm_status status =
+        copy == NULL ? missing_announce(engine, roots, held, count, err) : GM_OK;
     for (uint32_t i = 0; i < count && status == GM_OK; i++) {
         if (!held[i])
             status = tensor_load(engine, roots, copy, i, err);
@@ -85,11 +85,22 @@ enum gm_status gm_engine_hold(struct gm_engine *engine, const struct gm_hash *ro
     return status;
 }
 
-void gm_engine_release(struct gm_engine *engine, const struct gm_hash *roots)
+void gm_engine_release(struct gm_engine *engine, const struct gm_hash *roots, uint32_t count)
 {
-    for (uint32_t i = 0; i < engine->config.recipe->state_count; i++)
+    for (uint32_t i = 0; i < count; i++)
         gm_executor_release(engine->config.executor, &roots[i],
                             output_desc(engine->config.programs->update, i));
+}
+
+void gm_engine_adopt(struct gm_engine *engine, struct gm_task_result *result, uint32_t count,
+                     struct gm_hash *roots)
+{
+    for (uint32_t i = 0; i < count; i++)
+        roots[i] = result->outputs[i].root;
+    result->output_count -= count;
+    memmove(result->outputs, result->outputs + count,
+            result->output_count * sizeof *result->outputs);
+    gm_task_result_drop(engine->config.executor, result);
 }
 
 static enum gm_status copy_make(struct gm_engine *engine, struct gm_error *err)
@@ -112,7 +123,7 @@ enum gm_status gm_engine_evict(struct gm_engine *engine, struct gm_error *err)
 {
     GM_TRY(copy_make(engine, err));
     if (engine->on_device)
-        gm_engine_release(engine, engine->state);
+        gm_engine_release(engine, engine->state, engine->count);
     engine->on_device = false;
     gm_executor_forget(engine->config.executor);
     return GM_OK;
@@ -123,7 +134,7 @@ static enum gm_status state_place(struct gm_engine *engine, struct gm_error *err
     if (engine->on_device)
         return GM_OK;
     gm_executor_forget(engine->config.executor);
-    GM_TRY(gm_engine_hold(engine, engine->state, engine->copy, err));
+    GM_TRY(gm_engine_hold(engine, engine->state, engine->count, engine->copy, err));
     engine->on_device = true;
     return GM_OK;
 }
@@ -136,12 +147,26 @@ static bool is_number(const struct gm_program *program, uint32_t output)
            gm_tensor_size_bytes(output_desc(program, output)) == sizeof(uint32_t);
 }
 
-static bool config_fits(const struct gm_engine_config *config)
+/* Of DiLoCo, it is one replica or evaluation from its beginning on. */
+static bool steps_fit(const struct gm_engine_config *config)
 {
     const struct gm_recipe *recipe = config->recipe;
     const struct gm_segment *segment = config->segment;
-    return gm_segment_suits(recipe) && segment->state_count == recipe->state_count &&
-           (uint64_t)segment->first + segment->count <= recipe->step_count &&
+    if (gm_diloco_is_outer(recipe) ||
+        (uint64_t)segment->first + segment->count > recipe->step_count)
+        return false;
+    if (!gm_diloco_is_inner(recipe))
+        return segment->state_count == recipe->state_count;
+    const struct gm_diloco_run run = gm_diloco_run_at(&recipe->diloco, segment->first);
+    return segment->state_count == recipe->param_count && segment->first == run.first &&
+           segment->count <= run.count &&
+           (run.task.kind == GM_TASK_GRADIENT || config->programs->evaluate != NULL);
+}
+
+static bool config_fits(const struct gm_engine_config *config)
+{
+    const struct gm_recipe *recipe = config->recipe;
+    return gm_segment_suits(recipe) && steps_fit(config) &&
            is_number(config->programs->update, recipe->state_count + GM_UPDATE_MEAN_LOSS) &&
            is_number(config->programs->evaluate, GM_OUTPUT_LOSS) &&
            is_number(config->programs->evaluate, GM_OUTPUT_COUNT);
@@ -163,20 +188,25 @@ static enum gm_status engine_init(struct gm_engine *engine, struct gm_state_copy
                                   struct gm_error *err)
 {
     const struct gm_engine_config *config = &engine->config;
-    const uint32_t count = config->recipe->state_count;
-    GM_TRY(gm_state_pool_new(config->programs->update, count, &engine->pool, err));
-    engine->state = gm_mem_new(count, sizeof *engine->state);
+    const struct gm_recipe *recipe = config->recipe;
+    const uint32_t first = config->segment->first, count = config->segment->state_count;
+    engine->root_count = count;
+    engine->count = gm_segment_trains(recipe, first) ? recipe->state_count : recipe->param_count;
+    GM_TRY(gm_state_pool_new(config->programs->update, engine->count, &engine->pool, err));
+    engine->state = gm_mem_new(gm_manifest_input_count(recipe, first), sizeof *engine->state);
     if (engine->state == NULL)
         return no_memory(err);
     memcpy(engine->state, config->segment->state, count * sizeof *engine->state);
     engine->head = (struct gm_segment_head){.chain = gm_segment_chain_begin(config->segment),
                                             .state = gm_state_root(engine->state, count)};
     attestation_begin(&engine->next, config);
+    /* Audits are rare and run the step again anyway. One plan for both takes the least memory. */
+    gm_executor_set_keeping(config->executor, false);
+    if (gm_diloco_is_inner(recipe))
+        return gm_engine_round_begin(engine, err);
     if (start != NULL && gm_state_copy_count(start) == count &&
         memcmp(gm_state_copy_roots(start), engine->state, count * sizeof *engine->state) == 0)
         engine->copy = gm_state_copy_ref(start);
-    /* Audits are rare and run the step again anyway. One plan for both takes the least memory. */
-    gm_executor_set_keeping(config->executor, false);
     return state_place(engine, err);
 }
 
@@ -203,8 +233,9 @@ void gm_engine_free(struct gm_engine *engine)
     if (engine == NULL)
         return;
     if (engine->on_device)
-        gm_engine_release(engine, engine->state);
+        gm_engine_release(engine, engine->state, engine->count);
     gm_state_copy_free(engine->copy);
+    gm_state_copy_free(engine->weights);
     gm_state_pool_free(engine->pool);
     gm_mem_free(engine->state);
     gm_mem_free(engine);
@@ -213,6 +244,11 @@ void gm_engine_free(struct gm_engine *engine)
 const struct gm_segment_head *gm_engine_head(const struct gm_engine *engine)
 {
     return &engine->head;
+}
+
+uint32_t gm_engine_root_count(const struct gm_engine *engine)
+{
+    return engine->root_count;
 }
 
 const struct gm_hash *gm_engine_state(const struct gm_engine *engine)
@@ -243,7 +279,8 @@ static struct gm_held_step *step_new(const struct gm_engine *engine)
                                           .programs = engine->config.programs,
                                           .step = number,
                                           .roots = step->roots};
-    memcpy(step->roots, engine->state, recipe->state_count * sizeof *step->roots);
+    memcpy(step->roots, engine->state,
+           gm_manifest_input_count(recipe, number) * sizeof *step->roots);
     gm_buf_init(&step->tokens, (size_t)task_count * GM_TOKEN_BYTES_MAX);
     return step;
 }
@@ -258,28 +295,49 @@ static bool can_be_queried(const struct gm_engine *engine)
 /* The update's holds on the new state become the engine's. */
 static void state_advance(struct gm_engine *engine, struct gm_task_result *update)
 {
-    const uint32_t count = engine->config.recipe->state_count;
-    gm_engine_release(engine, engine->state);
-    for (uint32_t i = 0; i < count; i++)
-        engine->state[i] = update->outputs[i].root;
-    update->output_count -= count;
-    memmove(update->outputs, update->outputs + count,
-            update->output_count * sizeof *update->outputs);
-    gm_task_result_drop(engine->config.executor, update);
+    gm_engine_release(engine, engine->state, engine->count);
+    gm_engine_adopt(engine, update, engine->count, engine->state);
     gm_state_copy_free(engine->copy);
     engine->copy = NULL;
+}
+
+/* PACK's outputs take the place of the state, in host memory. */
+static enum gm_status replica_end(struct gm_engine *engine, struct gm_task_result *packed,
+                                  struct gm_error *err)
+{
+    const struct gm_engine_config *config = &engine->config;
+    const struct gm_hash roots[GM_REPLICA_OUTPUTS] = {packed->outputs[0].root,
+                                                      packed->outputs[1].root};
+    struct gm_state_copy *result = NULL;
+    const enum gm_status status =
+        gm_state_copy_new(config->programs->diloco[GM_DILOCO_PACK], GM_REPLICA_OUTPUTS,
+                          config->executor, roots, &result, err);
+    gm_task_result_drop(config->executor, packed);
+    gm_executor_last_drop(config->executor);
+    GM_TRY(status);
+    gm_engine_release(engine, engine->state, engine->count);
+    engine->on_device = false;
+    gm_state_copy_free(engine->copy);
+    engine->copy = result;
+    return GM_OK;
 }
 
 static enum gm_status step_run(struct gm_engine *engine, struct gm_held_step *step,
                                struct gm_error *err)
 {
-    struct gm_task_result update;
+    const struct gm_recipe *recipe = engine->config.recipe;
+    struct gm_task_result result;
     GM_TRY(state_place(engine, err));
     if (can_be_queried(engine))
         GM_TRY(gm_engine_state_copy(engine, &step->input, err));
-    GM_TRY(gm_engine_step_fill(engine, step, &update, err));
-    if (!step->skipped)
-        state_advance(engine, &update);
+    GM_TRY(gm_engine_step_fill(engine, step, &result, err));
+    if (gm_segment_packs(recipe, step->manifest.step))
+        GM_TRY(replica_end(engine, &result, err));
+    else if (!gm_segment_trains(recipe, step->manifest.step))
+        gm_task_result_drop(engine->config.executor, &result);
+    else if (!step->skipped)
+        state_advance(engine, &result);
+    engine->root_count = gm_manifest_roots_after(&step->manifest, engine->state);
     step->commit = gm_manifest_commit(&step->manifest);
     step->commit.attestations = step->attestations;
     engine->head = (struct gm_segment_head){

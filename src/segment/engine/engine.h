@@ -9,15 +9,16 @@
 #include <stdatomic.h>
 
 #include "drill/lie.h"
-#include "segment/engine/state_copy.h"
+#include "segment/engine/weights.h"
 #include "segment/query.h"
 
 /* What it points to must outlive the engine. */
 struct gm_engine_config {
-    struct gm_executor *executor; /* traced; nobody else runs tasks on it meanwhile */
-    const struct gm_recipe *recipe;
+    struct gm_executor *executor;   /* traced; nobody else runs tasks on it meanwhile */
+    const struct gm_recipe *recipe; /* of DiLoCo the inner one, and its programs */
     const struct gm_recipe_programs *programs;
     const struct gm_segment *segment;
+    struct gm_weights *weights; /* needed for DiLoCo; the round's weights are left there */
 
     const struct gm_key *key;
     struct gm_hash audience; /* thumbprint of the broker */
@@ -33,14 +34,15 @@ struct gm_engine;
 
 /* Puts the segment's first state on the device, which may block. What is not there already comes
    from `start` if that is this state, and otherwise from the executor's source. `start` may be
-   NULL. GM_INVALID: the segment does not fit the recipe. */
+   NULL, and DiLoCo does not use it. GM_INVALID: the segment does not fit the recipe. */
 enum gm_status gm_engine_new(const struct gm_engine_config *config, struct gm_state_copy *start,
                              struct gm_engine **out, struct gm_error *err) GM_MUST_USE;
 void gm_engine_free(struct gm_engine *engine); /* NULL is allowed */
 
 /* The steps so far. */
 const struct gm_segment_head *gm_engine_head(const struct gm_engine *engine);
-/* The roots of the state after them, valid until the next step. */
+/* The roots that the head's state is made from, valid until the next step. */
+uint32_t gm_engine_root_count(const struct gm_engine *engine);
 const struct gm_hash *gm_engine_state(const struct gm_engine *engine);
 
 /* A finished step: its commit, its attestations and, if it can be queried, its input state. */
@@ -69,7 +71,8 @@ enum gm_status gm_engine_evidence(struct gm_engine *engine, const struct gm_held
                                   const struct gm_query *query, struct gm_buf *out, bool *faulty,
                                   struct gm_error *err) GM_MUST_USE;
 
-/* The state after the last step, for the upload and for the next segment; the caller frees it. */
+/* The state after the last step, for the upload and for the next segment, or the result of a whole
+   replica; the caller frees it. */
 enum gm_status gm_engine_state_copy(struct gm_engine *engine, struct gm_state_copy **out,
                                     struct gm_error *err) GM_MUST_USE;
 

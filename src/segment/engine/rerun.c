@@ -198,33 +198,36 @@ static enum gm_status task_visit(void *ctx, uint32_t index, const struct gm_task
     return r->query->kind == GM_QUERY_CHUNKS ? chunks_put(r, &r->parts[index], err) : GM_OK;
 }
 
-/* No other task reads an evaluation, so it runs only if it is asked about. */
-static bool evaluates(const struct rerun *r, uint32_t task)
+/* No other task reads an evaluation or PACK, so these run only if they are asked about. */
+static bool runs(const struct rerun *r, uint32_t task, enum gm_task_kind kind)
 {
-    return gm_segment_task(r->manifest.recipe, r->manifest.step, task).kind == GM_TASK_EVALUATE &&
+    return gm_segment_task(r->manifest.recipe, r->manifest.step, task).kind == kind &&
            is_asked(r->query, task);
 }
 
 static enum gm_status step_rerun(struct rerun *r, struct gm_error *err)
 {
+    const uint32_t last = r->step->commit.task_count - 1;
     struct gm_task_id alone;
     const struct gm_engine_pass pass = {
         .engine = r->engine,
         .step = r->manifest.step,
         .state = r->manifest.roots,
-        .evaluates = {evaluates(r, 0), evaluates(r, r->step->commit.task_count - 1)},
+        .evaluates = {runs(r, 0, GM_TASK_EVALUATE), runs(r, last, GM_TASK_EVALUATE)},
+        .packs = runs(r, last, GM_TASK_PACK),
         .alone = gm_query_gradient_alone(r->query, r->manifest.recipe, &alone) ? &alone : NULL,
         .visit = task_visit,
         .ctx = r};
     struct gm_task_result update;
     GM_TRY(gm_engine_evict(r->engine, err));
-    enum gm_status status = gm_engine_hold(r->engine, pass.state, r->step->input, err);
+    enum gm_status status =
+        gm_engine_hold(r->engine, pass.state, r->engine->count, r->step->input, err);
     r->faulty = status == GM_UNTRUSTED;
     GM_TRY(status);
     status = gm_engine_pass_run(&pass, &update, err);
     if (status == GM_OK)
         gm_task_result_drop(r->engine->config.executor, &update);
-    gm_engine_release(r->engine, pass.state);
+    gm_engine_release(r->engine, pass.state, r->engine->count);
     return status == GM_DIVERGED ? fault(r, "a step diverged when it ran again", err) : status;
 }
 

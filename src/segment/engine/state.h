@@ -19,6 +19,10 @@ void gm_state_pool_free(struct gm_state_pool *pool); /* NULL is allowed */
 enum gm_status gm_state_pool_copy(struct gm_state_pool *pool, struct gm_executor *executor,
                                   const struct gm_hash *roots, struct gm_state_copy **out,
                                   struct gm_error *err) GM_MUST_USE;
+/* The same without a pool, of the first `count` outputs of any program. */
+enum gm_status gm_state_copy_new(const struct gm_program *program, uint32_t count,
+                                 struct gm_executor *executor, const struct gm_hash *roots,
+                                 struct gm_state_copy **out, struct gm_error *err) GM_MUST_USE;
 /* Row-major. */
 struct gm_tensor gm_state_copy_tensor(const struct gm_state_copy *copy, uint32_t tensor);
 
@@ -28,10 +32,13 @@ struct gm_engine {
     struct gm_engine_config config;
     struct gm_state_pool *pool;
     struct gm_segment_head head;
-    struct gm_hash *state;
-    bool on_device;             /* the state is held there; if not, there is a copy */
-    struct gm_state_copy *copy; /* of the state; NULL: none has been needed yet */
-    struct gm_attestation next; /* all that the next attestation has in common with the others */
+    struct gm_hash *state;         /* the roots that the next manifest begins with */
+    uint32_t count;                /* of those that are the state's own tensors */
+    uint32_t root_count;           /* as gm_engine_root_count gives it */
+    struct gm_state_copy *weights; /* of DiLoCo's round */
+    bool on_device;                /* the state is held there; if not, there is a copy */
+    struct gm_state_copy *copy;    /* of the state; NULL: none has been needed yet */
+    struct gm_attestation next;    /* all that the next attestation has in common with the others */
 };
 
 struct gm_held_step {
@@ -47,32 +54,46 @@ struct gm_held_step {
     } * places; /* of each task's token */
 };
 
-/* Holds a state on the device, wholly or not at all. What is missing comes from `copy`, or without
-   one from the executor's source. GM_UNTRUSTED: the copy's bytes have changed. */
-enum gm_status gm_engine_hold(struct gm_engine *engine, const struct gm_hash *roots,
+/* Holds the first `count` tensors of a state on the device, all or none. What is missing comes from
+   `copy`, or without one from the executor's source. GM_UNTRUSTED: the copy's bytes have changed.
+ */
+enum gm_status gm_engine_hold(struct gm_engine *engine, const struct gm_hash *roots, uint32_t count,
                               const struct gm_state_copy *copy, struct gm_error *err) GM_MUST_USE;
-void gm_engine_release(struct gm_engine *engine, const struct gm_hash *roots);
+void gm_engine_release(struct gm_engine *engine, const struct gm_hash *roots, uint32_t count);
+/* Drops the result, except for its first `count` outputs: these stay held, and go into `roots`. */
+void gm_engine_adopt(struct gm_engine *engine, struct gm_task_result *result, uint32_t count,
+                     struct gm_hash *roots);
 /* Moves the running state to the host. The next step brings it back. */
 enum gm_status gm_engine_evict(struct gm_engine *engine, struct gm_error *err) GM_MUST_USE;
 /* GM_CANCELLED once the engine has been told to stop. */
 enum gm_status gm_engine_stop_check(const struct gm_engine *engine,
                                     struct gm_error *err) GM_MUST_USE;
 
+/* ---- round.c ---- */
+
+/* Makes the first state of a replica or an evaluation; `state` begins with the weights' roots. */
+enum gm_status gm_engine_round_begin(struct gm_engine *engine, struct gm_error *err) GM_MUST_USE;
+
 /* ---- step.c ---- */
+
+/* Before (`begins`) and after INIT, APPLY or PACK. Only drills that are meant for it touch these.
+ */
+void gm_engine_drill(const struct gm_engine *engine, enum gm_task_kind kind, bool begins);
 
 /* One pass over the tasks of a step, whose input state is held. */
 struct gm_engine_pass {
     struct gm_engine *engine;
     uint32_t step;
     const struct gm_hash *state;
-    bool evaluates[2];              /* the state before and after */
+    bool evaluates[2]; /* the state before and after */
+    bool packs;
     const struct gm_task_id *alone; /* a gradient that takes the place of all tasks, or NULL */
     /* After each task, while that is the executor's last run. */
     enum gm_status (*visit)(void *ctx, uint32_t index, const struct gm_task *task,
                             const struct gm_task_result *result, struct gm_error *err);
     void *ctx;
 };
-/* On success the caller drops the update's result. */
+/* On success the caller drops the result: the update's, PACK's, or that of the only task. */
 enum gm_status gm_engine_pass_run(const struct gm_engine_pass *pass, struct gm_task_result *update,
                                   struct gm_error *err) GM_MUST_USE;
 /* Fills in a new step by running it, or in a drill by making it up. */

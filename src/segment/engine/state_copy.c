@@ -152,6 +152,17 @@ enum gm_status gm_state_pool_copy(struct gm_state_pool *pool, struct gm_executor
 
 /* ---- a copy ---- */
 
+enum gm_status gm_state_copy_new(const struct gm_program *program, uint32_t count,
+                                 struct gm_executor *executor, const struct gm_hash *roots,
+                                 struct gm_state_copy **out, struct gm_error *err)
+{
+    struct gm_state_pool *pool = NULL;
+    GM_TRY(gm_state_pool_new(program, count, &pool, err));
+    const enum gm_status status = gm_state_pool_copy(pool, executor, roots, out, err);
+    gm_state_pool_free(pool);
+    return status;
+}
+
 struct gm_state_copy *gm_state_copy_ref(struct gm_state_copy *copy)
 {
     atomic_fetch_add(&copy->references, 1);

@@ -22,12 +22,26 @@ static enum gm_status task_ran(void *ctx, struct gm_task_id id, const struct gm_
     return gm_engine_stop_check(pass->engine, err);
 }
 
-/* Under the drill `lie`, the executor lies about the tasks of the second step from now on. */
+/* Under the drill `lie`, the executor lies about the tasks of the second step from now on; or about
+   those of the first, if a replica has no other. */
 static void drill_set(const struct gm_engine_pass *pass, enum gm_lie lie, enum gm_lie told)
 {
     const struct gm_engine_config *config = &pass->engine->config;
-    if (config->lie == lie && pass->step == config->segment->first + 1)
+    const uint32_t first = config->segment->first;
+    if (config->lie == lie && pass->step == first + !gm_segment_packs(config->recipe, first))
         gm_lie_set(config->executor, told);
+}
+
+void gm_engine_drill(const struct gm_engine *engine, enum gm_task_kind kind, bool begins)
+{
+    struct gm_executor *executor = engine->config.executor;
+    const enum gm_lie lie = engine->config.lie;
+    if (lie == GM_LIE_POISON && kind == GM_TASK_PACK)
+        gm_lie_poison(executor, begins);
+    else if (lie == GM_LIE_MOMENTS && kind == GM_TASK_INIT)
+        gm_lie_set(executor, begins ? GM_LIE_ELEMENT : lie);
+    else if (lie != GM_LIE_NONE && lie < GM_LIE_SEGMENT_FIRST)
+        gm_lie_set(executor, begins ? GM_LIE_NONE : lie);
 }
 
 static enum gm_status shard_run(void *ctx, uint32_t shard, struct gm_task_result *out,
@@ -77,6 +91,50 @@ static enum gm_status evaluate_after(const struct gm_step *step,
     return status;
 }
 
+static enum gm_status pack_run(struct gm_engine *engine, const struct gm_step *step,
+                               const struct gm_hash *inputs, struct gm_task_result *out,
+                               struct gm_error *err)
+{
+    const struct gm_recipe *recipe = step->recipe;
+    const struct gm_hash *weights = step->state + recipe->state_count;
+    GM_TRY(gm_engine_hold(engine, weights, recipe->param_count, engine->weights, err));
+    gm_engine_drill(engine, GM_TASK_PACK, true);
+    const enum gm_status status =
+        gm_step_task(step, (struct gm_task_id){GM_TASK_PACK, step->number, 0, 0}, inputs,
+                     gm_diloco_pack_count(recipe), out, err);
+    gm_engine_drill(engine, GM_TASK_PACK, false);
+    gm_engine_release(engine, weights, recipe->param_count);
+    return status;
+}
+
+/* Replaces the update's result by PACK's. The optimizer's new tensors leave the device before the
+   round's weights come to it, so that PACK needs less memory than the update did. */
+static enum gm_status pack(struct gm_engine *engine, const struct gm_step *step,
+                           struct gm_task_result *result, struct gm_error *err)
+{
+    const struct gm_recipe *recipe = step->recipe;
+    const uint32_t params = recipe->param_count, count = recipe->state_count;
+    struct gm_task_result update = *result;
+    struct gm_hash *roots = gm_mem_new(count + gm_diloco_pack_count(recipe), sizeof *roots);
+    if (roots == NULL) {
+        gm_task_result_drop(step->executor, &update);
+        return gm_error_set(err, GM_NO_MEMORY, "segment: not enough memory");
+    }
+    for (uint32_t i = 0; i < count; i++)
+        roots[i] = update.outputs[i].root;
+    gm_diloco_pack_inputs(recipe, roots, step->state + count, roots + count);
+    for (uint32_t i = params; i < count - GM_DILOCO_COUNTERS; i++)
+        gm_executor_release(step->executor, &roots[i], &update.outputs[i].desc);
+    memmove(update.outputs + params, update.outputs + count - GM_DILOCO_COUNTERS,
+            (GM_DILOCO_COUNTERS + GM_UPDATE_FIGURES) * sizeof *update.outputs);
+    update.output_count = params + GM_DILOCO_COUNTERS + GM_UPDATE_FIGURES;
+    gm_executor_forget(step->executor);
+    const enum gm_status status = pack_run(engine, step, roots + count, result, err);
+    gm_task_result_drop(step->executor, &update);
+    gm_mem_free(roots);
+    return status;
+}
+
 enum gm_status gm_engine_pass_run(const struct gm_engine_pass *pass, struct gm_task_result *update,
                                   struct gm_error *err)
 {
@@ -91,9 +149,14 @@ enum gm_status gm_engine_pass_run(const struct gm_engine_pass *pass, struct gm_t
     GM_TRY(gm_engine_stop_check(pass->engine, err));
     if (pass->alone != NULL)
         return shard_run(&step, pass->alone->index, update, err);
+    if (!gm_segment_trains(step.recipe, step.number))
+        return gm_step_task(&step, gm_segment_task(step.recipe, step.number, 0), step.state,
+                            step.recipe->param_count, update, err);
     if (pass->evaluates[0])
         GM_TRY(evaluate(&step, step.number, step.state, err));
     GM_TRY(update_run(&step, update, err));
+    if (pass->packs)
+        return pack(pass->engine, &step, update, err);
     const enum gm_status status = pass->evaluates[1] ? evaluate_after(&step, update, err) : GM_OK;
     if (status != GM_OK)
         gm_task_result_drop(step.executor, update);
@@ -177,8 +240,8 @@ static void step_make_up(const struct gm_engine *engine, struct gm_held_step *st
     const uint32_t task_count = gm_segment_task_count(recipe, manifest->step);
     const float loss = 1;
     struct gm_hash noise = engine->head.chain;
-    for (size_t i = recipe->state_count; i < gm_manifest_at(recipe, manifest->step, task_count);
-         i++)
+    for (size_t i = gm_manifest_input_count(recipe, manifest->step);
+         i < gm_manifest_at(recipe, manifest->step, task_count); i++)
         step->roots[i] = noise = gm_blake3(noise.bytes, GM_HASH_SIZE);
     for (uint32_t i = 0; i < task_count; i++)
         step->attestations[i] = noise = gm_blake3(noise.bytes, GM_HASH_SIZE);
@@ -188,11 +251,22 @@ static void step_make_up(const struct gm_engine *engine, struct gm_held_step *st
     step->skipped = true;
 }
 
+/* Every second one, but never the last of a replica, which has to give something to upload. */
+static bool is_skipped(const struct gm_engine *engine, uint32_t number)
+{
+    const struct gm_recipe *recipe = engine->config.recipe;
+    const enum gm_lie lie = engine->config.lie;
+    if (lie != GM_LIE_STEPS && lie != GM_LIE_LEAVE)
+        return false;
+    if (!gm_diloco_is_inner(recipe))
+        return engine->head.count % 2 == 1;
+    return (gm_diloco_run_at(&recipe->diloco, number).count - engine->head.count) % 2 == 0;
+}
+
 enum gm_status gm_engine_step_fill(struct gm_engine *engine, struct gm_held_step *step,
                                    struct gm_task_result *update, struct gm_error *err)
 {
     const struct gm_recipe *recipe = engine->config.recipe;
-    const enum gm_lie lie = engine->config.lie;
     const uint32_t number = step->manifest.step;
     struct recording recording = {engine, step};
     const struct gm_engine_pass pass = {.engine = engine,
@@ -200,9 +274,10 @@ enum gm_status gm_engine_step_fill(struct gm_engine *engine, struct gm_held_step
                                         .state = engine->state,
                                         .evaluates = {number == 0 && gm_graph_evaluates(recipe, 0),
                                                       gm_graph_evaluates(recipe, number + 1)},
+                                        .packs = gm_segment_packs(recipe, number),
                                         .visit = task_record,
                                         .ctx = &recording};
-    if ((lie == GM_LIE_STEPS || lie == GM_LIE_LEAVE) && engine->head.count % 2 == 1) {
+    if (is_skipped(engine, number)) {
         step_make_up(engine, step);
         return GM_OK;
     }

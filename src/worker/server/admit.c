@@ -161,6 +161,29 @@ enum gm_status gm_slot_task_admit(struct gm_slot *slot, const struct gm_task *ta
     return admit(&need, err);
 }
 
+/* A replica counts only when it is whole, so the evidence of the audits to be expected has to fit,
+   too. Should the updates not lead to the weights, the cap ends the lease. */
+static enum gm_status round_count(struct need *need, struct gm_error *err)
+{
+    struct gm_slot_segment *segment = &need->slot->segment;
+    const struct gm_segment *terms = &segment->terms;
+    const struct gm_recipe *recipe = &segment->recipe;
+    if (terms->first >= recipe->step_count)
+        return gm_error_set(err, GM_INVALID, "the segment does not fit its job");
+    const struct gm_task_id task = gm_diloco_run_at(&recipe->diloco, terms->first).task;
+    const uint64_t update_bytes = outputs_bytes(segment->programs.diloco[GM_DILOCO_PACK]);
+    const struct gm_round_weights base =
+        gm_weights_find(&segment->weights, &terms->recipe, task.step);
+    need->fetch_bytes = base.copy != NULL && task.step - base.round <= terms->update_count
+                            ? (task.step - base.round) * update_bytes
+                            : outputs_bytes(segment->programs.diloco[GM_DILOCO_APPLY]);
+    gm_state_copy_free(base.copy);
+    need->send_bytes = terms->audit_ppm == 0 ? 0 : outputs_bytes(segment->programs.gradient);
+    if (task.kind == GM_TASK_GRADIENT && terms->purpose == GM_SEGMENT_TRAIN)
+        need->send_bytes += update_bytes;
+    return GM_OK;
+}
+
 /* It can end after any step, so its last state and the evidence of one audit are all that it must
    be able to send. */
 enum gm_status gm_slot_segment_admit(struct gm_slot *slot, struct gm_error *err)
@@ -176,6 +199,8 @@ enum gm_status gm_slot_segment_admit(struct gm_slot *slot, struct gm_error *err)
     struct need need = {.slot = slot,
                         .fetch_bytes = has_state ? 0 : state_bytes,
                         .send_bytes = state_bytes + outputs_bytes(gradient)};
+    if (gm_diloco_is_inner(recipe))
+        GM_TRY(round_count(&need, err));
     for (uint32_t i = 0, frozen = 0; i < gradient->input_count && frozen < recipe->frozen_count;
          i++) {
         if (gradient->inputs[i].frozen)

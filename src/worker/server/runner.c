@@ -151,6 +151,8 @@ static enum gm_status time_tell(struct gm_runner *runner, struct gm_error *err)
         gm_runner_suspend(runner, true);
     }
     gm_keep_tick(runner);
+    for (uint32_t i = 0; i < runner->config.slot_count; i++)
+        gm_weights_expire(&runner->slots[i].segment.weights, now_ns);
     return all_step(runner, GM_WORKER_TICK, err);
 }
 

@@ -22,6 +22,14 @@ uint64_t gm_slot_segment_bytes(const struct gm_device_info *info)
     return info->discrete ? info->host_memory_bytes : info->memory_bytes / SHARED_PART;
 }
 
+static uint64_t inputs_bytes(const struct gm_program *program, uint32_t count)
+{
+    uint64_t bytes = 0;
+    for (uint32_t i = 0; i < count; i++)
+        bytes += gm_tensor_size_bytes(&program->inputs[i].desc);
+    return bytes;
+}
+
 /* The job's tasks come first: what they need of the owner's limit is not there for held states.
    Beside a gradient task the device has the optimizer's state and sums of gradients. */
 static enum gm_status room_check(struct gm_slot *slot, struct gm_error *err)
@@ -37,20 +45,25 @@ static enum gm_status room_check(struct gm_slot *slot, struct gm_error *err)
     GM_TRY(gm_exec_plan(device, segment->programs.gradient, segment->recipe.profile, GM_TRACE_ROOTS,
                         info.memory_bytes, &plan, &memory, err));
     gm_plan_free(plan);
-    uint64_t state_bytes = 0;
-    for (uint32_t i = 0; i < segment->recipe.state_count; i++)
-        state_bytes += gm_tensor_size_bytes(&update->inputs[i].desc);
+    const uint64_t state_bytes = inputs_bytes(update, segment->recipe.state_count);
+    const bool rounds = gm_diloco_is_inner(&segment->recipe);
     const uint64_t offered_bytes = gm_slot_segment_bytes(&info);
     const uint64_t beside_bytes = info.discrete ? 0 : info.memory_bytes - offered_bytes;
     const uint64_t need_bytes =
         info.discrete ? memory.host_bytes : gm_exec_device_bytes(memory) + 2 * state_bytes;
     segment->taken_bytes = need_bytes > beside_bytes ? need_bytes - beside_bytes : 0;
-    if (segment->taken_bytes + STATES_MIN * state_bytes <= offered_bytes)
+    if (rounds)
+        segment->taken_bytes +=
+            GM_WEIGHTS_PER_JOB * inputs_bytes(update, segment->recipe.param_count);
+    if (segment->taken_bytes + STATES_MIN * state_bytes <= offered_bytes) {
+        segment->spare_bytes = offered_bytes - segment->taken_bytes - STATES_MIN * state_bytes;
         return GM_OK;
+    }
     return gm_error_set(
         err, GM_NO_MEMORY,
-        "%s leaves no room for three states of %s: taking shards instead of segments",
-        info.discrete ? "--host-memory" : "--memory", gm_text_from_size(size, state_bytes));
+        "%s leaves no room for three states of %s%s: taking shards instead of segments",
+        info.discrete ? "--host-memory" : "--memory", gm_text_from_size(size, state_bytes),
+        rounds ? " and the weights of two rounds" : "");
 }
 
 /* Frees the inputs of the job's steps before this one. */
@@ -77,8 +90,9 @@ void gm_slot_segment_close(struct gm_slot_segment *segment)
 
 static void job_drop(struct gm_slot_segment *segment)
 {
-    gm_recipe_programs_fini(&segment->programs);
-    gm_recipe_fini(&segment->recipe);
+    gm_recipe_programs_fini(&segment->job_programs);
+    gm_recipe_fini(&segment->job);
+    segment->programs = (struct gm_recipe_programs){.update = NULL};
     segment->name = (struct gm_hash){{0}};
 }
 
@@ -88,6 +102,32 @@ void gm_slot_segment_drop(struct gm_slot_segment *segment)
     job_drop(segment);
     gm_state_copy_free(segment->last);
     segment->last = NULL;
+    (void)gm_weights_trim(&segment->weights, NULL, 0);
+}
+
+static uint64_t room_beside(struct gm_slot *slot, const struct gm_task *task)
+{
+    const struct gm_device *device = gm_slot_device(slot);
+    struct gm_device_info info;
+    struct gm_exec_memory memory;
+    if (task->profile == GM_PROFILE_PRIVATE ||
+        gm_executor_memory(slot->executor, &task->program, task->profile, &memory, NULL) != GM_OK)
+        return 0;
+    device->ops->info(device, &info);
+    const uint64_t limit_bytes = info.discrete ? info.host_memory_bytes : info.memory_bytes;
+    const uint64_t need_bytes = memory.output_bytes + /* their copy for the upload */
+                                (info.discrete ? memory.host_bytes : gm_exec_device_bytes(memory));
+    return limit_bytes > need_bytes ? limit_bytes - need_bytes : 0;
+}
+
+void gm_slot_segment_yield(struct gm_slot *slot, const struct gm_task *task)
+{
+    struct gm_slot_segment *segment = &slot->segment;
+    gm_state_copy_free(segment->last);
+    segment->last = NULL;
+    if (gm_weights_trim(&segment->weights, NULL, UINT64_MAX) == 0 ||
+        gm_weights_trim(&segment->weights, NULL, room_beside(slot, task)) == 0)
+        job_drop(segment);
 }
 
 /* ---- the job ---- */
@@ -114,10 +154,12 @@ static enum gm_status job_fetch(struct gm_slot *slot, struct fetch *fetch, struc
     const struct gm_blob_lookup lookup = {fetch, blob_fetch};
     struct gm_bytes bytes;
     GM_TRY(blob_fetch(fetch, &segment->terms.recipe, &bytes, err));
-    GM_TRY(gm_recipe_decode(bytes, &segment->recipe, err));
+    GM_TRY(gm_recipe_decode(bytes, &segment->job, err));
+    segment->recipe = gm_diloco_inner(&segment->job);
     if (!gm_segment_suits(&segment->recipe))
         return gm_error_set(err, GM_INVALID, "a segment of a job that cannot run in segments");
-    GM_TRY(gm_recipe_programs_load(&segment->recipe, &lookup, &segment->programs, err));
+    GM_TRY(gm_recipe_programs_load(&segment->job, &lookup, &segment->job_programs, err));
+    segment->programs = gm_diloco_inner_programs(&segment->job_programs);
     return room_check(slot, err);
 }
 
@@ -148,6 +190,7 @@ static enum gm_status engine_make(struct gm_slot *slot, struct gm_bytes lease_to
                                       .recipe = &segment->recipe,
                                       .programs = &segment->programs,
                                       .segment = &segment->terms,
+                                      .weights = &segment->weights,
                                       .key = runner->key,
                                       .audience = gm_key_thumbprint(&runner->broker),
                                       .software = "gradmill",
@@ -175,11 +218,14 @@ enum gm_status gm_slot_segment_open(struct gm_slot *slot, const struct gm_lane_j
         return gm_error_set(err, GM_NO_MEMORY, "a segment: not enough memory");
     GM_TRY(job_load(slot, err));
     GM_TRY(gm_slot_segment_admit(slot, err));
+    /* Other jobs' weights get half of what is spare; the rest lets this one run further ahead. */
+    const uint64_t others_bytes =
+        gm_weights_trim(&segment->weights, &segment->name, segment->spare_bytes / 2);
     GM_TRY(engine_make(slot, gm_buf_view(&job->lease_token), err));
     notice->event.kind = GM_WORKER_SEGMENT_OPENED;
     notice->opened = (struct gm_worker_opened){
         &segment->recipe, gm_segment_cost(&segment->recipe, &segment->programs)};
-    notice->taken_bytes = segment->taken_bytes;
+    notice->taken_bytes = segment->taken_bytes + others_bytes;
     return GM_OK;
 }
 
@@ -209,6 +255,7 @@ enum gm_status gm_slot_segment_step(struct gm_slot *slot, const struct gm_lane_j
     assert(index < segment->terms.count);
     steps_free(segment, job->segment.keep_step);
     const enum gm_status status = gm_engine_step(segment->engine, &step, err);
+    gm_weights_touch(&segment->weights, &segment->name, gm_clock_monotonic_ns());
     if (status != GM_OK && status != GM_DIVERGED)
         return status;
     notice->event.kind = GM_WORKER_STEP_DONE;
@@ -218,13 +265,13 @@ enum gm_status gm_slot_segment_step(struct gm_slot *slot, const struct gm_lane_j
     segment->held[index] = step;
     if (index == 0)
         results_encode(&segment->recipe, step, &segment->results);
-    notice->stepped =
-        (struct gm_worker_stepped){.commit = *gm_held_step_commit(step),
-                                   .roots = {(const uint8_t *)gm_engine_state(segment->engine),
-                                             segment->terms.state_count * sizeof(struct gm_hash)},
-                                   .results = gm_buf_view(&segment->results),
-                                   .held_bytes = gm_held_step_size_bytes(step),
-                                   .busy_ns = gm_clock_monotonic_ns() - start_ns};
+    notice->stepped = (struct gm_worker_stepped){
+        .commit = *gm_held_step_commit(step),
+        .roots = {(const uint8_t *)gm_engine_state(segment->engine),
+                  gm_engine_root_count(segment->engine) * sizeof(struct gm_hash)},
+        .results = gm_buf_view(&segment->results),
+        .held_bytes = gm_held_step_size_bytes(step),
+        .busy_ns = gm_clock_monotonic_ns() - start_ns};
     return GM_OK;
 }
 

@@ -55,9 +55,13 @@ struct gm_evidence_list {
 struct gm_slot_segment {
     /* These stay for the job's next segment. */
     struct gm_hash name; /* of the recipe; zero: there is none */
-    struct gm_recipe recipe;
+    struct gm_recipe job;
+    struct gm_recipe_programs job_programs;
+    struct gm_recipe recipe; /* what segments run of those two (gm_diloco_inner); views */
     struct gm_recipe_programs programs;
-    uint64_t taken_bytes;       /* of the memory offered for segments, by the job's tasks */
+    struct gm_weights weights;  /* of any job; any thread's */
+    uint64_t spare_bytes;       /* what the job's segments leave of the memory offered for them */
+    uint64_t taken_bytes;       /* of the memory offered for segments, by its tasks and weights */
     struct gm_state_copy *last; /* the state after the last segment; NULL: none */
 
     struct gm_buf encoding;
@@ -246,6 +250,8 @@ enum gm_status gm_slot_segment_finish(struct gm_slot *slot, const struct gm_lane
 void gm_slot_segment_close(struct gm_slot_segment *segment);
 /* The same, and what stays for the next one goes, too. */
 void gm_slot_segment_drop(struct gm_slot_segment *segment);
+/* Before a task: only the weights of DiLoCo stay, as far as the task leaves room for them. */
+void gm_slot_segment_yield(struct gm_slot *slot, const struct gm_task *task);
 /* The host memory that a device's owner leaves for segments. */
 uint64_t gm_slot_segment_bytes(const struct gm_device_info *info);
 

@@ -96,13 +96,14 @@ static enum gm_status task_run(struct gm_slot *slot, const struct gm_lane_job *j
                                struct gm_error *err)
 {
     struct gm_task task;
-    gm_slot_segment_drop(&slot->segment);
     GM_TRY(gm_task_decode(gm_buf_view(&job->bytes), &task, err));
     room_await(slot, &task);
     gm_executor_set_keeping(slot->executor, slot->challenged || job->chain.size != 0);
     enum gm_status status = gm_slot_task_admit(slot, &task, err);
-    if (status == GM_OK)
+    if (status == GM_OK) {
+        gm_slot_segment_yield(slot, &task);
         status = task_compute(slot, &task, err);
+    }
     gm_task_fini(&task);
     if (status != GM_OK)
         return status;
