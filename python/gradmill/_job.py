@@ -27,7 +27,8 @@ _KEYWORDS = {
     "model.": "base quantize",
     "data.": "validation columns packing join",
     "train.": "steps epochs batch seq shards seed clip_norm dropout eval_every eval_batches "
-    "save_every early_stopping optimizer schedule",
+    "save_every early_stopping optimizer schedule diloco",
+    "train.diloco.": "replicas inner_steps",
     "train.optimizer.": "lr",
 }
 FIELDS = {name: at + name for at, names in _KEYWORDS.items() for name in names.split()}

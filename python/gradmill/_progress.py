@@ -27,6 +27,10 @@ def _metrics(event: Record) -> Record:
     return {name: value for name, value in metrics.items() if value is not None}
 
 
+def _unit(event: Record) -> str:
+    return "round" if event.get("replicas") else "step"
+
+
 def _someone_watches() -> bool:
     shell = sys.modules["IPython"].get_ipython() if "IPython" in sys.modules else None
     return hasattr(shell, "kernel") or (sys.stderr is not None and sys.stderr.isatty())
@@ -100,14 +104,17 @@ class Progress:
             self.history.append(metrics)
             self._losses.update({k: v for k, v in metrics.items() if k.startswith("loss")})
             if kind == "step":
-                self.show("training", event["step"], event["steps"], "step")
+                self.show("training", event["step"], event["steps"], _unit(event))
             if self._callback is not None:
                 self._callback(dict(metrics))  # wandb.log adds to the dict that it gets
+        elif kind == "inner_step":
+            self._losses["loss"] = event["loss"]
+            self.show("training", event["step"], event["steps"], _unit(event))
         elif kind == "transfer":
             self.show(event["what"], event["bytes"], event["total_bytes"] or None, "B")
         elif kind == "status":
             self.note_waiting(event)
             if self._bar is None:
-                self.show("training", 0, event["steps"], "step")
+                self.show("training", 0, event["steps"], _unit(event))
         if self._on_event is not None:
             self._on_event(event)

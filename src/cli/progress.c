@@ -162,7 +162,8 @@ static void figures_add(struct line *line, const struct gm_progress *progress,
     char text[GM_TEXT_SIZE_CHARS];
     uint32_t left = progress->step_count - figures->step;
     double left_s = left * step_mean_ns(progress) * 1e-9;
-    part_add(line, "%u/%u", figures->step, progress->step_count);
+    part_add(line, "%s%u/%u", progress->replicas != 0 ? "round " : "", figures->step,
+             progress->step_count);
     if (left_s > 0)
         part_add(line, "%s left", gm_text_from_seconds(text, left_s));
     if (figures->note != NULL && stalled(progress, now_ns)) {
@@ -200,6 +201,9 @@ static void json_print(const struct gm_progress *progress,
 {
     (void)printf("{\"event\":\"step\",\"step\":%u,\"steps\":%u", figures->step,
                  progress->step_count);
+    if (progress->replicas != 0)
+        (void)printf(",\"replicas\":%u,\"inner_steps\":%u", progress->replicas,
+                     progress->inner_steps);
     gm_figure_print("loss", figures->loss);
     gm_figure_print("loss_validation", figures->loss_validation);
     (void)printf(",\"tokens_per_s\":%.1f,\"workers\":%u", figures->tokens_per_s, figures->workers);
@@ -231,7 +235,7 @@ void gm_progress_show(struct gm_progress *progress, const struct gm_progress_fig
     } else {
         struct line line = {.room = sizeof line.text - 1};
         figures_add(&line, progress, figures, now_ns);
-        gm_plain_print(stderr, "step %s\n", line.text);
+        gm_plain_print(stderr, "%s%s\n", progress->replicas != 0 ? "" : "step ", line.text);
     }
 }
 

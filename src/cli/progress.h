@@ -30,7 +30,8 @@ struct gm_progress {
     bool json;
     bool terminal;
     uint32_t step_count;
-    uint64_t shown_ns; /* 0: nothing was shown */
+    uint32_t replicas, inner_steps; /* of a DiLoCo job, whose steps are rounds; set after _init */
+    uint64_t shown_ns;              /* 0: nothing was shown */
     uint32_t shown_step;
     /* For the time that is left: */
     uint32_t step;       /* seen last */

@@ -61,10 +61,8 @@ static enum gm_status tensor_copy(struct gm_local *local, const struct gm_hash *
     return status;
 }
 
-/* The blob is held once more, whether it was there or not. What was computed here has its name from
-   its bytes only now. */
-static enum gm_status tensor_save(struct gm_local *local, uint32_t index, struct gm_hash *name,
-                                  struct gm_error *err)
+enum gm_status gm_local_tensor_save(struct gm_local *local, uint32_t index, struct gm_hash *name,
+                                    struct gm_error *err)
 {
     const struct gm_hash *root = &local->state[index];
     const struct gm_tensor_desc *desc = gm_local_state_desc(local, index);
@@ -198,7 +196,7 @@ static enum gm_status state_save(struct gm_local *local, const char *path, struc
     uint32_t saved = 0;
     enum gm_status status = GM_OK;
     while (saved < count && status == GM_OK) {
-        status = tensor_save(local, saved, &names[saved], err);
+        status = gm_local_tensor_save(local, saved, &names[saved], err);
         saved += status == GM_OK;
     }
     if (status == GM_OK)

@@ -224,8 +224,16 @@ void gm_composed_tell(const struct gm_composed *composed, void (*tell)(void *ctx
     const struct gm_job_train *train = &composed->job->train;
     const struct gm_update_config *update = &train->update;
     const struct gm_recipe *recipe = &composed->recipe;
+    if (recipe->diloco.replicas != 0)
+        say(&to,
+            "DiLoCo: %u replicas, %u round%s of %u inner step%s, outer learning rate %g, momentum "
+            "%g",
+            recipe->diloco.replicas, recipe->step_count, gm_text_s(recipe->step_count),
+            recipe->diloco.inner_steps, gm_text_s(recipe->diloco.inner_steps),
+            train->diloco.outer.lr, train->diloco.outer.momentum);
     if (recipe->second_first != 0)
-        say(&to, "shards: %u under %s, then %u under %s", recipe->second_first,
+        say(&to, "%s: %u under %s, then %u under %s",
+            recipe->diloco.replicas != 0 ? "replicas" : "shards", recipe->second_first,
             gm_profile_name(recipe->profile), recipe->shard_count - recipe->second_first,
             gm_profile_name(recipe->second_profile));
     version_tell(recipe, &to);

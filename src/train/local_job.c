@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "job/diloco.h"
 #include "train/file_hash.h"
 #include "train/local_executor.h"
 
@@ -103,13 +104,31 @@ enum gm_status gm_local_frozen_load(struct gm_local *local, struct gm_error *err
 
 /* ---- tasks ---- */
 
-static struct gm_step step_of(const struct gm_local *local)
+/* Any device's thread comes here. */
+static enum gm_status inner_step_note(void *ctx, const struct gm_step *inner, float loss,
+                                      struct gm_error *err)
+{
+    struct gm_local *local = ctx;
+    const struct gm_round_watch *watch = &local->watch;
+    atomic_fetch_add(&local->inner_steps, 1);
+    if (watch->stepped != NULL && inner->executor == local->executor)
+        watch->stepped(watch->ctx,
+                       gm_diloco_run_at(&inner->recipe->diloco, inner->number).task.index,
+                       gm_diloco_job_step(inner->recipe, inner->number), loss);
+    if (watch->cancelled != NULL && atomic_load(watch->cancelled))
+        return gm_error_set(err, GM_CANCELLED, "the round was cancelled");
+    return GM_OK;
+}
+
+static struct gm_step step_of(struct gm_local *local)
 {
     return (struct gm_step){.recipe = &local->composed->recipe,
                             .programs = &local->composed->programs,
                             .executor = local->executor,
                             .number = local->step,
-                            .state = local->state};
+                            .state = local->state,
+                            .stepped = inner_step_note,
+                            .ctx = local};
 }
 
 static enum gm_status init_run(struct gm_local *local, struct gm_task_result *out,
@@ -187,10 +206,8 @@ static enum gm_status update_run(struct gm_local *local, const struct gm_step_re
 static enum gm_status shard_run(void *ctx, uint32_t shard, struct gm_task_result *out,
                                 struct gm_error *err)
 {
-    const struct gm_local *local = ctx;
-    const struct gm_step step = step_of(local);
-    return gm_step_task(&step, (struct gm_task_id){GM_TASK_GRADIENT, step.number, 0, shard},
-                        local->state, step.recipe->param_count, out, err);
+    const struct gm_step step = step_of(ctx);
+    return gm_step_gradient(&step, shard, out, err);
 }
 
 static enum gm_status shards_reduce(struct gm_local *local, struct gm_step_results *out,
@@ -199,6 +216,43 @@ static enum gm_status shards_reduce(struct gm_local *local, struct gm_step_resul
     const struct gm_step step = step_of(local);
     return local->replicas != NULL ? gm_replicas_reduce(local->replicas, &step, out, err)
                                    : gm_step_reduce(&step, shard_run, local, out, err);
+}
+
+static enum gm_status tensor_park(struct gm_local *local, uint32_t index, struct gm_error *err)
+{
+    struct gm_hash name;
+    GM_TRY(gm_local_tensor_save(local, index, &name, err));
+    gm_executor_release(local->executor, &local->state[index], gm_local_state_desc(local, index));
+    local->state[index] = name;
+    return GM_OK;
+}
+
+static enum gm_status tensor_unpark(struct gm_local *local, uint32_t index, struct gm_error *err)
+{
+    const enum gm_status status = gm_executor_load(local->executor, &local->state[index],
+                                                   gm_local_state_desc(local, index), err);
+    gm_blob_store_release(local->store, &local->state[index]);
+    return status;
+}
+
+/* What only the outer step reads waits on the disk while the replicas run. */
+static enum gm_status shards_reduce_parked(struct gm_local *local, struct gm_step_results *out,
+                                           struct gm_error *err)
+{
+    const struct gm_recipe *recipe = &local->composed->recipe;
+    local->state_held = false;
+    for (uint32_t i = recipe->param_count; i < recipe->state_count; i++)
+        GM_TRY(tensor_park(local, i, err));
+    const enum gm_status reduced = shards_reduce(local, out, err);
+    if (reduced != GM_OK && reduced != GM_CANCELLED)
+        return reduced;
+    enum gm_status status = GM_OK;
+    for (uint32_t i = recipe->param_count; status == GM_OK && i < recipe->state_count; i++)
+        status = tensor_unpark(local, i, err);
+    local->state_held = status == GM_OK;
+    if (status != GM_OK && reduced == GM_OK)
+        gm_step_results_drop(out, local->executor);
+    return status == GM_OK ? reduced : status;
 }
 
 enum gm_status gm_local_gradients(struct gm_local *local, struct gm_task_result *out,
@@ -216,7 +270,8 @@ enum gm_status gm_local_gradients(struct gm_local *local, struct gm_task_result 
 enum gm_status gm_local_step(struct gm_local *local, struct gm_error *err)
 {
     struct gm_step_results reduced;
-    GM_TRY(shards_reduce(local, &reduced, err));
+    GM_TRY(local->memory.parks ? shards_reduce_parked(local, &reduced, err)
+                               : shards_reduce(local, &reduced, err));
     enum gm_status status = update_run(local, &reduced, err);
     gm_step_results_drop(&reduced, local->executor);
     if (status != GM_OK)

@@ -4,6 +4,8 @@
 #ifndef GM_TRAIN_LOCAL_JOB_H
 #define GM_TRAIN_LOCAL_JOB_H
 
+#include <stdatomic.h>
+
 #include "executor/executor.h"
 #include "job/best.h"
 #include "train/replicas.h"
@@ -14,6 +16,15 @@ struct gm_rewards {
     float chosen, rejected, accuracy;
 };
 
+/* What a caller learns and decides in the middle of a DiLoCo round. */
+struct gm_round_watch {
+    const atomic_bool *cancelled; /* ends the round after an inner step; NULL: nothing does */
+    /* After each inner step on the main device, in the caller's thread; may be NULL. */
+    void (*stepped)(void *ctx, uint32_t replica, uint32_t job_step, float loss);
+    void *ctx;
+};
+
+/* For a DiLoCo job, steps are rounds. */
 struct gm_local {
     const struct gm_composed *composed; /* not owned */
     struct gm_blob_store *store;        /* not owned: programs, data, given weights, checkpoints */
@@ -32,6 +43,8 @@ struct gm_local {
     /* Of DPO: the recipe's evaluation with the rewards as a third output, and its blob, held. */
     struct gm_program *rewards_program;
     struct gm_hash rewards_name;
+    struct gm_round_watch watch;
+    atomic_uint inner_steps; /* of all replicas, since the job was started or resumed */
 };
 
 /* The state is empty until _start or _resume. */
@@ -51,7 +64,8 @@ enum gm_status gm_local_start(struct gm_local *local, struct gm_error *err) GM_M
 enum gm_status gm_local_gradients(struct gm_local *local, struct gm_task_result *out,
                                   struct gm_error *err) GM_MUST_USE;
 /* One step: gradients of all shards, their reductions, the update, which is written over the state:
-   when it fails, GM_DIVERGED included, there is none any more, but for what was saved. */
+   when it fails, GM_DIVERGED included, there is none any more, but for what was saved. A round that
+   is cancelled, with GM_CANCELLED, leaves the state as it was. */
 enum gm_status gm_local_step(struct gm_local *local, struct gm_error *err) GM_MUST_USE;
 /* Mean loss of the state on the validation part, into loss_validation, `best` and `rewards`. */
 enum gm_status gm_local_evaluate(struct gm_local *local, struct gm_error *err) GM_MUST_USE;
@@ -70,6 +84,11 @@ enum gm_status gm_local_write_model(struct gm_local *local, const char *path, st
 
 /* Inside this folder: puts what _start and _resume need besides a state on the device. */
 enum gm_status gm_local_frozen_load(struct gm_local *local, struct gm_error *err) GM_MUST_USE;
+
+/* Inside this folder: writes a tensor of the state as a blob, which is held once more whether it
+   was there or not. What was computed here gets its name from its bytes only now. */
+enum gm_status gm_local_tensor_save(struct gm_local *local, uint32_t index, struct gm_hash *name,
+                                    struct gm_error *err) GM_MUST_USE;
 
 /* The shape of a tensor of the state. */
 const struct gm_tensor_desc *gm_local_state_desc(const struct gm_local *local, uint32_t index);

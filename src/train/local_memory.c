@@ -4,8 +4,9 @@
 
 #include "backend/exec.h"
 #include "base/mem.h"
+#include "job/diloco.h"
 
-enum { RUNS_MAX = 5 + GM_RECIPE_FANIN };
+enum { RUNS_MAX = 8 + GM_RECIPE_FANIN };
 
 /* One program of the job, at the fullest moment at which it runs. */
 struct run {
@@ -19,6 +20,7 @@ struct planning {
     const struct gm_device *device;
     bool least;
     bool shards_only;
+    bool parks;
     uint64_t host_bytes; /* for the least; otherwise the device says it */
     struct gm_local_memory *out;
     struct run runs[RUNS_MAX];
@@ -137,11 +139,56 @@ static enum gm_status state_run_add(struct planning *p, const struct gm_program 
     if (program == NULL)
         return GM_OK;
     GM_TRY(program_plan(p, program, GM_PROFILE_EXACT, UINT64_MAX, &memory, err));
-    if (program == p->composed->programs.update)
+    if (program == p->composed->programs.update ||
+        program == p->composed->programs.diloco[GM_DILOCO_UPDATE])
         GM_TRY(overwritten_bytes(program, &over_bytes, err));
     run_add(p, program, &memory,
             beside_bytes + memory.input_bytes + memory.output_bytes - over_bytes, false);
     return GM_OK;
+}
+
+/* The tasks of a step, or of an inner step, while `held_bytes` of other tensors wait. */
+static enum gm_status step_runs_add(struct planning *p, uint64_t held_bytes, struct gm_error *err)
+{
+    const struct gm_job *job = p->composed->job;
+    const struct gm_recipe recipe = gm_diloco_inner(&p->composed->recipe);
+    const struct gm_recipe_programs programs = gm_diloco_inner_programs(&p->composed->programs);
+    const uint64_t state_bytes = held_bytes + gm_composed_state_bytes(p->composed);
+    const uint64_t result_bytes = outputs_bytes(programs.gradient);
+    const uint32_t count = (uint32_t)job->train.shards;
+    const uint32_t first_count = job->second_first != 0 ? (uint32_t)job->second_first : count;
+    const bool updates = !p->shards_only || gm_diloco_is_inner(&recipe);
+    uint32_t waiting[GM_RECIPE_FANIN + 1] = {0};
+    waiting_count(&recipe, (struct gm_task_id){.kind = GM_TASK_UPDATE}, 0, waiting);
+    const uint64_t beside_bytes =
+        updates ? state_bytes - gm_model_size_bytes(p->composed->model) + waiting[0] * result_bytes
+                : 0;
+    GM_TRY(model_run_add(p, programs.gradient, gm_graph_profile(&recipe, GM_TASK_GRADIENT),
+                         beside_bytes, first_count, err));
+    GM_TRY(model_run_add(p, programs.second, recipe.second_profile, beside_bytes,
+                         count - first_count, err));
+    if (!updates)
+        return GM_OK;
+    for (uint32_t k = 2; k <= GM_RECIPE_FANIN; k++)
+        GM_TRY(state_run_add(p, programs.reduce[k], state_bytes + waiting[k] * result_bytes, err));
+    return state_run_add(p, programs.update, held_bytes, err);
+}
+
+/* The round's weights stay beside a replica; on the main device also the results of those before
+   it, and the rest of the outer state unless that is parked. */
+static enum gm_status round_runs_add(struct planning *p, uint64_t rest_bytes, struct gm_error *err)
+{
+    const struct gm_recipe_programs *programs = &p->composed->programs;
+    const uint64_t params_bytes = gm_model_size_bytes(p->composed->model);
+    const uint64_t optimizer_bytes = gm_composed_state_bytes(p->composed) - params_bytes;
+    uint64_t held_bytes = 0;
+    if (!p->shards_only)
+        held_bytes = (p->composed->recipe.shard_count - 1) * p->out->result_bytes +
+                     (p->parks ? 0 : rest_bytes);
+    GM_TRY(step_runs_add(p, held_bytes + params_bytes, err));
+    GM_TRY(state_run_add(p, programs->diloco[GM_DILOCO_INIT], held_bytes + params_bytes, err));
+    GM_TRY(state_run_add(p, programs->diloco[GM_DILOCO_PACK], held_bytes + optimizer_bytes, err));
+    return p->shards_only ? GM_OK : state_run_add(p, programs->update, 0, err);
 }
 
 static enum gm_status runs_add(struct planning *p, struct gm_error *err)
@@ -149,27 +196,17 @@ static enum gm_status runs_add(struct planning *p, struct gm_error *err)
     const struct gm_recipe *recipe = &p->composed->recipe;
     const struct gm_recipe_programs *programs = &p->composed->programs;
     const uint64_t params_bytes = gm_model_size_bytes(p->composed->model);
-    const uint64_t state_bytes = gm_composed_state_bytes(p->composed);
-    const uint64_t result_bytes = outputs_bytes(programs->gradient);
-    const uint32_t first_count =
-        recipe->second_first != 0 ? recipe->second_first : recipe->shard_count;
-    uint32_t waiting[GM_RECIPE_FANIN + 1] = {0};
-    waiting_count(recipe, (struct gm_task_id){.kind = GM_TASK_UPDATE}, 0, waiting);
-    const uint64_t beside_bytes =
-        p->shards_only ? 0 : state_bytes - params_bytes + waiting[0] * result_bytes;
-    p->out->result_bytes = result_bytes;
-    GM_TRY(model_run_add(p, programs->gradient, gm_graph_profile(recipe, GM_TASK_GRADIENT),
-                         beside_bytes, first_count, err));
-    GM_TRY(model_run_add(p, programs->second, recipe->second_profile, beside_bytes,
-                         recipe->shard_count - first_count, err));
+    const uint64_t given_bytes = recipe->given_count > 0 ? params_bytes : 0;
+    const uint64_t rest_bytes = given_bytes + outputs_bytes(programs->init) - params_bytes;
+    p->out->result_bytes = outputs_bytes(
+        gm_graph_program(recipe, programs, (struct gm_task_id){.kind = GM_TASK_GRADIENT}));
+    GM_TRY(gm_diloco_is_outer(recipe) ? round_runs_add(p, rest_bytes, err)
+                                      : step_runs_add(p, 0, err));
     if (p->shards_only)
         return GM_OK;
     GM_TRY(model_run_add(p, programs->evaluate, gm_graph_profile(recipe, GM_TASK_EVALUATE),
-                         state_bytes - params_bytes, 0, err));
-    for (uint32_t k = 2; k <= GM_RECIPE_FANIN; k++)
-        GM_TRY(state_run_add(p, programs->reduce[k], state_bytes + waiting[k] * result_bytes, err));
-    GM_TRY(state_run_add(p, programs->update, 0, err));
-    return state_run_add(p, programs->init, recipe->given_count > 0 ? params_bytes : 0, err);
+                         rest_bytes, 0, err));
+    return state_run_add(p, programs->init, given_bytes, err);
 }
 
 static uint64_t run_bytes(const struct run *run)
@@ -228,7 +265,8 @@ static enum gm_status memory_plan(struct planning *p, struct gm_error *err)
             err, GM_UNSUPPORTED,
             "the job is federated, so its data stays at its sites: submit it to their broker");
     p->device->ops->info(p->device, &info);
-    *p->out = (struct gm_local_memory){.limit_bytes = info.memory_bytes};
+    *p->out = (struct gm_local_memory){.limit_bytes = info.memory_bytes, .parks = p->parks};
+    p->run_count = 0;
     if (!p->least)
         p->host_bytes = info.host_memory_bytes;
     GM_TRY(runs_add(p, err));
@@ -236,14 +274,24 @@ static enum gm_status memory_plan(struct planning *p, struct gm_error *err)
     return GM_OK;
 }
 
-/* Within the device's limit, or else the least that would do. */
+static bool can_park(const struct gm_composed *composed)
+{
+    return gm_diloco_is_outer(&composed->recipe);
+}
+
+/* Within the device's limit, or else the least that would do. Writing the outer state once in a
+   round costs less than recomputing or moving something in every step. */
 static enum gm_status memory_fit(struct planning *p, struct gm_error *err)
 {
     GM_TRY(memory_plan(p, err));
+    const bool tight = !p->out->fits || p->out->recompute_flops > 0 || p->out->host_bytes > 0;
+    if (tight && can_park(p->composed) && !p->shards_only) {
+        p->parks = true;
+        GM_TRY(memory_plan(p, err));
+    }
     if (p->out->fits)
         return GM_OK;
     p->least = true;
-    p->run_count = 0;
     return memory_plan(p, err);
 }
 
@@ -269,6 +317,7 @@ enum gm_status gm_local_memory_least(const struct gm_composed *composed,
     struct planning p = {.composed = composed,
                          .device = device,
                          .least = true,
+                         .parks = can_park(composed),
                          .host_bytes = host_bytes,
                          .out = out};
     return memory_plan(&p, err);

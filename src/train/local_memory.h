@@ -15,10 +15,11 @@ struct gm_local_memory {
     uint64_t arena_bytes;    /* intermediate values of the programs that stay prepared */
     uint64_t overhead_bytes; /* packing space, tables, slices of data */
     uint64_t host_bytes;
-    uint64_t result_bytes;    /* the outputs of one gradient task */
-    uint64_t step_flops;      /* of the gradient tasks of one step */
+    uint64_t result_bytes;    /* the outputs of one gradient task, or of a replica */
+    uint64_t step_flops;      /* of the gradient tasks of one step of the job file */
     uint64_t recompute_flops; /* beyond these */
     bool frozen_stay;         /* the device has room for all frozen weights during every task */
+    bool parks; /* DiLoCo: the outer state, but for the weights, is on the disk during a round */
 };
 
 /* Within the device's own limits. */

@@ -293,7 +293,11 @@ static void training_put(struct card *card, const struct gm_run_facts *run)
                                                     : "supervised training",
             card->adapter != NULL ? "a LoRA adapter" : "all weights",
             gm_profile_name(run->profile));
-    put(card, "- Steps: %" PRIu64 " of %" PRIu64 "\n", run->step, run->step_count);
+    if (run->diloco.replicas != 0)
+        put(card, "- DiLoCo: %u replicas, %u inner steps in a round, %u steps in all\n",
+            run->diloco.replicas, run->diloco.inner_steps, run->diloco.step_count);
+    put(card, "- %s: %" PRIu64 " of %" PRIu64 "\n", run->diloco.replicas != 0 ? "Rounds" : "Steps",
+        run->step, run->step_count);
     loss_put(card, "First training loss", run->loss_first);
     loss_put(card, "Last training loss", run->loss_last);
     loss_put(card, "Validation loss", run->loss_validation);
@@ -318,8 +322,9 @@ static void training_put(struct card *card, const struct gm_run_facts *run)
     put(card, "\n```sh\ngradmill train job.json --out result%s%s\n```\n\n",
         run->merge ? " --merge" : "", run->half ? " --half" : "");
     if (gm_profile_is_exact(run->profile))
-        put(card, "The weights after step %" PRIu64 " then have the hash above on any machine%s.\n",
-            run->step, run->doubtful ? ", unless these were forged" : "");
+        put(card, "The weights after %s %" PRIu64 " then have the hash above on any machine%s.\n",
+            run->diloco.replicas != 0 ? "round" : "step", run->step,
+            run->doubtful ? ", unless these were forged" : "");
     else
         put(card, "Under the profile `fast/1` the hash depends on the devices.\n");
 }

@@ -4,6 +4,7 @@
 #ifndef GM_TRAIN_MODEL_CARD_H
 #define GM_TRAIN_MODEL_CARD_H
 
+#include "job/recipe.h"
 #include "model/job_file.h"
 #include "trust/blake3.h"
 
@@ -15,6 +16,7 @@ struct gm_run_facts {
     bool doubtful; /* a worker who was later banned had a part in the weights */
     struct gm_hash job_hash, params;
     uint64_t step, step_count;                    /* the weights are those after `step` */
+    struct gm_diloco diloco;                      /* with replicas, those two count rounds */
     float loss_first, loss_last, loss_validation; /* NAN: not known */
     bool merge, half;                             /* what is done to the weights */
 };

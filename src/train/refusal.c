@@ -45,10 +45,16 @@ static struct gm_local_memory least_of(const struct adviser *a, const struct cha
     return memory;
 }
 
-/* The next number of shards that divides the batch; the batch itself at most. */
-static uint64_t shards_after(uint64_t shards, uint64_t batch)
+static bool shards_suit(const struct gm_job_train *train, uint64_t shards)
 {
-    while (shards < batch && batch % ++shards != 0)
+    const uint64_t replicas = train->diloco.outer.replicas;
+    return train->batch % shards == 0 && (replicas == 0 || shards % replicas == 0);
+}
+
+/* The next number of shards that the job can have; its batch at most. */
+static uint64_t shards_after(uint64_t shards, const struct gm_job_train *train)
+{
+    while (shards < train->batch && !shards_suit(train, ++shards))
         continue;
     return shards;
 }
@@ -62,7 +68,7 @@ static uint32_t dose_count(const struct adviser *a, enum remedy remedy)
     switch (remedy) {
     case SHARDS:
         for (uint64_t shards = job->train.shards + 1; shards <= GM_RECIPE_SHARDS_MAX; shards++)
-            count += job->train.batch % shards == 0;
+            count += shards_suit(&job->train, shards);
         return count;
     case EVALUATION:
         return a->composed->programs.evaluate != NULL && job->train.eval_batches > 1;
@@ -81,8 +87,7 @@ static void dose_apply(const struct adviser *a, enum remedy remedy, uint32_t dos
     const struct gm_job_train *train = &a->composed->job->train;
     char text[GM_SIZE_OPTION_CHARS];
     for (uint32_t i = 0; remedy == SHARDS && i < dose; i++)
-        change->job.shards =
-            shards_after(i == 0 ? train->shards : change->job.shards, train->batch);
+        change->job.shards = shards_after(i == 0 ? train->shards : change->job.shards, train);
     if (remedy == EVALUATION)
         change->job.eval_batches = 1;
     if (remedy == SEQ)

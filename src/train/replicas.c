@@ -124,8 +124,7 @@ static enum gm_status shard_compute(struct replica *replica, uint32_t shard,
     struct gm_step step = replica->all->step;
     step.executor = replica->executor;
     GM_TRY(weights_load(replica, err));
-    return gm_step_task(&step, (struct gm_task_id){GM_TASK_GRADIENT, step.number, 0, shard},
-                        step.state, step.recipe->param_count, out, err);
+    return gm_step_gradient(&step, shard, out, err);
 }
 
 static enum gm_status result_export(struct replica *replica, struct gm_task_result *result,
@@ -306,6 +305,8 @@ static enum gm_status replicas_init(struct gm_replicas *all, const struct gm_pla
 {
     const struct gm_recipe *recipe = &all->composed->recipe;
     const struct gm_local_memory *memory = &placement->devices[0].memory;
+    const struct gm_program *gradient = gm_graph_program(
+        recipe, &all->composed->programs, (struct gm_task_id){.kind = GM_TASK_GRADIENT});
     all->keeps_early = memory->peak_bytes + memory->result_bytes <= memory->limit_bytes;
     all->dealer = (struct gm_dealer){.device_count = placement->used_count,
                                      .shard_count = recipe->shard_count,
@@ -317,8 +318,8 @@ static enum gm_status replicas_init(struct gm_replicas *all, const struct gm_pla
     for (uint32_t i = 0; room && i < placement->used_count; i++) {
         all->replicas[i] = (struct replica){.all = all, .placed = &placement->devices[i]};
         if (i > 0 || !all->keeps_early)
-            room = parcel_init(&all->replicas[i].gradients,
-                               recipe->param_count + GM_OUTPUT_GRADIENTS, memory->result_bytes);
+            room = parcel_init(&all->replicas[i].gradients, gradient->output_count,
+                               memory->result_bytes);
     }
     if (!room)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory for the gradients of %u devices",

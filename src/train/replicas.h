@@ -6,6 +6,8 @@
    host memory, of which there is one buffer for the parameters and one for each device's result,
    however many shards there are.
 
+   The shards of a DiLoCo job are its replicas, so each device runs whole replicas.
+
    Threads: one caller. Between two calls no device is in use. */
 #ifndef GM_TRAIN_REPLICAS_H
 #define GM_TRAIN_REPLICAS_H

@@ -136,6 +136,7 @@ static enum gm_status model_write(struct gm_saver *saver, const char *folder, bo
                                        .params = saver->params,
                                        .step = local->step,
                                        .step_count = composed->recipe.step_count,
+                                       .diloco = composed->recipe.diloco,
                                        .loss_first = local->loss_first,
                                        .loss_last = local->loss_last,
                                        .loss_validation = validation_loss(local),

@@ -1,19 +1,41 @@
 #include "train/step.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "base/mem.h"
+#include "job/diloco.h"
+#include "train/inner_steps.h"
+
+enum { PLACE_CHARS = 64 };
+
+/* People count rounds and replicas from 1. */
+static const char *place_of(char out[static PLACE_CHARS], const struct gm_recipe *recipe,
+                            uint32_t step)
+{
+    if (gm_diloco_is_inner(recipe)) {
+        const struct gm_task_id replica = gm_diloco_run_at(&recipe->diloco, step).task;
+        (void)snprintf(out, PLACE_CHARS, "round %u, replica %u, step %u", replica.step + 1,
+                       replica.index + 1, gm_diloco_job_step(recipe, step));
+    } else if (gm_diloco_is_outer(recipe)) {
+        (void)snprintf(out, PLACE_CHARS, "after %u rounds", step);
+    } else {
+        (void)snprintf(out, PLACE_CHARS, "step %u", step);
+    }
+    return out;
+}
 
 enum gm_status gm_step_task(const struct gm_step *step, struct gm_task_id id,
                             const struct gm_hash *tensors, size_t tensor_count,
                             struct gm_task_result *out, struct gm_error *err)
 {
     struct gm_task task;
+    char place[PLACE_CHARS];
     enum gm_status status =
         gm_graph_task(step->recipe, step->programs, id, tensors, tensor_count, &task);
     if (status != GM_OK)
-        return gm_error_set(err, status, "step %u: the %s task cannot be made", id.step,
-                            gm_task_kind_name(id.kind));
+        return gm_error_set(err, status, "%s: the %s task cannot be made",
+                            place_of(place, step->recipe, id.step), gm_task_kind_name(id.kind));
     status = gm_executor_run(step->executor, &task, out, err);
     if (status == GM_OK && step->ran != NULL) {
         status = step->ran(step->ctx, id, &task, out, err);
@@ -22,14 +44,25 @@ enum gm_status gm_step_task(const struct gm_step *step, struct gm_task_id id,
     }
     gm_task_fini(&task);
     if (status != GM_OK)
-        return gm_error_at(err, status, "step %u: %s", id.step, gm_task_kind_name(id.kind));
+        return gm_error_at(err, status, "%s: %s", place_of(place, step->recipe, id.step),
+                           gm_task_kind_name(id.kind));
     if (out->diverged) {
-        (void)gm_error_set(err, GM_DIVERGED, "step %u: the %s holds NaN or infinity in output %u",
-                           id.step, gm_task_kind_name(id.kind), out->bad_output);
+        (void)gm_error_set(err, GM_DIVERGED, "%s: the %s holds NaN or infinity in output %u",
+                           place_of(place, step->recipe, id.step), gm_task_kind_name(id.kind),
+                           out->bad_output);
         gm_task_result_drop(step->executor, out);
         return GM_DIVERGED;
     }
     return GM_OK;
+}
+
+enum gm_status gm_step_gradient(const struct gm_step *step, uint32_t shard,
+                                struct gm_task_result *out, struct gm_error *err)
+{
+    if (gm_diloco_is_outer(step->recipe))
+        return gm_inner_steps_run(step, shard, out, err);
+    return gm_step_task(step, (struct gm_task_id){GM_TASK_GRADIENT, step->number, 0, shard},
+                        step->state, step->recipe->param_count, out, err);
 }
 
 enum gm_status gm_step_results_new(struct gm_step_results *out, uint32_t count,
@@ -54,7 +87,9 @@ static enum gm_status sum_run(const struct gm_step *step, struct gm_task_id id,
                               const struct gm_step_results *operands, struct gm_task_result *out,
                               struct gm_error *err)
 {
-    const size_t outputs = step->recipe->param_count + GM_OUTPUT_GRADIENTS;
+    const size_t outputs = gm_diloco_is_outer(step->recipe)
+                               ? GM_REPLICA_OUTPUTS
+                               : step->recipe->param_count + GM_OUTPUT_GRADIENTS;
     const size_t count = first_count + operands->count * outputs;
     struct gm_hash *tensors = gm_mem_new(count, sizeof *tensors);
     if (tensors == NULL)

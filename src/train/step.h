@@ -1,5 +1,6 @@
 /* What comes between a step's gradients and the next state, task after task on one device: `train`
-   does it for every step, a buyer for one. */
+   does it for every step, a buyer for one. A step of a DiLoCo job is a round, and its shards are
+   the replicas. */
 #ifndef GM_TRAIN_STEP_H
 #define GM_TRAIN_STEP_H
 
@@ -17,6 +18,9 @@ struct gm_step {
        forgive a divergence, and its failure is the task's. */
     enum gm_status (*ran)(void *ctx, struct gm_task_id id, const struct gm_task *task,
                           struct gm_task_result *result, struct gm_error *err);
+    /* Called after each inner step of a replica; NULL: nothing is. Its failure ends the replica. */
+    enum gm_status (*stepped)(void *ctx, const struct gm_step *inner, float loss,
+                              struct gm_error *err);
     void *ctx;
 };
 
@@ -25,6 +29,11 @@ struct gm_step {
 enum gm_status gm_step_task(const struct gm_step *step, struct gm_task_id id,
                             const struct gm_hash *tensors, size_t tensor_count,
                             struct gm_task_result *out, struct gm_error *err) GM_MUST_USE;
+
+/* The result of one shard, from the parameters in `state`; gm_task_result_drop on success. For a
+   DiLoCo job it runs all the replica's inner steps, whose tasks `ran` sees, and gives PACK's. */
+enum gm_status gm_step_gradient(const struct gm_step *step, uint32_t shard,
+                                struct gm_task_result *out, struct gm_error *err) GM_MUST_USE;
 
 /* Results side by side; places may be empty. */
 struct gm_step_results {

@@ -89,6 +89,8 @@ void gm_dry_run_tell(struct gm_call *call, const struct gm_composed *composed,
     if (memory->host_bytes > 0)
         tell(&to, "host memory: %s of frozen weights and activations",
              gm_text_from_size(host, memory->host_bytes));
+    if (memory->fits && memory->parks)
+        tell(&to, "to save memory, the outer optimizer's state waits on the disk during a round");
     gm_composed_tell_native(recipe, device->native, info.name, line_tell, &to);
     json_decref(to.warnings);
 }
@@ -197,17 +199,19 @@ static json_t *report_json(const struct gm_composed *composed, const struct gm_l
                            uint64_t least_bytes)
 {
     const struct gm_recipe *recipe = &composed->recipe;
-    const uint64_t samples = (uint64_t)recipe->step_count * recipe->samples_per_step;
-    return json_pack(
+    const struct gm_job_train *train = &composed->job->train;
+    const uint64_t samples = train->steps * train->batch;
+    json_t *report = json_pack(
         "{s:s, s:o, s:o, s:f, s:b, s:o, s:o, s:o, s:o, s:f, s:o, s:o*, s:o, s:b}", "profile",
         gm_profile_name(recipe->profile), "steps", whole(recipe->step_count), "tokens",
         whole(samples * recipe->tokens_per_sample), "flops",
-        (double)memory->step_flops * recipe->step_count, "fits", memory->fits, "peak_bytes",
+        (double)memory->step_flops * (double)train->steps, "fits", memory->fits, "peak_bytes",
         whole(memory->peak_bytes), "limit_bytes", whole(memory->limit_bytes), "least_bytes",
         whole(least_bytes), "host_bytes", whole(memory->host_bytes), "recompute_share",
-        recompute_share(memory), "batch", whole(recipe->samples_per_step), "seq",
+        recompute_share(memory), "batch", whole(train->batch), "seq",
         composed->model->tokens ? whole(recipe->tokens_per_sample) : NULL, "shards",
-        whole(recipe->shard_count), "packing", composed->job->data.packing);
+        whole(train->shards), "packing", composed->job->data.packing);
+    return gm_value_diloco_add(report, &recipe->diloco);
 }
 
 static enum gm_status job_report(struct gm_call *call, const char *job_path,

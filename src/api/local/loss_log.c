@@ -122,6 +122,7 @@ struct curve {
     size_t count;
     double low, high;
     uint32_t steps;
+    bool rounds;
 };
 
 static void curve_read(const char *path, struct curve *out)
@@ -186,8 +187,8 @@ static void axes_put(struct gm_buf *out, const struct curve *curve)
     for (int i = 0; i * step_tick <= curve->steps; i++)
         gm_plot_put(out, "<text x=\"%.1f\" y=\"%d\" text-anchor=\"middle\">%.0f</text>\n",
                     x_of(curve, i * step_tick), HEIGHT - BOTTOM + 18, i * step_tick);
-    gm_plot_put(out, "<text x=\"%d\" y=\"%d\" text-anchor=\"middle\">steps</text>\n",
-                (WIDTH + LEFT - RIGHT) / 2, HEIGHT - 10);
+    gm_plot_put(out, "<text x=\"%d\" y=\"%d\" text-anchor=\"middle\">%s</text>\n",
+                (WIDTH + LEFT - RIGHT) / 2, HEIGHT - 10, curve->rounds ? "rounds" : "steps");
 }
 
 static void line_put(struct gm_buf *out, const struct curve *curve, bool validation,
@@ -240,6 +241,7 @@ void gm_loss_log_close(struct gm_loss_log *log, const char *folder, const char *
     if (log->path == NULL)
         return;
     curve_read(log->path, &curve);
+    curve.rounds = log->rounds;
     char *path = gm_path_join(folder, "loss.svg");
     gm_buf_init(&out, 1 << 20);
     if (path != NULL && curve.high > curve.low) {

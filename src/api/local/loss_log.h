@@ -4,6 +4,7 @@
 #ifndef GM_API_LOCAL_LOSS_LOG_H
 #define GM_API_LOCAL_LOSS_LOG_H
 
+#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 
@@ -13,6 +14,7 @@ struct gm_loss_log {
     char *path; /* of log.jsonl */
     FILE *file; /* NULL: it cannot be written */
     FILE *events;
+    bool rounds; /* the steps are those of DiLoCo; set it after opening */
 };
 
 /* Of one step. NaN: it is not known, and left out. */

@@ -14,6 +14,7 @@
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/mem.h"
+#include "job/diloco.h"
 #include "model/adapter.h"
 #include "train/local_job.h"
 #include "train/refusal.h"
@@ -49,7 +50,23 @@ static bool is_done(const struct train *train)
     return train->local->step >= gm_best_last_step(&train->composed.recipe, train->local->best);
 }
 
+static bool has_rounds(const struct train *train)
+{
+    return gm_diloco_is_outer(&train->composed.recipe);
+}
+
+/* How many steps of the job file so many of the recipe's are. */
+static uint32_t job_steps(const struct train *train, uint32_t steps)
+{
+    return has_rounds(train) ? gm_diloco_steps_after(&train->composed.recipe.diloco, steps) : steps;
+}
+
 /* ---- events and the result ---- */
+
+static json_t *with_rounds(const struct train *train, json_t *object)
+{
+    return gm_value_diloco_add(object, &train->composed.recipe.diloco);
+}
 
 /* NULL: the job has none. */
 static json_t *rewards_json(const struct gm_rewards *rewards)
@@ -83,29 +100,50 @@ static json_t *shards_json(const struct train *train)
     return shards;
 }
 
-static double tokens_per_s(const struct train *train, uint32_t steps, uint64_t since_ns)
+/* The steps of the job file that this run has taken; a round counts while it lasts. */
+static double steps_taken(const struct train *train)
+{
+    if (!has_rounds(train))
+        return train->local->step - train->start_step;
+    return (double)atomic_load(&train->local->inner_steps) / train->composed.recipe.diloco.replicas;
+}
+
+static double tokens_per_s(const struct train *train, double steps, uint64_t since_ns)
 {
     const struct gm_recipe *recipe = &train->composed.recipe;
     const double seconds = (double)(gm_clock_monotonic_ns() - since_ns) * 1e-9;
-    const double tokens = (double)steps * recipe->samples_per_step * recipe->tokens_per_sample;
+    const double tokens =
+        steps * (double)train->composed.job->train.batch * recipe->tokens_per_sample;
     return seconds > 0 ? tokens / seconds : NAN;
+}
+
+static void inner_step_tell(void *ctx, uint32_t replica, uint32_t job_step, float loss)
+{
+    const struct train *train = ctx;
+    const uint32_t round = train->local->step;
+    const double mean = tokens_per_s(train, steps_taken(train), train->start_ns);
+    json_t *event = json_pack(
+        "{s:s, s:I, s:I, s:I, s:I, s:o, s:o}", "event", "inner_step", "step", (json_int_t)round,
+        "steps", (json_int_t)train->composed.recipe.step_count, "replica", (json_int_t)replica + 1,
+        "inner_step", (json_int_t)job_step + 1 - job_steps(train, round), "loss",
+        gm_value_number(loss), "mean_tokens_per_s", gm_value_number(mean));
+    gm_call_event(train->call, with_rounds(train, event));
 }
 
 static void step_tell(struct train *train, const struct gm_step_figures *figures)
 {
     const struct gm_recipe *recipe = &train->composed.recipe;
     const uint32_t step = train->local->step;
-    const double mean = tokens_per_s(train, step - train->start_step, train->start_ns);
-    gm_call_event(train->call,
-                  json_pack("{s:s, s:I, s:I, s:o, s:o, s:o, s:o, s:o, s:o, s:b, s:b}", "event",
-                            "step", "step", (json_int_t)step, "steps",
-                            (json_int_t)recipe->step_count, "loss", gm_value_number(figures->loss),
-                            "learning_rate", gm_value_number(figures->learning_rate), "grad_norm",
-                            gm_value_number(figures->grad_norm), "tokens_per_s",
-                            gm_value_number(figures->tokens_per_s), "mean_tokens_per_s",
-                            gm_value_number(mean), "loss_validation",
-                            gm_value_number(train->local->loss_validation), "evaluates",
-                            gm_graph_evaluates(recipe, step), "last", is_done(train)));
+    const double mean = tokens_per_s(train, steps_taken(train), train->start_ns);
+    json_t *event = json_pack(
+        "{s:s, s:I, s:I, s:o, s:o, s:o, s:o, s:o, s:o, s:b, s:b}", "event", "step", "step",
+        (json_int_t)step, "steps", (json_int_t)recipe->step_count, "loss",
+        gm_value_number(figures->loss), "learning_rate", gm_value_number(figures->learning_rate),
+        "grad_norm", gm_value_number(figures->grad_norm), "tokens_per_s",
+        gm_value_number(figures->tokens_per_s), "mean_tokens_per_s", gm_value_number(mean),
+        "loss_validation", gm_value_number(train->local->loss_validation), "evaluates",
+        gm_graph_evaluates(recipe, step), "last", is_done(train));
+    gm_call_event(train->call, with_rounds(train, event));
 }
 
 static json_t *result_json(const struct train *train, const struct gm_hash *params)
@@ -181,52 +219,61 @@ static enum gm_status step_run(struct train *train, struct gm_error *err)
 {
     struct gm_local *local = train->local;
     const uint64_t begin_ns = gm_clock_monotonic_ns();
+    const uint32_t first = job_steps(train, local->step), end = job_steps(train, local->step + 1);
+    const struct gm_program *update = gm_diloco_inner_programs(&train->composed.programs).update;
     GM_TRY(gm_local_step(local, err));
     const struct gm_step_figures figures = {
         .loss = local->loss_last,
-        .learning_rate = gm_graph_learning_rate(train->composed.programs.update, local->step - 1),
+        .learning_rate = gm_graph_learning_rate(update, end - 1),
         .grad_norm = local->grad_norm,
-        .tokens_per_s = (float)tokens_per_s(train, 1, begin_ns),
+        .tokens_per_s = (float)tokens_per_s(train, end - first, begin_ns),
     };
     gm_loss_log_step(&train->log, local->step, figures);
     step_tell(train, &figures);
     return evaluate(train, err);
 }
 
-/* The state comes first, as who has cancelled may not wait for long. */
-static enum gm_status steps_stop(struct train *train, bool saved, struct gm_error *err)
+static bool folder_due(const struct train *train)
 {
-    GM_TRY(checkpoint_save(train, err));
-    if (!saved)
-        GM_TRY(folder_save(train, err));
+    const uint32_t save_every = train->composed.recipe.save_every;
+    return save_every != 0 && train->local->step % save_every == 0;
+}
+
+/* The state comes first, as who has cancelled may not wait for long. */
+static enum gm_status steps_stop(struct train *train, struct gm_error *err)
+{
     const uint32_t step = train->local->step;
-    GM_TRY(gm_call_result(train->call,
-                          json_pack("{s:I, s:I}", "step", (json_int_t)step, "steps",
-                                    (json_int_t)train->composed.recipe.step_count),
-                          err));
+    GM_TRY(checkpoint_save(train, err));
+    if (step > 0 && !folder_due(train))
+        GM_TRY(folder_save(train, err));
+    json_t *result = json_pack("{s:I, s:I}", "step", (json_int_t)step, "steps",
+                               (json_int_t)train->composed.recipe.step_count);
+    GM_TRY(gm_call_result(train->call, with_rounds(train, result), err));
     char model[GM_ERROR_TEXT_SIZE] = "";
-    if (train->saver.keep != 0)
+    if (step > 0 && train->saver.keep != 0)
         (void)snprintf(model, sizeof model, ", and %s/checkpoint-%u loads as a model",
                        train->dir.path, step);
-    return gm_error_set(err, GM_CANCELLED,
-                        "stopped after step %u of %u; --resume continues from there%s", step,
-                        train->composed.recipe.step_count, model);
+    return gm_error_set(
+        err, GM_CANCELLED, "stopped after %s %u of %u; --resume continues from there%s",
+        has_rounds(train) ? "round" : "step", step, train->composed.recipe.step_count, model);
 }
 
 /* A step's state is saved after its folders, so a run that was killed in between writes them again.
  */
 static enum gm_status steps_run(struct train *train, struct gm_error *err)
 {
-    const uint32_t save_every = train->composed.recipe.save_every;
     if (train->local->step == 0)
         GM_TRY(evaluate(train, err));
     while (!is_done(train)) {
-        GM_TRY(step_run(train, err));
-        const bool saves = save_every != 0 && train->local->step % save_every == 0;
-        if (saves)
+        const uint32_t before = train->local->step;
+        const enum gm_status status = step_run(train, err);
+        if (status == GM_CANCELLED && has_rounds(train) && train->local->step == before)
+            return steps_stop(train, err);
+        GM_TRY(status);
+        if (folder_due(train))
             GM_TRY(folder_save(train, err));
         if (atomic_load(train->call->cancelled))
-            return steps_stop(train, saves, err);
+            return steps_stop(train, err);
         if (checkpoint_due(train))
             GM_TRY(checkpoint_save(train, err));
     }
@@ -273,6 +320,7 @@ static enum gm_status train_prepare(struct train *train, struct gm_error *err)
     GM_TRY(gm_composed_complete(job_path, &train->composed, err));
     gm_blob_store_cancel_on(train->store, NULL); /* a cancelled run writes its checkpoint */
     GM_TRY(gm_local_new(&train->composed, first->device, &train->local, err));
+    train->local->watch = (struct gm_round_watch){train->call->cancelled, inner_step_tell, train};
     train->saver = (struct gm_saver){.local = train->local,
                                      .out = train->dir.path,
                                      .scratch = train->dir.state,
@@ -312,7 +360,7 @@ static enum gm_status profile_end(struct train *train, struct gm_error *err)
             gm_buf_append(&table, placed->name, strlen(placed->name));
             gm_buf_append(&table, ":\n", 2);
         }
-        gm_profiler_print(&train->profilers[i], elapsed_ns, train->local->step - train->start_step,
+        gm_profiler_print(&train->profilers[i], elapsed_ns, (uint32_t)ceil(steps_taken(train)),
                           &table);
     }
     gm_call_event(train->call, json_pack("{s:s, s:o}", "event", "profile", "text",
@@ -343,11 +391,12 @@ static enum gm_status train_do(struct train *train, struct gm_error *err)
     train->saved_ns = train->start_ns;
     train->start_step = train->local->step;
     gm_loss_log_open(&train->log, train->dir.path, train->start_step);
+    train->log.rounds = has_rounds(train);
     status = steps_profiled(train, err);
     gm_loss_log_close(&train->log, train->dir.path, train->composed.recipe.name);
     GM_TRY(status);
     GM_TRY(gm_saver_result(&train->saver, &params, err));
-    return gm_call_result(train->call, result_json(train, &params), err);
+    return gm_call_result(train->call, with_rounds(train, result_json(train, &params)), err);
 }
 
 static void train_fini(struct train *train, bool done)

@@ -3,8 +3,10 @@
 #include "base/text.h"
 
 static void role_tell(struct gm_call *call, const struct gm_placed *placed,
-                      const struct gm_placement *placement, uint32_t shard_count)
+                      const struct gm_placement *placement, const struct gm_recipe *recipe)
 {
+    const uint32_t shard_count = recipe->shard_count;
+    const bool rounds = recipe->diloco.replicas != 0;
     char peak[GM_TEXT_SIZE_CHARS], limit[GM_TEXT_SIZE_CHARS];
     (void)gm_text_from_size(peak, placed->memory.peak_bytes);
     (void)gm_text_from_size(limit, placed->memory.limit_bytes);
@@ -14,18 +16,27 @@ static void role_tell(struct gm_call *call, const struct gm_placed *placed,
                     limit);
         break;
     case GM_PLACED_SHARDS:
-        gm_call_log(call, GM_LOG_INFO, "%s computes shards, in %s of %s", placed->name, peak,
-                    limit);
+        gm_call_log(call, GM_LOG_INFO, "%s computes %s, in %s of %s", placed->name,
+                    rounds ? "replicas" : "shards", peak, limit);
         break;
     case GM_PLACED_TOO_SMALL:
         gm_call_log(call, GM_LOG_INFO, "%s is left out: %s needs %s of memory, and it has %s",
-                    placed->name, placement->used_count > 0 ? "a shard" : "the job", peak, limit);
+                    placed->name,
+                    placement->used_count == 0 ? "the job"
+                    : rounds                   ? "a replica"
+                                               : "a shard",
+                    peak, limit);
         break;
     case GM_PLACED_SPARE:
-        gm_call_log(call, GM_LOG_INFO,
-                    "%s is left out: a step has only %u shard%s; set \"shards\" in the job to at "
-                    "least the number of devices",
-                    placed->name, shard_count, gm_text_s(shard_count));
+        if (rounds)
+            gm_call_log(call, GM_LOG_INFO, "%s is left out: the job has only %u replicas",
+                        placed->name, shard_count);
+        else
+            gm_call_log(
+                call, GM_LOG_INFO,
+                "%s is left out: a step has only %u shard%s; set \"shards\" in the job to at "
+                "least the number of devices",
+                placed->name, shard_count, gm_text_s(shard_count));
         break;
     }
 }
@@ -53,7 +64,7 @@ enum gm_status gm_train_devices_open(struct gm_train_devices *devices, struct gm
             (struct gm_placed){.device = opened->devices[i], .name = opened->labels[i]};
     GM_TRY(gm_placement_choose(placement, composed, err));
     for (uint32_t i = 0; placement->count > 1 && i < placement->count; i++) {
-        role_tell(call, &placement->devices[i], placement, composed->recipe.shard_count);
+        role_tell(call, &placement->devices[i], placement, &composed->recipe);
         if (i > 0 && i >= placement->used_count)
             device_close(opened, &placement->devices[i]);
     }

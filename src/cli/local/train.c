@@ -36,11 +36,36 @@ static bool is_set(const gradmill_record *record, const char *name)
 
 /* ---- events ---- */
 
+static void progress_begin(struct train *train, const gradmill_record *event)
+{
+    if (train->progress.step_count != 0)
+        return;
+    gm_progress_init(&train->progress, count_of(event, "steps"), train->json);
+    train->progress.replicas = count_of(event, "replicas");
+    train->progress.inner_steps = count_of(event, "inner_steps");
+    train->figures.loss_validation = NAN;
+}
+
+static void inner_step_show(struct train *train, const gradmill_record *event)
+{
+    char note[64];
+    progress_begin(train, event);
+    (void)snprintf(note, sizeof note, "replica %u/%u, step %u", count_of(event, "replica"),
+                   train->progress.replicas, count_of(event, "inner_step"));
+    const struct gm_progress_figures figures = {
+        .step = count_of(event, "step"),
+        .loss = figure_of(event, "loss"),
+        .loss_validation = train->figures.loss_validation,
+        .tokens_per_s = fmax(0, gradmill_record_number(event, "mean_tokens_per_s")),
+        .note = note,
+    };
+    gm_progress_show(&train->progress, &figures, false);
+}
+
 /* The last step is shown with its evaluation, and is not the last if that is the best one. */
 static void step_show(struct train *train, const gradmill_record *event)
 {
-    if (train->progress.step_count == 0)
-        gm_progress_init(&train->progress, count_of(event, "steps"), train->json);
+    progress_begin(train, event);
     train->figures = (struct gm_progress_figures){
         .step = count_of(event, "step"),
         .loss = figure_of(event, "loss"),
@@ -59,6 +84,8 @@ static bool event_show(struct gm_cli_call *call, const gradmill_record *event)
     const char *line = gradmill_record_text(event, "line");
     if (strcmp(kind, "step") == 0) {
         step_show(train, event);
+    } else if (strcmp(kind, "inner_step") == 0 && !train->json) {
+        inner_step_show(train, event);
     } else if (strcmp(kind, "evaluation") == 0 && train->held) {
         train->figures.loss_validation = figure_of(event, "loss_validation");
         gm_progress_show(&train->progress, &train->figures, is_set(event, "last"));
@@ -74,13 +101,18 @@ static bool event_show(struct gm_cli_call *call, const gradmill_record *event)
 
 /* ---- the result ---- */
 
+static bool has_rounds(const gradmill_record *result)
+{
+    return count_of(result, "replicas") != 0;
+}
+
 static void shards_print(const gradmill_record *result, bool json)
 {
     json_t *shards = json_object_get(result->object, "shards"), *count;
     const char *name, *gap = "";
     if (shards == NULL)
         return;
-    (void)fputs(json ? ",\"shards\":{" : "shards  ", stdout);
+    (void)fputs(json ? ",\"shards\":{" : has_rounds(result) ? "replicas " : "shards  ", stdout);
     json_object_foreach(shards, name, count)
     {
         if (json)
@@ -103,6 +135,7 @@ static void path_print(const char *before, const char *out, const char *name)
 static void result_print(const gradmill_record *result, const char *out)
 {
     const uint32_t step = count_of(result, "step"), best = count_of(result, "best_step");
+    const char *unit = has_rounds(result) ? "round" : "step";
     path_print("model   ", out, gradmill_record_text(result, "weights"));
     (void)printf("\nparams  %s\nloss    %.4f -> %.4f", gradmill_record_text(result, "params"),
                  gradmill_record_number(result, "loss_first"),
@@ -114,9 +147,9 @@ static void result_print(const gradmill_record *result, const char *out)
                      gradmill_record_number(result, "rewards.accuracy"),
                      gradmill_record_number(result, "rewards.margin"));
     if (is_set(result, "stopped_early"))
-        (void)printf("; stopped early, after step %u of %u", step, count_of(result, "steps"));
+        (void)printf("; stopped early, after %s %u of %u", unit, step, count_of(result, "steps"));
     if (best != 0 && best != step) {
-        (void)printf("\nbest    step %u was better, with a validation loss of %.4f", best,
+        (void)printf("\nbest    %s %u was better, with a validation loss of %.4f", unit, best,
                      gradmill_record_number(result, "best_loss_validation"));
         if (gradmill_record_text(result, "best_path")[0] != '\0')
             path_print(": ", out, "best");
@@ -131,6 +164,9 @@ static void result_print_json(const gradmill_record *result)
     (void)printf("{\"event\":\"done\",\"params\":\"%s\",\"profile\":\"%s\",\"step\":%u",
                  gradmill_record_text(result, "params"), gradmill_record_text(result, "profile"),
                  count_of(result, "step"));
+    if (has_rounds(result))
+        (void)printf(",\"replicas\":%u,\"inner_steps\":%u", count_of(result, "replicas"),
+                     count_of(result, "inner_steps"));
     for (size_t i = 0; i < sizeof losses / sizeof *losses; i++)
         gm_figure_print(losses[i], figure_of(result, losses[i]));
     gm_figure_print_best(count_of(result, "best_step"), figure_of(result, "best_loss_validation"));
