@@ -198,8 +198,12 @@ static void end_decide(struct gm_lend *lend, const struct gm_lend_sight *sight, 
     uint64_t left_ms = UINT64_MAX;
     if (limits->end_ms != 0)
         left_ms = limits->end_ms > sight->now_ms ? limits->end_ms - sight->now_ms : 0;
-    if (!has_time(sight, left_ms) ||
-        (limits->workless_ms != 0 && sight->workless_ms >= limits->workless_ms))
+    /* The end gives an unfinished replica back, so it waits for one that will be whole in time. */
+    const bool late = !has_time(sight, left_ms);
+    const bool waits = late && sight->in_replica && ends_in_time(sight, left_ms);
+    if (waits && out->word < GM_LEND_LAST)
+        out->word = GM_LEND_LAST;
+    if ((late && !waits) || (limits->workless_ms != 0 && sight->workless_ms >= limits->workless_ms))
         lend->ending = true;
     if (lend->end_ms != 0) {
         const uint64_t grace_ms = lend->end_ms > sight->now_ms ? lend->end_ms - sight->now_ms : 0;
@@ -239,6 +243,8 @@ void gm_lend_step(struct gm_lend *lend, const struct gm_lend_event *event,
         out->word = GM_LEND_LAST;
     if (capped && sight->workless_ms >= KEEP_MS)
         out->word = GM_LEND_REST; /* it may be for weeks: the owner gets the memory back */
+    if (capped && sight->in_replica)
+        out->word = GM_LEND_REST; /* its audits would exceed the cap */
     if (lend->given_back) {
         because(out->why, "its owner wants the machine");
         out->word = out->still ? GM_LEND_GONE : GM_LEND_REST;

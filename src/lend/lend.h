@@ -42,6 +42,7 @@ struct gm_lend_sight {
     uint64_t leased_ms;   /* for how long the one that runs has run; 0: none does */
     uint64_t workless_ms; /* since the last one */
     bool has_steps;       /* of a segment, which are lost unless their audits are answered */
+    bool in_replica;      /* the segment counts only when it is whole, so LAST does not end it */
     char traffic[GM_LEND_WHY_SIZE]; /* why the cap on traffic allows no new lease; "": it does */
 };
 

@@ -130,6 +130,7 @@ static void leases_look(void *ctx, struct gm_lend_sight *sight)
         if (look.lease_ms[i] > sight->lease_ms)
             sight->lease_ms = look.lease_ms[i];
     }
+    sight->in_replica = look.in_replica;
     sight->has_steps = false;
     for (int i = 0; i < GM_SLOTS_MAX; i++)
         sight->has_steps = sight->has_steps || look.steps[i] > 0;

@@ -78,6 +78,17 @@ static json_t *hindrance_view(struct gm_owner *owner, const char *hindrance)
     return view;
 }
 
+/* Adds the round and the replica that the slot runs, counted from 1, if it runs one. */
+static json_t *replica_add(json_t *slot, struct gm_diloco_run run)
+{
+    if (run.task.kind == GM_TASK_GRADIENT) {
+        (void)json_object_set_new(slot, "round", json_integer((json_int_t)run.task.step + 1));
+        (void)json_object_set_new(slot, "replica", json_integer((json_int_t)run.task.index + 1));
+        (void)json_object_set_new(slot, "inner_steps", json_integer(run.count));
+    }
+    return slot;
+}
+
 static json_t *slots_view(struct gm_owner *owner, bool still)
 {
     struct gm_runner_look look;
@@ -88,11 +99,12 @@ static json_t *slots_view(struct gm_owner *owner, bool still)
             look.phases[i] == GM_WORKER_RUNNING || look.phases[i] == GM_WORKER_ANSWERING;
         const char *does = runs && still ? "stands still" : phase_text(look.phases[i]);
         json_t *why = does == WAITS ? hindrance_view(owner, look.hindrances[i]) : json_string("");
-        (void)json_array_append_new(
-            slots, json_pack("{s:I, s:s, s:s, s:I, s:I, s:o}", "slot",
-                             (json_int_t)owner->slot_first + i, "device", owner->slots[i].name,
-                             "does", does, "flops_per_s", (json_int_t)owner->slots[i].flops_per_s,
-                             "segment_steps", (json_int_t)look.steps[i], "why", why));
+        json_t *slot =
+            json_pack("{s:I, s:s, s:s, s:I, s:I, s:o}", "slot", (json_int_t)owner->slot_first + i,
+                      "device", owner->slots[i].name, "does", does, "flops_per_s",
+                      (json_int_t)owner->slots[i].flops_per_s, "segment_steps",
+                      (json_int_t)look.steps[i], "why", why);
+        (void)json_array_append_new(slots, replica_add(slot, look.runs[i]));
     }
     return slots;
 }

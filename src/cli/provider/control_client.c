@@ -132,8 +132,12 @@ void gm_owner_view_print(const json_t *view)
     json_array_foreach(slots, i, slot)
     {
         const uint64_t steps = number_of(slot, "segment_steps");
-        char name[GM_TEXT_SIZE_CHARS], progress[64] = "";
-        if (steps > 0)
+        char name[GM_TEXT_SIZE_CHARS], progress[128] = "";
+        if (number_of(slot, "round") > 0)
+            (void)snprintf(progress, sizeof progress, ", round %u, replica %u, %u of %u steps",
+                           (unsigned)number_of(slot, "round"), (unsigned)number_of(slot, "replica"),
+                           (unsigned)steps, (unsigned)number_of(slot, "inner_steps"));
+        else if (steps > 0)
             (void)snprintf(progress, sizeof progress, ", %llu step%s into a segment",
                            (unsigned long long)steps, gm_text_s(steps));
         (void)snprintf(name, sizeof name, "slot %u", (unsigned)number_of(slot, "slot"));

@@ -73,7 +73,10 @@ const devicesTable = (slots) => html("section", { class: "panel list", "data-key
     html("tbody", {}, slots.map((slot) => html("tr", {}, html("td", { class: "wide" }, whole(slot.slot)),
       html("td", { class: "wraps" }, slot.device),
       html("td", { class: "wraps" }, slot.does, Boolean(slot.why) && `: ${slot.why}`,
-        slot.segment_steps > 0 && `, ${plural(slot.segment_steps, "step")} into a segment`),
+        slot.round > 0
+          ? `, round ${whole(slot.round)}, replica ${whole(slot.replica)}, ` +
+            `${whole(slot.segment_steps)} of ${plural(slot.inner_steps, "step")}`
+          : slot.segment_steps > 0 && `, ${plural(slot.segment_steps, "step")} into a segment`),
       html("td", { class: "number wide" }, metric(slot.flops_per_s, "FLOP/s")))))));
 
 function draw(status) {

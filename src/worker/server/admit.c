@@ -13,6 +13,7 @@ enum {
 struct need {
     struct gm_slot *slot;
     uint64_t fetch_bytes, send_bytes;
+    uint64_t audit_count;          /* that it cannot end without, beyond the first */
     uint64_t model_bytes;          /* frozen weights that are neither on the device nor cached... */
     const struct gm_input *weight; /* ...and the first of them */
     const struct gm_hash *weight_root;
@@ -86,11 +87,16 @@ static uint64_t others_bytes(const struct gm_hand *own)
     return bytes;
 }
 
+/* Under the runner's lock. */
+static uint64_t answer_bytes(const struct gm_runner *runner)
+{
+    return runner->answer_bytes > ANSWER_BYTES ? runner->answer_bytes : ANSWER_BYTES;
+}
+
 /* Under the runner's lock. Twice the spare bytes, so that a lease is not at once too much. */
 static uint64_t least_bytes(const struct gm_runner *runner)
 {
-    return (runner->answer_bytes > ANSWER_BYTES ? runner->answer_bytes : ANSWER_BYTES) +
-           2 * (uint64_t)SPARE_BYTES;
+    return answer_bytes(runner) + 2 * (uint64_t)SPARE_BYTES;
 }
 
 static enum gm_status admit(const struct need *need, struct gm_error *err)
@@ -102,7 +108,8 @@ static enum gm_status admit(const struct need *need, struct gm_error *err)
     const uint64_t fetch_bytes = download_bytes(need);
     const uint64_t left_bytes = runner->config.traffic_left(runner->config.traffic_ctx);
     (void)pthread_mutex_lock(&runner->lock);
-    const uint64_t bytes = fetch_bytes + need->send_bytes + least_bytes(runner);
+    const uint64_t bytes = fetch_bytes + need->send_bytes + least_bytes(runner) +
+                           need->audit_count * answer_bytes(runner);
     hand->declined = bytes + others_bytes(hand) > left_bytes;
     hand->fetch_bytes = hand->declined ? 0 : fetch_bytes;
     hand->send_bytes = hand->declined ? 0 : need->send_bytes;
@@ -168,7 +175,7 @@ static enum gm_status round_count(struct need *need, struct gm_error *err)
     struct gm_slot_segment *segment = &need->slot->segment;
     const struct gm_segment *terms = &segment->terms;
     const struct gm_recipe *recipe = &segment->recipe;
-    if (terms->first >= recipe->step_count)
+    if (terms->first + terms->count > recipe->step_count)
         return gm_error_set(err, GM_INVALID, "the segment does not fit its job");
     const struct gm_task_id task = gm_diloco_run_at(&recipe->diloco, terms->first).task;
     const uint64_t update_bytes = outputs_bytes(segment->programs.diloco[GM_DILOCO_PACK]);
@@ -179,8 +186,14 @@ static enum gm_status round_count(struct need *need, struct gm_error *err)
                             : outputs_bytes(segment->programs.diloco[GM_DILOCO_APPLY]);
     gm_state_copy_free(base.copy);
     need->send_bytes = terms->audit_ppm == 0 ? 0 : outputs_bytes(segment->programs.gradient);
-    if (task.kind == GM_TASK_GRADIENT && terms->purpose == GM_SEGMENT_TRAIN)
-        need->send_bytes += update_bytes;
+    if (task.kind != GM_TASK_GRADIENT || terms->purpose != GM_SEGMENT_TRAIN)
+        return GM_OK;
+    const struct gm_segment_cost cost = gm_segment_cost(recipe, &segment->programs);
+    uint64_t ppm = 0;
+    for (uint32_t i = 1; i < terms->count; i++)
+        ppm += gm_segment_audit_ppm(terms, recipe, cost, terms->first + i);
+    need->audit_count = ppm / GM_PPM;
+    need->send_bytes += update_bytes;
     return GM_OK;
 }
 

@@ -19,12 +19,13 @@ static void hand_note(struct gm_runner_look *look, struct gm_hand *hand)
 }
 
 /* A segment can end after any step, so all that the owner's limits must allow time for is one
-   step and the upload that follows. */
+   step and the upload that follows. A replica needs time for all its steps. */
 void gm_hand_step_note(struct gm_hand *hand)
 {
     const uint64_t now_ns = gm_clock_monotonic_ns();
     hand->steps++;
-    hand->leased_ns = hand->steps > 1 ? hand->stepped_ns : now_ns;
+    if (!gm_worker_in_replica(hand->worker))
+        hand->leased_ns = hand->steps > 1 ? hand->stepped_ns : now_ns;
     hand->stepped_ns = now_ns;
 }
 
@@ -43,6 +44,7 @@ void gm_runner_look_note(struct gm_runner *runner)
     (void)pthread_mutex_lock(&runner->lock);
     look->now_ns = gm_clock_monotonic_ns();
     look->leased_ns = 0;
+    look->in_replica = false;
     for (uint32_t i = 0; i < runner->config.slot_count; i++) {
         look->steps[i] = 0;
         for (int j = 0; j < GM_HANDS; j++) {
@@ -51,6 +53,8 @@ void gm_runner_look_note(struct gm_runner *runner)
             look->steps[i] += hand->copied ? 0 : hand->steps;
         }
         const struct gm_worker *worker = slot_worker(&runner->slots[i]);
+        look->runs[i] = gm_worker_run(worker);
+        look->in_replica = look->in_replica || gm_worker_in_replica(worker);
         look->phases[i] = gm_worker_phase(worker);
         memcpy(look->hindrances[i], gm_worker_hindrance(worker), GM_WORKER_HINDRANCE_SIZE);
     }

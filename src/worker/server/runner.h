@@ -84,8 +84,10 @@ struct gm_runner_look {
     enum gm_worker_phase phases[GM_SLOTS_MAX];               /* of who is at the slot's device */
     char hindrances[GM_SLOTS_MAX][GM_WORKER_HINDRANCE_SIZE]; /* likewise */
     uint32_t steps[GM_SLOTS_MAX]; /* of a segment that still needs that device; 0: there is none */
-    struct gm_traffic_demand demand;    /* under a cap on traffic */
-    uint64_t result_bytes, audit_bytes; /* uploaded: results and states; answers to audits */
+    struct gm_diloco_run runs[GM_SLOTS_MAX]; /* as gm_worker_run gives it of that segment */
+    bool in_replica;                         /* gm_worker_in_replica holds at some slot */
+    struct gm_traffic_demand demand;         /* under a cap on traffic */
+    uint64_t result_bytes, audit_bytes;      /* uploaded: results and states; answers to audits */
 };
 
 struct gm_runner;
