@@ -286,6 +286,22 @@ Test(lend, it_ends_by_the_time_that_was_set_without_a_task_that_would_not)
     cr_assert_eq(day.order.word, GM_LEND_REST);
 }
 
+Test(lend, the_end_waits_for_a_replica_that_will_be_whole_in_time_but_the_traffic_cap_does_not)
+{
+    struct day day = day_new((struct gm_lend_limits){.end_ms = 1000000 + 55 * MINUTE_MS});
+    day.sight.lease_ms = 4 * MINUTE_MS;
+    day.sight.leased_ms = MINUTE_MS;
+    day.sight.in_replica = true;
+    pass(&day, 50 * MINUTE_MS);
+    cr_assert(!day.order.end && day.order.word == GM_LEND_LAST);
+    strcpy(day.sight.traffic, "the cap is reached");
+    pass(&day, 0);
+    cr_assert_eq(day.order.word, GM_LEND_REST);
+    day.sight.in_replica = false;
+    pass(&day, 0);
+    cr_assert(day.order.end);
+}
+
 Test(lend, it_ends_when_there_has_been_no_task_for_as_long_as_was_set)
 {
     struct day day = day_new((struct gm_lend_limits){.workless_ms = 10 * MINUTE_MS});

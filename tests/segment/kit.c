@@ -80,17 +80,21 @@ static void files_write(const struct kit_job *job, struct kit_shape shape)
 
 static void compose(struct kit_job *job, struct kit_shape shape, const char *model)
 {
-    char text[1024], every[32] = "";
+    char text[1024], every[32] = "", diloco[64] = "";
     if (shape.eval_every > 0)
         (void)snprintf(every, sizeof every, "\"eval_every\": %d,", shape.eval_every);
+    if (shape.inner_steps > 0)
+        (void)snprintf(diloco, sizeof diloco, "\"diloco\": {\"replicas\": 2, \"inner_steps\": %d},",
+                       shape.inner_steps);
     (void)snprintf(text, sizeof text,
                    "{\"name\": \"segment\", %s,"
                    " \"data\": {\"kind\": \"bytes\", \"path\": \"text.txt\", \"validation\": %s},"
-                   " \"train\": {\"steps\": %d, \"batch\": %d, \"seq\": %d, \"shards\": %d, %s"
+                   " \"train\": {\"steps\": %d, \"batch\": %d, \"seq\": %d, \"shards\": %d, %s%s"
                    " \"eval_batches\": 2, \"seed\": 3, \"dropout\": 0, \"clip_norm\": 1.0,"
                    " \"optimizer\": {\"name\": \"adamw\", \"lr\": 0.001, \"weight_decay\": 0.1}}}",
-                   model, shape.eval_every > 0 ? "0.1" : "0", KIT_STEPS, shape.shards, shape.seq,
-                   shape.shards, every);
+                   model, shape.eval_every > 0 ? "0.1" : "0",
+                   KIT_STEPS * (shape.inner_steps > 0 ? shape.inner_steps : 1), shape.shards,
+                   shape.seq, shape.shards, every, diloco);
     text_write(job, "job.json", text);
     MUST(gm_compose(gm_folder_path(&job->folder, "job.json"), GM_COMPOSE_TRAINING, job->store,
                     &job->composed, &kit_err));
@@ -138,8 +142,8 @@ void kit_job_open(struct kit_job *job, struct kit_shape shape)
     struct gm_device *device = device_open();
     struct gm_hash name;
     if (shape.width == 0)
-        shape = (struct kit_shape){shape.shards, shape.eval_every, shape.adapter, 32, 1,
-                                   16,           shape.window};
+        shape = (struct kit_shape){shape.shards, shape.eval_every, shape.adapter,    32, 1,
+                                   16,           shape.window,     shape.inner_steps};
     *job = (struct kit_job){.folder = gm_folder_new(), .recipe = &job->composed.recipe};
     files_write(job, shape);
     MUST(gm_blob_store_open(gm_folder_path(&job->folder, "blobs"), 0, &job->store, &kit_err));
@@ -161,6 +165,9 @@ void kit_job_open(struct kit_job *job, struct kit_shape shape)
     }
     gm_local_free(local);
     device->ops->close(device);
+    job->inner = gm_diloco_inner(&job->composed.recipe);
+    job->recipe = &job->inner;
+    job->programs = gm_diloco_inner_programs(&job->composed.programs);
 }
 
 void kit_job_close(struct kit_job *job)
@@ -207,38 +214,76 @@ static enum gm_status tensor_read(void *ctx, const struct gm_hash *root, uint64_
 {
     struct kit_worker *worker = ctx;
     worker->fetched += offset_bytes == 0;
-    return data_read(ctx, root, offset_bytes, out, size_bytes, err);
+    GM_TRY(data_read(ctx, root, offset_bytes, out, size_bytes, err));
+    worker->fetched_bytes += size_bytes;
+    return GM_OK;
 }
 
-void kit_worker_open(struct kit_worker *worker, struct kit_job *job, uint8_t name, enum gm_lie lie)
+static void executor_open(struct kit_worker *worker)
 {
     const struct gm_task_source source = {
         .ctx = worker, .program = program_read, .read = tensor_read, .data = data_read};
-    *worker =
-        (struct kit_worker){.job = job, .key = key_of(name), .device = device_open(), .lie = lie};
     MUST(gm_executor_new(worker->device, &source, true, &worker->executor, &kit_err));
-    gm_lie_set(worker->executor, lie);
+    gm_lie_set(worker->executor, worker->lie);
 }
 
-void kit_worker_close(struct kit_worker *worker)
+static void executor_close(struct kit_worker *worker)
 {
     gm_engine_free(worker->engine);
-    for (uint32_t step = 0; step < KIT_STEPS; step++)
-        gm_held_step_free(worker->held[step]);
+    worker->engine = NULL;
     gm_executor_forget(worker->executor);
     for (size_t i = 0; i < worker->executor->tensors.count; i++)
         HOLDS(worker->executor->tensors.places[i].holds == 0);
     gm_executor_free(worker->executor);
+}
+
+void kit_worker_open(struct kit_worker *worker, struct kit_job *job, uint8_t name, enum gm_lie lie)
+{
+    *worker =
+        (struct kit_worker){.job = job, .key = key_of(name), .device = device_open(), .lie = lie};
+    gm_weights_init(&worker->weights);
+    executor_open(worker);
+}
+
+void kit_device_clear(struct kit_worker *worker)
+{
+    executor_close(worker);
+    executor_open(worker);
+}
+
+void kit_worker_close(struct kit_worker *worker)
+{
+    executor_close(worker);
+    for (uint32_t step = 0; step < KIT_HELD; step++)
+        gm_held_step_free(worker->held[step]);
+    (void)gm_weights_trim(&worker->weights, NULL, 0);
     worker->device->ops->close(worker->device);
 }
 
-void kit_begin(struct kit_worker *worker, struct gm_segment segment, struct gm_state_copy *start)
+static void state_name(const struct kit_job *job, struct gm_segment *segment)
+{
+    const struct gm_recipe *recipe = job->recipe;
+    if (!gm_diloco_is_inner(recipe)) {
+        segment->state_count = recipe->state_count;
+        segment->state = job->states[segment->first];
+        return;
+    }
+    const uint32_t round = gm_diloco_run_at(&recipe->diloco, segment->first).task.step;
+    segment->state_count = recipe->param_count;
+    segment->state = job->states[round];
+    segment->update_count = round < GM_DILOCO_UPDATES_KEPT ? round : GM_DILOCO_UPDATES_KEPT;
+    segment->updates = segment->state + job->composed.recipe.state_count - GM_DILOCO_UPDATES_KEPT;
+}
+
+enum gm_status kit_try(struct kit_worker *worker, struct gm_segment segment,
+                       struct gm_state_copy *start)
 {
     const struct kit_job *job = worker->job;
     const struct gm_key broker = key_of(0);
     const struct gm_engine_config config = {.executor = worker->executor,
                                             .recipe = job->recipe,
-                                            .programs = &job->composed.programs,
+                                            .programs = &job->programs,
+                                            .weights = &worker->weights,
                                             .segment = &worker->segment,
                                             .key = &worker->key,
                                             .audience = gm_key_thumbprint(&broker.public_key),
@@ -249,12 +294,17 @@ void kit_begin(struct kit_worker *worker, struct gm_segment segment, struct gm_s
                                             .stop = &worker->stop,
                                             .lie = worker->lie};
     gm_engine_free(worker->engine);
+    worker->engine = NULL;
     segment.recipe = job->composed.recipe_name;
     segment.purpose = segment.purpose == 0 ? GM_SEGMENT_TRAIN : segment.purpose;
-    segment.state_count = job->recipe->state_count;
-    segment.state = job->states[segment.first];
+    state_name(job, &segment);
     worker->segment = segment;
-    MUST(gm_engine_new(&config, start, &worker->engine, &kit_err));
+    return gm_engine_new(&config, start, &worker->engine, &kit_err);
+}
+
+void kit_begin(struct kit_worker *worker, struct gm_segment segment, struct gm_state_copy *start)
+{
+    MUST(kit_try(worker, segment, start));
 }
 
 enum gm_status kit_step(struct kit_worker *worker)
@@ -334,7 +384,7 @@ void kit_query_init(struct kit_query *q, struct kit_worker *worker, uint32_t ste
 {
     *q = (struct kit_query){.worker = worker,
                             .asked = {.recipe = worker->job->recipe,
-                                      .programs = &worker->job->composed.programs,
+                                      .programs = &worker->job->programs,
                                       .worker = worker->key.public_key,
                                       .before = worker->before[step],
                                       .commit = *gm_held_step_commit(worker->held[step]),
@@ -376,7 +426,7 @@ void kit_audit_init(struct kit_query *q, struct kit_worker *worker, uint32_t ste
                         challenge.nonce, &q->asked.commit.trace);
     for (uint32_t i = 0; i < draw.count; i++) {
         const enum gm_task_kind kind = gm_segment_task(recipe, step, draw.tasks[i]).kind;
-        const bool sum = kind == GM_TASK_REDUCE || kind == GM_TASK_UPDATE;
+        const bool sum = kind == GM_TASK_REDUCE || kind == GM_TASK_UPDATE || kind == GM_TASK_PACK;
         challenge.samples = sum ? 2 * KIT_SAMPLES : KIT_SAMPLES;
         challenge.draw = sum            ? GM_CHALLENGE_BY_COST
                          : draw.outputs ? GM_CHALLENGE_BY_OUTPUTS

@@ -9,7 +9,7 @@
 #include "segment/evidence.h"
 #include "train/compose.h"
 
-enum { KIT_STEPS = 6, KIT_SAMPLES = 4 };
+enum { KIT_STEPS = 6, KIT_HELD = 64, KIT_SAMPLES = 4 };
 
 extern _Thread_local struct gm_error kit_err;
 void kit_must(enum gm_status status, const char *text);
@@ -23,13 +23,16 @@ struct kit_shape {
     bool adapter;           /* on a Llama; otherwise all of a GPT-2 is trained */
     int width, layers, seq; /* 0: tiny */
     int window;             /* of an adapter's base: keys that a query sees; 0: all */
+    int inner_steps;        /* not 0: DiLoCo with two replicas, and KIT_STEPS counts rounds */
 };
 
 struct kit_job {
     struct gm_folder folder;
     struct gm_blob_store *store; /* has every state, too */
     struct gm_composed composed;
-    const struct gm_recipe *recipe;
+    const struct gm_recipe *recipe; /* what segments run: `inner` */
+    struct gm_recipe inner;
+    struct gm_recipe_programs programs; /* likewise */
     struct gm_hash *states[KIT_STEPS + 1];
     uint32_t losses[KIT_STEPS], validations[KIT_STEPS + 1]; /* bits, as in a commit */
 };
@@ -48,17 +51,23 @@ struct kit_worker {
     struct gm_executor *executor;
     atomic_bool stop;
     uint64_t fetched; /* tensors read from the source */
+    uint64_t fetched_bytes;
+    struct gm_weights weights;
     enum gm_lie lie;
     struct gm_segment segment;
     struct gm_engine *engine;
-    struct gm_held_step *held[KIT_STEPS]; /* by step */
-    struct gm_hash before[KIT_STEPS];
+    struct gm_held_step *held[KIT_HELD]; /* by step */
+    struct gm_hash before[KIT_HELD];
 };
 
 void kit_worker_open(struct kit_worker *worker, struct kit_job *job, uint8_t name, enum gm_lie lie);
 void kit_worker_close(struct kit_worker *worker);
 /* Ends the segment before, if any, and begins this one; a purpose of 0 is training. */
 void kit_begin(struct kit_worker *worker, struct gm_segment segment, struct gm_state_copy *start);
+enum gm_status kit_try(struct kit_worker *worker, struct gm_segment segment,
+                       struct gm_state_copy *start) GM_MUST_USE;
+/* Ends the segment, and leaves nothing on the device. */
+void kit_device_clear(struct kit_worker *worker);
 enum gm_status kit_step(struct kit_worker *worker) GM_MUST_USE;
 /* Runs a segment in which every step can be audited. */
 void kit_run(struct kit_worker *worker, uint32_t first, uint32_t count);

@@ -138,6 +138,43 @@ Test(dispute, drills_are_proven)
     kit_job_close(&job);
 }
 
+/* A dispute's segment ends with the step at which the chains part. */
+static uint32_t replica_dispute(enum gm_lie lie, uint32_t count)
+{
+    const struct gm_segment segment = {.purpose = GM_SEGMENT_DISPUTE, .first = 9, .count = count};
+    const uint32_t step = segment.first + count - 1;
+    sides_open(lie);
+    for (int i = 0; i < 2; i++) {
+        kit_begin(&workers[i], segment, NULL);
+        for (uint32_t j = 0; j < count; j++)
+            MUST(kit_step(&workers[i]));
+    }
+    cr_assert(gm_hash_equal(&workers[HONEST].before[step], &workers[LIAR].before[step]));
+    return step;
+}
+
+Test(dispute, drills_in_replicas_are_proven_or_invalid)
+{
+    static const struct {
+        enum gm_lie lie;
+        uint32_t count, task; /* the gradient, the update, PACK */
+    } lies[] = {{GM_LIE_POISON, 3, 2},  {GM_LIE_UPDATE, 2, 1}, {GM_LIE_GRADIENT, 2, 0},
+                {GM_LIE_ELEMENT, 1, 0}, {GM_LIE_DEEP, 1, 0},   {GM_LIE_WIRING, 1, 0}};
+    kit_job_open(&job, (struct kit_shape){.shards = 2, .inner_steps = 3});
+    for (size_t i = 0; i < sizeof lies / sizeof *lies; i++) {
+        cr_assert_eq(expect_proof(replica_dispute(lies[i].lie, lies[i].count)).task, lies[i].task);
+        sides_close();
+    }
+    for (uint32_t count = 1; count <= 2; count++) {
+        ask(replica_dispute(count == 1 ? GM_LIE_MOMENTS : GM_LIE_STEPS, count), GM_QUERY_TRACE,
+            (struct gm_query_place){0});
+        const struct gm_evidence_difference difference = compare();
+        cr_assert(difference.valid[HONEST] && !difference.valid[LIAR]);
+        sides_close();
+    }
+    kit_job_close(&job);
+}
+
 static void chunks_check(uint32_t task)
 {
     const struct gm_program *program =

@@ -411,3 +411,64 @@ Test(worker_segment, a_verdict_is_still_asked_for_after_hours)
     }
     stage_close(&stage);
 }
+
+/* ---- replicas of DiLoCo ---- */
+
+/* The third replica of the first round, after its first step. No test reaches the last one. */
+static void replica_open(struct run *run, enum gm_segment_purpose purpose)
+{
+    run_lease(run, purpose, FIRST_STEP / 2, SOME_PPM, PLENTY);
+    run->recipe.diloco = (struct gm_diloco){
+        .replicas = 4, .inner_steps = FIRST_STEP / 2, .step_count = 100, .inner = true};
+    const struct gm_worker_opened opened = {&run->recipe, run->cost};
+    happen(run, (struct gm_worker_event){.kind = GM_WORKER_SEGMENT_OPENED, .opened = &opened});
+    step_done(run, 10);
+}
+
+Test(worker_segment, an_unfinished_replica_goes_back_once_its_audits_are_answered)
+{
+    for (int drains = 0; drains < 2; drains++) {
+        struct run run;
+        replica_open(&run, GM_SEGMENT_TRAIN);
+        say(&run, drains ? GM_WORKER_DRAIN : GM_WORKER_SUSPEND);
+        step_done(&run, 10);
+        while (run.proving || run.commit_number != 0) {
+            if (run.proving)
+                evidence_made(&run);
+            else
+                committed(&run);
+        }
+        cr_assert(run.telling && !run.stepping && !run.stage.did.segment.state);
+        evidence_all_moves(&run);
+        cr_assert_eq(run.delivered, run.query_count);
+        released(&run, drains ? GM_RELEASE_DRAIN : GM_RELEASE_SUSPEND, "lost without pay: 2 steps");
+        cr_assert_not_null(strstr(run.stage.did.text, "from step 0 (round 1, replica 3)"));
+        run_close(&run);
+    }
+}
+
+Test(worker_segment, a_replica_goes_on_while_the_owner_lets_the_worker_keep_its_lease)
+{
+    struct run run;
+    replica_open(&run, GM_SEGMENT_TRAIN);
+    say(&run, GM_WORKER_LAST);
+    step_done(&run, 10);
+    cr_assert(run.stepping && gm_worker_in_replica(run.stage.worker));
+    run_close(&run);
+}
+
+Test(worker_segment, a_replica_that_the_broker_ends_or_that_is_replayed_is_attested_as_it_is)
+{
+    for (int replay = 0; replay < 2; replay++) {
+        struct run run;
+        replica_open(&run, replay ? GM_SEGMENT_REPLAY : GM_SEGMENT_TRAIN);
+        struct gm_message message = committed_make(&run);
+        message.committed.finish = !replay;
+        commit_answer(&run, message);
+        say(&run, GM_WORKER_DRAIN);
+        step_done(&run, 10);
+        cr_assert_eq(attested(&run).work.record_count, 2);
+        cr_assert_not(run.stage.did.segment.state);
+        run_close(&run);
+    }
+}
