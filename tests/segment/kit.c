@@ -241,7 +241,7 @@ void kit_worker_open(struct kit_worker *worker, struct kit_job *job, uint8_t nam
 {
     *worker =
         (struct kit_worker){.job = job, .key = key_of(name), .device = device_open(), .lie = lie};
-    gm_weights_init(&worker->weights);
+    gm_kept_weights_init(&worker->weights);
     executor_open(worker);
 }
 
@@ -256,7 +256,7 @@ void kit_worker_close(struct kit_worker *worker)
     executor_close(worker);
     for (uint32_t step = 0; step < KIT_HELD; step++)
         gm_held_step_free(worker->held[step]);
-    (void)gm_weights_trim(&worker->weights, NULL, 0);
+    (void)gm_kept_weights_trim(&worker->weights, NULL, 0);
     worker->device->ops->close(worker->device);
 }
 

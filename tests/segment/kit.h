@@ -52,7 +52,7 @@ struct kit_worker {
     atomic_bool stop;
     uint64_t fetched; /* tensors read from the source */
     uint64_t fetched_bytes;
-    struct gm_weights weights;
+    struct gm_kept_weights weights;
     enum gm_lie lie;
     struct gm_segment segment;
     struct gm_engine *engine;

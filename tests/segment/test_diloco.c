@@ -241,7 +241,7 @@ Test(diloco, a_worker_that_has_missed_few_rounds_fetches_only_their_updates)
     begin(false, 2, GM_LIE_NONE);
     cr_assert_lt(UPDATE_BYTES * 7, WEIGHTS_BYTES);
     for (uint32_t behind = 0; behind <= 5; behind++) {
-        (void)gm_weights_trim(&worker.weights, NULL, 0);
+        (void)gm_kept_weights_trim(&worker.weights, NULL, 0);
         cr_assert_eq(train_bytes(1), WEIGHTS_BYTES);
         cr_assert_eq(download_bytes(evaluation_step(1 + behind), GM_SEGMENT_TRAIN),
                      behind <= GM_DILOCO_UPDATES_KEPT ? behind * UPDATE_BYTES : WEIGHTS_BYTES,
@@ -285,18 +285,18 @@ Test(diloco, what_the_updates_do_not_give_is_fetched)
 
 Test(diloco, weights_give_way_to_other_work_and_to_time)
 {
-    const uint64_t hour_ns = GM_WEIGHTS_KEPT_S * UINT64_C(1000000000);
+    const uint64_t hour_ns = GM_KEPT_WEIGHTS_S * UINT64_C(1000000000);
     begin(false, 2, GM_LIE_NONE);
     cr_assert_eq(train_bytes(1) + train_bytes(2), WEIGHTS_BYTES + UPDATE_BYTES);
-    const uint64_t both_bytes = gm_weights_trim(&worker.weights, NULL, UINT64_MAX);
-    cr_assert_eq(gm_weights_trim(&worker.weights, &job.composed.recipe_name, 0), 0);
-    cr_assert_eq(gm_weights_trim(&worker.weights, NULL, both_bytes - 1), both_bytes / 2);
+    const uint64_t both_bytes = gm_kept_weights_trim(&worker.weights, NULL, UINT64_MAX);
+    cr_assert_eq(gm_kept_weights_trim(&worker.weights, &job.composed.recipe_name, 0), 0);
+    cr_assert_eq(gm_kept_weights_trim(&worker.weights, NULL, both_bytes - 1), both_bytes / 2);
     cr_assert_eq(train_bytes(2), 0);
     const uint64_t now_ns = gm_clock_monotonic_ns();
-    gm_weights_touch(&worker.weights, &job.composed.recipe_name, now_ns + hour_ns);
-    gm_weights_expire(&worker.weights, now_ns + 2 * hour_ns);
-    cr_assert_eq(gm_weights_trim(&worker.weights, NULL, UINT64_MAX), both_bytes / 2);
-    gm_weights_expire(&worker.weights, now_ns + 2 * hour_ns + 1);
+    gm_kept_weights_touch(&worker.weights, &job.composed.recipe_name, now_ns + hour_ns);
+    gm_kept_weights_expire(&worker.weights, now_ns + 2 * hour_ns);
+    cr_assert_eq(gm_kept_weights_trim(&worker.weights, NULL, UINT64_MAX), both_bytes / 2);
+    gm_kept_weights_expire(&worker.weights, now_ns + 2 * hour_ns + 1);
     cr_assert_eq(train_bytes(2), WEIGHTS_BYTES);
     end();
 }

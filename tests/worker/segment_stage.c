@@ -94,7 +94,7 @@ void run_lease(struct run *run, enum gm_segment_purpose purpose, uint32_t count,
         .state = gm_blake3("state", 5)};
     run->recipe.profile = GM_PROFILE_EXACT;
     run->segment = (struct gm_segment){
-        gm_blake3("program", 7), purpose, FIRST_STEP, count, audit_ppm, 1, &run->state};
+        gm_blake3("program", 7), purpose, FIRST_STEP, count, audit_ppm, 1, &run->state, 0, NULL};
     run->chains[0] = gm_segment_chain_begin(&run->segment);
     gm_buf_init(&run->queries, SIZE_MAX);
     stage_open(stage);

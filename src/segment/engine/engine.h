@@ -9,7 +9,7 @@
 #include <stdatomic.h>
 
 #include "drill/lie.h"
-#include "segment/engine/weights.h"
+#include "segment/engine/kept_weights.h"
 #include "segment/query.h"
 
 /* What it points to must outlive the engine. */
@@ -18,7 +18,7 @@ struct gm_engine_config {
     const struct gm_recipe *recipe; /* of DiLoCo the inner one, and its programs */
     const struct gm_recipe_programs *programs;
     const struct gm_segment *segment;
-    struct gm_weights *weights; /* needed for DiLoCo; the round's weights are left there */
+    struct gm_kept_weights *weights; /* needed for DiLoCo; the round's weights are left there */
 
     const struct gm_key *key;
     struct gm_hash audience; /* thumbprint of the broker */

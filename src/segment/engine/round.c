@@ -91,10 +91,10 @@ static enum gm_status run_begin(struct gm_engine *engine, struct gm_task_id task
     if (engine->weights == NULL)
         GM_TRY(gm_state_copy_new(config->programs->update, params, config->executor, engine->state,
                                  &engine->weights, err));
-    gm_weights_keep(config->weights,
-                    (struct gm_round_weights){config->segment->recipe, task.step, engine->weights,
-                                              gm_clock_monotonic_ns()},
-                    trains && config->segment->purpose == GM_SEGMENT_TRAIN);
+    gm_kept_weights_keep(config->weights,
+                         (struct gm_round_weights){config->segment->recipe, task.step,
+                                                   engine->weights, gm_clock_monotonic_ns()},
+                         trains && config->segment->purpose == GM_SEGMENT_TRAIN);
     if (!trains) {
         engine->copy = gm_state_copy_ref(engine->weights);
         return GM_OK;
@@ -111,7 +111,7 @@ enum gm_status gm_engine_round_begin(struct gm_engine *engine, struct gm_error *
     const struct gm_task_id task =
         gm_diloco_run_at(&config->recipe->diloco, config->segment->first).task;
     const struct gm_round_weights base =
-        gm_weights_find(config->weights, &config->segment->recipe, task.step);
+        gm_kept_weights_find(config->weights, &config->segment->recipe, task.step);
     gm_executor_forget(config->executor);
     enum gm_status status = weights_place(engine, base, task.step, err);
     gm_state_copy_free(base.copy);

@@ -180,7 +180,7 @@ static enum gm_status round_count(struct need *need, struct gm_error *err)
     const struct gm_task_id task = gm_diloco_run_at(&recipe->diloco, terms->first).task;
     const uint64_t update_bytes = outputs_bytes(segment->programs.diloco[GM_DILOCO_PACK]);
     const struct gm_round_weights base =
-        gm_weights_find(&segment->weights, &terms->recipe, task.step);
+        gm_kept_weights_find(&segment->weights, &terms->recipe, task.step);
     need->fetch_bytes = base.copy != NULL && task.step - base.round <= terms->update_count
                             ? (task.step - base.round) * update_bytes
                             : outputs_bytes(segment->programs.diloco[GM_DILOCO_APPLY]);

@@ -152,7 +152,7 @@ static enum gm_status time_tell(struct gm_runner *runner, struct gm_error *err)
     }
     gm_keep_tick(runner);
     for (uint32_t i = 0; i < runner->config.slot_count; i++)
-        gm_weights_expire(&runner->slots[i].segment.weights, now_ns);
+        gm_kept_weights_expire(&runner->slots[i].segment.weights, now_ns);
     return all_step(runner, GM_WORKER_TICK, err);
 }
 

@@ -54,7 +54,7 @@ static enum gm_status room_check(struct gm_slot *slot, struct gm_error *err)
     segment->taken_bytes = need_bytes > beside_bytes ? need_bytes - beside_bytes : 0;
     if (rounds)
         segment->taken_bytes +=
-            GM_WEIGHTS_PER_JOB * inputs_bytes(update, segment->recipe.param_count);
+            GM_KEPT_WEIGHTS_PER_JOB * inputs_bytes(update, segment->recipe.param_count);
     if (segment->taken_bytes + STATES_MIN * state_bytes <= offered_bytes) {
         segment->spare_bytes = offered_bytes - segment->taken_bytes - STATES_MIN * state_bytes;
         return GM_OK;
@@ -102,7 +102,7 @@ void gm_slot_segment_drop(struct gm_slot_segment *segment)
     job_drop(segment);
     gm_state_copy_free(segment->last);
     segment->last = NULL;
-    (void)gm_weights_trim(&segment->weights, NULL, 0);
+    (void)gm_kept_weights_trim(&segment->weights, NULL, 0);
 }
 
 static uint64_t room_beside(struct gm_slot *slot, const struct gm_task *task)
@@ -125,8 +125,8 @@ void gm_slot_segment_yield(struct gm_slot *slot, const struct gm_task *task)
     struct gm_slot_segment *segment = &slot->segment;
     gm_state_copy_free(segment->last);
     segment->last = NULL;
-    if (gm_weights_trim(&segment->weights, NULL, UINT64_MAX) == 0 ||
-        gm_weights_trim(&segment->weights, NULL, room_beside(slot, task)) == 0)
+    if (gm_kept_weights_trim(&segment->weights, NULL, UINT64_MAX) == 0 ||
+        gm_kept_weights_trim(&segment->weights, NULL, room_beside(slot, task)) == 0)
         job_drop(segment);
 }
 
@@ -220,7 +220,7 @@ enum gm_status gm_slot_segment_open(struct gm_slot *slot, const struct gm_lane_j
     GM_TRY(gm_slot_segment_admit(slot, err));
     /* Other jobs' weights get half of what is spare; the rest lets this one run further ahead. */
     const uint64_t others_bytes =
-        gm_weights_trim(&segment->weights, &segment->name, segment->spare_bytes / 2);
+        gm_kept_weights_trim(&segment->weights, &segment->name, segment->spare_bytes / 2);
     GM_TRY(engine_make(slot, gm_buf_view(&job->lease_token), err));
     notice->event.kind = GM_WORKER_SEGMENT_OPENED;
     notice->opened = (struct gm_worker_opened){
@@ -255,7 +255,7 @@ enum gm_status gm_slot_segment_step(struct gm_slot *slot, const struct gm_lane_j
     assert(index < segment->terms.count);
     steps_free(segment, job->segment.keep_step);
     const enum gm_status status = gm_engine_step(segment->engine, &step, err);
-    gm_weights_touch(&segment->weights, &segment->name, gm_clock_monotonic_ns());
+    gm_kept_weights_touch(&segment->weights, &segment->name, gm_clock_monotonic_ns());
     if (status != GM_OK && status != GM_DIVERGED)
         return status;
     notice->event.kind = GM_WORKER_STEP_DONE;

@@ -358,7 +358,7 @@ enum gm_status gm_slot_init(struct gm_slot *slot, struct gm_runner *runner, uint
     const struct gm_runner_config *config = &runner->config;
     slot->runner = runner;
     slot->number = number;
-    gm_weights_init(&slot->segment.weights);
+    gm_kept_weights_init(&slot->segment.weights);
     slot->device = config->slots[number];
     slot->transfer = (struct gm_transfer){.client = config->client,
                                           .patience_ms = PATIENCE_MS,

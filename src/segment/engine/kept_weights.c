@@ -1,8 +1,8 @@
-#include "segment/engine/weights.h"
+#include "segment/engine/kept_weights.h"
 
-void gm_weights_init(struct gm_weights *weights)
+void gm_kept_weights_init(struct gm_kept_weights *weights)
 {
-    *weights = (struct gm_weights){.lock = PTHREAD_MUTEX_INITIALIZER};
+    *weights = (struct gm_kept_weights){.lock = PTHREAD_MUTEX_INITIALIZER};
 }
 
 static bool is_of(const struct gm_round_weights *kept, const struct gm_hash *recipe)
@@ -17,11 +17,11 @@ static void drop(struct gm_round_weights *kept)
 }
 
 /* NULL: the job has none up to this round. */
-static struct gm_round_weights *latest(struct gm_weights *weights, const struct gm_hash *recipe,
-                                       uint32_t round)
+static struct gm_round_weights *latest(struct gm_kept_weights *weights,
+                                       const struct gm_hash *recipe, uint32_t round)
 {
     struct gm_round_weights *found = NULL;
-    for (int i = 0; i < GM_WEIGHTS_MAX; i++) {
+    for (int i = 0; i < GM_KEPT_WEIGHTS_MAX; i++) {
         struct gm_round_weights *kept = &weights->kept[i];
         if (is_of(kept, recipe) && kept->round <= round &&
             (found == NULL || kept->round > found->round))
@@ -31,12 +31,12 @@ static struct gm_round_weights *latest(struct gm_weights *weights, const struct 
 }
 
 /* What is given up first, or NULL; and the size of all that could be. */
-static struct gm_round_weights *cheapest(struct gm_weights *weights, const struct gm_hash *spared,
-                                         uint64_t *size_bytes)
+static struct gm_round_weights *cheapest(struct gm_kept_weights *weights,
+                                         const struct gm_hash *spared, uint64_t *size_bytes)
 {
     struct gm_round_weights *oldest = NULL, *second = NULL;
     *size_bytes = 0;
-    for (int i = 0; i < GM_WEIGHTS_MAX; i++) {
+    for (int i = 0; i < GM_KEPT_WEIGHTS_MAX; i++) {
         struct gm_round_weights *kept = &weights->kept[i];
         if (kept->copy == NULL || is_of(kept, spared))
             continue;
@@ -49,8 +49,8 @@ static struct gm_round_weights *cheapest(struct gm_weights *weights, const struc
     return second != NULL ? second : oldest;
 }
 
-struct gm_round_weights gm_weights_find(struct gm_weights *weights, const struct gm_hash *recipe,
-                                        uint32_t round)
+struct gm_round_weights gm_kept_weights_find(struct gm_kept_weights *weights,
+                                             const struct gm_hash *recipe, uint32_t round)
 {
     struct gm_round_weights found = {.copy = NULL};
     (void)pthread_mutex_lock(&weights->lock);
@@ -64,7 +64,7 @@ struct gm_round_weights gm_weights_find(struct gm_weights *weights, const struct
 }
 
 /* The one that stays beside `add`: the job's newest other round. */
-static const struct gm_round_weights *companion(struct gm_weights *weights,
+static const struct gm_round_weights *companion(struct gm_kept_weights *weights,
                                                 const struct gm_round_weights *add, bool current)
 {
     const struct gm_round_weights *newest = latest(weights, &add->recipe, UINT32_MAX);
@@ -73,14 +73,15 @@ static const struct gm_round_weights *companion(struct gm_weights *weights,
     return add->round == 0 ? NULL : latest(weights, &add->recipe, add->round - 1);
 }
 
-void gm_weights_keep(struct gm_weights *weights, struct gm_round_weights add, bool current)
+void gm_kept_weights_keep(struct gm_kept_weights *weights, struct gm_round_weights add,
+                          bool current)
 {
     struct gm_round_weights *place = NULL;
     uint64_t size_bytes;
     add.copy = gm_state_copy_ref(add.copy);
     (void)pthread_mutex_lock(&weights->lock);
     const struct gm_round_weights *stays = companion(weights, &add, current);
-    for (int i = 0; i < GM_WEIGHTS_MAX; i++) {
+    for (int i = 0; i < GM_KEPT_WEIGHTS_MAX; i++) {
         struct gm_round_weights *kept = &weights->kept[i];
         if (is_of(kept, &add.recipe) && kept != stays)
             drop(kept);
@@ -94,18 +95,19 @@ void gm_weights_keep(struct gm_weights *weights, struct gm_round_weights add, bo
     (void)pthread_mutex_unlock(&weights->lock);
 }
 
-void gm_weights_touch(struct gm_weights *weights, const struct gm_hash *recipe, uint64_t now_ns)
+void gm_kept_weights_touch(struct gm_kept_weights *weights, const struct gm_hash *recipe,
+                           uint64_t now_ns)
 {
     (void)pthread_mutex_lock(&weights->lock);
-    for (int i = 0; i < GM_WEIGHTS_MAX; i++) {
+    for (int i = 0; i < GM_KEPT_WEIGHTS_MAX; i++) {
         if (is_of(&weights->kept[i], recipe))
             weights->kept[i].used_ns = now_ns;
     }
     (void)pthread_mutex_unlock(&weights->lock);
 }
 
-uint64_t gm_weights_trim(struct gm_weights *weights, const struct gm_hash *spared,
-                         uint64_t room_bytes)
+uint64_t gm_kept_weights_trim(struct gm_kept_weights *weights, const struct gm_hash *spared,
+                              uint64_t room_bytes)
 {
     struct gm_round_weights *kept;
     uint64_t size_bytes;
@@ -116,11 +118,11 @@ uint64_t gm_weights_trim(struct gm_weights *weights, const struct gm_hash *spare
     return size_bytes;
 }
 
-void gm_weights_expire(struct gm_weights *weights, uint64_t now_ns)
+void gm_kept_weights_expire(struct gm_kept_weights *weights, uint64_t now_ns)
 {
     (void)pthread_mutex_lock(&weights->lock);
-    for (int i = 0; i < GM_WEIGHTS_MAX; i++) {
-        if (weights->kept[i].used_ns + GM_WEIGHTS_KEPT_S * UINT64_C(1000000000) < now_ns)
+    for (int i = 0; i < GM_KEPT_WEIGHTS_MAX; i++) {
+        if (weights->kept[i].used_ns + GM_KEPT_WEIGHTS_S * UINT64_C(1000000000) < now_ns)
             drop(&weights->kept[i]);
     }
     (void)pthread_mutex_unlock(&weights->lock);
