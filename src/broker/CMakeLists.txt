@@ -7,7 +7,7 @@ gm_library(NAME gm_broker FOLDER broker
           members/records.c members/requests.c members/rules.c
           report/alarm.c report/explain.c report/info.c report/metrics.c report/offers.c report/operator.c
           report/curve.c report/listing.c report/tables.c state/devices.c
-          report/overview.c report/segments.c report/standing.c
+          report/overview.c report/rounds.c report/segments.c report/standing.c
           report/supply.c
           schedule/access.c schedule/ask.c schedule/blob_grants.c schedule/checkpoints.c
           schedule/fit.c schedule/job.c

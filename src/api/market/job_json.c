@@ -35,6 +35,16 @@ json_t *gm_job_money_add(json_t *object, const struct gm_job_view *view)
     return NULL;
 }
 
+json_t *gm_job_rounds_add(json_t *object, const struct gm_job_view *view)
+{
+    if (view->replicas == 0 ||
+        json_object_update_new(object, json_pack("{s:I, s:I}", "replicas", (json_int_t)view->replicas,
+                                                 "inner_steps", (json_int_t)view->inner_steps)) == 0)
+        return object;
+    json_decref(object);
+    return NULL;
+}
+
 json_t *gm_job_view_json(const struct gm_job_view *view)
 {
     char when[GM_TEXT_TIME_CHARS];
@@ -57,5 +67,5 @@ json_t *gm_job_view_json(const struct gm_job_view *view)
         view->rechecking, "text", gm_text_json(view->text), "kept_until", kept, "waiting",
         gm_text_json(stuck ? view->text : ""), "needs_credits", gm_job_view_needs_credits(view),
         "needs_owner", needs_owner);
-    return gm_job_money_add(object, view);
+    return gm_job_money_add(gm_job_rounds_add(object, view), view);
 }

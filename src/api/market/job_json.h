@@ -12,5 +12,7 @@ json_t *gm_loss_json(float loss);       /* null unless it is finite */
 json_t *gm_job_view_json(const struct gm_job_view *view);
 /* Adds the job's budget and cost, as far as it has them, and returns the object. */
 json_t *gm_job_money_add(json_t *object, const struct gm_job_view *view);
+/* The same with `replicas` and `inner_steps`, which only a DiLoCo job has. */
+json_t *gm_job_rounds_add(json_t *object, const struct gm_job_view *view);
 
 #endif

@@ -112,7 +112,8 @@ enum gm_status gm_alarm_loss(struct gm_broker *broker, struct gm_broker_job *job
     if (!gm_drift_take(&job->usual_loss, &rule, loss, &usual))
         return GM_OK;
     return raise(broker, GM_ALARM_LOSS, (struct subject){.job = job},
-                 ": the loss is %.4g at step %u, and was about %.4g", loss, job->step, usual);
+                 ": the loss is %.4g at %s %u, and was about %.4g", loss,
+                 gm_broker_is_diloco(job) ? "round" : "step", job->step, usual);
 }
 
 /* The largest gradient of the program, and how many bytes its blob has. */
@@ -161,7 +162,7 @@ enum gm_status gm_alarm_shard(struct gm_broker *broker, struct gm_broker_job *jo
     const struct gm_drift_rule rule = beside(shard_rule, &job->usual_shard, 0.5);
     struct gm_broker_peer *peer = gm_broker_peer_find(broker, &task->key);
     double strength, usual;
-    if (peer == NULL || job->recipe.keys != NULL || !strength_read(broker, job, task, &strength))
+    if (peer == NULL || job->recipe.keys != NULL || gm_broker_is_diloco(job) || !strength_read(broker, job, task, &strength))
         return GM_OK;
     const bool still = strength == 0 && job->usual_shard.seen >= shard_rule.warm;
     const bool strong = gm_drift_take(&job->usual_shard, &rule, strength, &usual);
@@ -250,11 +251,12 @@ enum gm_status gm_alarm_capacity(struct gm_broker *broker, const struct gm_key_p
                  ": a device proved %.3g FLOP/s, down from %.3g", (double)now, (double)before);
 }
 
-/* What a step took so far; 0: none has ended. */
+/* What a step took so far, under DiLoCo an inner one; 0: none has ended. */
 static uint64_t step_ms(const struct gm_broker_job *job)
 {
     const uint64_t tokens = (uint64_t)job->recipe.samples_per_step * job->recipe.tokens_per_sample;
-    return job->tokens_per_s == 0 ? 0 : tokens * 1000 / job->tokens_per_s;
+    const uint64_t ms = job->tokens_per_s == 0 ? 0 : tokens * 1000 / job->tokens_per_s;
+    return gm_broker_is_diloco(job) ? ms / job->recipe.diloco.inner_steps : ms;
 }
 
 /* The download of a base may take an hour, and has its own deadline. After one worker has missed
@@ -262,14 +264,20 @@ static uint64_t step_ms(const struct gm_broker_job *job)
 static bool segment_begins(const struct gm_broker_job *job)
 {
     const struct gm_broker_segment *tip = gm_broker_segment_tip(job);
-    return tip != NULL && gm_broker_segment_done(tip) == 0 && !job->segments.stalled;
+    bool begins = tip != NULL && gm_broker_segment_done(tip) == 0;
+    for (size_t i = 0; gm_broker_is_diloco(job) && i < job->segments.count; i++)
+        begins |= job->segments.at[i]->plan.purpose == GM_SEGMENT_TRAIN &&
+                  gm_broker_segment_done(job->segments.at[i]) == 0;
+    return begins && !job->segments.stalled;
 }
 
 /* Once for each step that does not end. */
 static enum gm_status stall_look(struct gm_broker *broker, struct gm_broker_job *job)
 {
     const uint64_t now_ms = broker->event->now.mono_ms;
-    const uint64_t since_ms = now_ms > job->step_mono_ms ? now_ms - job->step_mono_ms : 0;
+    const uint64_t progress_ms = job->segments.progress_mono_ms;
+    const uint64_t moved_ms = progress_ms > job->step_mono_ms ? progress_ms : job->step_mono_ms;
+    const uint64_t since_ms = now_ms > moved_ms ? now_ms - moved_ms : 0;
     char text[GM_WIRE_TEXT_MAX];
     if (job->state != GM_JOB_RUNNING || !job->loaded || job->stalled_step == job->step + 1 ||
         since_ms < STALL_MS_MIN || since_ms < STALL_STEPS * step_ms(job) || segment_begins(job))

@@ -9,6 +9,7 @@
 #include "broker/members/admitted.h"
 #include "broker/report/alarm.h"
 #include "broker/report/overview.h"
+#include "broker/report/rounds.h"
 #include "broker/report/segments.h"
 #include "broker/schedule/fit.h"
 #include "broker/schedule/lease.h"
@@ -25,7 +26,7 @@
 #include "broker/verify/audit.h"
 #include "broker/verify/unanswered.h"
 
-enum { STORY_BYTES_MAX = 8 << 10, SLOW_LINES_MAX = 8 };
+enum { STORY_BYTES_MAX = 8 << 10, SLOW_LINES_MAX = 8, REPLICA_LINES_MAX = 20 };
 
 static void say(struct gm_buf *out, const char *format, ...) GM_PRINTF(2, 3);
 static void say(struct gm_buf *out, const char *format, ...)
@@ -87,12 +88,23 @@ static void slow_tell(const struct gm_broker *broker, const struct gm_broker_job
 static void segments_tell(const struct gm_broker_job *job, struct gm_buf *out)
 {
     char text[GM_WIRE_TEXT_MAX], hex[GM_KEY_HEX_SIZE];
-    gm_broker_choice_text(job, text);
+    const struct gm_diloco *diloco = &job->recipe.diloco;
+    if (gm_broker_is_diloco(job))
+        (void)snprintf(text, sizeof text,
+                       "it uses DiLoCo: in each round %u replicas take %u inner step%s, and %u "
+                       "connected device%s can run them",
+                       diloco->replicas, diloco->inner_steps, gm_text_s(diloco->inner_steps),
+                       job->segments.survey.takers, gm_text_s(job->segments.survey.takers));
+    else
+        gm_broker_choice_text(job, text);
     say(out, "%s", text);
-    for (size_t i = 0; i < job->segments.count && i < SLOW_LINES_MAX; i++) {
+    const size_t shown = gm_broker_is_diloco(job) ? REPLICA_LINES_MAX : SLOW_LINES_MAX;
+    for (size_t i = 0; i < job->segments.count && i < shown; i++) {
         gm_broker_segment_text(job, job->segments.at[i], text);
         say(out, "key %s, %s", gm_key_public_hex(hex, &job->segments.at[i]->lease->key), text);
     }
+    if (job->segments.count > shown)
+        say(out, "it has %zu open segments in all", job->segments.count);
 }
 
 static void job_tell(const struct gm_broker *broker, const struct gm_broker_job *job,
@@ -110,11 +122,14 @@ static void job_tell(const struct gm_broker *broker, const struct gm_broker_job 
         say(out, "%s", text);
     segments_tell(job, out);
     gm_broker_share_tell(broker, job, out);
+    const char *unit = gm_broker_is_diloco(job) ? "round" : "step";
     const bool repeats = gm_broker_job_repeats(job);
     if (repeats)
-        say(out, "its newest state is at step %u of %u, and its recheck is at step %u",
-            gm_broker_job_head(job), job->recipe.step_count, job->step);
-    else if (!gm_broker_in_segments(job))
+        say(out, "its newest state is at %s %u of %u, and its recheck is at %s %u", unit,
+            gm_broker_job_head(job), job->recipe.step_count, unit, job->step);
+    else if (gm_broker_is_diloco(job) && job->step < job->recipe.step_count)
+        say(out, "round %u began %s ago", job->step + 1, ago(when, now.mono_ms, job->step_mono_ms));
+    else if (!gm_broker_is_diloco(job) && !gm_broker_in_segments(job))
         say(out, "step %u of %u began %s ago", job->step, job->recipe.step_count,
             ago(when, now.mono_ms, job->step_mono_ms));
     if (job->budget.stopped_unix_ms != 0 && repeats)
@@ -129,8 +144,8 @@ static void job_tell(const struct gm_broker *broker, const struct gm_broker_job 
             "adds credits or changes its limits",
             ago(when, now.unix_ms, job->budget.stopped_unix_ms));
     if (job->rewinds > 0)
-        say(out, "%llu recheck%s found a wrong step, and recomputed the steps after it",
-            (unsigned long long)job->rewinds, gm_text_s(job->rewinds));
+        say(out, "%llu recheck%s found a wrong %s, and recomputed the %ss after it",
+            (unsigned long long)job->rewinds, gm_text_s(job->rewinds), unit, unit);
 }
 
 /* ---- a lease ---- */
@@ -160,8 +175,12 @@ static const char *verdict_text(const struct gm_broker_lease *lease)
 }
 
 /* "step 3 gradient 1", "a segment from step 3" */
-static const char *work_text(const struct gm_broker_lease *lease, char out[static GM_WIRE_TEXT_MAX])
+static const char *work_text(const struct gm_broker *broker, const struct gm_broker_lease *lease,
+                             char out[static GM_WIRE_TEXT_MAX])
 {
+    const struct gm_broker_job *job = gm_broker_job_find(broker, &lease->job);
+    if (job != NULL && gm_broker_is_diloco(job))
+        return gm_broker_round_task_text(lease->task, out);
     if (lease->role == GM_BROKER_SEGMENT)
         (void)snprintf(out, GM_WIRE_TEXT_MAX, "a segment from step %u", lease->task.step);
     else
@@ -176,7 +195,7 @@ static void lease_tell(const struct gm_broker *broker, const struct gm_broker_le
     const struct gm_broker_time now = broker->event->now;
     char hex[GM_KEY_HEX_SIZE], when[GM_TEXT_SIZE_CHARS];
     char text[GM_WIRE_TEXT_MAX];
-    say(out, "lease of %s, given to %s %s ago", work_text(lease, text),
+    say(out, "lease of %s, given to %s %s ago", work_text(broker, lease, text),
         gm_key_public_hex(hex, &lease->key), ago(when, now.unix_ms, lease->granted_unix_ms));
     if (lease->segment != NULL)
         gm_broker_segment_text(gm_broker_job_find(broker, &lease->job), lease->segment, text);
@@ -204,7 +223,7 @@ static void slot_tell(const struct gm_broker *broker, const struct gm_broker_pee
         if (!gm_broker_lease_open(lease) || lease->slot != number ||
             !gm_key_public_equal(&lease->key, &peer->key))
             continue;
-        say(out, "slot %u works on %s", number, work_text(lease, text));
+        say(out, "slot %u works on %s", number, work_text(broker, lease, text));
         return;
     }
     if (!gm_broker_slot_heard(broker, peer, number, now)) {

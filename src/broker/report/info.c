@@ -149,7 +149,8 @@ static enum gm_status state_refuse(struct gm_broker *broker, const struct gm_bro
     if (job->kept_count == 0)
         return gm_broker_refuse(broker, GM_NOT_FOUND, "the job has no checkpoint yet");
     return gm_broker_out_error(broker->out, broker->event->handle, GM_NOT_FOUND, 0,
-                               "the job keeps no such checkpoint, only those of step%s %s",
+                               "the job keeps no such checkpoint, only those of %s%s %s",
+                               gm_broker_is_diloco(job) ? "round" : "step",
                                gm_text_s(job->kept_count), steps);
 }
 
@@ -158,6 +159,10 @@ enum gm_status gm_broker_state_ask(struct gm_broker *broker, const struct gm_msg
     const struct gm_broker_job *job = gm_broker_job_seen(broker, ask->job);
     if (job == NULL)
         return gm_broker_no_job(broker);
+    if (gm_broker_is_diloco(job) && (broker->event->features & GM_FEATURE_DILOCO) == 0)
+        return gm_broker_refuse(broker, GM_UNSUPPORTED,
+                                "the job uses DiLoCo, and your gradmill is too old to read its "
+                                "weights: update it");
     uint64_t step = ask->step == UINT64_MAX ? gm_broker_job_head(job) : ask->step;
     if (ask->step == GM_STATE_BEST && (step = gm_broker_checkpoints_best(job, UINT32_MAX)) == 0)
         return gm_broker_refuse(broker, GM_NOT_FOUND,

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/text.h"
+#include "broker/report/rounds.h"
 #include "broker/schedule/job.h"
 #include "broker/segment/choice.h"
 #include "broker/segment/replay.h"
@@ -23,22 +24,44 @@ static const char *stage_of(const struct gm_broker_job *job,
         return segment->contest == GM_BROKER_CONTEST_OPEN ? "in dispute"
                                                           : "waiting for a third key";
     if (!segment->adopted)
-        return "waiting for the segment before it";
+        return gm_broker_is_diloco(job) ? "waiting for its verdict"
+                                        : "waiting for the segment before it";
     return gm_broker_replay_wanted(job, segment) ? "waiting for a replay by another key"
                                                  : "being replayed";
+}
+
+enum { NAME_SIZE = 2 * GM_BROKER_ROUND_TASK_SIZE };
+
+static const char *name_of(const struct gm_broker_job *job, const struct gm_broker_segment *segment,
+                           char out[static NAME_SIZE])
+{
+    static const char *const names[] = {[GM_SEGMENT_TRAIN] = "segment",
+                                        [GM_SEGMENT_REPLAY] = "replay",
+                                        [GM_SEGMENT_DISPUTE] = "dispute"};
+    const struct gm_segment *plan = &segment->plan;
+    char task[GM_BROKER_ROUND_TASK_SIZE];
+    if (gm_broker_is_diloco(job))
+        (void)snprintf(
+            out, NAME_SIZE, "%s%s",
+            plan->purpose == GM_SEGMENT_DISPUTE                        ? "dispute about "
+            : plan->purpose == GM_SEGMENT_REPLAY || segment->side != 0 ? "replay of "
+                                                                       : "",
+            gm_broker_round_task_text(gm_diloco_run_at(&job->recipe.diloco, plan->first).task,
+                                      task));
+    else
+        (void)snprintf(out, NAME_SIZE, "%s from step %u", names[plan->purpose], plan->first);
+    return out;
 }
 
 void gm_broker_segment_text(const struct gm_broker_job *job,
                             const struct gm_broker_segment *segment,
                             char out[static GM_WIRE_TEXT_MAX])
 {
-    static const char *const names[] = {[GM_SEGMENT_TRAIN] = "segment",
-                                        [GM_SEGMENT_REPLAY] = "replay",
-                                        [GM_SEGMENT_DISPUTE] = "dispute"};
     const struct gm_segment *plan = &segment->plan;
+    char name[NAME_SIZE];
     (void)snprintf(out, GM_WIRE_TEXT_MAX,
-                   "%s from step %u: %u of %u step%s committed, %llu audit%s passed, %zu open; %s",
-                   names[plan->purpose], plan->first, gm_broker_segment_done(segment), plan->count,
+                   "%s: %u of %u step%s committed, %llu audit%s passed, %zu open; %s",
+                   name_of(job, segment, name), gm_broker_segment_done(segment), plan->count,
                    gm_text_s(plan->count), (unsigned long long)segment->audits,
                    gm_text_s(segment->audits), segment->query_count, stage_of(job, segment));
 }

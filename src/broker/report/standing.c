@@ -4,6 +4,7 @@
 
 #include "base/text.h"
 #include "broker/billing/budget.h"
+#include "broker/report/rounds.h"
 #include "broker/report/segments.h"
 #include "broker/restore.h"
 #include "broker/schedule/fit.h"
@@ -50,6 +51,13 @@ static bool house_heard(const struct gm_broker *broker, uint64_t mono_ms)
     return false;
 }
 
+/* It stays READY while segments compute it. */
+static bool is_for_segments(const struct gm_broker_job *job, const struct gm_broker_task *task)
+{
+    return gm_broker_is_diloco(job) &&
+           (task->id.kind == GM_TASK_GRADIENT || task->id.kind == GM_TASK_EVALUATE);
+}
+
 /* How many tasks of a job stand where. */
 struct tally {
     unsigned ready, ready_house, leased, uploading, audits, replays, replicas;
@@ -67,6 +75,8 @@ static struct tally tally_of(const struct gm_broker *broker, const struct gm_bro
     struct tally tally = {0};
     for (size_t i = 0; i < job->task_count; i++) {
         const struct gm_broker_task *task = job->tasks[i];
+        if (is_for_segments(job, task))
+            continue;
         if (task->state == GM_BROKER_READY) {
             tally.ready++;
             tally.ready_house += task->id.kind != GM_TASK_GRADIENT;
@@ -156,7 +166,8 @@ static bool shortage_find(const struct gm_broker *broker, const struct gm_broker
     for (size_t i = 0; i < job->task_count; i++) {
         const struct gm_broker_task *task = job->tasks[i];
         bool replay = replay_waits(task) && !task->replaying;
-        if (gm_graph_profile(&job->recipe, task->id.kind) == GM_PROFILE_PRIVATE)
+        if (gm_graph_profile(&job->recipe, task->id.kind) == GM_PROFILE_PRIVATE ||
+            is_for_segments(job, task))
             continue;
         struct shortage next = {
             .house = replay || task->id.kind != GM_TASK_GRADIENT,
@@ -188,25 +199,50 @@ static const char *are_ready(const struct tally *tally)
     return tally->ready == 1 ? " is ready" : "s are ready";
 }
 
+enum { WHY_SIZE = 256 };
+
+static void shortage_why(const struct shortage *shortage, char why[static WHY_SIZE])
+{
+    char hint[GM_BROKER_MEMORY_HINT_SIZE];
+    if (!shortage->offered)
+        snprintf(why, WHY_SIZE, "that offers %s: no connected worker does",
+                 gm_profile_name(shortage->profile));
+    else if (!shortage->known)
+        snprintf(why, WHY_SIZE,
+                 "with a newer gradmill: the connected ones lack operations that the job needs");
+    else
+        snprintf(
+            why, WHY_SIZE,
+            "with %llu MiB of memory for tensors: the connected ones offer less than %llu MiB%s",
+            mib(shortage->room.needed_bytes), mib(shortage->room.offered_bytes),
+            gm_broker_memory_hint(shortage->memory, shortage->room.needed_bytes, hint));
+}
+
 static void shortage_text(const struct shortage *shortage, const struct tally *tally,
                           char out[static GM_WIRE_TEXT_MAX])
 {
     const char *house = shortage->house ? "trusted " : "";
-    char why[256], hint[GM_BROKER_MEMORY_HINT_SIZE];
-    if (!shortage->offered)
-        snprintf(why, sizeof why, "that offers %s: no connected worker does",
-                 gm_profile_name(shortage->profile));
-    else if (!shortage->known)
-        snprintf(why, sizeof why,
-                 "with a newer gradmill: the connected ones lack operations that the job needs");
-    else
-        snprintf(
-            why, sizeof why,
-            "with %llu MiB of memory for tensors: the connected ones offer less than %llu MiB%s",
-            mib(shortage->room.needed_bytes), mib(shortage->room.offered_bytes),
-            gm_broker_memory_hint(shortage->memory, shortage->room.needed_bytes, hint));
+    char why[WHY_SIZE];
+    shortage_why(shortage, why);
     snprintf(out, GM_WIRE_TEXT_MAX, "waits for a %sworker %s; %u task%s, %u to be replayed", house,
              why, tally->ready, are_ready(tally), tally->replays);
+}
+
+static void diloco_text(const struct gm_broker *broker, const struct gm_broker_job *job,
+                        uint64_t mono_ms, uint64_t silent_s, char out[static GM_WIRE_TEXT_MAX])
+{
+    const struct tally tally = tally_of(broker, job);
+    struct shortage shortage;
+    char round[GM_WIRE_TEXT_MAX], why[WHY_SIZE] = "";
+    gm_broker_round_text(broker, job, mono_ms, round);
+    if (tally.ready_house > 0 && !house_heard(broker, mono_ms))
+        snprintf(why, sizeof why, "since %llu s", (unsigned long long)silent_s);
+    else if (shortage_find(broker, job, mono_ms, &shortage))
+        shortage_why(&shortage, why);
+    if (why[0] == '\0')
+        snprintf(out, GM_WIRE_TEXT_MAX, "%s", round);
+    else
+        snprintf(out, GM_WIRE_TEXT_MAX, "waits for a trusted worker %s; %.200s", why, round);
 }
 
 static void standing_text(const struct gm_broker *broker, const struct gm_broker_job *job,
@@ -227,6 +263,8 @@ static void standing_text(const struct gm_broker *broker, const struct gm_broker
         snprintf(out, size, "%s", short_of);
     else if (broker->paused[0] != '\0')
         snprintf(out, size, "paused: %.400s", broker->paused);
+    else if (gm_broker_is_diloco(job))
+        diloco_text(broker, job, mono_ms, silent_s, out);
     else if (gm_broker_segments_text(job, short_of))
         snprintf(out, size, "%s", short_of);
     else if ((tally.ready_house > 0 || tally.replays > 0) && !house_heard(broker, mono_ms))
@@ -287,7 +325,7 @@ void gm_broker_job_text(const struct gm_broker *broker, const struct gm_broker_j
         more = "; private/1: gradients unchecked";
     else if (job->loaded && !gm_profile_is_exact(job->recipe.profile))
         more = "; fast/1: gradients unchecked";
-    else if (job->state == GM_JOB_RUNNING && older_heard(broker, mono_ms))
+    else if (job->state == GM_JOB_RUNNING && !gm_broker_is_diloco(job) && older_heard(broker, mono_ms))
         more = "; at least half the results of older workers are replayed";
     const size_t room = GM_WIRE_TEXT_MAX - strlen(more) - 1;
     size_t length = strlen(out);

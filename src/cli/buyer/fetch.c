@@ -10,12 +10,12 @@
 static void state_print(const struct gm_args *args, const gradmill_record *taken, bool json)
 {
     if (!json) {
-        (void)printf("job     %s (after step %.0f)\n", gm_args_value(args, "--out"),
+        (void)printf("job     %s (after %s %.0f)\n", gm_args_value(args, "--out"), gm_job_unit(taken),
                      gradmill_record_number(taken, "step"));
         return;
     }
     (void)printf("{\"event\":\"taken\"");
-    gm_fields_print(taken, "step before_doubt");
+    gm_fields_print(taken, "step replicas inner_steps before_doubt");
     (void)printf("}\n");
 }
 
@@ -27,21 +27,21 @@ static void weights_print(const gradmill_record *fetched, bool json)
     if (json) {
         (void)printf("{\"event\":\"fetched\"");
         gm_fields_print(
-            fetched, "step params doubtful_steps loss_validation best_step best_loss_validation");
+            fetched, "step replicas inner_steps params doubtful_steps " "loss_validation best_step best_loss_validation");
         gm_job_cost_print_fields(fetched);
         (void)printf("}\n");
         return;
     }
-    (void)printf("model   %s (after step %.0f%s)\nparams  %s\n",
-                 gradmill_record_text(fetched, "model"), step,
+    (void)printf("model   %s (after %s %.0f%s)\nparams  %s\n",
+                 gradmill_record_text(fetched, "model"), gm_job_unit(fetched), step,
                  gradmill_record_number(fetched, "doubtful_steps") > 0 ? ", DOUBTFUL" : "",
                  gradmill_record_text(fetched, "params"));
     if (!isnan(loss))
         (void)printf("loss    validation %.4f\n", loss);
     gm_job_cost_print(fetched);
     if (gradmill_record_number(fetched, "better_kept") == 1)
-        (void)printf("best    step %.0f was %s, with a validation loss of %.4f: fetch --best\n",
-                     best_step, isnan(loss) ? "the best one evaluated" : "better",
+        (void)printf("best    %s %.0f was %s, with a validation loss of %.4f: fetch --best\n",
+gm_job_unit(fetched), best_step, isnan(loss) ? "the best one evaluated" : "better",
                      gradmill_record_number(fetched, "best_loss_validation"));
 }
 

@@ -29,6 +29,11 @@ static unsigned long long count_of(const gradmill_record *job, const char *name)
     return (unsigned long long)json_integer_value(json_object_get(job->object, name));
 }
 
+const char *gm_job_unit(const gradmill_record *job)
+{
+    return count_of(job, "replicas") != 0 ? "round" : "step";
+}
+
 /* ---- progress ---- */
 
 struct watch {
@@ -177,8 +182,8 @@ static void budget_print(const gradmill_record *job)
 static void job_print_json(const gradmill_record *job)
 {
     (void)printf("{\"job\":\"%s\"", gradmill_record_text(job, "job"));
-    gm_fields_print(job, "name state profile step steps loss_first loss_last loss_validation "
-                         "tokens_per_s workers reissued rejected rewinds doubtful_steps "
+    gm_fields_print(job, "name state profile step steps replicas inner_steps loss_first loss_last "
+                         "loss_validation tokens_per_s workers reissued rejected rewinds doubtful_steps "
                          "rechecking text budget left");
     gm_job_cost_print_fields(job);
     gm_fields_print(job, "kept_until");
@@ -196,7 +201,7 @@ void gm_job_print(const gradmill_record *job, bool json)
         job_print_json(job);
         return;
     }
-    (void)printf("%s  %-9s step %llu", gradmill_record_text(job, "job"), state,
+    (void)printf("%s  %-9s %s %llu", gradmill_record_text(job, "job"), state, gm_job_unit(job),
                  count_of(job, "step"));
     if (count_of(job, "steps") != 0) /* unknown while the broker lacks the recipe */
         (void)printf("/%llu", count_of(job, "steps"));

@@ -27,5 +27,7 @@ void gm_job_cost_print_fields(const gradmill_record *job);
 /* One job as a person or a program reads it. */
 void gm_job_print(const gradmill_record *job, bool json);
 void gm_job_view_print(const struct gm_job_view *view, bool json);
+/* What the record's steps are: "step", or "round" under DiLoCo. */
+const char *gm_job_unit(const gradmill_record *job);
 
 #endif

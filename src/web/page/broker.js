@@ -125,12 +125,16 @@ function lossSeries(job, color, query, compared) {
   ].filter(Boolean);
 }
 
+/* The steps of a DiLoCo job are its rounds. */
+const unitOf = (jobs) => (!jobs.some((job) => job.replicas > 0) ? "Step" :
+  jobs.every((job) => job.replicas > 0) ? "Round" : "Step or round");
+
 function lossDraw(jobs, series, query) {
   const log = query.get("scale") === "log";
   chart.show("loss", {
     series, log, xRange: zoomOf(query) ?? [0, Math.max(1, ...jobs.map((job) => job.step))],
-    xTitle: "Step", yTitle: log ? "Loss (log scale)" : "Loss", empty: "There are no losses to show.",
-    xText: (step) => `step ${whole(step)}`, yText: loss,
+    xTitle: unitOf(jobs), yTitle: log ? "Loss (log scale)" : "Loss", empty: "There are no losses to show.",
+    xText: (step) => `${unitOf(jobs).toLowerCase()} ${whole(step)}`, yText: loss,
     zoom: (range) => change(range ? { from: Math.floor(range[0]), to: Math.ceil(range[1]) } : { from: "", to: "" }),
   });
 }
@@ -144,16 +148,17 @@ async function jobPage({ id, query }) {
     title: job.name,
     content: [title("jobs", job.name, " ", badge(job.state)),
       facts("tiles", [
-        ["Step", [whole(job.step), progressBar(job)],
+        [unitOf([job]), [whole(job.step), progressBar(job)],
           `of ${whole(job.steps)}${job.seconds_left > 0 ? `, ${duration(job.seconds_left)} left` : ""}`],
         ["Training loss", loss(job.loss)], ["Validation loss", loss(job.loss_validation)],
         job.budget ? ["Cost", money(job.cost, currency), `of ${money(job.budget, currency)}`] : ["Cost", "Free"]]),
       lossPanel(query, html("div", { class: "legend" },
         series.map((each) => each.points.length > 0 && html("span", {}, swatch(each), each.name)))),
       panel("Details", facts("facts", [["Owner", ownerLink(job)], ["ID", html("span", { class: "key" }, job.id)],
-        ["Profile", job.profile], ["Tokens per second", count(job.tokens_per_s)], ["Tasks reissued", count(job.reissued)],
+        ["Profile", job.profile], ["Replicas", count(job.replicas)], ["Inner steps per round", count(job.inner_steps)],
+        ["Tokens per second", count(job.tokens_per_s)], ["Tasks reissued", count(job.reissued)],
         ["Results rejected", count(job.rejected)], ["Rewinds", count(job.rewinds)],
-        ["Doubtful steps", count(job.doubtful_steps)]])),
+        [`Doubtful ${unitOf([job]).toLowerCase()}s`, count(job.doubtful_steps)]])),
       explanation(story)],
     after: () => lossDraw([job], series, query),
   });
@@ -164,7 +169,7 @@ function runsTable(jobs, zoomed) {
   const cells = (tag, values) => values.map((value, i) => html(tag,
     { class: ["main", "wide owner", "wide", "number wide", "number", "number"][i] }, value));
   return html("table", { "aria-label": "Compared jobs" },
-    html("thead", {}, html("tr", {}, cells("th", ["Job", "Owner", "State", "Step", "Loss",
+    html("thead", {}, html("tr", {}, cells("th", ["Job", "Owner", "State", unitOf(jobs), "Loss",
       zoomed ? "Best validation shown" : "Best validation"]))),
     html("tbody", {}, jobs.map((job, color) => html("tr", { "data-key": job.id }, cells("td", [
       html("div", { class: "beside" }, swatch({ color }), html("a", { class: "clip", href: `#/jobs/${job.id}` }, job.name)),

@@ -32,7 +32,7 @@ const jobs = (summary, picker) => ({
     { title: "Owner", field: "owner_name", kind: "wide owner", cell: ownerLink },
     stateColumn("wide"),
     { title: "Progress", field: "progress", kind: "wide",
-      cell: (job) => [progressBar(job), soft(`${whole(job.step)} / ${whole(job.steps)}`)] },
+      cell: (job) => [progressBar(job), soft(`${whole(job.step)} / ${whole(job.steps)}${job.replicas > 0 ? " rounds" : ""}`)] },
     lossColumn("Loss", "loss", ""),
     lossColumn("Validation", "loss_validation", "wide"),
     number("Time left", "seconds_left", duration, "wide extra"),

@@ -1,0 +1,224 @@
+#include "broker/report/rounds.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/text.h"
+#include "broker/segment/choice.h"
+#include "broker/segment/replay.h"
+#include "broker/state/query.h"
+
+const char *gm_broker_round_task_text(struct gm_task_id task,
+                                      char out[static GM_BROKER_ROUND_TASK_SIZE])
+{
+    const size_t size = GM_BROKER_ROUND_TASK_SIZE;
+    if (task.kind == GM_TASK_GRADIENT)
+        (void)snprintf(out, size, "replica %u of round %u", task.index + 1, task.step + 1);
+    else if (task.kind == GM_TASK_UPDATE)
+        (void)snprintf(out, size, "the outer step of round %u", task.step + 1);
+    else if (task.kind == GM_TASK_EVALUATE && task.step > 0)
+        (void)snprintf(out, size, "the evaluation after round %u", task.step);
+    else
+        (void)snprintf(out, size, "the %s", task.kind == GM_TASK_INIT ? "initial state"
+                                                                      : "first evaluation");
+    return out;
+}
+
+static void append(char out[static GM_WIRE_TEXT_MAX], const char *format, ...) GM_PRINTF(2, 3);
+static void append(char out[static GM_WIRE_TEXT_MAX], const char *format, ...)
+{
+    const size_t length = strlen(out);
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(out + length, GM_WIRE_TEXT_MAX - length, format, arguments);
+    va_end(arguments);
+}
+
+/* ---- the replicas ---- */
+
+/* A replica is as far as the furthest of its runs. */
+enum stage { WAITING, RUNNING, UPLOADING, IN_AUDIT, STAGES };
+
+struct round {
+    unsigned at[STAGES];
+    unsigned open, twice;     /* not delivered; of those, with a second run */
+    unsigned slowest, length; /* inner steps of the running ones */
+    unsigned evaluations, evaluations_waiting;
+};
+
+static bool task_equal(struct gm_task_id a, struct gm_task_id b)
+{
+    return a.kind == b.kind && a.step == b.step && a.index == b.index;
+}
+
+static enum stage stage_of(const struct gm_broker_segment *segment)
+{
+    return segment->lease->state == GM_BROKER_LEASE_LIVE        ? RUNNING
+           : segment->lease->state == GM_BROKER_LEASE_COMMITTED ? UPLOADING
+                                                                : IN_AUDIT;
+}
+
+static void task_count(const struct gm_broker_job *job, struct gm_task_id task, struct round *round)
+{
+    enum stage stage = WAITING;
+    unsigned runs = 0, done = 0;
+    for (size_t i = 0; i < job->segments.count; i++) {
+        const struct gm_broker_segment *run = job->segments.at[i];
+        if (run->plan.purpose != GM_SEGMENT_TRAIN || run->adopted || run->side != 0 ||
+            !task_equal(run->lease->task, task))
+            continue;
+        runs++;
+        stage = stage_of(run) > stage ? stage_of(run) : stage;
+        done = gm_broker_segment_done(run) > done ? gm_broker_segment_done(run) : done;
+    }
+    if (task.kind == GM_TASK_EVALUATE) {
+        round->evaluations++;
+        round->evaluations_waiting += stage == WAITING;
+        return;
+    }
+    if (stage == RUNNING && (round->at[RUNNING] == 0 || done < round->slowest))
+        round->slowest = done;
+    round->length = gm_diloco_run_of(&job->recipe.diloco, task).count;
+    round->at[stage]++;
+    round->open++;
+    round->twice += runs > 1;
+}
+
+static struct round round_of(const struct gm_broker_job *job)
+{
+    struct round round = {.open = 0};
+    for (size_t i = 0; i < job->task_count; i++) {
+        const struct gm_task_id id = job->tasks[i]->id;
+        if (job->tasks[i]->state != GM_BROKER_ACCEPTED &&
+            (id.kind == GM_TASK_EVALUATE || (id.kind == GM_TASK_GRADIENT && id.step == job->step)))
+            task_count(job, id, &round);
+    }
+    return round;
+}
+
+static void replicas_tell(const struct gm_broker_job *job, const struct round *round,
+                          char out[static GM_WIRE_TEXT_MAX])
+{
+    const uint32_t replicas = job->recipe.diloco.replicas;
+    append(out, "round %u of %u: %u of %u replicas delivered", job->step + 1,
+           job->recipe.step_count, replicas - round->open, replicas);
+    if (round->at[RUNNING] > 0)
+        append(out, ", %u running (%s%u of %u inner steps)", round->at[RUNNING],
+               round->at[RUNNING] > 1 ? "the slowest has " : "", round->slowest, round->length);
+    if (round->at[UPLOADING] > 0)
+        append(out, ", %u uploading", round->at[UPLOADING]);
+    if (round->at[IN_AUDIT] > 0)
+        append(out, ", %u in audit", round->at[IN_AUDIT]);
+    if (round->at[WAITING] > 0)
+        append(out, ", %u waiting for a worker", round->at[WAITING]);
+    if (round->twice > 0)
+        append(out, "; %u late and leased again", round->twice);
+}
+
+/* What trusted workers have to do; NULL: nothing. */
+static const struct gm_broker_task *trusted_task(const struct gm_broker_job *job)
+{
+    for (size_t i = 0; i < job->task_count; i++) {
+        const struct gm_broker_task *task = job->tasks[i];
+        if (task->state != GM_BROKER_ACCEPTED &&
+            (task->id.kind == GM_TASK_INIT || task->id.kind == GM_TASK_UPDATE))
+            return task;
+    }
+    return NULL;
+}
+
+/* ---- the workers ---- */
+
+struct devices {
+    unsigned all, old, unwilling;
+};
+
+static struct devices devices_of(const struct gm_broker *broker, uint64_t mono_ms)
+{
+    struct devices devices = {.all = 0};
+    for (size_t i = 0; i < broker->peer_count; i++) {
+        for (uint32_t number = 0; number < GM_SLOTS_MAX; number++) {
+            const struct gm_broker_slot *slot = &broker->peers[i]->slots[number];
+            if (!gm_broker_slot_heard(broker, broker->peers[i], number, mono_ms) || !slot->asked)
+                continue;
+            const bool old = (slot->features & GM_FEATURE_DILOCO) == 0;
+            devices.all++;
+            devices.old += old;
+            devices.unwilling += !old && slot->segment_bytes == 0;
+        }
+    }
+    return devices;
+}
+
+static void old_tell(struct devices devices, char out[static GM_WIRE_TEXT_MAX])
+{
+    if (devices.old > 0)
+        append(out, "; %u connected device%s a gradmill that is too old for DiLoCo", devices.old,
+               devices.old == 1 ? " has" : "s have");
+}
+
+static unsigned long long mib(uint64_t bytes)
+{
+    return (unsigned long long)(bytes >> 20) + 1;
+}
+
+static void no_taker_tell(const struct gm_broker_job *job, struct devices devices,
+                          char out[static GM_WIRE_TEXT_MAX])
+{
+    const struct gm_broker_segmenting *all = &job->segments;
+    const unsigned others = devices.all - devices.old - devices.unwilling;
+    append(out, "waits for a worker that can run a replica, with at least %llu MiB on its device "
+                "and %llu MiB on its host",
+           mib(job->memory[GM_TASK_GRADIENT].least_bytes),
+           mib(GM_BROKER_HELD_STATES * all->state_bytes + all->weights_bytes));
+    old_tell(devices, out);
+    if (devices.unwilling > 0)
+        append(out, "; %u offer%s no segments", devices.unwilling,
+               devices.unwilling == 1 ? "s" : "");
+    if (others > 0)
+        append(out, "; %u %s too small, too slow, too expensive or not admitted", others,
+               others == 1 ? "is" : "are");
+    append(out, "; ");
+}
+
+static void replays_tell(const struct gm_broker_job *job, char out[static GM_WIRE_TEXT_MAX])
+{
+    unsigned waiting = 0, checked = 0;
+    for (size_t i = 0; i < job->segments.count; i++) {
+        waiting += gm_broker_replay_wanted(job, job->segments.at[i]);
+        checked += job->segments.at[i]->adopted != 0;
+    }
+    if (checked > waiting)
+        append(out, "; %u being replayed", checked - waiting);
+    if (waiting > 0)
+        append(out, "; %u waiting for a replay by another key", waiting);
+}
+
+void gm_broker_round_text(const struct gm_broker *broker, const struct gm_broker_job *job,
+                          uint64_t mono_ms, char out[static GM_WIRE_TEXT_MAX])
+{
+    const struct round round = round_of(job);
+    const struct gm_broker_task *trusted = trusted_task(job);
+    const struct devices devices = devices_of(broker, mono_ms);
+    const bool wants = round.at[WAITING] + round.evaluations_waiting > 0;
+    const bool no_taker = wants && job->segments.survey.takers == 0;
+    char name[GM_BROKER_ROUND_TASK_SIZE];
+    out[0] = '\0';
+    if (no_taker)
+        no_taker_tell(job, devices, out);
+    if (round.open > 0)
+        replicas_tell(job, &round, out);
+    else if (trusted != NULL)
+        append(out, "%s is %s a trusted worker", gm_broker_round_task_text(trusted->id, name),
+               trusted->state == GM_BROKER_READY ? "ready for" : "running on");
+    else
+        append(out, "%u of %u rounds are computed", job->step, job->recipe.step_count);
+    if (round.evaluations > 0)
+        append(out, "; %u evaluation%s to come", round.evaluations, gm_text_s(round.evaluations));
+    replays_tell(job, out);
+    if (wants && !no_taker)
+        old_tell(devices, out);
+    if (wants && job->failure[0] != '\0')
+        append(out, "; last failure: %.200s", job->failure);
+}

@@ -1,0 +1,17 @@
+/* What people are told about the rounds of a DiLoCo job. They count rounds and replicas from 1.
+   Internal to this folder. */
+#ifndef GM_BROKER_REPORT_ROUNDS_H
+#define GM_BROKER_REPORT_ROUNDS_H
+
+#include "broker/state/state.h"
+
+/* How far the running round is, or what it waits for. */
+void gm_broker_round_text(const struct gm_broker *broker, const struct gm_broker_job *job,
+                          uint64_t mono_ms, char out[static GM_WIRE_TEXT_MAX]);
+
+/* "replica 2 of round 3", "the outer step of round 3", "the evaluation after round 3" */
+enum { GM_BROKER_ROUND_TASK_SIZE = 64 };
+const char *gm_broker_round_task_text(struct gm_task_id task,
+                                      char out[static GM_BROKER_ROUND_TASK_SIZE]);
+
+#endif
