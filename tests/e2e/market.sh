@@ -316,3 +316,11 @@ same_params() { # WHAT
 
 # same_losses NAME: the fetched log is that of the job alone, without what a broker does not record.
 same_losses() { sed 's/,"grad_norm":[^}]*//' "$dir/alone-$1/log.jsonl" | cmp - "$dir/fetched/log.jsonl"; }
+
+# diloco_write NAME STEPS REPLICAS INNER_STEPS [BATCH]: the job of job_write with DiLoCo, and no replays.
+diloco_write() {
+    job_write "$1" "$2" 1 0 "${5:-8}"
+    sed -i "s/\"seed\": 3,/& \"diloco\": { \"replicas\": $3, \"inner_steps\": $4 },/" "$dir/$1.json"
+}
+
+job_says() { job_text text | grep -q -e "$1"; }
