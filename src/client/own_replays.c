@@ -6,6 +6,7 @@
 
 #include "base/mem.h"
 #include "base/scratch.h"
+#include "segment/segment.h"
 #include "source/market_source.h"
 #include "train/step.h"
 #include "trust/attestation.h"
@@ -118,6 +119,7 @@ static enum gm_status job_open(struct redo *redo, const struct gm_hash *recipe,
     GM_TRY(gm_recipe_programs_load(&redo->recipe, &lookup, &redo->programs, err));
     GM_TRY(listed_get(redo, err));
     redo->out->shard_count = redo->recipe.shard_count;
+    redo->out->rounds = gm_diloco_is_outer(&redo->recipe);
     GM_TRY(gm_state_view_get(redo->market, redo->job, redo->out->step, &redo->before, err));
     if (redo->before.root_count != redo->recipe.state_count ||
         redo->weights.root_count != redo->recipe.state_count)
@@ -127,11 +129,24 @@ static enum gm_status job_open(struct redo *redo, const struct gm_hash *recipe,
 
 /* ---- one result ---- */
 
+static struct gm_step step_of(const struct redo *redo)
+{
+    return (struct gm_step){.recipe = &redo->recipe,
+                            .programs = &redo->programs,
+                            .executor = redo->executor,
+                            .number = redo->out->step,
+                            .state = redo->before.roots};
+}
+
+/* A replica is no single task, and leaves `name` as it is. */
 static enum gm_status gradient_run(struct redo *redo, uint32_t shard, struct gm_hash *name,
                                    struct gm_task_result *out, struct gm_error *err)
 {
     struct gm_task task;
+    const struct gm_step step = step_of(redo);
     const struct gm_task_id id = {GM_TASK_GRADIENT, redo->out->step, 0, shard};
+    if (redo->out->rounds)
+        return gm_step_replica(&step, shard, out, err);
     enum gm_status status = gm_graph_task(&redo->recipe, &redo->programs, id, redo->before.roots,
                                           redo->recipe.param_count, &task);
     if (status != GM_OK)
@@ -143,8 +158,24 @@ static enum gm_status gradient_run(struct redo *redo, uint32_t shard, struct gm_
     return status;
 }
 
+/* A replica's attestation is that of a segment, whose name also depends on the terms of its lease.
+   Its result shows which replica it is. */
+static const char *replica_fault(const struct redo *redo, const struct gm_work *said,
+                                 const struct gm_task_result *own)
+{
+    const struct gm_hash weights = gm_state_root(redo->before.roots, redo->recipe.param_count);
+    const struct gm_hash roots[GM_REPLICA_OUTPUTS] = {own->outputs[GM_REPLICA_LOSS].root,
+                                                      own->outputs[GM_REPLICA_UPDATE].root};
+    const struct gm_hash result = gm_state_root(roots, GM_REPLICA_OUTPUTS);
+    if (!gm_hash_equal(&said->program, &redo->weights.recipe) ||
+        !gm_hash_equal(&said->inputs_root, &weights))
+        return "a result of another job or round";
+    return gm_hash_equal(&said->outputs_root, &result) ? NULL
+                                                       : "differs from the recomputed result";
+}
+
 /* What is wrong with the result that the broker shows; NULL: nothing is. */
-static const char *fault_of(const struct listed *listed, struct gm_bytes token,
+static const char *fault_of(const struct redo *redo, const struct listed *listed, struct gm_bytes token,
                             struct gm_attestation *said, const struct gm_hash *task,
                             const struct gm_task_result *own)
 {
@@ -153,6 +184,8 @@ static const char *fault_of(const struct listed *listed, struct gm_bytes token,
         return "not the result that the broker had listed";
     if (gm_attestation_open(said, token, NULL) != GM_OK)
         return "not signed by any key";
+    if (redo->out->rounds)
+        return replica_fault(redo, &said->work, own);
     if (!gm_hash_equal(&said->work.task, task))
         return "a result of another task";
     if (!gm_hash_equal(&said->work.outputs_root, &own->outputs_root) || !said->work.has_trace ||
@@ -167,9 +200,10 @@ static void wrong_note(struct redo *redo, uint32_t shard, const char *why,
     static const struct gm_key_public nobody;
     char hex[GM_KEY_HEX_SIZE];
     bool is_signed = said != NULL && !gm_key_public_equal(&said->worker, &nobody);
+    const bool rounds = redo->out->rounds; /* people count them and replicas from 1 */
     if (redo->out->wrong[0] == '\0')
         (void)snprintf(redo->out->wrong, sizeof redo->out->wrong,
-                       "step %" PRIu32 ", gradient %" PRIu32 ": %s%s%s", redo->out->step, shard,
+                       "%s %" PRIu32 ", %s %" PRIu32 ": %s%s%s", rounds ? "round" : "step", redo->out->step + rounds, rounds ? "replica" : "gradient", shard + rounds,
                        why, is_signed ? "; signed by " : "",
                        is_signed ? gm_key_public_hex(hex, &said->worker) : "");
 }
@@ -192,7 +226,7 @@ static enum gm_status result_redo(struct redo *redo, const struct listed *listed
     if (shown)
         status = gradient_run(redo, listed->shard, &task, &own, err);
     if (status == GM_OK) {
-        const char *fault = fault_of(listed, reply.message.result.attestation, &said, &task, &own);
+        const char *fault = fault_of(redo, listed, reply.message.result.attestation, &said, &task, &own);
         redo->out->right += fault == NULL;
         if (fault != NULL)
             wrong_note(redo, listed->shard, fault, &said);
@@ -268,11 +302,7 @@ static enum gm_status weights_compare(struct redo *redo, const struct gm_step *s
 
 static enum gm_status weights_redo(struct redo *redo, struct gm_error *err)
 {
-    const struct gm_step step = {.recipe = &redo->recipe,
-                                 .programs = &redo->programs,
-                                 .executor = redo->executor,
-                                 .number = redo->out->step,
-                                 .state = redo->before.roots};
+    const struct gm_step step = step_of(redo);
     enum gm_status status = weights_compare(redo, &step, err);
     if (status != GM_DIVERGED)
         return status;

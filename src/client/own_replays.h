@@ -15,6 +15,7 @@ enum gm_redo_weights {
 };
 
 struct gm_redo {
+    bool rounds;          /* under DiLoCo a step is a round, and its results are replicas */
     uint32_t step;        /* whose results are kept */
     uint32_t shard_count; /* results that the step has */
     uint64_t kept;        /* of them, those that the broker listed */

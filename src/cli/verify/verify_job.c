@@ -1,5 +1,6 @@
 #include "cli/verify/verify_job.h"
 #include "api/job_options.h"
+#include "api/market/job_json.h"
 
 #include <math.h>
 #include <stdio.h>
@@ -98,25 +99,28 @@ static const char *redo_weights_name(enum gm_redo_weights weights)
 
 static void redo_print(const struct gm_redo *redo)
 {
-    (void)printf("yours       %llu of the %llu results of step %u were recomputed "
+    const char *unit = redo->rounds ? "round" : "step";
+    const uint32_t number = redo->step + redo->rounds; /* rounds count from 1 */
+    (void)printf("yours       %llu of the %llu %s of %s %u were recomputed "
                  "here: %llu right, %llu wrong, %llu missing\n",
-                 (unsigned long long)redo->drawn, (unsigned long long)redo->kept, redo->step,
+                 (unsigned long long)redo->drawn, (unsigned long long)redo->kept,
+                 redo->rounds ? "replicas" : "results", unit, number,
                  (unsigned long long)redo->right,
                  (unsigned long long)(redo->drawn - redo->right - redo->gone),
                  (unsigned long long)redo->gone);
     if (redo->right != redo->drawn)
         gm_plain_print(stdout, "WRONG       %s\n", redo->wrong);
     else if (redo->weights == GM_REDO_OTHERS)
-        (void)printf("WRONG       step %u, recomputed in full, does not give the job's weights\n",
-                     redo->step);
+        (void)printf("WRONG       %s %u, recomputed in full, does not give the job's weights\n",
+                     unit, number);
     else if (redo->weights == GM_REDO_TIED)
-        (void)printf("weights     step %u, recomputed in full, gives the job's weights\n",
-                     redo->step);
+        (void)printf("weights     %s %u, recomputed in full, gives the job's weights\n", unit,
+                     number);
     else
         (void)printf("weights     not compared: that needs --replay %u and a finished job\n",
                      redo->shard_count);
-    (void)printf("unchecked   all earlier steps: a broker that colludes with its workers knows "
-                 "which step it will show\n");
+    (void)printf("unchecked   all earlier %ss: a broker that colludes with its workers knows "
+                 "which %s it will show\n", unit, unit);
 }
 
 /* The chance per attempt that one forged step of a segment is found, if an audit of that step sees
@@ -148,19 +152,31 @@ static void sabotage_print(const struct gm_msg_job_audit *audit)
                  found_percent(audit, 0), found_percent(audit, 1));
 }
 
+/* Of all replicas under DiLoCo. */
+static uint64_t steps_done(const struct gm_job_view *view)
+{
+    const uint64_t steps = view->step * view->inner_steps;
+    if (view->replicas == 0)
+        return view->step;
+    return view->replicas * (steps < view->inner_step_count ? steps : view->inner_step_count);
+}
+
 static void segments_print(const struct gm_job_view *view, const struct gm_msg_job_audit *audit)
 {
-    (void)printf("segments    %llu step%s by untrusted workers: %llu audited, %llu replayed under "
+    (void)printf("segments    %llu %sstep%s by untrusted workers: %llu audited, %llu replayed under "
                  "a second key, %llu drawn but not replayed\n",
-                 (unsigned long long)audit->segment_steps, gm_text_s(audit->segment_steps),
+                 (unsigned long long)audit->segment_steps, view->replicas != 0 ? "inner " : "", gm_text_s(audit->segment_steps),
                  (unsigned long long)audit->segment_audits,
                  (unsigned long long)audit->segment_replayed,
                  (unsigned long long)audit->segment_unreplayed);
-    if (audit->segment_steps < view->step)
+    if (audit->segment_steps < steps_done(view))
         (void)printf("            the job's other steps here ran %son trusted workers%s\n",
                      audit->results > 0 ? "in shards (below) or " : "",
                      view->state == GM_JOB_RUNNING ? ", or their segment has not arrived yet" : "");
     sabotage_print(audit);
+    if (view->replicas != 0)
+        (void)printf("rounds      trusted workers took the outer steps, in which no replica's "
+                     "update counts with more than the median norm\n");
 }
 
 /* Why the broker has counted nothing. */
@@ -195,8 +211,8 @@ static void checks_print(const struct job_checks *checks)
     const struct gm_msg_job_audit *audit = &checks->audit;
     const bool segments = audit->segment_steps > 0;
     const bool shards = audit->results > 0 || audit->accepted > 0 || audit->replays > 0;
-    gm_plain_print(stdout, "job         %s, %s, step %llu of %llu\n", checks->view.name,
-                   gm_job_state_name(checks->view.state), (unsigned long long)checks->view.step,
+    gm_plain_print(stdout, "job         %s, %s, %s %llu of %llu\n", checks->view.name,
+                   gm_job_state_name(checks->view.state), gm_job_view_unit(&checks->view), (unsigned long long)checks->view.step,
                    (unsigned long long)checks->view.step_count);
     if (segments)
         segments_print(&checks->view, audit);
@@ -281,6 +297,7 @@ static enum gm_status checks_json(const struct job_checks *checks, struct gm_err
                             "name", gm_json_text(view->name, strlen(view->name)), "state",
                             gm_job_state_name(view->state), "doubtful_steps",
                             (json_int_t)view->doubtful_steps);
+    job = gm_job_rounds_add(job, view);
     bool whole =
         json_object_update(object, job) == 0 &&
         (!checks->asked || json_object_set_new(object, "yours", redo_json(&checks->redo)) == 0);
@@ -339,7 +356,7 @@ static enum gm_status job_verify(const struct gm_args *args, struct gm_market *m
                             (unsigned long long)checks.redo.drawn, checks.redo.wrong);
     if (checks.redo.weights == GM_REDO_OTHERS)
         return gm_error_set(err, GM_UNTRUSTED,
-                            "the job's weights are not what its last step gives");
+                            "the job's weights are not what its last %s gives", gm_job_view_unit(&checks.view));
     return gm_job_view_clean(&checks.view, err);
 }
 
