@@ -192,9 +192,9 @@ static enum gm_status loss_note(struct gm_broker *broker, struct gm_broker_job *
     job->restore.lost_nano += history->paid;
     job->restore.step = job->step;
     return gm_broker_out_line(broker->out, GM_LOG_WARN,
-                              "job %s: restored at step %u; the operator's account refunds %s "
+                              "job %s: restored at %s %u; the operator's account refunds %s "
                               "that were paid for later work",
-                              job->recipe.name, job->step,
+                              job->recipe.name, gm_broker_step_word(job), job->step,
                               GM_MONEY(history->paid, broker->config.currency));
 }
 
@@ -501,9 +501,9 @@ void gm_broker_restore_tell(const struct gm_broker_job *job, const char *currenc
                        amount);
     else
         (void)snprintf(text + length, GM_WIRE_TEXT_MAX - length,
-                       "; the broker was restored from a backup: work after step %llu, worth %s"
+                       "; the broker was restored from a backup: work after %s %llu, worth %s"
                        ", is %s by the operator",
-                       (unsigned long long)job->restore.step, amount,
+                       gm_broker_step_word(job), (unsigned long long)job->restore.step, amount,
                        job->state == GM_JOB_CANCELLED ? "refunded" : "recomputed and paid");
     length = strlen(text);
     if (job->restore.owed_nano != 0)

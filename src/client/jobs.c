@@ -75,8 +75,8 @@ static enum gm_status ambiguous(const struct matches *matches, const char *text,
         const struct gm_job_view *job = &matches->newest[(matches->count - i) % SHOWN_MAX];
         gm_hex_encode(hex, job->job, SHORT_ID_BYTES);
         length += (size_t)snprintf(list + length, sizeof list - length, "%s%s (%s, %s %llu)",
-                                   i > 1 ? ", " : "", hex, gm_job_state_name(job->state), gm_job_view_unit(job),
-                                   (unsigned long long)job->step);
+                                   i > 1 ? ", " : "", hex, gm_job_state_name(job->state),
+                                   gm_job_view_unit(job), (unsigned long long)job->step);
     }
     return gm_error_set(err, GM_USAGE,
                         "\"%.64s\" matches %zu jobs, so give the start of an id. The newest are %s",

@@ -231,6 +231,7 @@ enum gm_status gm_job_view_outcome(const struct gm_job_view *view, struct gm_err
     if (status == GM_OK)
         return GM_OK;
     return gm_error_set(err, status, "the job is %s after %s %llu%s%s",
-                        gm_job_state_name(view->state), gm_job_view_unit(view), (unsigned long long)view->step,
-                        view->text[0] != '\0' ? ": " : "", view->text);
+                        gm_job_state_name(view->state), gm_job_view_unit(view),
+                        (unsigned long long)view->step, view->text[0] != '\0' ? ": " : "",
+                        view->text);
 }

@@ -175,9 +175,9 @@ static const char *replica_fault(const struct redo *redo, const struct gm_work *
 }
 
 /* What is wrong with the result that the broker shows; NULL: nothing is. */
-static const char *fault_of(const struct redo *redo, const struct listed *listed, struct gm_bytes token,
-                            struct gm_attestation *said, const struct gm_hash *task,
-                            const struct gm_task_result *own)
+static const char *fault_of(const struct redo *redo, const struct listed *listed,
+                            struct gm_bytes token, struct gm_attestation *said,
+                            const struct gm_hash *task, const struct gm_task_result *own)
 {
     const struct gm_hash name = gm_token_hash(token);
     if (!gm_hash_equal(&name, &listed->attestation))
@@ -203,7 +203,8 @@ static void wrong_note(struct redo *redo, uint32_t shard, const char *why,
     const bool rounds = redo->out->rounds; /* people count them and replicas from 1 */
     if (redo->out->wrong[0] == '\0')
         (void)snprintf(redo->out->wrong, sizeof redo->out->wrong,
-                       "%s %" PRIu32 ", %s %" PRIu32 ": %s%s%s", rounds ? "round" : "step", redo->out->step + rounds, rounds ? "replica" : "gradient", shard + rounds,
+                       "%s %" PRIu32 ", %s %" PRIu32 ": %s%s%s", rounds ? "round" : "step",
+                       redo->out->step + rounds, rounds ? "replica" : "gradient", shard + rounds,
                        why, is_signed ? "; signed by " : "",
                        is_signed ? gm_key_public_hex(hex, &said->worker) : "");
 }
@@ -226,7 +227,8 @@ static enum gm_status result_redo(struct redo *redo, const struct listed *listed
     if (shown)
         status = gradient_run(redo, listed->shard, &task, &own, err);
     if (status == GM_OK) {
-        const char *fault = fault_of(redo, listed, reply.message.result.attestation, &said, &task, &own);
+        const char *fault =
+            fault_of(redo, listed, reply.message.result.attestation, &said, &task, &own);
         redo->out->right += fault == NULL;
         if (fault != NULL)
             wrong_note(redo, listed->shard, fault, &said);

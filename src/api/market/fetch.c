@@ -90,12 +90,15 @@ static enum gm_status job_take(struct gm_buyer *buyer, const uint8_t id[static G
         gm_call_log(buyer->call, GM_LOG_WARN,
                     "the weights after %s %llu are doubtful, so this is the "
                     "last checkpoint before the doubt, after %s %llu",
-                    gm_job_view_unit(&view), (unsigned long long)view.step, gm_job_view_unit(&view), (unsigned long long)step);
+                    gm_job_view_unit(&view), (unsigned long long)view.step, gm_job_view_unit(&view),
+                    (unsigned long long)step);
     else
         gm_buyer_doubt_tell(buyer, &view); /* the doubt arose during the download */
     return gm_call_result(
         buyer->call,
-        gm_job_rounds_add(json_pack("{s:I, s:b}", "step", (json_int_t)step, "before_doubt", before_doubt), &view), err);
+        gm_job_rounds_add(
+            json_pack("{s:I, s:b}", "step", (json_int_t)step, "before_doubt", before_doubt), &view),
+        err);
 }
 
 /* A broker may know the loss of a step whose weights it does not keep. */
@@ -121,7 +124,8 @@ static enum gm_status result_set(struct gm_buyer *buyer, const struct gm_fetched
     gm_buyer_unsettled_tell(buyer, view);
     if (worse && asked)
         gm_call_log(buyer->call, GM_LOG_WARN,
-                    "%s %u was better, but the broker did not have its weights%s", gm_job_view_unit(view), best.step,
+                    "%s %u was better, but the broker did not have its weights%s",
+                    gm_job_view_unit(view), best.step,
                     gm_recipe_saves(&fetched->recipe)
                         ? ""
                         : "; set train.save_every or train.early_stopping to have them kept");
@@ -138,7 +142,8 @@ static enum gm_status result_set(struct gm_buyer *buyer, const struct gm_fetched
         result, "better_kept",
         json_boolean(worse && !asked && best_is_kept(&buyer->market, view->job, best.step)));
     (void)json_object_set_new(result, "state", json_string(gm_job_state_name(view->state)));
-    return gm_call_result(buyer->call, gm_job_money_add(gm_job_rounds_add(result, view), view), err);
+    return gm_call_result(buyer->call, gm_job_money_add(gm_job_rounds_add(result, view), view),
+                          err);
 }
 
 static enum gm_status weights_fetch(struct gm_buyer *buyer, const uint8_t id[static GM_ID_BYTES],

@@ -38,8 +38,9 @@ json_t *gm_job_money_add(json_t *object, const struct gm_job_view *view)
 json_t *gm_job_rounds_add(json_t *object, const struct gm_job_view *view)
 {
     if (view->replicas == 0 ||
-        json_object_update_new(object, json_pack("{s:I, s:I}", "replicas", (json_int_t)view->replicas,
-                                                 "inner_steps", (json_int_t)view->inner_steps)) == 0)
+        json_object_update_new(object,
+                               json_pack("{s:I, s:I}", "replicas", (json_int_t)view->replicas,
+                                         "inner_steps", (json_int_t)view->inner_steps)) == 0)
         return object;
     json_decref(object);
     return NULL;

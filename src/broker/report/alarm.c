@@ -112,8 +112,8 @@ enum gm_status gm_alarm_loss(struct gm_broker *broker, struct gm_broker_job *job
     if (!gm_drift_take(&job->usual_loss, &rule, loss, &usual))
         return GM_OK;
     return raise(broker, GM_ALARM_LOSS, (struct subject){.job = job},
-                 ": the loss is %.4g at %s %u, and was about %.4g", loss,
-                 gm_broker_is_diloco(job) ? "round" : "step", job->step, usual);
+                 ": the loss is %.4g at %s %u, and was about %.4g", loss, gm_broker_step_word(job),
+                 job->step, usual);
 }
 
 /* The largest gradient of the program, and how many bytes its blob has. */
@@ -162,7 +162,8 @@ enum gm_status gm_alarm_shard(struct gm_broker *broker, struct gm_broker_job *jo
     const struct gm_drift_rule rule = beside(shard_rule, &job->usual_shard, 0.5);
     struct gm_broker_peer *peer = gm_broker_peer_find(broker, &task->key);
     double strength, usual;
-    if (peer == NULL || job->recipe.keys != NULL || gm_broker_is_diloco(job) || !strength_read(broker, job, task, &strength))
+    if (peer == NULL || job->recipe.keys != NULL || gm_broker_is_diloco(job) ||
+        !strength_read(broker, job, task, &strength))
         return GM_OK;
     const bool still = strength == 0 && job->usual_shard.seen >= shard_rule.warm;
     const bool strong = gm_drift_take(&job->usual_shard, &rule, strength, &usual);

@@ -122,7 +122,7 @@ static void job_tell(const struct gm_broker *broker, const struct gm_broker_job 
         say(out, "%s", text);
     segments_tell(job, out);
     gm_broker_share_tell(broker, job, out);
-    const char *unit = gm_broker_is_diloco(job) ? "round" : "step";
+    const char *unit = gm_broker_step_word(job);
     const bool repeats = gm_broker_job_repeats(job);
     if (repeats)
         say(out, "its newest state is at %s %u of %u, and its recheck is at %s %u", unit,
@@ -180,7 +180,7 @@ static const char *work_text(const struct gm_broker *broker, const struct gm_bro
 {
     const struct gm_broker_job *job = gm_broker_job_find(broker, &lease->job);
     if (job != NULL && gm_broker_is_diloco(job))
-        return gm_broker_round_task_text(lease->task, out);
+        return gm_broker_round_task_text(job, lease->task, out);
     if (lease->role == GM_BROKER_SEGMENT)
         (void)snprintf(out, GM_WIRE_TEXT_MAX, "a segment from step %u", lease->task.step);
     else

@@ -150,8 +150,7 @@ static enum gm_status state_refuse(struct gm_broker *broker, const struct gm_bro
         return gm_broker_refuse(broker, GM_NOT_FOUND, "the job has no checkpoint yet");
     return gm_broker_out_error(broker->out, broker->event->handle, GM_NOT_FOUND, 0,
                                "the job keeps no such checkpoint, only those of %s%s %s",
-                               gm_broker_is_diloco(job) ? "round" : "step",
-                               gm_text_s(job->kept_count), steps);
+                               gm_broker_step_word(job), gm_text_s(job->kept_count), steps);
 }
 
 enum gm_status gm_broker_state_ask(struct gm_broker *broker, const struct gm_msg_state_ask *ask)

@@ -9,19 +9,14 @@
 #include "broker/segment/replay.h"
 #include "broker/state/query.h"
 
-const char *gm_broker_round_task_text(struct gm_task_id task,
-                                      char out[static GM_BROKER_ROUND_TASK_SIZE])
+const char *gm_broker_round_task_text(const struct gm_broker_job *job, struct gm_task_id task,
+                                      char out[static GM_BROKER_SEGMENT_NAME_SIZE])
 {
-    const size_t size = GM_BROKER_ROUND_TASK_SIZE;
-    if (task.kind == GM_TASK_GRADIENT)
-        (void)snprintf(out, size, "replica %u of round %u", task.index + 1, task.step + 1);
-    else if (task.kind == GM_TASK_UPDATE)
-        (void)snprintf(out, size, "the outer step of round %u", task.step + 1);
-    else if (task.kind == GM_TASK_EVALUATE && task.step > 0)
-        (void)snprintf(out, size, "the evaluation after round %u", task.step);
-    else
-        (void)snprintf(out, size, "the %s", task.kind == GM_TASK_INIT ? "initial state"
-                                                                      : "first evaluation");
+    if (task.kind == GM_TASK_INIT)
+        return "the initial state";
+    if (task.kind != GM_TASK_UPDATE)
+        return gm_broker_segment_name(job, task, out);
+    (void)snprintf(out, GM_BROKER_SEGMENT_NAME_SIZE, "the outer step of round %u", task.step + 1);
     return out;
 }
 
@@ -47,11 +42,6 @@ struct round {
     unsigned evaluations, evaluations_waiting;
 };
 
-static bool task_equal(struct gm_task_id a, struct gm_task_id b)
-{
-    return a.kind == b.kind && a.step == b.step && a.index == b.index;
-}
-
 static enum stage stage_of(const struct gm_broker_segment *segment)
 {
     return segment->lease->state == GM_BROKER_LEASE_LIVE        ? RUNNING
@@ -65,8 +55,8 @@ static void task_count(const struct gm_broker_job *job, struct gm_task_id task, 
     unsigned runs = 0, done = 0;
     for (size_t i = 0; i < job->segments.count; i++) {
         const struct gm_broker_segment *run = job->segments.at[i];
-        if (run->plan.purpose != GM_SEGMENT_TRAIN || run->adopted || run->side != 0 ||
-            !task_equal(run->lease->task, task))
+        if (run->plan.purpose != GM_SEGMENT_TRAIN || run->adopted ||
+            !gm_task_id_equal(run->lease->task, task))
             continue;
         runs++;
         stage = stage_of(run) > stage ? stage_of(run) : stage;
@@ -166,12 +156,11 @@ static unsigned long long mib(uint64_t bytes)
 static void no_taker_tell(const struct gm_broker_job *job, struct devices devices,
                           char out[static GM_WIRE_TEXT_MAX])
 {
-    const struct gm_broker_segmenting *all = &job->segments;
     const unsigned others = devices.all - devices.old - devices.unwilling;
-    append(out, "waits for a worker that can run a replica, with at least %llu MiB on its device "
-                "and %llu MiB on its host",
-           mib(job->memory[GM_TASK_GRADIENT].least_bytes),
-           mib(GM_BROKER_HELD_STATES * all->state_bytes + all->weights_bytes));
+    append(out,
+           "waits for a worker that can run a replica, with at least %llu MiB on its device "
+           "and %llu MiB on its host",
+           mib(job->memory[GM_TASK_GRADIENT].least_bytes), mib(gm_broker_held_bytes(job)));
     old_tell(devices, out);
     if (devices.unwilling > 0)
         append(out, "; %u offer%s no segments", devices.unwilling,
@@ -203,14 +192,14 @@ void gm_broker_round_text(const struct gm_broker *broker, const struct gm_broker
     const struct devices devices = devices_of(broker, mono_ms);
     const bool wants = round.at[WAITING] + round.evaluations_waiting > 0;
     const bool no_taker = wants && job->segments.survey.takers == 0;
-    char name[GM_BROKER_ROUND_TASK_SIZE];
+    char name[GM_BROKER_SEGMENT_NAME_SIZE];
     out[0] = '\0';
     if (no_taker)
         no_taker_tell(job, devices, out);
     if (round.open > 0)
         replicas_tell(job, &round, out);
     else if (trusted != NULL)
-        append(out, "%s is %s a trusted worker", gm_broker_round_task_text(trusted->id, name),
+        append(out, "%s is %s a trusted worker", gm_broker_round_task_text(job, trusted->id, name),
                trusted->state == GM_BROKER_READY ? "ready for" : "running on");
     else
         append(out, "%u of %u rounds are computed", job->step, job->recipe.step_count);

@@ -10,8 +10,7 @@ void gm_broker_round_text(const struct gm_broker *broker, const struct gm_broker
                           uint64_t mono_ms, char out[static GM_WIRE_TEXT_MAX]);
 
 /* "replica 2 of round 3", "the outer step of round 3", "the evaluation after round 3" */
-enum { GM_BROKER_ROUND_TASK_SIZE = 64 };
-const char *gm_broker_round_task_text(struct gm_task_id task,
-                                      char out[static GM_BROKER_ROUND_TASK_SIZE]);
+const char *gm_broker_round_task_text(const struct gm_broker_job *job, struct gm_task_id task,
+                                      char out[static GM_BROKER_SEGMENT_NAME_SIZE]);
 
 #endif

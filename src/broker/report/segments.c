@@ -3,7 +3,6 @@
 #include <stdio.h>
 
 #include "base/text.h"
-#include "broker/report/rounds.h"
 #include "broker/schedule/job.h"
 #include "broker/segment/choice.h"
 #include "broker/segment/replay.h"
@@ -30,7 +29,7 @@ static const char *stage_of(const struct gm_broker_job *job,
                                                  : "being replayed";
 }
 
-enum { NAME_SIZE = 2 * GM_BROKER_ROUND_TASK_SIZE };
+enum { NAME_SIZE = 2 * GM_BROKER_SEGMENT_NAME_SIZE };
 
 static const char *name_of(const struct gm_broker_job *job, const struct gm_broker_segment *segment,
                            char out[static NAME_SIZE])
@@ -39,15 +38,13 @@ static const char *name_of(const struct gm_broker_job *job, const struct gm_brok
                                         [GM_SEGMENT_REPLAY] = "replay",
                                         [GM_SEGMENT_DISPUTE] = "dispute"};
     const struct gm_segment *plan = &segment->plan;
-    char task[GM_BROKER_ROUND_TASK_SIZE];
+    char task[GM_BROKER_SEGMENT_NAME_SIZE];
     if (gm_broker_is_diloco(job))
-        (void)snprintf(
-            out, NAME_SIZE, "%s%s",
-            plan->purpose == GM_SEGMENT_DISPUTE                        ? "dispute about "
-            : plan->purpose == GM_SEGMENT_REPLAY || segment->side != 0 ? "replay of "
-                                                                       : "",
-            gm_broker_round_task_text(gm_diloco_run_at(&job->recipe.diloco, plan->first).task,
-                                      task));
+        (void)snprintf(out, NAME_SIZE, "%s%s",
+                       plan->purpose == GM_SEGMENT_DISPUTE  ? "dispute about "
+                       : plan->purpose == GM_SEGMENT_REPLAY ? "replay of "
+                                                            : "",
+                       gm_broker_segment_name(job, segment->lease->task, task));
     else
         (void)snprintf(out, NAME_SIZE, "%s from step %u", names[plan->purpose], plan->first);
     return out;

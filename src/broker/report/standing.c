@@ -325,7 +325,8 @@ void gm_broker_job_text(const struct gm_broker *broker, const struct gm_broker_j
         more = "; private/1: gradients unchecked";
     else if (job->loaded && !gm_profile_is_exact(job->recipe.profile))
         more = "; fast/1: gradients unchecked";
-    else if (job->state == GM_JOB_RUNNING && !gm_broker_is_diloco(job) && older_heard(broker, mono_ms))
+    else if (job->state == GM_JOB_RUNNING && !gm_broker_is_diloco(job) &&
+             older_heard(broker, mono_ms))
         more = "; at least half the results of older workers are replayed";
     const size_t room = GM_WIRE_TEXT_MAX - strlen(more) - 1;
     size_t length = strlen(out);

@@ -10,8 +10,8 @@
 static void state_print(const struct gm_args *args, const gradmill_record *taken, bool json)
 {
     if (!json) {
-        (void)printf("job     %s (after %s %.0f)\n", gm_args_value(args, "--out"), gm_job_unit(taken),
-                     gradmill_record_number(taken, "step"));
+        (void)printf("job     %s (after %s %.0f)\n", gm_args_value(args, "--out"),
+                     gm_job_unit(taken), gradmill_record_number(taken, "step"));
         return;
     }
     (void)printf("{\"event\":\"taken\"");
@@ -26,8 +26,8 @@ static void weights_print(const gradmill_record *fetched, bool json)
     const double loss = gradmill_record_number(fetched, "loss_validation");
     if (json) {
         (void)printf("{\"event\":\"fetched\"");
-        gm_fields_print(
-            fetched, "step replicas inner_steps params doubtful_steps " "loss_validation best_step best_loss_validation");
+        gm_fields_print(fetched, "step replicas inner_steps params doubtful_steps "
+                                 "loss_validation best_step best_loss_validation");
         gm_job_cost_print_fields(fetched);
         (void)printf("}\n");
         return;
@@ -41,7 +41,8 @@ static void weights_print(const gradmill_record *fetched, bool json)
     gm_job_cost_print(fetched);
     if (gradmill_record_number(fetched, "better_kept") == 1)
         (void)printf("best    %s %.0f was %s, with a validation loss of %.4f: fetch --best\n",
-gm_job_unit(fetched), best_step, isnan(loss) ? "the best one evaluated" : "better",
+                     gm_job_unit(fetched), best_step,
+                     isnan(loss) ? "the best one evaluated" : "better",
                      gradmill_record_number(fetched, "best_loss_validation"));
 }
 

@@ -120,7 +120,8 @@ static void redo_print(const struct gm_redo *redo)
         (void)printf("weights     not compared: that needs --replay %u and a finished job\n",
                      redo->shard_count);
     (void)printf("unchecked   all earlier %ss: a broker that colludes with its workers knows "
-                 "which %s it will show\n", unit, unit);
+                 "which %s it will show\n",
+                 unit, unit);
 }
 
 /* The chance per attempt that one forged step of a segment is found, if an audit of that step sees
@@ -163,12 +164,12 @@ static uint64_t steps_done(const struct gm_job_view *view)
 
 static void segments_print(const struct gm_job_view *view, const struct gm_msg_job_audit *audit)
 {
-    (void)printf("segments    %llu %sstep%s by untrusted workers: %llu audited, %llu replayed under "
-                 "a second key, %llu drawn but not replayed\n",
-                 (unsigned long long)audit->segment_steps, view->replicas != 0 ? "inner " : "", gm_text_s(audit->segment_steps),
-                 (unsigned long long)audit->segment_audits,
-                 (unsigned long long)audit->segment_replayed,
-                 (unsigned long long)audit->segment_unreplayed);
+    (void)printf(
+        "segments    %llu %sstep%s by untrusted workers: %llu audited, %llu replayed under "
+        "a second key, %llu drawn but not replayed\n",
+        (unsigned long long)audit->segment_steps, view->replicas != 0 ? "inner " : "",
+        gm_text_s(audit->segment_steps), (unsigned long long)audit->segment_audits,
+        (unsigned long long)audit->segment_replayed, (unsigned long long)audit->segment_unreplayed);
     if (audit->segment_steps < steps_done(view))
         (void)printf("            the job's other steps here ran %son trusted workers%s\n",
                      audit->results > 0 ? "in shards (below) or " : "",
@@ -212,7 +213,8 @@ static void checks_print(const struct job_checks *checks)
     const bool segments = audit->segment_steps > 0;
     const bool shards = audit->results > 0 || audit->accepted > 0 || audit->replays > 0;
     gm_plain_print(stdout, "job         %s, %s, %s %llu of %llu\n", checks->view.name,
-                   gm_job_state_name(checks->view.state), gm_job_view_unit(&checks->view), (unsigned long long)checks->view.step,
+                   gm_job_state_name(checks->view.state), gm_job_view_unit(&checks->view),
+                   (unsigned long long)checks->view.step,
                    (unsigned long long)checks->view.step_count);
     if (segments)
         segments_print(&checks->view, audit);
@@ -355,8 +357,8 @@ static enum gm_status job_verify(const struct gm_args *args, struct gm_market *m
                             (unsigned long long)(checks.redo.drawn - checks.redo.right),
                             (unsigned long long)checks.redo.drawn, checks.redo.wrong);
     if (checks.redo.weights == GM_REDO_OTHERS)
-        return gm_error_set(err, GM_UNTRUSTED,
-                            "the job's weights are not what its last %s gives", gm_job_view_unit(&checks.view));
+        return gm_error_set(err, GM_UNTRUSTED, "the job's weights are not what its last %s gives",
+                            gm_job_view_unit(&checks.view));
     return gm_job_view_clean(&checks.view, err);
 }
 
