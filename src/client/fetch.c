@@ -7,7 +7,7 @@
 #include "base/file.h"
 #include "base/mem.h"
 #include "client/market.h"
-#include "job/recipe.h"
+#include "job/diloco.h"
 #include "model/adapter.h"
 #include "model/safetensors.h"
 #include "source/market_source.h"
@@ -284,7 +284,8 @@ static enum gm_status all_fetch(struct fetch *fetch, const uint8_t id[static GM_
     GM_TRY(recipe_get(fetch, err));
     GM_TRY(gradient_get(fetch, err));
     GM_TRY(files_write(fetch, dir, &out->params, err));
-    GM_TRY(program_get(fetch, &fetch->recipe.update_program, &out->update, err));
+    const struct gm_recipe inner = gm_diloco_inner(&fetch->recipe); /* it has the learning rates */
+    GM_TRY(program_get(fetch, &inner.update_program, &out->update, err));
     return gm_job_points_get(fetch->market, id, 0, &out->curve, err);
 }
 

@@ -146,7 +146,7 @@ static enum gm_status gradient_run(struct redo *redo, uint32_t shard, struct gm_
     const struct gm_step step = step_of(redo);
     const struct gm_task_id id = {GM_TASK_GRADIENT, redo->out->step, 0, shard};
     if (redo->out->rounds)
-        return gm_step_replica(&step, shard, out, err);
+        return gm_step_gradient(&step, shard, out, err);
     enum gm_status status = gm_graph_task(&redo->recipe, &redo->programs, id, redo->before.roots,
                                           redo->recipe.param_count, &task);
     if (status != GM_OK)

@@ -8,7 +8,7 @@
 #include "api/market/options.h"
 #include "base/mem.h"
 #include "job/best.h"
-#include "job/graph.h"
+#include "job/diloco.h"
 #include "train/result_files.h"
 
 const struct gm_option gm_fetch_options[] = {GM_FETCH_OPTIONS, {NULL, NULL, NULL, NULL}};
@@ -24,15 +24,24 @@ static float validation_of(const struct gm_fetched *fetched, uint32_t step)
     return gm_best_loss(gm_buf_view(&fetched->curve), step);
 }
 
+/* Of a round, that of its last inner step. */
+static float learning_rate_of(const struct gm_fetched *fetched, uint32_t step)
+{
+    const struct gm_recipe *recipe = &fetched->recipe;
+    return gm_graph_learning_rate(
+        fetched->update,
+        gm_diloco_is_outer(recipe) ? gm_diloco_steps_after(&recipe->diloco, step + 1) - 1 : step);
+}
+
 /* What `train` leaves beside the model, as far as a broker records it. */
 static void log_write(const struct gm_fetched *fetched, const char *dir)
 {
     struct gm_loss_log log;
     gm_loss_log_open(&log, dir, 0);
+    log.rounds = gm_diloco_is_outer(&fetched->recipe);
     for (uint32_t step = 0; step < fetched->curve.size_bytes / GM_POINT_BYTES; step++) {
         const struct gm_step_figures figures = {.loss = loss_of(fetched, step + 1),
-                                                .learning_rate =
-                                                    gm_graph_learning_rate(fetched->update, step),
+                                                .learning_rate = learning_rate_of(fetched, step),
                                                 .grad_norm = NAN,
                                                 .tokens_per_s = NAN};
         gm_loss_log_evaluation(&log, step, validation_of(fetched, step), NULL);
@@ -51,6 +60,7 @@ static enum gm_status folder_finish(struct gm_call *call, const struct gm_fetche
                                        .params = fetched->params,
                                        .step = fetched->step,
                                        .step_count = fetched->recipe.step_count,
+                                       .diloco = fetched->recipe.diloco,
                                        .loss_first = loss_of(fetched, 1),
                                        .loss_last = loss_of(fetched, fetched->step),
                                        .loss_validation = validation_of(fetched, fetched->step),

@@ -63,6 +63,8 @@ static void progress_show(struct watch *watch)
     };
     /* 0 while the broker lacks the recipe */
     watch->progress.step_count = (uint32_t)count_of(job, "steps");
+    watch->progress.replicas = (uint32_t)count_of(job, "replicas");
+    watch->progress.inner_steps = (uint32_t)count_of(job, "inner_steps");
     watch->ended = !is_running(job) && gradmill_record_number(job, "rechecking") == 0;
     if (watch->ended && watch->cost_only && has_cost(job)) {
         figures.cost = gradmill_record_text(job, "cost");
