@@ -34,7 +34,7 @@ MODEL = {"model_type": "gpt2", "vocab_size": 256, "n_positions": 32, "n_embd": 1
          "activation_function": "gelu_new"}
 JOB = {"name": "wire", "model": {"config": "config.json", "init_seed": 1},
        "data": {"kind": "bytes", "path": "/usr/share/common-licenses/GPL-3", "validation": 0},
-       "train": {"steps": 150, "batch": 2, "seq": 32, "shards": 1, "dropout": 0,
+       "train": {"steps": 150, "batch": 2, "seq": 32, "shards": 2, "dropout": 0,
                  "optimizer": {"name": "adamw", "lr": 1e-3}, "diloco": {"replicas": 2, "inner_steps": 30}},
        "verify": {"replay": 0}}
 

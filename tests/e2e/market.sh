@@ -319,7 +319,7 @@ same_losses() { sed 's/,"grad_norm":[^}]*//' "$dir/alone-$1/log.jsonl" | cmp - "
 
 # diloco_write NAME STEPS REPLICAS INNER_STEPS [BATCH]: the job of job_write with DiLoCo, and no replays.
 diloco_write() {
-    job_write "$1" "$2" 1 0 "${5:-8}"
+    job_write "$1" "$2" "$3" 0 "${5:-8}"
     sed -i "s/\"seed\": 3,/& \"diloco\": { \"replicas\": $3, \"inner_steps\": $4 },/" "$dir/$1.json"
 }
 
