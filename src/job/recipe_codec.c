@@ -101,16 +101,20 @@ static void diloco_put(struct gm_buf *out, const struct gm_diloco *diloco)
     gm_cbor_put_bytes(out, diloco->programs, sizeof diloco->programs);
 }
 
+static size_t key_count(const struct gm_recipe *recipe)
+{
+    return (size_t)KEY_PROFILE + (recipe->profile != GM_PROFILE_EXACT) +
+           (recipe->audit_samples != 0) + (recipe->update_fanin != 1) +
+           (recipe->frozen_count != 0) + 2 * (recipe->site_count != 0) +
+           (recipe->local.count != 0) + recipe->judges + recipe->texts +
+           3 * (recipe->second_first != 0) + (recipe->keys != NULL) +
+           (recipe->sum_version != GM_SECAGG_V1) + (recipe->save_every != 0) +
+           (recipe->patience != 0) + (recipe->diloco.replicas != 0);
+}
+
 enum gm_status gm_recipe_encode(const struct gm_recipe *recipe, struct gm_buf *out)
 {
-    bool exact = recipe->profile == GM_PROFILE_EXACT;
-    gm_cbor_put_map(out, (size_t)KEY_PROFILE + !exact + (recipe->audit_samples != 0) +
-                             (recipe->update_fanin != 1) + (recipe->frozen_count != 0) +
-                             2 * (recipe->site_count != 0) + (recipe->local.count != 0) +
-                             recipe->judges + recipe->texts + 3 * (recipe->second_first != 0) +
-                             (recipe->keys != NULL) + (recipe->sum_version != GM_SECAGG_V1) +
-                             (recipe->save_every != 0) + (recipe->patience != 0) +
-                             (recipe->diloco.replicas != 0));
+    gm_cbor_put_map(out, key_count(recipe));
     number_put(out, KEY_VERSION, RECIPE_VERSION);
     gm_cbor_put_u64(out, KEY_NAME);
     gm_cbor_put_text(out, recipe->name);
@@ -135,7 +139,7 @@ enum gm_status gm_recipe_encode(const struct gm_recipe *recipe, struct gm_buf *o
     number_put(out, KEY_REPLICATE, recipe->replicate_ppm);
     hash_put(out, KEY_CONFIG, &recipe->config);
     number_put(out, KEY_FANIN, recipe->fanin);
-    if (!exact) {
+    if (recipe->profile != GM_PROFILE_EXACT) {
         gm_cbor_put_u64(out, KEY_PROFILE);
         gm_cbor_put_text(out, gm_profile_name(recipe->profile));
     }
