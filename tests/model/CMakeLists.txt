@@ -12,6 +12,8 @@ gm_test(NAME test_model_programs SOURCES test_programs.c run.c
         DEPENDS gm_model gm_backend gm_registry)
 gm_test(NAME test_model_combine SOURCES test_combine.c run.c
         DEPENDS gm_model gm_backend gm_registry)
+gm_test(NAME test_model_outer_step SOURCES test_outer_step.c run.c
+        DEPENDS gm_model gm_backend gm_registry)
 gm_test(NAME test_model_adapter SOURCES test_adapter.c run.c DEPENDS gm_model gm_backend gm_registry)
 gm_test(NAME test_model_dpo SOURCES test_dpo.c run.c DEPENDS gm_model gm_backend gm_registry)
 gm_test(NAME test_model_released SOURCES test_released.c run.c
