@@ -293,31 +293,44 @@ static gm_value clipped_sum(struct outer *outer, const struct span *span, uint32
     return node2(draft, GM_OP_ADD, left, clipped_sum(outer, span, first + half, count - half));
 }
 
-static void param_step(struct outer *outer, uint32_t i, gm_value gradient, gm_value lr,
-                       gm_value step)
+/* A linear schedule of learning rates serves, as it may rise, too. */
+static gm_value momentum_of(struct outer *outer, uint32_t rounds)
+{
+    const double *ends = outer->config->momentum;
+    const uint64_t one = 1;
+    const uint64_t attrs[5] = {GM_SCHEDULE_LINEAR, gm_attr_from_f32((float)ends[0]),
+                               gm_attr_from_f32((float)ends[1]), 0, rounds > 1 ? rounds - 1 : 1};
+    const gm_value round = gm_builder_input(outer->draft.builder, GM_SOURCE_STEP, "round",
+                                            gm_tensor_desc_make(GM_DTYPE_U32, 1, &one));
+    return gm_builder_node(outer->draft.builder, GM_OP_LEARNING_RATE, 1, &round, attrs, 0, NULL);
+}
+
+static void param_step(struct outer *outer, uint32_t i, gm_value gradient, gm_value momentum)
 {
     struct draft *draft = &outer->draft;
     const uint32_t count = draft->model->param_count;
-    const float momentum = (float)outer->config->momentum;
-    const uint64_t attrs[3] = {gm_attr_from_f32(momentum), gm_attr_from_f32(0), momentum > 0};
-    const gm_value inputs[5] = {outer->state[ERROR] + i, gradient, outer->state[MOMENTUM] + i, lr,
-                                step};
     outer->squares[i] = node1(draft, GM_OP_SUM_SQUARES, gradient, 0);
-    const gm_value owed = gm_builder_node(draft->builder, GM_OP_SGD, 5, inputs, attrs, 0, NULL);
+    const gm_value buffer =
+        node2(draft, GM_OP_ADD, gradient,
+              node2(draft, GM_OP_SCALE_BY, outer->state[MOMENTUM] + i, momentum));
+    const gm_value direction =
+        node2(draft, GM_OP_ADD, gradient, node2(draft, GM_OP_SCALE_BY, buffer, momentum));
+    const gm_value step =
+        node1(draft, GM_OP_SCALE, direction, gm_attr_from_f32((float)outer->config->lr));
+    const gm_value owed = node2(draft, GM_OP_SUB, outer->state[ERROR] + i, step);
     draft->parts[i] = node1(draft, GM_OP_PACK_INT4, owed, 0);
     const gm_value before = outer->state[WEIGHT] + i;
     const gm_value after = weight_move(draft, i, before, draft->parts[i], 0);
     outer->next[WEIGHT * count + i] = after;
     outer->next[ERROR * count + i] =
         node2(draft, GM_OP_SUB, owed, node2(draft, GM_OP_SUB, after, before));
-    outer->next[MOMENTUM * count + i] = owed + 1;
+    outer->next[MOMENTUM * count + i] = buffer;
 }
 
-static void params_step(struct outer *outer)
+static void params_step(struct outer *outer, gm_value momentum)
 {
     struct draft *draft = &outer->draft;
     const struct gm_model *model = draft->model;
-    const gm_value lr = filled(draft, (float)outer->config->lr, 1), step = zero_words(draft, 1);
     for (struct span span = {0}; span_next(model, &span);) {
         const gm_value mean =
             node1(draft, GM_OP_SCALE, clipped_sum(outer, &span, 0, outer->replicas),
@@ -332,7 +345,7 @@ static void params_step(struct outer *outer)
                     : gm_builder_node(draft->builder, GM_OP_SLICE_COLS, 1, &mean, columns, 0, NULL);
             own = gm_builder_node(draft->builder, GM_OP_RESHAPE, 1, &own, NULL, desc->rank,
                                   desc->dims);
-            param_step(outer, i, own, lr, step);
+            param_step(outer, i, own, momentum);
         }
     }
 }
@@ -371,7 +384,7 @@ static void outer_output(struct outer *outer)
 }
 
 enum gm_status gm_diloco_outer_program(const struct gm_model *model,
-                                       const struct gm_outer_config *config,
+                                       const struct gm_outer_config *config, uint32_t rounds,
                                        struct gm_program **out, struct gm_error *err)
 {
     assert(config->replicas >= 2 && config->replicas <= GM_OUTER_REPLICAS_MAX);
@@ -384,7 +397,7 @@ enum gm_status gm_diloco_outer_program(const struct gm_model *model,
         outer.squares = outer.next + (size_t)GROUPS * model->param_count;
         outer_input(&outer);
         clips_find(&outer);
-        params_step(&outer);
+        params_step(&outer, momentum_of(&outer, rounds));
         outer_output(&outer);
     }
     gm_mem_free(outer.next);

@@ -5,9 +5,24 @@
 
 enum { INNER_STEPS_MAX = 1 << 14, REPLICA_SHARDS_MAX = 1024 };
 
-/* docs/reference/job-file.md names them. */
-static const struct gm_job_diloco defaults = {.outer = {.lr = 0.7, .momentum = 0.9},
-                                              .inner_warmup = 5};
+/* docs/reference/job-file.md names these defaults. */
+static const struct gm_job_diloco defaults = {.outer = {.lr = 1, .momentum = {0.5, 0.9}}};
+static const double DEFAULT_BETA1 = 0.5;
+
+/* One number for all rounds, or those of the first and the last. */
+static enum gm_status momentum_parse(struct gm_job *job, const json_t *given, struct gm_error *err)
+{
+    double *ends = job->train.diloco.outer.momentum;
+    for (size_t i = 0; given != NULL && i < 2; i++) {
+        const json_t *value = json_array_size(given) == 2 ? json_array_get(given, i) : given;
+        ends[i] = json_number_value(value);
+        if (!json_is_number(value) || ends[i] < 0 || ends[i] > 0.999)
+            return gm_json_fail(
+                job->doc, "train.diloco.outer_momentum", GM_INVALID, err,
+                "expected a number from 0 to 0.999, or two as [first round, last round]");
+    }
+    return GM_OK;
+}
 
 #define FIELD(name_, kind_, member)                                                                \
     .name = (name_), .kind = (kind_), .offset = offsetof(struct gm_job_diloco, member)
@@ -19,7 +34,7 @@ enum gm_status gm_job_diloco_parse(struct gm_job *job, const json_t *train, stru
          .max = GM_OUTER_REPLICAS_MAX},
         GM_COUNT(inner_steps, struct gm_job_diloco, true, 1, INNER_STEPS_MAX),
         {FIELD("outer_lr", GM_FIELD_REAL, outer.lr), .low = 1e-6, .high = 10},
-        {FIELD("outer_momentum", GM_FIELD_REAL, outer.momentum), .low = 0, .high = 0.999},
+        GM_IGNORED("outer_momentum"),
         GM_COUNT(inner_warmup, struct gm_job_diloco, false, 0, INNER_STEPS_MAX),
     };
     const json_t *object = json_object_get(train, "diloco");
@@ -27,15 +42,14 @@ enum gm_status gm_job_diloco_parse(struct gm_job *job, const json_t *train, stru
     if (object == NULL || json_is_null(object))
         return GM_OK;
     *diloco = defaults;
+    job->train.update.optimizer.beta1 = DEFAULT_BETA1;
     GM_TRY(gm_json_read(job->doc, object, "train.diloco", fields, GM_FIELD_COUNT(fields), diloco,
                         err));
-    if (diloco->inner_warmup > diloco->inner_steps) {
-        if (json_object_get(object, "inner_warmup") != NULL)
-            return gm_json_fail(job->doc, "train.diloco.inner_warmup", GM_INVALID, err,
-                                "%" PRIu64 " is more than the %" PRIu64 " inner steps of a round",
-                                diloco->inner_warmup, diloco->inner_steps);
-        diloco->inner_warmup = diloco->inner_steps;
-    }
+    GM_TRY(momentum_parse(job, json_object_get(object, "outer_momentum"), err));
+    if (diloco->inner_warmup > diloco->inner_steps)
+        return gm_json_fail(job->doc, "train.diloco.inner_warmup", GM_INVALID, err,
+                            "%" PRIu64 " is more than the %" PRIu64 " inner steps of a round",
+                            diloco->inner_warmup, diloco->inner_steps);
     if (job->second_first == 0)
         job->train.shards = diloco->outer.replicas;
     return GM_OK;

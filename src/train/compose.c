@@ -134,7 +134,8 @@ static enum gm_status rounds_make(struct gm_composed *out, struct gm_error *err)
     const struct gm_recipe inner = gm_diloco_inner(&out->recipe);
     const struct gm_task_id update = {.kind = GM_TASK_UPDATE};
     struct gm_program **own = out->programs.diloco;
-    if (gm_diloco_outer_program(model, &train->diloco.outer, &out->programs.update, err) != GM_OK)
+    if (gm_diloco_outer_program(model, &train->diloco.outer, out->recipe.step_count,
+                                &out->programs.update, err) != GM_OK)
         return gm_error_at(
             err, err->status,
             "train.diloco: this model is too large for an outer step over %u replicas",

@@ -225,12 +225,9 @@ void gm_composed_tell(const struct gm_composed *composed, void (*tell)(void *ctx
     const struct gm_update_config *update = &train->update;
     const struct gm_recipe *recipe = &composed->recipe;
     if (recipe->diloco.replicas != 0)
-        say(&to,
-            "DiLoCo: %u replicas, %u round%s of %u inner step%s, outer learning rate %g, momentum "
-            "%g",
-            recipe->diloco.replicas, recipe->step_count, gm_text_s(recipe->step_count),
-            recipe->diloco.inner_steps, gm_text_s(recipe->diloco.inner_steps),
-            train->diloco.outer.lr, train->diloco.outer.momentum);
+        say(&to, "DiLoCo: %u replicas, %u round%s of %u inner step%s", recipe->diloco.replicas,
+            recipe->step_count, gm_text_s(recipe->step_count), recipe->diloco.inner_steps,
+            gm_text_s(recipe->diloco.inner_steps));
     if (recipe->second_first != 0)
         say(&to, "%s: %u under %s, then %u under %s",
             recipe->diloco.replicas != 0 ? "replicas" : "shards", recipe->second_first,

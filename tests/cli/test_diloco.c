@@ -19,11 +19,12 @@ enum { PARAMS_MAX = 16, ELEMENTS_MAX = 4096, DEVICES_MAX = 3 };
 #define NUMBERS                                                                                    \
     "\"steps\": 10, \"batch\": 12, \"shards\": 6, \"clip_norm\": 1, \"schedule\": {\"name\": "     \
     "\"linear\"}, "
-#define ADAMW "\"optimizer\": {\"lr\": 0.01, \"eps\": 1e-4, \"weight_decay\": 0.1}"
-#define SGD   "\"optimizer\": {\"name\": \"sgd\", \"lr\": 0.01, \"momentum\": 0.9}"
+#define ADAMW                                                                                      \
+    "\"optimizer\": {\"lr\": 0.01, \"betas\": [0.7, 0.999], \"eps\": 1e-4, \"weight_decay\": 0.1}"
+#define SGD "\"optimizer\": {\"name\": \"sgd\", \"lr\": 0.01, \"momentum\": 0.9}"
 #define DILOCO                                                                                     \
     ", \"diloco\": {\"replicas\": 3, \"inner_steps\": 4, \"inner_warmup\": 3, \"outer_lr\": 0.6, " \
-    "\"outer_momentum\": 0.8}"
+    "\"outer_momentum\": [0.6, 0.8]}"
 
 struct job {
     struct gm_folder folder;
@@ -136,6 +137,10 @@ Test(diloco, refusals_say_what_to_write)
         {"", NUMBERS ADAMW ", \"replicas\": 3", "did you mean \"train.diloco.replicas\""},
         {"", NUMBERS ADAMW ", \"diloco\": {\"replicas\": 3}", "train.diloco.inner_steps"},
         {"", NUMBERS ADAMW ", \"diloco\": true", "train.diloco"},
+        {"",
+         NUMBERS ADAMW
+         ", \"diloco\": {\"replicas\": 3, \"inner_steps\": 4, \"outer_momentum\": [0.5]}",
+         "train.diloco.outer_momentum: expected"},
         {"", NUMBERS ADAMW ", \"diloco\": {\"replicas\": 1, \"inner_steps\": 4}",
          "train.diloco.replicas"},
         {"",
@@ -254,10 +259,10 @@ static void replica_train(struct plain *plain, uint32_t first, uint32_t replica,
         for (size_t i = 0, p = 0; i < plain->count; i++) {
             p += i == plain->starts[p + 1];
             const double decay = plain->local->composed->model->params[p].decay ? 0.1 : 0;
-            m[i] = 0.9 * m[i] + (plain->adamw ? 0.1 : 1) * clip * g[i];
+            m[i] = plain->adamw ? 0.7 * m[i] + 0.3 * clip * g[i] : 0.9 * m[i] + clip * g[i];
             v[i] = 0.999 * v[i] + 0.001 * clip * g[i] * clip * g[i];
             const double adam =
-                m[i] / (1 - pow(0.9, t)) / (sqrt(v[i] / (1 - pow(0.999, t))) + 1e-4);
+                m[i] / (1 - pow(0.7, t)) / (sqrt(v[i] / (1 - pow(0.999, t))) + 1e-4);
             w[i] -= lr * (plain->adamw ? adam + decay * w[i] : m[i]);
         }
     }
@@ -274,13 +279,14 @@ static void round_train(struct plain *plain, uint32_t round)
         replica_train(plain, round * INNER_STEPS, k, ways[k]);
         n[k] = norm_of(ways[k], plain->count);
     }
+    const double mu = 0.6 + 0.1 * round;
     const double median = fmax(fmin(n[0], n[1]), fmin(fmax(n[0], n[1]), n[2]));
     for (size_t i = 0; i < plain->count; i++) {
         double g = 0;
         for (uint32_t k = 0; k < REPLICAS; k++)
             g += fmin(1, median / n[k]) * ways[k][i] / REPLICAS;
-        plain->momentum[i] = 0.8 * plain->momentum[i] + g;
-        plain->error[i] -= 0.6 * (g + 0.8 * plain->momentum[i]);
+        plain->momentum[i] = mu * plain->momentum[i] + g;
+        plain->error[i] -= 0.6 * (g + mu * plain->momentum[i]);
     }
     memcpy(sent, plain->error, sizeof sent);
     quantize(plain, sent);
