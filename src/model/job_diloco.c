@@ -35,7 +35,6 @@ enum gm_status gm_job_diloco_parse(struct gm_job *job, const json_t *train, stru
         GM_COUNT(inner_steps, struct gm_job_diloco, true, 1, INNER_STEPS_MAX),
         {FIELD("outer_lr", GM_FIELD_REAL, outer.lr), .low = 1e-6, .high = 10},
         GM_IGNORED("outer_momentum"),
-        GM_COUNT(inner_warmup, struct gm_job_diloco, false, 0, INNER_STEPS_MAX),
     };
     const json_t *object = json_object_get(train, "diloco");
     struct gm_job_diloco *diloco = &job->train.diloco;
@@ -46,10 +45,6 @@ enum gm_status gm_job_diloco_parse(struct gm_job *job, const json_t *train, stru
     GM_TRY(gm_json_read(job->doc, object, "train.diloco", fields, GM_FIELD_COUNT(fields), diloco,
                         err));
     GM_TRY(momentum_parse(job, json_object_get(object, "outer_momentum"), err));
-    if (diloco->inner_warmup > diloco->inner_steps)
-        return gm_json_fail(job->doc, "train.diloco.inner_warmup", GM_INVALID, err,
-                            "%" PRIu64 " is more than the %" PRIu64 " inner steps of a round",
-                            diloco->inner_warmup, diloco->inner_steps);
     if (job->second_first == 0)
         job->train.shards = diloco->outer.replicas;
     return GM_OK;

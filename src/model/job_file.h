@@ -40,7 +40,7 @@ struct gm_job_rounds {
 
 struct gm_job_diloco {
     struct gm_outer_config outer; /* no replicas: the job does not use DiLoCo */
-    uint64_t inner_steps, inner_warmup;
+    uint64_t inner_steps;
 };
 
 struct gm_job_train {

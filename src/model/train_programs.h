@@ -131,11 +131,10 @@ enum gm_status gm_train_update_program(const struct gm_model *model,
                                        struct gm_program **out, struct gm_error *err) GM_MUST_USE;
 
 /* The same for a replica of a DiLoCo job, whose optimizer starts anew in every round. The state
-   ends with "steps" u32 (1) and "loss_sum" f32 (1) of the round. The schedule follows "step"; the
-   bias correction, and a linear warmup by which the rate is multiplied, follow "steps". */
+   ends with "steps" u32 (1) and "loss_sum" f32 (1) of the round. The schedule follows "step", and
+   the bias correction "steps". */
 enum gm_status gm_train_inner_update_program(const struct gm_model *model,
-                                             const struct gm_update_config *config,
-                                             uint64_t warmup_steps, uint32_t k,
+                                             const struct gm_update_config *config, uint32_t k,
                                              struct gm_program **out,
                                              struct gm_error *err) GM_MUST_USE;
 

@@ -19,7 +19,6 @@ struct draft {
     gm_value *squares;
     uint32_t operand_count;
     bool inner; /* of a replica; then also: */
-    uint64_t round_warmup_steps;
     gm_value round_steps, loss_sum;
 };
 
@@ -243,15 +242,6 @@ static gm_value brought_take(struct draft *draft, const struct gm_site_results *
                                     combine->people, x, y));
 }
 
-static gm_value round_warmup(struct draft *draft, gm_value lr)
-{
-    const uint64_t one = gm_attr_from_f32(1);
-    const uint64_t attrs[5] = {GM_SCHEDULE_CONSTANT, one, one, draft->round_warmup_steps,
-                               draft->round_warmup_steps};
-    return node2(draft, GM_OP_MUL, lr,
-                 node1(draft, GM_OP_LEARNING_RATE, draft->round_steps, attrs));
-}
-
 static void round_output(struct draft *draft, gm_value mean_loss)
 {
     /* No operation fills a u32 tensor, but 1 is the place of the greater of 0 and 1. */
@@ -291,10 +281,8 @@ static void update_build(struct draft *draft)
     gm_value scale;
     gm_value squares = gradients_scale(draft, reciprocal, &scale);
     gm_value lr = learning_rate(draft, step);
-    if (draft->inner) {
-        lr = round_warmup(draft, lr);
+    if (draft->inner)
         step = draft->round_steps;
-    }
     for (uint32_t i = 0; i < draft->model->param_count; i++)
         param_step(draft, i, lr, step, scale);
 
@@ -325,8 +313,7 @@ enum gm_status gm_train_update_program(const struct gm_model *model,
 }
 
 enum gm_status gm_train_inner_update_program(const struct gm_model *model,
-                                             const struct gm_update_config *config,
-                                             uint64_t warmup_steps, uint32_t k,
+                                             const struct gm_update_config *config, uint32_t k,
                                              struct gm_program **out, struct gm_error *err)
 {
     struct draft draft;
@@ -334,7 +321,6 @@ enum gm_status gm_train_inner_update_program(const struct gm_model *model,
     if (!draft_init(&draft, model, config, k))
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory to build a program");
     draft.inner = true;
-    draft.round_warmup_steps = warmup_steps;
     update_build(&draft);
     draft_free(&draft);
     return gm_builder_finish(draft.builder, out, err);

@@ -144,7 +144,7 @@ static enum gm_status rounds_make(struct gm_composed *out, struct gm_error *err)
         gm_diloco_outer_init_program(model, out->recipe.given_count > 0, &out->programs.init, err));
     GM_TRY(gm_diloco_inner_init_program(model, train->update.optimizer.kind, &own[GM_DILOCO_INIT],
                                         err));
-    GM_TRY(gm_train_inner_update_program(model, &train->update, train->diloco.inner_warmup,
+    GM_TRY(gm_train_inner_update_program(model, &train->update,
                                          gm_graph_operands(&inner, update).count,
                                          &own[GM_DILOCO_UPDATE], err));
     GM_TRY(gm_diloco_pack_program(model, &own[GM_DILOCO_PACK], err));

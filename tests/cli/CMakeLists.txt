@@ -48,3 +48,4 @@ gm_test(NAME test_cli_dealer SOURCES test_dealer.c DEPENDS gm_train)
 gm_test(NAME test_cli_replicas SOURCES test_replicas.c bench_job.c
   DEPENDS gm_registry gm_train LABELS tsan)
 gm_test(NAME test_cli_diloco SOURCES test_diloco.c DEPENDS gm_registry gm_train LABELS tsan)
+gm_script_test(NAME cli_diloco SCRIPT diloco.sh ARGS $<TARGET_FILE:gradmill>)

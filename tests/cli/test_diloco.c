@@ -13,7 +13,7 @@
 
 #define MUST(call) cr_assert_eq((call), GM_OK, "%s", err.text)
 
-enum { REPLICAS = 3, SHARDS = 2, INNER_STEPS = 4, STEPS = 10, ROUNDS = 3, WARMUP = 3 };
+enum { REPLICAS = 3, SHARDS = 2, INNER_STEPS = 4, STEPS = 10, ROUNDS = 3 };
 enum { PARAMS_MAX = 16, ELEMENTS_MAX = 4096, DEVICES_MAX = 3 };
 
 #define NUMBERS                                                                                    \
@@ -23,7 +23,7 @@ enum { PARAMS_MAX = 16, ELEMENTS_MAX = 4096, DEVICES_MAX = 3 };
     "\"optimizer\": {\"lr\": 0.01, \"betas\": [0.7, 0.999], \"eps\": 1e-4, \"weight_decay\": 0.1}"
 #define SGD "\"optimizer\": {\"name\": \"sgd\", \"lr\": 0.01, \"momentum\": 0.9}"
 #define DILOCO                                                                                     \
-    ", \"diloco\": {\"replicas\": 3, \"inner_steps\": 4, \"inner_warmup\": 3, \"outer_lr\": 0.6, " \
+    ", \"diloco\": {\"replicas\": 3, \"inner_steps\": 4, \"outer_lr\": 0.6, "                      \
     "\"outer_momentum\": [0.6, 0.8]}"
 
 struct job {
@@ -143,9 +143,6 @@ Test(diloco, refusals_say_what_to_write)
          "train.diloco.outer_momentum: expected"},
         {"", NUMBERS ADAMW ", \"diloco\": {\"replicas\": 1, \"inner_steps\": 4}",
          "train.diloco.replicas"},
-        {"",
-         NUMBERS ADAMW ", \"diloco\": {\"replicas\": 3, \"inner_steps\": 4, \"inner_warmup\": 5}",
-         "more than the 4 inner steps"},
     };
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         struct job job;
@@ -251,7 +248,7 @@ static void replica_train(struct plain *plain, uint32_t first, uint32_t replica,
     memcpy(w, plain->theta, sizeof w);
     for (uint32_t t = 1; t <= count; t++) {
         const uint32_t step = first + t - 1;
-        const double lr = 0.01 * (1 - (double)step / STEPS) * fmin(1, (double)t / WARMUP);
+        const double lr = 0.01 * (1 - (double)step / STEPS);
         double g[ELEMENTS_MAX] = {0};
         for (uint32_t shard = replica * SHARDS; shard < (replica + 1) * SHARDS; shard++)
             plain->loss += gradient_add(plain, w, step, shard, g) / count / REPLICAS;
