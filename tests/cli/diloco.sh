@@ -36,7 +36,8 @@ job_write base 1
 "$gradmill" train base.json --out base --json >/dev/null
 echo '{"name": "qlora", "model": {"base": "base", "quantize": "nf4"}, "adapter": {"rank": 16},
   "data": {"kind": "bytes", "path": "text.txt"}, "train": {"steps": 5, "seq": 16'"$diloco"'}}' >qlora.json
-expect 0 '"batch":9,' train qlora.json --dry-run --json
+expect 0 'up to 4 in a round, each of 9 samples in 3 shards' train qlora.json --dry-run
+expect 0 least_bytes train qlora.json --dry-run --json
 least=$(json least_bytes said.txt)
 hash=$(params qlora.json roomy)
 [ "$(params qlora.json tight --memory "$least")" = "$hash" ] || fail "another hash in $least bytes"

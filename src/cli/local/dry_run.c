@@ -172,9 +172,16 @@ static void report_print(const json_t *report)
     if (json_object_get(report, "data") != NULL)
         data_print(json_object_get(report, "data"));
     (void)gm_size_option(least, whole(report, "least_bytes"));
-    (void)printf("steps        %" PRIu64 ", each of %" PRIu64 " %s%s in %" PRIu64 " shard%s\n",
-                 whole(report, "steps"), batch, is_set(report, "packing") ? "row" : "sample",
-                 gm_text_s(batch), shards, gm_text_s(shards));
+    if (whole(report, "replicas") > 0)
+        (void)printf("rounds       %" PRIu64 ", on %" PRIu64
+                     " replicas\nsteps        up to %" PRIu64 " in a round",
+                     whole(report, "steps"), whole(report, "replicas"),
+                     whole(report, "inner_steps"));
+    else
+        (void)printf("steps        %" PRIu64, whole(report, "steps"));
+    (void)printf(", each of %" PRIu64 " %s%s in %" PRIu64 " shard%s\n", batch,
+                 is_set(report, "packing") ? "row" : "sample", gm_text_s(batch), shards,
+                 gm_text_s(shards));
     if (whole(report, "seq") > 0)
         (void)printf("tokens       %" PRIu64 ", %" PRIu64 " in a sample\n", whole(report, "tokens"),
                      whole(report, "seq"));
@@ -243,6 +250,9 @@ static void report_print_json(const json_t *report)
         is_set(report, "fits") ? "true" : "false", whole(report, "peak_bytes"),
         whole(report, "limit_bytes"), whole(report, "least_bytes"), whole(report, "host_bytes"),
         json_number_value(json_object_get(report, "recompute_share")));
+    if (whole(report, "replicas") > 0)
+        (void)printf(",\"replicas\":%" PRIu64 ",\"inner_steps\":%" PRIu64,
+                     whole(report, "replicas"), whole(report, "inner_steps"));
     if (json_object_get(report, "data") != NULL) {
         (void)printf(",\"data\":");
         data_print_json(json_object_get(report, "data"));
