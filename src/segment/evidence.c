@@ -25,6 +25,12 @@ static enum gm_status untrusted(struct gm_error *err, const char *text)
     return gm_error_set(err, GM_UNTRUSTED, "%s", text);
 }
 
+/* As people count it. */
+static uint32_t job_step(const struct gm_evidence_case *evidence)
+{
+    return gm_diloco_job_step(evidence->recipe, evidence->query.step);
+}
+
 /* The attestation is the committed one, and says of the task what the manifest says. */
 static enum gm_status attestation_check(const struct check *c, uint32_t task,
                                         const struct gm_audit_case *audit, struct gm_error *err)
@@ -101,9 +107,9 @@ static enum gm_status part_check(struct check *c, uint32_t index, const struct g
     c->out->tile_count += result.tile_count;
     /* A new adapter has zeros until its first update, which a warmup may put off by a step. */
     c->out->idle |= result.idle_forward && query->kind == GM_QUERY_AUDIT &&
-                    gm_diloco_job_step(c->evidence->recipe, query->step) > 1 &&
+                    job_step(c->evidence) > 1 &&
                     (kind == GM_TASK_GRADIENT || kind == GM_TASK_EVALUATE);
-    (void)snprintf(c->out->text, sizeof c->out->text, "step %u, %s: %.400s", query->step,
+    (void)snprintf(c->out->text, sizeof c->out->text, "step %u, %s: %.400s", job_step(c->evidence),
                    gm_task_kind_name(kind), result.text);
     return GM_OK;
 }
@@ -131,7 +137,7 @@ static enum gm_status bytes_check(struct check *c, struct gm_bytes bytes, struct
             return GM_OK;
     }
     (void)snprintf(c->out->text, sizeof c->out->text, "step %u: %u tiles are right",
-                   c->evidence->query.step, c->out->tile_count);
+                   job_step(c->evidence), c->out->tile_count);
     GM_TRY(gm_cbor_end(&c->reader));
     return gm_cbor_read_done(&c->reader);
 }
@@ -168,12 +174,12 @@ enum gm_status gm_evidence_check(const struct gm_evidence_case *evidence, struct
         if (status == GM_NO_MEMORY || c.own_fault)
             return gm_error_set(err, status, "%s", story.text);
         out->outcome = GM_AUDIT_UNANSWERED;
-        (void)snprintf(out->text, sizeof out->text, "step %u: %.400s", evidence->query.step,
+        (void)snprintf(out->text, sizeof out->text, "step %u: %.400s", job_step(evidence),
                        story.text);
     }
     out->idle &= out->outcome == GM_AUDIT_RIGHT;
     if (out->outcome == GM_AUDIT_RIGHT && c.limited)
         return gm_error_set(err, GM_LIMIT, "step %u: a challenge exceeds the limits of an audit",
-                            evidence->query.step);
+                            job_step(evidence));
     return GM_OK;
 }

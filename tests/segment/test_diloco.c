@@ -184,6 +184,15 @@ Test(diloco, an_audit_finds_every_lie)
     end();
 }
 
+/* It needs two tasks of one program in a row. */
+Test(diloco, a_gradient_that_is_given_twice_is_found)
+{
+    begin(false, 4, GM_LIE_STALE);
+    kit_run(&worker, 0, 1);
+    cr_assert_neq(task_audit(0, 1).outcome, GM_AUDIT_RIGHT);
+    end();
+}
+
 Test(diloco, a_replica_that_begins_with_other_weights_is_refused)
 {
     begin(false, 2, GM_LIE_NONE);

@@ -52,6 +52,7 @@ static enum gm_status room_check(struct gm_slot *slot, struct gm_error *err)
     const uint64_t need_bytes =
         info.discrete ? memory.host_bytes : gm_exec_device_bytes(memory) + 2 * state_bytes;
     segment->taken_bytes = need_bytes > beside_bytes ? need_bytes - beside_bytes : 0;
+    segment->idle_bytes = need_bytes < beside_bytes ? (beside_bytes - need_bytes) / 2 : 0;
     if (rounds)
         segment->taken_bytes +=
             GM_KEPT_WEIGHTS_PER_JOB * inputs_bytes(update, segment->recipe.param_count);
@@ -128,6 +129,16 @@ void gm_slot_segment_yield(struct gm_slot *slot, const struct gm_task *task)
     if (gm_kept_weights_trim(&segment->weights, NULL, UINT64_MAX) == 0 ||
         gm_kept_weights_trim(&segment->weights, NULL, room_beside(slot, task)) == 0)
         job_drop(segment);
+    gm_task_result_drop(slot->executor, &segment->outer);
+}
+
+static void outer_review(struct gm_slot *slot)
+{
+    struct gm_slot_segment *segment = &slot->segment;
+    if (!gm_diloco_is_outer(&segment->job) ||
+        !gm_hash_equal(&segment->outer_program, &segment->job.update_program) ||
+        inputs_bytes(segment->job_programs.update, segment->job.state_count) > segment->idle_bytes)
+        gm_task_result_drop(slot->executor, &segment->outer);
 }
 
 /* ---- the job ---- */
@@ -217,6 +228,7 @@ enum gm_status gm_slot_segment_open(struct gm_slot *slot, const struct gm_lane_j
     if (segment->held == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "a segment: not enough memory");
     GM_TRY(job_load(slot, err));
+    outer_review(slot);
     GM_TRY(gm_slot_segment_admit(slot, err));
     /* Other jobs' weights get half of what is spare; the rest lets this one run further ahead. */
     const uint64_t others_bytes =

@@ -64,6 +64,12 @@ struct gm_slot_segment {
     uint64_t taken_bytes;       /* of the memory offered for segments, by its tasks and weights */
     struct gm_state_copy *last; /* the state after the last segment; NULL: none */
 
+    /* A trusted worker's last outer step stays on the device while it runs that job's segments, if
+       `idle_bytes` have room for it. Their garbage would push it out before the next one. */
+    struct gm_task_result outer;
+    struct gm_hash outer_program;
+    uint64_t idle_bytes; /* of the tasks' memory, which the job's segments do not need */
+
     struct gm_buf encoding;
     struct gm_segment terms;
     struct gm_engine *engine;   /* NULL: no segment is open */

@@ -83,6 +83,12 @@ static enum gm_status lease_begin(struct gm_slot *slot, const struct gm_lane_job
         GM_TRY(config->consult(job->command, &job->deal, err));
     GM_TRY(device_choose(slot, job->by_processor, err));
     gm_slot_device(slot)->stop = slot->transfer.stop;
+    if (job->segment.active && slot->result.output_count > 0) {
+        gm_task_result_drop(slot->executor, &slot->segment.outer);
+        slot->segment.outer = slot->result;
+        slot->segment.outer_program = slot->program;
+        slot->result = (struct gm_task_result){.outputs = NULL};
+    }
     gm_task_result_drop(slot->executor, &slot->result);
     gm_buf_fini(&slot->answer);
     bool lying = slot->run_count++ >= config->lie_after;
@@ -208,8 +214,10 @@ enum gm_status gm_slot_rehearse(struct gm_slot *slot, const struct gm_capacity_s
 void gm_slot_executor_drop(struct gm_slot *slot)
 {
     gm_slot_segment_drop(&slot->segment);
-    if (slot->executor != NULL)
+    if (slot->executor != NULL) {
         gm_task_result_drop(slot->executor, &slot->result);
+        gm_task_result_drop(slot->executor, &slot->segment.outer);
+    }
     gm_executor_free(slot->executor);
     slot->executor = NULL;
     if (slot->device.device != NULL)
