@@ -8,6 +8,7 @@
 #include "broker/schedule/uplink.h"
 #include "broker/segment/choice.h"
 #include "broker/segment/deadline.h"
+#include "broker/segment/diloco_plan.h"
 #include "broker/segment/query.h"
 #include "broker/segment/settle.h"
 #include "broker/state/query.h"
@@ -317,6 +318,7 @@ enum gm_status gm_broker_evidence(struct gm_broker *broker, const struct gm_msg_
     struct gm_broker_segment *segment = segment_of(broker, evidence->lease, &status);
     if (segment == NULL)
         return status;
+    struct gm_broker_job *job = gm_broker_job_find(broker, &segment->lease->job);
     struct gm_broker_query *query = gm_broker_query_find(segment, evidence->query);
     if (query == NULL)
         return evidence->query < segment->asked
@@ -328,11 +330,13 @@ enum gm_status gm_broker_evidence(struct gm_broker *broker, const struct gm_msg_
         query->state = GM_BROKER_QUERY_NAMED;
         query->size_bytes = evidence->size_bytes;
         memcpy(query->evidence.bytes, evidence->root, GM_ROOT_BYTES);
+        if (gm_broker_is_diloco(job) && segment->plan.purpose == GM_SEGMENT_TRAIN)
+            gm_broker_diloco_progress(broker, job, segment);
         gm_broker_mark_set(&segment->lease->mark);
     }
     if (memcmp(query->evidence.bytes, evidence->root, GM_ROOT_BYTES) != 0)
         return gm_broker_refuse(broker, GM_REFUSED, "the query has other evidence already");
-    arrival_note(broker, gm_broker_job_find(broker, &segment->lease->job), segment, query);
+    arrival_note(broker, job, segment, query);
     return gm_broker_ok(broker);
 }
 

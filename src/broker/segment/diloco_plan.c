@@ -1,5 +1,7 @@
 #include "broker/segment/diloco_plan.h"
 
+#include <math.h>
+
 #include "broker/schedule/fit.h"
 #include "broker/schedule/job.h"
 #include "broker/schedule/lease.h"
@@ -10,7 +12,8 @@
 
 enum {
     RUNS_MAX = 2,             /* of one task at a time */
-    PATIENCE_STEPS = 4,       /* without a commit; an audit alone may take two */
+    PATIENCE_STEPS = 4,       /* without a commit */
+    AUDIT_STEPS = 2,          /* that an audit may take */
     PACED_STEPS = 4,          /* after which a run's own speed is known */
     HOUSE_PART = 4,           /* of the best speed, which a trusted worker must have */
     DOWN_BYTES_PER_MS = 10000 /* a home connection */
@@ -63,8 +66,13 @@ void gm_broker_diloco_progress(const struct gm_broker *broker, const struct gm_b
 {
     const struct gm_broker_lease *lease = segment->lease;
     const struct gm_broker_segmenting *all = &job->segments;
-    uint64_t bytes = gm_broker_segment_owed(segment) * all->evidence_bytes;
-    bytes += lease->state == GM_BROKER_LEASE_COMMITTED ? all->upload_bytes : 0;
+    uint64_t bytes = lease->state == GM_BROKER_LEASE_COMMITTED ? all->upload_bytes : 0;
+    for (size_t i = 0; i < segment->query_count; i++) {
+        const struct gm_broker_query *query = &segment->queries[i];
+        bytes += query->state == GM_BROKER_QUERY_ASKED   ? all->evidence_bytes
+                 : query->state == GM_BROKER_QUERY_NAMED ? query->size_bytes
+                                                         : 0;
+    }
     const double ms = PATIENCE_STEPS * step_ms(broker, job, lease->task, &lease->key, lease->slot) +
                       2 * gm_broker_segment_upload_ms(broker, &lease->key, lease->slot, bytes);
     segment->due_mono_ms = broker->event->now.mono_ms + 3 * broker->config.heartbeat_ms +
@@ -76,13 +84,31 @@ void gm_broker_diloco_begin(struct gm_broker *broker, const struct gm_broker_job
 {
     const struct gm_broker_lease *lease = segment->lease;
     segment->due_mono_ms += 2 * (uint64_t)download_ms(broker, job, &lease->key, lease->slot);
+    struct gm_broker_round *round =
+        &gm_broker_peer_find(broker, &lease->key)->slots[lease->slot].round;
+    segment->unreliable =
+        round->undelivered && round->step != job->step && gm_broker_id_equal(&round->job, &job->id);
     /* A replay of an earlier round leaves the worker its newest weights. */
     if (lease->task.step == job->step)
-        gm_broker_peer_find(broker, &lease->key)->slots[lease->slot].round =
-            (struct gm_broker_round){job->id, job->step};
+        *round = (struct gm_broker_round){job->id, job->step, true};
 }
 
-/* It has fallen silent or stands still, or the slot would overtake it from the beginning. */
+/* By its own speed so far, or by its benchmark if that is lower. A few steps say little, unless
+   another slot would have run half of the task meanwhile. */
+static double left_ms(const struct gm_broker *broker, const struct gm_broker_job *job,
+                      const struct gm_broker_segment *run, double other_ms)
+{
+    const struct gm_broker_lease *lease = run->lease;
+    const uint32_t done = gm_broker_segment_done(run), paced = done - run->paced_count;
+    const double took_ms = (double)(broker->event->now.mono_ms - run->paced_mono_ms);
+    double ms = step_ms(broker, job, lease->task, &lease->key, lease->slot);
+    if (run->paced_mono_ms != 0 && (paced >= PACED_STEPS || 2 * took_ms > other_ms))
+        ms = fmax(ms, took_ms / (double)(paced + 1 + AUDIT_STEPS * run->asked));
+    return ms * (run->plan.count - done);
+}
+
+/* Its slot has failed before, has fallen silent or stands still, or the asking slot would overtake
+   it from the beginning. */
 static bool is_late(const struct gm_broker *broker, const struct gm_broker_job *job,
                     const struct gm_broker_segment *run, const struct gm_broker_parked *request)
 {
@@ -91,16 +117,12 @@ static bool is_late(const struct gm_broker *broker, const struct gm_broker_job *
     const uint64_t due_ms = run->due_mono_ms != 0
                                 ? run->due_mono_ms
                                 : broker->loaded_mono_ms + broker->config.lease_ms_min;
-    const uint32_t done = gm_broker_segment_done(run);
     if (lease->state == GM_BROKER_LEASE_DONE)
         return false;
-    if (now > due_ms || now > lease->heard_mono_ms + grace_ms)
+    if (run->unreliable || now > due_ms || now > lease->heard_mono_ms + grace_ms)
         return true;
-    if (run->paced_mono_ms == 0 || done - run->paced_count < PACED_STEPS)
-        return false;
-    const double left_ms =
-        (double)(now - run->paced_mono_ms) / (done - run->paced_count) * (run->plan.count - done);
-    return left_ms > 1.5 * whole_ms(broker, job, lease->task, request) + (double)grace_ms;
+    const double other_ms = whole_ms(broker, job, lease->task, request);
+    return left_ms(broker, job, run, other_ms) > 1.5 * other_ms + (double)grace_ms;
 }
 
 static bool is_run_of(const struct gm_broker_segment *segment, struct gm_task_id task)
@@ -190,8 +212,9 @@ static bool may_run(const struct gm_broker *broker, const struct gm_broker_job *
 
 /* ---- who goes first ---- */
 
-/* Established keys come before new ones, whose benchmarks are only their word. Then the quicker
-   slot wins, and one that lacks the weights has to be twice as quick. */
+/* Established keys come before new ones, whose benchmarks are only their word, and both before a
+   slot whose last run came to nothing. Then the quicker slot wins, and one that lacks the weights
+   has to be twice as quick. */
 struct rank {
     uint32_t tier;
     double ms;
@@ -200,12 +223,34 @@ struct rank {
 static struct rank rank_of(const struct gm_broker *broker, const struct gm_broker_job *job,
                            struct gm_task_id task, const struct gm_broker_parked *request)
 {
-    const uint32_t tier = request->house                                     ? 2
+    const struct gm_broker_peer *peer = gm_broker_peer_find(broker, &request->key);
+    const bool failed = peer != NULL && peer->slots[request->slot].round.undelivered &&
+                        gm_broker_id_equal(&peer->slots[request->slot].round.job, &job->id);
+    const uint32_t tier = request->house                                     ? 3
+                          : failed                                           ? 2
                           : gm_broker_is_veteran(broker, job, &request->key) ? 0
                                                                              : 1;
     return (struct rank){tier,
                          whole_ms(broker, job, task, request) *
                              (has_weights(broker, job, &request->key, request->slot) ? 1 : 2)};
+}
+
+/* The slots of the last round may be between two requests when the next one begins. One that would
+   have to fetch the weights gives them a moment. */
+static bool is_too_early(const struct gm_broker *broker, const struct gm_broker_job *job,
+                         const struct gm_broker_parked *request)
+{
+    int64_t begun_ms = (int64_t)job->step_mono_ms;
+    if (job->step == 0 || has_weights(broker, job, &request->key, request->slot))
+        return false;
+    for (size_t i = 0; i < job->segments.count; i++) {
+        const struct gm_broker_lease *lease = job->segments.at[i]->lease;
+        if (lease->task.step == job->step && lease->granted_mono_ms < begun_ms)
+            begun_ms = lease->granted_mono_ms;
+    }
+    return (double)((int64_t)broker->event->now.mono_ms - begun_ms) <
+           fmin(download_ms(broker, job, &request->key, request->slot),
+                (double)broker->config.heartbeat_ms / 2);
 }
 
 /* Enough better slots are waiting for the `open` tasks like this one. */
@@ -270,7 +315,9 @@ const struct gm_broker_task *gm_broker_diloco_pick(const struct gm_broker *broke
     if (!gm_broker_segment_fits(broker, job, request) || is_too_slow(broker, job, request))
         return NULL;
     const struct gm_broker_task *replica =
-        replicas && round_goes_on(job) ? kind_pick(broker, job, GM_TASK_GRADIENT, request) : NULL;
+        replicas && round_goes_on(job) && !is_too_early(broker, job, request)
+            ? kind_pick(broker, job, GM_TASK_GRADIENT, request)
+            : NULL;
     return replica != NULL ? replica : kind_pick(broker, job, GM_TASK_EVALUATE, request);
 }
 

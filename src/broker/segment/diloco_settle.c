@@ -30,6 +30,9 @@ enum gm_status gm_broker_diloco_adopt(struct gm_broker *broker, struct gm_broker
                                       struct gm_broker_segment *segment)
 {
     const struct gm_broker_lease *lease = segment->lease;
+    struct gm_broker_peer *peer = gm_broker_peer_find(broker, &lease->key);
+    if (peer != NULL)
+        peer->slots[lease->slot].round.undelivered = false;
     for (size_t i = 0; i < job->segments.count; i++) {
         struct gm_broker_segment *other = job->segments.at[i];
         if (other != segment && other->plan.purpose == GM_SEGMENT_TRAIN && !other->adopted &&

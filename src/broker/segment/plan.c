@@ -328,12 +328,11 @@ static bool train_offer(const struct gm_broker *broker, struct gm_broker_job *jo
     return out->plan.count > 0;
 }
 
-static bool diloco_offer(const struct gm_broker *broker, struct gm_broker_job *job,
-                         const struct gm_broker_parked *request,
-                         struct gm_broker_segment_offer *out)
+static bool run_offer(const struct gm_broker *broker, struct gm_broker_job *job,
+                      const struct gm_broker_parked *request, bool replicas,
+                      struct gm_broker_segment_offer *out)
 {
-    const struct gm_broker_task *task =
-        gm_broker_diloco_pick(broker, job, request, has_room(broker, job));
+    const struct gm_broker_task *task = gm_broker_diloco_pick(broker, job, request, replicas);
     if (task == NULL)
         return false;
     *out = (struct gm_broker_segment_offer){.job = job,
@@ -342,6 +341,16 @@ static bool diloco_offer(const struct gm_broker *broker, struct gm_broker_job *j
     out->plan.audit_ppm = audit_ppm(broker, job, request);
     return steps_affordable(broker, job, out->plan.first, out->plan.count, out->price) ==
            out->plan.count;
+}
+
+/* A job does not wait for credits while its budget pays for an evaluation, so that one must go out
+   even if no replica can. */
+static bool diloco_offer(const struct gm_broker *broker, struct gm_broker_job *job,
+                         const struct gm_broker_parked *request,
+                         struct gm_broker_segment_offer *out)
+{
+    return (has_room(broker, job) && run_offer(broker, job, request, true, out)) ||
+           run_offer(broker, job, request, false, out);
 }
 
 /* ---- who replays ---- */
@@ -359,9 +368,13 @@ static uint32_t replayer_rank(const struct gm_broker *broker, const struct gm_br
         return 0;
     const double rate = gm_broker_pace(broker, job, &request->key, request->slot);
     const double ms = rate == 0 ? 0 : (double)gm_broker_segment_flops(job, segment) * 1000 / rate;
+    const double first_rate = gm_broker_pace(broker, job, &lease->key, lease->slot);
     if (ms > (double)(SLOWEST_PART * LONGEST_TIMES * broker->config.segment_ms) &&
-        rate * SLOWEST_PART < gm_broker_pace(broker, job, &lease->key, lease->slot))
+        rate * SLOWEST_PART < first_rate)
         return 0;
+    /* Every outer step would cut short a replay that takes longer than a round. */
+    if (request->house && gm_broker_is_diloco(job) && rate < first_rate)
+        return 1;
     return request->house ? 3 : gm_broker_is_veteran(broker, job, &request->key) ? 2 : 1;
 }
 

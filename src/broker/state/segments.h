@@ -76,6 +76,7 @@ struct gm_broker_segment {
     uint32_t stored_count;       /* links in the store */
     bool stored;                 /* the encoding is */
     bool awaits_recheck;         /* and nothing else, so the job may move meanwhile */
+    bool unreliable;             /* a replica whose slot did not deliver its last one */
     uint32_t paced_count;        /* steps at `paced_mono_ms`, from which its rate is measured */
     uint64_t paced_mono_ms;      /* 0: it has not committed yet */
     uint64_t waits_mono_ms;      /* since when for a replayer, or for the sides of its contest */

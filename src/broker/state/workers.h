@@ -87,7 +87,8 @@ struct gm_broker_slot {
     struct gm_broker_round {
         struct gm_broker_id job;
         uint32_t step;
-    } round; /* of DiLoCo: whose weights it was last given */
+        bool undelivered; /* no result of the slot has been adopted since */
+    } round;              /* of DiLoCo: whose weights it was last given */
     struct gm_broker_habits {
         struct gm_drift rate, line, clock;
     } habits; /* what is usual of it (alarm.h) */
