@@ -2,6 +2,7 @@
 
 #include <math.h>
 
+#include "client/estimate_plan.h"
 #include "job/best.h"
 #include "job/cost.h"
 #include "message/features.h"
@@ -18,12 +19,9 @@ enum {
     LONGEST_TIMES = 3, /* ...and against the operator's segment time */
     SLOWEST_PART = 4,  /* of a worker's speed, which its replay needs */
     NEWCOMERS_PART = 10,
-    HOME_BYTES_PER_S = 2500000,
-    DOWN_TIMES = 5, /* a home connection's downlink against its uplink */
 };
-static const double TASK_S = 0.01;         /* the messages around a task */
-static const double MEDIAN_OFFSET = 0.307; /* 1 - ln 2: a Poisson count's median from its mean */
-static const double RESERVE = 1.1;         /* of a suggested budget */
+static const double TASK_S = 0.01; /* the messages around a task */
+static const double RESERVE = 1.1; /* of a suggested budget */
 
 /* ---- the job ---- */
 
@@ -44,9 +42,9 @@ static enum gm_status memory_plan(const struct gm_program *program, enum gm_prof
     return gm_task_memory_lower(program, profile, out, err);
 }
 
-enum gm_status gm_estimate_job_make(const struct gm_recipe *recipe,
-                                    const struct gm_recipe_programs *programs, uint32_t first_step,
-                                    struct gm_estimate_job *out, struct gm_error *err)
+static enum gm_status steps_size(const struct gm_recipe *recipe,
+                                 const struct gm_recipe_programs *programs, uint32_t first_step,
+                                 struct gm_estimate_job *out, struct gm_error *err)
 {
     const struct gm_program *gradient = programs->gradient, *evaluate = programs->evaluate;
     const bool initialises = first_step == 0 && recipe->given_count < recipe->state_count;
@@ -66,10 +64,30 @@ enum gm_status gm_estimate_job_make(const struct gm_recipe *recipe,
         out->work = gm_segment_cost(recipe, programs);
     for (uint32_t i = 0; i < recipe->frozen_count; i++)
         out->frozen_bytes += gm_tensor_size_bytes(&gradient->inputs[recipe->param_count + i].desc);
+    for (uint32_t i = 0; i < recipe->param_count; i++) {
+        const struct gm_tensor_desc *desc = &gradient->inputs[i].desc;
+        out->weights_bytes += gm_tensor_size_bytes(desc);
+        out->update_bytes += sizeof(uint32_t) * gm_int4_words(gm_tensor_count(desc));
+    }
     gm_op_set_add_program(&out->operations, gradient);
     GM_TRY(memory_plan(gradient, gm_graph_profile(recipe, GM_TASK_GRADIENT), &out->gradient, err));
     GM_TRY(memory_plan(evaluate, gm_graph_profile(recipe, GM_TASK_EVALUATE), &out->evaluate, err));
     return gm_task_memory_plain(programs->update, &out->update, err);
+}
+
+enum gm_status gm_estimate_job_make(const struct gm_recipe *recipe,
+                                    const struct gm_recipe_programs *programs, uint32_t first_step,
+                                    struct gm_estimate_job *out, struct gm_error *err)
+{
+    const struct gm_recipe inner = gm_diloco_inner(recipe);
+    const struct gm_recipe_programs inner_programs = gm_diloco_inner_programs(programs);
+    GM_TRY(steps_size(&inner, &inner_programs, first_step, out, err));
+    if (!gm_diloco_is_outer(recipe))
+        return GM_OK;
+    out->recipe = *recipe;
+    out->house_init_flops = first_step == 0 ? (double)gm_cost_house_flops(programs->init) : 0;
+    out->outer_flops = gm_cost_sums_flops(recipe, programs);
+    return gm_task_memory_plain(programs->update, &out->outer, err);
 }
 
 static double steps_of(const struct gm_estimate_job *job)
@@ -84,42 +102,6 @@ static double evaluations_of(const struct gm_estimate_job *job)
 }
 
 /* ---- one device ---- */
-
-/* The market under one assumption. */
-struct view {
-    const struct gm_estimate_job *job;
-    const struct gm_estimate_market *market;
-    bool slow_links;        /* those that are not measured are home connections */
-    double newcomers_flops; /* of replays for new keys, after which these get half the price */
-};
-
-/* As for the broker, a device of unknown speed is never too slow. */
-static double compute_s(const struct gm_estimate_device *device, double flops)
-{
-    return device->flops_per_s == 0 ? 0 : flops / (double)device->flops_per_s;
-}
-
-static double upload_s(const struct view *view, const struct gm_estimate_device *device,
-                       uint64_t bytes)
-{
-    if (device->up_bytes_per_s == 0)
-        return view->slow_links ? (double)bytes / HOME_BYTES_PER_S : 0;
-    return (double)bytes / (double)device->up_bytes_per_s;
-}
-
-/* Of the base model, which a worker may have already. */
-static double fetch_s(const struct view *view, const struct gm_estimate_device *device)
-{
-    return upload_s(view, device, view->job->frozen_bytes) / DOWN_TIMES;
-}
-
-static bool holds(const struct gm_estimate_device *device, const struct gm_task_memory *memory,
-                  uint64_t beside_bytes)
-{
-    const struct gm_task_room room = {(device->features & GM_FEATURE_RECOMPUTE) != 0,
-                                      device->host_bytes};
-    return gm_task_memory_needed(memory, room) + beside_bytes <= device->memory_bytes;
-}
 
 static bool computes(const struct view *view, const struct gm_estimate_device *device)
 {
@@ -137,32 +119,36 @@ static bool takes_shards(const struct view *view, const struct gm_estimate_devic
                                       up_s <= compute_s(device, view->job->gradient_flops));
 }
 
-static bool takes_segments(const struct view *view, const struct gm_estimate_device *device)
+/* What stays on the device beside a gradient of a segment. */
+static uint64_t resident_bytes(const struct gm_estimate_job *job)
+{
+    const struct gm_recipe inner = gm_diloco_inner(&job->recipe);
+    const uint32_t levels = gm_graph_levels(&inner);
+    const uint64_t results = gm_graph_width(&inner, levels) - 1 + levels * (inner.fanin - 1);
+    return job->state_bytes + results * job->result_bytes;
+}
+
+static uint64_t segment_host_bytes(const struct gm_estimate_job *job)
+{
+    return HELD_STATES * job->state_bytes +
+           (gm_diloco_is_outer(&job->recipe) ? job->weights_bytes : 0);
+}
+
+bool gm_estimate_takes_segments(const struct view *view, const struct gm_estimate_device *device)
 {
     const struct gm_estimate_job *job = view->job;
-    const struct gm_recipe *recipe = &job->recipe;
+    const struct gm_recipe inner = gm_diloco_inner(&job->recipe), *recipe = &inner;
     if (!computes(view, device) || !gm_segment_suits(recipe))
         return false;
-    const uint32_t levels = gm_graph_levels(recipe);
-    const uint64_t results = gm_graph_width(recipe, levels) - 1 + levels * (recipe->fanin - 1);
-    return device->segment_bytes / HELD_STATES >= job->state_bytes &&
+    return device->segment_bytes >= segment_host_bytes(job) &&
+           (!gm_diloco_is_inner(recipe) || (device->features & GM_FEATURE_DILOCO) != 0) &&
            (!gm_recipe_saves(recipe) || (device->features & GM_FEATURE_BEST) != 0) &&
            compute_s(device, (double)job->work.step_flops) <= STEP_S_MAX &&
-           holds(device, &job->gradient, job->state_bytes + results * job->result_bytes) &&
+           holds(device, &job->gradient, resident_bytes(job)) &&
            holds(device, &job->evaluate, job->state_bytes) && holds(device, &job->update, 0);
 }
 
 /* ---- a way to run the job ---- */
-
-/* Work is in operations at the full price. */
-struct plan {
-    double flops, checks_flops; /* the first includes the second */
-    double spread_flops;        /* that bad luck may add */
-    double reserve_flops;       /* that the budget must hold beside what it pays */
-    double seconds;
-    uint32_t device_count;
-    bool in_segments;
-};
 
 /* The fastest trusted device that can do all that shards leave to it; NULL: none. */
 static const struct gm_estimate_device *house_find(const struct view *view)
@@ -324,7 +310,7 @@ static const struct gm_estimate_device *taker_find(const struct view *view)
     for (size_t i = 0; i < view->market->device_count; i++) {
         const struct gm_estimate_device *device = &view->market->devices[i];
         const double rate = (double)device->flops_per_s / (device->house ? 2 : 1);
-        if (rate > best_rate && takes_segments(view, device)) {
+        if (rate > best_rate && gm_estimate_takes_segments(view, device)) {
             best = device;
             best_rate = rate;
         }
@@ -333,15 +319,15 @@ static const struct gm_estimate_device *taker_find(const struct view *view)
 }
 
 /* Who would replay a segment of so many operations: a trusted worker if one can. NULL: nobody. */
-static const struct gm_estimate_device *replayer_find(const struct view *view,
-                                                      const struct gm_estimate_device *taker,
-                                                      double flops)
+const struct gm_estimate_device *gm_estimate_replayer_find(const struct view *view,
+                                                           const struct gm_estimate_device *taker,
+                                                           double flops)
 {
     const double longest_s = SLOWEST_PART * LONGEST_TIMES * (double)view->market->segment_ms / 1000;
     const struct gm_estimate_device *found = NULL;
     for (size_t i = 0; i < view->market->device_count; i++) {
         const struct gm_estimate_device *device = &view->market->devices[i];
-        if (device->owner != taker->owner && takes_segments(view, device) &&
+        if (device->owner != taker->owner && gm_estimate_takes_segments(view, device) &&
             (device->flops_per_s >= taker->flops_per_s / SLOWEST_PART ||
              compute_s(device, flops) <= longest_s) &&
             (found == NULL || (device->house && !found->house)))
@@ -363,7 +349,7 @@ static struct plan segments_plan(const struct view *view, const struct gm_estima
     const double length_s = fmin(fmax(UPLOAD_TIMES * up_s, shortest_s), LONGEST_TIMES * shortest_s);
     const double cuts = gm_recipe_saves(recipe) ? evaluations_of(job) - 1 : 1;
     const double count = fmax(1, fmin(steps_of(job), fmax(cuts, ceil(work_s / length_s))));
-    const struct gm_estimate_device *second = replayer_find(view, taker, flops / count);
+    const struct gm_estimate_device *second = gm_estimate_replayer_find(view, taker, flops / count);
     const double chance =
         taker->house || (second == NULL && recipe->replicate_ppm != GM_PPM)
             ? 0
@@ -379,7 +365,7 @@ static struct plan segments_plan(const struct view *view, const struct gm_estima
         plan.seconds = fmax(plan.seconds, work_s / count + compute_s(second, plan.checks_flops));
     plan.flops = flops + plan.checks_flops + job->house_init_flops;
     for (size_t i = 0; i < view->market->device_count; i++)
-        plan.device_count += takes_segments(view, &view->market->devices[i]);
+        plan.device_count += gm_estimate_takes_segments(view, &view->market->devices[i]);
     return plan;
 }
 
@@ -447,6 +433,8 @@ static struct plan plan_assume(const struct gm_estimate_job *job,
 
 static struct plan plan_make(const struct view *view)
 {
+    if (gm_diloco_is_outer(&view->job->recipe))
+        return gm_estimate_rounds_plan(view);
     const struct plan plan = plan_choose(view);
     return plan.device_count > 0 ? plan : plan_assume(view->job, view->market);
 }
@@ -459,6 +447,19 @@ static uint64_t round_up(double nano)
     while (whole / unit >= 100)
         unit *= 10;
     return (whole + unit - 1) / unit * unit;
+}
+
+static void rounds_describe(const struct gm_estimate_job *job, struct gm_estimate *quote)
+{
+    quote->rounds = (struct gm_estimate_rounds){.count = job->recipe.step_count - job->first_step,
+                                                .replicas = job->recipe.diloco.replicas,
+                                                .update_bytes = job->update_bytes,
+                                                .weights_bytes = job->weights_bytes,
+                                                .host_bytes = segment_host_bytes(job),
+                                                .house_bytes = job->outer.plain_bytes};
+    quote->memory_bytes += resident_bytes(job);
+    if (quote->memory_bytes < job->update.plain_bytes)
+        quote->memory_bytes = job->update.plain_bytes;
 }
 
 struct gm_estimate gm_estimate_make(const struct gm_estimate_job *job,
@@ -488,8 +489,11 @@ struct gm_estimate gm_estimate_make(const struct gm_estimate_job *job,
     quote.checks_nano = plan.checks_flops * nano_per_flop;
     quote.device_count = plan.device_count;
     quote.in_segments = plan.in_segments;
-    quote.lacks_house = plan.device_count > 0 && !plan.in_segments && plan.seconds == 0;
+    quote.lacks_house =
+        plan.lacks_house || (plan.device_count > 0 && !plan.in_segments && plan.seconds == 0);
     quote.seconds = quote.has_house && rated ? plan.seconds : 0;
     quote.seconds_high = quote.seconds > 0 ? fmax(quote.seconds, slow.seconds) : 0;
+    if (gm_diloco_is_outer(&job->recipe))
+        rounds_describe(job, &quote);
     return quote;
 }

@@ -21,11 +21,19 @@ struct gm_estimate_job {
     uint64_t result_bytes, state_bytes, frozen_bytes;
     struct gm_task_memory gradient, evaluate, update;
     struct gm_op_set operations;
+    /* Of a DiLoCo job, all above but the recipe and the initial state is of a replica's steps. */
+    uint64_t weights_bytes, update_bytes; /* of the trained parameters: in f32, and in 4 bits */
+    double outer_flops;                   /* what a trusted worker is paid for an outer step */
+    struct gm_task_memory outer;
 };
 /* Plans the tasks' memory, which takes some tenths of a second for a model of 8B parameters. */
 enum gm_status gm_estimate_job_make(const struct gm_recipe *recipe,
                                     const struct gm_recipe_programs *programs, uint32_t first_step,
                                     struct gm_estimate_job *out, struct gm_error *err) GM_MUST_USE;
+
+/* The same job with DiLoCo, without composing it. `replicas` must divide its batch. */
+struct gm_estimate_job gm_estimate_job_divide(const struct gm_estimate_job *job, uint32_t replicas,
+                                              uint32_t inner_steps);
 
 /* As enum gm_supply_column has them. */
 struct gm_estimate_device {
@@ -43,6 +51,7 @@ struct gm_estimate_market {
     uint64_t replay_first, audit_full_every, replica_ppm;
     enum gm_estimate_segments segments;
     uint64_t segment_ms;
+    uint64_t features; /* the broker's */
     size_t device_count;
     struct gm_estimate_device devices[GM_SUPPLY_ROWS];
 };
@@ -57,12 +66,19 @@ struct gm_estimate {
     /* With the devices to itself, and without the upload of the job; 0: unknown. */
     double seconds;
     double seconds_high;   /* if the links that are not measured yet are home connections */
-    uint64_t memory_bytes; /* that a device needs for a gradient at least */
+    uint64_t memory_bytes; /* that a device needs at least, for a gradient or a replica */
     uint32_t device_count; /* that can compute the job; 0: the cost assumes established ones */
     bool has_house;        /* a trusted worker is there, without which no job starts */
     bool lacks_house;      /* the job would run in shards, and no trusted worker is able to */
     bool in_segments;
     bool stops_early; /* the job may end before its last step, and then costs less */
+    struct gm_estimate_rounds {
+        uint32_t count, replicas; /* 0: the job does not use DiLoCo */
+        /* A replica sends one update in a round, and its worker receives one. A worker that joins
+           fetches the weights. */
+        uint64_t update_bytes, weights_bytes;
+        uint64_t host_bytes, house_bytes; /* of memory: a worker's, and the trusted worker's */
+    } rounds;
 };
 
 /* New keys are paid less once a tenth of the budget has gone into their replays, so the cost

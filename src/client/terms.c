@@ -154,6 +154,8 @@ enum gm_status gm_market_quote_make(struct gm_market *market, const struct gm_co
     job.unpaid = job.unpaid && budget->payees.size_bytes == 0;
     out->at_sites = job.recipe.site_count > 0;
     GM_TRY(supply_get(market, &job, budget->workers, &supply, out, err));
+    supply.features = gm_client_features(market->client);
+    out->advice = gm_advice_make(&job, &supply);
     out->quote = gm_estimate_make(&job, &supply, budget->nano);
     job.recipe.replicate_ppm = job.recipe.replicate_ppm == GM_PPM ? 0 : GM_PPM;
     out->other = gm_estimate_make(&job, &supply, budget->nano);

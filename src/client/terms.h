@@ -3,7 +3,7 @@
 #define GM_CLIENT_TERMS_H
 
 #include "base/money.h"
-#include "client/estimate.h"
+#include "client/advice.h"
 #include "client/market.h"
 #include "trust/token_terms.h"
 
@@ -31,6 +31,7 @@ enum gm_status gm_market_balance_get(struct gm_market *market, uint64_t *out_nan
 struct gm_market_quote {
     struct gm_estimate quote;
     struct gm_estimate other; /* with verify.replicate at 1; if the job has that, at 0 */
+    struct gm_advice advice;
     struct gm_market_terms terms;
     bool knows_devices; /* false: the broker is too old to list them */
     bool at_sites;      /* a federated job */

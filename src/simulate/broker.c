@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "broker/server/store/ledger_replica.h"
 #include "broker/state/table.h"
 #include "simulate/state.h"
 #include "trust/blake3.h"
@@ -115,6 +116,7 @@ struct gm_broker_time gm_simulate_broker_now(const struct gm_market_sim *sim)
 
 static enum gm_status broker_load(struct gm_market_sim *sim, struct gm_error *err)
 {
+    sim->config.books = (struct gm_broker_books){sim->store, gm_broker_ledger_query};
     GM_TRY(gm_broker_new(&sim->config, &sim->broker, err));
     GM_TRY(gm_store_scan(sim->store, entry_load, sim->broker, err));
     return gm_broker_load_finish(sim->broker, gm_simulate_broker_now(sim), err);
@@ -215,7 +217,8 @@ static enum gm_status reply_send(struct gm_market_sim *sim, const struct gm_brok
     if (gm_simulate_random_chance(sim, sim->options.loss_ppm))
         return GM_OK;
     gm_buf_init(&bytes, GM_WIRE_BYTES_MAX);
-    const enum gm_status status = gm_message_encode(&reply->message, GM_FEATURES_ALL, &bytes);
+    const enum gm_status status =
+        gm_message_encode(&reply->message, sim->machines[waiter->hand / 2].features, &bytes);
     if (status != GM_OK) {
         gm_buf_fini(&bytes);
         return status;
@@ -277,7 +280,7 @@ enum gm_status gm_simulate_broker_receive(struct gm_market_sim *sim,
     struct gm_machine *machine = &sim->machines[moment->hand / 2];
     struct gm_broker_event event = {.kind = GM_BROKER_REQUEST,
                                     .peer = machine->key.public_key,
-                                    .features = GM_FEATURES_ALL,
+                                    .features = machine->features,
                                     .message = &message};
     GM_TRY(gm_message_decode((struct gm_bytes){moment->bytes, moment->size_bytes}, &message, err));
     GM_TRY(waiter_add(sim, moment, &event.handle));
@@ -367,7 +370,8 @@ enum gm_status gm_simulate_broker_submit(struct gm_market_sim *sim, size_t job,
     GM_TRY(stage(sim, &sim->jobs[job], err));
     memcpy(message.submit.recipe, sim->jobs[job].name.bytes, GM_ROOT_BYTES);
     gm_store_u64(message.submit.request, job + 1);
-    message.submit.budget_nano = budget_nano(sim);
+    const uint64_t given_nano = sim->jobs[job].given->budget_nano;
+    message.submit.budget_nano = given_nano != 0 ? given_nano : budget_nano(sim);
     GM_TRY(gm_simulate_broker_event(sim, &event, err));
     const struct gm_message *reply = &sim->decided.replies[0].message;
     if (reply->type != GM_MESSAGE_SUBMITTED)

@@ -109,17 +109,17 @@ enum gm_status gm_simulate_evidence_cost(struct gm_market_sim *sim, const struct
                                          const struct gm_query *query, struct gm_evidence_cost *out,
                                          struct gm_error *err)
 {
-    const struct gm_recipe_programs *programs = job->given->programs;
-    const uint64_t roots = job->recipe.state_count +
-                           (query->kind == GM_QUERY_TRACE
-                                ? job->recipe.shard_count * gm_fake_records(programs->gradient)
-                                : 0);
+    const struct gm_recipe_programs *programs = &job->inner_programs;
+    const uint64_t roots =
+        job->inner.state_count + (query->kind == GM_QUERY_TRACE
+                                      ? job->inner.shard_count * gm_fake_records(programs->gradient)
+                                      : 0);
     *out = (struct gm_evidence_cost){.size_bytes = roots * GM_HASH_SIZE};
     for (uint32_t i = 0; i < query->challenge_count; i++) {
         const struct gm_task_id id =
-            gm_segment_task(&job->recipe, query->step, query->challenges[i].task);
+            gm_segment_task(&job->inner, query->step, query->challenges[i].task);
         struct gm_evidence_cost cost;
-        GM_TRY(cost_find(sim, gm_graph_program(&job->recipe, programs, id),
+        GM_TRY(cost_find(sim, gm_graph_program(&job->inner, programs, id),
                          query->challenges[i].token, &cost, err));
         out->size_bytes += cost.size_bytes;
         out->hashed_bytes += cost.hashed_bytes;
@@ -127,11 +127,13 @@ enum gm_status gm_simulate_evidence_cost(struct gm_market_sim *sim, const struct
     return GM_OK;
 }
 
-/* The first committed value of the step's first gradient. */
+/* The first committed value of the step's first gradient, or of its only task. */
 static struct gm_query_place place_of(const struct gm_sim_job *job, uint32_t step)
 {
-    const struct gm_node *nodes = job->given->programs->gradient->nodes;
-    struct gm_query_place place = {.task = step == 0 && gm_graph_evaluates(&job->recipe, 0)};
+    const struct gm_recipe_programs *programs = &job->inner_programs;
+    const struct gm_node *nodes =
+        (gm_segment_trains(&job->inner, step) ? programs->gradient : programs->evaluate)->nodes;
+    struct gm_query_place place = {.task = step == 0 && gm_graph_evaluates(&job->inner, 0)};
     while ((nodes[place.node].commit & 1) == 0)
         place.node++;
     return place;
@@ -148,7 +150,7 @@ enum gm_status gm_simulate_evidence_check(struct gm_market_sim *sim,
     struct gm_step_commit commit;
     GM_TRY(gm_query_take(&bytes, &query, err));
     bytes = check->sides[0].commit;
-    GM_TRY(gm_step_commit_take(&job->recipe, query.step, &bytes, &commit, err));
+    GM_TRY(gm_step_commit_take(&job->inner, query.step, &bytes, &commit, err));
     out->number = query.number;
     if (check->side_count == 2)
         out->difference = (struct gm_evidence_difference){

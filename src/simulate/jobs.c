@@ -6,16 +6,28 @@
 #include "simulate/fake_results.h"
 #include "simulate/state.h"
 
-static void sizes_find(struct gm_sim_job *job, const struct gm_recipe_programs *programs)
+static uint64_t outputs_bytes(const struct gm_program *program, uint32_t first, uint32_t count)
 {
-    const struct gm_program *update = programs->update, *gradient = programs->gradient;
-    job->cost = gm_segment_cost(&job->recipe, programs);
-    for (uint32_t i = 0; i < job->recipe.state_count; i++)
-        job->state_bytes += gm_tensor_size_bytes(&update->values[update->outputs[i].value]);
+    uint64_t bytes = 0;
+    for (uint32_t i = first; i < first + count; i++)
+        bytes += gm_tensor_size_bytes(&program->values[program->outputs[i].value]);
+    return bytes;
+}
+
+static void sizes_find(struct gm_sim_job *job)
+{
+    const struct gm_recipe_programs *programs = &job->inner_programs;
+    const struct gm_program *gradient = programs->gradient;
+    job->cost = gm_segment_cost(&job->inner, programs);
+    job->state_bytes = outputs_bytes(programs->update, 0, job->inner.state_count);
+    if (gm_diloco_is_inner(&job->inner)) {
+        job->weights_bytes = outputs_bytes(programs->update, 0, job->inner.param_count);
+        job->update_bytes = outputs_bytes(programs->diloco[GM_DILOCO_PACK], GM_REPLICA_UPDATE, 1);
+    }
     for (uint32_t i = 0; i < gradient->input_count; i++) {
         if (gradient->inputs[i].source == GM_SOURCE_DATA)
             job->data_bytes +=
-                job->recipe.shard_count * gm_tensor_size_bytes(&gradient->inputs[i].desc);
+                job->inner.shard_count * gm_tensor_size_bytes(&gradient->inputs[i].desc);
     }
 }
 
@@ -26,9 +38,11 @@ static enum gm_status copy_make(struct gm_sim_job *job, const struct gm_simulate
     struct gm_buf bytes;
     job->recipe = *given->recipe;
     job->recipe.seed += copy;
-    if (gm_segment_suits(&job->recipe))
-        sizes_find(job, given->programs);
-    job->step_ms = gm_mem_new(job->recipe.step_count, sizeof *job->step_ms);
+    job->inner = gm_diloco_inner(&job->recipe);
+    job->inner_programs = gm_diloco_inner_programs(given->programs);
+    if (gm_segment_suits(&job->inner))
+        sizes_find(job);
+    job->step_ms = gm_mem_new(job->inner.step_count, sizeof *job->step_ms);
     job->shard_ms = gm_mem_new(job->recipe.shard_count, sizeof *job->shard_ms);
     gm_buf_init(&bytes, GM_RECIPE_ENCODED_MAX);
     const enum gm_status status =
@@ -127,6 +141,23 @@ void gm_simulate_job_result(struct gm_market_sim *sim, const uint8_t lease[stati
     job->shard_ms[id.index] = (float)compute_ms;
 }
 
+/* The steps of its segments that come before this one of the job. */
+static uint32_t steps_before(const struct gm_recipe *recipe, uint32_t step)
+{
+    return gm_diloco_is_outer(recipe)
+               ? recipe->diloco.replicas * gm_diloco_steps_after(&recipe->diloco, step)
+               : step;
+}
+
+static double rounds_flops(const struct gm_sim_job *job)
+{
+    double flops =
+        (double)job->cost.step_flops * steps_before(&job->recipe, job->recipe.step_count);
+    for (uint32_t round = 0; round <= job->recipe.step_count; round++)
+        flops += gm_graph_evaluates(&job->recipe, round) ? (double)job->cost.evaluate_flops : 0;
+    return flops;
+}
+
 /* A site runs the gradient program for each person, and in each of its own steps. */
 static double job_flops(const struct gm_simulate_job *job)
 {
@@ -164,10 +195,12 @@ void gm_simulate_jobs_sum(struct gm_market_sim *sim)
         const struct gm_sim_job *job = &sim->jobs[i];
         struct gm_simulated_job *out = &sim->out->jobs[i];
         double useful_ms = 0;
-        for (uint32_t step = 0; step < out->step; step++)
+        for (uint32_t step = 0; step < steps_before(&job->recipe, out->step); step++)
             useful_ms += (double)job->step_ms[step];
         state_judge(gm_simulate_broker_job(sim, i), out);
-        out->alone_s = job_flops(job->given) / (double)sim->options.flops_per_s;
+        out->alone_s =
+            (gm_diloco_is_outer(&job->recipe) ? rounds_flops(job) : job_flops(job->given)) /
+            (double)sim->options.flops_per_s;
         out->computing_share = share(useful_ms, (double)job->workers_ms);
         all_useful_ms += useful_ms;
         all_ms += (double)job->workers_ms;

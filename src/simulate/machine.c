@@ -2,6 +2,7 @@
    constants come from. */
 #include <math.h>
 
+#include "job/cost.h"
 #include "simulate/state.h"
 
 /* A CPU hashes a byte in the time of so many operations; a GPU is bound by its memory. */
@@ -9,6 +10,9 @@ static const double HASH_FLOPS_PER_BYTE = 30, HASH_BYTES_PER_S_MAX = 400e9;
 
 /* Between device and host; hashing on one of the host's cores; checking an answer there. */
 static const double BUS_BYTES_PER_S = 10e9, OPEN_BYTES_PER_S = 2.5e9, CHECK_BYTES_PER_S = 40e6;
+
+/* From a trusted worker into the store of the broker beside it. */
+static const double STORE_BYTES_PER_S = 400e6;
 
 static double traced_bytes(const struct gm_program *program)
 {
@@ -42,6 +46,16 @@ double gm_machine_answer_ms(const struct gm_evidence_cost *cost)
     return gm_machine_copy_ms(cost->hashed_bytes) +
            1000 * ((double)cost->hashed_bytes / OPEN_BYTES_PER_S +
                    (double)cost->size_bytes / CHECK_BYTES_PER_S);
+}
+
+double gm_machine_outer_ms(const struct gm_machine *machine, const struct gm_program *program)
+{
+    return gm_machine_task_ms(machine, program, gm_cost_house_flops(program), false);
+}
+
+uint64_t gm_machine_store_ms(uint64_t bytes)
+{
+    return (uint64_t)(1000 * (double)bytes / STORE_BYTES_PER_S);
 }
 
 /* Returns when it is free again. */
@@ -107,6 +121,12 @@ uint64_t gm_machine_download(struct gm_market_sim *sim, struct gm_machine *machi
     return transfer(sim, machine, &sim->line_out, bytes);
 }
 
+uint64_t gm_machine_download_bulk(struct gm_market_sim *sim, struct gm_machine *machine,
+                                  uint64_t bytes)
+{
+    return transfer(sim, machine, &sim->line_bases, bytes);
+}
+
 uint64_t gm_machine_base_fetch(struct gm_market_sim *sim, struct gm_machine *machine,
                                const struct gm_sim_job *job, const struct gm_program *program)
 {
@@ -119,7 +139,7 @@ uint64_t gm_machine_base_fetch(struct gm_market_sim *sim, struct gm_machine *mac
     }
     if (base_bytes == 0)
         return 0;
-    const uint64_t base_ms = transfer(sim, machine, &sim->line_bases, base_bytes);
+    const uint64_t base_ms = gm_machine_download_bulk(sim, machine, base_bytes);
     if (machine->models == 0)
         machine->job_since_ms = sim->now_ms + base_ms;
     machine->models |= model;

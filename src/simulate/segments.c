@@ -9,6 +9,7 @@
 enum {
     PIECE_BYTES = 8 << 20, /* uploads take turns at the link in such pieces */
     LOSS_ONE = 0x3f800000,
+    LOSS_HALF = 0x3f000000,
 };
 
 static struct gm_machine *machine_of(struct gm_market_sim *sim, uint32_t index)
@@ -19,6 +20,25 @@ static struct gm_machine *machine_of(struct gm_market_sim *sim, uint32_t index)
 static struct gm_simulate_worker *hand_of(struct gm_market_sim *sim, uint32_t index)
 {
     return &machine_of(sim, index)->hands[index % 2];
+}
+
+static struct gm_simulated_job *figures_of(const struct gm_market_sim *sim,
+                                           const struct gm_sim_segment *segment)
+{
+    return &sim->out->jobs[segment->job - sim->jobs];
+}
+
+/* A liar misbehaves in the same steps whenever it runs them, so it stands by its commits in a
+   dispute. */
+static bool misbehaves(struct gm_market_sim *sim, uint32_t index, uint32_t step,
+                       enum gm_misconduct how)
+{
+    const struct gm_machine *machine = machine_of(sim, index);
+    if (!machine->liar || machine->misconduct != how)
+        return false;
+    const struct gm_hash seed = gm_fake_output(&hand_of(sim, index)->segment.job->name, step, 0);
+    const struct gm_hash draw = gm_fake_output(&seed, 0, index / 2 + 1);
+    return gm_load_u64(draw.bytes) % GM_PPM < sim->options.forged_ppm;
 }
 
 static enum gm_status outcome_put(struct gm_market_sim *sim, uint32_t index,
@@ -44,27 +64,32 @@ void gm_simulate_segment_fini(struct gm_sim_segment *segment)
 static double task_ms(const struct gm_machine *machine, const struct gm_sim_job *job,
                       struct gm_task_id id)
 {
-    const struct gm_program *program = gm_graph_program(&job->recipe, job->given->programs, id);
+    const struct gm_program *program = gm_graph_program(&job->inner, &job->inner_programs, id);
     return program == NULL ? 0
                            : gm_machine_task_ms(machine, program, gm_program_flops(program), true);
 }
 
 static double step_ms(const struct gm_sim_segment *segment, uint32_t step)
 {
-    const struct gm_recipe *recipe = &segment->job->recipe;
+    const struct gm_recipe *recipe = &segment->job->inner;
+    if (!gm_segment_trains(recipe, step))
+        return segment->evaluate_ms;
     const int evaluations =
         (step == 0 && gm_graph_evaluates(recipe, 0)) + gm_graph_evaluates(recipe, step + 1);
-    return segment->step_ms + evaluations * segment->evaluate_ms;
+    return segment->step_ms + evaluations * segment->evaluate_ms +
+           (gm_segment_packs(recipe, step) ? segment->pack_ms : 0);
 }
 
 static void times_find(struct gm_sim_segment *segment, const struct gm_machine *machine)
 {
     const struct gm_sim_job *job = segment->job;
     segment->evaluate_ms = task_ms(machine, job, (struct gm_task_id){.kind = GM_TASK_EVALUATE});
-    segment->step_ms = job->recipe.shard_count *
+    segment->pack_ms = task_ms(machine, job, (struct gm_task_id){.kind = GM_TASK_PACK}) +
+                       gm_machine_copy_ms(job->weights_bytes);
+    segment->step_ms = job->inner.shard_count *
                        task_ms(machine, job, (struct gm_task_id){.kind = GM_TASK_GRADIENT});
-    for (uint32_t i = 0; i < gm_segment_task_count(&job->recipe, 0); i++) {
-        const struct gm_task_id id = gm_segment_task(&job->recipe, 0, i);
+    for (uint32_t i = 0; i < gm_segment_task_count(&job->inner, 0); i++) {
+        const struct gm_task_id id = gm_segment_task(&job->inner, 0, i);
         if (id.kind == GM_TASK_REDUCE || id.kind == GM_TASK_UPDATE)
             segment->step_ms += task_ms(machine, job, id);
     }
@@ -81,14 +106,16 @@ static enum gm_status segment_open(struct gm_market_sim *sim, uint32_t index,
     segment->job = gm_simulate_job_named(sim, &terms.recipe);
     if (segment->job == NULL)
         return gm_error_set(err, GM_INTERNAL, "a segment of no job");
-    const struct gm_recipe *recipe = &segment->job->recipe;
+    const struct gm_recipe *recipe = &segment->job->inner;
     segment->number = actions->segment.number;
     segment->first = segment->step = terms.first;
     segment->state = gm_mem_new(recipe->state_count, sizeof *segment->state);
     segment->attestations = gm_mem_new((size_t)2 * recipe->shard_count + 3, GM_HASH_SIZE);
     if (segment->state == NULL || segment->attestations == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    for (uint32_t i = 0; i < recipe->state_count; i++) {
+    segment->root_count = terms.state_count;
+    for (uint32_t i = 0; i < terms.state_count; i++) {
+        segment->state[i] = terms.state[i];
         const uint64_t taint = gm_fake_taint(&terms.state[i]);
         segment->taint = taint > segment->taint ? taint : segment->taint;
     }
@@ -97,12 +124,21 @@ static enum gm_status segment_open(struct gm_market_sim *sim, uint32_t index,
     gm_buf_init(&segment->results, SIZE_MAX);
     times_find(segment, machine);
     const struct gm_hash start = gm_state_root(terms.state, terms.state_count);
-    const uint64_t bytes = gm_hash_equal(&start, &machine->state) ? 0 : segment->job->state_bytes;
+    uint64_t ready_ms;
+    segment->origin = segment->job->name;
+    if (gm_diloco_is_inner(recipe)) {
+        segment->origin = start;
+        GM_TRY(gm_simulate_round_open(sim, machine, hand_of(sim, index), &terms, &ready_ms, err));
+    } else {
+        const uint64_t bytes =
+            gm_hash_equal(&start, &machine->state) ? 0 : segment->job->state_bytes;
+        figures_of(sim, segment)->down_bytes += machine->house ? 0 : bytes;
+        ready_ms = gm_machine_download(sim, machine, bytes);
+    }
     gm_simulate_job_join(sim, machine, segment->job);
     if (machine->busy_since_ms == 0)
         machine->busy_since_ms = sim->now_ms;
-    return outcome_put(sim, index, GM_SIMULATE_EVENT_OPENED,
-                       gm_machine_download(sim, machine, bytes) + GM_MACHINE_OPEN_MS);
+    return outcome_put(sim, index, GM_SIMULATE_EVENT_OPENED, ready_ms + GM_MACHINE_OPEN_MS);
 }
 
 static enum gm_status step_begin(struct gm_market_sim *sim, uint32_t index)
@@ -110,27 +146,30 @@ static enum gm_status step_begin(struct gm_market_sim *sim, uint32_t index)
     struct gm_machine *machine = machine_of(sim, index);
     const struct gm_sim_segment *segment = &hand_of(sim, index)->segment;
     const struct gm_sim_job *job = segment->job;
+    if (misbehaves(sim, index, segment->step, GM_STALLS))
+        return GM_OK;
     uint64_t fetch_ms = gm_machine_download(sim, machine, job->data_bytes) - 1;
     if (segment->step == segment->first)
-        fetch_ms += gm_machine_base_fetch(sim, machine, job, job->given->programs->gradient);
+        fetch_ms += gm_machine_base_fetch(sim, machine, job, job->inner_programs.gradient);
     const double ms = step_ms(segment, segment->step) + gm_machine_copy_ms(job->state_bytes);
     return outcome_put(sim, index, GM_SIMULATE_EVENT_STEPPED,
                        gm_machine_compute(sim, machine, fetch_ms, ms));
 }
 
-/* A liar forges the same steps whenever it runs them, so it stands by its commits in a dispute. */
-static uint64_t lie_of(const struct gm_market_sim *sim, uint32_t index, const struct gm_hash *seed)
+static uint64_t lie_of(struct gm_market_sim *sim, uint32_t index, uint32_t step)
 {
-    if (!sim->machines[index / 2].liar)
-        return 0;
-    const struct gm_hash draw = gm_fake_output(seed, 0, index / 2 + 1);
-    return gm_load_u64(draw.bytes) % GM_PPM < sim->options.forged_ppm ? index / 2 + 1 : 0;
+    const struct gm_recipe *recipe = &hand_of(sim, index)->segment.job->inner;
+    const bool lies =
+        misbehaves(sim, index, step, GM_FORGES_STEPS) ||
+        (gm_segment_packs(recipe, step) && misbehaves(sim, index, step, GM_FORGES_UPDATES)) ||
+        (!gm_segment_trains(recipe, step) && misbehaves(sim, index, step, GM_FORGES_EVALUATIONS));
+    return lies ? index / 2 + 1 : 0;
 }
 
 /* The broker only compares the first gradients' attestations with their hashes. */
 static void results_make(struct gm_sim_segment *segment)
 {
-    const struct gm_recipe *recipe = &segment->job->recipe;
+    const struct gm_recipe *recipe = &segment->job->inner;
     struct gm_hash *hash = segment->attestations +
                            (gm_segment_task(recipe, segment->first, 0).kind == GM_TASK_EVALUATE);
     for (uint32_t i = 0; i < recipe->shard_count && i < GM_COMMIT_RESULTS_MAX; i++, hash++) {
@@ -139,34 +178,55 @@ static void results_make(struct gm_sim_segment *segment)
     }
 }
 
+/* A replica's last step leaves its result, and an evaluation of DiLoCo the weights as they were. */
+static void state_advance(struct gm_sim_segment *segment, uint32_t step)
+{
+    const struct gm_recipe *recipe = &segment->job->inner;
+    const struct gm_hash seed = gm_fake_output(&segment->origin, step, 0);
+    if (!gm_segment_trains(recipe, step))
+        return;
+    segment->root_count = gm_segment_packs(recipe, step) ? GM_REPLICA_OUTPUTS : recipe->state_count;
+    gm_fake_roots(&seed, segment->taint, segment->state, segment->root_count);
+}
+
 static void step_end(struct gm_market_sim *sim, uint32_t index)
 {
+    struct gm_machine *machine = machine_of(sim, index);
     struct gm_sim_segment *segment = &hand_of(sim, index)->segment;
-    const struct gm_recipe *recipe = &segment->job->recipe;
-    const uint32_t step = segment->step++;
-    const struct gm_hash seed = gm_fake_output(&segment->job->name, step, 0);
-    const uint64_t lie = lie_of(sim, index, &seed);
+    const struct gm_recipe *recipe = &segment->job->inner;
+    const uint32_t step = segment->step;
+    segment->stepped =
+        (struct gm_worker_stepped){.diverged = step + 1 == segment->job->diverges ||
+                                               misbehaves(sim, index, step, GM_CLAIMS_DIVERGENCE)};
+    if (segment->stepped.diverged)
+        return;
+    const bool trains = gm_segment_trains(recipe, step);
+    const uint64_t lie = lie_of(sim, index, step);
+    segment->step++;
     segment->taint += lie;
-    gm_fake_roots(&seed, segment->taint, segment->state, recipe->state_count);
+    state_advance(segment, step);
     struct gm_step_commit commit = {
-        .state = gm_state_root(segment->state, recipe->state_count),
-        .loss = LOSS_ONE,
+        .state = gm_state_root(segment->state, segment->root_count),
+        .loss = trains ? LOSS_ONE : 0,
         .validation = {step == 0 && gm_graph_evaluates(recipe, 0) ? LOSS_ONE : GM_STEP_NO_LOSS,
                        gm_graph_evaluates(recipe, step + 1) ? LOSS_ONE : GM_STEP_NO_LOSS},
         .task_count = gm_segment_task_count(recipe, step),
         .attestations = segment->attestations};
+    if (!trains)
+        commit.validation[0] = lie != 0 ? LOSS_HALF : LOSS_ONE;
     /* The trace's taint is that of this step alone, which tells a check what it might find. */
     gm_fake_roots(&commit.state, lie, &commit.trace, 1);
     gm_fake_roots(&commit.trace, index, segment->attestations, commit.task_count);
-    if (step == segment->first)
+    if (step == segment->first && trains)
         results_make(segment);
     segment->stepped = (struct gm_worker_stepped){
         .commit = commit,
-        .roots = {segment->state->bytes, recipe->state_count * sizeof *segment->state},
+        .roots = {segment->state->bytes, segment->root_count * sizeof *segment->state},
         .results = gm_buf_view(&segment->results),
-        .held_bytes = segment->job->state_bytes,
+        .held_bytes = trains ? segment->job->state_bytes : 0,
         .busy_ns = (uint64_t)(step_ms(segment, step) * 1e6)};
-    machine_of(sim, index)->state = commit.state;
+    machine->state = commit.state;
+    machine->honest_flops += lie != 0 ? 0 : gm_segment_flops(recipe, segment->job->cost, step, 1);
     sim->out->tasks += commit.task_count;
 }
 
@@ -192,11 +252,12 @@ static enum gm_status evidence_begin(struct gm_market_sim *sim, uint32_t index,
     GM_TRY(gm_simulate_evidence_cost(sim, job, query, &cost, err));
     struct gm_task_id alone;
     double ms = 2 * gm_machine_copy_ms(job->state_bytes) + gm_machine_answer_ms(&cost) +
-                (gm_query_gradient_alone(query, &job->recipe, &alone) ? task_ms(machine, job, alone)
-                                                                      : segment->step_ms);
+                (gm_query_gradient_alone(query, &job->inner, &alone) ? task_ms(machine, job, alone)
+                 : gm_segment_trains(&job->inner, query->step)       ? segment->step_ms
+                                                                     : 0);
     for (uint32_t i = 0; i < query->challenge_count; i++) {
         const struct gm_task_id id =
-            gm_segment_task(&job->recipe, query->step, query->challenges[i].task);
+            gm_segment_task(&job->inner, query->step, query->challenges[i].task);
         ms += (id.kind == GM_TASK_EVALUATE ? 2 : 1) * task_ms(machine, job, id);
     }
     gm_simulate_random_bytes(sim, blob.root.bytes, GM_HASH_SIZE);
@@ -204,6 +265,7 @@ static enum gm_status evidence_begin(struct gm_market_sim *sim, uint32_t index,
     gm_buf_append(&segment->evidence, &blob, sizeof blob);
     GM_TRY(segment->evidence.status);
     segment->made = blob;
+    figures_of(sim, segment)->evidence_bytes += cost.size_bytes;
     sim->out->audits += query->kind == GM_QUERY_AUDIT;
     return outcome_put(sim, index, GM_SIMULATE_EVENT_EVIDENCE_MADE,
                        gm_machine_compute(sim, machine, 0, ms));
@@ -215,8 +277,17 @@ static enum gm_status piece_send(struct gm_market_sim *sim, uint32_t index,
                                  enum gm_simulate_event_kind kind, uint64_t *left_bytes)
 {
     const uint64_t bytes = *left_bytes < PIECE_BYTES ? *left_bytes : PIECE_BYTES;
+    if (misbehaves(sim, index, hand_of(sim, index)->segment.first,
+                   kind == GM_SIMULATE_EVENT_STATE_PIECE ? GM_WITHHOLDS_RESULTS
+                                                         : GM_WITHHOLDS_EVIDENCE))
+        return GM_OK;
     *left_bytes -= bytes;
     return outcome_put(sim, index, kind, gm_machine_upload(sim, machine_of(sim, index), bytes));
+}
+
+static uint64_t result_bytes(const struct gm_sim_job *job)
+{
+    return gm_diloco_is_inner(&job->inner) ? job->update_bytes : job->state_bytes;
 }
 
 static enum gm_status upload_begin(struct gm_market_sim *sim, uint32_t index,
@@ -227,7 +298,7 @@ static enum gm_status upload_begin(struct gm_market_sim *sim, uint32_t index,
     const bool first = segment->upload_number == 0;
     segment->upload_number = actions->number;
     segment->sends_state = actions->segment.state;
-    segment->state_left_bytes = segment->sends_state ? segment->job->state_bytes : 0;
+    segment->state_left_bytes = segment->sends_state ? result_bytes(segment->job) : 0;
     if (!first)
         return piece_send(sim, index, GM_SIMULATE_EVENT_STATE_PIECE, &segment->state_left_bytes);
     gm_simulate_work_end(sim, machine);
@@ -245,8 +316,12 @@ static enum gm_status state_arrive(struct gm_market_sim *sim, uint32_t index)
     struct gm_sim_job *job = segment->job;
     if (!segment->sends_state)
         return GM_OK;
-    GM_TRY(gm_simulate_outputs_take(sim, machine, hand, job->given->programs->update,
-                                    segment->state, job->recipe.state_count));
+    const struct gm_program *program = gm_diloco_is_inner(&job->inner)
+                                           ? job->inner_programs.diloco[GM_DILOCO_PACK]
+                                           : job->inner_programs.update;
+    GM_TRY(
+        gm_simulate_outputs_take(sim, machine, hand, program, segment->state, segment->root_count));
+    figures_of(sim, segment)->up_bytes += machine->house ? 0 : result_bytes(job);
     for (uint32_t step = segment->first; step < segment->step; step++)
         job->step_ms[step] = machine->house ? 0 : (float)step_ms(segment, step);
     sim->out->segments++;

@@ -27,6 +27,8 @@ static uint64_t rate_draw(struct gm_market_sim *sim, uint64_t mean)
 static enum gm_status machines_make(struct gm_market_sim *sim, struct gm_error *err)
 {
     const struct gm_simulate_options *options = &sim->options;
+    key_make(sim, &sim->key);
+    key_make(sim, &sim->requester);
     sim->machine_count = options->house_count + (size_t)options->worker_count;
     sim->machines = gm_mem_new(sim->machine_count, sizeof *sim->machines);
     sim->house = gm_mem_new(options->house_count, sizeof *sim->house);
@@ -37,6 +39,8 @@ static enum gm_status machines_make(struct gm_market_sim *sim, struct gm_error *
         key_make(sim, &machine->key);
         machine->house = i < options->house_count;
         machine->liar = !machine->house && gm_simulate_random_chance(sim, options->liar_ppm);
+        machine->features = GM_FEATURES_ALL;
+        machine->segment_bytes = options->segment_bytes;
         machine->flops_per_s =
             machine->house ? options->house_flops_per_s : rate_draw(sim, options->flops_per_s);
         machine->up_bytes_per_s = rate_draw(sim, options->up_bytes_per_s);
@@ -72,18 +76,23 @@ static void sim_fini(struct gm_market_sim *sim)
     gm_mem_free(sim->waiters);
 }
 
+static enum gm_status watch(struct gm_market_sim *sim, struct gm_error *err)
+{
+    return sim->options.watch == NULL ? GM_OK
+                                      : sim->options.watch(sim->options.watch_ctx, sim, err);
+}
+
 static enum gm_status sim_begin(struct gm_market_sim *sim, struct gm_error *err)
 {
     const struct gm_simulate_event second = {.kind = GM_SIMULATE_EVENT_SECOND};
     gm_broker_out_init(&sim->decided);
     gm_buf_init(&sim->looked_up, 0);
     gm_buf_init(&sim->draws, SIZE_MAX);
-    key_make(sim, &sim->key);
-    key_make(sim, &sim->requester);
     GM_TRY(machines_make(sim, err));
     GM_TRY(gm_simulate_broker_open(sim, err));
     for (size_t i = 0; i < sim->job_count; i++)
         GM_TRY(gm_simulate_broker_submit(sim, i, err));
+    GM_TRY(watch(sim, err));
     for (size_t i = 0; i < sim->machine_count; i++)
         GM_TRY(gm_simulate_workers_start(sim, i, err));
     return gm_simulate_event_put(sim, SECOND_MS, &second);
@@ -107,9 +116,10 @@ static enum gm_status broker_trouble(struct gm_market_sim *sim, struct gm_error 
     return gm_simulate_broker_event(sim, &pause, err);
 }
 
-/* Who has left comes back after a tenth of the time for which he stays. */
 static enum gm_status workers_change(struct gm_market_sim *sim, struct gm_error *err)
 {
+    const uint64_t away_ms =
+        sim->options.away_ms != 0 ? sim->options.away_ms : sim->options.stay_ms / AWAY_PART + 1;
     for (size_t i = sim->options.house_count; i < sim->machine_count; i++) {
         const bool here = sim->machines[i].hands[0].worker != NULL;
         struct gm_broker_standing standing = {.banned = false};
@@ -119,8 +129,7 @@ static enum gm_status workers_change(struct gm_market_sim *sim, struct gm_error 
             sim->out->left++;
             if (sim->options.tell != NULL)
                 sim->options.tell(sim->now_ms, i + 1, "dropped out");
-        } else if (!here && gm_simulate_random_strikes(sim, sim->options.stay_ms / AWAY_PART + 1,
-                                                       SECOND_MS)) {
+        } else if (!here && gm_simulate_random_strikes(sim, away_ms, SECOND_MS)) {
             (void)gm_broker_standing(sim->broker, &sim->machines[i].key.public_key, &standing);
             if (!standing.banned)
                 GM_TRY(gm_simulate_workers_start(sim, i, err));
@@ -194,11 +203,11 @@ static bool all_ended(struct gm_market_sim *sim)
         struct gm_simulated_job *out = &sim->out->jobs[i];
         if (job == NULL || out->ended_ms != 0)
             continue;
-        *out = (struct gm_simulated_job){.state = job->state,
-                                         .step = job->step,
-                                         .spent_nano = job->budget.spent_nano,
-                                         .reissued = job->reissued,
-                                         .rewinds = job->rewinds};
+        out->state = job->state;
+        out->step = job->step;
+        out->spent_nano = job->budget.spent_nano;
+        out->reissued = job->reissued;
+        out->rewinds = job->rewinds;
         if (job->state == GM_JOB_RUNNING) {
             ended = false;
             continue;
@@ -217,6 +226,7 @@ static enum gm_status run(struct gm_market_sim *sim, struct gm_error *err)
         const enum gm_status status = moment_take(sim, &moment, err);
         gm_mem_free(moment.bytes);
         GM_TRY(status);
+        GM_TRY(watch(sim, err));
         if (sim->now_ms < looked_ms + SECOND_MS)
             continue;
         looked_ms = sim->now_ms;
@@ -280,6 +290,43 @@ enum gm_status gm_simulate(const struct gm_simulate_options *options,
     if (status == GM_OK)
         status = gm_simulate_broker_books_check(&sim, err);
     sim_fini(&sim);
+    return status;
+}
+
+static struct gm_estimate_device device_describe(const struct gm_market_sim *sim, size_t index)
+{
+    const struct gm_machine *machine = &sim->machines[index];
+    struct gm_estimate_device device = {
+        .owner = index,
+        .house = machine->house,
+        .features = machine->features,
+        .profiles = GM_PROFILES_ALL,
+        .memory_bytes =
+            machine->house ? sim->options.house_memory_bytes : sim->options.memory_bytes,
+        .segment_bytes = machine->segment_bytes,
+        .flops_per_s = machine->flops_per_s,
+        .up_bytes_per_s = machine->house ? UINT64_MAX : machine->up_bytes_per_s};
+    gm_op_set_add_known(&device.operations);
+    return device;
+}
+
+enum gm_status gm_simulate_market(const struct gm_simulate_options *options,
+                                  struct gm_estimate_market *out, struct gm_error *err)
+{
+    struct gm_market_sim sim = {.options = *options, .random = options->seed};
+    const enum gm_status status = machines_make(&sim, err);
+    gm_broker_config_init(&sim.config);
+    *out = (struct gm_estimate_market){.price = options->price,
+                                       .replay_first = sim.config.replay_first,
+                                       .audit_full_every = sim.config.audit_full_every,
+                                       .replica_ppm = sim.config.replica_ppm_min,
+                                       .segments = (enum gm_estimate_segments)options->segments,
+                                       .segment_ms = options->segment_ms,
+                                       .features = GM_FEATURES_ALL};
+    for (size_t i = 0; status == GM_OK && i < sim.machine_count && i < GM_SUPPLY_ROWS; i++)
+        out->devices[out->device_count++] = device_describe(&sim, i);
+    gm_mem_free(sim.machines);
+    gm_mem_free(sim.house);
     return status;
 }
 

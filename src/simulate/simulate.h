@@ -7,8 +7,11 @@
 #include <stdatomic.h>
 
 #include "broker/broker.h"
+#include "client/estimate.h"
 #include "data/blob_store.h"
 #include "job/graph.h"
+
+struct gm_market_sim;
 
 struct gm_simulate_options {
     uint64_t seed;
@@ -28,12 +31,17 @@ struct gm_simulate_options {
     uint32_t forged_ppm;         /* of a liar's steps in segments; in shards it always lies */
     uint32_t loss_ppm;           /* of the messages */
     uint64_t stay_ms;            /* until a worker leaves without a word, on average; 0: never */
+    uint64_t away_ms;            /* until it is back, on average; 0: a tenth of that */
     uint64_t trouble_ms; /* until the broker dies, or its disk is full for a minute; 0: never */
     uint64_t price;      /* nano-credits for a TFLOPS-hour */
     uint64_t limit_ms;   /* of simulated time */
     const atomic_bool *stop;
     /* Hears the lines that the broker (machine 0) and the workers (from 1) log; may be NULL. */
     void (*tell)(uint64_t at_ms, size_t machine, const char *text);
+    /* For tests, which arrange what chance would not (simulate/state.h). It is called before the
+       workers start, and after every event; may be NULL. */
+    enum gm_status (*watch)(void *ctx, struct gm_market_sim *sim, struct gm_error *err);
+    void *watch_ctx;
 };
 
 /* A job as it is submitted. Its weights need not be in the store. */
@@ -43,17 +51,20 @@ struct gm_simulate_job {
     const struct gm_hash *blobs; /* what it needs, in `store` */
     size_t blob_count;
     struct gm_blob_store *store;
-    uint8_t buyer;   /* jobs with the same number have one owner... */
-    uint32_t weight; /* ...who has this weight in fair share; 0: the default */
+    uint8_t buyer;        /* jobs with the same number have one owner... */
+    uint32_t weight;      /* ...who has this weight in fair share; 0: the default */
+    uint64_t budget_nano; /* 0: more than it can spend */
 };
 
 struct gm_simulated_job {
-    uint64_t state; /* enum gm_job_state */
-    uint32_t step;
+    uint64_t state;       /* enum gm_job_state */
+    uint32_t step;        /* of a DiLoCo job, its round */
     uint32_t shards;      /* of that step, whose results have been accepted */
     uint32_t evaluations; /* that have not been made yet */
     uint64_t ended_ms;    /* since all began; 0: it did not */
     uint64_t spent_nano, reissued, rewinds;
+    uint64_t up_bytes, down_bytes; /* of its segments, without evidence and base models */
+    uint64_t evidence_bytes;
     bool forged; /* its newest state follows from a lie */
     uint32_t doubtful_steps;
     double alone_s; /* that one average worker computes for it, without traces or a network */
@@ -86,6 +97,9 @@ struct gm_simulated {
 enum gm_status gm_simulate(const struct gm_simulate_options *options,
                            const struct gm_simulate_job *jobs, size_t job_count,
                            struct gm_simulated *out, struct gm_error *err) GM_MUST_USE;
+/* What that simulation's broker would say to a buyer who asks for a quote. */
+enum gm_status gm_simulate_market(const struct gm_simulate_options *options,
+                                  struct gm_estimate_market *out, struct gm_error *err) GM_MUST_USE;
 void gm_simulated_fini(struct gm_simulated *out);
 
 #endif

@@ -51,7 +51,9 @@ struct gm_sim_segment {
     uint64_t number, upload_number; /* of the worker's actions */
     uint32_t first, step;
     uint64_t taint;
-    double step_ms, evaluate_ms;
+    struct gm_hash origin; /* what its roots follow from */
+    double step_ms, evaluate_ms, pack_ms;
+    uint32_t root_count;                  /* in `state` */
     struct gm_hash *state, *attestations; /* of the last step */
     struct gm_buf evidence;               /* a struct gm_worker_answer for each query */
     struct gm_buf results;                /* as COMMIT has them */
@@ -79,6 +81,7 @@ struct gm_simulate_worker {
     uint64_t waiter;                  /* where the broker answers the question; 0: nowhere */
     const struct gm_program *program;
     double compute_ms;
+    uint64_t store_ms; /* of an outer step's result */
     struct gm_hash *roots;
     struct gm_worker_done done;
     struct gm_worker_answer answer;
@@ -96,19 +99,49 @@ struct gm_line {
 struct gm_sim_job {
     const struct gm_simulate_job *given;
     struct gm_recipe recipe; /* shares the arrays of the given one */
+    /* What its segments run: of a DiLoCo job the inner recipe, and otherwise the same. */
+    struct gm_recipe inner;
+    struct gm_recipe_programs inner_programs;
     struct gm_hash name;
     struct gm_broker_id id;
     struct gm_segment_cost cost;
-    uint64_t state_bytes, data_bytes; /* of a step */
+    uint64_t state_bytes, data_bytes;     /* of a step */
+    uint64_t weights_bytes, update_bytes; /* of a round of DiLoCo */
+    uint32_t diverges;                    /* + 1: the step of its segments that does; 0: none */
     /* By step, and by shard of the running step: computing the version that arrived last. */
     float *step_ms, *shard_ms;
     uint32_t shard_step;
     uint64_t workers_ms;
 };
 
+/* What a liar does in segments, in the share of its steps that it forges. */
+enum gm_misconduct {
+    GM_FORGES_STEPS,
+    GM_FORGES_UPDATES, /* only the last step of a replica */
+    GM_FORGES_EVALUATIONS,
+    GM_CLAIMS_DIVERGENCE,
+    /* These go on sending heartbeats. */
+    GM_STALLS,
+    GM_WITHHOLDS_RESULTS,
+    GM_WITHHOLDS_EVIDENCE,
+};
+
+/* The weights of a DiLoCo job that a machine keeps in host memory. */
+struct gm_sim_round {
+    const struct gm_sim_job *job; /* NULL: none */
+    struct gm_hash weights;       /* their state root */
+    struct gm_hash update;        /* the last one that led to them; zeros in the first round */
+    uint32_t number;
+};
+
 struct gm_machine {
     struct gm_key key;
     bool house, liar, free;
+    enum gm_misconduct misconduct;
+    uint64_t features, segment_bytes;
+    uint64_t claimed_flops_per_s; /* 0: what it has */
+    uint64_t honest_flops;        /* of its segments' steps that it has computed without a lie */
+    struct gm_sim_round round;
     uint64_t flops_per_s, up_bytes_per_s, down_bytes_per_s;
     struct gm_line device, up, down, link; /* the link is in use when either direction is */
     double device_rest_ms;
@@ -195,12 +228,18 @@ double gm_machine_task_ms(const struct gm_machine *machine, const struct gm_prog
                           uint64_t flops, bool traced);
 double gm_machine_copy_ms(uint64_t bytes); /* between device and host */
 double gm_machine_answer_ms(const struct gm_evidence_cost *cost);
+/* A trusted worker's outer step, and its upload of so many bytes to the broker beside it. */
+double gm_machine_outer_ms(const struct gm_machine *machine, const struct gm_program *program);
+uint64_t gm_machine_store_ms(uint64_t bytes);
 enum { GM_MACHINE_OPEN_MS = 1000 }; /* a segment's recipe and programs are read and planned */
 /* These occupy it, and give the time from now until it is done. */
 uint64_t gm_machine_compute(struct gm_market_sim *sim, struct gm_machine *machine,
                             uint64_t after_ms, double compute_ms);
 uint64_t gm_machine_upload(struct gm_market_sim *sim, struct gm_machine *machine, uint64_t bytes);
 uint64_t gm_machine_download(struct gm_market_sim *sim, struct gm_machine *machine, uint64_t bytes);
+/* The same of a download so large that others overtake it. */
+uint64_t gm_machine_download_bulk(struct gm_market_sim *sim, struct gm_machine *machine,
+                                  uint64_t bytes);
 /* 0 unless the program reads a base that the machine lacks. */
 uint64_t gm_machine_base_fetch(struct gm_market_sim *sim, struct gm_machine *machine,
                                const struct gm_sim_job *job, const struct gm_program *program);
@@ -245,6 +284,17 @@ enum gm_status gm_simulate_outputs_take(struct gm_market_sim *sim, const struct 
                                         const struct gm_simulate_worker *hand,
                                         const struct gm_program *program,
                                         const struct gm_hash *roots, uint32_t count) GM_MUST_USE;
+
+/* ---- the rounds of DiLoCo (rounds.c) ---- */
+/* Brings the segment's weights to the machine, and gives the time until its first step can begin.
+ */
+enum gm_status gm_simulate_round_open(struct gm_market_sim *sim, struct gm_machine *machine,
+                                      const struct gm_simulate_worker *hand,
+                                      const struct gm_segment *terms, uint64_t *out_ms,
+                                      struct gm_error *err) GM_MUST_USE;
+/* Of the outer step's outputs, the older updates are those of its input. */
+void gm_simulate_updates_shift(const struct gm_recipe *recipe, const struct gm_task *task,
+                               struct gm_hash *roots);
 
 /* ---- segments (segments.c) and their evidence (evidence.c) ---- */
 enum gm_status gm_simulate_segment_act(struct gm_market_sim *sim, uint32_t index,

@@ -72,8 +72,9 @@ enum gm_status gm_simulate_workers_start(struct gm_market_sim *sim, size_t index
         .thread_count = 1,
         .memory_bytes =
             machine->house ? sim->options.house_memory_bytes : sim->options.memory_bytes,
-        .segment_bytes = sim->options.segment_bytes,
-        .flops_per_s = machine->flops_per_s,
+        .segment_bytes = machine->segment_bytes,
+        .flops_per_s =
+            machine->claimed_flops_per_s != 0 ? machine->claimed_flops_per_s : machine->flops_per_s,
         .native = gm_profile_is_tensor(profile) ? profile : 0,
         .profiles = GM_PROFILES_ALL};
     machine->free = false;
@@ -117,9 +118,11 @@ void gm_simulate_workers_stop(struct gm_market_sim *sim, size_t index)
     }
     gm_simulate_work_end(sim, machine);
     machine->state = (struct gm_hash){{0}};
+    machine->round.job = NULL;
     gm_simulate_job_join(sim, machine, NULL);
     gm_line_cut(&machine->device, sim->now_ms);
     gm_line_cut(&machine->up, sim->now_ms);
+    gm_line_cut(&machine->down, sim->now_ms);
     gm_line_cut(&machine->link, sim->now_ms);
 }
 
@@ -143,7 +146,7 @@ static enum gm_status message_send(struct gm_market_sim *sim, uint32_t index,
     if (gm_simulate_random_chance(sim, sim->options.loss_ppm))
         return GM_OK;
     gm_buf_init(&bytes, GM_WIRE_BYTES_MAX);
-    GM_TRY(gm_message_encode(message, GM_FEATURES_ALL, &bytes));
+    GM_TRY(gm_message_encode(message, sim->machines[index / 2].features, &bytes));
     moment.kind = GM_SIMULATE_EVENT_TO_BROKER;
     moment.bytes = bytes.data;
     moment.size_bytes = bytes.size_bytes;
@@ -195,16 +198,28 @@ static uint64_t taint_of(const struct gm_task *task)
     return most;
 }
 
-/* The names of all outputs, and the root over them. */
-static enum gm_status outputs_name(struct gm_simulate_worker *hand, const struct gm_hash *seed,
-                                   uint64_t taint)
+static bool is_outer_step(const struct gm_sim_job *job, const struct gm_program *program)
+{
+    return gm_diloco_is_outer(&job->recipe) && program->output_count > job->recipe.state_count;
+}
+
+/* The names of all outputs, and the root over them. An update's state has the name that a segment
+   would give it. */
+static enum gm_status outputs_name(struct gm_simulate_worker *hand, const struct gm_sim_job *job,
+                                   const struct gm_task *task, const struct gm_hash *name,
+                                   uint32_t liar)
 {
     const struct gm_program *program = hand->program;
+    const bool updates = !gm_diloco_is_outer(&job->recipe) &&
+                         gm_hash_equal(&task->program, &job->recipe.update_program);
+    const struct gm_hash seed = updates ? gm_fake_output(&job->name, task->step, 0) : *name;
     struct gm_hash *roots = gm_mem_resize(hand->roots, program->output_count, sizeof *roots);
     if (roots == NULL)
         return GM_NO_MEMORY;
     hand->roots = roots;
-    gm_fake_roots(seed, taint, roots, program->output_count);
+    gm_fake_roots(&seed, taint_of(task) + liar, roots, program->output_count);
+    if (is_outer_step(job, program))
+        gm_simulate_updates_shift(&job->recipe, task, roots);
     return gm_fake_outputs_root(program, roots, &hand->done.outputs_root);
 }
 
@@ -232,11 +247,7 @@ static enum gm_status task_begin(struct gm_market_sim *sim, uint32_t index,
     hand->done = (struct gm_worker_done){.flops = flops, .has_trace = traced};
     struct gm_sim_job *owner = gm_simulate_job_of(sim, hand->lease);
     owner = owner != NULL ? owner : &sim->jobs[job - 1];
-    /* An update's state has the name that a segment would give it. */
-    const struct gm_hash seed = program == sim->jobs[job - 1].given->programs->update
-                                    ? gm_fake_output(&owner->name, task.step, 0)
-                                    : name;
-    enum gm_status status = outputs_name(hand, &seed, taint_of(&task) + liar);
+    enum gm_status status = outputs_name(hand, owner, &task, &name, liar);
     if (status == GM_OK)
         status = gm_task_inputs_root(&task, program, &hand->done.inputs_root);
     gm_task_fini(&task);
@@ -258,6 +269,12 @@ static enum gm_status task_begin(struct gm_market_sim *sim, uint32_t index,
     const uint64_t base_ms = gm_machine_base_fetch(sim, machine, owner, program);
     const uint64_t fetch_ms = base_ms > inputs_ms ? base_ms : inputs_ms;
     hand->compute_ms = gm_machine_task_ms(machine, program, flops, traced);
+    hand->store_ms = 0;
+    if (is_outer_step(owner, program)) {
+        hand->compute_ms = gm_machine_outer_ms(machine, program);
+        hand->store_ms = gm_machine_store_ms(owner->recipe.shard_count * owner->update_bytes +
+                                             3 * owner->weights_bytes + owner->update_bytes);
+    }
     hand->done.busy_ns = (uint64_t)(hand->compute_ms * 1e6);
     return gm_simulate_event_put(sim, gm_machine_compute(sim, machine, fetch_ms, hand->compute_ms),
                                  &done);
@@ -278,7 +295,8 @@ static enum gm_status upload_begin(struct gm_market_sim *sim, uint32_t index, ui
     for (uint32_t i = 0; i < hand->program->output_count; i++)
         bytes += size_of(hand->program, i);
     moment.kind = GM_SIMULATE_EVENT_UPLOADED;
-    return gm_simulate_event_put(sim, gm_machine_upload(sim, machine, bytes), &moment);
+    return gm_simulate_event_put(sim, hand->store_ms + gm_machine_upload(sim, machine, bytes),
+                                 &moment);
 }
 
 /* The name of a lie's answer tells the check what it might find (broker.c). */

@@ -43,31 +43,6 @@ static struct gm_simulate_options options_read(char **argv)
                                         .limit_ms = UINT64_C(7) * 24 * 3600000};
 }
 
-static void market_make(const struct gm_simulate_options *options, struct gm_estimate_market *out)
-{
-    struct gm_broker_config config;
-    gm_broker_config_init(&config);
-    *out = (struct gm_estimate_market){.price = options->price,
-                                       .replay_first = config.replay_first,
-                                       .audit_full_every = config.audit_full_every,
-                                       .replica_ppm = config.replica_ppm_min,
-                                       .segments = (enum gm_estimate_segments)options->segments,
-                                       .segment_ms = options->segment_ms,
-                                       .device_count = 1 + (size_t)options->worker_count};
-    for (size_t i = 0; i < out->device_count; i++) {
-        out->devices[i] = (struct gm_estimate_device){
-            .owner = i,
-            .house = i == 0,
-            .features = GM_FEATURES_ALL,
-            .profiles = GM_PROFILES_ALL,
-            .memory_bytes = i == 0 ? options->house_memory_bytes : options->memory_bytes,
-            .segment_bytes = options->segment_bytes,
-            .flops_per_s = i == 0 ? options->house_flops_per_s : options->flops_per_s,
-            .up_bytes_per_s = i == 0 ? UINT64_MAX : options->up_bytes_per_s};
-        gm_op_set_add_known(&out->devices[i].operations);
-    }
-}
-
 static int doubles_compare(const void *a, const void *b)
 {
     return (*(const double *)a > *(const double *)b) - (*(const double *)a < *(const double *)b);
@@ -88,7 +63,7 @@ static enum gm_status compare(char **argv, const struct gm_composed *composed, s
     struct gm_estimate_job job;
     if (count == 0 || count > SEEDS_MAX || options.worker_count >= GM_SUPPLY_ROWS)
         return gm_error_set(err, GM_USAGE, "too many seeds or workers");
-    market_make(&options, &market);
+    GM_TRY(gm_simulate_market(&options, &market, err));
     GM_TRY(gm_estimate_job_make(given.recipe, given.programs, 0, &job, err));
     const struct gm_estimate quote = gm_estimate_make(&job, &market, UINT64_MAX); /* as simulated */
     for (size_t i = 0; i < count; i++) {

@@ -9,7 +9,7 @@
 #include "base/text.h"
 #include "job/cost.h"
 
-enum { NOTES_MAX = 8 };
+enum { NOTES_MAX = 9 };
 
 /* What the figures alone do not say. */
 struct notes {
@@ -41,6 +41,8 @@ static void devices_note(const struct gm_market_quote *quoted, struct notes *not
              quote->has_house ? "has the memory for this job" : "is connected");
     else if (quote->seconds == 0)
         NOTE(notes, "The broker does not know the speed of all its devices yet.");
+    if (quote->device_count > 0 && quote->device_count < quote->rounds.replicas)
+        NOTE(notes, "The job has more replicas than suitable devices, so they take turns.");
     if (quote->seconds_high > 1.25 * quote->seconds + 5)
         NOTE(notes,
              "Some providers' links have not been measured yet. If they are home connections, the "
@@ -79,12 +81,33 @@ static void notes_make(const struct gm_market_quote *quoted, const struct gm_mar
              (double)budget->nano < quote->cost_nano ? "would" : "may");
 }
 
+static void rounds_write(FILE *out, const struct gm_estimate *quote)
+{
+    const struct gm_estimate_rounds *rounds = &quote->rounds;
+    char sizes[5][GM_TEXT_SIZE_CHARS];
+    (void)fprintf(out,
+                  "rounds   %u of %u replicas; each moves %s up and down, and the evidence of its "
+                  "audits; a new worker fetches %s of weights\n"
+                  "memory   %s on a device and %s on its host; %s for the trusted worker\n",
+                  rounds->count, rounds->replicas,
+                  gm_text_from_size(sizes[0], rounds->update_bytes),
+                  gm_text_from_size(sizes[1], rounds->weights_bytes),
+                  gm_text_from_size(sizes[2], quote->memory_bytes),
+                  gm_text_from_size(sizes[3], rounds->host_bytes),
+                  gm_text_from_size(sizes[4], rounds->house_bytes));
+}
+
+static const char *mode_name(const struct gm_estimate *quote)
+{
+    return quote->rounds.replicas != 0 ? "rounds" : quote->in_segments ? "segments" : "shards";
+}
+
 static void text_write(FILE *out, const struct gm_market_quote *quoted, uint64_t wanted_nano,
                        const char *currency)
 {
     const struct gm_estimate *quote = &quoted->quote;
     const char *about = quote->stops_early ? "at most about" : "about";
-    char text[GM_TEXT_SIZE_CHARS];
+    char text[GM_TEXT_SIZE_CHARS], advice[GM_ADVICE_TEXT_SIZE];
     if (quoted->terms.price == 0)
         (void)fprintf(out, "cost     nothing: this broker has no price\n");
     else
@@ -97,11 +120,13 @@ static void text_write(FILE *out, const struct gm_market_quote *quoted, uint64_t
     if (quote->seconds > 0)
         (void)fprintf(
             out, "time     %s %s, in %s with %u suitable device%s, plus the upload of the job\n",
-            about, gm_text_from_seconds(text, fmax(1, quote->seconds)),
-            quote->in_segments ? "segments" : "shards", quote->device_count,
-            gm_text_s(quote->device_count));
+            about, gm_text_from_seconds(text, fmax(1, quote->seconds)), mode_name(quote),
+            quote->device_count, gm_text_s(quote->device_count));
     else
         (void)fprintf(out, "time     unknown\n");
+    if (quote->rounds.replicas != 0)
+        rounds_write(out, quote);
+    (void)fputs(gm_advice_text(&quoted->advice, advice), out);
     if (quoted->terms.price == 0)
         return;
     (void)fprintf(out,
@@ -119,6 +144,19 @@ static json_t *amount_json(double nano)
     return gm_credits_json((uint64_t)ceil(fmin(nano, (double)GM_COST_NANO_MAX)));
 }
 
+static json_t *rounds_json(const struct gm_estimate *quote)
+{
+    const struct gm_estimate_rounds *rounds = &quote->rounds;
+    if (rounds->replicas == 0)
+        return json_null();
+    return json_pack(
+        "{s:I, s:I, s:I, s:I, s:I, s:I, s:I}", "rounds", (json_int_t)rounds->count, "replicas",
+        (json_int_t)rounds->replicas, "update_bytes", (json_int_t)rounds->update_bytes,
+        "weights_bytes", (json_int_t)rounds->weights_bytes, "device_memory_bytes",
+        (json_int_t)quote->memory_bytes, "host_memory_bytes", (json_int_t)rounds->host_bytes,
+        "trusted_memory_bytes", (json_int_t)rounds->house_bytes);
+}
+
 static json_t *quote_json(const struct gm_market_quote *quoted, const char *currency,
                           const struct notes *notes, const char *text)
 {
@@ -128,7 +166,8 @@ static json_t *quote_json(const struct gm_market_quote *quoted, const char *curr
     for (size_t i = 0; i < notes->count; i++)
         (void)json_array_append_new(list, gm_json_text(notes->at[i], strlen(notes->at[i])));
     return json_pack(
-        "{s:s, s:o, s:o, s:o, s:s, s:s, s:s, s:s, s:b, s:b, s:o, s:o, s:s, s:I, s:s, s:o, s:o}",
+        "{s:s, s:o, s:o, s:o, s:s, s:s, s:s, s:s, s:b, s:b, s:o, s:o, s:s, s:I, s:s, s:o, s:o,"
+        " s:o, s:o}",
         "event", "quote", "cost", amount_json(quote->cost_nano), "cost_high",
         amount_json(quote->cost_high_nano), "verification", amount_json(quote->checks_nano),
         "budget", gm_text_from_credits(budget, quote->budget_nano), "balance",
@@ -136,9 +175,10 @@ static json_t *quote_json(const struct gm_market_quote *quoted, const char *curr
         gm_text_from_credits(price, quoted->terms.price), "price_moves", quoted->price_moves,
         "upper_bound", quote->stops_early, "seconds",
         quote->seconds > 0 ? json_real(quote->seconds) : json_null(), "seconds_high",
-        quote->seconds > 0 ? json_real(quote->seconds_high) : json_null(), "mode",
-        quote->in_segments ? "segments" : "shards", "devices", (json_int_t)quote->device_count,
-        "credits_help", quoted->terms.help, "notes", list, "text", gm_text_json(text));
+        quote->seconds > 0 ? json_real(quote->seconds_high) : json_null(), "mode", mode_name(quote),
+        "devices", (json_int_t)quote->device_count, "credits_help", quoted->terms.help, "notes",
+        list, "text", gm_text_json(text), "diloco", rounds_json(quote), "advice",
+        gm_advice_json(&quoted->advice));
 }
 
 json_t *gm_market_quote_json(const struct gm_market_quote *quoted,

@@ -10,6 +10,7 @@
 #include "cli/operator/segment_options.h"
 #include "cli/stop.h"
 #include "cli/verb.h"
+#include "client/advice.h"
 #include "client/market.h"
 #include "simulate/simulate.h"
 #include "train/compose.h"
@@ -20,6 +21,7 @@ struct jobs {
     struct gm_blob_store *store;
     struct gm_composed composed[JOBS_MAX];
     struct gm_simulate_job list[JOBS_MAX];
+    struct gm_advice advice[JOBS_MAX];
     size_t count;
 };
 
@@ -62,6 +64,8 @@ static enum gm_status options_read(const struct gm_args *args, struct gm_simulat
     GM_TRY(gm_args_size(args, "--house-memory", &out->house_memory_bytes, err));
     GM_TRY(gm_segment_options_read(args, &out->segments, &out->segment_ms, err));
     GM_TRY(gm_args_duration(args, "--stay", &out->stay_ms, err));
+    if (gm_args_has(args, "--away"))
+        GM_TRY(gm_args_duration(args, "--away", &out->away_ms, err));
     GM_TRY(gm_args_duration(args, "--trouble", &out->trouble_ms, err));
     GM_TRY(gm_args_duration(args, "--for", &out->limit_ms, err));
     GM_TRY(gm_text_credits("--price", gm_args_value(args, "--price"), &out->price, err));
@@ -107,6 +111,19 @@ static enum gm_status jobs_read(const struct gm_args *args, struct jobs *jobs, s
     return GM_OK;
 }
 
+static enum gm_status jobs_advise(const struct gm_simulate_options *options, struct jobs *jobs,
+                                  struct gm_error *err)
+{
+    struct gm_estimate_market market;
+    GM_TRY(gm_simulate_market(options, &market, err));
+    for (size_t i = 0; i < jobs->count; i++) {
+        struct gm_estimate_job job;
+        GM_TRY(gm_estimate_job_make(jobs->list[i].recipe, jobs->list[i].programs, 0, &job, err));
+        jobs->advice[i] = gm_advice_make(&job, &market);
+    }
+    return GM_OK;
+}
+
 static void jobs_fini(struct jobs *jobs)
 {
     for (size_t i = 0; i < jobs->count; i++)
@@ -142,7 +159,8 @@ static void job_print(const struct gm_recipe *recipe, const struct gm_simulated_
     if (out->ended_ms != 0)
         (void)printf("%s after %s", gm_job_state_name(out->state), time_text(took, took_s));
     else
-        (void)printf("unfinished, at step %" PRIu32 " of %" PRIu32, out->step, recipe->step_count);
+        (void)printf("unfinished, at %s %" PRIu32 " of %" PRIu32,
+                     gm_diloco_is_outer(recipe) ? "round" : "step", out->step, recipe->step_count);
     if (out->state == GM_JOB_DONE && out->alone_s > 0)
         (void)printf(", %.2f times as long as on one worker alone (%s)", took_s / out->alone_s,
                      time_text(took, out->alone_s));
@@ -161,9 +179,15 @@ static void job_print(const struct gm_recipe *recipe, const struct gm_simulated_
 static void simulated_print(const struct jobs *jobs, const struct gm_simulate_options *options,
                             const struct gm_simulated *out)
 {
-    char time[GM_TEXT_SIZE_CHARS], wait[GM_TEXT_SIZE_CHARS];
-    for (size_t i = 0; i < out->job_count; i++)
-        job_print(jobs->list[i / options->copy_count].recipe, &out->jobs[i], options->price != 0);
+    char time[GM_TEXT_SIZE_CHARS], wait[GM_TEXT_SIZE_CHARS], advice[GM_ADVICE_TEXT_SIZE];
+    for (size_t i = 0; i < out->job_count; i++) {
+        const size_t given = i / options->copy_count;
+        job_print(jobs->list[given].recipe, &out->jobs[i], options->price != 0);
+        if ((i + 1) % options->copy_count != 0)
+            continue;
+        (void)gm_advice_text(&jobs->advice[given], advice);
+        explanation_print((struct gm_bytes){(const uint8_t *)advice, strlen(advice)});
+    }
     (void)printf("workers   computed %.3g %% of the time and transferred %.3g %%; waited %s for a "
                  "task; %" PRIu64 " left, %" PRIu64 " were banned\n",
                  100 * out->computing, 100 * out->transferring,
@@ -183,15 +207,22 @@ static void simulated_print(const struct jobs *jobs, const struct gm_simulate_op
     (void)printf("simulated %s\n", time_text(time, (double)out->now_ms / 1000));
 }
 
-static json_t *job_json(const char *name, const struct gm_simulated_job *job, uint64_t now_ms)
+static json_t *job_json(const struct jobs *jobs, size_t given, const struct gm_simulated_job *job,
+                        uint64_t now_ms)
 {
-    return json_pack("{s:s, s:o, s:s, s:I, s:f, s:f, s:I, s:f, s:f, s:b, s:I}", "event", "job",
-                     "name", gm_json_text(name, strlen(name)), "state",
-                     gm_job_state_name(job->state), "step", (json_int_t)job->step, "seconds",
-                     (double)(job->ended_ms != 0 ? job->ended_ms : now_ms) / 1000, "credits",
-                     (double)job->spent_nano / GIGA, "reissued", (json_int_t)job->reissued,
-                     "alone_seconds", job->alone_s, "computing_share", job->computing_share,
-                     "forged", (int)job->forged, "doubtful_steps", (json_int_t)job->doubtful_steps);
+    const char *name = jobs->list[given].recipe->name;
+    const struct gm_diloco *diloco = &jobs->list[given].recipe->diloco;
+    return json_pack(
+        "{s:s, s:o, s:s, s:I, s:f, s:f, s:I, s:f, s:f, s:b, s:I, s:I, s:I, s:I, s:I, s:I, s:o}",
+        "event", "job", "name", gm_json_text(name, strlen(name)), "state",
+        gm_job_state_name(job->state), "step", (json_int_t)job->step, "seconds",
+        (double)(job->ended_ms != 0 ? job->ended_ms : now_ms) / 1000, "credits",
+        (double)job->spent_nano / GIGA, "reissued", (json_int_t)job->reissued, "alone_seconds",
+        job->alone_s, "computing_share", job->computing_share, "forged", (int)job->forged,
+        "doubtful_steps", (json_int_t)job->doubtful_steps, "replicas", (json_int_t)diloco->replicas,
+        "inner_steps", (json_int_t)diloco->inner_steps, "up_bytes", (json_int_t)job->up_bytes,
+        "down_bytes", (json_int_t)job->down_bytes, "evidence_bytes",
+        (json_int_t)job->evidence_bytes, "advice", gm_advice_json(&jobs->advice[given]));
 }
 
 static enum gm_status simulated_json(const struct jobs *jobs, const struct gm_simulated *out,
@@ -199,9 +230,9 @@ static enum gm_status simulated_json(const struct jobs *jobs, const struct gm_si
 {
     double alone_s = 0;
     for (size_t i = 0; i < out->job_count; i++) {
-        const char *name = jobs->list[i * jobs->count / out->job_count].recipe->name;
         alone_s = out->jobs[i].alone_s > alone_s ? out->jobs[i].alone_s : alone_s;
-        GM_TRY(gm_json_print(job_json(name, &out->jobs[i], out->now_ms), err));
+        GM_TRY(gm_json_print(
+            job_json(jobs, i * jobs->count / out->job_count, &out->jobs[i], out->now_ms), err));
     }
     return gm_json_print(
         json_pack("{s:s, s:f, s:f, s:f, s:f, s:f, s:I, s:I, s:I, s:I, s:I,"
@@ -228,6 +259,8 @@ static enum gm_status market_run(const struct gm_args *args, const char *scratch
     GM_TRY(options_read(args, &options, err));
     GM_TRY(gm_blob_store_open(scratch, 0, &jobs.store, err));
     enum gm_status status = jobs_read(args, &jobs, err);
+    if (status == GM_OK)
+        status = jobs_advise(&options, &jobs, err);
     if (status == GM_OK)
         status = gm_simulate(&options, jobs.list, jobs.count, &out, err);
     if (status == GM_OK && gm_args_has(args, "--json"))
@@ -276,6 +309,8 @@ static const struct gm_option simulate_options[] = {
     {"--broker-line", "SIZE", "the broker's bandwidth per second, in each direction", "100MiB"},
     {"--price", "CREDITS", "the price of a TFLOPS-hour", "0"},
     {"--stay", "TIME", "the mean time until a worker drops out without notice; 0: never", "8h"},
+    {"--away", "TIME",
+     "the mean time until it is back, without its state; a tenth of --stay unless given", NULL},
     {"--liars", "N", "the number of workers that return wrong results", "0"},
     {"--forged", "N", "the steps per thousand that a liar forges in segments", "1000"},
     {"--loss", "N", "lost messages per thousand", "1"},

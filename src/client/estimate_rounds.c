@@ -1,0 +1,207 @@
+/* The cost and time of a DiLoCo job, by the rules of broker/segment/diloco_plan.c. */
+#include <math.h>
+
+#include "client/estimate_plan.h"
+#include "job/cost.h"
+
+enum {
+    HOUSE_PART = 4, /* of the best speed, which a trusted worker must have to run replicas */
+    STORE_BYTES_PER_S = 400000000, /* from a trusted worker into the broker beside it */
+};
+static const double ROUND_S = 2;         /* messages, and the opening of a segment */
+static const double AUDIT_SHARE = 0.005; /* of the steps, at least */
+
+/* ---- the job with replicas ---- */
+
+static uint32_t least_multiple(uint32_t a, uint32_t b)
+{
+    uint32_t multiple = a;
+    while (multiple % b != 0)
+        multiple += a;
+    return multiple;
+}
+
+/* Weights, rounding error, momentum and the newest updates. */
+static uint64_t outer_state_bytes(const struct gm_estimate_job *job)
+{
+    return 3 * job->weights_bytes + GM_DILOCO_UPDATES_KEPT * job->update_bytes;
+}
+
+struct gm_estimate_job gm_estimate_job_divide(const struct gm_estimate_job *job, uint32_t replicas,
+                                              uint32_t inner_steps)
+{
+    struct gm_estimate_job out = *job;
+    struct gm_recipe *recipe = &out.recipe;
+    const uint32_t shards = least_multiple(recipe->shard_count, replicas);
+    const double gradients_flops = job->gradient_flops * recipe->shard_count;
+    const uint64_t outer_bytes = 2 * outer_state_bytes(job) + replicas * job->update_bytes;
+    recipe->diloco = (struct gm_diloco){.replicas = replicas,
+                                        .inner_steps = inner_steps,
+                                        .step_count = recipe->step_count,
+                                        .shard_count = shards / replicas,
+                                        .update_fanin = recipe->update_fanin,
+                                        .state_count = recipe->state_count};
+    recipe->shard_count = recipe->update_fanin = replicas;
+    recipe->step_count = gm_diloco_rounds(&recipe->diloco);
+    recipe->samples_per_step *= inner_steps;
+    recipe->evaluate_every = (recipe->evaluate_every + inner_steps - 1) / inner_steps;
+    out.work.step_flops -= (uint64_t)(gradients_flops - gradients_flops / replicas);
+    out.gradient_flops = gradients_flops / shards;
+    out.outer_flops = (double)outer_bytes * GM_COST_FLOPS_A_BYTE;
+    out.house_init_flops = (double)outer_state_bytes(job) * GM_COST_FLOPS_A_BYTE;
+    out.outer = (struct gm_task_memory){.plain_bytes = outer_bytes};
+    return out;
+}
+
+/* ---- a round ---- */
+
+/* The first step of a segment is audited, and step i with a chance of 1.5 / i, or the least one. */
+static double audits_of(double steps)
+{
+    const double early = fmin(steps, 1.5 / AUDIT_SHARE), euler = 0.5772;
+    return 1.5 * (log(early) + euler + 0.5 / early) - 0.5 + (steps - early) * AUDIT_SHARE;
+}
+
+/* An audit runs a gradient twice, and in one case of four the whole step as well. */
+static double replica_s(const struct view *view, const struct gm_estimate_device *device,
+                        double steps)
+{
+    const struct gm_estimate_job *job = view->job;
+    const double step_flops = (double)job->work.step_flops;
+    const double audit_flops = device->house ? 0 : 1.75 * job->gradient_flops + step_flops / 4;
+    return ROUND_S + compute_s(device, steps * step_flops + audits_of(steps) * audit_flops);
+}
+
+/* The devices that get replicas; returns their number. */
+static size_t takers_find(const struct view *view,
+                          const struct gm_estimate_device *takers[static GM_SUPPLY_ROWS])
+{
+    const struct gm_estimate_market *market = view->market;
+    uint64_t best_rate = 0;
+    size_t count = 0;
+    for (size_t i = 0; i < market->device_count; i++) {
+        if (market->devices[i].flops_per_s > best_rate &&
+            gm_estimate_takes_segments(view, &market->devices[i]))
+            best_rate = market->devices[i].flops_per_s;
+    }
+    for (size_t i = 0; i < market->device_count; i++) {
+        const struct gm_estimate_device *device = &market->devices[i];
+        if (gm_estimate_takes_segments(view, device) &&
+            device->flops_per_s >=
+                best_rate / (device->house ? HOUSE_PART : view->job->recipe.shard_count))
+            takers[count++] = device;
+    }
+    return count;
+}
+
+struct round {
+    double seconds;    /* until the last update has arrived */
+    double start_s;    /* more in the first round, for the base model and the weights */
+    double replica_s;  /* of one replica, on average */
+    uint32_t by_house; /* replicas, which are not replayed */
+    const struct gm_estimate_device *provider; /* one that has a replica; NULL: none */
+};
+
+/* Each replica goes to the device that would deliver it first. */
+static struct round round_deal(const struct view *view,
+                               const struct gm_estimate_device *const *takers, size_t count,
+                               double steps)
+{
+    const struct gm_estimate_job *job = view->job;
+    double busy_s[GM_SUPPLY_ROWS] = {0};
+    struct round round = {0};
+    for (uint32_t replica = 0; count > 0 && replica < job->recipe.shard_count; replica++) {
+        size_t next = 0;
+        double end_s = HUGE_VAL;
+        for (size_t i = 0; i < count; i++) {
+            const double up_s = upload_s(view, takers[i], job->update_bytes);
+            const double own_s = busy_s[i] + replica_s(view, takers[i], steps) + up_s +
+                                 up_s / DOWN_TIMES + (takers[i]->house ? ROUND_S : 0);
+            next = own_s < end_s ? i : next;
+            end_s = fmin(end_s, own_s);
+        }
+        const struct gm_estimate_device *device = takers[next];
+        const double own_s = replica_s(view, device, steps);
+        busy_s[next] += fmax(own_s, upload_s(view, device, job->update_bytes));
+        round.seconds = fmax(round.seconds, end_s);
+        round.start_s =
+            fmax(round.start_s,
+                 fetch_s(view, device) + upload_s(view, device, job->weights_bytes) / DOWN_TIMES);
+        round.replica_s += own_s / job->recipe.shard_count;
+        round.by_house += device->house;
+        round.provider = device->house ? round.provider : device;
+    }
+    return round;
+}
+
+/* The fastest trusted device that holds the outer step; NULL: none. */
+static const struct gm_estimate_device *house_find(const struct view *view)
+{
+    const struct gm_estimate_device *best = NULL;
+    for (size_t i = 0; i < view->market->device_count; i++) {
+        const struct gm_estimate_device *device = &view->market->devices[i];
+        if (device->house && (device->features & GM_FEATURE_DILOCO) != 0 &&
+            holds(device, &view->job->outer, 0) &&
+            (best == NULL || device->flops_per_s > best->flops_per_s))
+            best = device;
+    }
+    return best;
+}
+
+static double outer_s(const struct gm_estimate_job *job, const struct gm_estimate_device *house)
+{
+    const uint64_t moved_bytes =
+        3 * job->weights_bytes + (job->recipe.shard_count + 1) * job->update_bytes;
+    return compute_s(house, job->outer_flops) + (double)moved_bytes / STORE_BYTES_PER_S;
+}
+
+/* ---- all rounds ---- */
+
+static double evaluations_of(const struct gm_estimate_job *job)
+{
+    const struct gm_recipe *recipe = &job->recipe;
+    if (recipe->evaluate_every == 0)
+        return 0;
+    return ceil((double)(recipe->step_count - job->first_step) / recipe->evaluate_every) + 1;
+}
+
+struct plan gm_estimate_rounds_plan(const struct view *view)
+{
+    const struct gm_estimate_job *job = view->job;
+    const struct gm_recipe *recipe = &job->recipe;
+    const struct gm_estimate_device *takers[GM_SUPPLY_ROWS], *house = house_find(view);
+    const size_t count = takers_find(view, takers);
+    const double rounds = recipe->step_count - job->first_step, replicas = recipe->shard_count;
+    const double steps =
+        recipe->diloco.step_count - gm_diloco_steps_after(&recipe->diloco, job->first_step);
+    const struct round round = round_deal(view, takers, count, steps / fmax(1, rounds));
+    const double replica_flops = steps / fmax(1, rounds) * (double)job->work.step_flops;
+    const double evaluations_flops = evaluations_of(job) * (double)job->work.evaluate_flops;
+    const bool unchecked = count > 0 && recipe->replicate_ppm != GM_PPM &&
+                           (round.provider == NULL ||
+                            gm_estimate_replayer_find(view, round.provider, replica_flops) == NULL);
+    const double chance =
+        unchecked ? 0 : fmin(1, (double)(recipe->replay_ppm + recipe->replicate_ppm) / GM_PPM);
+    const double runs = rounds * (replicas - round.by_house);
+    const double replays = floor(runs * chance + MEDIAN_OFFSET);
+    /* A late replica is run twice, and both runs are paid. */
+    const double more = 3 * sqrt(runs * chance * (1 - chance)) + rounds;
+    struct plan plan = {.checks_flops = replays * replica_flops + chance * evaluations_flops,
+                        .spread_flops = more * replica_flops,
+                        .reserve_flops = replicas * replica_flops + job->outer_flops,
+                        .device_count = (uint32_t)count,
+                        .in_segments = true,
+                        .lacks_house = house == NULL};
+    plan.flops = rounds * (replicas * replica_flops + job->outer_flops) + evaluations_flops +
+                 plan.checks_flops + job->house_init_flops;
+    if (count == 0 || house == NULL)
+        return plan;
+    /* Replays and evaluations fill the devices' idle time first, and the job waits for the last. */
+    const double round_s = round.seconds + outer_s(job, house);
+    const double beside_s =
+        (plan.checks_flops + evaluations_flops) / replica_flops * round.replica_s;
+    const double spare_s = rounds * round_s * fmax(0, (double)count - replicas);
+    plan.seconds = round.start_s + rounds * round_s + fmax(0, beside_s - spare_s) / (double)count +
+                   (1 - pow(1 - chance, replicas)) * round.replica_s;
+    return plan;
+}
