@@ -1,4 +1,5 @@
 /* When a machine works for others, by the owner's limits and words. */
+#include <stdio.h>
 #include <string.h>
 
 #include "gm_test.h"
@@ -294,7 +295,7 @@ Test(lend, the_end_waits_for_a_replica_that_will_be_whole_in_time_but_the_traffi
     day.sight.in_replica = true;
     pass(&day, 50 * MINUTE_MS);
     cr_assert(!day.order.end && day.order.word == GM_LEND_LAST);
-    strcpy(day.sight.traffic, "the cap is reached");
+    (void)snprintf(day.sight.traffic, sizeof day.sight.traffic, "the cap is reached");
     pass(&day, 0);
     cr_assert_eq(day.order.word, GM_LEND_REST);
     day.sight.in_replica = false;
