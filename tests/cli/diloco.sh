@@ -19,6 +19,10 @@ expect '[1-9]*' 'round 1, replica 1, step [0-9]*: the .* holds NaN' train job.js
 job_write flat 40 "$diloco"', "eval_every": 1, "early_stopping": 2'
 expect 0 'stopped early, after round 3 of 10' train flat.json --out flat --set train.optimizer.lr=0
 
+echo '{"name": "sites", "model": {"config": "config.json"}, "data": {"kind": "private", "sets": ["a"]},
+  "train": {"steps": 4, "batch": 6, "optimizer": {"lr": 1}'"$diloco"'}}' >sites.json
+expect '[1-9]*' 'train.diloco: cannot be used with "private" data' train sites.json --dry-run
+
 # A round that would last for minutes is stopped after its first inner step.
 job_write long 100000 ', "diloco": {"replicas": 3, "inner_steps": 16384}'
 "$gradmill" train long.json --out long 2>long.txt &
