@@ -3,7 +3,7 @@
 
     bench/diloco/wire.py [--job FILE] [--audits] [--bound 4.6] [--program build/src/cli/gradmill]
 
-Every worker reaches the broker through a relay of its own, which counts the TCP payload of both ports: messages,
+Every worker reaches the broker through a relay of its own, which counts the TCP payload of all connections: messages,
 heartbeats, encryption and framing included. There is a worker for each replica, and a newcomer takes the place of the
 first one after round 2. A round ends when the trusted worker begins to fetch the updates for its outer step. Traffic is
 encrypted, so audit answers cannot be told from the rest: the broker asks for none, unless --audits is given.
@@ -64,8 +64,7 @@ class Worker:
         self.chunks: list[Chunk] = []
         self.runs: list[Run] = []
         port = free_ports()
-        for blobs in (False, True):
-            self.spawn(self.serve, socket.create_server(("127.0.0.1", port + blobs)), market.port + blobs, blobs)
+        self.spawn(self.serve, socket.create_server(("127.0.0.1", port)), market.port)
         if not (market.folder / f"{name}.key").exists():
             command(market, "key", "new", f"{name}.key")
         self.process = subprocess.Popen(
@@ -79,9 +78,10 @@ class Worker:
     def spawn(work: typing.Callable[..., None], *arguments: object) -> None:
         threading.Thread(target=work, args=arguments, daemon=True).start()
 
-    def serve(self, listener: socket.socket, port: int, blobs: bool) -> None:
+    def serve(self, listener: socket.socket, port: int) -> None:
         while True:
             near, far = listener.accept()[0], socket.create_connection(("127.0.0.1", port))
+            blobs = near.recv(8, socket.MSG_PEEK | socket.MSG_WAITALL).endswith(b"\1")  # so its greeting says
             for source, target in ((near, far), (far, near)):
                 target.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
                 self.spawn(self.relay, source, target, source is near, blobs)
@@ -120,7 +120,7 @@ def command(market: Market, *words: str) -> dict[str, typing.Any]:
     return {key: value for line in done.stdout.splitlines() for key, value in json.loads(line).items()}
 
 
-def parameters_count(path: str) -> int:
+def parameters_count(path: pathlib.Path) -> int:
     with open(path, "rb") as file:
         header = json.loads(file.read(int.from_bytes(file.read(8), "little")))
     return int(max(item["data_offsets"][1] for item in header.values() if "data_offsets" in item)) // 4
@@ -142,7 +142,8 @@ def job_run(market: Market, job: pathlib.Path, trusted: Worker) -> tuple[list[Wo
     if status["state"] != "done" or first is None:
         sys.exit(f"wire: the job is {status['state']}, and nothing was measured: {status['text']}")
     outer_s = (trusted.cpu_s() - first[1]) / (status["steps"] - first[0])
-    return workers, outer_s, parameters_count(market.folder / command(market, "fetch", name, "--out", "out")["model"])
+    command(market, "fetch", name, "--out", "out")
+    return workers, outer_s, parameters_count(next(market.folder.glob("out/*model.safetensors")))
 
 
 def round_ends(trusted: Worker, workers: list[Worker]) -> list[float]:
@@ -197,7 +198,8 @@ def main() -> None:
         folder = pathlib.Path(name)
         (folder / "config.json").write_text(json.dumps(MODEL))
         (folder / "job.json").write_text(json.dumps(JOB))
-        market = Market(args.program.resolve(), folder, ["house"], [] if args.audits else ["--audit-samples", "0"])
+        market = Market(args.program.resolve(), folder, ["house"],
+                        ["--one-port", *([] if args.audits else ["--audit-samples", "0"])])
         try:
             trusted = Worker(market, "house", "--no-segments")
             workers, outer_s, parameters = job_run(market, (args.job or folder / "job.json").resolve(), trusted)

@@ -19,7 +19,7 @@ market_renew() {
 }
 
 paid_submit() {
-    job=$(ask submit "$@" --budget 1000 --json 2>/dev/null | text_field job)
+    job=$(ask submit "$@" --budget 1000 --json 2>"$dir/submit.log" | text_field job)
     [ -n "$job" ] || fail "no job was submitted"
 }
 
