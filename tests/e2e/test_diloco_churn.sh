@@ -87,6 +87,7 @@ done
 ask verify "$job" --replay 8 >"$dir/verify.log" 2>&1 || fail "verify --replay ended with $?"
 grep -q 'round 6, recomputed in full, gives' "$dir/verify.log" || fail "the last round was not recomputed"
 
+rm -r "$dir/alone-job"
 diloco_write job 400 2 80 16
 train_alone job
 market_renew
