@@ -1,0 +1,46 @@
+#!/bin/sh
+# With every replica computed under two keys, no kind of liar changes a DiLoCo job's weights or keeps any pay.
+# At a broker that checks nothing, the buyer's own replay finds the forged replica.
+# shellcheck source=tests/e2e/market.sh
+. "$(dirname "$0")/market.sh"
+market_open "$1"
+
+banned() { grep -q "key $(key_hex "$1") is banned" "$dir/broker.log"; }
+# Its first replica is over, one way or another.
+has_run() { ! runs "$1" || grep -Eq ': ran [0-9]|the broker says|the lease is over|: left' "$dir/$1.log"; }
+
+diloco_write once 18 2 6
+sed 's/"replay": 0/&, "replicate": 1/; s/"validation": 0.1/"validation": 0/' "$dir/once.json" >"$dir/job.json"
+train_alone job
+
+for lie in steps update gradient poison moments state withhold leave; do
+    rm -rf "$dir/broker" "$dir/fetched"
+    broker_start --price 1000000
+    worker_start house --no-segments
+    operate credit "$dir/requester.key.pub" 100 >/dev/null 2>&1 || fail "no credits came in"
+    worker_start "$lie" --lie "$lie"
+    job=$(ask submit "$dir/job.json" --budget 100 --json 2>"$dir/submit.log" | text_field job)
+    until_true has_run "$lie"
+    worker_start a
+    worker_start b
+    case $lie in
+    steps | moments | state | withhold | leave) finish KILL "$lie" ;; # these leave no proof
+    *) until_true banned "$lie" ;;
+    esac
+    job_wait
+    same_params "--lie $lie"
+    [ "$(account_of "$lie" free)$(account_of "$lie" held)" = 00 ] || fail "--lie $lie was paid"
+    if banned a || banned b; then fail "an honest key was banned"; fi
+    for name in a b house broker; do finish KILL $name; done
+done
+
+rm -rf "$dir/broker"
+broker_start --audit-samples 0
+worker_start house --no-segments
+worker_start forger --lie gradient
+job_submit once
+job_wait
+code=0
+ask verify "$job" --replay 2 >"$dir/verify.log" 2>&1 || code=$?
+[ "$code" -eq 7 ] || fail "verify --replay of forged replicas ended with $code"
+grep -q "^WRONG  *round 3, replica [12]: differs .*$(key_hex forger)" "$dir/verify.log" || fail "verify names no forger"
