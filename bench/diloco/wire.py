@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """The bytes that the workers of a DiLoCo job send and receive in each round, counted on their sockets.
 
-    bench/diloco/wire.py [--job FILE] [--audits] [--bound 4.6] [--program build/src/cli/gradmill]
+    bench/diloco/wire.py [--job FILE | --replicas 2] [--audits] [--bound 4.6] [--program build/src/cli/gradmill]
 
 Every worker reaches the broker through a relay of its own, which counts the TCP payload of all connections: messages,
 heartbeats, encryption and framing included. There is a worker for each replica, and a newcomer takes the place of the
@@ -32,11 +32,14 @@ UNITS = {"B": 1, "KiB": 1 << 10, "MiB": 1 << 20, "GiB": 1 << 30}
 RUN = re.compile(r"(ran|replayed) .*round (\d+).* in ([\d.]+) s; (\d+) audits?, ([\d.]+) (\w+) of evidence")
 MODEL = {"model_type": "gpt2", "vocab_size": 256, "n_positions": 32, "n_embd": 128, "n_layer": 4, "n_head": 4,
          "activation_function": "gelu_new"}
-JOB = {"name": "wire", "model": {"config": "config.json", "init_seed": 1},
-       "data": {"kind": "bytes", "path": "/usr/share/common-licenses/GPL-3", "validation": 0},
-       "train": {"steps": 150, "batch": 2, "seq": 32, "shards": 2, "dropout": 0,
-                 "optimizer": {"name": "adamw", "lr": 1e-3}, "diloco": {"replicas": 2, "inner_steps": 30}},
-       "verify": {"replay": 0}}
+
+
+def default_job(replicas: int) -> dict[str, object]:
+    return {"name": "wire", "model": {"config": "config.json", "init_seed": 1},
+            "data": {"kind": "bytes", "path": "/usr/share/common-licenses/GPL-3", "validation": 0},
+            "train": {"steps": 180, "batch": replicas, "seq": 32, "shards": replicas, "dropout": 0,
+                      "diloco": {"replicas": replicas, "inner_steps": 30}},
+            "verify": {"replay": 0}}
 
 
 class Chunk(typing.NamedTuple):
@@ -190,6 +193,7 @@ def times_print(trusted: Worker, workers: list[Worker], ends: list[float]) -> No
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.split("\n")[0])
     parser.add_argument("--job", type=pathlib.Path, help="a DiLoCo job of five rounds or more, without validation")
+    parser.add_argument("--replicas", type=int, default=2)
     parser.add_argument("--audits", action="store_true", help="audit as a broker does by default")
     parser.add_argument("--bound", type=float)
     parser.add_argument("--program", type=pathlib.Path, default=ROOT / "build/src/cli/gradmill")
@@ -197,7 +201,7 @@ def main() -> None:
     with tempfile.TemporaryDirectory(prefix="gradmill-bench-") as name:
         folder = pathlib.Path(name)
         (folder / "config.json").write_text(json.dumps(MODEL))
-        (folder / "job.json").write_text(json.dumps(JOB))
+        (folder / "job.json").write_text(json.dumps(default_job(args.replicas)))
         market = Market(args.program.resolve(), folder, ["house"],
                         ["--one-port", *([] if args.audits else ["--audit-samples", "0"])])
         try:
