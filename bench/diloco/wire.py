@@ -38,6 +38,7 @@ def default_job(replicas: int) -> dict[str, object]:
     return {"name": "wire", "model": {"config": "config.json", "init_seed": 1},
             "data": {"kind": "bytes", "path": "/usr/share/common-licenses/GPL-3", "validation": 0},
             "train": {"steps": 180, "batch": replicas, "seq": 32, "shards": replicas, "dropout": 0,
+                      "optimizer": {"name": "adamw", "lr": 1e-3},
                       "diloco": {"replicas": replicas, "inner_steps": 30}},
             "verify": {"replay": 0}}
 
