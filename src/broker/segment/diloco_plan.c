@@ -61,6 +61,21 @@ static double whole_ms(const struct gm_broker *broker, const struct gm_broker_jo
 
 /* ---- runs that are late ---- */
 
+static bool is_run_of(const struct gm_broker_segment *segment, struct gm_task_id task)
+{
+    return segment->plan.purpose == GM_SEGMENT_TRAIN &&
+           gm_task_id_equal(segment->lease->task, task) &&
+           (!segment->adopted || task.kind == GM_TASK_EVALUATE);
+}
+
+static uint32_t run_count(const struct gm_broker_job *job, struct gm_task_id task)
+{
+    uint32_t count = 0;
+    for (size_t i = 0; i < job->segments.count; i++)
+        count += is_run_of(job->segments.at[i], task);
+    return count;
+}
+
 void gm_broker_diloco_progress(const struct gm_broker *broker, const struct gm_broker_job *job,
                                struct gm_broker_segment *segment)
 {
@@ -86,21 +101,25 @@ void gm_broker_diloco_begin(struct gm_broker *broker, const struct gm_broker_job
     segment->due_mono_ms += 2 * (uint64_t)download_ms(broker, job, &lease->key, lease->slot);
     struct gm_broker_round *round =
         &gm_broker_peer_find(broker, &lease->key)->slots[lease->slot].round;
-    segment->unreliable =
-        round->undelivered && round->step != job->step && gm_broker_id_equal(&round->job, &job->id);
+    const bool undelivered = round->undelivered && gm_broker_id_equal(&round->job, &job->id);
+    /* Losing as the second run is no failure, or each loser would cause the next race. */
+    const bool first = run_count(job, lease->task) == 1;
+    segment->unreliable = undelivered && round->step != job->step;
     /* A replay of an earlier round leaves the worker its newest weights. */
     if (lease->task.step == job->step)
-        *round = (struct gm_broker_round){job->id, job->step, true};
+        *round = (struct gm_broker_round){job->id, job->step, first || undelivered};
 }
 
 /* By its own speed so far, or by its benchmark if that is lower. A few steps say little, unless
-   another slot would have run half of the task meanwhile. */
+   another slot would have run half of the task meanwhile. Steps are committed in batches, so those
+   since the last heartbeat may be unknown. */
 static double left_ms(const struct gm_broker *broker, const struct gm_broker_job *job,
                       const struct gm_broker_segment *run, double other_ms)
 {
     const struct gm_broker_lease *lease = run->lease;
     const uint32_t done = gm_broker_segment_done(run), paced = done - run->paced_count;
-    const double took_ms = (double)(broker->event->now.mono_ms - run->paced_mono_ms);
+    const double took_ms = (double)(broker->event->now.mono_ms - run->paced_mono_ms) -
+                           (double)broker->config.heartbeat_ms;
     double ms = step_ms(broker, job, lease->task, &lease->key, lease->slot);
     if (run->paced_mono_ms != 0 && (paced >= PACED_STEPS || 2 * took_ms > other_ms))
         ms = fmax(ms, took_ms / (double)(paced + 1 + AUDIT_STEPS * run->asked));
@@ -123,21 +142,6 @@ static bool is_late(const struct gm_broker *broker, const struct gm_broker_job *
         return true;
     const double other_ms = whole_ms(broker, job, lease->task, request);
     return left_ms(broker, job, run, other_ms) > 1.5 * other_ms + (double)grace_ms;
-}
-
-static bool is_run_of(const struct gm_broker_segment *segment, struct gm_task_id task)
-{
-    return segment->plan.purpose == GM_SEGMENT_TRAIN &&
-           gm_task_id_equal(segment->lease->task, task) &&
-           (!segment->adopted || task.kind == GM_TASK_EVALUATE);
-}
-
-static uint32_t run_count(const struct gm_broker_job *job, struct gm_task_id task)
-{
-    uint32_t count = 0;
-    for (size_t i = 0; i < job->segments.count; i++)
-        count += is_run_of(job->segments.at[i], task);
-    return count;
 }
 
 /* ---- who may run a task ---- */
