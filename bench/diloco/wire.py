@@ -13,6 +13,7 @@ parameter in either direction, except for the downloads of its first round.
 import argparse
 import collections
 import json
+import math
 import os
 import pathlib
 import re
@@ -29,7 +30,7 @@ sys.path.insert(0, str(ROOT / "bench/market"))
 from market import Market, free_ports  # noqa: E402
 
 UNITS = {"B": 1, "KiB": 1 << 10, "MiB": 1 << 20, "GiB": 1 << 30}
-RUN = re.compile(r"(ran|replayed) .*round (\d+).* in ([\d.]+) s; (\d+) audits?, ([\d.]+) (\w+) of evidence")
+RUN = re.compile(r"(ran|replayed) (\d+) .*round (\d+).* in ([\d.]+) s; (\d+) audits?, ([\d.]+) (\w+) of evidence")
 MODEL = {"model_type": "gpt2", "vocab_size": 256, "n_positions": 32, "n_embd": 128, "n_layer": 4, "n_head": 4,
          "activation_function": "gelu_new"}
 
@@ -54,6 +55,7 @@ class Run(typing.NamedTuple):
     """A replica, or its replay, as its worker logs it."""
     at_s: float
     replay: bool
+    steps: int
     round: int
     took_s: float
     audits: int
@@ -102,9 +104,9 @@ class Worker:
     def log_read(self) -> None:
         for line in self.process.stdout or ():
             if found := RUN.search(line):
-                verb, number, took, audits, size, unit = found.groups()
-                self.runs.append(Run(time.monotonic(), verb != "ran", int(number), float(took), int(audits),
-                                     float(size) * UNITS[unit]))
+                verb, steps, number, took, audits, size, unit = found.groups()
+                self.runs.append(Run(time.monotonic(), verb != "ran", int(steps), int(number), float(took),
+                                     int(audits), float(size) * UNITS[unit]))
 
     def moved_bytes(self, up: bool, begin_s: float, end_s: float) -> int:
         return sum(chunk.size_bytes for chunk in self.chunks if chunk.up == up and begin_s <= chunk.at_s < end_s)
@@ -161,19 +163,22 @@ def round_ends(trusted: Worker, workers: list[Worker]) -> list[float]:
 
 def rounds_print(workers: list[Worker], ends: list[float], parameters: int) -> list[float]:
     """Returns the figures that the bound applies to."""
-    bounded = []
+    steps = max(run.steps for worker in workers for run in worker.runs)
+    # The upload of a run that came second may fall into the next round, so uploads are bounded for each worker.
+    bounded = [8 * worker.moved_bytes(True, 0, math.inf) / parameters / count for worker in workers
+               if (count := sum(run.steps == steps and not run.replay for run in worker.runs))]
     print("| round | worker | replicas | down, bytes | bits | up, bytes | bits a replica | audits | evidence, bytes |\n"
           "|---|---|---|---|---|---|---|---|---|")
     for number, (begin_s, end_s) in enumerate(zip([0.0, *ends], ends), 1):
         for worker in workers:
-            runs = [run for run in worker.runs if run.round == number and not run.replay]
+            runs = [run for run in worker.runs if begin_s <= run.at_s < end_s and run.steps == steps]
             if not runs:
                 continue
             down, up = worker.moved_bytes(False, begin_s, end_s), worker.moved_bytes(True, begin_s, end_s)
             bits = [8 * down / parameters, 8 * up / parameters / len(runs)]
             before = [run.round for run in worker.runs if run.round < number]
             # A worker that sat out a round has an update of that round to fetch, too.
-            bounded += [bits[1], bits[0] / (number - max(before))] if before else [bits[1]]
+            bounded += [bits[0] / (number - max(before))] if before else []
             print(f"| {number} | {worker.name} | {len(runs)} | {down:,} | {bits[0]:.3f} | {up:,} | {bits[1]:.3f} | "
                   f"{sum(run.audits for run in runs)} | {sum(run.evidence_bytes for run in runs):,.0f} |")
     return bounded
@@ -183,7 +188,7 @@ def times_print(trusted: Worker, workers: list[Worker], ends: list[float]) -> No
     for number, (end_s, next_s) in enumerate(zip(ends, ends[1:]), 1):
         moved = [chunk.at_s for chunk in trusted.chunks if chunk.blobs and end_s <= chunk.at_s < next_s]
         runs = [run for worker in workers for run in worker.runs if not run.replay]
-        done_s = max(run.at_s for run in runs if run.round == number)
+        done_s = max(run.at_s for run in runs if run.at_s < end_s)
         leased_s = min(run.at_s - run.took_s for run in runs if run.round == number + 1)
         print(f"after round {number}: {leased_s - done_s:.2f} s from the last replica's end to the next lease, "
               f"{max(moved) - end_s:.2f} s of it the outer step; the trusted worker moved "
