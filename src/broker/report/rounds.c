@@ -160,7 +160,7 @@ static void no_taker_tell(const struct gm_broker_job *job, struct devices device
     append(out,
            "waits for a worker that can run a replica, with at least %llu MiB on its device "
            "and %llu MiB on its host",
-           mib(job->memory[GM_TASK_GRADIENT].least_bytes), mib(gm_broker_held_bytes(job)));
+           mib(gm_broker_device_bytes(job)), mib(gm_broker_held_bytes(job)));
     old_tell(devices, out);
     if (devices.unwilling > 0)
         append(out, "; %u offer%s no segments", devices.unwilling,

@@ -83,8 +83,15 @@ enum gm_status gm_broker_job_follow(struct gm_broker_job *job, const struct gm_b
     return task_ensure(job, next);
 }
 
+/* After a restart, a replica that is under way is known only by its segment. */
 static bool step_begun(const struct gm_broker_job *job)
 {
+    for (size_t i = 0; gm_broker_is_diloco(job) && i < job->segments.count; i++) {
+        const struct gm_broker_segment *run = job->segments.at[i];
+        if (run->plan.purpose == GM_SEGMENT_TRAIN && !run->adopted &&
+            run->lease->task.kind == GM_TASK_GRADIENT)
+            return true;
+    }
     const size_t at = gm_broker_task_place(job, (struct gm_task_id){GM_TASK_INIT, job->step, 0, 0});
     return at < job->task_count && job->tasks[at]->id.kind != GM_TASK_EVALUATE;
 }

@@ -419,7 +419,9 @@ bool gm_broker_house_is_needed(const struct gm_broker *broker)
         for (size_t j = 0; j < job->task_count; j++) {
             const struct gm_broker_task *task = job->tasks[j];
             if (task->state == GM_BROKER_READY
-                    ? task->id.kind != GM_TASK_GRADIENT && !is_for_segments(job, task)
+                    ? task->id.kind != GM_TASK_GRADIENT && !is_for_segments(job, task) &&
+                          gm_broker_need_nano(broker, job, task->id.kind) <=
+                              gm_broker_spare_nano(broker, job)
                     : task->replay == GM_BROKER_FORCED && !task->replaying)
                 return true;
         }

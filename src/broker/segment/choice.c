@@ -52,18 +52,36 @@ uint64_t gm_broker_segment_price(const struct gm_broker *broker, const struct gm
 static uint64_t resident_bytes(const struct gm_broker_job *job, enum gm_task_kind kind)
 {
     const struct gm_recipe *recipe = gm_broker_segment_recipe(job);
-    const uint32_t levels = gm_graph_levels(recipe);
     const uint64_t result_bytes = job->upload_bytes[GM_TASK_GRADIENT];
-    const uint64_t results = gm_graph_width(recipe, levels) - 1 + levels * (recipe->fanin - 1);
+    const uint64_t results = gm_segment_results_held(recipe);
     if (kind == GM_TASK_UPDATE || kind == GM_TASK_PACK)
         return job->segments.frozen_bytes;
-    return job->segments.state_bytes + (kind == GM_TASK_EVALUATE ? 0 : results * result_bytes) +
-           (kind == GM_TASK_REDUCE ? job->segments.frozen_bytes : 0);
+    if (kind != GM_TASK_REDUCE)
+        return job->segments.state_bytes + (kind == GM_TASK_EVALUATE ? 0 : results * result_bytes);
+    /* A reduction's own memory includes its operands. */
+    const uint64_t others = results >= recipe->fanin ? results + 1 - recipe->fanin : 0;
+    return job->segments.state_bytes + others * result_bytes + job->segments.frozen_bytes;
+}
+
+static bool runs_in_segments(const struct gm_broker_job *job, enum gm_task_kind kind)
+{
+    return kind != GM_TASK_UPDATE || !gm_broker_is_diloco(job);
 }
 
 uint64_t gm_broker_held_bytes(const struct gm_broker_job *job)
 {
     return HELD_STATES * job->segments.state_bytes + HELD_ROUNDS * job->segments.weights_bytes;
+}
+
+uint64_t gm_broker_device_bytes(const struct gm_broker_job *job)
+{
+    uint64_t most = 0;
+    for (enum gm_task_kind kind = GM_TASK_GRADIENT; kind <= GM_TASK_PACK; kind++) {
+        const uint64_t bytes = job->memory[kind].least_bytes + resident_bytes(job, kind);
+        if (job->memory[kind].plain_bytes != 0 && runs_in_segments(job, kind) && bytes > most)
+            most = bytes;
+    }
+    return most;
 }
 
 bool gm_broker_segment_fits(const struct gm_broker *broker, const struct gm_broker_job *job,
@@ -85,8 +103,7 @@ bool gm_broker_segment_fits(const struct gm_broker *broker, const struct gm_brok
         return false;
     for (enum gm_task_kind kind = GM_TASK_GRADIENT; kind <= GM_TASK_PACK; kind++) {
         struct gm_broker_parked rest = *request;
-        if (job->memory[kind].plain_bytes == 0 ||
-            (kind == GM_TASK_UPDATE && gm_broker_is_diloco(job)))
+        if (job->memory[kind].plain_bytes == 0 || !runs_in_segments(job, kind))
             continue;
         /* Frozen weights that a plan leaves in host memory are not on the device. */
         uint64_t held_bytes = resident_bytes(job, kind);

@@ -17,6 +17,8 @@ struct gm_broker_parked gm_broker_slot_request(const struct gm_broker_peer *peer
 /* Of a worker's host memory: two states for audits, one that is uploaded, and two rounds' weights.
  */
 uint64_t gm_broker_held_bytes(const struct gm_broker_job *job);
+/* Of its device's memory, with the base model on the device. */
+uint64_t gm_broker_device_bytes(const struct gm_broker_job *job);
 /* Whether the slot can run the job's segments, and would at today's price. */
 bool gm_broker_segment_fits(const struct gm_broker *broker, const struct gm_broker_job *job,
                             const struct gm_broker_parked *request);

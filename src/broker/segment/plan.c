@@ -423,6 +423,10 @@ static bool is_drawn(const struct gm_broker *broker, const struct gm_broker_job 
         (uint64_t)segment->takers >> least(waited_ms / broker->config.heartbeat_ms, 32);
     const bool needed = gm_broker_is_diloco(job) && has_room(broker, job) &&
                         gm_broker_diloco_needs(broker, job, request);
+    /* The lot would fall on the same key again, which could so hold the job up for good. */
+    if (gm_key_public_equal(&request->key, &segment->quitter) && job->segments.survey.takers > 2 &&
+        waited_ms < 2 * broker->config.segment_ms)
+        return false;
     if (rank == 0 ||
         ((rank < segment->taker_rank || needed) && waited_ms < broker->config.segment_ms))
         return false;

@@ -141,6 +141,9 @@ enum gm_status gm_broker_segment_lose(struct gm_broker *broker, struct gm_broker
     }
     broker->offers_serial++;
     job->segments.stalled |= segment->plan.purpose == GM_SEGMENT_TRAIN;
+    struct gm_broker_segment *replayed = gm_broker_segment_find(broker, &segment->other);
+    if (segment->plan.purpose == GM_SEGMENT_REPLAY && replayed != NULL)
+        replayed->quitter = lease->key;
     return gm_broker_segment_void(broker, job, segment, why);
 }
 

@@ -73,16 +73,17 @@ struct gm_broker_segment {
     struct gm_broker_lease *lease;
 
     /* Of this process only. */
-    uint32_t stored_count;       /* links in the store */
-    bool stored;                 /* the encoding is */
-    bool awaits_recheck;         /* and nothing else, so the job may move meanwhile */
-    bool unreliable;             /* a replica whose slot did not deliver its last one */
-    uint32_t paced_count;        /* steps at `paced_mono_ms`, from which its rate is measured */
-    uint64_t paced_mono_ms;      /* 0: it has not committed yet */
-    uint64_t waits_mono_ms;      /* since when for a replayer, or for the sides of its contest */
-    uint64_t due_mono_ms;        /* a replica without a sign of progress by then is late */
-    uint64_t sent_bytes;         /* of evidence, since the attestation */
-    uint32_t takers, taker_rank; /* slots that could replay it, of the best rank among them */
+    uint32_t stored_count;        /* links in the store */
+    bool stored;                  /* the encoding is */
+    bool awaits_recheck;          /* and nothing else, so the job may move meanwhile */
+    bool unreliable;              /* a replica whose slot did not deliver its last one */
+    uint32_t paced_count;         /* steps at `paced_mono_ms`, from which its rate is measured */
+    uint64_t paced_mono_ms;       /* 0: it has not committed yet */
+    uint64_t waits_mono_ms;       /* since when for a replayer, or for the sides of its contest */
+    uint64_t due_mono_ms;         /* a replica without a sign of progress by then is late */
+    uint64_t sent_bytes;          /* of evidence, since the attestation */
+    struct gm_key_public quitter; /* whose replay of it was lost last */
+    uint32_t takers, taker_rank;  /* slots that could replay it, of the best rank among them */
 };
 enum { GM_BROKER_SEGMENT_NUMBERS = 9 };
 
