@@ -15,6 +15,7 @@ enum {
     STEP_S_MAX = 1800,
     UPLOAD_S_FREE = 30,
     HELD_STATES = 3,
+    HELD_ROUNDS = 2,
     UPLOAD_TIMES = 10, /* a segment against the upload of its state... */
     LONGEST_TIMES = 3, /* ...and against the operator's segment time */
     SLOWEST_PART = 4,  /* of a worker's speed, which its replay needs */
@@ -123,15 +124,13 @@ static bool takes_shards(const struct view *view, const struct gm_estimate_devic
 static uint64_t resident_bytes(const struct gm_estimate_job *job)
 {
     const struct gm_recipe inner = gm_diloco_inner(&job->recipe);
-    const uint32_t levels = gm_graph_levels(&inner);
-    const uint64_t results = gm_graph_width(&inner, levels) - 1 + levels * (inner.fanin - 1);
-    return job->state_bytes + results * job->result_bytes;
+    return job->state_bytes + gm_segment_results_held(&inner) * job->result_bytes;
 }
 
 static uint64_t segment_host_bytes(const struct gm_estimate_job *job)
 {
     return HELD_STATES * job->state_bytes +
-           (gm_diloco_is_outer(&job->recipe) ? job->weights_bytes : 0);
+           (gm_diloco_is_outer(&job->recipe) ? HELD_ROUNDS * job->weights_bytes : 0);
 }
 
 bool gm_estimate_takes_segments(const struct view *view, const struct gm_estimate_device *device)
@@ -449,15 +448,21 @@ static uint64_t round_up(double nano)
     return (whole + unit - 1) / unit * unit;
 }
 
+/* The broker counts the padding of tensors as well. */
+static uint64_t padded(uint64_t bytes)
+{
+    return bytes + bytes / 64;
+}
+
 static void rounds_describe(const struct gm_estimate_job *job, struct gm_estimate *quote)
 {
     quote->rounds = (struct gm_estimate_rounds){.count = job->recipe.step_count - job->first_step,
                                                 .replicas = job->recipe.diloco.replicas,
                                                 .update_bytes = job->update_bytes,
                                                 .weights_bytes = job->weights_bytes,
-                                                .host_bytes = segment_host_bytes(job),
+                                                .host_bytes = padded(segment_host_bytes(job)),
                                                 .house_bytes = job->outer.plain_bytes};
-    quote->memory_bytes += resident_bytes(job);
+    quote->memory_bytes = padded(job->gradient.least_bytes + resident_bytes(job));
     if (quote->memory_bytes < job->update.plain_bytes)
         quote->memory_bytes = job->update.plain_bytes;
 }

@@ -6,7 +6,7 @@
 
 enum {
     HOUSE_PART = 4, /* of the best speed, which a trusted worker must have to run replicas */
-    STORE_BYTES_PER_S = 400000000, /* from a trusted worker into the broker beside it */
+    STORE_BYTES_PER_S = 200000000, /* from a trusted worker into the broker beside it */
 };
 static const double ROUND_S = 2;         /* messages, and the opening of a segment */
 static const double AUDIT_SHARE = 0.005; /* of the steps, at least */
@@ -49,17 +49,21 @@ struct gm_estimate_job gm_estimate_job_divide(const struct gm_estimate_job *job,
     out.gradient_flops = gradients_flops / shards;
     out.outer_flops = (double)outer_bytes * GM_COST_FLOPS_A_BYTE;
     out.house_init_flops = (double)outer_state_bytes(job) * GM_COST_FLOPS_A_BYTE;
-    out.outer = (struct gm_task_memory){.plain_bytes = outer_bytes};
+    out.outer = (struct gm_task_memory){
+        .plain_bytes = outer_bytes, .least_bytes = outer_bytes, .offloaded_bytes = outer_bytes};
     return out;
 }
 
 /* ---- a round ---- */
 
-/* The first step of a segment is audited, and step i with a chance of 1.5 / i, or the least one. */
+/* Step i of a segment is audited with a chance of 1.5 / i, or the least one. */
 static double audits_of(double steps)
 {
-    const double early = fmin(steps, 1.5 / AUDIT_SHARE), euler = 0.5772;
-    return 1.5 * (log(early) + euler + 0.5 / early) - 0.5 + (steps - early) * AUDIT_SHARE;
+    double audits = 0;
+    uint32_t step = 1;
+    for (; step <= steps && 1.5 / step > AUDIT_SHARE; step++)
+        audits += fmin(1, 1.5 / step);
+    return audits + (steps + 1 - step) * AUDIT_SHARE;
 }
 
 /* An audit runs a gradient twice, and in one case of four the whole step as well. */
@@ -202,6 +206,6 @@ struct plan gm_estimate_rounds_plan(const struct view *view)
         (plan.checks_flops + evaluations_flops) / replica_flops * round.replica_s;
     const double spare_s = rounds * round_s * fmax(0, (double)count - replicas);
     plan.seconds = round.start_s + rounds * round_s + fmax(0, beside_s - spare_s) / (double)count +
-                   (1 - pow(1 - chance, replicas)) * round.replica_s;
+                   fmin(1, chance * replicas) * round.replica_s;
     return plan;
 }

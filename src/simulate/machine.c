@@ -12,7 +12,7 @@ static const double HASH_FLOPS_PER_BYTE = 30, HASH_BYTES_PER_S_MAX = 400e9;
 static const double BUS_BYTES_PER_S = 10e9, OPEN_BYTES_PER_S = 2.5e9, CHECK_BYTES_PER_S = 40e6;
 
 /* From a trusted worker into the store of the broker beside it. */
-static const double STORE_BYTES_PER_S = 400e6;
+static const double STORE_BYTES_PER_S = 200e6;
 
 static double traced_bytes(const struct gm_program *program)
 {

@@ -13,13 +13,13 @@ storm() {
     cat >job.json <<END
 { "name": "storm", "model": { "config": "config.json" }, "verify": { $1 },
   "data": { "kind": "bytes", "path": "text.txt", "validation": 0.1 },
-  "train": { "steps": 150, "batch": 160, "seq": 32, "shards": 10, "dropout": 0, "optimizer": { "name": "sgd", "lr": 1 } } }
+  "train": { $diloco "steps": 150, "batch": 160, "seq": 32, "shards": 10, "dropout": 0, "optimizer": { "name": "sgd", "lr": 1 } } }
 END
     market="$* --seed $seed"
     shift
     expect 0 '"banned_honest":0' simulate job.json --json --seed "$seed" --segments always --segment-time 10s --workers 6 \
         --gflops 1 --line 200KiB --house-gflops 1 --price 2 --stay 4m --trouble 2m --loss 20 --for 6h "$@"
-    ! grep '"event":"job"' said.txt | grep -qv '"state":"done","step":150' || fail "$market: $(cat said.txt)"
+    ! grep '"event":"job"' said.txt | grep -qv "\"state\":\"done\",\"step\":$end," || fail "$market: $(cat said.txt)"
     [ "$(figure segments)" -gt 0 ] || fail "$market: no segments: $(cat said.txt)"
     banned=$((banned + $(figure banned)))
     disputes=$((disputes + $(figure disputes)))
@@ -36,6 +36,10 @@ marked() {
 
 banned=0 disputes=0 deaths=0 left=0
 for seed in ${2:-1 2 3}; do
+    diloco='"diloco": { "replicas": 2, "inner_steps": 15 },' end=10
+    storm '"replicate": 1' --liars 2 --forged 30
+    honest
+    diloco='' end=150
     storm '' --copies 2
     honest
     storm '"replicate": 1' --liars 2 --forged 30

@@ -83,8 +83,10 @@ static enum gm_status compare(char **argv, const struct gm_composed *composed, s
     qsort(seconds, count, sizeof *seconds, doubles_compare);
     const double median = costs[count / 2] / quote.cost_nano - 1;
     (void)printf("| %s | %.4g | %+.1f %% | %+.1f to %+.1f %% | %zu of %zu | %.0f s | %.0f s |\n",
-                 quote.in_segments ? "segments" : "shards", quote.cost_nano / GIGA, 100 * median,
-                 100 * (costs[0] / quote.cost_nano - 1),
+                 quote.rounds.replicas != 0 ? "rounds"
+                 : quote.in_segments        ? "segments"
+                                            : "shards",
+                 quote.cost_nano / GIGA, 100 * median, 100 * (costs[0] / quote.cost_nano - 1),
                  100 * (costs[count - 1] / quote.cost_nano - 1), near, count, quote.seconds,
                  seconds[count / 2]);
     if (quote.in_segments != (2 * segmented > count))

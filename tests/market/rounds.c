@@ -1,0 +1,446 @@
+#include "rounds.h"
+
+#include "gm_test.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/scratch.h"
+#include "broker/server/store/ledger_replica.h"
+#include "broker/state/table.h"
+#include "job/cost.h"
+#include "simulate/fake_results.h"
+#include "train/compose.h"
+#include "trust/blake3.h"
+
+enum { PATH_SIZE = 1024, ROOTS_MAX = 128, COMPARE_EVERY = 53, LIMIT_MS = 4 * 3600000 };
+
+#define MUST(call) cr_assert_eq(call, GM_OK, "%s: %s", #call, err.text)
+
+struct telling {
+    struct gm_rounds_story story;
+    struct gm_rounds_end end;
+    uint64_t decisions;
+    struct gm_store *backup;
+    struct gm_blob_table backup_blobs;
+    bool begun, struck;
+};
+
+/* ---- the job ---- */
+
+static void file_write(char path[static PATH_SIZE], const char *folder, const char *name,
+                       const char *text)
+{
+    const struct gm_bytes bytes = {(const uint8_t *)text, strlen(text)};
+    FILE *file;
+    (void)snprintf(path, PATH_SIZE, "%s/%s", folder, name);
+    cr_assert_not_null(file = fopen(path, "w"));
+    cr_assert_eq(fwrite(bytes.data, 1, bytes.size_bytes, file), bytes.size_bytes);
+    cr_assert_eq(fclose(file), 0);
+}
+
+static void job_compose(const struct gm_rounds_story *story, bool diloco, const char *folder,
+                        struct gm_blob_store *store, struct gm_composed *out)
+{
+    static char data[4000];
+    struct gm_error err = {.text = ""};
+    char path[PATH_SIZE], rounds[128] = "", job[1024];
+    memset(data, 'x', sizeof data - 1);
+    file_write(path, folder, "text.txt", data);
+    file_write(path, folder, "config.json",
+               "{\"model_type\": \"gpt2\", \"vocab_size\": 256, \"n_positions\": 8,"
+               " \"n_embd\": 16, \"n_layer\": 1, \"n_head\": 1}");
+    if (diloco)
+        (void)snprintf(rounds, sizeof rounds,
+                       "\"diloco\": {\"replicas\": %u, \"inner_steps\": %u},", story->replicas,
+                       story->inner_steps);
+    (void)snprintf(job, sizeof job,
+                   "{\"name\": \"rounds\", \"model\": {\"config\": \"config.json\"},"
+                   " \"data\": {\"kind\": \"bytes\", \"path\": \"text.txt\", \"validation\": %s},"
+                   " \"verify\": {%s}, \"train\": {%s %s \"steps\": %u, \"batch\": %u, \"seq\": 8,"
+                   " \"shards\": %u, \"dropout\": 0, \"eval_every\": %u, \"eval_batches\": 1,"
+                   " \"optimizer\": {\"name\": \"sgd\", \"lr\": 1}}}",
+                   story->evaluates ? "0.2" : "0", story->verify == NULL ? "" : story->verify,
+                   rounds, story->train == NULL ? "" : story->train, story->steps,
+                   2 * story->replicas, 2 * story->replicas, story->inner_steps);
+    file_write(path, folder, "job.json", job);
+    MUST(gm_compose(path, GM_COMPOSE_OUTLINE, store, out, &err));
+}
+
+static void task_run(const struct gm_sim_job *job, struct gm_task_id id, struct gm_hash *roots,
+                     size_t count)
+{
+    struct gm_task task;
+    struct gm_buf bytes;
+    gm_buf_init(&bytes, SIZE_MAX);
+    cr_assert_eq(gm_graph_task(&job->recipe, job->given->programs, id, roots, count, &task), GM_OK);
+    cr_assert_eq(gm_task_encode(&task, &bytes), GM_OK);
+    const struct gm_hash name = gm_blake3(bytes.data, bytes.size_bytes);
+    gm_fake_roots(&name, 0, roots, job->recipe.state_count);
+    if (id.kind == GM_TASK_UPDATE)
+        gm_simulate_updates_shift(&job->recipe, &task, roots);
+    gm_task_fini(&task);
+    gm_buf_fini(&bytes);
+}
+
+/* Without a broker: every replica from the round's weights, in its place. */
+static struct gm_hash alone(const struct gm_sim_job *job, uint32_t rounds)
+{
+    const struct gm_recipe *recipe = &job->recipe;
+    const size_t count = recipe->state_count + (size_t)GM_REPLICA_OUTPUTS * recipe->shard_count;
+    struct gm_hash roots[ROOTS_MAX];
+    cr_assert_leq(count, ROOTS_MAX);
+    task_run(job, (struct gm_task_id){.kind = GM_TASK_INIT}, roots, 0);
+    for (uint32_t round = 0; round < rounds; round++) {
+        const struct gm_hash weights = gm_state_root(roots, recipe->param_count);
+        for (uint32_t k = 0; k < recipe->shard_count; k++) {
+            const struct gm_diloco_run run = gm_diloco_run_of(
+                &recipe->diloco, (struct gm_task_id){GM_TASK_GRADIENT, round, 0, k});
+            const struct gm_hash seed = gm_fake_output(&weights, run.first + run.count - 1, 0);
+            gm_fake_roots(&seed, 0, &roots[recipe->state_count + GM_REPLICA_OUTPUTS * k],
+                          GM_REPLICA_OUTPUTS);
+        }
+        task_run(job, (struct gm_task_id){GM_TASK_UPDATE, round, 0, 0}, roots, count);
+    }
+    return gm_state_root(roots, recipe->state_count);
+}
+
+/* ---- the broker's store ---- */
+
+static int entries_compare(const void *a, const void *b)
+{
+    return gm_entry_key_compare(&((const struct gm_entry *)a)->key,
+                                &((const struct gm_entry *)b)->key);
+}
+
+struct walk {
+    struct gm_broker_out held;
+    size_t at;
+    bool restarted; /* which extends leases without storing that */
+};
+
+static enum gm_status entry_compare(void *ctx, const struct gm_entry *entry, struct gm_error *err)
+{
+    struct walk *walk = ctx;
+    const size_t at = walk->at++;
+    return at < walk->held.entry_count && entries_compare(entry, &walk->held.entries[at]) == 0 &&
+                   (gm_bytes_equal(entry->value, walk->held.entries[at].value) ||
+                    (walk->restarted && entry->key.kind == GM_ENTRY_LEASE))
+               ? GM_OK
+               : gm_error_set(err, GM_INTERNAL, "an entry of kind %d is not stored as it is held",
+                              (int)entry->key.kind);
+}
+
+static enum gm_status store_compare(const struct gm_market_sim *sim, struct gm_error *err)
+{
+    struct walk walk = {.restarted = sim->out->crashes > 0};
+    gm_broker_out_init(&walk.held);
+    enum gm_status status = gm_broker_snapshot(sim->broker, &walk.held);
+    if (status != GM_OK)
+        status = gm_error_set(err, status, "%s", walk.held.err.text);
+    if (status == GM_OK) {
+        qsort(walk.held.entries, walk.held.entry_count, sizeof(struct gm_entry), entries_compare);
+        status = gm_store_scan(sim->store, entry_compare, &walk, err);
+    }
+    if (status == GM_OK && walk.at != walk.held.entry_count)
+        status = gm_error_set(err, GM_INTERNAL, "the broker holds more than it has stored");
+    gm_broker_out_fini(&walk.held);
+    return status;
+}
+
+static enum gm_status entry_copy(void *ctx, const struct gm_entry *entry, struct gm_error *err)
+{
+    return gm_store_apply(ctx, entry, 1, err);
+}
+
+static void blobs_copy(struct gm_blob_table *to, const struct gm_blob_table *from)
+{
+    for (size_t i = 0; i < from->bucket_count; i++) {
+        for (const struct gm_blob_entry *at = from->buckets[i]; at != NULL; at = at->next)
+            cr_assert_not_null(gm_blob_table_add(to, &at->root));
+    }
+}
+
+static enum gm_status backup_make(struct telling *telling, const struct gm_market_sim *sim,
+                                  struct gm_error *err)
+{
+    const struct gm_entry_key from = {.kind = GM_ENTRY_JOB}, to = {.kind = GM_ENTRY_REVISION + 1};
+    GM_TRY(gm_store_mem_open(&telling->backup));
+    blobs_copy(&telling->backup_blobs, &sim->results);
+    return gm_store_range(sim->store, &from, &to, entry_copy, telling->backup, err);
+}
+
+/* The ledger comes back whole, as from its replica. */
+static enum gm_status backup_restore(struct telling *telling, struct gm_market_sim *sim,
+                                     struct gm_error *err)
+{
+    bool copied;
+    GM_TRY(gm_broker_restored_mark(telling->backup, err));
+    GM_TRY(gm_broker_ledger_copy(sim->store, telling->backup, true, &copied, err));
+    gm_store_close(sim->store);
+    sim->store = telling->backup;
+    telling->backup = NULL;
+    gm_blob_table_clear(&sim->results);
+    blobs_copy(&sim->results, &telling->backup_blobs);
+    return gm_simulate_broker_restart(sim, err);
+}
+
+/* ---- what happens ---- */
+
+static enum gm_status buyer_send(struct gm_market_sim *sim, const struct gm_message *message,
+                                 struct gm_error *err)
+{
+    struct gm_broker_event event = {.kind = GM_BROKER_REQUEST,
+                                    .handle = 1,
+                                    .peer = sim->requester.public_key,
+                                    .features = GM_FEATURES_ALL,
+                                    .message = message};
+    return gm_simulate_broker_event(sim, &event, err);
+}
+
+static enum gm_status blow_strike(struct telling *telling, struct gm_market_sim *sim,
+                                  struct gm_error *err)
+{
+    const enum gm_rounds_blow blow = telling->story.blow;
+    const size_t machine = blow != GM_ROUNDS_KILL_HOUSE;
+    struct gm_message cancel = {.type = GM_MESSAGE_CANCEL};
+    memcpy(cancel.cancel.job, sim->jobs->id.bytes, GM_ID_BYTES);
+    telling->struck = true;
+    if (blow == GM_ROUNDS_CRASH)
+        return gm_simulate_broker_restart(sim, err);
+    if (blow == GM_ROUNDS_RESTORE)
+        return backup_restore(telling, sim, err);
+    if (blow == GM_ROUNDS_CANCEL)
+        return buyer_send(sim, &cancel, err);
+    GM_TRY(gm_simulate_broker_leave(sim, machine, err));
+    gm_simulate_workers_stop(sim, machine);
+    return blow == GM_ROUNDS_SILENCE ? GM_OK : gm_simulate_workers_start(sim, machine, err);
+}
+
+static enum gm_status budget_refill(struct telling *telling, struct gm_market_sim *sim,
+                                    struct gm_error *err)
+{
+    struct gm_message more = {.type = GM_MESSAGE_BUDGET,
+                              .budget = {.nano = telling->story.refill_nano,
+                                         .price_max = GM_AS_IT_IS,
+                                         .redo_ppm = GM_AS_IT_IS}};
+    memcpy(more.budget.job, sim->jobs->id.bytes, GM_ID_BYTES);
+    gm_store_u64(more.budget.request, 100 + telling->end.refills++);
+    return buyer_send(sim, &more, err);
+}
+
+static void machines_cast(const struct gm_rounds_story *story, struct gm_market_sim *sim)
+{
+    const uint64_t claimed = sim->jobs->cost.step_flops * 1000 / GM_ROUNDS_STEP_MS;
+    sim->machines->claimed_flops_per_s = claimed;
+    if (!story->able_house)
+        sim->machines->segment_bytes = 0;
+    sim->jobs->diverges = story->diverges;
+    for (uint32_t i = 0; i < story->worker_count; i++) {
+        const struct gm_rounds_worker *role = &story->workers[i];
+        struct gm_machine *machine = &sim->machines[1 + i];
+        machine->liar = role->liar;
+        machine->misconduct = role->misconduct;
+        const uint32_t times = role->slow_times == 0 ? 1 : role->slow_times;
+        machine->flops_per_s /= times;
+        machine->claimed_flops_per_s = claimed / (role->boasts ? 1 : times);
+        machine->features &= role->old ? ~GM_FEATURE_DILOCO : UINT64_MAX;
+    }
+}
+
+static void end_note(struct telling *telling, const struct gm_market_sim *sim,
+                     const struct gm_broker_job *job)
+{
+    struct gm_rounds_end *end = &telling->end;
+    const struct gm_sim_job *own = sim->jobs;
+    if (end->trained_ms == 0 && job->step == own->recipe.step_count)
+        end->trained_ms = sim->now_ms;
+    end->given_nano = job->budget.given_nano;
+    end->replica_flops = own->cost.step_flops * telling->story.inner_steps;
+    end->update_bytes = own->update_bytes;
+    end->weights_bytes = own->weights_bytes;
+    for (size_t i = 0; i < sim->job_count; i++)
+        end->progress[i] = (double)gm_simulate_broker_job(sim, i)->step *
+                           (double)sim->jobs[i].cost.step_flops *
+                           (gm_diloco_is_outer(&sim->jobs[i].recipe)
+                                ? telling->story.replicas * telling->story.inner_steps
+                                : 1);
+    for (uint32_t i = 0; i < telling->story.worker_count; i++) {
+        const struct gm_machine *machine = &sim->machines[1 + i];
+        const struct gm_broker_worker *worker =
+            gm_broker_worker_find(sim->broker, &machine->key.public_key);
+        end->workers[i] = (struct gm_rounds_pay){.honest_flops = machine->honest_flops};
+        if (worker == NULL)
+            continue;
+        end->workers[i].banned = worker->banned;
+        end->workers[i].earned_flops = worker->purse.escrow.released;
+        for (size_t day = 0; day < GM_BROKER_HELD_DAYS; day++)
+            end->workers[i].earned_flops += worker->purse.escrow.held[day];
+    }
+    if (job->state == GM_JOB_RUNNING || job->kept_count == 0)
+        return;
+    const struct gm_broker_kept *kept = job->kept[job->kept_count - 1];
+    const struct gm_hash hash = gm_state_root(kept->roots, kept->root_count);
+    if (gm_hash_equal(&hash, &end->hash))
+        return;
+    const struct gm_hash wanted = alone(own, kept->step);
+    end->hash = hash;
+    end->right = gm_hash_equal(&hash, &wanted);
+}
+
+static enum gm_status watch(void *ctx, struct gm_market_sim *sim, struct gm_error *err)
+{
+    struct telling *telling = ctx;
+    const struct gm_rounds_story *story = &telling->story;
+    if (!telling->begun)
+        machines_cast(story, sim);
+    telling->begun = true;
+    if (sim->out->decisions == telling->decisions)
+        return GM_OK;
+    const bool changed = sim->decided.entry_count > 0;
+    const uint64_t event = telling->end.events += changed;
+    const struct gm_broker_job *job = gm_simulate_broker_job(sim, 0);
+    end_note(telling, sim, job);
+    if (changed && (event + story->seed) % COMPARE_EVERY == 0)
+        GM_TRY(store_compare(sim, err));
+    if (story->refill_nano != 0 && job->state == GM_JOB_RUNNING && job->budget.stopped_unix_ms != 0)
+        GM_TRY(budget_refill(telling, sim, err));
+    if (story->blow == GM_ROUNDS_RESTORE && !telling->struck && telling->backup == NULL &&
+        event >= story->blow_event * 2 / 3)
+        GM_TRY(backup_make(telling, sim, err));
+    if (story->blow != GM_ROUNDS_CALM && !telling->struck && event >= story->blow_event)
+        GM_TRY(blow_strike(telling, sim, err));
+    end_note(telling, sim, gm_simulate_broker_job(sim, 0));
+    telling->decisions = sim->out->decisions;
+    return GM_OK;
+}
+
+static void line_print(uint64_t at_ms, size_t machine, const char *text)
+{
+    (void)fprintf(stderr, "%9.3f %2zu: %s\n", (double)at_ms / 1000, machine, text);
+}
+
+/* ---- the story ---- */
+
+static struct gm_simulate_options options_make(struct telling *telling,
+                                               const struct gm_composed *composed)
+{
+    const struct gm_rounds_story *story = &telling->story;
+    const struct gm_recipe inner = gm_diloco_inner(&composed->recipe);
+    const struct gm_recipe_programs programs = gm_diloco_inner_programs(&composed->programs);
+    /* In so small a model, hashing takes most of a step's time. */
+    const struct gm_machine unit = {.flops_per_s = 1000000};
+    const double unit_ms =
+        2 * gm_machine_task_ms(&unit, programs.gradient, gm_program_flops(programs.gradient),
+                               true) +
+        gm_machine_task_ms(&unit, programs.update, gm_program_flops(programs.update), true);
+    const uint64_t rate = (uint64_t)(unit_ms / GM_ROUNDS_STEP_MS * (double)unit.flops_per_s);
+    cr_assert_eq(inner.shard_count, 2);
+    return (struct gm_simulate_options){
+        .seed = story->seed,
+        .worker_count = story->worker_count,
+        .house_count = 1,
+        .flops_per_s = rate,
+        .house_flops_per_s = story->able_house ? rate : 10 * rate,
+        .up_bytes_per_s = 1 << 20,
+        .down_bytes_per_s = 1 << 22,
+        .broker_bytes_per_s = 1 << 27,
+        .identical = true,
+        .memory_bytes = 1 << 30,
+        .house_memory_bytes = 1 << 30,
+        .segment_bytes = 1 << 30,
+        .copy_count = 1,
+        .segments = story->neighbour != 0 ? GM_SEGMENTS_ALWAYS : GM_SEGMENTS_AUTO,
+        .segment_ms = 60000,
+        .forged_ppm = story->forged_ppm == 0 ? GM_PPM : story->forged_ppm,
+        .loss_ppm = story->stormy ? 20000 : 0,
+        .stay_ms = story->stormy ? 240000 : 0,
+        .trouble_ms = story->stormy ? 120000 : 0,
+        .price = GM_COST_UNIT, /* an operation costs a nano-credit */
+        .limit_ms = story->limit_ms == 0 ? LIMIT_MS : story->limit_ms,
+        .tell = getenv("GM_MARKETS_LOG") != NULL ? line_print : NULL,
+        .watch = watch,
+        .watch_ctx = telling};
+}
+
+static struct gm_rounds_story defaults_fill(struct gm_rounds_story story)
+{
+    story.replicas = story.replicas == 0 ? 4 : story.replicas;
+    story.inner_steps = story.inner_steps == 0 ? 6 : story.inner_steps;
+    story.steps = story.steps == 0 ? 22 : story.steps;
+    story.worker_count = story.worker_count == 0 ? 5 : story.worker_count;
+    return story;
+}
+
+struct gm_rounds_end gm_rounds_tell(const struct gm_rounds_story *story)
+{
+    struct telling telling = {.story = defaults_fill(*story)};
+    const size_t count = story->neighbour != 0 ? 2 : 1;
+    struct gm_error err = {.text = ""};
+    struct gm_blob_store *store;
+    struct gm_composed composed[2];
+    struct gm_simulate_job jobs[2];
+    struct gm_simulated out;
+    char *folder;
+    MUST(gm_scratch_make(&folder, &err));
+    MUST(gm_blob_store_open(folder, 0, &store, &err));
+    for (size_t i = 0; i < count; i++) {
+        job_compose(&telling.story, i == 0 || story->neighbour == 2, folder, store, &composed[i]);
+        composed[i].recipe.seed += i;
+        jobs[i] = (struct gm_simulate_job){.recipe = &composed[i].recipe,
+                                           .programs = &composed[i].programs,
+                                           .blobs = composed[i].blobs,
+                                           .blob_count = composed[i].blob_count,
+                                           .store = store,
+                                           .buyer = (uint8_t)i,
+                                           .budget_nano = i == 0 ? story->budget_nano : 0};
+    }
+    const struct gm_simulate_options options = options_make(&telling, composed);
+    const enum gm_status status = gm_simulate(&options, jobs, count, &out, &err);
+    struct gm_rounds_end end = telling.end;
+    end.state = (enum gm_job_state)out.jobs->state;
+    end.round = out.jobs->step;
+    end.doubtful_rounds = out.jobs->doubtful_steps;
+    end.ms = out.jobs->ended_ms;
+    end.spent_nano = out.jobs->spent_nano;
+    end.rewinds = out.jobs->rewinds;
+    end.up_bytes = out.jobs->up_bytes;
+    end.down_bytes = out.jobs->down_bytes;
+    if (options.tell != NULL && out.jobs->explanation.size_bytes > 0)
+        (void)fwrite(out.jobs->explanation.data, 1, out.jobs->explanation.size_bytes, stderr);
+    gm_simulated_fini(&out);
+    for (size_t i = 0; i < count; i++)
+        gm_composed_fini(&composed[i]);
+    gm_store_close(telling.backup);
+    gm_blob_table_clear(&telling.backup_blobs);
+    gm_blob_store_close(store);
+    gm_scratch_remove(folder);
+    cr_assert_eq(status, GM_OK, "seed %llu, blow %d at %llu: %s", (unsigned long long)story->seed,
+                 (int)story->blow, (unsigned long long)story->blow_event, err.text);
+    return end;
+}
+
+void gm_rounds_expect_done(const struct gm_rounds_story *story, const struct gm_rounds_end *end)
+{
+    char name[64];
+    (void)snprintf(name, sizeof name, "seed %llu, blow %d at %llu", (unsigned long long)story->seed,
+                   (int)story->blow, (unsigned long long)story->blow_event);
+    cr_assert_eq(end->state, GM_JOB_DONE, "%s: state %d in round %u", name, (int)end->state,
+                 end->round);
+    cr_assert(end->right, "%s: other weights than alone", name);
+    for (size_t i = 0; i < GM_ROUNDS_WORKERS_MAX; i++) {
+        const struct gm_rounds_pay *pay = &end->workers[i];
+        cr_assert(story->workers[i].liar || !pay->banned, "%s: worker %zu is banned", name, i);
+        cr_assert_leq(pay->earned_flops, pay->honest_flops, "%s: worker %zu earned %llu for %llu",
+                      name, i, (unsigned long long)pay->earned_flops,
+                      (unsigned long long)pay->honest_flops);
+    }
+}
+
+struct gm_rounds_end gm_rounds_tell_done(const struct gm_rounds_story *story)
+{
+    const struct gm_rounds_end end = gm_rounds_tell(story);
+    gm_rounds_expect_done(story, &end);
+    return end;
+}

@@ -1,0 +1,213 @@
+/* The advice on replicas, and the quote of a DiLoCo job, against simulated runs. */
+#include "gm_test.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/file.h"
+#include "base/scratch.h"
+#include "client/advice.h"
+#include "message/features.h"
+#include "simulate/simulate.h"
+#include "train/compose.h"
+
+enum { PATH_SIZE = 1024 };
+
+static char *folder;
+static struct gm_blob_store *store;
+static struct gm_composed composed;
+static struct gm_estimate_job job;
+static struct gm_estimate_market market;
+static struct gm_error err;
+
+/* Four cards behind slow links, for which a step takes a few seconds. */
+static struct gm_simulate_options options = {.seed = 1,
+                                             .worker_count = 4,
+                                             .house_count = 1,
+                                             .flops_per_s = 200000000000,
+                                             .house_flops_per_s = 10000000000,
+                                             .up_bytes_per_s = 2500000,
+                                             .down_bytes_per_s = 12500000,
+                                             .broker_bytes_per_s = 125000000,
+                                             .identical = true,
+                                             .memory_bytes = UINT64_C(8) << 30,
+                                             .house_memory_bytes = UINT64_C(8) << 30,
+                                             .segment_bytes = UINT64_C(8) << 30,
+                                             .copy_count = 1,
+                                             .segment_ms = 600000,
+                                             .price = 1000000000,
+                                             .limit_ms = 6 * 3600000};
+
+static void file_write(char path[static PATH_SIZE], const char *name, const char *text)
+{
+    (void)snprintf(path, PATH_SIZE, "%s/%s", folder, name);
+    cr_assert_eq(
+        gm_file_write(path, 0600, (struct gm_bytes){(const uint8_t *)text, strlen(text)}, NULL),
+        GM_OK);
+}
+
+static void setup(void)
+{
+    static char data[100000];
+    char path[PATH_SIZE];
+    memset(data, 'x', sizeof data - 1);
+    cr_assert_eq(gm_scratch_make(&folder, NULL), GM_OK);
+    cr_assert_eq(gm_blob_store_open(folder, 0, &store, NULL), GM_OK);
+    file_write(path, "text.txt", data);
+    file_write(path, "config.json",
+               "{\"model_type\": \"gpt2\", \"vocab_size\": 256, \"n_positions\": 1024,"
+               " \"n_embd\": 1024, \"n_layer\": 1, \"n_head\": 8}");
+    cr_assert_eq(gm_simulate_market(&options, &market, &err), GM_OK);
+}
+
+static void teardown(void)
+{
+    if (composed.store != NULL)
+        gm_composed_fini(&composed);
+    gm_blob_store_close(store);
+    gm_scratch_remove(folder);
+}
+
+TestSuite(advice, .init = setup, .fini = teardown);
+
+static void job_make(const char *train)
+{
+    char path[PATH_SIZE], text[512];
+    if (composed.store != NULL)
+        gm_composed_fini(&composed);
+    (void)snprintf(
+        text, sizeof text,
+        "{\"name\": \"advised\", \"model\": {\"config\": \"config.json\"},"
+        " \"data\": {\"kind\": \"bytes\", \"path\": \"text.txt\", \"validation\": 0},"
+        " \"train\": {%s, \"seq\": 1024, \"dropout\": 0, \"optimizer\": {\"lr\": 0.001}}}",
+        train);
+    file_write(path, "job.json", text);
+    cr_assert_eq(gm_compose(path, GM_COMPOSE_OUTLINE, store, &composed, &err), GM_OK, "%s",
+                 err.text);
+    cr_assert_eq(gm_estimate_job_make(&composed.recipe, &composed.programs, 0, &job, &err), GM_OK);
+}
+
+static struct gm_simulated_job job_run(void)
+{
+    const struct gm_simulate_job given = {.recipe = &composed.recipe,
+                                          .programs = &composed.programs,
+                                          .blobs = composed.blobs,
+                                          .blob_count = composed.blob_count,
+                                          .store = store};
+    struct gm_simulated out;
+    cr_assert_eq(gm_simulate(&options, &given, 1, &out, &err), GM_OK, "%s", err.text);
+    struct gm_simulated_job ran = *out.jobs;
+    gm_simulated_fini(&out);
+    return ran;
+}
+
+static void near_expect(double value, double wanted, double share, const char *what)
+{
+    cr_assert_float_eq(value / wanted, 1, share, "%s: %g in the place of %g", what, value, wanted);
+}
+
+static enum gm_advice_verdict verdict(void)
+{
+    return gm_advice_make(&job, &market).verdict;
+}
+
+static const char *const long_job = "\"steps\": 1500, \"batch\": 32, \"shards\": 8";
+static const char *const short_job = "\"steps\": 300, \"batch\": 32, \"shards\": 8";
+
+static void replicas_add(const char *train, const struct gm_advice *advice)
+{
+    char text[256];
+    json_t *said = gm_advice_json(advice);
+    (void)snprintf(text, sizeof text, "%s, %s", train,
+                   json_string_value(json_object_get(said, "line")));
+    json_decref(said);
+    job_make(text);
+}
+
+/* Only the first fifth of the job is simulated. */
+Test(advice, the_suggested_line_makes_the_job_faster_and_its_quote_is_right)
+{
+    job_make(long_job);
+    const struct gm_advice advice = gm_advice_make(&job, &market);
+    cr_assert_eq(advice.verdict, GM_ADVICE_FASTER);
+    cr_assert_eq(advice.replicas, 4);
+    cr_assert_eq(advice.inner_steps, 30);
+    replicas_add(long_job, &advice);
+    cr_assert_eq(verdict(), GM_ADVICE_NONE);
+    near_expect(advice.seconds, gm_estimate_make(&job, &market, 0).seconds, 0.02, "advised time");
+    job_make(short_job);
+    const double plain_ms = (double)job_run().ended_ms;
+    replicas_add(short_job, &advice);
+    const struct gm_estimate quote = gm_estimate_make(&job, &market, 0);
+    const struct gm_simulated_job ran = job_run();
+    cr_assert_eq(ran.state, GM_JOB_DONE);
+    near_expect(advice.plain_seconds / advice.seconds, plain_ms / (double)ran.ended_ms, 0.2,
+                "gain");
+    near_expect(quote.seconds, (double)ran.ended_ms / 1000, 0.3, "time");
+    near_expect(quote.cost_nano, (double)ran.spent_nano, 0.1, "cost");
+    cr_assert_leq(ran.spent_nano, quote.budget_nano);
+    cr_assert_eq(ran.up_bytes, quote.rounds.update_bytes * quote.rounds.count * 4);
+}
+
+Test(advice, the_quoted_memory_is_what_the_broker_asks_for)
+{
+    uint64_t *const sizes[] = {&options.memory_bytes, &options.segment_bytes,
+                               &options.house_memory_bytes};
+    job_make("\"steps\": 2, \"batch\": 8, \"shards\": 4, "
+             "\"diloco\": {\"replicas\": 2, \"inner_steps\": 2}");
+    const struct gm_estimate quote = gm_estimate_make(&job, &market, 0);
+    options.memory_bytes = quote.memory_bytes;
+    options.segment_bytes = quote.rounds.host_bytes;
+    options.house_memory_bytes = quote.rounds.house_bytes;
+    options.limit_ms = 300000;
+    cr_assert_eq(job_run().state, GM_JOB_DONE);
+    for (size_t i = 0; i < 3; i++) {
+        const uint64_t enough = *sizes[i];
+        *sizes[i] -= enough / 10;
+        cr_assert_eq(job_run().state, GM_JOB_RUNNING, "size %zu", i);
+        *sizes[i] = enough;
+    }
+}
+
+Test(advice, replicas_divide_the_batch_and_the_shards)
+{
+    job_make("\"steps\": 2000, \"batch\": 30, \"shards\": 5");
+    const struct gm_advice advice = gm_advice_make(&job, &market);
+    cr_assert_eq(advice.verdict, GM_ADVICE_FASTER);
+    cr_assert_eq(advice.replicas, 3);
+    cr_assert_eq(advice.shards, 15);
+    job_make("\"steps\": 2000, \"batch\": 7, \"shards\": 7");
+    cr_assert_eq(verdict(), GM_ADVICE_BATCH);
+}
+
+Test(advice, a_no_has_its_reason)
+{
+    job_make(short_job);
+    cr_assert_eq(verdict(), GM_ADVICE_SHORT_JOB);
+    job_make(long_job);
+    for (size_t i = 1; i < market.device_count; i++)
+        market.devices[i].flops_per_s *= 1000;
+    cr_assert_eq(verdict(), GM_ADVICE_LITTLE_GAIN);
+    for (size_t i = 0; i < market.device_count; i++) {
+        market.devices[i].flops_per_s = options.flops_per_s;
+        market.devices[i].up_bytes_per_s = UINT64_MAX;
+    }
+    cr_assert_eq(verdict(), GM_ADVICE_FAST_LINKS);
+    market.devices[1].flops_per_s = 0;
+    cr_assert_eq(verdict(), GM_ADVICE_UNKNOWN_SPEED);
+    market.devices[0].memory_bytes = 1 << 20;
+    cr_assert_eq(verdict(), GM_ADVICE_NO_HOUSE);
+    for (size_t i = 2; i < market.device_count; i++)
+        market.devices[i].features &= ~GM_FEATURE_DILOCO;
+    cr_assert_eq(verdict(), GM_ADVICE_FEW_WORKERS);
+}
+
+Test(advice, an_old_broker_is_not_advised_to_use_replicas)
+{
+    char text[GM_ADVICE_TEXT_SIZE];
+    job_make(long_job);
+    market.features &= ~GM_FEATURE_DILOCO;
+    const struct gm_advice advice = gm_advice_make(&job, &market);
+    cr_assert_str_eq(gm_advice_text(&advice, text),
+                     "replicas no: this broker is too old for DiLoCo\n");
+}

@@ -1,0 +1,341 @@
+/* DiLoCo jobs through the real broker and workers (rounds.h). A seed of the random markets runs
+   again alone with GM_MARKETS=1 GM_MARKETS_FROM=SEED. */
+#include "gm_test.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/draw.h"
+#include "rounds.h"
+
+#define STORY(...) (&(struct gm_rounds_story){.seed = 1, __VA_ARGS__})
+#define LIAR(how)                                                                                  \
+    {                                                                                              \
+        .liar = true, .misconduct = (how)                                                          \
+    }
+
+static const char *const no_replays = "\"replay\": 0, \"replicate\": 0", *const two_keys =
+                                                                             "\"replicate\": 1";
+
+static uint64_t number_of(const char *variable, uint64_t otherwise)
+{
+    const char *value = getenv(variable);
+    return value == NULL ? otherwise : strtoull(value, NULL, 10);
+}
+
+static uint64_t earned_flops(const struct gm_rounds_end *end)
+{
+    uint64_t sum = 0;
+    for (size_t i = 0; i < GM_ROUNDS_WORKERS_MAX; i++)
+        sum += end->workers[i].earned_flops;
+    return sum;
+}
+
+/* ---- calm markets ---- */
+
+Test(diloco, any_number_of_workers_gives_one_hash)
+{
+    static const uint32_t counts[] = {1, 3, 8, 9};
+    struct gm_rounds_end ends[4];
+    for (size_t i = 0; i < 4; i++) {
+        ends[i] = gm_rounds_tell_done(STORY(.replicas = 8, .inner_steps = 10, .steps = 25,
+                                            .worker_count = counts[i], .verify = no_replays));
+        cr_assert(gm_hash_equal(&ends[i].hash, &ends[0].hash));
+        cr_assert_eq(ends[i].round, 3);
+        cr_assert_eq(earned_flops(&ends[i]), ends[i].replica_flops / 10 * 25 * 8);
+    }
+    cr_assert_lt(2 * ends[1].ms, ends[0].ms);
+    cr_assert_lt(3 * ends[2].ms, 2 * ends[1].ms);
+}
+
+Test(diloco, workers_fetch_the_weights_once_and_then_updates)
+{
+    const struct gm_rounds_end end =
+        gm_rounds_tell_done(STORY(.worker_count = 4, .verify = no_replays));
+    cr_assert_eq(end.up_bytes, end.update_bytes * 4 * 4);
+    cr_assert_eq(end.down_bytes, 4 * (end.weights_bytes + 3 * end.update_bytes));
+}
+
+Test(diloco, old_workers_get_no_replica)
+{
+    const struct gm_rounds_end end =
+        gm_rounds_tell_done(STORY(.evaluates = true, .workers = {{.old = true}, {.old = true}}));
+    cr_assert_eq(end.workers[0].honest_flops + end.workers[1].honest_flops, 0);
+}
+
+Test(diloco, a_trusted_worker_runs_the_job_if_nobody_else_can)
+{
+    (void)gm_rounds_tell_done(
+        STORY(.worker_count = 1, .able_house = true, .workers = {{.old = true}}));
+}
+
+Test(diloco, replicate_runs_everything_under_two_keys)
+{
+    const struct gm_rounds_end end = gm_rounds_tell_done(STORY(.steps = 18, .verify = two_keys));
+    cr_assert_eq(earned_flops(&end), end.replica_flops * 2 * 3 * 4);
+}
+
+/* All simulated losses are equal, so the first evaluation after training stays the best. */
+Test(diloco, early_stopping_counts_rounds)
+{
+    const struct gm_rounds_end end = gm_rounds_tell_done(
+        STORY(.steps = 60, .evaluates = true, .train = "\"early_stopping\": 2,"));
+    cr_assert_eq(end.round, 3);
+}
+
+Test(diloco, a_second_job_gets_its_share)
+{
+    for (uint32_t neighbour = 1; neighbour <= 2; neighbour++) {
+        const struct gm_rounds_end end = gm_rounds_tell(
+            STORY(.steps = 6000, .worker_count = 2, .neighbour = neighbour, .limit_ms = 900000));
+        const double share = end.progress[0] / (end.progress[0] + end.progress[1]);
+        cr_assert_float_eq(share, 0.5, 0.2, "%.2f beside neighbour %u", share, neighbour);
+    }
+}
+
+/* ---- late replicas ---- */
+
+Test(diloco, a_slow_card_does_not_set_the_pace)
+{
+    struct gm_rounds_story story = {
+        .seed = 1, .inner_steps = 30, .steps = 90, .worker_count = 3, .verify = no_replays};
+    const struct gm_rounds_end without = gm_rounds_tell_done(&story);
+    story.worker_count = 4;
+    story.workers[3].slow_times = 10;
+    cr_assert_lt(gm_rounds_tell_done(&story).ms, without.ms * 5 / 4);
+}
+
+/* Its loss of speed is not known beforehand, so it gets a replica, and is overtaken. */
+Test(diloco, the_loser_of_a_race_is_paid_for_its_compared_steps)
+{
+    const struct gm_rounds_end end = gm_rounds_tell_done(
+        STORY(.inner_steps = 60, .steps = 60, .worker_count = 4, .verify = no_replays,
+              .workers = {{.slow_times = 10, .boasts = true}}));
+    cr_assert_gt(end.workers[0].earned_flops, 0);
+    cr_assert_lt(end.workers[0].earned_flops, end.replica_flops);
+    cr_assert_geq(end.workers[0].earned_flops + end.replica_flops / 60,
+                  end.workers[0].honest_flops);
+    cr_assert_eq(earned_flops(&end) - end.workers[0].earned_flops, 4 * end.replica_flops);
+}
+
+Test(diloco, a_worker_that_stalls_or_withholds_is_overtaken_and_unpaid)
+{
+    struct gm_rounds_story story = {
+        .seed = 1, .steps = 48, .worker_count = 4, .verify = no_replays};
+    story.workers[0].old = true;
+    const struct gm_rounds_end without = gm_rounds_tell_done(&story);
+    for (enum gm_misconduct how = GM_STALLS; how <= GM_WITHHOLDS_EVIDENCE; how++) {
+        story.workers[0] = (struct gm_rounds_worker)LIAR(how);
+        const struct gm_rounds_end end = gm_rounds_tell_done(&story);
+        cr_assert_eq(end.workers[0].earned_flops, 0, "misconduct %d", (int)how);
+        cr_assert_lt(end.trained_ms, without.ms * 3 / 2, "misconduct %d: %llu against %llu ms",
+                     (int)how, (unsigned long long)end.trained_ms, (unsigned long long)without.ms);
+    }
+}
+
+/* ---- lies ---- */
+
+Test(diloco, a_forger_is_banned_and_earns_nothing)
+{
+    for (enum gm_misconduct how = GM_FORGES_STEPS; how <= GM_FORGES_EVALUATIONS; how++) {
+        const struct gm_rounds_end end = gm_rounds_tell_done(
+            STORY(.worker_count = 2, .evaluates = true, .steps = 36, .verify = two_keys,
+                  .able_house = true, .workers = {LIAR(how)}));
+        cr_assert(end.workers[0].banned, "misconduct %d", (int)how);
+        cr_assert_eq(end.workers[0].earned_flops, 0, "misconduct %d", (int)how);
+    }
+}
+
+/* Only some of its updates are forged, so that rounds follow from them before it is found out. */
+Test(diloco, a_ban_leads_to_the_right_weights_by_a_recheck)
+{
+    uint32_t rechecked = 0;
+    for (uint64_t seed = 1; seed <= 2; seed++) {
+        const struct gm_rounds_story story = {.seed = seed,
+                                              .replicas = 2,
+                                              .worker_count = 2,
+                                              .steps = 120,
+                                              .verify = "\"replay\": 0.2",
+                                              .workers = {LIAR(GM_FORGES_UPDATES)}};
+        const struct gm_rounds_end end = gm_rounds_tell_done(&story);
+        cr_assert(end.workers[0].banned);
+        cr_assert_eq(end.doubtful_rounds, 0);
+        rechecked += end.rewinds > 0;
+    }
+    cr_assert_gt(rechecked, 0);
+}
+
+Test(diloco, a_false_claim_of_divergence_does_not_end_the_job)
+{
+    for (int able = 0; able <= 1; able++) {
+        const struct gm_rounds_end end = gm_rounds_tell_done(
+            STORY(.worker_count = 3, .able_house = able, .workers = {LIAR(GM_CLAIMS_DIVERGENCE)}));
+        cr_assert_eq(end.workers[0].earned_flops, 0);
+    }
+}
+
+Test(diloco, a_replica_that_diverges_ends_the_job_before_its_round)
+{
+    enum { ROUND = 4 * 6 };
+    static const uint32_t steps[] = {0, ROUND + 8, 2 * ROUND + 11};
+    for (uint32_t i = 0; i < 6; i++) {
+        const struct gm_rounds_end end =
+            gm_rounds_tell(STORY(.diverges = steps[i % 3] + 1, .able_house = i < 3));
+        cr_assert_eq(end.state, GM_JOB_DIVERGED, "case %u: state %d", i, (int)end.state);
+        cr_assert_eq(end.round, i % 3);
+        cr_assert(end.right);
+        for (size_t k = 0; k < GM_ROUNDS_WORKERS_MAX; k++)
+            cr_assert_not(end.workers[k].banned);
+    }
+}
+
+/* ---- blows at every stage ---- */
+
+/* GM_MARKETS is the number of stages. */
+static void stages_try(enum gm_rounds_blow blow)
+{
+    struct gm_rounds_story story = {.seed = 1,
+                                    .replicas = 2,
+                                    .inner_steps = 3,
+                                    .steps = 8,
+                                    .worker_count = 3,
+                                    .evaluates = true,
+                                    .verify = "\"replay\": 0.5"};
+    const uint64_t events = gm_rounds_tell_done(&story).events, count = number_of("GM_MARKETS", 4);
+    story.blow = blow;
+    for (uint64_t i = number_of("GM_MARKETS_FROM", 1); i <= count; i++) {
+        story.blow_event = 1 + events * i / (count + 1);
+        if (blow != GM_ROUNDS_CANCEL) {
+            (void)gm_rounds_tell_done(&story);
+            continue;
+        }
+        const struct gm_rounds_end end = gm_rounds_tell(&story);
+        cr_assert(end.state == GM_JOB_CANCELLED || (end.state == GM_JOB_DONE && end.round == 3),
+                  "stage %llu: state %d", (unsigned long long)i, (int)end.state);
+        cr_assert(end.right || end.round == 0);
+    }
+}
+
+Test(diloco, a_worker_is_killed)
+{
+    stages_try(GM_ROUNDS_KILL);
+}
+
+Test(diloco, a_worker_falls_silent)
+{
+    stages_try(GM_ROUNDS_SILENCE);
+}
+
+Test(diloco, the_trusted_worker_is_killed)
+{
+    stages_try(GM_ROUNDS_KILL_HOUSE);
+}
+
+Test(diloco, the_broker_crashes)
+{
+    stages_try(GM_ROUNDS_CRASH);
+}
+
+Test(diloco, the_broker_is_restored)
+{
+    stages_try(GM_ROUNDS_RESTORE);
+}
+
+Test(diloco, the_job_is_cancelled)
+{
+    stages_try(GM_ROUNDS_CANCEL);
+}
+
+/* ---- budgets ---- */
+
+Test(diloco, a_job_waits_for_its_budget_and_goes_on_with_more)
+{
+    struct gm_rounds_story story = {.seed = 1, .verify = no_replays, .limit_ms = 1800000};
+    const uint64_t cost_nano = gm_rounds_tell_done(&story).spent_nano;
+    story.budget_nano = cost_nano / 2;
+    const struct gm_rounds_end short_of = gm_rounds_tell(&story);
+    cr_assert_eq(short_of.state, GM_JOB_RUNNING);
+    cr_assert_gt(short_of.round, 0);
+    cr_assert_leq(short_of.spent_nano, story.budget_nano);
+    story.budget_nano = story.refill_nano = cost_nano / 40;
+    const struct gm_rounds_end refilled = gm_rounds_tell_done(&story);
+    cr_assert_geq(refilled.refills, 39);
+    cr_assert_leq(refilled.spent_nano, refilled.given_nano);
+    cr_assert_leq(refilled.spent_nano, cost_nano + cost_nano / 10);
+}
+
+/* ---- all at once ---- */
+
+static uint32_t below(uint64_t *state, uint32_t bound)
+{
+    return (uint32_t)(gm_draw_next(state) % bound);
+}
+
+static struct gm_rounds_story story_draw(uint64_t seed)
+{
+    static const char *const verifies[] = {"", "\"replay\": 0.3", "\"replicate\": 1"};
+    static const char *const trains[] = {"", "\"early_stopping\": 2,", "\"save_every\": 5,"};
+    uint64_t state = seed;
+    struct gm_rounds_story story = {.seed = seed};
+    story.replicas = 2 + below(&state, 4);
+    story.inner_steps = 1 + below(&state, 8);
+    story.steps = story.inner_steps + 1 + below(&state, 7 * story.inner_steps);
+    story.worker_count = 3 + below(&state, 5);
+    story.verify = verifies[below(&state, 3)];
+    story.evaluates = below(&state, 2) == 0;
+    story.train = story.evaluates ? trains[below(&state, 3)] : "";
+    story.able_house = below(&state, 2) == 0;
+    story.stormy = below(&state, 2) == 0;
+    story.forged_ppm = below(&state, 2) == 0 ? GM_PPM : 200000;
+    story.blow = (enum gm_rounds_blow)below(&state, GM_ROUNDS_CANCEL);
+    story.blow_event = 20 + below(&state, 300);
+    story.neighbour = below(&state, 4) == 0 ? 1 + below(&state, 2) : 0;
+    story.workers[0].liar = below(&state, 3) != 0;
+    story.workers[0].misconduct = (enum gm_misconduct)below(&state, GM_WITHHOLDS_EVIDENCE + 1);
+    story.workers[1].slow_times = below(&state, 2) == 0 ? 1 : 2 + below(&state, 9);
+    story.workers[1].boasts = below(&state, 2) == 0;
+    story.workers[3].old = below(&state, 4) == 0;
+    if (below(&state, 4) == 0)
+        story.budget_nano = story.refill_nano = 10000000;
+    return story;
+}
+
+/* A forger that no audit or replay has found may have changed the weights. */
+static void market_try(uint64_t seed)
+{
+    const struct gm_rounds_story story = story_draw(seed);
+    const struct gm_rounds_worker *liar = &story.workers[0];
+    const bool forges = liar->liar && liar->misconduct <= GM_FORGES_EVALUATIONS;
+    const struct gm_rounds_end end = gm_rounds_tell(&story);
+    /* While no other key is connected, the word of one ends a job. */
+    if (story.stormy && liar->liar && liar->misconduct == GM_CLAIMS_DIVERGENCE &&
+        end.state == GM_JOB_DIVERGED)
+        cr_assert(end.right, "seed %llu", (unsigned long long)seed);
+    else if (forges && !end.workers[0].banned && strcmp(story.verify, two_keys) != 0)
+        cr_assert_eq(end.state, GM_JOB_DONE, "seed %llu", (unsigned long long)seed);
+    else
+        gm_rounds_expect_done(&story, &end);
+}
+
+Test(diloco, random_markets_end_as_the_job_does_alone)
+{
+    const uint64_t first = number_of("GM_MARKETS_FROM", 1), count = number_of("GM_MARKETS", 4);
+    for (uint64_t seed = first; seed < first + count; seed++)
+        market_try(seed);
+}
+
+/* The outer step waits for credits, which are set aside for a replay on the trusted worker. */
+Test(diloco, an_outer_step_without_credits_does_not_interrupt_replays)
+{
+    market_try(120);
+}
+
+Test(diloco, a_key_that_loses_its_replays_does_not_get_them_for_good)
+{
+    market_try(189);
+}
+
+Test(diloco, the_broker_restarts_with_replicas_under_way_and_a_recheck_due)
+{
+    market_try(87);
+}
