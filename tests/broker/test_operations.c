@@ -70,3 +70,12 @@ Test(operations, an_old_broker_is_refused_for_those_of_any_program_of_a_job)
     cr_assert_str_eq(lacks(PACKED, PACKED, old), "data.packing");
     cr_assert_str_eq(lacks(MASKED, PACKED, GM_FEATURES_ALL), "nothing");
 }
+
+Test(operations, an_old_broker_is_refused_for_diloco)
+{
+    const struct gm_composed composed = {.recipe.diloco.replicas = 2,
+                                         .programs.gradient = attention_program(CAUSAL)};
+    cr_assert_str_eq(gm_market_broker_lacks(&composed, GM_FEATURE_DILOCO - 1), "train.diloco");
+    cr_assert_null(gm_market_broker_lacks(&composed, GM_FEATURES_ALL));
+    gm_program_free(composed.programs.gradient);
+}

@@ -1,7 +1,7 @@
 #!/bin/sh
 # A DiLoCo job ends in the weights of the job alone with 1, 3 and 8 workers, while workers and the broker are killed
 # in the middle of rounds, a worker hangs and another lies. So do a job that moves to another broker, and an adapter.
-# GM_E2E_OLDER may name a gradmill that predates DiLoCo, which then takes part as a worker and as a buyer.
+# GM_E2E_OLDER may name a gradmill that predates DiLoCo, which then takes part as a worker, a buyer and a broker.
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 market_open "$1"
@@ -141,3 +141,13 @@ job=$lora
 ask recheck "$job" --wait >"$dir/recheck.log" 2>&1 || fail "recheck ended with $?"
 rm -r "$dir/fetched"
 same_params "a recheck"
+
+[ -n "$older" ] || exit 0
+finish KILL broker
+rm -rf "$dir/broker"
+gradmill=$older
+broker_start
+gradmill=$1
+ask submit "$dir/job.json" 2>&1 | grep -q 'requires train.diloco, and the broker is too old' ||
+    fail "an older broker was not refused"
+[ -z "$(find "$dir/broker/blobs" -type f -size +1)" ] || fail "an older broker got blobs"
