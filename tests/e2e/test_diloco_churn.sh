@@ -81,7 +81,7 @@ for count in 1 3 8; do
     kill_in_replica "w$count"
     worker_start "w$count"
     job_ends "$count workers, with kills and a liar"
-    [ "$(account_of liar earned)" = 0 ] || fail "the liar has earned $(account_of liar earned)"
+    [ "$(account_of liar free)$(account_of liar held)" = 00 ] || fail "the liar was paid"
     [ "$(job_number reissued)" -gt 0 ] || fail "no replica was leased again"
 done
 ask verify "$job" --replay 8 >"$dir/verify.log" 2>&1 || fail "verify --replay ended with $?"

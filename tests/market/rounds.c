@@ -260,6 +260,7 @@ static void end_note(struct telling *telling, const struct gm_market_sim *sim,
     end->replica_flops = own->cost.step_flops * telling->story.inner_steps;
     end->update_bytes = own->update_bytes;
     end->weights_bytes = own->weights_bytes;
+    end->stall_alarms = sim->broker->alarms.count[GM_ALARM_STALL];
     for (size_t i = 0; i < sim->job_count; i++)
         end->progress[i] = (double)gm_simulate_broker_job(sim, i)->step *
                            (double)sim->jobs[i].cost.step_flops *

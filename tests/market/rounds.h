@@ -53,6 +53,7 @@ struct gm_rounds_end {
     uint64_t trained_ms; /* when it reached its last round */
     uint64_t ms, events, spent_nano, given_nano, rewinds;
     uint64_t replica_flops;
+    uint64_t stall_alarms;
     uint64_t update_bytes, weights_bytes, up_bytes, down_bytes;
     double progress[2]; /* of the job and its neighbour, in operations */
     struct gm_rounds_pay {

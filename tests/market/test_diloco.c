@@ -93,6 +93,22 @@ Test(diloco, a_second_job_gets_its_share)
     }
 }
 
+Test(diloco, a_long_round_is_no_stall_while_its_replicas_make_progress)
+{
+    struct gm_rounds_story story = {.seed = 1,
+                                    .replicas = 2,
+                                    .inner_steps = 500,
+                                    .steps = 500,
+                                    .worker_count = 2,
+                                    .verify = no_replays,
+                                    .limit_ms = 1800000};
+    const struct gm_rounds_end end = gm_rounds_tell_done(&story);
+    cr_assert_gt(end.trained_ms, 900000);
+    cr_assert_eq(end.stall_alarms, 0);
+    story.workers[0].old = story.workers[1].old = true;
+    cr_assert_eq(gm_rounds_tell(&story).stall_alarms, 1);
+}
+
 /* ---- late replicas ---- */
 
 Test(diloco, a_slow_card_does_not_set_the_pace)
