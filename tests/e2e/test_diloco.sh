@@ -19,7 +19,7 @@ broker_start
 job_submit job
 until_true job_says '^waits for a trusted worker .*the initial state'
 worker_start house --no-segments
-until_true job_says '^waits for a worker .*1 offers no segments; round 1 of 4: 0 of 2 replicas delivered, 2 waiting'
+until_true job_says '^waits for a worker .*1 connected device offers no segments; round 1 of 4: 0 of 2 replicas delivered, 2 waiting'
 prints 'in each round 2 replicas take 4 inner steps' explain "$job"
 prints '"step":0,"steps":4,"replicas":2,"inner_steps":4' status --json
 
@@ -39,3 +39,4 @@ cmp "$dir/best/model.safetensors" "$dir/alone-job/best/model.safetensors" || fai
 
 prints 'round 4, recomputed in full, gives the job.s weights' verify "$job" --replay 2 --job "$dir/job.json"
 grep -q '^segments  *28 inner steps' "$dir/printed.log" || fail "verify counts other steps than 2 times 14"
+prints '"replicas":0,.*"diloco":{"replicas":2,"inner_steps":4}' verify "$job" --json

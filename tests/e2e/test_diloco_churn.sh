@@ -119,8 +119,8 @@ workers_start 2
 job_ends "a job that has moved"
 same_losses job || fail "its losses are not those of the job alone"
 
-sed 's/"config": "config.json", "init_seed": 7 }/"base": "alone-job" }, "adapter": { "rank": 4 }/' "$dir/job.json" \
-    >"$dir/lora.json"
+sed 's/"config": "config.json", "init_seed": 7 }/"base": "alone-job" }, "adapter": { "rank": 4 }/
+    s/"name": "job"/"name": "lora"/' "$dir/job.json" >"$dir/lora.json"
 train_alone lora
 rm -r "$dir/fetched"
 paid_submit "$dir/lora.json"
@@ -138,6 +138,7 @@ worker_start w3
 until_true banned w2
 ask cancel "$job" >/dev/null 2>&1
 job=$lora
+until_true grep -q 'job lora: a key that is no longer trusted took part in [1-5] round' "$dir/broker.log"
 ask recheck "$job" --wait >"$dir/recheck.log" 2>&1 || fail "recheck ended with $?"
 rm -r "$dir/fetched"
 same_params "a recheck"

@@ -163,11 +163,11 @@ static void no_taker_tell(const struct gm_broker_job *job, struct devices device
            mib(gm_broker_device_bytes(job)), mib(gm_broker_held_bytes(job)));
     old_tell(devices, out);
     if (devices.unwilling > 0)
-        append(out, "; %u offer%s no segments", devices.unwilling,
-               devices.unwilling == 1 ? "s" : "");
+        append(out, "; %u connected device%s no segments", devices.unwilling,
+               devices.unwilling == 1 ? " offers" : "s offer");
     if (others > 0)
-        append(out, "; %u %s too small, too slow, too expensive or not admitted", others,
-               others == 1 ? "is" : "are");
+        append(out, "; %u connected device%s too small, too slow, too expensive or not admitted",
+               others, others == 1 ? " is" : "s are");
     append(out, "; ");
 }
 

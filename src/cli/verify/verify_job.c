@@ -299,9 +299,11 @@ static enum gm_status checks_json(const struct job_checks *checks, struct gm_err
                             "name", gm_json_text(view->name, strlen(view->name)), "state",
                             gm_job_state_name(view->state), "doubtful_steps",
                             (json_int_t)view->doubtful_steps);
-    job = gm_job_rounds_add(job, view);
+    /* The counts have a field `replicas` of their own. */
     bool whole =
         json_object_update(object, job) == 0 &&
+        (view->replicas == 0 ||
+         json_object_set_new(object, "diloco", gm_job_rounds_add(json_object(), view)) == 0) &&
         (!checks->asked || json_object_set_new(object, "yours", redo_json(&checks->redo)) == 0);
     json_decref(job);
     if (!whole) {
