@@ -12,6 +12,7 @@ parameter in either direction, except for the downloads of its first round.
 """
 import argparse
 import collections
+import itertools
 import json
 import math
 import os
@@ -27,7 +28,7 @@ import typing
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "bench/market"))
-from market import Market, free_ports  # noqa: E402
+from market import Market, free_ports
 
 UNITS = {"B": 1, "KiB": 1 << 10, "MiB": 1 << 20, "GiB": 1 << 30}
 RUN = re.compile(r"(ran|replayed) (\d+) .*round (\d+).* in ([\d.]+) s; (\d+) audits?, ([\d.]+) (\w+) of evidence")
@@ -185,7 +186,7 @@ def rounds_print(workers: list[Worker], ends: list[float], parameters: int) -> l
 
 
 def times_print(trusted: Worker, workers: list[Worker], ends: list[float]) -> None:
-    for number, (end_s, next_s) in enumerate(zip(ends, ends[1:]), 1):
+    for number, (end_s, next_s) in enumerate(itertools.pairwise(ends), 1):
         moved = [chunk.at_s for chunk in trusted.chunks if chunk.blobs and end_s <= chunk.at_s < next_s]
         runs = [run for worker in workers for run in worker.runs if not run.replay]
         done_s = max(run.at_s for run in runs if run.at_s < end_s)
