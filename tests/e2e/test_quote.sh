@@ -25,6 +25,12 @@ says '^cost  *at most about [0-9.]* pearls'
 says '^balance  *0 pearls'
 says 'No connected device can run this job'
 says 'above your --max-price'
+says '^replicas no: fewer than two connected devices'
+diloco_write rounds 14 2 4
+said ask submit "$dir/rounds.json" --dry-run
+says '^rounds  *4 of 2 replicas; each moves [0-9]'
+said ask submit "$dir/rounds.json" --dry-run --json
+says '"mode":"rounds".*"diloco":{"rounds":4,"replicas":2,.*"advice":null'
 said ask status
 says 'no jobs'
 
