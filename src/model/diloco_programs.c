@@ -293,28 +293,16 @@ static gm_value clipped_sum(struct outer *outer, const struct span *span, uint32
     return node2(draft, GM_OP_ADD, left, clipped_sum(outer, span, first + half, count - half));
 }
 
-/* A linear schedule of learning rates serves, as it may rise, too. */
-static gm_value momentum_of(struct outer *outer, uint32_t rounds)
+static void param_step(struct outer *outer, uint32_t i, gm_value gradient)
 {
-    const double *ends = outer->config->momentum;
-    const uint64_t one = 1;
-    const uint64_t attrs[5] = {GM_SCHEDULE_LINEAR, gm_attr_from_f32((float)ends[0]),
-                               gm_attr_from_f32((float)ends[1]), 0, rounds > 1 ? rounds - 1 : 1};
-    const gm_value round = gm_builder_input(outer->draft.builder, GM_SOURCE_STEP, "round",
-                                            gm_tensor_desc_make(GM_DTYPE_U32, 1, &one));
-    return gm_builder_node(outer->draft.builder, GM_OP_LEARNING_RATE, 1, &round, attrs, 0, NULL);
-}
-
-static void param_step(struct outer *outer, uint32_t i, gm_value gradient, gm_value momentum)
-{
+    const uint64_t momentum = gm_attr_from_f32((float)outer->config->momentum);
     struct draft *draft = &outer->draft;
     const uint32_t count = draft->model->param_count;
     outer->squares[i] = node1(draft, GM_OP_SUM_SQUARES, gradient, 0);
-    const gm_value buffer =
-        node2(draft, GM_OP_ADD, gradient,
-              node2(draft, GM_OP_SCALE_BY, outer->state[MOMENTUM] + i, momentum));
+    const gm_value buffer = node2(draft, GM_OP_ADD, gradient,
+                                  node1(draft, GM_OP_SCALE, outer->state[MOMENTUM] + i, momentum));
     const gm_value direction =
-        node2(draft, GM_OP_ADD, gradient, node2(draft, GM_OP_SCALE_BY, buffer, momentum));
+        node2(draft, GM_OP_ADD, gradient, node1(draft, GM_OP_SCALE, buffer, momentum));
     const gm_value step =
         node1(draft, GM_OP_SCALE, direction, gm_attr_from_f32((float)outer->config->lr));
     const gm_value owed = node2(draft, GM_OP_SUB, outer->state[ERROR] + i, step);
@@ -327,7 +315,7 @@ static void param_step(struct outer *outer, uint32_t i, gm_value gradient, gm_va
     outer->next[MOMENTUM * count + i] = buffer;
 }
 
-static void params_step(struct outer *outer, gm_value momentum)
+static void params_step(struct outer *outer)
 {
     struct draft *draft = &outer->draft;
     const struct gm_model *model = draft->model;
@@ -345,7 +333,7 @@ static void params_step(struct outer *outer, gm_value momentum)
                     : gm_builder_node(draft->builder, GM_OP_SLICE_COLS, 1, &mean, columns, 0, NULL);
             own = gm_builder_node(draft->builder, GM_OP_RESHAPE, 1, &own, NULL, desc->rank,
                                   desc->dims);
-            param_step(outer, i, own, momentum);
+            param_step(outer, i, own);
         }
     }
 }
@@ -384,7 +372,7 @@ static void outer_output(struct outer *outer)
 }
 
 enum gm_status gm_diloco_outer_program(const struct gm_model *model,
-                                       const struct gm_outer_config *config, uint32_t rounds,
+                                       const struct gm_outer_config *config,
                                        struct gm_program **out, struct gm_error *err)
 {
     assert(config->replicas >= 2 && config->replicas <= GM_OUTER_REPLICAS_MAX);
@@ -397,7 +385,7 @@ enum gm_status gm_diloco_outer_program(const struct gm_model *model,
         outer.squares = outer.next + (size_t)GROUPS * model->param_count;
         outer_input(&outer);
         clips_find(&outer);
-        params_step(&outer, momentum_of(&outer, rounds));
+        params_step(&outer);
         outer_output(&outer);
     }
     gm_mem_free(outer.next);

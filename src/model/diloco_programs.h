@@ -12,8 +12,7 @@ enum { GM_OUTER_REPLICAS_MAX = 64, GM_OUTER_UPDATES_KEPT = 4 };
 
 struct gm_outer_config {
     uint64_t replicas;
-    double lr;
-    double momentum[2]; /* of the first round and of the last; it is linear between them */
+    double lr, momentum;
 };
 
 /* outputs: <p>, unless they are given; zeros for "e.<p>", "b.<p>" and "update.0" to "update.3". */
@@ -31,7 +30,7 @@ enum gm_status gm_diloco_pack_program(const struct gm_model *model, struct gm_pr
 /* inputs: <p>, "update"; outputs: <p> plus the update. */
 enum gm_status gm_diloco_apply_program(const struct gm_model *model, struct gm_program **out,
                                        struct gm_error *err) GM_MUST_USE;
-/* inputs: the state, then "0.loss", "0.update", "1.loss"..., and "round" (STEP); outputs: the
+/* inputs: the state, then "0.loss", "0.update", "1.loss"...; outputs: the
    state, "mean_loss" and "grad_squares", which are all finite whatever bits the replicas sent. With
    d[k] for the update of replica k:
 
@@ -40,7 +39,7 @@ enum gm_status gm_diloco_apply_program(const struct gm_model *model, struct gm_p
      e = e - lr (g + momentum b)
      update = pack(e), which is added to the weights; e keeps what they did not receive */
 enum gm_status gm_diloco_outer_program(const struct gm_model *model,
-                                       const struct gm_outer_config *config, uint32_t rounds,
+                                       const struct gm_outer_config *config,
                                        struct gm_program **out, struct gm_error *err) GM_MUST_USE;
 
 #endif

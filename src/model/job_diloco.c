@@ -5,24 +5,9 @@
 
 enum { INNER_STEPS_MAX = 1 << 14, REPLICA_SHARDS_MAX = 1024 };
 
-/* docs/reference/job-file.md names these defaults. */
-static const struct gm_job_diloco defaults = {.outer = {.lr = 1, .momentum = {0.5, 0.9}}};
-static const double DEFAULT_BETA1 = 0.5;
-
-/* One number for all rounds, or those of the first and the last. */
-static enum gm_status momentum_parse(struct gm_job *job, const json_t *given, struct gm_error *err)
-{
-    double *ends = job->train.diloco.outer.momentum;
-    for (size_t i = 0; given != NULL && i < 2; i++) {
-        const json_t *value = json_array_size(given) == 2 ? json_array_get(given, i) : given;
-        ends[i] = json_number_value(value);
-        if (!json_is_number(value) || ends[i] < 0 || ends[i] > 0.999)
-            return gm_json_fail(
-                job->doc, "train.diloco.outer_momentum", GM_INVALID, err,
-                "expected a number from 0 to 0.999, or two as [first round, last round]");
-    }
-    return GM_OK;
-}
+/* bench/results/diloco-loss.md has the measurements behind these. */
+static const struct gm_job_diloco defaults = {
+    .outer = {.lr = 1, .momentum = 0.8}, .inner_lr_factor = 0.7, .inner_beta1 = 0.3};
 
 #define FIELD(name_, kind_, member)                                                                \
     .name = (name_), .kind = (kind_), .offset = offsetof(struct gm_job_diloco, member)
@@ -34,20 +19,30 @@ enum gm_status gm_job_diloco_parse(struct gm_job *job, const json_t *train, stru
          .max = GM_OUTER_REPLICAS_MAX},
         GM_COUNT(inner_steps, struct gm_job_diloco, true, 1, INNER_STEPS_MAX),
         {FIELD("outer_lr", GM_FIELD_REAL, outer.lr), .low = 1e-6, .high = 10},
-        GM_IGNORED("outer_momentum"),
+        {FIELD("outer_momentum", GM_FIELD_REAL, outer.momentum), .low = 0, .high = 0.999},
+        {FIELD("inner_lr_factor", GM_FIELD_REAL, inner_lr_factor), .low = 1e-3, .high = 10},
+        {FIELD("inner_beta1", GM_FIELD_REAL, inner_beta1), .low = 0, .high = 0.999},
     };
     const json_t *object = json_object_get(train, "diloco");
     struct gm_job_diloco *diloco = &job->train.diloco;
     if (object == NULL || json_is_null(object))
         return GM_OK;
     *diloco = defaults;
-    job->train.update.optimizer.beta1 = DEFAULT_BETA1;
     GM_TRY(gm_json_read(job->doc, object, "train.diloco", fields, GM_FIELD_COUNT(fields), diloco,
                         err));
-    GM_TRY(momentum_parse(job, json_object_get(object, "outer_momentum"), err));
     if (job->second_first == 0)
         job->train.shards = diloco->outer.replicas;
     return GM_OK;
+}
+
+struct gm_update_config gm_job_inner_update(const struct gm_job *job)
+{
+    const struct gm_job_diloco *diloco = &job->train.diloco;
+    struct gm_update_config update = job->train.update;
+    update.optimizer.lr *= diloco->inner_lr_factor;
+    update.schedule.min_lr *= diloco->inner_lr_factor;
+    update.optimizer.beta1 = diloco->inner_beta1;
+    return update;
 }
 
 static enum gm_status multiple_check(const struct gm_job *job, const char *path, uint64_t count,

@@ -41,6 +41,7 @@ struct gm_job_rounds {
 struct gm_job_diloco {
     struct gm_outer_config outer; /* no replicas: the job does not use DiLoCo */
     uint64_t inner_steps;
+    double inner_lr_factor, inner_beta1;
 };
 
 struct gm_job_train {
@@ -118,5 +119,8 @@ static inline bool gm_job_has_reference_copy(const struct gm_job *job)
 
 /* Chooses what was left open until the number of samples is known. */
 void gm_job_complete(struct gm_job *job, uint64_t sample_count);
+
+/* The optimizer and schedule of a DiLoCo job's replicas. */
+struct gm_update_config gm_job_inner_update(const struct gm_job *job);
 
 #endif

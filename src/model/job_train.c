@@ -136,8 +136,9 @@ static enum gm_status rounds_parse(struct gm_job *job, const json_t *object, str
     if (object == NULL)
         return GM_OK;
     if (job->data.kind != GM_DATA_PRIVATE)
-        return gm_json_fail(job->doc, "train.rounds", GM_INVALID, err,
-                            "is for \"private\" data alone");
+        return gm_json_fail(
+            job->doc, "train.rounds", GM_INVALID, err,
+            "is for \"private\" data alone; other jobs take local steps with \"diloco\"");
     *rounds = (struct gm_job_rounds){.local_steps = 1, .trim = 0.2};
     GM_TRY(gm_json_read(job->doc, object, "train.rounds", fields, GM_FIELD_COUNT(fields), rounds,
                         err));

@@ -133,9 +133,9 @@ static enum gm_status rounds_make(struct gm_composed *out, struct gm_error *err)
     const struct gm_model *model = out->model;
     const struct gm_recipe inner = gm_diloco_inner(&out->recipe);
     const struct gm_task_id update = {.kind = GM_TASK_UPDATE};
+    const struct gm_update_config optimizer = gm_job_inner_update(out->job);
     struct gm_program **own = out->programs.diloco;
-    if (gm_diloco_outer_program(model, &train->diloco.outer, out->recipe.step_count,
-                                &out->programs.update, err) != GM_OK)
+    if (gm_diloco_outer_program(model, &train->diloco.outer, &out->programs.update, err) != GM_OK)
         return gm_error_at(
             err, err->status,
             "train.diloco: this model is too large for an outer step over %u replicas",
@@ -144,8 +144,7 @@ static enum gm_status rounds_make(struct gm_composed *out, struct gm_error *err)
         gm_diloco_outer_init_program(model, out->recipe.given_count > 0, &out->programs.init, err));
     GM_TRY(gm_diloco_inner_init_program(model, train->update.optimizer.kind, &own[GM_DILOCO_INIT],
                                         err));
-    GM_TRY(gm_train_inner_update_program(model, &train->update,
-                                         gm_graph_operands(&inner, update).count,
+    GM_TRY(gm_train_inner_update_program(model, &optimizer, gm_graph_operands(&inner, update).count,
                                          &own[GM_DILOCO_UPDATE], err));
     GM_TRY(gm_diloco_pack_program(model, &own[GM_DILOCO_PACK], err));
     GM_TRY(gm_diloco_apply_program(model, &own[GM_DILOCO_APPLY], err));

@@ -52,8 +52,8 @@ static void rig_open(struct rig *rig, uint32_t replicas, uint64_t middle_count)
         rig->count += counts[i];
         rig->words += gm_int4_words(counts[i]);
     }
-    const struct gm_outer_config config = {replicas, LR, {MOMENTUM, MOMENTUM}};
-    run_check(gm_diloco_outer_program(&rig->model, &config, 1, &rig->outer, &err), &err);
+    const struct gm_outer_config config = {replicas, LR, MOMENTUM};
+    run_check(gm_diloco_outer_program(&rig->model, &config, &rig->outer, &err), &err);
     run_check(gm_diloco_pack_program(&rig->model, &rig->pack, &err), &err);
     run_check(gm_diloco_apply_program(&rig->model, &rig->apply, &err), &err);
     run_check(gm_diloco_outer_init_program(&rig->model, false, &init, &err), &err);

@@ -60,7 +60,9 @@ static enum gm_status folder_read(struct folder *folder, struct gm_error *err)
         GM_TRY(gm_dir_make(folder->unpacked, 0755, err));
     GM_TRY(gm_token_folder_read(folder->verify->path, paper_add, folder, err));
     if (folder->count == 0)
-        return gm_error_set(err, GM_NOT_FOUND, "%s: no tokens", folder->verify->path);
+        return gm_error_set(err, GM_NOT_FOUND,
+                            "%s: no tokens in this folder; for a job of that name, give its id",
+                            folder->verify->path);
     qsort(folder->papers, folder->count, sizeof *folder->papers, gm_paper_compare);
     return GM_OK;
 }

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/text.h"
+#include "broker/billing/budget.h"
 #include "broker/segment/choice.h"
 #include "broker/segment/replay.h"
 #include "broker/state/query.h"
@@ -87,8 +88,8 @@ static struct round round_of(const struct gm_broker_job *job)
     return round;
 }
 
-static void replicas_tell(const struct gm_broker_job *job, const struct round *round,
-                          char out[static GM_WIRE_TEXT_MAX])
+static void replicas_tell(const struct gm_broker *broker, const struct gm_broker_job *job,
+                          const struct round *round, char out[static GM_WIRE_TEXT_MAX])
 {
     const uint32_t replicas = job->recipe.diloco.replicas;
     append(out, "round %u of %u: %u of %u replicas delivered", job->step + 1,
@@ -101,7 +102,11 @@ static void replicas_tell(const struct gm_broker_job *job, const struct round *r
     if (round->at[IN_AUDIT] > 0)
         append(out, ", %u in audit", round->at[IN_AUDIT]);
     if (round->at[WAITING] > 0)
-        append(out, ", %u waiting for a worker", round->at[WAITING]);
+        append(out, ", %u waiting for %s", round->at[WAITING],
+               gm_broker_spare_nano(broker, job) <
+                       gm_broker_need_nano(broker, job, GM_TASK_GRADIENT)
+                   ? "room in the budget"
+                   : "a worker");
     if (round->twice > 0)
         append(out, "; %u late and leased again", round->twice);
 }
@@ -197,7 +202,7 @@ void gm_broker_round_text(const struct gm_broker *broker, const struct gm_broker
     if (no_taker)
         no_taker_tell(job, devices, out);
     if (round.open > 0)
-        replicas_tell(job, &round, out);
+        replicas_tell(broker, job, &round, out);
     else if (trusted != NULL)
         append(out, "%s is %s a trusted worker", gm_broker_round_task_text(job, trusted->id, name),
                trusted->state == GM_BROKER_READY ? "ready for" : "running on");

@@ -171,7 +171,8 @@ static void segments_print(const struct gm_job_view *view, const struct gm_msg_j
         gm_text_s(audit->segment_steps), (unsigned long long)audit->segment_audits,
         (unsigned long long)audit->segment_replayed, (unsigned long long)audit->segment_unreplayed);
     if (audit->segment_steps < steps_done(view))
-        (void)printf("            the job's other steps here ran %son trusted workers%s\n",
+        (void)printf("            the job's other steps here ran %son trusted workers%s\n"
+                     "            steps that came with the state of a moved job are not covered\n",
                      audit->results > 0 ? "in shards (below) or " : "",
                      view->state == GM_JOB_RUNNING ? ", or their segment has not arrived yet" : "");
     sabotage_print(audit);
