@@ -93,6 +93,15 @@ Test(diloco, a_second_job_gets_its_share)
     }
 }
 
+/* The old worker computes the other job's shards, and the trusted one is needed for its updates. */
+Test(diloco, a_replica_does_not_keep_the_trusted_worker_from_other_jobs)
+{
+    const struct gm_rounds_end end = gm_rounds_tell(
+        STORY(.inner_steps = 3000, .steps = 3000, .worker_count = 1, .able_house = true,
+              .workers = {{.old = true}}, .neighbour = 1, .limit_ms = 300000));
+    cr_assert_gt(end.progress[1], (double)end.replica_flops / 3000 * 20);
+}
+
 Test(diloco, a_long_round_is_no_stall_while_its_replicas_make_progress)
 {
     struct gm_rounds_story story = {.seed = 1,
@@ -146,6 +155,7 @@ Test(diloco, a_worker_that_stalls_or_withholds_is_overtaken_and_unpaid)
         cr_assert_eq(end.workers[0].earned_flops, 0, "misconduct %d", (int)how);
         cr_assert_lt(end.trained_ms, without.ms * 3 / 2, "misconduct %d: %llu against %llu ms",
                      (int)how, (unsigned long long)end.trained_ms, (unsigned long long)without.ms);
+        cr_assert_lt(end.ms, end.trained_ms + 300000, "misconduct %d holds up the end", (int)how);
     }
 }
 
@@ -278,6 +288,13 @@ Test(diloco, a_job_waits_for_its_budget_and_goes_on_with_more)
     cr_assert_geq(refilled.refills, 39);
     cr_assert_leq(refilled.spent_nano, refilled.given_nano);
     cr_assert_leq(refilled.spent_nano, cost_nano + cost_nano / 10);
+}
+
+Test(diloco, replays_do_not_wait_for_a_round_that_the_budget_lacks)
+{
+    struct gm_rounds_story story = {.seed = 1, .worker_count = 4, .verify = two_keys};
+    story.budget_nano = story.refill_nano = gm_rounds_tell_done(&story).spent_nano / 3;
+    cr_assert_lt(gm_rounds_tell_done(&story).ms, 600000);
 }
 
 /* ---- all at once ---- */

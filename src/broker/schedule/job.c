@@ -14,6 +14,7 @@
 #include "broker/state/table.h"
 #include "broker/verify/kept_results.h"
 #include "broker/verify/recheck.h"
+#include "job/best.h"
 
 static enum gm_status task_ensure(struct gm_broker_job *job, struct gm_task_id id)
 {
@@ -65,6 +66,16 @@ static struct gm_task_id consumer(const struct gm_recipe *recipe, uint32_t step,
     return (struct gm_task_id){GM_TASK_UPDATE, step, 0, 0};
 }
 
+/* Otherwise evaluations could pile up, each of which keeps a state, and a move would lose them. */
+static bool round_awaits_evaluation(const struct gm_broker_job *job)
+{
+    for (size_t i = 0; gm_broker_is_diloco(job) && i < job->task_count; i++) {
+        if (job->tasks[i]->id.kind == GM_TASK_EVALUATE)
+            return true;
+    }
+    return false;
+}
+
 enum gm_status gm_broker_job_follow(struct gm_broker_job *job, const struct gm_broker_task *task)
 {
     const struct gm_recipe *recipe = &job->recipe;
@@ -73,7 +84,8 @@ enum gm_status gm_broker_job_follow(struct gm_broker_job *job, const struct gm_b
     struct gm_task_id next = consumer(recipe, task->id.step, task->id.level, task->id.index);
     if (next.kind == GM_TASK_UPDATE && gm_broker_job_behind(job) != NULL)
         return GM_OK; /* the state that it reads is not whole yet */
-    if (next.kind == GM_TASK_UPDATE && gm_broker_recheck_awaits_replays(job))
+    if (next.kind == GM_TASK_UPDATE &&
+        (gm_broker_recheck_awaits_replays(job) || round_awaits_evaluation(job)))
         return GM_OK;
     const struct gm_graph_span operands = gm_graph_operands(recipe, next);
     for (uint32_t i = 0; i < operands.count; i++) {
@@ -188,7 +200,7 @@ enum gm_status gm_broker_job_go_on(struct gm_broker *broker, struct gm_broker_jo
 enum gm_status gm_broker_job_evaluated(struct gm_broker *broker, struct gm_broker_job *job)
 {
     if (!evaluation_counts(job))
-        return GM_OK;
+        return gm_broker_is_diloco(job) ? gm_broker_job_fill(job) : GM_OK;
     job->step_mono_ms = broker->event->now.mono_ms; /* the step begins only now */
     return gm_broker_job_fill(job);
 }
@@ -306,6 +318,8 @@ enum gm_status gm_broker_job_advance(struct gm_broker *broker, struct gm_broker_
     if (!repeated)
         GM_TRY(gm_alarm_loss(broker, job));
     GM_TRY(state_put(broker, job, job->step + 1, update->roots, changed));
+    if (repeated && changed && gm_graph_evaluates(&job->recipe, job->step + 1))
+        GM_TRY(gm_broker_loss_curve_note(job, job->step + 1, true, GM_LOSS_UNKNOWN));
     if (update->state == GM_BROKER_ACCEPTED)
         GM_TRY(results_retire(broker, job, job->step));
     rate_note(job, broker->event->now.mono_ms);
@@ -423,5 +437,9 @@ enum gm_status gm_broker_job_move(struct gm_broker *broker, struct gm_broker_job
             : "job %s: the recheck has ended, and the job is at %s %u",
         job->recipe.name, gm_broker_step_word(job), step));
     gm_broker_job_step_set(job, step);
+    /* The move may have cut off the evaluation of a state that a recheck has replaced. */
+    if (gm_broker_is_diloco(job) && gm_graph_evaluates(&job->recipe, step) &&
+        !gm_broker_loss_curve_evaluated(job, step))
+        GM_TRY(task_ensure(job, evaluation_of(job)));
     return step_begin(broker, job, false);
 }

@@ -49,7 +49,7 @@ void gm_broker_segment_extend(const struct gm_broker *broker, const struct gm_br
             (uint64_t)fmin(UPLOAD_TIMES * gm_broker_segment_upload_ms(
                                               broker, &lease->key, lease->slot, all->upload_bytes),
                            (double)all->upload_bytes / SLOWEST_BYTES_PER_MS);
-    if (gm_broker_is_diloco(job) && segment->plan.purpose == GM_SEGMENT_TRAIN)
+    if (gm_broker_is_diloco(job) && gm_broker_segment_was_train(segment))
         gm_broker_diloco_progress(broker, job, segment);
     lease->length_ms =
         (uint64_t)((int64_t)broker->event->now.mono_ms - lease->granted_mono_ms) + ms;

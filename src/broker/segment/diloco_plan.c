@@ -2,6 +2,7 @@
 
 #include <math.h>
 
+#include "broker/billing/budget.h"
 #include "broker/schedule/fit.h"
 #include "broker/schedule/job.h"
 #include "broker/schedule/lease.h"
@@ -144,6 +145,20 @@ static bool is_late(const struct gm_broker *broker, const struct gm_broker_job *
     return left_ms(broker, job, run, other_ms) > 1.5 * other_ms + (double)grace_ms;
 }
 
+/* It may have lost by being slower than it has said, so its own time for a step counts, too. */
+bool gm_broker_diloco_loser_stalls(const struct gm_broker *broker,
+                                   const struct gm_broker_segment *segment)
+{
+    const uint64_t now = broker->event->now.mono_ms;
+    if (segment->plan.purpose != GM_SEGMENT_REPLAY || segment->due_mono_ms == 0 ||
+        now <= segment->due_mono_ms || segment->lease->state == GM_BROKER_LEASE_DONE)
+        return false;
+    const uint64_t ran_ms =
+        (uint64_t)((int64_t)segment->due_mono_ms - segment->lease->granted_mono_ms);
+    return now - segment->due_mono_ms >
+           PATIENCE_STEPS * ran_ms / (gm_broker_segment_done(segment) + 1);
+}
+
 /* ---- who may run a task ---- */
 
 /* A slot that takes longer for one replica than a running one for all of them gains nothing. */
@@ -162,13 +177,18 @@ static bool is_too_slow(const struct gm_broker *broker, const struct gm_broker_j
     return false;
 }
 
-/* A trusted worker must be free for the outer step, and leaves the pay to idle providers. */
+/* A trusted worker must be free for outer steps and other jobs, and leaves the pay to idle
+ * providers. */
 static bool house_may_run(const struct gm_broker *broker, const struct gm_broker_job *job,
                           const struct gm_broker_parked *request)
 {
     const struct gm_broker_survey *survey = &job->segments.survey;
     const uint64_t waited_ms = broker->event->now.mono_ms - job->step_mono_ms;
     const double rate = gm_broker_pace(broker, job, &request->key, request->slot);
+    const uint64_t recalled_ms = job->segments.recalled_mono_ms;
+    if (recalled_ms != 0 && broker->event->now.mono_ms - recalled_ms < broker->config.segment_ms &&
+        broker->index.active_count > 1)
+        return false;
     if (survey->idle_rate * HOUSE_PART >= rate && survey->idle_rate > 0 &&
         waited_ms < 3 * broker->config.heartbeat_ms)
         return false;
@@ -344,6 +364,8 @@ bool gm_broker_diloco_needs(const struct gm_broker *broker, const struct gm_brok
                             const struct gm_broker_parked *request)
 {
     return job->segments.survey.takers >= job->recipe.shard_count && !gm_broker_job_at_end(job) &&
-           gm_broker_job_wanted_step(job) == job->step &&
+           gm_broker_job_wanted_step(job) == job->step && round_goes_on(job) &&
+           gm_broker_need_nano(broker, job, GM_TASK_GRADIENT) <=
+               gm_broker_spare_nano(broker, job) &&
            has_weights(broker, job, &request->key, request->slot);
 }

@@ -20,6 +20,9 @@ void gm_broker_diloco_begin(struct gm_broker *broker, const struct gm_broker_job
 /* It has shown progress, and is not late until its next sign is due. */
 void gm_broker_diloco_progress(const struct gm_broker *broker, const struct gm_broker_job *job,
                                struct gm_broker_segment *segment);
+/* It has lost its race and stands still, while the winner's pay and perhaps the job wait for it. */
+bool gm_broker_diloco_loser_stalls(const struct gm_broker *broker,
+                                   const struct gm_broker_segment *segment);
 /* Whether the next round would take twice as long if this slot were busy with a replay. */
 bool gm_broker_diloco_needs(const struct gm_broker *broker, const struct gm_broker_job *job,
                             const struct gm_broker_parked *request);

@@ -3,6 +3,7 @@
 #include "broker/schedule/job.h"
 #include "broker/schedule/loss_curve.h"
 #include "broker/segment/deadline.h"
+#include "broker/segment/diloco_plan.h"
 #include "broker/segment/replay.h"
 #include "broker/segment/settle.h"
 #include "broker/state/provenance.h"
@@ -16,7 +17,7 @@ static void loser_turn(struct gm_broker *broker, struct gm_broker_job *job,
     loser->side = 1;
     loser->plan.purpose = GM_SEGMENT_REPLAY;
     loser->other = winner->lease->id;
-    loser->due_mono_ms = 0;
+    gm_broker_diloco_progress(broker, job, loser);
     if (loser->second == GM_BROKER_SECOND_REQUIRED)
         loser->second = GM_BROKER_SECOND_NONE;
     if (loser->lease->state == GM_BROKER_LEASE_LIVE && !loser->finish) {
@@ -77,6 +78,11 @@ enum gm_status gm_broker_diloco_unfinished(struct gm_broker *broker, struct gm_b
     if (segment->diverged && segment->lease->task.kind == GM_TASK_GRADIENT) {
         claim_note(broker, job, segment);
         return gm_broker_segment_void(broker, job, segment, "its next step gives NaN or infinity");
+    }
+    if (segment->finish && !job->recheck.closing &&
+        gm_broker_is_house(broker, &segment->lease->key)) {
+        job->segments.recalled_mono_ms = broker->event->now.mono_ms;
+        return gm_broker_segment_void(broker, job, segment, "another job needs the trusted worker");
     }
     return segment->finish && !segment->diverged
                ? gm_broker_replay_close(broker, job, segment)

@@ -421,8 +421,8 @@ static bool is_drawn(const struct gm_broker *broker, const struct gm_broker_job 
     const uint32_t rank = replayer_rank(broker, job, segment, request);
     const uint64_t among =
         (uint64_t)segment->takers >> least(waited_ms / broker->config.heartbeat_ms, 32);
-    const bool needed = gm_broker_is_diloco(job) && has_room(broker, job) &&
-                        gm_broker_diloco_needs(broker, job, request);
+    const bool needed = gm_broker_is_diloco(job) && segment->lease->task.kind == GM_TASK_GRADIENT &&
+                        has_room(broker, job) && gm_broker_diloco_needs(broker, job, request);
     /* The lot would fall on the same key again, which could so hold the job up for good. */
     if (gm_key_public_equal(&request->key, &segment->quitter) && job->segments.survey.takers > 2 &&
         waited_ms < 2 * broker->config.segment_ms)
@@ -585,10 +585,10 @@ bool gm_broker_segment_yields(const struct gm_broker *broker, const struct gm_br
         return false;
     if (job->recheck.closing || is_summoned(broker, lease))
         return true;
-    if (gm_broker_is_diloco(job) && segment->plan.purpose == GM_SEGMENT_TRAIN)
-        return false; /* a part of a replica is of no use */
     if (gm_broker_is_house(broker, &lease->key) && gm_broker_house_is_needed(broker))
         return true;
+    if (gm_broker_is_diloco(job) && segment->plan.purpose == GM_SEGMENT_TRAIN)
+        return false; /* a part of a replica is of no use */
     if (segment->plan.purpose == GM_SEGMENT_REPLAY)
         return ran_ms > 2 * SLOWEST_PART * longest_ms + broker->config.lease_ms_min;
     return ran_ms > longest_ms + longest_ms / 2 || gm_broker_job_wanted_step(job) != job->step ||

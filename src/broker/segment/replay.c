@@ -385,6 +385,8 @@ enum gm_status gm_broker_segment_unreplayed(struct gm_broker *broker, struct gm_
         job->segments.unreplayed += gm_broker_segment_done(segment);
     if (silent)
         gm_broker_trust_reset(gm_broker_worker_find(broker, &segment->lease->key));
+    if (differs && !silent && segment->lease->task.kind == GM_TASK_EVALUATE)
+        return gm_broker_segment_void(broker, job, segment, "a replay differs from it");
     if (silent || segment->second == GM_BROKER_SECOND_SUSPECT)
         return gm_broker_segment_void(broker, job, segment,
                                       silent

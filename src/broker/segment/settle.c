@@ -13,6 +13,7 @@
 #include "broker/schedule/share.h"
 #include "broker/segment/choice.h"
 #include "broker/segment/deadline.h"
+#include "broker/segment/diloco_plan.h"
 #include "broker/segment/diloco_settle.h"
 #include "broker/segment/plan.h"
 #include "broker/segment/replay.h"
@@ -390,6 +391,8 @@ static enum gm_status job_tick(struct gm_broker *broker, struct gm_broker_job *j
     job->touched |= all->count > 0 || gm_broker_divergence_claimed(job);
     for (size_t i = 0; i < all->count; i++) {
         struct gm_broker_segment *segment = all->at[i];
+        if (gm_broker_diloco_loser_stalls(broker, segment))
+            return gm_broker_segment_lose(broker, segment, "it came second, and stands still");
         if (segment->lease->state != GM_BROKER_LEASE_LIVE)
             continue;
         if (is_squatting(broker, job, segment))

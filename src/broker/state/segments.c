@@ -147,13 +147,18 @@ uint32_t gm_broker_segment_step(const struct gm_broker_segment *segment)
     return segment->lease->task.step;
 }
 
+bool gm_broker_segment_was_train(const struct gm_broker_segment *segment)
+{
+    return segment->plan.purpose == GM_SEGMENT_TRAIN ||
+           (segment->plan.purpose == GM_SEGMENT_REPLAY && segment->side != 0);
+}
+
 const struct gm_program *gm_broker_segment_uploads(const struct gm_broker_job *job,
                                                    const struct gm_broker_segment *segment)
 {
-    const bool trains = segment->plan.purpose == GM_SEGMENT_TRAIN ||
-                        (segment->plan.purpose == GM_SEGMENT_REPLAY && segment->side != 0);
-    if (!trains || !gm_segment_uploads(&segment->plan, gm_broker_segment_recipe(job),
-                                       gm_broker_segment_done(segment)))
+    if (!gm_broker_segment_was_train(segment) ||
+        !gm_segment_uploads(&segment->plan, gm_broker_segment_recipe(job),
+                            gm_broker_segment_done(segment)))
         return NULL;
     return gm_broker_is_diloco(job) ? job->programs.diloco[GM_DILOCO_PACK] : job->programs.update;
 }

@@ -121,6 +121,7 @@ struct gm_broker_segmenting {
     uint64_t weights_bytes;    /* of a round of DiLoCo, which a worker keeps on the host; else 0 */
     uint64_t evidence_bytes;   /* of an audit, on average; 0: unknown */
     uint64_t progress_mono_ms; /* when a segment last committed a step or was adopted */
+    uint64_t recalled_mono_ms; /* when another job last took a trusted worker off a replica */
     bool logged;               /* `chosen`, as the log last said */
     bool stalled;              /* a segment was lost, and no long one has been delivered since */
     struct gm_key_public suspect; /* whose steps are rechecked without a proof against it */
@@ -175,6 +176,8 @@ bool gm_broker_is_diloco(const struct gm_broker_job *job);
 const char *gm_broker_step_word(const struct gm_broker_job *job);
 /* The job's step at which it begins: of a DiLoCo job its round, or the step that it evaluates. */
 uint32_t gm_broker_segment_step(const struct gm_broker_segment *segment);
+/* It was leased for TRAIN, although it may have lost a race since. */
+bool gm_broker_segment_was_train(const struct gm_broker_segment *segment);
 /* Its worker uploads what its committed steps have left, as outputs of this program; NULL: not. */
 const struct gm_program *gm_broker_segment_uploads(const struct gm_broker_job *job,
                                                    const struct gm_broker_segment *segment);
