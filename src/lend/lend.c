@@ -191,6 +191,16 @@ static uint64_t open_for_ms(const struct gm_lend *lend, const struct gm_lend_sig
                                       : ((uint64_t)minutes * 60 - sight->week_s % 60) * 1000;
 }
 
+/* The end of the worker or of its hours, whichever is first, less the time to hand a lease in. */
+static uint64_t due_ms(const struct gm_lend *lend, const struct gm_lend_sight *sight, bool stopped)
+{
+    const uint64_t open_ms = stopped ? UINT64_MAX : open_for_ms(lend, sight);
+    uint64_t end_ms = lend->limits.end_ms;
+    if (open_ms != UINT64_MAX && (end_ms == 0 || sight->now_ms + open_ms < end_ms))
+        end_ms = sight->now_ms + open_ms;
+    return end_ms > GIVING_BACK_MS ? end_ms - GIVING_BACK_MS : end_ms;
+}
+
 static void end_decide(struct gm_lend *lend, const struct gm_lend_sight *sight, bool stopped,
                        struct gm_lend_order *out)
 {
@@ -254,5 +264,6 @@ void gm_lend_step(struct gm_lend *lend, const struct gm_lend_event *event,
     /* A step's time for an audit saves half an hour of work; the worker begins no other step. */
     if (out->word == GM_LEND_GONE && sight->has_steps && !breaks)
         out->still = false;
+    out->due_ms = due_ms(lend, sight, stopped);
     end_decide(lend, sight, stopped, out);
 }

@@ -76,6 +76,7 @@ struct gm_lend_order {
     bool end;                   /* the worker ends as soon as it has no lease */
     bool preempted;             /* somebody else wants its place, and it may be started again */
     uint32_t rests_percent;     /* how much slower than it could it works, to keep cool */
+    uint64_t due_ms;            /* monotonic: a replica must be whole by then; 0: no limit */
     char why[GM_LEND_WHY_SIZE]; /* it does not work, or not as fast as it could; "": it does */
 };
 

@@ -519,6 +519,8 @@ void gm_worker_step(struct gm_worker *worker, const struct gm_worker_event *even
 {
     *out = (struct gm_worker_actions){.status = GM_OK};
     worker->now_ms = event->now_ns / 1000000;
+    if (event->kind == GM_WORKER_START || event->kind == GM_WORKER_TICK)
+        worker->due_ms = event->due_ms;
     if (late_lease(worker, event, out) || worker->phase == GM_WORKER_ENDED)
         return;
     const bool old = event_is_old(worker, event);

@@ -36,6 +36,12 @@ struct gm_worker_offer {
     uint64_t native;   /* as HELLO says it */
 };
 
+/* What a step of a DiLoCo job's replicas takes: as measured, and until then by the benchmark. */
+struct gm_worker_pace {
+    struct gm_hash recipe;
+    double step_s;
+};
+
 /* What goes with a device from one to the other. */
 struct gm_worker_turn {
     struct gm_worker_offer offer;
@@ -50,6 +56,8 @@ struct gm_worker_turn {
     struct gm_hash previous;
     uint8_t continues[GM_ID_BYTES]; /* the segment whose last state the device holds, or zero */
     uint64_t segments_from_ms;      /* it asks for none before then: one did not fit its memory */
+    struct gm_worker_pace pace;
+    uint64_t missed_ms; /* when it last returned a replica for lack of time; 0: never */
 };
 
 /* A challenge that the device asks for itself. */
@@ -162,6 +170,7 @@ struct gm_worker_event {
     uint64_t unix_s; /* for tokens */
     uint32_t
         rests_percent; /* TICK: the share of its time in which the device rests, to keep cool */
+    uint64_t due_ms;   /* START, TICK: monotonic; a replica must be whole by then; 0: no limit */
     uint8_t random[GM_WORKER_RANDOM_BYTES];
     const struct gm_message *message;      /* REPLY, HEARTBEAT_REPLY; views live for the call */
     const struct gm_worker_done *done;     /* TASK_DONE */

@@ -69,6 +69,8 @@ void gm_worker_deal_judge(struct gm_worker *worker, const struct gm_worker_event
         gm_worker_deal_leave(worker, why, event, out);
         return;
     }
+    if (gm_worker_pace_declines(worker, event, out))
+        return;
     if (line != NULL && line->word == GM_POLICY_ASK)
         worker->command = line->command;
     gm_worker_enter(worker, GM_WORKER_RUNNING, event, out);

@@ -97,8 +97,12 @@ static void opened(struct gm_worker *worker, const struct gm_worker_event *event
     worker->segment.opened = *event->opened;
     if (gm_diloco_is_inner(recipe))
         worker->segment.run = gm_diloco_run_at(&recipe->diloco, worker->segment.terms.first);
-    worker->segment.first_ns = event->now_ns;
+    worker->segment.first_ns = worker->segment.stepped_ns = event->now_ns;
     worker->segment.commit_ms = worker->now_ms;
+    if (gm_worker_in_replica(worker)) {
+        gm_worker_pace_guess(worker);
+        (void)gm_worker_pace_declines(worker, event, out);
+    }
 }
 
 static void stepped(struct gm_worker *worker, const struct gm_worker_event *event,
@@ -129,6 +133,9 @@ static void stepped(struct gm_worker *worker, const struct gm_worker_event *even
     segment->step_bytes = step->held_bytes;
     segment->busy_ns += step->busy_ns;
     worker->failed_tasks = 0;
+    if (gm_worker_in_replica(worker) && gm_worker_pace_measure(worker, event->now_ns) &&
+        !gm_worker_pace_suffices(worker))
+        segment->too_slow = segment->ending = true;
 }
 
 void gm_worker_segment_heard(struct gm_worker *worker, const struct gm_worker_event *event,
@@ -322,14 +329,18 @@ static void replica_give_back(struct gm_worker *worker, const struct gm_worker_e
     const enum gm_release_reason reason = worker->draining    ? GM_RELEASE_DRAIN
                                           : worker->suspended ? GM_RELEASE_SUSPEND
                                                               : GM_RELEASE_FAILURE;
-    char text[GM_ERROR_TEXT_SIZE], steps[STEPS_CHARS];
+    char text[GM_ERROR_TEXT_SIZE], steps[STEPS_CHARS], missed[GM_WORKER_MISSED_SIZE] = "";
+    const bool too_slow = worker->segment.too_slow;
     if (worker->segment.evidence.delivered < worker->segment.evidence.count)
         return;
-    (void)snprintf(text, sizeof text,
-                   "lost without pay: %s, because a replica counts only with all of its %u steps",
-                   steps_text(worker, steps), worker->segment.terms.count);
+    if (too_slow)
+        gm_worker_pace_missed(worker, missed);
+    (void)snprintf(
+        text, sizeof text,
+        "lost without pay: %s, because a replica counts only with all of its %u steps%s%s",
+        steps_text(worker, steps), worker->segment.terms.count, too_slow ? "; " : "", missed);
     gm_worker_lease_release(worker, reason, GM_WORKER_ASKING, text, event, out);
-    out->usual = reason != GM_RELEASE_FAILURE;
+    out->usual = reason != GM_RELEASE_FAILURE || too_slow;
 }
 
 /* The owner does not wait for the rounds of a dispute, which may take as long as a segment. */

@@ -42,11 +42,13 @@ struct gm_worker_segment {
     uint64_t retry_ms; /* the device is given nothing before then */
     bool ending;       /* no further step is begun */
     bool finished;     /* the broker wants no more steps */
+    bool too_slow;     /* the replica would not be whole by the worker's due_ms */
     bool diverged;
     bool uploads;                /* there is a state or a result to send */
     struct gm_segment_head head; /* of the steps that were computed */
     uint64_t step_bytes;         /* that one step's input holds */
     uint64_t first_ns, busy_ns;
+    uint64_t stepped_ns, longest_ns; /* of a replica: when its last step ended; the slowest one */
 
     uint32_t stored;                     /* steps that the broker has acknowledged */
     struct gm_hash stored_chain;         /* after them */
@@ -76,6 +78,7 @@ struct gm_worker {
     struct gm_worker_turn turn; /* as it was when it went, if it did */
     bool lost;                  /* the device is */
     uint64_t now_ms;
+    uint64_t due_ms;        /* as it was heard last */
     uint64_t resume_ms;     /* RESTING until then */
     uint32_t failures;      /* in a row: the next wait grows with them */
     uint32_t failed_tasks;  /* likewise */
@@ -202,6 +205,18 @@ bool gm_worker_segment_has_steps(const struct gm_worker *worker);
 bool gm_worker_segment_waits(const struct gm_worker *worker);
 /* What is attested of the steps so far. */
 struct gm_worker_done gm_worker_segment_done(const struct gm_worker *worker, uint64_t now_ns);
+
+/* The time that a replica needs (worker_pace.c). Estimates it by the benchmark, if it is new. */
+void gm_worker_pace_guess(struct gm_worker *worker);
+/* After each step. False: there are too few yet to go by. */
+bool gm_worker_pace_measure(struct gm_worker *worker, uint64_t now_ns);
+bool gm_worker_pace_suffices(const struct gm_worker *worker);
+/* Notes that the replica goes back for lack of time, and writes why. */
+enum { GM_WORKER_MISSED_SIZE = 128 };
+void gm_worker_pace_missed(struct gm_worker *worker, char out[static GM_WORKER_MISSED_SIZE]);
+/* Before the first step. True: the lease is a replica that would not fit, and has gone back. */
+bool gm_worker_pace_declines(struct gm_worker *worker, const struct gm_worker_event *event,
+                             struct gm_worker_actions *out);
 
 /* Its commits (worker_commit.c). `urgent`: the steps are not to wait for company. */
 void gm_worker_commit_advance(struct gm_worker *worker, bool urgent,

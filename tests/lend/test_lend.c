@@ -313,3 +313,13 @@ Test(lend, it_ends_when_there_has_been_no_task_for_as_long_as_was_set)
     pass(&day, 0);
     cr_assert(day.order.end && !day.order.preempted);
 }
+
+Test(lend, a_replica_is_due_shortly_before_the_end)
+{
+    struct day day = day_new((struct gm_lend_limits){.end_ms = 1000000 + 55 * MINUTE_MS});
+    pass(&day, MINUTE_MS);
+    cr_assert_eq(day.order.due_ms, 1000000 + 55 * MINUTE_MS - 3000);
+    day = day_new((struct gm_lend_limits){.end_ms = 0});
+    pass(&day, MINUTE_MS);
+    cr_assert_eq(day.order.due_ms, 0);
+}

@@ -472,3 +472,45 @@ Test(worker_segment, a_replica_that_the_broker_ends_or_that_is_replayed_is_attes
         run_close(&run);
     }
 }
+
+/* Its benchmark makes a step 5 s. */
+static void replica_open_with(struct run *run, enum gm_segment_purpose purpose, uint64_t left_ms)
+{
+    run_lease(run, purpose, FIRST_STEP / 2, 0, PLENTY);
+    run->recipe.diloco = (struct gm_diloco){
+        .replicas = 4, .inner_steps = FIRST_STEP / 2, .step_count = 100, .inner = true};
+    const struct gm_worker_opened opened = {&run->recipe, run->cost};
+    happen(run,
+           (struct gm_worker_event){.kind = GM_WORKER_TICK, .due_ms = run->stage.now_ms + left_ms});
+    happen(run, (struct gm_worker_event){.kind = GM_WORKER_SEGMENT_OPENED, .opened = &opened});
+}
+
+Test(worker_segment, a_replica_that_the_benchmark_puts_past_the_end_is_declined)
+{
+    struct run run;
+    replica_open_with(&run, GM_SEGMENT_TRAIN, FIRST_STEP / 2 * 4000);
+    released(&run, GM_RELEASE_FAILURE, "s left, so it declines job");
+    cr_assert(run.stage.did.ask->release.declined && !run.stepping);
+    run_close(&run);
+
+    replica_open_with(&run, GM_SEGMENT_REPLAY, FIRST_STEP / 2 * 4000);
+    cr_assert(run.stepping);
+    run_close(&run);
+}
+
+Test(worker_segment, a_replica_goes_back_when_its_steps_are_too_slow_but_not_for_one_pause)
+{
+    for (int slow = 0; slow < 2; slow++) {
+        struct run run;
+        replica_open_with(&run, GM_SEGMENT_TRAIN, FIRST_STEP / 2 * 6000);
+        step_done(&run, 20000);
+        step_done(&run, slow ? 9000 : 1000);
+        step_done(&run, slow ? 9000 : 1000);
+        cr_assert_eq(run.stepping, !slow);
+        while (slow && run.commit_number != 0)
+            committed(&run);
+        if (slow)
+            released(&run, GM_RELEASE_FAILURE, "the replica needs about");
+        run_close(&run);
+    }
+}

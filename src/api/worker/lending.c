@@ -155,6 +155,7 @@ static void order_carry_out(void *ctx, const struct gm_lend_order *order)
     if (lending->runner != NULL) {
         gm_runner_tell(lending->runner, words[order->word]);
         gm_runner_pace(lending->runner, order->rests_percent);
+        gm_runner_due(lending->runner, order->due_ms);
         if (order->end)
             gm_runner_drain(lending->runner);
     }

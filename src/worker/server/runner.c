@@ -102,7 +102,8 @@ static enum gm_status all_step(struct gm_runner *runner, enum gm_worker_event_ki
 {
     for (uint32_t i = 0; i < runner->config.slot_count * GM_HANDS; i++) {
         struct gm_worker_event event = {.kind = kind,
-                                        .rests_percent = atomic_load(&runner->rests_percent)};
+                                        .rests_percent = atomic_load(&runner->rests_percent),
+                                        .due_ms = atomic_load(&runner->due_ms)};
         GM_TRY(hand_step(&runner->slots[i / GM_HANDS].hands[i % GM_HANDS], &event, err));
     }
     return GM_OK;
@@ -257,6 +258,11 @@ void gm_runner_tell(struct gm_runner *runner, enum gm_worker_event_kind word)
 void gm_runner_pace(struct gm_runner *runner, uint32_t rests_percent)
 {
     atomic_store(&runner->rests_percent, rests_percent);
+}
+
+void gm_runner_due(struct gm_runner *runner, uint64_t due_ms)
+{
+    atomic_store(&runner->due_ms, due_ms);
 }
 
 void gm_runner_suspend(struct gm_runner *runner, bool suspend)

@@ -107,6 +107,8 @@ void gm_runner_suspend(struct gm_runner *runner, bool suspend);
 void gm_runner_tell(struct gm_runner *runner, enum gm_worker_event_kind word);
 /* From any thread: the devices rest for this share of their time, to keep cool. */
 void gm_runner_pace(struct gm_runner *runner, uint32_t rests_percent);
+/* From any thread: a replica must be whole by this monotonic time; 0: no limit. */
+void gm_runner_due(struct gm_runner *runner, uint64_t due_ms);
 /* From any thread. */
 void gm_runner_look(struct gm_runner *runner, struct gm_runner_look *out);
 /* After run, and while the guest is not held (base/guest.h); NULL is allowed. */

@@ -164,6 +164,7 @@ struct gm_runner {
     uint64_t moved_ns;   /* to this desk */
     unsigned vain_moves; /* in a row: there was nothing for us */
     _Atomic(uint32_t) rests_percent;
+    _Atomic(uint64_t) due_ms;
 
     pthread_mutex_t lock; /* guards what follows */
     pthread_cond_t wake;

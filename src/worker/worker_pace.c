@@ -1,0 +1,90 @@
+/* Whether a replica will be whole before the owner's time is up, since only then is it paid. */
+#include <stdio.h>
+
+#include "worker/worker_state.h"
+
+enum {
+    TIMED_STEPS_MIN = 3,
+    TIMED_NS_MIN = 250000000,
+    /* A replica is begun with this part of its time to spare, and given up once it lacks as much,
+       so that one that only just fits is not lost to a small error in the estimate. */
+    MARGIN_PART = 8,
+    /* The broker withholds only the job that a device returned last, so two could alternate. */
+    AGAIN_MS = 20000,
+    AGAIN_REST_MS = 2000,
+};
+
+static bool pace_known(const struct gm_worker *worker)
+{
+    return gm_hash_equal(&worker->turn.pace.recipe, &worker->segment.terms.recipe);
+}
+
+void gm_worker_pace_guess(struct gm_worker *worker)
+{
+    const uint64_t flops_per_s = worker->turn.offer.flops_per_s;
+    const struct gm_worker_segment *segment = &worker->segment;
+    if (!pace_known(worker) && flops_per_s > 0)
+        worker->turn.pace = (struct gm_worker_pace){
+            segment->terms.recipe, (double)segment->opened.cost.step_flops / (double)flops_per_s};
+}
+
+/* The longest step is left out: it is the first, or one that a pause or an outage held up. */
+bool gm_worker_pace_measure(struct gm_worker *worker, uint64_t now_ns)
+{
+    struct gm_worker_segment *segment = &worker->segment;
+    const uint64_t took_ns = now_ns - segment->stepped_ns;
+    segment->stepped_ns = now_ns;
+    if (took_ns > segment->longest_ns)
+        segment->longest_ns = took_ns;
+    const uint64_t timed_ns = now_ns - segment->first_ns - segment->longest_ns;
+    if (segment->head.count < TIMED_STEPS_MIN || timed_ns < TIMED_NS_MIN)
+        return false;
+    worker->turn.pace = (struct gm_worker_pace){segment->terms.recipe,
+                                                (double)timed_ns / 1e9 / (segment->head.count - 1)};
+    return true;
+}
+
+static double needed_s(const struct gm_worker *worker)
+{
+    return worker->turn.pace.step_s * (worker->segment.terms.count - worker->segment.head.count);
+}
+
+static double left_s(const struct gm_worker *worker)
+{
+    return worker->due_ms > worker->now_ms ? (double)(worker->due_ms - worker->now_ms) / 1000 : 0;
+}
+
+bool gm_worker_pace_suffices(const struct gm_worker *worker)
+{
+    if (worker->due_ms == 0 || !pace_known(worker))
+        return true;
+    const double margin_s = needed_s(worker) / MARGIN_PART;
+    return needed_s(worker) + (worker->segment.head.count == 0 ? margin_s : -margin_s) <=
+           left_s(worker);
+}
+
+void gm_worker_pace_missed(struct gm_worker *worker, char out[static GM_WORKER_MISSED_SIZE])
+{
+    if (worker->turn.missed_ms != 0 && worker->now_ms - worker->turn.missed_ms < AGAIN_MS)
+        worker->rest_ms = AGAIN_REST_MS;
+    worker->turn.missed_ms = worker->now_ms;
+    (void)snprintf(out, GM_WORKER_MISSED_SIZE,
+                   "the replica needs about %.0f s and the worker has %.0f s left",
+                   needed_s(worker), left_s(worker));
+}
+
+/* An evaluation has one step, and so may a replica, which is then judged when it is opened. */
+bool gm_worker_pace_declines(struct gm_worker *worker, const struct gm_worker_event *event,
+                             struct gm_worker_actions *out)
+{
+    const struct gm_worker_segment *segment = &worker->segment;
+    char missed[GM_WORKER_MISSED_SIZE], why[GM_WORKER_MISSED_SIZE + 32];
+    if (!segment->active || segment->terms.purpose != GM_SEGMENT_TRAIN ||
+        (segment->terms.count == 1 && !gm_worker_in_replica(worker)) ||
+        gm_worker_pace_suffices(worker))
+        return false;
+    gm_worker_pace_missed(worker, missed);
+    (void)snprintf(why, sizeof why, "%s, so it declines", missed);
+    gm_worker_deal_leave(worker, why, event, out);
+    return true;
+}
