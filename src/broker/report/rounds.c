@@ -125,6 +125,9 @@ static const struct gm_broker_task *trusted_task(const struct gm_broker_job *job
 
 /* ---- the workers ---- */
 
+/* A device without memory of its own offers a quarter of --memory for held states. */
+enum { SHARED_PART = 4 };
+
 struct devices {
     unsigned all, old, unwilling;
 };
@@ -162,10 +165,14 @@ static void no_taker_tell(const struct gm_broker_job *job, struct devices device
                           char out[static GM_WIRE_TEXT_MAX])
 {
     const unsigned others = devices.all - devices.old - devices.unwilling;
+    const uint64_t device_bytes = gm_broker_device_bytes(job),
+                   held_bytes = gm_broker_held_bytes(job);
+    const uint64_t shared_bytes = SHARED_PART * held_bytes;
     append(out,
-           "waits for a worker that can run a replica, with at least %llu MiB on its device "
-           "and %llu MiB on its host",
-           mib(gm_broker_device_bytes(job)), mib(gm_broker_held_bytes(job)));
+           "waits for a worker that can run a replica, with at least %llu MiB on a GPU "
+           "and %llu MiB on its host, or with --memory %lluMiB on a CPU",
+           mib(device_bytes), mib(held_bytes),
+           mib(shared_bytes > device_bytes ? shared_bytes : device_bytes));
     old_tell(devices, out);
     if (devices.unwilling > 0)
         append(out, "; %u connected device%s no segments", devices.unwilling,
