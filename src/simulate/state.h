@@ -140,7 +140,7 @@ struct gm_machine {
     enum gm_misconduct misconduct;
     uint64_t features, segment_bytes;
     uint64_t claimed_flops_per_s; /* 0: what it has */
-    uint64_t honest_flops;        /* of its segments' steps that it has computed without a lie */
+    uint64_t honest_flops;        /* of the tasks and steps that it has computed without a lie */
     struct gm_sim_round round;
     uint64_t flops_per_s, up_bytes_per_s, down_bytes_per_s;
     struct gm_line device, up, down, link; /* the link is in use when either direction is */

@@ -463,6 +463,7 @@ enum gm_status gm_simulate_workers_moment(struct gm_market_sim *sim,
         event.kind = GM_WORKER_TASK_DONE;
         event.done = &hand->done;
         sim->out->tasks++;
+        machine->honest_flops += hand->lied ? 0 : hand->done.flops;
         gm_simulate_work_end(sim, machine);
         break;
     case GM_SIMULATE_EVENT_ANSWERED:

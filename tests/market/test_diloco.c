@@ -372,3 +372,9 @@ Test(diloco, the_broker_restarts_with_replicas_under_way_and_a_recheck_due)
 {
     market_try(87);
 }
+
+/* A false claim of divergence sends one step of the neighbouring job into shards. */
+Test(diloco, shards_of_another_job_are_honest_work_too)
+{
+    market_try(229);
+}
