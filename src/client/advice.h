@@ -17,12 +17,14 @@ enum gm_advice_verdict {
     GM_ADVICE_SHORT_JOB,
     GM_ADVICE_FAST_LINKS,
     GM_ADVICE_LITTLE_GAIN,
+    GM_ADVICE_UNEQUAL,
 };
 
 struct gm_advice {
     enum gm_advice_verdict verdict;
-    uint32_t replicas, inner_steps; /* these five: of FASTER */
-    uint32_t shards;                /* the job needs so many; 0: it keeps its own */
+    uint32_t replicas, inner_steps; /* the best that were tried; 0: none */
+    uint32_t batch, shards;         /* that the job needs for them; 0: it keeps its own */
+    uint32_t device_count;          /* that would get replicas */
     double seconds, plain_seconds;  /* with replicas, and without */
     bool assumes_links;             /* that are not measured yet, to be home connections */
     uint64_t house_bytes;           /* of NO_HOUSE: the memory for the outer step */

@@ -454,12 +454,16 @@ static uint64_t padded(uint64_t bytes)
     return bytes + bytes / 64;
 }
 
-static void rounds_describe(const struct gm_estimate_job *job, struct gm_estimate *quote)
+static void rounds_describe(const struct gm_estimate_job *job, const struct plan *plan,
+                            struct gm_estimate *quote)
 {
     quote->rounds = (struct gm_estimate_rounds){.count = job->recipe.step_count - job->first_step,
                                                 .replicas = job->recipe.diloco.replicas,
                                                 .update_bytes = job->update_bytes,
                                                 .weights_bytes = job->weights_bytes,
+                                                .base_bytes = job->frozen_bytes,
+                                                .audits = plan->audits,
+                                                .slow_count = plan->slow_count,
                                                 .host_bytes = padded(segment_host_bytes(job)),
                                                 .house_bytes = job->outer.plain_bytes};
     quote->memory_bytes = padded(job->gradient.least_bytes + resident_bytes(job));
@@ -499,6 +503,6 @@ struct gm_estimate gm_estimate_make(const struct gm_estimate_job *job,
     quote.seconds = quote.has_house && rated ? plan.seconds : 0;
     quote.seconds_high = quote.seconds > 0 ? fmax(quote.seconds, slow.seconds) : 0;
     if (gm_diloco_is_outer(&job->recipe))
-        rounds_describe(job, &quote);
+        rounds_describe(job, &plan, &quote);
     return quote;
 }

@@ -77,6 +77,9 @@ struct gm_estimate {
         /* A replica sends one update in a round, and its worker receives one. A worker that joins
            fetches the weights. */
         uint64_t update_bytes, weights_bytes;
+        uint64_t base_bytes; /* of the frozen weights, which it fetches too unless it has them */
+        double audits;       /* of a provider's replica, on average */
+        uint32_t slow_count; /* devices that could run a replica, but are too slow to get one */
         uint64_t host_bytes, house_bytes; /* of memory: a worker's, and the trusted worker's */
     } rounds;
 };

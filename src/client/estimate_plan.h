@@ -54,6 +54,8 @@ struct plan {
     double reserve_flops;       /* that the budget must hold beside what it pays */
     double seconds;
     uint32_t device_count;
+    uint32_t slow_count; /* more devices, which could run a replica and would not get one */
+    double audits;       /* of one replica */
     bool in_segments;
     bool lacks_house; /* for the outer step */
 };

@@ -8,7 +8,8 @@ enum {
     HOUSE_PART = 4, /* of the best speed, which a trusted worker must have to run replicas */
     STORE_BYTES_PER_S = 200000000, /* from a trusted worker into the broker beside it */
 };
-static const double ROUND_S = 2;         /* messages, and the opening of a segment */
+static const double ROUND_S = 1.5;       /* the messages around a round */
+static const double OPEN_S = 0.5;        /* of each replica */
 static const double AUDIT_SHARE = 0.005; /* of the steps, at least */
 
 /* ---- the job with replicas ---- */
@@ -73,7 +74,15 @@ static double replica_s(const struct view *view, const struct gm_estimate_device
     const struct gm_estimate_job *job = view->job;
     const double step_flops = (double)job->work.step_flops;
     const double audit_flops = device->house ? 0 : 1.75 * job->gradient_flops + step_flops / 4;
-    return ROUND_S + compute_s(device, steps * step_flops + audits_of(steps) * audit_flops);
+    return OPEN_S + compute_s(device, steps * step_flops + audits_of(steps) * audit_flops);
+}
+
+static uint32_t able_count(const struct view *view)
+{
+    uint32_t count = 0;
+    for (size_t i = 0; i < view->market->device_count; i++)
+        count += gm_estimate_takes_segments(view, &view->market->devices[i]);
+    return count;
 }
 
 /* The devices that get replicas; returns their number. */
@@ -194,6 +203,8 @@ struct plan gm_estimate_rounds_plan(const struct view *view)
                         .spread_flops = more * replica_flops,
                         .reserve_flops = replicas * replica_flops + job->outer_flops,
                         .device_count = (uint32_t)count,
+                        .slow_count = able_count(view) - (uint32_t)count,
+                        .audits = audits_of(steps / fmax(1, rounds)),
                         .in_segments = true,
                         .lacks_house = house == NULL};
     plan.flops = rounds * (replicas * replica_flops + job->outer_flops) + evaluations_flops +
@@ -201,7 +212,7 @@ struct plan gm_estimate_rounds_plan(const struct view *view)
     if (count == 0 || house == NULL)
         return plan;
     /* Replays and evaluations fill the devices' idle time first, and the job waits for the last. */
-    const double round_s = round.seconds + outer_s(job, house);
+    const double round_s = ROUND_S + round.seconds + outer_s(job, house);
     const double beside_s =
         (plan.checks_flops + evaluations_flops) / replica_flops * round.replica_s;
     const double spare_s = rounds * round_s * fmax(0, (double)count - replicas);

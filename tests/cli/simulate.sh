@@ -65,11 +65,14 @@ one --line 250000 --down 5MiB
 cmp "$dir/out.json" "$dir/first.json" || fail "--up and --down do not take the place of --line"
 simulate --workers 4 --copies 3
 [ "$(grep -c '"event":"job".*"state":"done"' "$dir/out.json")" -eq 3 ] || fail "three copies: $(cat "$dir/out.json")"
+simulate --workers 4 --set train.steps=5
+[ "$(figure job step)" -eq 5 ] || fail "--set: $(cat "$dir/out.json")"
 
 # The text compares with one worker, names the broker's choice, and explains an unfinished job.
 "$gradmill" simulate "$dir/job.json" --workers 4 --segments always >"$dir/out.txt"
 { grep -q 'done after [0-9]*\.[0-9] .*, [0-9.]* times as long as on one worker' "$dir/out.txt" &&
     grep -q '^  *it runs in segments, because' "$dir/out.txt"; } || fail "a finished job: $(cat "$dir/out.txt")"
+sed -n 2p "$dir/out.txt" | grep -q 'replicas no: ' || fail "the advice is not first: $(cat "$dir/out.txt")"
 "$gradmill" simulate "$dir/job.json" --workers 4 --memory 1KiB --house-memory 1KiB --for 5m >"$dir/out.txt"
 grep -q 'waits for a .*worker with .* MiB of memory' "$dir/out.txt" || fail "an unfinished job: $(cat "$dir/out.txt")"
 

@@ -176,8 +176,42 @@ Test(advice, replicas_divide_the_batch_and_the_shards)
     cr_assert_eq(advice.verdict, GM_ADVICE_FASTER);
     cr_assert_eq(advice.replicas, 3);
     cr_assert_eq(advice.shards, 15);
-    job_make("\"steps\": 2000, \"batch\": 7, \"shards\": 7");
+    job_make("\"steps\": 2000, \"batch\": 1, \"shards\": 1");
     cr_assert_eq(verdict(), GM_ADVICE_BATCH);
+}
+
+Test(advice, a_batch_that_nobody_divides_grows_a_little)
+{
+    job_make("\"steps\": 2000, \"batch\": 31, \"shards\": 31");
+    const struct gm_advice advice = gm_advice_make(&job, &market);
+    cr_assert_eq(advice.verdict, GM_ADVICE_FASTER);
+    cr_assert_eq(advice.replicas, 4);
+    cr_assert_eq(advice.batch, 32);
+    replicas_add("\"steps\": 2000", &advice);
+    near_expect(advice.seconds, gm_estimate_make(&job, &market, 0).seconds, 0.02, "advised time");
+}
+
+Test(advice, the_loss_is_that_of_the_suggested_inner_steps)
+{
+    char text[GM_ADVICE_TEXT_SIZE];
+    struct gm_advice advice = {.verdict = GM_ADVICE_FASTER, .replicas = 8, .inner_steps = 30};
+    cr_assert_not_null(strstr(gm_advice_text(&advice, text), "2 % higher for an adapter and 6 %"));
+    advice.inner_steps = 100;
+    cr_assert_not_null(strstr(gm_advice_text(&advice, text), "4 % higher for an adapter and 9 %"));
+}
+
+Test(advice, slow_devices_are_not_called_unable)
+{
+    char text[GM_ADVICE_TEXT_SIZE];
+    job_make(long_job);
+    market.devices[1].flops_per_s *= 12;
+    const struct gm_advice advice = gm_advice_make(&job, &market);
+    cr_assert_eq(advice.verdict, GM_ADVICE_UNEQUAL);
+    cr_assert_not_null(strstr(gm_advice_text(&advice, text), " with 2 replicas, and "), "%s", text);
+    const struct gm_estimate_job divided = gm_estimate_job_divide(&job, 4, 30);
+    const struct gm_estimate quote = gm_estimate_make(&divided, &market, 0);
+    cr_assert_eq(quote.device_count, 1);
+    cr_assert_eq(quote.rounds.slow_count, 4);
 }
 
 Test(advice, a_no_has_its_reason)

@@ -9,7 +9,7 @@
 #include "base/text.h"
 #include "job/cost.h"
 
-enum { NOTES_MAX = 9 };
+enum { NOTES_MAX = 10 };
 
 /* What the figures alone do not say. */
 struct notes {
@@ -41,6 +41,10 @@ static void devices_note(const struct gm_market_quote *quoted, struct notes *not
              quote->has_house ? "has the memory for this job" : "is connected");
     else if (quote->seconds == 0)
         NOTE(notes, "The broker does not know the speed of all its devices yet.");
+    if (quote->device_count < quote->rounds.replicas && quote->rounds.slow_count > 0)
+        NOTE(notes,
+             "%u more device%s could run a replica, but would be too slow beside the fastest.",
+             quote->rounds.slow_count, gm_text_s(quote->rounds.slow_count));
     if (quote->device_count > 0 && quote->device_count < quote->rounds.replicas)
         NOTE(notes, "The job has more replicas than suitable devices, so they take turns.");
     if (quote->seconds_high > 1.25 * quote->seconds + 5)
@@ -85,16 +89,17 @@ static void rounds_write(FILE *out, const struct gm_estimate *quote)
 {
     const struct gm_estimate_rounds *rounds = &quote->rounds;
     char sizes[5][GM_TEXT_SIZE_CHARS];
-    (void)fprintf(out,
-                  "rounds   %u of %u replicas; each moves %s up and down, and the evidence of its "
-                  "audits; a new worker fetches %s of weights\n"
-                  "memory   %s on a device and %s on its host; %s for the trusted worker\n",
-                  rounds->count, rounds->replicas,
-                  gm_text_from_size(sizes[0], rounds->update_bytes),
-                  gm_text_from_size(sizes[1], rounds->weights_bytes),
-                  gm_text_from_size(sizes[2], quote->memory_bytes),
-                  gm_text_from_size(sizes[3], rounds->host_bytes),
-                  gm_text_from_size(sizes[4], rounds->house_bytes));
+    (void)fprintf(
+        out,
+        "rounds   %u of %u replicas; each moves %s up and down, and the evidence of about %.0f "
+        "audits; a new worker fetches %s of weights%s\n"
+        "memory   %s on a device and %s on its host; %s for the trusted worker\n",
+        rounds->count, rounds->replicas, gm_text_from_size(sizes[0], rounds->update_bytes),
+        rounds->audits, gm_text_from_size(sizes[1], rounds->weights_bytes + rounds->base_bytes),
+        rounds->base_bytes != 0 ? ", with the base model" : "",
+        gm_text_from_size(sizes[2], quote->memory_bytes),
+        gm_text_from_size(sizes[3], rounds->host_bytes),
+        gm_text_from_size(sizes[4], rounds->house_bytes));
 }
 
 static const char *mode_name(const struct gm_estimate *quote)
@@ -150,11 +155,13 @@ static json_t *rounds_json(const struct gm_estimate *quote)
     if (rounds->replicas == 0)
         return json_null();
     return json_pack(
-        "{s:I, s:I, s:I, s:I, s:I, s:I, s:I}", "rounds", (json_int_t)rounds->count, "replicas",
-        (json_int_t)rounds->replicas, "update_bytes", (json_int_t)rounds->update_bytes,
-        "weights_bytes", (json_int_t)rounds->weights_bytes, "device_memory_bytes",
-        (json_int_t)quote->memory_bytes, "host_memory_bytes", (json_int_t)rounds->host_bytes,
-        "trusted_memory_bytes", (json_int_t)rounds->house_bytes);
+        "{s:I, s:I, s:I, s:I, s:I, s:f, s:I, s:I, s:I, s:I}", "rounds", (json_int_t)rounds->count,
+        "replicas", (json_int_t)rounds->replicas, "update_bytes", (json_int_t)rounds->update_bytes,
+        "weights_bytes", (json_int_t)rounds->weights_bytes, "base_bytes",
+        (json_int_t)rounds->base_bytes, "audits", rounds->audits, "slow_devices",
+        (json_int_t)rounds->slow_count, "device_memory_bytes", (json_int_t)quote->memory_bytes,
+        "host_memory_bytes", (json_int_t)rounds->host_bytes, "trusted_memory_bytes",
+        (json_int_t)rounds->house_bytes);
 }
 
 static json_t *quote_json(const struct gm_market_quote *quoted, const char *currency,

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "api/job_options.h"
 #include "base/mem.h"
 #include "base/scratch.h"
 #include "base/text.h"
@@ -83,17 +84,20 @@ static enum gm_status options_read(const struct gm_args *args, struct gm_simulat
 }
 
 /* Simulated losses never fall, so early stopping gets all the patience that there is. */
-static enum gm_status job_read(const char *path, struct gm_blob_store *store,
+static enum gm_status job_read(struct gm_job_source source, struct gm_blob_store *store,
                                struct gm_composed *out, struct gm_error *err)
 {
-    struct gm_job_source source = {.path = path, .settings = {"train.early_stopping=65536"}};
     struct gm_job *job;
-    GM_TRY(gm_job_load(path, &job, err));
-    source.setting_count = job->train.early_stopping != 0;
-    if (source.setting_count > 0)
+    GM_TRY(gm_job_open(&source, &job, err));
+    const bool stops = job->train.early_stopping != 0;
+    if (stops)
         (void)fprintf(stderr, "gradmill simulate: %s runs all its steps here, but may stop early\n",
                       job->name);
     gm_job_free(job);
+    if (stops && source.setting_count == GM_JOB_SETTINGS_MAX)
+        return gm_error_set(err, GM_USAGE, "--set: too many settings");
+    if (stops)
+        source.settings[source.setting_count++] = "train.early_stopping=65536";
     return gm_compose_source(&source, GM_COMPOSE_OUTLINE, store, out, err);
 }
 
@@ -101,7 +105,7 @@ static enum gm_status jobs_read(const struct gm_args *args, struct jobs *jobs, s
 {
     for (size_t i = 0; i < args->operand_count; i++) {
         struct gm_composed *composed = &jobs->composed[i];
-        GM_TRY(job_read(args->operands[i], jobs->store, composed, err));
+        GM_TRY(job_read(gm_args_job(args, args->operands[i]), jobs->store, composed, err));
         jobs->list[jobs->count++] = (struct gm_simulate_job){.recipe = &composed->recipe,
                                                              .programs = &composed->programs,
                                                              .blobs = composed->blobs,
@@ -176,18 +180,25 @@ static void job_print(const struct gm_recipe *recipe, const struct gm_simulated_
     explanation_print(gm_buf_view(&out->explanation));
 }
 
+/* Before the simulation, which may take minutes. */
+static void advice_print(const struct jobs *jobs)
+{
+    char text[GM_ADVICE_TEXT_SIZE];
+    for (size_t i = 0; i < jobs->count; i++) {
+        if (gm_advice_text(&jobs->advice[i], text)[0] == '\0')
+            continue;
+        (void)printf("%-9s by the estimate of a quote:\n", jobs->list[i].recipe->name);
+        explanation_print((struct gm_bytes){(const uint8_t *)text, strlen(text)});
+    }
+    (void)fflush(stdout);
+}
+
 static void simulated_print(const struct jobs *jobs, const struct gm_simulate_options *options,
                             const struct gm_simulated *out)
 {
-    char time[GM_TEXT_SIZE_CHARS], wait[GM_TEXT_SIZE_CHARS], advice[GM_ADVICE_TEXT_SIZE];
-    for (size_t i = 0; i < out->job_count; i++) {
-        const size_t given = i / options->copy_count;
-        job_print(jobs->list[given].recipe, &out->jobs[i], options->price != 0);
-        if ((i + 1) % options->copy_count != 0)
-            continue;
-        (void)gm_advice_text(&jobs->advice[given], advice);
-        explanation_print((struct gm_bytes){(const uint8_t *)advice, strlen(advice)});
-    }
+    char time[GM_TEXT_SIZE_CHARS], wait[GM_TEXT_SIZE_CHARS];
+    for (size_t i = 0; i < out->job_count; i++)
+        job_print(jobs->list[i / options->copy_count].recipe, &out->jobs[i], options->price != 0);
     (void)printf("workers   computed %.3g %% of the time and transferred %.3g %%; waited %s for a "
                  "task; %" PRIu64 " left, %" PRIu64 " were banned\n",
                  100 * out->computing, 100 * out->transferring,
@@ -261,6 +272,8 @@ static enum gm_status market_run(const struct gm_args *args, const char *scratch
     enum gm_status status = jobs_read(args, &jobs, err);
     if (status == GM_OK)
         status = jobs_advise(&options, &jobs, err);
+    if (status == GM_OK && !gm_args_has(args, "--json"))
+        advice_print(&jobs);
     if (status == GM_OK)
         status = gm_simulate(&options, jobs.list, jobs.count, &out, err);
     if (status == GM_OK && gm_args_has(args, "--json"))
@@ -287,6 +300,7 @@ static enum gm_status simulate_run(const struct gm_args *args, struct gm_error *
 }
 
 static const struct gm_option simulate_options[] = {
+    GM_SET_OPTION,
     {"--workers", "N", "the number of workers", "1000"},
     {"--gflops", "N", "a worker's mean throughput; each has from a quarter to four times this",
      "1000"},
