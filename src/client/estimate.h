@@ -31,6 +31,12 @@ enum gm_status gm_estimate_job_make(const struct gm_recipe *recipe,
                                     const struct gm_recipe_programs *programs, uint32_t first_step,
                                     struct gm_estimate_job *out, struct gm_error *err) GM_MUST_USE;
 
+/* The mean size of the evidence for one audit of a replica, at a broker with so many
+   `audit_samples`. Takes about a second for a model of 8B parameters. */
+enum gm_status gm_estimate_audit(const struct gm_recipe *recipe,
+                                 const struct gm_recipe_programs *programs, uint64_t audit_samples,
+                                 double *out_bytes, struct gm_error *err) GM_MUST_USE;
+
 /* The same job with DiLoCo, without composing it. `replicas` must divide its batch. */
 struct gm_estimate_job gm_estimate_job_divide(const struct gm_estimate_job *job, uint32_t replicas,
                                               uint32_t inner_steps);

@@ -321,6 +321,10 @@ enum gm_status gm_market_quote_composed(struct gm_market *market,
     GM_TRY(broker_check(market, composed, err));
     GM_TRY(gm_market_workers_check(market, budget->workers, err));
     GM_TRY(gm_market_quote_make(market, composed, first_step, budget, out, err));
+    out->audit_bytes = 0;
+    if (gm_diloco_is_outer(&composed->recipe) && out->terms.has_held)
+        GM_TRY(gm_estimate_audit(&composed->recipe, &composed->programs,
+                                 out->terms.held.terms.audit_samples, &out->audit_bytes, err));
     return out->terms.price == 0 ? GM_OK : gm_market_balance_get(market, &out->balance_nano, err);
 }
 

@@ -30,7 +30,7 @@ gm_library(NAME gm_proof FOLDER proof
     part_planes.c part_pool.c part_reduce.c part_rope.c part_source.c part_whole.c
     stages.c stages_columns.c stages_heads.c
     capacity.c capacity_memory.c capacity_proof.c capacity_shape.c capacity_together.c confidence.c
-    answer.c answer_make.c answer_narrow.c answer_open.c answer_shape.c
+    answer.c answer_cost.c answer_make.c answer_narrow.c answer_open.c answer_shape.c
     audit_case.c audit_check.c audit_draw.c audit_ground.c
     audit_group.c audit_input.c audit_limit.c audit_need.c audit_outputs.c audit_piece.c
     audit_strips.c audit_trail.c audit_view.c

@@ -5,6 +5,7 @@
 #include "broker/server/store/store.h"
 #include "broker/state/state.h"
 #include "data/blob_table.h"
+#include "proof/answer_cost.h"
 #include "simulate/event_queue.h"
 #include "simulate/simulate.h"
 #include "worker/worker.h"
@@ -62,11 +63,6 @@ struct gm_sim_segment {
     struct gm_worker_opened opened;
     struct gm_worker_stepped stepped;
     struct gm_worker_answer made, sent;
-};
-
-struct gm_evidence_cost {
-    uint64_t size_bytes;
-    uint64_t hashed_bytes; /* a value is hashed whole to open any of it */
 };
 
 /* One of the two who take turns at a device, as in worker/worker.h; they stand side by side. */

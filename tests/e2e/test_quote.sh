@@ -28,7 +28,7 @@ says 'above your --max-price'
 says '^replicas no: fewer than two connected devices'
 diloco_write rounds 14 2 4
 said ask submit "$dir/rounds.json" --dry-run
-says '^rounds  *4 of 2 replicas; each moves [0-9].* about [1-9] audits'
+says '^rounds  *4 of 2 replicas; each moves [0-9].* about [1-9][0-9.]* [KM]iB of evidence'
 said ask submit "$dir/rounds.json" --dry-run --json
 says '"mode":"rounds".*"diloco":{"rounds":4,"replicas":2,.*"advice":null'
 said ask status

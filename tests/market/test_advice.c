@@ -147,6 +147,11 @@ Test(advice, the_suggested_line_makes_the_job_faster_and_its_quote_is_right)
     near_expect(quote.cost_nano, (double)ran.spent_nano, 0.1, "cost");
     cr_assert_leq(ran.spent_nano, quote.budget_nano);
     cr_assert_eq(ran.up_bytes, quote.rounds.update_bytes * quote.rounds.count * 4);
+    double audit_bytes;
+    cr_assert_eq(gm_estimate_audit(&composed.recipe, &composed.programs, 8, &audit_bytes, &err),
+                 GM_OK);
+    near_expect(audit_bytes * quote.rounds.audits * quote.rounds.count * 4,
+                (double)ran.evidence_bytes, 0.3, "evidence");
 }
 
 Test(advice, the_quoted_memory_is_what_the_broker_asks_for)

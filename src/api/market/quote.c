@@ -85,21 +85,28 @@ static void notes_make(const struct gm_market_quote *quoted, const struct gm_mar
              (double)budget->nano < quote->cost_nano ? "would" : "may");
 }
 
-static void rounds_write(FILE *out, const struct gm_estimate *quote)
+static uint64_t evidence_bytes(const struct gm_market_quote *quoted)
 {
+    return (uint64_t)(quoted->quote.rounds.audits * quoted->audit_bytes);
+}
+
+static void rounds_write(FILE *out, const struct gm_market_quote *quoted)
+{
+    const struct gm_estimate *quote = &quoted->quote;
     const struct gm_estimate_rounds *rounds = &quote->rounds;
-    char sizes[5][GM_TEXT_SIZE_CHARS];
-    (void)fprintf(
-        out,
-        "rounds   %u of %u replicas; each moves %s up and down, and the evidence of about %.0f "
-        "audits; a new worker fetches %s of weights%s\n"
-        "memory   %s on a device and %s on its host; %s for the trusted worker\n",
-        rounds->count, rounds->replicas, gm_text_from_size(sizes[0], rounds->update_bytes),
-        rounds->audits, gm_text_from_size(sizes[1], rounds->weights_bytes + rounds->base_bytes),
-        rounds->base_bytes != 0 ? ", with the base model" : "",
-        gm_text_from_size(sizes[2], quote->memory_bytes),
-        gm_text_from_size(sizes[3], rounds->host_bytes),
-        gm_text_from_size(sizes[4], rounds->house_bytes));
+    char sizes[6][GM_TEXT_SIZE_CHARS];
+    (void)fprintf(out,
+                  "rounds   %u of %u replicas; each moves %s up and down, and uploads about %s "
+                  "of evidence; a new worker fetches %s of weights%s\n"
+                  "memory   %s on a device and %s on its host; %s for the trusted worker\n",
+                  rounds->count, rounds->replicas,
+                  gm_text_from_size(sizes[0], rounds->update_bytes),
+                  gm_text_from_size(sizes[5], evidence_bytes(quoted)),
+                  gm_text_from_size(sizes[1], rounds->weights_bytes + rounds->base_bytes),
+                  rounds->base_bytes != 0 ? ", with the base model" : "",
+                  gm_text_from_size(sizes[2], quote->memory_bytes),
+                  gm_text_from_size(sizes[3], rounds->host_bytes),
+                  gm_text_from_size(sizes[4], rounds->house_bytes));
 }
 
 static const char *mode_name(const struct gm_estimate *quote)
@@ -130,7 +137,7 @@ static void text_write(FILE *out, const struct gm_market_quote *quoted, uint64_t
     else
         (void)fprintf(out, "time     unknown\n");
     if (quote->rounds.replicas != 0)
-        rounds_write(out, quote);
+        rounds_write(out, quoted);
     (void)fputs(gm_advice_text(&quoted->advice, advice), out);
     if (quoted->terms.price == 0)
         return;
@@ -149,19 +156,20 @@ static json_t *amount_json(double nano)
     return gm_credits_json((uint64_t)ceil(fmin(nano, (double)GM_COST_NANO_MAX)));
 }
 
-static json_t *rounds_json(const struct gm_estimate *quote)
+static json_t *rounds_json(const struct gm_market_quote *quoted)
 {
+    const struct gm_estimate *quote = &quoted->quote;
     const struct gm_estimate_rounds *rounds = &quote->rounds;
     if (rounds->replicas == 0)
         return json_null();
     return json_pack(
-        "{s:I, s:I, s:I, s:I, s:I, s:f, s:I, s:I, s:I, s:I}", "rounds", (json_int_t)rounds->count,
+        "{s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I}", "rounds", (json_int_t)rounds->count,
         "replicas", (json_int_t)rounds->replicas, "update_bytes", (json_int_t)rounds->update_bytes,
         "weights_bytes", (json_int_t)rounds->weights_bytes, "base_bytes",
-        (json_int_t)rounds->base_bytes, "audits", rounds->audits, "slow_devices",
-        (json_int_t)rounds->slow_count, "device_memory_bytes", (json_int_t)quote->memory_bytes,
-        "host_memory_bytes", (json_int_t)rounds->host_bytes, "trusted_memory_bytes",
-        (json_int_t)rounds->house_bytes);
+        (json_int_t)rounds->base_bytes, "evidence_bytes", (json_int_t)evidence_bytes(quoted),
+        "slow_devices", (json_int_t)rounds->slow_count, "device_memory_bytes",
+        (json_int_t)quote->memory_bytes, "host_memory_bytes", (json_int_t)rounds->host_bytes,
+        "trusted_memory_bytes", (json_int_t)rounds->house_bytes);
 }
 
 static json_t *quote_json(const struct gm_market_quote *quoted, const char *currency,
@@ -184,7 +192,7 @@ static json_t *quote_json(const struct gm_market_quote *quoted, const char *curr
         quote->seconds > 0 ? json_real(quote->seconds) : json_null(), "seconds_high",
         quote->seconds > 0 ? json_real(quote->seconds_high) : json_null(), "mode", mode_name(quote),
         "devices", (json_int_t)quote->device_count, "credits_help", quoted->terms.help, "notes",
-        list, "text", gm_text_json(text), "diloco", rounds_json(quote), "advice",
+        list, "text", gm_text_json(text), "diloco", rounds_json(quoted), "advice",
         gm_advice_json(&quoted->advice));
 }
 
