@@ -16,6 +16,7 @@ sed -i 's/"seed": 3,/& "save_every": 4, "eval_every": 4,/' "$dir/job.json"
 train_alone job
 # shellcheck disable=SC2119 # without options
 broker_start
+ask submit "$dir/job.json" --dry-run | grep -q 'about [1-9].* of evidence' || fail "a free broker's quote has no evidence"
 job_submit job
 until_true job_says '^waits for a trusted worker .*the initial state'
 worker_start house --no-segments
