@@ -78,6 +78,10 @@ static float dot_rule(const struct gm_gemm *g, size_t i, size_t j)
     }
     if (g->bias != NULL)
         total = total + g->bias[j];
+    if (g->epilogue != NULL)
+        total = total * g->epilogue->scale;
+    if (g->epilogue != NULL && g->epilogue->addend != NULL)
+        total = g->epilogue->addend[i * g->c_row_stride + j] + total;
     static const uint32_t canonical = 0x7fc00000;
     if (isnan(total))
         memcpy(&total, &canonical, sizeof total);
@@ -314,6 +318,50 @@ Test(gemm, keeps_subnormals_signed_zeros_and_makes_nan_canonical)
         gm_mem_free(bias.data);
     }
     pools_free(&pools);
+}
+
+Test(gemm, rounds_after_the_scale_and_after_the_addend)
+{
+    enum { M = 45, N = 70, K = 1030 };
+    struct pools pools = pools_new();
+    struct matrix a = matrix_random(M * K, 12), b = matrix_random(N * K, 13);
+    struct matrix addend = matrix_special(M * N, 14, true);
+    for (int i = 0; i < 8; i++) {
+        const struct gm_gemm_epilogue epilogue = {-1.7f, i % 4 != 3 ? addend.data : NULL};
+        struct gm_gemm g = {.m = M, .n = N, .k = i < 4 ? 16 : K, .c_row_stride = N};
+        g.a = operand(a.data, M, g.k, i % 4 == 1, 0);
+        g.b = operand(b.data, g.k, N, i % 2 == 0, 0);
+        g.bias = i % 4 == 2 ? a.data : NULL;
+        g.epilogue = &epilogue;
+        check(&pools, g, "epilogue");
+    }
+    gm_mem_free(a.data);
+    gm_mem_free(b.data);
+    gm_mem_free(addend.data);
+    pools_free(&pools);
+}
+
+Test(gemm, adds_a_product_of_one_segment_in_place)
+{
+    enum { M = 45, N = 70, K = 1024 };
+    const struct gm_gemm_level *level = gm_gemm_level_get(gm_cpu_level_best());
+    struct matrix a = matrix_random(M * K, 15), b = matrix_random(N * K, 16);
+    struct matrix c = matrix_special(M * N, 17, true), expected = matrix_new(M * N);
+    const struct gm_gemm_epilogue epilogue = {0.3f, c.data};
+    struct gm_gemm g = {.m = M, .n = N, .k = K, .c = c.data, .c_row_stride = N};
+    g.a = operand(a.data, M, K, false, 0);
+    g.b = operand(b.data, K, N, true, 0);
+    g.epilogue = &epilogue;
+    fill_expected(&g, expected.data);
+    void *workspace = gm_mem_new(1, gm_gemm_workspace_bytes(level, 1, M, N, K));
+    cr_assert_not_null(workspace);
+    gm_gemm_run(level, NULL, workspace, &g);
+    cr_assert(memcmp(c.data, expected.data, c.floats * sizeof(float)) == 0);
+    gm_mem_free(workspace);
+    gm_mem_free(a.data);
+    gm_mem_free(b.data);
+    gm_mem_free(c.data);
+    gm_mem_free(expected.data);
 }
 
 /* A product of two tiny negatives and positives rounds to -0 in the chain; the total is +0. */

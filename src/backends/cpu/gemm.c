@@ -4,6 +4,7 @@
    threads pack the panels together, then items are tiles' worth of rows, each packing its own rows
    of the left operand where that pays. Totals wait in c between segments: a single-precision number
    stored and loaded is the same number. */
+#include <assert.h>
 #include <stdint.h>
 
 #include "backends/cpu/gemm_job.h"
@@ -188,6 +189,7 @@ void gm_gemm_run_batch(const struct gm_gemm_level *level, struct gm_pool *pool, 
                        const struct gm_gemm_batch *batch)
 {
     const struct gm_gemm *first = &batch->first;
+    assert(first->epilogue == NULL);
     if (first->m == 0 || first->n == 0)
         return;
     level = gm_gemm_level_for(level, first->n);

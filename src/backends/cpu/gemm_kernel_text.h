@@ -1,6 +1,7 @@
 /* The micro-kernel, once for all levels. The including file defines
      VEC, VEC_WIDTH           the vector and its floats
-     vec_zero, vec_load, vec_store, vec_broadcast, vec_fma(a, b, acc), vec_add, vec_canonical,
+     vec_zero, vec_load, vec_store, vec_broadcast, vec_fma(a, b, acc), vec_add, vec_mul,
+     vec_canonical,
      vec_has_nan              whether any of its floats is
      ROWS, VECTORS            the full tile
    and gets kernel_<vectors>_<rows> through GM_KERNEL, kernel_copying through GM_KERNEL_COPYING.
@@ -42,26 +43,48 @@ static __attribute__((noinline)) void repair(const struct gm_gemm_tile *tile, in
         atomic_store_explicit(tile->not_finite, true, memory_order_relaxed);
 }
 
-/* Adds the segment to the totals. Of a total of one segment without a bias, nothing is read. */
-static inline __attribute__((always_inline)) void finish(const struct gm_gemm_tile *tile,
-                                                         VEC acc[ROWS][VECTORS], const int rows,
-                                                         const int vectors, const bool alone)
+/* acc += a tile's worth of `terms`, whose rows are `stride` apart. */
+static inline __attribute__((always_inline)) void add_rows(VEC acc[ROWS][VECTORS],
+                                                           const float *terms, size_t stride,
+                                                           const int rows, const int vectors)
 {
+    GM_UNROLL
+    for (int i = 0; i < rows; i++) {
+        GM_UNROLL
+        for (int v = 0; v < vectors; v++)
+            acc[i][v] = vec_add(vec_load(terms + (size_t)i * stride + v * VEC_WIDTH), acc[i][v]);
+    }
+}
+
+static inline __attribute__((always_inline)) void scale_rows(VEC acc[ROWS][VECTORS],
+                                                             const float *scale, const int rows,
+                                                             const int vectors)
+{
+    const VEC factor = vec_broadcast(scale);
+    GM_UNROLL
+    for (int i = 0; i < rows; i++) {
+        GM_UNROLL
+        for (int v = 0; v < vectors; v++)
+            acc[i][v] = vec_mul(acc[i][v], factor);
+    }
+}
+
+static inline __attribute__((always_inline)) void store_rows(const struct gm_gemm_tile *tile,
+                                                             VEC acc[ROWS][VECTORS], const int rows,
+                                                             const int vectors)
+{
+    float *c = tile->c;
+    const size_t stride = tile->c_row_stride;
     VEC zero[VECTORS]; /* plus zero times every total: NaN as soon as one was not finite */
     GM_UNROLL
     for (int v = 0; v < vectors; v++)
         zero[v] = vec_zero();
     GM_UNROLL
     for (int i = 0; i < rows; i++) {
-        float *c = tile->c + (size_t)i * tile->c_row_stride;
         GM_UNROLL
         for (int v = 0; v < vectors; v++) {
-            VEC total = alone || tile->first ? vec_zero() : vec_load(c + v * VEC_WIDTH);
-            total = vec_add(total, acc[i][v]);
-            if (!alone && tile->last && tile->bias != NULL)
-                total = vec_add(total, vec_load(tile->bias + v * VEC_WIDTH));
-            vec_store(c + v * VEC_WIDTH, total);
-            zero[v] = vec_fma(total, vec_zero(), zero[v]);
+            vec_store(c + (size_t)i * stride + v * VEC_WIDTH, acc[i][v]);
+            zero[v] = vec_fma(acc[i][v], vec_zero(), zero[v]);
         }
     }
     GM_UNROLL
@@ -69,6 +92,26 @@ static inline __attribute__((always_inline)) void finish(const struct gm_gemm_ti
         zero[0] = vec_add(zero[0], zero[v]);
     if (tile->last && vec_has_nan(zero[0]))
         repair(tile, rows, vectors);
+}
+
+/* Adds the segment to the totals, which start from +0, and completes them after the last one. */
+static inline __attribute__((always_inline)) void finish(const struct gm_gemm_tile *tile,
+                                                         VEC acc[ROWS][VECTORS], const int rows,
+                                                         const int vectors)
+{
+    static const float zeros[VECTORS * VEC_WIDTH];
+    if (tile->first)
+        add_rows(acc, zeros, 0, rows, vectors);
+    else
+        add_rows(acc, tile->c, tile->c_row_stride, rows, vectors);
+    if (tile->last && tile->bias != NULL)
+        add_rows(acc, tile->bias, 0, rows, vectors);
+    if (tile->last && tile->scale != NULL) {
+        scale_rows(acc, tile->scale, rows, vectors);
+        if (tile->addend != NULL)
+            add_rows(acc, tile->addend, tile->c_row_stride, rows, vectors);
+    }
+    store_rows(tile, acc, rows, vectors);
 }
 
 /* Row i is reached as group[i / 3] + (i % 3) * stride: addresses a processor can form from few
@@ -87,6 +130,11 @@ static inline __attribute__((always_inline)) void kernel(const struct gm_gemm_ti
     GM_UNROLL
     for (int i = 0; i < rows; i++)
         prefetch_row(tile->c + (size_t)i * tile->c_row_stride, vectors);
+    if (tile->addend != NULL) {
+        GM_UNROLL
+        for (int i = 0; i < rows; i++)
+            prefetch_row(tile->addend + (size_t)i * tile->c_row_stride, vectors);
+    }
     const size_t row_stride = tile->a_row_stride;
     const size_t a_k_stride = tile->a_k_stride;
     const size_t b_k_stride = tile->b_k_stride;
@@ -120,10 +168,7 @@ static inline __attribute__((always_inline)) void kernel(const struct gm_gemm_ti
         for (int g = 0; g < (rows + 2) / 3; g++)
             group[g] += a_k_stride;
     }
-    if (tile->first && tile->last && tile->bias == NULL)
-        finish(tile, acc, rows, vectors, true);
-    else
-        finish(tile, acc, rows, vectors, false);
+    finish(tile, acc, rows, vectors);
 }
 
 /* GM_ROWS_n(X, v) is X(v, 1) ... X(v, n): makes kernels, then lists them in the level's table. */

@@ -151,6 +151,7 @@ static void run_edge(const struct gm_gemm_job *job, struct gm_gemm_tile tile,
 {
     float copy[GM_GEMM_ROWS_MAX * GM_GEMM_PANEL_MAX] = {0};
     float bias[GM_GEMM_PANEL_MAX] = {0};
+    float addend[GM_GEMM_ROWS_MAX * GM_GEMM_PANEL_MAX];
     float *c = tile.c;
     size_t c_row_stride = tile.c_row_stride;
     tile.c = copy;
@@ -161,6 +162,13 @@ static void run_edge(const struct gm_gemm_job *job, struct gm_gemm_tile tile,
     if (tile.bias != NULL) {
         memcpy(bias, tile.bias, columns * sizeof *bias);
         tile.bias = bias;
+    }
+    if (tile.addend != NULL) {
+        memset(addend, 0, sizeof addend);
+        for (size_t i = 0; i < rows; i++)
+            memcpy(addend + i * job->tile_width, tile.addend + i * c_row_stride,
+                   columns * sizeof *c);
+        tile.addend = addend;
     }
     kernel(&tile);
     for (size_t i = 0; i < rows; i++)
@@ -196,6 +204,7 @@ void gm_gemm_run_panel(const struct gm_gemm_job *job, const float *a_packed, siz
         .b_packed = panel_area(job, panel),
         .c_row_stride = gemm->c_row_stride,
         .bias = gemm->bias != NULL ? gemm->bias + column : NULL,
+        .scale = gemm->epilogue != NULL ? &gemm->epilogue->scale : NULL,
         .not_finite = gemm->not_finite,
         .k_count = job->k_count,
         .a_masked = gemm->a.masked,
@@ -203,6 +212,7 @@ void gm_gemm_run_panel(const struct gm_gemm_job *job, const float *a_packed, siz
         .first = job->k_first == 0,
         .last = job->k_first + job->k_count == gemm->k,
     };
+    const float *addend = tile.last && gemm->epilogue != NULL ? gemm->epilogue->addend : NULL;
     for (size_t row = 0; row < row_count; row += job->tile_rows) {
         size_t rows = gm_size_min(row_count - row, job->tile_rows);
         size_t at = job->row_first + row_first + row;
@@ -211,6 +221,8 @@ void gm_gemm_run_panel(const struct gm_gemm_job *job, const float *a_packed, siz
         else
             tile.a = a_packed + row / level->rows * level->a_panel_width * job->k_count;
         tile.c = gemm->c + at * gemm->c_row_stride + column;
+        if (addend != NULL)
+            tile.addend = addend + at * gemm->c_row_stride + column;
         gm_gemm_kernel *kernel = level->kernels[vectors - 1][rows - 1];
         if (copies && row == 0)
             run_copying(job, &tile);

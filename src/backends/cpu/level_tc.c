@@ -10,14 +10,19 @@
 enum { ROWS = GM_GEMM_ROWS_MAX, PANELS = 2 };
 
 /* Adds a row's segment to its totals; whether all of these are finite. */
-static gm_u32 row_finish(const struct gm_gemm_tile *tile, const float *bias, float *c,
+static gm_u32 row_finish(const struct gm_gemm_tile *tile, const float *bias, size_t at,
                          const float *chain)
 {
     const bool biased = tile->last && bias != NULL;
+    const bool scaled = tile->last && tile->scale != NULL;
+    const float *addend = scaled && tile->addend != NULL ? tile->addend + at : NULL;
+    float *c = tile->c + at;
     gm_u32 finite = 1;
     for (int j = 0; j < GM_TC_COLUMNS; j++) {
         float total = (tile->first ? 0.0f : c[j]) + chain[j];
         total = biased ? total + bias[j] : total;
+        total = scaled ? total * *tile->scale : total;
+        total = addend != NULL ? addend[j] + total : total;
         finite &= gm_f32_is_finite(total);
         c[j] = gm_f32_canonical(total);
     }
@@ -43,7 +48,7 @@ static void tile_run(const struct gm_gemm_tile *tile, size_t panels, size_t rows
     for (size_t i = 0; i < panels * rows; i++) {
         const size_t column = i / rows * GM_TC_COLUMNS;
         finite &= row_finish(tile, tile->bias == NULL ? NULL : tile->bias + column,
-                             tile->c + i % rows * tile->c_row_stride + column, chain[i]);
+                             i % rows * tile->c_row_stride + column, chain[i]);
     }
     if (finite == 0 && tile->last && tile->not_finite != NULL)
         atomic_store_explicit(tile->not_finite, true, memory_order_relaxed);

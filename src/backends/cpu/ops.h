@@ -36,6 +36,7 @@ struct gm_cpu_call {
        with next_in of those that differ from it. NULL: nobody asks. */
     gm_gemm_finished *finished;
     void *finished_ctx;
+    const struct gm_gemm_epilogue *epilogue; /* of a matmul that is not batched; NULL: none */
     unsigned char *scratch; /* as many bytes as scratch_bytes said, aligned to 64 */
 };
 
