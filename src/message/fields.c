@@ -48,6 +48,8 @@ static const struct gm_field hello_fields[] = {
     FIELD(TEXT, hello, name, GM_WIRE_TEXT_MAX, 1, GM_FEATURE_CREDITS),
     FIELD(BYTES, hello, sites, GM_SITES_TEXT_MAX, 1, GM_FEATURE_SITES),
     NATIVE(hello),
+    NEWER(hello, lora_step_us, GM_FEATURE_LORA),
+    NEWER(hello, qlora_step_us, GM_FEATURE_LORA),
     END};
 static const struct gm_field hello_ok_fields[] = {U64(hello_ok, house), U64(hello_ok, heartbeat_ms),
                                                   U64(hello_ok, unix_ms), END};
@@ -314,6 +316,8 @@ static const struct gm_field offer_fields[] = {
     FIELD(U64, offer, recomputes, 1, 1, GM_FEATURE_RECOMPUTE),
     NEWER(offer, host_memory_bytes, GM_FEATURE_RECOMPUTE),
     FIELD(TEXT, offer, member, GM_WIRE_TEXT_MAX, 1, GM_FEATURE_MEMBERS),
+    NEWER(offer, lora_step_us, GM_FEATURE_LORA),
+    NEWER(offer, qlora_step_us, GM_FEATURE_LORA),
     END};
 static const struct gm_field job_audit_ask_fields[] = {ID(job_audit_ask, job), END};
 static const struct gm_field job_audit_fields[] = {

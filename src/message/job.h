@@ -140,12 +140,13 @@ struct gm_msg_offer {
     uint64_t profiles, memory_bytes, flops_per_s;
     uint64_t proven_memory_bytes, proven_flops_per_s, proven_unix_ms; /* 0: never */
     uint64_t price_min;                                               /* as in TERMS */
-    uint64_t accepted, dropped; /* tasks of the key: done, and leased but not done */
-    struct gm_bytes sites;      /* as in HELLO */
-    uint64_t native;            /* as HELLO said */
-    uint64_t recomputes;        /* 1: its worker knows GM_FEATURE_RECOMPUTE */
-    uint64_t host_memory_bytes; /* as LEASE_ASK said */
-    struct gm_bytes member;     /* text: the name of its key; may be empty */
+    uint64_t accepted, dropped;           /* tasks of the key: done, and leased but not done */
+    struct gm_bytes sites;                /* as in HELLO */
+    uint64_t native;                      /* as HELLO said */
+    uint64_t recomputes;                  /* 1: its worker knows GM_FEATURE_RECOMPUTE */
+    uint64_t host_memory_bytes;           /* as LEASE_ASK said */
+    struct gm_bytes member;               /* text: the name of its key; may be empty */
+    uint64_t lora_step_us, qlora_step_us; /* as HELLO said */
 };
 struct gm_msg_job_audit_ask {
     uint8_t job[GM_ID_BYTES];

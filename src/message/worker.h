@@ -28,6 +28,8 @@ struct gm_msg_hello {
     struct gm_bytes name;        /* text: the device's, for people */
     struct gm_bytes sites; /* gm_site_told (federated/site.h): said of a worker's first slot */
     uint64_t native; /* the tensor profile that its tensor cores compute, by number; 0: none */
+    uint64_t lora_step_us,
+        qlora_step_us; /* of the reference jobs (hw/lora.h), claimed; 0: unknown */
 };
 struct gm_msg_hello_ok {
     uint64_t house; /* 1: this key is a house worker's */

@@ -8,6 +8,11 @@
 #include "trust/token_answer.h"
 #include "worker/worker_state.h"
 
+static uint64_t with_rests_us(const struct gm_worker *worker, uint64_t us)
+{
+    return worker->rests_percent < 100 ? us * 100 / (100 - worker->rests_percent) : 0;
+}
+
 void gm_worker_ask_hello(struct gm_worker *worker)
 {
     const uint64_t flops_per_s = worker->turn.offer.flops_per_s;
@@ -23,6 +28,8 @@ void gm_worker_ask_hello(struct gm_worker *worker)
         .name = gm_message_text(worker->turn.offer.name),
         .sites = worker->config.sites_told,
         .native = worker->turn.offer.native,
+        .lora_step_us = with_rests_us(worker, worker->turn.offer.lora_step_us),
+        .qlora_step_us = with_rests_us(worker, worker->turn.offer.qlora_step_us),
     };
     memcpy(worker->ask.hello.device, worker->turn.offer.device, GM_ID_BYTES);
 }

@@ -124,9 +124,7 @@ static bool bytes_accepted(struct gm_bytes bytes)
     }
     bool same = false; /* for a peer who knows some of what its fields came with */
     const uint64_t own = features_of(message.type);
-    for (uint64_t less = 0; less <= own && !same; less++) {
-        if ((less & ~own) != 0)
-            continue;
+    for (uint64_t less = 0, more = 1; more != 0 && !same; more = less = (less - own) & own) {
         gm_buf_init(&again, GM_WIRE_BYTES_MAX);
         const enum gm_status status = gm_message_encode(&message, GM_FEATURES_ALL & ~less, &again);
         cr_assert(status == GM_OK || status == GM_UNSUPPORTED);

@@ -174,6 +174,8 @@ struct gm_worker_offer gm_slot_offer(const struct gm_slot *slot)
         .host_memory_bytes = info.host_memory_bytes,
         .segment_bytes = slot->runner->config.segments ? gm_slot_segment_bytes(&info) : 0,
         .flops_per_s = slot->device.flops_per_s,
+        .lora_step_us = slot->device.lora_step_us,
+        .qlora_step_us = slot->device.qlora_step_us,
         .profiles = profiles_of(device),
         .native = device->native,
     };
