@@ -79,7 +79,8 @@ Test(segment, operations_are_those_of_the_tasks)
 Test(segment, encodings_come_back_and_cut_ones_do_not)
 {
     const struct gm_hash state[2] = {{{1}}, {{2}}};
-    const struct gm_segment segment = {{{3}}, GM_SEGMENT_REPLAY, 70000, 300, 20000, 2, state, 0, NULL};
+    const struct gm_segment segment = {{{3}}, GM_SEGMENT_REPLAY, 70000, 300, 20000, 2, state, 0,
+                                       NULL};
     const struct gm_query query = {
         4, 5, GM_QUERY_TILE, {6, 7, 1, 1ull << 33}, 1, {{6, {(const uint8_t *)"token", 5}}}};
     struct gm_segment segment_read;
