@@ -4,3 +4,4 @@ gm_library(NAME gm_train FOLDER train
           result_weights.c
           saver.c
   DEPENDS gm_base gm_trust gm_backend gm_model gm_data gm_job gm_executor)
+set_source_files_properties(sampler.c PROPERTIES COMPILE_OPTIONS "-O3")

@@ -16,6 +16,7 @@ struct gm_sampler {
     uint32_t vocab;
     uint32_t *order; /* vocab ids, room to sort */
     float *weights;  /* vocab */
+    double *masses;  /* the weights of groups of tokens */
 };
 
 enum gm_status gm_sampler_init(struct gm_sampler *sampler, uint32_t vocab, float temperature,

@@ -7,6 +7,7 @@
 #include "model/train_programs.h"
 
 enum { SEQ_MIN = 16, ROOM_MIN = 256, PIECE_MAX = 512 };
+enum { LOAD_PART = 1 << 20 }; /* weights that are read at a time: whole blocks of any type */
 
 /* ---- opening ---- */
 
@@ -26,6 +27,21 @@ static bool has_state(const struct gm_model *model)
     return memchr(model->stateful, true, model->kept_count) != NULL;
 }
 
+static uint64_t bytes_of(enum gm_dtype dtype, uint64_t count)
+{
+    const struct gm_tensor_desc desc = gm_tensor_desc_make(dtype, 1, &count);
+    return gm_tensor_size_bytes(&desc);
+}
+
+/* Whether an adapter is added to this parameter of the base as it is read. */
+static bool is_merged(const struct gm_writer *writer, const struct gm_param *param)
+{
+    const struct gm_model *adapted = writer->source.adapted;
+    return adapted != NULL && writer->model != adapted &&
+           (gm_adapter_find(adapted, param) != UINT32_MAX ||
+            gm_adapter_find_copy(adapted, param) != UINT32_MAX);
+}
+
 /* Where an adapter stands beside its base and is not merged into it, its values come first. */
 static enum gm_status weight_load(struct gm_writer *writer, uint32_t index, struct gm_error *err)
 {
@@ -35,17 +51,22 @@ static enum gm_status weight_load(struct gm_writer *writer, uint32_t index, stru
     const struct gm_weights *weights =
         writer->model == source->adapted && !of_base ? source->adapter : source->weights;
     const uint32_t at = of_base ? index - writer->model->param_count : index;
-    const uint64_t size_bytes = gm_tensor_size_bytes(&weights->model->params[at].desc);
-    void *data = gm_mem_new(size_bytes, 1);
-    if (data == NULL)
-        return no_memory(err);
-    enum gm_status status = writer->model == source->adapted || source->adapted == NULL
-                                ? gm_weights_read(weights, at, data, err)
-                                : gm_pretrained_read(source, at, data, err);
-    if (status == GM_OK)
-        status = ops->buffer_new(writer->device, size_bytes, &writer->weights[index], err);
-    if (status == GM_OK)
-        status = ops->write(writer->weights[index], 0, data, size_bytes, err);
+    const struct gm_param *param = &weights->model->params[at];
+    const enum gm_dtype dtype = param->desc.dtype;
+    const bool merged = is_merged(writer, param);
+    const uint64_t count = gm_tensor_count(&param->desc);
+    const uint64_t part = merged || count < LOAD_PART ? count : LOAD_PART;
+    GM_TRY(ops->buffer_new(writer->device, bytes_of(dtype, count), &writer->weights[index], err));
+    void *data = gm_mem_new(bytes_of(dtype, part), 1);
+    enum gm_status status = data != NULL ? GM_OK : no_memory(err);
+    for (uint64_t first = 0; first < count && status == GM_OK; first += part) {
+        const uint64_t some = count - first < part ? count - first : part;
+        status = merged ? gm_pretrained_read(source, at, data, err)
+                        : gm_weight_read(&weights->params[at], dtype, first, some, data, err);
+        if (status == GM_OK)
+            status = ops->write(writer->weights[index], bytes_of(dtype, first), data,
+                                bytes_of(dtype, some), err);
+    }
     gm_mem_free(data);
     return status;
 }
@@ -74,11 +95,15 @@ static enum gm_status source_open(struct gm_writer *writer, const char *path, co
     writer->model = writer->source.model;
     const struct gm_model *adapted = writer->source.adapted;
     const bool quantized = gm_model_is_quantized(writer->model);
-    if (quantized)
-        gm_weights_keep_types(writer->source.weights, writer->source.model, false);
+    gm_weights_keep_types(writer->source.weights, writer->source.model, false);
     /* Merged, the one would take 32 bits a weight, and the other would need a head of its own. */
     if (adapted != NULL && (quantized || gm_adapter_unties(adapted)))
         writer->model = adapted;
+    for (uint32_t i = 0; i < writer->source.model->param_count; i++) {
+        struct gm_param *param = &writer->source.model->params[i];
+        if (is_merged(writer, param))
+            param->desc.dtype = GM_DTYPE_F32; /* the sum needs all its bits */
+    }
     if (!writer->model->tokens)
         return gm_error_set(err, GM_UNSUPPORTED, "%s: not a model of text", path);
     const uint32_t most = writer->model->kept_positions;

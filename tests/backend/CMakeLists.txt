@@ -31,6 +31,7 @@ foreach(name test_conformance test_conformance_tensor test_conformance_cuda test
 endforeach()
 gm_test(NAME test_accuracy SOURCES test_accuracy.c DEPENDS gm_backend_kit)
 gm_test(NAME test_halves SOURCES test_halves.c DEPENDS gm_backend_kit)
+gm_test(NAME test_matvec SOURCES test_matvec.c DEPENDS gm_backend_kit)
 gm_test(NAME test_quantized SOURCES test_quantized.c DEPENDS gm_backend_kit LABELS ci)
 gm_test(NAME test_golden_operations SOURCES test_golden.c DEPENDS gm_backend_kit)
 gm_test(NAME test_lower_gpu SOURCES test_lower_gpu.c DEPENDS gm_backend)

@@ -37,6 +37,11 @@ set(GM_CPU_LEVEL_SOURCES level_attention.c level_attention_grad.c level_columns.
   level_causal_conv.c level_conv_weights.c level_delta.c level_fast.c level_int4.c
   level_kernels.c level_loss.c level_matmul.c level_norm.c level_optimizer.c
   level_pool.c level_random.c level_squares.c level_table.c level_tc.c)
+list(APPEND GM_CPU_LEVEL_SOURCES level_matvec.c level_matvec_attention.c)
+if(CMAKE_SYSTEM_PROCESSOR MATCHES "x86_64|AMD64")
+  set_source_files_properties(level_matvec.c PROPERTIES COMPILE_OPTIONS
+    "$<$<NOT:$<STREQUAL:$<TARGET_PROPERTY:NAME>,gm_cpu_level_scalar>>:-mf16c>")
+endif()
 set(GM_CPU_LEVEL_OBJECTS)
 # Sanitizers need no fast code, and -O3 under them takes minutes.
 set(GM_CPU_LEVEL_OPTIMISE -O3)

@@ -1,6 +1,8 @@
 /* The table of faster ways, once per level. What is not in it runs by its lowering. */
 #include "backends/cpu/level_fast.h"
 
+#include "backends/cpu/level_matvec.h"
+
 /* clang-format off */
 #define WITH_SCRATCH(name) {GM_LEVEL(gm_cpu_##name##_run), GM_LEVEL(gm_cpu_##name##_scratch), 0}
 #define ALONE(name) {GM_LEVEL(gm_cpu_##name##_run), NULL, 0}
@@ -24,6 +26,7 @@ const struct gm_cpu_fast GM_LEVEL(gm_cpu_fast)[GM_OP_LIMIT] = {
     [GM_OP_ROPE] = ALONE(rope),
     [GM_OP_ATTENTION] = WITH_SCRATCH(attention),
     [GM_OP_ATTENTION_GRAD] = WITH_SCRATCH(attention_grad),
+    [GM_OP_ATTENTION_NEXT] = WITH_SCRATCH(attention_next),
     [GM_OP_CROSS_ENTROPY] = WITH_SCRATCH(cross_entropy),
     [GM_OP_CROSS_ENTROPY_GRAD] = ALONE(cross_entropy_grad),
     [GM_OP_TOKEN_LOSSES] = WITH_SCRATCH(cross_entropy),

@@ -4,6 +4,7 @@
 
 #include "backends/cpu/gemm_level.h"
 #include "backends/cpu/level_fast.h"
+#include "backends/cpu/level_matvec.h"
 #include "base/size.h"
 #include "kernels/num/quant.h"
 
@@ -277,6 +278,8 @@ size_t GM_LEVEL(gm_cpu_matmul_scratch)(const struct gm_cpu_call *call)
 
 void GM_LEVEL(gm_cpu_matmul_run)(const struct gm_cpu_call *call)
 {
+    if (GM_LEVEL(gm_cpu_matvec_try)(call))
+        return;
     struct halves halves;
     struct gm_gemm_batch batch = batch_of(call, &halves);
     if (is_turned(&batch)) {

@@ -1,0 +1,25 @@
+/* Products of a matrix with one vector or a few, straight from the matrix as it is stored, and the
+   operations of text generation that are made of them. All follow the dot rule. */
+#ifndef GM_CPU_LEVEL_MATVEC_H
+#define GM_CPU_LEVEL_MATVEC_H
+
+#include "backends/cpu/level.h"
+#include "backends/cpu/ops.h"
+
+struct gm_matrix {
+    const uint8_t *data;
+    enum gm_dtype dtype;
+    size_t rows, cols;
+    size_t row_bytes; /* from one row to the next */
+};
+
+/* y[i] = row i . x. A NaN in y may have any bits. */
+void GM_LEVEL(gm_matvec_rows)(const struct gm_matrix *matrix, const float *x, float *y);
+
+/* Runs a matmul whose left operand has few rows. False: it is another kind, and was not run. */
+bool GM_LEVEL(gm_cpu_matvec_try)(const struct gm_cpu_call *call);
+
+void GM_LEVEL(gm_cpu_attention_next_run)(const struct gm_cpu_call *call);
+size_t GM_LEVEL(gm_cpu_attention_next_scratch)(const struct gm_cpu_call *call);
+
+#endif

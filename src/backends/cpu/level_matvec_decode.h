@@ -1,0 +1,160 @@
+/* The steps of level_matvec.c that rearrange and decode weights. Each has a portable form, and one
+   for the instructions of AVX2 that compilers do not find by themselves. */
+#ifndef GM_CPU_LEVEL_MATVEC_DECODE_H
+#define GM_CPU_LEVEL_MATVEC_DECODE_H
+
+#include <string.h>
+
+#include "backends/cpu/level.h"
+#include "kernels/num/quant.h"
+
+enum {
+    GM_TILE_ROWS = 32,  /* as many chains as hide the latency of a multiply-add */
+    GM_TILE_WORDS = 32, /* of 32 bits, from each row */
+};
+
+/* gm_tc_operand in the upper half, for a product whose scale is canonical. */
+static GM_INLINE uint32_t gm_bf16_rounded(float product)
+{
+    const uint32_t bits = gm_f32_bits(product);
+    return bits + 0x7fffU + ((bits >> 16) & 1U);
+}
+
+static GM_INLINE float gm_nf4_scale(const uint8_t *block)
+{
+    float scale;
+    memcpy(&scale, block, sizeof scale);
+    return gm_f32_canonical(scale);
+}
+
+#ifdef __AVX2__
+#include <immintrin.h>
+
+enum { GM_TURN_ROWS = 8 };
+
+/* Four words of GM_TURN_ROWS rows become four rows of a tile. */
+static GM_INLINE void gm_words_turn(const uint8_t *from, size_t row_bytes, uint32_t *to)
+{
+    __m256i r[4];
+    for (size_t i = 0; i < 4; i++)
+        r[i] = _mm256_loadu2_m128i((const void *)(from + (i + 4) * row_bytes),
+                                   (const void *)(from + i * row_bytes));
+    const __m256i a = _mm256_unpacklo_epi32(r[0], r[1]), b = _mm256_unpacklo_epi32(r[2], r[3]);
+    const __m256i c = _mm256_unpackhi_epi32(r[0], r[1]), d = _mm256_unpackhi_epi32(r[2], r[3]);
+    r[0] = _mm256_unpacklo_epi64(a, b);
+    r[1] = _mm256_unpackhi_epi64(a, b);
+    r[2] = _mm256_unpacklo_epi64(c, d);
+    r[3] = _mm256_unpackhi_epi64(c, d);
+    for (size_t i = 0; i < 4; i++)
+        _mm256_storeu_si256((void *)(to + i * GM_TILE_ROWS), r[i]);
+}
+
+/* GM_TILE_WORDS weights. Every processor with AVX2 has F16C. */
+static GM_INLINE void gm_f16_widen(const uint8_t *from, float *to)
+{
+    for (size_t i = 0; i < GM_TILE_WORDS; i += 8)
+        _mm256_storeu_ps(to + i, _mm256_cvtph_ps(_mm_loadu_si128((const void *)(from + 2 * i))));
+}
+
+/* gm_bf16_rounded of eight products. */
+static GM_INLINE __m256i gm_bf16_products(__m256 values, float scale)
+{
+    const __m256i bits = _mm256_castps_si256(_mm256_mul_ps(values, _mm256_set1_ps(scale)));
+    const __m256i odd = _mm256_and_si256(_mm256_srli_epi32(bits, 16), _mm256_set1_epi32(1));
+    return _mm256_add_epi32(_mm256_add_epi32(bits, _mm256_set1_epi32(0x7fff)), odd);
+}
+
+/* One block as bf16. Its 16 values make a table of low bytes and one of high bytes. */
+static GM_INLINE void gm_nf4_halves(const uint8_t *block, uint16_t *to)
+{
+    const float scale = gm_nf4_scale(block), *table = (const float *)(const void *)gm_nf4_table;
+    const __m256i first = gm_bf16_products(_mm256_loadu2_m128(table + 8, table), scale);
+    const __m256i second = gm_bf16_products(_mm256_loadu2_m128(table + 12, table + 4), scale);
+    const __m256i pick = _mm256_set1_epi64x(0x0f0b07030e0a0602);
+    const __m256i bytes =
+        _mm256_unpacklo_epi32(_mm256_shuffle_epi8(first, pick), _mm256_shuffle_epi8(second, pick));
+    const __m256i lows = _mm256_permute4x64_epi64(bytes, 0x88);
+    const __m256i highs = _mm256_permute4x64_epi64(bytes, 0xdd);
+    /* Unpacking works within halves of a register, so the codes are dealt to them in turns. */
+    const __m256i pairs = _mm256_permutevar8x32_epi32(_mm256_loadu_si256((const void *)(block + 4)),
+                                                      _mm256_setr_epi32(0, 2, 4, 6, 1, 3, 5, 7));
+    const __m256i even = _mm256_and_si256(_mm256_srli_epi16(pairs, 4), _mm256_set1_epi8(15));
+    const __m256i odd = _mm256_and_si256(pairs, _mm256_set1_epi8(15));
+    const __m256i codes[2] = {_mm256_unpacklo_epi8(even, odd), _mm256_unpackhi_epi8(even, odd)};
+    for (size_t i = 0; i < 2; i++) {
+        const __m256i low = _mm256_shuffle_epi8(lows, codes[i]);
+        const __m256i high = _mm256_shuffle_epi8(highs, codes[i]);
+        _mm256_storeu_si256((void *)(to + 32 * i), _mm256_unpacklo_epi8(low, high));
+        _mm256_storeu_si256((void *)(to + 32 * i + 16), _mm256_unpackhi_epi8(low, high));
+    }
+}
+
+static GM_INLINE void gm_q8_halves(const uint8_t *block, uint16_t *to)
+{
+    uint16_t half;
+    memcpy(&half, block, sizeof half);
+    const float scale = gm_f32_canonical(_cvtsh_ss(half));
+    for (size_t i = 0; i < GM_Q8_BLOCK; i += 16) {
+        const __m256i pairs = _mm256_cvtepi16_epi32(_mm_loadu_si128((const void *)(block + 2 + i)));
+        const __m256i even = _mm256_srai_epi32(_mm256_slli_epi32(pairs, 24), 24);
+        const __m256i low = gm_bf16_products(_mm256_cvtepi32_ps(even), scale);
+        const __m256i high =
+            gm_bf16_products(_mm256_cvtepi32_ps(_mm256_srai_epi32(pairs, 8)), scale);
+        _mm256_storeu_si256((void *)(to + i),
+                            _mm256_blend_epi16(_mm256_srli_epi32(low, 16), high, 0xaa));
+    }
+}
+
+#else
+
+enum { GM_TURN_ROWS = 4 };
+
+static GM_INLINE void gm_words_turn(const uint8_t *from, size_t row_bytes, uint32_t *to)
+{
+    typedef uint32_t words __attribute__((vector_size(16)));
+    words r[4];
+    for (size_t i = 0; i < 4; i++)
+        memcpy(&r[i], from + i * row_bytes, sizeof *r);
+    const words a = {r[0][0], r[1][0], r[0][1], r[1][1]}, b = {r[2][0], r[3][0], r[2][1], r[3][1]};
+    const words c = {r[0][2], r[1][2], r[0][3], r[1][3]}, d = {r[2][2], r[3][2], r[2][3], r[3][3]};
+    r[0] = (words){a[0], a[1], b[0], b[1]};
+    r[1] = (words){a[2], a[3], b[2], b[3]};
+    r[2] = (words){c[0], c[1], d[0], d[1]};
+    r[3] = (words){c[2], c[3], d[2], d[3]};
+    for (size_t i = 0; i < 4; i++)
+        memcpy(to + i * GM_TILE_ROWS, &r[i], sizeof *r);
+}
+
+static GM_INLINE void gm_f16_widen(const uint8_t *from, float *to)
+{
+    uint16_t halves[GM_TILE_WORDS];
+    memcpy(halves, from, sizeof halves);
+    for (size_t i = 0; i < GM_TILE_WORDS; i++)
+        to[i] = gm_f32_from_half(halves[i], 1);
+}
+
+static GM_INLINE void gm_nf4_halves(const uint8_t *block, uint16_t *to)
+{
+    const float scale = gm_nf4_scale(block);
+    uint16_t values[16];
+    for (size_t i = 0; i < 16; i++)
+        values[i] = (uint16_t)(gm_bf16_rounded(gm_bits_f32(gm_nf4_table[i]) * scale) >> 16);
+    for (size_t i = 0; i < GM_NF4_BLOCK / 2; i++) {
+        to[2 * i] = values[block[4 + i] >> 4];
+        to[2 * i + 1] = values[block[4 + i] & 15];
+    }
+}
+
+static GM_INLINE void gm_q8_halves(const uint8_t *block, uint16_t *to)
+{
+    uint16_t half;
+    memcpy(&half, block, sizeof half);
+    const float scale = gm_f32_from_half(half, 1);
+    GM_INDEPENDENT
+    for (size_t i = 0; i < GM_Q8_BLOCK; i++)
+        to[i] = (uint16_t)(gm_f32_bits(gm_q8_weight(block[2 + i], scale)) >> 16);
+}
+
+#endif
+
+#endif
