@@ -34,10 +34,10 @@ for level in scalar neon; do
             -o "$work/$level-$(basename "$source" .c).o"
     done
 done
-sources="$cpu/fuse.c $cpu/buffer.c $cpu/cpu.c $cpu/finite.c $cpu/gemm.c $cpu/gemm_areas.c $cpu/gemm_own.c $cpu/gemm_panels.c $cpu/gemm_levels.c
+sources="$cpu/fuse.c $cpu/fuse_rows.c $cpu/buffer.c $cpu/cpu.c $cpu/finite.c $cpu/gemm.c $cpu/gemm_areas.c $cpu/gemm_own.c $cpu/gemm_panels.c $cpu/gemm_levels.c
          $cpu/gemm_micro_neon.c $cpu/gemm_micro_scalar.c $cpu/gemm_pack.c $cpu/launch.c
          $cpu/levels.c $cpu/memory.c $cpu/prepared.c $cpu/selftest.c $cpu/trace.c
-         src/backend/exec.c $work/registry.c src/backend/lower*.c src/backend/select.c src/backend/share.c
+         src/backend/exec.c src/backend/fusion.c $work/registry.c src/backend/lower*.c src/backend/select.c src/backend/share.c
          src/backend/selftest*.c src/backend/tc_vectors.c $work/random.c
          src/core/autodiff.c src/core/builder.c src/core/check.c src/core/commit*.c src/core/finish.c src/core/op.c
          src/core/plan*.c src/core/profile.c src/core/program.c src/core/quant.c src/core/tensor.c src/core/ops/*.c

@@ -5,14 +5,12 @@
 
 #include "backend/exec.h"
 #include "backend/registry.h"
-#include "base/mem.h"
 #include "conformance/program_gen.h"
-#include "core/quant.h"
 #include "devices.h"
 #include "gm_test.h"
 #include "gm_trials.h"
 #include "shapes.h"
-#include "trust/blake3.h"
+#include "subject.h"
 
 enum { HOST_BYTES = 1 << 30, LIMIT_COUNT = 4 };
 
@@ -20,120 +18,6 @@ enum { HOST_BYTES = 1 << 30, LIMIT_COUNT = 4 };
 struct seen {
     uint32_t bands, sums, recomputed, host_inputs, host_outputs;
 };
-
-struct subject {
-    const struct gm_program *program;
-    enum gm_profile profile;
-    uint32_t classes; /* inputs of u32 are below this */
-    uint32_t iterations;
-    bool diverges; /* the first input holds NaN and infinity */
-};
-
-/* ---- one run ---- */
-
-/* Every seventh target is left out of the loss. */
-static void input_fill(const struct subject *s, uint32_t input, void *data)
-{
-    const struct gm_input *at = &s->program->inputs[input];
-    const uint64_t count = gm_tensor_count(&at->desc);
-    float *floats = gm_mem_new(count, sizeof *floats);
-    uint32_t *words = data;
-    uint16_t *halves = data;
-    if (at->desc.dtype == GM_DTYPE_U32) {
-        for (uint64_t i = 0; i < count; i++)
-            words[i] = i % 7 == 3 && strcmp(at->name, "y") == 0
-                           ? UINT32_MAX
-                           : (uint32_t)((i + input) * 2654435761U >> 7) % s->classes;
-    } else if (at->desc.dtype == GM_DTYPE_F32 && s->classes == 0) {
-        gm_program_gen_fill(s->program, input, 5, data);
-    } else {
-        for (uint64_t i = 0; i < count; i++) {
-            uint32_t bits;
-            floats[i] =
-                (float)((i + 31 * (uint64_t)input) * 2654435761U >> 9 & 1023) / 2048 - 0.25F;
-            memcpy(&bits, &floats[i], sizeof bits);
-            if (at->desc.dtype == GM_DTYPE_BF16)
-                halves[i] = (uint16_t)(bits >> 16);
-            else if (at->desc.dtype == GM_DTYPE_F32)
-                words[i] = bits;
-        }
-        if (gm_dtype_is_quant(at->desc.dtype))
-            cr_assert(gm_quant_encode(at->desc.dtype, floats, count, data));
-        if (s->diverges && input == 0) {
-            words[count / 2] = 0xffc12345;
-            words[count - 1] = 0x7f800000;
-        }
-    }
-    gm_mem_free(floats);
-}
-
-static struct gm_buffer *input_new(struct gm_device *device, const struct subject *s,
-                                   uint32_t input, bool host)
-{
-    const uint64_t size_bytes = gm_tensor_size_bytes(&s->program->inputs[input].desc);
-    const enum gm_source source = s->program->inputs[input].source;
-    struct gm_error err = {.text = ""};
-    struct gm_buffer *buffer;
-    if (source != GM_SOURCE_TENSOR && source != GM_SOURCE_DATA)
-        return NULL;
-    void *data = gm_mem_new(size_bytes, 1);
-    input_fill(s, input, data);
-    cr_assert_eq((host ? device->ops->host_buffer_new : device->ops->buffer_new)(device, size_bytes,
-                                                                                 &buffer, &err),
-                 GM_OK, "%s", err.text);
-    cr_assert_eq(device->ops->write(buffer, 0, data, size_bytes, &err), GM_OK, "%s", err.text);
-    gm_mem_free(data);
-    return buffer;
-}
-
-static void output_take(struct gm_buffer *buffer, struct gm_blake3 *hasher)
-{
-    void *data = gm_mem_new(buffer->size_bytes, 1);
-    cr_assert_eq(buffer->device->ops->read(buffer, 0, data, buffer->size_bytes, NULL), GM_OK);
-    gm_blake3_update(hasher, data, buffer->size_bytes);
-    gm_mem_free(data);
-    buffer->device->ops->buffer_free(buffer);
-}
-
-/* The hash of all outputs and of the trace. The second run finds the arena used. */
-static struct gm_hash run(struct gm_device *device, const struct subject *s, struct gm_plan *plan)
-{
-    const struct gm_program *program = s->program;
-    const struct gm_exec_args args = {.seed = 3, .step = 1, .iterations = s->iterations};
-    struct gm_buffer **inputs = gm_mem_new(program->input_count, sizeof(struct gm_buffer *));
-    struct gm_buffer **outputs = gm_mem_new(program->output_count, sizeof(struct gm_buffer *));
-    struct gm_error err = {.text = ""};
-    struct gm_exec *exec;
-    struct gm_blake3 hasher;
-    struct gm_hash trace = {{0}};
-    uint64_t count;
-    cr_assert_eq(gm_exec_planned(device, plan, s->profile, &exec, &err), GM_OK, "%s", err.text);
-    for (uint32_t i = 0; i < program->input_count; i++)
-        inputs[i] = input_new(device, s, i, gm_exec_input_on_host(exec, i));
-    for (uint32_t j = 0; j < program->output_count; j++) {
-        const uint64_t size_bytes =
-            gm_tensor_size_bytes(&program->values[program->outputs[j].value]);
-        cr_assert_eq(device->ops->buffer_new(device, size_bytes, &outputs[j], &err), GM_OK);
-    }
-    for (int time = 0; time < 2; time++) {
-        const enum gm_status status = gm_exec_run(exec, &args, inputs, outputs, NULL, &err);
-        cr_assert(status == GM_OK || (status == GM_DIVERGED && (s->classes == 0 || s->diverges)),
-                  "%s", err.text);
-    }
-    const struct gm_record *records = gm_exec_records(exec, &count);
-    if (count > 0)
-        cr_assert_eq(gm_trace_root(records, count, &trace, &err), GM_OK, "%s", err.text);
-    gm_blake3_init(&hasher);
-    gm_blake3_update(&hasher, trace.bytes, sizeof trace.bytes);
-    for (uint32_t j = 0; j < program->output_count; j++)
-        output_take(outputs[j], &hasher);
-    for (uint32_t i = 0; i < program->input_count; i++)
-        device->ops->buffer_free(inputs[i]);
-    gm_exec_free(exec);
-    gm_mem_free(inputs);
-    gm_mem_free(outputs);
-    return gm_blake3_final(&hasher);
-}
 
 /* ---- all limits ---- */
 
@@ -184,7 +68,7 @@ static void limits_try(struct gm_device *device, struct gm_device *reference,
     const enum gm_trace traces[] = {GM_TRACE_ROOTS, GM_TRACE_NONE};
     for (uint32_t t = 0; t < 2; t++) {
         const struct gm_hash want =
-            run(reference, s, plan_of(s->program, traces[t], UINT64_MAX, 0));
+            subject_run(reference, s, plan_of(s->program, traces[t], UINT64_MAX, 0));
         const uint64_t plain = bytes_of(s->program, traces[t], UINT64_MAX, 0);
         const uint64_t alone = bytes_of(s->program, traces[t], 0, 0);
         const uint64_t least = bytes_of(s->program, traces[t], 0, HOST_BYTES);
@@ -195,7 +79,7 @@ static void limits_try(struct gm_device *device, struct gm_device *reference,
             cr_assert_leq(gm_plan_device_bytes(plan), limits[i]);
             cr_assert(limits[i] < alone || plan->host_bytes == 0);
             plan_note(plan, seen);
-            const struct gm_hash got = run(device, s, plan);
+            const struct gm_hash got = subject_run(device, s, plan);
             cr_assert(gm_hash_equal(&got, &want), "trace %u, limit %u", t, i);
         }
     }
@@ -210,7 +94,8 @@ static void random_try(struct gm_device *device, struct gm_device *reference, st
         const struct gm_program_gen_options options = {seed, 10 + (uint32_t)seed % 30, 600};
         struct gm_program *program;
         cr_assert_eq(gm_program_gen(&options, &program, NULL), GM_OK);
-        const struct subject s = {program, GM_PROFILE_EXACT, 0, 1 + (uint32_t)seed % 2, false};
+        const struct subject s = {program, GM_PROFILE_EXACT, 0, 1 + (uint32_t)seed % 2, false,
+                                  false};
         limits_try(device, reference, &s, seen);
         gm_program_free(program);
     }
@@ -327,7 +212,7 @@ static void heads_try(struct gm_device *device, struct gm_device *reference, uin
         struct gm_program *program = head_program(seed, classes);
         gm_program_profile_set(program, profile);
         limits_try(device, reference,
-                   &(struct subject){program, profile, classes, 1, seed % 3 == 0}, &seen);
+                   &(struct subject){program, profile, classes, 1, seed % 3 == 0, false}, &seen);
         gm_program_free(program);
     }
     cr_assert(seen.bands > 0 && seen.host_inputs > 0);
@@ -376,7 +261,7 @@ static void shape_try(struct gm_device *device, struct gm_device *reference,
 {
     struct gm_program *program = shape_program(shape);
     gm_program_profile_set(program, profile);
-    limits_try(device, reference, &(struct subject){program, profile, 83, 1, false}, seen);
+    limits_try(device, reference, &(struct subject){program, profile, 83, 1, false, false}, seen);
     gm_program_free(program);
 }
 
@@ -391,8 +276,8 @@ static void dpo_try(struct gm_device *device, struct gm_device *reference,
     for (uint32_t v = program->input_count; v < plan->program->value_count; v++)
         cr_assert_neq(gm_tensor_count(&plan->program->values[v]), logits, "value %u", v);
     gm_plan_free(plan);
-    limits_try(device, reference, &(struct subject){program, GM_PROFILE_EXACT, 1000, 1, false},
-               &seen);
+    limits_try(device, reference,
+               &(struct subject){program, GM_PROFILE_EXACT, 1000, 1, false, false}, &seen);
     gm_program_free(program);
 }
 

@@ -71,7 +71,7 @@ foreach(level ${GM_CPU_LEVELS})
 endforeach()
 
 gm_library(NAME gm_cpu FOLDER backends/cpu
-  SOURCES buffer.c cpu.c finite.c fuse.c launch.c levels.c prepared.c selftest.c trace.c
+  SOURCES buffer.c cpu.c finite.c fuse.c fuse_rows.c launch.c levels.c prepared.c selftest.c trace.c
     ${GM_CPU_LEVEL_OBJECTS}
   DEPENDS gm_backend gm_cpu_gemm gm_kernels gm_trust)
 set_source_files_properties(finite.c PROPERTIES COMPILE_OPTIONS "-O3")

@@ -1,18 +1,6 @@
 #include "backends/cpu/fuse.h"
 
-static bool is_in_buffer(const struct gm_plan_value *at)
-{
-    return at->place == GM_PLACE_INPUT || at->place == GM_PLACE_OUTPUT;
-}
-
-static bool share_bytes(const struct gm_plan *plan, gm_value a, gm_value b)
-{
-    const struct gm_plan_value *x = &plan->values[a], *y = &plan->values[b];
-    const struct gm_tensor_desc *descs = plan->program->values;
-    return !is_in_buffer(x) && !is_in_buffer(y) &&
-           x->offset_bytes < y->offset_bytes + gm_tensor_size_bytes(&descs[b]) &&
-           y->offset_bytes < x->offset_bytes + gm_tensor_size_bytes(&descs[a]);
-}
+#include "backends/cpu/fuse_rows.h"
 
 /* Whether one of the first `count` operands of a node lies where `by` writes. */
 static bool is_overwritten(const struct gm_plan *plan, const struct gm_node *node, uint32_t count,
@@ -20,7 +8,7 @@ static bool is_overwritten(const struct gm_plan *plan, const struct gm_node *nod
 {
     for (uint32_t i = 0; i < count; i++)
         for (uint32_t j = 0; j < gm_op_find(by->op)->output_count; j++)
-            if (share_bytes(plan, node->inputs[i], by->output_first + j))
+            if (gm_fusion_overlap(plan, node->inputs[i], by->output_first + j))
                 return true;
     return false;
 }
@@ -40,7 +28,7 @@ bool gm_cpu_fuses_next(const struct gm_plan *plan, const struct gm_cpu_ops *ops,
     const struct gm_program *program = plan->program;
     const struct gm_node *node = &program->nodes[n], *next = node + 1;
     const gm_value part = node->output_first;
-    const bool hashed = plan->trace != GM_TRACE_NONE && node->commit != 0;
+    const bool hashed = gm_fusion_is_observed(plan, node, 0);
     const uint32_t then = gm_cpu_call_then(&(struct gm_cpu_call){.ops = ops, .node = node});
     if (hashed || n + 1 == program->node_count || then == 0 || next->op != then)
         return false;
@@ -81,4 +69,32 @@ struct gm_cpu_sum gm_cpu_sum_find(const struct gm_plan *plan, const struct gm_cp
                                                read_count(program, part + 2, term) == 0};
     }
     return (struct gm_cpu_sum){.exists = false};
+}
+
+/* The engine keeps the totals of a long product where the result will be. */
+static bool takes_addend(const struct gm_plan *plan, const struct gm_node *product)
+{
+    const struct gm_tensor_desc *a = &plan->program->values[product->inputs[0]];
+    const uint64_t k = product->attrs[0] != 0 ? gm_tensor_rows(a) : gm_tensor_cols(a);
+    return k <= GM_GEMM_SEGMENT ||
+           !gm_fusion_overlap(plan, gm_fusion_addend(product), product[1].output_first);
+}
+
+static bool is_taken(const struct gm_plan *plan, const struct gm_cpu_ops *ops, uint32_t n,
+                     enum gm_fusion_kind kind)
+{
+    if (ops->fast == NULL || kind == GM_FUSION_NONE)
+        return false;
+    return kind == GM_FUSION_ROWS ? gm_cpu_rows_pays(plan->program, n)
+                                  : takes_addend(plan, &plan->program->nodes[n]);
+}
+
+enum gm_status gm_cpu_fusions_find(const struct gm_plan *plan, const struct gm_cpu_ops *ops,
+                                   struct gm_fusion *out)
+{
+    GM_TRY(gm_fusions_find(plan, out));
+    for (uint32_t n = 0; n < plan->program->node_count; n++)
+        if (!is_taken(plan, ops, n, out[n].kind))
+            out[n] = (struct gm_fusion){GM_FUSION_NONE, 1};
+    return GM_OK;
 }

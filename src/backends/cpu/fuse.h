@@ -2,8 +2,12 @@
 #ifndef GM_CPU_FUSE_H
 #define GM_CPU_FUSE_H
 
+#include "backend/fusion.h"
 #include "backends/cpu/ops.h"
-#include "core/plan.h"
+
+/* Those of gm_fusions_find that this level runs as one; the reference runs none. */
+enum gm_status gm_cpu_fusions_find(const struct gm_plan *plan, const struct gm_cpu_ops *ops,
+                                   struct gm_fusion *out) GM_MUST_USE;
 
 /* Whether node n may do the next one as well (gm_cpu_fast.then), so that memory never sees what
    only the next one would read. */

@@ -2,10 +2,12 @@
    value. Running walks the nodes; nothing is allocated. */
 #include <assert.h>
 #include <inttypes.h>
+#include <stdatomic.h>
 #include <string.h>
 
 #include "backends/cpu/device.h"
 #include "backends/cpu/fuse.h"
+#include "backends/cpu/fuse_rows.h"
 #include "backends/cpu/gemm_level.h"
 #include "backends/cpu/pool_halt.h"
 #include "backends/cpu/trace.h"
@@ -21,6 +23,7 @@ struct cpu_prepared {
     struct gm_cpu_memory pointers; /* void * per value */
     struct gm_cpu_trace trace;
     struct gm_cpu_sum sum;
+    struct gm_fusion *fusions; /* per node */
 };
 
 static const struct gm_gemm_level *gemm_of(const struct gm_cpu_device *device,
@@ -68,6 +71,16 @@ uint64_t gm_cpu_overhead_bytes(const struct gm_device *device, const struct gm_p
            gm_cpu_trace_bytes(cpu, plan);
 }
 
+static enum gm_status fusions_make(struct cpu_prepared *p, const struct gm_cpu_ops *ops,
+                                   struct gm_error *err)
+{
+    p->sum = gm_cpu_sum_find(p->plan, ops);
+    p->fusions = gm_mem_new(p->plan->program->node_count, sizeof *p->fusions);
+    if (p->fusions == NULL || gm_cpu_fusions_find(p->plan, ops, p->fusions) != GM_OK)
+        return gm_error_set(err, GM_NO_MEMORY, "cpu: no memory for a program's record");
+    return GM_OK;
+}
+
 /* Exact is as fast as it gets here, so it serves fast/1, too. */
 enum gm_status gm_cpu_prepare(struct gm_device *device, const struct gm_plan *plan,
                               enum gm_profile profile, struct gm_prepared **out,
@@ -92,7 +105,7 @@ enum gm_status gm_cpu_prepare(struct gm_device *device, const struct gm_plan *pl
         status,
         gm_cpu_memory_new(cpu, pointer_bytes(plan->program), "table of values", &p->pointers, err),
         fail);
-    p->sum = gm_cpu_sum_find(plan, cpu->ops);
+    GM_TRY_GOTO(status, fusions_make(p, cpu->ops, err), fail);
     GM_TRY_GOTO(status, gm_cpu_trace_init(&p->trace, cpu, plan, &p->sum, err), fail);
     *out = &p->base;
     return GM_OK;
@@ -112,6 +125,7 @@ void gm_cpu_prepared_free(struct gm_prepared *prepared)
     gm_cpu_memory_free(cpu, &p->pointers);
     gm_cpu_trace_fini(&p->trace, cpu);
     cpu->object_count--;
+    gm_mem_free(p->fusions);
     gm_mem_free(p);
 }
 
@@ -196,6 +210,7 @@ static enum gm_status run_node(struct cpu_prepared *p, uint32_t n, struct gm_buf
     struct gm_cpu_call call = call_of(gm_cpu_device_of(p->base.device), program, node);
     void *const *pointers = p->pointers.data;
     const struct gm_node *last = node;
+    struct gm_gemm_epilogue epilogue = {.scale = 1.0f};
     for (uint32_t i = 0; i < node->input_count; i++)
         call.in[i] = pointers[node->inputs[i]];
     *done = 1;
@@ -203,6 +218,11 @@ static enum gm_status run_node(struct cpu_prepared *p, uint32_t n, struct gm_buf
         last = call.next = &program->nodes[n + 1];
         call.next_in = pointers[last->inputs[0]];
         call.outputs = &program->values[last->output_first];
+        *done = 2;
+    } else if (p->fusions[n].kind == GM_FUSION_PRODUCT_SUM) {
+        last = node + 1;
+        epilogue.addend = pointers[gm_fusion_addend(node)];
+        call.epilogue = &epilogue;
         *done = 2;
     }
     for (uint32_t j = 0; j < gm_op_find(last->op)->output_count; j++)
@@ -219,24 +239,62 @@ static enum gm_status run_node(struct cpu_prepared *p, uint32_t n, struct gm_buf
     return GM_OK;
 }
 
+/* The same for a group that may begin there. */
+static enum gm_status run_group(struct cpu_prepared *p, uint32_t n,
+                                struct gm_buffer *const *outputs, _Atomic uint64_t *busy_ns,
+                                uint32_t *done, struct gm_error *err)
+{
+    if (p->fusions[n].kind != GM_FUSION_ROWS)
+        return run_node(p, n, outputs, done, err);
+    const struct gm_cpu_device *device = gm_cpu_device_of(p->base.device);
+    const struct gm_program *program = p->plan->program;
+    struct gm_cpu_rows rows = {.ops = device->ops,
+                               .values = program->values,
+                               .pointers = p->pointers.data,
+                               .nodes = &program->nodes[n],
+                               .node_count = p->fusions[n].node_count,
+                               .busy_ns = device->base.watch != NULL ? busy_ns : NULL};
+    gm_cpu_rows_run(&rows, device->pool);
+    *done = rows.node_count;
+    return GM_OK;
+}
+
+/* The nodes of a group share its time by how busy each was; the first gets what was not measured.
+ */
+static void watch_tell(const struct cpu_prepared *p, uint32_t n, uint32_t count, uint64_t start_ns,
+                       const _Atomic uint64_t *busy_ns)
+{
+    const struct gm_device_watch *watch = p->base.device->watch;
+    const uint64_t end_ns = gm_clock_monotonic_ns();
+    uint64_t left_ns = 0;
+    for (uint32_t i = 0; i < count; i++)
+        left_ns += busy_ns[i];
+    for (uint32_t i = 0; i < count; i++) {
+        const double share = busy_ns[i] < left_ns ? (double)busy_ns[i] / (double)left_ns : 1;
+        const uint64_t until_ns = start_ns + (uint64_t)(share * (double)(end_ns - start_ns));
+        watch->operation(watch->ctx, p->plan->program, n + i, start_ns, until_ns);
+        left_ns -= busy_ns[i];
+        start_ns = until_ns;
+    }
+}
+
 static enum gm_status run_nodes(struct cpu_prepared *p, struct gm_buffer *const *outputs,
                                 struct gm_error *err)
 {
-    const struct gm_program *program = p->plan->program;
     struct gm_cpu_device *device = gm_cpu_device_of(p->base.device);
-    const struct gm_device_watch *watch = device->base.watch;
+    const bool watched = device->base.watch != NULL;
     uint32_t done;
     gm_cpu_trace_begin(&p->trace);
-    for (uint32_t n = 0; n < program->node_count; n += done) {
-        uint64_t start_ns = watch != NULL ? gm_clock_monotonic_ns() : 0;
-        GM_TRY(run_node(p, n, outputs, &done, err));
+    for (uint32_t n = 0; n < p->plan->program->node_count; n += done) {
+        const uint64_t start_ns = watched ? gm_clock_monotonic_ns() : 0;
+        _Atomic uint64_t busy_ns[GM_FUSION_NODES_MAX] = {0};
+        GM_TRY(run_group(p, n, outputs, busy_ns, &done, err));
         for (uint32_t i = 0; i < done && !gm_device_is_stopped(&device->base); i++)
             gm_cpu_trace_node(&p->trace, device->pool, n + i, p->pointers.data);
         if (gm_device_is_stopped(&device->base))
             return gm_error_set(err, GM_CANCELLED, "stopped");
-        uint64_t end_ns = watch != NULL ? gm_clock_monotonic_ns() : 0;
-        for (uint32_t i = 0; i < done && watch != NULL; i++)
-            watch->operation(watch->ctx, program, n + i, i == 0 ? start_ns : end_ns, end_ns);
+        if (watched)
+            watch_tell(p, n, done, start_ns, busy_ns);
     }
     return GM_OK;
 }

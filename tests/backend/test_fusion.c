@@ -1,0 +1,250 @@
+/* Operations that the CPU runs as one give the outputs, the trace and the tapped bytes of the
+   reference, which runs each by itself. */
+#include "../model/families.h"
+#include "backend/fusion.h"
+#include "base/mem.h"
+#include "conformance/program_gen.h"
+#include "core/builder.h"
+#include "devices.h"
+#include "gm_test.h"
+#include "gm_trials.h"
+#include "shapes.h"
+#include "subject.h"
+
+struct bench {
+    struct gm_device *reference, *device;
+    uint32_t groups[GM_TRACE_KEPT + 1][GM_FUSION_ROWS + 1]; /* how many there were of each kind */
+};
+
+static struct bench bench_open(const char *level, uint32_t thread_count)
+{
+    return (struct bench){test_reference_open(), test_cpu_open(level, thread_count), {{0}}};
+}
+
+static void bench_close(struct bench *bench)
+{
+    bench->device->ops->close(bench->device);
+    bench->reference->ops->close(bench->reference);
+}
+
+static struct gm_plan *plan_of(const struct gm_program *program, enum gm_trace trace, bool least)
+{
+    struct gm_plan *plan = NULL;
+    const struct gm_plan_limits limits = {least ? 0 : UINT64_MAX, 0};
+    cr_assert_eq(gm_plan_nearest(program, trace, limits, &plan, NULL), GM_OK);
+    return plan;
+}
+
+static void groups_count(const struct gm_plan *plan, uint32_t *by_kind)
+{
+    struct gm_fusion *fusions = gm_mem_new(plan->program->node_count, sizeof *fusions);
+    cr_assert_eq(gm_fusions_find(plan, fusions), GM_OK);
+    for (uint32_t n = 0; n < plan->program->node_count; n += fusions[n].node_count)
+        by_kind[fusions[n].kind]++;
+    gm_mem_free(fusions);
+}
+
+/* With every kind of trace; `least`: in the least memory, and so with recomputation and bands. */
+static void compare(struct bench *bench, struct subject s, bool least, uint64_t number)
+{
+    for (enum gm_trace trace = GM_TRACE_NONE; trace <= GM_TRACE_KEPT; trace++) {
+        struct gm_plan *plan = plan_of(s.program, trace, least);
+        groups_count(plan, bench->groups[trace]);
+        s.tapped = trace != GM_TRACE_NONE;
+        const struct gm_hash got = subject_run(bench->device, &s, plan);
+        const struct gm_hash want =
+            subject_run(bench->reference, &s, plan_of(s.program, trace, least));
+        cr_assert(gm_hash_equal(&got, &want), "case %u, trace %d", (unsigned)number, (int)trace);
+    }
+}
+
+static void both_kinds_expect(const struct bench *bench)
+{
+    cr_assert_gt(bench->groups[GM_TRACE_NONE][GM_FUSION_PRODUCT_SUM], 0);
+    for (enum gm_trace trace = GM_TRACE_NONE; trace <= GM_TRACE_KEPT; trace++)
+        cr_assert_gt(bench->groups[trace][GM_FUSION_ROWS], 0);
+}
+
+Test(fusion, every_family_gives_the_bits_of_the_reference)
+{
+    struct bench bench = bench_open(NULL, 2);
+    for (uint32_t i = 0; i < 2 * FAMILY_CONFIGS; i += gm_trials_few() ? 3 : 1) {
+        const struct shape shape = {family_configs[i / 2], 2, 5, i % 2 * 2, GM_DTYPE_BF16};
+        struct gm_program *program = shape_program(&shape);
+        compare(&bench, (struct subject){program, GM_PROFILE_EXACT, 17, 1, false, false}, i % 4 > 1,
+                i);
+        gm_program_free(program);
+    }
+    both_kinds_expect(&bench);
+    bench_close(&bench);
+}
+
+Test(fusion, random_programs_give_the_bits_of_the_reference)
+{
+    struct bench bench = bench_open(NULL, 2);
+    for (uint64_t seed = 1; seed <= (gm_trials_few() ? 10 : 40); seed++) {
+        const struct gm_program_gen_options options = {seed, 10 + (uint32_t)seed % 30, 600};
+        struct gm_program *program = NULL;
+        cr_assert_eq(gm_program_gen(&options, &program, NULL), GM_OK);
+        compare(&bench, (struct subject){program, GM_PROFILE_EXACT, 0, 2, false, false},
+                seed % 2 == 0, seed);
+        gm_program_free(program);
+    }
+    cr_assert_gt(bench.groups[GM_TRACE_ROOTS][GM_FUSION_ROWS], 0);
+    bench_close(&bench);
+}
+
+/* ---- programs that are dense with groups, over several bands of rows ---- */
+
+enum { CHAIN_STEPS = 14, RECENT = 4, THIN = 3 };
+
+struct chain {
+    struct gm_builder *builder;
+    uint64_t state;
+    gm_value values[CHAIN_STEPS + 1];
+    uint32_t count;
+    gm_value weights, factor;
+};
+
+static uint32_t draw(struct chain *c, uint32_t below)
+{
+    c->state = c->state * 6364136223846793005U + 1442695040888963407U;
+    return (uint32_t)(c->state >> 33) % below;
+}
+
+/* Only recent values are read, so the places of the others are used again. */
+static gm_value recent(struct chain *c)
+{
+    return c->values[c->count - 1 - draw(c, c->count < RECENT ? c->count : RECENT)];
+}
+
+static gm_value node_add(struct chain *c, enum gm_op op, uint32_t count, const gm_value *inputs)
+{
+    const uint64_t attr = gm_attr_from_f32(0.25F); /* a factor, or eps */
+    const bool has_attr = gm_op_find(op)->attr_count > 0;
+    return gm_builder_node(c->builder, op, count, inputs, has_attr ? &attr : NULL, 0, NULL);
+}
+
+/* a and a product: a thin one, or one that sums over all the rows or columns of b. */
+static gm_value product_sum(struct chain *c, gm_value a, gm_value b)
+{
+    const uint64_t plain[3] = {0}, trans_b[3] = {0, 1}, trans_a[3] = {1};
+    struct gm_builder *builder = c->builder;
+    const gm_value thin =
+        gm_builder_node(builder, GM_OP_MATMUL, 2, (gm_value[]){b, c->factor}, trans_b, 0, NULL);
+    gm_value product;
+    if (draw(c, 2) == 0) {
+        product = gm_builder_node(builder, GM_OP_MATMUL, 3,
+                                  (gm_value[]){thin, c->factor, c->weights}, plain, 0, NULL);
+    } else {
+        const gm_value flat =
+            gm_builder_node(builder, GM_OP_MATMUL, 2, (gm_value[]){thin, a}, trans_a, 0, NULL);
+        const gm_value sum = node_add(c, GM_OP_ADD, 2, (gm_value[]){c->factor, flat});
+        product =
+            gm_builder_node(builder, GM_OP_MATMUL, 2, (gm_value[]){thin, sum}, plain, 0, NULL);
+    }
+    const bool first = draw(c, 2) == 0;
+    return node_add(c, GM_OP_ADD, 2, (gm_value[]){first ? product : a, first ? a : product});
+}
+
+static gm_value chain_step(struct chain *c)
+{
+    static const enum gm_op UNARY[] = {GM_OP_SCALE, GM_OP_GELU, GM_OP_GELU_TANH, GM_OP_SILU,
+                                       GM_OP_SIGMOID};
+    static const enum gm_op BINARY[] = {GM_OP_ADD,         GM_OP_SUB,       GM_OP_MUL,
+                                        GM_OP_GELU_GRAD,   GM_OP_SILU_GRAD, GM_OP_GELU_TANH_GRAD,
+                                        GM_OP_SIGMOID_GRAD};
+    const gm_value a = recent(c), b = recent(c), w = c->weights;
+    const uint32_t kind = draw(c, 12);
+    if (kind < 2)
+        return node_add(c, UNARY[draw(c, sizeof UNARY / sizeof *UNARY)], 1, &a);
+    if (kind < 6)
+        return node_add(c, BINARY[draw(c, sizeof BINARY / sizeof *BINARY)], 2, (gm_value[]){a, b});
+    if (kind == 6)
+        return node_add(c, GM_OP_ADD_ROW, 2, (gm_value[]){a, w});
+    if (kind == 7)
+        return product_sum(c, a, b);
+    if (kind < 10) {
+        const gm_value y = node_add(c, GM_OP_RMSNORM, 2, (gm_value[]){a, w});
+        return kind == 8 ? y : node_add(c, GM_OP_RMSNORM_GRAD_X, 4, (gm_value[]){a, w, y + 1, b});
+    }
+    const gm_value y = node_add(c, GM_OP_LAYERNORM, 3, (gm_value[]){a, w, w});
+    return kind == 10 ? y
+                      : node_add(c, GM_OP_LAYERNORM_GRAD_X, 5, (gm_value[]){a, w, y + 1, y + 2, b});
+}
+
+static gm_value input_add(struct chain *c, const char *name, uint32_t rank, const uint64_t *dims)
+{
+    return gm_builder_input(c->builder, GM_SOURCE_TENSOR, name,
+                            gm_tensor_desc_make(GM_DTYPE_F32, rank, dims));
+}
+
+static struct gm_program *chain_program(uint64_t seed)
+{
+    struct chain c = {.builder = gm_builder_new(), .state = seed * 0x9e3779b97f4a7c15U};
+    struct gm_error err = {.text = ""};
+    struct gm_program *program = NULL;
+    const uint64_t cols = 9 + draw(&c, seed % 2 == 0 ? 8 : 300), rows = 17000 / cols + draw(&c, 9);
+    c.values[c.count++] = input_add(&c, "x", 2, (uint64_t[]){rows, cols});
+    c.weights = input_add(&c, "w", 1, &cols);
+    c.factor = input_add(&c, "f", 2, (uint64_t[]){THIN, cols});
+    for (; c.count <= CHAIN_STEPS; c.count++)
+        c.values[c.count] = chain_step(&c);
+    gm_value sum = c.values[CHAIN_STEPS];
+    for (uint32_t i = 1; i < RECENT; i++)
+        sum = node_add(&c, GM_OP_ADD, 2, (gm_value[]){sum, c.values[CHAIN_STEPS - i]});
+    gm_builder_output(c.builder, "y", sum);
+    cr_assert_eq(gm_builder_finish(c.builder, &program, &err), GM_OK, "%s", err.text);
+    /* A decoded program may commit to more values than the builder does. */
+    for (uint32_t n = 0; n < program->node_count; n++)
+        program->nodes[n].commit |= (uint8_t)(draw(&c, 4) == 0);
+    return program;
+}
+
+Test(fusion, chains_over_several_bands_give_the_bits_of_the_reference)
+{
+    struct test_devices devices;
+    test_devices_cpu(&devices);
+    struct bench bench = bench_open(NULL, 1);
+    for (uint64_t seed = 1; seed <= (gm_trials_few() ? 8 : 36); seed++) {
+        bench.device->ops->close(bench.device);
+        bench.device =
+            test_device_open(&devices.devices[(devices.count * 100 - seed) % devices.count]);
+        struct gm_program *program = chain_program(seed);
+        compare(&bench, (struct subject){program, GM_PROFILE_EXACT, 1, 1, seed % 5 == 0, false},
+                seed % 3 == 0, seed);
+        gm_program_free(program);
+    }
+    both_kinds_expect(&bench);
+    bench_close(&bench);
+}
+
+/* ---- the watch ---- */
+
+struct told {
+    uint32_t count;
+    uint64_t end_ns;
+};
+
+static void operation_told(void *ctx, const struct gm_program *program, uint32_t node,
+                           uint64_t start_ns, uint64_t end_ns)
+{
+    struct told *told = ctx;
+    cr_assert_eq(node, told->count++ % program->node_count);
+    cr_assert(told->end_ns <= start_ns && start_ns <= end_ns);
+    told->end_ns = end_ns;
+}
+
+Test(fusion, a_watch_is_told_of_every_operation_in_order_and_none_overlap)
+{
+    struct gm_device *device = test_cpu_open(NULL, 2);
+    struct gm_program *program = chain_program(1);
+    const struct subject s = {program, GM_PROFILE_EXACT, 1, 1, false, false};
+    struct told told = {0};
+    const struct gm_device_watch watch = {&told, operation_told};
+    device->watch = &watch;
+    (void)subject_run(device, &s, plan_of(program, GM_TRACE_NONE, false));
+    cr_assert_eq(told.count, 2 * program->node_count);
+    gm_program_free(program);
+    device->ops->close(device);
+}
