@@ -6,7 +6,7 @@ gm_library(NAME gm_api FOLDER api
           market/budget.c market/buyer.c market/fetch.c market/job.c market/job_json.c market/quote.c
           market/settings.c market/submit.c
           hardware/bench.c hardware/bench_json.c hardware/bench_network.c hardware/bench_prove.c
-          hardware/bench_report.c hardware/devices.c
+          hardware/bench_report.c hardware/devices.c hardware/fine_tuning.c
           verify/token_text.c verify/token_text_broker.c verify/token_text_facts.c
           verify/token_text_json.c verify/token_text_worker.c verify/verify.c verify/verify_fraud.c
           verify/verify_papers.c verify/verify_report.c

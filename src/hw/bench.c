@@ -4,6 +4,7 @@
 
 #include "base/clock.h"
 #include "hw/bench_impl.h"
+#include "hw/lora.h"
 
 enum { SAMPLES = 5, SAMPLES_QUICK = 3, REPEATS_MAX = 4096 };
 
@@ -61,13 +62,6 @@ bool gm_bench_too_large(enum gm_status status)
 
 /* ---- all ---- */
 
-/* A GPU with tensor cores has 63 figures under the first four. A report has room for 64, and
-   earlier releases read no more, so the profiles that were replaced come last. */
-static const enum gm_profile ORDER[] = {GM_PROFILE_EXACT,      GM_PROFILE_FAST,
-                                        GM_PROFILE_TENSOR25,   GM_PROFILE_TENSOR24,
-                                        GM_PROFILE_TENSOR25_1, GM_PROFILE_TENSOR24_1};
-_Static_assert(sizeof ORDER / sizeof *ORDER == GM_PROFILE_END, "every profile is measured");
-
 static enum gm_status profile_bench(struct gm_bench_state *state, enum gm_profile profile,
                                     bool first, struct gm_error *err)
 {
@@ -78,6 +72,8 @@ static enum gm_status profile_bench(struct gm_bench_state *state, enum gm_profil
     /* In whole numbers products are many times as slow as natively, and all else is as fast. */
     const bool slow = profile >= GM_PROFILE_COUNT && profile != state->device->native;
     GM_TRY(gm_bench_products(state, profile, slow || state->options->quick, err));
+    if (profile == gm_lora_profile(state->device))
+        GM_TRY(gm_bench_lora(state, err));
     return slow ? GM_OK : gm_bench_training(state, profile, err);
 }
 
@@ -87,15 +83,21 @@ enum gm_status gm_bench_device(struct gm_device *device, const struct gm_bench_o
 {
     struct gm_bench_state state = {
         .device = device, .options = options, .calls = calls, .out = out};
-    bool first = true;
+    /* A report has room for 64 figures, and earlier releases read no more. A GPU with tensor cores
+       has more, so the profiles that it emulates come last, and of those the replaced ones. */
+    const enum gm_profile order[] = {
+        GM_PROFILE_EXACT,    GM_PROFILE_FAST,       gm_lora_profile(device), GM_PROFILE_TENSOR25,
+        GM_PROFILE_TENSOR24, GM_PROFILE_TENSOR25_1, GM_PROFILE_TENSOR24_1};
+    _Static_assert(sizeof order / sizeof *order == GM_PROFILE_END + 1, "every profile is measured");
+    uint32_t done = 0;
     device->ops->info(device, &state.info);
     out->figures.count = 0;
     GM_TRY(gm_bench_moves(&state, err));
-    for (int i = 0; i < GM_PROFILE_END; i++) {
-        if (!device->profiles[gm_profile_offer(ORDER[i])])
+    for (int i = 0; i <= GM_PROFILE_END; i++) {
+        if (!device->profiles[gm_profile_offer(order[i])] || (done >> order[i] & 1) != 0)
             continue;
-        GM_TRY(profile_bench(&state, ORDER[i], first, err));
-        first = false;
+        GM_TRY(profile_bench(&state, order[i], done == 0, err));
+        done |= 1u << order[i];
     }
     return options->sustain_ms > 0 ? gm_bench_sustained(&state, err) : GM_OK;
 }

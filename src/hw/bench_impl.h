@@ -59,6 +59,8 @@ enum gm_status gm_bench_program(struct gm_bench_state *state, struct gm_program 
 /* Fills f32 tensors with small numbers and others with zeros: speed does not depend on them. */
 enum gm_status gm_bench_fill(struct gm_device *device, struct gm_buffer *buffer,
                              const struct gm_tensor_desc *desc, struct gm_error *err) GM_MUST_USE;
+/* Bytes that a program's operations read and write, each value counted whenever it is. */
+uint64_t gm_bench_traffic_bytes(const struct gm_program *program);
 /* A product of (m, k) and (k, n). */
 enum gm_status gm_bench_product(uint64_t m, uint64_t n, uint64_t k, struct gm_program **out,
                                 struct gm_error *err) GM_MUST_USE;
@@ -72,6 +74,7 @@ enum gm_status gm_bench_streams(struct gm_bench_state *state, enum gm_profile pr
                                 struct gm_error *err) GM_MUST_USE;
 enum gm_status gm_bench_products(struct gm_bench_state *state, enum gm_profile profile, bool small,
                                  struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_bench_lora(struct gm_bench_state *state, struct gm_error *err) GM_MUST_USE;
 enum gm_status gm_bench_training(struct gm_bench_state *state, enum gm_profile profile,
                                  struct gm_error *err) GM_MUST_USE;
 enum gm_status gm_bench_sustained(struct gm_bench_state *state, struct gm_error *err) GM_MUST_USE;

@@ -79,8 +79,7 @@ static enum gm_status steps_time(struct sized *sized, uint32_t count, double *se
     return GM_OK;
 }
 
-/* Bytes that a program's operations read and write, each value counted whenever it is. */
-static uint64_t traffic_bytes(const struct gm_program *program)
+uint64_t gm_bench_traffic_bytes(const struct gm_program *program)
 {
     uint64_t sum = 0;
     for (uint32_t n = 0; n < program->node_count; n++) {
@@ -105,8 +104,8 @@ static void figure_describe(const struct sized *sized, struct gm_figure *figure)
         .work = rows,
         .flops = gm_program_flops(programs[GM_TRAIN_GRADIENTS]) +
                  gm_program_flops(programs[GM_TRAIN_UPDATE]),
-        .bytes =
-            traffic_bytes(programs[GM_TRAIN_GRADIENTS]) + traffic_bytes(programs[GM_TRAIN_UPDATE]),
+        .bytes = gm_bench_traffic_bytes(programs[GM_TRAIN_GRADIENTS]) +
+                 gm_bench_traffic_bytes(programs[GM_TRAIN_UPDATE]),
     };
     if (tokens)
         (void)snprintf(figure->name, sizeof figure->name, "%s, %" PRIu64 " x %" PRIu64,

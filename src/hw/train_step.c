@@ -102,6 +102,53 @@ static enum gm_status data_make(struct gm_train_step *step, uint64_t batch, uint
     return GM_OK;
 }
 
+static uint32_t frozen_count(const struct gm_train_step *step)
+{
+    return gm_model_value_count(step->model) - step->model->param_count;
+}
+
+/* These halves are small numbers of either sign as bf16, and so are pairs of them as the f32 scales
+   of a quantized type. */
+static enum gm_status halves_write(struct gm_device *device, struct gm_buffer *buffer,
+                                   uint64_t size_bytes, struct gm_error *err)
+{
+    enum { COUNT = 1 << 18, CHUNK_BYTES = COUNT * sizeof(uint16_t) };
+    uint16_t *chunk = gm_mem_new(COUNT, sizeof *chunk);
+    if (chunk == NULL)
+        return gm_error_set(err, GM_NO_MEMORY, "no memory for a training step");
+    uint32_t random = 1;
+    for (uint32_t i = 0; i < COUNT && i * sizeof *chunk < size_bytes; i++) {
+        random = random * 1664525u + 1013904223u;
+        chunk[i] = (uint16_t)(0x3c00 | (random >> 16 & 0x80ff));
+    }
+    enum gm_status status = GM_OK;
+    for (uint64_t at = 0; status == GM_OK && at < size_bytes; at += CHUNK_BYTES) {
+        const uint64_t left = size_bytes - at;
+        status =
+            device->ops->write(buffer, at, chunk, left < CHUNK_BYTES ? left : CHUNK_BYTES, err);
+    }
+    gm_mem_free(chunk);
+    return status;
+}
+
+static enum gm_status frozen_make(struct gm_train_step *step, struct gm_error *err)
+{
+    if (frozen_count(step) == 0)
+        return GM_OK;
+    step->frozen = gm_mem_new(frozen_count(step), sizeof(struct gm_buffer *));
+    if (step->frozen == NULL)
+        return gm_error_set(err, GM_NO_MEMORY, "no memory for a training step");
+    for (uint32_t i = 0; i < frozen_count(step); i++) {
+        const struct gm_tensor_desc *desc = &step->model->base->params[i].desc;
+        const uint64_t size = gm_tensor_size_bytes(desc);
+        GM_TRY(step->device->ops->buffer_new(step->device, size, &step->frozen[i], err));
+        GM_TRY(desc->dtype == GM_DTYPE_F32
+                   ? gm_bench_fill(step->device, step->frozen[i], desc, err)
+                   : halves_write(step->device, step->frozen[i], size, err));
+    }
+    return GM_OK;
+}
+
 static enum gm_status inputs_make(struct gm_train_step *step, struct gm_error *err)
 {
     uint32_t most = 1; /* INIT has a seed, which the run makes */
@@ -118,14 +165,21 @@ enum gm_status gm_train_step_init(struct gm_train_step *step, struct gm_device *
 {
     *step = (struct gm_train_step){.device = device};
     GM_TRY(model_make(step, config, err));
+    return gm_train_step_prepare(step, batch, seq, profile, err);
+}
+
+enum gm_status gm_train_step_prepare(struct gm_train_step *step, uint64_t batch, uint64_t seq,
+                                     enum gm_profile profile, struct gm_error *err)
+{
     GM_TRY(programs_make(step, batch, seq, err));
     GM_TRY(over_make(step, err));
     gm_program_profile_set(step->programs[GM_TRAIN_GRADIENTS], profile);
     for (int p = 0; p < GM_TRAIN_PART_COUNT; p++) {
-        GM_TRY(
-            gm_exec_new(device, step->programs[p], profile, GM_TRACE_NONE, &step->execs[p], err));
+        const enum gm_trace trace = p == GM_TRAIN_GRADIENTS ? step->trace : GM_TRACE_NONE;
+        GM_TRY(gm_exec_new(step->device, step->programs[p], profile, trace, &step->execs[p], err));
         GM_TRY(outputs_make(step, (enum gm_train_part)p, err));
     }
+    GM_TRY(frozen_make(step, err));
     GM_TRY(data_make(step, batch, seq, err));
     GM_TRY(inputs_make(step, err));
     return gm_train_step_run(step, GM_TRAIN_INIT, err);
@@ -144,6 +198,9 @@ void gm_train_step_fini(struct gm_train_step *step)
         gm_exec_free(step->execs[p]);
         gm_program_free(step->programs[p]);
     }
+    for (uint32_t i = 0; step->frozen != NULL && i < frozen_count(step); i++)
+        ops->buffer_free(step->frozen[i]);
+    gm_mem_free(step->frozen);
     ops->buffer_free(step->data[0]);
     ops->buffer_free(step->data[1]);
     gm_mem_free(step->inputs);
@@ -158,7 +215,9 @@ static void inputs_choose(struct gm_train_step *step, enum gm_train_part part)
     struct gm_buffer *const *state = step->outputs[GM_TRAIN_INIT];
     if (part == GM_TRAIN_GRADIENTS) {
         memcpy(step->inputs, state, params * sizeof *state);
-        memcpy(step->inputs + params, step->data, sizeof step->data);
+        for (uint32_t i = 0; i < frozen_count(step); i++)
+            step->inputs[params + i] = step->frozen[i];
+        memcpy(step->inputs + params + frozen_count(step), step->data, sizeof step->data);
     } else if (part == GM_TRAIN_UPDATE) {
         memcpy(step->inputs, state, STATE_PARTS * params * sizeof *state);
         memcpy(step->inputs + STATE_PARTS * params, step->outputs[GM_TRAIN_GRADIENTS],

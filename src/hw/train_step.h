@@ -14,6 +14,8 @@ enum gm_train_part { GM_TRAIN_INIT, GM_TRAIN_GRADIENTS, GM_TRAIN_UPDATE, GM_TRAI
 struct gm_train_step {
     struct gm_device *device; /* not owned */
     struct gm_model *model;
+    enum gm_trace trace;       /* of the gradients */
+    struct gm_buffer **frozen; /* the weights of an adapter's base, which are arbitrary numbers */
     struct gm_program *programs[GM_TRAIN_PART_COUNT];
     struct gm_exec *execs[GM_TRAIN_PART_COUNT];
     struct gm_buffer **outputs[GM_TRAIN_PART_COUNT]; /* of INIT: weights and optimizer */
@@ -27,6 +29,9 @@ struct gm_train_step {
 enum gm_status gm_train_step_init(struct gm_train_step *step, struct gm_device *device,
                                   const char *config, uint64_t batch, uint64_t seq,
                                   enum gm_profile profile, struct gm_error *err) GM_MUST_USE;
+/* The same for a step of which only `device`, `model` and `trace` are set. It owns the model. */
+enum gm_status gm_train_step_prepare(struct gm_train_step *step, uint64_t batch, uint64_t seq,
+                                     enum gm_profile profile, struct gm_error *err) GM_MUST_USE;
 void gm_train_step_fini(struct gm_train_step *step); /* a zeroed one is allowed */
 
 /* GM_TRAIN_GRADIENTS, or GM_TRAIN_UPDATE with the gradients that came last. Blocks. */

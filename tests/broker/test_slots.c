@@ -383,3 +383,21 @@ Test(slots, who_offers_too_little_is_told_what_would_fit)
     gm_desk_fini(&desk);
     gm_lab_fini(&lab);
 }
+
+Test(slots, an_offer_has_the_times_of_lora_steps_that_its_slot_claimed)
+{
+    struct gm_desk desk;
+    struct gm_message hello = {
+        .type = GM_MESSAGE_HELLO,
+        .hello = {.profiles = EXACT, .lora_step_us = 40000, .qlora_step_us = 900000}};
+    struct gm_message ask = {.type = GM_MESSAGE_OFFER_ASK};
+    gm_desk_init(&desk);
+    cr_assert_eq(gm_desk_ask(&desk, GM_DESK_WORKER, &hello)->type, GM_MESSAGE_HELLO_OK);
+    cr_assert_eq(slot_hello(&desk, GM_DESK_WORKER, 1, EXACT, 0)->type, GM_MESSAGE_HELLO_OK);
+    const struct gm_msg_offer *offer = &gm_desk_ask(&desk, GM_DESK_REQUESTER, &ask)->offer;
+    cr_assert(offer->lora_step_us == 40000 && offer->qlora_step_us == 900000);
+    memcpy(ask.offer_ask.key, offer->key, GM_KEY_BYTES);
+    offer = &gm_desk_ask(&desk, GM_DESK_REQUESTER, &ask)->offer;
+    cr_assert(offer->slot == 1 && offer->lora_step_us == 0 && offer->qlora_step_us == 0);
+    gm_desk_fini(&desk);
+}

@@ -18,7 +18,7 @@ quick="--quick --memory 64MiB --sustain 100ms --device cpu --reserve-memory 256M
 # shellcheck disable=SC2086 # the words are options
 expect 0 'exact-f32/1 matmul 512 x 512 x 512' bench $quick --out a.report --key worker.key --svg a.svg
 for figure in 'copy 64 MiB\|copy' 'tensor25/1 matmul 512' 'tensor24/2 matmul 512' 'host to device' 'device to host' 'launch' 'round trip' 'stream add' 'tensor root' \
-    'stream adamw' 'training step small gpt' 'training step small llama' 'training step mlp' 'training step convnet' 'sustained' 'disk write' 'disk read'; do
+    'stream adamw' 'training step small gpt' 'training step small llama' 'training step mlp' 'training step convnet' 'sustained' 'disk write' 'disk read' 'QLoRA: fits none'; do
     grep -q "$figure" said.txt || fail "the table has no line of $figure"
 done
 fits 80 said.txt "the table"

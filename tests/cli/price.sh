@@ -19,6 +19,11 @@ grep -q '"per_verified_exaflop":null' price.json || fail "an unproven operation 
 grep -q '"tensor_flops_per_s":{"tensor25/1":[0-9.e]*,"tensor24/1":[0-9.e]*,"tensor25/2":[0-9.e]*,"tensor24/2":[0-9.e]*}' price.json ||
     fail "--json has no rate of the tensor profiles"
 
+# 64 MiB hold no reference model, so no speed is claimed for one either.
+expect 0 'claimed for QLoRA: fits none of the reference models' price a.report
+grep -q '"fine_tuning":{"basis":"claimed","lora":{"reference":"SmolLM2-135M","tokens_per_s":null,"fits":\[\]}' price.json ||
+    fail "--json does not say what fits"
+
 # Who signed it can be checked without a price.
 expect 0 "valid, signed by $(sed -n '/^[0-9a-f]\{64\}/p' worker.key.pub | head -n 1)" verify a.report
 expect 0 '"valid":true,"trusted":true,"proven":\[\]' verify a.report --key worker.key.pub --json

@@ -23,6 +23,8 @@ broker_start --price 1000 --fee 1.5% --currency euros
 line="broker $(key_hex broker) at $address"
 "$gradmill" price --join "$line" --threads 1 | grep -q 'up to .* euros per hour, .* euros per day' ||
     fail "price names no pay"
+"$gradmill" price --join "$line" --threads 1 --memory 512MiB --json |
+    grep -q '"fits":\[{"model":"SmolLM2-135M","context":512}\]' || fail "price does not say what fits"
 operate credit "$dir/requester.key.pub" 5 >/dev/null || fail "no credits"
 own_start --max-traffic 1GB
 until_true own_says '"slots":\[{'

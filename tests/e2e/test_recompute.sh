@@ -50,6 +50,7 @@ if [ -n "${GM_RELEASED:-}" ]; then
 fi
 worker_start small --memory "${offloaded}MiB" --host-memory "${host}MiB"
 until_true offered '"host_memory_bytes":[1-9]'
+offered '"fits":\[\],"fits_with_host_memory":\[\]' || fail "offers does not say what fits"
 until_true has_token small attestation
 
 # For evaluations and replays the trusted worker has the least memory that the broker asks for.

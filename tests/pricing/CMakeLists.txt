@@ -1,1 +1,8 @@
 gm_test(NAME test_pricing SOURCES test_quote.c DEPENDS gm_pricing)
+gm_program(NAME fit_table SOURCES fit_table.c DEPENDS gm_pricing)
+gm_test(NAME test_fit SOURCES test_fit.c DEPENDS gm_pricing)
+if(NOT GM_SANITIZE)
+  add_test(NAME test_fit_all COMMAND test_fit)
+  gm_test_labels(test_fit_all all)
+  set_property(TEST test_fit_all APPEND PROPERTY ENVIRONMENT GM_ALL_ROWS=1)
+endif()

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "api/hardware/bench.h"
+#include "api/hardware/fine_tuning.h"
 #include "api/json.h"
 
 static json_t *text_or_null(const char *text)
@@ -90,20 +91,22 @@ static json_t *device_json(const struct gm_report_device *device, const struct g
 {
     const struct gm_device_info *info = &device->info;
     const struct gm_report_device *before = old != NULL ? gm_bench_match(old, device) : NULL;
+    const struct gm_fine_tuning tuning = gm_fine_tuning_reported(device);
     json_t *profiles = json_array();
     for (int p = 0; p < GM_PROFILE_COUNT; p++) {
         if (device->profiles[p])
             (void)json_array_append_new(profiles, json_string(gm_profile_name((enum gm_profile)p)));
     }
     return json_pack(
-        "{s:s, s:s, s:s, s:s, s:o, s:o, s:I, s:I, s:b, s:o, s:o, s:o, s:o}", "device",
+        "{s:s, s:s, s:s, s:s, s:o, s:o, s:I, s:I, s:b, s:o, s:o, s:o, s:o, s:o}", "device",
         device->label, "id", info->id, "backend", info->backend, "name", info->name, "driver",
         text_or_null(info->driver), "pci", text_or_null(info->pci), "memory_bytes",
         (json_int_t)info->memory_bytes, "units", (json_int_t)info->thread_count, "cpu_again",
         (int)info->cpu_again, "profiles", profiles, "reason", text_or_null(device->reason),
         "figures",
         figures_json(&device->figures, before != NULL ? &before->figures : NULL, old != NULL),
-        "sustained", sustained_json(&device->sustained));
+        "sustained", sustained_json(&device->sustained), "fine_tuning",
+        gm_fine_tuning_json(&tuning));
 }
 
 json_t *gm_bench_json(const struct gm_report *report, const struct gm_report *old)

@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "hw/figure.h"
+#include "hw/lora.h"
 #include "hw/memory.h"
 #include "hw/rate.h"
 #include "model/local_weights.h"
@@ -87,6 +88,15 @@ static void token_kept(void *ctx, struct gm_bytes token)
 
 /* ---- devices ---- */
 
+static enum gm_status slot_measure(struct gm_runner_slot *slot, struct gm_error *err)
+{
+    GM_TRY(gm_hw_rate_measure(slot->device, &slot->flops_per_s, err));
+    GM_TRY(gm_lora_measure_briefly(slot->device, GM_LORA, slot->flops_per_s, &slot->lora_step_us,
+                                   err));
+    return gm_lora_measure_briefly(slot->device, GM_QLORA, slot->flops_per_s, &slot->qlora_step_us,
+                                   err);
+}
+
 /* Measured once: a device that is opened again is not slower than it was, and lost time is lost. */
 static enum gm_status slot_fill(struct run *run, uint32_t number, struct gm_error *err)
 {
@@ -96,7 +106,7 @@ static enum gm_status slot_fill(struct run *run, uint32_t number, struct gm_erro
     slot->device->ops->info(slot->device, &info);
     slot->memory_bytes = info.memory_bytes;
     if (slot->flops_per_s == 0)
-        GM_TRY(gm_hw_rate_measure(slot->device, &slot->flops_per_s, err));
+        GM_TRY(slot_measure(slot, err));
     bool named = strncmp(info.id, info.backend, strlen(info.backend)) == 0; /* "opencl:0.0" */
     (void)snprintf(slot->name, sizeof slot->name, "%s%s%s", named ? "" : info.backend,
                    named ? "" : " ", info.id);

@@ -82,8 +82,8 @@ enum gm_status gm_broker_offer_ask(struct gm_broker *broker, const struct gm_msg
     offer->recomputes = said.figures.recomputes;
     offer->host_memory_bytes = said.figures.host_memory_bytes;
     offer->flops_per_s = said.figures.flops_claimed;
-    offer->lora_step_us = said.figures.lora_step_us;
-    offer->qlora_step_us = said.figures.qlora_step_us;
+    offer->lora_step_us = said.lora_step_us;
+    offer->qlora_step_us = said.qlora_step_us;
     offer->price_min = said.figures.price_min;
     GM_TRY(gm_broker_out_copy(broker->out, gm_message_text(said.name), &offer->name));
     GM_TRY(gm_broker_out_copy(broker->out, said.sites, &offer->sites));

@@ -1,6 +1,5 @@
 #include "broker/state/devices.h"
 
-#include <stddef.h>
 #include <string.h>
 
 #include "base/mem.h"
@@ -9,7 +8,6 @@
 #include "broker/state/table.h"
 
 enum { FIGURES = sizeof(struct gm_broker_figures) / sizeof(uint64_t) };
-enum { FIGURES_REQUIRED = offsetof(struct gm_broker_figures, lora_step_us) / sizeof(uint64_t) };
 enum { AWAITED_HEARTBEATS = 120 }; /* after a restart; as long as a silent peer is remembered */
 
 struct gm_broker_device {
@@ -82,8 +80,8 @@ bool gm_broker_device_describe(const struct gm_broker *broker, const struct gm_b
         memcpy(out->name, slot->name, sizeof out->name);
         out->figures.flops_claimed = slot->flops_claimed;
         out->figures.native = slot->native;
-        out->figures.lora_step_us = slot->lora_step_us;
-        out->figures.qlora_step_us = slot->qlora_step_us;
+        out->lora_step_us = slot->lora_step_us;
+        out->qlora_step_us = slot->qlora_step_us;
         if (number == peer->sites_slot)
             out->sites = gm_broker_text_view(&peer->sites);
     }
@@ -105,18 +103,15 @@ static enum gm_status device_put(struct gm_broker_out *out, const struct gm_entr
     uint64_t figures[FIGURES];
     struct gm_buf value;
     memcpy(figures, &said->figures, sizeof figures);
-    size_t count = FIGURES;
-    while (count > FIGURES_REQUIRED && figures[count - 1] == 0)
-        count--;
     gm_buf_init(&value, GM_ENTRY_VALUE_MAX);
-    gm_cbor_put_map(&value, 3 + count);
+    gm_cbor_put_map(&value, 3 + FIGURES);
     gm_cbor_put_u64(&value, 0);
     gm_cbor_put_bytes(&value, said->device, sizeof said->device);
     gm_cbor_put_u64(&value, 1); /* as bytes: the name may have been cut inside a character */
     gm_cbor_put_bytes(&value, said->name, strlen(said->name));
     gm_cbor_put_u64(&value, 2);
     gm_cbor_put_bytes(&value, said->sites.data, said->sites.size_bytes);
-    for (size_t i = 0; i < count; i++) {
+    for (size_t i = 0; i < FIGURES; i++) {
         gm_cbor_put_u64(&value, 3 + i);
         gm_cbor_put_u64(&value, figures[i]);
     }
@@ -130,7 +125,7 @@ enum gm_status gm_broker_device_load(struct gm_broker *broker, const struct gm_e
                                      struct gm_cbor_reader *r)
 {
     struct gm_broker_description said = {.name = ""};
-    uint64_t figures[FIGURES] = {0};
+    uint64_t figures[FIGURES];
     struct gm_bytes name;
     GM_TRY(gm_cbor_map_key(r, 0, "device"));
     GM_TRY(gm_cbor_read_exact(r, "device", said.device, sizeof said.device));
@@ -139,10 +134,7 @@ enum gm_status gm_broker_device_load(struct gm_broker *broker, const struct gm_e
     GM_TRY(gm_cbor_map_key(r, 2, "sites"));
     GM_TRY(gm_cbor_read_bytes(r, "sites", &said.sites));
     for (size_t i = 0; i < FIGURES; i++) {
-        if (i < FIGURES_REQUIRED)
-            GM_TRY(gm_cbor_map_key(r, 3 + (int64_t)i, "figure"));
-        else if (!gm_cbor_map_try_key(r, 3 + (int64_t)i))
-            break;
+        GM_TRY(gm_cbor_map_key(r, 3 + (int64_t)i, "figure"));
         GM_TRY(gm_cbor_read_u64(r, "figure", &figures[i]));
     }
     if (key->size_bytes != GM_KEY_SIZE + 1 || name.size_bytes >= sizeof said.name)

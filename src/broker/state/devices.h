@@ -13,9 +13,9 @@ struct gm_broker_description {
     struct gm_broker_figures { /* stored in this order */
         uint64_t flops_claimed, native;
         uint64_t profiles, memory_bytes, host_memory_bytes, recomputes, price_min;
-        uint64_t lora_step_us, qlora_step_us; /* earlier releases stored none */
     } figures;
-    struct gm_bytes sites; /* valid until the broker's next step */
+    uint64_t lora_step_us, qlora_step_us; /* not stored */
+    struct gm_bytes sites;                /* valid until the broker's next step */
 };
 
 /* False: the slot has not been heard by this process, or nothing is known about it. */

@@ -5,6 +5,7 @@
 #include "base/money.h"
 #include "base/plain_text.h"
 #include "base/text.h"
+#include "cli/hardware/bench_print.h"
 #include "cli/json_print.h"
 #include "cli/market_options.h"
 #include "cli/verb.h"
@@ -73,6 +74,16 @@ static json_t *sites_json(struct gm_bytes sites)
 
 /* ---- devices ---- */
 
+/* Only for a worker that recomputes: an older one may not know adapters or NF4 at all. */
+static struct gm_fine_tuning fine_tuning_of(const struct gm_msg_offer *offer)
+{
+    return (struct gm_fine_tuning){
+        .tokens_per_s = {gm_lora_tokens_per_s(GM_LORA, offer->lora_step_us),
+                         gm_lora_tokens_per_s(GM_QLORA, offer->qlora_step_us)},
+        .memory_bytes = offer->memory_bytes,
+        .host_bytes = offer->host_memory_bytes};
+}
+
 static void offer_print(const struct gm_msg_offer *offer, const char *currency)
 {
     char memory[GM_TEXT_SIZE_CHARS], rate[GM_FIGURE_TEXT_SIZE];
@@ -101,6 +112,9 @@ static void offer_print(const struct gm_msg_offer *offer, const char *currency)
         (void)printf("; completed %.1f %% of %llu tasks",
                      100.0 * (double)offer->accepted / (double)leases, (unsigned long long)leases);
     (void)putchar('\n');
+    const struct gm_fine_tuning tuning = fine_tuning_of(offer);
+    if (offer->recomputes != 0)
+        gm_fine_tuning_print(&tuning, "claimed for ");
     sites_print(offer->sites);
 }
 
@@ -122,6 +136,8 @@ static enum gm_status offer_json(const struct gm_msg_offer *offer, struct gm_err
                   "price_min", gm_text_from_credits(price, offer->price_min), "tasks_done",
                   (json_int_t)offer->accepted, "tasks_dropped", (json_int_t)offer->dropped);
     if (object != NULL && offer->recomputes != 0) {
+        const struct gm_fine_tuning tuning = fine_tuning_of(offer);
+        (void)json_object_set_new(object, "fine_tuning", gm_fine_tuning_json(&tuning));
         (void)json_object_set_new(object, "recomputes", json_true());
         (void)json_object_set_new(object, "host_memory_bytes",
                                   json_integer((json_int_t)offer->host_memory_bytes));
@@ -179,12 +195,14 @@ static const struct gm_option offers_options[] = {
 };
 
 const struct gm_verb gm_verb_offers = {
-    .text = {.name = "offers",
-             .usage = "[options]",
-             .summary = "list the devices on offer at a broker, and their reliability",
-             .details =
-                 "Proven numbers were measured by the broker (gradmill bench --prove); the others "
-                 "are reported by the worker. The operator's trusted workers are not listed.",
-             .options = offers_options},
+    .text =
+        {.name = "offers",
+         .usage = "[options]",
+         .summary = "list the devices on offer at a broker, and their reliability",
+         .details =
+             "Proven numbers were measured by the broker (gradmill bench --prove); the others "
+             "are reported by the worker, including its tokens per second and the memory by which "
+             "models fit (docs/reference/bench.md). The operator's trusted workers are not listed.",
+         .options = offers_options},
     .run = offers_run,
 };

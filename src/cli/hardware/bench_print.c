@@ -176,6 +176,13 @@ static void device_head_print(const struct gm_report_device *device)
         gm_screen_say(stdout, 2, "lacks %s", device->reason);
 }
 
+void gm_fine_tuning_print(const struct gm_fine_tuning *tuning, const char *prefix)
+{
+    char text[GM_FINE_TUNING_TEXT_SIZE];
+    for (enum gm_lora_kind kind = 0; kind < GM_LORA_KIND_COUNT; kind++)
+        gm_screen_say(stdout, 2, "%s%s", prefix, gm_fine_tuning_text(text, tuning, kind));
+}
+
 static void time_text(char *out, size_t size, uint64_t unix_s)
 {
     time_t when = (time_t)unix_s;
@@ -224,6 +231,8 @@ void gm_bench_print(const struct gm_report *report, const struct gm_report *old,
         else
             figures_print(&device->figures);
         sustained_print(&device->sustained);
+        const struct gm_fine_tuning tuning = gm_fine_tuning_reported(device);
+        gm_fine_tuning_print(&tuning, "");
     }
     if (report->figures.count > 0)
         (void)printf("\nthis machine\n");

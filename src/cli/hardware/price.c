@@ -6,10 +6,12 @@
 
 #include "api/device.h"
 #include "api/hardware/bench.h"
+#include "api/hardware/fine_tuning.h"
 #include "api/price_hook.h"
 #include "base/clock.h"
 #include "base/mem.h"
 #include "base/text.h"
+#include "cli/hardware/bench_print.h"
 #include "cli/hardware/price_broker.h"
 #include "cli/json_print.h"
 #include "cli/market_options.h"
@@ -94,11 +96,13 @@ static enum gm_status result_json(const struct pricing *pricing, struct gm_error
     json_t *devices = json_array();
     for (uint32_t i = 0; i < pricing->report->device_count; i++) {
         const struct gm_quote_device *priced = &pricing->quote.devices[i];
+        const struct gm_fine_tuning tuning = gm_fine_tuning_reported(&pricing->report->devices[i]);
         json_t *device = facts_json(priced);
         (void)json_object_set_new(device, "device", json_string(pricing->report->devices[i].label));
         (void)json_object_set_new(
             device, "per_hour",
             number_or_null(pricing->file.command[0] == NULL, priced->price.per_hour));
+        (void)json_object_set_new(device, "fine_tuning", gm_fine_tuning_json(&tuning));
         (void)json_array_append_new(devices, device);
     }
     return gm_json_print(
@@ -169,6 +173,8 @@ static void device_print(const struct pricing *pricing, uint32_t index)
     fact_print("copy", gm_figure_text(text, GM_FIGURE_COPY, facts->copy_bytes_per_s), false, "");
     if (pricing->file.command[0] == NULL)
         (void)printf("  %-16s %16.6f  credits per hour\n", "price", priced->price.per_hour);
+    const struct gm_fine_tuning tuning = gm_fine_tuning_reported(device);
+    gm_fine_tuning_print(&tuning, "claimed for ");
     if (priced->outside[0] != '\0')
         (void)printf("  its claims do not count: %s is outside its own roofline\n",
                      priced->outside);

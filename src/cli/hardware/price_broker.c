@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/text.h"
+#include "cli/hardware/bench_print.h"
 #include "cli/hardware/device_notes.h"
 #include "cli/json_print.h"
 #include "cli/market_options.h"
@@ -19,6 +20,7 @@ struct estimate {
     struct gm_prospect prospect;
     struct gm_devices devices;
     uint64_t flops_per_s[GM_DEVICES_MAX], all_flops_per_s;
+    struct gm_fine_tuning tunings[GM_DEVICES_MAX];
 };
 
 /* ---- the broker ---- */
@@ -101,6 +103,8 @@ static enum gm_status estimate_json(const struct estimate *estimate, struct gm_e
     for (uint32_t i = 0; i < estimate->devices.count; i++) {
         json_t *device = pay_json(prospect, estimate->flops_per_s[i]);
         (void)json_object_set_new(device, "device", json_string(estimate->devices.labels[i]));
+        (void)json_object_set_new(device, "fine_tuning",
+                                  gm_fine_tuning_json(&estimate->tunings[i]));
         (void)json_array_append_new(devices, device);
     }
     json_t *more = json_pack("{s:o, s:s, s:I, s:o, s:o}", "currency",
@@ -175,7 +179,31 @@ static void estimate_print(const struct estimate *estimate)
     load_print(estimate);
 }
 
+static void tunings_print(const struct estimate *estimate)
+{
+    for (uint32_t i = 0; i < estimate->devices.count; i++) {
+        (void)printf("Buyers would see this of %s, as your claim:\n", estimate->devices.labels[i]);
+        gm_fine_tuning_print(&estimate->tunings[i], "");
+    }
+}
+
 /* The benchmark is the one that a worker reports, on which the broker's yield is based. */
+static enum gm_status device_measure(struct gm_device *device, uint64_t *flops_per_s,
+                                     struct gm_fine_tuning *tuning, struct gm_error *err)
+{
+    struct gm_device_info info;
+    device->ops->info(device, &info);
+    *tuning = (struct gm_fine_tuning){.memory_bytes = info.memory_bytes,
+                                      .host_bytes = info.host_memory_bytes};
+    GM_TRY(gm_hw_rate_measure(device, flops_per_s, err));
+    for (enum gm_lora_kind kind = 0; kind < GM_LORA_KIND_COUNT; kind++) {
+        uint64_t step_us;
+        GM_TRY(gm_lora_measure_briefly(device, kind, *flops_per_s, &step_us, err));
+        tuning->tokens_per_s[kind] = gm_lora_tokens_per_s(kind, step_us);
+    }
+    return GM_OK;
+}
+
 enum gm_status gm_price_at_broker(const struct gm_args *args, struct gm_error *err)
 {
     struct estimate estimate = {.all_flops_per_s = 0};
@@ -183,13 +211,16 @@ enum gm_status gm_price_at_broker(const struct gm_args *args, struct gm_error *e
     GM_TRY(gm_devices_from_args(args, gm_cli_device_notes(args), &estimate.devices, err));
     enum gm_status status = GM_OK;
     for (uint32_t i = 0; i < estimate.devices.count && status == GM_OK; i++) {
-        status = gm_hw_rate_measure(estimate.devices.devices[i], &estimate.flops_per_s[i], err);
+        status = device_measure(estimate.devices.devices[i], &estimate.flops_per_s[i],
+                                &estimate.tunings[i], err);
         estimate.all_flops_per_s += estimate.flops_per_s[i];
     }
-    if (status == GM_OK && gm_args_has(args, "--json"))
+    if (status == GM_OK && gm_args_has(args, "--json")) {
         status = estimate_json(&estimate, err);
-    else if (status == GM_OK)
+    } else if (status == GM_OK) {
         estimate_print(&estimate);
+        tunings_print(&estimate);
+    }
     gm_devices_close(&estimate.devices);
     return status;
 }

@@ -1,0 +1,78 @@
+#include "api/hardware/fine_tuning.h"
+
+#include <stdio.h>
+
+struct gm_fine_tuning gm_fine_tuning_reported(const struct gm_report_device *device)
+{
+    struct gm_fine_tuning tuning = {.memory_bytes = device->info.memory_bytes};
+    for (enum gm_lora_kind kind = 0; kind < GM_LORA_KIND_COUNT; kind++) {
+        const struct gm_figure *figure = gm_lora_find(&device->figures, kind);
+        tuning.tokens_per_s[kind] = figure != NULL ? gm_figure_spread(figure).median : 0;
+    }
+    return tuning;
+}
+
+/* The largest model comes first. */
+static json_t *fit_json(struct gm_fit fit)
+{
+    json_t *list = json_array();
+    for (int id = GM_SHAPE_COUNT; id-- > 0;) {
+        if (fit.contexts[id] > 0)
+            (void)json_array_append_new(list, json_pack("{s:s, s:I}", "model", gm_shapes[id].name,
+                                                        "context", (json_int_t)fit.contexts[id]));
+    }
+    return list;
+}
+
+static json_t *method_json(const struct gm_fine_tuning *tuning, enum gm_lora_kind kind)
+{
+    const struct gm_lora_job *job = &gm_lora_jobs[kind];
+    const double rate = tuning->tokens_per_s[kind];
+    json_t *json = json_pack("{s:s, s:o, s:o}", "reference", gm_shapes[job->shape].name,
+                             "tokens_per_s", rate > 0 ? json_real(rate) : json_null(), "fits",
+                             fit_json(gm_fit_find(kind, tuning->memory_bytes, 0)));
+    if (tuning->host_bytes > 0)
+        (void)json_object_set_new(
+            json, "fits_with_host_memory",
+            fit_json(gm_fit_find(kind, tuning->memory_bytes, tuning->host_bytes)));
+    return json;
+}
+
+json_t *gm_fine_tuning_json(const struct gm_fine_tuning *tuning)
+{
+    json_t *json = json_pack("{s:s}", "basis", "claimed");
+    for (enum gm_lora_kind kind = 0; kind < GM_LORA_KIND_COUNT; kind++)
+        (void)json_object_set_new(json, gm_lora_jobs[kind].key, method_json(tuning, kind));
+    return json;
+}
+
+enum { PART_SIZE = 64 };
+
+static char *fit_text(char out[PART_SIZE], const struct gm_fit *fit)
+{
+    if (fit->largest == GM_SHAPE_COUNT)
+        (void)snprintf(out, PART_SIZE, "none of the reference models");
+    else
+        (void)snprintf(out, PART_SIZE, "%s at %u tokens", gm_shapes[fit->largest].name,
+                       fit->contexts[fit->largest]);
+    return out;
+}
+
+char *gm_fine_tuning_text(char out[GM_FINE_TUNING_TEXT_SIZE], const struct gm_fine_tuning *tuning,
+                          enum gm_lora_kind kind)
+{
+    const struct gm_lora_job *job = &gm_lora_jobs[kind];
+    const struct gm_fit alone = gm_fit_find(kind, tuning->memory_bytes, 0);
+    const struct gm_fit most = gm_fit_find(kind, tuning->memory_bytes, tuning->host_bytes);
+    const bool more = most.largest != GM_SHAPE_COUNT &&
+                      most.contexts[most.largest] > alone.contexts[most.largest];
+    char rate[GM_FIGURE_TEXT_SIZE], speed[PART_SIZE] = "", first[PART_SIZE], second[PART_SIZE];
+    if (tuning->tokens_per_s[kind] > 0)
+        (void)snprintf(speed, sizeof speed, "%s on %.20s; ",
+                       gm_figure_text(rate, GM_FIGURE_TOKENS, tuning->tokens_per_s[kind]),
+                       gm_shapes[job->shape].name);
+    (void)snprintf(out, GM_FINE_TUNING_TEXT_SIZE, "%.5s: %sfits %.40s%s%.40s", job->method, speed,
+                   fit_text(first, &alone), more ? "; with host memory " : "",
+                   more ? fit_text(second, &most) : "");
+    return out;
+}

@@ -1,0 +1,29 @@
+#include "pricing/fit.h"
+
+#define MIB(count) ((uint64_t)(count) << 20)
+
+const struct gm_fit_row gm_fit_rows[] = {
+#define GM_FIT(kind, shape, context, plain, least, offloaded, host, host_tensor)                   \
+    {GM_##kind,                                                                                    \
+     GM_SHAPE_##shape,                                                                             \
+     context,                                                                                      \
+     {MIB(plain), MIB(least), MIB(offloaded), MIB(host), MIB(host_tensor)}},
+#include "pricing/fit.def"
+#undef GM_FIT
+};
+const size_t gm_fit_row_count = sizeof gm_fit_rows / sizeof *gm_fit_rows;
+
+/* The rows ascend by shape, and then by context. */
+struct gm_fit gm_fit_find(enum gm_lora_kind kind, uint64_t memory_bytes, uint64_t host_bytes)
+{
+    const struct gm_task_room room = {.recomputes = true, .host_bytes = host_bytes};
+    struct gm_fit fit = {.largest = GM_SHAPE_COUNT};
+    for (size_t i = 0; i < gm_fit_row_count; i++) {
+        const struct gm_fit_row *row = &gm_fit_rows[i];
+        if (row->kind != kind || gm_task_memory_needed(&row->memory, room) > memory_bytes)
+            continue;
+        fit.contexts[row->shape] = row->context;
+        fit.largest = row->shape;
+    }
+    return fit;
+}
