@@ -88,6 +88,16 @@ static enum gm_status weights_load(struct gm_writer *writer, const atomic_bool *
     return GM_OK;
 }
 
+/* Only the CPU multiplies straight from weights of 16 bits. Other devices widen them for every
+   token, which takes several times as long as the product, so they do it once if there is room. */
+static bool prefers_f32(const struct gm_device *device, const struct gm_model *model)
+{
+    struct gm_device_info info;
+    device->ops->info(device, &info);
+    return strcmp(info.backend, "cpu") != 0 &&
+           gm_model_element_count(model) * sizeof(float) <= info.memory_bytes / 4 * 3;
+}
+
 static enum gm_status source_open(struct gm_writer *writer, const char *path, const char *base,
                                   uint32_t window, struct gm_error *err)
 {
@@ -95,7 +105,8 @@ static enum gm_status source_open(struct gm_writer *writer, const char *path, co
     writer->model = writer->source.model;
     const struct gm_model *adapted = writer->source.adapted;
     const bool quantized = gm_model_is_quantized(writer->model);
-    gm_weights_keep_types(writer->source.weights, writer->source.model, false);
+    gm_weights_keep_types(writer->source.weights, writer->source.model,
+                          !quantized && prefers_f32(writer->device, writer->model));
     /* Merged, the one would take 32 bits a weight, and the other would need a head of its own. */
     if (adapted != NULL && (quantized || gm_adapter_unties(adapted)))
         writer->model = adapted;

@@ -53,6 +53,28 @@ expect 4 'nowhere' generate nowhere/model.safetensors --prompt a
 head -c 3000 model/model.safetensors >cut.safetensors
 expect 3 'cut.safetensors' generate cut.safetensors --prompt a
 
+# Weights of 16 bits give the text of the same numbers in f32, in half the memory. The largest
+# matrices are read in more than one part.
+mkdir wide
+cat >wide/config.json <<END
+{"model_type": "llama", "vocab_size": 256, "hidden_size": 128, "intermediate_size": 8200,
+ "num_hidden_layers": 1, "num_attention_heads": 2, "max_position_embeddings": 32}
+END
+wide_train() { # NAME MODEL OPTION...
+    cat >"$1.json" <<END
+{"name": "$1", "model": {$2}, "data": {"kind": "bytes", "path": "text.txt"},
+ "train": {"steps": 1, "batch": 1, "seq": 2, "optimizer": {"name": "sgd", "lr": 0}}}
+END
+    name=$1
+    shift 2
+    params "$name.json" "$name" "$@" >/dev/null
+}
+wide_train bf16 '"config": "wide/config.json"' --half
+wide_train f32 '"base": "bf16"'
+"$gradmill" generate f32 --prompt 1 --tokens 20 --temperature 0.1 --threads 1 >f32.txt
+"$gradmill" generate bf16 --prompt 1 --tokens 20 --temperature 0.1 --threads 1 --memory 11MiB | cmp f32.txt -
+expect '[1-9]' 'bytes allowed' generate f32 --prompt 1 --threads 1 --memory 11MiB
+
 # Another vocabulary: ids in, ids out.
 mkdir ids
 sed 's/256/51/' config.json >ids/config.json

@@ -11,6 +11,7 @@ enum {
     ROWS = GM_TILE_ROWS,
     WORDS = GM_TILE_WORDS,
     LINE_BYTES = 64,
+    STREAMS = 4,
     VECTORS_MAX = 64,     /* with more, the gemm engine's packing pays */
     ITEM_WEIGHTS = 32768, /* less is not worth an item of the pool */
     STRIP = 512,          /* columns */
@@ -29,6 +30,11 @@ union rows {
 static GM_INLINE bool has_pairs(enum gm_dtype dtype)
 {
     return dtype != GM_DTYPE_F32 && dtype != GM_DTYPE_F16;
+}
+
+static GM_INLINE size_t tile_cols(enum gm_dtype dtype)
+{
+    return has_pairs(dtype) ? 2 * WORDS : WORDS;
 }
 
 static GM_INLINE size_t bytes_of(enum gm_dtype dtype, size_t count)
@@ -60,27 +66,39 @@ static GM_INLINE void row_decode(enum gm_dtype dtype, const uint8_t *from, size_
     }
 }
 
-/* What is to be fetched while a band of rows is computed: the next band, in the order of its
-   addresses. The processor does not foresee so many short streams. */
+/* The processor does not foresee so many short streams. While a tile is filled and multiplied, as
+   many bytes of the next band are therefore fetched, in 2 * WORDS even steps. Memory is fastest
+   when a few distant places take turns. */
 struct ahead {
-    const uint8_t *at, *end;
+    const uint8_t *at;
+    size_t gap_bytes; /* between streams */
 };
 
-static GM_INLINE void ahead_fetch(struct ahead *ahead, size_t size_bytes)
+static GM_INLINE void ahead_fetch(enum gm_dtype dtype, struct ahead ahead, size_t step)
 {
-    const size_t lines = gm_size_divide_up(size_bytes, LINE_BYTES);
-    if ((size_t)(ahead->end - ahead->at) < lines * LINE_BYTES)
-        return;
-    for (size_t i = 0; i < lines; i++, ahead->at += LINE_BYTES)
-        __builtin_prefetch(ahead->at, 0, 2);
+    const size_t step_bytes = bytes_of(dtype, tile_cols(dtype)) * ROWS / (2 * WORDS);
+    __builtin_prefetch(ahead.at + step % STREAMS * ahead.gap_bytes + step / STREAMS * step_bytes);
+}
+
+/* For the tile at column `k` of the band that begins at row `first`. Where there is nothing to
+   fetch, the tile itself will do. */
+static GM_INLINE struct ahead ahead_of(enum gm_dtype dtype, const struct gm_matrix *matrix,
+                                       size_t first, size_t k, const struct tile *tile)
+{
+    const size_t row_bytes = matrix->row_bytes, gap_bytes = ROWS / STREAMS * row_bytes;
+    const size_t start = (first + ROWS) * row_bytes + ROWS / STREAMS * bytes_of(dtype, k);
+    const size_t end =
+        start + (STREAMS - 1) * gap_bytes + ROWS / STREAMS * bytes_of(dtype, tile_cols(dtype));
+    if (row_bytes != bytes_of(dtype, matrix->cols) || end > matrix->rows * row_bytes)
+        return (struct ahead){(const uint8_t *)tile, 0};
+    return (struct ahead){matrix->data + start, gap_bytes};
 }
 
 static GM_INLINE void tile_fill(enum gm_dtype dtype, const uint8_t *from, size_t row_bytes,
-                                size_t row_count, size_t cols, struct ahead *ahead,
+                                size_t row_count, size_t cols, struct ahead ahead,
                                 struct tile *tile)
 {
-    const size_t most = has_pairs(dtype) ? 2 * WORDS : WORDS;
-    const bool whole = row_count == ROWS && cols == most;
+    const bool whole = row_count == ROWS && cols == tile_cols(dtype);
     union rows rows;
     if (!whole)
         memset(&rows, 0, sizeof rows);
@@ -91,8 +109,9 @@ static GM_INLINE void tile_fill(enum gm_dtype dtype, const uint8_t *from, size_t
         row_bytes = sizeof rows.halves[0];
     }
     for (size_t row = 0; row < ROWS; row += GM_TURN_ROWS) {
+#pragma GCC unroll 8
         for (size_t word = 0; word < WORDS; word += 4) {
-            ahead_fetch(ahead, bytes_of(dtype, most) * GM_TURN_ROWS / (2 * WORDS / 4));
+            ahead_fetch(dtype, ahead, row + word * GM_TURN_ROWS / WORDS);
             gm_words_turn(from + row * row_bytes + 4 * word, row_bytes, &tile->words[word][row]);
         }
     }
@@ -100,33 +119,33 @@ static GM_INLINE void tile_fill(enum gm_dtype dtype, const uint8_t *from, size_t
 
 /* ---- multiplying ---- */
 
-/* Continues the chains of `count` vectors, `stride` apart, by `cols` terms. */
+/* Continues the chains of one or two vectors, `stride` apart, by `cols` terms. */
 static GM_INLINE void tile_multiply(enum gm_dtype dtype, const struct tile *tile, size_t cols,
-                                    const float *x, size_t stride, size_t count,
-                                    struct ahead *ahead, float (*chains)[ROWS])
+                                    const float *x, size_t stride, size_t count, struct ahead ahead,
+                                    float (*chains)[ROWS])
 {
+    enum { PARTS = ROWS / GM_TURN_ROWS };
     const bool pairs = has_pairs(dtype);
-    float sums[2][ROWS];
-    for (size_t v = 0; v < count; v++)
-        for (size_t i = 0; i < ROWS; i++)
-            sums[v][i] = chains[v][i];
+    gm_lanes sums[2 * PARTS];
+#pragma GCC unroll 16
+    for (size_t i = 0; i < count * PARTS; i++)
+        memcpy(&sums[i], &chains[i / PARTS][i % PARTS * GM_TURN_ROWS], sizeof *sums);
     for (size_t word = 0; word < (pairs ? cols / 2 : cols); word++, x += pairs ? 2 : 1) {
-        ahead_fetch(ahead, bytes_of(dtype, pairs ? 2 * WORDS : WORDS) / 2);
-        for (size_t v = 0; v < count; v++) {
-            GM_INDEPENDENT
-            for (size_t i = 0; i < ROWS; i++) {
-                const uint32_t bits = tile->words[word][i];
-                sums[v][i] =
-                    GM_FMA(x[v * stride], gm_bits_f32(pairs ? bits << 16 : bits), sums[v][i]);
-                if (pairs)
-                    sums[v][i] =
-                        GM_FMA(x[v * stride + 1], gm_bits_f32(bits & 0xffff0000U), sums[v][i]);
-            }
+        ahead_fetch(dtype, ahead, WORDS + word);
+#pragma GCC unroll 16
+        for (size_t i = 0; i < count * PARTS; i++) {
+            const float *terms = x + i % count * stride;
+            gm_lanes *sum = &sums[i % count * PARTS + i / count];
+            gm_words bits;
+            memcpy(&bits, &tile->words[word][i / count * GM_TURN_ROWS], sizeof bits);
+            *sum = gm_lanes_fma(terms[0], (gm_lanes)(pairs ? bits << 16 : bits), *sum);
+            if (pairs)
+                *sum = gm_lanes_fma(terms[1], (gm_lanes)(bits & 0xffff0000U), *sum);
         }
     }
-    for (size_t v = 0; v < count; v++)
-        for (size_t i = 0; i < ROWS; i++)
-            chains[v][i] = sums[v][i];
+#pragma GCC unroll 16
+    for (size_t i = 0; i < count * PARTS; i++)
+        memcpy(&chains[i / PARTS][i % PARTS * GM_TURN_ROWS], &sums[i], sizeof *sums);
     for (size_t v = 0; v < count && pairs && cols % 2 != 0; v++)
         for (size_t i = 0; i < ROWS; i++)
             chains[v][i] =
@@ -138,14 +157,9 @@ static GM_INLINE void band_multiply_as(enum gm_dtype dtype, const struct gm_matr
                                        size_t first, const float *x, size_t count,
                                        float (*totals)[ROWS])
 {
-    const size_t step = has_pairs(dtype) ? 2 * WORDS : WORDS, all = matrix->cols;
+    const size_t step = tile_cols(dtype), all = matrix->cols;
     const size_t row_count = gm_size_min(matrix->rows - first, ROWS);
     const uint8_t *from = matrix->data + first * matrix->row_bytes;
-    struct ahead ahead = {from, from};
-    if (matrix->row_bytes == bytes_of(dtype, all))
-        ahead = (struct ahead){from + row_count * matrix->row_bytes,
-                               matrix->data + matrix->rows * matrix->row_bytes};
-    struct ahead nothing = {from, from};
     float chains[VECTORS_MAX][ROWS];
     struct tile tile;
     memset(totals, 0, count * sizeof *totals);
@@ -153,13 +167,13 @@ static GM_INLINE void band_multiply_as(enum gm_dtype dtype, const struct gm_matr
         memset(chains, 0, count * sizeof *chains);
         for (size_t k = segment; k < gm_size_min(all, segment + GM_DOT_SEGMENT); k += step) {
             const size_t cols = gm_size_min(all - k, step);
-            tile_fill(dtype, from + bytes_of(dtype, k), matrix->row_bytes, row_count, cols, &ahead,
+            const struct ahead ahead = ahead_of(dtype, matrix, first, k, &tile);
+            tile_fill(dtype, from + bytes_of(dtype, k), matrix->row_bytes, row_count, cols, ahead,
                       &tile);
             for (size_t v = 0; v + 1 < count; v += 2)
-                tile_multiply(dtype, &tile, cols, x + v * all + k, all, 2,
-                              v == 0 ? &ahead : &nothing, chains + v);
+                tile_multiply(dtype, &tile, cols, x + v * all + k, all, 2, ahead, chains + v);
             if (count % 2 != 0)
-                tile_multiply(dtype, &tile, cols, x + (count - 1) * all + k, all, 1, &ahead,
+                tile_multiply(dtype, &tile, cols, x + (count - 1) * all + k, all, 1, ahead,
                               chains + count - 1);
         }
         for (size_t v = 0; v < count; v++)
@@ -187,6 +201,10 @@ void GM_LEVEL(gm_matvec_rows)(const struct gm_matrix *matrix, const float *x, fl
 {
     for (size_t first = 0; first < matrix->rows; first += ROWS) {
         float totals[1][ROWS];
+        /* The rows of a KV cache lie apart, so that ahead_of leaves them out. */
+        for (size_t row = first + ROWS; row < gm_size_min(matrix->rows, first + 2 * ROWS); row++)
+            for (size_t at = 0; at < bytes_of(matrix->dtype, matrix->cols); at += LINE_BYTES)
+                __builtin_prefetch(matrix->data + row * matrix->row_bytes + at);
         band_multiply(matrix, first, x, 1, totals);
         memcpy(y + first, totals, gm_size_min(matrix->rows - first, ROWS) * sizeof *y);
     }
@@ -208,14 +226,18 @@ static void results_store(const struct job *job, float *totals, size_t start, si
                           size_t count)
 {
     const struct gm_gemm_epilogue *epilogue = job->epilogue;
-    for (size_t i = 0; i < count && job->bias != NULL; i++)
-        totals[i] += job->bias[first + i];
-    for (size_t i = 0; i < count && epilogue != NULL; i++)
-        totals[i] *= epilogue->scale;
-    for (size_t i = 0; i < count && epilogue != NULL && epilogue->addend != NULL; i++)
-        totals[i] += epilogue->addend[start + first + i];
+    if (job->bias != NULL)
+        for (size_t i = 0; i < count; i++)
+            totals[i] += job->bias[first + i];
+    if (epilogue != NULL)
+        for (size_t i = 0; i < count; i++)
+            totals[i] *= epilogue->scale;
+    if (epilogue != NULL && epilogue->addend != NULL)
+        for (size_t i = 0; i < count; i++)
+            totals[i] += epilogue->addend[start + first + i];
+    float *y = job->y + start + first;
     for (size_t i = 0; i < count; i++)
-        job->y[start + first + i] = gm_f32_canonical(totals[i]);
+        y[i] = gm_f32_canonical(totals[i]);
 }
 
 static void rows_item(void *ctx, size_t item_index, size_t thread_index)
@@ -249,10 +271,12 @@ static void columns_item(void *ctx, size_t item_index, size_t thread_index)
                 (const uint16_t *)(const void *)matrix->data + k * matrix->cols + first;
             for (size_t i = 0; i < count && k + 8 < matrix->rows; i += LINE_BYTES / sizeof *row)
                 __builtin_prefetch(row + 8 * matrix->cols + i);
-            for (size_t i = 0; i < count && is_f16; i++)
-                chains[i] = GM_FMA(job->x[k], gm_f32_from_half(row[i], 1), chains[i]);
-            for (size_t i = 0; i < count && !is_f16; i++)
-                chains[i] = GM_FMA(job->x[k], gm_f32_from_half(row[i], 0), chains[i]);
+            if (is_f16)
+                for (size_t i = 0; i < count; i++)
+                    chains[i] = GM_FMA(job->x[k], gm_f32_from_half(row[i], 1), chains[i]);
+            else
+                for (size_t i = 0; i < count; i++)
+                    chains[i] = GM_FMA(job->x[k], gm_f32_from_half(row[i], 0), chains[i]);
         }
         for (size_t i = 0; i < count; i++)
             totals[i] += chains[i];

@@ -31,6 +31,13 @@ static GM_INLINE float gm_nf4_scale(const uint8_t *block)
 #include <immintrin.h>
 
 enum { GM_TURN_ROWS = 8 };
+typedef uint32_t gm_words __attribute__((vector_size(32)));
+typedef __m256 gm_lanes;
+
+static GM_INLINE gm_lanes gm_lanes_fma(float a, gm_lanes b, gm_lanes c)
+{
+    return _mm256_fmadd_ps(_mm256_set1_ps(a), b, c);
+}
 
 /* Four words of GM_TURN_ROWS rows become four rows of a tile. */
 static GM_INLINE void gm_words_turn(const uint8_t *from, size_t row_bytes, uint32_t *to)
@@ -106,21 +113,37 @@ static GM_INLINE void gm_q8_halves(const uint8_t *block, uint16_t *to)
 }
 
 #else
+#ifdef __aarch64__
+#include <arm_neon.h>
+#endif
 
 enum { GM_TURN_ROWS = 4 };
+typedef uint32_t gm_words __attribute__((vector_size(16)));
+typedef float gm_lanes __attribute__((vector_size(16)));
+
+static GM_INLINE gm_lanes gm_lanes_fma(float a, gm_lanes b, gm_lanes c)
+{
+#ifdef __aarch64__
+    return vfmaq_n_f32(c, b, a);
+#else
+    return (gm_lanes){GM_FMA(a, b[0], c[0]), GM_FMA(a, b[1], c[1]), GM_FMA(a, b[2], c[2]),
+                      GM_FMA(a, b[3], c[3])};
+#endif
+}
 
 static GM_INLINE void gm_words_turn(const uint8_t *from, size_t row_bytes, uint32_t *to)
 {
-    typedef uint32_t words __attribute__((vector_size(16)));
-    words r[4];
+    gm_words r[4];
     for (size_t i = 0; i < 4; i++)
         memcpy(&r[i], from + i * row_bytes, sizeof *r);
-    const words a = {r[0][0], r[1][0], r[0][1], r[1][1]}, b = {r[2][0], r[3][0], r[2][1], r[3][1]};
-    const words c = {r[0][2], r[1][2], r[0][3], r[1][3]}, d = {r[2][2], r[3][2], r[2][3], r[3][3]};
-    r[0] = (words){a[0], a[1], b[0], b[1]};
-    r[1] = (words){a[2], a[3], b[2], b[3]};
-    r[2] = (words){c[0], c[1], d[0], d[1]};
-    r[3] = (words){c[2], c[3], d[2], d[3]};
+    const gm_words a = {r[0][0], r[1][0], r[0][1], r[1][1]},
+                   b = {r[2][0], r[3][0], r[2][1], r[3][1]};
+    const gm_words c = {r[0][2], r[1][2], r[0][3], r[1][3]},
+                   d = {r[2][2], r[3][2], r[2][3], r[3][3]};
+    r[0] = (gm_words){a[0], a[1], b[0], b[1]};
+    r[1] = (gm_words){a[2], a[3], b[2], b[3]};
+    r[2] = (gm_words){c[0], c[1], d[0], d[1]};
+    r[3] = (gm_words){c[2], c[3], d[2], d[3]};
     for (size_t i = 0; i < 4; i++)
         memcpy(to + i * GM_TILE_ROWS, &r[i], sizeof *r);
 }
