@@ -41,11 +41,11 @@ static GM_INLINE const float *row_at(const struct job *job, struct sequence rows
 static void scores_make(const struct job *job, const float *q, struct sequence keys, size_t from,
                         size_t end, float *scores)
 {
-    if (from < end)
-        GM_LEVEL(gm_matvec_rows)
-        (&(struct gm_matrix){(const uint8_t *)row_at(job, keys, from), GM_DTYPE_F32, end - from,
-                             job->head_dim, job->step * sizeof(float)},
-         q, scores + from);
+    if (from >= end)
+        return;
+    const struct gm_matrix matrix = {(const uint8_t *)row_at(job, keys, from), GM_DTYPE_F32,
+                                     end - from, job->head_dim, job->step * sizeof(float)};
+    GM_LEVEL(gm_matvec_rows)(&matrix, q, scores + from);
 }
 
 /* Turns scores into weights, and returns their sum. */
