@@ -43,6 +43,31 @@ static __attribute__((noinline)) void repair(const struct gm_gemm_tile *tile, in
         atomic_store_explicit(tile->not_finite, true, memory_order_relaxed);
 }
 
+/* Chains start from +0, or from where they were left. */
+static inline __attribute__((always_inline)) void begin(const struct gm_gemm_tile *tile,
+                                                        VEC acc[ROWS][VECTORS], const int rows,
+                                                        const int vectors)
+{
+    if (tile->resumes) {
+        GM_UNROLL
+        for (int i = 0; i < rows; i++) {
+            GM_UNROLL
+            for (int v = 0; v < vectors; v++)
+                acc[i][v] = vec_load(tile->c + (size_t)i * tile->c_row_stride + v * VEC_WIDTH);
+        }
+        return;
+    }
+    GM_UNROLL
+    for (int i = 0; i < rows; i++) {
+        GM_UNROLL
+        for (int v = 0; v < vectors; v++)
+            acc[i][v] = vec_zero();
+        prefetch_row(tile->c + (size_t)i * tile->c_row_stride, vectors);
+        if (tile->addend != NULL)
+            prefetch_row(tile->addend + (size_t)i * tile->c_row_stride, vectors);
+    }
+}
+
 /* acc += a tile's worth of `terms`, whose rows are `stride` apart. */
 static inline __attribute__((always_inline)) void add_rows(VEC acc[ROWS][VECTORS],
                                                            const float *terms, size_t stride,
@@ -75,6 +100,14 @@ static inline __attribute__((always_inline)) void store_rows(const struct gm_gem
 {
     float *c = tile->c;
     const size_t stride = tile->c_row_stride;
+    GM_UNROLL
+    for (int i = 0; i < rows; i++) {
+        GM_UNROLL
+        for (int v = 0; v < vectors; v++)
+            vec_store(c + (size_t)i * stride + v * VEC_WIDTH, acc[i][v]);
+    }
+    if (!tile->last)
+        return;
     VEC zero[VECTORS]; /* plus zero times every total: NaN as soon as one was not finite */
     GM_UNROLL
     for (int v = 0; v < vectors; v++)
@@ -82,15 +115,13 @@ static inline __attribute__((always_inline)) void store_rows(const struct gm_gem
     GM_UNROLL
     for (int i = 0; i < rows; i++) {
         GM_UNROLL
-        for (int v = 0; v < vectors; v++) {
-            vec_store(c + (size_t)i * stride + v * VEC_WIDTH, acc[i][v]);
+        for (int v = 0; v < vectors; v++)
             zero[v] = vec_fma(acc[i][v], vec_zero(), zero[v]);
-        }
     }
     GM_UNROLL
     for (int v = 1; v < vectors; v++)
         zero[0] = vec_add(zero[0], zero[v]);
-    if (tile->last && vec_has_nan(zero[0]))
+    if (vec_has_nan(zero[0]))
         repair(tile, rows, vectors);
 }
 
@@ -121,20 +152,7 @@ static inline __attribute__((always_inline)) void kernel(const struct gm_gemm_ti
                                                          const bool copies)
 {
     VEC acc[ROWS][VECTORS];
-    GM_UNROLL
-    for (int i = 0; i < rows; i++) {
-        GM_UNROLL
-        for (int v = 0; v < vectors; v++)
-            acc[i][v] = vec_zero();
-    }
-    GM_UNROLL
-    for (int i = 0; i < rows; i++)
-        prefetch_row(tile->c + (size_t)i * tile->c_row_stride, vectors);
-    if (tile->addend != NULL) {
-        GM_UNROLL
-        for (int i = 0; i < rows; i++)
-            prefetch_row(tile->addend + (size_t)i * tile->c_row_stride, vectors);
-    }
+    begin(tile, acc, rows, vectors);
     const size_t row_stride = tile->a_row_stride;
     const size_t a_k_stride = tile->a_k_stride;
     const size_t b_k_stride = tile->b_k_stride;

@@ -38,8 +38,9 @@ struct gm_gemm_tile {
     _Atomic bool *not_finite; /* set when the complete total holds NaN or infinity; NULL: not */
     size_t k_count;           /* of this segment, at most GM_GEMM_SEGMENT */
     bool first;               /* the total starts from +0 and c is not read */
-    bool last;                /* the total is complete: bias, epilogue, NaN made canonical */
-    bool a_masked, b_masked;  /* as in struct gm_gemm_operand */
+    bool resumes; /* with first: the chain goes on from c, where an earlier tile left it */
+    bool last;    /* the total is complete: bias, epilogue, NaN made canonical */
+    bool a_masked, b_masked; /* as in struct gm_gemm_operand */
 };
 
 typedef void gm_gemm_kernel(const struct gm_gemm_tile *tile);
@@ -73,6 +74,11 @@ struct gm_gemm_level {
 
 /* The one that suits results of n columns. */
 const struct gm_gemm_level *gm_gemm_level_for(const struct gm_gemm_level *level, size_t n);
+
+/* Many tiles by the calling thread, with operands where they lie: `all` is the first of them, and
+   has no bias or addend. The columns are whole vectors. */
+void gm_gemm_run_tiles(const struct gm_gemm_level *level, const struct gm_gemm_tile *all,
+                       size_t rows, size_t columns);
 
 /* The levels; each exists only where its instructions do. */
 extern const struct gm_gemm_level gm_gemm_level_scalar;

@@ -239,3 +239,29 @@ void gm_gemm_run_rows(const struct gm_gemm_job *job, const float *a_packed, size
     for (size_t panel = panel_first; panel < panel_last; panel++)
         gm_gemm_run_panel(job, a_packed, row_first, row_count, panel);
 }
+
+/* The last two tiles share their rows evenly: few rows leave too few chains to hide latency. */
+static size_t next_rows(size_t left, size_t most)
+{
+    return left >= 2 * most ? most : left > most ? (left + 1) / 2 : left;
+}
+
+void gm_gemm_run_tiles(const struct gm_gemm_level *level, const struct gm_gemm_tile *all,
+                       size_t rows, size_t columns)
+{
+    struct gm_gemm_tile tile = *all;
+    for (size_t column = 0; column < columns;) {
+        size_t vectors = level->vectors;
+        while (column + vectors * level->vector_width > columns)
+            vectors--;
+        tile.b = all->b + column;
+        for (size_t row = 0; row < rows;) {
+            const size_t count = next_rows(rows - row, level->rows);
+            tile.a = all->a + row * all->a_row_stride;
+            tile.c = all->c + row * all->c_row_stride + column;
+            level->kernels[vectors - 1][count - 1](&tile);
+            row += count;
+        }
+        column += vectors * level->vector_width;
+    }
+}

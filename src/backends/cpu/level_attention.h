@@ -1,185 +1,269 @@
-/* What both directions of attention share. A strip is a block of queries (or keys) against all keys
-   (or queries) of one head: O(T) memory per thread, and both of its products with other tensors are
-   matrix multiplications by the dot rule. Only the part of a strip that the mask leaves is
-   computed. */
+/* What both directions of attention share. A block of queries of one head meets the keys that it
+   sees tile by tile. A tile of scores has a line for each key, so vectors run across queries and no
+   maximum or sum crosses lanes. Operands are copied to lines of whole vectors, which the
+   micro-kernels multiply where they lie; the dot rule's chains go on from tile to tile. */
 #ifndef GM_CPU_LEVEL_ATTENTION_H
 #define GM_CPU_LEVEL_ATTENTION_H
 
+#include <string.h>
+
+#include "backends/cpu/gemm_level.h"
 #include "backends/cpu/level.h"
 #include "backends/cpu/ops.h"
+#include "base/size.h"
 #include "kernels/attention.cl"
 
-struct gm_strip_shape {
+enum {
+    GM_ATTN_LANES = 16,    /* the widest vector, a cache line, and a step of tensor cores */
+    GM_ATTN_BLOCK = 64,    /* queries of a block, and keys of a tile at most */
+    GM_ATTN_DIAGONAL = 32, /* keys of a tile that a causal mask cuts */
+    /* Floats from line to line of a tile: an odd number of cache lines uses all of a cache's sets.
+     */
+    GM_ATTN_PITCH = GM_ATTN_BLOCK + GM_ATTN_LANES,
+};
+
+_Static_assert(GM_ATTN_LANES % GM_TC_TERMS == 0, "tiles begin where steps of tensor cores do");
+
+struct gm_attn {
+    const struct gm_cpu_call *call;
+    const struct gm_gemm_level *level;
     size_t batch, t, heads, kv_heads, d;
     uint32_t causal; /* as the plain kernels take it */
     uint32_t *first; /* (B, T), or NULL */
     float scale;
-    size_t block; /* lines of a strip */
-    size_t row;   /* floats from one line of a strip to the next */
+    size_t blocks;
+    size_t width; /* d in whole vectors */
+    size_t pitch; /* floats from one copied line of d to the next */
 };
 
-/* Lines so many that packing is repaid, so few that the strip stays in a core's cache. As keys or
-   queries are terms, too, strips begin where a step of tensor cores does. */
-static inline struct gm_strip_shape gm_strip_shape(const struct gm_cpu_call *call)
+static inline struct gm_attn gm_attn_of(const struct gm_cpu_call *call)
 {
-    enum { STRIP_FLOATS = 1 << 17, LINES_MAX = 64, LINES_MIN = GM_TC_TERMS, ROW_MULTIPLE = 16 };
     const struct gm_tensor_desc *q = call->inputs[0];
-    struct gm_strip_shape s = {.batch = (size_t)q->dims[0],
-                               .t = (size_t)q->dims[1],
-                               .heads = (size_t)call->node->attrs[0],
-                               .kv_heads = (size_t)call->node->attrs[1],
-                               .causal = call->node->attrs[2] != 0,
-                               .scale = gm_attr_to_f32(call->node->attrs[3])};
+    struct gm_attn s = {.call = call,
+                        .level = gm_gemm_level_for(call->gemm, GM_ATTN_BLOCK),
+                        .batch = (size_t)q->dims[0],
+                        .t = (size_t)q->dims[1],
+                        .heads = (size_t)call->node->attrs[0],
+                        .kv_heads = (size_t)call->node->attrs[1],
+                        .causal = call->node->attrs[2] != 0,
+                        .scale = gm_attr_to_f32(call->node->attrs[3])};
     if (gm_node_has_first(call->node)) {
         s.causal = GM_ATTENTION_FROM_FIRST;
         s.first = call->in[call->node->input_count - 1];
     }
     s.d = (size_t)q->dims[2] / s.heads;
-    s.block = STRIP_FLOATS / s.t / LINES_MIN * LINES_MIN;
-    s.block = s.block > LINES_MAX ? LINES_MAX : s.block < LINES_MIN ? LINES_MIN : s.block;
-    s.block = s.block > s.t ? s.t : s.block;
-    s.row = (s.t + ROW_MULTIPLE - 1) / ROW_MULTIPLE * ROW_MULTIPLE;
+    s.blocks = gm_size_divide_up(s.t, GM_ATTN_BLOCK);
+    s.width = gm_size_round_up(s.d, GM_ATTN_LANES);
+    s.pitch = s.width | GM_ATTN_LANES;
     return s;
 }
 
-static inline size_t gm_strip_blocks(const struct gm_strip_shape *s)
+/* Offset of a position in a tensor (B, T, heads * D). A plane is batch * heads + head. */
+static inline size_t gm_attn_at(const struct gm_attn *s, size_t heads, size_t plane, size_t t)
 {
-    return (s->t + s->block - 1) / s->block;
+    return ((plane / heads * s->t + t) * heads + plane % heads) * s->d;
 }
 
-/* Offset of row t of head `head` of `heads` in a tensor (B, T, heads * D). */
-static inline size_t gm_strip_at(const struct gm_strip_shape *s, size_t heads, size_t batch,
-                                 size_t head, size_t t)
+static inline size_t gm_attn_kv_plane(const struct gm_attn *s, size_t plane)
 {
-    return ((batch * s->t + t) * heads + head) * s->d;
+    return plane / (s->heads / s->kv_heads);
 }
 
-static inline size_t gm_strip_first_key(const struct gm_strip_shape *s, size_t batch, size_t query)
-{
-    return s->first == NULL ? 0
-                            : (size_t)gm_attention_first(s->first, batch * s->t, query, s->causal);
-}
+/* ---- blocks and tiles ---- */
 
-/* Positions [first, last). */
-struct gm_strip_span {
-    size_t first, last;
+struct gm_attn_block {
+    size_t plane, first, count;
+    size_t width; /* count in whole vectors */
+    /* The keys that any query sees, from the start of a step of tensor cores. */
+    size_t key_first, key_end;
+    size_t from_max;
+    uint32_t from[GM_ATTN_BLOCK], last[GM_ATTN_BLOCK]; /* the keys that each one sees */
 };
 
-/* The keys that any of queries [first, last) sees, from where a step of tensor cores begins. */
-static inline struct gm_strip_span gm_strip_keys(const struct gm_strip_shape *s, size_t batch,
-                                                 size_t first, size_t last)
+static inline void gm_attn_block_init(struct gm_attn_block *q, const struct gm_attn *s,
+                                      size_t plane, size_t first)
 {
-    size_t least = first;
-    for (size_t i = first; i < last; i++) {
-        const size_t key = gm_strip_first_key(s, batch, i);
-        least = key < least ? key : least;
+    const size_t count = gm_size_min(s->t - first, GM_ATTN_BLOCK);
+    const size_t row = plane / s->heads * s->t;
+    *q = (struct gm_attn_block){.plane = plane,
+                                .first = first,
+                                .count = count,
+                                .width = gm_size_round_up(count, GM_ATTN_LANES),
+                                .key_first = first,
+                                .key_end = s->causal ? first + count : s->t};
+    for (size_t i = 0; i < count; i++) {
+        if (s->first != NULL)
+            q->from[i] = (uint32_t)gm_attention_first(s->first, row, first + i, s->causal);
+        q->last[i] = (uint32_t)(s->causal ? first + i : s->t - 1);
+        q->key_first = gm_size_min(q->key_first, q->from[i]);
+        q->from_max = gm_size_max(q->from_max, q->from[i]);
     }
-    return (struct gm_strip_span){least / GM_TC_TERMS * GM_TC_TERMS, s->causal ? last : s->t};
+    q->key_first -= q->key_first % GM_ATTN_LANES;
 }
 
-/* The queries that see any of keys [first, last). */
-static inline struct gm_strip_span gm_strip_queries(const struct gm_strip_shape *s, size_t batch,
-                                                    size_t first, size_t last)
+static GM_INLINE gm_u32 gm_attn_sees(const struct gm_attn_block *q, size_t i, size_t key)
 {
-    size_t end = s->t;
-    while (gm_strip_first_key(s, batch, end - 1) >= last)
-        end--;
-    return (struct gm_strip_span){s->causal ? first : 0, end};
+    return (gm_u32)(q->from[i] <= (uint32_t)key) & (gm_u32)((uint32_t)key <= q->last[i]);
 }
 
-/* Bytes of a strip's results for one head. */
-static inline size_t gm_strip_head_bytes(const struct gm_strip_shape *s)
+struct gm_attn_tile {
+    size_t key, count;
+    size_t skip; /* queries of the block that come before all these keys */
+    /* Some terms are hidden, or tensor cores could take a NaN for one that is. */
+    bool masked;
+};
+
+/* The tile that begins at `key`, which is below the block's key_end. */
+static inline struct gm_attn_tile gm_attn_tile_at(const struct gm_attn *s,
+                                                  const struct gm_attn_block *q, size_t key)
 {
-    return (s->block * s->d * sizeof(float) + 63) / 64 * 64;
+    const bool cut = s->causal && key >= q->first;
+    const size_t step = cut ? GM_ATTN_DIAGONAL : GM_ATTN_BLOCK;
+    return (struct gm_attn_tile){.key = key,
+                                 .count = gm_size_min(step - key % step, q->key_end - key),
+                                 .skip = cut ? key - q->first : 0,
+                                 .masked = cut || key < q->from_max || s->call->node->tc != 0};
 }
 
-/* Bytes of workspace for any product of a strip on one thread. */
-static inline size_t gm_strip_workspace(const struct gm_cpu_call *call,
-                                        const struct gm_strip_shape *s)
-{
-    size_t across = gm_gemm_workspace_bytes(call->gemm, 1, s->block, s->t, s->d);
-    size_t along = gm_gemm_workspace_bytes(call->gemm, 1, s->block, s->d, s->t);
-    size_t most = across > along ? across : along;
-    return gm_strip_head_bytes(s) + (most + 63) / 64 * 64;
-}
+/* ---- operands ---- */
 
-/* rows (m, k) . cols (n, k)^T, both with lines of `stride` floats; c has lines of c_row. */
-static inline void gm_strip_across(const struct gm_cpu_call *call, void *workspace, const float *a,
-                                   size_t a_stride, size_t m, const float *b, size_t b_stride,
-                                   size_t n, size_t k, float *c, size_t c_row)
+/* `count` positions of a plane, from position t on, as lines. */
+static inline void gm_attn_copy(const struct gm_attn *s, float *lines, const float *tensor,
+                                size_t heads, size_t plane, size_t t, size_t count)
 {
-    struct gm_gemm gemm = {.m = m, .n = n, .k = k, .c = c, .c_row_stride = c_row};
-    gemm.a = (struct gm_gemm_operand){.data = a, .row_stride = a_stride, .col_stride = 1};
-    gemm.b = (struct gm_gemm_operand){.data = b, .row_stride = 1, .col_stride = b_stride};
-    gm_gemm_run(call->gemm, NULL, workspace, &gemm);
-}
-
-/* strip (m, T) . lines (T, D) over `terms`, lines of b_stride floats. The dot rule's segments count
-   from position 0, so terms that begin within a segment are multiplied a segment at a time. */
-static inline void gm_strip_along(const struct gm_cpu_call *call, const struct gm_strip_shape *s,
-                                  void *workspace, const float *strip, size_t m, const float *b,
-                                  size_t b_stride, struct gm_strip_span terms, float *c,
-                                  size_t c_row)
-{
-    float *part = workspace;
-    for (size_t at = terms.first, end; at < terms.last; at = end) {
-        const bool is_first = at == terms.first;
-        end = (at / GM_DOT_SEGMENT + 1) * GM_DOT_SEGMENT;
-        if (end > terms.last || terms.first % GM_DOT_SEGMENT == 0)
-            end = terms.last;
-        struct gm_gemm gemm = {.m = m,
-                               .n = s->d,
-                               .k = end - at,
-                               .c = is_first ? c : part,
-                               .c_row_stride = is_first ? c_row : s->d};
-        gemm.a = (struct gm_gemm_operand){
-            .data = strip + at, .row_stride = s->row, .col_stride = 1, .masked = true};
-        gemm.b = (struct gm_gemm_operand){
-            .data = b + at * b_stride, .row_stride = b_stride, .col_stride = 1};
-        gm_gemm_run(call->gemm, NULL, (unsigned char *)workspace + gm_strip_head_bytes(s), &gemm);
-        for (size_t i = 0; !is_first && i < m; i++) {
-            for (size_t j = 0; j < s->d; j++)
-                c[i * c_row + j] = gm_f32_canonical(c[i * c_row + j] + part[i * s->d + j]);
-        }
+    const size_t d = s->d, whole = d - d % GM_ATTN_LANES, pitch = s->pitch;
+    const float *from = tensor + gm_attn_at(s, heads, plane, t);
+    for (size_t i = 0; i < count; i++, lines += pitch, from += heads * d) {
+        for (size_t j = 0; j < whole; j += GM_ATTN_LANES)
+            memcpy(lines + j, from + j, GM_ATTN_LANES * sizeof *lines);
+        for (size_t j = whole; j < s->width; j++)
+            lines[j] = j < d ? from[j] : 0.0f;
     }
 }
 
-/* The transpose of a strip (k, m) . lines (k, n). */
-static inline void gm_strip_down(const struct gm_cpu_call *call, void *workspace,
-                                 const float *strip, size_t strip_row, size_t m, const float *b,
-                                 size_t b_stride, size_t n, size_t k, float *c, size_t c_row)
+/* The tile's keys or values as lines. */
+static inline void gm_attn_copy_keys(const struct gm_attn *s, const struct gm_attn_block *q,
+                                     struct gm_attn_tile tile, float *lines, const float *tensor)
 {
-    struct gm_gemm gemm = {.m = m, .n = n, .k = k, .c = c, .c_row_stride = c_row};
-    gemm.a = (struct gm_gemm_operand){
-        .data = strip, .row_stride = 1, .col_stride = strip_row, .masked = true};
-    gemm.b = (struct gm_gemm_operand){.data = b, .row_stride = b_stride, .col_stride = 1};
-    gm_gemm_run(call->gemm, NULL, workspace, &gemm);
+    gm_attn_copy(s, lines, tensor, s->kv_heads, gm_attn_kv_plane(s, q->plane), tile.key,
+                 tile.count);
 }
 
-/* Of a line's terms in `all` those before `first` and from `last` on are hidden. */
-static inline void gm_strip_mask(const struct gm_cpu_call *call, float *line, size_t first,
-                                 size_t last, struct gm_strip_span all)
+/* A block's lines as columns: d lines of GM_ATTN_PITCH. */
+static inline void gm_attn_turn(const struct gm_attn *s, const struct gm_attn_block *q,
+                                float *columns, const float *lines)
 {
-    const float absent = gm_cpu_absent(call);
-    for (size_t i = all.first; i < first; i++)
-        line[i] = absent;
-    for (size_t i = first; call->node->tc != 0 && i < last; i++)
-        line[i] = gm_f32_canonical(line[i]); /* no NaN is taken for an absent term */
-    for (size_t i = last; i < all.last; i++)
-        line[i] = absent;
+    if (q->count < q->width)
+        memset(columns, 0, s->d * GM_ATTN_PITCH * sizeof *columns);
+    s->level->pack(columns, GM_ATTN_PITCH, lines, s->pitch, 1, q->count, s->d);
+}
+
+/* ---- products ---- */
+
+/* scores (keys, queries) = the tile's lines . the block's columns. */
+static inline void gm_attn_scores(const struct gm_attn *s, const struct gm_attn_block *q,
+                                  struct gm_attn_tile tile, float *scores, const float *lines,
+                                  const float *columns)
+{
+    for (size_t k = 0; k < s->d; k += GM_GEMM_SEGMENT) {
+        const struct gm_gemm_tile all = {.a = lines + k,
+                                         .a_row_stride = s->pitch,
+                                         .a_k_stride = 1,
+                                         .b = columns + k * GM_ATTN_PITCH + tile.skip,
+                                         .b_k_stride = GM_ATTN_PITCH,
+                                         .c = scores + tile.skip,
+                                         .c_row_stride = GM_ATTN_PITCH,
+                                         .k_count = gm_size_min(s->d - k, GM_GEMM_SEGMENT),
+                                         .first = k == 0};
+        gm_gemm_run_tiles(s->level, &all, tile.count, q->width - tile.skip);
+    }
+}
+
+/* The chains of `rows` lines go on by weights (rows, terms) . lines (terms, d). */
+static inline void gm_attn_weigh(const struct gm_attn *s, float *chains, size_t rows,
+                                 const float *weights, bool transposed, const float *lines,
+                                 size_t terms)
+{
+    const struct gm_gemm_tile all = {.a = weights,
+                                     .a_row_stride = transposed ? 1 : GM_ATTN_PITCH,
+                                     .a_k_stride = transposed ? GM_ATTN_PITCH : 1,
+                                     .a_masked = true,
+                                     .b = lines,
+                                     .b_k_stride = s->pitch,
+                                     .c = chains,
+                                     .c_row_stride = s->width,
+                                     .k_count = terms,
+                                     .first = true,
+                                     .resumes = true};
+    gm_gemm_run_tiles(s->level, &all, rows, s->width);
+}
+
+/* Sums by the dot rule, in lines of `width`: the chains of the open segment, and behind them the
+   totals of earlier ones, which only sequences of several segments have. */
+struct gm_attn_sums {
+    float *chains;
+    size_t floats;
+    bool has_totals;
+};
+
+static inline size_t gm_attn_sums_floats(const struct gm_attn *s, size_t lines)
+{
+    return (s->t > GM_DOT_SEGMENT ? 2 : 1) * lines * s->width;
+}
+
+static inline struct gm_attn_sums gm_attn_sums_begin(const struct gm_attn *s, float *area,
+                                                     size_t lines)
+{
+    memset(area, 0, lines * s->width * sizeof *area);
+    return (struct gm_attn_sums){.chains = area, .floats = lines * s->width};
+}
+
+static inline void gm_attn_add(float *to, const float *terms, size_t count)
+{
+    GM_INDEPENDENT
+    for (size_t i = 0; i < count; i++)
+        to[i] += terms[i];
+}
+
+/* To be called before the terms from `term` on are added. */
+static inline void gm_attn_sums_reach(struct gm_attn_sums *sums, size_t term)
+{
+    if (term == 0 || term % GM_DOT_SEGMENT != 0)
+        return;
+    float *totals = sums->chains + sums->floats;
+    if (sums->has_totals)
+        gm_attn_add(totals, sums->chains, sums->floats);
+    else
+        memcpy(totals, sums->chains, sums->floats * sizeof *totals);
+    memset(sums->chains, 0, sums->floats * sizeof *totals);
+    sums->has_totals = true;
+}
+
+/* Leaves the sums where the chains were. The micro-kernels have added those to +0 already. */
+static inline void gm_attn_sums_end(const struct gm_attn_sums *sums)
+{
+    if (sums->has_totals)
+        gm_attn_add(sums->chains, sums->chains + sums->floats, sums->floats);
+}
+
+/* The tile's terms of the sums of the block's queries. */
+static inline void gm_attn_add_keys(const struct gm_attn *s, const struct gm_attn_block *q,
+                                    struct gm_attn_tile tile, struct gm_attn_sums *sums,
+                                    const float *weights, const float *lines)
+{
+    gm_attn_sums_reach(sums, tile.key);
+    gm_attn_weigh(s, sums->chains + tile.skip * s->width, q->count - tile.skip, weights + tile.skip,
+                  true, lines, tile.count);
 }
 
 /* Whether a line is to be computed again by the reference, which leaves masked terms out: it holds
    NaN, as zero times an infinity that the mask hides does (gm_cpu_absent). */
-static inline bool gm_strip_is_doubtful(const struct gm_cpu_call *call, const float *x,
-                                        size_t count)
+static inline bool gm_attn_is_doubtful(const struct gm_attn *s, const float *line)
 {
     int found = 0;
-    if (call->node->tc != 0)
-        return false;
-    for (size_t i = 0; i < count; i++)
-        found |= x[i] != x[i];
-    return found != 0;
+    for (size_t i = 0; i < s->d; i++)
+        found |= line[i] != line[i];
+    return found != 0 && s->call->node->tc == 0;
 }
 
 #endif

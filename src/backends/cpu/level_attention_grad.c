@@ -1,77 +1,82 @@
-/* Attention backward, by strips of queries for dQ and by strips of keys for dK and dV, so that each
-   sum runs along a strip in its order. Where the scores of a whole head fit a cache they are
-   kept from the one for the other; longer sequences compute them in two passes. */
+/* Attention backward. Where there are heads for the threads, each takes a whole head and computes
+   its scores once, for all three gradients. Otherwise there are two passes, by blocks of queries
+   for dQ and by blocks of keys for dK and dV, so that each sum still runs in its order. */
 #include "backends/cpu/level_attention.h"
 
 #include "backends/cpu/level_fast.h"
 
 enum { Q, K, V, O, M, L, D_O };
 
-/* p and ds of a head: a core's share of the last cache. Such heads lie in one segment of the dot
-   rule. */
-enum { HEAD_BYTES_MAX = 1 << 21 };
+/* Of the sums for dK and dV of whole heads, per thread: what a wave of several heads may take, and
+   what one alone may. */
+enum { WAVE_BYTES = 1 << 21, HEAD_BYTES_MAX = 1 << 23 };
 
 struct backward {
-    const struct gm_cpu_call *call;
-    struct gm_strip_shape s;
-    size_t workspace_bytes;
-    size_t strip_bytes; /* of all strips of a head if `whole` */
-    bool whole;         /* heads are computed one by one, for all three gradients */
-    size_t thread_bytes;
+    struct gm_attn s;
+    size_t area_floats;
+    size_t head_floats; /* the sums for dK of a whole head, and as many for dV */
+    size_t wave;        /* whole heads whose sums are kept at a time; 0: two passes */
+    size_t wave_first, wave_end;
     float *dots; /* (B, H, T), at the start of the scratch memory */
-    unsigned char *threads;
+    float *areas, *heads;
 };
 
-static size_t dots_bytes(const struct gm_strip_shape *s)
+/* The memory of one thread. */
+struct area {
+    float *q, *d_o, *k, *v;         /* lines */
+    float *q_columns, *d_o_columns; /* the same, turned */
+    float *p, *ds;                  /* tiles: first the scores and dp */
+    float *sums[2];                 /* of a block */
+    float m[GM_ATTN_BLOCK], l[GM_ATTN_BLOCK], dots[GM_ATTN_BLOCK];
+};
+
+enum { TILE_FLOATS = GM_ATTN_BLOCK * GM_ATTN_PITCH };
+
+static size_t dots_floats(const struct gm_attn *s)
 {
-    return (s->batch * s->heads * s->t * sizeof(float) + 63) / 64 * 64;
+    return gm_size_round_up(s->batch * s->heads * s->t, GM_ATTN_LANES);
 }
 
 static struct backward backward_of(const struct gm_cpu_call *call)
 {
-    struct backward b = {.call = call, .s = gm_strip_shape(call)};
-    b.workspace_bytes = gm_strip_workspace(call, &b.s);
-    b.whole = 2 * b.s.t * b.s.row * sizeof(float) <= HEAD_BYTES_MAX &&
-              b.s.batch * b.s.kv_heads >= 2 * gm_pool_thread_count(call->pool);
-    b.strip_bytes = (b.whole ? b.s.t : b.s.block) * b.s.row * sizeof(float);
-    b.thread_bytes = b.workspace_bytes + 2 * b.strip_bytes + gm_strip_head_bytes(&b.s);
-    b.dots = (float *)(void *)call->scratch;
-    b.threads = call->scratch == NULL ? NULL : call->scratch + dots_bytes(&b.s);
+    struct backward b = {.s = gm_attn_of(call)};
+    const struct gm_attn *s = &b.s;
+    const size_t threads = gm_pool_thread_count(call->pool), planes = s->batch * s->heads;
+    b.area_floats = 4 * s->pitch * GM_ATTN_BLOCK + 2 * (s->d * GM_ATTN_PITCH + TILE_FLOATS +
+                                                        gm_attn_sums_floats(s, GM_ATTN_BLOCK));
+    b.head_floats = gm_attn_sums_floats(s, s->t);
+    const size_t head_bytes = gm_size_max(2 * b.head_floats * sizeof(float), 1);
+    /* Two passes take 7 products in place of 5. */
+    if (head_bytes <= HEAD_BYTES_MAX && 5 * gm_size_round_up(planes, threads) <= 8 * planes)
+        b.wave = gm_size_min(planes, threads * gm_size_max(WAVE_BYTES / head_bytes, 1));
     return b;
 }
 
-/* The memory of one thread: workspace, two strips, a head's sums. */
-struct area {
-    void *workspace;
-    float *p;  /* scores, then p */
-    float *ds; /* dp, then ds */
-    float *head;
-};
-
 static struct area area_of(const struct backward *b, size_t thread)
 {
-    unsigned char *start = b->threads + thread * b->thread_bytes;
-    unsigned char *strips = start + b->workspace_bytes;
-    return (struct area){.workspace = start,
-                         .p = (float *)(void *)strips,
-                         .ds = (float *)(void *)(strips + b->strip_bytes),
-                         .head = (float *)(void *)(strips + 2 * b->strip_bytes)};
-}
-
-static size_t strip_end(const struct gm_strip_shape *s, size_t first)
-{
-    return s->t - first < s->block ? s->t : first + s->block;
+    const size_t lines = GM_ATTN_BLOCK * b->s.pitch, columns = b->s.d * GM_ATTN_PITCH;
+    struct area area = {.q = b->areas + thread * b->area_floats};
+    area.d_o = area.q + lines;
+    area.k = area.d_o + lines;
+    area.v = area.k + lines;
+    area.q_columns = area.v + lines;
+    area.d_o_columns = area.q_columns + columns;
+    area.p = area.d_o_columns + columns;
+    area.ds = area.p + TILE_FLOATS;
+    area.sums[0] = area.ds + TILE_FLOATS;
+    area.sums[1] = area.sums[0] + gm_attn_sums_floats(&b->s, GM_ATTN_BLOCK);
+    return area;
 }
 
 static const float *input(const struct backward *b, int i)
 {
-    return b->call->in[i];
+    return b->s.call->in[i];
 }
 
 /* Arguments as both gradient kernels of the lowering take them, up to the dots. */
 static void redo(const struct backward *b, enum gm_kernel kernel, size_t line, size_t plane)
 {
-    const struct gm_cpu_call *call = b->call;
+    const struct gm_cpu_call *call = b->s.call;
     bool of_q = kernel == GM_KERNEL_attention_grad_q;
     size_t chunks = (b->s.d + GM_ATTENTION_CHUNK - 1) / GM_ATTENTION_CHUNK;
     const union gm_cpu_arg shape[] = {
@@ -90,244 +95,261 @@ static void redo(const struct backward *b, enum gm_kernel kernel, size_t line, s
         args, &(struct gm_cpu_range){line, line + 1, plane * chunks, (plane + 1) * chunks});
 }
 
-static void dots_item(void *ctx, size_t plane, size_t thread)
+/* A block of positions of all heads, as they lie in memory. */
+static void dots_item(void *ctx, size_t item, size_t thread)
 {
     (void)thread;
     const struct backward *b = ctx;
-    for (size_t i = 0; i < b->s.t; i++) {
-        size_t at = gm_strip_at(&b->s, b->s.heads, plane / b->s.heads, plane % b->s.heads, i);
-        b->dots[plane * b->s.t + i] = gm_sum_product(input(b, D_O) + at, input(b, O) + at, b->s.d);
+    const struct gm_attn *s = &b->s;
+    const size_t batch = item / s->blocks, first = item % s->blocks * GM_ATTN_BLOCK;
+    size_t at = gm_attn_at(s, s->heads, batch * s->heads, first);
+    for (size_t i = first; i < gm_size_min(first + GM_ATTN_BLOCK, s->t); i++)
+        for (size_t head = 0; head < s->heads; head++, at += s->d)
+            b->dots[(batch * s->heads + head) * s->t + i] =
+                gm_sum_product(input(b, D_O) + at, input(b, O) + at, s->d);
+}
+
+/* ---- tiles ---- */
+
+static void load_block(const struct backward *b, const struct gm_attn_block *q, struct area *area)
+{
+    const struct gm_attn *s = &b->s;
+    const size_t stat = q->plane * s->t + q->first;
+    gm_attn_copy(s, area->q, input(b, Q), s->heads, q->plane, q->first, q->count);
+    gm_attn_turn(s, q, area->q_columns, area->q);
+    gm_attn_copy(s, area->d_o, input(b, D_O), s->heads, q->plane, q->first, q->count);
+    gm_attn_turn(s, q, area->d_o_columns, area->d_o);
+    for (size_t i = 0; i < q->width; i++) {
+        const size_t at = stat + gm_size_min(i, q->count - 1);
+        area->m[i] = input(b, M)[at];
+        area->l[i] = input(b, L)[at];
+        area->dots[i] = b->dots[at];
     }
 }
 
-/* ---- dQ ---- */
+static GM_INLINE void ds_tile(const struct gm_attn *s, const struct gm_attn_block *q,
+                              struct gm_attn_tile tile, const struct area *area, const bool masked)
+{
+    const float scale = s->scale, absent = gm_cpu_absent(s->call);
+    const size_t width = q->width;
+    for (size_t j = 0; j < tile.count; j++) {
+        float *ps = area->p + j * GM_ATTN_PITCH, *dss = area->ds + j * GM_ATTN_PITCH;
+        GM_INDEPENDENT
+        for (size_t i = tile.skip; i < width; i++) {
+            const gm_u32 seen = masked ? gm_attn_sees(q, i, tile.key + j) : 1;
+            /* A hidden score may lead to subnormals, which are slow. */
+            const float score = gm_f32_select(seen, ps[i] * scale, area->m[i]);
+            const float p = gm_attention_p(score, area->m[i], area->l[i]);
+            const float ds = gm_attention_ds(p, dss[i], area->dots[i], scale);
+            ps[i] = masked ? gm_f32_select(seen, gm_f32_canonical(p), absent) : p;
+            dss[i] = masked ? gm_f32_select(seen, gm_f32_canonical(ds), absent) : ds;
+        }
+    }
+}
 
-static void ds_of_query(float *p, float *ds, size_t count, float m, float l, float dot, float scale)
+/* p and ds of a tile, whose block is loaded. */
+static void load_tile(const struct backward *b, const struct gm_attn_block *q,
+                      struct gm_attn_tile tile, const struct area *area)
+{
+    const struct gm_attn *s = &b->s;
+    gm_attn_copy_keys(s, q, tile, area->v, input(b, V));
+    gm_attn_scores(s, q, tile, area->ds, area->v, area->d_o_columns);
+    gm_attn_copy_keys(s, q, tile, area->k, input(b, K));
+    gm_attn_scores(s, q, tile, area->p, area->k, area->q_columns);
+    if (tile.masked)
+        ds_tile(s, q, tile, area, true);
+    else
+        ds_tile(s, q, tile, area, false);
+}
+
+/* The tile's terms of dK and dV, whose sums begin with key `key_first`. */
+static void add_queries(const struct gm_attn *s, const struct gm_attn_block *q,
+                        struct gm_attn_tile tile, const struct area *area,
+                        const struct gm_attn_sums kv[2], size_t key_first)
+{
+    const size_t at = (tile.key - key_first) * s->width, terms = q->count - tile.skip;
+    gm_attn_weigh(s, kv[0].chains + at, tile.count, area->ds + tile.skip, false,
+                  area->q + tile.skip * s->pitch, terms);
+    gm_attn_weigh(s, kv[1].chains + at, tile.count, area->p + tile.skip, false,
+                  area->d_o + tile.skip * s->pitch, terms);
+}
+
+static void store_line(float *to, const float *sums, size_t count)
 {
     GM_INDEPENDENT
-    for (size_t j = 0; j < count; j++) {
-        p[j] = gm_attention_p(p[j] * scale, m, l);
-        ds[j] = gm_attention_ds(p[j], ds[j], dot, scale);
-    }
+    for (size_t i = 0; i < count; i++)
+        to[i] = gm_f32_canonical(sums[i]);
 }
 
-static void query_strip(const struct backward *b, size_t plane, size_t first, size_t last,
-                        const struct area *area)
+static void add_line(float *to, const float *sums, size_t count)
 {
-    const struct gm_strip_shape *s = &b->s;
-    size_t batch = plane / s->heads;
-    size_t head = plane % s->heads;
-    size_t kv_head = head / (s->heads / s->kv_heads);
-    struct gm_strip_span keys = gm_strip_keys(s, batch, first, last);
-    /* Strips of keys read kept lines further to the left. */
-    struct gm_strip_span written = {b->whole ? 0 : keys.first, keys.last};
-    size_t q_stride = s->heads * s->d;
-    size_t kv_stride = s->kv_heads * s->d;
-    size_t q_at = gm_strip_at(s, s->heads, batch, head, first);
-    size_t kv_at = gm_strip_at(s, s->kv_heads, batch, kv_head, 0);
-    float *dq = (float *)b->call->out[0] + q_at;
+    GM_INDEPENDENT
+    for (size_t i = 0; i < count; i++)
+        to[i] = gm_f32_canonical(to[i] + sums[i]);
+}
 
-    gm_strip_across(b->call, area->workspace, input(b, Q) + q_at, q_stride, last - first,
-                    input(b, K) + kv_at + keys.first * kv_stride, kv_stride, keys.last - keys.first,
-                    s->d, area->p + keys.first, s->row);
-    gm_strip_across(b->call, area->workspace, input(b, D_O) + q_at, q_stride, last - first,
-                    input(b, V) + kv_at + keys.first * kv_stride, kv_stride, keys.last - keys.first,
-                    s->d, area->ds + keys.first, s->row);
-    for (size_t i = first; i < last; i++) {
-        size_t stat = plane * s->t + i;
-        size_t seen = s->causal ? i + 1 : s->t;
-        float *p = area->p + (i - first) * s->row;
-        float *ds = area->ds + (i - first) * s->row;
-        size_t from = gm_strip_first_key(s, batch, i);
-        ds_of_query(p + from, ds + from, seen - from, input(b, M)[stat], input(b, L)[stat],
-                    b->dots[stat], s->scale);
-        gm_strip_mask(b->call, p, from, seen, written);
-        gm_strip_mask(b->call, ds, from, seen, written);
+/* dQ of a block; and its terms of dK and dV of the whole head, unless `kv` is NULL. */
+static void run_queries(const struct backward *b, size_t plane, size_t first, struct area *area,
+                        const struct gm_attn_sums *kv)
+{
+    const struct gm_attn *s = &b->s;
+    struct gm_attn_block q;
+    gm_attn_block_init(&q, s, plane, first);
+    load_block(b, &q, area);
+    struct gm_attn_sums sums = gm_attn_sums_begin(s, area->sums[0], q.count);
+    for (size_t key = q.key_first; key < q.key_end;) {
+        const struct gm_attn_tile tile = gm_attn_tile_at(s, &q, key);
+        load_tile(b, &q, tile, area);
+        gm_attn_add_keys(s, &q, tile, &sums, area->ds, area->k);
+        if (kv != NULL)
+            add_queries(s, &q, tile, area, kv, 0);
+        key += tile.count;
     }
-    gm_strip_along(b->call, s, area->workspace, area->ds, last - first, input(b, K) + kv_at,
-                   kv_stride, keys, dq, q_stride);
-    for (size_t i = first; i < last; i++) {
-        if (gm_strip_is_doubtful(b->call, dq + (i - first) * q_stride, s->d))
-            redo(b, GM_KERNEL_attention_grad_q, i, plane);
+    gm_attn_sums_end(&sums);
+    float *dq = (float *)s->call->out[0] + gm_attn_at(s, s->heads, plane, first);
+    for (size_t i = 0; i < q.count; i++, dq += s->heads * s->d) {
+        store_line(dq, sums.chains + i * s->width, s->d);
+        if (gm_attn_is_doubtful(s, dq))
+            redo(b, GM_KERNEL_attention_grad_q, first + i, plane);
     }
 }
 
+/* Adds one head's dK and dV of a block of keys to those of its key head: heads are added upwards,
+   and no sum is -0. After the last one, keys with NaN are computed again by the reference. */
+static void add_head(const struct backward *b, size_t plane, size_t first, const float *dk,
+                     const float *dv)
+{
+    const struct gm_attn *s = &b->s;
+    const size_t group = s->heads / s->kv_heads, kv_plane = plane / group;
+    const bool is_first = plane % group == 0, is_last = plane % group == group - 1;
+    size_t at = gm_attn_at(s, s->kv_heads, kv_plane, first);
+    for (size_t j = 0; j < gm_size_min(s->t - first, GM_ATTN_BLOCK); j++) {
+        float *k = (float *)s->call->out[1] + at, *v = (float *)s->call->out[2] + at;
+        (is_first ? store_line : add_line)(k, dk + j * s->width, s->d);
+        (is_first ? store_line : add_line)(v, dv + j * s->width, s->d);
+        if (is_last && (gm_attn_is_doubtful(s, k) || gm_attn_is_doubtful(s, v)))
+            redo(b, GM_KERNEL_attention_grad_kv, first + j, kv_plane);
+        at += s->kv_heads * s->d;
+    }
+}
+
+/* ---- whole heads ---- */
+
+static float *head_sums(const struct backward *b, size_t plane)
+{
+    return b->heads + (plane - b->wave_first) * 2 * b->head_floats;
+}
+
+static void head_item(void *ctx, size_t item, size_t thread)
+{
+    const struct backward *b = ctx;
+    const struct gm_attn *s = &b->s;
+    const size_t plane = b->wave_first + item;
+    struct area area = area_of(b, thread);
+    struct gm_attn_sums kv[2] = {gm_attn_sums_begin(s, head_sums(b, plane), s->t),
+                                 gm_attn_sums_begin(s, head_sums(b, plane) + b->head_floats, s->t)};
+    for (size_t first = 0; first < s->t; first += GM_ATTN_BLOCK) {
+        gm_attn_sums_reach(&kv[0], first);
+        gm_attn_sums_reach(&kv[1], first);
+        run_queries(b, plane, first, &area, kv);
+    }
+    gm_attn_sums_end(&kv[0]);
+    gm_attn_sums_end(&kv[1]);
+}
+
+/* A block of keys of all heads of the wave. */
+static void wave_item(void *ctx, size_t item, size_t thread)
+{
+    (void)thread;
+    const struct backward *b = ctx;
+    const size_t group = b->s.heads / b->s.kv_heads;
+    const size_t start = (b->wave_first / group + item / b->s.blocks) * group;
+    const size_t first = item % b->s.blocks * GM_ATTN_BLOCK;
+    const size_t end = gm_size_min(start + group, b->wave_end);
+    for (size_t plane = gm_size_max(start, b->wave_first); plane < end; plane++) {
+        const float *dk = head_sums(b, plane) + first * b->s.width;
+        add_head(b, plane, first, dk, dk + b->head_floats);
+    }
+}
+
+static void run_waves(struct backward *b)
+{
+    const struct gm_attn *s = &b->s;
+    for (; b->wave_first < s->batch * s->heads; b->wave_first = b->wave_end) {
+        b->wave_end = gm_size_min(b->wave_first + b->wave, s->batch * s->heads);
+        const size_t kv_planes =
+            gm_attn_kv_plane(s, b->wave_end - 1) + 1 - gm_attn_kv_plane(s, b->wave_first);
+        gm_pool_run(s->call->pool, b->wave_end - b->wave_first, head_item, b);
+        gm_pool_run(s->call->pool, kv_planes * s->blocks, wave_item, b);
+    }
+}
+
+/* ---- two passes ---- */
+
+/* With a mask the last queries take the longest, so they come first. */
 static void query_item(void *ctx, size_t item, size_t thread)
 {
     const struct backward *b = ctx;
+    const size_t blocks = b->s.blocks;
     struct area area = area_of(b, thread);
-    size_t planes = b->s.batch * b->s.heads;
-    size_t first = (gm_strip_blocks(&b->s) - 1 - item / planes) * b->s.block;
-    size_t last = strip_end(&b->s, first);
-    query_strip(b, item % planes, first, last, &area);
+    run_queries(b, item / blocks, (blocks - 1 - item % blocks) * GM_ATTN_BLOCK, &area, NULL);
 }
 
-/* ---- dK and dV ---- */
-
-static void ds_of_key(float *p, float *ds, size_t count, const float *m, const float *l,
-                      const float *dots, float scale)
+/* One head's terms of a block of keys. */
+static void run_keys(const struct backward *b, size_t plane, size_t first, struct area *area)
 {
-    GM_INDEPENDENT
-    for (size_t i = 0; i < count; i++) {
-        p[i] = gm_attention_p(p[i] * scale, m[i], l[i]);
-        ds[i] = gm_attention_ds(p[i], ds[i], dots[i], scale);
-    }
-}
-
-/* sum (m, d), lines of sum_stride, += part: heads are added upwards, the first one to +0. */
-static void add_head(float *sum, size_t sum_stride, const float *part, size_t m, size_t d,
-                     bool first)
-{
-    for (size_t j = 0; j < m; j++) {
-        for (size_t i = 0; i < d; i++) {
-            float before = first ? 0.0f : sum[j * sum_stride + i];
-            sum[j * sum_stride + i] = gm_f32_canonical(before + part[j * d + i]);
+    const struct gm_attn *s = &b->s;
+    const size_t end = gm_size_min(first + GM_ATTN_BLOCK, s->t);
+    struct gm_attn_sums kv[2] = {gm_attn_sums_begin(s, area->sums[0], end - first),
+                                 gm_attn_sums_begin(s, area->sums[1], end - first)};
+    for (size_t query = s->causal ? first : 0; query < s->t; query += GM_ATTN_BLOCK) {
+        struct gm_attn_block q;
+        gm_attn_block_init(&q, s, plane, query);
+        gm_attn_sums_reach(&kv[0], query);
+        gm_attn_sums_reach(&kv[1], query);
+        if (q.key_first < end)
+            load_block(b, &q, area);
+        for (size_t key = gm_size_max(first, q.key_first); key < end;) {
+            const struct gm_attn_tile tile = gm_attn_tile_at(s, &q, key);
+            load_tile(b, &q, tile, area);
+            add_queries(s, &q, tile, area, kv, first);
+            key += tile.count;
         }
     }
+    gm_attn_sums_end(&kv[0]);
+    gm_attn_sums_end(&kv[1]);
+    add_head(b, plane, first, kv[0].chains, kv[1].chains);
 }
 
-/* Hides a key from the later queries, up to `end`, whose first key lies beyond it. */
-static void hide_key(float *p, float *ds, const uint32_t *first, size_t key, size_t end,
-                     float absent)
-{
-    GM_INDEPENDENT
-    for (size_t i = key + 1; i < end; i++) {
-        p[i] = gm_f32_select(first[i] > key, absent, p[i]);
-        ds[i] = gm_f32_select(first[i] > key, absent, ds[i]);
-    }
-}
-
-/* One head's terms of keys [first, last). */
-static void key_strip_head(const struct backward *b, size_t batch, size_t head, size_t first,
-                           size_t last, bool first_head, const struct area *area)
-{
-    const struct gm_strip_shape *s = &b->s;
-    size_t kv_head = head / (s->heads / s->kv_heads);
-    size_t q_stride = s->heads * s->d;
-    size_t kv_stride = s->kv_heads * s->d;
-    struct gm_strip_span queries = gm_strip_queries(s, batch, first, last);
-    size_t q_at = gm_strip_at(s, s->heads, batch, head, 0);
-    size_t kv_at = gm_strip_at(s, s->kv_heads, batch, kv_head, first);
-    size_t stat = (batch * s->heads + head) * s->t;
-
-    gm_strip_across(b->call, area->workspace, input(b, K) + kv_at, kv_stride, last - first,
-                    input(b, Q) + q_at + queries.first * q_stride, q_stride,
-                    queries.last - queries.first, s->d, area->p + queries.first, s->row);
-    gm_strip_across(b->call, area->workspace, input(b, V) + kv_at, kv_stride, last - first,
-                    input(b, D_O) + q_at + queries.first * q_stride, q_stride,
-                    queries.last - queries.first, s->d, area->ds + queries.first, s->row);
-    for (size_t j = first; j < last; j++) {
-        float *p = area->p + (j - first) * s->row;
-        float *ds = area->ds + (j - first) * s->row;
-        size_t hidden = s->causal ? j : 0;
-        ds_of_key(p + hidden, ds + hidden, queries.last - hidden, input(b, M) + stat + hidden,
-                  input(b, L) + stat + hidden, b->dots + stat + hidden, s->scale);
-        gm_strip_mask(b->call, p, hidden, queries.last, queries);
-        gm_strip_mask(b->call, ds, hidden, queries.last, queries);
-        if (s->first != NULL)
-            hide_key(p, ds, s->first + batch * s->t, j, queries.last, gm_cpu_absent(b->call));
-    }
-    gm_strip_along(b->call, s, area->workspace, area->ds, last - first, input(b, Q) + q_at,
-                   q_stride, queries, area->head, s->d);
-    add_head((float *)b->call->out[1] + kv_at, kv_stride, area->head, last - first, s->d,
-             first_head);
-    gm_strip_along(b->call, s, area->workspace, area->p, last - first, input(b, D_O) + q_at,
-                   q_stride, queries, area->head, s->d);
-    add_head((float *)b->call->out[2] + kv_at, kv_stride, area->head, last - first, s->d,
-             first_head);
-}
-
-/* Keys with NaN in a gradient once more, by the reference. */
-static void redo_keys(const struct backward *b, size_t plane, size_t first, size_t last)
-{
-    const struct gm_strip_shape *s = &b->s;
-    for (size_t j = first; j < last; j++) {
-        size_t at = gm_strip_at(s, s->kv_heads, plane / s->kv_heads, plane % s->kv_heads, j);
-        if (gm_strip_is_doubtful(b->call, (const float *)b->call->out[1] + at, s->d) ||
-            gm_strip_is_doubtful(b->call, (const float *)b->call->out[2] + at, s->d))
-            redo(b, GM_KERNEL_attention_grad_kv, j, plane);
-    }
-}
-
-/* Long strips first: with a mask the first keys are seen by the most queries. */
+/* With a mask the first keys take the longest. */
 static void key_item(void *ctx, size_t item, size_t thread)
 {
     const struct backward *b = ctx;
-    const struct gm_strip_shape *s = &b->s;
+    const size_t planes = b->s.batch * b->s.kv_heads, group = b->s.heads / b->s.kv_heads;
     struct area area = area_of(b, thread);
-    size_t planes = s->batch * s->kv_heads;
-    size_t plane = item % planes;
-    size_t batch = plane / s->kv_heads;
-    size_t kv_head = plane % s->kv_heads;
-    size_t group = s->heads / s->kv_heads;
-    size_t first = item / planes * s->block;
-    size_t last = strip_end(s, first);
-    for (size_t head = kv_head * group; head < (kv_head + 1) * group; head++)
-        key_strip_head(b, batch, head, first, last, head == kv_head * group, &area);
-    redo_keys(b, plane, first, last);
-}
-
-/* ---- all three for the heads of one key head ---- */
-
-/* Keys [first, last) of a head whose p and ds are there. */
-static void key_strip_down(const struct backward *b, size_t batch, size_t head, size_t first,
-                           size_t last, const struct area *area)
-{
-    const struct gm_strip_shape *s = &b->s;
-    const size_t group = s->heads / s->kv_heads;
-    const struct gm_strip_span queries = gm_strip_queries(s, batch, first, last);
-    const size_t start = queries.first;
-    const size_t q_stride = s->heads * s->d;
-    const size_t kv_stride = s->kv_heads * s->d;
-    const size_t q_at = gm_strip_at(s, s->heads, batch, head, start);
-    const size_t kv_at = gm_strip_at(s, s->kv_heads, batch, head / group, first);
-    const float *const terms[2] = {area->ds, area->p};
-    const float *const lines[2] = {input(b, Q), input(b, D_O)};
-    for (int i = 0; i < 2; i++) {
-        gm_strip_down(b->call, area->workspace, terms[i] + start * s->row + first, s->row,
-                      last - first, lines[i] + q_at, q_stride, s->d, queries.last - start,
-                      area->head, s->d);
-        add_head((float *)b->call->out[1 + i] + kv_at, kv_stride, area->head, last - first, s->d,
-                 head % group == 0);
-    }
-}
-
-static void whole_item(void *ctx, size_t plane, size_t thread)
-{
-    const struct backward *b = ctx;
-    const struct gm_strip_shape *s = &b->s;
-    const struct area area = area_of(b, thread);
-    const size_t batch = plane / s->kv_heads;
-    const size_t group = s->heads / s->kv_heads;
-    const size_t head_first = plane % s->kv_heads * group;
-    for (size_t head = head_first; head < head_first + group; head++) {
-        for (size_t first = 0; first < s->t; first += s->block) {
-            struct area strip = area;
-            strip.p += first * s->row;
-            strip.ds += first * s->row;
-            query_strip(b, batch * s->heads + head, first, strip_end(s, first), &strip);
-        }
-        for (size_t first = 0; first < s->t; first += s->block)
-            key_strip_down(b, batch, head, first, strip_end(s, first), &area);
-    }
-    redo_keys(b, plane, 0, s->t);
+    for (size_t head = 0; head < group; head++)
+        run_keys(b, item % planes * group + head, item / planes * GM_ATTN_BLOCK, &area);
 }
 
 void GM_LEVEL(gm_cpu_attention_grad_run)(const struct gm_cpu_call *call)
 {
     struct backward b = backward_of(call);
-    size_t blocks = gm_strip_blocks(&b.s);
-    gm_pool_run(call->pool, b.s.batch * b.s.heads, dots_item, &b);
-    if (b.whole) {
-        gm_pool_run(call->pool, b.s.batch * b.s.kv_heads, whole_item, &b);
+    const struct gm_attn *s = &b.s;
+    b.dots = (float *)(void *)call->scratch;
+    b.areas = b.dots + dots_floats(s);
+    b.heads = b.areas + b.area_floats * gm_pool_thread_count(call->pool);
+    gm_pool_run(call->pool, s->batch * s->blocks, dots_item, &b);
+    if (b.wave != 0) {
+        run_waves(&b);
         return;
     }
-    gm_pool_run(call->pool, b.s.batch * b.s.heads * blocks, query_item, &b);
-    gm_pool_run(call->pool, b.s.batch * b.s.kv_heads * blocks, key_item, &b);
+    gm_pool_run(call->pool, s->batch * s->heads * s->blocks, query_item, &b);
+    gm_pool_run(call->pool, s->batch * s->kv_heads * s->blocks, key_item, &b);
 }
 
 size_t GM_LEVEL(gm_cpu_attention_grad_scratch)(const struct gm_cpu_call *call)
 {
-    struct backward b = backward_of(call);
-    return dots_bytes(&b.s) + b.thread_bytes * gm_pool_thread_count(call->pool);
+    const struct backward b = backward_of(call);
+    return sizeof(float) * (dots_floats(&b.s) + b.area_floats * gm_pool_thread_count(call->pool) +
+                            b.wave * 2 * b.head_floats);
 }

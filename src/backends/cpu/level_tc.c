@@ -44,6 +44,9 @@ static void tile_run(const struct gm_gemm_tile *tile, size_t panels, size_t rows
                                  .a_masked = tile->a_masked,
                                  .b_masked = tile->b_masked};
     gm_u32 finite = 1;
+    for (size_t i = 0; tile->resumes && i < panels * rows; i++)
+        memcpy(chain[i], tile->c + i % rows * tile->c_row_stride + i / rows * GM_TC_COLUMNS,
+               sizeof chain[i]);
     gm_tc_tile_run(&t, chain);
     for (size_t i = 0; i < panels * rows; i++) {
         const size_t column = i / rows * GM_TC_COLUMNS;
