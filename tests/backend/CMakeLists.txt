@@ -30,6 +30,7 @@ foreach(name test_conformance test_conformance_tensor test_conformance_cuda test
   endif()
 endforeach()
 gm_test(NAME test_accuracy SOURCES test_accuracy.c DEPENDS gm_backend_kit)
+gm_test(NAME test_attention_tiles SOURCES test_attention_tiles.c DEPENDS gm_backend_kit)
 gm_test(NAME test_halves SOURCES test_halves.c DEPENDS gm_backend_kit)
 gm_test(NAME test_matvec SOURCES test_matvec.c DEPENDS gm_backend_kit)
 gm_test(NAME test_quantized SOURCES test_quantized.c DEPENDS gm_backend_kit LABELS ci)

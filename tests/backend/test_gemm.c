@@ -222,6 +222,18 @@ Test(gemm, follows_the_dot_rule_when_work_is_cut_in_all_directions)
     pools_free(&pools);
 }
 
+/* On both sides of the sizes at which an adapter's products are cut in ways of their own. */
+Test(gemm, follows_the_dot_rule_when_one_side_is_short)
+{
+    static const size_t shapes[][3] = {{144, 1, 128},  {272, 17, 161}, {32, 128, 1057},
+                                       {128, 33, 130}, {389, 144, 16}, {130, 1072, 3},
+                                       {128, 128, 64}, {129, 128, 0}};
+    struct pools pools = pools_new();
+    for (size_t i = 0; i < sizeof shapes / sizeof *shapes; i++)
+        check_shape(&pools, shapes[i][0], shapes[i][1], shapes[i][2], NULL);
+    pools_free(&pools);
+}
+
 /* What was told of a product: how often each of its blocks, and whether it was finished then. */
 struct told {
     const struct gm_gemm *gemm;
@@ -251,7 +263,7 @@ static void hear(void *ctx, size_t row_first, size_t row_count, size_t column_fi
 }
 
 /* Of all blocks or of none; the products are cut by columns, and by rows. */
-static void check_told(size_t m, size_t n, size_t k, bool told_by_best)
+static void check_told(size_t m, size_t n, size_t k, bool trans_a, bool told_by_best)
 {
     const size_t side = GM_GEMM_BLOCK_SIDE;
     const size_t blocks = (m + side - 1) / side * ((n + side - 1) / side);
@@ -259,7 +271,7 @@ static void check_told(size_t m, size_t n, size_t k, bool told_by_best)
     struct matrix a = matrix_random(m * k, 8), b = matrix_random(n * k, 9);
     struct matrix c = matrix_new(m * n), expected = matrix_new(m * n);
     struct gm_gemm g = {.m = m, .n = n, .k = k, .c = c.data, .c_row_stride = n};
-    g.a = operand(a.data, m, k, true, 0);
+    g.a = operand(a.data, m, k, trans_a, 0);
     g.b = operand(b.data, k, n, false, 0);
     fill_expected(&g, expected.data);
     g.finished = hear;
@@ -291,11 +303,14 @@ static void check_told(size_t m, size_t n, size_t k, bool told_by_best)
 
 Test(gemm, tells_of_every_block_once_and_when_it_is_finished)
 {
-    check_told(70, 300, 1030, true);
-    check_told(3000, 5, 1026, true);
-    check_told(3000, 70, 40, true);
-    check_told(300, 500, 60, true);
-    check_told(20, 20, 1100, false);
+    check_told(70, 300, 1030, true, true);
+    check_told(3000, 5, 1026, true, true);
+    check_told(3000, 70, 40, true, true);
+    check_told(300, 500, 60, true, true);
+    check_told(20, 20, 1100, true, false);
+    check_told(270, 1072, 4, false, true);
+    check_told(304, 5, 130, true, true);
+    check_told(5, 304, 130, true, true);
 }
 
 Test(gemm, keeps_subnormals_signed_zeros_and_makes_nan_canonical)
@@ -320,24 +335,31 @@ Test(gemm, keeps_subnormals_signed_zeros_and_makes_nan_canonical)
     pools_free(&pools);
 }
 
-Test(gemm, rounds_after_the_scale_and_after_the_addend)
+static void check_epilogue(const struct pools *pools, size_t m, size_t n, size_t k)
 {
-    enum { M = 45, N = 70, K = 1030 };
-    struct pools pools = pools_new();
-    struct matrix a = matrix_random(M * K, 12), b = matrix_random(N * K, 13);
-    struct matrix addend = matrix_special(M * N, 14, true);
-    for (int i = 0; i < 8; i++) {
-        const struct gm_gemm_epilogue epilogue = {-1.7f, i % 4 != 3 ? addend.data : NULL};
-        struct gm_gemm g = {.m = M, .n = N, .k = i < 4 ? 16 : K, .c_row_stride = N};
-        g.a = operand(a.data, M, g.k, i % 4 == 1, 0);
-        g.b = operand(b.data, g.k, N, i % 2 == 0, 0);
-        g.bias = i % 4 == 2 ? a.data : NULL;
+    struct matrix a = matrix_random(m * k + n, 12), b = matrix_random(n * k, 13);
+    struct matrix addend = matrix_special(m * n, 14, true);
+    for (int i = 0; i < 4; i++) {
+        const struct gm_gemm_epilogue epilogue = {-1.7f, i != 3 ? addend.data : NULL};
+        struct gm_gemm g = {.m = m, .n = n, .k = k, .c_row_stride = n};
+        g.a = operand(a.data, m, k, i == 1, 0);
+        g.b = operand(b.data, k, n, i % 2 == 0, 0);
+        g.bias = i == 2 ? a.data : NULL;
         g.epilogue = &epilogue;
-        check(&pools, g, "epilogue");
+        check(pools, g, "epilogue");
     }
     gm_mem_free(a.data);
     gm_mem_free(b.data);
     gm_mem_free(addend.data);
+}
+
+Test(gemm, rounds_after_the_scale_and_after_the_addend)
+{
+    struct pools pools = pools_new();
+    check_epilogue(&pools, 45, 70, 16);
+    check_epilogue(&pools, 17, 35, 1030);
+    check_epilogue(&pools, 260, 144, 8);
+    check_epilogue(&pools, 128, 5, 1030);
     pools_free(&pools);
 }
 

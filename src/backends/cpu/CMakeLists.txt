@@ -3,7 +3,8 @@ pkg_check_modules(HWLOC REQUIRED IMPORTED_TARGET hwloc)
 
 set(GM_CPU_GEMM_SOURCES
   memory.c pool.c topology.c
-  gemm.c gemm_areas.c gemm_levels.c gemm_own.c gemm_pack.c gemm_panels.c gemm_micro_scalar.c)
+  gemm.c gemm_areas.c gemm_levels.c gemm_own.c gemm_pack.c gemm_panels.c gemm_thin.c
+  gemm_micro_scalar.c)
 # Unrolled micro-kernels under a sanitizer take minutes to compile; rolled up they run the same text.
 set(GM_CPU_FAST -O3)
 if(GM_UNWATCHED)
@@ -39,7 +40,7 @@ set(GM_CPU_LEVEL_SOURCES level_attention.c level_attention_grad.c level_columns.
   level_pool.c level_random.c level_squares.c level_table.c level_tc.c)
 list(APPEND GM_CPU_LEVEL_SOURCES level_matvec.c level_matvec_attention.c)
 if(CMAKE_SYSTEM_PROCESSOR MATCHES "x86_64|AMD64")
-  set_source_files_properties(level_matvec.c PROPERTIES COMPILE_OPTIONS
+  set_source_files_properties(level_matmul.c level_matvec.c PROPERTIES COMPILE_OPTIONS
     "$<$<NOT:$<STREQUAL:$<TARGET_PROPERTY:NAME>,gm_cpu_level_scalar>>:-mf16c>")
 endif()
 set(GM_CPU_LEVEL_OBJECTS)

@@ -1,9 +1,9 @@
 /* Blocking and threads, the same for every level. The right operand is packed into panels as wide
    as a tile, k is cut into segments of the dot rule, and threads take items from a shared counter.
-   What gemm_own.c does not take is cut into blocks of columns; for each block and segment all
-   threads pack the panels together, then items are tiles' worth of rows, each packing its own rows
-   of the left operand where that pays. Totals wait in c between segments: a single-precision number
-   stored and loaded is the same number. */
+   What gemm_thin.c and gemm_own.c do not take is cut into blocks of columns; for each block and
+   segment all threads pack the panels together, then items are tiles' worth of rows, each packing
+   its own rows of the left operand where that pays. Totals wait in c between segments: a
+   single-precision number stored and loaded is the same number. */
 #include <assert.h>
 #include <stdint.h>
 
@@ -119,7 +119,7 @@ static void run_blocks(const struct gm_gemm_level *level, struct gm_pool *pool, 
         .tile_rows = level->rows,
     };
     choose_paths(&job, may_share);
-    if (gm_gemm_run_own(&job, pool))
+    if (gm_gemm_run_thin(&job, pool) || gm_gemm_run_own(&job, pool))
         return;
     do { /* an empty sum is one empty segment */
         job.k_count = gm_size_min(gemm->k - job.k_first, GM_GEMM_SEGMENT);

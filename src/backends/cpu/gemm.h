@@ -30,7 +30,8 @@ typedef void gm_gemm_finished(void *ctx, size_t row_first, size_t row_count, siz
                               size_t column_count);
 
 /* A matrix to read: element (r, c) is data[r * row_stride + c * col_stride], strides in elements,
-   so that a transpose is a swap of strides; or, with `gather` set, a rule (data is not used). */
+   so that a transpose is a swap of strides; or, with `gather` set, a rule: data is not used, and
+   the strides, if it has any, tell in which order it is best read. */
 struct gm_gemm_operand {
     const float *data;
     size_t row_stride;

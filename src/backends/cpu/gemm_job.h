@@ -88,5 +88,7 @@ void gm_gemm_run_rows(const struct gm_gemm_job *job, const float *a_packed, size
 /* The whole product by items that are cut one way only; false, and nothing done, where it does not
    suit that. */
 bool gm_gemm_run_own(struct gm_gemm_job *job, struct gm_pool *pool);
+/* The same for products with a short side. */
+bool gm_gemm_run_thin(struct gm_gemm_job *job, struct gm_pool *pool);
 
 #endif

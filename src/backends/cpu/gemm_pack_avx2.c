@@ -72,6 +72,10 @@ static void pack_lines(float *target, size_t width, const float *source, size_t 
         return;
     }
     size_t k = 0;
+    const __m256i exist = _mm256_cmpgt_epi32(_mm256_set1_epi32((int)line_count),
+                                             _mm256_setr_epi32(0, 1, 2, 3, 4, 5, 6, 7));
+    for (; line_stride == 1 && k < k_count; k++)
+        _mm256_storeu_ps(target + k * width, _mm256_maskload_ps(source + k * k_stride, exist));
     for (; k_stride == 1 && k + SIDE <= k_count; k += SIDE)
         pack_square(target + k * width, width, source + k, line_stride, line_count);
     for (; k < k_count; k++) {

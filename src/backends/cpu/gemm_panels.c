@@ -79,7 +79,7 @@ static void pack_strip(void *ctx, size_t index, size_t thread_index)
 
 void gm_gemm_pack_columns(const struct gm_gemm_job *job)
 {
-    if (gm_gemm_is_row_major(&job->gemm->b)) {
+    if (job->gemm->b.col_stride == 1) {
         pack_steps(job, 0, job->k_count);
         return;
     }
@@ -89,7 +89,7 @@ void gm_gemm_pack_columns(const struct gm_gemm_job *job)
 
 void gm_gemm_pack_right(struct gm_gemm_job *job, struct gm_pool *pool)
 {
-    if (gm_gemm_is_row_major(&job->gemm->b))
+    if (job->gemm->b.col_stride == 1)
         gm_pool_run(pool, gm_size_divide_up(job->k_count, STRIP_ROWS), pack_strip, job);
     else
         gm_pool_run(pool, gm_size_divide_up(job->column_count, job->tile_width), pack_panel, job);

@@ -5,8 +5,8 @@
 #include "backends/cpu/gemm_level.h"
 #include "backends/cpu/level_fast.h"
 #include "backends/cpu/level_matvec.h"
+#include "backends/cpu/level_matvec_decode.h"
 #include "base/size.h"
-#include "kernels/num/quant.h"
 
 /* The operands as the engine wants them: a transpose is a swap of strides. */
 static struct gm_gemm_operand operand(const void *data, uint64_t cols, bool transposed)
@@ -21,115 +21,96 @@ static struct gm_gemm_operand operand(const void *data, uint64_t cols, bool tran
 
 /* A right factor of 16 bits or quantized, widened on its way into the panels. */
 struct halves {
-    const uint16_t *data;
-    size_t line_stride, k_stride; /* in weights */
+    const uint8_t *data;
+    size_t cols; /* as it is stored */
     enum gm_dtype dtype;
+    gm_gemm_pack *pack;
 };
 
-static void widen(const void *ctx, float *target, size_t target_stride, size_t line_first,
-                  size_t line_count, size_t k_first, size_t k_count)
+static GM_INLINE void widen(const uint16_t *from, size_t count, float *to, const gm_u32 is_f16)
 {
-    const struct halves *halves = ctx;
-    const size_t stride = halves->line_stride;
-    const gm_u32 is_f16 = halves->dtype == GM_DTYPE_F16;
-    for (size_t k = 0; k < k_count; k++) {
-        const uint16_t *from =
-            halves->data + (k_first + k) * halves->k_stride + line_first * stride;
-        float *to = target + k * target_stride;
-        GM_INDEPENDENT
-        for (size_t i = 0; i < line_count; i++)
-            to[i] = gm_f32_from_half(from[i * stride], is_f16);
-    }
-}
-
-/* Weights [first, end) of one block go to every `step`th float. */
-static GM_INLINE void nf4_decode(const uint8_t *block, size_t first, size_t end, float *to,
-                                 size_t step)
-{
-    float scale, values[16];
-    memcpy(&scale, block, sizeof scale);
     GM_INDEPENDENT
-    for (gm_u32 code = 0; code < 16; code++)
-        values[code] = gm_nf4_weight(code, scale);
-    const uint8_t *codes = block + sizeof scale + first / 2;
-    size_t count = end - first;
-    if (first % 2 != 0) {
-        *to = values[*codes++ & 15];
-        to += step;
-        count--;
-    }
-    for (size_t i = 0; i < count / 2; i++) {
-        const size_t pair = codes[i];
-        to[2 * i * step] = values[pair >> 4];
-        to[(2 * i + 1) * step] = values[pair & 15];
-    }
-    if (count % 2 != 0)
-        to[(count - 1) * step] = values[codes[count / 2] >> 4];
-}
-
-static GM_INLINE void q8_decode(const uint8_t *block, size_t first, size_t end, float *to,
-                                size_t step)
-{
-    uint16_t half;
-    float values[GM_Q8_BLOCK];
-    memcpy(&half, block, sizeof half);
-    const float scale = gm_f32_from_half(half, 1);
-    GM_INDEPENDENT
-    for (size_t i = 0; i < GM_Q8_BLOCK; i++)
-        values[i] = gm_q8_weight(block[sizeof half + i], scale);
-    for (size_t i = first; i < end; i++)
-        to[(i - first) * step] = values[i];
+    for (size_t i = 0; i < count; i++)
+        to[i] = gm_f32_from_half(from[i], is_f16);
 }
 
 /* `count` weights of one row, from weight `at` of the matrix on. */
-static GM_INLINE void row_decode(const struct halves *halves, size_t at, size_t count, float *to,
-                                 size_t step)
+static GM_INLINE void row_widen(const struct halves *halves, size_t at, size_t count, float *to)
 {
-    const uint8_t *data = (const uint8_t *)halves->data;
-    for (size_t some = 0; count > 0; at += some, count -= some, to += some * step) {
-        if (halves->dtype == GM_DTYPE_NF4) {
-            const size_t first = at % GM_NF4_BLOCK;
-            some = gm_size_min(count, GM_NF4_BLOCK - first);
-            nf4_decode(data + at / GM_NF4_BLOCK * GM_NF4_BLOCK_BYTES, first, first + some, to,
-                       step);
-        } else {
-            const size_t first = at % GM_Q8_BLOCK;
-            some = gm_size_min(count, GM_Q8_BLOCK - first);
-            q8_decode(data + at / GM_Q8_BLOCK * GM_Q8_BLOCK_BYTES, first, first + some, to, step);
-        }
+    if (!gm_dtype_is_quant(halves->dtype)) {
+        const uint16_t *from = (const uint16_t *)(const void *)halves->data + at;
+        if (halves->dtype == GM_DTYPE_F16)
+            widen(from, count, to, 1);
+        else
+            widen(from, count, to, 0);
+        return;
+    }
+    for (size_t some = 0; count > 0; at += some, count -= some, to += some) {
+        const bool is_nf4 = halves->dtype == GM_DTYPE_NF4;
+        const size_t first = is_nf4 ? at % GM_NF4_BLOCK : at % GM_Q8_BLOCK;
+        uint16_t block[GM_NF4_BLOCK];
+        if (is_nf4)
+            gm_nf4_halves(halves->data + at / GM_NF4_BLOCK * GM_NF4_BLOCK_BYTES, block);
+        else
+            gm_q8_halves(halves->data + at / GM_Q8_BLOCK * GM_Q8_BLOCK_BYTES, block);
+        some = gm_size_min(count, (is_nf4 ? GM_NF4_BLOCK : GM_Q8_BLOCK) - first);
+        widen(block + first, some, to, 0);
     }
 }
 
-static void dequantize(const void *ctx, float *target, size_t target_stride, size_t line_first,
-                       size_t line_count, size_t k_first, size_t k_count)
+/* Pieces of many rows, which nothing else foresees. They may lie beyond the matrix. */
+static GM_INLINE void prefetch(const struct halves *halves, size_t at, size_t count)
 {
-    const struct halves *halves = ctx;
-    const size_t at = line_first * halves->line_stride + k_first * halves->k_stride;
-    if (halves->line_stride == 1) {
-        for (size_t k = 0; k < k_count; k++)
-            row_decode(halves, at + k * halves->k_stride, line_count, target + k * target_stride,
-                       1);
-        return;
+    const size_t block_bytes = halves->dtype == GM_DTYPE_NF4  ? GM_NF4_BLOCK_BYTES
+                               : halves->dtype == GM_DTYPE_Q8 ? 2 * GM_Q8_BLOCK_BYTES
+                                                              : GM_NF4_BLOCK * sizeof(uint16_t);
+    const uintptr_t from = (uintptr_t)halves->data + at * block_bytes / GM_NF4_BLOCK;
+    for (size_t byte = 0; byte * GM_NF4_BLOCK < count * block_bytes; byte += 64)
+        __builtin_prefetch((const void *)(from + byte), 0, 2);
+}
+
+/* A stored row is a term of all lines. */
+static void gather_terms(const void *ctx, float *target, size_t target_stride, size_t line_first,
+                         size_t line_count, size_t k_first, size_t k_count)
+{
+    const struct halves halves = *(const struct halves *)ctx;
+    for (size_t k = 0; k < k_count; k++) {
+        const size_t at = (k_first + k) * halves.cols + line_first;
+        prefetch(&halves, at + k_count * halves.cols, 1);
+        row_widen(&halves, at, line_count, target + k * target_stride);
     }
-    /* Few terms of all lines at a time, so that what is written stays in the first cache. */
-    for (size_t k = 0; k < k_count; k += GM_NF4_BLOCK) {
-        for (size_t i = 0; i < line_count; i++)
-            row_decode(halves, at + i * halves->line_stride + k,
-                       gm_size_min(k_count - k, GM_NF4_BLOCK), target + k * target_stride + i,
-                       target_stride);
+}
+
+/* A stored row is a line. Some terms of all lines are widened as they lie, and then turned. */
+static void gather_lines(const void *ctx, float *target, size_t target_stride, size_t line_first,
+                         size_t line_count, size_t k_first, size_t k_count)
+{
+    enum { TERMS = 128 };
+    const struct halves halves = *(const struct halves *)ctx;
+    _Alignas(64) float lines[GM_GEMM_PANEL_MAX * TERMS];
+    for (size_t k = 0; k < k_count; k += TERMS) {
+        const size_t terms = gm_size_min(k_count - k, TERMS);
+        for (size_t i = 0; i < line_count; i++) {
+            const size_t at = (line_first + i) * halves.cols + k_first + k;
+            prefetch(&halves, at + (k + TERMS < k_count ? TERMS : line_count * halves.cols - k),
+                     TERMS);
+            row_widen(&halves, at, terms, lines + i * TERMS);
+        }
+        halves.pack(target + k * target_stride, target_stride, lines, TERMS, 1, line_count, terms);
     }
 }
 
 static struct gm_gemm_operand halves_operand(const struct gm_cpu_call *call, bool transposed,
                                              struct halves *halves)
 {
-    const size_t cols = (size_t)gm_tensor_cols(call->inputs[1]);
     *halves = (struct halves){.data = call->in[1],
-                              .line_stride = transposed ? cols : 1,
-                              .k_stride = transposed ? 1 : cols,
-                              .dtype = call->inputs[1]->dtype};
-    return (struct gm_gemm_operand){.gather = gm_dtype_is_quant(halves->dtype) ? dequantize : widen,
-                                    .gather_ctx = halves};
+                              .cols = (size_t)gm_tensor_cols(call->inputs[1]),
+                              .dtype = call->inputs[1]->dtype,
+                              .pack = call->gemm->pack};
+    struct gm_gemm_operand o = operand(NULL, halves->cols, transposed);
+    o.gather = transposed ? gather_lines : gather_terms;
+    o.gather_ctx = halves;
+    return o;
 }
 
 /* `halves` is where the right factor is described, if it needs that. */
