@@ -86,7 +86,7 @@ Test(halves, every_number_is_what_it_is)
 }
 
 /* m, n, k: one row, few, many; parts of panels; more than a segment of the sum. */
-static const uint64_t shapes[][3] = {{1, 40, 33}, {17, 5, 64}, {70, 129, 1100}, {33, 64, 2049}};
+static const uint64_t shapes[][3] = {{1, 40, 33}, {17, 5, 64}, {70, 257, 1100}, {33, 64, 2049}};
 
 static void products_check(struct gm_device *device)
 {

@@ -143,7 +143,9 @@ static bool is_wide(const struct gm_gemm_job *job, size_t thread_count)
     bool whole = job->left == GM_GEMM_LEFT_DIRECT ||
                  (job->left == GM_GEMM_LEFT_SHARED && gemm->m <= gemm->n &&
                   gemm->m <= gm_gemm_group_rows(job->level, thread_count, gemm->m, gemm->k));
-    return whole && thread_count > 1 && gemm->b.gather == NULL &&
+    /* Weights that are widened by a rule have strides; a convolution's patches do not. */
+    bool stored = gemm->b.gather == NULL || gemm->b.col_stride != 0;
+    return whole && thread_count > 1 && stored &&
            gemm->n / job->tile_width >= thread_count * GM_GEMM_ITEMS_PER_THREAD;
 }
 
