@@ -13,7 +13,7 @@ enum {
     LINE_BYTES = 64,
     STREAMS = 4,
     VECTORS_MAX = 64,     /* with more, the gemm engine's packing pays */
-    ITEM_WEIGHTS = 32768, /* less is not worth an item of the pool */
+    ITEM_WEIGHTS = 16384, /* less is not worth an item of the pool */
     STRIP = 512,          /* columns */
 };
 
