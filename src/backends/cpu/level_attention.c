@@ -12,23 +12,25 @@ struct area {
     float m[GM_ATTN_BLOCK];
     /* The Sum rule for each query: the lanes of its open block, and the blocks before. */
     float lanes[GM_SUM_LANES][GM_ATTN_BLOCK];
-    struct gm_row_sum l[GM_ATTN_BLOCK];
+    struct gm_row_sum *l; /* behind the floats */
     _Alignas(64) float floats[];
 };
 
 struct forward {
     struct gm_attn s;
-    size_t columns_at, sums_at, scores_at; /* in an area's floats, which begin with lines */
+    size_t columns_at, sums_at, scores_at, l_at; /* in an area's floats, which begin with lines */
     size_t area_bytes;
 };
 
 static struct forward forward_of(const struct gm_cpu_call *call)
 {
     struct forward f = {.s = gm_attn_of(call)};
-    f.columns_at = GM_ATTN_BLOCK * f.s.pitch;
+    f.columns_at = f.s.lines * f.s.pitch;
     f.sums_at = f.columns_at + f.s.d * GM_ATTN_PITCH;
-    f.scores_at = f.sums_at + gm_attn_sums_floats(&f.s, GM_ATTN_BLOCK);
-    f.area_bytes = sizeof(struct area) + (f.scores_at + f.s.t * GM_ATTN_PITCH) * sizeof(float);
+    f.scores_at = f.sums_at + gm_attn_sums_floats(&f.s, f.s.lines);
+    f.l_at = f.scores_at + f.s.t * GM_ATTN_PITCH;
+    f.area_bytes = sizeof(struct area) + f.l_at * sizeof(float) +
+                   gm_size_round_up(f.s.lines * sizeof(struct gm_row_sum), _Alignof(struct area));
     return f;
 }
 
@@ -80,9 +82,14 @@ static GM_INLINE void exp_tile(const struct gm_attn *s, const struct gm_attn_blo
                                const bool masked)
 {
     const float scale = s->scale, absent = gm_cpu_absent(s->call);
-    const size_t width = q->width;
+    const size_t width = q->width, d = s->d, stride = s->kv_heads * d;
+    const float *v = (const float *)s->call->in[V] +
+                     gm_attn_at(s, s->kv_heads, gm_attn_kv_plane(s, q->plane), tile.key);
     for (size_t j = 0; j < tile.count; j++, scores += GM_ATTN_PITCH) {
         float *lane = area->lanes[(tile.key + j) % GM_SUM_LANES];
+        /* The values are copied next, and lie too far apart to be foreseen. */
+        for (size_t i = 0; i < d; i += GM_ATTN_LANES)
+            __builtin_prefetch(v + j * stride + i, 0, 2);
         GM_INDEPENDENT
         for (size_t i = tile.skip; i < width; i++) {
             const gm_u32 seen = masked ? gm_attn_sees(q, i, tile.key + j) : 1;
@@ -118,11 +125,11 @@ static void weigh_block(const struct forward *f, const struct gm_attn_block *q, 
     for (size_t key = q->key_first; key < q->key_end;) {
         const struct gm_attn_tile tile = gm_attn_tile_at(s, q, key);
         float *scores = scores_of(f, q, area, key);
-        gm_attn_copy_keys(s, q, tile, area->floats, s->call->in[V]);
         if (tile.masked)
             exp_tile(s, q, tile, scores, area, true);
         else
             exp_tile(s, q, tile, scores, area, false);
+        gm_attn_copy_keys(s, q, tile, area->floats, s->call->in[V]);
         gm_attn_add_keys(s, q, tile, &sums, scores, area->floats);
         key += tile.count;
         if (key % GM_SUM_BLOCK == 0 || key == q->key_end)
@@ -158,6 +165,7 @@ static void forward_item(void *ctx, size_t item, size_t thread)
     const struct forward *f = ctx;
     const struct gm_attn *s = &f->s;
     struct area *area = (struct area *)(void *)(s->call->scratch + thread * f->area_bytes);
+    area->l = (struct gm_row_sum *)(void *)(area->floats + f->l_at);
     struct gm_attn_block q;
     gm_attn_block_init(&q, s, item / s->blocks, (s->blocks - 1 - item % s->blocks) * GM_ATTN_BLOCK);
     score_block(f, &q, area);

@@ -32,6 +32,7 @@ struct gm_attn {
     uint32_t *first; /* (B, T), or NULL */
     float scale;
     size_t blocks;
+    size_t lines; /* of the longest block or tile */
     size_t width; /* d in whole vectors */
     size_t pitch; /* floats from one copied line of d to the next */
 };
@@ -53,6 +54,7 @@ static inline struct gm_attn gm_attn_of(const struct gm_cpu_call *call)
     }
     s.d = (size_t)q->dims[2] / s.heads;
     s.blocks = gm_size_divide_up(s.t, GM_ATTN_BLOCK);
+    s.lines = gm_size_min(s.t, GM_ATTN_BLOCK);
     s.width = gm_size_round_up(s.d, GM_ATTN_LANES);
     s.pitch = s.width | GM_ATTN_LANES;
     return s;

@@ -30,8 +30,6 @@ struct area {
     float m[GM_ATTN_BLOCK], l[GM_ATTN_BLOCK], dots[GM_ATTN_BLOCK];
 };
 
-enum { TILE_FLOATS = GM_ATTN_BLOCK * GM_ATTN_PITCH };
-
 static size_t dots_floats(const struct gm_attn *s)
 {
     return gm_size_round_up(s->batch * s->heads * s->t, GM_ATTN_LANES);
@@ -42,8 +40,8 @@ static struct backward backward_of(const struct gm_cpu_call *call)
     struct backward b = {.s = gm_attn_of(call)};
     const struct gm_attn *s = &b.s;
     const size_t threads = gm_pool_thread_count(call->pool), planes = s->batch * s->heads;
-    b.area_floats = 4 * s->pitch * GM_ATTN_BLOCK + 2 * (s->d * GM_ATTN_PITCH + TILE_FLOATS +
-                                                        gm_attn_sums_floats(s, GM_ATTN_BLOCK));
+    b.area_floats = 4 * s->pitch * s->lines +
+                    2 * ((s->d + s->lines) * GM_ATTN_PITCH + gm_attn_sums_floats(s, s->lines));
     b.head_floats = gm_attn_sums_floats(s, s->t);
     const size_t head_bytes = gm_size_max(2 * b.head_floats * sizeof(float), 1);
     /* Two passes take 7 products in place of 5. */
@@ -54,7 +52,7 @@ static struct backward backward_of(const struct gm_cpu_call *call)
 
 static struct area area_of(const struct backward *b, size_t thread)
 {
-    const size_t lines = GM_ATTN_BLOCK * b->s.pitch, columns = b->s.d * GM_ATTN_PITCH;
+    const size_t lines = b->s.lines * b->s.pitch, columns = b->s.d * GM_ATTN_PITCH;
     struct area area = {.q = b->areas + thread * b->area_floats};
     area.d_o = area.q + lines;
     area.k = area.d_o + lines;
@@ -62,9 +60,9 @@ static struct area area_of(const struct backward *b, size_t thread)
     area.q_columns = area.v + lines;
     area.d_o_columns = area.q_columns + columns;
     area.p = area.d_o_columns + columns;
-    area.ds = area.p + TILE_FLOATS;
-    area.sums[0] = area.ds + TILE_FLOATS;
-    area.sums[1] = area.sums[0] + gm_attn_sums_floats(&b->s, GM_ATTN_BLOCK);
+    area.ds = area.p + b->s.lines * GM_ATTN_PITCH;
+    area.sums[0] = area.ds + b->s.lines * GM_ATTN_PITCH;
+    area.sums[1] = area.sums[0] + gm_attn_sums_floats(&b->s, b->s.lines);
     return area;
 }
 
