@@ -6,7 +6,8 @@ line on the standard input says.
 CONFIG is the same config.json, as text, that Gradmill gets. The models are written as PyTorch is
 fastest with: its own attention and its fused AdamW where this version has them, and, if asked,
 compiled, which takes a C++ compiler and a while before the first step. Prints
-"ready NAME", then for each line the mean seconds of forward and backward, and of the update.
+"ready NAME", then for each line the mean seconds of forward and backward, of AdamW, and of clipping
+the gradients by their norm before it, which is part of Gradmill's update.
 """
 import inspect
 import json
@@ -159,16 +160,19 @@ def main():
         model = torch.compile(model)
     print(f"ready PyTorch {torch.__version__}{', compiled' if compiled else ''}", flush=True)
     for line in sys.stdin:
-        count, gradients, update = int(line), 0.0, 0.0
+        count, gradients, update, clipping = int(line), 0.0, 0.0, 0.0
         for _ in range(count):
             start = time.perf_counter()
             optimizer.zero_grad(set_to_none=True)
             F.cross_entropy(model(inputs), targets).backward()
             middle = time.perf_counter()
+            nn.utils.clip_grad_norm_(model.parameters(), 1.0, foreach=True)
+            clipped = time.perf_counter()
             optimizer.step()
             gradients += middle - start
-            update += time.perf_counter() - middle
-        print(f"{gradients / count:.9f} {update / count:.9f}", flush=True)
+            clipping += clipped - middle
+            update += time.perf_counter() - clipped
+        print(f"{gradients / count:.9f} {update / count:.9f} {clipping / count:.9f}", flush=True)
 
 
 main()

@@ -2,11 +2,6 @@
 
 #include "base/mem.h"
 
-static uint32_t output_count(const struct gm_node *node)
-{
-    return gm_op_find(node->op)->output_count;
-}
-
 static bool is_in_arena(const struct gm_plan *plan, gm_value value)
 {
     const enum gm_place place = plan->values[value].place;
@@ -68,90 +63,39 @@ static bool is_product_sum(const struct gm_plan *plan, const uint32_t *reads, ui
     return are_aligned(plan, gm_fusion_addend(node), add->output_first);
 }
 
-/* ---- rows ---- */
+/* ---- around an activation ---- */
 
-/* Bit i: input i is shared by all rows. NOT_BY_ROWS: the operation joins no group. */
-enum { NOT_BY_ROWS = -1 };
-
-static int shared_inputs(enum gm_op op)
+static bool is_activation(enum gm_op op)
 {
-    switch (op) {
-    case GM_OP_ADD:
-    case GM_OP_SUB:
-    case GM_OP_MUL:
-    case GM_OP_SCALE:
-    case GM_OP_GELU:
-    case GM_OP_GELU_GRAD:
-    case GM_OP_GELU_TANH:
-    case GM_OP_GELU_TANH_GRAD:
-    case GM_OP_SILU:
-    case GM_OP_SILU_GRAD:
-    case GM_OP_SIGMOID:
-    case GM_OP_SIGMOID_GRAD:
-        return 0;
-    case GM_OP_ADD_ROW:
-    case GM_OP_RMSNORM:
-    case GM_OP_RMSNORM_GRAD_X:
-    case GM_OP_LAYERNORM_GRAD_X:
-        return 1 << 1;
-    case GM_OP_LAYERNORM:
-        return 1 << 1 | 1 << 2;
-    default:
-        return NOT_BY_ROWS;
-    }
+    return op == GM_OP_SILU || op == GM_OP_SILU_GRAD || op == GM_OP_GELU_TANH ||
+           op == GM_OP_GELU_TANH_GRAD;
 }
 
-bool gm_fusion_is_shared(const struct gm_node *node, uint32_t input)
+/* Whether `node` writes nothing that `earlier` needs for another element, or that is observed. */
+static bool spares(const struct gm_plan *plan, const struct gm_node *node,
+                   const struct gm_node *earlier)
 {
-    return ((unsigned)shared_inputs(node->op) >> input & 1) != 0;
-}
-
-/* Whether `writer` writes nothing that `reader` needs for another row. */
-static bool spares_inputs(const struct gm_plan *plan, const struct gm_node *writer,
-                          const struct gm_node *reader)
-{
-    for (uint32_t j = 0; j < output_count(writer); j++) {
-        const gm_value written = writer->output_first + j;
-        for (uint32_t i = 0; i < reader->input_count; i++)
-            if (gm_fusion_is_shared(reader, i) ? gm_fusion_overlap(plan, written, reader->inputs[i])
-                                               : !are_aligned(plan, written, reader->inputs[i]))
-                return false;
-    }
-    return true;
-}
-
-/* Whether `later` leaves alone what is observed of `earlier`, and other rows of the rest. */
-static bool spares_outputs(const struct gm_plan *plan, const struct gm_node *later,
-                           const struct gm_node *earlier)
-{
-    for (uint32_t j = 0; j < output_count(later); j++) {
-        const gm_value written = later->output_first + j;
-        for (uint32_t i = 0; i < output_count(earlier); i++) {
-            const gm_value before = earlier->output_first + i;
-            if (gm_fusion_is_observed(plan, earlier, i) ? gm_fusion_overlap(plan, written, before)
-                                                        : !are_aligned(plan, written, before))
-                return false;
-        }
-    }
-    return true;
+    const gm_value written = node->output_first;
+    for (uint32_t i = 0; i < earlier->input_count; i++)
+        if (!are_aligned(plan, written, earlier->inputs[i]))
+            return false;
+    return gm_fusion_is_observed(plan, earlier, 0)
+               ? !gm_fusion_overlap(plan, written, earlier->output_first)
+               : are_aligned(plan, written, earlier->output_first);
 }
 
 /* Whether `node` may join the group that reaches from `first` up to it. */
-static bool joins_rows(const struct gm_plan *plan, const struct gm_node *first,
-                       const struct gm_node *node)
+static bool joins(const struct gm_plan *plan, const struct gm_node *first,
+                  const struct gm_node *node)
 {
-    const struct gm_tensor_desc *values = plan->program->values;
-    if (shared_inputs(node->op) == NOT_BY_ROWS)
+    const gm_value written = node->output_first;
+    if (!is_activation(node->op) && node->op != GM_OP_ADD && node->op != GM_OP_MUL)
         return false;
-    const struct gm_tensor_desc *a = &values[first->inputs[0]], *b = &values[node->inputs[0]];
-    if (gm_tensor_rows(a) != gm_tensor_rows(b) || gm_tensor_cols(a) != gm_tensor_cols(b))
+    if (!is_in_arena(plan, written) || plan->program->values[written].dtype != GM_DTYPE_F32 ||
+        size_bytes(plan, written) != size_bytes(plan, first->output_first))
         return false;
-    for (uint32_t j = 0; j < output_count(node); j++)
-        if (!is_in_arena(plan, node->output_first + j))
-            return false;
     for (const struct gm_node *member = first; member < node; member++)
-        if (!spares_inputs(plan, node, member) || !spares_inputs(plan, member, node) ||
-            !spares_outputs(plan, node, member))
+        if (!spares(plan, node, member))
             return false;
     return true;
 }
@@ -159,14 +103,16 @@ static bool joins_rows(const struct gm_plan *plan, const struct gm_node *first,
 static struct gm_fusion fusion_at(const struct gm_plan *plan, const uint32_t *reads, uint32_t n)
 {
     if (is_product_sum(plan, reads, n))
-        return (struct gm_fusion){GM_FUSION_PRODUCT_SUM, 2};
+        return (struct gm_fusion){GM_FUSION_PRODUCT_SUM, 2, 0};
     const struct gm_node *first = &plan->program->nodes[n];
     uint32_t count = 0;
     while (count < GM_FUSION_NODES_MAX && n + count < plan->program->node_count &&
-           joins_rows(plan, first, first + count))
+           joins(plan, first, first + count))
         count++;
-    return count > 1 ? (struct gm_fusion){GM_FUSION_ROWS, count}
-                     : (struct gm_fusion){GM_FUSION_NONE, 1};
+    for (uint32_t lead = 0; lead < count && count > 1; lead++)
+        if (is_activation(first[lead].op))
+            return (struct gm_fusion){GM_FUSION_ACTIVATION, count, lead};
+    return (struct gm_fusion){GM_FUSION_NONE, 1, 0};
 }
 
 enum gm_status gm_fusions_find(const struct gm_plan *plan, struct gm_fusion *out)

@@ -13,15 +13,17 @@ enum gm_fusion_kind {
     /* An unbatched matmul and the addition that alone reads its product, which need not be stored.
        The sum lies apart from the factors, and apart from the addend or exactly in its place. */
     GM_FUSION_PRODUCT_SUM,
-    /* Operations that compute each row from the same row of their operands. Any rows may go
-       through all of them, in order, before the other rows; every value is stored as planned. */
-    GM_FUSION_ROWS,
+    /* An activation or its gradient, and the f32 sums and products of elements around it. Any
+       elements may go through all of them, in order, before the others; every value is stored as
+       planned. */
+    GM_FUSION_ACTIVATION,
 };
 
 /* Consecutive nodes. All that they write lies in the arena. */
 struct gm_fusion {
     enum gm_fusion_kind kind;
     uint32_t node_count;
+    uint32_t lead; /* which of them, from 0, does the others on its way */
 };
 
 /* out[n] is the longest group that begins with node n, so a device may decline one and still take
@@ -30,8 +32,6 @@ enum gm_status gm_fusions_find(const struct gm_plan *plan, struct gm_fusion *out
 
 /* The other operand of the addition after `product`, which begins a GM_FUSION_PRODUCT_SUM. */
 gm_value gm_fusion_addend(const struct gm_node *product);
-/* Of a node in a GM_FUSION_ROWS: whether every row reads all of this input, as a norm's weights. */
-bool gm_fusion_is_shared(const struct gm_node *node, uint32_t input);
 /* Whether two values lie in the arena and have a byte in common. */
 bool gm_fusion_overlap(const struct gm_plan *plan, gm_value a, gm_value b);
 /* Whether the trace or a tap reads this output of a node as soon as it has been written. */

@@ -34,7 +34,7 @@ for level in scalar neon; do
             -o "$work/$level-$(basename "$source" .c).o"
     done
 done
-sources="$cpu/fuse.c $cpu/fuse_rows.c $cpu/buffer.c $cpu/cpu.c $cpu/finite.c $cpu/gemm.c $cpu/gemm_areas.c $cpu/gemm_own.c $cpu/gemm_thin.c $cpu/gemm_panels.c $cpu/gemm_levels.c
+sources="$cpu/fuse.c $cpu/buffer.c $cpu/cpu.c $cpu/finite.c $cpu/gemm.c $cpu/gemm_areas.c $cpu/gemm_own.c $cpu/gemm_thin.c $cpu/gemm_panels.c $cpu/gemm_levels.c
          $cpu/gemm_micro_neon.c $cpu/gemm_micro_scalar.c $cpu/gemm_pack.c $cpu/launch.c
          $cpu/levels.c $cpu/memory.c $cpu/prepared.c $cpu/selftest.c $cpu/trace.c
          src/backend/exec.c src/backend/fusion.c $work/registry.c src/backend/lower*.c src/backend/select.c src/backend/share.c

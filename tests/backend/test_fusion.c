@@ -13,7 +13,8 @@
 
 struct bench {
     struct gm_device *reference, *device;
-    uint32_t groups[GM_TRACE_KEPT + 1][GM_FUSION_ROWS + 1]; /* how many there were of each kind */
+    uint32_t groups[GM_TRACE_KEPT + 1]
+                   [GM_FUSION_ACTIVATION + 1]; /* how many there were of each kind */
 };
 
 static struct bench bench_open(const char *level, uint32_t thread_count)
@@ -62,7 +63,7 @@ static void both_kinds_expect(const struct bench *bench)
 {
     cr_assert_gt(bench->groups[GM_TRACE_NONE][GM_FUSION_PRODUCT_SUM], 0);
     for (enum gm_trace trace = GM_TRACE_NONE; trace <= GM_TRACE_KEPT; trace++)
-        cr_assert_gt(bench->groups[trace][GM_FUSION_ROWS], 0);
+        cr_assert_gt(bench->groups[trace][GM_FUSION_ACTIVATION], 0);
 }
 
 Test(fusion, every_family_gives_the_bits_of_the_reference)
@@ -90,11 +91,10 @@ Test(fusion, random_programs_give_the_bits_of_the_reference)
                 seed % 2 == 0, seed);
         gm_program_free(program);
     }
-    cr_assert_gt(bench.groups[GM_TRACE_ROOTS][GM_FUSION_ROWS], 0);
     bench_close(&bench);
 }
 
-/* ---- programs that are dense with groups, over several bands of rows ---- */
+/* ---- programs that are dense with groups, over several items of the pool ---- */
 
 enum { CHAIN_STEPS = 14, RECENT = 4, THIN = 3 };
 
@@ -120,7 +120,7 @@ static gm_value recent(struct chain *c)
 
 static gm_value node_add(struct chain *c, enum gm_op op, uint32_t count, const gm_value *inputs)
 {
-    const uint64_t attr = gm_attr_from_f32(0.25F); /* a factor, or eps */
+    const uint64_t attr = gm_attr_from_f32(0.25F); /* eps */
     const bool has_attr = gm_op_find(op)->attr_count > 0;
     return gm_builder_node(c->builder, op, count, inputs, has_attr ? &attr : NULL, 0, NULL);
 }
@@ -149,28 +149,17 @@ static gm_value product_sum(struct chain *c, gm_value a, gm_value b)
 
 static gm_value chain_step(struct chain *c)
 {
-    static const enum gm_op UNARY[] = {GM_OP_SCALE, GM_OP_GELU, GM_OP_GELU_TANH, GM_OP_SILU,
-                                       GM_OP_SIGMOID};
-    static const enum gm_op BINARY[] = {GM_OP_ADD,         GM_OP_SUB,       GM_OP_MUL,
-                                        GM_OP_GELU_GRAD,   GM_OP_SILU_GRAD, GM_OP_GELU_TANH_GRAD,
-                                        GM_OP_SIGMOID_GRAD};
-    const gm_value a = recent(c), b = recent(c), w = c->weights;
-    const uint32_t kind = draw(c, 12);
-    if (kind < 2)
-        return node_add(c, UNARY[draw(c, sizeof UNARY / sizeof *UNARY)], 1, &a);
-    if (kind < 6)
-        return node_add(c, BINARY[draw(c, sizeof BINARY / sizeof *BINARY)], 2, (gm_value[]){a, b});
-    if (kind == 6)
-        return node_add(c, GM_OP_ADD_ROW, 2, (gm_value[]){a, w});
+    static const enum gm_op OPS[] = {GM_OP_ADD,           GM_OP_MUL,       GM_OP_MUL,
+                                     GM_OP_SILU,          GM_OP_SILU_GRAD, GM_OP_GELU_TANH,
+                                     GM_OP_GELU_TANH_GRAD};
+    const gm_value a = recent(c), b = recent(c);
+    const uint32_t kind = draw(c, 9);
     if (kind == 7)
         return product_sum(c, a, b);
-    if (kind < 10) {
-        const gm_value y = node_add(c, GM_OP_RMSNORM, 2, (gm_value[]){a, w});
-        return kind == 8 ? y : node_add(c, GM_OP_RMSNORM_GRAD_X, 4, (gm_value[]){a, w, y + 1, b});
-    }
-    const gm_value y = node_add(c, GM_OP_LAYERNORM, 3, (gm_value[]){a, w, w});
-    return kind == 10 ? y
-                      : node_add(c, GM_OP_LAYERNORM_GRAD_X, 5, (gm_value[]){a, w, y + 1, y + 2, b});
+    if (kind == 8) /* its small output moves later places out of line */
+        return node_add(c, GM_OP_RMSNORM, 2, (gm_value[]){a, c->weights});
+    const bool unary = OPS[kind] == GM_OP_SILU || OPS[kind] == GM_OP_GELU_TANH;
+    return node_add(c, OPS[kind], unary ? 1 : 2, (gm_value[]){a, b});
 }
 
 static gm_value input_add(struct chain *c, const char *name, uint32_t rank, const uint64_t *dims)
@@ -201,7 +190,7 @@ static struct gm_program *chain_program(uint64_t seed)
     return program;
 }
 
-Test(fusion, chains_over_several_bands_give_the_bits_of_the_reference)
+Test(fusion, chains_give_the_bits_of_the_reference)
 {
     struct test_devices devices;
     test_devices_cpu(&devices);
@@ -216,6 +205,41 @@ Test(fusion, chains_over_several_bands_give_the_bits_of_the_reference)
         gm_program_free(program);
     }
     both_kinds_expect(&bench);
+    bench_close(&bench);
+}
+
+/* ---- loops that take several vectors at once ---- */
+
+/* Rows with whole spans and a rest, some left out of the loss; sums of 1 to 37 blocks and a rest.
+ */
+static struct gm_program *loss_program(uint64_t rows, uint64_t cols)
+{
+    struct chain c = {.builder = gm_builder_new()};
+    struct gm_program *program = NULL;
+    const gm_value x = input_add(&c, "x", 2, (uint64_t[]){rows, cols});
+    const gm_value one = input_add(&c, "s", 1, (uint64_t[]){1});
+    const gm_value y = gm_builder_input(c.builder, GM_SOURCE_TENSOR, "y",
+                                        gm_tensor_desc_make(GM_DTYPE_U32, 1, &rows));
+    const gm_value loss = node_add(&c, GM_OP_CROSS_ENTROPY, 2, (gm_value[]){x, y});
+    const gm_value dx =
+        node_add(&c, GM_OP_CROSS_ENTROPY_GRAD, 5, (gm_value[]){x, y, loss + 2, loss + 3, one});
+    gm_builder_output(c.builder, "loss", loss);
+    gm_builder_output(c.builder, "dx", dx);
+    gm_builder_output(c.builder, "squares", node_add(&c, GM_OP_SUM_SQUARES, 1, &dx));
+    cr_assert_eq(gm_builder_finish(c.builder, &program, NULL), GM_OK);
+    return program;
+}
+
+Test(fusion, the_loss_and_the_sum_of_squares_give_the_bits_of_the_reference)
+{
+    static const uint64_t SHAPES[][2] = {{70, 64}, {16, 1024}, {5, 4163}, {16, 4096}, {37, 4161}};
+    struct bench bench = bench_open(NULL, 2);
+    for (uint32_t i = 0; i < sizeof SHAPES / sizeof *SHAPES; i++) {
+        struct gm_program *program = loss_program(SHAPES[i][0], SHAPES[i][1]);
+        compare(&bench, (struct subject){program, GM_PROFILE_EXACT, 64, 1, i == 0, false}, false,
+                i);
+        gm_program_free(program);
+    }
     bench_close(&bench);
 }
 

@@ -18,6 +18,7 @@ struct gm_profile_kind {
     struct gm_tensor_desc shapes[SHAPES];
     uint64_t flops, bytes; /* of one */
     uint64_t count, time_ns;
+    uint64_t timed_count; /* without those that another operation did on its way */
 };
 
 struct gm_profile_event {
@@ -89,6 +90,7 @@ static void operation_add(void *ctx, const struct gm_program *program, uint32_t 
         return;
     }
     profiler->kinds[index].count++;
+    profiler->kinds[index].timed_count += duration_ns > 0;
     profiler->kinds[index].time_ns += duration_ns;
     if (profiler->events == NULL || profiler->event_count == GM_PROFILER_EVENTS)
         return;
@@ -189,8 +191,8 @@ static void kinds_print(struct gm_buf *out, const struct gm_profile_kind **sorte
         }
         row_print(out, label_of(kind, label), (double)kind->count, time_ns, steps,
                   (double)elapsed_ns);
-        put(out, "  (%.1f, %.1f)\n", (double)kind->count * (double)kind->flops / time_ns,
-            (double)kind->count * (double)kind->bytes / time_ns);
+        put(out, "  (%.1f, %.1f)\n", (double)kind->timed_count * (double)kind->flops / time_ns,
+            (double)kind->timed_count * (double)kind->bytes / time_ns);
     }
     if (rest_count > 0) {
         row_print(out, "all others", rest_count, rest_ns, steps, (double)elapsed_ns);
@@ -232,15 +234,15 @@ static enum gm_status event_write(struct gm_profiler *profilers, uint32_t track,
     const struct gm_profile_kind *kind = &profiler->kinds[event->kind];
     char label[LABEL_CHARS];
     char line[LINE_CHARS];
-    double duration_ns = (double)event->duration_ns + 1;
-    int size =
-        snprintf(line, sizeof line,
-                 "%s{\"name\":\"%s\",\"ph\":\"X\",\"pid\":1,\"tid\":%u,\"ts\":%.3f,\"dur\":%.3f,"
-                 "\"args\":{\"call\":\"%s\",\"GFLOP/s\":%.1f,\"GB/s\":%.1f}}",
-                 first ? "" : ",\n", gm_op_find(kind->op)->name, track + 1,
-                 (double)(event->start_ns - profiler->start_ns) * 1e-3,
-                 (double)event->duration_ns * 1e-3, label_of(kind, label),
-                 (double)kind->flops / duration_ns, (double)kind->bytes / duration_ns);
+    /* What another operation did on its way has no rate. */
+    double per_ns = event->duration_ns > 0 ? 1 / (double)event->duration_ns : 0;
+    int size = snprintf(
+        line, sizeof line,
+        "%s{\"name\":\"%s\",\"ph\":\"X\",\"pid\":1,\"tid\":%u,\"ts\":%.3f,\"dur\":%.3f,"
+        "\"args\":{\"call\":\"%s\",\"GFLOP/s\":%.1f,\"GB/s\":%.1f}}",
+        first ? "" : ",\n", gm_op_find(kind->op)->name, track + 1,
+        (double)(event->start_ns - profiler->start_ns) * 1e-3, (double)event->duration_ns * 1e-3,
+        label_of(kind, label), (double)kind->flops * per_ns, (double)kind->bytes * per_ns);
     return gm_file_writer_write(&profilers->file, line, (size_t)size, err);
 }
 

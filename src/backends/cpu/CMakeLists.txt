@@ -36,7 +36,7 @@ gm_library(NAME gm_cpu_gemm FOLDER backends/cpu SOURCES ${GM_CPU_GEMM_SOURCES} D
 # are gathered in levels.c.
 set(GM_CPU_LEVEL_SOURCES level_attention.c level_attention_grad.c level_columns.c level_conv.c
   level_causal_conv.c level_conv_weights.c level_delta.c level_fast.c level_int4.c
-  level_kernels.c level_loss.c level_matmul.c level_norm.c level_optimizer.c
+  level_activation.c level_kernels.c level_loss.c level_matmul.c level_norm.c level_optimizer.c
   level_pool.c level_random.c level_squares.c level_table.c level_tc.c)
 list(APPEND GM_CPU_LEVEL_SOURCES level_matvec.c level_matvec_attention.c)
 if(CMAKE_SYSTEM_PROCESSOR MATCHES "x86_64|AMD64")
@@ -72,7 +72,7 @@ foreach(level ${GM_CPU_LEVELS})
 endforeach()
 
 gm_library(NAME gm_cpu FOLDER backends/cpu
-  SOURCES buffer.c cpu.c finite.c fuse.c fuse_rows.c launch.c levels.c prepared.c selftest.c trace.c
+  SOURCES buffer.c cpu.c finite.c fuse.c launch.c levels.c prepared.c selftest.c trace.c
     ${GM_CPU_LEVEL_OBJECTS}
   DEPENDS gm_backend gm_cpu_gemm gm_kernels gm_trust)
 set_source_files_properties(finite.c PROPERTIES COMPILE_OPTIONS "-O3")

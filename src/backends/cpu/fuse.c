@@ -1,7 +1,5 @@
 #include "backends/cpu/fuse.h"
 
-#include "backends/cpu/fuse_rows.h"
-
 /* Whether one of the first `count` operands of a node lies where `by` writes. */
 static bool is_overwritten(const struct gm_plan *plan, const struct gm_node *node, uint32_t count,
                            const struct gm_node *by)
@@ -80,21 +78,13 @@ static bool takes_addend(const struct gm_plan *plan, const struct gm_node *produ
            !gm_fusion_overlap(plan, gm_fusion_addend(product), product[1].output_first);
 }
 
-static bool is_taken(const struct gm_plan *plan, const struct gm_cpu_ops *ops, uint32_t n,
-                     enum gm_fusion_kind kind)
-{
-    if (ops->fast == NULL || kind == GM_FUSION_NONE)
-        return false;
-    return kind == GM_FUSION_ROWS ? gm_cpu_rows_pays(plan->program, n)
-                                  : takes_addend(plan, &plan->program->nodes[n]);
-}
-
 enum gm_status gm_cpu_fusions_find(const struct gm_plan *plan, const struct gm_cpu_ops *ops,
                                    struct gm_fusion *out)
 {
     GM_TRY(gm_fusions_find(plan, out));
     for (uint32_t n = 0; n < plan->program->node_count; n++)
-        if (!is_taken(plan, ops, n, out[n].kind))
-            out[n] = (struct gm_fusion){GM_FUSION_NONE, 1};
+        if (ops->fast == NULL ||
+            (out[n].kind == GM_FUSION_PRODUCT_SUM && !takes_addend(plan, &plan->program->nodes[n])))
+            out[n] = (struct gm_fusion){GM_FUSION_NONE, 1, 0};
     return GM_OK;
 }

@@ -23,6 +23,7 @@ GM_FAST(sum_squares)
 
 /* Without scratch memory. */
 #define GM_FAST(name) void GM_LEVEL(gm_cpu_##name##_run)(const struct gm_cpu_call *call);
+GM_FAST(activation)
 GM_FAST(adamw)
 GM_FAST(causal_conv)
 GM_FAST(cross_entropy_grad)

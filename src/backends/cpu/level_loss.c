@@ -3,6 +3,7 @@
 
 #include "backends/cpu/level_fast.h"
 #include "backends/cpu/level_rows.h"
+#include "backends/cpu/level_span.h"
 #include "kernels/loss.cl"
 
 struct loss {
@@ -32,15 +33,23 @@ static size_t item_end(const struct loss *o, size_t item)
     return end > o->rows ? o->rows : end;
 }
 
+/* Meanwhile memory brings the next row, for its maximum. */
 static float sum_exp(const float *x, size_t n, float best)
 {
     float e[GM_SUM_BLOCK];
     struct gm_row_sum sum;
     gm_row_sum_begin(&sum);
     for (size_t first = 0; first < n; first += GM_SUM_BLOCK) {
-        size_t size = gm_row_block(n, first);
+        size_t size = gm_row_block(n, first), at = 0;
+        for (; at + GM_SPAN <= size; at += GM_SPAN) {
+            gm_span_ahead(x + first + at, n);
+            GM_SPAN_FOR(i)
+            {
+                e[at + i] = gm_f32_exp(x[first + at + i] - best);
+            }
+        }
         GM_INDEPENDENT
-        for (size_t i = 0; i < size; i++)
+        for (size_t i = at; i < size; i++)
             e[i] = gm_f32_exp(x[first + i] - best);
         gm_row_sum_block(&sum, gm_sum_block(e, (gm_u32)size));
     }
@@ -86,6 +95,22 @@ size_t GM_LEVEL(gm_cpu_cross_entropy_scratch)(const struct gm_cpu_call *call)
     return (size_t)gm_tensor_rows(call->inputs[0]) * sizeof(float);
 }
 
+static void grad_row(const float *x, size_t n, float m, float l, float dloss, float *dx)
+{
+    enum { AHEAD_ELEMENTS = 1 << 10 };
+    size_t at = 0;
+    for (; at + GM_SPAN <= n; at += GM_SPAN) {
+        gm_span_ahead(x + at, AHEAD_ELEMENTS);
+        GM_SPAN_FOR(i)
+        {
+            dx[at + i] = gm_cross_entropy_dx(x[at + i], m, l, 0, 0, dloss);
+        }
+    }
+    GM_INDEPENDENT
+    for (size_t i = at; i < n; i++)
+        dx[i] = gm_cross_entropy_dx(x[i], m, l, 0, 0, dloss);
+}
+
 /* Every column as if it were not the target, then the target itself. */
 static void grad_item(void *ctx, size_t item, size_t thread)
 {
@@ -99,15 +124,15 @@ static void grad_item(void *ctx, size_t item, size_t thread)
         float *dx = (float *)o->call->out[0] + row * o->n;
         const float m = ((const float *)o->call->in[2])[row];
         const float l = ((const float *)o->call->in[3])[row];
-        const size_t n = o->n; /* a local: dx could otherwise be where it is stored */
+        const size_t n = o->n;
         const gm_u32 t = target[row];
-        const gm_u32 ignored = t == GM_LOSS_IGNORED;
-        const float at_target = ignored ? 0.0f : x[t]; /* dx may stand in the place of x */
-        GM_INDEPENDENT
-        for (size_t i = 0; i < n; i++)
-            dx[i] = gm_cross_entropy_dx(x[i], m, l, 0, ignored, dloss);
-        if (!ignored)
-            dx[t] = gm_cross_entropy_dx(at_target, m, l, 1, 0, dloss);
+        if (t == GM_LOSS_IGNORED) {
+            memset(dx, 0, n * sizeof *dx);
+            continue;
+        }
+        const float at_target = x[t]; /* dx may stand in the place of x */
+        grad_row(x, n, m, l, dloss, dx);
+        dx[t] = gm_cross_entropy_dx(at_target, m, l, 1, 0, dloss);
     }
 }
 

@@ -2,10 +2,11 @@
    no cache holds. */
 #include "backends/cpu/level_fast.h"
 #include "backends/cpu/level_stream.h"
+#include "base/size.h"
 #include "kernels/num/bits.h"
 #include "kernels/num/sum.h"
 
-enum { ITEM_BLOCKS = 16 };
+enum { ITEM_BLOCKS = 16, STREAMS = 4 };
 
 struct squares {
     const float *x;
@@ -13,16 +14,21 @@ struct squares {
     size_t count, block_count;
 };
 
-/* gm_sum_block_product(x, x, GM_SUM_BLOCK) */
-static float whole_block(const float *x)
+/* gm_sum_block_product(x, x, GM_SUM_BLOCK) of STREAMS blocks, each `gap` blocks behind the last: a
+   core reads faster from several places than from one. */
+static void whole_blocks(const float *x, size_t gap, float *blocks)
 {
-    float lane[GM_SUM_LANES] = {0};
+    float lane[STREAMS][GM_SUM_LANES] = {{0}};
     for (size_t i = 0; i < GM_SUM_BLOCK; i += GM_SUM_LANES) {
-        gm_stream_ahead(x + i, GM_SUM_LANES);
-        for (size_t l = 0; l < GM_SUM_LANES; l++)
-            lane[l] = GM_FMA(x[i + l], x[i + l], lane[l]);
+        for (size_t s = 0; s < STREAMS; s++) {
+            const float *at = x + s * gap * GM_SUM_BLOCK + i;
+            gm_stream_ahead(at, GM_SUM_LANES);
+            for (size_t l = 0; l < GM_SUM_LANES; l++)
+                lane[s][l] = GM_FMA(at[l], at[l], lane[s][l]);
+        }
     }
-    return gm_sum_combine(lane);
+    for (size_t s = 0; s < STREAMS; s++)
+        blocks[s * gap] = gm_sum_combine(lane[s]);
 }
 
 static void squares_item(void *ctx, size_t item, size_t thread)
@@ -30,11 +36,13 @@ static void squares_item(void *ctx, size_t item, size_t thread)
     (void)thread;
     const struct squares *o = ctx;
     const size_t first = item * ITEM_BLOCKS;
-    const size_t end = o->block_count - first < ITEM_BLOCKS ? o->block_count : first + ITEM_BLOCKS;
-    for (size_t b = first; b < end; b++) {
+    const size_t end = gm_size_min(o->block_count, first + ITEM_BLOCKS);
+    const size_t gap = (gm_size_min(end, o->count / GM_SUM_BLOCK) - first) / STREAMS;
+    for (size_t b = first; b < first + gap; b++)
+        whole_blocks(o->x + b * GM_SUM_BLOCK, gap, o->blocks + b);
+    for (size_t b = first + STREAMS * gap; b < end; b++) {
         const float *x = o->x + b * GM_SUM_BLOCK;
-        const gm_u32 size = gm_sum_block_size(o->count, b * GM_SUM_BLOCK);
-        o->blocks[b] = size == GM_SUM_BLOCK ? whole_block(x) : gm_sum_block_product(x, x, size);
+        o->blocks[b] = gm_sum_block_product(x, x, gm_sum_block_size(o->count, b * GM_SUM_BLOCK));
     }
 }
 

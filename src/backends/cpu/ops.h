@@ -37,6 +37,11 @@ struct gm_cpu_call {
     gm_gemm_finished *finished;
     void *finished_ctx;
     const struct gm_gemm_epilogue *epilogue; /* of a matmul that is not batched; NULL: none */
+    /* Of an activation: the nodes that it is to run, itself among them (GM_FUSION_ACTIVATION), and
+       where each value of the program lies. NULL: only itself. */
+    const struct gm_node *group;
+    uint32_t group_count;
+    void *const *pointers;
     unsigned char *scratch; /* as many bytes as scratch_bytes said, aligned to 64 */
 };
 

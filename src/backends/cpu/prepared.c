@@ -2,12 +2,10 @@
    value. Running walks the nodes; nothing is allocated. */
 #include <assert.h>
 #include <inttypes.h>
-#include <stdatomic.h>
 #include <string.h>
 
 #include "backends/cpu/device.h"
 #include "backends/cpu/fuse.h"
-#include "backends/cpu/fuse_rows.h"
 #include "backends/cpu/gemm_level.h"
 #include "backends/cpu/pool_halt.h"
 #include "backends/cpu/trace.h"
@@ -241,41 +239,31 @@ static enum gm_status run_node(struct cpu_prepared *p, uint32_t n, struct gm_buf
 
 /* The same for a group that may begin there. */
 static enum gm_status run_group(struct cpu_prepared *p, uint32_t n,
-                                struct gm_buffer *const *outputs, _Atomic uint64_t *busy_ns,
-                                uint32_t *done, struct gm_error *err)
+                                struct gm_buffer *const *outputs, uint32_t *done,
+                                struct gm_error *err)
 {
-    if (p->fusions[n].kind != GM_FUSION_ROWS)
+    const struct gm_fusion *fusion = &p->fusions[n];
+    if (fusion->kind != GM_FUSION_ACTIVATION)
         return run_node(p, n, outputs, done, err);
-    const struct gm_cpu_device *device = gm_cpu_device_of(p->base.device);
     const struct gm_program *program = p->plan->program;
-    struct gm_cpu_rows rows = {.ops = device->ops,
-                               .values = program->values,
-                               .pointers = p->pointers.data,
-                               .nodes = &program->nodes[n],
-                               .node_count = p->fusions[n].node_count,
-                               .busy_ns = device->base.watch != NULL ? busy_ns : NULL};
-    gm_cpu_rows_run(&rows, device->pool);
-    *done = rows.node_count;
+    struct gm_cpu_call call =
+        call_of(gm_cpu_device_of(p->base.device), program, &program->nodes[n + fusion->lead]);
+    call.group = &program->nodes[n];
+    call.group_count = *done = fusion->node_count;
+    call.pointers = p->pointers.data;
+    gm_cpu_call_run(&call);
     return GM_OK;
 }
 
-/* The nodes of a group share its time by how busy each was; the first gets what was not measured.
- */
-static void watch_tell(const struct cpu_prepared *p, uint32_t n, uint32_t count, uint64_t start_ns,
-                       const _Atomic uint64_t *busy_ns)
+/* Operations that another did on its way have taken no time. */
+static void watch_tell(const struct cpu_prepared *p, uint32_t n, uint32_t count, uint64_t start_ns)
 {
     const struct gm_device_watch *watch = p->base.device->watch;
     const uint64_t end_ns = gm_clock_monotonic_ns();
-    uint64_t left_ns = 0;
+    const uint32_t lead = p->fusions[n].lead;
     for (uint32_t i = 0; i < count; i++)
-        left_ns += busy_ns[i];
-    for (uint32_t i = 0; i < count; i++) {
-        const double share = busy_ns[i] < left_ns ? (double)busy_ns[i] / (double)left_ns : 1;
-        const uint64_t until_ns = start_ns + (uint64_t)(share * (double)(end_ns - start_ns));
-        watch->operation(watch->ctx, p->plan->program, n + i, start_ns, until_ns);
-        left_ns -= busy_ns[i];
-        start_ns = until_ns;
-    }
+        watch->operation(watch->ctx, p->plan->program, n + i, i <= lead ? start_ns : end_ns,
+                         i < lead ? start_ns : end_ns);
 }
 
 static enum gm_status run_nodes(struct cpu_prepared *p, struct gm_buffer *const *outputs,
@@ -287,14 +275,13 @@ static enum gm_status run_nodes(struct cpu_prepared *p, struct gm_buffer *const 
     gm_cpu_trace_begin(&p->trace);
     for (uint32_t n = 0; n < p->plan->program->node_count; n += done) {
         const uint64_t start_ns = watched ? gm_clock_monotonic_ns() : 0;
-        _Atomic uint64_t busy_ns[GM_FUSION_NODES_MAX] = {0};
-        GM_TRY(run_group(p, n, outputs, busy_ns, &done, err));
+        GM_TRY(run_group(p, n, outputs, &done, err));
         for (uint32_t i = 0; i < done && !gm_device_is_stopped(&device->base); i++)
             gm_cpu_trace_node(&p->trace, device->pool, n + i, p->pointers.data);
         if (gm_device_is_stopped(&device->base))
             return gm_error_set(err, GM_CANCELLED, "stopped");
         if (watched)
-            watch_tell(p, n, done, start_ns, busy_ns);
+            watch_tell(p, n, done, start_ns);
     }
     return GM_OK;
 }
