@@ -48,24 +48,29 @@ static inline __attribute__((always_inline)) void begin(const struct gm_gemm_til
                                                         VEC acc[ROWS][VECTORS], const int rows,
                                                         const int vectors)
 {
+    const float *c = tile->c, *addend = tile->addend;
+    const size_t stride = tile->c_row_stride;
     if (tile->resumes) {
         GM_UNROLL
-        for (int i = 0; i < rows; i++) {
+        for (int i = 0; i < rows; i++, c += stride) {
             GM_UNROLL
             for (int v = 0; v < vectors; v++)
-                acc[i][v] = vec_load(tile->c + (size_t)i * tile->c_row_stride + v * VEC_WIDTH);
+                acc[i][v] = vec_load(c + v * VEC_WIDTH);
         }
         return;
     }
     GM_UNROLL
-    for (int i = 0; i < rows; i++) {
+    for (int i = 0; i < rows; i++, c += stride) {
         GM_UNROLL
         for (int v = 0; v < vectors; v++)
             acc[i][v] = vec_zero();
-        prefetch_row(tile->c + (size_t)i * tile->c_row_stride, vectors);
-        if (tile->addend != NULL)
-            prefetch_row(tile->addend + (size_t)i * tile->c_row_stride, vectors);
+        prefetch_row(c, vectors);
     }
+    if (addend == NULL || addend == tile->c)
+        return;
+    GM_UNROLL
+    for (int i = 0; i < rows; i++, addend += stride)
+        prefetch_row(addend, vectors);
 }
 
 /* acc += a tile's worth of `terms`, whose rows are `stride` apart. */
@@ -74,10 +79,10 @@ static inline __attribute__((always_inline)) void add_rows(VEC acc[ROWS][VECTORS
                                                            const int rows, const int vectors)
 {
     GM_UNROLL
-    for (int i = 0; i < rows; i++) {
+    for (int i = 0; i < rows; i++, terms += stride) {
         GM_UNROLL
         for (int v = 0; v < vectors; v++)
-            acc[i][v] = vec_add(vec_load(terms + (size_t)i * stride + v * VEC_WIDTH), acc[i][v]);
+            acc[i][v] = vec_add(vec_load(terms + v * VEC_WIDTH), acc[i][v]);
     }
 }
 
@@ -101,10 +106,10 @@ static inline __attribute__((always_inline)) void store_rows(const struct gm_gem
     float *c = tile->c;
     const size_t stride = tile->c_row_stride;
     GM_UNROLL
-    for (int i = 0; i < rows; i++) {
+    for (int i = 0; i < rows; i++, c += stride) {
         GM_UNROLL
         for (int v = 0; v < vectors; v++)
-            vec_store(c + (size_t)i * stride + v * VEC_WIDTH, acc[i][v]);
+            vec_store(c + v * VEC_WIDTH, acc[i][v]);
     }
     if (!tile->last)
         return;
