@@ -47,12 +47,20 @@ uint64_t gm_lower_gpu_operand(struct gm_lowering *l, const struct gm_lower_gpu_o
 /* Of a row of so many terms: rows are whole blocks of 32, +0 behind the last. */
 uint64_t gm_lower_gpu_words(uint64_t terms);
 
+/* An argument of a kernel for tensor cores: an input where it is `there`, or else null. */
+void gm_lower_gpu_optional(struct gm_lowering *l, bool there, uint32_t input);
+/* Whether tensor cores get these weights of a matmul, which are not f32, without slices. */
+bool gm_lower_gpu_takes_whole(const struct gm_tuning *tuning, const struct gm_node *node,
+                              const struct gm_tensor_desc *weights);
+
 /* A product of such operands: a (batch, m, k), or one for all, and b (batch, n, k). */
 struct gm_lower_gpu_cores {
     uint64_t batch, m, n, k;
     uint64_t a, b; /* in scratch memory */
     bool one_a;
-    bool bias; /* input 2, (n) */
+    bool turned_a, turned_b; /* it is (batch, k, m), (batch, k, n) */
+    bool b_given;            /* it is input 1 as it lies */
+    bool bias;               /* input 2, (n) */
 };
 /* Output 0, which is matrices of (m, n), from the one at `first` on. */
 void gm_lower_gpu_cores(struct gm_lowering *l, const struct gm_tuning *tuning,

@@ -281,10 +281,10 @@ static void tensor_launch(struct gm_lowering *l, const struct shape *s, enum gm_
                     s->batch * s->heads * panels_of(s) * groups_per_panel);
 }
 
-/* The operand `first`, which is not read where there is none, and the shape. */
+/* The operand `first`, null where there is none, and the shape. */
 static void append_tensor_shape(struct gm_lowering *l, const struct shape *s)
 {
-    gm_lower_in(l, l->node->input_count - 1);
+    gm_lower_gpu_optional(l, gm_node_has_first(l->node), l->node->input_count - 1);
     gm_lower_u32(l, (uint32_t)s->t_count);
     gm_lower_u32(l, (uint32_t)s->heads);
     gm_lower_u32(l, (uint32_t)s->kv_heads);

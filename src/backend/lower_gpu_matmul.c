@@ -159,7 +159,10 @@ void gm_lower_gpu_totals(struct gm_lowering *l, const struct gm_lower_gpu_totals
     bool bias = t->bias && first + count == gm_lower_segments(t->terms);
     gm_lower_launch(l, GM_KERNEL_matmul_totals, ceil_div(t->results, TOTALS_ITEMS), 1);
     gm_lower_scratch(l, t->part);
-    gm_lower_in(l, t->bias ? 2 : 0);
+    if (t->bias)
+        gm_lower_in(l, 2);
+    else
+        gm_lower_scratch(l, t->part); /* not read */
     gm_lower_out(l, 0);
     gm_lower_u64(l, t->results);
     gm_lower_u64(l, t->n);

@@ -7,6 +7,10 @@
 enum {
     BIAS = 1, /* as in tensor.cu */
     ONE_LEFT = 2,
+    TURNED_LEFT = 4,
+    TURNED_RIGHT = 8,
+    PADDING = 16,
+    WEIGHTS_WORDS = 512, /* of a group */
     OPERAND_ROWS = 32,
     OPERAND_WORDS = 32, /* pairs of terms */
     BLOCK_TERMS = 32,   /* rows of operands are whole blocks */
@@ -87,18 +91,32 @@ uint64_t gm_lower_gpu_operand(struct gm_lowering *l, const struct gm_lower_gpu_o
     return at;
 }
 
+void gm_lower_gpu_optional(struct gm_lowering *l, bool there, uint32_t input)
+{
+    if (there)
+        gm_lower_in(l, input);
+    else
+        gm_lower_u64(l, 0);
+}
+
 static void launch(struct gm_lowering *l, const struct gm_lower_gpu_cores *p,
                    const struct tile *tile, uint64_t rows)
 {
     gm_lower_launch(l, tile->kernel, groups_of(p, tile), rows);
     gm_lower_scratch(l, p->a);
-    gm_lower_scratch(l, p->b);
-    gm_lower_in(l, p->bias ? 2 : 0); /* not read where there is none */
+    if (p->b_given)
+        gm_lower_in(l, 1);
+    else
+        gm_lower_scratch(l, p->b);
+    gm_lower_gpu_optional(l, p->bias, 2);
+    gm_lower_u64(l, 0); /* no addend */
 }
 
 static void append_shape(struct gm_lowering *l, const struct gm_lower_gpu_cores *p, uint32_t flags,
                          uint64_t segments, uint64_t first)
 {
+    flags |= (p->turned_a ? TURNED_LEFT : 0) | (p->turned_b ? TURNED_RIGHT : 0);
+    flags += PADDING * (uint32_t)(2 * gm_lower_gpu_words(p->k) - p->k);
     gm_lower_u32(l, (uint32_t)p->m);
     gm_lower_u32(l, (uint32_t)p->n);
     gm_lower_u32(l, (uint32_t)gm_lower_gpu_words(p->k));
@@ -153,21 +171,86 @@ static void lower_split(struct gm_lowering *l, const struct gm_tuning *tuning,
     }
 }
 
+/* ---- matmul ---- */
+
+/* Warpgroups want k along the rows of their operands. */
+static bool can_turn(const struct gm_tuning *tuning)
+{
+    return tuning->warpgroups == GM_WARPGROUPS_NEVER;
+}
+
+static bool is_operand(const struct gm_tensor_desc *weights)
+{
+    return weights->dtype == GM_DTYPE_BF16 && gm_tensor_cols(weights) % BLOCK_TERMS == 0;
+}
+
+/* Weights that are not f32 reach the tensor cores without being widened. */
+static bool takes_narrow(const struct gm_tuning *tuning, const struct gm_node *node)
+{
+    return node->attrs[1] != 0 || can_turn(tuning);
+}
+
+/* Their copy in bf16 may be as large as a slice is in f32, in bf16 and with its results. */
+bool gm_lower_gpu_takes_whole(const struct gm_tuning *tuning, const struct gm_node *node,
+                              const struct gm_tensor_desc *weights)
+{
+    return tuning->kind == GM_TUNING_GPU && node->tc != 0 && node->tc == tuning->tensor &&
+           takes_narrow(tuning, node) &&
+           (is_operand(weights) || gm_tensor_count(weights) <= gm_tuning_scratch_bytes(tuning));
+}
+
+/* Takes back the launch that widens them, which is the only one so far. */
+static void lower_weights(struct gm_lowering *l, struct gm_lower_gpu_cores *on)
+{
+    const struct gm_launch *widen = &l->out->launches[0];
+    const uint32_t format = (uint32_t)widen->args[widen->arg_count - 1].number;
+    const uint64_t rows = gm_tensor_rows(l->inputs[1]), cols = gm_tensor_cols(l->inputs[1]);
+    l->widened = false;
+    l->out->launch_count = 0;
+    l->out->scratch_bytes = 0;
+    on->b_given = is_operand(l->inputs[1]);
+    if (on->b_given)
+        return;
+    on->b = gm_lower_scratch_new(l, rows * gm_lower_gpu_words(cols));
+    gm_lower_launch(l, GM_KERNEL_tensor_weights,
+                    ceil_div(rows * gm_lower_gpu_words(cols), WEIGHTS_WORDS), 1);
+    gm_lower_in(l, 1);
+    gm_lower_scratch(l, on->b);
+    gm_lower_u64(l, rows);
+    gm_lower_u32(l, (uint32_t)cols);
+    gm_lower_u32(l, format);
+}
+
+/* Of `count` rows by k terms, which the input has `along` its rows or not. */
+static uint64_t lower_factor(struct gm_lowering *l, const struct gm_lower_gpu_cores *p,
+                             uint32_t input, uint64_t count, bool along, bool turned)
+{
+    const struct gm_lower_gpu_operand as_it_lies = {input, count, p->batch, p->k, count, 0, count};
+    const struct gm_lower_gpu_operand k_along = {input, along ? p->k : 1, p->batch, count, p->k, 0,
+                                                 p->k};
+    return gm_lower_gpu_operand(l, turned ? &as_it_lies : &k_along);
+}
+
 bool gm_lower_gpu_tensor_matmul(const struct gm_tuning *tuning, struct gm_lowering *l)
 {
     const struct gm_lower_product p = gm_lower_product(l);
     if (p.m == 0 || p.n == 0 || p.k == 0 || p.batch == 0 || p.m > SIZE_MAX_EXACT ||
         p.n > SIZE_MAX_EXACT || p.k > SIZE_MAX_EXACT)
         return false;
-    const struct gm_lower_gpu_operand a = {0, p.a.col == 1 ? p.k : 1, p.batch, p.m, p.k, 0, p.k};
-    const struct gm_lower_gpu_operand b = {1, p.b.row == 1 ? p.k : 1, p.batch, p.n, p.k, 0, p.k};
-    const struct gm_lower_gpu_cores on = {.batch = p.batch,
-                                          .m = p.m,
-                                          .n = p.n,
-                                          .k = p.k,
-                                          .a = gm_lower_gpu_operand(l, &a),
-                                          .b = gm_lower_gpu_operand(l, &b),
-                                          .bias = p.has_bias};
+    const bool along_a = l->node->attrs[0] == 0, along_b = l->node->attrs[1] != 0;
+    struct gm_lower_gpu_cores on = {.batch = p.batch,
+                                    .m = p.m,
+                                    .n = p.n,
+                                    .k = p.k,
+                                    .turned_a = !along_a && can_turn(tuning),
+                                    .turned_b = !along_b && can_turn(tuning),
+                                    .bias = p.has_bias};
+    const bool narrow = l->widened && takes_narrow(tuning, l->node);
+    if (narrow)
+        lower_weights(l, &on);
+    on.a = lower_factor(l, &on, 0, p.m, along_a, on.turned_a);
+    if (!narrow)
+        on.b = lower_factor(l, &on, 1, p.n, along_b, on.turned_b);
     const uint64_t parts = parts_of(&on, tuning);
     if (parts > 0)
         lower_split(l, tuning, &on, parts);

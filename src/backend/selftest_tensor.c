@@ -67,7 +67,9 @@ enum {
     ATTENTION_COUNT = sizeof ATTENTIONS / sizeof *ATTENTIONS,
     CONVOLUTION_COUNT = sizeof CONVOLUTIONS / sizeof *CONVOLUTIONS,
     VECTOR_INPUTS = 2,
-    INPUTS_MAX = VECTOR_INPUTS + 3 * PRODUCT_COUNT + 5 * ATTENTION_COUNT + 3 * CONVOLUTION_COUNT,
+    NEIGHBOUR_INPUTS = 4,
+    INPUTS_MAX = VECTOR_INPUTS + NEIGHBOUR_INPUTS + 3 * PRODUCT_COUNT + 5 * ATTENTION_COUNT +
+                 3 * CONVOLUTION_COUNT,
     WINDOW_MAX = 40, /* so that whole tiles are masked */
     ORDINARY = 131,  /* `top` of products */
     MODERATE = 129,  /* of the others, where the softmax is to have more than one term */
@@ -109,15 +111,19 @@ struct trial {
     char *want, *got;      /* all outputs, one after the other */
 };
 
-static gm_value input_add(struct trial *t, uint32_t rank, const uint64_t *dims, uint32_t odd,
-                          uint32_t top)
+static gm_value typed_add(struct trial *t, struct gm_tensor_desc desc, uint32_t odd, uint32_t top)
 {
     char name[16];
     (void)snprintf(name, sizeof name, "x%u", t->count);
     t->values[t->count].odd = odd;
     t->values[t->count++].top = top;
-    return gm_builder_input(t->builder, GM_SOURCE_TENSOR, name,
-                            gm_tensor_desc_make(GM_DTYPE_F32, rank, dims));
+    return gm_builder_input(t->builder, GM_SOURCE_TENSOR, name, desc);
+}
+
+static gm_value input_add(struct trial *t, uint32_t rank, const uint64_t *dims, uint32_t odd,
+                          uint32_t top)
+{
+    return typed_add(t, gm_tensor_desc_make(GM_DTYPE_F32, rank, dims), odd, top);
 }
 
 static void outputs_add(struct trial *t, gm_value first, uint32_t count)
@@ -142,6 +148,27 @@ static void product_add(struct trial *t, const struct product *p, uint64_t units
     if (p->bias)
         in[2] = input_add(t, 1, &p->n, p->odd, ORDINARY);
     outputs_add(t, gm_builder_node(t->builder, GM_OP_MATMUL, 2 + p->bias, in, attrs, 0, NULL), 1);
+}
+
+static gm_value pair_add(struct trial *t, enum gm_op op, gm_value a, gm_value b)
+{
+    const uint64_t plain[3] = {0};
+    return gm_builder_node(t->builder, op, 2, (gm_value[]){a, b}, op == GM_OP_MATMUL ? plain : NULL,
+                           0, NULL);
+}
+
+/* What a device may fuse with products: weights of 16 bits, a sum, and an activation with a gate.
+ */
+static void neighbours_add(struct trial *t)
+{
+    const uint64_t wide[2] = {38, 64}, narrow[2] = {64, 38}, square[2] = {38, 38};
+    const gm_value x = input_add(t, 2, square, 0, MODERATE);
+    const gm_value addend = input_add(t, 2, wide, 0, MODERATE);
+    const gm_value up = typed_add(t, gm_tensor_desc_make(GM_DTYPE_BF16, 2, wide), 0, MODERATE);
+    const gm_value down = typed_add(t, gm_tensor_desc_make(GM_DTYPE_F16, 2, narrow), 0, MODERATE);
+    const gm_value sum = pair_add(t, GM_OP_ADD, pair_add(t, GM_OP_MATMUL, x, up), addend);
+    const gm_value gate = gm_builder_node(t->builder, GM_OP_SILU, 1, &sum, NULL, 0, NULL);
+    outputs_add(t, pair_add(t, GM_OP_MATMUL, pair_add(t, GM_OP_MUL, gate, sum), down), 1);
 }
 
 static gm_value first_add(struct trial *t, uint64_t t_count)
@@ -206,6 +233,7 @@ static enum gm_status program_build(struct trial *t, struct gm_error *err)
         attention_add(t, &ATTENTIONS[i]);
     for (int i = 0; i < CONVOLUTION_COUNT; i++)
         convolution_add(t, &CONVOLUTIONS[i]);
+    neighbours_add(t);
     GM_TRY(gm_builder_finish(t->builder, &t->program, err));
     gm_program_profile_set(t->program, t->device->native);
     return GM_OK;
@@ -218,6 +246,11 @@ static void input_fill(const struct trial *t, uint32_t index, uint32_t *words, u
             const uint64_t window = gm_philox(t->seed, index, i).word[0] % WINDOW_MAX;
             words[i] = (uint32_t)(i > window ? i - window : 0);
         }
+        return;
+    }
+    if (t->program->inputs[index].desc.dtype != GM_DTYPE_F32) { /* pairs of 16 bits, below 2 */
+        for (uint64_t i = 0; i < count; i++)
+            words[i] = (gm_philox(t->seed, index, i).word[0] & 0x83ff83ff) | 0x3c003c00;
         return;
     }
     if (index >= VECTOR_INPUTS) {
@@ -236,7 +269,7 @@ static void input_fill(const struct trial *t, uint32_t index, uint32_t *words, u
 
 static enum gm_status input_make(struct trial *t, uint32_t index, struct gm_error *err)
 {
-    const uint64_t count = gm_tensor_count(&t->program->inputs[index].desc);
+    const uint64_t count = gm_tensor_size_bytes(&t->program->inputs[index].desc) / 4;
     uint32_t *words = gm_mem_new(count, sizeof *words);
     if (words == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");

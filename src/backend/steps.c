@@ -15,7 +15,7 @@ enum { TIGHT_SCRATCH_BYTES = 64 << 20 };
 struct adding {
     struct gm_steps *steps;
     uint32_t node;
-    bool aside;             /* as in struct gm_step */
+    bool aside, root;       /* as in struct gm_step */
     uint64_t scratch_first; /* where its scratch memory begins */
     bool checked; /* its input `check.input` is read from `checked_at` in the scratch memory */
     struct gm_index_check check;
@@ -52,6 +52,7 @@ static enum gm_status step_open(struct gm_steps *s, struct gm_step step)
 {
     GM_TRY(grow((void **)&s->steps, &s->capacity, s->count + 1, sizeof *s->steps));
     step.arg_first = s->arg_total;
+    step.scratch_bytes = s->reserved_bytes;
     s->steps[s->count++] = step;
     return GM_OK;
 }
@@ -103,7 +104,8 @@ static enum gm_status launch_add(struct adding *a, const struct gm_launch *launc
                            .count = launch->count,
                            .rows = launch->rows,
                            .node = a->node,
-                           .aside = a->aside};
+                           .aside = a->aside,
+                           .root = a->root};
     GM_TRY(step_open(a->steps, step));
     for (uint32_t i = 0; i < launch->arg_count; i++)
         GM_TRY(arg_add(a->steps, translated(a, &launch->args[i])));
@@ -145,6 +147,7 @@ static enum gm_status lowered_add(struct adding *a, const struct gm_lowered *low
 
 static void scratch_reserve(struct gm_steps *s, uint64_t bytes)
 {
+    s->reserved_bytes = bytes;
     s->scratch_bytes = bytes > s->scratch_bytes ? bytes : s->scratch_bytes;
 }
 
@@ -203,6 +206,7 @@ static enum gm_status roots_add(struct adding *a, const struct gm_tuning *tuning
          s->root_next++) {
         struct gm_lowered lowered;
         lower_root(s, tuning, s->root_next, &lowered);
+        a->root = true;
         a->aside = stays(plan, plan->records[s->root_next].value);
         a->scratch_first = a->aside ? 0 : first;
         scratch_reserve(s, a->scratch_first + aligned(lowered.scratch_bytes));
@@ -236,9 +240,10 @@ static enum gm_status node_add(struct gm_steps *s, uint32_t index, const struct 
     if (a.checked) {
         a.checked_at = scratch;
         scratch += aligned(gm_tensor_size_bytes(&values[node->inputs[a.check.input]]));
-        GM_TRY(check_add(&a));
     }
     scratch_reserve(s, scratch);
+    if (a.checked)
+        GM_TRY(check_add(&a));
     GM_TRY(lowered_add(&a, &lowered, library));
     return roots_add(&a, tuning);
 }

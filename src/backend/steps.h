@@ -35,6 +35,8 @@ struct gm_step {
        such steps use: in order among themselves, and after the step before it that is none, they
        may run beside those that follow. */
     bool aside;
+    bool root;              /* it takes a root, and is no part of what its operation computes */
+    uint64_t scratch_bytes; /* where the scratch memory of its operation, or of its root, ends */
     enum gm_kernel kernel;
     uint64_t count; /* as in struct gm_launch */
     uint64_t rows;
@@ -62,6 +64,7 @@ struct gm_steps {
     uint64_t scratch_bytes;
     uint64_t roots_bytes;                                  /* of plan->records */
     uint32_t capacity, arg_capacity, arg_total, root_next; /* while the list is made */
+    uint64_t reserved_bytes; /* likewise: for the steps that come next */
 };
 
 /* Indices are looked at on the device before they are used: an operation reads a checked copy, so a

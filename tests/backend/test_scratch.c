@@ -53,15 +53,19 @@ Test(scratch, an_8b_adapter_fits_its_cards_with_the_scratch_memory_counted)
    which it cannot run fails at it again and again. */
 Test(scratch, a_gpu_can_run_a_task_in_the_memory_that_the_broker_asks_for)
 {
-    const struct gm_tuning tuning = {.kind = GM_TUNING_GPU, .compute_units = 128};
+    const struct gm_tuning tuning = {
+        .kind = GM_TUNING_GPU, .compute_units = 128, .tensor = gm_profile_tc(GM_PROFILE_TENSOR24)};
     const struct shape shapes[] = {{SMOL_135M, 1, 128, 16, GM_DTYPE_BF16},
                                    {LLAMA_1B, 1, 32, 16, GM_DTYPE_NF4},
-                                   {LLAMA_1B, 1, 256, 16, GM_DTYPE_NF4}};
-    for (size_t i = 0; i < sizeof shapes / sizeof *shapes; i++) {
-        struct gm_program *program = shape_program(&shapes[i]);
+                                   {LLAMA_1B, 1, 256, 16, GM_DTYPE_NF4},
+                                   {shape_llama_8b, 1, 32, 16, GM_DTYPE_NF4}};
+    for (size_t i = 0; i < 2 * (sizeof shapes / sizeof *shapes); i++) {
+        const enum gm_profile profile = i % 2 == 0 ? GM_PROFILE_EXACT : GM_PROFILE_TENSOR24;
+        struct gm_program *program = shape_program(&shapes[i / 2]);
+        gm_program_profile_set(program, profile);
         struct gm_task_memory memory;
         cr_assert_eq(gm_task_memory_plain(program, &memory, NULL), GM_OK);
-        cr_assert_eq(gm_task_memory_lower(program, GM_PROFILE_EXACT, &memory, NULL), GM_OK);
+        cr_assert_eq(gm_task_memory_lower(program, profile, &memory, NULL), GM_OK);
         for (uint64_t third = 0; third <= 3; third++) {
             const struct gm_task_room room = {true, memory.host_bytes * third / 3};
             struct gm_plan *plan = NULL;

@@ -26,6 +26,7 @@ if(GM_SANITIZE MATCHES "thread") # none of these starts a thread
   return()
 endif()
 gm_test(NAME test_tensor_model SOURCES test_tensor_model.c DEPENDS gm_backend)
+gm_test(NAME test_cuda_traffic SOURCES test_traffic.c traffic.c ../backend/shapes.c DEPENDS gm_cuda gm_model)
 gm_program(NAME tensor_recorded SOURCES recorded.c DEPENDS gm_kernels)
 gm_script_test(NAME cuda_recorded SCRIPT recorded.sh ARGS $<TARGET_FILE:tensor_recorded> LABELS all)
 
@@ -68,6 +69,16 @@ if(NOT GM_SANITIZE) # these look at what the kernels compute, which sanitizers d
     DEPENDS gm_cuda gm_registry gm_conformance)
   gm_cuda_test(NAME test_cuda_tensor_attention SOURCES test_tensor_attention.c image_fake.c kit.c
     DEPENDS gm_cuda gm_registry gm_conformance)
+  gm_cuda_test(NAME test_cuda_fuse SOURCES test_fuse.c ../backend/subject.c ../backend/shapes.c image_fake.c kit.c
+    DEPENDS gm_cuda gm_registry gm_conformance gm_model)
+  gm_cuda_test(NAME test_cuda_touches
+    SOURCES test_touches.c traffic.c ../backend/subject.c ../backend/shapes.c image_fake.c kit.c
+    DEPENDS gm_cuda gm_registry gm_conformance gm_model)
+  if(TARGET test_cuda_touches)
+    add_dependencies(test_cuda_touches fake_cuda_touches)
+    set_tests_properties(test_cuda_touches PROPERTIES ENVIRONMENT_MODIFICATION
+      LD_LIBRARY_PATH=path_list_prepend:${GM_FAKE_TOUCHES_FOLDER})
+  endif()
   gm_cuda_test(NAME test_cuda_host_training
     SOURCES ../backend/test_host_training.c ../backend/devices.c image_fake.c
     DEPENDS gm_cuda gm_registry gm_conformance gm_train)
@@ -77,7 +88,8 @@ if(NOT GM_SANITIZE) # these look at what the kernels compute, which sanitizers d
     SOURCES ../backend/test_attention_masks.c ../backend/devices.c image_fake.c
     DEPENDS gm_cuda gm_opencl gm_registry gm_conformance)
   gm_cuda_test(NAME test_cuda_memory_plan
-    SOURCES ../backend/test_memory_plan.c ../backend/shapes.c ../backend/devices.c image_fake.c
+    SOURCES ../backend/test_memory_plan.c ../backend/shapes.c ../backend/subject.c ../backend/devices.c
+      image_fake.c
     DEPENDS gm_cuda gm_registry gm_conformance gm_model)
   gm_cuda_test(NAME test_cuda_conformance SOURCES test_conformance.c image_fake.c kit.c
     DEPENDS gm_cuda gm_registry gm_conformance)

@@ -67,7 +67,11 @@ static void arg_add(struct gm_cuda_prepared *p, const struct gm_step_arg *arg)
 {
     switch (arg->kind) {
     case GM_STEP_VALUE:
-        gm_cuda_param_value(p, (gm_value)arg->number);
+        if (gm_cuda_fused_holds(&p->fused, p->plan, arg->number))
+            param_next(p,
+                       (union gm_cuda_param){.address = p->memory + p->fused.offsets[arg->number]});
+        else
+            gm_cuda_param_value(p, (gm_value)arg->number);
         break;
     case GM_STEP_SCRATCH:
         param_next(p, (union gm_cuda_param){.address = p->scratch + arg->number});

@@ -18,13 +18,16 @@ static uint64_t aligned(uint64_t size_bytes)
     return (size_bytes + GM_PLAN_ALIGN_BYTES - 1) / GM_PLAN_ALIGN_BYTES * GM_PLAN_ALIGN_BYTES;
 }
 
-static struct layout layout_of(const struct gm_cuda_values *values, const struct gm_steps *steps,
+static struct layout layout_of(const struct gm_cuda_values *values,
+                               const struct gm_cuda_fused *fused, const struct gm_steps *steps,
                                uint64_t scratch_bytes)
 {
     struct layout l;
     if (scratch_bytes < steps->scratch_bytes)
         scratch_bytes = steps->scratch_bytes;
     l.scratch = aligned(values->plan == NULL ? steps->plan->arena_bytes : values->arena_bytes);
+    if (fused->offsets != NULL)
+        l.scratch = aligned(fused->arena_bytes);
     l.faults = l.scratch + aligned(scratch_bytes);
     l.roots = l.faults + aligned(steps->check_count * sizeof(uint32_t));
     l.size_bytes = l.roots + aligned(steps->roots_bytes);
@@ -40,21 +43,34 @@ static struct gm_tuning tuning_of(const struct gm_cuda_device *device)
     return tuning;
 }
 
-/* Beyond the plan's arena, of which fast/1 may need less. */
+/* All by our own kernels. The attention of fast/1 reads its tensors where the plan has them. */
+static enum gm_status kernels_plan(const struct gm_cuda_device *device, const struct gm_plan *plan,
+                                   bool fast, struct gm_steps *steps, struct gm_cuda_fused *fused,
+                                   struct gm_error *err)
+{
+    const struct gm_tuning tuning = tuning_of(device);
+    GM_TRY(gm_steps_init(steps, plan, &tuning, false, err));
+    return fast ? GM_OK : gm_cuda_fuse(steps, fused, err);
+}
+
+/* Beyond the plan's arena, of which fast/1 and fused steps may need less. */
 static enum gm_status measure(const struct gm_cuda_device *device, const struct gm_plan *plan,
-                              uint64_t scratch_bytes, bool library, uint64_t *out)
+                              uint64_t scratch_bytes, bool fast, bool library, uint64_t *out)
 {
     struct gm_steps steps;
     struct gm_cuda_values values = {0};
     const struct gm_tuning tuning = tuning_of(device);
-    enum gm_status status = gm_steps_init(&steps, plan, &tuning, library, NULL);
+    struct gm_cuda_fused fused = {0};
+    enum gm_status status = library ? gm_steps_init(&steps, plan, &tuning, true, NULL)
+                                    : kernels_plan(device, plan, fast, &steps, &fused, NULL);
     if (status == GM_OK && library)
         status = gm_cuda_values_init(&values, device, &steps, NULL);
     if (status == GM_OK) {
-        uint64_t size_bytes = layout_of(&values, &steps, scratch_bytes).size_bytes;
+        uint64_t size_bytes = layout_of(&values, &fused, &steps, scratch_bytes).size_bytes;
         *out = size_bytes > plan->arena_bytes ? size_bytes - plan->arena_bytes : 0;
     }
     gm_cuda_values_fini(&values);
+    gm_cuda_fused_fini(&fused);
     gm_steps_fini(&steps);
     return status;
 }
@@ -69,11 +85,11 @@ uint64_t gm_cuda_overhead_bytes(const struct gm_device *base, const struct gm_pl
     uint64_t fast = UINT64_MAX;
     uint64_t scratch =
         profile == GM_PROFILE_FAST ? gm_cuda_attention_scratch_bytes(device, plan->program) : 0;
-    if (measure(device, plan, scratch, false, &plain) != GM_OK)
+    if (measure(device, plan, scratch, profile == GM_PROFILE_FAST, false, &plain) != GM_OK)
         return UINT64_MAX;
     if (profile != GM_PROFILE_FAST || gm_cuda_fast_absent(device))
         return plain;
-    if (measure(device, plan, scratch, true, &fast) != GM_OK)
+    if (measure(device, plan, scratch, true, true, &fast) != GM_OK)
         return UINT64_MAX;
     fast += GM_CUDA_WORKSPACE_BYTES;
     return plain > fast ? plain : fast;
@@ -99,7 +115,7 @@ static enum gm_status steps_make(struct gm_cuda_prepared *p, enum gm_profile pro
         gm_cuda_values_fini(&p->values);
         gm_steps_fini(&p->steps);
     }
-    return gm_steps_init(&p->steps, p->plan, &tuning, false, err);
+    return kernels_plan(device, p->plan, p->fast, &p->steps, &p->fused, err);
 }
 
 static enum gm_status memory_make(struct gm_cuda_prepared *p, struct gm_error *err)
@@ -107,7 +123,7 @@ static enum gm_status memory_make(struct gm_cuda_prepared *p, struct gm_error *e
     struct gm_cuda_device *device = gm_cuda_prepared_device(p);
     uint64_t scratch_bytes =
         p->fast ? gm_cuda_attention_scratch_bytes(device, p->plan->program) : 0;
-    struct layout l = layout_of(&p->values, &p->steps, scratch_bytes);
+    struct layout l = layout_of(&p->values, &p->fused, &p->steps, scratch_bytes);
     GM_TRY(gm_cuda_memory_new(device, l.size_bytes, "program's arena and scratch memory",
                               &p->memory, err));
     p->memory_bytes = l.size_bytes;
@@ -171,6 +187,7 @@ void gm_cuda_prepared_free(struct gm_prepared *prepared)
     gm_cuda_parameters_fini(p);
     gm_cuda_products_free(device, p->products);
     gm_cuda_values_fini(&p->values);
+    gm_cuda_fused_fini(&p->fused);
     gm_cuda_memory_free(device, p->memory, p->memory_bytes);
     gm_mem_free(p->fault_words);
     gm_mem_free(p->root_words);

@@ -4,6 +4,7 @@
 
 #include "backend/steps.h"
 #include "backends/cuda/fast.h"
+#include "backends/cuda/fuse.h"
 #include "backends/cuda/launch.h"
 
 /* Two places for the weights, which an update does not write where it reads them, times the eight
@@ -53,6 +54,7 @@ struct gm_cuda_prepared {
     bool fast;                         /* for fast/1 */
     struct gm_cuda_products *products; /* NULL: all by kernels */
     struct gm_cuda_values values;      /* with products */
+    struct gm_cuda_fused fused;        /* without */
     /* One block on the device: the arena, scratch memory, fault words, the trace's roots. */
     unsigned long long memory;
     uint64_t memory_bytes;

@@ -1,8 +1,8 @@
 /* Matrix products as tensor cores add them (kernels/num/tc.h), on tensor cores that do.
 
-   Operands are rounded to bf16 first and laid down with k along rows, whatever way they lay before:
-   rows are whole blocks of 32 terms, +0 behind the last. A block of steps that are all +0 leaves a
-   chain as it is.
+   Operands are in bf16, in rows of whole blocks of 32 elements, +0 behind the last. A block of
+   steps that are all +0 leaves a chain as it is. An operand with k down its columns is turned on
+   its way out of local memory, so one copy of a value serves all products.
 
    A block of 4 warps makes a tile of 128 or 64 rows and columns, a warp a quarter of it. Three
    stages of 32 terms of both operands stand in local memory: one is computed with while two are on
@@ -53,34 +53,60 @@ static __device__ __forceinline__ gm_u32 gm_te_at(gm_u32 row, gm_u32 four)
     return row * GM_TE_WORDS + (four ^ (row / 2 % 4)) * 4;
 }
 
+/* The same of a turned operand, whose stage has a row of QUARTER words for each term. */
 template <gm_u32 QUARTER>
+static __device__ __forceinline__ gm_u32 gm_te_turned_at(gm_u32 term, gm_u32 four)
+{
+    return term * QUARTER + (four ^ (term % 8)) * 4;
+}
+
+template <gm_u32 QUARTER, bool TURNED>
 static __device__ __forceinline__ void gm_te_fetch(gm_u32 *stage, const gm_te_operand &x,
                                                    gm_u32 word)
 {
+    enum { FOURS = TURNED ? QUARTER / 4 : 4 }; /* of a row */
     GM_UNROLL
     for (gm_u32 i = 0; i < 2 * QUARTER / 32; i++) {
-        gm_u32 row = 32 * i + threadIdx.x / 4, four = threadIdx.x % 4;
-        gm_copy_16(stage + gm_te_at(row, four), gm_te_row(x, row) + word + 4 * four, true);
+        const gm_u32 row = 128 / FOURS * i + threadIdx.x / FOURS, four = threadIdx.x % FOURS;
+        if constexpr (TURNED) {
+            const gm_u32 term = 2 * word + row, across = x.first / 2 + 4 * four;
+            const bool there = term < x.terms && across < x.words;
+            gm_copy_16(stage + gm_te_turned_at<QUARTER>(row, four),
+                       x.at + (there ? (gm_u64)term * x.words + across : 0), there);
+        } else {
+            gm_copy_16(stage + gm_te_at(row, four), gm_te_row(x, row) + word + 4 * four, true);
+        }
     }
 }
 
-/* chain += a . b^T over a stage, by a warp: QUARTER rows of each. */
-template <gm_u32 QUARTER>
-static __device__ __forceinline__ void gm_te_compute(float chain[QUARTER / 16][QUARTER / 8][4],
-                                                     const gm_u32 *a, const gm_u32 *b)
+/* Four matrices of 8 x 8 out of a stage. The lane's own begins at this row and this term. */
+template <gm_u32 QUARTER, bool TURNED>
+static __device__ __forceinline__ void gm_te_matrices(gm_u32 x[4], const gm_u32 *stage, gm_u32 row,
+                                                      gm_u32 term)
 {
-    const gm_u32 lane = threadIdx.x % 32;
+    if constexpr (TURNED)
+        gm_matrices_turned(x, stage + gm_te_turned_at<QUARTER>(term + threadIdx.x % 8, row / 8));
+    else
+        gm_matrices(x, stage + gm_te_at(row + threadIdx.x % 8, term / 8));
+}
+
+/* chain += a . b^T over a stage, by a warp: QUARTER rows of each, from `row` and `col` on. */
+template <gm_u32 QUARTER, bool TURNED_A, bool TURNED_B>
+static __device__ __forceinline__ void gm_te_compute(float chain[QUARTER / 16][QUARTER / 8][4],
+                                                     const gm_u32 *a, gm_u32 row, const gm_u32 *b,
+                                                     gm_u32 col)
+{
+    const gm_u32 odd = threadIdx.x / 8 % 2 * 8, upper = threadIdx.x / 16 % 2 * 8;
     GM_UNROLL
-    for (gm_u32 step = 0; step < 2; step++) {
+    for (gm_u32 term = 0; term < 32; term += 16) {
         gm_u32 left[QUARTER / 16][4];
         GM_UNROLL
         for (gm_u32 i = 0; i < QUARTER / 16; i++)
-            gm_matrices(left[i], a + gm_te_at(16 * i + lane % 16, 2 * step + lane / 16));
+            gm_te_matrices<QUARTER, TURNED_A>(left[i], a, row + 16 * i + odd, term + upper);
         GM_UNROLL
         for (gm_u32 j = 0; j < QUARTER / 16; j++) {
             gm_u32 right[4];
-            gm_matrices(right,
-                        b + gm_te_at(16 * j + lane / 16 * 8 + lane % 8, 2 * step + lane / 8 % 2));
+            gm_te_matrices<QUARTER, TURNED_B>(right, b, col + 16 * j + upper, term + odd);
             GM_UNROLL
             for (gm_u32 i = 0; i < QUARTER / 16; i++) {
                 gm_mma(chain[i][2 * j], left[i], right[0], right[1]);
@@ -105,11 +131,10 @@ static __device__ __forceinline__ void gm_te_close(float chain[QUARTER / 16][QUA
     }
 }
 
-template <gm_u32 QUARTER> static __device__ __forceinline__ void gm_te_matmul(GM_TE_PRODUCT)
+template <gm_u32 QUARTER, bool TURNED_A, bool TURNED_B>
+static __device__ __forceinline__ void gm_te_sum(
+    const gm_te_tile &tile, gm_u32 stages[GM_TE_STAGES][2][2 * QUARTER * GM_TE_WORDS])
 {
-    enum { STAGE = 2 * QUARTER * GM_TE_WORDS };
-    __shared__ __align__(16) gm_u32 stages[GM_TE_STAGES][2][STAGE];
-    const gm_te_tile tile = gm_te_tile_of(2 * QUARTER, 2 * QUARTER, GM_TE_GIVEN);
     const gm_u32 begin = tile.begin, end = tile.end;
     const gm_u32 warp_row = threadIdx.x / 64 * QUARTER, warp_col = threadIdx.x / 32 % 2 * QUARTER;
     float chain[QUARTER / 16][QUARTER / 8][4] = {};
@@ -117,8 +142,8 @@ template <gm_u32 QUARTER> static __device__ __forceinline__ void gm_te_matmul(GM
     /* One more stage is asked for, or none where there is none. */
     auto fetch = [&]() {
         if (next < end) {
-            gm_te_fetch<QUARTER>(stages[next_turn][0], tile.left, next);
-            gm_te_fetch<QUARTER>(stages[next_turn][1], tile.right, next);
+            gm_te_fetch<QUARTER, TURNED_A>(stages[next_turn][0], tile.left, next);
+            gm_te_fetch<QUARTER, TURNED_B>(stages[next_turn][1], tile.right, next);
         }
         gm_copies_close();
         next += GM_TE_WORDS;
@@ -130,8 +155,8 @@ template <gm_u32 QUARTER> static __device__ __forceinline__ void gm_te_matmul(GM
         gm_copies_await_but<1>();
         __syncthreads();
         fetch(); /* where the last round's was, which all have done with */
-        gm_te_compute<QUARTER>(chain, stages[turn][0] + warp_row * GM_TE_WORDS,
-                               stages[turn][1] + warp_col * GM_TE_WORDS);
+        gm_te_compute<QUARTER, TURNED_A, TURNED_B>(chain, stages[turn][0], warp_row,
+                                                   stages[turn][1], warp_col);
         turn = turn + 1 == GM_TE_STAGES ? 0 : turn + 1;
         const gm_u32 done = word + GM_TE_WORDS;
         if (done % GM_TE_SEGMENT == 0 || done == end)
@@ -139,6 +164,21 @@ template <gm_u32 QUARTER> static __device__ __forceinline__ void gm_te_matmul(GM
                                  gm_late(tile.right.first + warp_col),
                                  done - begin <= GM_TE_SEGMENT, done == end);
     }
+}
+
+/* Each way of lying has a loop of its own, without branches. */
+template <gm_u32 QUARTER> static __device__ __forceinline__ void gm_te_matmul(GM_TE_PRODUCT)
+{
+    __shared__ __align__(16) gm_u32 stages[GM_TE_STAGES][2][2 * QUARTER * GM_TE_WORDS];
+    const gm_te_tile tile = gm_te_tile_of(2 * QUARTER, 2 * QUARTER, GM_TE_GIVEN);
+    if ((flags & GM_TE_TURNED_LEFT) && (flags & GM_TE_TURNED_RIGHT))
+        gm_te_sum<QUARTER, true, true>(tile, stages);
+    else if (flags & GM_TE_TURNED_LEFT)
+        gm_te_sum<QUARTER, true, false>(tile, stages);
+    else if (flags & GM_TE_TURNED_RIGHT)
+        gm_te_sum<QUARTER, false, true>(tile, stages);
+    else
+        gm_te_sum<QUARTER, false, false>(tile, stages);
 }
 
 GM_GROUP_KERNEL(128)

@@ -4,31 +4,38 @@
 #define GM_CUDA_TENSOR_PRODUCT_TILE_H
 
 #include "backends/cuda/mma.h"
+#include "backends/cuda/tensor_operand.h"
 #include "kernels/groups/tile.h"
 
 enum {
     GM_TE_SEGMENT = GM_DOT_SEGMENT / 2, /* in words */
     GM_TE_BIAS = 1,                     /* flags */
     GM_TE_ONE_LEFT = 2,
+    GM_TE_TURNED_LEFT = 4,
+    GM_TE_TURNED_RIGHT = 8,
+    GM_TE_PADDING = 16, /* times the terms of `words` that lie behind the last one */
 };
 
 /* y (batch, m, n) = a (batch, m, words) . b (batch, n, words)^T + bias, into y's matrices from
    `first` on; with GM_TE_ONE_LEFT a is (m, words). Group: (tile, batch). With `segments` not 0
-   group (tile, s) makes the chain of segment `first` + s alone, and y is (segments, m, n). */
+   group (tile, s) makes the chain of segment `first` + s alone, and y is (segments, m, n).
+   A turned operand is (batch, terms, words of m or n); warpgroups take none. `addend`, unless it is
+   null, has the shape of y, lies elsewhere, and is added last. */
 #define GM_TE_PRODUCT                                                                              \
-    const gm_u32 *a, const gm_u32 *b, const float *bias, float *y, gm_u32 m, gm_u32 n,             \
-        gm_u32 words, gm_u32 flags, gm_u32 segments, gm_u32 first GM_GROUP_PARAMS
-#define GM_TE_GIVEN a, b, bias, y, m, n, words, flags, segments, first, gm_row_first
+    const gm_u32 *a, const gm_u32 *b, const float *bias, const float *addend, float *y, gm_u32 m,  \
+        gm_u32 n, gm_u32 words, gm_u32 flags, gm_u32 segments, gm_u32 first GM_GROUP_PARAMS
+#define GM_TE_GIVEN a, b, bias, addend, y, m, n, words, flags, segments, first, gm_row_first
 
-/* `count` rows of `words`, of which those from `first` on are the tile's. */
+/* `count` rows of `words`, of which those from `first` on are the tile's. Of a turned operand
+   they are columns, and there is a row of `words` for each term. */
 struct gm_te_operand {
     const gm_u32 *at;
-    gm_u32 words, first, count;
+    gm_u32 words, first, count, terms;
 };
 
 struct gm_te_out {
     float *at; /* (m, n) */
-    const float *bias;
+    const float *bias, *addend;
     gm_u32 m, n;
     bool has_bias;
 };
@@ -39,17 +46,29 @@ struct gm_te_tile {
     gm_u32 begin, end; /* words of the operands' rows */
 };
 
+static __device__ __forceinline__ gm_te_operand gm_te_operand_of(const gm_u32 *x, gm_u64 matrix,
+                                                                 gm_u32 first, gm_u32 count,
+                                                                 gm_u32 terms, bool turned)
+{
+    const gm_u32 words = gm_te_words(turned ? count : terms);
+    return {x + matrix * (turned ? terms : count) * words, words, first, count, terms};
+}
+
 static __device__ __forceinline__ gm_te_tile gm_te_tile_of(gm_u32 rows, gm_u32 cols, GM_TE_PRODUCT)
 {
     const struct gm_tile_place place = gm_tile_place(blockIdx.x, m, n, rows, cols);
     const bool split = segments > 0;
     const gm_u64 group = GM_GROUP(1), matrix = split ? 0 : group;
     const gm_u32 begin = split ? (first + (gm_u32)group) * GM_TE_SEGMENT : 0;
-    return {{a + (flags & GM_TE_ONE_LEFT ? 0 : matrix * m * words), words, place.row, m},
-            {b + matrix * n * words, words, place.col, n},
-            {y + (split ? group : first + group) * m * n, bias, m, n, (flags & GM_TE_BIAS) != 0},
-            begin,
-            split && words - begin > GM_TE_SEGMENT ? begin + GM_TE_SEGMENT : words};
+    const gm_u32 terms = 2 * words - flags / GM_TE_PADDING;
+    const gm_u64 at = (split ? group : first + group) * m * n;
+    return {
+        gm_te_operand_of(a, flags & GM_TE_ONE_LEFT ? 0 : matrix, place.row, m, terms,
+                         flags & GM_TE_TURNED_LEFT),
+        gm_te_operand_of(b, matrix, place.col, n, terms, flags & GM_TE_TURNED_RIGHT),
+        {y + at, bias, addend == nullptr ? nullptr : addend + at, m, n, (flags & GM_TE_BIAS) != 0},
+        begin,
+        split && words - begin > GM_TE_SEGMENT ? begin + GM_TE_SEGMENT : words};
 }
 
 /* A row of the tile. Beyond the operand's last one that comes again: what it gives is not stored.
@@ -81,22 +100,29 @@ static __device__ __forceinline__ void gm_te_pair_put(const gm_te_out &y, gm_u32
         at[1] = pair.x[1];
 }
 
+/* sum += what x, of the shape of y, has in its places; +0 where it is not `there`. */
+template <gm_u32 COUNT>
+static __device__ __forceinline__ void gm_te_add(const gm_te_out &y, const float *x, gm_u32 row,
+                                                 gm_u32 col, float sum[COUNT][4], bool there)
+{
+    GM_UNROLL
+    for (gm_u32 i = 0; i < 4 * COUNT; i++) {
+        const gm_u32 down = i / 2 % 2 * 8, across = i / 4 * 8 + i % 2;
+        const float *at = x + ((gm_u64)(row + down) * y.n + col);
+        sum[i / 4][i % 4] += there && row + down < y.m && col + across < y.n ? at[across] : 0.0f;
+    }
+}
+
 /* 16 rows by 8 COUNT columns of y, which a warp holds as the c of mma.h: y = the total so far,
-   +0 at `first`, plus `sum`, plus the bias at `last`. All is read before anything is written, or
-   each read would wait for the write before it. */
+   +0 at `first`, plus `sum`, plus the bias and the addend at `last`. All is read before anything is
+   written, or each read would wait for the write before it. */
 template <gm_u32 COUNT>
 static __device__ __forceinline__ void gm_te_put(const gm_te_out &y, gm_u32 row, gm_u32 col,
                                                  float sum[COUNT][4], bool first, bool last)
 {
     row += threadIdx.x % 32 / 4;
     col += threadIdx.x % 4 * 2;
-    GM_UNROLL
-    for (gm_u32 i = 0; i < 4 * COUNT; i++) {
-        const gm_u32 down = i / 2 % 2 * 8, across = i / 4 * 8 + i % 2;
-        const float *total = y.at + ((gm_u64)(row + down) * y.n + col);
-        sum[i / 4][i % 4] +=
-            !first && row + down < y.m && col + across < y.n ? total[across] : 0.0f;
-    }
+    gm_te_add<COUNT>(y, y.at, row, col, sum, !first);
     if (last && y.has_bias) {
         GM_UNROLL
         for (gm_u32 i = 0; i < 2 * COUNT; i++) {
@@ -106,6 +132,8 @@ static __device__ __forceinline__ void gm_te_put(const gm_te_out &y, gm_u32 row,
             sum[i / 2][i % 2 + 2] += bias;
         }
     }
+    if (last && y.addend != nullptr)
+        gm_te_add<COUNT>(y, y.addend, row, col, sum, true);
     GM_UNROLL
     for (gm_u32 j = 0; j < COUNT; j++) {
         gm_te_pair_put(y, row, col + 8 * j, sum[j]);

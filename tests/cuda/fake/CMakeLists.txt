@@ -13,26 +13,30 @@ foreach(text ${texts})
 endforeach()
 foreach(text backends/cuda/bf16.cl backends/cuda/attention.cu backends/cuda/halves.cu
     backends/cuda/tensor.cu backends/cuda/tensor_conv.cu backends/cuda/tensor_attention.cu
-    backends/cuda/tensor_attention_grad.cu backends/cuda/tensor_warpgroups.cu)
+    backends/cuda/tensor_attention_grad.cu backends/cuda/tensor_map.cu backends/cuda/tensor_warpgroups.cu)
   string(APPEND GM_FAKE_INCLUDES "#include \"${text}\"\n")
 endforeach()
 configure_file(kernels.cpp.in ${CMAKE_CURRENT_BINARY_DIR}/kernels.cpp @ONLY)
 
 # The folder of the fakes comes first: backends/cuda/mma.h and wgmma.h are its own.
-function(fake_library target file)
-  add_library(${target} SHARED ${ARGN})
-  set_target_properties(${target} PROPERTIES PREFIX "" SUFFIX "" OUTPUT_NAME ${file}
-    LIBRARY_OUTPUT_DIRECTORY ${folder} BUILD_RPATH ${folder})
+function(fake_options target)
   target_compile_options(${target} PRIVATE ${warnings} -ffp-contract=off)
   target_compile_definitions(${target} PRIVATE _GNU_SOURCE)
   target_include_directories(${target} PRIVATE ${CMAKE_CURRENT_SOURCE_DIR}
     $<TARGET_PROPERTY:gm_cuda,INTERFACE_INCLUDE_DIRECTORIES>)
 endfunction()
 
-set(driver block.c driver.c driver_memory.c driver_work.c memory.c queue.c
-  ${CMAKE_CURRENT_BINARY_DIR}/kernels.cpp)
+function(fake_library target file)
+  add_library(${target} SHARED ${ARGN})
+  set_target_properties(${target} PROPERTIES PREFIX "" SUFFIX "" OUTPUT_NAME ${file}
+    LIBRARY_OUTPUT_DIRECTORY ${folder} BUILD_RPATH ${folder})
+  fake_options(${target})
+endfunction()
+
+set(driver block.c driver.c driver_memory.c driver_work.c memory.c queue.c)
 find_package(Threads REQUIRED)
-fake_library(fake_cuda libcuda.so.1 ${driver} order_untold.c)
+fake_library(fake_cuda libcuda.so.1 ${driver} ${CMAKE_CURRENT_BINARY_DIR}/kernels.cpp order_untold.c
+  order_untouched.c)
 target_link_libraries(fake_cuda PRIVATE Threads::Threads)
 # A device stops where a vector is read or written beside its place.
 target_compile_options(fake_cuda PRIVATE
@@ -51,8 +55,17 @@ fake_library(fake_nvml libnvidia-ml.so.1 nvml.c)
 
 # The driver once more, for a program under ThreadSanitizer, which then watches what kernels do.
 if(NOT GM_SANITIZE)
+  add_library(fake_watched OBJECT ${CMAKE_CURRENT_BINARY_DIR}/kernels.cpp)
+  set_target_properties(fake_watched PROPERTIES POSITION_INDEPENDENT_CODE ON)
+  fake_options(fake_watched)
+  target_compile_options(fake_watched PRIVATE -fsanitize=thread)
   set(folder ${CMAKE_CURRENT_BINARY_DIR}/lib-races)
-  fake_library(fake_cuda_races libcuda.so.1 ${driver} order_told.c)
-  target_compile_options(fake_cuda_races PRIVATE $<$<COMPILE_LANGUAGE:CXX>:-fsanitize=thread>)
-  target_link_libraries(fake_cuda_races PRIVATE Threads::Threads)
+  fake_library(fake_cuda_races libcuda.so.1 ${driver} order_told.c order_untouched.c)
+  target_link_libraries(fake_cuda_races PRIVATE fake_watched Threads::Threads)
+  # The same kernels, with a counter of bytes in ThreadSanitizer's place.
+  set(folder ${CMAKE_CURRENT_BINARY_DIR}/lib-touches)
+  set(GM_FAKE_TOUCHES_FOLDER ${folder} PARENT_SCOPE)
+  fake_library(fake_cuda_touches libcuda.so.1 ${driver} order_untold.c order_touched.c)
+  target_link_libraries(fake_cuda_touches PRIVATE fake_watched Threads::Threads)
+  target_link_options(fake_cuda_touches PRIVATE LINKER:--wrap=memcpy)
 endif()

@@ -198,6 +198,7 @@ void fake_kernel_run(const struct fake_kernel *kernel, void *const *params, stru
     gridDim = grid;
     blockDim = block;
     ++*kernel->runs;
+    fake_order_launch(true);
     /* In no order that anybody may rely on: by steps of a prime, which meet each block once. */
     const uint64_t count = (uint64_t)grid.x * grid.y, step = PRIME % count;
     for (uint64_t i = 0, at = *kernel->runs % count; i < count; i++, at = (at + step) % count) {
@@ -205,4 +206,5 @@ void fake_kernel_run(const struct fake_kernel *kernel, void *const *params, stru
         blockIdx.y = (unsigned)(at / grid.x);
         block_run(kernel, params);
     }
+    fake_order_launch(false);
 }

@@ -442,6 +442,7 @@ uint64_t gm_fake_cuda_counter(const char *name)
     } counters[] = {
         {"kernels", fake.kernels},   {"launches", fake.launches},       {"graphs", fake.graphs},
         {"captures", fake.captures}, {"allocations", fake.allocations}, {"products", fake.products},
+        {"bytes", fake.bytes},
     };
     for (size_t i = 0; i < sizeof counters / sizeof *counters; i++) {
         if (strcmp(counters[i].name, name) == 0)

@@ -82,6 +82,8 @@ bool fake_memory_free(int device, unsigned long long address);
 void *fake_memory_at(int device, unsigned long long address, size_t size_bytes);
 /* Whether `address` lies in the allocation that begins at `first`. */
 bool fake_memory_within(unsigned long long first, unsigned long long address);
+/* Whether this address of the process is one of a device's memory. */
+bool fake_memory_holds(const void *at);
 uint64_t fake_memory_used(int device);
 unsigned fake_memory_count(int device);
 void *fake_host_new(int device, size_t size_bytes);
@@ -186,6 +188,7 @@ struct fake_state {
     uint64_t captures;    /* graphs made */
     uint64_t allocations; /* of device memory, ever */
     uint64_t products;    /* of cuBLASLt that ran */
+    uint64_t bytes;       /* that kernels read and wrote, where order_touched.c counts them */
     uint64_t capture_last;
 };
 extern struct fake_state fake;
@@ -196,7 +199,7 @@ FAKE_EXPORT void gm_fake_cuda_call(struct CUstream_st *stream, void (*call)(int 
                                    const unsigned long long *pointers, unsigned pointer_count);
 FAKE_EXPORT void *gm_fake_cuda_at(int device, unsigned long long address, size_t size_bytes);
 FAKE_EXPORT void gm_fake_cuda_product(void); /* one more was multiplied */
-/* For tests: "kernels", "launches", "graphs", "captures", "allocations", "products", or a kernel's
-   name: how often it ran. */
+/* For tests: "kernels", "launches", "graphs", "captures", "allocations", "products", "bytes", or a
+   kernel's name: how often it ran. */
 FAKE_EXPORT uint64_t gm_fake_cuda_counter(const char *name);
 #endif

@@ -109,6 +109,11 @@ bool fake_memory_within(unsigned long long first, unsigned long long address)
     return block != NULL && block->data == real(first);
 }
 
+bool fake_memory_holds(const void *at)
+{
+    return find(at, 1, false) != NULL;
+}
+
 uint64_t fake_memory_used(int device)
 {
     uint64_t used = 0;

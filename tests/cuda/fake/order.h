@@ -19,5 +19,7 @@ void fake_order_give(enum fake_point point);
 void fake_order_take(enum fake_point point);
 /* Whether anybody looks at what this thread does, until it says otherwise. */
 void fake_order_watch(bool watched);
+/* Before a kernel's first block and after its last: order_touched.c counts its bytes. */
+void fake_order_launch(bool running);
 
 #endif

@@ -1,0 +1,51 @@
+/* Fewer passes over memory for programs on tensor cores, with the same bits. The list of launches
+   is rewritten:
+
+   - a product that is only there to be added to something adds it itself;
+   - a value gets one copy in bf16 for all who read it so, from the kernel that computes it if that
+     works on single elements;
+   - such kernels run as one where they follow each other;
+   - what nobody reads in f32 any more is not written. Taking a root is reading.
+
+   So lifetimes are not the plan's, and the arena is laid out anew. */
+#ifndef GM_CUDA_FUSE_H
+#define GM_CUDA_FUSE_H
+
+#include "backend/steps.h"
+
+/* Among the arguments of fused steps, value_count + v is the copy in bf16 of value v. */
+struct gm_cuda_fused {
+    uint64_t *offsets; /* in the arena, of values and copies; NULL: the steps are as they were */
+    uint64_t arena_bytes;
+};
+
+/* What arena and scratch memory together may grow by; else less is fused, or nothing. */
+enum { GM_CUDA_FUSE_SLACK_BYTES = 1 << 20 };
+
+/* Leaves alone steps without tensor cores, and those whose transfers or kept values rely on the
+   plan's places. Free with gm_cuda_fused_fini, after failure too. */
+enum gm_status gm_cuda_fuse(struct gm_steps *steps, struct gm_cuda_fused *out,
+                            struct gm_error *err) GM_MUST_USE;
+void gm_cuda_fused_fini(struct gm_cuda_fused *fused);
+
+static inline bool gm_cuda_in_arena(const struct gm_plan *plan, uint64_t value)
+{
+    return value >= plan->program->value_count || plan->values[value].place == GM_PLACE_ARENA ||
+           plan->values[value].place == GM_PLACE_NOWHERE;
+}
+
+static inline bool gm_cuda_fused_holds(const struct gm_cuda_fused *fused,
+                                       const struct gm_plan *plan, uint64_t value)
+{
+    return fused->offsets != NULL && gm_cuda_in_arena(plan, value);
+}
+
+/* ---- fuse_place.c ---- */
+
+/* Of a value or a copy. */
+uint64_t gm_cuda_fused_size_bytes(const struct gm_program *program, uint64_t value);
+/* Each lives from the first step that names it to the last. GM_NO_MEMORY. */
+enum gm_status gm_cuda_fused_place(const struct gm_steps *steps,
+                                   struct gm_cuda_fused *out) GM_MUST_USE;
+
+#endif

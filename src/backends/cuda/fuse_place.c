@@ -1,0 +1,67 @@
+/* Where the values and copies of fused steps lie. */
+#include "backend/lower_gpu.h"
+#include "backends/cuda/fuse.h"
+#include "base/mem.h"
+#include "core/plan_fit.h"
+
+uint64_t gm_cuda_fused_size_bytes(const struct gm_program *program, uint64_t value)
+{
+    if (value < program->value_count)
+        return gm_tensor_size_bytes(&program->values[value]);
+    const struct gm_tensor_desc *desc = &program->values[value - program->value_count];
+    return gm_tensor_rows(desc) * gm_lower_gpu_words(gm_tensor_cols(desc)) * sizeof(uint32_t);
+}
+
+/* In the order of their first use. `numbers`: of each value's block, from 1. Returns how many. */
+static uint32_t blocks_find(const struct gm_steps *steps, struct gm_plan_block *blocks,
+                            uint64_t *numbers)
+{
+    const uint64_t align = GM_PLAN_ALIGN_BYTES;
+    uint32_t count = 0;
+    for (uint32_t s = 0; s < steps->count; s++) {
+        for (uint32_t i = 0; i < steps->steps[s].arg_count; i++) {
+            const struct gm_step_arg *arg = &steps->args[steps->steps[s].arg_first + i];
+            if (arg->kind != GM_STEP_VALUE || !gm_cuda_in_arena(steps->plan, arg->number))
+                continue;
+            if (numbers[arg->number] == 0) {
+                const uint64_t size_bytes = gm_cuda_fused_size_bytes(steps->program, arg->number);
+                blocks[count] = (struct gm_plan_block){
+                    .size_bytes =
+                        size_bytes == 0 ? align : (size_bytes + align - 1) / align * align,
+                    .first = s};
+                numbers[arg->number] = ++count;
+            }
+            blocks[numbers[arg->number] - 1].last = s;
+        }
+    }
+    return count;
+}
+
+static enum gm_status place(const struct gm_steps *steps, struct gm_plan_block *blocks,
+                            struct gm_cuda_fused *out)
+{
+    const uint32_t count = blocks_find(steps, blocks, out->offsets);
+    GM_TRY(count <= GM_PLAN_BY_SIZE_MAX
+               ? gm_plan_fit_by_size(blocks, count, &out->arena_bytes)
+               : gm_plan_fit_by_time(blocks, count, steps->count, &out->arena_bytes));
+    for (uint64_t v = 0; v < 2 * (uint64_t)steps->program->value_count; v++)
+        out->offsets[v] = out->offsets[v] == 0 ? 0 : blocks[out->offsets[v] - 1].offset_bytes;
+    return GM_OK;
+}
+
+enum gm_status gm_cuda_fused_place(const struct gm_steps *steps, struct gm_cuda_fused *out)
+{
+    const size_t most = 2 * (size_t)steps->program->value_count;
+    struct gm_plan_block *blocks = gm_mem_new(most, sizeof *blocks);
+    out->offsets = gm_mem_new(most, sizeof *out->offsets);
+    const enum gm_status status =
+        blocks == NULL || out->offsets == NULL ? GM_NO_MEMORY : place(steps, blocks, out);
+    gm_mem_free(blocks);
+    return status;
+}
+
+void gm_cuda_fused_fini(struct gm_cuda_fused *fused)
+{
+    gm_mem_free(fused->offsets);
+    *fused = (struct gm_cuda_fused){0};
+}

@@ -1,0 +1,138 @@
+/* Kernels that write operands for tensor cores (tensor_operand.h) as they compute them. An item has
+   four neighbours of a row of the operand, and a group 1024 elements. */
+#include "backends/cuda/tensor_map.h"
+#include "backends/cuda/tensor_operand.h"
+#include "kernels/groups/loss.cl"
+#include "kernels/groups/map.cl"
+#include "kernels/num/quant.h"
+
+struct gm_tm_place {
+    gm_u64 four; /* of the operand */
+    gm_u64 row;
+    gm_u32 col, cols;
+};
+
+static __device__ __forceinline__ gm_tm_place gm_tm_place_of(gm_u32 cols)
+{
+    const gm_u64 four = (gm_u64)blockIdx.x * 256 + threadIdx.x;
+    const gm_u32 across = gm_te_words(cols) / 2;
+    const gm_u64 row = four >> 32 == 0 ? (gm_u32)four / across : four / across; /* which is slow */
+    return {four, row, (gm_u32)(four - row * across) * 4, cols};
+}
+
+/* `whole`: the row begins at a multiple of 16 bytes and ends at one. */
+static __device__ __forceinline__ void gm_tm_read(float v[4], const float *row,
+                                                  const gm_tm_place &at, bool whole)
+{
+    if (whole && at.col < at.cols) {
+        const gm_f4 x = *reinterpret_cast<const gm_f4 *>(row + at.col);
+        v[0] = x.x, v[1] = x.y, v[2] = x.z, v[3] = x.w;
+        return;
+    }
+    GM_UNROLL
+    for (gm_u32 j = 0; j < 4; j++)
+        v[j] = at.col + j < at.cols ? row[at.col + j] : 0.0f;
+}
+
+static __device__ __forceinline__ void gm_tm_write(float *row, const float v[4],
+                                                   const gm_tm_place &at)
+{
+    if (at.cols % 4 == 0 && at.col < at.cols) {
+        *reinterpret_cast<gm_f4 *>(row + at.col) = GM_F4(v[0], v[1], v[2], v[3]);
+        return;
+    }
+    GM_UNROLL
+    for (gm_u32 j = 0; j < 4; j++) {
+        if (at.col + j < at.cols)
+            row[at.col + j] = v[j];
+    }
+}
+
+static __device__ __forceinline__ void gm_tm_lay(gm_half4 *operand, float v[4],
+                                                 const gm_tm_place &at)
+{
+    GM_UNROLL
+    for (gm_u32 j = 0; j < 4; j++)
+        v[j] = at.col + j < at.cols ? v[j] : 0.0f;
+    operand[at.four] = gm_narrow<gm_half4>(v);
+}
+
+#define GM_TM_CASE(stage, value)                                                                   \
+    case stage:                                                                                    \
+        GM_UNROLL                                                                                  \
+        for (gm_u32 j = 0; j < 4; j++)                                                             \
+            v[j] = (value);                                                                        \
+        break
+
+static __device__ __forceinline__ void gm_tm_apply(gm_u32 stage, float v[4], const float w[4],
+                                                   float factor)
+{
+    switch (stage) {
+        GM_TM_CASE(GM_TM_COPY, gm_map_copy(v[j]));
+        GM_TM_CASE(GM_TM_SCALE, GM_MAP_SCALE(v[j]));
+        GM_TM_CASE(GM_TM_GELU, gm_map_gelu(v[j]));
+        GM_TM_CASE(GM_TM_GELU_TANH, gm_map_gelu_tanh(v[j]));
+        GM_TM_CASE(GM_TM_SILU, gm_map_silu(v[j]));
+        GM_TM_CASE(GM_TM_ADD, gm_map_add(v[j], w[j]));
+        GM_TM_CASE(GM_TM_MUL, gm_map_mul(v[j], w[j]));
+        GM_TM_CASE(GM_TM_GELU_GRAD, gm_map_gelu_grad(w[j], v[j]));
+        GM_TM_CASE(GM_TM_GELU_TANH_GRAD, gm_map_gelu_tanh_grad(w[j], v[j]));
+        GM_TM_CASE(GM_TM_SILU_GRAD, gm_map_silu_grad(w[j], v[j]));
+    }
+}
+
+/* Up to four operations on single elements, one after the other, of the `cols` columns of x (rows,
+   x_cols) from x_first on. The first of `stages` is in its lowest bits. Tensors that no stage reads
+   are null, and so may be either of y (rows, cols) and its operand. */
+GM_GROUP_KERNEL(256)
+void gm_k_tensor_map(const float *x, const float *w0, const float *w1, const float *w2,
+                     const float *w3, float *y, gm_half4 *operand, gm_u64 rows, gm_u32 cols,
+                     gm_u32 x_cols, gm_u32 x_first, gm_u32 stages, float factor GM_GROUP_PARAMS)
+{
+    const gm_tm_place at = gm_tm_place_of(cols);
+    float v[4], w[GM_TM_STAGES][4] = {};
+    (void)gm_row_first;
+    if (at.row >= rows)
+        return;
+    gm_tm_read(v, x + at.row * x_cols + x_first, at, (cols | x_cols | x_first) % 4 == 0);
+    if (stages == GM_TM_CROSS_ENTROPY_GRAD || stages == GM_TM_TOKEN_LOSSES_GRAD) {
+        const gm_u32 t = reinterpret_cast<const gm_u32 *>(w0)[at.row];
+        const float best = w1[at.row], sum = w2[at.row];
+        const float scale = w3[stages == GM_TM_TOKEN_LOSSES_GRAD ? at.row : 0];
+        GM_UNROLL
+        for (gm_u32 j = 0; j < 4; j++)
+            v[j] =
+                gm_cross_entropy_dx(v[j], best, sum, at.col + j == t, t == GM_LOSS_IGNORED, scale);
+    } else {
+        /* All are asked for before the first is waited for. */
+        const float *const tensors[GM_TM_STAGES] = {w0, w1, w2, w3};
+        GM_UNROLL
+        for (gm_u32 i = 0; i < GM_TM_STAGES; i++) {
+            if (tensors[i] != nullptr)
+                gm_tm_read(w[i], tensors[i] + at.row * cols, at, cols % 4 == 0);
+        }
+        GM_UNROLL
+        for (gm_u32 i = 0; i < GM_TM_STAGES; i++)
+            gm_tm_apply(stages >> GM_TM_STAGE_BITS * i & 0xff, v, w[i], factor);
+    }
+    if (y != nullptr)
+        gm_tm_write(y + at.row * cols, v, at);
+    if (operand != nullptr)
+        gm_tm_lay(operand, v, at);
+}
+
+/* Weights (rows, cols) in any format of kernels/num/quant.h. */
+GM_GROUP_KERNEL(256)
+void gm_k_tensor_weights(const unsigned short *x, gm_half4 *operand, gm_u64 rows, gm_u32 cols,
+                         gm_u32 format GM_GROUP_PARAMS)
+{
+    const gm_tm_place at = gm_tm_place_of(cols);
+    float v[4];
+    (void)gm_row_first;
+    if (at.row >= rows)
+        return;
+    GM_UNROLL
+    for (gm_u32 j = 0; j < 4; j++)
+        v[j] = at.col + j < cols ? gm_weight_at(x, at.row * cols + at.col + j, format) : 0.0f;
+    gm_tm_lay(operand, v, at);
+}

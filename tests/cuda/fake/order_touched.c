@@ -1,0 +1,110 @@
+/* Counts the distinct bytes of device memory that each launch reads, and those that it writes. The
+   kernels are compiled as for ThreadSanitizer, whose calls before every access end here. */
+#include <string.h>
+
+#include "fake.h"
+#include "order.h"
+
+enum { PIECE_BYTES = 16, SLOT_BITS = 21, SLOTS = 1 << SLOT_BITS };
+
+static struct piece {
+    uintptr_t number;  /* its address in pieces; 0: the slot is free */
+    uint16_t bytes[2]; /* a bit for each that was read, and written */
+} slots[SLOTS];
+static uint32_t used[SLOTS / 2], used_count;
+static bool counting;
+
+static struct piece *piece_of(uintptr_t number)
+{
+    uint32_t slot = (uint32_t)(number * UINT64_C(0x9e3779b97f4a7c15) >> (64 - SLOT_BITS));
+    while (slots[slot].number != number && slots[slot].number != 0)
+        slot = (slot + 1) % SLOTS;
+    if (slots[slot].number == 0) {
+        if (used_count == SLOTS / 2)
+            fake_fail("a launch touches too many bytes to count them");
+        slots[slot].number = number;
+        used[used_count++] = slot;
+    }
+    return &slots[slot];
+}
+
+static void touch(const void *at, size_t size_bytes, bool written)
+{
+    for (uintptr_t first = (uintptr_t)at, end = first + size_bytes; counting && first < end;) {
+        const uintptr_t skip = first % PIECE_BYTES;
+        const uintptr_t count = end - first < PIECE_BYTES - skip ? end - first : PIECE_BYTES - skip;
+        piece_of(first / PIECE_BYTES)->bytes[written] |= (uint16_t)(((1U << count) - 1) << skip);
+        first += count;
+    }
+}
+
+void fake_order_launch(bool running)
+{
+    counting = running;
+    while (used_count > 0) {
+        struct piece *piece = &slots[used[--used_count]];
+        if (fake_memory_holds((const void *)(piece->number * PIECE_BYTES)))
+            fake.bytes += (uint64_t)(__builtin_popcount(piece->bytes[0]) +
+                                     __builtin_popcount(piece->bytes[1]));
+        *piece = (struct piece){0};
+    }
+}
+
+/* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the compiler's names */
+#define HOOK(name, size_bytes, written)                                                            \
+    void __tsan_##name(const void *at)                                                             \
+    {                                                                                              \
+        touch(at, size_bytes, written);                                                            \
+    }
+#define HOOKS(n)                                                                                   \
+    HOOK(read##n, n, false)                                                                        \
+    HOOK(write##n, n, true)                                                                        \
+    HOOK(unaligned_read##n, n, false)                                                              \
+    HOOK(unaligned_write##n, n, true)
+
+HOOKS(1)
+HOOKS(2)
+HOOKS(4)
+HOOKS(8)
+HOOKS(16)
+HOOK(func_entry, 0, false)
+
+void __tsan_func_exit(void)
+{
+}
+
+void __tsan_init(void)
+{
+}
+
+void __tsan_read_range(const void *at, size_t size_bytes)
+{
+    touch(at, size_bytes, false);
+}
+
+void __tsan_write_range(const void *at, size_t size_bytes)
+{
+    touch(at, size_bytes, true);
+}
+
+void *__real_memcpy(void *target, const void *source, size_t size_bytes);
+
+void *__wrap_memcpy(void *target, const void *source, size_t size_bytes)
+{
+    touch(source, size_bytes, false);
+    touch(target, size_bytes, true);
+    return __real_memcpy(target, source, size_bytes);
+}
+
+/* Newer releases of Clang call these. */
+void *__tsan_memcpy(void *target, const void *source, size_t size_bytes)
+{
+    return __wrap_memcpy(target, source, size_bytes);
+}
+
+void *__tsan_memset(void *target, int byte, size_t size_bytes)
+{
+    touch(target, size_bytes, true);
+    return memset(target, byte, size_bytes);
+}
+/* NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */

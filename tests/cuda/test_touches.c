@@ -1,0 +1,44 @@
+/* The counts of traffic.h are what the kernels read and write, as the driver sees them do it. */
+#include <stdlib.h>
+
+#include "../backend/shapes.h"
+#include "../backend/subject.h"
+#include "backends/cuda/device.h"
+#include "gm_test.h"
+#include "kit.h"
+#include "small_models.h"
+#include "traffic.h"
+
+enum { RUNS = 2 }; /* of subject_run */
+
+static void expect_counted(const struct shape *shape, enum gm_trace trace)
+{
+    setenv("GM_FAKE_CUDA_CAPABILITY", "89", 1);
+    struct gm_device *device = cuda_open(NULL);
+    struct gm_program *program = shape_program(shape);
+    struct gm_tuning tuning = gm_cuda_device_of(device)->tuning;
+    struct gm_plan *plan;
+    tuning.tensor = gm_profile_tc(device->native);
+    gm_program_profile_set(program, device->native);
+    const struct subject subject = {
+        .program = program, .profile = device->native, .classes = SMALL_CLASSES, .iterations = 1};
+    cr_assert_eq(gm_plan_new(program, trace, &plan, NULL), GM_OK);
+    const struct traffic counted = traffic_of(plan, &tuning);
+    const uint64_t bytes = cuda_counter("bytes"), kernels = cuda_counter("kernels");
+    (void)subject_run(device, &subject, plan);
+    const double ratio = (double)(RUNS * counted.bytes) / (double)(cuda_counter("bytes") - bytes);
+    cr_assert(ratio > 0.99 && ratio < 1.01, "%.4f of the bytes touched", ratio);
+    cr_assert_eq(RUNS * counted.launches, cuda_counter("kernels") - kernels);
+    gm_program_free(program);
+    device->ops->close(device);
+}
+
+Test(cuda_touches, a_whole_gpt2)
+{
+    expect_counted(&(struct shape){SMALL_GPT2, 1, 64, 0, 0}, GM_TRACE_NONE);
+}
+
+Test(cuda_touches, a_traced_adapter)
+{
+    expect_counted(&(struct shape){SMALL_LLAMA, 1, 32, 4, GM_DTYPE_BF16}, GM_TRACE_ROOTS);
+}
