@@ -27,6 +27,8 @@ function over(a, b) { return a > 0 && b > 0 ? a / b : "" }
 /fast\/1 training step gpt2 124M, / { fast = before("tokens/s") }
 /^products of one GPT-2 124M step of .* first: / { products = before("tokens/s") } # the last is the step's
 /"name": "PyTorch / { match($0, /"median": [0-9.]+/); torch = substr($0, RSTART + 10, RLENGTH - 10) }
+/^tensor2[45]\/2 QLoRA step / { qlora = before("tokens/s") }
+/^PEFT QLoRA step / { peft = before("tokens/s") }
 / stream .* of copy$/ {
     match($0, / stream [a-z_]+/)
     streams[++stream_count] = substr($0, RSTART + 8, RLENGTH - 8)
@@ -43,6 +45,9 @@ END {
     row("a `fast/1` step of GPT-2 124M, of PyTorch's speed", "at least", 1, over(fast, torch))
     row("exact products on tensor cores, of cuBLASLt", "at least", 0.70, no_library ? "" : beside["cuBLASLt"])
     row("an exact step of GPT-2 124M on tensor cores, of `fast/1`", "at least", 0.60, no_library ? "" : over(tensor, fast))
+    row("an exact QLoRA step of Llama 3.1 8B, of PEFT's speed", "at least", 1, over(qlora, peft))
+    if (card ~ /RTX-4090$/)
+        row("the same, of the 2,413 tokens/s that torchtune publishes for this card", "at least", 1, over(qlora, 2413))
     for (i = 1; i <= stream_count; i++)
         row("`" streams[i] "`, of the copy bandwidth", "at least", 0.80, shares[i])
     row("a traced step of 2 x 1024 tokens, of a plain one's time", "at most", 1.05, traced_long)

@@ -58,6 +58,10 @@ echo 'products of one GPT-2 124M step of 16384 tokens, first: 409.6 ms alone, 40
 program_new build-gpu/bench/audit/bench_trace 'echo "gpt2 124M, 2 x 1024       15.4      15.9   1.0325 (1.0 to 1.1)  2810   8.5"'
 program_new build-gpu/bench/tune/bench_tune "echo tune \"\$@\" >>$tree/calls"
 program_new bin/python3 "echo python3 \"\$@\" >>$tree/calls
+case \"\$*\" in
+*qlora*--gradmill*) echo 'tensor25/2 QLoRA step a/b, 2 x 2048 2654.3 tokens/s (1.0 to 2.0)'; exit ;;
+*qlora*) echo 'PEFT QLoRA step a/b, 2 x 2048 2000.0 tokens/s (1.0 to 2.0)'; exit ;;
+esac
 echo '{\"name\": \"PyTorch 2.9, gpt2 124M step\", \"unit\": \"tokens/s\", \"median\": 500000.0}'"
 run_expect 0 'of the speed that its products alone have | at least 0.70 | 0.750 |' bench/gpu/run
 called 'install-deps'
@@ -66,13 +70,17 @@ called 'tune cuda --write src/backends/cuda/tuning.def'
 called 'beside cuda --tokens 16384 ' # the step's
 called 'beside cuda cuda --profile tensor25/2 --beside-profile fast/1 '
 called 'gpt2_torch.py --batch 64 --length 1024'
+called 'qlora.py --model .* --gradmill build-gpu/src/cli/gradmill --profile tensor25/2$'
 page=$(ls "$tree"/bench/results/gpu-*-NVIDIA-H200.md) || fail "no page was written"
 for line in 'PEDANTIC_MATH | at least 0.90 | 0.912 |' 'PyTorch.* | at least 1.00 | 0.800, \*\*missed\*\* |' \
     'of cuBLASLt | at least 0.70 | 0.734 |' 'on tensor cores, of .* | at least 0.60 | 0.650 |' \
     '`add`, .* | at least 0.80 | 0.900 |' '`adamw`, .* | 0.750, \*\*missed' \
-    '2 x 1024 .* | at most 1.05 | 1.032 |' '1 x 256 .* | not measured |'; do
+    'of PEFT.s speed | at least 1.00 | 1.327 |' '2 x 1024 .* | at most 1.05 | 1.032 |' '1 x 256 .* | not measured |'; do
     head -n 20 "$page" | grep -q -- "$line" || { cat "$page"; fail "the page does not begin with: $line"; }
 done
+! grep -q torchtune "$page" || fail "an H200 is held to the figure of an RTX 4090"
+awk -v card=NVIDIA-GeForce-RTX-4090 -f bench/gpu/ratios.awk "$page" | grep -q 'torchtune.* | 1.100 |' ||
+    fail "an RTX 4090 is not held to torchtune's figure"
 
 # gpu-check answers in a folder: what held, the ratios, and what is furthest from them first.
 rm "$tree/calls"
