@@ -1,4 +1,4 @@
-/* Fused launches (backends/cuda/fuse.h) give the processor's outputs and trace. */
+/* Fused launches (backends/cuda/fuse.h) give the processor's outputs, trace and tapped values. */
 #include <stdlib.h>
 
 #include "../backend/shapes.h"
@@ -26,18 +26,20 @@ static void expect_same(const char *capability, enum gm_warpgroups warpgroups,
     const enum gm_profile profile = device->native;
     device->warpgroups = warpgroups;
     gm_program_profile_set(program, profile);
-    const struct subject subject = {
-        .program = program, .profile = profile, .classes = SMALL_CLASSES, .iterations = 1};
-    for (enum gm_trace trace = GM_TRACE_NONE; trace <= GM_TRACE_ROOTS; trace++) {
+    for (int i = 0; i < 4; i++) {
+        const enum gm_trace trace = i < 2 ? GM_TRACE_NONE : GM_TRACE_ROOTS;
+        const uint64_t limit = i % 2 == 0 ? UINT64_MAX : 0,
+                       before = cuda_counter("gm_k_tensor_map");
+        const struct subject subject = {.program = program,
+                                        .profile = profile,
+                                        .classes = SMALL_CLASSES,
+                                        .iterations = 1,
+                                        .tapped = trace == GM_TRACE_ROOTS};
         const struct gm_hash want =
-            subject_run(processor, &subject, plan_of(program, trace, UINT64_MAX));
-        for (int least = 0; least < 2; least++) {
-            const uint64_t before = cuda_counter("gm_k_tensor_map");
-            const struct gm_hash got =
-                subject_run(device, &subject, plan_of(program, trace, least ? 0 : UINT64_MAX));
-            cr_assert(gm_hash_equal(&got, &want), "trace %d, least %d", trace, least);
-            cr_assert_gt(cuda_counter("gm_k_tensor_map"), before);
-        }
+            subject_run(processor, &subject, plan_of(program, trace, limit));
+        const struct gm_hash got = subject_run(device, &subject, plan_of(program, trace, limit));
+        cr_assert(gm_hash_equal(&got, &want), "case %d", i);
+        cr_assert_gt(cuda_counter("gm_k_tensor_map"), before);
     }
     gm_program_free(program);
     device->ops->close(device);

@@ -77,6 +77,13 @@ static uint64_t cols_of(const struct work *w, uint64_t value)
     return gm_tensor_cols(&w->program->values[value]);
 }
 
+/* A tap (backend/tap.h) may read it after the last step of the operation that writes it. */
+static bool is_tapped(const struct work *w, gm_value value)
+{
+    return w->list.plan->trace != GM_TRACE_NONE &&
+           w->list.plan->values[value].origin != GM_VALUE_NONE;
+}
+
 /* ---- what there is ---- */
 
 static enum gm_tm_stage stage_of(const struct gm_step *step, enum gm_op op)
@@ -140,6 +147,8 @@ static struct chain chain_of(const struct work *w, uint32_t s)
 
 static void survey(struct work *w)
 {
+    for (gm_value v = 0; v < w->program->value_count; v++)
+        w->values[v].reads = is_tapped(w, v);
     for (uint32_t s = 0; s < w->list.count; s++) {
         const struct gm_step *step = &w->list.steps[s];
         const struct gm_step_arg *args = args_of(w, s);
@@ -191,7 +200,7 @@ static void sums_move(struct work *w)
 {
     for (uint32_t s = 0; s < w->list.count; s++) {
         const struct chain *c = &w->steps[s].chain;
-        if (c->stages[0] != GM_TM_ADD)
+        if (c->stages[0] != GM_TM_ADD || is_tapped(w, c->y))
             continue;
         const gm_value other = (gm_value)c->with[0].number;
         w->steps[s].gone = sum_move(w, c->x, other, c->y) || sum_move(w, other, c->x, c->y);

@@ -200,7 +200,7 @@ static unsigned long long kept(const struct gm_cuda_prepared *p, gm_value value)
 {
     const struct gm_plan_value *at = &p->plan->values[value];
     assert(at->place != GM_PLACE_OUTPUT && at->origin != GM_VALUE_NONE);
-    return p->memory + at->offset_bytes;
+    return p->memory + (p->fused.offsets != NULL ? p->fused.offsets[value] : at->offset_bytes);
 }
 
 enum gm_status gm_cuda_roots(struct gm_prepared *prepared, struct gm_hash *out,
