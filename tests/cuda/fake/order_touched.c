@@ -102,6 +102,13 @@ void *__tsan_memcpy(void *target, const void *source, size_t size_bytes)
     return __wrap_memcpy(target, source, size_bytes);
 }
 
+void *__tsan_memmove(void *target, const void *source, size_t size_bytes)
+{
+    touch(source, size_bytes, false);
+    touch(target, size_bytes, true);
+    return memmove(target, source, size_bytes);
+}
+
 void *__tsan_memset(void *target, int byte, size_t size_bytes)
 {
     touch(target, size_bytes, true);
