@@ -1,5 +1,20 @@
 #include "base/cpu.h"
 
+#if defined(__x86_64__)
+#include <cpuid.h>
+
+/* Not every compiler's __builtin_cpu_supports knows it. Real CPUs with AVX2 have it, but an
+   emulated one may not. The answer is kept, since CPUID takes microseconds in a virtual machine. */
+static bool has_f16c(void)
+{
+    static _Atomic int known = -1;
+    unsigned a, b, c, d;
+    if (known < 0)
+        known = __get_cpuid(1, &a, &b, &c, &d) != 0 && (c & bit_F16C) != 0;
+    return known != 0;
+}
+#endif
+
 const char *gm_cpu_level_name(enum gm_cpu_level level)
 {
     static const char *const names[] = {"scalar", "neon", "avx2", "avx512"};
@@ -14,10 +29,11 @@ bool gm_cpu_level_available(enum gm_cpu_level level)
         return true;
 #if defined(__x86_64__)
     case GM_CPU_AVX2:
-        return __builtin_cpu_supports("avx2") && __builtin_cpu_supports("fma");
+        return __builtin_cpu_supports("avx2") && __builtin_cpu_supports("fma") && has_f16c();
     case GM_CPU_AVX512:
         return __builtin_cpu_supports("avx512f") && __builtin_cpu_supports("avx512vl") &&
-               __builtin_cpu_supports("avx512bw") && __builtin_cpu_supports("avx512dq");
+               __builtin_cpu_supports("avx512bw") && __builtin_cpu_supports("avx512dq") &&
+               has_f16c();
 #elif defined(__aarch64__)
     case GM_CPU_NEON:
         return true; /* part of the base architecture */
