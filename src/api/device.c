@@ -301,6 +301,18 @@ enum gm_status gm_devices_for_training(const struct gm_args *args, struct gm_dev
     return choice_open(args, &choice, out, err);
 }
 
+/* Such a limit is accepted, as swap may back it and scripts pass it to mean none. */
+static void excess_tell(const struct choice *choice, const struct gm_devices *devices)
+{
+    char limit[GM_TEXT_SIZE_CHARS], has[GM_TEXT_SIZE_CHARS];
+    for (uint32_t i = 0; i < devices->count; i++) {
+        if (devices->options[i].memory_bytes_max > devices->infos[i].memory_bytes)
+            note(choice, "--memory allows %s, but %s has only %s; work that needs more may fail",
+                 gm_text_from_size(limit, devices->options[i].memory_bytes_max), devices->labels[i],
+                 gm_text_from_size(has, devices->infos[i].memory_bytes));
+    }
+}
+
 enum gm_status gm_devices_from_args(const struct gm_args *args, struct gm_device_notes notes,
                                     struct gm_devices *out, struct gm_error *err)
 {
@@ -310,6 +322,8 @@ enum gm_status gm_devices_from_args(const struct gm_args *args, struct gm_device
     enum gm_status status = choice_open(args, &choice, out, err);
     if (status != GM_OK)
         gm_devices_close(out);
+    else
+        excess_tell(&choice, out);
     return status;
 }
 

@@ -469,6 +469,7 @@ static void rounds_describe(const struct gm_estimate_job *job, const struct plan
     quote->memory_bytes = padded(job->gradient.least_bytes + resident_bytes(job));
     if (quote->memory_bytes < job->update.plain_bytes)
         quote->memory_bytes = job->update.plain_bytes;
+    quote->alone_bytes = quote->memory_bytes;
 }
 
 struct gm_estimate gm_estimate_make(const struct gm_estimate_job *job,
@@ -480,6 +481,8 @@ struct gm_estimate gm_estimate_make(const struct gm_estimate_job *job,
     const double high = fmax(fast.flops + fast.spread_flops, slow.flops + slow.spread_flops);
     struct gm_estimate quote = {.cost_high_nano = high * nano_per_flop,
                                 .memory_bytes = job->gradient.offloaded_bytes,
+                                .host_bytes = job->gradient.host_bytes,
+                                .alone_bytes = job->gradient.least_bytes,
                                 .stops_early = job->recipe.patience != 0};
     /* The broker rounds what it sets aside for each task up to a whole nano-credit. */
     if (market->price != 0)

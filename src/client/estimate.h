@@ -73,6 +73,8 @@ struct gm_estimate {
     double seconds;
     double seconds_high;   /* if the links that are not measured yet are home connections */
     uint64_t memory_bytes; /* that a device needs at least, for a gradient or a replica */
+    /* Where `memory_bytes` rests on host memory: how much, and what a device needs without it. */
+    uint64_t host_bytes, alone_bytes;
     uint32_t device_count; /* that can compute the job; 0: the cost assumes established ones */
     bool has_house;        /* a trusted worker is there, without which no job starts */
     bool lacks_house;      /* the job would run in shards, and no trusted worker is able to */

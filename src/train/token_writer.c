@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/text.h"
 #include "model/adapter.h"
 #include "model/train_programs.h"
 
@@ -43,14 +44,38 @@ static bool is_merged(const struct gm_writer *writer, const struct gm_param *par
 }
 
 /* Where an adapter stands beside its base and is not merged into it, its values come first. */
+static const struct gm_weights *weight_find(const struct gm_writer *writer, uint32_t index,
+                                            uint32_t *at)
+{
+    const struct gm_pretrained *source = &writer->source;
+    const bool of_base = index >= writer->model->param_count;
+    *at = of_base ? index - writer->model->param_count : index;
+    return writer->model == source->adapted && !of_base ? source->adapter : source->weights;
+}
+
+/* Says what a refusal of the device means for this model. */
+static enum gm_status limit_explain(const struct gm_writer *writer, enum gm_status status,
+                                    const char *advice, struct gm_error *err)
+{
+    char size[GM_TEXT_SIZE_CHARS];
+    uint64_t size_bytes = 0;
+    if (status != GM_LIMIT)
+        return status;
+    for (uint32_t i = 0, at; i < gm_model_value_count(writer->model); i++) {
+        const struct gm_weights *weights = weight_find(writer, i, &at);
+        size_bytes += gm_tensor_size_bytes(&weights->model->params[at].desc);
+    }
+    return gm_error_at(err, status,
+                       "the model's weights need %s of memory, and the text needs more; %s",
+                       gm_text_from_size(size, size_bytes), advice);
+}
+
 static enum gm_status weight_load(struct gm_writer *writer, uint32_t index, struct gm_error *err)
 {
     const struct gm_device_ops *ops = writer->device->ops;
     const struct gm_pretrained *source = &writer->source;
-    const bool of_base = index >= writer->model->param_count;
-    const struct gm_weights *weights =
-        writer->model == source->adapted && !of_base ? source->adapter : source->weights;
-    const uint32_t at = of_base ? index - writer->model->param_count : index;
+    uint32_t at;
+    const struct gm_weights *weights = weight_find(writer, index, &at);
     const struct gm_param *param = &weights->model->params[at];
     const enum gm_dtype dtype = param->desc.dtype;
     const bool merged = is_merged(writer, param);
@@ -139,7 +164,8 @@ enum gm_status gm_writer_open_until(const char *path, const char *base, uint32_t
     *out = (struct gm_writer){.device = device};
     enum gm_status status = source_open(out, path, base, window, err);
     if (status == GM_OK)
-        status = weights_load(out, cancelled, err);
+        status = limit_explain(out, weights_load(out, cancelled, err),
+                               "raise --memory or use a larger device", err);
     if (status != GM_OK)
         gm_writer_close(out);
     return status;
@@ -350,7 +376,7 @@ enum gm_status gm_writer_next(struct gm_writer *writer, struct gm_sampler *sampl
     enum gm_status status = logits_make(writer, tokens + (count - used), used, err);
     if (status != GM_OK) {
         writer->known_count = 0; /* some of it may be lost */
-        return status;
+        return limit_explain(writer, status, "raise --memory or lower --window", err);
     }
     *next = gm_sampler_choose(sampler, writer->logits, chosen);
     return GM_OK;

@@ -73,7 +73,7 @@ wide_train bf16 '"config": "wide/config.json"' --half
 wide_train f32 '"base": "bf16"'
 "$gradmill" generate f32 --prompt 1 --tokens 20 --temperature 0.1 --threads 1 >f32.txt
 "$gradmill" generate bf16 --prompt 1 --tokens 20 --temperature 0.1 --threads 1 --memory 11MiB | cmp f32.txt -
-expect '[1-9]' 'bytes allowed' generate f32 --prompt 1 --threads 1 --memory 11MiB
+expect '[1-9]' 'weights need [0-9.]* MiB.*raise --memory.*bytes allowed' generate f32 --prompt 1 --threads 1 --memory 11MiB
 
 # Another vocabulary: ids in, ids out.
 mkdir ids

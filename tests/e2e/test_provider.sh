@@ -23,6 +23,10 @@ broker_start --price 1000 --fee 1.5% --currency euros
 line="broker $(key_hex broker) at $address"
 "$gradmill" price --join "$line" --threads 1 | grep -q 'up to .* euros per hour, .* euros per day' ||
     fail "price names no pay"
+"$gradmill" price --join "$line" --threads 1 --memory 100000GiB --host-memory 1GiB --json \
+    >"$dir/excess.json" 2>"$dir/excess.txt" || fail "price refuses a large --memory"
+grep -q 'fits_with_host_memory' "$dir/excess.json" && fail "a CPU is credited with host memory"
+grep -q '"Llama 3.1 70B","context":32768' "$dir/excess.json" && fail "price claims absent memory"
 "$gradmill" price --join "$line" --threads 1 --memory 512MiB --json |
     grep -q '"fits":\[{"model":"SmolLM2-135M","context":512}\]' || fail "price does not say what fits"
 operate credit "$dir/requester.key.pub" 5 >/dev/null || fail "no credits"

@@ -1,6 +1,7 @@
 #include "api/hardware/fine_tuning.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 struct gm_fine_tuning gm_fine_tuning_reported(const struct gm_report_device *device)
 {
@@ -66,13 +67,16 @@ char *gm_fine_tuning_text(char out[GM_FINE_TUNING_TEXT_SIZE], const struct gm_fi
     const struct gm_fit most = gm_fit_find(kind, tuning->memory_bytes, tuning->host_bytes);
     const bool more = most.largest != GM_SHAPE_COUNT &&
                       most.contexts[most.largest] > alone.contexts[most.largest];
-    char rate[GM_FIGURE_TEXT_SIZE], speed[PART_SIZE] = "", first[PART_SIZE], second[PART_SIZE];
+    char rate[PART_SIZE], speed[2 * PART_SIZE], first[PART_SIZE], second[PART_SIZE];
+    (void)snprintf(rate, sizeof rate, "%.2g", tuning->tokens_per_s[kind]);
     if (tuning->tokens_per_s[kind] > 0)
-        (void)snprintf(speed, sizeof speed, "%s on %.20s; ",
-                       gm_figure_text(rate, GM_FIGURE_TOKENS, tuning->tokens_per_s[kind]),
-                       gm_shapes[job->shape].name);
-    (void)snprintf(out, GM_FINE_TUNING_TEXT_SIZE, "%.5s: %sfits %.40s%s%.40s", job->method, speed,
+        (void)snprintf(speed, sizeof speed, "about %g tokens/s, estimated from a short sample",
+                       strtod(rate, NULL));
+    else
+        (void)snprintf(speed, sizeof speed,
+                       "not measured (too slow, too little memory, or an older version)");
+    (void)snprintf(out, GM_FINE_TUNING_TEXT_SIZE, "fits %.40s%s%.40s. Speed on %.20s: %.70s.",
                    fit_text(first, &alone), more ? "; with host memory " : "",
-                   more ? fit_text(second, &most) : "");
+                   more ? fit_text(second, &most) : "", gm_shapes[job->shape].name, speed);
     return out;
 }

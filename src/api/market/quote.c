@@ -22,7 +22,11 @@ struct notes {
 static void devices_note(const struct gm_market_quote *quoted, struct notes *notes)
 {
     const struct gm_estimate *quote = &quoted->quote;
-    char text[GM_TEXT_SIZE_CHARS];
+    char sizes[3][GM_TEXT_SIZE_CHARS], beside[GM_WIRE_TEXT_MAX / 4] = "";
+    if (quote->memory_bytes < quote->alone_bytes)
+        (void)snprintf(beside, sizeof beside, ", or a GPU with %s and %s of host memory",
+                       gm_text_from_size(sizes[0], quote->memory_bytes),
+                       gm_text_from_size(sizes[1], quote->host_bytes));
     if (!quoted->knows_devices)
         NOTE(notes, "The broker is too old to describe its devices. The cost assumes established "
                     "providers, and the time is unknown.");
@@ -32,10 +36,10 @@ static void devices_note(const struct gm_market_quote *quoted, struct notes *not
     else if (quote->device_count == 0)
         NOTE(notes,
              "No connected device can run this job (the broker has %llu), so it would wait. It "
-             "needs one with at least %s of memory that accepts the price. The cost assumes "
+             "needs one that accepts the price, with at least %s of memory%s. The cost assumes "
              "established providers.",
              (unsigned long long)quoted->device_count,
-             gm_text_from_size(text, quote->memory_bytes));
+             gm_text_from_size(sizes[2], quote->alone_bytes), beside);
     else if (!quote->has_house || quote->lacks_house)
         NOTE(notes, "No trusted worker %s, so the job would wait for the operator to start one.",
              quote->has_house ? "has the memory for this job" : "is connected");
@@ -51,7 +55,7 @@ static void devices_note(const struct gm_market_quote *quoted, struct notes *not
         NOTE(notes,
              "Some providers' links have not been measured yet. If they are home connections, the "
              "job takes about %s.",
-             gm_text_from_seconds(text, quote->seconds_high));
+             gm_text_from_seconds(sizes[0], quote->seconds_high));
     if (quoted->jobs_running > 0)
         NOTE(notes, "The broker is running %llu job%s. Sharing its devices takes longer.",
              (unsigned long long)quoted->jobs_running, gm_text_s(quoted->jobs_running));

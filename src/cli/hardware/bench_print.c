@@ -179,8 +179,12 @@ static void device_head_print(const struct gm_report_device *device)
 void gm_fine_tuning_print(const struct gm_fine_tuning *tuning, const char *prefix)
 {
     char text[GM_FINE_TUNING_TEXT_SIZE];
-    for (enum gm_lora_kind kind = 0; kind < GM_LORA_KIND_COUNT; kind++)
-        gm_screen_say(stdout, 2, "%s%s", prefix, gm_fine_tuning_text(text, tuning, kind));
+    for (enum gm_lora_kind kind = 0; kind < GM_LORA_KIND_COUNT; kind++) {
+        const int width = printf("  %s%s: ", prefix, gm_lora_jobs[kind].method);
+        gm_screen_words(stdout, width > 0 ? (size_t)width : 0,
+                        gm_fine_tuning_text(text, tuning, kind));
+        (void)putchar('\n');
+    }
 }
 
 static void time_text(char *out, size_t size, uint64_t unix_s)

@@ -16,6 +16,7 @@
 struct generate {
     bool json, chat;
     bool terminal;  /* standard output is one */
+    bool amid_line; /* some of an answer is printed */
     uint8_t before; /* the last byte printed */
     gradmill_model *model;
     struct gm_cli_options options; /* of each answer */
@@ -69,14 +70,18 @@ static bool event_show(struct gm_cli_call *call, const gradmill_record *event)
     if (!run->json && run->model->speech.kind == GM_TOKEN_IO_NUMBERS)
         ids_print(event);
     bytes_show(run, gradmill_record_text(event, "bytes"));
+    run->amid_line = !run->json;
     (void)fflush(stdout);
     return true;
 }
 
 static enum gm_status answer_end(struct gm_cli_call *call, gradmill_status status)
 {
-    const struct generate *run = call->ctx;
+    struct generate *run = call->ctx;
     const json_t *result = gradmill_context_result(call->context)->object;
+    if (status != GRADMILL_OK && run->amid_line)
+        (void)fputc('\n', stderr); /* a pipe gets the model's bytes alone */
+    run->amid_line = false;
     GM_TRY(gm_cli_status(call, status));
     if (run->json)
         return gm_json_print(json_pack("{s:O, s:O, s:O*}", "prompt_tokens",
