@@ -78,10 +78,8 @@ static float dot_rule(const struct gm_gemm *g, size_t i, size_t j)
     }
     if (g->bias != NULL)
         total = total + g->bias[j];
-    if (g->epilogue != NULL)
-        total = total * g->epilogue->scale;
-    if (g->epilogue != NULL && g->epilogue->addend != NULL)
-        total = g->epilogue->addend[i * g->c_row_stride + j] + total;
+    if (g->addend != NULL)
+        total = g->addend[i * g->c_row_stride + j] + total;
     static const uint32_t canonical = 0x7fc00000;
     if (isnan(total))
         memcpy(&total, &canonical, sizeof total);
@@ -335,31 +333,30 @@ Test(gemm, keeps_subnormals_signed_zeros_and_makes_nan_canonical)
     pools_free(&pools);
 }
 
-static void check_epilogue(const struct pools *pools, size_t m, size_t n, size_t k)
+static void check_addend(const struct pools *pools, size_t m, size_t n, size_t k)
 {
     struct matrix a = matrix_random(m * k + n, 12), b = matrix_random(n * k, 13);
     struct matrix addend = matrix_special(m * n, 14, true);
     for (int i = 0; i < 4; i++) {
-        const struct gm_gemm_epilogue epilogue = {-1.7f, i != 3 ? addend.data : NULL};
         struct gm_gemm g = {.m = m, .n = n, .k = k, .c_row_stride = n};
         g.a = operand(a.data, m, k, i == 1, 0);
         g.b = operand(b.data, k, n, i % 2 == 0, 0);
         g.bias = i == 2 ? a.data : NULL;
-        g.epilogue = &epilogue;
-        check(pools, g, "epilogue");
+        g.addend = addend.data;
+        check(pools, g, "addend");
     }
     gm_mem_free(a.data);
     gm_mem_free(b.data);
     gm_mem_free(addend.data);
 }
 
-Test(gemm, rounds_after_the_scale_and_after_the_addend)
+Test(gemm, adds_the_addend_to_the_rounded_product)
 {
     struct pools pools = pools_new();
-    check_epilogue(&pools, 45, 70, 16);
-    check_epilogue(&pools, 17, 35, 1030);
-    check_epilogue(&pools, 260, 144, 8);
-    check_epilogue(&pools, 128, 5, 1030);
+    check_addend(&pools, 45, 70, 16);
+    check_addend(&pools, 17, 35, 1030);
+    check_addend(&pools, 260, 144, 8);
+    check_addend(&pools, 128, 5, 1030);
     pools_free(&pools);
 }
 
@@ -369,11 +366,10 @@ Test(gemm, adds_a_product_of_one_segment_in_place)
     const struct gm_gemm_level *level = gm_gemm_level_get(gm_cpu_level_best());
     struct matrix a = matrix_random(M * K, 15), b = matrix_random(N * K, 16);
     struct matrix c = matrix_special(M * N, 17, true), expected = matrix_new(M * N);
-    const struct gm_gemm_epilogue epilogue = {0.3f, c.data};
     struct gm_gemm g = {.m = M, .n = N, .k = K, .c = c.data, .c_row_stride = N};
     g.a = operand(a.data, M, K, false, 0);
     g.b = operand(b.data, K, N, true, 0);
-    g.epilogue = &epilogue;
+    g.addend = c.data;
     fill_expected(&g, expected.data);
     void *workspace = gm_mem_new(1, gm_gemm_workspace_bytes(level, 1, M, N, K));
     cr_assert_not_null(workspace);

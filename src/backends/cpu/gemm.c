@@ -189,7 +189,7 @@ void gm_gemm_run_batch(const struct gm_gemm_level *level, struct gm_pool *pool, 
                        const struct gm_gemm_batch *batch)
 {
     const struct gm_gemm *first = &batch->first;
-    assert(first->epilogue == NULL);
+    assert(first->addend == NULL);
     if (first->m == 0 || first->n == 0)
         return;
     level = gm_gemm_level_for(level, first->n);

@@ -43,14 +43,6 @@ struct gm_gemm_operand {
     bool masked;
 };
 
-/* What follows the product and its bias, each step rounded: c = addend + c * scale. */
-struct gm_gemm_epilogue {
-    float scale;
-    /* Laid out as c, or NULL. It may be c itself if k is at most one segment: otherwise totals wait
-       in c. */
-    const float *addend;
-};
-
 struct gm_gemm {
     size_t m, n, k;
     struct gm_gemm_operand a; /* (m, k) */
@@ -58,7 +50,9 @@ struct gm_gemm {
     float *c;                 /* (m, n), rows contiguous; written, not read; no overlap with a, b */
     size_t c_row_stride;      /* at least n */
     const float *bias;        /* (n) or NULL */
-    const struct gm_gemm_epilogue *epilogue; /* or NULL; not in batches */
+    /* Added after the bias. Laid out as c, or NULL; not in batches. It may be c itself if k is at
+       most one segment: otherwise totals wait in c. */
+    const float *addend;
     /* Set to true when c gets NaN or infinity, and now and then when it does not; NULL: nobody
      * asks.
      */

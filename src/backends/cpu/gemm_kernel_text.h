@@ -1,7 +1,6 @@
 /* The micro-kernel, once for all levels. The including file defines
      VEC, VEC_WIDTH           the vector and its floats
-     vec_zero, vec_load, vec_store, vec_broadcast, vec_fma(a, b, acc), vec_add, vec_mul,
-     vec_canonical,
+     vec_zero, vec_load, vec_store, vec_broadcast, vec_fma(a, b, acc), vec_add, vec_canonical,
      vec_has_nan              whether any of its floats is
      ROWS, VECTORS            the full tile
    and gets kernel_<vectors>_<rows> through GM_KERNEL, kernel_copying through GM_KERNEL_COPYING.
@@ -86,19 +85,6 @@ static inline __attribute__((always_inline)) void add_rows(VEC acc[ROWS][VECTORS
     }
 }
 
-static inline __attribute__((always_inline)) void scale_rows(VEC acc[ROWS][VECTORS],
-                                                             const float *scale, const int rows,
-                                                             const int vectors)
-{
-    const VEC factor = vec_broadcast(scale);
-    GM_UNROLL
-    for (int i = 0; i < rows; i++) {
-        GM_UNROLL
-        for (int v = 0; v < vectors; v++)
-            acc[i][v] = vec_mul(acc[i][v], factor);
-    }
-}
-
 static inline __attribute__((always_inline)) void store_rows(const struct gm_gemm_tile *tile,
                                                              VEC acc[ROWS][VECTORS], const int rows,
                                                              const int vectors)
@@ -142,11 +128,8 @@ static inline __attribute__((always_inline)) void finish(const struct gm_gemm_ti
         add_rows(acc, tile->c, tile->c_row_stride, rows, vectors);
     if (tile->last && tile->bias != NULL)
         add_rows(acc, tile->bias, 0, rows, vectors);
-    if (tile->last && tile->scale != NULL) {
-        scale_rows(acc, tile->scale, rows, vectors);
-        if (tile->addend != NULL)
-            add_rows(acc, tile->addend, tile->c_row_stride, rows, vectors);
-    }
+    if (tile->last && tile->addend != NULL)
+        add_rows(acc, tile->addend, tile->c_row_stride, rows, vectors);
     store_rows(tile, acc, rows, vectors);
 }
 

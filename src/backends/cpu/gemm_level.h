@@ -33,13 +33,12 @@ struct gm_gemm_tile {
     float *c;        /* totals; element (i, j) at c[i * c_row_stride + j] */
     size_t c_row_stride;
     const float *bias;        /* added after the last segment; NULL: none */
-    const float *scale;       /* multiplies the total after that; NULL: no epilogue */
     const float *addend;      /* added last, laid out as c; NULL: none */
     _Atomic bool *not_finite; /* set when the complete total holds NaN or infinity; NULL: not */
     size_t k_count;           /* of this segment, at most GM_GEMM_SEGMENT */
     bool first;               /* the total starts from +0 and c is not read */
     bool resumes; /* with first: the chain goes on from c, where an earlier tile left it */
-    bool last;    /* the total is complete: bias, epilogue, NaN made canonical */
+    bool last;    /* the total is complete: bias, addend, NaN made canonical */
     bool a_masked, b_masked; /* as in struct gm_gemm_operand */
 };
 

@@ -17,7 +17,6 @@
 #define vec_store(p, x)    _mm256_storeu_ps(p, x)
 #define vec_broadcast(p)   _mm256_broadcast_ss(p)
 #define vec_fma(a, b, acc) _mm256_fmadd_ps(a, b, acc)
-#define vec_mul(a, b)      _mm256_mul_ps(a, b)
 #define vec_add(a, b)      _mm256_add_ps(a, b)
 
 static inline __m256 vec_canonical(__m256 x)

@@ -13,7 +13,6 @@
 #define vec_store(p, x)    _mm512_storeu_ps(p, x)
 #define vec_broadcast(p)   _mm512_set1_ps(*(p))
 #define vec_fma(a, b, acc) _mm512_fmadd_ps(a, b, acc)
-#define vec_mul(a, b)      _mm512_mul_ps(a, b)
 #define vec_add(a, b)      _mm512_add_ps(a, b)
 
 static inline __m512 vec_canonical(__m512 x)

@@ -13,7 +13,6 @@
 #define vec_store(p, x)    vst1q_f32(p, x)
 #define vec_broadcast(p)   vld1q_dup_f32(p)
 #define vec_fma(a, b, acc) vfmaq_f32(acc, a, b)
-#define vec_mul(a, b)      vmulq_f32(a, b)
 #define vec_add(a, b)      vaddq_f32(a, b)
 
 static inline float32x4_t vec_canonical(float32x4_t x)

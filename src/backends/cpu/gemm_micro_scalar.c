@@ -15,7 +15,6 @@
 #define vec_store(p, x)    (*(p) = (x))
 #define vec_broadcast(p)   (*(p))
 #define vec_fma(a, b, acc) fmaf(a, b, acc)
-#define vec_mul(a, b)      ((a) * (b))
 #define vec_add(a, b)      ((a) + (b))
 
 static inline float vec_canonical(float x)

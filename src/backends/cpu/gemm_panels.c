@@ -204,7 +204,6 @@ void gm_gemm_run_panel(const struct gm_gemm_job *job, const float *a_packed, siz
         .b_packed = panel_area(job, panel),
         .c_row_stride = gemm->c_row_stride,
         .bias = gemm->bias != NULL ? gemm->bias + column : NULL,
-        .scale = gemm->epilogue != NULL ? &gemm->epilogue->scale : NULL,
         .not_finite = gemm->not_finite,
         .k_count = job->k_count,
         .a_masked = gemm->a.masked,
@@ -212,7 +211,7 @@ void gm_gemm_run_panel(const struct gm_gemm_job *job, const float *a_packed, siz
         .first = job->k_first == 0,
         .last = job->k_first + job->k_count == gemm->k,
     };
-    const float *addend = tile.last && gemm->epilogue != NULL ? gemm->epilogue->addend : NULL;
+    const float *addend = tile.last ? gemm->addend : NULL;
     for (size_t row = 0; row < row_count; row += job->tile_rows) {
         size_t rows = gm_size_min(row_count - row, job->tile_rows);
         size_t at = job->row_first + row_first + row;

@@ -35,20 +35,18 @@ static void run_across(const struct gm_gemm_job *job, size_t row, size_t rows)
                                 .a_k_stride = 1,
                                 .b_k_stride = job->tile_width,
                                 .c_row_stride = gemm->c_row_stride,
-                                .scale = gemm->epilogue != NULL ? &gemm->epilogue->scale : NULL,
                                 .not_finite = gemm->not_finite,
                                 .k_count = gemm->k,
                                 .first = true,
                                 .last = true,
                                 .a_masked = gemm->a.masked,
                                 .b_masked = gemm->b.masked};
-    const float *addend = gemm->epilogue != NULL ? gemm->epilogue->addend : NULL;
     for (size_t column = 0; column < job->column_count; column += job->tile_width) {
         const size_t left = job->column_count - column;
         const size_t vectors = left < job->tile_width ? left / level->vector_width : level->vectors;
         tile.b = job->b_area + column * gemm->k;
         tile.c = gemm->c + at + column;
-        tile.addend = addend != NULL ? addend + at + column : NULL;
+        tile.addend = gemm->addend != NULL ? gemm->addend + at + column : NULL;
         level->kernels[vectors - 1][rows - 1](&tile);
     }
 }
@@ -110,7 +108,7 @@ static void add_segment(const struct thin *thin, size_t column, size_t width, co
                         bool first, bool last)
 {
     const struct gm_gemm *gemm = thin->gemm;
-    const struct gm_gemm_epilogue *epilogue = last ? gemm->epilogue : NULL;
+    const float *addend = last ? gemm->addend : NULL;
     const size_t row_step = thin->turned ? 1 : gemm->c_row_stride;
     const size_t column_step = thin->turned ? gemm->c_row_stride : 1;
     bool finite = true;
@@ -118,10 +116,8 @@ static void add_segment(const struct thin *thin, size_t column, size_t width, co
         for (size_t j = 0; j < width; j++) {
             const size_t at = i * row_step + (column + j) * column_step;
             float total = (first ? 0.0f : gemm->c[at]) + chains[i * CHAINS_PITCH + j];
-            if (epilogue != NULL)
-                total *= epilogue->scale;
-            if (epilogue != NULL && epilogue->addend != NULL)
-                total += epilogue->addend[at];
+            if (addend != NULL)
+                total += addend[at];
             finite &= isfinite(total) != 0;
             gemm->c[at] = isnan(total) ? NAN_CANONICAL.number : total;
         }

@@ -136,7 +136,7 @@ static struct gm_gemm_batch batch_of(const struct gm_cpu_call *call, struct halv
     batch.first.c = call->out[0];
     batch.first.c_row_stride = batch.first.n;
     batch.first.bias = call->node->input_count == 3 ? call->in[2] : NULL;
-    batch.first.epilogue = call->epilogue;
+    batch.first.addend = call->addend;
     batch.a_stride = a_rows * a_cols;
     batch.b_stride = b_rows * b_cols;
     batch.c_stride = batch.first.m * batch.first.n;
@@ -198,14 +198,11 @@ static void add_bias(float *c, size_t row_stride, size_t row_count, const float 
     }
 }
 
-/* The epilogue of `count` elements from c[at] on, whose products are given. */
-static void finish_row(const struct gm_gemm *gemm, const float *product, size_t at, size_t count)
+/* `count` sums from c[at] on, whose products are given. */
+static void add_row(const struct gm_gemm *gemm, const float *product, size_t at, size_t count)
 {
-    const float *addend = gemm->epilogue->addend;
-    for (size_t i = 0; i < count; i++) {
-        const float scaled = product[i] * gemm->epilogue->scale;
-        gemm->c[at + i] = gm_f32_canonical(addend != NULL ? addend[at + i] + scaled : scaled);
-    }
+    for (size_t i = 0; i < count; i++)
+        gemm->c[at + i] = gm_f32_canonical(gemm->addend[at + i] + product[i]);
 }
 
 /* Some columns of the result, from as many rows of the transpose: mostly this thread's own. Few
@@ -221,14 +218,14 @@ static void turn_columns(void *ctx, size_t item_index, size_t thread_index)
         const size_t rows = gm_size_min(gemm->m - row, LANES);
         const size_t at = row * gemm->c_row_stride + first;
         float products[LANES * TURNED_COLUMNS]; /* apart, as c may be the addend */
-        float *c = gemm->epilogue != NULL ? products : gemm->c + at;
-        const size_t stride = gemm->epilogue != NULL ? TURNED_COLUMNS : gemm->c_row_stride;
+        float *c = gemm->addend != NULL ? products : gemm->c + at;
+        const size_t stride = gemm->addend != NULL ? TURNED_COLUMNS : gemm->c_row_stride;
         turn->pack(c, stride, turn->transpose + first * turn->row_stride + row, turn->row_stride, 1,
                    count, rows);
         if (gemm->bias != NULL)
             add_bias(c, stride, rows, gemm->bias + first, count);
-        for (size_t i = 0; gemm->epilogue != NULL && i < rows; i++)
-            finish_row(gemm, products + i * stride, at + i * gemm->c_row_stride, count);
+        for (size_t i = 0; gemm->addend != NULL && i < rows; i++)
+            add_row(gemm, products + i * stride, at + i * gemm->c_row_stride, count);
     }
 }
 

@@ -214,8 +214,7 @@ void GM_LEVEL(gm_matvec_rows)(const struct gm_matrix *matrix, const float *x, fl
 
 struct job {
     struct gm_matrix matrix;
-    const float *x, *bias;
-    const struct gm_gemm_epilogue *epilogue;
+    const float *x, *bias, *addend;
     float *y;
     size_t vector_count;
     size_t item_size; /* elements of each result */
@@ -225,16 +224,12 @@ struct job {
 static void results_store(const struct job *job, float *totals, size_t start, size_t first,
                           size_t count)
 {
-    const struct gm_gemm_epilogue *epilogue = job->epilogue;
     if (job->bias != NULL)
         for (size_t i = 0; i < count; i++)
             totals[i] += job->bias[first + i];
-    if (epilogue != NULL)
+    if (job->addend != NULL)
         for (size_t i = 0; i < count; i++)
-            totals[i] *= epilogue->scale;
-    if (epilogue != NULL && epilogue->addend != NULL)
-        for (size_t i = 0; i < count; i++)
-            totals[i] += epilogue->addend[start + first + i];
+            totals[i] += job->addend[start + first + i];
     float *y = job->y + start + first;
     for (size_t i = 0; i < count; i++)
         y[i] = gm_f32_canonical(totals[i]);
@@ -298,7 +293,7 @@ bool GM_LEVEL(gm_cpu_matvec_try)(const struct gm_cpu_call *call)
     struct job job = {.matrix = {call->in[1], b->dtype, rows, cols, bytes_of(b->dtype, cols)},
                       .x = call->in[0],
                       .bias = node->input_count == 3 ? call->in[2] : NULL,
-                      .epilogue = call->epilogue,
+                      .addend = call->addend,
                       .y = call->out[0],
                       .vector_count = count};
     if (by_rows) {

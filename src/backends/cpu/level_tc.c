@@ -14,14 +14,12 @@ static gm_u32 row_finish(const struct gm_gemm_tile *tile, const float *bias, siz
                          const float *chain)
 {
     const bool biased = tile->last && bias != NULL;
-    const bool scaled = tile->last && tile->scale != NULL;
-    const float *addend = scaled && tile->addend != NULL ? tile->addend + at : NULL;
+    const float *addend = tile->last && tile->addend != NULL ? tile->addend + at : NULL;
     float *c = tile->c + at;
     gm_u32 finite = 1;
     for (int j = 0; j < GM_TC_COLUMNS; j++) {
         float total = (tile->first ? 0.0f : c[j]) + chain[j];
         total = biased ? total + bias[j] : total;
-        total = scaled ? total * *tile->scale : total;
         total = addend != NULL ? addend[j] + total : total;
         finite &= gm_f32_is_finite(total);
         c[j] = gm_f32_canonical(total);

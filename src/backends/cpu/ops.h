@@ -36,7 +36,7 @@ struct gm_cpu_call {
        with next_in of those that differ from it. NULL: nobody asks. */
     gm_gemm_finished *finished;
     void *finished_ctx;
-    const struct gm_gemm_epilogue *epilogue; /* of a matmul that is not batched; NULL: none */
+    const float *addend; /* to the product of a matmul that is not batched; NULL: none */
     /* Of an activation: the nodes that it is to run, itself among them (GM_FUSION_ACTIVATION), and
        where each value of the program lies. NULL: only itself. */
     const struct gm_node *group;

@@ -208,7 +208,6 @@ static enum gm_status run_node(struct cpu_prepared *p, uint32_t n, struct gm_buf
     struct gm_cpu_call call = call_of(gm_cpu_device_of(p->base.device), program, node);
     void *const *pointers = p->pointers.data;
     const struct gm_node *last = node;
-    struct gm_gemm_epilogue epilogue = {.scale = 1.0f};
     for (uint32_t i = 0; i < node->input_count; i++)
         call.in[i] = pointers[node->inputs[i]];
     *done = 1;
@@ -219,8 +218,7 @@ static enum gm_status run_node(struct cpu_prepared *p, uint32_t n, struct gm_buf
         *done = 2;
     } else if (p->fusions[n].kind == GM_FUSION_PRODUCT_SUM) {
         last = node + 1;
-        epilogue.addend = pointers[gm_fusion_addend(node)];
-        call.epilogue = &epilogue;
+        call.addend = pointers[gm_fusion_addend(node)];
         *done = 2;
     }
     for (uint32_t j = 0; j < gm_op_find(last->op)->output_count; j++)
