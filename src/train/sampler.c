@@ -130,8 +130,11 @@ static inline __attribute__((always_inline)) void weigh(const struct gm_sampler 
                                                         const float *logits, float best)
 {
     const float temperature = sampler->temperature;
-    for (size_t i = 0; i < sampler->vocab; i++)
-        sampler->weights[i] = gm_f32_exp((logits[i] - best) / temperature);
+    /* In locals, which no store can change, so that the loop becomes vector code. */
+    const size_t vocab = sampler->vocab;
+    float *weights = sampler->weights;
+    for (size_t i = 0; i < vocab; i++)
+        weights[i] = gm_f32_exp((logits[i] - best) / temperature);
 }
 
 #ifdef __x86_64__
@@ -181,12 +184,13 @@ static uint32_t bucket_sort(struct gm_sampler *sampler, const float *logits, flo
 static bool choose_by_buckets(struct gm_sampler *sampler, const float *logits, double unit,
                               uint32_t *out)
 {
-    const float best = logits[likeliest(logits, sampler->vocab)];
+    const uint32_t vocab = sampler->vocab;
+    const float best = logits[likeliest(logits, vocab)], *weights = sampler->weights;
     double *masses = sampler->masses, total = 0;
     weights_make(sampler, logits, best);
     memset(masses, 0, BUCKET_COUNT * sizeof *masses);
-    for (uint32_t i = 0; i < sampler->vocab; i++)
-        masses[bucket_of(logits[i], best)] += (double)sampler->weights[i];
+    for (uint32_t i = 0; i < vocab; i++)
+        masses[bucket_of(logits[i], best)] += (double)weights[i];
     for (uint32_t i = 0; i < BUCKET_COUNT; i++)
         total += masses[i];
     const double doubt = total * ((double)sampler->vocab + BUCKET_COUNT) * 0x1p-50;

@@ -12,9 +12,17 @@ enum {
     WORDS = GM_TILE_WORDS,
     LINE_BYTES = 64,
     STREAMS = 4,
-    VECTORS_MAX = 64,     /* with more, the gemm engine's packing pays */
-    ITEM_WEIGHTS = 16384, /* less is not worth an item of the pool */
-    STRIP = 512,          /* columns */
+    ROW_BYTES_SHORT = 4096, /* two bands of longer rows would crowd the second cache */
+    LATER_NODES_MAX = 32,   /* how far to look for the next weights */
+    VECTORS_MAX = 64,       /* with more, the gemm engine's packing pays */
+    ITEM_WEIGHTS = 16384,   /* less is not worth an item of the pool */
+    STRIP = 512,            /* columns */
+};
+
+/* Up to ROWS rows from `first` on. */
+struct band {
+    struct gm_matrix matrix;
+    size_t first;
 };
 
 struct tile {
@@ -67,31 +75,48 @@ static GM_INLINE void row_decode(enum gm_dtype dtype, const uint8_t *from, size_
 }
 
 /* The processor does not foresee so many short streams. While a tile is filled and multiplied, as
-   many bytes of the next band are therefore fetched, in 2 * WORDS even steps. Memory is fastest
-   when a few distant places take turns. */
+   many bytes of the next block are therefore fetched, in 2 * WORDS even steps. A block is a band of
+   short rows, or one segment of a band of long ones. Memory is fastest when a few distant places
+   take turns. The addresses may lie beyond a matrix. */
 struct ahead {
-    const uint8_t *at;
+    uintptr_t at;
     size_t gap_bytes; /* between streams */
 };
 
 static GM_INLINE void ahead_fetch(enum gm_dtype dtype, struct ahead ahead, size_t step)
 {
     const size_t step_bytes = bytes_of(dtype, tile_cols(dtype)) * ROWS / (2 * WORDS);
-    __builtin_prefetch(ahead.at + step % STREAMS * ahead.gap_bytes + step / STREAMS * step_bytes);
+    __builtin_prefetch(
+        (const void *)(ahead.at + step % STREAMS * ahead.gap_bytes + step / STREAMS * step_bytes));
 }
 
-/* For the tile at column `k` of the band that begins at row `first`. Where there is nothing to
-   fetch, the tile itself will do. */
-static GM_INLINE struct ahead ahead_of(enum gm_dtype dtype, const struct gm_matrix *matrix,
-                                       size_t first, size_t k, const struct tile *tile)
+static GM_INLINE size_t block_cols(const struct gm_matrix *matrix)
 {
-    const size_t row_bytes = matrix->row_bytes, gap_bytes = ROWS / STREAMS * row_bytes;
-    const size_t start = (first + ROWS) * row_bytes + ROWS / STREAMS * bytes_of(dtype, k);
-    const size_t end =
-        start + (STREAMS - 1) * gap_bytes + ROWS / STREAMS * bytes_of(dtype, tile_cols(dtype));
-    if (row_bytes != bytes_of(dtype, matrix->cols) || end > matrix->rows * row_bytes)
-        return (struct ahead){(const uint8_t *)tile, 0};
-    return (struct ahead){matrix->data + start, gap_bytes};
+    return matrix->row_bytes <= ROW_BYTES_SHORT ? matrix->cols : GM_DOT_SEGMENT;
+}
+
+/* For the tile at column `k`. Where there is nothing to fetch, the tile itself will do. */
+static GM_INLINE struct ahead ahead_of(enum gm_dtype dtype, const struct band *band,
+                                       const struct band *next, size_t k, const struct tile *tile)
+{
+    k += block_cols(&band->matrix);
+    if (k >= band->matrix.cols) {
+        k -= band->matrix.cols;
+        band = next;
+    }
+    if (band == NULL || k >= band->matrix.cols)
+        return (struct ahead){(uintptr_t)tile, 0};
+    const struct gm_matrix *matrix = &band->matrix;
+    size_t row = band->first, column = ROWS / STREAMS * k;
+    if (matrix->row_bytes > ROW_BYTES_SHORT) {
+        const size_t start = k - k % GM_DOT_SEGMENT, done = ROWS / STREAMS * (k - start);
+        const size_t width = gm_size_min(matrix->cols - start, GM_DOT_SEGMENT);
+        row += done / width;
+        column = start + done % width;
+    }
+    return (struct ahead){(uintptr_t)matrix->data + row * matrix->row_bytes +
+                              bytes_of(dtype, column),
+                          ROWS / STREAMS * matrix->row_bytes};
 }
 
 static GM_INLINE void tile_fill(enum gm_dtype dtype, const uint8_t *from, size_t row_bytes,
@@ -152,14 +177,16 @@ static GM_INLINE void tile_multiply(enum gm_dtype dtype, const struct tile *tile
                 GM_FMA(x[v * stride], gm_bits_f32(tile->words[cols / 2][i] << 16), chains[v][i]);
 }
 
-/* Up to ROWS rows from `first` on, by `count` vectors. */
-static GM_INLINE void band_multiply_as(enum gm_dtype dtype, const struct gm_matrix *matrix,
-                                       size_t first, const float *x, size_t count,
+/* A band by `count` vectors. `next` is the one that this thread will probably read after it, or
+   NULL. */
+static GM_INLINE void band_multiply_as(enum gm_dtype dtype, const struct band *band,
+                                       const struct band *next, const float *x, size_t count,
                                        float (*totals)[ROWS])
 {
+    const struct gm_matrix *matrix = &band->matrix;
     const size_t step = tile_cols(dtype), all = matrix->cols;
-    const size_t row_count = gm_size_min(matrix->rows - first, ROWS);
-    const uint8_t *from = matrix->data + first * matrix->row_bytes;
+    const size_t row_count = gm_size_min(matrix->rows - band->first, ROWS);
+    const uint8_t *from = matrix->data + band->first * matrix->row_bytes;
     float chains[VECTORS_MAX][ROWS];
     struct tile tile;
     memset(totals, 0, count * sizeof *totals);
@@ -167,7 +194,7 @@ static GM_INLINE void band_multiply_as(enum gm_dtype dtype, const struct gm_matr
         memset(chains, 0, count * sizeof *chains);
         for (size_t k = segment; k < gm_size_min(all, segment + GM_DOT_SEGMENT); k += step) {
             const size_t cols = gm_size_min(all - k, step);
-            const struct ahead ahead = ahead_of(dtype, matrix, first, k, &tile);
+            const struct ahead ahead = ahead_of(dtype, band, next, k, &tile);
             tile_fill(dtype, from + bytes_of(dtype, k), matrix->row_bytes, row_count, cols, ahead,
                       &tile);
             for (size_t v = 0; v + 1 < count; v += 2)
@@ -182,30 +209,30 @@ static GM_INLINE void band_multiply_as(enum gm_dtype dtype, const struct gm_matr
     }
 }
 
-static void band_multiply(const struct gm_matrix *matrix, size_t first, const float *x,
+static void band_multiply(const struct band *band, const struct band *next, const float *x,
                           size_t count, float (*totals)[ROWS])
 {
-    if (matrix->dtype == GM_DTYPE_BF16)
-        band_multiply_as(GM_DTYPE_BF16, matrix, first, x, count, totals);
-    else if (matrix->dtype == GM_DTYPE_F16)
-        band_multiply_as(GM_DTYPE_F16, matrix, first, x, count, totals);
-    else if (matrix->dtype == GM_DTYPE_NF4)
-        band_multiply_as(GM_DTYPE_NF4, matrix, first, x, count, totals);
-    else if (matrix->dtype == GM_DTYPE_Q8)
-        band_multiply_as(GM_DTYPE_Q8, matrix, first, x, count, totals);
+    if (band->matrix.dtype == GM_DTYPE_BF16)
+        band_multiply_as(GM_DTYPE_BF16, band, next, x, count, totals);
+    else if (band->matrix.dtype == GM_DTYPE_F16)
+        band_multiply_as(GM_DTYPE_F16, band, next, x, count, totals);
+    else if (band->matrix.dtype == GM_DTYPE_NF4)
+        band_multiply_as(GM_DTYPE_NF4, band, next, x, count, totals);
+    else if (band->matrix.dtype == GM_DTYPE_Q8)
+        band_multiply_as(GM_DTYPE_Q8, band, next, x, count, totals);
     else
-        band_multiply_as(GM_DTYPE_F32, matrix, first, x, count, totals);
+        band_multiply_as(GM_DTYPE_F32, band, next, x, count, totals);
 }
 
 void GM_LEVEL(gm_matvec_rows)(const struct gm_matrix *matrix, const float *x, float *y)
 {
     for (size_t first = 0; first < matrix->rows; first += ROWS) {
         float totals[1][ROWS];
-        /* The rows of a KV cache lie apart, so that ahead_of leaves them out. */
+        /* The rows of a KV cache lie apart, which ahead_of does not expect. */
         for (size_t row = first + ROWS; row < gm_size_min(matrix->rows, first + 2 * ROWS); row++)
             for (size_t at = 0; at < bytes_of(matrix->dtype, matrix->cols); at += LINE_BYTES)
                 __builtin_prefetch(matrix->data + row * matrix->row_bytes + at);
-        band_multiply(matrix, first, x, 1, totals);
+        band_multiply(&(struct band){*matrix, first}, NULL, x, 1, totals);
         memcpy(y + first, totals, gm_size_min(matrix->rows - first, ROWS) * sizeof *y);
     }
 }
@@ -213,7 +240,9 @@ void GM_LEVEL(gm_matvec_rows)(const struct gm_matrix *matrix, const float *x, fl
 /* ---- the operation ---- */
 
 struct job {
+    const struct gm_pool *pool;
     struct gm_matrix matrix;
+    struct gm_matrix later; /* the weights that are read next; no rows if there are none */
     const float *x, *bias, *addend;
     float *y;
     size_t vector_count;
@@ -235,17 +264,37 @@ static void results_store(const struct job *job, float *totals, size_t start, si
         y[i] = gm_f32_canonical(totals[i]);
 }
 
+static size_t item_rows(const struct gm_matrix *matrix, size_t vector_count)
+{
+    return ROWS * gm_size_divide_up(ITEM_WEIGHTS / ROWS, vector_count * matrix->cols);
+}
+
+/* The first row of a thread's share. */
+static size_t share_row(const struct job *job, const struct gm_matrix *matrix, size_t thread_index)
+{
+    const size_t rows = item_rows(matrix, job->vector_count);
+    return rows *
+           gm_pool_share_first(job->pool, gm_size_divide_up(matrix->rows, rows), thread_index);
+}
+
+/* A small model has few bands to a matrix, so memory must not rest between two matrices: the last
+   band of a thread's share fetches the first of its next share. */
 static void rows_item(void *ctx, size_t item_index, size_t thread_index)
 {
     const struct job *job = ctx;
-    const size_t end = gm_size_min(job->matrix.rows, (item_index + 1) * job->item_size);
-    (void)thread_index;
+    const size_t rows = job->matrix.rows,
+                 end = gm_size_min(rows, (item_index + 1) * job->item_size);
+    const size_t share_end = share_row(job, &job->matrix, thread_index + 1);
     for (size_t first = item_index * job->item_size; first < end; first += ROWS) {
+        const struct band band = {job->matrix, first};
+        struct band next = {job->matrix, first + ROWS};
+        if ((next.first == share_end || next.first >= rows) && job->later.rows > 0)
+            next = (struct band){job->later, share_row(job, &job->later, thread_index)};
         float totals[VECTORS_MAX][ROWS];
-        band_multiply(&job->matrix, first, job->x, job->vector_count, totals);
+        band_multiply(&band, next.first < next.matrix.rows ? &next : NULL, job->x,
+                      job->vector_count, totals);
         for (size_t v = 0; v < job->vector_count; v++)
-            results_store(job, totals[v], v * job->matrix.rows, first,
-                          gm_size_min(end - first, ROWS));
+            results_store(job, totals[v], v * rows, first, gm_size_min(end - first, ROWS));
     }
 }
 
@@ -279,6 +328,27 @@ static void columns_item(void *ctx, size_t item_index, size_t thread_index)
     results_store(job, totals, 0, first, count);
 }
 
+static struct gm_matrix matrix_of(const struct gm_tensor_desc *desc, const void *data)
+{
+    const size_t cols = (size_t)gm_tensor_cols(desc);
+    return (struct gm_matrix){data, desc->dtype, (size_t)gm_tensor_rows(desc), cols,
+                              bytes_of(desc->dtype, cols)};
+}
+
+/* Weights of another type are an adapter's, which are small. */
+static struct gm_matrix later_of(const struct gm_cpu_call *call)
+{
+    for (uint32_t i = 1; i <= call->later_count && i <= LATER_NODES_MAX; i++) {
+        const struct gm_node *node = call->node + i;
+        if (node->op != GM_OP_MATMUL)
+            continue;
+        const struct gm_tensor_desc *desc = &call->values[node->inputs[1]];
+        if (desc->dtype == call->inputs[1]->dtype && gm_tensor_cols(desc) > 0)
+            return matrix_of(desc, call->pointers[node->inputs[1]]);
+    }
+    return (struct gm_matrix){0};
+}
+
 bool GM_LEVEL(gm_cpu_matvec_try)(const struct gm_cpu_call *call)
 {
     const struct gm_node *node = call->node;
@@ -290,14 +360,16 @@ bool GM_LEVEL(gm_cpu_matvec_try)(const struct gm_cpu_call *call)
         count > (by_rows && b->dtype != GM_DTYPE_F32 ? VECTORS_MAX : 1) ||
         count * rows * cols == 0 || (!by_rows && !gm_dtype_is_half(b->dtype)))
         return false;
-    struct job job = {.matrix = {call->in[1], b->dtype, rows, cols, bytes_of(b->dtype, cols)},
+    struct job job = {.pool = call->pool,
+                      .matrix = matrix_of(b, call->in[1]),
+                      .later = later_of(call),
                       .x = call->in[0],
                       .bias = node->input_count == 3 ? call->in[2] : NULL,
                       .addend = call->addend,
                       .y = call->out[0],
                       .vector_count = count};
     if (by_rows) {
-        job.item_size = ROWS * gm_size_divide_up(ITEM_WEIGHTS / ROWS, count * cols);
+        job.item_size = item_rows(&job.matrix, count);
         gm_pool_run(call->pool, gm_size_divide_up(rows, job.item_size), rows_item, &job);
     } else {
         const size_t share = gm_size_divide_up(cols, ROWS * gm_pool_thread_count(call->pool));

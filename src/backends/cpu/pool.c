@@ -87,19 +87,18 @@ bool gm_pool_is_halted(const struct gm_pool *pool)
            atomic_load_explicit(pool->halt, memory_order_relaxed);
 }
 
-/* The first item of a share, which ends where the next one begins. */
-static size_t share_first(const struct gm_pool *pool, size_t share_index)
+size_t gm_pool_share_first(const struct gm_pool *pool, size_t item_count, size_t thread_index)
 {
-    size_t each = pool->item_count / pool->thread_count;
-    size_t rest = pool->item_count % pool->thread_count;
-    return each * share_index + gm_size_min(share_index, rest);
+    const size_t thread_count = gm_pool_thread_count(pool);
+    return item_count / thread_count * thread_index +
+           gm_size_min(thread_index, item_count % thread_count);
 }
 
 /* Takes the next item of a share; false when there is none left. */
 static bool take_item(struct gm_pool *pool, uint64_t job, size_t share_index, size_t *item)
 {
-    const size_t first = share_first(pool, share_index);
-    const size_t count = share_first(pool, share_index + 1) - first;
+    const size_t first = gm_pool_share_first(pool, pool->item_count, share_index);
+    const size_t count = gm_pool_share_first(pool, pool->item_count, share_index + 1) - first;
     _Atomic uint64_t *taken = &pool->shares[share_index].taken;
     uint64_t before = atomic_load_explicit(taken, memory_order_relaxed);
     uint64_t index;

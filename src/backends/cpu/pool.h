@@ -32,6 +32,8 @@ void gm_pool_free(struct gm_pool *pool);
 
 /* 1 for NULL. */
 size_t gm_pool_thread_count(const struct gm_pool *pool);
+/* The item that a thread begins with. Its share ends where the next thread's begins. */
+size_t gm_pool_share_first(const struct gm_pool *pool, size_t item_count, size_t thread_index);
 
 /* Calls `fn(ctx, item_index, thread_index)` once for every item_index < item_count < 2^32, and
    returns when all have returned. thread_index < gm_pool_thread_count; no two calls that overlap

@@ -227,6 +227,8 @@ static enum gm_status run_node(struct cpu_prepared *p, uint32_t n, struct gm_buf
         call.finished = gm_cpu_trace_finished;
         call.finished_ctx = &p->trace;
     }
+    call.later_count = program->node_count - n - 1;
+    call.pointers = pointers;
     call.scratch = p->scratch.data;
     enum gm_status status = check_indices(&call, err);
     if (status != GM_OK)
