@@ -14,9 +14,9 @@ enum {
     STREAMS = 4,
     ROW_BYTES_SHORT = 4096, /* two bands of longer rows would crowd the second cache */
     LATER_NODES_MAX = 32,   /* how far to look for the next weights */
-    VECTORS_MAX = 64,       /* with more, the gemm engine's packing pays */
-    ITEM_WEIGHTS = 16384,   /* less is not worth an item of the pool */
-    STRIP = 512,            /* columns */
+    VECTORS_MAX = GM_MATVEC_VECTORS_MAX,
+    ITEM_WEIGHTS = 16384, /* less is not worth an item of the pool */
+    STRIP = 512,          /* columns */
 };
 
 /* Up to ROWS rows from `first` on. */
@@ -224,16 +224,19 @@ static void band_multiply(const struct band *band, const struct band *next, cons
         band_multiply_as(GM_DTYPE_F32, band, next, x, count, totals);
 }
 
-void GM_LEVEL(gm_matvec_rows)(const struct gm_matrix *matrix, const float *x, float *y)
+void GM_LEVEL(gm_matvec_rows)(const struct gm_matrix *matrix, const float *x, size_t count,
+                              float *y, size_t y_stride)
 {
     for (size_t first = 0; first < matrix->rows; first += ROWS) {
-        float totals[1][ROWS];
+        float totals[VECTORS_MAX][ROWS];
         /* The rows of a KV cache lie apart, which ahead_of does not expect. */
         for (size_t row = first + ROWS; row < gm_size_min(matrix->rows, first + 2 * ROWS); row++)
             for (size_t at = 0; at < bytes_of(matrix->dtype, matrix->cols); at += LINE_BYTES)
                 __builtin_prefetch(matrix->data + row * matrix->row_bytes + at);
-        band_multiply(&(struct band){*matrix, first}, NULL, x, 1, totals);
-        memcpy(y + first, totals, gm_size_min(matrix->rows - first, ROWS) * sizeof *y);
+        band_multiply(&(struct band){*matrix, first}, NULL, x, count, totals);
+        for (size_t v = 0; v < count; v++)
+            memcpy(y + v * y_stride + first, totals[v],
+                   gm_size_min(matrix->rows - first, ROWS) * sizeof *y);
     }
 }
 

@@ -13,8 +13,12 @@ struct gm_matrix {
     size_t row_bytes; /* from one row to the next */
 };
 
-/* y[i] = row i . x. A NaN in y may have any bits. */
-void GM_LEVEL(gm_matvec_rows)(const struct gm_matrix *matrix, const float *x, float *y);
+enum { GM_MATVEC_VECTORS_MAX = 64 }; /* with more, the gemm engine's packing pays */
+
+/* y[v * y_stride + i] = row i . vector v, for `count` vectors that follow each other in x. A NaN in
+   y may have any bits. */
+void GM_LEVEL(gm_matvec_rows)(const struct gm_matrix *matrix, const float *x, size_t count,
+                              float *y, size_t y_stride);
 
 /* Runs a matmul whose left operand has few rows. False: it is another kind, and was not run. */
 bool GM_LEVEL(gm_cpu_matvec_try)(const struct gm_cpu_call *call);

@@ -1,5 +1,6 @@
-/* Attention behind a KV cache. An item is one head of one query: its scores are a product of the
-   keys with a vector, and its output one of a vector with the values. */
+/* Attention behind a KV cache. A head's scores are a product of the keys with a vector, and its
+   output one of a vector with the values. An item is one query in several heads that share their
+   keys, which are then read and transposed once. */
 #include <string.h>
 
 #include "backends/cpu/level_matvec.h"
@@ -14,6 +15,7 @@ enum { CHUNK = 64, LINE = 16 }; /* floats: that are summed in registers, and in 
 struct job {
     const struct gm_cpu_call *call;
     size_t t_count, heads, kv_heads, head_dim;
+    size_t item_heads;
     size_t room, past; /* rows of the cache, and those that are in use */
     size_t step;       /* floats from one key or value to the next */
 };
@@ -45,7 +47,7 @@ static void scores_make(const struct job *job, const float *q, struct sequence k
         return;
     const struct gm_matrix matrix = {(const uint8_t *)row_at(job, keys, from), GM_DTYPE_F32,
                                      end - from, job->head_dim, job->step * sizeof(float)};
-    GM_LEVEL(gm_matvec_rows)(&matrix, q, scores + from);
+    GM_LEVEL(gm_matvec_rows)(&matrix, q, job->item_heads, scores + from, job->room + job->t_count);
 }
 
 /* Turns scores into weights, and returns their sum. */
@@ -83,11 +85,23 @@ static GM_INLINE void values_mix(const struct job *job, struct sequence values,
         o[first + d] = gm_f32_canonical(GM_DIV(totals[d], sum));
 }
 
-static void head_item(void *ctx, size_t item_index, size_t thread_index)
+static void head_finish(const struct job *job, struct sequence values, float *scores, size_t from,
+                        size_t end, float *o)
+{
+    const float sum = weights_make(scores, from, end, gm_attr_to_f32(job->call->node->attrs[2]));
+    size_t first = 0;
+    for (; first + CHUNK <= job->head_dim; first += CHUNK)
+        values_mix(job, values, scores, from, end, first, CHUNK, sum, o);
+    if (first < job->head_dim)
+        values_mix(job, values, scores, from, end, first, job->head_dim - first, sum, o);
+}
+
+static void heads_item(void *ctx, size_t item_index, size_t thread_index)
 {
     const struct job *job = ctx;
     const struct gm_cpu_call *call = job->call;
-    const size_t query = item_index % job->t_count, plane = item_index / job->t_count;
+    const size_t query = item_index % job->t_count,
+                 plane = item_index / job->t_count * job->item_heads;
     const size_t batch = plane / job->heads, head = plane % job->heads;
     const size_t width = job->room + job->t_count, end = job->past + query + 1;
     const size_t at = ((batch * job->t_count + query) * job->heads + head) * job->head_dim;
@@ -96,23 +110,30 @@ static void head_item(void *ctx, size_t item_index, size_t thread_index)
     const struct sequence keys = sequence_of(job, PAST_K, K, batch, head);
     const struct sequence values = sequence_of(job, PAST_V, V, batch, head);
     const float *q = (const float *)call->in[Q] + at;
-    float *scores = (float *)(void *)call->scratch + thread_index * width;
+    float *scores = (float *)(void *)call->scratch + thread_index * job->item_heads * width;
     float *o = (float *)call->out[0] + at;
 
     scores_make(job, q, keys, from, job->past, scores);
     scores_make(job, q, keys, from > job->past ? from : job->past, end, scores);
-    const float sum = weights_make(scores, from, end, gm_attr_to_f32(call->node->attrs[2]));
-    size_t first = 0;
-    for (; first + CHUNK <= job->head_dim; first += CHUNK)
-        values_mix(job, values, scores, from, end, first, CHUNK, sum, o);
-    if (first < job->head_dim)
-        values_mix(job, values, scores, from, end, first, job->head_dim - first, sum, o);
+    for (size_t i = 0; i < job->item_heads; i++)
+        head_finish(job, values, scores + i * width, from, end, o + i * job->head_dim);
+}
+
+/* As many as leave every thread an item. */
+static size_t item_heads(const struct gm_cpu_call *call)
+{
+    const size_t heads = (size_t)call->node->attrs[0], group = heads / (size_t)call->node->attrs[1];
+    const size_t all = heads * (size_t)gm_tensor_rows(call->inputs[Q]);
+    size_t count = gm_size_min(group, GM_MATVEC_VECTORS_MAX);
+    while (count > 1 && (group % count != 0 || all / count < gm_pool_thread_count(call->pool)))
+        count--;
+    return count;
 }
 
 size_t GM_LEVEL(gm_cpu_attention_next_scratch)(const struct gm_cpu_call *call)
 {
     const size_t width = (size_t)(call->inputs[PAST_K]->dims[1] + call->inputs[Q]->dims[1]);
-    return gm_pool_thread_count(call->pool) * width * sizeof(float);
+    return gm_pool_thread_count(call->pool) * item_heads(call) * width * sizeof(float);
 }
 
 void GM_LEVEL(gm_cpu_attention_next_run)(const struct gm_cpu_call *call)
@@ -125,8 +146,10 @@ void GM_LEVEL(gm_cpu_attention_next_run)(const struct gm_cpu_call *call)
                       .heads = (size_t)call->node->attrs[0],
                       .kv_heads = (size_t)call->node->attrs[1],
                       .head_dim = (size_t)(q->dims[2] / call->node->attrs[0]),
+                      .item_heads = item_heads(call),
                       .room = (size_t)call->inputs[PAST_K]->dims[1],
                       .step = (size_t)call->inputs[K]->dims[2]};
     job.past = gm_size_min(*(const uint32_t *)call->in[POSITIONS], job.room);
-    gm_pool_run(call->pool, (size_t)q->dims[0] * job.heads * job.t_count, head_item, &job);
+    gm_pool_run(call->pool, (size_t)q->dims[0] * job.heads / job.item_heads * job.t_count,
+                heads_item, &job);
 }
