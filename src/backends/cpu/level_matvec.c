@@ -12,7 +12,8 @@ enum {
     WORDS = GM_TILE_WORDS,
     LINE_BYTES = 64,
     STREAMS = 4,
-    ROW_BYTES_SHORT = 4096, /* two bands of longer rows would crowd the second cache */
+    SECOND_LEVEL = 2,       /* of the caches, as prefetches name it */
+    ROW_BYTES_SHORT = 3072, /* two bands of longer rows would crowd the second cache */
     LATER_NODES_MAX = 32,   /* how far to look for the next weights */
     VECTORS_MAX = GM_MATVEC_VECTORS_MAX,
     ITEM_WEIGHTS = 16384, /* less is not worth an item of the pool */
@@ -87,7 +88,8 @@ static GM_INLINE void ahead_fetch(enum gm_dtype dtype, struct ahead ahead, size_
 {
     const size_t step_bytes = bytes_of(dtype, tile_cols(dtype)) * ROWS / (2 * WORDS);
     __builtin_prefetch(
-        (const void *)(ahead.at + step % STREAMS * ahead.gap_bytes + step / STREAMS * step_bytes));
+        (const void *)(ahead.at + step % STREAMS * ahead.gap_bytes + step / STREAMS * step_bytes),
+        0, SECOND_LEVEL);
 }
 
 static GM_INLINE size_t block_cols(const struct gm_matrix *matrix)
