@@ -1,4 +1,5 @@
 /* One run of a task: inputs to the device, the program, and the names of what came out. */
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/clock.h"
@@ -152,7 +153,7 @@ static enum gm_status output_make(struct gm_run *run, uint32_t output, struct gm
         return gm_executor_buffer(run->executor, gm_tensor_size_bytes(output_desc(run, output)),
                                   &run->outputs[output], err);
     const uint32_t input = run->program->over[output];
-    run->outputs[output] = gm_tensor_cache_take(place);
+    run->outputs[output] = gm_tensor_cache_take(&run->executor->tensors, place);
     run->held[input] = false;
     run->overwritten[input] = true;
     return GM_OK;
@@ -455,38 +456,46 @@ static void run_keep(struct gm_run *run, const struct gm_task_result *out)
     *run = (struct gm_run){0};
 }
 
-static bool is_input(const struct gm_task *task, const struct gm_hash *root)
+static int root_compare(const void *a, const void *b)
 {
-    for (uint32_t i = 0; i < task->input_count; i++) {
-        if (task->inputs[i].kind == GM_TASK_INPUT_TENSOR &&
-            gm_hash_equal(&task->inputs[i].root, root))
-            return true;
-    }
-    return false;
+    return gm_hash_compare(a, b);
 }
 
 /* What stays on the device beside the task, such as an optimizer's state or other shards' results.
  */
-static uint64_t others_bytes(const struct gm_tensor_cache *cache, const struct gm_task *task)
+static enum gm_status others_measure(const struct gm_tensor_cache *cache,
+                                     const struct gm_task *task, uint64_t *size_bytes,
+                                     struct gm_error *err)
 {
-    uint64_t bytes = 0;
+    struct gm_hash *inputs = gm_mem_new(task->input_count, sizeof *inputs);
+    size_t count = 0;
+    if (inputs == NULL)
+        return gm_error_set(err, GM_NO_MEMORY, "executor: not enough memory");
+    for (uint32_t i = 0; i < task->input_count; i++) {
+        if (task->inputs[i].kind == GM_TASK_INPUT_TENSOR)
+            inputs[count++] = task->inputs[i].root;
+    }
+    qsort(inputs, count, sizeof *inputs, root_compare);
+    *size_bytes = 0;
     for (size_t i = 0; i < cache->count; i++) {
         const struct gm_cached_tensor *place = &cache->places[i];
         if (place->state == GM_CACHED_TENSOR && place->holds > 0 && !place->buffer->host &&
-            !is_input(task, &place->root))
-            bytes += place->buffer->size_bytes;
+            bsearch(&place->root, inputs, count, sizeof *inputs, root_compare) == NULL)
+            *size_bytes += place->buffer->size_bytes;
     }
-    return bytes;
+    gm_mem_free(inputs);
+    return GM_OK;
 }
 
 static enum gm_status run_once(struct gm_executor *executor, const struct gm_task *task,
                                struct gm_task_result *out, struct gm_error *err)
 {
     struct gm_run run = {.executor = executor};
+    uint64_t others_bytes = 0;
     *out = (struct gm_task_result){0};
+    GM_TRY(others_measure(&executor->tensors, task, &others_bytes, err));
     GM_TRY(gm_program_cache_get(&executor->programs, &executor->source, &task->program,
-                                task->profile, others_bytes(&executor->tensors, task), &run.program,
-                                err));
+                                task->profile, others_bytes, &run.program, err));
     enum gm_status status = run_init(&run, task, out, err);
     if (status == GM_OK)
         status = run_compute(&run, out, err);

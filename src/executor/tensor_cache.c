@@ -1,7 +1,9 @@
 #include "executor/tensor_cache.h"
 
 #include <assert.h>
+#include <string.h>
 
+#include "base/bytes.h"
 #include "base/mem.h"
 
 enum { NUMBER_BYTES = 8 };
@@ -28,58 +30,89 @@ void gm_tensor_cache_fini(struct gm_tensor_cache *cache)
     for (size_t i = 0; i < cache->count; i++)
         cache->device->ops->buffer_free(cache->places[i].buffer);
     gm_mem_free(cache->places);
+    gm_mem_free(cache->keys);
+    gm_mem_free(cache->sizes);
     *cache = (struct gm_tensor_cache){0};
+}
+
+/* ---- tags ---- */
+
+enum { TAG_EMPTY, TAG_BUSY, TAG_FIRST };
+
+static uint8_t tag_of(uint64_t number)
+{
+    return (uint8_t)(TAG_FIRST + (number * 0x9e3779b97f4a7c15U >> 32) % (256 - TAG_FIRST));
+}
+
+static uint8_t root_tag(const struct gm_hash *root)
+{
+    return tag_of(gm_load_u64(root->bytes));
+}
+
+static bool may_go(const struct gm_cached_tensor *place)
+{
+    return place->state == GM_CACHED_SPARE ||
+           (place->state == GM_CACHED_TENSOR && place->holds == 0);
+}
+
+/* Due after every change of a place's state, and of whether it is held. */
+static void tags_update(struct gm_tensor_cache *cache, const struct gm_cached_tensor *place)
+{
+    const size_t i = (size_t)(place - cache->places);
+    const bool named = place->state == GM_CACHED_TENSOR || place->state == GM_CACHED_SPOILED;
+    cache->keys[i] = named ? root_tag(&place->root) : tag_of((uintptr_t)place->buffer);
+    cache->sizes[i] = may_go(place)                     ? tag_of(place->buffer->size_bytes)
+                      : place->state == GM_CACHED_EMPTY ? TAG_EMPTY
+                                                        : TAG_BUSY;
+}
+
+static void place_set(struct gm_tensor_cache *cache, struct gm_cached_tensor *place,
+                      struct gm_cached_tensor value)
+{
+    *place = value;
+    tags_update(cache, place);
+}
+
+/* The next place with this tag behind `after`, or the first for NULL. NULL: there is none. */
+static struct gm_cached_tensor *tagged(const struct gm_tensor_cache *cache, const uint8_t *tags,
+                                       uint8_t tag, const struct gm_cached_tensor *after)
+{
+    const size_t first = after != NULL ? (size_t)(after - cache->places) + 1 : 0;
+    const uint8_t *found =
+        first < cache->count ? memchr(tags + first, tag, cache->count - first) : NULL;
+    return found != NULL ? &cache->places[found - tags] : NULL;
 }
 
 /* ---- what is there ---- */
 
-struct gm_cached_tensor *gm_tensor_cache_find_root(struct gm_tensor_cache *cache,
-                                                   const struct gm_hash *root)
-{
-    for (size_t i = 0; i < cache->count; i++) {
-        struct gm_cached_tensor *place = &cache->places[i];
-        if (place->state == GM_CACHED_TENSOR && gm_hash_equal(&place->root, root))
-            return place;
-    }
-    return NULL;
-}
-
-/* Tensors of different shapes may share a root: a root names the bytes of the tiles. */
-static bool is_tensor(const struct gm_cached_tensor *place, enum gm_cached_state state,
-                      const struct gm_hash *root, const struct gm_tensor_desc *desc)
-{
-    return place->state == state && place->root.bytes[0] == root->bytes[0] &&
-           gm_hash_equal(&place->root, root) && gm_tensor_desc_equal(&place->desc, desc);
-}
-
+/* Tensors of different shapes may share a root: a root names the bytes of the tiles. Without `desc`
+   any will do. */
 static struct gm_cached_tensor *find_in_state(struct gm_tensor_cache *cache,
                                               enum gm_cached_state state,
                                               const struct gm_hash *root,
                                               const struct gm_tensor_desc *desc)
 {
-    for (size_t i = 0; i < cache->count; i++) {
-        if (is_tensor(&cache->places[i], state, root, desc))
-            return &cache->places[i];
+    const uint8_t tag = root_tag(root);
+    struct gm_cached_tensor *place = NULL;
+    while ((place = tagged(cache, cache->keys, tag, place)) != NULL) {
+        if (place->state == state && gm_hash_equal(&place->root, root) &&
+            (desc == NULL || gm_tensor_desc_equal(&place->desc, desc)))
+            break;
     }
-    return NULL;
+    return place;
 }
 
-static uint16_t *hint_of(struct gm_tensor_cache *cache, const struct gm_hash *root)
+struct gm_cached_tensor *gm_tensor_cache_find_root(struct gm_tensor_cache *cache,
+                                                   const struct gm_hash *root)
 {
-    return &cache->hints[root->bytes[0] | root->bytes[1] << 8];
+    return find_in_state(cache, GM_CACHED_TENSOR, root, NULL);
 }
 
 struct gm_cached_tensor *gm_tensor_cache_find(struct gm_tensor_cache *cache,
                                               const struct gm_hash *root,
                                               const struct gm_tensor_desc *desc)
 {
-    uint16_t *hint = hint_of(cache, root);
-    if (*hint < cache->count && is_tensor(&cache->places[*hint], GM_CACHED_TENSOR, root, desc))
-        return &cache->places[*hint];
-    struct gm_cached_tensor *place = find_in_state(cache, GM_CACHED_TENSOR, root, desc);
-    if (place != NULL)
-        *hint = (uint16_t)(place - cache->places);
-    return place;
+    return find_in_state(cache, GM_CACHED_TENSOR, root, desc);
 }
 
 bool gm_tensor_cache_hold(struct gm_tensor_cache *cache, const struct gm_hash *root,
@@ -92,6 +125,7 @@ bool gm_tensor_cache_hold(struct gm_tensor_cache *cache, const struct gm_hash *r
         cache->recalls = true;
     place->holds++;
     place->used = cache->clock;
+    tags_update(cache, place);
     return true;
 }
 
@@ -108,6 +142,7 @@ void gm_tensor_cache_release(struct gm_tensor_cache *cache, const struct gm_hash
         place->state = GM_CACHED_SPARE;
         cache->spoiled_count--;
     }
+    tags_update(cache, place);
 }
 
 void gm_tensor_cache_spoil(struct gm_tensor_cache *cache, struct gm_cached_tensor *place)
@@ -118,12 +153,6 @@ void gm_tensor_cache_spoil(struct gm_tensor_cache *cache, struct gm_cached_tenso
 }
 
 /* ---- room ---- */
-
-static bool may_go(const struct gm_cached_tensor *place)
-{
-    return place->state == GM_CACHED_SPARE ||
-           (place->state == GM_CACHED_TENSOR && place->holds == 0);
-}
 
 void gm_tensor_cache_tick(struct gm_tensor_cache *cache)
 {
@@ -163,17 +192,19 @@ static bool is_dearer(const struct gm_tensor_cache *cache, const struct gm_cache
     return cache->recalls && !is_number(a->buffer->size_bytes) && a->used > b->used;
 }
 
-/* What goes first: of this size, or of any, on one side. NULL: none can. */
-static struct gm_cached_tensor *choose(const struct gm_tensor_cache *cache, bool host, bool any,
+/* The buffer of this size that is taken over first, on one side. NULL: none can be. */
+static struct gm_cached_tensor *choose(const struct gm_tensor_cache *cache, bool host,
                                        uint64_t size_bytes)
 {
-    struct gm_cached_tensor *found = NULL;
-    for (size_t i = 0; i < cache->count; i++) {
-        struct gm_cached_tensor *place = &cache->places[i];
-        if (may_go(place) && place->buffer->host == host &&
-            (any || (place->buffer->size_bytes == size_bytes && !is_frozen(cache, place))) &&
-            (found == NULL || is_dearer(cache, found, place)))
-            found = place;
+    const uint8_t tag = tag_of(size_bytes);
+    struct gm_cached_tensor *found = NULL, *place = NULL;
+    while ((place = tagged(cache, cache->sizes, tag, place)) != NULL) {
+        if (is_frozen(cache, place) || (found != NULL && !is_dearer(cache, found, place)) ||
+            place->buffer->host != host || place->buffer->size_bytes != size_bytes)
+            continue;
+        found = place;
+        if (!cache->recalls || found->used == 0)
+            break; /* none is cheaper */
     }
     return found;
 }
@@ -182,15 +213,21 @@ static void place_clear(struct gm_tensor_cache *cache, struct gm_cached_tensor *
 {
     cache->bytes -= weight(place->buffer);
     cache->device->ops->buffer_free(place->buffer);
-    *place = (struct gm_cached_tensor){.state = GM_CACHED_EMPTY};
+    place_set(cache, place, (struct gm_cached_tensor){.state = GM_CACHED_EMPTY});
 }
 
 static bool drop_one(struct gm_tensor_cache *cache, bool host)
 {
-    struct gm_cached_tensor *place = choose(cache, host, true, 0);
-    if (place != NULL)
-        place_clear(cache, place);
-    return place != NULL;
+    struct gm_cached_tensor *found = NULL;
+    for (size_t i = 0; i < cache->count; i++) {
+        struct gm_cached_tensor *place = &cache->places[i];
+        if (may_go(place) && place->buffer->host == host &&
+            (found == NULL || is_dearer(cache, found, place)))
+            found = place;
+    }
+    if (found != NULL)
+        place_clear(cache, found);
+    return found != NULL;
 }
 
 bool gm_tensor_cache_drop_one(struct gm_tensor_cache *cache)
@@ -200,43 +237,55 @@ bool gm_tensor_cache_drop_one(struct gm_tensor_cache *cache)
 
 /* ---- buffers ---- */
 
-static struct gm_cached_tensor *place_find(struct gm_tensor_cache *cache,
-                                           const struct gm_buffer *buffer)
+static struct gm_cached_tensor *lent_find(struct gm_tensor_cache *cache,
+                                          const struct gm_buffer *buffer)
 {
-    for (size_t i = 0; i < cache->count; i++) {
-        if (cache->places[i].buffer == buffer)
-            return &cache->places[i];
-    }
-    return NULL;
+    const uint8_t tag = tag_of((uintptr_t)buffer);
+    struct gm_cached_tensor *place = NULL;
+    do {
+        place = tagged(cache, cache->keys, tag, place);
+        assert(place != NULL);
+    } while (place->buffer != buffer);
+    assert(place->state == GM_CACHED_LENT);
+    return place;
+}
+
+static bool places_grow(struct gm_tensor_cache *cache)
+{
+    const size_t capacity = cache->capacity == 0 ? 64 : 2 * cache->capacity;
+    struct gm_cached_tensor *places = gm_mem_resize(cache->places, capacity, sizeof *places);
+    uint8_t *keys = gm_mem_resize(cache->keys, capacity, 1);
+    uint8_t *sizes = gm_mem_resize(cache->sizes, capacity, 1);
+    cache->places = places != NULL ? places : cache->places;
+    cache->keys = keys != NULL ? keys : cache->keys;
+    cache->sizes = sizes != NULL ? sizes : cache->sizes;
+    if (places != NULL && keys != NULL && sizes != NULL)
+        cache->capacity = capacity;
+    return cache->capacity == capacity;
 }
 
 /* An empty place; NULL: there is no memory. */
 static struct gm_cached_tensor *place_new(struct gm_tensor_cache *cache)
 {
-    struct gm_cached_tensor *place = place_find(cache, NULL);
-    if (place != NULL)
+    struct gm_cached_tensor *place = tagged(cache, cache->sizes, TAG_EMPTY, NULL);
+    if (place != NULL || (cache->count == cache->capacity && !places_grow(cache)))
         return place;
-    if (cache->count == cache->capacity) {
-        size_t capacity = cache->capacity == 0 ? 64 : 2 * cache->capacity;
-        struct gm_cached_tensor *places = gm_mem_resize(cache->places, capacity, sizeof *places);
-        if (places == NULL)
-            return NULL;
-        cache->places = places;
-        cache->capacity = capacity;
-    }
-    cache->places[cache->count] = (struct gm_cached_tensor){.state = GM_CACHED_EMPTY};
-    return &cache->places[cache->count++];
+    place = &cache->places[cache->count++];
+    place_set(cache, place, (struct gm_cached_tensor){.state = GM_CACHED_EMPTY});
+    return place;
 }
 
-static struct gm_buffer *lend(struct gm_cached_tensor *place, struct gm_buffer *buffer)
+static struct gm_buffer *lend(struct gm_tensor_cache *cache, struct gm_cached_tensor *place,
+                              struct gm_buffer *buffer)
 {
-    *place = (struct gm_cached_tensor){.state = GM_CACHED_LENT, .buffer = buffer};
+    place_set(cache, place, (struct gm_cached_tensor){.state = GM_CACHED_LENT, .buffer = buffer});
     return buffer;
 }
 
-static void spare(struct gm_cached_tensor *place)
+static void spare(struct gm_tensor_cache *cache, struct gm_cached_tensor *place)
 {
-    *place = (struct gm_cached_tensor){.state = GM_CACHED_SPARE, .buffer = place->buffer};
+    place_set(cache, place,
+              (struct gm_cached_tensor){.state = GM_CACHED_SPARE, .buffer = place->buffer});
 }
 
 enum gm_status gm_tensor_cache_buffer(struct gm_tensor_cache *cache, uint64_t size_bytes, bool host,
@@ -244,10 +293,10 @@ enum gm_status gm_tensor_cache_buffer(struct gm_tensor_cache *cache, uint64_t si
 {
     const struct gm_device_ops *ops = cache->device->ops;
     struct gm_cached_tensor *place = place_new(cache); /* first, as it may move the others */
-    struct gm_cached_tensor *old = choose(cache, host, false, size_bytes);
+    struct gm_cached_tensor *old = choose(cache, host, size_bytes);
     if (old != NULL &&
         (old->state == GM_CACHED_SPARE || is_number(size_bytes) || !fits(cache, size_bytes))) {
-        *out = lend(old, old->buffer);
+        *out = lend(cache, old, old->buffer);
         return GM_OK;
     }
     if (place == NULL)
@@ -260,12 +309,12 @@ enum gm_status gm_tensor_cache_buffer(struct gm_tensor_cache *cache, uint64_t si
             (host ? ops->host_buffer_new : ops->buffer_new)(cache->device, size_bytes, &fresh, err);
         if (status == GM_OK) {
             cache->bytes += weight(fresh);
-            *out = lend(place, fresh);
+            *out = lend(cache, place, fresh);
         }
         if (status != GM_LIMIT && status != GM_NO_MEMORY)
             return status;
         if (old != NULL) {
-            *out = lend(old, old->buffer);
+            *out = lend(cache, old, old->buffer);
             return GM_OK;
         }
         if (!drop_one(cache, host))
@@ -273,20 +322,20 @@ enum gm_status gm_tensor_cache_buffer(struct gm_tensor_cache *cache, uint64_t si
     }
 }
 
-struct gm_buffer *gm_tensor_cache_take(struct gm_cached_tensor *place)
+struct gm_buffer *gm_tensor_cache_take(struct gm_tensor_cache *cache,
+                                       struct gm_cached_tensor *place)
 {
     assert(place->state == GM_CACHED_TENSOR);
-    return lend(place, place->buffer);
+    return lend(cache, place, place->buffer);
 }
 
 void gm_tensor_cache_buffer_free(struct gm_tensor_cache *cache, struct gm_buffer *buffer)
 {
     if (buffer == NULL)
         return;
-    struct gm_cached_tensor *place = place_find(cache, buffer);
-    assert(place != NULL && place->state == GM_CACHED_LENT);
+    struct gm_cached_tensor *place = lent_find(cache, buffer);
     if (cache->bytes <= cache->bytes_max)
-        spare(place);
+        spare(cache, place);
     else
         place_clear(cache, place);
 }
@@ -296,8 +345,8 @@ enum gm_status gm_tensor_cache_move(struct gm_tensor_cache *cache, const struct 
                                     struct gm_error *err)
 {
     struct gm_cached_tensor *from = gm_tensor_cache_find(cache, root, desc);
-    struct gm_cached_tensor *to = place_find(cache, buffer);
-    assert(from != NULL && to != NULL && to->state == GM_CACHED_LENT);
+    struct gm_cached_tensor *to = lent_find(cache, buffer);
+    assert(from != NULL);
     enum gm_status status = cache->device->ops->copy(buffer, from->buffer, buffer->size_bytes, err);
     if (status != GM_OK) {
         gm_tensor_cache_buffer_free(cache, buffer);
@@ -305,6 +354,7 @@ enum gm_status gm_tensor_cache_move(struct gm_tensor_cache *cache, const struct 
     }
     *to = *from;
     to->buffer = buffer;
+    tags_update(cache, to);
     place_clear(cache, from);
     return GM_OK;
 }
@@ -320,10 +370,8 @@ void gm_tensor_cache_add(struct gm_tensor_cache *cache, const struct gm_hash *ro
         return;
     }
     if (kept != NULL)
-        spare(kept);
-    struct gm_cached_tensor *place = place_find(cache, buffer);
-    assert(place != NULL && place->state == GM_CACHED_LENT);
-    *hint_of(cache, root) = (uint16_t)(place - cache->places);
+        spare(cache, kept);
+    struct gm_cached_tensor *place = lent_find(cache, buffer);
     *place = (struct gm_cached_tensor){.state = GM_CACHED_TENSOR,
                                        .buffer = buffer,
                                        .root = *root,
@@ -331,4 +379,5 @@ void gm_tensor_cache_add(struct gm_tensor_cache *cache, const struct gm_hash *ro
                                        .holds = 1,
                                        .made = made,
                                        .used = cache->clock};
+    tags_update(cache, place);
 }

@@ -40,8 +40,9 @@ struct gm_tensor_cache {
     uint64_t bytes;      /* of all buffers, but for single numbers */
     uint64_t bytes_max;  /* that were ever needed at once; 0: nothing has run yet */
     size_t spoiled_count;
-    /* By a root's first two bytes, the place where it was last: a job has thousands of tensors. */
-    uint16_t hints[1 << 16];
+    /* A job has thousands of tensors, so places are searched by memchr in two arrays of one byte
+       for each: a hash of what it is found by, and one of its size if it can be given away. */
+    uint8_t *keys, *sizes;
 };
 
 void gm_tensor_cache_init(struct gm_tensor_cache *cache, struct gm_device *device);
@@ -65,7 +66,8 @@ void gm_tensor_cache_need(struct gm_tensor_cache *cache, uint64_t size_bytes);
 enum gm_status gm_tensor_cache_buffer(struct gm_tensor_cache *cache, uint64_t size_bytes, bool host,
                                       struct gm_buffer **out, struct gm_error *err) GM_MUST_USE;
 /* The same out of a place, with its content: the tensor is no longer kept, nor held. */
-struct gm_buffer *gm_tensor_cache_take(struct gm_cached_tensor *place);
+struct gm_buffer *gm_tensor_cache_take(struct gm_tensor_cache *cache,
+                                       struct gm_cached_tensor *place);
 /* Gives such a buffer back. NULL is allowed. */
 void gm_tensor_cache_buffer_free(struct gm_tensor_cache *cache, struct gm_buffer *buffer);
 
