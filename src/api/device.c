@@ -149,16 +149,31 @@ static enum gm_status choice_read(const struct gm_args *args, struct choice *cho
 
 /* ---- with what ---- */
 
+/* Scripts pass a large limit to mean none, so it is no error. But what is offered must exist. */
+static void excess_cut(const struct choice *choice, const char *option, const char *owner,
+                       uint64_t has_bytes, uint64_t *limit_bytes)
+{
+    char limit[GM_TEXT_SIZE_CHARS], has[GM_TEXT_SIZE_CHARS];
+    if (choice->training || *limit_bytes <= has_bytes)
+        return;
+    note(choice, "%s allows %s, but %s has only %s, so that is the limit", option,
+         gm_text_from_size(limit, *limit_bytes), owner, gm_text_from_size(has, has_bytes));
+    *limit_bytes = has_bytes;
+}
+
 static enum gm_status host_memory_read(const struct gm_args *args, const struct choice *choice,
                                        uint64_t *out_bytes, struct gm_error *err)
 {
-    if (strcmp(gm_args_value(args, "--host-memory"), "auto") != 0)
-        return gm_args_size(args, "--host-memory", out_bytes, err);
     uint64_t reserve_bytes = 0;
     struct gm_device_list host = {0};
     GM_TRY(gm_args_size(args, "--reserve-memory", &reserve_bytes, err));
     GM_TRY(gm_backend_probe("cpu", &host, err));
     const uint64_t limit_bytes = host.devices[0].memory_bytes; /* within the cgroup's */
+    if (strcmp(gm_args_value(args, "--host-memory"), "auto") != 0) {
+        GM_TRY(gm_args_size(args, "--host-memory", out_bytes, err));
+        excess_cut(choice, "--host-memory", "this machine", limit_bytes, out_bytes);
+        return GM_OK;
+    }
     const uint64_t free_bytes = gm_hw_memory_free(&host.devices[0], "/proc", "/sys");
     *out_bytes = gm_device_host_memory_default(choice->infos, choice->count,
                                                free_bytes < limit_bytes ? free_bytes : limit_bytes,
@@ -250,6 +265,9 @@ static enum gm_status device_add(const struct gm_args *args, struct choice *choi
     struct gm_device *device;
     struct gm_device_options *options = &out->options[out->count];
     *options = gm_device_share(choice->infos, choice->count, index, all);
+    gm_device_label(out->labels[out->count], &choice->list, choice->infos[index]);
+    excess_cut(choice, "--memory", out->labels[out->count], choice->infos[index]->memory_bytes,
+               &options->memory_bytes_max);
     GM_TRY(memory_reserve(args, choice, index, &options->memory_bytes_max, err));
     GM_TRY(device_open(choice, index, options, &device, err));
     if (choice->optional[index] && !is_offered(device, choice->profile)) {
@@ -257,7 +275,6 @@ static enum gm_status device_add(const struct gm_args *args, struct choice *choi
         device->ops->close(device);
         return GM_UNSUPPORTED;
     }
-    gm_device_label(out->labels[out->count], &choice->list, choice->infos[index]);
     out->infos[out->count] = *choice->infos[index];
     out->devices[out->count++] = device;
     device_tell(args, choice, device, index);
@@ -301,18 +318,6 @@ enum gm_status gm_devices_for_training(const struct gm_args *args, struct gm_dev
     return choice_open(args, &choice, out, err);
 }
 
-/* Such a limit is accepted, as swap may back it and scripts pass it to mean none. */
-static void excess_tell(const struct choice *choice, const struct gm_devices *devices)
-{
-    char limit[GM_TEXT_SIZE_CHARS], has[GM_TEXT_SIZE_CHARS];
-    for (uint32_t i = 0; i < devices->count; i++) {
-        if (devices->options[i].memory_bytes_max > devices->infos[i].memory_bytes)
-            note(choice, "--memory allows %s, but %s has only %s; work that needs more may fail",
-                 gm_text_from_size(limit, devices->options[i].memory_bytes_max), devices->labels[i],
-                 gm_text_from_size(has, devices->infos[i].memory_bytes));
-    }
-}
-
 enum gm_status gm_devices_from_args(const struct gm_args *args, struct gm_device_notes notes,
                                     struct gm_devices *out, struct gm_error *err)
 {
@@ -322,8 +327,6 @@ enum gm_status gm_devices_from_args(const struct gm_args *args, struct gm_device
     enum gm_status status = choice_open(args, &choice, out, err);
     if (status != GM_OK)
         gm_devices_close(out);
-    else
-        excess_tell(&choice, out);
     return status;
 }
 

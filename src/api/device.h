@@ -59,9 +59,9 @@ struct gm_devices {
 };
 
 /* All devices of GM_DEVICES_OPTIONS, opened, each with a part of --memory in proportion to what it
-   has. Beside other devices the processor computes with one thread less for each of these, which
-   feeds it, unless --threads says how many. Each leaves --reserve-memory free. Nothing is left open
-   after a failure. */
+   has, and no more than it has. Beside other devices the processor computes with one thread less
+   for each of these, which feeds it, unless --threads says how many. Each leaves --reserve-memory
+   free. Nothing is left open after a failure. */
 enum gm_status gm_devices_from_args(const struct gm_args *args, struct gm_device_notes notes,
                                     struct gm_devices *out, struct gm_error *err) GM_MUST_USE;
 /* The same for a job under this profile. Here "all" means the GPUs that open and are offered for

@@ -15,6 +15,9 @@ own_start() {
 }
 pay_rows() { COLUMNS=400 own "$1" | sed -En 's/^ *(earned|fee|escrow) +/\1 /p'; }
 pay_agrees() { [ "$(pay_rows top)" = "$(pay_rows account)" ]; }
+offered() { # host memory is told last, with the first request for a task
+    ask offers --json >"$dir/offers.json" && grep -q '"host_memory_bytes":[1-9]' "$dir/offers.json"
+}
 uploaded() { own top --json | number_field up_bytes; }
 
 market_open "$1"
@@ -30,8 +33,14 @@ grep -q '"Llama 3.1 70B","context":32768' "$dir/excess.json" && fail "price clai
 "$gradmill" price --join "$line" --threads 1 --memory 512MiB --json |
     grep -q '"fits":\[{"model":"SmolLM2-135M","context":512}\]' || fail "price does not say what fits"
 operate credit "$dir/requester.key.pub" 5 >/dev/null || fail "no credits"
-own_start --max-traffic 1GB
+own_start --max-traffic 1GB --memory 100000GiB --host-memory 100000GiB
 until_true own_says '"slots":\[{'
+until_true offered
+has=$("$gradmill" devices --json | sed 's,},\n,' | head -n 1 | number_field memory_bytes)
+for field in memory_bytes host_memory_bytes; do
+    [ "$(number_field $field <"$dir/offers.json")" -eq "$has" ] || fail "$(cat "$dir/offers.json")"
+done
+grep -q 'but cpu has only' "$dir/a.log" || fail "the worker does not say that it offers less"
 job=$(ask submit "$dir/job.json" --budget 1 --json | text_field job)
 worker_start house
 job_wait

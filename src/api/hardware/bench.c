@@ -147,8 +147,6 @@ static enum gm_status device_measure(struct bench *bench, const struct gm_bench_
     struct gm_device_info info;
     char label[GM_DEVICE_LABEL_CHARS];
     device->ops->info(device, &info);
-    if (info.memory_bytes > bench->devices.infos[index].memory_bytes)
-        info.memory_bytes = bench->devices.infos[index].memory_bytes;
     label_find(label, list, &bench->devices.infos[index]);
     gm_report_device_set(out, label, &info, device->profiles, device->reason);
     (void)snprintf(bench->measuring, sizeof bench->measuring, "%s", out->label);

@@ -188,15 +188,13 @@ static void tunings_print(const struct estimate *estimate)
 }
 
 /* The benchmark is the one that a worker reports, on which the broker's yield is based. */
-static enum gm_status device_measure(struct gm_device *device, uint64_t has_bytes,
-                                     uint64_t *flops_per_s, struct gm_fine_tuning *tuning,
-                                     struct gm_error *err)
+static enum gm_status device_measure(struct gm_device *device, uint64_t *flops_per_s,
+                                     struct gm_fine_tuning *tuning, struct gm_error *err)
 {
     struct gm_device_info info;
     device->ops->info(device, &info);
-    *tuning = (struct gm_fine_tuning){
-        .memory_bytes = info.memory_bytes < has_bytes ? info.memory_bytes : has_bytes,
-        .host_bytes = info.discrete ? info.host_memory_bytes : 0};
+    *tuning = (struct gm_fine_tuning){.memory_bytes = info.memory_bytes,
+                                      .host_bytes = info.discrete ? info.host_memory_bytes : 0};
     GM_TRY(gm_hw_rate_measure(device, flops_per_s, err));
     for (enum gm_lora_kind kind = 0; kind < GM_LORA_KIND_COUNT; kind++) {
         uint64_t step_us;
@@ -213,8 +211,8 @@ enum gm_status gm_price_at_broker(const struct gm_args *args, struct gm_error *e
     GM_TRY(gm_devices_from_args(args, gm_cli_device_notes(args), &estimate.devices, err));
     enum gm_status status = GM_OK;
     for (uint32_t i = 0; i < estimate.devices.count && status == GM_OK; i++) {
-        status = device_measure(estimate.devices.devices[i], estimate.devices.infos[i].memory_bytes,
-                                &estimate.flops_per_s[i], &estimate.tunings[i], err);
+        status = device_measure(estimate.devices.devices[i], &estimate.flops_per_s[i],
+                                &estimate.tunings[i], err);
         estimate.all_flops_per_s += estimate.flops_per_s[i];
     }
     if (status == GM_OK && gm_args_has(args, "--json")) {
