@@ -1,6 +1,7 @@
 #include "job/memory.h"
 
 #include "core/plan_derive.h"
+#include "kernels/num/dot.h"
 
 enum {
     /* A broker plans for anyone who submits a job, and serves nobody meanwhile. */
@@ -10,8 +11,9 @@ enum {
     OVERHEAD_BYTES = 2 << 20,
     OVERHEAD_PART = 32,
     VALUE_OVERHEAD_BYTES = 256,
-    /* A GPU widens a matmul's weights to f32, by slices of this size (backend/steps.c). */
-    WIDENED_BYTES_MAX = 64 << 20,
+    /* A GPU's slices; a quarter of that under a derived plan (backend/steps.c). */
+    SLICE_BYTES = 256 << 20,
+    SLICE_COLUMNS_MIN = 128,
 };
 
 static uint64_t max_of(uint64_t a, uint64_t b)
@@ -54,22 +56,53 @@ static uint64_t tables_bytes(const struct gm_program *program)
     return OVERHEAD_BYTES + (uint64_t)program->value_count * VALUE_OVERHEAD_BYTES;
 }
 
-static uint64_t widened_bytes(const struct gm_program *program)
+/* Weights that are not f32 are widened, whole or in slices that hold their results, too. */
+static uint64_t widened_bytes(const struct gm_tensor_desc *b, const struct gm_tensor_desc *y,
+                              uint64_t slice_bytes)
 {
-    uint64_t count = 0;
-    for (uint32_t n = 0; n < program->node_count; n++) {
-        const struct gm_node *node = &program->nodes[n];
-        if (node->op == GM_OP_MATMUL && program->values[node->inputs[1]].dtype != GM_DTYPE_F32)
-            count = max_of(count, gm_tensor_count(&program->values[node->inputs[1]]));
+    const uint64_t weights = gm_tensor_count(b), terms = weights / gm_tensor_cols(y);
+    const uint64_t columns = max_of(slice_bytes / 4 / terms, SLICE_COLUMNS_MIN);
+    if (b->dtype == GM_DTYPE_F32)
+        return 0;
+    return 4 * weights <= slice_bytes ? 4 * weights : 4 * columns * (terms + gm_tensor_rows(y));
+}
+
+/* A GPU's scratch memory holds partial sums, widened weights, and for tensor cores the operands in
+   bf16. Some tensor cores get weights widened first, and others as a whole up to twice a slice. */
+static uint64_t scratch_bytes(const struct gm_tensor_desc *values, const struct gm_node *matmul,
+                              uint64_t slice_bytes)
+{
+    const struct gm_tensor_desc *b = &values[matmul->inputs[1]], *y = &values[matmul->output_first];
+    const uint64_t weights = gm_tensor_count(b);
+    const uint64_t cuts = (weights / gm_tensor_cols(y) - 1) / GM_DOT_SEGMENT;
+    const uint64_t sums_bytes = cuts == 0 ? 0 : (cuts + 1) * gm_tensor_size_bytes(y);
+    uint64_t bytes = widened_bytes(b, y, slice_bytes);
+    if (matmul->tc != 0) {
+        const bool whole =
+            b->dtype == GM_DTYPE_F32 || (b->dtype != GM_DTYPE_BF16 && weights <= slice_bytes);
+        bytes = max_of(bytes + bytes / 2, whole ? 2 * weights : 0) +
+                2 * gm_tensor_count(&values[matmul->inputs[0]]);
     }
-    return min_of(count, WIDENED_BYTES_MAX / sizeof(float)) * sizeof(float);
+    return bytes + min_of(sums_bytes, slice_bytes);
+}
+
+static uint64_t with_scratch(const struct gm_plan *plan)
+{
+    const struct gm_program *program = plan->program;
+    const uint64_t slice_bytes = program == plan->task ? SLICE_BYTES : SLICE_BYTES / 4;
+    uint64_t most = 0;
+    for (uint32_t n = 0; n < program->node_count; n++) {
+        if (program->nodes[n].op == GM_OP_MATMUL)
+            most = max_of(most, scratch_bytes(program->values, &program->nodes[n], slice_bytes));
+    }
+    return gm_plan_device_bytes(plan) + most + tables_bytes(program);
 }
 
 static uint64_t with_overhead(const struct gm_plan *plan)
 {
     const struct gm_program *program = plan->program;
     const uint64_t bytes = gm_plan_device_bytes(plan);
-    uint64_t largest_bytes = widened_bytes(program);
+    uint64_t largest_bytes = 0;
     for (gm_value v = program->input_count; v < program->value_count; v++) {
         if (!plan->values[v].host)
             largest_bytes = max_of(largest_bytes, gm_tensor_size_bytes(&program->values[v]));
@@ -87,10 +120,12 @@ enum gm_status gm_task_memory_lower(const struct gm_program *program, enum gm_pr
         !plans_quickly(program))
         return GM_OK;
     GM_TRY(gm_plan_least(program, trace, 0, &plan, err));
-    memory->least_bytes = min_of(memory->plain_bytes + tables_bytes(program), with_overhead(plan));
+    const uint64_t gpu_bytes = with_scratch(plan);
+    memory->least_bytes =
+        max_of(min_of(memory->plain_bytes + tables_bytes(program), with_overhead(plan)), gpu_bytes);
     gm_plan_free(plan);
     GM_TRY(gm_plan_least(program, trace, UINT64_MAX, &plan, err));
-    const uint64_t unlimited_bytes = with_overhead(plan);
+    uint64_t bytes = max_of(with_overhead(plan), with_scratch(plan));
     memory->host_bytes = plan->host_bytes;
     for (gm_value v = 0; v < plan->program->value_count; v++) {
         if (plan->values[v].host)
@@ -100,8 +135,10 @@ enum gm_status gm_task_memory_lower(const struct gm_program *program, enum gm_pr
     gm_plan_free(plan);
     /* The planner's choices depend on its limit, and a worker may have no more than this. */
     GM_TRY(gm_plan_least(program, trace, memory->host_bytes, &plan, err));
-    memory->offloaded_bytes =
-        min_of(memory->least_bytes, max_of(unlimited_bytes, with_overhead(plan)));
+    bytes = max_of(bytes, max_of(with_overhead(plan), with_scratch(plan)));
+    /* gm_task_memory_needed counts up from here for a worker with less host memory. */
+    bytes = max_of(bytes, gpu_bytes - min_of(gpu_bytes, memory->host_bytes));
+    memory->offloaded_bytes = min_of(memory->least_bytes, bytes);
     gm_plan_free(plan);
     return GM_OK;
 }

@@ -48,17 +48,20 @@ Test(scratch, an_8b_adapter_fits_its_cards_with_the_scratch_memory_counted)
 #define LLAMA_1B                                                                                   \
     TIED_LLAMA("\"vocab_size\":128256,\"hidden_size\":2048,\"intermediate_size\":8192,"            \
                "\"num_hidden_layers\":16,\"num_attention_heads\":32,\"num_key_value_heads\":8")
+#define WIDE_270M                                                                                  \
+    TIED_LLAMA("\"vocab_size\":262144,\"hidden_size\":640,\"intermediate_size\":2048,"             \
+               "\"num_hidden_layers\":18,\"num_attention_heads\":4,\"num_key_value_heads\":1")
 
 /* With few tokens the widened weights are larger than any activation. A worker that is given a task
    which it cannot run fails at it again and again. */
 Test(scratch, a_gpu_can_run_a_task_in_the_memory_that_the_broker_asks_for)
 {
-    const struct gm_tuning tuning = {
+    struct gm_tuning tuning = {
         .kind = GM_TUNING_GPU, .compute_units = 128, .tensor = gm_profile_tc(GM_PROFILE_TENSOR24)};
-    const struct shape shapes[] = {{SMOL_135M, 1, 128, 16, GM_DTYPE_BF16},
-                                   {LLAMA_1B, 1, 32, 16, GM_DTYPE_NF4},
-                                   {LLAMA_1B, 1, 256, 16, GM_DTYPE_NF4},
-                                   {shape_llama_8b, 1, 32, 16, GM_DTYPE_NF4}};
+    const struct shape shapes[] = {
+        {SMOL_135M, 1, 128, 16, GM_DTYPE_BF16}, {WIDE_270M, 1, 128, 16, GM_DTYPE_NF4},
+        {LLAMA_1B, 1, 128, 0, GM_DTYPE_F32},    {LLAMA_1B, 1, 32, 16, GM_DTYPE_NF4},
+        {LLAMA_1B, 1, 256, 16, GM_DTYPE_NF4},   {shape_llama_8b, 1, 32, 16, GM_DTYPE_NF4}};
     for (size_t i = 0; i < 2 * (sizeof shapes / sizeof *shapes); i++) {
         const enum gm_profile profile = i % 2 == 0 ? GM_PROFILE_EXACT : GM_PROFILE_TENSOR24;
         struct gm_program *program = shape_program(&shapes[i / 2]);
@@ -70,6 +73,7 @@ Test(scratch, a_gpu_can_run_a_task_in_the_memory_that_the_broker_asks_for)
             const struct gm_task_room room = {true, memory.host_bytes * third / 3};
             struct gm_plan *plan = NULL;
             struct gm_steps steps;
+            tuning.warpgroups = third % 2 == 0 ? GM_WARPGROUPS_WHERE_FASTER : GM_WARPGROUPS_NEVER;
             cr_assert_eq(gm_plan_least(program, GM_TRACE_ROOTS, room.host_bytes, &plan, NULL),
                          GM_OK);
             cr_assert_eq(gm_steps_init(&steps, plan, &tuning, false, NULL), GM_OK);

@@ -19,7 +19,7 @@ static enum gm_status shape_print(enum gm_lora_kind kind, enum gm_shape_id id, s
         struct gm_task_memory m;
         if (row.context > gm_shapes[id].positions)
             break;
-        GM_TRY(fit_plan(&row, GM_PROFILE_EXACT, &m, err));
+        GM_TRY(fit_plan(&row, GM_PROFILE_TENSOR24, &m, err)); /* which needs the most */
         (void)printf("GM_FIT(%s, %s, %u, %llu, %llu, %llu, %llu, %llu)\n",
                      kind == GM_LORA ? "LORA" : "QLORA", ids[id], row.context, mib(m.plain_bytes),
                      mib(m.least_bytes), mib(m.offloaded_bytes), mib(m.host_bytes),
