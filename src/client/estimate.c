@@ -6,6 +6,7 @@
 #include "job/best.h"
 #include "job/cost.h"
 #include "message/features.h"
+#include "segment/room.h"
 
 /* The broker's rules (broker/segment/, broker/schedule/uplink.c and broker/billing/pay.c). */
 enum {
@@ -14,7 +15,6 @@ enum {
     HOUSE_GRADIENT_S_MAX = 120,
     STEP_S_MAX = 1800,
     UPLOAD_S_FREE = 30,
-    HELD_STATES = 3,
     HELD_ROUNDS = 2,
     UPLOAD_TIMES = 10, /* a segment against the upload of its state... */
     LONGEST_TIMES = 3, /* ...and against the operator's segment time */
@@ -129,7 +129,7 @@ static uint64_t resident_bytes(const struct gm_estimate_job *job)
 
 static uint64_t segment_host_bytes(const struct gm_estimate_job *job)
 {
-    return HELD_STATES * job->state_bytes +
+    return GM_SEGMENT_HELD_STATES * job->state_bytes +
            (gm_diloco_is_outer(&job->recipe) ? HELD_ROUNDS * job->weights_bytes : 0);
 }
 

@@ -9,6 +9,7 @@
 #include "broker/segment/choice.h"
 #include "broker/segment/replay.h"
 #include "broker/state/query.h"
+#include "segment/room.h"
 
 const char *gm_broker_round_task_text(const struct gm_broker_job *job, struct gm_task_id task,
                                       char out[static GM_BROKER_SEGMENT_NAME_SIZE])
@@ -125,9 +126,6 @@ static const struct gm_broker_task *trusted_task(const struct gm_broker_job *job
 
 /* ---- the workers ---- */
 
-/* A device without memory of its own offers a quarter of --memory for held states. */
-enum { SHARED_PART = 4 };
-
 struct devices {
     unsigned all, old, unwilling;
 };
@@ -167,7 +165,7 @@ static void no_taker_tell(const struct gm_broker_job *job, struct devices device
     const unsigned others = devices.all - devices.old - devices.unwilling;
     const uint64_t device_bytes = gm_broker_device_bytes(job),
                    held_bytes = gm_broker_held_bytes(job);
-    const uint64_t shared_bytes = SHARED_PART * held_bytes;
+    const uint64_t shared_bytes = GM_SEGMENT_SHARED_PART * held_bytes;
     append(out,
            "waits for a worker that can run a replica, with at least %llu MiB on a GPU "
            "and %llu MiB on its host, or with --memory %lluMiB on a CPU",

@@ -11,6 +11,7 @@
 #include "broker/state/query.h"
 #include "broker/state/table.h"
 #include "job/best.h"
+#include "segment/room.h"
 
 enum {
     /* Shards are checked more closely, so segments have to be this much faster... */
@@ -18,7 +19,6 @@ enum {
     GAIN_MS = 30000,  /* ...and save this much of the job's time */
     RETURN_TIMES = 3, /* and shards this much, before a job goes back to them */
     WARN_TIMES = 3,
-    HELD_STATES = 3,
     HELD_ROUNDS = 2,
     STEP_SECONDS_MAX = 1800,
     LOCAL_BYTES_PER_MS = 100000,
@@ -70,7 +70,8 @@ static bool runs_in_segments(const struct gm_broker_job *job, enum gm_task_kind 
 
 uint64_t gm_broker_held_bytes(const struct gm_broker_job *job)
 {
-    return HELD_STATES * job->segments.state_bytes + HELD_ROUNDS * job->segments.weights_bytes;
+    return GM_SEGMENT_HELD_STATES * job->segments.state_bytes +
+           HELD_ROUNDS * job->segments.weights_bytes;
 }
 
 uint64_t gm_broker_device_bytes(const struct gm_broker_job *job)

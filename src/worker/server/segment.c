@@ -7,19 +7,15 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "base/text.h"
+#include "segment/room.h"
 #include "trust/token_lease.h"
 #include "worker/server/state.h"
-
-enum {
-    SHARED_PART = 4, /* segments get a quarter of memory that the tasks use, too */
-    STATES_MIN = 3,  /* one being uploaded, a step's input, and its output during an audit */
-};
 
 /* ---- memory ---- */
 
 uint64_t gm_slot_segment_bytes(const struct gm_device_info *info)
 {
-    return info->discrete ? info->host_memory_bytes : info->memory_bytes / SHARED_PART;
+    return info->discrete ? info->host_memory_bytes : info->memory_bytes / GM_SEGMENT_SHARED_PART;
 }
 
 static uint64_t inputs_bytes(const struct gm_program *program, uint32_t count)
@@ -56,8 +52,9 @@ static enum gm_status room_check(struct gm_slot *slot, struct gm_error *err)
     if (rounds)
         segment->taken_bytes +=
             GM_KEPT_WEIGHTS_PER_JOB * inputs_bytes(update, segment->recipe.param_count);
-    if (segment->taken_bytes + STATES_MIN * state_bytes <= offered_bytes) {
-        segment->spare_bytes = offered_bytes - segment->taken_bytes - STATES_MIN * state_bytes;
+    const uint64_t used_bytes = segment->taken_bytes + GM_SEGMENT_HELD_STATES * state_bytes;
+    if (used_bytes <= offered_bytes) {
+        segment->spare_bytes = offered_bytes - used_bytes;
         return GM_OK;
     }
     return gm_error_set(
