@@ -2,6 +2,7 @@
 
 #include "gm_test.h"
 
+#include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -9,12 +10,14 @@
 #include "base/scratch.h"
 #include "broker/server/store/ledger_replica.h"
 #include "broker/state/table.h"
+#include "job/best.h"
 #include "job/cost.h"
 #include "simulate/fake_results.h"
 #include "train/compose.h"
 #include "trust/blake3.h"
 
 enum { PATH_SIZE = 1024, ROOTS_MAX = 128, COMPARE_EVERY = 53, LIMIT_MS = 4 * 3600000 };
+enum { ROUNDS_WATCHED = 32 };
 
 #define MUST(call) cr_assert_eq(call, GM_OK, "%s: %s", #call, err.text)
 
@@ -24,7 +27,8 @@ struct telling {
     uint64_t decisions;
     struct gm_store *backup;
     struct gm_blob_table backup_blobs;
-    bool begun, struck;
+    struct gm_hash states[ROUNDS_WATCHED]; /* as last seen; zeros: not yet */
+    bool begun, struck, replaced, reopened;
 };
 
 /* ---- the job ---- */
@@ -211,11 +215,38 @@ static enum gm_status blow_strike(struct telling *telling, struct gm_market_sim 
         return gm_simulate_broker_restart(sim, err);
     if (blow == GM_ROUNDS_RESTORE)
         return backup_restore(telling, sim, err);
-    if (blow == GM_ROUNDS_CANCEL)
+    if (blow == GM_ROUNDS_CANCEL || blow == GM_ROUNDS_INTERRUPT)
         return buyer_send(sim, &cancel, err);
     GM_TRY(gm_simulate_broker_leave(sim, machine, err));
     gm_simulate_workers_stop(sim, machine);
     return blow == GM_ROUNDS_SILENCE ? GM_OK : gm_simulate_workers_start(sim, machine, err);
+}
+
+static bool moment_has_come(const struct telling *telling, const struct gm_market_sim *sim,
+                            const struct gm_broker_job *job)
+{
+    if (telling->story.moment != GM_ROUNDS_IN_CONTEST)
+        return telling->story.moment == GM_ROUNDS_AT_ONCE || telling->replaced;
+    for (size_t i = 0; i < job->segments.count; i++) {
+        const struct gm_broker_segment *run = job->segments.at[i];
+        if (run->lease->task.kind == GM_TASK_EVALUATE && run->contest == GM_BROKER_CONTEST_OPEN &&
+            gm_key_public_equal(&run->lease->key, &sim->machines[1].key.public_key))
+            return true;
+    }
+    return false;
+}
+
+static enum gm_status recheck_ask(struct telling *telling, struct gm_market_sim *sim,
+                                  struct gm_error *err)
+{
+    struct gm_message ask = {.type = GM_MESSAGE_BUDGET,
+                             .budget = {.request = {99},
+                                        .price_max = GM_AS_IT_IS,
+                                        .redo_ppm = GM_AS_IT_IS,
+                                        .recheck = GM_RECHECK_PAY}};
+    memcpy(ask.budget.job, sim->jobs->id.bytes, GM_ID_BYTES);
+    telling->reopened = true;
+    return buyer_send(sim, &ask, err);
 }
 
 static enum gm_status budget_refill(struct telling *telling, struct gm_market_sim *sim,
@@ -249,6 +280,30 @@ static void machines_cast(const struct gm_rounds_story *story, struct gm_market_
     }
 }
 
+/* Every honest evaluation gives a loss of 1. */
+static void losses_note(struct telling *telling, const struct gm_broker_job *job)
+{
+    struct gm_rounds_end *end = &telling->end;
+    const struct gm_broker_kept *kept = gm_broker_kept_find(job, job->step);
+    if (!telling->story.evaluates || kept == NULL || job->step >= ROUNDS_WATCHED)
+        return;
+    const struct gm_hash state = gm_state_root(kept->roots, kept->root_count);
+    struct gm_hash *seen = &telling->states[job->step];
+    const bool first = gm_hash_equal(seen, &(struct gm_hash){{0}});
+    const bool replaced = !first && !gm_hash_equal(seen, &state);
+    *seen = state;
+    telling->replaced |= replaced;
+    end->losses_missing = end->losses_forged = 0;
+    for (uint32_t round = 0; round <= job->step; round++) {
+        const float loss = gm_best_loss(gm_buf_view(&job->curve), round);
+        const bool known = !isnan(loss);
+        end->losses_missing += !known;
+        end->losses_forged += known && loss != 1;
+        end->losses_stale += known && replaced && round == job->step;
+        end->overtook |= !known && first && round < job->step;
+    }
+}
+
 static void end_note(struct telling *telling, const struct gm_market_sim *sim,
                      const struct gm_broker_job *job)
 {
@@ -256,6 +311,7 @@ static void end_note(struct telling *telling, const struct gm_market_sim *sim,
     const struct gm_sim_job *own = sim->jobs;
     if (end->trained_ms == 0 && job->step == own->recipe.step_count)
         end->trained_ms = sim->now_ms;
+    losses_note(telling, job);
     end->given_nano = job->budget.given_nano;
     end->replica_flops = own->cost.step_flops * telling->story.inner_steps;
     end->update_bytes = own->update_bytes;
@@ -310,8 +366,11 @@ static enum gm_status watch(void *ctx, struct gm_market_sim *sim, struct gm_erro
     if (story->blow == GM_ROUNDS_RESTORE && !telling->struck && telling->backup == NULL &&
         event >= story->blow_event * 2 / 3)
         GM_TRY(backup_make(telling, sim, err));
-    if (story->blow != GM_ROUNDS_CALM && !telling->struck && event >= story->blow_event)
+    if (story->blow != GM_ROUNDS_CALM && !telling->struck && event >= story->blow_event &&
+        moment_has_come(telling, sim, job))
         GM_TRY(blow_strike(telling, sim, err));
+    if (story->blow == GM_ROUNDS_INTERRUPT && !telling->reopened && job->state == GM_JOB_CANCELLED)
+        GM_TRY(recheck_ask(telling, sim, err));
     end_note(telling, sim, gm_simulate_broker_job(sim, 0));
     telling->decisions = sim->out->decisions;
     return GM_OK;

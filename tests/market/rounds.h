@@ -24,6 +24,14 @@ enum gm_rounds_blow {
     GM_ROUNDS_CRASH,
     GM_ROUNDS_RESTORE, /* of a backup from two thirds of that time */
     GM_ROUNDS_CANCEL,
+    GM_ROUNDS_INTERRUPT, /* the job is cancelled, and its buyer then pays for a recheck */
+};
+
+/* When the blow falls, once `blow_event` has passed. */
+enum gm_rounds_moment {
+    GM_ROUNDS_AT_ONCE,
+    GM_ROUNDS_IN_CONTEST,     /* the first worker's replay has contradicted an evaluation */
+    GM_ROUNDS_AT_REPLACEMENT, /* a recheck has just given a round other weights */
 };
 
 /* Zeros stand for 4 replicas, 6 inner steps, 22 steps, and 5 honest workers with new keys. */
@@ -38,6 +46,7 @@ struct gm_rounds_story {
     uint32_t forged_ppm; /* 0: all steps */
     uint32_t diverges;   /* + 1: the step of the inner recipe that does */
     enum gm_rounds_blow blow;
+    enum gm_rounds_moment moment;
     uint64_t blow_event; /* after so many of the broker's decisions that changed its store */
     uint64_t budget_nano, refill_nano; /* the second is added whenever the job waits for it */
     bool stormy;                       /* workers and the broker die, and messages are lost */
@@ -49,6 +58,9 @@ struct gm_rounds_end {
     enum gm_job_state state;
     uint32_t round, doubtful_rounds, refills;
     bool right; /* its newest state is the one that it has alone after so many rounds */
+    uint32_t losses_missing, losses_forged; /* validation losses, up to its newest round */
+    uint32_t losses_stale; /* that stayed on record when their weights were replaced */
+    bool overtook; /* an outer step has ended before the evaluation of the round before it */
     struct gm_hash hash;
     uint64_t trained_ms; /* when it reached its last round */
     uint64_t ms, events, spent_nano, given_nano, rewinds;

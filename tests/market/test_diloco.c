@@ -215,6 +215,52 @@ Test(diloco, a_replica_that_diverges_ends_the_job_before_its_round)
     }
 }
 
+/* ---- validation losses ---- */
+
+/* The next round's replicas are in long before the stalled evaluation is given to another key. A
+   job that moved then would take no loss of that round with it. */
+Test(diloco, an_outer_step_waits_for_the_evaluation_before_it)
+{
+    const struct gm_rounds_end end = gm_rounds_tell_done(
+        STORY(.replicas = 2, .inner_steps = 1, .steps = 6, .worker_count = 3, .evaluates = true,
+              .verify = no_replays, .workers = {LIAR(GM_STALLS)}));
+    cr_assert_not(end.overtook);
+    cr_assert_eq(end.losses_missing, 0);
+}
+
+/* Under some seeds an audit finds the lie before a replay does, or the liar is the one to replay.
+ */
+Test(diloco, a_contested_evaluation_does_not_count_when_the_job_ends)
+{
+    struct gm_rounds_story story = {.worker_count = 2,
+                                    .evaluates = true,
+                                    .verify = two_keys,
+                                    .workers = {[1] = LIAR(GM_FORGES_EVALUATIONS)},
+                                    .blow = GM_ROUNDS_CANCEL,
+                                    .moment = GM_ROUNDS_IN_CONTEST,
+                                    .limit_ms = 300000};
+    uint32_t left_open = 0;
+    for (story.seed = 1; story.seed <= 8; story.seed++) {
+        const struct gm_rounds_end end = gm_rounds_tell(&story);
+        cr_assert_eq(end.losses_forged, 0, "seed %llu", (unsigned long long)story.seed);
+        left_open += end.state == GM_JOB_CANCELLED && !end.workers[1].banned;
+    }
+    cr_assert_gt(left_open, 0);
+}
+
+Test(diloco, an_interrupted_recheck_evaluates_the_weights_that_it_has_replaced)
+{
+    const struct gm_rounds_end end =
+        gm_rounds_tell(STORY(.replicas = 2, .worker_count = 2, .evaluates = true, .steps = 120,
+                             .verify = "\"replay\": 0.2", .workers = {LIAR(GM_FORGES_UPDATES)},
+                             .blow = GM_ROUNDS_INTERRUPT, .moment = GM_ROUNDS_AT_REPLACEMENT));
+    cr_assert_eq(end.state, GM_JOB_CANCELLED);
+    cr_assert(end.right);
+    cr_assert_eq(end.doubtful_rounds, 0);
+    cr_assert_eq(end.losses_stale, 0);
+    cr_assert_eq(end.losses_missing, 0);
+}
+
 /* ---- blows at every stage ---- */
 
 /* GM_MARKETS is the number of stages. */
