@@ -5,6 +5,12 @@
 
 #include "job/move.h"
 
+bool gm_best_loss_diverged(uint32_t bits)
+{
+    const uint32_t exponent = 0x7f800000;
+    return bits != GM_LOSS_UNKNOWN && (bits & exponent) == exponent;
+}
+
 bool gm_best_add(struct gm_best *best, uint32_t step, float loss)
 {
     if (step == 0 || !isfinite(loss) || (best->step != 0 && loss >= best->loss))

@@ -8,6 +8,9 @@
 /* The bits in a curve where no loss is known. An evaluation that gives NaN has other bits. */
 #define GM_LOSS_UNKNOWN UINT32_MAX
 
+/* Whether these bits are of an evaluation that gave NaN or infinity. */
+bool gm_best_loss_diverged(uint32_t bits);
+
 /* So many of the newest checkpoints of `save_every` are kept. */
 enum { GM_SAVES_KEPT = 5 };
 

@@ -21,3 +21,14 @@ last_loss() { sed -n 's/.*"loss_validation":\([0-9.]*\).*/\1/p' "$dir/$1/log.jso
 loss=$(last_loss alone-job)
 [ "${loss:-none}" = "$(last_loss fetched)" ] || fail "the validation loss is not $loss, as alone"
 say "ok: the validation loss of the job alone"
+
+# The last step leaves weights that overflow. That fails `train`, but an evaluation ends no job here.
+job_text text | grep -q NaN && fail "a warning without a cause"
+job_write wild 3 2 0
+sed -i 's/"adamw", "lr": 1e-2/"sgd", "lr": 100, "weight_decay": 10/; s/"clip_norm": 1.0/"clip_norm": 0/' "$dir/wild.json"
+ask submit "$dir/wild.json" --wait --json >/dev/null 2>"$dir/waited.txt" || fail "the job is not done: $(cat "$dir/waited.txt")"
+ask status wild >"$dir/status.txt" || fail "status ended with $?"
+ask fetch wild --out "$dir/wild" >/dev/null 2>"$dir/fetch.txt" || fail "fetch ended with $?"
+for said in waited status fetch; do
+    grep -q 'NaN or infinite' "$dir/$said.txt" || fail "no warning: $(cat "$dir/$said.txt")"
+done

@@ -9,6 +9,7 @@
 #include "client/order.h"
 #include "client/recheck.h"
 #include "client/terms.h"
+#include "job/best.h"
 
 enum { TRANSFER_EVERY_NS = 100 * 1000 * 1000 };
 
@@ -33,6 +34,16 @@ void gm_buyer_doubt_tell(struct gm_buyer *buyer, const struct gm_job_view *view)
     struct gm_error doubt;
     if (gm_job_view_clean(view, &doubt) != GM_OK)
         gm_call_log(buyer->call, GM_LOG_WARN, "%s", doubt.text);
+}
+
+void gm_buyer_loss_tell(struct gm_buyer *buyer, float loss_validation)
+{
+    uint32_t bits;
+    memcpy(&bits, &loss_validation, sizeof bits);
+    if (gm_best_loss_diverged(bits))
+        gm_call_log(buyer->call, GM_LOG_WARN,
+                    "the validation loss is NaN or infinite, so the weights may be unusable; a "
+                    "lower learning rate may help");
 }
 
 void gm_buyer_unsettled_tell(struct gm_buyer *buyer, const struct gm_job_view *view)

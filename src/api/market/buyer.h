@@ -36,6 +36,8 @@ enum gm_status gm_buyer_account_get(struct gm_buyer *buyer, json_t **out,
                                     struct gm_error *err) GM_MUST_USE;
 /* A warning, if the job's weights are in doubt. */
 void gm_buyer_doubt_tell(struct gm_buyer *buyer, const struct gm_job_view *view);
+/* A warning, if an evaluation has given NaN or infinity. */
+void gm_buyer_loss_tell(struct gm_buyer *buyer, float loss_validation);
 /* A warning, if the job has been cancelled and still pays for tasks that are under way. */
 void gm_buyer_unsettled_tell(struct gm_buyer *buyer, const struct gm_job_view *view);
 

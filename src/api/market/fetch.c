@@ -132,6 +132,7 @@ static enum gm_status result_set(struct gm_buyer *buyer, const struct gm_fetched
     const bool asked = gm_args_has(&buyer->call->args, "--best");
     gm_buyer_doubt_tell(buyer, view);
     gm_buyer_unsettled_tell(buyer, view);
+    gm_buyer_loss_tell(buyer, validation_of(fetched, fetched->step));
     if (worse && asked)
         gm_call_log(buyer->call, GM_LOG_WARN,
                     "%s %u was better, but the broker did not have its weights%s",

@@ -150,6 +150,7 @@ static enum gm_status watch_run(struct watch *watch, struct gm_error *err)
             break;
     }
     gm_buyer_doubt_tell(watch->buyer, view);
+    gm_buyer_loss_tell(watch->buyer, view->loss_validation);
     return gm_job_view_outcome(view, err);
 }
 

@@ -17,6 +17,7 @@
 #include "broker/state/query.h"
 #include "broker/state/table.h"
 #include "broker/verify/recheck.h"
+#include "job/best.h"
 
 /* How many workers of the key are there: each has a first slot of its own. */
 static uint64_t peer_heard(const struct gm_broker *broker, const struct gm_broker_peer *peer,
@@ -313,11 +314,22 @@ static void empty_rounds_append(const struct gm_broker_job *job, char out[static
                  job->step, last + 1);
 }
 
+/* An evaluation does not end a job, and clients show NaN as they show no loss at all. */
+static void evaluation_append(const struct gm_broker_job *job, char out[static GM_WIRE_TEXT_MAX])
+{
+    const size_t length = strlen(out);
+    if (gm_best_loss_diverged(gm_broker_loss_curve_validation(job)))
+        snprintf(out + length, GM_WIRE_TEXT_MAX - length,
+                 "; WARNING: the last validation loss is NaN or infinite, so the weights may be "
+                 "unusable");
+}
+
 void gm_broker_job_text(const struct gm_broker *broker, const struct gm_broker_job *job,
                         uint64_t mono_ms, char out[static GM_WIRE_TEXT_MAX])
 {
     standing_text(broker, job, mono_ms, out);
     gm_broker_recheck_tell(broker, job, out);
+    evaluation_append(job, out);
     empty_rounds_append(job, out);
     gm_broker_restore_tell(job, broker->config.currency, out);
     const char *more = "";
