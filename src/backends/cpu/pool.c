@@ -11,7 +11,6 @@
 #include "base/fpmode.h"
 #include "base/guest.h"
 #include "base/mem.h"
-#include "base/size.h"
 
 /* The state word: the job's number in the high half, a bit that says whether workers may still
    join it, and how many are in it. A worker joins by compare and swap, so that one that wakes late
@@ -85,13 +84,6 @@ bool gm_pool_is_halted(const struct gm_pool *pool)
     gm_guest_wait(pool != NULL ? pool->halt : NULL);
     return pool != NULL && pool->halt != NULL &&
            atomic_load_explicit(pool->halt, memory_order_relaxed);
-}
-
-size_t gm_pool_share_first(const struct gm_pool *pool, size_t item_count, size_t thread_index)
-{
-    const size_t thread_count = gm_pool_thread_count(pool);
-    return item_count / thread_count * thread_index +
-           gm_size_min(thread_index, item_count % thread_count);
 }
 
 /* Takes the next item of a share; false when there is none left. */

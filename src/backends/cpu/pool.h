@@ -32,8 +32,14 @@ void gm_pool_free(struct gm_pool *pool);
 
 /* 1 for NULL. */
 size_t gm_pool_thread_count(const struct gm_pool *pool);
+
 /* The item that a thread begins with. Its share ends where the next thread's begins. */
-size_t gm_pool_share_first(const struct gm_pool *pool, size_t item_count, size_t thread_index);
+static inline size_t gm_pool_share_first(const struct gm_pool *pool, size_t item_count,
+                                         size_t thread_index)
+{
+    const size_t threads = gm_pool_thread_count(pool), rest = item_count % threads;
+    return item_count / threads * thread_index + (thread_index < rest ? thread_index : rest);
+}
 
 /* Calls `fn(ctx, item_index, thread_index)` once for every item_index < item_count < 2^32, and
    returns when all have returned. thread_index < gm_pool_thread_count; no two calls that overlap
