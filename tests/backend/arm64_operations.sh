@@ -1,7 +1,7 @@
 #!/bin/sh
 # Builds the CPU device for arm64 with the cross compiler and runs the known answers of all operations
-# under qemu-user, so that a machine of another kind gives the same bits. Exit code 77: the tools are
-# not here.
+# and the tests of its fastest kernels under qemu-user, so that a machine of another kind gives the
+# same bits. Exit code 77: the tools are not here.
 set -eu
 
 compiler=${GM_ARM64_CC:-aarch64-linux-gnu-gcc}
@@ -48,7 +48,8 @@ sources="$cpu/fuse.c $cpu/buffer.c $cpu/cpu.c $cpu/finite.c $cpu/gemm.c $cpu/gem
          tests/gm_test_plain.c tests/backend/pool_alone.c tests/backend/topology_alone.c
          src/conformance/case.c src/conformance/case_ops*.c src/conformance/draw.c src/conformance/edges.c
          src/conformance/golden.c src/conformance/host_run.c src/conformance/reference_*.c
-         tests/backend/devices.c tests/backend/test_golden.c $work/golden_lines.c"
+         tests/backend/devices.c tests/backend/test_golden.c $work/golden_lines.c
+         tests/backend/kit.c tests/backend/test_attention_tiles.c tests/backend/test_matvec.c"
 # The CPU's backend alone.
 sed '/opencl/d; /cuda/d' src/backend/registry.c > "$work/registry.c"
 # No libsodium here, and no tensor cores whose test would draw.
