@@ -33,6 +33,7 @@ GM_FN float gm_q8_weight(gm_u32 code, float scale)
 #define GM_WEIGHTS_F16  1u
 #define GM_WEIGHTS_NF4  2u
 #define GM_WEIGHTS_Q8   3u
+#define GM_WEIGHTS_F32  4u /* not for gm_weight_at */
 
 /* Weight `i`, counted row by row. Blocks of both kinds begin at even addresses. */
 GM_FN float gm_weight_at(GM_GLOBAL const unsigned short *x, gm_u64 i, gm_u32 format)

@@ -50,8 +50,10 @@ unsigned gm_kernel_group_items(enum gm_kernel kernel)
     return GROUP_ITEMS[kernel];
 }
 
-static uint32_t weights_format(enum gm_dtype dtype)
+uint32_t gm_lower_weights_format(enum gm_dtype dtype)
 {
+    if (dtype == GM_DTYPE_F32)
+        return GM_WEIGHTS_F32;
     if (gm_dtype_is_quant(dtype))
         return dtype == GM_DTYPE_NF4 ? GM_WEIGHTS_NF4 : GM_WEIGHTS_Q8;
     return dtype == GM_DTYPE_F16 ? GM_WEIGHTS_F16 : GM_WEIGHTS_BF16;
@@ -65,7 +67,7 @@ void gm_lower_widen(struct gm_lowering *l, uint64_t at, uint64_t first, uint64_t
     gm_lower_scratch(l, at);
     gm_lower_u64(l, gm_tensor_cols(l->inputs[1]));
     gm_lower_u64(l, first);
-    gm_lower_u32(l, weights_format(l->inputs[1]->dtype));
+    gm_lower_u32(l, gm_lower_weights_format(l->inputs[1]->dtype));
 }
 
 /* Whatever computes the product then reads f32, and no more than one factor is there twice. */
@@ -76,6 +78,13 @@ static void widen(struct gm_lowering *l)
     gm_lower_widen(l, at, 0, count, 1);
     l->widened = true;
     l->widened_at = at;
+}
+
+void gm_lower_unwiden(struct gm_lowering *l)
+{
+    l->widened = false;
+    l->out->launch_count = 0;
+    l->out->scratch_bytes = 0;
 }
 
 void gm_lowering_init(struct gm_lowering *l, const struct gm_node *node,

@@ -1,6 +1,7 @@
-/* The planner's own operations (core/op_plan.def). */
+/* The operations of core/op_plan.def. */
 #include "backend/lower_rules.h"
 #include "kernels/num/blake3.h"
+#include "kernels/num/merge.h"
 
 enum { NODE_WORDS = 8, HASH_FAN = 64 }; /* as in kernels/hash.cl */
 
@@ -65,4 +66,17 @@ void gm_lower_tree_root(struct gm_lowering *l)
         gm_lower_u32(l, count == 1 ? GM_BLAKE3_ROOT : 0);
         below = count;
     }
+}
+
+void gm_lower_merge_lora(struct gm_lowering *l)
+{
+    const uint64_t rows = gm_tensor_rows(&l->outputs[0]), cols = gm_tensor_cols(&l->outputs[0]);
+    gm_lower_launch(l, GM_KERNEL_merge_lora, cols, (rows + GM_MERGE_ROWS - 1) / GM_MERGE_ROWS);
+    gm_lower_in(l, 0);
+    gm_lower_out(l, 0);
+    gm_lower_u64(l, rows);
+    gm_lower_u64(l, cols);
+    gm_lower_attr_u64(l, 0);
+    gm_lower_attr_f32(l, 1);
+    gm_lower_attr_u32(l, 2);
 }

@@ -29,6 +29,11 @@ gm_lower_gpu_rule gm_lower_gpu_conv2d;
 gm_lower_gpu_rule gm_lower_gpu_conv2d_grad_x;
 gm_lower_gpu_rule gm_lower_gpu_conv2d_grad_w;
 
+/* Whether the node multiplies one row by weights that the device then reads as they are stored. */
+bool gm_lower_is_matvec(const struct gm_tuning *tuning, const struct gm_node *node,
+                        const struct gm_tensor_desc *values);
+gm_lower_gpu_rule gm_lower_matvec; /* of such a node */
+
 /* On tensor cores, of nodes whose products they add up. */
 gm_lower_gpu_rule gm_lower_gpu_tensor_matmul;
 gm_lower_gpu_rule gm_lower_gpu_tensor_conv2d;

@@ -12,7 +12,9 @@ enum {
     TOTALS_FIRST = 1, /* as in kernels/groups/matmul_totals.cl */
     TOTALS_BIAS = 2,
     TOTALS_ITEMS = 256,
-    ROUNDS_MAX = 8, /* two launches each */
+    ROUNDS_MAX = 8,      /* two launches each */
+    MATVEC_OUTPUTS = 32, /* as in kernels/groups/matvec.cl */
+    MATVEC_PIECE = 8,    /* and the outputs of kernels/vector/matvec.cl */
 };
 
 static const uint64_t SIZE_MAX_EXACT = UINT64_C(1) << 30; /* of m, n, k: they travel as u32 */
@@ -209,5 +211,43 @@ bool gm_lower_gpu_matmul(const struct gm_tuning *tuning, struct gm_lowering *l)
     append_shape(l, &p, p.bias);
     gm_lower_u32(l, 0);
     gm_lower_u32(l, 0);
+    return true;
+}
+
+/* ---- one row ---- */
+
+bool gm_lower_is_matvec(const struct gm_tuning *tuning, const struct gm_node *node,
+                        const struct gm_tensor_desc *values)
+{
+    if (node->op != GM_OP_MATMUL || node->tc != 0 || node->attrs[2] != 0 ||
+        tuning->kind == GM_TUNING_PLAIN)
+        return false;
+    const struct gm_tensor_desc *w = &values[node->inputs[1]];
+    return gm_tensor_rows(&values[node->output_first]) == 1 &&
+           gm_tensor_cols(w) % MATVEC_PIECE == 0 && gm_tensor_cols(w) <= SIZE_MAX_EXACT &&
+           gm_tensor_rows(w) <= SIZE_MAX_EXACT;
+}
+
+bool gm_lower_matvec(const struct gm_tuning *tuning, struct gm_lowering *l)
+{
+    const bool gpu = tuning->kind == GM_TUNING_GPU;
+    const struct product p = product_of(l);
+    const uint64_t segments = gm_lower_segments(p.k);
+    gm_lower_unwiden(l);
+    const struct gm_lower_gpu_totals totals = {.part = gm_lower_scratch_new(l, segments * p.n),
+                                               .results = p.n,
+                                               .n = p.n,
+                                               .terms = p.k,
+                                               .bias = p.bias};
+    gm_lower_launch(l, gpu ? GM_KERNEL_matvec : GM_KERNEL_vector_matvec,
+                    ceil_div(p.n, gpu ? MATVEC_OUTPUTS : MATVEC_PIECE), segments);
+    gm_lower_in(l, 0);
+    gm_lower_in(l, 1);
+    gm_lower_scratch(l, totals.part);
+    gm_lower_u32(l, (uint32_t)p.n);
+    gm_lower_u32(l, (uint32_t)p.k);
+    gm_lower_u32(l, p.trans_b);
+    gm_lower_u32(l, gm_lower_weights_format(l->inputs[1]->dtype));
+    gm_lower_gpu_totals(l, &totals, 0, segments);
     return true;
 }

@@ -199,15 +199,11 @@ bool gm_lower_gpu_takes_whole(const struct gm_tuning *tuning, const struct gm_no
            (is_operand(weights) || gm_tensor_count(weights) <= gm_tuning_scratch_bytes(tuning));
 }
 
-/* Takes back the launch that widens them, which is the only one so far. */
 static void lower_weights(struct gm_lowering *l, struct gm_lower_gpu_cores *on)
 {
-    const struct gm_launch *widen = &l->out->launches[0];
-    const uint32_t format = (uint32_t)widen->args[widen->arg_count - 1].number;
+    const uint32_t format = gm_lower_weights_format(l->inputs[1]->dtype);
     const uint64_t rows = gm_tensor_rows(l->inputs[1]), cols = gm_tensor_cols(l->inputs[1]);
-    l->widened = false;
-    l->out->launch_count = 0;
-    l->out->scratch_bytes = 0;
+    gm_lower_unwiden(l);
     on->b_given = is_operand(l->inputs[1]);
     if (on->b_given)
         return;

@@ -45,6 +45,10 @@ void gm_lowering_init(struct gm_lowering *l, const struct gm_node *node,
    same of the rows below. A single run may span several rows. */
 void gm_lower_widen(struct gm_lowering *l, uint64_t at, uint64_t first, uint64_t count,
                     uint64_t rows);
+/* Takes back the launch that widens them, if there is one. Nothing else was lowered yet. */
+void gm_lower_unwiden(struct gm_lowering *l);
+/* GM_WEIGHTS_BF16, ... (kernels/num/quant.h) */
+uint32_t gm_lower_weights_format(enum gm_dtype dtype);
 
 /* Opens a launch; the calls below append its arguments in order. */
 void gm_lower_launch(struct gm_lowering *l, enum gm_kernel kernel, uint64_t count, uint64_t rows);

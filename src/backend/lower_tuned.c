@@ -49,6 +49,8 @@ void gm_lower_tuned(const struct gm_tuning *tuning, const struct gm_node *node,
 {
     const bool plain = node->tc != 0 && node->tc != tuning->tensor;
     tuned_rule *rule = plain ? NULL : rule_of(tuning, node->op);
+    if (gm_lower_is_matvec(tuning, node, values))
+        rule = gm_lower_matvec;
     if (rule != NULL) {
         struct gm_lowering l;
         gm_lowering_init(&l, node, values, out);

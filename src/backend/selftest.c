@@ -38,7 +38,8 @@ uint64_t gm_selftest_digest(const void *words, uint64_t count)
 static struct gm_tensor_desc input_desc(const struct gm_selftest_input *input)
 {
     enum gm_dtype dtype = input->limit > 0 ? GM_DTYPE_U32 : GM_DTYPE_F32;
-    return gm_tensor_desc_make(dtype, input->rank, input->dims);
+    return gm_tensor_desc_make(input->weights != 0 ? input->weights : dtype, input->rank,
+                               input->dims);
 }
 
 static uint32_t input_count(const struct gm_selftest_answer *answer)
@@ -52,10 +53,12 @@ static uint32_t input_count(const struct gm_selftest_answer *answer)
 static void input_fill(const struct gm_selftest_input *input, uint64_t stream, uint32_t *words,
                        uint64_t count)
 {
-    if (input->limit == 0)
+    if (input->limit == 0 && input->weights == 0)
         gm_selftest_fill((float *)words, count, stream, input->span, input->centre);
     for (uint64_t i = 0; i < count; i++) {
-        if (input->limit > 0)
+        if (input->weights != 0) /* finite and of similar size as bf16, as f16 and as a scale */
+            words[i] = (gm_philox(1, stream, i).word[0] & 0x87ff87ffu) | 0x38003800u;
+        else if (input->limit > 0)
             words[i] = gm_philox(1, stream, i).word[0] % input->limit;
         else if (input->positive)
             words[i] &= 0x7fffffffu;
@@ -66,7 +69,7 @@ static enum gm_status input_write(struct gm_device *device, const struct gm_self
                                   uint64_t stream, struct gm_buffer **out, struct gm_error *err)
 {
     struct gm_tensor_desc desc = input_desc(input);
-    uint64_t count = gm_tensor_count(&desc);
+    uint64_t count = gm_tensor_size_bytes(&desc) / sizeof(uint32_t);
     uint32_t *words = gm_mem_new(count, sizeof *words);
     if (words == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");

@@ -20,6 +20,12 @@ enum {
         .rank = 1, .dims = {n}, .limit = below                                                     \
     }
 
+/* One row by weights, over more than one tile and segment of the kernels for generation. */
+#define ROW_BY(type, k, rows, cols)                                                                \
+    .op = GM_OP_MATMUL, .attrs = {0, (k) == (cols), 0},                                            \
+    .inputs = {{.rank = 2, .dims = {1, k}, .span = 2, .centre = 127},                              \
+               {.rank = 2, .dims = {rows, cols}, .span = 2, .centre = 127, .weights = (type)}}
+
 const struct gm_selftest_answer gm_selftest_answers[] = {
     {.name = "subnormal results",
      .expected = UINT64_C(0x32b83f0f09bfd9f1),
@@ -163,6 +169,19 @@ const struct gm_selftest_answer gm_selftest_answers[] = {
      .expected = UINT64_C(0x9e07caea48d87569),
      .op = GM_OP_MUL, /* around 2^128 */
      .inputs = {VECTOR(1024, 4, 191), VECTOR(1024, 4, 191)}},
+    {.name = "f32 weights", .expected = UINT64_C(0xb0afa8092642ebfe), ROW_BY(0, 1032, 33, 1032)},
+    {.name = "bf16 weights",
+     .expected = UINT64_C(0x64e002e9bd551705),
+     ROW_BY(GM_DTYPE_BF16, 1032, 33, 1032)},
+    {.name = "f16 weights",
+     .expected = UINT64_C(0x3ddf69a7da8672fa),
+     ROW_BY(GM_DTYPE_F16, 1027, 1027, 40)},
+    {.name = "NF4 weights",
+     .expected = UINT64_C(0xde56f68681094b3f),
+     ROW_BY(GM_DTYPE_NF4, 1088, 33, 1088)},
+    {.name = "Q8 weights",
+     .expected = UINT64_C(0x8a47a0e758b3459d),
+     ROW_BY(GM_DTYPE_Q8, 1088, 33, 1088)},
 };
 
 const uint32_t gm_selftest_answer_count = sizeof gm_selftest_answers / sizeof *gm_selftest_answers;

@@ -12,7 +12,8 @@ struct gm_selftest_input {
     uint64_t dims[3];
     uint32_t span, centre; /* f32, as gm_selftest_fill says */
     bool positive;
-    uint32_t limit; /* not 0: u32 below it */
+    uint32_t limit;        /* not 0: u32 below it */
+    enum gm_dtype weights; /* not 0: of this type, in whole words */
 };
 
 struct gm_selftest_answer {

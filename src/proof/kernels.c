@@ -15,6 +15,7 @@
 #include "kernels/hash.cl"
 #include "kernels/loss.cl"
 #include "kernels/matmul.cl"
+#include "kernels/merge.cl"
 #include "kernels/middle.cl"
 #include "kernels/move.cl"
 #include "kernels/norm.cl"

@@ -1,5 +1,6 @@
 gm_library(NAME gm_train FOLDER train
   SOURCES checkpoint.c compose.c compose_data.c compose_sites.c compose_weights.c compose_words.c dealer.c file_hash.c local_executor.c local_job.c local_memory.c placement.c refusal.c replicas.c result_files.c sampler.c step.c inner_steps.c token_writer.c
+          late_merge.c
           model_card.c
           result_weights.c
           saver.c

@@ -6,6 +6,7 @@
 #include "base/text.h"
 #include "model/adapter.h"
 #include "model/train_programs.h"
+#include "train/late_merge.h"
 
 enum { SEQ_MIN = 16, ROOM_MIN = 256, PIECE_MAX = 512 };
 enum { LOAD_PART = 1 << 20 }; /* weights that are read at a time: whole blocks of any type */
@@ -53,6 +54,12 @@ static const struct gm_weights *weight_find(const struct gm_writer *writer, uint
     return writer->model == source->adapted && !of_base ? source->adapter : source->weights;
 }
 
+/* What the device holds of a parameter that the programs merge; 0 for any other. */
+static uint64_t late_bytes(const struct gm_writer *writer, uint32_t index)
+{
+    return index >= writer->late_first ? gm_late_merge_size_bytes(&writer->source, index) : 0;
+}
+
 /* Says what a refusal of the device means for this model. */
 static enum gm_status limit_explain(const struct gm_writer *writer, enum gm_status status,
                                     const char *advice, struct gm_error *err)
@@ -63,7 +70,8 @@ static enum gm_status limit_explain(const struct gm_writer *writer, enum gm_stat
         return status;
     for (uint32_t i = 0, at; i < gm_model_value_count(writer->model); i++) {
         const struct gm_weights *weights = weight_find(writer, i, &at);
-        size_bytes += gm_tensor_size_bytes(&weights->model->params[at].desc);
+        const uint64_t late = late_bytes(writer, i);
+        size_bytes += late > 0 ? late : gm_tensor_size_bytes(&weights->model->params[at].desc);
     }
     return gm_error_at(err, status,
                        "the model's weights need %s of memory, and the text needs more; %s",
@@ -96,6 +104,20 @@ static enum gm_status weight_load(struct gm_writer *writer, uint32_t index, stru
     return status;
 }
 
+static enum gm_status late_load(struct gm_writer *writer, uint32_t index, struct gm_error *err)
+{
+    const struct gm_device_ops *ops = writer->device->ops;
+    const uint64_t size_bytes = late_bytes(writer, index);
+    GM_TRY(ops->buffer_new(writer->device, size_bytes, &writer->weights[index], err));
+    void *data = gm_mem_new(size_bytes, 1);
+    enum gm_status status =
+        data != NULL ? gm_late_merge_read(&writer->source, index, data, err) : no_memory(err);
+    if (status == GM_OK)
+        status = ops->write(writer->weights[index], 0, data, size_bytes, err);
+    gm_mem_free(data);
+    return status;
+}
+
 static enum gm_status weights_load(struct gm_writer *writer, const atomic_bool *cancelled,
                                    struct gm_error *err)
 {
@@ -108,19 +130,22 @@ static enum gm_status weights_load(struct gm_writer *writer, const atomic_bool *
     for (uint32_t i = 0; i < count; i++) {
         if (cancelled != NULL && atomic_load(cancelled))
             return gm_error_set(err, GM_CANCELLED, "stopped while the weights were being read");
-        GM_TRY(weight_load(writer, i, err));
+        GM_TRY((late_bytes(writer, i) > 0 ? late_load : weight_load)(writer, i, err));
     }
     return GM_OK;
 }
 
-/* Only the CPU multiplies straight from weights of 16 bits. Other devices widen them for every
-   token, which takes several times as long as the product, so they do it once if there is room. */
-static bool prefers_f32(const struct gm_device *device, const struct gm_model *model)
+/* A device without binary64 cannot merge. */
+static uint32_t late_first(const struct gm_writer *writer)
 {
+    const struct gm_device *device = writer->device;
+    const struct gm_node merge = {.op = GM_OP_MERGE_LORA};
     struct gm_device_info info;
+    if (writer->source.adapted == NULL || writer->model == writer->source.adapted ||
+        !device->ops->supports(device, &merge))
+        return gm_model_value_count(writer->model);
     device->ops->info(device, &info);
-    return strcmp(info.backend, "cpu") != 0 &&
-           gm_model_element_count(model) * sizeof(float) <= info.memory_bytes / 4 * 3;
+    return gm_late_merge_first(&writer->source, info.memory_bytes);
 }
 
 static enum gm_status source_open(struct gm_writer *writer, const char *path, const char *base,
@@ -130,8 +155,7 @@ static enum gm_status source_open(struct gm_writer *writer, const char *path, co
     writer->model = writer->source.model;
     const struct gm_model *adapted = writer->source.adapted;
     const bool quantized = gm_model_is_quantized(writer->model);
-    gm_weights_keep_types(writer->source.weights, writer->source.model,
-                          !quantized && prefers_f32(writer->device, writer->model));
+    gm_weights_keep_types(writer->source.weights, writer->source.model, false);
     /* Merged, the one would take 32 bits a weight, and the other would need a head of its own. */
     if (adapted != NULL && (quantized || gm_adapter_unties(adapted)))
         writer->model = adapted;
@@ -140,6 +164,7 @@ static enum gm_status source_open(struct gm_writer *writer, const char *path, co
         if (is_merged(writer, param))
             param->desc.dtype = GM_DTYPE_F32; /* the sum needs all its bits */
     }
+    writer->late_first = late_first(writer);
     if (!writer->model->tokens)
         return gm_error_set(err, GM_UNSUPPORTED, "%s: not a model of text", path);
     const uint32_t most = writer->model->kept_positions;
@@ -256,6 +281,9 @@ static enum gm_status run_make(struct gm_writer *writer, struct gm_writer_run *r
         return GM_OK;
     run_drop(writer, run);
     GM_TRY(gm_train_next_program(writer->model, seq, room, logits, &run->program, err));
+    if (writer->late_first < params &&
+        gm_late_merge_insert(&writer->source, writer->late_first, run->program) != GM_OK)
+        return no_memory(err);
     run->inputs = gm_mem_new(params + 2 + kept_count(writer), sizeof(struct gm_buffer *));
     run->outputs = gm_mem_new(run->program->output_count, sizeof(struct gm_buffer *));
     if (run->inputs == NULL || run->outputs == NULL)

@@ -36,6 +36,7 @@ struct gm_writer {
     const struct gm_model *model; /* the source's */
     uint32_t window;              /* tokens it looks back on at most */
     struct gm_buffer **weights;   /* one per parameter */
+    uint32_t late_first;          /* as in train/late_merge.h */
     float *logits;                /* of the last answer */
     /* The first `known_count` tokens of the last question, and of each layer their keys and values,
        f32 (1, room, kept_cols), or the state after them. */

@@ -52,6 +52,12 @@ if(NOT GM_SANITIZE)
   gm_test(NAME test_attention_masks SOURCES test_attention_masks.c DEPENDS gm_backend_kit gm_cuda gm_opencl
           LABELS all)
   gm_test(NAME test_slices SOURCES test_slices.c DEPENDS gm_backend_kit gm_cuda gm_opencl LABELS all)
+  gm_test(NAME test_matvec_groups SOURCES test_matvec_groups.c DEPENDS gm_backend_kit LABELS all)
+  gm_test(NAME test_late_merge_devices SOURCES test_late_merge.c DEPENDS gm_backend_kit gm_train LABELS all)
+endif()
+gm_test(NAME test_late_merge SOURCES test_late_merge.c DEPENDS gm_backend_kit gm_train)
+if(TARGET test_late_merge) # the CPU alone, since a driver takes long to build its kernels
+  set_property(TEST test_late_merge APPEND PROPERTY ENVIRONMENT OCL_ICD_VENDORS=/dev/null)
 endif()
 gm_test(NAME test_trace SOURCES test_trace.c DEPENDS gm_backend_kit)
 gm_test(NAME test_buffers SOURCES test_buffers.c DEPENDS gm_backend_kit)

@@ -48,7 +48,8 @@ static const void *opencl_host(struct gm_buffer *buffer)
 
 static bool opencl_supports(const struct gm_device *device, const struct gm_node *node)
 {
-    (void)device;
+    if (node->op == GM_OP_MERGE_LORA)
+        return ((const struct gm_opencl_device *)device)->found.doubles;
     return gm_op_find(node->op) != NULL;
 }
 

@@ -185,9 +185,9 @@ static const char *building_lacks(const struct asking *a)
 /* Whether a device keeps subnormals, rounds to nearest and fuses fma is left to the start-up test,
    since drivers deny what they do: Intel's for CPUs has no CL_FP_FMA. A division that may be off by
    an ulp in rare cases could pass that test, so here the driver's word counts. */
-static const char *arithmetic_lacks(const struct asking *a, const struct gm_opencl_found *found)
+static const char *arithmetic_lacks(const struct gm_opencl_found *found)
 {
-    if (!found->divides && u64_of(a, GM_CL_DEVICE_DOUBLE_FP_CONFIG) == 0)
+    if (!found->divides && !found->doubles)
         return "it neither rounds divisions correctly nor has double precision";
     return NULL;
 }
@@ -221,6 +221,7 @@ static void abilities_find(const struct asking *a, struct gm_opencl_found *found
     found->cpu = (u64_of(a, GM_CL_DEVICE_TYPE) & GM_CL_DEVICE_TYPE_CPU) != 0;
     found->info.cpu_again = found->cpu;
     found->divides = (single & GM_CL_FP_CORRECTLY_ROUNDED_DIVIDE_SQRT) != 0;
+    found->doubles = u64_of(a, GM_CL_DEVICE_DOUBLE_FP_CONFIG) != 0;
     found->partitions = partitions_by_counts(a);
     /* Asking it for its binaries as well makes it build every kernel a second time. */
     found->keeps_programs = strcmp(found->platform, "Portable Computing Language") == 0;
@@ -230,7 +231,7 @@ static void abilities_find(const struct asking *a, struct gm_opencl_found *found
     const char *lacks = building_lacks(a);
     found->builds = lacks == NULL;
     if (lacks == NULL)
-        lacks = arithmetic_lacks(a, found);
+        lacks = arithmetic_lacks(found);
     found->exact = lacks == NULL;
     snprintf(found->reason, sizeof found->reason, "%s", lacks == NULL ? "" : lacks);
 }

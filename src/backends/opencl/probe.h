@@ -13,6 +13,7 @@ struct gm_opencl_found {
     bool builds;                        /* has a compiler for OpenCL C 1.2 */
     bool exact;                         /* may try the start-up test of the exact profile */
     bool divides;                       /* rounds divisions and roots correctly by itself */
+    bool doubles;                       /* has binary64 */
     bool partitions;                    /* into parts with so many compute units */
     bool keeps_programs;                /* its driver keeps what it built between runs */
     char reason[GM_DEVICE_REASON_SIZE]; /* why it is not exact, or does not build */

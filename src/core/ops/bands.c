@@ -1,5 +1,5 @@
-/* The planner's own operations (op_plan.def). It gives them their shapes itself, and they are not
-   paid for. */
+/* The operations of op_plan.def. Whoever adds them gives them their shapes, and they are not paid
+   for. */
 #include "core/ops/rules.h"
 
 static uint64_t no_flops(const struct gm_op_call *call, const struct gm_tensor_desc *outputs)

@@ -1,0 +1,125 @@
+/* One row times a matrix of weights, which is read once, as it is stored.
+
+   The dot rule leaves one chain for each output and segment. Those are too few work-items to keep a
+   GPU's memory busy, so a group has four times as many as it has chains. All of them fetch and
+   decode a tile, neighbours from neighbouring addresses, and 32 of them then multiply. */
+#ifndef GM_KERNELS_GROUPS_MATVEC_CL
+#define GM_KERNELS_GROUPS_MATVEC_CL
+
+#include "kernels/groups/matvec.h"
+
+#define GM_MATVEC_OUTPUTS 32u  /* of a tile */
+#define GM_MATVEC_TERMS   128u /* of a tile, and the work-items of a group */
+#define GM_MATVEC_STRIDE  132u /* in local memory, so that outputs begin in different banks */
+#define GM_MATVEC_PIECES  4u   /* of a tile for each work-item */
+
+/* The part of the matrix that a tile holds. */
+struct gm_matvec_window {
+    GM_GLOBAL const gm_u4 *w;
+    gm_u64 first;      /* weight */
+    gm_u32 stride;     /* weights from row to row of the matrix */
+    gm_u32 rows, cols; /* that exist; cols is a multiple of 8 */
+    gm_u32 along_k;    /* a row of the matrix belongs to one output, and not to one term */
+};
+
+/* tile[output][term], with zeros for what does not exist. */
+GM_FN void gm_matvec_stage(const struct gm_matvec_window *win, gm_u32 format,
+                           GM_LOCAL_MEM const float *nf4, GM_LOCAL_MEM float *tile)
+{
+    const gm_u32 shift = win->along_k ? 4 : 2; /* a row of the window has 16 pieces, or 4 */
+    const gm_u32 col = (GM_LOCAL_ID & ((1u << shift) - 1)) * 8;
+    struct gm_matvec_piece pieces[GM_MATVEC_PIECES];
+    GM_UNROLL
+    for (gm_u32 j = 0; j < GM_MATVEC_PIECES; j++) {
+        const gm_u32 row = (j * GM_MATVEC_TERMS + GM_LOCAL_ID) >> shift;
+        pieces[j].low.x = pieces[j].low.y = pieces[j].low.z = pieces[j].low.w = 0;
+        pieces[j].high = pieces[j].low;
+        if (row < win->rows && col < win->cols)
+            gm_matvec_fetch(&pieces[j], win->w, win->first + (gm_u64)row * win->stride + col,
+                            format);
+    }
+    GM_UNROLL
+    for (gm_u32 j = 0; j < GM_MATVEC_PIECES; j++) {
+        const gm_u32 row = (j * GM_MATVEC_TERMS + GM_LOCAL_ID) >> shift;
+        float v[8];
+        gm_matvec_decode(&pieces[j], format, nf4, v);
+        if (win->along_k) {
+            GM_LOCAL_MEM gm_f4 *to = (GM_LOCAL_MEM gm_f4 *)(tile + row * GM_MATVEC_STRIDE + col);
+            to[0] = GM_F4(v[0], v[1], v[2], v[3]);
+            to[1] = GM_F4(v[4], v[5], v[6], v[7]);
+        } else {
+            GM_UNROLL
+            for (gm_u32 e = 0; e < 8; e++)
+                tile[(col + e) * GM_MATVEC_STRIDE + row] = v[e];
+        }
+    }
+}
+
+/* The same with the format as a constant, so that no weight asks for it again. */
+GM_FN void gm_matvec_stage_any(const struct gm_matvec_window *win, gm_u32 format,
+                               GM_LOCAL_MEM const float *nf4, GM_LOCAL_MEM float *tile)
+{
+    if (format == GM_WEIGHTS_BF16)
+        gm_matvec_stage(win, GM_WEIGHTS_BF16, nf4, tile);
+    else if (format == GM_WEIGHTS_F16)
+        gm_matvec_stage(win, GM_WEIGHTS_F16, nf4, tile);
+    else if (format == GM_WEIGHTS_NF4)
+        gm_matvec_stage(win, GM_WEIGHTS_NF4, nf4, tile);
+    else if (format == GM_WEIGHTS_Q8)
+        gm_matvec_stage(win, GM_WEIGHTS_Q8, nf4, tile);
+    else
+        gm_matvec_stage(win, GM_WEIGHTS_F32, nf4, tile);
+}
+
+/* Terms that do not exist are 0 * 0. They change at most the sign of a zero, which totals lose. */
+GM_FN float gm_matvec_chain(GM_LOCAL_MEM const float *x, GM_LOCAL_MEM const float *w, float chain)
+{
+    GM_UNROLL
+    for (gm_u32 t = 0; t < GM_MATVEC_TERMS / 4; t++) {
+        const gm_f4 a = ((GM_LOCAL_MEM const gm_f4 *)x)[t];
+        const gm_f4 b = ((GM_LOCAL_MEM const gm_f4 *)w)[t];
+        chain = GM_FMA(a.x, b.x, chain);
+        chain = GM_FMA(a.y, b.y, chain);
+        chain = GM_FMA(a.z, b.z, chain);
+        chain = GM_FMA(a.w, b.w, chain);
+    }
+    return chain;
+}
+
+/* part (segments, n): the chains of x (k) and w, which is (n, k) with `along_k` and else (k, n).
+   Its rows are multiples of 8 weights. Group: (32 outputs, segment). */
+GM_GROUP_KERNEL(128) void gm_k_matvec(GM_GLOBAL const float *x, GM_GLOBAL const gm_u4 *w,
+                                      GM_GLOBAL float *part, gm_u32 n, gm_u32 k_count,
+                                      gm_u32 along_k, gm_u32 format GM_GROUP_PARAMS)
+{
+    GM_LOCAL GM_ALIGNED16 float tile[GM_MATVEC_OUTPUTS * GM_MATVEC_STRIDE];
+    GM_LOCAL GM_ALIGNED16 float terms[GM_MATVEC_TERMS];
+    GM_LOCAL float nf4[16]; /* constant memory would serve different codes one after the other */
+    const gm_u32 id = GM_LOCAL_ID;
+    const gm_u32 output = (gm_u32)GM_GROUP(0) * GM_MATVEC_OUTPUTS;
+    const gm_u32 k_first = (gm_u32)GM_GROUP(1) * GM_DOT_SEGMENT;
+    const gm_u32 k_end = k_count - k_first < GM_DOT_SEGMENT ? k_count : k_first + GM_DOT_SEGMENT;
+    if (id < 16)
+        nf4[id] = gm_bits_f32(gm_nf4_table[id]);
+    float chain = 0.0f;
+    for (gm_u32 k = k_first; k < k_end; k += GM_MATVEC_TERMS) {
+        struct gm_matvec_window win;
+        win.w = w;
+        win.along_k = along_k;
+        win.stride = along_k ? k_count : n;
+        win.first = along_k ? (gm_u64)output * k_count + k : (gm_u64)k * n + output;
+        win.rows = along_k ? n - output : k_end - k;
+        win.cols = along_k ? k_end - k : n - output;
+        const float term = k + id < k_end ? x[k + id] : 0.0f;
+        GM_BARRIER();
+        gm_matvec_stage_any(&win, format, nf4, tile);
+        terms[id] = term;
+        GM_BARRIER();
+        if (id < GM_MATVEC_OUTPUTS)
+            chain = gm_matvec_chain(terms, tile + id * GM_MATVEC_STRIDE, chain);
+    }
+    if (id < GM_MATVEC_OUTPUTS && output + id < n)
+        part[GM_GROUP(1) * n + output + id] = chain;
+}
+
+#endif

@@ -1,0 +1,34 @@
+/* A matrix of 16 bits with a LoRA adapter merged into it, to the bit as gm_pretrained_read merges
+   it. That is in binary64, which only this file asks of a device. */
+#ifndef GM_KERNELS_MERGE_CL
+#define GM_KERNELS_MERGE_CL
+
+#include "kernels/num/merge.h"
+#include "kernels/num/quant.h"
+
+/* y (rows, cols) from x, which num/merge.h describes. The factors were f32, so their products are
+   exact, and fma rounds as a product and a sum do. Work-item: (column, 8 rows). */
+GM_KERNEL void gm_k_merge_lora(gm_u64 count, GM_GLOBAL const double *x, GM_GLOBAL float *y,
+                               gm_u64 rows, gm_u64 cols, gm_u64 rank, float scale,
+                               gm_u32 format GM_ITEM_PARAMS)
+{
+    const gm_u64 col = GM_ID(0), first = GM_ID(1) * GM_MERGE_ROWS;
+    if (col >= count)
+        return;
+    GM_GLOBAL const double *left = x + gm_merge_left_at(cols, rank, first, 0);
+    GM_GLOBAL const unsigned short *w =
+        (GM_GLOBAL const unsigned short *)(x + gm_merge_factor_count(rows, cols, rank));
+    double sums[GM_MERGE_ROWS] = {0};
+    for (gm_u64 k = 0; k < rank; k++) {
+        const double right = x[col * rank + k];
+        for (gm_u32 r = 0; r < GM_MERGE_ROWS; r++)
+            sums[r] = fma(left[k * GM_MERGE_ROWS + r], right, sums[r]);
+    }
+    for (gm_u32 r = 0; r < GM_MERGE_ROWS; r++) {
+        const gm_u64 i = (first + r) * cols + col;
+        if (first + r < rows)
+            y[i] = (float)((double)gm_f32_from_half(w[i], format) + (double)scale * sums[r]);
+    }
+}
+
+#endif

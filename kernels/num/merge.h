@@ -1,0 +1,21 @@
+/* The operand of merge_lora, for a matrix (rows, cols) to which scale * left . right is added. It
+   has right in binary64, (cols, rank); then left in binary64, by blocks of 8 rows, each (rank, 8);
+   then the matrix. */
+#ifndef GM_KERNELS_NUM_MERGE_H
+#define GM_KERNELS_NUM_MERGE_H
+
+#include "kernels/dialect.h"
+
+#define GM_MERGE_ROWS 8u
+
+GM_FN gm_u64 gm_merge_left_at(gm_u64 cols, gm_u64 rank, gm_u64 row, gm_u64 k)
+{
+    return cols * rank + (row / GM_MERGE_ROWS * rank + k) * GM_MERGE_ROWS + row % GM_MERGE_ROWS;
+}
+
+GM_FN gm_u64 gm_merge_factor_count(gm_u64 rows, gm_u64 cols, gm_u64 rank)
+{
+    return (cols + (rows + GM_MERGE_ROWS - 1) / GM_MERGE_ROWS * GM_MERGE_ROWS) * rank;
+}
+
+#endif
