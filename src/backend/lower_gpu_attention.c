@@ -308,6 +308,7 @@ bool gm_lower_gpu_tensor_attention(const struct gm_tuning *tuning, struct gm_low
     gm_lower_out(l, 1);
     gm_lower_out(l, 2);
     gm_lower_out(l, 0);
+    gm_lower_u64(l, 0); /* no copy in bf16 */
     append_tensor_shape(l, &s);
     return true;
 }

@@ -117,6 +117,8 @@ static void append_shape(struct gm_lowering *l, const struct gm_lower_gpu_cores 
 {
     flags |= (p->turned_a ? TURNED_LEFT : 0) | (p->turned_b ? TURNED_RIGHT : 0);
     flags += PADDING * (uint32_t)(2 * gm_lower_gpu_words(p->k) - p->k);
+    gm_lower_u64(l, 0); /* no copy in bf16 */
+    gm_lower_u64(l, 0); /* no hashes */
     gm_lower_u32(l, (uint32_t)p->m);
     gm_lower_u32(l, (uint32_t)p->n);
     gm_lower_u32(l, (uint32_t)gm_lower_gpu_words(p->k));

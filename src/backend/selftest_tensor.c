@@ -67,7 +67,7 @@ enum {
     ATTENTION_COUNT = sizeof ATTENTIONS / sizeof *ATTENTIONS,
     CONVOLUTION_COUNT = sizeof CONVOLUTIONS / sizeof *CONVOLUTIONS,
     VECTOR_INPUTS = 2,
-    NEIGHBOUR_INPUTS = 4,
+    NEIGHBOUR_INPUTS = 8,
     INPUTS_MAX = VECTOR_INPUTS + NEIGHBOUR_INPUTS + 3 * PRODUCT_COUNT + 5 * ATTENTION_COUNT +
                  3 * CONVOLUTION_COUNT,
     WINDOW_MAX = 40, /* so that whole tiles are masked */
@@ -108,7 +108,7 @@ struct trial {
     struct gm_buffer **inputs;
     struct gm_buffer **outputs;
     uint64_t output_bytes; /* of all */
-    char *want, *got;      /* all outputs, one after the other */
+    char *want, *got;      /* all outputs, one after the other, and the one root of the trace */
 };
 
 static gm_value typed_add(struct trial *t, struct gm_tensor_desc desc, uint32_t odd, uint32_t top)
@@ -169,6 +169,24 @@ static void neighbours_add(struct trial *t)
     const gm_value sum = pair_add(t, GM_OP_ADD, pair_add(t, GM_OP_MATMUL, x, up), addend);
     const gm_value gate = gm_builder_node(t->builder, GM_OP_SILU, 1, &sum, NULL, 0, NULL);
     outputs_add(t, pair_add(t, GM_OP_MATMUL, pair_add(t, GM_OP_MUL, gate, sum), down), 1);
+}
+
+/* And the hash of a product of large tiles, a norm, its gradient with a sum, and a bias's. */
+static void norms_add(struct trial *t, uint64_t units)
+{
+    const uint64_t tall[2] = {100 * units, 8}, flat[2] = {8, 100}, turned[3] = {1, 0, 0};
+    const uint64_t eps = gm_attr_from_f32(1e-5f);
+    const gm_value left = input_add(t, 2, tall, 0, MODERATE);
+    const gm_value x = pair_add(t, GM_OP_MATMUL, left, input_add(t, 2, flat, 0, MODERATE));
+    const gm_value w = input_add(t, 1, flat + 1, 0, MODERATE);
+    const gm_value forward[3] = {x, w, input_add(t, 1, flat + 1, 0, MODERATE)};
+    const gm_value y = gm_builder_node(t->builder, GM_OP_LAYERNORM, 3, forward, &eps, 0, NULL);
+    const gm_value back[5] = {x, w, y + 1, y + 2, y};
+    const gm_value dx = gm_builder_node(t->builder, GM_OP_LAYERNORM_GRAD_X, 5, back, NULL, 0, NULL);
+    const gm_value sum = pair_add(t, GM_OP_ADD, dx, x), gated = pair_add(t, GM_OP_MUL, sum, y);
+    const gm_value factors[2] = {left, sum};
+    outputs_add(t, gm_builder_node(t->builder, GM_OP_SUM_ROWS, 1, &gated, NULL, 0, NULL), 1);
+    outputs_add(t, gm_builder_node(t->builder, GM_OP_MATMUL, 2, factors, turned, 0, NULL), 1);
 }
 
 static gm_value first_add(struct trial *t, uint64_t t_count)
@@ -234,7 +252,11 @@ static enum gm_status program_build(struct trial *t, struct gm_error *err)
     for (int i = 0; i < CONVOLUTION_COUNT; i++)
         convolution_add(t, &CONVOLUTIONS[i]);
     neighbours_add(t);
+    norms_add(t, info.thread_count);
     GM_TRY(gm_builder_finish(t->builder, &t->program, err));
+    struct gm_node *nodes = t->program->nodes; /* the trace holds the product before the norm */
+    for (uint32_t n = 0, count = t->program->node_count; n < count; n++)
+        nodes[n].commit = n + 1 < count && nodes[n + 1].op == GM_OP_LAYERNORM;
     gm_program_profile_set(t->program, t->device->native);
     return GM_OK;
 }
@@ -298,6 +320,7 @@ static enum gm_status trial_make(struct trial *t, struct gm_error *err)
         GM_TRY(t->device->ops->buffer_new(t->device, size, &t->outputs[j], err));
         t->output_bytes += size;
     }
+    t->output_bytes += sizeof(struct gm_hash);
     t->want = gm_mem_new(t->output_bytes, 1);
     t->got = gm_mem_new(t->output_bytes, 1);
     if (t->want == NULL || t->got == NULL)
@@ -332,13 +355,19 @@ static enum gm_status trial_run(struct trial *t, char *out, struct gm_error *err
     const struct gm_exec_args args = {.iterations = 1};
     struct gm_exec *exec = NULL;
     GM_TRY(outputs_spoil(t, err));
-    GM_TRY(gm_exec_new(t->device, t->program, GM_PROFILE_EXACT, GM_TRACE_NONE, &exec, err));
+    GM_TRY(gm_exec_new(t->device, t->program, GM_PROFILE_EXACT, GM_TRACE_ROOTS, &exec, err));
     enum gm_status status = gm_exec_run(exec, &args, t->inputs, t->outputs, NULL, err);
     if (status == GM_DIVERGED) /* as it should with such inputs */
         status = GM_OK;
     for (uint32_t j = 0; status == GM_OK && j < t->program->output_count; j++) {
         status = t->device->ops->read(t->outputs[j], 0, out, t->outputs[j]->size_bytes, err);
         out += t->outputs[j]->size_bytes;
+    }
+    if (status == GM_OK) {
+        uint64_t count;
+        const struct gm_record *record = gm_exec_records(exec, &count);
+        assert(count == 1);
+        memcpy(out, &record->root, sizeof record->root);
     }
     gm_exec_free(exec);
     return status;

@@ -114,7 +114,7 @@ Test(lower_gpu, a_long_sum_on_tensor_cores_is_split_over_segments)
     uint64_t segments = 0;
     for (uint32_t i = 2; i < native.launch_count; i += 2) {
         cr_assert_eq(native.launches[i + 1].kernel, GM_KERNEL_matmul_totals);
-        cr_assert_eq(native.launches[i].args[10].number, segments);
+        cr_assert_eq(native.launches[i].args[12].number, segments);
         segments += native.launches[i].rows;
     }
     cr_assert_eq(segments, 64);

@@ -3,6 +3,7 @@
 
 #include "../backend/shapes.h"
 #include "../backend/subject.h"
+#include "backends/cuda/device.h"
 #include "gm_test.h"
 #include "kit.h"
 #include "small_models.h"
@@ -17,19 +18,22 @@ static struct gm_plan *plan_of(const struct gm_program *program, enum gm_trace t
     return plan;
 }
 
-/* With and without a trace, by the plain plan and by the one of least memory. */
-static void expect_same(const char *capability, enum gm_warpgroups warpgroups,
+/* With and without a trace, by the plain plan and by the one of least memory. Some of
+   these run `kernel`. */
+static void expect_same(const char *capability, enum gm_warpgroups warpgroups, const char *kernel,
                         struct gm_program *program)
 {
     setenv("GM_FAKE_CUDA_CAPABILITY", capability, 1);
     struct gm_device *device = cuda_open(NULL), *processor = processor_open();
     const enum gm_profile profile = device->native;
     device->warpgroups = warpgroups;
+    gm_cuda_device_of(device)->tuning.compute_units =
+        1; /* so that small products take large tiles */
     gm_program_profile_set(program, profile);
     for (int i = 0; i < 4; i++) {
         const enum gm_trace trace = i < 2 ? GM_TRACE_NONE : GM_TRACE_ROOTS;
         const uint64_t limit = i % 2 == 0 ? UINT64_MAX : 0,
-                       before = cuda_counter("gm_k_tensor_map");
+                       before = cuda_counter("gm_k_tensor_norm");
         const struct subject subject = {.program = program,
                                         .profile = profile,
                                         .classes = SMALL_CLASSES,
@@ -39,8 +43,9 @@ static void expect_same(const char *capability, enum gm_warpgroups warpgroups,
             subject_run(processor, &subject, plan_of(program, trace, limit));
         const struct gm_hash got = subject_run(device, &subject, plan_of(program, trace, limit));
         cr_assert(gm_hash_equal(&got, &want), "case %d", i);
-        cr_assert_gt(cuda_counter("gm_k_tensor_map"), before);
+        cr_assert_gt(cuda_counter("gm_k_tensor_norm"), before, "case %d was not fused", i);
     }
+    cr_assert_gt(cuda_counter(kernel), 0);
     gm_program_free(program);
     device->ops->close(device);
     processor->ops->close(processor);
@@ -48,23 +53,102 @@ static void expect_same(const char *capability, enum gm_warpgroups warpgroups,
 
 Test(cuda_fuse, a_whole_gpt2)
 {
-    expect_same("89", GM_WARPGROUPS_NEVER, shape_program(&(struct shape){SMALL_GPT2, 2, 21, 0, 0}));
+    expect_same("89", GM_WARPGROUPS_NEVER, "gm_k_tensor_map",
+                shape_program(&(struct shape){SMALL_GPT2, 2, 21, 0, 0}));
 }
 
 Test(cuda_fuse, an_adapter_on_bf16)
 {
-    expect_same("89", GM_WARPGROUPS_NEVER,
+    expect_same("89", GM_WARPGROUPS_NEVER, "gm_k_tensor_map",
                 shape_program(&(struct shape){SMALL_LLAMA, 1, 37, 4, GM_DTYPE_BF16}));
 }
 
 Test(cuda_fuse, preferences_with_an_adapter_on_nf4)
 {
-    expect_same("120", GM_WARPGROUPS_NEVER,
+    expect_same("120", GM_WARPGROUPS_NEVER, "gm_k_tensor_map",
                 shape_dpo_program(&(struct shape){SMALL_LLAMA, 1, 9, 4, GM_DTYPE_NF4}));
 }
 
 Test(cuda_fuse, an_adapter_by_warpgroups)
 {
-    expect_same("90", GM_WARPGROUPS_ALWAYS,
+    expect_same("90", GM_WARPGROUPS_ALWAYS, "gm_k_tensor_map",
                 shape_program(&(struct shape){SMALL_GPT2, 1, 21, 2, GM_DTYPE_BF16}));
+}
+
+/* ---- shapes that the small models lack ---- */
+
+static gm_value matrix_add(struct gm_builder *b, const char *name, uint64_t rows, uint64_t cols)
+{
+    const uint64_t dims[2] = {rows, cols};
+    return gm_builder_input(
+        b, GM_SOURCE_TENSOR, name,
+        gm_tensor_desc_make(GM_DTYPE_F32, rows == 0 ? 1 : 2, dims + (rows == 0)));
+}
+
+static gm_value node_add(struct gm_builder *b, enum gm_op op, uint32_t count, const gm_value *in)
+{
+    const uint64_t attrs[3] = {op == GM_OP_RMSNORM ? gm_attr_from_f32(1e-5f) : 0};
+    return gm_builder_node(b, op, count, in, attrs, 0, NULL);
+}
+
+/* A product of k terms and a sum, a norm, its gradient and a sum, a join with its column sums, and
+   two products in a row. The trace holds the results of all operations `committed`. */
+static struct gm_program *layer_program(uint64_t rows, uint64_t k, uint64_t cols,
+                                        enum gm_op committed)
+{
+    struct gm_builder *b = gm_builder_new();
+    struct gm_program *program;
+    struct gm_error err = {0};
+    const gm_value a = matrix_add(b, "a", rows, k), up = matrix_add(b, "up", k, cols);
+    const gm_value rest = matrix_add(b, "rest", rows, cols), w = matrix_add(b, "w", 0, cols);
+    const gm_value down = matrix_add(b, "down", 2 * cols, cols),
+                   last = matrix_add(b, "last", cols, 3);
+    const gm_value product = node_add(b, GM_OP_MATMUL, 2, (gm_value[]){a, up});
+    const gm_value y = node_add(b, GM_OP_RMSNORM, 2, (gm_value[]){rest, w});
+    const gm_value x = node_add(b, GM_OP_ADD, 2, (gm_value[]){product, rest});
+    const gm_value dx = node_add(b, GM_OP_RMSNORM_GRAD_X, 4, (gm_value[]){rest, w, y + 1, x});
+    const gm_value sum = node_add(b, GM_OP_ADD, 2, (gm_value[]){x, dx});
+    const gm_value gate = node_add(b, GM_OP_SILU, 1, &sum);
+    const gm_value join = node_add(b, GM_OP_CONCAT_COLS, 2, (gm_value[]){gate, sum});
+    const gm_value narrow = node_add(b, GM_OP_MATMUL, 2, (gm_value[]){join, down});
+    const gm_value gated = node_add(b, GM_OP_MUL, 2, (gm_value[]){gate, y});
+    gm_builder_output(b, "join", node_add(b, GM_OP_SUM_ROWS, 1, &join));
+    gm_builder_output(b, "gate", node_add(b, GM_OP_SUM_ROWS, 1, &gate));
+    gm_builder_output(b, "y", node_add(b, GM_OP_MATMUL, 2, (gm_value[]){y, last}));
+    gm_builder_output(b, "mul", node_add(b, GM_OP_MATMUL, 2, (gm_value[]){gated, last}));
+    gm_builder_output(b, "narrow", node_add(b, GM_OP_MATMUL, 2, (gm_value[]){narrow, last}));
+    cr_assert_eq(gm_builder_finish(b, &program, &err), GM_OK, "%s", err.text);
+    for (uint32_t n = 0; n < program->node_count; n++)
+        program->nodes[n].commit = program->nodes[n].op == committed;
+    return program;
+}
+
+Test(cuda_fuse, sums_and_hashes_of_more_than_a_segment_of_rows)
+{
+    expect_same("89", GM_WARPGROUPS_NEVER, "gm_k_tensor_map_sums",
+                layer_program(1029, 5, 96, GM_OP_MATMUL));
+}
+
+Test(cuda_fuse, large_tiles_with_edges_in_the_middle_of_chunks)
+{
+    expect_same("89", GM_WARPGROUPS_NEVER, "gm_k_tensor_chunks_tree",
+                layer_program(203, 5, 101, GM_OP_MATMUL));
+}
+
+Test(cuda_fuse, hashes_of_a_product_of_more_than_a_segment)
+{
+    expect_same("89", GM_WARPGROUPS_NEVER, "gm_k_tensor_chunks_tree",
+                layer_program(70, 1030, 66, GM_OP_MATMUL));
+}
+
+Test(cuda_fuse, sums_that_have_moved_are_still_hashed_and_tapped)
+{
+    expect_same("89", GM_WARPGROUPS_NEVER, "gm_k_tensor_norm_grad",
+                layer_program(37, 40, 32, GM_OP_ADD));
+}
+
+Test(cuda_fuse, warpgroups_write_copies_and_leave_hashes)
+{
+    expect_same("90", GM_WARPGROUPS_ALWAYS, "gm_k_hash_chunks_tree",
+                layer_program(37, 40, 64, GM_OP_MATMUL));
 }

@@ -11,11 +11,13 @@
 
 enum { RUNS = 2 }; /* of subject_run */
 
-static void expect_counted(const struct shape *shape, enum gm_trace trace)
+static void expect_counted(const struct shape *shape, enum gm_trace trace, const char *kernel)
 {
     setenv("GM_FAKE_CUDA_CAPABILITY", "89", 1);
     struct gm_device *device = cuda_open(NULL);
     struct gm_program *program = shape_program(shape);
+    gm_cuda_device_of(device)->tuning.compute_units =
+        1; /* so that small products take large tiles */
     struct gm_tuning tuning = gm_cuda_device_of(device)->tuning;
     struct gm_plan *plan;
     tuning.tensor = gm_profile_tc(device->native);
@@ -29,16 +31,18 @@ static void expect_counted(const struct shape *shape, enum gm_trace trace)
     const double ratio = (double)(RUNS * counted.bytes) / (double)(cuda_counter("bytes") - bytes);
     cr_assert(ratio > 0.99 && ratio < 1.01, "%.4f of the bytes touched", ratio);
     cr_assert_eq(RUNS * counted.launches, cuda_counter("kernels") - kernels);
+    cr_assert_gt(cuda_counter(kernel), 0);
     gm_program_free(program);
     device->ops->close(device);
 }
 
 Test(cuda_touches, a_whole_gpt2)
 {
-    expect_counted(&(struct shape){SMALL_GPT2, 1, 64, 0, 0}, GM_TRACE_NONE);
+    expect_counted(&(struct shape){SMALL_GPT2, 1, 64, 0, 0}, GM_TRACE_NONE, "gm_k_tensor_map_sums");
 }
 
 Test(cuda_touches, a_traced_adapter)
 {
-    expect_counted(&(struct shape){SMALL_LLAMA, 1, 32, 4, GM_DTYPE_BF16}, GM_TRACE_ROOTS);
+    expect_counted(&(struct shape){SMALL_LLAMA, 3, 32, 4, GM_DTYPE_BF16}, GM_TRACE_ROOTS,
+                   "gm_k_tensor_chunks_tree");
 }

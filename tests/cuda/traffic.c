@@ -6,6 +6,8 @@
 #include "backends/cuda/fuse.h"
 #include "kernels/num/dot.h"
 
+enum { HASH_BYTES = 32 }; /* of a chunk of 16 by 16 elements */
+
 struct launch {
     const struct gm_program *program;
     const struct gm_node *node;
@@ -42,7 +44,8 @@ static uint64_t operand_bytes(uint64_t rows, uint64_t cols)
 
 static uint64_t product_bytes(const struct launch *l)
 {
-    enum { ADDEND = 3, TURNED_LEFT = 4, TURNED_RIGHT = 8, PADDING = 16 };
+    enum { ADDEND = 3, Y, COPY, HASHES };
+    enum { TURNED_LEFT = 4, TURNED_RIGHT = 8, PADDING = 16 };
     const struct gm_step_arg *shape = l->args + l->step->arg_count - 6;
     const uint64_t m = shape[0].number, n = shape[1].number, flags = shape[3].number;
     const uint64_t segments = shape[4].number, matrices = segments > 0 ? 1 : l->step->rows;
@@ -55,7 +58,11 @@ static uint64_t product_bytes(const struct launch *l)
                              l->step->kernel != GM_KERNEL_tensor_matmul_warpgroups;
     const uint64_t a = flags & TURNED_LEFT ? operand_bytes(terms, m) : operand_bytes(m, terms);
     const uint64_t b = flags & TURNED_RIGHT ? operand_bytes(terms, n) : operand_bytes(n, terms);
-    return matrices * (a + b) + 4 * l->step->rows * m * n * (1 + totals_in_y) + size_of(l, ADDEND);
+    const bool has_y = l->args[Y].kind != GM_STEP_U64;
+    return matrices * (a + b) + 4 * l->step->rows * m * n * (has_y + totals_in_y) +
+           size_of(l, ADDEND) + size_of(l, COPY) +
+           (l->args[HASHES].kind == GM_STEP_U64 ? 0
+                                                : HASH_BYTES * ((m + 15) / 16) * ((n + 15) / 16));
 }
 
 /* In elements of q and of k; the gradients of k and v are written for each head of q. */
@@ -78,12 +85,15 @@ static uint64_t bytes_of(const struct launch *l)
                (4 * a[2].number * a[6].number + operand_bytes(a[2].number, a[6].number));
     case GM_KERNEL_tensor_weights:
         return size_of(l, 0) + operand_bytes(a[2].number, a[3].number);
-    case GM_KERNEL_tensor_map: /* which may read some columns only */
-        return 4 * a[7].number * a[8].number + whole_bytes(l, 1);
+    case GM_KERNEL_tensor_map: /* which may read and write some columns only */
+    case GM_KERNEL_tensor_map_sums:
+        return 4 * a[7].number * a[8].number + whole_bytes(l, 1) * a[8].number / a[11].number;
     case GM_KERNEL_tensor_matmul_128:
     case GM_KERNEL_tensor_matmul_64:
     case GM_KERNEL_tensor_matmul_warpgroups:
         return product_bytes(l);
+    case GM_KERNEL_tensor_chunks_tree:
+        return HASH_BYTES * a[3].number;
     case GM_KERNEL_matmul_totals:
         return 4 * a[3].number * (a[5].number + 2 - a[6].number % 2);
     case GM_KERNEL_widen:
@@ -96,7 +106,7 @@ static uint64_t bytes_of(const struct launch *l)
     case GM_KERNEL_tensor_attention:
     case GM_KERNEL_tensor_attention_128:
     case GM_KERNEL_tensor_attention_256:
-        return attention_bytes(l, 6, 4, 8);
+        return attention_bytes(l, 2, 4, 8) + size_of(l, 5) + size_of(l, 6);
     case GM_KERNEL_tensor_attention_grad_q:
     case GM_KERNEL_tensor_attention_grad_q_128:
     case GM_KERNEL_tensor_attention_grad_q_256:

@@ -20,9 +20,9 @@ elseif(GM_CUDA STREQUAL "AUTO" AND GM_NVCC AND NOT GM_SANITIZE AND NOT GM_FUZZ)
 endif()
 
 gm_library(NAME gm_cuda FOLDER backends/cuda
-  SOURCES api.c aside.c attention.c buffer.c cuda.c device.c fast.c fault.c fuse.c fuse_place.c graph.c halves.c inventory.c launch.c library.c
-    memory.c offload.c operands.c parameters.c prepared.c products.c run.c timeline.c transfer.c values.c
-    ways.c
+  SOURCES api.c aside.c attention.c buffer.c cuda.c device.c fast.c fault.c fuse.c fuse_chain.c fuse_place.c graph.c halves.c inventory.c
+    launch.c library.c memory.c offload.c operands.c parameters.c prepared.c products.c run.c timeline.c
+    transfer.c values.c ways.c
   DEPENDS gm_backend gm_kernels
   PRIVATE ${CMAKE_DL_LIBS})
 

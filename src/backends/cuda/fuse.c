@@ -2,12 +2,13 @@
 
 #include <string.h>
 
-#include "backend/lower_gpu.h"
-#include "backends/cuda/tensor_map.h"
+#include "backends/cuda/fuse_work.h"
 #include "base/mem.h"
+#include "kernels/num/dot.h"
 
 /* Places among the arguments of kernels. */
-enum { PRODUCT_ADDEND = 3, PRODUCT_Y };
+enum { PRODUCT_Y = 4, PRODUCT_HASHES = 6, PRODUCT_M, PRODUCT_N, PRODUCT_WORDS };
+enum { HASH_X, HASH_NODES, HASH_FIRST, HASH_CHUNKS, HASH_SIZE_BYTES, HASH_COLUMNS, HASH_FLAGS };
 enum {
     OPERAND_X,
     OPERAND_Y,
@@ -17,65 +18,40 @@ enum {
     OPERAND_FIRST,
     OPERAND_COUNT
 };
-enum { MAP_ARGS = 13 };
 
-enum { NEAR_NODES = 24 }; /* so much longer a value may live to save a pass over memory */
-static const uint64_t COLS_MAX = UINT64_C(1) << 30;              /* they travel as u32 */
-static const struct gm_step_arg NOTHING = {.kind = GM_STEP_U64}; /* a null pointer */
-
-/* A step on single elements as gm_k_tensor_map would run it. */
-struct chain {
-    uint32_t count; /* of stages; 0: the step is of another kind */
-    enum gm_tm_stage stages[GM_TM_STAGES];
-    struct gm_step_arg with[GM_TM_STAGES];
-    gm_value x, y;
-    uint64_t x_first;
-    bool scales; /* a stage does, by `factor` */
-    float factor;
+/* Kernels that can do more with their result, which is argument `y`. The next one takes its copy,
+   and the one before it an addend if the kernel `adds`. */
+static const struct producer {
+    enum gm_kernel kernel;
+    uint32_t y;
+    bool adds, pads; /* the rows of a copy */
+} PRODUCERS[] = {
+    {GM_KERNEL_tensor_matmul_128, PRODUCT_Y, true, false},
+    {GM_KERNEL_tensor_matmul_64, PRODUCT_Y, true, false},
+    {GM_KERNEL_tensor_matmul_warpgroups, PRODUCT_Y, true, false},
+    {GM_KERNEL_tensor_attention, 5, false, false},
+    {GM_KERNEL_tensor_attention_128, 5, false, false},
+    {GM_KERNEL_tensor_attention_256, 5, false, false},
+    {GM_KERNEL_tensor_norm, 5, false, true},
+    {GM_KERNEL_tensor_norm_grad, 6, true, true},
 };
 
-struct step {
-    struct chain chain;
-    bool longer; /* its chain has taken in others */
-    bool copies; /* it writes the copy of its result */
-    bool gone;
+/* The kernels of tensor_norm.cu in the place of those that all GPUs have: which of the old
+   arguments each new one is, or none. */
+enum { NORM_ARGS = 10, NONE = -1 };
+static const struct {
+    enum gm_kernel old, kernel;
+    int args[NORM_ARGS];
+} NORMS[] = {
+    {GM_KERNEL_layernorm_lanes, GM_KERNEL_tensor_norm, {0, 1, 2, 3, 4, 5, NONE, 6, 7, 8}},
+    {GM_KERNEL_rmsnorm_lanes, GM_KERNEL_tensor_norm, {0, 1, NONE, NONE, 2, 3, NONE, 4, 5, 6}},
+    {GM_KERNEL_layernorm_grad_x_lanes,
+     GM_KERNEL_tensor_norm_grad,
+     {0, 1, 2, 3, 4, NONE, 5, NONE, 6, 7}},
+    {GM_KERNEL_rmsnorm_grad_x_lanes,
+     GM_KERNEL_tensor_norm_grad,
+     {0, 1, NONE, 2, 3, NONE, 4, NONE, 5, 6}},
 };
-
-struct value {
-    uint32_t reads, writes; /* arguments that name it in f32 */
-    uint32_t writer;        /* the last step to write it */
-    uint32_t last_node;     /* to read it */
-    bool copied;
-    uint32_t copy_node; /* the last so far to use the copy */
-};
-
-struct work {
-    struct gm_steps list; /* with steps and arguments of its own */
-    const struct gm_program *program;
-    bool far; /* copies live as long as anybody can use them */
-    struct step *steps;
-    struct value *values;
-};
-
-static struct gm_step_arg *args_of(const struct work *w, uint32_t s)
-{
-    return &w->list.args[w->list.steps[s].arg_first];
-}
-
-static struct gm_step_arg value_arg(uint64_t value)
-{
-    return (struct gm_step_arg){.kind = GM_STEP_VALUE, .number = value};
-}
-
-static bool in_arena(const struct work *w, uint64_t value)
-{
-    return gm_cuda_in_arena(w->list.plan, value);
-}
-
-static uint64_t cols_of(const struct work *w, uint64_t value)
-{
-    return gm_tensor_cols(&w->program->values[value]);
-}
 
 /* A tap (backend/tap.h) may read it after the last step of the operation that writes it. */
 static bool is_tapped(const struct work *w, gm_value value)
@@ -86,63 +62,16 @@ static bool is_tapped(const struct work *w, gm_value value)
 
 /* ---- what there is ---- */
 
-static enum gm_tm_stage stage_of(const struct gm_step *step, enum gm_op op)
+static void norm_replace(struct work *w, uint32_t s)
 {
-    switch (step->kernel) {
-    case GM_KERNEL_copy_cols:
-        return op == GM_OP_SLICE_COLS ? GM_TM_COPY : GM_TM_NONE;
-    case GM_KERNEL_scale_fours:
-        return GM_TM_SCALE;
-    case GM_KERNEL_gelu_fours:
-        return GM_TM_GELU;
-    case GM_KERNEL_gelu_tanh_fours:
-        return GM_TM_GELU_TANH;
-    case GM_KERNEL_silu_fours:
-        return GM_TM_SILU;
-    case GM_KERNEL_add_fours:
-        return GM_TM_ADD;
-    case GM_KERNEL_mul_fours:
-        return GM_TM_MUL;
-    case GM_KERNEL_gelu_grad_fours:
-        return GM_TM_GELU_GRAD;
-    case GM_KERNEL_gelu_tanh_grad_fours:
-        return GM_TM_GELU_TANH_GRAD;
-    case GM_KERNEL_silu_grad_fours:
-        return GM_TM_SILU_GRAD;
-    case GM_KERNEL_cross_entropy_grad_lanes:
-        return op == GM_OP_TOKEN_LOSSES_GRAD ? GM_TM_TOKEN_LOSSES_GRAD : GM_TM_CROSS_ENTROPY_GRAD;
-    default:
-        return GM_TM_NONE;
+    for (size_t n = 0; n < sizeof NORMS / sizeof *NORMS; n++) {
+        struct gm_step_arg args[NORM_ARGS];
+        if (w->list.steps[s].kernel != NORMS[n].old)
+            continue;
+        for (uint32_t i = 0; i < NORM_ARGS; i++)
+            args[i] = NORMS[n].args[i] == NONE ? null_arg() : args_of(w, s)[NORMS[n].args[i]];
+        step_replace(w, s, NORMS[n].kernel, args, NORM_ARGS);
     }
-}
-
-/* Outputs of the program are left alone: they may lie where its inputs do. */
-static struct chain chain_of(const struct work *w, uint32_t s)
-{
-    const struct gm_node *node = &w->program->nodes[w->list.steps[s].node];
-    const enum gm_tm_stage stage = stage_of(&w->list.steps[s], node->op);
-    const struct gm_step_arg *args = args_of(w, s);
-    if (stage == GM_TM_NONE || !in_arena(w, node->output_first) ||
-        cols_of(w, node->inputs[0]) > COLS_MAX)
-        return (struct chain){0};
-    struct chain c = {.count = 1,
-                      .stages = {stage},
-                      .with = {NOTHING, NOTHING, NOTHING, NOTHING},
-                      .x = node->inputs[0],
-                      .y = node->output_first};
-    if (stage >= GM_TM_CROSS_ENTROPY_GRAD) {
-        c.count = GM_TM_STAGES;
-        memcpy(c.with, args + 1, sizeof c.with);
-    } else if (stage >= GM_TM_ADD) {
-        c.x = node->inputs[1];
-        c.with[0] = args[0];
-    } else if (stage == GM_TM_SCALE) {
-        c.scales = true;
-        c.factor = gm_attr_to_f32(node->attrs[0]);
-    } else if (stage == GM_TM_COPY) {
-        c.x_first = node->attrs[0];
-    }
-    return c;
 }
 
 static void survey(struct work *w)
@@ -150,9 +79,10 @@ static void survey(struct work *w)
     for (gm_value v = 0; v < w->program->value_count; v++)
         w->values[v].reads = is_tapped(w, v);
     for (uint32_t s = 0; s < w->list.count; s++) {
+        norm_replace(w, s);
         const struct gm_step *step = &w->list.steps[s];
         const struct gm_step_arg *args = args_of(w, s);
-        w->steps[s].chain = chain_of(w, s);
+        w->steps[s].chain = gm_cuda_chain_of(w, s);
         for (uint32_t i = 0; i < step->arg_count; i++) {
             if (args[i].kind != GM_STEP_VALUE)
                 continue;
@@ -165,46 +95,116 @@ static void survey(struct work *w)
     }
 }
 
-/* The step that writes it, if that has a chain; or NULL. */
-static struct step *chained_writer(const struct work *w, uint64_t value)
+/* The kernel of the one step that writes all of a value of the arena, if it is among them; or NULL.
+   The products of a convolution see their result in another shape. */
+static const struct producer *producer_of(const struct work *w, uint64_t value)
 {
-    struct step *writer = &w->steps[w->values[value].writer];
-    return w->values[value].writes == 1 && writer->chain.count > 0 ? writer : NULL;
+    const struct value *v = &w->values[value];
+    const struct gm_step *step = &w->list.steps[v->writer];
+    const enum gm_op op = w->program->nodes[step->node].op;
+    if (v->writes != 1 || !in_arena(w, value) || op == GM_OP_CONV2D || op == GM_OP_CONV2D_GRAD_X ||
+        op == GM_OP_CONV2D_GRAD_W)
+        return NULL;
+    for (const struct producer *p = PRODUCERS; p < PRODUCERS + sizeof PRODUCERS / sizeof *p; p++) {
+        if (p->kernel == step->kernel)
+            return args_of(w, v->writer)[p->y].number == value ? p : NULL;
+    }
+    return NULL;
 }
 
-/* ---- sums in products ---- */
-
-static bool is_product(enum gm_kernel kernel)
+static bool is_product(const struct producer *p)
 {
-    return kernel == GM_KERNEL_tensor_matmul_128 || kernel == GM_KERNEL_tensor_matmul_64 ||
-           kernel == GM_KERNEL_tensor_matmul_warpgroups;
+    return p != NULL && p->y == PRODUCT_Y;
 }
 
-/* Whether the step that writes `product` now writes y = product + addend instead. */
-static bool sum_move(struct work *w, gm_value product, gm_value addend, gm_value y)
+/* How many steps write the value if all of them have chains, as those of a join may; else 0. They
+   end with its `writer`. */
+static uint32_t chains_of(const struct work *w, uint64_t value)
 {
-    const struct value *p = &w->values[product], *a = &w->values[addend];
-    const struct gm_step *step = &w->list.steps[p->writer];
-    struct gm_step_arg *args = args_of(w, p->writer);
-    if (p->writes != 1 || p->reads != 1 || !in_arena(w, product) || !is_product(step->kernel) ||
-        w->program->nodes[step->node].op != GM_OP_MATMUL ||
-        args[PRODUCT_ADDEND].kind == GM_STEP_VALUE || (a->writes > 0 && a->writer >= p->writer))
+    const struct value *v = &w->values[value];
+    for (uint32_t i = 0; i < v->writes; i++) {
+        const struct chain *c = &w->steps[v->writer - i].chain;
+        if (c->count == 0 || c->y != value)
+            return 0;
+    }
+    return v->writes;
+}
+
+/* ---- additions ---- */
+
+/* Whether the step that writes `term` now writes y = term + addend instead. */
+static bool addition_move(struct work *w, gm_value term, gm_value addend, gm_value y)
+{
+    const struct value *t = &w->values[term], *a = &w->values[addend];
+    const struct producer *p = producer_of(w, term);
+    struct gm_step_arg *args = args_of(w, t->writer);
+    if (p == NULL || !p->adds || t->reads != 1 || args[p->y - 1].kind == GM_STEP_VALUE ||
+        (a->writes > 0 && a->writer >= t->writer))
         return false;
-    args[PRODUCT_ADDEND] = value_arg(addend);
-    args[PRODUCT_Y] = value_arg(y);
-    w->values[y].writer = p->writer;
+    args[p->y - 1] = value_arg(addend);
+    args[p->y] = value_arg(y);
+    w->values[y].writer = t->writer;
     return true;
 }
 
-static void sums_move(struct work *w)
+/* A tap learns of an operation from its last step, so one must be left: that of its root. */
+static void additions_move(struct work *w)
 {
     for (uint32_t s = 0; s < w->list.count; s++) {
         const struct chain *c = &w->steps[s].chain;
-        if (c->stages[0] != GM_TM_ADD || is_tapped(w, c->y))
+        const bool has_root = s + 1 < w->list.count && w->list.steps[s + 1].root;
+        if (c->stages[0] != GM_TM_ADD || (is_tapped(w, c->y) && !has_root))
             continue;
         const gm_value other = (gm_value)c->with[0].number;
-        w->steps[s].gone = sum_move(w, c->x, other, c->y) || sum_move(w, other, c->x, c->y);
+        w->steps[s].gone =
+            addition_move(w, c->x, other, c->y) || addition_move(w, other, c->x, c->y);
     }
+}
+
+/* ---- sums of columns ---- */
+
+/* The step after that of the segments adds them up, and takes them as its first argument. */
+static void sums_move(struct work *w)
+{
+    for (uint32_t s = 0; s < w->list.count; s++) {
+        if (w->list.steps[s].kernel != GM_KERNEL_sum_rows_columns)
+            continue;
+        const uint64_t x = args_of(w, s)[0].number;
+        const uint32_t count = chains_of(w, x);
+        if (count == 0)
+            continue;
+        for (uint32_t i = 0; i < count; i++)
+            w->steps[w->values[x].writer - i].sums = true;
+        w->values[x].reads--;
+        w->steps[s].gone = true;
+        args_of(w, s + 1)[0] = form_arg(w, GM_CUDA_FORM_SUMS, x);
+    }
+}
+
+/* ---- hashes ---- */
+
+/* Only tiles of 128 gain. Smaller ones have too few chunks for a warp, and with warpgroups no other
+   group would keep the tensor cores busy meanwhile. The root of a sum that has moved stays as it
+   is, since it keeps the value in its place until a tap has read it. */
+static void hash_move(struct work *w, uint32_t s)
+{
+    const struct gm_step_arg *hash = args_of(w, s);
+    const uint64_t x = hash[HASH_X].number;
+    struct gm_step *writer = &w->list.steps[w->values[x].writer], *root = &w->list.steps[s];
+    struct gm_step_arg *product = args_of(w, w->values[x].writer);
+    if (producer_of(w, x) == NULL || writer->kernel != GM_KERNEL_tensor_matmul_128 ||
+        writer->node != root->node || writer->rows != 1 || hash[HASH_CHUNKS].number == 1 ||
+        hash[HASH_COLUMNS].number != product[PRODUCT_N].number)
+        return;
+    /* Behind the scratch memory of both steps. */
+    const uint64_t at =
+        writer->scratch_bytes > root->scratch_bytes ? writer->scratch_bytes : root->scratch_bytes;
+    writer->scratch_bytes = root->scratch_bytes =
+        at + hash[HASH_CHUNKS].number * sizeof(struct gm_hash);
+    product[PRODUCT_HASHES] = (struct gm_step_arg){.kind = GM_STEP_SCRATCH, .number = at};
+    const struct gm_step_arg args[] = {product[PRODUCT_HASHES], hash[HASH_NODES], hash[HASH_FIRST],
+                                       hash[HASH_CHUNKS], hash[HASH_FLAGS]};
+    step_replace(w, s, GM_KERNEL_tensor_chunks_tree, args, sizeof args / sizeof *args);
 }
 
 /* ---- copies in bf16 ---- */
@@ -242,22 +242,32 @@ static void copy_use(struct work *w, uint32_t first, uint32_t end, uint32_t s, u
     }
 }
 
+/* Whether those who write x write its copy too from now on. */
+static bool copy_move(struct work *w, uint64_t x)
+{
+    const uint32_t writer = w->values[x].writer, count = chains_of(w, x);
+    const struct producer *p = producer_of(w, x);
+    for (uint32_t i = 0; i < count; i++)
+        w->steps[writer - i].copies = true;
+    if (p == NULL || (!p->pads && !is_whole_blocks(cols_of(w, x))) ||
+        (is_product(p) && w->list.steps[writer].rows != 1))
+        return count > 0;
+    args_of(w, writer)[p->y + 1] = form_arg(w, GM_CUDA_FORM_COPY, x);
+    return true;
+}
+
 static void copy_share(struct work *w, uint32_t first, uint32_t end, uint32_t s)
 {
     const uint64_t x = args_of(w, s)[OPERAND_X].number;
     const uint32_t node = w->list.steps[s].node;
     struct value *v = &w->values[x];
-    struct step *writer = chained_writer(w, x);
-    if (!w->far && node - (v->copied ? v->copy_node : w->list.steps[v->writer].node) > NEAR_NODES) {
-        if (v->copied)
-            return;
-        writer = NULL;
-    }
-    copy_use(w, first, end, s, w->program->value_count + x);
-    w->steps[s].gone = v->copied || writer != NULL;
+    const bool near =
+        w->far || node - (v->copied ? v->copy_node : w->list.steps[v->writer].node) <= NEAR_NODES;
+    if (v->copied && !near)
+        return;
+    copy_use(w, first, end, s, form_arg(w, GM_CUDA_FORM_COPY, x).number);
+    w->steps[s].gone = v->copied || (near && copy_move(w, x));
     v->reads -= w->steps[s].gone;
-    if (writer != NULL && !v->copied)
-        writer->copies = true;
     v->copied = true;
     v->copy_node = node;
 }
@@ -278,134 +288,36 @@ static void copies_share(struct work *w)
     }
 }
 
-/* ---- chains ---- */
-
-static void reads_add(struct work *w, const struct chain *c, int change)
-{
-    w->values[c->x].reads += (uint32_t)change;
-    for (uint32_t i = 0; i < c->count; i++) {
-        if (c->with[i].kind == GM_STEP_VALUE)
-            w->values[c->with[i].number].reads += (uint32_t)change;
-    }
-}
-
-static bool reads_arena_alone(const struct work *w, const struct chain *c)
-{
-    for (uint32_t i = 0; i < c->count; i++) {
-        if (c->with[i].kind == GM_STEP_VALUE && !in_arena(w, c->with[i].number))
-            return false;
-    }
-    return in_arena(w, c->x);
-}
-
-/* The chain of `value`, if step s does well to run it before its own stage; or NULL. An activation
-   is computed again by each of its readers, who read no more for that. */
-static const struct chain *head_of(const struct work *w, uint32_t s, uint64_t value)
-{
-    const struct step *writer = chained_writer(w, value);
-    if (writer == NULL)
-        return NULL;
-    const struct chain *head = &writer->chain;
-    const struct value *v = &w->values[value];
-    const uint32_t node = w->list.steps[s].node;
-    const bool near = node - w->list.steps[v->writer].node <= NEAR_NODES;
-    const bool unary = head->count == 1 && head->stages[0] < GM_TM_ADD;
-    const bool gains =
-        unary ? near || w->values[head->x].last_node >= node : near && v->reads == 1 && !v->copied;
-    const bool fits = head->count < GM_TM_STAGES && !(head->scales && w->steps[s].chain.scales);
-    return gains && fits && reads_arena_alone(w, head) ? head : NULL;
-}
-
-static void chain_extend(struct work *w, uint32_t s)
-{
-    struct chain *c = &w->steps[s].chain;
-    if (c->count != 1 || c->stages[0] == GM_TM_COPY || w->steps[s].gone)
-        return;
-    struct gm_step_arg with = c->with[0];
-    const struct chain *head = head_of(w, s, c->x);
-    if (head == NULL && (c->stages[0] == GM_TM_ADD || c->stages[0] == GM_TM_MUL)) {
-        head = head_of(w, s, with.number);
-        with = value_arg(c->x);
-    }
-    if (head == NULL)
-        return;
-    struct chain longer = *head;
-    longer.stages[longer.count] = c->stages[0];
-    longer.with[longer.count++] = with;
-    longer.y = c->y;
-    if (c->scales)
-        longer.scales = true, longer.factor = c->factor;
-    reads_add(w, c, -1);
-    reads_add(w, &longer, 1);
-    *c = longer;
-    w->steps[s].longer = true;
-}
-
-static void idle_drop(struct work *w)
-{
-    for (uint32_t s = w->list.count; s-- > 0;) {
-        struct step *step = &w->steps[s];
-        if (step->chain.count == 0 || step->gone || step->copies ||
-            w->values[step->chain.y].reads > 0)
-            continue;
-        step->gone = true;
-        reads_add(w, &step->chain, -1);
-    }
-}
-
 /* ---- the new list ---- */
 
-static struct gm_step_arg u32_arg(uint64_t number)
+/* Of a value that is only read as a copy. A product keeps the totals of its segments in f32. */
+static void result_drop(struct work *w, gm_value value)
 {
-    return (struct gm_step_arg){.kind = GM_STEP_U32, .number = number};
-}
-
-static void chain_write(struct work *w, uint32_t s)
-{
-    const struct chain *c = &w->steps[s].chain;
-    const uint64_t rows = gm_tensor_rows(&w->program->values[c->y]), cols = cols_of(w, c->y);
-    uint32_t stages = 0;
-    for (uint32_t i = 0; i < c->count; i++)
-        stages |= (uint32_t)c->stages[i] << GM_TM_STAGE_BITS * i;
-    const struct gm_step_arg args[MAP_ARGS] = {
-        value_arg(c->x),
-        c->with[0],
-        c->with[1],
-        c->with[2],
-        c->with[3],
-        w->values[c->y].reads > 0 ? value_arg(c->y) : NOTHING,
-        w->steps[s].copies ? value_arg((uint64_t)w->program->value_count + c->y) : NOTHING,
-        {.kind = GM_STEP_U64, .number = rows},
-        u32_arg(cols),
-        u32_arg(cols_of(w, c->x)),
-        u32_arg(c->x_first),
-        u32_arg(stages),
-        {.kind = GM_STEP_F32, .f32 = c->factor}};
-    struct gm_step *step = &w->list.steps[s];
-    step->kernel = GM_KERNEL_tensor_map;
-    step->count = (rows * gm_lower_gpu_words(cols) + GM_TM_GROUP_WORDS - 1) / GM_TM_GROUP_WORDS;
-    step->rows = 1;
-    step->arg_first = w->list.arg_total;
-    step->arg_count = MAP_ARGS;
-    memcpy(args_of(w, s), args, sizeof args);
-    w->list.arg_total += MAP_ARGS;
+    const struct value *v = &w->values[value];
+    const struct producer *p = v->copied && v->reads == 0 ? producer_of(w, value) : NULL;
+    struct gm_step_arg *args = args_of(w, v->writer);
+    if (p != NULL && (!is_product(p) || 2 * args[PRODUCT_WORDS].number <= GM_DOT_SEGMENT))
+        args[p->y] = null_arg();
 }
 
 static void rewrite(struct work *w)
 {
     survey(w);
+    additions_move(w);
     sums_move(w);
     copies_share(w);
-    for (uint32_t s = 0; s < w->list.count; s++)
-        chain_extend(w, s);
-    idle_drop(w);
+    for (uint32_t s = 0; s < w->list.count; s++) {
+        if (w->list.steps[s].kernel == GM_KERNEL_hash_chunks_tree && w->list.steps[s].root)
+            hash_move(w, s);
+    }
+    gm_cuda_chains_fuse(w);
+    for (gm_value v = 0; v < w->program->value_count; v++)
+        result_drop(w, v);
     uint32_t count = 0;
     w->list.scratch_bytes = 0;
     for (uint32_t s = 0; s < w->list.count; s++) {
         if (w->steps[s].gone)
             continue;
-        if (w->steps[s].longer || w->steps[s].copies)
-            chain_write(w, s);
         if (w->list.scratch_bytes < w->list.steps[s].scratch_bytes)
             w->list.scratch_bytes = w->list.steps[s].scratch_bytes;
         w->list.steps[count++] = w->list.steps[s];
@@ -438,7 +350,7 @@ static enum gm_status fuse(struct gm_steps *steps, bool far, struct gm_cuda_fuse
     struct work w = {.list = *steps, .program = steps->program, .far = far};
     w.list.steps = gm_mem_new(steps->count, sizeof *w.list.steps);
     w.list.args =
-        gm_mem_new(steps->arg_total + (size_t)MAP_ARGS * steps->count, sizeof *w.list.args);
+        gm_mem_new(steps->arg_total + (size_t)ARGS_MAX * steps->count, sizeof *w.list.args);
     w.steps = gm_mem_new(steps->count, sizeof *w.steps);
     w.values = gm_mem_new(steps->program->value_count, sizeof *w.values);
     const enum gm_status status = work_try(&w, steps, out);

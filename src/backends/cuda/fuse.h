@@ -1,10 +1,13 @@
 /* Fewer passes over memory for programs on tensor cores, with the same bits. The list of launches
    is rewritten:
 
-   - a product that is only there to be added to something adds it itself;
+   - a product, or the gradient of a norm, that is only there to be added to something adds it
+     itself;
    - a value gets one copy in bf16 for all who read it so, from the kernel that computes it if that
-     works on single elements;
-   - such kernels run as one where they follow each other;
+     is a product, a norm or its gradient, attention, or works on single elements;
+   - kernels on single elements run as one where they follow each other, and add up the columns of
+     their result for the gradient of a bias;
+   - a large product hashes the chunks of its result for the trace;
    - what nobody reads in f32 any more is not written. Taking a root is reading.
 
    So lifetimes are not the plan's, and the arena is laid out anew. */
@@ -13,9 +16,16 @@
 
 #include "backend/steps.h"
 
-/* Among the arguments of fused steps, value_count + v is the copy in bf16 of value v. */
+/* Among the arguments of fused steps, form * value_count + v is that form of value v. */
+enum gm_cuda_form {
+    GM_CUDA_FORM_ITSELF,
+    GM_CUDA_FORM_COPY, /* in bf16 */
+    GM_CUDA_FORM_SUMS, /* down the columns, of each segment of rows */
+    GM_CUDA_FORM_COUNT
+};
+
 struct gm_cuda_fused {
-    uint64_t *offsets; /* in the arena, of values and copies; NULL: the steps are as they were */
+    uint64_t *offsets; /* in the arena, of values in each form; NULL: the steps are as they were */
     uint64_t arena_bytes;
 };
 
@@ -42,7 +52,7 @@ static inline bool gm_cuda_fused_holds(const struct gm_cuda_fused *fused,
 
 /* ---- fuse_place.c ---- */
 
-/* Of a value or a copy. */
+/* Of a value in any form. */
 uint64_t gm_cuda_fused_size_bytes(const struct gm_program *program, uint64_t value);
 /* Each lives from the first step that names it to the last. GM_NO_MEMORY. */
 enum gm_status gm_cuda_fused_place(const struct gm_steps *steps,

@@ -1,4 +1,4 @@
-/* Where the values and copies of fused steps lie. */
+/* Where the values of fused steps lie, in all their forms. */
 #include "backend/lower_gpu.h"
 #include "backends/cuda/fuse.h"
 #include "base/mem.h"
@@ -6,10 +6,16 @@
 
 uint64_t gm_cuda_fused_size_bytes(const struct gm_program *program, uint64_t value)
 {
-    if (value < program->value_count)
-        return gm_tensor_size_bytes(&program->values[value]);
-    const struct gm_tensor_desc *desc = &program->values[value - program->value_count];
-    return gm_tensor_rows(desc) * gm_lower_gpu_words(gm_tensor_cols(desc)) * sizeof(uint32_t);
+    const struct gm_tensor_desc *desc = &program->values[value % program->value_count];
+    const uint64_t rows = gm_tensor_rows(desc), cols = gm_tensor_cols(desc);
+    switch (value / program->value_count) {
+    case GM_CUDA_FORM_COPY:
+        return rows * gm_lower_gpu_words(cols) * sizeof(uint32_t);
+    case GM_CUDA_FORM_SUMS:
+        return gm_lower_segments(rows) * cols * sizeof(float);
+    default:
+        return gm_tensor_size_bytes(desc);
+    }
 }
 
 /* In the order of their first use. `numbers`: of each value's block, from 1. Returns how many. */
@@ -44,14 +50,14 @@ static enum gm_status place(const struct gm_steps *steps, struct gm_plan_block *
     GM_TRY(count <= GM_PLAN_BY_SIZE_MAX
                ? gm_plan_fit_by_size(blocks, count, &out->arena_bytes)
                : gm_plan_fit_by_time(blocks, count, steps->count, &out->arena_bytes));
-    for (uint64_t v = 0; v < 2 * (uint64_t)steps->program->value_count; v++)
+    for (uint64_t v = 0; v < GM_CUDA_FORM_COUNT * (uint64_t)steps->program->value_count; v++)
         out->offsets[v] = out->offsets[v] == 0 ? 0 : blocks[out->offsets[v] - 1].offset_bytes;
     return GM_OK;
 }
 
 enum gm_status gm_cuda_fused_place(const struct gm_steps *steps, struct gm_cuda_fused *out)
 {
-    const size_t most = 2 * (size_t)steps->program->value_count;
+    const size_t most = GM_CUDA_FORM_COUNT * (size_t)steps->program->value_count;
     struct gm_plan_block *blocks = gm_mem_new(most, sizeof *blocks);
     out->offsets = gm_mem_new(most, sizeof *out->offsets);
     const enum gm_status status =

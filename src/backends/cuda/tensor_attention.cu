@@ -131,16 +131,16 @@ static __device__ __forceinline__ void gm_ta_values(float total[GM_AT_COLUMNS][4
     sum[1] = gm_f32_canonical(gm_ta_lanes_end(blocks.x[1]));
 }
 
-/* o (B, T, H * dims), m and l (B, H, T), T within two levels of the Sum rule. Group: (128 queries,
+/* o (B, T, H * dims), m and l (B, H, T), T within two levels of the Sum rule. If o's rows are whole
+   blocks it may leave as an operand too, in `copy`, or only so. Group: (128 queries,
    (batch * heads + head) * panels + panel). */
 template <gm_u32 PANELS>
 static __device__ __forceinline__ void gm_ta_forward(const gm_ta_args &x, float *m, float *l,
-                                                     float *o, gm_u64 group)
+                                                     float *o, gm_u32 *copy, gm_u64 group)
 {
     __shared__ __align__(16) gm_ta_pair<PANELS> stages[gm_ta_pair<PANELS>::STAGES];
     const gm_ta_plane p = gm_ta_plane_of(group / gm_ta_panels<PANELS>(x.dims), x);
     const gm_u32 panel = group % gm_ta_panels<PANELS>(x.dims);
-    const gm_ta_head<float> y = gm_ta_result(o, x, p);
     const gm_ta_keys of = {gm_ta_operand(x.k, x, p.batch, x.kv_heads, p.kv_head),
                            gm_ta_operand(x.v, x, p.batch, x.kv_heads, p.kv_head),
                            gm_ta_sight_of(x, p), x.scale};
@@ -154,12 +154,16 @@ static __device__ __forceinline__ void gm_ta_forward(const gm_ta_args &x, float 
         const gm_u32 query = p.first + gm_at_row(2 * half);
         if (query >= x.t_count)
             continue;
+        const gm_u64 head = ((p.batch * x.t_count + query) * x.heads + p.head) * x.dims;
         GM_UNROLL
-        for (gm_u32 i = 0; i < 2 * GM_AT_COLUMNS; i++) {
-            const gm_u32 dim = GM_AT_DIM * panel + gm_at_column(i / 2, i % 2);
-            if (dim < x.dims)
-                y.at[query * y.step + dim] =
-                    gm_f32_canonical(GM_DIV(total[i / 2][2 * half + i % 2], sum[half]));
+        for (gm_u32 j = 0; j < GM_AT_COLUMNS; j++) {
+            const gm_u32 dim = GM_AT_DIM * panel + gm_at_column(j, 0);
+            const float even = gm_f32_canonical(GM_DIV(total[j][2 * half], sum[half]));
+            const float odd = gm_f32_canonical(GM_DIV(total[j][2 * half + 1], sum[half]));
+            if (dim < x.dims && o != nullptr)
+                o[head + dim] = even, o[head + dim + 1] = odd;
+            if (dim < x.dims && copy != nullptr)
+                copy[(head + dim) / 2] = gm_bf16_pair(even, odd);
         }
         if (gm_at_place() == 0 && panel == 0) {
             m[p.plane * x.t_count + query] = gm_f32_canonical(best[half]);
@@ -171,12 +175,12 @@ static __device__ __forceinline__ void gm_ta_forward(const gm_ta_args &x, float 
 #define GM_TA_FORWARD(name, panels)                                                                \
     GM_GROUP_KERNEL(256)                                                                           \
     void gm_k_##name(const gm_half *q, const gm_half *k, const gm_half *v, float *m, float *l,     \
-                     float *o, const gm_u32 *first, gm_u32 t_count, gm_u32 heads, gm_u32 kv_heads, \
-                     gm_u32 dims, gm_u32 causal, float scale GM_GROUP_PARAMS)                      \
+                     float *o, gm_u32 *copy, const gm_u32 *first, gm_u32 t_count, gm_u32 heads,    \
+                     gm_u32 kv_heads, gm_u32 dims, gm_u32 causal, float scale GM_GROUP_PARAMS)     \
     {                                                                                              \
         const gm_ta_args x = {q,     k,       v,     nullptr,  nullptr, nullptr, nullptr,          \
                               first, t_count, heads, kv_heads, dims,    causal,  scale};           \
-        gm_ta_forward<panels>(x, m, l, o, GM_GROUP(1));                                            \
+        gm_ta_forward<panels>(x, m, l, o, copy, GM_GROUP(1));                                      \
     }
 
 GM_TA_FORWARD(tensor_attention, 1)

@@ -1,5 +1,5 @@
 /* Kernels that write operands for tensor cores (tensor_operand.h) as they compute them. An item has
-   four neighbours of a row of the operand, and a group 1024 elements. */
+   four neighbours of a row of the operand, and a group 1024 elements at a time. */
 #include "backends/cuda/tensor_map.h"
 #include "backends/cuda/tensor_operand.h"
 #include "kernels/groups/loss.cl"
@@ -7,7 +7,6 @@
 #include "kernels/num/quant.h"
 
 struct gm_tm_place {
-    gm_u64 four; /* of the operand */
     gm_u64 row;
     gm_u32 col, cols;
 };
@@ -17,7 +16,7 @@ static __device__ __forceinline__ gm_tm_place gm_tm_place_of(gm_u32 cols)
     const gm_u64 four = (gm_u64)blockIdx.x * 256 + threadIdx.x;
     const gm_u32 across = gm_te_words(cols) / 2;
     const gm_u64 row = four >> 32 == 0 ? (gm_u32)four / across : four / across; /* which is slow */
-    return {four, row, (gm_u32)(four - row * across) * 4, cols};
+    return {row, (gm_u32)(four - row * across) * 4, cols};
 }
 
 /* `whole`: the row begins at a multiple of 16 bytes and ends at one. */
@@ -48,13 +47,12 @@ static __device__ __forceinline__ void gm_tm_write(float *row, const float v[4],
     }
 }
 
-static __device__ __forceinline__ void gm_tm_lay(gm_half4 *operand, float v[4],
-                                                 const gm_tm_place &at)
+static __device__ __forceinline__ void gm_tm_lay(gm_half4 *row, float v[4], const gm_tm_place &at)
 {
     GM_UNROLL
     for (gm_u32 j = 0; j < 4; j++)
         v[j] = at.col + j < at.cols ? v[j] : 0.0f;
-    operand[at.four] = gm_narrow<gm_half4>(v);
+    row[at.col / 4] = gm_narrow<gm_half4>(v);
 }
 
 #define GM_TM_CASE(stage, value)                                                                   \
@@ -82,16 +80,20 @@ static __device__ __forceinline__ void gm_tm_apply(gm_u32 stage, float v[4], con
 }
 
 /* Up to four operations on single elements, one after the other, of the `cols` columns of x (rows,
-   x_cols) from x_first on. The first of `stages` is in its lowest bits. Tensors that no stage reads
-   are null, and so may be either of y (rows, cols) and its operand. */
-GM_GROUP_KERNEL(256)
-void gm_k_tensor_map(const float *x, const float *w0, const float *w1, const float *w2,
-                     const float *w3, float *y, gm_half4 *operand, gm_u64 rows, gm_u32 cols,
-                     gm_u32 x_cols, gm_u32 x_first, gm_u32 stages, float factor GM_GROUP_PARAMS)
+   x_cols) from x_first on. They become those of y (rows, y_cols) from y_first on; unless they are
+   all of y, these three numbers are whole blocks. The first of `stages` is in its lowest bits.
+   Tensors that no stage reads are null, and so may be y and its operand. */
+#define GM_TM_CHAIN                                                                                \
+    const float *x, const float *w0, const float *w1, const float *w2, const float *w3, float *y,  \
+        gm_half4 *operand, gm_u64 rows, gm_u32 cols, gm_u32 x_cols, gm_u32 x_first, gm_u32 y_cols, \
+        gm_u32 y_first, gm_u32 stages, float factor
+#define GM_TM_GIVEN                                                                                \
+    x, w0, w1, w2, w3, y, operand, rows, cols, x_cols, x_first, y_cols, y_first, stages, factor
+
+/* Leaves the item's results in v. */
+static __device__ __forceinline__ void gm_tm_run(float v[4], const gm_tm_place &at, GM_TM_CHAIN)
 {
-    const gm_tm_place at = gm_tm_place_of(cols);
-    float v[4], w[GM_TM_STAGES][4] = {};
-    (void)gm_row_first;
+    float w[GM_TM_STAGES][4] = {};
     if (at.row >= rows)
         return;
     gm_tm_read(v, x + at.row * x_cols + x_first, at, (cols | x_cols | x_first) % 4 == 0);
@@ -116,9 +118,45 @@ void gm_k_tensor_map(const float *x, const float *w0, const float *w1, const flo
             gm_tm_apply(stages >> GM_TM_STAGE_BITS * i & 0xff, v, w[i], factor);
     }
     if (y != nullptr)
-        gm_tm_write(y + at.row * cols, v, at);
+        gm_tm_write(y + at.row * y_cols + y_first, v, at);
     if (operand != nullptr)
-        gm_tm_lay(operand, v, at);
+        gm_tm_lay(operand + at.row * (gm_te_words(y_cols) / 2) + y_first / 4, v, at);
+}
+
+GM_GROUP_KERNEL(256)
+void gm_k_tensor_map(GM_TM_CHAIN GM_GROUP_PARAMS)
+{
+    float v[4];
+    (void)gm_row_first;
+    gm_tm_run(v, gm_tm_place_of(cols), GM_TM_GIVEN);
+}
+
+/* The same, and part (segments, y_cols) as gm_k_sum_rows_columns makes it of y. A group goes down
+   its segment 32 rows at a time. Its first warp adds them up while the others fetch the next. Rows
+   beyond the last are +0, which leaves a chain as it is. Group: (32 columns, segment). */
+GM_GROUP_KERNEL(256)
+void gm_k_tensor_map_sums(GM_TM_CHAIN, float *part GM_GROUP_PARAMS)
+{
+    __shared__ __align__(16) float blocks[2][32][32];
+    const gm_u32 down = threadIdx.x / 8, across = threadIdx.x % 8 * 4, col = blockIdx.x * 32;
+    const gm_u64 first = GM_GROUP(1) * GM_DOT_SEGMENT;
+    float chain = 0.0f;
+    _Pragma("unroll 1") for (gm_u32 done = 0; done < GM_DOT_SEGMENT && first + done < rows;
+                             done += 32)
+    {
+        float(*block)[32] = blocks[done / 32 % 2];
+        float v[4] = {};
+        gm_tm_run(v, {first + done + down, col + across, cols}, GM_TM_GIVEN);
+        *reinterpret_cast<gm_f4 *>(&block[down][across]) = GM_F4(v[0], v[1], v[2], v[3]);
+        __syncthreads();
+        if (threadIdx.x < 32) {
+            GM_UNROLL
+            for (gm_u32 row = 0; row < 32; row++)
+                chain += block[row][threadIdx.x];
+        }
+    }
+    if (threadIdx.x < 32 && col + threadIdx.x < cols)
+        part[GM_GROUP(1) * y_cols + y_first + col + threadIdx.x] = chain;
 }
 
 /* Weights (rows, cols) in any format of kernels/num/quant.h. */
@@ -134,5 +172,5 @@ void gm_k_tensor_weights(const unsigned short *x, gm_half4 *operand, gm_u64 rows
     GM_UNROLL
     for (gm_u32 j = 0; j < 4; j++)
         v[j] = at.col + j < cols ? gm_weight_at(x, at.row * cols + at.col + j, format) : 0.0f;
-    gm_tm_lay(operand, v, at);
+    gm_tm_lay(operand + at.row * (gm_te_words(cols) / 2), v, at);
 }

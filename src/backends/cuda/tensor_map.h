@@ -2,7 +2,7 @@
 #ifndef GM_CUDA_TENSOR_MAP_H
 #define GM_CUDA_TENSOR_MAP_H
 
-enum { GM_TM_STAGES = 4, GM_TM_STAGE_BITS = 8, GM_TM_GROUP_WORDS = 512 };
+enum { GM_TM_STAGES = 4, GM_TM_STAGE_BITS = 8, GM_TM_GROUP_WORDS = 512, GM_TM_SUMS_COLS = 32 };
 
 /* What a stage makes of the value so far, v, and of its own tensor, w. */
 enum gm_tm_stage {

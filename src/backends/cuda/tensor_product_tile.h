@@ -20,11 +20,17 @@ enum {
    `first` on; with GM_TE_ONE_LEFT a is (m, words). Group: (tile, batch). With `segments` not 0
    group (tile, s) makes the chain of segment `first` + s alone, and y is (segments, m, n).
    A turned operand is (batch, terms, words of m or n); warpgroups take none. `addend`, unless it is
-   null, has the shape of y, lies elsewhere, and is added last. */
+   null, has the shape of y, lies elsewhere, and is added last.
+
+   A single matrix may leave as an operand too, in `copy`, if n is whole blocks. Then y may be null
+   if the terms are one segment. `hashes` gets the chaining value of each of its chunks
+   (kernels/num/chunk.h), from tiles of 128 by 128 only. */
 #define GM_TE_PRODUCT                                                                              \
-    const gm_u32 *a, const gm_u32 *b, const float *bias, const float *addend, float *y, gm_u32 m,  \
-        gm_u32 n, gm_u32 words, gm_u32 flags, gm_u32 segments, gm_u32 first GM_GROUP_PARAMS
-#define GM_TE_GIVEN a, b, bias, addend, y, m, n, words, flags, segments, first, gm_row_first
+    const gm_u32 *a, const gm_u32 *b, const float *bias, const float *addend, float *y,            \
+        gm_u32 *copy, gm_u4 *hashes, gm_u32 m, gm_u32 n, gm_u32 words, gm_u32 flags,               \
+        gm_u32 segments, gm_u32 first GM_GROUP_PARAMS
+#define GM_TE_GIVEN                                                                                \
+    a, b, bias, addend, y, copy, hashes, m, n, words, flags, segments, first, gm_row_first
 
 /* `count` rows of `words`, of which those from `first` on are the tile's. Of a turned operand
    they are columns, and there is a row of `words` for each term. */
@@ -36,6 +42,8 @@ struct gm_te_operand {
 struct gm_te_out {
     float *at; /* (m, n) */
     const float *bias, *addend;
+    gm_u32 *copy;
+    gm_u4 *hashes;
     gm_u32 m, n;
     bool has_bias;
 };
@@ -62,13 +70,13 @@ static __device__ __forceinline__ gm_te_tile gm_te_tile_of(gm_u32 rows, gm_u32 c
     const gm_u32 begin = split ? (first + (gm_u32)group) * GM_TE_SEGMENT : 0;
     const gm_u32 terms = 2 * words - flags / GM_TE_PADDING;
     const gm_u64 at = (split ? group : first + group) * m * n;
-    return {
-        gm_te_operand_of(a, flags & GM_TE_ONE_LEFT ? 0 : matrix, place.row, m, terms,
-                         flags & GM_TE_TURNED_LEFT),
-        gm_te_operand_of(b, matrix, place.col, n, terms, flags & GM_TE_TURNED_RIGHT),
-        {y + at, bias, addend == nullptr ? nullptr : addend + at, m, n, (flags & GM_TE_BIAS) != 0},
-        begin,
-        split && words - begin > GM_TE_SEGMENT ? begin + GM_TE_SEGMENT : words};
+    return {gm_te_operand_of(a, flags & GM_TE_ONE_LEFT ? 0 : matrix, place.row, m, terms,
+                             flags & GM_TE_TURNED_LEFT),
+            gm_te_operand_of(b, matrix, place.col, n, terms, flags & GM_TE_TURNED_RIGHT),
+            {y + at, bias, addend == nullptr ? nullptr : addend + at, copy, hashes, m, n,
+             (flags & GM_TE_BIAS) != 0},
+            begin,
+            split && words - begin > GM_TE_SEGMENT ? begin + GM_TE_SEGMENT : words};
 }
 
 /* A row of the tile. Beyond the operand's last one that comes again: what it gives is not stored.
@@ -85,12 +93,17 @@ struct __align__(8) gm_te_pair
 
 /* Two neighbours of y, as far as it has them. */
 static __device__ __forceinline__ void gm_te_pair_put(const gm_te_out &y, gm_u32 row, gm_u32 col,
-                                                      const float sum[2])
+                                                      const float sum[2], bool last)
 {
     if (row >= y.m || col >= y.n)
         return;
-    float *at = y.at + ((gm_u64)row * y.n + col);
+    const gm_u64 place = (gm_u64)row * y.n + col;
     const gm_te_pair pair = {{gm_f32_canonical(sum[0]), gm_f32_canonical(sum[1])}};
+    if (last && y.copy != nullptr)
+        y.copy[place / 2] = gm_bf16_pair(pair.x[0], pair.x[1]);
+    if (last && y.at == nullptr)
+        return;
+    float *at = y.at + place;
     if (y.n % 2 == 0) {
         *reinterpret_cast<gm_te_pair *>(at) = pair;
         return;
@@ -114,8 +127,8 @@ static __device__ __forceinline__ void gm_te_add(const gm_te_out &y, const float
 }
 
 /* 16 rows by 8 COUNT columns of y, which a warp holds as the c of mma.h: y = the total so far,
-   +0 at `first`, plus `sum`, plus the bias and the addend at `last`. All is read before anything is
-   written, or each read would wait for the write before it. */
+   +0 at `first`, plus `sum`, plus the bias and the addend at `last`; `sum` is left with that. All
+   is read before anything is written, or each read would wait for the write before it. */
 template <gm_u32 COUNT>
 static __device__ __forceinline__ void gm_te_put(const gm_te_out &y, gm_u32 row, gm_u32 col,
                                                  float sum[COUNT][4], bool first, bool last)
@@ -136,8 +149,8 @@ static __device__ __forceinline__ void gm_te_put(const gm_te_out &y, gm_u32 row,
         gm_te_add<COUNT>(y, y.addend, row, col, sum, true);
     GM_UNROLL
     for (gm_u32 j = 0; j < COUNT; j++) {
-        gm_te_pair_put(y, row, col + 8 * j, sum[j]);
-        gm_te_pair_put(y, row + 8, col + 8 * j, sum[j] + 2);
+        gm_te_pair_put(y, row, col + 8 * j, sum[j], last);
+        gm_te_pair_put(y, row + 8, col + 8 * j, sum[j] + 2, last);
     }
 }
 
