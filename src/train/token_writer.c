@@ -104,17 +104,22 @@ static enum gm_status weight_load(struct gm_writer *writer, uint32_t index, stru
     return status;
 }
 
+/* Takes the place of the merged weights, if there are any. They stay after a failure. */
 static enum gm_status late_load(struct gm_writer *writer, uint32_t index, struct gm_error *err)
 {
     const struct gm_device_ops *ops = writer->device->ops;
-    const uint64_t size_bytes = late_bytes(writer, index);
-    GM_TRY(ops->buffer_new(writer->device, size_bytes, &writer->weights[index], err));
+    const uint64_t size_bytes = gm_late_merge_size_bytes(&writer->source, index);
+    struct gm_buffer *buffer;
+    GM_TRY(ops->buffer_new(writer->device, size_bytes, &buffer, err));
     void *data = gm_mem_new(size_bytes, 1);
     enum gm_status status =
         data != NULL ? gm_late_merge_read(&writer->source, index, data, err) : no_memory(err);
     if (status == GM_OK)
-        status = ops->write(writer->weights[index], 0, data, size_bytes, err);
+        status = ops->write(buffer, 0, data, size_bytes, err);
     gm_mem_free(data);
+    ops->buffer_free(status == GM_OK ? writer->weights[index] : buffer);
+    if (status == GM_OK)
+        writer->weights[index] = buffer;
     return status;
 }
 
@@ -136,16 +141,14 @@ static enum gm_status weights_load(struct gm_writer *writer, const atomic_bool *
 }
 
 /* A device without binary64 cannot merge. */
-static uint32_t late_first(const struct gm_writer *writer)
+static uint32_t late_first(const struct gm_writer *writer, uint64_t memory_bytes)
 {
     const struct gm_device *device = writer->device;
     const struct gm_node merge = {.op = GM_OP_MERGE_LORA};
-    struct gm_device_info info;
     if (writer->source.adapted == NULL || writer->model == writer->source.adapted ||
         !device->ops->supports(device, &merge))
         return gm_model_value_count(writer->model);
-    device->ops->info(device, &info);
-    return gm_late_merge_first(&writer->source, info.memory_bytes);
+    return gm_late_merge_first(&writer->source, memory_bytes);
 }
 
 static enum gm_status source_open(struct gm_writer *writer, const char *path, const char *base,
@@ -164,7 +167,9 @@ static enum gm_status source_open(struct gm_writer *writer, const char *path, co
         if (is_merged(writer, param))
             param->desc.dtype = GM_DTYPE_F32; /* the sum needs all its bits */
     }
-    writer->late_first = late_first(writer);
+    struct gm_device_info info;
+    writer->device->ops->info(writer->device, &info);
+    writer->late_first = late_first(writer, info.memory_bytes);
     if (!writer->model->tokens)
         return gm_error_set(err, GM_UNSUPPORTED, "%s: not a model of text", path);
     const uint32_t most = writer->model->kept_positions;
@@ -211,17 +216,25 @@ static void run_drop(const struct gm_writer *writer, struct gm_writer_run *run)
     *run = (struct gm_writer_run){0};
 }
 
+/* Frees what the device holds for the text so far. */
+static void text_drop(struct gm_writer *writer)
+{
+    run_drop(writer, &writer->many);
+    run_drop(writer, &writer->one);
+    for (uint32_t i = 0; writer->kept != NULL && i < kept_count(writer); i++) {
+        writer->device->ops->buffer_free(writer->kept[i]);
+        writer->kept[i] = NULL;
+    }
+    writer->room = writer->known_count = 0;
+}
+
 void gm_writer_close(struct gm_writer *writer)
 {
     const struct gm_device_ops *ops = writer->device->ops;
-    if (writer->model != NULL) {
-        run_drop(writer, &writer->many);
-        run_drop(writer, &writer->one);
-    }
+    if (writer->model != NULL)
+        text_drop(writer);
     for (uint32_t i = 0; writer->weights != NULL && i < gm_model_value_count(writer->model); i++)
         ops->buffer_free(writer->weights[i]);
-    for (uint32_t i = 0; writer->kept != NULL && i < kept_count(writer); i++)
-        ops->buffer_free(writer->kept[i]);
     gm_mem_free(writer->weights);
     gm_mem_free(writer->logits);
     gm_mem_free(writer->known);
@@ -396,12 +409,28 @@ static enum gm_status logits_make(struct gm_writer *writer, const uint32_t *toke
                                      writer->model->vocab * sizeof *writer->logits, err);
 }
 
+/* Makes room for a text that did not fit, by merging the layers from `first` on late. */
+static enum gm_status weights_shrink(struct gm_writer *writer, uint32_t first, struct gm_error *err)
+{
+    text_drop(writer);
+    for (; writer->late_first > first; writer->late_first--) {
+        if (gm_late_merge_size_bytes(&writer->source, writer->late_first - 1) > 0)
+            GM_TRY(late_load(writer, writer->late_first - 1, err));
+    }
+    return GM_OK;
+}
+
 enum gm_status gm_writer_next(struct gm_writer *writer, struct gm_sampler *sampler,
                               const uint32_t *tokens, size_t count, uint64_t chosen, uint32_t *next,
                               struct gm_error *err)
 {
     const uint32_t used = count < writer->window ? (uint32_t)count : writer->window;
     enum gm_status status = logits_make(writer, tokens + (count - used), used, err);
+    if (status == GM_LIMIT && late_first(writer, 0) < writer->late_first) {
+        status = weights_shrink(writer, late_first(writer, 0), err);
+        if (status == GM_OK)
+            status = logits_make(writer, tokens + (count - used), used, err);
+    }
     if (status != GM_OK) {
         writer->known_count = 0; /* some of it may be lost */
         return limit_explain(writer, status, "raise --memory or lower --window", err);

@@ -114,3 +114,52 @@ Test(late_merge, gpt2_in_f16)
                 " \"n_head\": 2, \"n_positions\": 8}",
                 GM_DTYPE_F16);
 }
+
+/* False: there is not enough memory. Closes the device. */
+static bool long_text_run(const char *path, struct gm_device *device, float out[VOCAB])
+{
+    enum { COUNT = 33 };
+    static const uint32_t tokens[COUNT] = {7, 31, 2, 19};
+    struct gm_writer writer;
+    struct gm_sampler sampler;
+    struct gm_error err = {0};
+    uint32_t next;
+    MUST(gm_writer_open(path, NULL, 0, device, &writer, &err));
+    MUST(gm_sampler_init(&sampler, VOCAB, 0, 0, 0, &err));
+    const enum gm_status status = gm_writer_next(&writer, &sampler, tokens, COUNT, 0, &next, &err);
+    cr_assert(status == GM_OK || status == GM_LIMIT, "%s", err.text);
+    memcpy(out, writer.logits, VOCAB * sizeof *out);
+    gm_sampler_fini(&sampler);
+    gm_writer_close(&writer);
+    device->ops->close(device);
+    return status == GM_OK;
+}
+
+Test(late_merge, a_text_that_fits_some_memory_fits_any_more)
+{
+    struct gm_folder base = gm_folder_new(), tuned = gm_folder_new();
+    const uint64_t merged_bytes =
+        models_write(&base, &tuned,
+                     "{\"model_type\": \"llama\", \"vocab_size\": 40, \"hidden_size\": 128,"
+                     " \"intermediate_size\": 203, \"num_hidden_layers\": 6,"
+                     " \"num_attention_heads\": 2, \"max_position_embeddings\": 200}",
+                     GM_DTYPE_BF16);
+    struct test_devices devices;
+    float wanted[VOCAB], found[VOCAB];
+    bool fitted = false;
+    test_devices_cpu(&devices);
+    cr_assert(long_text_run(tuned.path, test_cpu_open(NULL, 1), wanted));
+    for (uint64_t tenths = 8; tenths <= 16; tenths++) {
+        const bool fits =
+            long_text_run(tuned.path,
+                          test_device_open_limited(&devices.devices[devices.count - 1],
+                                                   merged_bytes / 10 * tenths),
+                          found);
+        cr_assert(fits || (!fitted && tenths < 14), "%u tenths", (unsigned)tenths);
+        if (fits)
+            cr_assert_arr_eq(found, wanted, sizeof found);
+        fitted = fits;
+    }
+    gm_folder_free(&tuned);
+    gm_folder_free(&base);
+}
