@@ -35,6 +35,10 @@ enum gm_status gm_selftest_fast_apply(struct gm_device *device, struct gm_error 
    One bit that differs, and it computes in whole numbers from now on, or without warpgroups if the
    fault is theirs alone; its reason says so. GM_UNAVAILABLE: the device is lost. */
 enum gm_status gm_selftest_tensor_apply(struct gm_device *device, struct gm_error *err) GM_MUST_USE;
+/* The program that it runs, traced, on a device with so many compute units. The caller frees it. */
+enum gm_status gm_selftest_tensor_program(enum gm_profile profile, uint32_t compute_units,
+                                          struct gm_program **out,
+                                          struct gm_error *err) GM_MUST_USE;
 
 /* Adds to what is said of a device already. */
 void gm_device_reason_add(struct gm_device *device, const char *format, ...) GM_PRINTF(2, 3);

@@ -67,7 +67,7 @@ enum {
     ATTENTION_COUNT = sizeof ATTENTIONS / sizeof *ATTENTIONS,
     CONVOLUTION_COUNT = sizeof CONVOLUTIONS / sizeof *CONVOLUTIONS,
     VECTOR_INPUTS = 2,
-    NEIGHBOUR_INPUTS = 8,
+    NEIGHBOUR_INPUTS = 15,
     INPUTS_MAX = VECTOR_INPUTS + NEIGHBOUR_INPUTS + 3 * PRODUCT_COUNT + 5 * ATTENTION_COUNT +
                  3 * CONVOLUTION_COUNT,
     WINDOW_MAX = 40, /* so that whole tiles are masked */
@@ -157,8 +157,8 @@ static gm_value pair_add(struct trial *t, enum gm_op op, gm_value a, gm_value b)
                            0, NULL);
 }
 
-/* What a device may fuse with products: weights of 16 bits, a sum, and an activation with a gate.
- */
+/* What a device may fuse with products: weights of 16 bits, a sum, an activation with a gate, and
+   the copy in bf16 that the next product reads. */
 static void neighbours_add(struct trial *t)
 {
     const uint64_t wide[2] = {38, 64}, narrow[2] = {64, 38}, square[2] = {38, 38};
@@ -169,12 +169,13 @@ static void neighbours_add(struct trial *t)
     const gm_value sum = pair_add(t, GM_OP_ADD, pair_add(t, GM_OP_MATMUL, x, up), addend);
     const gm_value gate = gm_builder_node(t->builder, GM_OP_SILU, 1, &sum, NULL, 0, NULL);
     outputs_add(t, pair_add(t, GM_OP_MATMUL, pair_add(t, GM_OP_MUL, gate, sum), down), 1);
+    outputs_add(t, pair_add(t, GM_OP_MATMUL, pair_add(t, GM_OP_MATMUL, x, up), down), 1);
 }
 
-/* And the hash of a product of large tiles, a norm, its gradient with a sum, and a bias's. */
-static void norms_add(struct trial *t, uint64_t units)
+/* And a norm, its gradient with a sum, and a bias's gradient. */
+static void norms_add(struct trial *t)
 {
-    const uint64_t tall[2] = {100 * units, 8}, flat[2] = {8, 100}, turned[3] = {1, 0, 0};
+    const uint64_t tall[2] = {100, 8}, flat[2] = {8, 100}, turned[3] = {1, 0, 0};
     const uint64_t eps = gm_attr_from_f32(1e-5f);
     const gm_value left = input_add(t, 2, tall, 0, MODERATE);
     const gm_value x = pair_add(t, GM_OP_MATMUL, left, input_add(t, 2, flat, 0, MODERATE));
@@ -187,6 +188,30 @@ static void norms_add(struct trial *t, uint64_t units)
     const gm_value factors[2] = {left, sum};
     outputs_add(t, gm_builder_node(t->builder, GM_OP_SUM_ROWS, 1, &gated, NULL, 0, NULL), 1);
     outputs_add(t, gm_builder_node(t->builder, GM_OP_MATMUL, 2, factors, turned, 0, NULL), 1);
+}
+
+/* And the copy that attention writes for a product. */
+static void attention_copy_add(struct trial *t, uint64_t head_dim)
+{
+    const uint64_t attrs[4] = {1, 1, 1, gm_attr_from_f32(0.125f)}, turned[3] = {0, 1, 0};
+    const gm_value x = input_add(t, 3, (uint64_t[]){1, 20, head_dim}, 0, MODERATE);
+    const gm_value o =
+        gm_builder_node(t->builder, GM_OP_ATTENTION, 3, (gm_value[]){x, x, x}, attrs, 0, NULL);
+    outputs_add(
+        t, gm_builder_node(t->builder, GM_OP_MATMUL, 2, (gm_value[]){o, o}, turned, 0, NULL), 1);
+}
+
+/* And the copy of one product of large tiles, and the hash of another, which is the last node but
+   one. Both from one would take more memory fused than not, and then nothing would be fused. */
+static void large_tiles_add(struct trial *t, uint64_t units)
+{
+    const gm_value tall = input_add(t, 2, (uint64_t[]){100 * units, 8}, 0, MODERATE);
+    const gm_value wide = input_add(t, 2, (uint64_t[]){8, 128}, 0, MODERATE);
+    const gm_value narrow = input_add(t, 2, (uint64_t[]){128, 8}, 0, MODERATE);
+    outputs_add(t, pair_add(t, GM_OP_MATMUL, pair_add(t, GM_OP_MATMUL, tall, wide), narrow), 1);
+    const gm_value hashed =
+        pair_add(t, GM_OP_MATMUL, tall, input_add(t, 2, (uint64_t[]){8, 100}, 0, MODERATE));
+    outputs_add(t, gm_builder_node(t->builder, GM_OP_SUM_ROWS, 1, &hashed, NULL, 0, NULL), 1);
 }
 
 static gm_value first_add(struct trial *t, uint64_t t_count)
@@ -237,27 +262,37 @@ static void convolution_add(struct trial *t, const struct convolution *c)
     outputs_add(t, gm_builder_node(t->builder, GM_OP_CONV2D_GRAD_W, 2, of_w, attrs_w, 0, NULL), 1);
 }
 
-static enum gm_status program_build(struct trial *t, struct gm_error *err)
+static enum gm_status program_build(struct trial *t, enum gm_profile profile, uint64_t units,
+                                    struct gm_error *err)
 {
-    struct gm_device_info info;
     t->builder = gm_builder_new();
     if (t->builder == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    t->device->ops->info(t->device, &info);
-    product_add(t, &VECTORS, info.thread_count);
+    product_add(t, &VECTORS, units);
     for (int i = 0; i < PRODUCT_COUNT; i++)
-        product_add(t, &PRODUCTS[i], info.thread_count);
+        product_add(t, &PRODUCTS[i], units);
     for (int i = 0; i < ATTENTION_COUNT; i++)
         attention_add(t, &ATTENTIONS[i]);
     for (int i = 0; i < CONVOLUTION_COUNT; i++)
         convolution_add(t, &CONVOLUTIONS[i]);
     neighbours_add(t);
-    norms_add(t, info.thread_count);
+    norms_add(t);
+    for (uint64_t head_dim = 64; head_dim <= 192; head_dim += 64)
+        attention_copy_add(t, head_dim);
+    large_tiles_add(t, units);
     GM_TRY(gm_builder_finish(t->builder, &t->program, err));
-    struct gm_node *nodes = t->program->nodes; /* the trace holds the product before the norm */
-    for (uint32_t n = 0, count = t->program->node_count; n < count; n++)
-        nodes[n].commit = n + 1 < count && nodes[n + 1].op == GM_OP_LAYERNORM;
-    gm_program_profile_set(t->program, t->device->native);
+    for (uint32_t n = 0; n < t->program->node_count; n++)
+        t->program->nodes[n].commit = n + 2 == t->program->node_count;
+    gm_program_profile_set(t->program, profile);
+    return GM_OK;
+}
+
+enum gm_status gm_selftest_tensor_program(enum gm_profile profile, uint32_t compute_units,
+                                          struct gm_program **out, struct gm_error *err)
+{
+    struct trial t = {0};
+    GM_TRY(program_build(&t, profile, compute_units, err));
+    *out = t.program;
     return GM_OK;
 }
 
@@ -306,8 +341,10 @@ static enum gm_status input_make(struct trial *t, uint32_t index, struct gm_erro
 
 static enum gm_status trial_make(struct trial *t, struct gm_error *err)
 {
+    struct gm_device_info info;
+    t->device->ops->info(t->device, &info);
     gm_random_fill(&t->seed, sizeof t->seed);
-    GM_TRY(program_build(t, err));
+    GM_TRY(program_build(t, t->device->native, info.thread_count, err));
     assert(t->program != NULL);
     t->inputs = gm_mem_new(t->program->input_count, sizeof(struct gm_buffer *));
     t->outputs = gm_mem_new(t->program->output_count, sizeof(struct gm_buffer *));

@@ -3,6 +3,8 @@
 #include <stdio.h>
 
 #include "../backend/shapes.h"
+#include "backend/selftest.h"
+#include "backends/cuda/fuse.h"
 #include "core/profile.h"
 #include "gm_test.h"
 #include "traffic.h"
@@ -78,5 +80,65 @@ Test(cuda_traffic, steps_move_no_more_than_was_recorded)
         cr_assert_leq(t.memory_bytes / MB, STEPS[i].memory_mb);
         gm_plan_free(plan);
         gm_program_free(program);
+    }
+}
+
+enum { ANY_ARGS = 0, PRODUCT_COPY = 5, ATTENTION_COPY = 6 };
+
+/* Whether a step runs this kernel, and has a value as argument `arg`. */
+static bool is_launched(const struct gm_steps *steps, enum gm_kernel kernel, uint32_t arg)
+{
+    for (uint32_t s = 0; s < steps->count; s++) {
+        const struct gm_step *step = &steps->steps[s];
+        if (step->kernel == kernel &&
+            (arg == ANY_ARGS || steps->args[step->arg_first + arg].kind == GM_STEP_VALUE))
+            return true;
+    }
+    return false;
+}
+
+static void start_up_check(uint32_t units, enum gm_warpgroups warpgroups)
+{
+    const struct gm_tuning tuning = {.kind = GM_TUNING_GPU,
+                                     .compute_units = units,
+                                     .tensor = gm_profile_tc(GM_PROFILE_TENSOR24),
+                                     .warpgroups = warpgroups};
+    struct gm_program *program;
+    struct gm_plan *plan;
+    struct gm_steps steps;
+    struct gm_cuda_fused fused;
+    cr_assert_eq(gm_selftest_tensor_program(GM_PROFILE_TENSOR24, units, &program, NULL), GM_OK);
+    cr_assert_eq(gm_plan_nearest(program, GM_TRACE_ROOTS, (struct gm_plan_limits){UINT64_MAX, 0},
+                                 &plan, NULL),
+                 GM_OK);
+    cr_assert_eq(gm_steps_init(&steps, plan, &tuning, false, NULL), GM_OK);
+    cr_assert_eq(gm_cuda_fuse(&steps, &fused, NULL), GM_OK);
+    cr_assert_not_null(fused.offsets, "%u multiprocessors", units);
+    if (warpgroups == GM_WARPGROUPS_ALWAYS) {
+        cr_assert(is_launched(&steps, GM_KERNEL_tensor_matmul_warpgroups, PRODUCT_COPY));
+    } else {
+        cr_assert(is_launched(&steps, GM_KERNEL_tensor_matmul_128, PRODUCT_COPY));
+        cr_assert(is_launched(&steps, GM_KERNEL_tensor_matmul_64, PRODUCT_COPY));
+        cr_assert(is_launched(&steps, GM_KERNEL_tensor_attention, ATTENTION_COPY));
+        cr_assert(is_launched(&steps, GM_KERNEL_tensor_attention_128, ATTENTION_COPY));
+        cr_assert(is_launched(&steps, GM_KERNEL_tensor_attention_256, ATTENTION_COPY));
+        cr_assert(is_launched(&steps, GM_KERNEL_tensor_chunks_tree, ANY_ARGS));
+        cr_assert(is_launched(&steps, GM_KERNEL_tensor_norm, ANY_ARGS));
+        cr_assert(is_launched(&steps, GM_KERNEL_tensor_norm_grad, ANY_ARGS));
+        cr_assert(is_launched(&steps, GM_KERNEL_tensor_map, ANY_ARGS));
+        cr_assert(is_launched(&steps, GM_KERNEL_tensor_map_sums, ANY_ARGS));
+    }
+    gm_cuda_fused_fini(&fused);
+    gm_steps_fini(&steps);
+    gm_plan_free(plan);
+    gm_program_free(program);
+}
+
+/* A kernel that it left out would first run in a paid task. */
+Test(cuda_traffic, the_start_up_test_runs_the_fused_kernels_on_cards_of_every_size)
+{
+    for (uint32_t units = 2; units <= 200; units += 6) {
+        start_up_check(units, GM_WARPGROUPS_NEVER);
+        start_up_check(units, GM_WARPGROUPS_ALWAYS);
     }
 }
