@@ -127,7 +127,7 @@ static size_t item_heads(const struct gm_cpu_call *call)
     size_t count = gm_size_min(group, GM_MATVEC_VECTORS_MAX);
     while (count > 1 && (group % count != 0 || all / count < gm_pool_thread_count(call->pool)))
         count--;
-    return count;
+    return gm_size_max(count, 1);
 }
 
 size_t GM_LEVEL(gm_cpu_attention_next_scratch)(const struct gm_cpu_call *call)
