@@ -3,7 +3,7 @@
 #ifndef GM_KERNELS_VECTOR_MATVEC_CL
 #define GM_KERNELS_VECTOR_MATVEC_CL
 
-#include "kernels/groups/matvec.h"
+#include "kernels/groups/matvec.cl"
 
 GM_FN float8 gm_vector_weights(GM_GLOBAL const gm_u4 *w, gm_u64 i, gm_u32 format,
                                GM_LOCAL_MEM const float *nf4)

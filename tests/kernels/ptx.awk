@@ -3,7 +3,6 @@
 # subnormals, approximations, and products or sums without .rn, which the driver might fuse when it
 # compiles the text for a device to come. Kernels of the tensor profiles, gm_k_tensor_*, round to bf16 and
 # multiply on tensor cores, whose arithmetic they name. Kernels named gm_k_fast_* and gm_k_half_* serve fast/1 and are left out.
-# gm_k_merge_lora is in no task, and is defined in binary64.
 # Reads a file as nvcc -ptx writes it; prints "kernel: instruction" and fails.
 
 /^[ \t]*(\.visible |\.weak )?\.(entry|func)/ {
@@ -26,7 +25,6 @@ instruction ~ /^cvt\.rn\.f32\.[us](8|16|32|64)$/ { next }
 instruction ~ /^(add|sub|mul|div|sqrt)\.rn\.f32$/ { next }
 kernel ~ /^gm_k_tensor_/ && instruction ~ /^(cvt\.rn\.bf16x2\.f32|mma\.sync\.aligned\.m16n8k16\.row\.col\.f32\.bf16\.bf16\.f32)$/ { next }
 kernel ~ /^gm_k_tensor_/ && instruction == "wgmma.mma_async.sync.aligned.m64n192k16.f32.bf16.bf16" { next }
-kernel == "gm_k_merge_lora" && instruction ~ /^((fma|mul|add)\.rn\.f64|cvt\.f64\.f32|cvt\.rn\.f32\.f64)$/ { next }
 kernel ~ /^gm_k_(fast|half)_/ { next }
 {
     if (!((kernel, instruction) in told))
