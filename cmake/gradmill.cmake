@@ -85,6 +85,39 @@ function(gm_library)
   target_link_libraries(${A_NAME} PUBLIC gm_options ${A_DEPENDS} PRIVATE ${A_PRIVATE})
 endfunction()
 
+# The instruction levels of this architecture. Which of them runs is decided at run time.
+set(GM_CPU_LEVELS scalar)
+set(GM_AVX2_FLAGS -mavx2 -mfma)
+set(GM_AVX512_FLAGS ${GM_AVX2_FLAGS} -mavx512f -mavx512vl -mavx512bw -mavx512dq)
+if(CMAKE_SYSTEM_PROCESSOR MATCHES "x86_64|AMD64")
+  list(APPEND GM_CPU_LEVELS avx2 avx512)
+elseif(CMAKE_SYSTEM_PROCESSOR MATCHES "aarch64|arm64")
+  list(APPEND GM_CPU_LEVELS neon)
+endif()
+
+# gm_per_level(variable NAME prefix LEVELS levels... SOURCES files... DEPENDS libs...) compiles the files once for
+# each level (src/backend/cpu_level.h), and lists the objects in the variable.
+function(gm_per_level variable)
+  cmake_parse_arguments(A "" "NAME" "LEVELS;SOURCES;DEPENDS" ${ARGN})
+  set(flags_avx2 ${GM_AVX2_FLAGS})
+  set(flags_avx512 ${GM_AVX512_FLAGS} -mprefer-vector-width=512)
+  set(objects)
+  foreach(level ${A_LEVELS})
+    set(optimise -O3)
+    if(GM_SANITIZE) # -O3 under a sanitizer takes minutes
+      set(optimise -O1)
+    endif()
+    add_library(${A_NAME}_${level} OBJECT ${A_SOURCES})
+    target_compile_definitions(${A_NAME}_${level} PRIVATE GM_CPU_LEVEL=${level})
+    # clang warns where a loop that may become vector code does not.
+    target_compile_options(${A_NAME}_${level} PRIVATE
+      ${optimise} ${flags_${level}} $<$<C_COMPILER_ID:Clang>:-Wno-pass-failed>)
+    target_link_libraries(${A_NAME}_${level} PRIVATE gm_options ${A_DEPENDS})
+    list(APPEND objects $<TARGET_OBJECTS:${A_NAME}_${level}>)
+  endforeach()
+  set(${variable} ${objects} PARENT_SCOPE)
+endfunction()
+
 function(gm_program)
   cmake_parse_arguments(A "" "NAME" "SOURCES;DEPENDS" ${ARGN})
   add_executable(${A_NAME} ${A_SOURCES})
@@ -108,16 +141,23 @@ set(GM_TEST_ENVIRONMENT
   UBSAN_OPTIONS=print_stacktrace=1
   TSAN_OPTIONS=allocator_may_return_null=1:suppressions=${PROJECT_SOURCE_DIR}/tests/tsan.txt)
 
-# Labels say which check runs a test. `./run check` leaves out "ci" and "lint" (for .ci/run), "all" (for
-# `./run check --all`) and "long" (for --long). These targets build what it and .ci/run need.
+# Labels say which check runs a test (docs/internals/development.md). `./run check` leaves out "ci", "ci_once" and
+# "lint" (for .ci/run), "all" (for `./run check --all`) and "long" (for --long). These targets build what it needs,
+# and what .ci/run needs under a sanitizer.
 add_custom_target(quick)
 add_custom_target(landing)
 add_dependencies(landing quick)
 function(gm_test_labels name labels)
-  set_tests_properties(${name} PROPERTIES LABELS "${labels}" TIMEOUT 300
+  if(GM_SANITIZE)
+    list(TRANSFORM labels REPLACE "^ci_once$" "all")
+  endif()
+  set_tests_properties(${name} PROPERTIES LABELS "${labels}" TIMEOUT 900
                        ENVIRONMENT "${GM_TEST_ENVIRONMENT}")
+  if("opencl" IN_LIST labels AND NOT GM_SANITIZE) # .ci/run hides the drivers from all others
+    set_tests_properties(${name} PROPERTIES ENVIRONMENT_MODIFICATION OCL_ICD_VENDORS=unset:)
+  endif()
   if(ARGN AND NOT labels MATCHES "all|long|lint")
-    if("ci" IN_LIST labels)
+    if(labels MATCHES "ci")
       add_dependencies(landing ${ARGN})
     else()
       add_dependencies(quick ${ARGN})
@@ -154,7 +194,8 @@ function(gm_long_test)
   set_property(TEST ${A_NAME} APPEND PROPERTY ENVIRONMENT ${A_ENVIRONMENT})
 endfunction()
 
-# Exit code 77 means: cannot be checked on this machine (a tool is missing), counted as skipped.
+# Exit code 77 means: cannot be checked on this machine (a tool is missing). That is a failure in .ci/run, and counted
+# as skipped elsewhere.
 # A script runs in the ordinary build, and with the sanitizers that its labels name: asan, tsan.
 function(gm_script_test)
   cmake_parse_arguments(A "" "NAME;SCRIPT" "ARGS;LABELS" ${ARGN})

@@ -30,11 +30,14 @@
 
        GM_KERNEL         an entry point             GM_FN        a function that kernels call
        GM_CALLED         one too long to be written out wherever it is called
+       GM_CALLED_ON_CPU  the same in C; on a GPU a call would cost the caller registers
        GM_GLOBAL         pointee in device memory   GM_CONST     a constant table at file scope
        GM_LOCAL          work-group memory          GM_ITEM_PARAMS, GM_ID(d)   the work-item
        gm_u32 .. gm_i64  fixed-width integers       gm_f32_bits, gm_bits_f32   bit casts
        GM_FMA(a, b, c)   a * b + c rounded once
        GM_MUL_HIGH(a, b) upper 32 bits of a 32x32 product
+       GM_NO_BINARY64    defined where there is no `double`
+       GM_LEADING_ZEROS(x)   of a gm_u64 that is not 0
        GM_ROTATE_RIGHT(x, bits)   of a gm_u32, or of every lane of a vector of them; 0 < bits < 32
        GM_ATOMIC_MIN(p, x)   *p = min(*p, x), a gm_u32 in device memory
        GM_GROUP_KERNEL(n)    an entry point with n work-items per group
@@ -55,6 +58,10 @@
 #if defined(__OPENCL_VERSION__) || defined(__OPENCL_C_VERSION__)
 
 #pragma OPENCL FP_CONTRACT OFF
+
+#if !defined(cl_khr_fp64) && !defined(GM_NO_BINARY64)
+#define GM_NO_BINARY64
+#endif
 
 #define GM_KERNEL __kernel
 #define GM_GLOBAL __global
@@ -86,6 +93,7 @@ typedef uint4 gm_u4;
 
 #define GM_FMA(a, b, c)          fma((float)(a), (float)(b), (float)(c))
 #define GM_MUL_HIGH(a, b)        mul_hi((uint)(a), (uint)(b))
+#define GM_LEADING_ZEROS(x)      ((uint)clz((ulong)(x)))
 #define GM_ROTATE_RIGHT(x, bits) (((x) >> (bits)) | ((x) << (32 - (bits))))
 #define GM_ATOMIC_MIN(p, x)      ((void)atomic_min((volatile __global uint *)(p), (uint)(x)))
 
@@ -151,6 +159,7 @@ typedef uint4 gm_u4;
 
 #define GM_FMA(a, b, c)          __fmaf_rn((a), (b), (c))
 #define GM_MUL_HIGH(a, b)        __umulhi((a), (b))
+#define GM_LEADING_ZEROS(x)      ((gm_u32)__clzll((long long)(x)))
 /* nvcc does not see by itself that two shifts are one: the hash then has two fifths more to do. */
 #define GM_ROTATE_RIGHT(x, bits) __funnelshift_r((x), (x), (bits))
 #define GM_ATOMIC_MIN(p, x)      ((void)atomicMin((p), (x)))
@@ -191,6 +200,7 @@ GM_FN float gm_bits_f32(gm_u32 bits)
 #define GM_FN     static inline
 #define GM_CALLED static inline
 #endif
+#define GM_CALLED_ON_CPU GM_CALLED
 
 #define GM_KERNEL GM_FN
 #define GM_GLOBAL
@@ -206,6 +216,7 @@ typedef int64_t gm_i64;
 
 #define GM_FMA(a, b, c)          fmaf((a), (b), (c))
 #define GM_MUL_HIGH(a, b)        ((gm_u32)(((gm_u64)(gm_u32)(a) * (gm_u32)(b)) >> 32))
+#define GM_LEADING_ZEROS(x)      ((gm_u32)__builtin_clzll(x))
 #define GM_ROTATE_RIGHT(x, bits) (((x) >> (bits)) | ((x) << (32 - (bits))))
 /* Devices of this dialect look at indices on the host; one thread at a time runs such a kernel. */
 #define GM_ATOMIC_MIN(p, x)      (*(p) = (x) < *(p) ? (x) : *(p))
@@ -227,4 +238,9 @@ GM_FN float gm_bits_f32(gm_u32 bits)
 }
 
 #endif
+
+#ifndef GM_CALLED_ON_CPU
+#define GM_CALLED_ON_CPU GM_FN
+#endif
+
 #endif

@@ -70,7 +70,8 @@ GM_FN void gm_node_begin(gm_u32 cv[8])
 }
 
 /* Block `block` of chunk number `chunk`; `flags` (GM_BLAKE3_ROOT or 0) are of the last one. */
-GM_FN void gm_chunk_take(gm_u32 cv[8], const gm_u32 m[16], gm_u64 chunk, gm_u32 block, gm_u32 flags)
+GM_CALLED_ON_CPU void gm_chunk_take(gm_u32 cv[8], const gm_u32 m[16], gm_u64 chunk, gm_u32 block,
+                                    gm_u32 flags)
 {
     gm_u32 v[16];
     gm_u32 own = block == 0 ? GM_BLAKE3_CHUNK_START : 0;
@@ -80,7 +81,7 @@ GM_FN void gm_chunk_take(gm_u32 cv[8], const gm_u32 m[16], gm_u64 chunk, gm_u32 
 }
 
 /* The parent of two nodes, of which m holds the words. */
-GM_FN void gm_node_parent(gm_u32 cv[8], const gm_u32 m[16], gm_u32 flags)
+GM_CALLED_ON_CPU void gm_node_parent(gm_u32 cv[8], const gm_u32 m[16], gm_u32 flags)
 {
     gm_u32 v[16];
     gm_node_begin(cv);

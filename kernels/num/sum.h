@@ -54,7 +54,7 @@ GM_FN gm_u32 gm_sum_close(struct gm_sum *sum, gm_u32 level, float *result)
 }
 
 /* Adds x at level, carrying closed blocks upwards. */
-GM_FN void gm_sum_carry(struct gm_sum *sum, gm_u32 level, float x)
+GM_CALLED_ON_CPU void gm_sum_carry(struct gm_sum *sum, gm_u32 level, float x)
 {
     gm_u32 closed = 1;
     while (closed && level < GM_SUM_LEVELS) {
@@ -93,7 +93,7 @@ GM_FN void gm_sum_add_product(struct gm_sum *sum, float a, float b)
 }
 
 /* The sum; it can be asked once. */
-GM_FN float gm_sum_end(struct gm_sum *sum)
+GM_CALLED_ON_CPU float gm_sum_end(struct gm_sum *sum)
 {
     gm_u32 level = 0;
     float result = gm_sum_combine(sum->lane[0]);

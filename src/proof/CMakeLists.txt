@@ -1,28 +1,20 @@
 # Kernels' text as C, over ranges of items; the lowering is the backend layer's, and nothing else of
-# it: no device is opened. The kernels are compiled once per instruction level.
-set(GM_PROOF_OPTIMISE -O3)
-if(GM_SANITIZE)
-  set(GM_PROOF_OPTIMISE -O1)
-endif()
-function(gm_proof_level name)
-  add_library(gm_proof_level_${name} OBJECT kernels.c)
-  gm_include_root(gm_proof_level_${name} proof PRIVATE)
-  target_compile_definitions(gm_proof_level_${name} PRIVATE GM_PROOF_LEVEL=${name})
-  target_compile_options(gm_proof_level_${name} PRIVATE ${GM_PROOF_OPTIMISE} ${ARGN})
-  target_link_libraries(gm_proof_level_${name} PRIVATE gm_options gm_backend gm_kernels)
-endfunction()
-gm_proof_level(scalar)
-set(GM_PROOF_LEVEL_SOURCES $<TARGET_OBJECTS:gm_proof_level_scalar>)
-if(CMAKE_SYSTEM_PROCESSOR MATCHES "x86_64|AMD64")
-  gm_proof_level(avx2 -mavx2 -mfma)
-  list(APPEND GM_PROOF_LEVEL_SOURCES kernels_x86.c $<TARGET_OBJECTS:gm_proof_level_avx2>)
+# it: no device is opened. Its matmuls are compiled once per instruction level.
+if("avx2" IN_LIST GM_CPU_LEVELS)
+  set(levels scalar avx2)
+  set(choice kernels_x86.c)
 else()
-  list(APPEND GM_PROOF_LEVEL_SOURCES kernels_scalar.c)
+  set(levels scalar)
+  set(choice kernels_scalar.c)
 endif()
+gm_per_level(GM_PROOF_LEVEL_OBJECTS NAME gm_proof_level LEVELS ${levels} SOURCES kernels.c DEPENDS gm_backend)
+foreach(level ${levels})
+  gm_include_root(gm_proof_level_${level} proof PRIVATE)
+endforeach()
 
 gm_library(NAME gm_proof FOLDER proof
   SOURCES cone.c cone_run.c cone_stage.c cone_step.c cone_step_run.c cone_strip.c cone_want.c
-    ${GM_PROOF_LEVEL_SOURCES}
+    ${GM_PROOF_LEVEL_OBJECTS} ${choice}
     region.c region_chunks.c
     part.c part_attention.c part_attention_grad.c part_conv.c part_elementwise.c part_embedding.c
     part_causal_conv.c part_delta.c part_int4.c

@@ -143,34 +143,34 @@ static enum gm_status gather_rows(struct work *work, const struct gm_part_operan
 
 /* ---- launches ---- */
 
-static union gm_proof_arg argument(const struct work *work, const struct gm_launch_arg *arg)
+static union gm_cpu_arg argument(const struct work *work, const struct gm_launch_arg *arg)
 {
     switch (arg->kind) {
     case GM_ARG_INPUT:
-        return (union gm_proof_arg){.p = work->slots[arg->number]};
+        return (union gm_cpu_arg){.p = work->slots[arg->number]};
     case GM_ARG_OUTPUT:
-        return (union gm_proof_arg){
+        return (union gm_cpu_arg){
             .p = work->slots[work->step->part.small.input_count + arg->number]};
     case GM_ARG_SCRATCH:
-        return (union gm_proof_arg){.p = work->scratch + arg->number};
+        return (union gm_cpu_arg){.p = work->scratch + arg->number};
     case GM_ARG_U32:
-        return (union gm_proof_arg){.u32 = (uint32_t)arg->number};
+        return (union gm_cpu_arg){.u32 = (uint32_t)arg->number};
     case GM_ARG_F32:
-        return (union gm_proof_arg){.f32 = arg->f32};
+        return (union gm_cpu_arg){.f32 = arg->f32};
     case GM_ARG_U64:
     case GM_ARG_ROOTS: /* of no operation */
         break;
     }
-    return (union gm_proof_arg){.u64 = arg->number};
+    return (union gm_cpu_arg){.u64 = arg->number};
 }
 
 static void launch_run(const struct work *work, const struct gm_launch *launch,
-                       const struct gm_proof_range *range)
+                       const struct gm_cpu_range *range)
 {
-    union gm_proof_arg args[GM_LAUNCH_ARGS_MAX] = {{0}};
+    union gm_cpu_arg args[GM_LAUNCH_ARGS_MAX] = {{0}};
     for (uint32_t a = 0; a < launch->arg_count; a++)
         args[a] = argument(work, &launch->args[a]);
-    gm_proof_kernels()[launch->kernel](args, range);
+    gm_proof_kernel_run(launch->kernel, args, range);
 }
 
 static void launch_all(const struct work *work, const struct gm_lowered *lowered)
@@ -178,13 +178,13 @@ static void launch_all(const struct work *work, const struct gm_lowered *lowered
     const struct gm_part *part = &work->step->part;
     for (uint32_t i = 0; part->run_count == 0 && i < lowered->launch_count; i++) {
         const struct gm_launch *launch = &lowered->launches[i];
-        launch_run(work, launch, &(struct gm_proof_range){0, launch->count, 0, launch->rows});
+        launch_run(work, launch, &(struct gm_cpu_range){0, launch->count, 0, launch->rows});
     }
     for (uint32_t i = 0; i < part->run_count; i++) {
         const struct gm_part_run *run = &part->runs[i];
-        launch_run(
-            work, &lowered->launches[run->launch],
-            &(struct gm_proof_range){run->first, run->count, run->row_first, run->row_count});
+        launch_run(work, &lowered->launches[run->launch],
+                   &(struct gm_cpu_range){run->first, run->first + run->count, run->row_first,
+                                          run->row_first + run->row_count});
     }
 }
 

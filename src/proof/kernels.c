@@ -1,54 +1,8 @@
-/* The kernels' text as C, each with a loop around it. Compiled once per instruction level:
-   GM_PROOF_LEVEL is its name, set by the build. */
+/* The plain kernels, with matmuls in tiles. Compiled once per instruction level. */
 #include "proof/kernels.h"
 
+#include "backend/cpu_level.h"
 #include "backend/tc_tile.h"
-
-#include "kernels/attention.cl"
-#include "kernels/causal_conv.cl"
-#include "kernels/check.cl"
-#include "kernels/conv.cl"
-#include "kernels/delta.cl"
-#include "kernels/elementwise.cl"
-#include "kernels/embedding.cl"
-#include "kernels/gate.cl"
-#include "kernels/hash.cl"
-#include "kernels/loss.cl"
-#include "kernels/matmul.cl"
-#include "kernels/merge.cl"
-#include "kernels/middle.cl"
-#include "kernels/move.cl"
-#include "kernels/norm.cl"
-#include "kernels/optimizer.cl"
-#include "kernels/pool.cl"
-#include "kernels/random.cl"
-#include "kernels/reduce.cl"
-#include "kernels/rope.cl"
-
-#define P(i)   local[i].p
-#define U64(i) local[i].u64
-#define U32(i) local[i].u32
-#define F32(i) local[i].f32
-
-/* Arguments are copied first: what a kernel stores could otherwise be one, as far as the compiler
-   knows. */
-#define GM_KERNEL_ROW(name, ...)                                                                   \
-    static void run_##name(const union gm_proof_arg *args, const struct gm_proof_range *range)     \
-    {                                                                                              \
-        union gm_proof_arg local[GM_LAUNCH_ARGS_MAX];                                              \
-        for (int i = 0; i < GM_LAUNCH_ARGS_MAX; i++)                                               \
-            local[i] = args[i];                                                                    \
-        const gm_u64 end = range->first + range->count;                                            \
-        const gm_u64 row_end = range->row_first + range->row_count;                                \
-        for (gm_u64 row = range->row_first; row < row_end; row++) {                                \
-            for (gm_u64 item = range->first; item < end; item++) {                                 \
-                const gm_u64 id[3] = {item, row, 0};                                               \
-                gm_k_##name(end, __VA_ARGS__, id);                                                 \
-            }                                                                                      \
-        }                                                                                          \
-    }
-#include "kernels/kernels.def"
-#undef GM_KERNEL_ROW
 
 /* Products of a chunk have few items and long sums: a chain per item in turn would wait for every
    multiply-add. Sixteen columns at a time their chains run side by side, each in its own order. */
@@ -113,12 +67,12 @@ static void tile_run(const struct tile *t)
             t->y[i * t->n + j] = gm_f32_canonical(total[i][j]);
 }
 
-static void run_tiles(const union gm_proof_arg *args, const struct gm_proof_range *range, gm_u32 tc)
+static void run_tiles(const union gm_cpu_arg *args, const struct gm_cpu_range *range, gm_u32 tc)
 {
     enum { A, B, Y, M, N, K, A_ROW, A_COL, A_SIZE, B_ROW, B_COL, B_SIZE };
     gm_u64 m = args[M].u64;
-    gm_u64 row_end = range->row_first + range->row_count;
-    gm_u64 end = range->first + range->count;
+    gm_u64 row_end = range->row_last;
+    gm_u64 end = range->last;
     struct tile t = {.n = args[N].u64,
                      .k_count = args[K].u64,
                      .a_row = args[A_ROW].u64,
@@ -140,24 +94,20 @@ static void run_tiles(const union gm_proof_arg *args, const struct gm_proof_rang
 }
 
 /* Of few columns a tile would be mostly empty. */
-static void run_matmul_tiles(const union gm_proof_arg *args, const struct gm_proof_range *range)
-{
-    if (range->count < COLUMNS / 4)
-        run_matmul(args, range);
-    else
-        run_tiles(args, range, 0);
-}
-
-static void run_matmul_tc_tiles(const union gm_proof_arg *args, const struct gm_proof_range *range)
+void GM_LEVEL(gm_proof_kernel)(enum gm_kernel kernel, const union gm_cpu_arg *args,
+                               const struct gm_cpu_range *range)
 {
     enum { TC = 12 };
-    if (range->count == 1)
-        run_matmul_tc(args, range);
-    else
+    const gm_u64 columns = range->last - range->first;
+    if (kernel == GM_KERNEL_matmul && columns >= COLUMNS / 4)
+        run_tiles(args, range, 0);
+    else if (kernel == GM_KERNEL_matmul_tc && columns > 1)
         run_tiles(args, range, args[TC].u32);
+    else
+        GM_LEVEL(gm_cpu_kernels)[kernel](args, range);
 }
 
-static void chains_run(const struct gm_proof_chains *c, float *state)
+void GM_LEVEL(gm_proof_chains)(const struct gm_proof_chains *c, float *state)
 {
     for (gm_u64 row = 0; row < c->rows; row += ROWS) {
         for (gm_u64 col = 0; col < c->cols; col += COLUMNS) {
@@ -183,23 +133,3 @@ static void chains_run(const struct gm_proof_chains *c, float *state)
         }
     }
 }
-
-#define JOIN_(name, level) name##_##level
-#define JOIN(name, level)  JOIN_(name, level)
-
-gm_proof_chains_kernel JOIN(gm_proof_chains, GM_PROOF_LEVEL);
-
-void JOIN(gm_proof_chains, GM_PROOF_LEVEL)(const struct gm_proof_chains *chains, float *state)
-{
-    chains_run(chains, state);
-}
-
-/* In the table alone. */
-#define run_matmul    run_matmul_tiles
-#define run_matmul_tc run_matmul_tc_tiles
-
-gm_proof_kernel *const JOIN(gm_proof_kernels, GM_PROOF_LEVEL)[GM_KERNEL_COUNT] = {
-#define GM_KERNEL_ROW(name, ...) [GM_KERNEL_##name] = run_##name,
-#include "kernels/kernels.def"
-#undef GM_KERNEL_ROW
-};

@@ -5,23 +5,10 @@
 
 #include <stdint.h>
 
-#include "backend/kernel.h"
+#include "backend/cpu_kernel.h"
 
-union gm_proof_arg {
-    void *p;
-    uint64_t u64;
-    uint32_t u32;
-    float f32;
-};
-
-/* Work-items [first, + count) of rows [row_first, + row_count). */
-struct gm_proof_range {
-    uint64_t first, count;
-    uint64_t row_first, row_count;
-};
-
-/* `args` has GM_LAUNCH_ARGS_MAX entries, of which the kernel reads its own. */
-typedef void gm_proof_kernel(const union gm_proof_arg *args, const struct gm_proof_range *range);
+typedef void gm_proof_kernel(enum gm_kernel kernel, const union gm_cpu_arg *args,
+                             const struct gm_cpu_range *range);
 
 /* Chains of the dot rule that go on: state (rows, cols), compact, takes in all terms, rising.
    Element (row, term) of a and (term, col) of b stand as the strides say, in elements. */
@@ -34,9 +21,11 @@ struct gm_proof_chains {
 typedef void gm_proof_chains_kernel(const struct gm_proof_chains *chains, float *state);
 
 /* By the best level that this machine runs. */
+gm_proof_kernel gm_proof_kernel_run;
 gm_proof_chains_kernel gm_proof_chains_run;
 
-/* GM_KERNEL_COUNT of them, of the best level that this machine runs. */
-gm_proof_kernel *const *gm_proof_kernels(void);
+/* By one level. */
+gm_proof_kernel gm_proof_kernel_scalar, gm_proof_kernel_avx2;
+gm_proof_chains_kernel gm_proof_chains_scalar, gm_proof_chains_avx2;
 
 #endif

@@ -3,13 +3,13 @@
 #include "base/cpu.h"
 #include "proof/kernels.h"
 
-extern gm_proof_kernel *const gm_proof_kernels_scalar[GM_KERNEL_COUNT];
-extern gm_proof_kernel *const gm_proof_kernels_avx2[GM_KERNEL_COUNT];
-extern gm_proof_chains_kernel gm_proof_chains_scalar, gm_proof_chains_avx2;
-
-gm_proof_kernel *const *gm_proof_kernels(void)
+void gm_proof_kernel_run(enum gm_kernel kernel, const union gm_cpu_arg *args,
+                         const struct gm_cpu_range *range)
 {
-    return gm_cpu_level_available(GM_CPU_AVX2) ? gm_proof_kernels_avx2 : gm_proof_kernels_scalar;
+    if (gm_cpu_level_available(GM_CPU_AVX2))
+        gm_proof_kernel_avx2(kernel, args, range);
+    else
+        gm_proof_kernel_scalar(kernel, args, range);
 }
 
 void gm_proof_chains_run(const struct gm_proof_chains *chains, float *state)

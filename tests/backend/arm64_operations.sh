@@ -28,7 +28,7 @@ END
 
 cpu=src/backends/cpu
 for level in scalar neon; do
-    for source in $cpu/level_*.c; do
+    for source in $cpu/level_*.c src/backend/cpu_kernels.c; do
         # shellcheck disable=SC2086
         "$compiler" $flags -DGM_CPU_LEVEL=$level -c "$source" \
             -o "$work/$level-$(basename "$source" .c).o"

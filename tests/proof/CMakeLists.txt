@@ -34,7 +34,6 @@ gm_test(NAME test_answer_open SOURCES test_answer_open.c DEPENDS gm_proof gm_bac
 gm_test(NAME test_answer_rerun SOURCES test_answer_rerun.c ../backend/shapes.c
   DEPENDS gm_proof_scene gm_executor gm_model LABELS ci)
 if(TARGET test_answer_rerun)
-  set_tests_properties(test_answer_rerun PROPERTIES TIMEOUT 900) # a driver may compile for minutes
   if(GM_SANITIZE) # which does not see a driver's kernels
     set_property(TEST test_answer_rerun APPEND PROPERTY ENVIRONMENT OCL_ICD_VENDORS=/dev/null)
   endif()

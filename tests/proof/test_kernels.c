@@ -10,9 +10,6 @@
 #include "kernels/num/bits.h"
 #include "kernels/num/dot.h"
 
-/* The level that any machine of the architecture runs. */
-extern gm_proof_kernel *const gm_proof_kernels_scalar[GM_KERNEL_COUNT];
-
 struct product {
     uint64_t m, n, k, batch;
     bool trans_a, trans_b;
@@ -36,17 +33,16 @@ static float *drawn(struct gm_draw *draw, uint64_t count)
     return data;
 }
 
-/* Items [first, + count) of rows [row_first, + row_count) are the dot rule's, all others untouched.
- */
+/* The range's items are the dot rule's, all others untouched. */
 static void expect_dots(const struct product *p, const float *a, const float *b, const float *y,
-                        const struct gm_proof_range *range)
+                        const struct gm_cpu_range *range)
 {
     uint64_t a_row = p->trans_a ? 1 : p->k, a_col = p->trans_a ? p->m : 1;
     uint64_t b_row = p->trans_b ? 1 : p->n, b_col = p->trans_b ? p->k : 1;
     for (uint64_t row = 0; row < p->m * p->batch; row++) {
         for (uint64_t j = 0; j < p->n; j++) {
-            bool wanted =
-                row - range->row_first < range->row_count && j - range->first < range->count;
+            bool wanted = row >= range->row_first && row < range->row_last && j >= range->first &&
+                          j < range->last;
             const float *from_a = a + row / p->m * p->m * p->k + row % p->m * a_row;
             const float *from_b = b + row / p->m * p->k * p->n + j * b_col;
             float want =
@@ -57,8 +53,7 @@ static void expect_dots(const struct product *p, const float *a, const float *b,
     }
 }
 
-static void run_product(gm_proof_kernel *const *kernels, const struct product *p,
-                        struct gm_draw *draw)
+static void run_product(gm_proof_kernel *kernel, const struct product *p, struct gm_draw *draw)
 {
     float *a = drawn(draw, p->batch * p->m * p->k), *b = drawn(draw, p->batch * p->k * p->n);
     float *y = calloc(p->batch * p->m * p->n, sizeof *y);
@@ -71,14 +66,14 @@ static void run_product(gm_proof_kernel *const *kernels, const struct product *p
                                 p->trans_b ? 1 : p->n,
                                 p->trans_b ? p->k : 1,
                                 p->k * p->n};
-    union gm_proof_arg args[GM_LAUNCH_ARGS_MAX] = {{.p = a}, {.p = b}, {.p = y}};
+    union gm_cpu_arg args[GM_LAUNCH_ARGS_MAX] = {{.p = a}, {.p = b}, {.p = y}};
     for (int i = 0; i < 9; i++)
         args[3 + i].u64 = numbers[i];
-    struct gm_proof_range range = {.first = gm_draw_range(draw, 0, p->n - 1),
-                                   .row_first = gm_draw_range(draw, 0, p->m * p->batch - 1)};
-    range.count = gm_draw_range(draw, 1, p->n - range.first);
-    range.row_count = gm_draw_range(draw, 1, p->m * p->batch - range.row_first);
-    kernels[GM_KERNEL_matmul](args, &range);
+    struct gm_cpu_range range = {.first = gm_draw_range(draw, 0, p->n - 1),
+                                 .row_first = gm_draw_range(draw, 0, p->m * p->batch - 1)};
+    range.last = range.first + gm_draw_range(draw, 1, p->n - range.first);
+    range.row_last = range.row_first + gm_draw_range(draw, 1, p->m * p->batch - range.row_first);
+    kernel(GM_KERNEL_matmul, args, &range);
     expect_dots(p, a, b, y, &range);
     free(a);
     free(b);
@@ -90,8 +85,8 @@ Test(proof_kernels, multiply_by_the_dot_rule_at_every_level)
     struct gm_draw draw = {.seed = 41};
     for (int i = 0; i < PRODUCT_COUNT; i++) {
         for (int n = 0; n < 6; n++) {
-            run_product(gm_proof_kernels(), &PRODUCTS[i], &draw);
-            run_product(gm_proof_kernels_scalar, &PRODUCTS[i], &draw);
+            run_product(gm_proof_kernel_run, &PRODUCTS[i], &draw);
+            run_product(gm_proof_kernel_scalar, &PRODUCTS[i], &draw);
         }
     }
 }

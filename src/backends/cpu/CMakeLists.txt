@@ -17,8 +17,6 @@ set_source_files_properties(gemm_micro_scalar.c gemm_pack.c
 if(CMAKE_SYSTEM_PROCESSOR MATCHES "x86_64|AMD64")
   list(APPEND GM_CPU_GEMM_SOURCES
     gemm_micro_avx2.c gemm_micro_avx512.c gemm_pack_avx2.c gemm_pack_avx512.c)
-  set(GM_AVX2_FLAGS -mavx2 -mfma)
-  set(GM_AVX512_FLAGS -mavx2 -mfma -mavx512f -mavx512vl -mavx512bw -mavx512dq)
   set_source_files_properties(gemm_micro_avx2.c gemm_pack_avx2.c
     PROPERTIES COMPILE_OPTIONS "${GM_CPU_FAST};${GM_AVX2_FLAGS}")
   set_source_files_properties(gemm_micro_avx512.c gemm_pack_avx512.c
@@ -36,40 +34,15 @@ gm_library(NAME gm_cpu_gemm FOLDER backends/cpu SOURCES ${GM_CPU_GEMM_SOURCES} D
 # are gathered in levels.c.
 set(GM_CPU_LEVEL_SOURCES level_attention.c level_attention_grad.c level_columns.c level_conv.c
   level_causal_conv.c level_conv_weights.c level_delta.c level_fast.c level_int4.c
-  level_activation.c level_kernels.c level_loss.c level_matmul.c level_norm.c level_optimizer.c
+  level_activation.c level_loss.c level_matmul.c level_norm.c level_optimizer.c
   level_pool.c level_random.c level_squares.c level_table.c level_tc.c)
 list(APPEND GM_CPU_LEVEL_SOURCES level_matvec.c level_matvec_attention.c)
 if(CMAKE_SYSTEM_PROCESSOR MATCHES "x86_64|AMD64")
   set_source_files_properties(level_matmul.c level_matvec.c PROPERTIES COMPILE_OPTIONS
     "$<$<NOT:$<STREQUAL:$<TARGET_PROPERTY:NAME>,gm_cpu_level_scalar>>:-mf16c>")
 endif()
-set(GM_CPU_LEVEL_OBJECTS)
-# Sanitizers need no fast code, and -O3 under them takes minutes.
-set(GM_CPU_LEVEL_OPTIMISE -O3)
-if(GM_SANITIZE)
-  set(GM_CPU_LEVEL_OPTIMISE -O1)
-endif()
-function(gm_cpu_level name)
-  add_library(gm_cpu_level_${name} OBJECT ${GM_CPU_LEVEL_SOURCES})
-  target_compile_definitions(gm_cpu_level_${name} PRIVATE GM_CPU_LEVEL=${name})
-  # clang warns where a loop that may become vector code does not.
-  target_compile_options(gm_cpu_level_${name} PRIVATE
-    ${GM_CPU_LEVEL_OPTIMISE} ${ARGN} $<$<C_COMPILER_ID:Clang>:-Wno-pass-failed>)
-  target_link_libraries(gm_cpu_level_${name} PRIVATE gm_backend gm_cpu_gemm gm_kernels)
-endfunction()
-gm_cpu_level(scalar)
-set(GM_CPU_LEVELS scalar)
-if(CMAKE_SYSTEM_PROCESSOR MATCHES "x86_64|AMD64")
-  gm_cpu_level(avx2 ${GM_AVX2_FLAGS})
-  gm_cpu_level(avx512 ${GM_AVX512_FLAGS} -mprefer-vector-width=512)
-  list(APPEND GM_CPU_LEVELS avx2 avx512)
-elseif(CMAKE_SYSTEM_PROCESSOR MATCHES "aarch64|arm64")
-  gm_cpu_level(neon)
-  list(APPEND GM_CPU_LEVELS neon)
-endif()
-foreach(level ${GM_CPU_LEVELS})
-  list(APPEND GM_CPU_LEVEL_OBJECTS $<TARGET_OBJECTS:gm_cpu_level_${level}>)
-endforeach()
+gm_per_level(GM_CPU_LEVEL_OBJECTS NAME gm_cpu_level LEVELS ${GM_CPU_LEVELS} SOURCES ${GM_CPU_LEVEL_SOURCES}
+  DEPENDS gm_backend gm_cpu_gemm gm_kernels)
 
 gm_library(NAME gm_cpu FOLDER backends/cpu
   SOURCES buffer.c cpu.c finite.c fuse.c launch.c levels.c prepared.c selftest.c trace.c

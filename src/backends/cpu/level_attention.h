@@ -7,8 +7,8 @@
 
 #include <string.h>
 
+#include "backend/cpu_level.h"
 #include "backends/cpu/gemm_level.h"
-#include "backends/cpu/level.h"
 #include "backends/cpu/ops.h"
 #include "base/size.h"
 #include "kernels/attention.cl"

@@ -3,7 +3,7 @@
 #ifndef GM_CPU_LEVEL_MATVEC_H
 #define GM_CPU_LEVEL_MATVEC_H
 
-#include "backends/cpu/level.h"
+#include "backend/cpu_level.h"
 #include "backends/cpu/ops.h"
 
 struct gm_matrix {

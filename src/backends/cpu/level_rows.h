@@ -5,7 +5,7 @@
 
 #include <stddef.h>
 
-#include "backends/cpu/level.h"
+#include "backend/cpu_level.h"
 #include "kernels/num/bits.h"
 #include "kernels/num/sum.h"
 

@@ -6,7 +6,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "backends/cpu/level.h"
+#include "backend/cpu_level.h"
 
 enum { GM_SPAN = 64 }; /* processors drop prefetches that come in longer bursts */
 

@@ -23,7 +23,11 @@ static inline void gm_stream_ahead(const float *x, size_t count)
 }
 
 #if defined(__x86_64__)
+#if defined(__AVX512F__)
 #include <immintrin.h>
+#else
+#include <xmmintrin.h> /* the other header takes a compiler half a second */
+#endif
 
 /* target[0..16) = source[0..16); the target is aligned to a line. Whole lines at once where the
    level has vectors of that width. */

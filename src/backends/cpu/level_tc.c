@@ -2,9 +2,9 @@
    products up as ever. Segments begin and end where the dot rule's do. */
 #include <stdatomic.h>
 
+#include "backend/cpu_level.h"
 #include "backend/tc_tile.h"
 #include "backends/cpu/gemm_level.h"
-#include "backends/cpu/level.h"
 #include "kernels/num/bits.h"
 
 enum { ROWS = GM_GEMM_ROWS_MAX, PANELS = 2 };

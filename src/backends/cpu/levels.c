@@ -5,7 +5,6 @@
 #include "backends/cpu/ops.h"
 
 #define DECLARE(level)                                                                             \
-    extern gm_cpu_kernel *const gm_cpu_kernels_##level[GM_KERNEL_COUNT];                           \
     extern const struct gm_cpu_fast gm_cpu_fast_##level[GM_OP_LIMIT];                              \
     extern const struct gm_gemm_level gm_gemm_tc_##level[4];
 DECLARE(scalar)

@@ -4,9 +4,9 @@
 #ifndef GM_CPU_OPS_H
 #define GM_CPU_OPS_H
 
+#include "backend/cpu_kernel.h"
 #include "backend/lower.h"
 #include "backends/cpu/gemm.h"
-#include "backends/cpu/kernel.h"
 #include "backends/cpu/pool.h"
 #include "kernels/num/tc.h"
 

@@ -3,7 +3,7 @@
 #ifndef GM_CPU_LEVEL_H
 #define GM_CPU_LEVEL_H
 
-#include "backends/cpu/kernel.h"
+#include "backend/cpu_kernel.h"
 
 #define GM_LEVEL_JOIN_(name, level) name##_##level
 #define GM_LEVEL_JOIN(name, level)  GM_LEVEL_JOIN_(name, level)

@@ -1,4 +1,4 @@
-/* How the CPU device calls a kernel: over a range of its work-items. */
+/* How the CPU device and audits call a kernel: over a range of its work-items. */
 #ifndef GM_CPU_KERNEL_H
 #define GM_CPU_KERNEL_H
 
@@ -22,5 +22,9 @@ struct gm_cpu_range {
 /* Runs a kernel over a range. `args` has GM_LAUNCH_ARGS_MAX entries, of which the kernel reads its
    own. */
 typedef void gm_cpu_kernel(const union gm_cpu_arg *args, const struct gm_cpu_range *range);
+
+/* All plain kernels, by enum gm_kernel, at each instruction level that the architecture has. */
+extern gm_cpu_kernel *const gm_cpu_kernels_scalar[], *const gm_cpu_kernels_neon[];
+extern gm_cpu_kernel *const gm_cpu_kernels_avx2[], *const gm_cpu_kernels_avx512[];
 
 #endif

@@ -1,6 +1,6 @@
 /* The kernels' text as C, each with a loop around it that runs a range of its work-items. Compiled
    once per level, so that the loops become that level's vector code. */
-#include "backends/cpu/level.h"
+#include "backend/cpu_level.h"
 
 #include "kernels/attention.cl"
 #include "kernels/causal_conv.cl"
