@@ -62,6 +62,8 @@ static void input_fill(const struct gm_selftest_input *input, uint64_t stream, u
             words[i] = gm_philox(1, stream, i).word[0] % input->limit;
         else if (input->positive)
             words[i] &= 0x7fffffffu;
+        else if (input->widened) /* and finite as two bf16 */
+            words[i] &= i % 2 == 0 ? 0xe0000000u : 0xffffbfffu;
     }
 }
 
@@ -97,16 +99,22 @@ static enum gm_status program_build(struct gm_program **out, struct gm_error *er
             inputs[k] =
                 gm_builder_input(builder, GM_SOURCE_TENSOR, name, input_desc(&answer->inputs[k]));
         }
-        gm_value first = gm_builder_node(builder, answer->op, input_count(answer), inputs,
-                                         answer->attrs, answer->dim_count, answer->dims);
+        /* A builder takes no operation of op_plan.def, so another one holds its place. */
+        const enum gm_op op = gm_op_find(answer->op)->planned ? GM_OP_RELU : answer->op;
+        gm_value first = gm_builder_node(builder, op, input_count(answer), inputs, answer->attrs,
+                                         answer->dim_count, answer->dims);
         for (uint32_t j = 0; j < gm_op_find(answer->op)->output_count; j++) {
             snprintf(name, sizeof name, "%" PRIu32 ".%" PRIu32, i, j);
             gm_builder_output(builder, name, first + j);
         }
     }
     GM_TRY(gm_builder_finish(builder, out, err));
-    for (uint32_t i = 0; i < gm_selftest_answer_count; i++)
-        (*out)->nodes[i].tc = gm_selftest_answers[i].tc;
+    for (uint32_t i = 0; i < gm_selftest_answer_count; i++) {
+        struct gm_node *node = &(*out)->nodes[i];
+        node->op = gm_selftest_answers[i].op;
+        node->tc = gm_selftest_answers[i].tc;
+        memcpy(node->attrs, gm_selftest_answers[i].attrs, sizeof node->attrs);
+    }
     return GM_OK;
 }
 

@@ -182,6 +182,11 @@ const struct gm_selftest_answer gm_selftest_answers[] = {
     {.name = "Q8 weights",
      .expected = UINT64_C(0x8a47a0e758b3459d),
      ROW_BY(GM_DTYPE_Q8, 1088, 33, 1088)},
+    {.name = "merging an adapter",
+     .expected = UINT64_C(0x08fa995a65ebd8d7),
+     .op = GM_OP_MERGE_LORA, /* its operand is the beginning of this tensor */
+     .inputs = {{.rank = 2, .dims = {43, 70}, .span = 1, .centre = 127, .widened = true}},
+     .attrs = {5, TENTH, 0}},
 };
 
 const uint32_t gm_selftest_answer_count = sizeof gm_selftest_answers / sizeof *gm_selftest_answers;

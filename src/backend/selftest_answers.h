@@ -12,6 +12,7 @@ struct gm_selftest_input {
     uint64_t dims[3];
     uint32_t span, centre; /* f32, as gm_selftest_fill says */
     bool positive;
+    bool widened;          /* pairs of words are f32 that were widened to binary64 */
     uint32_t limit;        /* not 0: u32 below it */
     enum gm_dtype weights; /* not 0: of this type, in whole words */
 };

@@ -140,13 +140,9 @@ static enum gm_status weights_load(struct gm_writer *writer, const atomic_bool *
     return GM_OK;
 }
 
-/* A device without binary64 cannot merge. */
 static uint32_t late_first(const struct gm_writer *writer, uint64_t memory_bytes)
 {
-    const struct gm_device *device = writer->device;
-    const struct gm_node merge = {.op = GM_OP_MERGE_LORA};
-    if (writer->source.adapted == NULL || writer->model == writer->source.adapted ||
-        !device->ops->supports(device, &merge))
+    if (writer->source.adapted == NULL || writer->model == writer->source.adapted)
         return gm_model_value_count(writer->model);
     return gm_late_merge_first(&writer->source, memory_bytes);
 }

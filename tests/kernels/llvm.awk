@@ -3,7 +3,7 @@
 # for OpenCL C; prints "function: line" and fails.
 
 BEGIN {
-    n = split("fma sqrt any select isequal isnotequal isless isgreater isnan mul_hi atomic_min " \
+    n = split("fma sqrt any select isequal isnotequal isless isgreater isnan mul_hi clz atomic_min " \
               "barrier get_global_id get_local_id get_group_id get_num_groups get_local_size " \
               "get_global_size min max", word, " ")
     for (i = 1; i <= n; i++)

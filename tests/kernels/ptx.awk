@@ -3,6 +3,8 @@
 # subnormals, approximations, and products or sums without .rn, which the driver might fuse when it
 # compiles the text for a device to come. Kernels of the tensor profiles, gm_k_tensor_*, round to bf16 and
 # multiply on tensor cores, whose arithmetic they name. Kernels named gm_k_fast_* and gm_k_half_* serve fast/1 and are left out.
+# gm_k_merge_lora alone may compute in binary64: a merged adapter is defined so, and no task can hold that operation.
+# Its products of two f32 are exact, so its fused multiply-add rounds as a product and a sum do.
 # Reads a file as nvcc -ptx writes it; prints "kernel: instruction" and fails.
 
 /^[ \t]*(\.visible |\.weak )?\.(entry|func)/ {
@@ -26,6 +28,7 @@ instruction ~ /^(add|sub|mul|div|sqrt)\.rn\.f32$/ { next }
 kernel ~ /^gm_k_tensor_/ && instruction ~ /^(cvt\.rn\.bf16x2\.f32|mma\.sync\.aligned\.m16n8k16\.row\.col\.f32\.bf16\.bf16\.f32)$/ { next }
 kernel ~ /^gm_k_tensor_/ && instruction == "wgmma.mma_async.sync.aligned.m64n192k16.f32.bf16.bf16" { next }
 kernel ~ /^gm_k_(fast|half)_/ { next }
+kernel == "gm_k_merge_lora" && instruction ~ /^((add|mul|fma)\.rn\.f64|cvt\.f64\.f32|cvt\.rn\.f32\.f64)$/ { next }
 {
     if (!((kernel, instruction) in told))
         printf "%s: %s\n", kernel, $0

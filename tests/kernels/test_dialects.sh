@@ -65,6 +65,7 @@ opencl_all() {
     include kernels/vector/*.cl >"$work/vector.cl"
     opencl_meaning "all kernels" "$work/all.cl" $rounded
     opencl_meaning "all kernels, dividing in binary64" "$work/all.cl" -DGM_DIVIDE_IN_F64
+    opencl_meaning "merging without binary64" kernels/merge.cl $rounded -Xclang -cl-ext=-cl_khr_fp64
     for width in 4 8; do
         opencl_meaning "vectors of $width" "$work/vector.cl" $rounded \
             -DGM_VECTOR_WIDTH=$width -DGM_VECTOR_ROWS=4 -DGM_VECTOR_COUNT=3
@@ -105,6 +106,7 @@ cuda_all() {
     known=$(nvcc --list-gpu-arch | sed 's/compute_//' | sort -n | sed -n '/^75$/,$p')
     [ "${GM_CONFORMANCE:-}" = full ] || known="75 $(echo "$known" | tail -n 1)"
     ! nvcc --help | grep -q compute_90a || known="$known 90a"
+    [ "${GM_TRIALS:-}" != few ] || known=${known##* }
     for architecture in $known; do
         cuda_meaning "all kernels, compute_$architecture" "$work/all.cu" -fmad=false \
             -arch="compute_$architecture"
@@ -246,6 +248,12 @@ cuda_self_test() {
     expect ex2.approx "an approximate exponential" cuda_meaning c "$work/c.cu" -fmad=false
     expect div.full "an approximate division" cuda_meaning d "$work/d.cu" -fmad=false -prec-div=false
     expect sqrt.approx "an approximate root" cuda_meaning d "$work/d.cu" -fmad=false -prec-sqrt=false
+    kernel 'y[i] = (float)((double)x[0] * x[1] + x[2]);' >"$work/e.cu"
+    sed 's/gm_k_seeded/gm_k_merge_lora/' "$work/e.cu" >"$work/merge.cu"
+    sed 's/gm_k_seeded/gm_k_merge_lora/' "$work/c.cu" >"$work/merge_exp.cu"
+    expect 'gm_k_seeded: mul.rn.f64' "binary64" cuda_meaning e "$work/e.cu" -fmad=false
+    expect good "binary64 in the merge" cuda_meaning merge "$work/merge.cu" -fmad=false
+    expect ex2.approx "an approximation in the merge" cuda_meaning merge "$work/merge_exp.cu" -fmad=false
     expect good "an exponential that fast/1 may use" cuda_meaning fast "$work/fast.cu" -fmad=false
 }
 

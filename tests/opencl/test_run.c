@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "backend/selftest.h"
 #include "gm_test.h"
 #include "kit.h"
 
@@ -349,5 +350,24 @@ Test(opencl_run, a_processor_computes_fast_products_by_the_exact_kernels)
     multiply(device, GM_PROFILE_EXACT, false, true, a_data, b_data, y_data);
     multiply(device, GM_PROFILE_FAST, false, true, a_data, b_data, y_again);
     cr_assert_arr_eq(y_again, y_data, sizeof y_data);
+    device->ops->close(device);
+}
+
+/* As on a GPU without that type, whose compiler leaves cl_khr_fp64 undefined. */
+Test(opencl_run, an_adapter_is_merged_to_the_same_bits_without_binary64)
+{
+    struct gm_device *device = kit_open(NULL);
+    struct gm_opencl_device *d = gm_opencl_device_of(device);
+    struct gm_cl_program **merge = &d->programs[gm_opencl_text_of(GM_KERNEL_merge_lora)];
+    struct gm_selftest_report report;
+    struct gm_error err = {0};
+    const size_t length = strlen(d->options);
+    cr_assert_not_null(*merge, "the start-up test has not run the kernel");
+    cr_assert_eq(d->api.clReleaseProgram(*merge), 0);
+    *merge = NULL;
+    (void)snprintf(d->options + length, sizeof d->options - length, " -DGM_NO_BINARY64");
+    cr_assert_eq(gm_selftest_run(device, &report, &err), GM_OK, "%s", err.text);
+    cr_assert_not_null(*merge);
+    cr_assert_eq(report.failed_count, 0, "%s", report.failed[0]);
     device->ops->close(device);
 }

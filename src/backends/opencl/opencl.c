@@ -48,8 +48,7 @@ static const void *opencl_host(struct gm_buffer *buffer)
 
 static bool opencl_supports(const struct gm_device *device, const struct gm_node *node)
 {
-    if (node->op == GM_OP_MERGE_LORA)
-        return ((const struct gm_opencl_device *)device)->found.doubles;
+    (void)device;
     return gm_op_find(node->op) != NULL;
 }
 
