@@ -190,7 +190,11 @@ GM_FN void gm_delta_decays(struct gm_delta z, struct gm_delta_span span,
     for (gm_u64 i = 0; i < z.key_dim; i++)
         read[0] += gm_delta_dot(state + i * z.value_dim, z.value_dim, dstate + i * z.value_dim);
     gm_line_load(read + 1, span.end - span.first, terms + GM_DELTA_CHUNK, GM_DELTA_TERMS);
-    for (gm_u64 t = span.end - span.first; t-- > 0;) {
+    /* All work-items count from the same number: Intel's compiler for CPUs vectorizes the loop
+       wrongly if each begins at the length of its own chunk. */
+    for (gm_u64 t = GM_DELTA_CHUNK; t-- > 0;) {
+        if (span.first + t >= span.end)
+            continue;
         float decay = factors[gate + t * step];
         for (gm_u64 s = 0; s <= t; s++)
             read[s] = gm_delta_decayed(read[s] + terms[t * GM_DELTA_TERMS + s], decay);
