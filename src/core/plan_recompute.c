@@ -247,7 +247,10 @@ static bool drop_try(struct chooser *c, gm_value value, double bound_bytes, doub
 
 static void drops_choose(struct chooser *c, double bound_bytes, struct gm_plan_moves *out)
 {
-    double flops_left = (double)gm_program_flops(c->program) * GM_PLAN_RECOMPUTE_PERCENT / 100;
+    /* What the bands compute twice is no part of the task, and has used some of the share. */
+    const double twice = (double)c->from->recompute_flops;
+    double flops_left =
+        ((double)gm_program_flops(c->program) - twice) * GM_PLAN_RECOMPUTE_PERCENT / 100 - twice;
     for (uint32_t n = 0; n < c->program->node_count; n++)
         c->members[n] = (struct member){.flops = c->members[n].flops, .parent = n};
     for (uint32_t i = 0; i < c->candidate_count; i++)
@@ -305,25 +308,6 @@ static enum gm_status bound_try(struct chooser *c, double bound_bytes, struct be
     return GM_OK;
 }
 
-/* The same for a bound in between, which must also keep to the share of operations in the derived
-   program: drops_choose only estimates them. */
-static enum gm_status bound_refine(struct chooser *c, double bound_bytes, struct best *best,
-                                   struct gm_plan_moves *drops)
-{
-    struct best tried = *best;
-    GM_TRY(bound_try(c, bound_bytes, &tried, drops));
-    if (tried.peak_bytes == best->peak_bytes)
-        return GM_OK;
-    struct gm_derived *derived = gm_derive_recompute(c->from, *drops);
-    if (derived == NULL)
-        return GM_NO_MEMORY;
-    if ((double)derived->recompute_flops <=
-        (double)gm_program_flops(c->program) * GM_PLAN_RECOMPUTE_PERCENT / 100)
-        *best = tried;
-    gm_derived_free(derived);
-    return GM_OK;
-}
-
 static enum gm_status best_choose(struct chooser *c, struct gm_plan_moves *out)
 {
     struct best best = {0};
@@ -335,8 +319,8 @@ static enum gm_status best_choose(struct chooser *c, struct gm_plan_moves *out)
      */
     const double near_bytes = best.bound_bytes;
     if (near_bytes > 0) {
-        GM_TRY(bound_refine(c, 1.5 * near_bytes, &best, out));
-        GM_TRY(bound_refine(c, 0.75 * near_bytes, &best, out));
+        GM_TRY(bound_try(c, 1.5 * near_bytes, &best, out));
+        GM_TRY(bound_try(c, 0.75 * near_bytes, &best, out));
     }
     drops_choose(c, best.bound_bytes, out);
     return GM_OK;

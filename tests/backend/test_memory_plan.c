@@ -28,7 +28,9 @@ static struct gm_plan *plan_of(const struct gm_program *program, enum gm_trace t
     const struct gm_plan_limits limits = {device_bytes, host_bytes};
     cr_assert_eq(gm_plan_nearest(program, trace, limits, &plan, NULL), GM_OK);
     cr_assert_leq(plan->host_bytes, host_bytes);
-    cr_assert_leq((double)plan->recompute_flops, 0.351 * (double)gm_program_flops(program) + 64);
+    cr_assert_leq((double)plan->recompute_flops, 0.351 * (double)gm_program_flops(program) + 64,
+                  "%llu operations beside %llu", (unsigned long long)plan->recompute_flops,
+                  (unsigned long long)gm_program_flops(program));
     return plan;
 }
 
@@ -278,6 +280,20 @@ static void dpo_try(struct gm_device *device, struct gm_device *reference,
     gm_plan_free(plan);
     limits_try(device, reference,
                &(struct subject){program, GM_PROFILE_EXACT, 1000, 1, false, false}, &seen);
+    gm_program_free(program);
+}
+
+/* DPO's bands run the head twice, which counts towards the share that plan_of checks. */
+Test(memory_plan, a_large_head_under_dpo_leaves_less_to_recompute)
+{
+    static const char qwen3[] =
+        "{\"model_type\":\"qwen3\",\"vocab_size\":151936,\"hidden_size\":1024,"
+        "\"intermediate_size\":3072,\"num_hidden_layers\":28,\"num_attention_heads\":16,"
+        "\"num_key_value_heads\":8,\"head_dim\":128,\"max_position_embeddings\":4096,"
+        "\"tie_word_embeddings\":true}";
+    struct gm_program *program =
+        shape_dpo_program(&(struct shape){qwen3, 2, 1024, 16, GM_DTYPE_BF16});
+    cr_assert_lt(bytes_of(program, GM_TRACE_ROOTS, 0, 0), 2500000000);
     gm_program_free(program);
 }
 
