@@ -1,6 +1,6 @@
 #!/bin/sh
-# gradmill demo as a newcomer meets it: what it says is there, and its keys stay out of git. How a
-# market goes on when workers die or lie is tested in tests/e2e. demo.sh GRADMILL
+# gradmill demo as a newcomer meets it: what it says is there, and its keys stay out of git.
+# tests/e2e/test_demo.sh disturbs it. demo.sh GRADMILL
 set -eu
 . tests/cli/lib.sh
 
@@ -23,8 +23,13 @@ for worker in worker-1 worker-2 house liar; do
 done
 counted=$(sed -n 's/^house *\([0-9]*\) tasks done.*/\1/p' out.txt)
 [ "${counted:-0}" -gt 12 ] || fail "the house has ${counted:-no} tasks: $(cat out.txt)"
-grep -q "worker: $counted tasks accepted in .* operations at .*FLOP/s\$" gradmill-demo/house.log ||
+logged=$(sed -n 's,.*worker: \([0-9]*\) tasks* accepted in .* operations at .*FLOP/s$,\1,p' gradmill-demo/house.log |
+    awk '{ sum += $1 } END { print sum }')
+[ "$logged" = "$counted" ] ||
     fail "the house's log has another count than $counted: $(cat gradmill-demo/house.log)"
+
+grep -q '^! worker-1 was killed' err.txt || fail "nobody was killed: $(cat err.txt)"
+grep -q '^liar  *unpaid: an audit proved' out.txt || fail "the liar was not caught: $(cat out.txt)"
 
 # Keys lie there.
 if [ -d .git ]; then
@@ -33,7 +38,7 @@ fi
 
 # The advice at the end can be followed.
 sed -n 's/^  gradmill /gradmill /p' out.txt >next.sh
-[ "$(wc -l <next.sh)" -ge 2 ] || fail "no advice: $(cat out.txt)"
+[ "$(wc -l <next.sh)" -eq 3 ] || fail "no advice: $(cat out.txt)"
 sed -i 's/train .*/& --threads 1/' next.sh
 PATH=$folder:$PATH sh -e next.sh >next.txt 2>&1 || { cat next.sh next.txt; fail "the advice at the end does not work"; }
 [ -f my-model/model.safetensors ] || fail "the advised training left no model"

@@ -97,6 +97,6 @@ bool gm_child_runs(struct gm_child *child)
     if (child->pid == 0)
         return false;
     if (waitpid(child->pid, &state, WNOHANG) == child->pid)
-        child->pid = 0;
+        *child = (struct gm_child){.code = exit_code(state)};
     return child->pid != 0;
 }

@@ -13,6 +13,7 @@ enum { GM_CHILD_ARGS_MAX = 40 };
 
 struct gm_child {
     pid_t pid; /* 0: not running */
+    int code;  /* as from gm_child_wait, once gm_child_runs has found it ended */
 };
 
 /* Starts `gradmill ARGS...`; `args` ends with NULL and has no program name. Output and errors are

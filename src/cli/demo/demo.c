@@ -1,6 +1,11 @@
 /* gradmill demo: the main job, end to end, on this machine: a broker, a house worker and workers
    train a small GPT on real text; one worker is killed while it holds a lease, one that lies joins,
-   and the weights are those of the same job run alone. */
+   and the weights are those of the same job run alone.
+
+   Nothing in that story is a race. The job gets its budget in instalments, and so stops halfway by
+   itself, before a gradient: one is leased only if the budget covers three, which leaves enough for
+   the update. All workers then leave. The one that is killed and the liar come alone, one after the
+   other, so each gets a gradient, and without a trusted worker the job cannot go on meanwhile. */
 #include <math.h>
 #include <signal.h>
 #include <stdio.h>
@@ -14,12 +19,15 @@
 #include "cli/progress.h"
 #include "cli/stop.h"
 #include "cli/verb.h"
+#include "client/terms.h"
 #include "train/file_hash.h"
 #include "trust/token_folder.h"
 #include "worker/server/earnings.h"
 
-enum { POLL_MS = 50, LEASE_POLL_MS = 1, NAME_COLUMNS = 10, TEXT_BYTES_MAX = 1 << 16 };
+enum { POLL_MS = 50, NAME_COLUMNS = 10, TEXT_BYTES_MAX = 1 << 16 };
 enum { SHOWN_NANO = 1000000 }; /* three decimals */
+
+enum act { ACT_FIRST_HALF, ACT_KILL, ACT_LIE, ACT_SECOND_HALF };
 
 struct story {
     struct gm_demo demo;
@@ -29,9 +37,8 @@ struct story {
     struct gm_progress progress;
     uint8_t job[GM_ID_BYTES];
     struct gm_job_view view;
-    const struct gm_demo_worker *killed;
-    bool liar_started;
-    bool liar_found;
+    uint64_t instalment_nano;
+    enum act act;
     struct gm_hash market_params;
     struct gm_hash alone_params;
     uint64_t start_ns;
@@ -48,59 +55,57 @@ static void tell(struct story *story, const char *text)
 
 /* ---- while the job runs ---- */
 
-static void worker_kill(struct story *story)
+static enum gm_status kill_begin(struct story *story, struct gm_error *err)
 {
-    for (uint64_t i = 0; i < story->demo.worker_count; i++) {
-        struct gm_demo_worker *worker = &story->demo.workers[i];
-        if (!gm_demo_worker_holds_lease(&story->demo, worker))
-            continue;
-        char text[128];
-        gm_child_signal(&worker->child, SIGKILL);
-        (void)gm_child_wait(&worker->child);
-        story->killed = worker;
-        (void)snprintf(text, sizeof text, "! %s was killed (SIGKILL) while it held a lease",
-                       worker->name);
-        tell(story, text);
-        return;
-    }
+    tell(story, "! the workers take a break, so that the next task goes to one that will crash");
+    gm_demo_workers_stop(&story->demo);
+    story->act = ACT_KILL;
+    return gm_demo_worker_start(&story->demo, &story->demo.workers[0], "crash", err);
 }
 
-static enum gm_status banned_look(struct story *story, struct gm_error *err)
+static enum gm_status lie_begin(struct story *story, struct gm_error *err)
 {
-    struct gm_message request = {.type = GM_MESSAGE_BROKER_ASK};
-    struct gm_reply reply;
-    GM_TRY(gm_market_ask(&story->demo.market, &request, GM_MESSAGE_BROKER_INFO, &reply, err));
-    struct gm_bytes banned = reply.message.broker_info.banned;
-    for (size_t at = 0; at + GM_KEY_BYTES <= banned.size_bytes; at += GM_KEY_BYTES) {
-        if (memcmp(banned.data + at, story->demo.liar.key.bytes, GM_KEY_BYTES) == 0)
-            story->liar_found = true;
-    }
-    gm_reply_fini(&reply);
-    if (story->liar_found)
-        tell(story, "! the fraud was proven, and the liar's key is banned");
-    return GM_OK;
+    if (story->demo.workers[0].child.code != 128 + SIGKILL)
+        return gm_error_set(err, GM_INTERNAL, "worker-1 ended before it had a lease");
+    tell(story, "! worker-1 was killed (SIGKILL) while it held a lease");
+    tell(story, "! a worker that lies about its gradients joins, and gets the next task");
+    story->act = ACT_LIE;
+    return gm_demo_worker_start(&story->demo, &story->demo.liar, "scaled", err);
 }
 
-/* What happens at which point of the job. */
+/* A worker ends when it hears of its ban. */
+static enum gm_status lie_end(struct story *story, struct gm_error *err)
+{
+    char proof[GM_DEMO_PATH_MAX];
+    if (story->demo.liar.child.code != gm_status_exit_code(GM_REFUSED) ||
+        !gm_demo_proof(&story->demo, proof))
+        return gm_error_set(err, GM_INTERNAL, "the liar ended before it was caught");
+    tell(story, "! the fraud was proven, and the liar's key is banned; the others return");
+    story->act = ACT_SECOND_HALF;
+    return gm_demo_workers_start(&story->demo, 1, err);
+}
+
 static enum gm_status events_play(struct story *story, struct gm_error *err)
 {
-    const struct gm_job_view *view = &story->view;
-    if (!story->liar_started && view->step * 3 >= view->step_count) {
-        GM_TRY(gm_demo_worker_start(&story->demo, &story->demo.liar, "scaled", err));
-        story->liar_started = true;
-        tell(story, "! a worker that lies about its gradients joins");
+    struct gm_demo *demo = &story->demo;
+    if (gm_job_view_needs_credits(&story->view)) {
+        if (story->act == ACT_FIRST_HALF)
+            GM_TRY(kill_begin(story, err));
+        return gm_demo_budget_add(demo, story->job, story->instalment_nano, err);
     }
-    if (story->killed == NULL && view->step * 2 >= view->step_count)
-        worker_kill(story);
-    if (story->liar_started && !story->liar_found)
-        GM_TRY(banned_look(story, err));
+    if (story->act == ACT_KILL && !gm_child_runs(&demo->workers[0].child))
+        return lie_begin(story, err);
+    if (story->act == ACT_LIE && !gm_child_runs(&demo->liar.child))
+        return lie_end(story, err);
     return GM_OK;
 }
 
 static enum gm_status job_watch(struct story *story, struct gm_error *err)
 {
     struct gm_market *market = &story->demo.market;
-    for (;;) {
+    for (;; gm_clock_wait_ms(POLL_MS)) {
+        if (!gm_child_runs(&story->demo.broker))
+            return gm_error_set(err, GM_PEER, "the broker has ended");
         GM_TRY(gm_job_view_get(market, story->job, &story->view, err));
         const struct gm_job_view *view = &story->view;
         struct gm_progress_figures figures = {
@@ -117,8 +122,6 @@ static enum gm_status job_watch(struct story *story, struct gm_error *err)
         if (atomic_load(&story->stop.asked))
             return gm_error_set(err, GM_CANCELLED, "stopped");
         GM_TRY(events_play(story, err));
-        bool hunting = story->killed == NULL && view->step * 2 >= view->step_count;
-        gm_clock_wait_ms(hunting ? LEASE_POLL_MS : POLL_MS);
     }
 }
 
@@ -236,19 +239,14 @@ static void worker_tell(const struct story *story, const struct gm_demo_worker *
                   more);
 }
 
-static void workers_tell(const struct story *story, bool proof)
+static void workers_tell(const struct story *story)
 {
     const struct gm_demo *demo = &story->demo;
     for (uint64_t i = 0; i < demo->worker_count; i++)
-        worker_tell(story, &demo->workers[i],
-                    &demo->workers[i] == story->killed ? "; killed during a task" : "");
+        worker_tell(story, &demo->workers[i], i == 0 ? "; killed during a task" : "");
     worker_tell(story, &demo->house, "; the operator's trusted worker");
-    if (story->liar_found)
-        fact_tell(demo->liar.name, "unpaid: %s, and its key is banned",
-                  proof ? "an audit proved its gradients wrong"
-                        : "a replay showed that its gradients were wrong");
-    else if (story->liar_started)
-        worker_tell(story, &demo->liar, "; it joined too late to lie");
+    fact_tell(demo->liar.name,
+              "unpaid: an audit proved its gradients wrong, and its key is banned");
 }
 
 static void end_tell(const struct story *story)
@@ -257,7 +255,6 @@ static void end_tell(const struct story *story)
     char proof[GM_DEMO_PATH_MAX];
     const char *folder = story->demo.folder;
     const char *program = story->program;
-    bool proven = gm_demo_proof(&story->demo, proof);
     fact_tell("market", "%s", gm_hash_hex(hex, &story->market_params));
     fact_tell("alone", "%s", gm_hash_hex(hex, &story->alone_params));
     gm_screen_say(stdout, 0,
@@ -265,7 +262,7 @@ static void end_tell(const struct story *story)
                   (double)story->view.loss_first, (double)story->view.loss_last,
                   (double)story->view.loss_validation);
     (void)putchar('\n');
-    workers_tell(story, proven);
+    workers_tell(story);
     (void)putchar('\n');
     fact_tell("model", "%s/model/model.safetensors (transformers loads it)", folder);
     fact_tell("receipts", "%s/worker-1/receipts (signed by the broker)", folder);
@@ -273,7 +270,7 @@ static void end_tell(const struct story *story)
     (void)printf("\nNext, for example:\n"
                  "  %s generate %s/model --prompt \"You may \"\n",
                  program, folder);
-    if (proven)
+    if (gm_demo_proof(&story->demo, proof))
         (void)printf("  %s verify %s\n", program, proof);
     (void)printf("  %s train %s/job.json --out my-model\n", program, folder);
 }
@@ -286,9 +283,9 @@ static void end_print_json(const struct story *story)
     gm_figure_print("loss_first", story->view.loss_first);
     gm_figure_print("loss_last", story->view.loss_last);
     gm_figure_print("loss_validation", story->view.loss_validation);
-    (void)printf(",\"reissued\":%llu,\"rejected\":%llu,\"rewinds\":%llu,\"liar_banned\":%s",
+    (void)printf(",\"reissued\":%llu,\"rejected\":%llu,\"rewinds\":%llu,\"liar_banned\":true",
                  (unsigned long long)story->view.reissued, (unsigned long long)story->view.rejected,
-                 (unsigned long long)story->view.rewinds, story->liar_found ? "true" : "false");
+                 (unsigned long long)story->view.rewinds);
     gm_figure_print_text("folder", story->demo.folder);
     (void)printf(",\"seconds\":%.1f}\n",
                  (double)(gm_clock_monotonic_ns() - story->start_ns) * 1e-9);
@@ -299,7 +296,9 @@ static enum gm_status market_tell(struct story *story, struct gm_error *err)
     char path[GM_DEMO_PATH_MAX];
     struct gm_market_sent sent;
     char text[160];
-    const struct gm_market_budget budget = {.nano = GM_DEMO_BUDGET_NANO, .redo_ppm = GM_REDO_PPM};
+    struct gm_market_quote quoted;
+    struct gm_market_budget budget = {.redo_ppm = GM_REDO_PPM};
+    const struct gm_job_source source = {.path = path};
     GM_TRY(gm_demo_path(&story->demo, "job.json", NULL, path, err));
     (void)snprintf(text, sizeof text,
                    "a broker, a trusted worker and %llu worker%s train a byte-level GPT on the "
@@ -311,13 +310,14 @@ static enum gm_status market_tell(struct story *story, struct gm_error *err)
         (void)snprintf(text, sizeof text, "status page at %s", story->demo.page);
         tell(story, text);
     }
-    GM_TRY(gm_market_submit(&story->demo.market, &(struct gm_job_source){.path = path}, &budget,
-                            &sent, err));
+    GM_TRY(gm_market_quote_job(&story->demo.market, &source, &budget, &quoted, err));
+    budget.nano = story->instalment_nano = (uint64_t)(quoted.quote.cost_nano / 2);
+    GM_TRY(gm_market_submit(&story->demo.market, &source, &budget, &sent, err));
     memcpy(story->job, sent.id, GM_ID_BYTES);
     gm_progress_init(&story->progress, (uint32_t)story->demo.steps, story->demo.json);
     GM_TRY(job_watch(story, err));
-    if (story->liar_started && !story->liar_found)
-        GM_TRY(banned_look(story, err));
+    if (story->act != ACT_SECOND_HALF)
+        return gm_error_set(err, GM_INTERNAL, "the job ended on half of its quoted cost");
     for (uint64_t i = 0; i < story->demo.worker_count; i++)
         story->demo.workers[i].earned_nano =
             gm_demo_earned_nano(&story->demo, &story->demo.workers[i]);
@@ -334,6 +334,7 @@ static enum gm_status story_tell(struct story *story, const char *folder, struct
 {
     GM_TRY(gm_stop_start(&story->stop, (struct gm_stop_calls){.ctx = NULL}, err));
     story->stopping = true;
+    story->demo.stop = &story->stop.asked;
     GM_TRY(gm_demo_stage(&story->demo, folder, err));
     enum gm_status status = gm_demo_start(&story->demo, err);
     if (status == GM_OK)

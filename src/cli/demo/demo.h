@@ -21,6 +21,7 @@ struct gm_demo {
     uint64_t steps;
     uint64_t seed;
     bool json;
+    const atomic_bool *stop; /* the user has asked for it */
     char address[64];
     char page[64]; /* where the broker shows what it does; empty: nothing here can */
     struct gm_key_public broker_key;
@@ -33,8 +34,8 @@ struct gm_demo {
     bool market_open, operator_open;
 };
 
-/* Credits that mean nothing: so many are there for the job, and one TFLOPS-hour costs so many. */
-#define GM_DEMO_BUDGET_NANO (100 * GM_CREDIT_NANO)
+/* Credits that mean nothing: so many are the buyer's, and one TFLOPS-hour costs so many. */
+#define GM_DEMO_BUDGET_NANO (10000 * GM_CREDIT_NANO)
 #define GM_DEMO_PRICE       "10000"
 
 /* "folder/name", or "folder/name/more" when `more` is not NULL. */
@@ -49,11 +50,15 @@ enum gm_status gm_demo_start(struct gm_demo *demo, struct gm_error *err) GM_MUST
 /* One worker more; `drill` is NULL for an honest one. */
 enum gm_status gm_demo_worker_start(struct gm_demo *demo, struct gm_demo_worker *worker,
                                     const char *drill, struct gm_error *err) GM_MUST_USE;
-/* Whether the worker computes a task that it has not yet attested: it keeps a lease token at once,
-   and a receipt when the attestation was taken. */
-bool gm_demo_worker_holds_lease(const struct gm_demo *demo, const struct gm_demo_worker *worker);
-/* The broker's proof of a lie, as a short pattern, "folder/broker/fraud/4f1c*"; false: it has none,
-   as a replay was quicker than the audit. */
+/* The trusted worker, and the others from number `first` on. */
+enum gm_status gm_demo_workers_start(struct gm_demo *demo, uint64_t first,
+                                     struct gm_error *err) GM_MUST_USE;
+/* Ends all workers, which finish or give back what they hold. */
+void gm_demo_workers_stop(struct gm_demo *demo);
+enum gm_status gm_demo_budget_add(struct gm_demo *demo, const uint8_t job[static GM_ID_BYTES],
+                                  uint64_t nano, struct gm_error *err) GM_MUST_USE;
+/* The broker's proof of a lie, as a short pattern, "folder/broker/fraud/4f1c*"; false: it has none.
+ */
 bool gm_demo_proof(const struct gm_demo *demo, char out[static GM_DEMO_PATH_MAX]);
 /* What the worker has earned; 0 if nobody answers. */
 uint64_t gm_demo_earned_nano(struct gm_demo *demo, const struct gm_demo_worker *worker);

@@ -11,10 +11,9 @@
 #include "base/mem.h"
 #include "cli/demo/demo.h"
 #include "trust/random.h"
-#include "trust/token_folder.h"
 #include "web/http.h"
 
-enum { FOLDERS_MAX = 1000, READY_WAIT_MS = 20000, READY_POLL_MS = 20 };
+enum { FOLDERS_MAX = 1000, READY_POLL_MS = 20, PATIENCE_MS = 10 * 60 * 1000 };
 
 /* ---- files ---- */
 
@@ -197,21 +196,34 @@ static enum gm_status broker_start(struct gm_demo *demo, struct gm_error *err)
     GM_TRY(gm_demo_path(demo, "house.pub", NULL, house, err));
     GM_TRY(gm_demo_path(demo, "broker", NULL, dir, err));
     GM_TRY(gm_demo_path(demo, "broker.log", NULL, log, err));
-    const char *const args[] = {"broker",      "--listen", "tcp://127.0.0.1:0",
-                                "--dir",       dir,        "--key",
-                                key,           "--house",  house,
-                                "--heartbeat", "500ms",    "--price",
-                                GM_DEMO_PRICE, "--json",   gm_http_possible() ? "--http" : NULL,
-                                "127.0.0.1:0", NULL};
+    const char *const args[] = {"broker",
+                                "--listen",
+                                "tcp://127.0.0.1:0",
+                                "--dir",
+                                dir,
+                                "--key",
+                                key,
+                                "--house",
+                                house,
+                                "--heartbeat",
+                                "500ms",
+                                "--segments",
+                                "never",
+                                "--price",
+                                GM_DEMO_PRICE,
+                                "--json",
+                                gm_http_possible() ? "--http" : NULL,
+                                "127.0.0.1:0",
+                                NULL};
     GM_TRY(gm_child_start(&demo->broker, args, log, err));
-    for (int waited_ms = 0; waited_ms < READY_WAIT_MS; waited_ms += READY_POLL_MS) {
-        if (address_read(demo, log))
-            return GM_OK;
+    while (!address_read(demo, log)) {
+        if (atomic_load(demo->stop))
+            return gm_error_set(err, GM_CANCELLED, "stopped");
         if (!gm_child_runs(&demo->broker))
-            break;
+            return gm_error_set(err, GM_PEER, "the broker did not start; %s says why", log);
         gm_clock_wait_ms(READY_POLL_MS);
     }
-    return gm_error_set(err, GM_PEER, "the broker did not start; %s says why", log);
+    return GM_OK;
 }
 
 enum gm_status gm_demo_worker_start(struct gm_demo *demo, struct gm_demo_worker *worker,
@@ -228,14 +240,25 @@ enum gm_status gm_demo_worker_start(struct gm_demo *demo, struct gm_demo_worker 
     GM_TRY(gm_demo_path(demo, file, NULL, log, err));
     GM_TRY(gm_demo_path(demo, worker->name, NULL, dir, err));
     GM_TRY(gm_demo_path(demo, "broker.pub", NULL, broker, err));
-    const char *const args[] = {"worker",      "--broker",
-                                demo->address, "--broker-key",
-                                broker,        "--key",
-                                key,           "--dir",
-                                dir,           "--threads",
-                                "1",           "--priority",
-                                "normal",      drill != NULL ? "--lie" : NULL,
-                                drill,         NULL};
+    /* A drill has another slot, which nothing that was measured before can keep from a task. */
+    const char *const args[] = {"worker",
+                                "--broker",
+                                demo->address,
+                                "--broker-key",
+                                broker,
+                                "--key",
+                                key,
+                                "--dir",
+                                dir,
+                                "--threads",
+                                "1",
+                                "--priority",
+                                "normal",
+                                "--slot",
+                                drill != NULL ? "1" : "0",
+                                drill != NULL ? "--lie" : NULL,
+                                drill,
+                                NULL};
     return gm_child_start(&worker->child, args, log, err);
 }
 
@@ -249,6 +272,20 @@ static enum gm_status credit_give(struct gm_demo *demo, const struct gm_key_publ
     memcpy(request.credit.key, requester->bytes, GM_KEY_BYTES);
     request.credit.nano = GM_DEMO_BUDGET_NANO;
     GM_TRY(gm_market_ask(&demo->operator, & request, GM_MESSAGE_OK, &reply, err));
+    gm_reply_fini(&reply);
+    return GM_OK;
+}
+
+enum gm_status gm_demo_budget_add(struct gm_demo *demo, const uint8_t job[static GM_ID_BYTES],
+                                  uint64_t nano, struct gm_error *err)
+{
+    struct gm_message request = {
+        .type = GM_MESSAGE_BUDGET,
+        .budget = {.nano = nano, .price_max = GM_AS_IT_IS, .redo_ppm = GM_AS_IT_IS}};
+    struct gm_reply reply;
+    gm_random_fill(request.budget.request, GM_ID_BYTES);
+    memcpy(request.budget.job, job, GM_ID_BYTES);
+    GM_TRY(gm_market_ask(&demo->market, &request, GM_MESSAGE_OK, &reply, err));
     gm_reply_fini(&reply);
     return GM_OK;
 }
@@ -274,36 +311,23 @@ static enum gm_status market_connect(struct gm_demo *demo, struct gm_error *err)
     GM_TRY(gm_demo_path(demo, "broker.key", NULL, path, err));
     GM_TRY(gm_market_connect(demo->address, &demo->broker_key, path, &demo->operator, err));
     demo->operator_open = true;
+    demo->market.transfer.patience_ms = demo->operator.transfer.patience_ms = PATIENCE_MS;
+    demo->market.transfer.stop = demo->operator.transfer.stop = demo->stop;
     return credit_give(demo, &demo->market.key.public_key, err);
+}
+
+enum gm_status gm_demo_workers_start(struct gm_demo *demo, uint64_t first, struct gm_error *err)
+{
+    for (uint64_t i = first; i < demo->worker_count; i++)
+        GM_TRY(gm_demo_worker_start(demo, &demo->workers[i], NULL, err));
+    return gm_demo_worker_start(demo, &demo->house, NULL, err);
 }
 
 enum gm_status gm_demo_start(struct gm_demo *demo, struct gm_error *err)
 {
     GM_TRY(broker_start(demo, err));
-    GM_TRY(gm_demo_worker_start(demo, &demo->house, NULL, err));
-    for (uint64_t i = 0; i < demo->worker_count; i++)
-        GM_TRY(gm_demo_worker_start(demo, &demo->workers[i], NULL, err));
+    GM_TRY(gm_demo_workers_start(demo, 0, err));
     return market_connect(demo, err);
-}
-
-/* How many more leases than results. */
-static enum gm_status lease_count(void *ctx, const char *file, struct gm_bytes token,
-                                  struct gm_error *err)
-{
-    long *held = ctx;
-    enum gm_token_kind kind = gm_token_kind_of(token);
-    (void)file;
-    (void)err;
-    *held += (kind == GM_TOKEN_LEASE) - (kind == GM_TOKEN_ATTESTATION);
-    return GM_OK;
-}
-
-bool gm_demo_worker_holds_lease(const struct gm_demo *demo, const struct gm_demo_worker *worker)
-{
-    char path[GM_DEMO_PATH_MAX];
-    long held = 0;
-    return gm_demo_path(demo, worker->name, "receipts", path, NULL) == GM_OK &&
-           gm_token_folder_read(path, lease_count, &held, NULL) == GM_OK && held > 0;
 }
 
 bool gm_demo_proof(const struct gm_demo *demo, char out[static GM_DEMO_PATH_MAX])
@@ -324,16 +348,10 @@ bool gm_demo_proof(const struct gm_demo *demo, char out[static GM_DEMO_PATH_MAX]
     return found;
 }
 
-void gm_demo_stop(struct gm_demo *demo)
+void gm_demo_workers_stop(struct gm_demo *demo)
 {
     struct gm_child *children[GM_DEMO_WORKERS_MAX + 2];
     size_t count = 0;
-    if (demo->market_open)
-        gm_market_close(&demo->market);
-    if (demo->operator_open)
-        gm_market_close(&demo->operator);
-    demo->market_open = false;
-    demo->operator_open = false;
     for (uint64_t i = 0; i < demo->worker_count; i++)
         children[count++] = &demo->workers[i].child;
     children[count++] = &demo->house.child;
@@ -342,7 +360,17 @@ void gm_demo_stop(struct gm_demo *demo)
         gm_child_signal(children[i], SIGTERM);
     for (size_t i = 0; i < count; i++)
         (void)gm_child_wait(children[i]);
-    /* Last: the others finish or give back what they hold. */
+}
+
+void gm_demo_stop(struct gm_demo *demo)
+{
+    if (demo->market_open)
+        gm_market_close(&demo->market);
+    if (demo->operator_open)
+        gm_market_close(&demo->operator);
+    demo->market_open = false;
+    demo->operator_open = false;
+    gm_demo_workers_stop(demo);
     gm_child_signal(&demo->broker, SIGTERM);
     (void)gm_child_wait(&demo->broker);
 }

@@ -1,5 +1,6 @@
 /* What a slot's work lane does: runs tasks, answers for them, uploads what came of them, opens a
    lost device again. */
+#include <signal.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -93,6 +94,8 @@ static enum gm_status lease_begin(struct gm_slot *slot, const struct gm_lane_job
     gm_buf_fini(&slot->answer);
     bool lying = slot->run_count++ >= config->lie_after;
     slot->lie = lying ? config->lie : GM_LIE_NONE;
+    if (slot->lie == GM_LIE_CRASH)
+        (void)raise(SIGKILL);
     gm_lie_set(slot->executor, slot->lie);
     slot->source.chain = job->chain;
     return GM_OK;
