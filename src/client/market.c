@@ -157,6 +157,7 @@ enum gm_status gm_job_view_get(struct gm_market *market, const uint8_t id[static
     memcpy(out->job, info->job, GM_ID_BYTES);
     text_copy(out->name, sizeof out->name, info->name);
     text_copy(out->text, sizeof out->text, info->text);
+    text_copy(out->setback, sizeof out->setback, info->setback);
     text_copy(out->profile, sizeof out->profile, info->profile);
     gm_reply_fini(&reply);
     if (out->given_nano != 0)

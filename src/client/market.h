@@ -111,7 +111,7 @@ struct gm_job_view {
     uint64_t state, step, step_count;
     float loss_first, loss_last, loss_validation; /* NaN: not known */
     uint64_t tokens_per_s, workers, reissued, rejected, rewinds;
-    char text[GM_WIRE_TEXT_MAX + 1];
+    char text[GM_WIRE_TEXT_MAX + 1], setback[GM_WIRE_TEXT_MAX + 1];
     char profile[32];
     uint64_t kept_unix_ms; /* until then an ended job is there; 0: not known, or for good */
     uint64_t given_nano, left_nano;   /* of its budget */

@@ -157,6 +157,7 @@ static const struct gm_field job_info_fields[] = {
     NEWER(job_info, replicas, GM_FEATURE_DILOCO),
     NEWER(job_info, inner_steps, GM_FEATURE_DILOCO),
     NEWER(job_info, inner_step_count, GM_FEATURE_DILOCO),
+    FIELD(TEXT, job_info, setback, GM_WIRE_TEXT_MAX, 1, GM_FEATURE_SETBACK),
     END};
 static const struct gm_field job_list_fields[] = {
     FIELD(TEXT, job_list, match, GM_WIRE_TEXT_MAX, 1, GM_FEATURE_MEMBERS),

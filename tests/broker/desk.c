@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "../market/step.h"
 #include "broker/server/store/requests.h"
 
 static bool blob_has(void *ctx, const struct gm_hash *root)
@@ -106,7 +107,8 @@ void gm_desk_event(struct gm_desk *desk, struct gm_broker_event *event)
     event->features = desk->features;
     event->random[0] = (uint8_t)desk->handle;
     event->random[1] = (uint8_t)(desk->handle >> 8);
-    cr_assert_eq(gm_broker_step(desk->broker, event, &desk->out), GM_OK, "%s", desk->out.err.text);
+    cr_assert_eq(gm_test_broker_step(desk->broker, event, &desk->out), GM_OK, "%s",
+                 desk->out.err.text);
     cr_assert_eq(gm_store_apply(desk->store, desk->out.entries, desk->out.entry_count, NULL),
                  GM_OK);
     desk->proof_count += desk->out.proof_count;

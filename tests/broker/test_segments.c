@@ -326,8 +326,15 @@ Test(segments, a_restarted_worker_does_not_wait_for_its_old_lease)
     open_with(700);
     cr_assert(run_begin(&market, FIRST, &run));
     run_commit(&market, &run, 2);
+    cr_assert_eq(info().step, 2);
     cr_assert(run_begin(&market, FIRST, &run));
     cr_assert_eq(run.plan.first, 0);
+    cr_assert_eq(info().step, 0);
+    cr_assert(market_explains(&market, "because a segment is void (its worker has lost it)"));
+    run_commit(&market, &run, 1);
+    cr_assert_gt(info().setback.size_bytes, 0);
+    run_commit(&market, &run, 1);
+    cr_assert_eq(info().setback.size_bytes, 0);
 }
 
 Test(segments, two_keys_end_a_job_that_diverges)

@@ -76,6 +76,7 @@ blobs_lose
 paused_start
 submit_again
 grep -q "goes back from step $step to step 0" "$dir/broker.log" || fail "it did not begin again"
+job_says 'because the broker lost the blobs' || job_at "$step" || fail "the job does not say why it went back"
 blobs_lose
 paused_start
 submit_again --id first

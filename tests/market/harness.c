@@ -7,6 +7,7 @@
 #include "broker/server/store/requests.h"
 #include "broker/state/table.h"
 #include "sim_state.h"
+#include "step.h"
 #include "trust/blake3.h"
 
 static bool blob_has(void *ctx, const struct gm_hash *root)
@@ -184,9 +185,9 @@ bool gm_sim_broker_event(struct gm_sim *sim, struct gm_broker_event *event)
     gm_sim_random_bytes(sim, event->random, sizeof event->random);
     gm_broker_out_reset(&sim->out);
     sim->event_count++;
-    cr_assert_eq(gm_broker_step(sim->broker, event, &sim->out), GM_OK, "seed %llu, event %llu: %s",
-                 (unsigned long long)sim->options.seed, (unsigned long long)sim->event_count,
-                 sim->out.err.text);
+    cr_assert_eq(gm_test_broker_step(sim->broker, event, &sim->out), GM_OK,
+                 "seed %llu, event %llu: %s", (unsigned long long)sim->options.seed,
+                 (unsigned long long)sim->event_count, sim->out.err.text);
     bool dies = gm_sim_chance(sim, sim->options.crash_ppm);
     bool stores = !dies || gm_sim_chance(sim, 500000);
     if (stores)

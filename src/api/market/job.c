@@ -136,13 +136,27 @@ static enum gm_status status_tell(struct watch *watch, struct gm_error *err)
     return GM_OK;
 }
 
+/* A broker does not know what a failover has cost it, and older ones give no reason. */
+static void setback_tell(const struct watch *watch, uint64_t step_before)
+{
+    const struct gm_job_view *view = &watch->view;
+    if (view->step < step_before)
+        gm_call_log(watch->buyer->call, GM_LOG_WARN,
+                    "the job went back from %s %llu to %llu, because %s", gm_job_view_unit(view),
+                    (unsigned long long)step_before, (unsigned long long)view->step,
+                    view->setback[0] != '\0' ? view->setback
+                                             : "a worker or the broker lost the later state");
+}
+
 static enum gm_status watch_run(struct watch *watch, struct gm_error *err)
 {
     struct gm_job_view *view = &watch->view;
     uint8_t id[GM_ID_BYTES];
     GM_TRY(gm_buyer_job_find(watch->buyer, GM_JOB_ONLY, id, err));
     for (;; gm_clock_wait_ms(POLL_MS)) {
+        const uint64_t step_before = view->step;
         GM_TRY(gm_job_view_get(&watch->buyer->market, id, view, err));
+        setback_tell(watch, step_before);
         const bool ended = view->state != GM_JOB_RUNNING && !view->rechecking;
         GM_TRY(curve_tell(watch, ended, err));
         GM_TRY(status_tell(watch, err));

@@ -88,6 +88,7 @@ enum gm_status gm_broker_job_ask(struct gm_broker *broker, const struct gm_msg_j
     GM_TRY(text_copy(broker, job->loaded ? gm_profile_name(job->recipe.profile) : "",
                      &reply.job_info.profile));
     GM_TRY(text_copy(broker, text, &reply.job_info.text));
+    GM_TRY(text_copy(broker, gm_broker_setback_why(job), &reply.job_info.setback));
     return gm_broker_out_reply(broker->out, broker->event->handle, &reply);
 }
 

@@ -324,6 +324,14 @@ static void evaluation_append(const struct gm_broker_job *job, char out[static G
                  "unusable");
 }
 
+static void setback_append(const struct gm_broker_job *job, char out[static GM_WIRE_TEXT_MAX])
+{
+    const size_t length = strlen(out);
+    if (gm_broker_setback_why(job)[0] != '\0')
+        snprintf(out + length, GM_WIRE_TEXT_MAX - length,
+                 "; it fell back to an earlier state, because %s", gm_broker_setback_why(job));
+}
+
 void gm_broker_job_text(const struct gm_broker *broker, const struct gm_broker_job *job,
                         uint64_t mono_ms, char out[static GM_WIRE_TEXT_MAX])
 {
@@ -332,6 +340,7 @@ void gm_broker_job_text(const struct gm_broker *broker, const struct gm_broker_j
     evaluation_append(job, out);
     empty_rounds_append(job, out);
     gm_broker_restore_tell(job, broker->config.currency, out);
+    setback_append(job, out);
     const char *more = "";
     if (job->loaded && job->recipe.profile == GM_PROFILE_PRIVATE)
         more = "; private/1: gradients unchecked";

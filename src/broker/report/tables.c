@@ -66,6 +66,7 @@ void gm_broker_job_row(const struct gm_broker *broker, const struct gm_broker_jo
     gm_row_text(row, "profile", job->loaded ? gm_profile_name(job->recipe.profile) : "?");
     gm_row_count(row, "step", step);
     gm_row_count(row, "steps", steps);
+    gm_row_text(row, "setback", gm_broker_setback_why(job));
     gm_row_count(row, "replicas", job->recipe.diloco.replicas);
     gm_row_count(row, "inner_steps", job->recipe.diloco.inner_steps);
     gm_row_real(row, "progress", steps > 0 ? (double)step / steps : 0);

@@ -135,8 +135,10 @@ enum gm_status gm_broker_job_end(struct gm_broker *broker, struct gm_broker_job 
     job->budget.stopped_unix_ms = 0;
     job->dirty = true;
     GM_TRY(gm_broker_tasks_close(broker, job, 0));
-    if (behind) /* what is kept is whole */
+    if (behind) { /* what is kept is whole */
+        gm_broker_setback_note(job, "the state of its last step had not arrived whole");
         GM_TRY(gm_broker_job_step_back(broker, job));
+    }
     if (gm_broker_job_repeats(job))
         gm_broker_job_step_set(job, gm_broker_job_head(job));
     GM_TRY(gm_broker_budget_end(broker, job));

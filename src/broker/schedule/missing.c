@@ -335,6 +335,7 @@ static enum gm_status job_fall_back(struct gm_broker *broker, struct gm_broker_j
                               "because blobs are lost",
                               job->recipe.name, job->step, kept.step));
     GM_TRY(gm_broker_tasks_close(broker, job, kept.step));
+    gm_broker_setback_note(job, "the broker lost the blobs of later steps");
     GM_TRY(gm_broker_unanswered_drop(broker, &job->id, NULL)); /* their inputs may be missing */
     GM_TRY(loss_refund(broker, job, kept.spent_nano));
     GM_TRY(steps_drop(broker, job, kept.step));

@@ -114,6 +114,8 @@ enum gm_status gm_broker_segment_void(struct gm_broker *broker, struct gm_broker
         size_t at = 0;
         if ((next = gm_broker_segment_next(job, segment, GM_SEGMENT_TRAIN, &at)) != NULL)
             GM_TRY(gm_broker_segment_void(broker, job, next, "the segment before it is void"));
+        if (gm_broker_segment_done(segment) > 0)
+            gm_broker_setback_note(job, "a segment is void (%s)", why);
         GM_TRY(losses_forget(job, segment));
         job->step_mono_ms = broker->event->now.mono_ms;
     }

@@ -206,6 +206,12 @@ struct gm_broker_job {
         uint32_t slot;
     } maker;
 
+    /* Why its progress has gone back, until it is at `step` again; of this process. */
+    struct gm_broker_setback {
+        uint32_t step;
+        char why[GM_WIRE_TEXT_MAX / 4];
+    } setback;
+
     uint64_t ended_mono_ms;
     uint64_t step_mono_ms;  /* when the running step began */
     uint64_t site_mono_ms;  /* under private/1: when a site has come last, or was given up */

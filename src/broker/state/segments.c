@@ -270,6 +270,21 @@ uint32_t gm_broker_job_progress(const struct gm_broker_job *job)
                : head;
 }
 
+void gm_broker_setback_note(struct gm_broker_job *job, const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(job->setback.why, sizeof job->setback.why, format, arguments);
+    va_end(arguments);
+    if (job->setback.step < gm_broker_job_progress(job))
+        job->setback.step = gm_broker_job_progress(job);
+}
+
+const char *gm_broker_setback_why(const struct gm_broker_job *job)
+{
+    return gm_broker_job_progress(job) < job->setback.step ? job->setback.why : "";
+}
+
 /* ---- storage ---- */
 
 static void numbers_put(struct gm_buf *out, const void *numbers, size_t count)

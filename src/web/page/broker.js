@@ -1,6 +1,6 @@
 /* The broker's page. Everything after the '#' of its address says what it shows, so that every view can be linked. */
 import { Chart, swatch } from "./chart.js";
-import { TABLES, isPaid, ownerLink, progressBar } from "./columns.js";
+import { TABLES, isPaid, ownerLink, progressBar, setbackNote } from "./columns.js";
 import { badge, facts, follow, html, load, panel, render, soft } from "./dom.js";
 import { dateTime, duration, loss, memory, metric, money, plural, shortKey, whole } from "./format.js";
 import { tablePath, tableView } from "./table.js";
@@ -148,7 +148,7 @@ async function jobPage({ id, query }) {
     title: job.name,
     content: [title("jobs", job.name, " ", badge(job.state)),
       facts("tiles", [
-        [unitOf([job]), [whole(job.step), progressBar(job)],
+        [unitOf([job]), [whole(job.step), progressBar(job), setbackNote(job)],
           `of ${whole(job.steps)}${job.seconds_left > 0 ? `, ${duration(job.seconds_left)} left` : ""}`],
         ["Training loss", loss(job.loss)], ["Validation loss", loss(job.loss_validation)],
         job.budget ? ["Cost", money(job.cost, currency), `of ${money(job.budget, currency)}`] : ["Cost", "Free"]]),
@@ -173,7 +173,7 @@ function runsTable(jobs, zoomed) {
       zoomed ? "Best validation shown" : "Best validation"]))),
     html("tbody", {}, jobs.map((job, color) => html("tr", { "data-key": job.id }, cells("td", [
       html("div", { class: "beside" }, swatch({ color }), html("a", { class: "clip", href: `#/jobs/${job.id}` }, job.name)),
-      ownerLink(job), badge(job.state), whole(job.step), loss(job.loss), loss(best(job))])))));
+      ownerLink(job), badge(job.state), [whole(job.step), setbackNote(job)], loss(job.loss), loss(best(job))])))));
 }
 
 async function comparePage({ query }) {

@@ -17,6 +17,13 @@ const stateColumn = (kind) => ({ title: "State", field: "state", kind, cell: (ro
 export const ownerLink = (job) => keyLink(`#/jobs?filter=${job.owner.slice(0, 16)}`, job.owner_name, job.owner);
 export const progressBar = (job) =>
   html("progress", { class: job.state, max: 1, value: job.progress, "aria-label": "Progress" });
+/* Why a job shows fewer steps than it did. A broker does not know what a failover has cost it. */
+const mostSteps = new Map();
+export function setbackNote(job) {
+  mostSteps.set(job.id, Math.max(job.step, mostSteps.get(job.id) ?? 0));
+  const why = job.setback || (job.step < mostSteps.get(job.id) && "a worker or the broker lost the later state");
+  return why && html("div", { class: "soft setback" }, `It fell back to an earlier state, because ${why}.`);
+}
 export const isPaid = (summary) => summary.price !== "0" || summary.ledger.issued !== "0";
 
 const jobs = (summary, picker) => ({
@@ -32,7 +39,8 @@ const jobs = (summary, picker) => ({
     { title: "Owner", field: "owner_name", kind: "wide owner", cell: ownerLink },
     stateColumn("wide"),
     { title: "Progress", field: "progress", kind: "wide",
-      cell: (job) => [progressBar(job), soft(`${whole(job.step)} / ${whole(job.steps)}${job.replicas > 0 ? " rounds" : ""}`)] },
+      cell: (job) => [progressBar(job), soft(`${whole(job.step)} / ${whole(job.steps)}${job.replicas > 0 ? " rounds" : ""}`),
+        setbackNote(job)] },
     lossColumn("Loss", "loss", ""),
     lossColumn("Validation", "loss_validation", "wide"),
     number("Time left", "seconds_left", duration, "wide extra"),
