@@ -365,6 +365,19 @@ static bool is_contested(const struct gm_faults *faults, const struct gm_faults_
     return false;
 }
 
+/* It repeats an accepted result. Such a lease delivers by attesting, and uploads nothing. */
+static bool is_replica(const struct gm_faults *faults, const struct gm_faults_lease *lease)
+{
+    for (size_t i = 0; i < faults->lease_count; i++) {
+        const struct gm_faults_lease *other = &faults->leases[i];
+        if (other != lease && other->job == lease->job && other->granted < lease->granted &&
+            gm_hash_equal(&other->task, &lease->task) &&
+            noted(faults, other, GM_FAULTS_ACCEPTED, true) != 0)
+            return true;
+    }
+    return false;
+}
+
 /* An honest worker's lease has no pay. These are the only reasons for which it may have none. */
 static void unpaid_check(struct gm_faults *faults, const struct gm_faults_lease *lease)
 {
@@ -379,7 +392,8 @@ static void unpaid_check(struct gm_faults *faults, const struct gm_faults_lease 
     GM_FAULTS_CHECK(faults, accepted == 0, "pay: lease %zu was accepted and is not paid", index);
     /* "A contested result is not paid": docs/reference/billing.md, When a job is cancelled. */
     if (faults->jobs[lease->job].cancelled != 0 && is_contested(faults, lease) &&
-        noted(faults, lease, GM_FAULTS_DELIVERED, true) != 0) {
+        noted(faults, lease, is_replica(faults, lease) ? GM_FAULTS_ATTESTED : GM_FAULTS_DELIVERED,
+              true) != 0) {
         faults->counts[GM_FAULTS_UNPAID_CONTESTED]++;
         return;
     }

@@ -100,7 +100,7 @@ void gm_sim_expect_alone(const struct gm_sim *sim, size_t index, const struct gm
                          enum gm_job_state state, uint32_t step, uint64_t seed);
 
 /* A story that is told over `count` seeds, from 1 on, tries so many of them. What it counts on the
-   way must then be more than `bound`; few trials promise nothing about that. */
+   way must then be more than `bound` for all `count`, or that part of it for fewer seeds. */
 uint64_t gm_sim_seeds(uint64_t count);
 void gm_sim_expect_more(uint64_t counted, uint64_t bound, const char *what);
 

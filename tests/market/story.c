@@ -68,15 +68,23 @@ void gm_sim_expect_alone(const struct gm_sim *sim, size_t index, const struct gm
     free(alone);
 }
 
+/* Of the story that this process tells. */
+static uint64_t seeds_all, seeds_tried;
+
 uint64_t gm_sim_seeds(uint64_t count)
 {
-    return gm_trials_few() ? 1 + count / 8 : count;
+    seeds_all = count;
+    seeds_tried = gm_trials_few() ? 1 + count / 8 : count;
+    return seeds_tried;
 }
 
 void gm_sim_expect_more(uint64_t counted, uint64_t bound, const char *what)
 {
-    if (!gm_trials_few())
-        cr_assert_gt(counted, bound, "%llu %s", (unsigned long long)counted, what);
+    cr_assert_gt(seeds_all, 0, "the story has not asked for its seeds");
+    cr_assert_gt(counted * seeds_all, bound * seeds_tried,
+                 "%llu %s in %llu seeds, expected more than %llu in %llu",
+                 (unsigned long long)counted, what, (unsigned long long)seeds_tried,
+                 (unsigned long long)bound, (unsigned long long)seeds_all);
 }
 
 struct gm_sim *gm_sim_run_to_end(const struct gm_sim_options *options)

@@ -289,7 +289,7 @@ Test(audits, who_is_disturbed_when_it_is_challenged_answers_after_all)
     gm_sim_expect_more(disturbed(GM_SIM_LID_RESTS, &silent), 20, "machines were needed");
     cr_assert_eq(silent, 0);
     const uint64_t slept = disturbed(GM_SIM_LID_SLEEPS, &silent);
-    gm_sim_expect_more(slept, silent, "lids were closed, and as many answers never came");
+    cr_assert_gt(slept, silent, "lids were closed, and as many answers never came");
 }
 
 /* A liar who is trusted, works in half the time, and leaves whenever the challenge is bad, beside
@@ -303,7 +303,7 @@ static void exits(enum gm_sim_lie lie, uint64_t *evaded, uint64_t *lids)
     job.step_count = 40;
     job.replay_ppm = 0;
     gm_lab_init(&lab, &job);
-    for (uint64_t seed = 1; seed <= gm_sim_seeds(4); seed++) {
+    for (uint64_t seed = 1; seed <= gm_sim_seeds(8); seed++) {
         struct gm_sim_options options = gm_sim_calm(&lab, 1, seed);
         options.worker_count = 2;
         options.liar_count = 1;
@@ -323,7 +323,7 @@ static void exits(enum gm_sim_lie lie, uint64_t *evaded, uint64_t *lids)
         *lids += gm_sim_lids(sim);
         gm_sim_free(sim);
     }
-    gm_sim_expect_more(honest, liar, "operations were earned honestly, and more by leaving");
+    cr_assert_gt(honest, liar, "operations were earned honestly, and more by leaving");
     gm_lab_fini(&lab);
 }
 

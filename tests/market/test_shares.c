@@ -189,7 +189,7 @@ Test(shares, larger_shards_in_the_single_job)
 Test(shares, a_trusted_worker_that_is_the_bottleneck)
 {
     replay_ppm = GM_PPM;
-    cr_assert_lt(expect_part((struct contest){32, 32, 0, 0, 3, 0.5, false, 25, 0}, 0.5), 0.9);
+    cr_assert_lt(expect_part((struct contest){32, 32, 0, 0, 3, 0.5, false, 25, 0}, 0.5), 0.7);
 }
 
 Test(shares, evaluations_keep_up_on_a_busy_trusted_worker)
