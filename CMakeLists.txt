@@ -21,6 +21,16 @@ if(GM_TESTS STREQUAL "AUTO" AND NOT GM_SANITIZE MATCHES "thread" AND NOT GM_FUZZ
   endif()
 endif()
 
+# `pip install .` builds for this machine alone, unless it is told otherwise. All architectures take half an hour.
+if(SKBUILD AND NOT GM_PORTABLE AND NOT DEFINED GM_CUDA_ARCHITECTURES)
+  execute_process(COMMAND sh ${PROJECT_SOURCE_DIR}/scripts/cuda-here OUTPUT_VARIABLE here OUTPUT_STRIP_TRAILING_WHITESPACE)
+  if(here MATCHES "ARCHITECTURES=(.*)")
+    set(GM_CUDA_ARCHITECTURES "${CMAKE_MATCH_1}" CACHE STRING "those of this machine")
+  else()
+    set(GM_CUDA OFF CACHE STRING "this machine has no NVIDIA GPU")
+  endif()
+endif()
+
 # In the order of the arrows: a folder may link only what stands above it.
 add_subdirectory(kernels)
 add_subdirectory(src)

@@ -3,6 +3,7 @@ gm_script_test(NAME library_symbols SCRIPT symbols.sh ARGS $<TARGET_FILE:gradmil
 gm_script_test(NAME library_examples SCRIPT examples.sh LABELS ci
   ARGS $<TARGET_FILE:gradmill> ${CMAKE_COMMAND} ${CMAKE_BINARY_DIR} ${CMAKE_C_COMPILER} $<TARGET_FILE:gradmill_shared>)
 gm_script_test(NAME library_missing_packages SCRIPT missing_packages.sh ARGS ${CMAKE_COMMAND} LABELS ci)
+gm_script_test(NAME library_architectures SCRIPT architectures.sh ARGS ${CMAKE_COMMAND} LABELS ci)
 foreach(way wheel git)
   gm_script_test(NAME library_pip_${way} SCRIPT pip.sh ARGS $<TARGET_FILE:gradmill> ${way} LABELS all)
   if(TEST library_pip_${way}) # not among a sanitizer's tests

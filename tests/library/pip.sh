@@ -12,7 +12,8 @@ GM_E2E_PATIENCE_S=1700
 reader_open "$1"
 built=$gradmill
 unset GRADMILL_LIBRARY PYTHONPATH LD_LIBRARY_PATH
-export CMAKE_ARGS=-DGM_CUDA=OFF
+unset CMAKE_ARGS
+[ "$2" != wheel ] || export CMAKE_ARGS=-DGM_CUDA=OFF # a release has all architectures
 
 python3 -m venv "$dir/venv" || fail "no virtual environment"
 if [ "$2" = wheel ]; then
@@ -30,7 +31,9 @@ if [ "$2" = wheel ]; then
     "$dir/venv/bin/python" -c 'import gradmill.server._serve' || fail "the extra lacks something"
     "$dir/venv/bin/gradmill-server" --help >/dev/null || fail "gradmill-server does not start"
 else
-    "$dir/venv/bin/pip" install "git+file://$sources" >"$dir/pip.log" 2>&1 || fail "pip did not build the commit"
+    "$dir/venv/bin/pip" install -v "git+file://$sources" >"$dir/pip.log" 2>&1 || fail "pip did not build the commit"
+    [ "$("$sources/scripts/cuda-here")" != -DGM_CUDA=OFF ] || ! grep 'the CUDA kernels' "$dir/pip.log" ||
+        fail "pip compiled for GPUs that are not here"
 fi
 gradmill=$dir/venv/bin/gradmill
 readelf -h "$gradmill" >/dev/null || fail "the program on the PATH is not the binary itself"

@@ -4,19 +4,19 @@
 set(GM_CUDA AUTO CACHE STRING "compile the CUDA kernels: AUTO (where nvcc is found), ON or OFF")
 set_property(CACHE GM_CUDA PROPERTY STRINGS AUTO ON OFF)
 set(GM_CUDA_ARCHITECTURES "75;80;86;89;90;100;110;120" CACHE STRING
-  "compute capabilities to compile for, without the dot; those that nvcc does not know are left out")
+  "compute capabilities to compile for, without the dot; for one that nvcc does not know, the next older")
 set(GM_CUDA_FATBIN "" CACHE FILEPATH
   "the kernels as another build of this tree compiled them for the same architectures; empty: compile them")
 
+include(cuda)
 find_program(GM_NVCC nvcc HINTS /usr/local/cuda/bin /opt/cuda/bin)
 mark_as_advanced(GM_NVCC)
-set(GM_CUDA_KERNELS OFF)
-if(GM_CUDA STREQUAL "ON" AND NOT GM_NVCC)
-  message(FATAL_ERROR "GM_CUDA=ON needs nvcc; it was not found")
-elseif(GM_CUDA STREQUAL "ON")
-  set(GM_CUDA_KERNELS ON)
-elseif(GM_CUDA STREQUAL "AUTO" AND GM_NVCC AND NOT GM_SANITIZE AND NOT GM_FUZZ)
-  set(GM_CUDA_KERNELS ON)
+set(GM_CUDA_CODE)
+if(GM_NVCC AND (GM_CUDA STREQUAL "ON" OR (GM_CUDA STREQUAL "AUTO" AND NOT GM_SANITIZE AND NOT GM_FUZZ)))
+  gm_cuda_code_choose()
+endif()
+if(GM_CUDA STREQUAL "ON" AND NOT GM_CUDA_CODE)
+  message(FATAL_ERROR "GM_CUDA=ON needs an nvcc that compiles for ${GM_CUDA_ARCHITECTURES}; none was found")
 endif()
 
 gm_library(NAME gm_cuda FOLDER backends/cuda
@@ -28,33 +28,12 @@ gm_library(NAME gm_cuda FOLDER backends/cuda
 
 # gm_cuda_image(): a library of its own, which a test replaces by a file of its own. It needs no more of
 # gm_cuda than a header: linked before what calls it, the linker would leave it out.
-if(NOT GM_CUDA_KERNELS)
+if(NOT GM_CUDA_CODE)
   add_library(gm_cuda_image STATIC image_none.c)
   target_link_libraries(gm_cuda_image PRIVATE gm_options)
   target_include_directories(gm_cuda_image PRIVATE ${CMAKE_BINARY_DIR}/include/gm_cuda)
   return()
 endif()
-
-execute_process(COMMAND ${GM_NVCC} --version OUTPUT_VARIABLE nvcc_version)
-string(REGEX MATCH "release ([0-9]+\\.[0-9]+)" ignored "${nvcc_version}")
-set(GM_CUDA_TOOLKIT "${CMAKE_MATCH_1}")
-execute_process(COMMAND ${GM_NVCC} --list-gpu-code OUTPUT_VARIABLE nvcc_codes)
-string(REGEX MATCHALL "sm_[0-9]+" nvcc_codes "${nvcc_codes}")
-set(GM_CUDA_CODE)
-set(newest)
-foreach(architecture ${GM_CUDA_ARCHITECTURES})
-  if("sm_${architecture}" IN_LIST nvcc_codes)
-    set(newest ${architecture})
-    if(architecture EQUAL 90 AND GM_CUDA_TOOLKIT VERSION_GREATER_EQUAL 12.0)
-      set(architecture 90a) # with what Hopper alone has: wgmma.h
-    endif()
-    list(APPEND GM_CUDA_CODE -gencode arch=compute_${architecture},code=sm_${architecture})
-  endif()
-endforeach()
-if(NOT newest)
-  message(FATAL_ERROR "nvcc ${GM_CUDA_TOOLKIT} knows none of GM_CUDA_ARCHITECTURES: ${GM_CUDA_ARCHITECTURES}")
-endif()
-list(APPEND GM_CUDA_CODE -gencode arch=compute_${newest},code=compute_${newest})
 
 file(GLOB kernel_texts CONFIGURE_DEPENDS RELATIVE ${PROJECT_SOURCE_DIR}
   ${PROJECT_SOURCE_DIR}/kernels/*.cl ${PROJECT_SOURCE_DIR}/kernels/groups/*.cl)
