@@ -5,15 +5,24 @@
    Both know: Test(suite, name), cr_assert(condition, format...), cr_assert_eq, _neq, _lt, _le, _gt,
    _ge, _str_eq, _null, _not_null, _arr_eq(a, b, size_bytes), _float_eq(a, b, epsilon),
    cr_skip_test, and an optional message with arguments at the end of each. Tests that run under
-   both keep to these. */
+   both keep to these. With GM_SKIPS=fail, as .ci/run sets it, a test that skips itself fails. */
 #ifndef GM_TEST_H
 #define GM_TEST_H
 
 #ifndef GM_TEST_PLAIN
 #include <criterion/criterion.h>
+#include <stdlib.h>
 
 #define cr_assert_le cr_assert_leq
 #define cr_assert_ge cr_assert_geq
+
+/* Criterion ends well after a skipped test, so nobody outside would notice one. */
+#undef cr_skip_test
+#define cr_skip_test(...)                                                                          \
+    do {                                                                                           \
+        cr_assert(getenv("GM_SKIPS") == NULL, __VA_ARGS__);                                        \
+        cr_skip(__VA_ARGS__);                                                                      \
+    } while (0)
 #else
 
 /* Criterion's header is a system header, so its macros may compare an int with a size_t; the same

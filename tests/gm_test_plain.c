@@ -58,7 +58,7 @@ void gm_test_skip(const char *file, int line, const char *format, ...)
     va_start(args, format);
     where_print(file, line, "skipped", format, args);
     va_end(args);
-    _exit(EXIT_SKIPPED);
+    _exit(getenv("GM_SKIPS") == NULL ? EXIT_SKIPPED : EXIT_FAILURE);
 }
 
 static void test_run(const struct gm_test *test, struct tally *tally)

@@ -177,7 +177,7 @@ def rounds_print(workers: list[Worker], ends: list[float], parameters: int) -> l
                 continue
             down, up = worker.moved_bytes(False, begin_s, end_s), worker.moved_bytes(True, begin_s, end_s)
             bits = [8 * down / parameters, 8 * up / parameters / len(runs)]
-            before = [run.round for run in worker.runs if run.round < number]
+            before = [run.round for run in worker.runs if run.at_s < begin_s and run.round < number]
             # A worker that sat out a round has an update of that round to fetch, too.
             bounded += [bits[0] / (number - max(before))] if before else []
             print(f"| {number} | {worker.name} | {len(runs)} | {down:,} | {bits[0]:.3f} | {up:,} | {bits[1]:.3f} | "

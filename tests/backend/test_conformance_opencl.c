@@ -2,11 +2,14 @@
    test_conformance_tensor.c. */
 #include "conform.h"
 #include "gm_test.h"
+#include "gm_trials.h"
 
 Test(conformance, opencl_devices_with_every_kind_of_kernels_are_exact)
 {
     struct test_devices devices;
-    test_devices_of("opencl", true, &devices);
+    test_devices_of("opencl", !gm_trials_few(), &devices);
+    for (uint32_t i = 0; gm_trials_few() && i < devices.count; i++)
+        devices.devices[i].level = "gpu"; /* a driver takes minutes to build each kind */
     conform_exact(&devices);
 }
 

@@ -1,11 +1,12 @@
 #!/bin/sh
 # The program's gradients and loss curves against PyTorch in float64: compare_torch.sh GRADMILL
-# Skipped where /usr/bin/python3 has no torch (Debian: python3-torch).
+# GM_PYTHON is a Python that has torch; skipped where there is none.
 set -eu
-if ! /usr/bin/python3 -c 'import torch' 2>/dev/null; then
-    echo "SKIPPED: /usr/bin/python3 cannot import torch"
+python=${GM_PYTHON:-/usr/bin/python3}
+if ! "$python" -c 'import torch' 2>/dev/null; then
+    echo "SKIPPED: $python cannot import torch"
     exit 77
 fi
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT
-/usr/bin/python3 tests/cli/compare_torch.py "$1" "$folder"
+"$python" tests/cli/compare_torch.py "$1" "$folder"

@@ -4,5 +4,5 @@ gm_script_test(NAME contracts_payout SCRIPT payout.sh ARGS $<TARGET_FILE:gradmil
   LABELS all)
 gm_script_test(NAME contracts_claim SCRIPT claim.sh ARGS $<TARGET_FILE:gradmill> LABELS all)
 if(TEST contracts_payout) # whoever comes first may have to fetch the EVM
-  set_tests_properties(contracts_payout contracts_claim PROPERTIES RESOURCE_LOCK evm TIMEOUT 900)
+  set_tests_properties(contracts_payout contracts_claim PROPERTIES RESOURCE_LOCK evm)
 endif()

@@ -67,7 +67,7 @@ refused 7 'credits are available, not' as_worker bond 1000000
 as_worker bond 0.0001 >/dev/null || fail "no bond was taken"
 as_worker bond 0.0001 --back >/dev/null || fail "no notice was taken"
 as_worker account >"$dir/account.txt" || fail "no account"
-grep -q 'a stake of 0.0001, of which 0.0001 are returned on 20' "$dir/account.txt" || fail "it says: $(cat "$dir/account.txt")"
+grep -q 'a stake of 0.0001 credits, of which 0.0001 credits are returned on 20' "$dir/account.txt" || fail "it says: $(cat "$dir/account.txt")"
 
 wrong=$(printf %s "$home" | tr abcdef ABCDEF | sed 's/^0X/0x/;s/A/a/')
 refused 3 'mistyped' as_worker payout "$wrong" --chain 8453
@@ -75,7 +75,7 @@ refused 7 'does not pay out on that chain' as_worker payout "$home" --chain 1
 as_worker payout "$home" --chain 8453 >/dev/null || fail "no address was taken"
 due=$(account_of a free)
 as_worker account >"$dir/account.txt" || fail "no account"
-grep -q "paid to $home on chain 8453: $due due" "$dir/account.txt" || fail "it says: $(cat "$dir/account.txt")"
+grep -q "paid to $home on chain 8453: $due credits due" "$dir/account.txt" || fail "it says: $(cat "$dir/account.txt")"
 
 refused 7 'only the operator' as_worker settle --out "$dir/stolen"
 operate settle --out "$dir/settled" --json >"$dir/settled.json" || fail "nothing was settled"

@@ -42,10 +42,14 @@ add_subdirectory(fake)
 # Every test finds the fake before any real driver.
 function(gm_cuda_test)
   cmake_parse_arguments(A "" "NAME" "SOURCES;DEPENDS" ${ARGN})
-  gm_test(NAME ${A_NAME} SOURCES ${A_SOURCES} DEPENDS ${A_DEPENDS} LABELS all)
+  set(label ci_once)
+  if(A_NAME MATCHES "_(tensor|tensor_attention|contract_.*|attention_masks|answer_rerun)$") # minutes each
+    set(label all)
+  endif()
+  gm_test(NAME ${A_NAME} SOURCES ${A_SOURCES} DEPENDS ${A_DEPENDS} LABELS ${label})
   if(TARGET ${A_NAME})
     add_dependencies(${A_NAME} fake_cuda fake_cublaslt_12 fake_cublaslt_13 fake_nvml)
-    set_tests_properties(${A_NAME} PROPERTIES TIMEOUT 900) # a device made of coroutines is slow
+    set_tests_properties(${A_NAME} PROPERTIES TIMEOUT 1800) # a device made of coroutines is slow
     # Of "every device" these are this one and the processor; OpenCL's have tests of their own.
     set_property(TEST ${A_NAME} APPEND PROPERTY ENVIRONMENT
       "LD_LIBRARY_PATH=${GM_FAKE_CUDA_FOLDER}" OCL_ICD_VENDORS=/dev/null)
@@ -101,7 +105,7 @@ if(NOT GM_SANITIZE) # these look at what the kernels compute, which sanitizers d
     SOURCES ../proof/test_answer_rerun.c ../backend/shapes.c image_fake.c
     DEPENDS gm_proof_scene gm_executor gm_model gm_cuda)
 endif()
-gm_script_test(NAME cuda_shared_memory SCRIPT shared_memory.sh ARGS $<TARGET_FILE:fake_cuda> LABELS all)
+gm_script_test(NAME cuda_shared_memory SCRIPT shared_memory.sh ARGS $<TARGET_FILE:fake_cuda> LABELS ci_once)
 # What every backend is held to, on this one.
 foreach(name test_buffers test_device)
   gm_cuda_test(NAME test_cuda_contract_${name}
@@ -129,5 +133,5 @@ if(TARGET fake_cuda_races)
   set(arguments $<TARGET_FILE:test_cuda_races> $<TARGET_FILE_DIR:fake_cuda_races>:${GM_FAKE_CUDA_FOLDER})
   gm_script_test(NAME cuda_races SCRIPT races.sh ARGS ${arguments} LABELS all)
   gm_script_test(NAME cuda_races_self_test SCRIPT races.sh ARGS ${arguments} --self-test LABELS all)
-  set_tests_properties(cuda_races cuda_races_self_test PROPERTIES TIMEOUT 900)
+  set_tests_properties(cuda_races cuda_races_self_test PROPERTIES TIMEOUT 3600)
 endif()

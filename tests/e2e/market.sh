@@ -150,6 +150,12 @@ worker_start() {
         --key "$dir/$worker.key" --dir "$dir/$worker" --threads 1 "$@"
 }
 
+worker_ready() { # NAME, of one that was started with --json
+    grep -q '"event":"ready"' "$dir/$1.log" && return 0
+    runs "$1" || fail "$1 did not start"
+    return 1
+}
+
 # tokens_count WORKER KIND: how many tokens of a kind it has kept: $kept. Each names its kind.
 tokens_count() {
     kept=$(cat "$dir/$1"/receipts/*.cborseq 2>/dev/null | LC_ALL=C grep -ao "urn:gradmill:$2:1" | wc -l)
@@ -300,6 +306,21 @@ job_at() { # STEP: it has got that far
 job_wait() {
     until_true job_over
     [ "$state" = done ] || fail "the job is $state: $(job_text text)"
+}
+
+# job_until NAME CONDITION...: runs the job to its end, again and again until the condition holds. Which worker gets
+# a task is a race, so a story that needs one of them to take part cannot count on a single run.
+job_until() {
+    job_name=$1
+    shift
+    while job_submit "$job_name" && job_wait && ! "$@"; do
+        ! late || fail "$job_name was repeated in vain for: $*"
+    done
+}
+
+has_tokens() { # WORKER KIND [COUNT]
+    tokens_count "$1" "$2"
+    [ "$kept" -ge "${3:-1}" ]
 }
 
 # The params of the market: $params.

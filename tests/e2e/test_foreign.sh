@@ -15,8 +15,7 @@ job_write foreign 4 2 0.5
 broker_start
 worker_start house
 worker_start w
-job_submit foreign
-job_wait
+job_until foreign has_tokens w verdict
 finish TERM w
 for worker in w house; do
     tokens_unpack $worker

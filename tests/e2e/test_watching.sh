@@ -78,7 +78,7 @@ worker_start a --http 127.0.0.1:$((port + 4))
 mine=http://127.0.0.1:$((port + 4))/
 until_true curl -sf "${mine}healthz" >/dev/null
 curl -s "${mine}metrics" | promtool check metrics || fail "promtool finds fault with the worker's figures"
-curl -s "$mine" | grep -q 'slot 0 ' || fail "the worker's page lacks its slot"
+until_true sh -c "curl -s '$mine' | grep -q 'slot 0 '"
 until_true sh -c "curl -s '${url}v1/overview' | grep -q '\"house\":false'"
 
 for _ in $(seq 197); do

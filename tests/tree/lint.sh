@@ -61,10 +61,21 @@ over() { # FILES COMMAND...
     echo "$files" | xargs -P "$(nproc)" -n 1 "$@"
 }
 
+# After a clean run, if what was read is what is committed, and the build has the benchmarks too.
+linted_advance() { # BUILD
+    grep -q '^GM_BENCH:BOOL=ON' "$1/CMakeCache.txt" || return 0
+    git diff --quiet HEAD -- '*.[ch]' .clang-tidy 2>/dev/null || return 0
+    git rev-parse HEAD >tests/tree/linted.txt
+    echo "tests/tree/linted.txt now names this commit; commit it"
+}
+
 case $1 in
     # For a header it borrows the options of a source with a similar name, which may see other layers.
-    clang-tidy) over "$(sources "$2")" clang-tidy -p "$2" --quiet \
-        --extra-arg="-idirafter$PWD/src" --extra-arg="-idirafter$PWD/tests" ;;
+    clang-tidy)
+        over "$(sources "$2")" clang-tidy -p "$2" --quiet \
+            --extra-arg="-idirafter$PWD/src" --extra-arg="-idirafter$PWD/tests"
+        linted_advance "$2"
+        ;;
     shellcheck) over "$(of '[.]sh$' '[/ ](ba|da)?sh')" shellcheck -x ;;
     ruff) over "$(of '[.]py$' python)" $tools/ruff check --quiet --line-length 100 --cache-dir build-lint/ruff ;;
     # What a test imports, or a file of the list, is read and not judged.
