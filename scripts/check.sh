@@ -68,7 +68,7 @@ suite() {
     echo >>"$log" # an interruption may have cut a line
     due=$(tests_due "$logs/chosen" "$log")
     # One more than there are cores: many wait for others.
-    [ -z "$due" ] || $fixed_addresses ctest --test-dir "$folder" -I "0,0,0,$due" -j $((jobs + 1)) --output-on-failure |
+    [ -z "$due" ] || $fixed_addresses ctest --test-dir "$folder" -I "0,0,0,$due" -j $(($(nproc) + 1)) --output-on-failure |
         tee -a "$log"
     tests_count "$logs/chosen" "$log"
     echo "$name: tested in $(($(date +%s) - built)) s"
@@ -106,9 +106,8 @@ check_fuzz() { # SECONDS
 check_landing() {
     export GM_SKIPS=fail
     trials_shorten
-    check_ordinary "tests" "-LE ^(all|long|lint)$"
+    check_ordinary "tests" "-LE ^(all|long)$"
     check_sanitized landing "-LE ^(all|long|lint)$"
-    check_ordinary "linters" "-L lint"
 }
 
 check_all() {

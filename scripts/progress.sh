@@ -33,7 +33,7 @@ progress_text() { # LOG
 progress_show() { # LOG
     progress_began=$(date +%s)
     progress_due=2
-    while sleep 1 </dev/null >/dev/null 2>&1 && kill -0 $$ 2>/dev/null; do
+    while sleep 1 >/dev/null 2>&1 && kill -0 $$ 2>/dev/null; do
         progress_s=$(($(date +%s) - progress_began))
         [ -t 1 ] || [ "$progress_s" -ge "$progress_due" ] || continue
         progress_due=$((progress_s + 10))

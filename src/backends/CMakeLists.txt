@@ -1,6 +1,6 @@
+add_subdirectory(cuda) # first, so that Ninja starts nvcc early
 add_subdirectory(cpu)
 add_subdirectory(opencl)
-add_subdirectory(cuda)
 
 # Built here and not with its folder: the registry is what names the backends.
 add_library(gm_registry STATIC ${PROJECT_SOURCE_DIR}/src/backend/registry.c)

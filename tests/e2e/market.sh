@@ -146,8 +146,12 @@ worker_start() {
     [ -f "$dir/$worker.key" ] || key_make "$worker"
     excess_count "$worker"
     echo "$excess" >"$dir/$worker.excess"
+    case " $* " in
+        *" --device cuda"*) ;;
+        *) set -- --threads 1 "$@" ;;
+    esac
     start "$worker" worker --broker "$address" --broker-key "$dir/broker.key.pub" \
-        --key "$dir/$worker.key" --dir "$dir/$worker" --threads 1 "$@"
+        --key "$dir/$worker.key" --dir "$dir/$worker" "$@"
 }
 
 worker_ready() { # NAME, of one that was started with --json

@@ -25,7 +25,7 @@ gpu_trains() { # JOB BROKER-OPTIONS...
     shift
     train_alone "$story"
     broker_start "$@"
-    worker_start house
+    worker_start house --no-segments
     worker_start "$story" --device cuda:0 --json
     until_true worker_ready "$story"
     job_until "$story" gpu_judged
@@ -40,7 +40,7 @@ gpu_trains() { # JOB BROKER-OPTIONS...
 job_write shards 6 4 1.0
 gpu_trains shards --segments never
 
-job_write segments 8 2 1.0
+job_write segments 8 2 0
 sed -i 's|exact-f32/1|tensor24/2|' "$dir/segments.json"
 export GM_FAKE_CUDA_CAPABILITY=89
 gpu_trains segments --segments always

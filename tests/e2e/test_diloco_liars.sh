@@ -24,9 +24,10 @@ for lie in steps update gradient poison moments state withhold leave; do
     worker_start a
     worker_start b
     case $lie in
-    steps | moments | state | withhold | leave) finish KILL "$lie" ;; # these leave no proof
+    steps | moments | state | withhold | leave) ;; # these leave no proof
     *) until_true banned "$lie" ;;
     esac
+    finish KILL "$lie" # one that has not heard of its ban would join the next broker
     job_wait
     same_params "--lie $lie"
     [ "$(account_of "$lie" free)$(account_of "$lie" held)" = 00 ] || fail "--lie $lie was paid"

@@ -3,7 +3,7 @@ add_library(gm_market_kit STATIC agents.c blobs.c check.c harness.c lab.c networ
 target_link_libraries(gm_market_kit PUBLIC gm_options gm_test_kit gm_worker gm_broker_server gm_simulate gm_model)
 
 gm_test(NAME market SOURCES test_market.c DEPENDS gm_market_kit)
-gm_test(NAME market_audit SOURCES test_audit.c DEPENDS gm_market_kit LABELS ci)
+gm_test(NAME market_audit SOURCES test_audit.c DEPENDS gm_market_kit LABELS ci_once)
 gm_test(NAME market_capacity SOURCES test_capacity.c DEPENDS gm_market_kit LABELS ci)
 if(NOT GM_SANITIZE) # whole nights, to count alarms; the market's other tests go the same ways
   gm_test(NAME market_alarm SOURCES test_alarm.c DEPENDS gm_market_kit LABELS all)
@@ -12,7 +12,7 @@ gm_test(NAME market_economy SOURCES test_economy.c DEPENDS gm_market_kit)
 gm_test(NAME market_shares SOURCES test_shares.c DEPENDS gm_simulate gm_train LABELS ci_once)
 gm_test(NAME market_advice SOURCES test_advice.c DEPENDS gm_simulate gm_client gm_train)
 gm_test(NAME market_diloco SOURCES test_diloco.c rounds.c DEPENDS gm_simulate gm_train)
-gm_test(NAME market_restore SOURCES test_restore.c DEPENDS gm_market_kit LABELS ci)
+gm_test(NAME market_restore SOURCES test_restore.c DEPENDS gm_market_kit LABELS ci_once)
 gm_test(NAME market_random SOURCES test_random.c DEPENDS gm_market_kit)
 gm_test(NAME market_faults SOURCES test_faults.c faults_clients.c faults_disk.c faults_ledger.c faults_oracle.c
         DEPENDS gm_market_kit)
