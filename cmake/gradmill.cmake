@@ -139,7 +139,7 @@ set(GM_TEST_ENVIRONMENT
   ASAN_OPTIONS=allocator_may_return_null=1
   LSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/tests/lsan.txt:print_suppressions=0
   UBSAN_OPTIONS=print_stacktrace=1
-  TSAN_OPTIONS=allocator_may_return_null=1:suppressions=${PROJECT_SOURCE_DIR}/tests/tsan.txt)
+  TSAN_OPTIONS=allocator_may_return_null=1)
 
 # Labels say which check runs a test (docs/internals/development.md). `./run check` leaves out "ci", "ci_once" and
 # "lint" (for .ci/run), "all" (for `./run check --all`) and "long" (for --long). These targets build what it needs,
