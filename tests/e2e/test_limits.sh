@@ -5,13 +5,16 @@
 market_open "$1"
 
 resident_kib() { sed -n 's/^VmRSS:[^0-9]*\([0-9]*\) kB/\1/p' "/proc/$(pid_of "$1")/status"; }
-disk_kib() { du -sk "$@" | awk '{ sum += $1 } END { print sum }'; }
+disk_kib() { du -sk "$@" 2>/dev/null | awk '{ sum += $1 } END { print sum }'; }
 ready() { grep -q '"event":"ready"' "$dir/$1.log"; }
 told() { job_text text | grep -q "$1"; }
 
 job_write long 240 2 0.1
+sed -i 's/"validation": 0.1/"validation": 0/' "$dir/long.json"
 train_alone long
-broker_start --segments never # or the large worker would run the wide job alone
+# In segments the large worker would run the wide job alone. Checkpoints for rechecks pile up as the job goes, to their
+# limit, and how many there are depends on who got which task; so does the number of states that wait for an evaluation.
+broker_start --segments never --recheck-checkpoints 1
 worker_start house
 worker_start idle --json --threads 0
 until_true ready idle
@@ -28,6 +31,10 @@ until_true job_at 40
 early=$(disk_kib "$dir/broker/blobs")
 until_true job_at 200
 late=$(disk_kib "$dir/broker/blobs")
+# What is under way comes and goes; what is left behind would be in every sample.
+while [ "$late" -gt $((early * 2 + 1024)) ] && now=$(disk_kib "$dir/broker/blobs") && ! job_over; do
+    late=$now
+done
 records=$(disk_kib "$dir"/broker/state.db*)
 job_wait
 same_params "240 steps"
