@@ -27,6 +27,10 @@ endif()
 # CMAKE_BUILD_TYPE=Debug has them.
 set(CMAKE_C_FLAGS_RELEASE "-O2 -g1")
 set(CMAKE_C_FLAGS_SANITIZE "-O1 -g1")
+# ar writes the index itself; ranlib would read every archive a second time.
+set(CMAKE_C_ARCHIVE_CREATE "<CMAKE_AR> qcs <TARGET> <LINK_FLAGS> <OBJECTS>")
+set(CMAKE_C_ARCHIVE_APPEND "<CMAKE_AR> qs <TARGET> <LINK_FLAGS> <OBJECTS>")
+set(CMAKE_C_ARCHIVE_FINISH "")
 
 if(GM_PORTABLE)
   include(portable)
@@ -38,7 +42,7 @@ add_library(gm_options INTERFACE)
 # -ffp-contract=off: the numeric profile fuses only where fma is written.
 target_compile_options(gm_options INTERFACE
   -Wall -Wextra -Wpedantic -Werror -Wshadow -Wstrict-prototypes -Wmissing-prototypes
-  -ffp-contract=off -fno-math-errno -fno-strict-aliasing -fvisibility=hidden)
+  -ffp-contract=off -fno-math-errno -fno-strict-aliasing -fvisibility=hidden -pipe)
 target_compile_definitions(gm_options INTERFACE _POSIX_C_SOURCE=200809L _DEFAULT_SOURCE)
 target_link_libraries(gm_options INTERFACE Threads::Threads m)
 if(SKBUILD) # a newer compiler's warning must not fail `pip install`
