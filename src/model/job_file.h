@@ -3,6 +3,7 @@
 #ifndef GM_MODEL_JOB_FILE_H
 #define GM_MODEL_JOB_FILE_H
 
+#include "base/warnings.h"
 #include "core/profile.h"
 #include "model/diloco_programs.h"
 #include "model/job_data.h"
@@ -91,6 +92,7 @@ struct gm_job {
        0: all under `profile`. */
     uint64_t second_first;
     enum gm_profile second_profile;
+    struct gm_warnings warnings; /* about its model, weights and data */
 };
 
 enum gm_status gm_job_load(const char *path, struct gm_job **out, struct gm_error *err) GM_MUST_USE;

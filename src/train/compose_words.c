@@ -99,6 +99,7 @@ void gm_composed_warn(const struct gm_composed *composed, void (*tell)(void *ctx
                       void *ctx)
 {
     const struct telling to = {tell, ctx};
+    gm_warnings_tell(&composed->job->warnings, tell, ctx);
     lengths_warn(&composed->text, composed->job->train.seq, &to);
     validation_warn(composed, &to);
     rope_warn(composed, &to);
