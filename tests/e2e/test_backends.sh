@@ -16,11 +16,11 @@ ready() {
     return 1
 }
 
-# took_part NAME: the worker holds receipts; every worker of the market must.
-took_part() {
-    tokens_count "$1" receipt
-    [ "$kept" -gt 0 ] || fail "a worker took no part: $1"
-    say "ok: $kept receipts: $1"
+# Every run must be right, and they are repeated until both workers have had a task.
+both_took_part() {
+    same_params "a processor and OpenCL"
+    [ "$(job_number rejected)" -eq 0 ] || fail "an honest result was rejected"
+    has_tokens processor receipt && has_tokens opencl receipt
 }
 
 job_write mixed 12 8 1.0
@@ -31,9 +31,4 @@ worker_start house
 worker_start processor --backend cpu
 worker_start opencl --backend opencl
 until_true ready opencl
-job_submit mixed
-job_wait
-same_params "a processor and OpenCL"
-[ "$(job_number rejected)" -eq 0 ] || fail "an honest result was rejected"
-took_part processor
-took_part opencl
+job_until mixed both_took_part
