@@ -257,9 +257,10 @@ static enum gm_status job_reconcile(struct gm_broker *broker, struct gm_broker_j
 {
     *before = 0;
     gm_broker_job_visit(job);
-    if (job->state == GM_JOB_RUNNING) /* how far it had come is not known */
-        job->setback = (struct gm_broker_setback){
-            job->recipe.step_count, "the broker was restored from a backup or a replica"};
+    if (job->state == GM_JOB_RUNNING)
+        (void)snprintf(job->setback.why, sizeof job->setback.why,
+                       "the broker was restored from a backup or replica that had it at %s %u",
+                       gm_broker_step_word(job), gm_broker_job_progress(job));
     if (gm_broker_id_equal(&history->job, &job->id)) {
         *before = gm_broker_balance(broker, account_of(&job->id)) + history->out - history->in;
         GM_TRY(job_balance(broker, job, history));

@@ -101,7 +101,7 @@ static void step_see(struct gm_progress *progress, uint32_t step, uint64_t now_n
 {
     if (progress->moved_ns != 0 && step == progress->step)
         return;
-    if (progress->moved_ns != 0 && progress->first_ns == 0) {
+    if (progress->moved_ns != 0 && (progress->first_ns == 0 || step < progress->step)) {
         progress->first_ns = now_ns;
         progress->first_step = step;
     }
@@ -160,10 +160,12 @@ static void figures_add(struct line *line, const struct gm_progress *progress,
                         const struct gm_progress_figures *figures, uint64_t now_ns)
 {
     char text[GM_TEXT_SIZE_CHARS];
-    uint32_t left = progress->step_count - figures->step;
-    double left_s = left * step_mean_ns(progress) * 1e-9;
-    part_add(line, "%s%u/%u", progress->replicas != 0 ? "round " : "", figures->step,
-             progress->step_count);
+    double left_s = ((double)progress->step_count - figures->step) * step_mean_ns(progress) * 1e-9;
+    const char *unit = progress->replicas != 0 ? "round " : "";
+    if (progress->step_count < figures->step) /* a broker that lacks the recipe has no total */
+        part_add(line, "%s%u", unit, figures->step);
+    else
+        part_add(line, "%s%u/%u", unit, figures->step, progress->step_count);
     if (left_s > 0)
         part_add(line, "%s left", gm_text_from_seconds(text, left_s));
     if (figures->note != NULL && stalled(progress, now_ns)) {
@@ -192,7 +194,7 @@ static void bar_draw(const struct gm_progress *progress, const struct gm_progres
     figures_add(&line, progress, figures, now_ns);
     size_t width = line.length + 4 < columns ? columns - line.length - 4 : 0;
     width = width < BAR_MAX ? width : BAR_MAX;
-    size_t done = width * figures->step / (progress->step_count > 0 ? progress->step_count : 1);
+    size_t done = progress->step_count > 0 ? width * figures->step / progress->step_count : 0;
     gm_screen_line("[%.*s%.*s] %s", (int)done, full, (int)(width - done), empty, line.text);
 }
 

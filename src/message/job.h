@@ -63,7 +63,7 @@ struct gm_msg_job_info {
     uint64_t cost_nano;             /* to its owner so far, less refunds */
     /* As in gm_diloco. Not 0: the job uses DiLoCo, and the steps above are its rounds. */
     uint64_t replicas, inner_steps, inner_step_count;
-    struct gm_bytes setback; /* why `step` is lower than it has been, as a clause; may be empty */
+    struct gm_bytes setback; /* why `step` may be lower than it has been; may be empty */
 };
 enum { GM_JOBS_LISTED_MAX = 2048, GM_JOB_PREFIX_DIGITS_MIN = 4 };
 /* Whether the text is the job's name or the start of its id in hex. An empty one is neither. */

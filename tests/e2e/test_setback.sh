@@ -7,12 +7,12 @@ market_open "$1"
 
 # The worker is stopped, and the broker has been told of steps whose state it lacks.
 stopped_ahead() {
-    kill -STOP "$(pid_of a)"
+    kill -STOP "$(pid_of "$1")"
     status=$(ask status "$job" --json)
     shown=$(echo "$status" | number_field step)
     stored=$(echo "$status" | sed -n 's/.*computing; the weights of step \([0-9]*\) are stored.*/\1/p')
     [ -z "$stored" ] || [ "$shown" -le "$stored" ] || ! grep -q "\"step\":$shown," "$dir/watch.log" || return 0
-    kill -CONT "$(pid_of a)"
+    kill -CONT "$(pid_of "$1")"
     return 1
 }
 
@@ -24,16 +24,23 @@ worker_start house --no-segments
 worker_start a
 job_submit job
 start watch status "$job" --wait --json --broker "$address" --broker-key "$dir/broker.key.pub" --key "$dir/requester.key"
-until_true stopped_ahead
+until_true stopped_ahead a
+ask fetch "$job" --out "$dir/behind" 2>&1 | grep -q "are the latest that its workers have uploaded" || fail "fetch does not say why it is behind"
 finish KILL a
 
-until_true grep -q "warning: the job went back from step [0-9]* to [0-9]*, $why" "$dir/watch.log"
+until_true grep -q "warning: the job is at step [0-9]*: it went back from step [0-9]*, $why" "$dir/watch.log"
+start late status "$job" --wait --json --broker "$address" --broker-key "$dir/broker.key.pub" --key "$dir/requester.key"
+until_true grep -q "warning: .*$why" "$dir/late.log"
+ask status "$job" --json | text_field setback | grep -q "$why" || fail "the record has no reason"
 ask status "$job" | grep -q "$why" || fail "status says: $(ask status "$job")"
 ask explain "$job" | grep -q "$why" || fail "explain says: $(ask explain "$job")"
-curl -s "${page}v1/jobs" | grep -q '"setback":"a segment is void' || fail "the page has: $(curl -s "${page}v1/jobs")"
+curl -s "${page}v1/jobs" | grep -q "\"setback\":\"it went back from step [0-9]*, $why" || fail "the page has: $(curl -s "${page}v1/jobs")"
 say "ok: $(grep 'went back' "$dir/watch.log")"
 
 worker_start b
 made_up() { ! job_says "$why"; }
 until_true made_up
 job_at "$shown" || fail "the reason is gone before the steps are made up for"
+
+until_true stopped_ahead b
+ask cancel "$job" 2>&1 | grep -q "because it ended before those weights were uploaded" || fail "cancel does not say what it lost"

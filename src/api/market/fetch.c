@@ -85,6 +85,16 @@ static enum gm_status failure_explain(const struct gm_job_view *view, enum gm_st
     return status == GM_NOT_FOUND && why != NULL ? gm_error_set(err, status, "%s", why) : status;
 }
 
+static void lag_tell(struct gm_call *call, const struct gm_job_view *before, uint64_t step)
+{
+    if (step < before->step && before->doubtful_steps == 0)
+        gm_call_log(call, GM_LOG_WARN,
+                    "the job is at %s %llu, but the weights after %llu are the latest that its "
+                    "workers have uploaded",
+                    gm_job_view_unit(before), (unsigned long long)before->step,
+                    (unsigned long long)step);
+}
+
 /* All that another broker needs to go on with it. */
 static enum gm_status job_take(struct gm_buyer *buyer, const uint8_t id[static GM_ID_BYTES],
                                const char *dir, struct gm_error *err)
@@ -94,6 +104,7 @@ static enum gm_status job_take(struct gm_buyer *buyer, const uint8_t id[static G
     struct gm_job_view view;
     GM_TRY(gm_job_view_get(market, id, &view, err));
     GM_TRY(failure_explain(&view, gm_market_take(market, id, dir, &step, err), err));
+    lag_tell(buyer->call, &view, step);
     GM_TRY(gm_job_view_get(market, id, &view, err));
     const bool before_doubt = view.doubtful_steps > 0 && step <= view.clean_step;
     if (before_doubt)
@@ -165,6 +176,8 @@ static enum gm_status weights_fetch(struct gm_buyer *buyer, const uint8_t id[sta
     struct gm_job_view before, after; /* a doubt may arise, or be resolved, during the download */
     GM_TRY(gm_job_view_get(market, id, &before, err));
     enum gm_status status = gm_market_fetch(market, id, step, dir, &fetched, err);
+    if (status == GM_OK && step == UINT64_MAX)
+        lag_tell(buyer->call, &before, fetched.step);
     if (status == GM_OK)
         status = gm_job_view_get(market, id, &after, err);
     if (status == GM_OK)

@@ -137,15 +137,16 @@ static enum gm_status status_tell(struct watch *watch, struct gm_error *err)
 }
 
 /* A broker does not know what a failover has cost it, and older ones give no reason. */
-static void setback_tell(const struct watch *watch, uint64_t step_before)
+static void setback_tell(struct gm_call *call, const struct gm_job_view *before,
+                         const struct gm_job_view *now)
 {
-    const struct gm_job_view *view = &watch->view;
-    if (view->step < step_before)
-        gm_call_log(watch->buyer->call, GM_LOG_WARN,
-                    "the job went back from %s %llu to %llu, because %s", gm_job_view_unit(view),
-                    (unsigned long long)step_before, (unsigned long long)view->step,
-                    view->setback[0] != '\0' ? view->setback
-                                             : "a worker or the broker lost the later state");
+    const bool explained = now->setback[0] != '\0';
+    if (now->step < before->step || (explained && strcmp(now->setback, before->setback) != 0))
+        gm_call_log(call, GM_LOG_WARN, "the job is at %s %llu: %s", gm_job_view_unit(now),
+                    (unsigned long long)now->step,
+                    explained
+                        ? now->setback
+                        : "it went back, because a worker or the broker lost the later state");
 }
 
 static enum gm_status watch_run(struct watch *watch, struct gm_error *err)
@@ -154,9 +155,9 @@ static enum gm_status watch_run(struct watch *watch, struct gm_error *err)
     uint8_t id[GM_ID_BYTES];
     GM_TRY(gm_buyer_job_find(watch->buyer, GM_JOB_ONLY, id, err));
     for (;; gm_clock_wait_ms(POLL_MS)) {
-        const uint64_t step_before = view->step;
+        const struct gm_job_view before = *view;
         GM_TRY(gm_job_view_get(&watch->buyer->market, id, view, err));
-        setback_tell(watch, step_before);
+        setback_tell(watch->buyer->call, &before, view);
         const bool ended = view->state != GM_JOB_RUNNING && !view->rechecking;
         GM_TRY(curve_tell(watch, ended, err));
         GM_TRY(status_tell(watch, err));
@@ -213,7 +214,9 @@ static enum gm_status job_cancel(struct gm_buyer *buyer, struct gm_error *err)
     gm_call_event(buyer->call, event);
     if (view.state == GM_JOB_RUNNING)
         view.state = GM_JOB_CANCELLED;
+    const struct gm_job_view before = view;
     refund_wait(&buyer->market, &view);
+    setback_tell(buyer->call, &before, &view);
     gm_buyer_unsettled_tell(buyer, &view);
     json_t *result = gm_job_view_json(&view);
     (void)json_object_set_new(result, "was", json_string(was));

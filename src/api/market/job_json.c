@@ -56,7 +56,7 @@ json_t *gm_job_view_json(const struct gm_job_view *view)
                        strstr(view->text, GM_JOB_MISSING_TEXT) != NULL;
     json_t *object = json_pack(
         "{s:o, s:o, s:s, s:o, s:I, s:I, s:o, s:o, s:o, s:I, s:I, s:I, s:I, s:I, s:I, s:b, s:o, "
-        "s:s?, s:o, s:b, s:b}",
+        "s:s?, s:o, s:b, s:b, s:o}",
         "job", gm_json_hex(view->job, GM_ID_BYTES), "name", gm_text_json(view->name), "state",
         gm_job_state_name(view->state), "profile", gm_text_json(view->profile), "step",
         (json_int_t)view->step, "steps", (json_int_t)view->step_count, "loss_first",
@@ -67,6 +67,6 @@ json_t *gm_job_view_json(const struct gm_job_view *view)
         (json_int_t)view->rewinds, "doubtful_steps", (json_int_t)view->doubtful_steps, "rechecking",
         view->rechecking, "text", gm_text_json(view->text), "kept_until", kept, "waiting",
         gm_text_json(stuck ? view->text : ""), "needs_credits", gm_job_view_needs_credits(view),
-        "needs_owner", needs_owner);
+        "needs_owner", needs_owner, "setback", gm_text_json(view->setback));
     return gm_job_money_add(gm_job_rounds_add(object, view), view);
 }

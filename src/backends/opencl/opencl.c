@@ -184,7 +184,8 @@ static void choose_options(struct gm_opencl_device *d)
         division = " -DGM_DIVIDE_IN_F64";
     char tuning[GM_OPENCL_OPTIONS_SIZE / 2];
     gm_opencl_options(&d->tuning, tuning, sizeof tuning);
-    snprintf(d->options, sizeof d->options, "-cl-std=CL1.2%s%s%s", division,
+    snprintf(d->options, sizeof d->options, "-cl-std=CL1.2%s%s%s%s", division,
+             d->found.doubles ? "" : " -DGM_NO_BINARY64",
              d->found.asked_for_more ? " -cl-intel-greater-than-4GB-buffer-required" : "", tuning);
 }
 

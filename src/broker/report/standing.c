@@ -328,8 +328,7 @@ static void setback_append(const struct gm_broker_job *job, char out[static GM_W
 {
     const size_t length = strlen(out);
     if (gm_broker_setback_why(job)[0] != '\0')
-        snprintf(out + length, GM_WIRE_TEXT_MAX - length,
-                 "; it fell back to an earlier state, because %s", gm_broker_setback_why(job));
+        snprintf(out + length, GM_WIRE_TEXT_MAX - length, "; %s", gm_broker_setback_why(job));
 }
 
 void gm_broker_job_text(const struct gm_broker *broker, const struct gm_broker_job *job,

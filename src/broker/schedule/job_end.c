@@ -127,6 +127,7 @@ enum gm_status gm_broker_job_end(struct gm_broker *broker, struct gm_broker_job 
                                  enum gm_job_state state, const char *text)
 {
     const bool behind = gm_broker_job_behind(job) != NULL;
+    const uint32_t progress = gm_broker_job_progress(job);
     if (job->recheck.outcome == 0)
         snprintf(job->text, sizeof job->text, "%s", text);
     job->state = job->recheck.outcome == 0 ? state : gm_broker_job_shown_state(job);
@@ -135,10 +136,10 @@ enum gm_status gm_broker_job_end(struct gm_broker *broker, struct gm_broker_job 
     job->budget.stopped_unix_ms = 0;
     job->dirty = true;
     GM_TRY(gm_broker_tasks_close(broker, job, 0));
-    if (behind) { /* what is kept is whole */
-        gm_broker_setback_note(job, "the state of its last step had not arrived whole");
+    if (behind || gm_broker_job_progress(job) < progress)
+        gm_broker_setback_note(job, "it ended before those weights were uploaded");
+    if (behind) /* what is kept is whole */
         GM_TRY(gm_broker_job_step_back(broker, job));
-    }
     if (gm_broker_job_repeats(job))
         gm_broker_job_step_set(job, gm_broker_job_head(job));
     GM_TRY(gm_broker_budget_end(broker, job));

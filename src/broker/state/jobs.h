@@ -208,8 +208,8 @@ struct gm_broker_job {
 
     /* Why its progress has gone back, until it is at `step` again; of this process. */
     struct gm_broker_setback {
-        uint32_t step;
-        char why[GM_WIRE_TEXT_MAX / 4];
+        uint32_t step; /* 0 after a restore: a backup does not know how far the job came */
+        char why[GM_WIRE_TEXT_MAX / 3];
     } setback;
 
     uint64_t ended_mono_ms;

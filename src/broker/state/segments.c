@@ -272,17 +272,24 @@ uint32_t gm_broker_job_progress(const struct gm_broker_job *job)
 
 void gm_broker_setback_note(struct gm_broker_job *job, const char *format, ...)
 {
+    struct gm_broker_setback *setback = &job->setback;
+    if (setback->step < gm_broker_job_progress(job))
+        setback->step = gm_broker_job_progress(job);
+    if (setback->step == 0)
+        return;
+    const size_t at =
+        (size_t)snprintf(setback->why, sizeof setback->why, "it went back from %s %u, because ",
+                         gm_broker_step_word(job), setback->step);
     va_list arguments;
     va_start(arguments, format);
-    (void)vsnprintf(job->setback.why, sizeof job->setback.why, format, arguments);
+    (void)vsnprintf(setback->why + at, sizeof setback->why - at, format, arguments);
     va_end(arguments);
-    if (job->setback.step < gm_broker_job_progress(job))
-        job->setback.step = gm_broker_job_progress(job);
 }
 
 const char *gm_broker_setback_why(const struct gm_broker_job *job)
 {
-    return gm_broker_job_progress(job) < job->setback.step ? job->setback.why : "";
+    const uint32_t until = job->setback.step != 0 ? job->setback.step : job->recipe.step_count;
+    return gm_broker_job_progress(job) < until ? job->setback.why : "";
 }
 
 /* ---- storage ---- */

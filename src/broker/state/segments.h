@@ -211,7 +211,7 @@ struct gm_broker_segment *gm_broker_segment_tip(const struct gm_broker_job *job)
 uint32_t gm_broker_job_progress(const struct gm_broker_job *job);
 /* To be called before that number is lowered, with a clause that can follow "because". */
 void gm_broker_setback_note(struct gm_broker_job *job, const char *format, ...) GM_PRINTF(2, 3);
-/* That clause, until the steps are made up for; then "". */
+/* A sentence with that clause, until the steps are made up for; then "". */
 const char *gm_broker_setback_why(const struct gm_broker_job *job);
 
 /* ---- storage ---- */

@@ -21,8 +21,8 @@ export const progressBar = (job) =>
 const mostSteps = new Map();
 export function setbackNote(job) {
   mostSteps.set(job.id, Math.max(job.step, mostSteps.get(job.id) ?? 0));
-  const why = job.setback || (job.step < mostSteps.get(job.id) && "a worker or the broker lost the later state");
-  return why && html("div", { class: "soft setback" }, `It fell back to an earlier state, because ${why}.`);
+  const why = job.setback || (job.step < mostSteps.get(job.id) && "it went back, because a worker or the broker lost the later state");
+  return why && html("div", { class: "soft setback" }, why);
 }
 export const isPaid = (summary) => summary.price !== "0" || summary.ledger.issued !== "0";
 
