@@ -99,6 +99,10 @@ gradmill_status gradmill_pull(gradmill_context *context, const char *model,
 /* Trains the job of a job file, into the folder of the option "out". */
 gradmill_status gradmill_train(gradmill_context *context, const char *job_file,
                                gradmill_options options);
+/* Merges a LoRA adapter into its base, and writes that model into the folder of the option "out".
+ */
+gradmill_status gradmill_merge(gradmill_context *context, const char *adapter,
+                               gradmill_options options);
 /* Checks a fraud proof, a token, a benchmark report or a folder of receipts. */
 gradmill_status gradmill_verify(gradmill_context *context, const char *path,
                                 gradmill_options options);

@@ -8,15 +8,20 @@ import glob
 import json
 import math
 import os
+import re
 import sys
 import uuid
 from collections.abc import Iterator, Mapping
 from typing import IO, Any
 
 from ._errors import error
+from ._library import logger
 from ._progress import Progress
 
 _PARQUET_BATCH_ROWS = 256
+_NO_DATA = re.compile(
+    r"(README|LICENSE|_SUCCESS|dataset_infos?\.json|.*\.(md|py|yaml)$).*", re.IGNORECASE
+)
 _VALIDATION_SPLITS = ("validation", "valid", "val", "dev", "eval", "test")
 
 
@@ -69,14 +74,40 @@ def is_path(data: object) -> bool:
     return isinstance(data, (str, os.PathLike))
 
 
+def _files(pattern: str) -> list[str]:
+    pattern = os.path.expanduser(pattern)
+    found = [pattern] if os.path.isfile(pattern) else sorted(glob.glob(pattern, recursive=True))
+    return [path for path in found if os.path.isfile(path)]
+
+
+def _is_named_parquet(path: str) -> bool:
+    return path.lower().endswith((".parquet", ".pq"))
+
+
 def is_parquet(data: Any) -> bool:
-    return is_path(data) and os.fsdecode(data).lower().endswith((".parquet", ".pq"))
+    pattern = os.fsdecode(data) if is_path(data) else ""
+    return bool(pattern) and any(map(_is_named_parquet, [pattern, *_files(pattern)]))
+
+
+def _parquet_files(pattern: str) -> list[str]:
+    """A dataset's folder has a card and the like beside its tables."""
+    files = _files(pattern)
+    if not files:
+        raise error("NOT_FOUND", f"{pattern}: no such file")
+    others = [path for path in files if not _is_named_parquet(path)]
+    for path in others:
+        if not _NO_DATA.fullmatch(os.path.basename(path)):
+            raise error(
+                "INVALID",
+                f"{pattern}: matches both Parquet files and {path}; name one kind, such as "
+                "*.parquet, or load both and pass their rows",
+            )
+        logger.warning("%s is left out, because the data is in Parquet files", path)
+    return [path for path in files if path not in others]
 
 
 def _parquet_rows(pattern: str) -> Iterator[Any]:
-    paths = [pattern] if os.path.isfile(pattern) else sorted(glob.glob(pattern, recursive=True))
-    if not paths:
-        raise error("NOT_FOUND", f"{pattern}: no such file")
+    paths = _parquet_files(pattern)
     try:
         import pyarrow.parquet  # type: ignore[import-not-found,import-untyped,unused-ignore]
     except ImportError:

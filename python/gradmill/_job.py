@@ -16,7 +16,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import IO, Any
 
-from . import _data
+from . import _data, _library, _terms
 from ._errors import Error, error
 from ._library import Record, StrPath, options, text
 from ._progress import Progress
@@ -34,17 +34,6 @@ _KEYWORDS = {
 FIELDS = {name: at + name for at, names in _KEYWORDS.items() for name in names.split()}
 FIELDS["data"] = "data.path"
 
-# What transformers, TRL and OpenAI call them.
-_ELSEWHERE = {
-    "model": "base",
-    "learning_rate": "lr",
-    "train_dataset": "data",
-    "eval_dataset": "validation",
-    "max_length": "seq",
-    "max_steps": "steps",
-    "num_train_epochs": "epochs",
-    "peft_config": "adapter",
-}
 _GLOBS = ("data.path", "data.validation")
 _PATHS = ("chat_template", "model.config", "model.weights", "adapter.from", "data.x", "data.y")
 _REPLACES = {
@@ -53,6 +42,7 @@ _REPLACES = {
     "precision": "profile",
     "profile": "precision",
 }
+_WITH_NULLS = ("data.columns", "model.config")  # in which a null has a meaning of its own
 _JOB_FILE_MAX_BYTES = 1 << 20
 
 
@@ -136,6 +126,24 @@ def _setting(field: str, value: Any) -> Any:
     return result
 
 
+def _hint(keyword: str, known: Sequence[str]) -> str:
+    """The library knows what transformers, TRL and PEFT call our fields, so it is asked first."""
+    with tempfile.NamedTemporaryFile("w", suffix=".json") as job:
+        # To TRL, a model is the base. Under this name the library would take it for a section.
+        json.dump({"model_name" if keyword == "model" else keyword: 0}, job)
+        job.flush()
+        try:
+            _library.call("train", text(job.name), options({"dry_run": True}))
+        except Error as failure:
+            found = re.search(
+                r'unknown field(; .*|, did you mean "\w+(\.|" at).*)', failure.message
+            )
+            if found:
+                return _terms.fields(found[1], FIELDS)
+    close = difflib.get_close_matches(keyword, known, 1, 0.75)
+    return f', did you mean "{close[0]}"?' if close else ""
+
+
 def _in_rows(message: str, path: Path, what: str) -> str:
     place = rf"{re.escape(str(path))}(?::(\d+)(?::\d+)?)?"
     return re.sub(place, lambda at: f"{what}, row {int(at[1]) - 1}" if at[1] else what, message)
@@ -157,13 +165,15 @@ class JobFile:
     """A job, with the rows that it takes from Python and the options of its verb."""
 
     def __init__(
-        self, path: StrPath | None, keywords: Record, verb_options: Sequence[str], progress: Progress
+        self,
+        path: StrPath | None,
+        keywords: Record,
+        verb_options: Sequence[str],
+        progress: Progress,
     ) -> None:
         known = [*FIELDS, "set", *verb_options]
         for keyword in keywords.keys() - known:
-            close = difflib.get_close_matches(_ELSEWHERE.get(keyword, keyword), known, 1)
-            hint = f', did you mean "{close[0]}"?' if close else ""
-            raise error("USAGE", f'unknown keyword "{keyword}"{hint}')
+            raise error("USAGE", f'unknown keyword "{keyword}"{_hint(keyword, known)}')
         if path is not None and not _data.is_path(path):
             raise error("USAGE", f"job: expected a job file's path, not {type(path).__name__}")
         self._options = {k: v for k, v in keywords.items() if k in verb_options}
@@ -174,6 +184,7 @@ class JobFile:
         self._job = _read(Path(path)) if path is not None else {}
         changes = self._changes({k: v for k, v in keywords.items() if v is not None})
         self._source = Path(path) if path is not None and not (changes or self._rows) else None
+        self._of_keywords = path is None
         self._apply(changes)
         if path is None:
             self._complete()
@@ -196,9 +207,8 @@ class JobFile:
         if not isinstance(given.get("set", {}), Mapping):
             raise error("USAGE", 'set: expected a dict such as {"train.seed": 2}')
         changes.update(given.get("set", {}))
-        # In `columns` a null has a meaning of its own.
         return {
-            field: _data.plain(value) if field == "data.columns" else _setting(field, value)
+            field: _data.plain(value) if field in _WITH_NULLS else _setting(field, value)
             for field, value in changes.items()
         }
 
@@ -257,29 +267,25 @@ class JobFile:
         for path in self._created:
             path.unlink(missing_ok=True)
 
-    def _reworded(self, failure: Error) -> Error:
-        """Names rows and fields, since the user has not written these files."""
-        message = failure.message
+    def _reworded(self, message: str) -> str:
+        """Names rows and keywords, since the user has not written these files."""
         for what, path in self._row_files.items():
             message = _in_rows(message, path, what)
         if self._source is None:
             message = re.sub(rf"{re.escape(str(self.path))}(:\d+)*: ", "", message)
-        return error(failure.status, message, failure.result)
+        return _terms.fields(message, FIELDS) if self._of_keywords else message
 
     def call(self, function: str, *handle: object, **more: object) -> Record:
         """Gives the job to the library. If that lacks the base model, it is pulled."""
         arguments = (*handle, text(self._source or self.path), options({**self._options, **more}))
         base = _get(self._job, "model.base")
         try:
-            try:
-                return self._progress.call(function, *arguments)
-            except Error as failure:
-                if f"`gradmill pull {base}`" not in failure.message:
-                    raise
-            self._progress.call("pull", text(base), options({}))
-            return self._progress.call(function, *arguments)
+            return self._progress.call(function, *arguments, reword=self._reworded)
         except Error as failure:
-            raise self._reworded(failure) from None
+            if f"`gradmill pull {base}`" not in failure.message:
+                raise
+        self._progress.call("pull", text(base), options({}))
+        return self._progress.call(function, *arguments, reword=self._reworded)
 
     def call_once(self, function: str, *handle: object, **more: object) -> Record:
         """For calls that have no output folder."""

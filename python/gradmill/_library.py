@@ -16,10 +16,12 @@ from collections.abc import Callable, Iterator, Mapping
 from pathlib import Path
 from typing import Any, Union
 
+from . import _terms
 from ._errors import error
 
 Record = dict[str, Any]
 Listener = Callable[[Record], object]
+Reword = Callable[[str], str]
 StrPath = Union[str, "os.PathLike[str]"]
 
 logger = logging.getLogger("gradmill")
@@ -152,10 +154,13 @@ class Handle:
 
 
 class _Call:
-    def __init__(self, name: str, arguments: tuple[object, ...], handle: Handle | None) -> None:
+    def __init__(
+        self, name: str, arguments: tuple[object, ...], handle: Handle | None, reword: Reword = str
+    ) -> None:
         self._function = getattr(_c, f"gradmill_{name}")
         self._arguments = arguments
         self._handle = handle
+        self._reword = reword
         self._events: queue.SimpleQueue[Record | None] = queue.SimpleQueue()
         self._handled: queue.SimpleQueue[None] = queue.SimpleQueue()
         self._ended = threading.Event()
@@ -165,6 +170,9 @@ class _Call:
         self._failure: Exception | None = None
         self._context = _Pointer()
         self._context_lock = threading.Lock()
+
+    def _in_python(self, message: str) -> str:
+        return self._reword(_terms.options(message))
 
     def _on_event(self, _user: int, event: int) -> None:
         # Waiting means that an exception in a callback stops the run at that very step, and that
@@ -209,7 +217,8 @@ class _Call:
             self._result = _record(_c.gradmill_context_result(context))
             if status != 0:
                 message = _c.gradmill_context_error(context).decode(errors="replace")
-                raise error(_c.gradmill_status_name(status).decode(), message, self._result)
+                name = _c.gradmill_status_name(status).decode()
+                raise error(name, self._in_python(message), self._result)
 
     def _thread_main(self) -> None:
         try:
@@ -230,7 +239,8 @@ class _Call:
                 return
             if event.get("event") == "log":
                 level = logging.getLevelName(event["level"].upper())
-                logger.log(level if isinstance(level, int) else logging.INFO, "%s", event["text"])
+                level = level if isinstance(level, int) else logging.INFO
+                logger.log(level, "%s", self._in_python(event["text"]))
             if event and listener is not None:
                 listener(event)
             if cancel is not None and cancel.is_set():
@@ -263,9 +273,10 @@ def call(
     *arguments: object,
     cancel: threading.Event | None = None,
     listener: Listener | None = None,
+    reword: Reword = str,
 ) -> Record:
     """Calls gradmill_NAME with a new context, and returns its result. A Handle goes first."""
     handle = arguments[0] if isinstance(arguments[0], Handle) else None
     if handle is not None:
         arguments = (handle.pointer, *arguments[1:])
-    return _Call(name, arguments, handle).run(cancel, listener)
+    return _Call(name, arguments, handle, reword).run(cancel, listener)

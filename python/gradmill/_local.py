@@ -15,7 +15,7 @@ from ._library import Handle, Listener, Record, StrPath, call, options, text
 from ._progress import Callback, Progress
 
 TRAIN_OPTIONS = (
-    *("keep_checkpoints", "merge", "half", "profile_out"),
+    *("keep_checkpoints", "merge", "half", "overwrite", "profile_out"),
     *("device", "backend", "threads", "level", "memory", "host_memory", "reserve_memory"),
 )
 
@@ -47,6 +47,9 @@ class Run:
     history: list[Record] = dataclasses.field(repr=False)
     result: Record = dataclasses.field(repr=False)
 
+    def __fspath__(self) -> str:
+        return str(self.out)
+
 
 def train(
     job: StrPath | None = None,
@@ -64,11 +67,22 @@ def train(
     The job is a job file, or settings such as base, data, validation, adapter, objective, epochs,
     batch, seq and lr, or both. `data` is a path, rows, a pandas frame or a Hugging Face dataset.
     `callback` gets the metrics of every step and evaluation. Ctrl-C leaves a checkpoint, from which
-    `resume=True` continues.
+    `resume=True` continues. `overwrite=True` replaces an earlier result.
     """
     folder = Path(out).expanduser().absolute()
+    if _data.is_path(resume):
+        raise error(
+            "USAGE",
+            "resume: expected True, not a path. A run continues from the state in its own folder "
+            f'`out`; to start a new one from {resume}, name that as adapter={{"from": ...}}, '
+            "or as base= if it is a whole model",
+        )
+    stopped = _stopped_run(folder) if resume else {}
+    given = {name: value for name, value in settings.items() if value is not None}
+    settings = {**settings, **stopped.get("options", {}), **given}
     if resume and job is None and not settings.keys() & {"base", "data", "set"}:
-        job = _job.latest(folder)
+        last = folder / Path(stopped.get("job_file", "")).name
+        job = last if last.is_file() else _job.latest(folder)
     watch = Progress(progress, cancel, on_event, callback)
     job_file = _job.JobFile(job, settings, TRAIN_OPTIONS, watch)
     saved_before = _has_state(folder)
@@ -83,7 +97,28 @@ def train(
 
 
 def _has_state(folder: Path) -> bool:
-    return any(path.is_file() for path in folder.glob("state/*"))
+    return (folder / "state/checkpoint.cbor").is_file()
+
+
+def _stopped_run(folder: Path) -> Record:
+    """What the library has noted of the run whose state is in the folder."""
+    try:
+        return dict(json.loads((folder / "state/run.json").read_bytes()))
+    except (OSError, ValueError):
+        return {}
+
+
+def merge(
+    adapter: StrPath,
+    *,
+    out: StrPath,
+    base: StrPath | None = None,
+    half: bool = False,
+    overwrite: bool = False,
+) -> Record:
+    """Merges a LoRA adapter, a folder or a `Run`, into its base, and writes that model to `out`."""
+    chosen = {"out": Path(out).expanduser(), "base": base, "half": half, "overwrite": overwrite}
+    return call("merge", text(Path(adapter).expanduser()), options(chosen))
 
 
 def dry_run(
@@ -143,7 +178,7 @@ class Model(Closing):
         self, name: StrPath | Run, *, cancel: threading.Event | None = None, **settings: Any
     ) -> None:
         self._handle = Handle("model", exclusive=True)
-        self.info = self._handle.open(name.out if isinstance(name, Run) else name, settings, cancel)
+        self.info = self._handle.open(name, settings, cancel)
 
     def generate(
         self,
@@ -169,8 +204,9 @@ class Model(Closing):
         """Answers a conversation, or one message of the user. The rest is as for `generate`."""
         if isinstance(messages, str):
             messages = [{"role": "user", "content": messages}]
-        if not isinstance(settings.get("tools"), (str, type(None))):
-            settings["tools"] = _json("tools", settings["tools"])
+        for name in ("tools", "chat_template_kwargs"):
+            if not isinstance(settings.get(name), (str, type(None))):
+                settings[name] = _json(name, settings[name])
         return self._answer("model_chat", _json("messages", messages), on_text, cancel, settings)
 
     def _answer(

@@ -10,7 +10,7 @@ from typing import Any
 
 from . import _library
 from ._errors import error
-from ._library import Listener, Record
+from ._library import Listener, Record, Reword
 
 Callback = Callable[[dict[str, Any]], object]
 
@@ -59,9 +59,11 @@ class Progress:
         self._losses: Record = {}
         self._waiting = ""
 
-    def call(self, name: str, *arguments: object) -> Record:
+    def call(self, name: str, *arguments: object, reword: Reword = str) -> Record:
         try:
-            return _library.call(name, *arguments, cancel=self._cancel, listener=self._hear)
+            return _library.call(
+                name, *arguments, cancel=self._cancel, listener=self._hear, reword=reword
+            )
         finally:
             self.end_bar()
 

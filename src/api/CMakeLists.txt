@@ -1,7 +1,7 @@
 gm_library(NAME gm_api FOLDER api
   SOURCES args.c context.c device.c job_options.c json.c record.c
           local/event_file.c local/loss_log.c local/outdir.c
-          local/generate.c local/model.c local/token_io.c
+          local/generate.c local/merge.c local/model.c local/resume.c local/token_io.c
           local/dry_run.c local/profile.c local/pull.c local/train.c local/train_devices.c
           market/budget.c market/buyer.c market/fetch.c market/job.c market/job_json.c market/quote.c
           market/settings.c market/submit.c

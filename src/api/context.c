@@ -196,6 +196,16 @@ void gm_call_log(struct gm_call *call, enum gm_log_level level, const char *form
                                   gm_json_text(text, strlen(text))));
 }
 
+static void warning_log(void *call, const char *line)
+{
+    gm_call_log(call, GM_LOG_WARN, "%s", strchr(line, ' ') + 1); /* without "warning:" */
+}
+
+void gm_call_warn(struct gm_call *call, const struct gm_warnings *warnings)
+{
+    gm_warnings_tell(warnings, warning_log, call);
+}
+
 /* ---- waking work that waits ---- */
 
 static void *waker_main(void *arg)

@@ -9,6 +9,7 @@
 #include "api/json.h"
 #include "api/record.h"
 #include "base/log.h"
+#include "base/warnings.h"
 
 /* One call of the library, while it runs. */
 struct gm_call {
@@ -34,6 +35,8 @@ void gm_call_attach(struct gm_call *call, void *data, void (*data_free)(void *da
 /* An event "log" with a sentence for people. Any thread. */
 void gm_call_log(struct gm_call *call, enum gm_log_level level, const char *format, ...)
     GM_PRINTF(3, 4);
+/* Such an event for each of the warnings. */
+void gm_call_warn(struct gm_call *call, const struct gm_warnings *warnings);
 
 /* For work that waits instead of looking at `cancelled`: `wake` is called once, from another
    thread, if the context is cancelled before gm_call_wake_end, or has been. One at a time. */

@@ -45,3 +45,15 @@ void gm_figure_print_text(const char *name, const char *text)
     }
     (void)putchar('"');
 }
+
+void gm_figure_print_losses(const gradmill_record *result)
+{
+    const double start = gradmill_record_number(result, "loss_validation_first");
+    const double kept = gradmill_record_number(result, "update_kept");
+    if (gradmill_record_number(result, "loss_validation") > start)
+        (void)printf(
+            "start   the model was better before training, with a validation loss of %.4f\n",
+            start);
+    if (!isnan(kept))
+        (void)printf("half    bfloat16 keeps %.1f %% of what training changed\n", 100 * kept);
+}

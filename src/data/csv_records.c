@@ -4,10 +4,10 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "base/json_decode.h"
 #include "base/mem.h"
 #include "data/dataset.h"
 #include "data/text_record.h"
+#include "data/text_record_values.h"
 
 enum { ROW_BYTES_MAX = 256 << 20, COLUMNS_MAX = 16384, HEADER_SHOWN_BYTES = 200 };
 
@@ -190,40 +190,14 @@ static enum gm_status header_take(struct gm_csv_records *records, struct gm_byte
 
 /* ---- cells ---- */
 
-static bool is_among(const char *name, const char *const *names)
-{
-    while (*names != NULL && strcmp(name, *names) != 0)
-        names++;
-    return *names != NULL;
-}
-
-/* Whether the cell is a list of messages, as JSON or as Python prints it. */
-static bool has_messages(const char *cell)
-{
-    if (cell[0] != '[' || cell[1 + strspn(cell + 1, " \n")] != '{')
-        return false;
-    return (strstr(cell, "\"role\":") != NULL && strstr(cell, "\"content\":") != NULL) ||
-           (strstr(cell, "'role':") != NULL && strstr(cell, "'content':") != NULL);
-}
-
 static enum gm_status value_read(const char *field, struct gm_bytes cell, json_t **out,
                                  struct gm_error *err)
 {
-    static const char *const turns[] = {"prompt", "completion", "chosen", "rejected", NULL};
-    const char *text = (const char *)cell.data;
-    const bool list = gm_text_record_field_is_list(field);
-    int line;
-    if ((list && text[0] == '[') || (is_among(field, turns) && has_messages(text))) {
-        const enum gm_status status =
-            gm_json_decode(cell, JSON_ALLOW_NUL, GM_JSON_MEMORY_LARGE, out, &line, err);
-        return status == GM_OK ? GM_OK
-                               : gm_error_at(err, status,
-                                             "\"%s\" holds a list, which must be written as JSON "
-                                             "(json.dumps in Python)",
-                                             field);
-    }
-    const bool absent = cell.size_bytes == 0 && (list || strcmp(field, "system") == 0);
-    *out = absent ? json_null() : json_stringn_nocheck(text, cell.size_bytes);
+    if (gm_record_holds_list(field, (const char *)cell.data))
+        return gm_record_list_parse(field, cell, out, err);
+    const bool absent = cell.size_bytes == 0 &&
+                        (gm_text_record_field_is_list(field) || strcmp(field, "system") == 0);
+    *out = absent ? json_null() : json_stringn_nocheck((const char *)cell.data, cell.size_bytes);
     return *out != NULL ? GM_OK : no_memory(err);
 }
 

@@ -98,9 +98,10 @@ struct gm_text_rules {
     /* Success says nothing of the JSON objects: one that cannot be read gives no row, and there is
        a last row that is of none. */
     bool discreet;
+    bool as_released; /* as in model/job_source.h */
 };
 
-enum { GM_TEXT_LENGTH_BINS = 33, GM_TEXT_NOTES_CHARS = 4096 };
+enum { GM_TEXT_LENGTH_BINS = 33, GM_TEXT_NOTES_CHARS = 8192, GM_TEXT_MARKS_MAX = 32 };
 
 /* What was found. */
 struct gm_text_facts {
@@ -119,6 +120,12 @@ struct gm_text_facts {
     uint64_t prompt_least, prompt_most; /* tokens of those before the first that is learned */
     uint32_t turn_end;    /* the token that ends the assistant's turns, or GM_TOKEN_NONE */
     uint64_t unlike_tail; /* the samples held out from the end, if they are unlike the others */
+    /* The first added tokens that are learned, such as the end of a turn. */
+    struct gm_text_mark {
+        uint32_t id;
+        char name[40];
+    } marks[GM_TEXT_MARKS_MAX];
+    uint32_t mark_count;
     char notes[GM_TEXT_NOTES_CHARS]; /* for the user: lines that quote the data */
 };
 /* As the others. Messages name file, line and cause. */

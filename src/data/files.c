@@ -125,6 +125,26 @@ static enum gm_status pattern_add(struct gm_files *files, const char *pattern)
     return status;
 }
 
+static enum gm_status nothing_explain(const char *pattern, struct gm_error *err)
+{
+    struct stat info;
+    char *path = literal_of(pattern);
+    const bool folder = path != NULL && stat(path, &info) == 0 && S_ISDIR(info.st_mode);
+    const char *slash = strrchr(pattern, '/');
+    gm_mem_free(path);
+    if (folder)
+        return gm_error_set(err, GM_NOT_FOUND,
+                            "%s: no file matches, but a folder; name its files with a pattern, "
+                            "such as \"FOLDER/*.jsonl\"",
+                            pattern);
+    const bool like_name = slash != NULL && strpbrk(slash, "*.") == NULL;
+    return gm_error_set(err, GM_NOT_FOUND, "%s: no file matches%s", pattern,
+                        like_name ? "; datasets on the Hub are not downloaded: give Python's "
+                                    "gradmill.train the result of datasets.load_dataset, or save "
+                                    "that with to_json"
+                                  : "");
+}
+
 enum gm_status gm_files_find(const char *pattern, struct gm_files *out, struct gm_error *err)
 {
     *out = (struct gm_files){0};
@@ -135,7 +155,7 @@ enum gm_status gm_files_find(const char *pattern, struct gm_files *out, struct g
     }
     gm_files_fini(out);
     return status != GM_OK ? gm_error_set(err, status, "%s: not enough memory", pattern)
-                           : gm_error_set(err, GM_NOT_FOUND, "%s: no file matches", pattern);
+                           : nothing_explain(pattern, err);
 }
 
 void gm_files_fini(struct gm_files *files)

@@ -3,10 +3,13 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+#include <strings.h>
 
+#include "base/plain_text.h"
 #include "data/dataset.h"
 #include "data/records.h"
 #include "data/text_record.h"
+#include "data/text_record_values.h"
 #include "data/text_rows.h"
 
 struct import {
@@ -18,9 +21,30 @@ struct import {
     uint64_t equal_pairs;           /* whose sides are the same within a sample */
     struct gm_sample_tokens lesson; /* a plain file, or the next part of it */
     struct gm_buf text;             /* of a plain file, not yet tokens */
+    struct gm_error label_zero;     /* the refusal of the first such record, unless it is GM_OK */
+    bool label_classes;
+    /* Plain files: */
+    uint64_t plain_count;
+    char plain_names[300];
+    bool has_readme;
 };
 
 /* ---- counting ---- */
+
+/* Adds a line, unless the training files have given the same. */
+static void GM_PRINTF(2, 3) note_add(struct import *import, const char *format, ...)
+{
+    char *notes = import->facts->notes, line[GM_TEXT_NOTES_CHARS / 2];
+    const size_t at = strlen(notes);
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(line, sizeof line, format, arguments);
+    va_end(arguments);
+    gm_plain_text(line);
+    if (strstr(notes, line) == NULL)
+        (void)snprintf(notes + at, GM_TEXT_NOTES_CHARS - at, "%s%s\n",
+                       import->rules->validation ? "validation: " : "", line);
+}
 
 static uint64_t larger(uint64_t a, uint64_t b)
 {
@@ -81,6 +105,28 @@ static bool fit_count(struct gm_text_facts *facts, struct fit fit, uint64_t room
     return true;
 }
 
+static void marks_note(struct import *import, const struct gm_sample_tokens *tokens)
+{
+    const struct gm_tokenizer *tokenizer = import->rules->model->tokenizer;
+    struct gm_text_facts *facts = import->facts;
+    for (size_t i = 0; i < tokens->learned.size_bytes && facts->mark_count < GM_TEXT_MARKS_MAX;
+         i++) {
+        const uint32_t id = gm_load_u32(tokens->ids.data + i * sizeof id);
+        if (tokens->learned.data[i] == 0 || !gm_tokenizer_added(tokenizer, id))
+            continue;
+        uint32_t at = 0;
+        while (at < facts->mark_count && facts->marks[at].id != id)
+            at++;
+        const struct gm_bytes name = gm_tokenizer_text(tokenizer, id);
+        if (at < facts->mark_count || name.size_bytes == 0 || name.data[0] <= ' ')
+            continue;
+        struct gm_text_mark *mark = &facts->marks[facts->mark_count++];
+        mark->id = id;
+        (void)snprintf(mark->name, sizeof mark->name, "%.*s", (int)name.size_bytes,
+                       (const char *)name.data);
+    }
+}
+
 /* ---- documents ---- */
 
 static bool joins(const struct import *import, enum gm_record_kind kind)
@@ -95,6 +141,7 @@ static enum gm_status tokens_take(struct import *import, const struct gm_sample_
     const uint64_t room = import->rules->seq + 1;
     const bool alone = !joins(import, kind);
     import->facts->tokens += tokens->learned.size_bytes;
+    marks_note(import, tokens);
     if (alone)
         (void)fit_count(import->facts, fit_of(tokens, room), room);
     return gm_text_rows_add(&import->rows, tokens, alone, err);
@@ -124,19 +171,32 @@ static enum gm_status pair_take(struct import *import, const struct gm_record *p
     import->facts->tokens += pair->tokens.learned.size_bytes + pair->rejected.learned.size_bytes;
     if (!fit_count(import->facts, fit, room))
         return GM_OK;
+    marks_note(import, &pair->tokens);
     import->equal_pairs += sides_equal(pair, room);
     return gm_text_rows_add_pair(&import->rows, &pair->tokens, &pair->rejected, err);
 }
 
 /* ---- records ---- */
 
-static enum gm_status record_import(struct import *import, const json_t *object,
-                                    struct gm_error *err)
+/* Whether "label": 0 marks a record as bad shows only when all labels have been seen. */
+static void label_note(struct import *import, const struct gm_record *record, const char *path,
+                       uint64_t line)
+{
+    import->label_classes |= record->label_class;
+    if (record->label_zero && import->label_zero.status == GM_OK)
+        (void)gm_error_at(&import->label_zero,
+                          gm_record_mark_refuse("label", "0", &import->label_zero), "%s:%" PRIu64,
+                          path, line);
+}
+
+static enum gm_status record_import(struct import *import, const json_t *object, const char *path,
+                                    uint64_t line, struct gm_error *err)
 {
     const struct gm_record *record;
     const enum gm_status status = gm_record_reader_encode(import->reader, object, &record, err);
     if (status != GM_OK) /* Rows must not depend on how much memory there was. */
         return import->rules->discreet && status != GM_NO_MEMORY ? GM_OK : status;
+    label_note(import, record, path, line);
     const uint64_t length = record->tokens.learned.size_bytes;
     if (length == 0) {
         import->facts->empty++;
@@ -164,7 +224,7 @@ static enum gm_status records_import(struct import *import, struct gm_text_file 
     gm_records_init(&records, file, format, import->rules->columns);
     while ((status = gm_records_next(&records, &record, &line, err)) == GM_OK && record != NULL) {
         uint64_t row = import->rows.row_count;
-        status = record_import(import, record, err);
+        status = record_import(import, record, file->file.path, line, err);
         json_decref(record);
         for (; import->rules->records != NULL && row < import->rows.row_count; row++)
             gm_buf_append(import->rules->records, &number, sizeof number);
@@ -232,6 +292,18 @@ static enum gm_status part_import(struct import *import, bool begins, bool ends,
     return joins(import, GM_RECORD_TEXT) && !ends ? lesson_take(import, err) : GM_OK;
 }
 
+static void plain_note(struct import *import, const char *path)
+{
+    const char *slash = strrchr(path, '/'), *name = slash != NULL ? slash + 1 : path;
+    const bool readme = strncasecmp(name, "README", 6) == 0 || strncasecmp(name, "LICENSE", 7) == 0;
+    const size_t at = readme && !import->has_readme ? 0 : strlen(import->plain_names);
+    if (readme || (!import->has_readme && import->plain_count < 4))
+        (void)snprintf(import->plain_names + at, sizeof import->plain_names - at, "%s%.60s",
+                       at > 0 ? ", " : "", name);
+    import->has_readme |= readme;
+    import->plain_count++;
+}
+
 static enum gm_status plain_import(struct import *import, struct gm_text_file *file,
                                    struct gm_error *err)
 {
@@ -243,6 +315,9 @@ static enum gm_status plain_import(struct import *import, struct gm_text_file *f
                             "%s: is plain text, and the objective \"dpo\" needs records with "
                             "\"chosen\" and \"rejected\"",
                             file->file.path);
+    if (!import->rules->as_released)
+        GM_TRY(gm_plain_name_check(file->file.path, err));
+    plain_note(import, file->file.path);
     import->text.size_bytes = 0;
     for (;;) {
         const size_t before = import->text.size_bytes;
@@ -289,7 +364,15 @@ static enum gm_status files_import(struct import *import, const char *pattern, s
     enum gm_status status = GM_OK;
     for (size_t i = 0; i < files.count && status == GM_OK; i++)
         status = file_import(import, files.paths[i], err);
+    if (import->plain_count > 0 && files.count > (import->has_readme ? 1 : import->plain_count))
+        note_add(import,
+                 "%" PRIu64 " of the %zu files %s learned as plain text, such as %s. If that is no "
+                 "data, make the pattern narrower.",
+                 import->plain_count, files.count, import->plain_count == 1 ? "is" : "are",
+                 import->plain_names);
     gm_files_fini(&files);
+    if (status == GM_OK && import->label_zero.status != GM_OK && !import->label_classes)
+        return gm_error_set(err, import->label_zero.status, "%s", import->label_zero.text);
     return status;
 }
 
@@ -298,16 +381,6 @@ static enum gm_status blank_add(struct import *import, struct gm_error *err)
     gm_sample_tokens_add(&import->lesson, 0, false);
     gm_sample_tokens_add(&import->lesson, 0, true);
     return gm_text_rows_add(&import->rows, &import->lesson, true, err);
-}
-
-/* Adds a line, unless the training files have given the same. */
-static void note_add(struct import *import, const char *line)
-{
-    char *notes = import->facts->notes;
-    const size_t at = strlen(notes);
-    if (strstr(notes, line) == NULL)
-        (void)snprintf(notes + at, GM_TEXT_NOTES_CHARS - at, "%s%s\n",
-                       import->rules->validation ? "validation: " : "", line);
 }
 
 static enum gm_status notes_take(struct import *import, struct gm_error *err)
@@ -320,17 +393,14 @@ static enum gm_status notes_take(struct import *import, struct gm_error *err)
     const enum gm_status status = notes.status;
     const char *line = status == GM_OK ? strtok_r((char *)notes.data, "\n", &rest) : NULL;
     for (; line != NULL; line = strtok_r(NULL, "\n", &rest))
-        note_add(import, line);
+        note_add(import, "%s", line);
     gm_buf_fini(&notes);
-    if (import->equal_pairs > 0) {
-        char text[200];
-        (void)snprintf(text, sizeof text,
-                       "In %" PRIu64
-                       " pair%s, both answers are the same within \"seq\" tokens, so nothing is "
-                       "learned. Remove such pairs, or raise \"seq\" if they differ later.",
-                       import->equal_pairs, import->equal_pairs == 1 ? "" : "s");
-        note_add(import, text);
-    }
+    if (import->equal_pairs > 0)
+        note_add(import,
+                 "In %" PRIu64
+                 " pair%s, both answers are the same within \"seq\" tokens, so nothing is "
+                 "learned. Remove such pairs, or raise \"seq\" if they differ later.",
+                 import->equal_pairs, import->equal_pairs == 1 ? "" : "s");
     if (!import->rules->validation)
         import->facts->turn_end = gm_record_reader_turn_end(import->reader);
     return status == GM_OK ? GM_OK : gm_error_set(err, status, "not enough memory");
@@ -388,7 +458,8 @@ enum gm_status gm_dataset_import_text(struct gm_blob_store *store, const char *p
                                               .columns = rules->columns,
                                               .preference = rules->pairs,
                                               .site = rules->site || rules->discreet,
-                                              .stored = rules->discreet};
+                                              .stored = rules->discreet,
+                                              .as_released = rules->as_released};
     if (!rules->validation)
         *facts = (struct gm_text_facts){.turn_end = GM_TOKEN_NONE};
     import.dropped_before = facts->dropped;

@@ -61,6 +61,23 @@ enum gm_text_format gm_text_format_of(const char *path, const json_t *columns)
     return is_named(path, ".csv") || columns != NULL ? GM_FORMAT_CSV : GM_FORMAT_PLAIN;
 }
 
+enum gm_status gm_plain_name_check(const char *path, struct gm_error *err)
+{
+    static const char *const others[] = {".parquet", ".pq",  ".arrow", ".feather", ".xlsx",
+                                         ".xls",     ".ods", ".docx",  ".pdf",     ".zip",
+                                         ".zst",     ".xz",  ".bz2",   ".7z",      ".tar",
+                                         ".tgz",     ".npy", ".npz",   ".pkl",     ".sqlite"};
+    for (size_t i = 0; i < sizeof others / sizeof *others; i++) {
+        if (is_named(path, others[i]))
+            return gm_error_set(
+                err, GM_INVALID,
+                "%s: is not a %s file, but plain text, such as a pointer of Git LFS "
+                "or an error page; download it again, or rename it to .txt",
+                path, others[i]);
+    }
+    return GM_OK;
+}
+
 /* ---- records ---- */
 
 void gm_records_init(struct gm_records *records, struct gm_text_file *text,

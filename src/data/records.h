@@ -11,6 +11,10 @@ enum gm_text_format { GM_FORMAT_PLAIN, GM_FORMAT_JSON, GM_FORMAT_CSV, GM_FORMAT_
 /* Decided by the file's name and by how it begins. With `columns` no file is plain text. */
 enum gm_text_format gm_text_format_of(const char *path, const json_t *columns);
 
+/* For a file of that format. GM_INVALID: its name is that of another kind of file, so it is most
+   likely what a failed download has left. */
+enum gm_status gm_plain_name_check(const char *path, struct gm_error *err) GM_MUST_USE;
+
 struct gm_records {
     enum gm_text_format format;
     const json_t *columns; /* not owned; as in data/dataset.h */

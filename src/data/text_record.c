@@ -1,31 +1,15 @@
 #include "data/text_record.h"
 
-#include <inttypes.h>
 #include <stdio.h>
 
-#include "base/plain_text.h"
+#include "data/text_record_arrow.h"
 #include "data/text_record_format.h"
 #include "data/text_record_ids.h"
 #include "data/text_record_messages.h"
-#include "data/text_record_nulls.h"
 #include "data/text_record_site.h"
 #include "text/chat_json.h"
 
-enum { ID_BYTES = 4, UNREAD_NAMES_MAX = 32 };
-
-enum note {
-    NOTE_REASONING,
-    NOTE_PROMPT,
-    NOTE_TURN_END,
-    NOTE_NO_STOP,
-    NOTE_ALPACA,
-    NOTE_BLANK,
-    NOTE_NAN,
-    NOTE_RAW_TEXT,
-    NOTE_NULLS_REMOVED,
-    NOTE_NULLS_KEPT,
-    NOTE_COUNT
-};
+enum { ID_BYTES = 4 };
 
 struct gm_record_reader {
     struct gm_record_options options;
@@ -34,11 +18,10 @@ struct gm_record_reader {
     struct gm_text_sample sample;
     struct gm_buf prompt_ids;
     struct gm_record record;
-    /* Of the record at hand, and how many records had each: */
-    bool noted[NOTE_COUNT];
-    uint64_t note_counts[NOTE_COUNT];
-    json_t *unread, *unread_counts;
-    bool unread_more; /* names than are counted */
+    struct gm_record_notes notes;
+    /* Of the record at hand: */
+    bool noted[GM_NOTE_COUNT];
+    json_t *unread;
 };
 
 static enum gm_status no_memory(struct gm_error *err)
@@ -137,7 +120,7 @@ static size_t prompt_shared(struct gm_record_reader *reader, const struct gm_sam
     while (count < id_count(prompt) && count < id_count(&tokens->ids) &&
            id_at(prompt, count) == id_at(&tokens->ids, count))
         count++;
-    reader->noted[NOTE_PROMPT] |= count < id_count(prompt);
+    reader->noted[GM_NOTE_PROMPT] |= count < id_count(prompt);
     return count;
 }
 
@@ -224,21 +207,25 @@ static enum gm_status messages_set(struct gm_record_reader *reader,
     const size_t before = json_array_size(messages->list);
     GM_TRY(gm_record_messages_add(messages, answer, "assistant", true, err));
     *answer_count = json_array_size(messages->list) - before;
-    reader->noted[NOTE_TURN_END] |= messages->turn_end_removed;
+    reader->noted[GM_NOTE_TURN_END] |= messages->turn_end_removed;
+    if (format->reasoning != NULL)
+        GM_TRY(gm_record_reasoning_add(messages, format->reasoning, err));
     return format->system != NULL ? system_insert(messages, format->system, err) : GM_OK;
 }
 
-static enum gm_status pair_answer_check(const struct gm_record_messages *messages, size_t count,
+static enum gm_status pair_answer_check(struct gm_record_reader *reader, size_t count,
                                         struct gm_error *err)
 {
+    const struct gm_record_messages *messages = &reader->messages;
     const size_t size = json_array_size(messages->list);
     if (count == 0 || count == size)
         return gm_error_set(err, GM_INVALID,
                             "a pair needs a prompt and two answers, but %s is empty",
                             count == 0 ? "an answer" : "the prompt");
     for (size_t i = size - count; i < size; i++) {
-        if (messages->learned.data[i] == 0 &&
-            gm_json_has_role(json_array_get(messages->list, i), "assistant"))
+        const bool answers = gm_json_has_role(json_array_get(messages->list, i), "assistant");
+        reader->noted[GM_NOTE_PAIR_TURNS] |= !answers;
+        if (answers && messages->learned.data[i] == 0)
             return gm_error_set(err, GM_UNSUPPORTED,
                                 "message %zu: an answer of a pair cannot have \"weight\" 0", i + 1);
     }
@@ -282,8 +269,9 @@ static enum gm_status reasoning_refuse(const struct gm_record_reader *reader, co
             return gm_error_set(err, GM_UNSUPPORTED,
                                 "\"%s\" is not read, so the model would learn not to reason; move "
                                 "it into the assistant's message as \"reasoning_content\", or set "
-                                "it to null in \"columns\"",
-                                keys[i]);
+                                "it to null in \"columns\". Outside of pairs, \"columns\": "
+                                "{\"reasoning\": \"%s\"} in \"data\" moves it",
+                                keys[i], keys[i]);
     }
     return GM_OK;
 }
@@ -300,13 +288,13 @@ static enum gm_status conversation_encode(struct gm_record_reader *reader,
     GM_TRY(messages_set(reader, format, format->answers[index], &count, err));
     const size_t size = json_array_size(messages->list);
     if (pair)
-        GM_TRY(pair_answer_check(messages, count, err));
+        GM_TRY(pair_answer_check(reader, count, err));
     if (size == 0)
         return GM_OK;
-    GM_TRY(gm_record_nulls_remove(variables, messages->list, &reader->noted[NOTE_NULLS_REMOVED],
-                                  &reader->noted[NOTE_NULLS_KEPT], err));
+    GM_TRY(gm_record_arrow_undo(variables, messages->list, !reader->options.as_released,
+                                reader->noted, err));
     GM_TRY(reasoning_refuse(reader, format->source, err));
-    reader->noted[NOTE_BLANK] |= index == 0 && has_blank_answer(messages);
+    reader->noted[GM_NOTE_BLANK] |= index == 0 && has_blank_answer(messages);
     /* A completion of one answer is all that follows the prompt; a longer one may hold the turns
        of users and tools, which are not learned. */
     const bool follows = pair || (format->prompt != NULL && count == 1 && size > 1 &&
@@ -317,8 +305,9 @@ static enum gm_status conversation_encode(struct gm_record_reader *reader,
                                            .only_built_in_mask = follows,
                                            .unread = reader->unread};
     GM_TRY(gm_chat_template_write(reader->template, &conversation, &reader->sample, err));
-    reader->noted[NOTE_REASONING] |= conversation.reasoning_dropped;
-    reader->noted[NOTE_NO_STOP] = messages->turn_end.size_bytes == 0;
+    reader->noted[GM_NOTE_REASONING] |= conversation.losses.reasoning;
+    reader->noted[GM_NOTE_ANSWER_CUT] |= conversation.losses.answer;
+    reader->noted[GM_NOTE_NO_STOP] = messages->turn_end.size_bytes == 0;
     GM_TRY(gm_text_sample_encode(&reader->sample, reader->options.model->tokenizer, out, err));
     if (!follows || index > 0 || reader->sample.ends.size_bytes > 0)
         return GM_OK;
@@ -393,88 +382,50 @@ static bool has_answer(const json_t *record)
             (gm_json_field(record, "output") != NULL || gm_json_field(record, "response") != NULL));
 }
 
+/* Llama 2 and Mistral 7B have no token for their marks. */
+static bool bypasses_template(const struct gm_record_reader *reader,
+                              const struct gm_record_format *format)
+{
+    const struct gm_model_files *model = reader->options.model;
+    const struct gm_sample_tokens *tokens = &reader->record.tokens;
+    if (format->chat || !gm_record_format_reads(format, "prompt") ||
+        json_object_size(model->templates) == 0 ||
+        strstr(json_string_value(format->prompt), "[INST]") != NULL)
+        return false;
+    for (size_t i = 0; i < id_count(&tokens->ids) && tokens->learned.data[i] == 0; i++) {
+        const uint32_t id = id_at(&tokens->ids, i);
+        if (gm_tokenizer_added(model->tokenizer, id) &&
+            id != gm_tokenizer_first(model->tokenizer) &&
+            !is_blank(gm_tokenizer_text(model->tokenizer, id)))
+            return false;
+    }
+    return true;
+}
+
 static enum gm_status notes_count(struct gm_record_reader *reader, const json_t *record,
                                   const struct gm_record_format *format, struct gm_error *err)
 {
     const char *key;
     json_t *value;
-    reader->noted[NOTE_ALPACA] = format->alpaca_prompt;
-    reader->noted[NOTE_RAW_TEXT] = format->kind == GM_RECORD_TEXT && has_answer(format->source);
-    reader->noted[NOTE_BLANK] |= !format->chat && format->prompt != NULL &&
-                                 reader->record.tokens.ids.size_bytes > 0 &&
-                                 is_blank(gm_json_bytes(format->answers[0]));
+    reader->noted[GM_NOTE_BYPASS] = bypasses_template(reader, format);
+    reader->noted[GM_NOTE_RAW_TEXT] = format->kind == GM_RECORD_TEXT && has_answer(format->source);
+    reader->noted[GM_NOTE_BLANK] |= !format->chat && format->prompt != NULL &&
+                                    reader->record.tokens.ids.size_bytes > 0 &&
+                                    is_blank(gm_json_bytes(format->answers[0]));
     json_object_foreach((json_t *)record, key, value)
     {
         if (gm_record_format_reads(format, key))
-            reader->noted[NOTE_NAN] |= is_nan(value);
+            reader->noted[GM_NOTE_NAN] |= is_nan(value);
         else if (gm_json_is_filled(value))
             GM_TRY(gm_json_count(reader->unread,
                                  gm_record_column_name(reader->options.columns, key), err));
     }
-    for (int i = 0; i < NOTE_COUNT; i++)
-        reader->note_counts[i] += reader->noted[i];
-    json_object_foreach(reader->unread, key, value)
-    {
-        if (json_object_size(reader->unread_counts) < UNREAD_NAMES_MAX ||
-            json_object_get(reader->unread_counts, key) != NULL)
-            GM_TRY(gm_json_count(reader->unread_counts, key, err));
-        else
-            reader->unread_more = true;
-    }
-    return GM_OK;
-}
-
-static void say(struct gm_buf *lines, const char *text)
-{
-    gm_buf_append(lines, text, strlen(text));
+    return gm_record_notes_add(&reader->notes, reader->noted, reader->unread, err);
 }
 
 void gm_record_reader_notes(const struct gm_record_reader *reader, struct gm_buf *lines)
 {
-    static const char *const notes[NOTE_COUNT] = {
-        [NOTE_REASONING] = "the chat template leaves out the reasoning of earlier turns, so it is "
-                           "not learned. To learn it, make each turn the last one of a record",
-        [NOTE_PROMPT] = "the prompt alone has other tokens than it has before its answer. The "
-                        "answer is taken to begin where they differ",
-        [NOTE_TURN_END] = "an answer ended with the token that the chat template adds. It is "
-                          "written once",
-        [NOTE_NO_STOP] = "the chat template ends the answer with no special token of this "
-                         "tokenizer, so the model may not learn to stop",
-        [NOTE_ALPACA] = "the instruction is put into Stanford Alpaca's prompt, because the model "
-                        "has no chat template",
-        [NOTE_BLANK] = "an answer is blank, which teaches the model to stop at once. Remove such "
-                       "records unless you want that",
-        [NOTE_NAN] = "a field is just \"NaN\", which is read as text. If it stands for a missing "
-                     "value, empty the cell or remove the record",
-        [NOTE_RAW_TEXT] =
-            "\"text\" is learned whole, with its prompt and without the chat template, although "
-            "the record also has an instruction or a conversation. To learn only the answers, set "
-            "\"columns\": {\"text\": null} in \"data\"",
-        [NOTE_NULLS_REMOVED] = "tools or tool calls had nulls that their schema does not allow, as "
-                               "exports from Arrow and Parquet do. These were removed",
-        [NOTE_NULLS_KEPT] =
-            "a tool call has a null argument, which is learned because \"tools\" does not describe "
-            "the function. If an export added it, remove it or add \"tools\""};
-    const char *key, *joint = "These fields are not read: ";
-    const json_t *value;
-    char text[320];
-    json_object_foreach(reader->unread_counts, key, value)
-    {
-        const long long count = json_integer_value(value);
-        (void)snprintf(text, sizeof text, "%s\"%.80s\" (%lld record%s)", joint, key, count,
-                       count == 1 ? "" : "s");
-        gm_plain_text(text);
-        say(lines, text);
-        joint = ", ";
-    }
-    if (json_object_size(reader->unread_counts) > 0)
-        say(lines, reader->unread_more ? " and others.\n" : ".\n");
-    for (int i = 0; i < NOTE_COUNT; i++) {
-        const uint64_t count = reader->note_counts[i];
-        (void)snprintf(text, sizeof text, "In %" PRIu64 " record%s, %s.\n", count,
-                       count == 1 ? "" : "s", notes[i]);
-        say(lines, count > 0 ? text : "");
-    }
+    gm_record_notes_write(&reader->notes, &reader->options, lines);
 }
 
 /* ---- the reader ---- */
@@ -486,10 +437,11 @@ enum gm_status gm_record_reader_new(const struct gm_record_options *options,
     *out = NULL;
     if (reader == NULL)
         return no_memory(err);
-    *reader = (struct gm_record_reader){.options = *options,
-                                        .messages.list = json_array(),
-                                        .unread = json_object(),
-                                        .unread_counts = json_object()};
+    *reader = (struct gm_record_reader){
+        .options = *options,
+        .messages = {.list = json_array(), .as_released = options->as_released},
+        .unread = json_object(),
+        .notes.unread = json_object()};
     if (options->vocab == 0)
         reader->options.vocab = gm_tokenizer_vocab(options->model->tokenizer);
     gm_buf_init(&reader->messages.learned, SIZE_MAX);
@@ -497,7 +449,7 @@ enum gm_status gm_record_reader_new(const struct gm_record_options *options,
     gm_text_sample_init(&reader->sample);
     gm_sample_tokens_init(&reader->record.tokens);
     gm_sample_tokens_init(&reader->record.rejected);
-    if (reader->messages.list == NULL || reader->unread == NULL || reader->unread_counts == NULL) {
+    if (reader->messages.list == NULL || reader->unread == NULL || reader->notes.unread == NULL) {
         gm_record_reader_free(reader);
         return no_memory(err);
     }
@@ -512,7 +464,7 @@ void gm_record_reader_free(struct gm_record_reader *reader)
     gm_chat_template_free(reader->template);
     json_decref(reader->messages.list);
     json_decref(reader->unread);
-    json_decref(reader->unread_counts);
+    json_decref(reader->notes.unread);
     gm_buf_fini(&reader->messages.learned);
     gm_buf_fini(&reader->prompt_ids);
     gm_text_sample_fini(&reader->sample);
@@ -521,14 +473,15 @@ void gm_record_reader_free(struct gm_record_reader *reader)
     gm_mem_free(reader);
 }
 
-static enum gm_status format_encode(struct gm_record_reader *reader, const json_t *record,
+static enum gm_status format_encode(struct gm_record_reader *reader,
                                     const struct gm_record_format *format, struct gm_error *err)
 {
     reader->record.kind = format->kind;
     if (format->chat)
         return chat_encode(reader, format, err);
     if (format->kind == GM_RECORD_TOKENS)
-        return gm_record_ids_read(record, reader->options.vocab, &reader->record.tokens, err);
+        return gm_record_ids_read(format->answers[0], reader->options.vocab, &reader->record.tokens,
+                                  err);
     if (format->kind == GM_RECORD_PAIR)
         return text_pair_encode(reader, format, err);
     sample_set(reader, format->prompt, format->answers[0]);
@@ -544,12 +497,15 @@ static enum gm_status record_encode(struct gm_record_reader *reader, const json_
     memset(reader->noted, 0, sizeof reader->noted);
     (void)json_object_clear(reader->unread);
     reader->prompt_ids.size_bytes = 0;
-    enum gm_status status = gm_record_format_find(record, &reader->options, &format, err);
+    enum gm_status status =
+        gm_record_format_find(record, &reader->options, reader->noted, &format, err);
     if (status == GM_OK)
-        status = format_encode(reader, record, &format, err);
+        status = format_encode(reader, &format, err);
     if (status == GM_OK)
         status = notes_count(reader, record, &format, err);
     gm_record_format_fini(&format);
+    reader->record.label_zero = reader->noted[GM_NOTE_LABEL_ZERO];
+    reader->record.label_class = reader->noted[GM_NOTE_LABEL_CLASS];
     return status;
 }
 

@@ -20,6 +20,9 @@ struct gm_record {
     enum gm_record_kind kind;
     struct gm_sample_tokens tokens;   /* of a pair: the prompt and the chosen answer */
     struct gm_sample_tokens rejected; /* of a pair: the prompt and the rejected answer */
+    /* It has an answer and "label": 0, which marks it as bad unless the labels are classes; it has
+       a label that is neither 0 nor 1, so they are. */
+    bool label_zero, label_class;
 };
 
 struct gm_record_options {
@@ -27,8 +30,9 @@ struct gm_record_options {
     uint32_t vocab;                     /* input_ids are below it; 0: the tokenizer's size */
     const json_t *columns; /* NULL, or the job's, by which the fields have been renamed */
     bool preference;       /* the objective is DPO: all records are pairs */
-    bool site;   /* read as a federated site does: only built-in templates, and no notes */
-    bool stored; /* with `site`: it has taken the records in, so they are not checked again */
+    bool site;        /* read as a federated site does: only built-in templates, and no notes */
+    bool stored;      /* with `site`: it has taken the records in, so they are not checked again */
+    bool as_released; /* as in model/job_source.h */
 };
 
 struct gm_record_reader;

@@ -5,6 +5,7 @@
 
 #include "data/dataset.h"
 #include "data/text_record_messages.h"
+#include "data/text_record_values.h"
 #include "text/chat_json.h"
 
 static enum gm_status made(const json_t *value, struct gm_error *err)
@@ -49,6 +50,7 @@ static const struct field {
               {"preferred_output", ANY, true, true},
               {"non_preferred_output", ANY, false, true},
               {"system", ANY, false, false},
+              {"reasoning", ANY, false, false},
               {"tools", ANY, false, true},
               {"functions", ANY, false, true},
               {"documents", ANY, false, false},
@@ -137,19 +139,37 @@ static json_t *take(struct gm_record_format *format, const json_t *record, const
     return gm_json_field(record, key);
 }
 
+/* A new reference to the field as a table's cell would give it; NULL if it is missing. */
+static enum gm_status value_take(struct gm_record_format *format, const json_t *record,
+                                 const char *key, json_t **out, struct gm_error *err)
+{
+    json_t *value = take(format, record, key);
+    const char *text = json_string_value(value);
+    if (text != NULL && !format->options->as_released && gm_record_holds_list(key, text))
+        return gm_record_list_parse(gm_record_column_name(format->options->columns, key),
+                                    gm_json_bytes(value), out, err);
+    format->noted[GM_NOTE_MESSAGES_AS_TEXT] |= text != NULL && gm_record_is_like_messages(text);
+    if ((!json_is_number(value) && !json_is_boolean(value)) || gm_text_record_field_is_list(key)) {
+        *out = json_incref(value);
+        return GM_OK;
+    }
+    format->noted[GM_NOTE_NUMBER] = true;
+    return made(*out = gm_record_scalar_text(value), err);
+}
+
 /* A string, or with `or_messages` also a list or an object. */
 static enum gm_status text_take(struct gm_record_format *format, const json_t *record,
                                 const char *key, bool or_messages, json_t **out,
                                 struct gm_error *err)
 {
-    json_t *value = take(format, record, key);
-    const bool messages = or_messages && (json_is_array(value) || json_is_object(value));
-    if (!json_is_string(value) && !messages)
-        return gm_error_set(err, GM_INVALID, "\"%s\" is %s, expected a string%s", key,
+    GM_TRY(value_take(format, record, key, out, err));
+    const bool messages = or_messages && (json_is_array(*out) || json_is_object(*out));
+    if (!json_is_string(*out) && !messages)
+        return gm_error_set(err, GM_INVALID, "\"%.100s\" is %s, expected a string%s",
+                            gm_record_column_name(format->options->columns, key),
                             gm_record_type_name(json_object_get(record, key)),
                             or_messages ? " or a list of messages" : "");
     format->chat |= messages;
-    *out = json_incref(value);
     return GM_OK;
 }
 
@@ -272,21 +292,24 @@ static enum gm_status history_read(const json_t *history, json_t *question, json
 static enum gm_status alpaca_prompt_read(struct gm_record_format *format, const json_t *record,
                                          bool has_template, struct gm_error *err)
 {
-    json_t *instruction = NULL, *input = NULL, *question = NULL;
+    json_t *instruction = NULL, *input = NULL, *question = NULL, *history = NULL;
     enum gm_status status = text_take(format, record, "instruction", false, &instruction, err);
     if (status == GM_OK && has(record, "input"))
         status = text_take(format, record, "input", false, &input, err);
     else if (status == GM_OK && has(record, "context")) /* Dolly's name for it */
         status = text_take(format, record, "context", false, &input, err);
     format->chat |= has_template;
-    format->alpaca_prompt = !format->chat;
+    format->noted[GM_NOTE_ALPACA] = !format->chat;
     if (status == GM_OK) {
         question = alpaca_question(gm_json_bytes(instruction), gm_json_bytes(input), format->chat);
         format->prompt = format->chat ? json_array() : json_incref(question);
         status = made(question, err);
     }
     if (status == GM_OK && format->chat)
-        status = history_read(take(format, record, "history"), question, format->prompt, err);
+        status = value_take(format, record, "history", &history, err);
+    if (status == GM_OK && format->chat)
+        status = history_read(history, question, format->prompt, err);
+    json_decref(history);
     json_decref(instruction);
     json_decref(input);
     json_decref(question);
@@ -318,8 +341,13 @@ static enum gm_status supervised_find(struct gm_record_format *format, const jso
         static const char *const keys[] = {"input_ids",       "labels",    "completion_mask",
                                            "assistant_masks", "loss_mask", "attention_mask"};
         format->kind = GM_RECORD_TOKENS;
-        for (size_t i = 0; i < sizeof keys / sizeof *keys; i++)
-            (void)take(format, record, keys[i]);
+        GM_TRY(made(*answer = json_object(), err));
+        for (size_t i = 0; i < sizeof keys / sizeof *keys; i++) {
+            json_t *list;
+            GM_TRY(value_take(format, record, keys[i], &list, err));
+            if (list != NULL && json_object_set_new(*answer, keys[i], list) != 0)
+                return made(NULL, err);
+        }
         return GM_OK;
     }
     const json_t *messages = json_object_get(record, "messages");
@@ -346,6 +374,12 @@ static enum gm_status supervised_find(struct gm_record_format *format, const jso
         GM_TRY(text_take(format, record, output, false, answer, err));
         return alpaca_prompt_read(format, record, has_template, err);
     }
+    if (has(record, "text") && has(record, "prompt"))
+        return gm_error_set(
+            err, GM_INVALID,
+            "there is a \"prompt\" and a \"text\", but no \"completion\"; if the text "
+            "is the answer, set \"columns\": {\"completion\": \"text\"} in \"data\", "
+            "and to learn it alone, {\"prompt\": null}");
     char columns[128];
     columns_guess(record, columns, sizeof columns);
     return unknown(record,
@@ -487,7 +521,8 @@ static enum gm_status unread_refuse(const struct gm_record_format *format, const
 {
     static const char *const media[] = {"images", "image", "videos", "video", "audios", "audio"};
     static const char *const chat[] = {"tools", "functions", "history"};
-    const json_t *weight = gm_json_field(record, "weight");
+    if (!format->options->as_released)
+        GM_TRY(gm_record_marks_check(record, format->kind, format->noted, err));
     if (format->kind == GM_RECORD_TEXT || format->kind == GM_RECORD_TOKENS)
         return GM_OK;
     for (size_t i = 0; i < sizeof media / sizeof *media; i++) {
@@ -505,14 +540,6 @@ static enum gm_status unread_refuse(const struct gm_record_format *format, const
                                 "as a list of messages, or remove the field",
                                 chat[i]);
     }
-    if (json_is_false(weight) || (json_is_number(weight) && json_number_value(weight) != 1))
-        return gm_error_set(err, GM_UNSUPPORTED,
-                            "a \"weight\" for the whole record is not supported; remove the field");
-    if (json_is_false(json_object_get(record, "label")) &&
-        gm_record_format_reads(format, "completion"))
-        return gm_error_set(err, GM_UNSUPPORTED,
-                            "\"label\": false marks a completion that should not be learned; "
-                            "remove such records");
     return GM_OK;
 }
 
@@ -533,11 +560,12 @@ static bool is_data_frame(const json_t *record)
 }
 
 enum gm_status gm_record_format_find(const json_t *record, const struct gm_record_options *options,
-                                     struct gm_record_format *out, struct gm_error *err)
+                                     bool noted[GM_NOTE_COUNT], struct gm_record_format *out,
+                                     struct gm_error *err)
 {
     const bool has_template = json_object_get(options->model->templates, "default") != NULL;
     const bool preference = options->preference;
-    *out = (struct gm_record_format){0};
+    *out = (struct gm_record_format){.options = options, .noted = noted};
     if (is_data_frame(record))
         return gm_error_set(err, GM_INVALID,
                             "this is a whole table as pandas writes it, not a record; save it with "
@@ -552,6 +580,9 @@ enum gm_status gm_record_format_find(const json_t *record, const struct gm_recor
         out->kind = preference ? GM_RECORD_PAIR : GM_RECORD_CHAT;
         if (gm_json_is_filled(json_object_get(record, "system")))
             GM_TRY(text_take(out, record, "system", false, &out->system, err));
+        if (!preference && has(options->columns, "reasoning") &&
+            gm_json_is_filled(json_object_get(record, "reasoning")))
+            GM_TRY(text_take(out, record, "reasoning", false, &out->reasoning, err));
     }
     if (out->chat && out->source == record) {
         (void)take(out, record, "tools");
@@ -566,6 +597,7 @@ void gm_record_format_fini(struct gm_record_format *format)
 {
     json_decref(format->chosen_fields);
     json_decref(format->system);
+    json_decref(format->reasoning);
     json_decref(format->prompt);
     json_decref(format->answers[0]);
     json_decref(format->answers[1]);

@@ -29,7 +29,10 @@ static enum gm_status string_parse(const json_t *string, const char *key, json_t
     const enum gm_status status =
         gm_json_decode(gm_json_bytes(string), JSON_DECODE_ANY | JSON_ALLOW_NUL,
                        GM_JSON_MEMORY_SMALL, out, &line, err);
-    return status == GM_OK ? GM_OK : gm_error_at(err, status, "the string \"%s\"", key);
+    return status == GM_OK
+               ? GM_OK
+               : gm_error_at(err, status, "the string \"%s\" must be JSON (json.dumps in Python)",
+                             key);
 }
 
 enum gm_status gm_record_json_get(const json_t *record, const char *key, json_type type,
@@ -275,7 +278,8 @@ static int flag_of(const json_t *value)
     return json_is_true(value) || number == 1 ? 1 : json_is_false(value) || number == 0 ? 0 : -1;
 }
 
-static enum gm_status weight_read(json_t *message, uint8_t *learned, struct gm_error *err)
+static enum gm_status weight_read(json_t *message, bool as_released, uint8_t *learned,
+                                  struct gm_error *err)
 {
     static const char *const others[] = {"train", "training", "loss", "loss_mask", "train_detail"};
     const json_t *weight = json_object_get(message, "weight");
@@ -286,7 +290,7 @@ static enum gm_status weight_read(json_t *message, uint8_t *learned, struct gm_e
     *learned = *learned != 0 && answers && flag == 1;
     if (answers || flag == 0) /* otherwise it is named as unread */
         (void)json_object_del(message, "weight");
-    if (*learned != 0 && json_is_false(json_object_get(message, "label")))
+    if (*learned != 0 && !as_released && flag_of(json_object_get(message, "label")) == 0)
         return gm_error_set(
             err, GM_UNSUPPORTED,
             "\"label\": false is not read; \"weight\": 0 leaves a message out of the loss");
@@ -355,7 +359,7 @@ static enum gm_status message_add(struct gm_record_messages *messages, json_t *g
     GM_TRY(reasoning_read(message, err));
     GM_TRY(content_read(message, err));
     GM_TRY(turn_end_remove(messages, message, err));
-    GM_TRY(weight_read(message, &learned, err));
+    GM_TRY(weight_read(message, messages->as_released, &learned, err));
     gm_buf_append(&messages->learned, &learned, 1);
     return stored(messages->learned.status != GM_OK, err);
 }
@@ -376,4 +380,15 @@ enum gm_status gm_record_messages_add(struct gm_record_messages *messages, json_
     }
     json_decref(list);
     return status;
+}
+
+enum gm_status gm_record_reasoning_add(struct gm_record_messages *messages, json_t *reasoning,
+                                       struct gm_error *err)
+{
+    json_t *last = json_array_get(messages->list, json_array_size(messages->list) - 1);
+    if (!gm_json_has_role(last, "assistant"))
+        return gm_error_set(err, GM_INVALID,
+                            "there is a reasoning, but the last message is no answer");
+    GM_TRY(stored(json_object_set(last, "reasoning", reasoning), err));
+    return reasoning_read(last, err);
 }

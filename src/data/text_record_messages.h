@@ -11,6 +11,7 @@ struct gm_record_messages {
     json_t *list;
     struct gm_buf learned; /* a flag for each of the list */
     bool turn_end_removed;
+    bool as_released; /* as in model/job_source.h */
 };
 
 /* Appends `value`: a list of messages, one message, or a string that `role` says. With `learns`,
@@ -18,6 +19,10 @@ struct gm_record_messages {
 enum gm_status gm_record_messages_add(struct gm_record_messages *messages, json_t *value,
                                       const char *role, bool learns,
                                       struct gm_error *err) GM_MUST_USE;
+
+/* Gives the last message, which must be an answer without any, this reasoning. */
+enum gm_status gm_record_reasoning_add(struct gm_record_messages *messages, json_t *reasoning,
+                                       struct gm_error *err) GM_MUST_USE;
 
 /* *out is a new reference to the field `key`, parsed if it is a string of JSON, or NULL if the
    field is missing or empty. GM_INVALID: it is not of `type`, an array or an object. */

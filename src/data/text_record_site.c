@@ -1,6 +1,7 @@
 #include "data/text_record_site.h"
 
 #include "base/mem.h"
+#include "data/text_record_values.h"
 #include "text/chat_json.h"
 
 /* ---- conversations ---- */
@@ -194,9 +195,24 @@ enum gm_status gm_text_record_site_check(const json_t *record, struct gm_error *
                                        "images", "image", "videos",    "audios",
                                        NULL};
     enum gm_record_kind kind;
+    bool noted[GM_NOTE_COUNT] = {0};
     GM_TRY(gm_text_record_site_read(record, NULL, &kind, NULL, err));
+    GM_TRY(gm_record_marks_check(record, kind, noted, err));
+    if (noted[GM_NOTE_LABEL_ZERO])
+        return gm_error_set(
+            err, GM_UNSUPPORTED,
+            "\"label\": 0 marks a record that should not be learned; remove such records, "
+            "or that field if it means something else");
     if (kind == GM_RECORD_TEXT)
         return GM_OK;
+    for (size_t i = 0; kind == GM_RECORD_ANSWER && i < 2; i++) {
+        const char *key = i == 0 ? "prompt" : "completion";
+        if (gm_record_holds_list(key, json_string_value(json_object_get(record, key))))
+            return gm_error_set(err, GM_UNSUPPORTED,
+                                "\"%s\" is a string that holds messages; a federated site needs "
+                                "them as a list",
+                                key);
+    }
     GM_TRY(fields_refuse(record, keys, err));
     GM_TRY(messages_check(json_object_get(record, "messages"), err));
     GM_TRY(messages_check(json_object_get(record, "prompt"), err));

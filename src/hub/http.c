@@ -187,6 +187,34 @@ static bool is_home(const struct gm_hub_http *http, const char *url)
            (url[origin] == '/' || url[origin] == '\0');
 }
 
+static const char *variable_get(const char *name)
+{
+    const char *value = getenv(name);
+    return value != NULL && value[0] != '\0' ? value : NULL;
+}
+
+/* The variable that names the certificates to trust, as for huggingface_hub and curl, or NULL. */
+static const char *bundle_variable(void)
+{
+    static const char *const names[] = {"SSL_CERT_FILE", "REQUESTS_CA_BUNDLE", "CURL_CA_BUNDLE",
+                                        NULL};
+    const char *const *name = names;
+    while (*name != NULL && variable_get(*name) == NULL)
+        name++;
+    return *name;
+}
+
+static enum gm_status trust_explain(const struct request *request, int code)
+{
+    const struct gm_hub_http *http = request->http;
+    const char *name = bundle_variable();
+    return gm_error_set(
+        request->err, GM_PEER, "%s: %s; %s%s", http->endpoint, http->curl.curl_easy_strerror(code),
+        name != NULL ? "the trusted certificates are those in "
+                     : "to trust a proxy's certificate, name its file in ",
+        name != NULL ? name : "SSL_CERT_FILE, REQUESTS_CA_BUNDLE or CURL_CA_BUNDLE");
+}
+
 static void options_set(struct request *request, const char *url, struct gm_curl_list *headers)
 {
     const struct gm_hub_http *http = request->http;
@@ -196,6 +224,10 @@ static void options_set(struct request *request, const char *url, struct gm_curl
     (void)http->curl.curl_easy_setopt(handle, GM_CURL_URL, url);
     (void)http->curl.curl_easy_setopt(handle, GM_CURL_PROTOCOLS,
                                       (long)GM_CURL_PROTOCOLS_HTTP_HTTPS);
+    if (bundle_variable() != NULL)
+        (void)http->curl.curl_easy_setopt(handle, GM_CURL_CAINFO, getenv(bundle_variable()));
+    if (variable_get("SSL_CERT_DIR") != NULL)
+        (void)http->curl.curl_easy_setopt(handle, GM_CURL_CAPATH, getenv("SSL_CERT_DIR"));
     (void)http->curl.curl_easy_setopt(handle, GM_CURL_USERAGENT, "gradmill");
     (void)http->curl.curl_easy_setopt(handle, GM_CURL_HTTPHEADER, headers);
     /* An answer that is packed on the way does not say how long the file is. */
@@ -240,6 +272,8 @@ static enum gm_status question_put(struct request *request, const char *url)
         return request->status;
     if (code == GM_CURL_CODE_ABORTED)
         return gm_error_set(request->err, GM_CANCELLED, "stopped");
+    if (code == GM_CURL_CODE_PEER_UNVERIFIED || code == GM_CURL_CODE_CA_UNREADABLE)
+        return trust_explain(request, code);
     request->broken = true;
     return gm_error_set(request->err, code == GM_CURL_CODE_TIMEDOUT ? GM_TIMEOUT : GM_PEER,
                         "%s%s: %s", http->endpoint, is_home(http, url) ? "" : ", and its redirect",

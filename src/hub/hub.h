@@ -45,6 +45,8 @@ struct gm_hub_watch {
     void (*moved)(void *ctx, uint64_t size_bytes);              /* so many more are here */
     void (*waits)(void *ctx, const char *why, uint32_t wait_s); /* before a retry */
     bool (*stopped)(void *ctx);                                 /* true ends it, GM_CANCELLED */
+    /* Gets the path of config.json before any weights are fetched; a failure ends the pull. */
+    enum gm_status (*config_check)(void *ctx, const char *path, struct gm_error *err);
     void *ctx;
 };
 

@@ -30,6 +30,7 @@ static const char INDEX[] = "model.safetensors.index.json";
 static const char *const EXTRAS[] = {
     "generation_config.json",
     "tokenizer.json",
+    "tokenizer.model",
     "tokenizer_config.json",
     "special_tokens_map.json",
     "added_tokens.json",
@@ -285,6 +286,17 @@ static enum gm_status weights_find(struct pull *pull, struct gm_error *err)
     return status == GM_OK ? shards_find(pull, err) : status;
 }
 
+static enum gm_status config_check(struct pull *pull, struct gm_error *err)
+{
+    GM_TRY(file_get(pull, &pull->files[0], err));
+    char *path = gm_path_join(pull->snapshot, CONFIG);
+    const enum gm_status status = path != NULL
+                                      ? pull->watch->config_check(pull->watch->ctx, path, err)
+                                      : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    gm_mem_free(path);
+    return status;
+}
+
 /* The first answer says which commit the revision is; all others are asked for that. */
 static enum gm_status files_find(struct pull *pull, struct gm_error *err)
 {
@@ -297,6 +309,7 @@ static enum gm_status files_find(struct pull *pull, struct gm_error *err)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     GM_TRY(gm_dir_make(pull->blobs, 0755, err));
     GM_TRY(gm_dir_make(pull->snapshot, 0755, err));
+    GM_TRY(config_check(pull, err));
     for (size_t i = 0; i < sizeof EXTRAS / sizeof *EXTRAS; i++) {
         enum gm_status status = file_find(pull, EXTRAS[i], err);
         if (status != GM_OK && status != GM_NOT_FOUND)

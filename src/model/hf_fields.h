@@ -1,5 +1,6 @@
 /* Inside the layer: fields that any Hugging Face config may carry. What steers generation, logging
-   or storage is ignored; what would change the computation must have its usual value. */
+   or storage is ignored; what would change the computation must have its usual value.
+   transformers ignores the fields that its config classes lack, so those only give a warning. */
 #ifndef GM_MODEL_HF_FIELDS_H
 #define GM_MODEL_HF_FIELDS_H
 
@@ -13,12 +14,20 @@
     {                                                                                              \
         .name = (name_), .kind = GM_FIELD_FIXED, .expected = (expected_)                           \
     }
+/* For a field that transformers ignores and other programs obey. */
+#define GM_UNUSED(name_, usual_) GM_UNUSED_SAYING(name_, usual_, NULL)
+#define GM_UNUSED_SAYING(name_, usual_, advice_)                                                   \
+    {                                                                                              \
+        .name = (name_), .kind = GM_FIELD_UNUSED, .expected = (usual_), .advice = (advice_)        \
+    }
 
 /* clang-format off */
 #define GM_HF_COMMON_FIELDS                                                                        \
     GM_FIXED("add_cross_attention", "false"), GM_FIXED("is_encoder_decoder", "false"),             \
-    GM_FIXED("pruned_heads", "{}"), GM_IGNORED("quantization_config"),                             \
-    GM_FIXED("chunk_size_feed_forward", "0"), GM_FIXED("auto_map", "null"),                        \
+    GM_FIXED("is_causal", "true"), GM_FIXED("per_layer_config", "{}"),                             \
+    GM_UNUSED("pruned_heads", "{}"), GM_IGNORED("quantization_config"),                            \
+    GM_UNUSED_SAYING("auto_map", "null", "the code that it names is never run"),                   \
+    GM_IGNORED("chunk_size_feed_forward"),                                                         \
     GM_IGNORED("model_type"), GM_IGNORED("architectures"), GM_IGNORED("_name_or_path"),            \
     GM_IGNORED("name_or_path"), GM_IGNORED("_attn_implementation"),                                \
     GM_IGNORED("attn_implementation"), GM_IGNORED("_commit_hash"),                                 \

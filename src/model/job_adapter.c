@@ -9,8 +9,11 @@
 #include "base/mem.h"
 #include "hub/hub.h"
 #include "model/adapter.h"
+#include "model/config_file.h"
 #include "model/families/family.h"
+#include "model/fingerprint.h"
 #include "model/hf_fields.h"
+#include "model/pretrained.h"
 
 enum { LAYERS_MAX = 128 };
 
@@ -41,7 +44,26 @@ enum gm_status gm_job_adapter_parse(struct gm_job *job, const json_t *object, st
             return gm_json_fail(job->doc, gm_json_path(path, "adapter", fields[i].name), GM_INVALID,
                                 err, "cannot be combined with \"from\"; leave one of them out");
     }
+    if (adapter->from != NULL && (job->from = gm_job_path(job, adapter->from)) == NULL)
+        return gm_error_set(err, GM_NO_MEMORY, "%s: not enough memory", job->doc->name);
     return GM_OK;
+}
+
+enum gm_status gm_job_overrides_inherit(struct gm_job *job, struct gm_error *err)
+{
+    struct gm_json *noted = gm_json_find(job->from, gm_model_overrides_file);
+    json_t *model = json_object_get(job->doc->root, "model");
+    const bool inherits = noted != NULL && job->model.overrides == NULL;
+    const bool failed = inherits && json_object_set(model, "config", noted->root) != 0;
+    job->model.overrides = json_object_get(model, "config");
+    if (noted != NULL ? !json_equal(noted->root, job->model.overrides)
+                      : json_object_size(job->model.overrides) > 0)
+        gm_warn(&job->warnings,
+                "\"model.config\" differs from the overrides that %s was trained with, so the job "
+                "may start from another model",
+                job->adapter.from);
+    gm_json_free(noted);
+    return failed ? gm_error_set(err, GM_NO_MEMORY, "not enough memory") : GM_OK;
 }
 
 enum gm_status gm_job_quantize_check(const struct gm_job *job, struct gm_error *err)
@@ -199,35 +221,45 @@ static enum gm_status revision_compare(const struct gm_job *job, const json_t *c
                       pinned, base.revision);
 }
 
-static enum gm_status revision_check(const struct gm_job *job, const char *folder,
-                                     struct gm_error *err)
+static enum gm_status revision_check(const struct gm_job *job, struct gm_error *err)
 {
-    struct gm_json *doc;
-    char *path = gm_path_join(folder, gm_adapter_config_file);
-    if (path == NULL)
-        return gm_error_set(err, GM_NO_MEMORY, "%s: not enough memory", job->doc->name);
-    enum gm_status status = gm_json_load(path, &doc, err);
-    gm_mem_free(path);
-    if (status != GM_OK)
-        return status;
-    status = revision_compare(job, doc->root, err);
+    struct gm_json *doc = gm_json_find(job->from, gm_adapter_config_file);
+    const enum gm_status status = doc != NULL ? revision_compare(job, doc->root, err) : GM_OK;
     gm_json_free(doc);
     return status;
 }
 
-static enum gm_status adapter_find(const struct gm_job *job, const struct gm_model *base,
+/* Only an adapter of ours, which has a fingerprint, says by its silence that it had no "quantize".
+ */
+static void quantization_compare(struct gm_job *job, const struct gm_model *base)
+{
+    struct gm_model before = {0};
+    if (base->bnb || gm_adapter_quant_read(job->from, &before, NULL) != GM_OK ||
+        before.quantize == base->quantize)
+        return;
+    if (gm_dtype_is_quant(before.quantize))
+        gm_warn(&job->warnings,
+                "%s was trained over a base in %s, and this job's is %s, so it starts from another "
+                "model; to keep the training, set \"quantize\": \"%s\" in \"model\"",
+                job->adapter.from, gm_dtype_name(before.quantize),
+                job->model.quantize != NULL ? job->model.quantize : "not quantized",
+                gm_dtype_name(before.quantize));
+    else if (gm_pretrained_has(job->from, gm_fingerprint_file))
+        gm_warn(&job->warnings,
+                "%s was trained without \"quantize\", and this job's base is in %s, so it starts "
+                "from another model; to keep the training, leave that field out",
+                job->adapter.from, job->model.quantize);
+}
+
+static enum gm_status adapter_find(struct gm_job *job, const struct gm_model *base,
                                    struct gm_adapter *out, struct gm_error *err)
 {
-    if (job->adapter.from == NULL)
+    if (job->from == NULL)
         return adapter_choose(job, base, out, err);
-    char *folder = gm_job_path(job, job->adapter.from);
-    if (folder == NULL)
-        return gm_error_set(err, GM_NO_MEMORY, "%s: not enough memory", job->doc->name);
-    enum gm_status status = job->base_pulled ? revision_check(job, folder, err) : GM_OK;
-    if (status == GM_OK)
-        status = gm_adapter_read(folder, base, out, err);
-    gm_mem_free(folder);
-    return status;
+    if (job->base_pulled)
+        GM_TRY(revision_check(job, err));
+    quantization_compare(job, base);
+    return gm_adapter_read(job->from, base, out, err);
 }
 
 enum gm_status gm_job_adapt(struct gm_job *job, struct gm_model **model, struct gm_error *err)

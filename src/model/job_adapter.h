@@ -14,4 +14,8 @@ enum gm_status gm_job_adapt(struct gm_job *job, struct gm_model **model,
 /* Of "quantize" in "model", once the adapter is parsed. */
 enum gm_status gm_job_quantize_check(const struct gm_job *job, struct gm_error *err) GM_MUST_USE;
 
+/* A job that continues an adapter has its overrides of the base's config, unless it names others.
+ */
+enum gm_status gm_job_overrides_inherit(struct gm_job *job, struct gm_error *err) GM_MUST_USE;
+
 #endif

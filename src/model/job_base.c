@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "hub/hub.h"
+#include "model/adapter.h"
 #include "model/job_profile.h"
 #include "model/pretrained.h"
 
@@ -52,7 +53,8 @@ enum gm_status gm_job_base_begin(const struct gm_job *job, struct gm_error *err)
     const json_t *model = json_object_get(job->doc->root, "model");
     for (size_t i = 0; i < sizeof others / sizeof *others; i++) {
         char path[GM_JSON_PATH_CHARS];
-        if (json_object_get(model, others[i]) != NULL)
+        const json_t *value = json_object_get(model, others[i]);
+        if (value != NULL && value != job->model.overrides)
             return gm_json_fail(job->doc, gm_json_path(path, "model", others[i]), GM_INVALID, err,
                                 "cannot be combined with \"base\"; leave one of them out");
     }
@@ -95,7 +97,13 @@ enum gm_status gm_job_base_find(struct gm_job *job, struct gm_error *err)
         return gm_error_set(err, GM_NO_MEMORY, "%s: not enough memory", job->doc->name);
     enum gm_status status =
         gm_pretrained_find(folder, job->model.base, &job->base, &job->base_pulled, err);
+    const bool adapter = status != GM_OK && gm_pretrained_has(folder, gm_adapter_config_file);
     gm_mem_free(folder);
+    if (adapter)
+        return gm_json_fail(job->doc, "model.base", GM_NOT_FOUND, err,
+                            "\"%.200s\" is an adapter; to train it further, name it as "
+                            "\"adapter.from\", and its base model here",
+                            job->model.base);
     if (status == GM_INVALID)
         return gm_json_fail(job->doc, "model.base", GM_NOT_FOUND, err,
                             "\"%.200s\" is neither a folder with a config.json nor a model name",

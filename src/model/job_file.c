@@ -2,16 +2,18 @@
 
 #include <inttypes.h>
 #include <stddef.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "base/file.h"
 #include "base/mem.h"
+#include "model/adapter.h"
+#include "model/config_file.h"
 #include "model/hf_fields.h"
 #include "model/job_adapter.h"
 #include "model/job_base.h"
 #include "model/job_profile.h"
 #include "model/job_sections.h"
+#include "model/weights.h"
 
 enum {
     NAME_SIZE_MAX = 64,
@@ -46,9 +48,14 @@ static enum gm_status name_check(const struct gm_json *doc, const char *name, st
 
 static enum gm_status model_parse(struct gm_job *job, const json_t *object, struct gm_error *err)
 {
-    static const struct gm_field fields[] = {
+    const json_t *config = json_object_get(object, "config");
+    if (json_is_object(config) && json_object_get(object, "base") != NULL)
+        job->model.overrides = config;
+    const struct gm_field fields[] = {
         GM_JOB_TEXT(base, struct gm_job_model, false),
-        GM_JOB_TEXT(config, struct gm_job_model, false),
+        job->model.overrides != NULL
+            ? (struct gm_field)GM_IGNORED("config")
+            : (struct gm_field)GM_JOB_TEXT(config, struct gm_job_model, false),
         GM_JOB_TEXT(weights, struct gm_job_model, false),
         GM_JOB_TEXT(quantize, struct gm_job_model, false),
         GM_COUNT(init_seed, struct gm_job_model, false, 0, INT64_MAX),
@@ -80,52 +87,6 @@ static enum gm_status verify_parse(struct gm_job *job, const json_t *object, str
         return GM_OK;
     return gm_json_read(job->doc, object, "verify", fields, GM_FIELD_COUNT(fields), &job->verify,
                         err);
-}
-
-/* Fields that are often written in the wrong section, or under their names in transformers. */
-static enum gm_status places_check(const struct gm_json *doc, struct gm_error *err)
-{
-    static const struct {
-        const char *names, *place;
-    } fields[] = {
-        {" objective ", "objective"},
-        {" chat_template chat_template_path ", "chat_template"},
-        {" packing ", "data.packing"},
-        {" beta ", "objective.beta"},
-        {" r lora_r ", "adapter.rank"},
-        {" lora_alpha ", "adapter.alpha"},
-        {" target_modules ", "adapter.modules"},
-        {" epochs num_train_epochs ", "train.epochs"},
-        {" max_steps ", "train.steps"},
-        {" lr learning_rate ", "train.optimizer.lr"},
-        {" warmup warmup_steps warmup_ratio ", "train.schedule.warmup"},
-        {" batch_size per_device_train_batch_size ", "train.batch"},
-        {" max_length max_seq_length ", "train.seq"},
-        {" save_steps ", "train.save_every"},
-        {" eval_steps ", "train.eval_every"},
-        {" diloco ", "train.diloco"},
-        {" replicas ", "train.diloco.replicas"},
-        {" inner_steps ", "train.diloco.inner_steps"},
-    };
-    static const char *const sections[] = {"", "model", "adapter", "data", "train"};
-    char path[GM_JSON_PATH_CHARS], word[GM_JSON_PATH_CHARS];
-    const char *name;
-    json_t *value;
-    for (size_t s = 0; s < GM_FIELD_COUNT(sections); s++) {
-        json_t *section = s == 0 ? doc->root : json_object_get(doc->root, sections[s]);
-        json_object_foreach(section, name, value)
-        {
-            (void)snprintf(word, sizeof word, " %.100s ", name);
-            (void)gm_json_path(path, sections[s], name);
-            for (size_t i = 0; i < GM_FIELD_COUNT(fields); i++) {
-                if (strstr(fields[i].names, word) != NULL && strcmp(path, fields[i].place) != 0)
-                    return gm_json_fail(doc, path, GM_INVALID, err,
-                                        "unknown field, did you mean \"%s\"%s?", fields[i].place,
-                                        strchr(fields[i].place, '.') ? "" : " at the top level");
-            }
-        }
-    }
-    return GM_OK;
 }
 
 /* A name, or an object with the name and its settings. */
@@ -177,7 +138,7 @@ static enum gm_status job_fill(struct gm_job *job, struct gm_error *err)
     job->verify = (struct gm_job_verify){.replay = 0.05, .replicate = 0.01};
     struct parts parts = {.given = {GM_JOB_PRECISION_ABSENT, GM_PROFILE_EXACT, NULL}};
     GM_TRY(gm_job_precision_check(job->doc, err));
-    GM_TRY(places_check(job->doc, err));
+    GM_TRY(gm_job_hints_check(job->doc, err));
     if (json_is_object(json_object_get(job->doc->root, "profile")))
         fields[GM_FIELD_COUNT(fields) - 1] =
             (struct gm_field){.name = "profile",
@@ -260,12 +221,22 @@ void gm_job_free(struct gm_job *job)
     gm_json_free(job->doc);
     gm_mem_free(job->folder);
     gm_mem_free(job->base);
+    gm_mem_free(job->from);
     gm_mem_free(job);
 }
 
 char *gm_job_path(const struct gm_job *job, const char *path)
 {
     return path[0] == '/' ? gm_mem_copy_text(path) : gm_path_join(job->folder, path);
+}
+
+char *gm_job_start_path(const struct gm_job *job)
+{
+    if (job->adapter.wanted)
+        return job->from != NULL ? gm_path_join(job->from, gm_adapter_weights_file) : NULL;
+    if (job->base != NULL)
+        return gm_weights_path(job->base);
+    return job->model.weights != NULL ? gm_job_path(job, job->model.weights) : NULL;
 }
 
 static enum gm_status fit_check(const struct gm_job *job, const struct gm_model *model,
@@ -304,11 +275,15 @@ enum gm_status gm_job_model_load(struct gm_job *job, struct gm_model **out, stru
     *out = NULL;
     if (job->model.base != NULL)
         GM_TRY(gm_job_base_find(job, err));
+    if (job->from != NULL)
+        GM_TRY(gm_job_overrides_inherit(job, err));
+    const struct gm_model_config_options options = {job->model.overrides, job->train.dropout_off,
+                                                    job->base != NULL, &job->warnings};
     char *path = job->base != NULL ? gm_path_join(job->base, "config.json")
                                    : gm_job_path(job, job->model.config);
     if (path == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "%s: not enough memory", job->doc->name);
-    enum gm_status status = gm_model_load(path, job->train.dropout_off, out, err);
+    enum gm_status status = gm_model_config_load(path, &options, out, err);
     gm_mem_free(path);
     if (status == GM_OK && (*out)->bnb && !job->adapter.wanted)
         status = gm_json_fail(job->doc, "model", GM_INVALID, err,

@@ -10,9 +10,10 @@
 #include "model/job_source.h"
 
 struct gm_job_model {
-    const char *base;    /* a folder or a name; NULL: config and what follows say it */
-    const char *config;  /* NULL with a base */
-    const char *weights; /* NULL: start from init_seed, or the base's */
+    const char *base;        /* a folder or a name; NULL: config and what follows say it */
+    const char *config;      /* NULL with a base */
+    const json_t *overrides; /* of the base's config; NULL: none */
+    const char *weights;     /* NULL: start from init_seed, or the base's */
     uint64_t init_seed;
     const char *quantize; /* NULL: the base stays as it is published */
 };
@@ -76,8 +77,10 @@ struct gm_job {
     struct gm_job_source source; /* its texts are not owned */
     struct gm_json *doc;         /* owns the texts below */
     char *folder;                /* the file's: relative paths start here */
-    char *base;       /* folder of the model to start from; NULL: not looked for, or none */
-    bool base_pulled; /* it is the cache's, and found by its name */
+    char *base;          /* folder of the model to start from; NULL: not looked for, or none */
+    bool base_pulled;    /* it is the cache's, and found by its name */
+    char *from;          /* folder of the adapter to start from, or NULL */
+    bool tokenizer_from; /* that adapter has a tokenizer of its own, which the job uses */
     const char *name;
     const char *chat_template; /* a path; NULL: the base's own */
     struct gm_job_model model;
@@ -110,6 +113,10 @@ char *gm_job_path(const struct gm_job *job, const char *path) GM_MUST_USE;
    only be seen with all at hand: kind of data, length of sequences, size of the vocabulary. */
 enum gm_status gm_job_model_load(struct gm_job *job, struct gm_model **out,
                                  struct gm_error *err) GM_MUST_USE;
+
+/* The file of weights that training starts from, on the heap; NULL if it starts at random, or
+   without memory. */
+char *gm_job_start_path(const struct gm_job *job) GM_MUST_USE;
 
 /* Whether DPO's reference model needs a frozen copy of the starting parameters. A new adapter
    changes nothing, so its reference is the base alone. */

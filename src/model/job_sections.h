@@ -14,6 +14,8 @@
     }
 #define GM_FIELD_COUNT(fields) (sizeof(fields) / sizeof *(fields))
 
+/* Refuses a field that is ours under another name or in another place, and says which. */
+enum gm_status gm_job_hints_check(const struct gm_json *doc, struct gm_error *err) GM_MUST_USE;
 enum gm_status gm_job_data_parse(struct gm_job *job, const json_t *object,
                                  struct gm_error *err) GM_MUST_USE;
 /* Comes first, because the defaults of "shards" and "batch" follow from the replicas. */

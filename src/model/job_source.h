@@ -11,6 +11,9 @@ struct gm_job_source {
     size_t setting_count;
     /* Such as "train.epochs=2". A value that is not JSON is a string, and null removes a field. */
     const char *settings[GM_JOB_SETTINGS_MAX];
+    /* Resumes a run that an earlier release began, so its files are read as they were then: without
+       the corrections that CHANGELOG.md lists under "Corrected results". */
+    bool as_released;
 };
 
 /* Reads the file and applies the settings in order. GM_USAGE names one that is malformed. */

@@ -56,6 +56,16 @@ enum gm_status gm_json_load(const char *path, struct gm_json **out, struct gm_er
     return status;
 }
 
+struct gm_json *gm_json_find(const char *folder, const char *name)
+{
+    struct gm_json *doc = NULL;
+    char *path = gm_path_join(folder, name);
+    if (path != NULL && gm_json_load(path, &doc, NULL) != GM_OK)
+        doc = NULL;
+    gm_mem_free(path);
+    return doc;
+}
+
 void gm_json_free(struct gm_json *doc)
 {
     if (doc == NULL)
@@ -70,6 +80,8 @@ void gm_json_free(struct gm_json *doc)
 enum gm_status gm_json_fail(const struct gm_json *doc, const char *path, enum gm_status status,
                             struct gm_error *err, const char *format, ...)
 {
+    if (doc->refused != NULL)
+        (void)snprintf(doc->refused, GM_JSON_PATH_CHARS, "%s", path);
     if (err == NULL)
         return status;
     char what[GM_ERROR_TEXT_SIZE];

@@ -8,6 +8,7 @@
 #include <jansson.h>
 
 #include "base/bytes.h"
+#include "base/warnings.h"
 
 enum { GM_JSON_SIZE_MAX = 1 << 20, GM_JSON_PATH_CHARS = 256 };
 
@@ -17,6 +18,11 @@ struct gm_json {
     char *text;
     json_t *root; /* an object */
     json_t *set;  /* NULL, or an object with the paths that --set has changed */
+
+    /* Whoever reads it may set these: */
+    bool lenient;                 /* an unknown field is a warning */
+    struct gm_warnings *warnings; /* may be NULL */
+    char *refused;                /* NULL, or GM_JSON_PATH_CHARS for the path of a failure */
 };
 
 /* Strict JSON, no duplicate names, a byte order mark is skipped; the root must be an object. `name`
@@ -26,6 +32,8 @@ enum gm_status gm_json_parse(const char *name, struct gm_bytes text, struct gm_j
 /* Reads the file, GM_JSON_SIZE_MAX bytes at most. */
 enum gm_status gm_json_load(const char *path, struct gm_json **out,
                             struct gm_error *err) GM_MUST_USE;
+/* A file that a folder may have; NULL: it has none, or it cannot be read. */
+struct gm_json *gm_json_find(const char *folder, const char *name) GM_MUST_USE;
 void gm_json_free(struct gm_json *doc); /* NULL is allowed */
 
 /* The line (from 1) on which the field at `path` ("train.optimizer.lr") stands; where there is
@@ -44,6 +52,7 @@ enum gm_field_kind {
     GM_FIELD_TEXT,   /* const char *, lives as long as the document; not empty */
     GM_FIELD_NODE,   /* const json_t *: an object or array that the caller reads */
     GM_FIELD_FIXED,  /* must be absent, null, or the value whose JSON text is `expected` */
+    GM_FIELD_UNUSED, /* as FIXED, but another value is only a warning */
     GM_FIELD_IGNORED /* has no influence on what we compute */
 };
 
@@ -56,12 +65,13 @@ struct gm_field {
     uint64_t min, max;    /* U64, both allowed */
     double low, high;     /* REAL, both allowed */
     const char *choices;  /* CHOICE: "gelu|relu|silu" */
-    const char *expected; /* FIXED */
+    const char *expected; /* FIXED, UNUSED */
+    const char *advice;   /* UNUSED: NULL, or the end of the warning */
 };
 
 /* Reads `object`, which stands at `path` ("" for the root), into `target` (the struct the offsets
-   point into). Fields that the table does not name are refused, with the nearest name. Of two
-   with one name the first counts, so a table can overrule a shared list that follows. */
+   point into). Fields that the table does not name are refused or warned of, with the nearest name.
+   Of two with one name the first counts, so a table can overrule a shared list that follows. */
 enum gm_status gm_json_read(const struct gm_json *doc, const json_t *object, const char *path,
                             const struct gm_field *fields, size_t field_count, void *target,
                             struct gm_error *err) GM_MUST_USE;

@@ -43,7 +43,15 @@ static size_t name_distance(const char *a, const char *b)
     return row[cols];
 }
 
-static enum gm_status unknown_refuse(const struct gm_json *doc, const char *path, const char *name,
+static void ignored_warn(const struct gm_json *doc, const char *path, const char *advice)
+{
+    const char *slash = strrchr(doc->name, '/');
+    gm_warn(doc->warnings, "%s: %s is ignored, as it is by transformers%s%s",
+            slash != NULL ? slash + 1 : doc->name, path, advice != NULL ? "; " : "",
+            advice != NULL ? advice : "");
+}
+
+static enum gm_status unknown_report(const struct gm_json *doc, const char *path, const char *name,
                                      const struct gm_field *fields, size_t field_count,
                                      struct gm_error *err)
 {
@@ -56,12 +64,15 @@ static enum gm_status unknown_refuse(const struct gm_json *doc, const char *path
             nearest = fields[i].name;
         }
     }
-    char full[GM_JSON_PATH_CHARS];
+    char full[GM_JSON_PATH_CHARS], hint[2 * NAME_MAX_CHARS] = "";
     gm_json_path(full, path, name);
     if (nearest != NULL)
-        return gm_json_fail(doc, full, GM_INVALID, err, "unknown field, did you mean \"%s\"?",
-                            nearest);
-    return gm_json_fail(doc, full, GM_INVALID, err, "unknown field");
+        (void)snprintf(hint, sizeof hint, "did you mean \"%s\"?", nearest);
+    if (!doc->lenient)
+        return gm_json_fail(doc, full, GM_INVALID, err, "unknown field%s%s",
+                            nearest != NULL ? ", " : "", hint);
+    ignored_warn(doc, full, nearest != NULL ? hint : NULL);
+    return GM_OK;
 }
 
 /* The first of that name, or `field_count`. */
@@ -81,7 +92,7 @@ static enum gm_status unknown_check(const struct gm_json *doc, const json_t *obj
     for (; at != NULL; at = json_object_iter_next((json_t *)object, at)) {
         const char *name = json_object_iter_key(at);
         if (field_find(fields, field_count, name) == field_count)
-            return unknown_refuse(doc, path, name, fields, field_count, err);
+            GM_TRY(unknown_report(doc, path, name, fields, field_count, err));
     }
     return GM_OK;
 }
@@ -148,7 +159,9 @@ static enum gm_status fixed_check(const struct gm_json *doc, const json_t *value
                                       json_number_value(value) == json_number_value(expected)));
     json_decref(expected);
     char text[VALUE_CHARS];
-    if (!same)
+    if (!same && field->kind == GM_FIELD_UNUSED)
+        ignored_warn(doc, path, field->advice);
+    else if (!same)
         return gm_json_fail(doc, path, GM_UNSUPPORTED, err, "%s is not supported (expected %s)",
                             value_text(text, value), field->expected);
     return GM_OK;
@@ -167,6 +180,7 @@ static enum gm_status field_read(const struct gm_json *doc, const json_t *value,
     case GM_FIELD_CHOICE:
         return choice_read(doc, value, path, field, member, err);
     case GM_FIELD_FIXED:
+    case GM_FIELD_UNUSED:
         return fixed_check(doc, value, path, field, err);
     case GM_FIELD_BOOL:
         if (!json_is_boolean(value))

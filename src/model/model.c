@@ -150,7 +150,9 @@ enum gm_status gm_model_new(const struct gm_json *config, bool dropout_off, stru
     if (model == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "%s: not enough memory", config->name);
     model->family = family;
-    enum gm_status status = model_fill(model, config, dropout_off, err);
+    struct gm_json doc = *config;
+    doc.lenient = family->table != NULL; /* the other families are not of transformers */
+    enum gm_status status = model_fill(model, &doc, dropout_off, err);
     if (status != GM_OK) {
         gm_model_free(model);
         return status;

@@ -9,16 +9,17 @@
 #include "base/mem.h"
 #include "hub/hub.h"
 #include "model/adapter_ends.h"
+#include "model/config_file.h"
 #include "model/families/family.h"
+#include "model/fingerprint.h"
 #include "model/wrapper.h"
-#include "trust/blake3.h"
 
 static enum gm_status no_memory(struct gm_error *err)
 {
     return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
 }
 
-static bool folder_has(const char *folder, const char *name)
+bool gm_pretrained_has(const char *folder, const char *name)
 {
     char *path = gm_path_join(folder, name);
     const bool found = path != NULL && access(path, F_OK) == 0;
@@ -29,76 +30,11 @@ static bool folder_has(const char *folder, const char *name)
 enum gm_status gm_pretrained_find(const char *path, const char *name, char **folder, bool *pulled,
                                   struct gm_error *err)
 {
-    *pulled = !folder_has(path, "config.json");
+    *pulled = !gm_pretrained_has(path, "config.json");
     if (*pulled)
         return gm_hub_find(name, folder, err);
     *folder = gm_mem_copy_text(path);
     return *folder != NULL ? GM_OK : no_memory(err);
-}
-
-/* ---- which base ---- */
-
-const char gm_pretrained_fingerprint_file[] = "base_fingerprint.json";
-enum { FINGERPRINT_CHARS = 128 };
-
-/* The text of that file: a hash of the norms and biases. They are few, any full training changes
-   them, and quantization leaves them alone. */
-static enum gm_status fingerprint_make(const struct gm_weights *weights,
-                                       char text[FINGERPRINT_CHARS], struct gm_error *err)
-{
-    struct gm_blake3 hasher;
-    char hex[GM_HASH_HEX_SIZE];
-    enum gm_status status = GM_OK;
-    gm_blake3_init(&hasher);
-    for (uint32_t i = 0; i < weights->model->param_count && status == GM_OK; i++) {
-        const struct gm_tensor_desc *desc = &weights->model->params[i].desc;
-        if (desc->rank != 1)
-            continue;
-        float *values = gm_mem_new(desc->dims[0], sizeof *values);
-        status = values == NULL ? no_memory(err) : gm_weights_read(weights, i, values, err);
-        if (status == GM_OK)
-            gm_blake3_update(&hasher, values, desc->dims[0] * sizeof *values);
-        gm_mem_free(values);
-    }
-    const struct gm_hash hash = gm_blake3_final(&hasher);
-    (void)snprintf(text, FINGERPRINT_CHARS, "{\"norms_and_biases\": \"%s\"}\n",
-                   gm_hash_hex(hex, &hash));
-    return status;
-}
-
-static enum gm_status fingerprint_compare(struct gm_pretrained *out, const char *folder,
-                                          struct gm_error *err)
-{
-    char text[FINGERPRINT_CHARS], *path = gm_path_join(folder, gm_pretrained_fingerprint_file);
-    struct gm_json *doc = NULL;
-    enum gm_status status = GM_OK;
-    if (path != NULL && gm_json_load(path, &doc, NULL) == GM_OK) {
-        const char *noted = json_string_value(json_object_get(doc->root, "norms_and_biases"));
-        status = fingerprint_make(out->weights, text, err);
-        out->other_base = noted != NULL && strstr(text, noted) == NULL;
-    }
-    gm_json_free(doc);
-    gm_mem_free(path);
-    return status;
-}
-
-enum gm_status gm_pretrained_fingerprint_write(const char *folder, struct gm_error *err)
-{
-    struct gm_pretrained model;
-    char text[FINGERPRINT_CHARS], *path = gm_path_join(folder, gm_pretrained_fingerprint_file);
-    enum gm_status status = GM_OK;
-    if (path == NULL)
-        return no_memory(err);
-    (void)unlink(path); /* that of an earlier result */
-    if (gm_pretrained_open(folder, NULL, &model, NULL) == GM_OK) {
-        status = fingerprint_make(model.weights, text, err);
-        if (status == GM_OK)
-            status =
-                gm_file_write(path, 0644, (struct gm_bytes){(uint8_t *)text, strlen(text)}, err);
-        gm_pretrained_close(&model);
-    }
-    gm_mem_free(path);
-    return status;
 }
 
 /* ---- opening ---- */
@@ -112,7 +48,12 @@ static enum gm_status model_open(struct gm_pretrained *out, const char *weights_
         gm_mem_free(config);
         return no_memory(err);
     }
-    enum gm_status status = gm_model_load(config, true, &out->model, err);
+    struct gm_json *noted = adapter != NULL ? gm_json_find(adapter, gm_model_overrides_file) : NULL;
+    const struct gm_model_config_options options = {.overrides = noted != NULL ? noted->root : NULL,
+                                                    .dropout_off = true,
+                                                    .warnings = &out->warnings};
+    enum gm_status status = gm_model_config_load(config, &options, &out->model, err);
+    gm_json_free(noted);
     gm_mem_free(config);
     if (status == GM_OK && adapter != NULL)
         status = gm_adapter_quant_read(adapter, out->model, err);
@@ -185,7 +126,7 @@ static enum gm_status adapter_open(struct gm_pretrained *out, const char *folder
         return gm_error_at(err, status, "the adapter does not fit --base");
     GM_TRY(status);
     GM_TRY(gm_adapter_frozen_check(out->adapter, out->weights, err));
-    return fingerprint_compare(out, folder, err);
+    return gm_fingerprint_compare(out->weights, out->folder, folder, &out->warnings, err);
 }
 
 static enum gm_status whole_open(struct gm_pretrained *out, const char *path, bool is_folder,
@@ -220,11 +161,12 @@ enum gm_status gm_pretrained_open(const char *path, const char *base, struct gm_
     const bool exists = stat(path, &info) == 0;
     const bool is_folder = exists && S_ISDIR(info.st_mode);
     *out = (struct gm_pretrained){0};
-    const bool is_adapter = is_folder && folder_has(path, gm_adapter_config_file);
+    const bool is_adapter = is_folder && gm_pretrained_has(path, gm_adapter_config_file);
     if (base != NULL && !is_adapter)
         return gm_error_set(err, GM_USAGE, "--base: %s is not a folder with an %s", path,
                             gm_adapter_config_file);
-    if (is_folder && !is_adapter && !folder_has(path, "config.json") && folder_has(path, "state"))
+    if (is_folder && !is_adapter && !gm_pretrained_has(path, "config.json") &&
+        gm_pretrained_has(path, "state"))
         return gm_error_set(err, GM_NOT_FOUND,
                             "%s: the run has not ended; name one of its folders checkpoint-N or "
                             "best, or finish it with train --resume",

@@ -6,18 +6,20 @@
 
 #include "model/weights.h"
 
+bool gm_pretrained_has(const char *folder, const char *name);
+
 /* The folder of a published model, on the heap: `path` if a config.json is there, else the one that
    was pulled as `name`, and *pulled is set. GM_INVALID: neither a folder nor a name. */
 enum gm_status gm_pretrained_find(const char *path, const char *name, char **folder, bool *pulled,
                                   struct gm_error *err) GM_MUST_USE;
 
 struct gm_pretrained {
-    char *folder;               /* that config.json is in */
-    struct gm_model *model;     /* whole: an adapter's is added to what gm_pretrained_read gives */
-    struct gm_weights *weights; /* of `model` */
-    struct gm_model *adapted;   /* NULL: there is no adapter; else it owns `model` */
-    struct gm_weights *adapter; /* of `adapted` */
-    bool other_base;            /* the adapter has the fingerprint of another base */
+    char *folder;                /* that config.json is in */
+    struct gm_model *model;      /* whole: an adapter's is added to what gm_pretrained_read gives */
+    struct gm_weights *weights;  /* of `model` */
+    struct gm_model *adapted;    /* NULL: there is no adapter; else it owns `model` */
+    struct gm_weights *adapter;  /* of `adapted` */
+    struct gm_warnings warnings; /* of ignored fields, and of another base than the adapter's */
 };
 
 /* `path` may also name a model that was pulled. `base`, a folder or such a name, takes the place of
@@ -31,12 +33,6 @@ void gm_pretrained_close(struct gm_pretrained *pretrained);
 enum gm_status gm_pretrained_tower_open(const struct gm_model *model, const char *base,
                                         struct gm_pretrained *out,
                                         struct gm_error *err) GM_MUST_USE;
-
-/* Notes in the folder of an adapter which base it has, so that another one can be noticed later.
-   Where the base cannot be opened, nothing is noted. */
-extern const char gm_pretrained_fingerprint_file[];
-enum gm_status gm_pretrained_fingerprint_write(const char *folder,
-                                               struct gm_error *err) GM_MUST_USE;
 
 /* All elements of the model's target `index` (model/adapter.h), as gm_weights_read. */
 enum gm_status gm_pretrained_read(const struct gm_pretrained *pretrained, uint32_t index,

@@ -312,6 +312,19 @@ enum gm_status gm_weights_read(const struct gm_weights *weights, uint32_t index,
     return status;
 }
 
+const struct gm_weight *gm_weights_start(const struct gm_weights *weights,
+                                         const struct gm_model *model, uint32_t index)
+{
+    const struct gm_param *param;
+    if (weights->model == model)
+        return &weights->params[index];
+    for (uint32_t i = 0; (param = gm_adapter_target(model->base, i)) != NULL; i++) {
+        if (gm_adapter_find_copy(model, param) == index)
+            return &weights->params[gm_adapter_origin(model->base, param)];
+    }
+    return NULL;
+}
+
 enum gm_status gm_weights_writer_new(const struct gm_model *model, const char *path,
                                      struct gm_safetensors_writer **out, struct gm_error *err)
 {

@@ -35,6 +35,11 @@ void gm_weights_expect_types(struct gm_model *model, bool f32);
 enum gm_status gm_weights_read(const struct gm_weights *weights, uint32_t index, void *out,
                                struct gm_error *err) GM_MUST_USE;
 
+/* The values that parameter `index` of `model` starts from, in `weights`, which are the model's or
+   its base's: an adapter's copies start as the base has them. NULL: it is a new pair's. */
+const struct gm_weight *gm_weights_start(const struct gm_weights *weights,
+                                         const struct gm_model *model, uint32_t index);
+
 /* A canonical file of the model's parameters: write each one's bytes in canonical order, then
    commit (model/safetensors.h). */
 enum gm_status gm_weights_writer_new(const struct gm_model *model, const char *path,

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "text/chat_json.h"
+#include "text/unicode.h"
 
 enum { KEY_SIZE = 96, PHRASE_MAX_BYTES = 64 };
 
@@ -134,6 +135,41 @@ static bool is_written(struct written *written, struct gm_bytes text)
                     phrase_find(written, (struct gm_bytes){longest.data + third, third}));
 }
 
+/* The size of the letters and digits that the text begins with. */
+static size_t word_size(struct gm_bytes text)
+{
+    size_t at = 0;
+    for (uint32_t code; at < text.size_bytes;) {
+        const size_t size =
+            gm_utf8_read((struct gm_bytes){text.data + at, text.size_bytes - at}, &code);
+        if (size == 0 || gm_char_class(code) == GM_CHAR_OTHER ||
+            gm_char_class(code) == GM_CHAR_SPACE)
+            break;
+        at += size;
+    }
+    return at;
+}
+
+/* Whether every word of the text follows in the rendering, but for the names of the marks around
+   reasoning. Templates that split an answer at marks may keep only some of its parts. */
+static bool is_written_whole(struct written written, struct gm_bytes text)
+{
+    for (size_t at = 0; at < text.size_bytes; at++) {
+        const uint8_t *word = text.data + at;
+        const size_t size = word_size((struct gm_bytes){word, text.size_bytes - at});
+        at += size;
+        if (size == 0 || (size == strlen("think") && memcmp(word, "think", size) == 0))
+            continue;
+        const size_t left = written.text.size_bytes - written.at;
+        const uint8_t *found =
+            left == 0 ? NULL : memmem(written.text.data + written.at, left, word, size);
+        if (found == NULL)
+            return false;
+        written.at = (size_t)(found - written.text.data) + size;
+    }
+    return true;
+}
+
 /* Takes what stands between "<think>" and the last "</think>" off the front of an answer. */
 static struct gm_bytes reasoning_take(struct gm_bytes *answer)
 {
@@ -174,8 +210,8 @@ static enum gm_status lost(const char *what, struct gm_error *err)
 }
 
 static enum gm_status message_check(const struct gm_chat_check *check, const json_t *message,
-                                    bool is_history, struct written *written, bool *dropped,
-                                    struct gm_error *err)
+                                    bool is_history, struct written *written,
+                                    struct gm_chat_losses *losses, struct gm_error *err)
 {
     const json_t *content = json_object_get(message, "content");
     const json_t *calls = json_object_get(message, "tool_calls");
@@ -189,16 +225,18 @@ static enum gm_status message_check(const struct gm_chat_check *check, const jso
     if (!is_written(&aside, field)) {
         if (!is_history || !check->writes_reasoning)
             return lost("its reasoning (\"reasoning_content\" or \"thinking\")", err);
-        *dropped = true;
+        losses->reasoning = true;
     }
     for (size_t i = 0; i == 0 || i < json_array_size(content); i++) {
         struct gm_bytes text = gm_json_bytes(
             json_is_array(content) ? json_object_get(json_array_get(content, i), "text") : content);
+        const bool answers = gm_json_has_role(message, "assistant");
+        losses->answer |= answers && !is_history && !is_written_whole(*written, text);
         aside = *written;
-        if (gm_json_has_role(message, "assistant") && !is_written(&aside, reasoning_take(&text))) {
+        if (answers && !is_written(&aside, reasoning_take(&text))) {
             if (!is_history)
                 return lost("its reasoning between <think> and </think>", err);
-            *dropped = true;
+            losses->reasoning = true;
         }
         if (!is_written(written, text))
             return lost(calls != NULL ? "its \"content\" beside \"tool_calls\"" : "this message",
@@ -208,13 +246,13 @@ static enum gm_status message_check(const struct gm_chat_check *check, const jso
 }
 
 enum gm_status gm_chat_check_text(const struct gm_chat_check *check, struct gm_bytes text,
-                                  bool *reasoning_dropped, struct gm_error *err)
+                                  struct gm_chat_losses *out, struct gm_error *err)
 {
     const json_t *tools = gm_json_field(check->variables, "tools");
     struct written written = {text, 0};
     const json_t *message;
     size_t i, last_user = 0;
-    *reasoning_dropped = false;
+    *out = (struct gm_chat_losses){0};
     if (check->out_of_memory)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     if (tools != NULL &&
@@ -227,7 +265,7 @@ enum gm_status gm_chat_check_text(const struct gm_chat_check *check, struct gm_b
     json_array_foreach(check->messages, i, message)
     {
         const enum gm_status status =
-            message_check(check, message, i < last_user, &written, reasoning_dropped, err);
+            message_check(check, message, i < last_user, &written, out, err);
         if (status != GM_OK)
             return gm_error_at(err, status, "message %zu (%.20s)", i + 1,
                                json_string_value(json_object_get(message, "role")));

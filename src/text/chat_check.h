@@ -7,6 +7,11 @@
 
 #include "base/bytes.h"
 
+struct gm_chat_losses {
+    bool reasoning; /* of an earlier turn */
+    bool answer;    /* a part of the last one */
+};
+
 struct gm_chat_check {
     const json_t *messages;
     const json_t *variables; /* that the template was given */
@@ -19,9 +24,10 @@ struct gm_chat_check {
 void gm_chat_check_on_read(void *ctx, const json_t *object, const char *key);
 
 /* GM_UNSUPPORTED names what `text` lacks. Reasoning before the last user message may be missing,
-   because models are meant to see their history without it: *reasoning_dropped says so. */
+   because models are meant to see their history without it. *out says so, and whether single
+   words of an answer after that message are missing. */
 enum gm_status gm_chat_check_text(const struct gm_chat_check *check, struct gm_bytes text,
-                                  bool *reasoning_dropped, struct gm_error *err) GM_MUST_USE;
+                                  struct gm_chat_losses *out, struct gm_error *err) GM_MUST_USE;
 
 /* Adds to the object `unread` a key for each other field of a message that was not read. */
 enum gm_status gm_chat_check_unread(const struct gm_chat_check *check, json_t *unread,

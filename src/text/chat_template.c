@@ -1,7 +1,6 @@
 #include "text/chat_template.h"
 
 #include "base/mem.h"
-#include "text/chat_check.h"
 #include "text/chat_json.h"
 #include "text/chat_mask.h"
 #include "text/jinja/jinja.h"
@@ -402,8 +401,8 @@ static enum gm_status whole_render(struct gm_chat_template *template,
         status = built != GM_OK || *done ? built : status;
     }
     if (status == GM_OK) {
-        status = gm_chat_check_text(&check, gm_buf_view(&template->text),
-                                    &conversation->reasoning_dropped, err);
+        status =
+            gm_chat_check_text(&check, gm_buf_view(&template->text), &conversation->losses, err);
         status = *done && status == GM_UNSUPPORTED ? GM_OK : status;
     }
     if (status == GM_OK && conversation->unread != NULL)

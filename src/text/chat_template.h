@@ -6,6 +6,7 @@
 
 #include <jansson.h>
 
+#include "text/chat_check.h"
 #include "text/model_files.h"
 
 struct gm_chat_template;
@@ -18,8 +19,8 @@ struct gm_conversation {
     json_t *variables;       /* NULL, or "tools" and the other variables for the template */
     const uint8_t *learned;  /* a flag for each message; NULL: nothing is marked */
     bool only_built_in_mask; /* under other templates nothing is marked: the caller does that */
-    json_t *unread;         /* NULL, or an object that gets a key for each field that is not read */
-    bool reasoning_dropped; /* is set if the template leaves out the reasoning of earlier turns */
+    json_t *unread; /* NULL, or an object that gets a key for each field that is not read */
+    struct gm_chat_losses losses; /* is set to what the template leaves out */
 };
 
 /* `model` outlives the template. GM_NOT_FOUND: it has none. */

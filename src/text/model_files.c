@@ -151,7 +151,7 @@ static enum gm_status chat_find(const char *folder, const char *template_path, j
     const json_t *source = json_object_get(files->templates, "default");
     if (source != NULL)
         files->chat = gm_chat_find(gm_json_bytes(source));
-    return special_tokens_find(folder, config, files, err);
+    return GM_OK;
 }
 
 /* ---- the end ---- */
@@ -194,11 +194,32 @@ static void end_find(struct gm_model_files *voice, const json_t *config, const j
         voice->end = voice->stops[0];
 }
 
-enum gm_status gm_model_files_open_with(const char *folder, const char *template_path,
-                                        struct gm_model_files *out, struct gm_error *err)
+/* Its LlamaTokenizer keeps only the vocabulary and the merges of tokenizer.json. Under other types
+   of models it reads the file as it is. */
+static bool is_rebuilt_by_transformers(const json_t *config, const json_t *model)
 {
+    const char *class = json_string_value(json_object_get(config, "tokenizer_class"));
+    const char *type = json_string_value(json_object_get(model, "model_type"));
+    return type != NULL && strcmp(type, "llama") == 0 &&
+           (class == NULL || strstr(class, "LlamaTokenizer") != NULL);
+}
+
+/* `adapter` if it has the file, else `folder`. */
+static const char *folder_choose(const char *adapter, const char *folder, const char *name)
+{
+    char *path = adapter != NULL ? gm_path_join(adapter, name) : NULL;
+    const bool own = path != NULL && access(path, F_OK) == 0;
+    gm_mem_free(path);
+    return own ? adapter : folder;
+}
+
+enum gm_status gm_model_files_open_with(const char *folder, const char *adapter,
+                                        const char *template_path, struct gm_model_files *out,
+                                        struct gm_error *err)
+{
+    const char *configured = folder_choose(adapter, folder, "tokenizer_config.json");
     *out = (struct gm_model_files){0};
-    char *path = gm_path_join(folder, "tokenizer.json");
+    char *path = gm_path_join(folder_choose(adapter, folder, "tokenizer.json"), "tokenizer.json");
     if (path == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     enum gm_status status = access(path, F_OK) == 0
@@ -208,17 +229,25 @@ enum gm_status gm_model_files_open_with(const char *folder, const char *template
     if (status != GM_OK)
         return status;
     json_t *config = NULL, *model = NULL, *use = NULL;
-    status = json_read(folder, "tokenizer_config.json", &config, err);
+    status = json_read(configured, "tokenizer_config.json", &config, err);
     if (status == GM_OK)
         status = json_read(folder, "config.json", &model, err);
     if (status == GM_OK)
-        status = json_read(folder, "generation_config.json", &use, err);
+        status = json_read(folder_choose(adapter, folder, "generation_config.json"),
+                           "generation_config.json", &use, err);
     if (status == GM_OK) {
         gm_tokenizer_fit(out->tokenizer,
                          (uint32_t)json_integer_value(json_object_get(model, "vocab_size")));
         end_find(out, config, model, use);
-        status = chat_find(folder, template_path, config, out, err);
+        out->spaced =
+            gm_tokenizer_is_legacy(out->tokenizer) && is_rebuilt_by_transformers(config, model);
+        const char *otherwise =
+            json_object_get(config, "chat_template") != NULL ? configured : folder;
+        status = chat_find(folder_choose(adapter, otherwise, "chat_template.jinja"), template_path,
+                           config, out, err);
     }
+    if (status == GM_OK)
+        status = special_tokens_find(configured, config, out, err);
     if (status != GM_OK)
         gm_model_files_close(out);
     json_decref(config);
@@ -230,7 +259,7 @@ enum gm_status gm_model_files_open_with(const char *folder, const char *template
 enum gm_status gm_model_files_open(const char *folder, struct gm_model_files *out,
                                    struct gm_error *err)
 {
-    return gm_model_files_open_with(folder, NULL, out, err);
+    return gm_model_files_open_with(folder, NULL, NULL, out, err);
 }
 
 void gm_model_files_close(struct gm_model_files *voice)
@@ -262,4 +291,12 @@ enum gm_status gm_model_files_has_own_template(const char *adapter, const char *
     json_decref(own);
     json_decref(of_base);
     return status;
+}
+
+bool gm_model_files_differ(const struct gm_model_files *a, const struct gm_model_files *b)
+{
+    const json_t *one = json_object_get(a->templates, "default"),
+                 *other = json_object_get(b->templates, "default");
+    return !gm_tokenizer_equal(a->tokenizer, b->tokenizer) || a->end != b->end ||
+           (one != NULL && !json_equal(one, other));
 }

@@ -18,15 +18,16 @@ struct gm_model_files {
     uint32_t end;                             /* behind every text; GM_TOKEN_NONE: nothing */
     uint32_t stops[GM_MODEL_FILES_STOPS_MAX]; /* after one of these an answer is over */
     uint32_t stop_count;
+    bool spaced; /* the tokenizer puts a space after added tokens, and transformers 5 does not */
 };
 
 /* GM_NOT_FOUND: the folder has no tokenizer.json. On success call gm_model_files_close. */
 enum gm_status gm_model_files_open(const char *folder, struct gm_model_files *out,
                                    struct gm_error *err) GM_MUST_USE;
-/* The same with the chat template in the file `template_path` (Jinja)
-   in place of the model's own; NULL: the model's own. */
-enum gm_status gm_model_files_open_with(const char *folder, const char *template_path,
-                                        struct gm_model_files *out,
+/* The same with the files that the folder `adapter` has in place of the model's, and with the chat
+   template in the file `template_path` (Jinja). Either may be NULL. */
+enum gm_status gm_model_files_open_with(const char *folder, const char *adapter,
+                                        const char *template_path, struct gm_model_files *out,
                                         struct gm_error *err) GM_MUST_USE;
 void gm_model_files_close(struct gm_model_files *voice);
 
@@ -36,5 +37,7 @@ void gm_model_files_stop_add(struct gm_model_files *voice, uint32_t id);
 /* Whether the adapter's folder has a chat_template.jinja that is not the template of its base. */
 enum gm_status gm_model_files_has_own_template(const char *adapter, const char *base, bool *out,
                                                struct gm_error *err) GM_MUST_USE;
+/* Whether `a` gives a text or a conversation other ids than `b` does. */
+bool gm_model_files_differ(const struct gm_model_files *a, const struct gm_model_files *b);
 
 #endif

@@ -18,23 +18,27 @@ static const struct rule {
     uint8_t numbers; /* in a row at most; 0: any, and a space may begin them */
     bool cased;      /* a capital after a small letter begins a word; contractions belong to the
                         word before them, and slashes to the line ends before them */
+    bool plain;      /* there are no contractions */
 } rules[] = {
     [GM_PRETOKENIZE_GPT2] =
         {"'s|'t|'re|'ve|'m|'ll|'d| ?\\p{L}+| ?\\p{N}+| ?[^\\s\\p{L}\\p{N}]+|\\s+(?!\\S)|\\s+",
-         false, false, 0, false},
+         false, false, 0, false, false},
     [GM_PRETOKENIZE_LLAMA3] = {CONTRACTIONS "|[^\\r\\n\\p{L}\\p{N}]?\\p{L}+|\\p{N}{1,3}|"
                                             " ?[^\\s\\p{L}\\p{N}]+[\\r\\n]*|" SPACES,
-                               true, false, 3, false},
+                               true, false, 3, false, false},
     [GM_PRETOKENIZE_QWEN2] = {CONTRACTIONS "|[^\\r\\n\\p{L}\\p{N}]?\\p{L}+|\\p{N}|"
                                            " ?[^\\s\\p{L}\\p{N}]+[\\r\\n]*|" SPACES,
-                              true, false, 1, false},
+                              true, false, 1, false, false},
     [GM_PRETOKENIZE_QWEN35] = {CONTRACTIONS "|[^\\r\\n\\p{L}\\p{N}]?[\\p{L}\\p{M}]+|\\p{N}|"
                                             " ?[^\\s\\p{L}\\p{M}\\p{N}]+[\\r\\n]*|" SPACES,
-                               true, true, 1, false},
+                               true, true, 1, false, false},
     [GM_PRETOKENIZE_O200K] = {LEAD UPPER "*" LOWER "+" CONTRACTIONS "?|" LEAD UPPER "+" LOWER
                                          "*" CONTRACTIONS
                                          "?|\\p{N}{1,3}| ?[^\\s\\p{L}\\p{N}]+[\\r\\n/]*|" SPACES,
-                              true, false, 3, true},
+                              true, false, 3, true, false},
+    [GM_PRETOKENIZE_TEKKEN] = {LEAD UPPER "*" LOWER "+|" LEAD UPPER "+" LOWER
+                                          "*|\\p{N}| ?[^\\s\\p{L}\\p{N}]+[\\r\\n/]*|" SPACES,
+                               true, false, 1, true, true},
 };
 
 bool gm_pretokenize_find(const char *regex, enum gm_pretokenize *out)
@@ -84,7 +88,7 @@ static size_t contraction(const struct rule *rule, struct gm_bytes text)
 {
     static const char *const ends[] = {"s", "t", "re", "ve", "m", "ll", "d"};
     const uint8_t fold = rule->modern ? 0x20 : 0;
-    if (text.size_bytes == 0 || text.data[0] != '\'')
+    if (rule->plain || text.size_bytes == 0 || text.data[0] != '\'')
         return 0;
     for (size_t i = 0; i < sizeof ends / sizeof *ends; i++) {
         size_t size = strlen(ends[i]), same = 0;

@@ -13,6 +13,7 @@ enum gm_pretokenize {
     GM_PRETOKENIZE_QWEN2,  /* also Qwen 2.5 and 3 */
     GM_PRETOKENIZE_QWEN35,
     GM_PRETOKENIZE_O200K,       /* Phi-4-mini */
+    GM_PRETOKENIZE_TEKKEN,      /* Mistral NeMo and later */
     GM_PRETOKENIZE_SPACES,      /* before a space that follows something else */
     GM_PRETOKENIZE_EVERY_SPACE, /* before each space */
 };

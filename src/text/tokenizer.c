@@ -389,6 +389,11 @@ bool gm_tokenizer_special(const struct gm_tokenizer *tokenizer, uint32_t id)
     return id < tokenizer->token_count && tokenizer->tokens[id].special;
 }
 
+bool gm_tokenizer_added(const struct gm_tokenizer *tokenizer, uint32_t id)
+{
+    return id < tokenizer->token_count && tokenizer->tokens[id].added;
+}
+
 uint32_t gm_tokenizer_find(const struct gm_tokenizer *tokenizer, const char *name)
 {
     struct gm_bytes bytes = {(const uint8_t *)name, strlen(name)};
@@ -399,6 +404,22 @@ uint32_t gm_tokenizer_find(const struct gm_tokenizer *tokenizer, const char *nam
 uint32_t gm_tokenizer_first(const struct gm_tokenizer *tokenizer)
 {
     return tokenizer->first;
+}
+
+bool gm_tokenizer_is_legacy(const struct gm_tokenizer *tokenizer)
+{
+    return tokenizer->prefix == GM_PREFIX_PIECE;
+}
+
+bool gm_tokenizer_equal(const struct gm_tokenizer *a, const struct gm_tokenizer *b)
+{
+    bool equal = a->token_count == b->token_count && a->first == b->first && a->nfc == b->nfc &&
+                 a->spaces == b->spaces && a->prefix == b->prefix && a->digits == b->digits &&
+                 a->cut == b->cut;
+    for (uint32_t id = 0; equal && id < a->token_count; id++)
+        equal = gm_bytes_equal(a->tokens[id].text, b->tokens[id].text) &&
+                a->tokens[id].added == b->tokens[id].added;
+    return equal;
 }
 
 void gm_tokenizer_free(struct gm_tokenizer *tokenizer)

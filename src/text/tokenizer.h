@@ -42,9 +42,15 @@ void gm_tokenizer_fit(struct gm_tokenizer *tokenizer, uint32_t rows);
 struct gm_bytes gm_tokenizer_text(const struct gm_tokenizer *tokenizer, uint32_t id);
 /* Stands for no text, but for something about it: its beginning, its end, who speaks. */
 bool gm_tokenizer_special(const struct gm_tokenizer *tokenizer, uint32_t id);
+/* Is one of the file's "added_tokens", as the marks of chat templates are. */
+bool gm_tokenizer_added(const struct gm_tokenizer *tokenizer, uint32_t id);
 /* An added token by its name, or GM_TOKEN_NONE. */
 uint32_t gm_tokenizer_find(const struct gm_tokenizer *tokenizer, const char *name);
 /* What the model wants before every text; GM_TOKEN_NONE: nothing. */
 uint32_t gm_tokenizer_first(const struct gm_tokenizer *tokenizer);
+/* Whether a space is put after every added token, as in old files from SentencePiece. */
+bool gm_tokenizer_is_legacy(const struct gm_tokenizer *tokenizer);
+/* Whether both have the same tokens and split texts alike, however their files say it. */
+bool gm_tokenizer_equal(const struct gm_tokenizer *a, const struct gm_tokenizer *b);
 
 #endif

@@ -436,6 +436,7 @@ static enum gm_status tokens_note(struct load *load, const json_t *added)
     json_array_foreach(added, i, each)
     {
         struct gm_token *token = &t->tokens[json_integer_value(json_object_get(each, "id"))];
+        token->added = true;
         token->special = flag_of(each, "special");
         token->strips_left = flag_of(each, "lstrip");
         token->strips_right = flag_of(each, "rstrip");

@@ -19,7 +19,8 @@ struct gm_added {
 
 struct gm_token {
     struct gm_bytes text;
-    bool special, strips_left, strips_right; /* added tokens may take the white space beside them */
+    bool added, special, strips_left,
+        strips_right; /* added tokens may take the white space beside them */
 };
 
 /* Where a space is put in front. A piece is what lies between added tokens. */

@@ -282,7 +282,7 @@ static enum gm_status compose(const struct gm_job_source *source, enum gm_compos
         GM_TRY(gm_compose_sites(out, err));
         gm_compose_rounds(out);
     } else {
-        GM_TRY(gm_compose_template_inherit(out->job, err));
+        GM_TRY(gm_compose_files_inherit(out, err));
         GM_TRY(gm_compose_data_import(out, err));
         GM_TRY(gm_compose_split(out, &split, err));
         if (out->job->train.steps > GM_JOB_STEPS_MAX)

@@ -19,35 +19,83 @@ static char *pattern_of(const struct gm_job *job, const char *pattern)
     return path;
 }
 
-static enum gm_status model_files_open(const struct gm_job *job, struct gm_model_files *out,
-                                       struct gm_error *err)
+/* ---- the tokenizer and the template ---- */
+
+enum gm_status gm_compose_files_open(const struct gm_job *job, struct gm_model_files *out,
+                                     struct gm_error *err)
 {
     char *template = job->chat_template != NULL ? gm_job_path(job, job->chat_template) : NULL;
     if (job->chat_template != NULL && template == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    const enum gm_status status = gm_model_files_open_with(job->base, template, out, err);
+    const enum gm_status status = gm_model_files_open_with(
+        job->base, job->tokenizer_from ? job->from : NULL, template, out, err);
     gm_mem_free(template);
     return status;
 }
 
-enum gm_status gm_compose_template_inherit(struct gm_job *job, struct gm_error *err)
+static enum gm_status template_inherit(struct gm_job *job, struct gm_error *err)
 {
     bool own = false;
-    if (job->adapter.from == NULL || job->chat_template != NULL)
+    GM_TRY(gm_model_files_has_own_template(job->from, job->base, &own, err));
+    if (!own)
         return GM_OK;
-    char *folder = gm_job_path(job, job->adapter.from);
-    const enum gm_status status =
-        folder == NULL ? gm_error_set(err, GM_NO_MEMORY, "not enough memory")
-                       : gm_model_files_has_own_template(folder, job->base, &own, err);
-    gm_mem_free(folder);
-    if (status != GM_OK || !own)
-        return status;
     json_t *path = json_sprintf("%s/chat_template.jinja", job->adapter.from);
     if (json_object_set_new(job->doc->root, "chat_template", path) != 0)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     job->chat_template = json_string_value(path);
     return GM_OK;
 }
+
+/* Most adapters have their base's tokenizer, though not always in the same bytes. Such a job keeps
+   the base's files, and so its hash. */
+static void tokenizer_inherit(struct gm_job *job, uint32_t vocab)
+{
+    struct gm_model_files base = {0}, own = {0};
+    struct gm_error why;
+    const bool of_base = gm_compose_files_open(job, &base, NULL) == GM_OK;
+    job->tokenizer_from = true;
+    enum gm_status status = gm_compose_files_open(job, &own, &why);
+    if (status == GM_OK && gm_tokenizer_vocab(own.tokenizer) > vocab)
+        status = gm_error_set(&why, GM_INVALID, "it has %u tokens, the model only %u",
+                              gm_tokenizer_vocab(own.tokenizer), vocab);
+    job->tokenizer_from = status == GM_OK && (!of_base || gm_model_files_differ(&own, &base));
+    if (status != GM_OK && of_base)
+        gm_warn(&job->warnings, "the base's tokenizer is used, and not that of %s: %s",
+                job->adapter.from, why.text);
+    gm_model_files_close(&base);
+    gm_model_files_close(&own);
+}
+
+/* A template that the job names is its own choice, but perhaps not a deliberate one. */
+static void template_compare(struct gm_job *job)
+{
+    struct gm_model_files given = {0}, before = {0};
+    if (gm_compose_files_open(job, &given, NULL) == GM_OK &&
+        gm_model_files_open_with(job->base, job->from, NULL, &before, NULL) == GM_OK &&
+        json_object_size(before.templates) > 0 &&
+        !json_equal(json_object_get(given.templates, "default"),
+                    json_object_get(before.templates, "default")))
+        gm_warn(&job->warnings, "%s was trained with another chat template than %s",
+                job->adapter.from, job->chat_template);
+    gm_model_files_close(&given);
+    gm_model_files_close(&before);
+}
+
+enum gm_status gm_compose_files_inherit(struct gm_composed *out, struct gm_error *err)
+{
+    struct gm_job *job = out->job;
+    if (job->from == NULL)
+        return GM_OK;
+    if (job->chat_template == NULL)
+        GM_TRY(template_inherit(job, err));
+    else
+        template_compare(job);
+    if (!job->source.as_released)
+        tokenizer_inherit(job, out->model->vocab);
+    return GM_OK;
+}
+
+/* ---- importing ---- */
 
 static enum gm_status columns_check(const struct gm_job *job, struct gm_error *err)
 {
@@ -72,7 +120,12 @@ static enum gm_status text_import(struct gm_composed *out, const char *path, boo
     const struct gm_job *job = out->job;
     struct gm_model_files voice = {0};
     GM_TRY(columns_check(job, err));
-    GM_TRY(model_files_open(job, &voice, err));
+    GM_TRY(gm_compose_files_open(job, &voice, err));
+    if (voice.spaced)
+        gm_warn(&out->job->warnings,
+                "tokenizer.json puts a space after every special token, and Gradmill follows it. "
+                "AutoTokenizer of transformers 5 does not, so load the result's tokenizer with "
+                "PreTrainedTokenizerFast, or it is prompted with other tokens than it has learned");
     const struct gm_text_rules rules = {.model = &voice,
                                         .vocab = out->model->vocab,
                                         .seq = job->train.seq,
@@ -81,7 +134,8 @@ static enum gm_status text_import(struct gm_composed *out, const char *path, boo
                                         .join = (enum gm_text_join)job->data.join,
                                         .columns = job->data.columns,
                                         .ends = ends,
-                                        .validation = validation};
+                                        .validation = validation,
+                                        .as_released = job->source.as_released};
     enum gm_status status = GM_OK;
     if (gm_tokenizer_vocab(voice.tokenizer) > out->model->vocab)
         status = gm_error_set(
@@ -288,12 +342,27 @@ static enum gm_status fewness_explain(const struct gm_composed *out, struct gm_e
                             "with packing it counts rows, and the %" PRIu64
                             " training samples fill only %" PRIu64 "; lower it, or \"seq\"",
                             out->text.packed, out->dataset.fields[0].desc.dims[0]);
-    if (out->text.dropped == 0)
-        return GM_INVALID;
+    if (out->text.dropped == 0 && err != NULL) {
+        const struct gm_error why = *err;
+        return gm_error_set(err, GM_INVALID, "%s; add data, or lower \"batch\" in \"train\"%s",
+                            why.text,
+                            out->job->data.validation > 0 ? " or \"validation\" in \"data\"" : "");
+    }
     return gm_error_at(err, GM_INVALID,
                        "%" PRIu64 " of %" PRIu64 " documents are dropped because the prompt alone "
                        "fills \"seq\": %" PRIu64,
                        out->text.dropped, out->text.documents, out->job->train.seq);
+}
+
+/* One sample is spared for validation even if there is none, because hashes depend on that. */
+static void batch_shrink(struct gm_job *job, uint64_t samples, bool apart)
+{
+    job->train.batch = apart || samples == 1 ? samples : samples - 1;
+    if (job->train.batch < samples && job->data.validation == 0)
+        gm_warn(&job->warnings,
+                "a batch has %" PRIu64 " of the %" PRIu64 " samples; \"batch\": %" PRIu64
+                " in \"train\" puts all of them into each step",
+                job->train.batch, samples, samples);
 }
 
 enum gm_status gm_compose_split(struct gm_composed *out, struct gm_split *split,
@@ -302,10 +371,9 @@ enum gm_status gm_compose_split(struct gm_composed *out, struct gm_split *split,
     struct gm_job *job = out->job;
     const bool apart = out->dataset.validation[0].desc.rank > 0;
     const uint64_t samples = gm_dataset_sample_count(&out->dataset, job->train.seq);
-    const uint64_t spared = apart || job->data.packing ? 0 : 1; /* for validation */
-    if (job->train.batch_open && job->train.shards == 1 && samples > spared &&
+    if (job->train.batch_open && job->train.shards == 1 && samples > 0 &&
         samples <= job->train.batch)
-        job->train.batch = samples - spared;
+        batch_shrink(job, samples, apart || job->data.packing);
     if (gm_split_make(samples, apart ? 0 : job->data.validation, job->train.batch, split, err) !=
         GM_OK)
         return fewness_explain(out, err);

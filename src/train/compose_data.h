@@ -5,8 +5,12 @@
 
 #include "train/compose.h"
 
-/* A job that continues an adapter and names no chat template takes the adapter's. */
-enum gm_status gm_compose_template_inherit(struct gm_job *job, struct gm_error *err) GM_MUST_USE;
+/* A job that continues an adapter takes its tokenizer, and its chat template unless it names one.
+ */
+enum gm_status gm_compose_files_inherit(struct gm_composed *out, struct gm_error *err) GM_MUST_USE;
+/* The tokenizer and the template that the job's texts are read with. */
+enum gm_status gm_compose_files_open(const struct gm_job *job, struct gm_model_files *out,
+                                     struct gm_error *err) GM_MUST_USE;
 /* Fills the dataset, unless it is shared with an outline. */
 enum gm_status gm_compose_data_import(struct gm_composed *out, struct gm_error *err) GM_MUST_USE;
 /* Also completes the job's numbers that depend on the count of samples. */

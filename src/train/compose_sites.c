@@ -148,7 +148,7 @@ static enum gm_status template_check(struct gm_composed *out, struct gm_error *e
     char *path = job->chat_template != NULL ? gm_job_path(job, job->chat_template) : NULL;
     if (job->chat_template != NULL && path == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    const enum gm_status status = gm_model_files_open_with(job->base, path, &files, &why);
+    const enum gm_status status = gm_model_files_open_with(job->base, NULL, path, &files, &why);
     const bool built_in = files.chat != NULL;
     gm_mem_free(path);
     gm_model_files_close(&files);

@@ -1,13 +1,14 @@
 #include "train/compose_weights.h"
 
 #include <string.h>
-#include <unistd.h>
 
-#include "base/file.h"
 #include "base/mem.h"
 #include "core/tensor_band.h"
 #include "kernels/num/random.h"
 #include "model/adapter_ends.h"
+#include "model/fingerprint.h"
+#include "train/model_card.h"
+#include "train/untrained_rows.h"
 #include "trust/blake3.h"
 
 /* Where the values of a parameter come from: a file, or else its own rule and the job's seed. */
@@ -48,21 +49,6 @@ static enum gm_status band_put(void *ctx, const struct gm_tensor_band *band, str
     return gm_blob_writer_write(import->writer, band->blob, band->layout.blob_bytes, err);
 }
 
-/* Parameter `index` of the model in `weights`, or of their adapter: its copies start as the base
-   has them, and its pairs come from no file. */
-static const struct gm_weight *weight_find(const struct gm_model *model, uint32_t index,
-                                           const struct gm_weights *weights)
-{
-    const struct gm_param *param;
-    if (weights->model == model)
-        return &weights->params[index];
-    for (uint32_t i = 0; (param = gm_adapter_target(model->base, i)) != NULL; i++) {
-        if (gm_adapter_find_copy(model, param) == index)
-            return &weights->params[gm_adapter_origin(model->base, param)];
-    }
-    return NULL;
-}
-
 /* Without `weights`, the roots are placeholders. */
 static enum gm_status model_put(struct gm_composed *out, const struct gm_model *model,
                                 const struct gm_weights *weights, struct gm_hash **roots,
@@ -77,7 +63,8 @@ static enum gm_status model_put(struct gm_composed *out, const struct gm_model *
         (*roots)[i] = gm_blake3(param->name, strlen(param->name));
         if (weights == NULL)
             continue;
-        struct import import = {weight_find(model, i, weights), param, out->recipe.seed, i, NULL};
+        struct import import = {gm_weights_start(weights, model, i), param, out->recipe.seed, i,
+                                NULL};
         GM_TRY(gm_blob_writer_new(out->store, &import.writer, err));
         const enum gm_status status = gm_tensor_bands_visit(&param->desc, band_put, &import, err);
         if (status != GM_OK) {
@@ -90,29 +77,15 @@ static enum gm_status model_put(struct gm_composed *out, const struct gm_model *
     return GM_OK;
 }
 
-/* Frees `path`. An outline does without a file that is missing, and *out stays NULL. */
+/* Frees `path`. An outline does without files that are missing, and *out stays NULL. */
 static enum gm_status file_open(enum gm_compose_aim aim, const struct gm_model *model, char *path,
                                 struct gm_weights **out, struct gm_error *err)
 {
-    enum gm_status status = GM_OK;
     if (path == NULL)
-        status = gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    else if (aim != GM_COMPOSE_OUTLINE || access(path, F_OK) == 0)
-        status = gm_weights_open(model, path, out, err);
+        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    const enum gm_status status = gm_weights_open(model, path, out, err);
     gm_mem_free(path);
-    return status;
-}
-
-/* The file that training starts from, when it does not start at random. */
-static char *given_path(const struct gm_job *job)
-{
-    if (!job->adapter.wanted)
-        return job->base != NULL ? gm_weights_path(job->base)
-                                 : gm_job_path(job, job->model.weights);
-    char *folder = gm_job_path(job, job->adapter.from);
-    char *path = folder == NULL ? NULL : gm_path_join(folder, gm_adapter_weights_file);
-    gm_mem_free(folder);
-    return path;
+    return aim == GM_COMPOSE_OUTLINE && status == GM_NOT_FOUND ? GM_OK : status;
 }
 
 /* The reference model of DPO is the one that training starts from. */
@@ -139,6 +112,28 @@ static bool has_copies(const struct gm_model *model)
     return false;
 }
 
+/* A fine-tuned base is its own base plus a small update, which rounding to a coarser grid removes.
+ */
+static void coarseness_warn(struct gm_job *job)
+{
+    const bool bf16 = gm_profile_is_tensor(job->profile);
+    if (job->base != NULL && (job->model.quantize != NULL || bf16) &&
+        gm_model_card_says(job->base, GM_CARD_TUNED))
+        gm_warn(&job->warnings,
+                "%s is a fine-tuned model, and %s rounds its weights, which can undo most of its "
+                "training; leave that out, or continue its adapter with \"adapter.from\"",
+                job->model.base, job->model.quantize != NULL ? "\"quantize\"" : "bf16");
+}
+
+static enum gm_status base_inspect(struct gm_composed *out, const struct gm_weights *base,
+                                   struct gm_error *err)
+{
+    struct gm_job *job = out->job;
+    if (job->from != NULL)
+        GM_TRY(gm_fingerprint_compare(base, job->model.base, job->from, &job->warnings, err));
+    return gm_untrained_rows_warn(out, base, err);
+}
+
 /* Frozen weights keep their published types where the profile is exact: the libraries that other
    profiles call want f32. The caller closes both files. */
 static enum gm_status weights_import(struct gm_composed *out, enum gm_compose_aim aim,
@@ -154,9 +149,11 @@ static enum gm_status weights_import(struct gm_composed *out, enum gm_compose_ai
     if (base != NULL)
         GM_TRY(file_open(aim, base, gm_weights_path(job->base), frozen, err));
     if (from_file)
-        GM_TRY(file_open(aim, out->model, given_path(job), given, err));
+        GM_TRY(file_open(aim, out->model, gm_job_start_path(job), given, err));
     if (*frozen != NULL && *given != NULL && !outline)
         GM_TRY(gm_adapter_frozen_check(*given, *frozen, err));
+    if (*frozen != NULL)
+        GM_TRY(base_inspect(out, *frozen, err));
     if (*frozen != NULL)
         gm_weights_keep_types(*frozen, base, f32);
     else if (base != NULL)
@@ -176,6 +173,7 @@ enum gm_status gm_compose_weights(struct gm_composed *out, enum gm_compose_aim a
                                   struct gm_error *err)
 {
     struct gm_weights *frozen = NULL, *given = NULL;
+    coarseness_warn(out->job);
     const enum gm_status status = weights_import(out, aim, &frozen, &given, err);
     gm_weights_close(given);
     gm_weights_close(frozen);

@@ -16,6 +16,9 @@
 enum { CARD_MAX = 8 << 20, WORD_CHARS = 200, SEAL_CHARS = 96 };
 
 static const char readme[] = "README.md";
+static const char base_line[] = "- Base model: ";
+static const char merged_line[] =
+    "This model is a LoRA adapter that Gradmill merged into its base model.";
 static const char training_heading[] = "\n## Training\n";
 
 /* Each word is safe between quotes in YAML and between backticks in Markdown; "": not known. */
@@ -75,16 +78,6 @@ static char *readme_read(const char *folder)
     return copy;
 }
 
-static struct gm_json *config_read(const char *folder, const char *name)
-{
-    struct gm_json *doc = NULL;
-    char *path = gm_path_join(folder, name);
-    if (path != NULL && gm_json_load(path, &doc, NULL) != GM_OK)
-        doc = NULL;
-    gm_mem_free(path);
-    return doc;
-}
-
 static const char *text_get(const struct gm_json *doc, const char *name)
 {
     return doc == NULL ? NULL : json_string_value(json_object_get(doc->root, name));
@@ -111,6 +104,16 @@ static bool seal_remove(char *text)
         return false;
     text[size - seal_size] = '\0';
     return true;
+}
+
+bool gm_model_card_says(const char *folder, enum gm_card_kind kind)
+{
+    const char *const lines[] = {
+        [GM_CARD_ANY] = "", [GM_CARD_TUNED] = base_line, [GM_CARD_MERGED] = merged_line};
+    char *text = readme_read(folder);
+    const bool says = seal_remove(text) && strstr(text, lines[kind]) != NULL;
+    gm_mem_free(text);
+    return says;
 }
 
 static enum gm_status card_finish(struct card *card, const char *folder, struct gm_error *err)
@@ -204,11 +207,11 @@ static void summary_put(struct card *card)
     if (card->adapter == NULL)
         put(card, "This model was trained with Gradmill.\n\n");
     else if (card->merged)
-        put(card, "This model is a LoRA adapter that Gradmill merged into its base model.\n\n");
+        put(card, "%s\n\n", merged_line);
     else
         put(card, "This LoRA adapter was trained with Gradmill.\n\n");
     if (card->base[0] != '\0')
-        put(card, "- Base model: %s`%s`\n", card->published ? "" : "the local folder ", card->base);
+        put(card, "%s%s`%s`\n", base_line, card->published ? "" : "the local folder ", card->base);
     if (card->revision[0] != '\0')
         put(card, "- Revision of the base model: `%s`\n", card->revision);
     if (card->license[0] != '\0')
@@ -283,9 +286,27 @@ static void loss_put(struct card *card, const char *what, float loss)
         put(card, "- %s: %.4f\n", what, (double)loss);
 }
 
+/* Without validation there are only the losses of two different batches, so it takes more. */
+bool gm_run_decline(const struct gm_run_facts *run, char text[static GM_RUN_DECLINE_CHARS])
+{
+    const bool validated = !isnan(run->loss_start) && !isnan(run->loss_validation);
+    const double from = validated ? run->loss_start : run->loss_first;
+    const double to = validated ? run->loss_validation : run->loss_last;
+    char best[64] = "no step beat the start";
+    if (run->best.step != 0 && run->best.loss < run->loss_start)
+        (void)snprintf(best, sizeof best, "%s %u beat the start",
+                       run->diloco.replicas != 0 ? "round" : "step", run->best.step);
+    (void)snprintf(text, GM_RUN_DECLINE_CHARS,
+                   "the model %s better before the first step: its %s loss went from %.4f to %.4f, "
+                   "and %s; a lower learning rate or fewer steps may help",
+                   validated ? "was" : "may have been", validated ? "validation" : "training", from,
+                   to, validated ? best : "there is no validation data to tell");
+    return to > (validated ? from : 1.5 * from);
+}
+
 static void training_put(struct card *card, const struct gm_run_facts *run)
 {
-    char hex[GM_HASH_HEX_SIZE];
+    char hex[GM_HASH_HEX_SIZE], decline[GM_RUN_DECLINE_CHARS];
     put(card, "%s\n", training_heading);
     if (run->job != NULL)
         put(card, "- Method: %s of %s\n- Profile: `%s`\n",
@@ -300,10 +321,13 @@ static void training_put(struct card *card, const struct gm_run_facts *run)
         run->step, run->step_count);
     loss_put(card, "First training loss", run->loss_first);
     loss_put(card, "Last training loss", run->loss_last);
+    loss_put(card, "Validation loss before training", run->loss_start);
     loss_put(card, "Validation loss", run->loss_validation);
     put(card, "- Hash of the job: `%s`\n", gm_hash_hex(hex, &run->job_hash));
     put(card, "- Hash of the trained weights (`params`), before any merging or rounding: `%s`\n",
         gm_hash_hex(hex, &run->params));
+    if (gm_run_decline(run, decline))
+        put(card, "\n**Warning:** %s.\n", decline);
     if (run->doubtful)
         put(card,
             "\n**These weights are doubtful.** They include unchecked results of a worker who "
@@ -332,9 +356,9 @@ static void training_put(struct card *card, const struct gm_run_facts *run)
 enum gm_status gm_model_card_write(const char *folder, const struct gm_run_facts *run,
                                    struct gm_error *err)
 {
-    struct card card = {.adapter = config_read(folder, gm_adapter_config_file),
+    struct card card = {.adapter = gm_json_find(folder, gm_adapter_config_file),
                         .merged = run->merge};
-    struct gm_json *config = config_read(folder, "config.json");
+    struct gm_json *config = gm_json_find(folder, "config.json");
     const char *type = text_get(config, "model_type");
     card.language = card.adapter != NULL || (type != NULL && strstr(type, "gradmill-") != type);
     gm_json_free(config);
@@ -352,7 +376,7 @@ enum gm_status gm_model_card_write(const char *folder, const struct gm_run_facts
 enum gm_status gm_model_card_derive(const char *folder, const char *adapter, const char *base,
                                     struct gm_error *err)
 {
-    struct card card = {.adapter = config_read(adapter, gm_adapter_config_file), .language = true};
+    struct card card = {.adapter = gm_json_find(adapter, gm_adapter_config_file), .language = true};
     card.merged = card.adapter != NULL; /* else only a vision tower was added */
     char *text = readme_read(adapter);
     const char *training = seal_remove(text) ? strstr(text, training_heading) : NULL;

@@ -4,7 +4,7 @@
 #ifndef GM_TRAIN_MODEL_CARD_H
 #define GM_TRAIN_MODEL_CARD_H
 
-#include "job/recipe.h"
+#include "job/best.h"
 #include "model/job_file.h"
 #include "trust/blake3.h"
 
@@ -18,8 +18,19 @@ struct gm_run_facts {
     uint64_t step, step_count;                    /* the weights are those after `step` */
     struct gm_diloco diloco;                      /* with replicas, those two count rounds */
     float loss_first, loss_last, loss_validation; /* NAN: not known */
-    bool merge, half;                             /* what is done to the weights */
+    float loss_start; /* the validation loss before the first step, or NAN */
+    struct gm_best best;
+    bool merge, half; /* what is done to the weights */
 };
+
+enum { GM_RUN_DECLINE_CHARS = 256 };
+/* Whether the weights are worse than those that the run started from; `text` then says how much. */
+bool gm_run_decline(const struct gm_run_facts *run, char text[static GM_RUN_DECLINE_CHARS]);
+
+/* Whether the folder has a card of ours, unedited: any, of a fine-tuned model, or of a merged one.
+ */
+enum gm_card_kind { GM_CARD_ANY, GM_CARD_TUNED, GM_CARD_MERGED };
+bool gm_model_card_says(const char *folder, enum gm_card_kind kind);
 
 /* The card of a run's result, whose config is in the folder. An adapter must still be there. */
 enum gm_status gm_model_card_write(const char *folder, const struct gm_run_facts *run,

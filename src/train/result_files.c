@@ -2,17 +2,20 @@
 
 #include <errno.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/file.h"
 #include "base/mem.h"
-#include "model/adapter_ends.h"
-#include "model/json.h"
+#include "model/adapter.h"
+#include "model/config_file.h"
+#include "model/fingerprint.h"
 #include "model/wrapper.h"
 #include "text/tokenizer.h"
-#include "train/result_weights.h"
 
 enum { FILE_MAX = 64 << 20 };
+
+const char gm_result_tower_file[] = "missing_tower.json";
 
 /* The field that has the others; no config of a model has one of this name. */
 static const char inside[] = "gradmill_files";
@@ -32,7 +35,8 @@ static const char *const names[] = {
     "preprocessor_config.json",
     "processor_config.json",
     "video_preprocessor_config.json",
-    "missing_tower.json", /* names the base whose tower the weights still lack */
+    gm_result_tower_file,
+    gm_model_overrides_file, /* never taken from a folder */
 };
 enum {
     TOKENIZER_CONFIG = 1,
@@ -41,7 +45,8 @@ enum {
     LICENCES,
     PROCESSOR_TEMPLATE = LICENCES + 4,
     NAMES = sizeof names / sizeof *names,
-    TOWER_NOTE = NAMES - 1
+    TOWER_NOTE = NAMES - 2,
+    OVERRIDES
 };
 
 static bool is_adapter(const json_t *config)
@@ -75,7 +80,7 @@ static enum gm_status file_add(json_t *files, const char *name, char *path, stru
 static enum gm_status files_add(json_t *files, const struct gm_model *model, const char *folder,
                                 struct gm_error *err)
 {
-    for (int i = 0; i < (gm_wrapper_is(model) ? NAMES : PROCESSOR_TEMPLATE); i++) {
+    for (int i = 0; i < (gm_wrapper_is(model) ? OVERRIDES : PROCESSOR_TEMPLATE); i++) {
         const enum gm_status status =
             file_add(files, names[i], gm_path_join(folder, names[i]), err);
         /* An old encoding is no reason not to train. */
@@ -83,6 +88,23 @@ static enum gm_status files_add(json_t *files, const struct gm_model *model, con
             GM_TRY(status);
     }
     return GM_OK;
+}
+
+/* An adapter's files go before its base's, and so does a template in its tokenizer's config. */
+static enum gm_status own_files_add(json_t *files, const struct gm_model *model,
+                                    const char *adapter, struct gm_error *err)
+{
+    json_t *own = json_object();
+    enum gm_status status = files_add(own, model, adapter, err);
+    if (json_object_get(own, names[TEMPLATE]) != NULL)
+        (void)json_object_del(files, names[PROCESSOR_TEMPLATE]);
+    const char *config = json_string_value(json_object_get(own, names[TOKENIZER_CONFIG]));
+    if (config != NULL && strstr(config, template_field) != NULL)
+        (void)json_object_del(files, names[TEMPLATE]);
+    if (status == GM_OK && json_object_update(files, own) != 0)
+        status = no_memory(err);
+    json_decref(own);
+    return status;
 }
 
 static enum gm_status json_append(const json_t *root, size_t flags, struct gm_buf *out,
@@ -111,11 +133,12 @@ static enum gm_status template_add(json_t *files, const struct gm_job *job, stru
 }
 
 /* 15 digits keep 0.6 from becoming 0.59999999999999998. */
-static enum gm_status generation_set(json_t *files, const json_t *root, struct gm_error *err)
+static enum gm_status json_set(json_t *files, int name, const json_t *root, struct gm_error *err)
 {
-    char *text = json_dumps(root, JSON_INDENT(2) | JSON_REAL_PRECISION(15));
-    const bool done = text != NULL && json_object_set_new(files, names[GENERATION],
-                                                          json_sprintf("%s\n", text)) == 0;
+    const int digits = name == GENERATION ? 15 : 17;
+    char *text = json_dumps(root, JSON_INDENT(2) | JSON_REAL_PRECISION(digits));
+    const bool done =
+        text != NULL && json_object_set_new(files, names[name], json_sprintf("%s\n", text)) == 0;
     gm_mem_free(text);
     return done ? GM_OK : no_memory(err);
 }
@@ -154,7 +177,7 @@ static enum gm_status stop_add(json_t *files, const struct gm_model *model, uint
     if (!known)
         status = json_array_append_new(stops, json_integer(token)) == 0 &&
                          json_object_set(use, "eos_token_id", stops) == 0
-                     ? generation_set(files, use, err)
+                     ? json_set(files, GENERATION, use, err)
                      : no_memory(err);
     json_decref(stops);
     json_decref(use);
@@ -165,11 +188,9 @@ static enum gm_status stop_add(json_t *files, const struct gm_model *model, uint
 static enum gm_status stops_inherit(json_t *files, const struct gm_composed *composed,
                                     struct gm_error *err)
 {
-    char *folder = gm_job_path(composed->job, composed->job->adapter.from);
-    char *path = folder == NULL ? NULL : gm_path_join(folder, names[GENERATION]);
-    enum gm_status status = path == NULL ? no_memory(err) : GM_OK;
-    struct gm_json *use = NULL;
-    if (path != NULL && gm_json_load(path, &use, NULL) == GM_OK) {
+    enum gm_status status = GM_OK;
+    struct gm_json *use = gm_json_find(composed->job->from, names[GENERATION]);
+    if (use != NULL) {
         json_t *stops = stops_list(use->root);
         for (size_t i = 0; i < json_array_size(stops) && status == GM_OK; i++)
             status = stop_add(files, composed->model->base,
@@ -177,8 +198,6 @@ static enum gm_status stops_inherit(json_t *files, const struct gm_composed *com
         json_decref(stops);
     }
     gm_json_free(use);
-    gm_mem_free(path);
-    gm_mem_free(folder);
     return status;
 }
 
@@ -223,6 +242,10 @@ enum gm_status gm_result_files_pack_job(const struct gm_composed *composed, cons
         job->data.kind == GM_DATA_TEXT ? composed->text.turn_end : GM_TOKEN_NONE;
     json_t *files = json_object();
     enum gm_status status = files_add(files, model, job->base, err);
+    if (status == GM_OK && job->tokenizer_from)
+        status = own_files_add(files, model, job->from, err);
+    if (status == GM_OK && model->base != NULL && json_object_size(job->model.overrides) > 0)
+        status = json_set(files, OVERRIDES, job->model.overrides, err);
     if (status == GM_OK && model->base == NULL && gm_wrapper_is(model))
         status = tower_note_add(files, base_name != NULL ? base_name : job->model.base, err);
     if (status == GM_OK && job->chat_template != NULL)
@@ -250,7 +273,7 @@ static enum gm_status text_write(const char *folder, const char *name, struct gm
     return status;
 }
 
-static enum gm_status file_remove(const char *folder, const char *name, struct gm_error *err)
+enum gm_status gm_result_file_remove(const char *folder, const char *name, struct gm_error *err)
 {
     char *path = gm_path_join(folder, name);
     enum gm_status status = path == NULL ? no_memory(err) : GM_OK;
@@ -263,7 +286,8 @@ static enum gm_status file_remove(const char *folder, const char *name, struct g
 /* Only files that we know are written, whatever the text names. */
 static enum gm_status files_write(const json_t *files, const char *folder, struct gm_error *err)
 {
-    GM_TRY(file_remove(folder, names[TOWER_NOTE], err)); /* that of an earlier result */
+    for (int i = TOWER_NOTE; i < NAMES; i++) /* those of an earlier result */
+        GM_TRY(gm_result_file_remove(folder, names[i], err));
     for (int i = 0; i < NAMES; i++) {
         const json_t *text = json_object_get(files, names[i]);
         if (json_is_string(text))
@@ -355,7 +379,7 @@ char *gm_result_files_weights(const char *folder)
 
 /* ---- half the size ---- */
 
-static enum gm_status config_halve(const char *folder, struct gm_error *err)
+enum gm_status gm_result_files_halve(const char *folder, struct gm_error *err)
 {
     struct gm_buf text, out;
     char *path = gm_path_join(folder, "config.json");
@@ -379,210 +403,57 @@ static enum gm_status config_halve(const char *folder, struct gm_error *err)
     return status;
 }
 
-/* ---- the tower ---- */
-
-static bool folder_has(const char *folder, const char *name)
-{
-    char *path = gm_path_join(folder, name);
-    const bool found = path != NULL && access(path, F_OK) == 0;
-    gm_mem_free(path);
-    return found;
-}
+/* ---- an adapter and its base as one ---- */
 
 bool gm_result_files_lack_tower(const char *folder)
 {
-    return folder_has(folder, names[TOWER_NOTE]) && !folder_has(folder, gm_adapter_config_file);
+    return gm_pretrained_has(folder, names[TOWER_NOTE]) &&
+           !gm_pretrained_has(folder, gm_adapter_config_file);
 }
 
-/* The weights of `base`, or if that is NULL, of the base that the folder's note names. They must
-   fit the result's `model`. */
-static enum gm_status tower_open(const char *folder, const struct gm_model *model, const char *base,
-                                 struct gm_pretrained *out, struct gm_error *err)
-{
-    struct gm_json *note = NULL;
-    char *path = gm_path_join(folder, names[TOWER_NOTE]);
-    enum gm_status status = path == NULL ? no_memory(err) : gm_json_load(path, &note, err);
-    if (status == GM_OK && base == NULL)
-        base = json_string_value(json_object_get(note->root, "base"));
-    if (status == GM_OK)
-        status = gm_pretrained_tower_open(model, base == NULL ? "" : base, out, err);
-    gm_json_free(note);
-    gm_mem_free(path);
-    return status;
-}
-
-/* Adds the tower if the base is at hand. With `half`, rounds to bfloat16, as most models are
-   published, and a model's config says so. */
-static enum gm_status folder_rewrite(const char *folder, bool half, struct gm_error *err)
-{
-    struct gm_pretrained result = {0}, base = {0};
-    const bool joins = gm_result_files_lack_tower(folder) &&
-                       gm_pretrained_open(folder, NULL, &result, NULL) == GM_OK &&
-                       tower_open(folder, result.model, NULL, &base, NULL) == GM_OK;
-    char *path = gm_result_files_weights(folder);
-    enum gm_status status = path == NULL ? no_memory(err) : GM_OK;
-    if (status == GM_OK && (half || joins))
-        status = gm_result_weights_rewrite(path, base.weights, half, err);
-    gm_mem_free(path);
-    gm_pretrained_close(&base);
-    gm_pretrained_close(&result);
-    if (status == GM_OK && joins)
-        status = file_remove(folder, names[TOWER_NOTE], err);
-    return status == GM_OK && half && !folder_has(folder, gm_adapter_weights_file)
-               ? config_halve(folder, err)
-               : status;
-}
-
-/* ---- an adapter and its base as one ---- */
-
-/* The model that merging gives: its ends are not tied if the adapter made them differ. */
-static enum gm_status whole_make(const struct gm_pretrained *model, struct gm_model **out,
-                                 struct gm_error *err)
-{
-    json_t *config = json_loads(model->model->config_text, 0, NULL);
-    json_t *inner = json_object_get(config, "text_config");
-    const bool done = model->adapted == NULL || !gm_adapter_unties(model->adapted) ||
-                      (json_object_set(config, "tie_word_embeddings", json_false()) == 0 &&
-                       (!json_is_object(inner) ||
-                        json_object_set(inner, "tie_word_embeddings", json_false()) == 0));
-    const struct gm_json doc = {
-        .name = model->folder, .text = done ? json_dumps(config, 0) : NULL, .root = config};
-    const enum gm_status status =
-        doc.text == NULL ? no_memory(err) : gm_model_new(&doc, true, out, err);
-    gm_mem_free(doc.text);
-    json_decref(config);
-    return status;
-}
-
-/* The adapter's files go before the base's, and so does a template in its tokenizer's config. */
-static enum gm_status merged_files_write(const struct gm_model *whole, const char *base,
-                                         const char *adapter, const char *folder,
-                                         struct gm_error *err)
+enum gm_status gm_result_files_merge(const struct gm_model *whole, const char *base,
+                                     const char *adapter, const char *folder, struct gm_error *err)
 {
     struct gm_buf packed;
-    json_t *files = json_object(), *own = json_object();
+    json_t *files = json_object();
     gm_buf_init(&packed, SIZE_MAX);
     enum gm_status status = files_add(files, whole, base, err);
     if (status == GM_OK)
-        status = files_add(own, whole, adapter, err);
-    if (json_object_get(own, names[TEMPLATE]) != NULL)
-        (void)json_object_del(files, names[PROCESSOR_TEMPLATE]);
-    const char *config = json_string_value(json_object_get(own, names[TOKENIZER_CONFIG]));
-    if (config != NULL && strstr(config, template_field) != NULL)
-        (void)json_object_del(files, names[TEMPLATE]);
+        status = own_files_add(files, whole, adapter, err);
     if (status == GM_OK)
-        status = json_object_update(files, own) == 0
-                     ? config_pack(whole->config_text, files, NULL, &packed, err)
-                     : no_memory(err);
+        status = config_pack(whole->config_text, files, NULL, &packed, err);
     if (status == GM_OK)
         status = gm_result_files_write(gm_buf_view(&packed), folder, err);
     gm_buf_fini(&packed);
-    json_decref(own);
     json_decref(files);
     return status;
 }
 
-/* The weights come first, so that a merge that is interrupted leaves nothing in the way. */
-static enum gm_status merged_write(const struct gm_pretrained *model,
-                                   const struct gm_weights *tower, const char *adapter,
-                                   const char *folder, bool half, struct gm_error *err)
-{
-    struct gm_model *whole = NULL;
-    char *path = gm_path_join(folder, "model.safetensors");
-    enum gm_status status = path == NULL ? no_memory(err) : whole_make(model, &whole, err);
-    if (status == GM_OK)
-        status = gm_result_weights_merge(model, whole, path, tower, half, err);
-    if (status == GM_OK)
-        status = merged_files_write(whole, model->folder, adapter, folder, err);
-    if (status == GM_OK && half)
-        status = config_halve(folder, err);
-    gm_model_free(whole);
-    gm_mem_free(path);
-    return status;
-}
+/* ---- removing ---- */
 
-static enum gm_status out_make(const char *folder, struct gm_error *err)
-{
-    const char *const taken[] = {"model.safetensors", "config.json", gm_adapter_config_file};
-    for (size_t i = 0; i < sizeof taken / sizeof *taken; i++) {
-        if (folder_has(folder, taken[i]))
-            return gm_error_set(err, GM_EXISTS, "%s/%s: exists already; choose another --out",
-                                folder, taken[i]);
-    }
-    return gm_dir_make(folder, 0755, err);
-}
-
-enum gm_status gm_result_files_merge_to(const struct gm_pretrained *model, const char *adapter,
-                                        const char *folder, bool half, struct gm_error *err)
-{
-    if (model->adapted == NULL)
-        return gm_error_set(err, GM_USAGE, "%s holds no adapter, but a whole model", adapter);
-    GM_TRY(out_make(folder, err));
-    return merged_write(model, model->weights, adapter, folder, half, err);
-}
-
-enum gm_status gm_result_files_tower_add(const char *result, const char *base, const char *folder,
-                                         bool half, struct gm_error *err)
-{
-    struct gm_pretrained model, tower = {0};
-    GM_TRY(gm_pretrained_open(result, NULL, &model, err));
-    enum gm_status status = tower_open(result, model.model, base, &tower, err);
-    if (status == GM_OK)
-        status = out_make(folder, err);
-    if (status == GM_OK)
-        status = merged_write(&model, tower.weights, result, folder, half, err);
-    gm_pretrained_close(&tower);
-    gm_pretrained_close(&model);
-    return status == GM_OK ? file_remove(folder, names[TOWER_NOTE], err) : status;
-}
-
-static enum gm_status adapter_merge(const char *folder, bool half, struct gm_error *err)
-{
-    struct gm_pretrained model;
-    GM_TRY(gm_pretrained_open(folder, NULL, &model, err));
-    const enum gm_status status =
-        model.adapted == NULL
-            ? gm_error_set(err, GM_USAGE, "--merge: %s holds no adapter, but a whole model", folder)
-            : merged_write(&model, model.weights, folder, folder, half, err);
-    gm_pretrained_close(&model);
-    return status;
-}
-
-static enum gm_status adapter_remove(const char *folder, struct gm_error *err)
+enum gm_status gm_result_files_adapter_remove(const char *folder, struct gm_error *err)
 {
     const char *const files[] = {gm_adapter_config_file, gm_adapter_weights_file,
-                                 gm_adapter_quant_file, gm_pretrained_fingerprint_file};
+                                 gm_adapter_quant_file, gm_fingerprint_file};
     for (size_t i = 0; i < sizeof files / sizeof *files; i++)
-        GM_TRY(file_remove(folder, files[i], err));
+        GM_TRY(gm_result_file_remove(folder, files[i], err));
     return GM_OK;
 }
 
-/* ---- the last touches ---- */
-
-static enum gm_status adapter_complete(const char *folder, struct gm_error *err)
+enum gm_status gm_result_files_remove(const char *folder, struct gm_error *err)
 {
-    struct gm_json *doc = NULL;
-    char *config = gm_path_join(folder, gm_adapter_config_file);
-    char *weights = gm_path_join(folder, gm_adapter_weights_file);
-    enum gm_status status =
-        config == NULL || weights == NULL ? no_memory(err) : gm_json_load(config, &doc, err);
-    if (status == GM_OK && json_is_true(json_object_get(doc->root, "ensure_weight_tying")))
-        status = gm_adapter_head_write(weights, err);
-    gm_json_free(doc);
-    gm_mem_free(weights);
-    gm_mem_free(config);
-    return status == GM_OK ? gm_pretrained_fingerprint_write(folder, err) : status;
+    for (int i = 0; i < NAMES; i++) {
+        if (i < LICENCES || i >= PROCESSOR_TEMPLATE)
+            GM_TRY(gm_result_file_remove(folder, names[i], err));
+    }
+    GM_TRY(gm_result_files_adapter_remove(folder, err));
+    GM_TRY(gm_result_file_remove(folder, "config.json", err));
+    return gm_result_file_remove(folder, "model.safetensors", err);
 }
 
-enum gm_status gm_result_files_finish(const char *folder, const struct gm_run_facts *run,
-                                      struct gm_error *err)
+bool gm_result_is_folder(const char *folder, const char *other)
 {
-    if (folder_has(folder, gm_adapter_config_file))
-        GM_TRY(adapter_complete(folder, err));
-    if (run->merge)
-        GM_TRY(adapter_merge(folder, run->half, err));
-    else
-        GM_TRY(folder_rewrite(folder, run->half, err));
-    GM_TRY(gm_model_card_write(folder, run, err));
-    return run->merge ? adapter_remove(folder, err) : GM_OK;
+    struct stat a, b;
+    return other != NULL && stat(folder, &a) == 0 && stat(other, &b) == 0 && a.st_dev == b.st_dev &&
+           a.st_ino == b.st_ino;
 }

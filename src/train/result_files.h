@@ -6,7 +6,6 @@
 
 #include "model/pretrained.h"
 #include "train/compose.h"
-#include "train/model_card.h"
 
 /* Of a job without a base the text is the config as it is. Otherwise it has the base's files, the
    job's own chat template, and the token that ends a turn of its conversations among those that
@@ -19,24 +18,27 @@ enum gm_status gm_result_files_pack_job(const struct gm_composed *composed, cons
 enum gm_status gm_result_files_write(struct gm_bytes packed, const char *folder,
                                      struct gm_error *err) GM_MUST_USE;
 
-/* Completes a folder whose files and weights are written: gives an adapter what PEFT needs to load
-   it, merges and halves as `run` says, adds the vision tower if the base is at hand, and writes the
-   model card. */
-enum gm_status gm_result_files_finish(const char *folder, const struct gm_run_facts *run,
-                                      struct gm_error *err) GM_MUST_USE;
+/* Writes the files of the model `whole`, which is merged from the folders `base` and `adapter`. */
+enum gm_status gm_result_files_merge(const struct gm_model *whole, const char *base,
+                                     const char *adapter, const char *folder,
+                                     struct gm_error *err) GM_MUST_USE;
+/* Makes the folder's config.json say that the weights are bfloat16. */
+enum gm_status gm_result_files_halve(const char *folder, struct gm_error *err) GM_MUST_USE;
 
-/* Writes `model`, which was opened from the folder `adapter`, into a folder that holds no model. */
-enum gm_status gm_result_files_merge_to(const struct gm_pretrained *model, const char *adapter,
-                                        const char *folder, bool half,
-                                        struct gm_error *err) GM_MUST_USE;
-
+/* Names the base whose vision tower the weights still lack. */
+extern const char gm_result_tower_file[];
 /* Whether the folder has a whole text model without the vision tower of its base, because that was
    not at hand when the folder was finished. */
 bool gm_result_files_lack_tower(const char *folder);
-/* Writes such a result with the tower into a folder that holds no model. `base`: a folder or a
-   pulled model; NULL: the one that the result names. */
-enum gm_status gm_result_files_tower_add(const char *result, const char *base, const char *folder,
-                                         bool half, struct gm_error *err) GM_MUST_USE;
+
+/* Each removes what is there of it: one file, an adapter's own files, or a whole result. Licences
+   stay, because they may be the user's. */
+enum gm_status gm_result_file_remove(const char *folder, const char *name,
+                                     struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_result_files_adapter_remove(const char *folder, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_result_files_remove(const char *folder, struct gm_error *err) GM_MUST_USE;
+/* Whether `other`, which may be NULL, is the same folder. */
+bool gm_result_is_folder(const char *folder, const char *other);
 
 /* The file of weights in the folder: a model's, or an adapter's. On the heap, NULL without memory.
  */

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "model/adapter.h"
 #include "model/safetensors_types.h"
 #include "model/wrapper.h"
 
@@ -19,6 +20,7 @@ struct piece {
 struct plan {
     const struct gm_pretrained *merged;
     const struct gm_weights *tower;
+    struct gm_rounding *rounding; /* of the merged model, if it is rounded */
     enum gm_dtype dtype;
     uint32_t count;
     struct piece *pieces;
@@ -33,16 +35,6 @@ static enum gm_status no_memory(struct gm_error *err)
 
 enum { PART = 1 << 16 };
 
-/* To the nearest, among two equally near to the even one; what is no number stays none. */
-static uint16_t bf16_of(float value)
-{
-    uint32_t bits;
-    memcpy(&bits, &value, sizeof bits);
-    if (value != value)
-        return (uint16_t)(bits >> 16 | 0x40);
-    return (uint16_t)((bits + 0x7fff + (bits >> 16 & 1)) >> 16);
-}
-
 static enum gm_status halves_write(const float *values, uint64_t count,
                                    struct gm_safetensors_writer *writer, struct gm_error *err)
 {
@@ -50,7 +42,7 @@ static enum gm_status halves_write(const float *values, uint64_t count,
     for (uint64_t first = 0; first < count; first += PART) {
         const uint64_t part = count - first < PART ? count - first : PART;
         for (uint64_t i = 0; i < part; i++) {
-            const uint16_t half = bf16_of(values[first + i]);
+            const uint16_t half = gm_rounding_bf16(values[first + i]);
             halves[2 * i] = (uint8_t)half;
             halves[2 * i + 1] = (uint8_t)(half >> 8);
         }
@@ -85,14 +77,34 @@ static enum gm_status source_write(const struct piece *piece, struct gm_safetens
     return status;
 }
 
-static enum gm_status target_write(const struct gm_pretrained *model, const struct piece *piece,
+static enum gm_status update_measure(const struct plan *plan, uint32_t target, const float *merged,
+                                     struct gm_error *err)
+{
+    const struct gm_pretrained *model = plan->merged;
+    const struct gm_param *param = gm_adapter_target(model->model, target);
+    if (model->adapted == NULL || (gm_adapter_find(model->adapted, param) == UINT32_MAX &&
+                                   gm_adapter_find_copy(model->adapted, param) == UINT32_MAX))
+        return GM_OK;
+    float *start = gm_mem_new(gm_tensor_count(&param->desc), sizeof *start);
+    if (start == NULL)
+        return no_memory(err);
+    const enum gm_status status =
+        gm_weights_read(model->weights, gm_adapter_origin(model->model, param), start, err);
+    gm_rounding_add(plan->rounding, start, merged, gm_tensor_count(&param->desc));
+    gm_mem_free(start);
+    return status;
+}
+
+static enum gm_status target_write(const struct plan *plan, const struct piece *piece,
                                    struct gm_safetensors_writer *writer, struct gm_error *err)
 {
     const uint64_t count = gm_tensor_count(&piece->desc);
     float *data = gm_mem_new(count, sizeof *data);
     if (data == NULL)
         return no_memory(err);
-    enum gm_status status = gm_pretrained_read(model, piece->target, data, err);
+    enum gm_status status = gm_pretrained_read(plan->merged, piece->target, data, err);
+    if (status == GM_OK && plan->rounding != NULL)
+        status = update_measure(plan, piece->target, data, err);
     if (status == GM_OK)
         status = piece->desc.dtype == GM_DTYPE_BF16
                      ? halves_write(data, count, writer, err)
@@ -188,7 +200,7 @@ static enum gm_status plan_finish(struct plan *plan, const char *path, struct gm
     for (uint32_t i = 0; i < plan->count && status == GM_OK; i++) {
         const struct piece *piece = &plan->pieces[i];
         status = piece->source.entry != NULL ? source_write(piece, writer, err)
-                                             : target_write(plan->merged, piece, writer, err);
+                                             : target_write(plan, piece, writer, err);
     }
     gm_mem_free(plan->pieces);
     if (status == GM_OK)
@@ -214,12 +226,13 @@ enum gm_status gm_result_weights_rewrite(const char *path, const struct gm_weigh
 
 enum gm_status gm_result_weights_merge(const struct gm_pretrained *model,
                                        const struct gm_model *whole, const char *path,
-                                       const struct gm_weights *tower, bool half,
+                                       const struct gm_weights *tower, struct gm_rounding *half,
                                        struct gm_error *err)
 {
     struct plan plan;
-    GM_TRY(plan_init(&plan, whole->param_count, tower, half, err));
+    GM_TRY(plan_init(&plan, whole->param_count, tower, half != NULL, err));
     plan.merged = model;
+    plan.rounding = half;
     for (uint32_t i = 0; i < whole->param_count; i++) {
         const struct gm_param *param = &whole->params[i];
         const uint32_t found = gm_model_param_find(model->model, param->name);

@@ -7,15 +7,17 @@
 #define GM_TRAIN_RESULT_WEIGHTS_H
 
 #include "model/pretrained.h"
+#include "train/result_rounding.h"
 
 /* Replaces the file. */
 enum gm_status gm_result_weights_rewrite(const char *path, const struct gm_weights *tower,
                                          bool half, struct gm_error *err) GM_MUST_USE;
 
-/* `whole`: the base of `model`, or that base with a head of its own. */
+/* `whole`: the base of `model`, or that base with a head of its own. Unless `half` is NULL, the
+   weights are rounded, and the adapter's update is added to it. */
 enum gm_status gm_result_weights_merge(const struct gm_pretrained *model,
                                        const struct gm_model *whole, const char *path,
-                                       const struct gm_weights *tower, bool half,
+                                       const struct gm_weights *tower, struct gm_rounding *half,
                                        struct gm_error *err) GM_MUST_USE;
 
 #endif

@@ -15,6 +15,7 @@ enum gm_status gm_sampler_init(struct gm_sampler *sampler, uint32_t vocab, float
 {
     *sampler = (struct gm_sampler){.temperature = temperature,
                                    .top = top > 0 && top < vocab ? top : vocab,
+                                   .top_p = 1,
                                    .seed = seed,
                                    .vocab = vocab,
                                    .order = gm_mem_new(vocab, sizeof *sampler->order),
@@ -208,12 +209,55 @@ static bool choose_by_buckets(struct gm_sampler *sampler, const float *logits, d
     return false;
 }
 
+/* ---- the same from the nucleus ---- */
+
+/* Puts the tokens that may be in the nucleus into `order`, sorted, and returns their number. The
+   others are so light that they weigh less than 1 - top_p of the total together. */
+static uint32_t candidates_sort(struct gm_sampler *sampler, const float *logits, double *total)
+{
+    const bool all = sampler->top == sampler->vocab;
+    uint32_t count = 0;
+    if (!all)
+        order_make(sampler, logits);
+    for (uint32_t i = 0; i < sampler->top; i++)
+        *total += (double)sampler->weights[all ? i : sampler->order[i]];
+    if (!all)
+        return sampler->top;
+    const double least = *total * (1 - (double)sampler->top_p) / sampler->vocab;
+    for (uint32_t i = 0; i < sampler->vocab; i++) {
+        if ((double)sampler->weights[i] >= least)
+            sampler->order[count++] = i;
+    }
+    heap_make(sampler->order, logits, count);
+    heap_sort(sampler->order, logits, count);
+    return count;
+}
+
+static uint32_t choose_in_nucleus(struct gm_sampler *sampler, const float *logits, double unit)
+{
+    double total = 0, mass = 0;
+    uint32_t kept = 0;
+    weights_make(sampler, logits, logits[likeliest(logits, sampler->vocab)]);
+    const uint32_t count = candidates_sort(sampler, logits, &total);
+    while (kept < count && mass < (double)sampler->top_p * total)
+        mass += (double)sampler->weights[sampler->order[kept++]];
+    double left = unit * mass;
+    for (uint32_t i = 0; i < kept; i++) {
+        left -= (double)sampler->weights[sampler->order[i]];
+        if (left < 0)
+            return sampler->order[i];
+    }
+    return sampler->order[0];
+}
+
 uint32_t gm_sampler_choose(struct gm_sampler *sampler, const float *logits, uint64_t position)
 {
     if (sampler->temperature == 0.0f)
         return likeliest(logits, sampler->vocab);
     const double unit = (double)gm_random_unit(gm_philox(sampler->seed, 0, position).word[0]);
     uint32_t token;
+    if (sampler->top_p < 1)
+        return choose_in_nucleus(sampler, logits, unit);
     if (sampler->top == sampler->vocab && choose_by_buckets(sampler, logits, unit, &token))
         return token;
     return choose_in_order(sampler, logits, unit);

@@ -12,6 +12,7 @@
 struct gm_sampler {
     float temperature; /* 0: the likeliest token, the lowest id among equals */
     uint32_t top;      /* only the likeliest `top` tokens; 0: all */
+    float top_p; /* of those, the fewest that have this share of the probability; 1 at first */
     uint64_t seed;
     uint32_t vocab;
     uint32_t *order; /* vocab ids, room to sort */

@@ -118,10 +118,11 @@ static bool weights_link(const struct gm_saver *saver, const char *path)
 }
 
 /* Weights that are changed after they were written are only replaced by a link afterwards. */
-static enum gm_status model_write(struct gm_saver *saver, const char *folder, bool merge,
+static enum gm_status model_write(struct gm_saver *saver, const char *folder, bool last,
                                   struct gm_error *err)
 {
     char path[PATH_MAX];
+    const bool merge = last && saver->merge;
     const struct gm_local *local = saver->local;
     const struct gm_composed *composed = local->composed;
     const bool changed = saver->half || is_adapter(saver) || gm_wrapper_is(composed->model);
@@ -140,9 +141,11 @@ static enum gm_status model_write(struct gm_saver *saver, const char *folder, bo
                                        .loss_first = local->loss_first,
                                        .loss_last = local->loss_last,
                                        .loss_validation = validation_loss(local),
+                                       .loss_start = saver->loss_start,
+                                       .best = local->best,
                                        .merge = merge,
                                        .half = saver->half};
-    GM_TRY(gm_result_files_finish(folder, &facts, err));
+    GM_TRY(gm_result_finish(folder, &facts, last ? &saver->notes : NULL, err));
     if (changed && !merge)
         (void)weights_link(saver, path);
     return GM_OK;
@@ -216,9 +219,74 @@ enum gm_status gm_saver_best(struct gm_saver *saver, struct gm_error *err)
 
 enum gm_status gm_saver_result(struct gm_saver *saver, struct gm_hash *params, struct gm_error *err)
 {
-    GM_TRY(model_write(saver, saver->out, saver->merge, err));
+    GM_TRY(model_write(saver, saver->out, true, err));
     *params = saver->params;
     return GM_OK;
+}
+
+/* ---- what earlier runs have left ---- */
+
+/* The highest N up to `most` of a checkpoint-N, or 0. */
+static uint32_t newest_find(const struct gm_saver *saver, uint32_t most)
+{
+    uint32_t newest = 0;
+    DIR *dir = opendir(saver->out);
+    for (const struct dirent *entry; dir != NULL && (entry = readdir(dir)) != NULL;) {
+        const uint32_t step = step_of(entry->d_name);
+        newest = step > newest && step <= most ? step : newest;
+    }
+    if (dir != NULL)
+        (void)closedir(dir);
+    return newest;
+}
+
+uint32_t gm_saver_newest(const struct gm_saver *saver)
+{
+    return newest_find(saver, UINT32_MAX);
+}
+
+/* Whether clearing removes the model or adapter in this folder, which may be NULL. */
+static bool is_cleared(const struct gm_saver *saver, const char *folder)
+{
+    char parent[PATH_MAX];
+    return folder != NULL && (gm_result_is_folder(saver->out, folder) ||
+                              (gm_pretrained_has(folder, note_file) &&
+                               gm_result_is_folder(saver->out, path_make(parent, folder, ".."))));
+}
+
+static bool reads_cleared(const struct gm_saver *saver)
+{
+    const struct gm_job *job = saver->local->composed->job;
+    const char *const files[] = {job->model.config, job->model.weights, job->chat_template};
+    bool reads = is_cleared(saver, job->base) || is_cleared(saver, job->from);
+    for (size_t i = 0; i < sizeof files / sizeof *files; i++) {
+        char *path = files[i] != NULL ? gm_job_path(job, files[i]) : NULL;
+        char *folder = path != NULL ? gm_path_folder(path) : NULL;
+        reads = reads || is_cleared(saver, folder);
+        gm_mem_free(folder);
+        gm_mem_free(path);
+    }
+    return reads;
+}
+
+static enum gm_status own_folder_remove(const struct gm_saver *saver, const char *name,
+                                        struct gm_error *err)
+{
+    return owner_of(saver, name) >= OTHER_JOB ? folder_remove(saver, name, NULL, err) : GM_OK;
+}
+
+enum gm_status gm_saver_clear(const struct gm_saver *saver, struct gm_error *err)
+{
+    char name[NAME_CHARS];
+    if (reads_cleared(saver))
+        return gm_error_set(err, GM_USAGE,
+                            "%s: the job starts from files that --overwrite would remove; choose "
+                            "another --out",
+                            saver->out);
+    for (uint32_t step = gm_saver_newest(saver); step != 0; step = newest_find(saver, step - 1))
+        GM_TRY(own_folder_remove(saver, checkpoint_name(name, step), err));
+    GM_TRY(own_folder_remove(saver, "best", err));
+    return gm_result_files_remove(saver->out, err);
 }
 
 /* ---- life ---- */

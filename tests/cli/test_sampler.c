@@ -43,6 +43,12 @@ static uint32_t choose_plainly(const struct gm_sampler *sampler, const float *lo
         weights[i] = (double)gm_f32_exp((tokens[i].logit - tokens[0].logit) / sampler->temperature);
         total += weights[i];
     }
+    if (sampler->top_p < 1) { /* the nucleus takes the place of the whole */
+        const double wanted = (double)sampler->top_p * total;
+        total = 0;
+        for (uint32_t i = 0; i < sampler->top && total < wanted; i++)
+            total += weights[i];
+    }
     double left = unit_of(sampler->seed, position) * total;
     for (uint32_t i = 0; i < sampler->top; i++) {
         left -= weights[i];
@@ -72,7 +78,7 @@ Test(sampler, chooses_as_sorting_does)
 {
     static const float temperatures[] = {0, 1e-40F, 0.05F, 0.8F, 0.8F, 1, 3, 1000};
     static float logits[VOCAB_MAX];
-    for (uint64_t seed = 0; seed < 1400; seed++) {
+    for (uint64_t seed = 0; seed < 2100; seed++) {
         const struct gm_philox draw = gm_philox(seed, 1, 0);
         const uint32_t vocab = 1 + (draw.word[0] % (seed % 5 == 0 ? VOCAB_MAX : 70));
         const uint32_t top = draw.word[1] % 3 == 0 ? draw.word[2] % (vocab + 2) : 0;
@@ -80,8 +86,11 @@ Test(sampler, chooses_as_sorting_does)
         cr_assert_eq(
             gm_sampler_init(&sampler, vocab, temperatures[draw.word[3] % 8], top, seed, NULL),
             GM_OK);
+        if (seed >= 1400) /* with finite logits */
+            sampler.top_p = seed % 9 == 0 ? 0 : gm_random_unit(gm_philox(seed, 3, 0).word[0]);
         for (uint32_t i = 0; i < vocab; i++)
-            logits[i] = logit_draw(seed % KINDS, gm_philox(seed, 2, i).word[0]);
+            logits[i] =
+                logit_draw(seed < 1400 ? seed % KINDS : seed % 4, gm_philox(seed, 2, i).word[0]);
         for (uint64_t position = 0; position < 4; position++)
             cr_assert_eq(gm_sampler_choose(&sampler, logits, position),
                          choose_plainly(&sampler, logits, position), "seed %u, position %u",

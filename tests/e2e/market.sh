@@ -126,9 +126,11 @@ port_draw() {
 
 port_taken() { grep -q "^ *[0-9]*: [0-9A-F]*:$(printf %04X "$1") " /proc/net/tcp; }
 
+# A busy machine makes shards look slow, and a broker would then choose segments. A story that wants them says so.
+segments=never
 broker_start() {
     : >"$dir/broker.log"
-    start broker broker --listen "$address" --dir "$dir/broker" --key "$dir/broker.key" \
+    start broker broker --listen "$address" --dir "$dir/broker" --key "$dir/broker.key" --segments "$segments" \
         --house "$dir/house.key.pub" --heartbeat 400ms --json "$@"
     until_true broker_ready
 }

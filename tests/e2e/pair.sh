@@ -34,7 +34,7 @@ pair_start() {
     shift
     [ "$name" = one ] || listen=$second other=$first
     : >"$dir/$name.log"
-    start "$name" broker --listen "$listen" --others "$other" --key "$dir/broker.key" --house "$dir/house.key.pub" \
+    start "$name" broker --listen "$listen" --others "$other" --segments "$segments" --key "$dir/broker.key" --house "$dir/house.key.pub" \
         --heartbeat 400ms --price 1 --json --store "$postgres_both" --standby --dir "$dir/broker" \
         --log "$dir/$name-log" "$@"
 }

@@ -7,6 +7,7 @@ here=$(cd "$(dirname "$0")" && pwd)
 . "$here/market.sh"
 patience_s=${GM_E2E_PATIENCE_S:-43200}
 market_open "$1"
+segments=auto
 layers=${3:-32} tokens=${4:-2048} memory=${5:-8756000000}
 
 peak_bytes() { awk '/^VmHWM/ { printf "%.0f", $2 * 1024 }' "/proc/$(pid_of "$1")/status"; }

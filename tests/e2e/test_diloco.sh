@@ -3,6 +3,7 @@
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 market_open "$1"
+segments=auto
 
 prints() { # TEXT VERB WORDS...
     text=$1

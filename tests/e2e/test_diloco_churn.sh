@@ -5,6 +5,7 @@
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 market_open "$1"
+segments=auto
 older=${GM_E2E_OLDER:-}
 
 # A new broker, which has none of the job's states.

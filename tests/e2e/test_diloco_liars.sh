@@ -4,6 +4,7 @@
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 market_open "$1"
+segments=auto
 
 banned() { grep -q "key $(key_hex "$1") is banned" "$dir/broker.log"; }
 # Its first replica is over, one way or another.

@@ -26,7 +26,7 @@ market_end() {
 # One of three lies from the start: its first results are all replayed before they count.
 job_write first 8 4 0.1
 train_alone first
-broker_start --segments never
+broker_start
 for name in house w1 w2; do
     worker_start $name
 done
@@ -45,7 +45,7 @@ for share in 1.0 0.5; do
     rewinds=0
     while [ "$rewinds" -eq 0 ]; do
         ! late || fail "replay $share: no lie was ever used"
-        broker_start --segments never
+        broker_start
         worker_start house
         worker_start liar --lie element,after=10
         job_until later banned

@@ -14,7 +14,7 @@ sed -i 's/"validation": 0.1/"validation": 0/' "$dir/long.json"
 train_alone long
 # In segments the large worker would run the wide job alone. Checkpoints for rechecks pile up as the job goes, to their
 # limit, and how many there are depends on who got which task; so does the number of states that wait for an evaluation.
-broker_start --segments never --recheck-checkpoints 1
+broker_start --recheck-checkpoints 1
 worker_start house
 worker_start idle --json --threads 0
 until_true ready idle

@@ -14,7 +14,7 @@ refused() {
     fail "$*: exit code $got: $(cat "$dir/refused.txt")"
 }
 
-broker_start --closed --segments never
+broker_start --closed
 job_write job 100000 2 0
 refused 7 'members add' ask submit "$dir/job.json"
 operate members add "$dir/requester.key.pub" --name bea --role buyer >/dev/null || fail "no buyer"

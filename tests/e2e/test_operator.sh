@@ -5,7 +5,7 @@
 . tests/e2e/market.sh
 market_open "$1"
 job_write job 6 2 0
-broker_start --price 1000000 --currency euros --segments never
+broker_start --price 1000000 --currency euros
 worker_start house
 worker_start desk
 operate members add "$dir/requester.key.pub" --name vision >/dev/null 2>&1 || fail "no member was added"

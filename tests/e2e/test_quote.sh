@@ -3,6 +3,7 @@
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 market_open "$1"
+segments=auto
 
 said() { "$@" >"$dir/said.txt" 2>&1 || fail "$*: exit code $?: $(cat "$dir/said.txt")"; }
 says() { grep -q -- "$1" "$dir/said.txt" || fail "expected \"$1\": $(cat "$dir/said.txt")"; }

@@ -36,3 +36,7 @@ gm_script_test(NAME test_model_bitsandbytes SCRIPT compare_bitsandbytes.sh
 gm_script_test(NAME test_model_qwen35 SCRIPT compare_qwen35.sh ARGS $<TARGET_FILE:gradmill> LABELS all)
 gm_script_test(NAME test_model_recorded SCRIPT recorded.sh ARGS $<TARGET_FILE:gradmill>)
 gm_script_test(NAME test_model_recorded_again SCRIPT recorded.sh ARGS --again LABELS all)
+gm_script_test(NAME model_config_fields SCRIPT with_transformers.sh
+  ARGS compare_config_fields.py $<TARGET_FILE:gradmill> LABELS all)
+gm_script_test(NAME model_published SCRIPT with_transformers.sh
+  ARGS compare_published.py $<TARGET_FILE:gradmill> build-llama-source LABELS all)

@@ -2,3 +2,5 @@ gm_script_test(NAME python_package SCRIPT run.sh LABELS ci
                ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE:gradmill_shared> tests/python/package)
 gm_script_test(NAME python_server SCRIPT run.sh LABELS ci
                ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE:gradmill_shared> tests/python/server)
+gm_script_test(NAME python_clients SCRIPT clients.sh LABELS all
+               ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE:gradmill_shared>)

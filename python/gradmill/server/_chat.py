@@ -111,6 +111,8 @@ class Chat:
                     tokens=tokens or min(_TOKENS_DEFAULT, model.info["window"]),
                     temperature=asked.temperature,
                     top_k=asked.top_k,
+                    top_p=asked.top_p,
+                    chat_template_kwargs=asked.chat_template_kwargs,
                     seed=secrets.randbits(32) if asked.seed is None else asked.seed % (1 << 63),
                 )
             except gradmill.Error as failure:

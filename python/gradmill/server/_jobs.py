@@ -45,10 +45,6 @@ def _job_error(journal: Journal, failure: Exception) -> Record:
     if not isinstance(failure, (gradmill.Error, OSError)):
         _log.error("%s failed", journal.id, exc_info=failure)
     message = journal.reworded(str(failure))
-    message = message.replace(
-        '"chosen" and "rejected", since',
-        '"preferred_output" and "non_preferred_output", or "chosen" and "rejected", since',
-    )
     if not isinstance(failure, gradmill.Error):
         return {"code": "server_error", "message": message, "param": None}
     for param in ("validation_file", "training_file"):

@@ -10,6 +10,7 @@ import time
 from pathlib import Path
 
 from ._store import CHECKPOINT, EVENT, FILE, JOB, MODEL, Record, Row, Store, new_id
+from ._terms import in_request
 
 ENDED = ("succeeded", "failed", "cancelled")
 _METRICS_MAX = 1000  # of steps, and again of evaluations
@@ -68,6 +69,7 @@ class Journal:
         """Names the request's fields in place of the server's files."""
         text = re.sub(rf"{re.escape(str(self.job_file))}(:\d+)*: ", "", text)
         text = text.replace(f"{self.folder}/", "").replace(f"{self._store.folder}/", "")
+        text = in_request(text)
         return re.sub(
             r"\b((?:training|validation)_file)\.[a-z]+(?::(\d+))?(?::(\d+))?",
             lambda at: (

@@ -172,24 +172,31 @@ class ChatRequest(Strict):
     max_completion_tokens: Count | None = None
     temperature: Annotated[float, Field(ge=0, le=2)] = 1
     top_k: Annotated[int, Field(ge=0)] | None = None
+    top_p: Annotated[float, Field(ge=0, le=1)] | None = None
+    chat_template_kwargs: dict[Text, Any] | None = None
     seed: int | None = None
     stop: Text | Annotated[list[Text], Field(max_length=16)] = []
     stream: bool = False
     stream_options: StreamOptions = StreamOptions()
     # Frameworks send these by habit. Each is accepted with the value that changes nothing.
     n: int = 1
-    top_p: float = 1
     frequency_penalty: float = 0
     presence_penalty: float = 0
     logprobs: bool = False
     store: bool = False
     response_format: dict[Literal["type"], Literal["text"]] | None = None
+    tools: list[Any] = []
+    tool_choice: Literal["none", "auto"] = "none"  # the same without tools
+    parallel_tool_calls: bool | None = None
+    logit_bias: dict[str, float] = {}
     user: str | None = None
     metadata: dict[str, str] | None = None
 
-    @field_validator("n", "top_p", "frequency_penalty", "presence_penalty", "logprobs", "store")
+    @field_validator(
+        "n", "frequency_penalty", "presence_penalty", "logprobs", "store", "tools", "logit_bias"
+    )
     @classmethod
-    def _neutral(cls, value: float, info: ValidationInfo) -> float:
+    def _neutral(cls, value: object, info: ValidationInfo) -> object:
         name = str(info.field_name)
         neutral = cls.model_fields[name].default
         if value != neutral:

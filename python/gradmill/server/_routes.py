@@ -12,7 +12,7 @@ from fastapi.concurrency import run_in_threadpool
 from fastapi.responses import FileResponse, Response
 
 from ._chat import Chat
-from ._errors import invalid
+from ._errors import ApiError, invalid
 from ._guard import too_large
 from ._jobs import Jobs
 from ._options import Options
@@ -156,5 +156,13 @@ def model_routes(store: Store, options: Options, jobs: Jobs, chat: Chat) -> APIR
     @router.post("/chat/completions")
     async def complete(asked: ChatRequest, request: Request) -> Response:
         return await chat.complete(await run_in_threadpool(source, asked.model), asked, request)
+
+    @router.post("/responses")
+    def respond() -> None:
+        message = (
+            "The Responses API is not supported; use /v1/chat/completions. In DSPy, that is "
+            'dspy.LM(..., model_type="chat").'
+        )
+        raise ApiError(404, "not_supported", message)
 
     return router

@@ -91,8 +91,9 @@ class Local:
         for weights in journal.out.glob("*.safetensors*"):
             weights.unlink()
         control: Record = {"progress": False, "cancel": stop, "on_event": journal.hear}
+        resume = (journal.out / "log.jsonl").exists()
         return gradmill.train(
-            journal.job_file, out=journal.out, resume=True, **control, **self._device
+            journal.job_file, out=journal.out, resume=resume, **control, **self._device
         )
 
     def run(self, journal: Journal, stop: threading.Event) -> None:

@@ -7,12 +7,11 @@
 #include "api/job_options.h"
 #include "api/local/train_devices.h"
 #include "api/local/value.h"
-#include "base/file.h"
-#include "base/mem.h"
 #include "base/scratch.h"
 #include "base/text.h"
 #include "base/utf8.h"
 #include "data/text_spans.h"
+#include "train/compose_data.h"
 #include "train/compose_words.h"
 #include "train/refusal.h"
 
@@ -178,18 +177,14 @@ static json_t *text_json(const struct gm_composed *composed, json_t *samples)
 static enum gm_status text_add(json_t *report, const struct gm_composed *composed,
                                struct gm_error *err)
 {
-    struct gm_tokenizer *tokenizer = NULL;
+    struct gm_model_files files;
+    GM_TRY(gm_compose_files_open(composed->job, &files, err));
     json_t *samples = json_array();
-    char *path = gm_path_join(composed->job->base, "tokenizer.json");
-    enum gm_status status = path != NULL ? gm_tokenizer_open(path, &tokenizer, err)
-                                         : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    if (status == GM_OK)
-        status = samples_add(samples, composed, tokenizer, err);
+    enum gm_status status = samples_add(samples, composed, files.tokenizer, err);
     if (status == GM_OK && json_object_update_new(report, text_json(composed, samples)) != 0)
         status = gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     json_decref(samples);
-    gm_tokenizer_free(tokenizer);
-    gm_mem_free(path);
+    gm_model_files_close(&files);
     return status;
 }
 
@@ -201,16 +196,16 @@ static json_t *report_json(const struct gm_composed *composed, const struct gm_l
     const struct gm_recipe *recipe = &composed->recipe;
     const struct gm_job_train *train = &composed->job->train;
     const uint64_t samples = train->steps * train->batch;
-    json_t *report = json_pack(
-        "{s:s, s:o, s:o, s:f, s:b, s:o, s:o, s:o, s:o, s:f, s:o, s:o*, s:o, s:b}", "profile",
-        gm_profile_name(recipe->profile), "steps", whole(recipe->step_count), "tokens",
-        whole(samples * recipe->tokens_per_sample), "flops",
-        (double)memory->step_flops * (double)train->steps, "fits", memory->fits, "peak_bytes",
-        whole(memory->peak_bytes), "limit_bytes", whole(memory->limit_bytes), "least_bytes",
-        whole(least_bytes), "host_bytes", whole(memory->host_bytes), "recompute_share",
-        recompute_share(memory), "batch", whole(train->batch), "seq",
-        composed->model->tokens ? whole(recipe->tokens_per_sample) : NULL, "shards",
-        whole(train->shards), "packing", composed->job->data.packing);
+    json_t *report =
+        json_pack("{s:s, s:o, s:o, s:f, s:b, s:o, s:o, s:o, s:o, s:f, s:o, s:o*, s:o, s:b}",
+                  "profile", gm_profile_name(recipe->profile), "steps", whole(recipe->step_count),
+                  "tokens", whole(samples * recipe->tokens_per_sample), "flops",
+                  (double)memory->step_flops * (double)train->steps, "fits", memory->fits,
+                  "peak_bytes", whole(memory->peak_bytes), "limit_bytes",
+                  whole(memory->limit_bytes), "least_bytes", whole(least_bytes), "host_bytes",
+                  whole(memory->host_bytes), "recompute_share", recompute_share(memory), "batch",
+                  whole(train->batch), "seq", composed->model->tokens ? whole(train->seq) : NULL,
+                  "shards", whole(train->shards), "packing", composed->job->data.packing);
     return gm_value_diloco_add(report, &recipe->diloco);
 }
 

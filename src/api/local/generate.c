@@ -35,15 +35,16 @@ static enum gm_status no_memory(struct gm_error *err)
     return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
 }
 
-static enum gm_status temperature_read(const struct gm_args *args, float *out, struct gm_error *err)
+static enum gm_status real_read(const struct gm_args *args, const char *name, double most,
+                                float *out, struct gm_error *err)
 {
-    const char *text = gm_args_value(args, "--temperature");
+    const char *text = gm_args_value(args, name);
     char *end = NULL;
     double value = strtod(text, &end);
     bool digits = strspn(text, "0123456789.eE+-") == strlen(text) && text[0] != '\0';
-    if (!digits || *end != '\0' || !(value >= 0 && value <= 1000))
-        return gm_error_set(err, GM_USAGE,
-                            "--temperature: \"%s\": expected a number from 0 to 1000", text);
+    if (!digits || *end != '\0' || !(value >= 0 && value <= most))
+        return gm_error_set(err, GM_USAGE, "%s: \"%s\": expected a number from 0 to %g", name, text,
+                            most);
     *out = (float)value;
     return GM_OK;
 }
@@ -51,7 +52,8 @@ static enum gm_status temperature_read(const struct gm_args *args, float *out, s
 enum gm_status gm_sampling_read(const struct gm_args *args, struct gm_sampling *out,
                                 struct gm_error *err)
 {
-    GM_TRY(temperature_read(args, &out->temperature, err));
+    GM_TRY(real_read(args, "--temperature", 1000, &out->temperature, err));
+    GM_TRY(real_read(args, "--top-p", 1, &out->top_p, err));
     GM_TRY(gm_args_u64(args, "--tokens", 1, TOKENS_MAX, &out->tokens, err));
     GM_TRY(gm_args_u64(args, "--top-k", 0, UINT32_MAX, &out->top, err));
     return gm_args_u64(args, "--seed", 0, UINT64_MAX, &out->seed, err);
@@ -113,13 +115,17 @@ static enum gm_status messages_read(const struct generation *run, json_t *list,
     return status;
 }
 
-static enum gm_status tools_read(const struct gm_args *args, json_t *variables,
-                                 struct gm_error *err)
+static enum gm_status variables_read(const struct gm_args *args, json_t *variables,
+                                     struct gm_error *err)
 {
-    json_t *record = json_pack("{s:s*}", "tools", gm_args_value(args, "--tools"));
-    if (gm_args_has(args, "--tools") && json_object_size(record) == 0) {
+    json_t *record =
+        json_pack("{s:s*, s:s*}", "tools", gm_args_value(args, "--tools"), "chat_template_kwargs",
+                  gm_args_value(args, "--chat-template-kwargs"));
+    if (json_object_size(record) <
+        (size_t)gm_args_has(args, "--tools") + gm_args_has(args, "--chat-template-kwargs")) {
         json_decref(record);
-        return gm_error_set(err, GM_INVALID, "the tools are not valid UTF-8");
+        return gm_error_set(err, GM_INVALID,
+                            "the tools or the template's variables are not valid UTF-8");
     }
     const enum gm_status status = gm_record_variables_get(record, variables, err);
     json_decref(record);
@@ -175,7 +181,7 @@ static enum gm_status conversation_read(struct generation *run, struct gm_error 
     struct gm_conversation conversation = {.messages = json_array(), .variables = json_object()};
     enum gm_status status = messages_read(run, conversation.messages, err);
     if (status == GM_OK)
-        status = tools_read(&run->call->args, conversation.variables, err);
+        status = variables_read(&run->call->args, conversation.variables, err);
     if (status == GM_OK)
         status = conversation_fit(run, &conversation, err);
     json_decref(conversation.messages);
@@ -262,8 +268,10 @@ static enum gm_status tokens_begin(struct generation *run, struct gm_error *err)
             return gm_error_set(err, GM_INVALID, "token %zu is %u, the model has only %u", i,
                                 run->tokens[i], vocab);
     }
-    return gm_sampler_init(&run->sampler, vocab, run->sampling.temperature,
-                           (uint32_t)run->sampling.top, run->sampling.seed, err);
+    GM_TRY(gm_sampler_init(&run->sampler, vocab, run->sampling.temperature,
+                           (uint32_t)run->sampling.top, run->sampling.seed, err));
+    run->sampler.top_p = run->sampling.top_p;
+    return GM_OK;
 }
 
 /* A base model's EOS token is often not the one that ends a turn. */
@@ -340,6 +348,7 @@ const struct gm_option gm_generate_options[] = {
 const struct gm_option gm_chat_options[] = {
     GM_SAMPLING_OPTIONS,
     {"--tools", "JSON", "the list of tools, for the chat template", NULL},
+    {"--chat-template-kwargs", "JSON", "an object of more variables for the chat template", NULL},
     {"--truncate", NULL, "leave out the oldest turns until the answer fits the window", NULL},
     {NULL, NULL, NULL, NULL},
 };

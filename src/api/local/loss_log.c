@@ -39,14 +39,16 @@ static bool entry_read(const char *line, struct entry *out)
 }
 
 /* The part of the old file that stays. */
-static void old_read(const char *path, uint32_t step, struct gm_buf *out)
+static void old_read(struct gm_loss_log *log, uint32_t step, struct gm_buf *out)
 {
     char line[LINE_SIZE];
     struct entry entry;
-    FILE *file = step == 0 ? NULL : fopen(path, "r");
+    FILE *file = step == 0 ? NULL : fopen(log->path, "r");
     while (file != NULL && fgets(line, sizeof line, file) != NULL) {
-        if (entry_read(line, &entry) && entry.step <= step)
-            gm_buf_append(out, line, strlen(line));
+        if (!entry_read(line, &entry) || entry.step > step)
+            continue;
+        gm_buf_append(out, line, strlen(line));
+        log->loss_start = entry.step == 0 ? (float)entry.loss : log->loss_start;
     }
     if (file != NULL)
         (void)fclose(file);
@@ -55,11 +57,11 @@ static void old_read(const char *path, uint32_t step, struct gm_buf *out)
 void gm_loss_log_open(struct gm_loss_log *log, const char *folder, uint32_t step)
 {
     struct gm_buf old;
-    *log = (struct gm_loss_log){.path = gm_path_join(folder, "log.jsonl")};
+    *log = (struct gm_loss_log){.path = gm_path_join(folder, "log.jsonl"), .loss_start = NAN};
     if (log->path == NULL)
         return;
     gm_buf_init(&old, SIZE_MAX);
-    old_read(log->path, step, &old);
+    old_read(log, step, &old);
     if (gm_file_write(log->path, 0644, gm_buf_view(&old), NULL) == GM_OK)
         log->file = fopen(log->path, "a");
     gm_buf_fini(&old);

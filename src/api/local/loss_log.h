@@ -14,7 +14,8 @@ struct gm_loss_log {
     char *path; /* of log.jsonl */
     FILE *file; /* NULL: it cannot be written */
     FILE *events;
-    bool rounds; /* the steps are those of DiLoCo; set it after opening */
+    float loss_start; /* the validation loss of step 0 in what was kept, or NaN */
+    bool rounds;      /* the steps are those of DiLoCo; set it after opening */
 };
 
 /* Of one step. NaN: it is not known, and left out. */

@@ -1,8 +1,6 @@
 /* gradmill_model_open and gradmill_model_close. */
 #include "api/local/model.h"
 
-#include <unistd.h>
-
 #include "api/local/options.h"
 #include "base/mem.h"
 
@@ -13,11 +11,9 @@ struct opening {
 
 static enum gm_status speech_open(gradmill_model *model, const char *name, struct gm_error *err)
 {
-    const uint32_t vocab = model->writer.model->vocab;
-    const char *folder = model->writer.source.folder;
-    GM_TRY(gm_token_io_open(access(name, F_OK) == 0 ? name : folder, vocab, &model->speech, err));
-    if (model->speech.kind != GM_TOKEN_IO_WORDS) /* an adapter may leave words to its base */
-        GM_TRY(gm_token_io_open(folder, vocab, &model->speech, err));
+    const struct gm_pretrained *source = &model->writer.source;
+    GM_TRY(gm_token_io_open(source->folder, source->adapted != NULL ? name : NULL,
+                            model->writer.model->vocab, &model->speech, err));
     /* A template that cannot be used is no reason not to continue a text. */
     struct gm_chat_template *template;
     const enum gm_status status =
@@ -42,8 +38,7 @@ static enum gm_status model_load(struct gm_call *call, const char *name, gradmil
     GM_TRY(gm_device_from_args(args, gm_call_device_notes(call), &model->device, err));
     GM_TRY(gm_writer_open_until(name, gm_args_value(args, "--base"), (uint32_t)window,
                                 model->device, call->cancelled, writer, err));
-    if (writer->source.other_base)
-        gm_call_log(call, GM_LOG_WARN, GM_OTHER_BASE_WARNING, writer->source.folder);
+    gm_call_warn(call, &writer->source.warnings);
     GM_TRY(speech_open(model, name, err));
     return gm_call_result(call,
                           json_pack("{s:I, s:I, s:b}", "window", (json_int_t)writer->window,

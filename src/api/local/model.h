@@ -7,9 +7,6 @@
 #include "text/chat_template.h"
 #include "train/token_writer.h"
 
-#define GM_OTHER_BASE_WARNING                                                                      \
-    "%s has other weights than the base model that this adapter was trained on"
-
 struct gradmill_model {
     atomic_bool busy;
     struct gm_device *device;
@@ -21,7 +18,7 @@ struct gradmill_model {
 
 struct gm_sampling {
     uint64_t tokens; /* at most */
-    float temperature;
+    float temperature, top_p;
     uint64_t top, seed;
 };
 

@@ -1,4 +1,5 @@
-/* The options of training, pulling and generating, which the library and the verbs share. */
+/* The options of training, merging, pulling and generating, which the library and the verbs share.
+ */
 #ifndef GM_API_LOCAL_OPTIONS_H
 #define GM_API_LOCAL_OPTIONS_H
 
@@ -6,6 +7,10 @@
 #include "api/job_options.h"
 
 /* clang-format off */
+#define GM_HALF_OPTION                                                                             \
+    {"--half", NULL, "write the weights as bfloat16: half the size, but that can undo training",   \
+     NULL}
+#define GM_OVERWRITE_OPTION {"--overwrite", NULL, "replace an earlier result in DIR", NULL}
 #define GM_TRAIN_OPTIONS                                                                           \
     {"--out", "DIR", "the output folder; it is created if needed", NULL},                          \
     GM_SET_OPTION,                                                                                 \
@@ -14,10 +19,11 @@
      "and no --out, and --memory may be more than this machine has",                               \
      NULL},                                                                                        \
     {"--resume", NULL, "resume an interrupted run from its checkpoint in DIR", NULL},              \
+    GM_OVERWRITE_OPTION,                                                                           \
     {"--keep-checkpoints", "N",                                                                    \
      "keep the newest N of the folders DIR/checkpoint-STEP; 0 writes none, and no DIR/best", "5"}, \
     {"--merge", NULL, "merge a LoRA adapter into its base model and write the full model", NULL},  \
-    {"--half", NULL, "write the weights as bfloat16: half the size, lower precision", NULL}
+    GM_HALF_OPTION
 #define GM_PROFILE_OPTIONS                                                                         \
     {"--profile", NULL, "print where the time went, by operation and shape", NULL},                \
     {"--profile-out", "FILE", "also write that profile as a trace for ui.perfetto.dev", NULL}
@@ -34,13 +40,14 @@
     {"--tokens", "N", "the maximum number of new tokens", "200"},                                  \
     {"--temperature", "T", "the sampling temperature; 0: greedy decoding", "0.8"},                 \
     {"--top-k", "K", "sample from the K likeliest tokens only; 0: all", "0"},                      \
+    {"--top-p", "P", "of those, keep the fewest whose probability reaches P; 1: all", "1"},        \
     {"--seed", "S", "the random seed for sampling", "0"}
 #define GM_WINDOW_OPTION                                                                           \
     {"--window", "N",                                                                              \
      "the context length in tokens, ideally the one used in training; 0: the model's maximum", "0"}
 /* clang-format on */
 
-extern const struct gm_option gm_train_options[], gm_pull_options[];
+extern const struct gm_option gm_train_options[], gm_merge_options[], gm_pull_options[];
 extern const struct gm_option gm_model_open_options[], gm_generate_options[], gm_chat_options[];
 
 #endif

@@ -11,7 +11,8 @@
 #include "base/mem.h"
 #include "base/scratch.h"
 #include "model/adapter.h"
-#include "model/json.h"
+#include "model/pretrained.h"
+#include "train/model_card.h"
 
 static bool file_exists(const char *path)
 {
@@ -49,29 +50,37 @@ static enum gm_status folder_try(const char *path, struct gm_error *err)
     return status;
 }
 
-static enum gm_status open_checked(struct gm_outdir *dir, const char *path, bool resume,
-                                   struct gm_error *err)
+static enum gm_status open_checked(struct gm_outdir *dir, const char *path,
+                                   enum gm_outdir_mode mode, struct gm_error *err)
 {
     GM_TRY(paths_make(dir, path, err));
     const char *there = file_exists(dir->model) ? dir->model : dir->adapter;
-    if (file_exists(there))
-        return gm_error_set(err, GM_EXISTS, "%s: exists already; choose another --out", there);
+    const bool ours = gm_pretrained_has(path, "log.jsonl") || gm_model_card_says(path, GM_CARD_ANY);
+    if (file_exists(there) && !(ours && mode == GM_OUTDIR_OVERWRITE))
+        return gm_error_set(
+            err, GM_EXISTS,
+            "%s: exists already; choose another --out%s. To train it further, name "
+            "its folder as \"%s\" in the job",
+            there, ours ? ", or replace it with --overwrite" : ", as Gradmill did not write it",
+            there == dir->model ? "model.base" : "adapter.from");
     GM_TRY(gm_dir_make(dir->blobs, 0755, err));
     /* The folder itself is locked, so that a run that fails leaves no file. NFS cannot do that. */
     dir->lock_fd = open(dir->state, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (flock(dir->lock_fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK)
         return gm_error_set(err, GM_BUSY, "%s: another run is using this folder", path);
-    if (file_exists(dir->checkpoint) && !resume)
-        return gm_error_set(err, GM_EXISTS, "%s: holds an interrupted run; --resume continues it",
-                            dir->checkpoint);
+    if (file_exists(dir->checkpoint) && mode == GM_OUTDIR_NEW)
+        return gm_error_set(
+            err, GM_EXISTS,
+            "%s: holds an interrupted run; --resume continues it, and --overwrite starts anew",
+            dir->checkpoint);
     return folder_try(path, err);
 }
 
-enum gm_status gm_outdir_open(struct gm_outdir *dir, const char *path, bool resume,
+enum gm_status gm_outdir_open(struct gm_outdir *dir, const char *path, enum gm_outdir_mode mode,
                               struct gm_error *err)
 {
     *dir = (struct gm_outdir){.lock_fd = -1};
-    enum gm_status status = open_checked(dir, path, resume, err);
+    enum gm_status status = open_checked(dir, path, mode, err);
     if (status != GM_OK)
         gm_outdir_fini(dir);
     return status;

@@ -18,9 +18,12 @@ struct gm_outdir {
     int lock_fd; /* of state/ */
 };
 
-/* Makes the folders. GM_EXISTS: a model is there already, or a checkpoint and `resume` is false:
-   neither is overwritten. GM_BUSY: another run has the folder. On failure nothing is held. */
-enum gm_status gm_outdir_open(struct gm_outdir *dir, const char *path, bool resume,
+enum gm_outdir_mode { GM_OUTDIR_NEW, GM_OUTDIR_RESUME, GM_OUTDIR_OVERWRITE };
+
+/* Makes the folders. GM_EXISTS: a model or a checkpoint is there already that `mode` has no use
+   for; only a run's own model may be overwritten. GM_BUSY: another run has the folder. On failure
+   nothing is held. */
+enum gm_status gm_outdir_open(struct gm_outdir *dir, const char *path, enum gm_outdir_mode mode,
                               struct gm_error *err) GM_MUST_USE;
 /* GM_EXISTS: a config.json is there already that is not `text`. */
 enum gm_status gm_outdir_config_check(const struct gm_outdir *dir, const char *text,

@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "hub/hub.h"
+#include "model/config_file.h"
 
 enum { EVENT_EVERY_NS = 50000000 };
 
@@ -52,6 +53,16 @@ static bool pull_stopped(void *ctx)
     return atomic_load(pull->call->cancelled);
 }
 
+static enum gm_status config_check(void *ctx, const char *path, struct gm_error *err)
+{
+    const struct pull *pull = ctx;
+    struct gm_warnings warnings = {""};
+    if (gm_model_config_check(path, &warnings, err) != GM_OK)
+        return gm_error_at(err, err->status, "no weights were downloaded");
+    gm_call_warn(pull->call, &warnings);
+    return GM_OK;
+}
+
 static json_t *result_json(const struct gm_hub_model *model, const char *folder)
 {
     char base[GM_HUB_NAME_SIZE + GM_HUB_REVISION_SIZE];
@@ -66,7 +77,8 @@ static enum gm_status pull_run(struct gm_call *call, void *ctx, struct gm_error 
 {
     const char *name = *(const char **)ctx;
     struct pull pull = {.call = call};
-    const struct gm_hub_watch watch = {pull_expect, pull_moved, pull_waits, pull_stopped, &pull};
+    const struct gm_hub_watch watch = {pull_expect,  pull_moved,   pull_waits,
+                                       pull_stopped, config_check, &pull};
     struct gm_hub_model model;
     char *folder;
     if (name == NULL)

@@ -1,24 +1,14 @@
 #include "api/local/token_io.h"
 
 #include <string.h>
-#include <sys/stat.h>
-
-#include "base/file.h"
-#include "base/mem.h"
 
 enum { BYTE_VOCAB = 256 };
 
-enum gm_status gm_token_io_open(const char *path, uint32_t vocab, struct gm_token_io *out,
-                                struct gm_error *err)
+enum gm_status gm_token_io_open(const char *folder, const char *adapter, uint32_t vocab,
+                                struct gm_token_io *out, struct gm_error *err)
 {
-    struct stat info;
     *out = (struct gm_token_io){0};
-    char *folder = stat(path, &info) == 0 && S_ISDIR(info.st_mode) ? gm_mem_copy_text(path)
-                                                                   : gm_path_folder(path);
-    if (folder == NULL)
-        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    enum gm_status status = gm_model_files_open(folder, &out->voice, err);
-    gm_mem_free(folder);
+    const enum gm_status status = gm_model_files_open_with(folder, adapter, NULL, &out->voice, err);
     if (status == GM_OK)
         out->kind = GM_TOKEN_IO_WORDS;
     else if (status == GM_NOT_FOUND)

@@ -12,9 +12,9 @@ struct gm_token_io {
     struct gm_model_files voice; /* WORDS */
 };
 
-/* `path` is the model's folder, or its weights, of which others lie beside. */
-enum gm_status gm_token_io_open(const char *path, uint32_t vocab, struct gm_token_io *out,
-                                struct gm_error *err) GM_MUST_USE;
+/* The model's folder, and its adapter's or NULL. */
+enum gm_status gm_token_io_open(const char *folder, const char *adapter, uint32_t vocab,
+                                struct gm_token_io *out, struct gm_error *err) GM_MUST_USE;
 void gm_token_io_close(struct gm_token_io *speech);
 
 /* Appends the text's tokens, 4 bytes each, little-endian. GM_USAGE: the model has numbers alone. */

@@ -1,4 +1,5 @@
 /* gradmill_train: a whole job in this process. */
+#include <errno.h>
 #include <math.h>
 #include <stdio.h>
 #include <string.h>
@@ -9,6 +10,7 @@
 #include "api/local/options.h"
 #include "api/local/outdir.h"
 #include "api/local/profile.h"
+#include "api/local/resume.h"
 #include "api/local/train_devices.h"
 #include "api/local/value.h"
 #include "base/clock.h"
@@ -37,6 +39,7 @@ struct train {
     uint64_t start_ns;
     uint64_t saved_ns;
     uint32_t start_step;
+    bool replaces; /* an earlier result or run */
 };
 
 /* What the job trains an adapter for; NULL: it trains the whole model. */
@@ -154,8 +157,8 @@ static json_t *result_json(const struct train *train, const struct gm_hash *para
     const bool best = local->best.step != 0;
     char hex[GM_HASH_HEX_SIZE];
     return json_pack(
-        "{s:s, s:s, s:o, s:s, s:I, s:I, s:b, s:o, s:o, s:o, s:o, s:o, s:o, s:o*, s:o*}", "params",
-        gm_hash_hex(hex, params), "profile", gm_profile_name(recipe->profile), "path",
+        "{s:s, s:s, s:o, s:s, s:I, s:I, s:b, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o*, s:o*}",
+        "params", gm_hash_hex(hex, params), "profile", gm_profile_name(recipe->profile), "path",
         gm_value_text(train->dir.path), "weights",
         adapter ? gm_adapter_weights_file : "model.safetensors", "step", (json_int_t)local->step,
         "steps", (json_int_t)recipe->step_count, "stopped_early", local->step < recipe->step_count,
@@ -164,7 +167,9 @@ static json_t *result_json(const struct train *train, const struct gm_hash *para
         gm_value_number(local->loss_validation), "best_step",
         best ? json_integer(local->best.step) : json_null(), "best_loss_validation",
         gm_value_number(best ? local->best.loss : NAN), "best_path",
-        best ? folder_json(train, "best") : json_null(), "rewards", rewards_json(&local->rewards),
+        best ? folder_json(train, "best") : json_null(), "loss_validation_first",
+        gm_value_number(train->saver.loss_start), "update_kept",
+        gm_value_number(train->saver.notes.update_kept), "rewards", rewards_json(&local->rewards),
         "shards", shards_json(train));
 }
 
@@ -204,6 +209,8 @@ static enum gm_status evaluate(struct train *train, struct gm_error *err)
         return GM_OK;
     GM_TRY(gm_local_evaluate(local, err));
     gm_loss_log_evaluation(&train->log, local->step, local->loss_validation, &local->rewards);
+    if (local->step == 0)
+        train->saver.loss_start = local->loss_validation;
     const bool best = local->step > 0 && local->best.step == local->step;
     if (best)
         GM_TRY(gm_saver_best(&train->saver, err));
@@ -280,38 +287,54 @@ static enum gm_status steps_run(struct train *train, struct gm_error *err)
     return GM_OK;
 }
 
-static enum gm_status state_begin(struct train *train, struct gm_error *err)
+/* ---- before the first step ---- */
+
+static enum gm_status folder_open(struct train *train, struct gm_error *err)
 {
-    if (!gm_args_has(train->args, "--resume"))
-        return gm_local_start(train->local, err);
-    enum gm_status status = gm_local_resume(train->local, train->dir.checkpoint, err);
-    const uint32_t every = train->composed.recipe.evaluate_every;
-    if (status == GM_OK && every != 0 && train->local->step > every && train->local->best.step == 0)
-        gm_call_log(train->call, GM_LOG_WARN,
-                    "an earlier release interrupted this run, so the best step is "
-                    "chosen only from step %u on",
-                    train->local->step);
-    /* Stopped before its first checkpoint: going on means starting. */
-    return status == GM_NOT_FOUND ? gm_local_start(train->local, err) : status;
+    const bool resume = gm_args_has(train->args, "--resume"),
+               overwrite = gm_args_has(train->args, "--overwrite");
+    const char *out;
+    GM_TRY(gm_args_required(train->args, "--out", &out, err));
+    if (resume && overwrite)
+        return gm_error_set(err, GM_USAGE, "give only one of --resume and --overwrite");
+    GM_TRY(gm_outdir_open(&train->dir, out,
+                          resume      ? GM_OUTDIR_RESUME
+                          : overwrite ? GM_OUTDIR_OVERWRITE
+                                      : GM_OUTDIR_NEW,
+                          err));
+    train->replaces = overwrite && (access(train->dir.model, F_OK) == 0 ||
+                                    access(train->dir.adapter, F_OK) == 0 ||
+                                    access(train->dir.checkpoint, F_OK) == 0);
+    return gm_blob_store_open(train->dir.blobs, 0, &train->store, err);
+}
+
+/* Only now, so that a job which cannot start leaves the earlier result alone. */
+static enum gm_status earlier_remove(struct train *train, struct gm_error *err)
+{
+    GM_TRY(gm_saver_clear(&train->saver, err));
+    if (unlink(train->dir.checkpoint) != 0 && errno != ENOENT)
+        return gm_error_errno(err, errno, train->dir.checkpoint, "cannot remove");
+    return GM_OK;
 }
 
 static enum gm_status train_prepare(struct train *train, struct gm_error *err)
 {
-    const char *out, *job_path = train->job_path;
+    const char *job_path = train->job_path;
     const struct gm_placed *first = &train->devices.placement.devices[0];
     uint64_t keep;
-    GM_TRY(gm_args_required(train->args, "--out", &out, err));
     GM_TRY(gm_args_u64(train->args, "--keep-checkpoints", 0, UINT32_MAX, &keep, err));
-    GM_TRY(gm_outdir_open(&train->dir, out, gm_args_has(train->args, "--resume"), err));
-    GM_TRY(gm_blob_store_open(train->dir.blobs, 0, &train->store, err));
+    GM_TRY(folder_open(train, err));
     gm_blob_store_cancel_on(train->store, train->call->cancelled);
-    const struct gm_job_source source = gm_args_job(train->args, job_path);
+    struct gm_job_source source = gm_args_job(train->args, job_path);
+    source.as_released =
+        gm_args_has(train->args, "--resume") && gm_resume_is_of_earlier_release(&train->dir);
     GM_TRY(gm_compose_source(&source, GM_COMPOSE_OUTLINE, train->store, &train->composed, err));
     const struct gm_model *whole = base_of(train) != NULL ? base_of(train) : train->composed.model;
     const bool merge = gm_args_has(train->args, "--merge");
     if (merge && whole == train->composed.model)
         return gm_error_set(err, GM_USAGE, "--merge: the job trains no adapter");
-    if (!gm_args_has(train->args, "--resume") && (merge || whole == train->composed.model))
+    if (!gm_args_has(train->args, "--resume") && !train->replaces &&
+        (merge || whole == train->composed.model))
         GM_TRY(gm_outdir_config_check(&train->dir, whole->config_text, err));
     GM_TRY(gm_train_devices_open(&train->devices, train->call, &train->composed, err));
     gm_dry_run_tell(train->call, &train->composed, first);
@@ -385,17 +408,21 @@ static enum gm_status train_do(struct train *train, struct gm_error *err)
     if (status == GM_CANCELLED)
         return gm_error_set(err, status, "stopped while the data and the weights were being read");
     GM_TRY(status);
-    GM_TRY(state_begin(train, err));
+    if (train->replaces)
+        GM_TRY(earlier_remove(train, err));
+    GM_TRY(gm_resume_begin(train->call, &train->dir, &train->saver, err));
     gm_blob_store_sweep(train->store);
     train->start_ns = gm_clock_monotonic_ns();
     train->saved_ns = train->start_ns;
     train->start_step = train->local->step;
     gm_loss_log_open(&train->log, train->dir.path, train->start_step);
     train->log.rounds = has_rounds(train);
+    train->saver.loss_start = train->log.loss_start;
     status = steps_profiled(train, err);
     gm_loss_log_close(&train->log, train->dir.path, train->composed.recipe.name);
     GM_TRY(status);
     GM_TRY(gm_saver_result(&train->saver, &params, err));
+    gm_call_warn(train->call, &train->saver.notes.warnings);
     return gm_call_result(train->call, with_rounds(train, result_json(train, &params)), err);
 }
 

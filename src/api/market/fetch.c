@@ -10,6 +10,7 @@
 #include "job/best.h"
 #include "job/diloco.h"
 #include "train/result_files.h"
+#include "train/result_finish.h"
 
 const struct gm_option gm_fetch_options[] = {GM_FETCH_OPTIONS, {NULL, NULL, NULL, NULL}};
 
@@ -51,23 +52,28 @@ static void log_write(const struct gm_fetched *fetched, const char *dir)
 }
 
 static enum gm_status folder_finish(struct gm_call *call, const struct gm_fetched *fetched,
-                                    const char *dir, bool doubtful, struct gm_error *err)
+                                    const char *dir, bool doubtful, struct gm_result_notes *notes,
+                                    struct gm_error *err)
 {
-    const struct gm_run_facts facts = {.name = fetched->recipe.name,
-                                       .profile = fetched->recipe.profile,
-                                       .doubtful = doubtful,
-                                       .job_hash = fetched->job_hash,
-                                       .params = fetched->params,
-                                       .step = fetched->step,
-                                       .step_count = fetched->recipe.step_count,
-                                       .diloco = fetched->recipe.diloco,
-                                       .loss_first = loss_of(fetched, 1),
-                                       .loss_last = loss_of(fetched, fetched->step),
-                                       .loss_validation = validation_of(fetched, fetched->step),
-                                       .merge = gm_args_has(&call->args, "--merge"),
-                                       .half = gm_args_has(&call->args, "--half")};
+    const struct gm_run_facts facts = {
+        .name = fetched->recipe.name,
+        .profile = fetched->recipe.profile,
+        .doubtful = doubtful,
+        .job_hash = fetched->job_hash,
+        .params = fetched->params,
+        .step = fetched->step,
+        .step_count = fetched->recipe.step_count,
+        .diloco = fetched->recipe.diloco,
+        .loss_first = loss_of(fetched, 1),
+        .loss_last = loss_of(fetched, fetched->step),
+        .loss_validation = validation_of(fetched, fetched->step),
+        .loss_start = validation_of(fetched, 0),
+        .best = gm_best_find(&fetched->recipe, gm_buf_view(&fetched->curve), UINT32_MAX),
+        .merge = gm_args_has(&call->args, "--merge"),
+        .half = gm_args_has(&call->args, "--half")};
     log_write(fetched, dir);
-    GM_TRY(gm_result_files_finish(dir, &facts, err));
+    GM_TRY(gm_result_finish(dir, &facts, notes, err));
+    gm_call_warn(call, &notes->warnings);
     if (gm_result_files_lack_tower(dir))
         gm_call_log(
             call, GM_LOG_WARN,
@@ -135,7 +141,7 @@ static bool best_is_kept(struct gm_market *market, const uint8_t id[static GM_ID
 
 static enum gm_status result_set(struct gm_buyer *buyer, const struct gm_fetched *fetched,
                                  const char *dir, const struct gm_job_view *view,
-                                 struct gm_error *err)
+                                 double update_kept, struct gm_error *err)
 {
     const struct gm_best best =
         gm_best_find(&fetched->recipe, gm_buf_view(&fetched->curve), UINT32_MAX);
@@ -163,6 +169,9 @@ static enum gm_status result_set(struct gm_buyer *buyer, const struct gm_fetched
     (void)json_object_set_new(
         result, "better_kept",
         json_boolean(worse && !asked && best_is_kept(&buyer->market, view->job, best.step)));
+    (void)json_object_set_new(result, "loss_validation_first",
+                              gm_loss_json(validation_of(fetched, 0)));
+    (void)json_object_set_new(result, "update_kept", gm_loss_json((float)update_kept));
     (void)json_object_set_new(result, "state", json_string(gm_job_state_name(view->state)));
     return gm_call_result(buyer->call, gm_job_money_add(gm_job_rounds_add(result, view), view),
                           err);
@@ -173,6 +182,7 @@ static enum gm_status weights_fetch(struct gm_buyer *buyer, const uint8_t id[sta
 {
     struct gm_market *market = &buyer->market;
     struct gm_fetched fetched;
+    struct gm_result_notes notes;
     struct gm_job_view before, after; /* a doubt may arise, or be resolved, during the download */
     GM_TRY(gm_job_view_get(market, id, &before, err));
     enum gm_status status = gm_market_fetch(market, id, step, dir, &fetched, err);
@@ -182,10 +192,10 @@ static enum gm_status weights_fetch(struct gm_buyer *buyer, const uint8_t id[sta
         status = gm_job_view_get(market, id, &after, err);
     if (status == GM_OK)
         status = folder_finish(buyer->call, &fetched, dir,
-                               before.doubtful_steps + after.doubtful_steps > 0, err);
+                               before.doubtful_steps + after.doubtful_steps > 0, &notes, err);
     if (status == GM_OK)
-        status =
-            result_set(buyer, &fetched, dir, before.doubtful_steps > 0 ? &before : &after, err);
+        status = result_set(buyer, &fetched, dir, before.doubtful_steps > 0 ? &before : &after,
+                            notes.update_kept, err);
     gm_fetched_fini(&fetched);
     return failure_explain(&before, status, err);
 }

@@ -31,7 +31,8 @@
     {"--state", NULL,                                                                              \
      "download a full checkpoint, from which another broker can resume, instead of the weights",   \
      NULL},                                                                                        \
-    {"--half", NULL, "write the weights as bfloat16: half the size, lower precision", NULL}
+    {"--half", NULL, "write the weights as bfloat16: half the size, but that can undo training",   \
+     NULL}
 /* clang-format on */
 
 /* Of gradmill_broker_open, gradmill_broker_submit and gradmill_job_fetch. */

@@ -5,6 +5,7 @@
 #include "api/market/options.h"
 #include "api/market/settings.h"
 #include "cli/buyer/watch.h"
+#include "cli/figure.h"
 #include "cli/verb.h"
 
 static void state_print(const struct gm_args *args, const gradmill_record *taken, bool json)
@@ -26,8 +27,10 @@ static void weights_print(const gradmill_record *fetched, bool json)
     const double loss = gradmill_record_number(fetched, "loss_validation");
     if (json) {
         (void)printf("{\"event\":\"fetched\"");
-        gm_fields_print(fetched, "step replicas inner_steps params doubtful_steps "
-                                 "loss_validation best_step best_loss_validation");
+        gm_fields_print(
+            fetched,
+            "step replicas inner_steps params doubtful_steps "
+            "loss_validation best_step best_loss_validation loss_validation_first update_kept");
         gm_job_cost_print_fields(fetched);
         (void)printf("}\n");
         return;
@@ -38,6 +41,7 @@ static void weights_print(const gradmill_record *fetched, bool json)
                  gradmill_record_text(fetched, "params"));
     if (!isnan(loss))
         (void)printf("loss    validation %.4f\n", loss);
+    gm_figure_print_losses(fetched);
     gm_job_cost_print(fetched);
     if (gradmill_record_number(fetched, "better_kept") == 1)
         (void)printf("best    %s %.0f was %s, with a validation loss of %.4f: fetch --best\n",

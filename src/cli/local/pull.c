@@ -19,6 +19,8 @@ static bool event_show(struct gm_cli_call *call, const gradmill_record *event)
 {
     struct pull *pull = call->ctx;
     const char *kind = gradmill_record_text(event, "event");
+    if (strcmp(gradmill_record_text(event, "level"), "warning") == 0)
+        return false;
     if (!pull->json && strcmp(kind, "transfer") == 0) {
         if (!pull->begun)
             gm_amount_begin(&pull->amount, "fetching",

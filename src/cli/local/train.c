@@ -155,6 +155,7 @@ static void result_print(const gradmill_record *result, const char *out)
             path_print(": ", out, "best");
     }
     (void)putchar('\n');
+    gm_figure_print_losses(result);
     shards_print(result, false);
 }
 
@@ -170,6 +171,8 @@ static void result_print_json(const gradmill_record *result)
     for (size_t i = 0; i < sizeof losses / sizeof *losses; i++)
         gm_figure_print(losses[i], figure_of(result, losses[i]));
     gm_figure_print_best(count_of(result, "best_step"), figure_of(result, "best_loss_validation"));
+    gm_figure_print("loss_validation_first", figure_of(result, "loss_validation_first"));
+    gm_figure_print("update_kept", figure_of(result, "update_kept"));
     (void)printf(",\"stopped_early\":%s", is_set(result, "stopped_early") ? "true" : "false");
     shards_print(result, true);
     (void)printf("}\n");

@@ -165,6 +165,7 @@ static void folder_remove(const char *folder)
                                         "processor_config.json",
                                         "video_preprocessor_config.json",
                                         "missing_tower.json",
+                                        "base_config_overrides.json",
                                         "LICENSE",
                                         "LICENSE.txt",
                                         "LICENSE.md",

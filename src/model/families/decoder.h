@@ -108,6 +108,8 @@ struct gm_decoder_kind {
     GM_DECODER_REAL(rms_norm_eps, 1e-12, 1), GM_DECODER_REAL(initializer_range, 0, 10),            \
     GM_DECODER_REAL(attention_dropout, 0, 1), GM_DECODER_FLAG(tie_word_embeddings),                \
     GM_DECODER_AS("rope_theta", GM_FIELD_REAL, rope.rope_theta, .low = 1, .high = 1e12),           \
+    GM_DECODER_AS("original_max_position_embeddings", GM_FIELD_U64, rope.outer_original,           \
+                  .nullable = true, .min = 1, .max = 1 << 24),                                     \
     GM_DECODER_NODE(rope_scaling), GM_DECODER_NODE(rope_parameters), GM_HF_COMMON_FIELDS
 /* clang-format on */
 #define GM_DECODER_HIDDEN_ACT GM_CHOICE(hidden_act, struct gm_decoder, gm_activation_choices)

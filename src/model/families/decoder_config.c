@@ -61,6 +61,8 @@ static enum gm_status rope_read(struct source *s, const struct gm_decoder *c, co
 static enum gm_status ropes_read(struct source *s, struct gm_decoder *c, struct gm_error *err)
 {
     const json_t *all = c->rope_parameters;
+    if (c->sliding_rope.rope_theta != 0) /* transformers reads it only for a single rope */
+        c->rope.outer_original = 0;
     GM_TRY(rope_read(s, c, c->rope_scaling, "rope_scaling", &c->rope, err));
     const json_t *full = json_object_get(all, "full_attention");
     const json_t *sliding = json_object_get(all, "sliding_attention");

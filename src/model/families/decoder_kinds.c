@@ -29,7 +29,7 @@ static const struct gm_field llama_fields[] = {
     FLAG(mlp_bias),
     GM_IGNORED("pretraining_tp"), /* the same products, cut for several devices */
     /* Of models that nanotron has trained. */
-    GM_FIXED("rope_interleaved", "false"),
+    GM_UNUSED("rope_interleaved", "false"),
     GM_IGNORED("is_llama_config"),
 };
 static const struct gm_decoder_kind llama = {
@@ -39,7 +39,7 @@ static const struct gm_decoder_kind llama = {
 FAMILY(llama, GM_DECODER_LINEARS);
 
 static const struct gm_field mistral_fields[] = {
-    SHARED, WINDOW, TYPES, GM_FIXED("attention_bias", "false"), GM_FIXED("mlp_bias", "false"),
+    SHARED, WINDOW, TYPES, GM_UNUSED("attention_bias", "false"), GM_UNUSED("mlp_bias", "false"),
 };
 static const struct gm_decoder_kind mistral = {
     GM_DECODER_FIELDS(mistral_fields),
@@ -55,8 +55,8 @@ static const struct gm_field qwen2_fields[] = {
     SHARED,
     QWEN_WINDOW,
     GM_IGNORED("attention_bias"), /* whatever it says: q, k and v have one, o has none */
-    GM_FIXED("mlp_bias", "false"),
-    GM_FIXED("use_mrope", "false"),
+    GM_UNUSED("mlp_bias", "false"),
+    GM_UNUSED("use_mrope", "false"),
 };
 static const struct gm_decoder_kind qwen2 = {
     GM_DECODER_FIELDS(qwen2_fields),
@@ -73,7 +73,7 @@ static const struct gm_field qwen3_fields[] = {
     SHARED,
     QWEN_WINDOW,
     FLAG(attention_bias),
-    GM_FIXED("mlp_bias", "false"),
+    GM_UNUSED("mlp_bias", "false"),
 };
 static const struct gm_decoder_kind qwen3 = {
     GM_DECODER_FIELDS(qwen3_fields),
@@ -196,19 +196,17 @@ static const struct gm_field phi3_fields[] = {
     WINDOW,
     REAL(resid_pdrop, 0, 1),
     REAL(embd_pdrop, 0, 1),
-    GM_DECODER_AS("original_max_position_embeddings", GM_FIELD_U64,
-                  rope.original_max_position_embeddings, .min = 1, .max = 1 << 24),
-    GM_FIXED("attention_bias", "false"),
-    GM_FIXED("mlp_bias", "false"),
-    GM_FIXED("lm_head_bias", "false"),
-    GM_FIXED("full_attn_mod", "1"),
-    GM_FIXED("interpolate_factor", "1"),
+    GM_UNUSED("attention_bias", "false"),
+    GM_UNUSED("mlp_bias", "false"),
+    GM_UNUSED("lm_head_bias", "false"),
+    GM_UNUSED("full_attn_mod", "1"),
+    GM_UNUSED("interpolate_factor", "1"),
 };
 static const struct gm_decoder_kind phi3 = {
     GM_DECODER_FIELDS(phi3_fields),
     .absent = {.rope = {.rope_theta = 1e4,
                         .partial_rotary_factor = 1,
-                        .original_max_position_embeddings = 4096,
+                        .outer_original = 4096,
                         .phi3 = true},
                .rms_norm_eps = 1e-5,
                .use_sliding_window = true,

@@ -40,6 +40,11 @@ static const struct gm_field fields[] = {
     GM_IGNORED("summary_activation"),
     GM_IGNORED("summary_first_dropout"),
     GM_IGNORED("summary_proj_to_labels"),
+    /* transformers takes these for the sizes above. */
+    GM_FIXED("hidden_size", "null"),
+    GM_FIXED("max_position_embeddings", "null"),
+    GM_FIXED("num_attention_heads", "null"),
+    GM_FIXED("num_hidden_layers", "null"),
     GM_HF_COMMON_FIELDS,
 };
 

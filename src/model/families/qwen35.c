@@ -181,9 +181,9 @@ static const struct gm_field text_fields[] = {
     COUNT(linear_value_head_dim, 1, 256),
     COUNT(linear_num_key_heads, 1, 1024),
     COUNT(linear_num_value_heads, 1, 1024),
-    GM_FIXED("attn_output_gate", "true"),
-    GM_FIXED("output_gate_type", "\"swish\""),
-    GM_FIXED("mlp_only_layers", "[]"),
+    GM_UNUSED("attn_output_gate", "true"),
+    GM_UNUSED("output_gate_type", "\"swish\""),
+    GM_UNUSED("mlp_only_layers", "[]"),
     GM_IGNORED("mamba_ssm_dtype"), /* the state is always f32 */
     GM_IGNORED("mtp_num_hidden_layers"),
     GM_IGNORED("mtp_use_dedicated_embeddings"),

@@ -22,7 +22,8 @@ struct gm_rotary {
     uint64_t original_max_position_embeddings;
     /* Before the config is read, 0 says that the family rotates whole heads. */
     double partial_rotary_factor;
-    bool phi3; /* "yarn" means LongRoPE, and the original length stands beside these settings */
+    uint64_t outer_original; /* the original length beside these settings, which goes first */
+    bool phi3;               /* "yarn" means LongRoPE */
 
     uint64_t dim; /* so many elements at the start of each head are rotated */
     /* YaRN and LongRoPE: the reciprocal of each pair's frequency; [1] is LongRoPE's for sequences

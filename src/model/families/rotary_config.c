@@ -50,6 +50,9 @@ static const struct gm_field fields[] = {
     /* Which pairs follow an image's rows and columns. For text all three positions are one. */
     GM_IGNORED("mrope_section"),
     GM_IGNORED("mrope_interleaved"),
+    GM_UNUSED_SAYING("attn_factor", "1",
+                     "vLLM and llama.cpp multiply YaRN's scale by it, so to train for them, set "
+                     "\"attention_factor\" beside it to that product"),
 };
 
 static double ln(double x)
@@ -191,9 +194,9 @@ enum gm_status gm_rotary_read(const struct gm_json *doc, const json_t *node, con
     if (r->type == TYPE_SU || (r->type == GM_ROTARY_YARN && r->phi3))
         r->type = GM_ROTARY_LONGROPE;
     GM_TRY(dim_take(doc, path, head_dim, partial, r, err));
+    if (r->outer_original != 0)
+        r->original_max_position_embeddings = r->outer_original;
     GM_TRY(scaling_check(doc, path, r, err));
-    if (r->phi3)
-        r->original_max_position_embeddings = rotary->original_max_position_embeddings;
     if (r->type >= GM_ROTARY_YARN && r->original_max_position_embeddings == 0)
         r->original_max_position_embeddings = positions;
     if (r->type == GM_ROTARY_YARN)

@@ -1,0 +1,46 @@
+"""The library's messages name fields of job files. Here they become those of a request."""
+
+from __future__ import annotations
+
+import re
+
+from ._requests import Extra
+
+_NAMES = {
+    **{name: f"gradmill.{name}" for name in Extra.model_fields},
+    "seq": "context_length",
+    "batch": "batch_size",
+    "epochs": "n_epochs",
+    "lr": "learning_rate",
+    "rank": "lora_r",
+    "alpha": "lora_alpha",
+    "clip_norm": "max_grad_norm",
+    "warmup": "warmup_ratio",
+    "validation": "validation_file",
+    **{name: name for name in ("beta", "packing", "weight_decay")},
+}
+# Advice that a client has to follow in another way, or cannot follow.
+_PHRASES = {
+    r'"objective": "dpo"(?: in the job)?|the objective "dpo"': 'the method "dpo"',
+    r"the job's objective is": "the job's method is",
+    r'set "chat_template" in the job(?: to a template(?: file)?)?': "have the server's operator give the base a template",
+    r' or to "adapter\.modules_to_save"': "",
+    r'"adapter\.from"': "model",
+    r'"chosen" and "rejected", since': (
+        '"preferred_output" and "non_preferred_output", or "chosen" and "rejected", since'
+    ),
+}
+_SECTION = r"(?:model|adapter|objective|data|train)"
+# A path before a colon or in quotes, or a quoted name with a value or its section. Any other quoted
+# name may be a field of the client's records.
+_FIELD = re.compile(
+    rf'(?<![\w/.])"?{_SECTION}(?:\.[a-z_]+)*\.([a-z_]+)(?:"|(?=[:,]))'
+    rf'|"(seq|columns|shards|batch|quantize)"|"(\w+)"(?=(?:: (?:\{{[^{{}}]*\}}|\S+))? in "{_SECTION}")'
+)
+
+
+def in_request(message: str) -> str:
+    for phrase, other in _PHRASES.items():
+        message = re.sub(phrase, other, message)
+    message = _FIELD.sub(lambda at: _NAMES.get(at[1] or at[2] or at[3], at[0]), message)
+    return re.sub(rf' in "{_SECTION}"', "", message)

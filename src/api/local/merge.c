@@ -1,0 +1,40 @@
+/* gradmill_merge: an adapter and its base as one model. */
+#include "api/local/options.h"
+#include "api/local/value.h"
+#include "train/result_finish.h"
+
+static enum gm_status merge_run(struct gm_call *call, void *ctx, struct gm_error *err)
+{
+    struct gm_merge_order order = {.adapter = *(const char **)ctx,
+                                   .base = gm_args_value(&call->args, "--base"),
+                                   .half = gm_args_has(&call->args, "--half"),
+                                   .overwrite = gm_args_has(&call->args, "--overwrite")};
+    struct gm_result_notes notes;
+    if (order.adapter == NULL)
+        return gm_error_set(err, GM_USAGE, "merge needs the folder of an adapter");
+    GM_TRY(gm_args_required(&call->args, "--out", &order.out, err));
+    GM_TRY(gm_result_merge(&order, &notes, err));
+    gm_call_warn(call, &notes.warnings);
+    return gm_call_result(call,
+                          json_pack("{s:o, s:s, s:o}", "path", gm_value_text(order.out), "weights",
+                                    "model.safetensors", "update_kept",
+                                    gm_value_number(notes.update_kept)),
+                          err);
+}
+
+const struct gm_option gm_merge_options[] = {
+    {"--out", "DIR", "the folder for the merged model; it is created if needed", NULL},
+    {"--base", "MODEL",
+     "the base model, a folder or the name of a pulled model, instead of the one that the adapter "
+     "names",
+     NULL},
+    GM_HALF_OPTION,
+    GM_OVERWRITE_OPTION,
+    {NULL, NULL, NULL, NULL},
+};
+
+gradmill_status gradmill_merge(gradmill_context *context, const char *adapter,
+                               gradmill_options options)
+{
+    return gm_call_run(context, "merge", gm_merge_options, options, merge_run, (void *)&adapter);
+}

@@ -1,0 +1,25 @@
+/* A model's config.json with a job's overrides. These are a JSON merge patch (RFC 7386): objects
+   are merged, null removes a field, and any other value replaces it. */
+#ifndef GM_MODEL_CONFIG_FILE_H
+#define GM_MODEL_CONFIG_FILE_H
+
+#include "model/model.h"
+
+/* Where an adapter's folder has the overrides that it was trained with. */
+extern const char gm_model_overrides_file[];
+
+struct gm_model_config_options {
+    const json_t *overrides;      /* NULL: none */
+    bool dropout_off;             /* as for gm_model_new */
+    bool of_base;                 /* a refusal says how the job file can override the field */
+    struct gm_warnings *warnings; /* for the fields that are ignored; may be NULL */
+};
+
+enum gm_status gm_model_config_load(const char *path, const struct gm_model_config_options *options,
+                                    struct gm_model **out, struct gm_error *err) GM_MUST_USE;
+
+/* Fails if no job can train the model, whatever it overrides. Other faults become warnings. */
+enum gm_status gm_model_config_check(const char *path, struct gm_warnings *warnings,
+                                     struct gm_error *err) GM_MUST_USE;
+
+#endif

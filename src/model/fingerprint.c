@@ -1,0 +1,100 @@
+#include "model/fingerprint.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/file.h"
+#include "base/mem.h"
+#include "trust/blake3.h"
+
+const char gm_fingerprint_file[] = "base_fingerprint.json";
+
+enum { PART = 256 };
+
+/* Any full training changes the norms and biases, and quantization leaves them alone. The first
+   values of the matrices change with a merged adapter too, and in a quantized checkpoint. */
+struct fingerprint {
+    char norms_and_biases[GM_HASH_HEX_SIZE], matrices[GM_HASH_HEX_SIZE];
+};
+
+static enum gm_status values_hash(const struct gm_weight *weight, uint64_t count,
+                                  struct gm_blake3 *hasher, struct gm_error *err)
+{
+    float values[PART];
+    for (uint64_t first = 0; first < count; first += PART) {
+        const uint64_t part = count - first < PART ? count - first : PART;
+        GM_TRY(gm_weight_read(weight, GM_DTYPE_F32, first, part, values, err));
+        gm_blake3_update(hasher, values, part * sizeof *values);
+    }
+    return GM_OK;
+}
+
+static enum gm_status rank_hash(const struct gm_weights *base, uint32_t rank,
+                                char hex[static GM_HASH_HEX_SIZE], struct gm_error *err)
+{
+    struct gm_blake3 hasher;
+    gm_blake3_init(&hasher);
+    for (uint32_t i = 0; i < base->model->param_count; i++) {
+        const struct gm_tensor_desc *desc = &base->model->params[i].desc;
+        const uint64_t count = gm_tensor_count(desc);
+        struct gm_weight published; /* without the job's own "quantize" */
+        if (desc->rank != rank)
+            continue;
+        GM_TRY(gm_weight_open(base->file, base->params[i].entry, &published, err));
+        GM_TRY(values_hash(&published, rank == 1 || count < PART ? count : PART, &hasher, err));
+    }
+    const struct gm_hash hash = gm_blake3_final(&hasher);
+    (void)gm_hash_hex(hex, &hash);
+    return GM_OK;
+}
+
+static enum gm_status fingerprint_make(const struct gm_weights *base, struct fingerprint *out,
+                                       struct gm_error *err)
+{
+    GM_TRY(rank_hash(base, 1, out->norms_and_biases, err));
+    return rank_hash(base, 2, out->matrices, err);
+}
+
+enum gm_status gm_fingerprint_write(const struct gm_weights *base, const char *adapter,
+                                    struct gm_error *err)
+{
+    struct fingerprint print;
+    char text[2 * sizeof print];
+    GM_TRY(fingerprint_make(base, &print, err));
+    (void)snprintf(text, sizeof text, "{\"norms_and_biases\": \"%s\", \"matrices\": \"%s\"}\n",
+                   print.norms_and_biases, print.matrices);
+    char *path = gm_path_join(adapter, gm_fingerprint_file);
+    const enum gm_status status =
+        path == NULL
+            ? gm_error_set(err, GM_NO_MEMORY, "not enough memory")
+            : gm_file_write(path, 0644, (struct gm_bytes){(uint8_t *)text, strlen(text)}, err);
+    gm_mem_free(path);
+    return status;
+}
+
+/* Earlier releases noted only the norms and biases. */
+static bool differs(const struct gm_json *noted, const char *field, const char *hex)
+{
+    const char *text = json_string_value(json_object_get(noted->root, field));
+    return text != NULL && strcmp(text, hex) != 0;
+}
+
+enum gm_status gm_fingerprint_compare(const struct gm_weights *base, const char *base_folder,
+                                      const char *adapter, struct gm_warnings *warnings,
+                                      struct gm_error *err)
+{
+    struct fingerprint print;
+    struct gm_json *noted = gm_json_find(adapter, gm_fingerprint_file);
+    if (noted == NULL)
+        return GM_OK;
+    const enum gm_status status = fingerprint_make(base, &print, err);
+    const bool norms =
+        status == GM_OK && differs(noted, "norms_and_biases", print.norms_and_biases);
+    if (norms || (status == GM_OK && differs(noted, "matrices", print.matrices)))
+        gm_warn(warnings,
+                "%s has other weights than the base model that this adapter was trained on%s",
+                base_folder,
+                norms ? "" : ": one of the two is quantized, or has another adapter merged in");
+    gm_json_free(noted);
+    return status;
+}

@@ -1,0 +1,17 @@
+/* Identifies the base of an adapter by two hashes, which the adapter's folder keeps in a file. */
+#ifndef GM_MODEL_FINGERPRINT_H
+#define GM_MODEL_FINGERPRINT_H
+
+#include "model/weights.h"
+
+extern const char gm_fingerprint_file[];
+
+enum gm_status gm_fingerprint_write(const struct gm_weights *base, const char *adapter,
+                                    struct gm_error *err) GM_MUST_USE;
+
+/* Warns if the folder `adapter` has the fingerprint of another base than that in `base_folder`. */
+enum gm_status gm_fingerprint_compare(const struct gm_weights *base, const char *base_folder,
+                                      const char *adapter, struct gm_warnings *warnings,
+                                      struct gm_error *err) GM_MUST_USE;
+
+#endif

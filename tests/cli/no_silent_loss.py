@@ -1,0 +1,508 @@
+"""Nothing that loses training or data is silent: no_silent_loss.py GRADMILL"""
+
+import contextlib
+import csv
+import io
+import json
+import os
+import pathlib
+import shutil
+import signal
+import subprocess
+import sys
+import tarfile
+import tempfile
+import unittest
+
+from tiny_chat import (
+    CHATS,
+    MARKS,
+    PAIRS,
+    WIDTH,
+    job,
+    model,
+    read,
+    said,
+    tensors_read,
+    tokenizer,
+    write,
+)
+
+PROGRAM = os.path.abspath(sys.argv.pop(1))
+STORED = pathlib.Path(__file__).resolve().parents[1] / "stored"
+
+
+def table(rows):
+    """As pandas writes them, with json.dumps for the lists."""
+    text = io.StringIO()
+    writer = csv.DictWriter(text, list(rows[0]))
+    writer.writeheader()
+    writer.writerows(map(stringified, rows))
+    return text.getvalue()
+
+
+def stringified(row):
+    return {k: json.dumps(v) if isinstance(v, (list, dict)) else v for k, v in row.items()}
+
+
+class Case(unittest.TestCase):
+    def setUp(self):
+        self.enterContext(contextlib.chdir(self.enterContext(tempfile.TemporaryDirectory())))
+        model("base")
+
+    def run_(self, *words, code=0):
+        """Returns the last line of the output, as JSON if it is that. `self.told` has the rest."""
+        done = subprocess.run([PROGRAM, *words], capture_output=True, check=False)
+        out = done.stdout.decode(errors="replace")
+        self.told = " ".join((done.stderr.decode() + out).split())
+        self.assertEqual(done.returncode, code, self.told)
+        return json.loads(out.splitlines()[-1]) if "--json" in words and code == 0 else out
+
+    def train(self, out, *words, code=0):
+        return self.run_("train", "job.json", "--json", "--out", out, *words, code=code)
+
+    def dry(self, code=0):
+        return self.run_("train", "job.json", "--json", "--dry-run", code=code)
+
+    def learned(self):
+        samples = self.dry()["data"]["samples"]
+        return {"|".join(s["text"] for s in one["spans"] if s["learned"]) for one in samples}
+
+    def saw(self, *phrases):
+        for phrase in phrases:
+            self.assertIn(phrase, self.told)
+
+    def saw_no(self, phrase):
+        self.assertNotIn(phrase, self.told)
+
+    def stop(self, out, *words):
+        """Interrupts a run after its first step, while its output waits to be read."""
+        command = [PROGRAM, "train", "job.json", "--json", "--out", out, *words]
+        with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as run:
+            run.stdout.readline()
+            run.send_signal(signal.SIGINT)
+            run.communicate()
+        self.assertEqual(run.returncode, 9)
+
+
+class Continuing(Case):
+    def test_another_quantization_is_named(self):
+        job(model={"quantize": "nf4"})
+        self.train("nf4")
+        job()
+        self.train("plain")
+        for start, quantize, phrase in [
+            ("nf4", None, 'set "quantize": "nf4"'),
+            ("nf4", "q8", "this job's is q8"),
+            ("plain", "nf4", 'trained without "quantize"'),
+        ]:
+            job(adapter={"from": start}, model={"quantize": quantize} if quantize else {})
+            self.dry()
+            self.saw(phrase)
+        job(adapter={"from": "nf4"}, model={"quantize": "nf4"})
+        self.dry()
+        self.saw_no("warning")
+
+    def test_another_base_is_named_and_so_is_a_merged_one(self):
+        job()
+        self.train("first")
+        self.run_("merge", "first", "--out", "merged")
+        model("other", seed=2)
+        for base, phrase in [
+            ("other", "has other weights"),
+            ("merged", "another adapter merged in"),
+        ]:
+            job(adapter={"from": "first"}, model={"base": base})
+            self.dry()
+            self.saw(phrase)
+            self.run_("generate", "first", "--base", base, "--prompt", "a", "--tokens", "1")
+            self.saw(phrase)
+
+    def test_the_adapters_tokenizer_carries_over(self):
+        job()
+        self.train("first")
+        tokenizer("first", [*MARKS[:3], "<answer>"])
+        chat = {"messages": [said("user", "Fog?"), said("assistant", "<answer>")]}
+        job([chat], adapter={"from": "first"})
+        answer = self.dry()["data"]["samples"][0]["spans"][-1]
+        self.assertEqual((answer["text"], answer["tokens"]), ("<answer><|im_end|>\n", 3))
+        self.train("second")
+        self.run_("merge", "second", "--out", "merged")
+        for folder in ("second", "merged"):
+            answer = self.run_(
+                "generate", folder, "--prompt", "<answer>", "--tokens", "1", "--json"
+            )
+            self.assertEqual(answer["prompt_tokens"], [259])
+
+    def test_its_end_token_and_the_template_in_its_config_carry_over(self):
+        job()
+        self.train("first")
+        tokenizer("first", eos_token="<|spare|>")
+        job([{"text": "Fog."}], adapter={"from": "first"})
+        self.assertEqual(self.learned(), {"og.<|spare|>"})
+        template = read("base/tokenizer_config.json")["chat_template"]
+        tokenizer("first", chat_template=template.replace("<|im_end|>", "<|spare|>"))
+        job(CHATS[:1], adapter={"from": "first"})
+        self.assertEqual(self.learned(), {"Aye, fog.<|spare|>\n"})
+        write("own.jinja", template)
+        job(CHATS[:1], adapter={"from": "first"}, chat_template="own.jinja")
+        self.assertEqual(self.learned(), {"Aye, fog.<|im_end|>\n"})
+        self.saw("another chat template")
+
+    def test_the_same_tokenizer_in_other_bytes_changes_no_hash(self):
+        job()
+        self.train("first")
+        job(adapter={"from": "first"})
+        self.train("before")
+        write("first/tokenizer.json", json.dumps(read("first/tokenizer.json"), indent=3))
+        self.train("after")
+        cards = [pathlib.Path(out, "README.md").read_text() for out in ("before", "after")]
+        self.assertEqual(*cards)
+
+    def test_an_adapter_as_base_and_a_finished_folder_name_the_next_step(self):
+        job()
+        self.train("first")
+        self.train("first", code=4)
+        self.saw('"adapter.from"', "--overwrite")
+        job(model={"base": "first"})
+        self.dry(code=4)
+        self.saw('"adapter.from"')
+
+
+class Losses(Case):
+    def kept(self, start, exact, rounded):
+        start, exact, rounded = map(tensors_read, (start, exact, rounded))
+        rows = [row for n in exact for row in zip(start[n], exact[n], rounded[n])]
+        return sum((r - s) * (e - s) for s, e, r in rows) / sum((e - s) ** 2 for s, e, _ in rows)
+
+    def test_rounding_says_what_is_left(self):
+        files = ("base/model.safetensors", "exact/model.safetensors", "half/model.safetensors")
+        for words, fields in [
+            (["--merge"], {"objective": "dpo", "rows": PAIRS}),
+            (["--merge"], {"train": {"steps": 20, "optimizer": {"lr": 0.02}}}),
+            ([], {"adapter": None}),
+        ]:
+            job(**fields)
+            self.assertIsNone(self.train("exact", "--overwrite", *words)["update_kept"])
+            told = self.train("half", "--overwrite", "--half", *words)["update_kept"]
+            self.assertAlmostEqual(told, min(self.kept(*files), 1), 4)
+            self.assertEqual("warning: rounding" in self.told, "train" not in fields, told)
+
+    def test_merge_and_the_copies_of_an_adapter_say_it_too(self):
+        job(PAIRS, objective="dpo", adapter={"modules_to_save": ["lm_head"]})
+        self.assertLess(self.train("rounded", "--half")["update_kept"], 0.5)
+        self.train("adapter")
+        self.run_("merge", "adapter", "--out", "merged", "--half")
+        self.saw("warning: rounding", "without --half", "bfloat16 keeps")
+
+    def test_quantizing_a_fine_tuned_base_is_warned_of(self):
+        job()
+        self.train("tuned", "--merge")
+        job(model={"base": "tuned", "quantize": "nf4"})
+        self.dry()
+        self.saw("can undo most of its training")
+
+    def test_a_token_that_cannot_be_learned_is_named(self):
+        def zeros(rows):
+            rows[258] = [0] * WIDTH
+
+        def tiny(rows):
+            rows[258] = [x / 50 for x in rows[258]]
+
+        def alike(rows):
+            rows[257:] = [[x + i / 999 for x in rows[257]] for i in range(7)]
+
+        for head in (zeros, tiny, alike, None):
+            model("base", head=head)
+            job()
+            self.dry()
+            self.assertEqual("cannot learn to write <|im_end|>" in self.told, head is not None)
+        model("base", head=zeros)
+        for adapter in ({"modules_to_save": ["lm_head"]}, {"modules": ["q_proj", "lm_head"]}):
+            job(CHATS[:1], adapter=adapter, train={"steps": 80, "optimizer": {"lr": 0.02}})
+            self.train("out", "--overwrite")
+            self.saw_no("cannot learn")
+            asked = ("generate", "out", "--chat", "--prompt", "fog?", "--temperature", "0")
+            self.assertEqual(self.run_(*asked), "Aye, fog.\n")
+
+    def test_a_run_that_ends_worse_says_so(self):
+        job(train={"steps": 60, "optimizer": {"lr": 0.01}}, data={"validation": 0.2})
+        self.train("good")
+        self.saw_no("better before")
+        worse = {"adapter": {"from": "good"}, "train": {"optimizer": {"lr": 2}}}
+        job(**worse, data={"validation": 0.2})
+        self.run_("train", "job.json", "--out", "worse")
+        self.saw("no step beat the start", "start the model was better")
+        self.assertIn("no step beat the start", pathlib.Path("worse/README.md").read_text())
+        job(**worse)
+        self.train("unchecked")
+        self.saw("may have been better")
+
+
+class Resuming(Case):
+    LONG = {"steps": 900, "seq": 24, "eval_every": 900}  # noqa: RUF012 - more than a pipe holds
+
+    def test_it_says_where_it_starts_and_what_has_changed(self):
+        job(train=self.LONG, data={"validation": 0.2})
+        self.stop("out", "--merge")
+        self.train("out", "--resume", "--set", "train.optimizer.lr=0.1", code=7)
+        self.saw("train.optimizer.lr was 0.0005 and is 0.1")
+        self.train("out", "--resume", "--set", 'adapter.modules=["q_proj"]', code=3)
+        self.saw("adapter.modules was not set")
+        job(CHATS[::-1], train=self.LONG, data={"validation": 0.2})
+        self.train("out", "--resume", code=7)
+        self.saw("its data or its weights have changed")
+        job(train=self.LONG, data={"validation": 0.2})
+        first = json.loads(pathlib.Path("out/log.jsonl").read_text().splitlines()[0])
+        done = self.train("out", "--resume")
+        self.saw("resuming after step", "the stopped run had --merge")
+        self.assertEqual(done["loss_validation_first"], first["loss_validation"])
+
+    def test_without_a_state_it_says_that_it_starts_over(self):
+        job(train={"save_every": 1})
+        self.train("first")
+        shutil.copytree("first/checkpoint-1", "second/checkpoint-1")
+        self.train("second", "--resume")
+        self.saw("starts from step 0", "checkpoint-1 is not used")
+
+    def test_stored_runs_end_as_they_would_have(self):
+        for name in ("stopped-misread", "stopped-overrides"):
+            with tarfile.open(STORED / f"{name}.txz") as archive:
+                archive.extractall(name)
+            with contextlib.chdir(name):
+                expected = pathlib.Path("params.txt").read_text().strip()
+                self.assertEqual(self.train("out", "--resume")["params"], expected)
+                self.saw("resuming after step")
+                self.saw_no("other weights")
+
+    def test_overwrite_replaces_a_result_and_nothing_else(self):
+        write("own.jinja", read("base/tokenizer_config.json")["chat_template"] + "{# own #}")
+        job(chat_template="own.jinja", train={"save_every": 1}, model={"quantize": "q8"})
+        self.train("out")
+        write("out/notes.txt", "mine")
+        before = sorted(os.listdir("out"))
+        for start in ("out", "out/checkpoint-1"):
+            job(adapter={"from": start})
+            self.train("out", "--overwrite", code=2)
+        job([{"neither": 1}])
+        self.train("out", "--overwrite", code=3)
+        self.assertEqual([name for name in sorted(os.listdir("out")) if name != "state"], before)
+        job(adapter=None)
+        self.assertEqual(self.train("out", "--overwrite"), self.train("fresh"))
+        self.assertEqual(set(os.listdir("out")), {"notes.txt", *os.listdir("fresh")})
+        self.train("base", "--overwrite", code=4)
+        job()
+        self.train("adapter")
+        self.run_("merge", "adapter", "--out", "merged")
+        self.run_("merge", "adapter", "--out", "merged", "--overwrite", "--half")
+        for out in ("adapter", "base", "fresh"):
+            self.run_("merge", "adapter", "--out", out, "--overwrite", code=4)
+
+
+class Records(Case):
+    def sources(self, rows, **fields):
+        """Writes the job for JSON Lines, for the frame of a table, and for that table."""
+        for content, file in (
+            (rows, "a.jsonl"),
+            (map(stringified, rows), "b.jsonl"),
+            (table(rows), "c.csv"),
+        ):
+            job(content, file, **fields)
+            yield file
+
+    def test_every_source_gives_the_same_samples(self):
+        history = {"instruction": "Tide?", "output": "High.", "history": [["Fog?", "No."]]}
+        question = {"columns": {"instruction": "q", "output": "a"}}
+        for rows, fields in [
+            (PAIRS, {"objective": "dpo"}),
+            ([{"prompt": p["prompt"], "completion": p["chosen"]} for p in PAIRS], {}),
+            ([history], {"train": {"seq": 96}}),
+            ([{"input_ids": [5, 6, 7], "labels": [-100, 6, 7]}], {}),
+            ([{"q": "2 + 2?", "a": a} for a in (4, True, 0.1)], {"data": question}),
+            ([{"q": 12, "a": a} for a in (100.0, -2.5e-7, 1e22)], {"data": question}),
+        ]:
+            first, *others = [self.dry()["data"] for _ in self.sources(rows, **fields)]
+            self.assertEqual(others, [first, first])
+
+    def test_messages_in_other_strings_are_refused_or_counted(self):
+        job([{"prompt": str(PAIRS[0]["prompt"]), "completion": "Aye."}])
+        self.dry(code=3)
+        self.saw("json.dumps")
+        job([{"text": json.dumps(CHATS[0]["messages"])}])
+        self.dry()
+        self.saw("In 1 record, a string looks like messages")
+
+    def test_a_bad_record_is_never_learned_in_silence(self):
+        answered = [
+            {"prompt": "Fog?", "completion": "No."},
+            CHATS[0],
+            {"instruction": "a", "output": "b"},
+        ]
+        marks = [("label", False), ("label", 0), ("Label", 0.0), ("kto_tag", False), ("weight", 0)]
+        for record, (field, value) in zip(answered * 2, marks):
+            for _ in self.sources([record | {field: not value}, record | {field: value}]):
+                self.dry(code=3)
+                self.assertIn(f'"{field.lower()}"', self.told.lower())
+        for _ in self.sources([{"text": "Dull.", "label": 0}]):
+            self.dry()
+            self.saw('In 1 record, "label" is 0 or false')
+        for _ in self.sources([answered[0] | {"label": number} for number in range(3)]):
+            self.dry()
+            self.saw('not read: "label"')
+        for _ in self.sources([answered[0] | {"label": False}], data={"columns": {"label": None}}):
+            self.dry()
+
+    def test_strings_that_bypass_the_template_are_told_how_to_use_it(self):
+        pairs = [{"q": "Fog?", "chosen": "Aye.", "rejected": "No."}]
+        job(pairs, objective="dpo", data={"columns": {"prompt": "q"}})
+        self.dry()
+        self.saw('set "columns": {"instruction": "q"} in')
+        job(pairs, objective="dpo", data={"columns": {"instruction": "q"}})
+        self.assertEqual(self.learned(), {"Aye.<|im_end|>\n", "No.<|im_end|>\n"})
+        for prompt in ("Fog?", "<|im_start|>user\nFog?<|im_end|>"):
+            job([{"prompt": prompt, "completion": "Aye."}])
+            self.dry()
+            self.assertEqual('"output": "completion"}' in self.told, prompt == "Fog?")
+
+    def test_whole_numbers_are_integers_where_the_schema_says_so(self):
+        integer = {"type": "integer"}
+        for schema, given, written in [
+            (integer | {"default": 1.0}, 2.0, "2"),
+            (integer, 2.5, "2.5"),
+            ({"type": "number"}, 2.0, "2.0"),
+            ({"anyOf": [integer, {"type": "null"}]}, -3.0, "-3"),
+            ({"type": ["integer", "number"]}, 2.0, "2.0"),
+            (
+                {"type": "array", "items": {"properties": {"k": integer}}},
+                [{"k": 1.0}],
+                '[{"k": 1}]',
+            ),
+        ]:
+            tool = {"name": "f", "parameters": {"type": "object", "properties": {"n": schema}}}
+            call = said("assistant", "", tool_calls=[{"name": "f", "arguments": {"n": given}}])
+            job([{"messages": [said("user", "?"), call], "functions": [tool]}], train={"seq": 320})
+            self.assertIn(f'{{"n": {written}}}', self.learned().pop())
+            self.assertEqual("These are written as 2" in self.told, written != json.dumps(given))
+            self.saw_no("1.0")
+
+    def test_what_the_loss_lacks_or_gains_is_counted(self):
+        for answer in ("<think>a</think>One.<think>b</think>Two.", "<think>a</think>Two."):
+            job(
+                [{"messages": [said("user", "One?"), said("assistant", answer)]}], train={"seq": 96}
+            )
+            self.dry()
+            self.assertEqual("leaves out a part of the last answer" in self.told, "One." in answer)
+        longer = [*PAIRS[0]["chosen"], said("user", "Sure?"), said("assistant", "Aye.")]
+        job([PAIRS[0] | {"chosen": longer}], objective="dpo", train={"seq": 96})
+        self.dry()
+        self.saw("In 1 record, an answer of the pair has turns of the user")
+
+    def test_a_column_of_reasoning(self):
+        columns = {"instruction": "q", "reasoning": "why", "output": "a"}
+        for _ in self.sources(
+            [{"q": "Fog?", "why": "Grey.", "a": "Aye."}], data={"columns": columns}
+        ):
+            self.assertEqual(self.learned(), {"<think>Grey.</think>Aye.<|im_end|>\n"})
+            self.saw_no("not read")
+
+    def test_files_that_are_no_data(self):
+        write("set/README.md", "# Chats of the harbour")
+        job(file="set/chats.jsonl", data={"path": "set/*"})
+        self.dry()
+        self.saw("1 of the 2 files is learned as plain text, such as README.md")
+        for path, code, phrase in [("set", 4, "FOLDER/*.jsonl"), ("org/chats", 4, "load_dataset")]:
+            job(data={"path": path})
+            self.dry(code)
+            self.saw(phrase)
+        job("<html>Forbidden</html>", "train.parquet")
+        self.dry(code=3)
+        job("version https://git-lfs.github.com/spec/v1\nsize 9\n", "book.txt")
+        self.dry(code=3)
+
+    def test_refusals_name_the_column_and_the_next_step(self):
+        job([{"q": "Fog?", "a": None}], data={"columns": {"instruction": "q", "output": "a"}})
+        self.dry(code=3)
+        self.saw('"a" is null')
+        job([{"text": "Aye.", "prompt": "Fog?"}])
+        self.dry(code=3)
+        self.saw('{"completion": "text"}', '{"prompt": null}')
+        for count, phrase in [(1, "1 step"), (8, '"batch": 8')]:
+            job(CHATS[:count])
+            self.run_(
+                "train", "job.json", "--dry-run", "--set=train.batch=null", "--set=train.steps=1"
+            )
+            self.saw(phrase)
+
+
+class Configs(Case):
+    def test_a_field_that_transformers_ignores_is_a_warning(self):
+        job()
+        plain = self.train("plain")["params"]
+        rope = {"rope_type": "default", "attn_factor": 0.88}
+        model("base", model_name="x", auto_map={"AutoModel": "a.B"}, rope_scaling=rope)
+        self.assertEqual(self.train("out")["params"], plain)
+        self.saw("model_name is ignored", "auto_map is ignored", "attention_factor")
+
+    def test_a_refused_field_is_overridden_as_the_message_says(self):
+        job()
+        plain = self.train("plain")["params"]
+        model("base", rope_scaling={"rope_type": "dynamic"})
+        self.dry(code=3)
+        self.saw('"config": {"rope_scaling": {"rope_type": VALUE}} in "model"')
+        overrides = {"config": {"rope_scaling": {"rope_type": None}}}
+        job(model=overrides)
+        self.assertEqual(self.train("adapter")["params"], plain)
+        job(adapter={"from": "adapter"})
+        self.train("second")
+        self.run_("merge", "second", "--out", "merged")
+        job(model=overrides, adapter=None)
+        self.train("whole")
+        for folder in ("second", "merged", "whole"):
+            self.run_("generate", folder, "--prompt", "a", "--tokens", "1")
+        self.assertEqual(read("merged/config.json")["rope_scaling"], {})
+        self.assertFalse(os.path.exists("merged/base_config_overrides.json"))
+
+    def test_a_dry_run_does_without_shards(self):
+        os.remove("base/model.safetensors")
+        write(
+            "base/model.safetensors.index.json", {"weight_map": {"lm_head.weight": "a.safetensors"}}
+        )
+        job()
+        self.dry()
+        self.train("out", code=4)
+        self.saw("a.safetensors")
+
+    def test_sentencepieces_file_is_carried_without_changing_a_hash(self):
+        job()
+        self.train("without")
+        pathlib.Path("base/tokenizer.model").write_bytes(b"\xff\0\xfe")
+        self.train("with")
+        self.run_("merge", "without", "--out", "merged")
+        for folder in ("with", "merged"):
+            self.assertEqual(pathlib.Path(folder, "tokenizer.model").read_bytes(), b"\xff\0\xfe")
+        cards = [pathlib.Path(out, "README.md").read_text() for out in ("with", "without")]
+        self.assertEqual(*cards)
+
+    def test_the_arguments_of_trl_get_hints(self):
+        job()
+        for setting, phrase in [
+            ("train.gradient_accumulation_steps=4", '"train.shards"'),
+            ("train.optimizer.adam_beta1=0.9", '"train.optimizer.betas"'),
+            ("train.weight_decay=0.1", '"train.optimizer.weight_decay"'),
+            ("model.load_in_4bit=true", '"nf4"'),
+            ("adapter.lora_dropout=0.05", "leave it out"),
+        ]:
+            self.train("out", "--set", setting, code=3)
+            self.saw(phrase)
+
+    def test_top_p_narrows_the_choice(self):
+        asked = ("generate", "base", "--prompt", "a", "--tokens", "20", "--json")
+        greedy = self.run_(*asked, "--temperature", "0")
+        self.assertEqual(self.run_(*asked, "--top-p", "0.001"), greedy)
+        self.assertEqual(self.run_(*asked, "--top-p", "1"), self.run_(*asked))
+        self.assertNotIn(self.run_(*asked, "--top-p", "0.5"), (greedy, self.run_(*asked)))
+        self.run_(*asked, "--top-p", "1.5", code=2)
+
+
+if __name__ == "__main__":
+    unittest.main()
