@@ -6,6 +6,6 @@ gm_library(NAME gm_data FOLDER data
           text_file.c text_record.c text_rows.c
           csv.c csv_records.c gzip.c held_out.c records.c text_spans.c
           text_record_format.c text_record_ids.c text_record_messages.c text_record_arrow.c
-          text_record_notes.c text_record_site.c text_record_values.c
+          text_record_fields.c text_record_notes.c text_record_site.c text_record_values.c
   DEPENDS gm_base gm_trust gm_core gm_kernels gm_text
   PRIVATE PkgConfig::ZLIB)

@@ -3,7 +3,6 @@
 #include <assert.h>
 #include <stdio.h>
 
-#include "data/dataset.h"
 #include "data/text_record_messages.h"
 #include "data/text_record_values.h"
 #include "text/chat_json.h"
@@ -19,109 +18,6 @@ static bool has(const json_t *record, const char *key)
 }
 
 /* ---- fields ---- */
-
-/* The formats that compete for a record. */
-enum family { ANY, TEXT, MESSAGES, SHAREGPT, COMPLETION, ALPACA, IDS, FAMILY_COUNT };
-
-static const struct field {
-    const char *name;
-    enum family family;
-    bool leads; /* an object that has it is a record */
-    bool list;
-} fields[] = {{"text", TEXT, true, false},
-              {"messages", MESSAGES, true, true},
-              {"conversations", SHAREGPT, true, true},
-              {"prompt", COMPLETION, true, false},
-              {"completion", COMPLETION, false, false},
-              {"instruction", ALPACA, true, false},
-              {"output", ALPACA, false, false},
-              {"response", ALPACA, false, false},
-              {"input", ANY, false, false},
-              {"context", ANY, false, false},
-              {"history", ANY, false, true},
-              {"input_ids", IDS, true, true},
-              {"labels", ANY, false, true},
-              {"attention_mask", ANY, false, true},
-              {"completion_mask", ANY, false, true},
-              {"assistant_masks", ANY, false, true},
-              {"loss_mask", ANY, false, true},
-              {"chosen", ANY, true, false},
-              {"rejected", ANY, false, false},
-              {"preferred_output", ANY, true, true},
-              {"non_preferred_output", ANY, false, true},
-              {"system", ANY, false, false},
-              {"reasoning", ANY, false, false},
-              {"tools", ANY, false, true},
-              {"functions", ANY, false, true},
-              {"documents", ANY, false, false},
-              {"chat_template_kwargs", ANY, false, false}};
-enum { FIELD_COUNT = sizeof fields / sizeof *fields };
-
-static const struct field *field_find(const char *name)
-{
-    for (size_t i = 0; i < FIELD_COUNT; i++) {
-        if (strcmp(name, fields[i].name) == 0)
-            return &fields[i];
-    }
-    return NULL;
-}
-
-bool gm_dataset_field_known(const char *name)
-{
-    return field_find(name) != NULL;
-}
-
-bool gm_text_record_field_is_list(const char *name)
-{
-    const struct field *field = field_find(name);
-    return field != NULL && field->list;
-}
-
-bool gm_text_record_known(const json_t *record)
-{
-    for (size_t i = 0; i < FIELD_COUNT; i++) {
-        if (fields[i].leads && json_object_get(record, fields[i].name) != NULL)
-            return true;
-    }
-    return false;
-}
-
-const char *gm_record_column_name(const json_t *columns, const char *field)
-{
-    const char *column = json_string_value(json_object_get(columns, field));
-    return column != NULL ? column : field;
-}
-
-/* A format that the job maps goes before the others, and one with a value before one that has only
-   empty cells. */
-static enum gm_status fields_choose(struct gm_record_format *format, const json_t *record,
-                                    const json_t *columns, struct gm_error *err)
-{
-    enum { FILLED = 1, MAPPED = 2 };
-    int ranks[FAMILY_COUNT] = {0}, best = 0;
-    for (size_t i = 0; i < FIELD_COUNT; i++) {
-        const json_t *value = json_object_get(record, fields[i].name);
-        int *rank = &ranks[fields[i].family];
-        if (value == NULL || fields[i].family == ANY)
-            continue;
-        *rank |= has(columns, fields[i].name) ? MAPPED : 0;
-        *rank |= gm_json_is_filled(value) || json_is_array(value) ? FILLED : 0;
-        best = *rank > best ? *rank : best;
-    }
-    for (size_t i = 0; i < FIELD_COUNT; i++) {
-        const char *name = fields[i].name;
-        const bool aliased = (strcmp(name, "output") == 0 && has(columns, "response")) ||
-                             (strcmp(name, "input") == 0 && has(columns, "context"));
-        const bool loses = (fields[i].family != ANY && ranks[fields[i].family] < best) ||
-                           (aliased && !has(columns, name));
-        if (!loses || !has(record, name))
-            continue;
-        if (format->chosen_fields == NULL)
-            GM_TRY(made(format->chosen_fields = json_copy((json_t *)record), err));
-        (void)json_object_del(format->chosen_fields, name);
-    }
-    return GM_OK;
-}
 
 bool gm_record_format_reads(const struct gm_record_format *format, const char *key)
 {
@@ -180,53 +76,6 @@ static enum gm_status messages_take(struct gm_record_format *format, const json_
     format->chat = true;
     GM_TRY(gm_record_json_get(record, key, JSON_ARRAY, out, err));
     return *out != NULL ? GM_OK : made(*out = json_array(), err);
-}
-
-/* The first of `keys` that is a string in the record, or NULL. */
-static const char *string_among(const json_t *record, const char *const *keys)
-{
-    while (*keys != NULL && !json_is_string(json_object_get(record, *keys)))
-        keys++;
-    return *keys;
-}
-
-/* The "columns" that would most likely make a record of the object. */
-static void columns_guess(const json_t *record, char *out, size_t size)
-{
-    static const char *const questions[] = {"instruction", "prompt", "question", "query",
-                                            "problem",     "input",  NULL};
-    static const char *const answers[] = {"output", "response", "completion",
-                                          "answer", "solution", NULL};
-    const char *question = string_among(record, questions), *name;
-    const char *answer = string_among(record, answers);
-    json_t *value;
-    (void)snprintf(out, size, "{\"instruction\": \"%s\", \"output\": \"%s\"%s}",
-                   question != NULL ? question : "question", answer != NULL ? answer : "answer",
-                   has(record, "system_prompt") ? ", \"system\": \"system_prompt\"" : "");
-    json_object_foreach((json_t *)record, name, value)
-    {
-        if (has(json_array_get(value, 0), "role") || has(json_array_get(value, 0), "from"))
-            (void)snprintf(out, size, "{\"messages\": \"%.40s\"}", name);
-    }
-}
-
-static enum gm_status unknown(const json_t *record, const char *expected, const char *columns,
-                              struct gm_error *err)
-{
-    char names[160] = "";
-    size_t at = 0;
-    const char *name;
-    json_t *value;
-    json_object_foreach((json_t *)record, name, value)
-    {
-        if (at < sizeof names - 60)
-            at += (size_t)snprintf(names + at, sizeof names - at, "%s\"%.40s\"%s",
-                                   at > 0 ? ", " : "", name, json_is_null(value) ? " (null)" : "");
-    }
-    return gm_error_set(
-        err, GM_INVALID,
-        "expected %s, found %s; \"columns\" in \"data\" can rename fields, as in %s", expected,
-        at > 0 ? names : "an empty object", columns);
 }
 
 /* ---- Alpaca ---- */
@@ -381,11 +230,12 @@ static enum gm_status supervised_find(struct gm_record_format *format, const jso
             "is the answer, set \"columns\": {\"completion\": \"text\"} in \"data\", "
             "and to learn it alone, {\"prompt\": null}");
     char columns[128];
-    columns_guess(record, columns, sizeof columns);
-    return unknown(record,
-                   "\"text\", \"messages\", \"conversations\", \"prompt\" and \"completion\", "
-                   "\"instruction\" and \"output\", or \"input_ids\"",
-                   columns, err);
+    gm_record_columns_guess(record, columns, sizeof columns);
+    return gm_record_fields_refuse(
+        record,
+        "\"text\", \"messages\", \"conversations\", \"prompt\" and \"completion\", "
+        "\"instruction\" and \"output\", or \"input_ids\"",
+        columns, err);
 }
 
 /* ---- preference pairs ---- */
@@ -476,8 +326,9 @@ static enum gm_status pair_find(struct gm_record_format *format, const json_t *r
         return messages_take(format, format->source, "messages", &format->prompt, err);
     }
     if (!has(record, "chosen") && !has(record, "rejected"))
-        return unknown(record, "\"chosen\" and \"rejected\", since the job's objective is \"dpo\"",
-                       "{\"chosen\": \"better\", \"rejected\": \"worse\"}", err);
+        return gm_record_fields_refuse(
+            record, "\"chosen\" and \"rejected\", since the job's objective is \"dpo\"",
+            "{\"chosen\": \"better\", \"rejected\": \"worse\"}", err);
     GM_TRY(text_take(format, record, "chosen", true, &format->answers[0], err));
     GM_TRY(text_take(format, record, "rejected", true, &format->answers[1], err));
     /* UltraFeedback has whole conversations, and their prompt once more as a string. */
@@ -570,7 +421,7 @@ enum gm_status gm_record_format_find(const json_t *record, const struct gm_recor
         return gm_error_set(err, GM_INVALID,
                             "this is a whole table as pandas writes it, not a record; save it with "
                             "to_json(path, orient=\"records\", lines=True)");
-    GM_TRY(fields_choose(out, record, options->columns, err));
+    GM_TRY(gm_record_fields_choose(record, options->columns, &out->chosen_fields, err));
     out->source = record = out->chosen_fields != NULL ? out->chosen_fields : record;
     GM_TRY(preference ? pair_find(out, record, has_template, err)
                       : supervised_find(out, record, has_template, err));

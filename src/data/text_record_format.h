@@ -2,7 +2,7 @@
 #ifndef GM_DATA_TEXT_RECORD_FORMAT_H
 #define GM_DATA_TEXT_RECORD_FORMAT_H
 
-#include "data/text_record.h"
+#include "data/text_record_fields.h"
 #include "data/text_record_notes.h"
 
 enum { GM_RECORD_FIELDS_MAX = 18 };
@@ -32,8 +32,5 @@ enum gm_status gm_record_format_find(const json_t *record, const struct gm_recor
 void gm_record_format_fini(struct gm_record_format *format);
 
 bool gm_record_format_reads(const struct gm_record_format *format, const char *key);
-
-/* The name that the user's files have for a field. */
-const char *gm_record_column_name(const json_t *columns, const char *field);
 
 #endif

@@ -29,10 +29,7 @@ static enum gm_status string_parse(const json_t *string, const char *key, json_t
     const enum gm_status status =
         gm_json_decode(gm_json_bytes(string), JSON_DECODE_ANY | JSON_ALLOW_NUL,
                        GM_JSON_MEMORY_SMALL, out, &line, err);
-    return status == GM_OK
-               ? GM_OK
-               : gm_error_at(err, status, "the string \"%s\" must be JSON (json.dumps in Python)",
-                             key);
+    return status == GM_OK ? GM_OK : gm_error_at(err, status, "the string \"%s\"", key);
 }
 
 enum gm_status gm_record_json_get(const json_t *record, const char *key, json_type type,

@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 #include "base/plain_text.h"
-#include "data/text_record_format.h"
+#include "data/text_record_fields.h"
 #include "text/chat_json.h"
 
 enum { UNREAD_NAMES_MAX = 32 };

@@ -1,6 +1,6 @@
 # The program as people run it. What reads foreign bytes goes through the address sanitizer, what starts
 # threads through the other.
-foreach(part usage inputs join simulate tokens fraud price pull)
+foreach(part usage inputs join simulate tokens fraud price pull pull_tls)
   gm_script_test(NAME cli_${part} SCRIPT ${part}.sh ARGS $<TARGET_FILE:gradmill> LABELS asan)
 endforeach()
 gm_script_test(NAME cli_simulate_segments SCRIPT simulate_segments.sh ARGS $<TARGET_FILE:gradmill> LABELS asan)

@@ -1,4 +1,4 @@
-"""A model hub on the loopback that answers as huggingface.co does: hub_server.py FOLDER
+"""A model hub on the loopback that answers as huggingface.co does: hub_server.py FOLDER [CERT KEY]
 
 FOLDER/ORG/NAME is the branch main of a model, and FOLDER/ORG/NAME@TAG one of its tags. A file that
 is kept in git is a relative 307 to /api/resolve-cache/, which names the hash but not the size. A
@@ -16,6 +16,7 @@ import http.server
 import json
 import math
 import pathlib
+import ssl
 import sys
 import threading
 import time
@@ -223,6 +224,10 @@ class Port(http.server.ThreadingHTTPServer):
 
 
 hub = Port(("127.0.0.1", 0), Server)
+if len(sys.argv) > 2:
+    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    tls.load_cert_chain(*sys.argv[2:])
+    hub.socket = tls.wrap_socket(hub.socket, server_side=True)
 store = Port(("127.0.0.1", 0), Server)
 threading.Thread(target=store.serve_forever, daemon=True).start()
 print(hub.server_port, flush=True)

@@ -18,6 +18,18 @@ expect 0 '"model":"good/tiny","folder":"/' pull good/tiny --json --revision refs
 [ "$(gets ' GET ')" = 0 ] || fail "what was there was fetched again"
 [ -f ${cache}good--tiny/refs/refs/pr/1 ] || fail "the branch was not kept"
 
+# The config is looked at first. A field that a job can override is no reason to stop.
+grep -q 'hidden_size: is missing; a job can override that' said.txt || fail "a fault of the config was not told"
+model good/other
+echo '{"model_type": "gpt_oss"}' >hub/good/other/config.json
+: >hub/log
+expect 3 'no weights were downloaded.*"gpt_oss" is not supported' pull good/other
+[ "$(gets safetensors)" = 0 ] || fail "the weights of a model that cannot be trained were asked for"
+model good/pieces
+printf '\377' >hub/good/pieces/tokenizer.model
+expect 0 good--pieces pull good/pieces
+cmp hub/good/pieces/tokenizer.model "${cache}good--pieces/snapshots/$revision/tokenizer.model"
+
 # Other forms of the same answer: through a renamed repository, without redirects, with redirects that
 # say less, without Content-Length, and only at the third try.
 for org in renamed mirror terse unsized busy; do

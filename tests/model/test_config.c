@@ -174,13 +174,13 @@ static const struct {
      "\"dropout\": 0 in the job's \"train\")"},
     {"{" LLAMA ",\"rope_parameters\":{\"partial_rotary_factor\":0.7}}",
      "config.json:1: rope_parameters.partial_rotary_factor: 0.7 is not supported (expected 1)"},
-    {"{" LLAMA ",\"auto_map\":{}}",
-     "config.json:1: auto_map: {} is not supported (expected null)"},
+    {"{" LLAMA ",\"is_causal\":false}",
+     "config.json:1: is_causal: false is not supported (expected true)"},
     {"{" GPT2 "}",
      "config.json:1: resid_pdrop: 0.1: dropout is not supported (expected 0, or "
      "\"dropout\": 0 in the job's \"train\")"},
-    {"{" GPT2 NO_DROPOUT ",\n\"n_embed\":8}",
-     "config.json:2: n_embed: unknown field, did you mean \"n_embd\"?"},
+    {"{" CONVNET ",\n\"kernal\":3}",
+     "config.json:2: kernal: unknown field, did you mean \"kernel\"?"},
     {"{" GPT2 NO_DROPOUT ",\n\n\"activation_function\":\"tanh\"}",
      "config.json:3: activation_function: \"tanh\" is not supported (expected "
      "relu|gelu|gelu_new|gelu_pytorch_tanh|silu)"},
@@ -210,12 +210,9 @@ static const struct {
      "config.json:1: rope_scaling.low_freq_factor: is missing"},
     {"{" LLAMA ",\"rope_parameters\":{\"rope_type\":\"default\",\"factor\":8}}",
      "config.json:1: rope_parameters.factor: 8 is not supported (expected 1)"},
-    {"{" LLAMA ",\"rope_interleaved\":true}",
-     "config.json:1: rope_interleaved: true is not supported (expected false)"},
     {"{" LLAMA ",\"attention_dropout\":0.2}",
      "config.json:1: attention_dropout: 0.2: dropout is not supported (expected 0, or "
      "\"dropout\": 0 in the job's \"train\")"},
-    {"{" LLAMA ",\"sliding_window\":128}", "config.json:1: sliding_window: unknown field"},
     {"{\"model_type\":\"gradmill-mlp\",\"inputs\":4,\"outputs\":2,\"hidden\":[3,0]}",
      "config.json:1: hidden[1]: 0 is out of range (expected 1 to 1048576)"},
     {"{" CONVNET ",\"kernel\":4}",
@@ -238,6 +235,29 @@ Test(config, what_cannot_be_computed_is_refused_by_name)
         cr_assert_null(model);
         cr_assert_str_eq(err.text, refusals[i].message);
     }
+}
+
+Test(config, what_transformers_ignores_is_warned_of_by_name)
+{
+    static const char text[] =
+        "{" LLAMA ",\"auto_map\":{},\"rope_interleaved\":true,\"head_dims\":8}";
+    struct gm_warnings warnings = {""};
+    struct gm_json *doc;
+    struct gm_model *model;
+    cr_assert_eq(gm_json_parse("a/config.json",
+                               (struct gm_bytes){(const uint8_t *)text, strlen(text)}, &doc, NULL),
+                 GM_OK);
+    doc->warnings = &warnings;
+    cr_assert_eq(gm_model_new(doc, false, &model, NULL), GM_OK);
+    cr_assert_str_eq(
+        warnings.text,
+        "warning: config.json: head_dims is ignored, as it is by transformers; did you mean "
+        "\"head_dim\"?\n"
+        "warning: config.json: auto_map is ignored, as it is by transformers; the code that it "
+        "names is never run\n"
+        "warning: config.json: rope_interleaved is ignored, as it is by transformers\n");
+    gm_model_free(model);
+    gm_json_free(doc);
 }
 
 Test(config, dropout_may_be_switched_off_by_the_job)
