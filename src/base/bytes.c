@@ -48,7 +48,7 @@ void gm_buf_append(struct gm_buf *buf, const void *data, size_t size_bytes)
 
 uint8_t *gm_buf_extend(struct gm_buf *buf, size_t size_bytes)
 {
-    if (!buf_reserve(buf, size_bytes))
+    if (!buf_reserve(buf, size_bytes) || buf->data == NULL) /* even NULL + 0 is undefined */
         return NULL;
     uint8_t *room = buf->data + buf->size_bytes;
     buf->size_bytes += size_bytes;

@@ -45,7 +45,7 @@ int main(int argc, char **argv)
     struct gm_record_reader *reader;
     char *line = NULL;
     size_t room = 0;
-    if (argc != 4 || gm_model_files_open_with(argv[1], argv[2], &model, &err) != GM_OK) {
+    if (argc != 4 || gm_model_files_open_with(argv[1], NULL, argv[2], &model, &err) != GM_OK) {
         (void)fprintf(stderr, "record_tokens: %s\n", err.text);
         return 2;
     }

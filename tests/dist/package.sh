@@ -39,7 +39,7 @@ grep -q '^SYNOPSIS' "$work/page" || fail "the manual page is empty"
 # shellcheck disable=SC2016 # for the other shell
 there bash -c '. /usr/share/bash-completion/completions/gradmill
     COMP_WORDS=(gradmill wor) COMP_CWORD=1 && _gradmill && echo "${COMPREPLY[@]}"
-    COMP_WORDS=(gradmill worker --max-t) COMP_CWORD=2 && _gradmill && echo "${COMPREPLY[@]}"' >"$work/said"
+    COMP_WORDS=(gradmill worker --max-te) COMP_CWORD=2 && _gradmill && echo "${COMPREPLY[@]}"' >"$work/said"
 [ "$(paste -sd ' ' "$work/said")" = "worker --max-temperature" ] || fail "completed to $(cat "$work/said")"
 
 unit=/usr/lib/systemd/system/gradmill-worker.service
