@@ -187,7 +187,7 @@ const struct gm_selftest_answer gm_selftest_answers[] = {
      .op = GM_OP_MERGE_LORA, /* its operand is the beginning of this tensor */
      .inputs = {{.rank = 2, .dims = {43, 70}, .span = 1, .centre = 127, .widened = true}},
      .attrs = {5, TENTH, 0}},
-    {.name = "merging into f16, with subnormal results",
+    {.name = "merging into subnormal f16",
      .expected = UINT64_C(0x3d46c58951ade69e),
      .op = GM_OP_MERGE_LORA,
      .inputs = {{.rank = 2, .dims = {43, 70}, .span = 1, .centre = 127, .widened = true}},

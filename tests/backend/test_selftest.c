@@ -145,7 +145,7 @@ Test(selftest, the_reason_names_the_answer_that_was_wrong)
         {GM_OP_RANDOM_NORMAL, "log"},
         {GM_OP_ADAMW, "adamw"},
         {GM_OP_SILU_GRAD, "gradient of silu"},
-        {GM_OP_MERGE_LORA, "merging an adapter"},
+        {GM_OP_MERGE_LORA, "merging an adapter, merging into subnormal f16"},
     };
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         char reason[GM_DEVICE_REASON_SIZE];

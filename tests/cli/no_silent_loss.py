@@ -443,6 +443,13 @@ class Configs(Case):
         self.assertEqual(self.train("out")["params"], plain)
         self.saw("model_name is ignored", "auto_map is ignored", "attention_factor")
 
+    def test_a_field_that_only_gradmill_reads_is_named(self):
+        os.remove("base/model.safetensors")
+        config = {"model_type": "olmo3", "rope_parameters": {"rope_type": "linear", "factor": 2}}
+        job(model={"config": config})
+        self.dry()
+        self.saw("rope_parameters names no type of layer")
+
     def test_a_refused_field_is_overridden_as_the_message_says(self):
         job()
         plain = self.train("plain")["params"]

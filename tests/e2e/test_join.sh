@@ -5,7 +5,7 @@
 market_open "$(realpath "$1")"
 job_write sweep 100000 1 0
 job_write single 100000 1 0
-broker_start
+broker_start --segments never
 line="broker $(key_hex broker) at $address"
 cd "$dir" || exit 1
 

@@ -26,9 +26,13 @@ DELTA = {f"linear_{kind}_head_dim": 4 for kind in ("key", "value")}
 DELTA |= {"linear_num_key_heads": 2, "linear_num_value_heads": 4, "head_dim": 16}
 GEMMA = {"head_dim": 8, "sliding_window": 3, "sliding_window_pattern": 2}
 GPT2 = {"n_embd": 16, "n_layer": 2, "n_head": 2, "n_positions": 64, "vocab_size": 256}
+YARN = {"rope_type": "yarn", "factor": 4.0, "original_max_position_embeddings": 16}
+LONGROPE = {"rope_type": "longrope", "short_factor": [1.0, 1.5], "long_factor": [3.0, 9.0]}
 FAMILIES = {
     "gpt2": GPT2 | IDS,
-    **dict.fromkeys(("llama", "phi3", "olmo2", "granite"), SIZES | IDS),
+    "llama": SIZES | IDS | {"rope_parameters": LONGROPE},
+    "granite": SIZES | IDS | {"rope_parameters": YARN | {"factor": 2.0}},
+    **dict.fromkeys(("phi3", "olmo2"), SIZES | IDS),
     **dict.fromkeys(("mistral", "olmo3"), SIZES | IDS | {"sliding_window": 3}),
     **dict.fromkeys(("qwen2", "qwen3"), SIZES | IDS | SLIDING | {"max_window_layers": 1}),
     "smollm3": SIZES | IDS | SLIDING,
@@ -37,7 +41,6 @@ FAMILIES = {
 }
 # Of these only the outer fields are tried. No text reaches their vision towers.
 WRAPPERS = {"gemma3": "gemma3_text", "qwen3_5": "qwen3_5_text"}
-YARN = {"rope_type": "yarn", "factor": 4.0, "original_max_position_embeddings": 16}
 OTHER = {
     **dict.fromkeys(("hidden_act", "hidden_activation", "activation_function"), "relu"),
     **dict.fromkeys(("rms_norm_eps", "layer_norm_epsilon"), 0.1),
@@ -77,6 +80,8 @@ def changed(kind, name, value):
     if name == "layer_types":
         other = "linear_attention" if "qwen3_5" in kind else "sliding_attention"
         return ["full_attention", other, other, "full_attention"]
+    if name == "rope_parameters" and kind in ("olmo3", "gemma3_text"):
+        return {"full_attention": YARN, "sliding_attention": {"rope_type": "default"}}
     if name in OTHER | STRANGERS:
         return (OTHER | STRANGERS)[name]
     if isinstance(value, bool):

@@ -16,7 +16,7 @@ import tempfile
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parent / "cli"))
-from tiny_chat import CHATS, MARKS, job, model, read, said, tokenizer, write  # noqa: E402
+from tiny_chat import CHATS, MARKS, job, model, read, said, tokenizer, write
 
 program, name = os.path.abspath(sys.argv[1]), sys.argv[2]
 train = [program, "train", "job.json", "--json", "--keep-checkpoints", "0", "--out"]

@@ -69,6 +69,11 @@ static enum gm_status ropes_read(struct source *s, struct gm_decoder *c, struct 
     const size_t typed = (size_t)(full != NULL) + (size_t)(sliding != NULL);
     if (c->sliding_rope.rope_theta == 0)
         return rope_read(s, c, all, "rope_parameters", &c->rope, err);
+    if (typed == 0 && json_object_size(all) > 0)
+        gm_warn(s->doc->warnings,
+                "config.json: rope_parameters names no type of layer, so transformers ignores it, "
+                "but Gradmill applies it to the full layers; for both to agree, override it with "
+                "the same settings under \"full_attention\"");
     if (typed == 0)
         GM_TRY(rope_read(s, c, all, "rope_parameters", &c->rope, err));
     else if (typed < json_object_size(all))

@@ -6,7 +6,6 @@ import re
 import subprocess
 
 import pytest
-
 from conftest import CHATS, Server
 
 SOURCES = pathlib.Path(__file__).parents[3]

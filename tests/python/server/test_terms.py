@@ -13,7 +13,7 @@ def test_values_and_advice_are_the_requests(server):
     method = {"type": "dpo", "dpo": {"hyperparameters": SMALL | {"context_length": 16}}}
     job = server.wait(server.create(server.upload(PAIRS), method=method))
     assert job.hyperparameters.context_length == 16
-    told = events(server, server.wait(server.create(hyperparameters={"context_length": 19})))
+    told = events(server, server.wait(server.create(hyperparameters={"context_length": 16})))
     assert "(context_length)" in told
     assert '"seq"' not in told
     assert "step 0" not in told
