@@ -416,7 +416,8 @@ enum gm_status gm_record_format_find(const json_t *record, const struct gm_recor
 {
     const bool has_template = json_object_get(options->model->templates, "default") != NULL;
     const bool preference = options->preference;
-    *out = (struct gm_record_format){.options = options, .noted = noted};
+    *out = (struct gm_record_format){.options = options};
+    out->noted = noted;
     if (is_data_frame(record))
         return gm_error_set(err, GM_INVALID,
                             "this is a whole table as pandas writes it, not a record; save it with "

@@ -20,10 +20,10 @@ expect 0 '"model":"good/tiny","folder":"/' pull good/tiny --json --revision refs
 
 # The config is looked at first. A field that a job can override is no reason to stop.
 grep -q 'hidden_size: is missing; a job can override that' said.txt || fail "a fault of the config was not told"
-model good/other
-echo '{"model_type": "gpt_oss"}' >hub/good/other/config.json
+model good/experts
+echo '{"model_type": "gpt_oss"}' >hub/good/experts/config.json
 : >hub/log
-expect 3 'no weights were downloaded.*"gpt_oss" is not supported' pull good/other
+expect 3 'no weights were downloaded.*"gpt_oss" is not supported' pull good/experts
 [ "$(gets safetensors)" = 0 ] || fail "the weights of a model that cannot be trained were asked for"
 model good/pieces
 printf '\377' >hub/good/pieces/tokenizer.model

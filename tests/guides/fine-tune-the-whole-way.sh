@@ -9,7 +9,8 @@ fi
 . tests/guides/reader.sh
 reader_open "$1"
 ln -s "$sources/examples" examples
-reader_follow fine-tune-a-model.md -e 's/"seq": 64, "batch": 8/&, "steps": 6, "eval_every": 6/' -e '/^gradmill merge/q'
+reader_follow fine-tune-a-model.md -e 's/"seq": 64, "batch": 8/&, "steps": 6, "eval_every": 6/' \
+    -e '/^gradmill merge/q'
 ! grep -q warning "$dir/reader.log" || fail "the guide's commands were warned: $(grep warning "$dir/reader.log")"
 
 "$GM_PYTHON" "$sources/tests/guides/reward_margin.py" keeper-nf4 keeper-dpo keeper-merged pairs.jsonl ||

@@ -104,8 +104,8 @@ def test_chat(server, done):
     assert chat("tiny").choices == chat(PUBLISHED).choices != answer.choices
     with refused(400, "window"):
         chat(messages=[said("user", "tide " * 100)], stream=True)
-    with refused(400, "top_p: it is not supported"):
-        chat(top_p=0.5)
+    with refused(400, "presence_penalty: it is not supported"):
+        chat(presence_penalty=0.5)
     with chat(stream=True, max_tokens=ENDLESS, temperature=0) as abandoned:
         next(abandoned)
     assert chat().choices == answer.choices
