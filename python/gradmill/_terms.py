@@ -53,6 +53,8 @@ def fields(message: str, known: Mapping[str, str]) -> str:
     keywords = {field: name for name, field in known.items()}
 
     def path(found: re.Match[str]) -> str:
+        if not {found[2], found[2].rpartition(".")[0]} & keywords.keys():
+            return found[0]  # it may be the name of a file
         if found[1] and found[2] in keywords:
             return f'{found[1]}"{keywords[found[2]]}"'
         return (found[1] or "") + _assignment(keywords, found[2], "")

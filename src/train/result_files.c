@@ -12,6 +12,7 @@
 #include "model/fingerprint.h"
 #include "model/wrapper.h"
 #include "text/tokenizer.h"
+#include "train/result_sentencepiece.h"
 
 enum { FILE_MAX = 64 << 20 };
 
@@ -447,6 +448,7 @@ enum gm_status gm_result_files_remove(const char *folder, struct gm_error *err)
             GM_TRY(gm_result_file_remove(folder, names[i], err));
     }
     GM_TRY(gm_result_files_adapter_remove(folder, err));
+    GM_TRY(gm_result_file_remove(folder, gm_sentencepiece_file, err));
     GM_TRY(gm_result_file_remove(folder, "config.json", err));
     return gm_result_file_remove(folder, "model.safetensors", err);
 }

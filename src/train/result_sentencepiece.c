@@ -4,7 +4,6 @@
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "base/file.h"
 #include "base/mem.h"
@@ -52,7 +51,7 @@ static bool pulled_find(const char *folder, struct gm_buf *out, struct gm_warnin
         file_read(folder, "tokenizer.json", &tokenizer) && tokenizer.size_bytes > 0 &&
         memmem(tokenizer.data, tokenizer.size_bytes, byte_token, strlen(byte_token)) != NULL;
     const bool found = wanted && cache_search(gm_buf_view(&tokenizer), out);
-    if (wanted && !found)
+    if (wanted && !found && !file_read(folder, gm_sentencepiece_file, out))
         gm_warn(warnings,
                 "%s lacks the base model's %s, which is not on this machine; copy it there before "
                 "you convert the model to GGUF",
@@ -74,8 +73,6 @@ enum gm_status gm_sentencepiece_copy(const char *folder, const char *adapter, co
                                      : pulled_find(folder, &bytes, warnings));
     const enum gm_status status =
         found ? gm_file_write(path, 0644, gm_buf_view(&bytes), err) : GM_OK;
-    if (!found)
-        (void)unlink(path); /* that of an earlier result */
     gm_buf_fini(&bytes);
     gm_mem_free(path);
     return status;

@@ -291,6 +291,12 @@ class Resuming(Case):
         self.assertEqual(self.train("out", "--overwrite"), self.train("fresh"))
         self.assertEqual(set(os.listdir("out")), {"notes.txt", *os.listdir("fresh")})
         self.train("base", "--overwrite", code=4)
+        job(train={"save_every": 1})
+        self.train("saved")
+        shutil.copytree("saved/checkpoint-2", "killed/checkpoint-2")
+        job()
+        self.train("killed", "--overwrite")
+        self.assertNotIn("checkpoint-2", os.listdir("killed"))
         job()
         self.train("adapter")
         self.run_("merge", "adapter", "--out", "merged")
@@ -481,6 +487,9 @@ class Configs(Case):
 
     def test_sentencepieces_file_is_carried_without_changing_a_hash(self):
         job()
+        write("mine/tokenizer.model", "mine")
+        self.train("mine")
+        self.assertEqual(pathlib.Path("mine/tokenizer.model").read_text(), "mine")
         self.train("without")
         pathlib.Path("base/tokenizer.model").write_bytes(b"\xff\0\xfe")
         self.train("with")

@@ -304,7 +304,8 @@ static enum gm_status folder_open(struct train *train, struct gm_error *err)
                           err));
     train->replaces = overwrite && (access(train->dir.model, F_OK) == 0 ||
                                     access(train->dir.adapter, F_OK) == 0 ||
-                                    access(train->dir.checkpoint, F_OK) == 0);
+                                    access(train->dir.checkpoint, F_OK) == 0 ||
+                                    gm_saver_newest(&(struct gm_saver){.out = out}) != 0);
     return gm_blob_store_open(train->dir.blobs, 0, &train->store, err);
 }
 

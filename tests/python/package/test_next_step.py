@@ -76,6 +76,8 @@ def test_advice_names_keywords(job, caplog):
     with caplog.at_level(logging.WARNING):
         assert gradmill.dry_run(**{**job, "data": pairs}, objective="dpo")["seq"] == job["seq"]
     assert 'set columns={"instruction": "prompt"}.' in caplog.text
+    with pytest.raises(gradmill.InputError, match='found "data.csv", "--out"'):
+        gradmill.dry_run(**{**job, "data": [{"data.csv": 1, "--out": 2}]})
 
 
 def test_a_table_means_the_same_by_path_as_a_frame_and_in_parquet(job, chats, caplog):
