@@ -208,13 +208,17 @@ void gm_call_warn(struct gm_call *call, const struct gm_warnings *warnings)
 
 /* ---- waking work that waits ---- */
 
+/* It lasts until it is joined, so a process that is ended while it drains leaks no thread. */
 static void *waker_main(void *arg)
 {
     gradmill_context *context = arg;
-    while (!atomic_load(&context->cancelled) && !atomic_load(&context->waker.ending))
+    for (bool woken = false; !atomic_load(&context->waker.ending);) {
+        if (!woken && atomic_load(&context->cancelled)) {
+            context->waker.wake(context->waker.ctx);
+            woken = true;
+        }
         (void)sem_wait(&context->changed);
-    if (!atomic_load(&context->waker.ending))
-        context->waker.wake(context->waker.ctx);
+    }
     return NULL;
 }
 
