@@ -10,6 +10,7 @@ import math
 import os
 import re
 import sys
+import urllib.parse
 import uuid
 from collections.abc import Iterator, Mapping
 from typing import IO, Any
@@ -106,6 +107,23 @@ def _parquet_files(pattern: str) -> list[str]:
     return [path for path in files if path not in others]
 
 
+def _partition(path: str, pattern: str) -> dict[str, str | None]:
+    """A partitioned table has some of its columns in the names of folders, as in label=1/."""
+    folders = [name for name in path.split(os.sep)[:-1] if name not in pattern.split(os.sep)]
+    pairs = (map(urllib.parse.unquote, name.split("=", 1)) for name in folders if "=" in name)
+    return {key: None if value == "__HIVE_DEFAULT_PARTITION__" else value for key, value in pairs}
+
+
+def _frame_rows(what: str, frame: Any) -> Iterator[Any]:
+    """An index with a name is a column, as it is in the frame's Parquet or CSV file."""
+    named = [name for name in frame.index.names if name is not None and name not in frame.columns]
+    frame = frame.reset_index(named) if named else frame
+    names = list(frame.columns)
+    if len(set(names)) < len(names):
+        raise error("INVALID", f"{what}: two columns have the same name")
+    return (dict(zip(names, row)) for row in frame.itertuples(index=False, name=None))
+
+
 def _parquet_rows(pattern: str) -> Iterator[Any]:
     paths = _parquet_files(pattern)
     try:
@@ -113,10 +131,11 @@ def _parquet_rows(pattern: str) -> Iterator[Any]:
     except ImportError:
         raise error("UNSUPPORTED", f"{pattern}: Parquet needs `pip install pyarrow`") from None
     for path in paths:
+        outer = _partition(path, pattern)
         try:
             with pyarrow.parquet.ParquetFile(path, pre_buffer=False, buffer_size=1 << 20) as file:
                 for batch in file.iter_batches(_PARQUET_BATCH_ROWS):
-                    yield from batch.to_pylist()
+                    yield from (outer | row for row in batch.to_pylist())
         except (pyarrow.ArrowException, OSError) as cause:
             raise error("INVALID", f"{path}: {cause}") from None
 
@@ -125,10 +144,7 @@ def _rows(what: str, data: Any) -> Any:
     if is_parquet(data):
         return _parquet_rows(os.fsdecode(data))
     if _is_a(data, "pandas", "DataFrame"):
-        names = list(data.columns)
-        if len(set(names)) < len(names):
-            raise error("INVALID", f"{what}: two columns have the same name")
-        return (dict(zip(names, row)) for row in data.itertuples(index=False, name=None))
+        return _frame_rows(what, data)
     if _is_a(data, "polars", "DataFrame"):  # iterating over it would give the columns
         return data.iter_rows(named=True)
     if not isinstance(data, (bytes, Mapping)):
@@ -142,7 +158,7 @@ def _rows(what: str, data: Any) -> Any:
     )
 
 
-def _line(row: Any) -> bytes:
+def _line(row: Any, columns: Mapping[str, Any]) -> bytes:
     if isinstance(row, str):
         row = {"text": row}
     if not isinstance(row, Mapping):
@@ -152,12 +168,15 @@ def _line(row: Any) -> bytes:
         try:
             record[str(name)] = plain(value)
         except (TypeError, RecursionError) as cause:
-            raise TypeError(f'"{name}": {cause}') from None
+            if columns.get(name, name) is not None or name in columns.values():
+                advice = f'columns={{"{name}": None}} leaves it out'
+                raise TypeError(f'"{name}": {cause}; {advice}') from None
     return json.dumps(record, ensure_ascii=False).encode() + b"\n"
 
 
-def write(what: str, data: Any, file: IO[bytes], progress: Progress) -> None:
-    """Row N, counted from 0, becomes line N + 1."""
+def write(what: str, data: Any, file: IO[bytes], progress: Progress, columns: Any = None) -> None:
+    """Row N, counted from 0, becomes line N + 1. `columns` is the job's."""
+    columns = columns if isinstance(columns, Mapping) else {}
     count = 0
     try:
         for row in _rows(what, data):
@@ -169,7 +188,7 @@ def write(what: str, data: Any, file: IO[bytes], progress: Progress) -> None:
                     'or pattern, such as "data/*.jsonl"',
                 )
             try:
-                file.write(_line(row))
+                file.write(_line(row, columns))
             except (TypeError, ValueError) as cause:
                 raise error("INVALID", f"{what}, row {count}: {cause}") from None
             count += 1

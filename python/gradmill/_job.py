@@ -2,21 +2,18 @@
 
 from __future__ import annotations
 
-import contextlib
 import difflib
-import filecmp
-import itertools
+import glob
 import json
 import numbers
 import os
 import re
 import tempfile
-import uuid
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
-from typing import IO, Any
+from typing import Any
 
-from . import _data, _library, _terms
+from . import _data, _folder, _library, _terms
 from ._errors import Error, error
 from ._library import Record, StrPath, options, text
 from ._progress import Progress
@@ -54,15 +51,18 @@ def _get(job: Record, field: str) -> Any:
 
 
 def _put(job: Record, field: str, value: Any) -> None:
-    """None removes the field."""
+    """None removes the field, but in an override it stays, to remove it from the base's config."""
     *parents, last = field.split(".")
-    if value is None and _get(job, field) is None:
+    removes = value is None and not field.startswith("model.config.")
+    if removes and _get(job, field) is None:
         return
     for name in parents:
+        if name == "objective" and isinstance(job.get(name), str):
+            job[name] = {"name": job[name]}
         job = job.setdefault(name, {})
         if not isinstance(job, dict):
             raise error("USAGE", f'{field}: "{name}" is not an object')
-    if value is None:
+    if removes:
         del job[last]
     else:
         job[last] = value
@@ -120,7 +120,8 @@ def _setting(field: str, value: Any) -> Any:
     try:
         result = _data.plain(value)
     except TypeError as cause:
-        raise error("USAGE", f"{field}: {cause}") from None
+        advice = '; give a dict such as {"rank": 16, "alpha": 32}' if field == "adapter" else ""
+        raise error("USAGE", f"{field}: {cause}{advice}") from None
     if result is None and value is not None:
         raise error("USAGE", f"{field}: {value} is not a valid value")
     return result
@@ -129,8 +130,8 @@ def _setting(field: str, value: Any) -> Any:
 def _hint(keyword: str, known: Sequence[str]) -> str:
     """The library knows what transformers, TRL and PEFT call our fields, so it is asked first."""
     with tempfile.NamedTemporaryFile("w", suffix=".json") as job:
-        # To TRL, a model is the base. Under this name the library would take it for a section.
-        json.dump({"model_name" if keyword == "model" else keyword: 0}, job)
+        # At the top of a job file these two mean something else, so their synonyms are asked for.
+        json.dump({{"model": "model_name", "bf16": "fp16"}.get(keyword, keyword): 0}, job)
         job.flush()
         try:
             _library.call("train", text(job.name), options({"dry_run": True}))
@@ -147,18 +148,6 @@ def _hint(keyword: str, known: Sequence[str]) -> str:
 def _in_rows(message: str, path: Path, what: str) -> str:
     place = rf"{re.escape(str(path))}(?::(\d+)(?::\d+)?)?"
     return re.sub(place, lambda at: f"{what}, row {int(at[1]) - 1}" if at[1] else what, message)
-
-
-def _numbered(folder: Path, name: str) -> Iterator[Path]:
-    yield folder / name
-    for number in itertools.count(2):
-        yield folder / name.replace(".", f"-{number}.", 1)
-
-
-def latest(folder: Path) -> Path:
-    """The job file of the last run in the folder."""
-    found = itertools.takewhile(Path.exists, _numbered(folder, "job.json"))
-    return [folder / "job.json", *found][-1]
 
 
 class JobFile:
@@ -180,7 +169,6 @@ class JobFile:
         self._progress = progress
         self._rows: Record = {}
         self._row_files: dict[str, Path] = {}
-        self._created: list[Path] = []
         self._job = _read(Path(path)) if path is not None else {}
         changes = self._changes({k: v for k, v in keywords.items() if v is not None})
         self._source = Path(path) if path is not None and not (changes or self._rows) else None
@@ -191,6 +179,7 @@ class JobFile:
         if self._rows and _get(self._job, "data.kind") not in (None, "text"):
             raise error("USAGE", 'rows need "data.kind": "text"; other kinds take a path')
         self.path = Path()
+        self.files = _folder.Files(Path())
 
     def _changes(self, given: Record) -> Record:
         if "data" in given:
@@ -208,7 +197,7 @@ class JobFile:
             raise error("USAGE", 'set: expected a dict such as {"train.seed": 2}')
         changes.update(given.get("set", {}))
         return {
-            field: _data.plain(value) if field in _WITH_NULLS else _setting(field, value)
+            field: _data.plain(value) if field.startswith(_WITH_NULLS) else _setting(field, value)
             for field, value in changes.items()
         }
 
@@ -232,45 +221,41 @@ class JobFile:
         name = re.sub(r"[^A-Za-z0-9._-]+", "-", base).lstrip(".-")[:64] or "job"
         self._job = {"name": name, **self._job}
 
-    @contextlib.contextmanager
-    def _new(self, folder: Path, name: str) -> Iterator[IO[bytes]]:
-        """Writes a file and sets self.path. It never replaces one: an earlier run may need it."""
-        partial = folder / f".{name}.{uuid.uuid4().hex}"
-        try:
-            with partial.open("xb") as file:
-                yield file
-            for self.path in _numbered(folder, name):
-                if not os.path.lexists(self.path):
-                    self._created.append(self.path)
-                    partial.rename(self.path)
-                    break
-                if filecmp.cmp(partial, self.path, shallow=False):
-                    break
-        finally:
-            partial.unlink(missing_ok=True)
-
-    def write(self, folder: Path) -> None:
+    def write(self, folder: Path, overwrite: bool = False) -> None:
         folder.mkdir(parents=True, exist_ok=True)
+        self.files = _folder.Files(folder)
         if self._source is not None and self._source.resolve().parent == folder.resolve():
             self.path = self._source
             return
+        if overwrite:
+            self.files.set_aside(self._inputs())
+        columns = _get(self._job, "data.columns")
         for what, rows in self._rows.items():
-            with self._new(folder, f"{what}.jsonl") as file:
-                _data.write(what, rows, file, self._progress)
-            self._row_files[what] = self.path
-            _put(self._job, FIELDS[what], self.path.name)
-        with self._new(folder, "job.json") as file:
+            with self.files.new(f"{what}.jsonl") as file:
+                _data.write(what, rows, file, self._progress, columns)
+            self._row_files[what] = self.files.used[-1]
+            _put(self._job, FIELDS[what], self.files.used[-1].name)
+        with self.files.new("job.json") as file:
             file.write(text(json.dumps(self._job, indent=2, ensure_ascii=False) + "\n"))
+        self.path = self.files.used[-1]
 
-    def discard(self) -> None:
-        """Removes the files that `write` has added."""
-        for path in self._created:
-            path.unlink(missing_ok=True)
+    def _inputs(self) -> list[Path]:
+        """The files that the job reads, apart from its rows."""
+        patterns = (
+            _get(self._job, FIELDS[w]) for w in ("data", "validation") if w not in self._rows
+        )
+        found = [] if self._source is None else [self._source]
+        for pattern in (p for p in patterns if isinstance(p, str)):
+            pattern = re.sub(r"\\(.)", lambda escaped: glob.escape(escaped[1]), pattern)
+            found += map(Path, glob.glob(pattern, recursive=True))
+        return found
 
     def _reworded(self, message: str) -> str:
         """Names rows and keywords, since the user has not written these files."""
         for what, path in self._row_files.items():
             message = _in_rows(message, path, what)
+            renamed = rf'{FIELDS[what]} was "{what}[-\d]*\.jsonl" and is "{re.escape(path.name)}"'
+            message = re.sub(renamed, f"the rows of {what}= have changed", message)
         if self._source is None:
             message = re.sub(rf"{re.escape(str(self.path))}(:\d+)*: ", "", message)
         return _terms.fields(message, FIELDS) if self._of_keywords else message

@@ -9,15 +9,23 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, TypeVar
 
-from . import _data, _job
+from . import _data, _folder, _job
 from ._errors import error
-from ._library import Handle, Listener, Record, StrPath, call, options, text
+from ._library import Handle, Listener, Record, StrPath, call, logger, options, text
 from ._progress import Callback, Progress
 
 TRAIN_OPTIONS = (
     *("keep_checkpoints", "merge", "half", "overwrite", "profile_out"),
     *("device", "backend", "threads", "level", "memory", "host_memory", "reserve_memory"),
 )
+
+# What transformers calls the options of generation.
+_SAMPLING_HINTS = {
+    "do_sample": "temperature=0 is greedy",
+    "max_new_tokens": 'did you mean "tokens"?',
+    "max_tokens": 'did you mean "tokens"?',
+    "enable_thinking": 'chat takes chat_template_kwargs={"enable_thinking": ...}',
+}
 
 _Self = TypeVar("_Self", bound="Closing")
 
@@ -82,17 +90,21 @@ def train(
     settings = {**settings, **stopped.get("options", {}), **given}
     if resume and job is None and not settings.keys() & {"base", "data", "set"}:
         last = folder / Path(stopped.get("job_file", "")).name
-        job = last if last.is_file() else _job.latest(folder)
+        job = last if last.is_file() else _folder.latest_job(folder)
     watch = Progress(progress, cancel, on_event, callback)
     job_file = _job.JobFile(job, settings, TRAIN_OPTIONS, watch)
     saved_before = _has_state(folder)
     try:
-        job_file.write(folder)
+        job_file.write(folder, bool(settings.get("overwrite")))
         result = job_file.call("train", out=folder, resume=bool(resume))
     except BaseException:
-        if not watch.history and (saved_before or not _has_state(folder)):
-            job_file.discard()
+        started = watch.history or (_has_state(folder) and not saved_before)
+        (job_file.files.keep if started else job_file.files.discard)()
         raise
+    job_file.files.keep()
+    if settings.get("overwrite") and job_file.files.used and (others := job_file.files.others()):
+        message = "this run's job is %s; %s also has %s, which may be yours or an earlier run's"
+        logger.warning(message, job_file.path.name, folder, ", ".join(p.name for p in others))
     return Run(folder, result["params"], result["step"], job_file.path, watch.history, result)
 
 
@@ -217,6 +229,12 @@ class Model(Closing):
         cancel: threading.Event | None,
         settings: Record,
     ) -> Record:
+        for name, value in settings.items():
+            # A switch that is off never reaches the library, which refuses other unknown names.
+            if name in _SAMPLING_HINTS or (value is False and name != "truncate"):
+                hint = _SAMPLING_HINTS.get(name, "there is no such switch")
+                raise error("USAGE", f'unknown keyword "{name}"; {hint}')
+
         def hear(event: Record) -> None:
             if on_text is not None and event["event"] == "token" and event.get("text"):
                 on_text(event["text"])

@@ -10,13 +10,14 @@ _VALUES = (
     "out base keep-checkpoints device threads memory host-memory reserve-memory window tokens "
     "temperature top-k top-p seed budget max-price redo workers revision"
 )
-# A command that is to be typed keeps its options.
+# A command that is to be typed keeps its options, and so do a leading path and what is quoted.
 _OPTION = re.compile(
+    r'^[^:;"]*/[^:;]*(?=:)|"[^"]*"|'
     r"\bgradmill [a-z]+ [^`;]*|(?<![^\s(])--("
     + "|".join(f"{_SWITCHES} {_VALUES}".split())
     + r")(?![\w-])(?: ([0-9][\w.]*\b)|(:))?"
 )
-_VALUE = r'\{[^{}]*\}|"[^"]*"|[\w.+-]*\w'
+_VALUE = r'\{[^{}]*(?:\{[^{}]*){0,2}\}+|"[^"]*"|[\w.+-]*\w'
 _IN_SECTION = re.compile(rf'"(\w+)"(?:: ({_VALUE}))? in "(model|data|train)"')
 _SETTING = re.compile(rf'"(objective|columns|adapter|packing|join|seq|profile)": ({_VALUE})')
 _PATH = re.compile(r'(did you mean )?"((?:model|adapter|objective|data|train)(?:\.[a-z_]+)+)"')
@@ -32,6 +33,7 @@ def options(message: str) -> str:
             return f"{name}:"
         return f"{name}={'True' if found[1] in _SWITCHES.split() else found[2] or ''}"
 
+    message = re.sub(r'has no option "[\w-]+"', lambda at: at[0].replace("-", "_"), message)
     return _OPTION.sub(keyword, message)
 
 
@@ -53,15 +55,17 @@ def fields(message: str, known: Mapping[str, str]) -> str:
     keywords = {field: name for name, field in known.items()}
 
     def path(found: re.Match[str]) -> str:
-        if not {found[2], found[2].rpartition(".")[0]} & keywords.keys():
+        if not {found[2], found[2].rpartition(".")[0]} & {*keywords, "model.config"}:
             return found[0]  # it may be the name of a file
         if found[1] and found[2] in keywords:
             return f'{found[1]}"{keywords[found[2]]}"'
         return (found[1] or "") + _assignment(keywords, found[2], "")
 
     message = _PATH.sub(path, message.replace(" at the top level?", "?"))
+    message = message.replace(" in the job's \"", ' in "')
     message = _IN_SECTION.sub(
         lambda at: _assignment(keywords, f"{at[3]}.{at[1]}", at[2] or ""), message
     )
     message = _SETTING.sub(lambda at: _assignment(keywords, known[at[1]], at[2]), message)
-    return message.replace(" in the job", "")
+    message = message.replace('": null}', '": None}')
+    return re.sub(r" in (the|a) job(?![\w'])", "", message)

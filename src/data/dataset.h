@@ -120,6 +120,7 @@ struct gm_text_facts {
     uint64_t prompt_least, prompt_most; /* tokens of those before the first that is learned */
     uint32_t turn_end;    /* the token that ends the assistant's turns, or GM_TOKEN_NONE */
     uint64_t unlike_tail; /* the samples held out from the end, if they are unlike the others */
+    bool label_classes;   /* some label is neither 0 nor 1, so 0 marks no record as bad */
     /* The first added tokens that are learned, such as the end of a turn. */
     struct gm_text_mark {
         uint32_t id;

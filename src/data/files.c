@@ -133,10 +133,11 @@ static enum gm_status nothing_explain(const char *pattern, struct gm_error *err)
     const char *slash = strrchr(pattern, '/');
     gm_mem_free(path);
     if (folder)
-        return gm_error_set(err, GM_NOT_FOUND,
-                            "%s: no file matches, but a folder; name its files with a pattern, "
-                            "such as \"FOLDER/*.jsonl\"",
-                            pattern);
+        return gm_error_set(
+            err, GM_NOT_FOUND,
+            "%s: no file matches, but a folder; name its files with a pattern, "
+            "such as \"FOLDER/*.jsonl\". One of save_to_disk needs load_from_disk, then to_json",
+            pattern);
     const bool like_name = slash != NULL && strpbrk(slash, "*.") == NULL;
     return gm_error_set(err, GM_NOT_FOUND, "%s: no file matches%s", pattern,
                         like_name ? "; datasets on the Hub are not downloaded: give Python's "

@@ -22,7 +22,6 @@ struct import {
     struct gm_sample_tokens lesson; /* a plain file, or the next part of it */
     struct gm_buf text;             /* of a plain file, not yet tokens */
     struct gm_error label_zero;     /* the refusal of the first such record, unless it is GM_OK */
-    bool label_classes;
     /* Plain files: */
     uint64_t plain_count;
     char plain_names[300];
@@ -182,7 +181,7 @@ static enum gm_status pair_take(struct import *import, const struct gm_record *p
 static void label_note(struct import *import, const struct gm_record *record, const char *path,
                        uint64_t line)
 {
-    import->label_classes |= record->label_class;
+    import->facts->label_classes |= record->label_class;
     if (record->label_zero && import->label_zero.status == GM_OK)
         (void)gm_error_at(&import->label_zero,
                           gm_record_mark_refuse("label", "0", &import->label_zero), "%s:%" PRIu64,
@@ -371,7 +370,7 @@ static enum gm_status files_import(struct import *import, const char *pattern, s
                  import->plain_count, files.count, import->plain_count == 1 ? "is" : "are",
                  import->plain_names);
     gm_files_fini(&files);
-    if (status == GM_OK && import->label_zero.status != GM_OK && !import->label_classes)
+    if (status == GM_OK && import->label_zero.status != GM_OK && !import->facts->label_classes)
         return gm_error_set(err, import->label_zero.status, "%s", import->label_zero.text);
     return status;
 }

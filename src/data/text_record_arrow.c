@@ -27,6 +27,19 @@ static bool has_any(json_t *value, bool (*is)(const json_t *value))
     return found;
 }
 
+/* Pydantic writes a nested model as {"$ref": "#/$defs/Name"}. `root` is the schema of all
+   parameters; NULL: references are not followed. */
+static const json_t *reference_follow(const json_t *root, const json_t *schema)
+{
+    const char *path = json_string_value(json_object_get(schema, "$ref"));
+    const char *name = path != NULL && strncmp(path, "#/", 2) == 0 ? strchr(path + 2, '/') : NULL;
+    if (root == NULL || name == NULL)
+        return schema;
+    const json_t *group = json_object_getn(root, path + 2, (size_t)(name - path - 2));
+    const json_t *found = json_object_get(group, name + 1);
+    return found != NULL ? found : schema;
+}
+
 /* ---- nulls ---- */
 
 /* These keywords hold values, which may be null, and not schemas. */
@@ -73,9 +86,10 @@ static bool allows_null(const json_t *schema)
 }
 
 /* An object without `properties` may hold anything. Returns whether anything was removed. */
-static bool value_prune(json_t *value, const json_t *schema, const json_t *properties)
+static bool value_prune(const json_t *root, json_t *value, const json_t *schema,
+                        const json_t *properties)
 {
-    const json_t *items = json_object_get(schema, "items");
+    const json_t *items = reference_follow(root, json_object_get(schema, "items"));
     const char *key;
     json_t *each;
     void *next;
@@ -83,16 +97,16 @@ static bool value_prune(json_t *value, const json_t *schema, const json_t *prope
     bool removed = false;
     json_array_foreach(value, i, each)
     {
-        removed |= value_prune(each, items, json_object_get(items, "properties"));
+        removed |= value_prune(root, each, items, json_object_get(items, "properties"));
     }
     if (properties == NULL)
         return removed;
     json_object_foreach_safe(value, next, key, each)
     {
-        const json_t *own = json_object_get(properties, key);
+        const json_t *own = reference_follow(root, json_object_get(properties, key));
         removed |= json_is_null(each) && !allows_null(own)
                        ? json_object_del(value, key) == 0
-                       : value_prune(each, own, json_object_get(own, "properties"));
+                       : value_prune(root, each, own, json_object_get(own, "properties"));
     }
     return removed;
 }
@@ -121,63 +135,74 @@ static int numbers_allowed(const json_t *schema)
            numbers_allowed(json_object_get(schema, "oneOf"));
 }
 
+struct narrowing {
+    const json_t *root; /* the schema of all parameters, or NULL */
+    bool *changed;
+};
+
 /* The schema's keyword, or that of the first of its alternatives that has it. */
-static const json_t *keyword_find(const json_t *schema, const char *keyword)
+static const json_t *keyword_find(const struct narrowing *n, const json_t *schema,
+                                  const char *keyword)
 {
     const json_t *found = gm_json_field(schema, keyword), *each;
     size_t i;
-    json_array_foreach(json_object_get(schema, "anyOf"), i, each) found =
-        found != NULL ? found : gm_json_field(each, keyword);
-    return found;
+    json_array_foreach(json_object_get(schema, "anyOf"), i, each)
+    {
+        found = found != NULL ? found : gm_json_field(reference_follow(n->root, each), keyword);
+    }
+    return reference_follow(n->root, found);
 }
 
 /* Returns a new reference to the value with its integers; arrays and objects change in place. */
-static json_t *value_narrow(json_t *value, const json_t *schema, const json_t *properties,
-                            bool *changed)
+static json_t *value_narrow(const struct narrowing *n, json_t *value, const json_t *schema,
+                            const json_t *properties)
 {
-    const json_t *items = keyword_find(schema, "items");
+    const json_t *tuple = keyword_find(n, schema, "prefixItems");
     const char *key;
     json_t *each;
     size_t i;
-    json_array_foreach(value, i, each)(void)
-        json_array_set_new(value, i,
-                           value_narrow(each, items != NULL ? items : schema,
-                                        keyword_find(items, "properties"), changed));
+    json_array_foreach(value, i, each)
+    {
+        const json_t *items = reference_follow(n->root, json_array_get(tuple, i));
+        items = items != NULL ? items : keyword_find(n, schema, "items");
+        json_t *item = value_narrow(n, each, items != NULL ? items : schema,
+                                    keyword_find(n, items, "properties"));
+        (void)json_array_set_new(value, i, item);
+    }
     json_object_foreach(value, key, each)
     {
-        const json_t *own = gm_json_field(properties, key);
-        own = own != NULL ? own : keyword_find(schema, "additionalProperties");
+        const json_t *own = reference_follow(n->root, gm_json_field(properties, key));
+        own = own != NULL ? own : keyword_find(n, schema, "additionalProperties");
         (void)json_object_set_new_nocheck(
-            value, key, value_narrow(each, own, keyword_find(own, "properties"), changed));
+            value, key, value_narrow(n, each, own, keyword_find(n, own, "properties")));
     }
     if (!is_widened(value) || numbers_allowed(schema) != INTEGER)
         return json_incref(value);
-    *changed = true;
+    *n->changed = true;
     return json_integer((json_int_t)json_real_value(value));
 }
 
 /* The bounds and the default of an integer are widened like its values. */
-static void schema_narrow(json_t *schema, bool *changed)
+static void schema_narrow(const struct narrowing *n, json_t *schema)
 {
     const bool integer = json_is_object(schema) && numbers_allowed(schema) == INTEGER;
     const char *key;
     json_t *each;
     size_t i;
-    json_array_foreach(schema, i, each) schema_narrow(each, changed);
+    json_array_foreach(schema, i, each) schema_narrow(n, each);
     json_object_foreach(schema, key, each)
     {
         if (integer && !json_is_object(each))
-            (void)json_object_set_new_nocheck(schema, key,
-                                              value_narrow(each, schema, NULL, changed));
+            (void)json_object_set_new_nocheck(schema, key, value_narrow(n, each, schema, NULL));
         else
-            schema_narrow(each, changed);
+            schema_narrow(n, each);
     }
 }
 
 /* ---- tools and calls ---- */
 
 /* The parameters by name of the function that is called, or NULL if `tools` lacks it. */
-static const json_t *parameters_find(const json_t *tools, const json_t *called)
+static const json_t *parameters_find(const json_t *tools, const json_t *called, const json_t **root)
 {
     const json_t *tool;
     size_t i;
@@ -189,6 +214,7 @@ static const json_t *parameters_find(const json_t *tools, const json_t *called)
             continue;
         const json_t *schema = json_object_get(function, "parameters");
         schema = schema != NULL ? schema : json_object_get(function, "input_schema");
+        *root = schema;
         if (json_object_get(schema, "properties") != NULL)
             return json_object_get(schema, "properties");
         return schema != NULL ? schema : json_null(); /* some datasets list them directly */
@@ -212,13 +238,14 @@ enum gm_status gm_record_arrow_undo(json_t *variables, json_t *messages, bool na
                                     bool noted[GM_NOTE_COUNT], struct gm_error *err)
 {
     json_t *tools = gm_json_field(variables, "tools"), *message, *call;
+    struct narrowing narrowing = {NULL, &noted[GM_NOTE_INTEGERS]};
     size_t i, k;
     if (may_change(tools)) {
         if ((tools = member_copy(variables, "tools")) == NULL)
             return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
         noted[GM_NOTE_NULLS_REMOVED] |= schema_prune(tools, false);
         if (narrows)
-            schema_narrow(tools, &noted[GM_NOTE_INTEGERS]);
+            schema_narrow(&narrowing, tools);
     }
     json_array_foreach(messages, i, message)
     {
@@ -227,15 +254,16 @@ enum gm_status gm_record_arrow_undo(json_t *variables, json_t *messages, bool na
             json_t *function = json_object_get(call, "function");
             if (!may_change(json_object_get(function, "arguments")))
                 continue;
-            const json_t *parameters = parameters_find(tools, function);
+            const json_t *parameters = parameters_find(tools, function, &narrowing.root);
             json_t *arguments = member_copy(function, "arguments");
             if (arguments == NULL)
                 return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
             noted[GM_NOTE_NULLS_KEPT] |= parameters == NULL && has_any(arguments, is_null);
             noted[GM_NOTE_REALS_KEPT] |= parameters == NULL && has_any(arguments, is_widened);
-            noted[GM_NOTE_NULLS_REMOVED] |= value_prune(arguments, NULL, parameters);
+            noted[GM_NOTE_NULLS_REMOVED] |=
+                value_prune(narrows ? narrowing.root : NULL, arguments, NULL, parameters);
             if (narrows)
-                json_decref(value_narrow(arguments, NULL, parameters, &noted[GM_NOTE_INTEGERS]));
+                json_decref(value_narrow(&narrowing, arguments, NULL, parameters));
         }
     }
     return GM_OK;

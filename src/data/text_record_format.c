@@ -35,13 +35,28 @@ static json_t *take(struct gm_record_format *format, const json_t *record, const
     return gm_json_field(record, key);
 }
 
+/* Whether the string stands for JSON. ShareGPT's pairs have one message as each answer. After a
+   plain prompt, a completion is what the model is asked to write, even if that is a conversation.
+ */
+static bool is_encoded(const json_t *record, const char *key, const char *text)
+{
+    const char *prompt = json_string_value(json_object_get(record, "prompt"));
+    if (has(record, "conversations") &&
+        (strcmp(key, "chosen") == 0 || strcmp(key, "rejected") == 0) &&
+        gm_record_is_like_messages(text))
+        return true;
+    const bool asked =
+        strcmp(key, "completion") == 0 && prompt != NULL && !gm_record_holds_list("prompt", prompt);
+    return !asked && gm_record_holds_list(key, text);
+}
+
 /* A new reference to the field as a table's cell would give it; NULL if it is missing. */
 static enum gm_status value_take(struct gm_record_format *format, const json_t *record,
                                  const char *key, json_t **out, struct gm_error *err)
 {
     json_t *value = take(format, record, key);
     const char *text = json_string_value(value);
-    if (text != NULL && !format->options->as_released && gm_record_holds_list(key, text))
+    if (text != NULL && !format->options->as_released && is_encoded(record, key, text))
         return gm_record_list_parse(gm_record_column_name(format->options->columns, key),
                                     gm_json_bytes(value), out, err);
     format->noted[GM_NOTE_MESSAGES_AS_TEXT] |= text != NULL && gm_record_is_like_messages(text);
@@ -61,10 +76,12 @@ static enum gm_status text_take(struct gm_record_format *format, const json_t *r
     GM_TRY(value_take(format, record, key, out, err));
     const bool messages = or_messages && (json_is_array(*out) || json_is_object(*out));
     if (!json_is_string(*out) && !messages)
-        return gm_error_set(err, GM_INVALID, "\"%.100s\" is %s, expected a string%s",
-                            gm_record_column_name(format->options->columns, key),
-                            gm_record_type_name(json_object_get(record, key)),
-                            or_messages ? " or a list of messages" : "");
+        return gm_error_set(
+            err, GM_INVALID, "\"%.100s\" is %s, expected a string%s%s",
+            gm_record_column_name(format->options->columns, key),
+            gm_record_type_name(json_object_get(record, key)),
+            or_messages ? " or a list of messages" : "",
+            json_is_null(json_object_get(record, key)) ? "; remove the records that lack it" : "");
     format->chat |= messages;
     return GM_OK;
 }
@@ -366,14 +383,25 @@ static enum gm_status system_refuse(const struct gm_record_format *format, const
                         system, system, gm_record_column_name(columns, "prompt"), output);
 }
 
+/* A run that an earlier release began goes on learning what it did. */
+static enum gm_status marks_check(const struct gm_record_format *format, const json_t *record,
+                                  struct gm_error *err)
+{
+    const enum gm_status status = gm_record_marks_check(record, format->kind, format->noted, err);
+    if (!format->options->as_released)
+        return status;
+    format->noted[GM_NOTE_LABEL_DOUBTFUL] |= status != GM_OK;
+    format->noted[GM_NOTE_LABEL_ZERO] = false;
+    return GM_OK;
+}
+
 /* Beside a finished text such fields only describe it. */
 static enum gm_status unread_refuse(const struct gm_record_format *format, const json_t *record,
                                     struct gm_error *err)
 {
     static const char *const media[] = {"images", "image", "videos", "video", "audios", "audio"};
     static const char *const chat[] = {"tools", "functions", "history"};
-    if (!format->options->as_released)
-        GM_TRY(gm_record_marks_check(record, format->kind, format->noted, err));
+    GM_TRY(marks_check(format, record, err));
     if (format->kind == GM_RECORD_TEXT || format->kind == GM_RECORD_TOKENS)
         return GM_OK;
     for (size_t i = 0; i < sizeof media / sizeof *media; i++) {

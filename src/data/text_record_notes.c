@@ -1,9 +1,11 @@
 #include "data/text_record_notes.h"
 
+#include <ctype.h>
 #include <inttypes.h>
 #include <stdio.h>
 
 #include "base/plain_text.h"
+#include "data/dataset.h"
 #include "data/text_record_fields.h"
 #include "text/chat_json.h"
 
@@ -52,8 +54,8 @@ static const char *const sentences[GM_NOTE_COUNT] = {
         "a tool call has an argument such as 2.0, which is learned so because \"tools\" does not "
         "describe the function. If an export made it of an integer, add \"tools\"",
     [GM_NOTE_LABEL_DOUBTFUL] =
-        "\"label\" is 0 or false, and the record is learned like the others. If that marks it as "
-        "bad, remove such records"};
+        "a field such as \"label\" is 0, false or the like, and the record is learned like the "
+        "others. If that marks it as bad, remove such records"};
 
 enum gm_status gm_record_notes_add(struct gm_record_notes *notes, const bool noted[GM_NOTE_COUNT],
                                    json_t *unread, struct gm_error *err)
@@ -84,6 +86,17 @@ static void GM_PRINTF(2, 3) say(struct gm_buf *lines, const char *format, ...)
     gm_buf_append(lines, text, strlen(text));
 }
 
+/* Only the header of a table matches in any case. */
+static void spelling_advise(const char *key, struct gm_buf *lines)
+{
+    char lower[32] = "";
+    for (size_t i = 0; i + 1 < sizeof lower && key[i] != '\0'; i++)
+        lower[i] = (char)tolower((unsigned char)key[i]);
+    if (strcmp(lower, key) != 0 && gm_dataset_field_known(lower))
+        say(lines, " To read \"%s\", set \"columns\": {\"%s\": \"%s\"} in \"data\".", key, lower,
+            key);
+}
+
 static void unread_write(const struct gm_record_notes *notes, struct gm_buf *lines)
 {
     const char *key, *joint = "These fields are not read: ";
@@ -95,6 +108,7 @@ static void unread_write(const struct gm_record_notes *notes, struct gm_buf *lin
         joint = ", ";
     }
     say(lines, "%s.", notes->unread_more ? " and others" : "");
+    json_object_foreach(notes->unread, key, value) spelling_advise(key, lines);
     gm_buf_append(lines, "\n", 1);
 }
 

@@ -23,6 +23,19 @@ static bool is_list_of_objects(const char *text)
     return text[0] == '[' && text[1 + strspn(text + 1, " \n")] == '{';
 }
 
+/* As in a prompt that quotes a conversation and then asks about it. */
+static bool goes_on_after_list(const char *text)
+{
+    size_t size = strlen(text);
+    while (size > 0 && strchr(" \t\r\n", text[size - 1]) != NULL)
+        size--;
+    if (text[size - 1] == ']')
+        return false;
+    json_t *list = json_loads(text, JSON_DISABLE_EOF_CHECK, NULL);
+    json_decref(list);
+    return list != NULL;
+}
+
 bool gm_record_holds_list(const char *field, const char *text)
 {
     static const char *const turns[] = {"prompt", "completion", "chosen", "rejected"};
@@ -30,7 +43,8 @@ bool gm_record_holds_list(const char *field, const char *text)
         return false;
     for (size_t i = 0; i < sizeof turns / sizeof *turns; i++) {
         if (strcmp(field, turns[i]) == 0)
-            return is_list_of_objects(text) && has_key(text, "role") && has_key(text, "content");
+            return is_list_of_objects(text) && has_key(text, "role") && has_key(text, "content") &&
+                   !goes_on_after_list(text);
     }
     return gm_text_record_field_is_list(field);
 }
@@ -124,7 +138,9 @@ static enum gm_status label_check(const char *field, const json_t *value, bool a
     noted[GM_NOTE_LABEL_CLASS] = !isnan(number) && number != 0 && number != 1;
     if (answered && is_false(value))
         return gm_record_mark_refuse(field, "false", err);
-    noted[answered ? GM_NOTE_LABEL_ZERO : GM_NOTE_LABEL_DOUBTFUL] = number == 0;
+    noted[GM_NOTE_LABEL_ZERO] = answered && number == 0;
+    noted[GM_NOTE_LABEL_DOUBTFUL] = number == 0 || number == -1 || says(value, "bad") ||
+                                    says(value, "rejected") || says(value, "no");
     return GM_OK;
 }
 
@@ -143,11 +159,11 @@ enum gm_status gm_record_marks_check(const json_t *record, enum gm_record_kind k
             continue;
         const double number = number_of(value);
         if (weight && !isnan(number) && number != 1 && (number == 0 || !finished))
-            return gm_error_set(
-                err, GM_UNSUPPORTED,
-                "a \"%s\" for the whole record is not supported; remove the records "
-                "with 0, and set \"columns\": {\"%s\": null} in \"data\"",
-                field, field);
+            return gm_error_set(err, GM_UNSUPPORTED,
+                                "a \"%s\" for the whole record is not supported; to learn all "
+                                "records alike, set \"columns\": {\"%s\": null} in \"data\", and "
+                                "remove any that should not be learned",
+                                field, field);
         if (number == 0)
             return gm_record_mark_refuse(field, is_false(value) ? "false" : "0", err);
     }

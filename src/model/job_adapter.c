@@ -32,6 +32,10 @@ enum gm_status gm_job_adapter_parse(struct gm_job *job, const json_t *object, st
     struct gm_job_adapter *adapter = &job->adapter;
     if (object == NULL)
         return GM_OK;
+    if (json_is_string(object))
+        return gm_json_fail(
+            job->doc, "adapter", GM_INVALID, err,
+            "expected an object; to continue an adapter, name it as \"adapter.from\"");
     *adapter = (struct gm_job_adapter){.wanted = true, .rank = 16, .alpha = 32};
     GM_TRY(gm_json_read(job->doc, object, "adapter", fields, sizeof fields / sizeof *fields,
                         adapter, err));
@@ -49,21 +53,43 @@ enum gm_status gm_job_adapter_parse(struct gm_job *job, const json_t *object, st
     return GM_OK;
 }
 
+/* Adds to `own` what only `noted` has, and warns of the fields that it changes. False: no memory.
+ */
+static bool overrides_join(struct gm_job *job, const char *path, json_t *own, json_t *noted)
+{
+    char inner[GM_JSON_PATH_CHARS];
+    const char *name;
+    json_t *value;
+    bool done = true;
+    json_object_foreach(own, name, value)
+    {
+        json_t *was = json_object_get(noted, name);
+        const bool same = json_is_number(was) && json_is_number(value)
+                              ? json_number_value(was) == json_number_value(value)
+                              : json_equal(was, value);
+        (void)gm_json_path(inner, path, name);
+        if (json_is_object(was) && json_is_object(value))
+            done = overrides_join(job, inner, value, was) && done;
+        else if (!same)
+            gm_warn(&job->warnings,
+                    "%s was trained with %s of %s, so this job may start from another model; to "
+                    "keep the training, leave that field out",
+                    job->adapter.from, was != NULL ? "another override" : "no override", inner);
+    }
+    return done && (noted == NULL || json_object_update_missing(own, noted) == 0);
+}
+
 enum gm_status gm_job_overrides_inherit(struct gm_job *job, struct gm_error *err)
 {
     struct gm_json *noted = gm_json_find(job->from, gm_model_overrides_file);
     json_t *model = json_object_get(job->doc->root, "model");
-    const bool inherits = noted != NULL && job->model.overrides == NULL;
-    const bool failed = inherits && json_object_set(model, "config", noted->root) != 0;
+    json_t *before = noted != NULL && json_is_object(noted->root) ? noted->root : NULL;
+    const bool done = job->model.overrides != NULL
+                          ? overrides_join(job, "", json_object_get(model, "config"), before)
+                          : before == NULL || json_object_set(model, "config", before) == 0;
     job->model.overrides = json_object_get(model, "config");
-    if (noted != NULL ? !json_equal(noted->root, job->model.overrides)
-                      : json_object_size(job->model.overrides) > 0)
-        gm_warn(&job->warnings,
-                "\"model.config\" differs from the overrides that %s was trained with, so the job "
-                "may start from another model",
-                job->adapter.from);
     gm_json_free(noted);
-    return failed ? gm_error_set(err, GM_NO_MEMORY, "not enough memory") : GM_OK;
+    return done ? GM_OK : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
 }
 
 enum gm_status gm_job_quantize_check(const struct gm_job *job, struct gm_error *err)
@@ -256,6 +282,12 @@ static enum gm_status adapter_find(struct gm_job *job, const struct gm_model *ba
 {
     if (job->from == NULL)
         return adapter_choose(job, base, out, err);
+    if (!gm_pretrained_has(job->from, gm_adapter_config_file) && gm_pretrained_has(job->from, "."))
+        return gm_json_fail(job->doc, "adapter.from", GM_NOT_FOUND, err, "\"%.200s\" has no %s; %s",
+                            job->adapter.from, gm_adapter_config_file,
+                            gm_pretrained_has(job->from, "config.json")
+                                ? "to train a whole model further, name it as \"model.base\""
+                                : "name the adapter's own folder, such as a checkpoint-N in it");
     if (job->base_pulled)
         GM_TRY(revision_check(job, err));
     quantization_compare(job, base);

@@ -64,6 +64,10 @@ static enum gm_status model_parse(struct gm_job *job, const json_t *object, stru
         gm_json_read(job->doc, object, "model", fields, GM_FIELD_COUNT(fields), &job->model, err));
     if (job->model.base != NULL)
         return gm_job_base_begin(job, err);
+    if (job->model.config == NULL && json_object_get(job->doc->root, "adapter") != NULL)
+        return gm_json_fail(
+            job->doc, "model.base", GM_INVALID, err,
+            "is missing: an adapter needs its base model, also one that is continued");
     if (job->model.config == NULL)
         return gm_json_fail(job->doc, "model.config", GM_INVALID, err, "is missing");
     if (job->model.weights != NULL && json_object_get(object, "init_seed") != NULL)
@@ -275,7 +279,7 @@ enum gm_status gm_job_model_load(struct gm_job *job, struct gm_model **out, stru
     *out = NULL;
     if (job->model.base != NULL)
         GM_TRY(gm_job_base_find(job, err));
-    if (job->from != NULL)
+    if (job->from != NULL && !job->source.as_released)
         GM_TRY(gm_job_overrides_inherit(job, err));
     const struct gm_model_config_options options = {job->model.overrides, job->train.dropout_off,
                                                     job->base != NULL, &job->warnings};

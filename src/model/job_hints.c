@@ -16,6 +16,7 @@ static const struct hint {
     {" bf16 fp16 ", "precision", "Mixed precision is \"bf16\"."},
     {" beta ", "objective.beta", NULL},
     {" model_name model_name_or_path base_model_name_or_path ", "model.base", NULL},
+    {" config model_init_kwargs rope_scaling ", "model.config", NULL},
     {" load_in_4bit load_in_8bit quantization_config ", "model.quantize",
      "It is \"nf4\" for 4 bits, and \"q8\" for 8."},
     {" peft_config lora_config ", "adapter", NULL},
@@ -75,6 +76,9 @@ static const struct hint {
     {" task_type bias lora_bias lora_dropout use_dora init_lora_weights rank_pattern "
      "alpha_pattern ",
      NULL, "leave it out: an adapter is plain LoRA, without dropout or biases"},
+    {" args training_args ", NULL, "give each of its arguments as a setting of its own"},
+    {" formatting_func data_collator ", NULL,
+     "format the records beforehand, as texts or as messages"},
     {" push_to_hub hub_model_id ", NULL, "upload the result with `hf upload`"},
 };
 

@@ -45,7 +45,8 @@ static enum gm_status setting_apply(struct gm_json *doc, const char *setting, st
         return gm_error_set(err, GM_USAGE, "--set %.200s: the job has no such object", setting);
     json_t *value = value_of(setting, equals + 1);
     const size_t size = (size_t)(equals - name);
-    if (json_is_null(value)) {
+    /* In an override, null stays, and removes the field from the base's config. */
+    if (json_is_null(value) && strstr(setting, "model.config.") != setting) {
         if (json_object_deln(parent, name, size) != 0)
             return gm_error_set(err, GM_USAGE, "--set %.200s: the job has no such field", setting);
         return GM_OK;

@@ -71,7 +71,7 @@ static enum gm_status optimizer_parse(struct gm_job *job, const json_t *object,
     const char *name = json_string_value(json_object_get(object, "name"));
     if (!json_is_object(object))
         return gm_json_fail(job->doc, "train.optimizer", GM_INVALID, err,
-                            "expected an object: { ... }");
+                            "expected an object such as {\"name\": \"adamw\"}");
     if (json_object_get(object, "name") == NULL || (name != NULL && strcmp(name, "adamw") == 0)) {
         config->kind = GM_OPTIMIZER_ADAMW;
         return adamw_parse(job, object, config, err);
@@ -105,6 +105,9 @@ static enum gm_status schedule_parse(struct gm_job *job, const json_t *object, s
         GM_REAL(min_lr, struct schedule, 0, job->train.update.optimizer.lr),
     };
     struct schedule schedule = {.name = GM_SCHEDULE_CONSTANT};
+    if (json_is_string(object))
+        return gm_json_fail(job->doc, "train.schedule", GM_INVALID, err,
+                            "expected an object such as {\"name\": \"cosine\"}");
     if (object != NULL)
         GM_TRY(gm_json_read(job->doc, object, "train.schedule", fields, GM_FIELD_COUNT(fields),
                             &schedule, err));

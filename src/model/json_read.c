@@ -45,10 +45,13 @@ static size_t name_distance(const char *a, const char *b)
 
 static void ignored_warn(const struct gm_json *doc, const char *path, const char *advice)
 {
-    const char *slash = strrchr(doc->name, '/');
-    gm_warn(doc->warnings, "%s: %s is ignored, as it is by transformers%s%s",
-            slash != NULL ? slash + 1 : doc->name, path, advice != NULL ? "; " : "",
-            advice != NULL ? advice : "");
+    const char *slash = strrchr(doc->name, '/'), *file = slash != NULL ? slash + 1 : doc->name;
+    /* They are harmless, and must leave room for the warnings that come later. */
+    if (doc->warnings != NULL && strlen(doc->warnings->text) > sizeof doc->warnings->text / 4)
+        gm_warn(doc->warnings, "%s: more fields are ignored", file);
+    else
+        gm_warn(doc->warnings, "%s: %s is ignored, as it is by transformers%s%s", file, path,
+                advice != NULL ? "; " : "", advice != NULL ? advice : "");
 }
 
 static enum gm_status unknown_report(const struct gm_json *doc, const char *path, const char *name,

@@ -194,14 +194,34 @@ static void end_find(struct gm_model_files *voice, const json_t *config, const j
         voice->end = voice->stops[0];
 }
 
-/* Its LlamaTokenizer keeps only the vocabulary and the merges of tokenizer.json. Under other types
-   of models it reads the file as it is. */
+/* Its LlamaTokenizer keeps only the vocabulary and the merges of tokenizer.json, unless it is
+   "legacy". Under other types of models it reads the file as it is. */
 static bool is_rebuilt_by_transformers(const json_t *config, const json_t *model)
 {
     const char *class = json_string_value(json_object_get(config, "tokenizer_class"));
     const char *type = json_string_value(json_object_get(model, "model_type"));
     return type != NULL && strcmp(type, "llama") == 0 &&
+           !json_is_true(json_object_get(config, "legacy")) &&
            (class == NULL || strstr(class, "LlamaTokenizer") != NULL);
+}
+
+static enum gm_status templates_of(const char *folder, json_t *templates, struct gm_error *err)
+{
+    json_t *config;
+    GM_TRY(json_read(folder, "tokenizer_config.json", &config, err));
+    const enum gm_status status = templates_find(folder, config, templates, err);
+    json_decref(config);
+    return status;
+}
+
+bool gm_model_files_config_fits(const char *adapter, const char *base)
+{
+    json_t *own = json_object(), *of_base = json_object();
+    const bool fits = templates_of(adapter, own, NULL) != GM_OK || json_object_size(own) > 0 ||
+                      templates_of(base, of_base, NULL) != GM_OK || json_object_size(of_base) == 0;
+    json_decref(own);
+    json_decref(of_base);
+    return fits;
 }
 
 /* `adapter` if it has the file, else `folder`. */
@@ -217,7 +237,9 @@ enum gm_status gm_model_files_open_with(const char *folder, const char *adapter,
                                         const char *template_path, struct gm_model_files *out,
                                         struct gm_error *err)
 {
-    const char *configured = folder_choose(adapter, folder, "tokenizer_config.json");
+    const char *configured = adapter != NULL && gm_model_files_config_fits(adapter, folder)
+                                 ? folder_choose(adapter, folder, "tokenizer_config.json")
+                                 : folder;
     *out = (struct gm_model_files){0};
     char *path = gm_path_join(folder_choose(adapter, folder, "tokenizer.json"), "tokenizer.json");
     if (path == NULL)
@@ -268,15 +290,6 @@ void gm_model_files_close(struct gm_model_files *voice)
     json_decref(voice->templates);
     json_decref(voice->special_tokens);
     *voice = (struct gm_model_files){0};
-}
-
-static enum gm_status templates_of(const char *folder, json_t *templates, struct gm_error *err)
-{
-    json_t *config;
-    GM_TRY(json_read(folder, "tokenizer_config.json", &config, err));
-    const enum gm_status status = templates_find(folder, config, templates, err);
-    json_decref(config);
-    return status;
 }
 
 enum gm_status gm_model_files_has_own_template(const char *adapter, const char *base, bool *out,

@@ -59,6 +59,9 @@ static void tokenizer_inherit(struct gm_job *job, uint32_t vocab)
         status = gm_error_set(&why, GM_INVALID, "it has %u tokens, the model only %u",
                               gm_tokenizer_vocab(own.tokenizer), vocab);
     job->tokenizer_from = status == GM_OK && (!of_base || gm_model_files_differ(&own, &base));
+    if (job->tokenizer_from && of_base)
+        gm_warn(&job->warnings, "the tokenizer of %s is used, which differs from the base's",
+                job->adapter.from);
     if (status != GM_OK && of_base)
         gm_warn(&job->warnings, "the base's tokenizer is used, and not that of %s: %s",
                 job->adapter.from, why.text);
@@ -344,9 +347,10 @@ static enum gm_status fewness_explain(const struct gm_composed *out, struct gm_e
                             out->text.packed, out->dataset.fields[0].desc.dims[0]);
     if (out->text.dropped == 0 && err != NULL) {
         const struct gm_error why = *err;
-        return gm_error_set(err, GM_INVALID, "%s; add data, or lower \"batch\" in \"train\"%s",
-                            why.text,
-                            out->job->data.validation > 0 ? " or \"validation\" in \"data\"" : "");
+        return gm_error_set(err, GM_INVALID, "%s; add data%s%s", why.text,
+                            out->job->train.batch > 1 ? ", or lower \"batch\" in \"train\"" : "",
+                            out->job->data.validation > 0 ? ", or set \"validation\": 0 in \"data\""
+                                                          : "");
     }
     return gm_error_at(err, GM_INVALID,
                        "%" PRIu64 " of %" PRIu64 " documents are dropped because the prompt alone "

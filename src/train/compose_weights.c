@@ -121,7 +121,8 @@ static void coarseness_warn(struct gm_job *job)
         gm_model_card_says(job->base, GM_CARD_TUNED))
         gm_warn(&job->warnings,
                 "%s is a fine-tuned model, and %s rounds its weights, which can undo most of its "
-                "training; leave that out, or continue its adapter with \"adapter.from\"",
+                "training; leave that out, or if it is a merged adapter, continue that with "
+                "\"adapter.from\"",
                 job->model.base, job->model.quantize != NULL ? "\"quantize\"" : "bf16");
 }
 

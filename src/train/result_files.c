@@ -11,7 +11,8 @@
 #include "model/config_file.h"
 #include "model/fingerprint.h"
 #include "model/wrapper.h"
-#include "text/tokenizer.h"
+#include "text/model_files.h"
+#include "train/model_card.h"
 #include "train/result_sentencepiece.h"
 
 enum { FILE_MAX = 64 << 20 };
@@ -41,6 +42,7 @@ static const char *const names[] = {
 };
 enum {
     TOKENIZER_CONFIG = 1,
+    SPECIAL_TOKENS,
     TEMPLATE = 4,
     GENERATION,
     LICENCES,
@@ -92,11 +94,15 @@ static enum gm_status files_add(json_t *files, const struct gm_model *model, con
 }
 
 /* An adapter's files go before its base's, and so does a template in its tokenizer's config. */
-static enum gm_status own_files_add(json_t *files, const struct gm_model *model,
+static enum gm_status own_files_add(json_t *files, const struct gm_model *model, const char *base,
                                     const char *adapter, struct gm_error *err)
 {
     json_t *own = json_object();
     enum gm_status status = files_add(own, model, adapter, err);
+    if (!gm_model_files_config_fits(adapter, base)) {
+        (void)json_object_del(own, names[TOKENIZER_CONFIG]);
+        (void)json_object_del(own, names[SPECIAL_TOKENS]);
+    }
     if (json_object_get(own, names[TEMPLATE]) != NULL)
         (void)json_object_del(files, names[PROCESSOR_TEMPLATE]);
     const char *config = json_string_value(json_object_get(own, names[TOKENIZER_CONFIG]));
@@ -244,7 +250,7 @@ enum gm_status gm_result_files_pack_job(const struct gm_composed *composed, cons
     json_t *files = json_object();
     enum gm_status status = files_add(files, model, job->base, err);
     if (status == GM_OK && job->tokenizer_from)
-        status = own_files_add(files, model, job->from, err);
+        status = own_files_add(files, model, job->base, job->from, err);
     if (status == GM_OK && model->base != NULL && json_object_size(job->model.overrides) > 0)
         status = json_set(files, OVERRIDES, job->model.overrides, err);
     if (status == GM_OK && model->base == NULL && gm_wrapper_is(model))
@@ -420,7 +426,7 @@ enum gm_status gm_result_files_merge(const struct gm_model *whole, const char *b
     gm_buf_init(&packed, SIZE_MAX);
     enum gm_status status = files_add(files, whole, base, err);
     if (status == GM_OK)
-        status = own_files_add(files, whole, adapter, err);
+        status = own_files_add(files, whole, base, adapter, err);
     if (status == GM_OK)
         status = config_pack(whole->config_text, files, NULL, &packed, err);
     if (status == GM_OK)
@@ -432,24 +438,52 @@ enum gm_status gm_result_files_merge(const struct gm_model *whole, const char *b
 
 /* ---- removing ---- */
 
+static const char *const adapter_names[] = {gm_adapter_config_file, gm_adapter_weights_file,
+                                            gm_adapter_quant_file, gm_fingerprint_file};
+enum { ADAPTER_NAMES = sizeof adapter_names / sizeof *adapter_names };
+
 enum gm_status gm_result_files_adapter_remove(const char *folder, struct gm_error *err)
 {
-    const char *const files[] = {gm_adapter_config_file, gm_adapter_weights_file,
-                                 gm_adapter_quant_file, gm_fingerprint_file};
-    for (size_t i = 0; i < sizeof files / sizeof *files; i++)
-        GM_TRY(gm_result_file_remove(folder, files[i], err));
+    for (int i = 0; i < ADAPTER_NAMES; i++)
+        GM_TRY(gm_result_file_remove(folder, adapter_names[i], err));
     return GM_OK;
 }
 
-enum gm_status gm_result_files_remove(const char *folder, struct gm_error *err)
+bool gm_result_file_is_replaced(const char *folder, const char *name)
 {
+    const bool whole = gm_pretrained_has(folder, "model.safetensors");
+    bool copied = false;
+    for (int i = 0; i < NAMES; i++)
+        copied |= (i < LICENCES || i >= TOWER_NOTE) && strcmp(name, names[i]) == 0;
+    if (copied)
+        return whole || gm_pretrained_has(folder, gm_adapter_weights_file);
+    return whole && (strcmp(name, "config.json") == 0 || strcmp(name, "model.safetensors") == 0);
+}
+
+static void kept_warn(const char *folder, const char *name, const char *base,
+                      struct gm_warnings *kept)
+{
+    if (gm_pretrained_has(folder, name) && (base == NULL || !gm_pretrained_has(base, name)))
+        gm_warn(kept, "%s/%s is kept; check that it does not describe the replaced model", folder,
+                name);
+}
+
+/* The weights go last, since they tell what else is the result's. */
+enum gm_status gm_result_files_remove(const char *folder, const char *base,
+                                      struct gm_warnings *kept, struct gm_error *err)
+{
+    if (!gm_model_card_says(folder, GM_CARD_ANY))
+        kept_warn(folder, "README.md", NULL, kept);
+    kept_warn(folder, gm_sentencepiece_file, base, kept);
     for (int i = 0; i < NAMES; i++) {
-        if (i < LICENCES || i >= PROCESSOR_TEMPLATE)
+        if (gm_result_file_is_replaced(folder, names[i]))
             GM_TRY(gm_result_file_remove(folder, names[i], err));
+        else
+            kept_warn(folder, names[i], base, kept);
     }
+    if (gm_result_file_is_replaced(folder, "config.json"))
+        GM_TRY(gm_result_file_remove(folder, "config.json", err));
     GM_TRY(gm_result_files_adapter_remove(folder, err));
-    GM_TRY(gm_result_file_remove(folder, gm_sentencepiece_file, err));
-    GM_TRY(gm_result_file_remove(folder, "config.json", err));
     return gm_result_file_remove(folder, "model.safetensors", err);
 }
 

@@ -36,7 +36,13 @@ bool gm_result_files_lack_tower(const char *folder);
 enum gm_status gm_result_file_remove(const char *folder, const char *name,
                                      struct gm_error *err) GM_MUST_USE;
 enum gm_status gm_result_files_adapter_remove(const char *folder, struct gm_error *err) GM_MUST_USE;
-enum gm_status gm_result_files_remove(const char *folder, struct gm_error *err) GM_MUST_USE;
+/* Removes a result. Files that only some results have, such as a licence, may be the user's and
+   stay, and so does an edited card; `kept` names those that a result of `base`, which may be NULL,
+   will not replace. */
+enum gm_status gm_result_files_remove(const char *folder, const char *base,
+                                      struct gm_warnings *kept, struct gm_error *err) GM_MUST_USE;
+/* Whether that removes this file of a model. */
+bool gm_result_file_is_replaced(const char *folder, const char *name);
 /* Whether `other`, which may be NULL, is the same folder. */
 bool gm_result_is_folder(const char *folder, const char *other);
 

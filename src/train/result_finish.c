@@ -150,22 +150,23 @@ static enum gm_status merged_write(const struct gm_pretrained *model,
 }
 
 static enum gm_status out_make(const struct gm_merge_order *order, const char *base,
-                               struct gm_error *err)
+                               struct gm_result_notes *notes, struct gm_error *err)
 {
     const char *const taken[] = {gm_adapter_config_file, "model.safetensors", "config.json"};
     const char *out = order->out;
-    const bool replaceable = gm_model_card_says(out, GM_CARD_MERGED) &&
-                             !gm_result_is_folder(out, base) &&
-                             !gm_result_is_folder(out, order->adapter);
+    const bool read = gm_result_is_folder(out, base) || gm_result_is_folder(out, order->adapter);
+    const bool replaceable = !read && gm_model_card_says(out, GM_CARD_MERGED);
     if (replaceable && order->overwrite)
-        return gm_result_files_remove(out, err);
+        return gm_result_files_remove(out, base, &notes->warnings, err);
     for (size_t i = 0; i < sizeof taken / sizeof *taken; i++) {
         if (gm_pretrained_has(out, taken[i]))
             return gm_error_set(
                 err, GM_EXISTS, "%s/%s: exists already; choose another --out%s", out, taken[i],
-                replaceable        ? ", or replace it with --overwrite"
-                : order->overwrite ? ", since only an earlier merged model is overwritten"
-                                   : "");
+                replaceable ? ", or replace it with --overwrite"
+                : read      ? ", since the merge reads this folder"
+                : order->overwrite
+                    ? ", since only a merged model with an unedited card is overwritten"
+                    : "");
     }
     return gm_dir_make(out, 0755, err);
 }
@@ -176,14 +177,14 @@ static enum gm_status model_merge(const struct gm_pretrained *model,
 {
     struct gm_pretrained tower;
     if (model->adapted != NULL) {
-        GM_TRY(out_make(order, model->folder, err));
+        GM_TRY(out_make(order, model->folder, notes, err));
         return merged_write(model, model, order, notes, err);
     }
     if (!gm_result_files_lack_tower(order->adapter))
         return gm_error_set(err, GM_USAGE, "%s holds no adapter, but a whole model",
                             order->adapter);
     GM_TRY(tower_open(order->adapter, model->model, order->base, &tower, err));
-    enum gm_status status = out_make(order, tower.folder, err);
+    enum gm_status status = out_make(order, tower.folder, notes, err);
     if (status == GM_OK)
         status = merged_write(model, &tower, order, notes, err);
     gm_pretrained_close(&tower);

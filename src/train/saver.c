@@ -245,28 +245,34 @@ uint32_t gm_saver_newest(const struct gm_saver *saver)
     return newest_find(saver, UINT32_MAX);
 }
 
-/* Whether clearing removes the model or adapter in this folder, which may be NULL. */
-static bool is_cleared(const struct gm_saver *saver, const char *folder)
+/* Whether clearing removes the file `name`, or without one the model, of this folder, which may be
+ * NULL. */
+static bool is_cleared(const struct gm_saver *saver, const char *folder, const char *name)
 {
     char parent[PATH_MAX];
-    return folder != NULL && (gm_result_is_folder(saver->out, folder) ||
+    return folder != NULL && ((gm_result_is_folder(saver->out, folder) &&
+                               (name == NULL || gm_result_file_is_replaced(folder, name))) ||
                               (gm_pretrained_has(folder, note_file) &&
                                gm_result_is_folder(saver->out, path_make(parent, folder, ".."))));
 }
 
-static bool reads_cleared(const struct gm_saver *saver)
+/* What the job reads and clearing would remove, as the job names it, or NULL. */
+static const char *cleared_input(const struct gm_saver *saver)
 {
     const struct gm_job *job = saver->local->composed->job;
     const char *const files[] = {job->model.config, job->model.weights, job->chat_template};
-    bool reads = is_cleared(saver, job->base) || is_cleared(saver, job->from);
-    for (size_t i = 0; i < sizeof files / sizeof *files; i++) {
+    const char *found = is_cleared(saver, job->base, NULL)   ? job->model.base
+                        : is_cleared(saver, job->from, NULL) ? job->adapter.from
+                                                             : NULL;
+    for (size_t i = 0; i < sizeof files / sizeof *files && found == NULL; i++) {
         char *path = files[i] != NULL ? gm_job_path(job, files[i]) : NULL;
         char *folder = path != NULL ? gm_path_folder(path) : NULL;
-        reads = reads || is_cleared(saver, folder);
+        const char *slash = path != NULL ? strrchr(path, '/') : NULL;
+        found = is_cleared(saver, folder, slash != NULL ? slash + 1 : path) ? files[i] : NULL;
         gm_mem_free(folder);
         gm_mem_free(path);
     }
-    return reads;
+    return found;
 }
 
 static enum gm_status own_folder_remove(const struct gm_saver *saver, const char *name,
@@ -275,18 +281,20 @@ static enum gm_status own_folder_remove(const struct gm_saver *saver, const char
     return owner_of(saver, name) >= OTHER_JOB ? folder_remove(saver, name, NULL, err) : GM_OK;
 }
 
-enum gm_status gm_saver_clear(const struct gm_saver *saver, struct gm_error *err)
+enum gm_status gm_saver_clear(const struct gm_saver *saver, struct gm_warnings *kept,
+                              struct gm_error *err)
 {
     char name[NAME_CHARS];
-    if (reads_cleared(saver))
+    const char *input = cleared_input(saver);
+    if (input != NULL)
         return gm_error_set(err, GM_USAGE,
-                            "%s: the job starts from files that --overwrite would remove; choose "
+                            "%s: the job starts from %s, which --overwrite would remove; choose "
                             "another --out",
-                            saver->out);
+                            saver->out, input);
     for (uint32_t step = gm_saver_newest(saver); step != 0; step = newest_find(saver, step - 1))
         GM_TRY(own_folder_remove(saver, checkpoint_name(name, step), err));
     GM_TRY(own_folder_remove(saver, "best", err));
-    return gm_result_files_remove(saver->out, err);
+    return gm_result_files_remove(saver->out, saver->local->composed->job->base, kept, err);
 }
 
 /* ---- life ---- */

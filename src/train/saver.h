@@ -30,8 +30,9 @@ enum gm_status gm_saver_begin(struct gm_saver *saver, struct gm_error *err) GM_M
 void gm_saver_fini(struct gm_saver *saver);
 
 /* Removes what an earlier job has left in `out`: its result and its checkpoints. GM_USAGE: this job
-   reads one of them. */
-enum gm_status gm_saver_clear(const struct gm_saver *saver, struct gm_error *err) GM_MUST_USE;
+   reads one of them. `kept` names the files that stay and may describe that result. */
+enum gm_status gm_saver_clear(const struct gm_saver *saver, struct gm_warnings *kept,
+                              struct gm_error *err) GM_MUST_USE;
 /* The highest N of a checkpoint-N in `out`, or 0. */
 uint32_t gm_saver_newest(const struct gm_saver *saver);
 

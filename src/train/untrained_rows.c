@@ -1,5 +1,8 @@
 #include "train/untrained_rows.h"
 
+#include <stdio.h>
+#include <string.h>
+
 #include "base/mem.h"
 #include "model/adapter.h"
 
@@ -67,6 +70,9 @@ static enum gm_status row_judge(const struct head *head, uint64_t id, bool *untr
 static enum gm_status marks_judge(const struct gm_composed *composed, struct head *head,
                                   struct gm_error *err)
 {
+    char kinds[256] = "", kind[GM_PARAM_NAME_MAX + 1];
+    for (uint32_t i = 0; gm_adapter_kind(composed->model->base, i, kind); i++)
+        (void)snprintf(kinds + strlen(kinds), sizeof kinds - strlen(kinds), "\"%.20s\", ", kind);
     GM_TRY(head_sample(head, err));
     for (uint32_t i = 0; i < composed->text.mark_count; i++) {
         const struct gm_text_mark *mark = &composed->text.marks[i];
@@ -76,9 +82,10 @@ static enum gm_status marks_judge(const struct gm_composed *composed, struct hea
             gm_warn(
                 &composed->job->warnings,
                 "this adapter cannot learn to write %s%s, because the base has an untrained row "
-                "for that token; in a new adapter, add \"lm_head\" to \"adapter.modules\" or to "
-                "\"adapter.modules_to_save\", or take an instruction-tuned base",
-                mark->name, mark->id == composed->text.turn_end ? ", and so to stop" : "");
+                "for that token; take an instruction-tuned base, or in a new adapter set "
+                "\"adapter.modules\" to [%s\"lm_head\"] or \"adapter.modules_to_save\" to "
+                "[\"lm_head\"]",
+                mark->name, mark->id == composed->text.turn_end ? ", and so to stop" : "", kinds);
     }
     return GM_OK;
 }

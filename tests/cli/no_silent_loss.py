@@ -126,6 +126,7 @@ class Continuing(Case):
         job([chat], adapter={"from": "first"})
         answer = self.dry()["data"]["samples"][0]["spans"][-1]
         self.assertEqual((answer["text"], answer["tokens"]), ("<answer><|im_end|>\n", 3))
+        self.saw("the tokenizer of first is used")
         self.train("second")
         self.run_("merge", "second", "--out", "merged")
         for folder in ("second", "merged"):
@@ -149,6 +150,32 @@ class Continuing(Case):
         self.assertEqual(self.learned(), {"Aye, fog.<|im_end|>\n"})
         self.saw("another chat template")
 
+    def test_an_adapter_of_a_pretrained_sibling_takes_the_template_and_its_end(self):
+        job()
+        self.train("first")
+        job(adapter={"from": "first"})
+        expected = self.train("expected")["params"]
+        write("first/tokenizer_config.json", {"eos_token": "<|spare|>"})
+        self.assertEqual(self.train("second")["params"], expected)
+        self.run_("merge", "first", "--out", "merged")
+        for folder in ("second", "merged"):
+            self.assertEqual(*(read(f"{f}/tokenizer_config.json") for f in (folder, "base")))
+
+    def test_overrides_add_to_the_inherited_ones(self):
+        job(model={"config": {"rope_theta": 500}})
+        self.train("first")
+        for config, phrase in [
+            ({"rope_theta": 500.0}, None),
+            ({"rope_theta": 600}, "another override of rope_theta"),
+            ({"use_cache": False}, "no override of use_cache"),
+        ]:
+            job(adapter={"from": "first"}, model={"config": config})
+            self.train("second", "--overwrite")
+            self.saw(phrase) if phrase else self.saw_no("override")
+            self.assertEqual(
+                read("second/base_config_overrides.json"), {"rope_theta": 500} | config
+            )
+
     def test_the_same_tokenizer_in_other_bytes_changes_no_hash(self):
         job()
         self.train("first")
@@ -164,9 +191,23 @@ class Continuing(Case):
         self.train("first")
         self.train("first", code=4)
         self.saw('"adapter.from"', "--overwrite")
+        self.train("first", "--resume", code=4)
+        self.saw("its run is complete", "in place of --resume")
+        shutil.copytree("first", "trl/checkpoint-2")
+        job(adapter={"from": "trl"})
+        self.dry(code=4)
+        self.saw("such as a checkpoint-N")
         job(model={"base": "first"})
         self.dry(code=4)
         self.saw('"adapter.from"')
+        job(adapter="first")
+        self.dry(code=3)
+        self.saw('"adapter.from"')
+        job(adapter={"from": "base"})
+        self.dry(code=4)
+        self.saw('name it as "model.base"')
+        self.run_("train", "job.json", "--dry-run", "--set=model.base=null", code=3)
+        self.saw("model.base: is missing")
 
 
 class Losses(Case):
@@ -218,6 +259,8 @@ class Losses(Case):
             self.dry()
             self.assertEqual("cannot learn to write <|im_end|>" in self.told, head is not None)
         model("base", head=zeros)
+        self.dry()
+        self.saw('"up_proj", "down_proj", "lm_head"]')
         for adapter in ({"modules_to_save": ["lm_head"]}, {"modules": ["q_proj", "lm_head"]}):
             job(CHATS[:1], adapter=adapter, train={"steps": 80, "optimizer": {"lr": 0.02}})
             self.train("out", "--overwrite")
@@ -274,6 +317,8 @@ class Resuming(Case):
                 self.assertEqual(self.train("out", "--resume")["params"], expected)
                 self.saw("resuming after step")
                 self.saw_no("other weights")
+                self.assertEqual("an earlier release began" in self.told, "misread" in name)
+                self.assertEqual("marks it as bad" in self.told, "misread" in name)
 
     def test_overwrite_replaces_a_result_and_nothing_else(self):
         write("own.jinja", read("base/tokenizer_config.json")["chat_template"] + "{# own #}")
@@ -304,6 +349,54 @@ class Resuming(Case):
         for out in ("adapter", "base", "fresh"):
             self.run_("merge", "adapter", "--out", out, "--overwrite", code=4)
 
+    def test_overwrite_knows_whose_files_it_finds(self):
+        job()
+        model("foreign")
+        write("foreign/log.jsonl", '{"step": 1, "loss": 2.0}')
+        self.train("foreign", "--overwrite", code=4)
+        self.train("own")
+        mine = [
+            f"own/{name}" for name in ("config.json", "tokenizer.model", "processor_config.json")
+        ]
+        for name in mine:
+            write(name, "{}")
+        self.train("own", "--overwrite")
+        self.saw("own/tokenizer.model is kept")
+        job(adapter=None)
+        self.train("own", "--overwrite", code=4)
+        self.assertEqual([read(name) for name in mine], [{}] * 3)
+        write("base/LICENSE", "Theirs.")
+        write("out/own.jinja", read("base/tokenizer_config.json")["chat_template"])
+        job(chat_template="out/own.jinja")
+        for _ in range(2):
+            self.train("out", "--overwrite")
+            self.saw_no("is kept")
+        os.remove("base/LICENSE")
+        write("out/README.md", "My own words.")
+        self.train("out", "--overwrite")
+        self.saw("out/README.md is kept", "out/LICENSE is kept")
+        job(chat_template="out/chat_template.jinja")
+        self.train("out", "--overwrite", code=2)
+        self.saw("starts from out/chat_template.jinja")
+
+    def test_merge_stays_out_of_a_running_run_and_names_a_stopped_one(self):
+        job()
+        self.train("adapter")
+        job(train=self.LONG, data={"validation": 0.2})
+        command = [PROGRAM, "train", "job.json", "--json", "--out", "out"]
+        with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as run:
+            run.stdout.readline()
+            self.run_("merge", "adapter", "--out", "out", code=6)
+            run.send_signal(signal.SIGINT)
+            run.communicate()
+        self.run_("merge", "adapter", "--out", "out")
+        self.saw("holds a stopped run")
+        self.train("out", "--resume", code=4)
+        self.saw("move it away")
+        self.saw_no("--overwrite")
+        self.run_("merge", "adapter", "--base", "out", "--out", "out", "--overwrite", code=4)
+        self.saw("the merge reads this folder")
+
 
 class Records(Case):
     def sources(self, rows, **fields):
@@ -318,10 +411,13 @@ class Records(Case):
 
     def test_every_source_gives_the_same_samples(self):
         history = {"instruction": "Tide?", "output": "High.", "history": [["Fog?", "No."]]}
+        shared = {side: {"from": "gpt", "value": side} for side in ("chosen", "rejected")}
+        shared["conversations"] = [{"from": "human", "value": "Fog?"}]
         question = {"columns": {"instruction": "q", "output": "a"}}
         for rows, fields in [
             (PAIRS, {"objective": "dpo"}),
             ([{"prompt": p["prompt"], "completion": p["chosen"]} for p in PAIRS], {}),
+            ([shared], {"objective": "dpo"}),
             ([history], {"train": {"seq": 96}}),
             ([{"input_ids": [5, 6, 7], "labels": [-100, 6, 7]}], {}),
             ([{"q": "2 + 2?", "a": a} for a in (4, True, 0.1)], {"data": question}),
@@ -337,6 +433,11 @@ class Records(Case):
         job([{"text": json.dumps(CHATS[0]["messages"])}])
         self.dry()
         self.saw("In 1 record, a string looks like messages")
+        quoted = json.dumps(PAIRS[0]["prompt"])
+        for prompt, completion in ((quoted + " Rate it:", "Good."), ("Ask in JSON:", quoted)):
+            job([{"prompt": prompt, "completion": completion}], train={"seq": 96})
+            self.assertEqual(self.learned(), {completion + "<|im_end|>"})
+            self.saw("In 1 record, a string looks like messages")
 
     def test_a_bad_record_is_never_learned_in_silence(self):
         answered = [
@@ -349,12 +450,19 @@ class Records(Case):
             for _ in self.sources([record | {field: not value}, record | {field: value}]):
                 self.dry(code=3)
                 self.assertIn(f'"{field.lower()}"', self.told.lower())
-        for _ in self.sources([{"text": "Dull.", "label": 0}]):
-            self.dry()
-            self.saw('In 1 record, "label" is 0 or false')
+        for record in (
+            {"text": "Dull.", "label": 0},
+            *(answered[0] | {"label": x} for x in (-1, "bad")),
+        ):
+            for _ in self.sources([record]):
+                self.dry()
+                self.saw('In 1 record, a field such as "label" is 0')
         for _ in self.sources([answered[0] | {"label": number} for number in range(3)]):
             self.dry()
-            self.saw('not read: "label"')
+            self.saw('not read: "label"', "In 1 record, a field such as")
+        write("held.jsonl", json.dumps(answered[0] | {"label": 0}))
+        job([answered[0] | {"label": 2}], data={"validation": "held.jsonl"})
+        self.dry()
         for _ in self.sources([answered[0] | {"label": False}], data={"columns": {"label": None}}):
             self.dry()
 
@@ -376,7 +484,10 @@ class Records(Case):
             (integer | {"default": 1.0}, 2.0, "2"),
             (integer, 2.5, "2.5"),
             ({"type": "number"}, 2.0, "2.0"),
+            ({"anyOf": [{"$ref": "#/$defs/S"}]}, {"k": 3.0}, '{"k": 3}'),
             ({"anyOf": [integer, {"type": "null"}]}, -3.0, "-3"),
+            ({"$ref": "#/$defs/S"}, {"k": 3.0, "other": None}, '{"k": 3}'),
+            ({"prefixItems": [integer, {"type": "number"}]}, [1.0, 2.0], "[1, 2.0]"),
             ({"type": ["integer", "number"]}, 2.0, "2.0"),
             (
                 {"type": "array", "items": {"properties": {"k": integer}}},
@@ -384,9 +495,15 @@ class Records(Case):
                 '[{"k": 1}]',
             ),
         ]:
-            tool = {"name": "f", "parameters": {"type": "object", "properties": {"n": schema}}}
+            tool = {
+                "name": "f",
+                "parameters": {
+                    "properties": {"n": schema},
+                    "$defs": {"S": {"properties": {"k": integer}}},
+                },
+            }
             call = said("assistant", "", tool_calls=[{"name": "f", "arguments": {"n": given}}])
-            job([{"messages": [said("user", "?"), call], "functions": [tool]}], train={"seq": 320})
+            job([{"messages": [said("user", "?"), call], "functions": [tool]}], train={"seq": 440})
             self.assertIn(f'{{"n": {written}}}', self.learned().pop())
             self.assertEqual("These are written as 2" in self.told, written != json.dumps(given))
             self.saw_no("1.0")
@@ -422,13 +539,26 @@ class Records(Case):
             self.saw(phrase)
         job("<html>Forbidden</html>", "train.parquet")
         self.dry(code=3)
+        pathlib.Path("train.arrow").write_bytes(b"\xff\xff\xff\xff\x10\0\0\0")
+        job(data={"path": "train.arrow"})
+        self.dry(code=3)
+        self.saw("load_from_disk")
         job("version https://git-lfs.github.com/spec/v1\nsize 9\n", "book.txt")
         self.dry(code=3)
 
     def test_refusals_name_the_column_and_the_next_step(self):
         job([{"q": "Fog?", "a": None}], data={"columns": {"instruction": "q", "output": "a"}})
         self.dry(code=3)
-        self.saw('"a" is null')
+        self.saw('"a" is null', "remove the records")
+        job([{"instruction": "Sum up.", "Input": "Fog.", "output": "Grey."}])
+        self.dry()
+        self.saw('set "columns": {"input": "Input"} in')
+        job(CHATS[:1], data={"validation": 0.5}, train={"batch": 1})
+        self.dry(code=3)
+        self.saw('add data, or set "validation": 0')
+        job(train={"schedule": "cosine"})
+        self.dry(code=3)
+        self.saw('{"name": "cosine"}')
         job([{"text": "Aye.", "prompt": "Fog?"}])
         self.dry(code=3)
         self.saw('{"completion": "text"}', '{"prompt": null}')
@@ -448,6 +578,10 @@ class Configs(Case):
         model("base", model_name="x", auto_map={"AutoModel": "a.B"}, rope_scaling=rope)
         self.assertEqual(self.train("out")["params"], plain)
         self.saw("model_name is ignored", "auto_map is ignored", "attention_factor")
+        model("base", **{f"note_{i}": i for i in range(300)})
+        job(adapter={"from": "out"}, model={"quantize": "q8"})
+        self.dry()
+        self.saw("more fields are ignored", 'trained without "quantize"')
 
     def test_a_field_that_only_gradmill_reads_is_named(self):
         os.remove("base/model.safetensors")
@@ -462,6 +596,7 @@ class Configs(Case):
         model("base", rope_scaling={"rope_type": "dynamic"})
         self.dry(code=3)
         self.saw('"config": {"rope_scaling": {"rope_type": VALUE}} in "model"')
+        self.assertEqual(self.train("set", "--set=model.config.rope_scaling=null")["params"], plain)
         overrides = {"config": {"rope_scaling": {"rope_type": None}}}
         job(model=overrides)
         self.assertEqual(self.train("adapter")["params"], plain)

@@ -90,13 +90,17 @@ def nemo_check():
     print("Mistral NeMo: the same ids")
 
 
-def legacy_check(kind):
-    name, text = f"legacy-{kind}", "Fog.</s>Tide."
+def legacy_check(kind, legacy=False):
+    name, text = f"legacy-{kind}-{legacy}", "Fog.</s>Tide."
     base_write(name, kind, hf.LlamaTokenizer.from_pretrained("pieces"))
     file, steps = tokenizers.Tokenizer.from_file(f"{name}/tokenizer.json"), tokenizers.normalizers
     file.normalizer = steps.Sequence([steps.Prepend("▁"), steps.Replace(" ", "▁")])
     file.pre_tokenizer = None
     file.save(f"{name}/tokenizer.json")
+    with open(f"{name}/tokenizer_config.json") as saved:
+        config = json.load(saved) | {"legacy": legacy}
+    with open(f"{name}/tokenizer_config.json", "w") as saved:
+        json.dump(config, saved)
     warned = "puts a space" in " ".join(gradmill("train", "job.json", "--dry-run").stderr.split())
     differs = ids(name, text) != hf.AutoTokenizer.from_pretrained(name)(text).input_ids
     assert warned == differs, (kind, warned)
@@ -110,6 +114,7 @@ if __name__ == "__main__":
     hf.logging.disable_progress_bar()
     pieces_train()
     assert {legacy_check(kind) for kind in ("llama", "mistral", "phi3")} == {False, True}
+    assert not legacy_check("llama", legacy=True)
     conversion_check("phi3", hf.LlamaTokenizer)
     conversion_check("gemma3_text", hf.GemmaTokenizer)
     nemo_check()

@@ -117,7 +117,8 @@ def _given(**fields: Any) -> Record:
 def _adapter(chosen: Hyperparameters, extra: Extra, start: str | None) -> Record | None:
     adapter = _given(rank=chosen.lora_r, alpha=chosen.lora_alpha, modules=extra.modules)
     if start is not None and (adapter or chosen.lora is False):
-        raise invalid("model", "this adapter can only be trained further in the shape that it has")
+        message = "this adapter can only be trained further in the shape that it has; leave out "
+        raise invalid("model", message + "lora, lora_r, lora_alpha and modules")
     if chosen.lora is False and (adapter or extra.quantize):
         raise invalid("lora", "lora_r, lora_alpha, modules and quantize need it to be true")
     return None if chosen.lora is False else adapter | _given(**{"from": start})

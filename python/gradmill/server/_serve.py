@@ -21,6 +21,7 @@ from ._jobs import Jobs
 from ._options import Options
 from ._routes import file_routes, job_routes, model_routes
 from ._store import Store
+from ._terms import unsupported
 from ._trainers import Local, Market
 
 
@@ -32,7 +33,7 @@ def _api_error(request: Request, failure: Exception) -> ApiError:
         if first["type"] == "json_invalid" or len(first["loc"]) < 2:
             return ApiError(400, "invalid_json", "The body must be a JSON object.")
         unknown = first["type"] == "extra_forbidden"
-        message = "this server does not support it" if unknown else first["msg"]
+        message = unsupported(str(first["loc"][-1])) if unknown else first["msg"]
         return invalid(".".join(map(str, first["loc"][1:])), message)
     if isinstance(failure, HTTPException):
         detail = failure.detail

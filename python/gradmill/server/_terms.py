@@ -19,13 +19,27 @@ _NAMES = {
     "validation": "validation_file",
     **{name: name for name in ("beta", "packing", "weight_decay")},
 }
+# What TRL and job files call the fields of a request.
+_SYNONYMS = {
+    **_NAMES,
+    **dict.fromkeys(("max_seq_length", "max_length"), "context_length"),
+    **dict.fromkeys(("num_train_epochs", "num_epochs"), "n_epochs"),
+    "per_device_train_batch_size": "batch_size",
+    "warmup_steps": "warmup_ratio",
+    "max_steps": "gradmill.steps",
+    "r": "lora_r",
+    "target_modules": "gradmill.modules",
+    "modules_to_save": "gradmill.modules",
+}
 # Advice that a client has to follow in another way, or cannot follow.
 _PHRASES = {
     r'"objective": "dpo"(?: in the job)?|the objective "dpo"': 'the method "dpo"',
     r"the job's objective is": "the job's method is",
     r'set "chat_template" in the job(?: to a template(?: file)?)?': "have the server's operator give the base a template",
-    r' or to "adapter\.modules_to_save"': "",
-    r'"adapter\.from"': "model",
+    r' or "adapter\.modules_to_save" to \S+': "",
+    r', or if it is a merged adapter, continue that with "adapter\.from"': "",
+    r"\S*\bjobs/(ftjob-\w+)/model\b": r"the model of \1",
+    r"train\.early_stopping needs validation data": "gradmill.early_stopping needs a validation_file",
     r'"chosen" and "rejected", since': (
         '"preferred_output" and "non_preferred_output", or "chosen" and "rejected", since'
     ),
@@ -37,6 +51,11 @@ _FIELD = re.compile(
     rf'(?<![\w/.])"?{_SECTION}(?:\.[a-z_]+)*\.([a-z_]+)(?:"|(?=[:,]))'
     rf'|"(seq|columns|shards|batch|quantize)"|"(\w+)"(?=(?:: (?:\{{[^{{}}]*\}}|\S+))? in "{_SECTION}")'
 )
+
+
+def unsupported(field: str) -> str:
+    ours = _SYNONYMS.get(field, field)
+    return "this server does not support it" + (f"; did you mean {ours}?" if ours != field else "")
 
 
 def in_request(message: str) -> str:

@@ -54,6 +54,19 @@ static void old_read(struct gm_loss_log *log, uint32_t step, struct gm_buf *out)
         (void)fclose(file);
 }
 
+bool gm_loss_log_is_in(const char *folder)
+{
+    char *path = gm_path_join(folder, "log.jsonl");
+    FILE *file = path != NULL ? fopen(path, "r") : NULL;
+    int end = 0;
+    gm_mem_free(path);
+    if (file == NULL)
+        return false;
+    const bool ours = fscanf(file, "{\"step\":%*[0-9],\"loss%n", &end) == 0 && end > 0;
+    (void)fclose(file);
+    return ours;
+}
+
 void gm_loss_log_open(struct gm_loss_log *log, const char *folder, uint32_t step)
 {
     struct gm_buf old;

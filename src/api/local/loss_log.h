@@ -23,6 +23,8 @@ struct gm_step_figures {
     float loss, learning_rate, grad_norm, tokens_per_s;
 };
 
+/* Whether the folder's log.jsonl begins as ours do. */
+bool gm_loss_log_is_in(const char *folder);
 /* Keeps what is there of the first `step` steps, when a run goes on. */
 void gm_loss_log_open(struct gm_loss_log *log, const char *folder, uint32_t step);
 /* Steps count from 1; an evaluation is of the weights after so many steps. */

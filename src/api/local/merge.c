@@ -1,5 +1,6 @@
 /* gradmill_merge: an adapter and its base as one model. */
 #include "api/local/options.h"
+#include "api/local/outdir.h"
 #include "api/local/value.h"
 #include "train/result_finish.h"
 
@@ -13,6 +14,7 @@ static enum gm_status merge_run(struct gm_call *call, void *ctx, struct gm_error
     if (order.adapter == NULL)
         return gm_error_set(err, GM_USAGE, "merge needs the folder of an adapter");
     GM_TRY(gm_args_required(&call->args, "--out", &order.out, err));
+    GM_TRY(gm_outdir_idle_check(call, order.out, err));
     GM_TRY(gm_result_merge(&order, &notes, err));
     gm_call_warn(call, &notes.warnings);
     return gm_call_result(call,

@@ -7,11 +7,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "api/local/loss_log.h"
 #include "base/file.h"
 #include "base/mem.h"
 #include "base/scratch.h"
 #include "model/adapter.h"
-#include "model/pretrained.h"
 #include "train/model_card.h"
 
 static bool file_exists(const char *path)
@@ -50,24 +50,45 @@ static enum gm_status folder_try(const char *path, struct gm_error *err)
     return status;
 }
 
+static enum gm_status result_check(const struct gm_outdir *dir, enum gm_outdir_mode mode,
+                                   struct gm_error *err)
+{
+    const char *there = file_exists(dir->model) ? dir->model : dir->adapter;
+    const bool ours = gm_loss_log_is_in(dir->path) || gm_model_card_says(dir->path, GM_CARD_ANY);
+    if (!file_exists(there) || (ours && mode == GM_OUTDIR_OVERWRITE))
+        return GM_OK;
+    if (mode == GM_OUTDIR_RESUME && file_exists(dir->checkpoint))
+        return gm_error_set(err, GM_EXISTS,
+                            "%s: exists already, beside a stopped run; move it away, then resume",
+                            there);
+    const char *advice =
+        !ours ? "choose another --out, as Gradmill did not write it"
+        : mode == GM_OUTDIR_RESUME
+            ? "its run is complete, and --overwrite in place of --resume starts anew"
+            : "choose another --out, or replace it with --overwrite";
+    return gm_error_set(
+        err, GM_EXISTS,
+        "%s: exists already; %s. To train it further, name its folder as \"%s\" in a job", there,
+        advice, there == dir->model ? "model.base" : "adapter.from");
+}
+
+/* The folder state/ itself is locked, so that a run that fails leaves no file. NFS cannot do that.
+ */
+static enum gm_status lock_take(struct gm_outdir *dir, struct gm_error *err)
+{
+    dir->lock_fd = open(dir->state, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (flock(dir->lock_fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK)
+        return gm_error_set(err, GM_BUSY, "%s: another run is using this folder", dir->path);
+    return GM_OK;
+}
+
 static enum gm_status open_checked(struct gm_outdir *dir, const char *path,
                                    enum gm_outdir_mode mode, struct gm_error *err)
 {
     GM_TRY(paths_make(dir, path, err));
-    const char *there = file_exists(dir->model) ? dir->model : dir->adapter;
-    const bool ours = gm_pretrained_has(path, "log.jsonl") || gm_model_card_says(path, GM_CARD_ANY);
-    if (file_exists(there) && !(ours && mode == GM_OUTDIR_OVERWRITE))
-        return gm_error_set(
-            err, GM_EXISTS,
-            "%s: exists already; choose another --out%s. To train it further, name "
-            "its folder as \"%s\" in the job",
-            there, ours ? ", or replace it with --overwrite" : ", as Gradmill did not write it",
-            there == dir->model ? "model.base" : "adapter.from");
+    GM_TRY(result_check(dir, mode, err));
     GM_TRY(gm_dir_make(dir->blobs, 0755, err));
-    /* The folder itself is locked, so that a run that fails leaves no file. NFS cannot do that. */
-    dir->lock_fd = open(dir->state, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (flock(dir->lock_fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK)
-        return gm_error_set(err, GM_BUSY, "%s: another run is using this folder", path);
+    GM_TRY(lock_take(dir, err));
     if (file_exists(dir->checkpoint) && mode == GM_OUTDIR_NEW)
         return gm_error_set(
             err, GM_EXISTS,
@@ -83,6 +104,19 @@ enum gm_status gm_outdir_open(struct gm_outdir *dir, const char *path, enum gm_o
     enum gm_status status = open_checked(dir, path, mode, err);
     if (status != GM_OK)
         gm_outdir_fini(dir);
+    return status;
+}
+
+enum gm_status gm_outdir_idle_check(struct gm_call *call, const char *path, struct gm_error *err)
+{
+    struct gm_outdir dir = {.lock_fd = -1};
+    enum gm_status status = paths_make(&dir, path, err);
+    if (status == GM_OK)
+        status = lock_take(&dir, err);
+    if (status == GM_OK && file_exists(dir.checkpoint))
+        gm_call_log(call, GM_LOG_WARN,
+                    "%s holds a stopped run, which cannot be resumed beside another model", path);
+    gm_outdir_fini(&dir);
     return status;
 }
 

@@ -5,7 +5,7 @@
 
 #include <stdbool.h>
 
-#include "base/status.h"
+#include "api/context.h"
 
 struct gm_outdir {
     char *path;
@@ -25,6 +25,9 @@ enum gm_outdir_mode { GM_OUTDIR_NEW, GM_OUTDIR_RESUME, GM_OUTDIR_OVERWRITE };
    nothing is held. */
 enum gm_status gm_outdir_open(struct gm_outdir *dir, const char *path, enum gm_outdir_mode mode,
                               struct gm_error *err) GM_MUST_USE;
+/* For other verbs that write a model. GM_BUSY: a run has the folder. Warns of a stopped one. */
+enum gm_status gm_outdir_idle_check(struct gm_call *call, const char *path,
+                                    struct gm_error *err) GM_MUST_USE;
 /* GM_EXISTS: a config.json is there already that is not `text`. */
 enum gm_status gm_outdir_config_check(const struct gm_outdir *dir, const char *text,
                                       struct gm_error *err) GM_MUST_USE;

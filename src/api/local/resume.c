@@ -116,11 +116,12 @@ static void start_over_tell(struct gm_call *call, const struct gm_outdir *dir,
     const uint32_t newest = gm_saver_newest(saver);
     char unused[256] = "";
     if (newest != 0)
-        (void)snprintf(
-            unused, sizeof unused,
-            "; checkpoint-%u is not used, because it has no optimizer state, but a new job "
-            "can start from it as \"%s\"",
-            newest, saver->local->composed->model->base != NULL ? "adapter.from" : "model.base");
+        (void)snprintf(unused, sizeof unused,
+                       "; checkpoint-%u is not used, because it has no optimizer state that "
+                       "Gradmill reads, but a new job "
+                       "can start from it as \"%s\"",
+                       newest,
+                       saver->local->composed->model->base != NULL ? "adapter.from" : "model.base");
     const bool damaged = access(dir->checkpoint, F_OK) == 0;
     gm_call_log(call, GM_LOG_WARN, "%s%s, so the run starts from step 0%s",
                 damaged ? why->text : dir->path, damaged ? "" : " has no state to resume", unused);
@@ -164,7 +165,13 @@ enum gm_status gm_resume_begin(struct gm_call *call, const struct gm_outdir *dir
                                       ? state_resume(call, dir, saver, run, err)
                                       : gm_local_start(saver->local, err);
     gm_json_free(run);
-    if (status != GM_OK || saver->local->composed->job->source.as_released)
-        return status;
-    return run_write(dir, saver, err);
+    GM_TRY(status);
+    const struct gm_job *job = saver->local->composed->job;
+    if (!job->source.as_released)
+        return run_write(dir, saver, err);
+    if (job->base != NULL)
+        gm_call_log(call, GM_LOG_WARN,
+                    "an earlier release began this run, so its files are read as they were then, "
+                    "without the changelog's corrections, and it has not noted --merge or --half");
+    return GM_OK;
 }

@@ -312,7 +312,9 @@ static enum gm_status folder_open(struct train *train, struct gm_error *err)
 /* Only now, so that a job which cannot start leaves the earlier result alone. */
 static enum gm_status earlier_remove(struct train *train, struct gm_error *err)
 {
-    GM_TRY(gm_saver_clear(&train->saver, err));
+    struct gm_warnings kept = {0};
+    GM_TRY(gm_saver_clear(&train->saver, &kept, err));
+    gm_call_warn(train->call, &kept);
     if (unlink(train->dir.checkpoint) != 0 && errno != ENOENT)
         return gm_error_errno(err, errno, train->dir.checkpoint, "cannot remove");
     return GM_OK;
@@ -334,7 +336,7 @@ static enum gm_status train_prepare(struct train *train, struct gm_error *err)
     const bool merge = gm_args_has(train->args, "--merge");
     if (merge && whole == train->composed.model)
         return gm_error_set(err, GM_USAGE, "--merge: the job trains no adapter");
-    if (!gm_args_has(train->args, "--resume") && !train->replaces &&
+    if (!gm_args_has(train->args, "--resume") && access(train->dir.model, F_OK) != 0 &&
         (merge || whole == train->composed.model))
         GM_TRY(gm_outdir_config_check(&train->dir, whole->config_text, err));
     GM_TRY(gm_train_devices_open(&train->devices, train->call, &train->composed, err));

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "api/local/loss_log.h"
+#include "api/local/outdir.h"
 #include "api/market/buyer.h"
 #include "api/market/job_json.h"
 #include "api/market/options.h"
@@ -184,6 +185,7 @@ static enum gm_status weights_fetch(struct gm_buyer *buyer, const uint8_t id[sta
     struct gm_fetched fetched;
     struct gm_result_notes notes;
     struct gm_job_view before, after; /* a doubt may arise, or be resolved, during the download */
+    GM_TRY(gm_outdir_idle_check(buyer->call, dir, err));
     GM_TRY(gm_job_view_get(market, id, &before, err));
     enum gm_status status = gm_market_fetch(market, id, step, dir, &fetched, err);
     if (status == GM_OK && step == UINT64_MAX)

@@ -61,19 +61,35 @@ static enum gm_status recipe_of(const struct gm_job_source *source, struct gm_ha
     return status;
 }
 
+/* The recipe that the broker runs, if this release or an earlier one makes it of the job file. */
+static enum gm_status recipe_match(struct gm_job_source source, struct gm_market *market,
+                                   const uint8_t *id, struct gm_hash *out, struct gm_error *err)
+{
+    struct gm_state_view state;
+    GM_TRY(gm_state_view_get(market, id, UINT64_MAX, &state, err));
+    const struct gm_hash running = state.recipe;
+    gm_state_view_fini(&state);
+    const enum gm_status status = recipe_of(&source, out, err);
+    if (status == GM_OK && gm_hash_equal(out, &running))
+        return GM_OK;
+    source.as_released = true;
+    if (recipe_of(&source, out, NULL) != GM_OK || !gm_hash_equal(out, &running))
+        return status != GM_OK ? status
+                               : gm_error_set(err, GM_UNTRUSTED,
+                                              "the broker runs another recipe than this job's");
+    (void)fputs("warning: this is the job as an earlier release read its files, without the "
+                "changelog's corrections\n",
+                stderr);
+    return GM_OK;
+}
+
 static enum gm_status redo_some(const struct gm_args *args, struct gm_market *market,
-                                const uint8_t *id, uint64_t count, struct job_checks *checks,
-                                struct gm_error *err)
+                                const uint8_t *id, const struct gm_hash *recipe, uint64_t count,
+                                struct gm_redo *out, struct gm_error *err)
 {
     struct gm_device *device;
-    struct gm_hash recipe;
-    const char *job_path = gm_args_value(args, "--job");
-    const struct gm_job_source source = gm_args_job(args, job_path);
-    if (job_path != NULL)
-        GM_TRY(recipe_of(&source, &recipe, err));
     GM_TRY(gm_device_from_args(args, gm_cli_device_notes(args), &device, err));
-    enum gm_status status = gm_redo_run(market, id, device, job_path != NULL ? &recipe : NULL,
-                                        count, &checks->redo, err);
+    enum gm_status status = gm_redo_run(market, id, device, recipe, count, out, err);
     device->ops->close(device);
     return status;
 }
@@ -344,13 +360,18 @@ static enum gm_status job_verify(const struct gm_args *args, struct gm_market *m
     struct job_checks checks = {.asked = false};
     uint8_t id[GM_ID_BYTES];
     uint64_t count;
+    struct gm_hash recipe;
+    const char *job_path = gm_args_value(args, "--job");
     GM_TRY(job_find(market, args->operands[0], id, err));
     GM_TRY(gm_args_u64(args, "--replay", 0, REDO_MAX, &count, err));
     GM_TRY(gm_job_view_get(market, id, &checks.view, err));
     GM_TRY(audit_get(market, id, &checks.audit, err));
+    if (job_path != NULL)
+        GM_TRY(recipe_match(gm_args_job(args, job_path), market, id, &recipe, err));
     checks.asked = count > 0;
     if (checks.asked)
-        GM_TRY(redo_some(args, market, id, count, &checks, err));
+        GM_TRY(redo_some(args, market, id, job_path != NULL ? &recipe : NULL, count, &checks.redo,
+                         err));
     if (gm_args_has(args, "--json"))
         GM_TRY(checks_json(&checks, err));
     else

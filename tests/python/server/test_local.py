@@ -150,6 +150,8 @@ def test_a_request_cannot_name_a_path(server, base):
     for field in ("chat_template", "data", "set", "adapter"):
         with refused(400, f"gradmill.{field}"):
             server.create(extra_body={"gradmill": {field: str(base / "config.json")}})
+    with refused(400, "did you mean context_length"):
+        server.create(hyperparameters={"max_seq_length": 64})
     with refused(400, "lora_dropout"):
         server.create(hyperparameters={"lora_dropout": 0.1})
 

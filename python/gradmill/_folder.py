@@ -1,0 +1,100 @@
+"""The job and the rows that Python writes into a run's folder, where a user may keep files too."""
+
+from __future__ import annotations
+
+import contextlib
+import filecmp
+import itertools
+import json
+import os
+import uuid
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+from typing import IO
+
+_NAMES = ("job.json", "data.jsonl", "validation.jsonl")
+# The size and the time of each file that we wrote. Only such a file is ever replaced.
+_LIST = ".gradmill-written.json"
+
+
+def _numbered(folder: Path, name: str) -> Iterator[Path]:
+    yield folder / name
+    for number in itertools.count(2):
+        yield folder / name.replace(".", f"-{number}.", 1)
+
+
+def _existing(folder: Path, name: str) -> list[Path]:
+    return list(itertools.takewhile(Path.exists, _numbered(folder, name)))
+
+
+def _stamp(path: Path) -> list[int]:
+    info = path.lstat()
+    return [info.st_size, info.st_mtime_ns]
+
+
+def latest_job(folder: Path) -> Path:
+    """The job file of the last run in the folder."""
+    return [folder / "job.json", *_existing(folder, "job.json")][-1]
+
+
+class Files:
+    """The files of one call, which ends with `keep` or with `discard`."""
+
+    def __init__(self, folder: Path) -> None:
+        self.used: list[Path] = []
+        self._folder = folder
+        self._created: list[Path] = []
+        self._aside: dict[Path, Path] = {}
+
+    def _listed(self) -> dict[str, list[int]]:
+        try:
+            return dict(json.loads((self._folder / _LIST).read_bytes()))
+        except (OSError, TypeError, ValueError):
+            return {}
+
+    def others(self) -> list[Path]:
+        """Those of earlier runs, or of the user, under our names."""
+        found = (path for name in _NAMES for path in _existing(self._folder, name))
+        return [path for path in found if path not in self.used]
+
+    def set_aside(self, inputs: Sequence[Path]) -> None:
+        """Frees the names of the files that we wrote earlier, unless the new job reads them."""
+        listed, read = self._listed(), {path.resolve() for path in inputs}
+        for path in self.others():
+            if path.resolve() in read:
+                self.used.append(path)
+            elif listed.get(path.name) == _stamp(path):
+                # The library removes state/ when a run is done, also after a crash of this one.
+                (self._folder / "state").mkdir(exist_ok=True)
+                self._aside[path] = path.replace(self._folder / "state" / f"old-{path.name}")
+
+    @contextlib.contextmanager
+    def new(self, name: str) -> Iterator[IO[bytes]]:
+        """Writes a file and appends it to `used`. It replaces none: a stopped run may need that."""
+        partial = self._folder / f".{name}.{uuid.uuid4().hex}"
+        try:
+            with partial.open("xb") as file:
+                yield file
+            for path in _numbered(self._folder, name):
+                if not os.path.lexists(path):
+                    self._created.append(path)
+                    partial.rename(path)
+                    break
+                if filecmp.cmp(partial, path, shallow=False):
+                    break
+            self.used.append(path)
+        finally:
+            partial.unlink(missing_ok=True)
+
+    def keep(self) -> None:
+        stamps = {path.name: _stamp(path) for path in self._created if path.exists()}
+        with contextlib.suppress(OSError):  # without the list, no file is replaced
+            if stamps:
+                (self._folder / _LIST).write_text(json.dumps(self._listed() | stamps))
+
+    def discard(self) -> None:
+        """Leaves the folder as it was."""
+        for path in self._created:
+            path.unlink(missing_ok=True)
+        for path, aside in self._aside.items():
+            aside.replace(path)
