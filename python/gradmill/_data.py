@@ -114,9 +114,18 @@ def _partition(path: str, pattern: str) -> dict[str, str | None]:
     return {key: None if value == "__HIVE_DEFAULT_PARTITION__" else value for key, value in pairs}
 
 
+def _is_plain(value: Any) -> bool:
+    try:
+        plain(value)
+    except TypeError:
+        return False
+    return True
+
+
 def _frame_rows(what: str, frame: Any) -> Iterator[Any]:
-    """An index with a name is a column, as it is in the frame's Parquet or CSV file."""
+    """An index with a name is a column, as in the frame's Parquet file, if JSON can hold it."""
     named = [name for name in frame.index.names if name is not None and name not in frame.columns]
+    named = [name for name in named if _is_plain(list(frame.index.get_level_values(name)[:1]))]
     frame = frame.reset_index(named) if named else frame
     names = list(frame.columns)
     if len(set(names)) < len(names):

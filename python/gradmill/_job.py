@@ -172,7 +172,7 @@ class JobFile:
         self._job = _read(Path(path)) if path is not None else {}
         changes = self._changes({k: v for k, v in keywords.items() if v is not None})
         self._source = Path(path) if path is not None and not (changes or self._rows) else None
-        self._of_keywords = path is None
+        self.of_keywords = path is None
         self._apply(changes)
         if path is None:
             self._complete()
@@ -258,7 +258,7 @@ class JobFile:
             message = re.sub(renamed, f"the rows of {what}= have changed", message)
         if self._source is None:
             message = re.sub(rf"{re.escape(str(self.path))}(:\d+)*: ", "", message)
-        return _terms.fields(message, FIELDS) if self._of_keywords else message
+        return _terms.fields(message, FIELDS) if self.of_keywords else message
 
     def call(self, function: str, *handle: object, **more: object) -> Record:
         """Gives the job to the library. If that lacks the base model, it is pulled."""

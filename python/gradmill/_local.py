@@ -88,11 +88,13 @@ def train(
     stopped = _stopped_run(folder) if resume else {}
     given = {name: value for name, value in settings.items() if value is not None}
     settings = {**settings, **stopped.get("options", {}), **given}
+    of_keywords = job is None
     if resume and job is None and not settings.keys() & {"base", "data", "set"}:
         last = folder / Path(stopped.get("job_file", "")).name
         job = last if last.is_file() else _folder.latest_job(folder)
     watch = Progress(progress, cancel, on_event, callback)
     job_file = _job.JobFile(job, settings, TRAIN_OPTIONS, watch)
+    job_file.of_keywords = of_keywords
     saved_before = _has_state(folder)
     try:
         job_file.write(folder, bool(settings.get("overwrite")))

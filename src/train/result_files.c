@@ -1,6 +1,7 @@
 #include "train/result_files.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -468,13 +469,26 @@ static void kept_warn(const char *folder, const char *name, const char *base,
                 name);
 }
 
+/* Under its name it would pass for the new result's, and go into all that is made of that. */
+static void sentencepiece_retire(const char *folder, struct gm_warnings *kept)
+{
+    char *path = gm_path_join(folder, gm_sentencepiece_file),
+         *old = gm_path_join(folder, "tokenizer.model.old");
+    if (path != NULL && old != NULL && access(old, F_OK) != 0 && rename(path, old) == 0)
+        gm_warn(kept, "%s is not the new model's, and is now %s", path, old);
+    kept_warn(folder, gm_sentencepiece_file, NULL, kept);
+    gm_mem_free(old);
+    gm_mem_free(path);
+}
+
 /* The weights go last, since they tell what else is the result's. */
 enum gm_status gm_result_files_remove(const char *folder, const char *base,
                                       struct gm_warnings *kept, struct gm_error *err)
 {
     if (!gm_model_card_says(folder, GM_CARD_ANY))
         kept_warn(folder, "README.md", NULL, kept);
-    kept_warn(folder, gm_sentencepiece_file, base, kept);
+    if (base == NULL || !gm_pretrained_has(base, gm_sentencepiece_file))
+        sentencepiece_retire(folder, kept);
     for (int i = 0; i < NAMES; i++) {
         if (gm_result_file_is_replaced(folder, names[i]))
             GM_TRY(gm_result_file_remove(folder, names[i], err));

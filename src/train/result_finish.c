@@ -196,6 +196,13 @@ enum gm_status gm_result_merge(const struct gm_merge_order *order, struct gm_res
 {
     struct gm_pretrained model;
     *notes = (struct gm_result_notes){.update_kept = NAN};
+    if (gm_pretrained_has(order->adapter, ".") &&
+        !gm_pretrained_has(order->adapter, "config.json") &&
+        !gm_pretrained_has(order->adapter, gm_adapter_config_file))
+        return gm_error_set(
+            err, GM_NOT_FOUND,
+            "%s has no %s; name the adapter's own folder, such as a checkpoint-N in it",
+            order->adapter, gm_adapter_config_file);
     const char *base = gm_result_files_lack_tower(order->adapter) ? NULL : order->base;
     GM_TRY(gm_pretrained_open(order->adapter, base, &model, err));
     notes->warnings = model.warnings;

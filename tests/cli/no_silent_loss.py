@@ -197,6 +197,8 @@ class Continuing(Case):
         job(adapter={"from": "trl"})
         self.dry(code=4)
         self.saw("such as a checkpoint-N")
+        self.run_("merge", "trl", "--out", "merged", code=4)
+        self.saw("such as a checkpoint-N")
         job(model={"base": "first"})
         self.dry(code=4)
         self.saw('"adapter.from"')
@@ -352,7 +354,7 @@ class Resuming(Case):
     def test_overwrite_knows_whose_files_it_finds(self):
         job()
         model("foreign")
-        write("foreign/log.jsonl", '{"step": 1, "loss": 2.0}')
+        write("foreign/log.jsonl", '{"step":1,"loss":2.0,"learning_rate":0.1}')
         self.train("foreign", "--overwrite", code=4)
         self.train("own")
         mine = [
@@ -361,10 +363,15 @@ class Resuming(Case):
         for name in mine:
             write(name, "{}")
         self.train("own", "--overwrite")
-        self.saw("own/tokenizer.model is kept")
+        self.saw("is now own/tokenizer.model.old")
+        mine[1] += ".old"
         job(adapter=None)
         self.train("own", "--overwrite", code=4)
         self.assertEqual([read(name) for name in mine], [{}] * 3)
+        shutil.copy("foreign/model.safetensors", "own")
+        self.train("own", "--overwrite", code=4)
+        self.saw("Gradmill did not write it")
+        job()
         write("base/LICENSE", "Theirs.")
         write("out/own.jinja", read("base/tokenizer_config.json")["chat_template"])
         job(chat_template="out/own.jinja")

@@ -58,13 +58,15 @@ bool gm_loss_log_is_in(const char *folder)
 {
     char *path = gm_path_join(folder, "log.jsonl");
     FILE *file = path != NULL ? fopen(path, "r") : NULL;
-    int end = 0;
+    char line[LINE_SIZE] = "";
     gm_mem_free(path);
     if (file == NULL)
         return false;
-    const bool ours = fscanf(file, "{\"step\":%*[0-9],\"loss%n", &end) == 0 && end > 0;
+    const bool read = fgets(line, sizeof line, file) != NULL;
     (void)fclose(file);
-    return ours;
+    return read && (strstr(line, "{\"step\":0,\"loss_validation\":") == line ||
+                    (strstr(line, "{\"step\":1,\"loss\":") == line &&
+                     strstr(line, ",\"tokens_per_s\":") != NULL));
 }
 
 void gm_loss_log_open(struct gm_loss_log *log, const char *folder, uint32_t step)

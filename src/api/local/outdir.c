@@ -54,7 +54,9 @@ static enum gm_status result_check(const struct gm_outdir *dir, enum gm_outdir_m
                                    struct gm_error *err)
 {
     const char *there = file_exists(dir->model) ? dir->model : dir->adapter;
-    const bool ours = gm_loss_log_is_in(dir->path) || gm_model_card_says(dir->path, GM_CARD_ANY);
+    /* No result has both, so a model beside an adapter is somebody else's. */
+    const bool ours = !(there == dir->model && file_exists(dir->adapter)) &&
+                      (gm_loss_log_is_in(dir->path) || gm_model_card_says(dir->path, GM_CARD_ANY));
     if (!file_exists(there) || (ours && mode == GM_OUTDIR_OVERWRITE))
         return GM_OK;
     if (mode == GM_OUTDIR_RESUME && file_exists(dir->checkpoint))

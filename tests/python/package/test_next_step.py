@@ -14,6 +14,8 @@ def test_a_cell_runs_again_and_its_result_merges(job, base):
     first = gradmill.train(**job, out="out")
     with pytest.raises(gradmill.Error, match=r'another out=.*overwrite=True.*adapter=\{"from"'):
         gradmill.train(**job, out="out")
+    with pytest.raises(gradmill.Error, match=r'is complete.*adapter=\{"from"'):
+        gradmill.train(out="out", resume=True)
     assert gradmill.train(**job, lr=0.1, out="out", overwrite=True).params != first.params
     run = gradmill.train(**job, out="out", overwrite=True)
     assert run.params == first.params
@@ -143,6 +145,8 @@ def test_marks_in_partitions_and_indexes_are_read(job, chats):
     for data in ("parts/**/*.parquet", frame.set_index("label")):
         with pytest.raises(gradmill.InputError, match="marks a record"):
             gradmill.dry_run(**{**job, "data": data})
+    months = pd.period_range("2020", periods=len(chats), freq="M", name="month")
+    assert gradmill.dry_run(**{**job, "data": pd.DataFrame(chats, index=months)})["data"]
     assert gradmill.dry_run(**{**job, "data": "parts/label=true/*.parquet"})["data"]
 
 
