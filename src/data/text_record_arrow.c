@@ -154,32 +154,32 @@ static const json_t *keyword_find(const struct narrowing *n, const json_t *schem
 }
 
 /* Returns a new reference to the value with its integers; arrays and objects change in place. */
-static json_t *value_narrow(const struct narrowing *n, json_t *value, const json_t *schema,
+static json_t *value_narrow(const struct narrowing *n, json_t *node, const json_t *schema,
                             const json_t *properties)
 {
     const json_t *tuple = keyword_find(n, schema, "prefixItems");
     const char *key;
     json_t *each;
     size_t i;
-    json_array_foreach(value, i, each)
+    json_array_foreach(node, i, each)
     {
         const json_t *items = reference_follow(n->root, json_array_get(tuple, i));
         items = items != NULL ? items : keyword_find(n, schema, "items");
         json_t *item = value_narrow(n, each, items != NULL ? items : schema,
                                     keyword_find(n, items, "properties"));
-        (void)json_array_set_new(value, i, item);
+        (void)json_array_set_new(node, i, item);
     }
-    json_object_foreach(value, key, each)
+    json_object_foreach(node, key, each)
     {
         const json_t *own = reference_follow(n->root, gm_json_field(properties, key));
         own = own != NULL ? own : keyword_find(n, schema, "additionalProperties");
         (void)json_object_set_new_nocheck(
-            value, key, value_narrow(n, each, own, keyword_find(n, own, "properties")));
+            node, key, value_narrow(n, each, own, keyword_find(n, own, "properties")));
     }
-    if (!is_widened(value) || numbers_allowed(schema) != INTEGER)
-        return json_incref(value);
+    if (!is_widened(node) || numbers_allowed(schema) != INTEGER)
+        return json_incref(node);
     *n->changed = true;
-    return json_integer((json_int_t)json_real_value(value));
+    return json_integer((json_int_t)json_real_value(node));
 }
 
 /* The bounds and the default of an integer are widened like its values. */

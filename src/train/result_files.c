@@ -473,11 +473,11 @@ static void kept_warn(const char *folder, const char *name, const char *base,
 static void sentencepiece_retire(const char *folder, struct gm_warnings *kept)
 {
     char *path = gm_path_join(folder, gm_sentencepiece_file),
-         *old = gm_path_join(folder, "tokenizer.model.old");
-    if (path != NULL && old != NULL && access(old, F_OK) != 0 && rename(path, old) == 0)
-        gm_warn(kept, "%s is not the new model's, and is now %s", path, old);
+         *retired = gm_path_join(folder, "tokenizer.model.old");
+    if (path != NULL && retired != NULL && access(retired, F_OK) != 0 && rename(path, retired) == 0)
+        gm_warn(kept, "%s is not the new model's, and is now %s", path, retired);
     kept_warn(folder, gm_sentencepiece_file, NULL, kept);
-    gm_mem_free(old);
+    gm_mem_free(retired);
     gm_mem_free(path);
 }
 

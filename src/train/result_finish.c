@@ -233,7 +233,8 @@ static enum gm_status adapter_complete(const char *folder, struct gm_error *err)
     struct gm_json *doc = gm_json_find(folder, gm_adapter_config_file);
     char *weights = gm_path_join(folder, gm_adapter_weights_file);
     enum gm_status status = doc == NULL || weights == NULL ? no_memory(err) : GM_OK;
-    if (status == GM_OK && json_is_true(json_object_get(doc->root, "ensure_weight_tying")))
+    if (doc != NULL && weights != NULL &&
+        json_is_true(json_object_get(doc->root, "ensure_weight_tying")))
         status = gm_adapter_head_write(weights, err);
     gm_json_free(doc);
     gm_mem_free(weights);

@@ -184,13 +184,12 @@ static void budget_print(const gradmill_record *job)
 static void job_print_json(const gradmill_record *job)
 {
     (void)printf("{\"job\":\"%s\"", gradmill_record_text(job, "job"));
-    gm_fields_print(
-        job,
-        "name state profile step steps replicas inner_steps loss_first loss_last "
-        "loss_validation tokens_per_s workers reissued rejected rewinds doubtful_steps setback "
-        "rechecking text budget left");
+    gm_fields_print(job,
+                    "name state profile step steps replicas inner_steps loss_first loss_last "
+                    "loss_validation tokens_per_s workers reissued rejected rewinds doubtful_steps "
+                    "rechecking text budget left");
     gm_job_cost_print_fields(job);
-    gm_fields_print(job, "kept_until");
+    gm_fields_print(job, "kept_until setback");
     (void)printf("}\n");
 }
 
