@@ -29,4 +29,14 @@ char *gm_mem_copy_text(const char *text) GM_MUST_USE;
 bool gm_u64_add(uint64_t a, uint64_t b, uint64_t *out) GM_MUST_USE;
 bool gm_u64_mul(uint64_t a, uint64_t b, uint64_t *out) GM_MUST_USE;
 
+static inline uint64_t gm_u64_min(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
+static inline uint64_t gm_u64_max(uint64_t a, uint64_t b)
+{
+    return a > b ? a : b;
+}
+
 #endif

@@ -49,6 +49,14 @@ enum gm_status gm_error_set(struct gm_error *err, enum gm_status status, const c
     (void)vsnprintf(err->text, sizeof err->text, format, args);
     va_end(args);
     err->status = status;
+    err->reason = GM_REASON_NONE;
+    return status;
+}
+
+enum gm_status gm_error_because(struct gm_error *err, enum gm_reason reason, enum gm_status status)
+{
+    if (err != NULL)
+        err->reason = reason;
     return status;
 }
 

@@ -11,6 +11,23 @@ enum gm_status {
 #undef GM_STATUS
 };
 
+/* What a program needs to know beyond a status, so that nothing depends on a message's wording.
+   The numbers go over the wire, and are stable. */
+enum gm_reason {
+    GM_REASON_NONE = 0,
+    GM_REASON_JOB_LOST = 1,        /* in a restore */
+    GM_REASON_TOO_MANY_JOBS = 2,   /* a quota of running jobs is reached */
+    GM_REASON_OUTCOME_UNKNOWN = 3, /* the broker may have booked the request */
+    GM_REASON_DATABASE = 4,        /* the database server failed, and not a local file */
+    /* Of a job, which may have several. */
+    GM_REASON_WAITS = 8, /* for one of the next three, or for workers */
+    GM_REASON_NEEDS_CREDITS = 9,
+    GM_REASON_PRICE_TOO_HIGH = 10,
+    GM_REASON_NEEDS_OWNER = 11,
+    GM_REASON_BLOBS_MISSING = 12,
+    GM_REASON_WEIGHTS_WRONG = 13, /* and not only doubtful */
+};
+
 #define GM_MUST_USE __attribute__((warn_unused_result))
 #define GM_PRINTF(format_index, first_index)                                                       \
     __attribute__((format(printf, format_index, first_index)))
@@ -23,6 +40,7 @@ enum { GM_ERROR_TEXT_SIZE = 512 };
 struct gm_error {
     enum gm_status status;
     char text[GM_ERROR_TEXT_SIZE]; /* one line, no trailing newline */
+    enum gm_reason reason;
 };
 
 /* Short name ("INVALID") and sentence of a status; never NULL, also for unknown numbers. */
@@ -33,6 +51,9 @@ int gm_status_exit_code(enum gm_status status);
 /* Writes the text, returns `status`, so that a fault is one line: return gm_error_set(...). */
 enum gm_status gm_error_set(struct gm_error *err, enum gm_status status, const char *format, ...)
     GM_PRINTF(3, 4);
+
+/* Gives the error that was just set its reason. Returns `status`. */
+enum gm_status gm_error_because(struct gm_error *err, enum gm_reason reason, enum gm_status status);
 
 /* Puts "place: " before the text that is there: adds context on the way up. Returns its status. */
 enum gm_status gm_error_at(struct gm_error *err, enum gm_status status, const char *format, ...)

@@ -132,6 +132,7 @@ struct gm_broker_notice {
     bool there;              /* somebody is at this desk */
     uint64_t jobs;           /* that run */
     uint64_t waiting, house; /* tasks for workers, and for house workers, without any */
+    uint64_t sites;          /* tasks that only a site can do */
     uint64_t houses;         /* house workers that are here */
     uint64_t seen[GM_BROKER_PARTITIONS_MAX]; /* letters of each desk that have arrived */
     char log[GM_BROKER_LOG_TEXT_SIZE];       /* the text of its log's checkpoint; "": it has none */

@@ -3,9 +3,11 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/mem.h"
 #include "broker/billing/ledger.h"
 #include "broker/billing/record.h"
 #include "broker/members/records.h"
+#include "broker/schedule/sites.h"
 #include "broker/state/codec.h"
 #include "broker/state/table.h"
 #include "broker/verify/result.h"
@@ -293,6 +295,26 @@ enum gm_status gm_broker_letter_take(struct gm_broker *broker)
     return GM_INTERNAL;
 }
 
+/* A standby that takes over from a lagging database forgets messages that were sent or received.
+   Both sides must agree on their numbers again, or no later ban or transfer would arrive. The
+   messages that the receiver forgot are deleted by now, so empty transfers take their numbers. */
+static enum gm_status numbers_agree(struct gm_broker *broker, uint32_t number, uint64_t seen)
+{
+    struct gm_broker_partition *desk = &broker->desks[number - 1];
+    const uint64_t sent = desk->sent, gone = desk->gone;
+    if (gone <= seen && seen <= sent)
+        return GM_OK;
+    for (desk->sent = seen; desk->sent < gone;)
+        GM_TRY(letter_send(broker, number, &(struct letter){.kind = LETTER_GIVE}));
+    desk->sent = gm_u64_max(sent, seen);
+    desk->gone = seen;
+    desk->dirty = true;
+    GM_TRY(gm_broker_ledger_revise(broker));
+    return gm_broker_out_line(broker->out, GM_LOG_WARN,
+                              "messages to partition %u were lost in a failover; newer ones arrive",
+                              (unsigned)number);
+}
+
 /* Letters that have arrived are thrown away. */
 enum gm_status gm_broker_notices_take(struct gm_broker *broker)
 {
@@ -309,6 +331,8 @@ enum gm_status gm_broker_notices_take(struct gm_broker *broker)
             GM_TRY(gm_broker_out_drop(broker->out, gm_broker_letter_key(i + 1, ++desk->gone)));
             desk->dirty = true;
         }
+        if (is_there(broker, i + 1))
+            GM_TRY(numbers_agree(broker, i + 1, seen));
     }
     return GM_OK;
 }
@@ -332,11 +356,6 @@ enum gm_status gm_broker_logs_note(struct gm_broker *broker)
 }
 
 /* ---- who has work, and who has room ---- */
-
-static uint64_t less(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
 
 static bool replay_waits(const struct gm_broker_task *task)
 {
@@ -367,29 +386,45 @@ void gm_broker_notice_make(struct gm_broker *broker, uint64_t mono_ms, struct gm
         for (size_t j = 0; j < job->task_count; j++) {
             const struct gm_broker_task *task = job->tasks[j];
             const bool ready = task->state == GM_BROKER_READY;
+            out->sites += ready && gm_broker_is_sites(job, task->id.kind);
             wants.workers += ready && task->id.kind == GM_TASK_GRADIENT;
             wants.house += (ready && task->id.kind != GM_TASK_GRADIENT) || replay_waits(task);
         }
     }
+    wants.house += out->sites > 0; /* it stands in for a site that does not come */
     for (size_t i = 0; i < broker->parked_count; i++) {
         uint64_t *want = broker->parked[i].house ? &wants.house : &wants.workers;
         *want -= *want > 0;
     }
     /* What waits twice in a row is not about to be taken. */
-    out->waiting = less(wants.workers, broker->wants.workers);
-    out->house = less(wants.house, broker->wants.house);
+    out->waiting = gm_u64_min(wants.workers, broker->wants.workers);
+    out->house = gm_u64_min(wants.house, broker->wants.house);
     broker->wants = wants;
     for (uint32_t i = 0; i < broker->config.desks; i++)
         out->seen[i] = broker->desks[i].seen;
 }
 
-/* A trusted worker leaves those alone who have more of them, unless there is nothing to do here. */
+static bool is_needed_site(const struct gm_broker *broker, const struct gm_broker_parked *request)
+{
+    for (size_t i = 0; i < broker->index.active_count; i++) {
+        const struct gm_broker_job *job = broker->index.active[i];
+        if (job->state == GM_JOB_RUNNING && gm_broker_site_named(job, request))
+            return true;
+    }
+    return false;
+}
+
+/* A site that a job needs here leaves only for another federated job: ordinary tasks could keep it
+   away for good. A trusted worker leaves those alone who have more of them, unless there is nothing
+   to do here. */
 static bool has_work(const struct gm_broker *broker, const struct gm_broker_partition *desk,
-                     bool house, uint64_t now_ms)
+                     const struct gm_broker_parked *request, uint64_t now_ms)
 {
     const uint64_t guests = now_ms < desk->guests_mono_ms + TRAVEL_MS ? desk->guests : 0;
-    if (!house)
-        return desk->notice.waiting > guests;
+    if (request->site_count > 0 && desk->notice.sites > 0)
+        return true;
+    if (!request->house)
+        return desk->notice.waiting > guests && !is_needed_site(broker, request);
     return desk->notice.house > 0 && guests == 0 &&
            (gm_broker_jobs_running(broker) == 0 ||
             houses_count(broker, now_ms) > desk->notice.houses);
@@ -405,7 +440,7 @@ uint32_t gm_broker_partition_with_work(struct gm_broker *broker,
         return 0;
     for (uint32_t number = 1; number <= broker->config.desks; number++) {
         struct gm_broker_partition *desk = &broker->desks[number - 1];
-        if (!is_there(broker, number) || !has_work(broker, desk, request->house, now_ms))
+        if (!is_there(broker, number) || !has_work(broker, desk, request, now_ms))
             continue;
         desk->guests = now_ms < desk->guests_mono_ms + TRAVEL_MS ? desk->guests + 1 : 1;
         desk->guests_mono_ms = now_ms;

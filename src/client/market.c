@@ -6,6 +6,7 @@
 
 #include "base/mem.h"
 #include "client/terms.h"
+#include "message/reasons.h"
 
 enum { PATIENCE_MS = 30000 };
 
@@ -26,6 +27,7 @@ enum gm_status gm_market_dial(struct gm_market *market, struct gm_error *err)
                                       .key = &market->key,
                                       .broker = market->broker,
                                       .tell = market->tell,
+                                      .unreachable = market->unreachable,
                                       .tell_ctx = market->tell_ctx,
                                       .proxy = market->proxy,
                                       .upload_bytes_per_s = market->upload_bytes_per_s};
@@ -79,8 +81,8 @@ enum gm_status gm_market_ask(struct gm_market *market, const struct gm_message *
             continue;
         gm_client_go(market->client, desk);
         status = gm_transfer_ask(transfer, GM_PORT_CONTROL, request, expected, reply, &other);
-        if (status == GM_NOT_FOUND && strstr(other.text, GM_WIRE_JOB_LOST) != NULL)
-            (void)gm_error_set(err, status, "%s", other.text);
+        if (status == GM_NOT_FOUND && other.reason == GM_REASON_JOB_LOST && err != NULL)
+            *err = other;
     }
     if (status == GM_OK)
         return GM_OK;
@@ -153,6 +155,7 @@ enum gm_status gm_job_view_get(struct gm_market *market, const uint8_t id[static
         .replicas = info->replicas,
         .inner_steps = info->inner_steps,
         .inner_step_count = info->inner_step_count,
+        .reasons = gm_message_job_reasons(info, gm_client_features(market->client)),
     };
     memcpy(out->job, info->job, GM_ID_BYTES);
     text_copy(out->name, sizeof out->name, info->name);
@@ -194,14 +197,15 @@ float gm_job_point_loss(struct gm_bytes points, uint32_t index)
     return float_from(gm_load_u32(points.data + (size_t)index * GM_POINT_BYTES));
 }
 
-bool gm_job_view_needs_credits(const struct gm_job_view *view)
+bool gm_job_view_has(const struct gm_job_view *view, enum gm_reason reason)
 {
-    return strstr(view->text, GM_JOB_CREDITS_TEXT) != NULL;
+    return (view->reasons & gm_reason_bit(reason)) != 0;
 }
 
 bool gm_job_view_unfunded(const struct gm_job_view *view)
 {
-    return gm_job_view_needs_credits(view) || strstr(view->text, GM_JOB_PRICE_TEXT) != NULL;
+    return gm_job_view_has(view, GM_REASON_NEEDS_CREDITS) ||
+           gm_job_view_has(view, GM_REASON_PRICE_TOO_HIGH);
 }
 
 const char *gm_job_state_name(uint64_t state)

@@ -14,6 +14,7 @@ struct gm_market {
     const char *address; /* of the options; not owned */
     /* As gm_client_config has them. */
     void (*tell)(void *ctx, const char *text);
+    void (*unreachable)(void *ctx, const char *text);
     void *tell_ctx;
     const char *proxy;
     uint64_t upload_bytes_per_s;
@@ -120,6 +121,7 @@ struct gm_job_view {
     uint64_t doubtful_steps, clean_step;
     bool rechecking;
     uint64_t replicas, inner_steps, inner_step_count; /* not 0: its steps are rounds of DiLoCo */
+    uint64_t reasons;                                 /* a set: gm_job_view_has */
 };
 /* "step" or "round". */
 const char *gm_job_view_unit(const struct gm_job_view *view);
@@ -131,7 +133,7 @@ enum gm_status gm_job_points_get(struct gm_market *market, const uint8_t id[stat
                                  struct gm_error *err) GM_MUST_USE;
 /* The training loss of a point; NaN if there is none. */
 float gm_job_point_loss(struct gm_bytes points, uint32_t index);
-bool gm_job_view_needs_credits(const struct gm_job_view *view);
+bool gm_job_view_has(const struct gm_job_view *view, enum gm_reason reason);
 /* Whether its budget or its price limit keeps the job waiting. */
 bool gm_job_view_unfunded(const struct gm_job_view *view);
 /* "running", "done", ... */

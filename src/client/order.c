@@ -5,6 +5,8 @@
 
 #include "trust/random.h"
 
+#define UNKNOWN_TEXT "the outcome is unknown: the broker may have booked this"
+
 static void tell(const struct gm_market *market, const char *text)
 {
     if (market->tell != NULL)
@@ -183,13 +185,14 @@ enum gm_status gm_order_send(struct gm_market *market, const struct gm_order *or
                      "and now has another; --id prevents that");
     if (status == GM_OK || is_refusal(status))
         return status;
+    (void)gm_error_because(err, GM_REASON_OUTCOME_UNKNOWN, status);
     if (!order->durable)
         return gm_error_at(err, status,
-                           GM_ORDER_UNKNOWN_TEXT
+                           UNKNOWN_TEXT
                            ", so check "
                            "gradmill account and gradmill status before you repeat it");
     return gm_error_at(err, status,
-                       GM_ORDER_UNKNOWN_TEXT "; it is safe to "
-                                             "repeat the command with %s%s",
+                       UNKNOWN_TEXT "; it is safe to "
+                                    "repeat the command with %s%s",
                        order->name != NULL ? "the same --id" : "--id ", order->drawn);
 }

@@ -8,8 +8,6 @@
 #include "trust/request_id.h"
 
 enum { GM_ORDER_NAME_MAX = 128 };
-#define GM_ORDER_UNKNOWN_TEXT "the outcome is unknown: the broker may have booked this"
-
 struct gm_order {
     /* Set by the caller. */
     const char *name;   /* the id that the user chose; NULL: one is drawn */

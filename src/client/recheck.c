@@ -36,7 +36,7 @@ enum gm_status gm_job_view_clean(const struct gm_job_view *view, struct gm_error
 {
     if (view->doubtful_steps == 0)
         return GM_OK;
-    if (strstr(view->text, GM_JOB_WRONG_TEXT) != NULL)
+    if (gm_job_view_has(view, GM_REASON_WEIGHTS_WRONG))
         return gm_error_set(err, GM_UNTRUSTED,
                             "the weights are wrong: a recheck has proved a step wrong that they "
                             "depend on; %s",

@@ -95,7 +95,7 @@ static void wait_note(struct gm_market *market, const struct gm_market_quote *qu
     if (quoted->terms.price == 0 || gm_job_view_get(market, sent->id, &view, NULL) != GM_OK)
         return;
     if (view.state != GM_JOB_RUNNING || view.given_nano != 0 || quoted->quote.budget_nano == 0) {
-        sent->needs_credits = gm_job_view_needs_credits(&view);
+        sent->needs_credits = gm_job_view_has(&view, GM_REASON_NEEDS_CREDITS);
         if (gm_job_view_unfunded(&view))
             (void)snprintf(sent->waits, sizeof sent->waits, "the job %s", view.text);
         return;
@@ -250,10 +250,10 @@ static enum gm_status job_check(struct gm_market *market, const uint8_t id[stati
 
 static bool job_lacks_blobs(struct gm_market *market, const uint8_t id[static GM_ID_BYTES])
 {
-    static const char text[] = "paused: " GM_JOB_MISSING_TEXT;
     struct gm_job_view view;
     return gm_job_view_get(market, id, &view, NULL) == GM_OK &&
-           strncmp(view.text, text, sizeof text - 1) == 0;
+           gm_job_view_has(&view, GM_REASON_BLOBS_MISSING) &&
+           gm_job_view_has(&view, GM_REASON_WAITS);
 }
 
 static enum gm_status recipe_submit(struct gm_market *market, const struct gm_composed *composed,

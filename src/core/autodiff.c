@@ -150,7 +150,7 @@ static void visit(struct walk *walk, const struct gm_node *node)
                         "%s: the loss depends on it, and it has no gradient", desc->name);
         return;
     }
-    struct gm_error err = {GM_OK, ""};
+    struct gm_error err = {.text = ""};
     enum gm_status status = desc->grad(&grad, &err);
     if (status != GM_OK)
         gm_builder_fail(walk->builder, status, "%s", err.text);

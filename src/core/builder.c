@@ -155,7 +155,7 @@ gm_value gm_builder_node(struct gm_builder *builder, enum gm_op op, uint32_t inp
     if (!operands(builder, desc, input_count, inputs, shapes))
         return GM_VALUE_NONE;
     struct gm_op_call call = {input_count, shapes, attrs, dim_count, dims};
-    struct gm_error err = {GM_OK, ""};
+    struct gm_error err = {.text = ""};
     if (gm_op_infer(desc, &call, results, &err) != GM_OK) {
         gm_builder_fail(builder, err.status, "%s", err.text);
         return GM_VALUE_NONE;

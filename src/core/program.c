@@ -78,6 +78,14 @@ uint64_t gm_node_flops(const struct gm_program *program, const struct gm_node *n
     return gm_op_find(node->op)->flops(&call, &program->values[node->output_first]);
 }
 
+uint64_t gm_program_outputs_bytes(const struct gm_program *program, uint32_t first, uint32_t count)
+{
+    uint64_t bytes = 0;
+    for (uint32_t i = first; i < first + count; i++)
+        bytes += gm_tensor_size_bytes(&program->values[program->outputs[i].value]);
+    return bytes;
+}
+
 uint64_t gm_program_flops(const struct gm_program *program)
 {
     uint64_t total = 0;

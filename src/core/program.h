@@ -104,6 +104,8 @@ enum gm_status gm_program_hash(const struct gm_program *program, struct gm_hash 
 /* Total cost of one iteration in floating-point operations; saturates. */
 uint64_t gm_program_flops(const struct gm_program *program);
 uint64_t gm_node_flops(const struct gm_program *program, const struct gm_node *node);
+/* The size of `count` outputs, from `first` on. */
+uint64_t gm_program_outputs_bytes(const struct gm_program *program, uint32_t first, uint32_t count);
 
 /* Index of the input or output with this name, or UINT32_MAX. */
 uint32_t gm_program_input_find(const struct gm_program *program, const char *name);

@@ -44,6 +44,7 @@ enum gm_feature {
 #define GM_FEATURE_DILOCO   (UINT64_C(1) << 34) /* recipes may have replicas (job/diloco.h) */
 #define GM_FEATURE_LORA     (UINT64_C(1) << 35) /* HELLO and OFFER say how long LoRA steps take */
 #define GM_FEATURE_SETBACK  (UINT64_C(1) << 36) /* JOB_INFO says why a job's progress went back */
-#define GM_FEATURES_ALL     ((UINT64_C(1) << 37) - 1)
+#define GM_FEATURE_REASONS  (UINT64_C(1) << 37) /* ERROR and JOB_INFO have reason codes */
+#define GM_FEATURES_ALL     ((UINT64_C(1) << 38) - 1)
 
 #endif

@@ -30,7 +30,8 @@ enum {
 };
 
 static const struct gm_field error_fields[] = {U64(error, status), TEXT(error, text),
-                                               U64(error, retry_ms), END};
+                                               U64(error, retry_ms),
+                                               NEWER(error, reason, GM_FEATURE_REASONS), END};
 static const struct gm_field ok_fields[] = {END};
 static const struct gm_field features_fields[] = {
     U64(features, known), FIELD(TEXT, features, brokers, GM_WIRE_TEXT_MAX, 1, GM_FEATURE_BROKERS),
@@ -158,6 +159,7 @@ static const struct gm_field job_info_fields[] = {
     NEWER(job_info, inner_steps, GM_FEATURE_DILOCO),
     NEWER(job_info, inner_step_count, GM_FEATURE_DILOCO),
     FIELD(TEXT, job_info, setback, GM_WIRE_TEXT_MAX, 1, GM_FEATURE_SETBACK),
+    NEWER(job_info, reasons, GM_FEATURE_REASONS),
     END};
 static const struct gm_field job_list_fields[] = {
     FIELD(TEXT, job_list, match, GM_WIRE_TEXT_MAX, 1, GM_FEATURE_MEMBERS),

@@ -4,14 +4,6 @@
 
 #include "message/limits.h"
 
-/* In JOB_INFO's text of a job whose blobs are missing; a running one has "paused: " before it. */
-#define GM_JOB_MISSING_TEXT "the broker is missing"
-/* How it begins for a job that its budget stops. */
-#define GM_JOB_CREDITS_TEXT "waits for credits"
-#define GM_JOB_PRICE_TEXT   "waits for a lower price"
-/* In the same of a job in which a recheck has proved a step wrong. */
-#define GM_JOB_WRONG_TEXT ", so these are wrong"
-
 enum gm_job_state {
     GM_JOB_RUNNING = 1,
     GM_JOB_DONE = 2,
@@ -33,8 +25,6 @@ struct gm_msg_submitted {
     uint8_t job[GM_ID_BYTES];
     struct gm_bytes warning; /* text; empty: none */
 };
-/* How a GM_NOT_FOUND begins that says more than those of the other partitions. */
-#define GM_WIRE_JOB_LOST "this job was lost"
 struct gm_msg_job_ask {
     uint8_t job[GM_ID_BYTES];
 };
@@ -64,6 +54,7 @@ struct gm_msg_job_info {
     /* As in gm_diloco. Not 0: the job uses DiLoCo, and the steps above are its rounds. */
     uint64_t replicas, inner_steps, inner_step_count;
     struct gm_bytes setback; /* why `step` may be lower than it has been; may be empty */
+    uint64_t reasons;        /* a set of enum gm_reason; read it with message/reasons.h */
 };
 enum { GM_JOBS_LISTED_MAX = 2048, GM_JOB_PREFIX_DIGITS_MIN = 4 };
 /* Whether the text is the job's name or the start of its id in hex. An empty one is neither. */

@@ -25,6 +25,7 @@ struct gm_msg_error {
     uint64_t status; /* enum gm_status */
     struct gm_bytes text;
     uint64_t retry_ms; /* 0: do not try again */
+    uint64_t reason;   /* enum gm_reason; read it with message/reasons.h */
 };
 struct gm_msg_ok {
     char unused;

@@ -7,7 +7,6 @@
 
 enum {
     DRAWS = 8, /* of each kind of challenge; they are used again, because one takes 0.1 s at 8B */
-    FOUND_PPM = 500000,
 };
 
 struct drawn {
@@ -92,8 +91,9 @@ enum gm_status gm_simulate_evidence_check(struct gm_market_sim *sim,
     if (check->side_count == 2)
         out->difference = (struct gm_evidence_difference){
             .valid = {true, true}, .found = true, .place = place_of(job, query.step)};
-    else if (gm_fake_taint(&commit.trace) != 0)
-        out->wrong = query.kind != GM_QUERY_AUDIT || gm_simulate_random_chance(sim, FOUND_PPM);
+    else if (gm_fake_taint(&commit.trace) != 0 &&
+             (query.kind != GM_QUERY_AUDIT || gm_simulate_random_chance(sim, sim->catch_ppm)))
+        out->outcome = GM_BROKER_OUTCOME_WRONG;
     sim->out->disputes += check->side_count == 2 && query.kind == GM_QUERY_TRACE;
     return GM_OK;
 }

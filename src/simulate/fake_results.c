@@ -4,6 +4,7 @@
 
 #include "base/draw.h"
 #include "base/mem.h"
+#include "segment/segment.h"
 #include "trust/blake3.h"
 #include "trust/record.h"
 
@@ -50,6 +51,43 @@ uint64_t gm_fake_taint(const struct gm_hash *root)
     return words[3] == TAINT_MARK ? words[2] : 0;
 }
 
+uint64_t gm_fake_task_taint(const struct gm_task *task)
+{
+    uint64_t most = 0;
+    for (uint32_t i = 0; i < task->input_count; i++) {
+        const uint64_t taint = gm_fake_taint(&task->inputs[i].root);
+        most = taint > most ? taint : most;
+    }
+    return most;
+}
+
+struct gm_hash gm_fake_state_seed(const struct gm_hash *origin, uint32_t step)
+{
+    return gm_fake_output(origin, step, 0);
+}
+
+struct gm_hash gm_fake_evaluation_seed(const struct gm_hash *origin, uint32_t step)
+{
+    return gm_fake_output(origin, step, 1);
+}
+
+void gm_fake_results(const struct gm_recipe *recipe, const struct gm_hash *origin,
+                     const struct gm_task *task, const struct gm_hash *seed, uint64_t lie,
+                     struct gm_hash *roots, size_t count)
+{
+    const bool outer = gm_diloco_is_outer(recipe), alike = !outer && gm_segment_suits(recipe);
+    const bool updates = gm_hash_equal(&task->program, &recipe->update_program);
+    struct gm_hash own = *seed;
+    if (alike && updates)
+        own = gm_fake_state_seed(origin, task->step);
+    else if (alike && gm_hash_equal(&task->program, &recipe->evaluate_program))
+        own = gm_fake_evaluation_seed(origin, task->step);
+    gm_fake_roots(&own, gm_fake_task_taint(task) + lie, roots, count);
+    /* Of an outer step's outputs, the older updates are those of its input. */
+    for (uint32_t i = 1; outer && updates && i < GM_DILOCO_UPDATES_KEPT; i++)
+        roots[recipe->state_count - i] = task->inputs[recipe->state_count - i - 1].root;
+}
+
 enum gm_status gm_fake_outputs_root(const struct gm_program *program, const struct gm_hash *roots,
                                     struct gm_hash *out)
 {
@@ -65,4 +103,27 @@ enum gm_status gm_fake_outputs_root(const struct gm_program *program, const stru
     const enum gm_status status = gm_tensor_list_root(records, program->output_count, out, NULL);
     gm_mem_free(records);
     return status;
+}
+
+/* As an f32 it lies between 128 and 256. */
+uint32_t gm_fake_word(const struct gm_hash *root)
+{
+    return 0x43000000 | (gm_load_u32(root->bytes) & 0x7fffff);
+}
+
+float gm_fake_loss(const struct gm_hash *origin, uint32_t step, uint64_t taint)
+{
+    const struct gm_hash seed = gm_fake_evaluation_seed(origin, step);
+    struct gm_hash roots[2];
+    float sum;
+    gm_fake_roots(&seed, taint, roots, 2);
+    const uint32_t bits = gm_fake_word(&roots[GM_OUTPUT_LOSS]);
+    memcpy(&sum, &bits, sizeof sum);
+    return sum / (float)gm_fake_word(&roots[GM_OUTPUT_COUNT]);
+}
+
+struct gm_hash gm_fake_answer(const uint8_t lease[static GM_ID_BYTES], enum gm_broker_outcome found)
+{
+    const struct gm_hash name = gm_blake3(lease, GM_ID_BYTES);
+    return gm_fake_output(&name, found, 0);
 }

@@ -5,24 +5,18 @@
 #include "broker/state/table.h"
 #include "simulate/fake_results.h"
 #include "simulate/state.h"
-
-static uint64_t outputs_bytes(const struct gm_program *program, uint32_t first, uint32_t count)
-{
-    uint64_t bytes = 0;
-    for (uint32_t i = first; i < first + count; i++)
-        bytes += gm_tensor_size_bytes(&program->values[program->outputs[i].value]);
-    return bytes;
-}
+#include "trust/blake3.h"
 
 static void sizes_find(struct gm_sim_job *job)
 {
     const struct gm_recipe_programs *programs = &job->inner_programs;
     const struct gm_program *gradient = programs->gradient;
     job->cost = gm_segment_cost(&job->inner, programs);
-    job->state_bytes = outputs_bytes(programs->update, 0, job->inner.state_count);
+    job->state_bytes = gm_program_outputs_bytes(programs->update, 0, job->inner.state_count);
     if (gm_diloco_is_inner(&job->inner)) {
-        job->weights_bytes = outputs_bytes(programs->update, 0, job->inner.param_count);
-        job->update_bytes = outputs_bytes(programs->diloco[GM_DILOCO_PACK], GM_REPLICA_UPDATE, 1);
+        job->weights_bytes = gm_program_outputs_bytes(programs->update, 0, job->inner.param_count);
+        job->update_bytes =
+            gm_program_outputs_bytes(programs->diloco[GM_DILOCO_PACK], GM_REPLICA_UPDATE, 1);
     }
     for (uint32_t i = 0; i < gradient->input_count; i++) {
         if (gradient->inputs[i].source == GM_SOURCE_DATA)
@@ -35,7 +29,7 @@ static void sizes_find(struct gm_sim_job *job)
 static enum gm_status copy_make(struct gm_sim_job *job, const struct gm_simulate_job *given,
                                 uint32_t copy, struct gm_error *err)
 {
-    struct gm_buf bytes;
+    job->given = given;
     job->recipe = *given->recipe;
     job->recipe.seed += copy;
     job->inner = gm_diloco_inner(&job->recipe);
@@ -44,15 +38,12 @@ static enum gm_status copy_make(struct gm_sim_job *job, const struct gm_simulate
         sizes_find(job);
     job->step_ms = gm_mem_new(job->inner.step_count, sizeof *job->step_ms);
     job->shard_ms = gm_mem_new(job->recipe.shard_count, sizeof *job->shard_ms);
-    gm_buf_init(&bytes, GM_RECIPE_ENCODED_MAX);
-    const enum gm_status status =
-        job->step_ms == NULL || job->shard_ms == NULL ||
-                gm_recipe_encode(&job->recipe, &bytes) != GM_OK
-            ? gm_error_set(err, GM_NO_MEMORY, "not enough memory")
-            : gm_blob_store_put(given->store, gm_buf_view(&bytes), &job->name, err);
-    gm_buf_fini(&bytes);
-    job->given = status == GM_OK ? given : NULL;
-    return status;
+    gm_buf_init(&job->encoding, GM_RECIPE_ENCODED_MAX);
+    if (job->step_ms == NULL || job->shard_ms == NULL ||
+        gm_recipe_encode(&job->recipe, &job->encoding) != GM_OK)
+        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    job->name = gm_blake3(job->encoding.data, job->encoding.size_bytes);
+    return GM_OK;
 }
 
 enum gm_status gm_simulate_jobs_make(struct gm_market_sim *sim, const struct gm_simulate_job *jobs,
@@ -72,13 +63,11 @@ enum gm_status gm_simulate_jobs_make(struct gm_market_sim *sim, const struct gm_
 void gm_simulate_jobs_fini(struct gm_market_sim *sim)
 {
     for (size_t i = 0; i < sim->job_count; i++) {
-        if (sim->jobs[i].given != NULL)
-            gm_blob_store_release(sim->jobs[i].given->store, &sim->jobs[i].name);
+        gm_buf_fini(&sim->jobs[i].encoding);
         gm_mem_free(sim->jobs[i].step_ms);
         gm_mem_free(sim->jobs[i].shard_ms);
     }
     gm_mem_free(sim->jobs);
-    gm_blob_table_clear(&sim->weights);
 }
 
 struct gm_sim_job *gm_simulate_job_named(const struct gm_market_sim *sim,
@@ -91,22 +80,11 @@ struct gm_sim_job *gm_simulate_job_named(const struct gm_market_sim *sim,
     return NULL;
 }
 
-static const struct gm_broker_lease *lease_find(const struct gm_market_sim *sim,
-                                                const uint8_t lease[static GM_ID_BYTES])
+const struct gm_broker_lease *gm_simulate_lease_find(const struct gm_sim_broker *at,
+                                                     const uint8_t lease[static GM_ID_BYTES])
 {
     const struct gm_broker_id id = gm_broker_id_of(lease);
-    return gm_broker_lease_find(sim->broker, &id);
-}
-
-struct gm_sim_job *gm_simulate_job_of(const struct gm_market_sim *sim,
-                                      const uint8_t lease[static GM_ID_BYTES])
-{
-    const struct gm_broker_lease *found = lease_find(sim, lease);
-    for (size_t i = 0; found != NULL && i < sim->job_count; i++) {
-        if (gm_broker_id_equal(&sim->jobs[i].id, &found->job))
-            return &sim->jobs[i];
-    }
-    return NULL;
+    return gm_broker_lease_find(at->broker, &id);
 }
 
 void gm_simulate_job_join(struct gm_market_sim *sim, struct gm_machine *machine,
@@ -123,13 +101,13 @@ void gm_simulate_job_join(struct gm_market_sim *sim, struct gm_machine *machine,
         machine->job_since_ms = sim->now_ms;
 }
 
-void gm_simulate_job_result(struct gm_market_sim *sim, const uint8_t lease[static GM_ID_BYTES],
-                            double compute_ms)
+void gm_simulate_job_result(const struct gm_machine *machine, const struct gm_simulate_worker *hand)
 {
-    const struct gm_broker_lease *found = lease_find(sim, lease);
-    struct gm_sim_job *job = gm_simulate_job_of(sim, lease);
-    if (job == NULL || found->role != GM_BROKER_RESULT || found->task.kind != GM_TASK_GRADIENT ||
-        found->task.level != 0)
+    const struct gm_broker_lease *found = gm_simulate_lease_find(machine->at, hand->lease);
+    const double compute_ms = machine->house ? 0 : hand->conduct.compute_ms;
+    struct gm_sim_job *job = hand->job;
+    if (found == NULL || job == NULL || found->role != GM_BROKER_RESULT ||
+        found->task.kind != GM_TASK_GRADIENT || found->task.level != 0)
         return;
     const struct gm_task_id id = found->task;
     if (id.step != job->shard_step) {

@@ -15,6 +15,16 @@ bool gm_simulate_random_chance(struct gm_market_sim *sim, uint32_t ppm)
     return gm_simulate_random_draw(sim) % 1000000 < ppm;
 }
 
+bool gm_simulate_random_fault(struct gm_market_sim *sim, uint32_t ppm)
+{
+    return ppm != 0 && gm_simulate_random_chance(sim, ppm);
+}
+
+uint64_t gm_simulate_random_jitter(struct gm_market_sim *sim, uint64_t bound_ms)
+{
+    return sim->options.faults.jitter_ms == 0 ? 0 : gm_simulate_random_draw(sim) % bound_ms;
+}
+
 bool gm_simulate_random_strikes(struct gm_market_sim *sim, uint64_t mean_ms, uint64_t passed_ms)
 {
     return mean_ms != 0 && gm_simulate_random_draw(sim) % mean_ms < passed_ms;

@@ -38,16 +38,13 @@ static bool misbehaves(struct gm_market_sim *sim, uint32_t index, uint32_t step,
         return false;
     const struct gm_hash seed = gm_fake_output(&hand_of(sim, index)->segment.job->name, step, 0);
     const struct gm_hash draw = gm_fake_output(&seed, 0, index / 2 + 1);
-    return gm_load_u64(draw.bytes) % GM_PPM < sim->options.forged_ppm;
+    return gm_load_u64(draw.bytes) % GM_PPM < machine->forged_ppm;
 }
 
 static enum gm_status outcome_put(struct gm_market_sim *sim, uint32_t index,
                                   enum gm_simulate_event_kind kind, uint64_t after_ms)
 {
-    const struct gm_simulate_worker *hand = hand_of(sim, index);
-    const struct gm_simulate_event moment = {
-        .kind = kind, .hand = index, .life = hand->life, .number = hand->segment.number};
-    return gm_simulate_event_put(sim, after_ms, &moment);
+    return gm_simulate_outcome_put(sim, index, kind, hand_of(sim, index)->segment.number, after_ms);
 }
 
 void gm_simulate_segment_fini(struct gm_sim_segment *segment)
@@ -95,6 +92,26 @@ static void times_find(struct gm_sim_segment *segment, const struct gm_machine *
     }
 }
 
+static bool can_fetch(const struct gm_machine *machine, const struct gm_hash *roots, uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        if (gm_blob_table_find(&machine->at->blobs, &roots[i]) == NULL ||
+            !gm_broker_may_read(machine->at->broker, &machine->key.public_key, &roots[i]))
+            return false;
+    }
+    return true;
+}
+
+/* What a live lease names must be there for its worker, unless that has it on the device. */
+static bool starves(const struct gm_machine *machine, const struct gm_simulate_worker *hand,
+                    const struct gm_segment *terms, bool held)
+{
+    const struct gm_broker_lease *lease = gm_simulate_lease_find(machine->at, hand->lease);
+    return lease != NULL && lease->state == GM_BROKER_LEASE_LIVE && !held &&
+           !(can_fetch(machine, terms->state, terms->state_count) &&
+             can_fetch(machine, terms->updates, terms->update_count));
+}
+
 static enum gm_status segment_open(struct gm_market_sim *sim, uint32_t index,
                                    const struct gm_worker_actions *actions, struct gm_error *err)
 {
@@ -125,10 +142,13 @@ static enum gm_status segment_open(struct gm_market_sim *sim, uint32_t index,
     times_find(segment, machine);
     const struct gm_hash start = gm_state_root(terms.state, terms.state_count);
     uint64_t ready_ms;
+    segment->starved =
+        starves(machine, hand_of(sim, index), &terms, gm_hash_equal(&start, &machine->state));
+    sim->starved += segment->starved;
     segment->origin = segment->job->name;
     if (gm_diloco_is_inner(recipe)) {
         segment->origin = start;
-        GM_TRY(gm_simulate_round_open(sim, machine, hand_of(sim, index), &terms, &ready_ms, err));
+        ready_ms = gm_simulate_round_open(sim, machine, segment->job, &terms);
     } else {
         const uint64_t bytes =
             gm_hash_equal(&start, &machine->state) ? 0 : segment->job->state_bytes;
@@ -182,11 +202,22 @@ static void results_make(struct gm_sim_segment *segment)
 static void state_advance(struct gm_sim_segment *segment, uint32_t step)
 {
     const struct gm_recipe *recipe = &segment->job->inner;
-    const struct gm_hash seed = gm_fake_output(&segment->origin, step, 0);
+    const struct gm_hash seed = gm_fake_state_seed(&segment->origin, step);
     if (!gm_segment_trains(recipe, step))
         return;
     segment->root_count = gm_segment_packs(recipe, step) ? GM_REPLICA_OUTPUTS : recipe->state_count;
     gm_fake_roots(&seed, segment->taint, segment->state, segment->root_count);
+}
+
+/* Of the state before that step. */
+static uint32_t validation_of(const struct gm_market_sim *sim, const struct gm_sim_segment *segment,
+                              uint32_t step)
+{
+    const float loss =
+        sim->losses_vary ? gm_fake_loss(&segment->origin, step, step == 0 ? 0 : segment->taint) : 1;
+    uint32_t bits;
+    memcpy(&bits, &loss, sizeof bits);
+    return gm_graph_evaluates(&segment->job->inner, step) ? bits : GM_STEP_NO_LOSS;
 }
 
 static void step_end(struct gm_market_sim *sim, uint32_t index)
@@ -208,8 +239,8 @@ static void step_end(struct gm_market_sim *sim, uint32_t index)
     struct gm_step_commit commit = {
         .state = gm_state_root(segment->state, segment->root_count),
         .loss = trains ? LOSS_ONE : 0,
-        .validation = {step == 0 && gm_graph_evaluates(recipe, 0) ? LOSS_ONE : GM_STEP_NO_LOSS,
-                       gm_graph_evaluates(recipe, step + 1) ? LOSS_ONE : GM_STEP_NO_LOSS},
+        .validation = {step == 0 ? validation_of(sim, segment, 0) : GM_STEP_NO_LOSS,
+                       validation_of(sim, segment, step + 1)},
         .task_count = gm_segment_task_count(recipe, step),
         .attestations = segment->attestations};
     if (!trains)
@@ -319,8 +350,8 @@ static enum gm_status state_arrive(struct gm_market_sim *sim, uint32_t index)
     const struct gm_program *program = gm_diloco_is_inner(&job->inner)
                                            ? job->inner_programs.diloco[GM_DILOCO_PACK]
                                            : job->inner_programs.update;
-    GM_TRY(
-        gm_simulate_outputs_take(sim, machine, hand, program, segment->state, segment->root_count));
+    for (uint32_t i = 0; i < segment->root_count; i++)
+        GM_TRY(gm_simulate_output_take(machine, hand, program, segment->state, i));
     figures_of(sim, segment)->up_bytes += machine->house ? 0 : result_bytes(job);
     for (uint32_t step = segment->first; step < segment->step; step++)
         job->step_ms[step] = machine->house ? 0 : (float)step_ms(segment, step);
@@ -367,7 +398,8 @@ enum gm_status gm_simulate_segment_outcome(struct gm_market_sim *sim,
         return GM_OK;
     switch (moment->kind) {
     case GM_SIMULATE_EVENT_OPENED:
-        event->kind = GM_WORKER_SEGMENT_OPENED;
+        event->kind = segment->starved ? GM_WORKER_TASK_FAILED : GM_WORKER_SEGMENT_OPENED;
+        event->status = segment->starved ? GM_NOT_FOUND : GM_OK;
         event->opened = &segment->opened;
         return GM_OK;
     case GM_SIMULATE_EVENT_STEPPED:
@@ -383,8 +415,8 @@ enum gm_status gm_simulate_segment_outcome(struct gm_market_sim *sim,
         if (segment->evidence_left_bytes > 0)
             return piece_send(sim, moment->hand, moment->kind, &segment->evidence_left_bytes);
         event->kind = GM_WORKER_EVIDENCE_SENT;
-        event->status = gm_simulate_broker_take(sim, machine_of(sim, moment->hand), hand,
-                                                &segment->sent.root, segment->sent.size_bytes);
+        event->status = gm_simulate_blob_take(machine_of(sim, moment->hand), hand,
+                                              &segment->sent.root, segment->sent.size_bytes);
         return GM_OK;
     case GM_SIMULATE_EVENT_STATE_COPIED:
         event->kind = GM_WORKER_UPLOAD_FREE;

@@ -24,75 +24,101 @@ static uint64_t rate_draw(struct gm_market_sim *sim, uint64_t mean)
     return sim->options.identical ? mean : gm_simulate_random_about(sim, mean);
 }
 
-static enum gm_status machines_make(struct gm_market_sim *sim, struct gm_error *err)
+static void machine_make(struct gm_market_sim *sim, struct gm_machine *machine, size_t key)
 {
     const struct gm_simulate_options *options = &sim->options;
+    key_make(sim, &machine->key);
+    machine->house = key < options->house_count;
+    machine->liar = !machine->house && gm_simulate_random_chance(sim, options->liar_ppm);
+    machine->forged_ppm = options->forged_ppm;
+    machine->features = GM_FEATURES_ALL;
+    machine->profiles = GM_PROFILES_ALL;
+    machine->segment_bytes = options->segment_bytes;
+    machine->flops_per_s = machine->claimed_flops_per_s =
+        machine->house ? options->house_flops_per_s : rate_draw(sim, options->flops_per_s);
+    machine->up_bytes_per_s = rate_draw(sim, options->up_bytes_per_s);
+    machine->down_bytes_per_s =
+        (uint64_t)((double)machine->up_bytes_per_s / (double)options->up_bytes_per_s *
+                   (double)options->down_bytes_per_s);
+    machine->at = &sim->brokers[key % sim->broker_count];
+    if (machine->house)
+        sim->house[key] = machine->key.public_key;
+}
+
+static enum gm_status market_make(struct gm_market_sim *sim, struct gm_error *err)
+{
+    const struct gm_simulate_options *options = &sim->options;
+    const size_t brokers = options->partition_count != 0 ? options->partition_count : 1;
+    const size_t machines =
+        (options->house_count + (size_t)options->worker_count) * options->slot_count;
     key_make(sim, &sim->key);
     key_make(sim, &sim->requester);
-    sim->machine_count = options->house_count + (size_t)options->worker_count;
-    sim->machines = gm_mem_new(sim->machine_count, sizeof *sim->machines);
+    sim->brokers = gm_mem_new(brokers, sizeof *sim->brokers);
+    sim->machines = gm_mem_new(machines, sizeof *sim->machines);
     sim->house = gm_mem_new(options->house_count, sizeof *sim->house);
-    if (sim->machines == NULL || sim->house == NULL)
+    if (sim->brokers == NULL || sim->machines == NULL || sim->house == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "no memory for so many workers");
-    for (size_t i = 0; i < sim->machine_count; i++) {
-        struct gm_machine *machine = &sim->machines[i];
-        key_make(sim, &machine->key);
-        machine->house = i < options->house_count;
-        machine->liar = !machine->house && gm_simulate_random_chance(sim, options->liar_ppm);
-        machine->features = GM_FEATURES_ALL;
-        machine->segment_bytes = options->segment_bytes;
-        machine->flops_per_s =
-            machine->house ? options->house_flops_per_s : rate_draw(sim, options->flops_per_s);
-        machine->up_bytes_per_s = rate_draw(sim, options->up_bytes_per_s);
-        machine->down_bytes_per_s =
-            (uint64_t)((double)machine->up_bytes_per_s / (double)options->up_bytes_per_s *
-                       (double)options->down_bytes_per_s);
-        if (machine->house)
-            sim->house[i] = machine->key.public_key;
+    sim->broker_count = brokers;
+    sim->machine_count = machines;
+    for (size_t i = 0; i < brokers; i++)
+        gm_simulate_broker_init(&sim->brokers[i], sim);
+    for (size_t i = 0; i < machines; i++) {
+        const uint32_t slot = (uint32_t)(i % options->slot_count);
+        if (slot == 0)
+            machine_make(sim, &sim->machines[i], i / options->slot_count);
+        else
+            sim->machines[i] = sim->machines[i - 1];
+        sim->machines[i].slot = slot;
     }
     return GM_OK;
 }
 
-static void sim_fini(struct gm_market_sim *sim)
+enum gm_status gm_simulate_init(struct gm_market_sim *sim,
+                                const struct gm_simulate_options *options,
+                                const struct gm_simulate_job *jobs, size_t job_count,
+                                struct gm_simulated *out, struct gm_error *err)
+{
+    *sim = (struct gm_market_sim){.options = *options,
+                                  .out = out,
+                                  .random = options->seed,
+                                  .now_ms = 1,
+                                  .start_unix_ms = 1800000000000,
+                                  .tick_ms = SECOND_MS,
+                                  .catch_ppm = GM_PPM / 2,
+                                  .agenda.thing_bytes = sizeof(struct gm_simulate_event)};
+    *out = (struct gm_simulated){.jobs = NULL};
+    sim->options.slot_count += options->slot_count == 0;
+    gm_buf_init(&sim->looked_up, GM_PROGRAM_ENCODED_MAX);
+    gm_buf_init(&sim->draws, SIZE_MAX);
+    GM_TRY(market_make(sim, err));
+    return job_count > 0 ? gm_simulate_jobs_make(sim, jobs, job_count, err) : GM_OK;
+}
+
+void gm_simulate_fini(struct gm_market_sim *sim)
 {
     struct gm_simulate_event moment;
     while (gm_simulate_event_next(sim, &moment))
         gm_mem_free(moment.bytes);
-    for (size_t i = 0; sim->machines != NULL && i < sim->machine_count; i++) {
-        gm_simulate_workers_stop(sim, i);
-        gm_mem_free(sim->machines[i].hands[0].roots);
-        gm_mem_free(sim->machines[i].hands[1].roots);
+    for (size_t i = 0; i < 2 * sim->machine_count; i++) {
+        gm_simulate_workers_stop(sim, i / 2);
+        gm_mem_free(sim->machines[i / 2].hands[i % 2].roots);
+        gm_program_free(sim->machines[i / 2].hands[i % 2].chain);
     }
-    gm_broker_free(sim->broker);
-    gm_broker_out_fini(&sim->decided);
-    gm_store_close(sim->store);
-    gm_blob_table_clear(&sim->results);
+    for (size_t i = 0; i < sim->broker_count; i++)
+        gm_simulate_broker_fini(&sim->brokers[i]);
     gm_buf_fini(&sim->looked_up);
     gm_buf_fini(&sim->draws);
     gm_event_queue_fini(&sim->agenda);
+    gm_mem_free(sim->brokers);
     gm_mem_free(sim->machines);
     gm_mem_free(sim->house);
     gm_simulate_jobs_fini(sim);
     gm_mem_free(sim->waiters);
 }
 
-static enum gm_status watch(struct gm_market_sim *sim, struct gm_error *err)
-{
-    return sim->options.watch == NULL ? GM_OK
-                                      : sim->options.watch(sim->options.watch_ctx, sim, err);
-}
-
-static enum gm_status sim_begin(struct gm_market_sim *sim, struct gm_error *err)
+enum gm_status gm_simulate_begin(struct gm_market_sim *sim, struct gm_error *err)
 {
     const struct gm_simulate_event second = {.kind = GM_SIMULATE_EVENT_SECOND};
-    gm_broker_out_init(&sim->decided);
-    gm_buf_init(&sim->looked_up, 0);
-    gm_buf_init(&sim->draws, SIZE_MAX);
-    GM_TRY(machines_make(sim, err));
-    GM_TRY(gm_simulate_broker_open(sim, err));
-    for (size_t i = 0; i < sim->job_count; i++)
-        GM_TRY(gm_simulate_broker_submit(sim, i, err));
-    GM_TRY(watch(sim, err));
     for (size_t i = 0; i < sim->machine_count; i++)
         GM_TRY(gm_simulate_workers_start(sim, i, err));
     return gm_simulate_event_put(sim, SECOND_MS, &second);
@@ -100,39 +126,46 @@ static enum gm_status sim_begin(struct gm_market_sim *sim, struct gm_error *err)
 
 /* ---- what happens ---- */
 
-static enum gm_status broker_trouble(struct gm_market_sim *sim, struct gm_error *err)
+static enum gm_status broker_trouble(struct gm_sim_broker *at, struct gm_error *err)
 {
+    struct gm_market_sim *sim = at->sim;
     if (gm_simulate_random_strikes(sim, sim->options.trouble_ms, SECOND_MS)) {
         if (gm_simulate_random_chance(sim, 500000))
-            return gm_simulate_broker_restart(sim, err);
-        sim->full_until_ms = sim->now_ms + FULL_MS;
+            return gm_simulate_broker_start(at, err);
+        at->full_until_ms = sim->now_ms + FULL_MS;
     }
-    const bool full = sim->now_ms < sim->full_until_ms;
-    if (full == sim->paused)
+    const bool full = sim->now_ms < at->full_until_ms;
+    if (full == at->paused)
         return GM_OK;
     struct gm_broker_event pause = {.kind = GM_BROKER_PAUSE,
                                     .reason = full ? "the disk is full" : NULL};
-    sim->paused = full;
-    return gm_simulate_broker_event(sim, &pause, err);
+    at->paused = full;
+    return gm_simulate_broker_event(at, &pause, err);
+}
+
+static bool is_banned(const struct gm_machine *machine)
+{
+    struct gm_broker_standing standing = {.banned = false};
+    (void)gm_broker_standing(machine->at->broker, &machine->key.public_key, &standing);
+    return standing.banned;
 }
 
 static enum gm_status workers_change(struct gm_market_sim *sim, struct gm_error *err)
 {
     const uint64_t away_ms =
         sim->options.away_ms != 0 ? sim->options.away_ms : sim->options.stay_ms / AWAY_PART + 1;
-    for (size_t i = sim->options.house_count; i < sim->machine_count; i++) {
+    for (size_t i = sim->options.house_count; i < sim->machine_count && sim->options.stay_ms != 0;
+         i++) {
         const bool here = sim->machines[i].hands[0].worker != NULL;
-        struct gm_broker_standing standing = {.banned = false};
         if (here && gm_simulate_random_strikes(sim, sim->options.stay_ms, SECOND_MS)) {
             GM_TRY(gm_simulate_broker_leave(sim, i, err));
             gm_simulate_workers_stop(sim, i);
             sim->out->left++;
             if (sim->options.tell != NULL)
                 sim->options.tell(sim->now_ms, i + 1, "dropped out");
-        } else if (!here && gm_simulate_random_strikes(sim, away_ms, SECOND_MS)) {
-            (void)gm_broker_standing(sim->broker, &sim->machines[i].key.public_key, &standing);
-            if (!standing.banned)
-                GM_TRY(gm_simulate_workers_start(sim, i, err));
+        } else if (!here && gm_simulate_random_strikes(sim, away_ms, SECOND_MS) &&
+                   !is_banned(&sim->machines[i])) {
+            GM_TRY(gm_simulate_workers_start(sim, i, err));
         }
     }
     return GM_OK;
@@ -141,28 +174,15 @@ static enum gm_status workers_change(struct gm_market_sim *sim, struct gm_error 
 static enum gm_status second_pass(struct gm_market_sim *sim, const struct gm_simulate_event *moment,
                                   struct gm_error *err)
 {
-    struct gm_broker_event tick = {.kind = GM_BROKER_TICK};
     GM_TRY(gm_simulate_event_put(sim, SECOND_MS, moment));
-    GM_TRY(broker_trouble(sim, err));
-    GM_TRY(gm_simulate_broker_event(sim, &tick, err));
+    for (struct gm_sim_broker *at = sim->brokers; at < sim->brokers + sim->broker_count; at++) {
+        GM_TRY(broker_trouble(at, err));
+        GM_TRY(
+            gm_simulate_broker_event(at, &(struct gm_broker_event){.kind = GM_BROKER_TICK}, err));
+        if (at->config.desks != 0)
+            GM_TRY(gm_simulate_broker_exchange(at, err));
+    }
     return workers_change(sim, err);
-}
-
-static enum gm_status check_end(struct gm_market_sim *sim, const struct gm_simulate_event *moment,
-                                struct gm_error *err)
-{
-    static const uint8_t proof[] = "simulated";
-    struct gm_broker_checked checked = {.outcome = moment->wrong ? GM_BROKER_OUTCOME_WRONG
-                                                                 : GM_BROKER_OUTCOME_RIGHT,
-                                        .tile_count = 8,
-                                        .text = "simulated",
-                                        .query = (uint32_t)moment->number,
-                                        .difference = moment->difference};
-    struct gm_broker_event event = {.kind = GM_BROKER_CHECKED, .checked = &checked};
-    memcpy(checked.lease, moment->lease, GM_ID_BYTES);
-    if (moment->wrong)
-        checked.proof = (struct gm_bytes){proof, sizeof proof};
-    return gm_simulate_broker_event(sim, &event, err);
 }
 
 static enum gm_status moment_take(struct gm_market_sim *sim, const struct gm_simulate_event *moment,
@@ -170,14 +190,34 @@ static enum gm_status moment_take(struct gm_market_sim *sim, const struct gm_sim
 {
     switch (moment->kind) {
     case GM_SIMULATE_EVENT_TO_BROKER:
-        return gm_simulate_broker_receive(sim, moment, err);
+        return gm_simulate_broker_receive(moment, err);
     case GM_SIMULATE_EVENT_CHECKED:
-        return check_end(sim, moment, err);
+        return gm_simulate_broker_check_end(moment, err);
     case GM_SIMULATE_EVENT_SECOND:
         return second_pass(sim, moment, err);
     default:
         return gm_simulate_workers_moment(sim, moment, err);
     }
+}
+
+enum gm_status gm_simulate_advance(struct gm_market_sim *sim, enum gm_simulate_event_kind *kind,
+                                   struct gm_error *err)
+{
+    struct gm_simulate_event moment;
+    if (!gm_simulate_event_next(sim, &moment))
+        return gm_error_set(err, GM_INTERNAL, "the simulation has not begun");
+    const enum gm_status status = moment_take(sim, &moment, err);
+    gm_mem_free(moment.bytes);
+    *kind = moment.kind;
+    return status;
+}
+
+/* ---- a whole run ---- */
+
+static enum gm_status watch(struct gm_market_sim *sim, struct gm_error *err)
+{
+    return sim->options.watch == NULL ? GM_OK
+                                      : sim->options.watch(sim->options.watch_ctx, sim, err);
 }
 
 static void job_explain(struct gm_market_sim *sim, const struct gm_broker_job *job,
@@ -186,7 +226,7 @@ static void job_explain(struct gm_market_sim *sim, const struct gm_broker_job *j
     char text[GM_WIRE_TEXT_MAX];
     gm_buf_init(out, EXPLANATION_BYTES_MAX);
     if (job->state == GM_JOB_RUNNING) {
-        (void)gm_broker_story(sim->broker, gm_simulate_broker_now(sim),
+        (void)gm_broker_story(sim->brokers->broker, gm_simulate_broker_now(sim->brokers),
                               (struct gm_bytes){job->id.bytes, GM_ID_BYTES}, out);
         return;
     }
@@ -220,12 +260,16 @@ static bool all_ended(struct gm_market_sim *sim)
 
 static enum gm_status run(struct gm_market_sim *sim, struct gm_error *err)
 {
-    struct gm_simulate_event moment;
+    enum gm_simulate_event_kind kind;
     uint64_t looked_ms = 0;
-    while (sim->now_ms < sim->options.limit_ms && gm_simulate_event_next(sim, &moment)) {
-        const enum gm_status status = moment_take(sim, &moment, err);
-        gm_mem_free(moment.bytes);
-        GM_TRY(status);
+    for (size_t i = 0; i < sim->broker_count; i++)
+        GM_TRY(gm_simulate_broker_start(&sim->brokers[i], err));
+    for (size_t i = 0; i < sim->job_count; i++)
+        GM_TRY(gm_simulate_submit(sim, i, err));
+    GM_TRY(watch(sim, err));
+    GM_TRY(gm_simulate_begin(sim, err));
+    while (sim->now_ms < sim->options.limit_ms) {
+        GM_TRY(gm_simulate_advance(sim, &kind, err));
         GM_TRY(watch(sim, err));
         if (sim->now_ms < looked_ms + SECOND_MS)
             continue;
@@ -248,7 +292,6 @@ static void sum_up(struct gm_market_sim *sim)
     out->line_in = (double)sim->line_in.used_ms / passed_ms;
     for (size_t i = sim->options.house_count; i < sim->machine_count; i++) {
         struct gm_machine *machine = &sim->machines[i];
-        struct gm_broker_standing standing = {.banned = false};
         gm_line_cut(&machine->device, sim->now_ms);
         gm_line_cut(&machine->link, sim->now_ms);
         gm_simulate_job_join(sim, machine, NULL);
@@ -256,10 +299,9 @@ static void sum_up(struct gm_market_sim *sim)
         out->transferring += (double)machine->link.used_ms / passed_ms / sim->options.worker_count;
         if (machine->busy_since_ms != 0)
             sim->busy_ms += sim->now_ms - machine->busy_since_ms;
-        (void)gm_broker_standing(sim->broker, &machine->key.public_key, &standing);
         out->liars += machine->liar;
-        out->banned += standing.banned;
-        out->banned_honest += standing.banned && !machine->liar;
+        out->banned += is_banned(machine);
+        out->banned_honest += is_banned(machine) && !machine->liar;
     }
     out->at_work = (double)sim->busy_ms / passed_ms / sim->options.worker_count;
     gm_simulate_jobs_sum(sim);
@@ -274,22 +316,17 @@ enum gm_status gm_simulate(const struct gm_simulate_options *options,
                            const struct gm_simulate_job *jobs, size_t job_count,
                            struct gm_simulated *out, struct gm_error *err)
 {
-    struct gm_market_sim sim = {.options = *options,
-                                .out = out,
-                                .random = options->seed,
-                                .agenda.thing_bytes = sizeof(struct gm_simulate_event),
-                                .now_ms = 1};
-    *out = (struct gm_simulated){.jobs = NULL};
-    enum gm_status status = gm_simulate_jobs_make(&sim, jobs, job_count, err);
-    if (status == GM_OK)
-        status = sim_begin(&sim, err);
+    struct gm_market_sim sim;
+    enum gm_status status = gm_simulate_init(&sim, options, jobs, job_count, out, err);
     if (status == GM_OK)
         status = run(&sim, err);
     if (status == GM_OK || status == GM_CANCELLED)
         sum_up(&sim);
     if (status == GM_OK)
-        status = gm_simulate_broker_books_check(&sim, err);
-    sim_fini(&sim);
+        status = sim.starved == 0 ? gm_simulate_broker_books_check(sim.brokers, err)
+                                  : gm_error_set(err, GM_INTERNAL,
+                                                 "a segment names a blob that it cannot fetch");
+    gm_simulate_fini(&sim);
     return status;
 }
 
@@ -313,20 +350,21 @@ static struct gm_estimate_device device_describe(const struct gm_market_sim *sim
 enum gm_status gm_simulate_market(const struct gm_simulate_options *options,
                                   struct gm_estimate_market *out, struct gm_error *err)
 {
-    struct gm_market_sim sim = {.options = *options, .random = options->seed};
-    const enum gm_status status = machines_make(&sim, err);
-    gm_broker_config_init(&sim.config);
+    struct gm_market_sim sim;
+    struct gm_simulated unused;
+    struct gm_broker_config config;
+    const enum gm_status status = gm_simulate_init(&sim, options, NULL, 0, &unused, err);
+    gm_broker_config_init(&config);
     *out = (struct gm_estimate_market){.price = options->price,
-                                       .replay_first = sim.config.replay_first,
-                                       .audit_full_every = sim.config.audit_full_every,
-                                       .replica_ppm = sim.config.replica_ppm_min,
+                                       .replay_first = config.replay_first,
+                                       .audit_full_every = config.audit_full_every,
+                                       .replica_ppm = config.replica_ppm_min,
                                        .segments = (enum gm_estimate_segments)options->segments,
                                        .segment_ms = options->segment_ms,
                                        .features = GM_FEATURES_ALL};
     for (size_t i = 0; status == GM_OK && i < sim.machine_count && i < GM_SUPPLY_ROWS; i++)
         out->devices[out->device_count++] = device_describe(&sim, i);
-    gm_mem_free(sim.machines);
-    gm_mem_free(sim.house);
+    gm_simulate_fini(&sim);
     return status;
 }
 

@@ -13,9 +13,20 @@
 
 struct gm_market_sim;
 
+/* Fault injection beyond the trouble of an ordinary day. Each is a chance in parts of a million. */
+struct gm_simulate_faults {
+    uint32_t duplicate_ppm;     /* a request arrives twice */
+    uint32_t crash_ppm;         /* a broker dies in a decision, before or after it is stored */
+    uint32_t check_failure_ppm; /* a broker cannot make a check */
+    uint32_t device_loss_ppm;   /* a device is lost under a task, for a while */
+    uint64_t jitter_ms;         /* answers and late outputs take a few times this, at random */
+};
+
 struct gm_simulate_options {
     uint64_t seed;
-    uint32_t worker_count, house_count;
+    uint32_t worker_count, house_count; /* keys */
+    uint32_t slot_count;                /* devices of each; 0: 1 */
+    uint32_t partition_count;           /* 0: one broker, alone */
     /* Of a worker on average: half of them have less, down to a quarter, and half up to four times
        as much. */
     uint64_t flops_per_s, up_bytes_per_s, down_bytes_per_s;
@@ -35,6 +46,7 @@ struct gm_simulate_options {
     uint64_t trouble_ms; /* until the broker dies, or its disk is full for a minute; 0: never */
     uint64_t price;      /* nano-credits for a TFLOPS-hour */
     uint64_t limit_ms;   /* of simulated time */
+    struct gm_simulate_faults faults;
     const atomic_bool *stop;
     /* Hears the lines that the broker (machine 0) and the workers (from 1) log; may be NULL. */
     void (*tell)(uint64_t at_ms, size_t machine, const char *text);
@@ -44,13 +56,22 @@ struct gm_simulate_options {
     void *watch_ctx;
 };
 
-/* A job as it is submitted. Its weights need not be in the store. */
+/* The contents of blobs. */
+struct gm_simulate_files {
+    void *ctx;
+    bool (*has)(void *ctx, const struct gm_hash *root, uint64_t *size_bytes);
+    enum gm_status (*read)(void *ctx, const struct gm_hash *root, uint64_t offset_bytes, void *out,
+                           size_t size_bytes);
+};
+struct gm_simulate_files gm_simulate_files_of(struct gm_blob_store *store);
+
+/* A job as it is submitted. Its weights need not be among the files. */
 struct gm_simulate_job {
     const struct gm_recipe *recipe;
     const struct gm_recipe_programs *programs;
-    const struct gm_hash *blobs; /* what it needs, in `store` */
+    const struct gm_hash *blobs; /* what it needs, of `files` */
     size_t blob_count;
-    struct gm_blob_store *store;
+    struct gm_simulate_files files;
     uint8_t buyer;        /* jobs with the same number have one owner... */
     uint32_t weight;      /* ...who has this weight in fair share; 0: the default */
     uint64_t budget_nano; /* 0: more than it can spend */

@@ -1,4 +1,5 @@
-/* What a simulation holds. Internal to this folder. */
+/* What a simulation holds, and its parts. Internal to this folder, and to the tests that run a
+   market event by event. */
 #ifndef GM_SIMULATE_STATE_H
 #define GM_SIMULATE_STATE_H
 
@@ -10,6 +11,8 @@
 #include "simulate/simulate.h"
 #include "worker/worker.h"
 
+struct gm_sim_broker;
+
 enum gm_simulate_event_kind {
     GM_SIMULATE_EVENT_TO_BROKER,
     GM_SIMULATE_EVENT_TO_WORKER,
@@ -17,7 +20,9 @@ enum gm_simulate_event_kind {
     GM_SIMULATE_EVENT_TICK,
     GM_SIMULATE_EVENT_TASK_DONE,
     GM_SIMULATE_EVENT_UPLOAD_FREE,
+    GM_SIMULATE_EVENT_EARLY, /* the outputs that others wait for are uploaded */
     GM_SIMULATE_EVENT_UPLOADED,
+    GM_SIMULATE_EVENT_REOPENED,
     GM_SIMULATE_EVENT_ANSWERED,
     GM_SIMULATE_EVENT_CHECKED,
     GM_SIMULATE_EVENT_SECOND, /* of the broker, and of fate */
@@ -39,10 +44,12 @@ struct gm_simulate_event {
     uint32_t hand, life; /* what was meant for an earlier life is lost */
     uint64_t number;     /* of the worker's action */
     enum gm_channel channel;
-    uint8_t *bytes; /* a message */
+    struct gm_sim_broker *at; /* TO_BROKER, CHECKED */
+    struct gm_sim_job *job;   /* of a lease that is sent to a worker; NULL: of none */
+    uint8_t *bytes;           /* a message */
     size_t size_bytes;
     uint8_t lease[GM_ID_BYTES]; /* CHECKED, and what came of it */
-    bool wrong;
+    enum gm_broker_outcome outcome;
     struct gm_evidence_difference difference;
 };
 
@@ -58,11 +65,31 @@ struct gm_sim_segment {
     struct gm_hash *state, *attestations; /* of the last step */
     struct gm_buf evidence;               /* a struct gm_worker_answer for each query */
     struct gm_buf results;                /* as COMMIT has them */
-    bool sends_state;
+    bool starved, sends_state;
     uint64_t state_left_bytes, evidence_left_bytes;
     struct gm_worker_opened opened;
     struct gm_worker_stepped stepped;
     struct gm_worker_answer made, sent;
+};
+
+/* What a liar does when a challenge asks for what is wrong in its result. */
+enum gm_evasion {
+    GM_EVADES_NOT,
+    GM_EVADES_BY_SILENCE,
+    GM_EVADES_BY_GARBAGE,
+    GM_EVADES_BY_DELAY,
+    GM_EVADES_BY_FAULT,      /* "my device was wrong" */
+    GM_EVADES_BY_SUSPENSION, /* "the machine is needed" */
+};
+
+/* How a task goes. */
+struct gm_sim_conduct {
+    uint32_t taint; /* that it adds to its inputs'; 0: the result follows from them */
+    bool diverges;  /* or is said to */
+    bool caught;    /* a challenge will ask for what is wrong */
+    enum gm_evasion evasion;
+    enum gm_status status; /* other than GM_OK: it fails */
+    double compute_ms;
 };
 
 /* One of the two who take turns at a device, as in worker/worker.h; they stand side by side. */
@@ -70,14 +97,14 @@ struct gm_simulate_worker {
     struct gm_worker *worker; /* NULL: away */
     uint32_t life;
     bool ticks;
-    bool lied;
     bool copied;                      /* the result is off the device */
     uint64_t asked[GM_CHANNEL_COUNT]; /* the question that waits for its one answer; 0: none does */
     uint64_t asked_ms;                /* for a lease */
-    uint64_t waiter;                  /* where the broker answers the question; 0: nowhere */
+    struct gm_sim_job *job;           /* of its newest lease */
     const struct gm_program *program;
-    double compute_ms;
-    uint64_t store_ms; /* of an outer step's result */
+    struct gm_program *chain; /* the same, if the task is a proof of capacity; else NULL */
+    struct gm_sim_conduct conduct;
+    struct gm_worker_outputs late; /* of the upload */
     struct gm_hash *roots;
     struct gm_worker_done done;
     struct gm_worker_answer answer;
@@ -98,12 +125,13 @@ struct gm_sim_job {
     /* What its segments run: of a DiLoCo job the inner recipe, and otherwise the same. */
     struct gm_recipe inner;
     struct gm_recipe_programs inner_programs;
+    struct gm_buf encoding; /* of the recipe, and its hash */
     struct gm_hash name;
     struct gm_broker_id id;
     struct gm_segment_cost cost;
     uint64_t state_bytes, data_bytes;     /* of a step */
     uint64_t weights_bytes, update_bytes; /* of a round of DiLoCo */
-    uint32_t diverges;                    /* + 1: the step of its segments that does; 0: none */
+    uint32_t diverges;                    /* + 1: the step that does, as segments count; 0: none */
     /* By step, and by shard of the running step: computing the version that arrived last. */
     float *step_ms, *shard_ms;
     uint32_t shard_step;
@@ -130,13 +158,19 @@ struct gm_sim_round {
     uint32_t number;
 };
 
+/* A device. Those of one key stand side by side, and belong to one process. */
 struct gm_machine {
     struct gm_key key;
-    bool house, liar, free;
+    uint32_t slot;
+    struct gm_sim_broker *at; /* to which it is connected */
+    uint64_t moved_ms;        /* when it went there */
+    uint64_t wakes_ms;        /* it sleeps until then */
+    bool house, liar, free, lost;
     enum gm_misconduct misconduct;
-    uint64_t features, segment_bytes;
-    uint64_t claimed_flops_per_s; /* 0: what it has */
-    uint64_t honest_flops;        /* of the tasks and steps that it has computed without a lie */
+    uint32_t forged_ppm;
+    uint64_t features, profiles, segment_bytes;
+    uint64_t claimed_flops_per_s;
+    uint64_t honest_flops; /* of the tasks and steps that it has computed without a lie */
     struct gm_sim_round round;
     uint64_t flops_per_s, up_bytes_per_s, down_bytes_per_s;
     struct gm_line device, up, down, link; /* the link is in use when either direction is */
@@ -152,34 +186,65 @@ struct gm_machine {
 
 /* Who waits at a handle. */
 struct gm_waiter {
+    const struct gm_sim_broker *at; /* NULL: the handle is free */
     uint32_t hand, life;
     uint64_t number;
     enum gm_channel channel;
-    bool taken;
+};
+
+/* The broker of a partition, or the only one. */
+struct gm_sim_broker {
+    struct gm_market_sim *sim;
+    struct gm_broker_config config;
+    struct gm_broker *broker;
+    struct gm_broker_out decided; /* last */
+    struct gm_store *store;
+    struct gm_blob_table blobs; /* the names of those that it has */
+    uint32_t sweep;
+    uint32_t life;          /* counts its starts */
+    uint64_t mono_shift_ms; /* of its machine's clock */
+    uint64_t full_until_ms;
+    bool paused;
+};
+
+/* For tests that bring their own storage, lies or checks. Any may be NULL. */
+struct gm_sim_hooks {
+    void *ctx;
+    /* Sets the store and the broker in place of gm_simulate_broker_load. */
+    void (*start)(void *ctx, struct gm_sim_broker *at);
+    /* In place of gm_broker_step. */
+    enum gm_status (*step)(struct gm_broker *broker, const struct gm_broker_event *event,
+                           struct gm_broker_out *out);
+    /* A decision is stored, but its replies may never be sent. */
+    void (*stored)(void *ctx, struct gm_sim_broker *at, const struct gm_broker_event *event);
+    /* The broker has survived it, and swept its blobs. */
+    void (*decided)(void *ctx, struct gm_sim_broker *at);
+    /* A task begins, and this may change its hand's conduct. */
+    void (*task)(void *ctx, uint32_t hand, const struct gm_task *task, bool by_cpu);
 };
 
 struct gm_market_sim {
     struct gm_simulate_options options;
+    struct gm_sim_hooks hooks;
     struct gm_sim_job *jobs;
     size_t job_count;
-    struct gm_blob_table weights; /* that the jobs name */
     struct gm_simulated *out;
     uint64_t random, now_ms;
+    uint64_t start_unix_ms;
+    int64_t unix_shift_ms; /* of the brokers' calendar */
+    uint64_t tick_ms;      /* of a worker that waits for no message */
+    uint32_t catch_ppm;    /* that an audit finds a lie */
+    bool losses_vary;      /* by gm_fake_word; else each is 1 */
     struct gm_event_queue agenda;
 
     struct gm_key key, requester;
     struct gm_key_public *house;
-    struct gm_broker_config config;
-    struct gm_broker *broker;
-    struct gm_broker_out decided;
-    struct gm_store *store;
-    struct gm_blob_table results;
-    uint32_t sweep;
+    struct gm_sim_broker *brokers;
+    size_t broker_count;
+    struct gm_broker_notice notices[GM_BROKER_PARTITIONS_MAX];
     struct gm_buf looked_up;
     struct gm_waiter *waiters;
     size_t waiter_count, waiter_capacity, waiter_next;
-    uint64_t full_until_ms;
-    bool paused;
 
     struct gm_machine *machines; /* a trusted worker's first */
     size_t machine_count;
@@ -187,11 +252,32 @@ struct gm_market_sim {
     struct gm_line line_bases; /* line_out again: other downloads overtake base models */
     struct gm_buf draws;       /* what evidence has cost so far */
     uint64_t busy_ms, beats, waits, waited_ms;
+    uint64_t evasions, device_losses, moves;
+    uint64_t honest_ends; /* of workers that ended by themselves, and are no liars */
+    uint64_t starved;     /* segments that could not fetch what their live lease names */
 };
+
+/* ---- life (simulate.c) ---- */
+/* Makes the jobs, the machines and the brokers' configurations, and starts nothing. `sim` must stay
+   where it is, and gm_simulate_fini follows in any case. */
+enum gm_status gm_simulate_init(struct gm_market_sim *sim,
+                                const struct gm_simulate_options *options,
+                                const struct gm_simulate_job *jobs, size_t job_count,
+                                struct gm_simulated *out, struct gm_error *err) GM_MUST_USE;
+/* Starts the workers and the clock, once the brokers run. */
+enum gm_status gm_simulate_begin(struct gm_market_sim *sim, struct gm_error *err) GM_MUST_USE;
+/* Takes the next event, and says of what kind it was. */
+enum gm_status gm_simulate_advance(struct gm_market_sim *sim, enum gm_simulate_event_kind *kind,
+                                   struct gm_error *err) GM_MUST_USE;
+void gm_simulate_fini(struct gm_market_sim *sim);
 
 /* ---- chance and time (random.c) ---- */
 uint64_t gm_simulate_random_draw(struct gm_market_sim *sim);
 bool gm_simulate_random_chance(struct gm_market_sim *sim, uint32_t ppm);
+/* The same, but a fault that is switched off draws nothing. */
+bool gm_simulate_random_fault(struct gm_market_sim *sim, uint32_t ppm);
+/* Below `bound_ms` if there is jitter, and else 0. */
+uint64_t gm_simulate_random_jitter(struct gm_market_sim *sim, uint64_t bound_ms);
 /* Something that happens every `mean_ms` on average happens in these `passed_ms`; 0: never. */
 bool gm_simulate_random_strikes(struct gm_market_sim *sim, uint64_t mean_ms, uint64_t passed_ms);
 void gm_simulate_random_bytes(struct gm_market_sim *sim, uint8_t *out, size_t size_bytes);
@@ -209,14 +295,14 @@ void gm_simulate_jobs_fini(struct gm_market_sim *sim);
 struct gm_sim_job *gm_simulate_job_named(const struct gm_market_sim *sim,
                                          const struct gm_hash *recipe);
 /* NULL: the broker knows no such lease. */
-struct gm_sim_job *gm_simulate_job_of(const struct gm_market_sim *sim,
-                                      const uint8_t lease[static GM_ID_BYTES]);
+const struct gm_broker_lease *gm_simulate_lease_find(const struct gm_sim_broker *at,
+                                                     const uint8_t lease[static GM_ID_BYTES]);
 /* The machine's time is this job's from now on; NULL: it leaves. */
 void gm_simulate_job_join(struct gm_market_sim *sim, struct gm_machine *machine,
                           struct gm_sim_job *job);
-/* The result of a lease has arrived, which a worker has computed for so long. */
-void gm_simulate_job_result(struct gm_market_sim *sim, const uint8_t lease[static GM_ID_BYTES],
-                            double compute_ms);
+/* The result of the hand's task has arrived. */
+void gm_simulate_job_result(const struct gm_machine *machine,
+                            const struct gm_simulate_worker *hand);
 void gm_simulate_jobs_sum(struct gm_market_sim *sim);
 
 /* ---- the time that things take on a machine (machine.c) ---- */
@@ -242,55 +328,107 @@ uint64_t gm_machine_base_fetch(struct gm_market_sim *sim, struct gm_machine *mac
 /* What has not happened yet does not count. */
 void gm_line_cut(struct gm_line *line, uint64_t now_ms);
 
-/* ---- the broker's side (broker.c) ---- */
-enum gm_status gm_simulate_broker_open(struct gm_market_sim *sim, struct gm_error *err) GM_MUST_USE;
-/* It dies, and comes back from what is stored. */
-enum gm_status gm_simulate_broker_restart(struct gm_market_sim *sim,
-                                          struct gm_error *err) GM_MUST_USE;
-enum gm_status gm_simulate_broker_submit(struct gm_market_sim *sim, size_t job,
-                                         struct gm_error *err) GM_MUST_USE;
-/* Steps, stores, and sends what it answers. */
-enum gm_status gm_simulate_broker_event(struct gm_market_sim *sim, struct gm_broker_event *event,
+/* ---- a broker's blobs (blobs.c) ---- */
+struct gm_broker_blobs gm_simulate_blobs(struct gm_sim_broker *at);
+/* Adding what is there changes nothing. */
+enum gm_status gm_simulate_blob_add(struct gm_blob_table *blobs,
+                                    const struct gm_hash *root) GM_MUST_USE;
+void gm_simulate_blobs_sweep(struct gm_sim_broker *at);
+/* An upload under the hand's lease, as the blob port takes it. */
+enum gm_status gm_simulate_blob_take(const struct gm_machine *machine,
+                                     const struct gm_simulate_worker *hand,
+                                     const struct gm_hash *root, uint64_t size_bytes) GM_MUST_USE;
+/* The same for one of the program's outputs. */
+enum gm_status gm_simulate_output_take(const struct gm_machine *machine,
+                                       const struct gm_simulate_worker *hand,
+                                       const struct gm_program *program,
+                                       const struct gm_hash *roots, uint32_t output) GM_MUST_USE;
+
+/* ---- a broker (broker.c) ---- */
+enum { GM_SIM_CLIENT_HANDLE = 1 }; /* of buyers and the operator, who hear at once */
+void gm_simulate_broker_init(struct gm_sim_broker *at, struct gm_market_sim *sim);
+void gm_simulate_broker_fini(struct gm_sim_broker *at);
+/* Makes a broker of what is stored, which is nothing at first. */
+enum gm_status gm_simulate_broker_load(struct gm_sim_broker *at, struct gm_broker **out,
+                                       struct gm_error *err) GM_MUST_USE;
+/* If it runs, it dies first. */
+enum gm_status gm_simulate_broker_start(struct gm_sim_broker *at, struct gm_error *err) GM_MUST_USE;
+/* Decides, stores and sends what it answers; or dies, and has another `life` afterwards. */
+enum gm_status gm_simulate_broker_event(struct gm_sim_broker *at, struct gm_broker_event *event,
                                         struct gm_error *err) GM_MUST_USE;
-enum gm_status gm_simulate_broker_receive(struct gm_market_sim *sim,
-                                          const struct gm_simulate_event *moment,
+enum gm_status gm_simulate_broker_receive(const struct gm_simulate_event *moment,
                                           struct gm_error *err) GM_MUST_USE;
 /* The machine's connections end: nobody listens to what it asked for. */
 enum gm_status gm_simulate_broker_leave(struct gm_market_sim *sim, size_t machine,
                                         struct gm_error *err) GM_MUST_USE;
-/* The upload of an output, as the blob port takes it. */
-enum gm_status gm_simulate_broker_take(struct gm_market_sim *sim, const struct gm_machine *machine,
-                                       const struct gm_simulate_worker *hand,
-                                       const struct gm_hash *root, uint64_t size_bytes) GM_MUST_USE;
-enum gm_status gm_simulate_broker_books_check(const struct gm_market_sim *sim,
+enum gm_status gm_simulate_broker_check_end(const struct gm_simulate_event *moment,
+                                            struct gm_error *err) GM_MUST_USE;
+/* Takes the other partitions' notices and messages. */
+enum gm_status gm_simulate_broker_exchange(struct gm_sim_broker *at,
+                                           struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_simulate_broker_books_check(const struct gm_sim_broker *at,
                                               struct gm_error *err) GM_MUST_USE;
-const struct gm_broker_job *gm_simulate_broker_job(const struct gm_market_sim *sim, size_t job);
-struct gm_broker_time gm_simulate_broker_now(const struct gm_market_sim *sim);
+struct gm_broker_time gm_simulate_broker_now(const struct gm_sim_broker *at);
 
-/* ---- the workers' side (workers.c) ---- */
+/* ---- buyers and the operator (clients.c) ---- */
+/* Sends a request once. *reply is good until the broker's next event, and NULL if it died. */
+enum gm_status gm_simulate_request_try(struct gm_sim_broker *at, const struct gm_key_public *sender,
+                                       const struct gm_message *message,
+                                       const struct gm_message **reply,
+                                       struct gm_error *err) GM_MUST_USE;
+/* The same until there is a reply. */
+enum gm_status gm_simulate_request(struct gm_sim_broker *at, const struct gm_key_public *sender,
+                                   const struct gm_message *message,
+                                   const struct gm_message **reply,
+                                   struct gm_error *err) GM_MUST_USE;
+/* Uploads all that the job needs. */
+enum gm_status gm_simulate_stage(struct gm_sim_broker *at, const struct gm_key_public *buyer,
+                                 const struct gm_sim_job *job, struct gm_error *err) GM_MUST_USE;
+/* With credits, its blobs and a budget, at the first broker. */
+enum gm_status gm_simulate_submit(struct gm_market_sim *sim, size_t job,
+                                  struct gm_error *err) GM_MUST_USE;
+const struct gm_broker_job *gm_simulate_broker_job(const struct gm_market_sim *sim, size_t job);
+
+/* ---- workers (workers.c) ---- */
 enum gm_status gm_simulate_workers_start(struct gm_market_sim *sim, size_t machine,
                                          struct gm_error *err) GM_MUST_USE;
 void gm_simulate_workers_stop(struct gm_market_sim *sim, size_t machine);
+/* Tells both of the machine's hands, if it runs. */
+enum gm_status gm_simulate_workers_tell(struct gm_market_sim *sim, size_t machine,
+                                        enum gm_worker_event_kind kind,
+                                        struct gm_error *err) GM_MUST_USE;
+/* They notice that their connection has closed. */
+enum gm_status gm_simulate_workers_disconnect(struct gm_market_sim *sim,
+                                              size_t machine) GM_MUST_USE;
 enum gm_status gm_simulate_workers_moment(struct gm_market_sim *sim,
                                           const struct gm_simulate_event *moment,
                                           struct gm_error *err) GM_MUST_USE;
+/* Something happens to the hand in its present life. */
+enum gm_status gm_simulate_outcome_put(struct gm_market_sim *sim, uint32_t hand,
+                                       enum gm_simulate_event_kind kind, uint64_t number,
+                                       uint64_t after_ms) GM_MUST_USE;
+/* Sends a message whose reply nobody hears. */
+enum gm_status gm_simulate_message_post(struct gm_market_sim *sim, uint32_t hand,
+                                        const struct gm_message *message) GM_MUST_USE;
 void gm_simulate_work_end(struct gm_market_sim *sim, struct gm_machine *machine);
-/* The program's first outputs arrive at the broker. */
-enum gm_status gm_simulate_outputs_take(struct gm_market_sim *sim, const struct gm_machine *machine,
-                                        const struct gm_simulate_worker *hand,
-                                        const struct gm_program *program,
-                                        const struct gm_hash *roots, uint32_t count) GM_MUST_USE;
+
+/* ---- single tasks (tasks.c) ---- */
+enum gm_status gm_simulate_task_act(struct gm_market_sim *sim, uint32_t index,
+                                    const struct gm_worker_actions *actions,
+                                    struct gm_error *err) GM_MUST_USE;
+/* Fills in what the worker is told; a tick if there is no news. */
+enum gm_status gm_simulate_task_outcome(struct gm_market_sim *sim,
+                                        const struct gm_simulate_event *moment,
+                                        struct gm_worker_event *event) GM_MUST_USE;
+/* The program of a task of this job, or NULL. */
+const struct gm_program *gm_simulate_program_of(const struct gm_simulate_job *job,
+                                                const struct gm_task *task);
 
 /* ---- the rounds of DiLoCo (rounds.c) ---- */
 /* Brings the segment's weights to the machine, and gives the time until its first step can begin.
  */
-enum gm_status gm_simulate_round_open(struct gm_market_sim *sim, struct gm_machine *machine,
-                                      const struct gm_simulate_worker *hand,
-                                      const struct gm_segment *terms, uint64_t *out_ms,
-                                      struct gm_error *err) GM_MUST_USE;
-/* Of the outer step's outputs, the older updates are those of its input. */
-void gm_simulate_updates_shift(const struct gm_recipe *recipe, const struct gm_task *task,
-                               struct gm_hash *roots);
+uint64_t gm_simulate_round_open(struct gm_market_sim *sim, struct gm_machine *machine,
+                                const struct gm_sim_job *job, const struct gm_segment *terms);
 
 /* ---- segments (segments.c) and their evidence (evidence.c) ---- */
 enum gm_status gm_simulate_segment_act(struct gm_market_sim *sim, uint32_t index,

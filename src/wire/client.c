@@ -9,6 +9,7 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "message/reasons.h"
 #include "trust/noise.h"
 #include "wire/address.h"
 #include "wire/frame.h"
@@ -67,6 +68,7 @@ static enum gm_status dialers_open(struct gm_client *client, struct gm_error *er
             .kind = lane == LANE_CONTROL ? GM_PORT_CONTROL : GM_PORT_BLOBS,
             .frame_bytes_max = FRAME_BYTES_MAX,
             .tell = client->config.tell,
+            .unreachable = client->config.unreachable,
             .tell_ctx = client->config.tell_ctx,
             .meter = &client->meter,
             .proxy = &client->proxy,
@@ -550,6 +552,8 @@ enum gm_status gm_client_ask(struct gm_client *client, enum gm_port port,
         const struct gm_msg_error *error = &reply->message.error;
         status = gm_error_set(err, error_status(error), "the broker says: %.*s",
                               (int)error->text.size_bytes, (const char *)error->text.data);
+        (void)gm_error_because(err, gm_message_error_reason(error, gm_client_features(client)),
+                               status);
         if (retry_ms != NULL)
             *retry_ms = error->retry_ms;
     } else {

@@ -18,7 +18,9 @@ struct gm_client_config {
     /* Told a line for people whenever the broker cannot be reached, or can again; from threads of
        the client's. NULL: nobody wants to know. */
     void (*tell)(void *ctx, const char *text);
-    void *tell_ctx;
+    /* Told the line that says why it cannot be reached, and "" when it can again; may be NULL. */
+    void (*unreachable)(void *ctx, const char *text);
+    void *tell_ctx;   /* of both */
     uint64_t unknown; /* features that we pretend not to know; 0 but in tests */
     /* An HTTP proxy for all connections, or "none". NULL: that of HTTPS_PROXY, if a direct
        connection fails. */

@@ -84,7 +84,10 @@ static void say(struct gm_dialer *dialer, const char *address, const char *what,
     if (dialer->config.tell == NULL || dialer->stopped)
         return;
     (void)snprintf(text, sizeof text, "%s: %s%s", address, what, why);
+    const bool failed = dialer->why[0] != '\0';
     (void)pthread_mutex_unlock(&dialer->lock);
+    if (dialer->config.unreachable != NULL)
+        dialer->config.unreachable(dialer->config.tell_ctx, failed ? text : "");
     dialer->config.tell(dialer->config.tell_ctx, text);
     (void)pthread_mutex_lock(&dialer->lock);
 }

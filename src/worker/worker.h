@@ -232,6 +232,8 @@ enum { GM_WORKER_HINDRANCE_SIZE = 256 };
 /* Why its last request brought no task: the broker's reason, or why there was no answer; or "". */
 const char *gm_worker_hindrance(const struct gm_worker *worker);
 bool gm_worker_lease_held(const struct gm_worker *worker);
+/* It holds a lease, or awaits a verdict. */
+bool gm_worker_is_engaged(const struct gm_worker *worker);
 /* Of host memory, for its segment. */
 uint64_t gm_worker_held_bytes(const struct gm_worker *worker);
 /* The replica or evaluation of DiLoCo that it runs; the count is 0 if there is none. */

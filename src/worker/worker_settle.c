@@ -36,6 +36,11 @@ void gm_worker_unsettled(const struct gm_worker *worker, struct gm_buf *out)
         gm_buf_append(out, worker->pending[i].lease, GM_ID_BYTES);
 }
 
+bool gm_worker_is_engaged(const struct gm_worker *worker)
+{
+    return gm_worker_lease_held(worker) || worker->pending_count > 0;
+}
+
 /* Who leaves asks once more for everything. */
 const struct gm_worker_pending *gm_worker_pending_due(const struct gm_worker *worker)
 {

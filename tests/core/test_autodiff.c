@@ -50,7 +50,7 @@ static const char *gradients(struct draft *draft, gm_value loss, bool attrs)
         gm_builder_output(draft->builder, name, out[i]);
     }
     struct gm_program *program = NULL;
-    struct gm_error err = {GM_OK, ""};
+    struct gm_error err = {.text = ""};
     if (gm_builder_finish(draft->builder, &program, &err) != GM_OK) {
         snprintf(text, sizeof(text), "%s", err.text);
         return text;

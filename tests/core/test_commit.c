@@ -70,7 +70,7 @@ static struct gm_model *model_of(const char *text)
 {
     struct gm_json *doc = NULL;
     struct gm_model *model = NULL;
-    struct gm_error err = {GM_OK, ""};
+    struct gm_error err = {.text = ""};
     struct gm_bytes bytes = {(const uint8_t *)text, strlen(text)};
     cr_assert_eq(gm_json_parse("config", bytes, &doc, &err), GM_OK, "%s", err.text);
     cr_assert_eq(gm_model_new(doc, true, &model, &err), GM_OK, "%s", err.text);
@@ -82,7 +82,7 @@ static struct gm_program *grad_of(const char *config, uint64_t batch, uint64_t s
 {
     struct gm_model *model = model_of(config);
     struct gm_program *program = NULL;
-    struct gm_error err = {GM_OK, ""};
+    struct gm_error err = {.text = ""};
     cr_assert_eq(gm_train_grad_program(model, batch, seq, &program, &err), GM_OK, "%s", err.text);
     gm_model_free(model);
     return program;

@@ -100,7 +100,7 @@ Test(encode, random_programs_come_back_whole_and_use_every_operation)
         cr_assert_eq(gm_program_gen(&options, &program, NULL), GM_OK);
         struct gm_buf bytes = encode(program);
         struct gm_program *again = NULL;
-        struct gm_error err = {GM_OK, ""};
+        struct gm_error err = {.text = ""};
         cr_assert_eq(gm_program_decode(gm_buf_view(&bytes), &again, &err), GM_OK, "seed %u: %s",
                      (unsigned)seed, err.text);
         check_equal(program, again);
@@ -121,7 +121,7 @@ Test(encode, random_programs_come_back_whole_and_use_every_operation)
 static bool accepted(struct gm_bytes bytes)
 {
     struct gm_program *program = NULL;
-    struct gm_error err = {GM_OK, ""};
+    struct gm_error err = {.text = ""};
     if (gm_program_decode(bytes, &program, &err) != GM_OK) {
         cr_assert_null(program);
         cr_assert(err.text[0] != '\0');
@@ -169,7 +169,7 @@ static const char *refusal(const char *hex)
     size_t size = strlen(hex) / 2;
     struct gm_program *program = NULL;
     cr_assert(gm_hex_decode(bytes, size, hex));
-    err = (struct gm_error){GM_OK, ""};
+    err = (struct gm_error){.text = ""};
     cr_assert_neq(gm_program_decode((struct gm_bytes){bytes, size}, &program, &err), GM_OK);
     return err.text;
 }

@@ -23,7 +23,7 @@ static const char *infer(enum gm_op op, uint32_t count, const struct gm_tensor_d
     static char text[GM_ERROR_TEXT_SIZE];
     struct gm_tensor_desc outputs[GM_OP_OUTPUTS_MAX];
     struct gm_op_call call = {count, inputs, attrs, 0, NULL};
-    struct gm_error err = {GM_OK, ""};
+    struct gm_error err = {.text = ""};
     if (gm_op_infer(gm_op_find(op), &call, outputs, &err) == GM_OK)
         gm_tensor_desc_text(text, &outputs[0]);
     else

@@ -12,7 +12,7 @@
 static struct gm_plan *plan_of(const struct gm_program *program, enum gm_trace trace)
 {
     struct gm_plan *plan = NULL;
-    struct gm_error err = {GM_OK, ""};
+    struct gm_error err = {.text = ""};
     cr_assert_eq(gm_plan_new(program, trace, &plan, &err), GM_OK, "%s", err.text);
     return plan;
 }
@@ -167,7 +167,7 @@ static struct gm_program *deep_net(uint32_t layers, uint64_t rows, uint64_t widt
     }
     gm_builder_output(b, "norm", norm);
     struct gm_program *program = NULL;
-    struct gm_error err = {GM_OK, ""};
+    struct gm_error err = {.text = ""};
     cr_assert_eq(gm_builder_finish(b, &program, &err), GM_OK, "%s", err.text);
     return program;
 }

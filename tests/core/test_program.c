@@ -24,7 +24,7 @@ static const char *refusal(struct gm_builder *builder)
 {
     static struct gm_error err;
     struct gm_program *program = NULL;
-    err = (struct gm_error){GM_OK, ""};
+    err = (struct gm_error){.text = ""};
     cr_assert_neq(gm_builder_finish(builder, &program, &err), GM_OK);
     cr_assert_null(program);
     return err.text;

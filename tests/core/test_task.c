@@ -64,7 +64,7 @@ Test(task, comes_back_as_it_was_and_its_name_is_frozen)
     struct gm_task task = task_of();
     struct gm_buf bytes = encode(&task);
     struct gm_task again;
-    struct gm_error err = {GM_OK, ""};
+    struct gm_error err = {.text = ""};
     cr_assert_eq(gm_task_decode(gm_buf_view(&bytes), &again, &err), GM_OK, "%s", err.text);
     cr_assert_eq(again.seed, 99);
     cr_assert_eq(again.step, 7);
@@ -114,7 +114,7 @@ Test(task, flipped_bits_and_missing_ends_are_refused_or_mean_another_task)
 static const char *slice_refusal(const struct gm_slice *slice)
 {
     static struct gm_error err;
-    err = (struct gm_error){GM_OK, ""};
+    err = (struct gm_error){.text = ""};
     cr_assert_eq(gm_slice_check(slice, &err), GM_INVALID);
     return err.text;
 }
@@ -148,7 +148,7 @@ Test(task, slices_stay_inside_their_data_set)
 static const char *task_refusal(const struct gm_task *task, const struct gm_program *program)
 {
     static struct gm_error err;
-    err = (struct gm_error){GM_OK, ""};
+    err = (struct gm_error){.text = ""};
     cr_assert_eq(gm_task_check(task, program, &err), GM_INVALID);
     return err.text;
 }

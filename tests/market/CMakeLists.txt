@@ -1,6 +1,6 @@
-# A job to train (lab), what is stored of it, and a market in one thread, on a clock of its own (sim).
-add_library(gm_market_kit STATIC agents.c blobs.c check.c harness.c lab.c network.c purse.c sim.c step.c story.c)
-target_link_libraries(gm_market_kit PUBLIC gm_options gm_test_kit gm_worker gm_broker_server gm_simulate gm_model)
+# A job to train (lab), what is stored of it, and markets of src/simulate under checks (sim).
+add_library(gm_market_kit STATIC blobs.c check.c conduct.c lab.c lab_alone.c lab_rounds.c purse.c sim.c step.c story.c)
+target_link_libraries(gm_market_kit PUBLIC gm_options gm_test_kit gm_worker gm_broker_server gm_simulate gm_model gm_train)
 
 gm_test(NAME market SOURCES test_market.c DEPENDS gm_market_kit)
 gm_test(NAME market_audit SOURCES test_audit.c DEPENDS gm_market_kit LABELS ci_once)
@@ -11,7 +11,7 @@ endif()
 gm_test(NAME market_economy SOURCES test_economy.c DEPENDS gm_market_kit)
 gm_test(NAME market_shares SOURCES test_shares.c DEPENDS gm_simulate gm_train LABELS ci_once)
 gm_test(NAME market_advice SOURCES test_advice.c DEPENDS gm_simulate gm_client gm_train)
-gm_test(NAME market_diloco SOURCES test_diloco.c rounds.c DEPENDS gm_simulate gm_train)
+gm_test(NAME market_diloco SOURCES test_diloco.c rounds.c DEPENDS gm_market_kit)
 gm_test(NAME market_restore SOURCES test_restore.c DEPENDS gm_market_kit LABELS ci_once)
 gm_test(NAME market_random SOURCES test_random.c DEPENDS gm_market_kit)
 gm_test(NAME market_faults SOURCES test_faults.c faults_clients.c faults_disk.c faults_ledger.c faults_oracle.c

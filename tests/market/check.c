@@ -13,11 +13,13 @@
 #include "broker/state/table.h"
 #include "broker/verify/audit.h"
 #include "sim_state.h"
+#include "trust/token_lease.h"
 #include "trust/token_verdict.h"
 
-#define CHECK(sim, holds, what)                                                                    \
-    cr_assert(holds, "seed %llu, event %llu: %s", (unsigned long long)(sim)->options.seed,         \
-              (unsigned long long)(sim)->event_count, what)
+static bool is_stored(const struct gm_sim *sim, const struct gm_hash *root)
+{
+    return gm_blob_table_find(&sim->at->blobs, root) != NULL;
+}
 
 /* ---- what is stored is what is held ---- */
 
@@ -28,44 +30,56 @@ static int compare_entries(const void *a, const void *b)
 }
 
 struct walk {
-    const struct gm_broker_out *out;
-    size_t at;
-    bool equal;
+    const struct gm_sim_broker *at;
+    struct gm_broker_out held;
+    size_t place;
+    bool rebuilt;
 };
+
+/* A start gives open segments more time, and does not store that. */
+static bool may_differ(const struct gm_sim_broker *at, const struct gm_entry_key *key)
+{
+    const struct gm_broker_lease *lease =
+        key->kind == GM_ENTRY_LEASE ? gm_simulate_lease_find(at, key->bytes) : NULL;
+    return lease != NULL && lease->role == GM_BROKER_SEGMENT;
+}
 
 static enum gm_status walk_visit(void *ctx, const struct gm_entry *entry, struct gm_error *err)
 {
     struct walk *walk = ctx;
     (void)err;
-    walk->equal = walk->equal && walk->at < walk->out->entry_count &&
-                  gm_entry_key_compare(&entry->key, &walk->out->entries[walk->at].key) == 0 &&
-                  gm_bytes_equal(entry->value, walk->out->entries[walk->at].value);
-    walk->at++;
-    return GM_OK;
+    if (entry->key.kind == GM_ENTRY_LETTER) /* only the other partition reads it */
+        return GM_OK;
+    const size_t place = walk->place++;
+    return place < walk->held.entry_count &&
+                   compare_entries(entry, &walk->held.entries[place]) == 0 &&
+                   (gm_bytes_equal(entry->value, walk->held.entries[place].value) ||
+                    ((walk->at->life > 1 || walk->rebuilt) && may_differ(walk->at, &entry->key)))
+               ? GM_OK
+               : GM_INVALID;
 }
 
-static void stored_check(struct gm_sim *sim, const struct gm_broker *broker, const char *what)
+bool gm_sim_is_stored(const struct gm_sim_broker *at, const struct gm_broker *broker)
 {
-    struct gm_broker_out out;
-    gm_broker_out_init(&out);
-    CHECK(sim, gm_broker_snapshot(broker, &out) == GM_OK, out.err.text);
-    if (out.entry_count > 0)
-        qsort(out.entries, out.entry_count, sizeof *out.entries, compare_entries);
-    struct walk walk = {&out, 0, true};
-    cr_assert_eq(gm_store_scan(sim->store, walk_visit, &walk, NULL), GM_OK);
-    CHECK(sim, walk.equal && walk.at == out.entry_count, what);
-    gm_broker_out_fini(&out);
+    struct walk walk = {.at = at, .rebuilt = broker != at->broker};
+    gm_broker_out_init(&walk.held);
+    cr_assert_eq(gm_broker_snapshot(broker, &walk.held), GM_OK, "%s", walk.held.err.text);
+    if (walk.held.entry_count > 0)
+        qsort(walk.held.entries, walk.held.entry_count, sizeof(struct gm_entry), compare_entries);
+    const bool equal = gm_store_scan(at->store, walk_visit, &walk, NULL) == GM_OK &&
+                       walk.place == walk.held.entry_count;
+    gm_broker_out_fini(&walk.held);
+    return equal;
 }
 
 /* A broker made of what is stored holds the same, and the same tasks are ready in it. */
 static void rebuilt_check(struct gm_sim *sim)
 {
-    struct gm_broker *broker = sim->broker;
-    gm_sim_broker_start(sim);
-    struct gm_broker *rebuilt = sim->broker;
-    sim->broker = broker;
-    stored_check(sim, rebuilt, "a rebuilt broker holds something else");
-    CHECK(sim, rebuilt->job_count == broker->job_count, "a rebuilt broker has other jobs");
+    const struct gm_broker *broker = sim->at->broker;
+    struct gm_broker *rebuilt = NULL;
+    GM_SIM_MUST(sim, gm_simulate_broker_load(sim->at, &rebuilt, &err));
+    GM_SIM_CHECK(sim, gm_sim_is_stored(sim->at, rebuilt), "a rebuilt broker holds something else");
+    GM_SIM_CHECK(sim, rebuilt->job_count == broker->job_count, "a rebuilt broker has other jobs");
     for (size_t i = 0; i < broker->job_count; i++) {
         const struct gm_broker_job *a = broker->jobs[i];
         const struct gm_broker_job *b = rebuilt->jobs[i];
@@ -75,18 +89,18 @@ static void rebuilt_check(struct gm_sim *sim)
         for (size_t j = 0; equal && j < a->task_count; j++)
             equal = gm_task_id_equal(a->tasks[j]->id, b->tasks[j]->id) &&
                     a->tasks[j]->state == b->tasks[j]->state;
-        CHECK(sim, equal, "a rebuilt broker has other tasks");
+        GM_SIM_CHECK(sim, equal, "a rebuilt broker has other tasks");
     }
     gm_broker_free(rebuilt);
 }
 
 /* ---- leases ---- */
 
-static const struct gm_sim_agent *agent_of(const struct gm_sim *sim,
-                                           const struct gm_broker_lease *lease)
+static const struct gm_machine *agent_of(const struct gm_sim *sim,
+                                         const struct gm_broker_lease *lease)
 {
-    for (size_t i = 0; i < sim->agent_count; i++) {
-        const struct gm_sim_agent *agent = &sim->agents[i];
+    for (size_t i = 0; i < sim->market.machine_count; i++) {
+        const struct gm_machine *agent = &sim->market.machines[i];
         if (agent->slot == lease->slot && gm_key_public_equal(&agent->key.public_key, &lease->key))
             return agent;
     }
@@ -97,34 +111,36 @@ static const struct gm_sim_agent *agent_of(const struct gm_sim *sim,
 static void lease_check(struct gm_sim *sim, const struct gm_broker_lease *lease,
                         enum gm_profile profile)
 {
-    const struct gm_sim_agent *agent = agent_of(sim, lease);
+    const struct gm_machine *agent = agent_of(sim, lease);
     const bool proof = lease->role == GM_BROKER_PROOF;
     size_t held = 0;
-    CHECK(sim, agent != NULL, "a lease of no slot");
-    CHECK(sim, profile == GM_PROFILE_PRIVATE || (agent->profiles >> profile & 1),
-          "a lease of a profile that its slot does not offer");
-    CHECK(sim, agent->house || (lease->role != GM_BROKER_REPLAY && lease->role != GM_BROKER_REDO),
-          "a replay by anybody");
-    CHECK(sim, !agent->house || lease->role != GM_BROKER_REPLICA, "a replica by the house");
-    CHECK(sim, !agent->house || !proof, "a proof by the house");
-    for (size_t i = 0; i < sim->broker->lease_count; i++) {
-        const struct gm_broker_lease *other = sim->broker->leases[i];
+    GM_SIM_CHECK(sim, agent != NULL, "a lease of no slot");
+    GM_SIM_CHECK(sim, profile == GM_PROFILE_PRIVATE || (agent->profiles >> profile & 1),
+                 "a lease of a profile that its slot does not offer");
+    GM_SIM_CHECK(sim,
+                 agent->house || (lease->role != GM_BROKER_REPLAY && lease->role != GM_BROKER_REDO),
+                 "a replay by anybody");
+    GM_SIM_CHECK(sim, !agent->house || lease->role != GM_BROKER_REPLICA, "a replica by the house");
+    GM_SIM_CHECK(sim, !agent->house || !proof, "a proof by the house");
+    for (size_t i = 0; i < sim->at->broker->lease_count; i++) {
+        const struct gm_broker_lease *other = sim->at->broker->leases[i];
         if (other->slot != lease->slot || !gm_key_public_equal(&other->key, &lease->key))
             continue;
         held += proof ? other->role == GM_BROKER_PROOF && other->state == GM_BROKER_LEASE_LIVE
                       : gm_broker_lease_open(other);
     }
-    CHECK(sim, held <= sim->config.leases_per_slot, "a slot holds too many leases");
+    GM_SIM_CHECK(sim, held <= sim->at->config.leases_per_slot, "a slot holds too many leases");
 }
 
 /* While somebody works on a task, nobody but the house can learn what it gives. */
 static void hidden_check(struct gm_sim *sim, const struct gm_broker_task *task)
 {
-    for (size_t i = 0; i < sim->agent_count; i++) {
-        const struct gm_sim_agent *agent = &sim->agents[i];
+    for (size_t i = 0; i < sim->market.machine_count; i++) {
+        const struct gm_machine *agent = &sim->market.machines[i];
         for (uint32_t j = 0; !agent->house && agent->slot == 0 && j < task->root_count; j++)
-            CHECK(sim, !gm_broker_may_read(sim->broker, &agent->key.public_key, &task->roots[j]),
-                  "a result is served while others work on it");
+            GM_SIM_CHECK(
+                sim, !gm_broker_may_read(sim->at->broker, &agent->key.public_key, &task->roots[j]),
+                "a result is served while others work on it");
     }
 }
 
@@ -132,16 +148,16 @@ static void hidden_check(struct gm_sim *sim, const struct gm_broker_task *task)
 static void inputs_check(struct gm_sim *sim, const struct gm_broker_lease *lease)
 {
     for (size_t at = 0; at < lease->inputs.size_bytes; at += sizeof(struct gm_hash))
-        CHECK(sim, gm_blob_set_has(&sim->blobs, (const struct gm_hash *)(lease->inputs.data + at)),
-              "an input of a comparison is not stored");
+        GM_SIM_CHECK(sim, is_stored(sim, (const struct gm_hash *)(lease->inputs.data + at)),
+                     "an input of a comparison is not stored");
 }
 
 static void leases_check(struct gm_sim *sim)
 {
     uint32_t under_way = 0;
-    for (size_t i = 0; i < sim->broker->lease_count; i++) {
-        const struct gm_broker_lease *lease = sim->broker->leases[i];
-        const struct gm_broker_job *job = gm_broker_job_find(sim->broker, &lease->job);
+    for (size_t i = 0; i < sim->at->broker->lease_count; i++) {
+        const struct gm_broker_lease *lease = sim->at->broker->leases[i];
+        const struct gm_broker_job *job = gm_broker_job_find(sim->at->broker, &lease->job);
         if (gm_broker_lease_open(lease))
             lease_check(sim, lease,
                         job == NULL ? GM_PROFILE_EXACT
@@ -152,19 +168,18 @@ static void leases_check(struct gm_sim *sim)
         if (lease->audit != GM_BROKER_AUDIT_ANSWERED)
             continue;
         under_way += lease->checking;
-        CHECK(sim,
-              lease->verdict != GM_VERDICT_PENDING ||
-                  gm_blob_set_has(&sim->blobs, &lease->answer_root),
-              "an answer is swept before it is checked");
+        GM_SIM_CHECK(sim,
+                     lease->verdict != GM_VERDICT_PENDING || is_stored(sim, &lease->answer_root),
+                     "an answer is swept before it is checked");
     }
-    CHECK(sim, under_way <= sim->config.checks_max, "too many checks at once");
+    GM_SIM_CHECK(sim, under_way <= sim->at->config.checks_max, "too many checks at once");
 }
 
 static bool is_liar(const struct gm_sim *sim, const struct gm_key_public *key)
 {
-    for (size_t i = 0; i < sim->agent_count; i++) {
-        if (gm_key_public_equal(&sim->agents[i].key.public_key, key))
-            return sim->agents[i].liar;
+    for (size_t i = 0; i < sim->market.machine_count; i++) {
+        if (gm_key_public_equal(&sim->market.machines[i].key.public_key, key))
+            return sim->market.machines[i].liar;
     }
     return false;
 }
@@ -172,12 +187,13 @@ static bool is_liar(const struct gm_sim *sim, const struct gm_key_public *key)
 /* Honest keys are never banned, and lose neither trust nor pay, whatever answers they owe. */
 static void workers_check(struct gm_sim *sim)
 {
-    for (size_t i = 0; i < sim->broker->worker_count; i++) {
-        const struct gm_broker_worker *worker = sim->broker->workers[i];
+    for (size_t i = 0; i < sim->at->broker->worker_count; i++) {
+        const struct gm_broker_worker *worker = sim->at->broker->workers[i];
         if (is_liar(sim, &worker->key))
             continue;
-        CHECK(sim, !worker->banned, "an honest key is banned");
-        CHECK(sim, worker->faults == 0 && worker->escrow.voided == 0, "an honest key has lost pay");
+        GM_SIM_CHECK(sim, !worker->banned, "an honest key is banned");
+        GM_SIM_CHECK(sim, worker->faults == 0 && worker->escrow.voided == 0,
+                     "an honest key has lost pay");
     }
 }
 
@@ -190,22 +206,23 @@ static void task_check(struct gm_sim *sim, const struct gm_broker_job *job,
     for (uint32_t i = 0; task->state >= GM_BROKER_UPLOADED &&
                          task->id.step >= gm_broker_job_oldest(job) && i < task->root_count;
          i++)
-        CHECK(sim, gm_blob_set_has(&sim->blobs, &task->roots[i]), "a result is not stored");
-    if (task->state < GM_BROKER_COMMITTED || gm_broker_is_house(sim->broker, &task->key) ||
+        GM_SIM_CHECK(sim, is_stored(sim, &task->roots[i]), "a result is not stored");
+    if (task->state < GM_BROKER_COMMITTED || gm_broker_is_house(sim->at->broker, &task->key) ||
+        gm_broker_is_diloco(job) ||
         gm_graph_profile(&job->recipe, task->id.kind) != GM_PROFILE_EXACT)
         return;
-    const struct gm_broker_lease *lease = gm_broker_lease_find(sim->broker, &task->lease);
-    const struct gm_broker_worker *worker = gm_broker_worker_find(sim->broker, &task->key);
-    CHECK(sim, lease->audit != GM_BROKER_AUDIT_NONE, "a result is not audited");
+    const struct gm_broker_lease *lease = gm_broker_lease_find(sim->at->broker, &task->lease);
+    const struct gm_broker_worker *worker = gm_broker_worker_find(sim->at->broker, &task->key);
+    GM_SIM_CHECK(sim, lease->audit != GM_BROKER_AUDIT_NONE, "a result is not audited");
     /* What was drawn in this very step: trust may fall later, before an answer sets the time anew.
      */
     uint64_t flops = gm_program_flops(gm_graph_program(&job->recipe, &job->programs, task->id));
-    CHECK(sim,
-          task->state != GM_BROKER_COMMITTED ||
-              lease->upload_mono_ms != gm_sim_broker_time(sim).mono_ms ||
-              lease->answer.size_bytes != 0 || task->replay != GM_BROKER_UNSEEN ||
-              worker->verified_flops / flops >= sim->config.replay_first,
-          "a new key's result is to be taken unseen");
+    GM_SIM_CHECK(sim,
+                 task->state != GM_BROKER_COMMITTED ||
+                     lease->upload_mono_ms != gm_simulate_broker_now(sim->at).mono_ms ||
+                     lease->answer.size_bytes != 0 || task->replay != GM_BROKER_UNSEEN ||
+                     worker->verified_flops / flops >= sim->at->config.replay_first,
+                 "a new key's result is to be taken unseen");
 }
 
 static void job_check(struct gm_sim *sim, const struct gm_broker_job *job)
@@ -218,13 +235,14 @@ static void job_check(struct gm_sim *sim, const struct gm_broker_job *job)
         uint32_t count =
             behind && kept->step == job->step ? job->recipe.param_count : kept->root_count;
         for (uint32_t j = 0; j < count; j++)
-            CHECK(sim, gm_blob_set_has(&sim->blobs, &kept->roots[j]), "a kept state is not stored");
+            GM_SIM_CHECK(sim, is_stored(sim, &kept->roots[j]), "a kept state is not stored");
     }
-    CHECK(sim,
-          job->state != GM_JOB_RUNNING ||
-              job->kept_count <= 2 + sim->config.keep_checkpoints + job->task_count +
-                                     sim->config.recheck_checkpoints + job->doubtful_steps,
-          "more states are kept than are needed");
+    GM_SIM_CHECK(sim,
+                 job->state != GM_JOB_RUNNING ||
+                     job->kept_count <= 2 + sim->at->config.keep_checkpoints + job->task_count +
+                                            sim->at->config.recheck_checkpoints +
+                                            job->doubtful_steps,
+                 "more states are kept than are needed");
 }
 
 /* ---- verdicts ---- */
@@ -251,40 +269,96 @@ static bool finding_fits(const struct gm_broker_lease *lease, const struct gm_ve
 
 void gm_sim_tokens_check(const struct gm_sim *sim)
 {
-    for (size_t i = 0; i < sim->broker->lease_count; i++) {
-        const struct gm_broker_lease *lease = sim->broker->leases[i];
+    for (size_t i = 0; i < sim->at->broker->lease_count; i++) {
+        const struct gm_broker_lease *lease = sim->at->broker->leases[i];
         struct gm_verdict_token said;
         struct gm_error err = {.text = ""};
         if (lease->verdict == 0 || lease->verdict == GM_VERDICT_PENDING)
             continue;
         struct gm_bytes token = {lease->verdict_token.data, lease->verdict_token.size_bytes};
-        CHECK(sim, gm_verdict_token_open(&said, token, &err) == GM_OK, err.text);
-        CHECK(sim, finding_fits(lease, &said), "a verdict that says something else");
-        CHECK(sim, said.has_challenge == (lease->challenge.size_bytes != 0), "a challenge denied");
-        CHECK(sim, said.has_answer == (lease->answer.size_bytes != 0), "an answer denied");
+        GM_SIM_CHECK(sim, gm_verdict_token_open(&said, token, &err) == GM_OK, err.text);
+        GM_SIM_CHECK(sim, finding_fits(lease, &said), "a verdict that says something else");
+        GM_SIM_CHECK(sim, said.has_challenge == (lease->challenge.size_bytes != 0),
+                     "a challenge denied");
+        GM_SIM_CHECK(sim, said.has_answer == (lease->answer.size_bytes != 0), "an answer denied");
     }
 }
 
-void gm_sim_help_note(struct gm_sim *sim, const struct gm_sim_agent *agent,
-                      const struct gm_task *task, const struct gm_hash *name)
+/* ---- what is sent ---- */
+
+bool gm_sim_help_note(struct gm_sim *sim, uint32_t hand, const struct gm_task *task)
 {
+    const struct gm_machine *machine = &sim->market.machines[hand / 2],
+                            *site = machine - machine->slot;
     struct gm_sim_help *help = sim->helps;
-    if (task->sum.part != GM_SECAGG_HELP || agent->house)
-        return;
-    while (help->process != 0 &&
-           (help->process != agent->process || !gm_hash_equal(&help->round, &task->sum.round)))
+    struct gm_hash name;
+    if (task->sum.part != GM_SECAGG_HELP || machine->house)
+        return true;
+    cr_assert_eq(gm_task_hash(task, &name), GM_OK);
+    while (help->site != NULL &&
+           (help->site != site || !gm_hash_equal(&help->round, &task->sum.round)))
         help++;
     cr_assert(help < sim->helps + GM_SIM_HELPS_MAX - 1);
-    cr_assert(help->process == 0 || gm_hash_equal(&help->task, name),
-              "seed %llu: a site is asked for help with two sums of a round",
-              (unsigned long long)sim->options.seed);
-    *help = (struct gm_sim_help){agent->process, task->sum.round, *name};
+    if (help->site == NULL)
+        *help = (struct gm_sim_help){site, task->sum.round, name};
+    const bool helps = gm_hash_equal(&help->task, &name);
+    GM_SIM_CHECK(sim, helps || sim->restored, "a site is asked for help with two sums of a round");
+    return helps;
+}
+
+/* A simulated step's state does not depend on what it was computed from, unless that was a lie. So
+   whatever is leased without a lie among its inputs must be what the job does alone. */
+static void lease_sent_check(struct gm_sim *sim, const struct gm_msg_lease *sent)
+{
+    struct gm_lease_token token;
+    struct gm_segment segment;
+    struct gm_task task;
+    cr_assert_eq(gm_lease_token_open(&token, sent->token, NULL), GM_OK);
+    const struct gm_broker_id id = gm_broker_id_of(token.job);
+    const struct gm_broker_job *job = gm_broker_job_find(sim->at->broker, &id);
+    if (job == NULL)
+        return;
+    const struct gm_lab *lab =
+        &sim->options
+             .labs[gm_simulate_job_named(&sim->market, &job->recipe_root) - sim->market.jobs];
+    if (sent->segment != 0) {
+        cr_assert_eq(gm_segment_decode(sent->task, &segment, NULL), GM_OK);
+        GM_SIM_CHECK(sim, gm_lab_segment_fits(lab, &segment),
+                     "a segment begins from a wrong state");
+        return;
+    }
+    cr_assert_eq(gm_task_decode(sent->task, &task, NULL), GM_OK);
+    GM_SIM_CHECK(sim, gm_lab_task_fits(lab, &task), "an update or an evaluation has wrong inputs");
+    gm_task_fini(&task);
+}
+
+void gm_sim_decision_check(struct gm_sim *sim)
+{
+    const struct gm_broker_out *out = &sim->at->decided;
+    bool missing = false;
+    for (size_t i = 0; i < sim->market.broker_count; i++)
+        missing |= sim->blobs_missing[i];
+    GM_SIM_CHECK(sim, missing || sim->market.starved == 0, "a segment cannot fetch its state");
+    sim->market.starved = 0;
+    for (size_t i = 0; i < out->reply_count; i++) {
+        if (out->replies[i].message.type == GM_MESSAGE_LEASE)
+            lease_sent_check(sim, &out->replies[i].message.lease);
+    }
+    for (size_t i = 0; i < out->check_count; i++) {
+        const struct gm_broker_check *check = &out->checks[i];
+        GM_SIM_CHECK(sim,
+                     check->side_count > 0 ||
+                         (check->task.size_bytes > 0 && check->attestation.size_bytes > 0 &&
+                          check->challenge.size_bytes > 0 && check->answer.size_bytes > 0 &&
+                          check->lease_token.size_bytes > 0),
+                     "a check lacks a token");
+    }
 }
 
 /* Steps that began before the state was whole, and updates that had to be computed again for it. */
 static void step_note(struct gm_sim *sim, size_t index)
 {
-    const struct gm_broker_job *job = sim->broker->jobs[index];
+    const struct gm_broker_job *job = sim->at->broker->jobs[index];
     struct gm_sim_step *last = &sim->steps[index];
     const struct gm_broker_task *behind = gm_broker_job_behind(job);
     const bool repeats = behind != NULL && behind->state < GM_BROKER_COMMITTED;
@@ -295,17 +369,18 @@ static void step_note(struct gm_sim *sim, size_t index)
 
 void gm_sim_check(struct gm_sim *sim)
 {
-    stored_check(sim, sim->broker, "what is stored is not what is held");
+    GM_SIM_CHECK(sim, gm_sim_is_stored(sim->at, sim->at->broker),
+                 "what is stored is not what is held");
     workers_check(sim);
     gm_sim_ledger_check(sim);
-    if (sim->blobs_missing)
+    if (*gm_sim_blobs_missing(sim))
         return;
     leases_check(sim);
-    for (size_t i = 0; i < sim->broker->job_count; i++) {
-        job_check(sim, sim->broker->jobs[i]);
+    for (size_t i = 0; i < sim->at->broker->job_count; i++) {
+        job_check(sim, sim->at->broker->jobs[i]);
         if (i < GM_SIM_LABS_MAX)
             step_note(sim, i);
     }
-    if (sim->options.rebuild_every != 0 && sim->event_count % sim->options.rebuild_every == 0)
+    if (sim->options.rebuild_every != 0 && sim->figures.decisions % sim->options.rebuild_every == 0)
         rebuilt_check(sim);
 }

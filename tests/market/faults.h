@@ -1,6 +1,8 @@
 /* A paid market on the server's own storage code, where faults meet: backups, restores, failovers,
    lost replies, cancellations and a worker that turns dishonest. test_faults.c draws them from a
-   seed. The oracle sees only messages, the ledger and the public log, never the broker's memory. */
+   seed, with the jobs' mode and the number of partitions, of which each has a struct gm_faults.
+   Its functions expect `sim->at` to be its broker. The oracle sees only messages, the ledger and
+   the public log, never the broker's memory. */
 #ifndef GM_MARKET_FAULTS_H
 #define GM_MARKET_FAULTS_H
 
@@ -35,6 +37,11 @@ enum {
     X(LIAR_CAUGHT, "jobs that had got a lie from a key that was caught")                           \
     X(CLEAN, "clean jobs compared with train")                                                     \
     X(PAID, "honest results found paid")                                                           \
+    X(PAID_SEGMENT, "honest segments found paid")                                                  \
+    X(PAID_REPLICA, "honest replicas of DiLoCo found paid")                                        \
+    X(CLEAN_FEDERATED, "federated jobs that were done")                                            \
+    X(MOVE, "moves of a worker to another partition")                                              \
+    X(TRANSFER, "transfers of credits between partitions")                                         \
     X(RESTORE_OLDER, "restores of a backup that was not the newest")                               \
     X(RESTORE_BRANCH, "restores of a backup from an abandoned history")                            \
     X(RETRY_RESTORED, "commands repeated across a restore or failover")                            \
@@ -50,7 +57,8 @@ enum {
     X(UNPAID_LOST, "exception: unjudged results lost with the state")                              \
     X(UNPAID_CONTESTED, "exception: contested results of a cancelled job")                         \
     X(UNPAID_FORK, "exception: pay lost in a fork")                                                \
-    X(REPLICA_OF_LIAR, "exception: jobs that paid beyond --redo for a replica of a liar's result")
+    X(TRANSFER_FORK, "exception: transfers and debits that a fork lost")                           \
+    X(REPLICA_OF_LIAR, "exception: jobs that paid beyond --redo for a replica or rerun of a lie")
 
 enum gm_faults_event {
 #define X(NAME, text) GM_FAULTS_##NAME,
@@ -59,15 +67,17 @@ enum gm_faults_event {
         GM_FAULTS_EVENT_COUNT
 };
 
-/* Moments are numbers of the broker's events (gm_sim.event_count); 0 is never. */
+/* Moments are numbers of the broker's events (gm_simulated.decisions); 0 is never. */
 
 struct gm_faults_backup {
-    struct gm_blob_set blobs;
+    struct gm_blob_table blobs;
     uint64_t moment;
 };
 
 struct gm_faults_disk {
     char *folder;
+    char broker_folder[GM_FAULTS_PATH_SIZE], log_folder[GM_FAULTS_PATH_SIZE];
+    bool planned;                    /* the next start follows no crash */
     struct gm_broker_runner *runner; /* without threads or ports; NULL: the broker is down */
     bool standby;                    /* it is the standby's, which has its own log folder */
     struct gm_journal unwritten;     /* what the thread of ledger.db has not taken yet */
@@ -108,9 +118,12 @@ struct gm_faults_buyer {
 
 struct gm_faults_lease {
     uint8_t id[GM_ID_BYTES], nonce[GM_TOKEN_NONCE_BYTES];
-    const struct gm_sim_agent *holder;
-    size_t job;
-    struct gm_hash task, program, honest_root;
+    const struct gm_machine *holder;
+    size_t key, job;
+    struct gm_hash task, program;
+    uint64_t taint;                  /* of its inputs */
+    enum gm_segment_purpose purpose; /* 0: it is a single task */
+    uint32_t step_count;             /* that a segment has committed */
     uint32_t step;
     uint64_t position; /* in the dataset */
     uint64_t flops, price;
@@ -149,6 +162,7 @@ struct gm_faults_branch {
 
 struct gm_faults {
     struct gm_sim *sim;
+    struct gm_sim_broker *at;
     uint64_t *counts; /* by enum gm_faults_event */
     struct gm_log log;
     struct gm_faults_disk disk;
@@ -164,6 +178,7 @@ struct gm_faults {
     struct gm_faults_note notes[GM_FAULTS_NOTES_MAX];
     struct gm_faults_posting *postings; /* as they were committed */
     size_t branch_count, lease_count, note_count, posting_count, posting_capacity;
+    uint64_t forked_nano; /* in transfers that the final ledger lacks */
 };
 
 #define GM_FAULTS_CHECK(faults, holds, format, ...)                                                \
@@ -178,7 +193,8 @@ static inline uint64_t gm_faults_below(struct gm_faults *faults, uint64_t bound)
 /* ---- the server's storage (faults_disk.c) ---- */
 char *gm_faults_path(const struct gm_faults *faults, const char *name,
                      char out[static GM_FAULTS_PATH_SIZE]);
-/* Kills the broker if it runs, and starts it. */
+/* Kills the broker if it runs, and starts it. The simulator calls the first after a crash. */
+void gm_faults_open(struct gm_faults *faults);
 void gm_faults_start(struct gm_faults *faults);
 /* Stops it in order: ledger.db and the public log are complete. */
 void gm_faults_stop(struct gm_faults *faults);
@@ -204,13 +220,11 @@ void gm_faults_standby_end(struct gm_faults *faults);
 void gm_faults_disk_fini(struct gm_faults *faults);
 
 /* ---- the operator and the buyers (faults_clients.c) ---- */
-/* The answer is good until the broker's next event. */
-const struct gm_message *gm_faults_ask(struct gm_faults *faults, const struct gm_key *sender,
-                                       const struct gm_message *message);
 /* NULL: the broker does not know the job. */
 const struct gm_msg_job_info *gm_faults_status(struct gm_faults *faults,
                                                const struct gm_faults_job *job);
-void gm_faults_clients_open(struct gm_faults *faults);
+/* Buyers get their credits at the first partition, wherever their jobs run. */
+void gm_faults_clients_open(struct gm_faults *faults, const struct gm_faults *first);
 /* A credit, debit or bond; or a command that was answered long ago, once more. */
 void gm_faults_money_move(struct gm_faults *faults);
 /* Buyers look at their jobs and act, and everybody repeats what has no answer yet. */
@@ -226,8 +240,9 @@ bool gm_faults_survives(const struct gm_faults *faults, uint64_t moment);
 bool gm_faults_forked(const struct gm_faults *faults, uint64_t moment);
 struct gm_faults_job *gm_faults_job_find(struct gm_faults *faults, const uint8_t *id);
 void gm_faults_weights_check(struct gm_faults *faults);
-/* Ends the day and stops the broker. Afterwards `postings` are those of the final ledger. */
-void gm_faults_ledger_check(struct gm_faults *faults);
+/* Ends the day and stops the broker. Afterwards `postings` are those of the final ledger. Returns
+   the credits that it has sent to other partitions, less those that came. */
+int64_t gm_faults_ledger_check(struct gm_faults *faults);
 void gm_faults_pay_check(struct gm_faults *faults);
 void gm_faults_cost_check(struct gm_faults *faults);
 

@@ -4,45 +4,16 @@
 
 #include "faults.h"
 #include "job/cost.h"
+#include "message/reasons.h"
 
-static const uint64_t FUNDS_NANO = (uint64_t)1 << 50;
-
-static const struct gm_message *reply_find(const struct gm_sim *sim)
-{
-    size_t at = 0;
-    while (at < sim->out.reply_count && sim->out.replies[at].handle != 1)
-        at++;
-    cr_assert_lt(at, sim->out.reply_count);
-    return &sim->out.replies[at].message;
-}
-
-/* False: the broker died instead of answering. */
-static bool request_send(struct gm_sim *sim, const struct gm_key *sender,
-                         const struct gm_message *message)
-{
-    struct gm_broker_event event = {.kind = GM_BROKER_REQUEST,
-                                    .handle = 1,
-                                    .peer = sender->public_key,
-                                    .features = GM_FEATURES_ALL,
-                                    .message = message};
-    sim->waiters[0].agent = SIZE_MAX;
-    return gm_sim_broker_event(sim, &event);
-}
-
-const struct gm_message *gm_faults_ask(struct gm_faults *faults, const struct gm_key *sender,
-                                       const struct gm_message *message)
-{
-    while (!request_send(faults->sim, sender, message))
-        continue;
-    return reply_find(faults->sim);
-}
+static const uint64_t FUNDS_NANO = (uint64_t)1 << 54;
 
 const struct gm_msg_job_info *gm_faults_status(struct gm_faults *faults,
                                                const struct gm_faults_job *job)
 {
     struct gm_message ask = {.type = GM_MESSAGE_JOB_ASK};
     memcpy(ask.job_ask.job, job->id, GM_ID_BYTES);
-    const struct gm_message *reply = gm_faults_ask(faults, &faults->buyers[job->buyer].key, &ask);
+    const struct gm_message *reply = gm_sim_ask(faults->sim, &faults->buyers[job->buyer].key, &ask);
     return reply->type == GM_MESSAGE_JOB_INFO ? &reply->job_info : NULL;
 }
 
@@ -70,27 +41,10 @@ static uint64_t amount_mark(const struct gm_faults *faults, uint64_t nano)
 static void credit_add(struct gm_faults *faults, const struct gm_key *to, uint64_t nano, bool out)
 {
     struct gm_msg_credit *credit =
-        &command_add(faults, &faults->sim->key, SIZE_MAX, GM_MESSAGE_CREDIT)->credit;
+        &command_add(faults, &faults->sim->market.key, SIZE_MAX, GM_MESSAGE_CREDIT)->credit;
     *credit = (struct gm_msg_credit){.nano = amount_mark(faults, nano), .out = out};
     memcpy(credit->key, to->public_key.bytes, GM_KEY_BYTES);
     gm_sim_random_bytes(faults->sim, credit->request, GM_ID_BYTES);
-}
-
-static void files_upload(struct gm_faults *faults, size_t buyer)
-{
-    struct gm_sim *sim = faults->sim;
-    const struct gm_lab *lab = &sim->options.labs[buyer];
-    for (size_t i = 0; i < lab->file_count; i++) {
-        struct gm_broker_event stage = {.kind = GM_BROKER_STAGE,
-                                        .handle = 1,
-                                        .peer = faults->buyers[buyer].key.public_key,
-                                        .root = lab->files[i].root,
-                                        .size_bytes = lab->files[i].size_bytes,
-                                        .held = true};
-        while (!gm_sim_broker_event(sim, &stage))
-            continue;
-        gm_blob_set_add(&sim->blobs, &lab->files[i].root);
-    }
 }
 
 static void retry_count(struct gm_faults *faults, const struct gm_faults_command *command)
@@ -107,13 +61,18 @@ static void command_try(struct gm_faults *faults, struct gm_faults_command *comm
     const enum gm_message_type type = command->message.type;
     const bool booked = command->booked != 0 && !gm_faults_forked(faults, command->booked);
     retry_count(faults, command);
+    struct gm_sim *sim = faults->sim;
+    const struct gm_key_public *sender = &command->sender->public_key;
+    const struct gm_message *reply;
     if (type == GM_MESSAGE_SUBMIT)
-        files_upload(faults, command->buyer);
-    command->unheard = !request_send(faults->sim, command->sender, &command->message) ||
-                       gm_sim_chance(faults->sim, faults->reply_loss_ppm);
-    if (command->unheard)
+        GM_SIM_MUST(sim,
+                    gm_simulate_stage(sim->at, sender, &sim->market.jobs[command->buyer], &err));
+    GM_SIM_MUST(sim, gm_simulate_request_try(sim->at, sender, &command->message, &reply, &err));
+    command->unheard = reply == NULL || gm_sim_chance(sim, faults->reply_loss_ppm);
+    /* Busy: its credits are on their way from another partition. */
+    if (command->unheard ||
+        (!booked && reply->type == GM_MESSAGE_ERROR && reply->error.status == GM_BUSY))
         return;
-    const struct gm_message *reply = reply_find(faults->sim);
     command->pending = false;
     /* A job that a restore has lost cannot be cancelled, and its submit may say that it is gone. */
     const bool lost =
@@ -124,17 +83,26 @@ static void command_try(struct gm_faults *faults, struct gm_faults_command *comm
                     (const char *)reply->error.text.data);
 }
 
-void gm_faults_clients_open(struct gm_faults *faults)
+static void buyer_make(struct gm_faults *faults, struct gm_faults_buyer *buyer)
+{
+    uint8_t seed[GM_KEY_SIZE];
+    gm_sim_random_bytes(faults->sim, seed, sizeof seed);
+    gm_key_from_seed(&buyer->key, seed);
+    buyer->redo_ppm = GM_REDO_PPM / 2 * gm_faults_below(faults, 3);
+    buyer->recheck = gm_faults_below(faults, GM_RECHECK_KEEP + 1);
+    credit_add(faults, &buyer->key, FUNDS_NANO, false);
+}
+
+void gm_faults_clients_open(struct gm_faults *faults, const struct gm_faults *first)
 {
     for (size_t i = 0; i < GM_FAULTS_BUYERS; i++) {
-        uint8_t seed[GM_KEY_SIZE];
-        gm_sim_random_bytes(faults->sim, seed, sizeof seed);
-        gm_key_from_seed(&faults->buyers[i].key, seed);
-        faults->buyers[i].redo_ppm = GM_REDO_PPM / 2 * gm_faults_below(faults, 3);
-        faults->buyers[i].recheck = gm_faults_below(faults, GM_RECHECK_KEEP + 1);
-        credit_add(faults, &faults->buyers[i].key, FUNDS_NANO, false);
+        if (faults == first)
+            buyer_make(faults, &faults->buyers[i]);
+        else
+            faults->buyers[i] = first->buyers[i];
     }
-    credit_add(faults, &faults->sim->key, FUNDS_NANO, false); /* for the refunds after a restore */
+    credit_add(faults, &faults->sim->market.key, FUNDS_NANO,
+               false); /* for the refunds after a restore */
     for (size_t i = 0; i < faults->command_count; i++) {
         while (faults->commands[i].pending)
             command_try(faults, &faults->commands[i]);
@@ -148,7 +116,7 @@ static void id_reuse(struct gm_faults *faults, const struct gm_faults_command *c
     if (other.type != GM_MESSAGE_CREDIT || gm_faults_forked(faults, command->booked))
         return;
     other.credit.nano += GM_FAULTS_COMMANDS_MAX;
-    const enum gm_message_type type = gm_faults_ask(faults, command->sender, &other)->type;
+    const enum gm_message_type type = gm_sim_ask(faults->sim, command->sender, &other)->type;
     GM_FAULTS_CHECK(faults, type == GM_MESSAGE_ERROR,
                     "retry: a credit's id is used with another amount, and the answer is %s",
                     gm_message_name(type));
@@ -157,7 +125,8 @@ static void id_reuse(struct gm_faults *faults, const struct gm_faults_command *c
 void gm_faults_money_move(struct gm_faults *faults)
 {
     struct gm_sim *sim = faults->sim;
-    const struct gm_key *worker = &sim->agents[2 + gm_faults_below(faults, 4)].key;
+    const struct gm_key *worker =
+        &sim->market.machines[sim->options.house_count + gm_faults_below(faults, 2)].key;
     struct gm_faults_command *old =
         &faults->commands[gm_faults_below(faults, faults->command_count)];
     switch (gm_faults_below(faults, 5)) {
@@ -215,12 +184,9 @@ static struct gm_msg_budget *budget_add(struct gm_faults *faults, const struct g
     return budget;
 }
 
-static bool says(const struct gm_msg_job_info *info, const char *words)
+static bool has_reason(const struct gm_msg_job_info *info, enum gm_reason reason)
 {
-    char text[GM_WIRE_TEXT_MAX + 1] = "";
-    if (info->text.size_bytes > 0)
-        memcpy(text, info->text.data, info->text.size_bytes);
-    return strstr(text, words) != NULL;
+    return (info->reasons & gm_reason_bit(reason)) != 0;
 }
 
 static void recheck_add(struct gm_faults *faults, const struct gm_faults_job *job)
@@ -239,13 +205,13 @@ static void running_tend(struct gm_faults *faults, struct gm_faults_job *job,
         memcpy(command_add(faults, &faults->buyers[job->buyer].key, job->buyer, GM_MESSAGE_CANCEL)
                    ->cancel.job,
                job->id, GM_ID_BYTES);
-    } else if (says(info, "waits for credits")) {
+    } else if (has_reason(info, GM_REASON_NEEDS_CREDITS)) {
         struct gm_msg_budget *budget = budget_add(faults, job);
         budget->nano = budget_draw(faults, job->buyer);
-    } else if (says(info, "--redo") && info->doubtful_steps != 0 &&
+    } else if (has_reason(info, GM_REASON_NEEDS_OWNER) && info->doubtful_steps != 0 &&
                faults->buyers[job->buyer].recheck != 0) {
         recheck_add(faults, job);
-    } else if (says(info, "--redo")) {
+    } else if (has_reason(info, GM_REASON_NEEDS_OWNER)) {
         const uint64_t more = job->redo_ppm + GM_REDO_PPM;
         struct gm_msg_budget *budget = budget_add(faults, job);
         budget->redo_ppm = more < GM_PPM ? more : GM_PPM;
@@ -291,9 +257,9 @@ static void buyer_act(struct gm_faults *faults, size_t index)
             buyer->content = false;
         }
         if (info->state == GM_JOB_DONE && job->done == 0)
-            job->done = faults->sim->event_count;
+            job->done = faults->sim->figures.decisions;
         if (info->state == GM_JOB_CANCELLED && job->cancelled == 0) {
-            job->cancelled = faults->sim->event_count;
+            job->cancelled = faults->sim->figures.decisions;
             faults->counts[GM_FAULTS_CANCEL]++;
         }
         served = served || info->state != GM_JOB_CANCELLED;

@@ -22,12 +22,11 @@
     } while (0)
 
 static const struct gm_sim *timekeeper;
-static char broker_folder[GM_FAULTS_PATH_SIZE], log_folder[GM_FAULTS_PATH_SIZE];
 
 struct gm_broker_time simulated_now(void) __asm__("__wrap_gm_broker_time_now");
 struct gm_broker_time simulated_now(void)
 {
-    return gm_sim_broker_time(timekeeper);
+    return gm_simulate_broker_now(timekeeper->at);
 }
 
 char *gm_faults_path(const struct gm_faults *faults, const char *name,
@@ -36,12 +35,6 @@ char *gm_faults_path(const struct gm_faults *faults, const char *name,
     cr_assert_lt(snprintf(out, GM_FAULTS_PATH_SIZE, "%s/%s", faults->disk.folder, name),
                  GM_FAULTS_PATH_SIZE);
     return out;
-}
-
-static void blobs_add(struct gm_blob_set *to, const struct gm_blob_set *from)
-{
-    for (size_t i = 0; i < from->count; i++)
-        gm_blob_set_add(to, &from->roots[i]);
 }
 
 /* ---- start and stop ---- */
@@ -64,8 +57,8 @@ static void kill_broker(struct gm_faults *faults)
     free(runner->log_folder);
     free(runner);
     faults->disk.runner = NULL;
-    faults->sim->broker = NULL;
-    faults->sim->store = NULL;
+    faults->sim->at->broker = NULL;
+    faults->sim->at->store = NULL;
 }
 
 void gm_faults_stop(struct gm_faults *faults)
@@ -77,19 +70,20 @@ void gm_faults_stop(struct gm_faults *faults)
 /* Workers notice at once that their connections have closed, and the old broker's audits end. */
 static void connections_break(struct gm_sim *sim)
 {
-    for (size_t i = 0; i < sim->agent_count; i++) {
-        const struct gm_sim_event event = {.kind = GM_SIM_UNANSWERED,
-                                           .agent = i,
-                                           .incarnation = sim->agents[i].incarnation,
-                                           .number = sim->agents[i].asked};
-        if (event.number != 0)
-            gm_sim_schedule(sim, 1 + gm_sim_random(sim) % 100, &event);
+    for (size_t i = 0; i < sim->market.machine_count; i++) {
+        if (sim->market.machines[i].at == sim->at)
+            cr_assert_eq(gm_simulate_workers_disconnect(&sim->market, i), GM_OK);
     }
-    sim->crash_count++;
+}
+
+void gm_faults_start(struct gm_faults *faults)
+{
+    faults->disk.planned = true;
+    MUST(faults, gm_simulate_broker_start(faults->at, &err));
 }
 
 /* The steps of gm_broker_runner_new that need no port and no thread. */
-void gm_faults_start(struct gm_faults *faults)
+void gm_faults_open(struct gm_faults *faults)
 {
     char path[GM_FAULTS_PATH_SIZE];
     struct gm_sim *sim = faults->sim;
@@ -98,22 +92,25 @@ void gm_faults_start(struct gm_faults *faults)
     cr_assert_not_null(runner);
     kill_broker(faults);
     timekeeper = sim;
+    faults->counts[GM_FAULTS_CRASH] += faults->at->life > 1 && !faults->disk.planned;
+    faults->disk.planned = false;
     faults->disk.runner = runner;
     (void)pthread_mutex_init(&runner->core, NULL);
     gm_broker_checker_init(&runner->checker);
     gm_broker_out_init(&runner->out);
-    MUST(faults, gm_dir_make(gm_faults_path(faults, "broker", broker_folder), 0700, &err));
+    MUST(faults,
+         gm_dir_make(gm_faults_path(faults, "broker", faults->disk.broker_folder), 0700, &err));
     MUST(faults, gm_store_sqlite_open(gm_faults_path(faults, "broker/state.db", path),
                                       &runner->store, &err));
     MUST(faults,
          gm_blob_store_open(gm_faults_path(faults, "broker/blobs", path), 0, &runner->blobs, &err));
-    sim->store = runner->store;
-    gm_sim_config_fill(sim);
-    sim->config.books = (struct gm_broker_books){runner->store, gm_broker_ledger_query};
+    sim->at->store = runner->store;
+    sim->at->config.books = (struct gm_broker_books){runner->store, gm_broker_ledger_query};
     runner->config = (struct gm_broker_runner_config){
-        .rules = sim->config,
-        .folder = broker_folder,
-        .log_folder = gm_faults_path(faults, faults->disk.standby ? "standby" : "log", log_folder),
+        .rules = sim->at->config,
+        .folder = faults->disk.broker_folder,
+        .log_folder = gm_faults_path(faults, faults->disk.standby ? "standby" : "log",
+                                     faults->disk.log_folder),
         /* Nothing connects to it: it says that the store has replicas, so that forks are sought. */
         .store_url = faults->disk.replica.moment != 0 ? "postgres:///simulated" : NULL,
         .log = &faults->log};
@@ -121,7 +118,7 @@ void gm_faults_start(struct gm_faults *faults)
     MUST(faults, gm_broker_ledger_open(runner, &changed, &err));
     if (changed)
         MUST(faults, gm_broker_runner_load(runner, &err));
-    sim->broker = runner->broker;
+    sim->at->broker = runner->broker;
     connections_break(sim);
 }
 
@@ -130,7 +127,7 @@ void gm_faults_start(struct gm_faults *faults)
 void gm_faults_disk_stored(struct gm_faults *faults)
 {
     struct gm_faults_disk *disk = &faults->disk;
-    const struct gm_broker_out *out = &faults->sim->out;
+    const struct gm_broker_out *out = &faults->sim->at->decided;
     if (out->entry_count == 0)
         return;
     gm_journal_add(&disk->unwritten, out->entries, out->entry_count);
@@ -177,8 +174,8 @@ static struct gm_backup backup_name(const struct gm_faults *faults, size_t numbe
 {
     char name[32];
     (void)snprintf(name, sizeof name, "backup-%zu", number);
-    return (struct gm_backup){.folder = broker_folder,
-                              .log_folder = log_folder,
+    return (struct gm_backup){.folder = faults->disk.broker_folder,
+                              .log_folder = faults->disk.log_folder,
                               .backup = gm_faults_path(faults, name, path)};
 }
 
@@ -191,8 +188,8 @@ void gm_faults_backup(struct gm_faults *faults)
     gm_log(&faults->log, GM_LOG_INFO, "== backup %zu", disk->backup_count);
     struct gm_faults_backup *backup = &disk->backups[disk->backup_count++];
     MUST(faults, gm_broker_backup(&names, &err));
-    blobs_add(&backup->blobs, &faults->sim->blobs);
-    backup->moment = faults->sim->event_count;
+    gm_sim_blobs_add(&backup->blobs, &faults->sim->at->blobs);
+    backup->moment = faults->sim->figures.decisions;
     faults->counts[GM_FAULTS_BACKUP]++;
 }
 
@@ -201,11 +198,11 @@ static void start_rehearse(struct gm_faults *faults)
 {
     char path[GM_FAULTS_PATH_SIZE];
     struct gm_store *look = NULL;
-    struct gm_broker_config rules = faults->sim->config;
+    struct gm_broker_config rules = faults->sim->at->config;
     rules.requests = gm_store_requests(&look);
     MUST(faults,
          gm_store_sqlite_look(gm_faults_path(faults, "broker/state.db", path), &look, &err));
-    MUST(faults, gm_broker_dry_run(look, log_folder, &rules, &err));
+    MUST(faults, gm_broker_dry_run(look, faults->disk.log_folder, &rules, &err));
     gm_store_close(look);
 }
 
@@ -219,10 +216,10 @@ void gm_faults_restore(struct gm_faults *faults, size_t number)
     faults->counts[GM_FAULTS_RESTORE_OLDER] += number + 1 < faults->disk.backup_count;
     faults->counts[GM_FAULTS_RESTORE_BRANCH] += !gm_faults_survives(faults, backup->moment);
     gm_faults_stop(faults);
-    gm_tree_remove(broker_folder);
+    gm_tree_remove(faults->disk.broker_folder);
     MUST(faults, gm_broker_restore(&names, &err));
-    gm_blob_set_fini(&faults->sim->blobs);
-    blobs_add(&faults->sim->blobs, &backup->blobs);
+    gm_blob_table_clear(&faults->sim->at->blobs);
+    gm_sim_blobs_add(&faults->sim->at->blobs, &backup->blobs);
     gm_faults_branch(faults, backup->moment, false);
     if (gm_faults_below(faults, 4) == 0)
         start_rehearse(faults);
@@ -242,8 +239,8 @@ void gm_faults_lag_begin(struct gm_faults *faults)
     MUST(faults,
          gm_store_sqlite_copy(look, gm_faults_path(faults, "replica.db", path), NULL, &err));
     gm_store_close(look);
-    blobs_add(&disk->replica.blobs, &faults->sim->blobs);
-    disk->replica.moment = faults->sim->event_count;
+    gm_sim_blobs_add(&disk->replica.blobs, &faults->sim->at->blobs);
+    disk->replica.moment = faults->sim->figures.decisions;
     disk->lag_count = 0;
     gm_journal_clear(&disk->journal);
 }
@@ -267,19 +264,20 @@ static void store_switch(struct gm_faults *faults)
     replica_promote(faults);
     MUST(faults, gm_store_sqlite_open(gm_faults_path(faults, "broker/state.db", path),
                                       &runner->store, &err));
-    sim->store = runner->store;
-    sim->config.books.ctx = runner->store;
+    sim->at->store = runner->store;
+    sim->at->config.books.ctx = runner->store;
     runner->config.rules.books.ctx = runner->store;
     runner->config.store_url = "postgres:///simulated";
-    sim->broker->config.books.ctx = runner->store;
-    sim->broker->wanted.books.ctx = runner->store;
+    sim->at->broker->config.books.ctx = runner->store;
+    sim->at->broker->wanted.books.ctx = runner->store;
 }
 
 static void missing_note(void *ctx, const struct gm_hash *root)
 {
     struct gm_faults *faults = ctx;
-    faults->sim->blobs_missing |= gm_blob_set_has(&faults->disk.replica.blobs, root) &&
-                                  !gm_blob_set_has(&faults->sim->blobs, root);
+    *gm_sim_blobs_missing(faults->sim) |=
+        gm_blob_table_find(&faults->disk.replica.blobs, root) != NULL &&
+        gm_blob_table_find(&faults->at->blobs, root) == NULL;
 }
 
 void gm_faults_failover(struct gm_faults *faults, enum gm_faults_failover how)
@@ -292,7 +290,7 @@ void gm_faults_failover(struct gm_faults *faults, enum gm_faults_failover how)
     if (how == GM_FAULTS_SURVIVES && lost != NULL) {
         store_switch(faults);
         for (; lost != NULL; lost = lost->next)
-            MUST(faults, gm_store_apply(sim->store, lost->entries, lost->count, &err));
+            MUST(faults, gm_store_apply(sim->at->store, lost->entries, lost->count, &err));
         faults->counts[GM_FAULTS_FAILOVER_JOURNAL]++;
         return;
     }
@@ -305,21 +303,23 @@ void gm_faults_failover(struct gm_faults *faults, enum gm_faults_failover how)
         gm_faults_start(faults);
     } else {
         store_switch(faults);
-        sim->store->diverged = true;
+        sim->at->store->diverged = true;
         MUST(faults, gm_broker_runner_load(disk->runner, &err));
-        sim->broker = disk->runner->broker;
+        sim->at->broker = disk->runner->broker;
+        sim->at->life++;
         connections_break(sim);
     }
-    gm_broker_live_roots(sim->broker, missing_note, faults);
-    faults->branches[faults->branch_count - 1].lacks_blobs = sim->blobs_missing;
-    faults->counts[GM_FAULTS_BLOBS_MISSING] += sim->blobs_missing;
+    gm_broker_live_roots(sim->at->broker, missing_note, faults);
+    faults->branches[faults->branch_count - 1].lacks_blobs = *gm_sim_blobs_missing(sim);
+    faults->counts[GM_FAULTS_BLOBS_MISSING] += *gm_sim_blobs_missing(sim);
 }
 
 void gm_faults_blobs_return(struct gm_faults *faults)
 {
     gm_log(&faults->log, GM_LOG_INFO, "== the blobs are back");
-    blobs_add(&faults->sim->blobs, &faults->disk.replica.blobs);
-    faults->sim->blobs_missing = false;
+    gm_sim_blobs_add(&faults->sim->at->blobs, &faults->disk.replica.blobs);
+    *gm_sim_blobs_missing(faults->sim) = false;
+    faults->sim->market.starved = 0;
 }
 
 void gm_faults_standby_end(struct gm_faults *faults)
@@ -330,9 +330,12 @@ void gm_faults_standby_end(struct gm_faults *faults)
         gm_faults_stop(faults);
         gm_tree_remove(gm_faults_path(faults, "standby", path));
         faults->disk.standby = false;
+        /* Its ledger is ahead of the store, so it repairs that as after a restore, and voids the
+           running segments. No history is lost. */
+        gm_faults_branch(faults, faults->sim->figures.decisions, false);
         gm_faults_start(faults);
     }
-    gm_blob_set_fini(&faults->disk.replica.blobs);
+    gm_blob_table_clear(&faults->disk.replica.blobs);
     faults->disk.replica.moment = 0;
 }
 
@@ -340,7 +343,7 @@ void gm_faults_disk_fini(struct gm_faults *faults)
 {
     kill_broker(faults);
     for (size_t i = 0; i < faults->disk.backup_count; i++)
-        gm_blob_set_fini(&faults->disk.backups[i].blobs);
-    gm_blob_set_fini(&faults->disk.replica.blobs);
+        gm_blob_table_clear(&faults->disk.backups[i].blobs);
+    gm_blob_table_clear(&faults->disk.replica.blobs);
     gm_scratch_remove(faults->disk.folder);
 }

@@ -9,7 +9,7 @@
 #include "log/scan.h"
 #include "trust/sha256.h"
 
-enum { ACCOUNTS_MAX = 128, KEYS_MAX = 1 + GM_FAULTS_BUYERS + GM_SIM_AGENTS_MAX };
+enum { ACCOUNTS_MAX = 128, KEYS_MAX = 1 + GM_FAULTS_BUYERS + GM_SIM_MACHINES_MAX };
 
 struct reading {
     struct gm_faults *faults;
@@ -65,6 +65,12 @@ static enum gm_status posting_read(void *ctx, const struct gm_entry *entry, stru
     return GM_OK;
 }
 
+static int64_t transfer_nano(const struct gm_posting_token *posting)
+{
+    return strstr(posting->note, " the broker at desk ") != NULL ? (int64_t)posting->moves[0].nano
+                                                                 : 0;
+}
+
 /* No posting that was committed is gone, unless a standby went on without it. */
 static void committed_check(struct reading *reading)
 {
@@ -81,6 +87,7 @@ static void committed_check(struct reading *reading)
                         (unsigned long long)committed->moment);
         if (at == reading->count) {
             forked = true;
+            faults->forked_nano += (uint64_t)transfer_nano(&committed->token);
             continue;
         }
         reading->postings[at].moment = committed->moment;
@@ -103,7 +110,7 @@ static size_t bookings_count(const struct reading *reading, enum gm_posting_kind
 
 /* A command that the broker agreed to is booked once, and any other never. Of those that a standby
    went on without, only credits and debits are posted again. */
-static void commands_check(struct reading *reading)
+static int64_t commands_check(struct reading *reading)
 {
     struct gm_faults *faults = reading->faults;
     int64_t issued_nano = 0;
@@ -112,13 +119,16 @@ static void commands_check(struct reading *reading)
         const struct gm_message *message = &command->message;
         const bool credit = message->type == GM_MESSAGE_CREDIT;
         const size_t wanted = command->booked != 0;
+        /* A debit cannot be posted again if the standby has sent its credits to another partition.
+         */
+        const bool reposted =
+            credit && (!message->credit.out || faults->sim->options.partition_count == 0);
         size_t count = wanted;
         if (credit) {
             count =
                 bookings_count(reading, message->credit.out ? GM_POSTING_DEBIT : GM_POSTING_CREDIT,
                                message->credit.nano);
-            issued_nano +=
-                (int64_t)(wanted * message->credit.nano) * (message->credit.out ? -1 : 1);
+            issued_nano += (int64_t)(count * message->credit.nano) * (message->credit.out ? -1 : 1);
         } else if (message->type == GM_MESSAGE_SUBMIT) {
             count = bookings_count(reading, GM_POSTING_BUDGET, message->submit.budget_nano);
         } else if (message->type == GM_MESSAGE_BUDGET && message->budget.nano != 0) {
@@ -128,13 +138,22 @@ static void commands_check(struct reading *reading)
         }
         GM_FAULTS_CHECK(faults,
                         count == wanted ||
-                            (count == 0 && !credit && gm_faults_forked(faults, command->booked)),
+                            (count == 0 && !reposted && gm_faults_forked(faults, command->booked)),
                         "retry: command %zu, a %s, is booked %zu times instead of %zu", i,
                         gm_message_name(message->type), count, wanted);
     }
-    const int64_t outside = *balance_of(reading, gm_account_make(GM_ACCOUNT_OUTSIDE, NULL));
-    GM_FAULTS_CHECK(faults, outside + issued_nano == 0, "ledger: %lld nano-credits came of nothing",
-                    (long long)-(outside + issued_nano));
+    int64_t sent_nano = 0;
+    for (size_t i = 0; i < reading->count; i++) {
+        const struct gm_posting_token *posting = &reading->postings[i].token;
+        const int64_t nano = transfer_nano(posting);
+        sent_nano += posting->kind == GM_POSTING_DEBIT ? nano : -nano;
+        faults->counts[GM_FAULTS_TRANSFER] += nano != 0 && posting->kind == GM_POSTING_DEBIT;
+    }
+    const int64_t unexplained =
+        sent_nano - issued_nano - *balance_of(reading, gm_account_make(GM_ACCOUNT_OUTSIDE, NULL));
+    GM_FAULTS_CHECK(faults, unexplained == 0, "ledger: %lld nano-credits came of nothing",
+                    (long long)unexplained);
+    return sent_nano;
 }
 
 /* What `gradmill account` would print. */
@@ -142,7 +161,7 @@ static void told_check(struct reading *reading, const struct gm_key *key,
                        const struct gm_msg_account *told)
 {
     const uint8_t *id = key->public_key.bytes;
-    const struct gm_account free_account = key == &reading->faults->sim->key
+    const struct gm_account free_account = key == &reading->faults->sim->market.key
                                                ? gm_account_make(GM_ACCOUNT_HOUSE, NULL)
                                                : gm_account_make(GM_ACCOUNT_FREE, id);
     GM_FAULTS_CHECK(
@@ -233,7 +252,7 @@ static void forfeits_check(const struct reading *reading)
 {
     const struct gm_sim *sim = reading->faults->sim;
     const struct gm_account liar =
-        gm_account_make(GM_ACCOUNT_HELD, sim->agents[sim->agent_count - 1].key.public_key.bytes);
+        gm_account_make(GM_ACCOUNT_HELD, gm_sim_last(sim)->key.public_key.bytes);
     for (size_t i = 0; i < reading->count; i++) {
         const struct gm_posting_token *posting = &reading->postings[i].token;
         GM_FAULTS_CHECK(reading->faults,
@@ -243,32 +262,33 @@ static void forfeits_check(const struct reading *reading)
     }
 }
 
-void gm_faults_ledger_check(struct gm_faults *faults)
+int64_t gm_faults_ledger_check(struct gm_faults *faults)
 {
     struct gm_sim *sim = faults->sim;
     const struct gm_message ask = {.type = GM_MESSAGE_ACCOUNT_ASK, .account_ask.first = UINT32_MAX};
-    const struct gm_key *keys[KEYS_MAX] = {&sim->key};
+    const struct gm_key *keys[KEYS_MAX] = {&sim->market.key};
     struct gm_msg_account told[KEYS_MAX];
     size_t key_count = 1;
     for (size_t i = 0; i < GM_FAULTS_BUYERS; i++)
         keys[key_count++] = &faults->buyers[i].key;
-    for (size_t i = 0; i < sim->agent_count; i += 2)
-        keys[key_count++] = &sim->agents[i].key;
+    for (size_t i = 0; i < sim->market.machine_count; i++)
+        keys[key_count++] = &sim->market.machines[i].key;
     /* Asking may release pay, whose fee the operator gets, so the operator asks last. */
     for (size_t i = key_count; i-- > 0;)
-        told[i] = gm_faults_ask(faults, keys[i], &ask)->account;
-    sim->days_ms += GM_DAY_MS; /* the public log tells balances when a day ends */
-    cr_assert(gm_sim_broker_event(sim, &(struct gm_broker_event){.kind = GM_BROKER_TICK}));
+        told[i] = gm_sim_ask(faults->sim, keys[i], &ask)->account;
+    sim->market.unix_shift_ms += GM_DAY_MS; /* the public log tells balances when a day ends */
+    GM_SIM_MUST(sim, gm_simulate_broker_event(
+                         sim->at, &(struct gm_broker_event){.kind = GM_BROKER_TICK}, &err));
 
     struct reading *reading = calloc(1, sizeof *reading);
     cr_assert_not_null(reading);
     reading->faults = faults;
     faults->posting_capacity = faults->posting_count + GM_FAULTS_COMMANDS_MAX;
     reading->postings = calloc(faults->posting_capacity, sizeof *reading->postings);
-    log_entries_visit(sim->store, posting_read, reading);
+    log_entries_visit(sim->at->store, posting_read, reading);
     gm_faults_stop(faults);
     committed_check(reading);
-    commands_check(reading);
+    const int64_t sent_nano = commands_check(reading);
     for (size_t i = 0; i < key_count; i++)
         told_check(reading, keys[i], &told[i]);
     forfeits_check(reading);
@@ -279,4 +299,5 @@ void gm_faults_ledger_check(struct gm_faults *faults)
     faults->postings = reading->postings;
     faults->posting_count = reading->count;
     free(reading);
+    return sent_nano;
 }

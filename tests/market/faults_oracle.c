@@ -13,8 +13,9 @@
 void gm_faults_branch(struct gm_faults *faults, uint64_t from, bool forks)
 {
     cr_assert_lt(faults->branch_count, GM_FAULTS_BRANCHES_MAX);
+    faults->sim->restored = true;
     faults->branches[faults->branch_count++] =
-        (struct gm_faults_branch){faults->sim->event_count + 1, from, forks, false};
+        (struct gm_faults_branch){faults->sim->figures.decisions + 1, from, forks, false};
 }
 
 static bool is_ancestor(const struct gm_faults *faults, uint64_t moment, uint64_t later)
@@ -65,47 +66,91 @@ static struct gm_faults_lease *lease_find(struct gm_faults *faults, const uint8_
     return NULL;
 }
 
+static const struct gm_sim_job *job_of(const struct gm_faults *faults,
+                                       const struct gm_faults_lease *lease)
+{
+    return &faults->sim->market.jobs[faults->jobs[lease->job].buyer];
+}
+
+static void task_observe(const struct gm_faults *faults, struct gm_bytes encoding,
+                         struct gm_faults_lease *lease)
+{
+    struct gm_task task;
+    cr_assert_eq(gm_task_decode(encoding, &task, NULL), GM_OK);
+    const struct gm_program *program = gm_simulate_program_of(job_of(faults, lease)->given, &task);
+    lease->step = task.step;
+    lease->taint = gm_fake_task_taint(&task);
+    lease->flops = lease->holder->house ? gm_cost_house_flops(program) : gm_program_flops(program);
+    for (uint32_t i = 0; i < task.input_count; i++) {
+        if (task.inputs[i].kind == GM_TASK_INPUT_SLICE)
+            lease->position = task.inputs[i].slice.position;
+    }
+    if (task.sum.part != GM_SECAGG_NONE) /* a stand-in reads no data */
+        lease->position = (uint64_t)task.sum.part << 32 | task.sum.own;
+    gm_task_fini(&task);
+}
+
+static void segment_observe(struct gm_bytes encoding, struct gm_faults_lease *lease)
+{
+    struct gm_segment segment;
+    cr_assert_eq(gm_segment_decode(encoding, &segment, NULL), GM_OK);
+    lease->step = segment.first;
+    lease->purpose = segment.purpose;
+    lease->taint = gm_fake_taint(&segment.state[0]);
+}
+
 static void lease_observe(struct gm_faults *faults, const struct gm_broker_reply *reply)
 {
-    const struct gm_sim *sim = faults->sim;
+    const struct gm_market_sim *market = &faults->sim->market;
+    const uint64_t moment = faults->sim->figures.decisions;
     const struct gm_msg_lease *given = &reply->message.lease;
     struct gm_lease_token token;
-    struct gm_task task;
     cr_assert_eq(gm_lease_token_open(&token, given->token, NULL), GM_OK);
     const struct gm_faults_job *job = gm_faults_job_find(faults, token.job);
-    struct gm_faults_lease *lease = lease_find(faults, token.lease, sim->event_count);
+    struct gm_faults_lease *lease = lease_find(faults, token.lease, moment);
     if (lease != NULL && memcmp(lease->nonce, token.nonce, sizeof token.nonce) == 0)
         return;
     cr_assert_not_null(job);
     GM_FAULTS_CHECK(faults, faults->lease_count < GM_FAULTS_LEASES_MAX,
                     "progress: %zu leases were not enough", faults->lease_count);
-    cr_assert_eq(gm_task_decode(given->task, &task, NULL), GM_OK);
-    const struct gm_program *program = gm_lab_program(&sim->options.labs[job->buyer], &task);
-    const struct gm_sim_agent *holder = &sim->agents[sim->waiters[reply->handle - 1].agent];
+    const struct gm_machine *holder =
+        &market->machines[market->waiters[reply->handle - GM_SIM_CLIENT_HANDLE - 1].hand / 2];
     lease = &faults->leases[faults->lease_count++];
     *lease = (struct gm_faults_lease){.holder = holder,
+                                      .key = gm_sim_key_of(faults->sim, holder),
                                       .job = (size_t)(job - faults->jobs),
                                       .task = token.task,
                                       .program = token.program,
-                                      .honest_root = gm_fake_output(&token.task, 0, 0),
-                                      .step = task.step,
-                                      .flops = holder->house ? gm_cost_house_flops(program)
-                                                             : gm_program_flops(program),
                                       .price = token.price,
-                                      .granted = sim->event_count,
-                                      .due_ms = sim->now_ms + given->deadline_ms,
-                                      .heard_ms = sim->now_ms};
+                                      .granted = moment,
+                                      .due_ms = market->now_ms + given->deadline_ms,
+                                      .heard_ms = market->now_ms};
     memcpy(lease->id, token.lease, GM_ID_BYTES);
     memcpy(lease->nonce, token.nonce, sizeof token.nonce);
-    for (uint32_t i = 0; i < task.input_count; i++) {
-        if (task.inputs[i].kind == GM_TASK_INPUT_SLICE)
-            lease->position = task.inputs[i].slice.position;
-    }
-    gm_task_fini(&task);
+    if (given->segment != 0)
+        segment_observe(given->task, lease);
+    else
+        task_observe(faults, given->task, lease);
     gm_log(&faults->log, GM_LOG_DEBUG,
-           "lease %zu: job %zu step %u position %llu program %02x, key %zu",
+           "lease %zu: job %zu step %u position %llu program %02x purpose %d taint %llu, key %zu",
            faults->lease_count - 1, lease->job, lease->step, (unsigned long long)lease->position,
-           lease->program.bytes[0], holder->process);
+           lease->program.bytes[0], (int)lease->purpose, (unsigned long long)lease->taint,
+           lease->key);
+}
+
+/* A segment is worth the steps that the broker has taken from its worker. */
+static void commit_observe(const struct gm_faults *faults, struct gm_faults_lease *lease,
+                           const struct gm_msg_commit *said, const struct gm_msg_committed *taken)
+{
+    const struct gm_sim_job *job = job_of(faults, lease);
+    struct gm_bytes rest = said->steps;
+    for (uint32_t step = (uint32_t)said->first; rest.size_bytes > 0; step++) {
+        struct gm_step_commit commit;
+        cr_assert_eq(gm_step_commit_take(&job->inner, step, &rest, &commit, NULL), GM_OK);
+        lease->lied |= step < lease->step + taken->count && gm_fake_taint(&commit.trace) != 0;
+    }
+    lease->step_count = (uint32_t)taken->count;
+    lease->flops = gm_segment_flops(&job->inner, job->cost, lease->step, lease->step_count);
 }
 
 static void note_add(struct gm_faults *faults, enum gm_faults_note_kind kind,
@@ -115,7 +160,7 @@ static void note_add(struct gm_faults *faults, enum gm_faults_note_kind kind,
     const size_t index = (size_t)(lease - faults->leases);
     cr_assert_lt(faults->note_count, GM_FAULTS_NOTES_MAX);
     faults->notes[faults->note_count++] =
-        (struct gm_faults_note){kind, index, faults->sim->event_count};
+        (struct gm_faults_note){kind, index, faults->sim->figures.decisions};
     gm_log(&faults->log, GM_LOG_DEBUG, "lease %zu: %s%s", index, names[kind],
            lease->lied ? ", a lie" : "");
 }
@@ -125,14 +170,15 @@ static bool is_about_lease(enum gm_message_type type)
 {
     return type == GM_MESSAGE_HEARTBEAT || type == GM_MESSAGE_ATTEST || type == GM_MESSAGE_ANSWER ||
            type == GM_MESSAGE_UPLOADED || type == GM_MESSAGE_VERDICT_ASK ||
-           type == GM_MESSAGE_RELEASE;
+           type == GM_MESSAGE_RELEASE || type == GM_MESSAGE_COMMIT;
 }
 
 static void result_observe(struct gm_faults *faults, const struct gm_message *request,
                            const struct gm_message *reply)
 {
     const struct gm_sim *sim = faults->sim;
-    struct gm_faults_lease *lease = lease_find(faults, request->heartbeat.lease, sim->event_count);
+    struct gm_faults_lease *lease =
+        lease_find(faults, request->heartbeat.lease, sim->figures.decisions);
     if (lease == NULL)
         return;
     const uint64_t verdict = reply->type == GM_MESSAGE_VERDICT ? reply->verdict.state : 0;
@@ -142,12 +188,18 @@ static void result_observe(struct gm_faults *faults, const struct gm_message *re
     const bool over = stale ||
                       (reply->type == GM_MESSAGE_HEARTBEAT_OK && reply->heartbeat_ok.live == 0) ||
                       verdict == GM_VERDICT_VOID || verdict == GM_VERDICT_REJECTED;
-    lease->late |= request->type == GM_MESSAGE_RELEASE || sim->now_ms >= lease->due_ms ||
-                   sim->now_ms - lease->heard_ms > 3 * sim->config.heartbeat_ms;
-    if (request->type == GM_MESSAGE_HEARTBEAT || request->type == GM_MESSAGE_ATTEST)
-        lease->heard_ms = sim->now_ms;
+    lease->late |= request->type == GM_MESSAGE_RELEASE || sim->market.now_ms >= lease->due_ms ||
+                   sim->market.now_ms - lease->heard_ms > 3 * sim->at->config.heartbeat_ms;
+    if (request->type == GM_MESSAGE_HEARTBEAT || request->type == GM_MESSAGE_ATTEST ||
+        request->type == GM_MESSAGE_COMMIT)
+        lease->heard_ms = sim->market.now_ms;
+    if (reply->type == GM_MESSAGE_COMMITTED)
+        commit_observe(faults, lease, &request->commit, &reply->committed);
     if (request->type == GM_MESSAGE_ATTEST && reply->type == GM_MESSAGE_RECEIPT) {
-        lease->lied = memcmp(request->attest.roots.data, &lease->honest_root, GM_HASH_SIZE) != 0;
+        struct gm_hash root = {{0}};
+        if (request->attest.roots.size_bytes > 0)
+            memcpy(root.bytes, request->attest.roots.data, GM_HASH_SIZE);
+        lease->lied |= lease->purpose == 0 && gm_fake_taint(&root) > lease->taint;
         note_add(faults, GM_FAULTS_ATTESTED, lease);
     }
     if (verdict == GM_VERDICT_PENDING || verdict == GM_VERDICT_ACCEPTED)
@@ -166,7 +218,7 @@ static void command_observe(struct gm_faults *faults, struct gm_faults_command *
     if (reply->type == GM_MESSAGE_ERROR)
         return;
     if (command->booked == 0 || gm_faults_forked(faults, command->booked))
-        command->booked = faults->sim->event_count;
+        command->booked = faults->sim->figures.decisions;
     if (request->type == GM_MESSAGE_SUBMIT &&
         gm_faults_job_find(faults, reply->submitted.job) == NULL) {
         cr_assert_lt(faults->job_count, GM_FAULTS_JOBS_MAX);
@@ -180,7 +232,7 @@ static void command_observe(struct gm_faults *faults, struct gm_faults_command *
         if (request->budget.redo_ppm != GM_AS_IT_IS && request->budget.redo_ppm > job->redo_ppm)
             job->redo_ppm = request->budget.redo_ppm;
         if (request->budget.recheck == GM_RECHECK_PAY && job->approved == 0)
-            job->approved = faults->sim->event_count;
+            job->approved = faults->sim->figures.decisions;
     }
 }
 
@@ -195,7 +247,6 @@ static void request_observe(struct gm_faults *faults, const struct gm_message *r
     }
 }
 
-/* Its token is read at the end, from the ledger. */
 static void posting_observe(struct gm_faults *faults, struct gm_bytes token)
 {
     if (faults->posting_count == faults->posting_capacity) {
@@ -204,13 +255,16 @@ static void posting_observe(struct gm_faults *faults, struct gm_bytes token)
             realloc(faults->postings, faults->posting_capacity * sizeof *faults->postings);
         cr_assert_not_null(faults->postings);
     }
-    faults->postings[faults->posting_count++] = (struct gm_faults_posting){
-        .hash = gm_sha256(&token, 1), .moment = faults->sim->event_count};
+    struct gm_faults_posting *posting = &faults->postings[faults->posting_count++];
+    *posting = (struct gm_faults_posting){.hash = gm_sha256(&token, 1),
+                                          .moment = faults->sim->figures.decisions};
+    if (faults->sim->options.partition_count > 0) /* a fork may lose a transfer */
+        cr_assert_eq(gm_posting_token_open(&posting->token, token, NULL), GM_OK);
 }
 
 void gm_faults_observe(struct gm_faults *faults, const struct gm_broker_event *event)
 {
-    const struct gm_broker_out *out = &faults->sim->out;
+    const struct gm_broker_out *out = &faults->sim->at->decided;
     for (size_t i = 0; i < out->line_count; i++)
         gm_log(&faults->log, out->lines[i].level, "%s", out->lines[i].text);
     for (size_t i = 0; i < out->reply_count; i++) {
@@ -273,7 +327,7 @@ static void weights_compare(struct gm_faults *faults, size_t index)
     struct gm_message ask = {.type = GM_MESSAGE_STATE_ASK, .state_ask.step = UINT64_MAX};
     memcpy(ask.state_ask.job, job->id, GM_ID_BYTES);
     const bool done = gm_faults_status(faults, job)->state == GM_JOB_DONE;
-    const struct gm_message *reply = gm_faults_ask(faults, &faults->buyers[job->buyer].key, &ask);
+    const struct gm_message *reply = gm_sim_ask(faults->sim, &faults->buyers[job->buyer].key, &ask);
     if (!done && reply->type == GM_MESSAGE_ERROR) /* cancelled before it had weights */
         return;
     const struct gm_msg_state_info *state = &reply->state_info;
@@ -282,13 +336,17 @@ static void weights_compare(struct gm_faults *faults, size_t index)
                         (!done || state->step == gm_lab_last_step(lab)),
                     "weights: job %zu is done without its last step's weights", index);
     struct gm_hash *alone = calloc(lab->recipe.state_count, sizeof *alone);
-    gm_lab_alone(lab, (uint32_t)state->step, alone);
+    if (lab->recipe.site_count == 0)
+        gm_lab_alone(lab, (uint32_t)state->step, alone);
+    else /* its weights depend on which sites took part, and none of them lies */
+        memcpy(alone, state->roots.data, lab->recipe.state_count * sizeof *alone);
+    faults->counts[GM_FAULTS_CLEAN_FEDERATED] += lab->recipe.site_count != 0 && done;
     const struct gm_bytes expected = {alone->bytes, lab->recipe.state_count * sizeof *alone};
-    GM_FAULTS_CHECK(faults, gm_bytes_equal(state->roots, expected),
+    GM_FAULTS_CHECK(faults, gm_bytes_equal(state->roots, expected) && gm_fake_taint(alone) == 0,
                     "weights: job %zu is %s and called clean, but differs from train", index,
                     done ? "done" : "cancelled");
     for (size_t i = 0; i < lab->recipe.state_count; i++)
-        GM_FAULTS_CHECK(faults, gm_blob_set_has(&faults->sim->blobs, &alone[i]),
+        GM_FAULTS_CHECK(faults, gm_blob_table_find(&faults->at->blobs, &alone[i]) != NULL,
                         "weights: tensor %zu of job %zu cannot be fetched", i, index);
     free(alone);
     faults->counts[GM_FAULTS_CLEAN]++;
@@ -300,6 +358,8 @@ static void mark_check(struct gm_faults *faults, size_t job, bool suspected)
     bool touched = false;
     for (size_t i = 0; i < faults->lease_count; i++) {
         const struct gm_faults_lease *lease = &faults->leases[i];
+        /* A replay that differs is reason enough, before anybody is convicted. */
+        suspected |= lease->job == job && lease->purpose != 0 && lease->lied;
         touched |= lease->job == job && lease->holder->liar &&
                    noted(faults, lease, GM_FAULTS_ATTESTED, true) != 0;
     }
@@ -313,14 +373,14 @@ void gm_faults_weights_check(struct gm_faults *faults)
 {
     const struct gm_message ask = {.type = GM_MESSAGE_BROKER_ASK};
     const bool banned =
-        gm_faults_ask(faults, &faults->sim->key, &ask)->broker_info.banned.size_bytes;
+        gm_sim_ask(faults->sim, &faults->sim->market.key, &ask)->broker_info.banned.size_bytes;
     const uint64_t forfeit = forfeit_moment(faults);
     for (size_t i = 0; i < faults->job_count; i++) {
         const struct gm_msg_job_info *info = gm_faults_status(faults, &faults->jobs[i]);
         const uint64_t lie = lie_moment(faults, i);
         if (info != NULL && info->doubtful_steps != 0)
             mark_check(faults, i,
-                       faults->sim->caught_count + faults->sim->evaded_count != 0 || banned ||
+                       faults->sim->caught_count + faults->sim->market.evasions != 0 || banned ||
                            forfeit != 0);
         if (info == NULL || (lie != 0 && !banned && forfeit < lie))
             continue;
@@ -432,12 +492,17 @@ void gm_faults_pay_check(struct gm_faults *faults)
     }
     for (size_t i = 0; i < faults->lease_count; i++) {
         const struct gm_faults_lease *lease = &faults->leases[i];
-        if (lease->holder->house || lease->holder->liar)
+        /* Sites train for their own sake, and a rerun in a dispute is paid only to its winner. */
+        if (lease->holder->house || lease->holder->liar ||
+            job_of(faults, lease)->recipe.site_count != 0 || lease->purpose == GM_SEGMENT_DISPUTE)
             continue;
         GM_FAULTS_CHECK(faults, lease->price != 0, "pay: lease %zu has no price", i);
         if (lease->pay_count == 0)
             unpaid_check(faults, lease);
-        faults->counts[GM_FAULTS_PAID] += lease->pay_count;
+        faults->counts[lease->purpose == 0 ? GM_FAULTS_PAID
+                       : gm_diloco_is_outer(&job_of(faults, lease)->recipe)
+                           ? GM_FAULTS_PAID_REPLICA
+                           : GM_FAULTS_PAID_SEGMENT] += lease->pay_count;
     }
 }
 
@@ -464,11 +529,35 @@ static uint64_t once_nano(const struct gm_faults *faults, const bool *counts,
             house = lease;
         else if (first == NULL)
             first = lease;
-        else if (lease->holder->process != first->holder->process)
+        else if (lease->key != first->key)
             second = lease;
     }
     return (house == NULL ? 0 : lease_nano(house, price) + 1) +
            (first == NULL ? 0 : lease_nano(first, price) + 1) * (second == NULL ? 1 : 2);
+}
+
+/* The same of the steps that segments have committed. */
+static uint64_t steps_once_nano(const struct gm_faults *faults, const bool *counts, size_t job)
+{
+    const struct gm_sim_job *own = &faults->sim->market.jobs[faults->jobs[job].buyer];
+    uint64_t sum = 0;
+    for (uint32_t step = 0; step < own->inner.step_count; step++) {
+        const struct gm_faults_lease one = {.flops =
+                                                gm_segment_flops(&own->inner, own->cost, step, 1)};
+        bool house = false, second = false;
+        size_t first = SIZE_MAX;
+        for (size_t i = 0; i < faults->lease_count; i++) {
+            const struct gm_faults_lease *lease = &faults->leases[i];
+            if (!counts[i] || lease->purpose == 0 || step - lease->step >= lease->step_count)
+                continue;
+            house |= lease->holder->house;
+            first = first == SIZE_MAX && !lease->holder->house ? lease->key : first;
+            second |= !lease->holder->house && lease->key != first;
+        }
+        sum += (lease_nano(&one, faults->sim->options.price) + 1) *
+               (uint64_t)(house + (first != SIZE_MAX) + second);
+    }
+    return sum;
 }
 
 /* Each task of each step once, however often restores, bans and stragglers had it repeated. A buyer
@@ -485,8 +574,9 @@ static uint64_t job_once_nano(const struct gm_faults *faults, size_t job)
         const bool asked_for = approved != 0 && attested > approved;
         sum += asked_for ? lease_nano(lease, faults->sim->options.price) + 1 : 0;
         counts[i] = attested != 0 && !asked_for;
-        seen[i] = !counts[i];
+        seen[i] = !counts[i] || lease->purpose != 0;
     }
+    sum += steps_once_nano(faults, counts, job);
     for (size_t i = 0; i < faults->lease_count; i++) {
         uint64_t most = 0;
         for (size_t j = i; j < faults->lease_count && (j > i || !seen[i]); j++) {
@@ -502,7 +592,8 @@ static uint64_t job_once_nano(const struct gm_faults *faults, size_t job)
 }
 
 /* A replica is paid even if the result that it checks is dropped at a ban, and the result that
-   takes its place may get a replica of its own: docs/reference/billing.md, What is paid. */
+   takes its place may get a replica of its own: docs/reference/billing.md, What is paid. So is
+   the winner's rerun in a dispute: docs/internals/segments.md. */
 static uint64_t liar_replicas_nano(const struct gm_faults *faults, size_t job)
 {
     const uint64_t caught = forfeit_moment(faults);
@@ -517,6 +608,8 @@ static uint64_t liar_replicas_nano(const struct gm_faults *faults, size_t job)
             replicated |= other->job == job && other->granted < caught && other->pay_count > 0 &&
                           gm_hash_equal(&other->task, &first->task);
         }
+        replicated |=
+            first->job == job && first->purpose == GM_SEGMENT_DISPUTE && first->pay_count > 0;
         sum += replicated ? lease_nano(first, first->price) + 1 : 0;
     }
     return sum;

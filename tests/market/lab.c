@@ -6,8 +6,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/mem.h"
 #include "model/adapter.h"
 #include "model/train_programs.h"
+#include "simulate/state.h"
 #include "trust/blake3.h"
 
 enum { MODEL_TEXT_SIZE = 512 };
@@ -120,7 +122,7 @@ static void programs_add(struct gm_lab *lab, const struct gm_model *model)
     struct gm_update_config update = {.optimizer = {.kind = GM_OPTIMIZER_SGD, .lr = 0.1}};
     struct gm_program *program;
     struct gm_error err = {.text = ""};
-    uint64_t batch = lab->options.secure ? 1 : recipe->samples_per_step / recipe->shard_count;
+    uint64_t batch = recipe->site_count != 0 ? 1 : recipe->samples_per_step / recipe->shard_count;
     update.schedule.total_steps = recipe->step_count;
     cr_assert_eq(gm_train_init_program(model, GM_OPTIMIZER_SGD, lab->options.given, &program, &err),
                  GM_OK, "%s", err.text);
@@ -159,7 +161,7 @@ static enum gm_status lookup(void *ctx, const struct gm_hash *name, struct gm_by
     return gm_error_set(err, GM_NOT_FOUND, "no such file");
 }
 
-static void recipe_add(struct gm_lab *lab)
+void gm_lab_recipe_add(struct gm_lab *lab)
 {
     struct gm_error err = {.text = ""};
     struct gm_buf bytes;
@@ -174,19 +176,20 @@ static void recipe_add(struct gm_lab *lab)
 }
 
 /* Names of data that is nowhere, and whose it is. */
-static void sites_make(struct gm_recipe *recipe)
+static void sites_make(struct gm_recipe *recipe, bool secure)
 {
     recipe->profile = GM_PROFILE_PRIVATE;
     recipe->clip = 1;
     recipe->local = (struct gm_local_steps){1, 1, 0};
     recipe->site_count = recipe->shard_count;
     recipe->sites = calloc(recipe->site_count, sizeof *recipe->sites);
-    recipe->keys = calloc(recipe->site_count, sizeof *recipe->keys);
+    recipe->keys = secure ? calloc(recipe->site_count, sizeof *recipe->keys) : NULL;
     for (uint32_t i = 0; i < recipe->site_count; i++) {
         const uint8_t seed[GM_KEY_SIZE] = {(uint8_t)(i + 1)};
         struct gm_key key;
         gm_key_from_seed(&key, seed);
-        recipe->keys[i] = key.public_key;
+        if (secure)
+            recipe->keys[i] = key.public_key;
         recipe->sites[i] = gm_blake3(seed, sizeof seed);
     }
     for (int i = 0; i < GM_RECIPE_DATA_FIELDS; i++) {
@@ -261,8 +264,8 @@ void gm_lab_init(struct gm_lab *lab, const struct gm_lab_options *options)
     recipe->train[1] = slice_make(lab, "y", 0, 2);
     recipe->evaluate[0] = recipe->train[0];
     recipe->evaluate[1] = recipe->train[1];
-    if (options->secure)
-        sites_make(recipe);
+    if (options->secure || options->sites)
+        sites_make(recipe, options->secure);
     if (options->given) {
         recipe->given_count = recipe->param_count;
         recipe->given = calloc(recipe->given_count, sizeof *recipe->given);
@@ -274,7 +277,7 @@ void gm_lab_init(struct gm_lab *lab, const struct gm_lab_options *options)
     }
     programs_add(lab, model);
     gm_model_free(model);
-    recipe_add(lab);
+    gm_lab_recipe_add(lab);
 }
 
 void gm_lab_fini(struct gm_lab *lab)
@@ -287,138 +290,39 @@ void gm_lab_fini(struct gm_lab *lab)
 
 const struct gm_program *gm_lab_program(const struct gm_lab *lab, const struct gm_task *task)
 {
-    const struct gm_recipe *recipe = &lab->recipe;
-    const struct gm_hash *name = &task->program;
-    if (task->sum.part != GM_SECAGG_NONE)
-        return lab->programs.sum[task->sum.part];
-    if (gm_hash_equal(name, &recipe->init_program))
-        return lab->programs.init;
-    if (gm_hash_equal(name, &recipe->gradient_program))
-        return lab->programs.gradient;
-    if (lab->programs.second != NULL && gm_hash_equal(name, &recipe->second_program))
-        return lab->programs.second;
-    if (gm_hash_equal(name, &recipe->update_program))
-        return lab->programs.update;
-    if (gm_hash_equal(name, &recipe->evaluate_program))
-        return lab->programs.evaluate;
-    for (int i = 0; i <= GM_RECIPE_FANIN; i++) {
-        if (lab->programs.reduce[i] != NULL && gm_hash_equal(name, &recipe->reduce_programs[i]))
-            return lab->programs.reduce[i];
-    }
-    return NULL;
+    return gm_simulate_program_of(
+        &(struct gm_simulate_job){.recipe = &lab->recipe, .programs = &lab->programs}, task);
 }
 
-bool gm_lab_diverges(const struct gm_lab *lab, const struct gm_task *task)
+static bool file_has(void *lab, const struct gm_hash *root, uint64_t *size_bytes)
 {
-    const struct gm_recipe *recipe = &lab->recipe;
-    if (!gm_hash_equal(&task->program, &recipe->gradient_program) ||
-        task->step != lab->options.diverge_step)
+    struct gm_bytes bytes = {NULL, 0};
+    if (lookup(lab, root, &bytes, NULL) != GM_OK)
         return false;
-    for (uint32_t i = 0; i < task->input_count; i++) {
-        if (task->inputs[i].kind == GM_TASK_INPUT_SLICE)
-            return task->inputs[i].slice.position ==
-                   (uint64_t)task->step * recipe->samples_per_step;
-    }
-    return false;
+    *size_bytes = bytes.size_bytes;
+    return true;
 }
 
-/* ---- the job alone ---- */
-
-struct results {
-    struct gm_hash *roots;
-    size_t count;
-};
-
-static struct results run(const struct gm_lab *lab, struct gm_task_id id,
-                          const struct results *inputs)
+/* Where only a file's name matters, it is shorter than its tensor, and zeros follow. */
+static enum gm_status file_read(void *lab, const struct gm_hash *root, uint64_t offset_bytes,
+                                void *out, size_t size_bytes)
 {
-    const struct gm_program *program = gm_graph_program(&lab->recipe, &lab->programs, id);
-    struct results results = {calloc(program->output_count, sizeof(struct gm_hash)),
-                              program->output_count};
-    struct gm_task task;
-    struct gm_hash name;
-    cr_assert_eq(
-        gm_graph_task(&lab->recipe, &lab->programs, id, inputs->roots, inputs->count, &task),
-        GM_OK);
-    cr_assert_eq(gm_task_hash(&task, &name), GM_OK);
-    gm_task_fini(&task);
-    for (uint32_t i = 0; i < program->output_count; i++)
-        results.roots[i] = gm_fake_output(&name, i, 0);
-    return results;
+    struct gm_bytes bytes = {NULL, 0};
+    GM_TRY(lookup(lab, root, &bytes, NULL));
+    memset(out, 0, size_bytes);
+    if (offset_bytes < bytes.size_bytes)
+        memcpy(out, bytes.data + offset_bytes,
+               gm_u64_min(size_bytes, bytes.size_bytes - offset_bytes));
+    return GM_OK;
 }
 
-static void join(struct results *to, const struct gm_hash *roots, size_t count)
+struct gm_simulate_job gm_lab_job(struct gm_lab *lab, struct gm_hash names[static GM_LAB_FILES_MAX])
 {
-    to->roots = realloc(to->roots, (to->count + count) * sizeof *roots);
-    memcpy(to->roots + to->count, roots, count * sizeof *roots);
-    to->count += count;
-}
-
-/* `inputs`, and after them what a reduction or an update adds up, by recursion over the tree. */
-static struct results add_up(const struct gm_lab *lab, struct gm_task_id id,
-                             const struct results *params, struct results inputs)
-{
-    const struct gm_graph_span operands = gm_graph_operands(&lab->recipe, id);
-    for (uint32_t i = 0; i < operands.count; i++) {
-        struct gm_task_id below =
-            gm_graph_result(&lab->recipe, id.step, operands.level, operands.first + i);
-        struct results operand = below.kind == GM_TASK_GRADIENT
-                                     ? run(lab, below, params)
-                                     : add_up(lab, below, params, (struct results){NULL, 0});
-        join(&inputs, operand.roots, operand.count);
-        free(operand.roots);
-    }
-    struct results sum = run(lab, id, &inputs);
-    free(inputs.roots);
-    return sum;
-}
-
-void gm_lab_alone(const struct gm_lab *lab, uint32_t step, struct gm_hash *out)
-{
-    const struct gm_recipe *recipe = &lab->recipe;
-    struct results none = {NULL, 0};
-    struct results made = run(lab, (struct gm_task_id){GM_TASK_INIT, 0, 0, 0}, &none);
-    for (uint32_t i = 0; i < recipe->state_count; i++)
-        out[i] = i < recipe->given_count ? recipe->given[i] : made.roots[i - recipe->given_count];
-    free(made.roots);
-    for (uint32_t s = 0; s < step; s++) {
-        struct results params = {out, recipe->param_count};
-        struct results state = {NULL, 0};
-        join(&state, out, recipe->state_count);
-        struct results updated =
-            add_up(lab, (struct gm_task_id){GM_TASK_UPDATE, s, 0, 0}, &params, state);
-        memcpy(out, updated.roots, recipe->state_count * sizeof *out);
-        free(updated.roots);
-    }
-}
-
-uint32_t gm_lab_word(const struct gm_hash *root)
-{
-    return 0x43000000 | (gm_load_u32(root->bytes) & 0x7fffff);
-}
-
-struct gm_best gm_lab_best(const struct gm_lab *lab)
-{
-    const struct gm_recipe *recipe = &lab->recipe;
-    struct gm_best best = {0};
-    struct results params = {calloc(recipe->state_count, sizeof *params.roots),
-                             recipe->param_count};
-    for (uint32_t step = 1; step <= gm_best_last_step(recipe, best); step++) {
-        if (!gm_graph_evaluates(recipe, step))
-            continue;
-        gm_lab_alone(lab, step, params.roots);
-        struct results made = run(lab, (struct gm_task_id){GM_TASK_EVALUATE, step, 0, 0}, &params);
-        const uint32_t bits = gm_lab_word(&made.roots[GM_OUTPUT_LOSS]);
-        float sum;
-        memcpy(&sum, &bits, sizeof sum);
-        (void)gm_best_add(&best, step, sum / (float)gm_lab_word(&made.roots[GM_OUTPUT_COUNT]));
-        free(made.roots);
-    }
-    free(params.roots);
-    return best;
-}
-
-uint32_t gm_lab_last_step(const struct gm_lab *lab)
-{
-    return gm_best_last_step(&lab->recipe, gm_lab_best(lab));
+    for (size_t i = 0; i < lab->file_count; i++)
+        names[i] = lab->files[i].root;
+    return (struct gm_simulate_job){.recipe = &lab->recipe,
+                                    .programs = &lab->programs,
+                                    .blobs = names,
+                                    .blob_count = lab->file_count,
+                                    .files = {lab, file_has, file_read}};
 }

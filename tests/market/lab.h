@@ -5,9 +5,11 @@
 
 #include "job/best.h"
 #include "job/graph.h"
+#include "segment/segment.h"
 #include "simulate/fake_results.h"
+#include "simulate/simulate.h"
 
-enum { GM_LAB_FILES_MAX = 16 };
+enum { GM_LAB_FILES_MAX = 24 };
 
 struct gm_lab_options {
     const char *name;
@@ -26,7 +28,8 @@ struct gm_lab_options {
     enum gm_profile profile;
     uint32_t
         second_first; /* tensor25/2 before this shard, tensor24/2 from there on; 0: one alone */
-    bool secure;      /* each shard's data stays with a worker, and nobody sees its results */
+    bool sites;       /* each shard's data stays with a worker */
+    bool secure;      /* the same, and nobody sees its results */
     uint32_t diverge_step; /* shard 0 of this step diverges; UINT32_MAX: none does */
 };
 
@@ -48,20 +51,33 @@ struct gm_lab {
 
 /* Asserts that all goes well. */
 void gm_lab_init(struct gm_lab *lab, const struct gm_lab_options *options);
+/* A DiLoCo job with a tiny GPT; or the ordinary job of the same file. */
+struct gm_lab_rounds {
+    uint64_t seed;
+    uint32_t replicas, inner_steps, steps;
+    bool ordinary, evaluates;
+    const char *train, *verify; /* further fields of these sections, those of `train` with commas */
+};
+void gm_lab_rounds_init(struct gm_lab *lab, const struct gm_lab_rounds *rounds);
 void gm_lab_fini(struct gm_lab *lab);
 /* One file more with the submission; its name. */
 struct gm_hash gm_lab_file_add(struct gm_lab *lab, struct gm_bytes bytes);
 
-/* Whether an honest run of the task diverges. */
-bool gm_lab_diverges(const struct gm_lab *lab, const struct gm_task *task);
+/* The job for a simulation, which points to `names`. */
+struct gm_simulate_job gm_lab_job(struct gm_lab *lab,
+                                  struct gm_hash names[static GM_LAB_FILES_MAX]);
+/* Encodes `recipe` as the last file, and loads its programs from the others. */
+void gm_lab_recipe_add(struct gm_lab *lab);
 /* The program of a task, or NULL. */
 const struct gm_program *gm_lab_program(const struct gm_lab *lab, const struct gm_task *task);
 
 /* The whole job alone: the roots of the state after `step` steps; `out` has state_count. */
 void gm_lab_alone(const struct gm_lab *lab, uint32_t step, struct gm_hash *out);
-/* Every word of a simulated blob. */
-uint32_t gm_lab_word(const struct gm_hash *root);
-/* Of the job alone, by the validation losses that such words give. */
+/* Whether it is the job's own, or follows from a lie. Of tasks, updates and evaluations are known.
+ */
+bool gm_lab_task_fits(const struct gm_lab *lab, const struct gm_task *task);
+bool gm_lab_segment_fits(const struct gm_lab *lab, const struct gm_segment *segment);
+/* Of the job alone, by the validation losses of gm_fake_loss. */
 struct gm_best gm_lab_best(const struct gm_lab *lab);
 uint32_t gm_lab_last_step(const struct gm_lab *lab);
 

@@ -56,7 +56,7 @@ static enum gm_status compare(char **argv, const struct gm_composed *composed, s
                                           .programs = &composed->programs,
                                           .blobs = composed->blobs,
                                           .blob_count = composed->blob_count,
-                                          .store = composed->store};
+                                          .files = gm_simulate_files_of(composed->store)};
     const size_t count = number(argv[8]);
     double costs[SEEDS_MAX], seconds[SEEDS_MAX];
     size_t near = 0, segmented = 0;

@@ -7,22 +7,18 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/scratch.h"
 #include "broker/server/store/ledger_replica.h"
 #include "broker/state/table.h"
 #include "job/best.h"
 #include "job/cost.h"
-#include "simulate/fake_results.h"
-#include "train/compose.h"
-#include "trust/blake3.h"
+#include "sim_state.h"
 
-enum { PATH_SIZE = 1024, ROOTS_MAX = 128, COMPARE_EVERY = 53, LIMIT_MS = 4 * 3600000 };
+enum { ROOTS_MAX = 128, COMPARE_EVERY = 53, LIMIT_MS = 4 * 3600000 };
 enum { ROUNDS_WATCHED = 32 };
-
-#define MUST(call) cr_assert_eq(call, GM_OK, "%s: %s", #call, err.text)
 
 struct telling {
     struct gm_rounds_story story;
+    const struct gm_lab *lab;
     struct gm_rounds_end end;
     uint64_t decisions;
     struct gm_store *backup;
@@ -31,139 +27,11 @@ struct telling {
     bool begun, struck, replaced, reopened;
 };
 
-/* ---- the job ---- */
-
-static void file_write(char path[static PATH_SIZE], const char *folder, const char *name,
-                       const char *text)
-{
-    const struct gm_bytes bytes = {(const uint8_t *)text, strlen(text)};
-    FILE *file;
-    (void)snprintf(path, PATH_SIZE, "%s/%s", folder, name);
-    cr_assert_not_null(file = fopen(path, "w"));
-    cr_assert_eq(fwrite(bytes.data, 1, bytes.size_bytes, file), bytes.size_bytes);
-    cr_assert_eq(fclose(file), 0);
-}
-
-static void job_compose(const struct gm_rounds_story *story, bool diloco, const char *folder,
-                        struct gm_blob_store *store, struct gm_composed *out)
-{
-    static char data[4000];
-    struct gm_error err = {.text = ""};
-    char path[PATH_SIZE], rounds[128] = "", job[1024];
-    memset(data, 'x', sizeof data - 1);
-    file_write(path, folder, "text.txt", data);
-    file_write(path, folder, "config.json",
-               "{\"model_type\": \"gpt2\", \"vocab_size\": 256, \"n_positions\": 8,"
-               " \"n_embd\": 16, \"n_layer\": 1, \"n_head\": 1}");
-    if (diloco)
-        (void)snprintf(rounds, sizeof rounds,
-                       "\"diloco\": {\"replicas\": %u, \"inner_steps\": %u},", story->replicas,
-                       story->inner_steps);
-    (void)snprintf(job, sizeof job,
-                   "{\"name\": \"rounds\", \"model\": {\"config\": \"config.json\"},"
-                   " \"data\": {\"kind\": \"bytes\", \"path\": \"text.txt\", \"validation\": %s},"
-                   " \"verify\": {%s}, \"train\": {%s %s \"steps\": %u, \"batch\": %u, \"seq\": 8,"
-                   " \"shards\": %u, \"dropout\": 0, \"eval_every\": %u, \"eval_batches\": 1,"
-                   " \"optimizer\": {\"name\": \"sgd\", \"lr\": 1}}}",
-                   story->evaluates ? "0.2" : "0", story->verify == NULL ? "" : story->verify,
-                   rounds, story->train == NULL ? "" : story->train, story->steps,
-                   2 * story->replicas, 2 * story->replicas, story->inner_steps);
-    file_write(path, folder, "job.json", job);
-    MUST(gm_compose(path, GM_COMPOSE_OUTLINE, store, out, &err));
-}
-
-static void task_run(const struct gm_sim_job *job, struct gm_task_id id, struct gm_hash *roots,
-                     size_t count)
-{
-    struct gm_task task;
-    struct gm_buf bytes;
-    gm_buf_init(&bytes, SIZE_MAX);
-    cr_assert_eq(gm_graph_task(&job->recipe, job->given->programs, id, roots, count, &task), GM_OK);
-    cr_assert_eq(gm_task_encode(&task, &bytes), GM_OK);
-    const struct gm_hash name = gm_blake3(bytes.data, bytes.size_bytes);
-    gm_fake_roots(&name, 0, roots, job->recipe.state_count);
-    if (id.kind == GM_TASK_UPDATE)
-        gm_simulate_updates_shift(&job->recipe, &task, roots);
-    gm_task_fini(&task);
-    gm_buf_fini(&bytes);
-}
-
-/* Without a broker: every replica from the round's weights, in its place. */
-static struct gm_hash alone(const struct gm_sim_job *job, uint32_t rounds)
-{
-    const struct gm_recipe *recipe = &job->recipe;
-    const size_t count = recipe->state_count + (size_t)GM_REPLICA_OUTPUTS * recipe->shard_count;
-    struct gm_hash roots[ROOTS_MAX];
-    cr_assert_leq(count, ROOTS_MAX);
-    task_run(job, (struct gm_task_id){.kind = GM_TASK_INIT}, roots, 0);
-    for (uint32_t round = 0; round < rounds; round++) {
-        const struct gm_hash weights = gm_state_root(roots, recipe->param_count);
-        for (uint32_t k = 0; k < recipe->shard_count; k++) {
-            const struct gm_diloco_run run = gm_diloco_run_of(
-                &recipe->diloco, (struct gm_task_id){GM_TASK_GRADIENT, round, 0, k});
-            const struct gm_hash seed = gm_fake_output(&weights, run.first + run.count - 1, 0);
-            gm_fake_roots(&seed, 0, &roots[recipe->state_count + GM_REPLICA_OUTPUTS * k],
-                          GM_REPLICA_OUTPUTS);
-        }
-        task_run(job, (struct gm_task_id){GM_TASK_UPDATE, round, 0, 0}, roots, count);
-    }
-    return gm_state_root(roots, recipe->state_count);
-}
-
 /* ---- the broker's store ---- */
-
-static int entries_compare(const void *a, const void *b)
-{
-    return gm_entry_key_compare(&((const struct gm_entry *)a)->key,
-                                &((const struct gm_entry *)b)->key);
-}
-
-struct walk {
-    struct gm_broker_out held;
-    size_t at;
-    bool restarted; /* which extends leases without storing that */
-};
-
-static enum gm_status entry_compare(void *ctx, const struct gm_entry *entry, struct gm_error *err)
-{
-    struct walk *walk = ctx;
-    const size_t at = walk->at++;
-    return at < walk->held.entry_count && entries_compare(entry, &walk->held.entries[at]) == 0 &&
-                   (gm_bytes_equal(entry->value, walk->held.entries[at].value) ||
-                    (walk->restarted && entry->key.kind == GM_ENTRY_LEASE))
-               ? GM_OK
-               : gm_error_set(err, GM_INTERNAL, "an entry of kind %d is not stored as it is held",
-                              (int)entry->key.kind);
-}
-
-static enum gm_status store_compare(const struct gm_market_sim *sim, struct gm_error *err)
-{
-    struct walk walk = {.restarted = sim->out->crashes > 0};
-    gm_broker_out_init(&walk.held);
-    enum gm_status status = gm_broker_snapshot(sim->broker, &walk.held);
-    if (status != GM_OK)
-        status = gm_error_set(err, status, "%s", walk.held.err.text);
-    if (status == GM_OK) {
-        qsort(walk.held.entries, walk.held.entry_count, sizeof(struct gm_entry), entries_compare);
-        status = gm_store_scan(sim->store, entry_compare, &walk, err);
-    }
-    if (status == GM_OK && walk.at != walk.held.entry_count)
-        status = gm_error_set(err, GM_INTERNAL, "the broker holds more than it has stored");
-    gm_broker_out_fini(&walk.held);
-    return status;
-}
 
 static enum gm_status entry_copy(void *ctx, const struct gm_entry *entry, struct gm_error *err)
 {
     return gm_store_apply(ctx, entry, 1, err);
-}
-
-static void blobs_copy(struct gm_blob_table *to, const struct gm_blob_table *from)
-{
-    for (size_t i = 0; i < from->bucket_count; i++) {
-        for (const struct gm_blob_entry *at = from->buckets[i]; at != NULL; at = at->next)
-            cr_assert_not_null(gm_blob_table_add(to, &at->root));
-    }
 }
 
 static enum gm_status backup_make(struct telling *telling, const struct gm_market_sim *sim,
@@ -171,8 +39,8 @@ static enum gm_status backup_make(struct telling *telling, const struct gm_marke
 {
     const struct gm_entry_key from = {.kind = GM_ENTRY_JOB}, to = {.kind = GM_ENTRY_REVISION + 1};
     GM_TRY(gm_store_mem_open(&telling->backup));
-    blobs_copy(&telling->backup_blobs, &sim->results);
-    return gm_store_range(sim->store, &from, &to, entry_copy, telling->backup, err);
+    gm_sim_blobs_add(&telling->backup_blobs, &sim->brokers->blobs);
+    return gm_store_range(sim->brokers->store, &from, &to, entry_copy, telling->backup, err);
 }
 
 /* The ledger comes back whole, as from its replica. */
@@ -181,13 +49,13 @@ static enum gm_status backup_restore(struct telling *telling, struct gm_market_s
 {
     bool copied;
     GM_TRY(gm_broker_restored_mark(telling->backup, err));
-    GM_TRY(gm_broker_ledger_copy(sim->store, telling->backup, true, &copied, err));
-    gm_store_close(sim->store);
-    sim->store = telling->backup;
+    GM_TRY(gm_broker_ledger_copy(sim->brokers->store, telling->backup, true, &copied, err));
+    gm_store_close(sim->brokers->store);
+    sim->brokers->store = telling->backup;
     telling->backup = NULL;
-    gm_blob_table_clear(&sim->results);
-    blobs_copy(&sim->results, &telling->backup_blobs);
-    return gm_simulate_broker_restart(sim, err);
+    gm_blob_table_clear(&sim->brokers->blobs);
+    gm_sim_blobs_add(&sim->brokers->blobs, &telling->backup_blobs);
+    return gm_simulate_broker_start(sim->brokers, err);
 }
 
 /* ---- what happens ---- */
@@ -195,12 +63,8 @@ static enum gm_status backup_restore(struct telling *telling, struct gm_market_s
 static enum gm_status buyer_send(struct gm_market_sim *sim, const struct gm_message *message,
                                  struct gm_error *err)
 {
-    struct gm_broker_event event = {.kind = GM_BROKER_REQUEST,
-                                    .handle = 1,
-                                    .peer = sim->requester.public_key,
-                                    .features = GM_FEATURES_ALL,
-                                    .message = message};
-    return gm_simulate_broker_event(sim, &event, err);
+    const struct gm_message *reply;
+    return gm_simulate_request(sim->brokers, &sim->requester.public_key, message, &reply, err);
 }
 
 static enum gm_status blow_strike(struct telling *telling, struct gm_market_sim *sim,
@@ -212,7 +76,7 @@ static enum gm_status blow_strike(struct telling *telling, struct gm_market_sim 
     memcpy(cancel.cancel.job, sim->jobs->id.bytes, GM_ID_BYTES);
     telling->struck = true;
     if (blow == GM_ROUNDS_CRASH)
-        return gm_simulate_broker_restart(sim, err);
+        return gm_simulate_broker_start(sim->brokers, err);
     if (blow == GM_ROUNDS_RESTORE)
         return backup_restore(telling, sim, err);
     if (blow == GM_ROUNDS_CANCEL || blow == GM_ROUNDS_INTERRUPT)
@@ -316,7 +180,7 @@ static void end_note(struct telling *telling, const struct gm_market_sim *sim,
     end->replica_flops = own->cost.step_flops * telling->story.inner_steps;
     end->update_bytes = own->update_bytes;
     end->weights_bytes = own->weights_bytes;
-    end->stall_alarms = sim->broker->alarms.count[GM_ALARM_STALL];
+    end->stall_alarms = sim->brokers->broker->alarms.count[GM_ALARM_STALL];
     for (size_t i = 0; i < sim->job_count; i++)
         end->progress[i] = (double)gm_simulate_broker_job(sim, i)->step *
                            (double)sim->jobs[i].cost.step_flops *
@@ -326,7 +190,7 @@ static void end_note(struct telling *telling, const struct gm_market_sim *sim,
     for (uint32_t i = 0; i < telling->story.worker_count; i++) {
         const struct gm_machine *machine = &sim->machines[1 + i];
         const struct gm_broker_worker *worker =
-            gm_broker_worker_find(sim->broker, &machine->key.public_key);
+            gm_broker_worker_find(sim->brokers->broker, &machine->key.public_key);
         end->workers[i] = (struct gm_rounds_pay){.honest_flops = machine->honest_flops};
         if (worker == NULL)
             continue;
@@ -341,7 +205,10 @@ static void end_note(struct telling *telling, const struct gm_market_sim *sim,
     const struct gm_hash hash = gm_state_root(kept->roots, kept->root_count);
     if (gm_hash_equal(&hash, &end->hash))
         return;
-    const struct gm_hash wanted = alone(own, kept->step);
+    struct gm_hash alone[ROOTS_MAX];
+    cr_assert_leq(kept->root_count, ROOTS_MAX);
+    gm_lab_alone(telling->lab, kept->step, alone);
+    const struct gm_hash wanted = gm_state_root(alone, kept->root_count);
     end->hash = hash;
     end->right = gm_hash_equal(&hash, &wanted);
 }
@@ -355,12 +222,13 @@ static enum gm_status watch(void *ctx, struct gm_market_sim *sim, struct gm_erro
     telling->begun = true;
     if (sim->out->decisions == telling->decisions)
         return GM_OK;
-    const bool changed = sim->decided.entry_count > 0;
+    const bool changed = sim->brokers->decided.entry_count > 0;
     const uint64_t event = telling->end.events += changed;
     const struct gm_broker_job *job = gm_simulate_broker_job(sim, 0);
     end_note(telling, sim, job);
     if (changed && (event + story->seed) % COMPARE_EVERY == 0)
-        GM_TRY(store_compare(sim, err));
+        cr_assert(gm_sim_is_stored(sim->brokers, sim->brokers->broker), "seed %llu",
+                  (unsigned long long)story->seed);
     if (story->refill_nano != 0 && job->state == GM_JOB_RUNNING && job->budget.stopped_unix_ms != 0)
         GM_TRY(budget_refill(telling, sim, err));
     if (story->blow == GM_ROUNDS_RESTORE && !telling->struck && telling->backup == NULL &&
@@ -383,12 +251,11 @@ static void line_print(uint64_t at_ms, size_t machine, const char *text)
 
 /* ---- the story ---- */
 
-static struct gm_simulate_options options_make(struct telling *telling,
-                                               const struct gm_composed *composed)
+static struct gm_simulate_options options_make(struct telling *telling, const struct gm_lab *lab)
 {
     const struct gm_rounds_story *story = &telling->story;
-    const struct gm_recipe inner = gm_diloco_inner(&composed->recipe);
-    const struct gm_recipe_programs programs = gm_diloco_inner_programs(&composed->programs);
+    const struct gm_recipe inner = gm_diloco_inner(&lab->recipe);
+    const struct gm_recipe_programs programs = gm_diloco_inner_programs(&lab->programs);
     /* In so small a model, hashing takes most of a step's time. */
     const struct gm_machine unit = {.flops_per_s = 1000000};
     const double unit_ms =
@@ -438,25 +305,26 @@ struct gm_rounds_end gm_rounds_tell(const struct gm_rounds_story *story)
     struct telling telling = {.story = defaults_fill(*story)};
     const size_t count = story->neighbour != 0 ? 2 : 1;
     struct gm_error err = {.text = ""};
-    struct gm_blob_store *store;
-    struct gm_composed composed[2];
+    struct gm_lab labs[2];
+    struct gm_hash files[2][GM_LAB_FILES_MAX];
     struct gm_simulate_job jobs[2];
     struct gm_simulated out;
-    char *folder;
-    MUST(gm_scratch_make(&folder, &err));
-    MUST(gm_blob_store_open(folder, 0, &store, &err));
     for (size_t i = 0; i < count; i++) {
-        job_compose(&telling.story, i == 0 || story->neighbour == 2, folder, store, &composed[i]);
-        composed[i].recipe.seed += i;
-        jobs[i] = (struct gm_simulate_job){.recipe = &composed[i].recipe,
-                                           .programs = &composed[i].programs,
-                                           .blobs = composed[i].blobs,
-                                           .blob_count = composed[i].blob_count,
-                                           .store = store,
-                                           .buyer = (uint8_t)i,
-                                           .budget_nano = i == 0 ? story->budget_nano : 0};
+        const struct gm_lab_rounds rounds = {.seed = i,
+                                             .replicas = telling.story.replicas,
+                                             .inner_steps = telling.story.inner_steps,
+                                             .steps = telling.story.steps,
+                                             .ordinary = i > 0 && story->neighbour != 2,
+                                             .evaluates = story->evaluates,
+                                             .train = story->train,
+                                             .verify = story->verify};
+        gm_lab_rounds_init(&labs[i], &rounds);
+        jobs[i] = gm_lab_job(&labs[i], files[i]);
+        jobs[i].buyer = (uint8_t)i;
+        jobs[i].budget_nano = i == 0 ? story->budget_nano : 0;
     }
-    const struct gm_simulate_options options = options_make(&telling, composed);
+    telling.lab = labs;
+    const struct gm_simulate_options options = options_make(&telling, labs);
     const enum gm_status status = gm_simulate(&options, jobs, count, &out, &err);
     struct gm_rounds_end end = telling.end;
     end.state = (enum gm_job_state)out.jobs->state;
@@ -471,11 +339,9 @@ struct gm_rounds_end gm_rounds_tell(const struct gm_rounds_story *story)
         (void)fwrite(out.jobs->explanation.data, 1, out.jobs->explanation.size_bytes, stderr);
     gm_simulated_fini(&out);
     for (size_t i = 0; i < count; i++)
-        gm_composed_fini(&composed[i]);
+        gm_lab_fini(&labs[i]);
     gm_store_close(telling.backup);
     gm_blob_table_clear(&telling.backup_blobs);
-    gm_blob_store_close(store);
-    gm_scratch_remove(folder);
     cr_assert_eq(status, GM_OK, "seed %llu, blow %d at %llu: %s", (unsigned long long)story->seed,
                  (int)story->blow, (unsigned long long)story->blow_event, err.text);
     return end;

@@ -1,232 +1,252 @@
-#include "sim.h"
-
-#include "gm_test.h"
-
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/draw.h"
 #include "broker/state/query.h"
 #include "broker/state/table.h"
 #include "broker/verify/unanswered.h"
 #include "sim_state.h"
+#include "step.h"
 
-/* ---- chance and time ---- */
+enum { TICK_MS = 100, SEGMENT_TASKS = 8 };
 
 uint64_t gm_sim_random(struct gm_sim *sim)
 {
-    return gm_draw_next(&sim->random);
+    return gm_simulate_random_draw(&sim->market);
 }
 
 bool gm_sim_chance(struct gm_sim *sim, uint32_t ppm)
 {
-    return gm_sim_random(sim) % 1000000 < ppm;
-}
-
-bool gm_sim_message_lost(struct gm_sim *sim)
-{
-    return sim->now_ms >= sim->options.loss_from_ms && gm_sim_chance(sim, sim->options.loss_ppm);
+    return gm_simulate_random_chance(&sim->market, ppm);
 }
 
 void gm_sim_random_bytes(struct gm_sim *sim, uint8_t *out, size_t size_bytes)
 {
-    for (size_t i = 0; i < size_bytes; i++)
-        out[i] = (uint8_t)gm_sim_random(sim);
+    gm_simulate_random_bytes(&sim->market, out, size_bytes);
 }
 
-struct gm_broker_time gm_sim_broker_time(const struct gm_sim *sim)
+size_t gm_sim_key_of(const struct gm_sim *sim, const struct gm_machine *machine)
 {
-    uint64_t start = 1700000000000;
-    return (struct gm_broker_time){
-        .mono_ms = sim->now_ms + sim->mono_shift_ms,
-        .unix_ms = (uint64_t)((int64_t)(start + sim->now_ms + sim->days_ms) + sim->unix_shift_ms),
-    };
+    return (size_t)(machine - sim->market.machines) / sim->market.options.slot_count;
 }
 
-void gm_sim_schedule(struct gm_sim *sim, uint64_t after_ms, const struct gm_sim_event *event)
+const struct gm_machine *gm_sim_last(const struct gm_sim *sim)
 {
-    cr_assert_eq(gm_event_queue_put(&sim->agenda, sim->now_ms + after_ms, event), GM_OK);
+    return &sim->market.machines[sim->market.machine_count - 1];
 }
 
-bool gm_sim_next(struct gm_sim *sim, struct gm_sim_event *out)
+bool *gm_sim_blobs_missing(struct gm_sim *sim)
 {
-    const bool there = gm_event_queue_next(&sim->agenda, out);
-    if (there)
-        sim->now_ms = out->date.at_ms;
-    return there;
+    return &sim->blobs_missing[sim->at - sim->market.brokers];
+}
+
+void gm_sim_blobs_add(struct gm_blob_table *to, const struct gm_blob_table *from)
+{
+    for (size_t i = 0; i < from->bucket_count; i++) {
+        for (const struct gm_blob_entry *at = from->buckets[i]; at != NULL; at = at->next)
+            cr_assert_eq(gm_simulate_blob_add(to, &at->root), GM_OK);
+    }
+}
+
+/* ---- the requester ---- */
+
+const struct gm_message *gm_sim_ask(struct gm_sim *sim, const struct gm_key *sender,
+                                    const struct gm_message *message)
+{
+    const struct gm_message *reply;
+    GM_SIM_MUST(sim, gm_simulate_request(sim->at, &sender->public_key, message, &reply, &err));
+    return reply;
+}
+
+/* It says everything twice, which makes one job. */
+void gm_sim_submit(struct gm_sim *sim, size_t lab)
+{
+    struct gm_sim_job *job = &sim->market.jobs[lab];
+    struct gm_message message = {.type = GM_MESSAGE_SUBMIT, .submit = {.redo_ppm = GM_REDO_PPM}};
+    memcpy(message.submit.recipe, job->name.bytes, GM_ROOT_BYTES);
+    message.submit.request[0] = (uint8_t)(lab + 1);
+    GM_SIM_MUST(sim, gm_simulate_stage(sim->at, &sim->market.requester.public_key, job, &err));
+    for (int i = 0; i < 2; i++) {
+        const struct gm_message *reply = gm_sim_ask(sim, &sim->market.requester, &message);
+        cr_assert_eq(reply->type, GM_MESSAGE_SUBMITTED, "%.*s", (int)reply->error.text.size_bytes,
+                     (const char *)reply->error.text.data);
+        if (i > 0)
+            cr_assert_arr_eq(job->id.bytes, reply->submitted.job, GM_ID_BYTES);
+        job->id = gm_broker_id_of(reply->submitted.job);
+    }
+}
+
+/* ---- the simulator's hooks ---- */
+
+static void broker_start(void *ctx, struct gm_sim_broker *at)
+{
+    struct gm_sim *sim = ctx;
+    sim->at = at;
+    sim->options.hooks->start(sim);
+}
+
+static void decision_stored(void *ctx, struct gm_sim_broker *at,
+                            const struct gm_broker_event *event)
+{
+    struct gm_sim *sim = ctx;
+    sim->at = at;
+    sim->check_count += event->kind == GM_BROKER_CHECKED;
+    sim->caught_count +=
+        event->kind == GM_BROKER_CHECKED && event->checked->outcome == GM_BROKER_OUTCOME_WRONG;
+    sim->proof_count += at->decided.proof_count;
+    if (sim->options.hooks != NULL)
+        sim->options.hooks->stored(sim, event);
+    else
+        gm_sim_paid_note(sim);
+}
+
+static void decision_survived(void *ctx, struct gm_sim_broker *at)
+{
+    struct gm_sim *sim = ctx;
+    const uint32_t every = sim->options.check_every;
+    cr_assert(sim->at == at);
+    gm_sim_decision_check(sim);
+    if (every == 0 || sim->figures.decisions % every == 0)
+        gm_sim_check(sim);
 }
 
 /* ---- life ---- */
 
-static void key_make(struct gm_sim *sim, struct gm_key *key)
+static void config_set(const struct gm_sim_options *options, struct gm_broker_config *config)
 {
-    uint8_t seed[GM_KEY_SIZE];
-    gm_sim_random_bytes(sim, seed, sizeof seed);
-    gm_key_from_seed(key, seed);
+    struct gm_broker_config usual;
+    gm_broker_config_init(&usual);
+    config->heartbeat_ms = usual.heartbeat_ms;
+    config->quotas = usual.quotas;
+    config->leases_kept = 64;
+    config->prove_every_ms = options->prove_every_ms;
+    config->fee_ppm = 15000;
+    config->price_moves = options->seed % 2 == 0;
+    config->replica_ppm_min = options->alone ? 0 : usual.replica_ppm_min;
+    if (!options->economy)
+        return;
+    config->burn_ppm = 400000;
+    config->bond_ppm = config->demand_ppm = 300000;
+    config->purse_count = 2;
+    config->purses[0] = (struct gm_chain_purse){.chain = 10, .decimals = 6, .contract = {1}};
+    config->purses[1] = (struct gm_chain_purse){.chain = 20, .decimals = 18, .contract = {2}};
 }
 
-static uint64_t profiles_of(const struct gm_sim *sim, const struct gm_sim_agent *agent)
+/* Links are so fast that only latency counts. */
+static struct gm_simulate_options market_options(const struct gm_sim_options *options)
 {
-    static const uint64_t sets[] = {1 << GM_PROFILE_EXACT, 1 << GM_PROFILE_FAST, GM_PROFILES_ALL};
-    if (!sim->options.mixed || (agent->house && agent->slot == 1))
-        return GM_PROFILES_ALL;
-    return sets[agent->slot % 3];
+    const uint64_t plenty = UINT64_C(1) << 30;
+    return (struct gm_simulate_options){
+        .seed = options->seed,
+        .worker_count = (uint32_t)options->worker_count,
+        .house_count = (uint32_t)options->house_count,
+        .slot_count = options->slot_count,
+        .partition_count = options->partition_count,
+        .up_bytes_per_s = plenty,
+        .down_bytes_per_s = plenty,
+        .broker_bytes_per_s = plenty,
+        .identical = true,
+        .memory_bytes = plenty,
+        .house_memory_bytes = plenty,
+        .segment_bytes = options->segments ? plenty : 0,
+        .copy_count = 1,
+        .segments = options->segments ? GM_SEGMENTS_ALWAYS : GM_SEGMENTS_AUTO,
+        .segment_ms = SEGMENT_TASKS * options->work_ms,
+        .loss_ppm = options->loss_from_ms == 0 ? options->loss_ppm : 0,
+        .price = options->price,
+        .faults = {.duplicate_ppm = options->twice_ppm,
+                   .crash_ppm = options->crash_ppm,
+                   .check_failure_ppm = options->fail_ppm,
+                   .device_loss_ppm = options->gone_ppm,
+                   .jitter_ms = options->work_ms}};
 }
 
-static void agents_make(struct gm_sim *sim)
+static void market_make(struct gm_sim *sim)
 {
     const struct gm_sim_options *options = &sim->options;
-    uint32_t slots = options->slot_count != 0 ? options->slot_count : 1;
-    size_t processes = options->house_count + options->worker_count;
-    cr_assert(processes * slots * 2 <= GM_SIM_AGENTS_MAX);
-    for (size_t i = 0; i < processes; i++) {
-        struct gm_key key;
-        key_make(sim, &key);
-        if (i < options->house_count)
-            sim->house[i] = key.public_key;
-        for (uint32_t hand = 0; hand < slots * 2; hand++) {
-            struct gm_sim_agent *agent = &sim->agents[sim->agent_count++];
-            agent->key = key;
-            agent->process = i;
-            agent->slot = hand / 2;
-            agent->house = i < options->house_count;
-            agent->liar = i >= processes - options->liar_count;
-            agent->profiles = profiles_of(sim, agent);
-        }
-    }
-}
-
-static void market_open(struct gm_sim *sim)
-{
-    cr_assert_eq(gm_store_mem_open(&sim->store), GM_OK);
-    gm_sim_broker_start(sim);
-    if (sim->options.price != 0)
-        gm_sim_credit(sim);
-    for (size_t i = 0; i < sim->options.lab_count; i++)
-        gm_sim_submit(sim, i);
+    const struct gm_simulate_options chosen = market_options(options);
+    struct gm_market_sim *market = &sim->market;
+    for (size_t i = 0; i < options->lab_count; i++)
+        sim->jobs[i] = gm_lab_job(&options->labs[i], sim->files[i]);
+    GM_SIM_MUST(
+        sim, gm_simulate_init(market, &chosen, sim->jobs, options->lab_count, &sim->figures, &err));
+    cr_assert(market->machine_count <= GM_SIM_MACHINES_MAX &&
+              market->broker_count <= GM_SIM_PARTITIONS_MAX);
+    market->start_unix_ms = 1700000000000;
+    market->tick_ms = TICK_MS;
+    market->catch_ppm = options->catch_ppm;
+    market->losses_vary = true;
+    market->hooks = (struct gm_sim_hooks){.ctx = sim,
+                                          .start = options->hooks != NULL ? broker_start : NULL,
+                                          .step = gm_test_broker_step,
+                                          .stored = decision_stored,
+                                          .decided = decision_survived,
+                                          .task = gm_sim_task_conduct};
+    for (size_t i = 0; i < options->lab_count; i++)
+        market->jobs[i].diverges = options->labs[i].options.diverge_step + 1;
+    for (size_t i = 0; i < market->broker_count; i++)
+        config_set(options, &market->brokers[i].config);
+    gm_sim_machines_cast(sim);
 }
 
 struct gm_sim *gm_sim_new(const struct gm_sim_options *options)
 {
     struct gm_sim *sim = calloc(1, sizeof *sim);
+    cr_assert_not_null(sim);
     sim->options = *options;
-    sim->random = options->seed;
-    sim->now_ms = 1;
-    sim->agenda.thing_bytes = sizeof(struct gm_sim_event);
-    gm_broker_config_init(&sim->config);
-    sim->config.leases_kept = 64;
-    sim->config.prove_every_ms = options->prove_every_ms;
-    sim->config.price = options->price;
-    sim->config.fee_ppm = 15000;
-    sim->config.price_moves = options->seed % 2 == 0;
-    if (options->economy) {
-        sim->config.burn_ppm = 400000;
-        sim->config.bond_ppm = 300000;
-        sim->config.demand_ppm = 300000;
-        sim->config.purse_count = 2;
-        sim->config.purses[0] =
-            (struct gm_chain_purse){.chain = 10, .decimals = 6, .contract = {1}};
-        sim->config.purses[1] =
-            (struct gm_chain_purse){.chain = 20, .decimals = 18, .contract = {2}};
-    }
-    if (options->alone)
-        sim->config.replica_ppm_min = 0;
-    gm_broker_out_init(&sim->out);
-    key_make(sim, &sim->key);
-    key_make(sim, &sim->requester);
-    agents_make(sim);
-    sim->waiter_count = sim->waiter_capacity = 1;
-    sim->waiters = calloc(1, sizeof *sim->waiters);
-    if (options->hooks != NULL)
-        options->hooks->start(sim);
-    else
-        market_open(sim);
-    for (size_t i = 0; i < sim->agent_count; i += 2)
-        gm_sim_agents_start(sim, i);
-    struct gm_sim_event second = {.kind = GM_SIM_SECOND};
-    gm_sim_schedule(sim, 1000, &second);
+    market_make(sim);
+    for (size_t i = 0; i < sim->market.broker_count; i++)
+        GM_SIM_MUST(sim, gm_simulate_broker_start(&sim->market.brokers[i], &err));
+    sim->at = sim->market.brokers;
+    if (options->hooks == NULL && options->price != 0)
+        gm_sim_credit(sim);
+    for (size_t i = 0; options->hooks == NULL && !options->unsubmitted && i < options->lab_count;
+         i++)
+        gm_sim_submit(sim, i);
+    GM_SIM_MUST(sim, gm_simulate_begin(&sim->market, &err));
     return sim;
 }
 
 void gm_sim_free(struct gm_sim *sim)
 {
-    struct gm_sim_event event;
-    while (gm_sim_next(sim, &event))
-        free(event.bytes);
-    for (size_t i = 0; i < sim->agent_count; i++) {
-        gm_worker_free(sim->agents[i].worker);
-        free(sim->agents[i].roots);
-        gm_program_free(sim->agents[i].chain);
-    }
-    gm_broker_free(sim->broker);
-    gm_broker_out_fini(&sim->out);
-    gm_store_close(sim->store);
-    gm_blob_set_fini(&sim->blobs);
+    gm_simulate_fini(&sim->market);
+    gm_simulated_fini(&sim->figures);
     gm_blob_set_fini(&sim->paid);
-    gm_event_queue_fini(&sim->agenda);
-    free(sim->waiters);
     free(sim);
 }
 
-/* ---- events ---- */
+/* ---- running ---- */
 
-static void broker_receive(struct gm_sim *sim, const struct gm_sim_event *event)
+static void second_pass(struct gm_sim *sim)
 {
-    struct gm_message message;
-    struct gm_error err;
-    if (sim->waiter_count == sim->waiter_capacity) {
-        sim->waiter_capacity *= 2;
-        sim->waiters = realloc(sim->waiters, sim->waiter_capacity * sizeof *sim->waiters);
+    struct gm_market_sim *market = &sim->market;
+    if (gm_sim_chance(sim, sim->options.clock_ppm)) {
+        market->unix_shift_ms -= sim->clock_error_ms;
+        sim->clock_error_ms = (int64_t)(gm_sim_random(sim) % 20000000) - 10000000;
+        market->unix_shift_ms += sim->clock_error_ms;
     }
-    sim->waiters[sim->waiter_count++] =
-        (struct gm_sim_waiter){event->agent, event->incarnation, event->number, event->beat};
-    cr_assert_eq(
-        gm_message_decode((struct gm_bytes){event->bytes, event->size_bytes}, &message, &err),
-        GM_OK, "%s", err.text);
-    struct gm_broker_event request = {.kind = GM_BROKER_REQUEST,
-                                      .handle = sim->waiter_count,
-                                      .peer = sim->agents[event->agent].key.public_key,
-                                      .features = GM_FEATURES_ALL,
-                                      .message = &message};
-    gm_sim_broker_event(sim, &request);
-}
-
-/* An honest worker is disturbed just when it is challenged. */
-static void lid_close(struct gm_sim *sim, size_t index)
-{
-    const struct gm_sim_agent *agent = &sim->agents[index];
-    if (agent->worker == NULL || agent->house || agent->liar ||
-        gm_worker_phase(agent->worker) != GM_WORKER_ANSWERING || sim->now_ms < agent->wakes_ms ||
-        !gm_sim_chance(sim, sim->options.lid_ppm))
-        return;
-    gm_sim_agent_disturb(sim, index);
-    sim->lid_count++;
-}
-
-/* Once a second the broker looks at its clock, and fate at everybody. */
-static void second_pass(struct gm_sim *sim, const struct gm_sim_event *event)
-{
-    struct gm_broker_event tick = {.kind = GM_BROKER_TICK};
-    gm_sim_schedule(sim, 1000, event);
-    if (gm_sim_chance(sim, sim->options.clock_ppm))
-        sim->unix_shift_ms = (int64_t)(gm_sim_random(sim) % 20000000) - 10000000;
-    gm_sim_broker_event(sim, &tick);
+    if (market->now_ms >= sim->options.loss_from_ms)
+        market->options.loss_ppm = sim->options.loss_ppm;
     if (sim->options.hooks != NULL)
         sim->options.hooks->second(sim);
     for (size_t i = 0; sim->options.hooks == NULL && i < sim->options.lab_count; i++)
         gm_sim_top_up(sim, i);
     if (sim->options.economy)
         gm_sim_treasure(sim);
-    for (size_t i = 0; i < sim->agent_count; i++)
-        lid_close(sim, i);
-    for (size_t i = 0; i < sim->agent_count; i += 2) {
-        struct gm_sim_agent *agent = &sim->agents[i];
-        bool banned = agent->liar && agent->worker == NULL && gm_sim_banned(sim, agent->process);
-        if (agent->worker != NULL && gm_sim_chance(sim, sim->options.kill_ppm))
-            gm_sim_agent_kill(sim, i);
-        else if (agent->worker == NULL && !banned && gm_sim_chance(sim, 200000))
-            gm_sim_agents_start(sim, i);
+    gm_sim_workers_disturb(sim);
+}
+
+bool gm_sim_run_until(struct gm_sim *sim, uint64_t limit_ms, bool (*over)(const struct gm_sim *))
+{
+    while (!over(sim)) {
+        enum gm_simulate_event_kind kind;
+        if (sim->market.now_ms > limit_ms)
+            return false;
+        GM_SIM_MUST(sim, gm_simulate_advance(&sim->market, &kind, &err));
+        if (kind == GM_SIMULATE_EVENT_SECOND)
+            second_pass(sim);
     }
+    gm_sim_tokens_check(sim);
+    return true;
 }
 
 static bool all_ended(const struct gm_sim *sim)
@@ -240,48 +260,18 @@ static bool all_ended(const struct gm_sim *sim)
 
 static bool all_compared(const struct gm_sim *sim)
 {
-    for (size_t i = 0; i < sim->broker->lease_count; i++) {
-        if (gm_broker_unanswered(sim->broker->leases[i]))
+    for (size_t i = 0; i < sim->at->broker->lease_count; i++) {
+        if (gm_broker_unanswered(sim->at->broker->leases[i]))
             return false;
     }
-    return true;
-}
-
-bool gm_sim_run_until(struct gm_sim *sim, uint64_t limit_ms, bool (*over)(const struct gm_sim *))
-{
-    struct gm_sim_event event;
-    while (!over(sim)) {
-        if (sim->now_ms > limit_ms || !gm_sim_next(sim, &event))
-            return false;
-        switch (event.kind) {
-        case GM_SIM_TO_BROKER:
-            broker_receive(sim, &event);
-            break;
-        case GM_SIM_SECOND:
-            second_pass(sim, &event);
-            break;
-        case GM_SIM_CHECKED:
-            gm_sim_broker_check(sim, &event);
-            break;
-        default:
-            gm_sim_agent_event(sim, &event);
-            break;
-        }
-        free(event.bytes);
-    }
-    gm_sim_tokens_check(sim);
     return true;
 }
 
 const struct gm_broker_job *gm_sim_job(const struct gm_sim *sim, size_t lab)
 {
-    for (size_t i = 0; i < sim->broker->job_count; i++) {
-        const struct gm_broker_job *job = sim->broker->jobs[i];
-        if (memcmp(job->id.bytes, sim->jobs[lab].bytes, GM_ID_BYTES) == 0)
-            return job;
-    }
-    cr_assert(false, "a job is gone");
-    return NULL;
+    const struct gm_broker_job *job = gm_simulate_broker_job(&sim->market, lab);
+    cr_assert_not_null(job, "a job is gone");
+    return job;
 }
 
 bool gm_sim_run(struct gm_sim *sim, uint64_t limit_ms)
@@ -294,13 +284,17 @@ bool gm_sim_settle(struct gm_sim *sim, uint64_t limit_ms)
     return gm_sim_run_until(sim, limit_ms, all_compared);
 }
 
+/* ---- what has happened ---- */
+
+static const struct gm_key_public *key_numbered(const struct gm_sim *sim, size_t worker)
+{
+    return &sim->market.machines[worker * sim->market.options.slot_count].key.public_key;
+}
+
 static struct gm_broker_standing standing_of(const struct gm_sim *sim, size_t worker)
 {
     struct gm_broker_standing standing = {.banned = false};
-    size_t i = 0;
-    while (sim->agents[i].process != worker)
-        i++;
-    (void)gm_broker_standing(sim->broker, &sim->agents[i].key.public_key, &standing);
+    (void)gm_broker_standing(sim->at->broker, key_numbered(sim, worker), &standing);
     return standing;
 }
 
@@ -317,14 +311,11 @@ uint64_t gm_sim_earned(const struct gm_sim *sim, size_t worker)
 
 uint64_t gm_sim_proven(const struct gm_sim *sim, size_t worker)
 {
+    const struct gm_broker_worker *known =
+        gm_broker_worker_find(sim->at->broker, key_numbered(sim, worker));
     uint64_t most = 0;
-    for (size_t i = 0; i < sim->agent_count; i++) {
-        const struct gm_broker_worker *known =
-            gm_broker_worker_find(sim->broker, &sim->agents[i].key.public_key);
-        for (uint32_t j = 0;
-             sim->agents[i].process == worker && known != NULL && j < known->proven_count; j++)
-            most = known->proven[j].flops_per_s > most ? known->proven[j].flops_per_s : most;
-    }
+    for (uint32_t i = 0; known != NULL && i < known->proven_count; i++)
+        most = known->proven[i].flops_per_s > most ? known->proven[i].flops_per_s : most;
     return most;
 }
 
@@ -335,22 +326,22 @@ uint64_t gm_sim_chains(const struct gm_sim *sim)
 
 const struct gm_broker *gm_sim_broker(const struct gm_sim *sim)
 {
-    return sim->broker;
+    return sim->at->broker;
 }
 
 uint64_t gm_sim_now_ms(const struct gm_sim *sim)
 {
-    return sim->now_ms;
+    return sim->market.now_ms;
 }
 
 uint64_t gm_sim_events(const struct gm_sim *sim)
 {
-    return sim->event_count;
+    return sim->figures.decisions;
 }
 
 uint64_t gm_sim_crashes(const struct gm_sim *sim)
 {
-    return sim->crash_count;
+    return sim->figures.crashes;
 }
 
 uint64_t gm_sim_kills(const struct gm_sim *sim)
@@ -365,14 +356,14 @@ uint64_t gm_sim_lids(const struct gm_sim *sim)
 
 uint64_t gm_sim_losses(const struct gm_sim *sim)
 {
-    return sim->loss_count;
+    return sim->market.device_losses;
 }
 
 uint64_t gm_sim_tasks_beside(const struct gm_sim *sim)
 {
     uint64_t count = 0;
-    for (size_t i = 0; i < sim->agent_count; i++)
-        count += sim->agents[i].slot > 0 ? sim->agents[i].task_count : 0;
+    for (size_t i = 0; i < sim->market.machine_count; i++)
+        count += sim->market.machines[i].slot > 0 ? sim->task_counts[i] : 0;
     return count;
 }
 
@@ -393,7 +384,7 @@ uint64_t gm_sim_proofs(const struct gm_sim *sim)
 
 uint64_t gm_sim_evaded(const struct gm_sim *sim)
 {
-    return sim->evaded_count;
+    return sim->market.evasions;
 }
 
 uint64_t gm_sim_early(const struct gm_sim *sim)
@@ -408,5 +399,5 @@ uint64_t gm_sim_back(const struct gm_sim *sim)
 
 size_t gm_sim_blob_count(const struct gm_sim *sim)
 {
-    return sim->blobs.count;
+    return sim->at->blobs.entry_count;
 }

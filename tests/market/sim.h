@@ -1,15 +1,13 @@
-/* The whole market in one process: the broker's and the workers' production decisions over a
-   simulated network, clock and disk, all drawn from one seed. Messages are lost, doubled, late and
-   out of order; processes die at any moment and come back from what was stored. After every step of
-   the broker, what must always hold is asserted (check.c). */
+/* Markets of the simulator (simulate/state.h) for stories, all drawn from one seed. Messages are
+   lost, doubled, late and out of order; processes die at any moment and come back from what was
+   stored. After every step of a broker, what must always hold is asserted (check.c). */
 #ifndef GM_MARKET_SIM_H
 #define GM_MARKET_SIM_H
 
-#include "broker/server/store/store.h"
-#include "broker/state/state.h"
 #include "lab.h"
+#include "simulate/state.h"
 
-enum { GM_SIM_AGENTS_MAX = 96, GM_SIM_LABS_MAX = 4 };
+enum { GM_SIM_MACHINES_MAX = 48, GM_SIM_LABS_MAX = 4, GM_SIM_PARTITIONS_MAX = 3 };
 
 /* How the liars lie, and what they say when they are challenged. */
 enum gm_sim_lie {
@@ -33,10 +31,11 @@ enum gm_sim_lid {
 
 struct gm_sim;
 
-/* For a test that brings its own store and its own buyers (faults.h). */
-struct gm_sim_hooks {
+/* For a test that brings its own store and its own buyers (faults.h). The first two are
+   about the broker `sim->at`. */
+struct gm_story_hooks {
     void (*start)(struct gm_sim *sim); /* sets store and broker, at first and after each crash */
-    /* The event's decisions are stored; its replies are in sim->out, and may never be sent. */
+    /* The event's decisions are stored; its replies are in `decided`, and may never be sent. */
     void (*stored)(struct gm_sim *sim, const struct gm_broker_event *event);
     void (*second)(struct gm_sim *sim);
     void *ctx;
@@ -49,9 +48,13 @@ struct gm_sim_options {
     /* Not every slot offers everything: of each key's slots the first is exact only, the second
        fast only, but for house workers, the third both, and so on. */
     bool mixed;
-    size_t liar_count; /* the last of the workers */
+    uint32_t partition_count; /* 0: one broker, alone */
+    bool segments;            /* the workers take them, and the broker gives them where it can */
+    size_t liar_count;        /* the last of the workers */
     enum gm_sim_lie lie;
-    bool wary;            /* liars do well what is replayed before it counts... */
+    enum gm_misconduct misconduct; /* in segments... */
+    uint32_t forged_ppm;           /* ...in this share of the steps */
+    bool wary;                     /* liars do well what is replayed before it counts... */
     uint32_t lie_times;   /* ...and are so many times as fast when they lie; 0: no faster */
     bool alone;           /* nobody is asked for replicas: audits find liars, or nothing does */
     uint32_t catch_ppm;   /* chance that a challenge asks for what is wrong */
@@ -83,9 +86,10 @@ struct gm_sim_options {
                                always in the same way */
     uint32_t rebuild_every; /* events between comparisons with a broker made of what is stored */
     uint32_t check_every;   /* events between two runs of gm_sim_check; 0: 1 */
+    bool unsubmitted;       /* the story submits the jobs itself */
     size_t lab_count;
-    struct gm_lab *labs;              /* jobs; without hooks each is submitted once at the start */
-    const struct gm_sim_hooks *hooks; /* NULL: the store is in memory */
+    struct gm_lab *labs; /* jobs; without hooks each is submitted once at the start */
+    const struct gm_story_hooks *hooks; /* NULL: the store is in memory */
 };
 
 /* ---- stories: what most of them begin with ---- */

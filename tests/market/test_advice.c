@@ -93,7 +93,7 @@ static struct gm_simulated_job job_run(void)
                                           .programs = &composed.programs,
                                           .blobs = composed.blobs,
                                           .blob_count = composed.blob_count,
-                                          .store = store};
+                                          .files = gm_simulate_files_of(store)};
     struct gm_simulated out;
     cr_assert_eq(gm_simulate(&options, &given, 1, &out, &err), GM_OK, "%s", err.text);
     struct gm_simulated_job ran = *out.jobs;

@@ -9,27 +9,40 @@
 
 #include "base/draw.h"
 #include "base/scratch.h"
+#include "broker/report/overview.h"
 #include "broker/state/query.h"
 #include "faults.h"
 #include "gm_trials.h"
 #include "job/cost.h"
 
 enum {
-    MIDNIGHT_MS = 6400 * 1000, /* from the start of the simulated calendar */
-    HOUR_MS = 3600 * 1000,
+    MIDNIGHT_MS = 6400 * 1000,  /* from the start of the simulated calendar */
+    LIMIT_MS = 3 * 3600 * 1000, /* a worker may take hours to upload a state */
+    CALM_FROM_MS = 120 * 1000,  /* every restart renews the deadlines, so restarts must end */
     QUIET_SECONDS = 3,
+    SITES = 3,
     SPARE_SEEDS = 16,
     LONG_RUN = 200, /* seeds, in which the rare events happen too */
 };
 
 enum lag { LAG_NONE, LAG_GROWS, LAG_PROMOTED };
 
-/* What is still to happen in a market. */
-struct story {
+enum mode { SHARDS, SEGMENTS, DILOCO, FEDERATED, MODE_COUNT };
+
+/* What is still to happen at a partition. */
+struct part {
     struct gm_faults faults;
-    struct gm_sim_hooks hooks;
-    uint32_t restores, failovers, cancels;
+    uint32_t restores, failovers;
     enum lag lag;
+};
+
+/* The same of the whole market. */
+struct story {
+    struct gm_sim *sim;
+    struct gm_story_hooks hooks;
+    struct part parts[GM_SIM_PARTITIONS_MAX];
+    size_t part_count;
+    uint32_t cancels;
     bool third_waits;    /* the third job is submitted once the first has finished */
     uint32_t subtle_for; /* lies that audits miss, before the liar tells one that they find */
     enum gm_sim_lie blatant;
@@ -41,64 +54,81 @@ static struct story *story_of(const struct gm_sim *sim)
     return sim->options.hooks->ctx;
 }
 
-static bool one_in(struct story *story, uint64_t bound)
+static struct gm_faults *faults_at(const struct gm_sim *sim)
 {
-    return gm_faults_below(&story->faults, bound) == 0;
+    return &story_of(sim)->parts[sim->at - sim->market.brokers].faults;
+}
+
+static struct gm_faults *partition_enter(struct story *story, size_t index)
+{
+    story->sim->at = &story->sim->market.brokers[index];
+    return &story->parts[index].faults;
+}
+
+/* Each buyer has its jobs at one partition. */
+static struct gm_faults_buyer *buyer_of(struct story *story, size_t index)
+{
+    return &story->parts[index % story->part_count].faults.buyers[index];
+}
+
+static bool one_in(struct gm_sim *sim, uint64_t bound)
+{
+    return gm_sim_random(sim) % bound == 0;
 }
 
 static void start(struct gm_sim *sim)
 {
-    struct gm_faults *faults = &story_of(sim)->faults;
-    faults->counts[GM_FAULTS_CRASH] += faults->sim != NULL;
+    struct gm_faults *faults = faults_at(sim);
     if (faults->sim == NULL) {
-        faults->sim = sim;
-        sim->config.price_moves = false;
-        sim->config.replay_first = 2; /* trust within a short job */
-        sim->config.burn_ppm = sim->config.bond_ppm = 300000;
-        sim->unix_shift_ms = MIDNIGHT_MS - (int64_t)gm_faults_below(faults, 40000);
+        story_of(sim)->sim = faults->sim = sim;
+        faults->at = sim->at;
+        sim->at->config.price_moves = false;
+        sim->at->config.replay_first = 2; /* trust within a short job */
+        sim->at->config.burn_ppm = sim->at->config.bond_ppm = 300000;
+        sim->market.unix_shift_ms = MIDNIGHT_MS - (int64_t)(sim->options.seed * 7919 % 40000);
     }
-    gm_faults_start(faults);
+    gm_faults_open(faults);
 }
 
 static void stored(struct gm_sim *sim, const struct gm_broker_event *event)
 {
-    gm_faults_disk_stored(&story_of(sim)->faults);
-    gm_faults_observe(&story_of(sim)->faults, event);
+    gm_faults_disk_stored(faults_at(sim));
+    gm_faults_observe(faults_at(sim), event);
 }
 
 /* The replica falls behind, is promoted, and some time later the operator has tidied up. */
-static void failover_advance(struct story *story)
+static void failover_advance(struct part *part)
 {
-    struct gm_faults *faults = &story->faults;
-    if (story->lag == LAG_GROWS && one_in(story, 2)) {
-        const bool blobs_kept = one_in(story, 2);
+    struct gm_faults *faults = &part->faults;
+    if (part->lag == LAG_GROWS && one_in(faults->sim, 2)) {
+        const bool blobs_kept = one_in(faults->sim, 2);
         if (blobs_kept)
             gm_faults_blobs_return(faults);
         gm_faults_failover(faults, (enum gm_faults_failover)gm_faults_below(faults, 4));
-        story->lag = LAG_PROMOTED;
-    } else if (story->lag == LAG_PROMOTED && one_in(story, 2)) {
+        part->lag = LAG_PROMOTED;
+    } else if (part->lag == LAG_PROMOTED && one_in(faults->sim, 2)) {
         gm_faults_blobs_return(faults);
         gm_faults_standby_end(faults);
-        story->lag = LAG_NONE;
+        part->lag = LAG_NONE;
     }
 }
 
-static void storage_disturb(struct story *story)
+static void storage_disturb(struct part *part)
 {
-    struct gm_faults *faults = &story->faults;
+    struct gm_faults *faults = &part->faults;
     const size_t backups = faults->disk.backup_count;
-    if (story->lag != LAG_NONE) {
-        failover_advance(story);
-    } else if (story->restores > 0 && backups < GM_FAULTS_BACKUPS_MAX && one_in(story, 5)) {
+    if (part->lag != LAG_NONE) {
+        failover_advance(part);
+    } else if (part->restores > 0 && backups < GM_FAULTS_BACKUPS_MAX && one_in(faults->sim, 5)) {
         gm_faults_backup(faults);
-    } else if (story->restores > 0 && backups > 0 && one_in(story, 8)) {
+    } else if (part->restores > 0 && backups > 0 && one_in(faults->sim, 8)) {
         gm_faults_restore(faults, gm_faults_below(faults, backups));
-        story->restores--;
-    } else if (story->failovers > 0 && one_in(story, 8)) {
+        part->restores--;
+    } else if (part->failovers > 0 && one_in(faults->sim, 8)) {
         gm_faults_lag_begin(faults);
-        story->lag = LAG_GROWS;
-        story->failovers--;
-    } else if (one_in(story, 200)) {
+        part->lag = LAG_GROWS;
+        part->failovers--;
+    } else if (faults->sim->market.now_ms < CALM_FROM_MS && one_in(faults->sim, 200)) {
         gm_faults_ledger_lose(faults);
     }
 }
@@ -107,58 +137,73 @@ static void storage_disturb(struct story *story)
  */
 static void liar_advance(struct story *story)
 {
-    const struct gm_faults *faults = &story->faults;
     uint32_t lies = 0;
-    for (size_t i = 0; i < faults->lease_count; i++)
-        lies += faults->leases[i].lied;
-    if (lies < story->subtle_for || (story->third_waits && !faults->buyers[2].wants))
+    for (const struct part *part = story->parts; part < story->parts + story->part_count; part++) {
+        for (size_t i = 0; i < part->faults.lease_count; i++)
+            lies += part->faults.leases[i].lied;
+    }
+    if (lies < story->subtle_for || (story->third_waits && !buyer_of(story, 2)->wants))
         return;
-    faults->sim->options.lie = story->blatant;
-    faults->sim->options.catch_ppm = GM_PPM;
+    story->sim->options.lie = story->blatant;
+    story->sim->options.catch_ppm = story->sim->market.catch_ppm = GM_PPM;
 }
 
 static void buyers_advance(struct story *story)
 {
-    struct gm_faults *faults = &story->faults;
-    struct gm_faults_buyer *buyers = faults->buyers;
-    buyers[0].wants = true;
-    buyers[1].wants |= one_in(story, 4);
-    buyers[2].wants |= story->third_waits ? buyers[0].content : one_in(story, 8);
-    struct gm_faults_buyer *buyer = &buyers[gm_faults_below(faults, GM_FAULTS_BUYERS)];
-    if (story->cancels > 0 && buyer->wants && !buyer->content && one_in(story, 5)) {
+    struct gm_sim *sim = story->sim;
+    buyer_of(story, 0)->wants = true;
+    buyer_of(story, 1)->wants |= one_in(sim, 4);
+    buyer_of(story, 2)->wants |= story->third_waits ? buyer_of(story, 0)->content : one_in(sim, 8);
+    struct gm_faults_buyer *buyer = buyer_of(story, gm_sim_random(sim) % GM_FAULTS_BUYERS);
+    if (story->cancels > 0 && buyer->wants && !buyer->content && one_in(sim, 5)) {
         buyer->gave_up = true;
         story->cancels--;
     }
-    if (story->quiet_seconds == 0 && faults->command_count < GM_FAULTS_COMMANDS_MAX / 4 &&
-        one_in(story, 3))
-        gm_faults_money_move(faults);
-    gm_faults_clients_act(faults);
 }
 
-static bool is_quiet(const struct story *story)
+/* NULL: the partition is quiet. */
+static const char *busy_with(const struct part *part)
 {
-    const struct gm_faults *faults = &story->faults;
-    const struct gm_broker *broker = faults->sim->broker;
-    bool quiet = story->lag == LAG_NONE && story->restores == 0 && story->failovers == 0 &&
-                 faults->buyers[1].wants && faults->buyers[2].wants &&
-                 gm_faults_clients_content(faults);
-    for (size_t i = 0; quiet && i < broker->lease_count; i++)
-        quiet = !gm_broker_unanswered(broker->leases[i]) &&
-                broker->leases[i]->verdict != GM_VERDICT_PENDING &&
-                !gm_broker_lease_open(broker->leases[i]);
-    return quiet;
+    const struct gm_broker *broker = part->faults.at->broker;
+    if (part->lag != LAG_NONE || part->restores > 0 || part->failovers > 0)
+        return "a restore or failover";
+    if (!gm_faults_clients_content(&part->faults))
+        return "a buyer's job or command";
+    for (uint32_t i = 0; i < broker->config.desks; i++) {
+        if (broker->desks[i].gone != broker->desks[i].sent)
+            return "a message to another partition";
+    }
+    for (size_t i = 0; i < broker->lease_count; i++) {
+        const struct gm_broker_lease *lease = broker->leases[i];
+        if (gm_broker_unanswered(lease) || lease->verdict == GM_VERDICT_PENDING ||
+            gm_broker_lease_open(lease))
+            return "a lease";
+    }
+    return NULL;
 }
 
 static void second(struct gm_sim *sim)
 {
     struct story *story = story_of(sim);
-    gm_log(&story->faults.log, GM_LOG_DEBUG, "-- second %llu, event %llu",
-           (unsigned long long)sim->now_ms / 1000, (unsigned long long)sim->event_count);
-    gm_faults_ledger_write(&story->faults);
-    storage_disturb(story);
+    gm_log(&story->parts->faults.log, GM_LOG_DEBUG, "-- second %llu, event %llu",
+           (unsigned long long)sim->market.now_ms / 1000,
+           (unsigned long long)sim->figures.decisions);
+    if (sim->market.now_ms >= CALM_FROM_MS)
+        sim->market.options.faults.crash_ppm = 0;
     liar_advance(story);
     buyers_advance(story);
-    story->quiet_seconds = is_quiet(story) ? story->quiet_seconds + 1 : 0;
+    bool quiet = buyer_of(story, 1)->wants && buyer_of(story, 2)->wants;
+    for (size_t i = 0; i < story->part_count; i++) {
+        struct gm_faults *faults = partition_enter(story, i);
+        gm_faults_ledger_write(faults);
+        storage_disturb(&story->parts[i]);
+        if (story->quiet_seconds == 0 && faults->command_count < GM_FAULTS_COMMANDS_MAX / 4 &&
+            one_in(sim, 3))
+            gm_faults_money_move(faults);
+        gm_faults_clients_act(faults);
+        quiet = quiet && busy_with(&story->parts[i]) == NULL;
+    }
+    story->quiet_seconds = quiet ? story->quiet_seconds + 1 : 0;
 }
 
 static bool is_over(const struct gm_sim *sim)
@@ -173,52 +218,92 @@ static uint32_t below(uint64_t *state, uint32_t bound)
     return (uint32_t)(gm_draw_next(state) % bound);
 }
 
-static void lab_draw(struct gm_lab *lab, uint64_t *state, size_t index)
+static void rounds_draw(struct gm_lab *lab, uint64_t *state, size_t index)
+{
+    struct gm_lab_rounds job = {.seed = index, .replicas = 2 + below(state, 2)};
+    job.inner_steps = 1 + below(state, 3);
+    job.steps = job.inner_steps * (1 + below(state, 3)) + below(state, 2);
+    job.evaluates = below(state, 2) == 0;
+    job.verify = below(state, 3) == 0 ? "\"replicate\": 1" : NULL;
+    gm_lab_rounds_init(lab, &job);
+}
+
+/* The first job has the market's mode. Beside a federated one the others run in shards, and beside
+   DiLoCo the last runs in segments. */
+static void lab_draw(struct gm_lab *lab, uint64_t *state, size_t index, enum mode mode)
 {
     static const char *const names[GM_FAULTS_BUYERS] = {"one", "two", "three"};
     struct gm_lab_options job = {
         .name = names[index], .update_fanin = 8, .diverge_step = UINT32_MAX};
+    if (mode == DILOCO && index + 1 < GM_FAULTS_BUYERS) {
+        rounds_draw(lab, state, index);
+        return;
+    }
     job.seed = gm_draw_next(state);
-    job.step_count = 2 + below(state, index == 0 ? 6 : 3);
+    job.step_count = (2 + below(state, index == 0 ? 6 : 3)) * (mode == SEGMENTS ? 3 : 1);
     job.shard_count = 2 + below(state, 3);
     job.checkpoint_every = 1 + below(state, 3);
     job.evaluate_every = 3 * below(state, 2);
     job.replay_ppm = 100000 * below(state, 2);
+    job.replicate_ppm = mode == SEGMENTS && below(state, 4) == 0 ? GM_PPM : 0;
     job.given = below(state, 2) == 0;
-    if (job.seed % 4 == 0) { /* it may stop early */
+    if (mode == FEDERATED && index == 0) {
+        job.shard_count = SITES;
+        job.update_fanin = 1;
+        job.sites = true;
+        job.secure = below(state, 2) == 0;
+    } else if (job.seed % 4 == 0) { /* it may stop early */
         job.evaluate_every = 1;
         job.patience = 2;
     }
     gm_lab_init(lab, &job);
 }
 
+static void liar_draw(struct story *story, uint64_t *state, struct gm_sim_options *options)
+{
+    options->liar_count = below(state, 3) != 0;
+    options->lie = GM_SIM_LIE_WIDE;
+    options->wary = true;
+    options->lie_after = below(state, 6);
+    options->misconduct = below(state, 2) == 0
+                              ? GM_FORGES_STEPS
+                              : (enum gm_misconduct)below(state, GM_WITHHOLDS_EVIDENCE + 1);
+    options->forged_ppm = GM_PPM >> below(state, 3);
+    story->subtle_for = below(state, 4);
+    story->blatant = below(state, 2) == 0 ? GM_SIM_LIE_WIDE
+                                          : (enum gm_sim_lie)below(state, GM_SIM_LIE_LARGE + 1);
+}
+
 static struct gm_sim_options market_draw(struct story *story, struct gm_lab *labs, uint64_t seed)
 {
+    const enum mode mode = (enum mode)(seed % MODE_COUNT);
     uint64_t state = seed;
     struct gm_sim_options options = gm_sim_calm(labs, GM_FAULTS_BUYERS, seed);
     for (size_t i = 0; i < GM_FAULTS_BUYERS; i++)
-        lab_draw(&labs[i], &state, i);
-    story->hooks = (struct gm_sim_hooks){start, stored, second, story};
+        lab_draw(&labs[i], &state, i, mode);
+    story->hooks = (struct gm_story_hooks){start, stored, second, story};
+    story->part_count = seed % 3 == 0 ? 2 + below(&state, 4) / 3 : 1;
     options.hooks = &story->hooks;
+    options.partition_count = story->part_count > 1 ? (uint32_t)story->part_count : 0;
+    options.house_count = story->part_count;
+    options.worker_count = mode == FEDERATED ? SITES + 1 : 2 + story->part_count;
+    options.segments = mode == SEGMENTS || mode == DILOCO;
     options.price = 4 * GM_COST_UNIT + gm_draw_next(&state) % GM_COST_UNIT;
     options.check_every = 64;
     options.rebuild_every = 512;
-    options.liar_count = below(&state, 3) != 0;
-    options.lie = GM_SIM_LIE_WIDE;
-    options.wary = true;
-    options.lie_after = below(&state, 6);
+    liar_draw(story, &state, &options);
     options.alone = below(&state, 3) != 0;
     options.crash_ppm = 2000 * below(&state, 3);
     options.twice_ppm = 30000 * below(&state, 2);
     options.loss_ppm = below(&state, 4) == 0 ? 10000 : 0;
     options.kill_ppm = below(&state, 4) == 0 ? 10000 : 0;
-    story->faults.reply_loss_ppm = 200000 * below(&state, 3);
-    story->restores = below(&state, 4);
-    story->failovers = below(&state, 3);
     story->cancels = below(&state, 2);
     story->third_waits = below(&state, 2) == 0;
-    story->subtle_for = below(&state, 4);
-    story->blatant = below(&state, 4) == 0 ? GM_SIM_LIE_FAULT : GM_SIM_LIE_WIDE;
+    for (size_t i = 0; i < story->part_count; i++) {
+        story->parts[i].faults.reply_loss_ppm = 200000 * below(&state, 3);
+        story->parts[i].restores = below(&state, 4);
+        story->parts[i].failovers = below(&state, 3);
+    }
     return options;
 }
 
@@ -238,34 +323,77 @@ static void crash_tell(int number)
     (void)raise(number);
 }
 
+static void stall_tell(struct story *story)
+{
+    struct gm_buf text;
+    gm_buf_init(&text, SIZE_MAX);
+    for (size_t i = 0; i < story->part_count; i++) {
+        const struct gm_faults *faults = partition_enter(story, i);
+        struct gm_broker *broker = faults->at->broker;
+        if (busy_with(&story->parts[i]) != NULL)
+            (void)fprintf(stderr, "partition %zu waits for %s\n", i + 1,
+                          busy_with(&story->parts[i]));
+        for (size_t j = 0; j < broker->job_count; j++) {
+            const struct gm_bytes id = {broker->jobs[j]->id.bytes, GM_ID_BYTES};
+            if (broker->jobs[j]->state == GM_JOB_RUNNING)
+                (void)gm_broker_story(broker, gm_simulate_broker_now(faults->at), id, &text);
+        }
+    }
+    GM_FAULTS_CHECK(&story->parts->faults, false,
+                    "progress: the market is still busy after %d s\n%.*s", LIMIT_MS / 1000,
+                    (int)text.size_bytes, text.size_bytes > 0 ? (const char *)text.data : "");
+}
+
+static void market_judge(struct story *story)
+{
+    int64_t sent_nano = 0, forked_nano = 0;
+    story->sim->market.options.faults.crash_ppm = 0;
+    for (size_t i = 0; i < story->part_count; i++) {
+        struct gm_faults *faults = partition_enter(story, i);
+        sent_nano += gm_faults_ledger_check(faults);
+        forked_nano += (int64_t)faults->forked_nano;
+        gm_faults_weights_check(faults);
+        gm_faults_pay_check(faults);
+        gm_faults_cost_check(faults);
+    }
+    /* "A transfer between partitions cannot be reposted": docs/reference/broker.md. */
+    story->parts->faults.counts[GM_FAULTS_TRANSFER_FORK] += sent_nano != 0;
+    GM_FAULTS_CHECK(&story->parts->faults, llabs(sent_nano) <= forked_nano,
+                    "ledger: %lld nano-credits are lost between partitions", (long long)sent_nano);
+    story->parts->faults.counts[GM_FAULTS_MOVE] += story->sim->market.moves;
+}
+
 static void market_try(uint64_t seed, uint64_t *counts)
 {
+    static const char *const names[GM_SIM_PARTITIONS_MAX] = {"first", "second", "third"};
     struct gm_lab labs[GM_FAULTS_BUYERS];
     struct story *story = calloc(1, sizeof *story);
     cr_assert_not_null(story);
-    struct gm_faults *faults = &story->faults;
-    faults->counts = counts;
-    faults->log = (struct gm_log){.stream = getenv("GM_MARKETS_LOG") != NULL ? stderr : NULL,
-                                  .part = "market"};
-    cr_assert_eq(gm_scratch_make(&faults->disk.folder, NULL), GM_OK);
+    const struct gm_sim_options options = market_draw(story, labs, seed);
+    for (size_t i = 0; i < story->part_count; i++) {
+        struct gm_faults *faults = &story->parts[i].faults;
+        faults->counts = counts;
+        faults->log = (struct gm_log){.stream = getenv("GM_MARKETS_LOG") != NULL ? stderr : NULL,
+                                      .part = names[i]};
+        cr_assert_eq(gm_scratch_make(&faults->disk.folder, NULL), GM_OK);
+    }
     (void)snprintf(replay, sizeof replay,
                    "seed %llu failed, and its files are in %s. To replay it:\n  GM_MARKETS=1 "
                    "GM_MARKETS_FROM=%llu GM_MARKETS_LOG=1 build/tests/market/market_faults\n",
-                   (unsigned long long)seed, faults->disk.folder, (unsigned long long)seed);
-    const struct gm_sim_options options = market_draw(story, labs, seed);
+                   (unsigned long long)seed, story->parts->faults.disk.folder,
+                   (unsigned long long)seed);
     struct gm_sim *sim = gm_sim_new(&options);
-    gm_faults_clients_open(faults);
-    GM_FAULTS_CHECK(faults, gm_sim_run_until(sim, HOUR_MS, is_over),
-                    "progress: the market is still busy after %d s", HOUR_MS / 1000);
-    sim->options.crash_ppm = 0;
-    gm_faults_ledger_check(faults);
-    gm_faults_weights_check(faults);
-    gm_faults_pay_check(faults);
-    gm_faults_cost_check(faults);
+    for (size_t i = 0; i < story->part_count; i++)
+        gm_faults_clients_open(partition_enter(story, i), &story->parts->faults);
+    if (!gm_sim_run_until(sim, LIMIT_MS, is_over))
+        stall_tell(story);
+    market_judge(story);
     replay[0] = '\0';
-    gm_faults_disk_fini(faults);
+    for (size_t i = 0; i < story->part_count; i++) {
+        gm_faults_disk_fini(partition_enter(story, i));
+        free(story->parts[i].faults.postings);
+    }
     gm_sim_free(sim);
-    free(faults->postings);
     free(story);
     for (size_t i = 0; i < GM_FAULTS_BUYERS; i++)
         gm_lab_fini(&labs[i]);

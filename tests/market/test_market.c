@@ -223,7 +223,7 @@ Test(market, a_new_keys_lie_never_enters_the_weights)
 static size_t helps_count(const struct gm_sim *sim)
 {
     size_t count = 0;
-    while (sim->helps[count].process != 0)
+    while (sim->helps[count].site != NULL)
         count++;
     return count;
 }

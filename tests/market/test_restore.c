@@ -29,7 +29,7 @@ static struct losses losses; /* of the broker that runs */
 
 struct backup {
     struct gm_store *store;
-    struct gm_blob_set blobs;
+    struct gm_blob_table blobs;
     struct losses losses;
 };
 
@@ -38,37 +38,34 @@ static enum gm_status entry_copy(void *ctx, const struct gm_entry *entry, struct
     return gm_store_apply(ctx, entry, 1, err);
 }
 
-static struct backup backup_of(struct gm_store *store, const struct gm_blob_set *blobs)
+static struct backup backup_of(struct gm_store *store, const struct gm_blob_table *blobs)
 {
     const struct gm_entry_key from = {.size_bytes = 0};
     const struct gm_entry_key to = {.kind = GM_ENTRY_REVISION + 1};
     struct backup backup = {.losses = losses};
     cr_assert_eq(gm_store_mem_open(&backup.store), GM_OK);
     cr_assert_eq(gm_store_range(store, &from, &to, entry_copy, backup.store, NULL), GM_OK);
-    for (size_t i = 0; i < blobs->count; i++)
-        gm_blob_set_add(&backup.blobs, &blobs->roots[i]);
+    gm_sim_blobs_add(&backup.blobs, blobs);
     return backup;
 }
 
 static void backup_fini(struct backup *backup)
 {
     gm_store_close(backup->store);
-    gm_blob_set_fini(&backup->blobs);
+    gm_blob_table_clear(&backup->blobs);
 }
 
 static void store_use(struct gm_sim *sim, struct backup now)
 {
-    sim->store = now.store;
-    sim->blobs = now.blobs;
-    sim->config.books = (struct gm_broker_books){sim->store, gm_broker_ledger_query};
-    gm_broker_free(sim->broker);
-    gm_sim_broker_start(sim);
+    sim->at->store = now.store;
+    sim->at->blobs = now.blobs;
+    GM_SIM_MUST(sim, gm_simulate_broker_start(sim->at, &err));
 }
 
 /* The lost store stands in for the ledger's replica. */
 static void restore(struct gm_sim *sim, const struct backup *backup)
 {
-    struct backup lost = {.store = sim->store, .blobs = sim->blobs};
+    struct backup lost = {.store = sim->at->store, .blobs = sim->at->blobs};
     const struct backup now = backup_of(backup->store, &backup->blobs);
     bool copied = false;
     losses = backup->losses;
@@ -77,74 +74,61 @@ static void restore(struct gm_sim *sim, const struct backup *backup)
     cr_assert_eq(gm_broker_ledger_copy(lost.store, now.store, true, &copied, NULL), GM_OK);
     store_use(sim, now);
     backup_fini(&lost);
-    sim->crash_count++;
-}
-
-static const struct gm_message *reply_to(struct gm_sim *sim, const struct gm_key *who,
-                                         const struct gm_message *message)
-{
-    struct gm_broker_event event = {.kind = GM_BROKER_REQUEST,
-                                    .handle = 1,
-                                    .peer = who->public_key,
-                                    .features = GM_FEATURES_ALL,
-                                    .message = message};
-    while (!gm_sim_broker_event(sim, &event))
-        continue;
-    return &sim->out.replies[0].message;
 }
 
 static void ask(struct gm_sim *sim, const struct gm_key *who, const struct gm_message *message)
 {
-    cr_assert_neq(reply_to(sim, who, message)->type, GM_MESSAGE_ERROR);
+    cr_assert_neq(gm_sim_ask(sim, who, message)->type, GM_MESSAGE_ERROR);
 }
 
 static void first_step(struct gm_sim *sim)
 {
-    ask(sim, &sim->requester, &(struct gm_message){.type = GM_MESSAGE_JOB_LIST});
+    ask(sim, &sim->market.requester, &(struct gm_message){.type = GM_MESSAGE_JOB_LIST});
 }
 
 static void operator_fund(struct gm_sim *sim, uint64_t nano)
 {
     struct gm_message message = {.type = GM_MESSAGE_CREDIT,
                                  .credit = {.request = {2}, .nano = nano}};
-    memcpy(message.credit.key, sim->key.public_key.bytes, GM_KEY_BYTES);
-    ask(sim, &sim->key, &message);
+    memcpy(message.credit.key, sim->market.key.public_key.bytes, GM_KEY_BYTES);
+    ask(sim, &sim->market.key, &message);
 }
 
 /* Empties the operator's account; returns what was in it. */
 static uint64_t operator_withdraw(struct gm_sim *sim)
 {
-    const uint64_t nano = gm_broker_balance(sim->broker, gm_account_make(GM_ACCOUNT_HOUSE, NULL));
+    const uint64_t nano =
+        gm_broker_balance(sim->at->broker, gm_account_make(GM_ACCOUNT_HOUSE, NULL));
     struct gm_message message = {.type = GM_MESSAGE_CREDIT,
                                  .credit = {.request = {3}, .nano = nano, .out = 1}};
-    memcpy(message.credit.key, sim->key.public_key.bytes, GM_KEY_BYTES);
-    ask(sim, &sim->key, &message);
+    memcpy(message.credit.key, sim->market.key.public_key.bytes, GM_KEY_BYTES);
+    ask(sim, &sim->market.key, &message);
     return nano;
 }
 
 static void cancel(struct gm_sim *sim, size_t job)
 {
     struct gm_message message = {.type = GM_MESSAGE_CANCEL};
-    memcpy(message.cancel.job, sim->jobs[job].bytes, GM_ID_BYTES);
-    ask(sim, &sim->requester, &message);
+    memcpy(message.cancel.job, sim->market.jobs[job].id.bytes, GM_ID_BYTES);
+    ask(sim, &sim->market.requester, &message);
 }
 
 static void run_for(struct gm_sim *sim, uint64_t most_ms)
 {
-    (void)gm_sim_run(sim, sim->now_ms + gm_sim_random(sim) % most_ms);
+    (void)gm_sim_run(sim, sim->market.now_ms + gm_sim_random(sim) % most_ms);
 }
 
 static void run_to_end(struct gm_sim *sim)
 {
-    cr_assert(gm_sim_run(sim, sim->now_ms + HOUR_MS), "seed %llu: the jobs did not end",
+    cr_assert(gm_sim_run(sim, sim->market.now_ms + HOUR_MS), "seed %llu: the jobs did not end",
               (unsigned long long)sim->options.seed);
 }
 
 static uint64_t buyer_paid(const struct gm_sim *sim)
 {
-    return BUYER_NANO -
-           gm_broker_balance(sim->broker,
-                             gm_broker_account_free(sim->broker, &sim->requester.public_key));
+    return BUYER_NANO - gm_broker_balance(sim->at->broker,
+                                          gm_broker_account_free(
+                                              sim->at->broker, &sim->market.requester.public_key));
 }
 
 /* What the postings say of one job, in a market with one liar at most. */
@@ -224,18 +208,18 @@ static void books_check(const struct gm_sim *sim)
     const struct gm_entry_key from = {.kind = GM_ENTRY_LOG};
     const struct gm_entry_key to = {.kind = GM_ENTRY_LOG + 1};
     const unsigned long long seed = sim->options.seed;
-    const struct gm_sim_agent *last = &sim->agents[sim->agent_count - 1];
+    const struct gm_machine *last = gm_sim_last(sim);
     uint64_t due = 0;
-    for (size_t i = 0; i < sim->broker->job_count; i++) {
-        const struct gm_broker_job *job = sim->broker->jobs[i];
+    for (size_t i = 0; i < sim->at->broker->job_count; i++) {
+        const struct gm_broker_job *job = sim->at->broker->jobs[i];
         struct tally tally = {.job = &job->id,
                               .liar = gm_account_make(GM_ACCOUNT_HELD, last->key.public_key.bytes)};
-        cr_assert_eq(gm_store_range(sim->store, &from, &to, tally_add, &tally, NULL), GM_OK);
+        cr_assert_eq(gm_store_range(sim->at->store, &from, &to, tally_add, &tally, NULL), GM_OK);
         cr_assert_eq(job->budget.spent_nano, tally.held, "seed %llu", seed);
         cr_assert_eq(gm_broker_job_cost_nano(job), tally.due, "seed %llu", seed);
         due += tally.due;
     }
-    cr_assert_eq(gm_broker_issued_nano(sim->broker), BUYER_NANO + OPERATOR_NANO);
+    cr_assert_eq(gm_broker_issued_nano(sim->at->broker), BUYER_NANO + OPERATOR_NANO);
     cr_assert_eq(buyer_paid(sim), due, "seed %llu: the buyer has paid %lld too much", seed,
                  (long long)(buyer_paid(sim) - due));
 }
@@ -248,6 +232,7 @@ static bool is_clean(const struct gm_sim *sim, size_t job)
            (gm_sim_banned(sim, liar) && gm_sim_job(sim, job)->state == GM_JOB_RUNNING);
 }
 
+/* Without a count it has one job, which is not submitted yet. */
 static struct gm_sim *market_new(struct gm_lab *labs, size_t count, uint64_t seed)
 {
     struct gm_sim_options options =
@@ -260,9 +245,10 @@ static struct gm_sim *market_new(struct gm_lab *labs, size_t count, uint64_t see
     options.rebuild_every = 500;
     options.price = 4 * GM_COST_UNIT;
     options.economy = seed % 5 == 0;
+    options.unsubmitted = count == 0;
+    options.lab_count += count == 0;
     struct gm_sim *sim = gm_sim_new(&options);
     losses.count = 0;
-    store_use(sim, (struct backup){.store = sim->store, .blobs = sim->blobs});
     return sim;
 }
 
@@ -277,7 +263,7 @@ static void market_try(struct gm_lab *labs, uint64_t seed)
         operator_fund(sim, OPERATOR_NANO);
     while (count < BACKUPS) {
         run_for(sim, 8000);
-        backups[count++] = backup_of(sim->store, &sim->blobs);
+        backups[count++] = backup_of(sim->at->store, &sim->at->blobs);
     }
     if (seed % 7 < 2)
         cancel(sim, 1);
@@ -291,7 +277,7 @@ static void market_try(struct gm_lab *labs, uint64_t seed)
             clean[j] = is_clean(sim, j);
         first_step(sim);
         run_for(sim, 5000);
-        backups[count++] = backup_of(sim->store, &sim->blobs);
+        backups[count++] = backup_of(sim->at->store, &sim->at->blobs);
     }
     run_to_end(sim);
     for (size_t j = 0; j < JOBS; j++) {
@@ -299,8 +285,11 @@ static void market_try(struct gm_lab *labs, uint64_t seed)
             gm_sim_expect_alone(sim, j, &labs[j], GM_JOB_DONE, gm_lab_last_step(&labs[j]), seed);
     }
     operator_fund(sim, OPERATOR_NANO);
-    while (!gm_sim_broker_event(sim, &(struct gm_broker_event){.kind = GM_BROKER_TICK}))
-        continue;
+    for (uint32_t life = 0; life != sim->at->life;) {
+        life = sim->at->life;
+        GM_SIM_MUST(sim, gm_simulate_broker_event(
+                             sim->at, &(struct gm_broker_event){.kind = GM_BROKER_TICK}, &err));
+    }
     books_check(sim);
     while (count > 0)
         backup_fini(&backups[--count]);
@@ -360,14 +349,15 @@ static void ban_after_backup(void (*then)(struct gm_sim *, const struct backup *
     for (uint64_t seed = 3; tried < 2; seed += 3) {
         cr_assert_lt(seed, 200, "no liar was banned after it had been trusted");
         struct gm_sim *sim = market_new(labs, JOBS, seed);
-        const struct gm_sim_agent *liar = &sim->agents[sim->agent_count - 1];
+        const struct gm_machine *liar = gm_sim_last(sim);
         struct backup backup = {.store = NULL};
-        while (!gm_sim_banned(sim, liar->process) && !gm_sim_run(sim, sim->now_ms + 300)) {
+        while (!gm_sim_banned(sim, gm_sim_key_of(sim, liar)) &&
+               !gm_sim_run(sim, sim->market.now_ms + 300)) {
             const struct gm_broker_job *job = gm_sim_job(sim, 0);
             if (backup.store == NULL && is_unverified_in(job, &liar->key.public_key))
-                backup = backup_of(sim->store, &sim->blobs);
+                backup = backup_of(sim->at->store, &sim->at->blobs);
         }
-        if (backup.store != NULL && gm_sim_banned(sim, liar->process)) {
+        if (backup.store != NULL && gm_sim_banned(sim, gm_sim_key_of(sim, liar))) {
             restore(sim, &backup);
             first_step(sim);
             cr_assert_gt(gm_sim_job(sim, 0)->doubtful_steps, 0);
@@ -399,8 +389,8 @@ static void recheck_decline(struct gm_sim *sim, const struct backup *backup,
     struct gm_message keep = {.type = GM_MESSAGE_BUDGET,
                               .budget = {.request = {9}, .recheck = GM_RECHECK_KEEP}};
     (void)lab;
-    memcpy(keep.budget.job, sim->jobs[0].bytes, GM_ID_BYTES);
-    ask(sim, &sim->requester, &keep);
+    memcpy(keep.budget.job, sim->market.jobs[0].id.bytes, GM_ID_BYTES);
+    ask(sim, &sim->market.requester, &keep);
     restore(sim, backup);
     first_step(sim);
     cr_assert_eq(gm_sim_job(sim, 0)->recheck.choice, GM_RECHECK_KEEP, "seed %llu",
@@ -418,8 +408,8 @@ static bool status_says(struct gm_sim *sim, size_t job, const char *words)
 {
     char text[GM_WIRE_TEXT_MAX + 1] = "";
     struct gm_message message = {.type = GM_MESSAGE_JOB_ASK};
-    memcpy(message.job_ask.job, sim->jobs[job].bytes, GM_ID_BYTES);
-    const struct gm_message *reply = reply_to(sim, &sim->requester, &message);
+    memcpy(message.job_ask.job, sim->market.jobs[job].id.bytes, GM_ID_BYTES);
+    const struct gm_message *reply = gm_sim_ask(sim, &sim->market.requester, &message);
     const struct gm_bytes said =
         reply->type == GM_MESSAGE_ERROR ? reply->error.text : reply->job_info.text;
     memcpy(text, said.data, said.size_bytes);
@@ -432,7 +422,7 @@ Test(market_restore, a_cancelled_job_stays_cancelled_and_the_buyer_is_told)
     labs_init(labs);
     struct gm_sim *sim = market_new(labs, JOBS, 1);
     (void)gm_sim_run(sim, 4000);
-    struct backup backup = backup_of(sim->store, &sim->blobs);
+    struct backup backup = backup_of(sim->at->store, &sim->at->blobs);
     (void)gm_sim_run(sim, 8000);
     cancel(sim, 1);
     run_to_end(sim);
@@ -460,22 +450,21 @@ Test(market_restore, a_job_that_the_backup_lacks_costs_nothing_and_its_owner_is_
         struct gm_sim *sim = market_new(labs, 0, seed);
         const bool finishes = seed % 2 == 0;
         operator_fund(sim, OPERATOR_NANO);
-        struct backup without = backup_of(sim->store, &sim->blobs);
-        sim->options.lab_count = 1;
+        struct backup without = backup_of(sim->at->store, &sim->at->blobs);
         gm_sim_submit(sim, 0);
         while (gm_sim_job(sim, 0)->step < 3)
-            (void)gm_sim_run(sim, sim->now_ms + 500);
-        struct backup with = backup_of(sim->store, &sim->blobs);
+            (void)gm_sim_run(sim, sim->market.now_ms + 500);
+        struct backup with = backup_of(sim->at->store, &sim->at->blobs);
         if (finishes)
             run_to_end(sim);
         for (int again = 0; again < 2; again++) {
             restore(sim, &without);
             first_step(sim);
-            cr_assert_eq(sim->broker->job_count, 0);
+            cr_assert_eq(sim->at->broker->job_count, 0);
             books_check(sim);
             cr_assert(status_says(sim, 0, "was lost when the broker was restored"));
         }
-        struct backup refunded = backup_of(sim->store, &sim->blobs);
+        struct backup refunded = backup_of(sim->at->store, &sim->at->blobs);
         restore(sim, &with);
         run_to_end(sim);
         books_check(sim);
@@ -499,17 +488,16 @@ Test(market_restore, a_forfeit_after_the_end_of_a_job_is_not_refunded_again)
     for (uint64_t seed = 3; !tried; seed += 3) {
         cr_assert_lt(seed, 400, "no liar was banned after a job's end");
         struct gm_sim *sim = market_new(labs, JOBS, seed);
-        const size_t liar = sim->agents[sim->agent_count - 1].process;
+        const size_t liar = gm_sim_key_of(sim, gm_sim_last(sim));
         operator_fund(sim, OPERATOR_NANO);
-        struct backup backup = backup_of(sim->store, &sim->blobs);
+        struct backup backup = backup_of(sim->at->store, &sim->at->blobs);
         while (gm_sim_job(sim, 1)->state == GM_JOB_RUNNING && !gm_sim_banned(sim, liar))
-            (void)gm_sim_run(sim, sim->now_ms + 100);
+            (void)gm_sim_run(sim, sim->market.now_ms + 100);
         bool held = false;
-        for (size_t i = 0; i < sim->broker->lot_count; i++) {
-            const struct gm_broker_lot *lot = sim->broker->lots[i];
-            held = held || (gm_broker_id_equal(&lot->job, &sim->jobs[1]) &&
-                            gm_key_public_equal(&lot->key,
-                                                &sim->agents[sim->agent_count - 1].key.public_key));
+        for (size_t i = 0; i < sim->at->broker->lot_count; i++) {
+            const struct gm_broker_lot *lot = sim->at->broker->lots[i];
+            held = held || (gm_broker_id_equal(&lot->job, &sim->market.jobs[1].id) &&
+                            gm_key_public_equal(&lot->key, &gm_sim_last(sim)->key.public_key));
         }
         if (held)
             run_to_end(sim);
@@ -533,9 +521,9 @@ Test(market_restore, limits_and_a_cancel_outlive_a_restore)
                                 .budget = {.request = {9}, .price_max = 77, .redo_ppm = 1234}};
     labs_init(labs);
     struct gm_sim *sim = market_new(labs, JOBS, 1);
-    struct backup backup = backup_of(sim->store, &sim->blobs);
-    memcpy(limits.budget.job, sim->jobs[0].bytes, GM_ID_BYTES);
-    ask(sim, &sim->requester, &limits);
+    struct backup backup = backup_of(sim->at->store, &sim->at->blobs);
+    memcpy(limits.budget.job, sim->market.jobs[0].id.bytes, GM_ID_BYTES);
+    ask(sim, &sim->market.requester, &limits);
     cancel(sim, 1);
     restore(sim, &backup);
     cr_assert_eq(losses.first[0], losses.end[0]);
@@ -555,12 +543,12 @@ Test(market_restore, a_ban_outlives_a_restore_where_nothing_is_paid)
     struct gm_sim_options options = gm_sim_calm(labs, JOBS, 1);
     options.liar_count = 1;
     struct gm_sim *sim = gm_sim_new(&options);
-    const size_t liar = sim->agents[sim->agent_count - 1].process;
-    struct backup backup = backup_of(sim->store, &sim->blobs);
+    const size_t liar = gm_sim_key_of(sim, gm_sim_last(sim));
+    struct backup backup = backup_of(sim->at->store, &sim->at->blobs);
     run_to_end(sim);
     cr_assert(gm_sim_banned(sim, liar));
     restore(sim, &backup);
-    cr_assert_eq(sim->broker->book.next, 0);
+    cr_assert_eq(sim->at->broker->book.next, 0);
     cr_assert(gm_sim_banned(sim, liar));
     run_to_end(sim);
     gm_sim_expect_alone(sim, 0, &labs[0], GM_JOB_DONE, gm_lab_last_step(&labs[0]), 1);
@@ -576,22 +564,23 @@ Test(market_restore, a_ban_outlives_a_failover_that_forks_the_ledger)
     bool noted = false;
     labs_init(labs);
     struct gm_sim *sim = market_new(labs, JOBS, 3);
-    const struct gm_sim_agent *liar = &sim->agents[sim->agent_count - 1];
+    const struct gm_machine *liar = gm_sim_last(sim);
     const struct gm_account escrow = gm_account_make(GM_ACCOUNT_HELD, liar->key.public_key.bytes);
-    while (gm_broker_balance(sim->broker, escrow) == 0)
-        cr_assert_not(gm_sim_run(sim, sim->now_ms + 100));
-    const struct backup promoted = backup_of(sim->store, &sim->blobs);
+    while (gm_broker_balance(sim->at->broker, escrow) == 0)
+        cr_assert_not(gm_sim_run(sim, sim->market.now_ms + 100));
+    const struct backup promoted = backup_of(sim->at->store, &sim->at->blobs);
     run_to_end(sim);
-    cr_assert(gm_sim_banned(sim, liar->process));
-    struct backup lost = {.store = sim->store, .blobs = sim->blobs};
-    cr_assert_eq(gm_broker_bans_merge(promoted.store, lost.store, &sim->config, &noted, NULL),
+    cr_assert(gm_sim_banned(sim, gm_sim_key_of(sim, liar)));
+    struct backup lost = {.store = sim->at->store, .blobs = sim->at->blobs};
+    cr_assert_eq(gm_broker_bans_merge(promoted.store, lost.store, &sim->at->config, &noted, NULL),
                  GM_OK);
     cr_assert(noted);
     store_use(sim, promoted);
     first_step(sim);
-    cr_assert(gm_sim_banned(sim, liar->process));
-    cr_assert_eq(gm_broker_balance(sim->broker, escrow), 0);
-    cr_assert_eq(gm_broker_bans_merge(sim->store, lost.store, &sim->config, &noted, NULL), GM_OK);
+    cr_assert(gm_sim_banned(sim, gm_sim_key_of(sim, liar)));
+    cr_assert_eq(gm_broker_balance(sim->at->broker, escrow), 0);
+    cr_assert_eq(gm_broker_bans_merge(sim->at->store, lost.store, &sim->at->config, &noted, NULL),
+                 GM_OK);
     cr_assert_not(noted);
     backup_fini(&lost);
     gm_sim_free(sim);

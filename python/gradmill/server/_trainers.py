@@ -276,7 +276,8 @@ class Market:
                     raise _out_of_credits(event)
                 if event.get("needs_owner") and event["state"] == "running":
                     raise _stopped_by_fraud(event)
-                for reason in re.findall(r"(?:waits for|paused:).*", event["text"]):
+                if event.get("waits"):
+                    reason = re.sub(r"^.*?(?=waits for|paused:)", "", event["text"])
                     reason = re.sub(r" since [^:]*", "", reason)  # or each second has its event
                     journal.say(f"The broker says: {reason}", "warn", key=reason.split(":")[0])
             journal.hear(event)
@@ -300,7 +301,7 @@ class Market:
         try:
             self._buy(journal, stop)
         except gradmill.NotFoundError as failure:
-            if "job was lost" not in failure.message:
+            if not failure.result.get("job_lost"):
                 raise
             journal.note(cost=None)
             message = (

@@ -120,9 +120,11 @@ static enum gm_status hang_up(struct gm_buyer *buyer, enum gm_status status, str
     gm_call_wake_end(buyer->call);
     gm_market_close(&buyer->market);
     (void)pthread_mutex_destroy(&buyer->transfer.mutex);
+    if (status == GM_NOT_FOUND && err->reason == GM_REASON_JOB_LOST)
+        GM_TRY(gm_call_result(buyer->call, json_pack("{s:b}", "job_lost", true), err));
     if (status == GM_OK || !atomic_load(buyer->call->cancelled))
         return status;
-    if (strstr(err->text, GM_ORDER_UNKNOWN_TEXT) != NULL)
+    if (err->reason == GM_REASON_OUTCOME_UNKNOWN)
         return gm_error_at(err, GM_CANCELLED, "stopped");
     return gm_error_set(err, GM_CANCELLED, "stopped");
 }

@@ -88,8 +88,9 @@ static enum gm_status folder_finish(struct gm_call *call, const struct gm_fetche
 static enum gm_status failure_explain(const struct gm_job_view *view, enum gm_status status,
                                       struct gm_error *err)
 {
-    const char *why = strstr(view->text, GM_JOB_MISSING_TEXT);
-    return status == GM_NOT_FOUND && why != NULL ? gm_error_set(err, status, "%s", why) : status;
+    return status == GM_NOT_FOUND && gm_job_view_has(view, GM_REASON_BLOBS_MISSING)
+               ? gm_error_set(err, status, "%s", view->text)
+               : status;
 }
 
 static void lag_tell(struct gm_call *call, const struct gm_job_view *before, uint64_t step)

@@ -51,12 +51,12 @@ json_t *gm_job_view_json(const struct gm_job_view *view)
     char when[GM_TEXT_TIME_CHARS];
     const char *kept =
         view->kept_unix_ms != 0 ? gm_text_from_time(when, view->kept_unix_ms / 1000) : NULL;
-    const bool needs_owner = strstr(view->text, "waits for its owner") != NULL;
-    const bool stuck = needs_owner || gm_job_view_unfunded(view) ||
-                       strstr(view->text, GM_JOB_MISSING_TEXT) != NULL;
+    const bool needs_owner = gm_job_view_has(view, GM_REASON_NEEDS_OWNER);
+    const bool stuck =
+        needs_owner || gm_job_view_unfunded(view) || gm_job_view_has(view, GM_REASON_BLOBS_MISSING);
     json_t *object = json_pack(
         "{s:o, s:o, s:s, s:o, s:I, s:I, s:o, s:o, s:o, s:I, s:I, s:I, s:I, s:I, s:I, s:b, s:o, "
-        "s:s?, s:o, s:b, s:b, s:o}",
+        "s:s?, s:o, s:b, s:b, s:o, s:b}",
         "job", gm_json_hex(view->job, GM_ID_BYTES), "name", gm_text_json(view->name), "state",
         gm_job_state_name(view->state), "profile", gm_text_json(view->profile), "step",
         (json_int_t)view->step, "steps", (json_int_t)view->step_count, "loss_first",
@@ -66,7 +66,8 @@ json_t *gm_job_view_json(const struct gm_job_view *view)
         (json_int_t)view->reissued, "rejected", (json_int_t)view->rejected, "rewinds",
         (json_int_t)view->rewinds, "doubtful_steps", (json_int_t)view->doubtful_steps, "rechecking",
         view->rechecking, "text", gm_text_json(view->text), "kept_until", kept, "waiting",
-        gm_text_json(stuck ? view->text : ""), "needs_credits", gm_job_view_needs_credits(view),
-        "needs_owner", needs_owner, "setback", gm_text_json(view->setback));
+        gm_text_json(stuck ? view->text : ""), "needs_credits",
+        gm_job_view_has(view, GM_REASON_NEEDS_CREDITS), "needs_owner", needs_owner, "setback",
+        gm_text_json(view->setback), "waits", gm_job_view_has(view, GM_REASON_WAITS));
     return gm_job_money_add(gm_job_rounds_add(object, view), view);
 }

@@ -62,10 +62,8 @@ static const char *state_name(const struct gm_lend_order *order)
 /* A request fails only after many seconds, so the connection's own news come first. */
 void gm_owner_connection_note(struct gm_owner *owner, const char *text)
 {
-    const bool lost = strstr(text, ": cannot connect") != NULL;
     (void)pthread_mutex_lock(&owner->lock);
-    if (lost || strstr(text, ": connected") != NULL)
-        (void)snprintf(owner->unreachable, sizeof owner->unreachable, "%s", lost ? text : "");
+    (void)snprintf(owner->unreachable, sizeof owner->unreachable, "%s", text);
     (void)pthread_mutex_unlock(&owner->lock);
 }
 

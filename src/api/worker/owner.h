@@ -35,7 +35,7 @@ enum gm_status gm_owner_start(struct gm_owner *owner, const char *folder,
 /* The socket: in `folder`, or where systemd says that a service's socket belongs. */
 enum gm_status gm_owner_open(struct gm_owner *owner, const char *folder,
                              struct gm_error *err) GM_MUST_USE;
-/* What the client tells of its connection, from any thread. */
+/* Why the client cannot reach the broker, or "" once it can; from any thread. */
 void gm_owner_connection_note(struct gm_owner *owner, const char *text);
 void gm_owner_slots(struct gm_owner *owner, const struct gm_runner_slot *slots, uint32_t count,
                     uint32_t first);

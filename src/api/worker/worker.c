@@ -120,8 +120,12 @@ static enum gm_status folders_open(gradmill_worker *worker, struct gm_error *err
 static void connection_log(void *ctx, const char *text)
 {
     gradmill_worker *worker = ctx;
-    gm_owner_connection_note(&worker->owner, text);
     gm_log(&worker->log, GM_LOG_WARN, "%s", text);
+}
+
+static void unreachable_note(void *ctx, const char *text)
+{
+    gm_owner_connection_note(&((gradmill_worker *)ctx)->owner, text);
 }
 
 static enum gm_status broker_find(gradmill_worker *worker, struct gm_error *err)
@@ -129,6 +133,7 @@ static enum gm_status broker_find(gradmill_worker *worker, struct gm_error *err)
     GM_TRY(gm_join_settings_read(&worker->args, &worker->settings, err));
     worker->keys = gm_market_of(&worker->settings);
     worker->keys.tell = connection_log;
+    worker->keys.unreachable = unreachable_note;
     worker->keys.tell_ctx = worker;
     worker->keys.upload_bytes_per_s = worker->lending.caps.upload_bytes_per_s;
     GM_TRY(gm_earnings_feed_start(&worker->feed, &worker->keys, err));

@@ -15,6 +15,7 @@
 #include "broker/state/query.h"
 #include "broker/state/table.h"
 #include "job/cost.h"
+#include "message/reasons.h"
 
 static const uint64_t STOPPED_MAX_MS = (uint64_t)30 * 24 * 3600 * 1000;
 
@@ -287,15 +288,16 @@ static uint64_t need_ready(const struct gm_broker *broker, const struct gm_broke
     return least;
 }
 
-bool gm_broker_budget_stops(const struct gm_broker *broker, const struct gm_broker_job *job,
-                            char out[static GM_WIRE_TEXT_MAX])
+enum gm_reason gm_broker_budget_stops(const struct gm_broker *broker,
+                                      const struct gm_broker_job *job,
+                                      char out[static GM_WIRE_TEXT_MAX])
 {
     const struct gm_broker_budget *budget = &job->budget;
     const char *currency = broker->config.currency;
     char id[2 * GM_ID_BYTES + 1];
     if (!budget->priced || gm_broker_price(broker) == 0 || job->state != GM_JOB_RUNNING ||
         job->recheck.closing)
-        return false;
+        return GM_REASON_NONE;
     gm_hex_encode(id, job->id.bytes, GM_ID_BYTES);
     if (is_too_dear(broker, job)) {
         (void)snprintf(out, GM_WIRE_TEXT_MAX,
@@ -303,14 +305,14 @@ bool gm_broker_budget_stops(const struct gm_broker *broker, const struct gm_brok
                                          "to pay more, run gradmill budget %s 0 --max-price PRICE",
                        GM_MONEY(gm_broker_price(broker), currency),
                        GM_MONEY(price_most(broker, job), currency), id);
-        return true;
+        return GM_REASON_PRICE_TOO_HIGH;
     }
     if (is_redone_too_much(job)) {
         (void)snprintf(out, GM_WIRE_TEXT_MAX,
-                       "waits for its owner: work worth %s had to be redone after proven "
-                       "fraud, more than --redo allows",
+                       GM_JOB_OWNER_TEXT ": work worth %s had to be redone after proven "
+                                         "fraud, more than --redo allows",
                        GM_MONEY(budget->redone_nano - budget->returned_nano, currency));
-        return true;
+        return GM_REASON_NEEDS_OWNER;
     }
     /* What is under way may cost less than was set aside for it. */
     const uint64_t need = need_ready(broker, job);
@@ -318,20 +320,21 @@ bool gm_broker_budget_stops(const struct gm_broker *broker, const struct gm_brok
         need != UINT64_MAX && need > usable(broker, job) && set_aside(broker, job) == 0;
     if (recheck_is_too_dear(broker, job) || (lacks && need <= left(broker, job))) {
         (void)snprintf(out, GM_WIRE_TEXT_MAX,
-                       "waits for its owner: the recheck needs more than the %s that --redo "
+                       GM_JOB_OWNER_TEXT
+                       ": the recheck needs more than the %s that --redo "
                        "leaves; gradmill recheck pays, and with --keep goes on without it",
                        GM_MONEY(gm_broker_redo_left_nano(job), currency));
-        return true;
+        return GM_REASON_NEEDS_OWNER;
     }
     if (!lacks)
-        return false;
+        return GM_REASON_NONE;
     (void)snprintf(out, GM_WIRE_TEXT_MAX,
                    GM_JOB_CREDITS_TEXT
                    ": its budget has %s left, and the next task may cost %s; "
                    "add to it with gradmill budget %s AMOUNT (gradmill terms says how to get "
                    "credits)",
                    GM_MONEY(left(broker, job), currency), GM_MONEY(need, currency), id);
-    return true;
+    return GM_REASON_NEEDS_CREDITS;
 }
 
 /* ---- in and out ---- */

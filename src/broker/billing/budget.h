@@ -16,8 +16,9 @@ uint64_t gm_broker_spare_nano(const struct gm_broker *broker, const struct gm_br
 uint64_t gm_broker_need_nano(const struct gm_broker *broker, const struct gm_broker_job *job,
                              enum gm_task_kind kind);
 /* Why the job cannot go on, as a sentence; false: nothing of its budget keeps it. */
-bool gm_broker_budget_stops(const struct gm_broker *broker, const struct gm_broker_job *job,
-                            char out[static GM_WIRE_TEXT_MAX]);
+enum gm_reason gm_broker_budget_stops(const struct gm_broker *broker,
+                                      const struct gm_broker_job *job,
+                                      char out[static GM_WIRE_TEXT_MAX]);
 
 /* What the job has cost its owner so far. Pay that liars forfeited is not part of it, nor is work
    that was lost, which the operator refunds. */

@@ -58,7 +58,7 @@ enum gm_status gm_broker_job_ask(struct gm_broker *broker, const struct gm_msg_j
     if (job == NULL)
         return gm_broker_no_job(broker);
     char text[GM_WIRE_TEXT_MAX];
-    gm_broker_job_text(broker, job, now, text);
+    const uint64_t reasons = gm_broker_job_text(broker, job, now, text);
     struct gm_message reply = {.type = GM_MESSAGE_JOB_INFO};
     reply.job_info = (struct gm_msg_job_info){
         .state = gm_broker_job_shown_state(job),
@@ -82,6 +82,7 @@ enum gm_status gm_broker_job_ask(struct gm_broker *broker, const struct gm_msg_j
         .replicas = job->recipe.diloco.replicas,
         .inner_steps = job->recipe.diloco.inner_steps,
         .inner_step_count = job->recipe.diloco.step_count,
+        .reasons = reasons,
     };
     memcpy(reply.job_info.job, job->id.bytes, GM_ID_BYTES);
     GM_TRY(text_copy(broker, job->loaded ? job->recipe.name : "", &reply.job_info.name));

@@ -194,7 +194,7 @@ static void replays_tell(const struct gm_broker_job *job, char out[static GM_WIR
         append(out, "; %u waiting for a replay by another key", waiting);
 }
 
-void gm_broker_round_text(const struct gm_broker *broker, const struct gm_broker_job *job,
+bool gm_broker_round_text(const struct gm_broker *broker, const struct gm_broker_job *job,
                           uint64_t mono_ms, char out[static GM_WIRE_TEXT_MAX])
 {
     const struct round round = round_of(job);
@@ -220,4 +220,5 @@ void gm_broker_round_text(const struct gm_broker *broker, const struct gm_broker
         old_tell(devices, out);
     if (wants && job->failure[0] != '\0')
         append(out, "; last failure: %.200s", job->failure);
+    return no_taker;
 }

@@ -5,8 +5,8 @@
 
 #include "broker/state/state.h"
 
-/* How far the running round is, or what it waits for. */
-void gm_broker_round_text(const struct gm_broker *broker, const struct gm_broker_job *job,
+/* How far the running round is, or what it waits for. Returns whether that is a worker. */
+bool gm_broker_round_text(const struct gm_broker *broker, const struct gm_broker_job *job,
                           uint64_t mono_ms, char out[static GM_WIRE_TEXT_MAX]);
 
 /* "replica 2 of round 3", "the outer step of round 3", "the evaluation after round 3" */

@@ -18,6 +18,7 @@
 #include "broker/state/table.h"
 #include "broker/verify/recheck.h"
 #include "job/best.h"
+#include "message/reasons.h"
 
 /* How many workers of the key are there: each has a first slot of its own. */
 static uint64_t peer_heard(const struct gm_broker *broker, const struct gm_broker_peer *peer,
@@ -229,13 +230,14 @@ static void shortage_text(const struct shortage *shortage, const struct tally *t
              why, tally->ready, are_ready(tally), tally->replays);
 }
 
-static void diloco_text(const struct gm_broker *broker, const struct gm_broker_job *job,
+/* Returns whether the job waits for workers, and so does the next function. */
+static bool diloco_text(const struct gm_broker *broker, const struct gm_broker_job *job,
                         uint64_t mono_ms, uint64_t silent_s, char out[static GM_WIRE_TEXT_MAX])
 {
     const struct tally tally = tally_of(broker, job);
     struct shortage shortage;
     char round[GM_WIRE_TEXT_MAX], why[WHY_SIZE] = "";
-    gm_broker_round_text(broker, job, mono_ms, round);
+    const bool waits = gm_broker_round_text(broker, job, mono_ms, round);
     if (tally.ready_house > 0 && !house_heard(broker, mono_ms))
         snprintf(why, sizeof why, "since %llu s", (unsigned long long)silent_s);
     else if (shortage_find(broker, job, mono_ms, &shortage))
@@ -244,31 +246,16 @@ static void diloco_text(const struct gm_broker *broker, const struct gm_broker_j
         snprintf(out, GM_WIRE_TEXT_MAX, "%s", round);
     else
         snprintf(out, GM_WIRE_TEXT_MAX, "waits for a trusted worker %s; %.200s", why, round);
+    return waits || why[0] != '\0';
 }
 
-static void standing_text(const struct gm_broker *broker, const struct gm_broker_job *job,
-                          uint64_t mono_ms, char out[static GM_WIRE_TEXT_MAX])
+static bool shortage_tell(const struct gm_broker *broker, const struct gm_broker_job *job,
+                          const struct tally tally, uint64_t mono_ms, uint64_t silent_s,
+                          char out[static GM_WIRE_TEXT_MAX])
 {
-    struct tally tally = tally_of(broker, job);
     struct shortage shortage;
-    size_t size = GM_WIRE_TEXT_MAX;
-    uint64_t silent_s =
-        mono_ms > broker->house_mono_ms ? (mono_ms - broker->house_mono_ms) / 1000 : 0;
-    char short_of[GM_WIRE_TEXT_MAX];
-    if (job->broken)
-        gm_broker_missing_text(broker, job, out);
-    else if (gm_broker_job_shown_state(job) != GM_JOB_RUNNING && !gm_broker_job_rechecking(job))
-        snprintf(out, size, "%s", job->text);
-    else if ((job->loaded && gm_broker_budget_stops(broker, job, short_of)) ||
-             gm_broker_sites_left_out(broker, job, short_of))
-        snprintf(out, size, "%s", short_of);
-    else if (broker->paused[0] != '\0')
-        snprintf(out, size, "paused: %.400s", broker->paused);
-    else if (gm_broker_is_diloco(job))
-        diloco_text(broker, job, mono_ms, silent_s, out);
-    else if (gm_broker_segments_text(job, short_of))
-        snprintf(out, size, "%s", short_of);
-    else if ((tally.ready_house > 0 || tally.replays > 0) && !house_heard(broker, mono_ms))
+    const size_t size = GM_WIRE_TEXT_MAX;
+    if ((tally.ready_house > 0 || tally.replays > 0) && !house_heard(broker, mono_ms))
         snprintf(out, size,
                  "waits for a trusted worker since %llu s: %u task%s and %u replay%s need one",
                  (unsigned long long)silent_s, tally.ready_house, gm_text_s(tally.ready_house),
@@ -278,7 +265,16 @@ static void standing_text(const struct gm_broker *broker, const struct gm_broker
                  tally.ready, are_ready(&tally));
     else if (shortage_find(broker, job, mono_ms, &shortage))
         shortage_text(&shortage, &tally, out);
-    else if (job->loaded && job->recipe.site_count > 0 && tally.ready > 0)
+    else
+        return false;
+    return true;
+}
+
+static void tasks_tell(const struct gm_broker_job *job, const struct tally tally,
+                       char out[static GM_WIRE_TEXT_MAX])
+{
+    const size_t size = GM_WIRE_TEXT_MAX;
+    if (job->loaded && job->recipe.site_count > 0 && tally.ready > 0)
         snprintf(out, size, "%u task%s for the sites that have the data%s%.300s", tally.ready,
                  tally.ready == 1 ? " waits" : "s wait",
                  job->failure[0] == '\0' ? "" : "; last failure: ", job->failure);
@@ -289,6 +285,46 @@ static void standing_text(const struct gm_broker *broker, const struct gm_broker
                  tally.ready, gm_text_s(tally.ready), tally.leased, tally.uploading, tally.audits,
                  tally.replays, tally.replicas,
                  job->failure[0] == '\0' ? "" : "; last failure: ", job->failure);
+}
+
+/* Of a job that nothing stops but a lack of workers; returns whether that does. */
+static bool work_tell(const struct gm_broker *broker, const struct gm_broker_job *job,
+                      uint64_t mono_ms, char out[static GM_WIRE_TEXT_MAX])
+{
+    const struct tally tally = tally_of(broker, job);
+    const uint64_t silent_s =
+        mono_ms > broker->house_mono_ms ? (mono_ms - broker->house_mono_ms) / 1000 : 0;
+    if (gm_broker_is_diloco(job))
+        return diloco_text(broker, job, mono_ms, silent_s, out);
+    if (gm_broker_segments_text(job, out))
+        return gm_broker_segment_tip(job) == NULL && !gm_broker_job_stops(job);
+    if (shortage_tell(broker, job, tally, mono_ms, silent_s, out))
+        return true;
+    tasks_tell(job, tally, out);
+    return job->loaded && job->recipe.site_count > 0 && tally.ready > 0;
+}
+
+/* Returns the set of reasons. */
+static uint64_t standing_text(const struct gm_broker *broker, const struct gm_broker_job *job,
+                              uint64_t mono_ms, char out[static GM_WIRE_TEXT_MAX])
+{
+    const uint64_t waits = gm_reason_bit(GM_REASON_WAITS);
+    if (job->broken) {
+        gm_broker_missing_text(broker, job, out);
+        return gm_reason_bit(GM_REASON_BLOBS_MISSING) | (job->state == GM_JOB_RUNNING ? waits : 0);
+    }
+    if (gm_broker_job_shown_state(job) != GM_JOB_RUNNING && !gm_broker_job_rechecking(job)) {
+        snprintf(out, GM_WIRE_TEXT_MAX, "%s", job->text);
+        return 0;
+    }
+    const enum gm_reason stop =
+        job->loaded ? gm_broker_budget_stops(broker, job, out) : GM_REASON_NONE;
+    if (stop != GM_REASON_NONE || gm_broker_sites_left_out(broker, job, out))
+        return waits | gm_reason_bit(stop);
+    if (broker->paused[0] == '\0')
+        return work_tell(broker, job, mono_ms, out) ? waits : 0;
+    snprintf(out, GM_WIRE_TEXT_MAX, GM_JOB_PAUSED_TEXT "%.400s", broker->paused);
+    return waits;
 }
 
 /* Workers that cannot be asked for tiles of their outputs. */
@@ -331,11 +367,11 @@ static void setback_append(const struct gm_broker_job *job, char out[static GM_W
         snprintf(out + length, GM_WIRE_TEXT_MAX - length, "; %s", gm_broker_setback_why(job));
 }
 
-void gm_broker_job_text(const struct gm_broker *broker, const struct gm_broker_job *job,
-                        uint64_t mono_ms, char out[static GM_WIRE_TEXT_MAX])
+uint64_t gm_broker_job_text(const struct gm_broker *broker, const struct gm_broker_job *job,
+                            uint64_t mono_ms, char out[static GM_WIRE_TEXT_MAX])
 {
-    standing_text(broker, job, mono_ms, out);
-    gm_broker_recheck_tell(broker, job, out);
+    uint64_t reasons = standing_text(broker, job, mono_ms, out);
+    reasons |= gm_reason_bit(gm_broker_recheck_tell(broker, job, out));
     evaluation_append(job, out);
     empty_rounds_append(job, out);
     gm_broker_restore_tell(job, broker->config.currency, out);
@@ -352,4 +388,5 @@ void gm_broker_job_text(const struct gm_broker *broker, const struct gm_broker_j
     size_t length = strlen(out);
     length = length < room ? length : room;
     memcpy(out + length, more, strlen(more) + 1);
+    return reasons;
 }

@@ -14,6 +14,7 @@
 #include "broker/verify/kept_results.h"
 #include "broker/verify/result.h"
 #include "broker/verify/unanswered.h"
+#include "message/reasons.h"
 
 enum {
     REREAD_MS = 60000,      /* between attempts to decode a recipe or program that is damaged */
@@ -85,7 +86,8 @@ void gm_broker_missing_text(const struct gm_broker *broker, const struct gm_brok
     const struct gm_broker_kept *kept = fallback_find(broker, job);
     (void)snprintf(
         out, GM_WIRE_TEXT_MAX,
-        "paused: " GM_JOB_MISSING_TEXT " %.220s. The job goes on by itself once the operator has "
+        GM_JOB_PAUSED_TEXT GM_JOB_MISSING_TEXT
+        " %.220s. The job goes on by itself once the operator has "
         "put the blobs back. Or run the same submit again: it continues this job from step %u%s, "
         "and you do not pay twice",
         job->failure, kept != NULL ? kept->step : 0,

@@ -11,6 +11,7 @@
 #include "broker/schedule/share.h"
 #include "broker/state/members.h"
 #include "broker/state/table.h"
+#include "message/reasons.h"
 
 enum {
     POOL_JOBS_PART = 8,   /* of the broker's places, for all unfunded keys together */
@@ -195,7 +196,7 @@ bool gm_broker_jobs_exceed(const struct gm_broker *broker, const struct gm_broke
         pooled += job->buyer->unfunded;
     }
     const uint64_t most = own >= quota.jobs ? quota.jobs : pool_jobs(config);
-    (void)snprintf(limit, sizeof limit, "%llu running job%s", (unsigned long long)most,
+    (void)snprintf(limit, sizeof limit, "%llu" GM_WIRE_JOB_QUOTA "%s", (unsigned long long)most,
                    gm_text_s(most));
     if (own >= quota.jobs)
         return key_exceeds(broker, GM_REFUSED, limit, quota.jobs < config->quotas.jobs, out);

@@ -49,7 +49,8 @@ bool gm_broker_job_visible(const struct gm_broker *broker, const struct gm_broke
 const struct gm_broker_job *gm_broker_job_seen(const struct gm_broker *broker,
                                                const uint8_t bytes[static GM_ID_BYTES]);
 /* What the job does or waits for, as a sentence. */
-void gm_broker_job_text(const struct gm_broker *broker, const struct gm_broker_job *job,
-                        uint64_t mono_ms, char out[static GM_WIRE_TEXT_MAX]);
+/* Returns the same as a set of reasons. */
+uint64_t gm_broker_job_text(const struct gm_broker *broker, const struct gm_broker_job *job,
+                            uint64_t mono_ms, char out[static GM_WIRE_TEXT_MAX]);
 
 #endif

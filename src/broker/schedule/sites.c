@@ -185,6 +185,11 @@ bool gm_broker_sites_left_out(const struct gm_broker *broker, const struct gm_br
 
 /* ---- whose task ---- */
 
+bool gm_broker_site_named(const struct gm_broker_job *job, const struct gm_broker_parked *request)
+{
+    return job->loaded && set_number(job, request) > 0;
+}
+
 bool gm_broker_at_site(const struct gm_broker *broker, const struct gm_broker_job *job,
                        const struct gm_broker_parked *request)
 {

@@ -1,6 +1,5 @@
 /* Scheduling of federated learning: which task belongs to which site, and which sites a round waits
-   for. A job may have thousands, so a site finds its own without looking through them. Internal to
-   this folder. */
+   for. A job may have thousands, so a site finds its own without looking through them. */
 #ifndef GM_BROKER_SCHEDULE_SITES_H
 #define GM_BROKER_SCHEDULE_SITES_H
 
@@ -17,8 +16,10 @@ static inline bool gm_broker_is_sites(const struct gm_broker_job *job, enum gm_t
 /* The place of the job's first task from `at` on that is no site's; task_count: there is none. */
 size_t gm_broker_sites_skip(const struct gm_broker_job *job, size_t at);
 
-/* Whether some of the job's data is where the slot is; or it is a trusted worker's, and a site has
-   not come for long: then a trusted worker says that it gave nothing, and the job goes on. */
+/* Whether some of the job's data is where the slot is. */
+bool gm_broker_site_named(const struct gm_broker_job *job, const struct gm_broker_parked *request);
+/* The same; or it is a trusted worker's, and a site has not come for long: then a trusted worker
+ * says that it gave nothing, and the job goes on. */
 bool gm_broker_at_site(const struct gm_broker *broker, const struct gm_broker_job *job,
                        const struct gm_broker_parked *request);
 /* The first such task that is ready, or NULL. */

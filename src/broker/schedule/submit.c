@@ -311,7 +311,9 @@ enum gm_status gm_broker_submit(struct gm_broker *broker, const struct gm_msg_su
     struct gm_broker_excess excess;
     GM_TRY(gm_broker_buyer_get(broker, &broker->event->peer, &buyer));
     if (gm_broker_jobs_exceed(broker, buyer, &excess))
-        return gm_broker_excess_reply(broker, &excess);
+        return gm_broker_refused_because(
+            broker, excess.status == GM_REFUSED ? GM_REASON_TOO_MANY_JOBS : GM_REASON_NONE,
+            gm_broker_excess_reply(broker, &excess));
     return job_admit(broker, &id, &move, submit);
 }
 

@@ -313,7 +313,7 @@ static enum gm_status recover(struct gm_broker_runner *runner, enum gm_status st
                               struct gm_error *err)
 {
     gm_broker_outage_tell(runner, "the broker's decisions could not be stored", err);
-    if (status == GM_IO && strncmp(err->text, "postgres:", 9) == 0) /* and not a local file */
+    if (status == GM_IO && err->reason == GM_REASON_DATABASE)
         runner->database_until_ms = gm_broker_now_ms() + GM_BROKER_FULL_RETRY_MS;
     else if (status == GM_NO_SPACE || status == GM_IO)
         gm_broker_full_note(runner);

@@ -14,6 +14,14 @@ enum gm_status gm_broker_refuse(struct gm_broker *broker, enum gm_status status,
     return gm_broker_out_error(broker->out, broker->event->handle, status, 0, "%s", text);
 }
 
+enum gm_status gm_broker_refused_because(struct gm_broker *broker, enum gm_reason reason,
+                                         enum gm_status status)
+{
+    if (status == GM_OK && broker->event->handle != 0)
+        broker->out->replies[broker->out->reply_count - 1].message.error.reason = reason;
+    return status;
+}
+
 struct gm_broker_lease *gm_broker_own_lease(struct gm_broker *broker,
                                             const uint8_t id_bytes[static GM_ID_BYTES],
                                             enum gm_status *status)

@@ -7,6 +7,10 @@
 enum gm_status gm_broker_ok(struct gm_broker *broker) GM_MUST_USE;
 enum gm_status gm_broker_refuse(struct gm_broker *broker, enum gm_status status,
                                 const char *text) GM_MUST_USE;
+/* Gives the ERROR that was just written its reason. `status` is that of writing it, and is
+ * returned. */
+enum gm_status gm_broker_refused_because(struct gm_broker *broker, enum gm_reason reason,
+                                         enum gm_status status) GM_MUST_USE;
 /* The lease that the peer speaks of, if it is the peer's; else NULL, the reply is written, and
  *status says how that went. */
 struct gm_broker_lease *gm_broker_own_lease(struct gm_broker *broker,

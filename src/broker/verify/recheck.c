@@ -19,6 +19,7 @@
 #include "broker/state/table.h"
 #include "broker/verify/kept_results.h"
 #include "job/move.h"
+#include "message/reasons.h"
 
 /* ---- the begin ---- */
 
@@ -304,8 +305,9 @@ static void cost_tell(const struct gm_broker *broker, const struct gm_broker_job
                        GM_MONEY(cost.most_nano, broker->config.currency));
 }
 
-void gm_broker_recheck_tell(const struct gm_broker *broker, const struct gm_broker_job *job,
-                            char text[static GM_WIRE_TEXT_MAX])
+enum gm_reason gm_broker_recheck_tell(const struct gm_broker *broker,
+                                      const struct gm_broker_job *job,
+                                      char text[static GM_WIRE_TEXT_MAX])
 {
     const uint32_t head = gm_broker_job_head(job);
     const uint32_t stale = gm_broker_provenance_find(job, GM_BROKER_STEPS_STALE, 0, head);
@@ -316,12 +318,12 @@ void gm_broker_recheck_tell(const struct gm_broker *broker, const struct gm_brok
             (void)snprintf(text + length, GM_WIRE_TEXT_MAX - length,
                            "; a recheck replaced the weights after the job had ended: fetch them "
                            "again");
-        return;
+        return GM_REASON_NONE;
     }
+    const bool wrong = stale < head && gm_profile_is_exact(job->recipe.profile);
     if (stale < head)
         (void)snprintf(why, sizeof why, "a recheck gave other weights by %s %u%s",
-                       gm_broker_step_word(job), stale,
-                       gm_profile_is_exact(job->recipe.profile) ? GM_JOB_WRONG_TEXT : "");
+                       gm_broker_step_word(job), stale, wrong ? GM_JOB_WRONG_TEXT : "");
     else
         (void)snprintf(why, sizeof why, "%u %s%s used unverified results of a key that cheated",
                        job->doubtful_steps, gm_broker_step_word(job),
@@ -334,4 +336,5 @@ void gm_broker_recheck_tell(const struct gm_broker *broker, const struct gm_brok
         cost_tell(broker, job, then, sizeof then);
     (void)snprintf(text + length, GM_WIRE_TEXT_MAX - length, "; DOUBTFUL weights: %s; %s", why,
                    then);
+    return wrong ? GM_REASON_WEIGHTS_WRONG : GM_REASON_NONE;
 }

@@ -36,7 +36,9 @@ enum gm_status gm_broker_recheck_refuse(struct gm_broker *broker) GM_MUST_USE;
 struct gm_move;
 bool gm_broker_recheck_knows(const struct gm_broker *broker, const struct gm_move *move);
 /* Adds to a job's status text whether its weights are in doubt, and what the buyer can do. */
-void gm_broker_recheck_tell(const struct gm_broker *broker, const struct gm_broker_job *job,
-                            char text[static GM_WIRE_TEXT_MAX]);
+/* Returns GM_REASON_WEIGHTS_WRONG if it says that. */
+enum gm_reason gm_broker_recheck_tell(const struct gm_broker *broker,
+                                      const struct gm_broker_job *job,
+                                      char text[static GM_WIRE_TEXT_MAX]);
 
 #endif

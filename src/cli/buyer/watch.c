@@ -112,7 +112,7 @@ enum gm_status gm_watch_recheck(struct gm_market *market, const uint8_t id[stati
         GM_TRY(gm_job_view_get(market, id, out, err));
         if (!out->rechecking)
             return GM_OK;
-        const bool waits = strncmp(out->text, "waits for", strlen("waits for")) == 0;
+        const bool waits = gm_job_view_has(out, GM_REASON_WAITS);
         if (waits && !told)
             gm_plain_print(stderr, "%s\n", out->text);
         told = waits;

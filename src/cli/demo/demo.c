@@ -88,7 +88,7 @@ static enum gm_status lie_end(struct story *story, struct gm_error *err)
 static enum gm_status events_play(struct story *story, struct gm_error *err)
 {
     struct gm_demo *demo = &story->demo;
-    if (gm_job_view_needs_credits(&story->view)) {
+    if (gm_job_view_has(&story->view, GM_REASON_NEEDS_CREDITS)) {
         if (story->act == ACT_FIRST_HALF)
             GM_TRY(kill_begin(story, err));
         return gm_demo_budget_add(demo, story->job, story->instalment_nano, err);

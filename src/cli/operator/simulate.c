@@ -106,11 +106,12 @@ static enum gm_status jobs_read(const struct gm_args *args, struct jobs *jobs, s
     for (size_t i = 0; i < args->operand_count; i++) {
         struct gm_composed *composed = &jobs->composed[i];
         GM_TRY(job_read(gm_args_job(args, args->operands[i]), jobs->store, composed, err));
-        jobs->list[jobs->count++] = (struct gm_simulate_job){.recipe = &composed->recipe,
-                                                             .programs = &composed->programs,
-                                                             .blobs = composed->blobs,
-                                                             .blob_count = composed->blob_count,
-                                                             .store = composed->store};
+        jobs->list[jobs->count++] =
+            (struct gm_simulate_job){.recipe = &composed->recipe,
+                                     .programs = &composed->programs,
+                                     .blobs = composed->blobs,
+                                     .blob_count = composed->blob_count,
+                                     .files = gm_simulate_files_of(composed->store)};
     }
     return GM_OK;
 }

@@ -4,20 +4,13 @@
 
 enum { STAY_MS = 1000, VAIN_MAX = 6 };
 
-/* Results whose verdict is still to come included. */
 static bool is_engaged(const struct gm_runner *runner)
 {
-    struct gm_buf unsettled;
-    bool engaged = false;
-    gm_buf_init(&unsettled, SIZE_MAX);
     for (uint32_t i = 0; i < runner->config.slot_count * GM_HANDS; i++) {
-        const struct gm_worker *worker = runner->slots[i / GM_HANDS].hands[i % GM_HANDS].worker;
-        engaged = engaged || gm_worker_lease_held(worker);
-        gm_worker_unsettled(worker, &unsettled);
+        if (gm_worker_is_engaged(runner->slots[i / GM_HANDS].hands[i % GM_HANDS].worker))
+            return true;
     }
-    engaged = engaged || unsettled.size_bytes > 0 || unsettled.status != GM_OK;
-    gm_buf_fini(&unsettled);
-    return engaged;
+    return false;
 }
 
 /* Who finds nothing there either, as it may lack what the tasks need, stays longer each time. */

@@ -66,8 +66,9 @@ static enum gm_status line_ready(struct gm_partition_mail *desks, struct gm_erro
 
 /* ---- notices ---- */
 
-/* The numbers, then the text. Returns how many bytes. */
-static size_t notice_write(const struct gm_broker_notice *notice,
+/* The numbers, then the text. Returns how many bytes. A partition gets no letters from itself, so
+   their count's place holds `sites`, where older brokers do not look. */
+static size_t notice_write(const struct gm_broker_notice *notice, uint32_t desk,
                            uint8_t out[static NOTICE_BYTES + GM_BROKER_LOG_TEXT_SIZE])
 {
     const uint64_t own[OWN_NUMBERS] = {notice->jobs, notice->waiting, notice->house,
@@ -75,6 +76,7 @@ static size_t notice_write(const struct gm_broker_notice *notice,
     for (size_t i = 0; i < NOTICE_NUMBERS; i++)
         gm_store_u64(out + i * sizeof(uint64_t),
                      i < OWN_NUMBERS ? own[i] : notice->seen[i - OWN_NUMBERS]);
+    gm_store_u64(out + (OWN_NUMBERS + desk - 1) * sizeof(uint64_t), notice->sites);
     const size_t text_bytes = strlen(notice->log);
     memcpy(out + NOTICE_BYTES, notice->log, text_bytes);
     return NOTICE_BYTES + text_bytes;
@@ -100,6 +102,8 @@ static enum gm_status notice_visit(void *ctx, const struct gm_pq *pq, const void
                                         .houses = gm_load_u64(at + 24)};
     for (size_t i = 0; i < GM_BROKER_PARTITIONS_MAX; i++)
         notice->seen[i] = gm_load_u64(at + (OWN_NUMBERS + i) * sizeof(uint64_t));
+    notice->sites = notice->seen[desk - 1];
+    notice->seen[desk - 1] = 0;
     memcpy(notice->log, at + NOTICE_BYTES, bytes.size_bytes - NOTICE_BYTES);
     return GM_OK;
 }
@@ -110,7 +114,7 @@ enum gm_status gm_partition_mail_look(
 {
     uint8_t bytes[NOTICE_BYTES + GM_BROKER_LOG_TEXT_SIZE];
     GM_TRY(line_ready(desks, err));
-    const size_t size_bytes = notice_write(&notices[desks->desk - 1], bytes);
+    const size_t size_bytes = notice_write(&notices[desks->desk - 1], desks->desk, bytes);
     const struct gm_pq_value values[] = {{.number = desks->desk}, {.bytes = {bytes, size_bytes}}};
     GM_TRY(gm_pq_ask(&desks->pq, "tell", values, 2, NULL, NULL, err));
     return gm_pq_ask(&desks->pq, "hear", values, 1, notice_visit, notices, err);

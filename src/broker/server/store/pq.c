@@ -30,7 +30,8 @@ enum { LOOK_MS = 100 };  /* TLS may hold bytes back that the socket does not sho
 /* The first line says what; others, what one might look for. */
 static enum gm_status say(struct gm_error *err, enum gm_status status, const char *text)
 {
-    return gm_error_set(err, status, "postgres: %.*s", (int)strcspn(text, "\n"), text);
+    (void)gm_error_set(err, status, "postgres: %.*s", (int)strcspn(text, "\n"), text);
+    return gm_error_because(err, GM_REASON_DATABASE, status);
 }
 
 static enum gm_status line_lost(struct gm_pq *pq, struct gm_error *err)

@@ -313,7 +313,9 @@ static enum gm_status line_ready(struct store_postgres *postgres, bool *done, st
     if (status != GM_OK)
         gm_pq_close(&postgres->pq);
     if (status == GM_OK && postgres->store.diverged)
-        return gm_error_set(err, GM_IO, "postgres: it does not hold what this broker has written");
+        return gm_error_because(
+            err, GM_REASON_DATABASE,
+            gm_error_set(err, GM_IO, "postgres: it does not hold what this broker has written"));
     return status == GM_UNAVAILABLE || status == GM_NOT_FOUND ? GM_IO : status; /* it passes */
 }
 
@@ -455,7 +457,8 @@ static enum gm_status entries_write(struct store_postgres *postgres, const struc
         if (done)
             return GM_OK;
     }
-    return gm_error_set(err, GM_IO, "postgres: the connection was lost");
+    return gm_error_because(err, GM_REASON_DATABASE,
+                            gm_error_set(err, GM_IO, "postgres: the connection was lost"));
 }
 
 static enum gm_status postgres_apply(struct gm_store *store, const struct gm_entry *entries,

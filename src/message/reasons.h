@@ -1,0 +1,31 @@
+/* The reason codes of a broker's replies. Brokers without GM_FEATURE_REASONS send none, and there
+   the reasons are read from the words below. Clients without it look for the same words, so a
+   broker still writes them. No other file decides by a message's wording. */
+#ifndef GM_MESSAGE_REASONS_H
+#define GM_MESSAGE_REASONS_H
+
+#include "message/message.h"
+
+/* In ERROR. */
+#define GM_WIRE_JOB_LOST  "this job was lost"
+#define GM_WIRE_JOB_QUOTA " running job"
+/* In JOB_INFO. */
+#define GM_JOB_WAITS_TEXT   "waits for"
+#define GM_JOB_PAUSED_TEXT  "paused: "
+#define GM_JOB_CREDITS_TEXT "waits for credits"
+#define GM_JOB_PRICE_TEXT   "waits for a lower price"
+#define GM_JOB_OWNER_TEXT   "waits for its owner"
+#define GM_JOB_MISSING_TEXT "the broker is missing"
+#define GM_JOB_WRONG_TEXT   ", so these are wrong"
+
+/* A set of reasons with this one alone; that of GM_REASON_NONE is empty. */
+static inline uint64_t gm_reason_bit(enum gm_reason reason)
+{
+    return reason == GM_REASON_NONE ? 0 : UINT64_C(1) << reason;
+}
+
+/* `features` are the broker's. */
+enum gm_reason gm_message_error_reason(const struct gm_msg_error *error, uint64_t features);
+uint64_t gm_message_job_reasons(const struct gm_msg_job_info *info, uint64_t features);
+
+#endif

@@ -1,0 +1,83 @@
+/* Labs for DiLoCo, whose recipes are composed from a job file as `submit` does it. */
+#include "gm_test.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/scratch.h"
+#include "lab.h"
+#include "train/compose.h"
+
+enum { PATH_SIZE = 1024 };
+
+#define MUST(call) cr_assert_eq(call, GM_OK, "%s: %s", #call, err.text)
+
+static void file_write(char path[static PATH_SIZE], const char *folder, const char *name,
+                       const char *text)
+{
+    const struct gm_bytes bytes = {(const uint8_t *)text, strlen(text)};
+    FILE *file;
+    (void)snprintf(path, PATH_SIZE, "%s/%s", folder, name);
+    cr_assert_not_null(file = fopen(path, "w"));
+    cr_assert_eq(fwrite(bytes.data, 1, bytes.size_bytes, file), bytes.size_bytes);
+    cr_assert_eq(fclose(file), 0);
+}
+
+static void job_compose(const struct gm_lab_rounds *given, const char *folder,
+                        struct gm_blob_store *store, struct gm_composed *out)
+{
+    static char data[4000];
+    struct gm_error err = {.text = ""};
+    char path[PATH_SIZE], rounds[128] = "", job[1024];
+    memset(data, 'x', sizeof data - 1);
+    file_write(path, folder, "text.txt", data);
+    file_write(path, folder, "config.json",
+               "{\"model_type\": \"gpt2\", \"vocab_size\": 256, \"n_positions\": 8,"
+               " \"n_embd\": 16, \"n_layer\": 1, \"n_head\": 1}");
+    if (!given->ordinary)
+        (void)snprintf(rounds, sizeof rounds,
+                       "\"diloco\": {\"replicas\": %u, \"inner_steps\": %u},", given->replicas,
+                       given->inner_steps);
+    (void)snprintf(job, sizeof job,
+                   "{\"name\": \"rounds\", \"model\": {\"config\": \"config.json\"},"
+                   " \"data\": {\"kind\": \"bytes\", \"path\": \"text.txt\", \"validation\": %s},"
+                   " \"verify\": {%s}, \"train\": {%s %s \"steps\": %u, \"batch\": %u, \"seq\": 8,"
+                   " \"shards\": %u, \"dropout\": 0, \"eval_every\": %u, \"eval_batches\": 1,"
+                   " \"optimizer\": {\"name\": \"sgd\", \"lr\": 1}}}",
+                   given->evaluates ? "0.2" : "0", given->verify == NULL ? "" : given->verify,
+                   rounds, given->train == NULL ? "" : given->train, given->steps,
+                   2 * given->replicas, 2 * given->replicas, given->inner_steps);
+    file_write(path, folder, "job.json", job);
+    MUST(gm_compose(path, GM_COMPOSE_OUTLINE, store, out, &err));
+}
+
+static void blob_copy(struct gm_lab *lab, struct gm_blob_store *store, const struct gm_hash *root)
+{
+    uint64_t size_bytes = 0;
+    cr_assert(gm_blob_store_has(store, root, &size_bytes));
+    uint8_t *bytes = malloc(size_bytes);
+    cr_assert_eq(gm_blob_store_read(store, root, 0, bytes, size_bytes, NULL), GM_OK);
+    (void)gm_lab_file_add(lab, (struct gm_bytes){bytes, size_bytes});
+    free(bytes);
+}
+
+void gm_lab_rounds_init(struct gm_lab *lab, const struct gm_lab_rounds *rounds)
+{
+    struct gm_error err = {.text = ""};
+    struct gm_blob_store *store;
+    struct gm_composed composed;
+    char *folder;
+    *lab = (struct gm_lab){.options.diverge_step = UINT32_MAX};
+    MUST(gm_scratch_make(&folder, &err));
+    MUST(gm_blob_store_open(folder, 0, &store, &err));
+    job_compose(rounds, folder, store, &composed);
+    for (size_t i = 0; i < composed.blob_count; i++)
+        blob_copy(lab, store, &composed.blobs[i]);
+    lab->recipe = composed.recipe; /* it has no arrays of its own */
+    lab->recipe.seed += rounds->seed;
+    gm_lab_recipe_add(lab);
+    gm_composed_fini(&composed);
+    gm_blob_store_close(store);
+    gm_scratch_remove(folder);
+}
