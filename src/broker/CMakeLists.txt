@@ -18,11 +18,11 @@ gm_library(NAME gm_broker FOLDER broker
           segment/choice.c segment/commit.c segment/deadline.c segment/diloco_plan.c segment/diloco_settle.c
           segment/plan.c segment/query.c segment/replay.c segment/settle.c
           state/segments.c state/codec.c state/decisions.c state/drift.c state/escrow.c state/invariant.c state/list.c
-          state/mark.c state/proven.c state/query.c state/reply.c state/table.c state/job_index.c state/table_job.c
+          state/mark.c state/proven.c state/query.c state/records.c state/reply.c state/table.c state/job_index.c state/table_job.c
           state/members.c
           state/tokens.c state/doubt.c state/provenance.c state/uploads.c
           verify/audit.c verify/ban.c verify/compare.c verify/kept_results.c verify/policy.c
           verify/prove.c verify/prove_again.c verify/recheck.c
-          verify/result.c verify/trust.c verify/unanswered.c
+          verify/result.c state/trust.c verify/unanswered.c
   DEPENDS gm_base gm_trust gm_log gm_core gm_job gm_proof gm_segment gm_message)
 add_subdirectory(server)

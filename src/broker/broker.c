@@ -42,12 +42,12 @@
 #include "broker/state/query.h"
 #include "broker/state/reply.h"
 #include "broker/state/table.h"
+#include "broker/state/trust.h"
 #include "broker/verify/audit.h"
 #include "broker/verify/kept_results.h"
 #include "broker/verify/prove.h"
 #include "broker/verify/recheck.h"
 #include "broker/verify/result.h"
-#include "broker/verify/trust.h"
 #include "broker/verify/unanswered.h"
 
 enum { PEERS_MAX = 4096 };

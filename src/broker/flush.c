@@ -7,6 +7,7 @@
 #include "broker/state/invariant.h"
 #include "broker/state/provenance.h"
 #include "broker/state/query.h"
+#include "broker/state/records.h"
 #include "broker/state/table.h"
 
 struct flush {
@@ -35,12 +36,12 @@ static enum gm_status part_put(struct flush *f, const struct gm_broker_mark *mar
     const struct gm_broker_past *past = mark->object;
     switch (mark->kind) {
     case GM_ENTRY_STATE:
-        gm_broker_kept_encode(kept, &f->value);
+        gm_schema_put(gm_broker_kept_fields, kept, &f->value);
         return put(f, gm_broker_kept_key(&job->id, kept->step), NULL);
     case GM_ENTRY_TASK:
         if (!gm_broker_task_stored(task))
             return GM_OK;
-        gm_broker_task_encode(task, &f->value);
+        gm_schema_put(gm_broker_task_fields, task, &f->value);
         return put(f, gm_broker_task_key(&job->id, task->id),
                    gm_broker_task_broken(f->broker, job, task));
     case GM_ENTRY_PROVENANCE:
@@ -49,7 +50,7 @@ static enum gm_status part_put(struct flush *f, const struct gm_broker_mark *mar
                    gm_broker_provenance_broken(f->broker, mark->object));
     default:
         assert(mark->kind == GM_ENTRY_PAST);
-        gm_broker_past_encode(past, &f->value);
+        gm_schema_put(gm_broker_past_fields, past, &f->value);
         return put(f, gm_broker_past_key(&job->id, past->id), NULL);
     }
 }
@@ -67,27 +68,27 @@ static enum gm_status object_put(struct flush *f, const struct gm_broker_mark *m
         gm_broker_lease_encode(lease, &f->value);
         return put(f, gm_broker_lease_key(&lease->id), gm_broker_lease_broken(f->broker, lease));
     case GM_ENTRY_KEY:
-        gm_broker_worker_encode(worker, &f->value);
+        gm_schema_put(gm_broker_worker_fields, worker, &f->value);
         return put(f, gm_broker_worker_key(&worker->key),
                    gm_broker_worker_broken(f->broker, worker));
     case GM_ENTRY_USAGE:
         gm_broker_buyer_encode(mark->object, &f->value);
         return put(f, gm_broker_buyer_key(mark->object), NULL);
     case GM_ENTRY_STAGE:
-        gm_broker_staged_encode(mark->object, &f->value);
+        gm_schema_put(gm_broker_staged_fields, mark->object, &f->value);
         return put(f, gm_broker_staged_key(mark->object), NULL);
     case GM_ENTRY_ACCOUNT:
-        gm_broker_account_encode(account, &f->value);
+        gm_schema_put(gm_broker_account_fields, account, &f->value);
         return put(f, gm_broker_account_key(&account->row.account),
                    gm_broker_account_broken(account));
     case GM_ENTRY_LOT:
-        gm_broker_lot_encode(mark->object, &f->value);
+        gm_schema_put(gm_broker_lot_fields, mark->object, &f->value);
         return put(f, gm_broker_lot_key(mark->object), NULL);
     case GM_ENTRY_DEBT:
-        gm_broker_debt_encode(mark->object, &f->value);
+        gm_schema_put(gm_broker_debt_fields, mark->object, &f->value);
         return put(f, gm_broker_debt_key(mark->object), NULL);
     case GM_ENTRY_ORDER:
-        gm_broker_order_encode(order, &f->value);
+        gm_schema_put(gm_broker_order_fields, order, &f->value);
         return put(f, gm_broker_order_key(order->number), NULL);
     default:
         return part_put(f, mark);
@@ -99,11 +100,12 @@ static enum gm_status object_put(struct flush *f, const struct gm_broker_mark *m
 static enum gm_status job_put(struct flush *f, const struct gm_broker_job *job, bool all)
 {
     if (all || job->dirty) {
-        gm_broker_job_encode(job, &f->value);
+        gm_schema_put(gm_broker_job_fields, job, &f->value);
         GM_TRY(put(f, gm_broker_job_key(&job->id), gm_broker_job_broken(job)));
     }
     for (uint32_t i = all ? 0 : job->curve_fresh; i < gm_broker_loss_curve_blocks(job); i++) {
-        gm_broker_bytes_encode(gm_broker_loss_curve_block(job, i), &f->value);
+        const struct gm_bytes block = gm_broker_loss_curve_block(job, i);
+        gm_schema_put(gm_broker_bytes_fields, &block, &f->value);
         GM_TRY(put(f, gm_broker_loss_curve_key(&job->id, i), NULL));
     }
     return GM_OK;
@@ -129,7 +131,7 @@ static enum gm_status few_put(struct flush *f, bool all)
         const struct gm_broker_partition *desk = &broker->desks[i];
         if (!desk->dirty && (!all || desk->sent + desk->seen == 0))
             continue;
-        gm_broker_partition_encode(desk, &f->value);
+        gm_schema_put(gm_broker_partition_fields, desk, &f->value);
         GM_TRY(put(f, gm_broker_partition_key(i + 1), NULL));
     }
     if (!broker->book.dirty && (!all || broker->book.next == 0))

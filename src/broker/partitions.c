@@ -9,10 +9,11 @@
 #include "broker/members/records.h"
 #include "broker/schedule/sites.h"
 #include "broker/state/codec.h"
+#include "broker/state/query.h"
 #include "broker/state/table.h"
 #include "broker/verify/result.h"
 #include "log/leaf.h"
-#include "trust/cbor.h"
+#include "trust/schema.h"
 
 enum {
     GATHER_MS = 5000,   /* that the others have to answer */
@@ -37,6 +38,14 @@ struct letter {
     struct gm_bytes why; /* BAN: the reason; MEMBER: the entry's value */
 };
 
+static const struct gm_schema_field letter_fields[] = {
+    GM_SCHEMA_FIELD(struct letter, 0, kind, &gm_schema_uint),
+    GM_SCHEMA_FIELD(struct letter, 1, key, &gm_schema_bytes),
+    GM_SCHEMA_FIELD(struct letter, 2, nano, &gm_schema_uint),
+    GM_SCHEMA_FIELD(struct letter, 3, why, &gm_schema_view),
+    GM_SCHEMA_END,
+};
+
 static bool is_there(const struct gm_broker *broker, uint32_t desk)
 {
     return desk != broker->config.desk && broker->desks[desk - 1].notice.there;
@@ -50,15 +59,7 @@ static enum gm_status letter_send(struct gm_broker *broker, uint32_t desk,
     struct gm_broker_partition *to = &broker->desks[desk - 1];
     struct gm_buf value;
     gm_buf_init(&value, LETTER_BYTES);
-    gm_cbor_put_map(&value, 4);
-    gm_cbor_put_u64(&value, 0);
-    gm_cbor_put_u64(&value, letter->kind);
-    gm_cbor_put_u64(&value, 1);
-    gm_cbor_put_bytes(&value, letter->key.bytes, GM_KEY_SIZE);
-    gm_cbor_put_u64(&value, 2);
-    gm_cbor_put_u64(&value, letter->nano);
-    gm_cbor_put_u64(&value, 3);
-    gm_cbor_put_bytes(&value, letter->why.data, letter->why.size_bytes);
+    gm_schema_put(letter_fields, letter, &value);
     enum gm_status status = value.status;
     if (status == GM_OK)
         status = gm_broker_out_put(broker->out, gm_broker_letter_key(desk, ++to->sent),
@@ -68,42 +69,14 @@ static enum gm_status letter_send(struct gm_broker *broker, uint32_t desk,
     return status == GM_OK ? gm_broker_ledger_revise(broker) : status;
 }
 
+/* A newer release may have added further keys. */
 static enum gm_status letter_read(struct gm_bytes bytes, struct letter *out)
 {
     struct gm_cbor_reader r;
-    struct gm_bytes key, text;
-    uint64_t kind;
     gm_cbor_reader_init(&r, bytes, NULL);
     GM_TRY(gm_cbor_map_begin(&r, "letter", NULL));
-    GM_TRY(gm_cbor_map_key(&r, 0, "kind"));
-    GM_TRY(gm_cbor_read_u64(&r, "kind", &kind));
-    GM_TRY(gm_cbor_map_key(&r, 1, "key"));
-    GM_TRY(gm_cbor_read_bytes(&r, "key", &key));
-    GM_TRY(gm_cbor_map_key(&r, 2, "credits"));
-    GM_TRY(gm_cbor_read_u64(&r, "credits", &out->nano));
-    GM_TRY(gm_cbor_map_key(&r, 3, "why"));
-    GM_TRY(gm_cbor_read_bytes(&r, "why", &text));
-    if (key.size_bytes != GM_KEY_SIZE || text.size_bytes >= GM_WIRE_TEXT_MAX)
-        return GM_INVALID;
-    out->kind = (enum letter_kind)kind;
-    memcpy(out->key.bytes, key.data, GM_KEY_SIZE);
-    out->why = text;
-    return GM_OK;
-}
-
-enum gm_status gm_broker_partition_load(struct gm_broker *broker, const struct gm_entry_key *key,
-                                        struct gm_cbor_reader *r)
-{
-    const uint64_t number = gm_broker_key_number(key, 0);
-    if (key->size_bytes != sizeof(uint32_t) || number == 0 || number > GM_BROKER_PARTITIONS_MAX)
-        return gm_error_set(r->err, GM_INVALID, "partition %u", (unsigned)number);
-    struct gm_broker_partition *desk = &broker->desks[number - 1];
-    GM_TRY(gm_cbor_map_key(r, 0, "sent"));
-    GM_TRY(gm_cbor_read_u64(r, "sent", &desk->sent));
-    GM_TRY(gm_cbor_map_key(r, 1, "gone"));
-    GM_TRY(gm_cbor_read_u64(r, "gone", &desk->gone));
-    GM_TRY(gm_cbor_map_key(r, 2, "seen"));
-    return gm_cbor_read_u64(r, "seen", &desk->seen);
+    GM_TRY(gm_schema_pairs_read(letter_fields, out, &r));
+    return out->why.size_bytes < GM_WIRE_TEXT_MAX ? GM_OK : GM_INVALID;
 }
 
 /* ---- credits ---- */
@@ -391,6 +364,8 @@ void gm_broker_notice_make(struct gm_broker *broker, uint64_t mono_ms, struct gm
             wants.house += (ready && task->id.kind != GM_TASK_GRADIENT) || replay_waits(task);
         }
     }
+    for (size_t i = 0; i < broker->lease_count; i++) /* their keys' escrow waits for a rerun */
+        wants.house += gm_broker_unanswered(broker->leases[i]);
     wants.house += out->sites > 0; /* it stands in for a site that does not come */
     for (size_t i = 0; i < broker->parked_count; i++) {
         uint64_t *want = broker->parked[i].house ? &wants.house : &wants.workers;

@@ -11,10 +11,6 @@
 
 #include "broker/state/state.h"
 
-struct gm_cbor_reader;
-enum gm_status gm_broker_partition_load(struct gm_broker *broker, const struct gm_entry_key *key,
-                                        struct gm_cbor_reader *r) GM_MUST_USE;
-
 /* The event's letter and notices. */
 enum gm_status gm_broker_letter_take(struct gm_broker *broker) GM_MUST_USE;
 enum gm_status gm_broker_notices_take(struct gm_broker *broker) GM_MUST_USE;

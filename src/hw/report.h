@@ -62,7 +62,7 @@ enum gm_report_token {
 struct gm_report_proof {
     uint32_t device;      /* which of the report's */
     uint32_t size, steps; /* of the chain (proof/capacity.h) */
-    uint16_t token_sizes[GM_REPORT_TOKEN_COUNT];
+    uint32_t token_sizes[GM_REPORT_TOKEN_COUNT];
     uint8_t tokens[GM_REPORT_TOKEN_COUNT][GM_TOKEN_BYTES_MAX];
 };
 

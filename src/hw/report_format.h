@@ -2,6 +2,7 @@
 #ifndef GM_HW_REPORT_FORMAT_H
 #define GM_HW_REPORT_FORMAT_H
 
+#include "trust/schema.h"
 #include "trust/token_claims.h"
 
 #define GM_REPORT_TYP     "application/gradmill-bench+cwt"
@@ -9,39 +10,9 @@
 
 enum { GM_REPORT_CLAIM = -65546 };
 
-enum {
-    GM_REPORT_DURATION = 1,
-    GM_REPORT_SYSTEM,
-    GM_REPORT_QUICK,
-    GM_REPORT_TOPOLOGY,
-    GM_REPORT_FIGURES,
-    GM_REPORT_DEVICES,
-    GM_REPORT_PROOFS,
-};
+extern const struct gm_schema_field gm_report_fields[]; /* of a struct gm_report, in that claim */
 
-enum {
-    GM_REPORT_DEVICE_LABEL = 1,
-    GM_REPORT_DEVICE_ID,
-    GM_REPORT_DEVICE_BACKEND,
-    GM_REPORT_DEVICE_NAME,
-    GM_REPORT_DEVICE_DRIVER,
-    GM_REPORT_DEVICE_PCI,
-    GM_REPORT_DEVICE_MEMORY,
-    GM_REPORT_DEVICE_UNITS,
-    GM_REPORT_DEVICE_CPU_AGAIN,
-    GM_REPORT_DEVICE_PROFILES,
-    GM_REPORT_DEVICE_REASON,
-    GM_REPORT_DEVICE_FIGURES,
-    GM_REPORT_DEVICE_SUSTAINED,
-};
-
-enum {
-    GM_REPORT_RUN_PROFILE = 1,
-    GM_REPORT_RUN_NAME,
-    GM_REPORT_RUN_FLOPS,
-    GM_REPORT_RUN_TIMES,
-    GM_REPORT_RUN_SOURCE,
-    GM_REPORT_RUN_READINGS,
-};
+enum gm_status gm_report_text_read(struct gm_cbor_reader *r, const char *name, char *out,
+                                   size_t size_bytes) GM_MUST_USE;
 
 #endif

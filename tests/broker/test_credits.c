@@ -6,7 +6,7 @@
 
 #include "broker/billing/ledger.h"
 #include "broker/server/store/ledger_replica.h"
-#include "broker/verify/trust.h"
+#include "broker/state/trust.h"
 #include "job/cost.h"
 #include "story.h"
 #include "trust/audit_seed.h"

@@ -8,6 +8,7 @@
 #include "broker/state/codec.h"
 #include "broker/state/escrow.h"
 #include "broker/state/invariant.h"
+#include "broker/state/records.h"
 #include "broker/state/table.h"
 #include "story.h"
 
@@ -225,7 +226,7 @@ Test(invariant, pay_that_came_to_a_banned_key_is_voided_when_it_is_loaded)
     story_init(&story, 0);
     worker.key = story.desk.keys[GM_DESK_OTHER].public_key;
     gm_buf_init(&value, GM_ENTRY_VALUE_MAX);
-    gm_broker_worker_encode(&worker, &value);
+    gm_schema_put(gm_broker_worker_fields, &worker, &value);
     struct gm_entry entry = {.key = gm_broker_worker_key(&worker.key),
                              .value = gm_buf_view(&value)};
     cr_assert_eq(gm_store_apply(story.desk.store, &entry, 1, NULL), GM_OK);

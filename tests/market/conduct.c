@@ -1,6 +1,6 @@
 /* How the simulated workers of a story behave, and what befalls them. */
 #include "broker/state/query.h"
-#include "broker/verify/trust.h"
+#include "broker/state/trust.h"
 #include "sim_state.h"
 
 enum { SLEEP_MS = 30000, SLOW_TIMES = 8, SICK_TAINT = 2000, RESTART_PPM = 200000 };

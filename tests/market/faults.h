@@ -130,6 +130,7 @@ struct gm_faults_lease {
     uint64_t granted, due_ms, heard_ms;
     bool late; /* the worker missed its heartbeats or its deadline, or gave the lease back */
     bool lied;
+    bool claims_nan; /* its worker said that a step diverges */
     uint32_t pay_count;
     uint64_t pay_nano;
 };

@@ -5,6 +5,7 @@
 
 #include "faults.h"
 #include "job/cost.h"
+#include "trust/attestation.h"
 #include "trust/sha256.h"
 #include "trust/token_lease.h"
 
@@ -196,6 +197,9 @@ static void result_observe(struct gm_faults *faults, const struct gm_message *re
     if (reply->type == GM_MESSAGE_COMMITTED)
         commit_observe(faults, lease, &request->commit, &reply->committed);
     if (request->type == GM_MESSAGE_ATTEST && reply->type == GM_MESSAGE_RECEIPT) {
+        struct gm_attestation said;
+        lease->claims_nan = gm_attestation_open(&said, request->attest.token, NULL) == GM_OK &&
+                            said.work.status == GM_WORK_DIVERGED;
         struct gm_hash root = {{0}};
         if (request->attest.roots.size_bytes > 0)
             memcpy(root.bytes, request->attest.roots.data, GM_HASH_SIZE);
@@ -359,7 +363,8 @@ static void mark_check(struct gm_faults *faults, size_t job, bool suspected)
     for (size_t i = 0; i < faults->lease_count; i++) {
         const struct gm_faults_lease *lease = &faults->leases[i];
         /* A replay that differs is reason enough, before anybody is convicted. */
-        suspected |= lease->job == job && lease->purpose != 0 && lease->lied;
+        suspected |= lease->job == job && lease->purpose != 0 &&
+                     (lease->lied || (lease->claims_nan && lease->holder->liar));
         touched |= lease->job == job && lease->holder->liar &&
                    noted(faults, lease, GM_FAULTS_ATTESTED, true) != 0;
     }

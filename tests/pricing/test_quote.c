@@ -56,7 +56,7 @@ static struct gm_hash put(enum gm_report_token which, enum gm_status signing)
     const struct gm_hash hash = gm_token_hash(gm_buf_view(&token));
     cr_assert_eq(signing, GM_OK);
     memcpy(proof->tokens[which], token.data, token.size_bytes);
-    proof->token_sizes[which] = (uint16_t)token.size_bytes;
+    proof->token_sizes[which] = (uint32_t)token.size_bytes;
     token.size_bytes = 0;
     return hash;
 }

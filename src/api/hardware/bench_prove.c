@@ -51,7 +51,7 @@ static void token_keep(void *ctx, struct gm_bytes token)
     if (place < 0 || proof->token_sizes[place] != 0)
         return;
     memcpy(proof->tokens[place], token.data, token.size_bytes);
-    proof->token_sizes[place] = (uint16_t)token.size_bytes;
+    proof->token_sizes[place] = (uint32_t)token.size_bytes;
 }
 
 static struct gm_bytes token_get(const struct prover *p, enum gm_report_token which)

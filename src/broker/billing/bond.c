@@ -14,6 +14,7 @@
 #include "broker/billing/request.h"
 #include "broker/state/codec.h"
 #include "broker/state/list.h"
+#include "broker/state/records.h"
 #include "broker/state/reply.h"
 #include "broker/state/table.h"
 
@@ -191,10 +192,7 @@ enum gm_status gm_broker_debt_load(struct gm_broker *broker, const struct gm_ent
     memcpy(liar.bytes, key->bytes, GM_KEY_SIZE);
     const struct gm_broker_id job = gm_broker_id_of(key->bytes + GM_KEY_SIZE);
     GM_TRY(gm_broker_debt_add(broker, &liar, &job, &debt));
-    GM_TRY(gm_cbor_map_key(r, 0, "owed"));
-    GM_TRY(gm_cbor_read_u64_max(r, "owed", INT64_MAX, &debt->nano));
-    GM_TRY(gm_cbor_map_key(r, 1, "owner"));
-    return gm_cbor_read_exact(r, "owner", debt->owner.bytes, GM_KEY_SIZE);
+    return gm_schema_pairs_read(gm_broker_debt_fields, debt, r);
 }
 
 void gm_broker_bond_freeze(const struct gm_broker *broker, struct gm_broker_worker *worker)

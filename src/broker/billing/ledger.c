@@ -8,6 +8,7 @@
 #include "broker/state/codec.h"
 #include "broker/state/list.h"
 #include "broker/state/query.h"
+#include "broker/state/records.h"
 #include "broker/state/table.h"
 #include "log/leaf.h"
 #include "trust/cbor.h"
@@ -286,8 +287,7 @@ enum gm_status gm_broker_order_load(struct gm_broker *broker, const struct gm_en
     if (key->size_bytes != sizeof(uint64_t))
         return gm_error_set(r->err, GM_INVALID, "a request's key of %u bytes", key->size_bytes);
     GM_TRY(order_add(broker, gm_broker_key_number(key, 0), &order));
-    GM_TRY(gm_cbor_map_key(r, 0, "request"));
-    return gm_cbor_read_exact(r, "request", order->request.bytes, GM_ID_BYTES);
+    return gm_schema_pairs_read(gm_broker_order_fields, order, r);
 }
 
 enum gm_status gm_broker_order_note(struct gm_broker *broker,

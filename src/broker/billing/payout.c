@@ -229,20 +229,3 @@ enum gm_status gm_broker_settle(struct gm_broker *broker, const struct gm_msg_se
     reply.settled.rows = (struct gm_bytes){rows, count * GM_SETTLED_BYTES};
     return gm_broker_out_reply(broker->out, broker->event->handle, &reply);
 }
-
-enum gm_status gm_broker_payouts_read(struct gm_broker_worker *worker, struct gm_cbor_reader *r)
-{
-    uint64_t count;
-    GM_TRY(gm_cbor_array_begin(r, "payouts", &count));
-    if (count % 4 != 0 || count / 4 > GM_BROKER_PAYOUTS_MAX)
-        return gm_error_set(r->err, GM_INVALID, "payouts: %llu parts", (unsigned long long)count);
-    worker->payout_count = (size_t)count / 4;
-    for (size_t i = 0; i < worker->payout_count; i++) {
-        struct gm_broker_payout *payout = &worker->payouts[i];
-        GM_TRY(gm_cbor_read_u64(r, "payout day", &payout->from_day));
-        GM_TRY(gm_cbor_read_u64(r, "payout chain", &payout->chain));
-        GM_TRY(gm_cbor_read_exact(r, "payout address", payout->address, sizeof payout->address));
-        GM_TRY(gm_cbor_read_u64(r, "payout due", &payout->due_nano));
-    }
-    return gm_cbor_end(r);
-}

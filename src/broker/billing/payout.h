@@ -20,8 +20,4 @@ void gm_broker_payout_add(struct gm_broker_worker *worker, uint64_t day, uint64_
 void gm_broker_payout_tell(const struct gm_broker_worker *worker, const char *currency, char *text,
                            size_t size_bytes);
 
-/* For loading: the list that a stored worker has. */
-enum gm_status gm_broker_payouts_read(struct gm_broker_worker *worker,
-                                      struct gm_cbor_reader *r) GM_MUST_USE;
-
 #endif

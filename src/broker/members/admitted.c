@@ -66,15 +66,6 @@ enum gm_status gm_broker_admitted_ask(struct gm_broker *broker,
     return refused ? GM_OK : gm_broker_out_reply(broker->out, broker->event->handle, &reply);
 }
 
-enum gm_status gm_broker_admitted_read(struct gm_broker_job *job, struct gm_cbor_reader *r)
-{
-    struct gm_bytes workers;
-    if (!gm_cbor_map_try_key(r, 16))
-        return GM_OK;
-    GM_TRY(gm_cbor_read_bytes(r, "workers", &workers));
-    return gm_broker_text_set(&job->workers, workers);
-}
-
 static bool is_present(const struct gm_broker *broker, const struct gm_broker_peer *peer)
 {
     for (uint32_t slot = 0; slot < GM_SLOTS_MAX; slot++) {

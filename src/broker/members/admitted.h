@@ -12,9 +12,6 @@ enum gm_status gm_broker_admitted_resolve(struct gm_broker *broker, struct gm_by
 enum gm_status gm_broker_admitted_ask(struct gm_broker *broker,
                                       const struct gm_msg_admitted_ask *ask) GM_MUST_USE;
 /* Of a job's entry, where it may be absent. */
-struct gm_cbor_reader;
-enum gm_status gm_broker_admitted_read(struct gm_broker_job *job,
-                                       struct gm_cbor_reader *r) GM_MUST_USE;
 /* For explain: a sentence about a restricted job. False: the job is not restricted. */
 bool gm_broker_admitted_text(const struct gm_broker *broker, const struct gm_broker_job *job,
                              char out[static GM_WIRE_TEXT_MAX]);

@@ -7,7 +7,7 @@
 #include "broker/members/expel.h"
 #include "broker/partitions.h"
 #include "broker/state/list.h"
-#include "trust/cbor.h"
+#include "trust/schema.h"
 
 /* All three kinds are stored as {0: version, 1: name, 2: groups, 3: [numbers]}. The version comes
    first, so that two stores can be merged without knowing the rest. */
@@ -16,36 +16,45 @@ struct record {
     enum gm_entry_kind kind;
     const uint8_t *key; /* GM_KEY_SIZE bytes; NULL: none */
     uint64_t version;
-    const char *name, *groups;
     uint64_t numbers[NUMBERS];
+    char name[GM_MEMBER_NAME_SIZE], groups[GM_MEMBER_GROUPS_SIZE];
 };
+
+static const struct gm_schema_field record_fields[] = {
+    GM_SCHEMA_FIELD(struct record, 0, version, &gm_schema_uint, .max = INT64_MAX),
+    GM_SCHEMA_FIELD(struct record, 1, name, &gm_schema_text),
+    GM_SCHEMA_FIELD(struct record, 2, groups, &gm_schema_text),
+    GM_SCHEMA_FIELD(struct record, 3, numbers, &gm_schema_uints),
+    GM_SCHEMA_END,
+};
+
+static struct record record_name(struct record record, const char *name, const char *groups)
+{
+    memcpy(record.name, name, sizeof record.name);
+    memcpy(record.groups, groups, sizeof record.groups);
+    return record;
+}
 
 static struct record member_record(const struct gm_broker_member *m)
 {
-    return (struct record){GM_ENTRY_MEMBER,
-                           m->key.bytes,
-                           m->version,
-                           m->name,
-                           m->groups,
-                           {m->roles, m->banned, m->removed, m->weight, m->jobs_max,
-                            m->stage_bytes_max, m->requests_per_s, m->joined_unix_ms,
-                            m->decided_version}};
+    const struct record record = {GM_ENTRY_MEMBER, m->key.bytes, m->version,
+                                  .numbers = {m->roles, m->banned, m->removed, m->weight,
+                                              m->jobs_max, m->stage_bytes_max, m->requests_per_s,
+                                              m->joined_unix_ms, m->decided_version}};
+    return record_name(record, m->name, m->groups);
 }
 
 static struct record invitation_record(const struct gm_broker_invitation *i)
 {
-    return (struct record){
-        GM_ENTRY_INVITATION,
-        i->id.bytes,
-        i->version,
-        i->name,
-        i->groups,
-        {i->roles, i->uses, i->used, i->expires_unix_ms, i->revoked, i->first_version}};
+    const struct record record = {
+        GM_ENTRY_INVITATION, i->id.bytes, i->version,
+        .numbers = {i->roles, i->uses, i->used, i->expires_unix_ms, i->revoked, i->first_version}};
+    return record_name(record, i->name, i->groups);
 }
 
 static struct record access_record(const struct gm_broker_stored_access *a)
 {
-    return (struct record){GM_ENTRY_ACCESS, NULL, a->version, "", "", {a->closed, a->desks}};
+    return (struct record){GM_ENTRY_ACCESS, NULL, a->version, .numbers = {a->closed, a->desks}};
 }
 
 static enum gm_status record_put(struct gm_broker_out *out, struct record record)
@@ -55,17 +64,7 @@ static enum gm_status record_put(struct gm_broker_out *out, struct record record
     if (record.key != NULL)
         memcpy(key.bytes, record.key, key.size_bytes = GM_KEY_SIZE);
     gm_buf_init(&value, GM_WIRE_TEXT_MAX - 1); /* what a letter holds */
-    gm_cbor_put_map(&value, 4);
-    gm_cbor_put_u64(&value, 0);
-    gm_cbor_put_u64(&value, record.version);
-    gm_cbor_put_u64(&value, 1);
-    gm_cbor_put_text(&value, record.name);
-    gm_cbor_put_u64(&value, 2);
-    gm_cbor_put_text(&value, record.groups);
-    gm_cbor_put_u64(&value, 3);
-    gm_cbor_put_array(&value, NUMBERS);
-    for (size_t i = 0; i < NUMBERS; i++)
-        gm_cbor_put_u64(&value, record.numbers[i]);
+    gm_schema_put(record_fields, &record, &value);
     const enum gm_status status =
         value.status != GM_OK ? value.status : gm_broker_out_put(out, key, gm_buf_view(&value));
     gm_buf_fini(&value);
@@ -229,23 +228,11 @@ static enum gm_status invitation_load(struct gm_broker *broker, const struct rec
 enum gm_status gm_broker_members_load(struct gm_broker *broker, const struct gm_entry_key *key,
                                       struct gm_cbor_reader *r)
 {
-    char name[GM_MEMBER_NAME_SIZE] = "", groups[GM_MEMBER_GROUPS_SIZE] = "";
-    struct record record = {.key = key->bytes, .name = name, .groups = groups};
-    uint64_t count;
+    struct record record = {.key = key->bytes};
     if (key->size_bytes != (key->kind == GM_ENTRY_ACCESS ? 0 : GM_KEY_SIZE))
         return gm_error_set(r->err, GM_INVALID, "entry of kind %d: key of %u bytes", (int)key->kind,
                             (unsigned)key->size_bytes);
-    GM_TRY(gm_cbor_map_key(r, 0, "version"));
-    GM_TRY(gm_cbor_read_u64_max(r, "version", INT64_MAX, &record.version));
-    GM_TRY(gm_cbor_map_key(r, 1, "name"));
-    GM_TRY(gm_cbor_read_string(r, "name", name, sizeof name));
-    GM_TRY(gm_cbor_map_key(r, 2, "groups"));
-    GM_TRY(gm_cbor_read_string(r, "groups", groups, sizeof groups));
-    GM_TRY(gm_cbor_map_key(r, 3, "numbers"));
-    GM_TRY(gm_cbor_array_begin(r, "numbers", &count));
-    for (size_t i = 0; i < NUMBERS; i++)
-        GM_TRY(gm_cbor_read_u64(r, "numbers", &record.numbers[i]));
-    GM_TRY(gm_cbor_end(r));
+    GM_TRY(gm_schema_pairs_read(record_fields, &record, r));
     if (record.version > broker->members_version)
         broker->members_version = record.version;
     if (key->kind != GM_ENTRY_ACCESS)

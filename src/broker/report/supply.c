@@ -8,7 +8,7 @@
 #include "broker/state/query.h"
 #include "broker/state/reply.h"
 #include "broker/state/table.h"
-#include "broker/verify/trust.h"
+#include "broker/state/trust.h"
 
 /* As the choice between shards and segments counts it. */
 static uint64_t up_bytes_per_s(const struct gm_broker *broker, const struct gm_broker_peer *peer,

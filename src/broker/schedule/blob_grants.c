@@ -68,7 +68,7 @@ static bool stage_awaits(const struct gm_broker *broker, const struct gm_key_pub
                          const struct gm_hash *root)
 {
     const struct gm_broker_staged *staged = gm_broker_staged_find(broker, key, root);
-    return staged != NULL && !staged->held;
+    return staged != NULL && staged->awaited;
 }
 
 bool gm_broker_awaits(struct gm_broker *broker, const struct gm_key_public *key,
@@ -91,7 +91,7 @@ bool gm_broker_may_name(const struct gm_broker *broker, const struct gm_hash *ro
 {
     const struct gm_key_public *key = &broker->event->peer;
     const struct gm_broker_staged *staged = gm_broker_staged_find(broker, key, root);
-    return (staged != NULL && staged->held) || gm_broker_jobs_name(broker, key, root);
+    return (staged != NULL && !staged->awaited) || gm_broker_jobs_name(broker, key, root);
 }
 
 struct look {

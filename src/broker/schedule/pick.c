@@ -12,7 +12,7 @@
 #include "broker/state/provenance.h"
 #include "broker/state/query.h"
 #include "broker/state/table.h"
-#include "broker/verify/trust.h"
+#include "broker/state/trust.h"
 #include "broker/verify/unanswered.h"
 #include "trust/audit_seed.h"
 

@@ -120,8 +120,8 @@ enum gm_status gm_broker_stage(struct gm_broker *broker)
     buyer->staged_bytes += event->size_bytes - known_bytes;
     if (staged == NULL)
         GM_TRY(gm_broker_staged_add(broker, &event->peer, &event->root, &staged));
-    if (staged->size_bytes != event->size_bytes || (event->held && !staged->held)) {
-        staged->held = event->held;
+    if (staged->size_bytes != event->size_bytes || (event->held && staged->awaited)) {
+        staged->awaited = !event->held;
         staged->size_bytes = event->size_bytes;
         gm_broker_mark_set(&staged->mark);
     }

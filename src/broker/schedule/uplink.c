@@ -1,7 +1,7 @@
 #include "broker/schedule/uplink.h"
 
 #include "broker/state/table.h"
-#include "broker/verify/trust.h"
+#include "broker/state/trust.h"
 
 enum {
     TOOK_MS_MIN = 100,    /* below it clocks and other requests are measured */

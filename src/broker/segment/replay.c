@@ -8,8 +8,8 @@
 #include "broker/state/doubt.h"
 #include "broker/state/provenance.h"
 #include "broker/state/table.h"
+#include "broker/state/trust.h"
 #include "broker/verify/result.h"
-#include "broker/verify/trust.h"
 
 /* A key that was drawn may have to finish a segment of its own first. */
 enum { WAIT_SEGMENTS = 6 };

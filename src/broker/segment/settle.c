@@ -23,9 +23,9 @@
 #include "broker/state/query.h"
 #include "broker/state/reply.h"
 #include "broker/state/table.h"
+#include "broker/state/trust.h"
 #include "broker/verify/kept_results.h"
 #include "broker/verify/recheck.h"
-#include "broker/verify/trust.h"
 #include "broker/verify/unanswered.h"
 
 /* ---- leaving the job ---- */

@@ -22,9 +22,8 @@ struct gm_broker_budget {
     uint64_t newcomers_nano; /* spent on replays for no other reason than that a key is new */
     uint64_t rest;           /* of a trusted worker's work: less than a nano-credit, in its parts */
     uint64_t stopped_unix_ms; /* since when the budget keeps it from going on; 0: it does not */
-    uint64_t repaid_nano;     /* by liars to the owner, after the job's end; stored apart */
+    uint64_t repaid_nano;     /* by liars to the owner, after the job's end */
 };
-enum { GM_BROKER_BUDGET_COUNT = 9 }; /* numbers after `priced`, stored in this order */
 
 /* What is held back, by the day on which its work was accepted: [0] is the newest. Of a worker's
    work in operations, and of its pay in nano-credits. */
@@ -36,13 +35,12 @@ struct gm_broker_escrow {
     uint64_t released, voided;
 };
 
-/* A worker's pay over time (income.h). Stored in this order. */
+/* A worker's pay over time (income.h). */
 struct gm_broker_income {
     uint64_t unix_s;                  /* is in the newest periods; 0: nothing was counted yet */
     uint64_t released_nano, fee_nano; /* pay that left the escrow since then, and its fees */
     uint64_t nano[GM_INCOME_PERIODS];
 };
-enum { GM_BROKER_INCOME_NUMBERS = 3 + GM_INCOME_PERIODS };
 
 /* A worker's pay. The lots (below) are what is held of it. */
 struct gm_broker_purse {
@@ -121,7 +119,6 @@ struct gm_broker_bond {
         notice_day;       /* that are to come back, and since when; of a liar: of its lie */
     uint64_t wanted_nano; /* of the pay that is held: for work that was wanted */
 };
-enum { GM_BROKER_BOND_NUMBERS = 3 }; /* stored in this order */
 
 /* What a lie cost a job, until its bond has paid; or a restore, until the operator has. */
 struct gm_broker_debt {

@@ -8,6 +8,7 @@
 #include "broker/state/list.h"
 #include "broker/state/state.h"
 #include "trust/cbor.h"
+#include "trust/schema.h"
 
 static int compare_key(const void *key, const void *element)
 {
@@ -57,32 +58,25 @@ struct gm_entry_key gm_broker_buyer_key(const struct gm_broker_buyer *buyer)
     return key;
 }
 
-/* The figures are stored as the bits of doubles. */
-enum { USAGE_NUMBERS = offsetof(struct gm_broker_usage, recent) / sizeof(uint64_t) };
+static const struct gm_schema_field usage_fields[] = {
+    GM_SCHEMA_FIELD(struct gm_broker_usage, 0, flops, &gm_schema_uint),
+    GM_SCHEMA_FIELD(struct gm_broker_usage, 1, turn, &gm_schema_uint),
+    GM_SCHEMA_FIELD(struct gm_broker_usage, 2, unix_ms, &gm_schema_uint),
+    GM_SCHEMA_END,
+};
 
 void gm_broker_buyer_encode(const struct gm_broker_buyer *buyer, struct gm_buf *out)
 {
-    uint64_t numbers[USAGE_NUMBERS];
-    memcpy(numbers, &buyer->charged, sizeof numbers);
-    gm_cbor_put_map(out, USAGE_NUMBERS);
-    for (size_t i = 0; i < USAGE_NUMBERS; i++) {
-        gm_cbor_put_u64(out, i);
-        gm_cbor_put_u64(out, numbers[i]);
-    }
+    gm_schema_put(usage_fields, &buyer->charged, out);
 }
 
 enum gm_status gm_broker_buyer_load(struct gm_broker *broker, const struct gm_entry_key *key,
                                     struct gm_cbor_reader *r)
 {
-    uint64_t numbers[USAGE_NUMBERS];
     struct gm_broker_usage usage = {0};
     struct gm_broker_buyer *buyer;
     struct gm_key_public owner;
-    for (int i = 0; i < USAGE_NUMBERS; i++) {
-        GM_TRY(gm_cbor_map_key(r, i, "usage"));
-        GM_TRY(gm_cbor_read_u64(r, "usage", &numbers[i]));
-    }
-    memcpy(&usage, numbers, sizeof numbers);
+    GM_TRY(gm_schema_pairs_read(usage_fields, &usage, r));
     if (key->size_bytes != GM_KEY_SIZE || !isfinite(usage.flops + usage.turn) || usage.flops < 0 ||
         usage.turn < 0)
         return gm_error_set(r->err, GM_INVALID, "a buyer's usage is damaged");

@@ -1,4 +1,4 @@
-/* Stored entries: keys, and values as deterministic CBOR. Internal to this folder. */
+/* The keys of stored entries; records.h has their values. */
 #ifndef GM_BROKER_STATE_CODEC_H
 #define GM_BROKER_STATE_CODEC_H
 
@@ -31,25 +31,6 @@ static inline uint64_t gm_broker_letter_number(const struct gm_entry_key *key)
 /* Of what is not loaded: a posting or leaf, and that a posting moved an account. */
 struct gm_entry_key gm_broker_log_key(uint64_t number);
 struct gm_entry_key gm_broker_mention_key(struct gm_bytes party, uint64_t number);
-
-enum { GM_BROKER_PURSE_FIGURES = 7 };
-
-/* Appends the value; the buffer's status tells how it went. */
-void gm_broker_job_encode(const struct gm_broker_job *job, struct gm_buf *out);
-void gm_broker_kept_encode(const struct gm_broker_kept *kept, struct gm_buf *out);
-void gm_broker_task_encode(const struct gm_broker_task *task, struct gm_buf *out);
-void gm_broker_lease_encode(const struct gm_broker_lease *lease, struct gm_buf *out);
-void gm_broker_worker_encode(const struct gm_broker_worker *worker, struct gm_buf *out);
-void gm_broker_staged_encode(const struct gm_broker_staged *staged, struct gm_buf *out);
-void gm_broker_past_encode(const struct gm_broker_past *past, struct gm_buf *out);
-void gm_broker_bytes_encode(struct gm_bytes bytes, struct gm_buf *out);
-void gm_broker_account_encode(const struct gm_broker_account *account, struct gm_buf *out);
-void gm_broker_lot_encode(const struct gm_broker_lot *lot, struct gm_buf *out);
-void gm_broker_debt_encode(const struct gm_broker_debt *debt, struct gm_buf *out);
-void gm_broker_order_encode(const struct gm_broker_order *order, struct gm_buf *out);
-void gm_broker_partition_encode(const struct gm_broker_partition *desk, struct gm_buf *out);
-enum { GM_BOOK_ASSENT_KEY = 64 }; /* of the first signature in the entry; the others follow */
-void gm_broker_book_encode(const struct gm_broker_book *book, struct gm_buf *out);
 
 /* Writes all dirty objects into the step's output. */
 enum gm_status gm_broker_flush(struct gm_broker *broker) GM_MUST_USE;

@@ -6,8 +6,8 @@
 #include "broker/state/list.h"
 #include "broker/state/reply.h"
 #include "broker/state/table.h"
+#include "trust/schema.h"
 
-enum { FIGURES = sizeof(struct gm_broker_figures) / sizeof(uint64_t) };
 enum { AWAITED_HEARTBEATS = 120 }; /* after a restart; as long as a silent peer is remembered */
 
 struct gm_broker_device {
@@ -97,24 +97,27 @@ bool gm_broker_device_describe(const struct gm_broker *broker, const struct gm_b
 
 /* ---- the store ---- */
 
+#define DEVICE(...) GM_SCHEMA_FIELD(struct gm_broker_description, __VA_ARGS__)
+static const struct gm_schema_field device_fields[] = {
+    DEVICE(0, device, &gm_schema_bytes),
+    DEVICE(1, name, &gm_schema_string), /* it may have been cut inside a character */
+    DEVICE(2, sites, &gm_schema_view),
+    DEVICE(3, figures.flops_claimed, &gm_schema_uint),
+    DEVICE(4, figures.native, &gm_schema_uint),
+    DEVICE(5, figures.profiles, &gm_schema_uint),
+    DEVICE(6, figures.memory_bytes, &gm_schema_uint),
+    DEVICE(7, figures.host_memory_bytes, &gm_schema_uint),
+    DEVICE(8, figures.recomputes, &gm_schema_uint),
+    DEVICE(9, figures.price_min, &gm_schema_uint),
+    GM_SCHEMA_END,
+};
+
 static enum gm_status device_put(struct gm_broker_out *out, const struct gm_entry_key *key,
                                  const struct gm_broker_description *said)
 {
-    uint64_t figures[FIGURES];
     struct gm_buf value;
-    memcpy(figures, &said->figures, sizeof figures);
     gm_buf_init(&value, GM_ENTRY_VALUE_MAX);
-    gm_cbor_put_map(&value, 3 + FIGURES);
-    gm_cbor_put_u64(&value, 0);
-    gm_cbor_put_bytes(&value, said->device, sizeof said->device);
-    gm_cbor_put_u64(&value, 1); /* as bytes: the name may have been cut inside a character */
-    gm_cbor_put_bytes(&value, said->name, strlen(said->name));
-    gm_cbor_put_u64(&value, 2);
-    gm_cbor_put_bytes(&value, said->sites.data, said->sites.size_bytes);
-    for (size_t i = 0; i < FIGURES; i++) {
-        gm_cbor_put_u64(&value, 3 + i);
-        gm_cbor_put_u64(&value, figures[i]);
-    }
+    gm_schema_put(device_fields, said, &value);
     const enum gm_status status =
         value.status != GM_OK ? value.status : gm_broker_out_put(out, *key, gm_buf_view(&value));
     gm_buf_fini(&value);
@@ -125,23 +128,9 @@ enum gm_status gm_broker_device_load(struct gm_broker *broker, const struct gm_e
                                      struct gm_cbor_reader *r)
 {
     struct gm_broker_description said = {.name = ""};
-    uint64_t figures[FIGURES];
-    struct gm_bytes name;
-    GM_TRY(gm_cbor_map_key(r, 0, "device"));
-    GM_TRY(gm_cbor_read_exact(r, "device", said.device, sizeof said.device));
-    GM_TRY(gm_cbor_map_key(r, 1, "name"));
-    GM_TRY(gm_cbor_read_bytes(r, "name", &name));
-    GM_TRY(gm_cbor_map_key(r, 2, "sites"));
-    GM_TRY(gm_cbor_read_bytes(r, "sites", &said.sites));
-    for (size_t i = 0; i < FIGURES; i++) {
-        GM_TRY(gm_cbor_map_key(r, 3 + (int64_t)i, "figure"));
-        GM_TRY(gm_cbor_read_u64(r, "figure", &figures[i]));
-    }
-    if (key->size_bytes != GM_KEY_SIZE + 1 || name.size_bytes >= sizeof said.name)
-        return gm_error_set(r->err, GM_INVALID, "a device's key or name has the wrong length");
-    if (name.size_bytes > 0)
-        memcpy(said.name, name.data, name.size_bytes);
-    memcpy(&said.figures, figures, sizeof figures);
+    if (key->size_bytes != GM_KEY_SIZE + 1)
+        return gm_error_set(r->err, GM_INVALID, "a device's key of %u bytes", key->size_bytes);
+    GM_TRY(gm_schema_pairs_read(device_fields, &said, r));
     return device_set(broker, key, &said);
 }
 

@@ -80,14 +80,13 @@ struct gm_broker_past {
     struct gm_broker_text attestation;
 };
 
-/* How a job's results were checked: what gm_msg_job_audit says. Stored in this order. */
+/* How a job's results were checked: what gm_msg_job_audit says. */
 struct gm_broker_tally {
     uint64_t results, accepted, audits, full_sets, tiles, replays, replicas, wrong, silent;
     struct gm_broker_drawn drawn; /* found right, and not undone since */
     struct gm_broker_drawn found; /* proven wrong, or without an answer to the audit */
     uint64_t samples;             /* of the least of these audits; 0: there was none */
 };
-enum { GM_BROKER_TALLY_COUNT = sizeof(struct gm_broker_tally) / sizeof(uint64_t) };
 
 /* A key's part in a block of steps. In these sets, bit i stands for the block's step i. */
 struct gm_broker_author {
@@ -109,7 +108,7 @@ struct gm_broker_provenance {
     size_t author_count, author_capacity;
 };
 
-/* How a job deals with doubtful steps (verify/recheck.h). The numbers are stored in this order. */
+/* How a job deals with doubtful steps (verify/recheck.h). */
 struct gm_broker_recheck {
     uint64_t outcome;       /* enum gm_job_state of a job that runs although it has ended; or 0 */
     uint64_t closing;       /* 1: it runs only until the paid work under way has ended */
@@ -118,15 +117,13 @@ struct gm_broker_recheck {
     uint64_t replaced;      /* 1: its weights have changed after it had ended */
     struct gm_key_public liar; /* who caused the last doubt, and whose stake answers for it */
 };
-enum { GM_BROKER_RECHECK_COUNT = 5 };
 
-/* What restores have cost a job (broker/restore.h). Stored in this order. */
+/* What restores have cost a job (broker/restore.h). */
 struct gm_broker_restore_loss {
     uint64_t step;      /* to which the last one went back */
     uint64_t lost_nano; /* paid for work that was lost */
     uint64_t owed_nano; /* of that, not refunded yet */
 };
-enum { GM_BROKER_RESTORE_LOSS_COUNT = sizeof(struct gm_broker_restore_loss) / sizeof(uint64_t) };
 enum { GM_BROKER_LOST_NUMBERS = 16 };
 
 struct gm_broker_job {

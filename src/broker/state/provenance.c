@@ -7,8 +7,9 @@
 #include "broker/state/list.h"
 #include "broker/state/table.h"
 #include "trust/cbor.h"
+#include "trust/schema.h"
 
-enum { STEPS = GM_BROKER_PROVENANCE_STEPS, AUTHOR_ITEMS = 4 };
+enum { STEPS = GM_BROKER_PROVENANCE_STEPS };
 
 static uint64_t bit_of(uint32_t step)
 {
@@ -274,6 +275,14 @@ struct gm_entry_key gm_broker_provenance_key(const struct gm_broker_job *job,
     return key;
 }
 
+static const struct gm_schema_field author_fields[] = {
+    GM_SCHEMA_FIELD(struct gm_broker_author, 0, key, &gm_schema_bytes),
+    GM_SCHEMA_FIELD(struct gm_broker_author, 1, computed, &gm_schema_uint),
+    GM_SCHEMA_FIELD(struct gm_broker_author, 2, unverified, &gm_schema_uint),
+    GM_SCHEMA_FIELD(struct gm_broker_author, 3, faults, &gm_schema_uint),
+    GM_SCHEMA_END,
+};
+
 void gm_broker_provenance_encode(const struct gm_broker_provenance *block, struct gm_buf *out)
 {
     static const struct gm_hash unknown;
@@ -288,14 +297,9 @@ void gm_broker_provenance_encode(const struct gm_broker_provenance *block, struc
     gm_cbor_put_u64(out, 2);
     gm_cbor_put_u64(out, block->stale);
     gm_cbor_put_u64(out, 3);
-    gm_cbor_put_array(out, block->author_count * AUTHOR_ITEMS);
-    for (size_t i = 0; i < block->author_count; i++) {
-        const struct gm_broker_author *author = &block->authors[i];
-        gm_cbor_put_bytes(out, author->key.bytes, GM_KEY_SIZE);
-        gm_cbor_put_u64(out, author->computed);
-        gm_cbor_put_u64(out, author->unverified);
-        gm_cbor_put_u64(out, author->faults);
-    }
+    gm_cbor_put_array(out, block->author_count * gm_schema_items_count(author_fields));
+    for (size_t i = 0; i < block->author_count; i++)
+        gm_schema_items_put(author_fields, &block->authors[i], out);
 }
 
 static enum gm_status job_of(struct gm_broker *broker, const struct gm_entry_key *key,
@@ -311,17 +315,13 @@ static enum gm_status job_of(struct gm_broker *broker, const struct gm_entry_key
 
 static enum gm_status authors_read(struct gm_broker_provenance *block, struct gm_cbor_reader *r)
 {
-    uint64_t count;
     GM_TRY(gm_cbor_map_key(r, 3, "authors"));
-    GM_TRY(gm_cbor_array_begin(r, "authors", &count));
-    for (uint64_t i = 0; i < count / AUTHOR_ITEMS; i++) {
-        struct gm_key_public key;
-        struct gm_broker_author *author;
-        GM_TRY(gm_cbor_read_exact(r, "author", key.bytes, GM_KEY_SIZE));
-        GM_TRY(author_get(block, &key, &author));
-        GM_TRY(gm_cbor_read_u64(r, "computed steps", &author->computed));
-        GM_TRY(gm_cbor_read_u64(r, "unverified steps", &author->unverified));
-        GM_TRY(gm_cbor_read_u64(r, "faults", &author->faults));
+    GM_TRY(gm_cbor_array_begin(r, "authors", NULL));
+    while (gm_cbor_items_left(r) > 0) {
+        struct gm_broker_author stored, *author;
+        GM_TRY(gm_schema_items_read(author_fields, &stored, r));
+        GM_TRY(author_get(block, &stored.key, &author));
+        *author = stored;
     }
     return gm_cbor_end(r);
 }

@@ -7,10 +7,11 @@
 #include "broker/state/codec.h"
 #include "broker/state/doubt.h"
 #include "broker/state/list.h"
+#include "broker/state/records.h"
 #include "broker/state/reply.h"
 #include "broker/state/table.h"
 
-enum { BLOCK_BYTES = 128 * sizeof(struct gm_broker_link), QUERY_NUMBERS = 3 };
+enum { BLOCK_BYTES = 128 * sizeof(struct gm_broker_link) };
 
 /* ---- life ---- */
 
@@ -294,59 +295,39 @@ const char *gm_broker_setback_why(const struct gm_broker_job *job)
 
 /* ---- storage ---- */
 
-static void numbers_put(struct gm_buf *out, const void *numbers, size_t count)
-{
-    for (size_t i = 0; i < count; i++)
-        gm_cbor_put_u64(out, ((const uint64_t *)numbers)[i]);
-}
+#define SEGMENT(...) GM_SCHEMA_FIELD(struct gm_broker_segment, __VA_ARGS__)
+static const struct gm_schema_field segment_fields[] = {
+    SEGMENT(0, finish, &gm_schema_uint),
+    SEGMENT(1, diverged, &gm_schema_uint),
+    SEGMENT(2, adopted, &gm_schema_uint),
+    SEGMENT(3, asked, &gm_schema_uint),
+    SEGMENT(4, audits, &gm_schema_uint),
+    SEGMENT(5, second, &gm_schema_uint),
+    SEGMENT(6, contest, &gm_schema_uint),
+    SEGMENT(7, summoned, &gm_schema_uint),
+    SEGMENT(8, side, &gm_schema_uint),
+    SEGMENT(9, other, &gm_schema_bytes),
+    SEGMENT(10, roots, &gm_broker_blob_type),
+    SEGMENT(11, results, &gm_broker_blob_type),
+    GM_SCHEMA_END,
+};
 
-static void text_put(struct gm_buf *out, const struct gm_broker_text *text)
-{
-    gm_cbor_put_bytes(out, text->data, text->size_bytes);
-}
+/* These follow in the same array, for each query. */
+#define QUERY(...) GM_SCHEMA_FIELD(struct gm_broker_query, __VA_ARGS__)
+static const struct gm_schema_field query_fields[] = {
+    QUERY(0, number, &gm_schema_uint),      QUERY(1, state, &gm_schema_uint),
+    QUERY(2, size_bytes, &gm_schema_uint),  QUERY(3, before, &gm_schema_bytes),
+    QUERY(4, evidence, &gm_schema_bytes),   QUERY(5, query, &gm_broker_blob_type),
+    QUERY(6, commit, &gm_broker_blob_type), GM_SCHEMA_END,
+};
 
 void gm_broker_segment_encode(const struct gm_broker_segment *segment, struct gm_buf *out)
 {
-    gm_cbor_put_array(out,
-                      GM_BROKER_SEGMENT_NUMBERS + 3 + (QUERY_NUMBERS + 4) * segment->query_count);
-    numbers_put(out, segment, GM_BROKER_SEGMENT_NUMBERS);
-    gm_cbor_put_bytes(out, segment->other.bytes, GM_ID_BYTES);
-    text_put(out, &segment->roots);
-    text_put(out, &segment->results);
-    for (size_t i = 0; i < segment->query_count; i++) {
-        const struct gm_broker_query *query = &segment->queries[i];
-        numbers_put(out, query, QUERY_NUMBERS);
-        gm_cbor_put_bytes(out, query->before.bytes, GM_HASH_SIZE);
-        gm_cbor_put_bytes(out, query->evidence.bytes, GM_HASH_SIZE);
-        text_put(out, &query->query);
-        text_put(out, &query->commit);
-    }
-}
-
-static enum gm_status numbers_read(struct gm_cbor_reader *r, void *numbers, size_t count)
-{
-    for (size_t i = 0; i < count; i++)
-        GM_TRY(gm_cbor_read_u64(r, "a segment's number", (uint64_t *)numbers + i));
-    return GM_OK;
-}
-
-static enum gm_status text_read(struct gm_cbor_reader *r, const char *field,
-                                struct gm_broker_text *out)
-{
-    struct gm_bytes bytes;
-    GM_TRY(gm_cbor_read_bytes(r, field, &bytes));
-    return gm_broker_text_set(out, bytes);
-}
-
-static enum gm_status query_read(struct gm_broker_segment *segment, struct gm_cbor_reader *r)
-{
-    struct gm_broker_query *query;
-    GM_TRY(gm_broker_query_add(segment, &query));
-    GM_TRY(numbers_read(r, query, QUERY_NUMBERS));
-    GM_TRY(gm_cbor_read_exact(r, "state", query->before.bytes, GM_HASH_SIZE));
-    GM_TRY(gm_cbor_read_exact(r, "evidence", query->evidence.bytes, GM_HASH_SIZE));
-    GM_TRY(text_read(r, "query", &query->query));
-    return text_read(r, "commit", &query->commit);
+    gm_cbor_put_array(out, gm_schema_items_count(segment_fields) +
+                               gm_schema_items_count(query_fields) * segment->query_count);
+    gm_schema_items_put(segment_fields, segment, out);
+    for (size_t i = 0; i < segment->query_count; i++)
+        gm_schema_items_put(query_fields, &segment->queries[i], out);
 }
 
 enum gm_status gm_broker_segment_read(struct gm_broker *broker, struct gm_broker_lease *lease,
@@ -358,12 +339,12 @@ enum gm_status gm_broker_segment_read(struct gm_broker *broker, struct gm_broker
         return gm_error_set(r->err, GM_INVALID, "a segment: its job is not stored");
     GM_TRY(gm_broker_segment_add(job, lease, &segment));
     GM_TRY(gm_cbor_array_begin(r, "segment", NULL));
-    GM_TRY(numbers_read(r, segment, GM_BROKER_SEGMENT_NUMBERS));
-    GM_TRY(gm_cbor_read_exact(r, "other lease", segment->other.bytes, GM_ID_BYTES));
-    GM_TRY(text_read(r, "roots", &segment->roots));
-    GM_TRY(text_read(r, "results", &segment->results));
-    while (gm_cbor_items_left(r) > 0)
-        GM_TRY(query_read(segment, r));
+    GM_TRY(gm_schema_items_read(segment_fields, segment, r));
+    while (gm_cbor_items_left(r) > 0) {
+        struct gm_broker_query *query;
+        GM_TRY(gm_broker_query_add(segment, &query));
+        GM_TRY(gm_schema_items_read(query_fields, query, r));
+    }
     return gm_cbor_end(r);
 }
 
@@ -378,7 +359,7 @@ static enum gm_status block_put(const struct gm_broker_segment *segment, uint32_
             (struct gm_bytes){segment->links.data + at, left < BLOCK_BYTES ? left : BLOCK_BYTES};
     }
     gm_buf_init(&value, GM_ENTRY_VALUE_MAX);
-    gm_broker_bytes_encode(bytes, &value);
+    gm_schema_put(gm_broker_bytes_fields, &bytes, &value);
     const enum gm_status status =
         value.status != GM_OK
             ? value.status
@@ -414,8 +395,7 @@ enum gm_status gm_broker_segment_block_load(struct gm_broker *broker,
     struct gm_bytes bytes;
     if (segment == NULL)
         return gm_error_set(r->err, GM_INVALID, "a segment's steps: its lease is not stored");
-    GM_TRY(gm_cbor_map_key(r, 0, "block"));
-    GM_TRY(gm_cbor_read_bytes(r, "block", &bytes));
+    GM_TRY(gm_schema_pairs_read(gm_broker_bytes_fields, &bytes, r));
     const uint64_t block = gm_broker_key_number(key, GM_ID_BYTES);
     if (block == 0) {
         segment->stored = true;

@@ -20,7 +20,7 @@ enum gm_broker_query_state {
 };
 
 struct gm_broker_query {
-    uint64_t number, state, size_bytes; /* stored in this order */
+    uint64_t number, state, size_bytes;
     struct gm_hash before, evidence;
     struct gm_broker_text query, commit; /* encoded */
     bool checking;                       /* this process has asked for the check */
@@ -47,7 +47,6 @@ struct gm_broker_link {
 };
 
 struct gm_broker_segment {
-    /* Stored in this order. */
     uint64_t finish;   /* 1: its worker is to begin no further step */
     uint64_t diverged; /* 1: its worker says that the step after its last one does */
     uint64_t adopted;  /* 1: the job has gone on from its last state */
@@ -85,7 +84,6 @@ struct gm_broker_segment {
     struct gm_key_public quitter; /* whose replay of it was lost last */
     uint32_t takers, taker_rank;  /* slots that could replay it, of the best rank among them */
 };
-enum { GM_BROKER_SEGMENT_NUMBERS = 9 };
 
 /* Why a job runs in segments or in shards. */
 enum gm_broker_choice {
@@ -102,7 +100,7 @@ enum gm_broker_choice {
 
 /* A job's segments. */
 struct gm_broker_segmenting {
-    /* Stored in this order. All but the first three are as in gm_msg_job_audit. */
+    /* All but the first three are as in gm_msg_job_audit. */
     uint64_t chosen;   /* 1: its next steps go out in segments */
     uint64_t diverges; /* + 1: the step, or a replica's first, of which `claimant` says so */
     uint64_t claims;   /* keys that do */
@@ -141,7 +139,6 @@ struct gm_broker_segmenting {
         uint64_t taker_mono_ms; /* when there was one last */
     } survey;
 };
-enum { GM_BROKER_SEGMENTING_NUMBERS = 8 };
 
 /* Gives the lease an empty segment, and lists it with its job. */
 enum gm_status gm_broker_segment_add(struct gm_broker_job *job, struct gm_broker_lease *lease,

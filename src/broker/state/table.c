@@ -266,6 +266,7 @@ enum gm_status gm_broker_staged_add(struct gm_broker *broker, const struct gm_ke
         return GM_NO_MEMORY;
     staged->key = *key;
     staged->root = *root;
+    staged->awaited = true;
     gm_broker_mark_init(&staged->mark, &broker->marks, GM_ENTRY_STAGE, staged, NULL);
     *out = staged;
     return gm_list_insert((void ***)&broker->staged, &broker->staged_count,

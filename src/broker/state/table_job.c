@@ -6,6 +6,7 @@
 #include "broker/state/list.h"
 #include "broker/state/provenance.h"
 #include "broker/state/query.h"
+#include "broker/state/records.h"
 #include "broker/state/table.h"
 
 uint32_t gm_broker_jobs_running(const struct gm_broker *broker)
@@ -87,10 +88,10 @@ void gm_broker_job_free(struct gm_broker_job *job)
 void gm_broker_counts_add(struct gm_broker_counts *counts, const struct gm_broker_job *job,
                           int64_t times)
 {
-    uint64_t *to = &counts->tally.results;
-    const uint64_t *from = &job->tally.results;
-    for (size_t i = 0; i < GM_BROKER_TALLY_COUNT; i++)
-        to[i] += (uint64_t)times * from[i];
+    for (const struct gm_schema_field *f = gm_broker_tally_fields; f->type != NULL; f++) {
+        uint64_t *sum = gm_schema_target(f, &counts->tally);
+        *sum += (uint64_t)times * *(const uint64_t *)gm_schema_source(f, &job->tally);
+    }
     counts->reissued += (uint64_t)times * job->reissued;
     counts->rewinds += (uint64_t)times * job->rewinds;
 }

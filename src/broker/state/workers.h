@@ -114,8 +114,8 @@ struct gm_broker_staged {
     struct gm_key_public key;
     struct gm_hash root;
     uint64_t size_bytes;
-    bool held;  /* the key has brought all of it; else it may not name it yet */
-    bool spare; /* only cancelled jobs name it; not stored */
+    bool awaited; /* the key has not uploaded all of it, and may not name it yet */
+    bool spare;   /* only cancelled jobs name it; not stored */
     uint64_t since_mono_ms;
     struct gm_broker_mark mark;
 };

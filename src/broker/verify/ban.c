@@ -13,9 +13,9 @@
 #include "broker/state/provenance.h"
 #include "broker/state/query.h"
 #include "broker/state/table.h"
+#include "broker/state/trust.h"
 #include "broker/verify/recheck.h"
 #include "broker/verify/result.h"
-#include "broker/verify/trust.h"
 #include "broker/verify/unanswered.h"
 
 /* What was found right of the running step, and late of steps before it, may have been undone: it

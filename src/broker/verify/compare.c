@@ -12,8 +12,8 @@
 #include "broker/state/query.h"
 #include "broker/state/reply.h"
 #include "broker/state/table.h"
+#include "broker/state/trust.h"
 #include "broker/verify/result.h"
-#include "broker/verify/trust.h"
 
 enum gm_status gm_broker_result_take(struct gm_broker_task *task,
                                      const struct gm_broker_lease *lease,

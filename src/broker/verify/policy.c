@@ -10,10 +10,10 @@
 #include "broker/state/escrow.h"
 #include "broker/state/query.h"
 #include "broker/state/table.h"
+#include "broker/state/trust.h"
 #include "broker/verify/audit.h"
 #include "broker/verify/kept_results.h"
 #include "broker/verify/result.h"
-#include "broker/verify/trust.h"
 #include "broker/verify/unanswered.h"
 
 /* Of results whose worker cannot be asked for tiles of the outputs. Its full sets may miss noise in

@@ -17,11 +17,11 @@
 #include "broker/state/reply.h"
 #include "broker/state/table.h"
 #include "broker/state/tokens.h"
+#include "broker/state/trust.h"
 #include "broker/state/uploads.h"
 #include "broker/verify/audit.h"
 #include "broker/verify/compare.h"
 #include "broker/verify/prove.h"
-#include "broker/verify/trust.h"
 #include "broker/verify/unanswered.h"
 
 /* The rate that the slot showed, from the lease to the attestation; slow changes. */

@@ -6,9 +6,9 @@
 #include "broker/state/escrow.h"
 #include "broker/state/query.h"
 #include "broker/state/table.h"
+#include "broker/state/trust.h"
 #include "broker/verify/compare.h"
 #include "broker/verify/result.h"
-#include "broker/verify/trust.h"
 
 bool gm_broker_answer_owed(const struct gm_broker_lease *lease)
 {

@@ -1,7 +1,7 @@
 /* What a key's word is worth. Trust counts work, not results: what was saved up on small tasks buys
    nothing on a large one. Internal to this folder. */
-#ifndef GM_BROKER_VERIFY_TRUST_H
-#define GM_BROKER_VERIFY_TRUST_H
+#ifndef GM_BROKER_STATE_TRUST_H
+#define GM_BROKER_STATE_TRUST_H
 
 #include "broker/state/state.h"
 

@@ -1,4 +1,4 @@
-#include "broker/verify/trust.h"
+#include "broker/state/trust.h"
 
 #include "broker/state/escrow.h"
 #include "broker/state/table.h"
