@@ -2,7 +2,7 @@ gm_library(NAME gm_broker FOLDER broker
   SOURCES broker.c decode.c flush.c heartbeat.c partitions.c restore.c
           billing/bond.c billing/budget.c billing/credits.c billing/ledger.c billing/pay.c
           billing/payout.c billing/price.c billing/request.c billing/record.c billing/history.c billing/terms.c
-          billing/income.c schedule/upload_cap.c
+          billing/income.c billing/settle.c schedule/upload_cap.c
           members/admitted.c members/change.c members/expel.c members/invitations.c members/names.c
           members/records.c members/requests.c members/rules.c
           report/alarm.c report/explain.c report/info.c report/metrics.c report/offers.c report/operator.c

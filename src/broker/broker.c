@@ -12,6 +12,7 @@
 #include "broker/billing/pay.h"
 #include "broker/billing/payout.h"
 #include "broker/billing/request.h"
+#include "broker/billing/settle.h"
 #include "broker/billing/terms.h"
 #include "broker/heartbeat.h"
 #include "broker/members/admitted.h"
@@ -460,7 +461,7 @@ static enum gm_status tick(struct gm_broker *broker)
     GM_TRY(gm_broker_checkpoints_tick(broker));
     GM_TRY(gm_alarm_tick(broker));
     GM_TRY(gm_broker_devices_tick(broker));
-    gm_broker_pay_tick(broker);
+    gm_broker_escrows_tick(broker);
     GM_TRY(gm_broker_ledger_tick(broker));
     GM_TRY(gm_broker_terms_tick(broker));
     gm_broker_price_tick(broker);

@@ -370,7 +370,7 @@ enum gm_status gm_broker_house_charge(struct gm_broker *broker, struct gm_broker
                                       const struct gm_broker_lease *lease)
 {
     struct gm_broker_budget *budget = &job->budget;
-    if (lease == NULL || lease->price == 0)
+    if (lease->price == 0)
         return GM_OK;
     const struct gm_program *program = gm_graph_program(&job->recipe, &job->programs, lease->task);
     uint64_t nano = gm_cost_nano(lease->segment != NULL ? gm_broker_lease_flops(job, lease)

@@ -150,13 +150,9 @@ static enum gm_status lot_fill(struct gm_broker *broker, const struct gm_broker_
 }
 
 enum gm_status gm_broker_earn(struct gm_broker *broker, struct gm_broker_job *job,
-                              const struct gm_broker_lease *lease)
+                              const struct gm_broker_lease *lease, struct gm_broker_worker *worker)
 {
-    struct gm_broker_worker *worker;
-    if (lease == NULL || lease->price == 0)
-        return GM_OK;
-    GM_TRY(gm_broker_worker_get(broker, &lease->key, &worker));
-    if (worker->banned) /* since a replay confirmed this one */
+    if (lease->price == 0)
         return GM_OK;
     struct gm_posting_token posting = {
         .kind = GM_POSTING_PAY,

@@ -18,9 +18,10 @@ uint64_t gm_broker_price_for(const struct gm_broker *broker, const struct gm_bro
 bool gm_broker_unpaid_declined(const struct gm_broker *broker, const struct gm_broker_job *job,
                                const struct gm_broker_parked *request);
 
-/* The lease's result counts: its job pays for it. After its verdict is signed. */
+/* For settle.c: the job pays the lease's worker, once the verdict is signed. */
 enum gm_status gm_broker_earn(struct gm_broker *broker, struct gm_broker_job *job,
-                              const struct gm_broker_lease *lease) GM_MUST_USE;
+                              const struct gm_broker_lease *lease,
+                              struct gm_broker_worker *worker) GM_MUST_USE;
 /* Frees what has been held for long enough, less the fee. */
 enum gm_status gm_broker_purse_release(struct gm_broker *broker,
                                        struct gm_broker_worker *worker) GM_MUST_USE;

@@ -2,6 +2,7 @@
 
 #include "base/text.h"
 #include "broker/billing/budget.h"
+#include "broker/billing/settle.h"
 #include "broker/schedule/checkpoints.h"
 #include "broker/schedule/job.h"
 #include "broker/schedule/job_end.h"
@@ -66,7 +67,7 @@ static enum gm_status result_close(struct gm_broker *broker, struct gm_broker_jo
         return gm_broker_unanswered_begin(broker, job, lease);
     /* During a restore the ledger is newer than the job, and may have paid already. */
     return is_payable(task, lease) && !broker->restored.pending
-               ? gm_broker_earn_unused(broker, job, lease)
+               ? gm_broker_lease_settle(broker, lease, GM_SETTLE_UNUSED)
                : GM_OK;
 }
 

@@ -6,6 +6,7 @@
 
 #include "base/mem.h"
 #include "broker/billing/pay.h"
+#include "broker/billing/settle.h"
 #include "broker/billing/terms.h"
 #include "broker/schedule/fit.h"
 #include "broker/schedule/job.h"
@@ -380,18 +381,7 @@ enum gm_status gm_broker_lease_void(struct gm_broker *broker, const struct gm_br
     if (lease->attestation.size_bytes == 0 ||
         (lease->verdict != 0 && lease->verdict != GM_VERDICT_PENDING))
         return GM_OK;
-    return gm_broker_lease_judge(broker, lease, GM_VERDICT_VOID);
-}
-
-enum gm_status gm_broker_lease_judge(struct gm_broker *broker, struct gm_broker_lease *lease,
-                                     enum gm_verdict_state verdict)
-{
-    if (verdict == GM_VERDICT_ACCEPTED)
-        gm_broker_accepted_count(broker, lease);
-    lease->verdict = verdict;
-    lease->over_mono_ms = broker->event->now.mono_ms;
-    gm_broker_mark_set(&lease->mark);
-    return gm_broker_sign_verdict(broker, lease);
+    return gm_broker_lease_settle(broker, lease, GM_SETTLE_VOID);
 }
 
 /* Nobody will ask about it in earnest any more. */

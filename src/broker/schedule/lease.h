@@ -86,9 +86,6 @@ enum gm_status gm_broker_lease_end(struct gm_broker *broker, struct gm_broker_le
    alone. */
 enum gm_status gm_broker_lease_void(struct gm_broker *broker,
                                     const struct gm_broker_id *id) GM_MUST_USE;
-/* Signs and keeps a final verdict. */
-enum gm_status gm_broker_lease_judge(struct gm_broker *broker, struct gm_broker_lease *lease,
-                                     enum gm_verdict_state verdict) GM_MUST_USE;
 /* Ends leases whose time is over, forgets the oldest ended ones. */
 enum gm_status gm_broker_leases_tick(struct gm_broker *broker) GM_MUST_USE;
 /* The task is under that one of the job's two tensor profiles which, by the slot's own word, its

@@ -5,6 +5,7 @@
 #include "base/text.h"
 #include "broker/billing/bond.h"
 #include "broker/billing/budget.h"
+#include "broker/billing/settle.h"
 #include "broker/schedule/job_end.h"
 #include "broker/schedule/lease.h"
 #include "broker/state/doubt.h"
@@ -194,7 +195,7 @@ static enum gm_status lease_withdraw(struct gm_broker *broker, struct gm_broker_
     if (worker != NULL)
         worker->dropped--;
     return lease->attestation.size_bytes != 0 && lease->verdict == 0
-               ? gm_broker_lease_judge(broker, lease, GM_VERDICT_VOID)
+               ? gm_broker_lease_settle(broker, lease, GM_SETTLE_VOID)
                : GM_OK;
 }
 

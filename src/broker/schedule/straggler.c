@@ -1,6 +1,7 @@
 #include "broker/schedule/straggler.h"
 
 #include "broker/billing/budget.h"
+#include "broker/billing/settle.h"
 #include "broker/billing/terms.h"
 #include "broker/schedule/job.h"
 #include "broker/schedule/lease.h"
@@ -155,7 +156,7 @@ static enum gm_status twice_pay(struct gm_broker *broker, struct gm_broker_job *
                                 struct gm_broker_lease *lease)
 {
     const uint64_t before_nano = job->budget.spent_nano;
-    GM_TRY(gm_broker_earn_unused(broker, job, lease));
+    GM_TRY(gm_broker_lease_settle(broker, lease, GM_SETTLE_UNUSED));
     if (!gm_broker_job_repeats(job)) /* then all is counted already */
         job->budget.redone_nano += job->budget.spent_nano - before_nano;
     return GM_OK;
@@ -180,7 +181,7 @@ static enum gm_status attested_overtake(struct gm_broker *broker, struct gm_brok
         return gm_broker_silence(broker, slow, "a trusted worker got another result meanwhile");
     if (agree) {
         slow->state = GM_BROKER_LEASE_DONE;
-        GM_TRY(is_newcomer(broker, slow) ? gm_broker_lease_judge(broker, slow, GM_VERDICT_VOID)
+        GM_TRY(is_newcomer(broker, slow) ? gm_broker_lease_settle(broker, slow, GM_SETTLE_VOID)
                                          : twice_pay(broker, job, slow));
     }
     return gm_broker_job_reset(broker, job, task);
@@ -267,10 +268,10 @@ enum gm_status gm_broker_overtaken_attested(struct gm_broker *broker, struct gm_
     gm_broker_unanswered_end(broker, lease);
     /* A replica of a banned key's result: the job would have paid for it anyway. */
     if (worker != NULL && worker->banned && budget_covers(broker, job, lease))
-        return gm_broker_earn_unused(broker, job, lease);
+        return gm_broker_lease_settle(broker, lease, GM_SETTLE_UNUSED);
     return agree && budget_covers(broker, job, lease)
                ? twice_pay(broker, job, lease)
-               : gm_broker_lease_judge(broker, lease, GM_VERDICT_VOID);
+               : gm_broker_lease_settle(broker, lease, GM_SETTLE_VOID);
 }
 
 static bool is_useless(const struct gm_broker *broker, const struct gm_broker_lease *lease)

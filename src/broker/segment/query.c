@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "broker/billing/settle.h"
 #include "broker/schedule/lease.h"
 #include "broker/segment/deadline.h"
 #include "broker/segment/replay.h"
@@ -235,10 +236,7 @@ static enum gm_status convict(struct gm_broker *broker, struct gm_broker_job *jo
     if (worker->banned)
         return GM_OK;
     GM_TRY(gm_broker_out_proof(broker->out, lease->id.bytes, checked->proof));
-    GM_TRY(gm_broker_lease_judge(broker, lease, GM_VERDICT_REJECTED));
-    job->rejected++;
-    job->tally.wrong++;
-    job->dirty = true;
+    GM_TRY(gm_broker_lease_settle(broker, lease, GM_SETTLE_REJECTED));
     (void)snprintf(why, sizeof why, "job %.128s, %s: an audit proved it wrong: %.280s",
                    job->recipe.name, gm_broker_segment_name(job, lease->task, name), checked->text);
     return gm_broker_ban(broker, &lease->key, why);

@@ -1,10 +1,10 @@
 #include "broker/segment/settle.h"
 
+#include <assert.h>
 #include <stdio.h>
 
 #include "base/text.h"
-#include "broker/billing/budget.h"
-#include "broker/billing/pay.h"
+#include "broker/billing/settle.h"
 #include "broker/schedule/fit.h"
 #include "broker/schedule/job.h"
 #include "broker/schedule/job_end.h"
@@ -18,7 +18,6 @@
 #include "broker/segment/plan.h"
 #include "broker/segment/replay.h"
 #include "broker/state/doubt.h"
-#include "broker/state/escrow.h"
 #include "broker/state/provenance.h"
 #include "broker/state/query.h"
 #include "broker/state/reply.h"
@@ -26,7 +25,6 @@
 #include "broker/state/trust.h"
 #include "broker/verify/kept_results.h"
 #include "broker/verify/recheck.h"
-#include "broker/verify/unanswered.h"
 
 /* ---- leaving the job ---- */
 
@@ -65,25 +63,9 @@ static enum gm_status segment_remove(struct gm_broker *broker, struct gm_broker_
 enum gm_status gm_broker_segment_pay(struct gm_broker *broker, struct gm_broker_job *job,
                                      struct gm_broker_segment *segment)
 {
-    struct gm_broker_lease *lease = segment->lease;
-    struct gm_broker_worker *worker = gm_broker_worker_find(broker, &lease->key);
-    const uint64_t flops = gm_broker_segment_flops(job, segment);
+    assert(segment->lease->state == GM_BROKER_LEASE_DONE);
     GM_TRY(gm_broker_diloco_confirm(broker, job, segment));
-    /* During a restore the ledger is newer than the job, and may have paid already. */
-    if (broker->restored.pending || !gm_broker_budget_has(broker, job, flops, lease->price))
-        lease->price = 0;
-    GM_TRY(gm_broker_lease_judge(broker, lease, GM_VERDICT_ACCEPTED));
-    if (gm_broker_is_house(broker, &lease->key)) {
-        GM_TRY(gm_broker_house_charge(broker, job, lease));
-        return segment_remove(broker, job, segment);
-    }
-    if (segment->plan.purpose == GM_SEGMENT_REPLAY)
-        gm_broker_trust_add(worker, segment->audits * job->flops[GM_TASK_GRADIENT]);
-    gm_broker_escrow_hold(&worker->escrow, flops, broker->event->now.unix_ms);
-    worker->accepted++;
-    gm_broker_mark_set(&worker->mark);
-    gm_broker_pay_release(broker, worker);
-    GM_TRY(gm_broker_earn(broker, job, lease));
+    GM_TRY(gm_broker_lease_settle(broker, segment->lease, GM_SETTLE_SEGMENT));
     return segment_remove(broker, job, segment);
 }
 

@@ -127,16 +127,6 @@ bool gm_broker_slot_heard(const struct gm_broker *broker, const struct gm_broker
     return false;
 }
 
-void gm_broker_accepted_count(struct gm_broker *broker, const struct gm_broker_lease *lease)
-{
-    const struct gm_broker_job *job = gm_broker_job_find(broker, &lease->job);
-    if (job == NULL || lease->role == GM_BROKER_PROOF || lease->verdict == GM_VERDICT_ACCEPTED ||
-        gm_broker_is_house(broker, &lease->key))
-        return;
-    broker->counts.accepted++;
-    broker->counts.accepted_flops += (double)gm_broker_lease_flops(job, lease);
-}
-
 void gm_broker_draw(struct gm_broker *broker, uint8_t *out, size_t size_bytes)
 {
     assert(size_bytes <= GM_HASH_SIZE);

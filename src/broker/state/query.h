@@ -45,9 +45,6 @@ bool gm_broker_key_is_new(const struct gm_broker *broker, const struct gm_key_pu
 bool gm_broker_slot_heard(const struct gm_broker *broker, const struct gm_broker_peer *peer,
                           uint32_t number, uint64_t mono_ms);
 
-/* For the metrics: call it just before a lease gets the verdict that it is accepted. */
-void gm_broker_accepted_count(struct gm_broker *broker, const struct gm_broker_lease *lease);
-
 /* Fresh bytes from the event's randomness. */
 void gm_broker_draw(struct gm_broker *broker, uint8_t *out, size_t size_bytes);
 

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "broker/billing/settle.h"
 #include "broker/schedule/job.h"
 #include "broker/schedule/lease.h"
 #include "broker/segment/query.h"
@@ -382,7 +383,7 @@ enum gm_status gm_broker_silence(struct gm_broker *broker, struct gm_broker_leas
     }
     GM_TRY(gm_broker_out_line(broker->out, GM_LOG_INFO, "key %s gave no valid answer: %s",
                               gm_key_public_hex(hex, &lease->key), why));
-    GM_TRY(gm_broker_lease_judge(broker, lease, GM_VERDICT_VOID));
+    GM_TRY(gm_broker_lease_settle(broker, lease, GM_SETTLE_VOID));
     GM_TRY(gm_broker_unanswered_begin(broker, job, lease));
     /* What is not known to be right counts as wrong. */
     job->tally.found.audits += by_chance(task);

@@ -1,8 +1,10 @@
 /* A proven lie: its key is banned, and what came of it is dropped or rechecked. */
+#include <assert.h>
 #include <stdio.h>
 
 #include "broker/billing/bond.h"
 #include "broker/billing/pay.h"
+#include "broker/billing/settle.h"
 #include "broker/partitions.h"
 #include "broker/schedule/job.h"
 #include "broker/schedule/lease.h"
@@ -44,8 +46,7 @@ static enum gm_status replica_pay(struct gm_broker *broker, struct gm_broker_job
                                           : NULL;
     if (replica == NULL || replica->verdict != GM_VERDICT_PENDING || broker->restored.pending)
         return GM_OK;
-    GM_TRY(gm_broker_lease_judge(broker, replica, GM_VERDICT_ACCEPTED));
-    return gm_broker_earn(broker, job, replica);
+    return gm_broker_lease_settle(broker, replica, GM_SETTLE_SECOND_RUN);
 }
 
 /* The update that read the result has not come whole, and may have to read it again. */
@@ -166,12 +167,9 @@ enum gm_status gm_broker_convict(struct gm_broker *broker, struct gm_broker_job 
 {
     char why[GM_WIRE_TEXT_MAX];
     struct gm_broker_lease *lie = gm_broker_lease_find(broker, &task->lease);
-    if (lie != NULL)
-        GM_TRY(gm_broker_lease_judge(broker, lie, GM_VERDICT_REJECTED));
+    assert(lie != NULL);
+    GM_TRY(gm_broker_lease_settle(broker, lie, GM_SETTLE_REJECTED));
     snprintf(why, sizeof why, "job %.128s, step %u, %s %u: %.300s", job->recipe.name, task->id.step,
              gm_task_kind_name(task->id.kind), task->id.index, how);
-    job->rejected++;
-    job->tally.wrong++;
-    job->dirty = true;
     return gm_broker_ban(broker, &task->key, why);
 }

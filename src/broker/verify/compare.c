@@ -4,15 +4,12 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "broker/billing/budget.h"
-#include "broker/billing/pay.h"
+#include "broker/billing/settle.h"
 #include "broker/schedule/job.h"
 #include "broker/schedule/lease.h"
-#include "broker/state/escrow.h"
 #include "broker/state/query.h"
 #include "broker/state/reply.h"
 #include "broker/state/table.h"
-#include "broker/state/trust.h"
 #include "broker/verify/result.h"
 
 enum gm_status gm_broker_result_take(struct gm_broker_task *task,
@@ -38,23 +35,6 @@ enum gm_status gm_broker_result_take(struct gm_broker_task *task,
     return GM_OK;
 }
 
-enum gm_status gm_broker_earn_unused(struct gm_broker *broker, struct gm_broker_job *job,
-                                     struct gm_broker_lease *lease)
-{
-    struct gm_broker_worker *worker;
-    GM_TRY(gm_broker_worker_get(broker, &lease->key, &worker));
-    if (worker->banned)
-        return GM_OK;
-    GM_TRY(gm_broker_lease_judge(broker, lease, GM_VERDICT_ACCEPTED));
-    gm_broker_escrow_hold(&worker->escrow, gm_broker_task_flops(job, lease->task),
-                          broker->event->now.unix_ms);
-    worker->accepted++;
-    gm_broker_mark_set(&worker->mark);
-    job->tally.accepted++;
-    job->dirty = true;
-    return gm_broker_earn(broker, job, lease);
-}
-
 static bool result_equal(const struct gm_broker_task *task, const struct gm_broker_given *given)
 {
     if (task->diverged != given->said.diverged || task->root_count != given->root_count)
@@ -71,10 +51,7 @@ static enum gm_status replica_convict(struct gm_broker *broker, struct gm_broker
     char why[GM_WIRE_TEXT_MAX];
     snprintf(why, sizeof why, "job %.128s, step %u, %s %u: a replay differed", job->recipe.name,
              lie->task.step, gm_task_kind_name(lie->task.kind), lie->task.index);
-    GM_TRY(gm_broker_lease_judge(broker, lie, GM_VERDICT_REJECTED));
-    job->rejected++;
-    job->tally.wrong++;
-    job->dirty = true;
+    GM_TRY(gm_broker_lease_settle(broker, lie, GM_SETTLE_REJECTED));
     return gm_broker_ban(broker, &lie->key, why);
 }
 
@@ -83,20 +60,13 @@ static enum gm_status dispute_end(struct gm_broker *broker, struct gm_broker_job
                                   struct gm_broker_lease *other,
                                   const struct gm_broker_lease *house)
 {
-    struct gm_broker_worker *worker;
     bool agree;
     GM_TRY(gm_broker_attestations_agree(gm_broker_text_view(&other->attestation),
                                         gm_broker_text_view(&house->attestation), &agree));
     if (other->verdict != GM_VERDICT_PENDING)
         return GM_OK;
-    if (agree) {
-        GM_TRY(gm_broker_worker_get(broker, &other->key, &worker));
-        worker->confirmed++;
-        gm_broker_trust_add(worker, gm_broker_task_flops(job, other->task));
-        GM_TRY(gm_broker_lease_judge(broker, other, GM_VERDICT_ACCEPTED));
-        return gm_broker_earn(broker, job, other);
-    }
-    return replica_convict(broker, job, other);
+    return agree ? gm_broker_lease_settle(broker, other, GM_SETTLE_UPHELD)
+                 : replica_convict(broker, job, other);
 }
 
 /* The task's own result, judged by the house's. */
@@ -110,8 +80,7 @@ static enum gm_status result_judge(struct gm_broker *broker, struct gm_broker_jo
     if (result_equal(task, given)) {
         job->tally.drawn.replays += drawn;
         lease->state = GM_BROKER_LEASE_DONE;
-        GM_TRY(gm_broker_lease_judge(broker, lease, GM_VERDICT_ACCEPTED));
-        GM_TRY(gm_broker_house_charge(broker, job, lease));
+        GM_TRY(gm_broker_lease_settle(broker, lease, GM_SETTLE_SECOND_RUN));
         return gm_broker_confirm(broker, job, task);
     }
     job->tally.found.replays += drawn;
@@ -124,7 +93,7 @@ static enum gm_status result_judge(struct gm_broker *broker, struct gm_broker_jo
     lease->role = GM_BROKER_RESULT;
     if (task == NULL || task->state != GM_BROKER_READY) {
         lease->state = GM_BROKER_LEASE_DONE;
-        return gm_broker_lease_judge(broker, lease, GM_VERDICT_VOID);
+        return gm_broker_lease_settle(broker, lease, GM_SETTLE_VOID);
     }
     return gm_broker_result_take(task, lease, given);
 }
@@ -150,7 +119,7 @@ static enum gm_status doubt_begin(struct gm_broker *broker, struct gm_broker_job
     gm_broker_mark_set(&task->mark);
     job->touched = true;
     lease->state = GM_BROKER_LEASE_DONE;
-    GM_TRY(gm_broker_lease_judge(broker, lease, GM_VERDICT_VOID));
+    GM_TRY(gm_broker_lease_settle(broker, lease, GM_SETTLE_VOID));
     return gm_broker_out_line(
         broker->out, GM_LOG_WARN,
         "job %s: step %u %s %u: a replay differs; a trusted worker repeats the task on its CPU",
@@ -215,8 +184,7 @@ enum gm_status gm_broker_replica_compare(struct gm_broker *broker, struct gm_bro
     job->dirty = true;
     if (result_equal(task, given)) {
         task->replica = GM_BROKER_REPLICA_AGREED;
-        GM_TRY(gm_broker_lease_judge(broker, lease, GM_VERDICT_ACCEPTED));
-        GM_TRY(gm_broker_earn(broker, job, lease));
+        GM_TRY(gm_broker_lease_settle(broker, lease, GM_SETTLE_SECOND_RUN));
         return gm_broker_task_settle(broker, job, task);
     }
     lease->verdict = GM_VERDICT_PENDING;

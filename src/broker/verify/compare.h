@@ -34,8 +34,4 @@ enum gm_status gm_broker_replica_compare(struct gm_broker *broker, struct gm_bro
                                          struct gm_broker_task *task, struct gm_broker_lease *lease,
                                          const struct gm_broker_given *given) GM_MUST_USE;
 
-/* Accepts and pays a checked result that the job will not use. Its key gains no trust by it. */
-enum gm_status gm_broker_earn_unused(struct gm_broker *broker, struct gm_broker_job *job,
-                                     struct gm_broker_lease *lease) GM_MUST_USE;
-
 #endif

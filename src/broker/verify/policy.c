@@ -1,13 +1,12 @@
+#include <assert.h>
 #include <string.h>
 
-#include "broker/billing/budget.h"
-#include "broker/billing/pay.h"
+#include "broker/billing/settle.h"
 #include "broker/report/alarm.h"
 #include "broker/schedule/job.h"
 #include "broker/schedule/lease.h"
 #include "broker/schedule/loss_curve.h"
 #include "broker/schedule/sites.h"
-#include "broker/state/escrow.h"
 #include "broker/state/query.h"
 #include "broker/state/table.h"
 #include "broker/state/trust.h"
@@ -56,8 +55,7 @@ void gm_broker_replay_draw(struct gm_broker *broker, struct gm_broker_job *job,
 static void left_note(const struct gm_broker *broker, struct gm_broker_task *task,
                       const struct gm_broker_lease *lease)
 {
-    if (task->replay != GM_BROKER_UNSEEN || lease == NULL ||
-        gm_broker_is_house(broker, &task->key) ||
+    if (task->replay != GM_BROKER_UNSEEN || gm_broker_is_house(broker, &task->key) ||
         !gm_broker_unanswered_task(broker, &lease->task_name))
         return;
     task->replay = GM_BROKER_FORCED;
@@ -91,55 +89,27 @@ static enum gm_status evaluation_take(struct gm_broker *broker, struct gm_broker
     return gm_broker_job_evaluated(broker, job);
 }
 
-/* Others' exact results are paid for, some day: what they count for in the meantime. */
-static enum gm_status accepted_note(struct gm_broker *broker, struct gm_broker_job *job,
-                                    const struct gm_broker_task *task)
-{
-    struct gm_broker_worker *worker;
-    if (gm_broker_is_house(broker, &task->key))
-        return GM_OK;
-    if (!task->traced)
-        return task->id.kind == GM_TASK_GRADIENT ? gm_alarm_shard(broker, job, task) : GM_OK;
-    GM_TRY(gm_broker_worker_get(broker, &task->key, &worker));
-    gm_broker_escrow_hold(&worker->escrow, gm_broker_task_flops(job, task->id),
-                          broker->event->now.unix_ms);
-    worker->accepted++;
-    gm_broker_mark_set(&worker->mark);
-    if (worker->banned) /* since a replay confirmed this one */
-        gm_broker_escrow_void(&worker->escrow);
-    else
-        gm_broker_pay_release(broker, worker);
-    job->tally.accepted++;
-    return GM_OK;
-}
-
-static enum gm_status accepted_pay(struct gm_broker *broker, struct gm_broker_job *job,
-                                   const struct gm_broker_task *task,
-                                   const struct gm_broker_lease *lease)
-{
-    return gm_broker_is_house(broker, &task->key) ? gm_broker_house_charge(broker, job, lease)
-                                                  : gm_broker_earn(broker, job, lease);
-}
-
 static enum gm_status accept(struct gm_broker *broker, struct gm_broker_job *job,
                              struct gm_broker_task *task)
 {
     struct gm_broker_lease *lease = gm_broker_lease_find(broker, &task->lease);
+    assert(lease != NULL && task->state == GM_BROKER_UPLOADED);
     task->state = GM_BROKER_ACCEPTED;
     gm_broker_mark_set(&task->mark);
     job->touched = true;
     job->dirty = true;
-    if (lease != NULL)
-        GM_TRY(gm_broker_lease_judge(broker, lease, GM_VERDICT_ACCEPTED));
+    GM_TRY(
+        gm_broker_lease_settle(broker, lease, task->traced ? GM_SETTLE_USED : GM_SETTLE_UNTRACED));
     if (!gm_broker_is_sites(job, task->id.kind))
         left_note(broker, task, lease);
-    GM_TRY(accepted_note(broker, job, task));
-    GM_TRY(accepted_pay(broker, job, task, lease));
+    if (!task->traced && task->id.kind == GM_TASK_GRADIENT &&
+        !gm_broker_is_house(broker, &task->key))
+        GM_TRY(gm_alarm_shard(broker, job, task));
     if (task->id.kind == GM_TASK_EVALUATE)
         return evaluation_take(broker, job, task);
     if (task->diverged)
         return GM_OK;
-    if (lease != NULL && (task->id.kind == GM_TASK_INIT || task->id.kind == GM_TASK_UPDATE))
+    if (task->id.kind == GM_TASK_INIT || task->id.kind == GM_TASK_UPDATE)
         job->maker = (struct gm_broker_seat){true, lease->key, lease->slot};
     switch (task->id.kind) {
     case GM_TASK_INIT: {

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "broker/billing/settle.h"
 #include "broker/report/alarm.h"
 #include "broker/schedule/lease.h"
 #include "broker/state/proven.h"
@@ -329,7 +330,7 @@ static enum gm_status void_end(struct gm_broker *broker, struct gm_broker_lease 
     GM_TRY(gm_broker_out_line(broker->out, GM_LOG_INFO, "key %s proved nothing: %s",
                               gm_key_public_hex(hex, &lease->key), why));
     if (lease->attestation.size_bytes != 0)
-        GM_TRY(gm_broker_lease_judge(broker, lease, GM_VERDICT_VOID));
+        GM_TRY(gm_broker_lease_settle(broker, lease, GM_SETTLE_VOID));
     return gm_broker_lease_open(lease) ? gm_broker_lease_end(broker, lease, why) : GM_OK;
 }
 
@@ -384,7 +385,7 @@ static enum gm_status found_right(struct gm_broker *broker, struct gm_broker_lea
     struct gm_capacity_proven proven;
     const struct gm_key_public *own = &broker->config.key->public_key;
     lease->audit = GM_BROKER_AUDIT_RIGHT;
-    GM_TRY(gm_broker_lease_judge(broker, lease, GM_VERDICT_ACCEPTED));
+    GM_TRY(gm_broker_lease_settle(broker, lease, GM_SETTLE_CAPACITY));
     const struct gm_capacity_proof proof = {
         .shape = lease->chain,
         .lease = gm_broker_text_view(&lease->token),
@@ -409,7 +410,7 @@ static enum gm_status found_wrong(struct gm_broker *broker, struct gm_broker_lea
     char why[GM_WIRE_TEXT_MAX];
     GM_TRY(gm_broker_out_proof(broker->out, lease->id.bytes, checked->proof));
     lease->audit = GM_BROKER_AUDIT_WRONG;
-    GM_TRY(gm_broker_lease_judge(broker, lease, GM_VERDICT_REJECTED));
+    GM_TRY(gm_broker_lease_settle(broker, lease, GM_SETTLE_REJECTED));
     (void)snprintf(why, sizeof why, "a proof of capacity is a lie: %.300s", checked->text);
     return gm_broker_ban(broker, &lease->key, why);
 }

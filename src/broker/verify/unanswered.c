@@ -1,6 +1,7 @@
 #include "broker/verify/unanswered.h"
 
 #include "broker/billing/pay.h"
+#include "broker/billing/settle.h"
 #include "broker/schedule/job.h"
 #include "broker/schedule/lease.h"
 #include "broker/state/escrow.h"
@@ -23,22 +24,6 @@ bool gm_broker_unanswered_task(const struct gm_broker *broker, const struct gm_h
             return true;
     }
     return false;
-}
-
-void gm_broker_pay_release(const struct gm_broker *broker, struct gm_broker_worker *worker)
-{
-    if (gm_broker_unanswered_key(broker, &worker->key))
-        return;
-    gm_broker_escrow_release(&worker->escrow, broker->event->now.unix_ms);
-    gm_broker_mark_set(&worker->mark);
-}
-
-void gm_broker_pay_tick(struct gm_broker *broker)
-{
-    for (size_t i = 0; i < broker->worker_count; i++) {
-        if (gm_broker_escrow_due(&broker->workers[i]->escrow, broker->event->now.unix_ms))
-            gm_broker_pay_release(broker, broker->workers[i]);
-    }
 }
 
 enum gm_status gm_broker_unanswered_begin(struct gm_broker *broker, const struct gm_broker_job *job,
@@ -125,7 +110,7 @@ enum gm_status gm_broker_unanswered_compare(struct gm_broker *broker, struct gm_
     if (house->role == GM_BROKER_REDO) {
         house->state = GM_BROKER_LEASE_DONE;
         gm_broker_unanswered_end(broker, house);
-        GM_TRY(gm_broker_lease_judge(broker, house, GM_VERDICT_VOID));
+        GM_TRY(gm_broker_lease_settle(broker, house, GM_SETTLE_VOID));
     }
     for (size_t i = 0; i < broker->lease_count; i++) {
         struct gm_broker_lease *lease = broker->leases[i];

@@ -14,10 +14,6 @@ bool gm_broker_answer_owed(const struct gm_broker_lease *lease);
 /* Whether some result of this very task has an unanswered challenge. */
 bool gm_broker_unanswered_task(const struct gm_broker *broker, const struct gm_hash *task);
 
-/* Frees held pay whose time has come; not while the key owes an answer. */
-void gm_broker_pay_release(const struct gm_broker *broker, struct gm_broker_worker *worker);
-void gm_broker_pay_tick(struct gm_broker *broker);
-
 /* An answer is owed about the task's result: keeps what the comparison needs, if the key has
    anything to lose by it. Before the task is reset. */
 enum gm_status gm_broker_unanswered_begin(struct gm_broker *broker, const struct gm_broker_job *job,

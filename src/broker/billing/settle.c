@@ -1,0 +1,139 @@
+#include "broker/billing/settle.h"
+
+#include <assert.h>
+
+#include "broker/billing/budget.h"
+#include "broker/billing/pay.h"
+#include "broker/state/escrow.h"
+#include "broker/state/query.h"
+#include "broker/state/table.h"
+#include "broker/state/tokens.h"
+#include "broker/state/trust.h"
+
+enum effect {
+    PAY = 1 << 0,     /* the job pays the lease's price: into escrow, or to the operator for the
+                         work of a trusted worker, to whom none of the next four applies */
+    ESCROW = 1 << 1,  /* the work counts as accepted, and a ban can void it for seven days */
+    RELEASE = 1 << 2, /* the new work may free older work from escrow */
+    TALLY = 1 << 3,   /* the job's report counts it as an accepted result */
+    TRUST = 1 << 4,   /* what was confirmed of the work raises the key's trust */
+    WRONG = 1 << 5,   /* the job's report counts it as a lie */
+};
+
+static const struct rule {
+    enum gm_verdict_state verdict;
+    unsigned effects;
+} rules[] = {
+    [GM_SETTLE_USED] = {GM_VERDICT_ACCEPTED, PAY | ESCROW | RELEASE | TALLY},
+    [GM_SETTLE_UNTRACED] = {GM_VERDICT_ACCEPTED, PAY},
+    [GM_SETTLE_UNUSED] = {GM_VERDICT_ACCEPTED, PAY | ESCROW | TALLY},
+    [GM_SETTLE_SECOND_RUN] = {GM_VERDICT_ACCEPTED, PAY},
+    [GM_SETTLE_UPHELD] = {GM_VERDICT_ACCEPTED, PAY | TRUST},
+    [GM_SETTLE_SEGMENT] = {GM_VERDICT_ACCEPTED, PAY | ESCROW | RELEASE | TRUST},
+    [GM_SETTLE_CAPACITY] = {GM_VERDICT_ACCEPTED, 0},
+    [GM_SETTLE_VOID] = {GM_VERDICT_VOID, 0},
+    [GM_SETTLE_REJECTED] = {GM_VERDICT_REJECTED, WRONG},
+};
+
+/* ---- escrow and trust ---- */
+
+static void escrow_release(const struct gm_broker *broker, struct gm_broker_worker *worker)
+{
+    if (gm_broker_unanswered_key(broker, &worker->key))
+        return;
+    gm_broker_escrow_release(&worker->escrow, broker->event->now.unix_ms);
+    gm_broker_mark_set(&worker->mark);
+}
+
+void gm_broker_escrows_tick(struct gm_broker *broker)
+{
+    for (size_t i = 0; i < broker->worker_count; i++) {
+        if (gm_broker_escrow_due(&broker->workers[i]->escrow, broker->event->now.unix_ms))
+            escrow_release(broker, broker->workers[i]);
+    }
+}
+
+static void escrow_add(const struct gm_broker *broker, struct gm_broker_worker *worker,
+                       uint64_t flops, unsigned effects)
+{
+    gm_broker_escrow_hold(&worker->escrow, flops, broker->event->now.unix_ms);
+    worker->accepted++;
+    gm_broker_mark_set(&worker->mark);
+    if (worker->banned) /* since a replay confirmed this result */
+        gm_broker_escrow_void(&worker->escrow);
+    else if (effects & RELEASE)
+        escrow_release(broker, worker);
+}
+
+/* Of a segment only the audited steps count. Those of one that carried the job on were counted when
+   it was adopted. */
+static void trust_add(const struct gm_broker_job *job, const struct gm_broker_lease *lease,
+                      struct gm_broker_worker *worker)
+{
+    const struct gm_broker_segment *segment = lease->segment;
+    if (segment == NULL) {
+        worker->confirmed++;
+        gm_broker_trust_add(worker, gm_broker_lease_flops(job, lease));
+    } else if (segment->plan.purpose == GM_SEGMENT_REPLAY) {
+        gm_broker_trust_add(worker, segment->audits * job->flops[GM_TASK_GRADIENT]);
+    }
+}
+
+/* ---- settling ---- */
+
+static enum gm_status worker_pay(struct gm_broker *broker, struct gm_broker_job *job,
+                                 const struct gm_broker_lease *lease, unsigned effects)
+{
+    struct gm_broker_worker *worker;
+    const uint64_t flops = gm_broker_lease_flops(job, lease);
+    GM_TRY(gm_broker_worker_get(broker, &lease->key, &worker));
+    broker->counts.accepted++;
+    broker->counts.accepted_flops += (double)flops;
+    if (effects & TRUST)
+        trust_add(job, lease, worker);
+    if (effects & ESCROW)
+        escrow_add(broker, worker, flops, effects);
+    if (effects & TALLY) {
+        job->tally.accepted++;
+        job->dirty = true;
+    }
+    return worker->banned ? GM_OK : gm_broker_earn(broker, job, lease, worker);
+}
+
+static bool is_banned(const struct gm_broker *broker, const struct gm_key_public *key)
+{
+    const struct gm_broker_worker *worker = gm_broker_worker_find(broker, key);
+    return worker != NULL && worker->banned;
+}
+
+enum gm_status gm_broker_lease_settle(struct gm_broker *broker, struct gm_broker_lease *lease,
+                                      enum gm_settlement outcome)
+{
+    const struct rule rule = rules[outcome];
+    struct gm_broker_job *job = gm_broker_job_find(broker, &lease->job);
+    assert(!(rule.effects & PAY) || job != NULL);
+    assert(rule.verdict != GM_VERDICT_ACCEPTED || lease->verdict == 0 ||
+           lease->verdict == GM_VERDICT_PENDING);
+    if (outcome == GM_SETTLE_UNUSED && is_banned(broker, &lease->key))
+        return GM_OK; /* it is voided with its task */
+    /* During a restore the ledger is newer than the job, and may have paid already. */
+    if (outcome == GM_SETTLE_SEGMENT &&
+        (broker->restored.pending ||
+         !gm_broker_budget_has(broker, job, gm_broker_lease_flops(job, lease), lease->price)))
+        lease->price = 0;
+
+    lease->verdict = rule.verdict;
+    lease->over_mono_ms = broker->event->now.mono_ms;
+    gm_broker_mark_set(&lease->mark);
+    GM_TRY(gm_broker_sign_verdict(broker, lease));
+
+    if ((rule.effects & WRONG) && job != NULL) { /* a proof of capacity has no job */
+        job->rejected++;
+        job->tally.wrong++;
+        job->dirty = true;
+    }
+    if (!(rule.effects & PAY))
+        return GM_OK;
+    return gm_broker_is_house(broker, &lease->key) ? gm_broker_house_charge(broker, job, lease)
+                                                   : worker_pay(broker, job, lease, rule.effects);
+}
