@@ -24,5 +24,5 @@ gm_library(NAME gm_broker FOLDER broker
           verify/audit.c verify/ban.c verify/compare.c verify/kept_results.c verify/policy.c
           verify/prove.c verify/prove_again.c verify/recheck.c
           verify/result.c state/trust.c verify/unanswered.c
-  DEPENDS gm_base gm_trust gm_log gm_core gm_job gm_proof gm_segment gm_message)
+  DEPENDS gm_base gm_trust gm_log gm_core gm_job gm_proof gm_segment gm_rules gm_message)
 add_subdirectory(server)

@@ -79,7 +79,7 @@ void gm_broker_config_init(struct gm_broker_config *config)
                    .unfunded_bytes = (uint64_t)24 << 30,
                    .half_life_ms = (uint64_t)7 * 24 * 3600 * 1000},
         .heartbeat_ms = 5000,
-        .lease_ms_min = 120000,
+        .lease_ms_min = GM_MODE_LEASE_MS_DEFAULT,
         .lease_ms_unknown = 3600000,
         .upload_ms = 600000,
         .stage_ms = 3600000,

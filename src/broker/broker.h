@@ -17,6 +17,7 @@
 #include "broker/state/decisions.h"
 #include "job/recipe.h"
 #include "message/message.h"
+#include "rules/mode.h"
 #include "segment/evidence.h"
 #include "trust/account.h"
 #include "trust/key.h"
@@ -53,9 +54,6 @@ struct gm_broker_requests {
     void *ctx;
     enum gm_status (*find)(void *ctx, const struct gm_entry_key *key, uint8_t *record, bool *found);
 };
-
-/* When jobs run in segments. AUTO: where the measured rates make that much faster than shards. */
-enum gm_broker_segments { GM_SEGMENTS_AUTO, GM_SEGMENTS_ALWAYS, GM_SEGMENTS_NEVER };
 
 /* Whom the broker serves. KEEP: as it is stored, which for a new broker is open. */
 enum gm_broker_access { GM_ACCESS_KEEP, GM_ACCESS_OPEN, GM_ACCESS_CLOSED };
@@ -102,7 +100,7 @@ struct gm_broker_config {
     uint32_t audit_whole_every; /* and one in so many opens a whole operation */
     uint32_t replica_ppm_min;   /* share of a trusted key's tasks that others do too; 0: never */
     uint64_t prove_every_ms;    /* a device's capacity, on average; 0: only when it asks */
-    enum gm_broker_segments segments;
+    enum gm_segments_policy segments;
     uint64_t
         segment_ms; /* a segment takes this long at least, and about three times as long at most */
     uint32_t checks_max;      /* that may be under way at once */

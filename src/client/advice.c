@@ -36,7 +36,7 @@ static struct gm_estimate_job job_rebatch(const struct gm_estimate_job *job, uin
     out.recipe.samples_per_step = batch;
     out.recipe.shard_count = batch / size;
     out.gradient_flops = gradients_flops * size / own;
-    out.work.step_flops += (uint64_t)(gradients_flops * (batch - own) / own);
+    out.sizes.cost.step_flops += (uint64_t)(gradients_flops * (batch - own) / own);
     return out;
 }
 
@@ -87,7 +87,8 @@ static enum gm_advice_verdict numbers_choose(const struct gm_estimate_job *job,
     const struct gm_estimate paired = gm_estimate_make(&pair, market, 0);
     const struct gm_estimate plain = gm_estimate_make(job, market, 0);
     advice->plain_seconds = plain.seconds_high;
-    advice->house_bytes = gm_estimate_job_divide(job, REPLICAS_MAX, 1).outer.plain_bytes;
+    advice->house_bytes =
+        gm_estimate_job_divide(job, REPLICAS_MAX, 1).sizes.memory[GM_TASK_UPDATE].plain_bytes;
     if (able_count(&paired) < 2)
         return GM_ADVICE_FEW_WORKERS;
     if (paired.lacks_house)

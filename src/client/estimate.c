@@ -6,89 +6,55 @@
 #include "job/best.h"
 #include "job/cost.h"
 #include "message/features.h"
-#include "segment/room.h"
+#include "rules/length.h"
 
-/* The broker's rules (broker/segment/, broker/schedule/uplink.c and broker/billing/pay.c). */
-enum {
-    GAIN_TIMES = 2, /* segments must be so much faster than shards, and save so long */
-    GAIN_S = 30,
-    HOUSE_GRADIENT_S_MAX = 120,
-    STEP_S_MAX = 1800,
-    UPLOAD_S_FREE = 30,
-    HELD_ROUNDS = 2,
-    UPLOAD_TIMES = 10, /* a segment against the upload of its state... */
-    LONGEST_TIMES = 3, /* ...and against the operator's segment time */
-    SLOWEST_PART = 4,  /* of a worker's speed, which its replay needs */
-    NEWCOMERS_PART = 10,
-};
 static const double TASK_S = 0.01; /* the messages around a task */
+static const double OPEN_S = 1;    /* of a segment */
 static const double RESERVE = 1.1; /* of a suggested budget */
 
 /* ---- the job ---- */
 
-static uint64_t outputs_bytes(const struct gm_program *program)
+/* Of the programs of one step, or of one inner step. */
+static double traced_bytes_per_flop(const struct gm_recipe *recipe,
+                                    const struct gm_recipe_programs *programs, double step_flops)
 {
-    uint64_t sum = 0;
-    for (uint32_t i = 0; i < program->output_count; i++)
-        sum += gm_tensor_size_bytes(&program->values[program->outputs[i].value]);
-    return sum;
-}
-
-static enum gm_status memory_plan(const struct gm_program *program, enum gm_profile profile,
-                                  struct gm_task_memory *out, struct gm_error *err)
-{
-    if (program == NULL)
-        return GM_OK;
-    GM_TRY(gm_task_memory_plain(program, out, err));
-    return gm_task_memory_lower(program, profile, out, err);
-}
-
-static enum gm_status steps_size(const struct gm_recipe *recipe,
-                                 const struct gm_recipe_programs *programs, uint32_t first_step,
-                                 struct gm_estimate_job *out, struct gm_error *err)
-{
-    const struct gm_program *gradient = programs->gradient, *evaluate = programs->evaluate;
-    const bool initialises = first_step == 0 && recipe->given_count < recipe->state_count;
-    *out = (struct gm_estimate_job){
-        .recipe = *recipe,
-        .first_step = first_step,
-        .unpaid = !gm_profile_is_exact(recipe->profile),
-        .work = {1, evaluate == NULL ? 0 : gm_program_flops(evaluate)},
-        .gradient_flops = fmax(1, (double)gm_program_flops(gradient)),
-        .house_gradient_flops = (double)gm_cost_house_flops(gradient),
-        .house_sums_flops = gm_cost_sums_flops(recipe, programs),
-        .house_evaluate_flops = evaluate == NULL ? 0 : (double)gm_cost_house_flops(evaluate),
-        .house_init_flops = initialises ? (double)gm_cost_house_flops(programs->init) : 0,
-        .result_bytes = outputs_bytes(gradient),
-        .state_bytes = outputs_bytes(programs->update)};
-    if (recipe->site_count == 0)
-        out->work = gm_segment_cost(recipe, programs);
-    for (uint32_t i = 0; i < recipe->frozen_count; i++)
-        out->frozen_bytes += gm_tensor_size_bytes(&gradient->inputs[recipe->param_count + i].desc);
-    for (uint32_t i = 0; i < recipe->param_count; i++) {
-        const struct gm_tensor_desc *desc = &gradient->inputs[i].desc;
-        out->weights_bytes += gm_tensor_size_bytes(desc);
-        out->update_bytes += sizeof(uint32_t) * gm_int4_words(gm_tensor_count(desc));
-    }
-    gm_op_set_add_program(&out->operations, gradient);
-    GM_TRY(memory_plan(gradient, gm_graph_profile(recipe, GM_TASK_GRADIENT), &out->gradient, err));
-    GM_TRY(memory_plan(evaluate, gm_graph_profile(recipe, GM_TASK_EVALUATE), &out->evaluate, err));
-    return gm_task_memory_plain(programs->update, &out->update, err);
+    const struct gm_recipe inner = gm_diloco_inner(recipe);
+    const struct gm_recipe_programs own = gm_diloco_inner_programs(programs);
+    if (!gm_profile_is_exact(recipe->profile))
+        return 0;
+    return (inner.shard_count * gm_speed_traced_bytes(own.gradient) +
+            gm_speed_traced_bytes(own.update)) /
+           step_flops;
 }
 
 enum gm_status gm_estimate_job_make(const struct gm_recipe *recipe,
                                     const struct gm_recipe_programs *programs, uint32_t first_step,
                                     struct gm_estimate_job *out, struct gm_error *err)
 {
-    const struct gm_recipe inner = gm_diloco_inner(recipe);
-    const struct gm_recipe_programs inner_programs = gm_diloco_inner_programs(programs);
-    GM_TRY(steps_size(&inner, &inner_programs, first_step, out, err));
-    if (!gm_diloco_is_outer(recipe))
-        return GM_OK;
-    out->recipe = *recipe;
-    out->house_init_flops = first_step == 0 ? (double)gm_cost_house_flops(programs->init) : 0;
-    out->outer_flops = gm_cost_sums_flops(recipe, programs);
-    return gm_task_memory_plain(programs->update, &out->outer, err);
+    struct gm_job_sizes sizes;
+    GM_TRY(gm_job_sizes_make(recipe, programs, &sizes, err));
+    GM_TRY(gm_job_sizes_lower(recipe, programs, &sizes, err));
+    if (recipe->site_count > 0) /* which has no segments */
+        sizes.cost = (struct gm_segment_cost){1, sizes.flops[GM_TASK_EVALUATE]};
+    const bool initialises = first_step == 0 && (recipe->given_count < recipe->state_count ||
+                                                 gm_diloco_is_outer(recipe));
+    *out = (struct gm_estimate_job){
+        .recipe = *recipe,
+        .first_step = first_step,
+        .unpaid = !gm_profile_is_exact(recipe->profile),
+        .sizes = sizes,
+        .gradient_flops = fmax(1, (double)sizes.flops[GM_TASK_GRADIENT]),
+        .traced_bytes_per_flop =
+            traced_bytes_per_flop(recipe, programs, (double)sizes.cost.step_flops),
+        .house_init_flops = initialises ? (double)sizes.house_flops[GM_TASK_INIT] : 0,
+        .house_sums_flops = gm_cost_sums_flops(recipe, programs)};
+    for (uint32_t i = 0; i < recipe->param_count; i++) {
+        const struct gm_tensor_desc *desc = &programs->gradient->inputs[i].desc;
+        out->weights_bytes += gm_tensor_size_bytes(desc);
+        out->update_bytes += sizeof(uint32_t) * gm_int4_words(gm_tensor_count(desc));
+    }
+    gm_op_set_add_program(&out->operations, programs->gradient);
+    return GM_OK;
 }
 
 static double steps_of(const struct gm_estimate_job *job)
@@ -107,7 +73,7 @@ static double evaluations_of(const struct gm_estimate_job *job)
 static bool computes(const struct view *view, const struct gm_estimate_device *device)
 {
     const struct gm_estimate_job *job = view->job;
-    return job->recipe.site_count == 0 && holds(device, &job->gradient, 0) &&
+    return job->recipe.site_count == 0 && holds(view, device, GM_TASK_GRADIENT) &&
            (device->profiles >> gm_profile_offer(job->recipe.profile) & 1) != 0 &&
            gm_op_set_holds(&device->operations, &job->operations) &&
            (device->house || device->price_min <= view->market->price);
@@ -115,36 +81,50 @@ static bool computes(const struct view *view, const struct gm_estimate_device *d
 
 static bool takes_shards(const struct view *view, const struct gm_estimate_device *device)
 {
-    const double up_s = upload_s(view, device, view->job->result_bytes);
-    return computes(view, device) && (device->house || up_s <= UPLOAD_S_FREE ||
-                                      up_s <= compute_s(device, view->job->gradient_flops));
+    const double up_s = upload_s(view, device, view->job->sizes.upload_bytes[GM_TASK_GRADIENT]);
+    return computes(view, device) &&
+           (device->house || !gm_fit_upload_is_too_long(
+                                 1000 * up_s, 1000 * compute_s(device, view->job->gradient_flops)));
 }
 
-/* What stays on the device beside a gradient of a segment. */
-static uint64_t resident_bytes(const struct gm_estimate_job *job)
+/* With shards, reductions, updates and evaluations are left to trusted workers. */
+static bool takes_the_rest(const struct view *view, const struct gm_estimate_device *device)
 {
-    const struct gm_recipe inner = gm_diloco_inner(&job->recipe);
-    return job->state_bytes + gm_segment_results_held(&inner) * job->result_bytes;
-}
-
-static uint64_t segment_host_bytes(const struct gm_estimate_job *job)
-{
-    return GM_SEGMENT_HELD_STATES * job->state_bytes +
-           (gm_diloco_is_outer(&job->recipe) ? HELD_ROUNDS * job->weights_bytes : 0);
+    return device->house && computes(view, device) && holds(view, device, GM_TASK_REDUCE) &&
+           holds(view, device, GM_TASK_UPDATE) && holds(view, device, GM_TASK_EVALUATE);
 }
 
 bool gm_estimate_takes_segments(const struct view *view, const struct gm_estimate_device *device)
 {
-    const struct gm_estimate_job *job = view->job;
-    const struct gm_recipe inner = gm_diloco_inner(&job->recipe), *recipe = &inner;
-    if (!computes(view, device) || !gm_segment_suits(recipe))
-        return false;
-    return device->segment_bytes >= segment_host_bytes(job) &&
+    const struct gm_recipe inner = gm_diloco_inner(&view->job->recipe), *recipe = &inner;
+    const struct gm_fit_offer offer = offer_of(device);
+    return computes(view, device) && gm_segment_suits(recipe) &&
+           gm_fit_segment(&view->job->sizes, &offer) &&
            (!gm_diloco_is_inner(recipe) || (device->features & GM_FEATURE_DILOCO) != 0) &&
-           (!gm_recipe_saves(recipe) || (device->features & GM_FEATURE_BEST) != 0) &&
-           compute_s(device, (double)job->work.step_flops) <= STEP_S_MAX &&
-           holds(device, &job->gradient, resident_bytes(job)) &&
-           holds(device, &job->evaluate, job->state_bytes) && holds(device, &job->update, 0);
+           (!gm_recipe_saves(recipe) || (device->features & GM_FEATURE_BEST) != 0);
+}
+
+static double step_ms(const struct view *view, const struct gm_estimate_device *device)
+{
+    return 1000 * compute_s(device, (double)view->job->sizes.cost.step_flops);
+}
+
+uint32_t gm_estimate_audit_ppm(const struct view *view, const struct gm_estimate_device *device)
+{
+    const uint64_t evidence_bytes = view->job->sizes.upload_bytes[GM_TASK_GRADIENT];
+    return gm_audit_rate_ppm(step_ms(view, device), 1000 * upload_s(view, device, evidence_bytes));
+}
+
+/* Every step's state is copied to the host. An audit copies a state to and fro, and runs a gradient
+   twice, or in one case of four the whole step and a gradient. */
+double gm_estimate_segment_s(const struct view *view, const struct gm_estimate_device *device,
+                             double steps, double audits)
+{
+    const struct gm_estimate_job *job = view->job;
+    const double step_flops = (double)job->sizes.cost.step_flops;
+    const double audit_flops = 1.75 * job->gradient_flops + step_flops / 4;
+    return OPEN_S + traced_s(view, device, steps * step_flops + audits * audit_flops) +
+           (steps + 2 * audits) * gm_speed_copy_ms(job->sizes.state_bytes) / 1000;
 }
 
 /* ---- a way to run the job ---- */
@@ -155,8 +135,7 @@ static const struct gm_estimate_device *house_find(const struct view *view)
     const struct gm_estimate_device *best = NULL;
     for (size_t i = 0; i < view->market->device_count; i++) {
         const struct gm_estimate_device *device = &view->market->devices[i];
-        if (device->house && computes(view, device) && holds(device, &view->job->update, 0) &&
-            holds(device, &view->job->evaluate, 0) &&
+        if (takes_the_rest(view, device) &&
             (best == NULL || device->flops_per_s > best->flops_per_s))
             best = device;
     }
@@ -187,8 +166,9 @@ static double shards_deal(const struct view *view, double chores_flops, double w
             next = free_s[i] < free_s[next] ? i : next;
         if (free_s[next] == HUGE_VAL)
             break;
-        const double own_s = compute_s(&devices[next], job->gradient_flops) + TASK_S;
-        const double up_s = upload_s(view, &devices[next], job->result_bytes);
+        const double own_s = traced_s(view, &devices[next], job->gradient_flops) + TASK_S;
+        const double up_s =
+            upload_s(view, &devices[next], job->sizes.upload_bytes[GM_TASK_GRADIENT]);
         shards[next] += weight * part;
         dealt[next]++;
         free_s[next] += own_s;
@@ -205,8 +185,9 @@ static double steps_deal(const struct view *view, double shards[static GM_SUPPLY
     const double evaluates = fmin(1, evaluations_of(job) / fmax(1, steps_of(job)));
     const double unseen =
         fmax(0, 1 - (double)job->recipe.replay_ppm / GM_PPM * job->recipe.shard_count);
-    return shards_deal(view, job->house_evaluate_flops, evaluates, shards) +
-           shards_deal(view, job->house_gradient_flops, (1 - evaluates) * (1 - unseen), shards) +
+    return shards_deal(view, (double)job->sizes.house_flops[GM_TASK_EVALUATE], evaluates, shards) +
+           shards_deal(view, (double)job->sizes.house_flops[GM_TASK_GRADIENT],
+                       (1 - evaluates) * (1 - unseen), shards) +
            shards_deal(view, 0, (1 - evaluates) * unseen, shards);
 }
 
@@ -264,7 +245,8 @@ static struct plan shards_plan(const struct view *view)
 {
     const struct gm_estimate_job *job = view->job;
     const struct gm_estimate_device *house = house_find(view);
-    const double own = job->gradient_flops, replay = job->house_gradient_flops;
+    const double own = job->gradient_flops,
+                 replay = (double)job->sizes.house_flops[GM_TASK_GRADIENT];
     const double steps = steps_of(job), tasks = steps * job->recipe.shard_count;
     double shards[GM_SUPPLY_ROWS] = {0}, by_house = 0, house_devices = 0, start_s = 0;
     const double step_s = steps_deal(view, shards);
@@ -281,7 +263,8 @@ static struct plan shards_plan(const struct view *view)
                                      : (struct checks){0, 0, 0};
     const double halved = fmax(0, checks.forced - ceil(view->newcomers_flops / replay));
     const double sums = steps * job->house_sums_flops + job->house_init_flops;
-    const double evaluations = evaluations_of(job) * job->house_evaluate_flops;
+    const double evaluations =
+        evaluations_of(job) * (double)job->sizes.house_flops[GM_TASK_EVALUATE];
     const double paid = job->recipe.site_count > 0 || job->unpaid ? 0 : own;
     plan.checks_flops =
         (checks.forced - halved / 2 + checks.replays) * replay + checks.replicas * own;
@@ -322,17 +305,51 @@ const struct gm_estimate_device *gm_estimate_replayer_find(const struct view *vi
                                                            const struct gm_estimate_device *taker,
                                                            double flops)
 {
-    const double longest_s = SLOWEST_PART * LONGEST_TIMES * (double)view->market->segment_ms / 1000;
     const struct gm_estimate_device *found = NULL;
     for (size_t i = 0; i < view->market->device_count; i++) {
         const struct gm_estimate_device *device = &view->market->devices[i];
         if (device->owner != taker->owner && gm_estimate_takes_segments(view, device) &&
-            (device->flops_per_s >= taker->flops_per_s / SLOWEST_PART ||
-             compute_s(device, flops) <= longest_s) &&
+            gm_fit_replay((double)device->flops_per_s, (double)taker->flops_per_s, flops,
+                          view->market->segment_ms) &&
             (found == NULL || (device->house && !found->house)))
             found = device;
     }
     return found;
+}
+
+/* The job's segments on one device, as the broker would cut them. */
+struct segments {
+    double count, seconds;
+};
+
+static struct segments segments_cut(const struct view *view, const struct gm_estimate_device *taker)
+{
+    const struct gm_estimate_job *job = view->job;
+    const double up_s = upload_s(view, taker, job->sizes.state_bytes);
+    const uint32_t rate_ppm = gm_estimate_audit_ppm(view, taker);
+    double trust = (double)taker->verified_flops / job->gradient_flops;
+    struct segments all = {0, 0};
+    for (uint32_t first = job->first_step, steps; first < job->recipe.step_count; first += steps) {
+        steps = gm_length_steps(&(struct gm_length_facts){
+            .recipe = &job->recipe,
+            .segment_ms = view->market->segment_ms,
+            .step_ms = step_ms(view, taker),
+            .upload_ms = 1000 * up_s,
+            .first = first,
+            .end_max = gm_length_end_max(&job->recipe, first, job->recipe.step_count),
+            .steps_max =
+                taker->house ? UINT64_MAX : gm_audit_steps_max((uint64_t)fmin(trust, UINT32_MAX))});
+        const double audits = taker->house                 ? 0
+                              : trust < GM_AUDIT_PROBATION ? steps
+                                                           : gm_audit_expected(steps, rate_ppm);
+        const double own_s = gm_estimate_segment_s(view, taker, steps, audits);
+        /* A state is uploaded while the next segment runs. */
+        all.seconds += all.count == 0 ? own_s : fmax(own_s, up_s);
+        all.count++;
+        trust += audits;
+    }
+    all.seconds += up_s;
+    return all;
 }
 
 /* A whole segment is replayed or not, so a job of few segments does not cost the mean. This takes
@@ -341,13 +358,13 @@ static struct plan segments_plan(const struct view *view, const struct gm_estima
 {
     const struct gm_estimate_job *job = view->job;
     const struct gm_recipe *recipe = &job->recipe;
-    const double flops = steps_of(job) * (double)job->work.step_flops +
-                         evaluations_of(job) * (double)job->work.evaluate_flops;
-    const double work_s = compute_s(taker, flops), up_s = upload_s(view, taker, job->state_bytes);
-    const double shortest_s = fmax(1, (double)view->market->segment_ms) / 1000;
-    const double length_s = fmin(fmax(UPLOAD_TIMES * up_s, shortest_s), LONGEST_TIMES * shortest_s);
-    const double cuts = gm_recipe_saves(recipe) ? evaluations_of(job) - 1 : 1;
-    const double count = fmax(1, fmin(steps_of(job), fmax(cuts, ceil(work_s / length_s))));
+    const double flops = steps_of(job) * (double)job->sizes.cost.step_flops +
+                         evaluations_of(job) * (double)job->sizes.cost.evaluate_flops;
+    const struct segments all = segments_cut(view, taker);
+    const double count = fmax(1, all.count - 2); /* the first and the last are short */
+    const double work_s =
+        all.seconds +
+        traced_s(view, taker, evaluations_of(job) * (double)job->sizes.cost.evaluate_flops);
     const struct gm_estimate_device *second = gm_estimate_replayer_find(view, taker, flops / count);
     const double chance =
         taker->house || (second == NULL && recipe->replicate_ppm != GM_PPM)
@@ -357,52 +374,45 @@ static struct plan segments_plan(const struct view *view, const struct gm_estima
     const double most = fmin(count, ceil(count * chance + 3 * sqrt(count * chance * (1 - chance))));
     struct plan plan = {.checks_flops = replays * flops / count,
                         .spread_flops = (most - replays) * flops / count,
-                        .reserve_flops = (double)job->work.step_flops,
-                        .seconds = fetch_s(view, taker) + fmax(work_s, count * up_s) + 2 * up_s,
+                        .reserve_flops = (double)job->sizes.cost.step_flops,
+                        .seconds = fetch_s(view, taker) + work_s,
                         .in_segments = true};
     if (second != NULL && replays > 0)
-        plan.seconds = fmax(plan.seconds, work_s / count + compute_s(second, plan.checks_flops));
+        plan.seconds =
+            fmax(plan.seconds, work_s / count + traced_s(view, second, plan.checks_flops));
     plan.flops = flops + plan.checks_flops + job->house_init_flops;
     for (size_t i = 0; i < view->market->device_count; i++)
         plan.device_count += gm_estimate_takes_segments(view, &view->market->devices[i]);
     return plan;
 }
 
-/* How long the broker expects a step in shards to take, when it chooses. */
-static double surveyed_s(const struct view *view, const struct gm_estimate_device *house)
-{
-    const struct gm_estimate_job *job = view->job;
-    const double shards = job->recipe.shard_count;
-    double count = 0, sum_s = 0, per_s = 0;
-    for (size_t i = 0; i < view->market->device_count; i++) {
-        const struct gm_estimate_device *device = &view->market->devices[i];
-        if (!takes_shards(view, device))
-            continue;
-        const double own_s =
-            compute_s(device, job->gradient_flops) + upload_s(view, device, job->result_bytes);
-        count++;
-        sum_s += own_s;
-        per_s += own_s > 0 ? 1 / own_s : HUGE_VAL;
-    }
-    return fmax(fmax(sum_s / count, shards / per_s),
-                shards * compute_s(house, job->gradient_flops) * job->recipe.replay_ppm / GM_PPM);
-}
-
 static struct plan plan_choose(const struct view *view)
 {
     const struct gm_estimate_job *job = view->job;
-    const struct gm_estimate_device *taker = taker_find(view), *house = house_find(view);
-    if (taker == NULL || view->market->segments == GM_ESTIMATE_NEVER)
-        return shards_plan(view);
-    if (view->market->segments == GM_ESTIMATE_ALWAYS || house == NULL ||
-        compute_s(house, job->gradient_flops) > HOUSE_GRADIENT_S_MAX)
-        return segments_plan(view, taker);
-    const double shards_s = surveyed_s(view, house);
-    const double alone_s = compute_s(taker, (double)job->work.step_flops);
-    return alone_s > 0 && shards_s >= GAIN_TIMES * alone_s &&
-                   (shards_s - alone_s) * steps_of(job) >= GAIN_S
-               ? segments_plan(view, taker)
-               : shards_plan(view);
+    const struct gm_estimate_device *taker = taker_find(view);
+    struct gm_mode_capacity capacity = {0};
+    for (size_t i = 0; i < view->market->device_count; i++) {
+        const struct gm_estimate_device *device = &view->market->devices[i];
+        const struct gm_mode_device described = {
+            .trusted = device->house,
+            .fits_shards = computes(view, device),
+            .fits_the_rest = takes_the_rest(view, device),
+            .uploads_slowly = !takes_shards(view, device),
+            .fits_segments = gm_estimate_takes_segments(view, device),
+            .flops_per_s = (double)device->flops_per_s,
+            .upload_ms = 1000 * upload_s(view, device, job->sizes.upload_bytes[GM_TASK_GRADIENT])};
+        gm_mode_capacity_add(&capacity, &job->sizes, &described);
+    }
+    capacity.has_trusted = true; /* no job starts before one has come */
+    const enum gm_mode mode =
+        gm_mode_choose(&(struct gm_mode_facts){.recipe = &job->recipe,
+                                               .sizes = &job->sizes,
+                                               .capacity = &capacity,
+                                               .policy = view->market->segments,
+                                               .lease_ms = GM_MODE_LEASE_MS_DEFAULT,
+                                               .step = job->first_step});
+    return taker != NULL && gm_mode_is_segments(mode) ? segments_plan(view, taker)
+                                                      : shards_plan(view);
 }
 
 /* ---- the quote ---- */
@@ -412,7 +422,7 @@ static struct plan plan_assume(const struct gm_estimate_job *job,
                                const struct gm_estimate_market *market)
 {
     struct gm_estimate_market assumed = *market;
-    assumed.segments = GM_ESTIMATE_NEVER;
+    assumed.segments = GM_SEGMENTS_NEVER;
     assumed.device_count = 2;
     for (size_t i = 0; i < assumed.device_count; i++)
         assumed.devices[i] = (struct gm_estimate_device){.owner = i,
@@ -448,28 +458,20 @@ static uint64_t round_up(double nano)
     return (whole + unit - 1) / unit * unit;
 }
 
-/* The broker counts the padding of tensors as well. */
-static uint64_t padded(uint64_t bytes)
-{
-    return bytes + bytes / 64;
-}
-
 static void rounds_describe(const struct gm_estimate_job *job, const struct plan *plan,
                             struct gm_estimate *quote)
 {
-    quote->rounds = (struct gm_estimate_rounds){.count = job->recipe.step_count - job->first_step,
-                                                .replicas = job->recipe.diloco.replicas,
-                                                .update_bytes = job->update_bytes,
-                                                .weights_bytes = job->weights_bytes,
-                                                .base_bytes = job->frozen_bytes,
-                                                .audits = plan->audits,
-                                                .slow_count = plan->slow_count,
-                                                .host_bytes = padded(segment_host_bytes(job)),
-                                                .house_bytes = job->outer.plain_bytes};
-    quote->memory_bytes = padded(job->gradient.least_bytes + resident_bytes(job));
-    if (quote->memory_bytes < job->update.plain_bytes)
-        quote->memory_bytes = job->update.plain_bytes;
-    quote->alone_bytes = quote->memory_bytes;
+    quote->rounds = (struct gm_estimate_rounds){
+        .count = job->recipe.step_count - job->first_step,
+        .replicas = job->recipe.diloco.replicas,
+        .update_bytes = job->update_bytes,
+        .weights_bytes = job->weights_bytes,
+        .base_bytes = job->sizes.frozen_bytes,
+        .audits = plan->audits,
+        .slow_count = plan->slow_count,
+        .host_bytes = gm_fit_held_bytes(job->sizes.state_bytes, job->sizes.weights_bytes),
+        .house_bytes = job->sizes.memory[GM_TASK_UPDATE].plain_bytes};
+    quote->memory_bytes = quote->alone_bytes = gm_fit_device_bytes(&job->sizes);
 }
 
 struct gm_estimate gm_estimate_make(const struct gm_estimate_job *job,
@@ -480,18 +482,18 @@ struct gm_estimate gm_estimate_make(const struct gm_estimate_job *job,
     const struct plan slow = plan_make(&(struct view){job, market, true, HUGE_VAL});
     const double high = fmax(fast.flops + fast.spread_flops, slow.flops + slow.spread_flops);
     struct gm_estimate quote = {.cost_high_nano = high * nano_per_flop,
-                                .memory_bytes = job->gradient.offloaded_bytes,
-                                .host_bytes = job->gradient.host_bytes,
-                                .alone_bytes = job->gradient.least_bytes,
+                                .memory_bytes = job->sizes.memory[GM_TASK_GRADIENT].offloaded_bytes,
+                                .host_bytes = job->sizes.memory[GM_TASK_GRADIENT].host_bytes,
+                                .alone_bytes = job->sizes.memory[GM_TASK_GRADIENT].least_bytes,
                                 .stops_early = job->recipe.patience != 0};
     /* The broker rounds what it sets aside for each task up to a whole nano-credit. */
     if (market->price != 0)
         quote.budget_nano = round_up((RESERVE * high + fast.reserve_flops) * nano_per_flop +
                                      3.0 * job->recipe.shard_count);
     const double budget = (double)(budget_nano != 0 ? budget_nano : quote.budget_nano);
-    const struct plan plan = plan_make(
-        &(struct view){job, market, false,
-                       market->price == 0 ? HUGE_VAL : budget / NEWCOMERS_PART / nano_per_flop});
+    const struct plan plan = plan_make(&(struct view){
+        job, market, false,
+        market->price == 0 ? HUGE_VAL : budget / GM_AUDIT_NEWCOMERS_PART / nano_per_flop});
     bool rated = true;
     for (size_t i = 0; i < market->device_count; i++) {
         quote.has_house |= market->devices[i].house;

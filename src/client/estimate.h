@@ -1,30 +1,25 @@
 /* What a job will cost at a broker, and how long it will take there. Pure: the caller brings the
-   job's sizes, the broker's terms and its devices. The model follows the broker's rules for pay,
-   trust and the choice of segments (docs/reference/billing.md); bench/results/quotes.md compares it
-   with real runs. */
+   job's sizes, the broker's terms and its devices. It decides by the rules that the broker uses
+   (rules/); bench/results/quotes.md compares it with real runs. */
 #ifndef GM_CLIENT_ESTIMATE_H
 #define GM_CLIENT_ESTIMATE_H
 
-#include "job/memory.h"
 #include "message/billing.h"
-#include "segment/segment.h"
+#include "rules/mode.h"
 
 /* A job, reduced to the numbers that decide its cost. */
 struct gm_estimate_job {
     struct gm_recipe recipe; /* a shallow copy */
     uint32_t first_step;
     bool unpaid; /* providers get nothing for its gradients, which cannot be verified */
-    struct gm_segment_cost work;
+    struct gm_job_sizes sizes;
     double gradient_flops;
-    /* What a trusted worker is paid for (job/cost.h). `sums`: a step's reductions and update. */
-    double house_gradient_flops, house_sums_flops, house_evaluate_flops, house_init_flops;
-    uint64_t result_bytes, state_bytes, frozen_bytes;
-    struct gm_task_memory gradient, evaluate, update;
+    double traced_bytes_per_flop; /* that a worker hashes during a step */
+    /* What a trusted worker is paid for (job/cost.h): the initial state, unless the job has it, and
+       a step's reductions and update, which for DiLoCo are the outer step. */
+    double house_init_flops, house_sums_flops;
     struct gm_op_set operations;
-    /* Of a DiLoCo job, all above but the recipe and the initial state is of a replica's steps. */
     uint64_t weights_bytes, update_bytes; /* of the trained parameters: in f32, and in 4 bits */
-    double outer_flops;                   /* what a trusted worker is paid for an outer step */
-    struct gm_task_memory outer;
 };
 /* Plans the tasks' memory, which takes some tenths of a second for a model of 8B parameters. */
 enum gm_status gm_estimate_job_make(const struct gm_recipe *recipe,
@@ -50,12 +45,10 @@ struct gm_estimate_device {
     struct gm_op_set operations;
 };
 
-enum gm_estimate_segments { GM_ESTIMATE_WHERE_FASTER, GM_ESTIMATE_ALWAYS, GM_ESTIMATE_NEVER };
-
 struct gm_estimate_market {
     uint64_t price;
     uint64_t replay_first, audit_full_every, replica_ppm;
-    enum gm_estimate_segments segments;
+    enum gm_segments_policy segments;
     uint64_t segment_ms;
     uint64_t features; /* the broker's */
     size_t device_count;

@@ -4,11 +4,11 @@
 
 #include "client/estimate.h"
 #include "message/features.h"
+#include "rules/audit.h"
+#include "rules/fit.h"
+#include "rules/speed.h"
 
-enum {
-    HOME_BYTES_PER_S = 2500000,
-    DOWN_TIMES = 5, /* a home connection's downlink against its uplink */
-};
+enum { DOWN_TIMES = 5 };                   /* a home connection's downlink against its uplink */
 static const double MEDIAN_OFFSET = 0.307; /* 1 - ln 2: a Poisson count's median from its mean */
 
 /* The market under one assumption. */
@@ -25,26 +25,44 @@ static inline double compute_s(const struct gm_estimate_device *device, double f
     return device->flops_per_s == 0 ? 0 : flops / (double)device->flops_per_s;
 }
 
+/* The same with the hashing of the trace, which the broker's rules do not count. */
+static inline double traced_s(const struct view *view, const struct gm_estimate_device *device,
+                              double flops)
+{
+    return device->flops_per_s == 0 ? 0
+                                    : gm_speed_task_ms((double)device->flops_per_s, flops,
+                                                       flops * view->job->traced_bytes_per_flop) /
+                                          1000;
+}
+
 static inline double upload_s(const struct view *view, const struct gm_estimate_device *device,
                               uint64_t bytes)
 {
     if (device->up_bytes_per_s == 0)
-        return view->slow_links ? (double)bytes / HOME_BYTES_PER_S : 0;
+        return view->slow_links ? (double)bytes / GM_SPEED_HOME_UP_BYTES_PER_MS / 1000 : 0;
     return (double)bytes / (double)device->up_bytes_per_s;
 }
 
 /* Of the base model, which a worker may have already. */
 static inline double fetch_s(const struct view *view, const struct gm_estimate_device *device)
 {
-    return upload_s(view, device, view->job->frozen_bytes) / DOWN_TIMES;
+    return upload_s(view, device, view->job->sizes.frozen_bytes) / DOWN_TIMES;
 }
 
-static inline bool holds(const struct gm_estimate_device *device,
-                         const struct gm_task_memory *memory, uint64_t beside_bytes)
+static inline struct gm_fit_offer offer_of(const struct gm_estimate_device *device)
 {
-    const struct gm_task_room room = {(device->features & GM_FEATURE_RECOMPUTE) != 0,
-                                      device->host_bytes};
-    return gm_task_memory_needed(memory, room) + beside_bytes <= device->memory_bytes;
+    return (struct gm_fit_offer){
+        .memory_bytes = device->memory_bytes,
+        .room = {(device->features & GM_FEATURE_RECOMPUTE) != 0, device->host_bytes},
+        .segment_bytes = device->segment_bytes,
+        .flops_per_s = (double)device->flops_per_s};
+}
+
+static inline bool holds(const struct view *view, const struct gm_estimate_device *device,
+                         enum gm_task_kind kind)
+{
+    const struct gm_fit_offer offer = offer_of(device);
+    return gm_fit_task(&view->job->sizes, kind, &offer);
 }
 
 /* Work is in operations at the full price. */
@@ -60,6 +78,11 @@ struct plan {
     bool lacks_house; /* for the outer step */
 };
 
+/* The time of a segment of so many steps, of which `audits` are audited. */
+double gm_estimate_segment_s(const struct view *view, const struct gm_estimate_device *device,
+                             double steps, double audits);
+/* The least chance that a provider's step is audited. */
+uint32_t gm_estimate_audit_ppm(const struct view *view, const struct gm_estimate_device *device);
 bool gm_estimate_takes_segments(const struct view *view, const struct gm_estimate_device *device);
 const struct gm_estimate_device *gm_estimate_replayer_find(const struct view *view,
                                                            const struct gm_estimate_device *taker,

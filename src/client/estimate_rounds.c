@@ -1,16 +1,10 @@
-/* The cost and time of a DiLoCo job, by the rules of broker/segment/diloco_plan.c. */
+/* The cost and time of a DiLoCo job. */
 #include <math.h>
 
 #include "client/estimate_plan.h"
 #include "job/cost.h"
 
-enum {
-    HOUSE_PART = 4, /* of the best speed, which a trusted worker must have to run replicas */
-    STORE_BYTES_PER_S = 200000000, /* from a trusted worker into the broker beside it */
-};
-static const double ROUND_S = 1.5;       /* the messages around a round */
-static const double OPEN_S = 0.5;        /* of each replica */
-static const double AUDIT_SHARE = 0.005; /* of the steps, at least */
+static const double ROUND_S = 1.5; /* the messages around a round */
 
 /* ---- the job with replicas ---- */
 
@@ -46,35 +40,35 @@ struct gm_estimate_job gm_estimate_job_divide(const struct gm_estimate_job *job,
     recipe->step_count = gm_diloco_rounds(&recipe->diloco);
     recipe->samples_per_step *= inner_steps;
     recipe->evaluate_every = (recipe->evaluate_every + inner_steps - 1) / inner_steps;
-    out.work.step_flops -= (uint64_t)(gradients_flops - gradients_flops / replicas);
+    const struct gm_recipe inner = gm_diloco_inner(recipe);
+    out.sizes.cost.step_flops -= (uint64_t)(gradients_flops - gradients_flops / replicas);
     out.gradient_flops = gradients_flops / shards;
-    out.outer_flops = (double)outer_bytes * GM_COST_FLOPS_A_BYTE;
+    out.house_sums_flops = (double)outer_bytes * GM_COST_FLOPS_A_BYTE;
     out.house_init_flops = (double)outer_state_bytes(job) * GM_COST_FLOPS_A_BYTE;
-    out.outer = (struct gm_task_memory){
+    out.sizes.weights_bytes = job->weights_bytes;
+    out.sizes.delivery_bytes = job->update_bytes;
+    out.sizes.results_held = gm_segment_results_held(&inner);
+    out.sizes.memory[GM_TASK_PACK] = job->sizes.memory[GM_TASK_UPDATE];
+    out.sizes.memory[GM_TASK_UPDATE] = (struct gm_task_memory){
         .plain_bytes = outer_bytes, .least_bytes = outer_bytes, .offloaded_bytes = outer_bytes};
     return out;
 }
 
 /* ---- a round ---- */
 
-/* Step i of a segment is audited with a chance of 1.5 / i, or the least one. */
-static double audits_of(double steps)
+/* Of a provider's replica; NULL stands for one whose speed is unknown. */
+static double audits_of(const struct view *view, const struct gm_estimate_device *device,
+                        double steps)
 {
-    double audits = 0;
-    uint32_t step = 1;
-    for (; step <= steps && 1.5 / step > AUDIT_SHARE; step++)
-        audits += fmin(1, 1.5 / step);
-    return audits + (steps + 1 - step) * AUDIT_SHARE;
+    return gm_audit_expected((uint32_t)steps, device == NULL ? gm_audit_rate_ppm(0, 0)
+                                                             : gm_estimate_audit_ppm(view, device));
 }
 
-/* An audit runs a gradient twice, and in one case of four the whole step as well. */
 static double replica_s(const struct view *view, const struct gm_estimate_device *device,
                         double steps)
 {
-    const struct gm_estimate_job *job = view->job;
-    const double step_flops = (double)job->work.step_flops;
-    const double audit_flops = device->house ? 0 : 1.75 * job->gradient_flops + step_flops / 4;
-    return OPEN_S + compute_s(device, steps * step_flops + audits_of(steps) * audit_flops);
+    return gm_estimate_segment_s(view, device, steps,
+                                 device->house ? 0 : audits_of(view, device, steps));
 }
 
 static uint32_t able_count(const struct view *view)
@@ -99,9 +93,11 @@ static size_t takers_find(const struct view *view,
     }
     for (size_t i = 0; i < market->device_count; i++) {
         const struct gm_estimate_device *device = &market->devices[i];
+        const double rate = (double)device->flops_per_s;
         if (gm_estimate_takes_segments(view, device) &&
-            device->flops_per_s >=
-                best_rate / (device->house ? HOUSE_PART : view->job->recipe.shard_count))
+            (device->house
+                 ? gm_fit_keeps_up(rate, (double)best_rate)
+                 : gm_fit_replica(rate, (double)best_rate, view->job->recipe.shard_count)))
             takers[count++] = device;
     }
     return count;
@@ -154,7 +150,7 @@ static const struct gm_estimate_device *house_find(const struct view *view)
     for (size_t i = 0; i < view->market->device_count; i++) {
         const struct gm_estimate_device *device = &view->market->devices[i];
         if (device->house && (device->features & GM_FEATURE_DILOCO) != 0 &&
-            holds(device, &view->job->outer, 0) &&
+            holds(view, device, GM_TASK_UPDATE) &&
             (best == NULL || device->flops_per_s > best->flops_per_s))
             best = device;
     }
@@ -165,7 +161,7 @@ static double outer_s(const struct gm_estimate_job *job, const struct gm_estimat
 {
     const uint64_t moved_bytes =
         3 * job->weights_bytes + (job->recipe.shard_count + 1) * job->update_bytes;
-    return compute_s(house, job->outer_flops) + (double)moved_bytes / STORE_BYTES_PER_S;
+    return compute_s(house, job->house_sums_flops) + gm_speed_store_ms(moved_bytes) / 1000;
 }
 
 /* ---- all rounds ---- */
@@ -188,8 +184,8 @@ struct plan gm_estimate_rounds_plan(const struct view *view)
     const double steps =
         recipe->diloco.step_count - gm_diloco_steps_after(&recipe->diloco, job->first_step);
     const struct round round = round_deal(view, takers, count, steps / fmax(1, rounds));
-    const double replica_flops = steps / fmax(1, rounds) * (double)job->work.step_flops;
-    const double evaluations_flops = evaluations_of(job) * (double)job->work.evaluate_flops;
+    const double replica_flops = steps / fmax(1, rounds) * (double)job->sizes.cost.step_flops;
+    const double evaluations_flops = evaluations_of(job) * (double)job->sizes.cost.evaluate_flops;
     const bool unchecked = count > 0 && recipe->replicate_ppm != GM_PPM &&
                            (round.provider == NULL ||
                             gm_estimate_replayer_find(view, round.provider, replica_flops) == NULL);
@@ -201,13 +197,13 @@ struct plan gm_estimate_rounds_plan(const struct view *view)
     const double more = 3 * sqrt(runs * chance * (1 - chance)) + rounds;
     struct plan plan = {.checks_flops = replays * replica_flops + chance * evaluations_flops,
                         .spread_flops = more * replica_flops,
-                        .reserve_flops = replicas * replica_flops + job->outer_flops,
+                        .reserve_flops = replicas * replica_flops + job->house_sums_flops,
                         .device_count = (uint32_t)count,
                         .slow_count = able_count(view) - (uint32_t)count,
-                        .audits = audits_of(steps / fmax(1, rounds)),
+                        .audits = audits_of(view, round.provider, steps / fmax(1, rounds)),
                         .in_segments = true,
                         .lacks_house = house == NULL};
-    plan.flops = rounds * (replicas * replica_flops + job->outer_flops) + evaluations_flops +
+    plan.flops = rounds * (replicas * replica_flops + job->house_sums_flops) + evaluations_flops +
                  plan.checks_flops + job->house_init_flops;
     if (count == 0 || house == NULL)
         return plan;

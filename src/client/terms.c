@@ -118,7 +118,7 @@ static enum gm_status supply_get(struct gm_market *market, const struct gm_estim
     struct gm_message request = {
         .type = GM_MESSAGE_SUPPLY_ASK,
         .supply_ask = {.profile = out->at_sites ? GM_PROFILE_EXACT : job->recipe.profile,
-                       .memory_bytes = job->gradient.offloaded_bytes,
+                       .memory_bytes = job->sizes.memory[GM_TASK_GRADIENT].offloaded_bytes,
                        .workers = workers}};
     struct gm_reply reply;
     memcpy(request.supply_ask.program, job->recipe.gradient_program.bytes, GM_ROOT_BYTES);
@@ -130,7 +130,7 @@ static enum gm_status supply_get(struct gm_market *market, const struct gm_estim
     supply->replay_first = said->replay_first;
     supply->audit_full_every = said->audit_full_every;
     supply->replica_ppm = said->replica_ppm;
-    supply->segments = (enum gm_estimate_segments)said->segments;
+    supply->segments = (enum gm_segments_policy)said->segments;
     supply->segment_ms = said->segment_ms;
     supply->device_count = said->rows.size_bytes / GM_SUPPLY_ROW_BYTES;
     for (size_t i = 0; i < supply->device_count; i++)

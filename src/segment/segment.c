@@ -11,11 +11,9 @@
 #define CHAIN_CONTEXT "gradmill 2026-12-26 segment chain 1"
 
 enum {
-    VERSION = 2,         /* which has updates; a segment without any is written as version 1 */
-    STAKE_PPM = 1500000, /* a step's chance of an audit, as a multiple of its share of the work */
-    SUMS_EVERY = 4,      /* audits: they need the whole step to run again... */
-    SUMS_TOKENS = 4096,  /* ...and are a small part of one that has so many tokens */
-    OUTPUTS_EVERY = 4,   /* audits: at 8B the outputs' trail makes an answer nine times as large */
+    VERSION = 2,        /* which has updates; a segment without any is written as version 1 */
+    SUMS_EVERY = 4,     /* audits: they need the whole step to run again... */
+    SUMS_TOKENS = 4096, /* ...and are a small part of one that has so many tokens */
 };
 
 _Static_assert((int)GM_DILOCO_INNER_STEPS_MAX <= (int)GM_SEGMENT_STEPS_MAX &&
@@ -312,7 +310,7 @@ uint32_t gm_segment_audit_ppm(const struct gm_segment *segment, const struct gm_
     const uint64_t own = gm_segment_flops(recipe, cost, step, 1);
     const uint64_t all = gm_segment_flops(recipe, cost, segment->first, step + 1 - segment->first);
     assert(all >= own && own > 0);
-    const wide ppm = ((wide)own * STAKE_PPM + all - 1) / all;
+    const wide ppm = ((wide)own * GM_SEGMENT_STAKE_PPM + all - 1) / all;
     return ppm > GM_PPM ? GM_PPM : ppm > segment->audit_ppm ? (uint32_t)ppm : segment->audit_ppm;
 }
 
@@ -342,7 +340,8 @@ struct gm_segment_draw gm_segment_draw(const struct gm_segment *segment,
                                        const struct gm_hash *chain)
 {
     const struct gm_hash seed = gm_audit_seed(nonce, chain);
-    struct gm_segment_draw draw = {.outputs = gm_load_u64(seed.bytes + 24) % OUTPUTS_EVERY == 0};
+    struct gm_segment_draw draw = {
+        .outputs = gm_load_u64(seed.bytes + 24) % GM_SEGMENT_OUTPUTS_EVERY == 0};
     if (gm_load_u64(seed.bytes) % GM_PPM >= gm_segment_audit_ppm(segment, recipe, cost, step))
         return draw;
     if (!gm_segment_trains(recipe, step)) {
@@ -354,7 +353,8 @@ struct gm_segment_draw gm_segment_draw(const struct gm_segment *segment,
     const uint32_t sums = evaluations_before(recipe, step) + recipe->shard_count;
     const uint32_t reduction_count = reductions(recipe);
     const bool summed =
-        gm_load_u64(seed.bytes + 24) / OUTPUTS_EVERY % gm_segment_sums_every(recipe) == 0;
+        gm_load_u64(seed.bytes + 24) / GM_SEGMENT_OUTPUTS_EVERY % gm_segment_sums_every(recipe) ==
+        0;
     if (heavy < sums)
         draw.tasks[draw.count++] = heavy;
     if (summed && reduction_count > 0 && !packs)

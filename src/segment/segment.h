@@ -130,6 +130,11 @@ struct gm_work gm_segment_work(const struct gm_segment *segment, const struct gm
    `audit`; the broker's secret (gm_audit_nonce) is that of the last step that the lease allows. */
 void gm_segment_nonce_back(uint8_t nonce[static GM_TOKEN_NONCE_BYTES], uint32_t steps);
 
+enum {
+    GM_SEGMENT_STAKE_PPM = 1500000, /* a step's chance of an audit, times its share of the work */
+    GM_SEGMENT_OUTPUTS_EVERY = 4, /* audits: at 8B the outputs make an answer nine times as large */
+};
+
 /* The chance that the step is audited, in parts of a million. */
 uint32_t gm_segment_audit_ppm(const struct gm_segment *segment, const struct gm_recipe *recipe,
                               struct gm_segment_cost cost, uint32_t step);

@@ -1,61 +1,19 @@
-/* The time that computing and transfers take. bench/results/segments-simulated.md says where the
-   constants come from. */
+/* When a machine's device and links are free, at the speeds of rules/speed.h. */
 #include <math.h>
 
 #include "job/cost.h"
 #include "simulate/state.h"
 
-/* A CPU hashes a byte in the time of so many operations; a GPU is bound by its memory. */
-static const double HASH_FLOPS_PER_BYTE = 30, HASH_BYTES_PER_S_MAX = 400e9;
-
-/* Between device and host; hashing on one of the host's cores; checking an answer there. */
-static const double BUS_BYTES_PER_S = 10e9, OPEN_BYTES_PER_S = 2.5e9, CHECK_BYTES_PER_S = 40e6;
-
-/* From a trusted worker into the store of the broker beside it. */
-static const double STORE_BYTES_PER_S = 200e6;
-
-static double traced_bytes(const struct gm_program *program)
-{
-    double bytes = 0;
-    for (uint32_t i = 0; i < program->node_count; i++) {
-        const struct gm_node *node = &program->nodes[i];
-        for (uint32_t output = 0; node->commit >> output != 0; output++) {
-            if ((node->commit >> output & 1) != 0)
-                bytes +=
-                    (double)gm_tensor_size_bytes(&program->values[node->output_first + output]);
-        }
-    }
-    return bytes;
-}
-
 double gm_machine_task_ms(const struct gm_machine *machine, const struct gm_program *program,
                           uint64_t flops, bool traced)
 {
-    const double rate = (double)machine->flops_per_s;
-    const double hash_rate = fmin(rate / HASH_FLOPS_PER_BYTE, HASH_BYTES_PER_S_MAX);
-    return 1000 * ((double)flops / rate + (traced ? traced_bytes(program) / hash_rate : 0));
-}
-
-double gm_machine_copy_ms(uint64_t bytes)
-{
-    return 1000 * (double)bytes / BUS_BYTES_PER_S;
-}
-
-double gm_machine_answer_ms(const struct gm_evidence_cost *cost)
-{
-    return gm_machine_copy_ms(cost->hashed_bytes) +
-           1000 * ((double)cost->hashed_bytes / OPEN_BYTES_PER_S +
-                   (double)cost->size_bytes / CHECK_BYTES_PER_S);
+    return gm_speed_task_ms((double)machine->flops_per_s, (double)flops,
+                            traced ? gm_speed_traced_bytes(program) : 0);
 }
 
 double gm_machine_outer_ms(const struct gm_machine *machine, const struct gm_program *program)
 {
     return gm_machine_task_ms(machine, program, gm_cost_house_flops(program), false);
-}
-
-uint64_t gm_machine_store_ms(uint64_t bytes)
-{
-    return (uint64_t)(1000 * (double)bytes / STORE_BYTES_PER_S);
 }
 
 /* Returns when it is free again. */

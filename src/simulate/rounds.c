@@ -35,10 +35,10 @@ uint64_t gm_simulate_round_open(struct gm_market_sim *sim, struct gm_machine *ma
     const bool whole = lacked > terms->update_count;
     const uint64_t bytes = whole ? job->weights_bytes : lacked * job->update_bytes;
     double ms =
-        gm_machine_copy_ms(job->weights_bytes) + program_ms(machine, programs[GM_DILOCO_INIT]);
+        gm_speed_copy_ms(job->weights_bytes) + program_ms(machine, programs[GM_DILOCO_INIT]);
     if (!whole && lacked > 0)
         ms += lacked * program_ms(machine, programs[GM_DILOCO_APPLY]) +
-              gm_machine_copy_ms(bytes + job->weights_bytes);
+              gm_speed_copy_ms(bytes + job->weights_bytes);
     machine->round = round;
     sim->out->jobs[job - sim->jobs].down_bytes += machine->house ? 0 : bytes;
     return (uint64_t)ms + (whole ? gm_machine_download_bulk(sim, machine, bytes)

@@ -82,7 +82,7 @@ static void times_find(struct gm_sim_segment *segment, const struct gm_machine *
     const struct gm_sim_job *job = segment->job;
     segment->evaluate_ms = task_ms(machine, job, (struct gm_task_id){.kind = GM_TASK_EVALUATE});
     segment->pack_ms = task_ms(machine, job, (struct gm_task_id){.kind = GM_TASK_PACK}) +
-                       gm_machine_copy_ms(job->weights_bytes);
+                       gm_speed_copy_ms(job->weights_bytes);
     segment->step_ms = job->inner.shard_count *
                        task_ms(machine, job, (struct gm_task_id){.kind = GM_TASK_GRADIENT});
     for (uint32_t i = 0; i < gm_segment_task_count(&job->inner, 0); i++) {
@@ -171,7 +171,7 @@ static enum gm_status step_begin(struct gm_market_sim *sim, uint32_t index)
     uint64_t fetch_ms = gm_machine_download(sim, machine, job->data_bytes) - 1;
     if (segment->step == segment->first)
         fetch_ms += gm_machine_base_fetch(sim, machine, job, job->inner_programs.gradient);
-    const double ms = step_ms(segment, segment->step) + gm_machine_copy_ms(job->state_bytes);
+    const double ms = step_ms(segment, segment->step) + gm_speed_copy_ms(job->state_bytes);
     return outcome_put(sim, index, GM_SIMULATE_EVENT_STEPPED,
                        gm_machine_compute(sim, machine, fetch_ms, ms));
 }
@@ -282,7 +282,7 @@ static enum gm_status evidence_begin(struct gm_market_sim *sim, uint32_t index,
     struct gm_worker_answer blob;
     GM_TRY(gm_simulate_evidence_cost(sim, job, query, &cost, err));
     struct gm_task_id alone;
-    double ms = 2 * gm_machine_copy_ms(job->state_bytes) + gm_machine_answer_ms(&cost) +
+    double ms = 2 * gm_speed_copy_ms(job->state_bytes) + gm_speed_answer_ms(&cost) +
                 (gm_query_gradient_alone(query, &job->inner, &alone) ? task_ms(machine, job, alone)
                  : gm_segment_trains(&job->inner, query->step)       ? segment->step_ms
                                                                      : 0);
@@ -336,7 +336,7 @@ static enum gm_status upload_begin(struct gm_market_sim *sim, uint32_t index,
     if (!segment->sends_state) /* after a replay the card is free for any job */
         gm_simulate_job_join(sim, machine, NULL);
     return outcome_put(sim, index, GM_SIMULATE_EVENT_STATE_COPIED,
-                       1 + (uint64_t)gm_machine_copy_ms(segment->state_left_bytes));
+                       1 + (uint64_t)gm_speed_copy_ms(segment->state_left_bytes));
 }
 
 static enum gm_status state_arrive(struct gm_market_sim *sim, uint32_t index)

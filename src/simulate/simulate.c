@@ -359,7 +359,7 @@ enum gm_status gm_simulate_market(const struct gm_simulate_options *options,
                                        .replay_first = config.replay_first,
                                        .audit_full_every = config.audit_full_every,
                                        .replica_ppm = config.replica_ppm_min,
-                                       .segments = (enum gm_estimate_segments)options->segments,
+                                       .segments = options->segments,
                                        .segment_ms = options->segment_ms,
                                        .features = GM_FEATURES_ALL};
     for (size_t i = 0; status == GM_OK && i < sim.machine_count && i < GM_SUPPLY_ROWS; i++)

@@ -35,7 +35,7 @@ struct gm_simulate_options {
     uint64_t segment_bytes; /* of its host memory, for states and evidence */
     uint64_t house_flops_per_s, house_memory_bytes;
     uint32_t copy_count; /* of each job, with other seeds; at least 1 */
-    enum gm_broker_segments segments;
+    enum gm_segments_policy segments;
     uint64_t segment_ms;
     uint64_t broker_bytes_per_s; /* each way; trusted workers are beside the broker */
     uint32_t liar_ppm;           /* of the workers */

@@ -7,6 +7,7 @@
 #include "broker/state/state.h"
 #include "data/blob_table.h"
 #include "proof/answer_cost.h"
+#include "rules/speed.h"
 #include "simulate/event_queue.h"
 #include "simulate/simulate.h"
 #include "worker/worker.h"
@@ -308,11 +309,8 @@ void gm_simulate_jobs_sum(struct gm_market_sim *sim);
 /* ---- the time that things take on a machine (machine.c) ---- */
 double gm_machine_task_ms(const struct gm_machine *machine, const struct gm_program *program,
                           uint64_t flops, bool traced);
-double gm_machine_copy_ms(uint64_t bytes); /* between device and host */
-double gm_machine_answer_ms(const struct gm_evidence_cost *cost);
 /* A trusted worker's outer step, and its upload of so many bytes to the broker beside it. */
 double gm_machine_outer_ms(const struct gm_machine *machine, const struct gm_program *program);
-uint64_t gm_machine_store_ms(uint64_t bytes);
 enum { GM_MACHINE_OPEN_MS = 1000 }; /* a segment's recipe and programs are read and planned */
 /* These occupy it, and give the time from now until it is done. */
 uint64_t gm_machine_compute(struct gm_market_sim *sim, struct gm_machine *machine,

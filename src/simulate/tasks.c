@@ -238,8 +238,8 @@ static uint64_t store_ms(const struct gm_simulate_worker *hand)
 {
     const struct gm_sim_job *job = hand->job;
     return is_outer_step(hand)
-               ? gm_machine_store_ms((job->recipe.shard_count + 1) * job->update_bytes +
-                                     3 * job->weights_bytes)
+               ? (uint64_t)gm_speed_store_ms((job->recipe.shard_count + 1) * job->update_bytes +
+                                             3 * job->weights_bytes)
                : 0;
 }
 

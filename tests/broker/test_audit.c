@@ -486,8 +486,8 @@ Test(audit, uploads_are_counted_once_by_their_purpose)
             (void)gm_desk_upload(&story.desk, GM_DESK_WORKER, &story.work);
 
         const struct gm_broker_uploads *uploads = &broker->uploads;
-        cr_assert_eq(uploads->result_bytes, job->upload_bytes[GM_TASK_GRADIENT]);
-        cr_assert_eq(uploads->trusted_bytes, job->upload_bytes[GM_TASK_INIT]);
+        cr_assert_eq(uploads->result_bytes, job->sizes.upload_bytes[GM_TASK_GRADIENT]);
+        cr_assert_eq(uploads->trusted_bytes, job->sizes.upload_bytes[GM_TASK_INIT]);
         cr_assert_eq(uploads->tiles_bytes + uploads->full_set_bytes + uploads->operation_bytes,
                      answer_bytes);
         gm_buf_init(&text, 1 << 12);

@@ -491,8 +491,8 @@ Test(segments, a_trusted_worker_must_also_fit_the_update)
 {
     auto_open(GM_PROFILE_EXACT);
     const struct gm_broker_job *job = market_job(&market);
-    const uint64_t bytes = job->memory[GM_TASK_GRADIENT].plain_bytes;
-    cr_assert_gt(job->memory[GM_TASK_UPDATE].plain_bytes, bytes);
+    const uint64_t bytes = job->sizes.memory[GM_TASK_GRADIENT].plain_bytes;
+    cr_assert_gt(job->sizes.memory[GM_TASK_UPDATE].plain_bytes, bytes);
     (void)work_ask(HOUSE, bytes, 0);
     market_wait(&market, 2, NULL);
     (void)work_ask(FIRST, 1 << 30, 1 << 30);

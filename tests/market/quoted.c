@@ -1,7 +1,8 @@
 /* Quotes a job, runs it in the simulated market, and prints both as a row of a table:
-     quoted JOB WORKERS GFLOPS UP_MBIT HOUSE_GFLOPS HOUSE_GIB auto|always|never SEEDS
+     quoted JOB WORKERS GFLOPS UP_MBIT HOUSE_GFLOPS HOUSE_GIB auto|always|never SEEDS [TIME]
    The workers are new, equal, and have 24 GiB. It fails if the quote is more than a tenth from the
    median cost, if a run costs more than the suggested budget, or if the mode is not the broker's.
+   With TIME, the quoted duration must also be within so many percent of the median.
  */
 #include <math.h>
 #include <stdio.h>
@@ -93,6 +94,9 @@ static enum gm_status compare(char **argv, const struct gm_composed *composed, s
         return gm_error_set(err, GM_INVALID, "the broker chose the other mode");
     if (fabs(median) > 0.1 || costs[count - 1] > (double)quote.budget_nano)
         return gm_error_set(err, GM_INVALID, "the cost is too far from the quote");
+    if (argv[9] != NULL &&
+        fabs(quote.seconds / seconds[count / 2] - 1) > (double)number(argv[9]) / 100)
+        return gm_error_set(err, GM_INVALID, "the duration is too far from the quote");
     return GM_OK;
 }
 
@@ -112,9 +116,9 @@ static enum gm_status run(char **argv, const char *scratch, struct gm_error *err
 
 int main(int argc, char **argv)
 {
-    struct gm_error err = {.text = "expected eight arguments"};
+    struct gm_error err = {.text = "expected eight or nine arguments"};
     char *scratch;
-    enum gm_status status = argc == 9 ? gm_scratch_make(&scratch, &err) : GM_USAGE;
+    enum gm_status status = argc == 9 || argc == 10 ? gm_scratch_make(&scratch, &err) : GM_USAGE;
     if (status == GM_OK) {
         status = run(argv, scratch, &err);
         gm_scratch_remove(scratch);

@@ -22,14 +22,14 @@ whole='"model": { "config": "small/config.json" }'
 adapter='"model": { "base": "small" }, "adapter": { "rank": 8 }'
 large='"model": { "base": "8b" }, "adapter": { "rank": 16 }, "precision": "bf16"'
 
-failed=0
+failed=0 within=
 row() { # TEXT JOB-FIELDS TRAIN-FIELDS MARKET...
     cat >"$dir/job.json" <<END
 { "name": "quoted", $2, "data": { "kind": "tokens", "path": "tokens.bin", "validation": 0.1 }, "train": { "seq": 2048, "optimizer": { "lr": 0.001 }, $3 } }
 END
     printf '| %s ' "$1"
     shift 3
-    "$quoted" "$dir/job.json" "$@" "$seeds" || failed=1
+    "$quoted" "$dir/job.json" "$@" "$seeds" ${within:+"$within"} || failed=1
 }
 
 row 'full training, 5 steps, 3 providers' "$whole" '"steps": 5, "batch": 8, "shards": 4' 3 100 1000 100 24 auto
@@ -39,6 +39,9 @@ row 'full training behind 20 Mbit/s' "$whole" '"steps": 200, "batch": 4, "shards
 row 'full training, 60 steps, 4 providers' "$whole" '"steps": 60, "batch": 8, "shards": 4' 4 100 1000 100 24 auto
 row 'adapter, every step under two keys' "$adapter"', "verify": { "replicate": 1 }' '"steps": 40, "batch": 2, "shards": 2' 3 100 1000 100 24 never
 row 'adapter, segments under two keys' "$adapter"', "verify": { "replicate": 1 }' '"steps": 50, "batch": 2, "shards": 2' 2 100 20 10 24 always
+within=15
+row '8B adapter in shards, 20 steps, 4 providers behind 1 Gbit/s' "$large" '"steps": 20, "batch": 16, "shards": 16' 4 80000 1000 80000 24 never
+row '8B adapter in shards, 20 steps, 4 providers behind 100 Mbit/s' "$large" '"steps": 20, "batch": 16, "shards": 16' 4 80000 100 20000 24 never
 row '8B adapter, 100 steps, 2 providers' "$large" '"steps": 100, "batch": 4, "shards": 4' 2 80000 20 100 4 auto
 row '8B adapter, 3,280 steps, 1 provider' "$large" '"steps": 3280, "batch": 4, "shards": 4' 1 80000 20 100 4 auto
 row '8B adapter, 3,280 steps, 4 providers' "$large" '"steps": 3280, "batch": 4, "shards": 4' 4 80000 20 100 4 auto

@@ -35,8 +35,8 @@ static uint64_t value(uint64_t flops, uint64_t price)
    is done once. */
 static uint64_t cost_most(const struct gm_broker_job *job, enum gm_task_kind kind, uint64_t price)
 {
-    const uint64_t house = value(job->house_flops[kind], price);
-    return kind == GM_TASK_GRADIENT ? 2 * value(job->flops[kind], price) + house : house;
+    const uint64_t house = value(job->sizes.house_flops[kind], price);
+    return kind == GM_TASK_GRADIENT ? 2 * value(job->sizes.flops[kind], price) + house : house;
 }
 
 /* What a task that is under way, or whose result waits for others, may still cost. */
@@ -58,7 +58,7 @@ static double whole_flops(const struct gm_broker_job *job)
         return job->whole_flops;
     const double replayed = fmin(1, (double)(recipe->replay_ppm + recipe->replicate_ppm) / GM_PPM);
     return (1 + replayed) *
-           (double)gm_segment_flops(recipe, job->segments.cost, 0, recipe->step_count);
+           (double)gm_segment_flops(recipe, job->sizes.cost, 0, recipe->step_count);
 }
 
 /* At which price what the running step began with pays for it and all that follow. Chance may ask
@@ -241,7 +241,7 @@ uint64_t gm_broker_spare_nano(const struct gm_broker *broker, const struct gm_br
 /* Of the shortest segment that would do such a task; 0: it is leased as a task. */
 static uint64_t segment_least_flops(const struct gm_broker_job *job, enum gm_task_kind kind)
 {
-    const struct gm_segment_cost cost = job->segments.cost;
+    const struct gm_segment_cost cost = job->sizes.cost;
     if (kind == GM_TASK_EVALUATE && gm_broker_is_diloco(job))
         return cost.evaluate_flops;
     if (kind != GM_TASK_GRADIENT)
@@ -360,7 +360,7 @@ static uint64_t promised(const struct gm_broker *broker, const struct gm_broker_
             (gm_broker_lease_open(lease) || lease->verdict == GM_VERDICT_PENDING))
             sum +=
                 value(lease->segment != NULL ? gm_broker_segment_reserve_flops(job, lease->segment)
-                                             : job->flops[lease->task.kind],
+                                             : job->sizes.flops[lease->task.kind],
                       lease->price);
     }
     return sum;

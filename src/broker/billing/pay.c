@@ -19,11 +19,9 @@
 #include "broker/state/reply.h"
 #include "broker/state/table.h"
 #include "job/cost.h"
+#include "rules/audit.h"
 
-enum {
-    LOOK_MS = 3600000,   /* every release is a posting for good */
-    NEWCOMERS_PART = 10, /* of a budget may go into replays for new keys */
-};
+enum { LOOK_MS = 3600000 }; /* every release is a posting for good */
 
 static_assert(GM_COST_NANO_MAX <= GM_BROKER_CREDITS_MAX_NANO, "any pay fits into the ledger");
 
@@ -58,8 +56,9 @@ uint64_t gm_broker_price_for(const struct gm_broker *broker, const struct gm_bro
     if (!gm_profile_is_exact(gm_graph_profile(&job->recipe, task->id.kind)))
         return is_payee(job, key) ? price : 0;
     const bool replayed = gm_broker_key_is_new(broker, key, gm_broker_task_flops(job, task->id));
-    return replayed && budget->newcomers_nano >= budget->given_nano / NEWCOMERS_PART ? price / 2
-                                                                                     : price;
+    return replayed && budget->newcomers_nano >= budget->given_nano / GM_AUDIT_NEWCOMERS_PART
+               ? price / 2
+               : price;
 }
 
 bool gm_broker_unpaid_declined(const struct gm_broker *broker, const struct gm_broker_job *job,

@@ -51,7 +51,7 @@ static uint64_t waiting_flops(const struct gm_broker *broker, const struct gm_br
     for (size_t i = 0; i < job->task_count; i++)
         ready +=
             job->tasks[i]->state == GM_BROKER_READY && job->tasks[i]->id.kind == GM_TASK_GRADIENT;
-    const uint64_t task = job->flops[GM_TASK_GRADIENT];
+    const uint64_t task = job->sizes.flops[GM_TASK_GRADIENT];
     const uint64_t value = gm_cost_nano(task, gm_broker_price(broker), &rest) + 1;
     const uint64_t paid = gm_broker_spare_nano(broker, job) / value;
     return (ready < paid ? ready : paid) * task;

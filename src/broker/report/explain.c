@@ -94,7 +94,8 @@ static void segments_tell(const struct gm_broker_job *job, struct gm_buf *out)
                        "it uses DiLoCo: in each round %u replicas take %u inner step%s, and %u "
                        "connected device%s can run them",
                        diloco->replicas, diloco->inner_steps, gm_text_s(diloco->inner_steps),
-                       job->segments.survey.takers, gm_text_s(job->segments.survey.takers));
+                       job->segments.survey.capacity.segment_devices,
+                       gm_text_s(job->segments.survey.capacity.segment_devices));
     else
         gm_broker_choice_text(job, text);
     say(out, "%s", text);

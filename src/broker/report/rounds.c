@@ -9,7 +9,7 @@
 #include "broker/segment/choice.h"
 #include "broker/segment/replay.h"
 #include "broker/state/query.h"
-#include "segment/room.h"
+#include "rules/fit.h"
 
 const char *gm_broker_round_task_text(const struct gm_broker_job *job, struct gm_task_id task,
                                       char out[static GM_BROKER_SEGMENT_NAME_SIZE])
@@ -163,9 +163,9 @@ static void no_taker_tell(const struct gm_broker_job *job, struct devices device
                           char out[static GM_WIRE_TEXT_MAX])
 {
     const unsigned others = devices.all - devices.old - devices.unwilling;
-    const uint64_t device_bytes = gm_broker_device_bytes(job),
-                   held_bytes = gm_broker_held_bytes(job);
-    const uint64_t shared_bytes = GM_SEGMENT_SHARED_PART * held_bytes;
+    const uint64_t device_bytes = gm_fit_device_bytes(&job->sizes),
+                   held_bytes = gm_fit_held_bytes(job->sizes.state_bytes, job->sizes.weights_bytes);
+    const uint64_t shared_bytes = GM_FIT_SHARED_PART * held_bytes;
     append(out,
            "waits for a worker that can run a replica, with at least %llu MiB on a GPU "
            "and %llu MiB on its host, or with --memory %lluMiB on a CPU",
@@ -201,7 +201,7 @@ bool gm_broker_round_text(const struct gm_broker *broker, const struct gm_broker
     const struct gm_broker_task *trusted = trusted_task(job);
     const struct devices devices = devices_of(broker, mono_ms);
     const bool wants = round.at[WAITING] + round.evaluations_waiting > 0;
-    const bool no_taker = wants && job->segments.survey.takers == 0;
+    const bool no_taker = wants && job->segments.survey.capacity.segment_devices == 0;
     char name[GM_BROKER_SEGMENT_NAME_SIZE];
     out[0] = '\0';
     if (no_taker)

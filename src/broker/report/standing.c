@@ -82,8 +82,8 @@ static struct tally tally_of(const struct gm_broker *broker, const struct gm_bro
         if (task->state == GM_BROKER_READY) {
             tally.ready++;
             tally.ready_house += task->id.kind != GM_TASK_GRADIENT;
-            if (job->memory[task->id.kind].least_bytes > tally.memory_bytes)
-                tally.memory_bytes = job->memory[task->id.kind].least_bytes;
+            if (job->sizes.memory[task->id.kind].least_bytes > tally.memory_bytes)
+                tally.memory_bytes = job->sizes.memory[task->id.kind].least_bytes;
         }
         tally.leased += task->state == GM_BROKER_LEASED;
         tally.uploading += task->state == GM_BROKER_COMMITTED;
@@ -174,7 +174,7 @@ static bool shortage_find(const struct gm_broker *broker, const struct gm_broker
         struct shortage next = {
             .house = replay || task->id.kind != GM_TASK_GRADIENT,
             .profile = gm_graph_profile(&job->recipe, task->id.kind),
-            .memory = &job->memory[task->id.kind],
+            .memory = &job->sizes.memory[task->id.kind],
         };
         const enum gm_profile offer = gm_profile_offer(next.profile);
         next.offered = offers.there[next.house][offer];

@@ -11,6 +11,7 @@
 #include "broker/schedule/uplink.h"
 #include "broker/segment/choice.h"
 #include "broker/state/table.h"
+#include "rules/fit.h"
 
 _Static_assert(GM_PROFILES_ALL == (1 << GM_PROFILE_COUNT) - 1, "messages know every profile");
 
@@ -43,7 +44,8 @@ uint64_t gm_broker_memory_needed(const struct gm_broker_slot *slot, uint64_t hos
                                  const struct gm_broker_job *job, enum gm_task_kind kind)
 {
     const bool recomputes = slot != NULL && (slot->features & GM_FEATURE_RECOMPUTE) != 0;
-    return gm_task_memory_needed(&job->memory[kind], (struct gm_task_room){recomputes, host_bytes});
+    return gm_task_memory_needed(&job->sizes.memory[kind],
+                                 (struct gm_task_room){recomputes, host_bytes});
 }
 
 static unsigned long long mib(uint64_t bytes)
@@ -151,7 +153,7 @@ static void lack_text(const struct gm_broker *broker, const struct gm_broker_par
         snprintf(out, size,
                  "%s need %llu MiB of memory for tensors, and this device offers %llu MiB%s", begin,
                  mib(needed_bytes), (unsigned long long)(request->memory_bytes >> 20),
-                 gm_broker_memory_hint(&job->memory[kind], needed_bytes, hint));
+                 gm_broker_memory_hint(&job->sizes.memory[kind], needed_bytes, hint));
         break;
     case GM_BROKER_LACKS_OPERATION:
         snprintf(out, size, "%s need a newer gradmill here", begin);
@@ -182,7 +184,7 @@ static void segment_lack_text(const struct gm_broker *broker,
 {
     static const char *const begin = "no ready task fits this worker; a job runs in segments";
     const size_t size = GM_WIRE_TEXT_MAX;
-    const uint64_t held_bytes = gm_broker_held_bytes(job);
+    const uint64_t held_bytes = gm_fit_held_bytes(job->sizes.state_bytes, job->sizes.weights_bytes);
     struct gm_broker_parked roomy = *request;
     roomy.memory_bytes = UINT64_MAX;
     if (request->segment_bytes == 0)
@@ -234,7 +236,8 @@ void gm_broker_idle_text(const struct gm_broker *broker, const struct gm_broker_
             snprintf(out, GM_WIRE_TEXT_MAX,
                      "no task is ready; a job that runs in segments uses one device at a time");
         for (int kind = 0; !job->segments.chosen && kind <= GM_TASK_EVALUATE; kind++) {
-            const uint64_t bytes = job->memory[kind].least_bytes; /* 0: there is no such task */
+            const uint64_t bytes =
+                job->sizes.memory[kind].least_bytes; /* 0: there is no such task */
             if (bytes == 0 || bytes >= least_bytes || (!house && kind != GM_TASK_GRADIENT) ||
                 gm_broker_lacks(broker, job, (enum gm_task_kind)kind, request) ==
                     GM_BROKER_LACKS_NOTHING)

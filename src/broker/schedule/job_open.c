@@ -6,7 +6,6 @@
 #include "broker/schedule/sites.h"
 #include "broker/state/table.h"
 #include "job/cost.h"
-#include "trust/tile.h"
 #include "trust/token.h"
 
 static enum gm_status blob_check(const struct gm_broker *broker, const struct gm_hash *root,
@@ -35,34 +34,12 @@ static enum gm_status data_check(const struct gm_broker *broker, const struct gm
     return GM_OK;
 }
 
-static uint64_t upload_bytes(const struct gm_program *program)
+/* The operations and features that a worker must know to run the program. */
+static enum gm_status needs_add(void *ctx, enum gm_task_kind kind, const struct gm_program *program,
+                                struct gm_error *err)
 {
-    uint64_t sum = 0;
-    for (uint32_t i = 0; i < program->output_count; i++) {
-        const struct gm_tensor_desc *desc = &program->values[program->outputs[i].value];
-        struct gm_tile_layout layout;
-        if (gm_tensor_layout(desc, &layout, NULL) == GM_OK)
-            sum += layout.blob_bytes;
-    }
-    return sum;
-}
-
-/* What a worker needs to run the program: arena, inputs and outputs; what it uploads; its work; the
-   operations that it must know. */
-static enum gm_status memory_add(struct gm_broker_job *job, enum gm_task_kind kind,
-                                 const struct gm_program *program, struct gm_error *err)
-{
-    struct gm_task_memory memory;
-    if (program == NULL)
-        return GM_OK;
-    GM_TRY(gm_task_memory_plain(program, &memory, err));
-    gm_task_memory_join(&job->memory[kind], &memory);
-    if (upload_bytes(program) > job->upload_bytes[kind])
-        job->upload_bytes[kind] = upload_bytes(program);
-    if (gm_program_flops(program) > job->flops[kind])
-        job->flops[kind] = gm_program_flops(program);
-    if (gm_cost_house_flops(program) > job->house_flops[kind])
-        job->house_flops[kind] = gm_cost_house_flops(program);
+    struct gm_broker_job *job = ctx;
+    (void)err;
     gm_op_set_add_program(&job->operations[kind], program);
     if (program->profile != GM_PROFILE_EXACT)
         job->features[kind] |= GM_FEATURE_TENSOR;
@@ -84,41 +61,6 @@ static enum gm_status memory_add(struct gm_broker_job *job, enum gm_task_kind ki
     return GM_OK;
 }
 
-static enum gm_status diloco_find(struct gm_broker_job *job, struct gm_error *err)
-{
-    struct gm_program *const *programs = job->programs.diloco;
-    job->segments.upload_bytes = upload_bytes(programs[GM_DILOCO_PACK]);
-    job->segments.weights_bytes = upload_bytes(programs[GM_DILOCO_APPLY]);
-    job->features[GM_TASK_GRADIENT] |= GM_FEATURE_DILOCO;
-    for (int i = 0; i < GM_DILOCO_PROGRAMS; i++)
-        GM_TRY(memory_add(job, GM_TASK_PACK, programs[i], err));
-    return GM_OK;
-}
-
-static enum gm_status memory_find(struct gm_broker_job *job, struct gm_error *err)
-{
-    const struct gm_recipe_programs *programs = &job->programs;
-    job->whole_flops = gm_cost_job_flops(&job->recipe, programs);
-    const struct gm_recipe_programs inner = gm_diloco_inner_programs(programs);
-    job->segments.state_bytes = job->segments.upload_bytes = upload_bytes(inner.update);
-    if (gm_broker_is_diloco(job))
-        GM_TRY(diloco_find(job, err));
-    job->segments.frozen_bytes = 0;
-    for (uint32_t i = 0; i < job->recipe.frozen_count; i++)
-        job->segments.frozen_bytes +=
-            gm_tensor_size_bytes(&programs->gradient->inputs[job->recipe.param_count + i].desc);
-    if (job->recipe.site_count == 0)
-        job->segments.cost = gm_segment_cost(gm_broker_segment_recipe(job), &inner);
-    GM_TRY(memory_add(job, GM_TASK_INIT, programs->init, err));
-    GM_TRY(memory_add(job, GM_TASK_GRADIENT, programs->gradient, err));
-    GM_TRY(memory_add(job, GM_TASK_GRADIENT, programs->second, err));
-    for (int i = 0; i <= GM_RECIPE_FANIN; i++)
-        GM_TRY(memory_add(job, GM_TASK_REDUCE, programs->reduce[i], err));
-    GM_TRY(memory_add(job, GM_TASK_REDUCE, programs->sum[GM_SECAGG_TAKE], err));
-    GM_TRY(memory_add(job, GM_TASK_UPDATE, programs->update, err));
-    return memory_add(job, GM_TASK_EVALUATE, programs->evaluate, err);
-}
-
 static bool same_programs(const struct gm_recipe *a, const struct gm_recipe *b)
 {
     return a->profile == b->profile && a->site_count == b->site_count &&
@@ -129,39 +71,23 @@ static bool same_programs(const struct gm_recipe *a, const struct gm_recipe *b)
            gm_hash_equal(&a->evaluate_program, &b->evaluate_program);
 }
 
-static enum gm_status program_lower(const struct gm_program *program, enum gm_profile profile,
-                                    struct gm_task_memory *all, struct gm_error *err)
-{
-    struct gm_task_memory memory;
-    if (program == NULL)
-        return GM_OK;
-    GM_TRY(gm_task_memory_plain(program, &memory, err));
-    GM_TRY(gm_task_memory_lower(program, profile, &memory, err));
-    gm_task_memory_join(all, &memory);
-    return GM_OK;
-}
-
 /* The least memory takes long to plan. So it is planned only for a job that has tasks to give out,
    and once for all jobs with the same programs, such as those of a sweep. */
 static enum gm_status memory_lower(const struct gm_broker *broker, struct gm_broker_job *job,
                                    struct gm_error *err)
 {
-    const enum gm_profile profile = gm_graph_profile(&job->recipe, GM_TASK_GRADIENT);
     const struct gm_broker_job *twin = NULL;
-    struct gm_task_memory gradient = {0}, evaluate = {0};
     for (size_t i = broker->job_count; twin == NULL && i-- > 0;) {
         const struct gm_broker_job *other = broker->jobs[i];
         if (other->memory_lowered && same_programs(&other->recipe, &job->recipe))
             twin = other;
     }
     if (twin == NULL) {
-        GM_TRY(program_lower(job->programs.gradient, profile, &gradient, err));
-        GM_TRY(program_lower(job->programs.second, profile, &gradient, err));
-        GM_TRY(program_lower(job->programs.evaluate,
-                             gm_graph_profile(&job->recipe, GM_TASK_EVALUATE), &evaluate, err));
+        GM_TRY(gm_job_sizes_lower(&job->recipe, &job->programs, &job->sizes, err));
+    } else {
+        job->sizes.memory[GM_TASK_GRADIENT] = twin->sizes.memory[GM_TASK_GRADIENT];
+        job->sizes.memory[GM_TASK_EVALUATE] = twin->sizes.memory[GM_TASK_EVALUATE];
     }
-    job->memory[GM_TASK_GRADIENT] = twin != NULL ? twin->memory[GM_TASK_GRADIENT] : gradient;
-    job->memory[GM_TASK_EVALUATE] = twin != NULL ? twin->memory[GM_TASK_EVALUATE] : evaluate;
     job->memory_lowered = true;
     return GM_OK;
 }
@@ -258,7 +184,11 @@ static enum gm_status job_prepare(struct gm_broker_job *job, struct gm_error *er
         return gm_error_set(err, GM_NO_MEMORY, "no memory for a job's sites");
     job->segments.inner = gm_diloco_inner(&job->recipe);
     GM_TRY(tasks_fit(job, err));
-    return memory_find(job, err);
+    job->whole_flops = gm_cost_job_flops(&job->recipe, &job->programs);
+    if (gm_broker_is_diloco(job))
+        job->features[GM_TASK_GRADIENT] |= GM_FEATURE_DILOCO;
+    GM_TRY(gm_job_sizes_make(&job->recipe, &job->programs, &job->sizes, err));
+    return gm_job_programs_visit(&job->programs, needs_add, job, err);
 }
 
 enum gm_status gm_broker_job_read(const struct gm_broker *broker, struct gm_broker_job *job,

@@ -157,11 +157,11 @@ static enum gm_status lease_expire(struct gm_broker *broker, struct gm_broker_le
     const char *why = silent ? "its worker sends no heartbeat" : "its deadline has passed";
     if (!silent && lease->role == GM_BROKER_RESULT)
         gm_broker_uplink_note(
-            broker, lease, gm_broker_job_find(broker, &lease->job)->upload_bytes[lease->task.kind],
-            false);
+            broker, lease,
+            gm_broker_job_find(broker, &lease->job)->sizes.upload_bytes[lease->task.kind], false);
     if (!silent && lease->segment != NULL && lease->segment->roots.size_bytes != 0)
-        gm_broker_uplink_note(
-            broker, lease, gm_broker_job_find(broker, &lease->job)->segments.upload_bytes, false);
+        gm_broker_uplink_note(broker, lease,
+                              gm_broker_job_find(broker, &lease->job)->sizes.delivery_bytes, false);
     if (lease->segment != NULL)
         return gm_broker_segment_lose(broker, lease->segment, why);
     return gm_broker_answer_owed(lease) ? gm_broker_silence(broker, lease, why)

@@ -328,7 +328,7 @@ static bool owed_pick(const struct gm_broker *broker, const struct gm_broker_par
 static struct gm_broker_claim claim_of(const struct gm_broker_job *job,
                                        const struct gm_broker_peer *peer, enum urgency urgency)
 {
-    const uint64_t flops = job->flops[GM_TASK_GRADIENT];
+    const uint64_t flops = job->sizes.flops[GM_TASK_GRADIENT];
     const bool fetched = urgency == CHAIN || gm_broker_has_model(peer, job);
     return (struct gm_broker_claim){
         job, fetched || flops > UINT64_MAX / FETCH_TASKS ? 0 : FETCH_TASKS * flops};
@@ -340,7 +340,8 @@ static bool keeps_pace(const struct gm_broker *broker, const struct gm_broker_jo
 {
     const double rate =
         (double)gm_broker_rate(broker, &request->key, request->slot, job->recipe.profile);
-    return (double)job->flops[GM_TASK_GRADIENT] * 1000 <= PACE_TIMES * rate * (double)job->usual_ms;
+    return (double)job->sizes.flops[GM_TASK_GRADIENT] * 1000 <=
+           PACE_TIMES * rate * (double)job->usual_ms;
 }
 
 bool gm_broker_could_serve(const struct gm_broker *broker, const struct gm_broker_job *job,

@@ -53,7 +53,7 @@ uint64_t gm_reserve_ms(const struct gm_reserve_case *c)
 static struct gm_reserve_side side_of(const struct gm_broker_job *job)
 {
     return (struct gm_reserve_side){.served = job->buyer->usage.recent,
-                                    .flops = (double)job->flops[GM_TASK_GRADIENT],
+                                    .flops = (double)job->sizes.flops[GM_TASK_GRADIENT],
                                     .task_ms = job->usual_ms};
 }
 
@@ -87,14 +87,14 @@ static uint64_t hold_ms(const struct gm_broker *broker, const struct gm_broker_j
     c.step_ms = job->step_ms;
     c.elapsed_ms = broker->event->now.mono_ms - job->step_mono_ms;
     c.shards = job->recipe.shard_count;
-    c.pool = job->segments.survey.slots;
+    c.pool = job->segments.survey.capacity.shard_devices;
     /* Most jobs are out before anything has to be counted. */
     if (gm_reserve_ms(&c) == 0 || !gm_broker_could_serve(broker, job, request))
         return 0;
     const double pace = gm_broker_pace(broker, job, &request->key, request->slot);
     const double best_ms = job->segments.survey.alone_ms;
     if (pace > 0 && best_ms > 0)
-        c.slowness = (double)job->segments.cost.step_flops * 1000 / pace / best_ms;
+        c.slowness = (double)job->sizes.cost.step_flops * 1000 / pace / best_ms;
     slots_count(broker, job, &c);
     return gm_reserve_ms(&c);
 }
@@ -113,9 +113,9 @@ bool gm_broker_hold_begin(const struct gm_broker *broker, struct gm_broker_parke
         gm_broker_rate(broker, &request->key, request->slot, rival->recipe.profile);
     const struct gm_reserve_case c = {
         .rival = side_of(rival),
-        .busy_ms = rate == 0
-                       ? rival->usual_ms
-                       : (uint64_t)((double)rival->flops[GM_TASK_GRADIENT] * 1000 / (double)rate),
+        .busy_ms = rate == 0 ? rival->usual_ms
+                             : (uint64_t)((double)rival->sizes.flops[GM_TASK_GRADIENT] * 1000 /
+                                          (double)rate),
         .trusted = request->house,
         .debt_ms = repaid > now ? repaid - now : 0};
     for (size_t i = 0; i < broker->index.active_count; i++) {

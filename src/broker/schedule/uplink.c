@@ -2,11 +2,11 @@
 
 #include "broker/state/table.h"
 #include "broker/state/trust.h"
+#include "rules/fit.h"
 
 enum {
-    TOOK_MS_MIN = 100,    /* below it clocks and other requests are measured */
-    SLOW_MS = 1000,       /* of slow uploads in a row: a busy machine delays some, but not all */
-    WAIT_MS_FREE = 30000, /* uploads that take no longer are always welcome */
+    TOOK_MS_MIN = 100, /* below it clocks and other requests are measured */
+    SLOW_MS = 1000,    /* of slow uploads in a row: a busy machine delays some, but not all */
     KNOWN_MS = 15 * 60 * 1000, /* lines change: what was measured longer ago is tried anew */
     UNMEASURED_MS = 5 * 60 * 1000,
 };
@@ -50,7 +50,7 @@ double gm_broker_upload_ms(const struct gm_broker *broker, const struct gm_key_p
     /* A link that is always overtaken by a trusted worker never delivers an upload to measure. */
     if (own->uplink_bytes_per_s == 0 && !peer->house && own->leased_mono_ms != 0 &&
         broker->event->now.mono_ms - own->leased_mono_ms > UNMEASURED_MS)
-        return (double)bytes / GM_BROKER_HOME_BYTES_PER_MS;
+        return (double)bytes / GM_SPEED_HOME_UP_BYTES_PER_MS;
     return own->uplink_slow_ms < SLOW_MS ? 0
                                          : (double)bytes * 1000 / (double)own->uplink_bytes_per_s;
 }
@@ -69,7 +69,7 @@ bool gm_broker_uplink_short(const struct gm_broker *broker, const struct gm_brok
     if (slot == NULL || rate == 0 || slot->uplink_bytes_per_s == 0 ||
         broker->event->now.mono_ms - slot->uplink_mono_ms > KNOWN_MS)
         return false;
-    waits->upload_ms = thousand_times(job->upload_bytes[kind], slot->uplink_bytes_per_s);
-    waits->compute_ms = thousand_times(job->flops[kind], rate);
-    return waits->upload_ms > WAIT_MS_FREE && waits->upload_ms > waits->compute_ms;
+    waits->upload_ms = thousand_times(job->sizes.upload_bytes[kind], slot->uplink_bytes_per_s);
+    waits->compute_ms = thousand_times(job->sizes.flops[kind], rate);
+    return gm_fit_upload_is_too_long((double)waits->upload_ms, (double)waits->compute_ms);
 }

@@ -4,8 +4,7 @@
 #define GM_BROKER_SCHEDULE_UPLINK_H
 
 #include "broker/schedule/lease.h"
-
-enum { GM_BROKER_HOME_BYTES_PER_MS = 2500 }; /* an uplink that has not been measured */
+#include "rules/speed.h"
 
 /* The lease's upload is there; or it is not, though its worker lives and its time is over. */
 void gm_broker_uplink_note(struct gm_broker *broker, const struct gm_broker_lease *lease,

@@ -1,9 +1,10 @@
-/* Whether a job runs in segments or in shards, by what has been measured of the workers that are
-   here. Internal to this folder. */
+/* Gathers what has been measured of the connected workers, for the rules that say whether a job
+   runs in segments (rules/mode.h) and which devices fit it (rules/fit.h). */
 #ifndef GM_BROKER_SEGMENT_CHOICE_H
 #define GM_BROKER_SEGMENT_CHOICE_H
 
 #include "broker/state/state.h"
+#include "rules/audit.h"
 
 /* Brings the surveys of all running jobs up to date, where they are too old. */
 void gm_broker_surveys_make(struct gm_broker *broker);
@@ -14,11 +15,6 @@ bool gm_broker_shards_begun(const struct gm_broker_job *job);
 
 /* The slot's last request for a lease, as far as it is known. */
 struct gm_broker_parked gm_broker_slot_request(const struct gm_broker_peer *peer, uint32_t slot);
-/* Of a worker's host memory: two states for audits, one that is uploaded, and two rounds' weights.
- */
-uint64_t gm_broker_held_bytes(const struct gm_broker_job *job);
-/* Of its device's memory, with the base model on the device. */
-uint64_t gm_broker_device_bytes(const struct gm_broker_job *job);
 /* Whether the slot can run the job's segments, and would at today's price. */
 bool gm_broker_segment_fits(const struct gm_broker *broker, const struct gm_broker_job *job,
                             const struct gm_broker_parked *request);
@@ -27,7 +23,6 @@ uint64_t gm_broker_segment_price(const struct gm_broker *broker, const struct gm
 /* The key's verified work, in shards of the job. */
 uint64_t gm_broker_segment_trust(const struct gm_broker *broker, const struct gm_broker_job *job,
                                  const struct gm_key_public *key);
-enum { GM_BROKER_PROBATION_AUDITS = 4 };
 bool gm_broker_is_veteran(const struct gm_broker *broker, const struct gm_broker_job *job,
                           const struct gm_key_public *key);
 

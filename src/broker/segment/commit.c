@@ -42,7 +42,7 @@ static enum gm_status head_check(const struct gm_broker *broker, const struct gm
 {
     const struct gm_broker_lease *lease = segment->lease;
     const struct gm_work work =
-        gm_segment_work(&segment->plan, gm_broker_segment_recipe(job), job->segments.cost, head,
+        gm_segment_work(&segment->plan, gm_broker_segment_recipe(job), job->sizes.cost, head,
                         &lease->task_name, lease->id.bytes);
     struct gm_attestation said;
     GM_TRY(gm_broker_attestation_open(broker, lease, token, &said, err));
@@ -210,10 +210,10 @@ static void pace_note(struct gm_broker *broker, struct gm_broker_job *job,
         return;
     /* The first steps are mostly audited, and say little about the others. But a short replica has
        no others. */
-    if (count >= 8 * GM_BROKER_PROBATION_AUDITS ||
+    if (count >= 8 * GM_AUDIT_PROBATION ||
         (gm_broker_is_diloco(job) && 2 * count >= segment->plan.count))
         gm_broker_pace_note(broker, job, segment->lease,
-                            gm_segment_flops(gm_broker_segment_recipe(job), job->segments.cost,
+                            gm_segment_flops(gm_broker_segment_recipe(job), job->sizes.cost,
                                              segment->plan.first + segment->paced_count, count),
                             (double)took_ms);
     if (leads(job, segment))
@@ -447,7 +447,7 @@ enum gm_status gm_broker_segment_uploaded(struct gm_broker *broker,
     if (status != GM_OK)
         return gm_broker_out_error(broker->out, broker->event->handle, GM_BUSY, BUSY_MS,
                                    "the state cannot be read now");
-    const uint64_t bytes = segment->roots.size_bytes == 0 ? 0 : job->segments.upload_bytes;
+    const uint64_t bytes = segment->roots.size_bytes == 0 ? 0 : job->sizes.delivery_bytes;
     if (bytes > 0)
         gm_broker_uplink_note(broker, lease, bytes + segment->sent_bytes, true);
     gm_broker_uploads_note(broker, lease, bytes);

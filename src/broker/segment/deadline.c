@@ -21,7 +21,7 @@ double gm_broker_segment_upload_ms(const struct gm_broker *broker, const struct 
     const struct gm_broker_peer *peer = gm_broker_peer_find(broker, key);
     return peer != NULL && peer->slots[slot].uplink_bytes_per_s != 0
                ? gm_broker_upload_ms(broker, key, slot, bytes)
-               : (double)bytes / GM_BROKER_HOME_BYTES_PER_MS;
+               : (double)bytes / GM_SPEED_HOME_UP_BYTES_PER_MS;
 }
 
 void gm_broker_segment_extend(const struct gm_broker *broker, const struct gm_broker_job *job,
@@ -31,24 +31,26 @@ void gm_broker_segment_extend(const struct gm_broker *broker, const struct gm_br
     const struct gm_broker_segmenting *all = &job->segments;
     struct gm_broker_lease *lease = segment->lease;
     const double rate = gm_broker_pace(broker, job, &lease->key, lease->slot);
-    const double flops = (double)all->cost.step_flops + 2 * (double)all->cost.evaluate_flops;
+    const double flops =
+        (double)job->sizes.cost.step_flops + 2 * (double)job->sizes.cost.evaluate_flops;
     uint64_t ms =
         rate == 0
             ? config->lease_ms_unknown
             : (uint64_t)fmin(fmax(STEP_TIMES * flops * 1000 / rate, (double)config->lease_ms_min),
                              UINT32_MAX);
     if (gm_broker_segment_done(segment) == 0)
-        ms += (uint64_t)fmin((double)(all->frozen_bytes + all->state_bytes) / SLOW_BYTES_PER_MS,
+        ms += (uint64_t)fmin((double)(job->sizes.frozen_bytes + job->sizes.state_bytes) /
+                                 SLOW_BYTES_PER_MS,
                              (double)config->lease_ms_unknown);
     if (gm_broker_segment_owed(segment) > 0 || lease->state == GM_BROKER_LEASE_COMMITTED)
         ms += config->upload_ms +
               gm_broker_capped_ms(broker, lease,
-                                  all->evidence_bytes + job->upload_bytes[GM_TASK_GRADIENT]);
+                                  all->evidence_bytes + job->sizes.upload_bytes[GM_TASK_GRADIENT]);
     if (lease->state == GM_BROKER_LEASE_COMMITTED)
-        ms +=
-            (uint64_t)fmin(UPLOAD_TIMES * gm_broker_segment_upload_ms(
-                                              broker, &lease->key, lease->slot, all->upload_bytes),
-                           (double)all->upload_bytes / SLOWEST_BYTES_PER_MS);
+        ms += (uint64_t)fmin(UPLOAD_TIMES * gm_broker_segment_upload_ms(broker, &lease->key,
+                                                                        lease->slot,
+                                                                        job->sizes.delivery_bytes),
+                             (double)job->sizes.delivery_bytes / SLOWEST_BYTES_PER_MS);
     if (gm_broker_is_diloco(job) && gm_broker_segment_was_train(segment))
         gm_broker_diloco_progress(broker, job, segment);
     lease->length_ms =

@@ -10,13 +10,13 @@
 #include "broker/segment/deadline.h"
 #include "broker/state/doubt.h"
 #include "broker/state/table.h"
+#include "rules/fit.h"
 
 enum {
     RUNS_MAX = 2,             /* of one task at a time */
     PATIENCE_STEPS = 4,       /* without a commit */
     AUDIT_STEPS = 2,          /* that an audit may take */
     PACED_STEPS = 4,          /* after which a run's own speed is known */
-    HOUSE_PART = 4,           /* of the best speed, which a trusted worker must have */
     DOWN_BYTES_PER_MS = 10000 /* a home connection */
 };
 
@@ -33,10 +33,10 @@ static bool has_weights(const struct gm_broker *broker, const struct gm_broker_j
 static double download_ms(const struct gm_broker *broker, const struct gm_broker_job *job,
                           const struct gm_key_public *key, uint32_t slot)
 {
-    const struct gm_broker_segmenting *all = &job->segments;
     const bool has_model = gm_broker_has_model(gm_broker_peer_find(broker, key), job);
-    return (double)((has_weights(broker, job, key, slot) ? all->upload_bytes : all->weights_bytes) +
-                    (has_model ? 0 : all->frozen_bytes)) /
+    return (double)((has_weights(broker, job, key, slot) ? job->sizes.delivery_bytes
+                                                         : job->sizes.weights_bytes) +
+                    (has_model ? 0 : job->sizes.frozen_bytes)) /
            DOWN_BYTES_PER_MS;
 }
 
@@ -44,7 +44,7 @@ static double download_ms(const struct gm_broker *broker, const struct gm_broker
 static double step_ms(const struct gm_broker *broker, const struct gm_broker_job *job,
                       struct gm_task_id task, const struct gm_key_public *key, uint32_t slot)
 {
-    const struct gm_segment_cost cost = job->segments.cost;
+    const struct gm_segment_cost cost = job->sizes.cost;
     const double rate = gm_broker_pace(broker, job, key, slot);
     const uint64_t flops = task.kind == GM_TASK_EVALUATE ? cost.evaluate_flops : cost.step_flops;
     return rate == 0 ? 0 : (double)flops * 1000 / rate;
@@ -53,7 +53,7 @@ static double step_ms(const struct gm_broker *broker, const struct gm_broker_job
 static double whole_ms(const struct gm_broker *broker, const struct gm_broker_job *job,
                        struct gm_task_id task, const struct gm_broker_parked *request)
 {
-    const uint64_t upload_bytes = task.kind == GM_TASK_EVALUATE ? 0 : job->segments.upload_bytes;
+    const uint64_t upload_bytes = task.kind == GM_TASK_EVALUATE ? 0 : job->sizes.delivery_bytes;
     return download_ms(broker, job, &request->key, request->slot) +
            gm_diloco_run_of(&job->recipe.diloco, task).count *
                step_ms(broker, job, task, &request->key, request->slot) +
@@ -82,7 +82,7 @@ void gm_broker_diloco_progress(const struct gm_broker *broker, const struct gm_b
 {
     const struct gm_broker_lease *lease = segment->lease;
     const struct gm_broker_segmenting *all = &job->segments;
-    uint64_t bytes = lease->state == GM_BROKER_LEASE_COMMITTED ? all->upload_bytes : 0;
+    uint64_t bytes = lease->state == GM_BROKER_LEASE_COMMITTED ? job->sizes.delivery_bytes : 0;
     for (size_t i = 0; i < segment->query_count; i++) {
         const struct gm_broker_query *query = &segment->queries[i];
         bytes += query->state == GM_BROKER_QUERY_ASKED   ? all->evidence_bytes
@@ -161,7 +161,7 @@ bool gm_broker_diloco_loser_stalls(const struct gm_broker *broker,
 
 /* ---- who may run a task ---- */
 
-/* A slot that takes longer for one replica than a running one for all of them gains nothing. */
+/* Compared with the slots that are running replicas. */
 static bool is_too_slow(const struct gm_broker *broker, const struct gm_broker_job *job,
                         const struct gm_broker_parked *request)
 {
@@ -171,7 +171,8 @@ static bool is_too_slow(const struct gm_broker *broker, const struct gm_broker_j
         const struct gm_broker_lease *lease = run->lease;
         if (lease->state == GM_BROKER_LEASE_LIVE && broker->event->now.mono_ms < run->due_mono_ms &&
             gm_broker_pace_known(broker, job, &lease->key, lease->slot) &&
-            gm_broker_pace(broker, job, &lease->key, lease->slot) > rate * job->recipe.shard_count)
+            !gm_fit_replica(rate, gm_broker_pace(broker, job, &lease->key, lease->slot),
+                            job->recipe.shard_count))
             return true;
     }
     return false;
@@ -189,10 +190,10 @@ static bool house_may_run(const struct gm_broker *broker, const struct gm_broker
     if (recalled_ms != 0 && broker->event->now.mono_ms - recalled_ms < broker->config.segment_ms &&
         broker->index.active_count > 1)
         return false;
-    if (survey->idle_rate * HOUSE_PART >= rate && survey->idle_rate > 0 &&
+    if (gm_fit_keeps_up(survey->idle_rate, rate) && survey->idle_rate > 0 &&
         waited_ms < 3 * broker->config.heartbeat_ms)
         return false;
-    return rate * HOUSE_PART >= survey->best_rate ||
+    return gm_fit_keeps_up(rate, survey->capacity.segment_flops_per_s) ||
            (job->segments.count == 0 && waited_ms > broker->config.segment_ms);
 }
 
@@ -363,8 +364,9 @@ struct gm_segment gm_broker_diloco_plan(const struct gm_broker_job *job, struct 
 bool gm_broker_diloco_needs(const struct gm_broker *broker, const struct gm_broker_job *job,
                             const struct gm_broker_parked *request)
 {
-    return job->segments.survey.takers >= job->recipe.shard_count && !gm_broker_job_at_end(job) &&
-           gm_broker_job_wanted_step(job) == job->step && round_goes_on(job) &&
+    return job->segments.survey.capacity.segment_devices >= job->recipe.shard_count &&
+           !gm_broker_job_at_end(job) && gm_broker_job_wanted_step(job) == job->step &&
+           round_goes_on(job) &&
            gm_broker_need_nano(broker, job, GM_TASK_GRADIENT) <=
                gm_broker_spare_nano(broker, job) &&
            has_weights(broker, job, &request->key, request->slot);

@@ -1,5 +1,6 @@
 #include "broker/segment/plan.h"
 
+#include "base/mem.h"
 #include "broker/billing/budget.h"
 #include "broker/schedule/fit.h"
 #include "broker/schedule/job.h"
@@ -17,39 +18,23 @@
 #include "broker/state/reply.h"
 #include "broker/state/table.h"
 #include "broker/state/tokens.h"
-#include "job/best.h"
 #include "job/cost.h"
+#include "rules/fit.h"
+#include "rules/length.h"
 #include "trust/audit_seed.h"
 #include "trust/blake3.h"
 
 enum {
-    LONGEST_TIMES = 3,    /* the configured length of a segment */
-    UPLOAD_TIMES = 10,    /* a segment is so much longer than the upload of its state, if it may */
-    TRUSTED_STEPS = 256,  /* of a segment, for each shard of verified work */
-    AUDIT_PPM = 5000,     /* the least chance of an audit... */
-    AUDIT_PPM_MIN = 2000, /* ...or down to this, where the evidence would take more than... */
-    EVIDENCE_PART = 3,    /* ...this part of the uplink */
-    SLOWEST_PART = 4,     /* of the speed of the worker whose place it takes */
-    UNPAID_MAX = 16,      /* segments of a job, which may wait for their replays for long */
-    QUOTA_PART = 4,       /* of the broker's blob storage, for their states */
+    UNPAID_MAX = 16, /* segments of a job, which may wait for their replays for long */
+    QUOTA_PART = 4,  /* of the broker's blob storage, for their states */
 };
-
-static uint64_t least(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
-static uint64_t clamp(double value, uint64_t low, uint64_t high)
-{
-    return value < (double)low ? low : value > (double)high ? high : (uint64_t)value;
-}
 
 /* 0: unknown. */
 static double step_ms(const struct gm_broker *broker, const struct gm_broker_job *job,
                       const struct gm_key_public *key, uint32_t slot)
 {
     const double rate = gm_broker_pace(broker, job, key, slot);
-    return rate == 0 ? 0 : (double)job->segments.cost.step_flops * 1000 / rate;
+    return rate == 0 ? 0 : (double)job->sizes.cost.step_flops * 1000 / rate;
 }
 
 static uint64_t value_nano(const struct gm_broker_job *job, uint32_t first, uint32_t count,
@@ -57,7 +42,7 @@ static uint64_t value_nano(const struct gm_broker_job *job, uint32_t first, uint
 {
     uint64_t rest = 0;
     const uint64_t flops =
-        gm_segment_flops(gm_broker_segment_recipe(job), job->segments.cost, first, count);
+        gm_segment_flops(gm_broker_segment_recipe(job), job->sizes.cost, first, count);
     return price == 0 ? 0 : gm_cost_nano(flops, price, &rest) + 1;
 }
 
@@ -69,18 +54,10 @@ static uint32_t audit_ppm(const struct gm_broker *broker, const struct gm_broker
     const uint64_t known_bytes = job->segments.evidence_bytes;
     const double ms = gm_broker_segment_upload_ms(
         broker, &request->key, request->slot,
-        known_bytes != 0 ? known_bytes : job->upload_bytes[GM_TASK_GRADIENT]);
+        known_bytes != 0 ? known_bytes : job->sizes.upload_bytes[GM_TASK_GRADIENT]);
     if (request->house || broker->config.audit_samples == 0)
         return 0;
-    const double step = step_ms(broker, job, &request->key, request->slot);
-    return ms == 0 || step == 0
-               ? AUDIT_PPM
-               : (uint32_t)clamp(GM_PPM * step / (EVIDENCE_PART * ms), AUDIT_PPM_MIN, AUDIT_PPM);
-}
-
-static uint64_t multiple_after(uint32_t step, uint64_t every)
-{
-    return every == 0 ? UINT64_MAX : (step / every + 1) * every;
+    return gm_audit_rate_ppm(step_ms(broker, job, &request->key, request->slot), ms);
 }
 
 static bool is_last_step(const struct gm_broker_job *job, uint32_t step)
@@ -88,17 +65,11 @@ static bool is_last_step(const struct gm_broker_job *job, uint32_t step)
     return step + 1 == gm_broker_loss_curve_last_step(job, step);
 }
 
-/* Where a segment from this step has to end: before the last step, whose input the buyer needs to
-   recompute it; at each state that the job saves, or that may be its best; and in a recheck where
-   its state can be compared. */
+/* In a recheck a segment also ends where its state can be compared. */
 static uint32_t end_max(const struct gm_broker_job *job, uint32_t first)
 {
-    const struct gm_recipe *recipe = &job->recipe;
-    const uint32_t last = gm_broker_loss_curve_last_step(job, first) - 1;
-    uint32_t end = first < last ? last : first + 1;
-    if (gm_recipe_saves(recipe))
-        end = (uint32_t)least(end, least(multiple_after(first, recipe->evaluate_every),
-                                         multiple_after(first, recipe->save_every)));
+    uint32_t end =
+        gm_length_end_max(&job->recipe, first, gm_broker_loss_curve_last_step(job, first));
     if (!gm_broker_job_repeats(job))
         return end;
     for (size_t i = job->kept_count; i-- > 0 && job->kept[i]->step > first;)
@@ -112,24 +83,15 @@ static uint32_t end_max(const struct gm_broker_job *job, uint32_t first)
 static uint32_t steps_wanted(const struct gm_broker *broker, const struct gm_broker_job *job,
                              const struct gm_broker_parked *request, uint32_t first, uint64_t most)
 {
-    const uint64_t shortest_ms = broker->config.segment_ms;
-    const double step = step_ms(broker, job, &request->key, request->slot);
-    const uint64_t ms =
-        clamp(UPLOAD_TIMES * gm_broker_segment_upload_ms(broker, &request->key, request->slot,
-                                                         job->segments.state_bytes),
-              shortest_ms, LONGEST_TIMES * shortest_ms);
-    const uint32_t left = end_max(job, first) - first;
-    most = least(most, GM_SEGMENT_STEPS_MAX);
-    const uint32_t count = (uint32_t)clamp(step == 0 ? TRUSTED_STEPS : (double)ms / step, 1, most);
-    /* A short remainder would cost a whole upload and the first audits of a segment. */
-    most = least(count + count / 4, most);
-    if (left <= most)
-        return left;
-    /* Only states at multiples of the checkpoint interval are kept. */
-    const uint32_t over = (first + count) % job->recipe.checkpoint_every;
-    if (over != 0 && count - over + job->recipe.checkpoint_every <= most)
-        return count - over + job->recipe.checkpoint_every;
-    return over <= count / 2 ? count - over : count;
+    return gm_length_steps(
+        &(struct gm_length_facts){.recipe = &job->recipe,
+                                  .segment_ms = broker->config.segment_ms,
+                                  .step_ms = step_ms(broker, job, &request->key, request->slot),
+                                  .upload_ms = gm_broker_segment_upload_ms(
+                                      broker, &request->key, request->slot, job->sizes.state_bytes),
+                                  .first = first,
+                                  .end_max = end_max(job, first),
+                                  .steps_max = most});
 }
 
 /* As many of the steps as the budget covers. */
@@ -154,8 +116,8 @@ static uint64_t unpaid_max(const struct gm_broker *broker, const struct gm_broke
     blobs->usage(blobs->ctx, &used_bytes, &quota_bytes);
     return quota_bytes == 0
                ? UNPAID_MAX
-               : clamp((double)quota_bytes / QUOTA_PART / (double)(job->segments.state_bytes + 1),
-                       2, UNPAID_MAX);
+               : gm_u64_max(2, gm_u64_min(quota_bytes / QUOTA_PART / (job->sizes.state_bytes + 1),
+                                          UNPAID_MAX));
 }
 
 /* The replicas of a running round share one state, and so do not count. */
@@ -188,8 +150,8 @@ static bool leaves_last_step(const struct gm_broker *broker, const struct gm_bro
 {
     const double house_ms = job->segments.survey.house_step_ms;
     return is_last_step(job, first) && !request->house && house_ms > 0 &&
-           house_ms < gm_broker_upload_ms(broker, &request->key, request->slot,
-                                          job->segments.state_bytes) &&
+           house_ms <
+               gm_broker_upload_ms(broker, &request->key, request->slot, job->sizes.state_bytes) &&
            (first > job->step ||
             broker->event->now.mono_ms - job->step_mono_ms < broker->config.heartbeat_ms);
 }
@@ -215,10 +177,10 @@ static bool may_take(const struct gm_broker *broker, const struct gm_broker_job 
     if (!gm_broker_segment_fits(broker, job, request) ||
         (gm_broker_divergence_claimed(job) && gm_key_public_equal(&request->key, &all->claimant)))
         return false;
-    if (request->house) /* a small CPU beside the broker must not take a GPU's place */
+    if (request->house)
         return is_left_to_house(broker, job) ||
-               gm_broker_pace(broker, job, &request->key, request->slot) * SLOWEST_PART >=
-                   all->survey.best_rate ||
+               gm_fit_keeps_up(gm_broker_pace(broker, job, &request->key, request->slot),
+                               all->survey.capacity.segment_flops_per_s) ||
                broker->event->now.mono_ms - job->step_mono_ms > broker->config.segment_ms;
     return !(suspect && gm_broker_job_repeats(job) && all->survey.others > 0 &&
              broker->event->now.mono_ms - job->step_mono_ms < broker->config.segment_ms);
@@ -231,7 +193,9 @@ static bool is_outrun(const struct gm_broker *broker, const struct gm_broker_job
 {
     const double rate = gm_broker_pace(broker, job, key, slot);
     const double nominal = (double)gm_broker_rate_claimed(broker, key, slot, job->recipe.profile);
-    for (size_t i = 0; job->segments.survey.best_rate > 2 * rate && i < broker->parked_count; i++) {
+    for (size_t i = 0;
+         job->segments.survey.capacity.segment_flops_per_s > 2 * rate && i < broker->parked_count;
+         i++) {
         const struct gm_broker_parked *other = &broker->parked[i];
         const bool measured = gm_broker_pace_known(broker, job, &other->key, other->slot);
         if (gm_broker_pace(broker, job, &other->key, other->slot) >
@@ -248,7 +212,7 @@ static bool is_wanted_by_provider(const struct gm_broker *broker, const struct g
 {
     const double idle_rate = job->segments.survey.idle_rate;
     return request->house && idle_rate > 0 &&
-           idle_rate * SLOWEST_PART >= gm_broker_pace(broker, job, &request->key, request->slot);
+           gm_fit_keeps_up(idle_rate, gm_broker_pace(broker, job, &request->key, request->slot));
 }
 
 /* For a while, others who are here have the first claim. */
@@ -263,7 +227,7 @@ static bool stands_back(const struct gm_broker *broker, const struct gm_broker_j
     if (is_wanted_by_provider(broker, job, request) && waited_ms < 3 * broker->config.heartbeat_ms)
         return true;
     if (job->segments.stalled && !veteran && survey->veterans > 0 &&
-        waited_ms < LONGEST_TIMES * broker->config.segment_ms)
+        waited_ms < gm_length_longest_ms(broker->config.segment_ms))
         return true;
     return is_outrun(broker, job, &request->key, request->slot, job->segments.stalled);
 }
@@ -307,10 +271,8 @@ static bool train_offer(const struct gm_broker *broker, struct gm_broker_job *jo
         return false;
     const uint64_t trust = trust_ahead(broker, job, &request->key);
     const uint32_t ppm = audit_ppm(broker, job, request);
-    const bool probation = ppm != 0 && trust < GM_BROKER_PROBATION_AUDITS;
-    const uint64_t most = probation  ? GM_BROKER_PROBATION_AUDITS - trust
-                          : ppm == 0 ? GM_SEGMENT_STEPS_MAX
-                                     : least(trust, GM_SEGMENT_STEPS_MAX) * TRUSTED_STEPS;
+    const bool probation = ppm != 0 && trust < GM_AUDIT_PROBATION;
+    const uint64_t most = ppm == 0 ? UINT64_MAX : gm_audit_steps_max(trust);
     const uint64_t price = gm_broker_segment_price(broker, job);
     const uint32_t count = steps_wanted(broker, job, request, first, most);
     *out = (struct gm_broker_segment_offer){
@@ -367,10 +329,9 @@ static uint32_t replayer_rank(const struct gm_broker *broker, const struct gm_br
         !gm_broker_segment_fits(broker, job, request))
         return 0;
     const double rate = gm_broker_pace(broker, job, &request->key, request->slot);
-    const double ms = rate == 0 ? 0 : (double)gm_broker_segment_flops(job, segment) * 1000 / rate;
     const double first_rate = gm_broker_pace(broker, job, &lease->key, lease->slot);
-    if (ms > (double)(SLOWEST_PART * LONGEST_TIMES * broker->config.segment_ms) &&
-        rate * SLOWEST_PART < first_rate)
+    if (!gm_fit_replay(rate, first_rate, (double)gm_broker_segment_flops(job, segment),
+                       broker->config.segment_ms))
         return 0;
     /* Every outer step would cut short a replay that takes longer than a round. */
     if (request->house && gm_broker_is_diloco(job) && rate < first_rate)
@@ -420,11 +381,12 @@ static bool is_drawn(const struct gm_broker *broker, const struct gm_broker_job 
     const uint64_t waited_ms = broker->event->now.mono_ms - segment->waits_mono_ms;
     const uint32_t rank = replayer_rank(broker, job, segment, request);
     const uint64_t among =
-        (uint64_t)segment->takers >> least(waited_ms / broker->config.heartbeat_ms, 32);
+        (uint64_t)segment->takers >> gm_u64_min(waited_ms / broker->config.heartbeat_ms, 32);
     const bool needed = gm_broker_is_diloco(job) && segment->lease->task.kind == GM_TASK_GRADIENT &&
                         has_room(broker, job) && gm_broker_diloco_needs(broker, job, request);
     /* The lot would fall on the same key again, which could so hold the job up for good. */
-    if (gm_key_public_equal(&request->key, &segment->quitter) && job->segments.survey.takers > 2 &&
+    if (gm_key_public_equal(&request->key, &segment->quitter) &&
+        job->segments.survey.capacity.segment_devices > 2 &&
         waited_ms < 2 * broker->config.segment_ms)
         return false;
     if (rank == 0 ||
@@ -578,7 +540,7 @@ bool gm_broker_segment_yields(const struct gm_broker *broker, const struct gm_br
                               const struct gm_broker_segment *segment)
 {
     const struct gm_broker_lease *lease = segment->lease;
-    const uint64_t longest_ms = LONGEST_TIMES * broker->config.segment_ms;
+    const uint64_t longest_ms = gm_length_longest_ms(broker->config.segment_ms);
     const uint64_t ran_ms =
         segment->paced_mono_ms == 0 ? 0 : broker->event->now.mono_ms - segment->paced_mono_ms;
     if (segment->plan.purpose == GM_SEGMENT_DISPUTE)
@@ -590,7 +552,8 @@ bool gm_broker_segment_yields(const struct gm_broker *broker, const struct gm_br
     if (gm_broker_is_diloco(job) && segment->plan.purpose == GM_SEGMENT_TRAIN)
         return false; /* a part of a replica is of no use */
     if (segment->plan.purpose == GM_SEGMENT_REPLAY)
-        return ran_ms > 2 * SLOWEST_PART * longest_ms + broker->config.lease_ms_min;
+        return ran_ms >
+               2 * gm_fit_replay_ms(broker->config.segment_ms) + broker->config.lease_ms_min;
     return ran_ms > longest_ms + longest_ms / 2 || gm_broker_job_wanted_step(job) != job->step ||
            is_outrun(broker, job, &lease->key, lease->slot, true);
 }

@@ -11,10 +11,8 @@
 #include "broker/state/reply.h"
 #include "broker/state/table.h"
 #include "broker/verify/result.h"
+#include "rules/audit.h"
 #include "trust/audit_seed.h"
-
-/* The tiles of a sum are cheap to open, and its one task stands for all of the state. */
-enum { SUM_SAMPLES_TIMES = 2 };
 
 /* ---- nonces ---- */
 
@@ -94,18 +92,12 @@ static enum gm_status audit_fill(struct gm_broker *broker, const struct gm_broke
     const struct gm_segment_head head =
         gm_broker_segment_head(segment, gm_broker_segment_done(segment));
     const struct gm_segment_draw draw =
-        gm_segment_draw(&segment->plan, recipe, job->segments.cost, step, nonce, &head.chain);
-    /* Half of a shard's: each tile stops the device for long, and the stake needs only one. */
-    const uint64_t least = (broker->config.audit_samples + 1) / 2;
-    const uint64_t samples = job->recipe.audit_samples > least ? job->recipe.audit_samples : least;
+        gm_segment_draw(&segment->plan, recipe, job->sizes.cost, step, nonce, &head.chain);
     for (uint32_t i = 0; i < draw.count; i++) {
         const enum gm_task_kind kind = gm_segment_task(recipe, step, draw.tasks[i]).kind;
         const bool sum = kind != GM_TASK_GRADIENT && kind != GM_TASK_EVALUATE;
-        struct gm_challenge_token token = {.kind = GM_CHALLENGE_TILES,
-                                           .samples = sum ? SUM_SAMPLES_TIMES * samples : samples,
-                                           .draw = sum            ? GM_CHALLENGE_BY_COST
-                                                   : draw.outputs ? GM_CHALLENGE_BY_OUTPUTS
-                                                                  : GM_CHALLENGE_BY_TRAIL};
+        struct gm_challenge_token token =
+            gm_audit_challenge(&job->recipe, broker->config.audit_samples, sum, draw.outputs);
         memcpy(token.nonce, nonce, sizeof token.nonce);
         GM_TRY(challenge_add(broker, segment->lease, commit, draw.tasks[i], token, query));
     }

@@ -32,7 +32,7 @@ void gm_broker_segment_unplan(const struct gm_broker *broker, struct gm_broker_j
                               const struct gm_broker_segment *segment)
 {
     const uint64_t unused = gm_broker_segment_flops(job, segment) -
-                            gm_segment_flops(gm_broker_segment_recipe(job), job->segments.cost,
+                            gm_segment_flops(gm_broker_segment_recipe(job), job->sizes.cost,
                                              segment->plan.first, gm_broker_segment_done(segment));
     gm_broker_share_refund(broker, job, segment->lease, unused);
 }
@@ -181,12 +181,12 @@ static void checks_note(struct gm_broker *broker, struct gm_broker_job *job,
     uint8_t drawn[8];
     if (gm_broker_is_house(broker, &segment->lease->key))
         return;
-    const uint64_t ppm =
-        gm_segment_audit_ppm(&segment->plan, recipe, all->cost, gm_broker_segment_end(segment) - 1);
+    const uint64_t ppm = gm_segment_audit_ppm(&segment->plan, recipe, job->sizes.cost,
+                                              gm_broker_segment_end(segment) - 1);
     /* A step that evaluates has a better chance than the one before it. */
     const uint64_t last_ppm = gm_graph_evaluates(recipe, gm_broker_segment_end(segment)) &&
                                       gm_broker_segment_done(segment) > 1
-                                  ? gm_segment_audit_ppm(&segment->plan, recipe, all->cost,
+                                  ? gm_segment_audit_ppm(&segment->plan, recipe, job->sizes.cost,
                                                          gm_broker_segment_end(segment) - 2)
                                   : ppm;
     const uint64_t whole_ppm = last_ppm / gm_segment_sums_every(recipe);
@@ -194,7 +194,7 @@ static void checks_note(struct gm_broker *broker, struct gm_broker_job *job,
     all->steps += changed ? gm_broker_segment_done(segment) : 0;
     all->audits += changed ? segment->audits : 0;
     gm_broker_trust_add(gm_broker_worker_find(broker, &segment->lease->key),
-                        segment->audits * job->flops[GM_TASK_GRADIENT]);
+                        segment->audits * job->sizes.flops[GM_TASK_GRADIENT]);
     gm_broker_draw(broker, drawn, sizeof drawn);
     if (segment->second == GM_BROKER_SECOND_NONE &&
         (contradicts ||
@@ -366,9 +366,9 @@ static enum gm_status job_tick(struct gm_broker *broker, struct gm_broker_job *j
     struct gm_broker_segmenting *all = &job->segments;
     GM_TRY(choice_log(broker, job));
     /* Shards that only a trusted worker could confirm would wait for ever. */
-    if (all->survey.choice == GM_BROKER_SEGMENTS_NO_REPLAYS && all->survey.takers > 0 &&
-        !job->recheck.closing && gm_broker_kept_find(job, job->step) != NULL &&
-        gm_broker_shards_begun(job)) {
+    if (all->survey.mode == GM_MODE_SEGMENTS_NO_REPLAYS &&
+        all->survey.capacity.segment_devices > 0 && !job->recheck.closing &&
+        gm_broker_kept_find(job, job->step) != NULL && gm_broker_shards_begun(job)) {
         GM_TRY(gm_broker_tasks_close(broker, job, job->step));
         GM_TRY(gm_broker_job_fill(job));
     }

@@ -6,7 +6,7 @@
 #include "broker/state/accounts.h"
 #include "broker/state/drift.h"
 #include "broker/state/segments.h"
-#include "job/memory.h"
+#include "rules/sizes.h"
 
 /* READY -> LEASED -> COMMITTED -> UPLOADED -> ACCEPTED. A result that nothing is due to passes
    UPLOADED within a step. Numbers are stable. */
@@ -173,14 +173,8 @@ struct gm_broker_job {
         bool inputs;         /* some cannot be computed again */
         uint64_t since_mono_ms, changed_mono_ms, reread_mono_ms, resubmit_until_mono_ms;
     } missing;
-    /* By task kind; REDUCE: the largest. Of a DiLoCo job, GRADIENT is a shard of an inner step, and
-       PACK the largest of what only replicas run. */
-    struct gm_task_memory memory[GM_TASK_PACK + 1];
-    uint64_t upload_bytes[GM_TASK_PACK + 1];
-    uint64_t flops[GM_TASK_PACK + 1];
-    uint64_t
-        house_flops[GM_TASK_PACK + 1]; /* what a trusted worker's work counts for (job/cost.h) */
-    double whole_flops;                /* the same of all that is paid from begin to end */
+    struct gm_job_sizes sizes;
+    double whole_flops; /* what all its work is paid for (job/cost.h) */
     struct gm_op_set operations[GM_TASK_PACK + 1];
     uint64_t features[GM_TASK_PACK + 1]; /* that who computes them must know, too */
     uint32_t profiles[GM_TASK_PACK + 1]; /* of their programs: bit p is enum gm_profile p */

@@ -212,7 +212,7 @@ uint64_t gm_broker_segment_flops(const struct gm_broker_job *job,
                                  const struct gm_broker_segment *segment)
 {
     const bool live = segment->lease->state == GM_BROKER_LEASE_LIVE;
-    return gm_segment_flops(gm_broker_segment_recipe(job), job->segments.cost, segment->plan.first,
+    return gm_segment_flops(gm_broker_segment_recipe(job), job->sizes.cost, segment->plan.first,
                             live ? segment->plan.count : gm_broker_segment_done(segment));
 }
 

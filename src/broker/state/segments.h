@@ -5,6 +5,7 @@
 
 #include "broker/state/entry.h"
 #include "broker/state/id.h"
+#include "rules/mode.h"
 #include "segment/query.h"
 
 struct gm_broker;
@@ -85,19 +86,6 @@ struct gm_broker_segment {
     uint32_t takers, taker_rank;  /* slots that could replay it, of the best rank among them */
 };
 
-/* Why a job runs in segments or in shards. */
-enum gm_broker_choice {
-    GM_BROKER_SHARDS_UNSUITED, /* its profile, or its number of shards */
-    GM_BROKER_SHARDS_FORCED,   /* by the operator */
-    GM_BROKER_SHARDS_NO_TAKER,
-    GM_BROKER_SHARDS_FAST_ENOUGH,
-    GM_BROKER_SHARDS_DIVERGING,
-    GM_BROKER_SEGMENTS_FORCED,
-    GM_BROKER_SEGMENTS_DILOCO,
-    GM_BROKER_SEGMENTS_FASTER,
-    GM_BROKER_SEGMENTS_NO_REPLAYS, /* no trusted worker could replay its shards */
-};
-
 /* A job's segments. */
 struct gm_broker_segmenting {
     /* All but the first three are as in gm_msg_job_audit. */
@@ -112,27 +100,21 @@ struct gm_broker_segmenting {
     size_t count, capacity;
 
     /* Of this process only. */
-    struct gm_recipe inner; /* of a DiLoCo job: a view (gm_broker_segment_recipe) */
-    struct gm_segment_cost cost;
-    uint64_t state_bytes, frozen_bytes;
-    uint64_t upload_bytes;     /* at a segment's end: its state, or a replica's result */
-    uint64_t weights_bytes;    /* of a round of DiLoCo, which a worker keeps on the host; else 0 */
-    uint64_t evidence_bytes;   /* of an audit, on average; 0: unknown */
-    uint64_t progress_mono_ms; /* when a segment last committed a step or was adopted */
-    uint64_t recalled_mono_ms; /* when another job last took a trusted worker off a replica */
-    bool logged;               /* `chosen`, as the log last said */
-    bool stalled;              /* a segment was lost, and no long one has been delivered since */
+    struct gm_recipe inner;       /* of a DiLoCo job: a view (gm_broker_segment_recipe) */
+    uint64_t evidence_bytes;      /* of an audit, on average; 0: unknown */
+    uint64_t progress_mono_ms;    /* when a segment last committed a step or was adopted */
+    uint64_t recalled_mono_ms;    /* when another job last took a trusted worker off a replica */
+    bool logged;                  /* `chosen`, as the log last said */
+    bool stalled;                 /* a segment was lost, and no long one has been delivered since */
     struct gm_key_public suspect; /* whose steps are rechecked without a proof against it */
     struct gm_broker_survey {
-        uint64_t slots;           /* that could compute its shards */
         uint64_t mono_ms, serial; /* when it was made, and of which offers */
-        enum gm_broker_choice choice;
+        struct gm_mode_capacity capacity;
+        enum gm_mode mode;
         double shards_ms, alone_ms; /* of a step, as expected; 0: unknown */
         bool house_able;            /* a trusted worker can replay a shard in good time */
-        uint32_t takers;            /* slots that can run its segments */
         uint32_t veterans;          /* idle ones of established, untrusted keys */
         uint32_t others;            /* takers that are neither `claimant` nor `suspect` */
-        double best_rate;           /* of all takers */
         double idle_rate;           /* of the untrusted ones that have no segment */
         double house_step_ms;   /* until a trusted taker would have delivered one step; 0: there is
                                    none */

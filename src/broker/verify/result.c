@@ -93,7 +93,7 @@ static enum gm_status commit(struct gm_broker *broker, struct gm_broker_job *job
     if (!lease->by_processor)
         GM_TRY(rate_note(broker, job, lease));
     if (!lease->by_processor && lease->task.kind == GM_TASK_GRADIENT)
-        gm_broker_pace_note(broker, job, lease, job->flops[GM_TASK_GRADIENT],
+        gm_broker_pace_note(broker, job, lease, job->sizes.flops[GM_TASK_GRADIENT],
                             (double)given->said.busy_ns / 1e6);
     GM_TRY(
         gm_alarm_work(broker, lease, gm_broker_task_flops(job, lease->task), given->said.issued_s));
@@ -227,9 +227,9 @@ enum gm_status gm_broker_uploaded(struct gm_broker *broker, const struct gm_msg_
         GM_TRY(gm_broker_answer_missing(broker, lease, &missing));
     if (missing)
         return GM_OK;
-    gm_broker_uplink_note(broker, lease, job->upload_bytes[lease->task.kind], true);
+    gm_broker_uplink_note(broker, lease, job->sizes.upload_bytes[lease->task.kind], true);
     gm_broker_duration_note(broker, job, lease);
-    gm_broker_uploads_note(broker, lease, job->upload_bytes[lease->task.kind]);
+    gm_broker_uploads_note(broker, lease, job->sizes.upload_bytes[lease->task.kind]);
     lease->state = GM_BROKER_LEASE_DONE;
     lease->verdict = GM_VERDICT_PENDING;
     gm_broker_mark_set(&lease->mark);

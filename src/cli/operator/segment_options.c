@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-enum gm_status gm_segment_options_read(const struct gm_args *args, enum gm_broker_segments *when,
+enum gm_status gm_segment_options_read(const struct gm_args *args, enum gm_segments_policy *when,
                                        uint64_t *segment_ms, struct gm_error *err)
 {
     static const char *const names[] = {[GM_SEGMENTS_AUTO] = "auto",

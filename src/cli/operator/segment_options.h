@@ -5,7 +5,7 @@
 #include "api/args.h"
 #include "broker/broker.h"
 
-enum gm_status gm_segment_options_read(const struct gm_args *args, enum gm_broker_segments *when,
+enum gm_status gm_segment_options_read(const struct gm_args *args, enum gm_segments_policy *when,
                                        uint64_t *segment_ms, struct gm_error *err) GM_MUST_USE;
 
 #endif

@@ -5,10 +5,11 @@
 
 #include <pthread.h>
 
+#include "rules/fit.h"
 #include "segment/engine/state_copy.h"
 
 enum {
-    GM_KEPT_WEIGHTS_PER_JOB = 2, /* the newest, and one for replays and evaluations, which lag */
+    GM_KEPT_WEIGHTS_PER_JOB = GM_FIT_ROUNDS_HELD,
     GM_KEPT_WEIGHTS_MAX = 8,
     GM_KEPT_WEIGHTS_S = 3600, /* after their job was last worked on */
 };

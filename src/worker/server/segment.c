@@ -7,7 +7,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "base/text.h"
-#include "segment/room.h"
+#include "rules/fit.h"
 #include "trust/token_lease.h"
 #include "worker/server/state.h"
 
@@ -15,7 +15,7 @@
 
 uint64_t gm_slot_segment_bytes(const struct gm_device_info *info)
 {
-    return info->discrete ? info->host_memory_bytes : info->memory_bytes / GM_SEGMENT_SHARED_PART;
+    return info->discrete ? info->host_memory_bytes : info->memory_bytes / GM_FIT_SHARED_PART;
 }
 
 static uint64_t inputs_bytes(const struct gm_program *program, uint32_t count)
@@ -51,8 +51,8 @@ static enum gm_status room_check(struct gm_slot *slot, struct gm_error *err)
     segment->idle_bytes = need_bytes < beside_bytes ? (beside_bytes - need_bytes) / 2 : 0;
     if (rounds)
         segment->taken_bytes +=
-            GM_KEPT_WEIGHTS_PER_JOB * inputs_bytes(update, segment->recipe.param_count);
-    const uint64_t used_bytes = segment->taken_bytes + GM_SEGMENT_HELD_STATES * state_bytes;
+            gm_fit_held_bytes(0, inputs_bytes(update, segment->recipe.param_count));
+    const uint64_t used_bytes = segment->taken_bytes + gm_fit_held_bytes(state_bytes, 0);
     if (used_bytes <= offered_bytes) {
         segment->spare_bytes = offered_bytes - used_bytes;
         return GM_OK;

@@ -1,0 +1,50 @@
+#include "rules/audit.h"
+
+#include <math.h>
+
+#include "base/mem.h"
+#include "segment/segment.h"
+
+enum {
+    RATE_PPM = 5000,     /* the least chance of an audit... */
+    RATE_PPM_MIN = 2000, /* ...or down to this, where the evidence would take more than... */
+    EVIDENCE_PART = 3,   /* ...this part of the uplink */
+    TRUSTED_STEPS = 256, /* of a segment, for each shard of verified work */
+    /* The tiles of a sum are cheap to open, and its one task stands for all of the state. */
+    SUM_SAMPLES_TIMES = 2,
+};
+
+uint32_t gm_audit_rate_ppm(double step_ms, double evidence_upload_ms)
+{
+    if (step_ms == 0 || evidence_upload_ms == 0)
+        return RATE_PPM;
+    return (uint32_t)fmin(
+        fmax(GM_PPM * step_ms / (EVIDENCE_PART * evidence_upload_ms), RATE_PPM_MIN), RATE_PPM);
+}
+
+uint64_t gm_audit_steps_max(uint64_t trust)
+{
+    return trust < GM_AUDIT_PROBATION ? GM_AUDIT_PROBATION - trust
+                                      : gm_u64_min(trust, GM_SEGMENT_STEPS_MAX) * TRUSTED_STEPS;
+}
+
+double gm_audit_expected(uint32_t steps, uint32_t rate_ppm)
+{
+    double sum_ppm = 0;
+    uint32_t step = 1;
+    for (; step <= steps && GM_SEGMENT_STAKE_PPM / step > rate_ppm; step++)
+        sum_ppm += fmin(GM_PPM, (double)GM_SEGMENT_STAKE_PPM / step);
+    return (sum_ppm + (double)(steps + 1 - step) * rate_ppm) / GM_PPM;
+}
+
+struct gm_challenge_token gm_audit_challenge(const struct gm_recipe *recipe, uint64_t samples,
+                                             bool sum, bool of_outputs)
+{
+    /* Half of a shard's: each tile stops the device for long, and the stake needs only one. */
+    const uint64_t tiles = gm_u64_max(recipe->audit_samples, (samples + 1) / 2);
+    return (struct gm_challenge_token){.kind = GM_CHALLENGE_TILES,
+                                       .samples = sum ? SUM_SAMPLES_TIMES * tiles : tiles,
+                                       .draw = sum          ? GM_CHALLENGE_BY_COST
+                                               : of_outputs ? GM_CHALLENGE_BY_OUTPUTS
+                                                            : GM_CHALLENGE_BY_TRAIL};
+}

@@ -1,0 +1,26 @@
+/* How closely a key's segments are audited (docs/internals/segments.md). `trust` is the key's
+   verified work, in shards of the job. segment/segment.h draws the audits at these rates. */
+#ifndef GM_RULES_AUDIT_H
+#define GM_RULES_AUDIT_H
+
+#include "job/recipe.h"
+#include "trust/token_challenge.h"
+
+enum {
+    GM_AUDIT_PROBATION = 4,       /* every step of a new key is audited, until it has this trust */
+    GM_AUDIT_NEWCOMERS_PART = 10, /* of a budget may go into replays of new keys' shards */
+};
+
+/* The least chance that a step is audited. Each time is 0 where it is unknown. */
+uint32_t gm_audit_rate_ppm(double step_ms, double evidence_upload_ms);
+/* The most steps of a provider's segment. */
+uint64_t gm_audit_steps_max(uint64_t trust);
+/* The expected audits of a segment whose steps cost the same. */
+double gm_audit_expected(uint32_t steps, uint32_t rate_ppm);
+
+/* What an audit asks about one task. A `sum` is any task but a gradient or an evaluation; `samples`
+   is the operator's --audit-samples. The caller adds the nonce. */
+struct gm_challenge_token gm_audit_challenge(const struct gm_recipe *recipe, uint64_t samples,
+                                             bool sum, bool of_outputs);
+
+#endif

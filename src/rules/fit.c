@@ -1,0 +1,107 @@
+#include "rules/fit.h"
+
+#include "base/mem.h"
+#include "rules/length.h"
+
+enum {
+    STATES_HELD = 3,        /* one being uploaded, a step's input, and its output during an audit */
+    UPLOAD_MS_FREE = 30000, /* uploads that take no longer are always welcome */
+    STEP_S_MAX =
+        1800,         /* a step cannot be cut short, so a CPU must not hold a large job for hours */
+    SLOWEST_PART = 4, /* of the speed of the device whose place it takes */
+};
+
+/* ---- shards ---- */
+
+bool gm_fit_task(const struct gm_job_sizes *sizes, enum gm_task_kind kind,
+                 const struct gm_fit_offer *offer)
+{
+    return gm_task_memory_needed(&sizes->memory[kind], offer->room) <= offer->memory_bytes;
+}
+
+bool gm_fit_upload_is_too_long(double upload_ms, double compute_ms)
+{
+    return upload_ms > UPLOAD_MS_FREE && upload_ms > compute_ms;
+}
+
+/* ---- segments ---- */
+
+bool gm_fit_segment_runs(const struct gm_job_sizes *sizes, enum gm_task_kind kind)
+{
+    const bool outer_step = kind == GM_TASK_UPDATE && sizes->weights_bytes != 0;
+    return kind >= GM_TASK_GRADIENT && sizes->memory[kind].plain_bytes != 0 && !outer_step;
+}
+
+/* What stays on the device beside a task of this kind. The memory of gradients and evaluations
+   includes the frozen weights, and that of a reduction its operands. */
+static uint64_t resident_bytes(const struct gm_job_sizes *sizes, enum gm_task_kind kind,
+                               uint64_t frozen_bytes)
+{
+    const uint64_t result_bytes = sizes->upload_bytes[GM_TASK_GRADIENT];
+    const uint64_t results = sizes->results_held;
+    if (kind == GM_TASK_GRADIENT)
+        return sizes->state_bytes + results * result_bytes;
+    if (kind == GM_TASK_EVALUATE)
+        return sizes->state_bytes;
+    if (kind != GM_TASK_REDUCE)
+        return frozen_bytes;
+    const uint64_t others = results >= sizes->fanin ? results + 1 - sizes->fanin : 0;
+    return sizes->state_bytes + others * result_bytes + frozen_bytes;
+}
+
+bool gm_fit_segment(const struct gm_job_sizes *sizes, const struct gm_fit_offer *offer)
+{
+    /* Frozen weights that a plan leaves in host memory are not on the device. */
+    const uint64_t frozen_bytes =
+        offer->room.host_bytes >= sizes->frozen_bytes ? 0 : sizes->frozen_bytes;
+    if (offer->segment_bytes == 0 ||
+        offer->segment_bytes < gm_fit_held_bytes(sizes->state_bytes, sizes->weights_bytes) ||
+        (offer->flops_per_s > 0 &&
+         (double)sizes->cost.step_flops / offer->flops_per_s > STEP_S_MAX))
+        return false;
+    for (enum gm_task_kind kind = 0; kind <= GM_TASK_PACK; kind++) {
+        if (gm_fit_segment_runs(sizes, kind) &&
+            gm_task_memory_needed(&sizes->memory[kind], offer->room) +
+                    resident_bytes(sizes, kind, frozen_bytes) >
+                offer->memory_bytes)
+            return false;
+    }
+    return true;
+}
+
+uint64_t gm_fit_held_bytes(uint64_t state_bytes, uint64_t weights_bytes)
+{
+    return STATES_HELD * state_bytes + GM_FIT_ROUNDS_HELD * weights_bytes;
+}
+
+uint64_t gm_fit_device_bytes(const struct gm_job_sizes *sizes)
+{
+    uint64_t most = 0;
+    for (enum gm_task_kind kind = 0; kind <= GM_TASK_PACK; kind++) {
+        if (gm_fit_segment_runs(sizes, kind))
+            most = gm_u64_max(most, sizes->memory[kind].least_bytes +
+                                        resident_bytes(sizes, kind, sizes->frozen_bytes));
+    }
+    return most;
+}
+
+bool gm_fit_keeps_up(double flops_per_s, double other_flops_per_s)
+{
+    return flops_per_s * SLOWEST_PART >= other_flops_per_s;
+}
+
+bool gm_fit_replica(double flops_per_s, double other_flops_per_s, uint32_t replicas)
+{
+    return flops_per_s * replicas >= other_flops_per_s;
+}
+
+uint64_t gm_fit_replay_ms(uint64_t segment_ms)
+{
+    return SLOWEST_PART * gm_length_longest_ms(segment_ms);
+}
+
+bool gm_fit_replay(double flops_per_s, double first_flops_per_s, double flops, uint64_t segment_ms)
+{
+    return flops_per_s == 0 || flops * 1000 / flops_per_s <= (double)gm_fit_replay_ms(segment_ms) ||
+           gm_fit_keeps_up(flops_per_s, first_flops_per_s);
+}

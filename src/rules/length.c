@@ -1,0 +1,54 @@
+#include "rules/length.h"
+
+#include <math.h>
+
+#include "base/mem.h"
+#include "job/best.h"
+#include "segment/segment.h"
+
+enum {
+    UPLOAD_TIMES = 10,   /* a segment is so much longer than the upload of its state... */
+    LONGEST_TIMES = 3,   /* ...up to this multiple of the operator's segment time */
+    UNKNOWN_STEPS = 256, /* for a device of unknown speed */
+};
+
+uint64_t gm_length_longest_ms(uint64_t segment_ms)
+{
+    return LONGEST_TIMES * segment_ms;
+}
+
+static uint64_t multiple_after(uint32_t step, uint64_t every)
+{
+    return every == 0 ? UINT64_MAX : (step / every + 1) * every;
+}
+
+/* The last step is a segment of its own, because the buyer needs its input to recompute it. So is
+   each state that the job saves, or that may be its best. */
+uint32_t gm_length_end_max(const struct gm_recipe *recipe, uint32_t first, uint32_t end)
+{
+    const uint32_t before_last = first < end - 1 ? end - 1 : first + 1;
+    if (!gm_recipe_saves(recipe))
+        return before_last;
+    return (uint32_t)gm_u64_min(before_last,
+                                gm_u64_min(multiple_after(first, recipe->evaluate_every),
+                                           multiple_after(first, recipe->save_every)));
+}
+
+uint32_t gm_length_steps(const struct gm_length_facts *facts)
+{
+    const double ms =
+        (double)(uint64_t)fmin(fmax(UPLOAD_TIMES * facts->upload_ms, (double)facts->segment_ms),
+                               (double)gm_length_longest_ms(facts->segment_ms));
+    const uint64_t allowed = gm_u64_min(facts->steps_max, GM_SEGMENT_STEPS_MAX);
+    const uint32_t count = (uint32_t)fmax(
+        1, fmin(facts->step_ms == 0 ? UNKNOWN_STEPS : ms / facts->step_ms, (double)allowed));
+    /* A short remainder would cost a whole upload and the first audits of a segment. */
+    const uint64_t most = gm_u64_min(count + count / 4, allowed);
+    if (facts->end_max - facts->first <= most)
+        return facts->end_max - facts->first;
+    /* Only states at multiples of the checkpoint interval are kept. */
+    const uint32_t every = facts->recipe->checkpoint_every, over = (facts->first + count) % every;
+    if (over != 0 && count - over + every <= most)
+        return count - over + every;
+    return over <= count / 2 ? count - over : count;
+}

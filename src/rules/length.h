@@ -1,0 +1,23 @@
+/* How many steps a segment has. */
+#ifndef GM_RULES_LENGTH_H
+#define GM_RULES_LENGTH_H
+
+#include "job/recipe.h"
+
+struct gm_length_facts {
+    const struct gm_recipe *recipe;
+    uint64_t segment_ms; /* the operator's --segment-time */
+    double step_ms;      /* on the device that asks; 0: unknown */
+    double upload_ms;    /* of a state, from that device */
+    uint32_t first;      /* step */
+    uint32_t end_max;    /* no later than gm_length_end_max */
+    uint64_t steps_max;  /* that the key is trusted with (rules/audit.h) */
+};
+
+uint32_t gm_length_steps(const struct gm_length_facts *facts);
+/* The step before which a segment from `first` has to end, in a job that ends at `end`. */
+uint32_t gm_length_end_max(const struct gm_recipe *recipe, uint32_t first, uint32_t end);
+/* No segment is planned to take longer. */
+uint64_t gm_length_longest_ms(uint64_t segment_ms);
+
+#endif

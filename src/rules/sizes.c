@@ -1,0 +1,106 @@
+#include "rules/sizes.h"
+
+#include "base/mem.h"
+#include "job/cost.h"
+#include "job/diloco.h"
+#include "trust/tile.h"
+
+enum gm_status gm_job_programs_visit(const struct gm_recipe_programs *programs,
+                                     gm_job_program_visit *visit, void *ctx, struct gm_error *err)
+{
+    const struct {
+        enum gm_task_kind kind;
+        struct gm_program *const *list;
+        size_t count;
+    } groups[] = {
+        {GM_TASK_PACK, programs->diloco, GM_DILOCO_PROGRAMS},
+        {GM_TASK_INIT, &programs->init, 1},
+        {GM_TASK_GRADIENT, &programs->gradient, 1},
+        {GM_TASK_GRADIENT, &programs->second, 1},
+        {GM_TASK_REDUCE, programs->reduce, GM_RECIPE_FANIN + 1},
+        {GM_TASK_REDUCE, &programs->sum[GM_SECAGG_TAKE], 1},
+        {GM_TASK_UPDATE, &programs->update, 1},
+        {GM_TASK_EVALUATE, &programs->evaluate, 1},
+    };
+    for (size_t i = 0; i < sizeof groups / sizeof *groups; i++) {
+        for (size_t j = 0; j < groups[i].count; j++) {
+            if (groups[i].list[j] != NULL)
+                GM_TRY(visit(ctx, groups[i].kind, groups[i].list[j], err));
+        }
+    }
+    return GM_OK;
+}
+
+/* As blobs, with the padding of their tiles. */
+static uint64_t upload_bytes(const struct gm_program *program)
+{
+    uint64_t sum = 0;
+    for (uint32_t i = 0; i < program->output_count; i++) {
+        struct gm_tile_layout layout;
+        if (gm_tensor_layout(&program->values[program->outputs[i].value], &layout, NULL) == GM_OK)
+            sum += layout.blob_bytes;
+    }
+    return sum;
+}
+
+static enum gm_status program_add(void *ctx, enum gm_task_kind kind,
+                                  const struct gm_program *program, struct gm_error *err)
+{
+    struct gm_job_sizes *sizes = ctx;
+    struct gm_task_memory memory;
+    GM_TRY(gm_task_memory_plain(program, &memory, err));
+    gm_task_memory_join(&sizes->memory[kind], &memory);
+    sizes->upload_bytes[kind] = gm_u64_max(sizes->upload_bytes[kind], upload_bytes(program));
+    sizes->flops[kind] = gm_u64_max(sizes->flops[kind], gm_program_flops(program));
+    sizes->house_flops[kind] = gm_u64_max(sizes->house_flops[kind], gm_cost_house_flops(program));
+    return GM_OK;
+}
+
+enum gm_status gm_job_sizes_make(const struct gm_recipe *recipe,
+                                 const struct gm_recipe_programs *programs,
+                                 struct gm_job_sizes *out, struct gm_error *err)
+{
+    const struct gm_recipe inner = gm_diloco_inner(recipe);
+    const struct gm_recipe_programs inner_programs = gm_diloco_inner_programs(programs);
+    *out = (struct gm_job_sizes){.state_bytes = upload_bytes(inner_programs.update),
+                                 .results_held = gm_segment_results_held(&inner),
+                                 .fanin = inner.fanin};
+    out->delivery_bytes = out->state_bytes;
+    if (gm_diloco_is_outer(recipe)) {
+        out->delivery_bytes = upload_bytes(programs->diloco[GM_DILOCO_PACK]);
+        out->weights_bytes = upload_bytes(programs->diloco[GM_DILOCO_APPLY]);
+    }
+    for (uint32_t i = 0; i < recipe->frozen_count; i++)
+        out->frozen_bytes +=
+            gm_tensor_size_bytes(&programs->gradient->inputs[recipe->param_count + i].desc);
+    if (recipe->site_count == 0)
+        out->cost = gm_segment_cost(&inner, &inner_programs);
+    return gm_job_programs_visit(programs, program_add, out, err);
+}
+
+static enum gm_status program_lower(const struct gm_program *program, enum gm_profile profile,
+                                    struct gm_task_memory *all, struct gm_error *err)
+{
+    struct gm_task_memory memory;
+    if (program == NULL)
+        return GM_OK;
+    GM_TRY(gm_task_memory_plain(program, &memory, err));
+    GM_TRY(gm_task_memory_lower(program, profile, &memory, err));
+    gm_task_memory_join(all, &memory);
+    return GM_OK;
+}
+
+enum gm_status gm_job_sizes_lower(const struct gm_recipe *recipe,
+                                  const struct gm_recipe_programs *programs,
+                                  struct gm_job_sizes *sizes, struct gm_error *err)
+{
+    const enum gm_profile profile = gm_graph_profile(recipe, GM_TASK_GRADIENT);
+    struct gm_task_memory gradient = {0}, evaluate = {0};
+    GM_TRY(program_lower(programs->gradient, profile, &gradient, err));
+    GM_TRY(program_lower(programs->second, profile, &gradient, err));
+    GM_TRY(program_lower(programs->evaluate, gm_graph_profile(recipe, GM_TASK_EVALUATE), &evaluate,
+                         err));
+    sizes->memory[GM_TASK_GRADIENT] = gradient;
+    sizes->memory[GM_TASK_EVALUATE] = evaluate;
+    return GM_OK;
+}

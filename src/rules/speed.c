@@ -1,0 +1,48 @@
+#include "rules/speed.h"
+
+#include <math.h>
+
+/* A CPU hashes a byte in the time of so many operations; a GPU is bound by its memory. */
+static const double HASH_FLOPS_PER_BYTE = 30, HASH_BYTES_PER_S_MAX = 400e9;
+
+/* Between device and host; hashing on one of the host's cores; checking an answer there. */
+static const double BUS_BYTES_PER_S = 10e9, OPEN_BYTES_PER_S = 2.5e9, CHECK_BYTES_PER_S = 40e6;
+
+static const double STORE_BYTES_PER_S = 200e6;
+
+double gm_speed_traced_bytes(const struct gm_program *program)
+{
+    double bytes = 0;
+    for (uint32_t i = 0; i < program->node_count; i++) {
+        const struct gm_node *node = &program->nodes[i];
+        for (uint32_t output = 0; node->commit >> output != 0; output++) {
+            if ((node->commit >> output & 1) != 0)
+                bytes +=
+                    (double)gm_tensor_size_bytes(&program->values[node->output_first + output]);
+        }
+    }
+    return bytes;
+}
+
+double gm_speed_task_ms(double flops_per_s, double flops, double traced_bytes)
+{
+    const double hash_rate = fmin(flops_per_s / HASH_FLOPS_PER_BYTE, HASH_BYTES_PER_S_MAX);
+    return 1000 * (flops / flops_per_s + traced_bytes / hash_rate);
+}
+
+double gm_speed_copy_ms(uint64_t bytes)
+{
+    return 1000 * (double)bytes / BUS_BYTES_PER_S;
+}
+
+double gm_speed_answer_ms(const struct gm_evidence_cost *cost)
+{
+    return gm_speed_copy_ms(cost->hashed_bytes) +
+           1000 * ((double)cost->hashed_bytes / OPEN_BYTES_PER_S +
+                   (double)cost->size_bytes / CHECK_BYTES_PER_S);
+}
+
+double gm_speed_store_ms(uint64_t bytes)
+{
+    return 1000 * (double)bytes / STORE_BYTES_PER_S;
+}

@@ -1,0 +1,23 @@
+/* How long a worker is expected to take, for the quote and the simulator.
+   bench/results/segments-simulated.md says where the constants come from. */
+#ifndef GM_RULES_SPEED_H
+#define GM_RULES_SPEED_H
+
+#include "core/program.h"
+#include "proof/answer_cost.h"
+
+enum {
+    GM_SPEED_HOME_UP_BYTES_PER_MS = 2500, /* assumed of an uplink that has not been measured */
+};
+
+/* The bytes that a traced run of the program hashes. */
+double gm_speed_traced_bytes(const struct gm_program *program);
+double gm_speed_task_ms(double flops_per_s, double flops, double traced_bytes);
+/* Between a device and its host. */
+double gm_speed_copy_ms(uint64_t bytes);
+/* Opening and checking the answer to a challenge. */
+double gm_speed_answer_ms(const struct gm_evidence_cost *cost);
+/* From a trusted worker into the store of the broker beside it. */
+double gm_speed_store_ms(uint64_t bytes);
+
+#endif
