@@ -5,7 +5,6 @@
 
 #include "base/mem.h"
 #include "broker/billing/bond.h"
-#include "broker/billing/budget.h"
 #include "broker/billing/credits.h"
 #include "broker/billing/income.h"
 #include "broker/billing/ledger.h"
@@ -14,42 +13,45 @@
 #include "broker/billing/request.h"
 #include "broker/billing/settle.h"
 #include "broker/billing/terms.h"
+#include "broker/devices/choice.h"
+#include "broker/flush.h"
 #include "broker/heartbeat.h"
+#include "broker/jobs/ban.h"
+#include "broker/jobs/checkpoints.h"
+#include "broker/jobs/job_open.h"
+#include "broker/jobs/kept_results.h"
+#include "broker/jobs/loss_curve.h"
+#include "broker/jobs/recheck.h"
+#include "broker/jobs/upload_cap.h"
 #include "broker/members/admitted.h"
 #include "broker/members/expel.h"
 #include "broker/members/records.h"
 #include "broker/members/requests.h"
 #include "broker/partitions.h"
-#include "broker/report/alarm.h"
 #include "broker/report/explain.h"
+#include "broker/report/info.h"
+#include "broker/report/offers.h"
+#include "broker/report/operator.h"
+#include "broker/report/standing.h"
 #include "broker/report/supply.h"
 #include "broker/restore.h"
-#include "broker/schedule/checkpoints.h"
-#include "broker/schedule/job.h"
-#include "broker/schedule/job_end.h"
-#include "broker/schedule/lease.h"
-#include "broker/schedule/loss_curve.h"
+#include "broker/schedule/ask.h"
+#include "broker/schedule/expiry.h"
 #include "broker/schedule/missing.h"
+#include "broker/schedule/progress.h"
 #include "broker/schedule/quota.h"
 #include "broker/schedule/requester.h"
-#include "broker/schedule/share.h"
-#include "broker/schedule/upload_cap.h"
-#include "broker/segment/choice.h"
+#include "broker/schedule/share_requests.h"
 #include "broker/segment/commit.h"
 #include "broker/segment/settle.h"
-#include "broker/state/codec.h"
+#include "broker/state/alarm.h"
 #include "broker/state/devices.h"
 #include "broker/state/escrow.h"
-#include "broker/state/query.h"
 #include "broker/state/reply.h"
 #include "broker/state/table.h"
-#include "broker/state/trust.h"
 #include "broker/verify/audit.h"
-#include "broker/verify/kept_results.h"
 #include "broker/verify/prove.h"
-#include "broker/verify/recheck.h"
 #include "broker/verify/result.h"
-#include "broker/verify/unanswered.h"
 
 enum { PEERS_MAX = 4096 };
 
@@ -97,7 +99,7 @@ enum gm_status gm_broker_new(const struct gm_broker_config *config, struct gm_br
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory for the broker");
     broker->config = *config;
     broker->wanted = *config;
-    broker->closed = config->access == GM_ACCESS_CLOSED;
+    broker->roster.closed = config->access == GM_ACCESS_CLOSED;
     broker->audience = gm_key_thumbprint(&config->key->public_key);
     *out = broker;
     return GM_OK;
@@ -126,30 +128,25 @@ void gm_broker_free(struct gm_broker *broker)
     gm_mem_free(broker->staged);
     gm_mem_free(broker->peers);
     gm_broker_devices_fini(broker);
-    for (size_t i = 0; i < broker->account_count; i++)
-        gm_mem_free(broker->accounts[i]);
-    for (size_t i = 0; i < broker->lot_count; i++)
-        gm_mem_free(broker->lots[i]);
-    for (size_t i = 0; i < broker->order_count; i++)
-        gm_mem_free(broker->orders[i]);
-    gm_broker_text_fini(&broker->book.terms);
-    gm_broker_text_fini(&broker->book.terms_next);
-    for (size_t i = 0; i < broker->book.assent_count; i++)
-        gm_broker_text_fini(&broker->book.assents[i]);
-    gm_mem_free(broker->accounts);
-    gm_mem_free(broker->lots);
-    for (size_t i = 0; i < broker->debt_count; i++)
-        gm_mem_free(broker->debts[i]);
-    gm_mem_free(broker->debts);
-    gm_mem_free(broker->orders);
+    for (size_t i = 0; i < broker->ledger.account_count; i++)
+        gm_mem_free(broker->ledger.accounts[i]);
+    for (size_t i = 0; i < broker->ledger.lot_count; i++)
+        gm_mem_free(broker->ledger.lots[i]);
+    for (size_t i = 0; i < broker->ledger.order_count; i++)
+        gm_mem_free(broker->ledger.orders[i]);
+    gm_broker_text_fini(&broker->ledger.book.terms);
+    gm_broker_text_fini(&broker->ledger.book.terms_next);
+    for (size_t i = 0; i < broker->ledger.book.assent_count; i++)
+        gm_broker_text_fini(&broker->ledger.book.assents[i]);
+    gm_mem_free(broker->ledger.accounts);
+    gm_mem_free(broker->ledger.lots);
+    for (size_t i = 0; i < broker->ledger.debt_count; i++)
+        gm_mem_free(broker->ledger.debts[i]);
+    gm_mem_free(broker->ledger.debts);
+    gm_mem_free(broker->ledger.orders);
     gm_mem_free(broker->parked);
     gm_broker_members_free(broker);
     gm_mem_free(broker);
-}
-
-bool gm_broker_passes(enum gm_status status)
-{
-    return status == GM_IO || status == GM_NO_SPACE || status == GM_NO_MEMORY;
 }
 
 /* The part of the lease's time that has passed, by the only clock that outlives a process; bounded,
@@ -459,7 +456,7 @@ static enum gm_status tick(struct gm_broker *broker)
     GM_TRY(gm_broker_stages_tick(broker));
     GM_TRY(gm_broker_jobs_tick(broker));
     GM_TRY(gm_broker_checkpoints_tick(broker));
-    GM_TRY(gm_alarm_tick(broker));
+    GM_TRY(gm_alarm_tick(broker, gm_broker_job_text));
     GM_TRY(gm_broker_devices_tick(broker));
     gm_broker_escrows_tick(broker);
     GM_TRY(gm_broker_ledger_tick(broker));
@@ -526,7 +523,7 @@ enum gm_status gm_broker_step(struct gm_broker *broker, const struct gm_broker_e
     broker->out = out;
     broker->drawn = 0;
     GM_TRY(reconcile(broker));
-    if (broker->config.price != 0 && broker->book.terms.size_bytes == 0)
+    if (broker->config.price != 0 && broker->ledger.book.terms.size_bytes == 0)
         GM_TRY(gm_broker_terms_tick(broker)); /* every lease names them */
     GM_TRY(event_take(broker));
     for (size_t i = 0; i < broker->index.active_count; i++) {

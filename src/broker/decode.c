@@ -3,14 +3,12 @@
 #include "broker/billing/bond.h"
 #include "broker/billing/ledger.h"
 #include "broker/billing/pay.h"
+#include "broker/jobs/loss_curve.h"
 #include "broker/members/records.h"
 #include "broker/restore.h"
-#include "broker/schedule/job.h"
-#include "broker/schedule/loss_curve.h"
-#include "broker/state/codec.h"
 #include "broker/state/devices.h"
 #include "broker/state/provenance.h"
-#include "broker/state/records.h"
+#include "broker/state/schemas.h"
 #include "broker/state/table.h"
 
 static enum gm_status key_size_check(const struct gm_entry_key *key, size_t size_bytes,
@@ -186,21 +184,21 @@ static enum gm_status partition_load(struct gm_broker *broker, const struct gm_e
     const uint32_t number = key_u32(key, 0);
     if (number == 0 || number > GM_BROKER_PARTITIONS_MAX)
         return gm_error_set(r->err, GM_INVALID, "partition %u", (unsigned)number);
-    return gm_schema_pairs_read(gm_broker_partition_fields, &broker->desks[number - 1], r);
+    return gm_schema_pairs_read(gm_broker_partition_fields, &broker->partitions.at[number - 1], r);
 }
 
 static enum gm_status book_load(struct gm_broker *broker, const struct gm_entry_key *key,
                                 struct gm_cbor_reader *r)
 {
     GM_TRY(key_size_check(key, 0, r->err));
-    GM_TRY(gm_schema_pairs_read(gm_broker_book_fields, &broker->book, r));
+    GM_TRY(gm_schema_pairs_read(gm_broker_book_fields, &broker->ledger.book, r));
     for (size_t i = 0; i < GM_TERMS_OPERATORS_MAX &&
                        gm_cbor_map_try_key(r, GM_BROKER_BOOK_ASSENT_KEY + (int64_t)i);
          i++) {
         struct gm_bytes token;
         GM_TRY(gm_cbor_read_bytes(r, "signature", &token));
-        GM_TRY(gm_broker_text_set(&broker->book.assents[i], token));
-        broker->book.assent_count++;
+        GM_TRY(gm_broker_text_set(&broker->ledger.book.assents[i], token));
+        broker->ledger.book.assent_count++;
     }
     return GM_OK;
 }

@@ -1,13 +1,14 @@
 #include <assert.h>
 
+#include "broker/flush.h"
+#include "broker/jobs/loss_curve.h"
 #include "broker/members/records.h"
-#include "broker/schedule/loss_curve.h"
 #include "broker/state/codec.h"
 #include "broker/state/devices.h"
 #include "broker/state/invariant.h"
 #include "broker/state/provenance.h"
 #include "broker/state/query.h"
-#include "broker/state/records.h"
+#include "broker/state/schemas.h"
 #include "broker/state/table.h"
 
 struct flush {
@@ -103,7 +104,8 @@ static enum gm_status job_put(struct flush *f, const struct gm_broker_job *job, 
         gm_schema_put(gm_broker_job_fields, job, &f->value);
         GM_TRY(put(f, gm_broker_job_key(&job->id), gm_broker_job_broken(job)));
     }
-    for (uint32_t i = all ? 0 : job->curve_fresh; i < gm_broker_loss_curve_blocks(job); i++) {
+    for (uint32_t i = all ? 0 : job->losses.curve_fresh; i < gm_broker_loss_curve_blocks(job);
+         i++) {
         const struct gm_bytes block = gm_broker_loss_curve_block(job, i);
         gm_schema_put(gm_broker_bytes_fields, &block, &f->value);
         GM_TRY(put(f, gm_broker_loss_curve_key(&job->id, i), NULL));
@@ -118,7 +120,7 @@ static enum gm_status jobs_put(struct flush *f, bool all)
     for (size_t i = 0; i < (all ? f->broker->job_count : index->active_count); i++)
         GM_TRY(job_put(f, jobs[i], all));
     for (const struct gm_broker_job *job = index->visited; !all && job != NULL;
-         job = job->visited_next)
+         job = job->listing.visited_next)
         GM_TRY(job_put(f, job, false));
     return GM_OK;
 }
@@ -128,15 +130,15 @@ static enum gm_status few_put(struct flush *f, bool all)
     const struct gm_broker *broker = f->broker;
     GM_TRY(jobs_put(f, all));
     for (uint32_t i = 0; i < broker->config.desks; i++) {
-        const struct gm_broker_partition *desk = &broker->desks[i];
+        const struct gm_broker_partition *desk = &broker->partitions.at[i];
         if (!desk->dirty && (!all || desk->sent + desk->seen == 0))
             continue;
         gm_schema_put(gm_broker_partition_fields, desk, &f->value);
         GM_TRY(put(f, gm_broker_partition_key(i + 1), NULL));
     }
-    if (!broker->book.dirty && (!all || broker->book.next == 0))
+    if (!broker->ledger.book.dirty && (!all || broker->ledger.book.next == 0))
         return GM_OK;
-    gm_broker_book_encode(&broker->book, &f->value);
+    gm_broker_book_encode(&broker->ledger.book, &f->value);
     return put(f, gm_broker_book_key(), NULL);
 }
 
@@ -144,8 +146,8 @@ static void few_clean(struct gm_broker *broker)
 {
     gm_broker_index_settle(&broker->index);
     for (uint32_t i = 0; i < broker->config.desks; i++)
-        broker->desks[i].dirty = false;
-    broker->book.dirty = false;
+        broker->partitions.at[i].dirty = false;
+    broker->ledger.book.dirty = false;
 }
 
 /* ---- what has changed, or all ---- */
@@ -197,10 +199,10 @@ static enum gm_status all_put(struct flush *f)
     }
     GM_TRY(gm_broker_devices_snapshot(broker, f->out));
     TABLE_PUT(f, broker->staged, broker->staged_count);
-    TABLE_PUT(f, broker->accounts, broker->account_count);
-    TABLE_PUT(f, broker->lots, broker->lot_count);
-    TABLE_PUT(f, broker->debts, broker->debt_count);
-    TABLE_PUT(f, broker->orders, broker->order_count);
+    TABLE_PUT(f, broker->ledger.accounts, broker->ledger.account_count);
+    TABLE_PUT(f, broker->ledger.lots, broker->ledger.lot_count);
+    TABLE_PUT(f, broker->ledger.debts, broker->ledger.debt_count);
+    TABLE_PUT(f, broker->ledger.orders, broker->ledger.order_count);
     return gm_broker_members_snapshot(broker, f->out);
 }
 

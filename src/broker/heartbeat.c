@@ -2,16 +2,15 @@
 
 #include <string.h>
 
-#include "broker/report/alarm.h"
-#include "broker/schedule/lease.h"
-#include "broker/schedule/upload_cap.h"
-#include "broker/segment/settle.h"
+#include "broker/jobs/lease.h"
+#include "broker/jobs/segment_end.h"
+#include "broker/jobs/upload_cap.h"
+#include "broker/state/alarm.h"
 #include "broker/state/query.h"
 #include "broker/state/reply.h"
 #include "broker/state/table.h"
 #include "broker/verify/audit.h"
 #include "broker/verify/prove.h"
-#include "broker/verify/unanswered.h"
 
 enum { FAILED_REST_MS = 30000 };
 

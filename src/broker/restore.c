@@ -5,24 +5,22 @@
 
 #include "base/mem.h"
 #include "base/money.h"
-#include "base/text.h"
 #include "broker/billing/bond.h"
 #include "broker/billing/budget.h"
 #include "broker/billing/history.h"
 #include "broker/billing/ledger.h"
-#include "broker/billing/record.h"
-#include "broker/partitions.h"
-#include "broker/schedule/job.h"
-#include "broker/schedule/job_end.h"
-#include "broker/schedule/lease.h"
-#include "broker/schedule/requester.h"
+#include "broker/jobs/ban.h"
+#include "broker/jobs/job.h"
+#include "broker/jobs/job_end.h"
+#include "broker/jobs/lease.h"
+#include "broker/report/info.h"
 #include "broker/state/codec.h"
-#include "broker/state/doubt.h"
 #include "broker/state/list.h"
+#include "broker/state/mail.h"
 #include "broker/state/query.h"
+#include "broker/state/record.h"
 #include "broker/state/reply.h"
 #include "broker/state/table.h"
-#include "broker/verify/result.h"
 #include "message/reasons.h"
 #include "trust/cbor.h"
 
@@ -94,19 +92,19 @@ static enum gm_status debts_gather(struct gm_broker *broker, uint64_t nano)
 {
     const uint64_t now_ms = broker->event->now.mono_ms;
     bool coming = false;
-    if (nano == 0 || broker->config.desks <= 1 || now_ms < broker->debts_gather_mono_ms)
+    if (nano == 0 || broker->config.desks <= 1 || now_ms < broker->ledger.debts_gather_mono_ms)
         return GM_OK;
     GM_TRY(gm_broker_credits_gather(broker, &broker->config.key->public_key, nano, &coming));
     if (coming)
-        broker->debts_gather_mono_ms = now_ms + GATHER_AGAIN_MS;
+        broker->ledger.debts_gather_mono_ms = now_ms + GATHER_AGAIN_MS;
     return GM_OK;
 }
 
 enum gm_status gm_broker_restore_refund(struct gm_broker *broker)
 {
     uint64_t owed = 0;
-    for (size_t i = broker->debt_count; i-- > 0;) {
-        struct gm_broker_debt *debt = broker->debts[i];
+    for (size_t i = broker->ledger.debt_count; i-- > 0;) {
+        struct gm_broker_debt *debt = broker->ledger.debts[i];
         if (!gm_key_public_equal(&debt->key, &broker->config.key->public_key))
             continue;
         GM_TRY(debt_pay(broker, debt));
@@ -114,7 +112,7 @@ enum gm_status gm_broker_restore_refund(struct gm_broker *broker)
         if (debt->nano > 0)
             continue;
         GM_TRY(gm_broker_out_drop(broker->out, gm_broker_debt_key(debt)));
-        gm_list_remove((void **)broker->debts, &broker->debt_count, i);
+        gm_list_remove((void **)broker->ledger.debts, &broker->ledger.debt_count, i);
         gm_broker_mark_clear(&debt->mark);
         gm_mem_free(debt);
     }
@@ -125,8 +123,8 @@ enum gm_status gm_broker_restore_refund(struct gm_broker *broker)
 static void lots_assign(struct gm_broker *broker, const struct gm_broker_id *job,
                         const struct gm_key_public *owner)
 {
-    for (size_t i = 0; i < broker->lot_count; i++) {
-        struct gm_broker_lot *lot = broker->lots[i];
+    for (size_t i = 0; i < broker->ledger.lot_count; i++) {
+        struct gm_broker_lot *lot = broker->ledger.lots[i];
         if (!gm_broker_id_equal(&lot->job, job) || gm_key_public_equal(&lot->owner, owner))
             continue;
         lot->owner = *owner;
@@ -189,7 +187,7 @@ static enum gm_status loss_note(struct gm_broker *broker, struct gm_broker_job *
         return GM_OK;
     memmove(job->lost + 2, job->lost, sizeof job->lost - 2 * sizeof *job->lost);
     job->lost[0] = broker->restored.next;
-    job->lost[1] = broker->book.next;
+    job->lost[1] = broker->ledger.book.next;
     job->restore.lost_nano += history->paid;
     job->restore.step = job->step;
     return gm_broker_out_line(broker->out, GM_LOG_WARN,
@@ -372,8 +370,8 @@ static enum gm_status orphans_refund(struct gm_broker *broker,
             gm_broker_job_find(broker, &history->job) == NULL)
             GM_TRY(orphan_refund(broker, &history->job, history));
     }
-    for (size_t i = 0; i < broker->account_count; i++) {
-        const struct gm_broker_account *account = broker->accounts[i];
+    for (size_t i = 0; i < broker->ledger.account_count; i++) {
+        const struct gm_broker_account *account = broker->ledger.accounts[i];
         const struct gm_broker_id job = gm_broker_id_of(account->row.account.bytes + 1);
         if (account->row.account.bytes[0] == GM_ACCOUNT_JOB && account->nano != 0 &&
             gm_broker_job_find(broker, &job) == NULL)
@@ -490,33 +488,4 @@ enum gm_status gm_broker_restore_job_ask(struct gm_broker *broker, const struct 
                          "the operator refunds what it cost (see gradmill account); submit it "
                          "again, with a new --id if it had one");
     return gm_broker_refused_because(broker, GM_REASON_JOB_LOST, status);
-}
-
-void gm_broker_restore_tell(const struct gm_broker_job *job, const char *currency,
-                            char text[static GM_WIRE_TEXT_MAX])
-{
-    const char *amount = GM_MONEY(job->restore.lost_nano, currency);
-    size_t length = strlen(text);
-    if (job->restore.lost_nano == 0)
-        return;
-    const bool ended = gm_broker_job_shown_state(job) != GM_JOB_RUNNING;
-    if (ended && job->restore.step >= job->recipe.step_count)
-        (void)snprintf(text + length, GM_WIRE_TEXT_MAX - length,
-                       "; the broker was restored from a backup: work on the finished job, worth "
-                       "%s, was lost and is refunded by the operator",
-                       amount);
-    else
-        (void)snprintf(text + length, GM_WIRE_TEXT_MAX - length,
-                       "; the broker was restored from a backup: work after %s %llu, worth %s"
-                       ", is %s by the operator",
-                       gm_broker_step_word(job), (unsigned long long)job->restore.step, amount,
-                       job->state == GM_JOB_CANCELLED ? "refunded" : "recomputed and paid");
-    length = strlen(text);
-    if (job->restore.owed_nano != 0)
-        (void)snprintf(text + length, GM_WIRE_TEXT_MAX - length, ", who still owes %s",
-                       GM_MONEY(job->restore.owed_nano, currency));
-    length = strlen(text);
-    if (ended && gm_broker_job_doubtful(job) && !gm_broker_job_rechecking(job))
-        (void)snprintf(text + length, GM_WIRE_TEXT_MAX - length,
-                       "; a recheck since that backup has to be run again");
 }

@@ -18,8 +18,5 @@ enum gm_status gm_broker_ban_due_load(struct gm_broker *broker, const struct gm_
 /* As gm_broker_job_ask, but tells the owner of a job that a restore has lost. Only in a step. */
 enum gm_status gm_broker_restore_job_ask(struct gm_broker *broker,
                                          const struct gm_msg_job_ask *ask) GM_MUST_USE;
-/* Appends to a job's status what a restore has cost it, if anything. */
-void gm_broker_restore_tell(const struct gm_broker_job *job, const char *currency,
-                            char text[static GM_WIRE_TEXT_MAX]);
 
 #endif

@@ -6,6 +6,7 @@
 #include "broker/server/store/requests.h"
 #include "broker/state/codec.h"
 #include "broker/state/table.h"
+#include "broker/verify/audit.h"
 #include "simulate/fake_results.h"
 #include "simulate/state.h"
 #include "trust/token_lease.h"
@@ -325,14 +326,14 @@ enum gm_status gm_simulate_broker_books_check(const struct gm_sim_broker *at, st
 {
     const struct gm_broker *broker = at->broker;
     int64_t all_nano = 0, held_nano = 0, budgets_nano = 0;
-    for (size_t i = 0; i < broker->account_count; i++) {
-        const struct gm_broker_account *account = broker->accounts[i];
+    for (size_t i = 0; i < broker->ledger.account_count; i++) {
+        const struct gm_broker_account *account = broker->ledger.accounts[i];
         all_nano += account->nano;
         held_nano += account->row.account.bytes[0] == GM_ACCOUNT_HELD ? account->nano : 0;
         budgets_nano += account->row.account.bytes[0] == GM_ACCOUNT_JOB ? account->nano : 0;
     }
-    for (size_t i = 0; i < broker->lot_count; i++)
-        held_nano -= (int64_t)broker->lots[i]->nano;
+    for (size_t i = 0; i < broker->ledger.lot_count; i++)
+        held_nano -= (int64_t)broker->ledger.lots[i]->nano;
     if (all_nano == 0 && held_nano == 0 &&
         (budgets_nano == 0 || gm_broker_jobs_running(broker) > 0))
         return GM_OK;

@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "broker/devices/choice.h"
 #include "broker/report/overview.h"
-#include "broker/segment/choice.h"
 #include "simulate/state.h"
 
 enum { SECOND_MS = 1000, FULL_MS = 60000, AWAY_PART = 10, EXPLANATION_BYTES_MAX = 8 << 10 };

@@ -6,6 +6,7 @@
 
 #include "../market/step.h"
 #include "broker/server/store/requests.h"
+#include "broker/verify/audit.h"
 
 static bool blob_has(void *ctx, const struct gm_hash *root)
 {

@@ -2,7 +2,6 @@
 
 #include <string.h>
 
-#include "broker/billing/ledger.h"
 #include "gm_test.h"
 #include "job/cost.h"
 #include "trust/token_payout.h"
@@ -92,8 +91,8 @@ const struct gm_message *payday_name(struct payday *payday, int who, uint64_t ch
 static void sum_check(const struct gm_broker *broker)
 {
     int64_t sum = 0;
-    for (size_t i = 0; i < broker->account_count; i++)
-        sum += broker->accounts[i]->nano;
+    for (size_t i = 0; i < broker->ledger.account_count; i++)
+        sum += broker->ledger.accounts[i]->nano;
     cr_assert_eq(sum, 0);
 }
 

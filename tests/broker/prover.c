@@ -7,6 +7,7 @@
 #include "backend/registry.h"
 #include "broker/state/proven.h"
 #include "broker/state/table.h"
+#include "broker/verify/audit.h"
 #include "proof/fraud.h"
 #include "trust/blake3.h"
 #include "trust/token_answer.h"

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "broker/state/table.h"
+#include "broker/verify/audit.h"
 #include "core/tensor.h"
 #include "trust/blake3.h"
 

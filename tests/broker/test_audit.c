@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "broker/state/table.h"
+#include "broker/verify/audit.h"
 #include "broker/verify/result.h"
 #include "story.h"
 #include "trust/audit_seed.h"

@@ -33,8 +33,8 @@ static void sum_expect(void)
 {
     const struct gm_broker *broker = payday.story.desk.broker;
     int64_t sum = 0;
-    for (size_t i = 0; i < broker->account_count; i++)
-        sum += broker->accounts[i]->nano;
+    for (size_t i = 0; i < broker->ledger.account_count; i++)
+        sum += broker->ledger.accounts[i]->nano;
     cr_assert_eq(sum, 0);
 }
 
@@ -132,15 +132,15 @@ static void lie_after(uint64_t bond_nano, uint64_t *harm, uint64_t *left)
     step_do(GM_DESK_OTHER, GM_DESK_OTHER);
     step_do(GM_DESK_OTHER, GM_DESK_OTHER);
     cr_assert_eq(broker->jobs[0]->doubtful_steps, 0);
-    cr_assert_eq(broker->debt_count, 1);
-    *harm = broker->debts[0]->nano;
+    cr_assert_eq(broker->ledger.debt_count, 1);
+    *harm = broker->ledger.debts[0]->nano;
     *left = broker->jobs[0]->budget.returned_nano;
     payday_wait(&payday, 6);
     gm_desk_restart(&payday.story.desk);
     cr_assert_eq(has(GM_ACCOUNT_BOND, GM_DESK_WORKER), bond_nano);
     payday_wait(&payday, 1);
     cr_assert_eq(has(GM_ACCOUNT_BOND, GM_DESK_WORKER), 0);
-    cr_assert_eq(payday.story.desk.broker->debt_count, 0);
+    cr_assert_eq(payday.story.desk.broker->ledger.debt_count, 0);
     *left = payday.story.desk.broker->jobs[0]->budget.returned_nano - *left;
     sum_expect();
 }

@@ -73,8 +73,8 @@ static void desk_open(struct story *story, const struct gm_lab_options *options,
 static int64_t sum_of(const struct gm_desk *desk)
 {
     int64_t sum = 0;
-    for (size_t i = 0; i < desk->broker->account_count; i++)
-        sum += desk->broker->accounts[i]->nano;
+    for (size_t i = 0; i < desk->broker->ledger.account_count; i++)
+        sum += desk->broker->ledger.accounts[i]->nano;
     return sum;
 }
 

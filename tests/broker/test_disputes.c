@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "broker/server/store/ledger_replica.h"
+#include "broker/verify/audit.h"
 #include "segment_story.h"
 
 enum { STEPS = 4, FORGED = 1 }; /* a segment of three steps, and the last step */

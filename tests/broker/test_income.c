@@ -2,8 +2,8 @@
 #include <string.h>
 
 #include "broker/billing/income.h"
-#include "broker/schedule/uplink.h"
-#include "broker/schedule/upload_cap.h"
+#include "broker/devices/uplink.h"
+#include "broker/jobs/upload_cap.h"
 #include "broker/server/store/ledger_replica.h"
 #include "broker/state/table.h"
 #include "gm_test.h"

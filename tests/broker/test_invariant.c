@@ -4,11 +4,11 @@
 
 #include <string.h>
 
-#include "broker/schedule/job.h"
+#include "broker/jobs/job.h"
 #include "broker/state/codec.h"
 #include "broker/state/escrow.h"
 #include "broker/state/invariant.h"
-#include "broker/state/records.h"
+#include "broker/state/schemas.h"
 #include "broker/state/table.h"
 #include "story.h"
 

@@ -4,9 +4,9 @@
 #include <string.h>
 
 #include "broker/billing/ledger.h"
-#include "broker/schedule/job.h"
+#include "broker/jobs/ban.h"
+#include "broker/jobs/job_open.h"
 #include "broker/state/table.h"
-#include "broker/verify/result.h"
 #include "story.h"
 
 static const uint64_t DAY_MS = 86400000, PRICE = 1000000000000000, BUDGET_NANO = 1000000000000;
@@ -163,7 +163,7 @@ Test(lost, any_missing_blob_pauses_a_job_at_nobodys_cost_until_it_is_back)
         struct story story;
         char hex[GM_HASH_HEX_SIZE];
         const struct gm_hash root = paused_init(&story, kind);
-        const uint64_t postings = story.desk.broker->book.next;
+        const uint64_t postings = story.desk.broker->ledger.book.next;
         const size_t checks = story.desk.check_count;
         cr_assert(says(&story, gm_hash_hex(hex, &root)));
         cr_assert_eq(gm_broker_missing(story.desk.broker).unread, kind <= PROGRAM);
@@ -171,7 +171,7 @@ Test(lost, any_missing_blob_pauses_a_job_at_nobodys_cost_until_it_is_back)
         gm_desk_tick(&story.desk, 500000);
         restart(&story);
         cr_assert_eq(gm_desk_lease(&story.desk, GM_DESK_HOUSE, 60)->type, GM_MESSAGE_LEASE_NONE);
-        cr_assert_eq(story.desk.broker->book.next, postings);
+        cr_assert_eq(story.desk.broker->ledger.book.next, postings);
         cr_assert_eq(story.desk.check_count, checks);
         cr_assert_eq(job_of(&story)->tally.silent, 0);
         const struct gm_key_public *key = &story.desk.keys[GM_DESK_WORKER].public_key;

@@ -140,7 +140,7 @@ Test(members, an_old_invitation_does_not_undo_what_the_operator_decided)
     cr_assert_eq(redeem(&desk, FIRST, 1, ""), GM_OK);
     cr_assert_eq(change(&desk, GM_MEMBER_SET, FIRST, "", "none"), GM_OK);
     cr_assert_eq(redeem(&desk, FIRST, 1, ""), GM_OK);
-    cr_assert_str_empty(desk.broker->members[0]->groups);
+    cr_assert_str_empty(desk.broker->roster.members[0]->groups);
     cr_assert_eq(change(&desk, GM_MEMBER_REMOVE, FIRST, "", ""), GM_OK);
     gm_desk_restart(&desk);
     cr_assert_eq(redeem(&desk, FIRST, 1, ""), GM_REFUSED);

@@ -4,8 +4,8 @@
 
 #include <string.h>
 
-#include "broker/schedule/fit.h"
-#include "broker/schedule/lease.h"
+#include "broker/devices/fit.h"
+#include "broker/schedule/pick.h"
 #include "broker/state/table.h"
 #include "desk.h"
 

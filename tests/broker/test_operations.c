@@ -2,7 +2,7 @@
    brokers are not sent them. */
 #include "gm_test.h"
 
-#include "broker/schedule/fit.h"
+#include "broker/devices/fit.h"
 #include "client/market.h"
 #include "train/compose.h"
 

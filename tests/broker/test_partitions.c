@@ -118,8 +118,8 @@ static void sums_check(const struct market *market, const uint64_t held[KEYS])
 {
     for (int i = 0; i < DESKS; i++) {
         int64_t sum = 0;
-        for (size_t j = 0; j < market->at[i]->broker->account_count; j++)
-            sum += market->at[i]->broker->accounts[j]->nano;
+        for (size_t j = 0; j < market->at[i]->broker->ledger.account_count; j++)
+            sum += market->at[i]->broker->ledger.accounts[j]->nano;
         cr_assert_eq(sum, 0);
     }
     for (int key = 0; key < KEYS; key++) {
@@ -245,7 +245,7 @@ Test(desks, the_operators_debt_is_paid_from_other_partitions)
         gm_desk_tick(&desks[0], 1000);
         cr_assert_eq(free_of(&desks[0], GM_DESK_REQUESTER), i == 1 ? 60 : 100);
     }
-    cr_assert_eq(desks[0].broker->debt_count, 0);
+    cr_assert_eq(desks[0].broker->ledger.debt_count, 0);
     for (uint32_t i = 0; i < DESKS; i++)
         gm_desk_fini(&desks[i]);
 }

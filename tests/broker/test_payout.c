@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "broker/billing/ledger.h"
 #include "broker/server/store/ledger_replica.h"
 #include "job/cost.h"
 #include "log/books.h"

@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "broker/schedule/checkpoints.h"
+#include "broker/jobs/checkpoints.h"
 #include "broker/state/codec.h"
 #include "broker/state/doubt.h"
 #include "broker/state/provenance.h"

@@ -7,6 +7,7 @@
 #include "broker/state/doubt.h"
 #include "broker/state/provenance.h"
 #include "broker/state/table.h"
+#include "broker/verify/audit.h"
 #include "segment_story.h"
 
 static struct market market;

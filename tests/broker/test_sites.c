@@ -4,8 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "broker/schedule/lease.h"
-#include "broker/schedule/sites.h"
+#include "broker/devices/sites.h"
+#include "broker/jobs/lease.h"
 #include "broker/state/table.h"
 #include "desk.h"
 #include "job/card.h"

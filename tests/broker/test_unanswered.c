@@ -6,7 +6,6 @@
 
 #include "broker/state/query.h"
 #include "broker/state/table.h"
-#include "broker/verify/unanswered.h"
 #include "story.h"
 #include "trust/blake3.h"
 

@@ -6,12 +6,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "broker/schedule/job.h"
-#include "broker/schedule/lease.h"
+#include "broker/jobs/job.h"
 #include "broker/state/doubt.h"
 #include "broker/state/query.h"
 #include "broker/state/table.h"
-#include "broker/verify/audit.h"
 #include "sim_state.h"
 #include "trust/token_lease.h"
 #include "trust/token_verdict.h"

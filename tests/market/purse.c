@@ -108,9 +108,9 @@ static void accounts_check(struct gm_sim *sim)
 {
     int64_t sum = 0;
     int64_t change = 0;
-    for (size_t i = 0; i < sim->at->broker->account_count; i++) {
-        sum += sim->at->broker->accounts[i]->nano;
-        change += sim->at->broker->accounts[i]->row.change_nano;
+    for (size_t i = 0; i < sim->at->broker->ledger.account_count; i++) {
+        sum += sim->at->broker->ledger.accounts[i]->nano;
+        change += sim->at->broker->ledger.accounts[i]->row.change_nano;
     }
     GM_SIM_CHECK(sim, sum == 0, "the accounts do not add up to 0");
     GM_SIM_CHECK(sim, change == 0, "the day's changes do not add up to 0");
@@ -120,8 +120,8 @@ static void accounts_check(struct gm_sim *sim)
 static void purse_check(struct gm_sim *sim, const struct gm_broker_worker *worker)
 {
     uint64_t lots = 0;
-    for (size_t i = 0; i < sim->at->broker->lot_count; i++) {
-        const struct gm_broker_lot *lot = sim->at->broker->lots[i];
+    for (size_t i = 0; i < sim->at->broker->ledger.lot_count; i++) {
+        const struct gm_broker_lot *lot = sim->at->broker->ledger.lots[i];
         lots += gm_key_public_equal(&lot->key, &worker->key) ? lot->nano : 0;
     }
     const struct gm_account held = gm_account_make(GM_ACCOUNT_HELD, worker->key.bytes);

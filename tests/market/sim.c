@@ -3,7 +3,6 @@
 
 #include "broker/state/query.h"
 #include "broker/state/table.h"
-#include "broker/verify/unanswered.h"
 #include "sim_state.h"
 #include "step.h"
 

@@ -1,5 +1,5 @@
 /* What most stories of the market begin and end with. */
-#include "broker/schedule/checkpoints.h"
+#include "broker/jobs/checkpoints.h"
 #include "broker/state/doubt.h"
 #include "broker/state/table.h"
 #include "gm_test.h"

@@ -31,8 +31,9 @@ Test(market_economy, credits_are_always_somewhere)
         options.economy = true;
         struct gm_sim *sim = gm_sim_run_to_end(&options);
         const struct gm_broker *broker = gm_sim_broker(sim);
-        for (size_t i = 0; i < broker->account_count; i++)
-            reached[broker->accounts[i]->row.account.bytes[0]] += broker->accounts[i]->nano != 0;
+        for (size_t i = 0; i < broker->ledger.account_count; i++)
+            reached[broker->ledger.accounts[i]->row.account.bytes[0]] +=
+                broker->ledger.accounts[i]->nano != 0;
         gm_sim_free(sim);
     }
     gm_sim_expect_more(reached[GM_ACCOUNT_CHAIN], 5, "addresses on chains were paid");

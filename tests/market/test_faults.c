@@ -170,7 +170,7 @@ static const char *busy_with(const struct part *part)
     if (!gm_faults_clients_content(&part->faults))
         return "a buyer's job or command";
     for (uint32_t i = 0; i < broker->config.desks; i++) {
-        if (broker->desks[i].gone != broker->desks[i].sent)
+        if (broker->partitions.at[i].gone != broker->partitions.at[i].sent)
             return "a message to another partition";
     }
     for (size_t i = 0; i < broker->lease_count; i++) {

@@ -494,8 +494,8 @@ Test(market_restore, a_forfeit_after_the_end_of_a_job_is_not_refunded_again)
         while (gm_sim_job(sim, 1)->state == GM_JOB_RUNNING && !gm_sim_banned(sim, liar))
             (void)gm_sim_run(sim, sim->market.now_ms + 100);
         bool held = false;
-        for (size_t i = 0; i < sim->at->broker->lot_count; i++) {
-            const struct gm_broker_lot *lot = sim->at->broker->lots[i];
+        for (size_t i = 0; i < sim->at->broker->ledger.lot_count; i++) {
+            const struct gm_broker_lot *lot = sim->at->broker->ledger.lots[i];
             held = held || (gm_broker_id_equal(&lot->job, &sim->market.jobs[1].id) &&
                             gm_key_public_equal(&lot->key, &gm_sim_last(sim)->key.public_key));
         }
@@ -548,7 +548,7 @@ Test(market_restore, a_ban_outlives_a_restore_where_nothing_is_paid)
     run_to_end(sim);
     cr_assert(gm_sim_banned(sim, liar));
     restore(sim, &backup);
-    cr_assert_eq(sim->at->broker->book.next, 0);
+    cr_assert_eq(sim->at->broker->ledger.book.next, 0);
     cr_assert(gm_sim_banned(sim, liar));
     run_to_end(sim);
     gm_sim_expect_alone(sim, 0, &labs[0], GM_JOB_DONE, gm_lab_last_step(&labs[0]), 1);

@@ -18,6 +18,14 @@ links_check() {
     (cd "$1" && find src -name CMakeLists.txt | sort | xargs awk -f "$here/links.awk" -v table="$2")
 }
 
+# internal_check ROOT: a header that says "Internal to this folder" is included only in and below that folder.
+internal_check() (
+    cd "$1/src"
+    ! grep -rlzE --include='*.h' 'Internal\s+to\s+this\s+folder' . | sed 's,^\./,,' | while read -r header; do
+        grep -rlF "#include \"$header\"" . | grep -v "^\./${header%/*}/" | sed "s,\$,: $header is internal to its folder,"
+    done | grep .
+)
+
 self_test() {
     root=$(mktemp -d)
     trap 'rm -rf "$root"' EXIT
@@ -46,6 +54,11 @@ self_test() {
         fi
         rm "$file"
     done
+    printf '/* Internal to\n   this folder. */\n' >"$root/src/base/a.h"
+    if internal_check "$root" >/dev/null; then
+        echo "self-test: not found: core includes an internal header of base"
+        return 1
+    fi
     mkdir -p "$root/src/links"
     printf 'gm_library(NAME gm_base FOLDER base\n  SOURCES a.c)\n' >"$root/src/links/CMakeLists.txt"
     printf 'gm_library(NAME gm_core FOLDER core # gm_worker\n  DEPENDS gm_base)\n' >>"$root/src/links/CMakeLists.txt"
@@ -65,6 +78,7 @@ case ${1:-} in
         faults=0
         layers_check . "$here/layers.txt" || faults=1
         links_check . "$here/layers.txt" || faults=1
+        internal_check . || faults=1
         exit $faults
         ;;
 esac

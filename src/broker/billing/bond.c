@@ -14,8 +14,8 @@
 #include "broker/billing/request.h"
 #include "broker/state/codec.h"
 #include "broker/state/list.h"
-#include "broker/state/records.h"
 #include "broker/state/reply.h"
+#include "broker/state/schemas.h"
 #include "broker/state/table.h"
 
 enum { NOTICE_DAYS = 14, DEBT_DAYS = 7 };
@@ -166,10 +166,10 @@ enum gm_status gm_broker_debt_add(struct gm_broker *broker, const struct gm_key_
 {
     const struct gm_broker_debt sought = {.key = *key, .job = *job};
     int found;
-    const size_t at = gm_list_find((void *const *)broker->debts, broker->debt_count, &sought,
-                                   compare_debt, &found);
+    const size_t at = gm_list_find((void *const *)broker->ledger.debts, broker->ledger.debt_count,
+                                   &sought, compare_debt, &found);
     if (found) {
-        *out = broker->debts[at];
+        *out = broker->ledger.debts[at];
         return GM_EXISTS;
     }
     struct gm_broker_debt *debt = gm_mem_new(1, sizeof *debt);
@@ -178,8 +178,8 @@ enum gm_status gm_broker_debt_add(struct gm_broker *broker, const struct gm_key_
     *debt = sought;
     *out = debt;
     gm_broker_mark_init(&debt->mark, &broker->marks, GM_ENTRY_DEBT, debt, NULL);
-    return gm_list_insert((void ***)&broker->debts, &broker->debt_count, &broker->debt_capacity, at,
-                          debt);
+    return gm_list_insert((void ***)&broker->ledger.debts, &broker->ledger.debt_count,
+                          &broker->ledger.debt_capacity, at, debt);
 }
 
 enum gm_status gm_broker_debt_load(struct gm_broker *broker, const struct gm_entry_key *key,
@@ -239,10 +239,10 @@ static size_t debts_of(const struct gm_broker *broker, const struct gm_key_publi
     const struct gm_broker_debt before = {.key = *key};
     int found;
     size_t count = 0;
-    *first = gm_list_find((void *const *)broker->debts, broker->debt_count, &before, compare_debt,
-                          &found);
-    while (*first + count < broker->debt_count &&
-           gm_key_public_equal(&broker->debts[*first + count]->key, key))
+    *first = gm_list_find((void *const *)broker->ledger.debts, broker->ledger.debt_count, &before,
+                          compare_debt, &found);
+    while (*first + count < broker->ledger.debt_count &&
+           gm_key_public_equal(&broker->ledger.debts[*first + count]->key, key))
         count++;
     return count;
 }
@@ -259,13 +259,13 @@ static enum gm_status bond_end(struct gm_broker *broker, struct gm_broker_worker
         return GM_OK;
     const size_t count = debts_of(broker, &worker->key, &first);
     for (size_t i = 0; i < count; i++)
-        owed += broker->debts[first + i]->nano;
+        owed += broker->ledger.debts[first + i]->nano;
     for (size_t i = 0; i < count; i++) {
-        struct gm_broker_debt *debt = broker->debts[first];
+        struct gm_broker_debt *debt = broker->ledger.debts[first];
         GM_TRY(debt_pay(broker, worker, debt,
                         owed <= there ? debt->nano : part(there, debt->nano, owed)));
         GM_TRY(gm_broker_out_drop(broker->out, gm_broker_debt_key(debt)));
-        gm_list_remove((void **)broker->debts, &broker->debt_count, first);
+        gm_list_remove((void **)broker->ledger.debts, &broker->ledger.debt_count, first);
         gm_broker_mark_clear(&debt->mark);
         gm_mem_free(debt);
     }
@@ -281,9 +281,9 @@ static enum gm_status bond_end(struct gm_broker *broker, struct gm_broker_worker
 
 enum gm_status gm_broker_bonds_tick(struct gm_broker *broker)
 {
-    if (broker->bonds_day == today(broker))
+    if (broker->ledger.bonds_day == today(broker))
         return GM_OK;
-    broker->bonds_day = today(broker);
+    broker->ledger.bonds_day = today(broker);
     for (size_t i = 0; i < broker->worker_count; i++) {
         GM_TRY(notice_end(broker, broker->workers[i]));
         GM_TRY(bond_end(broker, broker->workers[i]));

@@ -1,6 +1,6 @@
 /* Stakes ("bonds") and their slashing, and the split of the fee where the terms share it: part is
    burnt, and part goes back to the worker for its stake and for work that was in demand.
-   docs/reference/billing.md. Internal to this folder. */
+   docs/reference/billing.md. */
 #ifndef GM_BROKER_BILLING_BOND_H
 #define GM_BROKER_BILLING_BOND_H
 

@@ -7,17 +7,14 @@
 
 #include "base/money.h"
 #include "broker/billing/bond.h"
+#include "broker/billing/credits.h"
 #include "broker/billing/ledger.h"
-#include "broker/billing/pay.h"
 #include "broker/billing/terms.h"
-#include "broker/schedule/job_end.h"
 #include "broker/state/doubt.h"
 #include "broker/state/query.h"
 #include "broker/state/table.h"
 #include "job/cost.h"
 #include "message/reasons.h"
-
-static const uint64_t STOPPED_MAX_MS = (uint64_t)30 * 24 * 3600 * 1000;
 
 static uint64_t left(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
@@ -425,29 +422,5 @@ enum gm_status gm_broker_budget_end(struct gm_broker *broker, struct gm_broker_j
                                          left(broker, job)};
     GM_TRY(gm_broker_budget_post(broker, GM_POSTING_REFUND, move, &job->id, refund_note(job)));
     assert(left(broker, job) == 0);
-    return GM_OK;
-}
-
-enum gm_status gm_broker_budgets_tick(struct gm_broker *broker)
-{
-    const uint64_t now = broker->event->now.unix_ms;
-    for (size_t i = 0; i < broker->job_count; i++) {
-        struct gm_broker_job *job = broker->jobs[i];
-        char why[GM_WIRE_TEXT_MAX];
-        uint64_t *since = &job->budget.stopped_unix_ms;
-        const bool stops = gm_broker_budget_stops(broker, job, why);
-        job->touched |= job->recheck.outcome != 0; /* it ends as soon as it can */
-        if (stops != (*since != 0)) {
-            gm_broker_job_visit(job);
-            *since = stops ? now : 0;
-            job->dirty = true;
-            if (stops)
-                GM_TRY(gm_broker_out_line(broker->out, GM_LOG_WARN, "job %s %.400s",
-                                          job->recipe.name, why));
-        }
-        if (stops && now > *since && now - *since > STOPPED_MAX_MS)
-            GM_TRY(gm_broker_job_end(broker, job, GM_JOB_CANCELLED,
-                                     "ended: its budget kept it waiting for 30 days"));
-    }
     return GM_OK;
 }

@@ -1,6 +1,6 @@
 /* A job's budget. No lease is given unless the budget covers its pay, the replay and the second
    opinion that may follow, and the same of all that is under way; then the job waits, and says for
-   what. docs/reference/billing.md. Internal to this folder. */
+   what. docs/reference/billing.md. */
 #ifndef GM_BROKER_BILLING_BUDGET_H
 #define GM_BROKER_BILLING_BUDGET_H
 
@@ -64,7 +64,5 @@ enum gm_status gm_broker_budget_close(struct gm_broker *broker,
 /* The job is over: what is left is its owner's. */
 enum gm_status gm_broker_budget_end(struct gm_broker *broker,
                                     struct gm_broker_job *job) GM_MUST_USE;
-/* Ends jobs whose budget has kept them waiting for a month. */
-enum gm_status gm_broker_budgets_tick(struct gm_broker *broker) GM_MUST_USE;
 
 #endif

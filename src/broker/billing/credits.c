@@ -11,11 +11,11 @@
 #include "broker/billing/ledger.h"
 #include "broker/billing/pay.h"
 #include "broker/billing/payout.h"
-#include "broker/billing/record.h"
 #include "broker/billing/request.h"
 #include "broker/billing/terms.h"
-#include "broker/partitions.h"
 #include "broker/state/escrow.h"
+#include "broker/state/mail.h"
+#include "broker/state/record.h"
 #include "broker/state/reply.h"
 #include "broker/state/table.h"
 
@@ -39,9 +39,9 @@ enum gm_status gm_broker_terms_ask(struct gm_broker *broker)
                                         .desk = gm_broker_partition_with_room(broker)};
     if (broker->config.credits_help != NULL)
         reply.terms.help = gm_message_text(broker->config.credits_help);
-    GM_TRY(gm_broker_out_copy(broker->out, gm_broker_text_view(&broker->book.terms),
+    GM_TRY(gm_broker_out_copy(broker->out, gm_broker_text_view(&broker->ledger.book.terms),
                               &reply.terms.token));
-    GM_TRY(gm_broker_out_copy(broker->out, gm_broker_text_view(&broker->book.terms_next),
+    GM_TRY(gm_broker_out_copy(broker->out, gm_broker_text_view(&broker->ledger.book.terms_next),
                               &reply.terms.next));
     return gm_broker_out_reply(broker->out, broker->event->handle, &reply);
 }

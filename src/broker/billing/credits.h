@@ -1,4 +1,4 @@
-/* Deposits, withdrawals and queries of accounts. Internal to this folder. */
+/* Deposits, withdrawals and queries of accounts. */
 #ifndef GM_BROKER_BILLING_CREDITS_H
 #define GM_BROKER_BILLING_CREDITS_H
 

@@ -5,6 +5,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "broker/billing/budget.h"
+#include "broker/billing/pay.h"
 #include "broker/state/list.h"
 #include "broker/state/table.h"
 #include "trust/token_folder.h"
@@ -208,17 +209,18 @@ static enum gm_status job_forfeit(struct gm_broker *broker, const struct gm_brok
                                   const struct gm_key_public *key)
 {
     struct gm_broker_forfeit forfeit = {*key, 0, broker->event->now.unix_ms / 1000,
-                                        broker->book.next};
+                                        broker->ledger.book.next};
     uint64_t lost = 0;
-    for (size_t i = 0; i < broker->lot_count; i++)
-        forfeit.nano += is_lot_of(broker->lots[i], key, job) ? broker->lots[i]->nano : 0;
+    for (size_t i = 0; i < broker->ledger.lot_count; i++)
+        forfeit.nano +=
+            is_lot_of(broker->ledger.lots[i], key, job) ? broker->ledger.lots[i]->nano : 0;
     if (forfeit.nano == 0)
         return GM_OK;
     GM_TRY(gm_broker_forfeit_lost(broker, job, &forfeit, &lost));
     const struct gm_posting_move move = {gm_account_make(GM_ACCOUNT_HELD, key->bytes),
                                          gm_account_make(GM_ACCOUNT_HOUSE, NULL), lost};
-    for (size_t i = 0; i < broker->lot_count; i++) {
-        struct gm_broker_lot *lot = broker->lots[i];
+    for (size_t i = 0; i < broker->ledger.lot_count; i++) {
+        struct gm_broker_lot *lot = broker->ledger.lots[i];
         if (!is_lot_of(lot, key, job))
             continue;
         const uint64_t taken = lot->nano < lost ? lot->nano : lost;

@@ -2,6 +2,7 @@
 #ifndef GM_BROKER_BILLING_HISTORY_H
 #define GM_BROKER_BILLING_HISTORY_H
 
+#include "broker/billing/pay.h"
 #include "broker/state/state.h"
 #include "trust/token_posting.h"
 

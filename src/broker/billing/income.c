@@ -109,7 +109,7 @@ static const struct gm_broker_slot *slot_sample(struct gm_broker *broker,
 /* Waiting slots come first: one that waits while it uploads has an idle device. */
 void gm_broker_load_tick(struct gm_broker *broker)
 {
-    struct gm_broker_load *load = &broker->market.load;
+    struct gm_broker_load *load = &broker->ledger.market.load;
     const uint64_t passed_ms = broker->event->now.mono_ms - load->sampled_mono_ms;
     if (passed_ms < SAMPLE_MS)
         return;
@@ -136,7 +136,7 @@ void gm_broker_load_tick(struct gm_broker *broker)
 
 enum gm_status gm_broker_load_ask(struct gm_broker *broker)
 {
-    const struct gm_broker_load *load = &broker->market.load;
+    const struct gm_broker_load *load = &broker->ledger.market.load;
     const bool known = load->busy_ms >= YIELD_BUSY_MS && load->able_flops > 0;
     const double yield_ppm = known ? load->paid_flops / load->able_flops * GM_PPM : 0;
     struct gm_message reply = {.type = GM_MESSAGE_LOAD};

@@ -4,14 +4,14 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "broker/partitions.h"
 #include "broker/state/codec.h"
 #include "broker/state/list.h"
 #include "broker/state/query.h"
-#include "broker/state/records.h"
+#include "broker/state/schemas.h"
 #include "broker/state/table.h"
 #include "log/leaf.h"
 #include "trust/cbor.h"
+#include "trust/schema.h"
 #include "trust/sha256.h"
 
 enum { ORDERS_MAX = 1024, DAY_S = 24 * 60 * 60 };
@@ -27,17 +27,17 @@ static struct gm_broker_account *account_find(const struct gm_broker *broker,
                                               const struct gm_account *name)
 {
     int found;
-    const size_t at = gm_list_find((void *const *)broker->accounts, broker->account_count, name,
-                                   compare_account, &found);
-    return found ? broker->accounts[at] : NULL;
+    const size_t at = gm_list_find((void *const *)broker->ledger.accounts,
+                                   broker->ledger.account_count, name, compare_account, &found);
+    return found ? broker->ledger.accounts[at] : NULL;
 }
 
 enum gm_status gm_broker_account_add(struct gm_broker *broker, const struct gm_account *name,
                                      struct gm_broker_account **out)
 {
     int found;
-    const size_t at = gm_list_find((void *const *)broker->accounts, broker->account_count, name,
-                                   compare_account, &found);
+    const size_t at = gm_list_find((void *const *)broker->ledger.accounts,
+                                   broker->ledger.account_count, name, compare_account, &found);
     if (found)
         return GM_EXISTS;
     struct gm_broker_account *account = gm_mem_new(1, sizeof *account);
@@ -46,8 +46,8 @@ enum gm_status gm_broker_account_add(struct gm_broker *broker, const struct gm_a
     account->row.account = *name;
     gm_broker_mark_init(&account->mark, &broker->marks, GM_ENTRY_ACCOUNT, account, NULL);
     *out = account;
-    return gm_list_insert((void ***)&broker->accounts, &broker->account_count,
-                          &broker->account_capacity, at, account);
+    return gm_list_insert((void ***)&broker->ledger.accounts, &broker->ledger.account_count,
+                          &broker->ledger.account_capacity, at, account);
 }
 
 uint64_t gm_broker_balance(const struct gm_broker *broker, struct gm_account name)
@@ -162,8 +162,8 @@ enum gm_status gm_broker_post(struct gm_broker *broker, struct gm_posting_token 
     struct gm_buf token;
     GM_TRY(gm_broker_ledger_tick(broker));
     posting->issued_s = broker->event->now.unix_ms / 1000;
-    posting->number = broker->book.next++;
-    broker->book.dirty = true;
+    posting->number = broker->ledger.book.next++;
+    broker->ledger.book.dirty = true;
     gm_broker_draw(broker, posting->nonce, sizeof posting->nonce);
     gm_buf_init(&token, GM_TOKEN_BYTES_MAX);
     enum gm_status status = gm_posting_token_sign(posting, broker->config.key, &token, NULL);
@@ -187,8 +187,8 @@ enum gm_status gm_broker_move(struct gm_broker *broker, enum gm_posting_kind kin
 
 enum gm_status gm_broker_leaf_add(struct gm_broker *broker, struct gm_bytes leaf)
 {
-    broker->book.dirty = true;
-    return gm_broker_out_put(broker->out, gm_broker_log_key(broker->book.next++), leaf);
+    broker->ledger.book.dirty = true;
+    return gm_broker_out_put(broker->out, gm_broker_log_key(broker->ledger.book.next++), leaf);
 }
 
 static enum gm_status rows_put(struct gm_broker *broker, const struct gm_log_row *rows,
@@ -199,7 +199,7 @@ static enum gm_status rows_put(struct gm_broker *broker, const struct gm_log_row
     enum gm_status status = GM_OK;
     for (size_t part = 0; part < gm_leaf_day_parts(rows, count) && status == GM_OK; part++) {
         leaf.size_bytes = 0;
-        gm_leaf_put_day(&leaf, broker->book.day, rows, count, part);
+        gm_leaf_put_day(&leaf, broker->ledger.book.day, rows, count, part);
         status =
             leaf.status != GM_OK ? leaf.status : gm_broker_leaf_add(broker, gm_buf_view(&leaf));
     }
@@ -210,15 +210,15 @@ static enum gm_status rows_put(struct gm_broker *broker, const struct gm_log_row
 /* Accounts with nothing left are forgotten: the log remembers them. */
 static enum gm_status accounts_renew(struct gm_broker *broker)
 {
-    for (size_t i = broker->account_count; i-- > 0;) {
-        struct gm_broker_account *account = broker->accounts[i];
+    for (size_t i = broker->ledger.account_count; i-- > 0;) {
+        struct gm_broker_account *account = broker->ledger.accounts[i];
         if (account->row.count > 0)
             gm_broker_mark_set(&account->mark);
         account->row = (struct gm_log_row){.account = account->row.account};
         if (account->nano != 0)
             continue;
         GM_TRY(gm_broker_out_drop(broker->out, gm_broker_account_key(&account->row.account)));
-        gm_list_remove((void **)broker->accounts, &broker->account_count, i);
+        gm_list_remove((void **)broker->ledger.accounts, &broker->ledger.account_count, i);
         gm_broker_mark_clear(&account->mark);
         gm_mem_free(account);
     }
@@ -228,11 +228,12 @@ static enum gm_status accounts_renew(struct gm_broker *broker)
 static enum gm_status day_end(struct gm_broker *broker)
 {
     size_t count = 0;
-    struct gm_log_row *rows = gm_broker_out_room(broker->out, broker->account_count * sizeof *rows);
+    struct gm_log_row *rows =
+        gm_broker_out_room(broker->out, broker->ledger.account_count * sizeof *rows);
     if (rows == NULL)
         return GM_NO_MEMORY;
-    for (size_t i = 0; i < broker->account_count; i++) {
-        const struct gm_broker_account *account = broker->accounts[i];
+    for (size_t i = 0; i < broker->ledger.account_count; i++) {
+        const struct gm_broker_account *account = broker->ledger.accounts[i];
         if (account->row.count > 0)
             rows[count++] = account->row;
     }
@@ -240,19 +241,39 @@ static enum gm_status day_end(struct gm_broker *broker)
     return accounts_renew(broker);
 }
 
+/* Into the log at a day's end: how far the others' logs are. Whoever has one of them sees whether
+   another was rewritten. */
+static enum gm_status other_logs_note(struct gm_broker *broker)
+{
+    struct gm_buf leaf;
+    enum gm_status status = GM_OK;
+    gm_buf_init(&leaf, GM_LEAF_BYTES_MAX);
+    for (uint32_t desk = 1; desk <= broker->config.desks && status == GM_OK; desk++) {
+        const char *text = broker->partitions.at[desk - 1].notice.log;
+        if (desk == broker->config.desk || text[0] == '\0')
+            continue;
+        leaf.size_bytes = 0;
+        gm_leaf_put_other(&leaf, (struct gm_bytes){(const uint8_t *)text, strlen(text)});
+        status =
+            leaf.status != GM_OK ? leaf.status : gm_broker_leaf_add(broker, gm_buf_view(&leaf));
+    }
+    gm_buf_fini(&leaf);
+    return status;
+}
+
 /* A calendar that was set back stays in the day that it had reached. */
 enum gm_status gm_broker_ledger_tick(struct gm_broker *broker)
 {
     const uint64_t today = broker->event->now.unix_ms / 1000 / DAY_S;
-    if (broker->book.next == 0 && broker->account_count == 0)
-        broker->book.day = today; /* nothing was posted yet */
-    if (today <= broker->book.day)
+    if (broker->ledger.book.next == 0 && broker->ledger.account_count == 0)
+        broker->ledger.book.day = today; /* nothing was posted yet */
+    if (today <= broker->ledger.book.day)
         return GM_OK;
     GM_TRY(day_end(broker));
-    GM_TRY(gm_broker_logs_note(broker));
-    broker->book.day = today;
-    broker->book.day_price = broker->book.price;
-    broker->book.dirty = true;
+    GM_TRY(other_logs_note(broker));
+    broker->ledger.book.day = today;
+    broker->ledger.book.day_price = broker->ledger.book.price;
+    broker->ledger.book.dirty = true;
     return GM_OK;
 }
 
@@ -260,8 +281,8 @@ enum gm_status gm_broker_ledger_tick(struct gm_broker *broker)
 
 bool gm_broker_order_done(const struct gm_broker *broker, const uint8_t request[static GM_ID_BYTES])
 {
-    for (size_t i = 0; i < broker->order_count; i++) {
-        if (memcmp(broker->orders[i]->request.bytes, request, GM_ID_BYTES) == 0)
+    for (size_t i = 0; i < broker->ledger.order_count; i++) {
+        if (memcmp(broker->ledger.orders[i]->request.bytes, request, GM_ID_BYTES) == 0)
             return true;
     }
     return false;
@@ -276,8 +297,8 @@ static enum gm_status order_add(struct gm_broker *broker, uint64_t number,
     order->number = number;
     gm_broker_mark_init(&order->mark, &broker->marks, GM_ENTRY_ORDER, order, NULL);
     *out = order;
-    return gm_list_insert((void ***)&broker->orders, &broker->order_count, &broker->order_capacity,
-                          broker->order_count, order);
+    return gm_list_insert((void ***)&broker->ledger.orders, &broker->ledger.order_count,
+                          &broker->ledger.order_capacity, broker->ledger.order_count, order);
 }
 
 enum gm_status gm_broker_order_load(struct gm_broker *broker, const struct gm_entry_key *key,
@@ -295,13 +316,13 @@ enum gm_status gm_broker_order_note(struct gm_broker *broker,
 {
     struct gm_broker_order *order;
     GM_TRY(gm_broker_ledger_tick(broker)); /* its leaves come before the posting */
-    GM_TRY(order_add(broker, broker->book.next, &order));
+    GM_TRY(order_add(broker, broker->ledger.book.next, &order));
     order->request = gm_broker_id_of(request);
-    if (broker->order_count <= ORDERS_MAX)
+    if (broker->ledger.order_count <= ORDERS_MAX)
         return GM_OK;
-    GM_TRY(gm_broker_out_drop(broker->out, gm_broker_order_key(broker->orders[0]->number)));
-    gm_broker_mark_clear(&broker->orders[0]->mark);
-    gm_mem_free(broker->orders[0]);
-    gm_list_remove((void **)broker->orders, &broker->order_count, 0);
+    GM_TRY(gm_broker_out_drop(broker->out, gm_broker_order_key(broker->ledger.orders[0]->number)));
+    gm_broker_mark_clear(&broker->ledger.orders[0]->mark);
+    gm_mem_free(broker->ledger.orders[0]);
+    gm_list_remove((void **)broker->ledger.orders, &broker->ledger.order_count, 0);
     return GM_OK;
 }

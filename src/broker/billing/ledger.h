@@ -1,8 +1,7 @@
 /* The ledger: double entry in whole nano-credits. What moves credits is a posting, signed, numbered
    and kept for good; its hash is a leaf of the transparency log, and each day's end tells there how
    every account has changed. The sum of all accounts is 0, and none but OUTSIDE is below it.
-   docs/reference/billing.md has the rules, docs/internals/format-log.md the leaves. Internal to
-   this folder. */
+   docs/reference/billing.md has the rules, docs/internals/format-log.md the leaves. */
 #ifndef GM_BROKER_BILLING_LEDGER_H
 #define GM_BROKER_BILLING_LEDGER_H
 

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "broker/billing/bond.h"
 #include "broker/billing/budget.h"
+#include "broker/billing/credits.h"
 #include "broker/billing/history.h"
 #include "broker/billing/income.h"
 #include "broker/billing/ledger.h"
@@ -89,7 +90,8 @@ static int compare_lot(const void *key, const void *element)
 static size_t lot_place(const struct gm_broker *broker, const struct gm_broker_lot *sought,
                         int *found)
 {
-    return gm_list_find((void *const *)broker->lots, broker->lot_count, sought, compare_lot, found);
+    return gm_list_find((void *const *)broker->ledger.lots, broker->ledger.lot_count, sought,
+                        compare_lot, found);
 }
 
 enum gm_status gm_broker_lot_add(struct gm_broker *broker, const struct gm_key_public *key,
@@ -100,7 +102,7 @@ enum gm_status gm_broker_lot_add(struct gm_broker *broker, const struct gm_key_p
     int found;
     const size_t at = lot_place(broker, &sought, &found);
     if (found) {
-        *out = broker->lots[at];
+        *out = broker->ledger.lots[at];
         return GM_EXISTS;
     }
     struct gm_broker_lot *lot = gm_mem_new(1, sizeof *lot);
@@ -109,15 +111,15 @@ enum gm_status gm_broker_lot_add(struct gm_broker *broker, const struct gm_key_p
     *lot = sought;
     gm_broker_mark_init(&lot->mark, &broker->marks, GM_ENTRY_LOT, lot, NULL);
     *out = lot;
-    return gm_list_insert((void ***)&broker->lots, &broker->lot_count, &broker->lot_capacity, at,
-                          lot);
+    return gm_list_insert((void ***)&broker->ledger.lots, &broker->ledger.lot_count,
+                          &broker->ledger.lot_capacity, at, lot);
 }
 
 static enum gm_status lot_remove(struct gm_broker *broker, size_t at)
 {
-    struct gm_broker_lot *lot = broker->lots[at];
+    struct gm_broker_lot *lot = broker->ledger.lots[at];
     GM_TRY(gm_broker_out_drop(broker->out, gm_broker_lot_key(lot)));
-    gm_list_remove((void **)broker->lots, &broker->lot_count, at);
+    gm_list_remove((void **)broker->ledger.lots, &broker->ledger.lot_count, at);
     gm_broker_mark_clear(&lot->mark);
     gm_mem_free(lot);
     return GM_OK;
@@ -129,7 +131,8 @@ static bool lot_first(const struct gm_broker *broker, const struct gm_key_public
     const struct gm_broker_lot before = {.key = *key};
     int found;
     *at = lot_place(broker, &before, &found);
-    return *at < broker->lot_count && gm_key_public_equal(&broker->lots[*at]->key, key);
+    return *at < broker->ledger.lot_count &&
+           gm_key_public_equal(&broker->ledger.lots[*at]->key, key);
 }
 
 /* ---- earning ---- */
@@ -162,8 +165,8 @@ enum gm_status gm_broker_earn(struct gm_broker *broker, struct gm_broker_job *jo
     };
     const uint64_t nano = gm_cost_nano(posting.flops, posting.price, &worker->purse.pay_rest);
     worker->purse.paid_flops += posting.flops;
-    broker->market.epoch.delivered += posting.flops;
-    broker->market.load.paid_flops += (double)posting.flops;
+    broker->ledger.market.epoch.delivered += posting.flops;
+    broker->ledger.market.load.paid_flops += (double)posting.flops;
     gm_broker_mark_set(&worker->mark);
     if (nano == 0)
         return GM_OK;
@@ -188,7 +191,7 @@ enum gm_status gm_broker_earn(struct gm_broker *broker, struct gm_broker_job *jo
 uint64_t gm_broker_held_since(const struct gm_broker *broker, const struct gm_key_public *key)
 {
     size_t at;
-    return lot_first(broker, key, &at) ? broker->lots[at]->day
+    return lot_first(broker, key, &at) ? broker->ledger.lots[at]->day
                                        : broker->event->now.unix_ms / GM_DAY_MS;
 }
 
@@ -198,8 +201,11 @@ uint64_t gm_broker_held_of(const struct gm_broker *broker, const struct gm_key_p
     uint64_t nano = 0;
     size_t at;
     (void)lot_first(broker, key, &at);
-    for (; at < broker->lot_count && gm_key_public_equal(&broker->lots[at]->key, key); at++)
-        nano += gm_broker_id_equal(&broker->lots[at]->job, job) ? broker->lots[at]->nano : 0;
+    for (; at < broker->ledger.lot_count && gm_key_public_equal(&broker->ledger.lots[at]->key, key);
+         at++)
+        nano += gm_broker_id_equal(&broker->ledger.lots[at]->job, job)
+                    ? broker->ledger.lots[at]->nano
+                    : 0;
     return nano;
 }
 
@@ -211,7 +217,7 @@ static enum gm_status lots_take(struct gm_broker *broker, struct gm_broker_worke
     uint64_t done = 0, paid = 0;
     size_t at;
     while (done < nano && lot_first(broker, &worker->key, &at)) {
-        struct gm_broker_lot *lot = broker->lots[at];
+        struct gm_broker_lot *lot = broker->ledger.lots[at];
         const uint64_t taken = lot->nano < nano - done ? lot->nano : nano - done;
         lot->nano -= taken;
         gm_broker_mark_set(&lot->mark);
@@ -276,9 +282,9 @@ enum gm_status gm_broker_purses_tick(struct gm_broker *broker)
 {
     const uint64_t now = broker->event->now.mono_ms;
     gm_broker_load_tick(broker);
-    if (now - broker->paid_mono_ms < LOOK_MS)
+    if (now - broker->ledger.paid_mono_ms < LOOK_MS)
         return GM_OK;
-    broker->paid_mono_ms = now;
+    broker->ledger.paid_mono_ms = now;
     for (size_t i = 0; i < broker->worker_count; i++)
         GM_TRY(gm_broker_purse_release(broker, broker->workers[i]));
     return GM_OK;
@@ -304,7 +310,7 @@ enum gm_status gm_broker_forfeit(struct gm_broker *broker, struct gm_broker_work
     gm_broker_escrow_void(&worker->purse.escrow);
     gm_broker_mark_set(&worker->mark);
     while (lot_first(broker, &worker->key, &at)) {
-        GM_TRY(lot_return(broker, broker->lots[at]));
+        GM_TRY(lot_return(broker, broker->ledger.lots[at]));
         GM_TRY(lot_remove(broker, at));
     }
     return GM_OK;

@@ -1,10 +1,10 @@
 /* How a worker's pay is computed. Accepted work is paid at its lease's price, to the nano-credit
    over all tasks together. The pay is held back as work is (escrow.h), in lots that know who paid:
-   what a proven liar still has in them goes back there. docs/reference/billing.md. Internal to this
-   folder. */
+   what a proven liar still has in them goes back there. docs/reference/billing.md. */
 #ifndef GM_BROKER_BILLING_PAY_H
 #define GM_BROKER_BILLING_PAY_H
 
+#include "broker/billing/history.h"
 #include "broker/state/state.h"
 
 /* What a lease given now to this key would pay: 0 where nobody checks the work, half where replays

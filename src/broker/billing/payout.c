@@ -190,10 +190,10 @@ static enum gm_status worker_settle(struct gm_broker *broker, struct gm_broker_w
 static enum gm_status all_settle(struct gm_broker *broker)
 {
     GM_TRY(gm_broker_ledger_tick(broker));
-    if (broker->book.settled_day == broker->book.day)
+    if (broker->ledger.book.settled_day == broker->ledger.book.day)
         return GM_OK;
-    broker->book.settled_day = broker->book.day;
-    broker->book.dirty = true;
+    broker->ledger.book.settled_day = broker->ledger.book.day;
+    broker->ledger.book.dirty = true;
     for (size_t i = 0; i < broker->worker_count; i++) {
         if (broker->workers[i]->payout_count > 0)
             GM_TRY(worker_settle(broker, broker->workers[i]));
@@ -219,13 +219,13 @@ enum gm_status gm_broker_settle(struct gm_broker *broker, const struct gm_msg_se
     if (rows == NULL)
         return GM_NO_MEMORY;
     size_t count = 0;
-    for (size_t i = 0; i < broker->account_count && count < GM_SETTLED_ROWS; i++) {
-        const struct gm_broker_account *account = broker->accounts[i];
+    for (size_t i = 0; i < broker->ledger.account_count && count < GM_SETTLED_ROWS; i++) {
+        const struct gm_broker_account *account = broker->ledger.accounts[i];
         if (account->row.account.bytes[0] == GM_ACCOUNT_CHAIN &&
             memcmp(account->row.account.bytes, ask->after, GM_ACCOUNT_SIZE) > 0)
             row_put(rows + count++ * GM_SETTLED_BYTES, account);
     }
-    reply.settled.day = broker->book.day;
+    reply.settled.day = broker->ledger.book.day;
     reply.settled.rows = (struct gm_bytes){rows, count * GM_SETTLED_BYTES};
     return gm_broker_out_reply(broker->out, broker->event->handle, &reply);
 }

@@ -1,7 +1,6 @@
 /* Payouts on blockchains. A key names an address by a signed token, which the transparency log
    keeps; what it earns is then due there, and the operator's settlement moves all that is due into
-   accounts of these addresses, once a day. docs/reference/settlement.md. Internal to this
-   folder. */
+   accounts of these addresses, once a day. docs/reference/settlement.md. */
 #ifndef GM_BROKER_BILLING_PAYOUT_H
 #define GM_BROKER_BILLING_PAYOUT_H
 

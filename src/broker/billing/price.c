@@ -1,6 +1,5 @@
 /* The price that moves, and the figures that move it. */
 #include "broker/billing/budget.h"
-#include "broker/billing/pay.h"
 #include "broker/billing/terms.h"
 #include "broker/state/query.h"
 #include "broker/state/table.h"
@@ -10,8 +9,8 @@ enum { EPOCH_MS = 600000, STEEPNESS = 8, IDLE_PART = 10 };
 
 uint64_t gm_broker_price(const struct gm_broker *broker)
 {
-    return broker->config.price_moves && broker->book.price != 0 ? broker->book.price
-                                                                 : broker->config.price;
+    return broker->config.price_moves && broker->ledger.book.price != 0 ? broker->ledger.book.price
+                                                                        : broker->config.price;
 }
 
 static uint64_t clamp(uint64_t value, uint64_t low, uint64_t high)
@@ -69,7 +68,7 @@ static uint64_t paid_rate(const struct gm_broker *broker, const struct gm_key_pu
 
 static void epoch_look(struct gm_broker *broker, uint64_t passed_ms)
 {
-    struct gm_broker_market *market = &broker->market;
+    struct gm_broker_market *market = &broker->ledger.market;
     const uint64_t now = broker->event->now.mono_ms;
     for (size_t i = 0; i < broker->index.active_count; i++)
         market->epoch.waiting += waiting_flops(broker, broker->index.active[i]);
@@ -90,8 +89,8 @@ static void epoch_look(struct gm_broker *broker, uint64_t passed_ms)
 
 void gm_broker_price_tick(struct gm_broker *broker)
 {
-    struct gm_broker_market *market = &broker->market;
-    struct gm_broker_book *book = &broker->book;
+    struct gm_broker_market *market = &broker->ledger.market;
+    struct gm_broker_book *book = &broker->ledger.book;
     const uint64_t now = broker->event->now.mono_ms;
     if (!broker->config.price_moves || broker->config.price == 0)
         return;

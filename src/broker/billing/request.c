@@ -4,7 +4,7 @@
 
 #include "base/clock.h"
 #include "broker/billing/ledger.h"
-#include "broker/billing/record.h"
+#include "broker/state/record.h"
 #include "broker/state/reply.h"
 #include "trust/blake3.h"
 #include "trust/request_id.h"

@@ -6,7 +6,6 @@
 #include "base/money.h"
 #include "base/text.h"
 #include "broker/billing/ledger.h"
-#include "broker/state/codec.h"
 #include "broker/state/reply.h"
 #include "broker/state/table.h"
 #include "job/cost.h"
@@ -67,9 +66,9 @@ static void terms_take(struct gm_broker *broker, const struct gm_terms *terms)
 enum gm_status gm_broker_terms_restore(struct gm_broker *broker, struct gm_error *err)
 {
     struct gm_terms_token held;
-    if (broker->book.terms.size_bytes == 0)
+    if (broker->ledger.book.terms.size_bytes == 0)
         return GM_OK;
-    GM_TRY(gm_terms_token_open(&held, gm_broker_text_view(&broker->book.terms), err));
+    GM_TRY(gm_terms_token_open(&held, gm_broker_text_view(&broker->ledger.book.terms), err));
     terms_take(broker, &held.terms);
     return GM_OK;
 }
@@ -97,9 +96,9 @@ static enum gm_status terms_sign(const struct gm_broker *broker, const struct gm
 
 static void assents_drop(struct gm_broker *broker)
 {
-    while (broker->book.assent_count > 0)
-        gm_broker_text_fini(&broker->book.assents[--broker->book.assent_count]);
-    broker->assent_told = false;
+    while (broker->ledger.book.assent_count > 0)
+        gm_broker_text_fini(&broker->ledger.book.assents[--broker->ledger.book.assent_count]);
+    broker->ledger.assent_told = false;
 }
 
 /* Into the log, behind the signatures of those who had to agree. */
@@ -107,11 +106,11 @@ static enum gm_status terms_announce(struct gm_broker *broker, const struct gm_t
                                      uint64_t from_s)
 {
     struct gm_buf token;
-    for (size_t i = 0; i < broker->book.assent_count; i++)
-        GM_TRY(leaf_add(broker, gm_broker_text_view(&broker->book.assents[i])));
+    for (size_t i = 0; i < broker->ledger.book.assent_count; i++)
+        GM_TRY(leaf_add(broker, gm_broker_text_view(&broker->ledger.book.assents[i])));
     enum gm_status status = terms_sign(broker, terms, from_s, &token);
     if (status == GM_OK)
-        status = gm_broker_text_set(&broker->book.terms_next, gm_buf_view(&token));
+        status = gm_broker_text_set(&broker->ledger.book.terms_next, gm_buf_view(&token));
     if (status == GM_OK)
         status = leaf_add(broker, gm_buf_view(&token));
     gm_buf_fini(&token);
@@ -121,7 +120,7 @@ static enum gm_status terms_announce(struct gm_broker *broker, const struct gm_t
 
 static enum gm_status terms_hold(struct gm_broker *broker, const struct gm_terms *terms)
 {
-    struct gm_broker_book *book = &broker->book;
+    struct gm_broker_book *book = &broker->ledger.book;
     char price[GM_TEXT_CREDITS_CHARS];
     gm_broker_text_fini(&book->terms);
     book->terms = book->terms_next;
@@ -146,7 +145,7 @@ static enum gm_status terms_read(const struct gm_broker_text *text, struct gm_te
 /* What was announced last. */
 static enum gm_status newest_read(const struct gm_broker *broker, struct gm_terms_token *out)
 {
-    const struct gm_broker_book *book = &broker->book;
+    const struct gm_broker_book *book = &broker->ledger.book;
     return terms_read(book->terms_next.size_bytes != 0 ? &book->terms_next : &book->terms, out);
 }
 
@@ -155,17 +154,17 @@ static enum gm_status assents_lacking(const struct gm_broker *broker, const stru
                                       const struct gm_terms *wanted, uint64_t *lacking)
 {
     struct gm_terms_token signed_by[GM_TERMS_OPERATORS_MAX];
-    for (size_t i = 0; i < broker->book.assent_count; i++)
-        GM_TRY(terms_read(&broker->book.assents[i], &signed_by[i]));
-    *lacking = gm_log_assent_lacks(newest, wanted, signed_by, broker->book.assent_count);
+    for (size_t i = 0; i < broker->ledger.book.assent_count; i++)
+        GM_TRY(terms_read(&broker->ledger.book.assents[i], &signed_by[i]));
+    *lacking = gm_log_assent_lacks(newest, wanted, signed_by, broker->ledger.book.assent_count);
     return GM_OK;
 }
 
 static enum gm_status assent_tell(struct gm_broker *broker, uint64_t lacking)
 {
-    if (broker->assent_told)
+    if (broker->ledger.assent_told)
         return GM_OK;
-    broker->assent_told = true;
+    broker->ledger.assent_told = true;
     return gm_broker_out_line(broker->out, GM_LOG_WARN,
                               "new terms wait until %llu operator%s signed them: gradmill terms "
                               "--sign",
@@ -178,7 +177,7 @@ static enum gm_status terms_change(struct gm_broker *broker, const struct gm_ter
     const uint64_t now_s = broker->event->now.unix_ms / 1000;
     char wait[GM_TEXT_SIZE_CHARS];
     GM_TRY(terms_announce(broker, wanted, from_s));
-    broker->book.dirty = true;
+    broker->ledger.book.dirty = true;
     if (from_s <= now_s)
         return GM_OK;
     /* An operator who has only forgotten an option must notice. */
@@ -194,12 +193,12 @@ static enum gm_status terms_change(struct gm_broker *broker, const struct gm_ter
 static enum gm_status assents_review(struct gm_broker *broker, const struct gm_terms *wanted)
 {
     struct gm_terms_token first;
-    if (broker->book.assent_count == 0)
+    if (broker->ledger.book.assent_count == 0)
         return GM_OK;
-    GM_TRY(terms_read(&broker->book.assents[0], &first));
+    GM_TRY(terms_read(&broker->ledger.book.assents[0], &first));
     if (!gm_terms_equal(&first.terms, wanted)) {
         assents_drop(broker);
-        broker->book.dirty = true;
+        broker->ledger.book.dirty = true;
     }
     return GM_OK;
 }
@@ -208,7 +207,7 @@ enum gm_status gm_broker_terms_tick(struct gm_broker *broker)
 {
     const uint64_t now_s = broker->event->now.unix_ms / 1000;
     const struct gm_terms wanted = terms_wanted(broker);
-    const bool begins = broker->book.terms.size_bytes == 0;
+    const bool begins = broker->ledger.book.terms.size_bytes == 0;
     struct gm_terms_token newest, next;
     uint64_t lacking = 0;
     if (begins && wanted.price == 0)
@@ -223,8 +222,8 @@ enum gm_status gm_broker_terms_tick(struct gm_broker *broker)
     else if (changes)
         GM_TRY(terms_change(broker, &wanted,
                             begins ? now_s : now_s + broker->config.notice_ms / 1000));
-    GM_TRY(terms_read(&broker->book.terms_next, &next));
-    return broker->book.terms_next.size_bytes != 0 && next.from_s <= now_s
+    GM_TRY(terms_read(&broker->ledger.book.terms_next, &next));
+    return broker->ledger.book.terms_next.size_bytes != 0 && next.from_s <= now_s
                ? terms_hold(broker, &next.terms)
                : GM_OK;
 }
@@ -273,13 +272,14 @@ enum gm_status gm_broker_assent(struct gm_broker *broker, const struct gm_msg_as
     if (said.from_s != 0 || !gm_terms_equal(&said.terms, &wanted))
         return gm_broker_refuse(broker, GM_STALE, "these are not the terms that are proposed");
     GM_TRY(assents_review(broker, &wanted));
-    for (size_t i = 0; i < broker->book.assent_count; i++) {
-        GM_TRY(terms_read(&broker->book.assents[i], &other));
+    for (size_t i = 0; i < broker->ledger.book.assent_count; i++) {
+        GM_TRY(terms_read(&broker->ledger.book.assents[i], &other));
         if (gm_key_public_equal(&other.broker, &said.broker))
             return gm_broker_ok(broker);
     }
-    GM_TRY(gm_broker_text_set(&broker->book.assents[broker->book.assent_count], assent->token));
-    broker->book.assent_count++;
-    broker->book.dirty = true;
+    GM_TRY(gm_broker_text_set(&broker->ledger.book.assents[broker->ledger.book.assent_count],
+                              assent->token));
+    broker->ledger.book.assent_count++;
+    broker->ledger.book.dirty = true;
     return gm_broker_ok(broker);
 }

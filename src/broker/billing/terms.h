@@ -1,7 +1,7 @@
 /* The broker's terms: the price, fee and rules under which it grants leases. Of a broker with a
    price the terms are signed, stand in the transparency log, and hold until others were announced
    for long enough, whatever the broker was started with. Its price may move by what is asked for
-   and offered. docs/reference/billing.md. Internal to this folder. */
+   and offered. docs/reference/billing.md. */
 #ifndef GM_BROKER_BILLING_TERMS_H
 #define GM_BROKER_BILLING_TERMS_H
 

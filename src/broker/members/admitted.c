@@ -4,7 +4,6 @@
 
 #include "broker/members/names.h"
 #include "broker/members/rules.h"
-#include "broker/schedule/requester.h"
 #include "broker/state/query.h"
 #include "broker/state/reply.h"
 #include "broker/state/table.h"

@@ -1,10 +1,10 @@
 #include "broker/members/expel.h"
 
-#include "broker/billing/record.h"
+#include "broker/jobs/job_end.h"
+#include "broker/jobs/lease.h"
 #include "broker/members/rules.h"
-#include "broker/schedule/job_end.h"
-#include "broker/schedule/lease.h"
 #include "broker/state/query.h"
+#include "broker/state/record.h"
 #include "broker/state/table.h"
 
 static enum gm_status parked_refuse(struct gm_broker *broker)

@@ -21,19 +21,19 @@ static struct gm_broker_invitation *find(const struct gm_broker *broker, const s
 {
     int found;
     const size_t at = gm_broker_invitation_place(broker, id, &found);
-    return found ? broker->invitations[at] : NULL;
+    return found ? broker->roster.invitations[at] : NULL;
 }
 
 static enum gm_status expired_drop(struct gm_broker *broker)
 {
-    for (size_t i = broker->invitation_count; i-- > 0;) {
-        struct gm_broker_invitation *invitation = broker->invitations[i];
+    for (size_t i = broker->roster.invitation_count; i-- > 0;) {
+        struct gm_broker_invitation *invitation = broker->roster.invitations[i];
         struct gm_entry_key key = {.kind = GM_ENTRY_INVITATION, .size_bytes = GM_HASH_SIZE};
         if (broker->event->now.unix_ms < invitation->expires_unix_ms + EXPIRED_KEPT_MS)
             continue;
         memcpy(key.bytes, invitation->id.bytes, GM_HASH_SIZE);
         GM_TRY(gm_broker_out_drop(broker->out, key));
-        gm_list_remove((void **)broker->invitations, &broker->invitation_count, i);
+        gm_list_remove((void **)broker->roster.invitations, &broker->roster.invitation_count, i);
         gm_mem_free(invitation);
     }
     return GM_OK;
@@ -80,9 +80,9 @@ static const struct gm_broker_invitation *named_find(const struct gm_broker *bro
         return find(broker, &id);
     }
     const bool is_id = gm_hex_decode(bytes, GM_INVITATION_ID_BYTES, text);
-    for (size_t i = 0; is_id && i < broker->invitation_count; i++) {
-        if (memcmp(broker->invitations[i]->id.bytes, bytes, GM_INVITATION_ID_BYTES) == 0)
-            return broker->invitations[i];
+    for (size_t i = 0; is_id && i < broker->roster.invitation_count; i++) {
+        if (memcmp(broker->roster.invitations[i]->id.bytes, bytes, GM_INVITATION_ID_BYTES) == 0)
+            return broker->roster.invitations[i];
     }
     return NULL;
 }

@@ -54,8 +54,9 @@ bool gm_broker_invitation_usable(const struct gm_broker *broker,
 
 bool gm_broker_group_exists(const struct gm_broker *broker, struct gm_bytes name)
 {
-    for (size_t i = 0; i < broker->member_count; i++) {
-        if (!broker->members[i]->removed && is_named(broker->members[i]->groups, name))
+    for (size_t i = 0; i < broker->roster.member_count; i++) {
+        if (!broker->roster.members[i]->removed &&
+            is_named(broker->roster.members[i]->groups, name))
             return true;
     }
     return false;
@@ -65,15 +66,15 @@ bool gm_broker_group_exists(const struct gm_broker *broker, struct gm_bytes name
 static bool name_used(const struct gm_broker *broker, struct gm_bytes name,
                       const struct gm_key_public *key, bool or_removed)
 {
-    for (size_t i = 0; i < broker->member_count; i++) {
-        const struct gm_broker_member *member = broker->members[i];
+    for (size_t i = 0; i < broker->roster.member_count; i++) {
+        const struct gm_broker_member *member = broker->roster.members[i];
         if ((or_removed || !member->removed) && is_named(member->name, name) &&
             (key == NULL || !gm_key_public_equal(key, &member->key)))
             return true;
     }
-    for (size_t i = 0; i < broker->invitation_count; i++) {
-        if (gm_broker_invitation_usable(broker, broker->invitations[i]) &&
-            is_named(broker->invitations[i]->name, name))
+    for (size_t i = 0; i < broker->roster.invitation_count; i++) {
+        if (gm_broker_invitation_usable(broker, broker->roster.invitations[i]) &&
+            is_named(broker->roster.invitations[i]->name, name))
             return true;
     }
     return false;
@@ -83,11 +84,11 @@ static bool name_used(const struct gm_broker *broker, struct gm_bytes name,
 static bool group_used(const struct gm_broker *broker, struct gm_bytes name, bool or_removed)
 {
     bool used = gm_broker_group_exists(broker, name);
-    for (size_t i = 0; or_removed && i < broker->member_count; i++)
-        used = used || is_named(broker->members[i]->groups, name);
-    for (size_t i = 0; i < broker->invitation_count; i++)
-        used = used || (gm_broker_invitation_usable(broker, broker->invitations[i]) &&
-                        is_named(broker->invitations[i]->groups, name));
+    for (size_t i = 0; or_removed && i < broker->roster.member_count; i++)
+        used = used || is_named(broker->roster.members[i]->groups, name);
+    for (size_t i = 0; i < broker->roster.invitation_count; i++)
+        used = used || (gm_broker_invitation_usable(broker, broker->roster.invitations[i]) &&
+                        is_named(broker->roster.invitations[i]->groups, name));
     return used;
 }
 
@@ -149,9 +150,9 @@ static void prefix_try(struct search *search, const struct gm_key_public *key)
 
 static void prefix_search(const struct gm_broker *broker, bool all, struct search *search)
 {
-    for (size_t i = 0; i < broker->member_count; i++) {
-        if (all || !broker->members[i]->removed)
-            prefix_try(search, &broker->members[i]->key);
+    for (size_t i = 0; i < broker->roster.member_count; i++) {
+        if (all || !broker->roster.members[i]->removed)
+            prefix_try(search, &broker->roster.members[i]->key);
     }
     for (size_t i = 0; i < broker->config.house_count; i++)
         prefix_try(search, &broker->config.house[i]);
@@ -168,8 +169,8 @@ static const struct gm_key_public *name_search(const struct gm_broker *broker, s
                                                bool all)
 {
     const struct gm_broker_member *last = NULL;
-    for (size_t i = 0; i < broker->member_count; i++) {
-        const struct gm_broker_member *member = broker->members[i];
+    for (size_t i = 0; i < broker->roster.member_count; i++) {
+        const struct gm_broker_member *member = broker->roster.members[i];
         if (!is_named(member->name, name))
             continue;
         if (!member->removed)

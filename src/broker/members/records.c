@@ -3,10 +3,10 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "broker/billing/record.h"
 #include "broker/members/expel.h"
-#include "broker/partitions.h"
 #include "broker/state/list.h"
+#include "broker/state/mail.h"
+#include "broker/state/record.h"
 #include "trust/schema.h"
 
 /* All three kinds are stored as {0: version, 1: name, 2: groups, 3: [numbers]}. The version comes
@@ -92,21 +92,21 @@ static int compare_invitation(const void *id, const void *element)
 size_t gm_broker_invitation_place(const struct gm_broker *broker, const struct gm_hash *id,
                                   int *found)
 {
-    return gm_list_find((void *const *)broker->invitations, broker->invitation_count, id->bytes,
-                        compare_invitation, found);
+    return gm_list_find((void *const *)broker->roster.invitations, broker->roster.invitation_count,
+                        id->bytes, compare_invitation, found);
 }
 
 static enum gm_status member_set(struct gm_broker *broker, const struct gm_broker_member *member)
 {
     int found;
     const size_t at = gm_broker_member_place(broker, &member->key, &found);
-    struct gm_broker_member *own = found ? broker->members[at] : gm_mem_new(1, sizeof *own);
+    struct gm_broker_member *own = found ? broker->roster.members[at] : gm_mem_new(1, sizeof *own);
     if (own == NULL)
         return GM_NO_MEMORY;
     *own = *member;
     return found ? GM_OK
-                 : gm_list_insert((void ***)&broker->members, &broker->member_count,
-                                  &broker->member_capacity, at, own);
+                 : gm_list_insert((void ***)&broker->roster.members, &broker->roster.member_count,
+                                  &broker->roster.member_capacity, at, own);
 }
 
 static enum gm_status invitation_set(struct gm_broker *broker,
@@ -114,23 +114,25 @@ static enum gm_status invitation_set(struct gm_broker *broker,
 {
     int found;
     const size_t at = gm_broker_invitation_place(broker, &invitation->id, &found);
-    struct gm_broker_invitation *own = found ? broker->invitations[at] : gm_mem_new(1, sizeof *own);
+    struct gm_broker_invitation *own =
+        found ? broker->roster.invitations[at] : gm_mem_new(1, sizeof *own);
     if (own == NULL)
         return GM_NO_MEMORY;
     *own = *invitation;
     return found ? GM_OK
-                 : gm_list_insert((void ***)&broker->invitations, &broker->invitation_count,
-                                  &broker->invitation_capacity, at, own);
+                 : gm_list_insert((void ***)&broker->roster.invitations,
+                                  &broker->roster.invitation_count,
+                                  &broker->roster.invitation_capacity, at, own);
 }
 
 void gm_broker_members_free(struct gm_broker *broker)
 {
-    for (size_t i = 0; i < broker->member_count; i++)
-        gm_mem_free(broker->members[i]);
-    for (size_t i = 0; i < broker->invitation_count; i++)
-        gm_mem_free(broker->invitations[i]);
-    gm_mem_free((void *)broker->members);
-    gm_mem_free((void *)broker->invitations);
+    for (size_t i = 0; i < broker->roster.member_count; i++)
+        gm_mem_free(broker->roster.members[i]);
+    for (size_t i = 0; i < broker->roster.invitation_count; i++)
+        gm_mem_free(broker->roster.invitations[i]);
+    gm_mem_free((void *)broker->roster.members);
+    gm_mem_free((void *)broker->roster.invitations);
 }
 
 /* ---- storing ---- */
@@ -138,9 +140,9 @@ void gm_broker_members_free(struct gm_broker *broker)
 uint64_t gm_broker_members_version(struct gm_broker *broker)
 {
     const uint64_t now_ms = broker->event->now.unix_ms;
-    broker->members_version =
-        now_ms > broker->members_version ? now_ms : broker->members_version + 1;
-    return broker->members_version;
+    broker->roster.members_version =
+        now_ms > broker->roster.members_version ? now_ms : broker->roster.members_version + 1;
+    return broker->roster.members_version;
 }
 
 enum gm_status gm_broker_member_store(struct gm_broker *broker,
@@ -163,25 +165,28 @@ enum gm_status gm_broker_invitation_store(struct gm_broker *broker,
 
 enum gm_status gm_broker_members_begin(struct gm_broker *broker)
 {
-    struct gm_broker_stored_access *access = &broker->access;
+    struct gm_broker_stored_access *access = &broker->roster.access;
     const uint32_t desks = broker->config.desk == 1 ? broker->config.desks : 0;
-    const bool grown = desks > access->desks && (broker->member_count > 0 || broker->closed);
-    if (!grown && access->closed == broker->closed)
+    const bool grown =
+        desks > access->desks && (broker->roster.member_count > 0 || broker->roster.closed);
+    if (!grown && access->closed == broker->roster.closed)
         return GM_OK;
-    for (size_t i = 0; grown && i < broker->member_count; i++)
-        GM_TRY(record_publish(broker, member_record(broker->members[i])));
-    *access =
-        (struct gm_broker_stored_access){gm_broker_members_version(broker), broker->closed, desks};
+    for (size_t i = 0; grown && i < broker->roster.member_count; i++)
+        GM_TRY(record_publish(broker, member_record(broker->roster.members[i])));
+    *access = (struct gm_broker_stored_access){gm_broker_members_version(broker),
+                                               broker->roster.closed, desks};
     return record_publish(broker, access_record(access));
 }
 
 enum gm_status gm_broker_members_snapshot(const struct gm_broker *broker, struct gm_broker_out *out)
 {
-    for (size_t i = 0; i < broker->member_count; i++)
-        GM_TRY(record_put(out, member_record(broker->members[i])));
-    for (size_t i = 0; i < broker->invitation_count; i++)
-        GM_TRY(record_put(out, invitation_record(broker->invitations[i])));
-    return broker->access.version == 0 ? GM_OK : record_put(out, access_record(&broker->access));
+    for (size_t i = 0; i < broker->roster.member_count; i++)
+        GM_TRY(record_put(out, member_record(broker->roster.members[i])));
+    for (size_t i = 0; i < broker->roster.invitation_count; i++)
+        GM_TRY(record_put(out, invitation_record(broker->roster.invitations[i])));
+    return broker->roster.access.version == 0
+               ? GM_OK
+               : record_put(out, access_record(&broker->roster.access));
 }
 
 /* ---- loading ---- */
@@ -233,14 +238,14 @@ enum gm_status gm_broker_members_load(struct gm_broker *broker, const struct gm_
         return gm_error_set(r->err, GM_INVALID, "entry of kind %d: key of %u bytes", (int)key->kind,
                             (unsigned)key->size_bytes);
     GM_TRY(gm_schema_pairs_read(record_fields, &record, r));
-    if (record.version > broker->members_version)
-        broker->members_version = record.version;
+    if (record.version > broker->roster.members_version)
+        broker->roster.members_version = record.version;
     if (key->kind != GM_ENTRY_ACCESS)
         return (key->kind == GM_ENTRY_MEMBER ? member_load : invitation_load)(broker, &record);
-    broker->access =
+    broker->roster.access =
         (struct gm_broker_stored_access){record.version, record.numbers[0] != 0, record.numbers[1]};
     if (broker->wanted.access == GM_ACCESS_KEEP)
-        broker->closed = broker->access.closed;
+        broker->roster.closed = broker->roster.access.closed;
     return GM_OK;
 }
 

@@ -6,7 +6,7 @@
 #include "base/json_write.h"
 #include "broker/members/names.h"
 #include "broker/members/records.h"
-#include "broker/partitions.h"
+#include "broker/state/mail.h"
 #include "broker/state/table.h"
 
 enum { ROW_BYTES_MAX = 4096, PARTITIONS_RETRY_MS = 500 };
@@ -25,7 +25,7 @@ static void names_write(struct gm_buf *out, const char *field, const char *names
 
 static void member_write(const struct gm_broker *broker, size_t at, struct gm_buf *out)
 {
-    const struct gm_broker_member *member = broker->members[at];
+    const struct gm_broker_member *member = broker->roster.members[at];
     const struct gm_broker_worker *worker = gm_broker_worker_find(broker, &member->key);
     gm_json_write_hex(out, "key", member->key.bytes, GM_KEY_SIZE);
     gm_json_write_text(out, "name", member->name);
@@ -45,7 +45,7 @@ static void member_write(const struct gm_broker *broker, size_t at, struct gm_bu
 
 static void invitation_write(const struct gm_broker *broker, size_t at, struct gm_buf *out)
 {
-    const struct gm_broker_invitation *invitation = broker->invitations[at];
+    const struct gm_broker_invitation *invitation = broker->roster.invitations[at];
     gm_json_write_hex(out, "id", invitation->id.bytes, GM_INVITATION_ID_BYTES);
     gm_json_write_text(out, "name", invitation->name);
     gm_json_write_text(out, "state",
@@ -64,7 +64,7 @@ static void invitation_write(const struct gm_broker *broker, size_t at, struct g
 static enum gm_status listing_reply(struct gm_broker *broker, bool members,
                                     const uint8_t first[static GM_KEY_BYTES], bool all)
 {
-    struct gm_message reply = {.type = GM_MESSAGE_LISTING, .listing.closed = broker->closed};
+    struct gm_message reply = {.type = GM_MESSAGE_LISTING, .listing.closed = broker->roster.closed};
     struct gm_key_public key;
     struct gm_hash id;
     struct gm_buf rows;
@@ -73,7 +73,7 @@ static enum gm_status listing_reply(struct gm_broker *broker, bool members,
     memcpy(id.bytes, first, GM_KEY_BYTES);
     size_t at = members ? gm_broker_member_place(broker, &key, &found)
                         : gm_broker_invitation_place(broker, &id, &found);
-    const size_t count = members ? broker->member_count : broker->invitation_count;
+    const size_t count = members ? broker->roster.member_count : broker->roster.invitation_count;
     const size_t end = all ? count : at + (found != 0);
     gm_buf_init(&rows, GM_LISTING_BYTES_MAX);
     gm_json_write_open(&rows, NULL, '[');
@@ -85,7 +85,8 @@ static enum gm_status listing_reply(struct gm_broker *broker, bool members,
     gm_json_write_close(&rows, ']');
     if (at < end)
         memcpy(reply.listing.next,
-               members ? broker->members[at]->key.bytes : broker->invitations[at]->id.bytes,
+               members ? broker->roster.members[at]->key.bytes
+                       : broker->roster.invitations[at]->id.bytes,
                GM_KEY_BYTES);
     enum gm_status status = rows.status;
     if (status == GM_OK)

@@ -119,7 +119,7 @@ static unsigned classes_of(const struct gm_broker *broker, const struct gm_key_p
         ANYONE | (record != NULL ? KNOWN : 0) | (signs_terms(&broker->wanted, key) ? SIGNER : 0);
     if (record != NULL && record->banned)
         return classes;
-    if (!broker->closed || gm_broker_is_house(broker, key))
+    if (!broker->roster.closed || gm_broker_is_house(broker, key))
         return classes | MEMBER;
     const unsigned owner = has_jobs(broker, key) ? OWNER : 0;
     if (record == NULL)
@@ -140,7 +140,7 @@ bool gm_broker_serves(const struct gm_broker *broker, const struct gm_key_public
 
 bool gm_broker_is_closed(const struct gm_broker *broker)
 {
-    return broker->closed;
+    return broker->roster.closed;
 }
 
 bool gm_broker_is_expelled(const struct gm_broker *broker, const struct gm_key_public *key)

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/json_write.h"
-#include "broker/schedule/loss_curve.h"
+#include "broker/jobs/loss_curve.h"
 
 struct point {
     uint64_t step;

@@ -1,5 +1,4 @@
-/* Explanations of why a job waits, a lease was not paid or a worker is idle. Internal to this
-   folder. */
+/* Explanations of why a job waits, a lease was not paid or a worker is idle. */
 #ifndef GM_BROKER_REPORT_EXPLAIN_H
 #define GM_BROKER_REPORT_EXPLAIN_H
 

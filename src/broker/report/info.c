@@ -1,37 +1,22 @@
+#include "broker/report/info.h"
+
 #include <stdio.h>
 #include <string.h>
 
 #include "base/text.h"
 #include "broker/billing/budget.h"
 #include "broker/billing/ledger.h"
-#include "broker/schedule/checkpoints.h"
-#include "broker/schedule/job.h"
-#include "broker/schedule/loss_curve.h"
-#include "broker/schedule/requester.h"
+#include "broker/jobs/checkpoints.h"
+#include "broker/jobs/loss_curve.h"
+#include "broker/jobs/recheck.h"
+#include "broker/report/operator.h"
+#include "broker/report/standing.h"
 #include "broker/state/doubt.h"
 #include "broker/state/query.h"
 #include "broker/state/reply.h"
 #include "broker/state/table.h"
-#include "broker/verify/recheck.h"
 
 enum { BANNED_SHOWN_MAX = 256 };
-
-bool gm_broker_job_visible(const struct gm_broker *broker, const struct gm_broker_job *job,
-                           const struct gm_key_public *key)
-{
-    return gm_key_public_equal(&job->owner, key) || gm_broker_is_house(broker, key) ||
-           gm_key_public_equal(&broker->config.key->public_key, key);
-}
-
-const struct gm_broker_job *gm_broker_job_seen(const struct gm_broker *broker,
-                                               const uint8_t bytes[static GM_ID_BYTES])
-{
-    struct gm_broker_id id = gm_broker_id_of(bytes);
-    const struct gm_broker_job *job = gm_broker_job_find(broker, &id);
-    if (job == NULL || !gm_broker_job_visible(broker, job, &broker->event->peer))
-        return NULL;
-    return job;
-}
 
 static enum gm_status text_copy(struct gm_broker *broker, const char *text, struct gm_bytes *out)
 {
@@ -64,10 +49,10 @@ enum gm_status gm_broker_job_ask(struct gm_broker *broker, const struct gm_msg_j
         .state = gm_broker_job_shown_state(job),
         .step = gm_broker_job_progress(job),
         .step_count = job->loaded ? job->recipe.step_count : 0,
-        .loss_first = job->loss_first,
+        .loss_first = job->losses.first,
         .loss_last = gm_broker_loss_newest(job),
         .loss_validation = gm_broker_loss_curve_validation(job),
-        .tokens_per_s = job->state == GM_JOB_RUNNING ? job->tokens_per_s : 0,
+        .tokens_per_s = job->state == GM_JOB_RUNNING ? job->timing.tokens_per_s : 0,
         .workers = gm_broker_workers_heard(broker, now),
         .reissued = job->reissued,
         .rejected = job->rejected,

@@ -5,9 +5,10 @@
 #include <string.h>
 
 #include "broker/billing/terms.h"
-#include "broker/report/alarm.h"
 #include "broker/report/overview.h"
 #include "broker/report/tables.h"
+#include "broker/state/alarm.h"
+#include "broker/state/devices.h"
 #include "broker/state/doubt.h"
 #include "broker/state/table.h"
 
@@ -52,8 +53,8 @@ static void keys_count(const struct gm_broker *broker, struct gm_broker_census *
 {
     for (size_t i = 0; i < broker->worker_count; i++)
         census->banned += broker->workers[i]->banned;
-    for (size_t i = 0; i < broker->member_count; i++) {
-        const struct gm_broker_member *member = broker->members[i];
+    for (size_t i = 0; i < broker->roster.member_count; i++) {
+        const struct gm_broker_member *member = broker->roster.members[i];
         const struct gm_broker_worker *worker = gm_broker_worker_find(broker, &member->key);
         if (member->removed)
             continue;
@@ -156,8 +157,8 @@ static void ledger_put(const struct gm_broker *broker, struct gm_buf *out)
     static const char *const names[GM_ACCOUNT_KINDS] = {"outside", "free",   "held",  "jobs",
                                                         "house",   "chains", "bonds", "burnt"};
     int64_t sums[GM_ACCOUNT_KINDS] = {0};
-    for (size_t i = 0; i < broker->account_count; i++)
-        sums[broker->accounts[i]->row.account.bytes[0]] += broker->accounts[i]->nano;
+    for (size_t i = 0; i < broker->ledger.account_count; i++)
+        sums[broker->ledger.accounts[i]->row.account.bytes[0]] += broker->ledger.accounts[i]->nano;
     family(out, "gradmill_ledger_credits", "gauge", "Balance by kind of account; the sum is 0.");
     for (int i = 0; i < GM_ACCOUNT_KINDS; i++)
         line(out, "gradmill_ledger_credits{account=\"%s\"} %.9f\n", names[i],
@@ -210,7 +211,7 @@ void gm_broker_metrics(const struct gm_broker *broker, struct gm_broker_time now
            "Price of a TFLOPS-hour, in the operator's currency.",
            (double)gm_broker_price(broker) / 1e9);
     figure(out, "gradmill_log_entries_total", "counter", "Entries in the ledger.",
-           (double)broker->book.next);
+           (double)broker->ledger.book.next);
     gm_broker_uploads_metrics(&broker->uploads, out);
     ledger_put(broker, out);
     alarms_put(broker, out);

@@ -1,11 +1,12 @@
 /* The devices that are here, for whoever wants to rent them. */
+#include "broker/report/offers.h"
+
 #include <string.h>
 
 #include "broker/report/tables.h"
-#include "broker/schedule/requester.h"
+#include "broker/state/devices.h"
 #include "broker/state/proven.h"
 #include "broker/state/query.h"
-#include "broker/state/reply.h"
 #include "broker/state/table.h"
 
 /* By key, then by slot. */
@@ -21,7 +22,7 @@ static bool is_offered(const struct gm_broker *broker, const struct gm_broker_pe
     const struct gm_broker_worker *worker = gm_broker_worker_find(broker, &peer->key);
     const struct gm_broker_member *member = gm_broker_member_record(broker, &peer->key);
     return !peer->house && (worker == NULL || !worker->banned) &&
-           (member == NULL || (!member->banned && !(member->removed && broker->closed)));
+           (member == NULL || (!member->banned && !(member->removed && broker->roster.closed)));
 }
 
 /* A device that has been busy since before a restart has only sent heartbeats. */

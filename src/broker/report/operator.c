@@ -1,7 +1,8 @@
 /* What the broker's own key is told of the workers that it deals with. */
+#include "broker/report/operator.h"
+
 #include <string.h>
 
-#include "broker/schedule/requester.h"
 #include "broker/state/query.h"
 #include "broker/state/table.h"
 

@@ -4,12 +4,13 @@
 
 #include "base/json_write.h"
 #include "base/text.h"
-#include "broker/billing/ledger.h"
 #include "broker/billing/terms.h"
-#include "broker/report/alarm.h"
+#include "broker/report/curve.h"
+#include "broker/report/listing.h"
+#include "broker/report/standing.h"
 #include "broker/report/tables.h"
-#include "broker/schedule/requester.h"
-#include "broker/state/doubt.h"
+#include "broker/state/alarm.h"
+#include "broker/state/devices.h"
 #include "broker/state/table.h"
 
 enum { OVERVIEW_BUCKETS = 59, OVERVIEW_JOBS = 200, CHART_BUCKETS = 600 };
@@ -42,7 +43,7 @@ static void job_put(const struct gm_broker *broker, const struct gm_broker_job *
 static void curves_put(const struct gm_broker_job *job, struct gm_curve_range range, size_t buckets,
                        bool newest_first, struct gm_buf *out)
 {
-    const struct gm_bytes points = gm_buf_view(&job->curve);
+    const struct gm_bytes points = gm_buf_view(&job->losses.curve);
     const uint64_t end = (uint64_t)gm_broker_job_progress(job) + 1;
     const struct gm_curve_choice choice = {
         {range.first, range.end < end ? range.end : end}, buckets, newest_first};
@@ -92,9 +93,10 @@ static void ledger_put(const struct gm_broker *broker, struct gm_buf *out)
     static const char *const names[GM_ACCOUNT_KINDS] = {"issued", "free",   "held",  "jobs",
                                                         "house",  "chains", "bonds", "burnt"};
     uint64_t sums[GM_ACCOUNT_KINDS] = {0};
-    for (size_t i = 0; i < broker->account_count; i++) {
-        const int64_t nano = broker->accounts[i]->nano;
-        sums[broker->accounts[i]->row.account.bytes[0]] += (uint64_t)(nano < 0 ? -nano : nano);
+    for (size_t i = 0; i < broker->ledger.account_count; i++) {
+        const int64_t nano = broker->ledger.accounts[i]->nano;
+        sums[broker->ledger.accounts[i]->row.account.bytes[0]] +=
+            (uint64_t)(nano < 0 ? -nano : nano);
     }
     gm_json_write_open(out, "ledger", '{');
     for (int i = 0; i < GM_ACCOUNT_KINDS; i++)
@@ -130,7 +132,7 @@ static void market_put(const struct gm_broker *broker, struct gm_broker_time now
     gm_json_write_open(out, NULL, '{');
     gm_json_write_u64(out, "unix_ms", now.unix_ms);
     gm_json_write_text(out, "paused", broker->paused);
-    gm_json_write_bool(out, "closed", broker->closed);
+    gm_json_write_bool(out, "closed", broker->roster.closed);
     credits_put(out, "price", gm_broker_price(broker));
     gm_json_write_text(out, "currency", broker->config.currency);
     ledger_put(broker, out);

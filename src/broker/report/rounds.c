@@ -6,8 +6,7 @@
 
 #include "base/text.h"
 #include "broker/billing/budget.h"
-#include "broker/segment/choice.h"
-#include "broker/segment/replay.h"
+#include "broker/state/disputes.h"
 #include "broker/state/query.h"
 #include "rules/fit.h"
 

@@ -3,9 +3,9 @@
 #include <stdio.h>
 
 #include "base/text.h"
-#include "broker/schedule/job.h"
-#include "broker/segment/choice.h"
-#include "broker/segment/replay.h"
+#include "broker/devices/choice.h"
+#include "broker/jobs/job.h"
+#include "broker/state/disputes.h"
 #include "job/best.h"
 
 static const char *stage_of(const struct gm_broker_job *job,

@@ -1,22 +1,23 @@
 /* How a running job stands: who is there, what it waits for. */
+#include "broker/report/standing.h"
+
 #include <stdio.h>
 #include <string.h>
 
+#include "base/money.h"
 #include "base/text.h"
 #include "broker/billing/budget.h"
+#include "broker/devices/fit.h"
+#include "broker/devices/sites.h"
+#include "broker/jobs/job.h"
+#include "broker/jobs/loss_curve.h"
+#include "broker/jobs/recheck.h"
 #include "broker/report/rounds.h"
 #include "broker/report/segments.h"
-#include "broker/restore.h"
-#include "broker/schedule/fit.h"
-#include "broker/schedule/job.h"
-#include "broker/schedule/loss_curve.h"
 #include "broker/schedule/missing.h"
-#include "broker/schedule/requester.h"
-#include "broker/schedule/sites.h"
 #include "broker/state/doubt.h"
 #include "broker/state/query.h"
 #include "broker/state/table.h"
-#include "broker/verify/recheck.h"
 #include "job/best.h"
 #include "message/reasons.h"
 
@@ -367,6 +368,36 @@ static void setback_append(const struct gm_broker_job *job, char out[static GM_W
         snprintf(out + length, GM_WIRE_TEXT_MAX - length, "; %s", gm_broker_setback_why(job));
 }
 
+/* Appends to a job's status what a restore has cost it, if anything. */
+static void restore_tell(const struct gm_broker_job *job, const char *currency,
+                         char text[static GM_WIRE_TEXT_MAX])
+{
+    const char *amount = GM_MONEY(job->restore.lost_nano, currency);
+    size_t length = strlen(text);
+    if (job->restore.lost_nano == 0)
+        return;
+    const bool ended = gm_broker_job_shown_state(job) != GM_JOB_RUNNING;
+    if (ended && job->restore.step >= job->recipe.step_count)
+        (void)snprintf(text + length, GM_WIRE_TEXT_MAX - length,
+                       "; the broker was restored from a backup: work on the finished job, worth "
+                       "%s, was lost and is refunded by the operator",
+                       amount);
+    else
+        (void)snprintf(text + length, GM_WIRE_TEXT_MAX - length,
+                       "; the broker was restored from a backup: work after %s %llu, worth %s"
+                       ", is %s by the operator",
+                       gm_broker_step_word(job), (unsigned long long)job->restore.step, amount,
+                       job->state == GM_JOB_CANCELLED ? "refunded" : "recomputed and paid");
+    length = strlen(text);
+    if (job->restore.owed_nano != 0)
+        (void)snprintf(text + length, GM_WIRE_TEXT_MAX - length, ", who still owes %s",
+                       GM_MONEY(job->restore.owed_nano, currency));
+    length = strlen(text);
+    if (ended && gm_broker_job_doubtful(job) && !gm_broker_job_rechecking(job))
+        (void)snprintf(text + length, GM_WIRE_TEXT_MAX - length,
+                       "; a recheck since that backup has to be run again");
+}
+
 uint64_t gm_broker_job_text(const struct gm_broker *broker, const struct gm_broker_job *job,
                             uint64_t mono_ms, char out[static GM_WIRE_TEXT_MAX])
 {
@@ -374,7 +405,7 @@ uint64_t gm_broker_job_text(const struct gm_broker *broker, const struct gm_brok
     reasons |= gm_reason_bit(gm_broker_recheck_tell(broker, job, out));
     evaluation_append(job, out);
     empty_rounds_append(job, out);
-    gm_broker_restore_tell(job, broker->config.currency, out);
+    restore_tell(job, broker->config.currency, out);
     setback_append(job, out);
     const char *more = "";
     if (job->loaded && job->recipe.profile == GM_PROFILE_PRIVATE)

@@ -2,13 +2,13 @@
 
 #include <string.h>
 
+#include "broker/devices/choice.h"
+#include "broker/devices/rate.h"
+#include "broker/devices/uplink.h"
 #include "broker/members/admitted.h"
-#include "broker/schedule/lease.h"
-#include "broker/schedule/uplink.h"
 #include "broker/state/query.h"
 #include "broker/state/reply.h"
 #include "broker/state/table.h"
-#include "broker/state/trust.h"
 
 /* As the choice between shards and segments counts it. */
 static uint64_t up_bytes_per_s(const struct gm_broker *broker, const struct gm_broker_peer *peer,

@@ -6,8 +6,10 @@
 
 #include "base/mem.h"
 #include "broker/billing/budget.h"
-#include "broker/schedule/lease.h"
-#include "broker/schedule/loss_curve.h"
+#include "broker/devices/rate.h"
+#include "broker/jobs/loss_curve.h"
+#include "broker/report/listing.h"
+#include "broker/state/devices.h"
 #include "broker/state/doubt.h"
 #include "broker/state/escrow.h"
 #include "broker/state/query.h"
@@ -40,12 +42,12 @@ static double loss_from(uint32_t bits)
 static uint64_t seconds_left(const struct gm_broker_job *job)
 {
     const struct gm_recipe *recipe = &job->recipe;
-    if (!job->loaded || job->state != GM_JOB_RUNNING || job->tokens_per_s == 0)
+    if (!job->loaded || job->state != GM_JOB_RUNNING || job->timing.tokens_per_s == 0)
         return 0;
     const uint64_t tokens = (uint64_t)recipe->samples_per_step * recipe->tokens_per_sample;
     return tokens *
            (recipe->step_count - gm_broker_job_progress(job) + gm_broker_recheck_steps(job)) /
-           job->tokens_per_s;
+           job->timing.tokens_per_s;
 }
 
 void gm_broker_job_row(const struct gm_broker *broker, const struct gm_broker_job *job,
@@ -72,7 +74,7 @@ void gm_broker_job_row(const struct gm_broker *broker, const struct gm_broker_jo
     gm_row_real(row, "progress", steps > 0 ? (double)step / steps : 0);
     gm_row_real(row, "loss", loss_from(gm_broker_loss_newest(job)));
     gm_row_real(row, "loss_validation", loss_from(gm_broker_loss_curve_validation(job)));
-    gm_row_count(row, "tokens_per_s", job->state == GM_JOB_RUNNING ? job->tokens_per_s : 0);
+    gm_row_count(row, "tokens_per_s", job->state == GM_JOB_RUNNING ? job->timing.tokens_per_s : 0);
     gm_row_count(row, "seconds_left", seconds_left(job));
     gm_row_count(row, "reissued", job->reissued);
     gm_row_count(row, "rejected", job->rejected);
@@ -271,7 +273,8 @@ static bool buyer_get(const void *ctx, size_t at, struct gm_row *row)
 static bool member_get(const void *ctx, size_t at, struct gm_row *row)
 {
     static const char *const roles[] = {"", "worker", "buyer", "worker, buyer"};
-    const struct gm_broker_member *member = ((const struct source *)ctx)->broker->members[at];
+    const struct gm_broker_member *member =
+        ((const struct source *)ctx)->broker->roster.members[at];
     gm_row_begin(row, member->banned ? "banned" : "active", member->joined_unix_ms);
     gm_row_id(row, "key", member->key.bytes, GM_KEY_SIZE);
     gm_row_text(row, "name", member->name);
@@ -312,7 +315,7 @@ enum gm_status gm_broker_table_write(const struct gm_broker *broker, uint64_t mo
     else if (strcmp(name, "workers") == 0)
         listing = (struct gm_listing){gm_broker_worker_places(broker), worker_get, &source};
     else if (strcmp(name, "members") == 0)
-        listing = (struct gm_listing){broker->member_count, member_get, &source};
+        listing = (struct gm_listing){broker->roster.member_count, member_get, &source};
     else
         return GM_NOT_FOUND;
     return gm_listing_write(&listing, query, out);

@@ -1,41 +1,25 @@
+#include "broker/schedule/ask.h"
+
 #include <string.h>
 
-#include "broker/partitions.h"
-#include "broker/schedule/fit.h"
-#include "broker/schedule/job.h"
-#include "broker/schedule/lease.h"
+#include "broker/devices/choice.h"
+#include "broker/devices/fit.h"
+#include "broker/jobs/lease.h"
+#include "broker/jobs/segment_end.h"
+#include "broker/jobs/share.h"
+#include "broker/schedule/grant.h"
+#include "broker/schedule/partition_work.h"
+#include "broker/schedule/pick.h"
 #include "broker/schedule/reserve.h"
-#include "broker/schedule/share.h"
-#include "broker/segment/choice.h"
 #include "broker/segment/plan.h"
-#include "broker/segment/settle.h"
 #include "broker/state/list.h"
 #include "broker/state/query.h"
 #include "broker/state/table.h"
 #include "broker/verify/prove_again.h"
-#include "broker/verify/unanswered.h"
 
 enum { RETRY_MS = 2000 };
 
 _Static_assert(GM_OPERATIONS_BYTES == sizeof(struct gm_op_set), "messages hold a whole set");
-
-static enum gm_status none_reply(struct gm_broker *broker, uint64_t handle, uint64_t retry_ms,
-                                 const char *reason, uint32_t desk, bool hello)
-{
-    struct gm_message reply = {.type = GM_MESSAGE_LEASE_NONE};
-    reply.lease_none.retry_ms = retry_ms;
-    reply.lease_none.desk = desk;
-    reply.lease_none.hello = hello;
-    struct gm_bytes text = {(const uint8_t *)reason, strlen(reason)};
-    GM_TRY(gm_broker_out_copy(broker->out, text, &reply.lease_none.reason));
-    return gm_broker_out_reply(broker->out, handle, &reply);
-}
-
-enum gm_status gm_broker_none_reply(struct gm_broker *broker, uint64_t handle, uint64_t retry_ms,
-                                    const char *reason)
-{
-    return none_reply(broker, handle, retry_ms, reason, 0, false);
-}
 
 /* Those included whose result waits for the house's. */
 static size_t leases_held(const struct gm_broker *broker, const struct gm_broker_parked *request)
@@ -49,18 +33,6 @@ static size_t leases_held(const struct gm_broker *broker, const struct gm_broker
             held++;
     }
     return held;
-}
-
-/* A request that was answered before: with the same lease, if that can still be worked on. */
-enum gm_status gm_broker_repeated_reply(struct gm_broker *broker,
-                                        const struct gm_broker_lease *lease)
-{
-    uint64_t handle = broker->event->handle;
-    if (gm_broker_lease_open(lease) &&
-        gm_broker_lease_left_ms(broker, lease, broker->event->now.mono_ms) > 0)
-        return gm_broker_lease_reply(broker, lease, handle);
-    return gm_broker_none_reply(broker, handle, 0,
-                                "the lease of this request has ended: ask for a new one");
 }
 
 static const char *const held_enough =
@@ -85,17 +57,9 @@ static enum gm_status idle_reply(struct gm_broker *broker, const struct gm_broke
        desks answers for any. */
     const uint32_t here = broker->config.desk > 0 ? broker->config.desk : 1;
     gm_broker_idle_text(broker, request, text);
-    return none_reply(broker, request->handle, retry_ms, text,
-                      gm_broker_needs_hello(broker, request) ? here : 0,
-                      !gm_broker_greeted(broker, &request->key, request->slot));
-}
-
-/* A retry replaces the request that waits, whose peer listens no more. */
-static void parked_remove(struct gm_broker *broker, size_t at)
-{
-    memmove(broker->parked + at, broker->parked + at + 1,
-            (broker->parked_count - at - 1) * sizeof *broker->parked);
-    broker->parked_count--;
+    return gm_broker_none_send(broker, request->handle, retry_ms, text,
+                               gm_broker_needs_hello(broker, request) ? here : 0,
+                               !gm_broker_greeted(broker, &request->key, request->slot));
 }
 
 /* 2 for a trusted worker, 1 for a key with verified work, 0 for one that anybody can make. */
@@ -123,7 +87,7 @@ static enum gm_status park(struct gm_broker *broker, const struct gm_broker_park
         if (end == 0)
             return crowded_reply(broker, request->handle);
         GM_TRY(crowded_reply(broker, broker->parked[end - 1].handle));
-        parked_remove(broker, end - 1);
+        gm_broker_parked_remove(broker, end - 1);
     }
     GM_TRY(GM_LIST_ROOM(broker->parked, broker->parked_count, broker->parked_capacity));
     broker->parked[broker->parked_count++] = *request;
@@ -216,7 +180,7 @@ enum gm_status gm_broker_lease_ask(struct gm_broker *broker, const struct gm_msg
         const uint64_t handle = broker->parked[i].handle;
         if (!gm_broker_id_equal(&broker->parked[i].lease, &request.lease))
             continue;
-        parked_remove(broker, i);
+        gm_broker_parked_remove(broker, i);
         GM_TRY(gm_broker_none_reply(broker, handle, 0, "the request was repeated"));
     }
     GM_TRY(segment_forget(broker, &request));
@@ -293,7 +257,7 @@ static enum gm_status parked_try(struct gm_broker *broker, struct gm_broker_park
         return gm_broker_none_reply(broker, request->handle, RETRY_MS, why);
     const uint32_t desk = gm_broker_partition_with_work(broker, request);
     if (desk != 0)
-        return none_reply(broker, request->handle, 0, "", desk, false);
+        return gm_broker_none_send(broker, request->handle, 0, "", desk, false);
     if (broker->event->now.mono_ms >= request->until_mono_ms)
         return idle_reply(broker, request, 0);
     *served = false;
@@ -325,20 +289,12 @@ enum gm_status gm_broker_parked_serve(struct gm_broker *broker)
                     waits->hold = request.hold;
             }
             if (served)
-                parked_remove(broker, i);
+                gm_broker_parked_remove(broker, i);
             else
                 i++;
         }
     }
     return GM_OK;
-}
-
-void gm_broker_parked_gone(struct gm_broker *broker, uint64_t handle)
-{
-    for (size_t i = broker->parked_count; i-- > 0;) {
-        if (broker->parked[i].handle == handle)
-            parked_remove(broker, i);
-    }
 }
 
 uint64_t gm_broker_wait_ms(const struct gm_broker *broker, uint64_t mono_ms)

@@ -6,15 +6,18 @@
 #include "broker/billing/bond.h"
 #include "broker/billing/budget.h"
 #include "broker/billing/settle.h"
-#include "broker/schedule/job_end.h"
-#include "broker/schedule/lease.h"
+#include "broker/jobs/access.h"
+#include "broker/jobs/ban.h"
+#include "broker/jobs/job.h"
+#include "broker/jobs/job_end.h"
+#include "broker/jobs/job_open.h"
+#include "broker/jobs/kept_results.h"
+#include "broker/jobs/lease.h"
+#include "broker/jobs/unanswered.h"
 #include "broker/state/doubt.h"
 #include "broker/state/provenance.h"
 #include "broker/state/query.h"
 #include "broker/state/table.h"
-#include "broker/verify/kept_results.h"
-#include "broker/verify/result.h"
-#include "broker/verify/unanswered.h"
 #include "message/reasons.h"
 
 enum {
@@ -236,7 +239,7 @@ enum gm_status gm_broker_missing_begin(struct gm_broker *broker)
 static enum gm_status job_catch_up(struct gm_broker *broker, struct gm_broker_job *job)
 {
     gm_broker_job_visit(job);
-    job->archive_stale = true;
+    job->listing.archive_stale = true;
     broker->out->sweep = true;
     if (job->state == GM_JOB_RUNNING)
         GM_TRY(gm_broker_job_fill(job));

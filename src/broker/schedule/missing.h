@@ -4,7 +4,7 @@
 #ifndef GM_BROKER_SCHEDULE_MISSING_H
 #define GM_BROKER_SCHEDULE_MISSING_H
 
-#include "broker/schedule/job.h"
+#include "broker/state/state.h"
 
 /* Opens a job that was just loaded. It fails only with what passes (gm_broker_passes). */
 enum gm_status gm_broker_missing_load(struct gm_broker *broker, struct gm_broker_job *job,
@@ -23,16 +23,5 @@ struct gm_broker_job *gm_broker_missing_find(const struct gm_broker *broker,
    checkpoint that is complete, at the operator's cost. */
 enum gm_status gm_broker_missing_resubmit(struct gm_broker *broker,
                                           struct gm_broker_job *job) GM_MUST_USE;
-
-/* Loads the recipe and the programs, all or none (job_open.c). *last is the last blob asked for. */
-enum gm_status gm_broker_job_read(const struct gm_broker *broker, struct gm_broker_job *job,
-                                  struct gm_hash *last, struct gm_error *err) GM_MUST_USE;
-/* What a job needs (access.c). Its inputs are all that it was submitted with and still uses; of a
-   job that is not loaded only the recipe is known. */
-void gm_broker_job_inputs(const struct gm_broker_job *job, gm_broker_visit visit, void *ctx);
-void gm_broker_job_checkpoints(const struct gm_broker_job *job, gm_broker_visit visit, void *ctx);
-/* Uploaded results that are still to be used or audited. */
-void gm_broker_job_results(const struct gm_broker *broker, const struct gm_broker_job *job,
-                           gm_broker_visit visit, void *ctx);
 
 #endif

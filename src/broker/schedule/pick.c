@@ -1,19 +1,21 @@
+#include "broker/schedule/pick.h"
+
 #include "broker/billing/budget.h"
 #include "broker/billing/pay.h"
 #include "broker/billing/terms.h"
-#include "broker/schedule/fit.h"
-#include "broker/schedule/job.h"
-#include "broker/schedule/lease.h"
-#include "broker/schedule/share.h"
-#include "broker/schedule/sites.h"
-#include "broker/schedule/straggler.h"
-#include "broker/segment/choice.h"
+#include "broker/devices/choice.h"
+#include "broker/devices/fit.h"
+#include "broker/devices/rate.h"
+#include "broker/devices/sites.h"
+#include "broker/jobs/job.h"
+#include "broker/jobs/job_end.h"
+#include "broker/jobs/lease.h"
+#include "broker/jobs/share.h"
 #include "broker/state/doubt.h"
 #include "broker/state/provenance.h"
 #include "broker/state/query.h"
 #include "broker/state/table.h"
-#include "broker/state/trust.h"
-#include "broker/verify/unanswered.h"
+#include "broker/verify/straggler.h"
 #include "trust/audit_seed.h"
 
 enum {
@@ -217,17 +219,6 @@ static bool is_affordable(const struct gm_broker *broker, const struct gm_broker
            gm_broker_price_for(broker, job, task, role, &request->key) >= request->price_min;
 }
 
-bool gm_broker_for_other_cores(const struct gm_broker *broker, const struct gm_broker_job *job,
-                               const struct gm_broker_task *task,
-                               const struct gm_broker_parked *request)
-{
-    const struct gm_broker_peer *peer = gm_broker_peer_find(broker, &request->key);
-    const uint64_t native = peer == NULL ? 0 : peer->slots[request->slot].native;
-    return native != 0 && job->recipe.second_first != 0 && task->id.kind == GM_TASK_GRADIENT &&
-           (job->profiles[GM_TASK_GRADIENT] >> native & 1) != 0 &&
-           gm_graph_task_profile(&job->recipe, task->id) != (enum gm_profile)native;
-}
-
 /* The job's first task of this urgency that fits the slot; one for other tensor cores only where
    there is no better. */
 static struct gm_broker_task *first_due(const struct gm_broker *broker,
@@ -341,7 +332,7 @@ static bool keeps_pace(const struct gm_broker *broker, const struct gm_broker_jo
     const double rate =
         (double)gm_broker_rate(broker, &request->key, request->slot, job->recipe.profile);
     return (double)job->sizes.flops[GM_TASK_GRADIENT] * 1000 <=
-           PACE_TIMES * rate * (double)job->usual_ms;
+           PACE_TIMES * rate * (double)job->timing.usual_ms;
 }
 
 bool gm_broker_could_serve(const struct gm_broker *broker, const struct gm_broker_job *job,
@@ -407,25 +398,4 @@ bool gm_broker_pick(const struct gm_broker *broker, const struct gm_broker_parke
             return true;
     }
     return out->job != NULL;
-}
-
-bool gm_broker_house_is_needed(const struct gm_broker *broker)
-{
-    for (size_t i = 0; i < broker->index.active_count; i++) {
-        const struct gm_broker_job *job = broker->index.active[i];
-        if (job->state != GM_JOB_RUNNING || job->broken || job->budget.stopped_unix_ms != 0 ||
-            (gm_broker_in_segments(job) && !gm_broker_is_diloco(job)) ||
-            broker->event->now.mono_ms - job->step_mono_ms < broker->config.heartbeat_ms)
-            continue;
-        for (size_t j = 0; j < job->task_count; j++) {
-            const struct gm_broker_task *task = job->tasks[j];
-            if (task->state == GM_BROKER_READY
-                    ? task->id.kind != GM_TASK_GRADIENT && !is_for_segments(job, task) &&
-                          gm_broker_need_nano(broker, job, task->id.kind) <=
-                              gm_broker_spare_nano(broker, job)
-                    : task->replay == GM_BROKER_FORCED && !task->replaying)
-                return true;
-        }
-    }
-    return false;
 }

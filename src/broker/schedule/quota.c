@@ -8,7 +8,7 @@
 #include "base/text.h"
 #include "broker/billing/ledger.h"
 #include "broker/billing/terms.h"
-#include "broker/schedule/share.h"
+#include "broker/jobs/share.h"
 #include "broker/state/members.h"
 #include "broker/state/table.h"
 #include "message/reasons.h"

@@ -1,7 +1,10 @@
 #include "broker/schedule/reserve.h"
 
-#include "broker/schedule/share.h"
-#include "broker/segment/choice.h"
+#include "broker/devices/choice.h"
+#include "broker/devices/rate.h"
+#include "broker/jobs/share.h"
+#include "broker/schedule/pick.h"
+#include "broker/state/invariant.h"
 #include "broker/state/table.h"
 
 enum {
@@ -54,7 +57,7 @@ static struct gm_reserve_side side_of(const struct gm_broker_job *job)
 {
     return (struct gm_reserve_side){.served = job->buyer->usage.recent,
                                     .flops = (double)job->sizes.flops[GM_TASK_GRADIENT],
-                                    .task_ms = job->usual_ms};
+                                    .task_ms = job->timing.usual_ms};
 }
 
 static void slots_count(const struct gm_broker *broker, const struct gm_broker_job *job,
@@ -84,7 +87,7 @@ static uint64_t hold_ms(const struct gm_broker *broker, const struct gm_broker_j
                         const struct gm_broker_parked *request, struct gm_reserve_case c)
 {
     c.job = side_of(job);
-    c.step_ms = job->step_ms;
+    c.step_ms = job->timing.step_ms;
     c.elapsed_ms = broker->event->now.mono_ms - job->step_mono_ms;
     c.shards = job->recipe.shard_count;
     c.pool = job->segments.survey.capacity.shard_devices;
@@ -113,7 +116,7 @@ bool gm_broker_hold_begin(const struct gm_broker *broker, struct gm_broker_parke
         gm_broker_rate(broker, &request->key, request->slot, rival->recipe.profile);
     const struct gm_reserve_case c = {
         .rival = side_of(rival),
-        .busy_ms = rate == 0 ? rival->usual_ms
+        .busy_ms = rate == 0 ? rival->timing.usual_ms
                              : (uint64_t)((double)rival->sizes.flops[GM_TASK_GRADIENT] * 1000 /
                                           (double)rate),
         .trusted = request->house,

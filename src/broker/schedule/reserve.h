@@ -4,7 +4,7 @@
 #ifndef GM_BROKER_SCHEDULE_RESERVE_H
 #define GM_BROKER_SCHEDULE_RESERVE_H
 
-#include "broker/schedule/lease.h"
+#include "broker/schedule/pick.h"
 
 /* One of the two jobs that a slot is wanted for. */
 struct gm_reserve_side {

@@ -1,12 +1,14 @@
 /* What buyers ask and are told about shares, priorities and quotas. */
+#include "broker/schedule/share_requests.h"
+
 #include <stdio.h>
 #include <string.h>
 
 #include "base/text.h"
+#include "broker/jobs/share.h"
 #include "broker/schedule/quota.h"
-#include "broker/schedule/requester.h"
-#include "broker/schedule/share.h"
 #include "broker/state/members.h"
+#include "broker/state/query.h"
 #include "broker/state/reply.h"
 #include "broker/state/table.h"
 

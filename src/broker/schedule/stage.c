@@ -2,8 +2,7 @@
    beyond that for as long as a job holds them that does not get on. Those of a cancelled job are
    spare: they save a corrected submission the upload, but go as soon as anybody needs the room. */
 #include "broker/billing/terms.h"
-#include "broker/schedule/job.h"
-#include "broker/schedule/missing.h"
+#include "broker/jobs/access.h"
 #include "broker/schedule/quota.h"
 #include "broker/schedule/requester.h"
 #include "broker/state/reply.h"

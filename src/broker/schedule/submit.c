@@ -5,23 +5,26 @@
 #include "broker/billing/budget.h"
 #include "broker/billing/credits.h"
 #include "broker/billing/ledger.h"
-#include "broker/billing/record.h"
 #include "broker/billing/request.h"
 #include "broker/billing/terms.h"
+#include "broker/devices/choice.h"
+#include "broker/jobs/blob_grants.h"
+#include "broker/jobs/job.h"
+#include "broker/jobs/job_end.h"
+#include "broker/jobs/job_open.h"
+#include "broker/jobs/loss_curve.h"
+#include "broker/jobs/recheck.h"
+#include "broker/jobs/share.h"
+#include "broker/jobs/unanswered.h"
 #include "broker/members/admitted.h"
-#include "broker/schedule/job.h"
-#include "broker/schedule/job_end.h"
-#include "broker/schedule/loss_curve.h"
 #include "broker/schedule/missing.h"
 #include "broker/schedule/quota.h"
 #include "broker/schedule/requester.h"
-#include "broker/schedule/share.h"
-#include "broker/segment/choice.h"
 #include "broker/state/provenance.h"
+#include "broker/state/query.h"
+#include "broker/state/record.h"
 #include "broker/state/reply.h"
 #include "broker/state/table.h"
-#include "broker/verify/recheck.h"
-#include "broker/verify/unanswered.h"
 #include "job/move.h"
 #include "trust/blake3.h"
 
@@ -87,7 +90,7 @@ static enum gm_status job_inherit(struct gm_broker *broker, struct gm_broker_job
         if (state_is_there(broker, kept))
             GM_TRY(gm_broker_kept_add(job, kept->step, kept->roots, kept->root_count));
     }
-    GM_TRY(gm_broker_loss_curve_bring(job, failed->step, gm_buf_view(&failed->curve)));
+    GM_TRY(gm_broker_loss_curve_bring(job, failed->step, gm_buf_view(&failed->losses.curve)));
     return gm_broker_job_go_on(broker, job, gm_broker_kept_find(failed, failed->step));
 }
 
@@ -191,7 +194,7 @@ static enum gm_status job_admit(struct gm_broker *broker, const struct gm_broker
     job->owner = broker->event->peer;
     job->recipe_root = move->recipe;
     job->state = GM_JOB_RUNNING;
-    job->loss_first = job->loss_last = job->loss_validation = UINT32_MAX;
+    job->losses.first = job->losses.last = job->losses.validation = UINT32_MAX;
     GM_TRY(gm_broker_buyer_get(broker, &job->owner, &job->buyer));
     gm_broker_priority_set(broker, job, submit->priority);
     job->budget = budget_begin(broker, submit);

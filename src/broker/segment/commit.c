@@ -3,10 +3,12 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "broker/schedule/lease.h"
-#include "broker/schedule/loss_curve.h"
-#include "broker/schedule/uplink.h"
-#include "broker/segment/choice.h"
+#include "broker/devices/choice.h"
+#include "broker/devices/uplink.h"
+#include "broker/jobs/blob_grants.h"
+#include "broker/jobs/lease.h"
+#include "broker/jobs/loss_curve.h"
+#include "broker/jobs/segment_end.h"
 #include "broker/segment/deadline.h"
 #include "broker/segment/diloco_plan.h"
 #include "broker/segment/query.h"
@@ -149,14 +151,14 @@ static enum gm_status evaluation_keep(struct gm_broker_segment *segment,
 static enum gm_status losses_note(struct gm_broker_job *job, uint32_t step,
                                   const struct gm_step_commit *commit)
 {
-    job->loss_last = commit->loss;
-    job->loss_first = step == 0 ? commit->loss : job->loss_first;
+    job->losses.last = commit->loss;
+    job->losses.first = step == 0 ? commit->loss : job->losses.first;
     job->dirty = true;
     for (uint32_t after = 0; after <= 1; after++) {
         if ((after == 0 && step != 0) || !gm_graph_evaluates(&job->recipe, step + after))
             continue;
-        job->loss_validation = validation_bits(commit->validation[after]);
-        GM_TRY(gm_broker_loss_curve_note(job, step + after, true, job->loss_validation));
+        job->losses.validation = validation_bits(commit->validation[after]);
+        GM_TRY(gm_broker_loss_curve_note(job, step + after, true, job->losses.validation));
     }
     return gm_broker_loss_curve_note(job, step, false, commit->loss);
 }
@@ -217,7 +219,7 @@ static void pace_note(struct gm_broker *broker, struct gm_broker_job *job,
                                              segment->plan.first + segment->paced_count, count),
                             (double)took_ms);
     if (leads(job, segment))
-        job->tokens_per_s =
+        job->timing.tokens_per_s =
             (uint64_t)((double)job->recipe.samples_per_step * job->recipe.tokens_per_sample *
                        count * 1000 / (double)took_ms);
 }

@@ -1,5 +1,5 @@
 /* What a segment's worker sends: commits, evidence, the attestation of its end and its state. Each
-   function serves a request about a lease of the event's peer. Internal to this folder. */
+   function serves a request about a lease of the event's peer. */
 #ifndef GM_BROKER_SEGMENT_COMMIT_H
 #define GM_BROKER_SEGMENT_COMMIT_H
 

@@ -2,9 +2,9 @@
 
 #include <math.h>
 
-#include "broker/schedule/uplink.h"
-#include "broker/schedule/upload_cap.h"
-#include "broker/segment/choice.h"
+#include "broker/devices/choice.h"
+#include "broker/devices/uplink.h"
+#include "broker/jobs/upload_cap.h"
 #include "broker/segment/diloco_plan.h"
 #include "broker/state/table.h"
 

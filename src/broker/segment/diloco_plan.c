@@ -3,10 +3,9 @@
 #include <math.h>
 
 #include "broker/billing/budget.h"
-#include "broker/schedule/fit.h"
-#include "broker/schedule/job.h"
-#include "broker/schedule/lease.h"
-#include "broker/segment/choice.h"
+#include "broker/devices/choice.h"
+#include "broker/devices/fit.h"
+#include "broker/jobs/job.h"
 #include "broker/segment/deadline.h"
 #include "broker/state/doubt.h"
 #include "broker/state/table.h"

@@ -1,14 +1,11 @@
 #include "broker/segment/diloco_settle.h"
 
-#include "broker/schedule/job.h"
-#include "broker/schedule/loss_curve.h"
+#include "broker/jobs/job.h"
+#include "broker/jobs/lease.h"
+#include "broker/jobs/segment_end.h"
 #include "broker/segment/deadline.h"
 #include "broker/segment/diloco_plan.h"
-#include "broker/segment/replay.h"
-#include "broker/segment/settle.h"
-#include "broker/state/provenance.h"
 #include "broker/state/table.h"
-#include "broker/verify/compare.h"
 
 /* Its steps were real work, and the winner's chain shows whether they were right. */
 static void loser_turn(struct gm_broker *broker, struct gm_broker_job *job,
@@ -87,32 +84,4 @@ enum gm_status gm_broker_diloco_unfinished(struct gm_broker *broker, struct gm_b
     return segment->finish && !segment->diverged
                ? gm_broker_replay_close(broker, job, segment)
                : gm_broker_segment_lose(broker, segment, "its worker has ended it early");
-}
-
-enum gm_status gm_broker_diloco_confirm(struct gm_broker *broker, struct gm_broker_job *job,
-                                        const struct gm_broker_segment *segment)
-{
-    struct gm_broker_task *task = gm_broker_task_find(job, segment->lease->task);
-    if (!segment->adopted || task == NULL || task->id.kind != GM_TASK_EVALUATE)
-        return GM_OK;
-    job->loss_validation = gm_load_u32(segment->results.data);
-    GM_TRY(gm_broker_loss_curve_note(job, task->id.step, true, job->loss_validation));
-    GM_TRY(gm_broker_task_remove(broker, job, task));
-    return job->state == GM_JOB_RUNNING ? gm_broker_job_evaluated(broker, job) : GM_OK;
-}
-
-/* A result that is not in the weights yet is simply computed again. */
-enum gm_status gm_broker_diloco_doubt(struct gm_broker *broker, struct gm_broker_job *job,
-                                      const struct gm_broker_segment *segment)
-{
-    const struct gm_broker_lease *lease = segment->lease;
-    struct gm_broker_task *task = gm_broker_task_find(job, lease->task);
-    if (lease->task.kind == GM_TASK_EVALUATE)
-        return GM_OK;
-    if (lease->task.step != job->step)
-        return gm_broker_provenance_doubt(job, lease->task.step, false);
-    return task != NULL && task->state == GM_BROKER_ACCEPTED &&
-                   gm_broker_id_equal(&task->lease, &lease->id)
-               ? gm_broker_job_reset(broker, job, task)
-               : GM_OK;
 }

@@ -12,11 +12,5 @@ enum gm_status gm_broker_diloco_adopt(struct gm_broker *broker, struct gm_broker
 /* It has passed its audits, but ends before its task does. It is gone afterwards. */
 enum gm_status gm_broker_diloco_unfinished(struct gm_broker *broker, struct gm_broker_job *job,
                                            struct gm_broker_segment *segment) GM_MUST_USE;
-/* It is about to be paid. Only now does an evaluation count, as nothing would correct it later. */
-enum gm_status gm_broker_diloco_confirm(struct gm_broker *broker, struct gm_broker_job *job,
-                                        const struct gm_broker_segment *segment) GM_MUST_USE;
-/* A replay differs from the adopted segment, and nothing proves which of them is right. */
-enum gm_status gm_broker_diloco_doubt(struct gm_broker *broker, struct gm_broker_job *job,
-                                      const struct gm_broker_segment *segment) GM_MUST_USE;
 
 #endif

@@ -2,20 +2,20 @@
 
 #include "base/mem.h"
 #include "broker/billing/budget.h"
-#include "broker/schedule/fit.h"
-#include "broker/schedule/job.h"
-#include "broker/schedule/lease.h"
-#include "broker/schedule/loss_curve.h"
-#include "broker/schedule/share.h"
-#include "broker/schedule/uplink.h"
-#include "broker/segment/choice.h"
+#include "broker/devices/choice.h"
+#include "broker/devices/fit.h"
+#include "broker/devices/rate.h"
+#include "broker/devices/uplink.h"
+#include "broker/jobs/job.h"
+#include "broker/jobs/lease.h"
+#include "broker/jobs/loss_curve.h"
+#include "broker/jobs/share.h"
 #include "broker/segment/deadline.h"
 #include "broker/segment/diloco_plan.h"
-#include "broker/segment/replay.h"
+#include "broker/state/disputes.h"
 #include "broker/state/doubt.h"
 #include "broker/state/provenance.h"
 #include "broker/state/query.h"
-#include "broker/state/reply.h"
 #include "broker/state/table.h"
 #include "broker/state/tokens.h"
 #include "job/cost.h"
@@ -536,6 +536,29 @@ static bool is_summoned(const struct gm_broker *broker, const struct gm_broker_l
     return false;
 }
 
+/* Some job has waited for what only a trusted worker does. */
+static bool house_is_needed(const struct gm_broker *broker)
+{
+    for (size_t i = 0; i < broker->index.active_count; i++) {
+        const struct gm_broker_job *job = broker->index.active[i];
+        if (job->state != GM_JOB_RUNNING || job->broken || job->budget.stopped_unix_ms != 0 ||
+            (gm_broker_in_segments(job) && !gm_broker_is_diloco(job)) ||
+            broker->event->now.mono_ms - job->step_mono_ms < broker->config.heartbeat_ms)
+            continue;
+        for (size_t j = 0; j < job->task_count; j++) {
+            const struct gm_broker_task *task = job->tasks[j];
+            if (task->state == GM_BROKER_READY
+                    ? task->id.kind != GM_TASK_GRADIENT &&
+                          !(gm_broker_is_diloco(job) && task->id.kind == GM_TASK_EVALUATE) &&
+                          gm_broker_need_nano(broker, job, task->id.kind) <=
+                              gm_broker_spare_nano(broker, job)
+                    : task->replay == GM_BROKER_FORCED && !task->replaying)
+                return true;
+        }
+    }
+    return false;
+}
+
 bool gm_broker_segment_yields(const struct gm_broker *broker, const struct gm_broker_job *job,
                               const struct gm_broker_segment *segment)
 {
@@ -547,7 +570,7 @@ bool gm_broker_segment_yields(const struct gm_broker *broker, const struct gm_br
         return false;
     if (job->recheck.closing || is_summoned(broker, lease))
         return true;
-    if (gm_broker_is_house(broker, &lease->key) && gm_broker_house_is_needed(broker))
+    if (gm_broker_is_house(broker, &lease->key) && house_is_needed(broker))
         return true;
     if (gm_broker_is_diloco(job) && segment->plan.purpose == GM_SEGMENT_TRAIN)
         return false; /* a part of a replica is of no use */

@@ -1,5 +1,4 @@
-/* Which segment a slot gets, how long it is, and when it has to end early. Internal to this folder.
- */
+/* Which segment a slot gets, how long it is, and when it has to end early. */
 #ifndef GM_BROKER_SEGMENT_PLAN_H
 #define GM_BROKER_SEGMENT_PLAN_H
 

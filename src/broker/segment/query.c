@@ -4,13 +4,13 @@
 #include <string.h>
 
 #include "broker/billing/settle.h"
-#include "broker/schedule/lease.h"
+#include "broker/jobs/ban.h"
+#include "broker/jobs/segment_end.h"
 #include "broker/segment/deadline.h"
 #include "broker/segment/replay.h"
-#include "broker/segment/settle.h"
+#include "broker/state/disputes.h"
 #include "broker/state/reply.h"
 #include "broker/state/table.h"
-#include "broker/verify/result.h"
 #include "rules/audit.h"
 #include "trust/audit_seed.h"
 

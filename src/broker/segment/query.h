@@ -1,5 +1,5 @@
 /* The queries about a segment's steps: their nonces and challenges, and the checks of their
-   evidence, which are carried out elsewhere. Internal to this folder. */
+   evidence, which are carried out elsewhere. */
 #ifndef GM_BROKER_SEGMENT_QUERY_H
 #define GM_BROKER_SEGMENT_QUERY_H
 

@@ -1,122 +1,19 @@
 #include "broker/segment/replay.h"
 
-#include "broker/schedule/job.h"
-#include "broker/segment/diloco_settle.h"
+#include "broker/jobs/ban.h"
+#include "broker/jobs/segment_end.h"
 #include "broker/segment/plan.h"
 #include "broker/segment/query.h"
-#include "broker/segment/settle.h"
+#include "broker/state/disputes.h"
 #include "broker/state/doubt.h"
 #include "broker/state/provenance.h"
 #include "broker/state/table.h"
 #include "broker/state/trust.h"
-#include "broker/verify/result.h"
 
 /* A key that was drawn may have to finish a segment of its own first. */
 enum { WAIT_SEGMENTS = 6 };
 
-/* ---- questions ---- */
-
-struct gm_broker_segment *gm_broker_contested(const struct gm_broker_job *job,
-                                              const struct gm_broker_segment *segment)
-{
-    struct gm_broker_segment *replay;
-    for (size_t at = 0; (replay = gm_broker_segment_next(job, segment, GM_SEGMENT_REPLAY, &at));) {
-        if (replay->contest > GM_BROKER_CONTEST_OPEN)
-            return replay;
-    }
-    return NULL;
-}
-
-bool gm_broker_replay_wanted(const struct gm_broker_job *job,
-                             const struct gm_broker_segment *segment)
-{
-    const struct gm_broker_segment *replay;
-    if (!segment->adopted || segment->second == GM_BROKER_SECOND_NONE)
-        return false;
-    for (size_t at = 0; (replay = gm_broker_segment_next(job, segment, GM_SEGMENT_REPLAY, &at));) {
-        if (replay->contest <= GM_BROKER_CONTEST_OPEN)
-            return false;
-    }
-    return true;
-}
-
-static bool agree_after(const struct gm_broker_segment *a, const struct gm_broker_segment *b,
-                        uint32_t count)
-{
-    const struct gm_segment_head one = gm_broker_segment_head(a, count);
-    const struct gm_segment_head other = gm_broker_segment_head(b, count);
-    return gm_hash_equal(&one.chain, &other.chain);
-}
-
-/* Chains that differ once never agree again. */
-uint32_t gm_broker_agreed(const struct gm_broker_segment *a, const struct gm_broker_segment *b)
-{
-    uint32_t low = 0, high = gm_broker_segment_done(a);
-    high = gm_broker_segment_done(b) < high ? gm_broker_segment_done(b) : high;
-    while (low < high) {
-        const uint32_t middle = high - (high - low) / 2;
-        if (agree_after(a, b, middle))
-            low = middle;
-        else
-            high = middle - 1;
-    }
-    return low;
-}
-
-const struct gm_broker_segment *gm_broker_summoned(const struct gm_broker *broker,
-                                                   const struct gm_broker_segment *replay,
-                                                   const struct gm_key_public *key)
-{
-    if (replay->contest != GM_BROKER_CONTEST_OPEN)
-        return NULL;
-    const struct gm_broker_segment *sides[] = {gm_broker_segment_find(broker, &replay->other),
-                                               replay};
-    for (uint32_t i = 0; i < 2; i++) {
-        if ((replay->summoned >> i & 1) == 0 && gm_key_public_equal(&sides[i]->lease->key, key))
-            return sides[i];
-    }
-    return NULL;
-}
-
-struct gm_broker_segment *gm_broker_dispute_side(const struct gm_broker_job *job,
-                                                 const struct gm_broker_segment *replay,
-                                                 uint32_t side)
-{
-    struct gm_broker_segment *found;
-    for (size_t at = 0; (found = gm_broker_segment_next(job, replay, GM_SEGMENT_DISPUTE, &at));) {
-        if (found->side == side && !found->finish)
-            return found;
-    }
-    return NULL;
-}
-
 /* ---- disputes ---- */
-
-/* The first step in which two runs differ, as the job file counts. */
-static uint32_t differing_step(const struct gm_broker_job *job, const struct gm_broker_segment *run,
-                               uint32_t agreed)
-{
-    return gm_diloco_job_step(gm_broker_segment_recipe(job), run->plan.first + agreed);
-}
-
-void gm_broker_dispute_end(struct gm_broker *broker, struct gm_broker_job *job,
-                           struct gm_broker_segment *replay, int loser)
-{
-    for (int i = 0; i < 2; i++) {
-        struct gm_broker_segment *side = gm_broker_dispute_side(job, replay, (uint32_t)i);
-        if (side == NULL)
-            continue;
-        /* Evidence that is on its way is still taken, but decides nothing. */
-        if (side->query_count > gm_broker_segment_owed(side))
-            gm_broker_query_remove(side, side->queries);
-        side->finish = 1;
-        side->lease->price = loser < 0 || i == loser ? 0 : side->lease->price;
-        gm_broker_segment_touch(job, side);
-    }
-    replay->contest = GM_BROKER_CONTEST_NONE;
-    gm_broker_segment_touch(job, replay);
-    broker->out->sweep = true;
-}
 
 static enum gm_status replayer_loses(struct gm_broker *broker, struct gm_broker_job *job,
                                      struct gm_broker_segment *replay, const char *why)
@@ -138,7 +35,7 @@ static enum gm_status third_key_call(struct gm_broker *broker, struct gm_broker_
     return gm_broker_out_line(
         broker->out, GM_LOG_WARN,
         "job %s: the dispute about step %u is left to a third key, because %s", job->recipe.name,
-        differing_step(job, replay, gm_broker_agreed(segment, replay)),
+        gm_broker_differing_step(job, replay, gm_broker_agreed(segment, replay)),
         why == GM_BROKER_CONTEST_SILENT ? "the first worker did not answer"
                                         : "no tile could decide it");
 }
@@ -200,20 +97,6 @@ static enum gm_status dispute_settle(struct gm_broker *broker, struct gm_broker_
 }
 
 /* ---- verdicts ---- */
-
-/* Two keys have signed different steps, and nothing proves which is right. */
-static enum gm_status steps_doubt(struct gm_broker *broker, struct gm_broker_job *job,
-                                  const struct gm_broker_segment *segment, uint32_t agreed)
-{
-    const uint32_t step = differing_step(job, segment, agreed);
-    job->segments.suspect = segment->lease->key;
-    job->step_mono_ms = broker->event->now.mono_ms;
-    GM_TRY(gm_broker_is_diloco(job) ? gm_broker_diloco_doubt(broker, job, segment)
-                                    : gm_broker_provenance_doubt(job, step, false));
-    return gm_broker_out_line(broker->out, GM_LOG_WARN,
-                              "job %s: step %u is in doubt, because a replay of it differs",
-                              job->recipe.name, step);
-}
 
 static enum gm_status agreement(struct gm_broker *broker, struct gm_broker_job *job,
                                 struct gm_broker_segment *segment, struct gm_broker_segment *replay)
@@ -293,20 +176,11 @@ static enum gm_status outvote(struct gm_broker *broker, struct gm_broker_job *jo
     struct gm_broker_worker *worker = gm_broker_worker_find(broker, &segment->lease->key);
     const uint32_t agreed = gm_broker_agreed(segment, second);
     const bool unanimous = gm_broker_agreed(first, second) > agreed;
-    GM_TRY(steps_doubt(broker, job, segment, agreed));
+    GM_TRY(gm_broker_segment_doubt(broker, job, segment, agreed));
     GM_TRY(gm_broker_segment_void(broker, job, segment, "two replays differ from it"));
     gm_broker_trust_reset(worker);
     job->tally.wrong += unanimous;
     return unanimous ? gm_broker_distrust(broker, worker) : GM_OK;
-}
-
-enum gm_status gm_broker_replay_close(struct gm_broker *broker, struct gm_broker_job *job,
-                                      struct gm_broker_segment *replay)
-{
-    return replay->second == GM_BROKER_SECOND_SUSPECT
-               ? gm_broker_segment_void(broker, job, replay,
-                                        "an audit found mostly zeros, and no other run agrees")
-               : gm_broker_segment_pay(broker, job, replay);
 }
 
 enum gm_status gm_broker_replay_settle(struct gm_broker *broker, struct gm_broker_job *job,
@@ -341,7 +215,7 @@ enum gm_status gm_broker_replay_settle(struct gm_broker *broker, struct gm_broke
     gm_broker_segment_touch(job, replay);
     return gm_broker_out_line(broker->out, GM_LOG_WARN,
                               "job %s: a replay differs in step %u; both workers run it again",
-                              job->recipe.name, differing_step(job, replay, agreed));
+                              job->recipe.name, gm_broker_differing_step(job, replay, agreed));
 }
 
 enum gm_status gm_broker_unreplayed_settle(struct gm_broker *broker, struct gm_broker_job *job,
@@ -365,32 +239,4 @@ enum gm_status gm_broker_unreplayed_settle(struct gm_broker *broker, struct gm_b
         return GM_OK;
     *changed = true;
     return gm_broker_segment_unreplayed(broker, job, segment);
-}
-
-enum gm_status gm_broker_segment_unreplayed(struct gm_broker *broker, struct gm_broker_job *job,
-                                            struct gm_broker_segment *segment)
-{
-    const struct gm_broker_segment *replay;
-    bool silent = false, differs = false;
-    for (size_t at = 0; (replay = gm_broker_segment_next(job, segment, GM_SEGMENT_REPLAY, &at));) {
-        const uint32_t agreed = gm_broker_agreed(segment, replay);
-        if (replay->contest == GM_BROKER_CONTEST_NONE)
-            continue;
-        GM_TRY(steps_doubt(broker, job, segment, agreed));
-        silent |= replay->contest == GM_BROKER_CONTEST_SILENT;
-        differs = true;
-    }
-    if (!differs && segment->second != GM_BROKER_SECOND_NONE &&
-        segment->lease->task.kind != GM_TASK_EVALUATE)
-        job->segments.unreplayed += gm_broker_segment_done(segment);
-    if (silent)
-        gm_broker_trust_reset(gm_broker_worker_find(broker, &segment->lease->key));
-    if (differs && !silent && segment->lease->task.kind == GM_TASK_EVALUATE)
-        return gm_broker_segment_void(broker, job, segment, "a replay differs from it");
-    if (silent || segment->second == GM_BROKER_SECOND_SUSPECT)
-        return gm_broker_segment_void(broker, job, segment,
-                                      silent
-                                          ? "its worker did not answer in a dispute"
-                                          : "an audit found mostly zeros, and nobody replayed it");
-    return gm_broker_segment_pay(broker, job, segment);
 }

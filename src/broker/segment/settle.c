@@ -3,15 +3,13 @@
 #include <assert.h>
 #include <stdio.h>
 
-#include "base/text.h"
-#include "broker/billing/settle.h"
-#include "broker/schedule/fit.h"
-#include "broker/schedule/job.h"
-#include "broker/schedule/job_end.h"
-#include "broker/schedule/lease.h"
-#include "broker/schedule/loss_curve.h"
-#include "broker/schedule/share.h"
-#include "broker/segment/choice.h"
+#include "broker/devices/choice.h"
+#include "broker/devices/fit.h"
+#include "broker/jobs/job.h"
+#include "broker/jobs/job_end.h"
+#include "broker/jobs/kept_results.h"
+#include "broker/jobs/recheck.h"
+#include "broker/jobs/segment_end.h"
 #include "broker/segment/deadline.h"
 #include "broker/segment/diloco_plan.h"
 #include "broker/segment/diloco_settle.h"
@@ -23,114 +21,6 @@
 #include "broker/state/reply.h"
 #include "broker/state/table.h"
 #include "broker/state/trust.h"
-#include "broker/verify/kept_results.h"
-#include "broker/verify/recheck.h"
-
-/* ---- leaving the job ---- */
-
-void gm_broker_segment_unplan(const struct gm_broker *broker, struct gm_broker_job *job,
-                              const struct gm_broker_segment *segment)
-{
-    const uint64_t unused = gm_broker_segment_flops(job, segment) -
-                            gm_segment_flops(gm_broker_segment_recipe(job), job->sizes.cost,
-                                             segment->plan.first, gm_broker_segment_done(segment));
-    gm_broker_share_refund(broker, job, segment->lease, unused);
-}
-
-/* A dispute ends with either of the two runs that it is about. */
-static enum gm_status segment_remove(struct gm_broker *broker, struct gm_broker_job *job,
-                                     struct gm_broker_segment *segment)
-{
-    const bool lost = segment->lease->verdict != GM_VERDICT_ACCEPTED;
-    struct gm_broker_segment *other = gm_broker_segment_find(broker, &segment->other);
-    if (segment->plan.purpose == GM_SEGMENT_REPLAY) {
-        gm_broker_dispute_end(broker, job, segment, lost ? 1 : -1);
-        /* After a restore it waits as after any start, until the workers are back. */
-        if (other != NULL && !broker->restored.pending)
-            other->waits_mono_ms = broker->event->now.mono_ms;
-    }
-    /* A side that the broker has withdrawn was not silent, and is summoned again. */
-    if (segment->plan.purpose == GM_SEGMENT_DISPUTE && other != NULL && !segment->finish &&
-        (broker->restored.pending || job->broken)) {
-        other->summoned &= ~(1u << segment->side);
-        gm_broker_segment_touch(job, other);
-    }
-    for (size_t at = 0; (other = gm_broker_segment_next(job, segment, GM_SEGMENT_REPLAY, &at));)
-        gm_broker_dispute_end(broker, job, other, lost ? 0 : -1);
-    return gm_broker_segment_remove(broker, job, segment);
-}
-
-enum gm_status gm_broker_segment_pay(struct gm_broker *broker, struct gm_broker_job *job,
-                                     struct gm_broker_segment *segment)
-{
-    assert(segment->lease->state == GM_BROKER_LEASE_DONE);
-    GM_TRY(gm_broker_diloco_confirm(broker, job, segment));
-    GM_TRY(gm_broker_lease_settle(broker, segment->lease, GM_SETTLE_SEGMENT));
-    return segment_remove(broker, job, segment);
-}
-
-/* The losses of steps that do not count are not shown. */
-static enum gm_status losses_forget(struct gm_broker_job *job,
-                                    const struct gm_broker_segment *segment)
-{
-    const uint32_t first = segment->plan.first, end = gm_broker_segment_end(segment);
-    for (uint32_t step = first; step < end && !gm_broker_job_repeats(job); step++) {
-        GM_TRY(gm_broker_loss_curve_note(job, step, false, GM_STEP_NO_LOSS));
-        GM_TRY(gm_broker_loss_curve_note(job, step + 1, true, GM_STEP_NO_LOSS));
-    }
-    if (end > first)
-        job->loss_last = first == 0 ? GM_STEP_NO_LOSS : gm_broker_loss_curve_at(job, first - 1);
-    if (end > first && first == 0)
-        job->loss_first = GM_STEP_NO_LOSS;
-    return GM_OK;
-}
-
-enum gm_status gm_broker_segment_void(struct gm_broker *broker, struct gm_broker_job *job,
-                                      struct gm_broker_segment *segment, const char *why)
-{
-    struct gm_broker_lease *lease = segment->lease;
-    struct gm_broker_segment *next;
-    char hex[GM_KEY_HEX_SIZE], name[GM_BROKER_SEGMENT_NAME_SIZE];
-    if (segment->plan.purpose == GM_SEGMENT_TRAIN && !segment->adopted &&
-        !gm_broker_is_diloco(job)) {
-        size_t at = 0;
-        if ((next = gm_broker_segment_next(job, segment, GM_SEGMENT_TRAIN, &at)) != NULL)
-            GM_TRY(gm_broker_segment_void(broker, job, next, "the segment before it is void"));
-        if (gm_broker_segment_done(segment) > 0)
-            gm_broker_setback_note(job, "a segment is void (%s)", why);
-        GM_TRY(losses_forget(job, segment));
-        job->step_mono_ms = broker->event->now.mono_ms;
-    }
-    if (segment->plan.purpose != GM_SEGMENT_DISPUTE || !segment->finish)
-        GM_TRY(gm_broker_out_line(
-            broker->out, GM_LOG_INFO, "job %s: %s by key %s is void after %u step%s: %s",
-            job->recipe.name, gm_broker_segment_name(job, lease->task, name),
-            gm_key_public_hex(hex, &lease->key), gm_broker_segment_done(segment),
-            gm_text_s(gm_broker_segment_done(segment)), why));
-    gm_broker_segment_unplan(broker, job, segment);
-    GM_TRY(gm_broker_lease_void(broker, &lease->id));
-    return segment_remove(broker, job, segment);
-}
-
-enum gm_status gm_broker_segment_lose(struct gm_broker *broker, struct gm_broker_segment *segment,
-                                      const char *why)
-{
-    const struct gm_broker_lease *lease = segment->lease;
-    struct gm_broker_job *job = gm_broker_job_find(broker, &lease->job);
-    struct gm_broker_worker *worker = gm_broker_worker_find(broker, &lease->key);
-    worker->dropped++;
-    gm_broker_mark_set(&worker->mark);
-    if (segment->plan.purpose != GM_SEGMENT_DISPUTE && gm_broker_segment_owed(segment) > 0) {
-        gm_broker_trust_reset(worker);
-        job->tally.silent++;
-    }
-    broker->offers_serial++;
-    job->segments.stalled |= segment->plan.purpose == GM_SEGMENT_TRAIN;
-    struct gm_broker_segment *replayed = gm_broker_segment_find(broker, &segment->other);
-    if (segment->plan.purpose == GM_SEGMENT_REPLAY && replayed != NULL)
-        replayed->quitter = lease->key;
-    return gm_broker_segment_void(broker, job, segment, why);
-}
 
 /* ---- adoption ---- */
 
@@ -271,16 +161,11 @@ static enum gm_status adopt(struct gm_broker *broker, struct gm_broker_job *job,
 
 /* ---- deciding ---- */
 
-static bool is_delivered(const struct gm_broker_segment *segment)
-{
-    return segment->lease->state == GM_BROKER_LEASE_DONE && segment->query_count == 0;
-}
-
 static enum gm_status segment_settle(struct gm_broker *broker, struct gm_broker_job *job,
                                      struct gm_broker_segment *segment, bool *changed)
 {
     *changed = false;
-    if (!is_delivered(segment))
+    if (!gm_broker_segment_delivered(segment))
         return GM_OK;
     if (segment->plan.purpose == GM_SEGMENT_REPLAY)
         return gm_broker_replay_settle(broker, job, segment, changed);
@@ -395,34 +280,6 @@ enum gm_status gm_broker_segments_tick(struct gm_broker *broker)
         struct gm_broker_job *job = broker->index.active[i];
         if (job->state == GM_JOB_RUNNING && !job->broken)
             GM_TRY(job_tick(broker, job));
-    }
-    return GM_OK;
-}
-
-/* Segments first, so that the replays that contest them are still there. */
-static struct gm_broker_segment *next_to_close(const struct gm_broker_job *job, uint32_t step)
-{
-    struct gm_broker_segment *found = NULL;
-    for (size_t i = 0; i < job->segments.count; i++) {
-        struct gm_broker_segment *segment = job->segments.at[i];
-        const bool stays = segment->awaits_recheck && job->state == GM_JOB_RUNNING;
-        const bool over = job->broken || (gm_broker_segment_step(segment) >= step && !stays);
-        if (over && (found == NULL || segment->plan.purpose < found->plan.purpose))
-            found = segment;
-    }
-    return found;
-}
-
-enum gm_status gm_broker_segments_close(struct gm_broker *broker, struct gm_broker_job *job,
-                                        uint32_t step)
-{
-    for (struct gm_broker_segment *segment; (segment = next_to_close(job, step)) != NULL;) {
-        if (job->loaded && segment->adopted)
-            GM_TRY(gm_broker_segment_unreplayed(broker, job, segment));
-        else if (job->loaded && segment->plan.purpose == GM_SEGMENT_REPLAY && is_delivered(segment))
-            GM_TRY(gm_broker_replay_close(broker, job, segment));
-        else
-            GM_TRY(gm_broker_segment_void(broker, job, segment, "the job no longer needs it"));
     }
     return GM_OK;
 }

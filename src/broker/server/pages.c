@@ -7,6 +7,8 @@
 #include "base/json_write.h"
 #include "base/mem.h"
 #include "base/text.h"
+#include "broker/report/curve.h"
+#include "broker/report/listing.h"
 #include "broker/report/overview.h"
 #include "broker/report/tables.h"
 #include "broker/server/state.h"

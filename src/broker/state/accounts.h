@@ -129,4 +129,22 @@ struct gm_broker_debt {
     struct gm_broker_mark mark;
 };
 
+/* All that broker/billing/ owns. */
+struct gm_broker_ledger {
+    struct gm_broker_account **accounts; /* sorted by name */
+    size_t account_count, account_capacity;
+    struct gm_broker_lot **lots; /* sorted by key, day, job */
+    size_t lot_count, lot_capacity;
+    struct gm_broker_debt **debts; /* sorted by key, job */
+    size_t debt_count, debt_capacity;
+    uint64_t bonds_day;              /* when it was last looked what becomes of bonds */
+    struct gm_broker_order **orders; /* sorted by number */
+    size_t order_count, order_capacity;
+    struct gm_broker_book book;
+    uint64_t debts_gather_mono_ms; /* when other partitions may be asked again for what is owed */
+    struct gm_broker_market market;
+    uint64_t paid_mono_ms; /* when it was last looked what pay is free */
+    bool assent_told;      /* the log says that they are needed */
+};
+
 #endif

@@ -1,5 +1,5 @@
 /* What the broker knows of each key that has jobs, uploads or recent requests: its usage for fair
-   share (schedule/share.h), and what counts against its quotas (schedule/quota.h). */
+   share (jobs/share.h), and what counts against its quotas (schedule/quota.h). */
 #ifndef GM_BROKER_STATE_BUYERS_H
 #define GM_BROKER_STATE_BUYERS_H
 

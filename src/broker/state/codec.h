@@ -1,4 +1,4 @@
-/* The keys of stored entries; records.h has their values. */
+/* The keys of stored entries; schemas.h has their values. */
 #ifndef GM_BROKER_STATE_CODEC_H
 #define GM_BROKER_STATE_CODEC_H
 
@@ -31,8 +31,5 @@ static inline uint64_t gm_broker_letter_number(const struct gm_entry_key *key)
 /* Of what is not loaded: a posting or leaf, and that a posting moved an account. */
 struct gm_entry_key gm_broker_log_key(uint64_t number);
 struct gm_entry_key gm_broker_mention_key(struct gm_bytes party, uint64_t number);
-
-/* Writes all dirty objects into the step's output. */
-enum gm_status gm_broker_flush(struct gm_broker *broker) GM_MUST_USE;
 
 #endif

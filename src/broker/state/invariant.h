@@ -1,7 +1,7 @@
 /* Invariants of the stored state. Each object is held to its rules before it is written (flush.c):
    a step over what it changed, a snapshot over everything. The rules stay true when the broker is
    started anew with other settings; what does not, and what takes a count over everything, is left
-   to tests/market/check.c. Internal to this folder. */
+   to tests/market/check.c. */
 #ifndef GM_BROKER_STATE_INVARIANT_H
 #define GM_BROKER_STATE_INVARIANT_H
 

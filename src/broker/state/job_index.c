@@ -23,7 +23,7 @@ static void active_insert(struct gm_broker_job_index *index, struct gm_broker_jo
     for (; at > 0 && index->active[at - 1]->number > job->number; at--)
         index->active[at] = index->active[at - 1];
     index->active[at] = job;
-    job->archive_serial = 0;
+    job->listing.archive_serial = 0;
 }
 
 enum gm_status gm_broker_index_add(struct gm_broker_job_index *index, struct gm_broker_job *job)
@@ -51,9 +51,9 @@ void gm_broker_index_remove(struct gm_broker_job_index *index, struct gm_broker_
     }
     struct gm_broker_job **link = &index->visited;
     while (*link != NULL && *link != job)
-        link = &(*link)->visited_next;
+        link = &(*link)->listing.visited_next;
     if (*link != NULL)
-        *link = job->visited_next;
+        *link = job->listing.visited_next;
     index->archive_serial++;
 }
 
@@ -65,10 +65,10 @@ void gm_broker_index_fini(struct gm_broker_job_index *index)
 
 void gm_broker_job_visit(struct gm_broker_job *job)
 {
-    if (job->archive_serial == 0 || job->visited)
+    if (job->listing.archive_serial == 0 || job->listing.visited)
         return;
-    job->visited = true;
-    job->visited_next = job->index->visited;
+    job->listing.visited = true;
+    job->listing.visited_next = job->index->visited;
     job->index->visited = job;
 }
 
@@ -86,14 +86,14 @@ struct gm_broker_job *gm_broker_job_find(const struct gm_broker *broker,
 static void job_settle(struct gm_broker_job_index *index, struct gm_broker_job *job)
 {
     if (job->state == GM_JOB_RUNNING) {
-        index->archive_serial += job->archive_serial != 0;
+        index->archive_serial += job->listing.archive_serial != 0;
         active_insert(index, job);
-    } else if (job->archive_serial == 0 || job->archive_stale || job->dirty) {
-        job->archive_serial = ++index->archive_serial;
-        index->archive_profiles |= job->profiles[GM_TASK_GRADIENT];
+    } else if (job->listing.archive_serial == 0 || job->listing.archive_stale || job->dirty) {
+        job->listing.archive_serial = ++index->archive_serial;
+        index->archive_profiles |= job->needs.profiles[GM_TASK_GRADIENT];
     }
-    job->dirty = job->archive_stale = job->visited = false;
-    job->curve_fresh = UINT32_MAX;
+    job->dirty = job->listing.archive_stale = job->listing.visited = false;
+    job->losses.curve_fresh = UINT32_MAX;
 }
 
 void gm_broker_index_settle(struct gm_broker_job_index *index)
@@ -102,6 +102,6 @@ void gm_broker_index_settle(struct gm_broker_job_index *index)
     index->active_count = 0;
     for (size_t i = 0; i < count; i++)
         job_settle(index, index->active[i]);
-    for (; index->visited != NULL; index->visited = index->visited->visited_next)
+    for (; index->visited != NULL; index->visited = index->visited->listing.visited_next)
         job_settle(index, index->visited);
 }

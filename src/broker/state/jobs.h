@@ -108,7 +108,7 @@ struct gm_broker_provenance {
     size_t author_count, author_capacity;
 };
 
-/* How a job deals with doubtful steps (verify/recheck.h). */
+/* How a job deals with doubtful steps (jobs/recheck.h). */
 struct gm_broker_recheck {
     uint64_t outcome;       /* enum gm_job_state of a job that runs although it has ended; or 0 */
     uint64_t closing;       /* 1: it runs only until the paid work under way has ended */
@@ -126,6 +126,51 @@ struct gm_broker_restore_loss {
 };
 enum { GM_BROKER_LOST_NUMBERS = 16 };
 
+/* What jobs/loss_curve.h keeps. */
+struct gm_broker_losses {
+    uint32_t first, last, validation; /* bits of an f32 */
+    struct gm_buf curve;              /* losses (loss_curve.h)... */
+    uint32_t curve_fresh;             /* ...of which blocks from here on are not stored yet */
+};
+
+/* What a worker must know to run a job's tasks, by their kind (jobs/job_open.h). */
+struct gm_broker_needs {
+    struct gm_op_set operations[GM_TASK_PACK + 1];
+    uint64_t features[GM_TASK_PACK + 1]; /* that who computes them must know, too */
+    uint32_t profiles[GM_TASK_PACK + 1]; /* of their programs: bit p is enum gm_profile p */
+};
+
+/* A job's place in the index (job_index.h). */
+struct gm_broker_job_listing {
+    struct gm_broker_job *visited_next;
+    bool visited;
+    /* 0 while it is active. Else a new one whenever the blobs that it names may have changed. */
+    uint64_t archive_serial;
+    bool archive_stale; /* it needs a new one */
+};
+
+/* The sites of a job under private/1 (devices/sites.h). */
+struct gm_broker_federation {
+    uint64_t site_mono_ms;  /* under private/1: when a site has come last, or was given up */
+    struct gm_hash **sites; /* the recipe's, sorted */
+    bool *away; /* by shard, under private/1: the last time its site did not come; NULL: all did */
+    uint32_t away_count;
+};
+
+/* What is usual of a job (alarm.h). */
+struct gm_broker_job_watch {
+    struct gm_drift usual_loss, usual_shard;
+    uint32_t stalled_step; /* + 1: people were told that this one does not end */
+};
+
+/* How fast a job has run in this process. */
+struct gm_broker_job_timing {
+    uint64_t tokens_per_s;
+    uint64_t step_ms;  /* that a step in shards has taken lately; 0: unknown */
+    uint64_t usual_ms; /* from the lease of a gradient to its upload; 0: unknown */
+    bool held_up;      /* a task of it has got a backup lease in this process */
+};
+
 struct gm_broker_job {
     struct gm_broker_id id;
     uint64_t number; /* order of arrival */
@@ -133,7 +178,7 @@ struct gm_broker_job {
     struct gm_hash recipe_root;
     enum gm_job_state state;
     uint32_t step; /* the running one; during a recheck, earlier than the newest state */
-    uint32_t loss_first, loss_last, loss_validation; /* bits of an f32 */
+    struct gm_broker_losses losses;
     uint64_t reissued, rejected, rewinds;
     uint64_t work; /* flops leased: its owner's jobs of one priority take turns by it */
     uint64_t priority;
@@ -146,18 +191,12 @@ struct gm_broker_job {
     uint64_t lost[GM_BROKER_LOST_NUMBERS];
     struct gm_broker_recheck recheck;
     struct gm_broker_segmenting segments;
-    struct gm_buf curve;               /* losses (loss_curve.h)... */
-    uint32_t curve_fresh;              /* ...of which blocks from here on are not stored yet */
     struct gm_broker_text payees;      /* keys that are paid for work that nobody checks */
     struct gm_broker_text workers;     /* who may compute it (members.h); empty: anybody */
     char text[GM_WIRE_TEXT_MAX];       /* why it ended */
     struct gm_broker_marks *marks;     /* the broker's */
     struct gm_broker_job_index *index; /* the same */
-    struct gm_broker_job *visited_next;
-    bool visited;
-    /* 0 while it is active. Else a new one whenever the blobs that it names may have changed. */
-    uint64_t archive_serial;
-    bool archive_stale; /* it needs a new one */
+    struct gm_broker_job_listing listing;
     bool dirty;
     bool touched; /* look whether it ended or moved at the end of this step */
     bool news;    /* a gradient is ready, or to be done twice, since workers who wait were asked */
@@ -175,9 +214,7 @@ struct gm_broker_job {
     } missing;
     struct gm_job_sizes sizes;
     double whole_flops; /* what all its work is paid for (job/cost.h) */
-    struct gm_op_set operations[GM_TASK_PACK + 1];
-    uint64_t features[GM_TASK_PACK + 1]; /* that who computes them must know, too */
-    uint32_t profiles[GM_TASK_PACK + 1]; /* of their programs: bit p is enum gm_profile p */
+    struct gm_broker_needs needs;
 
     struct gm_broker_task **tasks; /* sorted by step, kind, level, index */
     size_t task_count, task_capacity;
@@ -204,17 +241,10 @@ struct gm_broker_job {
     } setback;
 
     uint64_t ended_mono_ms;
-    uint64_t step_mono_ms;  /* when the running step began */
-    uint64_t site_mono_ms;  /* under private/1: when a site has come last, or was given up */
-    struct gm_hash **sites; /* the recipe's, sorted */
-    bool *away; /* by shard, under private/1: the last time its site did not come; NULL: all did */
-    uint32_t away_count;
-    uint64_t tokens_per_s;
-    uint64_t step_ms;  /* that a step in shards has taken lately; 0: unknown */
-    uint64_t usual_ms; /* from the lease of a gradient to its upload; 0: unknown */
-    bool held_up;      /* a task of it has got a backup lease in this process */
-    struct gm_drift usual_loss, usual_shard;
-    uint32_t stalled_step;          /* + 1: people were told that this one does not end */
+    uint64_t step_mono_ms; /* when the running step began */
+    struct gm_broker_federation federation;
+    struct gm_broker_job_timing timing;
+    struct gm_broker_job_watch watch;
     char failure[GM_WIRE_TEXT_MAX]; /* of the newest lease that was given back as failed */
 };
 

@@ -86,9 +86,9 @@ struct gm_broker_lease {
 
     struct gm_broker_segment *segment; /* SEGMENT, until its final verdict; else NULL */
 
-    /* Known to this process only (schedule/straggler.h). */
+    /* Known to this process only (verify/straggler.h). */
     bool backup;          /* a REDO that becomes its task's result if it comes first */
-    double turn_per_flop; /* at which it was charged (schedule/share.h) */
+    double turn_per_flop; /* at which it was charged (jobs/share.h) */
     bool slow;            /* it has been given a backup */
 
     int64_t granted_mono_ms; /* may lie before this machine's start */

@@ -1,4 +1,4 @@
-/* Growing arrays. Internal to this folder. */
+/* Growing arrays. */
 #ifndef GM_BROKER_STATE_LIST_H
 #define GM_BROKER_STATE_LIST_H
 

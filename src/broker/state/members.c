@@ -15,8 +15,8 @@ static int compare_member(const void *key, const void *element)
 size_t gm_broker_member_place(const struct gm_broker *broker, const struct gm_key_public *key,
                               int *found)
 {
-    return gm_list_find((void *const *)broker->members, broker->member_count, key->bytes,
-                        compare_member, found);
+    return gm_list_find((void *const *)broker->roster.members, broker->roster.member_count,
+                        key->bytes, compare_member, found);
 }
 
 struct gm_broker_member *gm_broker_member_record(const struct gm_broker *broker,
@@ -24,7 +24,7 @@ struct gm_broker_member *gm_broker_member_record(const struct gm_broker *broker,
 {
     int found;
     const size_t at = gm_broker_member_place(broker, key, &found);
-    return found ? broker->members[at] : NULL;
+    return found ? broker->roster.members[at] : NULL;
 }
 
 struct gm_broker_member *gm_broker_member_find(const struct gm_broker *broker,

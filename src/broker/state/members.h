@@ -45,7 +45,7 @@ struct gm_broker_member *gm_broker_member_find(const struct gm_broker *broker,
 struct gm_broker_member *gm_broker_member_record(const struct gm_broker *broker,
                                                  const struct gm_key_public *key);
 
-/* Where the record of a key is among broker->members, or would be. */
+/* Where the record of a key is among broker->roster.members, or would be. */
 size_t gm_broker_member_place(const struct gm_broker *broker, const struct gm_key_public *key,
                               int *found);
 
@@ -58,5 +58,19 @@ struct gm_bytes gm_names_view(const char *text);
 /* Whether the key may get the job's tasks and read their inputs (submit --workers). */
 bool gm_broker_job_admits(const struct gm_broker *broker, const struct gm_broker_job *job,
                           const struct gm_key_public *key);
+
+/* All that broker/members/ owns. */
+struct gm_broker_roster {
+    struct gm_broker_member **members; /* sorted by key */
+    size_t member_count, member_capacity;
+    struct gm_broker_invitation **invitations; /* sorted by id */
+    size_t invitation_count, invitation_capacity;
+    bool closed; /* only members are served */
+    struct gm_broker_stored_access {
+        uint64_t version, closed;
+        uint64_t desks;       /* partitions that have been sent all records */
+    } access;                 /* GM_ENTRY_ACCESS */
+    uint64_t members_version; /* the greatest of any record */
+};
 
 #endif

@@ -24,4 +24,13 @@ struct gm_broker_gathering {
     uint64_t lacking_nano;  /* of what was asked for */
 };
 
+/* What a broker knows of all partitions. */
+struct gm_broker_partitions {
+    struct gm_broker_partition at[GM_BROKER_PARTITIONS_MAX]; /* by number, from 1 */
+    struct gm_broker_gathering gatherings[GM_BROKER_GATHERINGS];
+    struct gm_broker_wants {
+        uint64_t workers, house; /* tasks without anybody who asks */
+    } wants;                     /* when it was last looked */
+};
+
 #endif

@@ -1,4 +1,4 @@
-/* What devices have proven of themselves. Internal to this folder. */
+/* What devices have proven of themselves. */
 #ifndef GM_BROKER_STATE_PROVEN_H
 #define GM_BROKER_STATE_PROVEN_H
 

@@ -1,5 +1,5 @@
 /* A job's provenance: for every step the root of the state that it gave, the keys that computed it,
-   and whether that is in doubt. A job is clean while no step is in doubt. verify/recheck.h decides
+   and whether that is in doubt. A job is clean while no step is in doubt. jobs/recheck.h decides
    what follows from a doubt. */
 #ifndef GM_BROKER_STATE_PROVENANCE_H
 #define GM_BROKER_STATE_PROVENANCE_H

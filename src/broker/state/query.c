@@ -69,7 +69,7 @@ bool gm_broker_job_idle(const struct gm_broker_job *job)
 uint32_t gm_broker_loss_curve_blocks(const struct gm_broker_job *job)
 {
     const size_t block_bytes = (size_t)GM_BROKER_LOSS_CURVE_BLOCK * GM_POINT_BYTES;
-    return (uint32_t)((job->curve.size_bytes + block_bytes - 1) / block_bytes);
+    return (uint32_t)((job->losses.curve.size_bytes + block_bytes - 1) / block_bytes);
 }
 
 bool gm_broker_lease_open(const struct gm_broker_lease *lease)
@@ -135,4 +135,26 @@ void gm_broker_draw(struct gm_broker *broker, uint8_t *out, size_t size_bytes)
     gm_store_u64(text + GM_BROKER_RANDOM_BYTES, broker->drawn++);
     struct gm_hash hash = gm_blake3_derive("gradmill 2026-11-22 broker draw 1", text, sizeof text);
     memcpy(out, hash.bytes, size_bytes);
+}
+
+bool gm_broker_passes(enum gm_status status)
+{
+    return status == GM_IO || status == GM_NO_SPACE || status == GM_NO_MEMORY;
+}
+
+bool gm_broker_job_visible(const struct gm_broker *broker, const struct gm_broker_job *job,
+                           const struct gm_key_public *key)
+{
+    return gm_key_public_equal(&job->owner, key) || gm_broker_is_house(broker, key) ||
+           gm_key_public_equal(&broker->config.key->public_key, key);
+}
+
+bool gm_broker_answer_due(const struct gm_broker_lease *lease)
+{
+    return lease->state == GM_BROKER_LEASE_COMMITTED && lease->audit == GM_BROKER_AUDIT_ASKED;
+}
+
+bool gm_broker_answer_owed(const struct gm_broker_lease *lease)
+{
+    return lease->state == GM_BROKER_LEASE_COMMITTED && lease->audit != GM_BROKER_AUDIT_NONE;
 }

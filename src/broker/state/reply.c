@@ -1,6 +1,7 @@
 #include "broker/state/reply.h"
 
 #include "base/text.h"
+#include "broker/state/query.h"
 #include "broker/state/table.h"
 
 enum gm_status gm_broker_ok(struct gm_broker *broker)
@@ -75,4 +76,14 @@ enum gm_status gm_broker_no_job(struct gm_broker *broker)
     (void)gm_text_from_seconds(after, (double)broker->config.job_kept_ms / 1000);
     return gm_broker_out_error(broker->out, broker->event->handle, GM_NOT_FOUND, 0,
                                "no such job; those that have ended are removed after %s", after);
+}
+
+const struct gm_broker_job *gm_broker_job_seen(const struct gm_broker *broker,
+                                               const uint8_t bytes[static GM_ID_BYTES])
+{
+    struct gm_broker_id id = gm_broker_id_of(bytes);
+    const struct gm_broker_job *job = gm_broker_job_find(broker, &id);
+    if (job == NULL || !gm_broker_job_visible(broker, job, &broker->event->peer))
+        return NULL;
+    return job;
 }

@@ -1,4 +1,4 @@
-/* What workers are answered, in forms that several requests share. Internal to this folder. */
+/* What workers are answered, in forms that several requests share. */
 #ifndef GM_BROKER_STATE_REPLY_H
 #define GM_BROKER_STATE_REPLY_H
 
@@ -28,5 +28,8 @@ static inline struct gm_bytes gm_broker_text_view(const struct gm_broker_text *t
 }
 /* Says that there is no such job, or none any more. */
 enum gm_status gm_broker_no_job(struct gm_broker *broker) GM_MUST_USE;
+/* The job, if the peer may see it, else NULL. */
+const struct gm_broker_job *gm_broker_job_seen(const struct gm_broker *broker,
+                                               const uint8_t bytes[static GM_ID_BYTES]);
 
 #endif

@@ -1,5 +1,6 @@
 #include "broker/state/segments.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -7,8 +8,8 @@
 #include "broker/state/codec.h"
 #include "broker/state/doubt.h"
 #include "broker/state/list.h"
-#include "broker/state/records.h"
 #include "broker/state/reply.h"
+#include "broker/state/schemas.h"
 #include "broker/state/table.h"
 
 enum { BLOCK_BYTES = 128 * sizeof(struct gm_broker_link) };
@@ -407,4 +408,9 @@ enum gm_status gm_broker_segment_block_load(struct gm_broker *broker,
     gm_buf_append(&segment->links, bytes.data, bytes.size_bytes);
     segment->stored_count = gm_broker_segment_done(segment);
     return segment->links.status;
+}
+
+bool gm_broker_segment_delivered(const struct gm_broker_segment *segment)
+{
+    return segment->lease->state == GM_BROKER_LEASE_DONE && segment->query_count == 0;
 }

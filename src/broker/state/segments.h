@@ -207,5 +207,6 @@ enum gm_status gm_broker_segment_blocks_put(struct gm_broker_segment *segment, b
 enum gm_status gm_broker_segment_block_load(struct gm_broker *broker,
                                             const struct gm_entry_key *key,
                                             struct gm_cbor_reader *r) GM_MUST_USE;
+bool gm_broker_segment_delivered(const struct gm_broker_segment *segment);
 
 #endif

@@ -33,16 +33,7 @@ struct gm_broker {
     size_t lease_count, lease_capacity, by_key_capacity;
     struct gm_broker_worker **workers; /* sorted by key */
     size_t worker_count, worker_capacity;
-    struct gm_broker_member **members; /* sorted by key */
-    size_t member_count, member_capacity;
-    struct gm_broker_invitation **invitations; /* sorted by id */
-    size_t invitation_count, invitation_capacity;
-    bool closed; /* only members are served */
-    struct gm_broker_stored_access {
-        uint64_t version, closed;
-        uint64_t desks;               /* partitions that have been sent all records */
-    } access;                         /* GM_ENTRY_ACCESS */
-    uint64_t members_version;         /* the greatest of any record */
+    struct gm_broker_roster roster;
     struct gm_broker_staged **staged; /* sorted by key, root */
     size_t staged_count, staged_capacity;
     struct gm_broker_peer **peers; /* sorted by key */
@@ -50,33 +41,16 @@ struct gm_broker {
     size_t peers_trim_at;              /* so many: it is time to forget those who are gone */
     struct gm_broker_device **devices; /* sorted by key, slot (devices.h) */
     size_t device_count, device_capacity;
-    struct gm_broker_account **accounts; /* sorted by name */
-    size_t account_count, account_capacity;
-    struct gm_broker_lot **lots; /* sorted by key, day, job */
-    size_t lot_count, lot_capacity;
-    struct gm_broker_debt **debts; /* sorted by key, job */
-    size_t debt_count, debt_capacity;
-    uint64_t bonds_day;              /* when it was last looked what becomes of bonds */
-    struct gm_broker_order **orders; /* sorted by number */
-    size_t order_count, order_capacity;
-    struct gm_broker_book book;
+    struct gm_broker_ledger ledger;
     struct gm_broker_restored {
         bool pending;
         uint64_t next;
-    } restored;                    /* GM_ENTRY_RESTORED */
-    uint64_t debts_gather_mono_ms; /* when other partitions may be asked again for what is owed */
-    struct gm_broker_market market;
-    uint64_t paid_mono_ms;           /* when it was last looked what pay is free */
+    } restored;                      /* GM_ENTRY_RESTORED */
     struct gm_broker_parked *parked; /* in order of arrival */
     size_t parked_count, parked_capacity;
-    char paused[GM_WIRE_TEXT_MAX];                              /* why; empty: not */
-    struct gm_broker_partition desks[GM_BROKER_PARTITIONS_MAX]; /* by number, from 1 */
-    struct gm_broker_gathering gatherings[GM_BROKER_GATHERINGS];
-    struct gm_broker_wants {
-        uint64_t workers, house; /* tasks without anybody who asks */
-    } wants;                     /* when it was last looked */
-    bool reconciled;             /* jobs agree with the ledger and the bans */
-    bool assent_told;            /* the log says that they are needed */
+    char paused[GM_WIRE_TEXT_MAX]; /* why; empty: not */
+    struct gm_broker_partitions partitions;
+    bool reconciled; /* jobs agree with the ledger and the bans */
     struct gm_broker_missing missing;
     struct gm_broker_alarms alarms;
     struct gm_broker_counts counts;

@@ -283,3 +283,18 @@ enum gm_status gm_broker_staged_remove(struct gm_broker *broker, size_t at)
     broker->out->sweep = true;
     return GM_OK;
 }
+
+void gm_broker_parked_remove(struct gm_broker *broker, size_t at)
+{
+    memmove(broker->parked + at, broker->parked + at + 1,
+            (broker->parked_count - at - 1) * sizeof *broker->parked);
+    broker->parked_count--;
+}
+
+void gm_broker_parked_gone(struct gm_broker *broker, uint64_t handle)
+{
+    for (size_t i = broker->parked_count; i-- > 0;) {
+        if (broker->parked[i].handle == handle)
+            gm_broker_parked_remove(broker, i);
+    }
+}

@@ -1,5 +1,5 @@
 /* Finding, adding and removing what the broker holds. Removing also drops the stored entry, so it
-   happens within a step. Internal to this folder. */
+   happens within a step. */
 #ifndef GM_BROKER_STATE_TABLE_H
 #define GM_BROKER_STATE_TABLE_H
 
@@ -86,5 +86,8 @@ bool gm_broker_is_house(const struct gm_broker *broker, const struct gm_key_publ
 /* Replaces what is there with a copy. */
 enum gm_status gm_broker_text_set(struct gm_broker_text *text, struct gm_bytes bytes) GM_MUST_USE;
 void gm_broker_text_fini(struct gm_broker_text *text);
+/* A retry replaces the request that waits, whose peer listens no more. */
+void gm_broker_parked_remove(struct gm_broker *broker, size_t at);
+void gm_broker_parked_gone(struct gm_broker *broker, uint64_t handle);
 
 #endif

@@ -6,7 +6,7 @@
 #include "broker/state/list.h"
 #include "broker/state/provenance.h"
 #include "broker/state/query.h"
-#include "broker/state/records.h"
+#include "broker/state/schemas.h"
 #include "broker/state/table.h"
 
 uint32_t gm_broker_jobs_running(const struct gm_broker *broker)
@@ -38,7 +38,7 @@ enum gm_status gm_broker_job_add(struct gm_broker *broker, uint64_t number, stru
     job->number = number;
     job->id = id;
     job->marks = &broker->marks;
-    job->curve_fresh = UINT32_MAX;
+    job->losses.curve_fresh = UINT32_MAX;
     job->dirty = true;
     *out = job;
     GM_TRY(gm_list_insert((void ***)&broker->jobs, &broker->job_count, &broker->job_capacity, at,
@@ -72,12 +72,12 @@ void gm_broker_job_free(struct gm_broker_job *job)
     gm_broker_provenance_fini(job);
     gm_broker_text_fini(&job->payees);
     gm_broker_text_fini(&job->workers);
-    gm_buf_fini(&job->curve);
+    gm_buf_fini(&job->losses.curve);
     gm_mem_free((void *)job->segments.at);
     gm_mem_free(job->tasks);
     gm_mem_free(job->kept);
-    gm_mem_free(job->sites);
-    gm_mem_free(job->away);
+    gm_mem_free(job->federation.sites);
+    gm_mem_free(job->federation.away);
     if (job->loaded) {
         gm_recipe_programs_fini(&job->programs);
         gm_recipe_fini(&job->recipe);
@@ -191,7 +191,7 @@ enum gm_status gm_broker_task_remove(struct gm_broker *broker, struct gm_broker_
 
 static void blobs_changed(struct gm_broker_job *job)
 {
-    job->archive_stale = true;
+    job->listing.archive_stale = true;
     gm_broker_job_visit(job);
 }
 

@@ -56,7 +56,7 @@ enum gm_status gm_broker_sign_lease(struct gm_broker *broker, const struct gm_br
     if (peer != NULL && (peer->features & GM_FEATURE_CREDITS) != 0)
         token.price = lease->price;
     if (token.price != 0)
-        token.terms = gm_token_hash(view(&broker->book.terms));
+        token.terms = gm_token_hash(view(&broker->ledger.book.terms));
     snprintf(token.profile, sizeof token.profile, "%s", gm_profile_name(work->profile));
     memcpy(token.nonce, lease->nonce, sizeof token.nonce);
     memcpy(token.job, lease->job.bytes, GM_ID_BYTES);

@@ -1,5 +1,5 @@
 /* What a key's word is worth. Trust counts work, not results: what was saved up on small tasks buys
-   nothing on a large one. Internal to this folder. */
+   nothing on a large one. */
 #ifndef GM_BROKER_STATE_TRUST_H
 #define GM_BROKER_STATE_TRUST_H
 

@@ -5,8 +5,10 @@
 #include <string.h>
 
 #include "broker/billing/settle.h"
-#include "broker/schedule/job.h"
-#include "broker/schedule/lease.h"
+#include "broker/jobs/ban.h"
+#include "broker/jobs/job.h"
+#include "broker/jobs/lease.h"
+#include "broker/jobs/unanswered.h"
 #include "broker/segment/query.h"
 #include "broker/state/query.h"
 #include "broker/state/reply.h"
@@ -15,7 +17,6 @@
 #include "broker/state/trust.h"
 #include "broker/verify/prove.h"
 #include "broker/verify/result.h"
-#include "broker/verify/unanswered.h"
 #include "proof/audit.h"
 #include "trust/audit_seed.h"
 
@@ -124,11 +125,6 @@ enum gm_status gm_broker_audit_begin(struct gm_broker *broker, const struct gm_b
     lease->audit = GM_BROKER_AUDIT_FAILED;
     task->replay = GM_BROKER_FORCED;
     return GM_OK;
-}
-
-bool gm_broker_answer_due(const struct gm_broker_lease *lease)
-{
-    return lease->state == GM_BROKER_LEASE_COMMITTED && lease->audit == GM_BROKER_AUDIT_ASKED;
 }
 
 /* ---- the answer ---- */

@@ -1,7 +1,6 @@
 /* Audits: a challenge at the receipt, the worker's answer, its check, and what follows. A check is
    carried out elsewhere: the step asks for it, and an event says what came of it. It is not stored
-   that a check is under way, so that after a crash it is asked for again. Internal to this folder.
- */
+   that a check is under way, so that after a crash it is asked for again. */
 #ifndef GM_BROKER_VERIFY_AUDIT_H
 #define GM_BROKER_VERIFY_AUDIT_H
 
@@ -33,7 +32,5 @@ enum gm_status gm_broker_checked(struct gm_broker *broker,
    house does the task, too (unanswered.h). */
 enum gm_status gm_broker_silence(struct gm_broker *broker, struct gm_broker_lease *lease,
                                  const char *why) GM_MUST_USE;
-/* An open lease that was challenged and has not uploaded its answer. */
-bool gm_broker_answer_due(const struct gm_broker_lease *lease);
 
 #endif

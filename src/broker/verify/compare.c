@@ -3,37 +3,13 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/mem.h"
 #include "broker/billing/settle.h"
-#include "broker/schedule/job.h"
-#include "broker/schedule/lease.h"
-#include "broker/state/query.h"
+#include "broker/jobs/ban.h"
+#include "broker/jobs/lease.h"
 #include "broker/state/reply.h"
 #include "broker/state/table.h"
+#include "broker/state/tokens.h"
 #include "broker/verify/result.h"
-
-enum gm_status gm_broker_result_take(struct gm_broker_task *task,
-                                     const struct gm_broker_lease *lease,
-                                     const struct gm_broker_given *given)
-{
-    struct gm_hash *copy = gm_mem_new(given->root_count, sizeof *copy);
-    if (copy == NULL)
-        return GM_NO_MEMORY;
-    if (given->root_count != 0)
-        memcpy(copy, given->roots, given->root_count * sizeof *copy);
-    gm_mem_free(task->roots);
-    task->roots = copy;
-    task->root_count = given->root_count;
-    task->state = GM_BROKER_COMMITTED;
-    task->replica = GM_BROKER_REPLICA_NONE;
-    task->lease = lease->id;
-    task->key = lease->key;
-    task->diverged = given->said.diverged;
-    task->traced = given->said.traced;
-    task->trace = given->said.trace;
-    gm_broker_mark_set(&task->mark);
-    return GM_OK;
-}
 
 static bool result_equal(const struct gm_broker_task *task, const struct gm_broker_given *given)
 {

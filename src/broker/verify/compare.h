@@ -3,20 +3,9 @@
 #ifndef GM_BROKER_VERIFY_COMPARE_H
 #define GM_BROKER_VERIFY_COMPARE_H
 
+#include "broker/jobs/lease.h"
 #include "broker/state/state.h"
-#include "broker/state/tokens.h"
 
-/* A result, as it was attested. */
-struct gm_broker_given {
-    struct gm_broker_said said;
-    const struct gm_hash *roots;
-    uint32_t root_count;
-};
-
-/* The lease's result becomes the task's. */
-enum gm_status gm_broker_result_take(struct gm_broker_task *task,
-                                     const struct gm_broker_lease *lease,
-                                     const struct gm_broker_given *given) GM_MUST_USE;
 /* The house's word. A device's alone confirms a result and accuses nobody: where it differs, the
    house's processor does the task, too. Whoever differs from that is convicted once somebody has
    given the same, be it the device; a device that differs from it is sick. */

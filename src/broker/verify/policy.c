@@ -2,18 +2,16 @@
 #include <string.h>
 
 #include "broker/billing/settle.h"
-#include "broker/report/alarm.h"
-#include "broker/schedule/job.h"
-#include "broker/schedule/lease.h"
-#include "broker/schedule/loss_curve.h"
-#include "broker/schedule/sites.h"
+#include "broker/devices/sites.h"
+#include "broker/jobs/job.h"
+#include "broker/jobs/kept_results.h"
+#include "broker/jobs/loss_curve.h"
+#include "broker/jobs/unanswered.h"
+#include "broker/state/alarm.h"
 #include "broker/state/query.h"
 #include "broker/state/table.h"
 #include "broker/state/trust.h"
-#include "broker/verify/audit.h"
-#include "broker/verify/kept_results.h"
 #include "broker/verify/result.h"
-#include "broker/verify/unanswered.h"
 
 /* Of results whose worker cannot be asked for tiles of the outputs. Its full sets may miss noise in
    a part of one large output, which an audit must find half the time. */
@@ -83,8 +81,8 @@ static uint32_t mean_read(const struct gm_broker *broker, const struct gm_broker
 static enum gm_status evaluation_take(struct gm_broker *broker, struct gm_broker_job *job,
                                       struct gm_broker_task *task)
 {
-    job->loss_validation = mean_read(broker, task);
-    GM_TRY(gm_broker_loss_curve_note(job, task->id.step, true, job->loss_validation));
+    job->losses.validation = mean_read(broker, task);
+    GM_TRY(gm_broker_loss_curve_note(job, task->id.step, true, job->losses.validation));
     GM_TRY(gm_broker_task_remove(broker, job, task));
     return gm_broker_job_evaluated(broker, job);
 }

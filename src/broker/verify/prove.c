@@ -4,8 +4,10 @@
 #include <string.h>
 
 #include "broker/billing/settle.h"
-#include "broker/report/alarm.h"
-#include "broker/schedule/lease.h"
+#include "broker/jobs/ban.h"
+#include "broker/jobs/capacity_task.h"
+#include "broker/jobs/lease.h"
+#include "broker/state/alarm.h"
 #include "broker/state/proven.h"
 #include "broker/state/query.h"
 #include "broker/state/reply.h"
@@ -13,8 +15,6 @@
 #include "broker/state/tokens.h"
 #include "broker/state/uploads.h"
 #include "broker/verify/audit.h"
-#include "broker/verify/result.h"
-#include "proof/audit.h"
 #include "proof/capacity_proof.h"
 #include "trust/audit_seed.h"
 
@@ -97,47 +97,14 @@ static enum gm_status room_make(struct gm_broker *broker, const struct gm_key_pu
                                    "too many proofs are waiting, and this one was dropped");
 }
 
-/* The chain's program and what is to be said of it; free the program. */
-static enum gm_status work_make(const struct gm_broker_lease *lease, struct gm_hash *name,
-                                struct gm_program **program, struct gm_broker_work *out)
-{
-    GM_TRY(gm_capacity_program(&lease->chain, program, NULL));
-    enum gm_status status = gm_program_hash(*program, name);
-    if (status != GM_OK)
-        gm_program_free(*program);
-    *out = (struct gm_broker_work){*program, name, GM_PROFILE_EXACT, 0, 0};
-    return status;
-}
-
-static enum gm_status task_make(const struct gm_broker *broker, const struct gm_broker_lease *lease,
-                                const struct gm_broker_work *work, struct gm_task *out)
-{
-    GM_TRY(gm_task_init(out, work->program->input_count));
-    out->program = *work->name;
-    out->seed = gm_capacity_seed(lease->nonce, &lease->key, &broker->config.key->public_key);
-    return GM_OK;
-}
-
-enum gm_status gm_broker_prove_task(const struct gm_broker *broker,
-                                    const struct gm_broker_lease *lease, struct gm_task *out)
-{
-    struct gm_hash name;
-    struct gm_program *program;
-    struct gm_broker_work work;
-    GM_TRY(work_make(lease, &name, &program, &work));
-    enum gm_status status = task_make(broker, lease, &work, out);
-    gm_program_free(program);
-    return status;
-}
-
 static enum gm_status lease_sign(struct gm_broker *broker, struct gm_broker_lease *lease)
 {
     struct gm_hash name;
     struct gm_program *program;
     struct gm_broker_work work;
     struct gm_task task;
-    GM_TRY(work_make(lease, &name, &program, &work));
-    enum gm_status status = task_make(broker, lease, &work, &task);
+    GM_TRY(gm_broker_capacity_work(lease, &name, &program, &work));
+    enum gm_status status = gm_broker_capacity_task(broker, lease, &work, &task);
     if (status == GM_OK) {
         status = gm_task_hash(&task, &lease->task_name);
         if (status == GM_OK)
@@ -224,7 +191,7 @@ static enum gm_status challenge(struct gm_broker *broker, struct gm_broker_lease
     lease->audit = GM_BROKER_AUDIT_ASKED;
     GM_TRY(gm_broker_sign_challenge(broker, lease, nonce, GM_CHALLENGE_ELEMENTS,
                                     gm_capacity_samples(&lease->chain)));
-    GM_TRY(task_make(broker, lease, work, &task));
+    GM_TRY(gm_broker_capacity_task(broker, lease, work, &task));
     enum gm_status status =
         gm_broker_answer_size(work->program, &task, lease, &lease->answer_bytes);
     gm_task_fini(&task);
@@ -280,7 +247,7 @@ enum gm_status gm_broker_prove_attest(struct gm_broker *broker, struct gm_broker
                                 "the broker was restarted since it gave the nonce and cannot say "
                                 "how long this took: ask for another proof");
     }
-    GM_TRY(work_make(lease, &name, &program, &work));
+    GM_TRY(gm_broker_capacity_work(lease, &name, &program, &work));
     enum gm_status status = attestation_take(broker, lease, &work, attest);
     gm_program_free(program);
     return status;

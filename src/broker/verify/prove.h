@@ -3,11 +3,12 @@
    challenge, answer, verdict. What is found right says how fast the slot is; what is not answered
    says nothing and costs nothing; a lie that is proven costs the key. Where memory is to be proven
    the worker names at once what it held (proof/capacity_memory.h). What the broker notes is what
-   the tokens prove to anybody else. Internal to this folder. */
+   the tokens prove to anybody else. */
 #ifndef GM_BROKER_VERIFY_PROVE_H
 #define GM_BROKER_VERIFY_PROVE_H
 
 #include "broker/state/state.h"
+#include "broker/verify/audit.h"
 #include "core/task.h"
 
 /* Serves PROVE_ASK: a lease; none, with the reason. A device of a key has one proof open: a second
@@ -22,10 +23,6 @@ bool gm_broker_prove_room(const struct gm_broker *broker);
 enum gm_status gm_broker_prove_grant(struct gm_broker *broker, const struct gm_broker_id *id,
                                      uint32_t slot, const struct gm_msg_prove_ask *ask,
                                      const struct gm_capacity_shape *chain) GM_MUST_USE;
-/* The task of a proof's lease; gm_task_fini. */
-enum gm_status gm_broker_prove_task(const struct gm_broker *broker,
-                                    const struct gm_broker_lease *lease,
-                                    struct gm_task *out) GM_MUST_USE;
 /* The attestation of an open proof, in time: receipt and challenge. */
 enum gm_status gm_broker_prove_attest(struct gm_broker *broker, struct gm_broker_lease *lease,
                                       const struct gm_msg_attest *attest) GM_MUST_USE;

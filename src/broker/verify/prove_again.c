@@ -2,7 +2,6 @@
 
 #include <string.h>
 
-#include "broker/schedule/lease.h"
 #include "broker/state/proven.h"
 #include "broker/state/query.h"
 #include "broker/state/table.h"

@@ -1,5 +1,5 @@
 /* Devices are challenged again at moments that nobody can foresee: what one proved months ago may
-   not be there any more. Internal to this folder. */
+   not be there any more. */
 #ifndef GM_BROKER_VERIFY_PROVE_AGAIN_H
 #define GM_BROKER_VERIFY_PROVE_AGAIN_H
 

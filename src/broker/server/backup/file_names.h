@@ -1,4 +1,4 @@
-/* Names of files, sorted. Internal to this folder. */
+/* Names of files, sorted. */
 #ifndef GM_BROKER_SERVER_BACKUP_FILE_NAMES_H
 #define GM_BROKER_SERVER_BACKUP_FILE_NAMES_H
 

@@ -1,5 +1,5 @@
 /* Copies of immutable files in another folder: blobs, fraud proofs and the log's tiles. Where both
-   are on one file system they share the bytes. Internal to this folder. */
+   are on one file system they share the bytes. */
 #ifndef GM_BROKER_SERVER_BACKUP_LINK_TREE_H
 #define GM_BROKER_SERVER_BACKUP_LINK_TREE_H
 

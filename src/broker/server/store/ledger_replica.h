@@ -1,7 +1,6 @@
 /* The ledger's replica: a second store with all of the ledger's entries, and the transparency log
    beside it (log/writer.h). Nothing is signed there before it is in both. A broker that was
-   restored from an older copy gets from there what it lacks, before it pays anybody. Internal to
-   this folder. */
+   restored from an older copy gets from there what it lacks, before it pays anybody. */
 #ifndef GM_BROKER_SERVER_STORE_LEDGER_REPLICA_H
 #define GM_BROKER_SERVER_STORE_LEDGER_REPLICA_H
 

@@ -1,0 +1,298 @@
+#include "broker/devices/choice.h"
+
+#include <math.h>
+#include <stdio.h>
+
+#include "broker/billing/pay.h"
+#include "broker/billing/terms.h"
+#include "broker/devices/fit.h"
+#include "broker/devices/rate.h"
+#include "broker/devices/uplink.h"
+#include "broker/state/query.h"
+#include "broker/state/table.h"
+#include "job/best.h"
+#include "rules/fit.h"
+
+enum {
+    LOCAL_BYTES_PER_MS = 100000,
+    SURVEY_MS = 1000,
+    SMALL_MARKET = 1024, /* peers times jobs: up to here a survey follows every change at once */
+};
+
+/* ---- one slot ---- */
+
+struct gm_broker_parked gm_broker_slot_request(const struct gm_broker_peer *peer, uint32_t slot)
+{
+    const struct gm_broker_slot *own = &peer->slots[slot];
+    return (struct gm_broker_parked){.key = peer->key,
+                                     .house = peer->house,
+                                     .slot = slot,
+                                     .profiles = own->profiles,
+                                     .operations = own->operations,
+                                     .memory_bytes = own->memory_bytes,
+                                     .host_memory_bytes = own->host_memory_bytes,
+                                     .segment_bytes = own->segment_bytes,
+                                     .price_min = own->price_min,
+                                     .paid_only = own->paid_only};
+}
+
+uint64_t gm_broker_segment_price(const struct gm_broker *broker, const struct gm_broker_job *job)
+{
+    return job->budget.priced ? gm_broker_price(broker) : 0;
+}
+
+bool gm_broker_segment_fits(const struct gm_broker *broker, const struct gm_broker_job *job,
+                            const struct gm_broker_parked *request)
+{
+    const struct gm_broker_worker *worker = gm_broker_worker_find(broker, &request->key);
+    const struct gm_broker_peer *peer = gm_broker_peer_find(broker, &request->key);
+    const uint64_t features = peer == NULL ? 0 : peer->slots[request->slot].features;
+    const struct gm_fit_offer offer = {
+        .memory_bytes = request->memory_bytes,
+        .room = {(features & GM_FEATURE_RECOMPUTE) != 0, request->host_memory_bytes},
+        .segment_bytes = request->segment_bytes,
+        .flops_per_s = gm_broker_pace(broker, job, &request->key, request->slot)};
+    if (!gm_fit_segment(&job->sizes, &offer) || (worker != NULL && worker->banned) ||
+        gm_broker_unpaid_declined(broker, job, request) ||
+        (!request->house && gm_broker_segment_price(broker, job) < request->price_min))
+        return false;
+    /* Only the worker of a segment reads the recipe, and an older one would refuse this one. */
+    if (gm_recipe_saves(&job->recipe) && (features & GM_FEATURE_BEST) == 0)
+        return false;
+    for (enum gm_task_kind kind = GM_TASK_GRADIENT; kind <= GM_TASK_PACK; kind++) {
+        const enum gm_broker_lack lack = gm_fit_segment_runs(&job->sizes, kind)
+                                             ? gm_broker_lacks(broker, job, kind, request)
+                                             : GM_BROKER_LACKS_NOTHING;
+        if (lack != GM_BROKER_LACKS_NOTHING && lack != GM_BROKER_LACKS_LINE)
+            return false;
+    }
+    return true;
+}
+
+uint64_t gm_broker_segment_trust(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                 const struct gm_key_public *key)
+{
+    const struct gm_broker_worker *worker = gm_broker_worker_find(broker, key);
+    const uint64_t flops = job->sizes.flops[GM_TASK_GRADIENT];
+    return worker == NULL ? 0 : worker->verified_flops / (flops == 0 ? 1 : flops);
+}
+
+bool gm_broker_is_veteran(const struct gm_broker *broker, const struct gm_broker_job *job,
+                          const struct gm_key_public *key)
+{
+    return gm_broker_is_house(broker, key) || broker->config.audit_samples == 0 ||
+           gm_broker_segment_trust(broker, job, key) >= GM_AUDIT_PROBATION;
+}
+
+bool gm_broker_pace_known(const struct gm_broker *broker, const struct gm_broker_job *job,
+                          const struct gm_key_public *key, uint32_t slot)
+{
+    const struct gm_broker_peer *peer = gm_broker_peer_find(broker, key);
+    return peer != NULL &&
+           gm_hash_equal(&peer->slots[slot].pace.program, &job->recipe.gradient_program);
+}
+
+double gm_broker_pace(const struct gm_broker *broker, const struct gm_broker_job *job,
+                      const struct gm_key_public *key, uint32_t slot)
+{
+    return gm_broker_pace_known(broker, job, key, slot)
+               ? gm_broker_peer_find(broker, key)->slots[slot].pace.flops_per_s
+               : (double)gm_broker_rate_claimed(broker, key, slot, job->recipe.profile);
+}
+
+void gm_broker_pace_note(struct gm_broker *broker, const struct gm_broker_job *job,
+                         const struct gm_broker_lease *lease, uint64_t flops, double took_ms)
+{
+    struct gm_broker_peer *peer = gm_broker_peer_find(broker, &lease->key);
+    if (peer != NULL && took_ms > 0)
+        peer->slots[lease->slot].pace =
+            (struct gm_broker_pace){job->recipe.gradient_program, (double)flops * 1000 / took_ms};
+}
+
+/* ---- all slots ---- */
+
+static bool is_lacking(enum gm_broker_lack lack)
+{
+    return lack != GM_BROKER_LACKS_NOTHING && lack != GM_BROKER_LACKS_LINE &&
+           lack != GM_BROKER_LACKS_LUCK;
+}
+
+/* With shards, reductions, updates and evaluations are left to trusted workers. */
+static bool runs_all_tasks(const struct gm_broker *broker, const struct gm_broker_job *job,
+                           const struct gm_broker_parked *request)
+{
+    for (enum gm_task_kind kind = GM_TASK_REDUCE; kind <= GM_TASK_EVALUATE; kind++) {
+        if (job->sizes.memory[kind].plain_bytes != 0 &&
+            is_lacking(gm_broker_lacks(broker, job, kind, request)))
+            return false;
+    }
+    return true;
+}
+
+static struct gm_mode_device device_describe(const struct gm_broker *broker,
+                                             const struct gm_broker_job *job,
+                                             const struct gm_broker_parked *request)
+{
+    const enum gm_broker_lack lack = gm_broker_lacks(broker, job, GM_TASK_GRADIENT, request);
+    return (struct gm_mode_device){
+        .trusted = request->house,
+        .fits_shards = !is_lacking(lack),
+        .fits_the_rest = request->house && runs_all_tasks(broker, job, request),
+        .uploads_slowly = lack == GM_BROKER_LACKS_LINE,
+        .fits_segments =
+            gm_segment_suits(&job->recipe) && gm_broker_segment_fits(broker, job, request),
+        .flops_per_s = gm_broker_pace(broker, job, &request->key, request->slot),
+        .upload_ms = gm_broker_upload_ms(broker, &request->key, request->slot,
+                                         job->sizes.upload_bytes[GM_TASK_GRADIENT])};
+}
+
+static bool has_segment(const struct gm_broker *broker, const struct gm_broker_parked *request)
+{
+    const struct gm_broker_leases own = gm_broker_leases_of(broker, &request->key);
+    for (size_t i = 0; i < own.count; i++) {
+        if (own.at[i]->segment != NULL && own.at[i]->slot == request->slot &&
+            own.at[i]->state == GM_BROKER_LEASE_LIVE)
+            return true;
+    }
+    return false;
+}
+
+/* Of a slot beside the broker, with an evaluation and both transfers. */
+static double step_delivery_ms(const struct gm_broker *broker, const struct gm_broker_job *job,
+                               const struct gm_broker_parked *request, double rate)
+{
+    const bool has_model = gm_broker_has_model(gm_broker_peer_find(broker, &request->key), job);
+    return ((double)job->sizes.cost.step_flops + (double)job->sizes.cost.evaluate_flops) * 1000 /
+               rate +
+           (double)(job->sizes.state_bytes + (has_model ? 0 : job->sizes.frozen_bytes)) /
+               LOCAL_BYTES_PER_MS +
+           gm_broker_upload_ms(broker, &request->key, request->slot, job->sizes.state_bytes);
+}
+
+static void taker_add(const struct gm_broker *broker, struct gm_broker_job *job,
+                      const struct gm_broker_parked *request, double rate)
+{
+    struct gm_broker_survey *survey = &job->segments.survey;
+    survey->taker_mono_ms = broker->event->now.mono_ms;
+    survey->others += !gm_key_public_equal(&request->key, &job->segments.claimant) &&
+                      !gm_key_public_equal(&request->key, &job->segments.suspect);
+    if (has_segment(broker, request))
+        return;
+    if (request->house) {
+        const double ms = rate == 0 ? 0 : step_delivery_ms(broker, job, request, rate);
+        if (survey->house_step_ms == 0 || (ms > 0 && ms < survey->house_step_ms))
+            survey->house_step_ms = ms;
+        return;
+    }
+    survey->idle_rate = fmax(survey->idle_rate, rate);
+    survey->veterans += gm_broker_is_veteran(broker, job, &request->key);
+}
+
+static void survey_make(struct gm_broker *broker, struct gm_broker_job *job)
+{
+    const uint64_t now = broker->event->now.mono_ms;
+    struct gm_broker_survey *survey = &job->segments.survey;
+    struct gm_mode_capacity *capacity = &survey->capacity;
+    *survey = (struct gm_broker_survey){.mono_ms = now,
+                                        .serial = broker->offers_serial,
+                                        .taker_mono_ms = survey->taker_mono_ms == 0 ||
+                                                                 gm_broker_segment_tip(job) != NULL
+                                                             ? now
+                                                             : survey->taker_mono_ms};
+    for (size_t i = 0; job->recipe.site_count == 0 && i < broker->peer_count; i++) {
+        const struct gm_broker_peer *peer = broker->peers[i];
+        for (uint32_t slot = 0; slot < GM_SLOTS_MAX; slot++) {
+            if (!peer->slots[slot].asked || !gm_broker_slot_heard(broker, peer, slot, now))
+                continue;
+            const struct gm_broker_parked request = gm_broker_slot_request(peer, slot);
+            const struct gm_mode_device device = device_describe(broker, job, &request);
+            gm_mode_capacity_add(capacity, &job->sizes, &device);
+            if (device.fits_segments)
+                taker_add(broker, job, &request, device.flops_per_s);
+        }
+    }
+    survey->house_able = gm_mode_is_replayable(capacity, broker->config.lease_ms_min);
+    survey->shards_ms = gm_mode_shards_ms(capacity, &job->recipe);
+    if (capacity->shard_flops_per_s > 0)
+        survey->alone_ms = (double)job->sizes.cost.step_flops * 1000 / capacity->shard_flops_per_s;
+    survey->mode = gm_mode_choose(&(struct gm_mode_facts){
+        .recipe = &job->recipe,
+        .sizes = &job->sizes,
+        .capacity = capacity,
+        .policy = broker->config.segments,
+        .lease_ms = broker->config.lease_ms_min,
+        .step = job->step,
+        .in_segments = job->segments.chosen != 0,
+        .diverging = gm_broker_divergence_claimed(job),
+        .waited = now - survey->taker_mono_ms > broker->config.lease_ms_min});
+    const bool chosen = gm_mode_is_segments(survey->mode);
+    if (chosen != (job->segments.chosen != 0))
+        job->dirty = job->news = true;
+    job->segments.chosen = chosen;
+}
+
+void gm_broker_surveys_make(struct gm_broker *broker)
+{
+    const uint64_t size = broker->peer_count * broker->index.active_count;
+    for (size_t i = 0; i < broker->index.active_count; i++) {
+        struct gm_broker_job *job = broker->index.active[i];
+        const struct gm_broker_survey *survey = &job->segments.survey;
+        if (job->state == GM_JOB_RUNNING && !job->broken &&
+            (survey->mono_ms == 0 ||
+             broker->event->now.mono_ms - survey->mono_ms >= SURVEY_MS + size / 10 ||
+             (survey->serial != broker->offers_serial && size <= SMALL_MARKET)))
+            survey_make(broker, job);
+    }
+}
+
+bool gm_broker_shards_begun(const struct gm_broker_job *job)
+{
+    for (size_t i = gm_broker_task_place(job, (struct gm_task_id){GM_TASK_INIT, job->step, 0, 0});
+         i < job->task_count; i++) {
+        const struct gm_broker_task *task = job->tasks[i];
+        if (task->id.kind != GM_TASK_EVALUATE &&
+            (task->id.kind != GM_TASK_GRADIENT || task->state != GM_BROKER_READY))
+            return true;
+    }
+    return false;
+}
+
+bool gm_broker_in_segments(const struct gm_broker_job *job)
+{
+    return gm_broker_is_diloco(job) || gm_broker_segment_tip(job) != NULL ||
+           (job->segments.chosen && !gm_broker_shards_begun(job));
+}
+
+/* ---- for people ---- */
+
+void gm_broker_choice_text(const struct gm_broker_job *job, char out[static GM_WIRE_TEXT_MAX])
+{
+    const struct gm_broker_survey *survey = &job->segments.survey;
+    const int length =
+        snprintf(out, GM_WIRE_TEXT_MAX, "it runs in %s, because %s",
+                 job->segments.chosen ? "segments" : "shards", gm_mode_reason(survey->mode));
+    if (survey->shards_ms > 0 && survey->alone_ms > 0 && !gm_broker_is_diloco(job) &&
+        survey->mode != GM_MODE_SEGMENTS_NO_REPLAYS)
+        (void)snprintf(
+            out + length, GM_WIRE_TEXT_MAX - (size_t)length,
+            "; at the known rates and bandwidth a step takes %.3f s in shards, and %.3f s "
+            "on the fastest worker alone",
+            survey->shards_ms / 1000, survey->alone_ms / 1000);
+}
+
+bool gm_broker_choice_warns(struct gm_broker *broker, struct gm_broker_job *job,
+                            char out[static GM_WIRE_TEXT_MAX])
+{
+    const struct gm_broker_survey *survey = &job->segments.survey;
+    char why[GM_WIRE_TEXT_MAX];
+    survey_make(broker, job);
+    if (job->segments.chosen ||
+        !gm_mode_is_wasteful(survey->shards_ms, survey->alone_ms, job->recipe.step_count))
+        return false;
+    gm_broker_choice_text(job, why);
+    (void)snprintf(
+        out, GM_WIRE_TEXT_MAX,
+        "this job will take about %.0f times as long here as on one worker alone: %.400s",
+        survey->shards_ms / survey->alone_ms, why);
+    return true;
+}

@@ -1,0 +1,259 @@
+#include "broker/devices/fit.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/money.h"
+#include "broker/billing/pay.h"
+#include "broker/billing/terms.h"
+#include "broker/devices/choice.h"
+#include "broker/devices/sites.h"
+#include "broker/devices/uplink.h"
+#include "broker/state/table.h"
+#include "rules/fit.h"
+
+_Static_assert(GM_PROFILES_ALL == (1 << GM_PROFILE_COUNT) - 1, "messages know every profile");
+
+static const uint32_t VERSION_1 = 1u << GM_PROFILE_TENSOR25_1 | 1u << GM_PROFILE_TENSOR24_1;
+
+/* Only HELLO says whether it has tensor cores, and a broker that restarts has not heard that. */
+static bool cores_unknown(const struct gm_broker_slot *slot, uint32_t profiles)
+{
+    const uint64_t told = slot->features & (GM_FEATURE_NATIVE | GM_FEATURE_TENSOR_2);
+    return !slot->greeted && told == GM_FEATURE_NATIVE && (profiles & VERSION_1) != 0;
+}
+
+/* An earlier release takes version 1 of a tensor profile for what its tensor cores compute. Where
+   its start-up test let that pass, its results are wrong now and then, through nobody's fault. */
+static bool may_miscompute(const struct gm_broker_slot *slot, uint32_t profiles)
+{
+    return cores_unknown(slot, profiles) || ((profiles & VERSION_1) >> slot->native & 1) != 0;
+}
+
+bool gm_broker_knows(const struct gm_broker_slot *slot, const struct gm_op_set *operations,
+                     const struct gm_broker_job *job, enum gm_task_kind kind)
+{
+    const uint64_t known = slot == NULL ? 0 : slot->features;
+    return gm_op_set_holds(operations, &job->needs.operations[kind]) &&
+           (job->needs.features[kind] & ~known) == 0 &&
+           (slot == NULL || !may_miscompute(slot, job->needs.profiles[kind]));
+}
+
+uint64_t gm_broker_memory_needed(const struct gm_broker_slot *slot, uint64_t host_bytes,
+                                 const struct gm_broker_job *job, enum gm_task_kind kind)
+{
+    const bool recomputes = slot != NULL && (slot->features & GM_FEATURE_RECOMPUTE) != 0;
+    return gm_task_memory_needed(&job->sizes.memory[kind],
+                                 (struct gm_task_room){recomputes, host_bytes});
+}
+
+static unsigned long long mib(uint64_t bytes)
+{
+    return (unsigned long long)(bytes >> 20) + 1;
+}
+
+const char *gm_broker_memory_hint(const struct gm_task_memory *memory, uint64_t needed_bytes,
+                                  char out[static GM_BROKER_MEMORY_HINT_SIZE])
+{
+    out[0] = '\0';
+    if (mib(memory->least_bytes) < mib(needed_bytes))
+        snprintf(out, GM_BROKER_MEMORY_HINT_SIZE, "; with a newer gradmill %llu MiB are enough",
+                 mib(memory->least_bytes));
+    else if (mib(memory->offloaded_bytes) < mib(needed_bytes))
+        snprintf(out, GM_BROKER_MEMORY_HINT_SIZE,
+                 "; a GPU with %llu MiB of host memory needs only %llu MiB",
+                 mib(memory->host_bytes), mib(memory->offloaded_bytes));
+    return out;
+}
+
+bool gm_broker_greeted(const struct gm_broker *broker, const struct gm_key_public *key,
+                       uint32_t slot)
+{
+    const struct gm_broker_peer *peer = gm_broker_peer_find(broker, key);
+    return peer != NULL && peer->slots[slot].greeted;
+}
+
+bool gm_broker_needs_hello(const struct gm_broker *broker, const struct gm_broker_parked *request)
+{
+    const struct gm_broker_peer *peer = gm_broker_peer_find(broker, &request->key);
+    uint32_t profiles = broker->index.archive_profiles;
+    for (size_t i = 0; i < broker->index.active_count; i++)
+        profiles |= broker->index.active[i]->needs.profiles[GM_TASK_GRADIENT];
+    return peer != NULL && cores_unknown(&peer->slots[request->slot], profiles);
+}
+
+enum gm_broker_lack gm_broker_lacks(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                    enum gm_task_kind kind, const struct gm_broker_parked *request)
+{
+    const struct gm_broker_peer *peer = gm_broker_peer_find(broker, &request->key);
+    const struct gm_broker_slot *slot = peer == NULL ? NULL : &peer->slots[request->slot];
+    struct gm_broker_waits waits;
+    if (!gm_broker_job_admits(broker, job, &request->key))
+        return GM_BROKER_LACKS_ADMISSION;
+    if (slot != NULL && broker->event->now.mono_ms < slot->failed_until_mono_ms &&
+        gm_broker_id_equal(&slot->failed_job, &job->id))
+        return GM_BROKER_LACKS_LUCK;
+    const enum gm_profile profile = gm_graph_profile(&job->recipe, kind);
+    if (gm_broker_is_sites(job, kind) && !gm_broker_at_site(broker, job, request))
+        return GM_BROKER_LACKS_DATA;
+    if (profile != GM_PROFILE_PRIVATE && (request->profiles >> gm_profile_offer(profile) & 1) == 0)
+        return GM_BROKER_LACKS_PROFILE;
+    if (gm_broker_memory_needed(slot, request->host_memory_bytes, job, kind) >
+        request->memory_bytes)
+        return GM_BROKER_LACKS_MEMORY;
+    if (!gm_broker_knows(slot, &request->operations, job, kind))
+        return GM_BROKER_LACKS_OPERATION;
+    return gm_broker_uplink_short(broker, job, kind, request, &waits) ? GM_BROKER_LACKS_LINE
+                                                                      : GM_BROKER_LACKS_NOTHING;
+}
+
+bool gm_broker_has_model(const struct gm_broker_peer *peer, const struct gm_broker_job *job)
+{
+    if (job->recipe.frozen_count == 0)
+        return true;
+    for (size_t i = 0; peer != NULL && i < GM_BROKER_MODELS; i++) {
+        if (gm_hash_equal(&peer->models[i], &job->recipe.frozen[0]))
+            return true;
+    }
+    return false;
+}
+
+void gm_broker_model_note(struct gm_broker_peer *peer, const struct gm_broker_job *job,
+                          enum gm_task_kind kind)
+{
+    size_t at = 0;
+    if (gm_graph_frozen_count(&job->recipe, kind) == 0)
+        return;
+    while (at + 1 < GM_BROKER_MODELS && !gm_hash_equal(&peer->models[at], &job->recipe.frozen[0]))
+        at++;
+    memmove(peer->models + 1, peer->models, at * sizeof *peer->models);
+    peer->models[0] = job->recipe.frozen[0];
+}
+
+static void lack_text(const struct gm_broker *broker, const struct gm_broker_parked *request,
+                      const struct gm_broker_job *job, enum gm_task_kind kind,
+                      char out[static GM_WIRE_TEXT_MAX])
+{
+    static const char *const begin = "no ready task fits this worker; the others";
+    const size_t size = GM_WIRE_TEXT_MAX;
+    const struct gm_broker_peer *peer = gm_broker_peer_find(broker, &request->key);
+    const uint64_t needed_bytes = gm_broker_memory_needed(
+        peer == NULL ? NULL : &peer->slots[request->slot], request->host_memory_bytes, job, kind);
+    char hint[GM_BROKER_MEMORY_HINT_SIZE];
+    struct gm_broker_waits waits = {0};
+    switch (gm_broker_lacks(broker, job, kind, request)) {
+    case GM_BROKER_LACKS_NOTHING:
+        break;
+    case GM_BROKER_LACKS_PROFILE:
+        snprintf(out, size, "%s run under %s, which this device does not offer", begin,
+                 gm_profile_name(gm_graph_profile(&job->recipe, kind)));
+        break;
+    case GM_BROKER_LACKS_MEMORY:
+        snprintf(out, size,
+                 "%s need %llu MiB of memory for tensors, and this device offers %llu MiB%s", begin,
+                 mib(needed_bytes), (unsigned long long)(request->memory_bytes >> 20),
+                 gm_broker_memory_hint(&job->sizes.memory[kind], needed_bytes, hint));
+        break;
+    case GM_BROKER_LACKS_OPERATION:
+        snprintf(out, size, "%s need a newer gradmill here", begin);
+        break;
+    case GM_BROKER_LACKS_LINE:
+        (void)gm_broker_uplink_short(broker, job, kind, request, &waits);
+        snprintf(out, size, "%s take %llu s to upload over this link, and %llu s to compute", begin,
+                 (unsigned long long)waits.upload_ms / 1000,
+                 (unsigned long long)waits.compute_ms / 1000);
+        break;
+    case GM_BROKER_LACKS_ADMISSION:
+        snprintf(out, size, "%s are restricted to other workers", begin);
+        break;
+    case GM_BROKER_LACKS_DATA:
+        snprintf(out, size, "%s use a dataset of another site", begin);
+        break;
+    case GM_BROKER_LACKS_LUCK:
+        snprintf(out, size, "%s belong to a job on which this device has just failed or stalled",
+                 begin);
+        break;
+    }
+}
+
+/* Why the slot cannot take the job's segments. */
+static void segment_lack_text(const struct gm_broker *broker,
+                              const struct gm_broker_parked *request,
+                              const struct gm_broker_job *job, char out[static GM_WIRE_TEXT_MAX])
+{
+    static const char *const begin = "no ready task fits this worker; a job runs in segments";
+    const size_t size = GM_WIRE_TEXT_MAX;
+    const uint64_t held_bytes = gm_fit_held_bytes(job->sizes.state_bytes, job->sizes.weights_bytes);
+    struct gm_broker_parked roomy = *request;
+    roomy.memory_bytes = UINT64_MAX;
+    if (request->segment_bytes == 0)
+        snprintf(out, size,
+                 "%s, and this worker offers none (an older gradmill, --no-segments, or no host "
+                 "memory to spare)",
+                 begin);
+    else if (request->segment_bytes < held_bytes)
+        snprintf(out, size,
+                 "%s, which need %llu MiB of host memory, and this worker offers %llu MiB: its "
+                 "--host-memory for a GPU with its own memory, otherwise a quarter of its --memory",
+                 begin, mib(held_bytes), (unsigned long long)(request->segment_bytes >> 20));
+    else if (gm_broker_segment_fits(broker, job, &roomy))
+        snprintf(out, size,
+                 "%s, which need more device memory than the %llu MiB that it offers (--memory)",
+                 begin, (unsigned long long)(request->memory_bytes >> 20));
+    else if (gm_broker_lacks(broker, job, GM_TASK_GRADIENT, &roomy) != GM_BROKER_LACKS_NOTHING &&
+             gm_broker_lacks(broker, job, GM_TASK_GRADIENT, &roomy) != GM_BROKER_LACKS_LINE)
+        lack_text(broker, &roomy, job, GM_TASK_GRADIENT, out);
+    else
+        snprintf(out, size, "%s, which need a faster device or a newer gradmill here", begin);
+}
+
+/* Of several the one that the least memory would do for. */
+void gm_broker_idle_text(const struct gm_broker *broker, const struct gm_broker_parked *request,
+                         char out[static GM_WIRE_TEXT_MAX])
+{
+    const bool house = gm_broker_is_house(broker, &request->key);
+    uint64_t least_bytes = UINT64_MAX;
+    snprintf(out, GM_WIRE_TEXT_MAX, "no task is ready");
+    if (!house && request->price_min > gm_broker_price(broker)) {
+        snprintf(out, GM_WIRE_TEXT_MAX,
+                 "no task pays this worker's minimum price: this broker pays %s per TFLOPS-hour",
+                 GM_MONEY(gm_broker_price(broker), broker->config.currency));
+        return;
+    }
+    for (size_t i = 0; i < broker->index.active_count; i++) {
+        const struct gm_broker_job *job = broker->index.active[i];
+        if (job->state != GM_JOB_RUNNING || job->broken)
+            continue;
+        if (least_bytes == UINT64_MAX && gm_broker_unpaid_declined(broker, job, request))
+            snprintf(out, GM_WIRE_TEXT_MAX,
+                     "no paid task is ready; there is unpaid work, which --paid-only declines");
+        else if (least_bytes == UINT64_MAX && job->segments.chosen && !house &&
+                 !gm_broker_segment_fits(broker, job, request))
+            segment_lack_text(broker, request, job, out);
+        else if (least_bytes == UINT64_MAX && gm_broker_segment_tip(job) != NULL &&
+                 !gm_broker_is_diloco(job))
+            snprintf(out, GM_WIRE_TEXT_MAX,
+                     "no task is ready; a job that runs in segments uses one device at a time");
+        for (int kind = 0; !job->segments.chosen && kind <= GM_TASK_EVALUATE; kind++) {
+            const uint64_t bytes =
+                job->sizes.memory[kind].least_bytes; /* 0: there is no such task */
+            if (bytes == 0 || bytes >= least_bytes || (!house && kind != GM_TASK_GRADIENT) ||
+                gm_broker_lacks(broker, job, (enum gm_task_kind)kind, request) ==
+                    GM_BROKER_LACKS_NOTHING)
+                continue;
+            least_bytes = bytes;
+            lack_text(broker, request, job, (enum gm_task_kind)kind, out);
+        }
+    }
+}
+
+bool gm_broker_for_other_cores(const struct gm_broker *broker, const struct gm_broker_job *job,
+                               const struct gm_broker_task *task,
+                               const struct gm_broker_parked *request)
+{
+    const struct gm_broker_peer *peer = gm_broker_peer_find(broker, &request->key);
+    const uint64_t native = peer == NULL ? 0 : peer->slots[request->slot].native;
+    return native != 0 && job->recipe.second_first != 0 && task->id.kind == GM_TASK_GRADIENT &&
+           (job->needs.profiles[GM_TASK_GRADIENT] >> native & 1) != 0 &&
+           gm_graph_task_profile(&job->recipe, task->id) != (enum gm_profile)native;
+}

@@ -1,0 +1,239 @@
+#include "broker/devices/sites.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/mem.h"
+#include "broker/state/list.h"
+#include "broker/state/members.h"
+#include "broker/state/table.h"
+#include "job/card.h"
+
+enum { SITE_WAIT_MS = 30000, SITE_AWAY_WAIT_MS = 5000 };
+
+/* ---- by the name of their data ---- */
+
+/* Two that are the same stand in the recipe's order. */
+static int compare_places(const void *a, const void *b)
+{
+    const struct gm_hash *x = *(struct gm_hash *const *)a, *y = *(struct gm_hash *const *)b;
+    const int order = memcmp(x, y, GM_HASH_SIZE);
+    return order != 0 ? order : (x > y) - (x < y);
+}
+
+enum gm_status gm_broker_sites_sort(struct gm_broker_job *job)
+{
+    const uint32_t count = job->recipe.site_count;
+    gm_mem_free(job->federation.sites);
+    job->federation.sites = gm_mem_new(count, sizeof(struct gm_hash *));
+    if (job->federation.sites == NULL)
+        return GM_NO_MEMORY;
+    for (uint32_t i = 0; i < count; i++)
+        job->federation.sites[i] = &job->recipe.sites[i];
+    qsort(job->federation.sites, count, sizeof(struct gm_hash *), compare_places);
+    return GM_OK;
+}
+
+static int compare_before(const void *key, const void *element)
+{
+    return memcmp(key, element, GM_HASH_SIZE) <= 0 ? -1 : 1;
+}
+
+/* In job->federation.sites: where this dataset stands first, if it does. */
+static size_t place_of(const struct gm_broker_job *job, const struct gm_hash *set)
+{
+    int found;
+    return gm_list_find((void *const *)job->federation.sites, job->recipe.site_count, set,
+                        compare_before, &found);
+}
+
+static bool stands_at(const struct gm_broker_job *job, size_t at, const struct gm_hash *set)
+{
+    return at < job->recipe.site_count && gm_hash_equal(job->federation.sites[at], set);
+}
+
+size_t gm_broker_sites_skip(const struct gm_broker_job *job, size_t at)
+{
+    while (at < job->task_count && gm_broker_is_sites(job, job->tasks[at]->id.kind))
+        at = gm_broker_task_place(
+            job, (struct gm_task_id){GM_TASK_REDUCE, job->tasks[at]->id.step, 0, 0});
+    return at;
+}
+
+/* ---- who is waited for ---- */
+
+static uint32_t level_count(const struct gm_broker_job *job)
+{
+    return job->recipe.keys != NULL ? 2 : 1;
+}
+
+/* `away`: it did not come the last time. */
+static bool is_late(const struct gm_broker *broker, const struct gm_broker_job *job, uint32_t level,
+                    bool away)
+{
+    const uint64_t since_ms = level > 0 && job->federation.site_mono_ms > job->step_mono_ms
+                                  ? job->federation.site_mono_ms
+                                  : job->step_mono_ms;
+    if (level > 0 && away)
+        return true; /* it has just not come */
+    return broker->event->now.mono_ms - since_ms >= (away ? SITE_AWAY_WAIT_MS : SITE_WAIT_MS);
+}
+
+static bool stands_in(const struct gm_broker *broker, const struct gm_broker_job *job,
+                      const struct gm_broker_parked *request)
+{
+    const bool away = job->federation.away_count > 0;
+    return gm_broker_is_house(broker, &request->key) &&
+           (is_late(broker, job, 0, away) || is_late(broker, job, level_count(job) - 1, away));
+}
+
+enum gm_status gm_broker_site_note(const struct gm_broker *broker, struct gm_broker_job *job,
+                                   struct gm_task_id task, const struct gm_key_public *key)
+{
+    const bool away = gm_broker_is_house(broker, key);
+    if (!gm_broker_is_sites(job, task.kind))
+        return GM_OK;
+    if (job->federation.away == NULL)
+        job->federation.away = gm_mem_new(job->recipe.site_count, sizeof *job->federation.away);
+    if (job->federation.away == NULL)
+        return GM_NO_MEMORY;
+    job->federation.away_count =
+        job->federation.away_count + away - job->federation.away[task.index];
+    job->federation.away[task.index] = away;
+    job->federation.site_mono_ms = broker->event->now.mono_ms;
+    return GM_OK;
+}
+
+/* ---- older releases ---- */
+
+/* The number of the job's first dataset that the slot has, from 1; 0: none. */
+static size_t set_number(const struct gm_broker_job *job, const struct gm_broker_parked *request)
+{
+    for (uint32_t i = 0; i < request->site_count; i++) {
+        const size_t at = place_of(job, &request->sites[i]);
+        if (stands_at(job, at, &request->sites[i]))
+            return (size_t)(job->federation.sites[at] - job->recipe.sites) + 1;
+    }
+    return 0;
+}
+
+/* Its name is in the cards that the site sent with HELLO, one to a line; else its number. */
+static void set_label(const struct gm_broker_job *job, const struct gm_broker_peer *peer,
+                      size_t number, char out[static GM_CARD_TEXT_SIZE])
+{
+    const size_t size = peer == NULL ? 0 : peer->sites.size_bytes;
+    for (size_t at = 0; at < size;) {
+        const char *line = (const char *)peer->sites.data + at;
+        const char *end = memchr(line, '\n', size - at);
+        const size_t length = end == NULL ? size - at : (size_t)(end - line);
+        struct gm_card card;
+        at += length + 1;
+        (void)snprintf(out, GM_CARD_TEXT_SIZE, "%.*s", (int)length, line);
+        out[strcspn(out, " ")] = '\0';
+        if (gm_card_parse(&card, out, NULL) != GM_OK)
+            continue;
+        const struct gm_hash root = gm_card_root(&card);
+        if (gm_hash_equal(&root, &job->recipe.sites[number - 1])) {
+            (void)snprintf(out, GM_CARD_TEXT_SIZE, "\"%s\"", card.name);
+            return;
+        }
+    }
+    (void)snprintf(out, GM_CARD_TEXT_SIZE, "number %zu", number);
+}
+
+static bool knows_v2(const struct gm_broker_peer *peer)
+{
+    return peer != NULL && (peer->features & GM_FEATURE_SECAGG_V2) != 0;
+}
+
+static bool house_outdated(const struct gm_broker *broker)
+{
+    bool any = false;
+    for (size_t i = 0; i < broker->peer_count; i++) {
+        if (broker->peers[i]->house && knows_v2(broker->peers[i]))
+            return false;
+        any = any || broker->peers[i]->house;
+    }
+    return any;
+}
+
+bool gm_broker_sites_left_out(const struct gm_broker *broker, const struct gm_broker_job *job,
+                              char out[static GM_WIRE_TEXT_MAX])
+{
+    static const char lacks[] = "needs a newer gradmill for version 2 of secure aggregation";
+    if (!job->loaded || job->recipe.site_count == 0)
+        return false;
+    const bool v2 = job->recipe.sum_version == GM_SECAGG_V2;
+    if (v2 && house_outdated(broker)) {
+        (void)snprintf(out, GM_WIRE_TEXT_MAX, "waits for the trusted worker, which %s", lacks);
+        return true;
+    }
+    for (size_t i = 0; i < broker->parked_count; i++) {
+        const struct gm_broker_parked *request = &broker->parked[i];
+        const size_t number = set_number(job, request);
+        const struct gm_broker_peer *peer = gm_broker_peer_find(broker, &request->key);
+        const bool admitted = gm_broker_job_admits(broker, job, &request->key);
+        if (number > 0 && (!admitted || (v2 && !knows_v2(peer)))) {
+            char label[GM_CARD_TEXT_SIZE];
+            set_label(job, peer, number, label);
+            (void)snprintf(out, GM_WIRE_TEXT_MAX, "dataset %.40s is left out: its worker %s", label,
+                           admitted ? lacks : "is not among the job's --workers");
+            return true;
+        }
+    }
+    return false;
+}
+
+/* ---- whose task ---- */
+
+bool gm_broker_site_named(const struct gm_broker_job *job, const struct gm_broker_parked *request)
+{
+    return job->loaded && set_number(job, request) > 0;
+}
+
+bool gm_broker_at_site(const struct gm_broker *broker, const struct gm_broker_job *job,
+                       const struct gm_broker_parked *request)
+{
+    return set_number(job, request) > 0 || stands_in(broker, job, request);
+}
+
+static struct gm_broker_task *own_pick(const struct gm_broker_job *job, const struct gm_hash *set,
+                                       uint32_t level)
+{
+    for (size_t at = place_of(job, set); stands_at(job, at, set); at++) {
+        const uint32_t shard = (uint32_t)(job->federation.sites[at] - job->recipe.sites);
+        struct gm_broker_task *task = gm_broker_task_find(
+            job, (struct gm_task_id){GM_TASK_GRADIENT, job->step, level, shard});
+        if (task != NULL && task->state == GM_BROKER_READY)
+            return task;
+    }
+    return NULL;
+}
+
+static struct gm_broker_task *late_pick(const struct gm_broker *broker,
+                                        const struct gm_broker_job *job)
+{
+    for (size_t i = 0; i < job->task_count; i++) {
+        struct gm_broker_task *task = job->tasks[i];
+        if (task->state == GM_BROKER_READY && task->id.kind == GM_TASK_GRADIENT &&
+            is_late(broker, job, task->id.level,
+                    job->federation.away != NULL && job->federation.away[task->id.index]))
+            return task;
+    }
+    return NULL;
+}
+
+struct gm_broker_task *gm_broker_site_pick(const struct gm_broker *broker,
+                                           const struct gm_broker_job *job,
+                                           const struct gm_broker_parked *request)
+{
+    for (uint32_t level = 0; level < level_count(job); level++) {
+        for (uint32_t i = 0; i < request->site_count; i++) {
+            struct gm_broker_task *task = own_pick(job, &request->sites[i], level);
+            if (task != NULL)
+                return task;
+        }
+    }
+    return stands_in(broker, job, request) ? late_pick(broker, job) : NULL;
+}

@@ -1,0 +1,152 @@
+#include "broker/jobs/checkpoints.h"
+
+#include "broker/jobs/job.h"
+#include "broker/jobs/kept_results.h"
+#include "broker/jobs/loss_curve.h"
+#include "broker/state/doubt.h"
+#include "broker/state/provenance.h"
+#include "broker/state/query.h"
+#include "broker/state/table.h"
+#include "job/best.h"
+
+/* Some task needs the state of this step: to replay it, to evaluate it, or to make the next one
+   again. */
+static bool tasks_need(const struct gm_broker_job *job, uint32_t step)
+{
+    if (step >= gm_broker_job_oldest(job) && step <= job->step)
+        return true;
+    for (size_t i = 0; i < job->task_count; i++) {
+        const struct gm_broker_task *task = job->tasks[i];
+        if (task->id.step == step &&
+            (task->id.kind == GM_TASK_EVALUATE || gm_broker_task_unconfirmed(task)))
+            return true;
+    }
+    return false;
+}
+
+/* The first state, the newest, the newest multiples of the checkpoint interval, and the one before
+   the last step. Of a job that is done, the newest of which the buyer may redo results. */
+static bool buyer_needs(const struct gm_broker *broker, const struct gm_broker_job *job,
+                        uint32_t step)
+{
+    const uint32_t head = gm_broker_job_head(job);
+    if (step == head)
+        return true;
+    if (job->state == GM_JOB_DONE && step == gm_broker_past_newest(job))
+        return true;
+    if (job->state != GM_JOB_RUNNING)
+        return false;
+    if (step == job->kept[0]->step || step + 1 == gm_broker_loss_curve_last_step(job, head))
+        return true;
+    /* A job that has moved here begins with its second state, if it has brought its best one. */
+    if (gm_recipe_saves(&job->recipe) && job->kept[0]->step > 0 && step == job->kept[1]->step)
+        return true;
+    const uint32_t every = job->recipe.checkpoint_every;
+    return step % every == 0 && head / every - step / every < broker->config.keep_checkpoints;
+}
+
+/* While its evaluation is pending, the curve may have the loss of a state that was replaced. */
+uint32_t gm_broker_checkpoints_best(const struct gm_broker_job *job, uint32_t until)
+{
+    struct gm_best best = {0};
+    for (size_t i = 0; i < job->kept_count && job->kept[i]->step <= until; i++) {
+        const uint32_t step = job->kept[i]->step;
+        if (gm_broker_task_find(job, (struct gm_task_id){GM_TASK_EVALUATE, step, 0, 0}) == NULL)
+            (void)gm_best_add(&best, step, gm_best_loss(gm_buf_view(&job->losses.curve), step));
+    }
+    return best.step;
+}
+
+/* What `fetch --best` and `fetch --step` download; kept state `at` is not the newest. A job that
+   asks for checkpoints also keeps the best state before each later one, as a recheck may go back
+   to that one and replace all that follows. Other jobs keep their best while there is room. */
+static bool fetch_needs(const struct gm_broker_job *job, size_t at, bool tight)
+{
+    const uint32_t step = job->kept[at]->step, head = gm_broker_job_head(job);
+    const uint32_t every = job->recipe.save_every;
+    const bool saves = gm_recipe_saves(&job->recipe);
+    if (step == 0 || (tight && !saves))
+        return false;
+    if (!tight && every != 0 && step % every == 0 && head / every - step / every < GM_SAVES_KEPT)
+        return true;
+    return step ==
+           gm_broker_checkpoints_best(job, saves && !tight ? job->kept[at + 1]->step : head);
+}
+
+/* The least multiple of the job's checkpoint interval that gives no more checkpoints than allowed.
+ */
+static uint64_t recheck_interval(const struct gm_broker *broker, const struct gm_broker_job *job)
+{
+    const uint64_t every = job->recipe.checkpoint_every;
+    const uint64_t span = every * broker->config.recheck_checkpoints;
+    return every * (((uint64_t)job->recipe.step_count - 1) / span + 1);
+}
+
+static bool has_tasks_in(const struct gm_broker_job *job, uint32_t from, uint32_t end)
+{
+    const size_t at = gm_broker_task_place(job, (struct gm_task_id){GM_TASK_INIT, from, 0, 0});
+    return at < job->task_count && job->tasks[at]->id.step < end;
+}
+
+/* A recheck may begin here, because a step before the next such checkpoint is unverified or may
+   come to be. The first state stands in for checkpoints that were given up. */
+static bool recheck_needs(const struct gm_broker *broker, const struct gm_broker_job *job,
+                          uint32_t step)
+{
+    if (!job->loaded || (step == job->kept[0]->step && gm_broker_job_recheckable(job)))
+        return true;
+    const uint64_t interval = recheck_interval(broker, job);
+    const uint32_t end = step + interval < UINT32_MAX ? (uint32_t)(step + interval) : UINT32_MAX;
+    return step % interval == 0 &&
+           (has_tasks_in(job, step, end) ||
+            gm_broker_provenance_find(job, GM_BROKER_STEPS_UNVERIFIED, step, end) < end);
+}
+
+static bool disk_is_tight(const struct gm_broker *broker)
+{
+    uint64_t used_bytes, limit_bytes;
+    broker->config.blobs.usage(broker->config.blobs.ctx, &used_bytes, &limit_bytes);
+    return limit_bytes != 0 && used_bytes > limit_bytes / 4 * 3;
+}
+
+/* A state at which a recheck has stopped was paid for, and is not given up for room. */
+static enum gm_status trim(struct gm_broker *broker, struct gm_broker_job *job, bool tight)
+{
+    const bool wanted = gm_broker_job_rechecking(job);
+    for (size_t i = job->kept_count; i-- > 0;) {
+        const uint32_t step = job->kept[i]->step;
+        if (buyer_needs(broker, job, step) || tasks_need(job, step) || fetch_needs(job, i, tight) ||
+            gm_broker_provenance_is(job, GM_BROKER_STEPS_DOUBTFUL, step) ||
+            (wanted && step == gm_broker_recheck_first(job)) ||
+            (!tight && recheck_needs(broker, job, step)))
+            continue;
+        GM_TRY(gm_broker_past_forget(broker, job, step, step));
+        GM_TRY(gm_broker_kept_remove(broker, job, i));
+    }
+    return GM_OK;
+}
+
+enum gm_status gm_broker_checkpoints_trim(struct gm_broker *broker, struct gm_broker_job *job)
+{
+    return trim(broker, job, false);
+}
+
+/* One job a tick, so that the sweep shows what that has freed. */
+enum gm_status gm_broker_checkpoints_tick(struct gm_broker *broker)
+{
+    if (!disk_is_tight(broker))
+        return GM_OK;
+    for (size_t i = 0; i < broker->job_count; i++) {
+        struct gm_broker_job *job = broker->jobs[i];
+        const size_t count = job->kept_count;
+        if (job->broken)
+            continue;
+        GM_TRY(trim(broker, job, true));
+        if (job->kept_count < count)
+            return gm_broker_out_line(
+                broker->out, GM_LOG_INFO,
+                "job %s: its checkpoints for rechecks are removed, because the disk is nearly full",
+                job->recipe.name);
+    }
+    return GM_OK;
+}

@@ -1,0 +1,15 @@
+/* Which of a job's states are kept. */
+#ifndef GM_BROKER_JOBS_CHECKPOINTS_H
+#define GM_BROKER_JOBS_CHECKPOINTS_H
+
+#include "broker/state/state.h"
+
+/* The kept state with the lowest validation loss up to this step; 0: there is none. */
+uint32_t gm_broker_checkpoints_best(const struct gm_broker_job *job, uint32_t until);
+/* Drops the states that nothing needs. */
+enum gm_status gm_broker_checkpoints_trim(struct gm_broker *broker,
+                                          struct gm_broker_job *job) GM_MUST_USE;
+/* When the disk is nearly full, jobs give up their checkpoints for rechecks, the oldest first. */
+enum gm_status gm_broker_checkpoints_tick(struct gm_broker *broker) GM_MUST_USE;
+
+#endif

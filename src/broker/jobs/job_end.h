@@ -1,0 +1,22 @@
+/* The end of a job. It has a header of its own because billing may end a job, and may do nothing
+   else to it. */
+#ifndef GM_BROKER_JOBS_JOB_END_H
+#define GM_BROKER_JOBS_JOB_END_H
+
+#include "broker/state/state.h"
+
+/* Ends the job: no task is left, only the running step's state is kept. */
+enum gm_status gm_broker_job_end(struct gm_broker *broker, struct gm_broker_job *job,
+                                 enum gm_job_state state, const char *text) GM_MUST_USE;
+
+/* Ends a running job for its buyer at once. Paid work that is under way may still be delivered. */
+enum gm_status gm_broker_job_cancel(struct gm_broker *broker,
+                                    struct gm_broker_job *job) GM_MUST_USE;
+bool gm_broker_job_pay_awaited(const struct gm_broker *broker, const struct gm_broker_job *job);
+/* The accepted result that shows that the running step diverges, or NULL. */
+const struct gm_broker_task *gm_broker_job_diverged(const struct gm_broker_job *job);
+/* Removes the tasks from this step on, and pays for their results that have passed a check. */
+enum gm_status gm_broker_tasks_close(struct gm_broker *broker, struct gm_broker_job *job,
+                                     uint32_t step) GM_MUST_USE;
+
+#endif

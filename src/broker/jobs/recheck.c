@@ -1,0 +1,342 @@
+#include "broker/jobs/recheck.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/money.h"
+#include "base/text.h"
+#include "broker/billing/budget.h"
+#include "broker/billing/credits.h"
+#include "broker/billing/ledger.h"
+#include "broker/billing/pay.h"
+#include "broker/billing/request.h"
+#include "broker/jobs/job.h"
+#include "broker/jobs/job_end.h"
+#include "broker/jobs/job_open.h"
+#include "broker/jobs/kept_results.h"
+#include "broker/state/doubt.h"
+#include "broker/state/provenance.h"
+#include "broker/state/query.h"
+#include "broker/state/record.h"
+#include "broker/state/reply.h"
+#include "broker/state/table.h"
+#include "job/move.h"
+#include "message/reasons.h"
+
+/* ---- the begin ---- */
+
+/* It goes to its first doubtful step at once, as it has no task that would keep it running. A job
+   that has diverged may have done so because of the lie, and so is an ordinary running job again.
+ */
+static enum gm_status job_reopen(struct gm_broker *broker, struct gm_broker_job *job)
+{
+    gm_broker_job_visit(job);
+    job->recheck.outcome = job->state == GM_JOB_DIVERGED ? 0 : job->state;
+    job->state = GM_JOB_RUNNING;
+    return gm_broker_job_move(broker, job, gm_broker_recheck_first(job));
+}
+
+static bool can_reopen(const struct gm_broker_job *job)
+{
+    return !job->broken && job->state != GM_JOB_FAILED &&
+           gm_broker_recheck_first(job) < gm_broker_job_head(job);
+}
+
+/* A finished job has freed its programs. */
+static bool programs_read(const struct gm_broker *broker, struct gm_broker_job *job)
+{
+    return gm_broker_job_open(broker, job, NULL) == GM_OK;
+}
+
+/* Nobody has asked, so it has to cost the buyer nothing: neither credits nor sites' privacy. */
+static bool forfeit_pays(const struct gm_broker *broker, const struct gm_broker_job *job,
+                         const struct gm_key_public *key)
+{
+    if (key == NULL || job->state != GM_JOB_DONE || !can_reopen(job) ||
+        job->recheck.choice == GM_RECHECK_KEEP || !gm_profile_is_exact(job->recipe.profile))
+        return false;
+    const uint64_t held_nano = gm_broker_held_of(broker, key, &job->id);
+    return held_nano > 0 && held_nano >= gm_broker_recheck_cost(broker, job).least_nano;
+}
+
+enum gm_status gm_broker_recheck_begin(struct gm_broker *broker, const struct gm_key_public *key)
+{
+    for (size_t i = 0; i < broker->job_count; i++) {
+        struct gm_broker_job *job = broker->jobs[i];
+        const struct gm_broker_doubted doubted = gm_broker_provenance_distrust(broker, job, key);
+        if (doubted.unverified == 0)
+            continue;
+        gm_broker_job_visit(job);
+        job->dirty = true;
+        job->touched = job->state == GM_JOB_RUNNING;
+        if (key != NULL)
+            job->recheck.liar = *key;
+        GM_TRY(gm_broker_out_line(broker->out, GM_LOG_WARN,
+                                  "job %s: a key that is no longer trusted took part in %u %s%s, "
+                                  "and its results in %u of them were not verified",
+                                  job->recipe.name, doubted.computed, gm_broker_step_word(job),
+                                  gm_text_s(doubted.computed), doubted.unverified));
+        if (forfeit_pays(broker, job, key) && programs_read(broker, job))
+            GM_TRY(job_reopen(broker, job));
+    }
+    return GM_OK;
+}
+
+/* ---- a step that differs ---- */
+
+static bool is_unproven(const struct gm_broker *broker, const struct gm_broker_job *job,
+                        const struct gm_broker_task *task)
+{
+    return task->id.step == job->step && task->traced && task->replay != GM_BROKER_CONFIRMED &&
+           !gm_broker_is_house(broker, &task->key);
+}
+
+/* Without the replays, one small lie in the recheck would discard everything after it. */
+enum gm_status gm_broker_recheck_differs(struct gm_broker *broker, struct gm_broker_job *job,
+                                         bool *proven)
+{
+    *proven = true;
+    if (gm_broker_provenance_is(job, GM_BROKER_STEPS_STALE, job->step))
+        return GM_OK;
+    for (size_t i = 0; i < job->task_count; i++) {
+        struct gm_broker_task *task = job->tasks[i];
+        if (task->id.kind != GM_TASK_GRADIENT || !is_unproven(broker, job, task))
+            continue;
+        task->replay = GM_BROKER_FORCED;
+        gm_broker_mark_set(&task->mark);
+        *proven = false;
+    }
+    return *proven ? gm_broker_recheck_rewind(broker, job, job->step) : GM_OK;
+}
+
+enum gm_status gm_broker_recheck_rewind(struct gm_broker *broker, struct gm_broker_job *job,
+                                        uint32_t step)
+{
+    job->rewinds++;
+    gm_broker_segments_discount(job, gm_broker_job_head(job) - job->step);
+    job->tally.drawn = gm_broker_kept_find(job, job->step)->drawn;
+    return gm_broker_out_line(broker->out, GM_LOG_WARN,
+                              "job %s: %s %u gives another state than before, so the %ss up to "
+                              "%u are recomputed",
+                              job->recipe.name, gm_broker_step_word(job),
+                              step + gm_broker_is_diloco(job), gm_broker_step_word(job),
+                              gm_broker_job_head(job));
+}
+
+bool gm_broker_recheck_awaits_replays(const struct gm_broker_job *job)
+{
+    for (size_t i = 0; gm_broker_job_repeats(job) && i < job->task_count; i++) {
+        if (job->tasks[i]->id.step == job->step && job->tasks[i]->replay == GM_BROKER_FORCED)
+            return true;
+    }
+    return false;
+}
+
+/* ---- moving ---- */
+
+/* A step that has begun is finished first, so that no honest result is wasted. That is of no use
+   where it has diverged, or where the buyer does not want it any more. */
+static bool may_move(const struct gm_broker_job *job)
+{
+    const bool abandoned =
+        job->recheck.choice == GM_RECHECK_KEEP || gm_broker_job_diverged(job) != NULL;
+    for (size_t i = 0; !abandoned && i < job->task_count; i++) {
+        if (job->tasks[i]->state != GM_BROKER_READY || job->tasks[i]->id.kind == GM_TASK_EVALUATE)
+            return false;
+    }
+    return gm_broker_job_idle(job) && gm_broker_job_behind(job) == NULL;
+}
+
+/* Other weights have other losses, with which early stopping may end the job sooner, or later. */
+static enum gm_status end_settle(struct gm_broker *broker, struct gm_broker_job *job)
+{
+    if (gm_broker_job_repeats(job) && job->recheck.choice != GM_RECHECK_KEEP &&
+        gm_broker_job_stops(job) && gm_broker_job_wanted_step(job) >= job->step && may_move(job))
+        return gm_broker_job_cut(broker, job);
+    if (job->recheck.outcome == GM_JOB_DONE && !gm_broker_job_repeats(job) &&
+        !gm_broker_job_at_end(job)) {
+        job->recheck.outcome = 0;
+        job->dirty = true;
+    }
+    return GM_OK;
+}
+
+enum gm_status gm_broker_recheck_settle(struct gm_broker *broker, struct gm_broker_job *job)
+{
+    GM_TRY(end_settle(broker, job));
+    const uint32_t wanted = gm_broker_job_wanted_step(job);
+    if (wanted != job->step && may_move(job))
+        GM_TRY(gm_broker_job_move(broker, job, wanted));
+    if (gm_broker_job_repeats(job)) {
+        /* The job may have come to this step in order to move on, and is to compute it after all.
+         */
+        if (wanted == job->step)
+            GM_TRY(gm_broker_past_forget(broker, job, wanted, wanted));
+        return gm_broker_job_fill(job); /* the update may have waited for replays */
+    }
+    if (!gm_broker_job_doubtful(job) && job->recheck.choice != 0) {
+        job->recheck.choice = 0;
+        job->dirty = true;
+    }
+    return GM_OK;
+}
+
+/* ---- weights that must not pass as clean ---- */
+
+bool gm_broker_recheck_hidden(const struct gm_broker *broker, const struct gm_broker_job *job,
+                              uint32_t step)
+{
+    return (broker->event->features & GM_FEATURE_RECHECK) == 0 &&
+           gm_broker_state_doubtful(job, step);
+}
+
+enum gm_status gm_broker_recheck_refuse(struct gm_broker *broker)
+{
+    return gm_broker_refuse(broker, GM_UNTRUSTED,
+                            "the weights are doubtful: they depend on unverified results of a key "
+                            "that cheated; a newer gradmill can recheck the job, or move it from "
+                            "a clean checkpoint");
+}
+
+bool gm_broker_recheck_knows(const struct gm_broker *broker, const struct gm_move *move)
+{
+    if (move->step == 0)
+        return false;
+    const struct gm_hash root = gm_state_root((const struct gm_hash *)move->state.data,
+                                              move->state.size_bytes / GM_HASH_SIZE);
+    for (size_t i = 0; i < broker->job_count; i++) {
+        const struct gm_broker_job *job = broker->jobs[i];
+        if (gm_key_public_equal(&job->owner, &broker->event->peer) &&
+            gm_broker_provenance_gave(job, move->step - 1, &root) &&
+            gm_broker_state_doubtful(job, move->step))
+            return true;
+    }
+    return false;
+}
+
+/* ---- the buyer ---- */
+
+static const char *refusal(const struct gm_broker *broker, struct gm_broker_job *job,
+                           uint64_t choice)
+{
+    if (!gm_broker_job_doubtful(job))
+        return "no step of the job is in doubt";
+    if (job->recheck.closing)
+        return "the job is being cancelled: ask again when its last tasks have ended";
+    if (job->broken)
+        return "blobs of the job are missing: ask again when they are back";
+    if (choice == GM_RECHECK_PAY && job->state != GM_JOB_RUNNING &&
+        !(can_reopen(job) && programs_read(broker, job)))
+        return "the checkpoints or files that a recheck needs are no longer kept";
+    return NULL;
+}
+
+/* A job that is being paid for already holds some of the worst case, besides what its remaining
+   steps need. */
+static uint64_t worst_lack_nano(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                struct gm_broker_recheck_cost cost)
+{
+    const uint64_t left = gm_broker_balance(broker, gm_account_make(GM_ACCOUNT_JOB, job->id.bytes));
+    const bool paying = job->recheck.choice == GM_RECHECK_PAY || job->recheck.outcome != 0;
+    const uint64_t held = paying && left > cost.rest_nano ? left - cost.rest_nano : 0;
+    return cost.most_nano > held ? cost.most_nano - held : 0;
+}
+
+/* Without an amount, enough for the worst case is set aside, as far as the account goes. */
+static enum gm_status recheck_fund(struct gm_broker *broker, struct gm_broker_job *job,
+                                   uint64_t nano, bool *funded)
+{
+    const struct gm_broker_recheck_cost cost = gm_broker_recheck_cost(broker, job);
+    const uint64_t there = gm_broker_balance(broker, gm_broker_account_free(broker, &job->owner));
+    const uint64_t least_nano = job->state == GM_JOB_RUNNING ? 0 : cost.least_nano;
+    const uint64_t lack_nano = worst_lack_nano(broker, job, cost);
+    if (nano == 0)
+        nano = there < lack_nano ? there : lack_nano;
+    *funded = there >= nano && nano >= least_nano;
+    if (*funded)
+        return gm_broker_budget_add(broker, job, nano);
+    if (there < nano || there < least_nano)
+        return gm_broker_credits_lack(broker, &job->owner, there,
+                                      nano > least_nano ? nano : least_nano);
+    return gm_broker_out_error(broker->out, broker->event->handle, GM_REFUSED, 0,
+                               "the recheck needs a budget of at least %s",
+                               GM_MONEY(least_nano, broker->config.currency));
+}
+
+enum gm_status gm_broker_recheck_ask(struct gm_broker *broker, const struct gm_msg_budget *ask)
+{
+    const struct gm_broker_id id = gm_broker_id_of(ask->job);
+    struct gm_broker_job *job = gm_broker_job_find(broker, &id);
+    bool answered, funded = true;
+    GM_TRY(
+        gm_broker_request_replay(broker, &(struct gm_message){.type = GM_MESSAGE_OK}, &answered));
+    if (answered)
+        return GM_OK;
+    if (job == NULL || !gm_key_public_equal(&job->owner, &broker->event->peer))
+        return gm_broker_no_job(broker);
+    const char *why = refusal(broker, job, ask->recheck);
+    if (why != NULL)
+        return gm_broker_refuse(broker, GM_REFUSED, why);
+    if (ask->recheck == GM_RECHECK_PAY)
+        GM_TRY(recheck_fund(broker, job, ask->nano, &funded));
+    if (!funded)
+        return GM_OK;
+    job->recheck.choice = ask->recheck;
+    job->dirty = job->news = true;
+    if (job->state != GM_JOB_RUNNING && ask->recheck == GM_RECHECK_PAY)
+        GM_TRY(job_reopen(broker, job));
+    job->touched = job->state == GM_JOB_RUNNING;
+    if (job->touched)
+        GM_TRY(gm_broker_job_fill(job)); /* it may have been about to move */
+    GM_TRY(gm_broker_job_record(broker, job));
+    GM_TRY(gm_broker_request_record(broker));
+    return gm_broker_ok(broker);
+}
+
+static void cost_tell(const struct gm_broker *broker, const struct gm_broker_job *job, char *text,
+                      size_t size_bytes)
+{
+    const struct gm_broker_recheck_cost cost = gm_broker_recheck_cost(broker, job);
+    if (job->state != GM_JOB_RUNNING && !can_reopen(job))
+        (void)snprintf(text, size_bytes, "what a recheck needs is no longer kept");
+    else if (cost.most_nano == 0)
+        (void)snprintf(text, size_bytes, "gradmill recheck recomputes what is in doubt");
+    else
+        (void)snprintf(text, size_bytes, "gradmill recheck costs about %s, at most %s",
+                       GM_MONEY(cost.least_nano, broker->config.currency),
+                       GM_MONEY(cost.most_nano, broker->config.currency));
+}
+
+enum gm_reason gm_broker_recheck_tell(const struct gm_broker *broker,
+                                      const struct gm_broker_job *job,
+                                      char text[static GM_WIRE_TEXT_MAX])
+{
+    const uint32_t head = gm_broker_job_head(job);
+    const uint32_t stale = gm_broker_provenance_find(job, GM_BROKER_STEPS_STALE, 0, head);
+    char why[GM_WIRE_TEXT_MAX / 4], then[GM_WIRE_TEXT_MAX / 4];
+    const size_t length = strlen(text);
+    if (!gm_broker_job_doubtful(job)) {
+        if (job->recheck.replaced)
+            (void)snprintf(text + length, GM_WIRE_TEXT_MAX - length,
+                           "; a recheck replaced the weights after the job had ended: fetch them "
+                           "again");
+        return GM_REASON_NONE;
+    }
+    const bool wrong = stale < head && gm_profile_is_exact(job->recipe.profile);
+    if (stale < head)
+        (void)snprintf(why, sizeof why, "a recheck gave other weights by %s %u%s",
+                       gm_broker_step_word(job), stale, wrong ? GM_JOB_WRONG_TEXT : "");
+    else
+        (void)snprintf(why, sizeof why, "%u %s%s used unverified results of a key that cheated",
+                       job->doubtful_steps, gm_broker_step_word(job),
+                       gm_text_s(job->doubtful_steps));
+    if (gm_broker_job_rechecking(job) && job->budget.stopped_unix_ms == 0)
+        (void)snprintf(then, sizeof then, "the recheck is at %s %u, with %u to go",
+                       gm_broker_step_word(job), gm_broker_recheck_first(job),
+                       gm_broker_recheck_steps(job));
+    else
+        cost_tell(broker, job, then, sizeof then);
+    (void)snprintf(text + length, GM_WIRE_TEXT_MAX - length, "; DOUBTFUL weights: %s; %s", why,
+                   then);
+    return wrong ? GM_REASON_WEIGHTS_WRONG : GM_REASON_NONE;
+}

@@ -1,0 +1,181 @@
+/* Slurm starts whole jobs in the order of their owners' fair-share factors. With tasks of seconds,
+   that order would give a newcomer every worker until its usage had caught up, which takes days.
+   So here the factor only scales the buyer's weight, within bounds, and a short memory (`turn`)
+   deals out the leases in proportion to the result. */
+#include "broker/jobs/share.h"
+
+#include <math.h>
+
+#include "broker/state/members.h"
+
+enum {
+    TURN_SEGMENTS = 6,   /* the half-life of `turn`: longer than any segment */
+    TURN_MS_MIN = 60000, /* where segments are set to be short */
+    SPENT_HALF_LIVES = 20,
+};
+static const double FACTOR_MIN = 0.25;
+
+/* 2^-times, with the same bits on every machine. A float would round away a second's decay. */
+static double halved(double times)
+{
+    enum { TERMS = 18, TIMES_MAX = 1000 };
+    if (times > TIMES_MAX)
+        return 0;
+    const double x = (floor(times) - times) * 0.6931471805599453;
+    double power = 1;
+    for (int n = TERMS; n > 0; n--)
+        power = 1 + power * x / n;
+    return ldexp(power, -(int)times);
+}
+
+static uint64_t turn_half_life_ms(const struct gm_broker *broker)
+{
+    const uint64_t ms = TURN_SEGMENTS * broker->config.segment_ms;
+    return ms > TURN_MS_MIN ? ms : TURN_MS_MIN;
+}
+
+static uint64_t age_ms(const struct gm_broker *broker, struct gm_broker_usage usage)
+{
+    return broker->buyers.unix_ms > usage.unix_ms ? broker->buyers.unix_ms - usage.unix_ms : 0;
+}
+
+static struct gm_broker_usage decayed(const struct gm_broker *broker, struct gm_broker_usage usage)
+{
+    const double ms = (double)age_ms(broker, usage);
+    const double kept = halved(ms / (double)turn_half_life_ms(broker));
+    return (struct gm_broker_usage){
+        .flops = usage.flops * halved(ms / (double)broker->config.quotas.half_life_ms),
+        .turn = usage.turn * kept,
+        .recent = usage.recent * kept,
+        .unix_ms = broker->buyers.unix_ms};
+}
+
+static double turn_of(const struct gm_broker_buyer *buyer, double flops)
+{
+    return flops / ((double)buyer->weight * buyer->factor);
+}
+
+/* ---- the order ---- */
+
+/* Turns decay, so a detour that could outweigh the rival's whole turn would never be made. */
+static double claim_turn(struct gm_broker_claim claim, const struct gm_broker_buyer *rival)
+{
+    const struct gm_broker_buyer *buyer = claim.job->buyer;
+    if (claim.detour_flops == 0)
+        return buyer->usage.turn;
+    return buyer->usage.turn +
+           fmin(turn_of(buyer, (double)claim.detour_flops), rival->usage.turn / 2);
+}
+
+static uint64_t sum(uint64_t a, uint64_t b)
+{
+    return a > UINT64_MAX - b ? UINT64_MAX : a + b;
+}
+
+bool gm_broker_claim_precedes(struct gm_broker_claim a, struct gm_broker_claim b)
+{
+    if (a.job->buyer != b.job->buyer)
+        return claim_turn(a, b.job->buyer) < claim_turn(b, a.job->buyer);
+    if (a.job->priority != b.job->priority)
+        return a.job->priority > b.job->priority;
+    return sum(a.job->work, a.detour_flops) < sum(b.job->work, b.detour_flops);
+}
+
+bool gm_broker_job_precedes(const struct gm_broker_job *a, const struct gm_broker_job *b)
+{
+    return gm_broker_claim_precedes((struct gm_broker_claim){a, 0}, (struct gm_broker_claim){b, 0});
+}
+
+void gm_broker_priority_set(const struct gm_broker *broker, struct gm_broker_job *job,
+                            uint64_t priority)
+{
+    uint64_t least = UINT64_MAX;
+    for (size_t i = 0; i < broker->index.active_count; i++) {
+        const struct gm_broker_job *other = broker->index.active[i];
+        if (other != job && other->state == GM_JOB_RUNNING && other->buyer == job->buyer &&
+            other->priority == priority && other->work < least)
+            least = other->work;
+    }
+    job->work = least == UINT64_MAX ? 0 : least;
+    job->priority = priority;
+    job->dirty = true;
+}
+
+/* ---- usage ---- */
+
+static void usage_add(struct gm_broker_buyer *buyer, double flops, double turn, double recent)
+{
+    buyer->usage.recent = fmax(0, buyer->usage.recent + recent / (double)buyer->weight);
+    buyer->usage.flops = fmax(0, buyer->usage.flops + flops);
+    buyer->usage.turn = fmax(0, buyer->usage.turn + turn);
+    buyer->charged = buyer->usage;
+    gm_broker_mark_set(&buyer->mark);
+}
+
+void gm_broker_share_charge(struct gm_broker *broker, struct gm_broker_job *job,
+                            struct gm_broker_lease *lease, uint64_t flops)
+{
+    struct gm_broker_buyer *buyer = job->buyer;
+    /* Time away earns no run of turns: a newcomer joins the others where they are. */
+    if (age_ms(broker, buyer->charged) > turn_half_life_ms(broker)) {
+        const struct gm_broker_usage served = decayed(broker, broker->buyers.served);
+        buyer->usage.turn = fmax(buyer->usage.turn, served.turn);
+        buyer->usage.recent = fmax(buyer->usage.recent, served.recent);
+    }
+    broker->buyers.served = buyer->usage;
+    const bool trains = lease->role == GM_BROKER_SEGMENT ||
+                        (lease->role == GM_BROKER_RESULT && lease->task.kind == GM_TASK_GRADIENT);
+    lease->turn_per_flop = turn_of(buyer, 1);
+    usage_add(buyer, (double)flops, (double)flops * lease->turn_per_flop,
+              trains ? (double)flops : 0);
+    job->work = sum(job->work, flops);
+    job->dirty = true;
+}
+
+void gm_broker_share_refund(const struct gm_broker *broker, struct gm_broker_job *job,
+                            const struct gm_broker_lease *lease, uint64_t flops)
+{
+    if (flops == 0)
+        return;
+    /* What is left of the charge by now. A restart forgets the rate. */
+    const double rate = lease->turn_per_flop != 0 ? lease->turn_per_flop : turn_of(job->buyer, 1);
+    const struct gm_broker_usage left =
+        decayed(broker, (struct gm_broker_usage){(double)flops, (double)flops * rate,
+                                                 lease->granted_unix_ms, (double)flops});
+    usage_add(job->buyer, -left.flops, -left.turn, -left.recent);
+    job->work -= flops < job->work ? flops : job->work;
+}
+
+bool gm_broker_usage_spent(const struct gm_broker *broker, const struct gm_broker_buyer *buyer)
+{
+    return buyer->charged.unix_ms == 0 ||
+           age_ms(broker, buyer->charged) / SPENT_HALF_LIVES > broker->config.quotas.half_life_ms;
+}
+
+/* Slurm's classic formula: 1 without usage, 1/2 for a buyer who has had exactly its share. */
+static double factor_of(const struct gm_broker_buyers *all, const struct gm_broker_buyer *buyer)
+{
+    const double flops = all->flops + (buyer->competes ? 0 : buyer->usage.flops);
+    const double weight = all->weight + (buyer->competes ? 0 : (double)buyer->weight);
+    if (flops == 0)
+        return 1;
+    return fmax(FACTOR_MIN,
+                halved((buyer->usage.flops / flops) / ((double)buyer->weight / weight)));
+}
+
+void gm_broker_shares_survey(struct gm_broker *broker, uint64_t unix_ms)
+{
+    struct gm_broker_buyers *all = &broker->buyers;
+    all->unix_ms = unix_ms;
+    all->flops = all->weight = 0;
+    for (size_t i = 0; i < all->count; i++) {
+        struct gm_broker_buyer *buyer = all->at[i];
+        const struct gm_broker_member *member = gm_broker_member_find(broker, &buyer->key);
+        buyer->weight = member != NULL && member->weight != 0 ? member->weight : 1;
+        buyer->usage = decayed(broker, buyer->charged);
+        all->flops += buyer->competes ? buyer->usage.flops : 0;
+        all->weight += buyer->competes ? (double)buyer->weight : 0;
+    }
+    for (size_t i = 0; i < all->count; i++)
+        all->at[i]->factor = factor_of(all, all->at[i]);
+}

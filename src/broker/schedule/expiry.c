@@ -1,0 +1,108 @@
+#include "broker/schedule/expiry.h"
+
+#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "broker/devices/uplink.h"
+#include "broker/jobs/lease.h"
+#include "broker/jobs/segment_end.h"
+#include "broker/state/query.h"
+#include "broker/state/table.h"
+#include "broker/verify/audit.h"
+#include "broker/verify/straggler.h"
+
+enum gm_status gm_broker_lease_expire(struct gm_broker *broker, struct gm_broker_lease *lease)
+{
+    uint64_t now = broker->event->now.mono_ms;
+    bool silent = now - lease->heard_mono_ms > 3 * broker->config.heartbeat_ms;
+    const char *why = silent ? "its worker sends no heartbeat" : "its deadline has passed";
+    if (!silent && lease->role == GM_BROKER_RESULT)
+        gm_broker_uplink_note(
+            broker, lease,
+            gm_broker_job_find(broker, &lease->job)->sizes.upload_bytes[lease->task.kind], false);
+    if (!silent && lease->segment != NULL && lease->segment->roots.size_bytes != 0)
+        gm_broker_uplink_note(broker, lease,
+                              gm_broker_job_find(broker, &lease->job)->sizes.delivery_bytes, false);
+    if (lease->segment != NULL)
+        return gm_broker_segment_lose(broker, lease->segment, why);
+    return gm_broker_answer_owed(lease) ? gm_broker_silence(broker, lease, why)
+                                        : gm_broker_lease_end(broker, lease, why);
+}
+
+/* Nobody will ask about it in earnest any more. */
+static bool forgettable(const struct gm_broker_lease *lease)
+{
+    return lease->state == GM_BROKER_LEASE_OVER ||
+           (lease->state == GM_BROKER_LEASE_DONE && lease->verdict != GM_VERDICT_PENDING);
+}
+
+/* A result that still counts for something keeps its lease: a ban must find it. */
+static bool lease_used(const struct gm_broker *broker, const struct gm_broker_lease *lease)
+{
+    const struct gm_broker_job *job = gm_broker_job_find(broker, &lease->job);
+    const struct gm_broker_task *task = job == NULL ? NULL : gm_broker_task_find(job, lease->task);
+    if (gm_broker_unanswered(lease))
+        return true;
+    if (task == NULL || task->state == GM_BROKER_READY)
+        return false;
+    return gm_broker_id_equal(&task->lease, &lease->id) ||
+           (task->replaying && gm_broker_id_equal(&task->replay_lease, &lease->id)) ||
+           (task->doubted && gm_broker_id_equal(&task->doubt, &lease->id)) ||
+           (gm_broker_replica_open(task) && gm_broker_id_equal(&task->replica_lease, &lease->id));
+}
+
+static int compare_over(const void *a, const void *b)
+{
+    const struct gm_broker_lease *x = *(struct gm_broker_lease *const *)a;
+    const struct gm_broker_lease *y = *(struct gm_broker_lease *const *)b;
+    if (x->over_mono_ms != y->over_mono_ms)
+        return x->over_mono_ms < y->over_mono_ms ? -1 : 1;
+    return memcmp(x->id.bytes, y->id.bytes, GM_ID_BYTES);
+}
+
+/* An overtaken lease will be compared with its backup, which is taken off the list. */
+static size_t backup_keep(const struct gm_broker_lease *lease, struct gm_broker_lease **ended,
+                          size_t count)
+{
+    if (lease->role != GM_BROKER_OVERTAKEN || !gm_broker_lease_open(lease))
+        return count;
+    for (size_t i = 0; i < count; i++) {
+        if (gm_broker_id_equal(&ended[i]->id, &lease->doubt)) {
+            ended[i] = ended[count - 1];
+            return count - 1;
+        }
+    }
+    return count;
+}
+
+static enum gm_status oldest_forget(struct gm_broker *broker)
+{
+    size_t count = 0;
+    struct gm_broker_lease **ended =
+        gm_broker_out_room(broker->out, broker->lease_count * sizeof(struct gm_broker_lease *));
+    if (ended == NULL)
+        return GM_NO_MEMORY;
+    for (size_t i = 0; i < broker->lease_count; i++) {
+        if (forgettable(broker->leases[i]) && !lease_used(broker, broker->leases[i]))
+            ended[count++] = broker->leases[i];
+    }
+    for (size_t i = 0; i < broker->lease_count; i++)
+        count = backup_keep(broker->leases[i], ended, count);
+    qsort(ended, count, sizeof(struct gm_broker_lease *), compare_over);
+    for (size_t i = 0; i + broker->config.leases_kept < count; i++)
+        GM_TRY(gm_broker_lease_remove(broker, ended[i]));
+    return GM_OK;
+}
+
+enum gm_status gm_broker_leases_tick(struct gm_broker *broker)
+{
+    uint64_t now = broker->event->now.mono_ms;
+    for (size_t i = 0; i < broker->lease_count; i++) {
+        struct gm_broker_lease *lease = broker->leases[i];
+        if (gm_broker_lease_open(lease) && gm_broker_lease_left_ms(broker, lease, now) == 0)
+            GM_TRY(gm_broker_lease_expire(broker, lease));
+    }
+    GM_TRY(gm_broker_stragglers_tick(broker));
+    return broker->lease_count > broker->config.leases_kept ? oldest_forget(broker) : GM_OK;
+}

@@ -1,0 +1,122 @@
+#include "broker/schedule/grant.h"
+
+#include <assert.h>
+
+#include "broker/billing/pay.h"
+#include "broker/devices/fit.h"
+#include "broker/devices/rate.h"
+#include "broker/jobs/job.h"
+#include "broker/jobs/lease.h"
+#include "broker/jobs/share.h"
+#include "broker/schedule/expiry.h"
+#include "broker/schedule/pick.h"
+#include "broker/state/reply.h"
+#include "broker/state/table.h"
+#include "broker/state/tokens.h"
+#include "broker/verify/straggler.h"
+
+enum { PROCESSOR_FLOPS_PER_S = 1000000000 }; /* at least, for a deadline */
+
+/* The house's device may be wrong: it never accuses anybody alone, and where it was found out the
+   processor does all that is left to do. */
+static bool processor_due(const struct gm_broker *broker, const struct gm_broker_offer *offer,
+                          const struct gm_broker_parked *request)
+{
+    const struct gm_broker_peer *peer = gm_broker_peer_find(broker, &request->key);
+    return (offer->role == GM_BROKER_REPLAY && offer->task->doubted) ||
+           (offer->owed != NULL && offer->owed->doubted) ||
+           (peer != NULL && peer->slots[request->slot].sick);
+}
+
+/* Eight times what the slot's rate asks for. One of unknown rate gets a fixed time. */
+static uint64_t length_find(const struct gm_broker *broker, uint64_t rate, uint64_t flops)
+{
+    const struct gm_broker_config *config = &broker->config;
+    if (rate == 0)
+        return config->lease_ms_unknown;
+    uint64_t seconds = flops / rate;
+    uint64_t most_ms = (uint64_t)7 * 24 * 3600 * 1000;
+    uint64_t ms = seconds > most_ms / 8000 ? most_ms : seconds * 8000;
+    return ms > config->lease_ms_min ? ms : config->lease_ms_min;
+}
+
+/* Fills in what the lease promises about its task. */
+static enum gm_status lease_fill(struct gm_broker *broker, const struct gm_broker_job *job,
+                                 struct gm_broker_lease *lease)
+{
+    const struct gm_broker_work work = gm_broker_work_of(job, lease->task);
+    const struct gm_program *program = work.program;
+    struct gm_task task;
+    GM_TRY(gm_broker_lease_task(broker, lease, &task));
+    enum gm_status status = gm_task_hash(&task, &lease->task_name);
+    if (status == GM_OK)
+        status = gm_task_inputs_root(&task, program, &lease->inputs_root);
+    uint64_t seed = task.seed;
+    enum gm_profile task_profile = task.profile;
+    gm_task_fini(&task);
+    GM_TRY(status);
+    uint64_t rate = lease->by_processor
+                        ? PROCESSOR_FLOPS_PER_S
+                        : gm_broker_rate(broker, &lease->key, lease->slot, task_profile);
+    lease->length_ms = length_find(broker, rate, work.flops);
+    return gm_broker_sign_lease(broker, &work, lease, seed);
+}
+
+/* Somebody works on the task now. */
+static void task_take(struct gm_broker_task *task, const struct gm_broker_lease *lease)
+{
+    gm_broker_mark_set(&task->mark);
+    switch (lease->role) {
+    case GM_BROKER_RESULT:
+        task->state = GM_BROKER_LEASED;
+        task->lease = lease->id;
+        break;
+    case GM_BROKER_REPLAY:
+        task->replaying = true;
+        task->replay_lease = lease->id;
+        break;
+    case GM_BROKER_REPLICA:
+        task->replica = GM_BROKER_REPLICA_RUNNING;
+        task->replica_lease = lease->id;
+        break;
+    case GM_BROKER_PROOF: /* of no task */
+    case GM_BROKER_REDO:
+    case GM_BROKER_OVERTAKEN:
+    case GM_BROKER_SEGMENT:
+        break;
+    }
+}
+
+enum gm_status gm_broker_grant(struct gm_broker *broker, const struct gm_broker_offer *offer,
+                               const struct gm_broker_parked *request)
+{
+    struct gm_broker_lease *lease;
+    struct gm_broker_job *job = offer->job;
+    struct gm_broker_peer *peer = gm_broker_peer_find(broker, &request->key);
+    const bool redo = offer->role == GM_BROKER_REDO;
+    const struct gm_task_id id = offer->owed != NULL ? offer->owed->task : offer->task->id;
+    const bool backup = redo && offer->owed == NULL;
+    const bool by_processor = processor_due(broker, offer, request);
+    const uint64_t price = gm_broker_price_for(
+        broker, job, offer->task, backup ? GM_BROKER_RESULT : offer->role, &request->key);
+    /* Who is late with the answer for the task's result has lost it now. */
+    if (offer->role == GM_BROKER_RESULT && offer->task->state != GM_BROKER_READY)
+        GM_TRY(gm_broker_lease_expire(broker, gm_broker_lease_find(broker, &offer->task->lease)));
+    GM_TRY(gm_broker_lease_begin(broker, job, request, &lease));
+    lease->by_processor = by_processor;
+    lease->task = id;
+    lease->role = offer->role;
+    lease->price = price;
+    if (backup)
+        GM_TRY(gm_broker_backup_begin(broker, job, offer->task, lease));
+    else if (redo)
+        GM_TRY(gm_broker_text_set(&lease->inputs, gm_broker_text_view(&offer->owed->inputs)));
+    GM_TRY(lease_fill(broker, job, lease));
+    if (!redo)
+        task_take(gm_broker_task_find(job, id), lease);
+    if (peer != NULL)
+        gm_broker_model_note(peer, job, id.kind);
+    gm_broker_share_charge(broker, job, lease,
+                           gm_graph_flops(&job->recipe, &job->programs, lease->task));
+    return gm_broker_lease_reply(broker, lease, request->handle);
+}

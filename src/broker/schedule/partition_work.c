@@ -1,0 +1,108 @@
+#include "broker/schedule/partition_work.h"
+
+#include "base/mem.h"
+#include "broker/devices/sites.h"
+#include "broker/state/mail.h"
+#include "broker/state/query.h"
+#include "broker/state/table.h"
+
+enum {
+    TRAVEL_MS = 3000, /* until a worker that was sent to a partition has work there */
+    HEARD_MS = 15000, /* of a trusted worker, which asks again after ten seconds */
+    IDLE_MS = 1000,   /* that a worker waits before it is sent elsewhere */
+};
+
+static bool replay_waits(const struct gm_broker_task *task)
+{
+    return task->replay == GM_BROKER_FORCED && task->state >= GM_BROKER_UPLOADED &&
+           !task->replaying;
+}
+
+static uint64_t houses_count(const struct gm_broker *broker, uint64_t now_ms)
+{
+    uint64_t count = 0;
+    for (size_t i = 0; i < broker->peer_count; i++) {
+        const struct gm_broker_peer *peer = broker->peers[i];
+        count += peer->house && !peer->sent && now_ms < peer->heard_mono_ms + HEARD_MS;
+    }
+    return count;
+}
+
+void gm_broker_notice_make(struct gm_broker *broker, uint64_t mono_ms, struct gm_broker_notice *out)
+{
+    struct gm_broker_wants wants = {0, 0};
+    *out = (struct gm_broker_notice){.there = true, .houses = houses_count(broker, mono_ms)};
+    for (size_t i = 0; i < broker->index.active_count; i++) {
+        const struct gm_broker_job *job = broker->index.active[i];
+        out->jobs += job->state == GM_JOB_RUNNING;
+        if (job->state != GM_JOB_RUNNING || job->broken || job->budget.stopped_unix_ms != 0 ||
+            gm_broker_segment_tip(job) != NULL)
+            continue;
+        for (size_t j = 0; j < job->task_count; j++) {
+            const struct gm_broker_task *task = job->tasks[j];
+            const bool ready = task->state == GM_BROKER_READY;
+            out->sites += ready && gm_broker_is_sites(job, task->id.kind);
+            wants.workers += ready && task->id.kind == GM_TASK_GRADIENT;
+            wants.house += (ready && task->id.kind != GM_TASK_GRADIENT) || replay_waits(task);
+        }
+    }
+    for (size_t i = 0; i < broker->lease_count; i++) /* their keys' escrow waits for a rerun */
+        wants.house += gm_broker_unanswered(broker->leases[i]);
+    wants.house += out->sites > 0; /* it stands in for a site that does not come */
+    for (size_t i = 0; i < broker->parked_count; i++) {
+        uint64_t *want = broker->parked[i].house ? &wants.house : &wants.workers;
+        *want -= *want > 0;
+    }
+    /* What waits twice in a row is not about to be taken. */
+    out->waiting = gm_u64_min(wants.workers, broker->partitions.wants.workers);
+    out->house = gm_u64_min(wants.house, broker->partitions.wants.house);
+    broker->partitions.wants = wants;
+    for (uint32_t i = 0; i < broker->config.desks; i++)
+        out->seen[i] = broker->partitions.at[i].seen;
+}
+
+static bool is_needed_site(const struct gm_broker *broker, const struct gm_broker_parked *request)
+{
+    for (size_t i = 0; i < broker->index.active_count; i++) {
+        const struct gm_broker_job *job = broker->index.active[i];
+        if (job->state == GM_JOB_RUNNING && gm_broker_site_named(job, request))
+            return true;
+    }
+    return false;
+}
+
+/* A site that a job needs here leaves only for another federated job: ordinary tasks could keep it
+   away for good. A trusted worker leaves those alone who have more of them, unless there is nothing
+   to do here. */
+static bool has_work(const struct gm_broker *broker, const struct gm_broker_partition *desk,
+                     const struct gm_broker_parked *request, uint64_t now_ms)
+{
+    const uint64_t guests = now_ms < desk->guests_mono_ms + TRAVEL_MS ? desk->guests : 0;
+    if (request->site_count > 0 && desk->notice.sites > 0)
+        return true;
+    if (!request->house)
+        return desk->notice.waiting > guests && !is_needed_site(broker, request);
+    return desk->notice.house > 0 && guests == 0 &&
+           (gm_broker_jobs_running(broker) == 0 ||
+            houses_count(broker, now_ms) > desk->notice.houses);
+}
+
+uint32_t gm_broker_partition_with_work(struct gm_broker *broker,
+                                       const struct gm_broker_parked *request)
+{
+    const uint64_t now_ms = broker->event->now.mono_ms;
+    struct gm_broker_peer *peer = gm_broker_peer_find(broker, &request->key);
+    if (peer == NULL || (peer->features & GM_FEATURE_PARTITIONS) == 0 ||
+        now_ms < request->since_mono_ms + IDLE_MS)
+        return 0;
+    for (uint32_t number = 1; number <= broker->config.desks; number++) {
+        struct gm_broker_partition *desk = &broker->partitions.at[number - 1];
+        if (!gm_broker_partition_served(broker, number) || !has_work(broker, desk, request, now_ms))
+            continue;
+        desk->guests = now_ms < desk->guests_mono_ms + TRAVEL_MS ? desk->guests + 1 : 1;
+        desk->guests_mono_ms = now_ms;
+        peer->sent = true;
+        return number;
+    }
+    return 0;
+}

@@ -1,0 +1,108 @@
+#include "broker/schedule/progress.h"
+
+#include <assert.h>
+#include <stdio.h>
+
+#include "broker/billing/budget.h"
+#include "broker/jobs/checkpoints.h"
+#include "broker/jobs/job.h"
+#include "broker/jobs/job_end.h"
+#include "broker/jobs/recheck.h"
+#include "broker/segment/settle.h"
+#include "broker/state/doubt.h"
+#include "broker/state/query.h"
+
+static const uint64_t STOPPED_MAX_MS = (uint64_t)30 * 24 * 3600 * 1000;
+
+/* The replay is for the sake of who left the task before; the house can compare that without the
+   job, too. */
+static bool may_be_dropped(const struct gm_broker_task *task)
+{
+    return task->state == GM_BROKER_ACCEPTED && task->replay == GM_BROKER_FORCED &&
+           task->replica == GM_BROKER_REPLICA_NONE && !task->doubted;
+}
+
+static bool replays_pending(const struct gm_broker_job *job)
+{
+    for (size_t i = 0; i < job->task_count; i++) {
+        if (gm_broker_task_unconfirmed(job->tasks[i]) && !may_be_dropped(job->tasks[i]))
+            return true;
+    }
+    return false;
+}
+
+static bool tasks_left(const struct gm_broker_job *job)
+{
+    for (size_t i = 0; i < job->task_count; i++) {
+        if (!may_be_dropped(job->tasks[i]))
+            return true;
+    }
+    return job->segments.count > 0;
+}
+
+static enum gm_status job_finish(struct gm_broker *broker, struct gm_broker_job *job)
+{
+    const bool early = gm_broker_job_head(job) < job->recipe.step_count;
+    const char *text = early ? "stopped early, because the validation loss no longer fell" : "done";
+    if (job->recheck.outcome == GM_JOB_DONE) /* a recheck may have moved its end */
+        snprintf(job->text, sizeof job->text, "%s", text);
+    return gm_broker_job_end(broker, job, GM_JOB_DONE, text);
+}
+
+enum gm_status gm_broker_job_settle(struct gm_broker *broker, struct gm_broker_job *job)
+{
+    if (job->state == GM_JOB_RUNNING && !job->broken)
+        GM_TRY(gm_broker_segments_settle(broker, job));
+    job->touched = false;
+    if (job->state != GM_JOB_RUNNING)
+        return GM_OK;
+    if (job->recheck.closing)
+        return gm_broker_job_pay_awaited(broker, job)
+                   ? GM_OK
+                   : gm_broker_job_end(broker, job, GM_JOB_CANCELLED, "");
+    if (job->broken)
+        return GM_OK;
+    GM_TRY(gm_broker_recheck_settle(broker, job));
+    if (gm_broker_job_wanted_step(job) != job->step)
+        return gm_broker_checkpoints_trim(broker, job);
+    /* What is not confirmed yet, or has not come wholly, may still send the job back, so neither
+       end is final before. */
+    const struct gm_broker_task *diverged = gm_broker_job_diverged(job);
+    if (diverged != NULL && !replays_pending(job) && job->segments.count == 0 &&
+        gm_broker_job_behind(job) == NULL) {
+        char text[GM_WIRE_TEXT_MAX];
+        snprintf(text, sizeof text, "diverged at step %u: %s %u gives NaN or infinity", job->step,
+                 gm_task_kind_name(diverged->id.kind), diverged->id.index);
+        return gm_broker_job_end(broker, job, GM_JOB_DIVERGED, text);
+    }
+    /* The recheck of a finished job does not wait for credits: its buyer can ask for it again. */
+    const bool given_up = job->recheck.outcome != 0 && gm_broker_job_idle(job) &&
+                          gm_broker_budget_stops(broker, job, (char[GM_WIRE_TEXT_MAX]){0});
+    if (given_up || (gm_broker_job_at_end(job) && !gm_broker_job_repeats(job) && !tasks_left(job)))
+        return job_finish(broker, job);
+    return gm_broker_checkpoints_trim(broker, job);
+}
+
+enum gm_status gm_broker_budgets_tick(struct gm_broker *broker)
+{
+    const uint64_t now = broker->event->now.unix_ms;
+    for (size_t i = 0; i < broker->job_count; i++) {
+        struct gm_broker_job *job = broker->jobs[i];
+        char why[GM_WIRE_TEXT_MAX];
+        uint64_t *since = &job->budget.stopped_unix_ms;
+        const bool stops = gm_broker_budget_stops(broker, job, why);
+        job->touched |= job->recheck.outcome != 0; /* it ends as soon as it can */
+        if (stops != (*since != 0)) {
+            gm_broker_job_visit(job);
+            *since = stops ? now : 0;
+            job->dirty = true;
+            if (stops)
+                GM_TRY(gm_broker_out_line(broker->out, GM_LOG_WARN, "job %s %.400s",
+                                          job->recipe.name, why));
+        }
+        if (stops && now > *since && now - *since > STOPPED_MAX_MS)
+            GM_TRY(gm_broker_job_end(broker, job, GM_JOB_CANCELLED,
+                                     "ended: its budget kept it waiting for 30 days"));
+    }
+    return GM_OK;
+}

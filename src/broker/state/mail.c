@@ -1,0 +1,149 @@
+#include "broker/state/mail.h"
+
+#include <string.h>
+
+#include "broker/state/codec.h"
+#include "broker/state/record.h"
+#include "broker/state/table.h"
+#include "trust/schema.h"
+
+enum {
+    GATHER_MS = 5000,                      /* that the other partitions have to answer */
+    LETTER_BYTES = GM_WIRE_TEXT_MAX + 128, /* at most */
+};
+
+static const struct gm_schema_field letter_fields[] = {
+    GM_SCHEMA_FIELD(struct gm_broker_letter, 0, kind, &gm_schema_uint),
+    GM_SCHEMA_FIELD(struct gm_broker_letter, 1, key, &gm_schema_bytes),
+    GM_SCHEMA_FIELD(struct gm_broker_letter, 2, nano, &gm_schema_uint),
+    GM_SCHEMA_FIELD(struct gm_broker_letter, 3, why, &gm_schema_view),
+    GM_SCHEMA_END,
+};
+
+bool gm_broker_partition_served(const struct gm_broker *broker, uint32_t desk)
+{
+    return desk != broker->config.desk && broker->partitions.at[desk - 1].notice.there;
+}
+
+enum gm_status gm_broker_letter_send(struct gm_broker *broker, uint32_t desk,
+                                     const struct gm_broker_letter *letter)
+{
+    struct gm_broker_partition *to = &broker->partitions.at[desk - 1];
+    struct gm_buf value;
+    gm_buf_init(&value, LETTER_BYTES);
+    gm_schema_put(letter_fields, letter, &value);
+    enum gm_status status = value.status;
+    if (status == GM_OK)
+        status = gm_broker_out_put(broker->out, gm_broker_letter_key(desk, ++to->sent),
+                                   gm_buf_view(&value));
+    to->dirty = true;
+    gm_buf_fini(&value);
+    return status == GM_OK ? gm_broker_ledger_revise(broker) : status;
+}
+
+enum gm_status gm_broker_letter_read(struct gm_bytes bytes, struct gm_broker_letter *out)
+{
+    struct gm_cbor_reader r;
+    gm_cbor_reader_init(&r, bytes, NULL);
+    GM_TRY(gm_cbor_map_begin(&r, "letter", NULL));
+    GM_TRY(gm_schema_pairs_read(letter_fields, out, &r));
+    return out->why.size_bytes < GM_WIRE_TEXT_MAX ? GM_OK : GM_INVALID;
+}
+
+struct gm_broker_gathering *gm_broker_gathering_find(struct gm_broker *broker,
+                                                     const struct gm_key_public *key)
+{
+    for (size_t i = 0; i < GM_BROKER_GATHERINGS; i++) {
+        if (broker->partitions.gatherings[i].until_mono_ms != 0 &&
+            gm_key_public_equal(&broker->partitions.gatherings[i].key, key))
+            return &broker->partitions.gatherings[i];
+    }
+    return NULL;
+}
+
+/* The oldest one gives way. */
+static enum gm_status gathering_begin(struct gm_broker *broker, const struct gm_key_public *key,
+                                      uint64_t nano, bool *begun)
+{
+    struct gm_broker_gathering *oldest = broker->partitions.gatherings;
+    const struct gm_broker_letter letter = {.kind = GM_LETTER_WANT, .key = *key, .nano = nano};
+    uint32_t open = 0;
+    for (uint32_t desk = 1; desk <= broker->config.desks; desk++) {
+        if (!gm_broker_partition_served(broker, desk))
+            continue;
+        GM_TRY(gm_broker_letter_send(broker, desk, &letter));
+        open++;
+    }
+    *begun = open > 0;
+    if (!*begun)
+        return GM_OK;
+    for (size_t i = 1; i < GM_BROKER_GATHERINGS; i++) {
+        if (broker->partitions.gatherings[i].until_mono_ms < oldest->until_mono_ms)
+            oldest = &broker->partitions.gatherings[i];
+    }
+    *oldest =
+        (struct gm_broker_gathering){*key, broker->event->now.mono_ms + GATHER_MS, open, nano};
+    return GM_OK;
+}
+
+/* Who asks again when all have answered, or do not, gets to know what there is. */
+enum gm_status gm_broker_credits_gather(struct gm_broker *broker, const struct gm_key_public *key,
+                                        uint64_t nano, bool *coming)
+{
+    struct gm_broker_gathering *gathering = gm_broker_gathering_find(broker, key);
+    const bool current = gathering != NULL && broker->event->now.mono_ms < gathering->until_mono_ms;
+    *coming = current && gathering->open > 0;
+    if (*coming)
+        return GM_OK;
+    const bool ended = gathering != NULL && (current || gathering->open > 0);
+    if (gathering != NULL)
+        gathering->until_mono_ms = 0;
+    return ended ? GM_OK : gathering_begin(broker, key, nano, coming);
+}
+
+enum gm_status gm_broker_ban_tell(struct gm_broker *broker, const struct gm_key_public *key,
+                                  const char *why)
+{
+    const struct gm_broker_letter letter = {GM_LETTER_BAN, *key, 0, gm_names_view(why)};
+    for (uint32_t desk = 1; desk <= broker->config.desks; desk++) {
+        if (desk != broker->config.desk)
+            GM_TRY(gm_broker_letter_send(broker, desk, &letter));
+    }
+    return gm_broker_ledger_revise(broker);
+}
+
+enum gm_status gm_broker_members_tell(struct gm_broker *broker, const struct gm_entry *entry)
+{
+    struct gm_broker_letter letter = {
+        .kind = GM_LETTER_MEMBER, .nano = entry->key.kind, .why = entry->value};
+    memcpy(letter.key.bytes, entry->key.bytes, entry->key.size_bytes);
+    for (uint32_t desk = 2; desk <= broker->config.desks; desk++) {
+        GM_TRY(gm_broker_letter_send(broker, desk, &letter));
+        broker->partitions.at[desk - 1].members_sent = broker->partitions.at[desk - 1].sent;
+    }
+    return GM_OK;
+}
+
+bool gm_broker_members_told(const struct gm_broker *broker)
+{
+    for (uint32_t desk = 2; desk <= broker->config.desks; desk++) {
+        const struct gm_broker_partition *to = &broker->partitions.at[desk - 1];
+        if (gm_broker_partition_served(broker, desk) && to->gone < to->members_sent)
+            return false;
+    }
+    return true;
+}
+
+uint32_t gm_broker_partition_with_room(const struct gm_broker *broker)
+{
+    uint32_t best = 0;
+    uint64_t least = gm_broker_jobs_running(broker);
+    for (uint32_t desk = 1; desk <= broker->config.desks; desk++) {
+        const struct gm_broker_notice *notice = &broker->partitions.at[desk - 1].notice;
+        if (!gm_broker_partition_served(broker, desk) || notice->jobs >= least)
+            continue;
+        least = notice->jobs;
+        best = desk;
+    }
+    return best;
+}

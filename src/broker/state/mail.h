@@ -1,0 +1,46 @@
+/* Messages to other partitions. They are stored with the step that wrote them, and taken in their
+   order, each with the step that follows from it. So credits that leave one ledger are in the other
+   or in a message, whichever broker dies. */
+#ifndef GM_BROKER_STATE_MAIL_H
+#define GM_BROKER_STATE_MAIL_H
+
+#include "broker/state/state.h"
+
+enum gm_broker_letter_kind {
+    GM_LETTER_WANT = 1,
+    GM_LETTER_GIVE = 2,
+    GM_LETTER_BAN = 3,
+    GM_LETTER_MEMBER = 4
+}; /* stored */
+
+struct gm_broker_letter {
+    enum gm_broker_letter_kind kind;
+    struct gm_key_public key;
+    uint64_t nano;       /* that are wanted, or given; MEMBER: the kind of its entry */
+    struct gm_bytes why; /* BAN: the reason; MEMBER: the entry's value */
+};
+
+bool gm_broker_partition_served(const struct gm_broker *broker, uint32_t desk);
+enum gm_status gm_broker_letter_send(struct gm_broker *broker, uint32_t desk,
+                                     const struct gm_broker_letter *letter) GM_MUST_USE;
+/* A newer release may have added further keys. */
+enum gm_status gm_broker_letter_read(struct gm_bytes bytes,
+                                     struct gm_broker_letter *out) GM_MUST_USE;
+struct gm_broker_gathering *gm_broker_gathering_find(struct gm_broker *broker,
+                                                     const struct gm_key_public *key);
+/* Asks the others for a key's credits. *coming: some may come soon; else there are none, or nobody
+   answers. */
+enum gm_status gm_broker_credits_gather(struct gm_broker *broker, const struct gm_key_public *key,
+                                        uint64_t nano, bool *coming) GM_MUST_USE;
+/* Passes a ban on to the other partitions, and to the ledger's replica. */
+enum gm_status gm_broker_ban_tell(struct gm_broker *broker, const struct gm_key_public *key,
+                                  const char *why) GM_MUST_USE;
+/* The first partition passes a member's entry, or whether it is closed, on to the others. */
+enum gm_status gm_broker_members_tell(struct gm_broker *broker,
+                                      const struct gm_entry *entry) GM_MUST_USE;
+/* Whether all partitions that are being served have taken those. */
+bool gm_broker_members_told(const struct gm_broker *broker);
+/* Where a new job had best go; 0: here. */
+uint32_t gm_broker_partition_with_room(const struct gm_broker *broker);
+
+#endif

@@ -1,0 +1,64 @@
+#include "broker/verify/redo.h"
+
+#include "broker/billing/settle.h"
+#include "broker/jobs/ban.h"
+#include "broker/jobs/unanswered.h"
+#include "broker/state/query.h"
+#include "broker/state/table.h"
+#include "broker/verify/compare.h"
+
+static enum gm_status settle(struct gm_broker *broker, struct gm_broker_job *job,
+                             struct gm_broker_lease *lease, bool right)
+{
+    struct gm_broker_worker *worker;
+    char hex[GM_KEY_HEX_SIZE];
+    GM_TRY(gm_broker_worker_get(broker, &lease->key, &worker));
+    if (right)
+        job->tally.found.audits -= lease->counted;
+    else
+        GM_TRY(gm_broker_distrust(broker, worker));
+    job->dirty = true;
+    gm_broker_unanswered_end(broker, lease);
+    return gm_broker_out_line(
+        broker->out, right ? GM_LOG_INFO : GM_LOG_WARN,
+        "job %s: step %u %s %u: the result whose challenge key %s left unanswered was %s",
+        job->recipe.name, lease->task.step, gm_task_kind_name(lease->task.kind), lease->task.index,
+        gm_key_public_hex(hex, &lease->key), right ? "right" : "wrong");
+}
+
+/* As of replays, a device's word alone accuses nobody: where it differs, a trusted worker's CPU
+   does the task, too, and must give the same as somebody else. */
+static enum gm_status judge(struct gm_broker *broker, struct gm_broker_job *job,
+                            struct gm_broker_lease *lease, const struct gm_broker_lease *house)
+{
+    const struct gm_broker_lease *before =
+        lease->doubted ? gm_broker_lease_find(broker, &lease->doubt) : NULL;
+    bool agrees;
+    bool repeated;
+    GM_TRY(gm_broker_leases_agree(lease, house, &agrees));
+    GM_TRY(gm_broker_leases_agree(house, before, &repeated));
+    if (house->by_processor && before != NULL && !repeated)
+        GM_TRY(gm_broker_sick_note(broker, job, before));
+    if (agrees || (house->by_processor && repeated))
+        return settle(broker, job, lease, agrees);
+    lease->doubted = true;
+    lease->doubt = house->id;
+    gm_broker_mark_set(&lease->mark);
+    return GM_OK;
+}
+
+enum gm_status gm_broker_unanswered_compare(struct gm_broker *broker, struct gm_broker_lease *house)
+{
+    struct gm_broker_job *job = gm_broker_job_find(broker, &house->job);
+    if (house->role == GM_BROKER_REDO) {
+        house->state = GM_BROKER_LEASE_DONE;
+        gm_broker_unanswered_end(broker, house);
+        GM_TRY(gm_broker_lease_settle(broker, house, GM_SETTLE_VOID));
+    }
+    for (size_t i = 0; i < broker->lease_count; i++) {
+        struct gm_broker_lease *lease = broker->leases[i];
+        if (gm_broker_unanswered(lease) && gm_hash_equal(&lease->task_name, &house->task_name))
+            GM_TRY(judge(broker, job, lease, house));
+    }
+    return GM_OK;
+}

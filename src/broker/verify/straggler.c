@@ -1,0 +1,286 @@
+#include "broker/verify/straggler.h"
+
+#include "broker/billing/budget.h"
+#include "broker/billing/settle.h"
+#include "broker/billing/terms.h"
+#include "broker/devices/rate.h"
+#include "broker/jobs/job.h"
+#include "broker/jobs/lease.h"
+#include "broker/jobs/unanswered.h"
+#include "broker/state/doubt.h"
+#include "broker/state/query.h"
+#include "broker/state/reply.h"
+#include "broker/state/table.h"
+#include "broker/verify/audit.h"
+#include "broker/verify/compare.h"
+#include "job/cost.h"
+
+enum {
+    SLOW_TIMES = 8,   /* the usual duration, before a task gets a backup... */
+    FLOOR_PART = 4,   /* ...and at least this part of the shortest deadline */
+    LAG_TIMES = 4,    /* the same for a key without verified work, in a job that was held up... */
+    LAG_MS = 1000,    /* ...and the least, which a busy machine can add to any task */
+    GROWTH_PART = 16, /* of the usual duration: what one slow result can add to it */
+    REST_MS = 600000, /* for a slot that withheld its result */
+};
+
+static uint64_t age_ms(const struct gm_broker *broker, const struct gm_broker_lease *lease)
+{
+    const int64_t age = (int64_t)broker->event->now.mono_ms - lease->granted_mono_ms;
+    return age > 0 ? (uint64_t)age : 1;
+}
+
+/* It falls fast and rises slowly, so that a stranger cannot make stalls look usual. */
+void gm_broker_duration_note(const struct gm_broker *broker, struct gm_broker_job *job,
+                             const struct gm_broker_lease *lease)
+{
+    if (lease->task.kind != GM_TASK_GRADIENT)
+        return;
+    const uint64_t took_ms = age_ms(broker, lease);
+    const uint64_t mean_ms = (job->timing.usual_ms + took_ms) / 2;
+    const uint64_t most_ms = job->timing.usual_ms + job->timing.usual_ms / GROWTH_PART + 1;
+    if (job->timing.usual_ms == 0)
+        job->timing.usual_ms = took_ms;
+    else
+        job->timing.usual_ms = mean_ms < most_ms ? mean_ms : most_ms;
+}
+
+static bool is_newcomer(const struct gm_broker *broker, const struct gm_broker_lease *lease)
+{
+    const struct gm_broker_worker *worker = gm_broker_worker_find(broker, &lease->key);
+    return worker == NULL || worker->verified_flops == 0;
+}
+
+bool gm_broker_lease_lags(const struct gm_broker *broker, const struct gm_broker_job *job,
+                          const struct gm_broker_lease *lease)
+{
+    const uint64_t age = age_ms(broker, lease);
+    return gm_broker_lease_open(lease) && lease->role == GM_BROKER_RESULT &&
+           !gm_broker_is_house(broker, &lease->key) && age > LAG_MS &&
+           age / LAG_TIMES > job->timing.usual_ms;
+}
+
+/* Before the job's first result, the slot that asks is the measure. New keys are free, so they get
+   the full patience only once per job. */
+static bool is_overdue(const struct gm_broker *broker, const struct gm_broker_job *job,
+                       const struct gm_broker_lease *lease, const struct gm_broker_parked *request)
+{
+    const uint64_t age = age_ms(broker, lease);
+    const bool early = job->timing.held_up && age > LAG_MS && is_newcomer(broker, lease);
+    const uint64_t times = early ? LAG_TIMES : SLOW_TIMES;
+    if (!early && age <= broker->config.lease_ms_min / FLOOR_PART)
+        return false;
+    if (job->timing.usual_ms != 0)
+        return age / times > job->timing.usual_ms;
+    const uint64_t rate = gm_broker_rate(broker, &request->key, request->slot,
+                                         gm_graph_task_profile(&job->recipe, lease->task));
+    return rate != 0 && age / times / 1000 > gm_broker_task_flops(job, lease->task) / rate;
+}
+
+/* Rounded up. */
+static uint64_t pay_of(const struct gm_broker_job *job, const struct gm_broker_lease *lease)
+{
+    uint64_t rest = 0;
+    return lease->price == 0
+               ? 0
+               : gm_cost_nano(gm_broker_task_flops(job, lease->task), lease->price, &rest) + 1;
+}
+
+/* What the job may come to pay twice stays within --redo, so a backup never halts it. */
+static bool redo_covers(const struct gm_broker *broker, const struct gm_broker_job *job,
+                        const struct gm_broker_lease *lease)
+{
+    uint64_t twice = pay_of(job, lease);
+    if (twice == 0) /* the backup itself is charged all the same */
+        return gm_broker_need_nano(broker, job, lease->task.kind) <=
+               gm_broker_spare_nano(broker, job);
+    for (size_t i = 0; i < broker->lease_count; i++) {
+        const struct gm_broker_lease *other = broker->leases[i];
+        if (other != lease && (other->slow || other->role == GM_BROKER_OVERTAKEN) &&
+            gm_broker_lease_open(other) && gm_broker_id_equal(&other->job, &job->id))
+            twice += pay_of(job, other);
+    }
+    return twice <= gm_broker_spare_nano(broker, job) && twice <= gm_broker_redo_left_nano(job);
+}
+
+static bool has_backup(const struct gm_broker *broker, const struct gm_broker_lease *lease)
+{
+    for (size_t i = 0; i < broker->lease_count; i++) {
+        const struct gm_broker_lease *other = broker->leases[i];
+        if (other->backup && gm_broker_lease_open(other) &&
+            gm_broker_id_equal(&other->job, &lease->job) &&
+            gm_hash_equal(&other->task_name, &lease->task_name))
+            return true;
+    }
+    return false;
+}
+
+/* The open lease of an untrusted worker that the task waits for, or NULL. */
+static struct gm_broker_lease *holder_of(const struct gm_broker *broker,
+                                         const struct gm_broker_task *task)
+{
+    if (task->state != GM_BROKER_LEASED && task->state != GM_BROKER_COMMITTED)
+        return NULL;
+    struct gm_broker_lease *lease = gm_broker_lease_find(broker, &task->lease);
+    return gm_broker_is_house(broker, &lease->key) ? NULL : lease;
+}
+
+/* A key that is paid under fast/1 is the buyer's own choice, and no comparison could pay it. */
+bool gm_broker_backup_due(const struct gm_broker *broker, const struct gm_broker_job *job,
+                          const struct gm_broker_task *task, const struct gm_broker_parked *request)
+{
+    const struct gm_broker_lease *lease = holder_of(broker, task);
+    if (lease == NULL || task->id.kind != GM_TASK_GRADIENT ||
+        (lease->price != 0 && !gm_profile_is_exact(gm_graph_profile(&job->recipe, task->id.kind))))
+        return false;
+    return is_overdue(broker, job, lease, request) && !has_backup(broker, lease) &&
+           redo_covers(broker, job, lease);
+}
+
+enum gm_status gm_broker_backup_begin(struct gm_broker *broker, const struct gm_broker_job *job,
+                                      const struct gm_broker_task *task,
+                                      struct gm_broker_lease *backup)
+{
+    char hex[GM_KEY_HEX_SIZE];
+    struct gm_broker_lease *slow = holder_of(broker, task);
+    slow->slow = true;
+    gm_broker_job_find(broker, &job->id)->timing.held_up = true;
+    backup->backup = true;
+    GM_TRY(gm_broker_task_inputs(job, task->id, &backup->inputs));
+    return gm_broker_out_line(
+        broker->out, GM_LOG_INFO,
+        "job %s: step %u gradient %u: key %s is slow; a trusted worker computes the task too",
+        job->recipe.name, task->id.step, task->id.index, gm_key_public_hex(hex, &slow->key));
+}
+
+static enum gm_status twice_pay(struct gm_broker *broker, struct gm_broker_job *job,
+                                struct gm_broker_lease *lease)
+{
+    const uint64_t before_nano = job->budget.spent_nano;
+    GM_TRY(gm_broker_lease_settle(broker, lease, GM_SETTLE_UNUSED));
+    if (!gm_broker_job_repeats(job)) /* then all is counted already */
+        job->budget.redone_nano += job->budget.spent_nano - before_nano;
+    return GM_OK;
+}
+
+/* The slow lease is attested, so its pay is set aside and the backup shows whether it is right. A
+   result that differs counts as an unanswered challenge. A key without verified work has never
+   delivered anything that was checked, and is not paid for a promise. The task is ready afterwards.
+ */
+static enum gm_status attested_overtake(struct gm_broker *broker, struct gm_broker_job *job,
+                                        struct gm_broker_task *task, struct gm_broker_lease *slow,
+                                        const struct gm_broker_lease *backup)
+{
+    bool agree;
+    struct gm_broker_peer *peer = gm_broker_peer_find(broker, &slow->key);
+    if (peer != NULL) { /* or it would hold up every step */
+        peer->slots[slow->slot].failed_job = job->id;
+        peer->slots[slow->slot].failed_until_mono_ms = broker->event->now.mono_ms + REST_MS;
+    }
+    GM_TRY(gm_broker_leases_agree(slow, backup, &agree));
+    if (!agree && gm_broker_answer_owed(slow))
+        return gm_broker_silence(broker, slow, "a trusted worker got another result meanwhile");
+    if (agree) {
+        slow->state = GM_BROKER_LEASE_DONE;
+        GM_TRY(is_newcomer(broker, slow) ? gm_broker_lease_settle(broker, slow, GM_SETTLE_VOID)
+                                         : twice_pay(broker, job, slow));
+    }
+    return gm_broker_job_reset(broker, job, task);
+}
+
+/* The slow lease runs on until its deadline, apart from the task. */
+static enum gm_status live_overtake(struct gm_broker_lease *slow,
+                                    const struct gm_broker_lease *backup)
+{
+    slow->role = GM_BROKER_OVERTAKEN;
+    slow->doubted = true;
+    slow->doubt = backup->id;
+    gm_broker_mark_set(&slow->mark);
+    return gm_broker_text_set(&slow->inputs, gm_broker_text_view(&backup->inputs));
+}
+
+/* The backup's task, if that still lacks a result; a recheck may have changed its inputs. */
+static enum gm_status wanted_find(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                  const struct gm_broker_lease *backup, struct gm_broker_task **out)
+{
+    struct gm_broker_text inputs;
+    struct gm_broker_task *task = gm_broker_task_find(job, backup->task);
+    *out = NULL;
+    const struct gm_broker_lease *holder = task == NULL ? NULL : holder_of(broker, task);
+    if (task == NULL || (task->state != GM_BROKER_READY && holder == NULL))
+        return GM_OK;
+    /* Another worker took the task over meanwhile, and nothing was set aside to pay it twice. */
+    if (holder != NULL && !holder->slow && !redo_covers(broker, job, holder))
+        return GM_OK;
+    GM_TRY(gm_broker_task_inputs(job, task->id, &inputs));
+    if (gm_bytes_equal(gm_broker_text_view(&inputs), gm_broker_text_view(&backup->inputs)))
+        *out = task;
+    gm_broker_text_fini(&inputs);
+    return GM_OK;
+}
+
+enum gm_status gm_broker_backup_attested(struct gm_broker *broker, struct gm_broker_job *job,
+                                         struct gm_broker_lease *backup)
+{
+    struct gm_broker_task *task;
+    GM_TRY(wanted_find(broker, job, backup, &task));
+    backup->backup = false;
+    if (task == NULL)
+        return GM_OK;
+    if (task->state == GM_BROKER_LEASED)
+        GM_TRY(live_overtake(holder_of(broker, task), backup));
+    else if (task->state == GM_BROKER_COMMITTED)
+        GM_TRY(attested_overtake(broker, job, task, holder_of(broker, task), backup));
+    backup->role = GM_BROKER_RESULT;
+    gm_broker_unanswered_end(broker, backup);
+    return GM_OK;
+}
+
+/* Its pay is no longer set aside, so it must not take what other leases were promised. */
+static bool budget_covers(const struct gm_broker *broker, const struct gm_broker_job *job,
+                          const struct gm_broker_lease *lease)
+{
+    return job->state == GM_JOB_RUNNING &&
+           (lease->price == 0 || (gm_broker_price(broker) != 0 &&
+                                  pay_of(job, lease) <= gm_broker_spare_nano(broker, job)));
+}
+
+enum gm_status gm_broker_overtaken_attested(struct gm_broker *broker, struct gm_broker_job *job,
+                                            struct gm_broker_lease *lease)
+{
+    bool agree;
+    const struct gm_broker_lease *first = gm_broker_lease_find(broker, &lease->doubt);
+    const struct gm_broker_worker *worker =
+        first == NULL ? NULL : gm_broker_worker_find(broker, &first->key);
+    GM_TRY(gm_broker_leases_agree(lease, first, &agree));
+    lease->state = GM_BROKER_LEASE_DONE;
+    gm_broker_unanswered_end(broker, lease);
+    /* A replica of a banned key's result: the job would have paid for it anyway. */
+    if (worker != NULL && worker->banned && budget_covers(broker, job, lease))
+        return gm_broker_lease_settle(broker, lease, GM_SETTLE_UNUSED);
+    return agree && budget_covers(broker, job, lease)
+               ? twice_pay(broker, job, lease)
+               : gm_broker_lease_settle(broker, lease, GM_SETTLE_VOID);
+}
+
+static bool is_useless(const struct gm_broker *broker, const struct gm_broker_lease *lease)
+{
+    const struct gm_broker_job *job = gm_broker_job_find(broker, &lease->job);
+    if (lease->role == GM_BROKER_OVERTAKEN)
+        return job->state != GM_JOB_RUNNING;
+    const struct gm_broker_task *task = gm_broker_task_find(job, lease->task);
+    return task == NULL || task->state == GM_BROKER_ACCEPTED;
+}
+
+enum gm_status gm_broker_stragglers_tick(struct gm_broker *broker)
+{
+    for (size_t i = 0; i < broker->lease_count; i++) {
+        struct gm_broker_lease *lease = broker->leases[i];
+        if ((!lease->backup && lease->role != GM_BROKER_OVERTAKEN) ||
+            !gm_broker_lease_open(lease) || !is_useless(broker, lease))
+            continue;
+        GM_TRY(gm_broker_lease_void(broker, &lease->id));
+        gm_broker_unanswered_end(broker, lease);
+    }
+    return GM_OK;
+}
