@@ -1,6 +1,7 @@
 /* Matrix products by register tiles. Operands are read in place where a tile's rows lie close
    enough together, else copied into panels first. */
 #include "backend/lower_vector.h"
+#include "base/mem.h"
 
 #include <assert.h>
 
@@ -54,11 +55,6 @@ struct plan {
 /* Multiplications that make a launch worth its while; that make tiles worth theirs. */
 static const uint64_t LAUNCH_WORK = UINT64_C(1) << 26, TILE_WORK = 512;
 
-static uint64_t min_u64(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 static uint64_t divide_up(uint64_t a, uint64_t b)
 {
     return (a + b - 1) / b;
@@ -73,7 +69,7 @@ static void choose_paths(struct plan *p)
 {
     const struct gm_lower_product *product = &p->product;
     p->a.in_place = product->a.col == 1 && product->m >= p->a.width;
-    uint64_t span = min_u64(product->k, SEGMENT) * product->b.row;
+    uint64_t span = gm_u64_min(product->k, SEGMENT) * product->b.row;
     p->b.in_place = product->b.col == 1 && product->n >= p->b.width &&
                     (span <= B_SPAN_MAX || product->m <= B_ROWS_MAX);
 }
@@ -84,10 +80,10 @@ static void choose_k_parts(struct plan *p)
     uint64_t segments = divide_up(product->k, SEGMENT);
     uint64_t work = product->m * product->n * product->batch * SEGMENT;
     uint64_t least = divide_up(LAUNCH_WORK, work); /* segments in a part */
-    uint64_t parts = min_u64(divide_up(segments, least), K_PARTS_MAX);
+    uint64_t parts = gm_u64_min(divide_up(segments, least), K_PARTS_MAX);
     p->part_terms = divide_up(segments, parts) * SEGMENT;
     p->k_parts = divide_up(product->k, p->part_terms);
-    p->part_terms = min_u64(p->part_terms, product->k);
+    p->part_terms = gm_u64_min(p->part_terms, product->k);
 }
 
 /* Only one operand may come in parts: the other is then packed once for them all. */
@@ -104,7 +100,7 @@ static void choose_parts(struct plan *p)
         uint64_t tile_bytes = side->width * p->part_terms * sizeof(float);
         uint64_t parts = 1;
         if (side == larger && !side->in_place && p->product.batch == 1)
-            parts = min_u64(min_u64(divide_up(tiles * tile_bytes, PART_BYTES), tiles), parts_max);
+            parts = gm_u64_min(gm_u64_min(divide_up(tiles * tile_bytes, PART_BYTES), tiles), parts_max);
         side->part_tiles = divide_up(divide_up(tiles, parts), p->tiles) * p->tiles;
         side->parts = divide_up(tiles, side->part_tiles);
         if (!side->in_place)
@@ -140,7 +136,7 @@ static void pack(const struct plan *p, const struct side *side, uint64_t number,
     if (side->in_place)
         return;
     uint64_t first = number * side->part_tiles * side->width;
-    uint64_t lines = min_u64(side->lines - first, side->part_tiles * side->width);
+    uint64_t lines = gm_u64_min(side->lines - first, side->part_tiles * side->width);
     uint64_t terms = part->k_last - part->k_first;
     bool by_rows = side->of.row == 1;
     if (by_rows)
@@ -186,8 +182,8 @@ static void multiply(const struct plan *p, const struct part *part)
     const struct side *b = &p->b;
     uint64_t tile_base = part->a * a->part_tiles;
     uint64_t panel_base = part->b * b->part_tiles;
-    uint64_t tiles = min_u64(tiles_of(a) - tile_base, a->part_tiles);
-    uint64_t panels = min_u64(tiles_of(b) - panel_base, b->part_tiles);
+    uint64_t tiles = gm_u64_min(tiles_of(a) - tile_base, a->part_tiles);
+    uint64_t panels = gm_u64_min(tiles_of(b) - panel_base, b->part_tiles);
     gm_lower_launch(p->l, GM_KERNEL_vector_matmul, divide_up(tiles, p->tiles),
                     divide_up(panels, p->panels) * product->batch);
     append_operand(p, a);
@@ -235,7 +231,7 @@ bool gm_lower_vector_matmul(const struct gm_tuning *tuning, struct gm_lowering *
     choose_parts(&p);
     for (uint64_t i = 0; i < p.k_parts; i++) {
         struct part part = {.k_first = i * p.part_terms};
-        part.k_last = min_u64(part.k_first + p.part_terms, product.k);
+        part.k_last = gm_u64_min(part.k_first + p.part_terms, product.k);
         lower_part(&p, &part);
     }
     return true;

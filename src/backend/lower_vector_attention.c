@@ -1,5 +1,6 @@
 /* Attention by strips: kernels/vector/attention.cl and attention_grad.cl. */
 #include "backend/lower_vector.h"
+#include "base/mem.h"
 
 enum {
     PACK_TERMS = 256, /* as in kernels/vector/pack.cl */
@@ -26,11 +27,6 @@ static uint64_t divide_up(uint64_t a, uint64_t b)
     return (a + b - 1) / b;
 }
 
-static uint64_t larger(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
 static struct attention attention(const struct gm_tuning *tuning, struct gm_lowering *l)
 {
     const struct gm_tensor_desc *q = l->inputs[0];
@@ -44,7 +40,7 @@ static struct attention attention(const struct gm_tuning *tuning, struct gm_lowe
     s.tiles = divide_up(s.t_count, tuning->vector.rows);
     s.columns = (uint64_t)tuning->vector.width * tuning->vector.count;
     s.strip =
-        larger(divide_up(s.t_count, LANES) * LANES, divide_up(s.t_count, s.columns) * s.columns) +
+        gm_u64_max(divide_up(s.t_count, LANES) * LANES, divide_up(s.t_count, s.columns) * s.columns) +
         STRIP_SHIFT;
     s.items_max = (uint64_t)ITEMS_PER_UNIT * tuning->compute_units;
     return s;

@@ -1,5 +1,6 @@
 /* Convolutions and pooling: kernels/vector/conv.cl, conv_grad.cl and pool.cl. */
 #include "backend/lower_vector.h"
+#include "base/mem.h"
 
 enum {
     WEIGHT_TERMS = 256, /* as in kernels/vector/conv.cl */
@@ -24,11 +25,6 @@ struct conv {
 static uint64_t divide_up(uint64_t a, uint64_t b)
 {
     return (a + b - 1) / b;
-}
-
-static uint64_t smaller(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
 }
 
 static struct image image(const struct gm_tensor_desc *desc)
@@ -87,7 +83,7 @@ static void lower_product(const struct conv *c, uint32_t weight, uint32_t source
     uint64_t panels = pack_weights(c, weight, turned);
     uint64_t pixels = c->batch * to->h * to->w;
     uint64_t items =
-        smaller(divide_up(pixels, c->columns), (uint64_t)ITEMS_PER_UNIT * c->tuning->compute_units);
+        gm_u64_min(divide_up(pixels, c->columns), (uint64_t)ITEMS_PER_UNIT * c->tuning->compute_units);
     uint64_t gathered =
         gm_lower_scratch_new(c->l, items * from->channels * c->kh * c->kw * c->columns);
     gm_lower_launch(c->l, GM_KERNEL_vector_conv, items, 1);
@@ -130,8 +126,8 @@ bool gm_lower_vector_conv2d_grad_w(const struct gm_tuning *tuning, struct gm_low
     uint64_t segments = gm_lower_segments(c.batch * c.y.h * c.y.w);
     uint64_t panels = divide_up(c.x.channels * c.kh * c.kw, c.columns);
     uint64_t items_max = (uint64_t)GRAD_W_ITEMS_PER_UNIT * tuning->compute_units;
-    uint64_t splits = segments == 0 ? 1 : smaller(divide_up(items_max, segments), panels);
-    uint64_t items = smaller(segments * splits, items_max);
+    uint64_t splits = segments == 0 ? 1 : gm_u64_min(divide_up(items_max, segments), panels);
+    uint64_t items = gm_u64_min(segments * splits, items_max);
     uint64_t item_floats = SEGMENT * (c.columns + rows);
     uint64_t part = gm_lower_scratch_new(l, segments * weights);
     uint64_t scratch = gm_lower_scratch_new(l, items * item_floats);

@@ -3,7 +3,7 @@ gm_library(NAME gm_broker FOLDER broker
           state/alarm.c state/buyers.c state/codec.c state/decisions.c state/devices.c state/disputes.c state/doubt.c
           state/drift.c state/escrow.c state/invariant.c state/job_index.c state/list.c state/mail.c state/mark.c
           state/members.c state/proven.c state/provenance.c state/query.c state/record.c state/reply.c state/schemas.c
-          state/segments.c state/table.c state/table_job.c state/tokens.c state/trust.c state/uploads.c
+          state/segments.c state/table.c state/table_job.c state/tokens.c state/trust.c state/unit.c state/uploads.c
           billing/bond.c billing/budget.c billing/credits.c billing/history.c billing/income.c billing/ledger.c
           billing/pay.c billing/payout.c billing/price.c billing/request.c billing/settle.c billing/terms.c
           devices/choice.c devices/fit.c devices/rate.c devices/sites.c devices/uplink.c

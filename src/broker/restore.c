@@ -21,15 +21,11 @@
 #include "broker/state/record.h"
 #include "broker/state/reply.h"
 #include "broker/state/table.h"
+#include "broker/state/unit.h"
 #include "message/reasons.h"
 #include "trust/cbor.h"
 
 enum { GATHER_AGAIN_MS = 30000 };
-
-static uint64_t least(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
 
 static uint64_t excess(uint64_t a, uint64_t b)
 {
@@ -69,7 +65,7 @@ static enum gm_status debt_pay(struct gm_broker *broker, struct gm_broker_debt *
 {
     const struct gm_posting_move move = {
         house_account(), account_of(&debt->job),
-        least(debt->nano, gm_broker_balance(broker, house_account()))};
+        gm_u64_min(debt->nano, gm_broker_balance(broker, house_account()))};
     struct gm_broker_job *job = gm_broker_job_find(broker, &debt->job);
     debt->nano -= move.nano;
     if (job != NULL && job->restore.owed_nano != debt->nano) {
@@ -150,7 +146,7 @@ static enum gm_status budget_renew(struct gm_broker *broker, const struct gm_bro
 {
     const struct gm_account owner = gm_broker_account_free(broker, &job->owner);
     const struct gm_posting_move move = {owner, account_of(&job->id),
-                                         least(nano, gm_broker_balance(broker, owner))};
+                                         gm_u64_min(nano, gm_broker_balance(broker, owner))};
     return gm_broker_budget_post(broker, GM_POSTING_BUDGET, move, &job->id, GM_BROKER_NOTE_AGAIN);
 }
 
@@ -161,7 +157,7 @@ static enum gm_status refund_take_back(struct gm_broker *broker, const struct gm
     const struct gm_account account = account_of(&job->id);
     GM_TRY(budget_renew(broker, job, excess(nano, gm_broker_balance(broker, account))));
     const struct gm_posting_move move = {account, house_account(),
-                                         least(nano, gm_broker_balance(broker, account))};
+                                         gm_u64_min(nano, gm_broker_balance(broker, account))};
     return gm_broker_budget_post(broker, GM_POSTING_HOUSE, move, &job->id, GM_BROKER_NOTE_BACK);
 }
 
@@ -193,7 +189,7 @@ static enum gm_status loss_note(struct gm_broker *broker, struct gm_broker_job *
     return gm_broker_out_line(broker->out, GM_LOG_WARN,
                               "job %s: restored at %s %u; the operator's account refunds %s "
                               "that were paid for later work",
-                              job->recipe.name, gm_broker_step_word(job), job->step,
+                              job->recipe.name, gm_broker_unit(job)->word, job->step,
                               GM_MONEY(history->paid, broker->config.currency));
 }
 
@@ -259,7 +255,7 @@ static enum gm_status job_reconcile(struct gm_broker *broker, struct gm_broker_j
     if (job->state == GM_JOB_RUNNING)
         (void)snprintf(job->setback.why, sizeof job->setback.why,
                        "the broker was restored from a backup or replica that had it at %s %u",
-                       gm_broker_step_word(job), gm_broker_job_progress(job));
+                       gm_broker_unit(job)->word, gm_broker_job_progress(job));
     if (gm_broker_id_equal(&history->job, &job->id)) {
         *before = gm_broker_balance(broker, account_of(&job->id)) + history->out - history->in;
         GM_TRY(job_balance(broker, job, history));

@@ -11,11 +11,6 @@ static enum gm_status no_memory(struct gm_error *err)
     return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
 }
 
-static uint64_t smaller(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 /* ---- drawing ---- */
 
 enum { COPY_BYTES = 1 << 20 };
@@ -38,7 +33,7 @@ static enum gm_status rows_copy(const struct draw *draw, const struct gm_dataset
     (void)gm_blob_store_has(draw->store, &field->root, &row_bytes);
     row_bytes /= field->desc.dims[0];
     for (uint64_t at = first * row_bytes; at < end * row_bytes; at += COPY_BYTES) {
-        const uint64_t size = smaller(end * row_bytes - at, COPY_BYTES);
+        const uint64_t size = gm_u64_min(end * row_bytes - at, COPY_BYTES);
         GM_TRY(gm_blob_store_read(draw->store, &field->root, at, draw->buffer, size, err));
         GM_TRY(gm_blob_writer_write(writer, draw->buffer, size, err));
     }
@@ -222,10 +217,10 @@ enum gm_status gm_held_out_differs(const struct gm_samples *samples, uint64_t co
     struct comparison *c = gm_mem_new(1, sizeof *c);
     if (c == NULL)
         return no_memory(err);
-    c->tail_count = (uint32_t)smaller(count, TAIL_MAX);
+    c->tail_count = (uint32_t)gm_u64_min(count, TAIL_MAX);
     enum gm_status status = sets_read(samples, rest, count, c->tail_count, c, err);
     if (status == GM_OK)
-        status = sets_read(samples, 0, rest, smaller(rest, REST_MAX), c, err);
+        status = sets_read(samples, 0, rest, gm_u64_min(rest, REST_MAX), c, err);
     *out = status == GM_OK && tail_differs(c);
     gm_mem_free(c);
     return status;

@@ -11,6 +11,7 @@
 #include "data/text_record.h"
 #include "data/text_record_values.h"
 #include "data/text_rows.h"
+#include "base/mem.h"
 
 struct import {
     const struct gm_text_rules *rules;
@@ -45,11 +46,6 @@ static void GM_PRINTF(2, 3) note_add(struct import *import, const char *format, 
                        import->rules->validation ? "validation: " : "", line);
 }
 
-static uint64_t larger(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
 static void length_count(struct gm_text_facts *facts, uint64_t length)
 {
     unsigned bin = 0;
@@ -79,8 +75,8 @@ static struct fit fit_of(const struct gm_sample_tokens *tokens, uint64_t room)
 
 static struct fit fit_of_both(struct fit a, struct fit b)
 {
-    return (struct fit){.length = larger(a.length, b.length),
-                        .prompt = larger(a.prompt, b.prompt),
+    return (struct fit){.length = gm_u64_max(a.length, b.length),
+                        .prompt = gm_u64_max(a.prompt, b.prompt),
                         .empty = a.empty || b.empty,
                         .unfinished = a.unfinished || b.unfinished};
 }
@@ -88,7 +84,7 @@ static struct fit fit_of_both(struct fit a, struct fit b)
 /* Returns whether the document gives a sample. */
 static bool fit_count(struct gm_text_facts *facts, struct fit fit, uint64_t room)
 {
-    facts->longest = larger(facts->longest, fit.length);
+    facts->longest = gm_u64_max(facts->longest, fit.length);
     if (fit.empty) {
         facts->empty++;
         return false;
@@ -96,7 +92,7 @@ static bool fit_count(struct gm_text_facts *facts, struct fit fit, uint64_t room
     if (fit.prompt >= room) {
         if (facts->dropped++ == 0 || fit.prompt < facts->prompt_least)
             facts->prompt_least = fit.prompt;
-        facts->prompt_most = larger(facts->prompt_most, fit.prompt);
+        facts->prompt_most = gm_u64_max(facts->prompt_most, fit.prompt);
         return false;
     }
     facts->cut += fit.length > room;
@@ -207,7 +203,7 @@ static enum gm_status record_import(struct import *import, const json_t *object,
         GM_TRY(tokens_take(import, &record->tokens, record->kind, err));
         return document_end(import, err);
     }
-    length_count(import->facts, larger(length, record->rejected.learned.size_bytes));
+    length_count(import->facts, gm_u64_max(length, record->rejected.learned.size_bytes));
     return pair_take(import, record, err);
 }
 

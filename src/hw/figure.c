@@ -5,9 +5,9 @@
 #include <string.h>
 
 static const struct row {
-    const char *name, *unit, *what;
+    const char *name, *unit;
 } ROWS[GM_FIGURE_KIND_LIMIT] = {
-#define GM_FIGURE(NAME, number, name, unit, what) [number] = {name, unit, what},
+#define GM_FIGURE(NAME, number, name, unit, what) [number] = {name, unit},
 #include "hw/figure.def"
 #undef GM_FIGURE
 };
@@ -19,7 +19,7 @@ bool gm_figure_kind_valid(uint64_t number)
 
 static const struct row *row_of(enum gm_figure_kind kind)
 {
-    static const struct row none = {"?", "?", "?"};
+    static const struct row none = {"?", "?"};
     return gm_figure_kind_valid(kind) ? &ROWS[kind] : &none;
 }
 
@@ -31,11 +31,6 @@ const char *gm_figure_kind_name(enum gm_figure_kind kind)
 const char *gm_figure_unit(enum gm_figure_kind kind)
 {
     return row_of(kind)->unit;
-}
-
-const char *gm_figure_what(enum gm_figure_kind kind)
-{
-    return row_of(kind)->what;
 }
 
 bool gm_figure_is_time(enum gm_figure_kind kind)

@@ -40,8 +40,6 @@ struct gm_figure_spread {
 
 const char *gm_figure_kind_name(enum gm_figure_kind kind);
 const char *gm_figure_unit(enum gm_figure_kind kind);
-/* What is measured, for people. */
-const char *gm_figure_what(enum gm_figure_kind kind);
 bool gm_figure_kind_valid(uint64_t number);
 /* Whether a smaller value is a better one. */
 bool gm_figure_is_time(enum gm_figure_kind kind);

@@ -2,6 +2,7 @@
 
 #include "core/plan_derive.h"
 #include "kernels/num/dot.h"
+#include "base/mem.h"
 
 enum {
     /* A broker plans for anyone who submits a job, and serves nobody meanwhile. */
@@ -15,16 +16,6 @@ enum {
     SLICE_BYTES = 256 << 20,
     SLICE_COLUMNS_MIN = 128,
 };
-
-static uint64_t max_of(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
-static uint64_t min_of(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
 
 enum gm_status gm_task_memory_plain(const struct gm_program *program, struct gm_task_memory *out,
                                     struct gm_error *err)
@@ -61,7 +52,7 @@ static uint64_t widened_bytes(const struct gm_tensor_desc *b, const struct gm_te
                               uint64_t slice_bytes)
 {
     const uint64_t weights = gm_tensor_count(b), terms = weights / gm_tensor_cols(y);
-    const uint64_t columns = max_of(slice_bytes / 4 / terms, SLICE_COLUMNS_MIN);
+    const uint64_t columns = gm_u64_max(slice_bytes / 4 / terms, SLICE_COLUMNS_MIN);
     if (b->dtype == GM_DTYPE_F32)
         return 0;
     return 4 * weights <= slice_bytes ? 4 * weights : 4 * columns * (terms + gm_tensor_rows(y));
@@ -80,10 +71,10 @@ static uint64_t scratch_bytes(const struct gm_tensor_desc *values, const struct 
     if (matmul->tc != 0) {
         const bool whole =
             b->dtype == GM_DTYPE_F32 || (b->dtype != GM_DTYPE_BF16 && weights <= slice_bytes);
-        bytes = max_of(bytes + bytes / 2, whole ? 2 * weights : 0) +
+        bytes = gm_u64_max(bytes + bytes / 2, whole ? 2 * weights : 0) +
                 2 * gm_tensor_count(&values[matmul->inputs[0]]);
     }
-    return bytes + min_of(sums_bytes, slice_bytes);
+    return bytes + gm_u64_min(sums_bytes, slice_bytes);
 }
 
 static uint64_t with_scratch(const struct gm_plan *plan)
@@ -93,7 +84,7 @@ static uint64_t with_scratch(const struct gm_plan *plan)
     uint64_t most = 0;
     for (uint32_t n = 0; n < program->node_count; n++) {
         if (program->nodes[n].op == GM_OP_MATMUL)
-            most = max_of(most, scratch_bytes(program->values, &program->nodes[n], slice_bytes));
+            most = gm_u64_max(most, scratch_bytes(program->values, &program->nodes[n], slice_bytes));
     }
     return gm_plan_device_bytes(plan) + most + tables_bytes(program);
 }
@@ -105,7 +96,7 @@ static uint64_t with_overhead(const struct gm_plan *plan)
     uint64_t largest_bytes = 0;
     for (gm_value v = program->input_count; v < program->value_count; v++) {
         if (!plan->values[v].host)
-            largest_bytes = max_of(largest_bytes, gm_tensor_size_bytes(&program->values[v]));
+            largest_bytes = gm_u64_max(largest_bytes, gm_tensor_size_bytes(&program->values[v]));
     }
     return bytes + bytes / OVERHEAD_PART + largest_bytes + tables_bytes(program);
 }
@@ -122,34 +113,34 @@ enum gm_status gm_task_memory_lower(const struct gm_program *program, enum gm_pr
     GM_TRY(gm_plan_least(program, trace, 0, &plan, err));
     const uint64_t gpu_bytes = with_scratch(plan);
     memory->least_bytes =
-        max_of(min_of(memory->plain_bytes + tables_bytes(program), with_overhead(plan)), gpu_bytes);
+        gm_u64_max(gm_u64_min(memory->plain_bytes + tables_bytes(program), with_overhead(plan)), gpu_bytes);
     gm_plan_free(plan);
     GM_TRY(gm_plan_least(program, trace, UINT64_MAX, &plan, err));
-    uint64_t bytes = max_of(with_overhead(plan), with_scratch(plan));
+    uint64_t bytes = gm_u64_max(with_overhead(plan), with_scratch(plan));
     memory->host_bytes = plan->host_bytes;
     for (gm_value v = 0; v < plan->program->value_count; v++) {
         if (plan->values[v].host)
             memory->host_tensor_bytes =
-                max_of(memory->host_tensor_bytes, gm_tensor_size_bytes(&plan->program->values[v]));
+                gm_u64_max(memory->host_tensor_bytes, gm_tensor_size_bytes(&plan->program->values[v]));
     }
     gm_plan_free(plan);
     /* The planner's choices depend on its limit, and a worker may have no more than this. */
     GM_TRY(gm_plan_least(program, trace, memory->host_bytes, &plan, err));
-    bytes = max_of(bytes, max_of(with_overhead(plan), with_scratch(plan)));
+    bytes = gm_u64_max(bytes, gm_u64_max(with_overhead(plan), with_scratch(plan)));
     /* gm_task_memory_needed counts up from here for a worker with less host memory. */
-    bytes = max_of(bytes, gpu_bytes - min_of(gpu_bytes, memory->host_bytes));
-    memory->offloaded_bytes = min_of(memory->least_bytes, bytes);
+    bytes = gm_u64_max(bytes, gpu_bytes - gm_u64_min(gpu_bytes, memory->host_bytes));
+    memory->offloaded_bytes = gm_u64_min(memory->least_bytes, bytes);
     gm_plan_free(plan);
     return GM_OK;
 }
 
 void gm_task_memory_join(struct gm_task_memory *memory, const struct gm_task_memory *other)
 {
-    memory->plain_bytes = max_of(memory->plain_bytes, other->plain_bytes);
-    memory->least_bytes = max_of(memory->least_bytes, other->least_bytes);
-    memory->offloaded_bytes = max_of(memory->offloaded_bytes, other->offloaded_bytes);
-    memory->host_bytes = max_of(memory->host_bytes, other->host_bytes);
-    memory->host_tensor_bytes = max_of(memory->host_tensor_bytes, other->host_tensor_bytes);
+    memory->plain_bytes = gm_u64_max(memory->plain_bytes, other->plain_bytes);
+    memory->least_bytes = gm_u64_max(memory->least_bytes, other->least_bytes);
+    memory->offloaded_bytes = gm_u64_max(memory->offloaded_bytes, other->offloaded_bytes);
+    memory->host_bytes = gm_u64_max(memory->host_bytes, other->host_bytes);
+    memory->host_tensor_bytes = gm_u64_max(memory->host_tensor_bytes, other->host_tensor_bytes);
 }
 
 /* What host memory has no room for stays on the device, and it is filled by whole tensors. */
@@ -160,6 +151,6 @@ uint64_t gm_task_memory_needed(const struct gm_task_memory *memory, struct gm_ta
     if (room.host_bytes >= memory->host_bytes)
         return memory->offloaded_bytes;
     const uint64_t saved_bytes =
-        room.host_bytes - min_of(room.host_bytes, memory->host_tensor_bytes);
-    return min_of(memory->least_bytes, memory->offloaded_bytes + memory->host_bytes - saved_bytes);
+        room.host_bytes - gm_u64_min(room.host_bytes, memory->host_tensor_bytes);
+    return gm_u64_min(memory->least_bytes, memory->offloaded_bytes + memory->host_bytes - saved_bytes);
 }

@@ -20,11 +20,11 @@ static struct slot slot_at(const struct gm_model *model, uint32_t index)
     return (struct slot){model->params[index - 2].name, model->params[index - 2].desc};
 }
 
-static enum gm_status reduce_build(const struct gm_model *model, uint32_t k,
+enum gm_status gm_train_reduce_program(const struct gm_model *model, uint32_t k,
                                    struct gm_program **out, struct gm_error *err)
 {
     assert(k >= 1 && k <= GM_REDUCE_INPUTS_MAX);
-    const uint32_t slot_count = 2 + (model == NULL ? 0 : model->param_count);
+    const uint32_t slot_count = 2 + (model->param_count);
     struct gm_builder *builder = gm_builder_new();
     if (builder == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory to build a program");
@@ -45,16 +45,4 @@ static enum gm_status reduce_build(const struct gm_model *model, uint32_t k,
         gm_builder_output(builder, slot_at(model, j).name, gm_tree_sum(builder, values, k));
     }
     return gm_builder_finish(builder, out, err);
-}
-
-enum gm_status gm_train_reduce_program(const struct gm_model *model, uint32_t k,
-                                       struct gm_program **out, struct gm_error *err)
-{
-    return reduce_build(model, k, out, err);
-}
-
-enum gm_status gm_train_reduce_eval_program(uint32_t k, struct gm_program **out,
-                                            struct gm_error *err)
-{
-    return reduce_build(NULL, k, out, err);
 }

@@ -82,9 +82,6 @@ enum gm_status gm_train_judged_init_program(const struct gm_model *model,
    may be reduced anywhere. k is 1 to GM_REDUCE_INPUTS_MAX. */
 enum gm_status gm_train_reduce_program(const struct gm_model *model, uint32_t k,
                                        struct gm_program **out, struct gm_error *err) GM_MUST_USE;
-/* The same for results of eval programs: "loss" and "count" alone. */
-enum gm_status gm_train_reduce_eval_program(uint32_t k, struct gm_program **out,
-                                            struct gm_error *err) GM_MUST_USE;
 
 /* Defaults: docs/reference/job-file.md. */
 struct gm_optimizer_config {

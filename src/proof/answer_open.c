@@ -33,20 +33,15 @@ struct opening {
     uint8_t *slice;
 };
 
-static uint64_t least(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 /* The end of the largest subtree that begins at chunk `first` and holds no chunk from `limit` on.
    Subtrees are aligned powers of two, cut off at the blob's end. */
 static uint64_t subtree_end(uint64_t first, uint64_t limit, uint64_t chunk_count)
 {
     uint64_t size = 1;
     while (first % (2 * size) == 0 && first + size < chunk_count &&
-           least(first + 2 * size, chunk_count) <= limit)
+           gm_u64_min(first + 2 * size, chunk_count) <= limit)
         size *= 2;
-    return least(first + size, chunk_count);
+    return gm_u64_min(first + size, chunk_count);
 }
 
 /* These two take up to `count` chunks, and return how many. */
@@ -54,7 +49,7 @@ static uint64_t chunks_keep(struct opener *o, const uint8_t *chunks, uint64_t co
 {
     const struct gm_chunk_run *run = &o->need->runs.runs[o->run];
     const uint64_t left = run->first + run->count - o->chunk;
-    count = least(count, left);
+    count = gm_u64_min(count, left);
     memcpy(o->data, chunks, count * GM_TILE_BYTES);
     o->data += count * GM_TILE_BYTES;
     o->run += count == left;
@@ -68,7 +63,7 @@ static uint64_t chunks_fold(struct opener *o, const uint8_t *chunks, uint64_t co
         o->sibling_end = subtree_end(o->chunk, limit, o->need->layout.tile_count);
         gm_blake3_tree_init(tree, NULL, 0);
     }
-    count = least(count, o->sibling_end - o->chunk);
+    count = gm_u64_min(count, o->sibling_end - o->chunk);
     gm_blake3_tree_bytes(tree, chunks, count, o->chunk);
     if (o->chunk + count == o->sibling_end) {
         const struct gm_hash sibling = gm_blake3_tree_inner(tree);
@@ -106,7 +101,7 @@ static void rows_take(struct opener *o, struct gm_bytes rows, uint8_t *slice)
     band.data_bytes = rows.size_bytes;
     band.blob_bytes = band.tile_count * GM_TILE_BYTES;
     for (uint64_t at = 0; at < band.blob_bytes; at += SLICE_BYTES) {
-        const uint64_t size_bytes = least(SLICE_BYTES, band.blob_bytes - at);
+        const uint64_t size_bytes = gm_u64_min(SLICE_BYTES, band.blob_bytes - at);
         gm_tile_pack(&band, rows.data, at, slice, size_bytes);
         chunks_take(o, slice, size_bytes / GM_TILE_BYTES);
     }
@@ -120,7 +115,7 @@ static void bytes_take(struct opener *o, struct gm_bytes bytes)
         const uint64_t held = o->taken_bytes % GM_TILE_BYTES;
         const uint64_t left = bytes.size_bytes - at;
         const bool whole = held == 0 && left >= GM_TILE_BYTES;
-        size = whole ? left - left % GM_TILE_BYTES : least(left, GM_TILE_BYTES - held);
+        size = whole ? left - left % GM_TILE_BYTES : gm_u64_min(left, GM_TILE_BYTES - held);
         o->taken_bytes += size;
         if (whole) {
             chunks_take(o, bytes.data + at, size / GM_TILE_BYTES);

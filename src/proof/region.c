@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "core/quant.h"
+#include "base/mem.h"
 
 bool gm_region_equal(const struct gm_region *a, const struct gm_region *b)
 {
@@ -18,22 +19,12 @@ bool gm_region_contains(const struct gm_region *outer, const struct gm_region *i
            inner->col_first + inner->col_count <= outer->col_first + outer->col_count;
 }
 
-static uint64_t least(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
-static uint64_t greatest(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
 struct gm_region gm_region_join(const struct gm_region *a, const struct gm_region *b)
 {
-    struct gm_region r = {.row_first = least(a->row_first, b->row_first),
-                          .col_first = least(a->col_first, b->col_first)};
-    r.row_count = greatest(a->row_first + a->row_count, b->row_first + b->row_count) - r.row_first;
-    r.col_count = greatest(a->col_first + a->col_count, b->col_first + b->col_count) - r.col_first;
+    struct gm_region r = {.row_first = gm_u64_min(a->row_first, b->row_first),
+                          .col_first = gm_u64_min(a->col_first, b->col_first)};
+    r.row_count = gm_u64_max(a->row_first + a->row_count, b->row_first + b->row_count) - r.row_first;
+    r.col_count = gm_u64_max(a->col_first + a->col_count, b->col_first + b->col_count) - r.col_first;
     return r;
 }
 
@@ -84,17 +75,17 @@ struct gm_region gm_region_of_chunk(const struct gm_tensor_desc *desc, uint64_t 
         uint64_t per_chunk = GM_TILE_BYTES / gm_dtype_size_bytes(desc->dtype);
         uint64_t first = chunk * per_chunk;
         return region_of_flat(gm_tensor_cols(desc), first,
-                              least(first + per_chunk, gm_tensor_count(desc)));
+                              gm_u64_min(first + per_chunk, gm_tensor_count(desc)));
     }
     uint64_t row = chunk / layout.tile_columns * GM_TILE_SIDE;
     uint64_t col = chunk % layout.tile_columns * layout.tile_width;
-    return (struct gm_region){row, least(GM_TILE_SIDE, layout.rows - row), col,
-                              least(layout.tile_width, layout.columns - col)};
+    return (struct gm_region){row, gm_u64_min(GM_TILE_SIDE, layout.rows - row), col,
+                              gm_u64_min(layout.tile_width, layout.columns - col)};
 }
 
 static void grow(uint64_t *first, uint64_t *count, uint64_t step, uint64_t limit)
 {
-    uint64_t end = least((*first + *count + step - 1) / step * step, limit);
+    uint64_t end = gm_u64_min((*first + *count + step - 1) / step * step, limit);
     *first = *first / step * step;
     *count = end - *first;
 }
@@ -120,8 +111,8 @@ struct gm_region gm_region_widen(const struct gm_tensor_desc *desc, const struct
         return (struct gm_region){row, row_end - row, 0, cols};
     if (r.row_count > 1)
         return r;
-    uint64_t begin = greatest(first, r.row_first * cols);
-    uint64_t end = least(first + count, (r.row_first + 1) * cols);
+    uint64_t begin = gm_u64_max(first, r.row_first * cols);
+    uint64_t end = gm_u64_min(first + count, (r.row_first + 1) * cols);
     return (struct gm_region){r.row_first, 1, begin - r.row_first * cols, end - begin};
 }
 
@@ -151,7 +142,7 @@ void gm_region_pack(const struct gm_tensor_desc *desc, const struct gm_region *r
     uint64_t cols = gm_tensor_cols(desc);
     uint64_t per_chunk = GM_TILE_BYTES / size_bytes;
     uint64_t first = chunk * per_chunk;
-    uint64_t last = least(first + per_chunk, gm_tensor_count(desc));
+    uint64_t last = gm_u64_min(first + per_chunk, gm_tensor_count(desc));
     for (uint64_t i = first; i < last; i++)
         memcpy(out + (i - first) * size_bytes,
                element(region, data, i / cols, i % cols, size_bytes), size_bytes);

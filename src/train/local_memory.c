@@ -27,19 +27,6 @@ struct planning {
     uint32_t run_count;
 };
 
-static uint64_t max_of(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
-static uint64_t outputs_bytes(const struct gm_program *program)
-{
-    uint64_t bytes = 0;
-    for (uint32_t j = 0; j < program->output_count; j++)
-        bytes += gm_tensor_size_bytes(&program->values[program->outputs[j].value]);
-    return bytes;
-}
-
 /* Slices of data and the like, whose buffers stay with the prepared program. */
 static uint64_t own_inputs_bytes(const struct gm_program *program)
 {
@@ -110,7 +97,7 @@ static void run_add(struct planning *p, const struct gm_program *program,
                                            .arena_bytes = memory->arena_bytes,
                                            .overhead_bytes = memory->overhead_bytes + own_bytes,
                                            .reads_frozen = reads_frozen};
-    p->out->host_bytes = max_of(p->out->host_bytes, memory->host_bytes);
+    p->out->host_bytes = gm_u64_max(p->out->host_bytes, memory->host_bytes);
 }
 
 /* A program that runs the model, `task_count` times for the gradients of a step. */
@@ -154,7 +141,7 @@ static enum gm_status step_runs_add(struct planning *p, uint64_t held_bytes, str
     const struct gm_recipe recipe = gm_diloco_inner(&p->composed->recipe);
     const struct gm_recipe_programs programs = gm_diloco_inner_programs(&p->composed->programs);
     const uint64_t state_bytes = held_bytes + gm_composed_state_bytes(p->composed);
-    const uint64_t result_bytes = outputs_bytes(programs.gradient);
+    const uint64_t result_bytes = gm_program_outputs_bytes(programs.gradient);
     const uint32_t count = (uint32_t)job->train.shards;
     const uint32_t first_count = job->second_first != 0 ? (uint32_t)job->second_first : count;
     const bool updates = !p->shards_only || gm_diloco_is_inner(&recipe);
@@ -197,8 +184,8 @@ static enum gm_status runs_add(struct planning *p, struct gm_error *err)
     const struct gm_recipe_programs *programs = &p->composed->programs;
     const uint64_t params_bytes = gm_model_size_bytes(p->composed->model);
     const uint64_t given_bytes = recipe->given_count > 0 ? params_bytes : 0;
-    const uint64_t rest_bytes = given_bytes + outputs_bytes(programs->init) - params_bytes;
-    p->out->result_bytes = outputs_bytes(
+    const uint64_t rest_bytes = given_bytes + gm_program_outputs_bytes(programs->init) - params_bytes;
+    p->out->result_bytes = gm_program_outputs_bytes(
         gm_graph_program(recipe, programs, (struct gm_task_id){.kind = GM_TASK_GRADIENT}));
     GM_TRY(gm_diloco_is_outer(recipe) ? round_runs_add(p, rest_bytes, err)
                                       : step_runs_add(p, 0, err));
@@ -243,7 +230,7 @@ static void peak_find(const struct planning *p)
     out->peak_bytes = run_bytes(fullest);
     for (const struct run *run = p->runs; out->fits && !p->least && run < end; run++) {
         const uint64_t idle_bytes = run->reads_frozen || out->host_bytes > 0 ? 0 : frozen_bytes;
-        const uint64_t tensor_bytes = max_of(out->tensor_bytes, run->tensor_bytes + idle_bytes);
+        const uint64_t tensor_bytes = gm_u64_max(out->tensor_bytes, run->tensor_bytes + idle_bytes);
         out->frozen_stay = out->frozen_stay && run_bytes(run) + idle_bytes <= out->limit_bytes;
         if (tensor_bytes + out->arena_bytes + out->overhead_bytes <= out->limit_bytes)
             out->tensor_bytes = tensor_bytes;

@@ -124,9 +124,6 @@ bool gm_cbor_map_try_key(struct gm_cbor_reader *reader, int64_t key) GM_MUST_USE
 /* Any integer key; `*more` is false at the end of the map. */
 enum gm_status gm_cbor_map_next_key(struct gm_cbor_reader *reader, int64_t *key,
                                     bool *more) GM_MUST_USE;
-/* A text key, as a view; `*more` is false at the end of the map. */
-enum gm_status gm_cbor_map_next_text_key(struct gm_cbor_reader *reader, struct gm_bytes *key,
-                                         bool *more) GM_MUST_USE;
 
 /* The whole of `input` is one strictly deterministic item. */
 enum gm_status gm_cbor_check(struct gm_bytes input, struct gm_error *err) GM_MUST_USE;

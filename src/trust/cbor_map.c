@@ -45,18 +45,6 @@ enum gm_status gm_cbor_map_next_key(struct gm_cbor_reader *reader, int64_t *key,
     return key_order(reader, start_bytes);
 }
 
-enum gm_status gm_cbor_map_next_text_key(struct gm_cbor_reader *reader, struct gm_bytes *key,
-                                         bool *more)
-{
-    assert_at_key(reader);
-    *more = reader->levels[reader->depth - 1].items_left > 0;
-    if (!*more)
-        return GM_OK;
-    size_t start_bytes = reader->at_bytes;
-    GM_TRY(gm_cbor_read_text(reader, reader->levels[reader->depth - 1].name, key));
-    return key_order(reader, start_bytes);
-}
-
 enum gm_status gm_cbor_map_key(struct gm_cbor_reader *reader, int64_t key, const char *field)
 {
     int64_t found;

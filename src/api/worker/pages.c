@@ -6,17 +6,7 @@
 #include <jansson.h>
 
 #include "web/page.h"
-
-static void say(struct gm_buf *out, const char *format, ...) GM_PRINTF(2, 3);
-static void say(struct gm_buf *out, const char *format, ...)
-{
-    char text[512];
-    va_list arguments;
-    va_start(arguments, format);
-    const int length = vsnprintf(text, sizeof text, format, arguments);
-    va_end(arguments);
-    gm_buf_append(out, text, length < (int)sizeof text ? (size_t)length : sizeof text - 1);
-}
+#include "base/buf_print.h"
 
 static const char *word(const json_t *view, const char *name)
 {
@@ -31,21 +21,21 @@ static long long count(const json_t *view, const char *name)
 
 static void row_say(void *ctx, const char *name, const char *text)
 {
-    say(ctx, "%-8s%s\n", name, text);
+    gm_buf_print(ctx, "%-8s%s\n", name, text);
 }
 
 /* As text: a browser shows it as it is, whatever a device is called. */
 static void page_write(const json_t *view, struct gm_buf *out)
 {
     const json_t *slots = json_object_get(view, "slots");
-    say(out, "%s, %s%s%s\n\n", word(view, "worker"), word(view, "state"),
+    gm_buf_print(out, "%s, %s%s%s\n\n", word(view, "worker"), word(view, "state"),
         word(view, "why")[0] != '\0' ? ": " : "", word(view, "why"));
     for (size_t i = 0; i < json_array_size(slots); i++) {
         const json_t *slot = json_array_get(slots, i);
-        say(out, "slot %lld  %s: %s%s%s\n", count(slot, "slot"), word(slot, "device"),
+        gm_buf_print(out, "slot %lld  %s: %s%s%s\n", count(slot, "slot"), word(slot, "device"),
             word(slot, "does"), word(slot, "why")[0] != '\0' ? ": " : "", word(slot, "why"));
     }
-    say(out, "\n%lld tasks accepted\n", count(view, "accepted"));
+    gm_buf_print(out, "\n%lld tasks accepted\n", count(view, "accepted"));
     gm_earnings_rows(json_object_get(view, "earnings"), row_say, out);
 }
 
@@ -73,7 +63,7 @@ static const struct metric {
 
 static void metric_write(struct gm_buf *out, const struct metric *metric, const char *value)
 {
-    say(out, "# HELP gradmill_worker_%s %s\n# TYPE gradmill_worker_%s %s\ngradmill_worker_%s %s\n",
+    gm_buf_print(out, "# HELP gradmill_worker_%s %s\n# TYPE gradmill_worker_%s %s\ngradmill_worker_%s %s\n",
         metric->name, metric->help, metric->name, metric->type, metric->name, value);
 }
 
@@ -107,7 +97,7 @@ static void serve(void *ctx, const char *path, struct gm_http_answer *answer)
         return;
     if (strcmp(path, "/healthz") == 0) { /* it must not depend on the broker */
         answer->type = "text/plain; charset=utf-8";
-        say(&answer->body, "ok\n");
+        gm_buf_print(&answer->body, "ok\n");
         return;
     }
     json_t *view = gm_owner_view(pages->owner, true);
@@ -125,7 +115,7 @@ static void serve(void *ctx, const char *path, struct gm_http_answer *answer)
         metrics_write(view, &answer->body);
     } else {
         answer->code = 404;
-        say(&answer->body, "there is no such page\n");
+        gm_buf_print(&answer->body, "there is no such page\n");
     }
     json_decref(view);
 }

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "backends/opencl/device.h"
+#include "base/mem.h"
 
 enum { PIECE_BYTES = 4 << 20, PIECE_BYTES_CPU = 64 << 10 };
 
@@ -83,11 +84,6 @@ static bool goes_straight(const struct gm_opencl_device *device, uint64_t size_b
     return device->found.cpu && size_bytes > device->staging.piece_bytes;
 }
 
-static uint64_t least(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 /* Sends as much as the rest of a piece takes, at least one byte. */
 static enum gm_status write_part(struct gm_opencl_device *device, struct gm_cl_mem *target,
                                  uint64_t offset_bytes, const void *source, uint64_t *size_bytes,
@@ -99,7 +95,7 @@ static enum gm_status write_part(struct gm_opencl_device *device, struct gm_cl_m
         GM_TRY(piece_wait(device, s->current, err));
     }
     size_t used = s->pieces[s->current].used_bytes;
-    *size_bytes = least(*size_bytes, s->piece_bytes - used);
+    *size_bytes = gm_u64_min(*size_bytes, s->piece_bytes - used);
     uint8_t *data = piece_data(s, s->current) + used;
     memcpy(data, source, (size_t)*size_bytes);
     struct gm_cl_event *event = NULL;
@@ -150,7 +146,7 @@ static enum gm_status read_begin(const struct arriving *a, uint64_t at, struct g
     forget(a->device, &s->pieces[piece].last); /* the queue is in order: that one is done before */
     s->pieces[piece].used_bytes = s->piece_bytes;
     GM_CL_TRY(err, &a->device->api, clEnqueueReadBuffer, a->device->copies, a->source, false,
-              (size_t)(a->offset_bytes + at), (size_t)least(a->size_bytes - at, s->piece_bytes),
+              (size_t)(a->offset_bytes + at), (size_t)gm_u64_min(a->size_bytes - at, s->piece_bytes),
               piece_data(s, piece), 0, NULL, &s->pieces[piece].last);
     GM_CL_TRY(err, &a->device->api, clFlush, a->device->copies);
     return GM_OK;
@@ -161,7 +157,7 @@ static enum gm_status read_end(const struct arriving *a, uint64_t at, struct gm_
     struct gm_opencl_staging *s = &a->device->staging;
     uint32_t piece = (uint32_t)(at / s->piece_bytes % GM_OPENCL_PIECES);
     GM_TRY(piece_wait(a->device, piece, err));
-    memcpy(a->target + at, piece_data(s, piece), (size_t)least(a->size_bytes - at, s->piece_bytes));
+    memcpy(a->target + at, piece_data(s, piece), (size_t)gm_u64_min(a->size_bytes - at, s->piece_bytes));
     return GM_OK;
 }
 

@@ -116,11 +116,6 @@ static uint64_t part(uint64_t amount, uint64_t of, uint64_t whole)
     return whole == 0 ? 0 : of >= whole ? amount : (uint64_t)((wide)amount * of / whole);
 }
 
-static uint64_t least(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 /* Who trades with himself pays the fee on both sides of his pocket: what comes back must stay below
    it, whatever he has put up. */
 struct gm_broker_fee gm_broker_fee_split(const struct gm_broker_config *terms, uint64_t fee,
@@ -130,7 +125,7 @@ struct gm_broker_fee gm_broker_fee_split(const struct gm_broker_config *terms, u
     const uint64_t burnt = part(fee, terms->burn_ppm, GM_PPM);
     const uint64_t back = part(part(fee, terms->bond_ppm, GM_PPM), bond, held) +
                           part(part(fee, terms->demand_ppm, GM_PPM), wanted, freed);
-    return (struct gm_broker_fee){burnt, least(back, least(least(burnt, fee - burnt), fee / 2))};
+    return (struct gm_broker_fee){burnt, gm_u64_min(back, gm_u64_min(gm_u64_min(burnt, fee - burnt), fee / 2))};
 }
 
 struct gm_broker_fee gm_broker_fee_take(struct gm_broker *broker, struct gm_broker_worker *worker,
@@ -138,7 +133,7 @@ struct gm_broker_fee gm_broker_fee_take(struct gm_broker *broker, struct gm_brok
 {
     const uint64_t wanted = part(worker->bond.wanted_nano, freed, held);
     const uint64_t there = gm_broker_balance(broker, bond_of(worker));
-    const uint64_t leaving = least(worker->bond.notice_nano, there);
+    const uint64_t leaving = gm_u64_min(worker->bond.notice_nano, there);
     worker->bond.wanted_nano -= wanted;
     return gm_broker_fee_split(&broker->config, fee, freed, held, there - leaving, wanted);
 }

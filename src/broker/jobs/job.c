@@ -14,6 +14,7 @@
 #include "broker/state/provenance.h"
 #include "broker/state/query.h"
 #include "broker/state/table.h"
+#include "broker/state/unit.h"
 #include "job/best.h"
 
 static enum gm_status task_ensure(struct gm_broker_job *job, struct gm_task_id id)
@@ -437,7 +438,7 @@ enum gm_status gm_broker_job_move(struct gm_broker *broker, struct gm_broker_job
         : job->recheck.choice == GM_RECHECK_KEEP
             ? "job %s: its buyer keeps the doubtful weights, and the job is at %s %u"
             : "job %s: the recheck has ended, and the job is at %s %u",
-        job->recipe.name, gm_broker_step_word(job), step));
+        job->recipe.name, gm_broker_unit(job)->word, step));
     gm_broker_job_step_set(job, step);
     /* The move may have cut off the evaluation of a state that a recheck has replaced. */
     if (gm_broker_is_diloco(job) && gm_graph_evaluates(&job->recipe, step) &&

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "broker/devices/sites.h"
 #include "broker/state/table.h"
+#include "broker/state/unit.h"
 #include "job/cost.h"
 #include "trust/token.h"
 
@@ -185,8 +186,7 @@ static enum gm_status job_prepare(struct gm_broker_job *job, struct gm_error *er
     job->segments.inner = gm_diloco_inner(&job->recipe);
     GM_TRY(tasks_fit(job, err));
     job->whole_flops = gm_cost_job_flops(&job->recipe, &job->programs);
-    if (gm_broker_is_diloco(job))
-        job->needs.features[GM_TASK_GRADIENT] |= GM_FEATURE_DILOCO;
+    job->needs.features[GM_TASK_GRADIENT] |= gm_broker_unit(job)->features;
     GM_TRY(gm_job_sizes_make(&job->recipe, &job->programs, &job->sizes, err));
     return gm_job_programs_visit(&job->programs, needs_add, job, err);
 }

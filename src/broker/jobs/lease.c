@@ -141,6 +141,7 @@ bool gm_broker_lease_late(const struct gm_broker *broker, const struct gm_broker
 
 static void lease_over(struct gm_broker *broker, struct gm_broker_lease *lease)
 {
+    assert(gm_broker_lease_open(lease));
     lease->state = GM_BROKER_LEASE_OVER;
     lease->over_mono_ms = broker->event->now.mono_ms;
     gm_broker_mark_set(&lease->mark);

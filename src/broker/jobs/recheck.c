@@ -20,6 +20,7 @@
 #include "broker/state/record.h"
 #include "broker/state/reply.h"
 #include "broker/state/table.h"
+#include "broker/state/unit.h"
 #include "job/move.h"
 #include "message/reasons.h"
 
@@ -74,7 +75,7 @@ enum gm_status gm_broker_recheck_begin(struct gm_broker *broker, const struct gm
         GM_TRY(gm_broker_out_line(broker->out, GM_LOG_WARN,
                                   "job %s: a key that is no longer trusted took part in %u %s%s, "
                                   "and its results in %u of them were not verified",
-                                  job->recipe.name, doubted.computed, gm_broker_step_word(job),
+                                  job->recipe.name, doubted.computed, gm_broker_unit(job)->word,
                                   gm_text_s(doubted.computed), doubted.unverified));
         if (forfeit_pays(broker, job, key) && programs_read(broker, job))
             GM_TRY(job_reopen(broker, job));
@@ -118,8 +119,8 @@ enum gm_status gm_broker_recheck_rewind(struct gm_broker *broker, struct gm_brok
     return gm_broker_out_line(broker->out, GM_LOG_WARN,
                               "job %s: %s %u gives another state than before, so the %ss up to "
                               "%u are recomputed",
-                              job->recipe.name, gm_broker_step_word(job),
-                              step + gm_broker_is_diloco(job), gm_broker_step_word(job),
+                              job->recipe.name, gm_broker_unit(job)->word,
+                              step + gm_broker_unit(job)->first_number, gm_broker_unit(job)->word,
                               gm_broker_job_head(job));
 }
 
@@ -325,14 +326,14 @@ enum gm_reason gm_broker_recheck_tell(const struct gm_broker *broker,
     const bool wrong = stale < head && gm_profile_is_exact(job->recipe.profile);
     if (stale < head)
         (void)snprintf(why, sizeof why, "a recheck gave other weights by %s %u%s",
-                       gm_broker_step_word(job), stale, wrong ? GM_JOB_WRONG_TEXT : "");
+                       gm_broker_unit(job)->word, stale, wrong ? GM_JOB_WRONG_TEXT : "");
     else
         (void)snprintf(why, sizeof why, "%u %s%s used unverified results of a key that cheated",
-                       job->doubtful_steps, gm_broker_step_word(job),
+                       job->doubtful_steps, gm_broker_unit(job)->word,
                        gm_text_s(job->doubtful_steps));
     if (gm_broker_job_rechecking(job) && job->budget.stopped_unix_ms == 0)
         (void)snprintf(then, sizeof then, "the recheck is at %s %u, with %u to go",
-                       gm_broker_step_word(job), gm_broker_recheck_first(job),
+                       gm_broker_unit(job)->word, gm_broker_recheck_first(job),
                        gm_broker_recheck_steps(job));
     else
         cost_tell(broker, job, then, sizeof then);

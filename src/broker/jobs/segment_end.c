@@ -11,8 +11,10 @@
 #include "broker/state/disputes.h"
 #include "broker/state/doubt.h"
 #include "broker/state/provenance.h"
+#include "broker/state/query.h"
 #include "broker/state/table.h"
 #include "broker/state/trust.h"
+#include "broker/state/unit.h"
 
 void gm_broker_segment_unplan(const struct gm_broker *broker, struct gm_broker_job *job,
                               const struct gm_broker_segment *segment)
@@ -46,6 +48,8 @@ void gm_broker_dispute_end(struct gm_broker *broker, struct gm_broker_job *job,
 static enum gm_status segment_remove(struct gm_broker *broker, struct gm_broker_job *job,
                                      struct gm_broker_segment *segment)
 {
+    assert(segment->lease->segment == segment && !gm_broker_lease_open(segment->lease));
+    assert(segment->lease->verdict != GM_VERDICT_PENDING);
     const bool lost = segment->lease->verdict != GM_VERDICT_ACCEPTED;
     struct gm_broker_segment *other = gm_broker_segment_find(broker, &segment->other);
     if (segment->plan.purpose == GM_SEGMENT_REPLAY) {
@@ -110,7 +114,7 @@ enum gm_status gm_broker_segment_void(struct gm_broker *broker, struct gm_broker
     struct gm_broker_segment *next;
     char hex[GM_KEY_HEX_SIZE], name[GM_BROKER_SEGMENT_NAME_SIZE];
     if (segment->plan.purpose == GM_SEGMENT_TRAIN && !segment->adopted &&
-        !gm_broker_is_diloco(job)) {
+        gm_broker_unit(job)->chained) {
         size_t at = 0;
         if ((next = gm_broker_segment_next(job, segment, GM_SEGMENT_TRAIN, &at)) != NULL)
             GM_TRY(gm_broker_segment_void(broker, job, next, "the segment before it is void"));
@@ -122,7 +126,7 @@ enum gm_status gm_broker_segment_void(struct gm_broker *broker, struct gm_broker
     if (segment->plan.purpose != GM_SEGMENT_DISPUTE || !segment->finish)
         GM_TRY(gm_broker_out_line(
             broker->out, GM_LOG_INFO, "job %s: %s by key %s is void after %u step%s: %s",
-            job->recipe.name, gm_broker_segment_name(job, lease->task, name),
+            job->recipe.name, gm_broker_unit(job)->segment_name(lease->task, name),
             gm_key_public_hex(hex, &lease->key), gm_broker_segment_done(segment),
             gm_text_s(gm_broker_segment_done(segment)), why));
     gm_broker_segment_unplan(broker, job, segment);

@@ -19,6 +19,7 @@
 #include "broker/state/query.h"
 #include "broker/state/reply.h"
 #include "broker/state/table.h"
+#include "broker/state/unit.h"
 #include "broker/verify/straggler.h"
 
 enum { STORY_BYTES_MAX = 8 << 10, SLOW_LINES_MAX = 8, REPLICA_LINES_MAX = 20 };
@@ -118,7 +119,7 @@ static void job_tell(const struct gm_broker *broker, const struct gm_broker_job 
         say(out, "%s", text);
     segments_tell(job, out);
     gm_broker_share_tell(broker, job, out);
-    const char *unit = gm_broker_step_word(job);
+    const char *unit = gm_broker_unit(job)->word;
     const bool repeats = gm_broker_job_repeats(job);
     if (repeats)
         say(out, "its newest state is at %s %u of %u, and its recheck is at %s %u", unit,

@@ -15,6 +15,7 @@
 #include "broker/state/query.h"
 #include "broker/state/reply.h"
 #include "broker/state/table.h"
+#include "broker/state/unit.h"
 
 enum { BANNED_SHOWN_MAX = 256 };
 
@@ -137,7 +138,7 @@ static enum gm_status state_refuse(struct gm_broker *broker, const struct gm_bro
         return gm_broker_refuse(broker, GM_NOT_FOUND, "the job has no checkpoint yet");
     return gm_broker_out_error(broker->out, broker->event->handle, GM_NOT_FOUND, 0,
                                "the job keeps no such checkpoint, only those of %s%s %s",
-                               gm_broker_step_word(job), gm_text_s(job->kept_count), steps);
+                               gm_broker_unit(job)->word, gm_text_s(job->kept_count), steps);
 }
 
 enum gm_status gm_broker_state_ask(struct gm_broker *broker, const struct gm_msg_state_ask *ask)
@@ -145,7 +146,7 @@ enum gm_status gm_broker_state_ask(struct gm_broker *broker, const struct gm_msg
     const struct gm_broker_job *job = gm_broker_job_seen(broker, ask->job);
     if (job == NULL)
         return gm_broker_no_job(broker);
-    if (gm_broker_is_diloco(job) && (broker->event->features & GM_FEATURE_DILOCO) == 0)
+    if ((gm_broker_unit(job)->features & ~broker->event->features) != 0)
         return gm_broker_refuse(broker, GM_UNSUPPORTED,
                                 "the job uses DiLoCo, and your gradmill is too old to read its "
                                 "weights: update it");

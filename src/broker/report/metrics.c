@@ -11,29 +11,18 @@
 #include "broker/state/devices.h"
 #include "broker/state/doubt.h"
 #include "broker/state/table.h"
-
-static void line(struct gm_buf *out, const char *format, ...) GM_PRINTF(2, 3);
-static void line(struct gm_buf *out, const char *format, ...)
-{
-    char text[512];
-    va_list arguments;
-    va_start(arguments, format);
-    const int length = vsnprintf(text, sizeof text, format, arguments);
-    va_end(arguments);
-    if (length > 0 && (size_t)length < sizeof text)
-        gm_buf_append(out, text, (size_t)length);
-}
+#include "base/buf_print.h"
 
 static void family(struct gm_buf *out, const char *name, const char *type, const char *help)
 {
-    line(out, "# HELP %s %s\n# TYPE %s %s\n", name, help, name, type);
+    gm_buf_print(out, "# HELP %s %s\n# TYPE %s %s\n", name, help, name, type);
 }
 
 static void figure(struct gm_buf *out, const char *name, const char *type, const char *help,
                    double value)
 {
     family(out, name, type, help);
-    line(out, "%s %.17g\n", name, value);
+    gm_buf_print(out, "%s %.17g\n", name, value);
 }
 
 /* Names are what people gave: as text within quotation marks. */
@@ -98,7 +87,7 @@ static void results_put(const struct gm_broker_counts *counts, struct gm_buf *ou
     family(out, "gradmill_results_total", "counter",
            "Results of untrusted workers, by what happened to them. One may count under several.");
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
-        line(out, "gradmill_results_total{finding=\"%s\"} %" PRIu64 "\n", rows[i].finding,
+        gm_buf_print(out, "gradmill_results_total{finding=\"%s\"} %" PRIu64 "\n", rows[i].finding,
              rows[i].count);
 }
 
@@ -107,7 +96,7 @@ static void alarms_put(const struct gm_broker *broker, struct gm_buf *out)
     family(out, "gradmill_alarms_total", "counter",
            "Anomalies detected since this process started.");
     for (int i = 0; i < GM_ALARM_KINDS; i++)
-        line(out, "gradmill_alarms_total{kind=\"%s\"} %" PRIu64 "\n", gm_alarm_names[i],
+        gm_buf_print(out, "gradmill_alarms_total{kind=\"%s\"} %" PRIu64 "\n", gm_alarm_names[i],
              broker->alarms.count[i]);
 }
 
@@ -120,9 +109,9 @@ static void jobs_put(const struct gm_broker *broker, struct gm_buf *out)
         if (gm_broker_job_shown_state(job) != GM_JOB_RUNNING || !job->loaded)
             continue;
         gm_hex_encode(id, job->id.bytes, GM_ID_BYTES);
-        line(out, "gradmill_job_steps{job=\"%s\",name=\"", id);
+        gm_buf_print(out, "gradmill_job_steps{job=\"%s\",name=\"", id);
         label_put(out, job->recipe.name);
-        line(out, "\"} %" PRIu32 "\n", gm_broker_job_progress(job));
+        gm_buf_print(out, "\"} %" PRIu32 "\n", gm_broker_job_progress(job));
     }
 }
 
@@ -137,19 +126,19 @@ static void buyers_put(const struct gm_broker *broker, struct gm_buf *out)
         char hex[GM_KEY_HEX_SIZE];
         if (buyer->job_count == 0)
             continue;
-        line(out, "gradmill_buyer_usage_flops{buyer=\"%s\",name=\"",
+        gm_buf_print(out, "gradmill_buyer_usage_flops{buyer=\"%s\",name=\"",
              gm_key_public_hex(hex, &buyer->key));
         label_put(out, gm_broker_key_name(broker, &buyer->key));
-        line(out, "\"} %.17g\n", buyer->usage.flops);
+        gm_buf_print(out, "\"} %.17g\n", buyer->usage.flops);
     }
 }
 
 static void refusals_put(const struct gm_broker_refusals *refused, struct gm_buf *out)
 {
     family(out, "gradmill_quota_refusals_total", "counter", "Requests that a quota refused.");
-    line(out, "gradmill_quota_refusals_total{quota=\"jobs\"} %" PRIu64 "\n", refused->jobs);
-    line(out, "gradmill_quota_refusals_total{quota=\"bytes\"} %" PRIu64 "\n", refused->bytes);
-    line(out, "gradmill_quota_refusals_total{quota=\"requests\"} %" PRIu64 "\n", refused->requests);
+    gm_buf_print(out, "gradmill_quota_refusals_total{quota=\"jobs\"} %" PRIu64 "\n", refused->jobs);
+    gm_buf_print(out, "gradmill_quota_refusals_total{quota=\"bytes\"} %" PRIu64 "\n", refused->bytes);
+    gm_buf_print(out, "gradmill_quota_refusals_total{quota=\"requests\"} %" PRIu64 "\n", refused->requests);
 }
 
 static void ledger_put(const struct gm_broker *broker, struct gm_buf *out)
@@ -161,7 +150,7 @@ static void ledger_put(const struct gm_broker *broker, struct gm_buf *out)
         sums[broker->ledger.accounts[i]->row.account.bytes[0]] += broker->ledger.accounts[i]->nano;
     family(out, "gradmill_ledger_credits", "gauge", "Balance by kind of account; the sum is 0.");
     for (int i = 0; i < GM_ACCOUNT_KINDS; i++)
-        line(out, "gradmill_ledger_credits{account=\"%s\"} %.9f\n", names[i],
+        gm_buf_print(out, "gradmill_ledger_credits{account=\"%s\"} %.9f\n", names[i],
              (double)sums[i] * 1e-9);
 }
 
@@ -194,8 +183,8 @@ static void census_put(const struct gm_broker_census *census, struct gm_buf *out
     figure(out, "gradmill_keys_banned", "gauge",
            "Keys banned by the operator or for a wrong result.", (double)census->banned);
     family(out, "gradmill_members", "gauge", "Members with each role. One may have both.");
-    line(out, "gradmill_members{role=\"worker\"} %" PRIu64 "\n", census->worker_members);
-    line(out, "gradmill_members{role=\"buyer\"} %" PRIu64 "\n", census->buyer_members);
+    gm_buf_print(out, "gradmill_members{role=\"worker\"} %" PRIu64 "\n", census->worker_members);
+    gm_buf_print(out, "gradmill_members{role=\"buyer\"} %" PRIu64 "\n", census->buyer_members);
 }
 
 void gm_broker_metrics(const struct gm_broker *broker, struct gm_broker_time now,

@@ -8,6 +8,7 @@
 #include "broker/billing/budget.h"
 #include "broker/state/disputes.h"
 #include "broker/state/query.h"
+#include "broker/state/unit.h"
 #include "rules/fit.h"
 
 const char *gm_broker_round_task_text(const struct gm_broker_job *job, struct gm_task_id task,
@@ -16,7 +17,7 @@ const char *gm_broker_round_task_text(const struct gm_broker_job *job, struct gm
     if (task.kind == GM_TASK_INIT)
         return "the initial state";
     if (task.kind != GM_TASK_UPDATE)
-        return gm_broker_segment_name(job, task, out);
+        return gm_broker_unit(job)->segment_name(task, out);
     (void)snprintf(out, GM_BROKER_SEGMENT_NAME_SIZE, "the outer step of round %u", task.step + 1);
     return out;
 }

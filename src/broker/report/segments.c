@@ -6,6 +6,7 @@
 #include "broker/devices/choice.h"
 #include "broker/jobs/job.h"
 #include "broker/state/disputes.h"
+#include "broker/state/unit.h"
 #include "job/best.h"
 
 static const char *stage_of(const struct gm_broker_job *job,
@@ -44,7 +45,7 @@ static const char *name_of(const struct gm_broker_job *job, const struct gm_brok
                        plan->purpose == GM_SEGMENT_DISPUTE  ? "dispute about "
                        : plan->purpose == GM_SEGMENT_REPLAY ? "replay of "
                                                             : "",
-                       gm_broker_segment_name(job, segment->lease->task, task));
+                       gm_broker_unit(job)->segment_name(segment->lease->task, task));
     else
         (void)snprintf(out, NAME_SIZE, "%s from step %u", names[plan->purpose], plan->first);
     return out;

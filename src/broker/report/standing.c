@@ -18,6 +18,7 @@
 #include "broker/state/doubt.h"
 #include "broker/state/query.h"
 #include "broker/state/table.h"
+#include "broker/state/unit.h"
 #include "job/best.h"
 #include "message/reasons.h"
 
@@ -386,7 +387,7 @@ static void restore_tell(const struct gm_broker_job *job, const char *currency,
         (void)snprintf(text + length, GM_WIRE_TEXT_MAX - length,
                        "; the broker was restored from a backup: work after %s %llu, worth %s"
                        ", is %s by the operator",
-                       gm_broker_step_word(job), (unsigned long long)job->restore.step, amount,
+                       gm_broker_unit(job)->word, (unsigned long long)job->restore.step, amount,
                        job->state == GM_JOB_CANCELLED ? "refunded" : "recomputed and paid");
     length = strlen(text);
     if (job->restore.owed_nano != 0)

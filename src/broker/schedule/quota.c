@@ -22,11 +22,6 @@ enum {
     FULL_RETRY_MS = 60000,
 };
 
-static uint64_t least(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 /* ---- the limits ---- */
 
 static uint64_t pool_jobs(const struct gm_broker_config *config)
@@ -37,7 +32,7 @@ static uint64_t pool_jobs(const struct gm_broker_config *config)
 static uint64_t pool_bytes(const struct gm_broker_config *config)
 {
     const uint64_t disk_bytes = config->quotas.disk_bytes;
-    return least(config->stage_bytes_total_max, disk_bytes == 0 ? UINT64_MAX : disk_bytes) /
+    return gm_u64_min(config->stage_bytes_total_max, disk_bytes == 0 ? UINT64_MAX : disk_bytes) /
            POOL_BYTES_PART;
 }
 
@@ -57,7 +52,7 @@ static uint64_t deposits(const struct gm_broker *broker, const struct gm_broker_
 static uint64_t scaled(uint64_t each, uint64_t times, uint64_t most)
 {
     if (times == 0)
-        return least(each, most);
+        return gm_u64_min(each, most);
     return each == 0 || times > most / each ? most : each * times;
 }
 
@@ -70,7 +65,7 @@ struct gm_broker_quota gm_broker_quota(const struct gm_broker *broker,
     const uint64_t times = deposits(broker, buyer);
     struct gm_broker_quota quota = {
         .jobs = scaled(rules->unfunded_jobs, times, rules->jobs),
-        .bytes = scaled(least(rules->unfunded_bytes, pool_bytes(config)), times,
+        .bytes = scaled(gm_u64_min(rules->unfunded_bytes, pool_bytes(config)), times,
                         config->stage_bytes_max),
         .requests_per_s =
             times > 0 ? rules->requests_per_s

@@ -6,6 +6,7 @@
 #include "broker/schedule/pick.h"
 #include "broker/state/invariant.h"
 #include "broker/state/table.h"
+#include "base/mem.h"
 
 enum {
     LATE_TASKS = 2,  /* of the rival's, by which a step may be late before it counts as stalled */
@@ -16,11 +17,6 @@ enum {
     SLOW_TIMES = 3,  /* the time of the fastest slot */
 };
 static const double BEHIND = 0.9; /* of what the rival's buyer has had */
-
-static uint64_t least(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
 
 /* A job whose tasks are mostly overhead would turn the slot's time into little work. */
 static bool is_worthwhile(struct gm_reserve_side job, struct gm_reserve_side rival)
@@ -48,7 +44,7 @@ uint64_t gm_reserve_ms(const struct gm_reserve_case *c)
     if (c->elapsed_ms + c->busy_ms < c->step_ms || c->elapsed_ms >= end_ms ||
         c->debt_ms >= limit_ms)
         return 0;
-    return least(end_ms - c->elapsed_ms, (limit_ms - c->debt_ms) / DEBT_TIMES);
+    return gm_u64_min(end_ms - c->elapsed_ms, (limit_ms - c->debt_ms) / DEBT_TIMES);
 }
 
 /* Without the fair-share factor: a newcomer's bonus, which lasts for days, is worth no idle time.

@@ -25,6 +25,7 @@
 #include "broker/state/record.h"
 #include "broker/state/reply.h"
 #include "broker/state/table.h"
+#include "broker/state/unit.h"
 #include "job/move.h"
 #include "trust/blake3.h"
 
@@ -170,11 +171,10 @@ static struct gm_broker_budget budget_begin(const struct gm_broker *broker,
 static enum gm_status size_log(struct gm_broker *broker, const struct gm_broker_job *job)
 {
     const struct gm_recipe *recipe = &job->recipe;
-    const bool diloco = gm_broker_is_diloco(job);
+    const struct gm_broker_unit *unit = gm_broker_unit(job);
     return gm_broker_out_line(broker->out, GM_LOG_INFO, "job %s: %u %s%s of %u %s%s", recipe->name,
-                              recipe->step_count, diloco ? "round" : "step",
-                              gm_text_s(recipe->step_count), recipe->shard_count,
-                              diloco ? "replica" : "shard", gm_text_s(recipe->shard_count));
+                              recipe->step_count, unit->word, gm_text_s(recipe->step_count),
+                              recipe->shard_count, unit->part_word, gm_text_s(recipe->shard_count));
 }
 
 static enum gm_status job_admit(struct gm_broker *broker, const struct gm_broker_id *id,

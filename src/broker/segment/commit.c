@@ -1,5 +1,6 @@
 #include "broker/segment/commit.h"
 
+#include <assert.h>
 #include <string.h>
 
 #include "base/mem.h"
@@ -17,6 +18,7 @@
 #include "broker/state/reply.h"
 #include "broker/state/table.h"
 #include "broker/state/tokens.h"
+#include "broker/state/unit.h"
 
 enum { BUSY_MS = 1000, PACE_MS = 500 };
 
@@ -99,7 +101,7 @@ static enum gm_status results_check(const struct gm_recipe *recipe, uint32_t ste
 /* It carries the job on step by step. A DiLoCo job moves only by its outer steps. */
 static bool leads(const struct gm_broker_job *job, const struct gm_broker_segment *segment)
 {
-    return segment->plan.purpose == GM_SEGMENT_TRAIN && !gm_broker_is_diloco(job);
+    return segment->plan.purpose == GM_SEGMENT_TRAIN && gm_broker_unit(job)->chained;
 }
 
 /* Changes nothing. A step that is stored is never replaced, since its nonce is known. */
@@ -381,6 +383,8 @@ enum gm_status gm_broker_segment_attest(struct gm_broker *broker, struct gm_brok
     GM_TRY(gm_broker_sign_receipt(broker, lease));
     lease->state = GM_BROKER_LEASE_COMMITTED;
     lease->upload_mono_ms = broker->event->now.mono_ms;
+    assert(lease->state == GM_BROKER_LEASE_LIVE &&
+           gm_broker_segment_done(segment) <= segment->plan.count);
     segment->diverged = diverged;
     segment->sent_bytes = 0;
     if (gm_broker_segment_uploads(job, segment) != NULL) {
@@ -454,6 +458,7 @@ enum gm_status gm_broker_segment_uploaded(struct gm_broker *broker,
         gm_broker_uplink_note(broker, lease, bytes + segment->sent_bytes, true);
     gm_broker_uploads_note(broker, lease, bytes);
     lease->state = GM_BROKER_LEASE_DONE;
+    assert(lease->verdict == 0);
     lease->verdict = GM_VERDICT_PENDING;
     gm_broker_segment_touch(job, segment);
     return gm_broker_verdict_reply(broker, lease);

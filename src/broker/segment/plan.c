@@ -1,5 +1,7 @@
 #include "broker/segment/plan.h"
 
+#include <assert.h>
+
 #include "base/mem.h"
 #include "broker/billing/budget.h"
 #include "broker/devices/choice.h"
@@ -18,6 +20,7 @@
 #include "broker/state/query.h"
 #include "broker/state/table.h"
 #include "broker/state/tokens.h"
+#include "broker/state/unit.h"
 #include "job/cost.h"
 #include "rules/fit.h"
 #include "rules/length.h"
@@ -127,7 +130,7 @@ static bool has_room(const struct gm_broker *broker, const struct gm_broker_job 
     for (size_t i = 0; i < job->segments.count; i++) {
         const struct gm_broker_segment *segment = job->segments.at[i];
         unpaid += segment->plan.purpose == GM_SEGMENT_TRAIN &&
-                  (!gm_broker_is_diloco(job) || gm_broker_segment_step(segment) < job->step);
+                  (gm_broker_unit(job)->chained || gm_broker_segment_step(segment) < job->step);
     }
     /* Segments that wait for a recheck must leave room for it. */
     return unpaid < unpaid_max(broker, job) * (gm_broker_job_repeats(job) ? 2 : 1);
@@ -440,7 +443,8 @@ static bool job_offer(const struct gm_broker *broker, struct gm_broker_job *job,
     if (job->state != GM_JOB_RUNNING || job->broken || job->recheck.closing)
         return false;
     if (purpose == GM_SEGMENT_TRAIN)
-        return (gm_broker_is_diloco(job) ? diloco_offer : train_offer)(broker, job, request, out);
+        return (gm_broker_unit(job)->chained ? train_offer : diloco_offer)(broker, job, request,
+                                                                           out);
     for (size_t i = 0; i < job->segments.count; i++) {
         if ((purpose == GM_SEGMENT_REPLAY ? replay_offer : dispute_offer)(
                 broker, job, job->segments.at[i], request, out))
@@ -488,11 +492,11 @@ enum gm_status gm_broker_segment_grant(struct gm_broker *broker,
     const struct gm_segment *plan = &offer->plan;
     struct gm_broker_lease *lease;
     struct gm_broker_segment *segment;
+    assert(plan->count > 0 && plan->count <= GM_SEGMENT_STEPS_MAX);
+    assert(plan->purpose == GM_SEGMENT_TRAIN || offer->other != NULL);
     GM_TRY(gm_broker_lease_begin(broker, job, request, &lease));
     lease->role = GM_BROKER_SEGMENT;
-    lease->task = gm_broker_is_diloco(job)
-                      ? gm_diloco_run_at(&job->recipe.diloco, plan->first).task
-                      : (struct gm_task_id){GM_TASK_GRADIENT, plan->first, 0, 0};
+    lease->task = gm_broker_unit(job)->segment_task(job, plan->first);
     lease->price = offer->price;
     GM_TRY(gm_broker_segment_add(job, lease, &segment));
     GM_TRY(plan_set(segment, plan));
@@ -503,6 +507,8 @@ enum gm_status gm_broker_segment_grant(struct gm_broker *broker,
         segment->second = GM_BROKER_SECOND_REQUIRED;
     if (plan->purpose == GM_SEGMENT_DISPUTE) {
         struct gm_broker_segment *replay = gm_broker_segment_find(broker, &segment->other);
+        assert(replay->contest == GM_BROKER_CONTEST_OPEN &&
+               (replay->summoned >> offer->side & 1) == 0);
         replay->summoned |= 1u << offer->side;
         gm_broker_segment_touch(job, replay);
     }
@@ -542,7 +548,7 @@ static bool house_is_needed(const struct gm_broker *broker)
     for (size_t i = 0; i < broker->index.active_count; i++) {
         const struct gm_broker_job *job = broker->index.active[i];
         if (job->state != GM_JOB_RUNNING || job->broken || job->budget.stopped_unix_ms != 0 ||
-            (gm_broker_in_segments(job) && !gm_broker_is_diloco(job)) ||
+            (gm_broker_in_segments(job) && gm_broker_unit(job)->chained) ||
             broker->event->now.mono_ms - job->step_mono_ms < broker->config.heartbeat_ms)
             continue;
         for (size_t j = 0; j < job->task_count; j++) {

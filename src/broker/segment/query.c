@@ -11,6 +11,8 @@
 #include "broker/state/disputes.h"
 #include "broker/state/reply.h"
 #include "broker/state/table.h"
+#include "broker/state/unit.h"
+#include "broker/verify/audit.h"
 #include "rules/audit.h"
 #include "trust/audit_seed.h"
 
@@ -230,7 +232,8 @@ static enum gm_status convict(struct gm_broker *broker, struct gm_broker_job *jo
     GM_TRY(gm_broker_out_proof(broker->out, lease->id.bytes, checked->proof));
     GM_TRY(gm_broker_lease_settle(broker, lease, GM_SETTLE_REJECTED));
     (void)snprintf(why, sizeof why, "job %.128s, %s: an audit proved it wrong: %.280s",
-                   job->recipe.name, gm_broker_segment_name(job, lease->task, name), checked->text);
+                   job->recipe.name, gm_broker_unit(job)->segment_name(lease->task, name),
+                   checked->text);
     return gm_broker_ban(broker, &lease->key, why);
 }
 

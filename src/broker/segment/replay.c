@@ -1,5 +1,7 @@
 #include "broker/segment/replay.h"
 
+#include <assert.h>
+
 #include "broker/jobs/ban.h"
 #include "broker/jobs/segment_end.h"
 #include "broker/segment/plan.h"
@@ -9,6 +11,8 @@
 #include "broker/state/provenance.h"
 #include "broker/state/table.h"
 #include "broker/state/trust.h"
+#include "broker/state/unit.h"
+#include "broker/verify/audit.h"
 
 /* A key that was drawn may have to finish a segment of its own first. */
 enum { WAIT_SEGMENTS = 6 };
@@ -26,6 +30,7 @@ static enum gm_status third_key_call(struct gm_broker *broker, struct gm_broker_
                                      struct gm_broker_segment *replay, enum gm_broker_contest why)
 {
     struct gm_broker_segment *segment = gm_broker_segment_find(broker, &replay->other);
+    assert(replay->contest == GM_BROKER_CONTEST_OPEN && segment != NULL);
     gm_broker_dispute_end(broker, job, replay, -1);
     replay->contest = why;
     if (segment->second == GM_BROKER_SECOND_NONE) /* the replay was a run that came second */
@@ -113,10 +118,12 @@ static enum gm_status agreement(struct gm_broker *broker, struct gm_broker_job *
         GM_TRY(replayer_loses(broker, job, contested, "a third key agrees with the first"));
     /* A round stays unverified, as the key may have run other replicas of it. */
     const bool verified =
-        gm_broker_is_house(broker, &replay->lease->key) && !gm_broker_is_diloco(job);
+        gm_broker_is_house(broker, &replay->lease->key) && gm_broker_unit(job)->chained;
     for (uint32_t i = 0; verified && i < done; i++)
         GM_TRY(gm_broker_provenance_author(broker, job, segment->plan.first + i,
                                            &segment->lease->key, true));
+    assert(segment->adopted && done <= gm_broker_segment_done(segment));
+    assert(!gm_key_public_equal(&segment->lease->key, &replay->lease->key));
     job->segments.replayed += segment->lease->task.kind == GM_TASK_EVALUATE ? 0 : done;
     job->segments.unreplayed += gm_broker_segment_done(segment) - done;
     GM_TRY(gm_broker_segment_pay(broker, job, replay));

@@ -21,6 +21,7 @@
 #include "broker/state/reply.h"
 #include "broker/state/table.h"
 #include "broker/state/trust.h"
+#include "broker/state/unit.h"
 
 /* ---- adoption ---- */
 
@@ -95,6 +96,8 @@ static void checks_note(struct gm_broker *broker, struct gm_broker_job *job,
 static enum gm_status steps_adopt(struct gm_broker *broker, struct gm_broker_job *job,
                                   struct gm_broker_segment *segment)
 {
+    assert(segment->plan.first == job->step);
+    assert(segment->roots.size_bytes == (size_t)job->recipe.state_count * GM_HASH_SIZE);
     const uint32_t end = gm_broker_segment_end(segment);
     const struct gm_segment_head head =
         gm_broker_segment_head(segment, gm_broker_segment_done(segment));
@@ -117,6 +120,8 @@ static enum gm_status steps_adopt(struct gm_broker *broker, struct gm_broker_job
 static void adopted_note(struct gm_broker *broker, struct gm_broker_job *job,
                          struct gm_broker_segment *segment)
 {
+    assert(!segment->adopted && segment->plan.purpose == GM_SEGMENT_TRAIN);
+    assert(gm_broker_segment_delivered(segment));
     segment->adopted = 1;
     broker->offers_serial++;
     job->segments.stalled = job->segments.stalled && segment->plan.audit_ppm == GM_PPM;
@@ -181,10 +186,10 @@ static enum gm_status segment_settle(struct gm_broker *broker, struct gm_broker_
         *changed = gm_broker_segment_next(job, segment, GM_SEGMENT_REPLAY, &(size_t){0}) == NULL;
         return *changed ? gm_broker_segment_pay(broker, job, segment) : GM_OK;
     }
-    *changed = gm_broker_is_diloco(job) || segment->plan.first == job->step;
+    *changed = !gm_broker_unit(job)->chained || segment->plan.first == job->step;
     if (!*changed)
         return GM_OK;
-    return (gm_broker_is_diloco(job) ? run_adopt : adopt)(broker, job, segment);
+    return (gm_broker_unit(job)->chained ? adopt : run_adopt)(broker, job, segment);
 }
 
 /* No trusted worker can confirm it, and no further key will be asked. */
@@ -198,9 +203,9 @@ static enum gm_status divergence_settle(struct gm_broker *broker, struct gm_brok
          (all->survey.others > 0 ||
           broker->event->now.mono_ms - job->step_mono_ms < 3 * broker->config.heartbeat_ms)))
         return GM_OK;
-    (void)snprintf(text, sizeof text, "diverged %s %u: it gives NaN or infinity, %s",
-                   gm_broker_is_diloco(job) ? "in round" : "at step",
-                   job->step + gm_broker_is_diloco(job),
+    (void)snprintf(text, sizeof text, "diverged %s %s %u: it gives NaN or infinity, %s",
+                   gm_broker_unit(job)->preposition, gm_broker_unit(job)->word,
+                   job->step + gm_broker_unit(job)->first_number,
                    all->claims < 2 ? "by the word of one key (not replayed)" : "as two keys agree");
     return gm_broker_job_end(broker, job, GM_JOB_DIVERGED, text);
 }

@@ -7,6 +7,7 @@
 
 #include "base/text.h"
 #include "broker/state/table.h"
+#include "broker/state/unit.h"
 #include "trust/tile.h"
 
 const char *const gm_alarm_names[GM_ALARM_KINDS] = {
@@ -111,7 +112,7 @@ enum gm_status gm_alarm_loss(struct gm_broker *broker, struct gm_broker_job *job
     if (!gm_drift_take(&job->watch.usual_loss, &rule, loss, &usual))
         return GM_OK;
     return raise(broker, GM_ALARM_LOSS, (struct subject){.job = job},
-                 ": the loss is %.4g at %s %u, and was about %.4g", loss, gm_broker_step_word(job),
+                 ": the loss is %.4g at %s %u, and was about %.4g", loss, gm_broker_unit(job)->word,
                  job->step, usual);
 }
 

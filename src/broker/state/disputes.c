@@ -1,5 +1,7 @@
 #include "broker/state/disputes.h"
 
+#include "broker/state/unit.h"
+
 struct gm_broker_segment *gm_broker_contested(const struct gm_broker_job *job,
                                               const struct gm_broker_segment *segment)
 {

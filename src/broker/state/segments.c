@@ -11,6 +11,7 @@
 #include "broker/state/reply.h"
 #include "broker/state/schemas.h"
 #include "broker/state/table.h"
+#include "broker/state/unit.h"
 
 enum { BLOCK_BYTES = 128 * sizeof(struct gm_broker_link) };
 
@@ -90,9 +91,7 @@ void gm_broker_segment_touch(struct gm_broker_job *job, struct gm_broker_segment
 void gm_broker_segments_discount(struct gm_broker_job *job, uint32_t steps)
 {
     struct gm_broker_segmenting *all = &job->segments;
-    const struct gm_diloco *diloco = &job->recipe.diloco;
-    if (gm_broker_is_diloco(job))
-        steps = diloco->replicas * gm_diloco_steps_after(diloco, steps);
+    steps = gm_broker_unit(job)->segment_steps(job, steps);
     all->steps -= steps < all->steps ? steps : all->steps;
     all->audits -= steps < all->audits ? steps : all->audits;
     all->replayed -= steps < all->replayed ? steps : all->replayed;
@@ -134,16 +133,6 @@ bool gm_broker_is_diloco(const struct gm_broker_job *job)
     return gm_diloco_is_outer(&job->recipe);
 }
 
-const struct gm_recipe *gm_broker_segment_recipe(const struct gm_broker_job *job)
-{
-    return gm_broker_is_diloco(job) ? &job->segments.inner : &job->recipe;
-}
-
-const char *gm_broker_step_word(const struct gm_broker_job *job)
-{
-    return gm_broker_is_diloco(job) ? "round" : "step";
-}
-
 uint32_t gm_broker_segment_step(const struct gm_broker_segment *segment)
 {
     return segment->lease->task.step;
@@ -162,30 +151,17 @@ const struct gm_program *gm_broker_segment_uploads(const struct gm_broker_job *j
         !gm_segment_uploads(&segment->plan, gm_broker_segment_recipe(job),
                             gm_broker_segment_done(segment)))
         return NULL;
-    return gm_broker_is_diloco(job) ? job->programs.diloco[GM_DILOCO_PACK] : job->programs.update;
+    return gm_broker_unit(job)->segment_result(job);
 }
 
 bool gm_broker_divergence_claimed(const struct gm_broker_job *job)
 {
     const uint64_t diverges = job->segments.diverges;
-    if (diverges == 0 || !gm_broker_is_diloco(job))
+    if (diverges == 0 || gm_broker_unit(job)->chained)
         return diverges == (uint64_t)job->step + 1;
-    const struct gm_broker_task *task = gm_broker_task_find(
-        job, gm_diloco_run_at(&job->recipe.diloco, (uint32_t)diverges - 1).task);
+    const struct gm_broker_task *task =
+        gm_broker_task_find(job, gm_broker_unit(job)->segment_task(job, (uint32_t)diverges - 1));
     return task != NULL && task->state == GM_BROKER_READY;
-}
-
-const char *gm_broker_segment_name(const struct gm_broker_job *job, struct gm_task_id task,
-                                   char out[static GM_BROKER_SEGMENT_NAME_SIZE])
-{
-    const size_t size = GM_BROKER_SEGMENT_NAME_SIZE;
-    if (!gm_broker_is_diloco(job))
-        (void)snprintf(out, size, "the segment from step %u", task.step);
-    else if (task.kind == GM_TASK_EVALUATE)
-        (void)snprintf(out, size, "the evaluation after round %u", task.step);
-    else
-        (void)snprintf(out, size, "replica %u of round %u", task.index + 1, task.step + 1);
-    return out;
 }
 
 uint32_t gm_broker_segment_done(const struct gm_broker_segment *segment)
@@ -267,7 +243,7 @@ uint32_t gm_broker_job_progress(const struct gm_broker_job *job)
 {
     const struct gm_broker_segment *tip = gm_broker_segment_tip(job);
     const uint32_t head = gm_broker_job_head(job);
-    return tip != NULL && !gm_broker_is_diloco(job) && gm_broker_segment_end(tip) > head
+    return tip != NULL && gm_broker_unit(job)->chained && gm_broker_segment_end(tip) > head
                ? gm_broker_segment_end(tip)
                : head;
 }
@@ -281,7 +257,7 @@ void gm_broker_setback_note(struct gm_broker_job *job, const char *format, ...)
         return;
     const size_t at =
         (size_t)snprintf(setback->why, sizeof setback->why, "it went back from %s %u, because ",
-                         gm_broker_step_word(job), setback->step);
+                         gm_broker_unit(job)->word, setback->step);
     va_list arguments;
     va_start(arguments, format);
     (void)vsnprintf(setback->why + at, sizeof setback->why - at, format, arguments);

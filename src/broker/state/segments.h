@@ -148,11 +148,7 @@ struct gm_broker_query *gm_broker_query_find(const struct gm_broker_segment *seg
 
 /* ---- questions ---- */
 
-/* What the job's segments run, and count their steps by. */
-const struct gm_recipe *gm_broker_segment_recipe(const struct gm_broker_job *job);
 bool gm_broker_is_diloco(const struct gm_broker_job *job);
-/* What people call one of the job's steps: "step" or "round". */
-const char *gm_broker_step_word(const struct gm_broker_job *job);
 /* The job's step at which it begins: of a DiLoCo job its round, or the step that it evaluates. */
 uint32_t gm_broker_segment_step(const struct gm_broker_segment *segment);
 /* It was leased for TRAIN, although it may have lost a race since. */
@@ -162,10 +158,6 @@ const struct gm_program *gm_broker_segment_uploads(const struct gm_broker_job *j
                                                    const struct gm_broker_segment *segment);
 /* A key says that the running step diverges, or a replica of the running round that is not done. */
 bool gm_broker_divergence_claimed(const struct gm_broker_job *job);
-/* "the segment from step 5", "replica 2 of round 7", "the evaluation after round 7" */
-enum { GM_BROKER_SEGMENT_NAME_SIZE = 64 };
-const char *gm_broker_segment_name(const struct gm_broker_job *job, struct gm_task_id task,
-                                   char out[static GM_BROKER_SEGMENT_NAME_SIZE]);
 uint32_t gm_broker_segment_done(const struct gm_broker_segment *segment); /* steps */
 uint32_t gm_broker_segment_end(const struct gm_broker_segment *segment);  /* the step after them */
 /* After so many of its steps. */

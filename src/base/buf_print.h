@@ -1,0 +1,10 @@
+/* printf into a buffer. */
+#ifndef GM_BASE_BUF_PRINT_H
+#define GM_BASE_BUF_PRINT_H
+
+#include "base/bytes.h"
+
+/* Appends the whole text, without a terminator. The buffer's status tells how it went. */
+void gm_buf_print(struct gm_buf *buf, const char *format, ...) GM_PRINTF(2, 3);
+
+#endif
