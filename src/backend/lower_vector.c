@@ -100,7 +100,8 @@ static void choose_parts(struct plan *p)
         uint64_t tile_bytes = side->width * p->part_terms * sizeof(float);
         uint64_t parts = 1;
         if (side == larger && !side->in_place && p->product.batch == 1)
-            parts = gm_u64_min(gm_u64_min(divide_up(tiles * tile_bytes, PART_BYTES), tiles), parts_max);
+            parts =
+                gm_u64_min(gm_u64_min(divide_up(tiles * tile_bytes, PART_BYTES), tiles), parts_max);
         side->part_tiles = divide_up(divide_up(tiles, parts), p->tiles) * p->tiles;
         side->parts = divide_up(tiles, side->part_tiles);
         if (!side->in_place)

@@ -39,9 +39,9 @@ static struct attention attention(const struct gm_tuning *tuning, struct gm_lowe
     s.head_dim = q->dims[2] / s.heads;
     s.tiles = divide_up(s.t_count, tuning->vector.rows);
     s.columns = (uint64_t)tuning->vector.width * tuning->vector.count;
-    s.strip =
-        gm_u64_max(divide_up(s.t_count, LANES) * LANES, divide_up(s.t_count, s.columns) * s.columns) +
-        STRIP_SHIFT;
+    s.strip = gm_u64_max(divide_up(s.t_count, LANES) * LANES,
+                         divide_up(s.t_count, s.columns) * s.columns) +
+              STRIP_SHIFT;
     s.items_max = (uint64_t)ITEMS_PER_UNIT * tuning->compute_units;
     return s;
 }

@@ -82,8 +82,8 @@ static void lower_product(const struct conv *c, uint32_t weight, uint32_t source
     const struct image *to = turned ? &c->x : &c->y;
     uint64_t panels = pack_weights(c, weight, turned);
     uint64_t pixels = c->batch * to->h * to->w;
-    uint64_t items =
-        gm_u64_min(divide_up(pixels, c->columns), (uint64_t)ITEMS_PER_UNIT * c->tuning->compute_units);
+    uint64_t items = gm_u64_min(divide_up(pixels, c->columns),
+                                (uint64_t)ITEMS_PER_UNIT * c->tuning->compute_units);
     uint64_t gathered =
         gm_lower_scratch_new(c->l, items * from->channels * c->kh * c->kw * c->columns);
     gm_lower_launch(c->l, GM_KERNEL_vector_conv, items, 1);

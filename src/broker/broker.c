@@ -52,6 +52,7 @@
 #include "broker/verify/audit.h"
 #include "broker/verify/prove.h"
 #include "broker/verify/result.h"
+#include "rules/audit.h"
 
 enum { PEERS_MAX = 4096 };
 
@@ -63,7 +64,7 @@ void gm_broker_config_init(struct gm_broker_config *config)
         .keep_checkpoints = 2,
         .recheck_checkpoints = 20,
         .replay_first = 10,
-        .audit_samples = 8,
+        .audit_samples = GM_AUDIT_SAMPLES_DEFAULT,
         .audit_full_every = 20,
         .audit_whole_every = 100,
         .replica_ppm_min = 10000,

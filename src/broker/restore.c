@@ -238,11 +238,16 @@ static enum gm_status decisions_apply(struct gm_broker *broker, struct gm_broker
     }
     if (!cancelled && !record.cancelled)
         return GM_OK;
-    /* A job that was closing in the backup still holds the pay of the results that it waits for. */
-    return job->recheck.closing && gm_broker_balance(broker, account_of(&job->id)) > 0 &&
-                   job->loaded
-               ? GM_OK
-               : gm_broker_job_end(broker, job, GM_JOB_CANCELLED, "cancelled");
+    /* A job that was closing still holds the pay of the results that it waits for. Nothing is paid
+       while a restore is reconciled, so its delivered segments are settled right afterwards. */
+    if (gm_broker_balance(broker, account_of(&job->id)) == 0 || !job->loaded ||
+        (!job->recheck.closing && job->segments.count == 0))
+        return gm_broker_job_end(broker, job, GM_JOB_CANCELLED, "cancelled");
+    if (!job->recheck.closing) {
+        gm_broker_job_closing_begin(job);
+        job->touched = true;
+    }
+    return GM_OK;
 }
 
 /* `before` receives the budget that the job had left at the backup; 0 if nothing has moved since.

@@ -29,7 +29,8 @@ static double traced_bytes_per_flop(const struct gm_recipe *recipe,
 
 enum gm_status gm_estimate_job_make(const struct gm_recipe *recipe,
                                     const struct gm_recipe_programs *programs, uint32_t first_step,
-                                    struct gm_estimate_job *out, struct gm_error *err)
+                                    uint64_t audit_samples, struct gm_estimate_job *out,
+                                    struct gm_error *err)
 {
     struct gm_job_sizes sizes;
     GM_TRY(gm_job_sizes_make(recipe, programs, &sizes, err));
@@ -54,7 +55,7 @@ enum gm_status gm_estimate_job_make(const struct gm_recipe *recipe,
         out->update_bytes += sizeof(uint32_t) * gm_int4_words(gm_tensor_count(desc));
     }
     gm_op_set_add_program(&out->operations, programs->gradient);
-    return GM_OK;
+    return gm_estimate_audit(recipe, programs, audit_samples, &out->audit, err);
 }
 
 static double steps_of(const struct gm_estimate_job *job)
@@ -111,20 +112,29 @@ static double step_ms(const struct view *view, const struct gm_estimate_device *
 
 uint32_t gm_estimate_audit_ppm(const struct view *view, const struct gm_estimate_device *device)
 {
-    const uint64_t evidence_bytes = view->job->sizes.upload_bytes[GM_TASK_GRADIENT];
+    const uint64_t evidence_bytes = (uint64_t)view->job->audit.bytes;
     return gm_audit_rate_ppm(step_ms(view, device), 1000 * upload_s(view, device, evidence_bytes));
 }
 
-/* Every step's state is copied to the host. An audit copies a state to and fro, and runs a gradient
-   twice, or in one case of four the whole step and a gradient. */
+/* It copies a state to and fro, and runs a gradient twice, or in one case of four the whole step
+   and a gradient. */
+double gm_estimate_audit_s(const struct view *view, const struct gm_estimate_device *device)
+{
+    const struct gm_estimate_job *job = view->job;
+    return traced_s(view, device,
+                    1.75 * job->gradient_flops + (double)job->sizes.cost.step_flops / 4) +
+           (2 * gm_speed_copy_ms(job->sizes.state_bytes) + job->audit.ms) / 1000;
+}
+
+/* Every step's state is copied to the host. Evidence is uploaded meanwhile. */
 double gm_estimate_segment_s(const struct view *view, const struct gm_estimate_device *device,
                              double steps, double audits)
 {
     const struct gm_estimate_job *job = view->job;
-    const double step_flops = (double)job->sizes.cost.step_flops;
-    const double audit_flops = 1.75 * job->gradient_flops + step_flops / 4;
-    return OPEN_S + traced_s(view, device, steps * step_flops + audits * audit_flops) +
-           (steps + 2 * audits) * gm_speed_copy_ms(job->sizes.state_bytes) / 1000;
+    const double step_s = traced_s(view, device, (double)job->sizes.cost.step_flops) +
+                          gm_speed_copy_ms(job->sizes.state_bytes) / 1000;
+    return OPEN_S + fmax(steps * step_s + audits * gm_estimate_audit_s(view, device),
+                         audits * upload_s(view, device, (uint64_t)job->audit.bytes));
 }
 
 /* ---- a way to run the job ---- */
@@ -278,7 +288,8 @@ static struct plan shards_plan(const struct view *view)
     plan.reserve_flops = job->recipe.shard_count * (2 * own + replay);
     if (house != NULL) {
         const double again = (checks.forced + checks.replays + by_house) * own;
-        plan.seconds = start_s + steps * TASK_S + compute_s(house, sums + checks.forced * own) +
+        plan.seconds = start_s + steps * (TASK_S + gm_speed_store_ms(job->weights_bytes) / 1000) +
+                       compute_s(house, sums + checks.forced * own) +
                        fmax(steps * step_s, compute_s(house, again + evaluations) / house_devices);
     }
     return plan;

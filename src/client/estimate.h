@@ -5,6 +5,7 @@
 #define GM_CLIENT_ESTIMATE_H
 
 #include "message/billing.h"
+#include "rules/audit.h"
 #include "rules/mode.h"
 
 /* A job, reduced to the numbers that decide its cost. */
@@ -18,19 +19,18 @@ struct gm_estimate_job {
     /* What a trusted worker is paid for (job/cost.h): the initial state, unless the job has it, and
        a step's reductions and update, which for DiLoCo are the outer step. */
     double house_init_flops, house_sums_flops;
+    struct gm_estimate_audit {
+        double bytes, ms; /* of its evidence, and for opening that */
+    } audit;              /* of a segment's step, on average */
     struct gm_op_set operations;
     uint64_t weights_bytes, update_bytes; /* of the trained parameters: in f32, and in 4 bits */
 };
-/* Plans the tasks' memory, which takes some tenths of a second for a model of 8B parameters. */
+/* Plans the tasks' memory and draws some audits, at a broker with so many `audit_samples`. That
+   takes about a second for a model of 8B parameters. */
 enum gm_status gm_estimate_job_make(const struct gm_recipe *recipe,
                                     const struct gm_recipe_programs *programs, uint32_t first_step,
-                                    struct gm_estimate_job *out, struct gm_error *err) GM_MUST_USE;
-
-/* The mean size of the evidence for one audit of a replica, at a broker with so many
-   `audit_samples`. Takes about a second for a model of 8B parameters. */
-enum gm_status gm_estimate_audit(const struct gm_recipe *recipe,
-                                 const struct gm_recipe_programs *programs, uint64_t audit_samples,
-                                 double *out_bytes, struct gm_error *err) GM_MUST_USE;
+                                    uint64_t audit_samples, struct gm_estimate_job *out,
+                                    struct gm_error *err) GM_MUST_USE;
 
 /* The same job with DiLoCo, without composing it. `replicas` must divide its batch. */
 struct gm_estimate_job gm_estimate_job_divide(const struct gm_estimate_job *job, uint32_t replicas,

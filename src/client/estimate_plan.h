@@ -78,6 +78,11 @@ struct plan {
     bool lacks_house; /* for the outer step */
 };
 
+enum gm_status gm_estimate_audit(const struct gm_recipe *recipe,
+                                 const struct gm_recipe_programs *programs, uint64_t samples,
+                                 struct gm_estimate_audit *out, struct gm_error *err) GM_MUST_USE;
+/* The time for which an audit stops the device. */
+double gm_estimate_audit_s(const struct view *view, const struct gm_estimate_device *device);
 /* The time of a segment of so many steps, of which `audits` are audited. */
 double gm_estimate_segment_s(const struct view *view, const struct gm_estimate_device *device,
                              double steps, double audits);

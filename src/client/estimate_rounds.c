@@ -1,6 +1,7 @@
 /* The cost and time of a DiLoCo job. */
 #include <math.h>
 
+#include "base/mem.h"
 #include "client/estimate_plan.h"
 #include "job/cost.h"
 
@@ -111,6 +112,15 @@ struct round {
     const struct gm_estimate_device *provider; /* one that has a replica; NULL: none */
 };
 
+/* How many standard deviations the largest of n draws lies above their mean: about sqrt(2 ln n). */
+static double deviations_of_largest(size_t n)
+{
+    double ln = 0;
+    for (size_t i = 1; i < n; i++)
+        ln += 1 / ((double)i + 0.5);
+    return sqrt(2 * ln);
+}
+
 /* Each replica goes to the device that would deliver it first. */
 static struct round round_deal(const struct view *view,
                                const struct gm_estimate_device *const *takers, size_t count,
@@ -140,6 +150,13 @@ static struct round round_deal(const struct view *view,
         round.by_house += device->house;
         round.provider = device->house ? round.provider : device;
     }
+    /* The round waits for the replica that drew the most audits. Their number is a Poisson count.
+     */
+    const size_t providers = gm_u64_min(count, job->recipe.shard_count - round.by_house);
+    if (round.provider != NULL)
+        round.seconds += deviations_of_largest(providers) *
+                         sqrt(audits_of(view, round.provider, steps)) *
+                         gm_estimate_audit_s(view, round.provider);
     return round;
 }
 

@@ -321,13 +321,6 @@ enum gm_status gm_market_quote_composed(struct gm_market *market,
     GM_TRY(broker_check(market, composed, err));
     GM_TRY(gm_market_workers_check(market, budget->workers, err));
     GM_TRY(gm_market_quote_make(market, composed, first_step, budget, out, err));
-    enum { USUAL_SAMPLES = 8 }; /* for a broker that publishes no terms */
-    const uint64_t samples =
-        out->terms.has_held ? out->terms.held.terms.audit_samples : USUAL_SAMPLES;
-    out->audit_bytes = 0;
-    if (gm_diloco_is_outer(&composed->recipe))
-        GM_TRY(gm_estimate_audit(&composed->recipe, &composed->programs, samples, &out->audit_bytes,
-                                 err));
     return out->terms.price == 0 ? GM_OK : gm_market_balance_get(market, &out->balance_nano, err);
 }
 

@@ -150,7 +150,11 @@ enum gm_status gm_market_quote_make(struct gm_market *market, const struct gm_co
     struct gm_estimate_market supply = {.price = out->terms.price,
                                         .replica_ppm = USUAL_REPLICA_PPM};
     struct gm_estimate_job job;
-    GM_TRY(gm_estimate_job_make(&composed->recipe, &composed->programs, first_step, &job, err));
+    const uint64_t samples =
+        out->terms.has_held ? out->terms.held.terms.audit_samples : GM_AUDIT_SAMPLES_DEFAULT;
+    GM_TRY(gm_estimate_job_make(&composed->recipe, &composed->programs, first_step, samples, &job,
+                                err));
+    out->audit_bytes = job.audit.bytes;
     job.unpaid = job.unpaid && budget->payees.size_bytes == 0;
     out->at_sites = job.recipe.site_count > 0;
     GM_TRY(supply_get(market, &job, budget->workers, &supply, out, err));

@@ -36,8 +36,7 @@ struct gm_market_quote {
     bool knows_devices; /* false: the broker is too old to list them */
     bool at_sites;      /* a federated job */
     bool price_moves;
-    double
-        audit_bytes; /* of evidence; set by gm_market_quote_job and gm_market_quote_state alone */
+    double audit_bytes; /* of the evidence for one audit of a segment */
     uint64_t device_count, jobs_running;
     uint64_t balance_nano; /* set by gm_market_quote_job and gm_market_quote_state alone */
 };

@@ -5,13 +5,13 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/mem.h"
 #include "base/plain_text.h"
 #include "data/dataset.h"
 #include "data/records.h"
 #include "data/text_record.h"
 #include "data/text_record_values.h"
 #include "data/text_rows.h"
-#include "base/mem.h"
 
 struct import {
     const struct gm_text_rules *rules;

@@ -1,8 +1,8 @@
 #include "job/memory.h"
 
+#include "base/mem.h"
 #include "core/plan_derive.h"
 #include "kernels/num/dot.h"
-#include "base/mem.h"
 
 enum {
     /* A broker plans for anyone who submits a job, and serves nobody meanwhile. */
@@ -84,7 +84,8 @@ static uint64_t with_scratch(const struct gm_plan *plan)
     uint64_t most = 0;
     for (uint32_t n = 0; n < program->node_count; n++) {
         if (program->nodes[n].op == GM_OP_MATMUL)
-            most = gm_u64_max(most, scratch_bytes(program->values, &program->nodes[n], slice_bytes));
+            most =
+                gm_u64_max(most, scratch_bytes(program->values, &program->nodes[n], slice_bytes));
     }
     return gm_plan_device_bytes(plan) + most + tables_bytes(program);
 }
@@ -112,16 +113,16 @@ enum gm_status gm_task_memory_lower(const struct gm_program *program, enum gm_pr
         return GM_OK;
     GM_TRY(gm_plan_least(program, trace, 0, &plan, err));
     const uint64_t gpu_bytes = with_scratch(plan);
-    memory->least_bytes =
-        gm_u64_max(gm_u64_min(memory->plain_bytes + tables_bytes(program), with_overhead(plan)), gpu_bytes);
+    memory->least_bytes = gm_u64_max(
+        gm_u64_min(memory->plain_bytes + tables_bytes(program), with_overhead(plan)), gpu_bytes);
     gm_plan_free(plan);
     GM_TRY(gm_plan_least(program, trace, UINT64_MAX, &plan, err));
     uint64_t bytes = gm_u64_max(with_overhead(plan), with_scratch(plan));
     memory->host_bytes = plan->host_bytes;
     for (gm_value v = 0; v < plan->program->value_count; v++) {
         if (plan->values[v].host)
-            memory->host_tensor_bytes =
-                gm_u64_max(memory->host_tensor_bytes, gm_tensor_size_bytes(&plan->program->values[v]));
+            memory->host_tensor_bytes = gm_u64_max(memory->host_tensor_bytes,
+                                                   gm_tensor_size_bytes(&plan->program->values[v]));
     }
     gm_plan_free(plan);
     /* The planner's choices depend on its limit, and a worker may have no more than this. */
@@ -152,5 +153,6 @@ uint64_t gm_task_memory_needed(const struct gm_task_memory *memory, struct gm_ta
         return memory->offloaded_bytes;
     const uint64_t saved_bytes =
         room.host_bytes - gm_u64_min(room.host_bytes, memory->host_tensor_bytes);
-    return gm_u64_min(memory->least_bytes, memory->offloaded_bytes + memory->host_bytes - saved_bytes);
+    return gm_u64_min(memory->least_bytes,
+                      memory->offloaded_bytes + memory->host_bytes - saved_bytes);
 }

@@ -20,6 +20,11 @@ struct gm_task_room {
     uint64_t host_bytes;
 };
 
+static inline uint64_t gm_task_outputs_bytes(const struct gm_program *program)
+{
+    return gm_program_outputs_bytes(program, 0, program->output_count);
+}
+
 /* As if nothing could be recomputed. Takes time close to linear in the program. */
 enum gm_status gm_task_memory_plain(const struct gm_program *program, struct gm_task_memory *out,
                                     struct gm_error *err) GM_MUST_USE;

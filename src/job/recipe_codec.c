@@ -128,9 +128,10 @@ _Static_assert(GM_PROFILE_EXACT == 0 && GM_SECAGG_V1 == 0, "a recipe leaves out 
 #define UINT          &gm_schema_uint
 #define BYTES         &gm_schema_bytes
 #define ROOTS         &gm_schema_hashes, .max = GM_RECIPE_TENSORS_MAX
-#define SLICES        &gm_schema_list, .items = slice_fields, .element_bytes = sizeof(struct gm_slice)
 
 static const struct gm_schema_field slice_fields[] = {{.type = &slice_type}, GM_SCHEMA_END};
+
+#define SLICES &gm_schema_list, .items = slice_fields, .element_bytes = sizeof(struct gm_slice)
 
 static const struct gm_schema_field diloco_fields[] = {
     FIELD(0, diloco.replicas, UINT, .min = 1),

@@ -21,10 +21,10 @@ static struct slot slot_at(const struct gm_model *model, uint32_t index)
 }
 
 enum gm_status gm_train_reduce_program(const struct gm_model *model, uint32_t k,
-                                   struct gm_program **out, struct gm_error *err)
+                                       struct gm_program **out, struct gm_error *err)
 {
     assert(k >= 1 && k <= GM_REDUCE_INPUTS_MAX);
-    const uint32_t slot_count = 2 + (model->param_count);
+    const uint32_t slot_count = 2 + model->param_count;
     struct gm_builder *builder = gm_builder_new();
     if (builder == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory to build a program");

@@ -3,8 +3,8 @@
 #include <assert.h>
 #include <string.h>
 
-#include "core/quant.h"
 #include "base/mem.h"
+#include "core/quant.h"
 
 bool gm_region_equal(const struct gm_region *a, const struct gm_region *b)
 {
@@ -23,8 +23,10 @@ struct gm_region gm_region_join(const struct gm_region *a, const struct gm_regio
 {
     struct gm_region r = {.row_first = gm_u64_min(a->row_first, b->row_first),
                           .col_first = gm_u64_min(a->col_first, b->col_first)};
-    r.row_count = gm_u64_max(a->row_first + a->row_count, b->row_first + b->row_count) - r.row_first;
-    r.col_count = gm_u64_max(a->col_first + a->col_count, b->col_first + b->col_count) - r.col_first;
+    r.row_count =
+        gm_u64_max(a->row_first + a->row_count, b->row_first + b->row_count) - r.row_first;
+    r.col_count =
+        gm_u64_max(a->col_first + a->col_count, b->col_first + b->col_count) - r.col_first;
     return r;
 }
 

@@ -5,6 +5,7 @@
 #include "backend/exec.h"
 #include "base/mem.h"
 #include "job/diloco.h"
+#include "job/memory.h"
 
 enum { RUNS_MAX = 8 + GM_RECIPE_FANIN };
 
@@ -141,7 +142,7 @@ static enum gm_status step_runs_add(struct planning *p, uint64_t held_bytes, str
     const struct gm_recipe recipe = gm_diloco_inner(&p->composed->recipe);
     const struct gm_recipe_programs programs = gm_diloco_inner_programs(&p->composed->programs);
     const uint64_t state_bytes = held_bytes + gm_composed_state_bytes(p->composed);
-    const uint64_t result_bytes = gm_program_outputs_bytes(programs.gradient);
+    const uint64_t result_bytes = gm_task_outputs_bytes(programs.gradient);
     const uint32_t count = (uint32_t)job->train.shards;
     const uint32_t first_count = job->second_first != 0 ? (uint32_t)job->second_first : count;
     const bool updates = !p->shards_only || gm_diloco_is_inner(&recipe);
@@ -184,8 +185,8 @@ static enum gm_status runs_add(struct planning *p, struct gm_error *err)
     const struct gm_recipe_programs *programs = &p->composed->programs;
     const uint64_t params_bytes = gm_model_size_bytes(p->composed->model);
     const uint64_t given_bytes = recipe->given_count > 0 ? params_bytes : 0;
-    const uint64_t rest_bytes = given_bytes + gm_program_outputs_bytes(programs->init) - params_bytes;
-    p->out->result_bytes = gm_program_outputs_bytes(
+    const uint64_t rest_bytes = given_bytes + gm_task_outputs_bytes(programs->init) - params_bytes;
+    p->out->result_bytes = gm_task_outputs_bytes(
         gm_graph_program(recipe, programs, (struct gm_task_id){.kind = GM_TASK_GRADIENT}));
     GM_TRY(gm_diloco_is_outer(recipe) ? round_runs_add(p, rest_bytes, err)
                                       : step_runs_add(p, 0, err));

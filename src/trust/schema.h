@@ -55,10 +55,12 @@ struct gm_schema_field {
     struct gm_schema_member flag;       /* a bool that says whether it is stored */
 };
 
+/* NOLINTBEGIN(bugprone-sizeof-expression): a member may be a pointer */
 #define GM_SCHEMA_MEMBER(record, member)                                                           \
     {                                                                                              \
         offsetof(record, member), sizeof(((record *)0)->member)                                    \
     }
+/* NOLINTEND(bugprone-sizeof-expression) */
 /* The variable arguments are the type, and then any other members of the field. */
 #define GM_SCHEMA_FIELD(record, number, member, ...)                                               \
     {                                                                                              \

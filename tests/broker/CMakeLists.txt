@@ -6,6 +6,8 @@ gm_program(NAME broker_postgres_test SOURCES test_postgres.c conform.c DEPENDS g
 gm_script_test(NAME broker_postgres SCRIPT postgres.sh ARGS $<TARGET_FILE:broker_postgres_test> LABELS ci_once)
 gm_program(NAME broker_postgres_faults_test SOURCES test_postgres_faults.c conform.c proxy.c DEPENDS gm_broker_server gm_test_kit)
 gm_script_test(NAME broker_postgres_faults SCRIPT postgres.sh ARGS $<TARGET_FILE:broker_postgres_faults_test> LABELS ci_once)
+gm_program(NAME broker_reencode_tool SOURCES reencode.c DEPENDS gm_broker_server)
+gm_script_test(NAME broker_reencode SCRIPT reencode.sh ARGS $<TARGET_FILE:broker_reencode_tool>)
 gm_test(NAME broker_journal SOURCES test_journal.c DEPENDS gm_broker_server)
 gm_test(NAME broker SOURCES test_broker.c DEPENDS gm_broker_kit)
 gm_test(NAME broker_escrow SOURCES test_escrow.c DEPENDS gm_broker)

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "broker/state/state.h"
 #include "gm_test.h"
 #include "job/cost.h"
 #include "trust/token_payout.h"

@@ -13,7 +13,7 @@
 
 enum { GROUP_STEPS = 50, EVIDENCE_BYTES = 1000, TASKS_MAX = 16 };
 
-enum gm_broker_segments market_segments = GM_SEGMENTS_ALWAYS;
+enum gm_segments_policy market_segments = GM_SEGMENTS_ALWAYS;
 
 struct gm_lab_options market_options(uint32_t step_count)
 {

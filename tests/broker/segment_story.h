@@ -37,7 +37,7 @@ struct run {
     size_t query_count;
 };
 
-extern enum gm_broker_segments market_segments; /* of the next market; ALWAYS at first */
+extern enum gm_segments_policy market_segments; /* of the next market; ALWAYS at first */
 
 /* No replay is drawn. */
 struct gm_lab_options market_options(uint32_t step_count);

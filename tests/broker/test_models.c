@@ -59,9 +59,9 @@ Test(models, jobs_go_where_their_model_is_until_another_has_waited_for_long)
     cr_assert_eq(picked(&desk), first, "without any model, the jobs' order decides");
     gm_broker_model_note(peer, second, GM_TASK_GRADIENT);
     cr_assert_eq(picked(&desk), second);
-    second->work += 10 * second->flops[GM_TASK_GRADIENT];
+    second->work += 10 * second->sizes.flops[GM_TASK_GRADIENT];
     cr_assert_eq(picked(&desk), second, "ten tasks are no reason to fetch a model");
-    second->work += 100 * second->flops[GM_TASK_GRADIENT];
+    second->work += 100 * second->sizes.flops[GM_TASK_GRADIENT];
     cr_assert_eq(picked(&desk), first, "the other job waits for ever");
     gm_broker_model_note(peer, first, GM_TASK_GRADIENT);
     first->work = second->work + 1;

@@ -31,7 +31,7 @@ static bool is_given(enum kind kind, const struct gm_op_set *worker)
 {
     struct gm_program *program = attention_program(kind);
     struct gm_broker_job job = {.work = 0};
-    gm_op_set_add_program(&job.operations[GM_TASK_GRADIENT], program);
+    gm_op_set_add_program(&job.needs.operations[GM_TASK_GRADIENT], program);
     gm_program_free(program);
     return gm_broker_knows(NULL, worker, &job, GM_TASK_GRADIENT);
 }

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "broker/server/store/ledger_replica.h"
+#include "broker/state/state.h"
 #include "job/cost.h"
 #include "log/books.h"
 #include "payday.h"

@@ -8,6 +8,7 @@
 #include "broker/state/doubt.h"
 #include "broker/state/table.h"
 #include "job/move.h"
+#include "message/reasons.h"
 #include "recheck_story.h"
 #include "trust/blake3.h"
 
@@ -115,7 +116,7 @@ Test(recheck_buyer, status_and_explain_are_about_the_newest_state)
     get_caught(&story, LIAR);
     run(&story, true);
     gm_desk_tick(&story.desk, 1000);
-    cr_assert_neq(job_of(&story)->loss_last, before.loss_last);
+    cr_assert_neq(job_of(&story)->losses.last, before.loss_last);
     cr_assert_eq(info(&story).loss_last, before.loss_last);
     cr_assert_eq(info(&story).loss_validation, before.loss_validation);
     cr_assert(status_says(&story, GM_JOB_WRONG_TEXT));

@@ -185,7 +185,7 @@ Test(recheck_faults, status_shows_the_loss_of_the_newest_step_during_a_recheck)
     const uint64_t loss = info(&story).loss_last;
     get_caught(&story, LIAR);
     run_to(&story, 10);
-    cr_assert_neq(job_of(&story)->loss_last, loss);
+    cr_assert_neq(job_of(&story)->losses.last, loss);
     cr_assert(info(&story).step == 20 && info(&story).loss_last == loss);
     story_fini(&story);
 }

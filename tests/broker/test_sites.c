@@ -95,7 +95,7 @@ Test(sites, the_status_names_the_dataset_of_an_outdated_site)
     struct gm_broker_job *job = s.desk.broker->jobs[0];
     const struct gm_hash root = job->recipe.sites[2] = gm_card_root(&card);
     job->recipe.sum_version = GM_SECAGG_V2;
-    job->features[GM_TASK_GRADIENT] |= GM_FEATURE_SECAGG_V2;
+    job->needs.features[GM_TASK_GRADIENT] |= GM_FEATURE_SECAGG_V2;
     cr_assert_eq(gm_broker_sites_sort(job), GM_OK);
 
     s.desk.features = GM_FEATURE_SECAGG_V2 - 1;

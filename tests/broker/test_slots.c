@@ -346,7 +346,7 @@ Test(slots, a_long_task_goes_to_nobody_who_takes_short_messages_alone)
     uint8_t job[GM_ID_BYTES];
     struct gm_message ask = {.type = GM_MESSAGE_LEASE_ASK};
     desk_ready(&desk, &lab, GM_PROFILE_EXACT, job);
-    desk.broker->jobs[0]->features[GM_TASK_GRADIENT] = GM_FEATURE_LONG;
+    desk.broker->jobs[0]->needs.features[GM_TASK_GRADIENT] = GM_FEATURE_LONG;
     ask.lease_ask =
         (struct gm_msg_lease_ask){.request = {1}, .memory_bytes = 1 << 30, .profiles = EXACT};
     desk.features = GM_FEATURES_ALL & ~(uint64_t)GM_FEATURE_LONG;

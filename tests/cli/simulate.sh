@@ -43,10 +43,12 @@ cmp "$dir/out.json" "$dir/first.json" || fail "equal seeds give other markets"
 simulate --workers 40 --gflops 1 --price 2 --seed 2
 ! cmp -s "$dir/out.json" "$dir/first.json" || fail "the seed changes nothing"
 
-simulate --workers 2 --gflops 1 --house-gflops 1 --identical --segments never
+# More workers are faster, once the job outlasts the replays of their new keys and no message is lost.
+pool() { simulate --workers "$1" --gflops 1 --house-gflops 1 --identical --segments never --loss 0 --set train.steps=40; }
+pool 2
 few=$(figure job seconds)
-simulate --workers 40 --gflops 1 --house-gflops 1 --identical --segments never
-less "$(figure job seconds)" "$few" || fail "two workers take $few s, forty $(figure job seconds)"
+pool 8
+less "1.2 * $(figure job seconds)" "$few" || fail "two workers take $few s, eight $(figure job seconds)"
 
 # Computing and transferring are told apart, and so are the two directions.
 one() { simulate --workers 1 --gflops 1 --house-gflops 1 --identical --segments never --loss 0 "$@"; }

@@ -117,7 +117,7 @@ Test(diloco, numbers_that_do_not_fit_are_refused)
     } cases[] = {
         {offsetof(struct gm_recipe, diloco.replicas), 4, "replicas"},
         {offsetof(struct gm_recipe, update_fanin), 4, "all at once"},
-        {offsetof(struct gm_recipe, diloco.inner_steps), 0, "is 0"},
+        {offsetof(struct gm_recipe, diloco.inner_steps), 0, "at least 1"},
         {offsetof(struct gm_recipe, diloco.inner_steps), 16385, "inner steps"},
         {offsetof(struct gm_recipe, diloco.step_count), 121, "rounds"},
         {offsetof(struct gm_recipe, diloco.shard_count), 4, "samples per step"},

@@ -179,7 +179,7 @@ Test(recipe, says_how_many_results_the_update_adds_up_only_where_it_is_more_than
     cr_assert_eq(several.size_bytes, one.size_bytes + 4); /* one more in the head, key and number */
     several.data[several.size_bytes - 1] = 1;
     cr_assert_eq(gm_recipe_decode(gm_buf_view(&several), &back, &err), GM_INVALID);
-    cr_assert_not_null(strstr(err.text, "update fan-in"));
+    cr_assert_not_null(strstr(err.text, "update_fanin: 1"));
     gm_buf_fini(&several);
     gm_buf_fini(&one);
 }

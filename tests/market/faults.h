@@ -239,6 +239,11 @@ void gm_faults_branch(struct gm_faults *faults, uint64_t from, bool forks);
 bool gm_faults_survives(const struct gm_faults *faults, uint64_t moment);
 /* Whether what was posted at that moment was left behind by a standby. */
 bool gm_faults_forked(const struct gm_faults *faults, uint64_t moment);
+/* A request that is repeated after a restore makes a second lease with the same id. */
+struct gm_faults_lease *gm_faults_lease_find(struct gm_faults *faults, const uint8_t *id,
+                                             uint64_t moment);
+const struct gm_sim_job *gm_faults_job_of(const struct gm_faults *faults,
+                                          const struct gm_faults_lease *lease);
 struct gm_faults_job *gm_faults_job_find(struct gm_faults *faults, const uint8_t *id);
 void gm_faults_weights_check(struct gm_faults *faults);
 /* Ends the day and stops the broker. Afterwards `postings` are those of the final ledger. Returns

@@ -65,7 +65,8 @@ static enum gm_status compare(char **argv, const struct gm_composed *composed, s
     if (count == 0 || count > SEEDS_MAX || options.worker_count >= GM_SUPPLY_ROWS)
         return gm_error_set(err, GM_USAGE, "too many seeds or workers");
     GM_TRY(gm_simulate_market(&options, &market, err));
-    GM_TRY(gm_estimate_job_make(given.recipe, given.programs, 0, &job, err));
+    GM_TRY(
+        gm_estimate_job_make(given.recipe, given.programs, 0, GM_AUDIT_SAMPLES_DEFAULT, &job, err));
     const struct gm_estimate quote = gm_estimate_make(&job, &market, UINT64_MAX); /* as simulated */
     for (size_t i = 0; i < count; i++) {
         struct gm_simulated ran;

@@ -159,7 +159,7 @@ static void losses_note(struct telling *telling, const struct gm_broker_job *job
     telling->replaced |= replaced;
     end->losses_missing = end->losses_forged = 0;
     for (uint32_t round = 0; round <= job->step; round++) {
-        const float loss = gm_best_loss(gm_buf_view(&job->curve), round);
+        const float loss = gm_best_loss(gm_buf_view(&job->losses.curve), round);
         const bool known = !isnan(loss);
         end->losses_missing += !known;
         end->losses_forged += known && loss != 1;

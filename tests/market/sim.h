@@ -106,6 +106,9 @@ void gm_sim_expect_alone(const struct gm_sim *sim, size_t index, const struct gm
 /* A story that is told over `count` seeds, from 1 on, tries so many of them. What it counts on the
    way must then be more than `bound` for all `count`, or that part of it for fewer seeds. */
 uint64_t gm_sim_seeds(uint64_t count);
+/* The same for a story with a rare event, of which it has `counted` so many: a run of few trials
+   goes on until that count is above its share of `bound`, or all seeds are tried. */
+bool gm_sim_seed_due(uint64_t seed, uint64_t count, uint64_t counted, uint64_t bound);
 void gm_sim_expect_more(uint64_t counted, uint64_t bound, const char *what);
 
 struct gm_sim *gm_sim_new(const struct gm_sim_options *options);

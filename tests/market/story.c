@@ -78,6 +78,14 @@ uint64_t gm_sim_seeds(uint64_t count)
     return seeds_tried;
 }
 
+bool gm_sim_seed_due(uint64_t seed, uint64_t count, uint64_t counted, uint64_t bound)
+{
+    if (seed <= gm_sim_seeds(count))
+        return true;
+    seeds_tried = seed - 1;
+    return seed <= count && counted * count <= bound * seeds_tried;
+}
+
 void gm_sim_expect_more(uint64_t counted, uint64_t bound, const char *what)
 {
     cr_assert_gt(seeds_all, 0, "the story has not asked for its seeds");

@@ -84,7 +84,9 @@ static void job_make(const char *train)
     file_write(path, "job.json", text);
     cr_assert_eq(gm_compose(path, GM_COMPOSE_OUTLINE, store, &composed, &err), GM_OK, "%s",
                  err.text);
-    cr_assert_eq(gm_estimate_job_make(&composed.recipe, &composed.programs, 0, &job, &err), GM_OK);
+    cr_assert_eq(gm_estimate_job_make(&composed.recipe, &composed.programs, 0,
+                                      GM_AUDIT_SAMPLES_DEFAULT, &job, &err),
+                 GM_OK);
 }
 
 static struct gm_simulated_job job_run(void)
@@ -147,10 +149,7 @@ Test(advice, the_suggested_line_makes_the_job_faster_and_its_quote_is_right)
     near_expect(quote.cost_nano, (double)ran.spent_nano, 0.1, "cost");
     cr_assert_leq(ran.spent_nano, quote.budget_nano);
     cr_assert_eq(ran.up_bytes, quote.rounds.update_bytes * quote.rounds.count * 4);
-    double audit_bytes;
-    cr_assert_eq(gm_estimate_audit(&composed.recipe, &composed.programs, 8, &audit_bytes, &err),
-                 GM_OK);
-    near_expect(audit_bytes * quote.rounds.audits * quote.rounds.count * 4,
+    near_expect(job.audit.bytes * quote.rounds.audits * quote.rounds.count * 4,
                 (double)ran.evidence_bytes, 0.3, "evidence");
 }
 

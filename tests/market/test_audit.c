@@ -150,7 +150,7 @@ Test(audits, a_lie_that_audits_pass_is_found_by_a_second_operator)
     job.replicate_ppm = GM_PPM;
     job.step_count = 24;
     gm_lab_init(&lab, &job);
-    for (uint64_t seed = 1; seed <= gm_sim_seeds(16); seed++) {
+    for (uint64_t seed = 1; gm_sim_seed_due(seed, 16, rewinds, 3); seed++) {
         struct gm_sim_options options =
             seed % 2 == 0 ? gm_sim_calm(&lab, 1, seed) : gm_sim_stormy(&lab, 1, seed);
         options.worker_count = 3;

@@ -31,8 +31,8 @@ Test(market, a_job_ends_with_the_weights_it_has_alone)
         cr_assert_eq(gm_sim_job(sim, 0)->reissued, 0);
         cr_assert_eq(gm_sim_job(sim, 0)->rejected, 0);
         cr_assert_eq(gm_sim_job(sim, 0)->rewinds, 0);
-        cr_assert_neq(gm_sim_job(sim, 0)->loss_first, UINT32_MAX);
-        cr_assert_neq(gm_sim_job(sim, 0)->loss_validation, UINT32_MAX);
+        cr_assert_neq(gm_sim_job(sim, 0)->losses.first, UINT32_MAX);
+        cr_assert_neq(gm_sim_job(sim, 0)->losses.validation, UINT32_MAX);
         gm_sim_free(sim);
     }
     gm_lab_fini(&lab);
@@ -125,7 +125,7 @@ Test(market, a_step_begins_with_its_weights)
     uint64_t early = 0;
     uint64_t back = 0;
     gm_lab_init(&lab, &usual);
-    for (uint64_t seed = 1; seed <= gm_sim_seeds(20); seed++) {
+    for (uint64_t seed = 1; gm_sim_seed_due(seed, 20, back, 2); seed++) {
         struct gm_sim_options options = gm_sim_stormy(&lab, 1, seed);
         options.kill_ppm = 60000;
         options.rebuild_every = 5;
@@ -326,7 +326,7 @@ Test(market, a_job_that_went_back_over_a_lie_diverges_where_it_does_alone)
     job.diverge_step = 9;
     job.replay_ppm = GM_PPM;
     gm_lab_init(&lab, &job);
-    for (uint64_t seed = 1; seed <= gm_sim_seeds(12); seed++) {
+    for (uint64_t seed = 1; gm_sim_seed_due(seed, 12, rewinds, 1); seed++) {
         struct gm_sim_options options = gm_sim_calm(&lab, 1, seed);
         options.worker_count = 2;
         options.liar_count = 1;

@@ -569,6 +569,7 @@ Test(market_restore, a_ban_outlives_a_failover_that_forks_the_ledger)
     while (gm_broker_balance(sim->at->broker, escrow) == 0)
         cr_assert_not(gm_sim_run(sim, sim->market.now_ms + 100));
     const struct backup promoted = backup_of(sim->at->store, &sim->at->blobs);
+    sim->options.catch_ppm = sim->market.catch_ppm = GM_PPM;
     run_to_end(sim);
     cr_assert(gm_sim_banned(sim, gm_sim_key_of(sim, liar)));
     struct backup lost = {.store = sim->at->store, .blobs = sim->at->blobs};

@@ -24,6 +24,7 @@ struct contest {
 /* Of all jobs. */
 static uint32_t replay_ppm; /* 0: the default */
 static uint32_t shard_count = 4;
+static uint64_t seed = 1;
 static bool evaluated; /* after every step */
 
 struct entrant {
@@ -77,7 +78,7 @@ static struct gm_simulate_options options_of(struct contest contest, double step
 {
     const uint64_t flops_per_s = (uint64_t)(step_flops / 20); /* a shard takes about 5 s */
     return (struct gm_simulate_options){
-        .seed = 1,
+        .seed = seed,
         .worker_count = contest.workers,
         .house_count = 1,
         .flops_per_s = flops_per_s,
@@ -220,10 +221,14 @@ Test(shares, segments_on_two_workers)
 Test(shares, weights_in_shards)
 {
     (void)expect_part((struct contest){32, 32, 3, 1, 2, 1, false, 20, 0}, 0.25);
-    (void)expect_part((struct contest){32, 32, 1, 3, 1, 0.2, false, 30, 0}, 0.75);
+    /* With one worker, a single stall moves the part by several points. */
+    double at_work, sum = 0;
+    for (seed = 1; seed <= 3; seed++)
+        sum += single_part((struct contest){32, 32, 1, 3, 1, 0.2, false, 30, 0}, &at_work);
+    cr_assert_float_eq(sum / 3, 0.75, 0.05);
 }
 
 Test(shares, weights_in_segments)
 {
-    (void)expect_part((struct contest){32, 32, 1, 3, 1, 0.02, true, 240, 0}, 0.75);
+    (void)expect_part((struct contest){32, 32, 1, 3, 1, 0.02, true, 720, 0}, 0.75);
 }

@@ -1,6 +1,7 @@
 foreach(name blake3 cbor chain cose noise record root shares token_folder)
   gm_test(NAME test_trust_${name} SOURCES test_${name}.c DEPENDS gm_trust)
 endforeach()
+gm_test(NAME test_trust_schema SOURCES test_schema.c DEPENDS gm_trust)
 gm_test(NAME test_trust_key SOURCES test_key.c DEPENDS gm_trust PkgConfig::SODIUM)
 foreach(name token opening)
   gm_test(NAME test_trust_${name} SOURCES test_${name}.c golden_file.c token_samples.c

@@ -5,8 +5,8 @@
 
 #include <jansson.h>
 
-#include "web/page.h"
 #include "base/buf_print.h"
+#include "web/page.h"
 
 static const char *word(const json_t *view, const char *name)
 {
@@ -29,11 +29,12 @@ static void page_write(const json_t *view, struct gm_buf *out)
 {
     const json_t *slots = json_object_get(view, "slots");
     gm_buf_print(out, "%s, %s%s%s\n\n", word(view, "worker"), word(view, "state"),
-        word(view, "why")[0] != '\0' ? ": " : "", word(view, "why"));
+                 word(view, "why")[0] != '\0' ? ": " : "", word(view, "why"));
     for (size_t i = 0; i < json_array_size(slots); i++) {
         const json_t *slot = json_array_get(slots, i);
         gm_buf_print(out, "slot %lld  %s: %s%s%s\n", count(slot, "slot"), word(slot, "device"),
-            word(slot, "does"), word(slot, "why")[0] != '\0' ? ": " : "", word(slot, "why"));
+                     word(slot, "does"), word(slot, "why")[0] != '\0' ? ": " : "",
+                     word(slot, "why"));
     }
     gm_buf_print(out, "\n%lld tasks accepted\n", count(view, "accepted"));
     gm_earnings_rows(json_object_get(view, "earnings"), row_say, out);
@@ -63,7 +64,8 @@ static const struct metric {
 
 static void metric_write(struct gm_buf *out, const struct metric *metric, const char *value)
 {
-    gm_buf_print(out, "# HELP gradmill_worker_%s %s\n# TYPE gradmill_worker_%s %s\ngradmill_worker_%s %s\n",
+    gm_buf_print(
+        out, "# HELP gradmill_worker_%s %s\n# TYPE gradmill_worker_%s %s\ngradmill_worker_%s %s\n",
         metric->name, metric->help, metric->name, metric->type, metric->name, value);
 }
 

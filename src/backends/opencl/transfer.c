@@ -146,8 +146,9 @@ static enum gm_status read_begin(const struct arriving *a, uint64_t at, struct g
     forget(a->device, &s->pieces[piece].last); /* the queue is in order: that one is done before */
     s->pieces[piece].used_bytes = s->piece_bytes;
     GM_CL_TRY(err, &a->device->api, clEnqueueReadBuffer, a->device->copies, a->source, false,
-              (size_t)(a->offset_bytes + at), (size_t)gm_u64_min(a->size_bytes - at, s->piece_bytes),
-              piece_data(s, piece), 0, NULL, &s->pieces[piece].last);
+              (size_t)(a->offset_bytes + at),
+              (size_t)gm_u64_min(a->size_bytes - at, s->piece_bytes), piece_data(s, piece), 0, NULL,
+              &s->pieces[piece].last);
     GM_CL_TRY(err, &a->device->api, clFlush, a->device->copies);
     return GM_OK;
 }
@@ -157,7 +158,8 @@ static enum gm_status read_end(const struct arriving *a, uint64_t at, struct gm_
     struct gm_opencl_staging *s = &a->device->staging;
     uint32_t piece = (uint32_t)(at / s->piece_bytes % GM_OPENCL_PIECES);
     GM_TRY(piece_wait(a->device, piece, err));
-    memcpy(a->target + at, piece_data(s, piece), (size_t)gm_u64_min(a->size_bytes - at, s->piece_bytes));
+    memcpy(a->target + at, piece_data(s, piece),
+           (size_t)gm_u64_min(a->size_bytes - at, s->piece_bytes));
     return GM_OK;
 }
 

@@ -125,7 +125,8 @@ struct gm_broker_fee gm_broker_fee_split(const struct gm_broker_config *terms, u
     const uint64_t burnt = part(fee, terms->burn_ppm, GM_PPM);
     const uint64_t back = part(part(fee, terms->bond_ppm, GM_PPM), bond, held) +
                           part(part(fee, terms->demand_ppm, GM_PPM), wanted, freed);
-    return (struct gm_broker_fee){burnt, gm_u64_min(back, gm_u64_min(gm_u64_min(burnt, fee - burnt), fee / 2))};
+    return (struct gm_broker_fee){
+        burnt, gm_u64_min(back, gm_u64_min(gm_u64_min(burnt, fee - burnt), fee / 2))};
 }
 
 struct gm_broker_fee gm_broker_fee_take(struct gm_broker *broker, struct gm_broker_worker *worker,

@@ -108,18 +108,23 @@ bool gm_broker_job_pay_awaited(const struct gm_broker *broker, const struct gm_b
     return false;
 }
 
-enum gm_status gm_broker_job_cancel(struct gm_broker *broker, struct gm_broker_job *job)
+void gm_broker_job_closing_begin(struct gm_broker_job *job)
 {
-    if (job->recheck.closing)
-        return GM_OK;
-    if (!gm_broker_job_pay_awaited(broker, job))
-        return gm_broker_job_end(broker, job, GM_JOB_CANCELLED, "cancelled");
     if (job->recheck.outcome == 0) {
         job->recheck.outcome = GM_JOB_CANCELLED;
         snprintf(job->text, sizeof job->text, "cancelled");
     }
     job->recheck.closing = true;
     job->dirty = true;
+}
+
+enum gm_status gm_broker_job_cancel(struct gm_broker *broker, struct gm_broker_job *job)
+{
+    if (job->recheck.closing)
+        return GM_OK;
+    if (!gm_broker_job_pay_awaited(broker, job))
+        return gm_broker_job_end(broker, job, GM_JOB_CANCELLED, "cancelled");
+    gm_broker_job_closing_begin(job);
     return gm_broker_budget_close(broker, job);
 }
 

@@ -18,5 +18,7 @@ const struct gm_broker_task *gm_broker_job_diverged(const struct gm_broker_job *
 /* Removes the tasks from this step on, and pays for their results that have passed a check. */
 enum gm_status gm_broker_tasks_close(struct gm_broker *broker, struct gm_broker_job *job,
                                      uint32_t step) GM_MUST_USE;
+/* It is shown as cancelled, and runs only until the paid work under way has ended. */
+void gm_broker_job_closing_begin(struct gm_broker_job *job);
 
 #endif

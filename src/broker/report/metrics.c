@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/buf_print.h"
 #include "broker/billing/terms.h"
 #include "broker/report/overview.h"
 #include "broker/report/tables.h"
@@ -11,7 +12,6 @@
 #include "broker/state/devices.h"
 #include "broker/state/doubt.h"
 #include "broker/state/table.h"
-#include "base/buf_print.h"
 
 static void family(struct gm_buf *out, const char *name, const char *type, const char *help)
 {
@@ -88,7 +88,7 @@ static void results_put(const struct gm_broker_counts *counts, struct gm_buf *ou
            "Results of untrusted workers, by what happened to them. One may count under several.");
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
         gm_buf_print(out, "gradmill_results_total{finding=\"%s\"} %" PRIu64 "\n", rows[i].finding,
-             rows[i].count);
+                     rows[i].count);
 }
 
 static void alarms_put(const struct gm_broker *broker, struct gm_buf *out)
@@ -97,7 +97,7 @@ static void alarms_put(const struct gm_broker *broker, struct gm_buf *out)
            "Anomalies detected since this process started.");
     for (int i = 0; i < GM_ALARM_KINDS; i++)
         gm_buf_print(out, "gradmill_alarms_total{kind=\"%s\"} %" PRIu64 "\n", gm_alarm_names[i],
-             broker->alarms.count[i]);
+                     broker->alarms.count[i]);
 }
 
 static void jobs_put(const struct gm_broker *broker, struct gm_buf *out)
@@ -127,7 +127,7 @@ static void buyers_put(const struct gm_broker *broker, struct gm_buf *out)
         if (buyer->job_count == 0)
             continue;
         gm_buf_print(out, "gradmill_buyer_usage_flops{buyer=\"%s\",name=\"",
-             gm_key_public_hex(hex, &buyer->key));
+                     gm_key_public_hex(hex, &buyer->key));
         label_put(out, gm_broker_key_name(broker, &buyer->key));
         gm_buf_print(out, "\"} %.17g\n", buyer->usage.flops);
     }
@@ -137,8 +137,10 @@ static void refusals_put(const struct gm_broker_refusals *refused, struct gm_buf
 {
     family(out, "gradmill_quota_refusals_total", "counter", "Requests that a quota refused.");
     gm_buf_print(out, "gradmill_quota_refusals_total{quota=\"jobs\"} %" PRIu64 "\n", refused->jobs);
-    gm_buf_print(out, "gradmill_quota_refusals_total{quota=\"bytes\"} %" PRIu64 "\n", refused->bytes);
-    gm_buf_print(out, "gradmill_quota_refusals_total{quota=\"requests\"} %" PRIu64 "\n", refused->requests);
+    gm_buf_print(out, "gradmill_quota_refusals_total{quota=\"bytes\"} %" PRIu64 "\n",
+                 refused->bytes);
+    gm_buf_print(out, "gradmill_quota_refusals_total{quota=\"requests\"} %" PRIu64 "\n",
+                 refused->requests);
 }
 
 static void ledger_put(const struct gm_broker *broker, struct gm_buf *out)
@@ -151,7 +153,7 @@ static void ledger_put(const struct gm_broker *broker, struct gm_buf *out)
     family(out, "gradmill_ledger_credits", "gauge", "Balance by kind of account; the sum is 0.");
     for (int i = 0; i < GM_ACCOUNT_KINDS; i++)
         gm_buf_print(out, "gradmill_ledger_credits{account=\"%s\"} %.9f\n", names[i],
-             (double)sums[i] * 1e-9);
+                     (double)sums[i] * 1e-9);
 }
 
 static void counts_put(const struct gm_broker *broker, struct gm_buf *out)

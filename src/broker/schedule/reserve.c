@@ -1,12 +1,12 @@
 #include "broker/schedule/reserve.h"
 
+#include "base/mem.h"
 #include "broker/devices/choice.h"
 #include "broker/devices/rate.h"
 #include "broker/jobs/share.h"
 #include "broker/schedule/pick.h"
 #include "broker/state/invariant.h"
 #include "broker/state/table.h"
-#include "base/mem.h"
 
 enum {
     LATE_TASKS = 2,  /* of the rival's, by which a step may be late before it counts as stalled */

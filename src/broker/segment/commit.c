@@ -378,13 +378,13 @@ enum gm_status gm_broker_segment_attest(struct gm_broker *broker, struct gm_brok
         GM_TRY(gm_broker_segment_lose(broker, segment, err.text));
         return gm_broker_refuse(broker, status, err.text);
     }
+    assert(lease->state == GM_BROKER_LEASE_LIVE);
+    assert(gm_broker_segment_done(segment) <= segment->plan.count);
     gm_broker_segment_unplan(broker, job, segment);
     GM_TRY(gm_broker_text_set(&lease->attestation, attest->token));
     GM_TRY(gm_broker_sign_receipt(broker, lease));
     lease->state = GM_BROKER_LEASE_COMMITTED;
     lease->upload_mono_ms = broker->event->now.mono_ms;
-    assert(lease->state == GM_BROKER_LEASE_LIVE &&
-           gm_broker_segment_done(segment) <= segment->plan.count);
     segment->diverged = diverged;
     segment->sent_bytes = 0;
     if (gm_broker_segment_uploads(job, segment) != NULL) {

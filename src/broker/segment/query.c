@@ -12,7 +12,6 @@
 #include "broker/state/reply.h"
 #include "broker/state/table.h"
 #include "broker/state/unit.h"
-#include "broker/verify/audit.h"
 #include "rules/audit.h"
 #include "trust/audit_seed.h"
 

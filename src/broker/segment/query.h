@@ -4,7 +4,6 @@
 #define GM_BROKER_SEGMENT_QUERY_H
 
 #include "broker/state/state.h"
-#include "broker/verify/audit.h"
 
 /* Of the last of so many steps; of none, what the lease commits to. */
 void gm_broker_nonce(const struct gm_broker *broker, const struct gm_broker_segment *segment,

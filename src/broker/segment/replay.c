@@ -12,7 +12,6 @@
 #include "broker/state/table.h"
 #include "broker/state/trust.h"
 #include "broker/state/unit.h"
-#include "broker/verify/audit.h"
 
 /* A key that was drawn may have to finish a segment of its own first. */
 enum { WAIT_SEGMENTS = 6 };
@@ -30,7 +29,7 @@ static enum gm_status third_key_call(struct gm_broker *broker, struct gm_broker_
                                      struct gm_broker_segment *replay, enum gm_broker_contest why)
 {
     struct gm_broker_segment *segment = gm_broker_segment_find(broker, &replay->other);
-    assert(replay->contest == GM_BROKER_CONTEST_OPEN && segment != NULL);
+    assert(replay->contest <= GM_BROKER_CONTEST_OPEN && segment != NULL);
     gm_broker_dispute_end(broker, job, replay, -1);
     replay->contest = why;
     if (segment->second == GM_BROKER_SECOND_NONE) /* the replay was a run that came second */

@@ -4,7 +4,6 @@
 #define GM_BROKER_SEGMENT_REPLAY_H
 
 #include "broker/state/state.h"
-#include "broker/verify/audit.h"
 
 /* Takes the next decision about a replay that has passed its audits, or about a segment that waits
    for one, if a decision is due: *changed says so. Either may be gone afterwards. */

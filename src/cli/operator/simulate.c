@@ -123,7 +123,8 @@ static enum gm_status jobs_advise(const struct gm_simulate_options *options, str
     GM_TRY(gm_simulate_market(options, &market, err));
     for (size_t i = 0; i < jobs->count; i++) {
         struct gm_estimate_job job;
-        GM_TRY(gm_estimate_job_make(jobs->list[i].recipe, jobs->list[i].programs, 0, &job, err));
+        GM_TRY(gm_estimate_job_make(jobs->list[i].recipe, jobs->list[i].programs, 0,
+                                    GM_AUDIT_SAMPLES_DEFAULT, &job, err));
         jobs->advice[i] = gm_advice_make(&job, &market);
     }
     return GM_OK;

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "job/memory.h"
 #include "lend/traffic.h"
 #include "worker/server/state.h"
 
@@ -149,7 +150,7 @@ enum gm_status gm_slot_task_admit(struct gm_slot *slot, const struct gm_task *ta
         return GM_OK;
     GM_TRY(program_find(slot, &task->program, &program, err));
     /* The answer to an audit of a large task is about as large as its result. */
-    struct need need = {.slot = slot, .send_bytes = 2 * gm_program_outputs_bytes(program)};
+    struct need need = {.slot = slot, .send_bytes = 2 * gm_task_outputs_bytes(program)};
     for (uint32_t i = 0; i < task->input_count && i < program->input_count; i++) {
         const struct gm_task_input *input = &task->inputs[i];
         if (input->kind == GM_TASK_INPUT_TENSOR)
@@ -170,14 +171,15 @@ static enum gm_status round_count(struct need *need, struct gm_error *err)
     if (terms->first + terms->count > recipe->step_count)
         return gm_error_set(err, GM_INVALID, "the segment does not fit its job");
     const struct gm_task_id task = gm_diloco_run_at(&recipe->diloco, terms->first).task;
-    const uint64_t update_bytes = gm_program_outputs_bytes(segment->programs.diloco[GM_DILOCO_PACK]);
+    const uint64_t update_bytes = gm_task_outputs_bytes(segment->programs.diloco[GM_DILOCO_PACK]);
     const struct gm_round_weights base =
         gm_kept_weights_find(&segment->weights, &terms->recipe, task.step);
     need->fetch_bytes = base.copy != NULL && task.step - base.round <= terms->update_count
                             ? (task.step - base.round) * update_bytes
-                            : gm_program_outputs_bytes(segment->programs.diloco[GM_DILOCO_APPLY]);
+                            : gm_task_outputs_bytes(segment->programs.diloco[GM_DILOCO_APPLY]);
     gm_state_copy_free(base.copy);
-    need->send_bytes = terms->audit_ppm == 0 ? 0 : gm_program_outputs_bytes(segment->programs.gradient);
+    need->send_bytes =
+        terms->audit_ppm == 0 ? 0 : gm_task_outputs_bytes(segment->programs.gradient);
     if (task.kind != GM_TASK_GRADIENT || terms->purpose != GM_SEGMENT_TRAIN)
         return GM_OK;
     const struct gm_segment_cost cost = gm_segment_cost(recipe, &segment->programs);
@@ -198,12 +200,12 @@ enum gm_status gm_slot_segment_admit(struct gm_slot *slot, struct gm_error *err)
     const struct gm_program *gradient = segment->programs.gradient;
     if (slot->runner->config.traffic_left == NULL)
         return GM_OK;
-    const uint64_t state_bytes = gm_program_outputs_bytes(segment->programs.update);
+    const uint64_t state_bytes = gm_task_outputs_bytes(segment->programs.update);
     const bool has_state = segment->last != NULL && segment->terms.state_count > 0 &&
                            gm_hash_equal(gm_state_copy_roots(segment->last), segment->terms.state);
     struct need need = {.slot = slot,
                         .fetch_bytes = has_state ? 0 : state_bytes,
-                        .send_bytes = state_bytes + gm_program_outputs_bytes(gradient)};
+                        .send_bytes = state_bytes + gm_task_outputs_bytes(gradient)};
     if (gm_diloco_is_inner(recipe))
         GM_TRY(round_count(&need, err));
     for (uint32_t i = 0, frozen = 0; i < gradient->input_count && frozen < recipe->frozen_count;

@@ -1,0 +1,287 @@
+/* Notes what workers and buyers have exchanged with the broker, and which of it restores have
+ * undone. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "faults.h"
+#include "job/cost.h"
+#include "trust/attestation.h"
+#include "trust/sha256.h"
+#include "trust/token_lease.h"
+
+/* ---- histories ---- */
+
+void gm_faults_branch(struct gm_faults *faults, uint64_t from, bool forks)
+{
+    cr_assert_lt(faults->branch_count, GM_FAULTS_BRANCHES_MAX);
+    faults->sim->restored = true;
+    faults->branches[faults->branch_count++] =
+        (struct gm_faults_branch){faults->sim->figures.decisions + 1, from, forks, false};
+}
+
+static bool is_ancestor(const struct gm_faults *faults, uint64_t moment, uint64_t later)
+{
+    for (size_t i = faults->branch_count; i-- > 0;) {
+        const struct gm_faults_branch *branch = &faults->branches[i];
+        if (branch->first <= later && branch->first > moment)
+            later = branch->from;
+    }
+    return moment <= later;
+}
+
+bool gm_faults_survives(const struct gm_faults *faults, uint64_t moment)
+{
+    return is_ancestor(faults, moment, UINT64_MAX);
+}
+
+bool gm_faults_forked(const struct gm_faults *faults, uint64_t moment)
+{
+    for (size_t i = 0; i < faults->branch_count; i++) {
+        const struct gm_faults_branch *branch = &faults->branches[i];
+        if (branch->forks && branch->from < moment && moment < branch->first)
+            return true;
+    }
+    return false;
+}
+
+/* ---- observation ---- */
+
+struct gm_faults_job *gm_faults_job_find(struct gm_faults *faults, const uint8_t *id)
+{
+    for (size_t i = 0; i < faults->job_count; i++) {
+        if (memcmp(faults->jobs[i].id, id, GM_ID_BYTES) == 0)
+            return &faults->jobs[i];
+    }
+    return NULL;
+}
+
+struct gm_faults_lease *gm_faults_lease_find(struct gm_faults *faults, const uint8_t *id,
+                                             uint64_t moment)
+{
+    for (size_t i = faults->lease_count; i-- > 0;) {
+        if (faults->leases[i].granted <= moment &&
+            memcmp(faults->leases[i].id, id, GM_ID_BYTES) == 0)
+            return &faults->leases[i];
+    }
+    return NULL;
+}
+
+const struct gm_sim_job *gm_faults_job_of(const struct gm_faults *faults,
+                                          const struct gm_faults_lease *lease)
+{
+    return &faults->sim->market.jobs[faults->jobs[lease->job].buyer];
+}
+
+static void task_observe(const struct gm_faults *faults, struct gm_bytes encoding,
+                         struct gm_faults_lease *lease)
+{
+    struct gm_task task;
+    cr_assert_eq(gm_task_decode(encoding, &task, NULL), GM_OK);
+    const struct gm_program *program =
+        gm_simulate_program_of(gm_faults_job_of(faults, lease)->given, &task);
+    lease->step = task.step;
+    lease->taint = gm_fake_task_taint(&task);
+    lease->flops = lease->holder->house ? gm_cost_house_flops(program) : gm_program_flops(program);
+    for (uint32_t i = 0; i < task.input_count; i++) {
+        if (task.inputs[i].kind == GM_TASK_INPUT_SLICE)
+            lease->position = task.inputs[i].slice.position;
+    }
+    if (task.sum.part != GM_SECAGG_NONE) /* a stand-in reads no data */
+        lease->position = (uint64_t)task.sum.part << 32 | task.sum.own;
+    gm_task_fini(&task);
+}
+
+static void segment_observe(struct gm_bytes encoding, struct gm_faults_lease *lease)
+{
+    struct gm_segment segment;
+    cr_assert_eq(gm_segment_decode(encoding, &segment, NULL), GM_OK);
+    lease->step = segment.first;
+    lease->purpose = segment.purpose;
+    lease->taint = gm_fake_taint(&segment.state[0]);
+}
+
+static void lease_observe(struct gm_faults *faults, const struct gm_broker_reply *reply)
+{
+    const struct gm_market_sim *market = &faults->sim->market;
+    const uint64_t moment = faults->sim->figures.decisions;
+    const struct gm_msg_lease *given = &reply->message.lease;
+    struct gm_lease_token token;
+    cr_assert_eq(gm_lease_token_open(&token, given->token, NULL), GM_OK);
+    const struct gm_faults_job *job = gm_faults_job_find(faults, token.job);
+    struct gm_faults_lease *lease = gm_faults_lease_find(faults, token.lease, moment);
+    if (lease != NULL && memcmp(lease->nonce, token.nonce, sizeof token.nonce) == 0)
+        return;
+    cr_assert_not_null(job);
+    GM_FAULTS_CHECK(faults, faults->lease_count < GM_FAULTS_LEASES_MAX,
+                    "progress: %zu leases were not enough", faults->lease_count);
+    const struct gm_machine *holder =
+        &market->machines[market->waiters[reply->handle - GM_SIM_CLIENT_HANDLE - 1].hand / 2];
+    lease = &faults->leases[faults->lease_count++];
+    *lease = (struct gm_faults_lease){.holder = holder,
+                                      .key = gm_sim_key_of(faults->sim, holder),
+                                      .job = (size_t)(job - faults->jobs),
+                                      .task = token.task,
+                                      .program = token.program,
+                                      .price = token.price,
+                                      .granted = moment,
+                                      .due_ms = market->now_ms + given->deadline_ms,
+                                      .heard_ms = market->now_ms};
+    memcpy(lease->id, token.lease, GM_ID_BYTES);
+    memcpy(lease->nonce, token.nonce, sizeof token.nonce);
+    if (given->segment != 0)
+        segment_observe(given->task, lease);
+    else
+        task_observe(faults, given->task, lease);
+    gm_log(&faults->log, GM_LOG_DEBUG,
+           "lease %zu: job %zu step %u position %llu program %02x purpose %d taint %llu, key %zu",
+           faults->lease_count - 1, lease->job, lease->step, (unsigned long long)lease->position,
+           lease->program.bytes[0], (int)lease->purpose, (unsigned long long)lease->taint,
+           lease->key);
+}
+
+/* A segment is worth the steps that the broker has taken from its worker. */
+static void commit_observe(const struct gm_faults *faults, struct gm_faults_lease *lease,
+                           const struct gm_msg_commit *said, const struct gm_msg_committed *taken)
+{
+    const struct gm_sim_job *job = gm_faults_job_of(faults, lease);
+    struct gm_bytes rest = said->steps;
+    for (uint32_t step = (uint32_t)said->first; rest.size_bytes > 0; step++) {
+        struct gm_step_commit commit;
+        cr_assert_eq(gm_step_commit_take(&job->inner, step, &rest, &commit, NULL), GM_OK);
+        lease->lied |= step < lease->step + taken->count && gm_fake_taint(&commit.trace) != 0;
+    }
+    lease->step_count = (uint32_t)taken->count;
+    lease->flops = gm_segment_flops(&job->inner, job->cost, lease->step, lease->step_count);
+}
+
+static void note_add(struct gm_faults *faults, enum gm_faults_note_kind kind,
+                     const struct gm_faults_lease *lease)
+{
+    static const char *const names[] = {"attested", "delivered", "accepted", "refused"};
+    const size_t index = (size_t)(lease - faults->leases);
+    cr_assert_lt(faults->note_count, GM_FAULTS_NOTES_MAX);
+    faults->notes[faults->note_count++] =
+        (struct gm_faults_note){kind, index, faults->sim->figures.decisions};
+    gm_log(&faults->log, GM_LOG_DEBUG, "lease %zu: %s%s", index, names[kind],
+           lease->lied ? ", a lie" : "");
+}
+
+/* Each of these messages begins with its lease's id. */
+static bool is_about_lease(enum gm_message_type type)
+{
+    return type == GM_MESSAGE_HEARTBEAT || type == GM_MESSAGE_ATTEST || type == GM_MESSAGE_ANSWER ||
+           type == GM_MESSAGE_UPLOADED || type == GM_MESSAGE_VERDICT_ASK ||
+           type == GM_MESSAGE_RELEASE || type == GM_MESSAGE_COMMIT;
+}
+
+static void result_observe(struct gm_faults *faults, const struct gm_message *request,
+                           const struct gm_message *reply)
+{
+    const struct gm_sim *sim = faults->sim;
+    struct gm_faults_lease *lease =
+        gm_faults_lease_find(faults, request->heartbeat.lease, sim->figures.decisions);
+    if (lease == NULL)
+        return;
+    const uint64_t verdict = reply->type == GM_MESSAGE_VERDICT ? reply->verdict.state : 0;
+    /* A question about a verdict gets the same error while the lease is still open. */
+    const bool stale = reply->type == GM_MESSAGE_ERROR && reply->error.status == GM_STALE &&
+                       request->type != GM_MESSAGE_VERDICT_ASK;
+    const bool over = stale ||
+                      (reply->type == GM_MESSAGE_HEARTBEAT_OK && reply->heartbeat_ok.live == 0) ||
+                      verdict == GM_VERDICT_VOID || verdict == GM_VERDICT_REJECTED;
+    lease->late |= request->type == GM_MESSAGE_RELEASE || sim->market.now_ms >= lease->due_ms ||
+                   sim->market.now_ms - lease->heard_ms > 3 * sim->at->config.heartbeat_ms;
+    if (request->type == GM_MESSAGE_HEARTBEAT || request->type == GM_MESSAGE_ATTEST ||
+        request->type == GM_MESSAGE_COMMIT)
+        lease->heard_ms = sim->market.now_ms;
+    if (reply->type == GM_MESSAGE_COMMITTED)
+        commit_observe(faults, lease, &request->commit, &reply->committed);
+    if (request->type == GM_MESSAGE_ATTEST && reply->type == GM_MESSAGE_RECEIPT) {
+        struct gm_attestation said;
+        lease->claims_nan = gm_attestation_open(&said, request->attest.token, NULL) == GM_OK &&
+                            said.work.status == GM_WORK_DIVERGED;
+        struct gm_hash root = {{0}};
+        if (request->attest.roots.size_bytes > 0)
+            memcpy(root.bytes, request->attest.roots.data, GM_HASH_SIZE);
+        lease->lied |= lease->purpose == 0 && gm_fake_taint(&root) > lease->taint;
+        note_add(faults, GM_FAULTS_ATTESTED, lease);
+    }
+    if (verdict == GM_VERDICT_PENDING || verdict == GM_VERDICT_ACCEPTED)
+        note_add(faults, verdict == GM_VERDICT_PENDING ? GM_FAULTS_DELIVERED : GM_FAULTS_ACCEPTED,
+                 lease);
+    if (over && !lease->late)
+        note_add(faults, GM_FAULTS_REFUSED, lease);
+}
+
+static void command_observe(struct gm_faults *faults, struct gm_faults_command *command,
+                            const struct gm_message *reply)
+{
+    const struct gm_message *request = &command->message;
+    gm_log(&faults->log, GM_LOG_DEBUG, "command %zu, %s: %s", (size_t)(command - faults->commands),
+           gm_message_name(request->type), gm_message_name(reply->type));
+    if (reply->type == GM_MESSAGE_ERROR)
+        return;
+    if (command->booked == 0 || gm_faults_forked(faults, command->booked))
+        command->booked = faults->sim->figures.decisions;
+    if (request->type == GM_MESSAGE_SUBMIT &&
+        gm_faults_job_find(faults, reply->submitted.job) == NULL) {
+        cr_assert_lt(faults->job_count, GM_FAULTS_JOBS_MAX);
+        struct gm_faults_job *job = &faults->jobs[faults->job_count++];
+        *job =
+            (struct gm_faults_job){.buyer = command->buyer, .redo_ppm = request->submit.redo_ppm};
+        memcpy(job->id, reply->submitted.job, GM_ID_BYTES);
+    }
+    if (request->type == GM_MESSAGE_BUDGET) {
+        struct gm_faults_job *job = gm_faults_job_find(faults, request->budget.job);
+        if (request->budget.redo_ppm != GM_AS_IT_IS && request->budget.redo_ppm > job->redo_ppm)
+            job->redo_ppm = request->budget.redo_ppm;
+        if (request->budget.recheck == GM_RECHECK_PAY && job->approved == 0)
+            job->approved = faults->sim->figures.decisions;
+    }
+}
+
+static void request_observe(struct gm_faults *faults, const struct gm_message *request,
+                            const struct gm_message *reply)
+{
+    if (is_about_lease(request->type))
+        result_observe(faults, request, reply);
+    for (size_t i = 0; i < faults->command_count; i++) {
+        if (request == &faults->commands[i].message)
+            command_observe(faults, &faults->commands[i], reply);
+    }
+}
+
+static void posting_observe(struct gm_faults *faults, struct gm_bytes token)
+{
+    if (faults->posting_count == faults->posting_capacity) {
+        faults->posting_capacity = 2 * faults->posting_capacity + 256;
+        faults->postings =
+            realloc(faults->postings, faults->posting_capacity * sizeof *faults->postings);
+        cr_assert_not_null(faults->postings);
+    }
+    struct gm_faults_posting *posting = &faults->postings[faults->posting_count++];
+    *posting = (struct gm_faults_posting){.hash = gm_sha256(&token, 1),
+                                          .moment = faults->sim->figures.decisions};
+    if (faults->sim->options.partition_count > 0) /* a fork may lose a transfer */
+        cr_assert_eq(gm_posting_token_open(&posting->token, token, NULL), GM_OK);
+}
+
+void gm_faults_observe(struct gm_faults *faults, const struct gm_broker_event *event)
+{
+    const struct gm_broker_out *out = &faults->sim->at->decided;
+    for (size_t i = 0; i < out->line_count; i++)
+        gm_log(&faults->log, out->lines[i].level, "%s", out->lines[i].text);
+    for (size_t i = 0; i < out->reply_count; i++) {
+        if (event->kind == GM_BROKER_REQUEST && out->replies[i].handle == event->handle)
+            request_observe(faults, event->message, &out->replies[i].message);
+    }
+    for (size_t i = 0; i < out->reply_count; i++) {
+        if (out->replies[i].message.type == GM_MESSAGE_LEASE)
+            lease_observe(faults, &out->replies[i]);
+    }
+    for (size_t i = 0; i < out->entry_count; i++) {
+        if (out->entries[i].key.kind == GM_ENTRY_LOG &&
+            gm_token_kind_of(out->entries[i].value) == GM_TOKEN_POSTING)
+            posting_observe(faults, out->entries[i].value);
+    }
+}
