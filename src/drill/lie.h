@@ -6,6 +6,9 @@
 
 #include "executor/executor.h"
 
+/* The last line of a worker's log under GM_LIE_CRASH. */
+#define GM_LIE_CRASH_TEXT "--lie crash kills this worker, which holds a lease"
+
 enum gm_lie {
 #define GM_LIE(NAME, name, text) GM_LIE_##NAME,
 #include "drill/lie.def"

@@ -31,6 +31,27 @@ logged=$(sed -n 's,.*worker: \([0-9]*\) tasks* accepted in .* operations at .*FL
 grep -q '^! worker-1 was killed' err.txt || fail "nobody was killed: $(cat err.txt)"
 grep -q '^liar  *unpaid: an audit proved' out.txt || fail "the liar was not caught: $(cat out.txt)"
 
+! grep 'this broker is open' gradmill-demo/broker.log || fail "the broker warns about the loopback"
+
+# killed WHO MESSAGE: without one of its processes, the demo ends and says why.
+killed() {
+    rm -rf short
+    ./gradmill demo --steps 100000 --workers 1 --dir short >short.txt 2>&1 &
+    demo=$!
+    until grep -q '^step ' short.txt; do
+        kill -0 $demo || fail "the demo has ended: $(cat short.txt)"
+        sleep 0.1
+    done
+    # shellcheck disable=SC2013 # numbers
+    for pid in $(cat /proc/$demo/task/*/children); do
+        ! tr '\0' ' ' <"/proc/$pid/cmdline" | grep -q -e "$1" || kill -KILL "$pid"
+    done
+    ! wait $demo || fail "the demo did not miss $1"
+    grep -q "$2" short.txt || fail "without $1, the demo says: $(cat short.txt)"
+}
+killed 'broker --listen' 'the broker has ended'
+killed house.key 'the trusted worker has ended'
+
 # Keys lie there.
 if [ -d .git ]; then
     [ -z "$(git status --porcelain gradmill-demo)" ] || fail "git offers $(git status --porcelain gradmill-demo)"

@@ -76,6 +76,15 @@ disturbed worker 5 worker-2.key worker-2.key
 disturbed victim 5 'lie crash' 'lie crash'
 disturbed liar 10 'lie scaled' 'lie scaled'
 
+# Killed by somebody else, the victim has almost never had a lease, and the demo must not say that it had.
+demo_start victim-killed
+until_true is_there 'lie crash'
+# shellcheck disable=SC2046 # process ids
+kill -KILL $(processes 'lie crash') 2>/dev/null || true
+demo_ended() { ! demo_runs; }
+until_true demo_ended
+if told 'worker-1 ended before it had a lease'; then rm "$dir/$story.pid"; else demo_check; fi
+
 for i in 1 2 3; do
     demo_start "random-$i"
     while demo_runs; do

@@ -277,9 +277,10 @@ static void locks_init(struct gm_broker_runner *runner)
 
 static bool is_loopback(const char *address)
 {
-    char host[GM_ADDRESS_CHARS], port[GM_ADDRESS_CHARS];
+    char any_port[GM_ADDRESS_CHARS], host[GM_ADDRESS_CHARS], port[GM_ADDRESS_CHARS];
     struct in_addr v4;
-    if (gm_address_split(address, host, port, NULL) != GM_OK)
+    if (gm_address_with_port(address, 1, any_port, NULL) != GM_OK || /* 0 cannot be split */
+        gm_address_split(any_port, host, port, NULL) != GM_OK)
         return false;
     return strcmp(host, "localhost") == 0 || strcmp(host, "::1") == 0 ||
            (inet_pton(AF_INET, host, &v4) == 1 && ntohl(v4.s_addr) >> 24 == 127);

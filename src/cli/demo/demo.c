@@ -7,7 +7,6 @@
    the update. All workers then leave. The one that is killed and the liar come alone, one after the
    other, so each gets a gradient, and without a trusted worker the job cannot go on meanwhile. */
 #include <math.h>
-#include <signal.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -65,7 +64,7 @@ static enum gm_status kill_begin(struct story *story, struct gm_error *err)
 
 static enum gm_status lie_begin(struct story *story, struct gm_error *err)
 {
-    if (story->demo.workers[0].child.code != 128 + SIGKILL)
+    if (!gm_demo_crashed(&story->demo, &story->demo.workers[0]))
         return gm_error_set(err, GM_INTERNAL, "worker-1 ended before it had a lease");
     tell(story, "! worker-1 was killed (SIGKILL) while it held a lease");
     tell(story, "! a worker that lies about its gradients joins, and gets the next task");
@@ -104,8 +103,9 @@ static enum gm_status job_watch(struct story *story, struct gm_error *err)
 {
     struct gm_market *market = &story->demo.market;
     for (;; gm_clock_wait_ms(POLL_MS)) {
-        if (!gm_child_runs(&story->demo.broker))
-            return gm_error_set(err, GM_PEER, "the broker has ended");
+        if (story->act != ACT_KILL && story->act != ACT_LIE &&
+            !gm_child_runs(&story->demo.house.child))
+            return gm_error_set(err, GM_PEER, "the trusted worker has ended");
         GM_TRY(gm_job_view_get(market, story->job, &story->view, err));
         const struct gm_job_view *view = &story->view;
         struct gm_progress_figures figures = {
@@ -340,6 +340,8 @@ static enum gm_status story_tell(struct story *story, const char *folder, struct
     if (status == GM_OK)
         status = market_tell(story, err);
     gm_demo_stop(&story->demo);
+    if (atomic_load(&story->demo.broker_died))
+        status = gm_error_set(err, GM_PEER, "the broker has ended");
     if (status != GM_OK)
         return gm_error_at(err, status, "%s (logs are kept there)", story->demo.folder);
     tell(story, "training the same job alone, in one process, for comparison...");

@@ -2,6 +2,8 @@
 #ifndef GM_CLI_DEMO_DEMO_H
 #define GM_CLI_DEMO_DEMO_H
 
+#include <pthread.h>
+
 #include "cli/buyer/watch.h"
 #include "cli/demo/children.h"
 
@@ -21,11 +23,15 @@ struct gm_demo {
     uint64_t steps;
     uint64_t seed;
     bool json;
-    const atomic_bool *stop; /* the user has asked for it */
+    atomic_bool *stop; /* the user has asked for it, or the broker has died */
     char address[64];
     char page[64]; /* where the broker shows what it does; empty: nothing here can */
     struct gm_key_public broker_key;
     struct gm_child broker;
+    /* A request waits long for a broker that is only stopped, so a thread watches for its end. */
+    pthread_t watcher;
+    pid_t watched; /* 0: there is no such thread */
+    atomic_bool ending, broker_died;
     struct gm_demo_worker house;
     struct gm_demo_worker liar;
     struct gm_demo_worker workers[GM_DEMO_WORKERS_MAX];
@@ -60,6 +66,8 @@ enum gm_status gm_demo_budget_add(struct gm_demo *demo, const uint8_t job[static
 /* The broker's proof of a lie, as a short pattern, "folder/broker/fraud/4f1c*"; false: it has none.
  */
 bool gm_demo_proof(const struct gm_demo *demo, char out[static GM_DEMO_PATH_MAX]);
+/* Whether the worker has ended by its own crash, and not by somebody's signal. */
+bool gm_demo_crashed(const struct gm_demo *demo, const struct gm_demo_worker *worker);
 /* What the worker has earned; 0 if nobody answers. */
 uint64_t gm_demo_earned_nano(struct gm_demo *demo, const struct gm_demo_worker *worker);
 /* Ends all processes. */

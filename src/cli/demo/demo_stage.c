@@ -4,12 +4,14 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/mem.h"
 #include "cli/demo/demo.h"
+#include "drill/lie.h"
 #include "trust/random.h"
 #include "web/http.h"
 
@@ -186,6 +188,19 @@ static bool address_read(struct gm_demo *demo, const char *log)
     return found;
 }
 
+static void *broker_watch(void *ctx)
+{
+    struct gm_demo *demo = ctx;
+    siginfo_t info;
+    while (waitid(P_PID, (id_t)demo->watched, &info, WEXITED | WNOWAIT) < 0 && errno == EINTR)
+        continue;
+    if (!atomic_load(&demo->ending)) {
+        atomic_store(&demo->broker_died, true);
+        atomic_store(demo->stop, true);
+    }
+    return NULL;
+}
+
 static enum gm_status broker_start(struct gm_demo *demo, struct gm_error *err)
 {
     char key[GM_DEMO_PATH_MAX];
@@ -223,7 +238,11 @@ static enum gm_status broker_start(struct gm_demo *demo, struct gm_error *err)
             return gm_error_set(err, GM_PEER, "the broker did not start; %s says why", log);
         gm_clock_wait_ms(READY_POLL_MS);
     }
-    return GM_OK;
+    demo->watched = demo->broker.pid;
+    if (pthread_create(&demo->watcher, NULL, broker_watch, demo) == 0)
+        return GM_OK;
+    demo->watched = 0;
+    return gm_error_set(err, GM_NO_MEMORY, "cannot start a thread");
 }
 
 enum gm_status gm_demo_worker_start(struct gm_demo *demo, struct gm_demo_worker *worker,
@@ -348,6 +367,21 @@ bool gm_demo_proof(const struct gm_demo *demo, char out[static GM_DEMO_PATH_MAX]
     return found;
 }
 
+bool gm_demo_crashed(const struct gm_demo *demo, const struct gm_demo_worker *worker)
+{
+    char file[64], path[GM_DEMO_PATH_MAX];
+    struct gm_buf text;
+    (void)snprintf(file, sizeof file, "%s.log", worker->name);
+    gm_buf_init(&text, SIZE_MAX);
+    const bool read = gm_demo_path(demo, file, NULL, path, NULL) == GM_OK &&
+                      gm_file_read(path, &text, NULL) == GM_OK;
+    gm_buf_append(&text, "", 1);
+    const bool crashed =
+        read && text.status == GM_OK && strstr((const char *)text.data, GM_LIE_CRASH_TEXT) != NULL;
+    gm_buf_fini(&text);
+    return crashed;
+}
+
 void gm_demo_workers_stop(struct gm_demo *demo)
 {
     struct gm_child *children[GM_DEMO_WORKERS_MAX + 2];
@@ -358,8 +392,12 @@ void gm_demo_workers_stop(struct gm_demo *demo)
     children[count++] = &demo->liar.child;
     for (size_t i = 0; i < count; i++)
         gm_child_signal(children[i], SIGTERM);
-    for (size_t i = 0; i < count; i++)
-        (void)gm_child_wait(children[i]);
+    for (size_t i = 0; i < count; i++) {
+        for (; gm_child_runs(children[i]); gm_clock_wait_ms(READY_POLL_MS)) {
+            if (atomic_load(&demo->broker_died)) /* it would wait to give back its lease */
+                gm_child_signal(children[i], SIGKILL);
+        }
+    }
 }
 
 void gm_demo_stop(struct gm_demo *demo)
@@ -371,6 +409,9 @@ void gm_demo_stop(struct gm_demo *demo)
     demo->market_open = false;
     demo->operator_open = false;
     gm_demo_workers_stop(demo);
+    atomic_store(&demo->ending, true);
     gm_child_signal(&demo->broker, SIGTERM);
+    if (demo->watched != 0)
+        (void)pthread_join(demo->watcher, NULL);
     (void)gm_child_wait(&demo->broker);
 }

@@ -94,8 +94,10 @@ static enum gm_status lease_begin(struct gm_slot *slot, const struct gm_lane_job
     gm_buf_fini(&slot->answer);
     bool lying = slot->run_count++ >= config->lie_after;
     slot->lie = lying ? config->lie : GM_LIE_NONE;
-    if (slot->lie == GM_LIE_CRASH)
+    if (slot->lie == GM_LIE_CRASH) {
+        (void)fputs(GM_LIE_CRASH_TEXT "\n", stderr); /* a line of the log would still be queued */
         (void)raise(SIGKILL);
+    }
     gm_lie_set(slot->executor, slot->lie);
     slot->source.chain = job->chain;
     return GM_OK;
