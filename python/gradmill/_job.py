@@ -267,7 +267,8 @@ class JobFile:
         try:
             return self._progress.call(function, *arguments, reword=self._reworded)
         except Error as failure:
-            if f"`gradmill pull {base}`" not in failure.message:
+            folder = (self._source or self.path).parent
+            if not failure.result.get("not_pulled") or base is None or (folder / base).is_dir():
                 raise
         self._progress.call("pull", text(base), options({}))
         return self._progress.call(function, *arguments, reword=self._reworded)

@@ -118,6 +118,15 @@ static void signals_restore(const sigset_t *before)
     (void)pthread_sigmask(SIG_SETMASK, before, NULL);
 }
 
+/* The field that tells a program why a call has failed; NULL: there is none. */
+static const char *reason_field(enum gm_reason reason)
+{
+    return reason == GM_REASON_JOB_LOST        ? "job_lost"
+           : reason == GM_REASON_TOO_MANY_JOBS ? "too_many_jobs"
+           : reason == GM_REASON_NOT_PULLED    ? "not_pulled"
+                                               : NULL;
+}
+
 gradmill_status gm_call_run(gradmill_context *context, const char *verb,
                             const struct gm_option *table, gradmill_options options,
                             gm_call_fn *work, void *ctx)
@@ -146,6 +155,8 @@ gradmill_status gm_call_run(gradmill_context *context, const char *verb,
         err.text[0] = '\0';
     else if (err.text[0] == '\0')
         (void)gm_error_set(&err, status, "%s", gm_status_sentence(status));
+    if (status != GM_OK && context->result.object == NULL && reason_field(err.reason) != NULL)
+        context->result.object = json_pack("{s:b}", reason_field(err.reason), true);
     context->err = err;
 
     gm_fpmode_restore(fp_mode);

@@ -19,6 +19,7 @@ enum gm_reason {
     GM_REASON_TOO_MANY_JOBS = 2,   /* a quota of running jobs is reached */
     GM_REASON_OUTCOME_UNKNOWN = 3, /* the broker may have booked the request */
     GM_REASON_DATABASE = 4,        /* the database server failed, and not a local file */
+    GM_REASON_NOT_PULLED = 5,      /* a model of the Hub is not on this machine */
     /* Of a job, which may have several. */
     GM_REASON_WAITS = 8, /* for one of the next three, or for workers */
     GM_REASON_NEEDS_CREDITS = 9,

@@ -7,7 +7,7 @@
 
 enum { LINE_SIZE = 1024 };
 
-static const char OVERFLOW[] = "warning: there are more warnings than can be shown\n";
+static const char OVERFLOW[] = GM_WARNING "there are more warnings than can be shown\n";
 
 static bool has_line(const char *text, const char *line)
 {
@@ -19,7 +19,7 @@ static bool has_line(const char *text, const char *line)
 
 void gm_warn(struct gm_warnings *warnings, const char *format, ...)
 {
-    char line[LINE_SIZE] = "warning: ";
+    char line[LINE_SIZE] = GM_WARNING;
     size_t size = strlen(line);
     va_list args;
     va_start(args, format);
@@ -34,6 +34,11 @@ void gm_warn(struct gm_warnings *warnings, const char *format, ...)
     const char *added =
         used + size + 1 + sizeof OVERFLOW <= sizeof warnings->text ? line : OVERFLOW;
     memcpy(warnings->text + used, added, strlen(added) + 1);
+}
+
+const char *gm_warning_text(const char *line)
+{
+    return strncmp(line, GM_WARNING, strlen(GM_WARNING)) == 0 ? line + strlen(GM_WARNING) : NULL;
 }
 
 void gm_warnings_tell(const struct gm_warnings *warnings, void (*say)(void *ctx, const char *line),

@@ -452,7 +452,7 @@ static enum gm_status tick(struct gm_broker *broker)
 {
     GM_TRY(gm_broker_missing_tick(broker));
     GM_TRY(gm_broker_leases_tick(broker));
-    gm_broker_surveys_make(broker);
+    gm_broker_supplies_update(broker);
     GM_TRY(gm_broker_segments_tick(broker));
     GM_TRY(gm_broker_stages_tick(broker));
     GM_TRY(gm_broker_jobs_tick(broker));
@@ -532,7 +532,7 @@ enum gm_status gm_broker_step(struct gm_broker *broker, const struct gm_broker_e
             GM_TRY(gm_broker_job_settle(broker, broker->index.active[i]));
     }
     GM_TRY(gm_broker_checks_issue(broker));
-    gm_broker_surveys_make(broker);
+    gm_broker_supplies_update(broker);
     GM_TRY(gm_broker_parked_serve(broker));
     GM_TRY(gm_broker_flush(broker));
     broker->event = NULL;

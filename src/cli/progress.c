@@ -166,7 +166,7 @@ static void figures_add(struct line *line, const struct gm_progress *progress,
         part_add(line, "%s%u", unit, figures->step);
     else
         part_add(line, "%s%u/%u", unit, figures->step, progress->step_count);
-    if (left_s > 0)
+    if (left_s > 0 && !figures->stopped)
         part_add(line, "%s left", gm_text_from_seconds(text, left_s));
     if (figures->note != NULL && stalled(progress, now_ns)) {
         note_add(line, figures->note);
@@ -213,6 +213,8 @@ static void json_print(const struct gm_progress *progress,
         gm_figure_print_text("cost", figures->cost);
         gm_figure_print_text("currency", figures->currency);
     }
+    if (figures->setback != NULL && figures->setback[0] != '\0')
+        gm_figure_print_text("setback", figures->setback);
     (void)printf("}\n");
     (void)fflush(stdout);
 }

@@ -8,7 +8,6 @@
 #include "message/features.h"
 #include "rules/length.h"
 
-static const double TASK_S = 0.01; /* the messages around a task */
 static const double OPEN_S = 1;    /* of a segment */
 static const double RESERVE = 1.1; /* of a suggested budget */
 
@@ -47,7 +46,7 @@ enum gm_status gm_estimate_job_make(const struct gm_recipe *recipe,
         .gradient_flops = fmax(1, (double)sizes.flops[GM_TASK_GRADIENT]),
         .traced_bytes_per_flop =
             traced_bytes_per_flop(recipe, programs, (double)sizes.cost.step_flops),
-        .house_init_flops = initialises ? (double)sizes.house_flops[GM_TASK_INIT] : 0,
+        .house_init_flops = initialises ? (double)sizes.trusted_flops[GM_TASK_INIT] : 0,
         .house_sums_flops = gm_cost_sums_flops(recipe, programs)};
     for (uint32_t i = 0; i < recipe->param_count; i++) {
         const struct gm_tensor_desc *desc = &programs->gradient->inputs[i].desc;
@@ -56,17 +55,6 @@ enum gm_status gm_estimate_job_make(const struct gm_recipe *recipe,
     }
     gm_op_set_add_program(&out->operations, programs->gradient);
     return gm_estimate_audit(recipe, programs, audit_samples, &out->audit, err);
-}
-
-static double steps_of(const struct gm_estimate_job *job)
-{
-    return job->recipe.step_count - job->first_step;
-}
-
-static double evaluations_of(const struct gm_estimate_job *job)
-{
-    return (double)gm_segment_flops(&job->recipe, (struct gm_segment_cost){0, 1}, job->first_step,
-                                    job->recipe.step_count - job->first_step);
 }
 
 /* ---- one device ---- */
@@ -80,7 +68,7 @@ static bool computes(const struct view *view, const struct gm_estimate_device *d
            (device->house || device->price_min <= view->market->price);
 }
 
-static bool takes_shards(const struct view *view, const struct gm_estimate_device *device)
+bool gm_estimate_takes_shards(const struct view *view, const struct gm_estimate_device *device)
 {
     const double up_s = upload_s(view, device, view->job->sizes.upload_bytes[GM_TASK_GRADIENT]);
     return computes(view, device) &&
@@ -88,8 +76,7 @@ static bool takes_shards(const struct view *view, const struct gm_estimate_devic
                                  1000 * up_s, 1000 * compute_s(device, view->job->gradient_flops)));
 }
 
-/* With shards, reductions, updates and evaluations are left to trusted workers. */
-static bool takes_the_rest(const struct view *view, const struct gm_estimate_device *device)
+bool gm_estimate_takes_the_rest(const struct view *view, const struct gm_estimate_device *device)
 {
     return device->house && computes(view, device) && holds(view, device, GM_TASK_REDUCE) &&
            holds(view, device, GM_TASK_UPDATE) && holds(view, device, GM_TASK_EVALUATE);
@@ -137,166 +124,10 @@ double gm_estimate_segment_s(const struct view *view, const struct gm_estimate_d
                          audits * upload_s(view, device, (uint64_t)job->audit.bytes));
 }
 
-/* ---- a way to run the job ---- */
-
-/* The fastest trusted device that can do all that shards leave to it; NULL: none. */
-static const struct gm_estimate_device *house_find(const struct view *view)
-{
-    const struct gm_estimate_device *best = NULL;
-    for (size_t i = 0; i < view->market->device_count; i++) {
-        const struct gm_estimate_device *device = &view->market->devices[i];
-        if (takes_the_rest(view, device) &&
-            (best == NULL || device->flops_per_s > best->flops_per_s))
-            best = device;
-    }
-    return best;
-}
-
-/* Deals a step's shards to whoever is free first, adds them to `shards` with a weight, and returns
-   when the last one arrives. Providers are waiting already when a trusted worker ends the update,
-   and it may have `chores_flops` to do first. */
-static double shards_deal(const struct view *view, double chores_flops, double weight,
-                          double shards[static GM_SUPPLY_ROWS])
-{
-    const struct gm_estimate_job *job = view->job;
-    const struct gm_estimate_device *devices = view->market->devices;
-    const size_t count = view->market->device_count;
-    double free_s[GM_SUPPLY_ROWS], dealt[GM_SUPPLY_ROWS] = {0}, end_s = 0, providers = 0;
-    for (size_t i = 0; i < count; i++) {
-        const double start_s =
-            devices[i].house ? TASK_S / 2 + compute_s(&devices[i], chores_flops) : 0;
-        free_s[i] = takes_shards(view, &devices[i]) ? start_s : HUGE_VAL;
-        providers += free_s[i] == 0;
-    }
-    /* With more providers than shards, they take turns. */
-    const double part = fmin(1, job->recipe.shard_count / fmax(1, providers));
-    for (uint32_t turn = 0; count > 0 && turn < fmax(job->recipe.shard_count, providers); turn++) {
-        size_t next = 0;
-        for (size_t i = 1; i < count; i++)
-            next = free_s[i] < free_s[next] ? i : next;
-        if (free_s[next] == HUGE_VAL)
-            break;
-        const double own_s = traced_s(view, &devices[next], job->gradient_flops) + TASK_S;
-        const double up_s =
-            upload_s(view, &devices[next], job->sizes.upload_bytes[GM_TASK_GRADIENT]);
-        shards[next] += weight * part;
-        dealt[next]++;
-        free_s[next] += own_s;
-        end_s =
-            fmax(end_s, fmax(free_s[next] + up_s, own_s + dealt[next] * up_s) + up_s / DOWN_TIMES);
-    }
-    return weight * end_s;
-}
-
-/* Some steps begin with an evaluation, and some with a replay that the step before has drawn. */
-static double steps_deal(const struct view *view, double shards[static GM_SUPPLY_ROWS])
-{
-    const struct gm_estimate_job *job = view->job;
-    const double evaluates = fmin(1, evaluations_of(job) / fmax(1, steps_of(job)));
-    const double unseen =
-        fmax(0, 1 - (double)job->recipe.replay_ppm / GM_PPM * job->recipe.shard_count);
-    return shards_deal(view, (double)job->sizes.house_flops[GM_TASK_EVALUATE], evaluates, shards) +
-           shards_deal(view, (double)job->sizes.house_flops[GM_TASK_GRADIENT],
-                       (1 - evaluates) * (1 - unseen), shards) +
-           shards_deal(view, 0, (1 - evaluates) * unseen, shards);
-}
-
-/* Expected counts of what is done again. */
-struct checks {
-    double forced, replays, replicas;
-};
-
-/* Follows a key's trust through its tasks, in strides that grow with it. */
-static void checks_add(const struct view *view, double trust, double tasks, bool has_peer,
-                       struct checks *checks)
-{
-    const struct gm_estimate_market *market = view->market;
-    const struct gm_recipe *recipe = &view->job->recipe;
-    const double replay = (double)recipe->replay_ppm / GM_PPM;
-    const double least = fmax((double)market->replica_ppm, recipe->replicate_ppm) / GM_PPM;
-    const double full = market->audit_full_every == 0 ? 0 : 1 / (double)market->audit_full_every;
-    const double forced = fmin(tasks, fmax(0, ceil((double)market->replay_first - trust)));
-    checks->forced += forced;
-    trust += forced;
-    for (tasks -= forced; tasks > 0;) {
-        const double stride = fmin(tasks, 1 + trust / 16);
-        const double second =
-            market->replica_ppm == 0 ? 0 : (1 - replay) * fmax(least, 1 / fmax(1, floor(trust)));
-        const double replayed = replay + (has_peer ? 0 : second);
-        checks->replays += stride * replayed;
-        checks->replicas += has_peer ? stride * second : 0;
-        trust += stride * (replayed + (1 - replayed) * full);
-        tasks -= stride;
-    }
-}
-
-static struct checks checks_count(const struct view *view, const double shards[])
-{
-    const struct gm_estimate_device *devices = view->market->devices;
-    const size_t count = view->market->device_count;
-    struct checks checks = {0, 0, 0};
-    for (size_t i = 0; i < count; i++) {
-        double own = 0;
-        bool first = true, has_peer = false;
-        for (size_t j = 0; j < count; j++) {
-            const bool same = devices[j].owner == devices[i].owner;
-            own += same ? shards[j] : 0;
-            first = first && !(same && j < i);
-            has_peer = has_peer || (!same && !devices[j].house && shards[j] > 0);
-        }
-        if (first && !devices[i].house)
-            checks_add(view, (double)devices[i].verified_flops / view->job->gradient_flops,
-                       own * steps_of(view->job), has_peer, &checks);
-    }
-    return checks;
-}
-
-static struct plan shards_plan(const struct view *view)
-{
-    const struct gm_estimate_job *job = view->job;
-    const struct gm_estimate_device *house = house_find(view);
-    const double own = job->gradient_flops,
-                 replay = (double)job->sizes.house_flops[GM_TASK_GRADIENT];
-    const double steps = steps_of(job), tasks = steps * job->recipe.shard_count;
-    double shards[GM_SUPPLY_ROWS] = {0}, by_house = 0, house_devices = 0, start_s = 0;
-    const double step_s = steps_deal(view, shards);
-    struct plan plan = {0};
-    for (size_t i = 0; i < view->market->device_count; i++) {
-        const struct gm_estimate_device *device = &view->market->devices[i];
-        plan.device_count += takes_shards(view, device);
-        house_devices += device->house && takes_shards(view, device);
-        start_s = fmax(start_s, shards[i] > 0 ? fetch_s(view, device) : 0);
-        by_house += device->house ? shards[i] * steps : 0;
-    }
-    const struct checks checks = gm_profile_is_exact(job->recipe.profile)
-                                     ? checks_count(view, shards)
-                                     : (struct checks){0, 0, 0};
-    const double halved = fmax(0, checks.forced - ceil(view->newcomers_flops / replay));
-    const double sums = steps * job->house_sums_flops + job->house_init_flops;
-    const double evaluations =
-        evaluations_of(job) * (double)job->sizes.house_flops[GM_TASK_EVALUATE];
-    const double paid = job->recipe.site_count > 0 || job->unpaid ? 0 : own;
-    plan.checks_flops =
-        (checks.forced - halved / 2 + checks.replays) * replay + checks.replicas * own;
-    plan.flops = (tasks - by_house - halved / 2) * paid + by_house * replay + plan.checks_flops +
-                 sums + evaluations;
-    /* Three standard deviations of the draws; and a trusted worker, who may cost more for the same
-       task, may get a quarter more of them. */
-    plan.spread_flops =
-        3 * sqrt(checks.replays + checks.replicas) * replay +
-        (house_devices > 0 ? fmin(tasks / 4, tasks - by_house) * (replay - paid) : 0);
-    plan.reserve_flops = job->recipe.shard_count * (2 * own + replay);
-    if (house != NULL) {
-        const double again = (checks.forced + checks.replays + by_house) * own;
-        plan.seconds = start_s + steps * (TASK_S + gm_speed_store_ms(job->weights_bytes) / 1000) +
-                       compute_s(house, sums + checks.forced * own) +
-                       fmax(steps * step_s, compute_s(house, again + evaluations) / house_devices);
-    }
-    return plan;
-}
+/* ---- segments, and the choice ---- */
 
 /* The fastest device that takes segments; a provider's if that is not much slower. NULL: none. */
-static const struct gm_estimate_device *taker_find(const struct view *view)
+static const struct gm_estimate_device *trainer_find(const struct view *view)
 {
     const struct gm_estimate_device *best = NULL;
     double best_rate = -1;
@@ -313,14 +144,14 @@ static const struct gm_estimate_device *taker_find(const struct view *view)
 
 /* Who would replay a segment of so many operations: a trusted worker if one can. NULL: nobody. */
 const struct gm_estimate_device *gm_estimate_replayer_find(const struct view *view,
-                                                           const struct gm_estimate_device *taker,
+                                                           const struct gm_estimate_device *trainer,
                                                            double flops)
 {
     const struct gm_estimate_device *found = NULL;
     for (size_t i = 0; i < view->market->device_count; i++) {
         const struct gm_estimate_device *device = &view->market->devices[i];
-        if (device->owner != taker->owner && gm_estimate_takes_segments(view, device) &&
-            gm_fit_replay((double)device->flops_per_s, (double)taker->flops_per_s, flops,
+        if (device->owner != trainer->owner && gm_estimate_takes_segments(view, device) &&
+            gm_fit_replay((double)device->flops_per_s, (double)trainer->flops_per_s, flops,
                           view->market->segment_ms) &&
             (found == NULL || (device->house && !found->house)))
             found = device;
@@ -333,27 +164,28 @@ struct segments {
     double count, seconds;
 };
 
-static struct segments segments_cut(const struct view *view, const struct gm_estimate_device *taker)
+static struct segments segments_cut(const struct view *view,
+                                    const struct gm_estimate_device *trainer)
 {
     const struct gm_estimate_job *job = view->job;
-    const double up_s = upload_s(view, taker, job->sizes.state_bytes);
-    const uint32_t rate_ppm = gm_estimate_audit_ppm(view, taker);
-    double trust = (double)taker->verified_flops / job->gradient_flops;
+    const double up_s = upload_s(view, trainer, job->sizes.state_bytes);
+    const uint32_t rate_ppm = gm_estimate_audit_ppm(view, trainer);
+    double trust = (double)trainer->verified_flops / job->gradient_flops;
     struct segments all = {0, 0};
     for (uint32_t first = job->first_step, steps; first < job->recipe.step_count; first += steps) {
         steps = gm_length_steps(&(struct gm_length_facts){
             .recipe = &job->recipe,
             .segment_ms = view->market->segment_ms,
-            .step_ms = step_ms(view, taker),
+            .step_ms = step_ms(view, trainer),
             .upload_ms = 1000 * up_s,
             .first = first,
             .end_max = gm_length_end_max(&job->recipe, first, job->recipe.step_count),
-            .steps_max =
-                taker->house ? UINT64_MAX : gm_audit_steps_max((uint64_t)fmin(trust, UINT32_MAX))});
-        const double audits = taker->house                 ? 0
+            .steps_max = trainer->house ? UINT64_MAX
+                                        : gm_audit_steps_max((uint64_t)fmin(trust, UINT32_MAX))});
+        const double audits = trainer->house               ? 0
                               : trust < GM_AUDIT_PROBATION ? steps
                                                            : gm_audit_expected(steps, rate_ppm);
-        const double own_s = gm_estimate_segment_s(view, taker, steps, audits);
+        const double own_s = gm_estimate_segment_s(view, trainer, steps, audits);
         /* A state is uploaded while the next segment runs. */
         all.seconds += all.count == 0 ? own_s : fmax(own_s, up_s);
         all.count++;
@@ -365,20 +197,21 @@ static struct segments segments_cut(const struct view *view, const struct gm_est
 
 /* A whole segment is replayed or not, so a job of few segments does not cost the mean. This takes
    the median number of replays. */
-static struct plan segments_plan(const struct view *view, const struct gm_estimate_device *taker)
+static struct plan segments_plan(const struct view *view, const struct gm_estimate_device *trainer)
 {
     const struct gm_estimate_job *job = view->job;
     const struct gm_recipe *recipe = &job->recipe;
     const double flops = steps_of(job) * (double)job->sizes.cost.step_flops +
                          evaluations_of(job) * (double)job->sizes.cost.evaluate_flops;
-    const struct segments all = segments_cut(view, taker);
+    const struct segments all = segments_cut(view, trainer);
     const double count = fmax(1, all.count - 2); /* the first and the last are short */
     const double work_s =
         all.seconds +
-        traced_s(view, taker, evaluations_of(job) * (double)job->sizes.cost.evaluate_flops);
-    const struct gm_estimate_device *second = gm_estimate_replayer_find(view, taker, flops / count);
+        traced_s(view, trainer, evaluations_of(job) * (double)job->sizes.cost.evaluate_flops);
+    const struct gm_estimate_device *second =
+        gm_estimate_replayer_find(view, trainer, flops / count);
     const double chance =
-        taker->house || (second == NULL && recipe->replicate_ppm != GM_PPM)
+        trainer->house || (second == NULL && recipe->replicate_ppm != GM_PPM)
             ? 0
             : fmin(1, (double)(recipe->replay_ppm + recipe->replicate_ppm) / GM_PPM);
     const double replays = floor(count * chance + MEDIAN_OFFSET);
@@ -386,7 +219,7 @@ static struct plan segments_plan(const struct view *view, const struct gm_estima
     struct plan plan = {.checks_flops = replays * flops / count,
                         .spread_flops = (most - replays) * flops / count,
                         .reserve_flops = (double)job->sizes.cost.step_flops,
-                        .seconds = fetch_s(view, taker) + work_s,
+                        .seconds = fetch_s(view, trainer) + work_s,
                         .in_segments = true};
     if (second != NULL && replays > 0)
         plan.seconds =
@@ -400,15 +233,15 @@ static struct plan segments_plan(const struct view *view, const struct gm_estima
 static struct plan plan_choose(const struct view *view)
 {
     const struct gm_estimate_job *job = view->job;
-    const struct gm_estimate_device *taker = taker_find(view);
+    const struct gm_estimate_device *trainer = trainer_find(view);
     struct gm_mode_capacity capacity = {0};
     for (size_t i = 0; i < view->market->device_count; i++) {
         const struct gm_estimate_device *device = &view->market->devices[i];
         const struct gm_mode_device described = {
             .trusted = device->house,
             .fits_shards = computes(view, device),
-            .fits_the_rest = takes_the_rest(view, device),
-            .uploads_slowly = !takes_shards(view, device),
+            .fits_the_rest = gm_estimate_takes_the_rest(view, device),
+            .uploads_slowly = !gm_estimate_takes_shards(view, device),
             .fits_segments = gm_estimate_takes_segments(view, device),
             .flops_per_s = (double)device->flops_per_s,
             .upload_ms = 1000 * upload_s(view, device, job->sizes.upload_bytes[GM_TASK_GRADIENT])};
@@ -422,8 +255,8 @@ static struct plan plan_choose(const struct view *view)
                                                .policy = view->market->segments,
                                                .lease_ms = GM_MODE_LEASE_MS_DEFAULT,
                                                .step = job->first_step});
-    return taker != NULL && gm_mode_is_segments(mode) ? segments_plan(view, taker)
-                                                      : shards_plan(view);
+    return trainer != NULL && gm_mode_is_segments(mode) ? segments_plan(view, trainer)
+                                                        : gm_estimate_shards_plan(view);
 }
 
 /* ---- the quote ---- */
@@ -441,11 +274,12 @@ static struct plan plan_assume(const struct gm_estimate_job *job,
                                                          .memory_bytes = UINT64_MAX,
                                                          .verified_flops = UINT64_MAX,
                                                          .operations = job->operations};
-    struct plan plan = shards_plan(&(struct view){job, &assumed, false, HUGE_VAL});
+    struct plan plan = gm_estimate_shards_plan(&(struct view){job, &assumed, false, HUGE_VAL});
     /* The budget must also last if only a trusted worker comes. */
     assumed.device_count = 1;
     assumed.devices[0].house = true;
-    const struct plan alone = shards_plan(&(struct view){job, &assumed, false, HUGE_VAL});
+    const struct plan alone =
+        gm_estimate_shards_plan(&(struct view){job, &assumed, false, HUGE_VAL});
     plan.spread_flops = fmax(plan.spread_flops, alone.flops - plan.flops);
     plan.device_count = 0;
     return plan;

@@ -20,8 +20,9 @@ struct gm_estimate_job {
        a step's reductions and update, which for DiLoCo are the outer step. */
     double house_init_flops, house_sums_flops;
     struct gm_estimate_audit {
-        double bytes, ms; /* of its evidence, and for opening that */
-    } audit;              /* of a segment's step, on average */
+        double bytes, ms; /* of a segment's step: its evidence, and for opening that */
+        double shard_bytes;
+    } audit; /* on average */
     struct gm_op_set operations;
     uint64_t weights_bytes, update_bytes; /* of the trained parameters: in f32, and in 4 bits */
 };

@@ -1,7 +1,8 @@
-/* What an audit of a segment's step costs its worker. */
+/* What an audit costs its worker. */
 #include "client/estimate_plan.h"
+#include "proof/audit.h"
 
-enum { DRAWS = 8 };
+enum { DRAWS = 8, SHARD_DRAWS = 2 }; /* a shard has more tiles, so its draws vary less */
 
 static enum gm_status draws_add(const struct gm_recipe *recipe, const struct gm_program *program,
                                 bool sum, uint64_t samples, struct gm_estimate_audit *audit,
@@ -20,15 +21,36 @@ static enum gm_status draws_add(const struct gm_recipe *recipe, const struct gm_
     return GM_OK;
 }
 
+static enum gm_status shard_draws_add(const struct gm_recipe *recipe,
+                                      const struct gm_program *program, uint64_t samples,
+                                      struct gm_estimate_audit *audit, struct gm_error *err)
+{
+    const struct gm_task task = {.iterations = 1};
+    const struct gm_attestation attestation = {0};
+    struct gm_challenge_token token = {.kind = GM_CHALLENGE_TILES,
+                                       .samples = gm_audit_shard_samples(recipe, samples),
+                                       .draw = GM_CHALLENGE_BY_OUTPUTS};
+    const struct gm_audit_case asked = {
+        .program = program, .task = &task, .attestation = &attestation, .challenge = &token};
+    for (; token.nonce[0] < SHARD_DRAWS; token.nonce[0]++) {
+        uint64_t size_bytes;
+        GM_TRY(gm_audit_answer_size(&asked, &size_bytes, err));
+        audit->shard_bytes += (double)size_bytes / SHARD_DRAWS;
+    }
+    return GM_OK;
+}
+
 enum gm_status gm_estimate_audit(const struct gm_recipe *recipe,
                                  const struct gm_recipe_programs *programs, uint64_t samples,
                                  struct gm_estimate_audit *out, struct gm_error *err)
 {
     const struct gm_recipe inner = gm_diloco_inner(recipe);
     const struct gm_recipe_programs own = gm_diloco_inner_programs(programs);
-    *out = (struct gm_estimate_audit){0, 0};
+    *out = (struct gm_estimate_audit){0, 0, 0};
     if (samples == 0 || !gm_segment_suits(&inner))
         return GM_OK;
+    if (!gm_diloco_is_outer(recipe))
+        GM_TRY(shard_draws_add(recipe, programs->gradient, samples, out, err));
     GM_TRY(draws_add(&inner, own.gradient, false, samples, out, err));
     return draws_add(&inner, own.update, true, samples, out, err);
 }

@@ -1,4 +1,4 @@
-/* What the ways to run a job have in common. Internal to estimate.c and estimate_rounds.c. */
+/* What the ways to run a job have in common. Internal to this folder. */
 #ifndef GM_CLIENT_ESTIMATE_PLAN_H
 #define GM_CLIENT_ESTIMATE_PLAN_H
 
@@ -18,6 +18,17 @@ struct view {
     bool slow_links;        /* those that are not measured are home connections */
     double newcomers_flops; /* of replays for new keys, after which these get half the price */
 };
+
+static inline double steps_of(const struct gm_estimate_job *job)
+{
+    return job->recipe.step_count - job->first_step;
+}
+
+static inline double evaluations_of(const struct gm_estimate_job *job)
+{
+    return (double)gm_segment_flops(&job->recipe, (struct gm_segment_cost){0, 1}, job->first_step,
+                                    job->recipe.step_count - job->first_step);
+}
 
 /* As for the broker, a device of unknown speed is never too slow. */
 static inline double compute_s(const struct gm_estimate_device *device, double flops)
@@ -88,10 +99,14 @@ double gm_estimate_segment_s(const struct view *view, const struct gm_estimate_d
                              double steps, double audits);
 /* The least chance that a provider's step is audited. */
 uint32_t gm_estimate_audit_ppm(const struct view *view, const struct gm_estimate_device *device);
+bool gm_estimate_takes_shards(const struct view *view, const struct gm_estimate_device *device);
+/* With shards, reductions, updates and evaluations are left to trusted workers. */
+bool gm_estimate_takes_the_rest(const struct view *view, const struct gm_estimate_device *device);
 bool gm_estimate_takes_segments(const struct view *view, const struct gm_estimate_device *device);
 const struct gm_estimate_device *gm_estimate_replayer_find(const struct view *view,
-                                                           const struct gm_estimate_device *taker,
+                                                           const struct gm_estimate_device *trainer,
                                                            double flops);
+struct plan gm_estimate_shards_plan(const struct view *view);
 /* Of a DiLoCo job. Without a device that takes its replicas, it has only the cost. */
 struct plan gm_estimate_rounds_plan(const struct view *view);
 

@@ -48,7 +48,7 @@ struct gm_estimate_job gm_estimate_job_divide(const struct gm_estimate_job *job,
     out.house_init_flops = (double)outer_state_bytes(job) * GM_COST_FLOPS_A_BYTE;
     out.sizes.weights_bytes = job->weights_bytes;
     out.sizes.delivery_bytes = job->update_bytes;
-    out.sizes.results_held = gm_segment_results_held(&inner);
+    out.sizes.waiting = gm_results_waiting(&inner);
     out.sizes.memory[GM_TASK_PACK] = job->sizes.memory[GM_TASK_UPDATE];
     out.sizes.memory[GM_TASK_UPDATE] = (struct gm_task_memory){
         .plain_bytes = outer_bytes, .least_bytes = outer_bytes, .offloaded_bytes = outer_bytes};
@@ -82,7 +82,7 @@ static uint32_t able_count(const struct view *view)
 
 /* The devices that get replicas; returns their number. */
 static size_t takers_find(const struct view *view,
-                          const struct gm_estimate_device *takers[static GM_SUPPLY_ROWS])
+                          const struct gm_estimate_device *trainers[static GM_SUPPLY_ROWS])
 {
     const struct gm_estimate_market *market = view->market;
     uint64_t best_rate = 0;
@@ -99,7 +99,7 @@ static size_t takers_find(const struct view *view,
             (device->house
                  ? gm_fit_keeps_up(rate, (double)best_rate)
                  : gm_fit_replica(rate, (double)best_rate, view->job->recipe.shard_count)))
-            takers[count++] = device;
+            trainers[count++] = device;
     }
     return count;
 }
@@ -123,7 +123,7 @@ static double deviations_of_largest(size_t n)
 
 /* Each replica goes to the device that would deliver it first. */
 static struct round round_deal(const struct view *view,
-                               const struct gm_estimate_device *const *takers, size_t count,
+                               const struct gm_estimate_device *const *trainers, size_t count,
                                double steps)
 {
     const struct gm_estimate_job *job = view->job;
@@ -133,13 +133,13 @@ static struct round round_deal(const struct view *view,
         size_t next = 0;
         double end_s = HUGE_VAL;
         for (size_t i = 0; i < count; i++) {
-            const double up_s = upload_s(view, takers[i], job->update_bytes);
-            const double own_s = busy_s[i] + replica_s(view, takers[i], steps) + up_s +
-                                 up_s / DOWN_TIMES + (takers[i]->house ? ROUND_S : 0);
+            const double up_s = upload_s(view, trainers[i], job->update_bytes);
+            const double own_s = busy_s[i] + replica_s(view, trainers[i], steps) + up_s +
+                                 up_s / DOWN_TIMES + (trainers[i]->house ? ROUND_S : 0);
             next = own_s < end_s ? i : next;
             end_s = fmin(end_s, own_s);
         }
-        const struct gm_estimate_device *device = takers[next];
+        const struct gm_estimate_device *device = trainers[next];
         const double own_s = replica_s(view, device, steps);
         busy_s[next] += fmax(own_s, upload_s(view, device, job->update_bytes));
         round.seconds = fmax(round.seconds, end_s);
@@ -183,7 +183,7 @@ static double outer_s(const struct gm_estimate_job *job, const struct gm_estimat
 
 /* ---- all rounds ---- */
 
-static double evaluations_of(const struct gm_estimate_job *job)
+static double round_evaluations(const struct gm_estimate_job *job)
 {
     const struct gm_recipe *recipe = &job->recipe;
     if (recipe->evaluate_every == 0)
@@ -195,14 +195,15 @@ struct plan gm_estimate_rounds_plan(const struct view *view)
 {
     const struct gm_estimate_job *job = view->job;
     const struct gm_recipe *recipe = &job->recipe;
-    const struct gm_estimate_device *takers[GM_SUPPLY_ROWS], *house = house_find(view);
-    const size_t count = takers_find(view, takers);
+    const struct gm_estimate_device *trainers[GM_SUPPLY_ROWS], *house = house_find(view);
+    const size_t count = takers_find(view, trainers);
     const double rounds = recipe->step_count - job->first_step, replicas = recipe->shard_count;
     const double steps =
         recipe->diloco.step_count - gm_diloco_steps_after(&recipe->diloco, job->first_step);
-    const struct round round = round_deal(view, takers, count, steps / fmax(1, rounds));
+    const struct round round = round_deal(view, trainers, count, steps / fmax(1, rounds));
     const double replica_flops = steps / fmax(1, rounds) * (double)job->sizes.cost.step_flops;
-    const double evaluations_flops = evaluations_of(job) * (double)job->sizes.cost.evaluate_flops;
+    const double evaluations_flops =
+        round_evaluations(job) * (double)job->sizes.cost.evaluate_flops;
     const bool unchecked = count > 0 && recipe->replicate_ppm != GM_PPM &&
                            (round.provider == NULL ||
                             gm_estimate_replayer_find(view, round.provider, replica_flops) == NULL);

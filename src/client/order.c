@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/warnings.h"
 #include "trust/random.h"
 
 #define UNKNOWN_TEXT "the outcome is unknown: the broker may have booked this"
@@ -181,8 +182,8 @@ enum gm_status gm_order_send(struct gm_market *market, const struct gm_order *or
     if (status == GM_OK && order->repeated)
         tell(market, "this id was booked before, and was not booked again");
     else if (status == GM_OK && order->note_repeated)
-        tell(market, "warning: this account already had an entry with the same note and amount, "
-                     "and now has another; --id prevents that");
+        tell(market, GM_WARNING "this account already had an entry with the same note and amount, "
+                                "and now has another; --id prevents that");
     if (status == GM_OK || is_refusal(status))
         return status;
     (void)gm_error_because(err, GM_REASON_OUTCOME_UNKNOWN, status);

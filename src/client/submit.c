@@ -263,6 +263,9 @@ static enum gm_status recipe_submit(struct gm_market *market, const struct gm_co
 {
     struct gm_message request = {.type = GM_MESSAGE_SUBMIT};
     struct gm_reply reply;
+    /* A small upload ends before it looks for a stop, and a job cannot be taken back. */
+    if (market->transfer.stop != NULL && atomic_load(market->transfer.stop))
+        return gm_error_set(err, GM_CANCELLED, "stopped");
     memcpy(request.submit.request, order->id.bytes, GM_ID_BYTES);
     memcpy(request.submit.recipe, composed->recipe_name.bytes, GM_ROOT_BYTES);
     request.submit.budget_nano = budget->nano;

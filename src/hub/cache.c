@@ -247,10 +247,12 @@ enum gm_status gm_hub_find(const char *text, char **folder, struct gm_error *err
         return gm_error_set(err, GM_NOT_FOUND, "%s has no branch or tag %s on this machine%s",
                             wanted.name, wanted.revision, hint);
     if (other[0] != '\0')
-        return gm_error_set(err, GM_NOT_FOUND,
-                            "revision %s of %s is not on this machine: `gradmill pull %s` fetches "
-                            "it, and \"%s@%s\" names one that is here",
-                            wanted.revision, wanted.name, text, wanted.name, other);
-    return gm_error_set(err, GM_NOT_FOUND,
-                        "%s is not on this machine: `gradmill pull %s` fetches it", text, text);
+        (void)gm_error_set(err, GM_NOT_FOUND,
+                           "revision %s of %s is not on this machine: `gradmill pull %s` fetches "
+                           "it, and \"%s@%s\" names one that is here",
+                           wanted.revision, wanted.name, text, wanted.name, other);
+    else
+        (void)gm_error_set(err, GM_NOT_FOUND,
+                           "%s is not on this machine: `gradmill pull %s` fetches it", text, text);
+    return gm_error_because(err, GM_REASON_NOT_PULLED, GM_NOT_FOUND);
 }

@@ -3,6 +3,7 @@
 #include <math.h>
 
 #include "base/mem.h"
+#include "proof/audit.h"
 #include "segment/segment.h"
 
 enum {
@@ -35,6 +36,13 @@ double gm_audit_expected(uint32_t steps, uint32_t rate_ppm)
     for (; step <= steps && GM_SEGMENT_STAKE_PPM / step > rate_ppm; step++)
         sum_ppm += fmin(GM_PPM, (double)GM_SEGMENT_STAKE_PPM / step);
     return (sum_ppm + (double)(steps + 1 - step) * rate_ppm) / GM_PPM;
+}
+
+/* A new key gets no more than others: each of its results is replayed before it is accepted, which
+   finds whatever further tiles could. */
+uint64_t gm_audit_shard_samples(const struct gm_recipe *recipe, uint64_t samples)
+{
+    return gm_u64_min(gm_u64_max(recipe->audit_samples, samples), GM_AUDIT_SAMPLES_MAX);
 }
 
 struct gm_challenge_token gm_audit_challenge(const struct gm_recipe *recipe, uint64_t samples,

@@ -19,8 +19,10 @@ uint64_t gm_audit_steps_max(uint64_t trust);
 /* The expected audits of a segment whose steps cost the same. */
 double gm_audit_expected(uint32_t steps, uint32_t rate_ppm);
 
-/* What an audit asks about one task. A `sum` is any task but a gradient or an evaluation; `samples`
-   is the operator's --audit-samples. The caller adds the nonce. */
+/* The tiles that an audit of a shard opens, where `samples` is the operator's --audit-samples. */
+uint64_t gm_audit_shard_samples(const struct gm_recipe *recipe, uint64_t samples);
+/* What an audit in a segment asks about one task. A `sum` is any task but a gradient or an
+ * evaluation; The caller adds the nonce. */
 struct gm_challenge_token gm_audit_challenge(const struct gm_recipe *recipe, uint64_t samples,
                                              bool sum, bool of_outputs);
 

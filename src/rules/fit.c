@@ -1,14 +1,17 @@
 #include "rules/fit.h"
 
+#include <math.h>
+
 #include "base/mem.h"
 #include "rules/length.h"
 
 enum {
     STATES_HELD = 3,        /* one being uploaded, a step's input, and its output during an audit */
     UPLOAD_MS_FREE = 30000, /* uploads that take no longer are always welcome */
-    STEP_S_MAX =
-        1800,         /* a step cannot be cut short, so a CPU must not hold a large job for hours */
-    SLOWEST_PART = 4, /* of the speed of the device whose place it takes */
+    BACKUP_TIMES = 8,       /* the usual duration... */
+    BACKUP_LEASE_PART = 4,  /* ...and at least this part of the shortest lease */
+    STEP_S_MAX = 1800,      /* a step cannot be cut short, so a CPU must not hold a job for hours */
+    SLOWEST_PART = 4,       /* of the speed of the device whose place it takes */
 };
 
 /* ---- shards ---- */
@@ -22,6 +25,11 @@ bool gm_fit_task(const struct gm_job_sizes *sizes, enum gm_task_kind kind,
 bool gm_fit_upload_is_too_long(double upload_ms, double compute_ms)
 {
     return upload_ms > UPLOAD_MS_FREE && upload_ms > compute_ms;
+}
+
+double gm_fit_backup_after_ms(double usual_ms, uint64_t lease_ms)
+{
+    return fmax(BACKUP_TIMES * usual_ms, (double)lease_ms / BACKUP_LEASE_PART);
 }
 
 /* ---- segments ---- */
@@ -38,14 +46,15 @@ static uint64_t resident_bytes(const struct gm_job_sizes *sizes, enum gm_task_ki
                                uint64_t frozen_bytes)
 {
     const uint64_t result_bytes = sizes->upload_bytes[GM_TASK_GRADIENT];
-    const uint64_t results = sizes->results_held;
     if (kind == GM_TASK_GRADIENT)
-        return sizes->state_bytes + results * result_bytes;
+        return sizes->state_bytes + sizes->waiting.beside[0] * result_bytes;
     if (kind == GM_TASK_EVALUATE)
         return sizes->state_bytes;
     if (kind != GM_TASK_REDUCE)
         return frozen_bytes;
-    const uint64_t others = results >= sizes->fanin ? results + 1 - sizes->fanin : 0;
+    uint64_t others = 0;
+    for (uint32_t k = 2; k <= GM_RECIPE_FANIN; k++)
+        others = gm_u64_max(others, sizes->waiting.beside[k]);
     return sizes->state_bytes + others * result_bytes + frozen_bytes;
 }
 

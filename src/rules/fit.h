@@ -26,6 +26,9 @@ bool gm_fit_task(const struct gm_job_sizes *sizes, enum gm_task_kind kind,
                  const struct gm_fit_offer *offer);
 /* A provider is not given tasks whose upload would hold up every step. */
 bool gm_fit_upload_is_too_long(double upload_ms, double compute_ms);
+/* After this time a trusted worker computes a provider's shard too. `usual_ms` is what the job's
+   shards take, and `lease_ms` the shortest lease. */
+double gm_fit_backup_after_ms(double usual_ms, uint64_t lease_ms);
 
 /* ---- segments ---- */
 

@@ -31,6 +31,35 @@ enum gm_status gm_job_programs_visit(const struct gm_recipe_programs *programs,
     return GM_OK;
 }
 
+/* `count` results wait already when the work on `id` begins. */
+static void waiting_add(const struct gm_recipe *recipe, struct gm_task_id id, uint32_t count,
+                        struct gm_results_waiting *most)
+{
+    const struct gm_graph_span span =
+        id.kind == GM_TASK_GRADIENT ? (struct gm_graph_span){0} : gm_graph_operands(recipe, id);
+    if (id.kind != GM_TASK_UPDATE && count > most->beside[span.count])
+        most->beside[span.count] = count;
+    for (uint32_t k = 0; k < span.count; k++)
+        waiting_add(recipe, gm_graph_result(recipe, 0, span.level, span.first + k), count + k,
+                    most);
+}
+
+struct gm_results_waiting gm_results_waiting(const struct gm_recipe *recipe)
+{
+    struct gm_results_waiting most = {{0}};
+    waiting_add(recipe, (struct gm_task_id){.kind = GM_TASK_UPDATE}, 0, &most);
+    return most;
+}
+
+uint64_t gm_job_frozen_bytes(const struct gm_recipe *recipe,
+                             const struct gm_recipe_programs *programs)
+{
+    uint64_t bytes = 0;
+    for (uint32_t i = 0; i < recipe->frozen_count; i++)
+        bytes += gm_tensor_size_bytes(&programs->gradient->inputs[recipe->param_count + i].desc);
+    return bytes;
+}
+
 /* As blobs, with the padding of their tiles. */
 static uint64_t upload_bytes(const struct gm_program *program)
 {
@@ -52,7 +81,8 @@ static enum gm_status program_add(void *ctx, enum gm_task_kind kind,
     gm_task_memory_join(&sizes->memory[kind], &memory);
     sizes->upload_bytes[kind] = gm_u64_max(sizes->upload_bytes[kind], upload_bytes(program));
     sizes->flops[kind] = gm_u64_max(sizes->flops[kind], gm_program_flops(program));
-    sizes->house_flops[kind] = gm_u64_max(sizes->house_flops[kind], gm_cost_house_flops(program));
+    sizes->trusted_flops[kind] =
+        gm_u64_max(sizes->trusted_flops[kind], gm_cost_house_flops(program));
     return GM_OK;
 }
 
@@ -63,18 +93,16 @@ enum gm_status gm_job_sizes_make(const struct gm_recipe *recipe,
     const struct gm_recipe inner = gm_diloco_inner(recipe);
     const struct gm_recipe_programs inner_programs = gm_diloco_inner_programs(programs);
     *out = (struct gm_job_sizes){.state_bytes = upload_bytes(inner_programs.update),
-                                 .results_held = gm_segment_results_held(&inner),
-                                 .fanin = inner.fanin};
+                                 .frozen_bytes = gm_job_frozen_bytes(recipe, programs)};
     out->delivery_bytes = out->state_bytes;
     if (gm_diloco_is_outer(recipe)) {
         out->delivery_bytes = upload_bytes(programs->diloco[GM_DILOCO_PACK]);
         out->weights_bytes = upload_bytes(programs->diloco[GM_DILOCO_APPLY]);
     }
-    for (uint32_t i = 0; i < recipe->frozen_count; i++)
-        out->frozen_bytes +=
-            gm_tensor_size_bytes(&programs->gradient->inputs[recipe->param_count + i].desc);
-    if (recipe->site_count == 0)
+    if (recipe->site_count == 0) {
         out->cost = gm_segment_cost(&inner, &inner_programs);
+        out->waiting = gm_results_waiting(&inner);
+    }
     return gm_job_programs_visit(programs, program_add, out, err);
 }
 

@@ -8,21 +8,30 @@
 
 enum { GM_TASK_KINDS = GM_TASK_PACK + 1 };
 
+/* The most results that wait on a device which runs a whole step: beside a gradient task at [0],
+   and beside a reduction of k operands at [k]. */
+struct gm_results_waiting {
+    uint32_t beside[GM_RECIPE_FANIN + 1];
+};
+struct gm_results_waiting gm_results_waiting(const struct gm_recipe *recipe);
+/* Of the base model, in the types that its weights are stored in. */
+uint64_t gm_job_frozen_bytes(const struct gm_recipe *recipe,
+                             const struct gm_recipe_programs *programs);
+
 struct gm_job_sizes {
     /* By task kind, of its largest program. Of a DiLoCo job, GRADIENT is a shard of an inner step,
        UPDATE the outer step, and PACK what only replicas run. */
     struct gm_task_memory memory[GM_TASK_KINDS];
     uint64_t upload_bytes[GM_TASK_KINDS];
     uint64_t flops[GM_TASK_KINDS];
-    uint64_t house_flops[GM_TASK_KINDS]; /* what a trusted worker is paid for (job/cost.h) */
+    uint64_t trusted_flops[GM_TASK_KINDS]; /* what a trusted worker is paid for (job/cost.h) */
 
     /* Of a segment, which for DiLoCo is a replica. */
     struct gm_segment_cost cost;
     uint64_t state_bytes, frozen_bytes;
     uint64_t delivery_bytes; /* uploaded at its end: the state, or a replica's update */
     uint64_t weights_bytes;  /* of a round of DiLoCo; 0: the job does not use DiLoCo */
-    uint32_t results_held;   /* gradients that wait on the device at most */
-    uint32_t fanin;
+    struct gm_results_waiting waiting;
 };
 
 /* Counts memory as if nothing could be recomputed. */

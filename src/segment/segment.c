@@ -90,13 +90,6 @@ bool gm_segment_suits(const struct gm_recipe *recipe)
            recipe->shard_count <= GM_SEGMENT_SHARDS_MAX;
 }
 
-uint32_t gm_segment_results_held(const struct gm_recipe *recipe)
-{
-    const uint32_t levels = gm_graph_levels(recipe);
-    const uint32_t most = gm_graph_width(recipe, levels) - 1 + levels * (recipe->fanin - 1);
-    return most < recipe->shard_count ? most : recipe->shard_count - 1;
-}
-
 bool gm_segment_trains(const struct gm_recipe *recipe, uint32_t step)
 {
     assert(!gm_diloco_is_outer(recipe));

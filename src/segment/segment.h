@@ -60,9 +60,6 @@ uint32_t gm_segment_task_count(const struct gm_recipe *recipe, uint32_t step);
 struct gm_task_id gm_segment_task(const struct gm_recipe *recipe, uint32_t step, uint32_t index);
 uint32_t gm_segment_task_index(const struct gm_recipe *recipe, uint32_t step, struct gm_task_id id);
 
-/* The most results of a step that wait on the device for their reduction, beside a running task. */
-uint32_t gm_segment_results_held(const struct gm_recipe *recipe);
-
 /* Whether the step has gradients and an update, and whether PACK follows these. */
 bool gm_segment_trains(const struct gm_recipe *recipe, uint32_t step);
 bool gm_segment_packs(const struct gm_recipe *recipe, uint32_t step);

@@ -181,6 +181,8 @@ struct gm_machine {
     uint64_t busy_since_ms; /* 0: it has no task */
     uint64_t models;        /* by given job: it has the base */
     struct gm_hash state;   /* the root of the one that a segment left on the device */
+    const struct gm_sim_job *weights_job; /* whose weights it has fetched last... */
+    uint32_t weights_step;                /* ...and of which step */
     struct gm_worker_turn turn;
     struct gm_simulate_worker hands[2];
 };

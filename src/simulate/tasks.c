@@ -9,13 +9,19 @@
 
 enum { ANSWER_MS = 200, COPY_MS = 200 };
 
-/* What a task reads beside the base. */
-static uint64_t inputs_bytes(const struct gm_program *program)
+/* What a task fetches beside the base. The shards of a step share its weights. */
+static uint64_t inputs_fetch(struct gm_machine *machine, const struct gm_simulate_worker *hand,
+                             uint32_t step)
 {
+    const struct gm_program *program = hand->program;
+    const bool has_weights = machine->weights_job == hand->job && machine->weights_step == step;
     uint64_t bytes = 0;
+    machine->weights_job = hand->job;
+    machine->weights_step = step;
     for (uint32_t i = 0; i < program->input_count; i++) {
         const struct gm_input *input = &program->inputs[i];
-        if (input->source <= GM_SOURCE_DATA && !input->frozen)
+        if (input->source == GM_SOURCE_DATA ||
+            (input->source == GM_SOURCE_TENSOR && !input->frozen && !has_weights))
             bytes += gm_tensor_size_bytes(&input->desc);
     }
     return bytes;
@@ -162,12 +168,13 @@ static enum gm_status task_begin(struct gm_market_sim *sim, uint32_t index,
     struct gm_task task;
     GM_TRY(gm_task_decode(actions->task, &task, err));
     const enum gm_status status = task_compute(sim, index, &task, actions, err);
+    const uint32_t step = task.step;
     gm_task_fini(&task);
     GM_TRY(status);
     if (machine->busy_since_ms == 0)
         machine->busy_since_ms = sim->now_ms;
     gm_simulate_job_join(sim, machine, hand->job);
-    const uint64_t inputs_ms = gm_machine_download(sim, machine, inputs_bytes(hand->program));
+    const uint64_t inputs_ms = gm_machine_download(sim, machine, inputs_fetch(machine, hand, step));
     const uint64_t base_ms =
         hand->job != NULL ? gm_machine_base_fetch(sim, machine, hand->job, hand->program) : 0;
     const uint64_t fetch_ms = base_ms > inputs_ms ? base_ms : inputs_ms;

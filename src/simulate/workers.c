@@ -113,7 +113,7 @@ void gm_simulate_workers_stop(struct gm_market_sim *sim, size_t index)
     }
     gm_simulate_work_end(sim, machine);
     machine->state = (struct gm_hash){{0}};
-    machine->round.job = NULL;
+    machine->round.job = machine->weights_job = NULL;
     gm_simulate_job_join(sim, machine, NULL);
     gm_line_cut(&machine->device, sim->now_ms);
     gm_line_cut(&machine->up, sim->now_ms);

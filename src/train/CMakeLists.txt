@@ -4,6 +4,6 @@ gm_library(NAME gm_train FOLDER train
           model_card.c
           result_finish.c result_rounding.c result_sentencepiece.c result_weights.c
           saver.c untrained_rows.c
-  DEPENDS gm_base gm_trust gm_backend gm_model gm_data gm_job gm_executor)
+  DEPENDS gm_base gm_trust gm_backend gm_model gm_data gm_job gm_rules gm_executor)
 set_source_files_properties(sampler.c PROPERTIES COMPILE_OPTIONS "-O3")
 set_source_files_properties(result_sentencepiece.c PROPERTIES COMPILE_DEFINITIONS _GNU_SOURCE) # memmem

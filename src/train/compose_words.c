@@ -6,6 +6,7 @@
 
 #include "base/plain_text.h"
 #include "base/text.h"
+#include "base/warnings.h"
 #include "model/adapter.h"
 
 enum { LINE_SIZE = 1024, ROUND = 64 };
@@ -40,17 +41,17 @@ static void lengths_warn(const struct gm_text_facts *text, uint64_t seq, const s
             text->cut, text->cut == 1 ? " is" : "s are", seq, text->longest);
     if (text->unfinished > 0)
         say(to,
-            "warning: truncation cuts the end mark off %" PRIu64
-            " document%s; the model does not learn to stop from such samples",
+            GM_WARNING "truncation cuts the end mark off %" PRIu64
+                       " document%s; the model does not learn to stop from such samples",
             text->unfinished, gm_text_s(text->unfinished));
     if (text->dropped > 0)
         say(to,
-            "warning: %" PRIu64
-            " document%s dropped because the prompt alone fills \"seq\": %" PRIu64
-            "; the longest prompt has %" PRIu64 " tokens",
+            GM_WARNING "%" PRIu64
+                       " document%s dropped because the prompt alone fills \"seq\": %" PRIu64
+                       "; the longest prompt has %" PRIu64 " tokens",
             text->dropped, text->dropped == 1 ? " is" : "s are", seq, text->prompt_most);
     if (text->empty > 0)
-        say(to, "warning: %" PRIu64 " record%s dropped for having nothing to learn", text->empty,
+        say(to, GM_WARNING "%" PRIu64 " record%s dropped for having nothing to learn", text->empty,
             text->empty == 1 ? " is" : "s are");
 }
 
@@ -59,14 +60,15 @@ static void validation_warn(const struct gm_composed *composed, const struct tel
     const struct gm_slice *train = composed->recipe.train, *held = composed->recipe.evaluate;
     if (composed->text.unlike_tail > 0)
         say(to,
-            "warning: the last %" PRIu64 " samples, which are held out for validation, are unlike "
+            GM_WARNING
+            "the last %" PRIu64 " samples, which are held out for validation, are unlike "
             "the rest; if the data is sorted, draw them from all of it with \"validation\": "
             "{\"share\": %g, \"shuffle\": true} in \"data\"",
             composed->text.unlike_tail, composed->job->data.validation);
     if (composed->job->data.held_out == GM_HELD_OUT_FILES &&
         gm_hash_equal(&train[0].root, &held[0].root) &&
         gm_hash_equal(&train[1].root, &held[1].root))
-        say(to, "warning: the validation data is a copy of the training data");
+        say(to, GM_WARNING "the validation data is a copy of the training data");
 }
 
 static void evaluation_tell(const struct gm_composed *composed, const struct telling *to)
@@ -89,7 +91,8 @@ static void rope_warn(const struct gm_composed *composed, const struct telling *
     const uint32_t most = (model->base != NULL ? model->base : model)->kept_positions;
     if (composed->job->train.seq > most && composed->text.longest > 0)
         say(to,
-            "warning: with \"seq\" above %u, LongRoPE takes its long factors for all samples, "
+            GM_WARNING
+            "with \"seq\" above %u, LongRoPE takes its long factors for all samples, "
             "but inference takes the short ones up to that length; the longest sample has %" PRIu64
             " tokens",
             most, composed->text.longest);
@@ -104,8 +107,9 @@ void gm_composed_warn(const struct gm_composed *composed, void (*tell)(void *ctx
     validation_warn(composed, &to);
     rope_warn(composed, &to);
     if (composed->job->data.join == GM_JOIN_ALL)
-        say(&to, "warning: with \"join\": \"all\", samples attend to each other and are cut "
-                 "anywhere; use \"packing\": true instead, which keeps them whole and apart");
+        say(&to,
+            GM_WARNING "with \"join\": \"all\", samples attend to each other and are cut "
+                       "anywhere; use \"packing\": true instead, which keeps them whole and apart");
     for (const char *line = composed->text.notes; *line != '\0';) {
         const size_t size = strcspn(line, "\n");
         say(&to, "%.*s", (int)size, line);

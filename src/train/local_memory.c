@@ -5,7 +5,7 @@
 #include "backend/exec.h"
 #include "base/mem.h"
 #include "job/diloco.h"
-#include "job/memory.h"
+#include "rules/sizes.h"
 
 enum { RUNS_MAX = 8 + GM_RECIPE_FANIN };
 
@@ -52,20 +52,6 @@ static enum gm_status overwritten_bytes(const struct gm_program *program, uint64
     }
     gm_mem_free(over);
     return found ? GM_OK : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-}
-
-/* The most results that wait beside a task: beside a gradient task at [0], and beside a reduction
-   of k operands at [k]. `waiting` results are there when the work on `id` begins. */
-static void waiting_count(const struct gm_recipe *recipe, struct gm_task_id id, uint32_t waiting,
-                          uint32_t most[static GM_RECIPE_FANIN + 1])
-{
-    const struct gm_graph_span span =
-        id.kind == GM_TASK_GRADIENT ? (struct gm_graph_span){0} : gm_graph_operands(recipe, id);
-    if (id.kind != GM_TASK_UPDATE && waiting > most[span.count])
-        most[span.count] = waiting;
-    for (uint32_t k = 0; k < span.count; k++)
-        waiting_count(recipe, gm_graph_result(recipe, 0, span.level, span.first + k), waiting + k,
-                      most);
 }
 
 static enum gm_status program_plan(const struct planning *p, const struct gm_program *program,
@@ -146,11 +132,10 @@ static enum gm_status step_runs_add(struct planning *p, uint64_t held_bytes, str
     const uint32_t count = (uint32_t)job->train.shards;
     const uint32_t first_count = job->second_first != 0 ? (uint32_t)job->second_first : count;
     const bool updates = !p->shards_only || gm_diloco_is_inner(&recipe);
-    uint32_t waiting[GM_RECIPE_FANIN + 1] = {0};
-    waiting_count(&recipe, (struct gm_task_id){.kind = GM_TASK_UPDATE}, 0, waiting);
-    const uint64_t beside_bytes =
-        updates ? state_bytes - gm_model_size_bytes(p->composed->model) + waiting[0] * result_bytes
-                : 0;
+    const struct gm_results_waiting waiting = gm_results_waiting(&recipe);
+    const uint64_t beside_bytes = updates ? state_bytes - gm_model_size_bytes(p->composed->model) +
+                                                waiting.beside[0] * result_bytes
+                                          : 0;
     GM_TRY(model_run_add(p, programs.gradient, gm_graph_profile(&recipe, GM_TASK_GRADIENT),
                          beside_bytes, first_count, err));
     GM_TRY(model_run_add(p, programs.second, recipe.second_profile, beside_bytes,
@@ -158,7 +143,8 @@ static enum gm_status step_runs_add(struct planning *p, uint64_t held_bytes, str
     if (!updates)
         return GM_OK;
     for (uint32_t k = 2; k <= GM_RECIPE_FANIN; k++)
-        GM_TRY(state_run_add(p, programs.reduce[k], state_bytes + waiting[k] * result_bytes, err));
+        GM_TRY(state_run_add(p, programs.reduce[k], state_bytes + waiting.beside[k] * result_bytes,
+                             err));
     return state_run_add(p, programs.update, held_bytes, err);
 }
 
@@ -202,23 +188,12 @@ static uint64_t run_bytes(const struct run *run)
     return run->tensor_bytes + run->arena_bytes + run->overhead_bytes;
 }
 
-/* In the types that they are stored in. */
-static uint64_t frozen_bytes_of(const struct gm_composed *composed)
-{
-    const struct gm_input *frozen =
-        composed->programs.gradient->inputs + composed->recipe.param_count;
-    uint64_t bytes = 0;
-    for (uint32_t i = 0; i < composed->recipe.frozen_count; i++)
-        bytes += gm_tensor_size_bytes(&frozen[i].desc);
-    return bytes;
-}
-
 /* The fullest run, and beside it whatever else finds room. Frozen weights that are not being read
    give way, so they do not decide whether a job fits. */
 static void peak_find(const struct planning *p)
 {
     struct gm_local_memory *out = p->out;
-    const uint64_t frozen_bytes = frozen_bytes_of(p->composed);
+    const uint64_t frozen_bytes = gm_job_frozen_bytes(&p->composed->recipe, &p->composed->programs);
     const struct run *const end = p->runs + p->run_count;
     const struct run *fullest = p->runs;
     for (const struct run *run = p->runs; run < end; run++)

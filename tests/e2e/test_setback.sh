@@ -29,6 +29,7 @@ ask fetch "$job" --out "$dir/behind" 2>&1 | grep -q "are the latest that its wor
 finish KILL a
 
 until_true grep -q "warning: the job is at step [0-9]*: it went back from step [0-9]*, $why" "$dir/watch.log"
+until_true grep -q "^{\"event\":\"step\".*\"setback\":\"it went back from step [0-9]*, $why" "$dir/watch.log"
 start late status "$job" --wait --json --broker "$address" --broker-key "$dir/broker.key.pub" --key "$dir/requester.key"
 until_true grep -q "warning: .*$why" "$dir/late.log"
 ask status "$job" --json | text_field setback | grep -q "$why" || fail "the record has no reason"
@@ -44,3 +45,7 @@ job_at "$shown" || fail "the reason is gone before the steps are made up for"
 
 until_true stopped_ahead b
 ask cancel "$job" 2>&1 | grep -q "because it ended before those weights were uploaded" || fail "cancel does not say what it lost"
+until_true grep -q "the job is cancelled after step" "$dir/watch.log"
+finish TERM broker
+broker_start --segments always
+[ "$(ask status "$job" | grep -o "because it ended before those weights" | wc -l)" -eq 1 ] || fail "after a restart: $(ask status "$job")"

@@ -26,8 +26,7 @@ static const struct gm_job_sizes sizes = {
     .cost = {.step_flops = UINT64_C(264000000000000)},
     .state_bytes = 480 * MIB,
     .frozen_bytes = 15 * GIB,
-    .results_held = 3,
-    .fanin = 8};
+    .waiting = {{3}}};
 
 Test(fit, the_base_stays_on_the_device_beside_an_update)
 {
@@ -39,6 +38,21 @@ Test(fit, the_base_stays_on_the_device_beside_an_update)
     card.memory_bytes = 4 * GIB;
     card.room.host_bytes = 15 * GIB;
     cr_assert(gm_fit_segment(&sizes, &card), "unless it is in host memory");
+}
+
+Test(sizes, results_wait_for_the_rest_of_their_reduction)
+{
+    struct gm_recipe wide = recipe;
+    cr_assert_eq(gm_results_waiting(&wide).beside[0], 3);
+    wide.shard_count = 19; /* reduced in groups of 8, 8 and 3 */
+    const struct gm_results_waiting waiting = gm_results_waiting(&wide);
+    cr_assert(waiting.beside[0] == 1 + 7 && waiting.beside[8] == 1 && waiting.beside[3] == 2);
+}
+
+Test(fit, a_trusted_worker_backs_up_a_shard_that_is_late_by_two_measures)
+{
+    cr_assert(gm_fit_backup_after_ms(1000, 120000) == 30000);
+    cr_assert(gm_fit_backup_after_ms(10000, 120000) == 80000);
 }
 
 Test(fit, a_segment_needs_room_for_its_states_and_some_speed)

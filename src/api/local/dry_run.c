@@ -10,6 +10,7 @@
 #include "base/scratch.h"
 #include "base/text.h"
 #include "base/utf8.h"
+#include "base/warnings.h"
 #include "data/text_spans.h"
 #include "train/compose_data.h"
 #include "train/compose_words.h"
@@ -32,11 +33,9 @@ static void warning_note(void *ctx, const char *line)
 
 static void line_tell(void *ctx, const char *line)
 {
-    static const char prefix[] = "warning: ";
     const struct telling *to = ctx;
     const bool warns = json_object_get(to->warnings, line) != NULL;
-    const char *text =
-        warns && strncmp(line, prefix, strlen(prefix)) == 0 ? line + strlen(prefix) : line;
+    const char *text = warns && gm_warning_text(line) != NULL ? gm_warning_text(line) : line;
     gm_call_event(to->call, json_pack("{s:s, s:s, s:o, s:o}", "event", "log", "level",
                                       warns ? "warning" : "info", "text", gm_value_text(text),
                                       "line", gm_value_text(line)));

@@ -6,6 +6,7 @@
 #include "api/market/options.h"
 #include "base/clock.h"
 #include "base/mem.h"
+#include "base/warnings.h"
 #include "client/order.h"
 #include "client/recheck.h"
 #include "client/terms.h"
@@ -19,14 +20,12 @@ struct gradmill_broker {
 
 /* ---- events ---- */
 
-static void tell(void *ctx, const char *text)
+static void tell(void *ctx, const char *line)
 {
-    static const char prefix[] = "warning: ";
     const struct gm_buyer *buyer = ctx;
-    if (strncmp(text, prefix, strlen(prefix)) == 0)
-        gm_call_log(buyer->call, GM_LOG_WARN, "%s", text + strlen(prefix));
-    else
-        gm_call_log(buyer->call, GM_LOG_INFO, "%s", text);
+    const char *warning = gm_warning_text(line);
+    gm_call_log(buyer->call, warning != NULL ? GM_LOG_WARN : GM_LOG_INFO, "%s",
+                warning != NULL ? warning : line);
 }
 
 void gm_buyer_doubt_tell(struct gm_buyer *buyer, const struct gm_job_view *view)
@@ -120,8 +119,6 @@ static enum gm_status hang_up(struct gm_buyer *buyer, enum gm_status status, str
     gm_call_wake_end(buyer->call);
     gm_market_close(&buyer->market);
     (void)pthread_mutex_destroy(&buyer->transfer.mutex);
-    if (status == GM_NOT_FOUND && err->reason == GM_REASON_JOB_LOST)
-        GM_TRY(gm_call_result(buyer->call, json_pack("{s:b}", "job_lost", true), err));
     if (status == GM_OK || !atomic_load(buyer->call->cancelled))
         return status;
     if (err->reason == GM_REASON_OUTCOME_UNKNOWN)

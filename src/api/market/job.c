@@ -1,5 +1,6 @@
 /* Listing, watching and cancelling jobs. */
 #include <math.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "api/market/buyer.h"
@@ -138,15 +139,15 @@ static enum gm_status status_tell(struct watch *watch, struct gm_error *err)
 
 /* A broker does not know what a failover has cost it, and older ones give no reason. */
 static void setback_tell(struct gm_call *call, const struct gm_job_view *before,
-                         const struct gm_job_view *now)
+                         struct gm_job_view *now)
 {
-    const bool explained = now->setback[0] != '\0';
-    if (now->step < before->step || (explained && strcmp(now->setback, before->setback) != 0))
+    const bool fell = now->step < before->step;
+    if (fell && now->setback[0] == '\0')
+        (void)snprintf(now->setback, sizeof now->setback,
+                       "it went back, because a worker or the broker lost the later state");
+    if (fell || (now->setback[0] != '\0' && strcmp(now->setback, before->setback) != 0))
         gm_call_log(call, GM_LOG_WARN, "the job is at %s %llu: %s", gm_job_view_unit(now),
-                    (unsigned long long)now->step,
-                    explained
-                        ? now->setback
-                        : "it went back, because a worker or the broker lost the later state");
+                    (unsigned long long)now->step, now->setback);
 }
 
 static enum gm_status watch_run(struct watch *watch, struct gm_error *err)

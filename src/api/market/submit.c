@@ -72,8 +72,6 @@ static enum gm_status job_submit(struct gm_buyer *buyer, struct gm_error *err)
                       : gm_market_submit(&buyer->market, &source, &limits.budget, &sent, err);
     if (status == GM_REFUSED && sent.needs_credits)
         return lack_report(buyer, err);
-    if (status == GM_REFUSED && err->reason == GM_REASON_TOO_MANY_JOBS)
-        GM_TRY(gm_call_result(buyer->call, json_pack("{s:b}", "too_many_jobs", true), err));
     GM_TRY(status);
     return gm_call_result(buyer->call, sent_json(&sent), err);
 }

@@ -13,6 +13,7 @@
 #include "broker/state/doubt.h"
 #include "broker/state/query.h"
 #include "broker/state/table.h"
+#include "broker/state/unit.h"
 #include "job/cost.h"
 #include "message/reasons.h"
 
@@ -32,7 +33,7 @@ static uint64_t value(uint64_t flops, uint64_t price)
    is done once. */
 static uint64_t cost_most(const struct gm_broker_job *job, enum gm_task_kind kind, uint64_t price)
 {
-    const uint64_t house = value(job->sizes.house_flops[kind], price);
+    const uint64_t house = value(job->sizes.trusted_flops[kind], price);
     return kind == GM_TASK_GRADIENT ? 2 * value(job->sizes.flops[kind], price) + house : house;
 }
 
@@ -51,7 +52,7 @@ static uint64_t task_cost(const struct gm_broker *broker, const struct gm_broker
 static double whole_flops(const struct gm_broker_job *job)
 {
     const struct gm_recipe *recipe = &job->recipe;
-    if (!job->segments.chosen || gm_broker_is_diloco(job))
+    if (!job->segments.chosen || !gm_broker_unit(job)->chained)
         return job->whole_flops;
     const double replayed = fmin(1, (double)(recipe->replay_ppm + recipe->replicate_ppm) / GM_PPM);
     return (1 + replayed) *
@@ -239,11 +240,11 @@ uint64_t gm_broker_spare_nano(const struct gm_broker *broker, const struct gm_br
 static uint64_t segment_least_flops(const struct gm_broker_job *job, enum gm_task_kind kind)
 {
     const struct gm_segment_cost cost = job->sizes.cost;
-    if (kind == GM_TASK_EVALUATE && gm_broker_is_diloco(job))
+    if (kind == GM_TASK_EVALUATE && gm_broker_only_segments_run(job, kind))
         return cost.evaluate_flops;
     if (kind != GM_TASK_GRADIENT)
         return 0;
-    if (!gm_broker_is_diloco(job))
+    if (gm_broker_unit(job)->divisible)
         return job->segments.chosen && job->step < job->recipe.step_count
                    ? gm_segment_flops(&job->recipe, cost, job->step, 1)
                    : 0;

@@ -10,13 +10,14 @@
 #include "broker/devices/uplink.h"
 #include "broker/state/query.h"
 #include "broker/state/table.h"
+#include "broker/state/unit.h"
 #include "job/best.h"
 #include "rules/fit.h"
 
 enum {
     LOCAL_BYTES_PER_MS = 100000,
-    SURVEY_MS = 1000,
-    SMALL_MARKET = 1024, /* peers times jobs: up to here a survey follows every change at once */
+    SUPPLY_MS = 1000,
+    SMALL_MARKET = 1024, /* peers times jobs: up to here the supply follows every change at once */
 };
 
 /* ---- one slot ---- */
@@ -77,8 +78,8 @@ uint64_t gm_broker_segment_trust(const struct gm_broker *broker, const struct gm
     return worker == NULL ? 0 : worker->verified_flops / (flops == 0 ? 1 : flops);
 }
 
-bool gm_broker_is_veteran(const struct gm_broker *broker, const struct gm_broker_job *job,
-                          const struct gm_key_public *key)
+bool gm_broker_is_established(const struct gm_broker *broker, const struct gm_broker_job *job,
+                              const struct gm_key_public *key)
 {
     return gm_broker_is_house(broker, key) || broker->config.audit_samples == 0 ||
            gm_broker_segment_trust(broker, job, key) >= GM_AUDIT_PROBATION;
@@ -169,36 +170,36 @@ static double step_delivery_ms(const struct gm_broker *broker, const struct gm_b
            gm_broker_upload_ms(broker, &request->key, request->slot, job->sizes.state_bytes);
 }
 
-static void taker_add(const struct gm_broker *broker, struct gm_broker_job *job,
-                      const struct gm_broker_parked *request, double rate)
+static void eligible_add(const struct gm_broker *broker, struct gm_broker_job *job,
+                         const struct gm_broker_parked *request, double rate)
 {
-    struct gm_broker_survey *survey = &job->segments.survey;
-    survey->taker_mono_ms = broker->event->now.mono_ms;
-    survey->others += !gm_key_public_equal(&request->key, &job->segments.claimant) &&
+    struct gm_broker_job_supply *supply = &job->segments.supply;
+    supply->eligible_mono_ms = broker->event->now.mono_ms;
+    supply->others += !gm_key_public_equal(&request->key, &job->segments.claimant) &&
                       !gm_key_public_equal(&request->key, &job->segments.suspect);
     if (has_segment(broker, request))
         return;
     if (request->house) {
         const double ms = rate == 0 ? 0 : step_delivery_ms(broker, job, request, rate);
-        if (survey->house_step_ms == 0 || (ms > 0 && ms < survey->house_step_ms))
-            survey->house_step_ms = ms;
+        if (supply->trusted_step_ms == 0 || (ms > 0 && ms < supply->trusted_step_ms))
+            supply->trusted_step_ms = ms;
         return;
     }
-    survey->idle_rate = fmax(survey->idle_rate, rate);
-    survey->veterans += gm_broker_is_veteran(broker, job, &request->key);
+    supply->idle_rate = fmax(supply->idle_rate, rate);
+    supply->established_count += gm_broker_is_established(broker, job, &request->key);
 }
 
-static void survey_make(struct gm_broker *broker, struct gm_broker_job *job)
+static void supply_update(struct gm_broker *broker, struct gm_broker_job *job)
 {
     const uint64_t now = broker->event->now.mono_ms;
-    struct gm_broker_survey *survey = &job->segments.survey;
-    struct gm_mode_capacity *capacity = &survey->capacity;
-    *survey = (struct gm_broker_survey){.mono_ms = now,
-                                        .serial = broker->offers_serial,
-                                        .taker_mono_ms = survey->taker_mono_ms == 0 ||
-                                                                 gm_broker_segment_tip(job) != NULL
-                                                             ? now
-                                                             : survey->taker_mono_ms};
+    struct gm_broker_job_supply *supply = &job->segments.supply;
+    struct gm_mode_capacity *capacity = &supply->capacity;
+    *supply = (struct gm_broker_job_supply){
+        .mono_ms = now,
+        .serial = broker->offers_serial,
+        .eligible_mono_ms = supply->eligible_mono_ms == 0 || gm_broker_segment_tip(job) != NULL
+                                ? now
+                                : supply->eligible_mono_ms};
     for (size_t i = 0; job->recipe.site_count == 0 && i < broker->peer_count; i++) {
         const struct gm_broker_peer *peer = broker->peers[i];
         for (uint32_t slot = 0; slot < GM_SLOTS_MAX; slot++) {
@@ -208,14 +209,14 @@ static void survey_make(struct gm_broker *broker, struct gm_broker_job *job)
             const struct gm_mode_device device = device_describe(broker, job, &request);
             gm_mode_capacity_add(capacity, &job->sizes, &device);
             if (device.fits_segments)
-                taker_add(broker, job, &request, device.flops_per_s);
+                eligible_add(broker, job, &request, device.flops_per_s);
         }
     }
-    survey->house_able = gm_mode_is_replayable(capacity, broker->config.lease_ms_min);
-    survey->shards_ms = gm_mode_shards_ms(capacity, &job->recipe);
+    supply->replayable = gm_mode_is_replayable(capacity, broker->config.lease_ms_min);
+    supply->shards_ms = gm_mode_shards_ms(capacity, &job->recipe);
     if (capacity->shard_flops_per_s > 0)
-        survey->alone_ms = (double)job->sizes.cost.step_flops * 1000 / capacity->shard_flops_per_s;
-    survey->mode = gm_mode_choose(&(struct gm_mode_facts){
+        supply->alone_ms = (double)job->sizes.cost.step_flops * 1000 / capacity->shard_flops_per_s;
+    supply->mode = gm_mode_choose(&(struct gm_mode_facts){
         .recipe = &job->recipe,
         .sizes = &job->sizes,
         .capacity = capacity,
@@ -224,24 +225,24 @@ static void survey_make(struct gm_broker *broker, struct gm_broker_job *job)
         .step = job->step,
         .in_segments = job->segments.chosen != 0,
         .diverging = gm_broker_divergence_claimed(job),
-        .waited = now - survey->taker_mono_ms > broker->config.lease_ms_min});
-    const bool chosen = gm_mode_is_segments(survey->mode);
+        .waited = now - supply->eligible_mono_ms > broker->config.lease_ms_min});
+    const bool chosen = gm_mode_is_segments(supply->mode);
     if (chosen != (job->segments.chosen != 0))
         job->dirty = job->news = true;
     job->segments.chosen = chosen;
 }
 
-void gm_broker_surveys_make(struct gm_broker *broker)
+void gm_broker_supplies_update(struct gm_broker *broker)
 {
     const uint64_t size = broker->peer_count * broker->index.active_count;
     for (size_t i = 0; i < broker->index.active_count; i++) {
         struct gm_broker_job *job = broker->index.active[i];
-        const struct gm_broker_survey *survey = &job->segments.survey;
+        const struct gm_broker_job_supply *supply = &job->segments.supply;
         if (job->state == GM_JOB_RUNNING && !job->broken &&
-            (survey->mono_ms == 0 ||
-             broker->event->now.mono_ms - survey->mono_ms >= SURVEY_MS + size / 10 ||
-             (survey->serial != broker->offers_serial && size <= SMALL_MARKET)))
-            survey_make(broker, job);
+            (supply->mono_ms == 0 ||
+             broker->event->now.mono_ms - supply->mono_ms >= SUPPLY_MS + size / 10 ||
+             (supply->serial != broker->offers_serial && size <= SMALL_MARKET)))
+            supply_update(broker, job);
     }
 }
 
@@ -259,7 +260,7 @@ bool gm_broker_shards_begun(const struct gm_broker_job *job)
 
 bool gm_broker_in_segments(const struct gm_broker_job *job)
 {
-    return gm_broker_is_diloco(job) || gm_broker_segment_tip(job) != NULL ||
+    return !gm_broker_may_use_shards(job) || gm_broker_segment_tip(job) != NULL ||
            (job->segments.chosen && !gm_broker_shards_begun(job));
 }
 
@@ -267,32 +268,32 @@ bool gm_broker_in_segments(const struct gm_broker_job *job)
 
 void gm_broker_choice_text(const struct gm_broker_job *job, char out[static GM_WIRE_TEXT_MAX])
 {
-    const struct gm_broker_survey *survey = &job->segments.survey;
+    const struct gm_broker_job_supply *supply = &job->segments.supply;
     const int length =
         snprintf(out, GM_WIRE_TEXT_MAX, "it runs in %s, because %s",
-                 job->segments.chosen ? "segments" : "shards", gm_mode_reason(survey->mode));
-    if (survey->shards_ms > 0 && survey->alone_ms > 0 && !gm_broker_is_diloco(job) &&
-        survey->mode != GM_MODE_SEGMENTS_NO_REPLAYS)
+                 job->segments.chosen ? "segments" : "shards", gm_mode_reason(supply->mode));
+    if (supply->shards_ms > 0 && supply->alone_ms > 0 && gm_broker_may_use_shards(job) &&
+        supply->mode != GM_MODE_SEGMENTS_NO_REPLAYS)
         (void)snprintf(
             out + length, GM_WIRE_TEXT_MAX - (size_t)length,
             "; at the known rates and bandwidth a step takes %.3f s in shards, and %.3f s "
             "on the fastest worker alone",
-            survey->shards_ms / 1000, survey->alone_ms / 1000);
+            supply->shards_ms / 1000, supply->alone_ms / 1000);
 }
 
 bool gm_broker_choice_warns(struct gm_broker *broker, struct gm_broker_job *job,
                             char out[static GM_WIRE_TEXT_MAX])
 {
-    const struct gm_broker_survey *survey = &job->segments.survey;
+    const struct gm_broker_job_supply *supply = &job->segments.supply;
     char why[GM_WIRE_TEXT_MAX];
-    survey_make(broker, job);
+    supply_update(broker, job);
     if (job->segments.chosen ||
-        !gm_mode_is_wasteful(survey->shards_ms, survey->alone_ms, job->recipe.step_count))
+        !gm_mode_is_wasteful(supply->shards_ms, supply->alone_ms, job->recipe.step_count))
         return false;
     gm_broker_choice_text(job, why);
     (void)snprintf(
         out, GM_WIRE_TEXT_MAX,
         "this job will take about %.0f times as long here as on one worker alone: %.400s",
-        survey->shards_ms / survey->alone_ms, why);
+        supply->shards_ms / supply->alone_ms, why);
     return true;
 }

@@ -6,8 +6,8 @@
 #include "broker/state/state.h"
 #include "rules/audit.h"
 
-/* Brings the surveys of all running jobs up to date, where they are too old. */
-void gm_broker_surveys_make(struct gm_broker *broker);
+/* Updates the supply of every running job, where that is too old. */
+void gm_broker_supplies_update(struct gm_broker *broker);
 /* Whether the job's next step is not given out in shards. */
 bool gm_broker_in_segments(const struct gm_broker_job *job);
 /* Whether work has begun on the shards of the running step, or on the update before it. */
@@ -23,8 +23,8 @@ uint64_t gm_broker_segment_price(const struct gm_broker *broker, const struct gm
 /* The key's verified work, in shards of the job. */
 uint64_t gm_broker_segment_trust(const struct gm_broker *broker, const struct gm_broker_job *job,
                                  const struct gm_key_public *key);
-bool gm_broker_is_veteran(const struct gm_broker *broker, const struct gm_broker_job *job,
-                          const struct gm_key_public *key);
+bool gm_broker_is_established(const struct gm_broker *broker, const struct gm_broker_job *job,
+                              const struct gm_key_public *key);
 
 /* Operations per second of the slot's device, without transfers; 0: unknown. */
 double gm_broker_pace(const struct gm_broker *broker, const struct gm_broker_job *job,

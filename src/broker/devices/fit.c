@@ -10,6 +10,7 @@
 #include "broker/devices/sites.h"
 #include "broker/devices/uplink.h"
 #include "broker/state/table.h"
+#include "broker/state/unit.h"
 #include "rules/fit.h"
 
 _Static_assert(GM_PROFILES_ALL == (1 << GM_PROFILE_COUNT) - 1, "messages know every profile");
@@ -231,7 +232,7 @@ void gm_broker_idle_text(const struct gm_broker *broker, const struct gm_broker_
                  !gm_broker_segment_fits(broker, job, request))
             segment_lack_text(broker, request, job, out);
         else if (least_bytes == UINT64_MAX && gm_broker_segment_tip(job) != NULL &&
-                 !gm_broker_is_diloco(job))
+                 gm_broker_unit(job)->chained)
             snprintf(out, GM_WIRE_TEXT_MAX,
                      "no task is ready; a job that runs in segments uses one device at a time");
         for (int kind = 0; !job->segments.chosen && kind <= GM_TASK_EVALUATE; kind++) {

@@ -70,7 +70,7 @@ static struct gm_task_id consumer(const struct gm_recipe *recipe, uint32_t step,
 /* Otherwise evaluations could pile up, each of which keeps a state, and a move would lose them. */
 static bool round_awaits_evaluation(const struct gm_broker_job *job)
 {
-    for (size_t i = 0; gm_broker_is_diloco(job) && i < job->task_count; i++) {
+    for (size_t i = 0; gm_broker_unit(job)->awaits_evaluations && i < job->task_count; i++) {
         if (job->tasks[i]->id.kind == GM_TASK_EVALUATE)
             return true;
     }
@@ -99,7 +99,7 @@ enum gm_status gm_broker_job_follow(struct gm_broker_job *job, const struct gm_b
 /* After a restart, a replica that is under way is known only by its segment. */
 static bool step_begun(const struct gm_broker_job *job)
 {
-    for (size_t i = 0; gm_broker_is_diloco(job) && i < job->segments.count; i++) {
+    for (size_t i = 0; !gm_broker_unit(job)->chained && i < job->segments.count; i++) {
         const struct gm_broker_segment *run = job->segments.at[i];
         if (run->plan.purpose == GM_SEGMENT_TRAIN && !run->adopted &&
             run->lease->task.kind == GM_TASK_GRADIENT)
@@ -201,7 +201,7 @@ enum gm_status gm_broker_job_go_on(struct gm_broker *broker, struct gm_broker_jo
 enum gm_status gm_broker_job_evaluated(struct gm_broker *broker, struct gm_broker_job *job)
 {
     if (!evaluation_counts(job))
-        return gm_broker_is_diloco(job) ? gm_broker_job_fill(job) : GM_OK;
+        return gm_broker_unit(job)->awaits_evaluations ? gm_broker_job_fill(job) : GM_OK;
     job->step_mono_ms = broker->event->now.mono_ms; /* the step begins only now */
     return gm_broker_job_fill(job);
 }
@@ -333,7 +333,7 @@ enum gm_status gm_broker_job_leap(struct gm_broker *broker, struct gm_broker_job
                                   uint32_t step, const struct gm_hash *roots, bool changed)
 {
     /* An evaluation of the state that a segment began with is left to a trusted worker who can. */
-    const bool evaluated = job->step == 0 || !job->segments.survey.house_able;
+    const bool evaluated = job->step == 0 || !job->segments.supply.replayable;
     for (size_t i = job->task_count; i-- > 0;) {
         struct gm_broker_task *task = job->tasks[i];
         if (task->id.kind == GM_TASK_EVALUATE ? evaluated : task->id.step == job->step)
@@ -441,7 +441,7 @@ enum gm_status gm_broker_job_move(struct gm_broker *broker, struct gm_broker_job
         job->recipe.name, gm_broker_unit(job)->word, step));
     gm_broker_job_step_set(job, step);
     /* The move may have cut off the evaluation of a state that a recheck has replaced. */
-    if (gm_broker_is_diloco(job) && gm_graph_evaluates(&job->recipe, step) &&
+    if (gm_broker_unit(job)->awaits_evaluations && gm_graph_evaluates(&job->recipe, step) &&
         !gm_broker_loss_curve_evaluated(job, step))
         GM_TRY(task_ensure(job, evaluation_of(job)));
     return step_begin(broker, job, false);

@@ -1,6 +1,7 @@
 #include "broker/jobs/job_end.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "base/text.h"
 #include "broker/billing/budget.h"
@@ -141,8 +142,12 @@ enum gm_status gm_broker_job_end(struct gm_broker *broker, struct gm_broker_job 
     job->budget.stopped_unix_ms = 0;
     job->dirty = true;
     GM_TRY(gm_broker_tasks_close(broker, job, 0));
-    if (behind || gm_broker_job_progress(job) < progress)
+    if (behind || gm_broker_job_progress(job) < progress) {
         gm_broker_setback_note(job, "it ended before those weights were uploaded");
+        const size_t length = strlen(job->text); /* which is stored, unlike the note */
+        if (job->setback.step != 0 && strstr(job->text, job->setback.why) == NULL)
+            snprintf(job->text + length, sizeof job->text - length, "; %s", job->setback.why);
+    }
     if (behind) /* what is kept is whole */
         GM_TRY(gm_broker_job_step_back(broker, job));
     if (gm_broker_job_repeats(job))

@@ -8,6 +8,7 @@
 #include "broker/state/provenance.h"
 #include "broker/state/reply.h"
 #include "broker/state/table.h"
+#include "broker/state/unit.h"
 #include "trust/token.h"
 
 static uint32_t past_count(const struct gm_broker_job *job, uint32_t step)
@@ -29,8 +30,9 @@ static bool worth_keeping(const struct gm_broker *broker, const struct gm_broker
                           const struct gm_broker_task *task, const struct gm_broker_lease *lease)
 {
     return task->id.kind == GM_TASK_GRADIENT && task->state == GM_BROKER_ACCEPTED &&
-           (task->traced || gm_broker_is_diloco(job)) && gm_broker_step_shown(job, task->id.step) &&
-           lease != NULL && lease->attestation.size_bytes != 0 &&
+           (task->traced || !gm_broker_may_use_shards(job)) &&
+           gm_broker_step_shown(job, task->id.step) && lease != NULL &&
+           lease->attestation.size_bytes != 0 &&
            past_count(job, task->id.step) < broker->config.past_max;
 }
 

@@ -13,6 +13,7 @@
 #include "broker/state/query.h"
 #include "broker/state/reply.h"
 #include "broker/state/table.h"
+#include "broker/state/unit.h"
 #include "trust/blake3.h"
 
 struct gm_broker_id gm_broker_lease_id(const struct gm_key_public *key, uint32_t slot,
@@ -82,7 +83,7 @@ enum gm_status gm_broker_lease_reply(struct gm_broker *broker, const struct gm_b
     if (job != NULL)
         memcpy(reply.lease.owner, job->owner.bytes, GM_KEY_BYTES);
     if (lease->role == GM_BROKER_RESULT && lease->task.kind == GM_TASK_UPDATE &&
-        !gm_broker_is_diloco(job)) {
+        gm_broker_unit(job)->early_weights) {
         /* Gradients are computed from the weights alone. */
         reply.lease.late_first = job->recipe.param_count;
         reply.lease.late_count = job->recipe.state_count - job->recipe.param_count;

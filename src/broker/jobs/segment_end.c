@@ -39,7 +39,7 @@ void gm_broker_dispute_end(struct gm_broker *broker, struct gm_broker_job *job,
         side->lease->price = loser < 0 || i == loser ? 0 : side->lease->price;
         gm_broker_segment_touch(job, side);
     }
-    replay->contest = GM_BROKER_CONTEST_NONE;
+    replay->dispute = GM_BROKER_DISPUTE_NONE;
     gm_broker_segment_touch(job, replay);
     broker->out->sweep = true;
 }
@@ -58,10 +58,10 @@ static enum gm_status segment_remove(struct gm_broker *broker, struct gm_broker_
         if (other != NULL && !broker->restored.pending)
             other->waits_mono_ms = broker->event->now.mono_ms;
     }
-    /* A side that the broker has withdrawn was not silent, and is summoned again. */
+    /* A side that the broker has withdrawn was not silent, and gets a lease again. */
     if (segment->plan.purpose == GM_SEGMENT_DISPUTE && other != NULL && !segment->finish &&
         (broker->restored.pending || job->broken)) {
-        other->summoned &= ~(1u << segment->side);
+        other->sides_leased &= ~(1u << segment->side);
         gm_broker_segment_touch(job, other);
     }
     for (size_t at = 0; (other = gm_broker_segment_next(job, segment, GM_SEGMENT_REPLAY, &at));)
@@ -176,8 +176,8 @@ enum gm_status gm_broker_segment_doubt(struct gm_broker *broker, struct gm_broke
     const uint32_t step = gm_broker_differing_step(job, segment, agreed);
     job->segments.suspect = segment->lease->key;
     job->step_mono_ms = broker->event->now.mono_ms;
-    GM_TRY(gm_broker_is_diloco(job) ? replica_doubt(broker, job, segment)
-                                    : gm_broker_provenance_doubt(job, step, false));
+    GM_TRY(gm_broker_unit(job)->chained ? gm_broker_provenance_doubt(job, step, false)
+                                        : replica_doubt(broker, job, segment));
     return gm_broker_out_line(broker->out, GM_LOG_WARN,
                               "job %s: step %u is in doubt, because a replay of it differs",
                               job->recipe.name, step);
@@ -199,10 +199,10 @@ enum gm_status gm_broker_segment_unreplayed(struct gm_broker *broker, struct gm_
     bool silent = false, differs = false;
     for (size_t at = 0; (replay = gm_broker_segment_next(job, segment, GM_SEGMENT_REPLAY, &at));) {
         const uint32_t agreed = gm_broker_agreed(segment, replay);
-        if (replay->contest == GM_BROKER_CONTEST_NONE)
+        if (replay->dispute == GM_BROKER_DISPUTE_NONE)
             continue;
         GM_TRY(gm_broker_segment_doubt(broker, job, segment, agreed));
-        silent |= replay->contest == GM_BROKER_CONTEST_SILENT;
+        silent |= replay->dispute == GM_BROKER_DISPUTE_SILENT;
         differs = true;
     }
     if (!differs && segment->second != GM_BROKER_SECOND_NONE &&

@@ -90,8 +90,8 @@ static void segments_tell(const struct gm_broker_job *job, struct gm_buf *out)
                        "it uses DiLoCo: in each round %u replicas take %u inner step%s, and %u "
                        "connected device%s can run them",
                        diloco->replicas, diloco->inner_steps, gm_text_s(diloco->inner_steps),
-                       job->segments.survey.capacity.segment_devices,
-                       gm_text_s(job->segments.survey.capacity.segment_devices));
+                       job->segments.supply.capacity.segment_devices,
+                       gm_text_s(job->segments.supply.capacity.segment_devices));
     else
         gm_broker_choice_text(job, text);
     say(out, "%s", text);
@@ -126,7 +126,7 @@ static void job_tell(const struct gm_broker *broker, const struct gm_broker_job 
             gm_broker_job_head(job), job->recipe.step_count, unit, job->step);
     else if (gm_broker_is_diloco(job) && job->step < job->recipe.step_count)
         say(out, "round %u began %s ago", job->step + 1, ago(when, now.mono_ms, job->step_mono_ms));
-    else if (!gm_broker_is_diloco(job) && !gm_broker_in_segments(job))
+    else if (!gm_broker_in_segments(job))
         say(out, "step %u of %u began %s ago", job->step, job->recipe.step_count,
             ago(when, now.mono_ms, job->step_mono_ms));
     if (job->budget.stopped_unix_ms != 0 && repeats)
@@ -243,7 +243,7 @@ static void own_segments_tell(const struct gm_broker *broker, const struct gm_ke
             continue;
         const struct gm_broker_job *job = gm_broker_job_find(broker, &own.at[i]->job);
         unpaid += segment->adopted && segment->second != GM_BROKER_SECOND_NONE;
-        stuck += segment->second == GM_BROKER_SECOND_REQUIRED && segment->takers == 0 &&
+        stuck += segment->second == GM_BROKER_SECOND_REQUIRED && segment->replayers == 0 &&
                  gm_broker_replay_wanted(job, segment);
         if (count++ >= SLOW_LINES_MAX)
             continue;

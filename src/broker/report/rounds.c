@@ -7,6 +7,7 @@
 #include "base/text.h"
 #include "broker/billing/budget.h"
 #include "broker/state/disputes.h"
+#include "broker/state/doubt.h"
 #include "broker/state/query.h"
 #include "broker/state/unit.h"
 #include "rules/fit.h"
@@ -93,8 +94,9 @@ static void replicas_tell(const struct gm_broker *broker, const struct gm_broker
                           const struct round *round, char out[static GM_WIRE_TEXT_MAX])
 {
     const uint32_t replicas = job->recipe.diloco.replicas;
-    append(out, "round %u of %u: %u of %u replicas delivered", job->step + 1,
-           job->recipe.step_count, replicas - round->open, replicas);
+    append(out, "%sround %u of %u: %u of %u replicas delivered",
+           gm_broker_job_repeats(job) ? "rechecking " : "", job->step + 1, job->recipe.step_count,
+           replicas - round->open, replicas);
     if (round->at[RUNNING] > 0)
         append(out, ", %u running (%s%u of %u inner steps)", round->at[RUNNING],
                round->at[RUNNING] > 1 ? "the slowest has " : "", round->slowest, round->length);
@@ -159,8 +161,8 @@ static unsigned long long mib(uint64_t bytes)
     return (unsigned long long)(bytes >> 20) + 1;
 }
 
-static void no_taker_tell(const struct gm_broker_job *job, struct devices devices,
-                          char out[static GM_WIRE_TEXT_MAX])
+static void no_device_tell(const struct gm_broker_job *job, struct devices devices,
+                           char out[static GM_WIRE_TEXT_MAX])
 {
     const unsigned others = devices.all - devices.old - devices.unwilling;
     const uint64_t device_bytes = gm_fit_device_bytes(&job->sizes),
@@ -201,11 +203,11 @@ bool gm_broker_round_text(const struct gm_broker *broker, const struct gm_broker
     const struct gm_broker_task *trusted = trusted_task(job);
     const struct devices devices = devices_of(broker, mono_ms);
     const bool wants = round.at[WAITING] + round.evaluations_waiting > 0;
-    const bool no_taker = wants && job->segments.survey.capacity.segment_devices == 0;
+    const bool no_device = wants && job->segments.supply.capacity.segment_devices == 0;
     char name[GM_BROKER_SEGMENT_NAME_SIZE];
     out[0] = '\0';
-    if (no_taker)
-        no_taker_tell(job, devices, out);
+    if (no_device)
+        no_device_tell(job, devices, out);
     if (round.open > 0)
         replicas_tell(broker, job, &round, out);
     else if (trusted != NULL)
@@ -216,9 +218,9 @@ bool gm_broker_round_text(const struct gm_broker *broker, const struct gm_broker
     if (round.evaluations > 0)
         append(out, "; %u evaluation%s to come", round.evaluations, gm_text_s(round.evaluations));
     replays_tell(job, out);
-    if (wants && !no_taker)
+    if (wants && !no_device)
         old_tell(devices, out);
     if (wants && job->failure[0] != '\0')
         append(out, "; last failure: %.200s", job->failure);
-    return no_taker;
+    return no_device;
 }

@@ -6,6 +6,7 @@
 #include "broker/devices/choice.h"
 #include "broker/jobs/job.h"
 #include "broker/state/disputes.h"
+#include "broker/state/doubt.h"
 #include "broker/state/unit.h"
 #include "job/best.h"
 
@@ -20,12 +21,12 @@ static const char *stage_of(const struct gm_broker_job *job,
         return "uploading";
     if (segment->query_count > 0)
         return "in audit";
-    if (segment->contest != GM_BROKER_CONTEST_NONE)
-        return segment->contest == GM_BROKER_CONTEST_OPEN ? "in dispute"
+    if (segment->dispute != GM_BROKER_DISPUTE_NONE)
+        return segment->dispute == GM_BROKER_DISPUTE_OPEN ? "in dispute"
                                                           : "waiting for a third key";
     if (!segment->adopted)
-        return gm_broker_is_diloco(job) ? "waiting for its verdict"
-                                        : "waiting for the segment before it";
+        return gm_broker_unit(job)->chained ? "waiting for the segment before it"
+                                            : "waiting for its verdict";
     return gm_broker_replay_wanted(job, segment) ? "waiting for a replay by another key"
                                                  : "being replayed";
 }
@@ -79,8 +80,9 @@ bool gm_broker_segments_text(const struct gm_broker_job *job, char out[static GM
         checked += job->segments.at[i]->adopted != 0;
     }
     if (tip != NULL)
-        (void)snprintf(state, sizeof state, "%s; the weights of step %u are stored",
-                       stage_of(job, tip), job->step);
+        (void)snprintf(state, sizeof state, "%s; the %sweights of step %u are stored",
+                       stage_of(job, tip), gm_broker_job_repeats(job) ? "recheck's " : "",
+                       job->step);
     else if (!gm_broker_job_stops(job))
         (void)snprintf(state, sizeof state, "waits for a worker to go on from step %u", job->step);
     int length = snprintf(out, GM_WIRE_TEXT_MAX, "in segments: %s", state);

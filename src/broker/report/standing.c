@@ -55,13 +55,6 @@ static bool house_heard(const struct gm_broker *broker, uint64_t mono_ms)
     return false;
 }
 
-/* It stays READY while segments compute it. */
-static bool is_for_segments(const struct gm_broker_job *job, const struct gm_broker_task *task)
-{
-    return gm_broker_is_diloco(job) &&
-           (task->id.kind == GM_TASK_GRADIENT || task->id.kind == GM_TASK_EVALUATE);
-}
-
 /* How many tasks of a job stand where. */
 struct tally {
     unsigned ready, ready_house, leased, uploading, audits, replays, replicas;
@@ -79,7 +72,7 @@ static struct tally tally_of(const struct gm_broker *broker, const struct gm_bro
     struct tally tally = {0};
     for (size_t i = 0; i < job->task_count; i++) {
         const struct gm_broker_task *task = job->tasks[i];
-        if (is_for_segments(job, task))
+        if (gm_broker_only_segments_run(job, task->id.kind))
             continue;
         if (task->state == GM_BROKER_READY) {
             tally.ready++;
@@ -171,7 +164,7 @@ static bool shortage_find(const struct gm_broker *broker, const struct gm_broker
         const struct gm_broker_task *task = job->tasks[i];
         bool replay = replay_waits(task) && !task->replaying;
         if (gm_graph_profile(&job->recipe, task->id.kind) == GM_PROFILE_PRIVATE ||
-            is_for_segments(job, task))
+            gm_broker_only_segments_run(job, task->id.kind))
             continue;
         struct shortage next = {
             .house = replay || task->id.kind != GM_TASK_GRADIENT,
@@ -365,7 +358,7 @@ static void evaluation_append(const struct gm_broker_job *job, char out[static G
 static void setback_append(const struct gm_broker_job *job, char out[static GM_WIRE_TEXT_MAX])
 {
     const size_t length = strlen(out);
-    if (gm_broker_setback_why(job)[0] != '\0')
+    if (strstr(out, gm_broker_setback_why(job)) == NULL)
         snprintf(out + length, GM_WIRE_TEXT_MAX - length, "; %s", gm_broker_setback_why(job));
 }
 
@@ -413,7 +406,7 @@ uint64_t gm_broker_job_text(const struct gm_broker *broker, const struct gm_brok
         more = "; private/1: gradients unchecked";
     else if (job->loaded && !gm_profile_is_exact(job->recipe.profile))
         more = "; fast/1: gradients unchecked";
-    else if (job->state == GM_JOB_RUNNING && !gm_broker_is_diloco(job) &&
+    else if (job->state == GM_JOB_RUNNING && gm_broker_may_use_shards(job) &&
              older_heard(broker, mono_ms))
         more = "; at least half the results of older workers are replayed";
     const size_t room = GM_WIRE_TEXT_MAX - strlen(more) - 1;

@@ -184,7 +184,7 @@ enum gm_status gm_broker_lease_ask(struct gm_broker *broker, const struct gm_msg
         GM_TRY(gm_broker_none_reply(broker, handle, 0, "the request was repeated"));
     }
     GM_TRY(segment_forget(broker, &request));
-    gm_broker_surveys_make(broker);
+    gm_broker_supplies_update(broker);
     const char *why = refusal(broker, &request);
     if (why == NULL && leases_held(broker, &request) >= broker->config.leases_per_slot)
         why = held_enough;

@@ -15,6 +15,7 @@
 #include "broker/state/provenance.h"
 #include "broker/state/query.h"
 #include "broker/state/table.h"
+#include "broker/state/unit.h"
 #include "broker/verify/straggler.h"
 #include "trust/audit_seed.h"
 
@@ -176,11 +177,6 @@ static bool evaluation_overdue(const struct gm_broker *broker, const struct gm_b
             gm_broker_job_at_end(job));
 }
 
-static bool is_for_segments(const struct gm_broker_job *job, const struct gm_broker_task *task)
-{
-    return gm_broker_is_diloco(job) && urgency_of(task->id.kind) != CHAIN;
-}
-
 static bool task_due(const struct gm_broker *broker, const struct gm_broker_job *job,
                      const struct gm_broker_task *task, enum urgency urgency,
                      const struct gm_broker_parked *request)
@@ -197,7 +193,7 @@ static bool task_due(const struct gm_broker *broker, const struct gm_broker_job 
     case BACKUP:
         return gm_broker_backup_due(broker, job, task, request);
     default:
-        return task->state == GM_BROKER_READY && !is_for_segments(job, task) &&
+        return task->state == GM_BROKER_READY && !gm_broker_only_segments_run(job, task->id.kind) &&
                (urgency_of(task->id.kind) == urgency ||
                 (urgency == CHAIN && evaluation_overdue(broker, job, task))) &&
                !kept_for_maker(broker, job, task, request);

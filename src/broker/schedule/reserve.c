@@ -86,12 +86,12 @@ static uint64_t hold_ms(const struct gm_broker *broker, const struct gm_broker_j
     c.step_ms = job->timing.step_ms;
     c.elapsed_ms = broker->event->now.mono_ms - job->step_mono_ms;
     c.shards = job->recipe.shard_count;
-    c.pool = job->segments.survey.capacity.shard_devices;
+    c.pool = job->segments.supply.capacity.shard_devices;
     /* Most jobs are out before anything has to be counted. */
     if (gm_reserve_ms(&c) == 0 || !gm_broker_could_serve(broker, job, request))
         return 0;
     const double pace = gm_broker_pace(broker, job, &request->key, request->slot);
-    const double best_ms = job->segments.survey.alone_ms;
+    const double best_ms = job->segments.supply.alone_ms;
     if (pace > 0 && best_ms > 0)
         c.slowness = (double)job->sizes.cost.step_flops * 1000 / pace / best_ms;
     slots_count(broker, job, &c);

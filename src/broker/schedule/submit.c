@@ -203,7 +203,8 @@ static enum gm_status job_admit(struct gm_broker *broker, const struct gm_broker
     enum gm_status status = gm_broker_job_open(broker, job, &err);
     if (status == GM_OK)
         status = move_check(broker, job, move, &err);
-    if (status == GM_OK && gm_broker_is_diloco(job) && broker->config.segments == GM_SEGMENTS_NEVER)
+    if (status == GM_OK && !gm_broker_may_use_shards(job) &&
+        broker->config.segments == GM_SEGMENTS_NEVER)
         status = gm_error_set(&err, GM_REFUSED,
                               "DiLoCo needs segments, which this broker's operator has turned off");
     if (status == GM_OK) {

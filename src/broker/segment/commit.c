@@ -215,7 +215,7 @@ static void pace_note(struct gm_broker *broker, struct gm_broker_job *job,
     /* The first steps are mostly audited, and say little about the others. But a short replica has
        no others. */
     if (count >= 8 * GM_AUDIT_PROBATION ||
-        (gm_broker_is_diloco(job) && 2 * count >= segment->plan.count))
+        (!gm_broker_unit(job)->divisible && 2 * count >= segment->plan.count))
         gm_broker_pace_note(broker, job, segment->lease,
                             gm_segment_flops(gm_broker_segment_recipe(job), job->sizes.cost,
                                              segment->plan.first + segment->paced_count, count),
@@ -356,7 +356,7 @@ static enum gm_status end_check(const struct gm_broker *broker, const struct gm_
     const struct gm_hash state = gm_state_root((const struct gm_hash *)attest->roots.data,
                                                attest->roots.size_bytes / GM_ROOT_BYTES);
     GM_TRY(head_check(broker, job, segment, &head, attest->token, diverged, err));
-    const size_t count = gm_broker_is_diloco(job) ? GM_REPLICA_OUTPUTS : job->recipe.state_count;
+    const size_t count = gm_broker_unit(job)->segment_roots(job);
     if ((attest->roots.size_bytes != count * GM_ROOT_BYTES &&
          gm_broker_segment_uploads(job, segment) != NULL) ||
         !gm_hash_equal(&state, &head.state))

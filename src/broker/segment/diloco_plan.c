@@ -182,17 +182,17 @@ static bool is_too_slow(const struct gm_broker *broker, const struct gm_broker_j
 static bool house_may_run(const struct gm_broker *broker, const struct gm_broker_job *job,
                           const struct gm_broker_parked *request)
 {
-    const struct gm_broker_survey *survey = &job->segments.survey;
+    const struct gm_broker_job_supply *supply = &job->segments.supply;
     const uint64_t waited_ms = broker->event->now.mono_ms - job->step_mono_ms;
     const double rate = gm_broker_pace(broker, job, &request->key, request->slot);
     const uint64_t recalled_ms = job->segments.recalled_mono_ms;
     if (recalled_ms != 0 && broker->event->now.mono_ms - recalled_ms < broker->config.segment_ms &&
         broker->index.active_count > 1)
         return false;
-    if (gm_fit_keeps_up(survey->idle_rate, rate) && survey->idle_rate > 0 &&
+    if (gm_fit_keeps_up(supply->idle_rate, rate) && supply->idle_rate > 0 &&
         waited_ms < 3 * broker->config.heartbeat_ms)
         return false;
-    return gm_fit_keeps_up(rate, survey->capacity.segment_flops_per_s) ||
+    return gm_fit_keeps_up(rate, supply->capacity.segment_flops_per_s) ||
            (job->segments.count == 0 && waited_ms > broker->config.segment_ms);
 }
 
@@ -210,14 +210,14 @@ static bool key_may_run(const struct gm_broker *broker, const struct gm_broker_j
         if (gm_key_public_equal(&request->key, &all->claimant))
             return false;
         const struct gm_diloco_run run = gm_diloco_run_of(&job->recipe.diloco, task);
-        const double house_ms = all->survey.house_step_ms * run.count;
+        const double house_ms = all->supply.trusted_step_ms * run.count;
         if (all->diverges == run.first + 1u && early && house_ms > 0 &&
             house_ms <= (double)broker->config.segment_ms)
             return request->house;
     }
     if (request->house)
         return house_may_run(broker, job, request);
-    return !(suspect && gm_broker_job_repeats(job) && all->survey.others > 0 && early);
+    return !(suspect && gm_broker_job_repeats(job) && all->supply.others > 0 && early);
 }
 
 static bool may_run(const struct gm_broker *broker, const struct gm_broker_job *job,
@@ -250,10 +250,10 @@ static struct rank rank_of(const struct gm_broker *broker, const struct gm_broke
     const struct gm_broker_peer *peer = gm_broker_peer_find(broker, &request->key);
     const bool failed = peer != NULL && peer->slots[request->slot].round.undelivered &&
                         gm_broker_id_equal(&peer->slots[request->slot].round.job, &job->id);
-    const uint32_t tier = request->house                                     ? 3
-                          : failed                                           ? 2
-                          : gm_broker_is_veteran(broker, job, &request->key) ? 0
-                                                                             : 1;
+    const uint32_t tier = request->house                                         ? 3
+                          : failed                                               ? 2
+                          : gm_broker_is_established(broker, job, &request->key) ? 0
+                                                                                 : 1;
     return (struct rank){tier,
                          whole_ms(broker, job, task, request) *
                              (has_weights(broker, job, &request->key, request->slot) ? 1 : 2)};
@@ -363,7 +363,7 @@ struct gm_segment gm_broker_diloco_plan(const struct gm_broker_job *job, struct 
 bool gm_broker_diloco_needs(const struct gm_broker *broker, const struct gm_broker_job *job,
                             const struct gm_broker_parked *request)
 {
-    return job->segments.survey.capacity.segment_devices >= job->recipe.shard_count &&
+    return job->segments.supply.capacity.segment_devices >= job->recipe.shard_count &&
            !gm_broker_job_at_end(job) && gm_broker_job_wanted_step(job) == job->step &&
            round_goes_on(job) &&
            gm_broker_need_nano(broker, job, GM_TASK_GRADIENT) <=

@@ -63,7 +63,7 @@ static void claim_note(const struct gm_broker *broker, struct gm_broker_job *job
     all->claims = confirms ? 2 : 1;
     all->diverges = diverges;
     all->claimant = segment->lease->key;
-    all->survey.mono_ms = 0;
+    all->supply.mono_ms = 0;
     job->step_mono_ms = broker->event->now.mono_ms;
 }
 

@@ -151,7 +151,7 @@ static bool goes_on(const struct gm_broker *broker, const struct gm_broker_job *
 static bool leaves_last_step(const struct gm_broker *broker, const struct gm_broker_job *job,
                              const struct gm_broker_parked *request, uint32_t first)
 {
-    const double house_ms = job->segments.survey.house_step_ms;
+    const double house_ms = job->segments.supply.trusted_step_ms;
     return is_last_step(job, first) && !request->house && house_ms > 0 &&
            house_ms <
                gm_broker_upload_ms(broker, &request->key, request->slot, job->sizes.state_bytes) &&
@@ -183,27 +183,27 @@ static bool may_take(const struct gm_broker *broker, const struct gm_broker_job 
     if (request->house)
         return is_left_to_house(broker, job) ||
                gm_fit_keeps_up(gm_broker_pace(broker, job, &request->key, request->slot),
-                               all->survey.capacity.segment_flops_per_s) ||
+                               all->supply.capacity.segment_flops_per_s) ||
                broker->event->now.mono_ms - job->step_mono_ms > broker->config.segment_ms;
-    return !(suspect && gm_broker_job_repeats(job) && all->survey.others > 0 &&
+    return !(suspect && gm_broker_job_repeats(job) && all->supply.others > 0 &&
              broker->event->now.mono_ms - job->step_mono_ms < broker->config.segment_ms);
 }
 
 /* A slot that waits for work is twice as fast. One that has not run this model is compared by the
    benchmarks of both, as few jobs reach those. */
 static bool is_outrun(const struct gm_broker *broker, const struct gm_broker_job *job,
-                      const struct gm_key_public *key, uint32_t slot, bool by_veteran)
+                      const struct gm_key_public *key, uint32_t slot, bool by_established)
 {
     const double rate = gm_broker_pace(broker, job, key, slot);
     const double nominal = (double)gm_broker_rate_claimed(broker, key, slot, job->recipe.profile);
     for (size_t i = 0;
-         job->segments.survey.capacity.segment_flops_per_s > 2 * rate && i < broker->parked_count;
+         job->segments.supply.capacity.segment_flops_per_s > 2 * rate && i < broker->parked_count;
          i++) {
         const struct gm_broker_parked *other = &broker->parked[i];
         const bool measured = gm_broker_pace_known(broker, job, &other->key, other->slot);
         if (gm_broker_pace(broker, job, &other->key, other->slot) >
                 2 * (measured || rate > nominal ? rate : nominal) &&
-            rate > 0 && (!by_veteran || gm_broker_is_veteran(broker, job, &other->key)) &&
+            rate > 0 && (!by_established || gm_broker_is_established(broker, job, &other->key)) &&
             may_take(broker, job, other))
             return true;
     }
@@ -213,7 +213,7 @@ static bool is_outrun(const struct gm_broker *broker, const struct gm_broker_job
 static bool is_wanted_by_provider(const struct gm_broker *broker, const struct gm_broker_job *job,
                                   const struct gm_broker_parked *request)
 {
-    const double idle_rate = job->segments.survey.idle_rate;
+    const double idle_rate = job->segments.supply.idle_rate;
     return request->house && idle_rate > 0 &&
            gm_fit_keeps_up(idle_rate, gm_broker_pace(broker, job, &request->key, request->slot));
 }
@@ -222,14 +222,14 @@ static bool is_wanted_by_provider(const struct gm_broker *broker, const struct g
 static bool stands_back(const struct gm_broker *broker, const struct gm_broker_job *job,
                         const struct gm_broker_parked *request)
 {
-    const struct gm_broker_survey *survey = &job->segments.survey;
+    const struct gm_broker_job_supply *supply = &job->segments.supply;
     const uint64_t waited_ms = broker->event->now.mono_ms - job->step_mono_ms;
-    const bool veteran = gm_broker_is_veteran(broker, job, &request->key);
+    const bool established = gm_broker_is_established(broker, job, &request->key);
     if (request->house && is_left_to_house(broker, job))
         return false;
     if (is_wanted_by_provider(broker, job, request) && waited_ms < 3 * broker->config.heartbeat_ms)
         return true;
-    if (job->segments.stalled && !veteran && survey->veterans > 0 &&
+    if (job->segments.stalled && !established && supply->established_count > 0 &&
         waited_ms < gm_length_longest_ms(broker->config.segment_ms))
         return true;
     return is_outrun(broker, job, &request->key, request->slot, job->segments.stalled);
@@ -326,7 +326,7 @@ static uint32_t replayer_rank(const struct gm_broker *broker, const struct gm_br
                               const struct gm_broker_parked *request)
 {
     const struct gm_broker_lease *lease = segment->lease;
-    const struct gm_broker_segment *earlier = gm_broker_contested(job, segment);
+    const struct gm_broker_segment *earlier = gm_broker_undecided_replay(job, segment);
     if (gm_key_public_equal(&request->key, &lease->key) ||
         (earlier != NULL && gm_key_public_equal(&request->key, &earlier->lease->key)) ||
         !gm_broker_segment_fits(broker, job, request))
@@ -337,9 +337,9 @@ static uint32_t replayer_rank(const struct gm_broker *broker, const struct gm_br
                        broker->config.segment_ms))
         return 0;
     /* Every outer step would cut short a replay that takes longer than a round. */
-    if (request->house && gm_broker_is_diloco(job) && rate < first_rate)
+    if (request->house && !gm_broker_unit(job)->chained && rate < first_rate)
         return 1;
-    return request->house ? 3 : gm_broker_is_veteran(broker, job, &request->key) ? 2 : 1;
+    return request->house ? 3 : gm_broker_is_established(broker, job, &request->key) ? 2 : 1;
 }
 
 static bool replay_affordable(const struct gm_broker *broker, const struct gm_broker_job *job,
@@ -356,7 +356,7 @@ static bool replay_affordable(const struct gm_broker *broker, const struct gm_br
 void gm_broker_replayers_count(const struct gm_broker *broker, const struct gm_broker_job *job,
                                struct gm_broker_segment *segment)
 {
-    segment->takers = segment->taker_rank = 0;
+    segment->replayers = segment->replayer_rank = 0;
     if (!replay_affordable(broker, job, segment, gm_broker_segment_price(broker, job)))
         return;
     for (size_t i = 0; i < broker->peer_count; i++) {
@@ -367,10 +367,10 @@ void gm_broker_replayers_count(const struct gm_broker *broker, const struct gm_b
                 continue;
             const struct gm_broker_parked request = gm_broker_slot_request(peer, slot);
             const uint32_t rank = replayer_rank(broker, job, segment, &request);
-            if (rank > segment->taker_rank)
-                segment->takers = 0;
-            segment->taker_rank = rank > segment->taker_rank ? rank : segment->taker_rank;
-            segment->takers += rank != 0 && rank == segment->taker_rank;
+            if (rank > segment->replayer_rank)
+                segment->replayers = 0;
+            segment->replayer_rank = rank > segment->replayer_rank ? rank : segment->replayer_rank;
+            segment->replayers += rank != 0 && rank == segment->replayer_rank;
         }
     }
 }
@@ -384,16 +384,16 @@ static bool is_drawn(const struct gm_broker *broker, const struct gm_broker_job 
     const uint64_t waited_ms = broker->event->now.mono_ms - segment->waits_mono_ms;
     const uint32_t rank = replayer_rank(broker, job, segment, request);
     const uint64_t among =
-        (uint64_t)segment->takers >> gm_u64_min(waited_ms / broker->config.heartbeat_ms, 32);
+        (uint64_t)segment->replayers >> gm_u64_min(waited_ms / broker->config.heartbeat_ms, 32);
     const bool needed = gm_broker_is_diloco(job) && segment->lease->task.kind == GM_TASK_GRADIENT &&
                         has_room(broker, job) && gm_broker_diloco_needs(broker, job, request);
     /* The lot would fall on the same key again, which could so hold the job up for good. */
     if (gm_key_public_equal(&request->key, &segment->quitter) &&
-        job->segments.survey.capacity.segment_devices > 2 &&
+        job->segments.supply.capacity.segment_devices > 2 &&
         waited_ms < 2 * broker->config.segment_ms)
         return false;
     if (rank == 0 ||
-        ((rank < segment->taker_rank || needed) && waited_ms < broker->config.segment_ms))
+        ((rank < segment->replayer_rank || needed) && waited_ms < broker->config.segment_ms))
         return false;
     return among <= 1 ||
            gm_audit_lot(broker->config.key, segment->lease->id.bytes, &request->key) % among == 0;
@@ -420,7 +420,8 @@ static bool dispute_offer(const struct gm_broker *broker, struct gm_broker_job *
                           const struct gm_broker_parked *request,
                           struct gm_broker_segment_offer *out)
 {
-    const struct gm_broker_segment *side = gm_broker_summoned(broker, replay, &request->key);
+    const struct gm_broker_segment *side =
+        gm_broker_dispute_side_due(broker, replay, &request->key);
     struct gm_broker_parked unpaid = *request;
     unpaid.price_min = 0;
     if (side == NULL || !gm_broker_segment_fits(broker, job, &unpaid) ||
@@ -507,9 +508,9 @@ enum gm_status gm_broker_segment_grant(struct gm_broker *broker,
         segment->second = GM_BROKER_SECOND_REQUIRED;
     if (plan->purpose == GM_SEGMENT_DISPUTE) {
         struct gm_broker_segment *replay = gm_broker_segment_find(broker, &segment->other);
-        assert(replay->contest == GM_BROKER_CONTEST_OPEN &&
-               (replay->summoned >> offer->side & 1) == 0);
-        replay->summoned |= 1u << offer->side;
+        assert(replay->dispute == GM_BROKER_DISPUTE_OPEN &&
+               (replay->sides_leased >> offer->side & 1) == 0);
+        replay->sides_leased |= 1u << offer->side;
         gm_broker_segment_touch(job, replay);
     }
     lease->task_name = gm_blake3(segment->encoding.data, segment->encoding.size_bytes);
@@ -528,13 +529,13 @@ enum gm_status gm_broker_segment_grant(struct gm_broker *broker,
 
 /* ---- ending early ---- */
 
-static bool is_summoned(const struct gm_broker *broker, const struct gm_broker_lease *lease)
+static bool has_dispute_due(const struct gm_broker *broker, const struct gm_broker_lease *lease)
 {
     for (size_t i = 0; i < broker->index.active_count; i++) {
         const struct gm_broker_segmenting *all = &broker->index.active[i]->segments;
         for (size_t j = 0; j < all->count; j++) {
             const struct gm_broker_segment *side =
-                gm_broker_summoned(broker, all->at[j], &lease->key);
+                gm_broker_dispute_side_due(broker, all->at[j], &lease->key);
             if (side != NULL && side->lease->slot == lease->slot)
                 return true;
         }
@@ -555,7 +556,7 @@ static bool house_is_needed(const struct gm_broker *broker)
             const struct gm_broker_task *task = job->tasks[j];
             if (task->state == GM_BROKER_READY
                     ? task->id.kind != GM_TASK_GRADIENT &&
-                          !(gm_broker_is_diloco(job) && task->id.kind == GM_TASK_EVALUATE) &&
+                          !gm_broker_only_segments_run(job, task->id.kind) &&
                           gm_broker_need_nano(broker, job, task->id.kind) <=
                               gm_broker_spare_nano(broker, job)
                     : task->replay == GM_BROKER_FORCED && !task->replaying)
@@ -574,12 +575,12 @@ bool gm_broker_segment_yields(const struct gm_broker *broker, const struct gm_br
         segment->paced_mono_ms == 0 ? 0 : broker->event->now.mono_ms - segment->paced_mono_ms;
     if (segment->plan.purpose == GM_SEGMENT_DISPUTE)
         return false;
-    if (job->recheck.closing || is_summoned(broker, lease))
+    if (job->recheck.closing || has_dispute_due(broker, lease))
         return true;
     if (gm_broker_is_house(broker, &lease->key) && house_is_needed(broker))
         return true;
-    if (gm_broker_is_diloco(job) && segment->plan.purpose == GM_SEGMENT_TRAIN)
-        return false; /* a part of a replica is of no use */
+    if (!gm_broker_unit(job)->divisible && segment->plan.purpose == GM_SEGMENT_TRAIN)
+        return false;
     if (segment->plan.purpose == GM_SEGMENT_REPLAY)
         return ran_ms >
                2 * gm_fit_replay_ms(broker->config.segment_ms) + broker->config.lease_ms_min;

@@ -26,12 +26,12 @@ static enum gm_status replayer_loses(struct gm_broker *broker, struct gm_broker_
 }
 
 static enum gm_status third_key_call(struct gm_broker *broker, struct gm_broker_job *job,
-                                     struct gm_broker_segment *replay, enum gm_broker_contest why)
+                                     struct gm_broker_segment *replay, enum gm_broker_dispute why)
 {
     struct gm_broker_segment *segment = gm_broker_segment_find(broker, &replay->other);
-    assert(replay->contest <= GM_BROKER_CONTEST_OPEN && segment != NULL);
+    assert(replay->dispute <= GM_BROKER_DISPUTE_OPEN && segment != NULL);
     gm_broker_dispute_end(broker, job, replay, -1);
-    replay->contest = why;
+    replay->dispute = why;
     if (segment->second == GM_BROKER_SECOND_NONE) /* the replay was a run that came second */
         segment->second = GM_BROKER_SECOND_DRAWN;
     gm_broker_segment_touch(job, segment);
@@ -40,7 +40,7 @@ static enum gm_status third_key_call(struct gm_broker *broker, struct gm_broker_
         broker->out, GM_LOG_WARN,
         "job %s: the dispute about step %u is left to a third key, because %s", job->recipe.name,
         gm_broker_differing_step(job, replay, gm_broker_agreed(segment, replay)),
-        why == GM_BROKER_CONTEST_SILENT ? "the first worker did not answer"
+        why == GM_BROKER_DISPUTE_SILENT ? "the first worker did not answer"
                                         : "no tile could decide it");
 }
 
@@ -67,7 +67,7 @@ enum gm_status gm_broker_round_checked(struct gm_broker *broker, struct gm_broke
             return gm_broker_segment_lose(broker, sides[i], "its evidence does not fit its commit");
     }
     if (!compared || !difference->found)
-        return third_key_call(broker, job, replay, GM_BROKER_CONTEST_UNDECIDED);
+        return third_key_call(broker, job, replay, GM_BROKER_DISPUTE_UNDECIDED);
     const enum gm_query_kind next = kind == GM_QUERY_TRACE ? GM_QUERY_CHUNKS : GM_QUERY_TILE;
     GM_TRY(gm_broker_round_query(broker, job, sides[0], next, difference->place));
     return gm_broker_round_query(broker, job, sides[1], next, difference->place);
@@ -86,16 +86,16 @@ static enum gm_status dispute_settle(struct gm_broker *broker, struct gm_broker_
     bool silent[2];
     for (uint32_t i = 0; i < 2; i++) {
         sides[i] = gm_broker_dispute_side(job, replay, i);
-        silent[i] = sides[i] == NULL ? late || (replay->summoned >> i & 1) != 0
+        silent[i] = sides[i] == NULL ? late || (replay->sides_leased >> i & 1) != 0
                                      : sides[i]->lease->state != GM_BROKER_LEASE_LIVE;
     }
     job->tally.silent += silent[0] || silent[1];
     if (silent[1])
         return replayer_loses(broker, job, replay, "its worker did not answer in a dispute");
     if (silent[0])
-        return third_key_call(broker, job, replay, GM_BROKER_CONTEST_SILENT);
+        return third_key_call(broker, job, replay, GM_BROKER_DISPUTE_SILENT);
     if (has_passed(sides[0]) && has_passed(sides[1]))
-        return third_key_call(broker, job, replay, GM_BROKER_CONTEST_UNDECIDED);
+        return third_key_call(broker, job, replay, GM_BROKER_DISPUTE_UNDECIDED);
     *changed = false;
     return GM_OK;
 }
@@ -105,16 +105,16 @@ static enum gm_status dispute_settle(struct gm_broker *broker, struct gm_broker_
 static enum gm_status agreement(struct gm_broker *broker, struct gm_broker_job *job,
                                 struct gm_broker_segment *segment, struct gm_broker_segment *replay)
 {
-    struct gm_broker_segment *contested = gm_broker_contested(job, segment);
+    struct gm_broker_segment *undecided = gm_broker_undecided_replay(job, segment);
     const uint32_t done = gm_broker_segment_done(replay);
     /* Nobody has drawn the run that came second, so it cannot stand in for a replay. */
     if (replay->side != 0 && done > 0)
         return gm_broker_replay_close(broker, job, replay);
     if (done < gm_broker_segment_done(segment) &&
-        (contested != NULL || segment->second != GM_BROKER_SECOND_DRAWN || done == 0))
+        (undecided != NULL || segment->second != GM_BROKER_SECOND_DRAWN || done == 0))
         return gm_broker_segment_void(broker, job, replay, "it ended before the segment's end");
-    if (contested != NULL)
-        GM_TRY(replayer_loses(broker, job, contested, "a third key agrees with the first"));
+    if (undecided != NULL)
+        GM_TRY(replayer_loses(broker, job, undecided, "a third key agrees with the first"));
     /* A round stays unverified, as the key may have run other replicas of it. */
     const bool verified =
         gm_broker_is_house(broker, &replay->lease->key) && gm_broker_unit(job)->chained;
@@ -193,30 +193,30 @@ enum gm_status gm_broker_replay_settle(struct gm_broker *broker, struct gm_broke
                                        struct gm_broker_segment *replay, bool *changed)
 {
     struct gm_broker_segment *segment = gm_broker_segment_find(broker, &replay->other);
-    *changed = segment == NULL || replay->contest <= GM_BROKER_CONTEST_OPEN;
+    *changed = segment == NULL || replay->dispute <= GM_BROKER_DISPUTE_OPEN;
     if (segment == NULL)
         return gm_broker_replay_close(broker, job, replay);
-    if (replay->contest != GM_BROKER_CONTEST_NONE)
+    if (replay->dispute != GM_BROKER_DISPUTE_NONE)
         return *changed ? dispute_settle(broker, job, replay, changed) : GM_OK;
     const uint32_t agreed = gm_broker_agreed(segment, replay);
-    struct gm_broker_segment *contested = gm_broker_contested(job, segment);
+    struct gm_broker_segment *undecided = gm_broker_undecided_replay(job, segment);
     /* A round's weights come from a trusted worker, and cannot be forged. */
     if (agreed == gm_broker_segment_done(segment) && segment->second == GM_BROKER_SECOND_SUSPECT &&
-        !gm_broker_is_diloco(job))
+        gm_broker_unit(job)->chained)
         return zeros_settle(broker, job, segment, replay, changed);
     if (agreed == gm_broker_segment_done(replay) && !replay->diverged)
         return agreement(broker, job, segment, replay);
-    if (contested != NULL && agreed == gm_broker_agreed(segment, contested))
-        return outvote(broker, job, segment, contested, replay);
+    if (undecided != NULL && agreed == gm_broker_agreed(segment, undecided))
+        return outvote(broker, job, segment, undecided, replay);
     /* One of the two replayers has erred before the other found a difference. */
-    if (contested != NULL && agreed < gm_broker_agreed(segment, contested))
+    if (undecided != NULL && agreed < gm_broker_agreed(segment, undecided))
         return replayer_loses(broker, job, replay,
                               "two other keys agree on a step that it differs in");
-    if (contested != NULL)
-        GM_TRY(replayer_loses(broker, job, contested, "a third key agrees with the first"));
+    if (undecided != NULL)
+        GM_TRY(replayer_loses(broker, job, undecided, "a third key agrees with the first"));
     if (agreed == gm_broker_segment_done(replay)) /* a diverged step has no trace to compare */
-        return third_key_call(broker, job, replay, GM_BROKER_CONTEST_UNDECIDED);
-    replay->contest = GM_BROKER_CONTEST_OPEN;
+        return third_key_call(broker, job, replay, GM_BROKER_DISPUTE_UNDECIDED);
+    replay->dispute = GM_BROKER_DISPUTE_OPEN;
     replay->waits_mono_ms = broker->event->now.mono_ms;
     gm_broker_segment_touch(job, replay);
     return gm_broker_out_line(broker->out, GM_LOG_WARN,
@@ -232,15 +232,15 @@ enum gm_status gm_broker_unreplayed_settle(struct gm_broker *broker, struct gm_b
     *changed = false;
     if (!gm_broker_replay_wanted(job, segment))
         return GM_OK;
-    const struct gm_broker_segment *contested = gm_broker_contested(job, segment);
+    const struct gm_broker_segment *undecided = gm_broker_undecided_replay(job, segment);
     gm_broker_replayers_count(broker, job, segment);
     /* A broker that has just started does not know yet who is here. */
-    const bool hope = segment->takers > 0
+    const bool hope = segment->replayers > 0
                           ? now - segment->waits_mono_ms <
                                 WAIT_SEGMENTS * config->segment_ms + config->lease_ms_min
                           : now - broker->loaded_mono_ms < config->lease_ms_min &&
                                 segment->waits_mono_ms == broker->loaded_mono_ms;
-    const bool required = segment->second == GM_BROKER_SECOND_REQUIRED && contested == NULL;
+    const bool required = segment->second == GM_BROKER_SECOND_REQUIRED && undecided == NULL;
     if ((hope || required) && !job->recheck.closing)
         return GM_OK;
     *changed = true;

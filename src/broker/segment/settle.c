@@ -156,7 +156,7 @@ static enum gm_status adopt(struct gm_broker *broker, struct gm_broker_job *job,
         all->claims = again ? 2 : 1;
         all->diverges = (uint64_t)job->step + 1;
         all->claimant = segment->lease->key;
-        all->survey.mono_ms = 0;
+        all->supply.mono_ms = 0;
     }
     adopted_note(broker, job, segment);
     gm_broker_text_fini(&segment->roots);
@@ -198,9 +198,9 @@ static enum gm_status divergence_settle(struct gm_broker *broker, struct gm_brok
     const struct gm_broker_segmenting *all = &job->segments;
     char text[GM_WIRE_TEXT_MAX];
     if (!gm_broker_divergence_claimed(job) || all->count > 0 || !all->chosen ||
-        all->survey.mono_ms == 0 || gm_broker_job_wanted_step(job) != job->step ||
+        all->supply.mono_ms == 0 || gm_broker_job_wanted_step(job) != job->step ||
         (all->claims < 2 &&
-         (all->survey.others > 0 ||
+         (all->supply.others > 0 ||
           broker->event->now.mono_ms - job->step_mono_ms < 3 * broker->config.heartbeat_ms)))
         return GM_OK;
     (void)snprintf(text, sizeof text, "diverged %s %s %u: it gives NaN or infinity, %s",
@@ -226,14 +226,14 @@ static bool is_squatting(const struct gm_broker *broker, const struct gm_broker_
 {
     const struct gm_broker_lease *lease = segment->lease;
     if (segment->plan.purpose != GM_SEGMENT_TRAIN || gm_broker_segment_done(segment) > 0 ||
-        gm_broker_is_diloco(job) ||
+        !gm_broker_unit(job)->chained ||
         (int64_t)broker->event->now.mono_ms - lease->granted_mono_ms <
             (int64_t)broker->config.lease_ms_min ||
-        gm_broker_is_veteran(broker, job, &lease->key))
+        gm_broker_is_established(broker, job, &lease->key))
         return false;
     for (size_t i = 0; i < broker->parked_count; i++) {
         const struct gm_broker_parked *other = &broker->parked[i];
-        if (!other->house && gm_broker_is_veteran(broker, job, &other->key) &&
+        if (!other->house && gm_broker_is_established(broker, job, &other->key) &&
             gm_broker_has_model(gm_broker_peer_find(broker, &other->key), job) &&
             gm_broker_segment_fits(broker, job, other))
             return true;
@@ -244,7 +244,7 @@ static bool is_squatting(const struct gm_broker *broker, const struct gm_broker_
 static enum gm_status choice_log(struct gm_broker *broker, struct gm_broker_job *job)
 {
     char text[GM_WIRE_TEXT_MAX];
-    if (job->segments.survey.mono_ms == 0 || job->segments.logged == (job->segments.chosen != 0))
+    if (job->segments.supply.mono_ms == 0 || job->segments.logged == (job->segments.chosen != 0))
         return GM_OK;
     job->segments.logged = job->segments.chosen != 0;
     gm_broker_choice_text(job, text);
@@ -256,8 +256,8 @@ static enum gm_status job_tick(struct gm_broker *broker, struct gm_broker_job *j
     struct gm_broker_segmenting *all = &job->segments;
     GM_TRY(choice_log(broker, job));
     /* Shards that only a trusted worker could confirm would wait for ever. */
-    if (all->survey.mode == GM_MODE_SEGMENTS_NO_REPLAYS &&
-        all->survey.capacity.segment_devices > 0 && !job->recheck.closing &&
+    if (all->supply.mode == GM_MODE_SEGMENTS_NO_REPLAYS &&
+        all->supply.capacity.segment_devices > 0 && !job->recheck.closing &&
         gm_broker_kept_find(job, job->step) != NULL && gm_broker_shards_begun(job)) {
         GM_TRY(gm_broker_tasks_close(broker, job, job->step));
         GM_TRY(gm_broker_job_fill(job));

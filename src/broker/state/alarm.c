@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/mem.h"
 #include "base/text.h"
 #include "broker/state/table.h"
 #include "broker/state/unit.h"
@@ -162,7 +163,7 @@ enum gm_status gm_alarm_shard(struct gm_broker *broker, struct gm_broker_job *jo
     const struct gm_drift_rule rule = beside(shard_rule, &job->watch.usual_shard, 0.5);
     struct gm_broker_peer *peer = gm_broker_peer_find(broker, &task->key);
     double strength, usual;
-    if (peer == NULL || job->recipe.keys != NULL || gm_broker_is_diloco(job) ||
+    if (peer == NULL || job->recipe.keys != NULL || !gm_broker_may_use_shards(job) ||
         !strength_read(broker, job, task, &strength))
         return GM_OK;
     const bool still = strength == 0 && job->watch.usual_shard.seen >= shard_rule.warm;
@@ -258,7 +259,7 @@ static uint64_t step_ms(const struct gm_broker_job *job)
     const uint64_t tokens = (uint64_t)job->recipe.samples_per_step * job->recipe.tokens_per_sample;
     const uint64_t ms =
         job->timing.tokens_per_s == 0 ? 0 : tokens * 1000 / job->timing.tokens_per_s;
-    return gm_broker_is_diloco(job) ? ms / job->recipe.diloco.inner_steps : ms;
+    return ms / gm_u64_max(job->recipe.diloco.inner_steps, 1);
 }
 
 /* The download of a base may take an hour, and has its own deadline. After one worker has missed
@@ -267,7 +268,7 @@ static bool segment_begins(const struct gm_broker_job *job)
 {
     const struct gm_broker_segment *tip = gm_broker_segment_tip(job);
     bool begins = tip != NULL && gm_broker_segment_done(tip) == 0;
-    for (size_t i = 0; gm_broker_is_diloco(job) && i < job->segments.count; i++)
+    for (size_t i = 0; !gm_broker_unit(job)->chained && i < job->segments.count; i++)
         begins |= job->segments.at[i]->plan.purpose == GM_SEGMENT_TRAIN &&
                   gm_broker_segment_done(job->segments.at[i]) == 0;
     return begins && !job->segments.stalled;

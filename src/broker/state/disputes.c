@@ -2,12 +2,12 @@
 
 #include "broker/state/unit.h"
 
-struct gm_broker_segment *gm_broker_contested(const struct gm_broker_job *job,
-                                              const struct gm_broker_segment *segment)
+struct gm_broker_segment *gm_broker_undecided_replay(const struct gm_broker_job *job,
+                                                     const struct gm_broker_segment *segment)
 {
     struct gm_broker_segment *replay;
     for (size_t at = 0; (replay = gm_broker_segment_next(job, segment, GM_SEGMENT_REPLAY, &at));) {
-        if (replay->contest > GM_BROKER_CONTEST_OPEN)
+        if (replay->dispute > GM_BROKER_DISPUTE_OPEN)
             return replay;
     }
     return NULL;
@@ -20,7 +20,7 @@ bool gm_broker_replay_wanted(const struct gm_broker_job *job,
     if (!segment->adopted || segment->second == GM_BROKER_SECOND_NONE)
         return false;
     for (size_t at = 0; (replay = gm_broker_segment_next(job, segment, GM_SEGMENT_REPLAY, &at));) {
-        if (replay->contest <= GM_BROKER_CONTEST_OPEN)
+        if (replay->dispute <= GM_BROKER_DISPUTE_OPEN)
             return false;
     }
     return true;
@@ -49,16 +49,16 @@ uint32_t gm_broker_agreed(const struct gm_broker_segment *a, const struct gm_bro
     return low;
 }
 
-const struct gm_broker_segment *gm_broker_summoned(const struct gm_broker *broker,
-                                                   const struct gm_broker_segment *replay,
-                                                   const struct gm_key_public *key)
+const struct gm_broker_segment *gm_broker_dispute_side_due(const struct gm_broker *broker,
+                                                           const struct gm_broker_segment *replay,
+                                                           const struct gm_key_public *key)
 {
-    if (replay->contest != GM_BROKER_CONTEST_OPEN)
+    if (replay->dispute != GM_BROKER_DISPUTE_OPEN)
         return NULL;
     const struct gm_broker_segment *sides[] = {gm_broker_segment_find(broker, &replay->other),
                                                replay};
     for (uint32_t i = 0; i < 2; i++) {
-        if ((replay->summoned >> i & 1) == 0 && gm_key_public_equal(&sides[i]->lease->key, key))
+        if ((replay->sides_leased >> i & 1) == 0 && gm_key_public_equal(&sides[i]->lease->key, key))
             return sides[i];
     }
     return NULL;

@@ -4,6 +4,7 @@
 #include "broker/state/provenance.h"
 #include "broker/state/query.h"
 #include "broker/state/table.h"
+#include "broker/state/unit.h"
 
 enum gm_status gm_broker_hold(struct gm_broker_out *out, const struct gm_entry_key *key,
                               const char *broken)
@@ -208,7 +209,7 @@ static const char *segment_broken(const struct gm_broker *broker,
     if (segment->plan.purpose != GM_SEGMENT_TRAIN || segment->adopted)
         return NULL;
     const struct gm_broker_task *task = gm_broker_task_find(job, lease->task);
-    if (gm_broker_is_diloco(job))
+    if (!gm_broker_unit(job)->chained)
         return task == NULL || task->state != GM_BROKER_READY ? "a segment runs for no task" : NULL;
     return job->loaded && segment->plan.first != job->step &&
                    gm_broker_segment_find(broker, &segment->other) == NULL

@@ -1,5 +1,5 @@
-/* The state of jobs: their tasks, checkpoints and audit counts. The code in broker/schedule/ owns
-   it; broker/verify/ notes what is due to a result. */
+/* The state of jobs: their tasks, checkpoints and audit counts. The code in broker/jobs/ owns it;
+   broker/verify/ notes what is due to a result. */
 #ifndef GM_BROKER_STATE_JOBS_H
 #define GM_BROKER_STATE_JOBS_H
 

@@ -1,5 +1,5 @@
 /* The state of leases, from the request that waits to the verdict. The code in broker/schedule/
-   grants them, and broker/verify/ judges their results. */
+   grants them, broker/verify/ judges their results, and billing/settle.h ends them. */
 #ifndef GM_BROKER_STATE_LEASES_H
 #define GM_BROKER_STATE_LEASES_H
 

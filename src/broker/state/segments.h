@@ -35,11 +35,11 @@ enum gm_broker_second_run {
 };
 
 /* Of a replay that differs from its segment. */
-enum gm_broker_contest {
-    GM_BROKER_CONTEST_NONE = 0,
-    GM_BROKER_CONTEST_OPEN = 1,
-    GM_BROKER_CONTEST_UNDECIDED = 2, /* both answered, and no tile could decide */
-    GM_BROKER_CONTEST_SILENT = 3,    /* the first worker did not answer */
+enum gm_broker_dispute {
+    GM_BROKER_DISPUTE_NONE = 0,
+    GM_BROKER_DISPUTE_OPEN = 1,
+    GM_BROKER_DISPUTE_UNDECIDED = 2, /* both answered, and no tile could decide */
+    GM_BROKER_DISPUTE_SILENT = 3,    /* the first worker did not answer */
 };
 
 /* What a step has left. */
@@ -48,14 +48,14 @@ struct gm_broker_link {
 };
 
 struct gm_broker_segment {
-    uint64_t finish;   /* 1: its worker is to begin no further step */
-    uint64_t diverged; /* 1: its worker says that the step after its last one does */
-    uint64_t adopted;  /* 1: the job has gone on from its last state */
-    uint64_t asked;    /* queries so far */
-    uint64_t audits;   /* that have passed */
-    uint64_t second;   /* enum gm_broker_second_run */
-    uint64_t contest;  /* enum gm_broker_contest */
-    uint64_t summoned; /* of an open contest, bit i: side i has been given its lease */
+    uint64_t finish;       /* 1: its worker is to begin no further step */
+    uint64_t diverged;     /* 1: its worker says that the step after its last one does */
+    uint64_t adopted;      /* 1: the job has gone on from its last state */
+    uint64_t asked;        /* queries so far */
+    uint64_t audits;       /* that have passed */
+    uint64_t second;       /* enum gm_broker_second_run */
+    uint64_t dispute;      /* enum gm_broker_dispute */
+    uint64_t sides_leased; /* of an open dispute, bit i: side i has been given its lease */
     /* Of a dispute: 0 for the first worker, 1 for the replayer. Of a replica: 1 once another run of
        it has been adopted, whose replay it is from then on, although its lease says TRAIN. */
     uint64_t side;
@@ -79,11 +79,11 @@ struct gm_broker_segment {
     bool unreliable;              /* a replica whose slot did not deliver its last one */
     uint32_t paced_count;         /* steps at `paced_mono_ms`, from which its rate is measured */
     uint64_t paced_mono_ms;       /* 0: it has not committed yet */
-    uint64_t waits_mono_ms;       /* since when for a replayer, or for the sides of its contest */
+    uint64_t waits_mono_ms;       /* since when for a replayer, or for the sides of its dispute */
     uint64_t due_mono_ms;         /* a replica without a sign of progress by then is late */
     uint64_t sent_bytes;          /* of evidence, since the attestation */
     struct gm_key_public quitter; /* whose replay of it was lost last */
-    uint32_t takers, taker_rank;  /* slots that could replay it, of the best rank among them */
+    uint32_t replayers, replayer_rank; /* slots that could replay it, of the best rank among them */
 };
 
 /* A job's segments. */
@@ -107,19 +107,19 @@ struct gm_broker_segmenting {
     bool logged;                  /* `chosen`, as the log last said */
     bool stalled;                 /* a segment was lost, and no long one has been delivered since */
     struct gm_key_public suspect; /* whose steps are rechecked without a proof against it */
-    struct gm_broker_survey {
+    struct gm_broker_job_supply {
         uint64_t mono_ms, serial; /* when it was made, and of which offers */
         struct gm_mode_capacity capacity;
         enum gm_mode mode;
         double shards_ms, alone_ms; /* of a step, as expected; 0: unknown */
-        bool house_able;            /* a trusted worker can replay a shard in good time */
-        uint32_t veterans;          /* idle ones of established, untrusted keys */
-        uint32_t others;            /* takers that are neither `claimant` nor `suspect` */
+        bool replayable;            /* a trusted worker can replay a shard in good time */
+        /* Of the slots that can run its segments. */
+        uint32_t established_count; /* idle ones of established, untrusted keys */
+        uint32_t others;            /* those that are neither `claimant` nor `suspect` */
         double idle_rate;           /* of the untrusted ones that have no segment */
-        double house_step_ms;   /* until a trusted taker would have delivered one step; 0: there is
-                                   none */
-        uint64_t taker_mono_ms; /* when there was one last */
-    } survey;
+        double trusted_step_ms;     /* until a trusted one would have delivered a step; 0: none */
+        uint64_t eligible_mono_ms;  /* when there was one last */
+    } supply;
 };
 
 /* Gives the lease an empty segment, and lists it with its job. */

@@ -11,6 +11,11 @@ static const struct gm_recipe *steps_recipe(const struct gm_broker_job *job)
     return &job->recipe;
 }
 
+static uint32_t steps_roots(const struct gm_broker_job *job)
+{
+    return job->recipe.state_count;
+}
+
 static const struct gm_program *steps_result(const struct gm_broker_job *job)
 {
     return job->programs.update;
@@ -39,7 +44,10 @@ static const struct gm_broker_unit steps = {
     .part_word = "shard",
     .preposition = "at",
     .chained = true,
+    .divisible = true,
+    .early_weights = true,
     .segment_recipe = steps_recipe,
+    .segment_roots = steps_roots,
     .segment_result = steps_result,
     .segment_task = steps_task,
     .segment_steps = steps_steps,
@@ -51,6 +59,12 @@ static const struct gm_broker_unit steps = {
 static const struct gm_recipe *rounds_recipe(const struct gm_broker_job *job)
 {
     return &job->segments.inner;
+}
+
+static uint32_t rounds_roots(const struct gm_broker_job *job)
+{
+    (void)job;
+    return GM_REPLICA_OUTPUTS;
 }
 
 static const struct gm_program *rounds_result(const struct gm_broker_job *job)
@@ -84,7 +98,10 @@ static const struct gm_broker_unit rounds = {
     .preposition = "in",
     .first_number = 1,
     .features = GM_FEATURE_DILOCO,
+    .segment_kinds = 1u << GM_TASK_GRADIENT | 1u << GM_TASK_EVALUATE,
+    .awaits_evaluations = true,
     .segment_recipe = rounds_recipe,
+    .segment_roots = rounds_roots,
     .segment_result = rounds_result,
     .segment_task = rounds_task,
     .segment_steps = rounds_steps,

@@ -16,9 +16,16 @@ struct gm_broker_unit {
     /* Its segments follow each other, and each carries the job on. Otherwise they run the tasks of
        one round side by side, and a trusted worker's update carries the job on. */
     bool chained;
+    /* Only segments run these kinds of task, as bits. Such a task stays READY meanwhile. */
+    unsigned segment_kinds;
+    bool divisible;          /* a part of a training segment is of use */
+    bool early_weights;      /* the next gradients begin before all of an update is uploaded */
+    bool awaits_evaluations; /* an update waits until no evaluation is open */
 
     /* What the job's segments run, and count their steps by. */
     const struct gm_recipe *(*segment_recipe)(const struct gm_broker_job *job);
+    /* The roots in the state that a segment commits to at its end. */
+    uint32_t (*segment_roots)(const struct gm_broker_job *job);
     /* The program whose outputs a segment uploads at its end. */
     const struct gm_program *(*segment_result)(const struct gm_broker_job *job);
     /* The task of a segment that begins at this one of those steps. */
@@ -35,6 +42,18 @@ const struct gm_broker_unit *gm_broker_unit(const struct gm_broker_job *job);
 static inline const struct gm_recipe *gm_broker_segment_recipe(const struct gm_broker_job *job)
 {
     return gm_broker_unit(job)->segment_recipe(job);
+}
+
+static inline bool gm_broker_only_segments_run(const struct gm_broker_job *job,
+                                               enum gm_task_kind kind)
+{
+    return (gm_broker_unit(job)->segment_kinds >> kind & 1) != 0;
+}
+
+/* Whether the job has the choice between shards and segments. */
+static inline bool gm_broker_may_use_shards(const struct gm_broker_job *job)
+{
+    return !gm_broker_only_segments_run(job, GM_TASK_GRADIENT);
 }
 
 #endif

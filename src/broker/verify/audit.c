@@ -18,6 +18,7 @@
 #include "broker/verify/prove.h"
 #include "broker/verify/result.h"
 #include "proof/audit.h"
+#include "rules/audit.h"
 #include "trust/audit_seed.h"
 
 /* An older worker's full set may be twice what the outputs' trail opens. Beyond that its uplink is
@@ -25,16 +26,6 @@
 enum { OLDER_ANSWER_BYTES_MAX = 2 * GM_AUDIT_OUTPUT_SAMPLES_MIN * GM_AUDIT_TRAIL_SAMPLE_BYTES };
 
 /* ---- the challenge ---- */
-
-/* A new key gets no more than others: each of its results is replayed before it is accepted, which
-   finds whatever further tiles could. */
-static uint64_t samples_of(const struct gm_broker *broker, const struct gm_broker_job *job)
-{
-    uint64_t samples = broker->config.audit_samples;
-    if (job->recipe.audit_samples > samples)
-        samples = job->recipe.audit_samples;
-    return samples < GM_AUDIT_SAMPLES_MAX ? samples : GM_AUDIT_SAMPLES_MAX;
-}
 
 enum gm_status gm_broker_answer_size(const struct gm_program *program, const struct gm_task *task,
                                      const struct gm_broker_lease *lease, uint64_t *size_bytes)
@@ -103,8 +94,9 @@ enum gm_status gm_broker_audit_begin(struct gm_broker *broker, const struct gm_b
     const bool older = (broker->event->features & GM_FEATURE_OUTPUTS) == 0;
     lease->kind = older ? GM_CHALLENGE_FULL_SET : kind_of(broker, &seed);
     for (;;) {
-        GM_TRY(gm_broker_sign_challenge(broker, lease, nonce, (enum gm_challenge_kind)lease->kind,
-                                        samples_of(broker, job)));
+        GM_TRY(gm_broker_sign_challenge(
+            broker, lease, nonce, (enum gm_challenge_kind)lease->kind,
+            gm_audit_shard_samples(&job->recipe, broker->config.audit_samples)));
         enum gm_status status = answer_size(broker, job, lease, &lease->answer_bytes);
         if (status == GM_OK && older && lease->kind == GM_CHALLENGE_FULL_SET &&
             lease->answer_bytes > OLDER_ANSWER_BYTES_MAX)

@@ -18,6 +18,7 @@
 #include "broker/state/reply.h"
 #include "broker/state/table.h"
 #include "broker/state/tokens.h"
+#include "broker/state/unit.h"
 #include "broker/state/uploads.h"
 #include "broker/verify/audit.h"
 #include "broker/verify/compare.h"
@@ -180,7 +181,8 @@ static bool is_expected(const struct gm_broker_job *job, const struct gm_broker_
     return lease->state == GM_BROKER_LEASE_COMMITTED && lease->role == GM_BROKER_RESULT &&
            lease->audit == GM_BROKER_AUDIT_NONE && task->id.kind == GM_TASK_UPDATE &&
            task->id.step == job->step && task->replay == GM_BROKER_UNSEEN && !task->diverged &&
-           job->recipe.keys == NULL && !gm_broker_job_repeats(job) && !gm_broker_is_diloco(job);
+           job->recipe.keys == NULL && !gm_broker_job_repeats(job) &&
+           gm_broker_unit(job)->early_weights;
 }
 
 enum gm_status gm_broker_early(struct gm_broker *broker, const struct gm_msg_early *early)

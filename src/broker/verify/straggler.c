@@ -1,5 +1,7 @@
 #include "broker/verify/straggler.h"
 
+#include <math.h>
+
 #include "broker/billing/budget.h"
 #include "broker/billing/settle.h"
 #include "broker/billing/terms.h"
@@ -14,12 +16,12 @@
 #include "broker/verify/audit.h"
 #include "broker/verify/compare.h"
 #include "job/cost.h"
+#include "rules/fit.h"
 
 enum {
-    SLOW_TIMES = 8,   /* the usual duration, before a task gets a backup... */
-    FLOOR_PART = 4,   /* ...and at least this part of the shortest deadline */
-    LAG_TIMES = 4,    /* the same for a key without verified work, in a job that was held up... */
-    LAG_MS = 1000,    /* ...and the least, which a busy machine can add to any task */
+    LAG_TIMES =
+        4, /* the usual duration, before a new key gets a backup in a job that was held up... */
+    LAG_MS = 1000,    /* ...and the least time, which a busy machine can add to any task */
     GROWTH_PART = 16, /* of the usual duration: what one slow result can add to it */
     REST_MS = 600000, /* for a slot that withheld its result */
 };
@@ -60,21 +62,26 @@ bool gm_broker_lease_lags(const struct gm_broker *broker, const struct gm_broker
            age / LAG_TIMES > job->timing.usual_ms;
 }
 
-/* Before the job's first result, the slot that asks is the measure. New keys are free, so they get
-   the full patience only once per job. */
+/* Before the job's first result, the slot that asks is the measure. */
+static double usual_ms(const struct gm_broker *broker, const struct gm_broker_job *job,
+                       const struct gm_broker_lease *lease, const struct gm_broker_parked *request)
+{
+    if (job->timing.usual_ms != 0)
+        return (double)job->timing.usual_ms;
+    const uint64_t rate = gm_broker_rate(broker, &request->key, request->slot,
+                                         gm_graph_task_profile(&job->recipe, lease->task));
+    const uint64_t flops = gm_broker_task_flops(job, lease->task);
+    return rate == 0 ? HUGE_VAL : 1000 * ceil((double)flops / (double)rate);
+}
+
+/* New keys are free, so they get the full patience only once per job. */
 static bool is_overdue(const struct gm_broker *broker, const struct gm_broker_job *job,
                        const struct gm_broker_lease *lease, const struct gm_broker_parked *request)
 {
-    const uint64_t age = age_ms(broker, lease);
-    const bool early = job->timing.held_up && age > LAG_MS && is_newcomer(broker, lease);
-    const uint64_t times = early ? LAG_TIMES : SLOW_TIMES;
-    if (!early && age <= broker->config.lease_ms_min / FLOOR_PART)
-        return false;
-    if (job->timing.usual_ms != 0)
-        return age / times > job->timing.usual_ms;
-    const uint64_t rate = gm_broker_rate(broker, &request->key, request->slot,
-                                         gm_graph_task_profile(&job->recipe, lease->task));
-    return rate != 0 && age / times / 1000 > gm_broker_task_flops(job, lease->task) / rate;
+    const double age = (double)age_ms(broker, lease), usual = usual_ms(broker, job, lease, request);
+    if (job->timing.held_up && age > LAG_MS && is_newcomer(broker, lease))
+        return age > LAG_TIMES * usual;
+    return age > gm_fit_backup_after_ms(usual, broker->config.lease_ms_min);
 }
 
 /* Rounded up. */

@@ -59,6 +59,8 @@ static void progress_show(struct watch *watch)
         .loss_validation = (float)gradmill_record_number(job, "loss_validation"),
         .tokens_per_s = gradmill_record_number(job, "tokens_per_s"),
         .workers = (uint32_t)count_of(job, "workers"),
+        .setback = gradmill_record_text(job, "setback"),
+        .stopped = !is_running(job),
         .note = text[0] != '\0' ? text : NULL,
     };
     /* 0 while the broker lacks the recipe */

@@ -1,0 +1,225 @@
+/* The quote of a job that runs in shards. */
+#include <math.h>
+
+#include "client/estimate_plan.h"
+
+static const double TASK_S = 0.01; /* the messages around a task */
+
+/* The fastest trusted device that can do all that shards leave to it; NULL: none. */
+static const struct gm_estimate_device *trusted_find(const struct view *view)
+{
+    const struct gm_estimate_device *best = NULL;
+    for (size_t i = 0; i < view->market->device_count; i++) {
+        const struct gm_estimate_device *device = &view->market->devices[i];
+        if (gm_estimate_takes_the_rest(view, device) &&
+            (best == NULL || device->flops_per_s > best->flops_per_s))
+            best = device;
+    }
+    return best;
+}
+
+static double shard_s(const struct view *view, const struct gm_estimate_device *device)
+{
+    return traced_s(view, device, view->job->gradient_flops) + TASK_S;
+}
+
+/* A provider sends the answer to a challenge with every gradient. */
+static double result_s(const struct view *view, const struct gm_estimate_device *device)
+{
+    const uint64_t answer_bytes = device->house ? 0 : (uint64_t)view->job->audit.shard_bytes;
+    return upload_s(view, device, view->job->sizes.upload_bytes[GM_TASK_GRADIENT] + answer_bytes);
+}
+
+/* How long a step waits for a provider's shard before the trusted worker computes it. */
+static double patience_s(const struct view *view)
+{
+    const struct gm_estimate_device *trusted = trusted_find(view);
+    return trusted == NULL || trusted->flops_per_s == 0
+               ? HUGE_VAL
+               : gm_fit_backup_after_ms(1000 * shard_s(view, trusted), GM_MODE_LEASE_MS_DEFAULT) /
+                     1000;
+}
+
+/* The devices that compute a step's shards. */
+struct team {
+    bool has[GM_SUPPLY_ROWS];
+    double providers;
+};
+
+/* A provider whose results come too late is left out of the job. With shards to spare it takes a
+   second one, whose upload waits for the first. */
+static struct team team_make(const struct view *view, bool with_providers)
+{
+    const size_t count = view->market->device_count;
+    const double uploads = view->job->recipe.shard_count > count ? 2 : 1;
+    const double late_s = with_providers ? patience_s(view) : 0;
+    struct team team = {.providers = 0};
+    for (size_t i = 0; i < count; i++) {
+        const struct gm_estimate_device *device = &view->market->devices[i];
+        team.has[i] =
+            gm_estimate_takes_shards(view, device) &&
+            (device->house || shard_s(view, device) + uploads * result_s(view, device) < late_s);
+        team.providers += team.has[i] && !device->house;
+    }
+    return team;
+}
+
+/* Deals a step's shards to whoever is free first, adds them to `shards` with a weight, and returns
+   when the last one arrives. Providers are waiting already when a trusted worker ends the update,
+   and it may have `chores_flops` to do first. A device computes while its last result is uploaded,
+   but not while two are. */
+static double shards_deal(const struct view *view, const struct team *team, double chores_flops,
+                          double weight, double shards[static GM_SUPPLY_ROWS])
+{
+    const struct gm_estimate_job *job = view->job;
+    const struct gm_estimate_device *devices = view->market->devices;
+    const size_t count = view->market->device_count;
+    double free_s[GM_SUPPLY_ROWS], sent_s[GM_SUPPLY_ROWS] = {0}, end_s = 0;
+    for (size_t i = 0; i < count; i++) {
+        const double start_s =
+            devices[i].house ? TASK_S / 2 + compute_s(&devices[i], chores_flops) : 0;
+        free_s[i] = team->has[i] ? start_s : HUGE_VAL;
+    }
+    /* With more providers than shards, they take turns. */
+    const double part = fmin(1, job->recipe.shard_count / fmax(1, team->providers));
+    const double turns = fmax(job->recipe.shard_count, team->providers);
+    for (uint32_t turn = 0; count > 0 && turn < turns; turn++) {
+        size_t next = 0;
+        for (size_t i = 1; i < count; i++)
+            next = free_s[i] < free_s[next] ? i : next;
+        if (free_s[next] == HUGE_VAL)
+            break;
+        const struct gm_estimate_device *device = &devices[next];
+        const double weights_s =
+            sent_s[next] == 0 ? upload_s(view, device, job->weights_bytes) / DOWN_TIMES : 0;
+        free_s[next] = fmax(free_s[next] + weights_s + shard_s(view, device), sent_s[next]);
+        sent_s[next] = free_s[next] + result_s(view, device);
+        shards[next] += weight * part;
+        end_s = fmax(end_s, sent_s[next]);
+    }
+    return weight * end_s;
+}
+
+/* So many steps. Some begin with an evaluation, and some with a replay that the step before has
+   drawn. */
+static double steps_deal(const struct view *view, const struct team *team, double steps,
+                         double shards[static GM_SUPPLY_ROWS])
+{
+    const struct gm_estimate_job *job = view->job;
+    const uint64_t *flops = job->sizes.trusted_flops;
+    const double evaluating = steps * fmin(1, evaluations_of(job) / fmax(1, steps_of(job)));
+    const double replays = (double)job->recipe.replay_ppm / GM_PPM * job->recipe.shard_count;
+    const double replaying = team->providers == 0 ? 0 : (steps - evaluating) * fmin(1, replays);
+    return shards_deal(view, team, (double)flops[GM_TASK_EVALUATE], evaluating, shards) +
+           shards_deal(view, team, (double)flops[GM_TASK_GRADIENT], replaying, shards) +
+           shards_deal(view, team, 0, steps - evaluating - replaying, shards);
+}
+
+/* All steps. The trusted workers go on alone while providers fetch a large base model. */
+static double job_deal(const struct view *view, double shards[static GM_SUPPLY_ROWS])
+{
+    const struct team all = team_make(view, true), trusted = team_make(view, false);
+    double fetched_s = 0, unused[GM_SUPPLY_ROWS] = {0};
+    for (size_t i = 0; i < view->market->device_count; i++)
+        fetched_s = fmax(fetched_s, all.has[i] ? fetch_s(view, &view->market->devices[i]) : 0);
+    const double steps = steps_of(view->job), wait_s = fmin(fetched_s, patience_s(view));
+    const double early =
+        fetched_s > wait_s
+            ? fmin(steps, (fetched_s - wait_s) / steps_deal(view, &trusted, 1, unused))
+            : 0;
+    return wait_s + steps_deal(view, &trusted, early, shards) +
+           steps_deal(view, &all, steps - early, shards);
+}
+
+/* Expected counts of what is done again. */
+struct checks {
+    double forced, replays, replicas;
+};
+
+/* Follows a key's trust through its tasks, in strides that grow with it. */
+static void checks_add(const struct view *view, double trust, double tasks, bool has_peer,
+                       struct checks *checks)
+{
+    const struct gm_estimate_market *market = view->market;
+    const struct gm_recipe *recipe = &view->job->recipe;
+    const double replay = (double)recipe->replay_ppm / GM_PPM;
+    const double least = fmax((double)market->replica_ppm, recipe->replicate_ppm) / GM_PPM;
+    const double full = market->audit_full_every == 0 ? 0 : 1 / (double)market->audit_full_every;
+    const double forced = fmin(tasks, fmax(0, ceil((double)market->replay_first - trust)));
+    checks->forced += forced;
+    trust += forced;
+    for (tasks -= forced; tasks > 0;) {
+        const double stride = fmin(tasks, 1 + trust / 16);
+        const double second =
+            market->replica_ppm == 0 ? 0 : (1 - replay) * fmax(least, 1 / fmax(1, floor(trust)));
+        const double replayed = replay + (has_peer ? 0 : second);
+        checks->replays += stride * replayed;
+        checks->replicas += has_peer ? stride * second : 0;
+        trust += stride * (replayed + (1 - replayed) * full);
+        tasks -= stride;
+    }
+}
+
+static struct checks checks_count(const struct view *view, const double shards[])
+{
+    const struct gm_estimate_device *devices = view->market->devices;
+    const size_t count = view->market->device_count;
+    struct checks checks = {0, 0, 0};
+    for (size_t i = 0; i < count; i++) {
+        double own = 0;
+        bool first = true, has_peer = false;
+        for (size_t j = 0; j < count; j++) {
+            const bool same = devices[j].owner == devices[i].owner;
+            own += same ? shards[j] : 0;
+            first = first && !(same && j < i);
+            has_peer = has_peer || (!same && !devices[j].house && shards[j] > 0);
+        }
+        if (first && !devices[i].house)
+            checks_add(view, (double)devices[i].verified_flops / view->job->gradient_flops, own,
+                       has_peer, &checks);
+    }
+    return checks;
+}
+
+struct plan gm_estimate_shards_plan(const struct view *view)
+{
+    const struct gm_estimate_job *job = view->job;
+    const struct gm_estimate_device *trusted = trusted_find(view);
+    const double own = job->gradient_flops,
+                 replay = (double)job->sizes.trusted_flops[GM_TASK_GRADIENT];
+    const double steps = steps_of(job), tasks = steps * job->recipe.shard_count;
+    double shards[GM_SUPPLY_ROWS] = {0}, by_trusted = 0, trusted_devices = 0;
+    const double dealt_s = job_deal(view, shards);
+    struct plan plan = {0};
+    for (size_t i = 0; i < view->market->device_count; i++) {
+        const struct gm_estimate_device *device = &view->market->devices[i];
+        plan.device_count += gm_estimate_takes_shards(view, device);
+        trusted_devices += device->house && gm_estimate_takes_shards(view, device);
+        by_trusted += device->house ? shards[i] : 0;
+    }
+    const struct checks checks = gm_profile_is_exact(job->recipe.profile)
+                                     ? checks_count(view, shards)
+                                     : (struct checks){0, 0, 0};
+    const double halved = fmax(0, checks.forced - ceil(view->newcomers_flops / replay));
+    const double sums = steps * job->house_sums_flops + job->house_init_flops;
+    const double evaluations =
+        evaluations_of(job) * (double)job->sizes.trusted_flops[GM_TASK_EVALUATE];
+    const double paid = job->recipe.site_count > 0 || job->unpaid ? 0 : own;
+    plan.checks_flops =
+        (checks.forced - halved / 2 + checks.replays) * replay + checks.replicas * own;
+    plan.flops = (tasks - by_trusted - halved / 2) * paid + by_trusted * replay +
+                 plan.checks_flops + sums + evaluations;
+    /* Three standard deviations of the draws; and a trusted worker, who may cost more for the same
+       task, may get a quarter more of them. */
+    plan.spread_flops =
+        3 * sqrt(checks.replays + checks.replicas) * replay +
+        (trusted_devices > 0 ? fmin(tasks / 4, tasks - by_trusted) * (replay - paid) : 0);
+    plan.reserve_flops = job->recipe.shard_count * (2 * own + replay);
+    if (trusted != NULL) {
+        const double again = (checks.forced + checks.replays + by_trusted) * own;
+        plan.seconds = steps * (TASK_S + gm_speed_store_ms(job->weights_bytes) / 1000) +
+                       compute_s(trusted, sums + checks.forced * own) +
+                       fmax(dealt_s, compute_s(trusted, again + evaluations) / trusted_devices);
+    }
+    return plan;
+}
