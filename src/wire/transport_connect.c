@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "wire/lookup.h"
+#include "wire/transport_nng.h"
 #include "wire/transport_socket.h"
 
 enum {
@@ -294,6 +295,7 @@ static void address_try(struct round *round, const struct addrinfo *at, const ch
         return;
     (void)snprintf(address, sizeof address, "tcp://%s%s%s:%s", brackets ? "[" : "", host,
                    brackets ? "]" : "", port);
+    gm_nng_init();
     const int rv = nng_stream_dialer_alloc(attempt, address);
     if (rv != 0)
         why_add(round, host, nng_strerror(rv));

@@ -361,6 +361,7 @@ static enum gm_status port_open(struct gm_listener *listener, enum gm_port kind,
     int number = 0;
     int rv;
     port->listener = listener;
+    gm_nng_init();
     if ((rv = nng_aio_alloc(&port->accepting, accepted, port)) || (rv = any_open(port, address)) ||
         (rv = nng_stream_listener_get_int(port->socket, NNG_OPT_TCP_BOUND_PORT, &number)))
         return gm_nng_error(

@@ -1,6 +1,20 @@
 #include "wire/transport_nng.h"
 
 #include <nng/nng.h>
+#include <pthread.h>
+
+static void nng_start(void)
+{
+    nng_aio *aio;
+    if (nng_aio_alloc(&aio, NULL, NULL) == 0)
+        nng_aio_free(aio);
+}
+
+void gm_nng_init(void)
+{
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    (void)pthread_once(&once, nng_start);
+}
 
 enum gm_status gm_nng_error(struct gm_error *err, int rv, const char *address, const char *what)
 {
