@@ -112,6 +112,12 @@ enum gm_status gm_broker_restore_refund(struct gm_broker *broker)
         gm_broker_mark_clear(&debt->mark);
         gm_mem_free(debt);
     }
+    if (owed > broker->ledger.debts_logged_nano)
+        GM_TRY(gm_broker_out_line(broker->out, GM_LOG_WARN,
+                                  "the operator's account lacks %s to refund buyers for work that "
+                                  "a restore lost: credit the broker's own key",
+                                  GM_MONEY(owed, broker->config.currency)));
+    broker->ledger.debts_logged_nano = owed;
     return debts_gather(broker, owed);
 }
 

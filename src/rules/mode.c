@@ -96,7 +96,8 @@ bool gm_mode_is_wasteful(double shards_ms, double alone_ms, uint32_t steps)
 const char *gm_mode_reason(enum gm_mode mode)
 {
     static const char *const reasons[] = {
-        [GM_MODE_SHARDS_UNSUITED] = "segments need an exact profile and at most 1024 shards",
+        [GM_MODE_SHARDS_UNSUITED] =
+            "segments need an exact profile, no private data and at most 1024 shards",
         [GM_MODE_SHARDS_FORCED] = "the operator has turned segments off",
         [GM_MODE_SHARDS_NO_DEVICE] =
             "no connected worker can run its segments (too old, too small or too slow)",

@@ -33,6 +33,11 @@ grep -q '^liar  *unpaid: an audit proved' out.txt || fail "the liar was not caug
 
 ! grep 'this broker is open' gradmill-demo/broker.log || fail "the broker warns about the loopback"
 
+# The commands that it suggests can be pasted, whatever its folder is called.
+./gradmill demo --steps 4 --workers 1 --dir "it's \$here" >odd.txt 2>&1 || fail "in an odd folder: $(cat odd.txt)"
+sh -c "$(grep '^  .* verify ' odd.txt)" >pasted.txt 2>&1 || fail "its verify command gives: $(cat pasted.txt)"
+rm -r "it's \$here"
+
 # killed WHO MESSAGE: without one of its processes, the demo ends and says why.
 killed() {
     rm -rf short

@@ -37,6 +37,7 @@ simulate --workers 40 --gflops 1 --price 2
 cp "$dir/out.json" "$dir/first.json"
 plenty=$(figure job seconds)
 cost=$(figure job credits)
+grep -q '"explanation":"it runs in ' "$dir/out.json" || fail "no word about the mode: $(cat "$dir/out.json")"
 less 0 "$cost" || fail "with a price the job costs $cost"
 simulate --workers 40 --gflops 1 --price 2
 cmp "$dir/out.json" "$dir/first.json" || fail "equal seeds give other markets"

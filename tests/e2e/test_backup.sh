@@ -82,7 +82,7 @@ rm -rf "$dir/broker"
 "$gradmill" broker restore "$dir/saved" "$dir/broker" >"$dir/restored.txt" || fail "nothing was restored"
 refused 4 'is not damaged and was left alone' restore "$dir/saved" "$dir/broker"
 broker_start --price 1000000
-job_says 'restored from a backup or replica that had it at step' || job_at 60 || fail "the job does not say why it went back"
+job_says 'restored from a backup.* step' || job_at 60 || fail "the job does not say why it went back"
 job_wait
 same_params "a broker that came back from a backup"
 sum=$(add "$(account_of requester free)" "$(account_of a free)" "$(account_of a held)" "$(account_of "" free)")

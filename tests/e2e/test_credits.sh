@@ -24,6 +24,8 @@ job=$(ask submit "$dir/paid.json" --budget 0.00001 --json 2>"$dir/told.txt" | te
 [ -n "$job" ] || fail "no job was submitted: $(cat "$dir/told.txt")"
 grep -q 'about .* pearls at today' "$dir/told.txt" || fail "no word about its cost: $(cat "$dir/told.txt")"
 until_true waits_for_credits
+ask status "$job" --json | grep -q '"waits":true,"waiting":"waits for credits.*"needs_credits":true,"needs_owner":false' ||
+    fail "the status has no reasons: $(ask status "$job" --json)"
 ask budget "$job" 90 >/dev/null || fail "the budget was refused"
 job_wait
 same_params "a job that had waited for credits"

@@ -3,8 +3,8 @@
    - Its unverified results of a running step are computed again. A second key that contradicted one
      is paid.
    - Earlier steps that used such results are marked as doubtful, and rechecked (recheck.h).
-   - Its pay in escrow goes back to the jobs that paid it, and its stake is frozen for their
-   rechecks.
+   - Its pay in escrow goes back to the jobs that paid it, and its stake is frozen for
+     their rechecks.
    - The other partitions are told, and its leases end.
    Results that a trusted worker has confirmed stay, and so does pay that has left escrow. */
 #include "broker/jobs/ban.h"

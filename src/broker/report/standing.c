@@ -358,7 +358,8 @@ static void evaluation_append(const struct gm_broker_job *job, char out[static G
 static void setback_append(const struct gm_broker_job *job, char out[static GM_WIRE_TEXT_MAX])
 {
     const size_t length = strlen(out);
-    if (strstr(out, gm_broker_setback_why(job)) == NULL)
+    const bool restore_told = job->setback.step == 0 && job->restore.lost_nano != 0;
+    if (!restore_told && strstr(out, gm_broker_setback_why(job)) == NULL)
         snprintf(out + length, GM_WIRE_TEXT_MAX - length, "; %s", gm_broker_setback_why(job));
 }
 

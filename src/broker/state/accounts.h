@@ -142,6 +142,7 @@ struct gm_broker_ledger {
     size_t order_count, order_capacity;
     struct gm_broker_book book;
     uint64_t debts_gather_mono_ms; /* when other partitions may be asked again for what is owed */
+    uint64_t debts_logged_nano;    /* what the operator was last told that it owes */
     struct gm_broker_market market;
     uint64_t paid_mono_ms; /* when it was last looked what pay is free */
     bool assent_told;      /* the log says that they are needed */

@@ -191,7 +191,7 @@ static void job_print_json(const gradmill_record *job)
                     "loss_validation tokens_per_s workers reissued rejected rewinds doubtful_steps "
                     "rechecking text budget left");
     gm_job_cost_print_fields(job);
-    gm_fields_print(job, "kept_until setback");
+    gm_fields_print(job, "kept_until setback waits waiting needs_credits needs_owner");
     (void)printf("}\n");
 }
 

@@ -65,7 +65,7 @@ static enum gm_status kill_begin(struct story *story, struct gm_error *err)
 static enum gm_status lie_begin(struct story *story, struct gm_error *err)
 {
     if (!gm_demo_crashed(&story->demo, &story->demo.workers[0]))
-        return gm_error_set(err, GM_INTERNAL, "worker-1 ended before it had a lease");
+        return gm_error_set(err, GM_PEER, "worker-1 ended before it had a lease");
     tell(story, "! worker-1 was killed (SIGKILL) while it held a lease");
     tell(story, "! a worker that lies about its gradients joins, and gets the next task");
     story->act = ACT_LIE;
@@ -78,7 +78,7 @@ static enum gm_status lie_end(struct story *story, struct gm_error *err)
     char proof[GM_DEMO_PATH_MAX];
     if (story->demo.liar.child.code != gm_status_exit_code(GM_REFUSED) ||
         !gm_demo_proof(&story->demo, proof))
-        return gm_error_set(err, GM_INTERNAL, "the liar ended before it was caught");
+        return gm_error_set(err, GM_PEER, "the liar ended before it was caught");
     tell(story, "! the fraud was proven, and the liar's key is banned; the others return");
     story->act = ACT_SECOND_HALF;
     return gm_demo_workers_start(&story->demo, 1, err);
@@ -249,6 +249,28 @@ static void workers_tell(const struct story *story)
               "unpaid: an audit proved its gradients wrong, and its key is banned");
 }
 
+/* As one word for a shell. */
+static void path_print(const char *path)
+{
+    static const char plain[] =
+        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-";
+    const char *quote = path[strspn(path, plain)] == '\0' ? "" : "'";
+    (void)fputs(quote, stdout);
+    for (; *path != '\0'; path++)
+        (void)(*path == '\'' ? fputs("'\\''", stdout) : putchar(*path));
+    (void)fputs(quote, stdout);
+}
+
+static void command_print(const char *program, const char *verb, const char *folder,
+                          const char *rest)
+{
+    (void)printf("  ");
+    path_print(program);
+    (void)printf(" %s ", verb);
+    path_print(folder);
+    (void)printf("%s\n", rest);
+}
+
 static void end_tell(const struct story *story)
 {
     char hex[GM_HASH_HEX_SIZE];
@@ -267,12 +289,11 @@ static void end_tell(const struct story *story)
     fact_tell("model", "%s/model/model.safetensors (transformers loads it)", folder);
     fact_tell("receipts", "%s/worker-1/receipts (signed by the broker)", folder);
     fact_tell("logs", "%s/*.log", folder);
-    (void)printf("\nNext, for example:\n"
-                 "  %s generate %s/model --prompt \"You may \"\n",
-                 program, folder);
+    (void)printf("\nNext, for example:\n");
+    command_print(program, "generate", folder, "/model --prompt \"You may \"");
     if (gm_demo_proof(&story->demo, proof))
-        (void)printf("  %s verify %s\n", program, proof);
-    (void)printf("  %s train %s/job.json --out my-model\n", program, folder);
+        command_print(program, "verify", folder, proof + strlen(folder));
+    command_print(program, "train", folder, "/job.json --out my-model");
 }
 
 static void end_print_json(const struct story *story)
@@ -378,7 +399,8 @@ static const struct gm_option demo_options[] = {
     {"--workers", "N", "the number of workers besides the trusted one", "3"},
     {"--steps", "N", "training steps", "400"},
     {"--seed", "N", "the random seed for the weights and the order of samples", "1"},
-    {"--dir", "DIR", "a new folder for all files of the demo", "gradmill-demo"},
+    {"--dir", "DIR", "a folder for all files of the demo; if it exists, DIR-2 or the next free one",
+     "gradmill-demo"},
     {"--json", NULL, "print one JSON object per step, and one with the result", NULL},
     {NULL, NULL, NULL, NULL},
 };

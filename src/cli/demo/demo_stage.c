@@ -197,6 +197,8 @@ static void *broker_watch(void *ctx)
     if (!atomic_load(&demo->ending)) {
         atomic_store(&demo->broker_died, true);
         atomic_store(demo->stop, true);
+        gm_client_stop(demo->market.client);
+        gm_client_stop(demo->operator.client);
     }
     return NULL;
 }
@@ -238,6 +240,11 @@ static enum gm_status broker_start(struct gm_demo *demo, struct gm_error *err)
             return gm_error_set(err, GM_PEER, "the broker did not start; %s says why", log);
         gm_clock_wait_ms(READY_POLL_MS);
     }
+    return GM_OK;
+}
+
+static enum gm_status watcher_start(struct gm_demo *demo, struct gm_error *err)
+{
     demo->watched = demo->broker.pid;
     if (pthread_create(&demo->watcher, NULL, broker_watch, demo) == 0)
         return GM_OK;
@@ -332,6 +339,7 @@ static enum gm_status market_connect(struct gm_demo *demo, struct gm_error *err)
     demo->operator_open = true;
     demo->market.transfer.patience_ms = demo->operator.transfer.patience_ms = PATIENCE_MS;
     demo->market.transfer.stop = demo->operator.transfer.stop = demo->stop;
+    GM_TRY(watcher_start(demo, err));
     return credit_give(demo, &demo->market.key.public_key, err);
 }
 
@@ -402,16 +410,16 @@ void gm_demo_workers_stop(struct gm_demo *demo)
 
 void gm_demo_stop(struct gm_demo *demo)
 {
-    if (demo->market_open)
-        gm_market_close(&demo->market);
-    if (demo->operator_open)
-        gm_market_close(&demo->operator);
-    demo->market_open = false;
-    demo->operator_open = false;
     gm_demo_workers_stop(demo);
     atomic_store(&demo->ending, true);
     gm_child_signal(&demo->broker, SIGTERM);
     if (demo->watched != 0)
         (void)pthread_join(demo->watcher, NULL);
     (void)gm_child_wait(&demo->broker);
+    if (demo->market_open)
+        gm_market_close(&demo->market);
+    if (demo->operator_open)
+        gm_market_close(&demo->operator);
+    demo->market_open = false;
+    demo->operator_open = false;
 }

@@ -226,7 +226,8 @@ static json_t *job_json(const struct jobs *jobs, size_t given, const struct gm_s
     const char *name = jobs->list[given].recipe->name;
     const struct gm_diloco *diloco = &jobs->list[given].recipe->diloco;
     return json_pack(
-        "{s:s, s:o, s:s, s:I, s:f, s:f, s:I, s:f, s:f, s:b, s:I, s:I, s:I, s:I, s:I, s:I, s:o}",
+        "{s:s, s:o, s:s, s:I, s:f, s:f, s:I, s:f, s:f, s:b, s:I, s:I, s:I, s:I, s:I, s:I, s:o, "
+        "s:o}",
         "event", "job", "name", gm_json_text(name, strlen(name)), "state",
         gm_job_state_name(job->state), "step", (json_int_t)job->step, "seconds",
         (double)(job->ended_ms != 0 ? job->ended_ms : now_ms) / 1000, "credits",
@@ -235,7 +236,9 @@ static json_t *job_json(const struct jobs *jobs, size_t given, const struct gm_s
         "doubtful_steps", (json_int_t)job->doubtful_steps, "replicas", (json_int_t)diloco->replicas,
         "inner_steps", (json_int_t)diloco->inner_steps, "up_bytes", (json_int_t)job->up_bytes,
         "down_bytes", (json_int_t)job->down_bytes, "evidence_bytes",
-        (json_int_t)job->evidence_bytes, "advice", gm_advice_json(&jobs->advice[given]));
+        (json_int_t)job->evidence_bytes, "advice", gm_advice_json(&jobs->advice[given]),
+        "explanation",
+        gm_json_text((const char *)job->explanation.data, job->explanation.size_bytes));
 }
 
 static enum gm_status simulated_json(const struct jobs *jobs, const struct gm_simulated *out,
