@@ -297,6 +297,15 @@ static struct gm_broker_standing standing_of(const struct gm_sim *sim, size_t wo
     return standing;
 }
 
+bool gm_sim_log_says(const struct gm_sim *sim, const char *words)
+{
+    for (size_t i = 0; i < sim->at->decided.line_count; i++) {
+        if (strstr(sim->at->decided.lines[i].text, words) != NULL)
+            return true;
+    }
+    return false;
+}
+
 bool gm_sim_banned(const struct gm_sim *sim, size_t worker)
 {
     return standing_of(sim, worker).banned;

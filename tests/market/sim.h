@@ -120,6 +120,8 @@ bool gm_sim_settle(struct gm_sim *sim, uint64_t limit_ms);
 /* The job as the broker has it now. */
 const struct gm_broker_job *gm_sim_job(const struct gm_sim *sim, size_t lab);
 const struct gm_broker *gm_sim_broker(const struct gm_sim *sim);
+/* In the broker's last decision. */
+bool gm_sim_log_says(const struct gm_sim *sim, const char *words);
 /* By number of the key, house workers first. */
 bool gm_sim_banned(const struct gm_sim *sim, size_t worker);
 /* What its results have earned, held back or not, in operations. */

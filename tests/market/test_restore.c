@@ -404,16 +404,6 @@ Test(market_restore, the_choice_to_keep_doubtful_weights_outlives_a_restore)
     ban_after_backup(recheck_decline);
 }
 
-/* In the broker's last decision. */
-static bool log_says(const struct gm_sim *sim, const char *words)
-{
-    for (size_t i = 0; i < sim->at->decided.line_count; i++) {
-        if (strstr(sim->at->decided.lines[i].text, words) != NULL)
-            return true;
-    }
-    return false;
-}
-
 static bool status_says(struct gm_sim *sim, size_t job, const char *words)
 {
     char text[GM_WIRE_TEXT_MAX + 1] = "";
@@ -439,9 +429,9 @@ Test(market_restore, a_cancelled_job_stays_cancelled_and_the_buyer_is_told)
     const uint64_t withdrawn = operator_withdraw(sim);
     restore(sim, &backup);
     first_step(sim);
-    cr_assert(log_says(sim, "the operator's account lacks"));
+    cr_assert(gm_sim_log_says(sim, "the operator's account lacks"));
     cr_assert_not(status_says(sim, 0, "backup or replica"), "the restore is named once");
-    cr_assert_not(log_says(sim, "the operator's account lacks"), "and so is the debt");
+    cr_assert_not(gm_sim_log_says(sim, "the operator's account lacks"), "and so is the debt");
     cr_assert_eq(gm_sim_job(sim, 0)->state, GM_JOB_RUNNING);
     cr_assert_eq(gm_sim_job(sim, 1)->state, GM_JOB_CANCELLED);
     cr_assert(status_says(sim, 0, "is recomputed and paid by the operator"));
