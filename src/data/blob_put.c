@@ -48,6 +48,11 @@ void gm_blob_store_cancel_on(struct gm_blob_store *store, const atomic_bool *can
     store->cancelled = cancelled;
 }
 
+const atomic_bool *gm_blob_store_cancelled(const struct gm_blob_store *store)
+{
+    return store->cancelled;
+}
+
 enum gm_status gm_blob_writer_write(struct gm_blob_writer *writer, const void *data,
                                     uint64_t size_bytes, struct gm_error *err)
 {

@@ -95,6 +95,8 @@ struct gm_blob_writer;
 /* While *cancelled is set, writers fail with GM_CANCELLED, which ends an import of data or weights.
    NULL: never. No other thread may be writing during this call. */
 void gm_blob_store_cancel_on(struct gm_blob_store *store, const atomic_bool *cancelled);
+/* That flag, for a reader that may go long without writing; NULL: there is none. */
+const atomic_bool *gm_blob_store_cancelled(const struct gm_blob_store *store);
 enum gm_status gm_blob_writer_new(struct gm_blob_store *store, struct gm_blob_writer **out,
                                   struct gm_error *err) GM_MUST_USE;
 /* The next bytes. GM_NO_SPACE names the quota, or the disk. */

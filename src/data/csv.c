@@ -201,7 +201,7 @@ enum gm_status gm_csv_split(struct gm_csv *csv, struct gm_bytes row, size_t expe
     assert(csv->separator != 0);
     csv->count = csv->text.size_bytes = csv->ends.size_bytes = 0;
     csv->spaced = csv->spaced || expected == 0;
-    for (size_t at = 0; at <= row.size_bytes;) {
+    for (size_t at = 0; at <= row.size_bytes && (expected == 0 || csv->count <= expected);) {
         const bool space = at < row.size_bytes && row.data[at] == ' ' && csv->separator != ' ';
         if (at > 0 && expected == 0)
             csv->spaced = csv->spaced && space;

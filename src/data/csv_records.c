@@ -9,7 +9,12 @@
 #include "data/text_record.h"
 #include "data/text_record_values.h"
 
-enum { ROW_BYTES_MAX = 256 << 20, COLUMNS_MAX = 16384, HEADER_SHOWN_BYTES = 200 };
+enum {
+    ROW_BYTES_MAX = 256 << 20,
+    HEADER_BYTES_MAX = 8 << 20,
+    COLUMNS_MAX = 16384,
+    HEADER_SHOWN_BYTES = 200
+};
 
 void gm_csv_records_init(struct gm_csv_records *records, struct gm_text_file *text,
                          const json_t *columns, char separator)
@@ -52,6 +57,11 @@ static enum gm_status buffer_fill(struct gm_csv_records *records, struct gm_erro
                                 "is a closing quote missing?",
                                 records->text->file.path, records->line);
         GM_TRY(status);
+        if (records->names == NULL && before > HEADER_BYTES_MAX)
+            return gm_error_set(err, GM_INVALID,
+                                "%s:%" PRIu64 ": the header does not end in 4 MiB; is a closing "
+                                "quote missing?",
+                                records->text->file.path, records->line);
         records->ended = buffer->size_bytes == before;
     }
     return GM_OK;

@@ -16,6 +16,7 @@
 struct import {
     const struct gm_text_rules *rules;
     struct gm_text_facts *facts;
+    const atomic_bool *stop; /* may be NULL */
     struct gm_text_rows rows;
     struct gm_record_reader *reader;
     uint64_t dropped_before;        /* of the training data, when this is the validation data */
@@ -342,8 +343,10 @@ static enum gm_status plain_import(struct import *import, struct gm_text_file *f
 static enum gm_status file_import(struct import *import, const char *path, struct gm_error *err)
 {
     struct gm_text_file file;
-    const enum gm_text_format format = gm_text_format_of(path, import->rules->columns);
+    const enum gm_text_format format =
+        gm_text_format_of(path, import->rules->columns, import->stop);
     GM_TRY(gm_text_file_open(&file, path, err));
+    file.stop = import->stop;
     const enum gm_status status = format == GM_FORMAT_PLAIN
                                       ? plain_import(import, &file, err)
                                       : records_import(import, &file, format, err);
@@ -424,6 +427,7 @@ static enum gm_status rows_make(struct import *import, const char *pattern, stru
                                 struct gm_error *err)
 {
     const struct gm_text_rules *rules = import->rules;
+    import->stop = gm_blob_store_cancelled(out->store);
     GM_TRY(gm_text_rows_open(&import->rows, out->store, rules->seq * (rules->pairs ? 2 : 1), err));
     import->rows.ends = rules->ends;
     enum gm_status status = files_import(import, pattern, err);

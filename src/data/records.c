@@ -23,7 +23,7 @@ static bool is_named(const char *path, const char *extension)
 }
 
 /* The object that the file begins with, or NULL. */
-static json_t *first_object_read(const char *path)
+static json_t *first_object_read(const char *path, const atomic_bool *stop)
 {
     struct gm_text_file file;
     struct gm_json_records records;
@@ -31,6 +31,7 @@ static json_t *first_object_read(const char *path)
     uint64_t line;
     if (gm_text_file_open(&file, path, NULL) != GM_OK)
         return NULL;
+    file.stop = stop;
     gm_json_records_init(&records, &file);
     const enum gm_status status = gm_json_records_next(&records, &record, &line, NULL);
     gm_json_records_fini(&records);
@@ -38,9 +39,9 @@ static json_t *first_object_read(const char *path)
     return status == GM_OK ? record : NULL;
 }
 
-static bool begins_with_object(const char *path, bool any)
+static bool begins_with_object(const char *path, bool any, const atomic_bool *stop)
 {
-    json_t *record = first_object_read(path);
+    json_t *record = first_object_read(path, stop);
     const bool found = record != NULL && (any || gm_text_record_known(record));
     json_decref(record);
     return found;
@@ -48,13 +49,14 @@ static bool begins_with_object(const char *path, bool any)
 
 bool gm_dataset_has_texts(const char *path)
 {
-    return begins_with_object(path, false);
+    return begins_with_object(path, false, NULL);
 }
 
-enum gm_text_format gm_text_format_of(const char *path, const json_t *columns)
+enum gm_text_format gm_text_format_of(const char *path, const json_t *columns,
+                                      const atomic_bool *stop)
 {
     if (is_named(path, ".jsonl") || is_named(path, ".json") || is_named(path, ".ndjson") ||
-        begins_with_object(path, columns != NULL))
+        begins_with_object(path, columns != NULL, stop))
         return GM_FORMAT_JSON;
     if (is_named(path, ".tsv"))
         return GM_FORMAT_TSV;

@@ -8,8 +8,10 @@
 
 enum gm_text_format { GM_FORMAT_PLAIN, GM_FORMAT_JSON, GM_FORMAT_CSV, GM_FORMAT_TSV };
 
-/* Decided by the file's name and by how it begins. With `columns` no file is plain text. */
-enum gm_text_format gm_text_format_of(const char *path, const json_t *columns);
+/* Decided by the file's name and by how it begins. With `columns` no file is plain text. `stop` may
+ * be NULL. */
+enum gm_text_format gm_text_format_of(const char *path, const json_t *columns,
+                                      const atomic_bool *stop);
 
 /* For a file of that format. GM_INVALID: its name is that of another kind of file, so it is most
    likely what a failed download has left. */

@@ -200,6 +200,8 @@ enum gm_status gm_text_file_read(struct gm_text_file *text, struct gm_buf *out,
                                  struct gm_error *err)
 {
     const size_t from = out->size_bytes;
+    if (text->stop != NULL && atomic_load(text->stop))
+        return gm_error_set(err, GM_CANCELLED, "stopped");
     if (text->begun)
         GM_TRY(raw_fill(text, err));
     text->begun = true;

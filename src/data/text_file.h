@@ -4,17 +4,20 @@
 #ifndef GM_DATA_TEXT_FILE_H
 #define GM_DATA_TEXT_FILE_H
 
+#include <stdatomic.h>
+
 #include "base/bytes.h"
 #include "data/gzip.h"
 
 struct gm_text_file {
     struct gm_source_file file;
-    struct gm_gzip *gzip; /* NULL: it is not compressed */
-    struct gm_buf raw;    /* read, not yet given */
-    uint64_t read_bytes;  /* so far, after decompression */
-    bool wide, big;       /* UTF-16, big-endian */
-    bool begun, ended;    /* `raw` has had the first piece, and the last */
-    bool carriage;        /* a "\r" was held back */
+    const atomic_bool *stop; /* once it is set, reading fails with GM_CANCELLED; NULL at first */
+    struct gm_gzip *gzip;    /* NULL: it is not compressed */
+    struct gm_buf raw;       /* read, not yet given */
+    uint64_t read_bytes;     /* so far, after decompression */
+    bool wide, big;          /* UTF-16, big-endian */
+    bool begun, ended;       /* `raw` has had the first piece, and the last */
+    bool carriage;           /* a "\r" was held back */
 };
 
 /* `path` is not copied. On success call gm_text_file_close. */

@@ -2,6 +2,8 @@
    file, line and cause. */
 #include "gm_test.h"
 
+#include <stdlib.h>
+
 #include "data/dataset.h"
 #include "gm_folder.h"
 #include "text/tokenizer.h"
@@ -196,6 +198,32 @@ Test(text, that_cannot_be_read_is_refused_with_its_cause)
         cr_assert_neq(import(&place, cases[i].name, GM_JOIN_TEXTS, &err), GM_OK, "case %zu", i);
         cr_assert_not_null(strstr(err.text, cases[i].message), "%s", err.text);
     }
+    place_close(&place);
+}
+
+Test(text, of_empty_lines_can_be_stopped_although_nothing_is_written)
+{
+    static const char *const names[] = {"a.jsonl", "a.json", "a.csv"};
+    const atomic_bool stop = true;
+    struct place place = place_open();
+    gm_blob_store_cancel_on(place.store, &stop);
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+        put(&place, names[i], "\n\n\n\n");
+        cr_assert_eq(import(&place, names[i], GM_JOIN_TEXTS, NULL), GM_CANCELLED, "%s", names[i]);
+    }
+    place_close(&place);
+}
+
+Test(text, with_a_header_that_does_not_end_is_refused_early)
+{
+    enum { SIZE = 24 << 20 };
+    struct gm_error err = {0};
+    struct place place = place_open();
+    char *commas = memset(malloc(SIZE), ',', SIZE);
+    gm_folder_write(&place.folder, "a.csv", commas, SIZE);
+    free(commas);
+    cr_assert_eq(import(&place, "a.csv", GM_JOIN_TEXTS, &err), GM_INVALID);
+    cr_assert_not_null(strstr(err.text, "a.csv:1: the header does not end"), "%s", err.text);
     place_close(&place);
 }
 
