@@ -32,7 +32,7 @@ enum {
     MEMORY_COPIED = 2,
 };
 enum { REQUEST_BYTES = 16 << 10, CONNECTIONS = 64, CONNECTIONS_EACH = 16, SILENCE_S = 20 };
-enum { TOKEN_MAX = 256, URL_SIZE = 128, BACKLOG = 64 };
+enum { TOKEN_MIN = 16, TOKEN_MAX = 256, URL_SIZE = 128, BACKLOG = 64 };
 
 struct gm_http {
     struct gm_http_config config;
@@ -276,10 +276,11 @@ static enum gm_status daemon_start(struct gm_http *http, struct gm_error *err)
     struct place place;
     int fd = -1;
     GM_TRY(place_read(http->config.address, &place, err));
-    if (!place.local && http->token[0] == '\0')
-        return gm_error_set(err, GM_USAGE,
-                            "%s: others can reach this address, so a token is needed",
-                            http->config.address);
+    if (!place.local && strlen(http->token) < TOKEN_MIN)
+        return gm_error_set(
+            err, GM_USAGE,
+            "%s: others can reach this address, so a token is needed, of at least %d characters",
+            http->config.address, TOKEN_MIN);
     GM_TRY(library_load(http, err));
     GM_TRY(socket_open(&place, http->config.address, &fd, err));
     url_make(http, fd);

@@ -43,7 +43,7 @@ plain 7 1 budget $job 1 --key broker.key
 plain 7 1 credit broker.key.pub 1 --key broker.key
 plain 7 1 debit broker.key.pub 1 --key broker.key
 plain 7 1 bond 1 --key broker.key
-plain 7 1 terms --key broker.key
+plain 0 3 terms --key broker.key
 plain 7 1 fetch $job --out fetched --key broker.key
 expect 0 '^<?\[2J$' explain $job --key broker.key # an explanation has several lines
 ! grep -q "$controls" said.txt || fail "explain: $(od -c said.txt)"

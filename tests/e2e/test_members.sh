@@ -17,6 +17,7 @@ refused() {
 broker_start --closed
 job_write job 100000 2 0
 refused 7 'members add' ask submit "$dir/job.json"
+ask terms >/dev/null || fail "a stranger is not told the price"
 operate members add "$dir/requester.key.pub" --name bea --role buyer >/dev/null || fail "no buyer"
 line=$(operate invite --role worker --name desk --group lab --json | text_field line)
 for name in desk outsider; do key_make $name; done

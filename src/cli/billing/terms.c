@@ -131,6 +131,9 @@ static enum gm_status terms_run(const struct gm_args *args, struct gm_error *err
     if (status == GM_OK) {
         status = proposed_show(args, &market, &reply.message.proposed, err);
         gm_reply_fini(&reply);
+    } else if (status == GM_REFUSED && !gm_args_has(args, "--sign")) {
+        /* A closed broker tells strangers its price, but not what its operators propose. */
+        status = proposed_show(args, &market, &(struct gm_msg_proposed){.lacking = 0}, err);
     }
     gm_market_close(&market);
     return status;

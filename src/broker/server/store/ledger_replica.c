@@ -1,7 +1,10 @@
 #include "broker/server/store/ledger_replica.h"
 
+#include <limits.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include "base/clock.h"
 #include "base/file.h"
@@ -206,6 +209,21 @@ static void *second_thread(void *context)
 
 /* ---- the broker's side ---- */
 
+/* Its folder is open to others, for the public log. SQLite gives new journals the database's mode.
+ */
+static enum gm_status files_protect(const char *path, struct gm_error *err)
+{
+    static const char *const suffixes[] = {"", "-wal", "-shm", ".older"};
+    if (access(path, F_OK) != 0)
+        GM_TRY(gm_file_write(path, 0600, (struct gm_bytes){NULL, 0}, err));
+    for (size_t i = 0; i < sizeof suffixes / sizeof *suffixes; i++) {
+        char name[PATH_MAX];
+        (void)snprintf(name, sizeof name, "%s%s", path, suffixes[i]);
+        (void)chmod(name, 0600); /* it may not exist, or lie where there are no modes */
+    }
+    return GM_OK;
+}
+
 static enum gm_status places_level(struct gm_broker_ledger_replica *second, struct gm_store *store,
                                    bool *restored, struct gm_error *err)
 {
@@ -213,7 +231,11 @@ static enum gm_status places_level(struct gm_broker_ledger_replica *second, stru
     bool copied, members;
     if (path == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "%s: not enough memory", second->folder);
-    enum gm_status status = gm_store_sqlite_open(path, &second->store, err);
+    enum gm_status status = files_protect(path, err);
+    if (status == GM_OK)
+        status = gm_store_sqlite_open(path, &second->store, err);
+    if (status == GM_OK) /* a migration has left a copy */
+        status = files_protect(path, err);
     gm_mem_free(path);
     GM_TRY(status);
     GM_TRY(gm_broker_members_merge(store, second->store, &members, err));
