@@ -11,7 +11,7 @@ from ._library import Handle, Listener, Record, StrPath, call, logger, options, 
 from ._local import Closing, Run
 from ._progress import Callback, Progress
 
-SUBMIT_OPTIONS = ("budget", "max_price", "redo", "workers", "pay", "priority", "id")
+SUBMIT_OPTIONS = ("budget", "max_price", "redo", "workers", "second", "pay", "priority", "id")
 
 
 def _order(job: StrPath | None, settings: Record, progress: Progress) -> JobFile:

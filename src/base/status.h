@@ -27,6 +27,7 @@ enum gm_reason {
     GM_REASON_NEEDS_OWNER = 11,
     GM_REASON_BLOBS_MISSING = 12,
     GM_REASON_WEIGHTS_WRONG = 13, /* and not only doubtful */
+    GM_REASON_NAN_CLAIMED = 14,   /* nobody is connected who could confirm or refute that */
 };
 
 #define GM_MUST_USE __attribute__((warn_unused_result))

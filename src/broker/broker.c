@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/clock.h"
 #include "base/mem.h"
 #include "broker/billing/bond.h"
 #include "broker/billing/credits.h"
@@ -70,6 +71,7 @@ void gm_broker_config_init(struct gm_broker_config *config)
         .replica_ppm_min = 10000,
         .prove_every_ms = 24 * 3600000,
         .segment_ms = 600000,
+        .dispute_ms = (uint64_t)7 * GM_DAY_MS,
         .checks_max = 64,
         .past_max = 64,
         .leases_per_slot = 4,

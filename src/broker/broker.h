@@ -103,6 +103,7 @@ struct gm_broker_config {
     enum gm_segments_policy segments;
     uint64_t
         segment_ms; /* a segment takes this long at least, and about three times as long at most */
+    uint64_t dispute_ms;      /* that a side has for each round of a dispute */
     uint32_t checks_max;      /* that may be under way at once */
     uint32_t past_max;        /* results of one step that are kept for the buyer */
     uint32_t leases_per_slot; /* leases that one slot of a key may hold at once */

@@ -113,13 +113,31 @@ double gm_estimate_audit_s(const struct view *view, const struct gm_estimate_dev
            (2 * gm_speed_copy_ms(job->sizes.state_bytes) + job->audit.ms) / 1000;
 }
 
-/* Every step's state is copied to the host. Evidence is uploaded meanwhile. */
+static bool knows_twins(const struct view *view, const struct gm_estimate_device *device)
+{
+    return (view->market->features & device->features & GM_FEATURE_TWINS) != 0;
+}
+
+/* For a step: a provider's copies of the state, and the steps that audits repeat since the last. */
+static double holding_s(const struct view *view, double step_s, double chance)
+{
+    const double copy_ms = gm_speed_copy_ms(view->job->sizes.state_bytes);
+    const double every = gm_diloco_is_outer(&view->job->recipe)
+                             ? 1
+                             : gm_audit_copy_every(chance, 1000 * step_s, copy_ms);
+    return copy_ms / 1000 / every + chance * step_s * (every - 1) / 2;
+}
+
+/* Evidence is uploaded meanwhile. */
 double gm_estimate_segment_s(const struct view *view, const struct gm_estimate_device *device,
                              double steps, double audits)
 {
     const struct gm_estimate_job *job = view->job;
-    const double step_s = traced_s(view, device, (double)job->sizes.cost.step_flops) +
-                          gm_speed_copy_ms(job->sizes.state_bytes) / 1000;
+    const double flops = (double)job->sizes.cost.step_flops;
+    const double step_s = device->house && knows_twins(view, device)
+                              ? compute_s(device, flops)
+                              : traced_s(view, device, flops) +
+                                    holding_s(view, traced_s(view, device, flops), audits / steps);
     return OPEN_S + fmax(steps * step_s + audits * gm_estimate_audit_s(view, device),
                          audits * upload_s(view, device, (uint64_t)job->audit.bytes));
 }
@@ -162,16 +180,17 @@ const struct gm_estimate_device *gm_estimate_replayer_find(const struct view *vi
 /* The job's segments on one device, as the broker would cut them. */
 struct segments {
     double count, seconds;
+    double evaluations; /* segments of one step, which are replayed for their evaluation */
 };
 
 static struct segments segments_cut(const struct view *view,
-                                    const struct gm_estimate_device *trainer)
+                                    const struct gm_estimate_device *trainer, bool checked)
 {
     const struct gm_estimate_job *job = view->job;
     const double up_s = upload_s(view, trainer, job->sizes.state_bytes);
     const uint32_t rate_ppm = gm_estimate_audit_ppm(view, trainer);
     double trust = (double)trainer->verified_flops / job->gradient_flops;
-    struct segments all = {0, 0};
+    struct segments all = {0, 0, 0};
     for (uint32_t first = job->first_step, steps; first < job->recipe.step_count; first += steps) {
         steps = gm_length_steps(&(struct gm_length_facts){
             .recipe = &job->recipe,
@@ -179,7 +198,7 @@ static struct segments segments_cut(const struct view *view,
             .step_ms = step_ms(view, trainer),
             .upload_ms = 1000 * up_s,
             .first = first,
-            .end_max = gm_length_end_max(&job->recipe, first, job->recipe.step_count),
+            .end_max = gm_length_end_max(&job->recipe, first, job->recipe.step_count, checked),
             .steps_max = trainer->house ? UINT64_MAX
                                         : gm_audit_steps_max((uint64_t)fmin(trust, UINT32_MAX))});
         const double audits = trainer->house               ? 0
@@ -189,6 +208,7 @@ static struct segments segments_cut(const struct view *view,
         /* A state is uploaded while the next segment runs. */
         all.seconds += all.count == 0 ? own_s : fmax(own_s, up_s);
         all.count++;
+        all.evaluations += checked && gm_length_evaluation_decides(&job->recipe, first + steps);
         trust += audits;
     }
     all.seconds += up_s;
@@ -203,25 +223,36 @@ static struct plan segments_plan(const struct view *view, const struct gm_estima
     const struct gm_recipe *recipe = &job->recipe;
     const double flops = steps_of(job) * (double)job->sizes.cost.step_flops +
                          evaluations_of(job) * (double)job->sizes.cost.evaluate_flops;
-    const struct segments all = segments_cut(view, trainer);
-    const double count = fmax(1, all.count - 2); /* the first and the last are short */
+    const bool twins = recipe->replicate_ppm == GM_PPM;
+    const bool checked = !trainer->house && !twins &&
+                         (view->market->features & GM_FEATURE_TWINS) != 0 &&
+                         gm_estimate_replayer_find(view, trainer, 0) != NULL;
+    const struct segments all = segments_cut(view, trainer, checked);
+    const double count =
+        fmax(1, all.count - all.evaluations - 2); /* the first and the last are short */
+    const double evaluating_flops = all.evaluations * ((double)job->sizes.cost.step_flops +
+                                                       (double)job->sizes.cost.evaluate_flops);
     const double work_s =
         all.seconds +
         traced_s(view, trainer, evaluations_of(job) * (double)job->sizes.cost.evaluate_flops);
     const struct gm_estimate_device *second =
         gm_estimate_replayer_find(view, trainer, flops / count);
     const double chance =
-        trainer->house || (second == NULL && recipe->replicate_ppm != GM_PPM)
+        trainer->house || (second == NULL && !twins)
             ? 0
             : fmin(1, (double)(recipe->replay_ppm + recipe->replicate_ppm) / GM_PPM);
     const double replays = floor(count * chance + MEDIAN_OFFSET);
     const double most = fmin(count, ceil(count * chance + 3 * sqrt(count * chance * (1 - chance))));
-    struct plan plan = {.checks_flops = replays * flops / count,
+    struct plan plan = {.checks_flops =
+                            replays * (flops - evaluating_flops) / count + evaluating_flops,
                         .spread_flops = (most - replays) * flops / count,
                         .reserve_flops = (double)job->sizes.cost.step_flops,
                         .seconds = fetch_s(view, trainer) + work_s,
-                        .in_segments = true};
-    if (second != NULL && replays > 0)
+                        .in_segments = true,
+                        .lacks_second = twins && !trainer->house && second == NULL};
+    if (second != NULL && replays > 0 && twins && knows_twins(view, second))
+        plan.seconds = fmax(plan.seconds, fetch_s(view, second) + compute_s(second, flops));
+    else if (second != NULL && replays > 0)
         plan.seconds =
             fmax(plan.seconds, work_s / count + traced_s(view, second, plan.checks_flops));
     plan.flops = flops + plan.checks_flops + job->house_init_flops;
@@ -348,6 +379,7 @@ struct gm_estimate gm_estimate_make(const struct gm_estimate_job *job,
     quote.checks_nano = plan.checks_flops * nano_per_flop;
     quote.device_count = plan.device_count;
     quote.in_segments = plan.in_segments;
+    quote.lacks_second = plan.lacks_second;
     quote.lacks_house =
         plan.lacks_house || (plan.device_count > 0 && !plan.in_segments && plan.seconds == 0);
     quote.seconds = quote.has_house && rated ? plan.seconds : 0;

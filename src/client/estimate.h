@@ -72,6 +72,7 @@ struct gm_estimate {
     uint32_t device_count; /* that can compute the job; 0: the cost assumes established ones */
     bool has_house;        /* a trusted worker is there, without which no job starts */
     bool lacks_house;      /* the job would run in shards, and no trusted worker is able to */
+    bool lacks_second;     /* it needs two keys, and only one can run it */
     bool in_segments;
     bool stops_early; /* the job may end before its last step, and then costs less */
     struct gm_estimate_rounds {

@@ -87,6 +87,7 @@ struct plan {
     double audits;       /* of one replica */
     bool in_segments;
     bool lacks_house; /* for the outer step */
+    bool lacks_second;
 };
 
 enum gm_status gm_estimate_audit(const struct gm_recipe *recipe,

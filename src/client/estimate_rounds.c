@@ -232,5 +232,8 @@ struct plan gm_estimate_rounds_plan(const struct view *view)
     const double spare_s = rounds * round_s * fmax(0, (double)count - replicas);
     plan.seconds = round.start_s + rounds * round_s + fmax(0, beside_s - spare_s) / (double)count +
                    fmin(1, chance * replicas) * round.replica_s;
+    if (job->recipe.replicate_ppm == GM_PPM) /* one key replays all of them */
+        plan.seconds =
+            fmax(plan.seconds, round.start_s + plan.checks_flops / replica_flops * round.replica_s);
     return plan;
 }

@@ -152,6 +152,13 @@ enum gm_status gm_job_view_get(struct gm_market *market, const uint8_t id[static
         .doubtful_steps = info->doubtful_steps,
         .clean_step = info->clean_step,
         .rechecking = info->rechecking != 0,
+        .single_steps = (gm_client_features(market->client) & GM_FEATURE_TWINS) != 0
+                            ? info->single_steps
+                            : UINT64_MAX,
+        .moved_steps = info->moved_steps,
+        .disputes = info->disputes,
+        .disputed_steps = info->disputed_steps,
+        .second = (enum gm_second_choice)info->second,
         .replicas = info->replicas,
         .inner_steps = info->inner_steps,
         .inner_step_count = info->inner_step_count,
@@ -202,6 +209,12 @@ bool gm_job_view_has(const struct gm_job_view *view, enum gm_reason reason)
     return (view->reasons & gm_reason_bit(reason)) != 0;
 }
 
+bool gm_job_view_rests(const struct gm_job_view *view)
+{
+    return gm_job_view_has(view, GM_REASON_NAN_CLAIMED) ||
+           (view->state != GM_JOB_RUNNING && !view->rechecking);
+}
+
 bool gm_job_view_unfunded(const struct gm_job_view *view)
 {
     return gm_job_view_has(view, GM_REASON_NEEDS_CREDITS) ||
@@ -235,6 +248,8 @@ enum gm_status gm_job_view_outcome(const struct gm_job_view *view, struct gm_err
     enum gm_status status = gm_job_state_status(view->state);
     if (status == GM_OK)
         return GM_OK;
+    if (gm_job_view_has(view, GM_REASON_NAN_CLAIMED))
+        return gm_error_set(err, GM_DIVERGED, "the job is %s", view->text);
     return gm_error_set(err, status, "the job is %s after %s %llu%s%s",
                         gm_job_state_name(view->state), gm_job_view_unit(view),
                         (unsigned long long)view->step, view->text[0] != '\0' ? ": " : "",

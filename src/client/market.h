@@ -57,11 +57,11 @@ bool gm_market_tour_next(struct gm_market *market, struct gm_market_tour *tour);
 /* What a job may cost; all 0: nothing. */
 struct gm_market_budget {
     uint64_t nano;
-    uint64_t price_max, redo_ppm; /* as in GM_MESSAGE_BUDGET */
-    struct gm_bytes payees;       /* as in GM_MESSAGE_SUBMIT */
-    uint64_t priority;            /* among the key's jobs */
-    struct gm_bytes workers;      /* the same */
-    const char *id;               /* the name of the request (order.h); NULL: one is drawn */
+    uint64_t price_max, redo_ppm;    /* as in GM_MESSAGE_BUDGET */
+    struct gm_bytes payees;          /* as in GM_MESSAGE_SUBMIT */
+    uint64_t priority;               /* among the key's jobs */
+    struct gm_bytes workers, second; /* the same */
+    const char *id;                  /* the name of the request (order.h); NULL: one is drawn */
 };
 
 /* How many devices at a broker compute which profile on their tensor cores. */
@@ -120,9 +120,14 @@ struct gm_job_view {
     char currency[GM_CURRENCY_CHARS]; /* of a job with a budget */
     uint64_t doubtful_steps, clean_step;
     bool rechecking;
+    uint64_t single_steps; /* UINT64_MAX: the broker is too old to say */
+    uint64_t moved_steps, disputes, disputed_steps;
+    enum gm_second_choice second;
     uint64_t replicas, inner_steps, inner_step_count; /* not 0: its steps are rounds of DiLoCo */
     uint64_t reasons;                                 /* a set: gm_job_view_has */
 };
+/* It does nothing more unless somebody acts: it has ended, or is paused by a claim of NaN. */
+bool gm_job_view_rests(const struct gm_job_view *view);
 /* "step" or "round". */
 const char *gm_job_view_unit(const struct gm_job_view *view);
 enum gm_status gm_job_view_get(struct gm_market *market, const uint8_t id[static GM_ID_BYTES],

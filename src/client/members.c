@@ -121,9 +121,9 @@ enum gm_status gm_market_workers_check(struct gm_market *market, struct gm_bytes
                    err));
     gm_reply_fini(&reply);
     if (market->tell != NULL)
-        market->tell(market->tell_ctx,
-                     "the job's data goes only to the workers that --workers names, to the broker, "
-                     "and to its operator's trusted workers");
+        market->tell(market->tell_ctx, "the job's data goes only to the workers that --workers and "
+                                       "--second name, to the broker, "
+                                       "and to its operator's trusted workers");
     return GM_OK;
 }
 

@@ -188,8 +188,9 @@ static const char *fault_of(const struct redo *redo, const struct listed *listed
         return replica_fault(redo, &said->work, own);
     if (!gm_hash_equal(&said->work.task, task))
         return "a result of another task";
-    if (!gm_hash_equal(&said->work.outputs_root, &own->outputs_root) || !said->work.has_trace ||
-        !own->has_trace || !gm_hash_equal(&said->work.trace_root, &own->trace_root))
+    /* A trusted worker makes no trace of its segments. */
+    if (!gm_hash_equal(&said->work.outputs_root, &own->outputs_root) ||
+        (said->work.has_trace && !gm_hash_equal(&said->work.trace_root, &own->trace_root)))
         return "differs from the recomputed result";
     return NULL;
 }

@@ -34,6 +34,12 @@ enum gm_status gm_market_recheck(struct gm_market *market, const uint8_t id[stat
 
 enum gm_status gm_job_view_clean(const struct gm_job_view *view, struct gm_error *err)
 {
+    if (view->disputed_steps > 0 && !gm_job_view_has(view, GM_REASON_WEIGHTS_WRONG))
+        return gm_error_set(err, GM_UNTRUSTED,
+                            "the weights depend on %llu disputed %s%s: two keys have signed "
+                            "different results, and nothing proves yet which is right",
+                            (unsigned long long)view->disputed_steps, gm_job_view_unit(view),
+                            view->disputed_steps == 1 ? "" : "s");
     if (view->doubtful_steps == 0)
         return GM_OK;
     if (gm_job_view_has(view, GM_REASON_WEIGHTS_WRONG))
@@ -42,7 +48,8 @@ enum gm_status gm_job_view_clean(const struct gm_job_view *view, struct gm_error
                             "depend on; %s",
                             view->rechecking ? "it has not replaced them yet"
                                              : "gradmill recheck recomputes the steps after it");
-    return gm_error_set(err, GM_UNTRUSTED,
-                        "the weights are doubtful: they depend on unverified results of a key that "
-                        "cheated; gradmill recheck recomputes what is in doubt");
+    return gm_error_set(
+        err, GM_UNTRUSTED,
+        "the weights are doubtful: they depend on unverified results of a key that "
+        "cheated or was contradicted; gradmill recheck recomputes what is in doubt");
 }

@@ -14,7 +14,7 @@ enum gm_status gm_market_recheck(struct gm_market *market, const uint8_t id[stat
                                  const struct gm_recheck_order *choice, bool *needed,
                                  struct gm_error *err) GM_MUST_USE;
 
-/* GM_UNTRUSTED, with the broker's reason, if the job's weights are in doubt. */
+/* GM_UNTRUSTED, with the broker's reason, if the job's weights are in doubt or in dispute. */
 enum gm_status gm_job_view_clean(const struct gm_job_view *view, struct gm_error *err) GM_MUST_USE;
 
 #endif

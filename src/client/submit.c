@@ -41,6 +41,22 @@ static enum gm_status blobs_send(struct gm_market *market, const struct gm_compo
     return status;
 }
 
+/* An older broker would not hear of the key, and draw its own. */
+static enum gm_status second_check(const struct gm_market *market, const struct gm_recipe *recipe,
+                                   const struct gm_market_budget *budget, struct gm_error *err)
+{
+    if (budget->second.size_bytes == 0)
+        return GM_OK;
+    if (recipe->replicate_ppm != GM_PPM)
+        return gm_error_set(err, GM_USAGE,
+                            "--second needs \"verify\": {\"replicate\": 1} in the job");
+    return (gm_client_features(market->client) & GM_FEATURE_TWINS) != 0
+               ? GM_OK
+               : gm_error_set(
+                     err, GM_UNSUPPORTED,
+                     "the broker is too old for --second: its operator has to update gradmill");
+}
+
 /* The job's cost, and the cost of having every step computed under two keys. */
 static void cost_tell(const struct gm_market *market, const struct gm_recipe *recipe,
                       const struct gm_market_quote *quoted)
@@ -274,6 +290,7 @@ static enum gm_status recipe_submit(struct gm_market *market, const struct gm_co
     request.submit.payees = budget->payees;
     request.submit.priority = budget->priority;
     request.submit.workers = budget->workers;
+    request.submit.second = budget->second;
     GM_TRY(gm_order_send(market, order, &request, GM_MESSAGE_SUBMITTED, &reply, err));
     const struct gm_bytes warning = reply.message.submitted.warning;
     memcpy(sent->id, reply.message.submitted.job, GM_ID_BYTES);
@@ -291,6 +308,7 @@ enum gm_status gm_market_send(struct gm_market *market, const struct gm_composed
     struct gm_order order = {.name = budget->id};
     struct gm_market_quote quoted;
     GM_TRY(terms_heed(market, budget, &quoted, err));
+    GM_TRY(second_check(market, &composed->recipe, budget, err));
     /* The job can do without a quote. */
     if ((quoted.terms.price == 0 ||
          gm_market_quote_make(market, composed, first_step, budget, &quoted, NULL) == GM_OK) &&
@@ -322,6 +340,7 @@ enum gm_status gm_market_quote_composed(struct gm_market *market,
 {
     GM_TRY(terms_heed(market, budget, out, err));
     GM_TRY(broker_check(market, composed, err));
+    GM_TRY(second_check(market, &composed->recipe, budget, err));
     GM_TRY(gm_market_workers_check(market, budget->workers, err));
     GM_TRY(gm_market_quote_make(market, composed, first_step, budget, out, err));
     return out->terms.price == 0 ? GM_OK : gm_market_balance_get(market, &out->balance_nano, err);

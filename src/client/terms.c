@@ -156,6 +156,8 @@ enum gm_status gm_market_quote_make(struct gm_market *market, const struct gm_co
                                 err));
     out->audit_bytes = job.audit.bytes;
     job.unpaid = job.unpaid && budget->payees.size_bytes == 0;
+    out->replicated = job.recipe.replicate_ppm == GM_PPM;
+    out->checkable = gm_profile_is_exact(job.recipe.profile) && job.recipe.site_count == 0;
     out->at_sites = job.recipe.site_count > 0;
     GM_TRY(supply_get(market, &job, budget->workers, &supply, out, err));
     supply.features = gm_client_features(market->client);

@@ -30,7 +30,8 @@ enum gm_status gm_market_balance_get(struct gm_market *market, uint64_t *out_nan
 /* A quote, and what it rests on. */
 struct gm_market_quote {
     struct gm_estimate quote;
-    struct gm_estimate other; /* with verify.replicate at 1; if the job has that, at 0 */
+    struct gm_estimate other;   /* with verify.replicate at 1; if the job has that, at 0 */
+    bool replicated, checkable; /* it has verify.replicate at 1; its profile is exact */
     struct gm_advice advice;
     struct gm_market_terms terms;
     bool knows_devices; /* false: the broker is too old to list them */

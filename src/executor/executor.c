@@ -52,6 +52,11 @@ void gm_executor_set_keeping(struct gm_executor *executor, bool keeping)
     executor->programs.keeps = keeping;
 }
 
+void gm_executor_set_tracing(struct gm_executor *executor, bool tracing)
+{
+    executor->programs.traced = executor->traced && tracing;
+}
+
 void gm_executor_set_hooks(struct gm_executor *executor, const struct gm_run_hooks *hooks,
                            int number)
 {

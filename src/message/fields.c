@@ -127,6 +127,7 @@ static const struct gm_field submit_fields[] = {
     FIELD(BYTES, submit, payees, GM_PAYEES_MAX *GM_KEY_BYTES, GM_KEY_BYTES, GM_FEATURE_CREDITS),
     FIELD(U64, submit, priority, GM_PRIORITY_MAX, 1, GM_FEATURE_MEMBERS),
     FIELD(BYTES, submit, workers, GM_ADMITTED_BYTES_MAX, 1, GM_FEATURE_MEMBERS),
+    FIELD(BYTES, submit, second, GM_KEY_BYTES, GM_KEY_BYTES, GM_FEATURE_TWINS),
     END};
 static const struct gm_field submitted_fields[] = {
     ID(submitted, job), FIELD(TEXT, submitted, warning, GM_WIRE_TEXT_MAX, 1, GM_FEATURE_SEGMENTS),
@@ -160,6 +161,11 @@ static const struct gm_field job_info_fields[] = {
     NEWER(job_info, inner_step_count, GM_FEATURE_DILOCO),
     FIELD(TEXT, job_info, setback, GM_WIRE_TEXT_MAX, 1, GM_FEATURE_SETBACK),
     NEWER(job_info, reasons, GM_FEATURE_REASONS),
+    NEWER(job_info, single_steps, GM_FEATURE_TWINS),
+    NEWER(job_info, moved_steps, GM_FEATURE_TWINS),
+    NEWER(job_info, disputes, GM_FEATURE_TWINS),
+    NEWER(job_info, disputed_steps, GM_FEATURE_TWINS),
+    FIELD(U64, job_info, second, GM_SECOND_NAMED, 1, GM_FEATURE_TWINS),
     END};
 static const struct gm_field job_list_fields[] = {
     FIELD(TEXT, job_list, match, GM_WIRE_TEXT_MAX, 1, GM_FEATURE_MEMBERS),

@@ -20,6 +20,7 @@ struct gm_msg_submit {
     struct gm_bytes payees;  /* keys that are paid for work that nobody checks, too: under fast/1 */
     uint64_t priority;       /* as in PRIORITY */
     struct gm_bytes workers; /* who may compute it, as in ADMITTED_ASK; empty: anybody */
+    struct gm_bytes second;  /* the key that runs every step again; empty: the broker draws it */
 };
 struct gm_msg_submitted {
     uint8_t job[GM_ID_BYTES];
@@ -28,6 +29,14 @@ struct gm_msg_submitted {
 struct gm_msg_job_ask {
     uint8_t job[GM_ID_BYTES];
 };
+/* How the second key of a job with "replicate": 1 was chosen. Numbers are stable. */
+enum gm_second_choice {
+    GM_SECOND_NONE = 0,
+    GM_SECOND_WEIGHTED = 1, /* drawn by recent verified work */
+    GM_SECOND_EVEN = 2,     /* drawn at least once among keys without any */
+    GM_SECOND_NAMED = 3,    /* by the buyer */
+};
+
 struct gm_msg_job_info {
     uint8_t job[GM_ID_BYTES];
     struct gm_bytes name;
@@ -55,6 +64,11 @@ struct gm_msg_job_info {
     uint64_t replicas, inner_steps, inner_step_count;
     struct gm_bytes setback; /* why `step` may be lower than it has been; may be empty */
     uint64_t reasons;        /* a set of enum gm_reason; read it with message/reasons.h */
+    uint64_t single_steps;   /* that the weights depend on, and only one untrusted key computed */
+    uint64_t moved_steps;    /* of those: they came from another broker, and may be anybody's */
+    uint64_t disputes;       /* that are open */
+    uint64_t disputed_steps; /* of these disputes, that the weights depend on */
+    uint64_t second;         /* enum gm_second_choice */
 };
 enum { GM_JOBS_LISTED_MAX = 2048, GM_JOB_PREFIX_DIGITS_MIN = 4 };
 /* Whether the text is the job's name or the start of its id in hex. An empty one is neither. */

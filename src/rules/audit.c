@@ -13,6 +13,7 @@ enum {
     TRUSTED_STEPS = 256, /* of a segment, for each shard of verified work */
     /* The tiles of a sum are cheap to open, and its one task stands for all of the state. */
     SUM_SAMPLES_TIMES = 2,
+    COPY_EVERY_MAX = 4, /* the next commit waits for the steps that an audit runs again */
 };
 
 uint32_t gm_audit_rate_ppm(double step_ms, double evidence_upload_ms)
@@ -27,6 +28,19 @@ uint64_t gm_audit_steps_max(uint64_t trust)
 {
     return trust < GM_AUDIT_PROBATION ? GM_AUDIT_PROBATION - trust
                                       : gm_u64_min(trust, GM_SEGMENT_STEPS_MAX) * TRUSTED_STEPS;
+}
+
+/* With a copy every k steps, a step costs copy / k + chance * step * (k - 1) / 2 on average. */
+uint32_t gm_audit_copy_every(double chance, double step_ms, double copy_ms)
+{
+    return step_ms <= 0
+               ? 1
+               : (uint32_t)fmin(fmax(sqrt(2 * copy_ms / (chance * step_ms)), 1), COPY_EVERY_MAX);
+}
+
+double gm_audit_chance(uint32_t index, uint32_t rate_ppm)
+{
+    return fmin(1, fmax((double)GM_SEGMENT_STAKE_PPM / (index + 1), rate_ppm) / GM_PPM);
 }
 
 double gm_audit_expected(uint32_t steps, uint32_t rate_ppm)

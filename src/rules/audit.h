@@ -16,6 +16,11 @@ enum {
 uint32_t gm_audit_rate_ppm(double step_ms, double evidence_upload_ms);
 /* The most steps of a provider's segment. */
 uint64_t gm_audit_steps_max(uint64_t trust);
+/* Of a segment's step, counted from 0, among steps of equal cost. */
+double gm_audit_chance(uint32_t index, uint32_t rate_ppm);
+/* An audit runs its step again from the newest state that the worker has copied to the host. This
+   is the number of steps between copies that keeps the device waiting least. */
+uint32_t gm_audit_copy_every(double chance, double step_ms, double copy_ms);
 /* The expected audits of a segment whose steps cost the same. */
 double gm_audit_expected(uint32_t steps, uint32_t rate_ppm);
 

@@ -4,12 +4,16 @@
 
 #include "base/mem.h"
 #include "job/best.h"
+#include "rules/speed.h"
 #include "segment/segment.h"
 
 enum {
-    UPLOAD_TIMES = 10,   /* a segment is so much longer than the upload of its state... */
-    LONGEST_TIMES = 3,   /* ...up to this multiple of the operator's segment time */
-    UNKNOWN_STEPS = 256, /* for a device of unknown speed */
+    UPLOAD_TIMES = 10,       /* a segment is so much longer than the upload of its state... */
+    LONGEST_TIMES = 3,       /* ...up to this multiple of the operator's segment time */
+    UNKNOWN_STEPS = 256,     /* for a device of unknown speed */
+    LATE_COMPUTE_TIMES = 12, /* a quarter of the speed, and an audit of every step */
+    LATE_TRANSFER_TIMES = 2,
+    LATE_LEASE_PART = 4,
 };
 
 uint64_t gm_length_longest_ms(uint64_t segment_ms)
@@ -24,14 +28,31 @@ static uint64_t multiple_after(uint32_t step, uint64_t every)
 
 /* The last step is a segment of its own, because the buyer needs its input to recompute it. So is
    each state that the job saves, or that may be its best. */
-uint32_t gm_length_end_max(const struct gm_recipe *recipe, uint32_t first, uint32_t end)
+uint32_t gm_length_end_max(const struct gm_recipe *recipe, uint32_t first, uint32_t end,
+                           bool checked)
 {
     const uint32_t before_last = first < end - 1 ? end - 1 : first + 1;
     if (!gm_recipe_saves(recipe))
         return before_last;
+    const uint64_t evaluated = multiple_after(first, recipe->evaluate_every);
     return (uint32_t)gm_u64_min(before_last,
-                                gm_u64_min(multiple_after(first, recipe->evaluate_every),
+                                gm_u64_min(evaluated - (checked && evaluated > first + 1),
                                            multiple_after(first, recipe->save_every)));
+}
+
+bool gm_length_evaluation_decides(const struct gm_recipe *recipe, uint32_t steps)
+{
+    return gm_recipe_saves(recipe) && steps > 0 && gm_graph_evaluates(recipe, steps);
+}
+
+double gm_length_late_ms(const struct gm_late_facts *facts)
+{
+    const double compute_ms = facts->flops_per_s == 0
+                                  ? (double)facts->lease_ms
+                                  : LATE_COMPUTE_TIMES * facts->flops * 1000 / facts->flops_per_s;
+    return (double)facts->lease_ms / LATE_LEASE_PART + compute_ms +
+           LATE_TRANSFER_TIMES * ((double)facts->down_bytes / GM_SPEED_HOME_DOWN_BYTES_PER_MS +
+                                  (double)facts->up_bytes / GM_SPEED_HOME_UP_BYTES_PER_MS);
 }
 
 uint32_t gm_length_steps(const struct gm_length_facts *facts)
@@ -42,8 +63,9 @@ uint32_t gm_length_steps(const struct gm_length_facts *facts)
     const uint64_t allowed = gm_u64_min(facts->steps_max, GM_SEGMENT_STEPS_MAX);
     const uint32_t count = (uint32_t)fmax(
         1, fmin(facts->step_ms == 0 ? UNKNOWN_STEPS : ms / facts->step_ms, (double)allowed));
-    /* A short remainder would cost a whole upload and the first audits of a segment. */
-    const uint64_t most = gm_u64_min(count + count / 4, allowed);
+    /* A short remainder would cost a whole upload and the first audits of a segment. A worker is
+       told to finish only after half as long again. */
+    const uint64_t most = gm_u64_min(count + 2 * count / 5, allowed);
     if (facts->end_max - facts->first <= most)
         return facts->end_max - facts->first;
     /* Only states at multiples of the checkpoint interval are kept. */

@@ -38,8 +38,13 @@ double gm_speed_copy_ms(uint64_t bytes)
 double gm_speed_answer_ms(const struct gm_evidence_cost *cost)
 {
     return gm_speed_copy_ms(cost->hashed_bytes) +
-           1000 * ((double)cost->hashed_bytes / OPEN_BYTES_PER_S +
-                   (double)cost->size_bytes / CHECK_BYTES_PER_S);
+           1000 * (double)cost->hashed_bytes / OPEN_BYTES_PER_S +
+           gm_speed_check_ms(cost->size_bytes);
+}
+
+double gm_speed_check_ms(uint64_t answer_bytes)
+{
+    return 1000 * (double)answer_bytes / CHECK_BYTES_PER_S;
 }
 
 double gm_speed_store_ms(uint64_t bytes)

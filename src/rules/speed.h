@@ -8,6 +8,7 @@
 
 enum {
     GM_SPEED_HOME_UP_BYTES_PER_MS = 2500, /* assumed of an uplink that has not been measured */
+    GM_SPEED_HOME_DOWN_BYTES_PER_MS = 10000,
 };
 
 /* The bytes that a traced run of the program hashes. */
@@ -17,6 +18,8 @@ double gm_speed_task_ms(double flops_per_s, double flops, double traced_bytes);
 double gm_speed_copy_ms(uint64_t bytes);
 /* Opening and checking the answer to a challenge. */
 double gm_speed_answer_ms(const struct gm_evidence_cost *cost);
+/* Checking it alone, on one CPU core. */
+double gm_speed_check_ms(uint64_t answer_bytes);
 /* From a trusted worker into the store of the broker beside it. */
 double gm_speed_store_ms(uint64_t bytes);
 

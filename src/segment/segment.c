@@ -11,9 +11,11 @@
 #define CHAIN_CONTEXT "gradmill 2026-12-26 segment chain 1"
 
 enum {
-    VERSION = 2,        /* which has updates; a segment without any is written as version 1 */
-    SUMS_EVERY = 4,     /* audits: they need the whole step to run again... */
-    SUMS_TOKENS = 4096, /* ...and are a small part of one that has so many tokens */
+    /* A segment is written in the oldest version that can hold it. */
+    VERSION_UPDATES = 2,
+    VERSION_UNTRACED = 3, /* has the fields of version 2, but needs no updates */
+    SUMS_EVERY = 4,       /* audits: they need the whole step to run again... */
+    SUMS_TOKENS = 4096,   /* ...and are a small part of one that has so many tokens */
 };
 
 _Static_assert((int)GM_DILOCO_INNER_STEPS_MAX <= (int)GM_SEGMENT_STEPS_MAX &&
@@ -26,9 +28,9 @@ __extension__ typedef unsigned __int128 wide;
 
 void gm_segment_encode(const struct gm_segment *segment, struct gm_buf *out)
 {
-    const bool updates = segment->update_count > 0;
+    const bool updates = segment->update_count > 0 || segment->untraced;
     gm_cbor_put_array(out, updates ? 8 : 7);
-    gm_cbor_put_u64(out, updates ? VERSION : 1);
+    gm_cbor_put_u64(out, segment->untraced ? VERSION_UNTRACED : updates ? VERSION_UPDATES : 1);
     gm_cbor_put_bytes(out, segment->recipe.bytes, GM_HASH_SIZE);
     gm_cbor_put_u64(out, segment->purpose);
     gm_cbor_put_u64(out, segment->first);
@@ -48,21 +50,23 @@ enum gm_status gm_segment_decode(struct gm_bytes bytes, struct gm_segment *out,
     uint64_t version, purpose, first, count, audit_ppm;
     gm_cbor_reader_init(&r, bytes, err);
     GM_TRY(gm_cbor_array_begin(&r, "segment", NULL));
-    GM_TRY(gm_cbor_read_u64_max(&r, "version", VERSION, &version));
+    GM_TRY(gm_cbor_read_u64_max(&r, "version", VERSION_UNTRACED, &version));
     GM_TRY(gm_cbor_read_exact(&r, "recipe", recipe.bytes, GM_HASH_SIZE));
     GM_TRY(gm_cbor_read_u64_max(&r, "purpose", GM_SEGMENT_DISPUTE, &purpose));
     GM_TRY(gm_cbor_read_u64_max(&r, "first step", UINT32_MAX, &first));
     GM_TRY(gm_cbor_read_u64_max(&r, "steps", GM_SEGMENT_STEPS_MAX, &count));
     GM_TRY(gm_cbor_read_u64_max(&r, "audited share", GM_PPM, &audit_ppm));
     GM_TRY(gm_cbor_read_bytes(&r, "state", &state));
-    if (version == VERSION)
+    if (version >= VERSION_UPDATES)
         GM_TRY(gm_cbor_read_bytes(&r, "updates", &updates));
     GM_TRY(gm_cbor_end(&r));
     GM_TRY(gm_cbor_read_done(&r));
     if (version == 0 || purpose == 0 || count == 0 || first + count > UINT32_MAX ||
         state.size_bytes % GM_HASH_SIZE != 0 ||
         state.size_bytes / GM_HASH_SIZE > GM_RECIPE_TENSORS_MAX ||
-        updates.size_bytes % GM_HASH_SIZE != 0 || (version == VERSION && updates.size_bytes == 0) ||
+        updates.size_bytes % GM_HASH_SIZE != 0 ||
+        (version == VERSION_UPDATES && updates.size_bytes == 0) ||
+        (version == VERSION_UNTRACED && audit_ppm != 0) ||
         updates.size_bytes / GM_HASH_SIZE > GM_DILOCO_UPDATES_KEPT)
         return gm_error_set(err, GM_INVALID, "segment: a field is out of range");
     *out = (struct gm_segment){.recipe = recipe,
@@ -70,11 +74,22 @@ enum gm_status gm_segment_decode(struct gm_bytes bytes, struct gm_segment *out,
                                .first = (uint32_t)first,
                                .count = (uint32_t)count,
                                .audit_ppm = (uint32_t)audit_ppm,
+                               .untraced = version == VERSION_UNTRACED,
                                .state_count = (uint32_t)(state.size_bytes / GM_HASH_SIZE),
                                .state = (const struct gm_hash *)state.data,
                                .update_count = (uint32_t)(updates.size_bytes / GM_HASH_SIZE),
                                .updates = (const struct gm_hash *)updates.data};
     return GM_OK;
+}
+
+bool gm_segment_disputes(const struct gm_segment *segment, uint32_t step)
+{
+    return segment->purpose == GM_SEGMENT_DISPUTE && step + 1 == segment->first + segment->count;
+}
+
+bool gm_segment_traces(const struct gm_segment *segment, uint32_t step)
+{
+    return !segment->untraced || gm_segment_disputes(segment, step);
 }
 
 struct gm_hash gm_state_root(const struct gm_hash *roots, size_t count)

@@ -37,12 +37,17 @@ struct gm_segment {
     /* Of DiLoCo: the updates that led to those weights, the newest first; not owned. */
     uint32_t update_count;
     const struct gm_hash *updates;
+    bool untraced; /* no step is traced, except the last one of a dispute; none is audited */
 };
 
 void gm_segment_encode(const struct gm_segment *segment, struct gm_buf *out);
 /* Strict. `out->state` points into the bytes. */
 enum gm_status gm_segment_decode(struct gm_bytes bytes, struct gm_segment *out,
                                  struct gm_error *err) GM_MUST_USE;
+
+/* Whether this step of it is the one that a dispute is about. */
+bool gm_segment_disputes(const struct gm_segment *segment, uint32_t step);
+bool gm_segment_traces(const struct gm_segment *segment, uint32_t step);
 
 /* The root of a state, from those of its tensors. */
 #define GM_STATE_ROOT_CONTEXT "gradmill 2026-12-26 state root 1"

@@ -11,8 +11,14 @@
 #include "simulate/state.h"
 #include "trust/token_lease.h"
 
-enum { WAY_MS = 40, CHECK_MS = 300, HALF_PPM = GM_PPM / 2, REBOOT_PPM = GM_PPM / 5 };
+enum { WAY_MS = 40, CHECK_JITTER_MS = 300, HALF_PPM = GM_PPM / 2, REBOOT_PPM = GM_PPM / 5 };
 enum { FIRST_HANDLE = GM_SIM_CLIENT_HANDLE + 1 };
+
+uint32_t gm_simulate_checkers(const struct gm_market_sim *sim)
+{
+    const uint32_t count = sim->options.checker_count;
+    return count == 0 || count > GM_SIM_CHECKERS_MAX ? GM_SIM_CHECKERS_MAX : count;
+}
 
 /* ---- life ---- */
 
@@ -142,6 +148,30 @@ static enum gm_broker_outcome answer_judge(const struct gm_broker_check *check)
     return found;
 }
 
+static uint64_t answer_bytes(const struct gm_sim_broker *at, const struct gm_broker_check *check)
+{
+    const struct gm_broker_lease *lease = gm_simulate_lease_find(at, check->lease);
+    uint64_t bytes = lease->answer_bytes;
+    for (size_t i = 0; lease->segment != NULL && i < lease->segment->query_count; i++) {
+        const struct gm_broker_query *query = &lease->segment->queries[i];
+        if (gm_hash_equal(&query->evidence, &check->sides[0].evidence))
+            bytes = check->side_count * query->size_bytes;
+    }
+    return bytes;
+}
+
+/* Gives the check to the thread that is free first, and says when it will be done. */
+static uint64_t check_queue(struct gm_sim_broker *at, uint64_t cost_ms)
+{
+    struct gm_market_sim *sim = at->sim;
+    uint64_t *free_ms = at->checkers_free_ms;
+    for (uint32_t i = 1; i < gm_simulate_checkers(sim); i++)
+        free_ms = at->checkers_free_ms[i] < *free_ms ? &at->checkers_free_ms[i] : free_ms;
+    *free_ms = gm_u64_max(*free_ms, sim->now_ms) + cost_ms;
+    sim->checking_ms += cost_ms;
+    return *free_ms - sim->now_ms;
+}
+
 static enum gm_status check_begin(struct gm_sim_broker *at, const struct gm_broker_check *check,
                                   struct gm_error *err)
 {
@@ -153,7 +183,9 @@ static enum gm_status check_begin(struct gm_sim_broker *at, const struct gm_brok
         GM_TRY(gm_simulate_evidence_check(sim, check, &moment, err));
     else
         moment.outcome = answer_judge(check);
-    return gm_simulate_event_put(sim, 1 + gm_simulate_random_draw(sim) % CHECK_MS, &moment);
+    const uint64_t done_ms = check_queue(at, (uint64_t)gm_speed_check_ms(answer_bytes(at, check)));
+    return gm_simulate_event_put(sim, 1 + done_ms + gm_simulate_random_draw(sim) % CHECK_JITTER_MS,
+                                 &moment);
 }
 
 /* A check ends with the process that began it. But if only the store had failed, the process lives

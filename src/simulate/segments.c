@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "rules/audit.h"
 #include "simulate/fake_results.h"
 #include "simulate/state.h"
 
@@ -28,6 +29,11 @@ static struct gm_simulated_job *figures_of(const struct gm_market_sim *sim,
     return &sim->out->jobs[segment->job - sim->jobs];
 }
 
+static uint32_t liar_of(const struct gm_machine *machine, uint32_t index)
+{
+    return machine->colludes ? 1 : index / 2 + 1;
+}
+
 /* A liar misbehaves in the same steps whenever it runs them, so it stands by its commits in a
    dispute. */
 static bool misbehaves(struct gm_market_sim *sim, uint32_t index, uint32_t step,
@@ -37,7 +43,7 @@ static bool misbehaves(struct gm_market_sim *sim, uint32_t index, uint32_t step,
     if (!machine->liar || machine->misconduct != how)
         return false;
     const struct gm_hash seed = gm_fake_output(&hand_of(sim, index)->segment.job->name, step, 0);
-    const struct gm_hash draw = gm_fake_output(&seed, 0, index / 2 + 1);
+    const struct gm_hash draw = gm_fake_output(&seed, 0, liar_of(machine, index));
     return gm_load_u64(draw.bytes) % GM_PPM < machine->forged_ppm;
 }
 
@@ -59,37 +65,41 @@ void gm_simulate_segment_fini(struct gm_sim_segment *segment)
 /* ---- steps ---- */
 
 static double task_ms(const struct gm_machine *machine, const struct gm_sim_job *job,
-                      struct gm_task_id id)
+                      struct gm_task_id id, bool traced)
 {
     const struct gm_program *program = gm_graph_program(&job->inner, &job->inner_programs, id);
-    return program == NULL ? 0
-                           : gm_machine_task_ms(machine, program, gm_program_flops(program), true);
+    return program == NULL
+               ? 0
+               : gm_machine_task_ms(machine, program, gm_program_flops(program), traced);
 }
 
 static double step_ms(const struct gm_sim_segment *segment, uint32_t step)
 {
     const struct gm_recipe *recipe = &segment->job->inner;
+    const struct gm_sim_times *times = &segment->times[gm_segment_traces(&segment->terms, step)];
     if (!gm_segment_trains(recipe, step))
-        return segment->evaluate_ms;
+        return times->evaluate_ms;
     const int evaluations =
         (step == 0 && gm_graph_evaluates(recipe, 0)) + gm_graph_evaluates(recipe, step + 1);
-    return segment->step_ms + evaluations * segment->evaluate_ms +
-           (gm_segment_packs(recipe, step) ? segment->pack_ms : 0);
+    return times->step_ms + evaluations * times->evaluate_ms +
+           (gm_segment_packs(recipe, step) ? times->pack_ms : 0);
 }
 
-static void times_find(struct gm_sim_segment *segment, const struct gm_machine *machine)
+static struct gm_sim_times times_find(const struct gm_machine *machine,
+                                      const struct gm_sim_job *job, bool traced)
 {
-    const struct gm_sim_job *job = segment->job;
-    segment->evaluate_ms = task_ms(machine, job, (struct gm_task_id){.kind = GM_TASK_EVALUATE});
-    segment->pack_ms = task_ms(machine, job, (struct gm_task_id){.kind = GM_TASK_PACK}) +
-                       gm_speed_copy_ms(job->weights_bytes);
-    segment->step_ms = job->inner.shard_count *
-                       task_ms(machine, job, (struct gm_task_id){.kind = GM_TASK_GRADIENT});
+    struct gm_sim_times times = {
+        .step_ms = job->inner.shard_count *
+                   task_ms(machine, job, (struct gm_task_id){.kind = GM_TASK_GRADIENT}, traced),
+        .evaluate_ms = task_ms(machine, job, (struct gm_task_id){.kind = GM_TASK_EVALUATE}, traced),
+        .pack_ms = task_ms(machine, job, (struct gm_task_id){.kind = GM_TASK_PACK}, traced) +
+                   gm_speed_copy_ms(job->weights_bytes)};
     for (uint32_t i = 0; i < gm_segment_task_count(&job->inner, 0); i++) {
         const struct gm_task_id id = gm_segment_task(&job->inner, 0, i);
         if (id.kind == GM_TASK_REDUCE || id.kind == GM_TASK_UPDATE)
-            segment->step_ms += task_ms(machine, job, id);
+            times.step_ms += task_ms(machine, job, id, traced);
     }
+    return times;
 }
 
 static bool can_fetch(const struct gm_machine *machine, const struct gm_hash *roots, uint32_t count)
@@ -126,6 +136,8 @@ static enum gm_status segment_open(struct gm_market_sim *sim, uint32_t index,
     const struct gm_recipe *recipe = &segment->job->inner;
     segment->number = actions->segment.number;
     segment->first = segment->step = terms.first;
+    segment->terms = terms;
+    segment->terms.state = segment->terms.updates = NULL;
     segment->state = gm_mem_new(recipe->state_count, sizeof *segment->state);
     segment->attestations = gm_mem_new((size_t)2 * recipe->shard_count + 3, GM_HASH_SIZE);
     if (segment->state == NULL || segment->attestations == NULL)
@@ -139,7 +151,8 @@ static enum gm_status segment_open(struct gm_market_sim *sim, uint32_t index,
     segment->opened = (struct gm_worker_opened){recipe, segment->job->cost};
     gm_buf_init(&segment->evidence, SIZE_MAX);
     gm_buf_init(&segment->results, SIZE_MAX);
-    times_find(segment, machine);
+    for (int traced = 0; traced <= 1; traced++)
+        segment->times[traced] = times_find(machine, segment->job, traced);
     const struct gm_hash start = gm_state_root(terms.state, terms.state_count);
     uint64_t ready_ms;
     segment->starved =
@@ -161,6 +174,16 @@ static enum gm_status segment_open(struct gm_market_sim *sim, uint32_t index,
     return outcome_put(sim, index, GM_SIMULATE_EVENT_OPENED, ready_ms + GM_MACHINE_OPEN_MS);
 }
 
+/* Of a step that can be queried. */
+static uint32_t copy_every(const struct gm_sim_segment *segment, uint32_t step)
+{
+    const double chance = gm_audit_chance(step - segment->first, segment->terms.audit_ppm);
+    return gm_diloco_is_inner(&segment->job->inner) || segment->terms.audit_ppm == 0
+               ? 1
+               : gm_audit_copy_every(chance, segment->times[true].step_ms,
+                                     gm_speed_copy_ms(segment->job->state_bytes));
+}
+
 static enum gm_status step_begin(struct gm_market_sim *sim, uint32_t index)
 {
     struct gm_machine *machine = machine_of(sim, index);
@@ -171,7 +194,12 @@ static enum gm_status step_begin(struct gm_market_sim *sim, uint32_t index)
     uint64_t fetch_ms = gm_machine_download(sim, machine, job->data_bytes) - 1;
     if (segment->step == segment->first)
         fetch_ms += gm_machine_base_fetch(sim, machine, job, job->inner_programs.gradient);
-    const double ms = step_ms(segment, segment->step) + gm_speed_copy_ms(job->state_bytes);
+    const bool held =
+        segment->terms.audit_ppm != 0 || gm_segment_disputes(&segment->terms, segment->step);
+    const double ms =
+        step_ms(segment, segment->step) +
+        (held ? gm_speed_copy_ms(job->state_bytes) / copy_every(segment, segment->step) : 0);
+    figures_of(sim, segment)->device_s += ms / 1000;
     return outcome_put(sim, index, GM_SIMULATE_EVENT_STEPPED,
                        gm_machine_compute(sim, machine, fetch_ms, ms));
 }
@@ -183,7 +211,7 @@ static uint64_t lie_of(struct gm_market_sim *sim, uint32_t index, uint32_t step)
         misbehaves(sim, index, step, GM_FORGES_STEPS) ||
         (gm_segment_packs(recipe, step) && misbehaves(sim, index, step, GM_FORGES_UPDATES)) ||
         (!gm_segment_trains(recipe, step) && misbehaves(sim, index, step, GM_FORGES_EVALUATIONS));
-    return lies ? index / 2 + 1 : 0;
+    return lies ? liar_of(machine_of(sim, index), index) : 0;
 }
 
 /* The broker only compares the first gradients' attestations with their hashes. */
@@ -246,7 +274,8 @@ static void step_end(struct gm_market_sim *sim, uint32_t index)
     if (!trains)
         commit.validation[0] = lie != 0 ? LOSS_HALF : LOSS_ONE;
     /* The trace's taint is that of this step alone, which tells a check what it might find. */
-    gm_fake_roots(&commit.state, lie, &commit.trace, 1);
+    if (gm_segment_traces(&segment->terms, step))
+        gm_fake_roots(&commit.state, lie, &commit.trace, 1);
     gm_fake_roots(&commit.trace, index, segment->attestations, commit.task_count);
     if (step == segment->first && trains)
         results_make(segment);
@@ -282,20 +311,23 @@ static enum gm_status evidence_begin(struct gm_market_sim *sim, uint32_t index,
     struct gm_worker_answer blob;
     GM_TRY(gm_simulate_evidence_cost(sim, job, query, &cost, err));
     struct gm_task_id alone;
-    double ms = 2 * gm_speed_copy_ms(job->state_bytes) + gm_speed_answer_ms(&cost) +
-                (gm_query_gradient_alone(query, &job->inner, &alone) ? task_ms(machine, job, alone)
-                 : gm_segment_trains(&job->inner, query->step)       ? segment->step_ms
-                                                                     : 0);
+    double ms =
+        2 * gm_speed_copy_ms(job->state_bytes) + gm_speed_answer_ms(&cost) +
+        (query->step % copy_every(segment, query->step)) * segment->times[true].step_ms +
+        (gm_query_gradient_alone(query, &job->inner, &alone) ? task_ms(machine, job, alone, true)
+         : gm_segment_trains(&job->inner, query->step)       ? segment->times[true].step_ms
+                                                             : 0);
     for (uint32_t i = 0; i < query->challenge_count; i++) {
         const struct gm_task_id id =
             gm_segment_task(&job->inner, query->step, query->challenges[i].task);
-        ms += (id.kind == GM_TASK_EVALUATE ? 2 : 1) * task_ms(machine, job, id);
+        ms += (id.kind == GM_TASK_EVALUATE ? 2 : 1) * task_ms(machine, job, id, true);
     }
     gm_simulate_random_bytes(sim, blob.root.bytes, GM_HASH_SIZE);
     blob.size_bytes = cost.size_bytes;
     gm_buf_append(&segment->evidence, &blob, sizeof blob);
     GM_TRY(segment->evidence.status);
     segment->made = blob;
+    figures_of(sim, segment)->device_s += ms / 1000;
     figures_of(sim, segment)->evidence_bytes += cost.size_bytes;
     sim->out->audits += query->kind == GM_QUERY_AUDIT;
     return outcome_put(sim, index, GM_SIMULATE_EVENT_EVIDENCE_MADE,
@@ -398,8 +430,12 @@ enum gm_status gm_simulate_segment_outcome(struct gm_market_sim *sim,
         return GM_OK;
     switch (moment->kind) {
     case GM_SIMULATE_EVENT_OPENED:
-        event->kind = segment->starved ? GM_WORKER_TASK_FAILED : GM_WORKER_SEGMENT_OPENED;
-        event->status = segment->starved ? GM_NOT_FOUND : GM_OK;
+        event->status = segment->starved ? GM_NOT_FOUND
+                        : segment->terms.purpose == GM_SEGMENT_DISPUTE &&
+                                machine_of(sim, moment->hand)->shuns_disputes
+                            ? GM_REFUSED
+                            : GM_OK;
+        event->kind = event->status != GM_OK ? GM_WORKER_TASK_FAILED : GM_WORKER_SEGMENT_OPENED;
         event->opened = &segment->opened;
         return GM_OK;
     case GM_SIMULATE_EVENT_STEPPED:

@@ -38,6 +38,7 @@ struct gm_simulate_options {
     enum gm_segments_policy segments;
     uint64_t segment_ms;
     uint64_t broker_bytes_per_s; /* each way; trusted workers are beside the broker */
+    uint32_t checker_count;      /* threads of a broker that check audits, up to 16; 0: 16 */
     uint32_t liar_ppm;           /* of the workers */
     uint32_t forged_ppm;         /* of a liar's steps in segments; in shards it always lies */
     uint32_t loss_ppm;           /* of the messages */
@@ -86,7 +87,8 @@ struct gm_simulated_job {
     uint64_t spent_nano, reissued, rewinds;
     uint64_t up_bytes, down_bytes; /* of its segments, without evidence and base models */
     uint64_t evidence_bytes;
-    bool forged; /* its newest state follows from a lie */
+    double device_s; /* that all workers' devices computed in its segments, audits included */
+    bool forged;     /* its newest state follows from a lie */
     uint32_t doubtful_steps;
     double alone_s; /* that one average worker computes for it, without traces or a network */
     /* The workers' time on its steps, each step counted once, as a share of their time for the job.
@@ -108,6 +110,7 @@ struct gm_simulated {
     double computing, transferring; /* the same in which they did that; both may happen at once */
     double computing_share;         /* as a job's, of all together */
     double line_out, line_in;       /* share of the broker's line that was in use */
+    double checking;                /* share of its threads for audits that were */
     uint64_t wait_ms;               /* the mean until a worker who asked had a lease */
     size_t job_count;
     struct gm_simulated_job *jobs; /* each job's copies in a row; gm_simulated_fini */

@@ -59,9 +59,12 @@ struct gm_sim_segment {
     struct gm_sim_job *job;         /* NULL: none */
     uint64_t number, upload_number; /* of the worker's actions */
     uint32_t first, step;
+    struct gm_segment terms; /* without its roots */
     uint64_t taint;
     struct gm_hash origin; /* what its roots follow from */
-    double step_ms, evaluate_ms, pack_ms;
+    struct gm_sim_times {
+        double step_ms, evaluate_ms, pack_ms;
+    } times[2];                           /* without a trace, and with one */
     uint32_t root_count;                  /* in `state` */
     struct gm_hash *state, *attestations; /* of the last step */
     struct gm_buf evidence;               /* a struct gm_worker_answer for each query */
@@ -169,6 +172,8 @@ struct gm_machine {
     bool house, liar, free, lost;
     enum gm_misconduct misconduct;
     uint32_t forged_ppm;
+    bool colludes;       /* it forges the same steps in the same way as all others that do */
+    bool shuns_disputes; /* it gives back every rerun */
     uint64_t features, profiles, segment_bytes;
     uint64_t claimed_flops_per_s;
     uint64_t honest_flops; /* of the tasks and steps that it has computed without a lie */
@@ -195,6 +200,8 @@ struct gm_waiter {
     enum gm_channel channel;
 };
 
+enum { GM_SIM_CHECKERS_MAX = 16 };
+
 /* The broker of a partition, or the only one. */
 struct gm_sim_broker {
     struct gm_market_sim *sim;
@@ -207,6 +214,7 @@ struct gm_sim_broker {
     uint32_t life;          /* counts its starts */
     uint64_t mono_shift_ms; /* of its machine's clock */
     uint64_t full_until_ms;
+    uint64_t checkers_free_ms[GM_SIM_CHECKERS_MAX]; /* when each thread has done its checks */
     bool paused;
 };
 
@@ -254,7 +262,7 @@ struct gm_market_sim {
     struct gm_line line_out, line_in;
     struct gm_line line_bases; /* line_out again: other downloads overtake base models */
     struct gm_buf draws;       /* what evidence has cost so far */
-    uint64_t busy_ms, beats, waits, waited_ms;
+    uint64_t busy_ms, checking_ms, beats, waits, waited_ms;
     uint64_t evasions, device_losses, moves;
     uint64_t honest_ends; /* of workers that ended by themselves, and are no liars */
     uint64_t starved;     /* segments that could not fetch what their live lease names */
@@ -346,6 +354,8 @@ enum gm_status gm_simulate_output_take(const struct gm_machine *machine,
 
 /* ---- a broker (broker.c) ---- */
 enum { GM_SIM_CLIENT_HANDLE = 1 }; /* of buyers and the operator, who hear at once */
+/* The threads with which each broker checks audits. */
+uint32_t gm_simulate_checkers(const struct gm_market_sim *sim);
 void gm_simulate_broker_init(struct gm_sim_broker *at, struct gm_market_sim *sim);
 void gm_simulate_broker_fini(struct gm_sim_broker *at);
 /* Makes a broker of what is stored, which is nothing at first. */

@@ -15,6 +15,7 @@
 
 enum { CARD_MAX = 8 << 20, WORD_CHARS = 200, SEAL_CHARS = 96 };
 
+static const char assurance_line[] = "**Verification.** ";
 static const char readme[] = "README.md";
 static const char base_line[] = "- Base model: ";
 static const char merged_line[] =
@@ -200,10 +201,13 @@ static void metadata_put(struct card *card)
     put(card, "tags:\n- gradmill\n%s---\n", adapter ? "- lora\n" : "");
 }
 
-static void summary_put(struct card *card)
+static void summary_put(struct card *card, struct gm_bytes assurance)
 {
     metadata_put(card);
     put(card, "\n# `%s`\n\n", card->name);
+    if (assurance.size_bytes > 0)
+        put(card, "%s%.*s\n", assurance_line, (int)assurance.size_bytes,
+            (const char *)assurance.data);
     if (card->adapter == NULL)
         put(card, "This model was trained with Gradmill.\n\n");
     else if (card->merged)
@@ -300,7 +304,7 @@ bool gm_run_decline(const struct gm_run_facts *run, char text[static GM_RUN_DECL
                    "the model %s better before the first step: its %s loss went from %.4f to %.4f, "
                    "and %s; a lower learning rate or fewer steps may help",
                    validated ? "was" : "may have been", validated ? "validation" : "training", from,
-                   to, validated ? best : "there is no validation data to tell");
+                   to, validated ? best : "there is no validation loss to tell");
     return to > (validated ? from : 1.5 * from);
 }
 
@@ -348,7 +352,7 @@ static void training_put(struct card *card, const struct gm_run_facts *run)
     if (gm_profile_is_exact(run->profile))
         put(card, "The weights after %s %" PRIu64 " then have the hash above on any machine%s.\n",
             run->diloco.replicas != 0 ? "round" : "step", run->step,
-            run->doubtful ? ", unless these were forged" : "");
+            run->doubtful || run->unconfirmed ? ", unless these were forged" : "");
     else
         put(card, "Under the profile `fast/1` the hash depends on the devices.\n");
 }
@@ -368,9 +372,21 @@ enum gm_status gm_model_card_write(const char *folder, const struct gm_run_facts
         base_note(&card, run->job->model.base, run->job->base, run->job->base_pulled);
     else
         base_find(&card, NULL);
-    summary_put(&card);
+    const char *assurance = run->assurance != NULL ? run->assurance : "";
+    summary_put(&card, (struct gm_bytes){(const uint8_t *)assurance, strlen(assurance)});
     training_put(&card, run);
     return card_finish(&card, folder, err);
+}
+
+/* Its lines in a card of ours. */
+static struct gm_bytes assurance_find(const char *text)
+{
+    const char *label = strstr(text, assurance_line);
+    const char *end = label == NULL ? NULL : strstr(label, "\n\n");
+    if (end == NULL)
+        return (struct gm_bytes){NULL, 0};
+    const char *lines = label + strlen(assurance_line);
+    return (struct gm_bytes){(const uint8_t *)lines, (size_t)(end + 1 - lines)};
 }
 
 enum gm_status gm_model_card_derive(const char *folder, const char *adapter, const char *base,
@@ -383,7 +399,7 @@ enum gm_status gm_model_card_derive(const char *folder, const char *adapter, con
     gm_buf_init(&card.text, CARD_MAX);
     word_set(card.name, last_part(folder));
     base_find(&card, base);
-    summary_put(&card);
+    summary_put(&card, assurance_find(training != NULL ? text : ""));
     if (training != NULL)
         gm_buf_append(&card.text, training, strlen(training));
     if (training != NULL && card.merged)

@@ -13,7 +13,9 @@ struct gm_run_facts {
     const struct gm_job *job; /* NULL: the job file is not at hand, as in `fetch` */
     const char *name;
     enum gm_profile profile;
-    bool doubtful; /* a worker who was later banned had a part in the weights */
+    bool doubtful;         /* a worker who was later banned had a part in the weights */
+    const char *assurance; /* of a broker's job: who checked its steps, a sentence on each line */
+    bool unconfirmed;      /* by that account, somebody may have forged a step */
     struct gm_hash job_hash, params;
     uint64_t step, step_count;                    /* the weights are those after `step` */
     struct gm_diloco diloco;                      /* with replicas, those two count rounds */

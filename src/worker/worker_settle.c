@@ -8,7 +8,7 @@
 enum {
     ASK_MS_MIN = 1000,
     DOUBLINGS_MAX = 6,
-    TRIES_MAX = 3000, /* two days: a segment waits for replays and disputes */
+    TRIES_MAX = 40000, /* a month: each of a dispute's three rounds may take a week */
 };
 
 /* Who leaves has asked for the last time; the next process will again. */

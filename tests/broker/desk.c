@@ -2,6 +2,8 @@
 
 #include "gm_test.h"
 
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "../market/step.h"
@@ -26,9 +28,9 @@ static enum gm_status part_read(void *ctx, const struct gm_hash *root, uint64_t 
 
 static void usage(void *ctx, uint64_t *used_bytes, uint64_t *max_bytes)
 {
-    (void)ctx;
+    const struct gm_desk *desk = ctx;
     *used_bytes = 7;
-    *max_bytes = 9;
+    *max_bytes = desk->roomy ? UINT64_C(1) << 40 : 9;
 }
 
 static enum gm_status lookup(void *ctx, const struct gm_hash *name, struct gm_bytes *out,
@@ -112,6 +114,8 @@ void gm_desk_event(struct gm_desk *desk, struct gm_broker_event *event)
                  desk->out.err.text);
     cr_assert_eq(gm_store_apply(desk->store, desk->out.entries, desk->out.entry_count, NULL),
                  GM_OK);
+    for (size_t i = 0; getenv("GM_MARKETS_LOG") != NULL && i < desk->out.line_count; i++)
+        (void)fprintf(stderr, "%9.3f: %s\n", (double)desk->now_ms / 1000, desk->out.lines[i].text);
     desk->proof_count += desk->out.proof_count;
     if (desk->out.proof_count > 0)
         memcpy(desk->proof_lease, desk->out.proofs[0].lease, GM_ID_BYTES);
@@ -172,6 +176,7 @@ void gm_desk_submit(struct gm_desk *desk, struct gm_lab *lab, uint8_t job[GM_ID_
     submit.submit.redo_ppm = GM_REDO_PPM;
     submit.submit.payees = desk->payees;
     submit.submit.workers = desk->workers;
+    submit.submit.second = desk->second;
     memcpy(submit.submit.recipe, lab->recipe_root.bytes, GM_ROOT_BYTES);
     const struct gm_message *reply = gm_desk_ask(desk, GM_DESK_REQUESTER, &submit);
     cr_assert_eq(reply->type, GM_MESSAGE_SUBMITTED);

@@ -20,10 +20,11 @@ struct gm_desk {
     struct gm_lab *labs[4];
     size_t lab_count;
     uint64_t now_ms, unix_ms;
-    uint64_t features;               /* that everybody knows */
-    uint64_t budget_nano, price_max; /* of jobs that are submitted... */
-    struct gm_bytes payees, workers; /* ...too */
+    uint64_t features;                       /* that everybody knows */
+    uint64_t budget_nano, price_max;         /* of jobs that are submitted... */
+    struct gm_bytes payees, workers, second; /* ...too */
     uint64_t handle;
+    bool roomy;       /* else its disk is nearly full */
     uint32_t filling; /* every word of a blob but the first */
     int unreadable;   /* so many times a blob cannot be read */
     /* Checks are made at the desk as soon as they are asked for, and find this. */

@@ -6,7 +6,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "broker/server/store/ledger_replica.h"
 #include "broker/state/table.h"
+#include "broker/state/trust.h"
 #include "broker/verify/audit.h"
 #include "core/tensor.h"
 #include "trust/blake3.h"
@@ -14,6 +16,8 @@
 enum { GROUP_STEPS = 50, EVIDENCE_BYTES = 1000, TASKS_MAX = 16 };
 
 enum gm_segments_policy market_segments = GM_SEGMENTS_ALWAYS;
+bool market_restricts;
+int market_second, market_waiting;
 
 struct gm_lab_options market_options(uint32_t step_count)
 {
@@ -29,6 +33,7 @@ void market_open(struct market *market, const struct gm_lab_options *options, ui
     struct gm_desk *desk = &market->story.desk;
     struct gm_message credit = {.type = GM_MESSAGE_CREDIT,
                                 .credit = {.request = {1}, .nano = UINT64_C(1) << 50}};
+    static char hex[GM_KEY_HEX_SIZE];
     memset(market, 0, sizeof *market);
     for (size_t i = 0; i < 8; i++)
         market->forged[i] = NO_STEP;
@@ -41,6 +46,12 @@ void market_open(struct market *market, const struct gm_lab_options *options, ui
     memcpy(credit.credit.key, desk->keys[BUYER].public_key.bytes, GM_KEY_BYTES);
     cr_assert_eq(gm_desk_ask(desk, OPERATOR, &credit)->type, GM_MESSAGE_OK);
     desk->budget_nano = budget_nano != 0 ? budget_nano : UINT64_C(1) << 48;
+    if (market_restricts)
+        desk->workers = gm_message_text(gm_key_public_hex(hex, &desk->keys[FIRST].public_key));
+    if (market_second != 0)
+        desk->second = (struct gm_bytes){desk->keys[market_second].public_key.bytes, GM_KEY_BYTES};
+    struct run none;
+    cr_assert(market_waiting == 0 || !run_begin(market, market_waiting, &none));
     story_submit(&market->story);
     const struct gm_broker_kept *kept = market_job(market)->kept[0];
     memcpy(market->initial, kept->roots, kept->root_count * sizeof *kept->roots);
@@ -148,6 +159,52 @@ bool market_explains_key(struct market *market, int who, const char *words)
     return explains(market, who, key, words);
 }
 
+void market_establish(struct market *market, int who, double weight)
+{
+    struct gm_desk *desk = &market->story.desk;
+    struct gm_broker_worker *worker;
+    cr_assert_eq(gm_broker_worker_get(desk->broker, &desk->keys[who].public_key, &worker), GM_OK);
+    gm_broker_trust_add(worker, market_flops(market, 0, 100));
+    gm_broker_weight_set(worker, weight, desk->unix_ms);
+    gm_desk_tick(desk, 0);
+}
+
+void market_sleep(struct market *market, uint64_t days)
+{
+    for (uint64_t hour = 0; hour < 24 * days; hour++)
+        gm_desk_tick(&market->story.desk, 3600 * 1000);
+}
+
+void market_cancel(struct market *market)
+{
+    struct gm_message cancel = {.type = GM_MESSAGE_CANCEL};
+    memcpy(cancel.cancel.job, market->story.job, GM_ID_BYTES);
+    cr_assert_eq(market_ask(market, BUYER, &cancel)->type, GM_MESSAGE_OK);
+    market_wait(market, 1, NULL);
+}
+
+void market_ban(struct market *market, int who)
+{
+    struct gm_message ban = {.type = GM_MESSAGE_MEMBER_SET,
+                             .member_set = {.action = GM_MEMBER_BAN,
+                                            .roles = GM_AS_IT_IS,
+                                            .weight = GM_AS_IT_IS,
+                                            .jobs_max = GM_AS_IT_IS,
+                                            .stage_bytes_max = GM_AS_IT_IS,
+                                            .requests_per_s = GM_AS_IT_IS}};
+    char hex[GM_KEY_HEX_SIZE];
+    ban.member_set.who =
+        gm_message_text(gm_key_public_hex(hex, &market->story.desk.keys[who].public_key));
+    cr_assert_neq(market_ask(market, OPERATOR, &ban)->type, GM_MESSAGE_ERROR);
+}
+
+void market_restore(struct market *market)
+{
+    cr_assert_eq(gm_broker_restored_mark(market->story.desk.store, NULL), GM_OK);
+    gm_desk_restart(&market->story.desk);
+    market_wait(market, 5, NULL);
+}
+
 uint64_t market_flops(const struct market *market, uint32_t first, uint32_t count)
 {
     const struct gm_lab *lab = &market->story.lab;
@@ -223,14 +280,15 @@ static void step_add(const struct market *market, struct run *run, struct gm_buf
 {
     const uint32_t step = run->plan.first + run->head.count;
     struct gm_hash names[TASKS_MAX];
-    state_advance(run->state, run->plan.state_count,
-                  market->forged[run->who] == step ? (uint32_t)run->who : 0);
+    const uint32_t liar = market->collude ? SECOND : (uint32_t)run->who;
+    state_advance(run->state, run->plan.state_count, market->forged[run->who] == step ? liar : 0);
     for (size_t i = 0; i < TASKS_MAX; i++)
         names[i] = gm_blake3("result", 6);
     const struct gm_step_commit commit = {
         .state = gm_state_root(run->state, run->plan.state_count),
         .loss = step,
-        .validation = {1000, 1000 + (uint32_t)abs((int)step + 1 - (int)market->best_step)},
+        .validation = {1000, 1000 + market->forged_loss[run->who] +
+                                 (uint32_t)abs((int)step + 1 - (int)market->best_step)},
         .task_count = gm_segment_task_count(&market->story.lab.recipe, step),
         .attestations = names};
     gm_step_commit_encode(&commit, steps);
@@ -363,4 +421,59 @@ uint32_t run_all(struct market *market, int who)
         run_deliver(market, &run);
     }
     return count;
+}
+
+bool run_await(struct market *market, int who, struct run *out)
+{
+    if (run_begin(market, who, out))
+        return true;
+    const bool restarts = market->restarts;
+    market_wait(market, 200, NULL);
+    market->restarts = false;
+    const bool begun = run_begin(market, who, out);
+    market->restarts = restarts;
+    return begun;
+}
+
+/* ---- the sides of a dispute ---- */
+
+void side_begin(struct market *market, int who, struct run *out)
+{
+    cr_assert(run_begin(market, who, out));
+    cr_assert_eq(out->plan.purpose, GM_SEGMENT_DISPUTE);
+    run_commit(market, out, out->plan.count);
+    cr_assert(out->said.more);
+}
+
+void side_answer(struct market *market, struct run *side, enum gm_query_kind kind)
+{
+    run_commit(market, side, 0);
+    cr_assert_eq(side->query_count, 1);
+    cr_assert_eq(side->queries[0].kind, kind);
+    cr_assert_eq(side->queries[0].challenge_count, kind == GM_QUERY_TILE);
+    run_answer(market, side);
+}
+
+void side_end(struct market *market, struct run *side)
+{
+    run_commit(market, side, 0);
+    cr_assert_not(side->said.more);
+    run_answer(market, side);
+    run_attest(market, side, false);
+    run_upload(market, side);
+}
+
+void sides_decide(struct market *market, struct run *liar, struct run *other,
+                  enum gm_query_kind round)
+{
+    for (enum gm_query_kind kind = round; kind <= GM_QUERY_TILE; kind++) {
+        market_check(market, GM_BROKER_OUTCOME_RIGHT);
+        side_answer(market, other, kind);
+        side_answer(market, liar, kind);
+    }
+    cr_assert_eq(market->check_count, 2);
+    const size_t at = memcmp(market->checks[0].lease, liar->lease.lease, GM_ID_BYTES) == 0 ? 0 : 1;
+    market_checked(market, at, (struct gm_broker_checked){.outcome = GM_BROKER_OUTCOME_WRONG});
+    market_check(market, GM_BROKER_OUTCOME_RIGHT);
+    side_end(market, other);
 }

@@ -9,15 +9,17 @@
 #include "trust/token_lease.h"
 
 enum { OPERATOR = 1, HOUSE = GM_DESK_HOUSE, BUYER = GM_DESK_REQUESTER };
-enum { FIRST = GM_DESK_WORKER, SECOND = GM_DESK_OTHER, THIRD = 6 };
+enum { FIRST = GM_DESK_WORKER, SECOND = GM_DESK_OTHER, THIRD = 6, FOURTH = 7 };
 enum { STATE_MAX = 32, CHECKS_MAX = 256, NO_STEP = UINT32_MAX >> 1 };
 
 #define PRICE GM_COST_UNIT /* a nano-credit for an operation */
 
 struct market {
     struct story story;
-    bool restarts;      /* of the broker, before every request */
-    uint32_t forged[8]; /* by key: the step that it forges; NO_STEP: none */
+    bool restarts;           /* of the broker, before every request */
+    uint32_t forged[8];      /* by key: the step that it forges; NO_STEP: none */
+    bool collude;            /* all forgeries are those of the second key */
+    uint32_t forged_loss[8]; /* by key: what it adds to every validation loss */
     uint8_t continues[8][GM_ID_BYTES];
     uint32_t requests;
     uint32_t best_step; /* the validation loss grows with the distance from it */
@@ -38,6 +40,9 @@ struct run {
 };
 
 extern enum gm_segments_policy market_segments; /* of the next market; ALWAYS at first */
+extern bool market_restricts;                   /* its job admits only the first key */
+extern int market_waiting; /* a key that is connected before the job comes; 0: none */
+extern int market_second;  /* the key that its buyer names; 0: none */
 
 /* No replay is drawn. */
 struct gm_lab_options market_options(uint32_t step_count);
@@ -54,6 +59,13 @@ uint64_t market_earned(struct market *market, int who);
 struct gm_msg_job_audit market_report(struct market *market);
 bool market_explains(struct market *market, const char *words);
 bool market_explains_key(struct market *market, int who, const char *words);
+/* The key is established, and has so much weight. */
+void market_establish(struct market *market, int who, double weight);
+/* Days pass, and nobody is heard. */
+void market_sleep(struct market *market, uint64_t days);
+void market_cancel(struct market *market);
+void market_ban(struct market *market, int who); /* by the operator */
+void market_restore(struct market *market);
 /* Of steps [first, first + count). */
 uint64_t market_flops(const struct market *market, uint32_t first, uint32_t count);
 /* Whether the job's newest state is that of an honest run. */
@@ -72,5 +84,16 @@ uint64_t run_verdict(struct market *market, const struct run *run);
 void run_deliver(struct market *market, struct run *run);
 /* The key takes segments for as long as it gets any; their number. */
 uint32_t run_all(struct market *market, int who);
+/* Like run_begin, but it waits a few minutes for replays that nobody comes for. */
+bool run_await(struct market *market, int who, struct run *out);
+/* A side of a dispute takes its rerun and computes it. */
+void side_begin(struct market *market, int who, struct run *out);
+/* It answers the round's query, which must be of this kind. */
+void side_answer(struct market *market, struct run *side, enum gm_query_kind kind);
+/* The broker has let it go. */
+void side_end(struct market *market, struct run *side);
+/* Both sides answer the rounds from this one on, and the tile proves the first side wrong. */
+void sides_decide(struct market *market, struct run *liar, struct run *other,
+                  enum gm_query_kind round);
 
 #endif

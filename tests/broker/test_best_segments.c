@@ -16,8 +16,8 @@ static void job_open(uint32_t save_every, uint32_t patience)
 
 static void expect_end(uint32_t last)
 {
-    while (gm_desk_job(&market.story.desk, market.story.job).state == GM_JOB_RUNNING)
-        cr_assert_gt(run_all(&market, FIRST), 0);
+    for (struct run run; run_await(&market, FIRST, &run);)
+        run_deliver(&market, &run);
     const struct gm_msg_job_info said = gm_desk_job(&market.story.desk, market.story.job);
     cr_assert(said.state == GM_JOB_DONE && said.step == last && said.left_nano == 0);
     cr_assert(market_is_right(&market));
@@ -38,7 +38,7 @@ Test(best_segments, a_worker_that_still_uploads_the_last_state_gets_no_further_s
 {
     struct run run, next;
     job_open(0, 2);
-    while (run_begin(&market, FIRST, &run) && run.plan.first + run.plan.count < 125)
+    while (run_await(&market, FIRST, &run) && run.plan.first + run.plan.count < 125)
         run_deliver(&market, &run);
     cr_assert_eq(run_commit(&market, &run, run.plan.count)->type, GM_MESSAGE_COMMITTED);
     run_answer(&market, &run);
@@ -57,7 +57,7 @@ static void lie_undo(uint32_t forged, uint32_t lied, uint32_t caught, uint32_t h
     job_open(0, 2);
     market.forged[SECOND] = forged;
     market.best_step = lied;
-    while (run_begin(&market, SECOND, &run) && run.plan.first < caught)
+    while (run_await(&market, SECOND, &run) && run.plan.first < caught)
         run_deliver(&market, &run);
     cr_assert_geq(run.plan.first, caught);
     (void)run_commit(&market, &run, 1);
@@ -79,9 +79,45 @@ Test(best_segments, after_a_ban_the_losses_of_the_recheck_decide)
     lie_undo(20, 50, 75, 150);
 }
 
+/* Of the steps that the two keys have replayed while they took turns. */
+static uint32_t turns_take(void)
+{
+    uint32_t replayed = 0;
+    for (int idle = 0, who = FIRST; idle < 4; who = FIRST + SECOND - who) {
+        struct run run;
+        idle = run_begin(&market, who, &run) ? 0 : idle + 1;
+        if (idle > 0)
+            continue;
+        if (run.plan.purpose == GM_SEGMENT_DISPUTE)
+            return replayed;
+        replayed += run.plan.purpose == GM_SEGMENT_REPLAY ? run.plan.count : 0;
+        run_deliver(&market, &run);
+    }
+    return replayed;
+}
+
+Test(best_segments, a_second_key_replays_each_evaluating_step_and_no_other)
+{
+    job_open(0, 2);
+    cr_assert_eq(turns_take(), 125 / 25);
+    expect_end(125);
+    story_fini(&market.story);
+}
+
+Test(best_segments, a_forged_validation_loss_is_disputed_and_does_not_end_the_job)
+{
+    job_open(0, 2);
+    market.forged_loss[FIRST] = 500;
+    (void)turns_take();
+    const struct gm_msg_job_info said = gm_desk_job(&market.story.desk, market.story.job);
+    cr_assert(said.state == GM_JOB_RUNNING && said.disputes == 1 && said.doubtful_steps == 1);
+    story_fini(&market.story);
+}
+
 Test(best_segments, segments_end_where_the_job_saves)
 {
     job_open(111, 0);
+    market.story.desk.roomy = true;
     expect_end(400);
     for (uint32_t step = 111; step < 400; step += 111)
         cr_assert_not_null(gm_broker_kept_find(market_job(&market), step));

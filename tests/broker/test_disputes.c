@@ -3,7 +3,8 @@
 
 #include <string.h>
 
-#include "broker/server/store/ledger_replica.h"
+#include "broker/state/table.h"
+#include "broker/state/trust.h"
 #include "broker/verify/audit.h"
 #include "segment_story.h"
 
@@ -30,11 +31,10 @@ static uint64_t pay(uint32_t steps)
 }
 
 /* The first key has delivered its segment, and the second one is there. */
-static void first_run(uint32_t replay_ppm, uint32_t replicate_ppm, int liar)
+static void first_run(int liar)
 {
     struct gm_lab_options options = market_options(STEPS);
-    options.replay_ppm = replay_ppm;
-    options.replicate_ppm = replicate_ppm;
+    options.replay_ppm = GM_PPM;
     market_open(&market, &options, 0);
     market.forged[liar] = FORGED;
     cr_assert(run_begin(&market, FIRST, &first));
@@ -51,57 +51,41 @@ static void replay_run(int who, struct run *run)
     run_deliver(&market, run);
 }
 
-static void side_begin(int who, struct run *run)
+/* Both have delivered, and differ. */
+static void dispute_open(int liar)
 {
-    cr_assert(run_begin(&market, who, run));
-    cr_assert_eq(run->plan.purpose, GM_SEGMENT_DISPUTE);
-    cr_assert_eq(run->plan.count, FORGED + 1, "up to the first step that differs");
-    run_commit(&market, run, STEPS);
-    cr_assert(run->said.more);
-}
-
-/* Both sides answer the query of this kind. */
-static void round_answer(enum gm_query_kind kind)
-{
-    for (int i = 0; i < 2; i++) {
-        run_commit(&market, &sides[i], 0);
-        cr_assert_eq(sides[i].query_count, 1);
-        cr_assert_eq(sides[i].queries[0].kind, kind);
-        cr_assert_eq(sides[i].queries[0].challenge_count, kind == GM_QUERY_TILE);
-        run_answer(&market, &sides[i]);
-    }
-}
-
-static void descend(int liar, bool restarts)
-{
-    first_run(GM_PPM, 0, liar);
+    first_run(liar);
     replay_run(SECOND, &replay);
-    market.restarts = restarts;
-    side_begin(FIRST, &sides[0]);
-    side_begin(SECOND, &sides[1]);
-    round_answer(GM_QUERY_TRACE);
-    market_check(&market, GM_BROKER_OUTCOME_RIGHT);
-    round_answer(GM_QUERY_CHUNKS);
-    market_check(&market, GM_BROKER_OUTCOME_RIGHT);
-    round_answer(GM_QUERY_TILE);
-    cr_assert_eq(market.check_count, 2);
-    market.restarts = false;
+    cr_assert(info().disputes == 1 && info().disputed_steps == STEPS - 1);
 }
 
-static void tile_decide(const struct run *liar)
+static void sides_begin(void)
 {
-    const size_t at = memcmp(market.checks[0].lease, liar->lease.lease, GM_ID_BYTES) == 0 ? 0 : 1;
-    market_checked(&market, at, (struct gm_broker_checked){.outcome = GM_BROKER_OUTCOME_WRONG});
-    market_check(&market, GM_BROKER_OUTCOME_RIGHT);
+    side_begin(&market, FIRST, &sides[0]);
+    side_begin(&market, SECOND, &sides[1]);
+    cr_assert_eq(sides[0].plan.count, FORGED + 1, "up to the first step that differs");
 }
 
-static void side_end(struct run *side)
+/* It answers, waits for the other side for as long as the broker asks it to, and leaves. */
+static void side_visit(int who, enum gm_query_kind kind)
 {
-    run_commit(&market, side, 0);
-    cr_assert_not(side->said.more);
-    run_answer(&market, side);
-    run_attest(&market, side, false);
-    run_upload(&market, side);
+    struct run side;
+    side_begin(&market, who, &side);
+    side_answer(&market, &side, kind);
+    while (run_commit(&market, &side, 0)->committed.more && side.query_count == 0)
+        market_wait(&market, 20, (const struct run *const[]){&side, NULL});
+    side_end(&market, &side);
+}
+
+static bool is_banned(int who)
+{
+    return story_standing(&market.story, who).banned;
+}
+
+static const struct gm_broker_worker *worker_of(int who)
+{
+    const struct gm_desk *desk = &market.story.desk;
+    return gm_broker_worker_find(desk->broker, &desk->keys[who].public_key);
 }
 
 static void expect_right_end(int who)
@@ -117,7 +101,7 @@ static void expect_right_end(int who)
 
 Test(disputes, two_keys_that_agree_are_both_paid)
 {
-    first_run(GM_PPM, 0, 0);
+    first_run(0);
     replay_run(SECOND, &replay);
     cr_assert_eq(market_earned(&market, FIRST), pay(STEPS - 1));
     cr_assert_eq(market_earned(&market, SECOND), pay(STEPS - 1));
@@ -126,132 +110,223 @@ Test(disputes, two_keys_that_agree_are_both_paid)
 
 Test(disputes, without_a_second_key_the_segment_is_paid_and_reported)
 {
-    first_run(GM_PPM, 0, 0);
+    first_run(0);
     market_wait(&market, 200, NULL);
     cr_assert_eq(market_earned(&market, FIRST), pay(STEPS - 1));
     cr_assert_eq(market_report(&market).segment_unreplayed, STEPS - 1);
 }
 
-Test(disputes, replicate_1_waits_for_a_second_key)
-{
-    first_run(0, GM_PPM, 0);
-    run_all(&market, FIRST);
-    market_wait(&market, 10000, NULL);
-    cr_assert_eq(info().state, GM_JOB_RUNNING);
-    cr_assert(market_explains(&market, "2 waiting for another key"));
-    cr_assert(market_explains_key(&market, FIRST, "segment from step 0: 3 of 3 steps"));
-    cr_assert(market_explains_key(&market, FIRST, "the pay for 2 segments waits for a replay"));
-    cr_assert(market_explains_key(&market, FIRST, "for 2 of them, and no other connected worker"));
-    cr_assert(market_explains_key(&market, FIRST, "every shard of that size"));
-    cr_assert_eq(run_all(&market, SECOND), 2);
-    cr_assert_eq(info().state, GM_JOB_DONE);
-    cr_assert_eq(market_report(&market).segment_replayed, STEPS);
-}
-
 Test(disputes, a_forged_step_is_proven_and_recomputed)
 {
-    descend(FIRST, true);
-    tile_decide(&sides[0]);
-    side_end(&sides[1]);
-    cr_assert(story_standing(&market.story, FIRST).banned);
+    dispute_open(FIRST);
+    sides_begin();
+    sides_decide(&market, &sides[0], &sides[1], GM_QUERY_TRACE);
+    cr_assert(is_banned(FIRST));
     cr_assert_eq(market_earned(&market, FIRST), 0);
     cr_assert_eq(market_earned(&market, SECOND), pay(STEPS - 1) + pay(FORGED + 1), "its rerun too");
     expect_right_end(SECOND);
 }
 
+Test(disputes, a_restart_in_every_round_changes_nothing)
+{
+    dispute_open(FIRST);
+    market.restarts = true;
+    sides_begin();
+    for (enum gm_query_kind kind = GM_QUERY_TRACE; kind <= GM_QUERY_TILE; kind++) {
+        market_check(&market, GM_BROKER_OUTCOME_RIGHT);
+        side_answer(&market, &sides[0], kind);
+        side_answer(&market, &sides[1], kind);
+    }
+    cr_assert_eq(market.check_count, 2, "both tiles");
+}
+
 Test(disputes, a_false_replay_is_proven)
 {
-    descend(SECOND, false);
-    tile_decide(&sides[1]);
-    side_end(&sides[0]);
-    cr_assert(story_standing(&market.story, SECOND).banned);
+    dispute_open(SECOND);
+    sides_begin();
+    sides_decide(&market, &sides[1], &sides[0], GM_QUERY_TRACE);
+    cr_assert(is_banned(SECOND));
     cr_assert_eq(market_earned(&market, SECOND), 0);
+    cr_assert_eq(market_earned(&market, FIRST), pay(STEPS - 1) + pay(FORGED + 1));
     expect_right_end(FIRST);
-    cr_assert_eq(market_earned(&market, FIRST), pay(STEPS) + pay(FORGED + 1));
     cr_assert_eq(info().rewinds, 0);
 }
 
-Test(disputes, a_silent_replayer_loses_its_pay_and_is_not_banned)
+Test(disputes, the_job_ends_while_the_disputed_pay_is_held)
 {
-    first_run(GM_PPM, 0, SECOND);
-    replay_run(SECOND, &replay);
-    market_wait(&market, 700, NULL);
+    dispute_open(FIRST);
+    expect_right_end(THIRD);
+    cr_assert(info().disputes == 1 && info().disputed_steps == 0);
+    cr_assert_eq(market_earned(&market, FIRST) + market_earned(&market, SECOND), 0);
+    cr_assert_geq(info().left_nano, 2 * pay(STEPS - 1));
+    sides_begin();
+    sides_decide(&market, &sides[0], &sides[1], GM_QUERY_TRACE);
+    market_wait(&market, 5, NULL);
+    cr_assert(is_banned(FIRST) && info().disputes == 0 && info().left_nano == 0);
+    cr_assert_geq(market_earned(&market, SECOND), pay(STEPS - 1));
+}
+
+Test(disputes, a_false_replay_has_the_steps_computed_again_only_once)
+{
+    dispute_open(SECOND);
+    expect_right_end(THIRD);
+    cr_assert_eq(market_earned(&market, THIRD), pay(STEPS));
+}
+
+/* Two keys give the same forged result while the first worker is away. */
+Test(disputes, a_worker_that_returns_within_a_week_has_lost_nothing)
+{
+    dispute_open(SECOND);
+    const uint64_t trust = worker_of(FIRST)->verified_flops;
+    market.collude = true;
+    market.forged[THIRD] = FORGED;
+    side_visit(SECOND, GM_QUERY_TRACE);
+    run_all(&market, THIRD);
+    market_sleep(&market, 6);
+    cr_assert(info().disputes == 1 && !is_banned(FIRST));
+    cr_assert_eq(worker_of(FIRST)->verified_flops, trust);
+    side_begin(&market, FIRST, &sides[0]);
+    side_answer(&market, &sides[0], GM_QUERY_TRACE);
+    market_check(&market, GM_BROKER_OUTCOME_RIGHT);
+    side_answer(&market, &sides[0], GM_QUERY_CHUNKS);
+    market_wait(&market, 200, (const struct run *const[]){&sides[0], NULL});
+    side_end(&market, &sides[0]);
+    market_sleep(&market, 8);
+    cr_assert_eq(market_earned(&market, FIRST), pay(STEPS - 1) + pay(FORGED + 1));
     cr_assert_eq(market_earned(&market, SECOND), 0);
-    cr_assert_not(story_standing(&market.story, SECOND).banned);
+}
+
+Test(disputes, the_sides_never_have_to_be_there_together)
+{
+    dispute_open(FIRST);
+    side_visit(SECOND, GM_QUERY_TRACE);
+    market_sleep(&market, 6);
+    gm_desk_restart(&market.story.desk);
+    side_visit(FIRST, GM_QUERY_TRACE);
+    market_check(&market, GM_BROKER_OUTCOME_RIGHT);
+    market_sleep(&market, 6);
+    side_visit(FIRST, GM_QUERY_CHUNKS);
+    side_visit(SECOND, GM_QUERY_CHUNKS);
+    market_check(&market, GM_BROKER_OUTCOME_RIGHT);
+    market_sleep(&market, 6);
+    side_begin(&market, FIRST, &sides[0]);
+    side_answer(&market, &sides[0], GM_QUERY_TILE);
+    market_check(&market, GM_BROKER_OUTCOME_WRONG);
+    cr_assert(is_banned(FIRST));
+    cr_assert_eq(market_earned(&market, SECOND), pay(STEPS - 1) + pay(FORGED + 1), "one rerun");
+}
+
+static void absence_judge(int absent, int present)
+{
+    dispute_open(absent);
+    market_establish(&market, absent, 1e12);
+    const uint64_t trust = worker_of(absent)->verified_flops;
+    side_visit(present, GM_QUERY_TRACE);
+    market_sleep(&market, 6);
+    cr_assert_eq(market_earned(&market, present), 0);
+    market_sleep(&market, 1);
+    cr_assert(info().disputes == 0 && !is_banned(absent));
+    cr_assert_eq(market_earned(&market, absent), 0);
+    cr_assert_eq(gm_broker_weight(worker_of(absent), market.story.desk.unix_ms), 0);
+    cr_assert_eq(worker_of(absent)->verified_flops, trust);
+    cr_assert_eq(market_earned(&market, present), pay(STEPS - 1) + pay(FORGED + 1));
+    expect_right_end(present);
+}
+
+Test(disputes, a_first_worker_that_stays_away_loses_that_pay_and_its_weight)
+{
+    absence_judge(FIRST, SECOND);
+}
+
+Test(disputes, so_does_a_replayer)
+{
+    absence_judge(SECOND, FIRST);
+}
+
+Test(disputes, a_side_that_contradicts_its_run_loses_at_once)
+{
+    dispute_open(SECOND);
+    market.forged[SECOND] = NO_STEP;
+    cr_assert(run_begin(&market, SECOND, &sides[1]));
+    run_commit(&market, &sides[1], STEPS);
+    market_wait(&market, 5, NULL);
+    cr_assert(info().disputes == 0 && !is_banned(SECOND));
+    cr_assert_eq(market_earned(&market, SECOND), 0);
     cr_assert_eq(market_earned(&market, FIRST), pay(STEPS - 1));
+}
+
+Test(disputes, cancelling_neither_pays_the_liar_nor_ends_the_dispute)
+{
+    dispute_open(FIRST);
+    market_cancel(&market);
+    gm_desk_restart(&market.story.desk);
+    cr_assert(info().state == GM_JOB_CANCELLED && info().disputed_steps == STEPS - 1);
+    cr_assert(market_explains(&market, "dispute"));
+    cr_assert_eq(market_earned(&market, FIRST), 0);
+    sides_begin();
+    sides_decide(&market, &sides[0], &sides[1], GM_QUERY_TRACE);
+    market_wait(&market, 5, NULL);
+    cr_assert(is_banned(FIRST) && info().disputes == 0 && info().left_nano == 0);
+    cr_assert_eq(market_earned(&market, FIRST), 0);
+    cr_assert_geq(market_earned(&market, SECOND), pay(STEPS - 1));
+    cr_assert_gt(info().doubtful_steps, 0);
+}
+
+Test(disputes, a_cancelled_job_is_clean_again_when_its_worker_wins)
+{
+    dispute_open(SECOND);
+    market_cancel(&market);
+    cr_assert_gt(info().doubtful_steps, 0);
+    sides_begin();
+    sides_decide(&market, &sides[1], &sides[0], GM_QUERY_TRACE);
+    market_wait(&market, 5, NULL);
+    gm_desk_restart(&market.story.desk);
+    cr_assert(info().doubtful_steps == 0 && info().single_steps == STEPS - 1);
+}
+
+Test(disputes, the_job_does_not_wait_for_a_side_that_the_operator_bans)
+{
+    dispute_open(FIRST);
+    sides_begin();
+    market_ban(&market, FIRST);
+    side_answer(&market, &sides[1], GM_QUERY_TRACE);
+    market_wait(&market, 130, (const struct run *const[]){&sides[1], NULL});
+    side_end(&market, &sides[1]);
+    expect_right_end(SECOND);
+    market_sleep(&market, 7);
+    cr_assert(info().disputes == 0 && info().left_nano == 0);
+    cr_assert_eq(market_earned(&market, SECOND), pay(STEPS - 1) + pay(FORGED + 1) + pay(STEPS));
 }
 
 Test(disputes, an_answer_that_comes_after_the_other_side_has_left_is_taken)
 {
     struct gm_message release = {.type = GM_MESSAGE_RELEASE,
                                  .release = {.reason = GM_RELEASE_FAULT}};
-    first_run(GM_PPM, 0, SECOND);
-    replay_run(SECOND, &replay);
-    side_begin(FIRST, &sides[0]);
-    side_begin(SECOND, &sides[1]);
+    dispute_open(SECOND);
+    sides_begin();
     memcpy(release.release.lease, sides[1].lease.lease, GM_ID_BYTES);
     market_ask(&market, SECOND, &release);
-    run_answer(&market, &sides[0]);
-    side_end(&sides[0]);
-    expect_right_end(FIRST);
-    cr_assert_eq(market_earned(&market, FIRST), pay(STEPS) + pay(FORGED + 1));
-}
-
-/* The first worker has left, and a third key is there when that is noticed. */
-static void first_stays_away(int liar, bool third)
-{
-    struct run other;
-    first_run(GM_PPM, 0, liar);
-    replay_run(SECOND, &replay);
-    side_begin(SECOND, &sides[1]);
-    run_answer(&market, &sides[1]);
-    if (third)
-        cr_assert(run_begin(&market, THIRD, &other) && other.plan.first == STEPS - 1);
-    for (int i = 0; i < 11; i++) {
-        market_wait(&market, 55,
-                    (const struct run *const[]){&sides[1], third ? &other : NULL, NULL});
-        run_commit(&market, &sides[1], 0);
-    }
-    side_end(&sides[1]);
-    if (third)
-        replay_run(THIRD, &other);
-}
-
-Test(disputes, a_worker_that_has_left_is_not_robbed_by_one_replayer)
-{
-    first_stays_away(SECOND, true);
-    cr_assert_eq(market_earned(&market, FIRST), pay(STEPS - 1));
-    cr_assert_eq(market_earned(&market, SECOND), 0);
-    cr_assert_eq(info().doubtful_steps, 0);
-}
-
-Test(disputes, silence_does_not_save_a_liar_from_two_replayers)
-{
-    first_stays_away(FIRST, true);
-    cr_assert_eq(market_earned(&market, FIRST), 0);
-    cr_assert_not(story_standing(&market.story, FIRST).banned);
-    cr_assert_eq(market_earned(&market, SECOND), pay(STEPS - 1));
-    cr_assert_eq(market_earned(&market, THIRD), pay(STEPS - 1));
-    expect_right_end(THIRD);
-}
-
-Test(disputes, without_a_third_key_the_silent_one_loses_pay_and_result)
-{
-    first_stays_away(FIRST, false);
-    market_wait(&market, 5, NULL);
-    cr_assert_eq(market_earned(&market, FIRST), 0);
-    cr_assert_gt(info().doubtful_steps, 0);
-    expect_right_end(SECOND);
+    side_answer(&market, &sides[0], GM_QUERY_TRACE);
+    market_wait(&market, 60, (const struct run *const[]){&sides[0], NULL});
+    side_begin(&market, SECOND, &sides[1]);
+    side_answer(&market, &sides[1], GM_QUERY_TRACE);
+    cr_assert_eq(market.check_count, 1);
 }
 
 Test(disputes, what_no_tile_decides_accuses_nobody_and_is_recomputed)
 {
-    descend(FIRST, false);
+    dispute_open(FIRST);
+    sides_begin();
+    for (enum gm_query_kind kind = GM_QUERY_TRACE; kind <= GM_QUERY_TILE; kind++) {
+        market_check(&market, GM_BROKER_OUTCOME_RIGHT);
+        side_answer(&market, &sides[0], kind);
+        side_answer(&market, &sides[1], kind);
+    }
     market_check(&market, GM_BROKER_OUTCOME_FAILED);
-    side_end(&sides[0]);
-    side_end(&sides[1]);
+    side_end(&market, &sides[0]);
+    side_end(&market, &sides[1]);
     market_wait(&market, 200, NULL);
-    cr_assert_not(story_standing(&market.story, FIRST).banned);
+    cr_assert(!is_banned(FIRST) && info().disputes == 0);
     cr_assert_gt(info().doubtful_steps, 0);
     expect_right_end(SECOND);
 }
@@ -261,7 +336,6 @@ static void zeros_follow(int liar, struct run *zeros)
 {
     const struct gm_lab_options options = market_options(10);
     market_open(&market, &options, 0);
-    market.restarts = true;
     market.forged[liar] = 3;
     cr_assert(run_begin(&market, FIRST, &first) && first.plan.count == 4);
     run_deliver(&market, &first);
@@ -292,47 +366,81 @@ Test(disputes, zeros_that_follow_from_the_job_are_paid_after_a_recheck)
     cr_assert_eq(market_earned(&market, FIRST), pay(9));
 }
 
-static void restore(void)
-{
-    cr_assert_eq(gm_broker_restored_mark(market.story.desk.store, NULL), GM_OK);
-    gm_desk_restart(&market.story.desk);
-    market_wait(&market, 5, NULL);
-}
-
 Test(disputes, a_restore_summons_both_sides_again)
 {
-    first_run(GM_PPM, 0, FIRST);
-    replay_run(SECOND, &replay);
-    side_begin(FIRST, &sides[0]);
-    side_begin(SECOND, &sides[1]);
-    restore();
+    dispute_open(FIRST);
+    sides_begin();
+    market_restore(&market);
     cr_assert_eq(market_earned(&market, FIRST), 0);
     cr_assert_eq(run_verdict(&market, &replay), GM_VERDICT_PENDING);
-    side_begin(FIRST, &sides[0]);
-    side_begin(SECOND, &sides[1]);
+    sides_begin();
+    sides_decide(&market, &sides[0], &sides[1], GM_QUERY_TRACE);
+    cr_assert(is_banned(FIRST));
 }
 
 Test(disputes, a_restore_does_not_spare_a_segment_its_replay)
 {
-    first_run(GM_PPM, 0, 0);
+    first_run(0);
     cr_assert(run_begin(&market, SECOND, &replay));
-    restore();
+    market_restore(&market);
     replay_run(SECOND, &replay);
     cr_assert_eq(market_report(&market).segment_replayed, STEPS - 1);
 }
 
-Test(disputes, a_replay_that_diverges_does_not_agree)
+static void nan_replay(int liar)
 {
-    first_run(GM_PPM, 0, FIRST);
+    first_run(liar);
     cr_assert(run_begin(&market, SECOND, &replay));
     run_commit(&market, &replay, FORGED);
     run_answer(&market, &replay);
     market_check(&market, GM_BROKER_OUTCOME_RIGHT);
     run_attest(&market, &replay, true);
     run_upload(&market, &replay);
+    cr_assert(info().disputes == 1 && info().doubtful_steps == 0, "a new key's word is no reason");
+}
+
+Test(disputes, a_replay_that_claims_nan_and_cannot_trace_it_voids_nothing)
+{
+    nan_replay(0);
+    cr_assert(run_begin(&market, SECOND, &sides[1]));
+    run_commit(&market, &sides[1], FORGED);
+    run_attest(&market, &sides[1], true);
+    run_upload(&market, &sides[1]);
+    cr_assert(info().disputes == 0 && info().doubtful_steps == 0);
     market_wait(&market, 200, NULL);
-    cr_assert_gt(info().doubtful_steps, 0);
-    expect_right_end(SECOND);
+    cr_assert_eq(market_earned(&market, FIRST), pay(STEPS - 1));
+    cr_assert_eq(market_earned(&market, SECOND), 0);
+}
+
+Test(disputes, a_claim_of_nan_that_is_never_traced_costs_neither_time_nor_a_rerun)
+{
+    nan_replay(0);
+    cr_assert(run_begin(&market, FIRST, &first) && first.plan.purpose == GM_SEGMENT_TRAIN);
+    run_deliver(&market, &first);
+    expect_right_end(FIRST);
+    market_sleep(&market, 8);
+    cr_assert_eq(market_earned(&market, FIRST), pay(STEPS));
+}
+
+Test(disputes, a_side_is_let_go_when_the_other_one_is_not_connected)
+{
+    dispute_open(FIRST);
+    market_wait(&market, 60, NULL);
+    side_begin(&market, SECOND, &sides[1]);
+    run_answer(&market, &sides[1]);
+    market_wait(&market, 1, NULL);
+    side_end(&market, &sides[1]);
+}
+
+Test(disputes, a_true_claim_of_nan_convicts_the_first_worker)
+{
+    nan_replay(FIRST);
+    side_begin(&market, SECOND, &sides[1]);
+    run_answer(&market, &sides[1]);
+    side_begin(&market, FIRST, &sides[0]);
+    run_answer(&market, &sides[0]);
+    sides_decide(&market, &sides[0], &sides[1], GM_QUERY_CHUNKS);
+    cr_assert(is_banned(FIRST) && info().doubtful_steps > 0);
 }
 
 Test(disputes, states_that_wait_for_a_replay_leave_room_for_it)

@@ -8,6 +8,7 @@
 #include "broker/state/provenance.h"
 #include "broker/state/table.h"
 #include "broker/verify/audit.h"
+#include "message/reasons.h"
 #include "segment_story.h"
 
 static struct market market;
@@ -220,7 +221,7 @@ Test(segments, a_recheck_that_agrees_keeps_what_followed)
     cr_assert_eq(market_earned(&market, SECOND), market_flops(&market, 0, 700), "no step twice");
 }
 
-Test(segments, zeros_are_not_paid_without_a_replay)
+Test(segments, a_buyer_pays_for_zeros_that_nobody_can_replay)
 {
     struct run run;
     open_with(700);
@@ -231,7 +232,7 @@ Test(segments, zeros_are_not_paid_without_a_replay)
         market_checked(&market, 0, (struct gm_broker_checked){.idle = true});
     run_deliver(&market, &run);
     market_wait(&market, 200, NULL);
-    cr_assert_eq(market_earned(&market, FIRST), 0);
+    cr_assert_eq(market_earned(&market, FIRST), market_flops(&market, 0, 4));
     cr_assert_eq(market_report(&market).segment_unreplayed, 4);
 }
 
@@ -250,15 +251,12 @@ Test(segments, one_audit_of_zeros_costs_no_pay)
 
 Test(segments, a_cancelled_job_pays_for_the_running_segment)
 {
-    struct gm_message cancel = {.type = GM_MESSAGE_CANCEL};
     struct run run;
     open_with(700);
     probation_pass(FIRST);
     cr_assert(run_begin(&market, FIRST, &run));
     run_commit(&market, &run, 30);
-    memcpy(cancel.cancel.job, market.story.job, GM_ID_BYTES);
-    cr_assert_eq(market_ask(&market, BUYER, &cancel)->type, GM_MESSAGE_OK);
-    market_wait(&market, 1, NULL);
+    market_cancel(&market);
     run_commit(&market, &run, 3);
     cr_assert(run.said.finish);
     run_deliver(&market, &run);
@@ -338,26 +336,87 @@ Test(segments, a_restarted_worker_does_not_wait_for_its_old_lease)
     cr_assert_eq(info().setback.size_bytes, 0);
 }
 
-Test(segments, two_keys_end_a_job_that_diverges)
+/* ---- claims of NaN, and late keys ---- */
+
+static void nan_claim(int who, uint32_t steps)
 {
-    struct run run, none;
-    open_with(700);
-    cr_assert(run_begin(&market, FIRST, &run));
-    run_commit(&market, &run, 2);
+    struct run run;
+    cr_assert(run_begin(&market, who, &run));
+    run_commit(&market, &run, steps);
     run_answer(&market, &run);
     run_attest(&market, &run, true);
-    cr_assert_not(run_begin(&market, FIRST, &none));
-    market_wait(&market, 60,
-                (const struct run *const[]){&run, NULL}); /* the trusted one has left */
     run_upload(&market, &run);
     market_check(&market, GM_BROKER_OUTCOME_RIGHT);
+}
+
+Test(segments, a_drawn_established_key_confirms_a_divergence)
+{
+    struct run none;
+    open_with(700);
+    market_establish(&market, SECOND, 1);
+    market_wait(&market, 60, NULL); /* the trusted one has left */
+    nan_claim(FIRST, 2);
     cr_assert_not(run_begin(&market, FIRST, &none), "its word counts once");
-    cr_assert(run_begin(&market, SECOND, &run));
-    run_attest(&market, &run, true);
-    run_upload(&market, &run);
-    market_wait(&market, 1, NULL);
+    nan_claim(SECOND, 0);
+    market_wait(&market, 5, NULL);
     cr_assert(info().state == GM_JOB_DIVERGED && info().step == 2);
     cr_assert(market_explains(&market, "as two keys agree"));
+}
+
+static void new_keys_claim(void)
+{
+    static const int keys[] = {FIRST, SECOND, THIRD};
+    open_with(700);
+    market.restarts = true;
+    for (size_t i = 0; i < 3; i++)
+        nan_claim(keys[i], 0);
+    market_wait(&market, 3600, NULL);
+    cr_assert_eq(info().state, GM_JOB_RUNNING);
+    cr_assert(info().reasons & gm_reason_bit(GM_REASON_NAN_CLAIMED));
+}
+
+Test(segments, new_keys_that_claim_nan_only_pause_the_job)
+{
+    new_keys_claim();
+    market.restarts = false;
+    for (struct run run; run_await(&market, FOURTH, &run);)
+        run_deliver(&market, &run);
+    cr_assert(info().state == GM_JOB_DONE && market_is_right(&market));
+    cr_assert_eq(market_earned(&market, FIRST), 0);
+}
+
+Test(segments, a_new_key_does_not_stand_back_for_the_established_one_that_claims_nan)
+{
+    struct run run;
+    open_with(700);
+    market_establish(&market, FIRST, 1);
+    market_wait(&market, 60, NULL);
+    nan_claim(FIRST, 0);
+    nan_claim(SECOND, 0);
+    nan_claim(THIRD, 0);
+    cr_assert_not(run_begin(&market, FIRST, &run));
+    cr_assert(run_begin(&market, FOURTH, &run) && run.plan.count == 1);
+}
+
+Test(segments, a_paused_job_returns_its_budget_after_a_week)
+{
+    new_keys_claim();
+    market_sleep(&market, 7);
+    cr_assert(info().state == GM_JOB_DIVERGED && info().left_nano == 0);
+    cr_assert(market_explains(&market, "which nobody has confirmed"));
+}
+
+Test(segments, a_new_key_that_is_late_loses_its_segment_to_an_established_one)
+{
+    struct run run, other;
+    uint64_t seconds = 0;
+    open_with(700);
+    market_establish(&market, SECOND, 1);
+    cr_assert(run_begin(&market, FIRST, &run));
+    for (; !run_begin(&market, SECOND, &other); seconds += 5)
+        market_wait(&market, 5, (const struct run *const[]){&run, NULL});
+    cr_assert(seconds > 30 && seconds < 200, "%llu s", (unsigned long long)seconds);
+    cr_assert_eq(other.plan.first, 0);
 }
 
 /* ---- the choice ---- */

@@ -13,6 +13,8 @@ expect() { # SECONDS_ALONE SHARE
 
 said=$(sh bench/market/simulate-8b "$1" --json)
 expect 10000 0.85
+checking=$(echo "$said" | sed -n 's/.*"checking":\([^,}]*\).*/\1/p')
+awk "BEGIN { exit !($checking > 0.0001 && 1000 * $checking < 1) }" || { echo "FAILED: audits take $checking of the cores" >&2; exit 1; }
 
 # A slower trusted GPU overtakes each of the card's shards, so no upload shows how slow its link is.
 said=$(STEPS=600 sh bench/market/simulate-8b "$1" --house-gflops 10000 --house-memory 1TiB --json)

@@ -20,9 +20,12 @@ market_start() {
     "$gradmill" worker --key keys/house.key $at --dir house --threads 1 >house.log 2>&1 &
     running="$running $!"
     [ -f segments.txt ] || return 0
-    # shellcheck disable=SC2086 # its return ends the segment that it was computing
-    "$gradmill" worker --key keys/worker.key $at --dir worker --threads 1 >worker.log 2>&1 &
-    running="$running $!"
+    for name in worker twin; do
+        [ -f keys/$name.key ] || continue
+        # shellcheck disable=SC2086 # its return ends the segment that it was computing
+        "$gradmill" worker --key keys/$name.key $at --dir $name --threads 1 >$name.log 2>&1 &
+        running="$running $!"
+    done
 }
 
 market_stop() {
@@ -72,9 +75,9 @@ site_check() {
 
 # All that had come in is still somewhere.
 credits_add() {
-    : >accounts.txt
+    json left status.txt >accounts.txt # what an open dispute holds
     # The operator comes last: asking for a worker's account can release pay, and with it a fee.
-    for key in keys/me.key.pub keys/worker.key.pub keys/site.key.pub ''; do
+    for key in keys/me.key.pub keys/worker.key.pub keys/site.key.pub keys/twin.key.pub keys/forger.key.pub ''; do
         [ -z "$key" ] || [ -f "$key" ] || continue
         # shellcheck disable=SC2086
         "$gradmill" account $key --json --key keys/broker.key $at >account.txt || fail "no account of ${key:-the house}"

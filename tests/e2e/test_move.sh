@@ -55,5 +55,7 @@ worker_start house
 worker_start b
 job_wait
 same_params "a job that moved after step $step"
+[ "$(job_number single_steps)" -ge "$step" ] && grep -q 'came with a moved state' "$dir/fetched/README.md" ||
+    fail "the steps before the move count as confirmed"
 same_losses moved || fail "its losses are not those of the job alone"
 say "ok: it took its losses along"

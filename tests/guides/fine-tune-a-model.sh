@@ -29,12 +29,14 @@ ln -s "$sources/examples" examples
 
 provider_offered() { gradmill offers --key me.key --json | grep -q .; }
 
+# shellcheck disable=SC2016 # the reader's shell expands it
 # The tiny model needs more tokens for a conversation, and a higher price for a task's pay to show.
 reader_follow fine-tune-a-model.md -e "s,tcp://127.0.0.1:7700,$address," -e 's/"seq": 64/"seq": 128, "steps": 24/' \
     -e 's/--price 0.02/--price 1000/' -e '/^gradmill submit/i until_true provider_offered' \
-    -e '/^kill /i gradmill account --key provider.key --json >provider.json'
+    -e '/^kill /i for name in one two; do gradmill account --key $name.key --json | sed -n 1p; done >providers.json'
 
-sed -n 1p provider.json | text_field earned | grep -q '[1-9]' || fail "the provider earned nothing"
+grep -q '"earned":"[0.]*[1-9]' providers.json || fail "no provider earned anything"
+reader_saw ' 0 of 24 steps were computed by only one untrusted key'
 reader_saw '2 right, 0 wrong'
 for adapter in keeper keeper-bf16; do
     [ -s $adapter/loss.svg ] || fail "$adapter has no plot"

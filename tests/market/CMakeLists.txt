@@ -12,10 +12,11 @@ gm_test(NAME market_economy SOURCES test_economy.c DEPENDS gm_market_kit)
 gm_test(NAME market_shares SOURCES test_shares.c DEPENDS gm_simulate gm_train LABELS ci_once)
 gm_test(NAME market_advice SOURCES test_advice.c DEPENDS gm_simulate gm_client gm_train)
 gm_test(NAME market_diloco SOURCES test_diloco.c rounds.c DEPENDS gm_market_kit)
+gm_test(NAME market_adversary SOURCES test_adversary.c DEPENDS gm_market_kit LABELS ci_once)
 gm_test(NAME market_restore SOURCES test_restore.c DEPENDS gm_market_kit LABELS ci_once)
 gm_test(NAME market_random SOURCES test_random.c DEPENDS gm_market_kit)
-gm_test(NAME market_faults SOURCES test_faults.c faults_clients.c faults_disk.c faults_ledger.c faults_observe.c faults_oracle.c
-        DEPENDS gm_market_kit)
+gm_test(NAME market_faults SOURCES test_faults.c faults_clients.c faults_disk.c faults_invariants.c faults_ledger.c
+        faults_observe.c faults_oracle.c DEPENDS gm_market_kit)
 if(TARGET market_faults) # the server's loading code reads the simulated clock
   target_link_options(market_faults PRIVATE -Wl,--wrap=gm_broker_time_now)
 endif()

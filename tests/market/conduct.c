@@ -27,6 +27,8 @@ void gm_sim_machines_cast(struct gm_sim *sim)
         machine->liar = gm_sim_key_of(sim, machine) + options->liar_count >=
                         options->house_count + options->worker_count;
         machine->misconduct = options->misconduct;
+        machine->colludes = machine->liar && options->colludes;
+        machine->shuns_disputes = machine->liar && options->shuns_disputes;
         machine->profiles = profiles_of(sim, machine);
         machine->flops_per_s = 1 + (uint64_t)(unit_ms / (double)work_ms);
         machine->claimed_flops_per_s =

@@ -1,8 +1,8 @@
 /* A paid market on the server's own storage code, where faults meet: backups, restores, failovers,
    lost replies, cancellations and a worker that turns dishonest. test_faults.c draws them from a
    seed, with the jobs' mode and the number of partitions, of which each has a struct gm_faults.
-   Its functions expect `sim->at` to be its broker. The oracle sees only messages, the ledger and
-   the public log, never the broker's memory. */
+   Its functions expect `sim->at` to be its broker. The oracle sees messages, the ledger and the
+   public log, and of the broker's memory only what it thinks of each key. */
 #ifndef GM_MARKET_FAULTS_H
 #define GM_MARKET_FAULTS_H
 
@@ -40,6 +40,7 @@ enum {
     X(PAID_SEGMENT, "honest segments found paid")                                                  \
     X(PAID_REPLICA, "honest replicas of DiLoCo found paid")                                        \
     X(CLEAN_FEDERATED, "federated jobs that were done")                                            \
+    X(PAID_TWIN, "honest twins found paid")                                                        \
     X(MOVE, "moves of a worker to another partition")                                              \
     X(TRANSFER, "transfers of credits between partitions")                                         \
     X(RESTORE_OLDER, "restores of a backup that was not the newest")                               \
@@ -53,12 +54,14 @@ enum {
     X(CAUGHT_SILENT, "such jobs whose liar was caught by its silence")                             \
     X(MARKED, "jobs that ended with marked weights")                                               \
     X(RECHECK_PAID, "jobs that were clean after a recheck that their buyer asked for")             \
+    X(DISPUTE_WON, "disputes that an honest key won")                                              \
+    X(DISPUTE_OUTLIVES, "disputes that went on after their job")                                   \
     X(REDO_RAISED, "times that a buyer raised --redo")                                             \
     X(UNPAID_LOST, "exception: unjudged results lost with the state")                              \
-    X(UNPAID_CONTESTED, "exception: contested results of a cancelled job")                         \
+    X(PAID_PAIR, "exception: twins of one owner that were paid for a forgery")                     \
     X(UNPAID_FORK, "exception: pay lost in a fork")                                                \
     X(TRANSFER_FORK, "exception: transfers and debits that a fork lost")                           \
-    X(REPLICA_OF_LIAR, "exception: jobs that paid beyond --redo for a replica or rerun of a lie")
+    X(REPLICA_OF_LIAR, "exception: jobs that paid beyond --redo because of a lie")
 
 enum gm_faults_event {
 #define X(NAME, text) GM_FAULTS_##NAME,
@@ -123,13 +126,13 @@ struct gm_faults_lease {
     struct gm_hash task, program;
     uint64_t taint;                  /* of its inputs */
     enum gm_segment_purpose purpose; /* 0: it is a single task */
-    uint32_t step_count;             /* that a segment has committed */
+    uint32_t step_count, plan_count; /* that a segment has committed, and was leased */
     uint32_t step;
     uint64_t position; /* in the dataset */
     uint64_t flops, price;
     uint64_t granted, due_ms, heard_ms;
     bool late; /* the worker missed its heartbeats or its deadline, or gave the lease back */
-    bool lied;
+    bool lied, untraced;
     bool claims_nan; /* its worker said that a step diverges */
     uint32_t pay_count;
     uint64_t pay_nano;
@@ -179,7 +182,12 @@ struct gm_faults {
     struct gm_faults_note notes[GM_FAULTS_NOTES_MAX];
     struct gm_faults_posting *postings; /* as they were committed */
     size_t branch_count, lease_count, note_count, posting_count, posting_capacity;
-    uint64_t forked_nano; /* in transfers that the final ledger lacks */
+    struct gm_faults_standing {
+        uint64_t trust, dropped;
+        double weight;
+    } standings[GM_SIM_MACHINES_MAX]; /* after the last event... */
+    uint32_t standings_life;          /* ...of this start of the broker */
+    uint64_t forked_nano;             /* in transfers that the final ledger lacks */
 };
 
 #define GM_FAULTS_CHECK(faults, holds, format, ...)                                                \
@@ -251,5 +259,12 @@ void gm_faults_weights_check(struct gm_faults *faults);
 int64_t gm_faults_ledger_check(struct gm_faults *faults);
 void gm_faults_pay_check(struct gm_faults *faults);
 void gm_faults_cost_check(struct gm_faults *faults);
+/* The four of docs/adr/0011-segments.md, as far as the checks above have not covered them. */
+void gm_faults_invariants_check(struct gm_faults *faults);
+/* After every event: no honest key has lost trust or weight through another one. */
+void gm_faults_trust_check(struct gm_faults *faults);
+/* The last moment of such a note, in the surviving history or in any; 0: there is none. */
+uint64_t gm_faults_noted(const struct gm_faults *faults, const struct gm_faults_lease *lease,
+                         enum gm_faults_note_kind kind, bool surviving);
 
 #endif

@@ -71,6 +71,19 @@ static int64_t transfer_nano(const struct gm_posting_token *posting)
                                                                  : 0;
 }
 
+/* The first message after a fork may get a number that the other partition has seen already. */
+static uint64_t reused_number_nano(const struct gm_faults *faults,
+                                   const struct gm_faults_branch *branch)
+{
+    for (size_t i = 0; branch->forks && i < faults->posting_count; i++) {
+        const struct gm_faults_posting *posting = &faults->postings[i];
+        if (posting->moment >= branch->first && posting->token.kind == GM_POSTING_DEBIT &&
+            transfer_nano(&posting->token) != 0)
+            return (uint64_t)transfer_nano(&posting->token);
+    }
+    return 0;
+}
+
 /* No posting that was committed is gone, unless a standby went on without it. */
 static void committed_check(struct reading *reading)
 {
@@ -94,6 +107,8 @@ static void committed_check(struct reading *reading)
         kept = at + 1;
     }
     faults->counts[GM_FAULTS_FAILOVER_FORK] += forked;
+    for (size_t i = 0; i < faults->branch_count; i++)
+        faults->forked_nano += reused_number_nano(faults, &faults->branches[i]);
 }
 
 static size_t bookings_count(const struct reading *reading, enum gm_posting_kind kind,
@@ -248,16 +263,25 @@ static void public_check(struct reading *reading)
     gm_log_books_fini(&reading->books);
 }
 
+static bool is_liars_escrow(const struct gm_market_sim *market, const struct gm_account *account)
+{
+    for (size_t i = 0; i < market->machine_count; i++) {
+        const struct gm_account held =
+            gm_account_make(GM_ACCOUNT_HELD, market->machines[i].key.public_key.bytes);
+        if (gm_account_compare(account, &held) == 0)
+            return market->machines[i].liar;
+    }
+    return false;
+}
+
 static void forfeits_check(const struct reading *reading)
 {
-    const struct gm_sim *sim = reading->faults->sim;
-    const struct gm_account liar =
-        gm_account_make(GM_ACCOUNT_HELD, gm_sim_last(sim)->key.public_key.bytes);
+    const struct gm_market_sim *market = &reading->faults->sim->market;
     for (size_t i = 0; i < reading->count; i++) {
         const struct gm_posting_token *posting = &reading->postings[i].token;
         GM_FAULTS_CHECK(reading->faults,
                         posting->kind != GM_POSTING_FORFEIT ||
-                            gm_account_compare(&posting->moves[0].from, &liar) == 0,
+                            is_liars_escrow(market, &posting->moves[0].from),
                         "pay: posting %zu takes pay from an honest worker", i);
     }
 }

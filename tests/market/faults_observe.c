@@ -97,6 +97,8 @@ static void segment_observe(struct gm_bytes encoding, struct gm_faults_lease *le
     cr_assert_eq(gm_segment_decode(encoding, &segment, NULL), GM_OK);
     lease->step = segment.first;
     lease->purpose = segment.purpose;
+    lease->plan_count = segment.count;
+    lease->untraced = segment.untraced;
     lease->taint = gm_fake_taint(&segment.state[0]);
 }
 
@@ -203,7 +205,7 @@ static void result_observe(struct gm_faults *faults, const struct gm_message *re
         struct gm_hash root = {{0}};
         if (request->attest.roots.size_bytes > 0)
             memcpy(root.bytes, request->attest.roots.data, GM_HASH_SIZE);
-        lease->lied |= lease->purpose == 0 && gm_fake_taint(&root) > lease->taint;
+        lease->lied |= gm_fake_taint(&root) > lease->taint;
         note_add(faults, GM_FAULTS_ATTESTED, lease);
     }
     if (verdict == GM_VERDICT_PENDING || verdict == GM_VERDICT_ACCEPTED)

@@ -3,13 +3,13 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/mem.h"
 #include "faults.h"
 #include "job/cost.h"
 #include "trust/sha256.h"
 
-/* The last moment of such a note, in the surviving history or in any; 0: there is none. */
-static uint64_t noted(const struct gm_faults *faults, const struct gm_faults_lease *lease,
-                      enum gm_faults_note_kind kind, bool surviving)
+uint64_t gm_faults_noted(const struct gm_faults *faults, const struct gm_faults_lease *lease,
+                         enum gm_faults_note_kind kind, bool surviving)
 {
     for (size_t i = faults->note_count; i-- > 0;) {
         const struct gm_faults_note *note = &faults->notes[i];
@@ -22,25 +22,46 @@ static uint64_t noted(const struct gm_faults *faults, const struct gm_faults_lea
 
 /* ---- weights ---- */
 
-/* The last moment at which the ledger says that the liar was found out; 0: it never does. */
-static uint64_t forfeit_moment(const struct gm_faults *faults)
+/* The last moment at which the ledger says that this liar, or with NULL any, was found out; 0: it
+   never does. */
+static uint64_t forfeit_moment(const struct gm_faults *faults, const struct gm_machine *liar)
 {
     for (size_t i = faults->posting_count; i-- > 0;) {
-        if (faults->postings[i].token.kind == GM_POSTING_FORFEIT)
+        const struct gm_posting_token *posting = &faults->postings[i].token;
+        if (posting->kind == GM_POSTING_FORFEIT &&
+            (liar == NULL || memcmp(posting->moves[0].from.bytes + 1, liar->key.public_key.bytes,
+                                    GM_KEY_BYTES) == 0))
             return faults->postings[i].moment;
     }
     return 0;
+}
+
+static bool is_delivered_lie(const struct gm_faults *faults, const struct gm_faults_note *note,
+                             size_t job)
+{
+    const struct gm_faults_lease *lease = &faults->leases[note->lease];
+    return lease->job == job && lease->lied && gm_faults_survives(faults, note->moment) &&
+           (note->kind == GM_FAULTS_DELIVERED || note->kind == GM_FAULTS_ACCEPTED);
+}
+
+static bool has_unfound_lie(const struct gm_faults *faults, size_t job)
+{
+    for (const struct gm_faults_note *note = faults->notes;
+         note < faults->notes + faults->note_count; note++) {
+        const struct gm_faults_lease *lease = &faults->leases[note->lease];
+        if (is_delivered_lie(faults, note, job) && !gm_sim_banned(faults->sim, lease->key) &&
+            forfeit_moment(faults, lease->holder) < note->moment)
+            return true;
+    }
+    return false;
 }
 
 /* The last moment at which a lie was delivered in full to this job; 0: none was. */
 static uint64_t lie_moment(const struct gm_faults *faults, size_t job)
 {
     for (size_t i = faults->note_count; i-- > 0;) {
-        const struct gm_faults_note *note = &faults->notes[i];
-        const struct gm_faults_lease *lease = &faults->leases[note->lease];
-        if (lease->job == job && lease->lied && gm_faults_survives(faults, note->moment) &&
-            (note->kind == GM_FAULTS_DELIVERED || note->kind == GM_FAULTS_ACCEPTED))
-            return note->moment;
+        if (is_delivered_lie(faults, &faults->notes[i], job))
+            return faults->notes[i].moment;
     }
     return 0;
 }
@@ -87,20 +108,21 @@ static void mark_check(struct gm_faults *faults, size_t job, bool suspected)
         suspected |= lease->job == job && lease->purpose != 0 &&
                      (lease->lied || (lease->claims_nan && lease->holder->liar));
         touched |= lease->job == job && lease->holder->liar &&
-                   noted(faults, lease, GM_FAULTS_ATTESTED, true) != 0;
+                   gm_faults_noted(faults, lease, GM_FAULTS_ATTESTED, true) != 0;
     }
     GM_FAULTS_CHECK(faults, touched && suspected, "weights: job %zu is marked without a reason",
                     job);
     faults->counts[GM_FAULTS_MARKED]++;
 }
 
-/* A lie that nobody found excuses the job that it was told in, and no other. */
+/* A lie that nobody found excuses the job that it was told in, and no other. That job must say
+   that it has steps of one key, unless its keys have one owner. */
 void gm_faults_weights_check(struct gm_faults *faults)
 {
     const struct gm_message ask = {.type = GM_MESSAGE_BROKER_ASK};
     const bool banned =
         gm_sim_ask(faults->sim, &faults->sim->market.key, &ask)->broker_info.banned.size_bytes;
-    const uint64_t forfeit = forfeit_moment(faults);
+    const uint64_t forfeit = forfeit_moment(faults, NULL);
     for (size_t i = 0; i < faults->job_count; i++) {
         const struct gm_msg_job_info *info = gm_faults_status(faults, &faults->jobs[i]);
         const uint64_t lie = lie_moment(faults, i);
@@ -108,7 +130,8 @@ void gm_faults_weights_check(struct gm_faults *faults)
             mark_check(faults, i,
                        faults->sim->caught_count + faults->sim->market.evasions != 0 || banned ||
                            forfeit != 0);
-        if (info == NULL || (lie != 0 && !banned && forfeit < lie))
+        if (info == NULL || (has_unfound_lie(faults, i) &&
+                             (info->single_steps != 0 || faults->sim->options.colludes)))
             continue;
         const uint64_t done = faults->jobs[i].done;
         faults->counts[GM_FAULTS_LIAR_CAUGHT] += lie != 0;
@@ -140,57 +163,26 @@ static bool was_restored(const struct gm_faults *faults, uint64_t since, uint64_
     return false;
 }
 
-static bool is_contested(const struct gm_faults *faults, const struct gm_faults_lease *lease)
-{
-    for (size_t i = 0; i < faults->lease_count; i++) {
-        const struct gm_faults_lease *other = &faults->leases[i];
-        if (other->lied && other->job == lease->job && gm_hash_equal(&other->task, &lease->task) &&
-            noted(faults, other, GM_FAULTS_ATTESTED, true) != 0)
-            return true;
-    }
-    return false;
-}
-
-/* It repeats an accepted result. Such a lease delivers by attesting, and uploads nothing. */
-static bool is_replica(const struct gm_faults *faults, const struct gm_faults_lease *lease)
-{
-    for (size_t i = 0; i < faults->lease_count; i++) {
-        const struct gm_faults_lease *other = &faults->leases[i];
-        if (other != lease && other->job == lease->job && other->granted < lease->granted &&
-            gm_hash_equal(&other->task, &lease->task) &&
-            noted(faults, other, GM_FAULTS_ACCEPTED, true) != 0)
-            return true;
-    }
-    return false;
-}
-
 /* An honest worker's lease has no pay. These are the only reasons for which it may have none. */
 static void unpaid_check(struct gm_faults *faults, const struct gm_faults_lease *lease)
 {
     const size_t index = (size_t)(lease - faults->leases);
-    const uint64_t accepted = noted(faults, lease, GM_FAULTS_ACCEPTED, false);
-    const uint64_t refused = noted(faults, lease, GM_FAULTS_REFUSED, false);
+    const uint64_t accepted = gm_faults_noted(faults, lease, GM_FAULTS_ACCEPTED, false);
+    const uint64_t refused = gm_faults_noted(faults, lease, GM_FAULTS_REFUSED, false);
     /* "Lost work is redone and paid anew": docs/reference/broker.md, PostgreSQL failover. */
     if (accepted != 0 && gm_faults_forked(faults, accepted)) {
         faults->counts[GM_FAULTS_UNPAID_FORK]++;
         return;
     }
     GM_FAULTS_CHECK(faults, accepted == 0, "pay: lease %zu was accepted and is not paid", index);
-    /* "A contested result is not paid": docs/reference/billing.md, When a job is cancelled. */
-    if (faults->jobs[lease->job].cancelled != 0 && is_contested(faults, lease) &&
-        noted(faults, lease, is_replica(faults, lease) ? GM_FAULTS_ATTESTED : GM_FAULTS_DELIVERED,
-              true) != 0) {
-        faults->counts[GM_FAULTS_UNPAID_CONTESTED]++;
-        return;
-    }
     /* A result cannot be audited once its blobs are lost. */
     GM_FAULTS_CHECK(faults,
-                    noted(faults, lease, GM_FAULTS_DELIVERED, true) == 0 ||
+                    gm_faults_noted(faults, lease, GM_FAULTS_DELIVERED, true) == 0 ||
                         (refused != 0 && was_restored(faults, lease->granted, refused, true)),
                     "pay: lease %zu was delivered in time and is not paid%s", index,
                     faults->jobs[lease->job].cancelled != 0 ? ", and its job was cancelled" : "");
     /* A result without a verdict is in the state alone, so it is lost with it. */
-    if (noted(faults, lease, GM_FAULTS_DELIVERED, false) != 0 ||
+    if (gm_faults_noted(faults, lease, GM_FAULTS_DELIVERED, false) != 0 ||
         (refused != 0 && was_restored(faults, lease->granted, refused, false)))
         faults->counts[GM_FAULTS_UNPAID_LOST]++;
     else /* else its worker never finished it */
@@ -271,18 +263,21 @@ static uint64_t steps_once_nano(const struct gm_faults *faults, const bool *coun
     for (uint32_t step = 0; step < own->inner.step_count; step++) {
         const struct gm_faults_lease one = {.flops =
                                                 gm_segment_flops(&own->inner, own->cost, step, 1)};
-        bool house = false, second = false;
+        bool house = false, second = false, twin = false;
         size_t first = SIZE_MAX;
         for (size_t i = 0; i < faults->lease_count; i++) {
             const struct gm_faults_lease *lease = &faults->leases[i];
             if (!counts[i] || lease->purpose == 0 || step - lease->step >= lease->step_count)
                 continue;
             house |= lease->holder->house;
+            twin |= lease->purpose == GM_SEGMENT_REPLAY && lease->untraced;
             first = first == SIZE_MAX && !lease->holder->house ? lease->key : first;
             second |= !lease->holder->house && lease->key != first;
         }
+        /* A trusted twin whose first worker is lost may take that one's place, too. */
+        const int runs = house + (first != SIZE_MAX) + second;
         sum += (lease_nano(&one, faults->sim->options.price) + 1) *
-               (uint64_t)(house + (first != SIZE_MAX) + second);
+               (uint64_t)(runs + (runs == 1 && twin));
     }
     return sum;
 }
@@ -297,7 +292,7 @@ static uint64_t job_once_nano(const struct gm_faults *faults, size_t job)
     for (size_t i = 0; i < faults->lease_count; i++) {
         const struct gm_faults_lease *lease = &faults->leases[i];
         const uint64_t attested =
-            lease->job == job ? noted(faults, lease, GM_FAULTS_ATTESTED, true) : 0;
+            lease->job == job ? gm_faults_noted(faults, lease, GM_FAULTS_ATTESTED, true) : 0;
         const bool asked_for = approved != 0 && attested > approved;
         sum += asked_for ? lease_nano(lease, faults->sim->options.price) + 1 : 0;
         counts[i] = attested != 0 && !asked_for;
@@ -323,7 +318,7 @@ static uint64_t job_once_nano(const struct gm_faults *faults, size_t job)
    the winner's rerun in a dispute: docs/internals/segments.md. */
 static uint64_t liar_replicas_nano(const struct gm_faults *faults, size_t job)
 {
-    const uint64_t caught = forfeit_moment(faults);
+    const uint64_t caught = forfeit_moment(faults, NULL);
     uint64_t sum = 0;
     for (size_t i = 0; i < faults->lease_count; i++) {
         const struct gm_faults_lease *first = &faults->leases[i];
@@ -340,6 +335,23 @@ static uint64_t liar_replicas_nano(const struct gm_faults *faults, size_t job)
         sum += replicated ? lease_nano(first, first->price) + 1 : 0;
     }
     return sum;
+}
+
+/* "--redo does not limit the first three disputes": docs/reference/billing.md. Each has a segment
+   or a round computed again, under two keys. */
+static uint64_t disputes_nano(const struct gm_faults *faults, size_t job, uint64_t once_nano)
+{
+    const struct gm_recipe *recipe = &faults->sim->market.jobs[faults->jobs[job].buyer].recipe;
+    uint64_t count = 0, most = gm_diloco_is_outer(recipe) ? once_nano / recipe->step_count : 0;
+    for (size_t i = 0; i < faults->lease_count; i++) {
+        const struct gm_faults_lease *lease = &faults->leases[i];
+        if (lease->job != job || lease->purpose == 0 || lease->purpose == GM_SEGMENT_DISPUTE ||
+            !(lease->lied || lease->claims_nan))
+            continue;
+        count++;
+        most = gm_u64_max(most, lease_nano(lease, lease->price) + 1);
+    }
+    return gm_u64_min(count, 3) * 2 * most;
 }
 
 /* What the buyer chose to give to the job. */
@@ -383,7 +395,8 @@ void gm_faults_cost_check(struct gm_faults *faults)
         const uint64_t redo = lost ? 0 : given_nano(faults, job) * job->redo_ppm / GM_PPM;
         gm_log(&faults->log, GM_LOG_INFO, "job %zu cost %lld of %llu + %llu", i, (long long)cost,
                (unsigned long long)once, (unsigned long long)redo);
-        const uint64_t replicas = lost ? 0 : liar_replicas_nano(faults, i);
+        const uint64_t replicas =
+            lost ? 0 : liar_replicas_nano(faults, i) + disputes_nano(faults, i, once);
         faults->counts[GM_FAULTS_REPLICA_OF_LIAR] += cost > (int64_t)(once + redo);
         GM_FAULTS_CHECK(faults, cost <= (int64_t)(once + redo + replicas),
                         "cost: job %zu%s cost %lld, but its work is worth %llu and --redo %llu", i,

@@ -6,7 +6,7 @@
 #include "sim_state.h"
 #include "step.h"
 
-enum { TICK_MS = 100, SEGMENT_TASKS = 8 };
+enum { TICK_MS = 100, SEGMENT_TASKS = 8, DISPUTE_MS = 600000 /* stands for seven days */ };
 
 uint64_t gm_sim_random(struct gm_sim *sim)
 {
@@ -117,6 +117,7 @@ static void config_set(const struct gm_sim_options *options, struct gm_broker_co
     config->heartbeat_ms = usual.heartbeat_ms;
     config->quotas = usual.quotas;
     config->leases_kept = 64;
+    config->dispute_ms = DISPUTE_MS;
     config->prove_every_ms = options->prove_every_ms;
     config->fee_ppm = 15000;
     config->price_moves = options->seed % 2 == 0;

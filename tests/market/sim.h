@@ -54,6 +54,7 @@ struct gm_sim_options {
     enum gm_sim_lie lie;
     enum gm_misconduct misconduct; /* in segments... */
     uint32_t forged_ppm;           /* ...in this share of the steps */
+    bool colludes, shuns_disputes; /* as in struct gm_machine */
     bool wary;                     /* liars do well what is replayed before it counts... */
     uint32_t lie_times;   /* ...and are so many times as fast when they lie; 0: no faster */
     bool alone;           /* nobody is asked for replicas: audits find liars, or nothing does */

@@ -165,8 +165,8 @@ Test(diloco, a_forger_is_banned_and_earns_nothing)
 {
     for (enum gm_misconduct how = GM_FORGES_STEPS; how <= GM_FORGES_EVALUATIONS; how++) {
         const struct gm_rounds_end end = gm_rounds_tell_done(
-            STORY(.worker_count = 2, .evaluates = true, .steps = 36, .verify = two_keys,
-                  .able_house = true, .workers = {LIAR(how)}));
+            STORY(.worker_count = 3, .evaluates = true, .steps = 36, .verify = two_keys,
+                  .able_house = how != GM_FORGES_EVALUATIONS, .workers = {LIAR(how)}));
         cr_assert(end.workers[0].banned, "misconduct %d", (int)how);
         cr_assert_eq(end.workers[0].earned_flops, 0, "misconduct %d", (int)how);
     }
@@ -205,11 +205,12 @@ Test(diloco, a_replica_that_diverges_ends_the_job_before_its_round)
     enum { ROUND = 4 * 6 };
     static const uint32_t steps[] = {0, ROUND + 8, 2 * ROUND + 11};
     for (uint32_t i = 0; i < 6; i++) {
-        const struct gm_rounds_end end =
-            gm_rounds_tell(STORY(.diverges = steps[i % 3] + 1, .able_house = i < 3));
-        cr_assert_eq(end.state, GM_JOB_DIVERGED, "case %u: state %d", i, (int)end.state);
+        const struct gm_rounds_end end = gm_rounds_tell(
+            STORY(.diverges = steps[i % 3] + 1, .able_house = i < 3, .limit_ms = 900000));
+        const bool unconfirmed = i == 3; /* by a trusted or an established key */
+        cr_assert_eq(end.state, unconfirmed ? GM_JOB_RUNNING : GM_JOB_DIVERGED, "case %u", i);
         cr_assert_eq(end.round, i % 3);
-        cr_assert(end.right);
+        cr_assert(end.right || unconfirmed);
         for (size_t k = 0; k < GM_ROUNDS_WORKERS_MAX; k++)
             cr_assert_not(end.workers[k].banned);
     }
@@ -239,13 +240,14 @@ Test(diloco, a_contested_evaluation_does_not_count_when_the_job_ends)
                                     .blow = GM_ROUNDS_CANCEL,
                                     .moment = GM_ROUNDS_IN_CONTEST,
                                     .limit_ms = 300000};
-    uint32_t left_open = 0;
+    uint32_t cancelled = 0;
     for (story.seed = 1; story.seed <= 8; story.seed++) {
         const struct gm_rounds_end end = gm_rounds_tell(&story);
         cr_assert_eq(end.losses_forged, 0, "seed %llu", (unsigned long long)story.seed);
-        left_open += end.state == GM_JOB_CANCELLED && !end.workers[1].banned;
+        cr_assert(end.state != GM_JOB_CANCELLED || end.workers[1].banned, "the dispute goes on");
+        cancelled += end.state == GM_JOB_CANCELLED;
     }
-    cr_assert_gt(left_open, 0);
+    cr_assert_gt(cancelled, 0);
 }
 
 /* Under some seeds the lie is found before it is in the weights, and nothing is replaced. */
@@ -390,11 +392,7 @@ static void market_try(uint64_t seed)
     const struct gm_rounds_worker *liar = &story.workers[0];
     const bool forges = liar->liar && liar->misconduct <= GM_FORGES_EVALUATIONS;
     const struct gm_rounds_end end = gm_rounds_tell(&story);
-    /* While no other key is connected, the word of one ends a job. */
-    if (story.stormy && liar->liar && liar->misconduct == GM_CLAIMS_DIVERGENCE &&
-        end.state == GM_JOB_DIVERGED)
-        cr_assert(end.right, "seed %llu", (unsigned long long)seed);
-    else if (forges && !end.workers[0].banned && strcmp(story.verify, two_keys) != 0)
+    if (forges && !end.workers[0].banned && strcmp(story.verify, two_keys) != 0)
         cr_assert_eq(end.state, GM_JOB_DONE, "seed %llu", (unsigned long long)seed);
     else
         gm_rounds_expect_done(&story, &end);

@@ -94,6 +94,7 @@ static void stored(struct gm_sim *sim, const struct gm_broker_event *event)
 {
     gm_faults_disk_stored(faults_at(sim));
     gm_faults_observe(faults_at(sim), event);
+    gm_faults_trust_check(faults_at(sim));
 }
 
 /* The replica falls behind, is promoted, and some time later the operator has tidied up. */
@@ -245,7 +246,7 @@ static void lab_draw(struct gm_lab *lab, uint64_t *state, size_t index, enum mod
     job.checkpoint_every = 1 + below(state, 3);
     job.evaluate_every = 3 * below(state, 2);
     job.replay_ppm = 100000 * below(state, 2);
-    job.replicate_ppm = mode == SEGMENTS && below(state, 4) == 0 ? GM_PPM : 0;
+    job.replicate_ppm = mode == SEGMENTS && below(state, 2) == 0 ? GM_PPM : 0;
     job.given = below(state, 2) == 0;
     if (mode == FEDERATED && index == 0) {
         job.shard_count = SITES;
@@ -274,6 +275,16 @@ static void liar_draw(struct story *story, uint64_t *state, struct gm_sim_option
                                           : (enum gm_sim_lie)below(state, GM_SIM_LIE_LARGE + 1);
 }
 
+/* It has several keys, which agree with each other's forgeries. */
+static void adversary_draw(uint64_t *state, struct gm_sim_options *options)
+{
+    const size_t more = 1 + below(state, 3);
+    options->worker_count += more;
+    options->liar_count += more;
+    options->colludes = below(state, 4) != 0;
+    options->shuns_disputes = below(state, 2) == 0;
+}
+
 static struct gm_sim_options market_draw(struct story *story, struct gm_lab *labs, uint64_t seed)
 {
     const enum mode mode = (enum mode)(seed % MODE_COUNT);
@@ -292,6 +303,8 @@ static struct gm_sim_options market_draw(struct story *story, struct gm_lab *lab
     options.check_every = 64;
     options.rebuild_every = 512;
     liar_draw(story, &state, &options);
+    if (options.liar_count > 0 && mode != FEDERATED && below(&state, 2) == 0)
+        adversary_draw(&state, &options);
     options.alone = below(&state, 3) != 0;
     options.crash_ppm = 2000 * below(&state, 3);
     options.twice_ppm = 30000 * below(&state, 2);
@@ -355,6 +368,7 @@ static void market_judge(struct story *story)
         gm_faults_weights_check(faults);
         gm_faults_pay_check(faults);
         gm_faults_cost_check(faults);
+        gm_faults_invariants_check(faults);
     }
     /* "A transfer between partitions cannot be reposted": docs/reference/broker.md. */
     story->parts->faults.counts[GM_FAULTS_TRANSFER_FORK] += sent_nano != 0;

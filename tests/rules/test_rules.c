@@ -119,8 +119,8 @@ Test(length, a_segment_outlasts_its_upload_and_the_last_step_stands_alone)
     cr_assert_eq(gm_length_steps(&facts), 700, "no short remainder");
     facts.steps_max = gm_audit_steps_max(1);
     cr_assert_eq(gm_length_steps(&facts), GM_AUDIT_PROBATION - 1);
-    cr_assert_eq(gm_length_end_max(&recipe, 0, 3000), 2999);
-    cr_assert_eq(gm_length_end_max(&recipe, 2999, 3000), 3000);
+    cr_assert_eq(gm_length_end_max(&recipe, 0, 3000, false), 2999);
+    cr_assert_eq(gm_length_end_max(&recipe, 2999, 3000, false), 3000);
 }
 
 Test(audit, the_expected_count_is_that_of_the_draws)

@@ -292,6 +292,8 @@ enum gm_status kit_try(struct kit_worker *worker, struct gm_segment segment,
                                             .software = "gradmill",
                                             .version = "1",
                                             .stop = &worker->stop,
+                                            .copy_every =
+                                                worker->copy_every == 0 ? 1 : worker->copy_every,
                                             .lie = worker->lie};
     gm_engine_free(worker->engine);
     worker->engine = NULL;

@@ -54,6 +54,7 @@ struct kit_worker {
     uint64_t fetched_bytes;
     struct gm_kept_weights weights;
     enum gm_lie lie;
+    uint32_t copy_every; /* 0: every step */
     struct gm_segment segment;
     struct gm_engine *engine;
     struct gm_held_step *held[KIT_HELD]; /* by step */

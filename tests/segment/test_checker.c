@@ -58,7 +58,7 @@ Test(segment_checker, checks_one_side_and_compares_two)
     gm_broker_checker_init(&checker);
     checker.blobs = job.store;
     checker.found = found;
-    MUST(gm_broker_checker_start(&checker, &kit_err));
+    MUST(gm_broker_checker_start(&checker, 4, &kit_err));
     for (uint8_t i = 0; i < 2; i++) {
         kit_worker_open(&workers[i], &job, 1 + i, i == 0 ? GM_LIE_NONE : GM_LIE_UPDATE);
         kit_run(&workers[i], 0, 2);

@@ -122,6 +122,39 @@ Test(dispute, one_bit_in_any_output_of_a_reduction_is_proven)
 }
 
 /* Sums over 300 rows have stages. */
+static void disputed_run(struct kit_worker *worker, uint32_t first, uint32_t count)
+{
+    kit_begin(worker,
+              (struct gm_segment){
+                  .purpose = GM_SEGMENT_DISPUTE, .first = first, .count = count, .untraced = true},
+              NULL);
+    for (uint32_t i = 0; i < count; i++)
+        MUST(kit_step(worker));
+}
+
+Test(dispute, sides_that_have_traced_nothing_before_the_step_can_prove_it)
+{
+    kit_job_open(&job, (struct kit_shape){.shards = 2});
+    sides_open(GM_LIE_GRADIENT);
+    for (int i = 0; i < 2; i++)
+        disputed_run(&workers[i], 0, 2);
+    (void)expect_proof(1);
+    sides_close();
+    kit_job_close(&job);
+}
+
+Test(dispute, a_step_that_gives_nan_is_traced_and_stands)
+{
+    kit_job_open(&job, (struct kit_shape){.shards = 2});
+    kit_job_fill(&job, 1, 0, 0x7fc00000);
+    sides_open(GM_LIE_ZERO);
+    for (int i = 0; i < 2; i++)
+        disputed_run(&workers[i], 1, 1);
+    (void)expect_proof(1);
+    sides_close();
+    kit_job_close(&job);
+}
+
 Test(dispute, drills_are_proven)
 {
     static const enum gm_lie lies[] = {GM_LIE_GRADIENT, GM_LIE_UPDATE, GM_LIE_DEEP, GM_LIE_LOW,

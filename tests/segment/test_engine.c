@@ -5,6 +5,7 @@
 #include "executor/state.h"
 #include "gm_test.h"
 #include "kit.h"
+#include "segment/engine/state.h"
 #include "trust/blake3.h"
 
 enum { NAN_BITS = 0x7fc00000 };
@@ -172,6 +173,29 @@ Test(engine, only_steps_that_can_be_queried_hold_their_input)
     kit_job_close(&job);
 }
 
+Test(engine, an_audit_catches_up_from_an_earlier_copy_of_the_state)
+{
+    struct kit_job job;
+    struct kit_worker worker;
+    kit_job_open(&job, (struct kit_shape){.shards = 3, .eval_every = 2, .adapter = true});
+    kit_worker_open(&worker, &job, 1, GM_LIE_NONE);
+    worker.copy_every = 4;
+    kit_begin(&worker, (struct gm_segment){.count = KIT_STEPS, .audit_ppm = GM_PPM}, NULL);
+    for (uint32_t step = 0; step + 1 < KIT_STEPS; step++)
+        MUST(kit_step(&worker));
+    const uint64_t bytes = worker.executor->tensors.bytes_max;
+    for (uint32_t step = 0; step + 1 < KIT_STEPS; step++) {
+        cr_assert_eq(worker.held[step]->input, worker.held[step / 4 * 4]->input);
+        cr_assert_eq(kit_audit(&worker, step, step).outcome, GM_AUDIT_RIGHT);
+    }
+    MUST(kit_step(&worker));
+    expect_as_train(&worker, KIT_STEPS - 1);
+    cr_assert_eq(kit_audit(&worker, KIT_STEPS - 1, 0).outcome, GM_AUDIT_RIGHT);
+    cr_assert_eq(worker.executor->tensors.bytes_max, bytes);
+    kit_worker_close(&worker);
+    kit_job_close(&job);
+}
+
 /* ---- failures ---- */
 
 static struct {
@@ -261,5 +285,33 @@ Test(engine, nan_in_the_state_diverges)
     cr_assert_eq(kit_step(&worker), GM_DIVERGED);
     cr_assert_not_null(strstr(kit_err.text, "gradient"), "%s", kit_err.text);
     kit_worker_close(&worker);
+    kit_job_close(&job);
+}
+
+Test(engine, an_untraced_segment_gives_the_same_states_and_traces_only_a_disputed_step)
+{
+    struct kit_job job;
+    struct kit_worker traced, twin;
+    kit_job_open(&job, (struct kit_shape){.shards = 3, .eval_every = 2});
+    kit_worker_open(&traced, &job, 1, GM_LIE_NONE);
+    kit_worker_open(&twin, &job, 2, GM_LIE_NONE);
+    kit_run(&traced, 0, 3);
+    for (enum gm_segment_purpose why = GM_SEGMENT_TRAIN; why <= GM_SEGMENT_DISPUTE; why++) {
+        kit_begin(&twin, (struct gm_segment){.purpose = why, .count = 3, .untraced = true}, NULL);
+        for (uint32_t step = 0; step < 3; step++) {
+            struct gm_attestation said;
+            const bool disputed = why == GM_SEGMENT_DISPUTE && step == 2;
+            MUST(kit_step(&twin));
+            expect_as_train(&twin, step);
+            MUST(
+                gm_attestation_open(&said, gm_held_step_attestation(twin.held[step], 1), &kit_err));
+            cr_assert_eq(said.work.has_trace, disputed);
+            cr_assert_eq(gm_hash_equal(&gm_held_step_commit(traced.held[step])->trace,
+                                       &gm_held_step_commit(twin.held[step])->trace),
+                         disputed);
+        }
+    }
+    kit_worker_close(&twin);
+    kit_worker_close(&traced);
     kit_job_close(&job);
 }

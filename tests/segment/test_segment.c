@@ -79,8 +79,8 @@ Test(segment, operations_are_those_of_the_tasks)
 Test(segment, encodings_come_back_and_cut_ones_do_not)
 {
     const struct gm_hash state[2] = {{{1}}, {{2}}};
-    const struct gm_segment segment = {{{3}}, GM_SEGMENT_REPLAY, 70000, 300, 20000, 2, state, 0,
-                                       NULL};
+    const struct gm_segment segment = {
+        {{3}}, GM_SEGMENT_REPLAY, 70000, 300, 20000, 2, state, 0, NULL, false};
     const struct gm_query query = {
         4, 5, GM_QUERY_TILE, {6, 7, 1, 1ull << 33}, 1, {{6, {(const uint8_t *)"token", 5}}}};
     struct gm_segment segment_read;
@@ -104,6 +104,25 @@ Test(segment, encodings_come_back_and_cut_ones_do_not)
     cr_assert(rest.size_bytes == 0 && gm_bytes_equal(gm_buf_view(&first), gm_buf_view(&second)));
     gm_buf_fini(&first);
     gm_buf_fini(&second);
+}
+
+Test(segment, version_3_is_untraced_and_never_audited)
+{
+    uint8_t stored[4 + 32 + 7 + 32 + 1] = {0x88, 3, 0x58, 32};
+    struct gm_segment read;
+    struct gm_buf again;
+    memcpy(stored + 36, (uint8_t[]){2, 0x18, 40, 9, 0, 0x58, 32}, 7);
+    const struct gm_bytes bytes = {stored, sizeof stored};
+    stored[bytes.size_bytes - 1] = 0x40;
+    cr_assert_eq(gm_segment_decode(bytes, &read, NULL), GM_OK);
+    cr_assert(read.untraced && read.purpose == GM_SEGMENT_REPLAY && read.first == 40 &&
+              read.count == 9 && read.update_count == 0);
+    gm_buf_init(&again, 1000);
+    gm_segment_encode(&read, &again);
+    cr_assert(gm_bytes_equal(gm_buf_view(&again), bytes));
+    gm_buf_fini(&again);
+    stored[40] = 1; /* a chance of audits */
+    cr_assert_eq(gm_segment_decode(bytes, &read, NULL), GM_INVALID);
 }
 
 Test(segment, the_chain_has_all_of_a_commit_but_its_attestations)

@@ -93,8 +93,16 @@ void run_lease(struct run *run, enum gm_segment_purpose purpose, uint32_t count,
         .cost = {.step_flops = 5000},
         .state = gm_blake3("state", 5)};
     run->recipe.profile = GM_PROFILE_EXACT;
-    run->segment = (struct gm_segment){
-        gm_blake3("program", 7), purpose, FIRST_STEP, count, audit_ppm, 1, &run->state, 0, NULL};
+    run->segment = (struct gm_segment){gm_blake3("program", 7),
+                                       purpose,
+                                       FIRST_STEP,
+                                       count,
+                                       audit_ppm,
+                                       1,
+                                       &run->state,
+                                       0,
+                                       NULL,
+                                       false};
     run->chains[0] = gm_segment_chain_begin(&run->segment);
     gm_buf_init(&run->queries, SIZE_MAX);
     stage_open(stage);

@@ -103,6 +103,23 @@ static enum gm_status payees_read(const struct gm_args *args,
     return GM_OK;
 }
 
+/* From the command line only. */
+static enum gm_status second_read(const struct gm_args *args, struct gm_key_public *room,
+                                  struct gm_bytes *out, struct gm_error *err)
+{
+    for (size_t i = 0; i < args->repeat_count; i++) {
+        if (strcmp(args->repeats[i].name, "--second") != 0)
+            continue;
+        if (gm_key_public_load(room, args->repeats[i].value, NULL) != GM_OK)
+            return gm_error_set(err, GM_USAGE,
+                                "--second: %s is neither a public key's file, such as "
+                                "worker.key.pub, nor its 64 hex digits",
+                                args->repeats[i].value);
+        *out = (struct gm_bytes){room->bytes, sizeof room->bytes};
+    }
+    return GM_OK;
+}
+
 /* From the command line only: GRADMILL_PRIORITY is a worker's scheduling class. */
 static enum gm_status priority_read(const struct gm_args *args, uint64_t *out, struct gm_error *err)
 {
@@ -125,5 +142,6 @@ enum gm_status gm_budget_read(const struct gm_args *args, struct gm_budget_optio
     GM_TRY(gm_budget_redo(args, GM_REDO_PPM, &budget->redo_ppm, err));
     GM_TRY(payees_read(args, out->payees, &budget->payees, err));
     GM_TRY(workers_read(args, out->workers, &budget->workers, err));
+    GM_TRY(second_read(args, &out->second, &budget->second, err));
     return priority_read(args, &budget->priority, err);
 }

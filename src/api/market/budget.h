@@ -42,6 +42,7 @@ enum gm_status gm_budget_redo(const struct gm_args *args, uint64_t usual, uint64
 struct gm_budget_options {
     struct gm_market_budget budget;
     struct gm_key_public payees[GM_PAYEES_MAX];
+    struct gm_key_public second;
     uint8_t workers[GM_ADMITTED_BYTES_MAX];
 };
 /* From the options of `submit`. */

@@ -47,7 +47,11 @@ void gm_buyer_loss_tell(struct gm_buyer *buyer, float loss_validation)
 
 void gm_buyer_unsettled_tell(struct gm_buyer *buyer, const struct gm_job_view *view)
 {
-    if (view->state == GM_JOB_CANCELLED && view->left_nano != 0 && !view->rechecking)
+    if (view->disputes > 0 && view->state != GM_JOB_RUNNING && view->left_nano != 0)
+        gm_call_log(buyer->call, GM_LOG_WARN,
+                    "the job's cost is not final yet, because disputed pay is held until its "
+                    "dispute has ended");
+    else if (view->state == GM_JOB_CANCELLED && view->left_nano != 0 && !view->rechecking)
         gm_call_log(
             buyer->call, GM_LOG_WARN,
             "the job's cost and weights are not final yet, because tasks that were under way are "

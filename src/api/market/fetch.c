@@ -8,6 +8,8 @@
 #include "api/market/job_json.h"
 #include "api/market/options.h"
 #include "base/mem.h"
+#include "client/assurance.h"
+#include "client/recheck.h"
 #include "job/best.h"
 #include "job/diloco.h"
 #include "train/result_files.h"
@@ -53,13 +55,17 @@ static void log_write(const struct gm_fetched *fetched, const char *dir)
 }
 
 static enum gm_status folder_finish(struct gm_call *call, const struct gm_fetched *fetched,
-                                    const char *dir, bool doubtful, struct gm_result_notes *notes,
-                                    struct gm_error *err)
+                                    const char *dir, const struct gm_job_view *view,
+                                    struct gm_result_notes *notes, struct gm_error *err)
 {
+    char assurance[GM_ASSURANCE_CHARS];
     const struct gm_run_facts facts = {
         .name = fetched->recipe.name,
         .profile = fetched->recipe.profile,
-        .doubtful = doubtful,
+        .doubtful = view->doubtful_steps > 0,
+        .assurance = gm_assurance_text(view, assurance),
+        .unconfirmed =
+            view->single_steps != 0 || view->disputed_steps != 0 || view->second == GM_SECOND_EVEN,
         .job_hash = fetched->job_hash,
         .params = fetched->params,
         .step = fetched->step,
@@ -175,8 +181,9 @@ static enum gm_status result_set(struct gm_buyer *buyer, const struct gm_fetched
                               gm_loss_json(validation_of(fetched, 0)));
     (void)json_object_set_new(result, "update_kept", gm_loss_json((float)update_kept));
     (void)json_object_set_new(result, "state", json_string(gm_job_state_name(view->state)));
-    return gm_call_result(buyer->call, gm_job_money_add(gm_job_rounds_add(result, view), view),
-                          err);
+    return gm_call_result(
+        buyer->call,
+        gm_job_money_add(gm_job_rounds_add(gm_job_assurance_add(result, view), view), view), err);
 }
 
 static enum gm_status weights_fetch(struct gm_buyer *buyer, const uint8_t id[static GM_ID_BYTES],
@@ -193,12 +200,11 @@ static enum gm_status weights_fetch(struct gm_buyer *buyer, const uint8_t id[sta
         lag_tell(buyer->call, &before, fetched.step);
     if (status == GM_OK)
         status = gm_job_view_get(market, id, &after, err);
+    const struct gm_job_view *worse = gm_job_view_clean(&before, NULL) != GM_OK ? &before : &after;
     if (status == GM_OK)
-        status = folder_finish(buyer->call, &fetched, dir,
-                               before.doubtful_steps + after.doubtful_steps > 0, &notes, err);
+        status = folder_finish(buyer->call, &fetched, dir, worse, &notes, err);
     if (status == GM_OK)
-        status = result_set(buyer, &fetched, dir, before.doubtful_steps > 0 ? &before : &after,
-                            notes.update_kept, err);
+        status = result_set(buyer, &fetched, dir, worse, notes.update_kept, err);
     gm_fetched_fini(&fetched);
     return failure_explain(&before, status, err);
 }

@@ -159,7 +159,7 @@ static enum gm_status watch_run(struct watch *watch, struct gm_error *err)
         const struct gm_job_view before = *view;
         GM_TRY(gm_job_view_get(&watch->buyer->market, id, view, err));
         setback_tell(watch->buyer->call, &before, view);
-        const bool ended = view->state != GM_JOB_RUNNING && !view->rechecking;
+        const bool ended = gm_job_view_rests(view);
         GM_TRY(curve_tell(watch, ended, err));
         GM_TRY(status_tell(watch, err));
         if (ended)

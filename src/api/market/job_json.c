@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/text.h"
+#include "client/assurance.h"
 
 json_t *gm_text_json(const char *text)
 {
@@ -46,6 +47,22 @@ json_t *gm_job_rounds_add(json_t *object, const struct gm_job_view *view)
     return NULL;
 }
 
+json_t *gm_job_assurance_add(json_t *object, const struct gm_job_view *view)
+{
+    char text[GM_ASSURANCE_CHARS];
+    json_t *more =
+        json_pack("{s:o, s:I, s:I, s:s?, s:o}", "single_steps",
+                  view->single_steps == UINT64_MAX ? json_null()
+                                                   : json_integer((json_int_t)view->single_steps),
+                  "disputes", (json_int_t)view->disputes, "disputed_steps",
+                  (json_int_t)view->disputed_steps, "second_key", gm_assurance_second_name(view),
+                  "assurance", gm_text_json(gm_assurance_text(view, text)));
+    if (json_object_update_new(object, more) == 0)
+        return object;
+    json_decref(object);
+    return NULL;
+}
+
 json_t *gm_job_view_json(const struct gm_job_view *view)
 {
     char when[GM_TEXT_TIME_CHARS];
@@ -69,5 +86,7 @@ json_t *gm_job_view_json(const struct gm_job_view *view)
         gm_text_json(stuck ? view->text : ""), "needs_credits",
         gm_job_view_has(view, GM_REASON_NEEDS_CREDITS), "needs_owner", needs_owner, "setback",
         gm_text_json(view->setback), "waits", gm_job_view_has(view, GM_REASON_WAITS));
-    return gm_job_money_add(gm_job_rounds_add(object, view), view);
+    (void)json_object_set_new(object, "nan_claimed",
+                              json_boolean(gm_job_view_has(view, GM_REASON_NAN_CLAIMED)));
+    return gm_job_money_add(gm_job_rounds_add(gm_job_assurance_add(object, view), view), view);
 }

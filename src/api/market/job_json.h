@@ -14,5 +14,7 @@ json_t *gm_job_view_json(const struct gm_job_view *view);
 json_t *gm_job_money_add(json_t *object, const struct gm_job_view *view);
 /* The same with `replicas` and `inner_steps`, which only a DiLoCo job has. */
 json_t *gm_job_rounds_add(json_t *object, const struct gm_job_view *view);
+/* The same with what client/assurance.h says, as figures and as text. */
+json_t *gm_job_assurance_add(json_t *object, const struct gm_job_view *view);
 
 #endif

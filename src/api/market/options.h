@@ -15,6 +15,10 @@
      "the most that the job may spend, replays included; the rest is refunded", NULL},             \
     GM_BUDGET_OPTIONS,                                                                             \
     GM_WORKERS_OPTION,                                                                             \
+    {"--second", "KEY",                                                                            \
+     "with \"replicate\": 1, the worker that computes every step again, such as your own card; "   \
+     "otherwise the broker draws one (never read from the environment)",                           \
+     NULL},                                                                                        \
     {"--pay", "KEY",                                                                               \
      "a worker that may be paid for work under fast/1, which cannot be verified; may be given "    \
      "several times",                                                                              \

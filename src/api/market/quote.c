@@ -43,6 +43,8 @@ static void devices_note(const struct gm_market_quote *quoted, struct notes *not
     else if (!quote->has_house || quote->lacks_house)
         NOTE(notes, "No trusted worker %s, so the job would wait for the operator to start one.",
              quote->has_house ? "has the memory for this job" : "is connected");
+    else if (quote->lacks_second)
+        NOTE(notes, "Only one connected key can run this job, so it would wait for a second one.");
     else if (quote->seconds == 0)
         NOTE(notes, "The broker does not know the speed of all its devices yet.");
     if (quote->device_count < quote->rounds.replicas && quote->rounds.slow_count > 0)
@@ -118,6 +120,27 @@ static const char *mode_name(const struct gm_estimate *quote)
     return quote->rounds.replicas != 0 ? "rounds" : quote->in_segments ? "segments" : "shards";
 }
 
+/* With one key and with two, whichever the job has chosen. */
+static const struct gm_estimate *choice_of(const struct gm_market_quote *quoted, bool twins)
+{
+    return twins == quoted->replicated ? &quoted->quote : &quoted->other;
+}
+
+static void choices_write(FILE *out, const struct gm_market_quote *quoted, const char *currency)
+{
+    static const char *const labels[] = {"one key ", "two keys"};
+    static const char *const texts[] = {
+        "audits make skipping work unprofitable, but one forged step can install any weights",
+        "with \"verify\": {\"replicate\": 1}, only the second key's owner can forge a step"};
+    for (int twins = 0; quoted->checkable && twins <= 1; twins++) {
+        const bool priced = quoted->terms.price != 0;
+        (void)fprintf(out, "%s %s%s%s%s\n", labels[twins],
+                      priced ? GM_MONEY_ROUNDED(choice_of(quoted, twins)->cost_nano, currency) : "",
+                      priced ? ": " : "", texts[twins],
+                      twins == quoted->replicated ? " (this job)" : "");
+    }
+}
+
 static void text_write(FILE *out, const struct gm_market_quote *quoted, uint64_t wanted_nano,
                        const char *currency)
 {
@@ -142,6 +165,7 @@ static void text_write(FILE *out, const struct gm_market_quote *quoted, uint64_t
         (void)fprintf(out, "time     unknown\n");
     if (quote->rounds.replicas != 0)
         rounds_write(out, quoted);
+    choices_write(out, quoted, currency);
     (void)fputs(gm_advice_text(&quoted->advice, advice), out);
     if (quoted->terms.price == 0)
         return;
@@ -186,7 +210,7 @@ static json_t *quote_json(const struct gm_market_quote *quoted, const char *curr
         (void)json_array_append_new(list, gm_json_text(notes->at[i], strlen(notes->at[i])));
     return json_pack(
         "{s:s, s:o, s:o, s:o, s:s, s:s, s:s, s:s, s:b, s:b, s:o, s:o, s:s, s:I, s:s, s:o, s:o,"
-        " s:o, s:o}",
+        " s:o, s:o, s:o, s:o}",
         "event", "quote", "cost", amount_json(quote->cost_nano), "cost_high",
         amount_json(quote->cost_high_nano), "verification", amount_json(quote->checks_nano),
         "budget", gm_text_from_credits(budget, quote->budget_nano), "balance",
@@ -197,7 +221,10 @@ static json_t *quote_json(const struct gm_market_quote *quoted, const char *curr
         quote->seconds > 0 ? json_real(quote->seconds_high) : json_null(), "mode", mode_name(quote),
         "devices", (json_int_t)quote->device_count, "credits_help", quoted->terms.help, "notes",
         list, "text", gm_text_json(text), "diloco", rounds_json(quoted), "advice",
-        gm_advice_json(&quoted->advice));
+        gm_advice_json(&quoted->advice), "cost_one_key",
+        quoted->checkable ? amount_json(choice_of(quoted, false)->cost_nano) : json_null(),
+        "cost_two_keys",
+        quoted->checkable ? amount_json(choice_of(quoted, true)->cost_nano) : json_null());
 }
 
 json_t *gm_market_quote_json(const struct gm_market_quote *quoted,

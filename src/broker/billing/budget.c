@@ -5,13 +5,16 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/mem.h"
 #include "base/money.h"
 #include "broker/billing/bond.h"
 #include "broker/billing/credits.h"
 #include "broker/billing/ledger.h"
 #include "broker/billing/terms.h"
+#include "broker/state/disputes.h"
 #include "broker/state/doubt.h"
 #include "broker/state/query.h"
+#include "broker/state/second_runs.h"
 #include "broker/state/table.h"
 #include "broker/state/unit.h"
 #include "job/cost.h"
@@ -209,19 +212,25 @@ void gm_broker_budget_repaid(struct gm_broker_job *job, uint64_t nano)
 
 /* ---- what is spare ---- */
 
-static uint64_t segments_cost(const struct gm_broker_job *job)
+/* With `resting`, only of those that wait for a dispute, a recheck or the job's next steps. */
+static uint64_t segments_cost(const struct gm_broker_job *job, bool resting)
 {
     uint64_t sum = 0;
     for (size_t i = 0; i < job->segments.count; i++) {
         const struct gm_broker_segment *segment = job->segments.at[i];
-        sum += value(gm_broker_segment_reserve_flops(job, segment), segment->lease->price);
+        const bool rests = gm_broker_outlives_job(job, segment) ||
+                           (gm_broker_segment_delivered(segment) &&
+                            (gm_broker_is_twin(job, segment) ||
+                             gm_broker_state_doubtful(job, gm_broker_segment_step(segment))));
+        if (rests || !resting)
+            sum += value(gm_broker_segment_reserve_flops(job, segment), segment->lease->price);
     }
     return sum;
 }
 
 static uint64_t set_aside(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
-    uint64_t sum = segments_cost(job);
+    uint64_t sum = segments_cost(job, false);
     for (size_t i = 0; i < job->task_count; i++)
         sum += task_cost(broker, job, job->tasks[i]);
     return sum;
@@ -233,7 +242,11 @@ uint64_t gm_broker_spare_nano(const struct gm_broker *broker, const struct gm_br
         return UINT64_MAX;
     if (is_too_dear(broker, job) || is_redone_too_much(job) || recheck_is_too_dear(broker, job))
         return 0;
-    return excess(usable(broker, job), set_aside(broker, job));
+    /* Pay that rests is for work from before the recheck, so --redo does not have to cover it. */
+    const uint64_t aside = set_aside(broker, job);
+    return gm_u64_min(
+        excess(left(broker, job), aside),
+        excess(usable(broker, job), redo_limits(job) ? aside - segments_cost(job, true) : 0));
 }
 
 /* Of the shortest segment that would do such a task; 0: it is leased as a task. */
@@ -268,6 +281,11 @@ bool gm_broker_budget_has(const struct gm_broker *broker, const struct gm_broker
                           uint64_t flops, uint64_t price)
 {
     return value(flops, price) <= left(broker, job);
+}
+
+bool gm_broker_budget_covers_all(const struct gm_broker *broker, const struct gm_broker_job *job)
+{
+    return gm_broker_job_over(job) || set_aside(broker, job) <= left(broker, job);
 }
 
 /* ---- why a job waits ---- */
@@ -314,9 +332,10 @@ enum gm_reason gm_broker_budget_stops(const struct gm_broker *broker,
     }
     /* What is under way may cost less than was set aside for it. */
     const uint64_t need = need_ready(broker, job);
-    const bool lacks =
-        need != UINT64_MAX && need > usable(broker, job) && set_aside(broker, job) == 0;
-    if (recheck_is_too_dear(broker, job) || (lacks && need <= left(broker, job))) {
+    const uint64_t held = segments_cost(job, true), there = excess(left(broker, job), held);
+    const bool lacks = need != UINT64_MAX && need > gm_broker_spare_nano(broker, job) &&
+                       set_aside(broker, job) == held;
+    if (recheck_is_too_dear(broker, job) || (lacks && need <= there)) {
         (void)snprintf(out, GM_WIRE_TEXT_MAX,
                        GM_JOB_OWNER_TEXT
                        ": the recheck needs more than the %s that --redo "
@@ -331,7 +350,7 @@ enum gm_reason gm_broker_budget_stops(const struct gm_broker *broker,
                    ": its budget has %s left, and the next task may cost %s; "
                    "add to it with gradmill budget %s AMOUNT (gradmill terms says how to get "
                    "credits)",
-                   GM_MONEY(left(broker, job), currency), GM_MONEY(need, currency), id);
+                   GM_MONEY(there, currency), GM_MONEY(need, currency), id);
     return GM_REASON_NEEDS_CREDITS;
 }
 
@@ -409,7 +428,8 @@ static const char *refund_note(const struct gm_broker_job *job)
 
 enum gm_status gm_broker_budget_close(struct gm_broker *broker, struct gm_broker_job *job)
 {
-    const uint64_t kept = set_aside(broker, job) + promised(broker, job);
+    const uint64_t kept = gm_broker_job_over(job) ? segments_cost(job, false)
+                                                  : set_aside(broker, job) + promised(broker, job);
     const struct gm_posting_move move = {gm_account_make(GM_ACCOUNT_JOB, job->id.bytes),
                                          gm_broker_account_free(broker, &job->owner),
                                          excess(left(broker, job), kept)};

@@ -45,6 +45,8 @@ enum gm_status gm_broker_house_charge(struct gm_broker *broker, struct gm_broker
 /* What is left of the budget pays for so much. */
 bool gm_broker_budget_has(const struct gm_broker *broker, const struct gm_broker_job *job,
                           uint64_t flops, uint64_t price);
+/* It can still pay for everything that it has promised. */
+bool gm_broker_budget_covers_all(const struct gm_broker *broker, const struct gm_broker_job *job);
 /* Counts what the job is about to pay; during a recheck, as work that is redone. */
 enum gm_status gm_broker_budget_spend(struct gm_broker *broker, struct gm_broker_job *job,
                                       uint64_t nano) GM_MUST_USE;

@@ -46,9 +46,10 @@ static enum gm_status arguments_hash(const struct gm_message *message, struct gm
     const bool recheck = message->type == GM_MESSAGE_BUDGET && message->budget.recheck != 0;
     const bool workers =
         message->type == GM_MESSAGE_SUBMIT && message->submit.workers.size_bytes > 0;
+    const bool second = message->type == GM_MESSAGE_SUBMIT && message->submit.second.size_bytes > 0;
     const uint64_t features = GM_FEATURE_CREDITS | GM_FEATURE_PAYOUT |
                               (recheck ? GM_FEATURE_RECHECK : 0) |
-                              (workers ? GM_FEATURE_MEMBERS : 0);
+                              (workers ? GM_FEATURE_MEMBERS : 0) | (second ? GM_FEATURE_TWINS : 0);
     struct gm_buf bytes;
     gm_buf_init(&bytes, GM_WIRE_CONTROL_BYTES_MAX);
     if (message->type == GM_MESSAGE_CREDIT)

@@ -13,7 +13,8 @@
 enum effect {
     PAY = 1 << 0,     /* the job pays the lease's price: into escrow, or to the operator for the
                          work of a trusted worker, to whom none of the next four applies */
-    ESCROW = 1 << 1,  /* the work counts as accepted, and a ban can void it for seven days */
+    ESCROW = 1 << 1,  /* the work counts as accepted, and a ban can void it for seven days; if it
+                         could be audited, it gives weight in draws */
     RELEASE = 1 << 2, /* the new work may free older work from escrow */
     TALLY = 1 << 3,   /* the job's report counts it as an accepted result */
     TRUST = 1 << 4,   /* what was confirmed of the work raises the key's trust */
@@ -79,6 +80,18 @@ static void trust_add(const struct gm_broker_job *job, const struct gm_broker_le
     }
 }
 
+/* A buyer could feed its own keys with a job that admits no others. */
+static void weight_add(const struct gm_broker *broker, const struct gm_broker_job *job,
+                       const struct gm_broker_lease *lease, struct gm_broker_worker *worker)
+{
+    const uint64_t now_ms = broker->event->now.unix_ms;
+    if (job->workers.size_bytes == 0 &&
+        (lease->segment == NULL || lease->segment->plan.audit_ppm != 0))
+        gm_broker_weight_set(
+            worker, gm_broker_weight(worker, now_ms) + (double)gm_broker_lease_flops(job, lease),
+            now_ms);
+}
+
 /* ---- settling ---- */
 
 static enum gm_status worker_pay(struct gm_broker *broker, struct gm_broker_job *job,
@@ -91,8 +104,10 @@ static enum gm_status worker_pay(struct gm_broker *broker, struct gm_broker_job 
     broker->counts.accepted_flops += (double)flops;
     if (effects & TRUST)
         trust_add(job, lease, worker);
-    if (effects & ESCROW)
+    if (effects & ESCROW) {
         escrow_add(broker, worker, flops, effects);
+        weight_add(broker, job, lease, worker);
+    }
     if (effects & TALLY) {
         job->tally.accepted++;
         job->dirty = true;

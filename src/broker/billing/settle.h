@@ -11,7 +11,7 @@ enum gm_settlement {
     GM_SETTLE_UNUSED,     /* a checked result that came too late, or whose task was dropped */
     GM_SETTLE_SECOND_RUN, /* a replay, or a second key's run that agreed or contradicted a liar */
     GM_SETTLE_UPHELD,     /* a second key's run that differed, and a trusted worker confirmed it */
-    GM_SETTLE_SEGMENT,    /* a segment, its replay, or the winning side of its dispute */
+    GM_SETTLE_SEGMENT,    /* a segment, its twin or replay, or the rerun that won its dispute */
     GM_SETTLE_CAPACITY,   /* a valid proof of capacity */
     GM_SETTLE_VOID,       /* nobody needs the result, or its worker did not stand by it */
     GM_SETTLE_REJECTED,   /* proven wrong; the caller bans the key */

@@ -3,15 +3,20 @@
 #include <math.h>
 #include <stdio.h>
 
+#include "broker/billing/budget.h"
 #include "broker/billing/pay.h"
 #include "broker/billing/terms.h"
 #include "broker/devices/fit.h"
 #include "broker/devices/rate.h"
+#include "broker/devices/second_key.h"
 #include "broker/devices/uplink.h"
+#include "broker/state/doubt.h"
 #include "broker/state/query.h"
+#include "broker/state/second_runs.h"
 #include "broker/state/table.h"
 #include "broker/state/unit.h"
 #include "job/best.h"
+#include "job/cost.h"
 #include "rules/fit.h"
 
 enum {
@@ -110,6 +115,38 @@ void gm_broker_pace_note(struct gm_broker *broker, const struct gm_broker_job *j
             (struct gm_broker_pace){job->recipe.gradient_program, (double)flops * 1000 / took_ms};
 }
 
+/* ---- second runs ---- */
+
+uint64_t gm_broker_steps_nano(const struct gm_broker_job *job, uint32_t first, uint32_t count,
+                              uint64_t price)
+{
+    uint64_t rest = 0;
+    const uint64_t flops =
+        gm_segment_flops(gm_broker_segment_recipe(job), job->sizes.cost, first, count);
+    return price == 0 ? 0 : gm_cost_nano(flops, price, &rest) + 1;
+}
+
+bool gm_broker_second_affordable(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                 const struct gm_broker_segment *segment)
+{
+    const uint32_t first = segment->plan.first, count = gm_broker_run_reach(segment) - first;
+    const uint64_t there = gm_broker_second_reserved(job, segment)
+                               ? gm_broker_steps_nano(job, first, count, segment->lease->price)
+                               : 0;
+    const uint64_t needed =
+        gm_broker_steps_nano(job, first, count, gm_broker_segment_price(broker, job));
+    return needed <= there || needed - there <= gm_broker_spare_nano(broker, job);
+}
+
+bool gm_broker_replay_fits(const struct gm_broker *broker, const struct gm_broker_job *job,
+                           const struct gm_broker_segment *segment, double flops_per_s)
+{
+    const struct gm_broker_lease *lease = segment->lease;
+    return flops_per_s >= 0 &&
+           gm_fit_replay(flops_per_s, gm_broker_pace(broker, job, &lease->key, lease->slot),
+                         (double)gm_broker_segment_flops(job, segment), broker->config.segment_ms);
+}
+
 /* ---- all slots ---- */
 
 static bool is_lacking(enum gm_broker_lack lack)
@@ -175,10 +212,19 @@ static void eligible_add(const struct gm_broker *broker, struct gm_broker_job *j
 {
     struct gm_broker_job_supply *supply = &job->segments.supply;
     supply->eligible_mono_ms = broker->event->now.mono_ms;
-    supply->others += !gm_key_public_equal(&request->key, &job->segments.claimant) &&
-                      !gm_key_public_equal(&request->key, &job->segments.suspect);
+    supply->others += !gm_key_public_equal(&request->key, &job->segments.suspect);
+    const bool claimed = gm_broker_divergence_claimed(job);
+    /* Others must not stand back for a key that cannot take the next step. */
+    if (gm_broker_has_twin_at(job, request, job->step) ||
+        (claimed && !gm_broker_may_test_claim(broker, job, &request->key)))
+        return;
+    supply->claim_testers += claimed;
+    const bool proven = gm_broker_is_established(broker, job, &request->key);
+    supply->proven_rate = fmax(supply->proven_rate, proven ? rate : -1);
+    supply->trusted_rate = fmax(supply->trusted_rate, request->house ? rate : -1);
     if (has_segment(broker, request))
         return;
+    supply->proven_idle_rate = fmax(supply->proven_idle_rate, proven ? rate : -1);
     if (request->house) {
         const double ms = rate == 0 ? 0 : step_delivery_ms(broker, job, request, rate);
         if (supply->trusted_step_ms == 0 || (ms > 0 && ms < supply->trusted_step_ms))
@@ -186,7 +232,7 @@ static void eligible_add(const struct gm_broker *broker, struct gm_broker_job *j
         return;
     }
     supply->idle_rate = fmax(supply->idle_rate, rate);
-    supply->established_count += gm_broker_is_established(broker, job, &request->key);
+    supply->established_count += proven;
 }
 
 static void supply_update(struct gm_broker *broker, struct gm_broker_job *job)
@@ -197,9 +243,13 @@ static void supply_update(struct gm_broker *broker, struct gm_broker_job *job)
     *supply = (struct gm_broker_job_supply){
         .mono_ms = now,
         .serial = broker->offers_serial,
+        .trusted_rate = -1,
+        .proven_rate = -1,
+        .proven_idle_rate = -1,
         .eligible_mono_ms = supply->eligible_mono_ms == 0 || gm_broker_segment_tip(job) != NULL
                                 ? now
                                 : supply->eligible_mono_ms};
+    gm_broker_confirmer_update(broker, job);
     for (size_t i = 0; job->recipe.site_count == 0 && i < broker->peer_count; i++) {
         const struct gm_broker_peer *peer = broker->peers[i];
         for (uint32_t slot = 0; slot < GM_SLOTS_MAX; slot++) {
@@ -230,6 +280,7 @@ static void supply_update(struct gm_broker *broker, struct gm_broker_job *job)
     if (chosen != (job->segments.chosen != 0))
         job->dirty = job->news = true;
     job->segments.chosen = chosen;
+    gm_broker_checkers_update(broker, job);
 }
 
 void gm_broker_supplies_update(struct gm_broker *broker)
@@ -238,7 +289,7 @@ void gm_broker_supplies_update(struct gm_broker *broker)
     for (size_t i = 0; i < broker->index.active_count; i++) {
         struct gm_broker_job *job = broker->index.active[i];
         const struct gm_broker_job_supply *supply = &job->segments.supply;
-        if (job->state == GM_JOB_RUNNING && !job->broken &&
+        if (!gm_broker_job_over(job) && !job->broken &&
             (supply->mono_ms == 0 ||
              broker->event->now.mono_ms - supply->mono_ms >= SUPPLY_MS + size / 10 ||
              (supply->serial != broker->offers_serial && size <= SMALL_MARKET)))
@@ -262,6 +313,17 @@ bool gm_broker_in_segments(const struct gm_broker_job *job)
 {
     return !gm_broker_may_use_shards(job) || gm_broker_segment_tip(job) != NULL ||
            (job->segments.chosen && !gm_broker_shards_begun(job));
+}
+
+bool gm_broker_claim_pauses(const struct gm_broker *broker, const struct gm_broker_job *job,
+                            uint64_t mono_ms)
+{
+    const struct gm_broker_segmenting *all = &job->segments;
+    return job->state == GM_JOB_RUNNING && !job->recheck.closing && !job->broken &&
+           gm_broker_divergence_claimed(job) && all->claims < 2 && all->chosen &&
+           all->supply.mono_ms != 0 && all->supply.claim_testers == 0 &&
+           gm_broker_segment_tip(job) == NULL && gm_broker_job_wanted_step(job) == job->step &&
+           mono_ms >= job->step_mono_ms + 3 * broker->config.heartbeat_ms;
 }
 
 /* ---- for people ---- */

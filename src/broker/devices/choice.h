@@ -13,6 +13,10 @@ bool gm_broker_in_segments(const struct gm_broker_job *job);
 /* Whether work has begun on the shards of the running step, or on the update before it. */
 bool gm_broker_shards_begun(const struct gm_broker_job *job);
 
+/* A key says that the running step diverges, and nobody is connected who could test that. */
+bool gm_broker_claim_pauses(const struct gm_broker *broker, const struct gm_broker_job *job,
+                            uint64_t mono_ms);
+
 /* The slot's last request for a lease, as far as it is known. */
 struct gm_broker_parked gm_broker_slot_request(const struct gm_broker_peer *peer, uint32_t slot);
 /* Whether the slot can run the job's segments, and would at today's price. */
@@ -20,6 +24,15 @@ bool gm_broker_segment_fits(const struct gm_broker *broker, const struct gm_brok
                             const struct gm_broker_parked *request);
 /* The price of a segment that is leased now. */
 uint64_t gm_broker_segment_price(const struct gm_broker *broker, const struct gm_broker_job *job);
+/* What these steps cost at that price, rounded up. */
+uint64_t gm_broker_steps_nano(const struct gm_broker_job *job, uint32_t first, uint32_t count,
+                              uint64_t price);
+/* Whether the budget covers a second run of the segment now. */
+bool gm_broker_second_affordable(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                 const struct gm_broker_segment *segment);
+/* Whether a device of this speed replays it in good time; -1 stands for no device. */
+bool gm_broker_replay_fits(const struct gm_broker *broker, const struct gm_broker_job *job,
+                           const struct gm_broker_segment *segment, double flops_per_s);
 /* The key's verified work, in shards of the job. */
 uint64_t gm_broker_segment_trust(const struct gm_broker *broker, const struct gm_broker_job *job,
                                  const struct gm_key_public *key);

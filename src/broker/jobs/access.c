@@ -105,7 +105,7 @@ static void segment_inputs(const struct gm_broker_job *job, const struct gm_brok
     job_training(job, visit, ctx);
     for (int i = 0; i < GM_RECIPE_DATA_FIELDS && job->recipe.evaluate_every != 0; i++)
         visit(ctx, &job->recipe.evaluate[i].root);
-    if (gm_broker_segment_step(segment) <= job->step)
+    if (segment->plan.purpose != GM_SEGMENT_TRAIN || gm_broker_segment_step(segment) <= job->step)
         roots_visit(segment->plan.state, segment->plan.state_count, visit, ctx);
     roots_visit(segment->plan.updates, segment->plan.update_count, visit, ctx);
 }

@@ -21,6 +21,10 @@ static bool tasks_need(const struct gm_broker_job *job, uint32_t step)
             (task->id.kind == GM_TASK_EVALUATE || gm_broker_task_unconfirmed(task)))
             return true;
     }
+    for (size_t i = 0; i < job->segments.count; i++) { /* a dispute would have it computed again */
+        if (job->segments.at[i]->adopted && gm_broker_segment_step(job->segments.at[i]) == step)
+            return true;
+    }
     return false;
 }
 
@@ -32,7 +36,7 @@ static bool buyer_needs(const struct gm_broker *broker, const struct gm_broker_j
     const uint32_t head = gm_broker_job_head(job);
     if (step == head)
         return true;
-    if (job->state == GM_JOB_DONE && step == gm_broker_past_newest(job))
+    if (gm_broker_job_shown_state(job) == GM_JOB_DONE && step == gm_broker_past_newest(job))
         return true;
     if (job->state != GM_JOB_RUNNING)
         return false;

@@ -14,6 +14,7 @@
 #include "broker/state/doubt.h"
 #include "broker/state/provenance.h"
 #include "broker/state/query.h"
+#include "broker/state/second_runs.h"
 #include "broker/state/table.h"
 
 const struct gm_broker_task *gm_broker_job_diverged(const struct gm_broker_job *job)
@@ -53,6 +54,18 @@ static enum gm_status result_credit(const struct gm_broker *broker, struct gm_br
     return gm_broker_provenance_credit(broker, job, task);
 }
 
+/* Nobody can say yet which of the two is right. So it is paid like the result that it contradicts,
+   into an escrow that stays closed until a trusted worker has recomputed the task. */
+static enum gm_status replica_close(struct gm_broker *broker, struct gm_broker_job *job,
+                                    const struct gm_broker_task *task)
+{
+    struct gm_broker_lease *replica = gm_broker_lease_find(broker, &task->replica_lease);
+    if (replica == NULL || replica->verdict != GM_VERDICT_PENDING || broker->restored.pending)
+        return GM_OK;
+    GM_TRY(gm_broker_unanswered_begin(broker, job, replica));
+    return gm_broker_lease_settle(broker, replica, GM_SETTLE_SECOND_RUN);
+}
+
 /* Dropping a task neither takes the pay for checked work away nor closes a dispute: a trusted
    worker still recomputes a contested result, as it does after an unanswered challenge. */
 static enum gm_status result_close(struct gm_broker *broker, struct gm_broker_job *job,
@@ -63,6 +76,8 @@ static enum gm_status result_close(struct gm_broker *broker, struct gm_broker_jo
         GM_TRY(result_credit(broker, job, task));
     if (!job->loaded || task->state < GM_BROKER_COMMITTED || gm_broker_is_house(broker, &task->key))
         return GM_OK;
+    if (task->replica == GM_BROKER_REPLICA_DISPUTED)
+        GM_TRY(replica_close(broker, job, task));
     if (is_contested(task))
         return gm_broker_unanswered_begin(broker, job, lease);
     /* During a restore the ledger is newer than the job, and may have paid already. */
@@ -98,7 +113,8 @@ bool gm_broker_job_pay_awaited(const struct gm_broker *broker, const struct gm_b
 {
     for (size_t i = 0; !job->broken && i < job->segments.count; i++) {
         const struct gm_broker_segment *segment = job->segments.at[i];
-        if (segment->lease->price != 0 && segment->plan.purpose != GM_SEGMENT_DISPUTE &&
+        if ((segment->lease->price != 0 || gm_broker_run_contested(job, segment)) &&
+            segment->plan.purpose != GM_SEGMENT_DISPUTE &&
             (gm_broker_lease_open(segment->lease) || segment->query_count > 0))
             return true;
     }
@@ -115,7 +131,7 @@ void gm_broker_job_closing_begin(struct gm_broker_job *job)
         job->recheck.outcome = GM_JOB_CANCELLED;
         snprintf(job->text, sizeof job->text, "cancelled");
     }
-    job->recheck.closing = true;
+    job->recheck.closing = GM_BROKER_CLOSING_FOR_PAY;
     job->dirty = true;
 }
 
@@ -129,15 +145,34 @@ enum gm_status gm_broker_job_cancel(struct gm_broker *broker, struct gm_broker_j
     return gm_broker_budget_close(broker, job);
 }
 
+/* Until its last dispute has ended, the job keeps the disputed pay and stays among those that run.
+ */
+static enum gm_status job_leave(struct gm_broker *broker, struct gm_broker_job *job)
+{
+    if (job->segments.count > 0)
+        return gm_broker_budget_close(broker, job);
+    job->state = gm_broker_job_shown_state(job);
+    job->recheck.outcome = job->recheck.closing = 0;
+    job->dirty = true;
+    GM_TRY(gm_broker_budget_end(broker, job));
+    job->ended_mono_ms = broker->event->now.mono_ms;
+    broker->out->sweep = true;
+    return gm_broker_checkpoints_trim(broker, job);
+}
+
 enum gm_status gm_broker_job_end(struct gm_broker *broker, struct gm_broker_job *job,
                                  enum gm_job_state state, const char *text)
 {
+    if (job->recheck.closing == GM_BROKER_CLOSING_FOR_DISPUTES) {
+        GM_TRY(gm_broker_segments_close(broker, job, 0));
+        return job_leave(broker, job);
+    }
     const bool behind = gm_broker_job_behind(job) != NULL;
     const uint32_t progress = gm_broker_job_progress(job);
     if (job->recheck.outcome == 0)
         snprintf(job->text, sizeof job->text, "%s", text);
-    job->state = job->recheck.outcome == 0 ? state : gm_broker_job_shown_state(job);
-    job->recheck.outcome = job->recheck.closing = 0;
+    job->recheck.outcome = job->recheck.outcome == 0 ? state : job->recheck.outcome;
+    job->recheck.closing = GM_BROKER_CLOSING_FOR_DISPUTES;
     job->recheck.choice = job->recheck.choice == GM_RECHECK_KEEP ? GM_RECHECK_KEEP : 0;
     job->budget.stopped_unix_ms = 0;
     job->dirty = true;
@@ -152,10 +187,7 @@ enum gm_status gm_broker_job_end(struct gm_broker *broker, struct gm_broker_job 
         GM_TRY(gm_broker_job_step_back(broker, job));
     if (gm_broker_job_repeats(job))
         gm_broker_job_step_set(job, gm_broker_job_head(job));
-    GM_TRY(gm_broker_budget_end(broker, job));
-    job->ended_mono_ms = broker->event->now.mono_ms;
-    GM_TRY(gm_broker_checkpoints_trim(broker, job));
-    broker->out->sweep = true;
+    GM_TRY(job_leave(broker, job));
     char kept[GM_TEXT_SIZE_CHARS];
     const uint64_t kept_ms = broker->config.job_kept_ms;
     return gm_broker_out_line(

@@ -5,7 +5,8 @@
 
 #include "broker/state/state.h"
 
-/* Ends the job: no task is left, only the running step's state is kept. */
+/* Ends the job: no task is left, only the running step's state is kept. If it has disputes, this
+   has to be called again until they have ended.  */
 enum gm_status gm_broker_job_end(struct gm_broker *broker, struct gm_broker_job *job,
                                  enum gm_job_state state, const char *text) GM_MUST_USE;
 

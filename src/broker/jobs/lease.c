@@ -10,6 +10,7 @@
 #include "broker/jobs/job.h"
 #include "broker/jobs/segment_end.h"
 #include "broker/jobs/unanswered.h"
+#include "broker/state/doubt.h"
 #include "broker/state/query.h"
 #include "broker/state/reply.h"
 #include "broker/state/table.h"
@@ -197,7 +198,7 @@ enum gm_status gm_broker_lease_void(struct gm_broker *broker, const struct gm_br
         return GM_OK;
     if (gm_broker_lease_open(lease)) {
         struct gm_broker_job *job = gm_broker_job_find(broker, &lease->job);
-        if (job != NULL && job->state == GM_JOB_RUNNING) {
+        if (job != NULL && !gm_broker_job_over(job)) {
             job->reissued++;
             job->dirty = true;
         }

@@ -32,7 +32,9 @@
 static enum gm_status job_reopen(struct gm_broker *broker, struct gm_broker_job *job)
 {
     gm_broker_job_visit(job);
-    job->recheck.outcome = job->state == GM_JOB_DIVERGED ? 0 : job->state;
+    const enum gm_job_state state = gm_broker_job_shown_state(job);
+    job->recheck.outcome = state == GM_JOB_DIVERGED ? 0 : state;
+    job->recheck.closing = GM_BROKER_CLOSING_NOT;
     job->state = GM_JOB_RUNNING;
     return gm_broker_job_move(broker, job, gm_broker_recheck_first(job));
 }
@@ -53,8 +55,9 @@ static bool programs_read(const struct gm_broker *broker, struct gm_broker_job *
 static bool forfeit_pays(const struct gm_broker *broker, const struct gm_broker_job *job,
                          const struct gm_key_public *key)
 {
-    if (key == NULL || job->state != GM_JOB_DONE || !can_reopen(job) ||
-        job->recheck.choice == GM_RECHECK_KEEP || !gm_profile_is_exact(job->recipe.profile))
+    if (key == NULL || !gm_broker_job_over(job) || gm_broker_job_shown_state(job) != GM_JOB_DONE ||
+        !can_reopen(job) || job->recheck.choice == GM_RECHECK_KEEP ||
+        !gm_profile_is_exact(job->recipe.profile))
         return false;
     const uint64_t held_nano = gm_broker_held_of(broker, key, &job->id);
     return held_nano > 0 && held_nano >= gm_broker_recheck_cost(broker, job).least_nano;
@@ -222,11 +225,11 @@ static const char *refusal(const struct gm_broker *broker, struct gm_broker_job 
 {
     if (!gm_broker_job_doubtful(job))
         return "no step of the job is in doubt";
-    if (job->recheck.closing)
+    if (job->recheck.closing == GM_BROKER_CLOSING_FOR_PAY)
         return "the job is being cancelled: ask again when its last tasks have ended";
     if (job->broken)
         return "blobs of the job are missing: ask again when they are back";
-    if (choice == GM_RECHECK_PAY && job->state != GM_JOB_RUNNING &&
+    if (choice == GM_RECHECK_PAY && gm_broker_job_over(job) &&
         !(can_reopen(job) && programs_read(broker, job)))
         return "the checkpoints or files that a recheck needs are no longer kept";
     return NULL;
@@ -238,7 +241,8 @@ static uint64_t worst_lack_nano(const struct gm_broker *broker, const struct gm_
                                 struct gm_broker_recheck_cost cost)
 {
     const uint64_t left = gm_broker_balance(broker, gm_account_make(GM_ACCOUNT_JOB, job->id.bytes));
-    const bool paying = job->recheck.choice == GM_RECHECK_PAY || job->recheck.outcome != 0;
+    const bool paying = job->recheck.choice == GM_RECHECK_PAY ||
+                        (job->recheck.outcome != 0 && !job->recheck.closing);
     const uint64_t held = paying && left > cost.rest_nano ? left - cost.rest_nano : 0;
     return cost.most_nano > held ? cost.most_nano - held : 0;
 }
@@ -249,7 +253,7 @@ static enum gm_status recheck_fund(struct gm_broker *broker, struct gm_broker_jo
 {
     const struct gm_broker_recheck_cost cost = gm_broker_recheck_cost(broker, job);
     const uint64_t there = gm_broker_balance(broker, gm_broker_account_free(broker, &job->owner));
-    const uint64_t least_nano = job->state == GM_JOB_RUNNING ? 0 : cost.least_nano;
+    const uint64_t least_nano = gm_broker_job_over(job) ? cost.least_nano : 0;
     const uint64_t lack_nano = worst_lack_nano(broker, job, cost);
     if (nano == 0)
         nano = there < lack_nano ? there : lack_nano;
@@ -284,9 +288,9 @@ enum gm_status gm_broker_recheck_ask(struct gm_broker *broker, const struct gm_m
         return GM_OK;
     job->recheck.choice = ask->recheck;
     job->dirty = job->news = true;
-    if (job->state != GM_JOB_RUNNING && ask->recheck == GM_RECHECK_PAY)
+    if (gm_broker_job_over(job) && ask->recheck == GM_RECHECK_PAY)
         GM_TRY(job_reopen(broker, job));
-    job->touched = job->state == GM_JOB_RUNNING;
+    job->touched = !gm_broker_job_over(job);
     if (job->touched)
         GM_TRY(gm_broker_job_fill(job)); /* it may have been about to move */
     GM_TRY(gm_broker_job_record(broker, job));
@@ -298,7 +302,7 @@ static void cost_tell(const struct gm_broker *broker, const struct gm_broker_job
                       size_t size_bytes)
 {
     const struct gm_broker_recheck_cost cost = gm_broker_recheck_cost(broker, job);
-    if (job->state != GM_JOB_RUNNING && !can_reopen(job))
+    if (gm_broker_job_over(job) && !can_reopen(job))
         (void)snprintf(text, size_bytes, "what a recheck needs is no longer kept");
     else if (cost.most_nano == 0)
         (void)snprintf(text, size_bytes, "gradmill recheck recomputes what is in doubt");
@@ -328,9 +332,10 @@ enum gm_reason gm_broker_recheck_tell(const struct gm_broker *broker,
         (void)snprintf(why, sizeof why, "a recheck gave other weights by %s %u%s",
                        gm_broker_unit(job)->word, stale, wrong ? GM_JOB_WRONG_TEXT : "");
     else
-        (void)snprintf(why, sizeof why, "%u %s%s used unverified results of a key that cheated",
+        (void)snprintf(why, sizeof why, "%u %s%s used unverified results of a key that cheated%s",
                        job->doubtful_steps, gm_broker_unit(job)->word,
-                       gm_text_s(job->doubtful_steps));
+                       gm_text_s(job->doubtful_steps),
+                       job->segments.disputes > 0 ? " or was contradicted" : "");
     if (gm_broker_job_rechecking(job) && job->budget.stopped_unix_ms == 0)
         (void)snprintf(then, sizeof then, "the recheck is at %s %u, with %u to go",
                        gm_broker_unit(job)->word, gm_broker_recheck_first(job),

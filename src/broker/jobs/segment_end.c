@@ -3,7 +3,9 @@
 #include <assert.h>
 
 #include "base/text.h"
+#include "broker/billing/budget.h"
 #include "broker/billing/settle.h"
+#include "broker/devices/second_key.h"
 #include "broker/jobs/job.h"
 #include "broker/jobs/lease.h"
 #include "broker/jobs/loss_curve.h"
@@ -12,6 +14,7 @@
 #include "broker/state/doubt.h"
 #include "broker/state/provenance.h"
 #include "broker/state/query.h"
+#include "broker/state/second_runs.h"
 #include "broker/state/table.h"
 #include "broker/state/trust.h"
 #include "broker/state/unit.h"
@@ -26,46 +29,56 @@ void gm_broker_segment_unplan(const struct gm_broker *broker, struct gm_broker_j
 }
 
 void gm_broker_dispute_end(struct gm_broker *broker, struct gm_broker_job *job,
-                           struct gm_broker_segment *replay, int loser)
+                           struct gm_broker_segment *dispute, int loser)
 {
-    for (int i = 0; i < 2; i++) {
-        struct gm_broker_segment *side = gm_broker_dispute_side(job, replay, (uint32_t)i);
-        if (side == NULL)
-            continue;
+    struct gm_broker_segment *rerun;
+    bool paid = loser < 0;
+    for (size_t at = 0; (rerun = gm_broker_segment_next(job, dispute, GM_SEGMENT_DISPUTE, &at));) {
         /* Evidence that is on its way is still taken, but decides nothing. */
-        if (side->query_count > gm_broker_segment_owed(side))
-            gm_broker_query_remove(side, side->queries);
-        side->finish = 1;
-        side->lease->price = loser < 0 || i == loser ? 0 : side->lease->price;
-        gm_broker_segment_touch(job, side);
+        if (rerun->query_count > gm_broker_segment_owed(rerun))
+            gm_broker_query_remove(rerun, rerun->queries);
+        if (paid || (int)rerun->side == loser)
+            rerun->lease->price = 0;
+        paid |= (int)rerun->side != loser;
+        rerun->finish = 1;
+        rerun->other = (struct gm_broker_id){{0}};
+        gm_broker_segment_touch(job, rerun);
     }
-    replay->dispute = GM_BROKER_DISPUTE_NONE;
-    gm_broker_segment_touch(job, replay);
+    dispute->dispute = dispute->contest.round = 0;
+    gm_broker_segment_touch(job, dispute);
     broker->out->sweep = true;
+}
+
+/* A running job computes the steps again in any case, and so gets its second run of them. */
+static enum gm_status winner_clear(const struct gm_broker *broker, struct gm_broker_job *job,
+                                   const struct gm_broker_segment *loser)
+{
+    struct gm_broker_segment *segment = gm_broker_segment_find(broker, &loser->other);
+    if (!gm_broker_job_over(job) || !gm_broker_unit(job)->chained || !segment->contest.doubted ||
+        !gm_broker_segment_on_record(job, segment) || job->segments.zeros_step != 0 ||
+        gm_broker_worker_find(broker, &segment->lease->key)->faults > 0)
+        return GM_OK;
+    segment->contest.doubted = 0;
+    gm_broker_segment_touch(job, segment);
+    for (uint32_t step = segment->plan.first; step < gm_broker_segment_end(segment); step++)
+        GM_TRY(gm_broker_provenance_undoubt(job, step));
+    return GM_OK;
 }
 
 /* A dispute ends with either of the two runs that it is about. */
 static enum gm_status segment_remove(struct gm_broker *broker, struct gm_broker_job *job,
-                                     struct gm_broker_segment *segment)
+                                     struct gm_broker_segment *segment, bool lost)
 {
     assert(segment->lease->segment == segment && !gm_broker_lease_open(segment->lease));
     assert(segment->lease->verdict != GM_VERDICT_PENDING);
-    const bool lost = segment->lease->verdict != GM_VERDICT_ACCEPTED;
-    struct gm_broker_segment *other = gm_broker_segment_find(broker, &segment->other);
-    if (segment->plan.purpose == GM_SEGMENT_REPLAY) {
-        gm_broker_dispute_end(broker, job, segment, lost ? 1 : -1);
-        /* After a restore it waits as after any start, until the workers are back. */
-        if (other != NULL && !broker->restored.pending)
-            other->waits_mono_ms = broker->event->now.mono_ms;
-    }
-    /* A side that the broker has withdrawn was not silent, and gets a lease again. */
-    if (segment->plan.purpose == GM_SEGMENT_DISPUTE && other != NULL && !segment->finish &&
-        (broker->restored.pending || job->broken)) {
-        other->sides_leased &= ~(1u << segment->side);
-        gm_broker_segment_touch(job, other);
-    }
-    for (size_t at = 0; (other = gm_broker_segment_next(job, segment, GM_SEGMENT_REPLAY, &at));)
-        gm_broker_dispute_end(broker, job, other, lost ? 0 : -1);
+    struct gm_broker_segment *dispute =
+        segment->dispute != 0 ? segment : gm_broker_dispute_of(job, segment);
+    if (dispute == segment && lost)
+        GM_TRY(winner_clear(broker, job, segment));
+    if (dispute != NULL)
+        gm_broker_dispute_end(broker, job, dispute, lost ? dispute == segment : -1);
+    if (segment->plan.purpose == GM_SEGMENT_REPLAY && lost)
+        job->segments.supply.mono_ms = 0; /* somebody has to be drawn again */
     return gm_broker_segment_remove(broker, job, segment);
 }
 
@@ -74,12 +87,13 @@ static enum gm_status evaluation_confirm(struct gm_broker *broker, struct gm_bro
                                          const struct gm_broker_segment *segment)
 {
     struct gm_broker_task *task = gm_broker_task_find(job, segment->lease->task);
-    if (!segment->adopted || task == NULL || task->id.kind != GM_TASK_EVALUATE)
+    if (!segment->adopted || segment->contest.doubted || task == NULL ||
+        task->id.kind != GM_TASK_EVALUATE)
         return GM_OK;
     job->losses.validation = gm_load_u32(segment->results.data);
     GM_TRY(gm_broker_loss_curve_note(job, task->id.step, true, job->losses.validation));
     GM_TRY(gm_broker_task_remove(broker, job, task));
-    return job->state == GM_JOB_RUNNING ? gm_broker_job_evaluated(broker, job) : GM_OK;
+    return !gm_broker_job_over(job) ? gm_broker_job_evaluated(broker, job) : GM_OK;
 }
 
 enum gm_status gm_broker_segment_pay(struct gm_broker *broker, struct gm_broker_job *job,
@@ -87,8 +101,9 @@ enum gm_status gm_broker_segment_pay(struct gm_broker *broker, struct gm_broker_
 {
     assert(segment->lease->state == GM_BROKER_LEASE_DONE);
     GM_TRY(evaluation_confirm(broker, job, segment));
-    GM_TRY(gm_broker_lease_settle(broker, segment->lease, GM_SETTLE_SEGMENT));
-    return segment_remove(broker, job, segment);
+    if (segment->lease->verdict != GM_VERDICT_ACCEPTED)
+        GM_TRY(gm_broker_lease_settle(broker, segment->lease, GM_SETTLE_SEGMENT));
+    return segment_remove(broker, job, segment, false);
 }
 
 /* The losses of steps that do not count are not shown. */
@@ -123,7 +138,7 @@ enum gm_status gm_broker_segment_void(struct gm_broker *broker, struct gm_broker
         GM_TRY(losses_forget(job, segment));
         job->step_mono_ms = broker->event->now.mono_ms;
     }
-    if (segment->plan.purpose != GM_SEGMENT_DISPUTE || !segment->finish)
+    if (segment->plan.purpose != GM_SEGMENT_DISPUTE || gm_broker_lease_open(lease))
         GM_TRY(gm_broker_out_line(
             broker->out, GM_LOG_INFO, "job %s: %s by key %s is void after %u step%s: %s",
             job->recipe.name, gm_broker_unit(job)->segment_name(lease->task, name),
@@ -131,7 +146,13 @@ enum gm_status gm_broker_segment_void(struct gm_broker *broker, struct gm_broker
             gm_text_s(gm_broker_segment_done(segment)), why));
     gm_broker_segment_unplan(broker, job, segment);
     GM_TRY(gm_broker_lease_void(broker, &lease->id));
-    return segment_remove(broker, job, segment);
+    return segment_remove(broker, job, segment, true);
+}
+
+void gm_broker_stall_note(struct gm_broker_job *job, const struct gm_key_public *key)
+{
+    job->segments.stalls++;
+    job->segments.loser = *key;
 }
 
 enum gm_status gm_broker_segment_lose(struct gm_broker *broker, struct gm_broker_segment *segment,
@@ -147,10 +168,10 @@ enum gm_status gm_broker_segment_lose(struct gm_broker *broker, struct gm_broker
         job->tally.silent++;
     }
     broker->offers_serial++;
-    job->segments.stalled |= segment->plan.purpose == GM_SEGMENT_TRAIN;
-    struct gm_broker_segment *replayed = gm_broker_segment_find(broker, &segment->other);
-    if (segment->plan.purpose == GM_SEGMENT_REPLAY && replayed != NULL)
-        replayed->quitter = lease->key;
+    if (segment->plan.purpose == GM_SEGMENT_TRAIN)
+        gm_broker_stall_note(job, &lease->key);
+    else if (!gm_broker_segment_was_train(segment))
+        gm_broker_strike(job, &lease->key, 1);
     return gm_broker_segment_void(broker, job, segment, why);
 }
 
@@ -170,66 +191,110 @@ static enum gm_status replica_doubt(struct gm_broker *broker, struct gm_broker_j
                : GM_OK;
 }
 
-enum gm_status gm_broker_segment_doubt(struct gm_broker *broker, struct gm_broker_job *job,
-                                       const struct gm_broker_segment *segment, uint32_t agreed)
+static enum gm_status steps_doubt(struct gm_broker_job *job,
+                                  const struct gm_broker_segment *segment)
 {
-    const uint32_t step = gm_broker_differing_step(job, segment, agreed);
+    for (uint32_t step = segment->plan.first; step < gm_broker_segment_end(segment); step++)
+        GM_TRY(gm_broker_provenance_doubt(job, step, false));
+    return GM_OK;
+}
+
+/* The run that takes its place gets a second run of its own. */
+enum gm_status gm_broker_segment_doubt(struct gm_broker *broker, struct gm_broker_job *job,
+                                       struct gm_broker_segment *segment)
+{
+    char name[GM_BROKER_SEGMENT_NAME_SIZE];
+    const bool due = !segment->contest.doubted && gm_broker_segment_on_record(job, segment);
+    segment->contest.doubted = 1;
+    segment->second = GM_BROKER_SECOND_NONE;
+    gm_broker_segment_touch(job, segment);
+    if (!due)
+        return GM_OK;
+    const uint64_t before_nano =
+        gm_broker_job_doubtful(job) ? gm_broker_recheck_cost(broker, job).least_nano : 0;
     job->segments.suspect = segment->lease->key;
     job->step_mono_ms = broker->event->now.mono_ms;
-    GM_TRY(gm_broker_unit(job)->chained ? gm_broker_provenance_doubt(job, step, false)
+    gm_broker_stall_note(job, &segment->lease->key);
+    GM_TRY(gm_broker_unit(job)->chained ? steps_doubt(job, segment)
                                         : replica_doubt(broker, job, segment));
-    return gm_broker_out_line(broker->out, GM_LOG_WARN,
-                              "job %s: step %u is in doubt, because a replay of it differs",
-                              job->recipe.name, step);
+    const uint64_t after_nano = gm_broker_recheck_cost(broker, job).least_nano;
+    if (job->segments.disputes <= GM_BROKER_DISPUTES_APPROVED && gm_broker_job_doubtful(job) &&
+        after_nano > before_nano)
+        job->recheck.approved_nano += after_nano - before_nano;
+    return gm_broker_out_line(
+        broker->out, GM_LOG_WARN, "job %s: %s is in doubt, because a replay of it differs",
+        job->recipe.name, gm_broker_unit(job)->segment_name(segment->lease->task, name));
 }
 
-enum gm_status gm_broker_replay_close(struct gm_broker *broker, struct gm_broker_job *job,
-                                      struct gm_broker_segment *replay)
+/* A step that is itself in doubt, or follows from one, says nothing against the twin. */
+static bool is_refuted(const struct gm_broker_job *job, const struct gm_broker_segment *twin)
 {
-    return replay->second == GM_BROKER_SECOND_SUSPECT
-               ? gm_broker_segment_void(broker, job, replay,
-                                        "an audit found mostly zeros, and no other run agrees")
-               : gm_broker_segment_pay(broker, job, replay);
-}
-
-enum gm_status gm_broker_segment_unreplayed(struct gm_broker *broker, struct gm_broker_job *job,
-                                            struct gm_broker_segment *segment)
-{
-    const struct gm_broker_segment *replay;
-    bool silent = false, differs = false;
-    for (size_t at = 0; (replay = gm_broker_segment_next(job, segment, GM_SEGMENT_REPLAY, &at));) {
-        const uint32_t agreed = gm_broker_agreed(segment, replay);
-        if (replay->dispute == GM_BROKER_DISPUTE_NONE)
-            continue;
-        GM_TRY(gm_broker_segment_doubt(broker, job, segment, agreed));
-        silent |= replay->dispute == GM_BROKER_DISPUTE_SILENT;
-        differs = true;
+    const uint32_t head = gm_broker_job_head(job);
+    const uint32_t clean = gm_broker_provenance_find(job, GM_BROKER_STEPS_DOUBTFUL, 0, head);
+    for (uint32_t step = twin->plan.first + (uint32_t)twin->contest.matched;
+         step < gm_broker_segment_end(twin) && step < clean; step++) {
+        if (!gm_broker_provenance_gave(job, step, gm_broker_segment_state(twin, step + 1)))
+            return true;
     }
-    if (!differs && segment->second != GM_BROKER_SECOND_NONE &&
-        segment->lease->task.kind != GM_TASK_EVALUATE)
-        job->segments.unreplayed += gm_broker_segment_done(segment);
-    if (silent)
-        gm_broker_trust_reset(gm_broker_worker_find(broker, &segment->lease->key));
-    if (differs && !silent && segment->lease->task.kind == GM_TASK_EVALUATE)
-        return gm_broker_segment_void(broker, job, segment, "a replay differs from it");
-    if (silent || segment->second == GM_BROKER_SECOND_SUSPECT)
-        return gm_broker_segment_void(broker, job, segment,
-                                      silent
-                                          ? "its worker did not answer in a dispute"
-                                          : "an audit found mostly zeros, and nobody replayed it");
+    return false;
+}
+
+enum gm_status gm_broker_second_close(struct gm_broker *broker, struct gm_broker_job *job,
+                                      struct gm_broker_segment *second)
+{
+    if (gm_broker_segment_done(second) == 0)
+        return gm_broker_segment_void(broker, job, second, "it has no step");
+    if (gm_broker_is_twin(job, second) && is_refuted(job, second))
+        return gm_broker_segment_void(broker, job, second, "the job's steps differ from it");
+    return gm_broker_segment_pay(broker, job, second);
+}
+
+/* No second run will confirm it any more. */
+static enum gm_status unconfirmed_note(struct gm_broker_job *job, struct gm_broker_segment *segment)
+{
+    const uint64_t second = segment->second;
+    const uint32_t step = gm_broker_segment_step(segment);
+    segment->second = GM_BROKER_SECOND_NONE;
+    gm_broker_segment_touch(job, segment);
+    if (second == GM_BROKER_SECOND_NONE || second == GM_BROKER_SECOND_ZEROS ||
+        segment->lease->task.kind == GM_TASK_EVALUATE || !gm_broker_segment_on_record(job, segment))
+        return GM_OK;
+    job->segments.unreplayed += gm_broker_unit(job)->chained
+                                    ? gm_broker_provenance_count(job, GM_BROKER_STEPS_SINGLE, step,
+                                                                 gm_broker_segment_end(segment))
+                                    : gm_broker_segment_done(segment);
+    return gm_broker_is_diloco(job) && step < gm_broker_job_head(job)
+               ? gm_broker_provenance_single(job, step, true)
+               : GM_OK;
+}
+
+enum gm_status gm_broker_segment_close(struct gm_broker *broker, struct gm_broker_job *job,
+                                       struct gm_broker_segment *segment)
+{
+    if (gm_broker_dispute_of(job, segment) != NULL) /* which a job without its blobs cannot hold */
+        GM_TRY(gm_broker_segment_doubt(broker, job, segment));
+    GM_TRY(unconfirmed_note(job, segment));
     return gm_broker_segment_pay(broker, job, segment);
 }
 
-/* Segments first, so that the replays that contest them are still there. */
+static bool stays(const struct gm_broker_job *job, const struct gm_broker_segment *run,
+                  uint32_t step)
+{
+    if (job->broken)
+        return false;
+    return job->recheck.closing
+               ? gm_broker_outlives_job(job, run)
+               : gm_broker_segment_step(run) < step || gm_broker_survives_move(job, run);
+}
+
+/* Segments first, so that the runs that contest them are still there. */
 static struct gm_broker_segment *next_to_close(const struct gm_broker_job *job, uint32_t step)
 {
     struct gm_broker_segment *found = NULL;
     for (size_t i = 0; i < job->segments.count; i++) {
-        struct gm_broker_segment *segment = job->segments.at[i];
-        const bool stays = segment->awaits_recheck && job->state == GM_JOB_RUNNING;
-        const bool over = job->broken || (gm_broker_segment_step(segment) >= step && !stays);
-        if (over && (found == NULL || segment->plan.purpose < found->plan.purpose))
-            found = segment;
+        struct gm_broker_segment *run = job->segments.at[i];
+        if (!stays(job, run, step) && (found == NULL || run->plan.purpose < found->plan.purpose))
+            found = run;
     }
     return found;
 }
@@ -237,14 +302,16 @@ static struct gm_broker_segment *next_to_close(const struct gm_broker_job *job, 
 enum gm_status gm_broker_segments_close(struct gm_broker *broker, struct gm_broker_job *job,
                                         uint32_t step)
 {
-    for (struct gm_broker_segment *segment; (segment = next_to_close(job, step)) != NULL;) {
-        if (job->loaded && segment->adopted)
-            GM_TRY(gm_broker_segment_unreplayed(broker, job, segment));
-        else if (job->loaded && segment->plan.purpose == GM_SEGMENT_REPLAY &&
-                 gm_broker_segment_delivered(segment))
-            GM_TRY(gm_broker_replay_close(broker, job, segment));
+    for (struct gm_broker_segment *run; (run = next_to_close(job, step)) != NULL;) {
+        if (job->loaded && run->adopted)
+            GM_TRY(gm_broker_segment_close(broker, job, run));
+        else if (job->loaded && run->plan.purpose == GM_SEGMENT_REPLAY &&
+                 gm_broker_segment_delivered(run))
+            GM_TRY(gm_broker_second_close(broker, job, run));
         else
-            GM_TRY(gm_broker_segment_void(broker, job, segment, "the job no longer needs it"));
+            GM_TRY(gm_broker_segment_void(broker, job, run, "the job no longer needs it"));
     }
+    for (size_t i = 0; job->recheck.closing && i < job->segments.count; i++)
+        GM_TRY(unconfirmed_note(job, job->segments.at[i]));
     return GM_OK;
 }

@@ -4,18 +4,20 @@
 
 #include "broker/state/state.h"
 
-/* Two keys have signed different steps, and nothing proves which is right. */
+/* Another key has signed other steps, so the job computes these again. */
 enum gm_status gm_broker_segment_doubt(struct gm_broker *broker, struct gm_broker_job *job,
-                                       const struct gm_broker_segment *segment,
-                                       uint32_t agreed) GM_MUST_USE;
+                                       struct gm_broker_segment *segment) GM_MUST_USE;
 /* It computes no further step: those that it was allowed do not count as the job's work. */
 void gm_broker_segment_unplan(const struct gm_broker *broker, struct gm_broker_job *job,
                               const struct gm_broker_segment *segment);
-/* The replay's sides are told to finish. The one that is not `loser` is paid for its run; with a
+/* The reruns are told to finish. The side that is not `loser` is paid for one of its own; with a
    negative `loser` neither is. */
 void gm_broker_dispute_end(struct gm_broker *broker, struct gm_broker_job *job,
-                           struct gm_broker_segment *replay, int loser);
-/* The segment is gone after each of these three, and so are those that began from its state. */
+                           struct gm_broker_segment *dispute, int loser);
+/* The key's segment has come to nothing, and has cost the job time. */
+void gm_broker_stall_note(struct gm_broker_job *job, const struct gm_key_public *key);
+
+/* The segment is gone after each of these five, and so are those that began from its state. */
 enum gm_status gm_broker_segment_pay(struct gm_broker *broker, struct gm_broker_job *job,
                                      struct gm_broker_segment *segment) GM_MUST_USE;
 enum gm_status gm_broker_segment_void(struct gm_broker *broker, struct gm_broker_job *job,
@@ -24,13 +26,14 @@ enum gm_status gm_broker_segment_void(struct gm_broker *broker, struct gm_broker
 /* Void by its worker's doing. If an audit is unanswered, the key's trust is gone too. */
 enum gm_status gm_broker_segment_lose(struct gm_broker *broker, struct gm_broker_segment *segment,
                                       const char *why) GM_MUST_USE;
-/* The same of a delivered replay that has nothing to be compared with any more. */
-enum gm_status gm_broker_replay_close(struct gm_broker *broker, struct gm_broker_job *job,
-                                      struct gm_broker_segment *replay) GM_MUST_USE;
-/* The verdict on an adopted segment that no replay will confirm. */
-enum gm_status gm_broker_segment_unreplayed(struct gm_broker *broker, struct gm_broker_job *job,
-                                            struct gm_broker_segment *segment) GM_MUST_USE;
-/* The job gives up what it has from this step on: delivered work is paid, and the rest is void. */
+/* The verdict on a delivered second run that has nothing to be compared with any more. */
+enum gm_status gm_broker_second_close(struct gm_broker *broker, struct gm_broker_job *job,
+                                      struct gm_broker_segment *second) GM_MUST_USE;
+/* Pays for an adopted segment, whether a second run has confirmed it or not. */
+enum gm_status gm_broker_segment_close(struct gm_broker *broker, struct gm_broker_job *job,
+                                       struct gm_broker_segment *segment) GM_MUST_USE;
+/* The job gives up what it has from this step on: delivered work is paid, and the rest is void.
+   What outlives the job or survives its move stays (state/disputes.h). */
 enum gm_status gm_broker_segments_close(struct gm_broker *broker, struct gm_broker_job *job,
                                         uint32_t step) GM_MUST_USE;
 

@@ -14,10 +14,10 @@
 #include "broker/report/segments.h"
 #include "broker/report/standing.h"
 #include "broker/schedule/share_requests.h"
-#include "broker/state/disputes.h"
 #include "broker/state/doubt.h"
 #include "broker/state/query.h"
 #include "broker/state/reply.h"
+#include "broker/state/second_runs.h"
 #include "broker/state/table.h"
 #include "broker/state/unit.h"
 #include "broker/verify/straggler.h"
@@ -81,7 +81,8 @@ static void slow_tell(const struct gm_broker *broker, const struct gm_broker_job
         say(out, "%zu tasks in all were slow", count);
 }
 
-static void segments_tell(const struct gm_broker_job *job, struct gm_buf *out)
+static void segments_tell(const struct gm_broker *broker, const struct gm_broker_job *job,
+                          struct gm_buf *out)
 {
     char text[GM_WIRE_TEXT_MAX], hex[GM_KEY_HEX_SIZE];
     const struct gm_diloco *diloco = &job->recipe.diloco;
@@ -97,7 +98,7 @@ static void segments_tell(const struct gm_broker_job *job, struct gm_buf *out)
     say(out, "%s", text);
     const size_t shown = gm_broker_is_diloco(job) ? REPLICA_LINES_MAX : SLOW_LINES_MAX;
     for (size_t i = 0; i < job->segments.count && i < shown; i++) {
-        gm_broker_segment_text(job, job->segments.at[i], text);
+        gm_broker_segment_text(broker, job, job->segments.at[i], text);
         say(out, "key %s, %s", gm_key_public_hex(hex, &job->segments.at[i]->lease->key), text);
     }
     if (job->segments.count > shown)
@@ -117,7 +118,9 @@ static void job_tell(const struct gm_broker *broker, const struct gm_broker_job 
         return;
     if (gm_broker_admitted_text(broker, job, text))
         say(out, "%s", text);
-    segments_tell(job, out);
+    segments_tell(broker, job, out);
+    if (gm_broker_job_over(job))
+        return;
     gm_broker_share_tell(broker, job, out);
     const char *unit = gm_broker_unit(job)->word;
     const bool repeats = gm_broker_job_repeats(job);
@@ -195,7 +198,8 @@ static void lease_tell(const struct gm_broker *broker, const struct gm_broker_le
     say(out, "lease of %s, given to %s %s ago", work_text(broker, lease, text),
         gm_key_public_hex(hex, &lease->key), ago(when, now.unix_ms, lease->granted_unix_ms));
     if (lease->segment != NULL)
-        gm_broker_segment_text(gm_broker_job_find(broker, &lease->job), lease->segment, text);
+        gm_broker_segment_text(broker, gm_broker_job_find(broker, &lease->job), lease->segment,
+                               text);
     say(out, "%s", lease->segment != NULL ? text : verdict_text(lease));
     if (gm_broker_unanswered(lease))
         say(out, "a trusted worker's replay of the task will show whether the result was wrong");
@@ -242,12 +246,13 @@ static void own_segments_tell(const struct gm_broker *broker, const struct gm_ke
         if (segment == NULL)
             continue;
         const struct gm_broker_job *job = gm_broker_job_find(broker, &own.at[i]->job);
-        unpaid += segment->adopted && segment->second != GM_BROKER_SECOND_NONE;
-        stuck += segment->second == GM_BROKER_SECOND_REQUIRED && segment->replayers == 0 &&
-                 gm_broker_replay_wanted(job, segment);
+        unpaid += segment->adopted && segment->second != GM_BROKER_SECOND_NONE &&
+                  own.at[i]->verdict == GM_VERDICT_PENDING;
+        stuck += segment->second == GM_BROKER_SECOND_REQUIRED && segment->adopted &&
+                 job->segments.supply.lacks_second && gm_broker_second_wanted(broker, job, segment);
         if (count++ >= SLOW_LINES_MAX)
             continue;
-        gm_broker_segment_text(job, segment, text);
+        gm_broker_segment_text(broker, job, segment, text);
         say(out, "%s", text);
     }
     if (count > SLOW_LINES_MAX)
@@ -258,7 +263,7 @@ static void own_segments_tell(const struct gm_broker *broker, const struct gm_ke
     if (stuck > 0)
         say(out,
             "the job requires that replay for %zu of them, and no other connected worker can run "
-            "it",
+            "it now",
             stuck);
 }
 

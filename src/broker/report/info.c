@@ -11,11 +11,14 @@
 #include "broker/jobs/recheck.h"
 #include "broker/report/operator.h"
 #include "broker/report/standing.h"
+#include "broker/state/disputes.h"
 #include "broker/state/doubt.h"
 #include "broker/state/query.h"
 #include "broker/state/reply.h"
+#include "broker/state/second_runs.h"
 #include "broker/state/table.h"
 #include "broker/state/unit.h"
+#include "message/reasons.h"
 
 enum { BANNED_SHOWN_MAX = 256 };
 
@@ -46,14 +49,18 @@ enum gm_status gm_broker_job_ask(struct gm_broker *broker, const struct gm_msg_j
     char text[GM_WIRE_TEXT_MAX];
     const uint64_t reasons = gm_broker_job_text(broker, job, now, text);
     struct gm_message reply = {.type = GM_MESSAGE_JOB_INFO};
+    const struct gm_broker_disputed disputed = gm_broker_disputed(broker, job);
+    /* An older client would wait for it without end. */
+    const bool ended = (reasons & gm_reason_bit(GM_REASON_NAN_CLAIMED)) != 0 &&
+                       (broker->event->features & GM_FEATURE_TWINS) == 0;
     reply.job_info = (struct gm_msg_job_info){
-        .state = gm_broker_job_shown_state(job),
+        .state = ended ? GM_JOB_DIVERGED : gm_broker_job_shown_state(job),
         .step = gm_broker_job_progress(job),
         .step_count = job->loaded ? job->recipe.step_count : 0,
         .loss_first = job->losses.first,
         .loss_last = gm_broker_loss_newest(job),
         .loss_validation = gm_broker_loss_curve_validation(job),
-        .tokens_per_s = job->state == GM_JOB_RUNNING ? job->timing.tokens_per_s : 0,
+        .tokens_per_s = gm_broker_job_over(job) ? 0 : job->timing.tokens_per_s,
         .workers = gm_broker_workers_heard(broker, now),
         .reissued = job->reissued,
         .rejected = job->rejected,
@@ -69,6 +76,11 @@ enum gm_status gm_broker_job_ask(struct gm_broker *broker, const struct gm_msg_j
         .inner_steps = job->recipe.diloco.inner_steps,
         .inner_step_count = job->recipe.diloco.step_count,
         .reasons = reasons,
+        .single_steps = gm_broker_single_steps(job),
+        .moved_steps = job->segments.moved_steps,
+        .disputes = disputed.disputes,
+        .disputed_steps = disputed.steps,
+        .second = job->segments.second.choice,
     };
     memcpy(reply.job_info.job, job->id.bytes, GM_ID_BYTES);
     GM_TRY(text_copy(broker, job->loaded ? job->recipe.name : "", &reply.job_info.name));
@@ -85,7 +97,7 @@ static bool job_listed(const struct gm_broker *broker, const struct gm_broker_jo
     const struct gm_key_public *key = &broker->event->peer;
     return (filter->own != 0 ? gm_key_public_equal(&job->owner, key)
                              : gm_broker_job_visible(broker, job, key)) &&
-           (filter->running == 0 || job->state == GM_JOB_RUNNING) &&
+           (filter->running == 0 || !gm_broker_job_over(job)) &&
            (filter->match.size_bytes == 0 ||
             gm_job_matches(filter->match, job->id.bytes, job->loaded ? job->recipe.name : ""));
 }
@@ -215,7 +227,7 @@ enum gm_status gm_broker_info_ask(struct gm_broker *broker)
         return GM_NO_MEMORY;
     reply.broker_info.workers = gm_broker_workers_heard(broker, broker->event->now.mono_ms);
     for (size_t i = 0; i < broker->job_count; i++)
-        reply.broker_info.jobs_running += broker->jobs[i]->state == GM_JOB_RUNNING;
+        reply.broker_info.jobs_running += !gm_broker_job_over(broker->jobs[i]);
     reply.broker_info.known = gm_broker_workers_known(broker);
     const struct gm_broker_blobs *blobs = &broker->config.blobs;
     blobs->usage(blobs->ctx, &reply.broker_info.blob_bytes, &reply.broker_info.blob_bytes_max);

@@ -189,12 +189,29 @@ static void census_put(const struct gm_broker_census *census, struct gm_buf *out
     gm_buf_print(out, "gradmill_members{role=\"buyer\"} %" PRIu64 "\n", census->buyer_members);
 }
 
+static uint64_t checks_due(const struct gm_broker *broker)
+{
+    uint64_t count = 0;
+    for (size_t i = 0; i < broker->lease_count; i++) {
+        const struct gm_broker_segment *segment = broker->leases[i]->segment;
+        count += broker->leases[i]->audit == GM_BROKER_AUDIT_ANSWERED &&
+                 (broker->leases[i]->checking || broker->leases[i]->verdict == GM_VERDICT_PENDING);
+        for (size_t j = 0; segment != NULL && j < segment->query_count; j++)
+            count += segment->queries[j].state == GM_BROKER_QUERY_ARRIVED &&
+                     (segment->plan.purpose != GM_SEGMENT_DISPUTE || segment->queries[j].checking);
+    }
+    return count;
+}
+
 void gm_broker_metrics(const struct gm_broker *broker, struct gm_broker_time now,
                        struct gm_buf *out)
 {
     const struct gm_broker_census census = gm_broker_census_take(broker, now.mono_ms);
     counts_put(broker, out);
     census_put(&census, out);
+    figure(out, "gradmill_audit_queue", "gauge",
+           "Answers to audits that have arrived and are not checked yet.",
+           (double)checks_due(broker));
     figure(out, "gradmill_paused", "gauge",
            "1 while no leases are issued because the broker cannot write.",
            broker->paused[0] != '\0');

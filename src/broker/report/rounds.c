@@ -6,9 +6,9 @@
 
 #include "base/text.h"
 #include "broker/billing/budget.h"
-#include "broker/state/disputes.h"
 #include "broker/state/doubt.h"
 #include "broker/state/query.h"
+#include "broker/state/second_runs.h"
 #include "broker/state/unit.h"
 #include "rules/fit.h"
 
@@ -183,12 +183,14 @@ static void no_device_tell(const struct gm_broker_job *job, struct devices devic
     append(out, "; ");
 }
 
-static void replays_tell(const struct gm_broker_job *job, char out[static GM_WIRE_TEXT_MAX])
+static void replays_tell(const struct gm_broker *broker, const struct gm_broker_job *job,
+                         char out[static GM_WIRE_TEXT_MAX])
 {
     unsigned waiting = 0, checked = 0;
     for (size_t i = 0; i < job->segments.count; i++) {
-        waiting += gm_broker_replay_wanted(job, job->segments.at[i]);
-        checked += job->segments.at[i]->adopted != 0;
+        waiting += gm_broker_second_wanted(broker, job, job->segments.at[i]);
+        checked +=
+            job->segments.at[i]->adopted && job->segments.at[i]->second != GM_BROKER_SECOND_NONE;
     }
     if (checked > waiting)
         append(out, "; %u being replayed", checked - waiting);
@@ -217,7 +219,7 @@ bool gm_broker_round_text(const struct gm_broker *broker, const struct gm_broker
         append(out, "%u of %u rounds are computed", job->step, job->recipe.step_count);
     if (round.evaluations > 0)
         append(out, "; %u evaluation%s to come", round.evaluations, gm_text_s(round.evaluations));
-    replays_tell(job, out);
+    replays_tell(broker, job, out);
     if (wants && !no_device)
         old_tell(devices, out);
     if (wants && job->failure[0] != '\0')

@@ -1,16 +1,20 @@
 #include "broker/report/segments.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "base/text.h"
 #include "broker/devices/choice.h"
+#include "broker/devices/second_key.h"
 #include "broker/jobs/job.h"
 #include "broker/state/disputes.h"
 #include "broker/state/doubt.h"
+#include "broker/state/second_runs.h"
+#include "broker/state/table.h"
 #include "broker/state/unit.h"
 #include "job/best.h"
 
-static const char *stage_of(const struct gm_broker_job *job,
+static const char *stage_of(const struct gm_broker *broker, const struct gm_broker_job *job,
                             const struct gm_broker_segment *segment)
 {
     if (segment->lease->state == GM_BROKER_LEASE_LIVE)
@@ -19,16 +23,22 @@ static const char *stage_of(const struct gm_broker_job *job,
                                                       : "computing";
     if (segment->lease->state == GM_BROKER_LEASE_COMMITTED)
         return "uploading";
+    if (segment->plan.purpose == GM_SEGMENT_DISPUTE)
+        return "waiting for the end of its dispute";
     if (segment->query_count > 0)
         return "in audit";
-    if (segment->dispute != GM_BROKER_DISPUTE_NONE)
-        return segment->dispute == GM_BROKER_DISPUTE_OPEN ? "in dispute"
-                                                          : "waiting for a third key";
+    if (gm_broker_outlives_job(job, segment))
+        return "in dispute";
+    if (segment->plan.purpose == GM_SEGMENT_REPLAY)
+        return "waiting for the steps that it is compared with";
     if (!segment->adopted)
         return gm_broker_unit(job)->chained ? "waiting for the segment before it"
                                             : "waiting for its verdict";
-    return gm_broker_replay_wanted(job, segment) ? "waiting for a replay by another key"
-                                                 : "being replayed";
+    if (gm_broker_second_wanted(broker, job, segment))
+        return "waiting for a replay by another key";
+    return gm_broker_state_doubtful(job, gm_broker_segment_step(segment))
+               ? "waiting for the recheck of earlier steps"
+               : "being replayed";
 }
 
 enum { NAME_SIZE = 2 * GM_BROKER_SEGMENT_NAME_SIZE };
@@ -48,24 +58,27 @@ static const char *name_of(const struct gm_broker_job *job, const struct gm_brok
                                                             : "",
                        gm_broker_unit(job)->segment_name(segment->lease->task, task));
     else
-        (void)snprintf(out, NAME_SIZE, "%s from step %u", names[plan->purpose], plan->first);
+        (void)snprintf(out, NAME_SIZE, "%s from step %u",
+                       gm_broker_is_twin(job, segment) ? "twin" : names[plan->purpose],
+                       plan->first);
     return out;
 }
 
-void gm_broker_segment_text(const struct gm_broker_job *job,
+void gm_broker_segment_text(const struct gm_broker *broker, const struct gm_broker_job *job,
                             const struct gm_broker_segment *segment,
                             char out[static GM_WIRE_TEXT_MAX])
 {
     const struct gm_segment *plan = &segment->plan;
     char name[NAME_SIZE];
-    (void)snprintf(out, GM_WIRE_TEXT_MAX,
-                   "%s: %u of %u step%s committed, %llu audit%s passed, %zu open; %s",
-                   name_of(job, segment, name), gm_broker_segment_done(segment), plan->count,
-                   gm_text_s(plan->count), (unsigned long long)segment->audits,
-                   gm_text_s(segment->audits), segment->query_count, stage_of(job, segment));
+    (void)snprintf(
+        out, GM_WIRE_TEXT_MAX, "%s: %u of %u step%s committed, %llu audit%s passed, %zu open; %s",
+        name_of(job, segment, name), gm_broker_segment_done(segment), plan->count,
+        gm_text_s(plan->count), (unsigned long long)segment->audits, gm_text_s(segment->audits),
+        segment->query_count, stage_of(broker, job, segment));
 }
 
-bool gm_broker_segments_text(const struct gm_broker_job *job, char out[static GM_WIRE_TEXT_MAX])
+bool gm_broker_segments_text(const struct gm_broker *broker, const struct gm_broker_job *job,
+                             char out[static GM_WIRE_TEXT_MAX])
 {
     const struct gm_broker_segment *tip = gm_broker_segment_tip(job);
     const size_t count = job->segments.count;
@@ -76,15 +89,19 @@ bool gm_broker_segments_text(const struct gm_broker_job *job, char out[static GM
         (count == 0 && gm_broker_job_at_end(job)))
         return false;
     for (size_t i = 0; i < count; i++) {
-        waiting += gm_broker_replay_wanted(job, job->segments.at[i]);
-        checked += job->segments.at[i]->adopted != 0;
+        waiting += job->segments.at[i]->adopted &&
+                   gm_broker_second_wanted(broker, job, job->segments.at[i]);
+        checked +=
+            job->segments.at[i]->adopted && job->segments.at[i]->second != GM_BROKER_SECOND_NONE;
     }
     if (tip != NULL)
         (void)snprintf(state, sizeof state, "%s; the %sweights of step %u are stored",
-                       stage_of(job, tip), gm_broker_job_repeats(job) ? "recheck's " : "",
+                       stage_of(broker, job, tip), gm_broker_job_repeats(job) ? "recheck's " : "",
                        job->step);
     else if (!gm_broker_job_stops(job))
-        (void)snprintf(state, sizeof state, "waits for a worker to go on from step %u", job->step);
+        (void)snprintf(state, sizeof state, "waits for a worker%s to go on from step %u",
+                       gm_broker_twin_at(job, job->step) != NULL ? " other than the twin" : "",
+                       job->step);
     int length = snprintf(out, GM_WIRE_TEXT_MAX, "in segments: %s", state);
     if (checked > 0)
         length += snprintf(out + length, GM_WIRE_TEXT_MAX - (size_t)length,
@@ -97,4 +114,31 @@ bool gm_broker_segments_text(const struct gm_broker_job *job, char out[static GM
         (void)snprintf(out + length, GM_WIRE_TEXT_MAX - (size_t)length, "; last failure: %.250s",
                        job->failure);
     return true;
+}
+
+bool gm_broker_second_append(const struct gm_broker *broker, const struct gm_broker_job *job,
+                             char out[static GM_WIRE_TEXT_MAX])
+{
+    const struct gm_broker_second_key *second = &job->segments.second;
+    const struct gm_broker_job_supply *supply = &job->segments.supply;
+    const struct gm_broker_worker *worker = gm_broker_worker_find(broker, &second->key);
+    const bool named = second->choice == GM_SECOND_NAMED;
+    const size_t length = strlen(out), room = GM_WIRE_TEXT_MAX - length;
+    char hex[GM_KEY_HEX_SIZE], away[GM_TEXT_SIZE_CHARS];
+    if (named && worker != NULL && worker->banned)
+        (void)snprintf(out + length, room,
+                       "; the key of --second is banned, so only a trusted worker could finish the "
+                       "job: otherwise cancel it, and submit it again");
+    else if (!supply->lacks_second)
+        return false;
+    else if (gm_broker_is_nobody(&supply->awaited))
+        (void)snprintf(out + length, room, "; no other key is connected that could repeat it");
+    else
+        (void)snprintf(
+            out + length, room, "; its second key %.16s is not connected, or cannot run it%s%s",
+            gm_key_public_hex(hex, &supply->awaited), named ? "" : ", and is replaced after ",
+            named
+                ? ""
+                : gm_text_from_seconds(away, (double)gm_broker_second_away_ms(broker, job) / 1000));
+    return gm_broker_segment_tip(job) == NULL;
 }

@@ -7,6 +7,7 @@
 #include "base/money.h"
 #include "base/text.h"
 #include "broker/billing/budget.h"
+#include "broker/devices/choice.h"
 #include "broker/devices/fit.h"
 #include "broker/devices/sites.h"
 #include "broker/jobs/job.h"
@@ -15,6 +16,7 @@
 #include "broker/report/rounds.h"
 #include "broker/report/segments.h"
 #include "broker/schedule/missing.h"
+#include "broker/state/disputes.h"
 #include "broker/state/doubt.h"
 #include "broker/state/query.h"
 #include "broker/state/table.h"
@@ -291,7 +293,7 @@ static bool work_tell(const struct gm_broker *broker, const struct gm_broker_job
         mono_ms > broker->house_mono_ms ? (mono_ms - broker->house_mono_ms) / 1000 : 0;
     if (gm_broker_is_diloco(job))
         return diloco_text(broker, job, mono_ms, silent_s, out);
-    if (gm_broker_segments_text(job, out))
+    if (gm_broker_segments_text(broker, job, out))
         return gm_broker_segment_tip(job) == NULL && !gm_broker_job_stops(job);
     if (shortage_tell(broker, job, tally, mono_ms, silent_s, out))
         return true;
@@ -316,8 +318,20 @@ static uint64_t standing_text(const struct gm_broker *broker, const struct gm_br
         job->loaded ? gm_broker_budget_stops(broker, job, out) : GM_REASON_NONE;
     if (stop != GM_REASON_NONE || gm_broker_sites_left_out(broker, job, out))
         return waits | gm_reason_bit(stop);
-    if (broker->paused[0] == '\0')
-        return work_tell(broker, job, mono_ms, out) ? waits : 0;
+    if (gm_broker_claim_pauses(broker, job, mono_ms)) {
+        snprintf(
+            out, GM_WIRE_TEXT_MAX,
+            GM_JOB_PAUSED_TEXT
+            "a worker says that %s %u gives NaN or infinity, and no trusted or established one "
+            "is connected to confirm that; the job resumes when another worker connects, and "
+            "gradmill cancel ends it",
+            gm_broker_unit(job)->word, job->step + gm_broker_unit(job)->first_number);
+        return waits | gm_reason_bit(GM_REASON_NAN_CLAIMED);
+    }
+    if (broker->paused[0] == '\0') {
+        const bool lacks_workers = work_tell(broker, job, mono_ms, out);
+        return gm_broker_second_append(broker, job, out) || lacks_workers ? waits : 0;
+    }
     snprintf(out, GM_WIRE_TEXT_MAX, GM_JOB_PAUSED_TEXT "%.400s", broker->paused);
     return waits;
 }
@@ -353,6 +367,20 @@ static void evaluation_append(const struct gm_broker_job *job, char out[static G
         snprintf(out + length, GM_WIRE_TEXT_MAX - length,
                  "; WARNING: the last validation loss is NaN or infinite, so the weights may be "
                  "unusable");
+}
+
+static void disputes_append(const struct gm_broker *broker, const struct gm_broker_job *job,
+                            char out[static GM_WIRE_TEXT_MAX])
+{
+    const struct gm_broker_disputed disputed = gm_broker_disputed(broker, job);
+    const size_t length = strlen(out);
+    if (disputed.disputes == 1)
+        snprintf(out + length, GM_WIRE_TEXT_MAX - length, "; step %u is in dispute",
+                 disputed.first_step);
+    else if (disputed.disputes > 1)
+        snprintf(out + length, GM_WIRE_TEXT_MAX - length,
+                 "; %u disputes are open, one about step %u", disputed.disputes,
+                 disputed.first_step);
 }
 
 static void setback_append(const struct gm_broker_job *job, char out[static GM_WIRE_TEXT_MAX])
@@ -398,6 +426,7 @@ uint64_t gm_broker_job_text(const struct gm_broker *broker, const struct gm_brok
 {
     uint64_t reasons = standing_text(broker, job, mono_ms, out);
     reasons |= gm_reason_bit(gm_broker_recheck_tell(broker, job, out));
+    disputes_append(broker, job, out);
     evaluation_append(job, out);
     empty_rounds_append(job, out);
     restore_tell(job, broker->config.currency, out);

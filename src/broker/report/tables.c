@@ -10,9 +10,11 @@
 #include "broker/jobs/loss_curve.h"
 #include "broker/report/listing.h"
 #include "broker/state/devices.h"
+#include "broker/state/disputes.h"
 #include "broker/state/doubt.h"
 #include "broker/state/escrow.h"
 #include "broker/state/query.h"
+#include "broker/state/second_runs.h"
 #include "broker/state/table.h"
 
 enum { ONLINE_MS = 60000, DEVICES_TEXT_SIZE = GM_SLOTS_MAX * (GM_BROKER_DEVICE_NAME_SIZE + 8) };
@@ -42,7 +44,7 @@ static double loss_from(uint32_t bits)
 static uint64_t seconds_left(const struct gm_broker_job *job)
 {
     const struct gm_recipe *recipe = &job->recipe;
-    if (!job->loaded || job->state != GM_JOB_RUNNING || job->timing.tokens_per_s == 0)
+    if (!job->loaded || gm_broker_job_over(job) || job->timing.tokens_per_s == 0)
         return 0;
     const uint64_t tokens = (uint64_t)recipe->samples_per_step * recipe->tokens_per_sample;
     return tokens *
@@ -74,12 +76,17 @@ void gm_broker_job_row(const struct gm_broker *broker, const struct gm_broker_jo
     gm_row_real(row, "progress", steps > 0 ? (double)step / steps : 0);
     gm_row_real(row, "loss", loss_from(gm_broker_loss_newest(job)));
     gm_row_real(row, "loss_validation", loss_from(gm_broker_loss_curve_validation(job)));
-    gm_row_count(row, "tokens_per_s", job->state == GM_JOB_RUNNING ? job->timing.tokens_per_s : 0);
+    gm_row_count(row, "tokens_per_s", gm_broker_job_over(job) ? 0 : job->timing.tokens_per_s);
     gm_row_count(row, "seconds_left", seconds_left(job));
     gm_row_count(row, "reissued", job->reissued);
     gm_row_count(row, "rejected", job->rejected);
     gm_row_count(row, "rewinds", job->rewinds);
     gm_row_count(row, "doubtful_steps", job->doubtful_steps);
+    const struct gm_broker_disputed disputed = gm_broker_disputed(broker, job);
+    gm_row_count(row, "single_steps", gm_broker_single_steps(job));
+    gm_row_count(row, "disputes", disputed.disputes);
+    gm_row_count(row, "disputed_steps", disputed.steps);
+    gm_row_count(row, "even_draw", job->segments.second.choice == GM_SECOND_EVEN);
     gm_row_credits(row, "cost", gm_broker_job_cost_nano(job));
     char why[GM_WIRE_TEXT_MAX];
     gm_row_count(row, "waits_for_budget",

@@ -34,7 +34,8 @@ enum gm_status gm_broker_lease_expire(struct gm_broker *broker, struct gm_broker
 static bool forgettable(const struct gm_broker_lease *lease)
 {
     return lease->state == GM_BROKER_LEASE_OVER ||
-           (lease->state == GM_BROKER_LEASE_DONE && lease->verdict != GM_VERDICT_PENDING);
+           (lease->state == GM_BROKER_LEASE_DONE && lease->verdict != GM_VERDICT_PENDING &&
+            lease->segment == NULL);
 }
 
 /* A result that still counts for something keeps its lease: a ban must find it. */

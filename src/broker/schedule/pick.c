@@ -14,6 +14,7 @@
 #include "broker/state/doubt.h"
 #include "broker/state/provenance.h"
 #include "broker/state/query.h"
+#include "broker/state/second_runs.h"
 #include "broker/state/table.h"
 #include "broker/state/unit.h"
 #include "broker/verify/straggler.h"
@@ -69,10 +70,16 @@ static bool replica_fit(const struct gm_broker *broker, const struct gm_broker_j
      */
     if (first != NULL && first->price == 0 && job->restore.lost_nano != 0)
         return false;
+    /* Its own results may go to any other key: it is the one that all others' depend on. */
+    const struct gm_key_public *second = &job->segments.second.key;
+    if (job->recipe.replicate_ppm == GM_PPM && !gm_key_public_equal(key, second) &&
+        !gm_key_public_equal(&task->key, second))
+        return false;
     return worker != NULL && !worker->banned && !gm_broker_is_house(broker, key) &&
            gm_broker_job_admits(broker, job, key) && gm_broker_serves(broker, key) &&
            !gm_key_public_equal(&task->key, key) &&
-           !gm_broker_key_is_new(broker, key, gm_broker_task_flops(job, task->id));
+           (gm_broker_is_named_second(job, key) ||
+            !gm_broker_key_is_new(broker, key, gm_broker_task_flops(job, task->id)));
 }
 
 /* Who does a replica is drawn, or whoever asks most often would get most: first a few keys may have
@@ -187,7 +194,8 @@ static bool task_due(const struct gm_broker *broker, const struct gm_broker_job 
     case REPLICA:
         return task->replica == GM_BROKER_REPLICA_DUE && task->state == GM_BROKER_ACCEPTED &&
                !task->replaying && replica_fit(broker, job, task, &request->key) &&
-               is_drawn(broker, task, &request->key);
+               (gm_key_public_equal(&request->key, &job->segments.second.key) ||
+                is_drawn(broker, task, &request->key));
     case LATE:
         return !gm_key_public_equal(&task->key, &request->key) && answer_late(broker, task);
     case BACKUP:

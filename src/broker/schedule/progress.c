@@ -9,6 +9,7 @@
 #include "broker/jobs/job_end.h"
 #include "broker/jobs/recheck.h"
 #include "broker/segment/settle.h"
+#include "broker/state/disputes.h"
 #include "broker/state/doubt.h"
 #include "broker/state/query.h"
 
@@ -37,7 +38,7 @@ static bool tasks_left(const struct gm_broker_job *job)
         if (!may_be_dropped(job->tasks[i]))
             return true;
     }
-    return job->segments.count > 0;
+    return gm_broker_runs_awaited(job);
 }
 
 static enum gm_status job_finish(struct gm_broker *broker, struct gm_broker_job *job)
@@ -68,7 +69,7 @@ enum gm_status gm_broker_job_settle(struct gm_broker *broker, struct gm_broker_j
     /* What is not confirmed yet, or has not come wholly, may still send the job back, so neither
        end is final before. */
     const struct gm_broker_task *diverged = gm_broker_job_diverged(job);
-    if (diverged != NULL && !replays_pending(job) && job->segments.count == 0 &&
+    if (diverged != NULL && !replays_pending(job) && !gm_broker_runs_awaited(job) &&
         gm_broker_job_behind(job) == NULL) {
         char text[GM_WIRE_TEXT_MAX];
         snprintf(text, sizeof text, "diverged at step %u: %s %u gives NaN or infinity", job->step,

@@ -9,6 +9,7 @@
 #include "broker/billing/ledger.h"
 #include "broker/billing/terms.h"
 #include "broker/jobs/share.h"
+#include "broker/state/doubt.h"
 #include "broker/state/members.h"
 #include "broker/state/table.h"
 #include "message/reasons.h"
@@ -94,7 +95,7 @@ enum gm_status gm_broker_buyers_survey(struct gm_broker *broker, uint64_t unix_m
     for (size_t i = 0; i < broker->job_count; i++) {
         const struct gm_broker_job *job = broker->jobs[i];
         job->buyer->has_jobs = true;
-        if (job->state != GM_JOB_RUNNING)
+        if (gm_broker_job_over(job))
             continue;
         job->buyer->job_count++;
         job->buyer->given_nano += job->budget.given_nano;
@@ -184,7 +185,7 @@ bool gm_broker_jobs_exceed(const struct gm_broker *broker, const struct gm_broke
     char limit[64];
     for (size_t i = 0; i < broker->index.active_count; i++) {
         const struct gm_broker_job *job = broker->index.active[i];
-        if (job->state != GM_JOB_RUNNING)
+        if (gm_broker_job_over(job))
             continue;
         all++;
         own += job->buyer == buyer;

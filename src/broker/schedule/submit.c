@@ -8,6 +8,7 @@
 #include "broker/billing/request.h"
 #include "broker/billing/terms.h"
 #include "broker/devices/choice.h"
+#include "broker/devices/second_key.h"
 #include "broker/jobs/blob_grants.h"
 #include "broker/jobs/job.h"
 #include "broker/jobs/job_end.h"
@@ -40,13 +41,22 @@ static struct gm_broker_id job_id(const struct gm_key_public *key,
     return gm_broker_id_of(hash.bytes);
 }
 
+static bool second_warns(const struct gm_broker *broker, const struct gm_broker_job *job,
+                         char out[static GM_WIRE_TEXT_MAX])
+{
+    (void)snprintf(out, GM_WIRE_TEXT_MAX,
+                   "the key of --second is not connected as a worker that can run this job");
+    return job->segments.second.choice == GM_SECOND_NAMED &&
+           !gm_broker_key_can_run(broker, job, &job->segments.second.key);
+}
+
 static enum gm_status submitted_reply(struct gm_broker *broker, struct gm_broker_job *job)
 {
     struct gm_message reply = {.type = GM_MESSAGE_SUBMITTED};
     char warning[GM_WIRE_TEXT_MAX];
     memcpy(reply.submitted.job, job->id.bytes, GM_ID_BYTES);
     if (job->state == GM_JOB_RUNNING && !job->broken &&
-        gm_broker_choice_warns(broker, job, warning))
+        (gm_broker_choice_warns(broker, job, warning) || second_warns(broker, job, warning)))
         GM_TRY(gm_broker_out_copy(broker->out, gm_message_text(warning), &reply.submitted.warning));
     return gm_broker_out_reply(broker->out, broker->event->handle, &reply);
 }
@@ -86,6 +96,7 @@ static enum gm_status job_inherit(struct gm_broker *broker, struct gm_broker_job
                               "job %s: resumes at step %u, where it had failed", job->recipe.name,
                               failed->step));
     GM_TRY(gm_broker_provenance_copy(job, failed));
+    job->segments.moved_steps = failed->segments.moved_steps;
     for (size_t i = 0; failed->kept[i]->step < failed->step; i++) {
         const struct gm_broker_kept *kept = failed->kept[i];
         if (state_is_there(broker, kept))
@@ -137,6 +148,7 @@ static enum gm_status job_take_over(struct gm_broker *broker, struct gm_broker_j
     if (move->best_step != 0)
         GM_TRY(gm_broker_kept_add(job, move->best_step, (const struct gm_hash *)move->best.data,
                                   kept.root_count));
+    job->segments.moved_steps = kept.step;
     GM_TRY(gm_broker_loss_curve_bring(job, kept.step, move->losses));
     return gm_broker_job_go_on(broker, job, &kept);
 }
@@ -177,6 +189,22 @@ static enum gm_status size_log(struct gm_broker *broker, const struct gm_broker_
                               recipe->shard_count, unit->part_word, gm_text_s(recipe->shard_count));
 }
 
+static enum gm_status second_name(const struct gm_broker *broker, struct gm_broker_job *job,
+                                  struct gm_bytes key, struct gm_error *err)
+{
+    struct gm_broker_second_key *second = &job->segments.second;
+    if (job->recipe.replicate_ppm != GM_PPM || !gm_segment_suits(gm_broker_segment_recipe(job)))
+        return gm_error_set(
+            err, GM_REFUSED,
+            "a second key needs \"replicate\": 1 in \"verify\", and an exact profile");
+    second->choice = GM_SECOND_NAMED;
+    memcpy(second->key.bytes, key.data, GM_KEY_BYTES);
+    const struct gm_broker_worker *worker = gm_broker_worker_find(broker, &second->key);
+    return worker != NULL && worker->banned
+               ? gm_error_set(err, GM_REFUSED, "its second key is banned")
+               : GM_OK;
+}
+
 static enum gm_status job_admit(struct gm_broker *broker, const struct gm_broker_id *id,
                                 const struct gm_move *move, const struct gm_msg_submit *submit)
 {
@@ -207,6 +235,8 @@ static enum gm_status job_admit(struct gm_broker *broker, const struct gm_broker
         broker->config.segments == GM_SEGMENTS_NEVER)
         status = gm_error_set(&err, GM_REFUSED,
                               "DiLoCo needs segments, which this broker's operator has turned off");
+    if (status == GM_OK && submit->second.size_bytes != 0)
+        status = second_name(broker, job, submit->second, &err);
     if (status == GM_OK) {
         GM_TRY(size_log(broker, job));
         GM_TRY(gm_broker_budget_add(broker, job, submit->budget_nano));

@@ -12,10 +12,13 @@
 #include "broker/jobs/segment_end.h"
 #include "broker/segment/deadline.h"
 #include "broker/segment/diloco_plan.h"
+#include "broker/segment/dispute.h"
 #include "broker/segment/query.h"
 #include "broker/segment/settle.h"
+#include "broker/state/disputes.h"
 #include "broker/state/query.h"
 #include "broker/state/reply.h"
+#include "broker/state/second_runs.h"
 #include "broker/state/table.h"
 #include "broker/state/tokens.h"
 #include "broker/state/unit.h"
@@ -64,19 +67,9 @@ static enum gm_status head_check(const struct gm_broker *broker, const struct gm
 
 /* ---- COMMIT ---- */
 
-/* What a dispute's side has signed before, and has to give again. */
-static const struct gm_broker_segment *earlier_run(const struct gm_broker *broker,
-                                                   const struct gm_broker_segment *segment)
-{
-    const struct gm_broker_segment *replay = gm_broker_segment_find(broker, &segment->other);
-    if (segment->plan.purpose != GM_SEGMENT_DISPUTE || segment->finish)
-        return NULL;
-    return segment->side == 1 ? replay : gm_broker_segment_find(broker, &replay->other);
-}
-
 static bool contradicts(const struct gm_broker_segment *run, const struct gm_segment_head *head)
 {
-    if (run == NULL || head->count > gm_broker_segment_done(run))
+    if (head->count > gm_broker_segment_done(run))
         return false;
     const struct gm_segment_head known = gm_broker_segment_head(run, head->count);
     return !gm_hash_equal(&known.chain, &head->chain);
@@ -127,7 +120,7 @@ static enum gm_status commit_check(const struct gm_broker *broker, const struct 
             GM_TRY(results_check(&job->recipe, plan->first, &commit, message->results, err));
         head = (struct gm_segment_head){head.count + 1, gm_segment_chain_add(&head.chain, &commit),
                                         commit.state};
-        if (contradicts(segment, &head) || contradicts(earlier_run(broker, segment), &head))
+        if (contradicts(segment, &head))
             return gm_error_set(err, GM_UNTRUSTED,
                                 "commit: step %u is not what this key has signed before",
                                 plan->first + head.count - 1);
@@ -180,13 +173,10 @@ static enum gm_status steps_take(struct gm_broker *broker, struct gm_broker_job 
         GM_TRY(gm_step_commit_take(gm_broker_segment_recipe(job), step, &steps, &commit, NULL));
         if (step < end)
             continue;
-        const struct gm_segment_head before =
-            gm_broker_segment_head(segment, step - segment->plan.first);
-        const struct gm_broker_link link = {gm_segment_chain_add(&before.chain, &commit),
-                                            commit.state};
-        gm_buf_append(&segment->links, &link, sizeof link);
-        GM_TRY(segment->links.status);
-        GM_TRY(gm_broker_step_query(broker, job, segment, &commit, nonces[step - end].bytes));
+        GM_TRY(gm_broker_segment_append(segment, &commit));
+        GM_TRY(segment->plan.purpose == GM_SEGMENT_DISPUTE
+                   ? gm_broker_rerun_step(broker, job, segment, &commit)
+                   : gm_broker_step_audit(broker, job, segment, &commit, nonces[step - end].bytes));
         if (leads(job, segment))
             GM_TRY(losses_note(job, step, &commit));
         if (segment->lease->task.kind == GM_TASK_EVALUATE)
@@ -257,13 +247,17 @@ static enum gm_status commit_take(struct gm_broker *broker, struct gm_broker_job
                                   const struct gm_msg_commit *commit)
 {
     const uint32_t before = gm_broker_segment_done(segment);
+    const bool finished = segment->finish != 0;
     GM_TRY(steps_take(broker, job, segment, commit));
     if (gm_broker_segment_done(segment) == before)
         return GM_OK;
     if (before == 0 && leads(job, segment))
         GM_TRY(gm_broker_text_set(&segment->results, commit->results));
     pace_note(broker, job, segment);
-    if (!segment->finish)
+    /* Two runs that differ are told at once. */
+    if (gm_broker_run_contested(job, segment))
+        segment->finish = 1;
+    if (!finished)
         gm_broker_segment_extend(broker, job, segment);
     gm_broker_mark_set(&segment->lease->mark);
     return gm_broker_text_set(&segment->lease->attestation, commit->token);
@@ -311,8 +305,8 @@ static void arrival_note(struct gm_broker *broker, struct gm_broker_job *job,
     broker->uploads.evidence_bytes += query->size_bytes;
     *mean = *mean == 0 ? query->size_bytes : *mean - *mean / 8 + query->size_bytes / 8;
     broker->checks_wanted = true;
-    if (segment->plan.purpose == GM_SEGMENT_DISPUTE && segment->finish)
-        gm_broker_query_remove(segment, query);
+    if (segment->plan.purpose == GM_SEGMENT_DISPUTE)
+        gm_broker_rerun_answered(broker, job, segment);
     gm_broker_segment_extend(broker, job, segment);
 }
 
@@ -437,6 +431,9 @@ enum gm_status gm_broker_segment_uploaded(struct gm_broker *broker,
     bool missing;
     for (size_t i = 0; i < segment->query_count; i++)
         arrival_note(broker, job, segment, &segment->queries[i]);
+    /* A round that began as its worker left is put to the side's next rerun. */
+    if (segment->plan.purpose == GM_SEGMENT_DISPUTE && gm_broker_segment_owed(segment) > 0)
+        gm_broker_query_remove(segment, segment->queries);
     if (gm_broker_segment_owed(segment) > 0)
         return gm_broker_refuse(broker, GM_NOT_FOUND,
                                 "the evidence of an audit is not stored here");

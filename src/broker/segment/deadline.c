@@ -2,11 +2,16 @@
 
 #include <math.h>
 
+#include "base/mem.h"
 #include "broker/devices/choice.h"
+#include "broker/devices/fit.h"
 #include "broker/devices/uplink.h"
 #include "broker/jobs/upload_cap.h"
 #include "broker/segment/diloco_plan.h"
+#include "broker/state/query.h"
 #include "broker/state/table.h"
+#include "broker/state/unit.h"
+#include "rules/length.h"
 
 enum {
     STEP_TIMES = 8,
@@ -56,4 +61,53 @@ void gm_broker_segment_extend(const struct gm_broker *broker, const struct gm_br
     lease->length_ms =
         (uint64_t)((int64_t)broker->event->now.mono_ms - lease->granted_mono_ms) + ms;
     gm_broker_mark_set(&lease->mark);
+}
+
+/* A new key that has not begun must not keep the job from a worker who has its model. */
+static bool is_squatting(const struct gm_broker *broker, const struct gm_broker_job *job)
+{
+    for (size_t i = 0; i < broker->parked_count; i++) {
+        const struct gm_broker_parked *other = &broker->parked[i];
+        if (!other->house && gm_broker_is_established(broker, job, &other->key) &&
+            gm_broker_has_model(gm_broker_peer_find(broker, &other->key), job) &&
+            gm_broker_segment_fits(broker, job, other))
+            return true;
+    }
+    return false;
+}
+
+/* Nothing that the key has said of itself counts here. */
+static double allowed_ms(const struct gm_broker *broker, const struct gm_broker_job *job,
+                         const struct gm_broker_segment *segment, double flops_per_s)
+{
+    const uint64_t known_bytes = job->segments.evidence_bytes;
+    return gm_length_late_ms(&(struct gm_late_facts){
+        .lease_ms = broker->config.lease_ms_min,
+        .flops = (double)gm_broker_segment_flops(job, segment),
+        .flops_per_s = flops_per_s,
+        .down_bytes = job->sizes.frozen_bytes + job->sizes.state_bytes,
+        .up_bytes = job->sizes.state_bytes +
+                    segment->plan.count *
+                        gm_u64_max(known_bytes, job->sizes.upload_bytes[GM_TASK_GRADIENT])});
+}
+
+bool gm_broker_segment_late(const struct gm_broker *broker, const struct gm_broker_job *job,
+                            const struct gm_broker_segment *segment)
+{
+    const struct gm_broker_lease *lease = segment->lease;
+    const struct gm_broker_job_supply *supply = &job->segments.supply;
+    const int64_t since_ms =
+        lease->granted_here ? lease->granted_mono_ms : (int64_t)broker->loaded_mono_ms;
+    const double took_ms = (double)((int64_t)broker->event->now.mono_ms - since_ms);
+    if (segment->plan.purpose != GM_SEGMENT_TRAIN || !gm_broker_unit(job)->chained ||
+        segment->plan.first != job->step || !gm_broker_lease_open(lease) ||
+        supply->proven_rate < 0 || gm_broker_is_established(broker, job, &lease->key))
+        return false;
+    if (gm_broker_segment_done(segment) == 0 && took_ms >= (double)broker->config.lease_ms_min &&
+        is_squatting(broker, job))
+        return true;
+    if (supply->proven_idle_rate >= 0)
+        return took_ms > allowed_ms(broker, job, segment, supply->proven_idle_rate);
+    return took_ms > fmax(allowed_ms(broker, job, segment, supply->proven_rate),
+                          (double)gm_length_longest_ms(broker->config.segment_ms));
 }

@@ -5,18 +5,20 @@
 #include "broker/billing/budget.h"
 #include "broker/devices/choice.h"
 #include "broker/devices/fit.h"
+#include "broker/devices/second_key.h"
 #include "broker/jobs/job.h"
 #include "broker/segment/deadline.h"
+#include "broker/state/disputes.h"
 #include "broker/state/doubt.h"
 #include "broker/state/table.h"
 #include "rules/fit.h"
+#include "rules/speed.h"
 
 enum {
-    RUNS_MAX = 2,             /* of one task at a time */
-    PATIENCE_STEPS = 4,       /* without a commit */
-    AUDIT_STEPS = 2,          /* that an audit may take */
-    PACED_STEPS = 4,          /* after which a run's own speed is known */
-    DOWN_BYTES_PER_MS = 10000 /* a home connection */
+    RUNS_MAX = 2,       /* of one task at a time */
+    PATIENCE_STEPS = 4, /* without a commit */
+    AUDIT_STEPS = 2,    /* that an audit may take */
+    PACED_STEPS = 4,    /* after which a run's own speed is known */
 };
 
 /* ---- how long a slot takes ---- */
@@ -36,7 +38,7 @@ static double download_ms(const struct gm_broker *broker, const struct gm_broker
     return (double)((has_weights(broker, job, key, slot) ? job->sizes.delivery_bytes
                                                          : job->sizes.weights_bytes) +
                     (has_model ? 0 : job->sizes.frozen_bytes)) /
-           DOWN_BYTES_PER_MS;
+           GM_SPEED_HOME_DOWN_BYTES_PER_MS;
 }
 
 /* Of one of the task's steps; 0: unknown. */
@@ -65,7 +67,7 @@ static bool is_run_of(const struct gm_broker_segment *segment, struct gm_task_id
 {
     return segment->plan.purpose == GM_SEGMENT_TRAIN &&
            gm_task_id_equal(segment->lease->task, task) &&
-           (!segment->adopted || task.kind == GM_TASK_EVALUATE);
+           (!segment->adopted || (task.kind == GM_TASK_EVALUATE && !segment->contest.doubted));
 }
 
 static uint32_t run_count(const struct gm_broker_job *job, struct gm_task_id task)
@@ -193,7 +195,8 @@ static bool house_may_run(const struct gm_broker *broker, const struct gm_broker
         waited_ms < 3 * broker->config.heartbeat_ms)
         return false;
     return gm_fit_keeps_up(rate, supply->capacity.segment_flops_per_s) ||
-           (job->segments.count == 0 && waited_ms > broker->config.segment_ms);
+           job->segments.stalls >= GM_BROKER_STALLS_MAX ||
+           (!gm_broker_runs_awaited(job) && waited_ms > broker->config.segment_ms);
 }
 
 /* A claim that a replica diverges goes to a trusted worker if one is able, or else to another key.
@@ -207,7 +210,7 @@ static bool key_may_run(const struct gm_broker *broker, const struct gm_broker_j
     const bool suspect =
         gm_key_public_equal(&request->key, &all->suspect) || (worker != NULL && worker->faults > 0);
     if (task.kind == GM_TASK_GRADIENT && gm_broker_divergence_claimed(job)) {
-        if (gm_key_public_equal(&request->key, &all->claimant))
+        if (!gm_broker_may_test_claim(broker, job, &request->key))
             return false;
         const struct gm_diloco_run run = gm_diloco_run_of(&job->recipe.diloco, task);
         const double house_ms = all->supply.trusted_step_ms * run.count;
@@ -223,11 +226,15 @@ static bool key_may_run(const struct gm_broker *broker, const struct gm_broker_j
 static bool may_run(const struct gm_broker *broker, const struct gm_broker_job *job,
                     struct gm_task_id task, const struct gm_broker_parked *request)
 {
+    /* New keys cannot keep an established one out by taking all runs. */
+    const bool established = gm_broker_is_established(broker, job, &request->key);
     uint32_t count = 0;
     for (size_t i = 0; i < job->segments.count; i++) {
         const struct gm_broker_segment *run = job->segments.at[i];
-        if (is_run_of(run, task) &&
-            (++count == RUNS_MAX || gm_key_public_equal(&run->lease->key, &request->key) ||
+        if (!is_run_of(run, task))
+            continue;
+        count += !established || gm_broker_is_established(broker, job, &run->lease->key);
+        if ((count == RUNS_MAX || gm_key_public_equal(&run->lease->key, &request->key) ||
              !is_late(broker, job, run, request)))
             return false;
     }

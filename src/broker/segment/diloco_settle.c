@@ -5,6 +5,7 @@
 #include "broker/jobs/segment_end.h"
 #include "broker/segment/deadline.h"
 #include "broker/segment/diloco_plan.h"
+#include "broker/segment/divergence.h"
 #include "broker/state/table.h"
 
 /* Its steps were real work, and the winner's chain shows whether they were right. */
@@ -15,8 +16,7 @@ static void loser_turn(struct gm_broker *broker, struct gm_broker_job *job,
     loser->plan.purpose = GM_SEGMENT_REPLAY;
     loser->other = winner->lease->id;
     gm_broker_diloco_progress(broker, job, loser);
-    if (loser->second == GM_BROKER_SECOND_REQUIRED)
-        loser->second = GM_BROKER_SECOND_NONE;
+    loser->second = GM_BROKER_SECOND_NONE;
     if (loser->lease->state == GM_BROKER_LEASE_LIVE && !loser->finish) {
         loser->finish = 1;
         gm_broker_segment_extend(broker, job, loser);
@@ -48,32 +48,13 @@ enum gm_status gm_broker_diloco_adopt(struct gm_broker *broker, struct gm_broker
     return gm_broker_job_follow(job, task);
 }
 
-/* Only claims about one replica add up. The lowest one stands, since that is given out first. */
-static void claim_note(const struct gm_broker *broker, struct gm_broker_job *job,
-                       const struct gm_broker_segment *segment)
-{
-    struct gm_broker_segmenting *all = &job->segments;
-    const uint64_t diverges = (uint64_t)segment->plan.first + 1;
-    const bool open = gm_broker_divergence_claimed(job);
-    const bool confirms = gm_broker_is_house(broker, &segment->lease->key) ||
-                          (open && all->diverges == diverges &&
-                           !gm_key_public_equal(&all->claimant, &segment->lease->key));
-    if (open && (all->claims >= 2 || (!confirms && all->diverges <= diverges)))
-        return;
-    all->claims = confirms ? 2 : 1;
-    all->diverges = diverges;
-    all->claimant = segment->lease->key;
-    all->supply.mono_ms = 0;
-    job->step_mono_ms = broker->event->now.mono_ms;
-}
-
 /* Nobody could check such steps against another run, so they are paid only if the broker has ended
    them. */
 enum gm_status gm_broker_diloco_unfinished(struct gm_broker *broker, struct gm_broker_job *job,
                                            struct gm_broker_segment *segment)
 {
     if (segment->diverged && segment->lease->task.kind == GM_TASK_GRADIENT) {
-        claim_note(broker, job, segment);
+        gm_broker_claim_note(broker, job, &segment->lease->key, segment->plan.first);
         return gm_broker_segment_void(broker, job, segment, "its next step gives NaN or infinity");
     }
     if (segment->finish && !job->recheck.closing &&
@@ -82,6 +63,6 @@ enum gm_status gm_broker_diloco_unfinished(struct gm_broker *broker, struct gm_b
         return gm_broker_segment_void(broker, job, segment, "another job needs the trusted worker");
     }
     return segment->finish && !segment->diverged
-               ? gm_broker_replay_close(broker, job, segment)
+               ? gm_broker_second_close(broker, job, segment)
                : gm_broker_segment_lose(broker, segment, "its worker has ended it early");
 }

@@ -7,6 +7,7 @@
 #include "broker/devices/choice.h"
 #include "broker/devices/fit.h"
 #include "broker/devices/rate.h"
+#include "broker/devices/second_key.h"
 #include "broker/devices/uplink.h"
 #include "broker/jobs/job.h"
 #include "broker/jobs/lease.h"
@@ -14,17 +15,18 @@
 #include "broker/jobs/share.h"
 #include "broker/segment/deadline.h"
 #include "broker/segment/diloco_plan.h"
+#include "broker/segment/dispute.h"
+#include "broker/segment/second_plan.h"
 #include "broker/state/disputes.h"
 #include "broker/state/doubt.h"
 #include "broker/state/provenance.h"
 #include "broker/state/query.h"
+#include "broker/state/second_runs.h"
 #include "broker/state/table.h"
 #include "broker/state/tokens.h"
 #include "broker/state/unit.h"
-#include "job/cost.h"
 #include "rules/fit.h"
 #include "rules/length.h"
-#include "trust/audit_seed.h"
 #include "trust/blake3.h"
 
 enum {
@@ -38,15 +40,6 @@ static double step_ms(const struct gm_broker *broker, const struct gm_broker_job
 {
     const double rate = gm_broker_pace(broker, job, key, slot);
     return rate == 0 ? 0 : (double)job->sizes.cost.step_flops * 1000 / rate;
-}
-
-static uint64_t value_nano(const struct gm_broker_job *job, uint32_t first, uint32_t count,
-                           uint64_t price)
-{
-    uint64_t rest = 0;
-    const uint64_t flops =
-        gm_segment_flops(gm_broker_segment_recipe(job), job->sizes.cost, first, count);
-    return price == 0 ? 0 : gm_cost_nano(flops, price, &rest) + 1;
 }
 
 /* ---- how long, and how closely audited ---- */
@@ -68,11 +61,18 @@ static bool is_last_step(const struct gm_broker_job *job, uint32_t step)
     return step + 1 == gm_broker_loss_curve_last_step(job, step);
 }
 
-/* In a recheck a segment also ends where its state can be compared. */
-static uint32_t end_max(const struct gm_broker_job *job, uint32_t first)
+/* A segment also ends with a twin that can serve it, and in a recheck where its state can be
+   compared. */
+static uint32_t end_max(const struct gm_broker_job *job, const struct gm_broker_parked *request,
+                        uint32_t first)
 {
+    const struct gm_broker_segment *twin = gm_broker_twin_at(job, first);
+    const bool checked = !request->house && job->recipe.replicate_ppm != GM_PPM &&
+                         job->segments.supply.capacity.segment_devices > 1;
     uint32_t end =
-        gm_length_end_max(&job->recipe, first, gm_broker_loss_curve_last_step(job, first));
+        gm_length_end_max(&job->recipe, first, gm_broker_loss_curve_last_step(job, first), checked);
+    if (twin != NULL && gm_broker_run_reach(twin) < end)
+        end = gm_broker_run_reach(twin);
     if (!gm_broker_job_repeats(job))
         return end;
     for (size_t i = job->kept_count; i-- > 0 && job->kept[i]->step > first;)
@@ -93,7 +93,7 @@ static uint32_t steps_wanted(const struct gm_broker *broker, const struct gm_bro
                                   .upload_ms = gm_broker_segment_upload_ms(
                                       broker, &request->key, request->slot, job->sizes.state_bytes),
                                   .first = first,
-                                  .end_max = end_max(job, first),
+                                  .end_max = end_max(job, request, first),
                                   .steps_max = most});
 }
 
@@ -103,7 +103,7 @@ static uint32_t steps_affordable(const struct gm_broker *broker, const struct gm
 {
     const uint64_t spare =
         gm_broker_spare_nano(broker, job) / (job->recipe.replicate_ppm == GM_PPM ? 2 : 1);
-    while (count > 0 && value_nano(job, first, count, price) > spare)
+    while (count > 0 && gm_broker_steps_nano(job, first, count, price) > spare)
         count -= count / 16 + 1;
     return count;
 }
@@ -123,13 +123,15 @@ static uint64_t unpaid_max(const struct gm_broker *broker, const struct gm_broke
                                           UNPAID_MAX));
 }
 
-/* The replicas of a running round share one state, and so do not count. */
-static bool has_room(const struct gm_broker *broker, const struct gm_broker_job *job)
+/* The replicas of a running round share one state, and so do not count. Nor does a disputed
+   segment, or absent keys could stop the job for a week. */
+bool gm_broker_has_room(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
     uint64_t unpaid = 0;
     for (size_t i = 0; i < job->segments.count; i++) {
         const struct gm_broker_segment *segment = job->segments.at[i];
         unpaid += segment->plan.purpose == GM_SEGMENT_TRAIN &&
+                  gm_broker_dispute_of(job, segment) == NULL &&
                   (gm_broker_unit(job)->chained || gm_broker_segment_step(segment) < job->step);
     }
     /* Segments that wait for a recheck must leave room for it. */
@@ -140,7 +142,7 @@ static bool has_room(const struct gm_broker *broker, const struct gm_broker_job 
 static bool goes_on(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
     const struct gm_broker_segmenting *all = &job->segments;
-    return all->chosen && has_room(broker, job) && !job->recheck.closing &&
+    return all->chosen && gm_broker_has_room(broker, job) && !job->recheck.closing &&
            gm_broker_kept_find(job, job->step) != NULL && !gm_broker_job_at_end(job) &&
            gm_broker_job_wanted_step(job) == job->step && gm_broker_job_behind(job) == NULL &&
            !gm_broker_shards_begun(job) && (!gm_broker_divergence_claimed(job) || all->claims < 2);
@@ -177,11 +179,12 @@ static bool may_take(const struct gm_broker *broker, const struct gm_broker_job 
     const struct gm_broker_worker *worker = gm_broker_worker_find(broker, &request->key);
     const bool suspect =
         gm_key_public_equal(&request->key, &all->suspect) || (worker != NULL && worker->faults > 0);
+    const bool claimed = gm_broker_divergence_claimed(job);
     if (!gm_broker_segment_fits(broker, job, request) ||
-        (gm_broker_divergence_claimed(job) && gm_key_public_equal(&request->key, &all->claimant)))
+        (claimed && !gm_broker_may_test_claim(broker, job, &request->key)))
         return false;
     if (request->house)
-        return is_left_to_house(broker, job) ||
+        return is_left_to_house(broker, job) || claimed || all->stalls >= GM_BROKER_STALLS_MAX ||
                gm_fit_keeps_up(gm_broker_pace(broker, job, &request->key, request->slot),
                                all->supply.capacity.segment_flops_per_s) ||
                broker->event->now.mono_ms - job->step_mono_ms > broker->config.segment_ms;
@@ -229,10 +232,15 @@ static bool stands_back(const struct gm_broker *broker, const struct gm_broker_j
         return false;
     if (is_wanted_by_provider(broker, job, request) && waited_ms < 3 * broker->config.heartbeat_ms)
         return true;
-    if (job->segments.stalled && !established && supply->established_count > 0 &&
-        waited_ms < gm_length_longest_ms(broker->config.segment_ms))
+    const uint32_t stalls = job->segments.stalls;
+    const bool proven_there =
+        stalls >= GM_BROKER_STALLS_MAX ? supply->proven_rate >= 0 : supply->established_count > 0;
+    if (stalls > 0 && !established && proven_there && waited_ms < gm_broker_second_wait_ms(broker))
         return true;
-    return is_outrun(broker, job, &request->key, request->slot, job->segments.stalled);
+    if (stalls > 0 && gm_key_public_equal(&request->key, &job->segments.loser) &&
+        supply->capacity.segment_devices > 1 && waited_ms < 3 * broker->config.heartbeat_ms)
+        return true;
+    return is_outrun(broker, job, &request->key, request->slot, stalls > 0);
 }
 
 /* Audits of the segments that are still being delivered count, as this one falls with them. */
@@ -269,13 +277,16 @@ static bool train_offer(const struct gm_broker *broker, struct gm_broker_job *jo
     const uint32_t first = tip == NULL ? job->step : gm_broker_segment_end(tip);
     if (!goes_on(broker, job) || !may_take(broker, job, request) ||
         leaves_last_step(broker, job, request, first) ||
+        gm_broker_has_twin_at(job, request, first) ||
         (tip == NULL ? stands_back(broker, job, request)
                      : !may_continue(broker, job, tip, request)))
         return false;
     const uint64_t trust = trust_ahead(broker, job, &request->key);
     const uint32_t ppm = audit_ppm(broker, job, request);
     const bool probation = ppm != 0 && trust < GM_AUDIT_PROBATION;
-    const uint64_t most = ppm == 0 ? UINT64_MAX : gm_audit_steps_max(trust);
+    const uint64_t most = tip == NULL && gm_broker_divergence_claimed(job) ? 1
+                          : ppm == 0                                       ? UINT64_MAX
+                                     : gm_audit_steps_max(trust);
     const uint64_t price = gm_broker_segment_price(broker, job);
     const uint32_t count = steps_wanted(broker, job, request, first, most);
     *out = (struct gm_broker_segment_offer){
@@ -314,144 +325,41 @@ static bool diloco_offer(const struct gm_broker *broker, struct gm_broker_job *j
                          const struct gm_broker_parked *request,
                          struct gm_broker_segment_offer *out)
 {
-    return (has_room(broker, job) && run_offer(broker, job, request, true, out)) ||
+    return (gm_broker_has_room(broker, job) && run_offer(broker, job, request, true, out)) ||
            run_offer(broker, job, request, false, out);
 }
 
-/* ---- who replays ---- */
-
-/* 0: the slot may not. Otherwise 1 for a new key, 2 for an established one, 3 for a trusted one. */
-static uint32_t replayer_rank(const struct gm_broker *broker, const struct gm_broker_job *job,
-                              const struct gm_broker_segment *segment,
-                              const struct gm_broker_parked *request)
-{
-    const struct gm_broker_lease *lease = segment->lease;
-    const struct gm_broker_segment *earlier = gm_broker_undecided_replay(job, segment);
-    if (gm_key_public_equal(&request->key, &lease->key) ||
-        (earlier != NULL && gm_key_public_equal(&request->key, &earlier->lease->key)) ||
-        !gm_broker_segment_fits(broker, job, request))
-        return 0;
-    const double rate = gm_broker_pace(broker, job, &request->key, request->slot);
-    const double first_rate = gm_broker_pace(broker, job, &lease->key, lease->slot);
-    if (!gm_fit_replay(rate, first_rate, (double)gm_broker_segment_flops(job, segment),
-                       broker->config.segment_ms))
-        return 0;
-    /* Every outer step would cut short a replay that takes longer than a round. */
-    if (request->house && !gm_broker_unit(job)->chained && rate < first_rate)
-        return 1;
-    return request->house ? 3 : gm_broker_is_established(broker, job, &request->key) ? 2 : 1;
-}
-
-static bool replay_affordable(const struct gm_broker *broker, const struct gm_broker_job *job,
-                              const struct gm_broker_segment *segment, uint64_t price)
-{
-    const uint32_t first = segment->plan.first, count = gm_broker_segment_done(segment);
-    const bool reserved =
-        gm_broker_segment_reserve_flops(job, segment) > gm_broker_segment_flops(job, segment);
-    const uint64_t there = reserved ? value_nano(job, first, count, segment->lease->price) : 0;
-    const uint64_t needed = value_nano(job, first, count, price);
-    return needed <= there || needed - there <= gm_broker_spare_nano(broker, job);
-}
-
-void gm_broker_replayers_count(const struct gm_broker *broker, const struct gm_broker_job *job,
-                               struct gm_broker_segment *segment)
-{
-    segment->replayers = segment->replayer_rank = 0;
-    if (!replay_affordable(broker, job, segment, gm_broker_segment_price(broker, job)))
-        return;
-    for (size_t i = 0; i < broker->peer_count; i++) {
-        const struct gm_broker_peer *peer = broker->peers[i];
-        for (uint32_t slot = 0; slot < GM_SLOTS_MAX; slot++) {
-            if (peer->slots[slot].segment_bytes == 0 ||
-                !gm_broker_slot_heard(broker, peer, slot, broker->event->now.mono_ms))
-                continue;
-            const struct gm_broker_parked request = gm_broker_slot_request(peer, slot);
-            const uint32_t rank = replayer_rank(broker, job, segment, &request);
-            if (rank > segment->replayer_rank)
-                segment->replayers = 0;
-            segment->replayer_rank = rank > segment->replayer_rank ? rank : segment->replayer_rank;
-            segment->replayers += rank != 0 && rank == segment->replayer_rank;
-        }
-    }
-}
-
-/* Or whoever asks most often would get most: at first the lot falls on about one key, and with each
-   heartbeat on twice as many. */
-static bool is_drawn(const struct gm_broker *broker, const struct gm_broker_job *job,
-                     const struct gm_broker_segment *segment,
-                     const struct gm_broker_parked *request)
-{
-    const uint64_t waited_ms = broker->event->now.mono_ms - segment->waits_mono_ms;
-    const uint32_t rank = replayer_rank(broker, job, segment, request);
-    const uint64_t among =
-        (uint64_t)segment->replayers >> gm_u64_min(waited_ms / broker->config.heartbeat_ms, 32);
-    const bool needed = gm_broker_is_diloco(job) && segment->lease->task.kind == GM_TASK_GRADIENT &&
-                        has_room(broker, job) && gm_broker_diloco_needs(broker, job, request);
-    /* The lot would fall on the same key again, which could so hold the job up for good. */
-    if (gm_key_public_equal(&request->key, &segment->quitter) &&
-        job->segments.supply.capacity.segment_devices > 2 &&
-        waited_ms < 2 * broker->config.segment_ms)
-        return false;
-    if (rank == 0 ||
-        ((rank < segment->replayer_rank || needed) && waited_ms < broker->config.segment_ms))
-        return false;
-    return among <= 1 ||
-           gm_audit_lot(broker->config.key, segment->lease->id.bytes, &request->key) % among == 0;
-}
-
-static bool replay_offer(const struct gm_broker *broker, struct gm_broker_job *job,
-                         const struct gm_broker_segment *segment,
-                         const struct gm_broker_parked *request,
-                         struct gm_broker_segment_offer *out)
-{
-    const uint64_t price = gm_broker_segment_price(broker, job);
-    if (!gm_broker_replay_wanted(job, segment) || !is_drawn(broker, job, segment, request) ||
-        !replay_affordable(broker, job, segment, price))
-        return false;
-    *out = (struct gm_broker_segment_offer){job, segment->plan, segment, 0, price};
-    out->plan.purpose = GM_SEGMENT_REPLAY;
-    out->plan.count = gm_broker_segment_done(segment);
-    out->plan.audit_ppm = audit_ppm(broker, job, request);
-    return true;
-}
-
-static bool dispute_offer(const struct gm_broker *broker, struct gm_broker_job *job,
-                          const struct gm_broker_segment *replay,
-                          const struct gm_broker_parked *request,
-                          struct gm_broker_segment_offer *out)
-{
-    const struct gm_broker_segment *side =
-        gm_broker_dispute_side_due(broker, replay, &request->key);
-    struct gm_broker_parked unpaid = *request;
-    unpaid.price_min = 0;
-    if (side == NULL || !gm_broker_segment_fits(broker, job, &unpaid) ||
-        (!request->house && side->lease->price < request->price_min))
-        return false;
-    *out = (struct gm_broker_segment_offer){job, replay->plan, replay, side == replay,
-                                            side->lease->price};
-    out->plan.purpose = GM_SEGMENT_DISPUTE;
-    out->plan.count = gm_broker_agreed(gm_broker_segment_find(broker, &replay->other), replay) + 1;
-    out->plan.audit_ppm = 0;
-    return true;
-}
-
 /* ---- the pick ---- */
+
+static bool other_offer(const struct gm_broker *broker, struct gm_broker_job *job,
+                        struct gm_broker_segment *run, const struct gm_broker_parked *request,
+                        enum gm_segment_purpose purpose, struct gm_broker_segment_offer *out)
+{
+    if (!(purpose == GM_SEGMENT_DISPUTE ? gm_broker_rerun_offer(broker, job, run, request, out)
+                                        : gm_broker_second_offer(broker, job, run, request, out)))
+        return false;
+    out->plan.audit_ppm =
+        purpose == GM_SEGMENT_DISPUTE || out->plan.untraced ? 0 : audit_ppm(broker, job, request);
+    return true;
+}
 
 static bool job_offer(const struct gm_broker *broker, struct gm_broker_job *job,
                       const struct gm_broker_parked *request, enum gm_segment_purpose purpose,
                       struct gm_broker_segment_offer *out)
 {
-    if (job->state != GM_JOB_RUNNING || job->broken || job->recheck.closing)
+    if (job->state != GM_JOB_RUNNING || job->broken ||
+        (job->recheck.closing && purpose != GM_SEGMENT_DISPUTE))
         return false;
-    if (purpose == GM_SEGMENT_TRAIN)
-        return (gm_broker_unit(job)->chained ? train_offer : diloco_offer)(broker, job, request,
-                                                                           out);
-    for (size_t i = 0; i < job->segments.count; i++) {
-        if ((purpose == GM_SEGMENT_REPLAY ? replay_offer : dispute_offer)(
-                broker, job, job->segments.at[i], request, out))
+    for (size_t i = 0; purpose != GM_SEGMENT_TRAIN && i < job->segments.count; i++) {
+        if (other_offer(broker, job, job->segments.at[i], request, purpose, out))
             return true;
     }
-    return false;
+    if (purpose != GM_SEGMENT_TRAIN ||
+        !(gm_broker_unit(job)->chained ? train_offer : diloco_offer)(broker, job, request, out))
+        return false;
+    /* Nobody audits a trusted worker. */
+    out->plan.untraced = request->house && gm_broker_knows_twins(broker, request);
+    return true;
 }
 
 struct gm_broker_segment_offer gm_broker_segment_pick(const struct gm_broker *broker,
@@ -506,13 +414,9 @@ enum gm_status gm_broker_segment_grant(struct gm_broker *broker,
         segment->other = offer->other->lease->id;
     if (plan->purpose == GM_SEGMENT_TRAIN && job->recipe.replicate_ppm == GM_PPM && !request->house)
         segment->second = GM_BROKER_SECOND_REQUIRED;
-    if (plan->purpose == GM_SEGMENT_DISPUTE) {
-        struct gm_broker_segment *replay = gm_broker_segment_find(broker, &segment->other);
-        assert(replay->dispute == GM_BROKER_DISPUTE_OPEN &&
-               (replay->sides_leased >> offer->side & 1) == 0);
-        replay->sides_leased |= 1u << offer->side;
-        gm_broker_segment_touch(job, replay);
-    }
+    if (segment->second == GM_BROKER_SECOND_REQUIRED)
+        job->segments.supply.mono_ms = 0; /* its twin is drawn now */
+    segment->waits_mono_ms = broker->event->now.mono_ms;
     lease->task_name = gm_blake3(segment->encoding.data, segment->encoding.size_bytes);
     lease->inputs_root = gm_state_root(plan->state, plan->state_count);
     gm_broker_segment_extend(broker, job, segment);
@@ -531,16 +435,25 @@ enum gm_status gm_broker_segment_grant(struct gm_broker *broker,
 
 static bool has_dispute_due(const struct gm_broker *broker, const struct gm_broker_lease *lease)
 {
-    for (size_t i = 0; i < broker->index.active_count; i++) {
-        const struct gm_broker_segmenting *all = &broker->index.active[i]->segments;
-        for (size_t j = 0; j < all->count; j++) {
-            const struct gm_broker_segment *side =
-                gm_broker_dispute_side_due(broker, all->at[j], &lease->key);
-            if (side != NULL && side->lease->slot == lease->slot)
-                return true;
-        }
+    const struct gm_broker_leases own = gm_broker_leases_of(broker, &lease->key);
+    for (size_t i = 0; i < own.count; i++) {
+        struct gm_broker_segment *run = own.at[i]->segment;
+        if (run == NULL || own.at[i]->slot != lease->slot || !gm_broker_segment_delivered(run))
+            continue;
+        const struct gm_broker_job *job = gm_broker_job_find(broker, &own.at[i]->job);
+        struct gm_broker_segment *dispute = run->adopted ? gm_broker_dispute_of(job, run) : run;
+        if (dispute != NULL && !job->broken &&
+            gm_broker_dispute_side_due(broker, job, dispute, &lease->key) >= 0)
+            return true;
     }
     return false;
+}
+
+/* Its twin is paid only for steps that are compared, so it runs on to where that one stops. */
+static bool trails_twin(const struct gm_broker_job *job, const struct gm_broker_segment *segment)
+{
+    return segment->plan.purpose == GM_SEGMENT_TRAIN &&
+           gm_broker_twin_at(job, gm_broker_segment_end(segment)) != NULL;
 }
 
 /* Some job has waited for what only a trusted worker does. */
@@ -548,7 +461,7 @@ static bool house_is_needed(const struct gm_broker *broker)
 {
     for (size_t i = 0; i < broker->index.active_count; i++) {
         const struct gm_broker_job *job = broker->index.active[i];
-        if (job->state != GM_JOB_RUNNING || job->broken || job->budget.stopped_unix_ms != 0 ||
+        if (gm_broker_job_over(job) || job->broken || job->budget.stopped_unix_ms != 0 ||
             (gm_broker_in_segments(job) && gm_broker_unit(job)->chained) ||
             broker->event->now.mono_ms - job->step_mono_ms < broker->config.heartbeat_ms)
             continue;
@@ -574,16 +487,21 @@ bool gm_broker_segment_yields(const struct gm_broker *broker, const struct gm_br
     const uint64_t ran_ms =
         segment->paced_mono_ms == 0 ? 0 : broker->event->now.mono_ms - segment->paced_mono_ms;
     if (segment->plan.purpose == GM_SEGMENT_DISPUTE)
-        return false;
-    if (job->recheck.closing || has_dispute_due(broker, lease))
+        return gm_broker_rerun_yields(broker, job, segment);
+    if (gm_broker_run_contested(job, segment) ||
+        (gm_broker_is_house(broker, &lease->key) && house_is_needed(broker)))
         return true;
-    if (gm_broker_is_house(broker, &lease->key) && house_is_needed(broker))
-        return true;
-    if (!gm_broker_unit(job)->divisible && segment->plan.purpose == GM_SEGMENT_TRAIN)
-        return false;
+    if (job->recheck.closing)
+        return !trails_twin(job, segment);
     if (segment->plan.purpose == GM_SEGMENT_REPLAY)
         return ran_ms >
                2 * gm_fit_replay_ms(broker->config.segment_ms) + broker->config.lease_ms_min;
-    return ran_ms > longest_ms + longest_ms / 2 || gm_broker_job_wanted_step(job) != job->step ||
+    if (!gm_broker_unit(job)->divisible)
+        return false;
+    /* Zeros from a forged state are not paid, and the worker may have been given that state. */
+    return (segment->second == GM_BROKER_SECOND_SUSPECT && job->segments.zeros_step == 0 &&
+            job->segments.supply.capacity.segment_devices > 1 && job->workers.size_bytes == 0) ||
+           has_dispute_due(broker, lease) || ran_ms > longest_ms + longest_ms / 2 ||
+           gm_broker_job_wanted_step(job) != job->step ||
            is_outrun(broker, job, &lease->key, lease->slot, true);
 }

@@ -12,7 +12,7 @@ struct gm_broker_segment_offer {
     uint64_t price;
 };
 
-/* Disputes first, then replays, then the job whose turn it is. */
+/* Disputes first, then second runs, then the job whose turn it is. */
 struct gm_broker_segment_offer gm_broker_segment_pick(const struct gm_broker *broker,
                                                       const struct gm_broker_parked *request);
 /* Leases it, and replies with the lease. */
@@ -23,8 +23,7 @@ enum gm_status gm_broker_segment_grant(struct gm_broker *broker,
 /* Whether the job or the market is better off if this segment ends now. */
 bool gm_broker_segment_yields(const struct gm_broker *broker, const struct gm_broker_job *job,
                               const struct gm_broker_segment *segment);
-/* Counts the slots that could replay it. */
-void gm_broker_replayers_count(const struct gm_broker *broker, const struct gm_broker_job *job,
-                               struct gm_broker_segment *segment);
+/* Whether the job may have one more segment that waits for its verdict. */
+bool gm_broker_has_room(const struct gm_broker *broker, const struct gm_broker_job *job);
 
 #endif

@@ -7,7 +7,7 @@
 #include "broker/jobs/ban.h"
 #include "broker/jobs/segment_end.h"
 #include "broker/segment/deadline.h"
-#include "broker/segment/replay.h"
+#include "broker/segment/dispute.h"
 #include "broker/state/disputes.h"
 #include "broker/state/reply.h"
 #include "broker/state/table.h"
@@ -105,32 +105,37 @@ static enum gm_status audit_fill(struct gm_broker *broker, const struct gm_broke
     return GM_OK;
 }
 
-enum gm_status gm_broker_step_query(struct gm_broker *broker, const struct gm_broker_job *job,
+enum gm_status gm_broker_step_query_add(struct gm_broker_segment *segment,
+                                        const struct gm_step_commit *commit)
+{
+    struct gm_broker_query *asked;
+    struct gm_buf bytes;
+    GM_TRY(gm_broker_query_add(segment, &asked));
+    asked->before = *gm_broker_segment_state(segment, gm_broker_segment_end(segment) - 1);
+    gm_buf_init(&bytes, GM_WIRE_BYTES_MAX);
+    gm_step_commit_encode(commit, &bytes);
+    return buffer_keep(&bytes, &asked->commit);
+}
+
+enum gm_status gm_broker_step_audit(struct gm_broker *broker, const struct gm_broker_job *job,
                                     struct gm_broker_segment *segment,
                                     const struct gm_step_commit *commit,
                                     const uint8_t nonce[static GM_TOKEN_NONCE_BYTES])
 {
-    const uint32_t done = gm_broker_segment_done(segment);
-    const bool disputed = segment->plan.purpose == GM_SEGMENT_DISPUTE && !segment->finish &&
-                          done == segment->plan.count;
-    struct gm_query query = {.kind = disputed ? GM_QUERY_TRACE : GM_QUERY_AUDIT};
-    struct gm_broker_query *asked;
-    struct gm_buf bytes;
+    struct gm_query query = {.kind = GM_QUERY_AUDIT};
     GM_TRY(audit_fill(broker, job, segment, commit, nonce, &query));
-    if (query.challenge_count == 0 && !disputed)
+    if (query.challenge_count == 0)
         return GM_OK;
-    GM_TRY(gm_broker_query_add(segment, &asked));
-    asked->before = gm_broker_segment_head(segment, done - 1).state;
-    gm_buf_init(&bytes, GM_WIRE_BYTES_MAX);
-    gm_step_commit_encode(commit, &bytes);
-    GM_TRY(buffer_keep(&bytes, &asked->commit));
-    return query_set(segment, &query, asked);
+    GM_TRY(gm_broker_step_query_add(segment, commit));
+    return query_set(segment, &query, &segment->queries[segment->query_count - 1]);
 }
 
 enum gm_status gm_broker_round_query(struct gm_broker *broker, struct gm_broker_job *job,
-                                     struct gm_broker_segment *side, enum gm_query_kind kind,
-                                     struct gm_query_place place)
+                                     struct gm_broker_segment *side,
+                                     const struct gm_broker_segment *dispute)
 {
+    const enum gm_query_kind kind = (enum gm_query_kind)dispute->contest.round;
+    const struct gm_query_place place = dispute->contest.place;
     struct gm_query query = {.kind = kind, .place = place};
     struct gm_challenge_token token = {.kind = GM_CHALLENGE_CHUNK,
                                        .samples = 1,
@@ -151,7 +156,7 @@ enum gm_status gm_broker_round_query(struct gm_broker *broker, struct gm_broker_
     return GM_OK;
 }
 
-enum gm_query_kind gm_broker_query_kind(const struct gm_broker_query *query)
+static enum gm_query_kind query_kind(const struct gm_broker_query *query)
 {
     struct gm_bytes bytes = gm_broker_text_view(&query->query);
     struct gm_query decoded;
@@ -176,13 +181,13 @@ static enum gm_status side_add(struct gm_broker *broker, const struct gm_broker_
 static enum gm_status check_issue(struct gm_broker *broker, const struct gm_broker_job *job,
                                   struct gm_broker_segment *segment, struct gm_broker_query *query)
 {
-    const enum gm_query_kind kind = gm_broker_query_kind(query);
+    const enum gm_query_kind kind = query_kind(query);
     struct gm_broker_check check = {.recipe = job->recipe_root};
     struct gm_broker_segment *second = NULL;
     if (kind == GM_QUERY_TRACE || kind == GM_QUERY_CHUNKS) {
-        second = gm_broker_dispute_side(job, gm_broker_segment_find(broker, &segment->other), 1);
-        if (segment->side != 0 || second == NULL || second->query_count == 0 ||
-            second->queries->state != GM_BROKER_QUERY_ARRIVED)
+        const struct gm_broker_segment *dispute = gm_broker_rerun_dispute(job, segment);
+        second = dispute == NULL ? NULL : gm_broker_dispute_answer(job, dispute, 1);
+        if (segment->side != 0 || second == NULL)
             return GM_OK;
     }
     memcpy(check.lease, segment->lease->id.bytes, GM_ID_BYTES);
@@ -228,6 +233,7 @@ static enum gm_status convict(struct gm_broker *broker, struct gm_broker_job *jo
     const struct gm_broker_worker *worker = gm_broker_worker_find(broker, &lease->key);
     if (worker->banned)
         return GM_OK;
+    gm_broker_stall_note(job, &lease->key);
     GM_TRY(gm_broker_out_proof(broker->out, lease->id.bytes, checked->proof));
     GM_TRY(gm_broker_lease_settle(broker, lease, GM_SETTLE_REJECTED));
     (void)snprintf(why, sizeof why, "job %.128s, %s: an audit proved it wrong: %.280s",
@@ -252,7 +258,7 @@ static enum gm_status audit_checked(struct gm_broker *broker, struct gm_broker_j
     const uint64_t second = again                     ? GM_BROKER_SECOND_SUSPECT
                             : !right || checked->idle ? GM_BROKER_SECOND_DRAWN
                                                       : GM_BROKER_SECOND_NONE;
-    if (second > segment->second)
+    if (second > segment->second && segment->plan.purpose == GM_SEGMENT_TRAIN)
         segment->second = second;
     segment->audits += second == GM_BROKER_SECOND_NONE;
     gm_broker_query_remove(segment, query);

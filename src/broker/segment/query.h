@@ -12,16 +12,18 @@ void gm_broker_nonce(const struct gm_broker *broker, const struct gm_broker_segm
 const struct gm_hash *gm_broker_nonces(struct gm_broker *broker,
                                        const struct gm_broker_segment *segment, uint32_t step);
 
-/* Asks what is due about the step that was committed last, if anything is. */
-enum gm_status gm_broker_step_query(struct gm_broker *broker, const struct gm_broker_job *job,
+/* Asks for an audit of the step that was committed last, if it is drawn. */
+enum gm_status gm_broker_step_audit(struct gm_broker *broker, const struct gm_broker_job *job,
                                     struct gm_broker_segment *segment,
                                     const struct gm_step_commit *commit,
                                     const uint8_t nonce[static GM_TOKEN_NONCE_BYTES]) GM_MUST_USE;
-/* Replaces the query of a dispute's side by that of the next round. */
+/* Adds a query about that step, which does not ask anything yet. */
+enum gm_status gm_broker_step_query_add(struct gm_broker_segment *segment,
+                                        const struct gm_step_commit *commit) GM_MUST_USE;
+/* Makes the one query of a rerun ask what the dispute's round does. */
 enum gm_status gm_broker_round_query(struct gm_broker *broker, struct gm_broker_job *job,
-                                     struct gm_broker_segment *side, enum gm_query_kind kind,
-                                     struct gm_query_place place) GM_MUST_USE;
-enum gm_query_kind gm_broker_query_kind(const struct gm_broker_query *query);
+                                     struct gm_broker_segment *side,
+                                     const struct gm_broker_segment *dispute) GM_MUST_USE;
 
 /* Asks for checks of evidence that has arrived, as many as may be under way beside `under_way`. */
 enum gm_status gm_broker_evidence_checks_issue(struct gm_broker *broker,

@@ -2,132 +2,21 @@
 
 #include <assert.h>
 
-#include "broker/jobs/ban.h"
+#include "base/mem.h"
+#include "broker/billing/settle.h"
+#include "broker/devices/choice.h"
+#include "broker/devices/second_key.h"
+#include "broker/jobs/job.h"
 #include "broker/jobs/segment_end.h"
-#include "broker/segment/plan.h"
-#include "broker/segment/query.h"
+#include "broker/segment/dispute.h"
 #include "broker/state/disputes.h"
 #include "broker/state/doubt.h"
 #include "broker/state/provenance.h"
+#include "broker/state/second_runs.h"
 #include "broker/state/table.h"
-#include "broker/state/trust.h"
 #include "broker/state/unit.h"
 
-/* A key that was drawn may have to finish a segment of its own first. */
-enum { WAIT_SEGMENTS = 6 };
-
-/* ---- disputes ---- */
-
-static enum gm_status replayer_loses(struct gm_broker *broker, struct gm_broker_job *job,
-                                     struct gm_broker_segment *replay, const char *why)
-{
-    gm_broker_trust_reset(gm_broker_worker_find(broker, &replay->lease->key));
-    return gm_broker_segment_void(broker, job, replay, why);
-}
-
-static enum gm_status third_key_call(struct gm_broker *broker, struct gm_broker_job *job,
-                                     struct gm_broker_segment *replay, enum gm_broker_dispute why)
-{
-    struct gm_broker_segment *segment = gm_broker_segment_find(broker, &replay->other);
-    assert(replay->dispute <= GM_BROKER_DISPUTE_OPEN && segment != NULL);
-    gm_broker_dispute_end(broker, job, replay, -1);
-    replay->dispute = why;
-    if (segment->second == GM_BROKER_SECOND_NONE) /* the replay was a run that came second */
-        segment->second = GM_BROKER_SECOND_DRAWN;
-    gm_broker_segment_touch(job, segment);
-    segment->waits_mono_ms = broker->event->now.mono_ms;
-    return gm_broker_out_line(
-        broker->out, GM_LOG_WARN,
-        "job %s: the dispute about step %u is left to a third key, because %s", job->recipe.name,
-        gm_broker_differing_step(job, replay, gm_broker_agreed(segment, replay)),
-        why == GM_BROKER_DISPUTE_SILENT ? "the first worker did not answer"
-                                        : "no tile could decide it");
-}
-
-enum gm_status gm_broker_round_checked(struct gm_broker *broker, struct gm_broker_job *job,
-                                       struct gm_broker_segment *side,
-                                       const struct gm_broker_checked *checked)
-{
-    const struct gm_evidence_difference *difference = &checked->difference;
-    const enum gm_query_kind kind = gm_broker_query_kind(side->queries);
-    struct gm_broker_segment *replay = gm_broker_segment_find(broker, &side->other);
-    struct gm_broker_segment *sides[] = {gm_broker_dispute_side(job, replay, 0),
-                                         gm_broker_dispute_side(job, replay, 1)};
-    if (checked->outcome == GM_BROKER_OUTCOME_UNANSWERED)
-        return gm_broker_segment_lose(broker, side, checked->text);
-    if (kind == GM_QUERY_TILE) {
-        side->queries->state = GM_BROKER_QUERY_PASSED;
-        return GM_OK;
-    }
-    if (sides[1] == NULL)
-        return GM_OK;
-    const bool compared = checked->outcome == GM_BROKER_OUTCOME_RIGHT;
-    for (int i = 1; compared && i >= 0; i--) {
-        if (!difference->valid[i])
-            return gm_broker_segment_lose(broker, sides[i], "its evidence does not fit its commit");
-    }
-    if (!compared || !difference->found)
-        return third_key_call(broker, job, replay, GM_BROKER_DISPUTE_UNDECIDED);
-    const enum gm_query_kind next = kind == GM_QUERY_TRACE ? GM_QUERY_CHUNKS : GM_QUERY_TILE;
-    GM_TRY(gm_broker_round_query(broker, job, sides[0], next, difference->place));
-    return gm_broker_round_query(broker, job, sides[1], next, difference->place);
-}
-
-static bool has_passed(const struct gm_broker_segment *side)
-{
-    return side != NULL && side->query_count > 0 && side->queries->state == GM_BROKER_QUERY_PASSED;
-}
-
-static enum gm_status dispute_settle(struct gm_broker *broker, struct gm_broker_job *job,
-                                     struct gm_broker_segment *replay, bool *changed)
-{
-    const bool late = broker->event->now.mono_ms - replay->waits_mono_ms > broker->config.upload_ms;
-    const struct gm_broker_segment *sides[2];
-    bool silent[2];
-    for (uint32_t i = 0; i < 2; i++) {
-        sides[i] = gm_broker_dispute_side(job, replay, i);
-        silent[i] = sides[i] == NULL ? late || (replay->sides_leased >> i & 1) != 0
-                                     : sides[i]->lease->state != GM_BROKER_LEASE_LIVE;
-    }
-    job->tally.silent += silent[0] || silent[1];
-    if (silent[1])
-        return replayer_loses(broker, job, replay, "its worker did not answer in a dispute");
-    if (silent[0])
-        return third_key_call(broker, job, replay, GM_BROKER_DISPUTE_SILENT);
-    if (has_passed(sides[0]) && has_passed(sides[1]))
-        return third_key_call(broker, job, replay, GM_BROKER_DISPUTE_UNDECIDED);
-    *changed = false;
-    return GM_OK;
-}
-
-/* ---- verdicts ---- */
-
-static enum gm_status agreement(struct gm_broker *broker, struct gm_broker_job *job,
-                                struct gm_broker_segment *segment, struct gm_broker_segment *replay)
-{
-    struct gm_broker_segment *undecided = gm_broker_undecided_replay(job, segment);
-    const uint32_t done = gm_broker_segment_done(replay);
-    /* Nobody has drawn the run that came second, so it cannot stand in for a replay. */
-    if (replay->side != 0 && done > 0)
-        return gm_broker_replay_close(broker, job, replay);
-    if (done < gm_broker_segment_done(segment) &&
-        (undecided != NULL || segment->second != GM_BROKER_SECOND_DRAWN || done == 0))
-        return gm_broker_segment_void(broker, job, replay, "it ended before the segment's end");
-    if (undecided != NULL)
-        GM_TRY(replayer_loses(broker, job, undecided, "a third key agrees with the first"));
-    /* A round stays unverified, as the key may have run other replicas of it. */
-    const bool verified =
-        gm_broker_is_house(broker, &replay->lease->key) && gm_broker_unit(job)->chained;
-    for (uint32_t i = 0; verified && i < done; i++)
-        GM_TRY(gm_broker_provenance_author(broker, job, segment->plan.first + i,
-                                           &segment->lease->key, true));
-    assert(segment->adopted && done <= gm_broker_segment_done(segment));
-    assert(!gm_key_public_equal(&segment->lease->key, &replay->lease->key));
-    job->segments.replayed += segment->lease->task.kind == GM_TASK_EVALUATE ? 0 : done;
-    job->segments.unreplayed += gm_broker_segment_done(segment) - done;
-    GM_TRY(gm_broker_segment_pay(broker, job, replay));
-    return gm_broker_segment_pay(broker, job, segment);
-}
+/* ---- zeros ---- */
 
 /* A replay of zeros agrees also if they come from a state that an earlier segment has forged. So
    the unverified steps before them are rechecked, each of them once. */
@@ -154,95 +43,189 @@ static enum gm_status zeros_doubt(struct gm_broker *broker, struct gm_broker_job
                               job->recipe.name, first);
 }
 
+/* A buyer who keeps the weights without that recheck pays for them. */
 static enum gm_status zeros_settle(struct gm_broker *broker, struct gm_broker_job *job,
-                                   struct gm_broker_segment *segment,
-                                   struct gm_broker_segment *replay, bool *changed)
+                                   struct gm_broker_segment *segment, bool *changed)
 {
-    static const char why[] = "an audit found mostly zeros, and its first state was not confirmed";
     const uint32_t first = segment->plan.first;
-    if (!job->recheck.closing)
-        GM_TRY(zeros_doubt(broker, job, segment));
-    const bool doubtful = gm_broker_state_doubtful(job, first);
-    *changed = !doubtful || job->recheck.closing;
-    segment->awaits_recheck = replay->awaits_recheck = !*changed;
+    *changed = !gm_broker_state_doubtful(job, first) || !gm_broker_job_rechecking(job);
     if (!*changed)
         return GM_OK;
-    if (!doubtful &&
-        (first == 0 || gm_broker_provenance_gave(job, first - 1, &segment->lease->inputs_root)))
-        return agreement(broker, job, segment, replay);
-    GM_TRY(gm_broker_segment_void(broker, job, replay, why));
-    return gm_broker_segment_void(broker, job, segment, why);
+    if (first == 0 || gm_broker_provenance_gave(job, first - 1, &segment->lease->inputs_root))
+        return gm_broker_segment_pay(broker, job, segment);
+    return gm_broker_segment_void(broker, job, segment,
+                                  "an audit found mostly zeros, and its first state was forged");
 }
 
-/* Both replays contradict the segment's step. */
-static enum gm_status outvote(struct gm_broker *broker, struct gm_broker_job *job,
-                              struct gm_broker_segment *segment, struct gm_broker_segment *first,
-                              struct gm_broker_segment *second)
+/* ---- a second run ---- */
+
+/* Those that both runs have, before `end`. */
+static enum gm_status steps_confirm(struct gm_broker *broker, struct gm_broker_job *job,
+                                    const struct gm_broker_segment *segment,
+                                    const struct gm_broker_segment *second, uint32_t end)
 {
-    struct gm_broker_worker *worker = gm_broker_worker_find(broker, &segment->lease->key);
-    const uint32_t agreed = gm_broker_agreed(segment, second);
-    const bool unanimous = gm_broker_agreed(first, second) > agreed;
-    GM_TRY(gm_broker_segment_doubt(broker, job, segment, agreed));
-    GM_TRY(gm_broker_segment_void(broker, job, segment, "two replays differ from it"));
-    gm_broker_trust_reset(worker);
-    job->tally.wrong += unanimous;
-    return unanimous ? gm_broker_distrust(broker, worker) : GM_OK;
+    const uint32_t first = (uint32_t)gm_u64_max(segment->plan.first, second->plan.first);
+    const bool trusted = gm_broker_is_house(broker, &second->lease->key);
+    for (uint32_t step = first; step < end; step++) {
+        if (!gm_broker_provenance_is(job, GM_BROKER_STEPS_SINGLE, step))
+            continue;
+        job->segments.replayed++;
+        job->dirty = true;
+        GM_TRY(gm_broker_provenance_single(job, step, false));
+        if (trusted)
+            GM_TRY(gm_broker_provenance_author(broker, job, step, &segment->lease->key, true));
+    }
+    return GM_OK;
 }
 
-enum gm_status gm_broker_replay_settle(struct gm_broker *broker, struct gm_broker_job *job,
-                                       struct gm_broker_segment *replay, bool *changed)
+static enum gm_status confirm(struct gm_broker *broker, struct gm_broker_job *job,
+                              struct gm_broker_segment *segment,
+                              const struct gm_broker_segment *second)
 {
-    struct gm_broker_segment *segment = gm_broker_segment_find(broker, &replay->other);
-    *changed = segment == NULL || replay->dispute <= GM_BROKER_DISPUTE_OPEN;
-    if (segment == NULL)
-        return gm_broker_replay_close(broker, job, replay);
-    if (replay->dispute != GM_BROKER_DISPUTE_NONE)
-        return *changed ? dispute_settle(broker, job, replay, changed) : GM_OK;
-    const uint32_t agreed = gm_broker_agreed(segment, replay);
-    struct gm_broker_segment *undecided = gm_broker_undecided_replay(job, segment);
     /* A round's weights come from a trusted worker, and cannot be forged. */
-    if (agreed == gm_broker_segment_done(segment) && segment->second == GM_BROKER_SECOND_SUSPECT &&
-        gm_broker_unit(job)->chained)
-        return zeros_settle(broker, job, segment, replay, changed);
-    if (agreed == gm_broker_segment_done(replay) && !replay->diverged)
-        return agreement(broker, job, segment, replay);
-    if (undecided != NULL && agreed == gm_broker_agreed(segment, undecided))
-        return outvote(broker, job, segment, undecided, replay);
-    /* One of the two replayers has erred before the other found a difference. */
-    if (undecided != NULL && agreed < gm_broker_agreed(segment, undecided))
-        return replayer_loses(broker, job, replay,
-                              "two other keys agree on a step that it differs in");
-    if (undecided != NULL)
-        GM_TRY(replayer_loses(broker, job, undecided, "a third key agrees with the first"));
-    if (agreed == gm_broker_segment_done(replay)) /* a diverged step has no trace to compare */
-        return third_key_call(broker, job, replay, GM_BROKER_DISPUTE_UNDECIDED);
-    replay->dispute = GM_BROKER_DISPUTE_OPEN;
-    replay->waits_mono_ms = broker->event->now.mono_ms;
-    gm_broker_segment_touch(job, replay);
-    return gm_broker_out_line(broker->out, GM_LOG_WARN,
-                              "job %s: a replay differs in step %u; both workers run it again",
-                              job->recipe.name, gm_broker_differing_step(job, replay, agreed));
+    const bool zeros = segment->second == GM_BROKER_SECOND_SUSPECT &&
+                       gm_broker_unit(job)->chained && !job->recheck.closing;
+    assert(!gm_key_public_equal(&segment->lease->key, &second->lease->key));
+    segment->second = zeros ? GM_BROKER_SECOND_ZEROS : GM_BROKER_SECOND_NONE;
+    gm_broker_segment_touch(job, segment);
+    gm_broker_strike(job, &second->lease->key, 0);
+    /* A round stays unverified, as the key may have run other replicas of it. */
+    if (!gm_broker_unit(job)->chained && gm_broker_segment_on_record(job, segment) &&
+        segment->lease->task.kind == GM_TASK_GRADIENT)
+        job->segments.replayed += gm_broker_segment_done(segment);
+    return zeros ? zeros_doubt(broker, job, segment) : GM_OK;
 }
 
-enum gm_status gm_broker_unreplayed_settle(struct gm_broker *broker, struct gm_broker_job *job,
-                                           struct gm_broker_segment *segment, bool *changed)
+static enum gm_status compare(struct gm_broker *broker, struct gm_broker_job *job,
+                              struct gm_broker_segment *segment, struct gm_broker_segment *second,
+                              struct gm_broker_overlap overlap, bool *changed)
+{
+    if (overlap.differs)
+        return gm_broker_difference_note(broker, job, segment, second, changed);
+    const uint32_t unmatched = second->plan.first + (uint32_t)second->contest.matched;
+    if (segment->plan.first <= unmatched && unmatched < overlap.end) {
+        second->contest.matched = overlap.end - second->plan.first;
+        gm_broker_segment_touch(job, second);
+        *changed = true;
+    }
+    if (segment->second == GM_BROKER_SECOND_NONE || segment->second == GM_BROKER_SECOND_ZEROS ||
+        !gm_broker_second_counts(broker, job, segment, second))
+        return GM_OK;
+    if (gm_broker_unit(job)->chained && gm_broker_segment_on_record(job, segment))
+        GM_TRY(steps_confirm(broker, job, segment, second, overlap.end));
+    if (!gm_broker_may_confirm(broker, job, segment, second))
+        return GM_OK;
+    *changed = true;
+    return confirm(broker, job, segment, second);
+}
+
+/* The job may still compute steps of the twin that nothing has matched. */
+static bool awaits_match(const struct gm_broker_job *job, const struct gm_broker_segment *second)
+{
+    if (!gm_broker_is_twin(job, second) || job->recheck.closing ||
+        second->contest.matched == gm_broker_segment_done(second))
+        return false;
+    return gm_broker_job_repeats(job) || gm_broker_job_wanted_step(job) != job->step ||
+           (gm_broker_segment_end(second) > job->step && !gm_broker_job_stops(job) &&
+            !(job->recheck.outcome != 0 && gm_broker_job_at_end(job)));
+}
+
+/* Whoever is paid for a part of a segment does not get the whole of it too, as it would compute
+   only the rest. A job's second key cannot be passed over like that, so its part is not paid. */
+static enum gm_status short_run_close(struct gm_broker *broker, struct gm_broker_job *job,
+                                      struct gm_broker_segment *second,
+                                      struct gm_broker_segment *segment)
+{
+    const bool unpaid = segment->second == GM_BROKER_SECOND_REQUIRED && !second->finish;
+    if (!gm_broker_is_house(broker, &second->lease->key))
+        gm_broker_strike(job, &second->lease->key, unpaid ? 1 : GM_BROKER_STRIKES_MAX);
+    if (segment->second != GM_BROKER_SECOND_REQUIRED)
+        segment->quitter = second->lease->key;
+    return unpaid ? gm_broker_segment_void(broker, job, second, "it ended before the segment's end")
+                  : gm_broker_second_close(broker, job, second);
+}
+
+enum gm_status gm_broker_second_settle(struct gm_broker *broker, struct gm_broker_job *job,
+                                       struct gm_broker_segment *second, bool *changed)
+{
+    struct gm_broker_segment *unconfirmed = NULL;
+    bool awaited = false;
+    for (size_t i = 0; i < job->segments.count && !*changed; i++) {
+        struct gm_broker_segment *segment = job->segments.at[i];
+        const struct gm_broker_overlap overlap = gm_broker_overlap(segment, second);
+        awaited |= overlap.exists && !segment->adopted;
+        if (!overlap.exists || !segment->adopted)
+            continue;
+        GM_TRY(compare(broker, job, segment, second, overlap, changed));
+        if (!overlap.differs && segment->second != GM_BROKER_SECOND_NONE &&
+            overlap.end < gm_broker_segment_end(segment))
+            unconfirmed = segment;
+    }
+    if (*changed)
+        return GM_OK;
+    if (second->dispute != 0)
+        return gm_broker_dispute_settle(broker, job, second, changed);
+    *changed = !awaited && !awaits_match(job, second);
+    if (!*changed)
+        return GM_OK;
+    const bool cut = gm_broker_segment_done(second) < second->plan.count;
+    return cut && unconfirmed != NULL && second->side == 0 && !job->recheck.closing
+               ? short_run_close(broker, job, second, unconfirmed)
+               : gm_broker_second_close(broker, job, second);
+}
+
+/* ---- an adopted segment ---- */
+
+static bool may_be_contested(const struct gm_broker_job *job,
+                             const struct gm_broker_segment *segment)
+{
+    for (size_t i = 0; i < job->segments.count; i++) {
+        const struct gm_broker_segment *second = job->segments.at[i];
+        if (!gm_broker_segment_delivered(second) && gm_broker_overlap(segment, second).exists)
+            return true;
+    }
+    return false;
+}
+
+/* Whether a second run is still worth waiting for. */
+static bool has_hope(const struct gm_broker *broker, const struct gm_broker_job *job,
+                     const struct gm_broker_segment *segment)
 {
     const struct gm_broker_config *config = &broker->config;
     const uint64_t now = broker->event->now.mono_ms;
-    *changed = false;
-    if (!gm_broker_replay_wanted(job, segment))
-        return GM_OK;
-    const struct gm_broker_segment *undecided = gm_broker_undecided_replay(job, segment);
-    gm_broker_replayers_count(broker, job, segment);
+    if (job->recheck.closing || !gm_broker_segment_on_record(job, segment))
+        return false;
+    if (segment->second == GM_BROKER_SECOND_REQUIRED || job->segments.supply.mono_ms == 0 ||
+        !gm_broker_second_wanted(broker, job, segment))
+        return true;
+    if (!gm_broker_is_nobody(&segment->checker) ||
+        gm_broker_replay_fits(broker, job, segment, job->segments.supply.trusted_rate))
+        return now - segment->waits_mono_ms < gm_broker_second_wait_ms(broker) &&
+               gm_broker_second_affordable(broker, job, segment);
     /* A broker that has just started does not know yet who is here. */
-    const bool hope = segment->replayers > 0
-                          ? now - segment->waits_mono_ms <
-                                WAIT_SEGMENTS * config->segment_ms + config->lease_ms_min
-                          : now - broker->loaded_mono_ms < config->lease_ms_min &&
-                                segment->waits_mono_ms == broker->loaded_mono_ms;
-    const bool required = segment->second == GM_BROKER_SECOND_REQUIRED && undecided == NULL;
-    if ((hope || required) && !job->recheck.closing)
+    return now - broker->loaded_mono_ms < config->lease_ms_min &&
+           segment->waits_mono_ms == broker->loaded_mono_ms;
+}
+
+/* The buyer's own key must not be able to hold it back. It goes into escrow, as any pay does. */
+static bool is_paid_early(const struct gm_broker_job *job, const struct gm_broker_segment *segment)
+{
+    return segment->second == GM_BROKER_SECOND_REQUIRED &&
+           job->segments.second.choice == GM_SECOND_NAMED &&
+           segment->lease->verdict == GM_VERDICT_PENDING && !gm_broker_run_contested(job, segment);
+}
+
+enum gm_status gm_broker_adopted_settle(struct gm_broker *broker, struct gm_broker_job *job,
+                                        struct gm_broker_segment *segment, bool *changed)
+{
+    if (gm_broker_dispute_of(job, segment) != NULL)
         return GM_OK;
-    *changed = true;
-    return gm_broker_segment_unreplayed(broker, job, segment);
+    if (is_paid_early(job, segment))
+        GM_TRY(gm_broker_lease_settle(broker, segment->lease, GM_SETTLE_SEGMENT));
+    if (may_be_contested(job, segment))
+        return GM_OK;
+    if (segment->second == GM_BROKER_SECOND_ZEROS)
+        return zeros_settle(broker, job, segment, changed);
+    *changed = segment->second == GM_BROKER_SECOND_NONE || !has_hope(broker, job, segment);
+    return *changed ? gm_broker_segment_close(broker, job, segment) : GM_OK;
 }

@@ -1,10 +1,8 @@
 #include "broker/segment/settle.h"
 
 #include <assert.h>
-#include <stdio.h>
 
 #include "broker/devices/choice.h"
-#include "broker/devices/fit.h"
 #include "broker/jobs/job.h"
 #include "broker/jobs/job_end.h"
 #include "broker/jobs/kept_results.h"
@@ -13,15 +11,19 @@
 #include "broker/segment/deadline.h"
 #include "broker/segment/diloco_plan.h"
 #include "broker/segment/diloco_settle.h"
+#include "broker/segment/dispute.h"
+#include "broker/segment/divergence.h"
 #include "broker/segment/plan.h"
 #include "broker/segment/replay.h"
 #include "broker/state/doubt.h"
 #include "broker/state/provenance.h"
 #include "broker/state/query.h"
 #include "broker/state/reply.h"
+#include "broker/state/second_runs.h"
 #include "broker/state/table.h"
 #include "broker/state/trust.h"
 #include "broker/state/unit.h"
+#include "rules/length.h"
 
 /* ---- adoption ---- */
 
@@ -60,12 +62,26 @@ static enum gm_status provenance_note(const struct gm_broker *broker, struct gm_
         const struct gm_segment_head head = gm_broker_segment_head(segment, count);
         GM_TRY(gm_broker_provenance_record(job, step, &head.state));
         GM_TRY(gm_broker_provenance_author(broker, job, step, &segment->lease->key, false));
+        if (!gm_broker_is_house(broker, &segment->lease->key))
+            GM_TRY(gm_broker_provenance_single(job, step, true));
     }
     return GM_OK;
 }
 
+/* It repeats what is in dispute, and may come from an accomplice of the first worker. */
+static bool is_contradicted(const struct gm_broker_job *job,
+                            const struct gm_broker_segment *segment)
+{
+    for (size_t i = 0; i < job->segments.count; i++) {
+        if (job->segments.at[i]->dispute != 0 &&
+            gm_broker_overlap(segment, job->segments.at[i]).differs)
+            return true;
+    }
+    return false;
+}
+
 static void checks_note(struct gm_broker *broker, struct gm_broker_job *job,
-                        struct gm_broker_segment *segment, bool changed, bool contradicts)
+                        struct gm_broker_segment *segment, bool changed, bool replayed)
 {
     struct gm_broker_segmenting *all = &job->segments;
     const struct gm_recipe *recipe = gm_broker_segment_recipe(job);
@@ -88,7 +104,7 @@ static void checks_note(struct gm_broker *broker, struct gm_broker_job *job,
                         segment->audits * job->sizes.flops[GM_TASK_GRADIENT]);
     gm_broker_draw(broker, drawn, sizeof drawn);
     if (segment->second == GM_BROKER_SECOND_NONE &&
-        (contradicts ||
+        (replayed || is_contradicted(job, segment) ||
          gm_load_u64(drawn) % GM_PPM < job->recipe.replay_ppm + job->recipe.replicate_ppm))
         segment->second = GM_BROKER_SECOND_DRAWN;
 }
@@ -101,7 +117,7 @@ static enum gm_status steps_adopt(struct gm_broker *broker, struct gm_broker_job
     const uint32_t end = gm_broker_segment_end(segment);
     const struct gm_segment_head head =
         gm_broker_segment_head(segment, gm_broker_segment_done(segment));
-    const bool repeated = gm_broker_job_repeats(job);
+    const bool repeated = gm_broker_job_repeats(job), refutes = gm_broker_divergence_claimed(job);
     const bool changed = !repeated || !gm_broker_provenance_gave(job, end - 1, &head.state);
     const bool contradicts =
         repeated && changed && !gm_broker_provenance_is(job, GM_BROKER_STEPS_STALE, job->step);
@@ -113,7 +129,8 @@ static enum gm_status steps_adopt(struct gm_broker *broker, struct gm_broker_job
     GM_TRY(
         gm_broker_job_leap(broker, job, end, (const struct gm_hash *)segment->roots.data, changed));
     GM_TRY(provenance_note(broker, job, segment));
-    checks_note(broker, job, segment, changed, contradicts);
+    checks_note(broker, job, segment, changed,
+                contradicts || refutes || gm_length_evaluation_decides(&job->recipe, end));
     return gm_broker_job_fill(job); /* its last doubts may have gone only now */
 }
 
@@ -124,7 +141,10 @@ static void adopted_note(struct gm_broker *broker, struct gm_broker_job *job,
     assert(gm_broker_segment_delivered(segment));
     segment->adopted = 1;
     broker->offers_serial++;
-    job->segments.stalled = job->segments.stalled && segment->plan.audit_ppm == GM_PPM;
+    if (segment->plan.audit_ppm != GM_PPM && gm_broker_segment_done(segment) > 0)
+        job->segments.stalls = 0;
+    if (segment->second != GM_BROKER_SECOND_NONE || job->recipe.replicate_ppm == GM_PPM)
+        job->segments.supply.mono_ms = 0; /* a key is drawn now */
     segment->waits_mono_ms = job->segments.progress_mono_ms = broker->event->now.mono_ms;
     gm_broker_segment_touch(job, segment);
 }
@@ -137,8 +157,12 @@ static enum gm_status run_adopt(struct gm_broker *broker, struct gm_broker_job *
     const bool counts = segment->lease->task.kind == GM_TASK_GRADIENT &&
                         (!gm_broker_job_repeats(job) ||
                          gm_broker_provenance_is(job, GM_BROKER_STEPS_STALE, job->step));
+    const struct gm_task_id task = segment->lease->task;
+    const bool decides =
+        task.kind == GM_TASK_EVALUATE && gm_length_evaluation_decides(&job->recipe, task.step);
     checks_note(broker, job, segment, counts,
-                gm_key_public_equal(&segment->lease->key, &job->segments.suspect));
+                decides || job->segments.diverges == segment->plan.first + 1u ||
+                    gm_key_public_equal(&segment->lease->key, &job->segments.suspect));
     adopted_note(broker, job, segment);
     return gm_broker_diloco_adopt(broker, job, segment);
 }
@@ -146,18 +170,12 @@ static enum gm_status run_adopt(struct gm_broker *broker, struct gm_broker_job *
 static enum gm_status adopt(struct gm_broker *broker, struct gm_broker_job *job,
                             struct gm_broker_segment *segment)
 {
-    struct gm_broker_segmenting *all = &job->segments;
     if (gm_broker_segment_done(segment) > 0)
         GM_TRY(steps_adopt(broker, job, segment));
     else
         segment->second = GM_BROKER_SECOND_NONE;
-    if (segment->diverged) {
-        const bool again = gm_broker_divergence_claimed(job);
-        all->claims = again ? 2 : 1;
-        all->diverges = (uint64_t)job->step + 1;
-        all->claimant = segment->lease->key;
-        all->supply.mono_ms = 0;
-    }
+    if (segment->diverged)
+        gm_broker_claim_note(broker, job, &segment->lease->key, job->step);
     adopted_note(broker, job, segment);
     gm_broker_text_fini(&segment->roots);
     gm_broker_text_fini(&segment->results);
@@ -169,76 +187,35 @@ static enum gm_status adopt(struct gm_broker *broker, struct gm_broker_job *job,
 static enum gm_status segment_settle(struct gm_broker *broker, struct gm_broker_job *job,
                                      struct gm_broker_segment *segment, bool *changed)
 {
-    *changed = false;
+    if (segment->plan.purpose == GM_SEGMENT_DISPUTE)
+        return gm_broker_lease_open(segment->lease)
+                   ? GM_OK
+                   : gm_broker_rerun_settle(broker, job, segment, changed);
     if (!gm_broker_segment_delivered(segment))
         return GM_OK;
     if (segment->plan.purpose == GM_SEGMENT_REPLAY)
-        return gm_broker_replay_settle(broker, job, segment, changed);
-    if (segment->adopted && segment->second != GM_BROKER_SECOND_NONE)
-        return gm_broker_unreplayed_settle(broker, job, segment, changed);
-    if (segment->plan.purpose == GM_SEGMENT_DISPUTE) {
-        *changed = true;
-        return segment->finish && segment->lease->price != 0
-                   ? gm_broker_segment_pay(broker, job, segment)
-                   : gm_broker_segment_void(broker, job, segment, "it left the dispute");
-    }
-    if (segment->adopted) { /* a run that came second may still contest it */
-        *changed = gm_broker_segment_next(job, segment, GM_SEGMENT_REPLAY, &(size_t){0}) == NULL;
-        return *changed ? gm_broker_segment_pay(broker, job, segment) : GM_OK;
-    }
+        return gm_broker_second_settle(broker, job, segment, changed);
+    if (segment->adopted)
+        return GM_OK;
     *changed = !gm_broker_unit(job)->chained || segment->plan.first == job->step;
     if (!*changed)
         return GM_OK;
     return (gm_broker_unit(job)->chained ? adopt : run_adopt)(broker, job, segment);
 }
 
-/* No trusted worker can confirm it, and no further key will be asked. */
-static enum gm_status divergence_settle(struct gm_broker *broker, struct gm_broker_job *job)
-{
-    const struct gm_broker_segmenting *all = &job->segments;
-    char text[GM_WIRE_TEXT_MAX];
-    if (!gm_broker_divergence_claimed(job) || all->count > 0 || !all->chosen ||
-        all->supply.mono_ms == 0 || gm_broker_job_wanted_step(job) != job->step ||
-        (all->claims < 2 &&
-         (all->supply.others > 0 ||
-          broker->event->now.mono_ms - job->step_mono_ms < 3 * broker->config.heartbeat_ms)))
-        return GM_OK;
-    (void)snprintf(text, sizeof text, "diverged %s %s %u: it gives NaN or infinity, %s",
-                   gm_broker_unit(job)->preposition, gm_broker_unit(job)->word,
-                   job->step + gm_broker_unit(job)->first_number,
-                   all->claims < 2 ? "by the word of one key (not replayed)" : "as two keys agree");
-    return gm_broker_job_end(broker, job, GM_JOB_DIVERGED, text);
-}
-
 enum gm_status gm_broker_segments_settle(struct gm_broker *broker, struct gm_broker_job *job)
 {
-    for (size_t i = 0; i < job->segments.count;) {
-        bool changed;
-        GM_TRY(segment_settle(broker, job, job->segments.at[i], &changed));
+    /* An adopted segment goes only when no other run has anything more to learn from it. */
+    for (size_t i = 0; i < 2 * job->segments.count;) {
+        struct gm_broker_segment *segment = job->segments.at[i % job->segments.count];
+        bool changed = false;
+        if (i < job->segments.count)
+            GM_TRY(segment_settle(broker, job, segment, &changed));
+        else if (segment->adopted)
+            GM_TRY(gm_broker_adopted_settle(broker, job, segment, &changed));
         i = changed ? 0 : i + 1;
     }
-    return job->recheck.closing ? GM_OK : divergence_settle(broker, job);
-}
-
-/* A new key that has not begun must not keep the job from a worker who has its model. */
-static bool is_squatting(const struct gm_broker *broker, const struct gm_broker_job *job,
-                         const struct gm_broker_segment *segment)
-{
-    const struct gm_broker_lease *lease = segment->lease;
-    if (segment->plan.purpose != GM_SEGMENT_TRAIN || gm_broker_segment_done(segment) > 0 ||
-        !gm_broker_unit(job)->chained ||
-        (int64_t)broker->event->now.mono_ms - lease->granted_mono_ms <
-            (int64_t)broker->config.lease_ms_min ||
-        gm_broker_is_established(broker, job, &lease->key))
-        return false;
-    for (size_t i = 0; i < broker->parked_count; i++) {
-        const struct gm_broker_parked *other = &broker->parked[i];
-        if (!other->house && gm_broker_is_established(broker, job, &other->key) &&
-            gm_broker_has_model(gm_broker_peer_find(broker, &other->key), job) &&
-            gm_broker_segment_fits(broker, job, other))
-            return true;
-    }
-    return false;
+    return job->recheck.closing ? GM_OK : gm_broker_divergence_settle(broker, job);
 }
 
 static enum gm_status choice_log(struct gm_broker *broker, struct gm_broker_job *job)
@@ -256,7 +233,7 @@ static enum gm_status job_tick(struct gm_broker *broker, struct gm_broker_job *j
     struct gm_broker_segmenting *all = &job->segments;
     GM_TRY(choice_log(broker, job));
     /* Shards that only a trusted worker could confirm would wait for ever. */
-    if (all->supply.mode == GM_MODE_SEGMENTS_NO_REPLAYS &&
+    if (all->chosen && !all->supply.replayable && gm_broker_may_use_shards(job) &&
         all->supply.capacity.segment_devices > 0 && !job->recheck.closing &&
         gm_broker_kept_find(job, job->step) != NULL && gm_broker_shards_begun(job)) {
         GM_TRY(gm_broker_tasks_close(broker, job, job->step));
@@ -267,11 +244,13 @@ static enum gm_status job_tick(struct gm_broker *broker, struct gm_broker_job *j
         struct gm_broker_segment *segment = all->at[i];
         if (gm_broker_diloco_loser_stalls(broker, segment))
             return gm_broker_segment_lose(broker, segment, "it came second, and stands still");
-        if (segment->lease->state != GM_BROKER_LEASE_LIVE)
-            continue;
-        if (is_squatting(broker, job, segment))
-            return gm_broker_segment_lose(broker, segment, "its worker has not begun");
-        if (segment->finish || !gm_broker_segment_yields(broker, job, segment))
+        if (gm_broker_segment_late(broker, job, segment))
+            return gm_broker_segment_lose(broker, segment,
+                                          gm_broker_segment_done(segment) == 0
+                                              ? "its worker has not begun"
+                                              : "its worker is new, and late");
+        if (segment->lease->state != GM_BROKER_LEASE_LIVE || segment->finish ||
+            !gm_broker_segment_yields(broker, job, segment))
             continue;
         segment->finish = 1;
         gm_broker_segment_extend(broker, job, segment);

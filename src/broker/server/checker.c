@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/mem.h"
 #include "proof/capacity_memory.h"
@@ -51,22 +52,22 @@ enum gm_broker_outcome gm_broker_checker_outcome(enum gm_audit_outcome outcome)
     return outcomes[outcome];
 }
 
-static enum gm_status program_find(struct gm_broker_checker *checker,
+static enum gm_status program_find(struct gm_broker_check_thread *thread,
                                    const struct gm_broker_check *check, struct gm_error *err)
 {
     const struct gm_hash *root = &check->program;
     struct gm_buf bytes;
-    if (checker->program != NULL && gm_hash_equal(&checker->program_root, root))
+    if (thread->program != NULL && gm_hash_equal(&thread->program_root, root))
         return GM_OK;
-    gm_program_free(checker->program);
-    checker->program = NULL;
-    checker->program_root = *root;
+    gm_program_free(thread->program);
+    thread->program = NULL;
+    thread->program_root = *root;
     if (check->chain.size != 0)
-        return gm_capacity_program(&check->chain, &checker->program, err);
+        return gm_capacity_program(&check->chain, &thread->program, err);
     enum gm_status status =
-        gm_broker_checker_load(checker->blobs, root, GM_PROGRAM_ENCODED_MAX, &bytes, err);
+        gm_broker_checker_load(thread->pool->blobs, root, GM_PROGRAM_ENCODED_MAX, &bytes, err);
     if (status == GM_OK)
-        status = gm_program_decode(gm_buf_view(&bytes), &checker->program, err);
+        status = gm_program_decode(gm_buf_view(&bytes), &thread->program, err);
     gm_buf_fini(&bytes);
     return status;
 }
@@ -93,15 +94,15 @@ static enum gm_status recall_compare(const struct gm_broker_check *check,
     return GM_OK;
 }
 
-static enum gm_status case_check(struct gm_broker_checker *checker,
+static enum gm_status case_check(struct gm_broker_check_thread *thread,
                                  const struct gm_broker_check *check,
                                  const struct gm_audit_case *audit, struct gm_broker_finding *out,
                                  struct gm_error *err)
 {
-    const struct gm_audit_known known = {checker->blobs, gm_blob_store_reader};
+    const struct gm_audit_known known = {thread->pool->blobs, gm_blob_store_reader};
     struct gm_audit_result result;
     struct gm_buf answer;
-    enum gm_status status = gm_broker_checker_load(checker->blobs, &check->answer_root,
+    enum gm_status status = gm_broker_checker_load(thread->pool->blobs, &check->answer_root,
                                                    GM_AUDIT_ANSWER_MAX, &answer, err);
     if (status == GM_OK)
         status = gm_audit_check(audit, gm_buf_view(&answer), &known, &result, err);
@@ -119,7 +120,7 @@ static enum gm_status case_check(struct gm_broker_checker *checker,
     return GM_OK;
 }
 
-static enum gm_status check_do(struct gm_broker_checker *checker,
+static enum gm_status check_do(struct gm_broker_check_thread *thread,
                                const struct gm_broker_check *check, struct gm_broker_finding *out,
                                struct gm_error *err)
 {
@@ -127,13 +128,13 @@ static enum gm_status check_do(struct gm_broker_checker *checker,
     struct gm_challenge_token challenge;
     struct gm_task task;
     if (check->side_count > 0)
-        return gm_broker_checker_segment(checker, check, out, err);
-    GM_TRY(program_find(checker, check, err));
+        return gm_broker_checker_segment(thread, check, out, err);
+    GM_TRY(program_find(thread, check, err));
     GM_TRY(gm_attestation_open(&attestation, check->attestation, err));
     GM_TRY(gm_challenge_token_open(&challenge, check->challenge, err));
     GM_TRY(gm_task_decode(check->task, &task, err));
     const struct gm_audit_case audit = {
-        .program = checker->program,
+        .program = thread->program,
         .task = &task,
         .attestation = &attestation,
         .attestation_token = check->attestation,
@@ -141,12 +142,12 @@ static enum gm_status check_do(struct gm_broker_checker *checker,
         .challenge_token = check->challenge,
         .lease_token = check->lease_token,
     };
-    enum gm_status status = case_check(checker, check, &audit, out, err);
+    enum gm_status status = case_check(thread, check, &audit, out, err);
     gm_task_fini(&task);
     return status;
 }
 
-static void check_run(struct gm_broker_checker *checker, const struct gm_broker_check *check)
+static void check_run(struct gm_broker_check_thread *thread, const struct gm_broker_check *check)
 {
     struct gm_error err = {.text = ""};
     struct gm_broker_finding *finding = gm_mem_new(1, sizeof *finding);
@@ -155,11 +156,11 @@ static void check_run(struct gm_broker_checker *checker, const struct gm_broker_
     gm_buf_init(&finding->proof, GM_FRAUD_BYTES_MAX);
     memcpy(finding->checked.lease, check->lease, GM_ID_BYTES);
     finding->checked.text = finding->text;
-    if (check_do(checker, check, finding, &err) != GM_OK) {
+    if (check_do(thread, check, finding, &err) != GM_OK) {
         finding->checked.outcome = GM_BROKER_OUTCOME_FAILED;
         (void)snprintf(finding->text, sizeof finding->text, "%.400s", err.text);
     }
-    checker->found(checker->ctx, finding);
+    thread->pool->found(thread->pool->ctx, finding);
 }
 
 /* ---- the queue ---- */
@@ -174,7 +175,8 @@ void gm_broker_checker_init(struct gm_broker_checker *checker)
 
 static void *checker_run(void *context)
 {
-    struct gm_broker_checker *checker = context;
+    struct gm_broker_check_thread *thread = context;
+    struct gm_broker_checker *checker = thread->pool;
     for (;;) {
         (void)pthread_mutex_lock(&checker->lock);
         while (checker->first == NULL && !checker->closed)
@@ -187,17 +189,35 @@ static void *checker_run(void *context)
         (void)pthread_mutex_unlock(&checker->lock);
         if (job == NULL)
             return NULL;
-        check_run(checker, &job->check);
+        check_run(thread, &job->check);
         gm_mem_free(job);
     }
 }
 
-enum gm_status gm_broker_checker_start(struct gm_broker_checker *checker, struct gm_error *err)
+/* A check holds its evidence in memory. */
+static size_t threads_fitting(void)
 {
-    if (pthread_create(&checker->thread, NULL, checker_run, checker) != 0)
-        return gm_error_set(err, GM_NO_MEMORY, "cannot start a thread for audits");
-    checker->started = true;
-    return GM_OK;
+    const long cpus = sysconf(_SC_NPROCESSORS_ONLN), pages = sysconf(_SC_PHYS_PAGES);
+    if (cpus < 1 || pages < 1)
+        return 1;
+    const uint64_t memory_bytes = (uint64_t)pages * (uint64_t)sysconf(_SC_PAGESIZE);
+    return gm_u64_max(1, gm_u64_min((uint64_t)cpus, memory_bytes / 2 / GM_SEGMENT_EVIDENCE_MAX));
+}
+
+enum gm_status gm_broker_checker_start(struct gm_broker_checker *checker, size_t threads_max,
+                                       struct gm_error *err)
+{
+    const size_t count = gm_u64_min(threads_fitting(), threads_max);
+    checker->threads = gm_mem_new(count, sizeof *checker->threads);
+    for (; checker->threads != NULL && checker->thread_count < count; checker->thread_count++) {
+        struct gm_broker_check_thread *thread = &checker->threads[checker->thread_count];
+        thread->pool = checker;
+        if (pthread_create(&thread->id, NULL, checker_run, thread) != 0)
+            break;
+    }
+    return checker->thread_count > 0
+               ? GM_OK
+               : gm_error_set(err, GM_NO_MEMORY, "cannot start a thread for audits");
 }
 
 static void bytes_move(uint8_t **to, struct gm_bytes *bytes)
@@ -256,13 +276,16 @@ void gm_broker_checker_fini(struct gm_broker_checker *checker)
 {
     (void)pthread_mutex_lock(&checker->lock);
     checker->closed = true;
-    (void)pthread_cond_signal(&checker->filled);
+    (void)pthread_cond_broadcast(&checker->filled);
     (void)pthread_mutex_unlock(&checker->lock);
-    if (checker->started)
-        (void)pthread_join(checker->thread, NULL);
+    for (size_t i = 0; i < checker->thread_count; i++) {
+        struct gm_broker_check_thread *thread = &checker->threads[i];
+        (void)pthread_join(thread->id, NULL);
+        gm_program_free(thread->program);
+        gm_broker_checker_job_drop(thread);
+    }
+    gm_mem_free(checker->threads);
     gm_broker_checker_clear(checker);
-    gm_program_free(checker->program);
-    gm_broker_checker_job_drop(checker);
     (void)pthread_cond_destroy(&checker->filled);
     (void)pthread_mutex_destroy(&checker->lock);
 }

@@ -1,4 +1,4 @@
-/* Inside the runner: the thread that checks answers. What it found comes back as a call. */
+/* Inside the runner: the threads that check answers. What they find comes back as a call. */
 #ifndef GM_BROKER_SERVER_CHECKER_H
 #define GM_BROKER_SERVER_CHECKER_H
 
@@ -17,20 +17,10 @@ void gm_broker_finding_free(struct gm_broker_finding *finding); /* NULL is allow
 
 struct gm_broker_audit_job;
 
-/* One check at a time, in the order in which they came. The broker bounds how many there are
-   (checks_max). */
-struct gm_broker_checker {
-    struct gm_blob_store *blobs; /* not owned */
-    void *ctx;
-    /* Takes the finding; from the checker's thread. */
-    void (*found)(void *ctx, struct gm_broker_finding *finding);
-    pthread_t thread;
-    bool started;
-    pthread_mutex_t lock;
-    pthread_cond_t filled;
-    struct gm_broker_audit_job *first, **last;
-    bool closed;
-    /* Of the thread: the program that was used last. */
+/* One thread of the pool, and what it used last. */
+struct gm_broker_check_thread {
+    struct gm_broker_checker *pool;
+    pthread_t id;
     struct gm_hash program_root;
     struct gm_program *program;
     /* The same of segments: the job, if `programs.gradient` is set. */
@@ -39,15 +29,31 @@ struct gm_broker_checker {
     struct gm_recipe_programs programs;
 };
 
+/* Checks begin in the order in which they came. The broker bounds how many there are (checks_max).
+ */
+struct gm_broker_checker {
+    struct gm_blob_store *blobs; /* not owned */
+    void *ctx;
+    /* Takes the finding; from any of the threads. */
+    void (*found)(void *ctx, struct gm_broker_finding *finding);
+    struct gm_broker_check_thread *threads;
+    size_t thread_count;
+    pthread_mutex_t lock;
+    pthread_cond_t filled;
+    struct gm_broker_audit_job *first, **last;
+    bool closed;
+};
+
 void gm_broker_checker_init(struct gm_broker_checker *checker);
-enum gm_status gm_broker_checker_start(struct gm_broker_checker *checker,
+/* As many threads as the machine has CPUs and memory for, and at most `threads_max`. */
+enum gm_status gm_broker_checker_start(struct gm_broker_checker *checker, size_t threads_max,
                                        struct gm_error *err) GM_MUST_USE;
 /* Copies the check. */
 enum gm_status gm_broker_checker_put(struct gm_broker_checker *checker,
                                      const struct gm_broker_check *check) GM_MUST_USE;
 /* Forgets what has not begun: who asked for it is gone. */
 void gm_broker_checker_clear(struct gm_broker_checker *checker);
-/* Ends the thread after the check that runs, and frees all. */
+/* Ends the threads after the checks that run, and frees all. */
 void gm_broker_checker_fini(struct gm_broker_checker *checker);
 
 /* ---- inside the checker ---- */
@@ -58,10 +64,10 @@ enum gm_status gm_broker_checker_load(struct gm_blob_store *blobs, const struct 
                                       struct gm_error *err) GM_MUST_USE;
 enum gm_broker_outcome gm_broker_checker_outcome(enum gm_audit_outcome outcome);
 /* A check that has sides. */
-enum gm_status gm_broker_checker_segment(struct gm_broker_checker *checker,
+enum gm_status gm_broker_checker_segment(struct gm_broker_check_thread *thread,
                                          const struct gm_broker_check *check,
                                          struct gm_broker_finding *out,
                                          struct gm_error *err) GM_MUST_USE;
-void gm_broker_checker_job_drop(struct gm_broker_checker *checker);
+void gm_broker_checker_job_drop(struct gm_broker_check_thread *thread);
 
 #endif

@@ -22,48 +22,47 @@ static enum gm_status blob_bytes(void *ctx, const struct gm_hash *name, struct g
     return GM_OK;
 }
 
-void gm_broker_checker_job_drop(struct gm_broker_checker *checker)
+void gm_broker_checker_job_drop(struct gm_broker_check_thread *thread)
 {
-    if (checker->programs.gradient == NULL)
+    if (thread->programs.gradient == NULL)
         return;
-    gm_recipe_programs_fini(&checker->programs);
-    gm_recipe_fini(&checker->recipe);
-    checker->programs.gradient = NULL;
+    gm_recipe_programs_fini(&thread->programs);
+    gm_recipe_fini(&thread->recipe);
+    thread->programs.gradient = NULL;
 }
 
-static enum gm_status job_load(struct gm_broker_checker *checker, struct loading *loading,
+static enum gm_status job_load(struct gm_broker_check_thread *thread, struct loading *loading,
                                struct gm_error *err)
 {
     const struct gm_blob_lookup lookup = {loading, blob_bytes};
     struct gm_recipe_programs programs;
     struct gm_bytes bytes;
-    GM_TRY(blob_bytes(loading, &checker->recipe_root, &bytes, err));
-    GM_TRY(gm_recipe_decode(bytes, &checker->recipe, err));
-    const enum gm_status status =
-        gm_recipe_programs_load(&checker->recipe, &lookup, &programs, err);
+    GM_TRY(blob_bytes(loading, &thread->recipe_root, &bytes, err));
+    GM_TRY(gm_recipe_decode(bytes, &thread->recipe, err));
+    const enum gm_status status = gm_recipe_programs_load(&thread->recipe, &lookup, &programs, err);
     if (status == GM_OK)
-        checker->programs = programs;
+        thread->programs = programs;
     else
-        gm_recipe_fini(&checker->recipe);
+        gm_recipe_fini(&thread->recipe);
     return status;
 }
 
-static enum gm_status job_find(struct gm_broker_checker *checker, const struct gm_hash *root,
+static enum gm_status job_find(struct gm_broker_check_thread *thread, const struct gm_hash *root,
                                struct gm_error *err)
 {
-    struct loading loading = {.blobs = checker->blobs};
-    if (checker->programs.gradient != NULL && gm_hash_equal(&checker->recipe_root, root))
+    struct loading loading = {.blobs = thread->pool->blobs};
+    if (thread->programs.gradient != NULL && gm_hash_equal(&thread->recipe_root, root))
         return GM_OK;
-    gm_broker_checker_job_drop(checker);
-    checker->recipe_root = *root;
-    const enum gm_status status = job_load(checker, &loading, err);
+    gm_broker_checker_job_drop(thread);
+    thread->recipe_root = *root;
+    const enum gm_status status = job_load(thread, &loading, err);
     gm_buf_fini(&loading.bytes);
     return status;
 }
 
 /* ---- the check ---- */
 
-static enum gm_status side_load(struct gm_broker_checker *checker,
+static enum gm_status side_load(struct gm_broker_check_thread *thread,
                                 const struct gm_broker_side *side, struct gm_evidence_case *out,
                                 struct gm_buf *evidence, struct gm_error *err)
 {
@@ -72,17 +71,17 @@ static enum gm_status side_load(struct gm_broker_checker *checker,
     out->before = side->before;
     GM_TRY(gm_query_take(&query, &out->query, err));
     GM_TRY(gm_step_commit_take(out->recipe, out->query.step, &commit, &out->commit, err));
-    const enum gm_status status = gm_broker_checker_load(checker->blobs, &side->evidence,
+    const enum gm_status status = gm_broker_checker_load(thread->pool->blobs, &side->evidence,
                                                          GM_SEGMENT_EVIDENCE_MAX, evidence, err);
     return evidence->status == GM_LIMIT ? GM_OK
                                         : status; /* too large: it stays empty, and so fails */
 }
 
-static enum gm_status one_check(struct gm_broker_checker *checker,
+static enum gm_status one_check(struct gm_broker_check_thread *thread,
                                 const struct gm_evidence_case *evidence, struct gm_bytes bytes,
                                 struct gm_broker_finding *out, struct gm_error *err)
 {
-    const struct gm_audit_known known = {checker->blobs, gm_blob_store_reader};
+    const struct gm_audit_known known = {thread->pool->blobs, gm_blob_store_reader};
     struct gm_evidence_result result;
     GM_TRY(gm_evidence_check(evidence, bytes, &known, &result, &out->proof, err));
     out->checked.outcome = gm_broker_checker_outcome(result.outcome);
@@ -93,25 +92,25 @@ static enum gm_status one_check(struct gm_broker_checker *checker,
     return GM_OK;
 }
 
-static enum gm_status sides_check(struct gm_broker_checker *checker,
+static enum gm_status sides_check(struct gm_broker_check_thread *thread,
                                   const struct gm_broker_check *check,
                                   struct gm_buf evidence[static 2], struct gm_broker_finding *out,
                                   struct gm_error *err)
 {
-    const struct gm_recipe recipe = gm_diloco_inner(&checker->recipe);
-    const struct gm_recipe_programs programs = gm_diloco_inner_programs(&checker->programs);
+    const struct gm_recipe recipe = gm_diloco_inner(&thread->recipe);
+    const struct gm_recipe_programs programs = gm_diloco_inner_programs(&thread->programs);
     struct gm_evidence_case cases[2] = {{.recipe = &recipe, .programs = &programs},
                                         {.recipe = &recipe, .programs = &programs}};
     for (uint32_t i = 0; i < check->side_count; i++)
-        GM_TRY(side_load(checker, &check->sides[i], &cases[i], &evidence[i], err));
+        GM_TRY(side_load(thread, &check->sides[i], &cases[i], &evidence[i], err));
     const struct gm_bytes bytes[2] = {gm_buf_view(&evidence[0]), gm_buf_view(&evidence[1])};
     if (check->side_count == 1)
-        return one_check(checker, &cases[0], bytes[0], out, err);
+        return one_check(thread, &cases[0], bytes[0], out, err);
     out->checked.outcome = GM_BROKER_OUTCOME_RIGHT;
     return gm_evidence_compare(cases, bytes, &out->checked.difference, err);
 }
 
-enum gm_status gm_broker_checker_segment(struct gm_broker_checker *checker,
+enum gm_status gm_broker_checker_segment(struct gm_broker_check_thread *thread,
                                          const struct gm_broker_check *check,
                                          struct gm_broker_finding *out, struct gm_error *err)
 {
@@ -120,8 +119,8 @@ enum gm_status gm_broker_checker_segment(struct gm_broker_checker *checker,
     struct gm_query query;
     GM_TRY(gm_query_take(&bytes, &query, err));
     out->checked.query = query.number;
-    GM_TRY(job_find(checker, &check->recipe, err));
-    const enum gm_status status = sides_check(checker, check, evidence, out, err);
+    GM_TRY(job_find(thread, &check->recipe, err));
+    const enum gm_status status = sides_check(thread, check, evidence, out, err);
     gm_buf_fini(&evidence[0]);
     gm_buf_fini(&evidence[1]);
     return status;

@@ -237,7 +237,7 @@ static enum gm_status threads_start(struct gm_broker_runner *runner, struct gm_e
     return GM_OK;
 }
 
-/* From the checker's thread. A broker that is closing asks for the check again next time. */
+/* From a thread of the checker. A broker that is closing asks for the check again next time. */
 static void finding_take(void *ctx, struct gm_broker_finding *finding)
 {
     struct gm_broker_runner *runner = ctx;
@@ -256,7 +256,7 @@ static enum gm_status checker_start(struct gm_broker_runner *runner, struct gm_e
     runner->checker.blobs = runner->blobs;
     runner->checker.ctx = runner;
     runner->checker.found = finding_take;
-    return gm_broker_checker_start(&runner->checker, err);
+    return gm_broker_checker_start(&runner->checker, runner->config.rules.checks_max, err);
 }
 
 static void locks_init(struct gm_broker_runner *runner)

@@ -7,6 +7,7 @@
 
 #include "base/mem.h"
 #include "base/text.h"
+#include "broker/state/doubt.h"
 #include "broker/state/table.h"
 #include "broker/state/unit.h"
 #include "trust/tile.h"
@@ -271,7 +272,7 @@ static bool segment_begins(const struct gm_broker_job *job)
     for (size_t i = 0; !gm_broker_unit(job)->chained && i < job->segments.count; i++)
         begins |= job->segments.at[i]->plan.purpose == GM_SEGMENT_TRAIN &&
                   gm_broker_segment_done(job->segments.at[i]) == 0;
-    return begins && !job->segments.stalled;
+    return begins && job->segments.stalls == 0;
 }
 
 /* Once for each step that does not end. */
@@ -283,7 +284,7 @@ static enum gm_status stall_look(struct gm_broker *broker, struct gm_broker_job 
     const uint64_t moved_ms = progress_ms > job->step_mono_ms ? progress_ms : job->step_mono_ms;
     const uint64_t since_ms = now_ms > moved_ms ? now_ms - moved_ms : 0;
     char text[GM_WIRE_TEXT_MAX];
-    if (job->state != GM_JOB_RUNNING || !job->loaded || job->watch.stalled_step == job->step + 1 ||
+    if (gm_broker_job_over(job) || !job->loaded || job->watch.stalled_step == job->step + 1 ||
         since_ms < STALL_MS_MIN || since_ms < STALL_STEPS * step_ms(job) || segment_begins(job))
         return GM_OK;
     job->watch.stalled_step = job->step + 1;

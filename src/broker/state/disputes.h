@@ -1,27 +1,51 @@
-/* Questions about the replays of a segment, and about their disputes. */
+/* Questions about disputes. The second run that differs holds a dispute's state, and stands for it
+   here. Side 0 is the segment and side 1 that run; each side answers through reruns. */
 #ifndef GM_BROKER_STATE_DISPUTES_H
 #define GM_BROKER_STATE_DISPUTES_H
 
 #include "broker/state/state.h"
 
-/* The first step in which two runs differ, as the job file counts. */
-uint32_t gm_broker_differing_step(const struct gm_broker_job *job,
-                                  const struct gm_broker_segment *run, uint32_t agreed);
-/* The replay of this segment whose dispute has ended without a proof; NULL: there is none. */
-struct gm_broker_segment *gm_broker_undecided_replay(const struct gm_broker_job *job,
-                                                     const struct gm_broker_segment *segment);
-/* The segment waits for a replayer. */
-bool gm_broker_replay_wanted(const struct gm_broker_job *job,
-                             const struct gm_broker_segment *segment);
-/* The steps on which two runs from the same state agree. */
-uint32_t gm_broker_agreed(const struct gm_broker_segment *a, const struct gm_broker_segment *b);
-/* If the key has yet to be given its side in the replay's dispute: its own run; else NULL. */
-const struct gm_broker_segment *gm_broker_dispute_side_due(const struct gm_broker *broker,
-                                                           const struct gm_broker_segment *replay,
-                                                           const struct gm_key_public *key);
-/* NULL: it has not begun, or has ended. */
-struct gm_broker_segment *gm_broker_dispute_side(const struct gm_broker_job *job,
-                                                 const struct gm_broker_segment *replay,
-                                                 uint32_t side);
+/* For so many disputes of a job, a new key's word is enough to compute steps again, and --redo does
+   not limit that. */
+enum { GM_BROKER_DISPUTES_APPROVED = 3 };
+
+/* The dispute about a segment, and the one that a rerun belongs to; NULL: there is none. */
+struct gm_broker_segment *gm_broker_dispute_of(const struct gm_broker_job *job,
+                                               const struct gm_broker_segment *segment);
+struct gm_broker_segment *gm_broker_rerun_dispute(const struct gm_broker_job *job,
+                                                  const struct gm_broker_segment *rerun);
+/* The run that a side has to stand by. */
+struct gm_broker_segment *gm_broker_dispute_run(const struct gm_broker *broker,
+                                                struct gm_broker_segment *dispute, uint64_t side);
+/* The side's rerun whose lease is open, and the one that has answered this round; NULL: none. */
+struct gm_broker_segment *gm_broker_dispute_rerun(const struct gm_broker_job *job,
+                                                  const struct gm_broker_segment *dispute,
+                                                  uint64_t side);
+struct gm_broker_segment *gm_broker_dispute_answer(const struct gm_broker_job *job,
+                                                   const struct gm_broker_segment *dispute,
+                                                   uint64_t side);
+/* The round's deadline has passed. */
+bool gm_broker_dispute_expired(const struct gm_broker *broker,
+                               const struct gm_broker_segment *dispute);
+/* The first worker has to answer only once the challenger has, unless its segment is in doubt. */
+bool gm_broker_dispute_summons(const struct gm_broker *broker, const struct gm_broker_job *job,
+                               struct gm_broker_segment *dispute, uint64_t side);
+/* The side for which this key needs a rerun now, or -1; also if `run` is in no dispute. */
+int gm_broker_dispute_side_due(const struct gm_broker *broker, const struct gm_broker_job *job,
+                               struct gm_broker_segment *run, const struct gm_key_public *key);
+
+/* A run that stays when its job ends, and one that stays when the job moves for a recheck. */
+bool gm_broker_outlives_job(const struct gm_broker_job *job, const struct gm_broker_segment *run);
+bool gm_broker_survives_move(const struct gm_broker_job *job, const struct gm_broker_segment *run);
+/* Some run has to end before the job can. */
+bool gm_broker_runs_awaited(const struct gm_broker_job *job);
+
+struct gm_broker_disputed {
+    uint32_t disputes;   /* that are open */
+    uint32_t steps;      /* of their segments, that are in the weights and nobody has confirmed */
+    uint32_t first_step; /* in which the oldest one's runs differ, as the job file counts */
+};
+struct gm_broker_disputed gm_broker_disputed(const struct gm_broker *broker,
+                                             const struct gm_broker_job *job);
 
 #endif

@@ -17,6 +17,11 @@ enum gm_job_state gm_broker_job_shown_state(const struct gm_broker_job *job)
     return job->recheck.outcome != 0 ? (enum gm_job_state)job->recheck.outcome : job->state;
 }
 
+bool gm_broker_job_over(const struct gm_broker_job *job)
+{
+    return job->state != GM_JOB_RUNNING || job->recheck.closing == GM_BROKER_CLOSING_FOR_DISPUTES;
+}
+
 /* When the last doubt is gone, a finished job may still wait for a replay or an evaluation. */
 bool gm_broker_job_rechecking(const struct gm_broker_job *job)
 {

@@ -10,6 +10,8 @@ uint32_t gm_broker_job_head(const struct gm_broker_job *job);
 bool gm_broker_job_repeats(const struct gm_broker_job *job);
 /* A job that has ended for its buyer may still run: for a recheck, or to pay for work under way. */
 enum gm_job_state gm_broker_job_shown_state(const struct gm_broker_job *job);
+/* It has ended for everybody; at most its disputes go on. */
+bool gm_broker_job_over(const struct gm_broker_job *job);
 /* It runs, and will not rest before its doubts are resolved. */
 bool gm_broker_job_rechecking(const struct gm_broker_job *job);
 /* Its weights depend on an unverified result, and the states for recomputing that are kept. */

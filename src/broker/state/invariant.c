@@ -198,7 +198,10 @@ static const char *segment_broken(const struct gm_broker *broker,
 {
     const struct gm_broker_segment *segment = lease->segment;
     const struct gm_broker_worker *worker = gm_broker_worker_find(broker, &lease->key);
-    if ((segment != NULL) != (gm_broker_lease_open(lease) || lease->verdict == GM_VERDICT_PENDING))
+    const bool paid_early =
+        segment != NULL && segment->adopted && lease->verdict == GM_VERDICT_ACCEPTED;
+    if ((segment != NULL) !=
+        (gm_broker_lease_open(lease) || lease->verdict == GM_VERDICT_PENDING || paid_early))
         return "a segment and its lease do not end together";
     if (segment == NULL)
         return NULL;

@@ -103,15 +103,23 @@ struct gm_broker_provenance {
     struct gm_broker_mark mark;
     uint64_t doubtful; /* steps that may not lead from the state before them to the one after */
     uint64_t stale;    /* of these, steps whose input has been replaced */
+    uint64_t single;   /* steps with a result that only one untrusted key computed */
     struct gm_hash roots[GM_BROKER_PROVENANCE_STEPS]; /* of the state after each; zeros: unknown */
     struct gm_broker_author *authors;
     size_t author_count, author_capacity;
 };
 
+/* A job that has ended for its buyer may still run. Numbers are stable. */
+enum gm_broker_closing {
+    GM_BROKER_CLOSING_NOT = 0,
+    GM_BROKER_CLOSING_FOR_PAY = 1,      /* until the paid work under way has ended */
+    GM_BROKER_CLOSING_FOR_DISPUTES = 2, /* nothing else is left of it */
+};
+
 /* How a job deals with doubtful steps (jobs/recheck.h). */
 struct gm_broker_recheck {
     uint64_t outcome;       /* enum gm_job_state of a job that runs although it has ended; or 0 */
-    uint64_t closing;       /* 1: it runs only until the paid work under way has ended */
+    uint64_t closing;       /* enum gm_broker_closing */
     uint64_t choice;        /* the buyer's: GM_RECHECK_PAY, GM_RECHECK_KEEP or 0 */
     uint64_t approved_nano; /* of the work that was redone, what does not count against --redo */
     uint64_t replaced;      /* 1: its weights have changed after it had ended */

@@ -4,6 +4,7 @@
 #include <strings.h>
 
 #include "broker/state/list.h"
+#include "broker/state/second_runs.h"
 #include "broker/state/table.h"
 
 static int compare_member(const void *key, const void *element)
@@ -71,6 +72,8 @@ bool gm_broker_job_admits(const struct gm_broker *broker, const struct gm_broker
     const struct gm_broker_member *member = gm_broker_member_record(broker, key);
     if (member != NULL && member->removed) /* which an open broker still serves */
         return false;
+    if (gm_broker_is_named_second(job, key))
+        return true;
     struct gm_bytes groups = gm_names_view(member == NULL ? "" : member->groups);
     for (struct gm_bytes group; gm_names_next(&groups, &group);) {
         if (gm_names_have(admitted, group))

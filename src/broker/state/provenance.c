@@ -92,6 +92,7 @@ enum gm_status gm_broker_provenance_record(struct gm_broker_job *job, uint32_t s
     block->roots[step % STEPS] = *root;
     doubtful_set(job, block, block->doubtful & others);
     block->stale &= others;
+    block->single &= others;
     for (size_t i = 0; i < block->author_count; i++) {
         block->authors[i].computed &= others;
         block->authors[i].unverified &= others;
@@ -123,8 +124,21 @@ enum gm_status gm_broker_provenance_credit(const struct gm_broker *broker,
                                            const struct gm_broker_task *task)
 {
     struct gm_broker_author *author;
-    return credit(broker, job, task->id.step, &task->key, task->replay == GM_BROKER_CONFIRMED,
-                  &author);
+    const bool verified = task->replay == GM_BROKER_CONFIRMED;
+    /* Such a replica's segment waits for its replay, and is counted or marked by itself. */
+    const bool awaited = gm_broker_is_diloco(job) && job->recipe.replicate_ppm == GM_PPM;
+    if (!verified && !awaited && task->replica != GM_BROKER_REPLICA_AGREED &&
+        !gm_broker_is_house(broker, &task->key))
+        GM_TRY(gm_broker_provenance_single(job, task->id.step, true));
+    return credit(broker, job, task->id.step, &task->key, verified, &author);
+}
+
+enum gm_status gm_broker_provenance_single(struct gm_broker_job *job, uint32_t step, bool single)
+{
+    struct gm_broker_provenance *block;
+    GM_TRY(block_get(job, step, &block));
+    block->single = single ? block->single | bit_of(step) : block->single & ~bit_of(step);
+    return GM_OK;
 }
 
 enum gm_status gm_broker_provenance_author(const struct gm_broker *broker,
@@ -146,6 +160,14 @@ enum gm_status gm_broker_provenance_doubt(struct gm_broker_job *job, uint32_t st
     return GM_OK;
 }
 
+enum gm_status gm_broker_provenance_undoubt(struct gm_broker_job *job, uint32_t step)
+{
+    struct gm_broker_provenance *block;
+    GM_TRY(block_get(job, step, &block));
+    doubtful_set(job, block, block->doubtful & (~bit_of(step) | block->stale));
+    return GM_OK;
+}
+
 enum gm_status gm_broker_provenance_copy(struct gm_broker_job *job,
                                          const struct gm_broker_job *from)
 {
@@ -156,6 +178,7 @@ enum gm_status gm_broker_provenance_copy(struct gm_broker_job *job,
         memcpy(block->roots, source->roots, sizeof block->roots);
         doubtful_set(job, block, source->doubtful);
         block->stale = source->stale;
+        block->single = source->single;
         for (size_t j = 0; j < source->author_count; j++) {
             struct gm_broker_author *author;
             GM_TRY(author_get(block, &source->authors[j].key, &author));
@@ -212,6 +235,8 @@ bool gm_broker_provenance_gave(const struct gm_broker_job *job, uint32_t step,
 
 static uint64_t steps_of(const struct gm_broker_provenance *block, enum gm_broker_steps which)
 {
+    if (which == GM_BROKER_STEPS_SINGLE)
+        return block->single;
     uint64_t steps = which == GM_BROKER_STEPS_STALE ? block->stale : block->doubtful;
     for (size_t i = 0; which == GM_BROKER_STEPS_UNVERIFIED && i < block->author_count; i++)
         steps |= block->authors[i].unverified;
@@ -222,7 +247,7 @@ uint32_t gm_broker_provenance_find(const struct gm_broker_job *job, enum gm_brok
                                    uint32_t from, uint32_t end)
 {
     int found;
-    if (which != GM_BROKER_STEPS_UNVERIFIED && job->doubtful_steps == 0)
+    if (which <= GM_BROKER_STEPS_DOUBTFUL && job->doubtful_steps == 0)
         return end;
     for (size_t i = block_place(job, from, &found); i < job->provenance_count; i++) {
         const uint32_t first = job->provenance[i]->number * STEPS;
@@ -236,6 +261,21 @@ uint32_t gm_broker_provenance_find(const struct gm_broker_job *job, enum gm_brok
         }
     }
     return end;
+}
+
+uint32_t gm_broker_provenance_count(const struct gm_broker_job *job, enum gm_broker_steps which,
+                                    uint32_t from, uint32_t end)
+{
+    int found;
+    uint32_t count = 0;
+    for (size_t i = block_place(job, from, &found);
+         i < job->provenance_count && job->provenance[i]->number * STEPS < end; i++) {
+        const struct gm_broker_provenance *block = job->provenance[i];
+        const uint64_t before = block->number == from / STEPS ? bit_of(from) - 1 : 0;
+        const uint64_t within = block->number == end / STEPS ? bit_of(end) - 1 : UINT64_MAX;
+        count += bits_count(steps_of(block, which) & within & ~before);
+    }
+    return count;
 }
 
 uint32_t gm_broker_provenance_doubt_end(const struct gm_broker_job *job, uint32_t from,
@@ -289,7 +329,8 @@ void gm_broker_provenance_encode(const struct gm_broker_provenance *block, struc
     size_t count = STEPS;
     while (count > 0 && gm_hash_equal(&block->roots[count - 1], &unknown))
         count--;
-    gm_cbor_put_map(out, 4);
+    const bool single = block->single != steps_of(block, GM_BROKER_STEPS_UNVERIFIED);
+    gm_cbor_put_map(out, 4 + single);
     gm_cbor_put_u64(out, 0);
     gm_cbor_put_bytes(out, block->roots, count * sizeof *block->roots);
     gm_cbor_put_u64(out, 1);
@@ -300,6 +341,10 @@ void gm_broker_provenance_encode(const struct gm_broker_provenance *block, struc
     gm_cbor_put_array(out, block->author_count * gm_schema_items_count(author_fields));
     for (size_t i = 0; i < block->author_count; i++)
         gm_schema_items_put(author_fields, &block->authors[i], out);
+    if (single) {
+        gm_cbor_put_u64(out, 4);
+        gm_cbor_put_u64(out, block->single);
+    }
 }
 
 static enum gm_status job_of(struct gm_broker *broker, const struct gm_entry_key *key,
@@ -349,7 +394,9 @@ enum gm_status gm_broker_provenance_load(struct gm_broker *broker, const struct 
     doubtful_set(job, block, doubtful);
     GM_TRY(gm_cbor_map_key(r, 2, "stale steps"));
     GM_TRY(gm_cbor_read_u64(r, "stale steps", &block->stale));
-    return authors_read(block, r);
+    GM_TRY(authors_read(block, r));
+    block->single = steps_of(block, GM_BROKER_STEPS_UNVERIFIED); /* unless it says otherwise */
+    return gm_cbor_map_try_key(r, 4) ? gm_cbor_read_u64(r, "single steps", &block->single) : GM_OK;
 }
 
 /* It names only the key's first unverified step, so all later ones count as such. */
@@ -373,6 +420,7 @@ enum gm_status gm_broker_trusted_load(struct gm_broker *broker, const struct gm_
             break;
         author->computed |= bit_of(step);
         author->unverified |= bit_of(step);
+        block->single |= bit_of(step);
     }
     return GM_OK;
 }

@@ -20,9 +20,14 @@ enum gm_status gm_broker_provenance_author(const struct gm_broker *broker,
                                            struct gm_broker_job *job, uint32_t step,
                                            const struct gm_key_public *key,
                                            bool verified) GM_MUST_USE;
+/* Whether only one untrusted key has computed a result of the step. */
+enum gm_status gm_broker_provenance_single(struct gm_broker_job *job, uint32_t step,
+                                           bool single) GM_MUST_USE;
 /* `stale`: because the state before the step was replaced. */
 enum gm_status gm_broker_provenance_doubt(struct gm_broker_job *job, uint32_t step,
                                           bool stale) GM_MUST_USE;
+/* Whoever contradicted the step has lost. A stale one stays in doubt. */
+enum gm_status gm_broker_provenance_undoubt(struct gm_broker_job *job, uint32_t step) GM_MUST_USE;
 /* For a new job that goes on from the weights of another. */
 enum gm_status gm_broker_provenance_copy(struct gm_broker_job *job,
                                          const struct gm_broker_job *from) GM_MUST_USE;
@@ -42,10 +47,13 @@ enum gm_broker_steps {
     GM_BROKER_STEPS_STALE,
     GM_BROKER_STEPS_DOUBTFUL,   /* the stale ones too */
     GM_BROKER_STEPS_UNVERIFIED, /* the doubtful ones too */
+    GM_BROKER_STEPS_SINGLE,
 };
 /* The first such step in [from, end), or `end`. */
 uint32_t gm_broker_provenance_find(const struct gm_broker_job *job, enum gm_broker_steps which,
                                    uint32_t from, uint32_t end);
+uint32_t gm_broker_provenance_count(const struct gm_broker_job *job, enum gm_broker_steps which,
+                                    uint32_t from, uint32_t end);
 /* The step after the last doubtful one in [from, end), or `from`. */
 uint32_t gm_broker_provenance_doubt_end(const struct gm_broker_job *job, uint32_t from,
                                         uint32_t end);

@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "broker/state/disputes.h"
 #include "broker/state/table.h"
 #include "trust/blake3.h"
 
@@ -60,7 +61,7 @@ bool gm_broker_job_idle(const struct gm_broker_job *job)
             return false;
     }
     for (size_t i = 0; i < job->segments.count; i++) {
-        if (!job->segments.at[i]->awaits_recheck)
+        if (!gm_broker_survives_move(job, job->segments.at[i]))
             return false;
     }
     return true;

@@ -21,7 +21,7 @@ bool gm_broker_task_awaited(const struct gm_broker_job *job, const struct gm_bro
 
 /* Its weights may depend on a wrong result (provenance.h). */
 bool gm_broker_job_doubtful(const struct gm_broker_job *job);
-/* No task is leased, or waits for a verdict or a replay. */
+/* No task is leased, or waits for a verdict or a replay, and no segment keeps it from moving. */
 bool gm_broker_job_idle(const struct gm_broker_job *job);
 
 enum { GM_BROKER_LOSS_CURVE_BLOCK = 512 }; /* points that are stored together */

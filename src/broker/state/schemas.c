@@ -131,6 +131,10 @@ const struct gm_schema_field gm_broker_job_fields[] = {
     GM_SCHEMA_GROUP(31, "segments", segmenting_fields, .optional = true),
     JOB(32, segments.claimant, BYTES, .exists = job_had_segments),
     JOB(33, segments.zeros_step, UINT, .exists = job_had_segments, .optional = true),
+    JOB(34, segments.disputes, UINT, .optional = true),
+    JOB(35, segments.second.choice, UINT, .optional = true, .max = GM_SECOND_NAMED),
+    JOB(36, segments.second.key, BYTES, .optional = true),
+    JOB(37, segments.moved_steps, UINT, .optional = true),
     GM_SCHEMA_END,
 };
 
@@ -231,13 +235,12 @@ const struct gm_schema_field gm_broker_lease_fields[] = {
 
 void gm_broker_lease_encode(const struct gm_broker_lease *lease, struct gm_buf *out)
 {
-    gm_cbor_put_map(out, gm_schema_pairs_count(gm_broker_lease_fields, lease) +
-                             (lease->segment != NULL));
+    gm_cbor_put_map(out,
+                    gm_schema_pairs_count(gm_broker_lease_fields, lease) +
+                        (lease->segment == NULL ? 0 : gm_broker_segment_pairs(lease->segment)));
     gm_schema_pairs_put(gm_broker_lease_fields, lease, out);
-    if (lease->segment == NULL)
-        return;
-    gm_cbor_put_u64(out, GM_BROKER_LEASE_SEGMENT_KEY);
-    gm_broker_segment_encode(lease->segment, out);
+    if (lease->segment != NULL)
+        gm_broker_segment_encode(lease->segment, out);
 }
 
 /* ---- keys ---- */
@@ -348,6 +351,8 @@ const struct gm_schema_field gm_broker_worker_fields[] = {
     GM_SCHEMA_GROUP(19, "stake", stake_fields, .optional = true),
     WORKER(20, tensor_flops_per_s[1], UINTS, .optional = true),
     GM_SCHEMA_GROUP(21, "income", income_fields, .optional = true, .kept = worker_has_income),
+    WORKER(22, weight_flops, UINT, .optional = true),
+    WORKER(23, weight_day, UINT, .optional = true),
     GM_SCHEMA_END,
 };
 

@@ -13,7 +13,11 @@
 #include "broker/state/table.h"
 #include "broker/state/unit.h"
 
-enum { BLOCK_BYTES = 128 * sizeof(struct gm_broker_link) };
+enum {
+    BLOCK_STEPS = 128,
+    BLOCK_BYTES = BLOCK_STEPS * sizeof(struct gm_broker_link),
+    LOSSES_BYTES = 12, /* of a step, as its commit has them */
+};
 
 /* ---- life ---- */
 
@@ -26,6 +30,7 @@ enum gm_status gm_broker_segment_add(struct gm_broker_job *job, struct gm_broker
         return GM_NO_MEMORY;
     (*out)->lease = lease;
     gm_buf_init(&(*out)->links, GM_SEGMENT_STEPS_MAX * sizeof(struct gm_broker_link));
+    gm_buf_init(&(*out)->losses, (size_t)GM_SEGMENT_STEPS_MAX * LOSSES_BYTES);
     return gm_list_insert((void ***)&all->at, &all->count, &all->capacity, all->count, *out);
 }
 
@@ -50,6 +55,7 @@ void gm_broker_segment_free(struct gm_broker_segment *segment)
     gm_broker_text_fini(&segment->roots);
     gm_broker_text_fini(&segment->results);
     gm_buf_fini(&segment->links);
+    gm_buf_fini(&segment->losses);
     gm_mem_free(segment);
 }
 
@@ -193,17 +199,55 @@ uint64_t gm_broker_segment_flops(const struct gm_broker_job *job,
                             live ? segment->plan.count : gm_broker_segment_done(segment));
 }
 
-/* The winner of a dispute is paid from what was set aside for the loser. */
-uint64_t gm_broker_segment_reserve_flops(const struct gm_broker_job *job,
-                                         const struct gm_broker_segment *segment)
+static bool has_losses(const struct gm_broker_segment *segment)
 {
-    size_t at = 0;
-    if (segment->plan.purpose == GM_SEGMENT_DISPUTE && !segment->finish)
-        return 0;
-    const uint64_t flops = gm_broker_segment_flops(job, segment);
-    const bool twice = segment->second == GM_BROKER_SECOND_REQUIRED &&
-                       gm_broker_segment_next(job, segment, GM_SEGMENT_REPLAY, &at) == NULL;
-    return twice && flops <= UINT64_MAX / 2 ? 2 * flops : flops;
+    return segment->losses.size_bytes == (size_t)gm_broker_segment_done(segment) * LOSSES_BYTES;
+}
+
+enum gm_status gm_broker_segment_append(struct gm_broker_segment *segment,
+                                        const struct gm_step_commit *commit)
+{
+    const struct gm_segment_head before =
+        gm_broker_segment_head(segment, gm_broker_segment_done(segment));
+    const struct gm_broker_link link = {gm_segment_chain_add(&before.chain, commit), commit->state};
+    uint8_t losses[LOSSES_BYTES];
+    gm_store_u32(losses, commit->loss);
+    gm_store_u32(losses + 4, commit->validation[0]);
+    gm_store_u32(losses + 8, commit->validation[1]);
+    if (has_losses(segment))
+        gm_buf_append(&segment->losses, losses, sizeof losses);
+    GM_TRY(segment->losses.status);
+    gm_buf_append(&segment->links, &link, sizeof link);
+    return segment->links.status;
+}
+
+static const struct gm_broker_link *link_of(const struct gm_broker_segment *segment, uint32_t step)
+{
+    assert(step >= segment->plan.first && step < gm_broker_segment_end(segment));
+    return (const struct gm_broker_link *)segment->links.data + (step - segment->plan.first);
+}
+
+const struct gm_hash *gm_broker_segment_state(const struct gm_broker_segment *segment,
+                                              uint32_t step)
+{
+    return step == segment->plan.first ? &segment->lease->inputs_root
+                                       : &link_of(segment, step - 1)->state;
+}
+
+static const uint8_t *losses_of(const struct gm_broker_segment *segment, uint32_t step)
+{
+    return segment->losses.data + (size_t)(step - segment->plan.first) * LOSSES_BYTES;
+}
+
+/* Chains cover the traces too, but only those of traced runs with one beginning are equal. */
+bool gm_broker_step_agrees(const struct gm_broker_segment *a, const struct gm_broker_segment *b,
+                           uint32_t step)
+{
+    if (!a->plan.untraced && !b->plan.untraced && a->plan.first == b->plan.first)
+        return gm_hash_equal(&link_of(a, step)->chain, &link_of(b, step)->chain);
+    return gm_hash_equal(&link_of(a, step)->state, &link_of(b, step)->state) &&
+           (!has_losses(a) || !has_losses(b) ||
+            memcmp(losses_of(a, step), losses_of(b, step), LOSSES_BYTES) == 0);
 }
 
 uint32_t gm_broker_segment_owed(const struct gm_broker_segment *segment)
@@ -298,13 +342,38 @@ static const struct gm_schema_field query_fields[] = {
     QUERY(6, commit, &gm_broker_blob_type), GM_SCHEMA_END,
 };
 
+static const struct gm_schema_field contest_items[] = {
+    SEGMENT(0, contest.matched, &gm_schema_uint, .max = GM_SEGMENT_STEPS_MAX),
+    SEGMENT(1, contest.doubted, &gm_schema_uint),
+    SEGMENT(2, contest.round, &gm_schema_uint, .max = GM_QUERY_TILE),
+    SEGMENT(3, contest.place.task, &gm_schema_uint),
+    SEGMENT(4, contest.place.node, &gm_schema_uint),
+    SEGMENT(5, contest.place.output, &gm_schema_uint),
+    SEGMENT(6, contest.place.chunk, &gm_schema_uint),
+    SEGMENT(7, contest.round_unix_ms, &gm_schema_uint),
+    SEGMENT(8, contest.trace, &gm_schema_bytes),
+    GM_SCHEMA_END,
+};
+
+static const struct gm_schema_field contest_fields[] = {
+    GM_SCHEMA_GROUP(GM_BROKER_LEASE_SEGMENT_KEY + 1, "contest", contest_items, .optional = true),
+    GM_SCHEMA_END,
+};
+
+size_t gm_broker_segment_pairs(const struct gm_broker_segment *segment)
+{
+    return 1 + gm_schema_pairs_count(contest_fields, segment);
+}
+
 void gm_broker_segment_encode(const struct gm_broker_segment *segment, struct gm_buf *out)
 {
+    gm_cbor_put_u64(out, GM_BROKER_LEASE_SEGMENT_KEY);
     gm_cbor_put_array(out, gm_schema_items_count(segment_fields) +
                                gm_schema_items_count(query_fields) * segment->query_count);
     gm_schema_items_put(segment_fields, segment, out);
     for (size_t i = 0; i < segment->query_count; i++)
         gm_schema_items_put(query_fields, &segment->queries[i], out);
+    gm_schema_pairs_put(contest_fields, segment, out);
 }
 
 enum gm_status gm_broker_segment_read(struct gm_broker *broker, struct gm_broker_lease *lease,
@@ -322,21 +391,41 @@ enum gm_status gm_broker_segment_read(struct gm_broker *broker, struct gm_broker
         GM_TRY(gm_broker_query_add(segment, &query));
         GM_TRY(gm_schema_items_read(query_fields, query, r));
     }
-    return gm_cbor_end(r);
+    GM_TRY(gm_cbor_end(r));
+    return gm_schema_pairs_read(contest_fields, segment, r);
+}
+
+struct block {
+    struct gm_bytes bytes, losses;
+};
+
+#define BLOCK(...) GM_SCHEMA_FIELD(struct block, __VA_ARGS__)
+static const struct gm_schema_field block_fields[] = {
+    BLOCK(0, bytes, &gm_schema_view),
+    BLOCK(1, losses, &gm_schema_view, .optional = true,
+          .count = GM_SCHEMA_MEMBER(struct block, losses.size_bytes)),
+    GM_SCHEMA_END,
+};
+
+/* The part of an array with so many bytes for each step that belongs to a block. */
+static struct gm_bytes block_part(const struct gm_buf *all, uint32_t block, size_t step_bytes)
+{
+    const size_t most = BLOCK_STEPS * step_bytes, at = (block - 1) * most;
+    return at < all->size_bytes
+               ? (struct gm_bytes){all->data + at, gm_u64_min(all->size_bytes - at, most)}
+               : (struct gm_bytes){NULL, 0};
 }
 
 static enum gm_status block_put(const struct gm_broker_segment *segment, uint32_t block,
                                 struct gm_broker_out *out)
 {
-    struct gm_bytes bytes = gm_broker_text_view(&segment->encoding);
+    struct block stored = {.bytes = gm_broker_text_view(&segment->encoding)};
     struct gm_buf value;
-    if (block > 0) {
-        const size_t at = (size_t)(block - 1) * BLOCK_BYTES, left = segment->links.size_bytes - at;
-        bytes =
-            (struct gm_bytes){segment->links.data + at, left < BLOCK_BYTES ? left : BLOCK_BYTES};
-    }
+    if (block > 0)
+        stored = (struct block){block_part(&segment->links, block, sizeof(struct gm_broker_link)),
+                                block_part(&segment->losses, block, LOSSES_BYTES)};
     gm_buf_init(&value, GM_ENTRY_VALUE_MAX);
-    gm_schema_put(gm_broker_bytes_fields, &bytes, &value);
+    gm_schema_put(block_fields, &stored, &value);
     const enum gm_status status =
         value.status != GM_OK
             ? value.status
@@ -369,10 +458,11 @@ enum gm_status gm_broker_segment_block_load(struct gm_broker *broker,
     const struct gm_broker_id id = gm_broker_id_of(key->bytes);
     struct gm_broker_segment *segment =
         key->size_bytes == GM_ID_BYTES + 4 ? gm_broker_segment_find(broker, &id) : NULL;
-    struct gm_bytes bytes;
+    struct block stored = {{NULL, 0}, {NULL, 0}};
     if (segment == NULL)
         return gm_error_set(r->err, GM_INVALID, "a segment's steps: its lease is not stored");
-    GM_TRY(gm_schema_pairs_read(gm_broker_bytes_fields, &bytes, r));
+    GM_TRY(gm_schema_pairs_read(block_fields, &stored, r));
+    const struct gm_bytes bytes = stored.bytes;
     const uint64_t block = gm_broker_key_number(key, GM_ID_BYTES);
     if (block == 0) {
         segment->stored = true;
@@ -382,7 +472,11 @@ enum gm_status gm_broker_segment_block_load(struct gm_broker *broker,
         bytes.size_bytes % sizeof(struct gm_broker_link) != 0)
         return gm_error_set(r->err, GM_INVALID, "a segment's steps have a gap");
     gm_buf_append(&segment->links, bytes.data, bytes.size_bytes);
+    gm_buf_append(&segment->losses, stored.losses.data, stored.losses.size_bytes);
     segment->stored_count = gm_broker_segment_done(segment);
+    GM_TRY(segment->losses.status);
+    if (segment->losses.size_bytes != 0 && !has_losses(segment))
+        return gm_error_set(r->err, GM_INVALID, "a segment's losses have a gap");
     return segment->links.status;
 }
 

@@ -30,16 +30,20 @@ struct gm_broker_query {
 enum gm_broker_second_run {
     GM_BROKER_SECOND_NONE = 0,
     GM_BROKER_SECOND_DRAWN = 1,    /* without one it is paid all the same */
-    GM_BROKER_SECOND_SUSPECT = 2,  /* without one it is not paid */
+    GM_BROKER_SECOND_SUSPECT = 2,  /* the same, but audits have found mostly zeros */
     GM_BROKER_SECOND_REQUIRED = 3, /* the job waits for one */
+    GM_BROKER_SECOND_ZEROS = 4,    /* a replay has confirmed those; its first state is rechecked */
 };
 
-/* Of a replay that differs from its segment. */
-enum gm_broker_dispute {
-    GM_BROKER_DISPUTE_NONE = 0,
-    GM_BROKER_DISPUTE_OPEN = 1,
-    GM_BROKER_DISPUTE_UNDECIDED = 2, /* both answered, and no tile could decide */
-    GM_BROKER_DISPUTE_SILENT = 3,    /* the first worker did not answer */
+/* What comparing two runs has found so far. */
+struct gm_broker_contest {
+    uint64_t matched; /* of a second run: its first steps that adopted segments agree with */
+    uint64_t doubted; /* of a segment; 1: the job computes its steps again */
+    /* Of a second run in dispute: what both sides are asked, and since when. */
+    uint64_t round; /* enum gm_query_kind */
+    struct gm_query_place place;
+    uint64_t round_unix_ms;
+    struct gm_hash trace; /* of either side: what its first rerun gave for the disputed step */
 };
 
 /* What a step has left. */
@@ -54,18 +58,20 @@ struct gm_broker_segment {
     uint64_t asked;        /* queries so far */
     uint64_t audits;       /* that have passed */
     uint64_t second;       /* enum gm_broker_second_run */
-    uint64_t dispute;      /* enum gm_broker_dispute */
-    uint64_t sides_leased; /* of an open dispute, bit i: side i has been given its lease */
-    /* Of a dispute: 0 for the first worker, 1 for the replayer. Of a replica: 1 once another run of
+    uint64_t dispute;      /* of a second run; not 0: it is in dispute with `other` */
+    uint64_t sides_leased; /* only stores up to version 10 use it */
+    /* Of a rerun: 0 for the first worker, 1 for the second. Of a replica: 1 once another run of
        it has been adopted, whose replay it is from then on, although its lease says TRAIN. */
     uint64_t side;
 
     /* TRAIN: the segment whose state it began from, before that had arrived; REPLAY: the one that
-       it replays; DISPUTE: that replay. */
+       it was leased for, or that it disputes; DISPUTE: that second run, until the dispute ends. */
     struct gm_broker_id other;
+    struct gm_broker_contest contest;
     struct gm_broker_text encoding;
     struct gm_segment plan;        /* points into the encoding */
     struct gm_buf links;           /* one for each committed step */
+    struct gm_buf losses;          /* of the same steps; empty if store 10 or older had the first */
     struct gm_broker_text roots;   /* of its last state, from the attestation to the adoption */
     struct gm_broker_text results; /* as in COMMIT */
     struct gm_broker_query *queries;
@@ -75,15 +81,33 @@ struct gm_broker_segment {
     /* Of this process only. */
     uint32_t stored_count;        /* links in the store */
     bool stored;                  /* the encoding is */
-    bool awaits_recheck;          /* and nothing else, so the job may move meanwhile */
     bool unreliable;              /* a replica whose slot did not deliver its last one */
     uint32_t paced_count;         /* steps at `paced_mono_ms`, from which its rate is measured */
     uint64_t paced_mono_ms;       /* 0: it has not committed yet */
-    uint64_t waits_mono_ms;       /* since when for a replayer, or for the sides of its dispute */
+    uint64_t waits_mono_ms;       /* since when for a second run, or for the other side */
     uint64_t due_mono_ms;         /* a replica without a sign of progress by then is late */
     uint64_t sent_bytes;          /* of evidence, since the attestation */
-    struct gm_key_public quitter; /* whose replay of it was lost last */
-    uint32_t replayers, replayer_rank; /* slots that could replay it, of the best rank among them */
+    struct gm_key_public quitter; /* whose replay of it has ended early */
+    struct gm_key_public checker; /* who is drawn for its second run; zeros: nobody is */
+};
+
+enum {
+    GM_BROKER_KEYS_NOTED = 8,
+    GM_BROKER_STALLS_MAX = 2, /* after so many, even a slow trusted worker goes before new keys */
+};
+
+/* The key that runs each step of a job with "replicate": 1 again (devices/second_key.h). */
+struct gm_broker_second_key {
+    uint64_t choice;          /* enum gm_second_choice */
+    struct gm_key_public key; /* zeros: none is drawn yet */
+
+    /* Of this process only. */
+    uint64_t heard_mono_ms; /* when it could last have taken a run */
+    uint64_t busy_mono_ms;  /* when it last had one, or none was due */
+    struct gm_broker_strike {
+        struct gm_key_public key;
+        uint32_t count;
+    } strikes[GM_BROKER_KEYS_NOTED]; /* of keys whose second runs failed, the newest first */
 };
 
 /* A job's segments. */
@@ -91,21 +115,27 @@ struct gm_broker_segmenting {
     /* All but the first three are as in gm_msg_job_audit. */
     uint64_t chosen;   /* 1: its next steps go out in segments */
     uint64_t diverges; /* + 1: the step, or a replica's first, of which `claimant` says so */
-    uint64_t claims;   /* keys that do */
+    uint64_t claims;   /* 2: that is confirmed */
     uint64_t steps, audits, audit_ppm, replayed, unreplayed;
 
     struct gm_key_public claimant;
-    uint64_t zeros_step; /* the steps before it were rechecked because an audit found zeros */
+    uint64_t zeros_step;  /* the steps before it were rechecked because an audit found zeros */
+    uint64_t moved_steps; /* that another broker had computed when the job came here */
+    uint64_t disputes;    /* so far */
+    struct gm_broker_second_key second;
     struct gm_broker_segment **at;
     size_t count, capacity;
 
     /* Of this process only. */
-    struct gm_recipe inner;       /* of a DiLoCo job: a view (gm_broker_segment_recipe) */
-    uint64_t evidence_bytes;      /* of an audit, on average; 0: unknown */
-    uint64_t progress_mono_ms;    /* when a segment last committed a step or was adopted */
-    uint64_t recalled_mono_ms;    /* when another job last took a trusted worker off a replica */
-    bool logged;                  /* `chosen`, as the log last said */
-    bool stalled;                 /* a segment was lost, and no long one has been delivered since */
+    struct gm_recipe inner;     /* of a DiLoCo job: a view (gm_broker_segment_recipe) */
+    uint64_t evidence_bytes;    /* of an audit, on average; 0: unknown */
+    uint64_t progress_mono_ms;  /* when a segment last committed a step or was adopted */
+    uint64_t recalled_mono_ms;  /* when another job last took a trusted worker off a replica */
+    bool logged;                /* `chosen`, as the log last said */
+    uint32_t stalls;            /* segments that came to nothing since the last long one */
+    struct gm_key_public loser; /* of the last of these */
+    struct gm_key_public claimers[GM_BROKER_KEYS_NOTED]; /* who have repeated `claimant`'s claim */
+    uint32_t claimer_count;
     struct gm_key_public suspect; /* whose steps are rechecked without a proof against it */
     struct gm_broker_job_supply {
         uint64_t mono_ms, serial; /* when it was made, and of which offers */
@@ -114,11 +144,17 @@ struct gm_broker_segmenting {
         double shards_ms, alone_ms; /* of a step, as expected; 0: unknown */
         bool replayable;            /* a trusted worker can replay a shard in good time */
         /* Of the slots that can run its segments. */
-        uint32_t established_count; /* idle ones of established, untrusted keys */
-        uint32_t others;            /* those that are neither `claimant` nor `suspect` */
-        double idle_rate;           /* of the untrusted ones that have no segment */
-        double trusted_step_ms;     /* until a trusted one would have delivered a step; 0: none */
-        uint64_t eligible_mono_ms;  /* when there was one last */
+        uint32_t established_count;     /* idle ones of established, untrusted keys */
+        uint32_t others;                /* those that are not `suspect` */
+        uint32_t claim_testers;         /* those that may run a step which is said to diverge */
+        struct gm_key_public confirmer; /* who is drawn to confirm that; zeros: nobody is */
+        struct gm_key_public awaited;   /* whose second run the job needs next; zeros: nobody's */
+        bool lacks_second;              /* it needs one, and that key is not there to run it */
+        double trusted_rate;            /* of the fastest trusted one; -1: there is none */
+        double proven_rate, proven_idle_rate; /* the same of established or trusted ones */
+        double idle_rate;                     /* of the untrusted ones that have no segment */
+        double trusted_step_ms;    /* until a trusted one would have delivered a step; 0: none */
+        uint64_t eligible_mono_ms; /* when there was one last */
     } supply;
 };
 
@@ -166,9 +202,15 @@ struct gm_segment_head gm_broker_segment_head(const struct gm_broker_segment *se
 /* Of its committed steps; while it computes, of all that it may. */
 uint64_t gm_broker_segment_flops(const struct gm_broker_job *job,
                                  const struct gm_broker_segment *segment);
-/* The operations that it may still cost the job, a required replay included. */
-uint64_t gm_broker_segment_reserve_flops(const struct gm_broker_job *job,
-                                         const struct gm_broker_segment *segment);
+/* Adds a step that is committed. */
+enum gm_status gm_broker_segment_append(struct gm_broker_segment *segment,
+                                        const struct gm_step_commit *commit) GM_MUST_USE;
+/* The root of its state before this step, which is one of its own or the one after them. */
+const struct gm_hash *gm_broker_segment_state(const struct gm_broker_segment *segment,
+                                              uint32_t step);
+/* Whether two runs have committed the same to a step that both have. */
+bool gm_broker_step_agrees(const struct gm_broker_segment *a, const struct gm_broker_segment *b,
+                           uint32_t step);
 /* Queries whose evidence has not arrived. */
 uint32_t gm_broker_segment_owed(const struct gm_broker_segment *segment);
 /* A segment of this purpose whose `other` is `about`, from place *at on; NULL: there is no more. */
@@ -187,8 +229,9 @@ const char *gm_broker_setback_why(const struct gm_broker_job *job);
 
 /* ---- storage ---- */
 
-/* One item of its lease's entry. The encoding and the links have entries of their own, so that a
-   commit does not write them all again. */
+/* The last pairs of its lease's entry. The encoding and the links have entries of their own, so
+   that a commit does not write them all again. */
+size_t gm_broker_segment_pairs(const struct gm_broker_segment *segment);
 void gm_broker_segment_encode(const struct gm_broker_segment *segment, struct gm_buf *out);
 enum gm_status gm_broker_segment_read(struct gm_broker *broker, struct gm_broker_lease *lease,
                                       struct gm_cbor_reader *r) GM_MUST_USE;

@@ -1,7 +1,12 @@
 #include "broker/state/trust.h"
 
+#include <math.h>
+
+#include "base/clock.h"
 #include "broker/state/escrow.h"
 #include "broker/state/table.h"
+
+enum { WEIGHT_DAYS = 91 }; /* without work, after which nothing is left of it */
 
 static uint64_t add(uint64_t a, uint64_t b)
 {
@@ -40,6 +45,24 @@ void gm_broker_trust_fault(struct gm_broker_worker *worker)
     gm_broker_escrow_void(&worker->escrow);
     if (worker->faults++ > 0)
         worker->verified_flops = 0;
+}
+
+double gm_broker_weight(const struct gm_broker_worker *worker, uint64_t unix_ms)
+{
+    static const double decay[] = {1, 0.9057, 0.8203, 0.743, 0.673, 0.6095, 0.552}; /* 2^(-i/7) */
+    const uint64_t day = unix_ms / GM_DAY_MS;
+    if (worker == NULL)
+        return 0;
+    const uint64_t days = day > worker->weight_day ? day - worker->weight_day : 0;
+    return days >= WEIGHT_DAYS ? 0
+                               : ldexp(worker->weight_flops * decay[days % 7], -(int)(days / 7));
+}
+
+void gm_broker_weight_set(struct gm_broker_worker *worker, double flops, uint64_t unix_ms)
+{
+    worker->weight_flops = flops;
+    worker->weight_day = unix_ms / GM_DAY_MS;
+    gm_broker_mark_set(&worker->mark);
 }
 
 bool gm_broker_standing(const struct gm_broker *broker, const struct gm_key_public *key,

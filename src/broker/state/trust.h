@@ -12,11 +12,16 @@ uint32_t gm_broker_replica_ppm(const struct gm_broker *broker, const struct gm_b
 
 /* A replay, or a full set, found a result right. */
 void gm_broker_trust_add(struct gm_broker_worker *worker, uint64_t flops);
-/* The key has left an audit or a dispute of a segment unanswered. */
+/* The key has left an audit of a segment unanswered. */
 void gm_broker_trust_reset(struct gm_broker_worker *worker);
 /* The key owes an answer for what the house found wrong: what is held back is void, and trust
    begins anew. The first time it keeps its trust, as a device may be sick; that time never comes
    again, or a liar would wait for it. */
 void gm_broker_trust_fault(struct gm_broker_worker *worker);
+
+/* A key's weight in draws is the audited work that it was paid for, halved every week. `worker` may
+   be NULL. */
+double gm_broker_weight(const struct gm_broker_worker *worker, uint64_t unix_ms);
+void gm_broker_weight_set(struct gm_broker_worker *worker, double flops, uint64_t unix_ms);
 
 #endif

@@ -25,6 +25,8 @@ struct gm_broker_worker {
     uint64_t accepted, dropped;
     /* Work that a replay or a full set confirmed, since trust began anew: what trust counts. */
     uint64_t verified_flops;
+    double weight_flops; /* in draws (trust.h), as it was on... */
+    uint64_t weight_day;
     uint64_t faults; /* answers owed for what a trusted worker found wrong */
     struct gm_broker_escrow escrow;
     struct gm_broker_purse purse;

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "broker/billing/settle.h"
+#include "broker/devices/second_key.h"
 #include "broker/devices/sites.h"
 #include "broker/jobs/job.h"
 #include "broker/jobs/kept_results.h"
@@ -45,6 +46,9 @@ void gm_broker_replay_draw(struct gm_broker *broker, struct gm_broker_job *job,
         task->replay = GM_BROKER_FORCED;
     else if (chance(broker, gm_broker_replica_ppm(broker, job, &lease->key, flops)))
         task->replica = GM_BROKER_REPLICA_DUE;
+    if (task->replica == GM_BROKER_REPLICA_DUE && job->recipe.replicate_ppm == GM_PPM &&
+        gm_broker_is_nobody(&job->segments.second.key))
+        job->segments.supply.mono_ms = 0; /* its second key is drawn now */
     job->news = true;
 }
 

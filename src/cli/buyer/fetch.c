@@ -29,12 +29,14 @@ static void weights_print(const gradmill_record *fetched, bool json)
         (void)printf("{\"event\":\"fetched\"");
         gm_fields_print(
             fetched,
-            "step replicas inner_steps params doubtful_steps "
+            "step replicas inner_steps params doubtful_steps single_steps disputes disputed_steps "
+            "second_key assurance "
             "loss_validation best_step best_loss_validation loss_validation_first update_kept");
         gm_job_cost_print_fields(fetched);
         (void)printf("}\n");
         return;
     }
+    gm_assurance_print("keys    ", gradmill_record_text(fetched, "assurance"));
     (void)printf("model   %s (after %s %.0f%s)\nparams  %s\n",
                  gradmill_record_text(fetched, "model"), gm_job_unit(fetched), step,
                  gradmill_record_number(fetched, "doubtful_steps") > 0 ? ", DOUBTFUL" : "",

@@ -67,7 +67,8 @@ static void progress_show(struct watch *watch)
     watch->progress.step_count = (uint32_t)count_of(job, "steps");
     watch->progress.replicas = (uint32_t)count_of(job, "replicas");
     watch->progress.inner_steps = (uint32_t)count_of(job, "inner_steps");
-    watch->ended = !is_running(job) && gradmill_record_number(job, "rechecking") == 0;
+    watch->ended = gradmill_record_number(job, "nan_claimed") == 1 ||
+                   (!is_running(job) && gradmill_record_number(job, "rechecking") == 0);
     if (watch->ended && watch->cost_only && has_cost(job)) {
         figures.cost = gradmill_record_text(job, "cost");
         figures.currency = gradmill_record_text(job, "currency");
@@ -112,7 +113,7 @@ enum gm_status gm_watch_recheck(struct gm_market *market, const uint8_t id[stati
 {
     for (bool told = false;;) {
         GM_TRY(gm_job_view_get(market, id, out, err));
-        if (!out->rechecking)
+        if (!out->rechecking || gm_job_view_rests(out))
             return GM_OK;
         const bool waits = gm_job_view_has(out, GM_REASON_WAITS);
         if (waits && !told)
@@ -145,6 +146,13 @@ void gm_fields_print(const gradmill_record *record, const char *names)
         field_print(name, json_object_get(record->object, name));
         names += length + (names[length] == ' ');
     }
+}
+
+void gm_assurance_print(const char *label, const char *lines)
+{
+    for (const char *at = lines; *at != '\0'; at += strcspn(at, "\n") + 1)
+        (void)printf("%-*s%.*s\n", (int)strlen(label), at == lines ? label : "",
+                     (int)strcspn(at, "\n"), at);
 }
 
 uint64_t gm_field_nano(const gradmill_record *record, const char *name)
@@ -191,7 +199,8 @@ static void job_print_json(const gradmill_record *job)
                     "loss_validation tokens_per_s workers reissued rejected rewinds doubtful_steps "
                     "rechecking text budget left");
     gm_job_cost_print_fields(job);
-    gm_fields_print(job, "kept_until setback waits waiting needs_credits needs_owner");
+    gm_fields_print(job, "kept_until setback waits waiting needs_credits needs_owner nan_claimed "
+                         "single_steps disputes disputed_steps second_key assurance");
     (void)printf("}\n");
 }
 

@@ -29,5 +29,7 @@ void gm_job_print(const gradmill_record *job, bool json);
 void gm_job_view_print(const struct gm_job_view *view, bool json);
 /* What the record's steps are: "step", or "round" under DiLoCo. */
 const char *gm_job_unit(const gradmill_record *job);
+/* The lines of gm_assurance_text, in a column beside the label. */
+void gm_assurance_print(const char *label, const char *lines);
 
 #endif

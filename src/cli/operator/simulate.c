@@ -227,7 +227,7 @@ static json_t *job_json(const struct jobs *jobs, size_t given, const struct gm_s
     const struct gm_diloco *diloco = &jobs->list[given].recipe->diloco;
     return json_pack(
         "{s:s, s:o, s:s, s:I, s:f, s:f, s:I, s:f, s:f, s:b, s:I, s:I, s:I, s:I, s:I, s:I, s:o, "
-        "s:o}",
+        "s:o, s:f}",
         "event", "job", "name", gm_json_text(name, strlen(name)), "state",
         gm_job_state_name(job->state), "step", (json_int_t)job->step, "seconds",
         (double)(job->ended_ms != 0 ? job->ended_ms : now_ms) / 1000, "credits",
@@ -238,7 +238,8 @@ static json_t *job_json(const struct jobs *jobs, size_t given, const struct gm_s
         "down_bytes", (json_int_t)job->down_bytes, "evidence_bytes",
         (json_int_t)job->evidence_bytes, "advice", gm_advice_json(&jobs->advice[given]),
         "explanation",
-        gm_json_text((const char *)job->explanation.data, job->explanation.size_bytes));
+        gm_json_text((const char *)job->explanation.data, job->explanation.size_bytes),
+        "device_seconds", job->device_s);
 }
 
 static enum gm_status simulated_json(const struct jobs *jobs, const struct gm_simulated *out,
@@ -252,7 +253,7 @@ static enum gm_status simulated_json(const struct jobs *jobs, const struct gm_si
     }
     return gm_json_print(
         json_pack("{s:s, s:f, s:f, s:f, s:f, s:f, s:I, s:I, s:I, s:I, s:I,"
-                  " s:f, s:f, s:f, s:f, s:I, s:I, s:I, s:I, s:I}",
+                  " s:f, s:f, s:f, s:f, s:I, s:I, s:I, s:I, s:I, s:f}",
                   "event", "simulated", "seconds", (double)out->now_ms / 1000, "at_work",
                   out->at_work, "line_out", out->line_out, "line_in", out->line_in, "wait_seconds",
                   (double)out->wait_ms / 1000, "tasks", (json_int_t)out->tasks, "decisions",
@@ -262,7 +263,7 @@ static enum gm_status simulated_json(const struct jobs *jobs, const struct gm_si
                   "transferring", out->transferring, "liars", (json_int_t)out->liars,
                   "banned_honest", (json_int_t)out->banned_honest, "segments",
                   (json_int_t)out->segments, "segment_audits", (json_int_t)out->audits, "disputes",
-                  (json_int_t)out->disputes),
+                  (json_int_t)out->disputes, "checking", out->checking),
         err);
 }
 

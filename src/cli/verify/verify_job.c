@@ -9,9 +9,11 @@
 #include "base/plain_text.h"
 #include "base/scratch.h"
 #include "base/text.h"
+#include "cli/buyer/watch.h"
 #include "cli/hardware/device_notes.h"
 #include "cli/json_print.h"
 #include "cli/market_options.h"
+#include "client/assurance.h"
 #include "client/own_replays.h"
 #include "client/recheck.h"
 #include "proof/confidence.h"
@@ -155,11 +157,16 @@ static double found_percent(const struct gm_msg_job_audit *audit, double seen)
     return chance >= 1 ? 100 : fmin(99.9, 100 * chance);
 }
 
-static void sabotage_print(const struct gm_msg_job_audit *audit)
+static void sabotage_print(const struct gm_msg_job_audit *audit, const struct gm_job_view *view)
 {
+    const bool others = view->single_steps != 0 && view->single_steps != UINT64_MAX;
     if (audit->segment_replayed >= audit->segment_steps) {
         (void)printf("sabotage    all of these steps were replayed: a forged one is found, unless "
-                     "both keys have one owner\n");
+                     "both keys have one owner\n%s",
+                     others
+                         ? "            the first line also counts steps that are in dispute, or "
+                           "whose replay is not on record\n"
+                         : "");
         return;
     }
     (void)printf("sabotage    the chance that one forged step is found is at least\n"
@@ -186,12 +193,16 @@ static void segments_print(const struct gm_job_view *view, const struct gm_msg_j
         (unsigned long long)audit->segment_steps, view->replicas != 0 ? "inner " : "",
         gm_text_s(audit->segment_steps), (unsigned long long)audit->segment_audits,
         (unsigned long long)audit->segment_replayed, (unsigned long long)audit->segment_unreplayed);
-    if (audit->segment_steps < steps_done(view))
-        (void)printf("            the job's other steps here ran %son trusted workers%s\n"
-                     "            steps that came with the state of a moved job are not covered\n",
+    const uint64_t moved =
+        view->moved_steps * (view->replicas == 0 ? 1 : view->replicas * view->inner_steps);
+    if (audit->segment_steps + moved < steps_done(view))
+        (void)printf("            the job's other steps here ran %son trusted workers%s\n",
                      audit->results > 0 ? "in shards (below) or " : "",
                      view->state == GM_JOB_RUNNING ? ", or their segment has not arrived yet" : "");
-    sabotage_print(audit);
+    /* An older broker does not say whether there are any. */
+    if (audit->segment_steps < steps_done(view) && (moved > 0 || view->single_steps == UINT64_MAX))
+        (void)printf("            steps that came with the state of a moved job are not covered\n");
+    sabotage_print(audit, view);
     if (view->replicas != 0)
         (void)printf("rounds      trusted workers took the outer steps, in which no replica's "
                      "update counts with more than the median norm\n");
@@ -229,6 +240,8 @@ static void checks_print(const struct job_checks *checks)
     const struct gm_msg_job_audit *audit = &checks->audit;
     const bool segments = audit->segment_steps > 0;
     const bool shards = audit->results > 0 || audit->accepted > 0 || audit->replays > 0;
+    char assurance[GM_ASSURANCE_CHARS];
+    gm_assurance_print("keys        ", gm_assurance_text(&checks->view, assurance));
     gm_plain_print(stdout, "job         %s, %s, %s %llu of %llu\n", checks->view.name,
                    gm_job_state_name(checks->view.state), gm_job_view_unit(&checks->view),
                    (unsigned long long)checks->view.step,
@@ -252,6 +265,8 @@ static void checks_print(const struct job_checks *checks)
         (void)printf("            these two bounds say nothing of the steps in segments\n");
     if (checks->view.doubtful_steps > 0)
         gm_plain_print(stdout, "DOUBTFUL    %s\n", checks->view.text);
+    else if (checks->view.disputes > 0)
+        gm_plain_print(stdout, "DISPUTED    %s\n", checks->view.text);
     if (checks->asked)
         redo_print(&checks->redo);
 }
@@ -311,7 +326,7 @@ static json_t *audit_json(const struct gm_msg_job_audit *audit)
 static enum gm_status checks_json(const struct job_checks *checks, struct gm_error *err)
 {
     const struct gm_job_view *view = &checks->view;
-    json_t *object = audit_json(&checks->audit);
+    json_t *object = gm_job_assurance_add(audit_json(&checks->audit), view);
     json_t *job = json_pack("{s:o, s:o, s:s, s:I}", "job", gm_json_hex(view->job, GM_ID_BYTES),
                             "name", gm_json_text(view->name, strlen(view->name)), "state",
                             gm_job_state_name(view->state), "doubtful_steps",

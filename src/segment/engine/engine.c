@@ -7,6 +7,7 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "rules/audit.h"
 #include "segment/engine/state.h"
 
 static enum gm_status no_memory(struct gm_error *err)
@@ -107,8 +108,13 @@ static enum gm_status copy_make(struct gm_engine *engine, struct gm_error *err)
 {
     if (engine->copy != NULL)
         return GM_OK;
-    return gm_state_pool_copy(engine->pool, engine->config.executor, engine->state, &engine->copy,
-                              err);
+    const uint64_t begin_ns = gm_clock_monotonic_ns();
+    gm_state_copy_free(engine->newest);
+    engine->newest = NULL;
+    GM_TRY(gm_state_pool_copy(engine->pool, engine->config.executor, engine->state, &engine->copy,
+                              err));
+    engine->copy_ms = (double)(gm_clock_monotonic_ns() - begin_ns) / 1e6;
+    return GM_OK;
 }
 
 enum gm_status gm_engine_state_copy(struct gm_engine *engine, struct gm_state_copy **out,
@@ -202,6 +208,7 @@ static enum gm_status engine_init(struct gm_engine *engine, struct gm_state_copy
     attestation_begin(&engine->next, config);
     /* Audits are rare and run the step again anyway. One plan for both takes the least memory. */
     gm_executor_set_keeping(config->executor, false);
+    gm_executor_set_tracing(config->executor, !config->segment->untraced);
     if (gm_diloco_is_inner(recipe))
         return gm_engine_round_begin(engine, err);
     if (start != NULL && gm_state_copy_count(start) == count &&
@@ -234,7 +241,9 @@ void gm_engine_free(struct gm_engine *engine)
         return;
     if (engine->on_device)
         gm_engine_release(engine, engine->state, engine->count);
+    gm_executor_set_tracing(engine->config.executor, true);
     gm_state_copy_free(engine->copy);
+    gm_state_copy_free(engine->newest);
     gm_state_copy_free(engine->weights);
     gm_state_pool_free(engine->pool);
     gm_mem_free(engine->state);
@@ -289,7 +298,35 @@ static bool can_be_queried(const struct gm_engine *engine)
 {
     const struct gm_segment *segment = engine->config.segment;
     return segment->audit_ppm > 0 ||
-           (segment->purpose == GM_SEGMENT_DISPUTE && engine->head.count + 1 == segment->count);
+           gm_segment_disputes(segment, segment->first + engine->head.count);
+}
+
+/* Drills would not repeat their steps, and a replica's would need the round's weights. */
+static bool copy_is_due(const struct gm_engine *engine)
+{
+    const struct gm_engine_config *config = &engine->config;
+    const uint32_t count = engine->head.count;
+    const uint32_t every =
+        config->copy_every != 0
+            ? config->copy_every
+            : gm_audit_copy_every(gm_audit_chance(count, config->segment->audit_ppm),
+                                  engine->step_ms, engine->copy_ms);
+    return engine->newest == NULL || engine->copy != NULL || config->lie != GM_LIE_NONE ||
+           gm_diloco_is_inner(config->recipe) || count - engine->newest_count >= every;
+}
+
+static enum gm_status input_hold(struct gm_engine *engine, struct gm_held_step *step,
+                                 struct gm_error *err)
+{
+    if (copy_is_due(engine)) {
+        GM_TRY(copy_make(engine, err));
+        gm_state_copy_free(engine->newest);
+        engine->newest = gm_state_copy_ref(engine->copy);
+        engine->newest_count = engine->head.count;
+    }
+    step->input = gm_state_copy_ref(engine->newest);
+    step->input_age = engine->head.count - engine->newest_count;
+    return GM_OK;
 }
 
 /* The update's holds on the new state become the engine's. */
@@ -327,10 +364,14 @@ static enum gm_status step_run(struct gm_engine *engine, struct gm_held_step *st
 {
     const struct gm_recipe *recipe = engine->config.recipe;
     struct gm_task_result result;
+    gm_executor_set_tracing(engine->config.executor,
+                            gm_segment_traces(engine->config.segment, step->manifest.step));
     GM_TRY(state_place(engine, err));
     if (can_be_queried(engine))
-        GM_TRY(gm_engine_state_copy(engine, &step->input, err));
+        GM_TRY(input_hold(engine, step, err));
+    const uint64_t begin_ns = gm_clock_monotonic_ns();
     GM_TRY(gm_engine_step_fill(engine, step, &result, err));
+    engine->step_ms = (double)(gm_clock_monotonic_ns() - begin_ns) / 1e6;
     if (gm_segment_packs(recipe, step->manifest.step))
         GM_TRY(replica_end(engine, &result, err));
     else if (!gm_segment_trains(recipe, step->manifest.step))

@@ -27,6 +27,7 @@ struct gm_engine_config {
     const char *software, *version;
 
     const atomic_bool *stop; /* read between tasks and during checks; may be NULL */
+    uint32_t copy_every;     /* steps between copies of the state; 0: by their measured times */
     enum gm_lie lie;         /* the same as was given to gm_lie_set, if any */
 };
 
@@ -45,12 +46,13 @@ const struct gm_segment_head *gm_engine_head(const struct gm_engine *engine);
 uint32_t gm_engine_root_count(const struct gm_engine *engine);
 const struct gm_hash *gm_engine_state(const struct gm_engine *engine);
 
-/* A finished step: its commit, its attestations and, if it can be queried, its input state. */
+/* A finished step: its commit, its attestations and, if it can be queried, its input state or one
+   of a few steps earlier. */
 struct gm_held_step;
 
 /* Runs the next step. GM_DIVERGED: a gradient, a reduction or the update holds NaN or infinity; in
-   an evaluation that is only a loss. After any failure the head and the state are as before, unless
-   the device was lost (GM_UNAVAILABLE). */
+   an evaluation that is only a loss, and a disputed step is traced whatever it holds. After any
+   failure the head and the state are as before, unless the device was lost (GM_UNAVAILABLE). */
 enum gm_status gm_engine_step(struct gm_engine *engine, struct gm_held_step **out,
                               struct gm_error *err) GM_MUST_USE;
 

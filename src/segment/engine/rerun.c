@@ -205,6 +205,29 @@ static bool runs(const struct rerun *r, uint32_t task, enum gm_task_kind kind)
            is_asked(r->query, task);
 }
 
+static enum gm_status task_pass(void *ctx, uint32_t index, const struct gm_task *task,
+                                const struct gm_task_result *result, struct gm_error *err)
+{
+    (void)ctx, (void)index, (void)task, (void)result, (void)err;
+    return GM_OK;
+}
+
+/* Takes the held state in `roots` through the steps before the queried one. */
+static enum gm_status state_catch_up(struct rerun *r, struct gm_hash *roots, struct gm_error *err)
+{
+    struct gm_engine_pass pass = {.engine = r->engine, .state = roots, .visit = task_pass};
+    for (pass.step = r->manifest.step - r->step->input_age; pass.step < r->manifest.step;
+         pass.step++) {
+        struct gm_task_result update;
+        GM_TRY(gm_engine_pass_run(&pass, &update, err));
+        gm_engine_release(r->engine, roots, r->engine->count);
+        gm_engine_adopt(r->engine, &update, r->engine->count, roots);
+    }
+    return memcmp(roots, r->manifest.roots, r->engine->count * sizeof *roots) == 0
+               ? GM_OK
+               : fault(r, "two runs of one step differ", err);
+}
+
 static enum gm_status step_rerun(struct rerun *r, struct gm_error *err)
 {
     const uint32_t last = r->step->commit.task_count - 1;
@@ -219,15 +242,18 @@ static enum gm_status step_rerun(struct rerun *r, struct gm_error *err)
         .visit = task_visit,
         .ctx = r};
     struct gm_task_result update;
+    struct gm_hash held[GM_RECIPE_TENSORS_MAX];
+    memcpy(held, gm_state_copy_roots(r->step->input), r->engine->count * sizeof *held);
     GM_TRY(gm_engine_evict(r->engine, err));
-    enum gm_status status =
-        gm_engine_hold(r->engine, pass.state, r->engine->count, r->step->input, err);
+    enum gm_status status = gm_engine_hold(r->engine, held, r->engine->count, r->step->input, err);
     r->faulty = status == GM_UNTRUSTED;
     GM_TRY(status);
-    status = gm_engine_pass_run(&pass, &update, err);
+    status = state_catch_up(r, held, err);
+    if (status == GM_OK)
+        status = gm_engine_pass_run(&pass, &update, err);
     if (status == GM_OK)
         gm_task_result_drop(r->engine->config.executor, &update);
-    gm_engine_release(r->engine, pass.state, r->engine->count);
+    gm_engine_release(r->engine, held, r->engine->count);
     return status == GM_DIVERGED ? fault(r, "a step diverged when it ran again", err) : status;
 }
 

@@ -38,13 +38,17 @@ struct gm_engine {
     struct gm_state_copy *weights; /* of DiLoCo's round */
     bool on_device;                /* the state is held there; if not, there is a copy */
     struct gm_state_copy *copy;    /* of the state; NULL: none has been needed yet */
-    struct gm_attestation next;    /* all that the next attestation has in common with the others */
+    struct gm_state_copy *newest;  /* the last copy that was made, after `newest_count` steps */
+    uint32_t newest_count;
+    double step_ms, copy_ms;    /* of the last ones; 0: unknown */
+    struct gm_attestation next; /* all that the next attestation has in common with the others */
 };
 
 struct gm_held_step {
     struct gm_manifest manifest; /* its recipe and programs are those of the engine that made it */
     struct gm_step_commit commit;
     struct gm_state_copy *input; /* NULL: the step cannot be queried */
+    uint32_t input_age;          /* the steps that lead from that state to this step's input */
     bool skipped;                /* by a drill */
     uint64_t size_bytes;         /* without the input */
     struct gm_hash *roots, *attestations;

@@ -14,7 +14,8 @@ static enum gm_status task_ran(void *ctx, struct gm_task_id id, const struct gm_
 {
     const struct gm_engine_pass *pass = ctx;
     const struct gm_engine_config *config = &pass->engine->config;
-    result->diverged &= id.kind != GM_TASK_EVALUATE;
+    result->diverged &=
+        id.kind != GM_TASK_EVALUATE && !gm_segment_disputes(config->segment, pass->step);
     if (result->diverged)
         return GM_OK;
     GM_TRY(pass->visit(pass->ctx, gm_segment_task_index(config->recipe, pass->step, id), task,
@@ -182,7 +183,7 @@ static enum gm_status attest(const struct recording *r, uint32_t index, const st
     work->program = task->program;
     work->inputs_root = result->inputs_root;
     work->outputs_root = result->outputs_root;
-    work->has_trace = true;
+    work->has_trace = result->has_trace;
     work->trace_root = result->trace_root;
     work->record_count = result->record_count;
     work->flops = result->flops;

@@ -318,9 +318,12 @@ enum gm_status gm_slot_segment_finish(struct gm_slot *slot, const struct gm_lane
 {
     struct gm_slot_segment *segment = &slot->segment;
     steps_free(segment, job->segment.keep_step);
-    if (job->segment.state && segment->last == NULL)
+    /* A twin uploads nothing, but its next segment begins from this state. */
+    const bool twin = segment->terms.purpose == GM_SEGMENT_REPLAY && segment->terms.untraced &&
+                      !gm_diloco_is_inner(&segment->recipe);
+    if ((job->segment.state || twin) && segment->last == NULL && segment->engine != NULL)
         GM_TRY(gm_engine_state_copy(segment->engine, &segment->last, err));
-    GM_TRY(gm_parcel_of_state(slot->hand, segment->last, err));
+    GM_TRY(gm_parcel_of_state(slot->hand, job->segment.state ? segment->last : NULL, err));
     gm_slot_segment_close(segment);
     notice->event.kind = GM_WORKER_UPLOAD_FREE;
     return GM_OK;

@@ -34,10 +34,10 @@ struct gm_store_ops {
 };
 
 /* Of entries, wherever they are: each is an entry of the next version, which has fields that may be
-   absent (4), entries of new kinds (5), segments (7) and members (9). */
+   absent (4), entries of new kinds (5), segments (7), members (9) and twins (11). */
 enum {
-    GM_STORE_VERSION = 9,
-    GM_STORE_PARTITIONS_VERSION = 10, /* of a database that several brokers share: has letters */
+    GM_STORE_VERSION = 11,
+    GM_STORE_PARTITIONS_VERSION = 12, /* of a database that several brokers share: has letters */
     GM_STORE_PARTITIONS_OLDEST = 6,   /* from here on the even versions are of such databases */
 };
 

@@ -1,0 +1,297 @@
+#include "broker/devices/second_key.h"
+
+#include <math.h>
+#include <string.h>
+
+#include "broker/devices/choice.h"
+#include "broker/devices/fit.h"
+#include "broker/state/members.h"
+#include "broker/state/query.h"
+#include "broker/state/second_runs.h"
+#include "broker/state/table.h"
+#include "broker/state/trust.h"
+#include "broker/state/unit.h"
+#include "rules/draw.h"
+#include "trust/audit_seed.h"
+
+enum { WAIT_SEGMENTS = 6 };
+
+static const struct gm_key_public nobody;
+
+bool gm_broker_is_nobody(const struct gm_key_public *key)
+{
+    return gm_key_public_equal(key, &nobody);
+}
+
+uint64_t gm_broker_second_wait_ms(const struct gm_broker *broker)
+{
+    return WAIT_SEGMENTS * broker->config.segment_ms + broker->config.lease_ms_min;
+}
+
+/* ---- strikes ---- */
+
+/* The last place, if the key has none. */
+static size_t strike_place(const struct gm_broker_job *job, const struct gm_key_public *key)
+{
+    size_t at = 0;
+    while (at + 1 < GM_BROKER_KEYS_NOTED &&
+           !gm_key_public_equal(&job->segments.second.strikes[at].key, key))
+        at++;
+    return at;
+}
+
+static uint32_t strikes_of(const struct gm_broker_job *job, const struct gm_key_public *key)
+{
+    const struct gm_broker_strike *strike = &job->segments.second.strikes[strike_place(job, key)];
+    return gm_key_public_equal(&strike->key, key) ? strike->count : 0;
+}
+
+void gm_broker_strike(struct gm_broker_job *job, const struct gm_key_public *key, uint32_t count)
+{
+    struct gm_broker_strike *strikes = job->segments.second.strikes;
+    const uint32_t before = strikes_of(job, key);
+    if (count == 0 && before == 0)
+        return;
+    memmove(strikes + 1, strikes, strike_place(job, key) * sizeof *strikes);
+    strikes[0] = (struct gm_broker_strike){*key, count == 0 ? 0 : before + count};
+    job->segments.supply.mono_ms = 0;
+}
+
+/* ---- a draw ---- */
+
+/* Of the peer's fastest slot that can compute for the job; 0: unknown; -1: there is no such slot.
+ */
+static double rate_of(const struct gm_broker *broker, const struct gm_broker_job *job,
+                      const struct gm_broker_peer *peer)
+{
+    double rate = -1;
+    if (peer != NULL && strikes_of(job, &peer->key) >= GM_BROKER_STRIKES_OUT)
+        return rate;
+    for (uint32_t slot = 0; peer != NULL && slot < GM_SLOTS_MAX; slot++) {
+        if (!peer->slots[slot].asked ||
+            !gm_broker_slot_heard(broker, peer, slot, broker->event->now.mono_ms))
+            continue;
+        const struct gm_broker_parked request = gm_broker_slot_request(peer, slot);
+        if (gm_broker_in_segments(job) || job->segments.count > 0
+                ? gm_broker_segment_fits(broker, job, &request)
+                : gm_broker_lacks(broker, job, GM_TASK_GRADIENT, &request) ==
+                      GM_BROKER_LACKS_NOTHING)
+            rate = fmax(rate, gm_broker_pace(broker, job, &peer->key, slot));
+    }
+    return rate;
+}
+
+bool gm_broker_key_can_run(const struct gm_broker *broker, const struct gm_broker_job *job,
+                           const struct gm_key_public *key)
+{
+    return rate_of(broker, job, gm_broker_peer_find(broker, key)) >= 0;
+}
+
+struct lottery {
+    const struct gm_broker *broker;
+    const struct gm_broker_job *job;
+    const struct gm_broker_id *salt; /* equal ones give each key the same lot */
+    const struct gm_key_public *excluded[2];
+};
+
+static bool entrant_get(const void *ctx, size_t index, struct gm_draw_entrant *out)
+{
+    const struct lottery *lottery = ctx;
+    const struct gm_broker *broker = lottery->broker;
+    const struct gm_broker_peer *peer = broker->peers[index];
+    const struct gm_broker_worker *worker = gm_broker_worker_find(broker, &peer->key);
+    if (peer->house || (worker != NULL && worker->banned) ||
+        gm_key_public_equal(&peer->key, lottery->excluded[0]) ||
+        gm_key_public_equal(&peer->key, lottery->excluded[1]))
+        return false;
+    out->flops_per_s = rate_of(broker, lottery->job, peer);
+    if (out->flops_per_s < 0)
+        return false;
+    out->weight = gm_broker_weight(worker, broker->event->now.unix_ms);
+    out->established = gm_broker_is_established(broker, lottery->job, &peer->key);
+    out->struck = strikes_of(lottery->job, &peer->key) >= GM_BROKER_STRIKES_MAX;
+    out->lot = gm_audit_lot(broker->config.key, lottery->salt->bytes, &peer->key);
+    return true;
+}
+
+/* After a start, whoever connects first would win. */
+static bool keys_return(const struct gm_broker *broker)
+{
+    const struct gm_broker_time now = broker->event->now;
+    if (now.mono_ms - broker->loaded_mono_ms >= 3 * broker->config.heartbeat_ms)
+        return false;
+    for (size_t i = 0; i < broker->worker_count; i++) {
+        const struct gm_broker_worker *worker = broker->workers[i];
+        if (!worker->banned && gm_broker_weight(worker, now.unix_ms) > 0 &&
+            gm_broker_peer_find(broker, &worker->key) == NULL)
+            return true;
+    }
+    return false;
+}
+
+/* Zeros: nobody is there. `tier` may be NULL. */
+static struct gm_key_public key_draw(const struct lottery *lottery, enum gm_draw_tier *tier)
+{
+    const struct gm_broker *broker = lottery->broker;
+    const struct gm_draw_result result =
+        gm_draw_key(entrant_get, lottery, keys_return(broker) ? 0 : broker->peer_count);
+    if (tier != NULL)
+        *tier = result.tier;
+    return result.tier == GM_DRAW_NOBODY ? nobody : broker->peers[result.index]->key;
+}
+
+/* ---- the job's second key ---- */
+
+static bool is_own(const struct gm_broker_job *job, const struct gm_broker_segment *segment)
+{
+    return gm_key_public_equal(&segment->lease->key, &job->segments.second.key);
+}
+
+static bool is_needed(const struct gm_broker *broker, const struct gm_broker_job *job)
+{
+    for (size_t i = 0; i < job->segments.count; i++) {
+        const struct gm_broker_segment *segment = job->segments.at[i];
+        if (!is_own(job, segment) && gm_broker_second_wanted(broker, job, segment))
+            return true;
+    }
+    for (size_t i = 0; i < job->task_count; i++) {
+        if (job->tasks[i]->replica == GM_BROKER_REPLICA_DUE)
+            return true;
+    }
+    return false;
+}
+
+/* For any job: a buyer could otherwise force a new draw by keeping the key busy. */
+static bool is_checking(const struct gm_broker *broker, const struct gm_key_public *key)
+{
+    const struct gm_broker_leases own = gm_broker_leases_of(broker, key);
+    for (size_t i = 0; i < own.count; i++) {
+        const struct gm_broker_lease *lease = own.at[i];
+        if (gm_broker_lease_open(lease) &&
+            (lease->segment != NULL ? !gm_broker_segment_was_train(lease->segment)
+                                    : lease->role == GM_BROKER_REPLICA))
+            return true;
+    }
+    return false;
+}
+
+uint64_t gm_broker_second_away_ms(const struct gm_broker *broker, const struct gm_broker_job *job)
+{
+    return job->segments.second.choice == GM_SECOND_WEIGHTED ? broker->config.segment_ms
+                                                             : broker->config.lease_ms_min;
+}
+
+static bool has_failed(const struct gm_broker *broker, const struct gm_broker_job *job)
+{
+    const struct gm_broker_second_key *second = &job->segments.second;
+    const struct gm_broker_worker *worker = gm_broker_worker_find(broker, &second->key);
+    const struct gm_broker_member *member = gm_broker_member_record(broker, &second->key);
+    const uint64_t now_ms = broker->event->now.mono_ms;
+    return (worker != NULL && worker->banned) ||
+           (member != NULL && (member->banned || member->removed)) ||
+           strikes_of(job, &second->key) >= GM_BROKER_STRIKES_MAX ||
+           now_ms - second->heard_mono_ms > gm_broker_second_away_ms(broker, job) ||
+           now_ms - second->busy_mono_ms > gm_broker_second_wait_ms(broker);
+}
+
+static void second_key_update(struct gm_broker *broker, struct gm_broker_job *job)
+{
+    struct gm_broker_second_key *second = &job->segments.second;
+    const uint64_t now_ms = broker->event->now.mono_ms;
+    const bool needed = is_needed(broker, job), drawn = !gm_broker_is_nobody(&second->key);
+    const bool loaded = second->heard_mono_ms == 0;
+    if (loaded || gm_broker_key_can_run(broker, job, &second->key))
+        second->heard_mono_ms = now_ms;
+    if (loaded || !needed || is_checking(broker, &second->key))
+        second->busy_mono_ms = now_ms;
+    if (!needed || second->choice == GM_SECOND_NAMED || (drawn && !has_failed(broker, job)))
+        return;
+    enum gm_draw_tier tier;
+    const struct gm_key_public key =
+        key_draw(&(struct lottery){broker, job, &job->id, {&second->key, &nobody}}, &tier);
+    if (tier == GM_DRAW_NOBODY || (drawn && tier == GM_DRAW_STRUCK))
+        return;
+    second->choice = tier == GM_DRAW_WEIGHTED && second->choice != GM_SECOND_EVEN
+                         ? GM_SECOND_WEIGHTED
+                         : GM_SECOND_EVEN;
+    second->key = key;
+    second->heard_mono_ms = second->busy_mono_ms = now_ms;
+    job->dirty = job->news = true;
+}
+
+/* ---- the checker of a segment ---- */
+
+/* With the job's id as the salt, the same key is drawn again and has the model. The replays of a
+   DiLoCo job are too many for one key. */
+static struct gm_key_public checker_draw(const struct gm_broker *broker,
+                                         const struct gm_broker_job *job,
+                                         const struct gm_broker_segment *segment)
+{
+    const struct gm_broker_lease *lease = segment->lease;
+    const bool required = segment->second == GM_BROKER_SECOND_REQUIRED;
+    if (required && !is_own(job, segment))
+        return job->segments.second.key;
+    const struct gm_broker_id *salt = gm_broker_unit(job)->chained ? &job->id : &lease->id;
+    const struct gm_key_public key =
+        key_draw(&(struct lottery){broker, job, salt, {&lease->key, &segment->quitter}}, NULL);
+    const double rate = rate_of(broker, job, gm_broker_peer_find(broker, &key));
+    return required || gm_broker_replay_fits(broker, job, segment, rate) ? key : nobody;
+}
+
+/* ---- claims of NaN ---- */
+
+static bool has_repeated_claim(const struct gm_broker_job *job, const struct gm_key_public *key)
+{
+    for (uint32_t i = 0; i < job->segments.claimer_count; i++) {
+        if (gm_key_public_equal(&job->segments.claimers[i], key))
+            return true;
+    }
+    return false;
+}
+
+/* The last place among the claimers is kept for the key that is drawn. */
+bool gm_broker_may_test_claim(const struct gm_broker *broker, const struct gm_broker_job *job,
+                              const struct gm_key_public *key)
+{
+    const struct gm_broker_segmenting *all = &job->segments;
+    if (gm_broker_is_house(broker, key) || gm_broker_is_named_second(job, key))
+        return true;
+    return !gm_key_public_equal(key, &all->claimant) && !has_repeated_claim(job, key) &&
+           (all->claimer_count + 1 < GM_BROKER_KEYS_NOTED ||
+            gm_key_public_equal(key, &all->supply.confirmer));
+}
+
+void gm_broker_confirmer_update(const struct gm_broker *broker, struct gm_broker_job *job)
+{
+    struct gm_broker_segmenting *all = &job->segments;
+    if (!gm_broker_divergence_claimed(job))
+        return;
+    const struct gm_key_public key =
+        key_draw(&(struct lottery){broker, job, &job->id, {&all->claimant, &nobody}}, NULL);
+    if (gm_broker_is_nobody(&key) || !gm_broker_is_established(broker, job, &key))
+        return;
+    all->supply.confirmer = key;
+    if (all->claims < 2 && has_repeated_claim(job, &key)) {
+        all->claims = 2;
+        job->dirty = true;
+    }
+}
+
+void gm_broker_checkers_update(struct gm_broker *broker, struct gm_broker_job *job)
+{
+    struct gm_broker_job_supply *supply = &job->segments.supply;
+    if (job->recipe.replicate_ppm == GM_PPM)
+        second_key_update(broker, job);
+    for (size_t i = 0; i < job->segments.count; i++) {
+        struct gm_broker_segment *segment = job->segments.at[i];
+        if (!gm_broker_second_wanted(broker, job, segment))
+            continue;
+        const struct gm_key_public key = checker_draw(broker, job, segment);
+        job->news |= !gm_key_public_equal(&key, &segment->checker);
+        segment->checker = key;
+        if (segment->second != GM_BROKER_SECOND_REQUIRED || supply->lacks_second)
+            continue;
+        supply->awaited = key;
+        supply->lacks_second = !gm_broker_key_can_run(broker, job, &key);
+    }
+}

@@ -1,0 +1,32 @@
+/* Who checks another key's work (docs/adr/0011-segments.md#the-second-key). */
+#ifndef GM_BROKER_DEVICES_SECOND_KEY_H
+#define GM_BROKER_DEVICES_SECOND_KEY_H
+
+#include "broker/state/state.h"
+
+/* With so many, a key comes last in the job's draws, and is replaced as its second key. */
+enum {
+    GM_BROKER_STRIKES_MAX = 2,
+    GM_BROKER_STRIKES_OUT = 1 << 20, /* it has lost a dispute, and gets no second run at all */
+};
+
+/* Draws the job's second key if it needs one, and the checker of each segment that waits for a
+   second run. */
+void gm_broker_checkers_update(struct gm_broker *broker, struct gm_broker_job *job);
+/* Draws the key that may confirm an open claim of NaN, and notes if it has done so. */
+void gm_broker_confirmer_update(const struct gm_broker *broker, struct gm_broker_job *job);
+/* The key has failed in a second run or a dispute of the job; a count of 0 clears its strikes. */
+void gm_broker_strike(struct gm_broker_job *job, const struct gm_key_public *key, uint32_t count);
+/* How long a drawn key may take to begin, as it may have to finish a segment of its own first. */
+uint64_t gm_broker_second_wait_ms(const struct gm_broker *broker);
+/* Whether the key may run the step of which others say that it diverges. */
+bool gm_broker_may_test_claim(const struct gm_broker *broker, const struct gm_broker_job *job,
+                              const struct gm_key_public *key);
+bool gm_broker_is_nobody(const struct gm_key_public *key);
+/* How long a drawn second key may be away before another one is drawn. */
+uint64_t gm_broker_second_away_ms(const struct gm_broker *broker, const struct gm_broker_job *job);
+/* It is connected, with a device that can compute for the job. */
+bool gm_broker_key_can_run(const struct gm_broker *broker, const struct gm_broker_job *job,
+                           const struct gm_key_public *key);
+
+#endif

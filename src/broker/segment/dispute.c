@@ -1,0 +1,306 @@
+#include "broker/segment/dispute.h"
+
+#include <assert.h>
+
+#include "broker/billing/budget.h"
+#include "broker/devices/choice.h"
+#include "broker/devices/second_key.h"
+#include "broker/jobs/segment_end.h"
+#include "broker/segment/query.h"
+#include "broker/state/disputes.h"
+#include "broker/state/query.h"
+#include "broker/state/second_runs.h"
+#include "broker/state/table.h"
+#include "broker/state/trust.h"
+#include "broker/state/unit.h"
+#include "rules/length.h"
+
+static uint32_t step_of(const struct gm_broker_job *job, const struct gm_broker_segment *segment,
+                        const struct gm_broker_segment *second)
+{
+    return gm_diloco_job_step(gm_broker_segment_recipe(job),
+                              gm_broker_overlap(segment, second).end);
+}
+
+static bool claims_nan(const struct gm_broker_segment *segment,
+                       const struct gm_broker_segment *second)
+{
+    return gm_broker_overlap(segment, second).end == gm_broker_segment_end(second);
+}
+
+/* ---- the beginning ---- */
+
+/* Whether the difference is reason to compute the steps again before the dispute has ended. A new
+   key must at least have been drawn, and have traced the NaN that it claims, and only a job's first
+   few are believed. An evaluation is cheap, and its job would wait for it. Each run is believed
+   once. */
+static bool is_credible(const struct gm_broker *broker, const struct gm_broker_job *job,
+                        const struct gm_broker_segment *segment,
+                        const struct gm_broker_segment *second)
+{
+    if (gm_broker_is_house(broker, &segment->lease->key) ||
+        (second->dispute != 0 && !gm_broker_id_equal(&second->other, &segment->lease->id)))
+        return false;
+    return gm_broker_is_established(broker, job, &second->lease->key) ||
+           (job->segments.disputes <= GM_BROKER_DISPUTES_APPROVED &&
+            (segment->lease->task.kind == GM_TASK_EVALUATE ||
+             (second->side == 0 &&
+              (!claims_nan(segment, second) || gm_broker_dispute_answer(job, second, 1) != NULL))));
+}
+
+static enum gm_status round_begin(struct gm_broker *broker, struct gm_broker_job *job,
+                                  struct gm_broker_segment *dispute, enum gm_query_kind round,
+                                  struct gm_query_place place)
+{
+    struct gm_broker_segment *rerun;
+    dispute->contest.round = round;
+    dispute->contest.place = place;
+    dispute->contest.round_unix_ms = broker->event->now.unix_ms;
+    gm_broker_segment_touch(job, dispute);
+    broker->out->sweep = true;
+    for (size_t at = 0; (rerun = gm_broker_segment_next(job, dispute, GM_SEGMENT_DISPUTE, &at));) {
+        if (rerun->query_count == 0)
+            continue;
+        gm_broker_segment_touch(job, rerun);
+        if (rerun->lease->state == GM_BROKER_LEASE_LIVE && !rerun->finish)
+            GM_TRY(gm_broker_round_query(broker, job, rerun, dispute));
+        else
+            gm_broker_query_remove(rerun, rerun->queries);
+    }
+    return GM_OK;
+}
+
+enum gm_status gm_broker_difference_note(struct gm_broker *broker, struct gm_broker_job *job,
+                                         struct gm_broker_segment *segment,
+                                         struct gm_broker_segment *second, bool *changed)
+{
+    if (second->dispute != 0 && second->contest.round == 0) /* of store 10 or older: begins anew */
+        gm_broker_dispute_end(broker, job, second, -1);
+    if (second->dispute == 0 && gm_broker_dispute_of(job, segment) == NULL) {
+        *changed = true;
+        second->dispute = 1;
+        second->other = segment->lease->id;
+        if (segment->second == GM_BROKER_SECOND_DRAWN) /* the job's end does not wait for it */
+            segment->second = GM_BROKER_SECOND_NONE;
+        second->contest.trace = segment->contest.trace = (struct gm_hash){{0}};
+        gm_broker_segment_touch(job, segment);
+        job->segments.disputes++;
+        GM_TRY(round_begin(broker, job, second, GM_QUERY_TRACE, (struct gm_query_place){0}));
+        return gm_broker_out_line(broker->out, GM_LOG_WARN,
+                                  "job %s: a replay differs in step %u; both workers run it again",
+                                  job->recipe.name, step_of(job, segment, second));
+    }
+    if (segment->contest.doubted || !is_credible(broker, job, segment, second))
+        return GM_OK;
+    *changed = true;
+    return gm_broker_segment_doubt(broker, job, segment);
+}
+
+/* ---- the end ---- */
+
+static enum gm_status run_forfeit(struct gm_broker *broker, struct gm_broker_job *job,
+                                  struct gm_broker_segment *run, const char *why)
+{
+    gm_broker_weight_set(gm_broker_worker_find(broker, &run->lease->key), 0,
+                         broker->event->now.unix_ms);
+    gm_broker_strike(job, &run->lease->key, GM_BROKER_STRIKES_OUT);
+    job->tally.silent++;
+    if (run->adopted)
+        GM_TRY(gm_broker_segment_doubt(broker, job, run));
+    return gm_broker_segment_void(broker, job, run, why);
+}
+
+static enum gm_status side_loses(struct gm_broker *broker, struct gm_broker_job *job,
+                                 const struct gm_broker_segment *rerun, const char *why)
+{
+    struct gm_broker_segment *dispute = gm_broker_rerun_dispute(job, rerun);
+    return run_forfeit(broker, job, gm_broker_dispute_run(broker, dispute, rerun->side), why);
+}
+
+/* Nobody loses, and nobody is believed. */
+static enum gm_status undecided(struct gm_broker *broker, struct gm_broker_job *job,
+                                struct gm_broker_segment *dispute)
+{
+    struct gm_broker_segment *segment = gm_broker_dispute_run(broker, dispute, 0);
+    GM_TRY(gm_broker_out_line(broker->out, GM_LOG_WARN,
+                              "job %s: no tile can decide the dispute about step %u",
+                              job->recipe.name, step_of(job, segment, dispute)));
+    gm_broker_dispute_end(broker, job, dispute, -1);
+    GM_TRY(gm_broker_segment_doubt(broker, job, segment));
+    return gm_broker_segment_close(broker, job, segment);
+}
+
+static bool has_passed(const struct gm_broker_segment *answer)
+{
+    return answer != NULL && answer->queries->state == GM_BROKER_QUERY_PASSED;
+}
+
+/* A side that is running the step when the deadline passes may still answer. */
+enum gm_status gm_broker_dispute_settle(struct gm_broker *broker, struct gm_broker_job *job,
+                                        struct gm_broker_segment *dispute, bool *changed)
+{
+    static const char why[] = "its worker did not answer in a dispute";
+    struct gm_broker_segment *segment = gm_broker_dispute_run(broker, dispute, 0);
+    const struct gm_broker_segment *answers[2];
+    bool absent[2];
+    assert(segment != NULL && segment->adopted);
+    for (uint32_t side = 0; side < 2; side++) {
+        answers[side] = gm_broker_dispute_answer(job, dispute, side);
+        absent[side] = answers[side] == NULL && gm_broker_dispute_expired(broker, dispute) &&
+                       gm_broker_dispute_rerun(job, dispute, side) == NULL &&
+                       gm_broker_dispute_summons(broker, job, dispute, side);
+    }
+    const bool passed = has_passed(answers[0]) && has_passed(answers[1]);
+    *changed = passed || absent[0] || absent[1];
+    if (passed)
+        return undecided(broker, job, dispute);
+    if (absent[1])
+        GM_TRY(run_forfeit(broker, job, dispute, why));
+    return absent[0] ? run_forfeit(broker, job, segment, why) : GM_OK;
+}
+
+/* ---- reruns ---- */
+
+/* The disputed step must be the side's own, and have the same trace in every rerun. Of a NaN that
+   it has claimed the side has signed nothing, except that it is not what the other side has. */
+static bool stands_by(const struct gm_broker *broker, struct gm_broker_segment *dispute,
+                      const struct gm_broker_segment *rerun, const struct gm_step_commit *commit)
+{
+    static const struct gm_hash unknown;
+    const struct gm_broker_segment *run = gm_broker_dispute_run(broker, dispute, rerun->side);
+    const uint32_t step = gm_broker_segment_end(rerun) - 1;
+    if (step < gm_broker_segment_end(run)
+            ? !gm_broker_step_agrees(run, rerun, step)
+            : gm_broker_step_agrees(gm_broker_dispute_run(broker, dispute, 0), rerun, step))
+        return false;
+    return !gm_segment_disputes(&rerun->plan, step) ||
+           gm_hash_equal(&run->contest.trace, &unknown) ||
+           gm_hash_equal(&run->contest.trace, &commit->trace);
+}
+
+enum gm_status gm_broker_rerun_step(struct gm_broker *broker, struct gm_broker_job *job,
+                                    struct gm_broker_segment *rerun,
+                                    const struct gm_step_commit *commit)
+{
+    struct gm_broker_segment *dispute = gm_broker_rerun_dispute(job, rerun);
+    if (dispute == NULL)
+        return GM_OK;
+    if (!stands_by(broker, dispute, rerun, commit))
+        return side_loses(broker, job, rerun, "its worker contradicted it in a dispute");
+    if (!gm_segment_disputes(&rerun->plan, gm_broker_segment_end(rerun) - 1))
+        return GM_OK;
+    struct gm_broker_segment *run = gm_broker_dispute_run(broker, dispute, rerun->side);
+    run->contest.trace = commit->trace;
+    gm_broker_segment_touch(job, run);
+    GM_TRY(gm_broker_step_query_add(rerun, commit));
+    return gm_broker_round_query(broker, job, rerun, dispute);
+}
+
+void gm_broker_rerun_answered(struct gm_broker *broker, struct gm_broker_job *job,
+                              struct gm_broker_segment *rerun)
+{
+    struct gm_broker_segment *dispute = gm_broker_rerun_dispute(job, rerun);
+    rerun->waits_mono_ms = broker->event->now.mono_ms;
+    gm_broker_segment_touch(job, rerun);
+    if (dispute == NULL) {
+        gm_broker_query_remove(rerun, rerun->queries);
+    } else if (rerun->side == 1 && dispute->contest.round == GM_QUERY_TRACE) {
+        dispute->contest.round_unix_ms = broker->event->now.unix_ms; /* for the first worker */
+        gm_broker_segment_touch(job, dispute);
+        job->news = true;
+    }
+}
+
+/* A side that has answered keeps its state for the next round, unless the other one is away. */
+bool gm_broker_rerun_yields(const struct gm_broker *broker, const struct gm_broker_job *job,
+                            const struct gm_broker_segment *rerun)
+{
+    struct gm_broker_segment *dispute = gm_broker_rerun_dispute(job, rerun);
+    if (dispute == NULL || gm_broker_dispute_answer(job, dispute, rerun->side) != rerun)
+        return dispute == NULL;
+    const bool comes = gm_broker_dispute_rerun(job, dispute, !rerun->side) != NULL ||
+                       gm_broker_dispute_answer(job, dispute, !rerun->side) != NULL;
+    const struct gm_broker_lease *other =
+        gm_broker_dispute_run(broker, dispute, !rerun->side)->lease;
+    const uint64_t patience_ms =
+        comes ? gm_length_longest_ms(broker->config.segment_ms) + broker->config.lease_ms_min
+        : gm_broker_key_can_run(broker, job, &other->key) ? broker->config.lease_ms_min
+                                                          : 0;
+    return broker->event->now.mono_ms - rerun->waits_mono_ms >= patience_ms;
+}
+
+/* Workers of earlier releases stop at a NaN, and so cannot trace it. */
+static enum gm_status nan_untraced(struct gm_broker *broker, struct gm_broker_job *job,
+                                   struct gm_broker_segment *dispute,
+                                   const struct gm_broker_segment *rerun)
+{
+    const struct gm_broker_lease *lease = rerun->lease;
+    const struct gm_broker_peer *peer = gm_broker_peer_find(broker, &lease->key);
+    const bool older = peer == NULL || (peer->features & GM_FEATURE_TWINS) == 0;
+    if (older && rerun->side == 1 && dispute->diverged &&
+        gm_broker_segment_end(rerun) == gm_broker_segment_end(dispute) &&
+        gm_broker_is_established(broker, job, &lease->key))
+        return undecided(broker, job, dispute);
+    return side_loses(broker, job, rerun, "its worker did not trace the step in a dispute");
+}
+
+/* A side's first whole rerun stays, because that one is paid if the side wins. */
+static bool is_kept(const struct gm_broker_job *job, const struct gm_broker_segment *dispute,
+                    const struct gm_broker_segment *rerun)
+{
+    const struct gm_broker_segment *other;
+    for (size_t at = 0; (other = gm_broker_segment_next(job, dispute, GM_SEGMENT_DISPUTE, &at));) {
+        if (other != rerun && other->side == rerun->side && other->asked > 0 &&
+            gm_broker_segment_delivered(other))
+            return rerun->query_count > 0;
+    }
+    return rerun->asked > 0;
+}
+
+enum gm_status gm_broker_rerun_settle(struct gm_broker *broker, struct gm_broker_job *job,
+                                      struct gm_broker_segment *rerun, bool *changed)
+{
+    struct gm_broker_segment *dispute = gm_broker_rerun_dispute(job, rerun);
+    *changed = dispute == NULL || !is_kept(job, dispute, rerun);
+    if (!*changed)
+        return GM_OK;
+    if (dispute == NULL && rerun->lease->price != 0 && gm_broker_segment_done(rerun) > 0 &&
+        gm_broker_budget_covers_all(broker, job))
+        return gm_broker_segment_pay(broker, job, rerun);
+    if (dispute != NULL && rerun->diverged)
+        return nan_untraced(broker, job, dispute, rerun);
+    return dispute != NULL && rerun->asked == 0
+               ? gm_broker_segment_lose(broker, rerun, "it ended before the disputed step")
+               : gm_broker_segment_void(broker, job, rerun, "its part in the dispute is over");
+}
+
+enum gm_status gm_broker_round_checked(struct gm_broker *broker, struct gm_broker_job *job,
+                                       struct gm_broker_segment *rerun,
+                                       const struct gm_broker_checked *checked)
+{
+    static const char unfit[] = "its worker's evidence in a dispute does not fit its commit";
+    const struct gm_evidence_difference *difference = &checked->difference;
+    struct gm_broker_segment *dispute = gm_broker_rerun_dispute(job, rerun);
+    if (dispute == NULL)
+        return GM_OK;
+    if (checked->outcome == GM_BROKER_OUTCOME_UNANSWERED)
+        return side_loses(broker, job, rerun, unfit);
+    if (dispute->contest.round == GM_QUERY_TILE) {
+        rerun->queries->state = GM_BROKER_QUERY_PASSED;
+        return GM_OK;
+    }
+    /* The other side's answer was lost during the check, and another one may have come since. */
+    const struct gm_broker_segment *other = gm_broker_dispute_answer(job, dispute, 1);
+    rerun->queries->checking = false;
+    broker->checks_wanted = true;
+    if (other == NULL || !other->queries->checking)
+        return GM_OK;
+    const bool compared = checked->outcome == GM_BROKER_OUTCOME_RIGHT;
+    if (compared && !(difference->valid[0] && difference->valid[1]))
+        return side_loses(broker, job, difference->valid[1] ? rerun : other, unfit);
+    if (!compared || !difference->found)
+        return undecided(broker, job, dispute);
+    return round_begin(broker, job, dispute,
+                       dispute->contest.round == GM_QUERY_TRACE ? GM_QUERY_CHUNKS : GM_QUERY_TILE,
+                       difference->place);
+}

@@ -1,0 +1,71 @@
+#include "broker/segment/divergence.h"
+
+#include <stdio.h>
+
+#include "broker/devices/choice.h"
+#include "broker/jobs/job_end.h"
+#include "broker/jobs/segment_end.h"
+#include "broker/state/disputes.h"
+#include "broker/state/doubt.h"
+#include "broker/state/second_runs.h"
+#include "broker/state/table.h"
+#include "broker/state/unit.h"
+
+/* Of claims about several replicas the lowest one stands, since that is given out first. */
+void gm_broker_claim_note(const struct gm_broker *broker, struct gm_broker_job *job,
+                          const struct gm_key_public *key, uint32_t step)
+{
+    struct gm_broker_segmenting *all = &job->segments;
+    const uint64_t diverges = (uint64_t)step + 1;
+    const bool open = gm_broker_divergence_claimed(job);
+    const bool confirms = gm_broker_is_house(broker, key) || gm_broker_is_named_second(job, key);
+    if (!gm_broker_is_established(broker, job, key))
+        gm_broker_stall_note(job, key);
+    if (open && (all->claims >= 2 || (!confirms && all->diverges < diverges)))
+        return;
+    if (confirms || !open || all->diverges != diverges) {
+        all->claims = confirms ? 2 : 1;
+        all->diverges = diverges;
+        all->claimant = *key;
+        all->claimer_count = 0;
+    } else {
+        all->claimer_count -= all->claimer_count == GM_BROKER_KEYS_NOTED;
+        all->claimers[all->claimer_count++] = *key;
+    }
+    all->supply.mono_ms = 0;
+    job->step_mono_ms = broker->event->now.mono_ms;
+    job->dirty = true;
+}
+
+/* A twin that is ahead of the claim would wait for steps that never come. */
+static bool others_awaited(const struct gm_broker_job *job)
+{
+    for (size_t i = 0; i < job->segments.count; i++) {
+        const struct gm_broker_segment *run = job->segments.at[i];
+        if (!gm_broker_outlives_job(job, run) &&
+            !(gm_broker_is_twin(job, run) && gm_broker_segment_delivered(run)))
+            return true;
+    }
+    return false;
+}
+
+enum gm_status gm_broker_divergence_settle(struct gm_broker *broker, struct gm_broker_job *job)
+{
+    const struct gm_broker_segmenting *all = &job->segments;
+    const bool confirmed = all->claims >= 2;
+    char text[GM_WIRE_TEXT_MAX];
+    if (!gm_broker_divergence_claimed(job) || !all->chosen ||
+        gm_broker_job_wanted_step(job) != job->step ||
+        (confirmed ? others_awaited(job)
+                   : broker->event->now.mono_ms - job->step_mono_ms < broker->config.dispute_ms ||
+                         !gm_broker_claim_pauses(broker, job, broker->event->now.mono_ms)))
+        return GM_OK;
+    (void)snprintf(text, sizeof text, "diverged %s %s %u: it gives NaN or infinity, %s",
+                   gm_broker_unit(job)->preposition, gm_broker_unit(job)->word,
+                   job->step + gm_broker_unit(job)->first_number,
+                   !confirmed                                       ? "which nobody has confirmed"
+                   : gm_broker_is_house(broker, &all->claimant)     ? "as a trusted worker says"
+                   : gm_broker_is_named_second(job, &all->claimant) ? "as its second key says"
+                                                                    : "as two keys agree");
+    return gm_broker_job_end(broker, job, GM_JOB_DIVERGED, text);
+}

@@ -1,0 +1,146 @@
+#include "broker/segment/second_plan.h"
+
+#include "broker/devices/choice.h"
+#include "broker/devices/second_key.h"
+#include "broker/segment/diloco_plan.h"
+#include "broker/state/disputes.h"
+#include "broker/state/second_runs.h"
+#include "broker/state/table.h"
+#include "broker/state/unit.h"
+#include "rules/fit.h"
+
+bool gm_broker_knows_twins(const struct gm_broker *broker, const struct gm_broker_parked *request)
+{
+    const struct gm_broker_peer *peer = gm_broker_peer_find(broker, &request->key);
+    return peer != NULL && (peer->slots[request->slot].features & GM_FEATURE_TWINS) != 0;
+}
+
+/* ---- second runs ---- */
+
+/* Every outer step would cut short a replay that takes longer than a round. */
+static bool house_keeps_up(const struct gm_broker *broker, const struct gm_broker_job *job,
+                           const struct gm_broker_segment *segment,
+                           const struct gm_broker_parked *request)
+{
+    const double rate = gm_broker_pace(broker, job, &request->key, request->slot);
+    const double first_rate =
+        gm_broker_pace(broker, job, &segment->lease->key, segment->lease->slot);
+    return gm_broker_unit(job)->chained ? gm_fit_keeps_up(rate, first_rate) : rate >= first_rate;
+}
+
+static bool may_check(const struct gm_broker *broker, const struct gm_broker_job *job,
+                      const struct gm_broker_segment *segment,
+                      const struct gm_broker_parked *request)
+{
+    if (gm_key_public_equal(&request->key, &segment->lease->key) ||
+        (!request->house && !gm_key_public_equal(&request->key, &segment->checker)) ||
+        !gm_broker_segment_fits(broker, job, request))
+        return false;
+    if (!request->house) /* while one new key disputes it, the next could only run up the bill */
+        return gm_broker_key_can_run(broker, job, &request->key) &&
+               (gm_broker_dispute_of(job, segment) == NULL ||
+                gm_broker_is_established(broker, job, &request->key));
+    const bool waited =
+        broker->event->now.mono_ms - segment->waits_mono_ms >= broker->config.segment_ms;
+    if (job->segments.second.choice == GM_SECOND_NAMED && !waited &&
+        !gm_broker_is_named_second(job, &request->key) &&
+        !gm_broker_is_named_second(job, &segment->lease->key))
+        return false;
+    return house_keeps_up(broker, job, segment, request) ||
+           ((waited || gm_broker_is_nobody(&segment->checker)) &&
+            gm_broker_replay_fits(broker, job, segment,
+                                  gm_broker_pace(broker, job, &request->key, request->slot)));
+}
+
+/* An idle trusted worker goes first, as its run rules out more. */
+static bool stands_back(const struct gm_broker *broker, const struct gm_broker_job *job,
+                        const struct gm_broker_segment *segment,
+                        const struct gm_broker_parked *request)
+{
+    for (size_t i = 0; !request->house && i < broker->parked_count; i++) {
+        if (broker->parked[i].house && may_check(broker, job, segment, &broker->parked[i]))
+            return true;
+    }
+    return gm_broker_is_diloco(job) && segment->lease->task.kind == GM_TASK_GRADIENT &&
+           broker->event->now.mono_ms - segment->waits_mono_ms < broker->config.segment_ms &&
+           gm_broker_has_room(broker, job) && gm_broker_diloco_needs(broker, job, request);
+}
+
+static bool is_confirmed_soon(const struct gm_broker *broker, const struct gm_broker_job *job,
+                              const struct gm_broker_segment *segment)
+{
+    for (size_t i = 0; i < job->segments.count; i++) {
+        const struct gm_broker_segment *second = job->segments.at[i];
+        const struct gm_broker_overlap overlap = gm_broker_overlap(segment, second);
+        if (overlap.exists && !overlap.differs && second->lease->state != GM_BROKER_LEASE_LIVE &&
+            gm_broker_may_confirm(broker, job, segment, second))
+            return true;
+    }
+    return false;
+}
+
+/* A twin is paid only for steps that the job keeps, so it must not begin from a forged state. Nor
+   may it learn the last root of a segment that it is still running. */
+static bool follows_in_order(const struct gm_broker *broker, const struct gm_broker_job *job,
+                             const struct gm_broker_segment *segment)
+{
+    for (size_t i = 0; i < job->segments.count; i++) {
+        const struct gm_broker_segment *earlier = job->segments.at[i];
+        if (earlier->second == GM_BROKER_SECOND_REQUIRED &&
+            earlier->plan.first < segment->plan.first && !is_confirmed_soon(broker, job, earlier))
+            return false;
+    }
+    return true;
+}
+
+bool gm_broker_second_offer(const struct gm_broker *broker, struct gm_broker_job *job,
+                            const struct gm_broker_segment *segment,
+                            const struct gm_broker_parked *request,
+                            struct gm_broker_segment_offer *out)
+{
+    if (!gm_broker_second_wanted(broker, job, segment) ||
+        !may_check(broker, job, segment, request) || stands_back(broker, job, segment, request) ||
+        !gm_broker_second_affordable(broker, job, segment))
+        return false;
+    const bool twin = segment->second == GM_BROKER_SECOND_REQUIRED &&
+                      gm_broker_unit(job)->chained && follows_in_order(broker, job, segment);
+    /* Only their chains can compare the losses of a segment that store 10 has begun. */
+    const bool older = segment->losses.size_bytes == 0 && gm_broker_segment_done(segment) > 0;
+    *out = (struct gm_broker_segment_offer){.job = job,
+                                            .plan = segment->plan,
+                                            .other = segment,
+                                            .price = gm_broker_segment_price(broker, job)};
+    out->plan.purpose = GM_SEGMENT_REPLAY;
+    out->plan.count = gm_broker_run_reach(segment) - segment->plan.first;
+    out->plan.untraced =
+        (twin || request->house) && !older && gm_broker_knows_twins(broker, request);
+    return segment->adopted || out->plan.untraced;
+}
+
+/* ---- reruns ---- */
+
+/* It begins where the later of the two runs does, since both agree on that state. */
+bool gm_broker_rerun_offer(const struct gm_broker *broker, struct gm_broker_job *job,
+                           struct gm_broker_segment *run, const struct gm_broker_parked *request,
+                           struct gm_broker_segment_offer *out)
+{
+    const int side = gm_broker_dispute_side_due(broker, job, run, &request->key);
+    struct gm_broker_parked unpaid = *request;
+    unpaid.price_min = 0;
+    if (side < 0 || !gm_broker_segment_fits(broker, job, &unpaid))
+        return false;
+    const struct gm_broker_segment *segment = gm_broker_dispute_run(broker, run, 0);
+    const struct gm_broker_segment *own = side == 0 ? segment : run;
+    *out = (struct gm_broker_segment_offer){
+        .job = job,
+        .plan = segment->plan.first > run->plan.first ? segment->plan : run->plan,
+        .other = run,
+        .side = (uint32_t)side,
+        .price = own->lease->price >= request->price_min ? own->lease->price
+                                                         : gm_broker_segment_price(broker, job)};
+    out->plan.purpose = GM_SEGMENT_DISPUTE;
+    out->plan.count = gm_broker_overlap(segment, run).end + 1 - out->plan.first;
+    /* A traced run may differ in nothing but a trace, and has to give the same chain again. */
+    out->plan.untraced = own->plan.untraced && gm_broker_knows_twins(broker, request);
+    return request->house || out->price >= request->price_min;
+}

@@ -1,0 +1,53 @@
+/* How a job's segments and their second runs relate. They are paired by their steps, because a twin
+   may outlast the segment that it was leased for, and then serves the next one. */
+#ifndef GM_BROKER_STATE_SECOND_RUNS_H
+#define GM_BROKER_STATE_SECOND_RUNS_H
+
+#include "broker/state/state.h"
+
+/* A second run without audits, which is paid only for steps that the job has from another run. */
+bool gm_broker_is_twin(const struct gm_broker_job *job, const struct gm_broker_segment *run);
+bool gm_broker_is_named_second(const struct gm_broker_job *job, const struct gm_key_public *key);
+/* The step after the last one that the run has, or may still compute. */
+uint32_t gm_broker_run_reach(const struct gm_broker_segment *run);
+
+struct gm_broker_overlap {
+    bool exists;  /* they are runs by two keys of some step from one state, or may come to be */
+    bool differs; /* in step `end`, or the second run says that it diverges */
+    uint32_t end; /* they agree on their common steps before this one */
+};
+/* Empty, unless these are a segment and a second run. */
+struct gm_broker_overlap gm_broker_overlap(const struct gm_broker_segment *segment,
+                                           const struct gm_broker_segment *second);
+/* The second run's key is one whose agreement counts for the segment. */
+bool gm_broker_second_counts(const struct gm_broker *broker, const struct gm_broker_job *job,
+                             const struct gm_broker_segment *segment,
+                             const struct gm_broker_segment *second);
+/* Whether that run's key was chosen to check the segment, and the run spans it. */
+bool gm_broker_may_confirm(const struct gm_broker *broker, const struct gm_broker_job *job,
+                           const struct gm_broker_segment *segment,
+                           const struct gm_broker_segment *second);
+/* Whether some run on the other side differs from this one, and that has yet to be disputed. */
+bool gm_broker_run_contested(const struct gm_broker_job *job, const struct gm_broker_segment *run);
+/* Whether a second run of the segment should be leased now. */
+bool gm_broker_second_wanted(const struct gm_broker *broker, const struct gm_broker_job *job,
+                             const struct gm_broker_segment *segment);
+/* A twin that has yet to be compared with this step; NULL: there is none. */
+const struct gm_broker_segment *gm_broker_twin_at(const struct gm_broker_job *job, uint32_t step);
+/* That twin is this key's, which therefore cannot be the step's first worker. */
+bool gm_broker_has_twin_at(const struct gm_broker_job *job, const struct gm_broker_parked *request,
+                           uint32_t step);
+
+/* Whether the job's newest weights still follow from what this adopted segment gave. */
+bool gm_broker_segment_on_record(const struct gm_broker_job *job,
+                                 const struct gm_broker_segment *segment);
+/* The job's steps with a result that only one untrusted key has computed. */
+uint32_t gm_broker_single_steps(const struct gm_broker_job *job);
+/* Whether the budget holds the pay for a required second run of it that has not begun. */
+bool gm_broker_second_reserved(const struct gm_broker_job *job,
+                               const struct gm_broker_segment *segment);
+/* The operations that it may still cost the job, a required second run included. */
+uint64_t gm_broker_segment_reserve_flops(const struct gm_broker_job *job,
+                                         const struct gm_broker_segment *segment);
+
+#endif

@@ -1,0 +1,15 @@
+/* What is known of a job's weights, in words: how many steps rest on one key, and what is disputed.
+ */
+#ifndef GM_CLIENT_ASSURANCE_H
+#define GM_CLIENT_ASSURANCE_H
+
+#include "client/market.h"
+
+enum { GM_ASSURANCE_CHARS = 1024 };
+
+/* One sentence on each line. Empty for a job whose profile allows no checks. */
+const char *gm_assurance_text(const struct gm_job_view *view, char out[static GM_ASSURANCE_CHARS]);
+/* "weighted", "even" or "named"; NULL: the job has no second key. */
+const char *gm_assurance_second_name(const struct gm_job_view *view);
+
+#endif

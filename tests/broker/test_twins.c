@@ -1,0 +1,389 @@
+/* Jobs with "replicate": 1: the second key, and its runs beside those of the first. */
+#include "gm_test.h"
+
+#include <string.h>
+
+#include "broker/state/table.h"
+#include "broker/state/trust.h"
+#include "broker/verify/audit.h"
+#include "message/reasons.h"
+#include "segment_story.h"
+
+enum { STEPS = 21, LONG = STEPS - 1, FORGED = 7 }; /* one long segment, and the last step */
+
+static struct market market;
+static struct run first, twin, other;
+
+static void market_close(void)
+{
+    story_fini(&market.story);
+}
+
+TestSuite(twins, .fini = market_close);
+
+static struct gm_msg_job_info info(void)
+{
+    return gm_desk_job(&market.story.desk, market.story.job);
+}
+
+static uint64_t pay(uint32_t steps)
+{
+    return market_flops(&market, 0, steps);
+}
+
+static bool is_second(int who)
+{
+    return gm_key_public_equal(&market_job(&market)->segments.second.key,
+                               &market.story.desk.keys[who].public_key);
+}
+
+/* The first key has its lease, and the second one has weight. */
+static void first_begin(void)
+{
+    struct gm_lab_options options = market_options(STEPS);
+    options.replicate_ppm = GM_PPM;
+    market_open(&market, &options, 0);
+    market_establish(&market, FIRST, 0);
+    market_establish(&market, SECOND, 1);
+    cr_assert(run_begin(&market, FIRST, &first) && first.plan.count == LONG);
+}
+
+static void twin_begin(int who, struct run *run)
+{
+    cr_assert(run_begin(&market, who, run));
+    cr_assert(run->plan.purpose == GM_SEGMENT_REPLAY && run->plan.untraced);
+    cr_assert_eq(run->plan.audit_ppm, 0);
+}
+
+static void both_begin(void)
+{
+    market_waiting = SECOND;
+    first_begin();
+    twin_begin(SECOND, &twin);
+}
+
+static void expect_right_end(int a, int b)
+{
+    for (int i = 0; i < 8; i++) {
+        run_all(&market, a);
+        run_all(&market, b);
+        market_wait(&market, 5, NULL);
+    }
+    cr_assert(info().state == GM_JOB_DONE && market_is_right(&market));
+    cr_assert(info().single_steps == 0 && info().doubtful_steps == 0);
+}
+
+Test(twins, both_run_at_once_and_the_second_uploads_nothing)
+{
+    both_begin();
+    run_commit(&market, &twin, LONG);
+    cr_assert_eq(twin.query_count, 0);
+    cr_assert_eq(info().step, 0, "a twin's steps are no progress");
+    run_attest(&market, &twin, false);
+    run_upload(&market, &twin);
+    cr_assert_eq(market_earned(&market, SECOND), 0, "not before they are compared");
+    run_deliver(&market, &first);
+    cr_assert_eq(market_earned(&market, FIRST), pay(LONG));
+    cr_assert_eq(market_earned(&market, SECOND), pay(LONG));
+    expect_right_end(FIRST, SECOND);
+    cr_assert_eq(market_earned(&market, FIRST) + market_earned(&market, SECOND), 2 * pay(STEPS));
+    cr_assert(info().second == GM_SECOND_WEIGHTED && info().left_nano == 0);
+}
+
+Test(twins, a_restart_before_every_request_keeps_the_second_key)
+{
+    both_begin();
+    market.restarts = true;
+    run_deliver(&market, &first);
+    cr_assert_eq(info().single_steps, LONG);
+    run_deliver(&market, &twin);
+    cr_assert(is_second(SECOND) && info().single_steps == 0);
+    expect_right_end(FIRST, SECOND);
+}
+
+Test(twins, a_difference_stops_both_and_is_decided_while_they_are_there)
+{
+    both_begin();
+    market.forged[FIRST] = FORGED;
+    run_commit(&market, &first, FORGED + 2);
+    run_answer(&market, &first);
+    run_commit(&market, &twin, FORGED + 1);
+    market_wait(&market, 1, NULL);
+    run_commit(&market, &first, 0);
+    run_commit(&market, &twin, 0);
+    cr_assert(first.said.finish && twin.said.finish);
+    run_deliver(&market, &first);
+    run_deliver(&market, &twin);
+    side_begin(&market, FIRST, &first);
+    side_begin(&market, SECOND, &twin);
+    cr_assert(twin.plan.untraced && gm_segment_traces(&twin.plan, FORGED) &&
+              !gm_segment_traces(&twin.plan, FORGED - 1));
+    sides_decide(&market, &first, &twin, GM_QUERY_TRACE);
+    cr_assert(story_standing(&market.story, FIRST).banned);
+    cr_assert_eq(market_earned(&market, FIRST), 0);
+    expect_right_end(THIRD, SECOND);
+}
+
+Test(twins, an_idle_accomplice_gets_nothing_while_the_drawn_key_is_busy)
+{
+    both_begin();
+    run_deliver(&market, &first);
+    cr_assert(run_begin(&market, FIRST, &first));
+    run_deliver(&market, &first);
+    for (uint32_t i = 0; i < LONG; i++) {
+        cr_assert_not(run_begin(&market, THIRD, &other));
+        market_wait(&market, 100, (const struct run *const[]){&twin, NULL});
+        run_commit(&market, &twin, 1);
+    }
+    cr_assert(is_second(SECOND) && info().state == GM_JOB_RUNNING);
+    cr_assert_eq(market_earned(&market, FIRST), 0);
+}
+
+Test(twins, a_twin_that_dies_is_replaced_after_the_deadline)
+{
+    uint64_t seconds = 0;
+    both_begin();
+    run_commit(&market, &twin, 5);
+    run_deliver(&market, &first);
+    for (; !run_begin(&market, THIRD, &other) || other.plan.purpose == GM_SEGMENT_TRAIN;
+         seconds += 5) {
+        if (other.who == THIRD && other.head.count == 0)
+            run_deliver(&market, &other);
+        market_wait(&market, 5, NULL);
+        cr_assert_lt(seconds, 700);
+    }
+    cr_assert_geq(seconds, 600);
+    cr_assert(other.plan.first == 0 && other.plan.count == LONG);
+    cr_assert_eq(info().second, GM_SECOND_EVEN, "the report says that it had no weight");
+    run_deliver(&market, &other);
+    cr_assert_eq(market_earned(&market, SECOND), 0);
+    expect_right_end(FIRST, THIRD);
+}
+
+Test(twins, a_second_key_that_the_operator_bans_is_replaced_at_once)
+{
+    both_begin();
+    run_deliver(&market, &first);
+    market_ban(&market, SECOND);
+    expect_right_end(FIRST, THIRD);
+}
+
+Test(twins, the_twin_of_a_worker_that_dies_is_compared_with_the_next_one)
+{
+    both_begin();
+    run_commit(&market, &first, 5);
+    run_deliver(&market, &twin);
+    market_wait(&market, 2000, NULL);
+    cr_assert_eq(run_verdict(&market, &first), GM_VERDICT_VOID);
+    cr_assert_not(run_begin(&market, SECOND, &other), "a key is not its own twin");
+    expect_right_end(THIRD, SECOND);
+    cr_assert_eq(market_earned(&market, SECOND), pay(STEPS), "no step twice");
+}
+
+/* The first worker is the job's second key here, so the twin is the next one in the draw. */
+Test(twins, a_twin_serves_the_segments_that_follow_one_which_ended_early)
+{
+    first_begin();
+    market_wait(&market, 40, (const struct run *const[]){&first, NULL});
+    twin_begin(SECOND, &twin);
+    run_deliver(&market, &twin);
+    run_commit(&market, &first, 5);
+    first.said.finish = 1;
+    first.plan.count = 5;
+    run_deliver(&market, &first);
+    expect_right_end(FIRST, SECOND);
+    cr_assert(is_second(FIRST));
+    cr_assert_eq(market_earned(&market, SECOND), pay(STEPS));
+}
+
+Test(twins, steps_that_a_cancelled_twin_has_confirmed_are_not_reported_as_single)
+{
+    both_begin();
+    run_commit(&market, &twin, 6);
+    run_commit(&market, &first, 9);
+    market_cancel(&market);
+    run_commit(&market, &twin, 0);
+    run_deliver(&market, &twin);
+    market_wait(&market, 1, NULL);
+    run_commit(&market, &first, 0);
+    run_deliver(&market, &first);
+    cr_assert(info().step == 9 && info().single_steps == 3);
+    const struct gm_msg_job_audit report = market_report(&market);
+    cr_assert(report.segment_replayed == 6 && report.segment_unreplayed == 3);
+}
+
+Test(twins, a_twin_that_has_lost_a_dispute_gets_no_other_run_of_the_job)
+{
+    both_begin();
+    market.forged[SECOND] = FORGED;
+    run_deliver(&market, &first);
+    run_deliver(&market, &twin);
+    market.forged[SECOND] = NO_STEP;
+    cr_assert(run_begin(&market, SECOND, &twin));
+    run_commit(&market, &twin, LONG);
+    cr_assert_eq(info().disputes, 0);
+    market_establish(&market, THIRD, 0);
+    run_all(&market, THIRD);
+    cr_assert_gt(info().single_steps, 0);
+    cr_assert_not(run_begin(&market, SECOND, &twin));
+    expect_right_end(FIRST, THIRD);
+}
+
+Test(twins, a_twin_that_invents_its_roots_earns_nothing_when_the_first_worker_leaves)
+{
+    both_begin();
+    market.forged[SECOND] = 0;
+    run_deliver(&market, &twin);
+    market_wait(&market, 2000, NULL);
+    cr_assert(run_begin(&market, THIRD, &other));
+    run_deliver(&market, &other);
+    cr_assert_eq(info().disputes, 1);
+    cr_assert_eq(market_earned(&market, SECOND), 0);
+}
+
+Test(twins, an_older_worker_replays_with_audits_once_the_state_has_arrived)
+{
+    first_begin();
+    market.story.desk.features = GM_FEATURE_TWINS - 1;
+    cr_assert_not(run_begin(&market, SECOND, &other));
+    run_deliver(&market, &first);
+    cr_assert(run_begin(&market, SECOND, &other));
+    cr_assert(other.plan.purpose == GM_SEGMENT_REPLAY && !other.plan.untraced);
+    cr_assert_gt(other.plan.audit_ppm, 0);
+    run_deliver(&market, &other);
+    expect_right_end(FIRST, SECOND);
+}
+
+Test(twins, a_cancelled_job_pays_both_for_the_steps_that_they_share)
+{
+    both_begin();
+    run_commit(&market, &twin, 9);
+    run_commit(&market, &first, 3);
+    market_cancel(&market);
+    run_commit(&market, &twin, 0);
+    cr_assert(twin.said.finish);
+    run_deliver(&market, &twin);
+    run_commit(&market, &first, 6);
+    cr_assert_not(first.said.finish, "it was behind its twin");
+    market_wait(&market, 1, NULL);
+    run_commit(&market, &first, 0);
+    run_deliver(&market, &first);
+    cr_assert(info().state == GM_JOB_CANCELLED && info().step == 9 && info().single_steps == 0);
+    cr_assert_eq(market_earned(&market, FIRST), pay(9));
+    cr_assert_eq(market_earned(&market, SECOND), pay(9));
+}
+
+Test(twins, a_restore_does_not_spare_a_segment_its_second_key)
+{
+    both_begin();
+    run_deliver(&market, &first);
+    market_restore(&market);
+    cr_assert_eq(market_earned(&market, FIRST), 0);
+    expect_right_end(FIRST, SECOND);
+}
+
+Test(twins, without_a_second_key_the_job_waits_and_says_so)
+{
+    first_begin();
+    run_deliver(&market, &first);
+    run_all(&market, FIRST);
+    market_wait(&market, 10000, NULL);
+    cr_assert(info().state == GM_JOB_RUNNING && info().single_steps == STEPS);
+    cr_assert(market_explains(&market, "2 waiting for another key; no other key is connected"));
+    cr_assert(info().reasons & gm_reason_bit(GM_REASON_WAITS));
+    cr_assert(market_explains_key(&market, FIRST, "segment from step 0: 20 of 20 steps"));
+    cr_assert(market_explains_key(&market, FIRST, "the pay for 2 segments waits for a replay"));
+    cr_assert(market_explains_key(&market, FIRST, "for 2 of them, and no other connected worker"));
+    expect_right_end(FIRST, SECOND);
+    cr_assert_eq(market_report(&market).segment_replayed, STEPS);
+}
+
+Test(twins, the_absence_of_a_named_key_delays_no_pay)
+{
+    market_second = THIRD;
+    first_begin();
+    run_deliver(&market, &first);
+    cr_assert_eq(market_earned(&market, FIRST), pay(LONG));
+    run_all(&market, FIRST);
+    market_sleep(&market, 1);
+    cr_assert_not(run_begin(&market, SECOND, &other), "nobody takes its place");
+    cr_assert(info().state == GM_JOB_RUNNING && info().second == GM_SECOND_NAMED);
+    cr_assert(market_explains(&market, "is not connected, or cannot run it"));
+    expect_right_end(FIRST, THIRD);
+    cr_assert_eq(market_earned(&market, FIRST), pay(STEPS));
+}
+
+Test(twins, a_named_key_still_convicts_a_worker_that_was_paid)
+{
+    market_second = THIRD;
+    first_begin();
+    market.forged[FIRST] = FORGED;
+    run_deliver(&market, &first);
+    twin_begin(THIRD, &twin);
+    run_deliver(&market, &twin);
+    side_begin(&market, FIRST, &first);
+    side_begin(&market, THIRD, &twin);
+    sides_decide(&market, &first, &twin, GM_QUERY_TRACE);
+    cr_assert_eq(market_earned(&market, FIRST), 0);
+    expect_right_end(SECOND, THIRD);
+}
+
+Test(twins, a_trusted_worker_stands_in_for_a_named_key_only_after_a_wait)
+{
+    market_second = THIRD;
+    first_begin();
+    cr_assert_not(run_begin(&market, HOUSE, &other));
+    run_deliver(&market, &first);
+    run_all(&market, FIRST);
+    cr_assert_not(run_begin(&market, HOUSE, &other));
+    market_wait(&market, 600, NULL);
+    expect_right_end(FIRST, HOUSE);
+}
+
+Test(twins, a_buyer_is_told_that_its_named_key_is_banned)
+{
+    market_second = THIRD;
+    first_begin();
+    market.forged[THIRD] = FORGED;
+    twin_begin(THIRD, &twin);
+    run_deliver(&market, &first);
+    run_deliver(&market, &twin);
+    side_begin(&market, FIRST, &first);
+    side_begin(&market, THIRD, &twin);
+    sides_decide(&market, &twin, &first, GM_QUERY_TRACE);
+    cr_assert(market_explains(&market, "the key of --second is banned"));
+}
+
+Test(twins, a_trusted_worker_traces_nothing_and_needs_no_twin)
+{
+    struct gm_lab_options options = market_options(STEPS);
+    options.replicate_ppm = GM_PPM;
+    market_open(&market, &options, 0);
+    cr_assert(run_begin(&market, HOUSE, &first) && first.plan.untraced);
+    cr_assert_not(run_begin(&market, SECOND, &other));
+    run_deliver(&market, &first);
+    cr_assert_eq(info().single_steps, 0);
+}
+
+static double weight_after_job(bool restricted)
+{
+    const struct gm_lab_options options = market_options(STEPS);
+    struct gm_desk *desk = &market.story.desk;
+    market_restricts = restricted;
+    market_open(&market, &options, 0);
+    run_all(&market, FIRST);
+    cr_assert_eq(market_earned(&market, FIRST), pay(STEPS));
+    return gm_broker_weight(gm_broker_worker_find(desk->broker, &desk->keys[FIRST].public_key),
+                            desk->unix_ms);
+}
+
+Test(twins, paid_work_gives_weight)
+{
+    const double weight = weight_after_job(false);
+    cr_assert_eq(weight, (double)pay(STEPS));
+}
+
+Test(twins, a_restricted_job_gives_none)
+{
+    cr_assert_eq(weight_after_job(true), 0);
+}

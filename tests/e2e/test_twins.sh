@@ -1,0 +1,97 @@
+#!/bin/sh
+# What a buyer is told about one key and about two, and what twins, disputes and claims of NaN do with real workers.
+# shellcheck disable=SC1091,SC2034,SC2154
+. "$(dirname "$0")/market.sh"
+market_open "$1"
+
+submit() { # FILE [OPTIONS]
+    file=$1
+    shift
+    rm -rf "$dir/fetched"
+    job=$(ask submit "$dir/$file.json" --budget 100 --json "$@" 2>/dev/null | text_field job)
+    [ -n "$job" ] || fail "$file was not submitted"
+}
+
+verify_begins() { # CODE TEXT
+    code=0
+    ask verify "$job" >"$dir/verify.log" 2>&1 || code=$?
+    [ "$code" -eq "$1" ] && head -n 1 "$dir/verify.log" | grep -q "$2" || fail "verify ended with $code: $(cat "$dir/verify.log")"
+}
+
+quote_says() { ask submit "$dir/twins.json" --dry-run 2>/dev/null | tr '\n' ' ' | grep -q "$1"; }
+disputes_are() { [ "$(job_number disputes)" = "$1" ]; }
+
+job_write job 24 2 0
+sed -i 's/"replay": 0/&, "replicate": 0/' "$dir/job.json"
+sed 's/"replicate": 0/"replicate": 1/' "$dir/job.json" >"$dir/twins.json"
+train_alone job
+broker_start --segments always --price 1000000 --log "$dir/log"
+worker_start house --no-segments
+operate credit "$dir/requester.key.pub" 1000 >/dev/null 2>&1 || fail "no credits came in"
+[ "$(stat -c %a "$dir/log/ledger.db")" = 600 ] || fail "others can read the ledger's replica"
+
+submit job
+until_true job_says 'waits for a worker'
+finish TERM house
+sleep 2 # until the broker has noticed, it would let the trusted worker decide
+worker_start nan --lie diverged
+code=0
+ask status "$job" --wait >"$dir/wait.log" 2>&1 || code=$?
+[ "$code" -eq 8 ] && [ "$(job_text state)" = running ] || fail "a new key's NaN gave $code and $(job_text state)"
+finish TERM nan
+worker_start a
+job_wait
+worker_start house --no-segments
+same_params "a job that a claim of NaN had paused"
+verify_begins 0 ' 24 of 24 steps were computed by only one untrusted key'
+grep -q 'can install any weights' "$dir/fetched/README.md" || fail "the model card does not warn"
+grep -q 'unless these were forged' "$dir/fetched/README.md" || fail "the model card promises the hash of train"
+
+ask submit "$dir/job.json" --dry-run | grep -c '^one key .*(this job)$\|^two keys [0-9]' | grep -qx 2 || fail "the quote lacks a choice"
+until_true quote_says 'would wait for a second one'
+worker_start b
+submit twins
+job_wait
+same_params twins
+verify_begins 0 ' 0 of 24 steps'
+ask verify "$job" --replay 2 >/dev/null 2>&1 || fail "verify --replay of twins ended with $?"
+grep -qh 'replayed .* 0 audits, 0 B of evidence' "$dir/a.log" "$dir/b.log" || fail "no twin ran without audits"
+finish TERM b
+
+key_make own
+ask submit "$dir/twins.json" --second "$dir/own.key" 2>&1 | grep -q "neither a public key's file" || fail "--second takes a secret key"
+submit twins --second "$dir/own.key.pub"
+earned=$(account_of a earned)
+until_true job_at 24
+[ "$(job_text state)" = running ] && [ "$(account_of a earned)" != "$earned" ] || fail "the named key's absence delays the pay"
+worker_start own
+job_wait
+[ "$(job_text second_key)" = named ] && [ "$(job_number single_steps)" = 0 ] || fail "the named key did not run every step"
+finish TERM own
+finish TERM a
+say "ok: a named second key"
+
+# The forger is away when its twin differs, and the buyer cancels. The dispute waits for it across a restart.
+sleep 2 # or a key that has just left would be drawn
+worker_start forger --lie gradient
+submit twins
+until_true grep -q ': ran [2-9]' "$dir/forger.log"
+until_true job_says 'waiting for another key'
+finish TERM forger
+worker_start b
+until_true job_says 'in dispute\|disputes are open'
+ask cancel "$job" >/dev/null 2>&1 || fail "the job was not cancelled"
+until_true job_over
+finish KILL broker
+broker_start --segments always --price 1000000 --log "$dir/log"
+ask verify "$job" >"$dir/verify.log" 2>&1
+grep -q 'disputes* [a-z]* open' "$dir/verify.log" || fail "verify does not name the dispute: $(cat "$dir/verify.log")"
+[ "$(operate account "$dir/forger.key.pub" --each | grep -c ' pay ')" -lt "$(grep -c ': ran ' "$dir/forger.log")" ] ||
+    fail "cancelling has paid the forger"
+earned=$(account_of b earned)
+worker_start forger --lie gradient
+until_true grep -q "key $(key_hex forger) is banned" "$dir/broker.log"
+until_true disputes_are 0
+[ "$(account_of b earned)" != "$earned" ] || fail "the winner of the dispute was not paid"
+"$gradmill" verify "$dir"/broker/fraud/*.fraud >/dev/null || fail "the dispute left no fraud proof"
+say "ok: a dispute outlives its job"

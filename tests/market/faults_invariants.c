@@ -1,0 +1,111 @@
+/* The four invariants of docs/adr/0011-segments.md. That honest work is paid is the matter of
+   faults_oracle.c, that honest escrow stays that of check.c, and test_adversary.c measures delays
+   and gains. */
+#include <string.h>
+
+#include "broker/state/table.h"
+#include "broker/state/trust.h"
+#include "faults.h"
+
+/* ---- 1. An honest key loses nothing through what other keys say ---- */
+
+/* A key loses its trust if it drops a lease while it owes an audit. */
+void gm_faults_trust_check(struct gm_faults *faults)
+{
+    const struct gm_market_sim *market = &faults->sim->market;
+    const bool restarted = faults->standings_life != faults->at->life;
+    faults->standings_life = faults->at->life;
+    for (size_t i = 0; i < market->machine_count; i++) {
+        const struct gm_broker_worker *worker =
+            gm_broker_worker_find(faults->at->broker, &market->machines[i].key.public_key);
+        struct gm_faults_standing *before = &faults->standings[i], now = {0};
+        if (worker != NULL)
+            now = (struct gm_faults_standing){worker->verified_flops, worker->dropped,
+                                              worker->weight_flops};
+        const bool judged = !restarted && !market->machines[i].liar;
+        GM_FAULTS_CHECK(faults,
+                        !judged || now.trust >= before->trust || now.dropped > before->dropped,
+                        "trust: honest key %zu has lost it without a fault of its own", i);
+        GM_FAULTS_CHECK(faults, !judged || now.weight >= before->weight / 2,
+                        "trust: honest key %zu has lost its weight", i);
+        *before = now;
+    }
+}
+
+/* ---- 2. A buyer pays for every correct step whose state it can obtain ---- */
+
+/* A liar's pay may have gone back, and a restore may have lost a step's lease but not its pay. */
+static bool is_step_paid(const struct gm_faults *faults, size_t job, uint32_t step)
+{
+    for (const struct gm_faults_lease *lease = faults->leases;
+         lease < faults->leases + faults->lease_count; lease++) {
+        const uint64_t accepted = gm_faults_noted(faults, lease, GM_FAULTS_ATTESTED, false);
+        if (lease->job != job || accepted == 0 ||
+            (lease->purpose == 0
+                 ? lease->step != step
+                 : lease->purpose != GM_SEGMENT_TRAIN || step - lease->step >= lease->step_count))
+            continue;
+        if (lease->pay_count > 0 || lease->holder->house || lease->holder->liar ||
+            gm_faults_forked(faults, accepted))
+            return true;
+    }
+    return false;
+}
+
+static void steps_check(struct gm_faults *faults, size_t job, uint64_t steps)
+{
+    const struct gm_recipe *recipe = &faults->sim->market.jobs[faults->jobs[job].buyer].recipe;
+    for (uint32_t step = 0; recipe->site_count == 0 && !gm_diloco_is_outer(recipe) && step < steps;
+         step++)
+        GM_FAULTS_CHECK(faults, is_step_paid(faults, job, step),
+                        "pay: job %zu has step %u, for which nobody was paid", job, step);
+}
+
+/* ---- 4. No strategy earns more than honest work, except twins of one owner ---- */
+
+static bool has_accomplice(const struct gm_faults *faults, const struct gm_faults_lease *twin)
+{
+    for (const struct gm_faults_lease *first = faults->leases;
+         first < faults->leases + faults->lease_count; first++) {
+        if (first->job == twin->job && first->purpose == GM_SEGMENT_TRAIN && first->holder->liar &&
+            first->key != twin->key && first->step < twin->step + twin->plan_count &&
+            twin->step < first->step + first->plan_count)
+            return true;
+    }
+    return false;
+}
+
+/* Nobody audits a twin, so nothing but the comparison keeps it from inventing its roots. */
+static void twin_check(struct gm_faults *faults, const struct gm_faults_lease *twin)
+{
+    faults->counts[GM_FAULTS_PAID_TWIN] += !twin->holder->liar;
+    faults->counts[GM_FAULTS_PAID_PAIR] += twin->lied;
+    GM_FAULTS_CHECK(faults, !twin->lied || has_accomplice(faults, twin),
+                    "pay: lease %zu is a twin that lied alone, and is paid",
+                    (size_t)(twin - faults->leases));
+}
+
+void gm_faults_invariants_check(struct gm_faults *faults)
+{
+    for (size_t i = 0; i < faults->job_count; i++) {
+        const struct gm_msg_job_info *info = gm_faults_status(faults, &faults->jobs[i]);
+        if (info == NULL)
+            continue;
+        /* 3. No job of these markets diverges, and each has ended within the test's limit. */
+        GM_FAULTS_CHECK(faults, info->state == GM_JOB_DONE || faults->jobs[i].cancelled != 0,
+                        "progress: job %zu has ended in state %d", i, (int)info->state);
+        GM_FAULTS_CHECK(faults, info->disputes == 0, "progress: job %zu is still in dispute", i);
+        steps_check(faults, i, info->step);
+    }
+    for (size_t i = 0; i < faults->lease_count; i++) {
+        const struct gm_faults_lease *lease = &faults->leases[i];
+        const struct gm_faults_job *job = &faults->jobs[lease->job];
+        const uint64_t ended = job->done != 0 ? job->done : job->cancelled;
+        if (lease->purpose == GM_SEGMENT_REPLAY && lease->untraced && lease->pay_count > 0)
+            twin_check(faults, lease);
+        if (lease->purpose != GM_SEGMENT_DISPUTE)
+            continue;
+        faults->counts[GM_FAULTS_DISPUTE_WON] += !lease->holder->liar && lease->pay_count > 0;
+        faults->counts[GM_FAULTS_DISPUTE_OUTLIVES] += ended != 0 && lease->granted > ended;
+    }
+}
