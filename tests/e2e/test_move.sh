@@ -55,7 +55,7 @@ worker_start house
 worker_start b
 job_wait
 same_params "a job that moved after step $step"
-[ "$(job_number single_steps)" -ge "$step" ] && grep -q 'came with a moved state' "$dir/fetched/README.md" ||
-    fail "the steps before the move count as confirmed"
+[ "$(job_number single_steps)" -ge "$step" ] || fail "the steps before the move count as confirmed"
+grep -q 'came with a moved state' "$dir/fetched/README.md" || fail "the model card does not name the move"
 same_losses moved || fail "its losses are not those of the job alone"
 say "ok: it took its losses along"

@@ -15,7 +15,7 @@ submit() { # FILE [OPTIONS]
 verify_begins() { # CODE TEXT
     code=0
     ask verify "$job" >"$dir/verify.log" 2>&1 || code=$?
-    [ "$code" -eq "$1" ] && head -n 1 "$dir/verify.log" | grep -q "$2" || fail "verify ended with $code: $(cat "$dir/verify.log")"
+    echo "$code $(head -n 1 "$dir/verify.log")" | grep -q "^$1 .*$2" || fail "verify ended with $code: $(cat "$dir/verify.log")"
 }
 
 quote_says() { ask submit "$dir/twins.json" --dry-run 2>/dev/null | tr '\n' ' ' | grep -q "$1"; }
@@ -37,7 +37,7 @@ sleep 2 # until the broker has noticed, it would let the trusted worker decide
 worker_start nan --lie diverged
 code=0
 ask status "$job" --wait >"$dir/wait.log" 2>&1 || code=$?
-[ "$code" -eq 8 ] && [ "$(job_text state)" = running ] || fail "a new key's NaN gave $code and $(job_text state)"
+[ "$code $(job_text state)" = "8 running" ] || fail "a new key's NaN gave $code and $(job_text state)"
 finish TERM nan
 worker_start a
 job_wait
@@ -60,24 +60,30 @@ finish TERM b
 
 key_make own
 ask submit "$dir/twins.json" --second "$dir/own.key" 2>&1 | grep -q "neither a public key's file" || fail "--second takes a secret key"
-submit twins --second "$dir/own.key.pub"
 earned=$(account_of a earned)
-until_true job_at 24
-[ "$(job_text state)" = running ] && [ "$(account_of a earned)" != "$earned" ] || fail "the named key's absence delays the pay"
+submit twins --second "$dir/own.key.pub"
+until_true job_says 'all steps are computed.*is not connected'
+[ "$(account_of a earned)" != "$earned" ] || fail "the named key's absence delays the pay"
 worker_start own
 job_wait
-[ "$(job_text second_key)" = named ] && [ "$(job_number single_steps)" = 0 ] || fail "the named key did not run every step"
+[ "$(job_text second_key) $(job_number single_steps)" = "named 0" ] || fail "the named key did not run every step"
 finish TERM own
 finish TERM a
 say "ok: a named second key"
 
 # The forger is away when its twin differs, and the buyer cancels. The dispute waits for it across a restart.
-sleep 2 # or a key that has just left would be drawn
-worker_start forger --lie gradient
-submit twins
-until_true grep -q ': ran [2-9]' "$dir/forger.log"
-until_true job_says 'waiting for another key'
-finish TERM forger
+is_banned() { grep -q "key $(key_hex forger) is banned" "$dir/broker.log"; }
+has_forged() { is_banned || job_says 'all steps are computed; 0 segments being replayed'; }
+while :; do
+    sleep 2 # or a key that has just left would be drawn
+    worker_start forger --lie gradient
+    submit twins
+    until_true has_forged
+    finish TERM forger
+    is_banned || break
+    ask cancel "$job" >/dev/null 2>&1 # now and then an audit finds the one wrong element
+    rm -r "$dir"/forger* "$dir"/broker/fraud/*
+done
 worker_start b
 until_true job_says 'in dispute\|disputes are open'
 ask cancel "$job" >/dev/null 2>&1 || fail "the job was not cancelled"
@@ -90,7 +96,7 @@ grep -q 'disputes* [a-z]* open' "$dir/verify.log" || fail "verify does not name 
     fail "cancelling has paid the forger"
 earned=$(account_of b earned)
 worker_start forger --lie gradient
-until_true grep -q "key $(key_hex forger) is banned" "$dir/broker.log"
+until_true is_banned
 until_true disputes_are 0
 [ "$(account_of b earned)" != "$earned" ] || fail "the winner of the dispute was not paid"
 "$gradmill" verify "$dir"/broker/fraud/*.fraud >/dev/null || fail "the dispute left no fraud proof"
