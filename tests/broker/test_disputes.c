@@ -422,6 +422,16 @@ Test(disputes, a_claim_of_nan_that_is_never_traced_costs_neither_time_nor_a_reru
     cr_assert_eq(market_earned(&market, FIRST), pay(STEPS));
 }
 
+Test(disputes, a_challenger_that_becomes_established_late_does_not_use_up_the_others_week)
+{
+    nan_replay(0);
+    market_sleep(&market, 6);
+    market_establish(&market, SECOND, 1);
+    market_sleep(&market, 2);
+    cr_assert(info().disputes == 1 && info().doubtful_steps > 0);
+    side_begin(&market, FIRST, &sides[0]);
+}
+
 Test(disputes, a_side_is_let_go_when_the_other_one_is_not_connected)
 {
     dispute_open(FIRST);

@@ -229,6 +229,64 @@ Test(twins, a_twin_that_has_lost_a_dispute_gets_no_other_run_of_the_job)
     expect_right_end(FIRST, THIRD);
 }
 
+Test(twins, a_first_worker_that_differs_and_vanishes_does_not_unseat_the_second_key)
+{
+    both_begin();
+    market_establish(&market, THIRD, 1);
+    market.forged[FIRST] = 1;
+    run_commit(&market, &first, 2);
+    run_commit(&market, &twin, 2);
+    cr_assert(twin.said.finish);
+    first.state[1].bytes[0] ^= 1;
+    run_attest(&market, &first, false);
+    cr_assert(run_begin(&market, THIRD, &other) && other.plan.count == LONG);
+    run_deliver(&market, &twin);
+    run_deliver(&market, &other);
+    market_wait(&market, 2, NULL);
+    cr_assert(is_second(SECOND));
+    expect_right_end(THIRD, SECOND);
+}
+
+Test(twins, the_winner_is_paid_although_an_accomplice_has_repeated_the_forgery)
+{
+    both_begin();
+    market_establish(&market, THIRD, 0);
+    market.collude = true;
+    market.forged[FIRST] = market.forged[THIRD] = FORGED;
+    run_deliver(&market, &first);
+    run_deliver(&market, &twin);
+    side_begin(&market, SECOND, &twin);
+    run_answer(&market, &twin);
+    cr_assert(run_begin(&market, THIRD, &other));
+    run_deliver(&market, &other);
+    market_cancel(&market);
+    market_wait(&market, 130, (const struct run *const[]){&twin, NULL});
+    side_end(&market, &twin);
+    market_sleep(&market, 8);
+    cr_assert(info().disputes == 0 && info().doubtful_steps == LONG);
+    cr_assert_geq(market_earned(&market, SECOND), pay(LONG));
+}
+
+Test(twins, a_twin_that_invents_steps_beyond_a_divergence_is_not_paid)
+{
+    both_begin();
+    run_deliver(&market, &twin);
+    run_commit(&market, &first, 3);
+    run_answer(&market, &first);
+    run_attest(&market, &first, true);
+    run_upload(&market, &first);
+    market_check(&market, GM_BROKER_OUTCOME_RIGHT);
+    market_wait(&market, 60, NULL);
+    market_establish(&market, THIRD, 1e-9);
+    cr_assert_not(run_begin(&market, SECOND, &other));
+    cr_assert(run_begin(&market, THIRD, &other));
+    run_attest(&market, &other, true);
+    run_upload(&market, &other);
+    market_wait(&market, 5, NULL);
+    cr_assert_eq(info().state, GM_JOB_DIVERGED, "the twin is not drawn to confirm it");
+    cr_assert_eq(market_earned(&market, SECOND), 0);
+}
+
 Test(twins, a_twin_that_invents_its_roots_earns_nothing_when_the_first_worker_leaves)
 {
     both_begin();

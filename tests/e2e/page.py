@@ -58,6 +58,7 @@ def chart_check(browser: Browser, url: str, job: str) -> None:
     browser.open(f"{url}#/jobs/{job}", 1440)
     browser.until(texts(".axes .title"), ["Step", "Loss"])
     assert browser.value("document.querySelectorAll('.series path[d^=M]').length") == 2
+    assert "Only one untrusted key computed " in browser.value("document.body.textContent")
     browser.focus(".chart")
     browser.press("Home")
     browser.press("ArrowRight")

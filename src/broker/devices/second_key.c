@@ -266,8 +266,10 @@ void gm_broker_confirmer_update(const struct gm_broker *broker, struct gm_broker
     struct gm_broker_segmenting *all = &job->segments;
     if (!gm_broker_divergence_claimed(job))
         return;
+    const struct gm_broker_segment *twin = gm_broker_twin_at(job, job->step);
+    const struct gm_key_public *unable = twin != NULL ? &twin->lease->key : &nobody;
     const struct gm_key_public key =
-        key_draw(&(struct lottery){broker, job, &job->id, {&all->claimant, &nobody}}, NULL);
+        key_draw(&(struct lottery){broker, job, &job->id, {&all->claimant, unable}}, NULL);
     if (gm_broker_is_nobody(&key) || !gm_broker_is_established(broker, job, &key))
         return;
     all->supply.confirmer = key;

@@ -65,6 +65,18 @@ static enum gm_status winner_clear(const struct gm_broker *broker, struct gm_bro
     return GM_OK;
 }
 
+/* An accomplice may have repeated its steps meanwhile. Those say nothing against the winner. */
+static enum gm_status loser_doubt(struct gm_broker_job *job, const struct gm_broker_segment *loser)
+{
+    const bool repeated = gm_broker_unit(job)->chained && gm_broker_segment_on_record(job, loser);
+    for (uint32_t step = loser->plan.first; repeated && step < gm_broker_segment_end(loser);
+         step++) {
+        if (gm_broker_provenance_is(job, GM_BROKER_STEPS_SINGLE, step))
+            GM_TRY(gm_broker_provenance_doubt(job, step, false));
+    }
+    return GM_OK;
+}
+
 /* A dispute ends with either of the two runs that it is about. */
 static enum gm_status segment_remove(struct gm_broker *broker, struct gm_broker_job *job,
                                      struct gm_broker_segment *segment, bool lost)
@@ -73,8 +85,8 @@ static enum gm_status segment_remove(struct gm_broker *broker, struct gm_broker_
     assert(segment->lease->verdict != GM_VERDICT_PENDING);
     struct gm_broker_segment *dispute =
         segment->dispute != 0 ? segment : gm_broker_dispute_of(job, segment);
-    if (dispute == segment && lost)
-        GM_TRY(winner_clear(broker, job, segment));
+    if (dispute != NULL && lost)
+        GM_TRY(dispute == segment ? winner_clear(broker, job, segment) : loser_doubt(job, segment));
     if (dispute != NULL)
         gm_broker_dispute_end(broker, job, dispute, lost ? dispute == segment : -1);
     if (segment->plan.purpose == GM_SEGMENT_REPLAY && lost)
@@ -205,6 +217,11 @@ enum gm_status gm_broker_segment_doubt(struct gm_broker *broker, struct gm_broke
 {
     char name[GM_BROKER_SEGMENT_NAME_SIZE];
     const bool due = !segment->contest.doubted && gm_broker_segment_on_record(job, segment);
+    struct gm_broker_segment *dispute = gm_broker_dispute_of(job, segment);
+    if (!segment->contest.doubted && dispute != NULL) { /* its worker may be asked only now */
+        dispute->contest.round_unix_ms = broker->event->now.unix_ms;
+        gm_broker_segment_touch(job, dispute);
+    }
     segment->contest.doubted = 1;
     segment->second = GM_BROKER_SECOND_NONE;
     gm_broker_segment_touch(job, segment);
@@ -231,6 +248,9 @@ static bool is_refuted(const struct gm_broker_job *job, const struct gm_broker_s
 {
     const uint32_t head = gm_broker_job_head(job);
     const uint32_t clean = gm_broker_provenance_find(job, GM_BROKER_STEPS_DOUBTFUL, 0, head);
+    if (gm_broker_divergence_claimed(job) && job->segments.claims >= 2 && clean == head &&
+        gm_broker_segment_end(twin) > head)
+        return true; /* it has gone through a step that gives NaN */
     for (uint32_t step = twin->plan.first + (uint32_t)twin->contest.matched;
          step < gm_broker_segment_end(twin) && step < clean; step++) {
         if (!gm_broker_provenance_gave(job, step, gm_broker_segment_state(twin, step + 1)))

@@ -137,7 +137,9 @@ static enum gm_status short_run_close(struct gm_broker *broker, struct gm_broker
                                       struct gm_broker_segment *segment)
 {
     const bool unpaid = segment->second == GM_BROKER_SECOND_REQUIRED && !second->finish;
-    if (!gm_broker_is_house(broker, &second->lease->key))
+    /* Otherwise first workers that differ and vanish could unseat the second key. */
+    const bool blameless = segment->second == GM_BROKER_SECOND_REQUIRED && second->contested;
+    if (!gm_broker_is_house(broker, &second->lease->key) && !blameless)
         gm_broker_strike(job, &second->lease->key, unpaid ? 1 : GM_BROKER_STRIKES_MAX);
     if (segment->second != GM_BROKER_SECOND_REQUIRED)
         segment->quitter = second->lease->key;

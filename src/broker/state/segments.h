@@ -87,6 +87,7 @@ struct gm_broker_segment {
     uint64_t waits_mono_ms;       /* since when for a second run, or for the other side */
     uint64_t due_mono_ms;         /* a replica without a sign of progress by then is late */
     uint64_t sent_bytes;          /* of evidence, since the attestation */
+    bool contested;               /* it was told to finish because another run differed */
     struct gm_key_public quitter; /* whose replay of it has ended early */
     struct gm_key_public checker; /* who is drawn for its second run; zeros: nobody is */
 };
