@@ -14,12 +14,6 @@
 enum { WAY_MS = 40, CHECK_JITTER_MS = 300, HALF_PPM = GM_PPM / 2, REBOOT_PPM = GM_PPM / 5 };
 enum { FIRST_HANDLE = GM_SIM_CLIENT_HANDLE + 1 };
 
-uint32_t gm_simulate_checkers(const struct gm_market_sim *sim)
-{
-    const uint32_t count = sim->options.checker_count;
-    return count == 0 || count > GM_SIM_CHECKERS_MAX ? GM_SIM_CHECKERS_MAX : count;
-}
-
 /* ---- life ---- */
 
 struct gm_broker_time gm_simulate_broker_now(const struct gm_sim_broker *at)
@@ -165,7 +159,7 @@ static uint64_t check_queue(struct gm_sim_broker *at, uint64_t cost_ms)
 {
     struct gm_market_sim *sim = at->sim;
     uint64_t *free_ms = at->checkers_free_ms;
-    for (uint32_t i = 1; i < gm_simulate_checkers(sim); i++)
+    for (uint32_t i = 1; i < GM_SIM_CHECKERS; i++)
         free_ms = at->checkers_free_ms[i] < *free_ms ? &at->checkers_free_ms[i] : free_ms;
     *free_ms = gm_u64_max(*free_ms, sim->now_ms) + cost_ms;
     sim->checking_ms += cost_ms;

@@ -289,8 +289,8 @@ static void sum_up(struct gm_market_sim *sim)
     out->now_ms = sim->now_ms;
     out->wait_ms = sim->waits == 0 ? 0 : sim->waited_ms / sim->waits;
     out->line_out = fmin(1, (double)(sim->line_out.used_ms + sim->line_bases.used_ms) / passed_ms);
-    out->checking = (double)sim->checking_ms / passed_ms /
-                    (gm_simulate_checkers(sim) * (double)sim->broker_count);
+    out->checking =
+        (double)sim->checking_ms / passed_ms / (GM_SIM_CHECKERS * (double)sim->broker_count);
     out->line_in = (double)sim->line_in.used_ms / passed_ms;
     for (size_t i = sim->options.house_count; i < sim->machine_count; i++) {
         struct gm_machine *machine = &sim->machines[i];

@@ -38,7 +38,6 @@ struct gm_simulate_options {
     enum gm_segments_policy segments;
     uint64_t segment_ms;
     uint64_t broker_bytes_per_s; /* each way; trusted workers are beside the broker */
-    uint32_t checker_count;      /* threads of a broker that check audits, up to 16; 0: 16 */
     uint32_t liar_ppm;           /* of the workers */
     uint32_t forged_ppm;         /* of a liar's steps in segments; in shards it always lies */
     uint32_t loss_ppm;           /* of the messages */

@@ -200,7 +200,7 @@ struct gm_waiter {
     enum gm_channel channel;
 };
 
-enum { GM_SIM_CHECKERS_MAX = 16 };
+enum { GM_SIM_CHECKERS = 16 }; /* threads with which a broker checks audits */
 
 /* The broker of a partition, or the only one. */
 struct gm_sim_broker {
@@ -214,7 +214,7 @@ struct gm_sim_broker {
     uint32_t life;          /* counts its starts */
     uint64_t mono_shift_ms; /* of its machine's clock */
     uint64_t full_until_ms;
-    uint64_t checkers_free_ms[GM_SIM_CHECKERS_MAX]; /* when each thread has done its checks */
+    uint64_t checkers_free_ms[GM_SIM_CHECKERS]; /* when each thread has done its checks */
     bool paused;
 };
 
@@ -354,8 +354,6 @@ enum gm_status gm_simulate_output_take(const struct gm_machine *machine,
 
 /* ---- a broker (broker.c) ---- */
 enum { GM_SIM_CLIENT_HANDLE = 1 }; /* of buyers and the operator, who hear at once */
-/* The threads with which each broker checks audits. */
-uint32_t gm_simulate_checkers(const struct gm_market_sim *sim);
 void gm_simulate_broker_init(struct gm_sim_broker *at, struct gm_market_sim *sim);
 void gm_simulate_broker_fini(struct gm_sim_broker *at);
 /* Makes a broker of what is stored, which is nothing at first. */

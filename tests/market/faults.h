@@ -59,7 +59,6 @@ enum {
     X(REDO_RAISED, "times that a buyer raised --redo")                                             \
     X(UNPAID_LOST, "exception: unjudged results lost with the state")                              \
     X(PAID_PAIR, "exception: twins of one owner that were paid for a forgery")                     \
-    X(UNPAID_UNBEGUN, "exception: segments that a repeated request voided before any commit")      \
     X(UNPAID_FORK, "exception: pay lost in a fork")                                                \
     X(TRANSFER_FORK, "exception: transfers and debits that a fork lost")                           \
     X(REPLICA_OF_LIAR, "exception: jobs that paid beyond --redo because of a lie")

@@ -71,19 +71,6 @@ static int64_t transfer_nano(const struct gm_posting_token *posting)
                                                                  : 0;
 }
 
-/* The first message after a fork may get a number that the other partition has seen already. */
-static uint64_t reused_number_nano(const struct gm_faults *faults,
-                                   const struct gm_faults_branch *branch)
-{
-    for (size_t i = 0; branch->forks && i < faults->posting_count; i++) {
-        const struct gm_faults_posting *posting = &faults->postings[i];
-        if (posting->moment >= branch->first && posting->token.kind == GM_POSTING_DEBIT &&
-            transfer_nano(&posting->token) != 0)
-            return (uint64_t)transfer_nano(&posting->token);
-    }
-    return 0;
-}
-
 /* No posting that was committed is gone, unless a standby went on without it. */
 static void committed_check(struct reading *reading)
 {
@@ -107,8 +94,6 @@ static void committed_check(struct reading *reading)
         kept = at + 1;
     }
     faults->counts[GM_FAULTS_FAILOVER_FORK] += forked;
-    for (size_t i = 0; i < faults->branch_count; i++)
-        faults->forked_nano += reused_number_nano(faults, &faults->branches[i]);
 }
 
 static size_t bookings_count(const struct reading *reading, enum gm_posting_kind kind,

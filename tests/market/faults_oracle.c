@@ -185,10 +185,7 @@ static void unpaid_check(struct gm_faults *faults, const struct gm_faults_lease 
     if (gm_faults_noted(faults, lease, GM_FAULTS_DELIVERED, false) != 0 ||
         (refused != 0 && was_restored(faults, lease->granted, refused, false)))
         faults->counts[GM_FAULTS_UNPAID_LOST]++;
-    else if (refused != 0 && lease->purpose != 0 && lease->step_count == 0 &&
-             faults->sim->options.twice_ppm != 0)
-        faults->counts[GM_FAULTS_UNPAID_UNBEGUN]++; /* the broker takes that for a restart */
-    else                                            /* else its worker never finished it */
+    else /* else its worker never finished it */
         GM_FAULTS_CHECK(faults, refused == 0, "pay: lease %zu was in time and was turned away",
                         index);
 }
