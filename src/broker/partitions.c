@@ -1,6 +1,7 @@
 #include "broker/partitions.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "base/mem.h"
 #include "broker/billing/ledger.h"
@@ -8,6 +9,7 @@
 #include "broker/members/records.h"
 #include "broker/state/codec.h"
 #include "broker/state/mail.h"
+#include "broker/state/query.h"
 #include "broker/state/record.h"
 #include "broker/state/table.h"
 
@@ -31,14 +33,22 @@ static enum gm_status credits_post(struct gm_broker *broker, const struct gm_key
     return nano == 0 ? GM_OK : gm_broker_post(broker, &posting);
 }
 
+static enum gm_status transfer_send(struct gm_broker *broker, const struct gm_key_public *key,
+                                    uint64_t nano, uint32_t desk)
+{
+    struct gm_broker_letter give = {.kind = GM_LETTER_GIVE, .key = *key, .nano = nano};
+    if (nano > 0)
+        gm_broker_draw(broker, give.transfer.bytes, GM_ID_BYTES);
+    return gm_broker_letter_send(broker, desk, &give);
+}
+
 static enum gm_status wanted_give(struct gm_broker *broker, const struct gm_broker_letter *want,
                                   uint32_t desk)
 {
     const uint64_t there = gm_broker_balance(broker, gm_broker_account_free(broker, &want->key));
-    const struct gm_broker_letter give = {
-        .kind = GM_LETTER_GIVE, .key = want->key, .nano = there < want->nano ? there : want->nano};
-    GM_TRY(credits_post(broker, &want->key, give.nano, true, desk));
-    return gm_broker_letter_send(broker, desk, &give);
+    const uint64_t nano = gm_u64_min(there, want->nano);
+    GM_TRY(credits_post(broker, &want->key, nano, true, desk));
+    return transfer_send(broker, &want->key, nano, desk);
 }
 
 /* Only a gathering that fell short is remembered: after another, the others may still have more for
@@ -52,16 +62,33 @@ static void answer_count(const struct gm_broker *broker, struct gm_broker_gather
             gathering->lacking_nano == 0 ? 0 : broker->event->now.mono_ms + ANSWERED_MS;
 }
 
+static enum gm_status transfer_credit(struct gm_broker *broker,
+                                      const struct gm_broker_letter *given, uint32_t desk)
+{
+    const uint64_t nano = given->nano + given->repeated_nano;
+    /* One ledger holds no more: they stay where they were. */
+    if (nano > GM_BROKER_CREDITS_MAX_NANO - gm_broker_issued_nano(broker))
+        return transfer_send(broker, &given->key, nano, desk);
+    return credits_post(broker, &given->key, nano, false, desk);
+}
+
 static enum gm_status given_take(struct gm_broker *broker, const struct gm_broker_letter *given,
                                  uint32_t desk)
 {
     struct gm_broker_gathering *gathering = gm_broker_gathering_find(broker, &given->key);
-    if (gathering != NULL && gathering->open > 0)
+    if (gathering != NULL && gathering->open > 0 && given->repeated_nano == 0)
         answer_count(broker, gathering, given->nano);
-    /* One ledger holds no more: they stay where they were. */
-    if (given->nano > GM_BROKER_CREDITS_MAX_NANO - gm_broker_issued_nano(broker))
-        return gm_broker_letter_send(broker, desk, given);
-    return credits_post(broker, &given->key, given->nano, false, desk);
+    if (!gm_broker_letter_has_id(given))
+        return transfer_credit(broker, given, desk);
+    struct gm_entry_key key = {.kind = GM_ENTRY_REQUEST, .size_bytes = GM_ID_BYTES + 1};
+    struct gm_broker_record taken;
+    memcpy(key.bytes, given->transfer.bytes, GM_ID_BYTES);
+    key.bytes[GM_ID_BYTES] = (uint8_t)desk;
+    GM_TRY(gm_broker_record_find(broker, key, &taken));
+    if (taken.found)
+        return GM_OK;
+    GM_TRY(transfer_credit(broker, given, desk));
+    return gm_broker_record_put(broker, key, taken.bytes);
 }
 
 /* ---- bans ---- */

@@ -73,6 +73,20 @@ void gm_desk_restart(struct gm_desk *desk)
     cr_assert_eq(status, GM_OK, "%s", err.text);
 }
 
+static enum gm_status entry_copy(void *ctx, const struct gm_entry *entry, struct gm_error *err)
+{
+    return gm_store_apply(ctx, entry, 1, err);
+}
+
+struct gm_store *gm_desk_store_copy(const struct gm_desk *desk)
+{
+    const struct gm_entry_key first = {.kind = GM_ENTRY_JOB}, end = {.kind = GM_ENTRY_REVISION + 1};
+    struct gm_store *copy;
+    cr_assert_eq(gm_store_mem_open(&copy), GM_OK);
+    cr_assert_eq(gm_store_range(desk->store, &first, &end, entry_copy, copy, NULL), GM_OK);
+    return copy;
+}
+
 void gm_desk_init(struct gm_desk *desk)
 {
     memset(desk, 0, sizeof *desk);

@@ -40,6 +40,8 @@ void gm_desk_init(struct gm_desk *desk);
 void gm_desk_fini(struct gm_desk *desk);
 /* A new broker from what is stored. */
 void gm_desk_restart(struct gm_desk *desk);
+/* What a replica has that lags from now on. */
+struct gm_store *gm_desk_store_copy(const struct gm_desk *desk);
 
 /* The reply, or NULL when the request waits. Lives until the next event. */
 const struct gm_message *gm_desk_ask(struct gm_desk *desk, int who,

@@ -387,6 +387,21 @@ Test(disputes, a_restore_does_not_spare_a_segment_its_replay)
     cr_assert_eq(market_report(&market).segment_replayed, STEPS - 1);
 }
 
+Test(disputes, a_trusted_worker_repeats_an_interrupted_replay_for_free)
+{
+    first_run(0);
+    cr_assert(run_begin(&market, HOUSE, &replay));
+    cr_assert(replay.plan.purpose == GM_SEGMENT_REPLAY && replay.lease.price == PRICE);
+    run_commit(&market, &replay, 2);
+    run_attest(&market, &replay, false);
+    run_upload(&market, &replay);
+    cr_assert_eq(run_verdict(&market, &replay), GM_VERDICT_ACCEPTED);
+    replay_run(HOUSE, &replay);
+    cr_assert_eq(replay.lease.price, 0);
+    cr_assert_eq(run_verdict(&market, &first), GM_VERDICT_ACCEPTED);
+    cr_assert_eq(market_report(&market).segment_replayed, STEPS - 1);
+}
+
 static void nan_replay(int liar)
 {
     first_run(liar);

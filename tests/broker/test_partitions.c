@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "broker/billing/bond.h"
 #include "broker/billing/ledger.h"
+#include "broker/server/store/ledger_replica.h"
 #include "broker/state/codec.h"
 #include "job/cost.h"
 #include "log/leaf.h"
@@ -209,6 +210,50 @@ Test(desks, credits_come_from_wherever_they_are)
     cr_assert_eq(credit(&desks[2], GM_DESK_WORKER, 1, true, 3), GM_REFUSED);
     for (int i = 0; i < DESKS; i++)
         gm_desk_fini(&desks[i]);
+}
+
+/* The first partition sends 700 credits and dies. Its standby knows of neither them nor the
+   transfer, and answers `requests` requests with nothing. Then the first broker is back. */
+static void standby_interlude(bool arrived, uint64_t requests, bool noticed)
+{
+    struct gm_desk desks[DESKS];
+    struct market market;
+    bool copied;
+    for (uint32_t i = 0; i < DESKS; i++) {
+        gm_desk_init(&desks[i]);
+        seat(&market, i + 1, &desks[i]);
+    }
+    notices_carry(&market);
+    struct gm_store *lagging = gm_desk_store_copy(&desks[0]);
+    cr_assert_eq(credit(&desks[0], GM_DESK_WORKER, 700, false, 1), GM_OK);
+    cr_assert_eq(credit(&desks[1], GM_DESK_WORKER, 1000, true, 2), GM_BUSY);
+    cr_assert_eq(letters_carry(&market, 2, 1), 1);
+    if (arrived)
+        cr_assert_eq(letters_carry(&market, 1, 2), 1);
+    struct gm_store *ledger = desks[0].store;
+    desks[0].store = lagging;
+    gm_desk_restart(&desks[0]);
+    for (uint64_t i = 1; i < requests; i++)
+        cr_assert_eq(credit(&desks[1], GM_DESK_OTHER, 5, true, 2 + i), GM_BUSY);
+    cr_assert_eq(letters_carry(&market, 2, 1), requests);
+    cr_assert_eq(letters_carry(&market, 1, 2), requests);
+    if (noticed)
+        notices_carry(&market);
+    cr_assert_eq(gm_broker_ledger_copy(ledger, lagging, true, &copied, NULL), GM_OK);
+    cr_assert(copied);
+    gm_desk_restart(&desks[0]);
+    all_carry(&market);
+    sums_check(&market, (const uint64_t[KEYS]){700, 0});
+    cr_assert_eq(free_of(&desks[1], GM_DESK_WORKER), 700);
+    gm_store_close(ledger);
+    for (int i = 0; i < DESKS; i++)
+        gm_desk_fini(&desks[i]);
+}
+
+Test(desks, a_transfer_whose_number_a_standby_used_arrives_exactly_once)
+{
+    for (unsigned i = 0; i < 8; i++)
+        standby_interlude(i & 1, i & 2 ? 2 : 1, i & 4);
 }
 
 static enum gm_status others_count(void *ctx, const struct gm_entry *entry, struct gm_error *err)

@@ -9,6 +9,7 @@
 #include "broker/state/table.h"
 #include "desk.h"
 #include "job/card.h"
+#include "trust/token_lease.h"
 
 enum { SITES = 40, NONE = -1 };
 
@@ -52,10 +53,12 @@ static int shard_for(struct scene *s, int who, const struct gm_hash *sets, size_
     ask.lease_ask.profiles = GM_PROFILES_ALL;
     ask.lease_ask.sites = (struct gm_bytes){(const uint8_t *)sets, count * sizeof *sets};
     memset(ask.lease_ask.operations, 0xff, GM_OPERATIONS_BYTES);
-    if (gm_desk_ask(&s->desk, who, &ask)->type == GM_MESSAGE_LEASE_NONE)
+    const struct gm_message *reply = gm_desk_ask(&s->desk, who, &ask);
+    struct gm_lease_token token;
+    if (reply->type == GM_MESSAGE_LEASE_NONE)
         return NONE;
-    const struct gm_broker_id id =
-        gm_broker_lease_id(&s->desk.keys[who].public_key, 0, ask.lease_ask.request);
+    cr_assert_eq(gm_lease_token_open(&token, reply->lease.token, NULL), GM_OK);
+    const struct gm_broker_id id = gm_broker_id_of(token.lease);
     return (int)gm_broker_lease_find(s->desk.broker, &id)->task.index;
 }
 

@@ -17,6 +17,10 @@
 #include "broker/state/unit.h"
 #include "trust/blake3.h"
 
+/* The rest of a lease's id is random. A broker that has lost a lease in a restore may grant a late
+   copy of its request, and must not take the first lease's results for those of the second. */
+enum { ID_REQUEST_BYTES = GM_ID_BYTES / 2 };
+
 struct gm_broker_id gm_broker_lease_id(const struct gm_key_public *key, uint32_t slot,
                                        const uint8_t request[static GM_ID_BYTES])
 {
@@ -28,6 +32,17 @@ struct gm_broker_id gm_broker_lease_id(const struct gm_key_public *key, uint32_t
     return gm_broker_id_of(hash.bytes);
 }
 
+const struct gm_broker_lease *gm_broker_lease_granted(const struct gm_broker *broker,
+                                                      const struct gm_broker_parked *request)
+{
+    const struct gm_broker_leases own = gm_broker_leases_of(broker, &request->key);
+    for (size_t i = 0; i < own.count; i++) {
+        if (memcmp(own.at[i]->id.bytes, request->lease.bytes, ID_REQUEST_BYTES) == 0)
+            return own.at[i];
+    }
+    return NULL;
+}
+
 enum gm_status gm_broker_lease_begin(struct gm_broker *broker, const struct gm_broker_job *job,
                                      const struct gm_broker_parked *request,
                                      struct gm_broker_lease **out)
@@ -36,12 +51,16 @@ enum gm_status gm_broker_lease_begin(struct gm_broker *broker, const struct gm_b
     struct gm_broker_worker *worker;
     assert(gm_broker_job_admits(broker, job, &request->key));
     GM_TRY(gm_broker_worker_get(broker, &request->key, &worker));
-    GM_TRY(gm_broker_lease_add(broker, &request->lease, &request->key, out));
+    struct gm_broker_id id = request->lease;
+    uint8_t nonce[sizeof(*out)->nonce];
+    gm_broker_draw(broker, nonce, sizeof nonce);
+    memcpy(id.bytes + ID_REQUEST_BYTES, nonce, GM_ID_BYTES - ID_REQUEST_BYTES);
+    GM_TRY(gm_broker_lease_add(broker, &id, &request->key, out));
     struct gm_broker_lease *lease = *out;
     lease->slot = request->slot;
     lease->job = job->id;
     lease->state = GM_BROKER_LEASE_LIVE;
-    gm_broker_draw(broker, lease->nonce, sizeof lease->nonce);
+    memcpy(lease->nonce, nonce, sizeof nonce);
     lease->granted_unix_ms = now->unix_ms;
     lease->granted_mono_ms = (int64_t)now->mono_ms;
     lease->granted_here = true;

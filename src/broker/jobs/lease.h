@@ -6,10 +6,13 @@
 #include "broker/state/state.h"
 #include "broker/state/tokens.h"
 
-/* The lease that a request becomes: a function of who asks, for which slot, and the request's id,
-   so that a repeated request finds what it got. */
+/* A function of who asks, for which slot, and the request's id. The id of the lease that the
+   request gets begins like it, so that a repeated request finds its lease. */
 struct gm_broker_id gm_broker_lease_id(const struct gm_key_public *key, uint32_t slot,
                                        const uint8_t request[static GM_ID_BYTES]);
+/* NULL if the request has got none. */
+const struct gm_broker_lease *gm_broker_lease_granted(const struct gm_broker *broker,
+                                                      const struct gm_broker_parked *request);
 
 /* A live lease of the job for this request, which its caller fills. */
 enum gm_status gm_broker_lease_begin(struct gm_broker *broker, const struct gm_broker_job *job,

@@ -17,7 +17,10 @@
 #include "broker/state/table.h"
 #include "broker/verify/prove_again.h"
 
-enum { RETRY_MS = 2000 };
+enum {
+    RETRY_MS = 2000,
+    REORDER_MS = 5000, /* for so long a request may still arrive after the slot's next one */
+};
 
 _Static_assert(GM_OPERATIONS_BYTES == sizeof(struct gm_op_set), "messages hold a whole set");
 
@@ -137,18 +140,19 @@ static enum gm_status work_grant(struct gm_broker *broker, const struct work *wo
                                      : gm_broker_grant(broker, &work->task, request);
 }
 
-/* A slot asks only while its device is free, so its worker has been restarted. */
-static enum gm_status segment_forget(struct gm_broker *broker,
-                                     const struct gm_broker_parked *request)
+/* A slot asks only while its device is free. So if it has a segment, its worker has been restarted,
+   or the request is an old one. */
+static const struct gm_broker_lease *segment_running(const struct gm_broker *broker,
+                                                     const struct gm_broker_parked *request)
 {
     const struct gm_broker_leases own = gm_broker_leases_of(broker, &request->key);
     for (size_t i = 0; i < own.count; i++) {
         const struct gm_broker_lease *lease = own.at[i];
         if (lease->segment != NULL && lease->slot == request->slot &&
             lease->state == GM_BROKER_LEASE_LIVE)
-            GM_TRY(gm_broker_segment_lose(broker, lease->segment, "its worker has lost it"));
+            return lease;
     }
-    return GM_OK;
+    return NULL;
 }
 
 enum gm_status gm_broker_lease_ask(struct gm_broker *broker, const struct gm_msg_lease_ask *ask)
@@ -173,7 +177,7 @@ enum gm_status gm_broker_lease_ask(struct gm_broker *broker, const struct gm_msg
     };
     if (ask->sites.size_bytes > 0)
         memcpy(request.sites, ask->sites.data, ask->sites.size_bytes);
-    const struct gm_broker_lease *lease = gm_broker_lease_find(broker, &request.lease);
+    const struct gm_broker_lease *lease = gm_broker_lease_granted(broker, &request);
     if (lease != NULL)
         return gm_broker_repeated_reply(broker, lease);
     for (size_t i = broker->parked_count; i-- > 0;) {
@@ -183,7 +187,12 @@ enum gm_status gm_broker_lease_ask(struct gm_broker *broker, const struct gm_msg
         gm_broker_parked_remove(broker, i);
         GM_TRY(gm_broker_none_reply(broker, handle, 0, "the request was repeated"));
     }
-    GM_TRY(segment_forget(broker, &request));
+    const struct gm_broker_lease *running = segment_running(broker, &request);
+    if (running != NULL && (int64_t)event->now.mono_ms - running->granted_mono_ms < REORDER_MS)
+        return gm_broker_none_reply(broker, request.handle, RETRY_MS,
+                                    "this slot has just been given a segment");
+    if (running != NULL)
+        GM_TRY(gm_broker_segment_lose(broker, running->segment, "its worker has lost it"));
     gm_broker_supplies_update(broker);
     const char *why = refusal(broker, &request);
     if (why == NULL && leases_held(broker, &request) >= broker->config.leases_per_slot)

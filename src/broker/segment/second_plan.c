@@ -106,10 +106,13 @@ bool gm_broker_second_offer(const struct gm_broker *broker, struct gm_broker_job
                       gm_broker_unit(job)->chained && follows_in_order(broker, job, segment);
     /* Only their chains can compare the losses of a segment that store 10 has begun. */
     const bool older = segment->losses.size_bytes == 0 && gm_broker_segment_done(segment) > 0;
-    *out = (struct gm_broker_segment_offer){.job = job,
-                                            .plan = segment->plan,
-                                            .other = segment,
-                                            .price = gm_broker_segment_price(broker, job)};
+    /* The buyer does not pay again because the operator's worker was called away. */
+    const bool paid = request->house && gm_key_public_equal(&request->key, &segment->quitter);
+    *out =
+        (struct gm_broker_segment_offer){.job = job,
+                                         .plan = segment->plan,
+                                         .other = segment,
+                                         .price = paid ? 0 : gm_broker_segment_price(broker, job)};
     out->plan.purpose = GM_SEGMENT_REPLAY;
     out->plan.count = gm_broker_run_reach(segment) - segment->plan.first;
     out->plan.untraced =

@@ -41,7 +41,8 @@ enum gm_entry_kind {
     GM_ENTRY_LOG = 64,     /* number: a posting, or a leaf of the public log */
     GM_ENTRY_MENTION = 65, /* account, number: a posting that moved the account */
     /* Records (state/record.h), told apart by the length of the key. Key, id: a request that was
-       carried out; key, id, 0: a claim of the id; key: its quota; job: its owner's decisions. */
+       carried out; key, id, 0: a claim of the id; key: its quota; job: its owner's decisions;
+       id, partition: a transfer from there that was credited. */
     GM_ENTRY_REQUEST = 66,
     GM_ENTRY_REVISION = 67, /* without a key: a record that counts changes of the ledger */
 };

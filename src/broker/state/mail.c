@@ -17,6 +17,8 @@ static const struct gm_schema_field letter_fields[] = {
     GM_SCHEMA_FIELD(struct gm_broker_letter, 1, key, &gm_schema_bytes),
     GM_SCHEMA_FIELD(struct gm_broker_letter, 2, nano, &gm_schema_uint),
     GM_SCHEMA_FIELD(struct gm_broker_letter, 3, why, &gm_schema_view),
+    GM_SCHEMA_FIELD(struct gm_broker_letter, 4, transfer, &gm_schema_bytes, .optional = true),
+    GM_SCHEMA_FIELD(struct gm_broker_letter, 5, repeated_nano, &gm_schema_uint, .optional = true),
     GM_SCHEMA_END,
 };
 
@@ -25,25 +27,47 @@ bool gm_broker_partition_served(const struct gm_broker *broker, uint32_t desk)
     return desk != broker->config.desk && broker->partitions.at[desk - 1].notice.there;
 }
 
-enum gm_status gm_broker_letter_send(struct gm_broker *broker, uint32_t desk,
-                                     const struct gm_broker_letter *letter)
+enum gm_status gm_broker_letter_put(struct gm_broker_out *out, uint32_t desk, uint64_t number,
+                                    const struct gm_broker_letter *letter)
 {
-    struct gm_broker_partition *to = &broker->partitions.at[desk - 1];
     struct gm_buf value;
     gm_buf_init(&value, LETTER_BYTES);
     gm_schema_put(letter_fields, letter, &value);
     enum gm_status status = value.status;
     if (status == GM_OK)
-        status = gm_broker_out_put(broker->out, gm_broker_letter_key(desk, ++to->sent),
-                                   gm_buf_view(&value));
-    to->dirty = true;
+        status = gm_broker_out_put(out, gm_broker_letter_key(desk, number), gm_buf_view(&value));
     gm_buf_fini(&value);
-    return status == GM_OK ? gm_broker_ledger_revise(broker) : status;
+    return status;
+}
+
+enum gm_status gm_broker_letter_send(struct gm_broker *broker, uint32_t desk,
+                                     const struct gm_broker_letter *letter)
+{
+    struct gm_broker_partition *to = &broker->partitions.at[desk - 1];
+    to->dirty = true;
+    GM_TRY(gm_broker_letter_put(broker->out, desk, ++to->sent, letter));
+    return gm_broker_ledger_revise(broker);
+}
+
+bool gm_broker_letter_has_id(const struct gm_broker_letter *letter)
+{
+    return !gm_broker_id_equal(&letter->transfer, &(struct gm_broker_id){{0}});
+}
+
+/* Bans and members can be told twice, and whoever wanted credits has asked again. */
+bool gm_broker_letter_repeat(struct gm_broker_letter *letter)
+{
+    if (letter->kind != GM_LETTER_GIVE)
+        return letter->kind != GM_LETTER_WANT;
+    letter->repeated_nano += letter->nano;
+    letter->nano = 0;
+    return gm_broker_letter_has_id(letter);
 }
 
 enum gm_status gm_broker_letter_read(struct gm_bytes bytes, struct gm_broker_letter *out)
 {
     struct gm_cbor_reader r;
+    *out = (struct gm_broker_letter){.nano = 0};
     gm_cbor_reader_init(&r, bytes, NULL);
     GM_TRY(gm_cbor_map_begin(&r, "letter", NULL));
     GM_TRY(gm_schema_pairs_read(letter_fields, out, &r));
@@ -104,7 +128,8 @@ enum gm_status gm_broker_credits_gather(struct gm_broker *broker, const struct g
 enum gm_status gm_broker_ban_tell(struct gm_broker *broker, const struct gm_key_public *key,
                                   const char *why)
 {
-    const struct gm_broker_letter letter = {GM_LETTER_BAN, *key, 0, gm_names_view(why)};
+    const struct gm_broker_letter letter = {
+        .kind = GM_LETTER_BAN, .key = *key, .why = gm_names_view(why)};
     for (uint32_t desk = 1; desk <= broker->config.desks; desk++) {
         if (desk != broker->config.desk)
             GM_TRY(gm_broker_letter_send(broker, desk, &letter));

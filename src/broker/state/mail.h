@@ -18,11 +18,21 @@ struct gm_broker_letter {
     struct gm_key_public key;
     uint64_t nano;       /* that are wanted, or given; MEMBER: the kind of its entry */
     struct gm_bytes why; /* BAN: the reason; MEMBER: the entry's value */
+    /* GIVE: the receiver credits each transfer once. A repetition has its amount here and not in
+       `nano`, so that releases without such ids take it for an empty transfer. */
+    struct gm_broker_id transfer;
+    uint64_t repeated_nano;
 };
 
 bool gm_broker_partition_served(const struct gm_broker *broker, uint32_t desk);
 enum gm_status gm_broker_letter_send(struct gm_broker *broker, uint32_t desk,
                                      const struct gm_broker_letter *letter) GM_MUST_USE;
+enum gm_status gm_broker_letter_put(struct gm_broker_out *out, uint32_t desk, uint64_t number,
+                                    const struct gm_broker_letter *letter) GM_MUST_USE;
+/* An empty transfer has none, nor has one of an earlier release. */
+bool gm_broker_letter_has_id(const struct gm_broker_letter *letter);
+/* Turns a message that may have arrived into one that can safely follow it. False: none should. */
+bool gm_broker_letter_repeat(struct gm_broker_letter *letter);
 /* A newer release may have added further keys. */
 enum gm_status gm_broker_letter_read(struct gm_bytes bytes,
                                      struct gm_broker_letter *out) GM_MUST_USE;

@@ -112,7 +112,8 @@ static enum gm_status state_load(void *ctx, const struct gm_entry *entry, struct
 
 /* The ledger's current state, in one transaction. Workers are never dropped: a replica that was
    made later than they were lacks some, and jobs name them. */
-static enum gm_status state_copy(struct gm_store *from, struct load *load, struct gm_error *err)
+static enum gm_status state_copy(struct gm_store *from, struct load *load, bool restores,
+                                 struct gm_error *err)
 {
     const struct gm_entry_key workers = {.kind = GM_ENTRY_KEY};
     const struct gm_entry_key accounts = {.kind = GM_ENTRY_ACCOUNT};
@@ -121,6 +122,8 @@ static enum gm_status state_copy(struct gm_store *from, struct load *load, struc
     GM_TRY(gm_store_range(load->to, &accounts, &end, state_load, load, err));
     load->drops = false;
     GM_TRY(gm_store_range(from, &workers, &end, state_load, load, err));
+    if (restores)
+        GM_TRY(gm_broker_mail_merge(from, load->to, &load->out, err));
     return load_store(load, err);
 }
 
@@ -179,7 +182,7 @@ enum gm_status gm_broker_ledger_copy(struct gm_store *from, struct gm_store *to,
     if (status == GM_OK)
         status = entry_load(&load, &revision, err);
     if (status == GM_OK)
-        status = state_copy(from, &load, err);
+        status = state_copy(from, &load, restores, err);
     gm_broker_out_fini(&load.out);
     return status;
 }

@@ -45,6 +45,10 @@ void gm_broker_ledger_replica_close(struct gm_broker_ledger_replica *second);
    is a broker's store, whose jobs are then older than its ledger. */
 enum gm_status gm_broker_ledger_copy(struct gm_store *from, struct gm_store *to, bool restores,
                                      bool *copied, struct gm_error *err) GM_MUST_USE;
+/* Adds to `out` what keeps every message to another partition deliverable when the ledger of `copy`
+   replaces that of `store`. */
+enum gm_status gm_broker_mail_merge(struct gm_store *copy, struct gm_store *store,
+                                    struct gm_broker_out *out, struct gm_error *err) GM_MUST_USE;
 /* Tells the store's broker that it comes from a backup, even if no posting was lost. */
 enum gm_status gm_broker_restored_mark(struct gm_store *store, struct gm_error *err) GM_MUST_USE;
 /* Either of two stores that may have diverged can come to replace the other. So each key that only

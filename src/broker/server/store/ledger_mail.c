@@ -1,0 +1,90 @@
+/* A standby that ran from a lagging database has given its own messages to other partitions the
+   numbers of those that it lacked. When ledger.db brings these back, nobody here knows which of the
+   two arrived. So the standby's numbers stay used, and the recovered messages are sent again under
+   new ones. */
+#include "base/mem.h"
+#include "broker/server/store/ledger_replica.h"
+#include "broker/state/codec.h"
+#include "broker/state/mail.h"
+#include "broker/state/schemas.h"
+
+struct merge {
+    struct gm_broker_out *out;
+    uint32_t partition;
+    struct gm_broker_partition counts;
+};
+
+static enum gm_status counts_visit(void *ctx, const struct gm_entry *entry, struct gm_error *err)
+{
+    struct gm_cbor_reader reader;
+    gm_cbor_reader_init(&reader, entry->value, err);
+    return gm_schema_read(gm_broker_partition_fields, "partition", ctx, &reader);
+}
+
+static enum gm_status counts_read(struct gm_store *store, uint32_t partition,
+                                  struct gm_broker_partition *out, struct gm_error *err)
+{
+    const struct gm_entry_key first = gm_broker_partition_key(partition);
+    const struct gm_entry_key end = gm_broker_partition_key(partition + 1);
+    return gm_store_range(store, &first, &end, counts_visit, out, err);
+}
+
+static enum gm_status message_keep(void *ctx, const struct gm_entry *entry, struct gm_error *err)
+{
+    const struct merge *merge = ctx;
+    (void)err;
+    return gm_broker_out_put(merge->out, entry->key, entry->value);
+}
+
+static enum gm_status message_repeat(void *ctx, const struct gm_entry *entry, struct gm_error *err)
+{
+    struct merge *merge = ctx;
+    struct gm_broker_letter letter;
+    if (gm_broker_letter_read(entry->value, &letter) != GM_OK)
+        return gm_error_set(err, GM_INVALID, "a malformed message for another partition");
+    if (!gm_broker_letter_repeat(&letter))
+        return GM_OK;
+    return gm_broker_letter_put(merge->out, merge->partition, ++merge->counts.sent, &letter);
+}
+
+/* Visits the messages with numbers in (after, last]. */
+static enum gm_status messages_visit(struct gm_store *store, uint64_t after, uint64_t last,
+                                     gm_store_visit *visit, struct merge *merge,
+                                     struct gm_error *err)
+{
+    const struct gm_entry_key first = gm_broker_letter_key(merge->partition, after + 1);
+    const struct gm_entry_key end = gm_broker_letter_key(merge->partition, last + 1);
+    return after < last ? gm_store_range(store, &first, &end, visit, merge, err) : GM_OK;
+}
+
+static enum gm_status partition_merge(struct gm_store *copy, struct gm_store *store,
+                                      struct merge *merge, struct gm_error *err)
+{
+    struct gm_broker_partition stored = {.sent = 0};
+    GM_TRY(counts_read(copy, merge->partition, &merge->counts, err));
+    GM_TRY(counts_read(store, merge->partition, &stored, err));
+    const uint64_t sent = merge->counts.sent;
+    if (stored.sent <= merge->counts.gone)
+        return GM_OK;
+    merge->counts.sent = gm_u64_max(sent, stored.sent);
+    GM_TRY(messages_visit(store, sent, stored.sent, message_keep, merge, err));
+    GM_TRY(messages_visit(copy, merge->counts.gone, stored.sent, message_repeat, merge, err));
+    struct gm_buf value;
+    gm_buf_init(&value, GM_ENTRY_VALUE_MAX);
+    gm_schema_put(gm_broker_partition_fields, &merge->counts, &value);
+    enum gm_status status = value.status;
+    if (status == GM_OK)
+        status = gm_broker_out_put(merge->out, gm_broker_partition_key(merge->partition),
+                                   gm_buf_view(&value));
+    gm_buf_fini(&value);
+    return status;
+}
+
+enum gm_status gm_broker_mail_merge(struct gm_store *copy, struct gm_store *store,
+                                    struct gm_broker_out *out, struct gm_error *err)
+{
+    for (uint32_t partition = 1; partition <= GM_BROKER_PARTITIONS_MAX; partition++)
+        GM_TRY(
+            partition_merge(copy, store, &(struct merge){.out = out, .partition = partition}, err));
+    return GM_OK;
+}
