@@ -102,6 +102,7 @@ struct gm_faults_command {
 };
 
 struct gm_faults_job {
+    bool decided; /* on its doubtful steps: if it still waits, its --redo is too low */
     uint8_t id[GM_ID_BYTES];
     size_t buyer;
     uint64_t redo_ppm;  /* the most that its buyer has allowed */

@@ -209,9 +209,11 @@ static void running_tend(struct gm_faults *faults, struct gm_faults_job *job,
         struct gm_msg_budget *budget = budget_add(faults, job);
         budget->nano = budget_draw(faults, job->buyer);
     } else if (has_reason(info, GM_REASON_NEEDS_OWNER) && info->doubtful_steps != 0 &&
-               faults->buyers[job->buyer].recheck != 0) {
+               faults->buyers[job->buyer].recheck != 0 && !job->decided) {
+        job->decided = true;
         recheck_add(faults, job);
     } else if (has_reason(info, GM_REASON_NEEDS_OWNER)) {
+        job->decided = false;
         const uint64_t more = job->redo_ppm + GM_REDO_PPM;
         struct gm_msg_budget *budget = budget_add(faults, job);
         budget->redo_ppm = more < GM_PPM ? more : GM_PPM;

@@ -4,6 +4,7 @@
 #include "broker/devices/second_key.h"
 #include "broker/segment/diloco_plan.h"
 #include "broker/state/disputes.h"
+#include "broker/state/provenance.h"
 #include "broker/state/second_runs.h"
 #include "broker/state/table.h"
 #include "broker/state/unit.h"
@@ -93,6 +94,14 @@ static bool follows_in_order(const struct gm_broker *broker, const struct gm_bro
     return true;
 }
 
+/* A recheck has replaced the state that it began from, so the job will keep none of its steps. */
+static bool is_superseded(const struct gm_broker_job *job, const struct gm_broker_segment *segment)
+{
+    const uint32_t first = segment->plan.first;
+    return gm_broker_unit(job)->chained && segment->adopted && first > 0 &&
+           !gm_broker_provenance_gave(job, first - 1, gm_broker_segment_state(segment, first));
+}
+
 bool gm_broker_second_offer(const struct gm_broker *broker, struct gm_broker_job *job,
                             const struct gm_broker_segment *segment,
                             const struct gm_broker_parked *request,
@@ -107,7 +116,7 @@ bool gm_broker_second_offer(const struct gm_broker *broker, struct gm_broker_job
     /* Only their chains can compare the losses of a segment that store 10 has begun. */
     const bool older = segment->losses.size_bytes == 0 && gm_broker_segment_done(segment) > 0;
     /* The buyer does not pay again because the operator's worker was called away. */
-    const bool paid = request->house && gm_key_public_equal(&request->key, &segment->quitter);
+    const bool paid = request->house && segment->part_paid;
     *out =
         (struct gm_broker_segment_offer){.job = job,
                                          .plan = segment->plan,
@@ -115,8 +124,8 @@ bool gm_broker_second_offer(const struct gm_broker *broker, struct gm_broker_job
                                          .price = paid ? 0 : gm_broker_segment_price(broker, job)};
     out->plan.purpose = GM_SEGMENT_REPLAY;
     out->plan.count = gm_broker_run_reach(segment) - segment->plan.first;
-    out->plan.untraced =
-        (twin || request->house) && !older && gm_broker_knows_twins(broker, request);
+    out->plan.untraced = (twin || request->house) && !older && !is_superseded(job, segment) &&
+                         gm_broker_knows_twins(broker, request);
     return segment->adopted || out->plan.untraced;
 }
 

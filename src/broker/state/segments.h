@@ -89,6 +89,7 @@ struct gm_broker_segment {
     uint64_t sent_bytes;          /* of evidence, since the attestation */
     bool contested;               /* it was told to finish because another run differed */
     struct gm_key_public quitter; /* whose replay of it has ended early */
+    bool part_paid;               /* a trusted worker has the pay for such a replay */
     struct gm_key_public checker; /* who is drawn for its second run; zeros: nobody is */
 };
 

@@ -10,6 +10,7 @@
 #include "broker/jobs/unanswered.h"
 #include "broker/state/alarm.h"
 #include "broker/state/query.h"
+#include "broker/state/second_runs.h"
 #include "broker/state/table.h"
 #include "broker/state/trust.h"
 #include "broker/verify/result.h"
@@ -37,7 +38,9 @@ void gm_broker_replay_draw(struct gm_broker *broker, struct gm_broker_job *job,
        that nobody looks. */
     if (!gm_profile_is_exact(gm_graph_profile(&job->recipe, lease->task.kind)))
         return;
-    if (task->diverged || gm_broker_key_is_new(broker, &lease->key, flops))
+    /* A twin's pay depends on the step, and it could not dispute a shard. */
+    if (task->diverged || gm_broker_key_is_new(broker, &lease->key, flops) ||
+        gm_broker_twin_at(job, lease->task.step) != NULL)
         task->replay = GM_BROKER_FORCED;
     else if (chance(broker, job->recipe.replay_ppm))
         task->replay = GM_BROKER_DRAWN;
