@@ -270,11 +270,15 @@ void gm_broker_live_roots(const struct gm_broker *broker,
 /* Those of them without which a job cannot go on, or its owner not fetch it. */
 void gm_broker_job_roots(const struct gm_broker *broker,
                          void (*visit)(void *ctx, const struct gm_hash *root), void *ctx);
-/* The live roots in two parts, for a sweep that does not visit every finished job. This part is all
-   but those of archived jobs (state/job_index.h). */
-void gm_broker_active_roots(const struct gm_broker *broker,
-                            void (*visit)(void *ctx, const struct gm_hash *root), void *ctx);
-/* The other part stays the same as long as this number does. */
+/* The live roots in parts, so that a sweep can pass by what has not changed. The first part is what
+   staged uploads and leases name. */
+void gm_broker_loose_roots(const struct gm_broker *broker,
+                           void (*visit)(void *ctx, const struct gm_hash *root), void *ctx);
+/* The running job at place `at`; false: there is none. */
+bool gm_broker_running(const struct gm_broker *broker, size_t at, uint64_t *number);
+void gm_broker_running_roots(const struct gm_broker *broker, size_t at,
+                             void (*visit)(void *ctx, const struct gm_hash *root), void *ctx);
+/* The part of archived jobs (state/job_index.h) stays the same as long as this number does. */
 uint64_t gm_broker_archive_serial(const struct gm_broker *broker);
 /* The job at place `at` in the order of their numbers; false: there is none. Its serial is 0 if it
    is not archived, and else changes with its roots. */

@@ -5,6 +5,8 @@
 #include "simulate/state.h"
 #include "trust/tile.h"
 
+enum { FEW_JOBS = 16, SWEEP_JOB_MS = 1000 };
+
 static bool store_has(void *store, const struct gm_hash *root, uint64_t *size_bytes)
 {
     return gm_blob_store_has(store, root, size_bytes);
@@ -133,6 +135,11 @@ static void live_mark(void *ctx, const struct gm_hash *root)
 
 void gm_simulate_blobs_sweep(struct gm_sim_broker *at)
 {
+    /* A sweep visits every job, and a late one only keeps names for longer. */
+    const struct gm_market_sim *sim = at->sim;
+    if (sim->job_count > FEW_JOBS && sim->now_ms < at->swept_ms + sim->job_count * SWEEP_JOB_MS)
+        return;
+    at->swept_ms = sim->now_ms;
     at->sweep++;
     gm_broker_live_roots(at->broker, live_mark, at);
     for (size_t i = 0; i < at->blobs.bucket_count; i++) {

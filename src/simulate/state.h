@@ -211,6 +211,7 @@ struct gm_sim_broker {
     struct gm_store *store;
     struct gm_blob_table blobs; /* the names of those that it has */
     uint32_t sweep;
+    uint64_t swept_ms;
     uint32_t life;          /* counts its starts */
     uint64_t mono_shift_ms; /* of its machine's clock */
     uint64_t full_until_ms;

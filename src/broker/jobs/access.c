@@ -297,7 +297,7 @@ void gm_broker_job_roots(const struct gm_broker *broker, gm_broker_visit visit, 
     }
 }
 
-void gm_broker_active_roots(const struct gm_broker *broker, gm_broker_visit visit, void *ctx)
+void gm_broker_loose_roots(const struct gm_broker *broker, gm_broker_visit visit, void *ctx)
 {
     for (size_t i = 0; i < broker->staged_count; i++)
         visit(ctx, &broker->staged[i]->root);
@@ -313,27 +313,37 @@ void gm_broker_active_roots(const struct gm_broker *broker, gm_broker_visit visi
         gm_broker_task_files(job, lease->task, visit, ctx);
         gm_broker_lease_tensors(job, lease, visit, ctx);
     }
-    for (size_t i = 0; i < broker->index.active_count; i++) {
-        const struct gm_broker_job *job = broker->index.active[i];
-        job_roots(job, visit, ctx);
-        if (job->state != GM_JOB_RUNNING)
-            continue;
-        segments_roots(job, visit, ctx);
-        /* Those of earlier steps that wait for a replay are compared by name. */
-        const uint32_t oldest = gm_broker_job_oldest(job);
-        for (size_t j = 0; j < job->task_count; j++) {
-            const struct gm_broker_task *task = job->tasks[j];
-            if (task->id.step < oldest && task->id.kind != GM_TASK_EVALUATE)
-                continue;
-            for (uint32_t k = 0; k < task->root_count; k++)
-                visit(ctx, &task->roots[k]);
-        }
+}
+
+bool gm_broker_running(const struct gm_broker *broker, size_t at, uint64_t *number)
+{
+    if (at < broker->index.active_count)
+        *number = broker->index.active[at]->number;
+    return at < broker->index.active_count;
+}
+
+void gm_broker_running_roots(const struct gm_broker *broker, size_t at, gm_broker_visit visit,
+                             void *ctx)
+{
+    const struct gm_broker_job *job = broker->index.active[at];
+    job_roots(job, visit, ctx);
+    if (job->state != GM_JOB_RUNNING)
+        return;
+    segments_roots(job, visit, ctx);
+    /* Those of earlier steps that wait for a replay are compared by name. */
+    const uint32_t oldest = gm_broker_job_oldest(job);
+    for (size_t i = 0; i < job->task_count; i++) {
+        const struct gm_broker_task *task = job->tasks[i];
+        if (task->id.step >= oldest || task->id.kind == GM_TASK_EVALUATE)
+            roots_visit(task->roots, task->root_count, visit, ctx);
     }
 }
 
 void gm_broker_live_roots(const struct gm_broker *broker, gm_broker_visit visit, void *ctx)
 {
-    gm_broker_active_roots(broker, visit, ctx);
+    gm_broker_loose_roots(broker, visit, ctx);
+    for (size_t i = 0; i < broker->index.active_count; i++)
+        gm_broker_running_roots(broker, i, visit, ctx);
     for (size_t i = 0; i < broker->job_count; i++) {
         if (broker->jobs[i]->listing.archive_serial != 0)
             job_roots(broker->jobs[i], visit, ctx);

@@ -75,9 +75,12 @@ struct gm_broker_holds {
     struct gm_hash *roots;
     size_t count, capacity;
 };
-/* The blobs of finished jobs. Each job has holds of its own, so that a sweep can pass it by. */
+/* The blobs of jobs. Each job has holds of its own, so that a sweep can pass it by. */
 struct gm_broker_archive {
-    struct gm_broker_archived *jobs; /* by number */
+    struct gm_broker_job_holds *running;
+    size_t running_count, running_capacity;
+    uint64_t sweep_count;
+    struct gm_broker_job_holds *jobs; /* the finished ones, by number */
     size_t count, incomplete_count;
     uint64_t serial; /* the broker's, when they were listed */
     bool current;    /* false: they were listed for another broker, or not at all */

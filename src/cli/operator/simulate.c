@@ -16,7 +16,7 @@
 #include "simulate/simulate.h"
 #include "train/compose.h"
 
-enum { JOBS_MAX = 16, COPIES_MAX = 64, GIGA = 1000000000 };
+enum { JOBS_MAX = 16, COPIES_MAX = 1024, GIGA = 1000000000 };
 
 struct jobs {
     struct gm_blob_store *store;

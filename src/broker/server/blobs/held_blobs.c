@@ -67,47 +67,132 @@ static int compare_roots(const void *a, const void *b)
     return gm_hash_compare(a, b);
 }
 
-/* ---- finished jobs ---- */
+/* ---- one job ---- */
 
-struct gm_broker_archived {
-    uint64_t number, serial;
-    struct gm_hash *roots; /* those that it holds, and then those that were missing */
+struct gm_broker_job_holds {
+    uint64_t number;
+    uint64_t serial;       /* of a finished job: the broker's; of a running one: the last sweep's */
+    struct gm_hash *roots; /* in the order in which the broker names them */
+    bool *held;
     size_t held_count, count;
 };
 
-static void archived_hold(struct gm_broker_archived *job, struct gm_blob_store *store)
+/* Takes the list, also on failure. */
+static enum gm_status job_list(struct gm_broker_job_holds *job, const struct live *live)
 {
-    for (size_t i = job->held_count; i < job->count; i++) {
-        const struct gm_hash root = job->roots[i];
-        if (!gm_blob_store_hold(store, &root))
-            continue;
-        job->roots[i] = job->roots[job->held_count];
-        job->roots[job->held_count++] = root;
+    job->roots = live->roots;
+    job->held = gm_mem_new(live->count, sizeof *job->held);
+    job->count = job->held == NULL ? 0 : live->count;
+    return job->held == NULL ? GM_NO_MEMORY : live->status;
+}
+
+static void job_hold(struct gm_broker_job_holds *job, struct gm_blob_store *store)
+{
+    for (size_t i = 0; i < job->count && job->held_count < job->count; i++) {
+        if (!job->held[i] && gm_blob_store_hold(store, &job->roots[i])) {
+            job->held[i] = true;
+            job->held_count++;
+        }
     }
 }
 
-/* What is not let go for lack of memory stays on the disk until the next start. */
-static void archived_drop(struct gm_broker_archived *job, struct gm_broker_holds *gone)
+static void job_fini(struct gm_broker_job_holds *job)
 {
-    for (size_t i = 0; i < job->held_count; i++) {
-        if (GM_LIST_ROOM(gone->roots, gone->count, gone->capacity) == GM_OK)
+    gm_mem_free(job->roots);
+    gm_mem_free(job->held);
+}
+
+/* What is not let go for lack of memory stays on the disk until the next start. */
+static void job_drop(struct gm_broker_job_holds *job, struct gm_broker_holds *gone)
+{
+    for (size_t i = 0; i < job->count; i++) {
+        if (job->held[i] && GM_LIST_ROOM(gone->roots, gone->count, gone->capacity) == GM_OK)
             gone->roots[gone->count++] = job->roots[i];
     }
-    gm_mem_free(job->roots);
+    job_fini(job);
 }
 
 void gm_broker_archive_fini(struct gm_broker_archive *archive)
 {
     for (size_t i = 0; i < archive->count; i++)
-        gm_mem_free(archive->jobs[i].roots);
+        job_fini(&archive->jobs[i]);
+    for (size_t i = 0; i < archive->running_count; i++)
+        job_fini(&archive->running[i]);
     gm_mem_free(archive->jobs);
+    gm_mem_free(archive->running);
 }
+
+/* ---- running jobs ---- */
+
+struct comparison {
+    const struct gm_broker_job_holds *job;
+    size_t count;
+    bool differs;
+};
+
+static void root_compare(void *ctx, const struct gm_hash *root)
+{
+    struct comparison *seen = ctx;
+    seen->differs = seen->differs || seen->count == seen->job->count ||
+                    memcmp(root, &seen->job->roots[seen->count++], sizeof *root) != 0;
+}
+
+/* A thousand jobs of 8B name millions of blobs. Reading their names is cheap; sorting them, or
+   looking them up in the store, is not. NULL: the job names other blobs than at the last sweep. */
+static struct gm_broker_job_holds *running_find(struct gm_broker_archive *archive,
+                                                const struct gm_broker *broker, size_t at,
+                                                uint64_t number)
+{
+    for (size_t i = 0; i < archive->running_count; i++) {
+        struct comparison seen = {.job = &archive->running[i]};
+        if (seen.job->number != number)
+            continue;
+        gm_broker_running_roots(broker, at, root_compare, &seen);
+        if (!seen.differs && seen.count == seen.job->count)
+            return &archive->running[i];
+    }
+    return NULL;
+}
+
+static enum gm_status running_hold(struct gm_broker_archive *archive, struct gm_blob_store *store,
+                                   const struct gm_broker *broker)
+{
+    uint64_t number;
+    archive->sweep_count++;
+    for (size_t at = 0; gm_broker_running(broker, at, &number); at++) {
+        struct gm_broker_job_holds *job = running_find(archive, broker, at, number);
+        if (job == NULL) {
+            struct live live = {.status = GM_OK};
+            GM_TRY(
+                GM_LIST_ROOM(archive->running, archive->running_count, archive->running_capacity));
+            job = &archive->running[archive->running_count++];
+            *job = (struct gm_broker_job_holds){.number = number};
+            gm_broker_running_roots(broker, at, live_add, &live);
+            GM_TRY(job_list(job, &live));
+        }
+        job->serial = archive->sweep_count;
+        job_hold(job, store);
+    }
+    return GM_OK;
+}
+
+static void running_sift(struct gm_broker_archive *archive, struct gm_broker_holds *gone)
+{
+    for (size_t i = archive->running_count; i-- > 0;) {
+        if (archive->running[i].serial == archive->sweep_count)
+            continue;
+        job_drop(&archive->running[i], gone);
+        archive->running[i] = archive->running[--archive->running_count];
+    }
+}
+
+/* ---- finished jobs ---- */
 
 /* The broker's archived jobs, into `out`. Those that `old` has unchanged get no roots. */
 static enum gm_status archive_list(const struct gm_broker_archive *old,
                                    const struct gm_broker *broker, struct gm_broker_archive *out)
 {
-    struct gm_broker_archived job = {.roots = NULL};
+    struct gm_broker_job_holds job = {.roots = NULL};
     size_t capacity = 0, known = 0;
     for (size_t at = 0; gm_broker_archived(broker, at, &job.number, &job.serial); at++) {
         struct live live = {.status = GM_OK};
@@ -116,12 +201,11 @@ static enum gm_status archive_list(const struct gm_broker_archive *old,
         GM_TRY(GM_LIST_ROOM(out->jobs, out->count, capacity));
         while (known < old->count && old->jobs[known].number < job.number)
             known++;
-        if (!old->current || known == old->count || old->jobs[known].serial != job.serial)
-            gm_broker_archived_roots(broker, at, live_add, &live);
-        job.roots = live.roots;
-        job.count = live.count;
         out->jobs[out->count++] = job;
-        GM_TRY(live.status);
+        if (old->current && known < old->count && old->jobs[known].serial == job.serial)
+            continue;
+        gm_broker_archived_roots(broker, at, live_add, &live);
+        GM_TRY(job_list(&out->jobs[out->count - 1], &live));
     }
     return GM_OK;
 }
@@ -130,23 +214,26 @@ static enum gm_status archive_list(const struct gm_broker_archive *old,
 static enum gm_status archive_renew(struct gm_broker_archive *archive,
                                     const struct gm_broker *broker, struct gm_broker_holds *gone)
 {
-    struct gm_broker_archive fresh = {.serial = gm_broker_archive_serial(broker), .current = true};
+    struct gm_broker_archive fresh = {.jobs = NULL};
     const enum gm_status status = archive_list(archive, broker, &fresh);
     if (status != GM_OK) {
         gm_broker_archive_fini(&fresh);
         return status;
     }
     for (size_t i = 0, at = 0; i < archive->count; i++) {
-        struct gm_broker_archived *job = &archive->jobs[i];
+        struct gm_broker_job_holds *job = &archive->jobs[i];
         while (at < fresh.count && fresh.jobs[at].number < job->number)
             at++;
         if (archive->current && at < fresh.count && fresh.jobs[at].serial == job->serial)
             fresh.jobs[at] = *job;
         else
-            archived_drop(job, gone);
+            job_drop(job, gone);
     }
     gm_mem_free(archive->jobs);
-    *archive = fresh;
+    archive->jobs = fresh.jobs;
+    archive->count = fresh.count;
+    archive->serial = gm_broker_archive_serial(broker);
+    archive->current = true;
     return GM_OK;
 }
 
@@ -159,7 +246,7 @@ static enum gm_status archive_update(struct gm_broker_archive *archive, struct g
         return GM_OK;
     archive->incomplete_count = 0;
     for (size_t i = 0; i < archive->count; i++) {
-        archived_hold(&archive->jobs[i], store);
+        job_hold(&archive->jobs[i], store);
         archive->incomplete_count += archive->jobs[i].held_count < archive->jobs[i].count;
     }
     return GM_OK;
@@ -193,7 +280,7 @@ enum gm_status gm_broker_holds_update(struct gm_broker_holds *holds,
                                       struct gm_broker_holds *gone)
 {
     struct live live = {.status = GM_OK};
-    gm_broker_active_roots(broker, live_add, &live);
+    gm_broker_loose_roots(broker, live_add, &live);
     if (live.status == GM_OK && live.count > 0)
         qsort(live.roots, live.count, sizeof *live.roots, compare_roots);
     for (size_t i = 0; live.status == GM_OK && i < live.count; i++) {
@@ -202,10 +289,13 @@ enum gm_status gm_broker_holds_update(struct gm_broker_holds *holds,
         if (!found && gm_blob_store_hold(store, &live.roots[i]))
             live.status = insert(holds, at, &live.roots[i]);
     }
-    /* A job's blobs pass between the set and the archive: each lets go only after the other holds.
-     */
+    /* Blobs pass between the set and the jobs, so none lets go before all others hold. */
+    if (live.status == GM_OK)
+        live.status = running_hold(archive, store, broker);
     if (live.status == GM_OK)
         live.status = archive_update(archive, store, broker, gone);
+    if (live.status == GM_OK)
+        running_sift(archive, gone);
     if (live.status == GM_OK)
         live.status = holds_sift(holds, &live, gone);
     gm_mem_free(live.roots);
