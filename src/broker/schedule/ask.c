@@ -233,17 +233,53 @@ static bool brings_none(const struct gm_broker_event *event)
                                                 event->message->type == GM_MESSAGE_LEASE_ASK);
 }
 
-/* Whether others than the house may find what they did not find before: a job has something new for
+/* Trying a request looks at every job, and an event has time for about so many looks. */
+enum { LOOKS_MAX = 1 << 15, NEWS_JOBS_MAX = 16 };
+
+/* Why others than the house may find what they did not find before: a job has something new for
    them, or time has brought it. Hundreds may wait, and most events are none of their business. */
-static bool news_take(struct gm_broker *broker)
+struct news {
+    size_t every, turn;                        /* one request in so many is tried; 0: none */
+    struct gm_broker_job *jobs[NEWS_JOBS_MAX]; /* and any for which one of these has work */
+    size_t job_count;
+};
+
+static struct news news_take(struct gm_broker *broker)
 {
     const enum gm_broker_event_kind kind = broker->event->kind;
-    bool news = kind == GM_BROKER_TICK || kind == GM_BROKER_PAUSE || kind == GM_BROKER_NOTICES;
+    const size_t turns = kind == GM_BROKER_PAUSE
+                             ? 1
+                             : 1 + broker->parked_count * broker->index.active_count / LOOKS_MAX;
+    bool general = kind == GM_BROKER_TICK || kind == GM_BROKER_PAUSE || kind == GM_BROKER_NOTICES;
+    struct news news = {0};
     for (size_t i = 0; i < broker->index.active_count; i++) {
-        news = news || broker->index.active[i]->news;
-        broker->index.active[i]->news = false;
+        struct gm_broker_job *job = broker->index.active[i];
+        if (job->news && turns > 1 && news.job_count < NEWS_JOBS_MAX)
+            news.jobs[news.job_count++] = job;
+        else if (job->news)
+            general = true;
+        job->news = false;
+    }
+    if (general) {
+        news.every = turns;
+        news.turn = broker->parked_turn++;
     }
     return news;
+}
+
+static bool news_concerns(const struct gm_broker *broker, const struct news *news,
+                          const struct gm_broker_parked *request)
+{
+    if (news->every != 0 && (request->handle + news->turn) % news->every == 0)
+        return true;
+    for (size_t i = 0; i < news->job_count; i++) {
+        struct gm_broker_parked narrow = *request;
+        struct work work;
+        narrow.only = news->jobs[i];
+        if (work_pick(broker, &narrow, &work))
+            return true;
+    }
+    return false;
 }
 
 /* *served: it got its answer, and waits no more. */
@@ -283,14 +319,15 @@ static uint64_t due_mono_ms(const struct gm_broker_parked *request)
 /* Those first who have what may be asked of them, then all in order of arrival. */
 enum gm_status gm_broker_parked_serve(struct gm_broker *broker)
 {
-    const bool news = news_take(broker);
+    const struct news news = news_take(broker);
     const bool none = brings_none(broker->event);
     for (int everybody = 0; everybody <= 1; everybody++) {
         for (size_t i = 0; i < broker->parked_count;) {
             struct gm_broker_parked *waits = &broker->parked[i];
             bool served = false;
-            if ((news || ((waits->house || waits->hold.until_mono_ms != 0) && !none) ||
-                 broker->event->now.mono_ms >= due_mono_ms(waits)) &&
+            if ((((waits->house || waits->hold.until_mono_ms != 0) && !none) ||
+                 broker->event->now.mono_ms >= due_mono_ms(waits) ||
+                 news_concerns(broker, &news, waits)) &&
                 (everybody || has_state(broker, waits))) {
                 struct gm_broker_parked request = *waits;
                 GM_TRY(parked_try(broker, &request, &served));

@@ -357,8 +357,9 @@ static void urgency_pick(const struct gm_broker *broker, enum urgency urgency,
     const struct gm_broker_peer *peer = gm_broker_peer_find(broker, &request->key);
     const struct gm_broker_job *urgent = out->job;
     struct gm_broker_claim best = {urgent, 0};
-    for (size_t i = 0; i < broker->index.active_count; i++) {
-        struct gm_broker_job *job = broker->index.active[i];
+    const struct gm_broker_job_list jobs = gm_broker_jobs_asked(broker, request);
+    for (size_t i = 0; i < jobs.count; i++) {
+        struct gm_broker_job *job = jobs.at[i];
         if (job->state != GM_JOB_RUNNING || job->broken ||
             (urgent != NULL && job->buyer == urgent->buyer))
             continue;

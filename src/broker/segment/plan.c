@@ -365,12 +365,13 @@ static bool job_offer(const struct gm_broker *broker, struct gm_broker_job *job,
 struct gm_broker_segment_offer gm_broker_segment_pick(const struct gm_broker *broker,
                                                       const struct gm_broker_parked *request)
 {
+    const struct gm_broker_job_list jobs = gm_broker_jobs_asked(broker, request);
     struct gm_broker_segment_offer best = {.job = NULL}, next;
     for (int purpose = GM_SEGMENT_DISPUTE;
          request->segment_bytes != 0 && best.job == NULL && purpose >= GM_SEGMENT_TRAIN;
          purpose--) {
-        for (size_t i = 0; i < broker->index.active_count; i++) {
-            struct gm_broker_job *job = broker->index.active[i];
+        for (size_t i = 0; i < jobs.count; i++) {
+            struct gm_broker_job *job = jobs.at[i];
             if ((best.job == NULL || gm_broker_job_precedes(job, best.job)) &&
                 job_offer(broker, job, request, (enum gm_segment_purpose)purpose, &next))
                 best = next;

@@ -115,6 +115,7 @@ struct gm_broker_parked {
     bool paid_only;
     uint32_t site_count;
     struct gm_hash sites[GM_SITES_MAX]; /* private datasets that are there */
+    struct gm_broker_job *only;         /* NULL: it is for any job */
     /* It waits although there is a task for it (schedule/reserve.h). */
     struct gm_broker_hold {
         struct gm_key_public buyer;

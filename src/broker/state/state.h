@@ -48,6 +48,7 @@ struct gm_broker {
     } restored;                      /* GM_ENTRY_RESTORED */
     struct gm_broker_parked *parked; /* in order of arrival */
     size_t parked_count, parked_capacity;
+    size_t parked_turn;            /* counts the events at which they were tried in turns */
     char paused[GM_WIRE_TEXT_MAX]; /* why; empty: not */
     struct gm_broker_partitions partitions;
     bool reconciled; /* jobs agree with the ledger and the bans */
@@ -66,5 +67,19 @@ struct gm_broker {
     struct gm_broker_marks marks;
     uint64_t drawn; /* values taken from the event's randomness */
 };
+
+struct gm_broker_job_list {
+    struct gm_broker_job *const *at;
+    size_t count;
+};
+
+/* The jobs among which work is sought for the request. */
+static inline struct gm_broker_job_list gm_broker_jobs_asked(const struct gm_broker *broker,
+                                                             const struct gm_broker_parked *request)
+{
+    return request->only != NULL
+               ? (struct gm_broker_job_list){&request->only, 1}
+               : (struct gm_broker_job_list){broker->index.active, broker->index.active_count};
+}
 
 #endif
