@@ -52,6 +52,13 @@ void gm_executor_set_keeping(struct gm_executor *executor, bool keeping)
     executor->programs.keeps = keeping;
 }
 
+bool gm_executor_plans_cheaply(const struct gm_executor *executor)
+{
+    struct gm_device_info info;
+    executor->device->ops->info(executor->device, &info);
+    return !info.discrete;
+}
+
 void gm_executor_set_tracing(struct gm_executor *executor, bool tracing)
 {
     executor->programs.traced = executor->traced && tracing;

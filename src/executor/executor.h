@@ -116,6 +116,8 @@ void gm_executor_release(struct gm_executor *executor, const struct gm_hash *roo
 /* Whether committed values are kept on the device, from the next run on: true at first. Who is
    never asked, as a house worker, has the memory for other things. */
 void gm_executor_set_keeping(struct gm_executor *executor, bool keeping);
+/* Whether another plan for a program costs little beside a run of it, as on a CPU. */
+bool gm_executor_plans_cheaply(const struct gm_executor *executor);
 /* A traced executor may leave the trace out for a while. A change plans each program anew. */
 void gm_executor_set_tracing(struct gm_executor *executor, bool tracing);
 /* Gives the tap every committed value that it wants, with at most one more run, which takes the

@@ -206,7 +206,7 @@ static enum gm_status engine_init(struct gm_engine *engine, struct gm_state_copy
     engine->head = (struct gm_segment_head){.chain = gm_segment_chain_begin(config->segment),
                                             .state = gm_state_root(engine->state, count)};
     attestation_begin(&engine->next, config);
-    /* Audits are rare and run the step again anyway. One plan for both takes the least memory. */
+    /* Audits are rare, and run the step again anyway. */
     gm_executor_set_keeping(config->executor, false);
     gm_executor_set_tracing(config->executor, !config->segment->untraced);
     if (gm_diloco_is_inner(recipe))

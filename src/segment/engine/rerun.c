@@ -230,6 +230,7 @@ static enum gm_status state_catch_up(struct rerun *r, struct gm_hash *roots, str
 
 static enum gm_status step_rerun(struct rerun *r, struct gm_error *err)
 {
+    struct gm_executor *executor = r->engine->config.executor;
     const uint32_t last = r->step->commit.task_count - 1;
     struct gm_task_id alone;
     const struct gm_engine_pass pass = {
@@ -249,10 +250,13 @@ static enum gm_status step_rerun(struct rerun *r, struct gm_error *err)
     r->faulty = status == GM_UNTRUSTED;
     GM_TRY(status);
     status = state_catch_up(r, held, err);
+    /* Values that are kept, where there is room for them, save a third run. */
+    gm_executor_set_keeping(executor, gm_executor_plans_cheaply(executor));
     if (status == GM_OK)
         status = gm_engine_pass_run(&pass, &update, err);
+    gm_executor_set_keeping(executor, false);
     if (status == GM_OK)
-        gm_task_result_drop(r->engine->config.executor, &update);
+        gm_task_result_drop(executor, &update);
     gm_engine_release(r->engine, held, r->engine->count);
     return status == GM_DIVERGED ? fault(r, "a step diverged when it ran again", err) : status;
 }
