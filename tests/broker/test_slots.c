@@ -402,36 +402,47 @@ Test(slots, an_offer_has_the_times_of_lora_steps_that_its_slot_claimed)
     gm_desk_fini(&desk);
 }
 
+static void jobs_submit(struct gm_desk *desk, struct gm_lab *lab, uint32_t count)
+{
+    uint8_t job[GM_ID_BYTES];
+    gm_desk_submit(desk, lab, job);
+    for (uint32_t i = 1; i < count; i++) {
+        struct gm_message submit = {.type = GM_MESSAGE_SUBMIT};
+        memcpy(submit.submit.request + 1, &i, sizeof i);
+        memcpy(submit.submit.recipe, lab->recipe_root.bytes, GM_ROOT_BYTES);
+        cr_assert_eq(gm_desk_ask(desk, GM_DESK_REQUESTER, &submit)->type, GM_MESSAGE_SUBMITTED);
+    }
+}
+
 /* So many are tried in turns, and that must not hold up a job. */
 Test(slots, hundreds_that_wait_beside_hundreds_of_jobs_get_new_tasks_at_once)
 {
-    enum { JOBS = 250, WAITING = 600, STRANGER = 7 };
+    enum { JOBS = 200, WAITING = 1000, STRANGER = 7 };
+    const struct gm_message ask = {
+        .type = GM_MESSAGE_LEASE_ASK,
+        .lease_ask = {.memory_bytes = 1 << 30, .profiles = EXACT, .wait_ms = 20000}};
     struct gm_desk desk;
     struct gm_lab lab;
-    uint8_t job[GM_ID_BYTES];
     gm_lab_init(&lab, &usual);
     gm_desk_init(&desk);
-    gm_desk_submit(&desk, &lab, job);
-    for (uint32_t i = 1; i < JOBS; i++) {
-        struct gm_message submit = {.type = GM_MESSAGE_SUBMIT};
-        memcpy(submit.submit.request + 1, &i, sizeof i);
-        memcpy(submit.submit.recipe, lab.recipe_root.bytes, GM_ROOT_BYTES);
-        cr_assert_eq(gm_desk_ask(&desk, GM_DESK_REQUESTER, &submit)->type, GM_MESSAGE_SUBMITTED);
-    }
+    jobs_submit(&desk, &lab, JOBS);
     for (uint32_t i = 0; i < WAITING; i++) {
-        struct gm_message ask = {
-            .type = GM_MESSAGE_LEASE_ASK,
-            .lease_ask = {.memory_bytes = 1 << 30, .profiles = EXACT, .wait_ms = 20000}};
         uint8_t seed[32] = {0xff};
         memcpy(seed + 1, &i, sizeof i);
         gm_key_from_seed(&desk.keys[STRANGER], seed);
         cr_assert_null(gm_desk_ask(&desk, STRANGER, &ask));
     }
-    for (uint8_t round = 1; round <= 20; round++) {
+    for (uint8_t round = 1; round <= JOBS; round++) {
         cr_assert_eq(gm_desk_work(&desk, GM_DESK_HOUSE, &lab, round), GM_VERDICT_ACCEPTED);
         cr_assert_eq(desk.broker->parked_count, WAITING - round * usual.shard_count);
     }
+    uint8_t job[GM_ID_BYTES];
+    const size_t parked_count = desk.broker->parked_count;
+    cr_assert_null(gm_desk_ask(&desk, GM_DESK_HOUSE, &ask));
+    gm_desk_submit(&desk, &lab, job);
+    cr_assert_eq(desk.broker->parked_count, parked_count, "a trusted worker, too");
     gm_desk_tick(&desk, 20000);
     cr_assert_eq(desk.broker->parked_count, 0);
     gm_desk_fini(&desk);
+    gm_lab_fini(&lab);
 }

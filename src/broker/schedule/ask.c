@@ -233,38 +233,46 @@ static bool brings_none(const struct gm_broker_event *event)
                                                 event->message->type == GM_MESSAGE_LEASE_ASK);
 }
 
-/* Trying a request looks at every job, and an event has time for about so many looks. */
-enum { LOOKS_MAX = 1 << 15, NEWS_JOBS_MAX = 16 };
+/* Trying a request looks at every job. A tick has time for about LOOKS_MAX looks, and any event for
+   JOBS_FEW. */
+enum { LOOKS_MAX = 1 << 15, JOBS_FEW = 64, NEWS_JOBS_MAX = 16 };
 
-/* Why others than the house may find what they did not find before: a job has something new for
-   them, or time has brought it. Hundreds may wait, and most events are none of their business. */
+/* Why requests may find what they did not find before. */
 struct news {
     size_t every, turn;                        /* one request in so many is tried; 0: none */
     struct gm_broker_job *jobs[NEWS_JOBS_MAX]; /* and any for which one of these has work */
     size_t job_count;
 };
 
-static struct news news_take(struct gm_broker *broker)
+static void news_add(struct news *news, struct gm_broker_job *job, size_t turns)
+{
+    if (news->job_count < NEWS_JOBS_MAX)
+        news->jobs[news->job_count++] = job;
+    else
+        news->every = turns;
+}
+
+/* Others than the house need a job with something new for them, or time to have passed: hundreds
+   may wait, and most events are none of their business. For the house any change may do. */
+static void news_take(struct gm_broker *broker, struct news *others, struct news *house)
 {
     const enum gm_broker_event_kind kind = broker->event->kind;
-    const size_t turns = kind == GM_BROKER_PAUSE
-                             ? 1
-                             : 1 + broker->parked_count * broker->index.active_count / LOOKS_MAX;
-    bool general = kind == GM_BROKER_TICK || kind == GM_BROKER_PAUSE || kind == GM_BROKER_NOTICES;
-    struct news news = {0};
-    for (size_t i = 0; i < broker->index.active_count; i++) {
+    const size_t jobs = broker->index.active_count;
+    const size_t turns = kind == GM_BROKER_PAUSE ? 1 : 1 + broker->parked_count * jobs / LOOKS_MAX;
+    const bool all = kind == GM_BROKER_TICK || kind == GM_BROKER_PAUSE || kind == GM_BROKER_NOTICES;
+    *others = (struct news){.every = all ? turns : 0, .turn = broker->parked_turn};
+    *house = (struct news){.every = all || (jobs <= JOBS_FEW && !brings_none(broker->event))};
+    for (size_t i = 0; i < jobs; i++) {
         struct gm_broker_job *job = broker->index.active[i];
-        if (job->news && turns > 1 && news.job_count < NEWS_JOBS_MAX)
-            news.jobs[news.job_count++] = job;
+        if (job->news && turns == 1)
+            others->every = 1;
         else if (job->news)
-            general = true;
-        job->news = false;
+            news_add(others, job, turns);
+        if ((job->settled || job->dirty) && jobs > JOBS_FEW)
+            news_add(house, job, 1);
+        job->news = job->settled = false;
     }
-    if (general) {
-        news.every = turns;
-        news.turn = broker->parked_turn++;
-    }
-    return news;
+    broker->parked_turn += others->every != 0;
 }
 
 static bool news_concerns(const struct gm_broker *broker, const struct news *news,
@@ -319,15 +327,16 @@ static uint64_t due_mono_ms(const struct gm_broker_parked *request)
 /* Those first who have what may be asked of them, then all in order of arrival. */
 enum gm_status gm_broker_parked_serve(struct gm_broker *broker)
 {
-    const struct news news = news_take(broker);
-    const bool none = brings_none(broker->event);
+    struct news others, house;
+    news_take(broker, &others, &house);
     for (int everybody = 0; everybody <= 1; everybody++) {
         for (size_t i = 0; i < broker->parked_count;) {
             struct gm_broker_parked *waits = &broker->parked[i];
             bool served = false;
-            if ((((waits->house || waits->hold.until_mono_ms != 0) && !none) ||
-                 broker->event->now.mono_ms >= due_mono_ms(waits) ||
-                 news_concerns(broker, &news, waits)) &&
+            if ((broker->event->now.mono_ms >= due_mono_ms(waits) ||
+                 news_concerns(broker, &others, waits) ||
+                 ((waits->house || waits->hold.until_mono_ms != 0) &&
+                  news_concerns(broker, &house, waits))) &&
                 (everybody || has_state(broker, waits))) {
                 struct gm_broker_parked request = *waits;
                 GM_TRY(parked_try(broker, &request, &served));

@@ -55,6 +55,7 @@ enum gm_status gm_broker_job_settle(struct gm_broker *broker, struct gm_broker_j
     if (job->state == GM_JOB_RUNNING && !job->broken)
         GM_TRY(gm_broker_segments_settle(broker, job));
     job->touched = false;
+    job->settled = true;
     if (job->state != GM_JOB_RUNNING)
         return GM_OK;
     if (job->recheck.closing)

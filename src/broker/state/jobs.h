@@ -208,6 +208,7 @@ struct gm_broker_job {
     bool dirty;
     bool touched; /* look whether it ended or moved at the end of this step */
     bool news;    /* a gradient is ready, or to be done twice, since workers who wait were asked */
+    bool settled; /* in this event */
 
     struct gm_recipe recipe;
     struct gm_recipe_programs programs;
