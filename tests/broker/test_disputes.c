@@ -396,6 +396,7 @@ Test(disputes, a_trusted_worker_repeats_an_interrupted_replay_for_free)
     run_attest(&market, &replay, false);
     run_upload(&market, &replay);
     cr_assert_eq(run_verdict(&market, &replay), GM_VERDICT_ACCEPTED);
+    gm_desk_restart(&market.story.desk);
     replay_run(HOUSE, &replay);
     cr_assert_eq(replay.lease.price, 0);
     cr_assert_eq(run_verdict(&market, &first), GM_VERDICT_ACCEPTED);

@@ -196,6 +196,29 @@ Test(twins, a_twin_serves_the_segments_that_follow_one_which_ended_early)
     cr_assert_eq(market_earned(&market, SECOND), pay(STEPS));
 }
 
+Test(twins, a_fast_twin_that_waits_for_work_does_not_hold_up_its_first_worker)
+{
+    struct gm_message hello = {.type = GM_MESSAGE_HELLO,
+                               .hello = {.flops_per_s = 100000, .profiles = GM_PROFILES_ALL}};
+    const struct gm_message ask = {.type = GM_MESSAGE_LEASE_ASK,
+                                   .lease_ask = {.request = {0xee},
+                                                 .memory_bytes = 1 << 30,
+                                                 .segment_bytes = 1 << 30,
+                                                 .profiles = GM_PROFILES_ALL,
+                                                 .wait_ms = 20000}};
+    both_begin();
+    cr_assert_eq(market_ask(&market, FIRST, &hello)->type, GM_MESSAGE_HELLO_OK);
+    run_deliver(&market, &twin);
+    hello.hello.flops_per_s = 1000000000;
+    cr_assert_eq(market_ask(&market, SECOND, &hello)->type, GM_MESSAGE_HELLO_OK);
+    cr_assert_null(gm_desk_ask(&market.story.desk, SECOND, &ask));
+    for (int i = 0; i < 5; i++) {
+        market_wait(&market, 2, (const struct run *const[]){&first, NULL});
+        run_commit(&market, &first, 1);
+        cr_assert_not(first.said.finish);
+    }
+}
+
 Test(twins, steps_that_a_cancelled_twin_has_confirmed_are_not_reported_as_single)
 {
     both_begin();
@@ -237,6 +260,7 @@ Test(twins, a_first_worker_that_differs_and_vanishes_does_not_unseat_the_second_
     run_commit(&market, &first, 2);
     run_commit(&market, &twin, 2);
     cr_assert(twin.said.finish);
+    gm_desk_restart(&market.story.desk);
     first.state[1].bytes[0] ^= 1;
     run_attest(&market, &first, false);
     cr_assert(run_begin(&market, THIRD, &other) && other.plan.count == LONG);

@@ -275,10 +275,10 @@ static void news_take(struct gm_broker *broker, struct news *others, struct news
     broker->parked_turn += others->every != 0;
 }
 
-static bool news_concerns(const struct gm_broker *broker, const struct news *news,
-                          const struct gm_broker_parked *request)
+static bool news_concerns(const struct gm_broker *broker, const struct news *news, size_t place)
 {
-    if (news->every != 0 && (request->handle + news->turn) % news->every == 0)
+    const struct gm_broker_parked *request = &broker->parked[place];
+    if (news->every != 0 && (place + news->turn) % news->every == 0)
         return true;
     for (size_t i = 0; i < news->job_count; i++) {
         struct gm_broker_parked narrow = *request;
@@ -334,9 +334,9 @@ enum gm_status gm_broker_parked_serve(struct gm_broker *broker)
             struct gm_broker_parked *waits = &broker->parked[i];
             bool served = false;
             if ((broker->event->now.mono_ms >= due_mono_ms(waits) ||
-                 news_concerns(broker, &others, waits) ||
+                 news_concerns(broker, &others, i) ||
                  ((waits->house || waits->hold.until_mono_ms != 0) &&
-                  news_concerns(broker, &house, waits))) &&
+                  news_concerns(broker, &house, i))) &&
                 (everybody || has_state(broker, waits))) {
                 struct gm_broker_parked request = *waits;
                 GM_TRY(parked_try(broker, &request, &served));

@@ -192,13 +192,15 @@ static bool may_take(const struct gm_broker *broker, const struct gm_broker_job 
              broker->event->now.mono_ms - job->step_mono_ms < broker->config.segment_ms);
 }
 
-/* A slot that waits for work is twice as fast. One that has not run this model is compared by the
-   benchmarks of both, as few jobs reach those. */
+/* A slot that waits for work, and is not the twin, is twice as fast. One that has not run this
+   model is compared by the benchmarks of both, as few jobs reach those. */
 static bool is_outrun(const struct gm_broker *broker, const struct gm_broker_job *job,
                       const struct gm_key_public *key, uint32_t slot, bool by_established)
 {
     const double rate = gm_broker_pace(broker, job, key, slot);
     const double nominal = (double)gm_broker_rate_claimed(broker, key, slot, job->recipe.profile);
+    const struct gm_broker_segment *tip = gm_broker_segment_tip(job);
+    const uint32_t next = tip == NULL ? job->step : tip->plan.first + gm_broker_segment_done(tip);
     for (size_t i = 0;
          job->segments.supply.capacity.segment_flops_per_s > 2 * rate && i < broker->parked_count;
          i++) {
@@ -207,7 +209,7 @@ static bool is_outrun(const struct gm_broker *broker, const struct gm_broker_job
         if (gm_broker_pace(broker, job, &other->key, other->slot) >
                 2 * (measured || rate > nominal ? rate : nominal) &&
             rate > 0 && (!by_established || gm_broker_is_established(broker, job, &other->key)) &&
-            may_take(broker, job, other))
+            may_take(broker, job, other) && !gm_broker_has_twin_at(job, other, next))
             return true;
     }
     return false;

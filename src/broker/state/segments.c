@@ -357,6 +357,8 @@ static const struct gm_schema_field contest_items[] = {
 
 static const struct gm_schema_field contest_fields[] = {
     GM_SCHEMA_GROUP(GM_BROKER_LEASE_SEGMENT_KEY + 1, "contest", contest_items, .optional = true),
+    SEGMENT(GM_BROKER_LEASE_SEGMENT_KEY + 2, contested, &gm_schema_uint, .optional = true),
+    SEGMENT(GM_BROKER_LEASE_SEGMENT_KEY + 3, part_paid, &gm_schema_uint, .optional = true),
     GM_SCHEMA_END,
 };
 

@@ -77,6 +77,8 @@ struct gm_broker_segment {
     struct gm_broker_query *queries;
     size_t query_count, query_capacity;
     struct gm_broker_lease *lease;
+    bool contested; /* it was told to finish because another run differed */
+    bool part_paid; /* a trusted worker has the pay for a replay of it that ended early */
 
     /* Of this process only. */
     uint32_t stored_count;        /* links in the store */
@@ -87,9 +89,7 @@ struct gm_broker_segment {
     uint64_t waits_mono_ms;       /* since when for a second run, or for the other side */
     uint64_t due_mono_ms;         /* a replica without a sign of progress by then is late */
     uint64_t sent_bytes;          /* of evidence, since the attestation */
-    bool contested;               /* it was told to finish because another run differed */
     struct gm_key_public quitter; /* whose replay of it has ended early */
-    bool part_paid;               /* a trusted worker has the pay for such a replay */
     struct gm_key_public checker; /* who is drawn for its second run; zeros: nobody is */
 };
 
