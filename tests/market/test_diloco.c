@@ -205,9 +205,11 @@ Test(diloco, a_replica_that_diverges_ends_the_job_before_its_round)
     enum { ROUND = 4 * 6 };
     static const uint32_t steps[] = {0, ROUND + 8, 2 * ROUND + 11};
     for (uint32_t i = 0; i < 6; i++) {
-        const struct gm_rounds_end end = gm_rounds_tell(
-            STORY(.diverges = steps[i % 3] + 1, .able_house = i < 3, .limit_ms = 900000));
-        const bool unconfirmed = i == 3; /* by a trusted or an established key */
+        /* Replicas of three steps are too short for their keys to become established. */
+        const bool unconfirmed = i == 3;
+        const struct gm_rounds_end end =
+            gm_rounds_tell(STORY(.diverges = steps[i % 3] + 1, .able_house = i < 3,
+                                 .inner_steps = unconfirmed ? 3 : 0, .limit_ms = 900000));
         cr_assert_eq(end.state, unconfirmed ? GM_JOB_RUNNING : GM_JOB_DIVERGED, "case %u", i);
         cr_assert_eq(end.round, i % 3);
         cr_assert(end.right || unconfirmed);
