@@ -1,6 +1,6 @@
 # Names all the missing packages at once: `pip install` builds without scripts/install-deps.
 function(gm_needs_check)
-  set(modules libsodium hwloc sqlite3 jansson>=2.14 libcbor zlib)
+  set(modules libsodium hwloc sqlite3 jansson>=2.13 libcbor zlib)
   set(packages libsodium-dev libhwloc-dev libsqlite3-dev libjansson-dev libcbor-dev zlib1g-dev)
   set(missing)
   if(NOT PKG_CONFIG_FOUND)

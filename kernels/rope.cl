@@ -39,6 +39,12 @@ GM_KERNEL void gm_k_rope_angles(gm_u64 count, GM_GLOBAL const gm_u32 *positions,
     sines[at] = gm_f32_canonical(turn.sin);
 }
 
+/* One element of a pair. The lower one takes the sine negated. */
+GM_FN float gm_rope_turned(float own, float other, float cosine, float sine)
+{
+    return gm_f32_canonical(own * cosine + other * sine);
+}
+
 /* Item: (pair of the row, row) of x (B, T, H*D). sign is 1, or -1 to turn back. */
 GM_KERNEL void gm_k_rope(gm_u64 count, GM_GLOBAL const float *x, GM_GLOBAL const float *cosines,
                          GM_GLOBAL const float *sines, GM_GLOBAL float *y, gm_u64 positions,
@@ -56,8 +62,8 @@ GM_KERNEL void gm_k_rope(gm_u64 count, GM_GLOBAL const float *x, GM_GLOBAL const
     float s = sines[row % positions * half_dim + pair] * sign;
     float a = x[low];
     float b = x[high];
-    y[low] = gm_f32_canonical(a * c - b * s);
-    y[high] = gm_f32_canonical(b * c + a * s);
+    y[low] = gm_rope_turned(a, b, c, -s);
+    y[high] = gm_rope_turned(b, a, c, s);
 }
 
 #endif

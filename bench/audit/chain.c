@@ -83,7 +83,7 @@ int main(int argc, char **argv)
 {
     static struct scene scene;
     const struct gm_capacity_shape shape = {(uint32_t)number(argc, argv, 1, 1024),
-                                            (uint32_t)number(argc, argv, 2, 101)};
+                                            (uint32_t)number(argc, argv, 2, 101), GM_PROFILE_EXACT};
     const uint64_t draws = number(argc, argv, 3, 20);
     const struct gm_device_options options = {.thread_count = 1};
     struct gm_error err = {.text = ""};

@@ -63,7 +63,8 @@ GM_FN void gm_hash_load(gm_u32 *m, GM_GLOBAL const gm_u32 *x, gm_u32 fours)
     }
 }
 
-/* nodes[first + g] = what chunks g * 256 ... come to. Group: (g). */
+/* nodes[first + g] = what chunks g * 256 ... come to. Group: (g, r). Further rows r are for
+   values of one group each, which follow x at multiples of 512 bytes. */
 GM_GROUP_KERNEL(256)
 void gm_k_hash_chunks_tree(GM_GLOBAL const gm_u32 *x, GM_GLOBAL gm_u32 *nodes, gm_u64 first,
                            gm_u64 chunk_count, gm_u64 size_bytes, gm_u64 columns,
@@ -73,6 +74,7 @@ void gm_k_hash_chunks_tree(GM_GLOBAL const gm_u32 *x, GM_GLOBAL gm_u32 *nodes, g
     gm_u64 base = GM_GROUP(0) * GM_HASH_ITEMS;
     gm_u64 left = chunk_count - base;
     gm_u32 n = left < GM_HASH_ITEMS ? (gm_u32)left : GM_HASH_ITEMS;
+    x += GM_GROUP(1) * ((size_bytes + 511) / 512 * 128);
     if (GM_LOCAL_ID < n) {
         gm_u64 chunk = base + GM_LOCAL_ID;
         struct gm_chunk_at at = gm_chunk_at(chunk, columns);
@@ -89,10 +91,11 @@ void gm_k_hash_chunks_tree(GM_GLOBAL const gm_u32 *x, GM_GLOBAL gm_u32 *nodes, g
         gm_hash_put(tree, GM_LOCAL_ID, cv);
     }
     gm_hash_merge(tree, n, flags);
-    gm_hash_store(nodes, first + GM_GROUP(0), tree);
+    gm_hash_store(nodes, first + GM_GROUP(0) + GM_GROUP(1), tree);
 }
 
-/* parents[first + g] = what nodes g * 512 ... of the node_count come to. Group: (g). */
+/* parents[first + g] = what nodes g * 512 ... of the node_count come to. Group: (g, r). Further
+   rows r are for trees of one group each, whose nodes follow. */
 GM_GROUP_KERNEL(256)
 void gm_k_hash_parents_tree(GM_GLOBAL const gm_u32 *nodes, GM_GLOBAL gm_u32 *parents, gm_u64 first,
                             gm_u64 node_count, gm_u32 flags GM_GROUP_PARAMS)
@@ -102,7 +105,8 @@ void gm_k_hash_parents_tree(GM_GLOBAL const gm_u32 *nodes, GM_GLOBAL gm_u32 *par
     gm_u64 left = node_count - base;
     gm_u32 n = left < 2 * GM_HASH_ITEMS ? (gm_u32)left : 2 * GM_HASH_ITEMS;
     gm_u32 id = GM_LOCAL_ID;
-    GM_GLOBAL const gm_u32 *own = nodes + (base + 2 * id) * GM_NODE_WORDS;
+    GM_GLOBAL const gm_u32 *own =
+        nodes + (GM_GROUP(1) * node_count + base + 2 * id) * GM_NODE_WORDS;
     if (2 * id + 1 < n) {
         gm_u32 cv[8], m[16];
         gm_hash_load(m, own, 4);
@@ -114,7 +118,7 @@ void gm_k_hash_parents_tree(GM_GLOBAL const gm_u32 *nodes, GM_GLOBAL gm_u32 *par
         gm_hash_put(tree, id, odd);
     }
     gm_hash_merge(tree, (n + 1) / 2, flags);
-    gm_hash_store(parents, first + GM_GROUP(0), tree);
+    gm_hash_store(parents, first + GM_GROUP(0) + GM_GROUP(1), tree);
 }
 
 #endif

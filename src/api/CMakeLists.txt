@@ -1,5 +1,5 @@
 gm_library(NAME gm_api FOLDER api
-  SOURCES args.c context.c device.c job_options.c json.c record.c
+  SOURCES args.c context.c device.c gpu_choice.c job_options.c json.c record.c
           local/event_file.c local/loss_log.c local/outdir.c
           local/generate.c local/merge.c local/model.c local/resume.c local/token_io.c
           local/dry_run.c local/profile.c local/pull.c local/train.c local/train_devices.c
@@ -7,6 +7,7 @@ gm_library(NAME gm_api FOLDER api
           market/settings.c market/submit.c
           hardware/bench.c hardware/bench_json.c hardware/bench_network.c hardware/bench_prove.c
           hardware/bench_report.c hardware/devices.c hardware/fine_tuning.c
+          hardware/gpu_report.c hardware/gpu_report_cases.c hardware/gpu_report_times.c
           verify/token_text.c verify/token_text_broker.c verify/token_text_facts.c
           verify/token_text_json.c verify/token_text_worker.c verify/verify.c verify/verify_fraud.c
           verify/verify_papers.c verify/verify_report.c

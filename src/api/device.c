@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "backend/share.h"
+#include "base/mem.h"
 #include "base/text.h"
 #include "hw/memory.h"
 
@@ -34,14 +35,14 @@ struct gm_device_notes gm_call_device_notes(struct gm_call *call)
     return (struct gm_device_notes){note_log, call};
 }
 
-GM_PRINTF(2, 3) static void note(const struct choice *choice, const char *format, ...)
+void gm_device_note(struct gm_device_notes notes, const char *format, ...)
 {
     char text[NOTE_CHARS];
     va_list arguments;
     va_start(arguments, format);
     (void)vsnprintf(text, sizeof text, format, arguments);
     va_end(arguments);
-    choice->notes.tell(choice->notes.ctx, text);
+    notes.tell(notes.ctx, text);
 }
 
 /* ---- which ---- */
@@ -156,8 +157,9 @@ static void excess_cut(const struct choice *choice, const char *option, const ch
     char limit[GM_TEXT_SIZE_CHARS], has[GM_TEXT_SIZE_CHARS];
     if (choice->training || *limit_bytes <= has_bytes)
         return;
-    note(choice, "%s allows %s, but %s has only %s, so that is the limit", option,
-         gm_text_from_size(limit, *limit_bytes), owner, gm_text_from_size(has, has_bytes));
+    gm_device_note(choice->notes, "%s allows %s, but %s has only %s, so that is the limit", option,
+                   gm_text_from_size(limit, *limit_bytes), owner,
+                   gm_text_from_size(has, has_bytes));
     *limit_bytes = has_bytes;
 }
 
@@ -204,10 +206,17 @@ static enum gm_status memory_reserve(const struct gm_args *args, const struct ch
 {
     uint64_t reserve_bytes;
     char label[GM_DEVICE_LABEL_CHARS], is_free[GM_TEXT_SIZE_CHARS];
+    const struct gm_device_info *info = choice->infos[index];
     GM_TRY(gm_args_size(args, "--reserve-memory", &reserve_bytes, err));
-    if (reserve_bytes == 0)
+    /* OpenCL does not say what is free. CUDA's devices ask for themselves, when they are opened. */
+    const bool unasked = *limit_bytes == 0 && info->discrete && strcmp(info->backend, "cuda") != 0;
+    if (reserve_bytes == 0 && !unasked)
         return GM_OK;
-    uint64_t free_bytes = gm_hw_memory_free(choice->infos[index], "/proc", "/sys");
+    uint64_t free_bytes = gm_hw_memory_free(info, "/proc", "/sys");
+    if (reserve_bytes == 0) {
+        *limit_bytes = gm_device_usable_bytes(gm_u64_min(free_bytes, info->memory_bytes));
+        return GM_OK;
+    }
     *limit_bytes = gm_device_leave_free(choice->infos, choice->count, index, *limit_bytes,
                                         free_bytes, reserve_bytes);
     if (*limit_bytes != 0)
@@ -218,19 +227,19 @@ static enum gm_status memory_reserve(const struct gm_args *args, const struct ch
                         gm_text_from_size(is_free, free_bytes));
 }
 
-/* Which device it is, unless it is the usual one and whole. */
+/* Which device it is, unless it is the usual one and whole, or a GPU that gpu_choice.c names. */
 static void device_tell(const struct gm_args *args, const struct choice *choice,
                         const struct gm_device *device, uint32_t index)
 {
     char label[GM_DEVICE_LABEL_CHARS];
     struct gm_device_info info;
     if (gm_args_value(args, "--device") == NULL && gm_args_value(args, "--backend") == NULL &&
-        device->reason[0] == '\0')
+        (device->reason[0] == '\0' || !gm_device_is_processor(choice->infos[index])))
         return;
     device->ops->info(device, &info);
     gm_device_label(label, &choice->list, choice->infos[index]);
-    note(choice, "on %s, %s%s%s", label, info.name, device->reason[0] != '\0' ? "; not for " : "",
-         device->reason);
+    gm_device_note(choice->notes, "on %s, %s%s%s", label, info.name,
+                   device->reason[0] != '\0' ? "; not for " : "", device->reason);
 }
 
 /* Through the backend that is preferred, or, unless it was named, through another that serves the
@@ -246,8 +255,8 @@ static enum gm_status device_open(struct choice *choice, uint32_t index,
     GM_TRY(
         gm_device_open_hardware(&choice->list, &choice->infos[index], options, out, &passed, err));
     if (passed.text[0] != '\0')
-        note(choice, "%s is used in place of another backend: %s",
-             gm_device_label(label, &choice->list, choice->infos[index]), passed.text);
+        gm_device_note(choice->notes, "%s is used in place of another backend: %s",
+                       gm_device_label(label, &choice->list, choice->infos[index]), passed.text);
     return GM_OK;
 }
 
@@ -292,8 +301,8 @@ static enum gm_status choice_open(const struct gm_args *args, struct choice *cho
         if (!choice->optional[i])
             GM_TRY(device_add(args, choice, i, &all, out, err));
         else if (device_add(args, choice, i, &all, out, &why) != GM_OK)
-            note(choice, "%s is left out: %s",
-                 gm_device_label(label, &choice->list, choice->infos[i]), why.text);
+            gm_device_note(choice->notes, "%s is left out: %s",
+                           gm_device_label(label, &choice->list, choice->infos[i]), why.text);
     }
     return GM_OK;
 }
@@ -328,6 +337,16 @@ enum gm_status gm_devices_from_args(const struct gm_args *args, struct gm_device
     if (status != GM_OK)
         gm_devices_close(out);
     return status;
+}
+
+enum gm_status gm_devices_one(const struct gm_args *args, struct gm_device_notes notes,
+                              const struct gm_device_list *list, const struct gm_device_info *info,
+                              struct gm_devices *out, struct gm_error *err)
+{
+    struct choice choice = {.notes = notes, .list = *list, .count = 1, .by_backend = {true}};
+    choice.infos[0] = &choice.list.devices[info - list->devices];
+    out->count = 0;
+    return choice_open(args, &choice, out, err);
 }
 
 static void one_close(struct gm_devices *devices, uint32_t index)

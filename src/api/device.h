@@ -10,14 +10,15 @@
 #define GM_DEVICE_OPTIONS                                                                          \
     {"--device", "ID",                                                                             \
      "the device to compute on: an id, PCI address or backend as gradmill devices "                \
-     "shows it, or cuda:1 (default: cpu, unless --backend is given)", NULL},                       \
+     "shows it, or cuda:1 (default: cpu; generate takes the best GPU unless it is given "   \
+     "another option for devices, threads or memory)", NULL},                       \
     GM_DEVICE_LIMIT_OPTIONS
 /* Of a verb that takes several. */
 #define GM_DEVICES_OPTIONS                                                                         \
     {"--device", "ID,...",                                                                         \
      "the devices to compute on: ids, PCI addresses or backends as gradmill devices "              \
-     "shows them, cuda:1, or all; may be given several times (default: cpu, unless "               \
-     "--backend is given)", NULL},                                                                 \
+     "shows them, cuda:1, or all; may be given several times (default: cpu; train takes the "      \
+     "best GPU unless it is given another option for devices, threads or memory)", NULL},          \
     GM_DEVICE_LIMIT_OPTIONS
 #define GM_DEVICE_LIMIT_OPTIONS                                                                    \
     {"--backend", "NAME", "use only this backend; without --device, its first device", NULL},      \
@@ -40,6 +41,7 @@ struct gm_device_notes {
     void *ctx;
 };
 
+void gm_device_note(struct gm_device_notes notes, const char *format, ...) GM_PRINTF(2, 3);
 /* Notes become the call's "log" events. */
 struct gm_device_notes gm_call_device_notes(struct gm_call *call);
 
@@ -69,6 +71,10 @@ enum gm_status gm_devices_from_args(const struct gm_args *args, struct gm_device
 enum gm_status gm_devices_for_training(const struct gm_args *args, struct gm_device_notes notes,
                                        enum gm_profile profile, struct gm_devices *out,
                                        struct gm_error *err) GM_MUST_USE;
+/* This device of the list alone, with the limits of the options. */
+enum gm_status gm_devices_one(const struct gm_args *args, struct gm_device_notes notes,
+                              const struct gm_device_list *list, const struct gm_device_info *info,
+                              struct gm_devices *out, struct gm_error *err) GM_MUST_USE;
 /* Closes a device that was lost and opens it as before; on failure its place is NULL, and it may be
    tried again. Several threads at once, each for a device of its own. */
 enum gm_status gm_devices_reopen(struct gm_devices *devices, uint32_t index,

@@ -25,7 +25,7 @@ struct gm_device_options {
     uint64_t host_memory_bytes; /* for host buffers; 0: none */
     const char *level;          /* NULL: the best; "scalar", "avx2", ... to force one (tests) */
     /* NULL: what the backend's table says. Else how GPUs and CPUs behind OpenCL cut their work,
-       whose kind and compute_units stay the device's own (bench/tune, tests). */
+       whose kind stays the device's own, as do a `compute_units` and a `vector` of zero. */
     const struct gm_tuning *tuning;
 };
 
@@ -56,6 +56,14 @@ struct gm_device_watch {
     void *ctx;
     void (*operation)(void *ctx, const struct gm_program *program, uint32_t node, uint64_t start_ns,
                       uint64_t end_ns); /* monotonic */
+    /* Likewise of every launch on a GPU, by a static name; may be NULL. With it, `operation` may
+     * be. */
+    void (*kernel)(void *ctx, const char *name, uint64_t start_ns, uint64_t end_ns);
+};
+
+struct gm_device_task {
+    void (*call)(void *ctx); /* NULL: none */
+    void *ctx;
 };
 
 /* Instances start with their operations; each backend's own struct begins with one of these. */
@@ -66,6 +74,9 @@ struct gm_device {
        off in the middle of an operation, a GPU ends what was enqueued. NULL: never. Likewise set
        between runs. */
     const atomic_bool *stop;
+    /* Called once, and then cleared, when the next run of backend/exec.h has been enqueued. It may
+       read buffers that the run does not write. Likewise set between runs. */
+    struct gm_device_task meanwhile;
     /* What the device is offered for, and why not for more: set by gm_device_open, which tests it.
      */
     bool profiles[GM_PROFILE_COUNT];
@@ -75,11 +86,25 @@ struct gm_device {
        GM_PROFILE_EXACT: none. What it does not name here it computes in whole numbers. */
     enum gm_profile native;
     enum gm_warpgroups warpgroups; /* tested apart: it is native without them, too */
+    /* What its hardware should have, whatever the tests say. */
+    enum gm_profile cores;
+    bool has_warpgroups;
+    const char *compiler; /* of its kernels, where that is not the driver; else NULL */
+    /* The names of the kernels that it may launch, and then NULL. A CPU has no such function. */
+    const char *(*kernel_at)(const struct gm_device *device, uint32_t index);
 };
 
 static inline bool gm_device_is_stopped(const struct gm_device *device)
 {
     return device->stop != NULL && atomic_load(device->stop);
+}
+
+static inline void gm_device_meanwhile_call(struct gm_device *device)
+{
+    const struct gm_device_task task = device->meanwhile;
+    device->meanwhile.call = NULL;
+    if (task.call != NULL)
+        task.call(task.ctx);
 }
 
 struct gm_buffer {

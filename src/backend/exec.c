@@ -132,10 +132,10 @@ static struct gm_exec_memory memory_of(const struct gm_device *device, const str
 }
 
 /* The overhead depends on the plan, if only a little: it is taken off the limit until both fit. */
-enum gm_status gm_exec_plan(const struct gm_device *device, const struct gm_program *program,
-                            enum gm_profile profile, enum gm_trace trace, uint64_t limit_bytes,
-                            struct gm_plan **out, struct gm_exec_memory *memory,
-                            struct gm_error *err)
+static enum gm_status plan_fit(const struct gm_device *device, const struct gm_program *program,
+                               enum gm_profile profile, enum gm_trace trace, uint64_t limit_bytes,
+                               uint64_t spare_bytes, struct gm_plan **out,
+                               struct gm_exec_memory *memory, struct gm_error *err)
 {
     enum { ROUNDS_MAX = 4 };
     struct gm_device_info info;
@@ -145,6 +145,7 @@ enum gm_status gm_exec_plan(const struct gm_device *device, const struct gm_prog
         const enum gm_status status = gm_plan_nearest(program, trace, limits, out, err);
         if (status != GM_OK)
             return status;
+        (*out)->spare_bytes = spare_bytes;
         *memory = memory_of(device, *out, profile);
         if (gm_exec_device_bytes(*memory) <= limit_bytes ||
             gm_plan_device_bytes(*out) > limits.device_bytes)
@@ -154,6 +155,34 @@ enum gm_status gm_exec_plan(const struct gm_device *device, const struct gm_prog
                                   ? limit_bytes - memory->overhead_bytes
                                   : 0;
     }
+}
+
+/* Fused launches save a fifth of a step's time or more, and may need more memory than the plan's
+   own layout. That is worth recomputing a little more, but no transfers to the host. */
+enum gm_status gm_exec_plan(const struct gm_device *device, const struct gm_program *program,
+                            enum gm_profile profile, enum gm_trace trace, uint64_t limit_bytes,
+                            struct gm_plan **out, struct gm_exec_memory *memory,
+                            struct gm_error *err)
+{
+    enum { RECOMPUTE_PART = 10 };
+    const uint64_t spare_bytes = gm_profile_is_tensor(device->native) ? limit_bytes / 8 : 0;
+    GM_TRY(plan_fit(device, program, profile, trace, limit_bytes, spare_bytes, out, memory, err));
+    const bool fits = gm_exec_device_bytes(*memory) <= limit_bytes && memory->host_bytes == 0;
+    if (spare_bytes == 0 || (fits && memory->recompute_flops == 0))
+        return GM_OK;
+    struct gm_plan *tight = NULL;
+    struct gm_exec_memory other;
+    if (plan_fit(device, program, profile, trace, limit_bytes, 0, &tight, &other, NULL) != GM_OK)
+        return GM_OK;
+    const bool keep =
+        fits && memory->recompute_flops <=
+                    other.recompute_flops + gm_program_flops(program) / RECOMPUTE_PART;
+    gm_plan_free(keep ? tight : *out);
+    if (!keep) {
+        *out = tight;
+        *memory = other;
+    }
+    return GM_OK;
 }
 
 static enum gm_status set_up(struct gm_exec *exec, struct gm_error *err)
@@ -194,6 +223,7 @@ enum gm_status gm_exec_new(struct gm_device *device, const struct gm_program *pr
 {
     struct gm_plan *plan;
     GM_TRY(gm_plan_new(program, trace, &plan, err));
+    plan->spare_bytes = UINT64_MAX / 8; /* there is no limit */
     return gm_exec_planned(device, plan, profile, out, err);
 }
 
@@ -439,6 +469,7 @@ static enum gm_status run_iterations(struct gm_exec *exec, const struct gm_exec_
         GM_TRY(write_made(exec, args, iteration, err));
         choose_buffers(exec, args, iteration, inputs, outputs);
         GM_TRY(exec->device->ops->run(exec->prepared, exec->inputs, exec->outputs, err));
+        gm_device_meanwhile_call(exec->device);
         GM_TRY(copy_outputs(exec, err));
         GM_TRY(take_roots(exec, iteration, err));
         if (gm_device_is_stopped(exec->device))

@@ -3,6 +3,10 @@
 #ifndef GM_BACKEND_KERNEL_H
 #define GM_BACKEND_KERNEL_H
 
+#include <stdbool.h>
+
+#include "backend/tuning.h"
+
 /* Every kernel of kernels/kernels.def, which run everywhere, then every group kernel of
    kernels/groups.def, which run on devices of OpenCL and CUDA, of kernels/vector.def, which run on
    CPUs behind OpenCL, and of kernels/tensor.def, which run on tensor cores by CUDA. */
@@ -26,5 +30,7 @@ enum { GM_LAUNCH_ARGS_MAX = 22 };
 const char *gm_kernel_name(enum gm_kernel kernel);
 /* Work-items per group of a group kernel; 0: a plain kernel, in groups of any size. */
 unsigned gm_kernel_group_items(enum gm_kernel kernel);
+/* Whether a device of this kind, with tensor cores or without, ever launches it. */
+bool gm_kernel_is_for(enum gm_kernel kernel, enum gm_tuning_kind kind, bool tensor_cores);
 
 #endif

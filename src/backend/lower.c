@@ -50,6 +50,16 @@ unsigned gm_kernel_group_items(enum gm_kernel kernel)
     return GROUP_ITEMS[kernel];
 }
 
+/* Each list begins with the kernel that is named here. */
+bool gm_kernel_is_for(enum gm_kernel kernel, enum gm_tuning_kind kind, bool tensor_cores)
+{
+    if (kernel >= GM_KERNEL_vector_pack_rows)
+        return kind == GM_TUNING_VECTOR;
+    if (kernel >= GM_KERNEL_tensor_operand)
+        return tensor_cores;
+    return kernel < GM_KERNEL_COUNT || kind == GM_TUNING_GPU;
+}
+
 uint32_t gm_lower_weights_format(enum gm_dtype dtype)
 {
     if (dtype == GM_DTYPE_F32)

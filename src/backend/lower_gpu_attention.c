@@ -19,8 +19,9 @@ enum {
     COUNT_MAX = 1 << 30,
     TENSOR_DIM = 64, /* of a panel */
     TENSOR_PANELS_MAX = 4,
-    TENSOR_EIGHT = 8,  /* dimensions that are fetched together */
-    TENSOR_ROWS = 128, /* queries or keys of a group */
+    TENSOR_PANELS_TOGETHER = 2, /* that one group makes */
+    TENSOR_EIGHT = 8,           /* dimensions that are fetched together */
+    TENSOR_ROWS = 128,          /* queries or keys of a group */
     TENSOR_WARPS = 8,
     TENSOR_FIRST = 2, /* GM_TA_FIRST of tensor_attention_tile.h */
 };
@@ -275,10 +276,10 @@ static uint64_t lower_rows(struct gm_lowering *l, const struct shape *s, uint32_
 }
 
 static void tensor_launch(struct gm_lowering *l, const struct shape *s, enum gm_kernel kernel,
-                          uint64_t groups_per_panel)
+                          uint64_t results)
 {
-    gm_lower_launch(l, kernel, tensor_blocks(s),
-                    s->batch * s->heads * panels_of(s) * groups_per_panel);
+    const uint64_t groups = panels_of(s) <= TENSOR_PANELS_TOGETHER ? 1 : panels_of(s);
+    gm_lower_launch(l, kernel, tensor_blocks(s), s->batch * s->heads * groups * results);
 }
 
 /* The operand `first`, null where there is none, and the shape. */

@@ -10,7 +10,7 @@ enum {
     TURNED_LEFT = 4,
     TURNED_RIGHT = 8,
     PADDING = 16,
-    WEIGHTS_WORDS = 512, /* of a group */
+    WEIGHTS_WORDS = 1024, /* of a group */
     OPERAND_ROWS = 32,
     OPERAND_WORDS = 32, /* pairs of terms */
     BLOCK_TERMS = 32,   /* rows of operands are whole blocks */
@@ -181,15 +181,16 @@ static bool can_turn(const struct gm_tuning *tuning)
     return tuning->warpgroups == GM_WARPGROUPS_NEVER;
 }
 
-static bool is_operand(const struct gm_tensor_desc *weights)
+static bool must_turn(const struct gm_tuning *tuning, const struct gm_node *node)
 {
-    return weights->dtype == GM_DTYPE_BF16 && gm_tensor_cols(weights) % BLOCK_TERMS == 0;
+    return node->attrs[1] == 0 && !can_turn(tuning);
 }
 
-/* Weights that are not f32 reach the tensor cores without being widened. */
-static bool takes_narrow(const struct gm_tuning *tuning, const struct gm_node *node)
+static bool is_operand(const struct gm_tuning *tuning, const struct gm_node *node,
+                       const struct gm_tensor_desc *weights)
 {
-    return node->attrs[1] != 0 || can_turn(tuning);
+    return weights->dtype == GM_DTYPE_BF16 && gm_tensor_cols(weights) % BLOCK_TERMS == 0 &&
+           !must_turn(tuning, node);
 }
 
 /* Their copy in bf16 may be as large as a slice is in f32, in bf16 and with its results. */
@@ -197,24 +198,32 @@ bool gm_lower_gpu_takes_whole(const struct gm_tuning *tuning, const struct gm_no
                               const struct gm_tensor_desc *weights)
 {
     return tuning->kind == GM_TUNING_GPU && node->tc != 0 && node->tc == tuning->tensor &&
-           takes_narrow(tuning, node) &&
-           (is_operand(weights) || gm_tensor_count(weights) <= gm_tuning_scratch_bytes(tuning));
+           (is_operand(tuning, node, weights) ||
+            gm_tensor_count(weights) <= gm_tuning_scratch_bytes(tuning));
 }
 
-static void lower_weights(struct gm_lowering *l, struct gm_lower_gpu_cores *on)
+/* Weights that are not f32 reach the tensor cores without being widened. */
+static void lower_weights(struct gm_lowering *l, const struct gm_tuning *tuning,
+                          struct gm_lower_gpu_cores *on)
 {
     const uint32_t format = gm_lower_weights_format(l->inputs[1]->dtype);
     const uint64_t rows = gm_tensor_rows(l->inputs[1]), cols = gm_tensor_cols(l->inputs[1]);
     gm_lower_unwiden(l);
-    on->b_given = is_operand(l->inputs[1]);
+    on->b_given = is_operand(tuning, l->node, l->inputs[1]);
     if (on->b_given)
         return;
-    on->b = gm_lower_scratch_new(l, rows * gm_lower_gpu_words(cols));
-    gm_lower_launch(l, GM_KERNEL_tensor_weights,
-                    ceil_div(rows * gm_lower_gpu_words(cols), WEIGHTS_WORDS), 1);
+    if (must_turn(tuning, l->node)) {
+        on->b = gm_lower_scratch_new(l, cols * gm_lower_gpu_words(rows));
+        gm_lower_launch(l, GM_KERNEL_tensor_weights_turned,
+                        ceil_div(cols, OPERAND_ROWS) * ceil_div(rows, 2 * OPERAND_WORDS), 1);
+    } else {
+        on->b = gm_lower_scratch_new(l, rows * gm_lower_gpu_words(cols));
+        gm_lower_launch(l, GM_KERNEL_tensor_weights,
+                        ceil_div(rows * gm_lower_gpu_words(cols), WEIGHTS_WORDS), 1);
+    }
     gm_lower_in(l, 1);
     gm_lower_scratch(l, on->b);
-    gm_lower_u64(l, rows);
+    gm_lower_u32(l, (uint32_t)rows);
     gm_lower_u32(l, (uint32_t)cols);
     gm_lower_u32(l, format);
 }
@@ -243,9 +252,9 @@ bool gm_lower_gpu_tensor_matmul(const struct gm_tuning *tuning, struct gm_loweri
                                     .turned_a = !along_a && can_turn(tuning),
                                     .turned_b = !along_b && can_turn(tuning),
                                     .bias = p.has_bias};
-    const bool narrow = l->widened && takes_narrow(tuning, l->node);
+    const bool narrow = l->widened;
     if (narrow)
-        lower_weights(l, &on);
+        lower_weights(l, tuning, &on);
     on.a = lower_factor(l, &on, 0, p.m, along_a, on.turned_a);
     if (!narrow)
         on.b = lower_factor(l, &on, 1, p.n, along_b, on.turned_b);

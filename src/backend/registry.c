@@ -102,9 +102,9 @@ enum gm_status gm_backend_probe_all(struct gm_device_list *list, struct gm_buf *
     return GM_OK;
 }
 
-static enum gm_status open_bare(const struct gm_device_info *info,
-                                const struct gm_device_options *options, struct gm_device **out,
-                                struct gm_error *err)
+enum gm_status gm_device_open_untested(const struct gm_device_info *info,
+                                       const struct gm_device_options *options,
+                                       struct gm_device **out, struct gm_error *err)
 {
     const struct gm_backend *backend = gm_backend_find(info->backend);
     assert(backend != NULL);
@@ -123,7 +123,7 @@ static enum gm_status test_roomy(const struct gm_device_info *info,
     struct gm_device_options roomy_options = *options;
     struct gm_device *roomy;
     roomy_options.memory_bytes_max = 0;
-    GM_TRY(open_bare(info, &roomy_options, &roomy, err));
+    GM_TRY(gm_device_open_untested(info, &roomy_options, &roomy, err));
     enum gm_status status = gm_selftest_apply(roomy, err);
     memcpy(device->profiles, roomy->profiles, sizeof device->profiles);
     memcpy(device->reason, roomy->reason, sizeof device->reason);
@@ -141,7 +141,7 @@ enum gm_status gm_device_open_info(const struct gm_device_info *info,
     struct gm_device *device;
     if (options == NULL)
         options = &defaults;
-    GM_TRY(open_bare(info, options, &device, err));
+    GM_TRY(gm_device_open_untested(info, options, &device, err));
     uint64_t limit = options->memory_bytes_max;
     enum gm_status status = device->fast_apart || (limit != 0 && limit < GM_SELFTEST_BYTES)
                                 ? test_roomy(info, options, device, err)

@@ -22,10 +22,14 @@ const struct gm_backend *gm_backend_find(const char *name);
 enum gm_status gm_device_open_info(const struct gm_device_info *info,
                                    const struct gm_device_options *options, struct gm_device **out,
                                    struct gm_error *err) GM_MUST_USE;
-/* The same for a piece of hardware, through whichever backend: where **info, of the list, cannot be
-   opened, as with a driver too old for the kernels, those after it that offer the same hardware are
-   tried, and *info becomes the one that opened. `passed` then says why the first did not, and is ""
-   otherwise. When none opens, the fault is the first one's. */
+/* Without the test, for whoever tests it in another way. */
+enum gm_status gm_device_open_untested(const struct gm_device_info *info,
+                                       const struct gm_device_options *options,
+                                       struct gm_device **out, struct gm_error *err) GM_MUST_USE;
+/* As gm_device_open_info, for a piece of hardware, through whichever backend: where **info, of the
+   list, cannot be opened, as with a driver too old for the kernels, those after it that offer the
+   same hardware are tried, and *info becomes the one that opened. `passed` then says why the first
+   did not, and is "" otherwise. When none opens, the fault is the first one's. */
 enum gm_status gm_device_open_hardware(const struct gm_device_list *list,
                                        const struct gm_device_info **info,
                                        const struct gm_device_options *options,

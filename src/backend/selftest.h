@@ -35,6 +35,18 @@ enum gm_status gm_selftest_fast_apply(struct gm_device *device, struct gm_error 
    One bit that differs, and it computes in whole numbers from now on, or without warpgroups if the
    fault is theirs alone; its reason says so. GM_UNAVAILABLE: the device is lost. */
 enum gm_status gm_selftest_tensor_apply(struct gm_device *device, struct gm_error *err) GM_MUST_USE;
+/* That test has so many cases. This runs one of them, with the device's `warpgroups` as they are.
+ */
+extern const uint32_t gm_selftest_tensor_case_count;
+struct gm_selftest_difference {
+    uint64_t word_count, differing_count, bit_count;
+    char output[48]; /* where the first one that differs is... */
+    uint64_t element;
+    uint32_t got, want; /* ...and its bits */
+};
+enum gm_status gm_selftest_tensor_case(struct gm_device *device, uint32_t index, uint64_t seed,
+                                       struct gm_selftest_difference *out,
+                                       struct gm_error *err) GM_MUST_USE;
 /* The program that it runs, traced, on a device with so many compute units. The caller frees it. */
 enum gm_status gm_selftest_tensor_program(enum gm_profile profile, uint32_t compute_units,
                                           struct gm_program **out,

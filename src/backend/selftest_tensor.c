@@ -2,6 +2,7 @@
    they add, so a device shows that it adds as kernels/num/tc.h does before anything relies on it.
  */
 #include <assert.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -10,6 +11,7 @@
 #include "backend/tc_vectors.h"
 #include "base/mem.h"
 #include "kernels/num/philox.h"
+#include "trust/blake3.h"
 #include "trust/random.h"
 
 /* Sizes for which lower_gpu_tensor.c chooses another kernel, or the same in another way. */
@@ -67,9 +69,22 @@ enum {
     ATTENTION_COUNT = sizeof ATTENTIONS / sizeof *ATTENTIONS,
     CONVOLUTION_COUNT = sizeof CONVOLUTIONS / sizeof *CONVOLUTIONS,
     VECTOR_INPUTS = 2,
-    NEIGHBOUR_INPUTS = 15,
+    NEIGHBOUR_INPUTS = 21,
+    TRACED_NODES = 7,
     INPUTS_MAX = VECTOR_INPUTS + NEIGHBOUR_INPUTS + 3 * PRODUCT_COUNT + 5 * ATTENTION_COUNT +
                  3 * CONVOLUTION_COUNT,
+    COPY_COUNT = 3, /* of attention */
+    /* The first case of each kind. */
+    CASE_PRODUCTS = 1,
+    CASE_ATTENTIONS = CASE_PRODUCTS + PRODUCT_COUNT,
+    CASE_CONVOLUTIONS = CASE_ATTENTIONS + ATTENTION_COUNT,
+    CASE_NEIGHBOURS = CASE_CONVOLUTIONS + CONVOLUTION_COUNT,
+    CASE_NORMS,
+    CASE_ROPE,
+    CASE_NF4,
+    CASE_COPIES,
+    CASE_LARGE_TILES = CASE_COPIES + COPY_COUNT,
+    CASE_COUNT,
     WINDOW_MAX = 40, /* so that whole tiles are masked */
     ORDINARY = 131,  /* `top` of products */
     MODERATE = 129,  /* of the others, where the softmax is to have more than one term */
@@ -100,6 +115,7 @@ struct trial {
     uint64_t seed; /* another at every start: all starts together try more than any one could */
     struct gm_program *program;
     struct gm_builder *builder; /* until there is the program */
+    uint32_t first, end;        /* of the cases that it is made of */
     uint32_t count;             /* of its inputs, so far */
     struct {
         uint32_t odd, top;
@@ -108,7 +124,7 @@ struct trial {
     struct gm_buffer **inputs;
     struct gm_buffer **outputs;
     uint64_t output_bytes; /* of all */
-    char *want, *got;      /* all outputs, one after the other, and the one root of the trace */
+    char *want, *got;      /* all outputs, one after the other, and a hash of the trace */
 };
 
 static gm_value typed_add(struct trial *t, struct gm_tensor_desc desc, uint32_t odd, uint32_t top)
@@ -190,6 +206,30 @@ static void norms_add(struct trial *t)
     outputs_add(t, gm_builder_node(t->builder, GM_OP_MATMUL, 2, factors, turned, 0, NULL), 1);
 }
 
+/* And the copy that RoPE writes. */
+static void rope_add(struct trial *t)
+{
+    const uint64_t angles[2] = {5, 8}, attrs[2] = {16, 0}, turned[3] = {0, 1, 0};
+    const gm_value x = input_add(t, 3, (uint64_t[]){2, 5, 48}, 0, MODERATE);
+    const gm_value cosines = input_add(t, 2, angles, 0, MODERATE);
+    const gm_value in[3] = {x, cosines, input_add(t, 2, angles, 0, MODERATE)};
+    const gm_value y = gm_builder_node(t->builder, GM_OP_ROPE, 3, in, attrs, 0, NULL);
+    outputs_add(
+        t, gm_builder_node(t->builder, GM_OP_MATMUL, 2, (gm_value[]){y, y}, turned, 0, NULL), 1);
+}
+
+/* And weights in NF4, whose columns and whose rows are the terms. */
+static void nf4_add(struct trial *t)
+{
+    const uint64_t turned[3] = {0, 1, 0};
+    const struct gm_tensor_desc desc = gm_tensor_desc_make(GM_DTYPE_NF4, 2, (uint64_t[]){38, 64});
+    const gm_value w = typed_add(t, desc, 0, MODERATE);
+    const gm_value y =
+        pair_add(t, GM_OP_MATMUL, input_add(t, 2, (uint64_t[]){20, 38}, 0, MODERATE), w);
+    outputs_add(
+        t, gm_builder_node(t->builder, GM_OP_MATMUL, 2, (gm_value[]){y, w}, turned, 0, NULL), 1);
+}
+
 /* And the copy that attention writes for a product. */
 static void attention_copy_add(struct trial *t, uint64_t head_dim)
 {
@@ -201,17 +241,22 @@ static void attention_copy_add(struct trial *t, uint64_t head_dim)
         t, gm_builder_node(t->builder, GM_OP_MATMUL, 2, (gm_value[]){o, o}, turned, 0, NULL), 1);
 }
 
-/* And the copy of one product of large tiles, and the hash of another, which is the last node but
-   one. Both from one would take more memory fused than not, and then nothing would be fused. */
+/* And the copy of one product of large tiles. The TRACED_NODES after that are hashed: by a product,
+   by one that adds something afterwards, by a kernel on single elements, and at the run's end. */
 static void large_tiles_add(struct trial *t, uint64_t units)
 {
     const gm_value tall = input_add(t, 2, (uint64_t[]){100 * units, 8}, 0, MODERATE);
     const gm_value wide = input_add(t, 2, (uint64_t[]){8, 128}, 0, MODERATE);
     const gm_value narrow = input_add(t, 2, (uint64_t[]){128, 8}, 0, MODERATE);
     outputs_add(t, pair_add(t, GM_OP_MATMUL, pair_add(t, GM_OP_MATMUL, tall, wide), narrow), 1);
-    const gm_value hashed =
+    const gm_value ragged =
         pair_add(t, GM_OP_MATMUL, tall, input_add(t, 2, (uint64_t[]){8, 100}, 0, MODERATE));
-    outputs_add(t, gm_builder_node(t->builder, GM_OP_SUM_ROWS, 1, &hashed, NULL, 0, NULL), 1);
+    outputs_add(t, gm_builder_node(t->builder, GM_OP_SUM_ROWS, 1, &ragged, NULL, 0, NULL), 1);
+    const gm_value term = pair_add(t, GM_OP_MATMUL, tall, wide);
+    const gm_value other =
+        pair_add(t, GM_OP_MATMUL, tall, input_add(t, 2, (uint64_t[]){8, 128}, 0, MODERATE));
+    const gm_value sum = pair_add(t, GM_OP_ADD, term, other);
+    outputs_add(t, pair_add(t, GM_OP_MATMUL, pair_add(t, GM_OP_MUL, sum, term), narrow), 1);
 }
 
 static gm_value first_add(struct trial *t, uint64_t t_count)
@@ -262,27 +307,42 @@ static void convolution_add(struct trial *t, const struct convolution *c)
     outputs_add(t, gm_builder_node(t->builder, GM_OP_CONV2D_GRAD_W, 2, of_w, attrs_w, 0, NULL), 1);
 }
 
+const uint32_t gm_selftest_tensor_case_count = CASE_COUNT;
+
+static void case_add(struct trial *t, uint32_t index, uint64_t units)
+{
+    if (index < CASE_ATTENTIONS)
+        product_add(t, index == 0 ? &VECTORS : &PRODUCTS[index - CASE_PRODUCTS], units);
+    else if (index < CASE_CONVOLUTIONS)
+        attention_add(t, &ATTENTIONS[index - CASE_ATTENTIONS]);
+    else if (index < CASE_NEIGHBOURS)
+        convolution_add(t, &CONVOLUTIONS[index - CASE_CONVOLUTIONS]);
+    else if (index == CASE_NEIGHBOURS)
+        neighbours_add(t);
+    else if (index == CASE_NORMS)
+        norms_add(t);
+    else if (index == CASE_ROPE)
+        rope_add(t);
+    else if (index == CASE_NF4)
+        nf4_add(t);
+    else if (index < CASE_LARGE_TILES)
+        attention_copy_add(t, UINT64_C(64) * (index - CASE_COPIES + 1));
+    else
+        large_tiles_add(t, units);
+}
+
 static enum gm_status program_build(struct trial *t, enum gm_profile profile, uint64_t units,
                                     struct gm_error *err)
 {
     t->builder = gm_builder_new();
     if (t->builder == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    product_add(t, &VECTORS, units);
-    for (int i = 0; i < PRODUCT_COUNT; i++)
-        product_add(t, &PRODUCTS[i], units);
-    for (int i = 0; i < ATTENTION_COUNT; i++)
-        attention_add(t, &ATTENTIONS[i]);
-    for (int i = 0; i < CONVOLUTION_COUNT; i++)
-        convolution_add(t, &CONVOLUTIONS[i]);
-    neighbours_add(t);
-    norms_add(t);
-    for (uint64_t head_dim = 64; head_dim <= 192; head_dim += 64)
-        attention_copy_add(t, head_dim);
-    large_tiles_add(t, units);
+    for (uint32_t i = t->first; i < t->end; i++)
+        case_add(t, i, units);
     GM_TRY(gm_builder_finish(t->builder, &t->program, err));
     for (uint32_t n = 0; n < t->program->node_count; n++)
-        t->program->nodes[n].commit = n + 2 == t->program->node_count;
+        t->program->nodes[n].commit =
+            t->end == CASE_COUNT && n + TRACED_NODES >= t->program->node_count;
     gm_program_profile_set(t->program, profile);
     return GM_OK;
 }
@@ -290,7 +350,7 @@ static enum gm_status program_build(struct trial *t, enum gm_profile profile, ui
 enum gm_status gm_selftest_tensor_program(enum gm_profile profile, uint32_t compute_units,
                                           struct gm_program **out, struct gm_error *err)
 {
-    struct trial t = {0};
+    struct trial t = {.end = CASE_COUNT};
     GM_TRY(program_build(&t, profile, compute_units, err));
     *out = t.program;
     return GM_OK;
@@ -310,7 +370,7 @@ static void input_fill(const struct trial *t, uint32_t index, uint32_t *words, u
             words[i] = (gm_philox(t->seed, index, i).word[0] & 0x83ff83ff) | 0x3c003c00;
         return;
     }
-    if (index >= VECTOR_INPUTS) {
+    if (index >= VECTOR_INPUTS || t->first > 0) {
         for (uint64_t i = 0; i < count; i++)
             words[i] = drawn(t->seed, index, i, t->values[index].odd, t->values[index].top);
         if (t->values[index].infinite)
@@ -343,7 +403,6 @@ static enum gm_status trial_make(struct trial *t, struct gm_error *err)
 {
     struct gm_device_info info;
     t->device->ops->info(t->device, &info);
-    gm_random_fill(&t->seed, sizeof t->seed);
     GM_TRY(program_build(t, t->device->native, info.thread_count, err));
     assert(t->program != NULL);
     t->inputs = gm_mem_new(t->program->input_count, sizeof(struct gm_buffer *));
@@ -402,70 +461,130 @@ static enum gm_status trial_run(struct trial *t, char *out, struct gm_error *err
     }
     if (status == GM_OK) {
         uint64_t count;
-        const struct gm_record *record = gm_exec_records(exec, &count);
-        assert(count == 1);
-        memcpy(out, &record->root, sizeof record->root);
+        const struct gm_record *records = gm_exec_records(exec, &count);
+        struct gm_blake3 hasher;
+        gm_blake3_init(&hasher);
+        for (uint64_t i = 0; i < count; i++)
+            gm_blake3_update(&hasher, records[i].root.bytes, GM_HASH_SIZE);
+        memcpy(out, gm_blake3_final(&hasher).bytes, GM_HASH_SIZE);
     }
     gm_exec_free(exec);
     return status;
 }
 
-static enum gm_status cores_try(struct trial *t, enum gm_warpgroups warpgroups, bool *same,
+/* The trace's root follows the outputs. */
+static void output_name(const struct trial *t, uint64_t word, struct gm_selftest_difference *out)
+{
+    const struct gm_program *program = t->program;
+    uint32_t j = 0, n = 0;
+    for (; j < program->output_count && word >= t->outputs[j]->size_bytes / 4; j++)
+        word -= t->outputs[j]->size_bytes / 4;
+    out->element = word;
+    if (j == program->output_count) {
+        (void)snprintf(out->output, sizeof out->output, "hash of the trace");
+        return;
+    }
+    while (n + 1 < program->node_count &&
+           program->nodes[n + 1].output_first <= program->outputs[j].value)
+        n++;
+    (void)snprintf(out->output, sizeof out->output, "%u (%s)", j,
+                   gm_op_find(program->nodes[n].op)->name);
+}
+
+static enum gm_status cores_try(struct trial *t, struct gm_selftest_difference *out,
                                 struct gm_error *err)
 {
-    t->device->warpgroups = warpgroups;
-    const enum gm_status status = trial_run(t, t->got, err);
-    *same = status == GM_OK && memcmp(t->got, t->want, t->output_bytes) == 0;
+    *out = (struct gm_selftest_difference){.word_count = t->output_bytes / 4};
+    GM_TRY(trial_run(t, t->got, err));
+    for (uint64_t i = 0; i < out->word_count; i++) {
+        uint32_t got, want;
+        memcpy(&got, t->got + 4 * i, sizeof got);
+        memcpy(&want, t->want + 4 * i, sizeof want);
+        out->bit_count += (uint64_t)__builtin_popcount(got ^ want);
+        if (got == want || out->differing_count++ > 0)
+            continue;
+        output_name(t, i, out);
+        out->got = got;
+        out->want = want;
+    }
+    return GM_OK;
+}
+
+/* Makes the program, and what integers give. */
+static enum gm_status trial_begin(struct trial *t, struct gm_error *err)
+{
+    const enum gm_profile native = t->device->native;
+    GM_TRY(trial_make(t, err));
+    t->device->native = GM_PROFILE_EXACT;
+    const enum gm_status status = trial_run(t, t->want, err);
+    t->device->native = native;
     return status;
+}
+
+enum gm_status gm_selftest_tensor_case(struct gm_device *device, uint32_t index, uint64_t seed,
+                                       struct gm_selftest_difference *out, struct gm_error *err)
+{
+    struct trial t = {.device = device, .seed = seed, .first = index, .end = index + 1};
+    enum gm_status status = trial_begin(&t, err);
+    if (status == GM_OK)
+        status = cores_try(&t, out, err);
+    trial_fini(&t);
+    return status;
+}
+
+/* GM_UNTRUSTED: other bits than integers give. */
+static enum gm_status cores_check(struct trial *t, enum gm_warpgroups warpgroups,
+                                  struct gm_error *err)
+{
+    struct gm_selftest_difference found;
+    t->device->warpgroups = warpgroups;
+    GM_TRY(cores_try(t, &found, err));
+    if (found.differing_count == 0)
+        return GM_OK;
+    return gm_error_set(err, GM_UNTRUSTED, "output %s, element %" PRIu64 ", seed %" PRIu64,
+                        found.output, found.element, t->seed);
 }
 
 /* Where they fail, the device loses some of its speed and not all. */
 static enum gm_status warpgroups_try(struct trial *t, struct gm_error *err)
 {
-    bool same;
-    const enum gm_status status = cores_try(t, GM_WARPGROUPS_ALWAYS, &same, err);
-    t->device->warpgroups = same ? GM_WARPGROUPS_WHERE_FASTER : GM_WARPGROUPS_NEVER;
-    if (!same)
-        gm_device_reason_add(t->device, "%s: without wgmma, which failed the start-up test: %s",
+    const enum gm_status status = cores_check(t, GM_WARPGROUPS_ALWAYS, err);
+    t->device->warpgroups = status == GM_OK ? GM_WARPGROUPS_WHERE_FASTER : GM_WARPGROUPS_NEVER;
+    if (status != GM_OK)
+        gm_device_reason_add(t->device, "%s: without wgmma, which failed the start-up test: %s%s",
                              gm_profile_name(t->device->native),
-                             status == GM_OK ? "different bits" : err->text);
+                             status == GM_UNTRUSTED ? "different bits in " : "", err->text);
     return status == GM_UNAVAILABLE ? status : GM_OK;
 }
 
-/* Whether tensor cores give what integers do. */
-static enum gm_status trial_compare(struct trial *t, bool *same, struct gm_error *err)
+static enum gm_status trial_compare(struct trial *t, struct gm_error *err)
 {
-    const enum gm_profile native = t->device->native;
     const bool has_warpgroups = t->device->warpgroups != GM_WARPGROUPS_NEVER;
-    t->device->native = GM_PROFILE_EXACT;
-    GM_TRY(trial_run(t, t->want, err));
-    t->device->native = native;
-    GM_TRY(cores_try(t, GM_WARPGROUPS_NEVER, same, err));
-    return *same && has_warpgroups ? warpgroups_try(t, err) : GM_OK;
+    GM_TRY(trial_begin(t, err));
+    GM_TRY(cores_check(t, GM_WARPGROUPS_NEVER, err));
+    return has_warpgroups ? warpgroups_try(t, err) : GM_OK;
 }
 
 enum gm_status gm_selftest_tensor_apply(struct gm_device *device, struct gm_error *err)
 {
-    struct trial t = {.device = device};
+    struct trial t = {.device = device, .end = CASE_COUNT};
     struct gm_error fault = {0};
     const char *name = gm_profile_name(device->native);
-    bool same = false;
     if (device->native == GM_PROFILE_EXACT)
         return GM_OK;
-    enum gm_status status = trial_make(&t, &fault);
-    if (status == GM_OK)
-        status = trial_compare(&t, &same, &fault);
+    gm_random_fill(&t.seed, sizeof t.seed);
+    const enum gm_status status = trial_compare(&t, &fault);
     trial_fini(&t);
     if (status == GM_UNAVAILABLE)
         return gm_error_set(err, status, "the start-up test cannot be run: %s", fault.text);
-    if (same)
+    if (status == GM_OK)
         return GM_OK;
     device->native = GM_PROFILE_EXACT;
-    if (status == GM_OK)
+    if (status == GM_UNTRUSTED)
         gm_device_reason_add(device,
                              "%s: its tensor cores gave different bits in the start-up test, so it "
-                             "emulates them with integers",
-                             name);
+                             "emulates them with integers (%s)",
+                             name, fault.text);
     else
         gm_device_reason_add(device,
                              "%s: emulated with integers, as the start-up test of its tensor cores "

@@ -79,3 +79,9 @@ uint64_t gm_device_leave_free(const struct gm_device_info *const *devices, uint3
         sharers += i == index || gm_device_same(devices[i], devices[index]);
     return limit < rest / sharers ? limit : rest / sharers;
 }
+
+uint64_t gm_device_usable_bytes(uint64_t free_bytes)
+{
+    const uint64_t reserve_bytes = UINT64_C(384) << 20;
+    return free_bytes - (free_bytes / 32 < reserve_bytes ? free_bytes / 32 : reserve_bytes);
+}

@@ -27,4 +27,8 @@ uint64_t gm_device_leave_free(const struct gm_device_info *const *devices, uint3
                               uint32_t index, uint64_t limit_bytes, uint64_t free_bytes,
                               uint64_t reserve_bytes);
 
+/* What plans may count on of a GPU's free memory. The driver needs some for graphs and the kernels'
+   own memory, and a desktop grows. Under WSL2 an excess is not refused, but spills into RAM. */
+uint64_t gm_device_usable_bytes(uint64_t free_bytes);
+
 #endif

@@ -301,6 +301,20 @@ void gm_steps_fini(struct gm_steps *steps)
     *steps = (struct gm_steps){0};
 }
 
+/* Watchdogs wait for two seconds or more. At these rates of one compute unit a launch takes a tenth
+   of one, and only a kernel that emulates tensor cores is nearly as slow. */
+uint64_t gm_step_rows_max(const struct gm_steps *steps, const struct gm_step *step,
+                          const struct gm_tuning *tuning)
+{
+    const struct gm_node *node = &steps->program->nodes[step->node];
+    const double unit_flops = node->tc != 0 ? 1e8 : 5e9;
+    const double parts = (double)gm_node_flops(steps->program, node) /
+                         (unit_flops * (tuning->compute_units + (tuning->compute_units == 0)));
+    if (step->root || parts <= 1 || (node->tc != 0 && node->tc == tuning->tensor))
+        return step->rows;
+    return (uint64_t)((double)step->rows / parts) + 1;
+}
+
 enum gm_status gm_steps_faults(const struct gm_steps *steps, const uint32_t *words,
                                struct gm_error *err)
 {

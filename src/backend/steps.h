@@ -14,7 +14,7 @@ enum gm_step_arg_kind {
     GM_STEP_VALUE,   /* pointer: value `number` of the program */
     GM_STEP_SCRATCH, /* pointer: `number` bytes into the scratch memory */
     GM_STEP_FAULTS,  /* pointer: the fault words */
-    GM_STEP_ROOTS,   /* pointer: the roots of the trace */
+    GM_STEP_ROOTS,   /* pointer: `number` bytes into the roots of the trace */
     GM_STEP_U64,
     GM_STEP_U32,
     GM_STEP_F32,
@@ -79,6 +79,11 @@ enum gm_status gm_steps_init(struct gm_steps *steps, const struct gm_plan *plan,
                              const struct gm_tuning *tuning, bool library,
                              struct gm_error *err) GM_MUST_USE;
 void gm_steps_fini(struct gm_steps *steps);
+
+/* How many of the step's rows to launch at a time, so that no launch trips the watchdog of a GPU
+   that drives a display. */
+uint64_t gm_step_rows_max(const struct gm_steps *steps, const struct gm_step *step,
+                          const struct gm_tuning *tuning);
 
 /* GM_INVALID, naming operation and position, when a fault word (check_count of them) was set. */
 enum gm_status gm_steps_faults(const struct gm_steps *steps, const uint32_t *words,

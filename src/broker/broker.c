@@ -236,6 +236,8 @@ static enum gm_status hello(struct gm_broker *broker, const struct gm_msg_hello 
         .features = broker->event->features,
         .heard_mono_ms = broker->event->now.mono_ms,
         .flops_claimed = hello->flops_per_s,
+        .native_flops_claimed =
+            gm_profile_is_tensor((enum gm_profile)hello->native) ? hello->native_flops_per_s : 0,
         .lora_step_us = hello->lora_step_us,
         .qlora_step_us = hello->qlora_step_us,
         .memory_bytes = hello->memory_bytes,

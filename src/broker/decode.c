@@ -10,6 +10,7 @@
 #include "broker/state/provenance.h"
 #include "broker/state/schemas.h"
 #include "broker/state/table.h"
+#include "trust/token_lease.h"
 
 static enum gm_status key_size_check(const struct gm_entry_key *key, size_t size_bytes,
                                      struct gm_error *err)
@@ -110,6 +111,11 @@ static enum gm_status lease_load(struct gm_broker *broker, const struct gm_entry
     GM_TRY(gm_schema_pairs_read(names, &named, &ahead));
     GM_TRY(gm_broker_lease_add(broker, &id, &named.key, &lease));
     GM_TRY(gm_schema_pairs_read(gm_broker_lease_fields, lease, r));
+    struct gm_lease_token token; /* which alone says under what profile a chain runs */
+    if (lease->chain.size != 0 &&
+        gm_lease_token_open(&token, (struct gm_bytes){lease->token.data, lease->token.size_bytes},
+                            NULL) == GM_OK)
+        (void)gm_profile_find(token.profile, &lease->chain.profile);
     return gm_cbor_map_try_key(r, GM_BROKER_LEASE_SEGMENT_KEY)
                ? gm_broker_segment_read(broker, lease, r)
                : GM_OK;

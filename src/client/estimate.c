@@ -125,7 +125,9 @@ static double holding_s(const struct view *view, double step_s, double chance)
     const double every = gm_diloco_is_outer(&view->job->recipe)
                              ? 1
                              : gm_audit_copy_every(chance, 1000 * step_s, copy_ms);
-    return copy_ms / 1000 / every + chance * step_s * (every - 1) / 2;
+    const double hold_ms = gm_speed_hold_ms(view->job->sizes.state_bytes, 1000 * step_s,
+                                            view->job->recipe.shard_count);
+    return hold_ms / 1000 / every + chance * step_s * (every - 1) / 2;
 }
 
 /* Evidence is uploaded meanwhile. */

@@ -6,6 +6,7 @@
 #include "base/text.h"
 #include "job/memory.h"
 #include "train/compose.h"
+#include "train/compose_words.h"
 
 enum { DEVICES_ASKED = 64 }; /* each takes a round trip */
 
@@ -23,7 +24,7 @@ enum gm_status gm_offer_next(struct gm_market *market, struct gm_msg_offer_ask *
     return GM_OK;
 }
 
-struct gm_market_natives gm_offer_natives_count(struct gm_market *market)
+static struct gm_market_natives natives_count(struct gm_market *market)
 {
     struct gm_market_natives natives = {0};
     struct gm_msg_offer_ask last = {.slot = 0};
@@ -34,6 +35,24 @@ struct gm_market_natives gm_offer_natives_count(struct gm_market *market)
         natives.device_count += more;
         natives.of[reply.message.offer.native] += more;
         gm_reply_fini(&reply);
+    }
+    return natives;
+}
+
+/* Devices without tensor cores matter only where none has the job's. */
+struct gm_market_natives gm_offer_natives_tell(struct gm_market *market,
+                                               const struct gm_recipe *recipe)
+{
+    if (!gm_profile_is_tensor(recipe->profile))
+        return (struct gm_market_natives){0};
+    const struct gm_market_natives natives = natives_count(market);
+    for (enum gm_profile p = 0; market->tell != NULL && p < GM_PROFILE_END; p++) {
+        char devices[64];
+        const uint32_t count = natives.of[p];
+        (void)snprintf(devices, sizeof devices, "%u device%s at the broker", count,
+                       gm_text_s(count));
+        if (count > 0 && (gm_profile_is_tensor(p) || natives.of[recipe->profile] == 0))
+            gm_composed_tell_native(recipe, p, devices, market->tell, market->tell_ctx);
     }
     return natives;
 }

@@ -231,24 +231,6 @@ static enum gm_status broker_check(struct gm_market *market, const struct gm_com
                         lacks);
 }
 
-/* Which of the broker's devices would be faster under another profile. */
-static void natives_tell(struct gm_market *market, const struct gm_recipe *recipe,
-                         struct gm_market_sent *sent)
-{
-    *sent = (struct gm_market_sent){.profile = recipe->profile};
-    if (gm_profile_is_tensor(recipe->profile))
-        sent->natives = gm_offer_natives_count(market);
-    for (int p = GM_PROFILE_COUNT; market->tell != NULL && p < GM_PROFILE_END; p++) {
-        char devices[64];
-        const uint32_t count = sent->natives.of[p];
-        (void)snprintf(devices, sizeof devices, "%u device%s at the broker", count,
-                       gm_text_s(count));
-        if (count > 0)
-            gm_composed_tell_native(recipe, (enum gm_profile)p, devices, market->tell,
-                                    market->tell_ctx);
-    }
-}
-
 /* An id outlives its job. */
 static enum gm_status job_check(struct gm_market *market, const uint8_t id[static GM_ID_BYTES],
                                 struct gm_error *err)
@@ -319,7 +301,8 @@ enum gm_status gm_market_send(struct gm_market *market, const struct gm_composed
     if (budget->priority != 0 && (gm_client_features(market->client) & GM_FEATURE_MEMBERS) == 0)
         return gm_error_set(err, GM_UNSUPPORTED, "--priority: this broker is too old for it");
     GM_TRY(gm_market_workers_check(market, budget->workers, err));
-    natives_tell(market, &composed->recipe, sent);
+    *sent = (struct gm_market_sent){.profile = composed->recipe.profile,
+                                    .natives = gm_offer_natives_tell(market, &composed->recipe)};
     gm_offer_memory_tell(market, composed);
     if (!order.repeated)
         GM_TRY(blobs_send(market, composed, err));
@@ -342,6 +325,7 @@ enum gm_status gm_market_quote_composed(struct gm_market *market,
     GM_TRY(broker_check(market, composed, err));
     GM_TRY(second_check(market, &composed->recipe, budget, err));
     GM_TRY(gm_market_workers_check(market, budget->workers, err));
+    (void)gm_offer_natives_tell(market, &composed->recipe);
     GM_TRY(gm_market_quote_make(market, composed, first_step, budget, out, err));
     return out->terms.price == 0 ? GM_OK : gm_market_balance_get(market, &out->balance_nano, err);
 }

@@ -20,6 +20,7 @@ static const struct part PARTS[GM_CONFORMANCE_PART_COUNT] = {
     [GM_CONFORMANCE_PROGRAMS] = {"programs", false, gm_suite_programs},
     [GM_CONFORMANCE_TRAINING] = {"training", true, gm_suite_training},
     [GM_CONFORMANCE_ROOTS] = {"roots", false, gm_suite_roots},
+    [GM_CONFORMANCE_FUSIONS] = {"fusions", false, gm_suite_fusions},
 };
 
 const char *gm_conformance_part_name(enum gm_conformance_part part)
@@ -29,6 +30,8 @@ const char *gm_conformance_part_name(enum gm_conformance_part part)
 
 bool gm_conformance_knows(const char *name)
 {
+    if (strcmp(name, gm_training_setup_bands.name) == 0)
+        return true;
     for (uint32_t i = 0; i < gm_case_op_count; i++) {
         if (strcmp(gm_case_op_name(&gm_case_ops[i]), name) == 0)
             return true;
@@ -37,7 +40,7 @@ bool gm_conformance_knows(const char *name)
         if (strcmp(gm_training_setups[i].name, name) == 0)
             return true;
     }
-    return false;
+    return strcmp(name, PARTS[GM_CONFORMANCE_FUSIONS].name) == 0;
 }
 
 static bool part_wanted(const struct gm_conformance_options *options, int part)

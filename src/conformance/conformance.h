@@ -16,10 +16,11 @@ enum gm_conformance_part {
     GM_CONFORMANCE_PROGRAMS,   /* random programs: what shares memory, what is written in place */
     GM_CONFORMANCE_TRAINING,   /* steps of every model family by its real programs */
     GM_CONFORMANCE_ROOTS,      /* traces: roots and bytes of what is committed */
+    GM_CONFORMANCE_FUSIONS,    /* tensor cores against the same device's emulation of them */
     GM_CONFORMANCE_PART_COUNT
 };
 
-/* "golden", "operations", "programs", "training", "roots". */
+/* "golden", "operations", "programs", "training", "roots", "fusions". */
 const char *gm_conformance_part_name(enum gm_conformance_part part);
 
 enum gm_conformance_scale { GM_CONFORMANCE_QUICK, GM_CONFORMANCE_FULL };
@@ -30,9 +31,10 @@ bool gm_conformance_knows(const char *name);
 struct gm_conformance_options {
     enum gm_profile profile;
     enum gm_conformance_scale scale;
-    uint64_t seed;     /* moves the drawn cases; known answers stay */
-    const char *only;  /* this operation or family alone; NULL: all */
-    uint32_t part_set; /* bit per part; 0: all that the profile has */
+    uint64_t seed;      /* moves the drawn cases; known answers stay */
+    const char *only;   /* this operation or family alone; NULL: all */
+    uint32_t part_set;  /* bit per part; 0: all that the profile has */
+    bool products_only; /* of the operations, those that a tensor profile changes */
 };
 
 /* One case on one device. Texts are valid during the call. */

@@ -18,7 +18,11 @@ static const struct counts COUNTS[GM_CASE_FLAVOUR_COUNT] = {
 
 static uint32_t count_of(const struct gm_suite *suite, int flavour)
 {
-    bool full = suite->options->scale == GM_CONFORMANCE_FULL;
+    /* Each transposition in f32 has kernels of its own, and only all edges have each for each size.
+     */
+    const bool full = suite->options->scale == GM_CONFORMANCE_FULL ||
+                      (suite->options->products_only && flavour == GM_CASE_EDGE &&
+                       suite->options->profile == GM_PROFILE_EXACT);
     const struct counts *counts = &COUNTS[flavour];
     return gm_profile_is_exact(suite->options->profile) ? counts->exact[full] : counts->fast[full];
 }

@@ -218,7 +218,7 @@ static enum gm_status check_random(struct gm_suite *suite, struct gm_program *pr
     enum gm_status status = inputs_fill(program, seed, inputs, err);
     if (status == GM_OK) {
         struct gm_trace_case c = {
-            program, inputs, {.iterations = ITERATIONS, .step = 2, .seed = seed}};
+            program, inputs, {.iterations = ITERATIONS, .step = 2, .seed = seed}, false};
         commit(program, seed);
         (void)snprintf(text, sizeof text, "seed %" PRIu64 ", %" PRIu32 " operations", seed,
                        program->node_count);
@@ -257,14 +257,17 @@ static enum gm_status check_program(struct gm_suite *suite, const struct gm_trai
 {
     struct gm_tensor *outputs = NULL;
     struct gm_trace_case c = {.program = t->programs[program],
-                              .args = {.iterations = 1, .seed = t->seed}};
+                              .args = {.iterations = 1, .seed = t->seed},
+                              .least_memory = t->setup == &gm_training_setup_bands};
     struct gm_tensor *inputs = gm_mem_new(c.program->input_count, sizeof *inputs);
     if (inputs == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "no memory for a training step");
     gm_training_inputs(t, program, state, inputs);
     c.inputs = inputs;
-    enum gm_status status =
-        check(suite, t->setup->name, gm_training_program_name(program), &c, GM_TRACE_ROOTS, err);
+    char text[96];
+    (void)snprintf(text, sizeof text, "seed %" PRIu64 ", %s", t->seed,
+                   gm_training_program_name(program));
+    enum gm_status status = check(suite, t->setup->name, text, &c, GM_TRACE_ROOTS, err);
     gm_mem_free(inputs);
     GM_TRY(status);
     GM_TRY(
@@ -302,6 +305,10 @@ enum gm_status gm_suite_roots(struct gm_suite *suite, struct gm_error *err)
     for (uint32_t i = 0; i < gm_training_setup_count; i++)
         suite->count +=
             gm_suite_wants(suite, gm_training_setups[i].name) ? GM_TRAINING_PROGRAM_COUNT : 0;
+    if (gm_suite_wants(suite, gm_training_setup_bands.name)) {
+        suite->count += GM_TRAINING_PROGRAM_COUNT;
+        GM_TRY(check_family(suite, &gm_training_setup_bands, err));
+    }
     if (all)
         GM_TRY(check_shapes(suite, SHAPES, SHAPE_COUNT, err));
     if (all && full)

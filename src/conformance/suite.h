@@ -44,5 +44,6 @@ enum gm_status gm_suite_operations(struct gm_suite *suite, struct gm_error *err)
 enum gm_status gm_suite_programs(struct gm_suite *suite, struct gm_error *err) GM_MUST_USE;
 enum gm_status gm_suite_training(struct gm_suite *suite, struct gm_error *err) GM_MUST_USE;
 enum gm_status gm_suite_roots(struct gm_suite *suite, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_suite_fusions(struct gm_suite *suite, struct gm_error *err) GM_MUST_USE;
 
 #endif

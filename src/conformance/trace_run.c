@@ -44,6 +44,15 @@ struct run {
     struct gm_buffer **out;
 };
 
+static enum gm_status exec_make(struct run *run, enum gm_trace trace, struct gm_error *err)
+{
+    struct gm_plan *plan;
+    if (!run->c->least_memory)
+        return gm_exec_new(run->device, run->c->program, GM_PROFILE_EXACT, trace, &run->exec, err);
+    GM_TRY(gm_plan_nearest(run->c->program, trace, (struct gm_plan_limits){0, 0}, &plan, err));
+    return gm_exec_planned(run->device, plan, GM_PROFILE_EXACT, &run->exec, err);
+}
+
 static enum gm_status buffers_make(struct run *run, struct gm_error *err)
 {
     const struct gm_program *program = run->c->program;
@@ -100,7 +109,7 @@ static enum gm_status run_whole(struct run *run, enum gm_trace trace, struct gm_
         return no_memory(err);
     GM_TRY(gm_plan_new(program, trace, &run->plan, err));
     GM_TRY(found_init(found, run->c, run->plan->record_count, err));
-    GM_TRY(gm_exec_new(run->device, program, GM_PROFILE_EXACT, trace, &run->exec, err));
+    GM_TRY(exec_make(run, trace, err));
     GM_TRY(buffers_make(run, err));
     uint32_t bad;
     enum gm_status status = gm_exec_run(run->exec, &run->c->args, run->in, run->out, &bad, err);

@@ -9,6 +9,7 @@ struct gm_trace_case {
     const struct gm_program *program;
     const struct gm_tensor *inputs;
     struct gm_exec_args args;
+    bool least_memory; /* it runs by the plan that needs least */
 };
 
 /* Of every committed value, in the trace's order. */

@@ -27,8 +27,10 @@ extern const struct gm_training_setup gm_training_setups[];
 extern const uint32_t gm_training_setup_count;
 /* Of sizes for which devices have kernels in bf16, whole eights and heads of 64: tried under fast/1
    alone. */
-enum { GM_TRAINING_SETUPS_FAST = 2 };
+enum { GM_TRAINING_SETUPS_FAST = 4 };
 extern const struct gm_training_setup gm_training_setups_fast[GM_TRAINING_SETUPS_FAST];
+/* In its least memory this one computes its logits by bands of rows, as large models do. */
+extern const struct gm_training_setup gm_training_setup_bands;
 
 struct gm_training {
     const struct gm_training_setup *setup;

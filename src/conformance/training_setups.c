@@ -73,14 +73,22 @@ const struct gm_training_setup gm_training_setups[] = {
 
 const uint32_t gm_training_setup_count = sizeof gm_training_setups / sizeof *gm_training_setups;
 
+#define WIDE_GPT2(activation, rate)                                                                \
+    {                                                                                              \
+        .name = "gpt2",                                                                            \
+        .config = "{\"model_type\":\"gpt2\",\"vocab_size\":53,\"n_positions\":16,\"n_embd\":128,"  \
+                  "\"n_layer\":1,\"n_head\":2,\"activation_function\":\"" activation "\","         \
+                  "\"resid_pdrop\":0,\"embd_pdrop\":0,\"attn_pdrop\":0}",                          \
+        .batch = 2, .seq = 12, .update = {                                                         \
+            .optimizer = {.kind = GM_OPTIMIZER_SGD, .lr = (rate)},                                 \
+            .schedule = {.kind = GM_SCHEDULE_CONSTANT, .total_steps = 12}                          \
+        }                                                                                          \
+    }
+
 const struct gm_training_setup gm_training_setups_fast[GM_TRAINING_SETUPS_FAST] = {
-    {.name = "gpt2",
-     .config = "{\"model_type\":\"gpt2\",\"vocab_size\":53,\"n_positions\":16,\"n_embd\":128,"
-               "\"n_layer\":1,\"n_head\":2,\"activation_function\":\"gelu_new\","
-               "\"resid_pdrop\":0,\"embd_pdrop\":0,\"attn_pdrop\":0}",
-     .batch = 2,
-     .seq = 12,
-     .update = SGD_CONSTANT},
+    WIDE_GPT2("gelu_new", 0.1),
+    WIDE_GPT2("gelu", 0.01),
+    WIDE_GPT2("relu", 0.01),
     {.name = "llama",
      .config = "{\"model_type\":\"llama\",\"vocab_size\":53,\"hidden_size\":128,"
                "\"intermediate_size\":88,\"num_hidden_layers\":1,\"num_attention_heads\":2,"
@@ -90,3 +98,12 @@ const struct gm_training_setup gm_training_setups_fast[GM_TRAINING_SETUPS_FAST] 
      .seq = 12,
      .update = SGD_CONSTANT},
 };
+
+const struct gm_training_setup gm_training_setup_bands = {
+    .name = "bands",
+    .config = "{\"model_type\":\"llama\",\"vocab_size\":160,\"hidden_size\":8,"
+              "\"intermediate_size\":8,\"num_hidden_layers\":1,\"num_attention_heads\":1,"
+              "\"max_position_embeddings\":16,\"tie_word_embeddings\":false}",
+    .batch = 130,
+    .seq = 16,
+    .update = SGD_CONSTANT};

@@ -64,6 +64,7 @@ struct gm_plan {
     uint64_t output_bytes;
     uint64_t host_bytes;
     uint64_t recompute_flops; /* of the operations that run a second time */
+    uint64_t spare_bytes;     /* of overhead that a device may take to run it faster */
 };
 
 static inline uint64_t gm_plan_device_bytes(const struct gm_plan *plan)

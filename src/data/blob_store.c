@@ -400,6 +400,11 @@ bool gm_blob_store_count_beside(struct gm_blob_store *store, uint64_t size_bytes
     return fit;
 }
 
+void gm_blob_store_quota_set(struct gm_blob_store *store, uint64_t quota_bytes)
+{
+    store->quota_bytes = quota_bytes;
+}
+
 uint64_t gm_blob_store_quota_bytes(const struct gm_blob_store *store)
 {
     return store->quota_bytes;

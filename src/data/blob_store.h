@@ -84,6 +84,8 @@ uint64_t gm_blob_store_used_bytes(struct gm_blob_store *store);
 /* The quota is for so many bytes of other files as well. False: with the blobs that are here they
    are more than it allows. */
 bool gm_blob_store_count_beside(struct gm_blob_store *store, uint64_t size_bytes);
+/* Before any other thread uses the store. */
+void gm_blob_store_quota_set(struct gm_blob_store *store, uint64_t quota_bytes);
 uint64_t gm_blob_store_quota_bytes(const struct gm_blob_store *store); /* 0: none */
 
 /* Makes all blobs that were put so far survive a power cut. One call before a record that names

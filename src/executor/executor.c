@@ -59,6 +59,15 @@ bool gm_executor_plans_cheaply(const struct gm_executor *executor)
     return !info.discrete;
 }
 
+void gm_executor_meanwhile(struct gm_executor *executor, struct gm_device_task task)
+{
+    struct gm_device *device = executor->device;
+    gm_device_meanwhile_call(device);
+    device->meanwhile = task;
+    if (device->kernel_at == NULL)
+        gm_device_meanwhile_call(device);
+}
+
 void gm_executor_set_tracing(struct gm_executor *executor, bool tracing)
 {
     executor->programs.traced = executor->traced && tracing;

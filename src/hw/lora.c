@@ -17,7 +17,7 @@ const struct gm_lora_job gm_lora_jobs[GM_LORA_KIND_COUNT] = {
 /* ---- the cut ---- */
 
 /* Two operations per weight in each direction, since the base has no gradients, and attention. */
-static double cut_flops(const struct gm_lora_cut *cut)
+double gm_lora_cut_flops(const struct gm_lora_cut *cut)
 {
     const double attention = 7.0 * cut->shape.layers * cut->shape.hidden * cut->seq;
     return (4.0 * (double)gm_shape_weight_count(&cut->shape) + attention) * cut->batch * cut->seq;
@@ -27,7 +27,7 @@ bool gm_lora_cut_choose(const struct gm_lora_job *job, double flops_max, struct 
 {
     const struct gm_shape *whole = &gm_shapes[job->shape];
     *out = (struct gm_lora_cut){*whole, job->batch, job->seq};
-    while (cut_flops(out) > flops_max) {
+    while (gm_lora_cut_flops(out) > flops_max) {
         if (out->shape.layers > 1) {
             out->shape.layers--;
             out->shape.vocab =
@@ -157,7 +157,8 @@ static enum gm_status largest_measure(const struct run *run, struct gm_error *er
     enum gm_status status;
     do
         status = cut_measure(run, &cut, err);
-    while (gm_bench_too_large(status) && gm_lora_cut_choose(run->job, 0.6 * cut_flops(&cut), &cut));
+    while (gm_bench_too_large(status) &&
+           gm_lora_cut_choose(run->job, 0.6 * gm_lora_cut_flops(&cut), &cut));
     return status;
 }
 

@@ -26,6 +26,7 @@ struct gm_lora_cut {
     uint32_t batch, seq;
 };
 
+double gm_lora_cut_flops(const struct gm_lora_cut *cut);
 /* The largest cut of about this many operations at most. False: even the smallest has more. */
 bool gm_lora_cut_choose(const struct gm_lora_job *job, double flops_max, struct gm_lora_cut *out);
 

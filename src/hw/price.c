@@ -76,10 +76,12 @@ struct gm_price gm_price_of(const struct gm_price_facts *facts,
 {
     const double *constants = policy->constants;
     double share = constants[GM_PRICE_CLAIMED];
-    double flops = facts->flops_per_s * 1e-12 * constants[GM_PRICE_TFLOPS];
+    const double rate = facts->best_proven ? facts->best_flops_per_s : facts->flops_per_s;
+    const bool proven = facts->best_proven || facts->flops_proven;
+    double flops = rate * 1e-12 * constants[GM_PRICE_TFLOPS];
     double memory = (double)facts->memory_bytes * 0x1p-30 * constants[GM_PRICE_GIB];
     double copy = facts->copy_bytes_per_s * 1e-11 * constants[GM_PRICE_COPY];
-    flops *= facts->flops_proven ? 1 : share;
+    flops *= proven ? 1 : share;
     memory *= facts->memory_proven ? 1 : share;
     if (!facts->memory_proven && memory > flops)
         memory = flops;
@@ -87,7 +89,7 @@ struct gm_price gm_price_of(const struct gm_price_facts *facts,
         .per_hour = flops + memory + copy * share,
         .claimed = !facts->flops_proven || !facts->memory_proven || facts->copy_bytes_per_s > 0,
     };
-    if (facts->flops_proven && facts->flops_per_s > 0)
-        price.per_exaflop = price.per_hour / (facts->flops_per_s * 3600.0) * 1e18;
+    if (proven && rate > 0)
+        price.per_exaflop = price.per_hour / (rate * 3600.0) * 1e18;
     return price;
 }

@@ -23,8 +23,13 @@ struct gm_price_facts {
     uint64_t memory_bytes;
     bool memory_proven;
     double copy_bytes_per_s; /* can only be claimed; 0: not measured */
-    /* Products under the tensor profiles, likewise. Of no weight in the built-in policy. */
+    /* Products under the tensor profiles, likewise. Their claims have no weight. */
     double tensor_flops_per_s[GM_PROFILE_END];
+    /* If the machine has proven more with its tensor cores than without, the device is priced by
+       its part of that, under `best_profile`. */
+    bool best_proven;
+    double best_flops_per_s;
+    enum gm_profile best_profile;
 };
 
 struct gm_price {

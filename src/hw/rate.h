@@ -4,9 +4,10 @@
 
 #include "backend/exec.h"
 
-/* Floating-point operations per second of matrix products, exact ones where the device is offered
-   for them, the best of several runs that together take about a tenth of a second. Blocks. */
-enum gm_status gm_hw_rate_measure(struct gm_device *device, uint64_t *flops_per_s,
-                                  struct gm_error *err) GM_MUST_USE;
+/* Floating-point operations per second of matrix products under the profile, or under fast/1 on a
+   device that offers nothing else. It is the best of several runs. Blocks for a tenth of a second
+   on a CPU, and for a second or two on a GPU. */
+enum gm_status gm_hw_rate_measure(struct gm_device *device, enum gm_profile profile,
+                                  uint64_t *flops_per_s, struct gm_error *err) GM_MUST_USE;
 
 #endif

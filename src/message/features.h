@@ -46,6 +46,7 @@ enum gm_feature {
 #define GM_FEATURE_SETBACK  (UINT64_C(1) << 36) /* JOB_INFO says why a job's progress went back */
 #define GM_FEATURE_REASONS  (UINT64_C(1) << 37) /* ERROR and JOB_INFO have reason codes */
 #define GM_FEATURE_TWINS    (UINT64_C(1) << 38) /* untraced segments; a job's second key */
-#define GM_FEATURES_ALL     ((UINT64_C(1) << 39) - 1)
+#define GM_FEATURE_RATES    (UINT64_C(1) << 39) /* claims and proofs of a native profile's rate */
+#define GM_FEATURES_ALL     ((UINT64_C(1) << 40) - 1)
 
 #endif

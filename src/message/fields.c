@@ -51,6 +51,7 @@ static const struct gm_field hello_fields[] = {
     NATIVE(hello),
     NEWER(hello, lora_step_us, GM_FEATURE_LORA),
     NEWER(hello, qlora_step_us, GM_FEATURE_LORA),
+    NEWER(hello, native_flops_per_s, GM_FEATURE_RATES),
     END};
 static const struct gm_field hello_ok_fields[] = {U64(hello_ok, house), U64(hello_ok, heartbeat_ms),
                                                   U64(hello_ok, unix_ms), END};
@@ -394,6 +395,7 @@ static const struct gm_field prove_ask_fields[] = {ID(prove_ask, request),
                                                    U64(prove_ask, flops_per_s),
                                                    U64(prove_ask, seconds),
                                                    UP_TO(prove_ask, kind, GM_PROVE_KIND_MAX),
+                                                   NEWER(prove_ask, profile, GM_FEATURE_RATES),
                                                    END};
 static const struct gm_field recall_fields[] = {ID(recall, lease), ROOT(recall, hash), END};
 

@@ -29,7 +29,8 @@ struct gm_msg_hello {
     struct gm_bytes sites; /* gm_site_told (federated/site.h): said of a worker's first slot */
     uint64_t native; /* the tensor profile that its tensor cores compute, by number; 0: none */
     uint64_t lora_step_us,
-        qlora_step_us; /* of the reference jobs (hw/lora.h), claimed; 0: unknown */
+        qlora_step_us;           /* of the reference jobs (hw/lora.h), claimed; 0: unknown */
+    uint64_t native_flops_per_s; /* as flops_per_s, under `native` */
 };
 struct gm_msg_hello_ok {
     uint64_t house; /* 1: this key is a house worker's */
@@ -150,9 +151,10 @@ struct gm_msg_prove_ask {
     uint8_t request[GM_ID_BYTES]; /* idempotency, as for LEASE_ASK */
     uint8_t device[GM_ID_BYTES];  /* as in HELLO: what is proven is its, whichever slot it is */
     uint64_t memory_bytes;
-    uint64_t flops_per_s; /* claimed, in products of the exact profile */
+    uint64_t flops_per_s; /* claimed, in products of the profile */
     uint64_t seconds;     /* GM_PROVE_SECONDS_MIN to GM_PROVE_SECONDS_MAX */
     uint64_t kind;        /* enum gm_capacity_kind */
+    uint64_t profile;     /* the exact one, or for a rate a tensor profile, by number */
 };
 /* Of a proof of memory: gm_capacity_recall (proof/capacity_memory.h). The answer follows. */
 struct gm_msg_recall {

@@ -27,7 +27,7 @@ static struct gm_bytes token_of(const struct gm_report_proof *proof, enum gm_rep
 struct gm_capacity_proof gm_quote_proof(const struct gm_report_proof *proof)
 {
     return (struct gm_capacity_proof){
-        .shape = {proof->size, proof->steps},
+        .shape = {.size = proof->size, .steps = proof->steps},
         .lease = token_of(proof, GM_REPORT_LEASE),
         .attestation = token_of(proof, GM_REPORT_ATTESTATION),
         .receipt = token_of(proof, GM_REPORT_RECEIPT),
@@ -94,6 +94,60 @@ static void proof_use(struct gm_quote_device *priced, const struct valid *valid,
     priced->facts.flops_per_s += part->counted_flops_per_s;
 }
 
+/* The rates under tensor profiles, with those in f32 of the devices that have no such proof,
+   replace the rates in f32 if they add up to more. Mixing the two would count one device twice. */
+static void natives_use(const struct pricing *pricing, const struct valid *valid,
+                        const struct gm_capacity_part *all, uint32_t all_count)
+{
+    struct gm_quote_device *devices = pricing->quote->devices;
+    struct gm_capacity_part parts[GM_REPORT_PROOFS_MAX];
+    const struct valid *chosen[GM_REPORT_PROOFS_MAX];
+    bool native[GM_DEVICES_MAX] = {false}, any = false;
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < all_count; i++)
+        any |= native[valid[i].proof->device] |= valid[i].proven.profile != GM_PROFILE_EXACT;
+    for (uint32_t i = 0; any && i < all_count; i++) {
+        chosen[count] = &valid[i];
+        parts[count] = all[i];
+        count += native[valid[i].proof->device] == (valid[i].proven.profile != GM_PROFILE_EXACT);
+    }
+    gm_capacity_together(parts, count);
+    double gain = 0;
+    for (uint32_t i = 0; i < count; i++)
+        gain += parts[i].counted_flops_per_s;
+    for (uint32_t i = 0; i < pricing->report->device_count; i++)
+        gain -= devices[i].facts.flops_proven ? devices[i].facts.flops_per_s : 0;
+    for (uint32_t i = 0; gain > 0 && i < count; i++) {
+        struct gm_price_facts *facts = &devices[chosen[i]->proof->device].facts;
+        facts->best_proven = true;
+        facts->best_flops_per_s += parts[i].counted_flops_per_s;
+        facts->best_profile = chosen[i]->proven.profile;
+    }
+}
+
+static void exact_use(const struct pricing *pricing, const struct valid *valid,
+                      const struct gm_capacity_part *all, uint32_t all_count)
+{
+    struct gm_capacity_part parts[GM_REPORT_PROOFS_MAX];
+    const struct valid *chosen[GM_REPORT_PROOFS_MAX];
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < all_count; i++) {
+        chosen[count] = &valid[i];
+        parts[count] = all[i];
+        count += valid[i].proven.profile == GM_PROFILE_EXACT;
+    }
+    gm_capacity_together(parts, count);
+    /* A CPU proves its rate again beside tensor cores, and its spare proof needs no note. */
+    for (int counts = 1; counts >= 0; counts--) {
+        for (uint32_t i = 0; i < count; i++) {
+            struct gm_quote_device *priced = &pricing->quote->devices[chosen[i]->proof->device];
+            if (parts[i].use == GM_CAPACITY_COUNTS ? counts
+                                                   : !counts && !priced->facts.flops_proven)
+                proof_use(priced, chosen[i], &parts[i]);
+        }
+    }
+}
+
 static void proofs_use(const struct pricing *pricing)
 {
     struct valid valid[GM_REPORT_PROOFS_MAX];
@@ -112,9 +166,8 @@ static void proofs_use(const struct pricing *pricing)
             priced->memory = *proven;
         count += proven->recall_ns == 0; /* else its chain is the one for memory, not the fastest */
     }
-    gm_capacity_together(parts, count);
-    for (uint32_t i = 0; i < count; i++)
-        proof_use(&pricing->quote->devices[valid[i].proof->device], &valid[i], &parts[i]);
+    exact_use(pricing, valid, parts, count);
+    natives_use(pricing, valid, parts, count);
 }
 
 /* The same memory can hold the products of several devices, one after the other: it counts once,

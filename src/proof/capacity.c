@@ -40,6 +40,8 @@ static enum gm_status shape_check(const struct gm_capacity_shape *shape, struct 
     if (shape->steps < 1 || shape->steps > GM_CAPACITY_STEPS_MAX)
         return gm_error_set(err, GM_INVALID, "a chain of %" PRIu32 " steps, expected 1 to %d",
                             shape->steps, GM_CAPACITY_STEPS_MAX);
+    if (shape->profile != GM_PROFILE_EXACT && !gm_profile_is_tensor(shape->profile))
+        return gm_error_set(err, GM_INVALID, "a chain under a profile that cannot be checked");
     return GM_OK;
 }
 
@@ -62,7 +64,9 @@ enum gm_status gm_capacity_program(const struct gm_capacity_shape *shape, struct
     const uint64_t strip[] = {0, GM_TILE_SIDE};
     gm_builder_output(builder, "strip",
                       gm_builder_node(builder, GM_OP_SLICE_COLS, 1, &p, strip, 0, NULL));
-    return gm_builder_finish(builder, out, err);
+    GM_TRY(gm_builder_finish(builder, out, err));
+    gm_program_profile_set(*out, shape->profile);
+    return GM_OK;
 }
 
 /* Three operations a step, B[t], P[t] and X[t], after X[0]. */

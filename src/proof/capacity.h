@@ -14,6 +14,7 @@
 #ifndef GM_PROOF_CAPACITY_H
 #define GM_PROOF_CAPACITY_H
 
+#include "core/profile.h"
 #include "core/program.h"
 #include "trust/key.h"
 #include "trust/token.h"
@@ -34,8 +35,9 @@ enum gm_capacity_kind {
 #define GM_CAPACITY_SEED_CONTEXT "gradmill 2026-11-22 capacity seed 1"
 
 struct gm_capacity_shape {
-    uint32_t size;  /* n: a multiple of 16 */
-    uint32_t steps; /* T: at least 1 */
+    uint32_t size;           /* n: a multiple of 16 */
+    uint32_t steps;          /* T: at least 1 */
+    enum gm_profile profile; /* of the products: the exact one, or a tensor profile */
 };
 
 /* GM_INVALID for a shape beyond the limits. */
@@ -52,7 +54,7 @@ gm_value gm_capacity_product(const struct gm_program *chain, uint32_t t);
 
 /* The chain that proves most, takes `seconds` at most at a rate of products, whose products all fit
    into the memory, and whose check takes a ten-thousandth of its operations at most. False when
-   there is none of at least 16 steps. */
+   there is none of at least 16 steps. Its profile is the exact one. */
 bool gm_capacity_shape_for(enum gm_capacity_kind kind, uint64_t flops_per_s, uint64_t memory_bytes,
                            double seconds, struct gm_capacity_shape *out);
 

@@ -19,6 +19,7 @@ struct tokens {
     struct gm_challenge_token challenge; /* of a verdict by audit */
     struct gm_hash worker, broker;       /* thumbprints of whom the reader means */
     struct gm_hash attestation_hash;
+    struct gm_capacity_shape shape; /* with the lease's profile */
 };
 
 static enum gm_status expect(bool fits, struct gm_error *err, const char *what)
@@ -39,7 +40,11 @@ static enum gm_status tokens_open(const struct gm_capacity_proof *proof, struct 
     GM_TRY(gm_receipt_token_open(&t->receipt, proof->receipt, err));
     GM_TRY(gm_verdict_token_open(&t->verdict, proof->verdict, err));
     t->attestation_hash = gm_token_hash(proof->attestation);
-    return GM_OK;
+    t->shape = proof->shape;
+    return expect(
+        gm_profile_find(t->lease.profile, &t->shape.profile) &&
+            (t->shape.profile == GM_PROFILE_EXACT || gm_profile_is_tensor(t->shape.profile)),
+        err, "the task is not an exact one");
 }
 
 static enum gm_status signers_check(const struct tokens *t, const struct gm_key_public *worker,
@@ -112,6 +117,7 @@ static enum gm_status task_fits(const struct tokens *t, const struct gm_program 
     if (gm_task_init(&task, program->input_count) != GM_OK)
         return gm_error_set(err, GM_NO_MEMORY, "no memory to check a proof of capacity");
     enum gm_status status = gm_program_hash(program, &task.program);
+    task.profile = t->shape.profile;
     task.seed = gm_capacity_seed(t->lease.nonce, &t->attestation.worker, &t->lease.broker);
     if (status == GM_OK)
         status = gm_task_hash(&task, &hash);
@@ -123,14 +129,11 @@ static enum gm_status task_fits(const struct tokens *t, const struct gm_program 
     return status == GM_OK ? GM_OK : gm_error_set(err, status, "cannot encode a task");
 }
 
-static enum gm_status task_check(const struct gm_capacity_proof *proof, const struct tokens *t,
-                                 struct gm_error *err)
+static enum gm_status task_check(const struct tokens *t, struct gm_error *err)
 {
     struct gm_program *program = NULL;
     bool fits = false;
-    GM_TRY(expect(strcmp(t->lease.profile, gm_profile_name(GM_PROFILE_EXACT)) == 0, err,
-                  "the task is not an exact one"));
-    GM_TRY(gm_capacity_program(&proof->shape, &program, err));
+    GM_TRY(gm_capacity_program(&t->shape, &program, err));
     enum gm_status status = task_fits(t, program, &fits, err);
     gm_program_free(program);
     GM_TRY(status);
@@ -138,8 +141,8 @@ static enum gm_status task_check(const struct gm_capacity_proof *proof, const st
 }
 
 /* What the recall says of the steps that the challenge drew. */
-static enum gm_status memory_prove(const struct gm_capacity_proof *proof, const struct tokens *t,
-                                   struct gm_capacity_proven *out, struct gm_error *err)
+static enum gm_status memory_prove(const struct tokens *t, struct gm_capacity_proven *out,
+                                   struct gm_error *err)
 {
     struct gm_program *program = NULL;
     const struct gm_task task = {.iterations = 1};
@@ -147,13 +150,12 @@ static enum gm_status memory_prove(const struct gm_capacity_proof *proof, const 
     out->recall_ns = t->verdict.recall_ns;
     if (out->recall_ns == 0)
         return GM_OK;
-    GM_TRY(gm_capacity_program(&proof->shape, &program, err));
+    GM_TRY(gm_capacity_program(&t->shape, &program, err));
     const struct gm_audit_case audit = {
         .program = program, .task = &task, .challenge = &t->challenge};
     enum gm_status status = gm_capacity_steps_drawn(&audit, &step_count, err);
     gm_program_free(program);
-    out->memory_bytes =
-        gm_capacity_memory(&proof->shape, out->elapsed_ns, out->recall_ns, step_count);
+    out->memory_bytes = gm_capacity_memory(&t->shape, out->elapsed_ns, out->recall_ns, step_count);
     return status;
 }
 
@@ -173,7 +175,7 @@ enum gm_status gm_capacity_proof_check(const struct gm_capacity_proof *proof,
         return refuse(err, "a key cannot challenge itself");
     GM_TRY(signers_check(&t, worker, broker, err));
     GM_TRY(chain_check(&t, err));
-    GM_TRY(task_check(proof, &t, err));
+    GM_TRY(task_check(&t, err));
     bool replayed = t.verdict.finding == GM_FINDING_REPLAYED;
     if (t.attestation.work.status != GM_WORK_DONE)
         return refuse(err, "the chain ended with NaN or infinity");
@@ -182,6 +184,7 @@ enum gm_status gm_capacity_proof_check(const struct gm_capacity_proof *proof,
     if (!replayed)
         GM_TRY(audit_check(proof, &t, err));
     *out = (struct gm_capacity_proven){
+        .profile = t.shape.profile,
         .flops = t.attestation.work.flops,
         .elapsed_ns = gm_receipt_elapsed_ns(&t.receipt),
         .tile_count = replayed ? UINT64_MAX : t.verdict.tile_count,
@@ -189,8 +192,8 @@ enum gm_status gm_capacity_proof_check(const struct gm_capacity_proof *proof,
     };
     if (out->elapsed_ns == 0)
         return refuse(err, "the receipt says no time");
-    if (!replayed)
-        GM_TRY(memory_prove(proof, &t, out, err));
+    if (!replayed && t.shape.profile == GM_PROFILE_EXACT)
+        GM_TRY(memory_prove(&t, out, err));
     out->flops_per_s = gm_capacity_rate(out->flops, out->elapsed_ns, out->tile_count);
     return out->flops_per_s > 0 ? GM_OK : refuse(err, "too few tiles were checked");
 }

@@ -9,12 +9,13 @@
 #include "proof/capacity_memory.h"
 
 struct gm_capacity_proof {
-    struct gm_capacity_shape shape;
+    struct gm_capacity_shape shape; /* its profile is not read: the lease names it */
     struct gm_bytes lease, attestation, receipt, verdict;
     struct gm_bytes challenge, answer; /* both empty: the verdict was reached by a replay */
 };
 
 struct gm_capacity_proven {
+    enum gm_profile profile;
     uint64_t flops_per_s; /* gm_capacity_rate */
     uint64_t flops, elapsed_ns;
     uint64_t tile_count; /* checked; UINT64_MAX: all was computed again */

@@ -93,7 +93,7 @@ bool gm_capacity_shape_for(enum gm_capacity_kind kind, uint64_t flops_per_s, uin
         double steps = steps_for(size, (double)flops_per_s, (double)memory_bytes, seconds);
         if (!(steps >= STEPS_MIN))
             continue;
-        const struct gm_capacity_shape shape = {size, (uint32_t)steps};
+        const struct gm_capacity_shape shape = {size, (uint32_t)steps, GM_PROFILE_EXACT};
         double found = worth(kind, &shape, (double)flops_per_s);
         if (found <= most || !is_cheap(&shape))
             continue;

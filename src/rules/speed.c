@@ -2,8 +2,9 @@
 
 #include <math.h>
 
-/* A CPU hashes a byte in the time of so many operations; a GPU is bound by its memory. */
-static const double HASH_FLOPS_PER_BYTE = 30, HASH_BYTES_PER_S_MAX = 400e9;
+/* A CPU hashes a byte in the time of so many operations; a GPU is bound by its integer units,
+   as in bench/gpu/count. */
+static const double HASH_FLOPS_PER_BYTE = 30, HASH_BYTES_PER_S_MAX = 2.28e12;
 
 /* Between device and host; hashing on one of the host's cores; checking an answer there. */
 static const double BUS_BYTES_PER_S = 10e9, OPEN_BYTES_PER_S = 2.5e9, CHECK_BYTES_PER_S = 40e6;
@@ -33,6 +34,11 @@ double gm_speed_task_ms(double flops_per_s, double flops, double traced_bytes)
 double gm_speed_copy_ms(uint64_t bytes)
 {
     return 1000 * (double)bytes / BUS_BYTES_PER_S;
+}
+
+double gm_speed_hold_ms(uint64_t state_bytes, double step_ms, uint32_t shard_count)
+{
+    return fmax(0, gm_speed_copy_ms(state_bytes) - step_ms / shard_count);
 }
 
 double gm_speed_answer_ms(const struct gm_evidence_cost *cost)

@@ -16,6 +16,8 @@ double gm_speed_traced_bytes(const struct gm_program *program);
 double gm_speed_task_ms(double flops_per_s, double flops, double traced_bytes);
 /* Between a device and its host. */
 double gm_speed_copy_ms(uint64_t bytes);
+/* What a step waits for a copy of its state, which is made beside its first gradient task. */
+double gm_speed_hold_ms(uint64_t state_bytes, double step_ms, uint32_t shard_count);
 /* Opening and checking the answer to a challenge. */
 double gm_speed_answer_ms(const struct gm_evidence_cost *cost);
 /* Checking it alone, on one CPU core. */

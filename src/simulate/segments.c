@@ -196,9 +196,10 @@ static enum gm_status step_begin(struct gm_market_sim *sim, uint32_t index)
         fetch_ms += gm_machine_base_fetch(sim, machine, job, job->inner_programs.gradient);
     const bool held =
         segment->terms.audit_ppm != 0 || gm_segment_disputes(&segment->terms, segment->step);
+    const double hold_ms =
+        gm_speed_hold_ms(job->state_bytes, segment->times[true].step_ms, job->inner.shard_count);
     const double ms =
-        step_ms(segment, segment->step) +
-        (held ? gm_speed_copy_ms(job->state_bytes) / copy_every(segment, segment->step) : 0);
+        step_ms(segment, segment->step) + (held ? hold_ms / copy_every(segment, segment->step) : 0);
     figures_of(sim, segment)->device_s += ms / 1000;
     return outcome_put(sim, index, GM_SIMULATE_EVENT_STEPPED,
                        gm_machine_compute(sim, machine, fetch_ms, ms));

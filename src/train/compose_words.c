@@ -208,17 +208,25 @@ static void version_tell(const struct gm_recipe *recipe, const struct telling *t
             gm_profile_name(recipe->profile), gm_profile_name(latest));
 }
 
+#define EMULATION "which on a GPU is 25 to 60 times slower than f32"
+
 void gm_composed_tell_native(const struct gm_recipe *recipe, enum gm_profile native,
                              const char *devices, void (*tell)(void *ctx, const char *line),
                              void *ctx)
 {
     const struct telling to = {tell, ctx};
     const enum gm_profile latest = gm_profile_latest(recipe->profile);
-    if (!gm_profile_is_tensor(latest) || !gm_profile_is_tensor(native) || native == latest ||
-        gm_profile_latest(native) != native || recipe->second_first != 0)
+    if (!gm_profile_is_tensor(latest) || native == latest || gm_profile_latest(native) != native ||
+        recipe->second_first != 0)
         return;
-    say(&to, "%.100s would emulate %s, and run \"profile\": \"%s\" natively, on tensor cores",
-        devices, gm_profile_name(latest), gm_profile_name(native));
+    if (gm_profile_is_tensor(native))
+        say(&to,
+            "%.100s would emulate %s, " EMULATION ", and run \"profile\": \"%s\" natively, on "
+            "tensor cores",
+            devices, gm_profile_name(latest), gm_profile_name(native));
+    else
+        say(&to, "%.100s would emulate %s, " EMULATION ": \"precision\": \"f32\" is fast there",
+            devices, gm_profile_name(latest));
 }
 
 void gm_composed_tell(const struct gm_composed *composed, void (*tell)(void *ctx, const char *line),

@@ -11,8 +11,8 @@ void gm_composed_tell(const struct gm_composed *composed, void (*say)(void *ctx,
 /* Only the lines about data that is not used as it stands, which gm_composed_tell says, too. */
 void gm_composed_warn(const struct gm_composed *composed, void (*say)(void *ctx, const char *line),
                       void *ctx);
-/* Says a line if `devices`, a name or a count, have tensor cores of the other kind than the job
-   asks for; `native` is the profile that those compute. */
+/* Says a line if `devices`, a name or a count, would emulate the job's tensor cores.
+   `native` is the profile that their own compute, or the exact one. */
 void gm_composed_tell_native(const struct gm_recipe *recipe, enum gm_profile native,
                              const char *devices, void (*say)(void *ctx, const char *line),
                              void *ctx);

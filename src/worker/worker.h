@@ -31,7 +31,7 @@ struct gm_worker_offer {
     uint64_t thread_count;
     uint64_t memory_bytes, host_memory_bytes;
     uint64_t segment_bytes; /* of host memory for held states and evidence; 0: no segments */
-    uint64_t flops_per_s, lora_step_us, qlora_step_us;
+    uint64_t flops_per_s, native_flops_per_s, lora_step_us, qlora_step_us;
     uint64_t profiles; /* a set (message/message.h) */
     uint64_t native;   /* as HELLO says it */
 };

@@ -13,16 +13,21 @@ static uint64_t with_rests_us(const struct gm_worker *worker, uint64_t us)
     return worker->rests_percent < 100 ? us * 100 / (100 - worker->rests_percent) : 0;
 }
 
+static uint64_t with_rests_per_s(const struct gm_worker *worker, uint64_t flops_per_s)
+{
+    return flops_per_s - flops_per_s / 100 * worker->rests_percent;
+}
+
 void gm_worker_ask_hello(struct gm_worker *worker)
 {
-    const uint64_t flops_per_s = worker->turn.offer.flops_per_s;
     worker->turn.rests_percent = worker->rests_percent;
     worker->ask = (struct gm_message){.type = GM_MESSAGE_HELLO};
     worker->ask.hello = (struct gm_msg_hello){
         .software = gm_message_text(worker->config.software),
         .thread_count = worker->turn.offer.thread_count,
         .memory_bytes = worker->turn.offer.memory_bytes,
-        .flops_per_s = flops_per_s - flops_per_s / 100 * worker->rests_percent,
+        .flops_per_s = with_rests_per_s(worker, worker->turn.offer.flops_per_s),
+        .native_flops_per_s = with_rests_per_s(worker, worker->turn.offer.native_flops_per_s),
         .slot = worker->config.slot,
         .profiles = worker->turn.offer.profiles,
         .name = gm_message_text(worker->turn.offer.name),
@@ -140,7 +145,8 @@ enum gm_status gm_worker_lease_take(struct gm_worker *worker, const struct gm_ms
     if (message->chain_size > GM_CAPACITY_SIZE_MAX || message->chain_steps > GM_CAPACITY_STEPS_MAX)
         return gm_error_set(err, GM_UNTRUSTED, "a proof of capacity beyond all limits");
     if (proof != NULL &&
-        (message->chain_size != proof->chain.size || message->chain_steps != proof->chain.steps))
+        (message->chain_size != proof->chain.size || message->chain_steps != proof->chain.steps ||
+         strcmp(lease.profile, gm_profile_name(proof->chain.profile)) != 0))
         return gm_error_set(err, GM_UNTRUSTED, "a lease of another chain than was asked for");
     if (lease.price < worker->config.price_min && message->chain_size == 0 && !worker->turn.house)
         return gm_error_set(err, GM_UNTRUSTED, "a lease below this worker's minimum price");
@@ -155,8 +161,10 @@ enum gm_status gm_worker_lease_take(struct gm_worker *worker, const struct gm_ms
     worker->lease = lease;
     worker->unwanted = false;
     worker->lease_ns = event->now_ns;
-    worker->chain =
-        (struct gm_capacity_shape){(uint32_t)message->chain_size, (uint32_t)message->chain_steps};
+    worker->chain = (struct gm_capacity_shape){.size = (uint32_t)message->chain_size,
+                                               .steps = (uint32_t)message->chain_steps};
+    if (message->chain_size != 0)
+        (void)gm_profile_find(lease.profile, &worker->chain.profile); /* task_check has found it */
     /* Nobody else has lent his processor. */
     worker->by_processor = message->by_processor != 0 && worker->turn.house;
     worker->late = (struct gm_worker_outputs){message->late_first, message->late_count};

@@ -20,10 +20,12 @@ void gm_worker_prove(struct gm_worker *worker, const struct gm_worker_event *eve
     worker->phase = GM_WORKER_ASKING;
     out->number = ++worker->number;
     worker->ask = (struct gm_message){.type = GM_MESSAGE_PROVE_ASK};
-    worker->ask.prove_ask = (struct gm_msg_prove_ask){.memory_bytes = offer->memory_bytes,
-                                                      .flops_per_s = offer->flops_per_s,
-                                                      .seconds = worker->config.proof->seconds,
-                                                      .kind = worker->config.proof->kind};
+    worker->ask.prove_ask =
+        (struct gm_msg_prove_ask){.memory_bytes = offer->memory_bytes,
+                                  .flops_per_s = offer->flops_per_s,
+                                  .seconds = worker->config.proof->seconds,
+                                  .kind = worker->config.proof->kind,
+                                  .profile = worker->config.proof->chain.profile};
     memcpy(worker->ask.prove_ask.device, offer->device, GM_ID_BYTES);
     memcpy(worker->ask.prove_ask.request, event->random, GM_ID_BYTES);
     gm_worker_put(worker, out);

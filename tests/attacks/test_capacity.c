@@ -13,7 +13,7 @@
 
 enum { SIZE = 128, STEPS = 20, DRAWS = 40 };
 
-static const struct gm_capacity_shape SHAPE = {SIZE, STEPS};
+static const struct gm_capacity_shape SHAPE = {SIZE, STEPS, GM_PROFILE_EXACT};
 
 struct chain {
     struct gm_device *device;
@@ -227,7 +227,7 @@ static enum gm_status hoard_columns(void *ctx, gm_value value, uint64_t first, v
 static uint64_t hoard_proves(struct hoard *h, uint64_t draw)
 {
     struct gm_error err = {.text = ""};
-    const struct gm_capacity_shape shape = {LONG_SIZE, LONG_STEPS};
+    const struct gm_capacity_shape shape = {LONG_SIZE, LONG_STEPS, GM_PROFILE_EXACT};
     const struct gm_capacity_source source = {h, hoard_columns};
     struct gm_hash recall;
     uint64_t steps;
@@ -245,7 +245,7 @@ Test(capacity_attacks, memory_regenerated_instead_of_held)
 {
     static struct hoard h;
     static const uint32_t KEEPS[] = {1, 2, 3, 4, 8, LONG_STEPS + 1};
-    const struct gm_capacity_shape shape = {LONG_SIZE, LONG_STEPS};
+    const struct gm_capacity_shape shape = {LONG_SIZE, LONG_STEPS, GM_PROFILE_EXACT};
     const struct gm_task task = {.iterations = 1};
     struct gm_error err = {.text = ""};
     const double all = 4.0 * LONG_SIZE * LONG_SIZE * LONG_STEPS;

@@ -112,7 +112,7 @@ static void check_who_watches_hears_of_every_operation(struct gm_device *device)
     struct gm_tensor outputs[4];
     struct gm_error err = {0};
     struct seen seen = {.count = 0};
-    struct gm_device_watch watch = {&seen, see};
+    struct gm_device_watch watch = {.ctx = &seen, .operation = see};
     device->watch = &watch;
     cr_assert_eq(test_run(device, program, &args, inputs, outputs, &err), GM_OK, "%s", err.text);
     device->watch = NULL;

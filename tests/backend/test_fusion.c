@@ -265,7 +265,7 @@ Test(fusion, a_watch_is_told_of_every_operation_in_order_and_none_overlap)
     struct gm_program *program = chain_program(1);
     const struct subject s = {program, GM_PROFILE_EXACT, 1, 1, false, false};
     struct told told = {0};
-    const struct gm_device_watch watch = {&told, operation_told};
+    const struct gm_device_watch watch = {.ctx = &told, .operation = operation_told};
     device->watch = &watch;
     (void)subject_run(device, &s, plan_of(program, GM_TRACE_NONE, false));
     cr_assert_eq(told.count, 2 * program->node_count);

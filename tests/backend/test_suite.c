@@ -117,8 +117,9 @@ Test(suite, a_wrong_bit_shows_in_every_part)
             cases[part] += totals->cases;
         }
     }
+    /* Only tensor cores have fusions: tests/cli/report_cuda.sh plants faults in those. */
     for (int part = 0; part < GM_CONFORMANCE_PART_COUNT; part++)
-        cr_assert_gt(cases[part], 0);
+        cr_assert_eq(cases[part] > 0, part != GM_CONFORMANCE_FUSIONS);
 }
 
 Test(suite, a_wrong_root_and_a_kept_value_that_is_another_show)

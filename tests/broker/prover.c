@@ -102,13 +102,13 @@ void prover_took(struct prover *p, const struct gm_message *reply)
 {
     cr_assert_eq(reply->type, GM_MESSAGE_LEASE);
     work_drop(p);
+    keep(&p->lease, reply->lease.token);
+    cr_assert_eq(gm_task_decode(reply->lease.task, &p->task, NULL), GM_OK);
     p->chain = (struct gm_capacity_shape){(uint32_t)reply->lease.chain_size,
-                                          (uint32_t)reply->lease.chain_steps};
+                                          (uint32_t)reply->lease.chain_steps, p->task.profile};
     gm_program_free(p->program);
     p->program = NULL;
     cr_assert_eq(gm_capacity_program(&p->chain, &p->program, &p->err), GM_OK, "%s", p->err.text);
-    keep(&p->lease, reply->lease.token);
-    cr_assert_eq(gm_task_decode(reply->lease.task, &p->task, NULL), GM_OK);
     cr_assert_eq(gm_lease_token_open(&p->terms, view(&p->lease), NULL), GM_OK);
 }
 
@@ -123,6 +123,7 @@ void prover_compute_in(struct prover *p, uint64_t seed, uint64_t time_ms)
     cr_assert_eq(gm_task_init(&task, p->task.input_count), GM_OK);
     task.program = p->task.program;
     task.seed = seed;
+    task.profile = p->task.profile;
     cr_assert_eq(gm_executor_run(p->executor, &task, &p->result, &p->err), GM_OK, "%s",
                  p->err.text);
     gm_task_fini(&task);
@@ -149,10 +150,10 @@ const struct gm_message *prover_attest(struct prover *p)
                  .has_trace = true,
                  .trace_root = p->result.trace_root,
                  .record_count = p->result.record_count,
-                 .profile = "exact-f32/1",
                  .flops = p->result.flops},
     };
     struct gm_message message = {.type = GM_MESSAGE_ATTEST};
+    memcpy(said.work.profile, p->terms.profile, sizeof said.work.profile);
     memcpy(said.nonce, p->terms.nonce, sizeof said.nonce);
     memcpy(said.work.lease, p->terms.lease, sizeof said.work.lease);
     gm_buf_init(&token, GM_TOKEN_BYTES_MAX);

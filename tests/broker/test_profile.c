@@ -4,7 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "broker/state/state.h"
+#include "broker/devices/rate.h"
+#include "broker/state/table.h"
 #include "desk.h"
 #include "trust/token_lease.h"
 
@@ -370,4 +371,69 @@ Test(profile, workers_of_two_releases_under_one_key_are_told_apart)
         gm_desk_fini(&desk);
         gm_lab_fini(&lab);
     }
+}
+
+Test(profile, a_device_has_a_rate_for_its_tensor_cores_and_a_slow_one_for_the_others)
+{
+    const uint64_t f32 = 40000000000000, native = 150000000000000;
+    struct gm_message hello = {.type = GM_MESSAGE_HELLO,
+                               .hello = {.profiles = GM_PROFILES_ALL,
+                                         .native = GM_PROFILE_TENSOR24,
+                                         .flops_per_s = f32,
+                                         .native_flops_per_s = native}};
+    struct gm_desk desk;
+    gm_desk_init(&desk);
+    const struct gm_key_public *key = &desk.keys[GM_DESK_WORKER].public_key;
+    cr_assert_eq(gm_desk_ask(&desk, GM_DESK_WORKER, &hello)->type, GM_MESSAGE_HELLO_OK);
+    cr_assert_eq(gm_broker_rate(desk.broker, key, 0, GM_PROFILE_EXACT), f32);
+    cr_assert_eq(gm_broker_rate(desk.broker, key, 0, GM_PROFILE_TENSOR24), native);
+    cr_assert_eq(gm_broker_rate(desk.broker, key, 0, GM_PROFILE_TENSOR25), f32 / 40);
+    hello.hello.native_flops_per_s = UINT64_MAX / 2;
+    cr_assert_eq(gm_desk_ask(&desk, GM_DESK_WORKER, &hello)->type, GM_MESSAGE_HELLO_OK);
+    cr_assert_eq(gm_broker_rate(desk.broker, key, 0, GM_PROFILE_TENSOR24), 32 * f32);
+    hello.hello.native_flops_per_s = 0; /* as earlier releases say it */
+    cr_assert_eq(gm_desk_ask(&desk, GM_DESK_WORKER, &hello)->type, GM_MESSAGE_HELLO_OK);
+    cr_assert_eq(gm_broker_rate(desk.broker, key, 0, GM_PROFILE_TENSOR24), f32);
+    gm_desk_fini(&desk);
+}
+
+/* Two wait for a job's one gradient, and the one with its tensor cores came last. Returns whether
+   that one gets it. */
+static bool cores_are_preferred(bool established)
+{
+    struct gm_lab_options options = {.name = "cores",
+                                     .seed = 1,
+                                     .step_count = 2,
+                                     .shard_count = 1,
+                                     .checkpoint_every = 1,
+                                     .profile = GM_PROFILE_TENSOR24,
+                                     .diverge_step = UINT32_MAX};
+    const struct gm_message ask = {
+        .type = GM_MESSAGE_LEASE_ASK,
+        .lease_ask = {.memory_bytes = 1 << 30, .profiles = GM_PROFILES_ALL, .wait_ms = 20000}};
+    struct gm_desk desk;
+    struct gm_lab lab;
+    struct gm_broker_worker *worker;
+    uint8_t job[GM_ID_BYTES];
+    gm_lab_init(&lab, &options);
+    gm_desk_init(&desk);
+    gm_desk_submit(&desk, &lab, job);
+    hello_say(&desk, GM_PROFILE_TENSOR24);
+    const struct gm_key_public *key = &desk.keys[GM_DESK_WORKER].public_key;
+    cr_assert_eq(gm_broker_worker_get(desk.broker, key, &worker), GM_OK);
+    worker->verified_flops = established ? UINT64_MAX / 2 : 0;
+    cr_assert_null(gm_desk_ask(&desk, GM_DESK_OTHER, &ask));
+    cr_assert_null(gm_desk_ask(&desk, GM_DESK_WORKER, &ask));
+    cr_assert_eq(gm_desk_work(&desk, GM_DESK_HOUSE, &lab, 100), GM_VERDICT_ACCEPTED);
+    cr_assert_eq(desk.broker->parked_count, 1);
+    const bool preferred = !gm_key_public_equal(&desk.broker->parked[0].key, key);
+    gm_desk_fini(&desk);
+    gm_lab_fini(&lab);
+    return preferred;
+}
+
+Test(profile, tensor_cores_go_first_only_if_their_key_is_established)
+{
+    cr_assert(cores_are_preferred(true));
+    cr_assert_not(cores_are_preferred(false));
 }

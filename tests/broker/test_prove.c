@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "broker/state/table.h"
 #include "prover.h"
 
 /* One of a crowd of keys that nobody knows: whether it has a lease. */
@@ -50,6 +51,45 @@ Test(prove, a_chain_that_is_found_right_proves_a_rate_to_the_broker_and_to_other
     for (int i = 0; i < 2; i++, gm_desk_restart(&p.desk))
         cr_assert_eq(prover_rate(&p, PROVER_DEVICE), proven.flops_per_s);
     cr_assert_eq(prover_rate(&p, (const uint8_t *)"a faster device"), 0);
+    prover_fini(&p);
+}
+
+Test(prove, a_tensor_profile_has_a_rate_of_its_own)
+{
+    struct prover p;
+    struct gm_capacity_proven proven;
+    struct gm_message ask = prover_asking(1);
+    prover_init(&p);
+    ask.prove_ask.profile = GM_PROFILE_FAST;
+    prover_expect_error(gm_desk_ask(&p.desk, GM_DESK_WORKER, &ask), GM_INVALID);
+    ask.prove_ask.profile = GM_PROFILE_TENSOR24;
+    prover_expect_error(gm_desk_ask(&p.desk, GM_DESK_WORKER, &ask), GM_REFUSED);
+    prover_take(&p, 2);
+    prover_prove_in(&p, 4000);
+    const uint64_t f32_per_s = prover_rate(&p, PROVER_DEVICE);
+    gm_desk_tick(&p.desk, 600000);
+    prover_took(&p, gm_desk_ask(&p.desk, GM_DESK_WORKER, &ask));
+    cr_assert_eq(p.task.profile, GM_PROFILE_TENSOR24);
+    prover_compute(&p, p.task.seed);
+    cr_assert_eq(prover_attest(&p)->type, GM_MESSAGE_RECEIPT);
+    gm_desk_restart(&p.desk); /* the store keeps the profile */
+    cr_assert_eq(prover_pledge(&p)->type, GM_MESSAGE_OK);
+    prover_upload(&p);
+    cr_assert_eq(prover_check(&p), GM_AUDIT_RIGHT);
+    cr_assert_eq(prover_finding(&p, GM_VERDICT_ACCEPTED), GM_FINDING_AUDITED);
+
+    const struct gm_capacity_proof proof = prover_proof(&p);
+    cr_assert_eq(gm_capacity_proof_check(&proof, &prover_key(&p)->public_key,
+                                         &p.desk.keys[1].public_key, &proven, &p.err),
+                 GM_OK, "%s", p.err.text);
+    cr_assert(proven.profile == GM_PROFILE_TENSOR24 && proven.flops_per_s > 0);
+    for (int i = 0; i < 2; i++, gm_desk_restart(&p.desk)) {
+        const struct gm_broker_worker *worker =
+            gm_broker_worker_find(p.desk.broker, &prover_key(&p)->public_key);
+        cr_assert_eq(worker->proven_count, 1);
+        cr_assert_eq(worker->proven[0].native_flops_per_s, proven.flops_per_s);
+        cr_assert_eq(prover_rate(&p, PROVER_DEVICE), f32_per_s);
+    }
     prover_fini(&p);
 }
 

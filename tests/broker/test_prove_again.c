@@ -127,3 +127,35 @@ Test(prove_again, a_challenge_that_a_claim_makes_too_long_is_followed_by_shorter
     cr_assert_gt(prover_rate(&p, PROVER_DEVICE), 0);
     prover_fini(&p);
 }
+
+/* How many of forty challenges are under another profile than the exact one. */
+static int cores_challenges(enum gm_profile native)
+{
+    struct gm_message hello = {.type = GM_MESSAGE_HELLO,
+                               .hello = {.profiles = GM_PROFILES_ALL,
+                                         .flops_per_s = CLAIM,
+                                         .native = native,
+                                         .native_flops_per_s = UINT64_MAX / 2}};
+    struct prover p;
+    int count = 0;
+    worker_init(&p);
+    memcpy(hello.hello.device, PROVER_DEVICE, GM_ID_BYTES);
+    cr_assert_eq(gm_desk_ask(&p.desk, GM_DESK_WORKER, &hello)->type, GM_MESSAGE_HELLO_OK);
+    for (uint8_t request = 1; request <= 40; request++) {
+        const struct gm_message *reply = work_ask(&p, request, MEAN_MS);
+        if (reply->type != GM_MESSAGE_LEASE)
+            continue;
+        prover_took(&p, reply);
+        count += p.task.profile != GM_PROFILE_EXACT;
+        cr_assert_leq(gm_program_flops(p.program), UINT64_C(32) * CLAIM * 10);
+        cr_assert_eq(prover_says(&p, GM_MESSAGE_RELEASE)->type, GM_MESSAGE_OK);
+    }
+    prover_fini(&p);
+    return count;
+}
+
+Test(prove_again, tensor_cores_are_challenged_within_reason_and_nothing_else_is_taken_for_them)
+{
+    cr_assert_gt(cores_challenges(GM_PROFILE_TENSOR24), 3);
+    cr_assert_eq(cores_challenges(GM_PROFILE_FAST), 0);
+}

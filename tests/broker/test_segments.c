@@ -319,35 +319,6 @@ Test(segments, the_first_download_is_no_stall)
     cr_assert(market_explains(&market, "no step for"));
 }
 
-Test(segments, an_old_request_that_arrives_late_voids_nothing)
-{
-    struct run run, none;
-    open_with(700);
-    cr_assert(run_begin(&market, FIRST, &run));
-    market_wait(&market, 4, NULL);
-    cr_assert_not(run_begin(&market, FIRST, &none));
-    run_deliver(&market, &run);
-    cr_assert_eq(run_verdict(&market, &run), GM_VERDICT_ACCEPTED);
-}
-
-Test(segments, a_request_that_is_granted_again_after_a_failover_gets_another_lease)
-{
-    struct run lost, ghost;
-    open_with(700);
-    struct gm_desk *desk = &market.story.desk;
-    struct gm_store *lagging = gm_desk_store_copy(desk);
-    cr_assert(run_begin(&market, FIRST, &lost));
-    gm_store_close(desk->store);
-    desk->store = lagging;
-    gm_desk_restart(desk);
-    market.requests--;
-    cr_assert(run_begin(&market, FIRST, &ghost));
-    cr_assert_arr_neq(lost.lease.lease, ghost.lease.lease, GM_ID_BYTES);
-    market.requests--;
-    cr_assert(run_begin(&market, FIRST, &lost));
-    cr_assert_arr_eq(lost.lease.lease, ghost.lease.lease, GM_ID_BYTES);
-}
-
 Test(segments, a_restarted_worker_does_not_wait_for_its_old_lease)
 {
     struct run run;

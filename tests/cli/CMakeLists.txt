@@ -27,6 +27,13 @@ gm_script_test(NAME cli_compare_checkpoints SCRIPT compare_checkpoints.sh ARGS $
 if(TARGET fake_cuda)
   gm_script_test(NAME cli_devices_cuda SCRIPT devices_cuda.sh
     ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE_DIR:fake_cuda> LABELS all)
+  foreach(part faults whole)
+    gm_script_test(NAME cli_report_cuda_${part} SCRIPT report_cuda.sh
+      ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE_DIR:fake_cuda> ${part} LABELS all)
+    set_tests_properties(cli_report_cuda_${part} PROPERTIES TIMEOUT 1800)
+  endforeach()
+  gm_script_test(NAME cli_defaults_cuda SCRIPT defaults_cuda.sh
+    ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE_DIR:fake_cuda> LABELS ci_once)
   gm_script_test(NAME cli_train_cuda SCRIPT train_cuda.sh
     ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE_DIR:fake_cuda> LABELS all)
 endif()

@@ -40,7 +40,7 @@ sed 's|"name": "job",|& "precision": "bf16",|' job.json >bf16.json
 expected=$(params bf16.json bf16)
 for capability in 89 90; do
     GM_FAKE_CUDA_CAPABILITY=$capability expect 0 "$expected" train bf16.json --out "on-$capability" --device cuda:0
-    hints=$(grep -c 'would emulate tensor24/2, and run "profile": "tensor25/2"' said.txt || true)
+    hints=$(tr '\n' ' ' <said.txt | grep -c '25 to 60 times slower than f32, and run "profile": "tensor25/2"' || true)
     [ "$hints" -eq $((capability == 90)) ] || { cat said.txt; fail "$hints hints at capability $capability"; }
 done
 

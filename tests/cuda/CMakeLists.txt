@@ -27,6 +27,9 @@ if(GM_SANITIZE MATCHES "thread") # none of these starts a thread
 endif()
 gm_test(NAME test_tensor_model SOURCES test_tensor_model.c DEPENDS gm_backend)
 gm_test(NAME test_cuda_traffic SOURCES test_traffic.c traffic.c ../backend/shapes.c DEPENDS gm_cuda gm_model)
+gm_program(NAME cuda_launches SOURCES ../../bench/gpu/launches.c traffic.c ../backend/shapes.c
+  DEPENDS gm_cuda gm_model gm_rules)
+gm_script_test(NAME cuda_count SCRIPT count.sh ARGS $<TARGET_FILE:cuda_launches> LABELS ci_once)
 gm_program(NAME tensor_recorded SOURCES recorded.c DEPENDS gm_kernels)
 gm_script_test(NAME cuda_recorded SCRIPT recorded.sh ARGS $<TARGET_FILE:tensor_recorded> LABELS all)
 
@@ -74,6 +77,8 @@ if(NOT GM_SANITIZE) # these look at what the kernels compute, which sanitizers d
   gm_cuda_test(NAME test_cuda_tensor_attention SOURCES test_tensor_attention.c image_fake.c kit.c
     DEPENDS gm_cuda gm_registry gm_conformance)
   gm_cuda_test(NAME test_cuda_fuse SOURCES test_fuse.c ../backend/subject.c ../backend/shapes.c image_fake.c kit.c
+    DEPENDS gm_cuda gm_registry gm_conformance gm_model)
+  gm_cuda_test(NAME test_cuda_limits SOURCES test_limits.c ../backend/subject.c ../backend/shapes.c image_fake.c kit.c
     DEPENDS gm_cuda gm_registry gm_conformance gm_model)
   gm_cuda_test(NAME test_cuda_touches
     SOURCES test_touches.c traffic.c ../backend/subject.c ../backend/shapes.c image_fake.c kit.c

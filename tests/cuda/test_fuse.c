@@ -15,11 +15,12 @@ static struct gm_plan *plan_of(const struct gm_program *program, enum gm_trace t
     cr_assert_eq(
         gm_plan_nearest(program, trace, (struct gm_plan_limits){device_bytes, 0}, &plan, NULL),
         GM_OK);
+    plan->spare_bytes = device_bytes / 8;
     return plan;
 }
 
-/* With and without a trace, by the plain plan and by the one of least memory. Some of
-   these run `kernel`. */
+/* Without a trace, with one, and with a tap, by the plain plan and by the one of least memory.
+   Some of these run `kernel`. */
 static void expect_same(const char *capability, enum gm_warpgroups warpgroups, const char *kernel,
                         struct gm_program *program)
 {
@@ -30,7 +31,7 @@ static void expect_same(const char *capability, enum gm_warpgroups warpgroups, c
     gm_cuda_device_of(device)->tuning.compute_units =
         1; /* so that small products take large tiles */
     gm_program_profile_set(program, profile);
-    for (int i = 0; i < 4; i++) {
+    for (int i = 0; i < 6; i++) {
         const enum gm_trace trace = i < 2 ? GM_TRACE_NONE : GM_TRACE_ROOTS;
         const uint64_t limit = i % 2 == 0 ? UINT64_MAX : 0,
                        before = cuda_counter("gm_k_tensor_norm");
@@ -38,7 +39,7 @@ static void expect_same(const char *capability, enum gm_warpgroups warpgroups, c
                                         .profile = profile,
                                         .classes = SMALL_CLASSES,
                                         .iterations = 1,
-                                        .tapped = trace == GM_TRACE_ROOTS};
+                                        .tapped = i >= 4};
         const struct gm_hash want =
             subject_run(processor, &subject, plan_of(program, trace, limit));
         const struct gm_hash got = subject_run(device, &subject, plan_of(program, trace, limit));
@@ -73,6 +74,12 @@ Test(cuda_fuse, an_adapter_by_warpgroups)
 {
     expect_same("90", GM_WARPGROUPS_ALWAYS, "gm_k_tensor_map",
                 shape_program(&(struct shape){SMALL_GPT2, 1, 21, 2, GM_DTYPE_BF16}));
+}
+
+Test(cuda_fuse, nf4_is_turned_for_warpgroups)
+{
+    expect_same("90", GM_WARPGROUPS_ALWAYS, "gm_k_tensor_weights_turned",
+                shape_program(&(struct shape){SMALL_LLAMA, 1, 9, 4, GM_DTYPE_NF4}));
 }
 
 /* ---- shapes that the small models lack ---- */
@@ -145,6 +152,12 @@ Test(cuda_fuse, sums_that_have_moved_are_still_hashed_and_tapped)
 {
     expect_same("89", GM_WARPGROUPS_NEVER, "gm_k_tensor_norm_grad",
                 layer_program(37, 40, 32, GM_OP_ADD));
+}
+
+Test(cuda_fuse, elementwise_results_are_hashed_as_they_are_made)
+{
+    expect_same("89", GM_WARPGROUPS_NEVER, "gm_k_tensor_map_hashes",
+                layer_program(203, 5, 352, GM_OP_MUL));
 }
 
 Test(cuda_fuse, warpgroups_write_copies_and_leave_hashes)

@@ -149,7 +149,9 @@ static void expect_proven(const char *capability, enum gm_profile native)
     cr_assert_eq(device->warpgroups, hopper ? GM_WARPGROUPS_WHERE_FASTER : GM_WARPGROUPS_NEVER);
     for (size_t i = 0; i < sizeof kernels / sizeof *kernels; i++)
         cr_expect_eq(cuda_counter(kernels[i]) > before[i],
-                     hopper || strcmp(kernels[i], WARPGROUPS) != 0, "%s", kernels[i]);
+                     hopper || (strcmp(kernels[i], WARPGROUPS) != 0 &&
+                                strcmp(kernels[i], "gm_k_tensor_weights_turned") != 0),
+                     "%s", kernels[i]);
     device->ops->close(device);
 }
 
@@ -194,7 +196,8 @@ Test(cuda_tensor, warpgroups_that_drop_one_bit_too_many_leave_the_other_kernels)
     cr_assert_eq(gm_device_open("cuda", NULL, &device, &err), GM_OK, "%s", err.text);
     cr_assert_eq(device->native, GM_PROFILE_TENSOR25);
     cr_assert_eq(device->warpgroups, GM_WARPGROUPS_NEVER);
-    cr_assert_str_eq(device->reason,
-                     "tensor25/2: without wgmma, which failed the start-up test: different bits");
+    const char *said = "tensor25/2: without wgmma, which failed the start-up test: different bits";
+    cr_assert(strstr(device->reason, said) == device->reason, "%s", device->reason);
+    cr_assert_not_null(strstr(device->reason, "seed"), "%s", device->reason);
     device->ops->close(device);
 }

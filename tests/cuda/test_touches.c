@@ -25,7 +25,7 @@ static void expect_counted(const struct shape *shape, enum gm_trace trace, const
     const struct subject subject = {
         .program = program, .profile = device->native, .classes = SMALL_CLASSES, .iterations = 1};
     cr_assert_eq(gm_plan_new(program, trace, &plan, NULL), GM_OK);
-    const struct traffic counted = traffic_of(plan, &tuning);
+    const struct traffic counted = traffic_of(plan, &tuning, &(struct traffic_options){0});
     const uint64_t bytes = cuda_counter("bytes"), kernels = cuda_counter("kernels");
     (void)subject_run(device, &subject, plan);
     const double ratio = (double)(RUNS * counted.bytes) / (double)(cuda_counter("bytes") - bytes);

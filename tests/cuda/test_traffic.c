@@ -16,74 +16,74 @@ static const char LLAMA_1B[] =
     "\"hidden_size\":2048,\"intermediate_size\":8192,\"num_hidden_layers\":16,"
     "\"num_attention_heads\":32,\"num_key_value_heads\":8,\"tie_word_embeddings\":true}";
 
+static const char QWEN3_8B[] =
+    "{\"model_type\":\"qwen3\",\"vocab_size\":151936,\"max_position_embeddings\":40960,"
+    "\"hidden_size\":4096,\"intermediate_size\":12288,\"num_hidden_layers\":36,\"head_dim\":128,"
+    "\"num_attention_heads\":32,\"num_key_value_heads\":8,\"tie_word_embeddings\":false}";
+static const char QWEN3_5_9B[] =
+    "{\"model_type\":\"qwen3_5_text\",\"vocab_size\":248320,\"max_position_embeddings\":262144,"
+    "\"hidden_size\":4096,\"intermediate_size\":12288,\"num_hidden_layers\":32,\"head_dim\":256,"
+    "\"num_attention_heads\":16,\"num_key_value_heads\":4,\"linear_num_key_heads\":16,"
+    "\"linear_num_value_heads\":32,\"tie_word_embeddings\":false}";
+
+static const struct shape GPT2_WHOLE = {GPT2, 16, 1024, 0, 0};
+static const struct shape LLAMA_1B_LORA = {LLAMA_1B, 4, 2048, 16, GM_DTYPE_BF16};
+static const struct shape LLAMA_QLORA = {shape_llama_8b, 1, 2048, 16, GM_DTYPE_NF4};
+static const struct shape LLAMA_LONG = {shape_llama_8b, 1, 8192, 16, GM_DTYPE_NF4};
+static const struct shape QWEN3_QLORA = {QWEN3_8B, 1, 2048, 16, GM_DTYPE_NF4};
+static const struct shape QWEN3_5_QLORA = {QWEN3_5_9B, 1, 2048, 16, GM_DTYPE_NF4};
+
 static const struct {
     const char *name;
-    struct shape shape;
+    const struct shape *shape;
     enum gm_trace trace;
-    uint64_t device_gb; /* that the plan has to fit, or come nearest to; 0: any */
+    uint64_t card_gb;                       /* of which the plan has all but one */
     uint64_t moved_mb, launches, memory_mb; /* at most */
 } STEPS[] = {
-    {"GPT-2 124M", {GPT2, 16, 1024, 0, 0}, GM_TRACE_NONE, 0, 86489, 807, 12437},
-    {"GPT-2 124M", {GPT2, 16, 1024, 0, 0}, GM_TRACE_ROOTS, 0, 94576, 1540, 12466},
-    {"Llama 1B", {LLAMA_1B, 4, 2048, 16, GM_DTYPE_BF16}, GM_TRACE_NONE, 0, 235547, 2599, 22907},
-    {"Llama 1B", {LLAMA_1B, 4, 2048, 16, GM_DTYPE_BF16}, GM_TRACE_ROOTS, 0, 312490, 5091, 22907},
-    {"Llama 8B, NF4",
-     {shape_llama_8b, 1, 2048, 16, GM_DTYPE_NF4},
-     GM_TRACE_NONE,
-     23,
-     300824,
-     5823,
-     12781},
-    {"Llama 8B, NF4",
-     {shape_llama_8b, 1, 2048, 16, GM_DTYPE_NF4},
-     GM_TRACE_ROOTS,
-     23,
-     372785,
-     10021,
-     12789},
-    {"Llama 8B, NF4",
-     {shape_llama_8b, 1, 2048, 16, GM_DTYPE_NF4},
-     GM_TRACE_ROOTS,
-     11,
-     419496,
-     10419,
-     4090},
-    {"Llama 8B, NF4",
-     {shape_llama_8b, 1, 2048, 16, GM_DTYPE_NF4},
-     GM_TRACE_ROOTS,
-     1,
-     450614,
-     11029,
-     1954},
+    {"GPT-2 124M", &GPT2_WHOLE, GM_TRACE_NONE, 80, 86489, 807, 12437},
+    {"GPT-2 124M", &GPT2_WHOLE, GM_TRACE_ROOTS, 80, 92113, 1250, 12467},
+    {"Llama 1B", &LLAMA_1B_LORA, GM_TRACE_NONE, 80, 230179, 2535, 22907},
+    {"Llama 1B", &LLAMA_1B_LORA, GM_TRACE_ROOTS, 80, 240562, 3884, 22911},
+    {"Llama 8B", &LLAMA_QLORA, GM_TRACE_NONE, 24, 295455, 5695, 12781},
+    {"Llama 8B", &LLAMA_QLORA, GM_TRACE_ROOTS, 24, 307163, 7312, 12855},
+    {"Llama 8B", &LLAMA_QLORA, GM_TRACE_ROOTS, 16, 333815, 7523, 8086},
+    {"Llama 8B", &LLAMA_QLORA, GM_TRACE_ROOTS, 12, 360920, 7740, 4140},
+    /* It is fused only because it is planned again. */
+    {"Llama 8B, 8,192 tokens", &LLAMA_LONG, GM_TRACE_ROOTS, 16, 1251096, 9786, 6984},
+    {"Qwen3 8B", &QWEN3_QLORA, GM_TRACE_ROOTS, 24, 360620, 9332, 13972},
+    {"Qwen3 8B", &QWEN3_QLORA, GM_TRACE_ROOTS, 16, 393806, 9632, 8068},
+    {"Qwen3 8B", &QWEN3_QLORA, GM_TRACE_ROOTS, 12, 422001, 9952, 4251},
+    {"Qwen3.5 9B", &QWEN3_5_QLORA, GM_TRACE_ROOTS, 24, 464246, 11241, 14581},
+    {"Qwen3.5 9B", &QWEN3_5_QLORA, GM_TRACE_ROOTS, 16, 514632, 11644, 6162},
+    {"Qwen3.5 9B", &QWEN3_5_QLORA, GM_TRACE_ROOTS, 12, 550350, 12077, 2667},
 };
 
-Test(cuda_traffic, steps_move_no_more_than_was_recorded)
+Test(cuda_traffic, steps_fit_are_fused_and_move_no_more_than_was_recorded)
 {
     enum { MB = 1000 * 1000 };
-    const struct gm_tuning tuning = {
-        .kind = GM_TUNING_GPU, .compute_units = 128, .tensor = gm_profile_tc(GM_PROFILE_TENSOR24)};
+    const struct gm_tuning tuning = traffic_tuning(GM_PROFILE_TENSOR24);
     for (size_t i = 0; i < sizeof STEPS / sizeof *STEPS; i++) {
-        const uint64_t limit =
-            STEPS[i].device_gb == 0 ? UINT64_MAX : STEPS[i].device_gb * 1000 * MB;
-        struct gm_program *program = shape_program(&STEPS[i].shape);
-        struct gm_plan *plan;
-        gm_program_profile_set(program, GM_PROFILE_TENSOR24);
-        cr_assert_eq(gm_plan_nearest(program, STEPS[i].trace, (struct gm_plan_limits){limit, 0},
-                                     &plan, NULL),
-                     GM_OK);
-        const struct traffic t = traffic_of(plan, &tuning);
-        (void)fprintf(stderr, "%s%s: %u MB moved, %u launches, %u MB of memory\n", STEPS[i].name,
-                      STEPS[i].trace == GM_TRACE_NONE ? "" : ", traced", (unsigned)(t.bytes / MB),
-                      (unsigned)t.launches, (unsigned)(t.memory_bytes / MB));
-        cr_assert_leq(t.bytes / MB, STEPS[i].moved_mb);
-        cr_assert_leq(t.launches, STEPS[i].launches);
-        cr_assert_leq(t.memory_bytes / MB, STEPS[i].memory_mb);
+        const uint64_t limit_bytes = (STEPS[i].card_gb - 1) * 1000 * MB;
+        uint64_t needed_bytes;
+        struct gm_program *program = shape_program(STEPS[i].shape);
+        struct gm_plan *plan =
+            traffic_plan(program, GM_PROFILE_TENSOR24, STEPS[i].trace, limit_bytes, &needed_bytes);
+        const struct traffic t = traffic_of(plan, &tuning, &(struct traffic_options){0});
+        (void)fprintf(stderr, "%s%s, %u GB: %u MB moved, %u launches, %u MB of memory\n",
+                      STEPS[i].name, STEPS[i].trace == GM_TRACE_NONE ? "" : ", traced",
+                      (unsigned)STEPS[i].card_gb, (unsigned)(t.bytes / MB), (unsigned)t.launches,
+                      (unsigned)(t.memory_bytes / MB));
+        cr_expect(t.fused);
+        cr_expect_leq(needed_bytes, limit_bytes);
+        cr_expect_leq(t.bytes / MB, STEPS[i].moved_mb);
+        cr_expect_leq(t.launches, STEPS[i].launches);
+        cr_expect_leq(t.memory_bytes / MB, STEPS[i].memory_mb);
         gm_plan_free(plan);
         gm_program_free(program);
     }
 }
 
-enum { ANY_ARGS = 0, PRODUCT_COPY = 5, ATTENTION_COPY = 6 };
+enum { ANY_ARGS = 0, PRODUCT_ADDEND = 3, PRODUCT_COPY = 5, ATTENTION_COPY = 6 };
 
 /* Whether a step runs this kernel, and has a value as argument `arg`. */
 static bool is_launched(const struct gm_steps *steps, enum gm_kernel kernel, uint32_t arg)
@@ -111,8 +111,9 @@ static void start_up_check(uint32_t units, enum gm_warpgroups warpgroups)
     cr_assert_eq(gm_plan_nearest(program, GM_TRACE_ROOTS, (struct gm_plan_limits){UINT64_MAX, 0},
                                  &plan, NULL),
                  GM_OK);
+    plan->spare_bytes = UINT64_MAX / 8; /* as gm_exec_new has it */
     cr_assert_eq(gm_steps_init(&steps, plan, &tuning, false, NULL), GM_OK);
-    cr_assert_eq(gm_cuda_fuse(&steps, &fused, NULL), GM_OK);
+    cr_assert_eq(gm_cuda_fuse(&steps, false, &fused, NULL), GM_OK);
     cr_assert_not_null(fused.offsets, "%u multiprocessors", units);
     if (warpgroups == GM_WARPGROUPS_ALWAYS) {
         cr_assert(is_launched(&steps, GM_KERNEL_tensor_matmul_warpgroups, PRODUCT_COPY));
@@ -123,6 +124,9 @@ static void start_up_check(uint32_t units, enum gm_warpgroups warpgroups)
         cr_assert(is_launched(&steps, GM_KERNEL_tensor_attention_128, ATTENTION_COPY));
         cr_assert(is_launched(&steps, GM_KERNEL_tensor_attention_256, ATTENTION_COPY));
         cr_assert(is_launched(&steps, GM_KERNEL_tensor_chunks_tree, ANY_ARGS));
+        cr_assert(is_launched(&steps, GM_KERNEL_tensor_map_hashes, ANY_ARGS));
+        cr_assert(is_launched(&steps, GM_KERNEL_tensor_matmul_128, PRODUCT_ADDEND));
+        cr_assert_gt(fused.late_count, 0);
         cr_assert(is_launched(&steps, GM_KERNEL_tensor_norm, ANY_ARGS));
         cr_assert(is_launched(&steps, GM_KERNEL_tensor_norm_grad, ANY_ARGS));
         cr_assert(is_launched(&steps, GM_KERNEL_tensor_map, ANY_ARGS));

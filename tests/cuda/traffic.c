@@ -2,8 +2,11 @@
 
 #include <stdlib.h>
 
+#include "backend/exec.h"
 #include "backend/lower_gpu.h"
 #include "backends/cuda/fuse.h"
+#include "base/mem.h"
+#include "core/profile.h"
 #include "kernels/num/dot.h"
 
 enum { HASH_BYTES = 32 }; /* of a chunk of 16 by 16 elements */
@@ -42,24 +45,34 @@ static uint64_t operand_bytes(uint64_t rows, uint64_t cols)
     return 4 * rows * gm_lower_gpu_words(cols);
 }
 
+struct product {
+    uint64_t m, n, terms, matrices, flags, segments;
+};
+
+static struct product product_of(const struct launch *l)
+{
+    enum { PADDING = 16 };
+    const struct gm_step_arg *shape = l->args + l->step->arg_count - 6;
+    const uint64_t flags = shape[3].number, segments = shape[4].number;
+    uint64_t terms = 2 * shape[2].number - flags / PADDING;
+    if (segments > 0)
+        terms = gm_u64_min(terms - shape[5].number * GM_DOT_SEGMENT, segments * GM_DOT_SEGMENT);
+    return (struct product){
+        shape[0].number, shape[1].number, terms, segments > 0 ? 1 : l->step->rows, flags, segments};
+}
+
 static uint64_t product_bytes(const struct launch *l)
 {
     enum { ADDEND = 3, Y, COPY, HASHES };
-    enum { TURNED_LEFT = 4, TURNED_RIGHT = 8, PADDING = 16 };
-    const struct gm_step_arg *shape = l->args + l->step->arg_count - 6;
-    const uint64_t m = shape[0].number, n = shape[1].number, flags = shape[3].number;
-    const uint64_t segments = shape[4].number, matrices = segments > 0 ? 1 : l->step->rows;
-    uint64_t terms = 2 * shape[2].number - flags / PADDING;
-    if (segments > 0) {
-        terms -= shape[5].number * GM_DOT_SEGMENT;
-        terms = terms < segments * GM_DOT_SEGMENT ? terms : segments * GM_DOT_SEGMENT;
-    }
-    const bool totals_in_y = segments == 0 && terms > GM_DOT_SEGMENT &&
+    enum { TURNED_LEFT = 4, TURNED_RIGHT = 8 };
+    const struct product p = product_of(l);
+    const uint64_t m = p.m, n = p.n, terms = p.terms, flags = p.flags;
+    const bool totals_in_y = p.segments == 0 && terms > GM_DOT_SEGMENT &&
                              l->step->kernel != GM_KERNEL_tensor_matmul_warpgroups;
     const uint64_t a = flags & TURNED_LEFT ? operand_bytes(terms, m) : operand_bytes(m, terms);
     const uint64_t b = flags & TURNED_RIGHT ? operand_bytes(terms, n) : operand_bytes(n, terms);
     const bool has_y = l->args[Y].kind != GM_STEP_U64;
-    return matrices * (a + b) + 4 * l->step->rows * m * n * (has_y + totals_in_y) +
+    return p.matrices * (a + b) + 4 * l->step->rows * m * n * (has_y + totals_in_y) +
            size_of(l, ADDEND) + size_of(l, COPY) +
            (l->args[HASHES].kind == GM_STEP_U64 ? 0
                                                 : HASH_BYTES * ((m + 15) / 16) * ((n + 15) / 16));
@@ -85,9 +98,17 @@ static uint64_t bytes_of(const struct launch *l)
                (4 * a[2].number * a[6].number + operand_bytes(a[2].number, a[6].number));
     case GM_KERNEL_tensor_weights:
         return size_of(l, 0) + operand_bytes(a[2].number, a[3].number);
+    case GM_KERNEL_tensor_weights_turned:
+        return size_of(l, 0) + operand_bytes(a[3].number, a[2].number);
     case GM_KERNEL_tensor_map: /* which may read and write some columns only */
     case GM_KERNEL_tensor_map_sums:
         return 4 * a[7].number * a[8].number + whole_bytes(l, 1) * a[8].number / a[11].number;
+    case GM_KERNEL_tensor_map_hashes:
+        return 4 * a[12].number * a[13].number + whole_bytes(l, 1) + HASH_BYTES * l->step->count;
+    case GM_KERNEL_hash_chunks_tree:
+        return l->step->rows * (size_of(l, 0) + HASH_BYTES * l->step->count);
+    case GM_KERNEL_hash_parents_tree:
+        return l->step->rows * HASH_BYTES * (a[3].number + l->step->count);
     case GM_KERNEL_tensor_matmul_128:
     case GM_KERNEL_tensor_matmul_64:
     case GM_KERNEL_tensor_matmul_warpgroups:
@@ -122,20 +143,84 @@ static uint64_t bytes_of(const struct launch *l)
     }
 }
 
-struct traffic traffic_of(const struct gm_plan *plan, const struct gm_tuning *tuning)
+static uint64_t hashed_bytes_of(const struct launch *l)
+{
+    const struct gm_step_arg *a = l->args;
+    switch (l->step->kernel) {
+    case GM_KERNEL_hash_chunks_tree:
+        return l->step->rows * a[4].number;
+    case GM_KERNEL_tensor_map_hashes:
+        return 4 * a[12].number * a[13].number;
+    case GM_KERNEL_tensor_matmul_128:
+        return a[6].kind == GM_STEP_U64 ? 0 : 4 * a[7].number * a[8].number;
+    default:
+        return 0;
+    }
+}
+
+/* Of `products` like that of the scores. A warp skips the tiles of 64 keys that are all masked. */
+static uint64_t attention_flops(const struct launch *l, uint64_t products)
+{
+    const struct gm_tensor_desc *q = &l->program->values[l->node->inputs[0]];
+    const uint64_t keys = l->node->attrs[2] != 0 ? (q->dims[1] + 64) / 2 : q->dims[1];
+    return products * 2 * gm_tensor_count(q) * keys;
+}
+
+static uint64_t flops_of(const struct launch *l)
+{
+    switch (l->step->kernel) {
+    case GM_KERNEL_tensor_matmul_128:
+    case GM_KERNEL_tensor_matmul_64:
+    case GM_KERNEL_tensor_matmul_warpgroups: {
+        const struct product p = product_of(l);
+        return 2 * p.matrices * p.m * p.n * p.terms;
+    }
+    case GM_KERNEL_tensor_attention:
+    case GM_KERNEL_tensor_attention_128:
+    case GM_KERNEL_tensor_attention_grad_q:
+    case GM_KERNEL_tensor_attention_grad_q_128:
+        return attention_flops(l, 3);
+    case GM_KERNEL_tensor_attention_grad_kv:
+        return attention_flops(l, 4);
+    case GM_KERNEL_tensor_attention_grad_kv_128:
+        return attention_flops(l, 5);
+    case GM_KERNEL_tensor_attention_256:
+    case GM_KERNEL_tensor_attention_grad_q_256:
+        return attention_flops(l, 9);
+    case GM_KERNEL_tensor_attention_grad_kv_256:
+        return attention_flops(l, 14);
+    default:
+        return 0;
+    }
+}
+
+static void launch_add(struct traffic *traffic, const struct launch *l,
+                       const struct traffic_options *options)
+{
+    const struct traffic_launch one = {l->step, bytes_of(l), hashed_bytes_of(l), flops_of(l)};
+    traffic->bytes += one.bytes;
+    if (options->each != NULL)
+        options->each(&one);
+}
+
+struct traffic traffic_of(const struct gm_plan *plan, const struct gm_tuning *tuning,
+                          const struct traffic_options *options)
 {
     struct gm_steps steps;
     struct gm_cuda_fused fused;
     if (gm_steps_init(&steps, plan, tuning, false, NULL) != GM_OK ||
-        gm_cuda_fuse(&steps, &fused, NULL) != GM_OK)
+        gm_cuda_fuse(&steps, options->tapped, &fused, NULL) != GM_OK)
         abort();
     struct traffic traffic = {.launches = steps.count,
+                              .fused = fused.offsets != NULL,
                               .memory_bytes =
-                                  steps.scratch_bytes +
+                                  steps.scratch_bytes + fused.late_bytes +
                                   (fused.offsets != NULL ? fused.arena_bytes : plan->arena_bytes)};
     for (const struct gm_step *step = steps.steps; step < steps.steps + steps.count; step++)
-        traffic.bytes += bytes_of(&(struct launch){plan->program, &plan->program->nodes[step->node],
-                                                   step, &steps.args[step->arg_first]});
+        launch_add(&traffic,
+                   &(struct launch){plan->program, &plan->program->nodes[step->node], step,
+                                    &steps.args[step->arg_first]},
+                   options);
     for (uint32_t j = 0; j < plan->task->output_count; j++) { /* each is searched for NaN */
         const struct gm_tensor_desc *desc = &plan->task->values[plan->task->outputs[j].value];
         traffic.launches += desc->dtype == GM_DTYPE_F32;
@@ -144,4 +229,50 @@ struct traffic traffic_of(const struct gm_plan *plan, const struct gm_tuning *tu
     gm_cuda_fused_fini(&fused);
     gm_steps_fini(&steps);
     return traffic;
+}
+
+/* ---- a card on paper ---- */
+
+struct gm_tuning traffic_tuning(enum gm_profile profile)
+{
+    const bool hopper = profile == GM_PROFILE_TENSOR25;
+    return (struct gm_tuning){.kind = GM_TUNING_GPU,
+                              .compute_units = hopper ? 132 : 128,
+                              .tensor = gm_profile_tc(profile),
+                              .warpgroups =
+                                  hopper ? GM_WARPGROUPS_WHERE_FASTER : GM_WARPGROUPS_NEVER};
+}
+
+static void card_info(const struct gm_device *device, struct gm_device_info *out)
+{
+    (void)device;
+    *out = (struct gm_device_info){0};
+}
+
+static uint64_t card_overhead_bytes(const struct gm_device *device, const struct gm_plan *plan,
+                                    enum gm_profile profile)
+{
+    const struct gm_tuning tuning = traffic_tuning(profile);
+    uint64_t bytes = plan->arena_bytes;
+    (void)device;
+    for (int tapped = 0; tapped < 2; tapped++)
+        bytes = gm_u64_max(
+            bytes,
+            traffic_of(plan, &tuning, &(struct traffic_options){.tapped = tapped}).memory_bytes);
+    return bytes - plan->arena_bytes;
+}
+
+struct gm_plan *traffic_plan(struct gm_program *program, enum gm_profile profile,
+                             enum gm_trace trace, uint64_t limit_bytes, uint64_t *needed_bytes)
+{
+    static const struct gm_device_ops ops = {.info = card_info,
+                                             .overhead_bytes = card_overhead_bytes};
+    const struct gm_device card = {.ops = &ops, .native = profile};
+    struct gm_plan *plan;
+    struct gm_exec_memory memory;
+    gm_program_profile_set(program, profile);
+    if (gm_exec_plan(&card, program, profile, trace, limit_bytes, &plan, &memory, NULL) != GM_OK)
+        abort();
+    *needed_bytes = gm_exec_device_bytes(memory);
+    return plan;
 }

@@ -13,7 +13,7 @@
 
 enum { START_S = 1798000000, PROOF_S = 2, DAY_S = 86400, CLAIMED = 1000000000 };
 static const uint64_t NS = 1000000000;
-static const struct gm_capacity_shape SHAPE = {64, 200};
+static struct gm_capacity_shape shape = {64, 200, GM_PROFILE_EXACT};
 
 static struct gm_key worker, broker;
 static struct gm_report *report;
@@ -69,27 +69,28 @@ static struct gm_hash chain_put(uint8_t id)
         .nonce = {id},
         .lease = {id},
         .iterations = 1,
-        .profile = "exact-f32/1",
         .audit = gm_audit_commitment((const uint8_t[GM_TOKEN_NONCE_BYTES]){id})};
     struct gm_program *program;
     struct gm_task task;
-    cr_assert_eq(gm_capacity_program(&SHAPE, &program, NULL), GM_OK);
+    cr_assert_eq(gm_capacity_program(&shape, &program, NULL), GM_OK);
     cr_assert_eq(gm_task_init(&task, program->input_count), GM_OK);
     cr_assert_eq(gm_program_hash(program, &task.program), GM_OK);
     lease.program = task.program;
+    task.profile = shape.profile;
     lease.seed = task.seed = gm_capacity_seed(lease.nonce, &worker.public_key, &broker.public_key);
     cr_assert_eq(gm_task_hash(&task, &lease.task), GM_OK);
-    const struct gm_attestation attestation = {.audience = gm_key_thumbprint(&broker.public_key),
-                                               .nonce = {id},
-                                               .software = "gradmill",
-                                               .version = "0.1.0",
-                                               .work = {.task = lease.task,
-                                                        .program = lease.program,
-                                                        .has_trace = true,
-                                                        .record_count = SHAPE.steps,
-                                                        .profile = "exact-f32/1",
-                                                        .flops = gm_program_flops(program),
-                                                        .lease = {id}}};
+    struct gm_attestation attestation = {.audience = gm_key_thumbprint(&broker.public_key),
+                                         .nonce = {id},
+                                         .software = "gradmill",
+                                         .version = "0.1.0",
+                                         .work = {.task = lease.task,
+                                                  .program = lease.program,
+                                                  .has_trace = true,
+                                                  .record_count = shape.steps,
+                                                  .flops = gm_program_flops(program),
+                                                  .lease = {id}}};
+    (void)snprintf(lease.profile, sizeof lease.profile, "%s", gm_profile_name(shape.profile));
+    memcpy(attestation.work.profile, lease.profile, sizeof lease.profile);
     gm_task_fini(&task);
     gm_program_free(program);
     (void)put(GM_REPORT_LEASE, gm_lease_token_sign(&lease, &broker, &token, NULL));
@@ -100,7 +101,7 @@ static struct gm_hash chain_put(uint8_t id)
 static void prove(uint32_t device, uint8_t id, uint64_t from_s, bool recall)
 {
     report->proofs[report->proof_count++] =
-        (struct gm_report_proof){.device = device, .size = SHAPE.size, .steps = SHAPE.steps};
+        (struct gm_report_proof){.device = device, .size = shape.size, .steps = shape.steps};
     const struct gm_hash attested = chain_put(id), who = gm_key_thumbprint(&worker.public_key);
     const struct gm_receipt_token receipt = {.worker = who,
                                              .issued_s = START_S + from_s,
@@ -158,6 +159,32 @@ Test(quote, a_trusted_proof_replaces_the_claim_and_counts_fully)
     cr_assert(rate > 0 && rate < CLAIMED && quote.devices[1].claimed_flops_per_s == CLAIMED);
     cr_assert_float_eq(quote.flops_per_s, rate, 1e-3);
     cr_assert_float_eq(quote.per_hour, (CLAIMED * 0.25 + rate) * 1e-12 * 0.02, 1e-15);
+    end();
+}
+
+Test(quote, the_price_follows_the_faster_of_f32_and_tensor_cores)
+{
+    begin();
+    report->device_count = 1;
+    prove(0, 1, 0, false);
+    gm_quote_make(&quote, report, &basis);
+    const double rate = quote.flops_per_s, per_hour = quote.per_hour;
+    cr_assert(rate > 0 && !quote.devices[0].facts.best_proven);
+
+    shape = (struct gm_capacity_shape){64, 100, GM_PROFILE_TENSOR25};
+    prove(0, 2, 10, false);
+    gm_quote_make(&quote, report, &basis);
+    cr_assert(quote.per_hour == per_hour, "a slower profile does not lower it");
+
+    shape.steps = 2000;
+    report->proof_count--;
+    prove(0, 2, 10, false);
+    gm_quote_make(&quote, report, &basis);
+    const struct gm_price_facts *facts = &quote.devices[0].facts;
+    cr_assert(facts->best_proven && facts->best_profile == GM_PROFILE_TENSOR25);
+    cr_assert_float_eq(facts->flops_per_s, rate, 1e-3);
+    cr_assert_float_eq(quote.per_hour / per_hour, 10, 0.1);
+    shape = (struct gm_capacity_shape){64, 200, GM_PROFILE_EXACT};
     end();
 }
 

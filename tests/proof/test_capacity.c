@@ -119,7 +119,7 @@ Test(capacity, a_chain_of_a_thousand_steps_keeps_its_rank_and_its_range)
     const uint64_t seed = UINT64_C(0x123456789abcdef0);
     struct kept_chain chain;
     struct gm_error err = {0};
-    chain_run(&chain, &(struct gm_capacity_shape){SIZE, STEPS}, seed);
+    chain_run(&chain, &(struct gm_capacity_shape){SIZE, STEPS, GM_PROFILE_EXACT}, seed);
     for (size_t i = 0; i < sizeof LOOK / sizeof *LOOK; i++) {
         gm_value value = gm_capacity_product(chain.program, LOOK[i]);
         cr_assert_eq(gm_exec_value_read(chain.exec, value, 0, p, sizeof p, &err), GM_OK, "%s",
@@ -135,7 +135,9 @@ static double element_flops(uint32_t size)
     struct gm_program *program = NULL;
     struct gm_cone *cone = NULL;
     struct gm_error err = {0};
-    cr_assert_eq(gm_capacity_program(&(struct gm_capacity_shape){size, 3}, &program, &err), GM_OK);
+    cr_assert_eq(
+        gm_capacity_program(&(struct gm_capacity_shape){size, 3, GM_PROFILE_EXACT}, &program, &err),
+        GM_OK);
     cr_assert_eq(gm_cone_strip_new(program, gm_capacity_product(program, 2), 0,
                                    GM_CONE_ELEMENTS + 77, &cone, &err),
                  GM_OK, "%s", err.text);
@@ -190,7 +192,9 @@ Test(capacity, a_slow_processor_is_proven_within_seconds)
 Test(capacity, a_challenge_costs_what_is_foretold_and_its_answer_fits)
 {
     static const struct gm_capacity_shape SHAPES[] = {
-        {64, 4096}, {512, 30}, {1024, 100}, {2048, 49}, {4096, 4096}, {GM_CAPACITY_SIZE_MAX, 16}};
+        {64, 4096, GM_PROFILE_EXACT},   {512, 30, GM_PROFILE_EXACT},
+        {1024, 100, GM_PROFILE_EXACT},  {2048, 49, GM_PROFILE_EXACT},
+        {4096, 4096, GM_PROFILE_EXACT}, {GM_CAPACITY_SIZE_MAX, 16, GM_PROFILE_EXACT}};
     for (size_t i = 0; i < sizeof SHAPES / sizeof *SHAPES; i++) {
         const struct gm_capacity_shape *shape = &SHAPES[i];
         struct gm_program *program = NULL;
@@ -243,7 +247,9 @@ Test(capacity, a_seed_belongs_to_one_nonce_one_worker_and_one_broker)
 Test(capacity, shapes_beyond_the_limits_are_refused_with_the_reason)
 {
     static const struct gm_capacity_shape WRONG[] = {
-        {0, 1}, {48, 1}, {72, 1}, {1 << 16, 1}, {64, 0}, {64, GM_CAPACITY_STEPS_MAX + 1}};
+        {0, 1, GM_PROFILE_EXACT},  {48, 1, GM_PROFILE_EXACT},
+        {72, 1, GM_PROFILE_EXACT}, {1 << 16, 1, GM_PROFILE_EXACT},
+        {64, 0, GM_PROFILE_EXACT}, {64, GM_CAPACITY_STEPS_MAX + 1, GM_PROFILE_EXACT}};
     for (size_t i = 0; i < sizeof WRONG / sizeof *WRONG; i++) {
         struct gm_program *program = NULL;
         struct gm_error err = {0};
@@ -324,7 +330,7 @@ Test(capacity, an_element_of_a_product_holds_26_bits_of_information)
 {
     enum { N = 512 };
     static uint32_t words[N * N];
-    const struct gm_capacity_shape shape = {N, 3};
+    const struct gm_capacity_shape shape = {N, 3, GM_PROFILE_EXACT};
     struct kept_chain chain;
     chain_run(&chain, &shape, 5);
     struct gm_error err = {0};
@@ -338,7 +344,7 @@ Test(capacity, an_element_of_a_product_holds_26_bits_of_information)
 
 Test(capacity, memory_is_proven_by_a_recall_that_leaves_no_time_to_compute_again)
 {
-    const struct gm_capacity_shape shape = {1024, 1000};
+    const struct gm_capacity_shape shape = {1024, 1000, GM_PROFILE_EXACT};
     const double all = 4.0 * 1024 * 1024 * 1000;
     const uint64_t e = UINT64_C(10000000000); /* ten milliseconds a product */
     double most = (double)gm_capacity_memory(&shape, e, 1000000, 120);

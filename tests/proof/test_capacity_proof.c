@@ -62,7 +62,7 @@ static void scene_of(struct scene *s, uint8_t worker, uint8_t broker)
     s->worker = key_of(worker);
     s->broker = key_of(broker);
     s->stranger = key_of(3);
-    s->shape = (struct gm_capacity_shape){64, 16};
+    s->shape = (struct gm_capacity_shape){64, 16, GM_PROFILE_EXACT};
     memset(s->nonce, 8, sizeof s->nonce);
     memset(s->lease.nonce, 9, sizeof s->lease.nonce);
     memset(s->lease.lease, 4, sizeof s->lease.lease);

@@ -33,12 +33,10 @@ program_new bin/git 'echo 1234567'
 program_new scripts/install-deps "echo install-deps \"\$@\" >>$tree/calls"
 program_new bin/nvidia-smi 'exit 9'
 run_expect 77 'no NVIDIA GPU' bench/gpu/run
-run_expect 77 'no NVIDIA GPU' scripts/gpu-check
 [ ! -e "$tree/calls" ] || fail "something was done without a GPU"
 
 program_new bin/nvidia-smi 'case $1 in *compute_cap*) printf "9.0\n9.0\n" ;; *) echo "NVIDIA H200, 580.1, 1980 MHz, 700 W" ;; esac'
 program_new bin/nvcc ''
-program_new bin/compute-sanitizer ''
 program_new build-gpu/src/cli/gradmill 'case "$*" in
 devices) echo "cuda:0: NVIDIA H200 MIG 1g.18gb (sm_90), 16.0 GiB, 16 units"; exit ;;
 *--bench*) ;;
@@ -82,26 +80,17 @@ done
 awk -v card=NVIDIA-GeForce-RTX-4090 -f bench/gpu/ratios.awk "$page" | grep -q 'torchtune.* | 1.100 |' ||
     fail "an RTX 4090 is not held to torchtune's figure"
 
-# gpu-check answers in a folder: what held, the ratios, and what is furthest from them first.
+# gpu-check builds the program, and ends as its report does.
 rm "$tree/calls"
-run_expect 1 'H200.*: 3 did not hold' scripts/gpu-check # there are no test programs
+program_new build-gpu/src/cli/gradmill "echo gradmill \"\$@\" >>$tree/calls; echo '1 check has failed'; exit 5"
+run_expect 5 '1 check has failed' scripts/gpu-check
 called 'install-deps --gpu'
-called 'cmake -S . -B build-gpu .*-DGM_TESTS=ON -DGM_BENCH=ON -DGM_CUDA=ON -DGM_CUDA_ARCHITECTURES=90$'
-report=$(ls -d "$tree"/gpu-report-*-NVIDIA-H200) || fail "no report was left"
-for line in 'the suite, both profiles | held' 'compute-sanitizer, racecheck | held' 'on NVIDIA H200 MIG 1g' \
-    'PyTorch.* | at least 1.00 | 0.800, \*\*missed'; do
-    grep -q -- "$line" "$report/summary.md" || { cat "$report/summary.md"; fail "the report lacks: $line"; }
-done
-sed -n '/^## What to tune next/,$p' "$report/summary.md" | sed -n 3p | grep -q 'PyTorch.*: 0.8, held to at least 1.00$' ||
-    { cat "$report/summary.md"; fail "the furthest is not named first"; }
-for name in test_conformance_cuda test_conformance_opencl test_device test_buffers; do
-    program_new build-gpu/tests/backend/$name ''
-done
-run_expect 0 'all that ran held' scripts/gpu-check
-(export GM_MINUTES=0 && run_expect 0 'the suite, both profiles | no time was left' scripts/gpu-check)
-# A container that has the driver alone.
+called 'cmake -S . -B build-gpu .*-DGM_TESTS=OFF .*-DGM_CUDA=ON -DGM_CUDA_ARCHITECTURES=90$'
+called "^gradmill selftest --report $PWD/gpu-report.json$"
+# Another vendor's GPU.
 rm "$tree/calls"
-program_new scripts/cuda-here 'exit 1'
-run_expect 0 'no nvcc: tried through OpenCL alone' scripts/gpu-check
+program_new bin/nvidia-smi 'exit 9'
+program_new build-gpu/src/cli/gradmill 'echo all kernels have passed'
+run_expect 0 'tried through OpenCL' scripts/gpu-check
 called 'cmake -S . -B build-gpu .*-DGM_CUDA=OFF$'
 echo "both: as described"

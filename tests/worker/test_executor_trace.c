@@ -311,7 +311,7 @@ static void outputs_are_lost(bool stops, enum gm_status expected)
     static struct bench bench;
     static float x[SIDE * SIDE];
     struct mishap mishap = {.bench = &bench, .stops = stops};
-    const struct gm_device_watch watch = {&mishap, mishap_happens};
+    const struct gm_device_watch watch = {.ctx = &mishap, .operation = mishap_happens};
     struct copy copy = {.value = 3};
     struct gm_error err;
     bench_open(&bench, 0, ITERATIONS);

@@ -25,7 +25,8 @@ struct prover {
     struct gm_market market;
     struct gm_runner *runner; /* NULL: there is nothing to prove */
     struct gm_capacity_proven proven;
-    struct gm_report_proof proofs[2];
+    struct gm_report_proof proofs[3];
+    bool knows_rates;     /* the broker takes proofs under tensor profiles */
     uint32_t proof_count; /* the next one's tokens are beyond it */
     pthread_t thread;
     enum gm_status (*work)(struct prover *p, struct gm_error *err);
@@ -78,10 +79,12 @@ static enum gm_status proof_verify(struct prover *p, struct gm_error *err)
 
 static void rate_tell(const struct prover *p)
 {
+    const bool native = p->proven.profile != GM_PROFILE_EXACT;
     gm_call_log(p->call, GM_LOG_INFO,
-                "proven %.1f GFLOP/s of %.1f claimed: %" PRIu32 " matmuls of size %" PRIu32
+                "proven %.1f GFLOP/s of %.1f claimed%s%s: %" PRIu32 " matmuls of size %" PRIu32
                 " in %.2f s, %" PRIu64 " elements checked",
                 (double)p->proven.flops_per_s * 1e-9, (double)p->slot.flops_per_s * 1e-9,
+                native ? " under " : "", native ? gm_profile_name(p->proven.profile) : "",
                 p->asked.chain.steps, p->asked.chain.size, (double)p->proven.elapsed_ns * 1e-9,
                 p->proven.tile_count);
 }
@@ -159,6 +162,7 @@ static enum gm_status challenge_meet(struct prover *p, struct gm_error *err)
     GM_TRY(stop_check(p, err));
     GM_TRY(status);
     GM_TRY(proof_verify(p, err));
+    p->knows_rates = (gm_client_features(p->market.client) & GM_FEATURE_RATES) != 0;
     prover_close(p);
     return GM_OK;
 }
@@ -202,6 +206,30 @@ static enum gm_status prove(struct prover *p, struct gm_error *err)
     return GM_OK;
 }
 
+/* A device without tensor cores proves its rate in f32 again, since only what was done at the same
+   time adds up. */
+static enum gm_status cores_prepare(struct prover *p, struct gm_error *err)
+{
+    const enum gm_profile native = p->slot.device->native;
+    const struct gm_price_facts claims = gm_price_claims(&p->report->devices[p->index]);
+    if (gm_profile_is_tensor(native))
+        p->slot.flops_per_s = (uint64_t)claims.tensor_flops_per_s[native];
+    if (!p->knows_rates || !chain_choose(p, GM_CAPACITY_RATE))
+        return GM_OK;
+    p->asked.chain.profile = native;
+    return prover_open(p, err);
+}
+
+static enum gm_status cores_prove(struct prover *p, struct gm_error *err)
+{
+    if (p->runner == NULL)
+        return GM_OK;
+    GM_TRY(challenge_meet(p, err));
+    rate_tell(p);
+    p->proof_count++;
+    return GM_OK;
+}
+
 /* ---- all ---- */
 
 static void *prover_main(void *ctx)
@@ -233,6 +261,23 @@ static enum gm_status all_do(struct prover *provers, uint32_t count,
                : status;
 }
 
+static enum gm_status natives_prove(struct prover *provers, uint32_t count, struct gm_error *err)
+{
+    uint32_t i = 0;
+    while (i < count && !gm_profile_is_tensor(provers[i].slot.device->native))
+        i++;
+    if (i == count)
+        return GM_OK;
+    if (!provers[i].knows_rates || 3 * count > GM_REPORT_PROOFS_MAX) {
+        gm_call_log(provers[i].call, GM_LOG_INFO, "the rate of tensor cores is not proven: %s",
+                    provers[i].knows_rates ? "a report has room for that of ten devices"
+                                           : "the broker is too old for that");
+        return GM_OK;
+    }
+    GM_TRY(all_do(provers, count, cores_prepare, err));
+    return all_do(provers, count, cores_prove, err);
+}
+
 static void prover_init(struct prover *p, struct gm_device *device)
 {
     const struct gm_price_facts claims = gm_price_claims(&p->report->devices[p->index]);
@@ -262,6 +307,8 @@ enum gm_status gm_bench_prove(struct gm_call *call, const struct gm_devices *dev
     enum gm_status status = all_do(provers, count, rate_prepare, err);
     if (status == GM_OK)
         status = all_do(provers, count, prove, err);
+    if (status == GM_OK)
+        status = natives_prove(provers, count, err);
     for (uint32_t i = 0; i < count; i++) {
         prover_close(&provers[i]);
         if (status == GM_OK)

@@ -7,6 +7,7 @@
 #include "api/job_options.h"
 #include "api/local/train_devices.h"
 #include "api/local/value.h"
+#include "backend/share.h"
 #include "base/scratch.h"
 #include "base/text.h"
 #include "base/utf8.h"
@@ -66,6 +67,7 @@ void gm_dry_run_tell(struct gm_call *call, const struct gm_composed *composed,
     const struct gm_recipe *recipe = &composed->recipe;
     char total[GM_TEXT_SIZE_CHARS], tensors[GM_TEXT_SIZE_CHARS], arenas[GM_TEXT_SIZE_CHARS];
     char overhead[GM_TEXT_SIZE_CHARS], host[GM_TEXT_SIZE_CHARS];
+    const struct gm_device_notes notes = gm_call_device_notes(call); /* also beside JSON */
     struct gm_device_info info;
     device->ops->info(device, &info);
     gm_composed_warn(composed, warning_note, &to);
@@ -89,7 +91,8 @@ void gm_dry_run_tell(struct gm_call *call, const struct gm_composed *composed,
              gm_text_from_size(host, memory->host_bytes));
     if (memory->fits && memory->parks)
         tell(&to, "to save memory, the outer optimizer's state waits on the disk during a round");
-    gm_composed_tell_native(recipe, device->native, info.name, line_tell, &to);
+    if (!gm_device_is_processor(&info))
+        gm_composed_tell_native(recipe, device->native, info.name, notes.tell, notes.ctx);
     json_decref(to.warnings);
 }
 

@@ -1,6 +1,7 @@
 /* gradmill_model_open and gradmill_model_close. */
 #include "api/local/model.h"
 
+#include "api/gpu_choice.h"
 #include "api/local/options.h"
 #include "base/mem.h"
 
@@ -28,16 +29,44 @@ static enum gm_status speech_open(gradmill_model *model, const char *name, struc
     return GM_OK;
 }
 
+struct loading {
+    struct gm_call *call;
+    const char *name;
+    uint64_t window;
+    struct gm_writer *writer;
+};
+
+static enum gm_status writer_open(const struct loading *loading, struct gm_device *device,
+                                  struct gm_error *err)
+{
+    return gm_writer_open_until(loading->name, gm_args_value(&loading->call->args, "--base"),
+                                (uint32_t)loading->window, device, loading->call->cancelled,
+                                loading->writer, err);
+}
+
+static enum gm_status gpu_trial(void *ctx, struct gm_devices *one, struct gm_error *err)
+{
+    return writer_open(ctx, one->devices[0], err);
+}
+
 static enum gm_status model_load(struct gm_call *call, const char *name, gradmill_model *model,
                                  struct gm_error *err)
 {
     const struct gm_args *args = &call->args;
     struct gm_writer *writer = &model->writer;
-    uint64_t window;
-    GM_TRY(gm_args_u64(args, "--window", 0, UINT32_MAX, &window, err));
-    GM_TRY(gm_device_from_args(args, gm_call_device_notes(call), &model->device, err));
-    GM_TRY(gm_writer_open_until(name, gm_args_value(args, "--base"), (uint32_t)window,
-                                model->device, call->cancelled, writer, err));
+    struct loading loading = {.call = call, .name = name, .writer = writer};
+    struct gm_devices gpu = {.count = 0};
+    GM_TRY(gm_args_u64(args, "--window", 0, UINT32_MAX, &loading.window, err));
+    if (gm_gpu_choice_is_open(args))
+        GM_TRY(gm_gpu_choose(args, gm_call_device_notes(call), gpu_trial, &loading, &gpu, err));
+    else
+        gm_gpu_idle_tell(args, gm_call_device_notes(call), "uses it");
+    if (gpu.count > 0) {
+        model->device = gpu.devices[0];
+    } else {
+        GM_TRY(gm_device_from_args(args, gm_call_device_notes(call), &model->device, err));
+        GM_TRY(writer_open(&loading, model->device, err));
+    }
     gm_call_warn(call, &writer->source.warnings);
     GM_TRY(speech_open(model, name, err));
     return gm_call_result(call,

@@ -1,5 +1,6 @@
 #include "api/local/train_devices.h"
 
+#include "api/gpu_choice.h"
 #include "base/text.h"
 
 static void role_tell(struct gm_call *call, const struct gm_placed *placed,
@@ -51,18 +52,62 @@ static void device_close(struct gm_devices *opened, struct gm_placed *placed)
     placed->device = NULL;
 }
 
+struct placing {
+    struct gm_placement *placement;
+    const struct gm_composed *composed;
+    struct gm_device_notes notes;
+};
+
+static enum gm_status devices_place(const struct placing *placing, struct gm_devices *opened,
+                                    struct gm_error *err)
+{
+    struct gm_placement *placement = placing->placement;
+    bool lowered = false;
+    *placement = (struct gm_placement){.count = opened->count};
+    for (uint32_t i = 0; i < opened->count; i++)
+        placement->devices[i] =
+            (struct gm_placed){.device = opened->devices[i], .name = opened->labels[i]};
+    GM_TRY(gm_placement_choose(placement, placing->composed, err));
+    for (uint32_t i = 0; i < placement->used_count; i++) {
+        uint32_t at = 0;
+        while (opened->labels[at] != placement->devices[i].name)
+            at++;
+        GM_TRY(gm_gpu_pinning_try(opened, at, placement->devices[i].memory.host_bytes,
+                                  placing->notes, &lowered, err));
+    }
+    return lowered ? devices_place(placing, opened, err) : GM_OK;
+}
+
+static enum gm_status gpu_trial(void *ctx, struct gm_devices *one, struct gm_error *err)
+{
+    const struct placing *placing = ctx;
+    const struct gm_local_memory *memory = &placing->placement->devices[0].memory;
+    char peak[GM_TEXT_SIZE_CHARS], limit[GM_TEXT_SIZE_CHARS];
+    GM_TRY(devices_place(placing, one, err));
+    if (memory->fits)
+        return GM_OK;
+    return gm_error_set(err, GM_LIMIT, "the job needs %s of memory, and it has %s free",
+                        gm_text_from_size(peak, memory->peak_bytes),
+                        gm_text_from_size(limit, memory->limit_bytes));
+}
+
 enum gm_status gm_train_devices_open(struct gm_train_devices *devices, struct gm_call *call,
                                      const struct gm_composed *composed, struct gm_error *err)
 {
     struct gm_devices *opened = &devices->opened;
     struct gm_placement *placement = &devices->placement;
-    GM_TRY(gm_devices_for_training(&call->args, gm_call_device_notes(call),
-                                   composed->recipe.profile, opened, err));
-    placement->count = opened->count;
-    for (uint32_t i = 0; i < opened->count; i++)
-        placement->devices[i] =
-            (struct gm_placed){.device = opened->devices[i], .name = opened->labels[i]};
-    GM_TRY(gm_placement_choose(placement, composed, err));
+    struct placing placing = {placement, composed, gm_call_device_notes(call)};
+    const enum gm_profile profile = composed->recipe.profile;
+    opened->count = 0;
+    if (gm_profile_is_exact(profile) && gm_gpu_choice_is_open(&call->args))
+        GM_TRY(gm_gpu_choose(&call->args, placing.notes, gpu_trial, &placing, opened, err));
+    else
+        gm_gpu_idle_tell(&call->args, placing.notes, "uses it");
+    if (opened->count > 0)
+        return GM_OK;
+    *placement = (struct gm_placement){.count = 0};
+    GM_TRY(gm_devices_for_training(&call->args, placing.notes, profile, opened, err));
+    GM_TRY(devices_place(&placing, opened, err));
     for (uint32_t i = 0; placement->count > 1 && i < placement->count; i++) {
         role_tell(call, &placement->devices[i], placement, &composed->recipe);
         if (i > 0 && i >= placement->used_count)

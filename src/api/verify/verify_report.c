@@ -44,9 +44,10 @@ static json_t *proofs_json(struct checked *checked)
         struct gm_key_public broker = {{0}};
         const bool holds = proof_check(checked, at, &broker, &proven) == GM_OK;
         (void)json_array_append_new(
-            list, json_pack("{s:s, s:b, s:o, s:I, s:I}", "device",
+            list, json_pack("{s:s, s:b, s:o, s:s, s:I, s:I}", "device",
                             checked->report->devices[at->device].label, "holds", (int)holds,
-                            "broker", gm_json_hex(broker.bytes, sizeof broker.bytes), "flops_per_s",
+                            "broker", gm_json_hex(broker.bytes, sizeof broker.bytes), "profile",
+                            gm_profile_name(proven.profile), "flops_per_s",
                             (json_int_t)(holds ? proven.flops_per_s : 0), "memory_bytes",
                             (json_int_t)(holds ? proven.memory_bytes : 0)));
     }

@@ -13,7 +13,9 @@
     GM_MARKET_OPTIONS,                                                                             \
     GM_JOIN_OPTIONS,                                                                               \
     {"--dir", "DIR", "the folder for datasets, weights and receipts", "gradmill-worker"},          \
-    {"--disk", "SIZE", "the disk quota for DIR; 0: no limit", "4GiB"},                             \
+    {"--disk", "SIZE",                                                                             \
+     "the disk quota for DIR; 0: no limit; auto: a quarter of the free space, at least 4GiB",      \
+     "auto"},                                                                                      \
     {"--slot", "N",                                                                                \
      "the first of the key's 16 slots that this worker uses; workers that share a key "            \
      "need different slots",                                                                       \

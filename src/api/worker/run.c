@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "api/gpu_choice.h"
 #include "api/worker/state.h"
 #include "base/clock.h"
 #include "base/mem.h"
@@ -14,6 +15,9 @@
 #include "model/local_weights.h"
 
 enum { TELL_FIRST_S = 60, TELL_MOST_S = 3600, ALIVE_MS = 1000 };
+/* Drivers that pin less than there is stop well below this. To try all that is offered would push
+   the owner's files out of the page cache. */
+enum { PINNING_TRIED_BYTES = 1 << 30 };
 
 /* What the owner is told of the verdicts of this run. */
 struct account {
@@ -90,7 +94,10 @@ static void token_kept(void *ctx, struct gm_bytes token)
 
 static enum gm_status slot_measure(struct gm_runner_slot *slot, struct gm_error *err)
 {
-    GM_TRY(gm_hw_rate_measure(slot->device, &slot->flops_per_s, err));
+    GM_TRY(gm_hw_rate_measure(slot->device, GM_PROFILE_EXACT, &slot->flops_per_s, err));
+    if (gm_profile_is_tensor(slot->device->native))
+        GM_TRY(
+            gm_hw_rate_measure(slot->device, slot->device->native, &slot->native_flops_per_s, err));
     GM_TRY(gm_lora_measure_briefly(slot->device, GM_LORA, slot->flops_per_s, &slot->lora_step_us,
                                    err));
     return gm_lora_measure_briefly(slot->device, GM_QLORA, slot->flops_per_s, &slot->qlora_step_us,
@@ -122,8 +129,13 @@ static enum gm_status devices_open(struct run *run, struct gm_error *err)
         return gm_error_set(err, GM_USAGE,
                             "--device: %u devices from slot %u on, a key has %d slots",
                             run->devices.count, first, GM_SLOTS_MAX);
-    for (uint32_t i = 0; i < run->devices.count; i++)
+    gm_gpu_idle_tell(&run->worker->args, gm_call_device_notes(run->call), "lends it");
+    for (uint32_t i = 0; i < run->devices.count; i++) {
+        bool lowered;
+        GM_TRY(gm_gpu_pinning_try(&run->devices, i, PINNING_TRIED_BYTES,
+                                  gm_call_device_notes(run->call), &lowered, err));
         GM_TRY(slot_fill(run, i, err));
+    }
     return GM_OK;
 }
 

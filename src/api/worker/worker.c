@@ -1,5 +1,6 @@
 /* Opening and closing a worker, and what other threads may do with it in between. */
 #include <string.h>
+#include <sys/statvfs.h>
 
 #include "api/version.h"
 #include "api/worker/folder.h"
@@ -95,11 +96,27 @@ static enum gm_status priority_take(gradmill_worker *worker, struct gm_error *er
     return GM_OK;
 }
 
+/* What it holds already counts as free, or the quota would shrink from start to start. */
+static void disk_quota_choose(gradmill_worker *worker, const char *dir)
+{
+    struct statvfs disk;
+    char text[GM_TEXT_SIZE_CHARS];
+    const uint64_t free_bytes =
+        statvfs(dir, &disk) == 0 ? (uint64_t)disk.f_bavail * disk.f_frsize : 0;
+    const uint64_t quota_bytes = gm_u64_max(
+        UINT64_C(4) << 30, (free_bytes + gm_blob_store_used_bytes(worker->config.store)) / 4);
+    gm_blob_store_quota_set(worker->config.store, quota_bytes);
+    gm_log(&worker->log, GM_LOG_INFO, "it may keep up to %s of models and data in %s (--disk)",
+           gm_text_from_size(text, quota_bytes), dir);
+}
+
 static enum gm_status folders_open(gradmill_worker *worker, struct gm_error *err)
 {
-    uint64_t disk_bytes;
+    uint64_t disk_bytes = 0;
     const char *dir = gm_args_value(&worker->args, "--dir");
-    GM_TRY(gm_args_size(&worker->args, "--disk", &disk_bytes, err));
+    const bool automatic = strcmp(gm_args_value(&worker->args, "--disk"), "auto") == 0;
+    if (!automatic)
+        GM_TRY(gm_args_size(&worker->args, "--disk", &disk_bytes, err));
     worker->blobs = gm_path_join(dir, "blobs");
     worker->receipts = gm_path_join(dir, "receipts");
     if (worker->blobs == NULL || worker->receipts == NULL)
@@ -112,6 +129,8 @@ static enum gm_status folders_open(gradmill_worker *worker, struct gm_error *err
                "%s: this file system has no locks: make sure that no other worker uses the folder",
                dir);
     GM_TRY(gm_blob_store_open(worker->blobs, disk_bytes, &worker->config.store, err));
+    if (automatic)
+        disk_quota_choose(worker, dir);
     GM_TRY(gm_site_open(dir, &worker->config.site, err));
     gm_site_warn(worker->config.site, dir, &worker->log);
     return GM_OK;

@@ -20,7 +20,7 @@ if(GM_CUDA STREQUAL "ON" AND NOT GM_CUDA_CODE)
 endif()
 
 gm_library(NAME gm_cuda FOLDER backends/cuda
-  SOURCES api.c aside.c attention.c buffer.c cuda.c device.c fast.c fault.c fuse.c fuse_chain.c fuse_place.c graph.c halves.c inventory.c
+  SOURCES api.c aside.c attention.c buffer.c cuda.c device.c fast.c fault.c fuse.c fuse_chain.c fuse_place.c fuse_roots.c graph.c halves.c inventory.c
     launch.c library.c memory.c offload.c operands.c parameters.c prepared.c products.c run.c timeline.c
     transfer.c values.c ways.c
   DEPENDS gm_backend gm_kernels

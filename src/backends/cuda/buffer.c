@@ -142,7 +142,7 @@ enum gm_status gm_cuda_buffer_read(struct gm_buffer *source, uint64_t offset_byt
         return GM_OK;
     }
     GM_TRY(gm_cuda_enter(device, err));
-    GM_TRY(gm_cuda_await(device, &device->copies, &device->compute, buffer->used, err));
+    GM_TRY(gm_cuda_await(device, &device->copies, &device->compute, buffer->changed, err));
     return gm_cuda_download(device, buffer->address + offset_bytes, target, size_bytes, err);
 }
 
@@ -162,7 +162,7 @@ enum gm_status gm_cuda_buffer_copy(struct gm_buffer *target, struct gm_buffer *s
     GM_CU_TRY(err, device, cuMemcpyAsync, to->address, from->address, (size_t)size_bytes,
               device->compute.stream);
     GM_TRY(gm_cuda_mark(device, &device->compute, err));
-    to->used = from->used = device->compute.last;
+    to->changed = to->used = from->used = device->compute.last;
     return GM_OK;
 }
 

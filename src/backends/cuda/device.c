@@ -5,11 +5,13 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "backend/share.h"
 #include "backends/cuda/api_nvml.h"
 #include "backends/cuda/fast.h"
 #include "backends/cuda/image.h"
 #include "backends/cuda/inventory.h"
-#include "backends/cuda/tensor_warpgroups.h"
+#include "backends/cuda/launch.h"
+#include "backends/cuda/tensor_attention.h"
 #include "base/mem.h"
 
 enum { VERSION_CHARS = 80 };
@@ -76,11 +78,30 @@ static const enum gm_kernel KERNELS[] = {
 #undef GM_GROUP_ROW
 };
 
-static const char *const SPECIALS[GM_CUDA_SPECIAL_COUNT] = {
-#define GM_CUDA_SPECIAL(name, items) [GM_CUDA_SPECIAL_##name] = "gm_k_" #name,
-#include "backends/cuda/specials.def"
-#undef GM_CUDA_SPECIAL
-};
+enum { KERNEL_COUNT = sizeof KERNELS / sizeof *KERNELS };
+
+static bool may_launch(const struct gm_cuda_device *device, uint32_t at, const char *name)
+{
+    if (at >= KERNEL_COUNT) /* only the attention of fast/1 does without the library */
+        return device->base.fast_apart &&
+               (!gm_cuda_fast_absent(device) || strstr(name, "_fast_") != NULL);
+    if (KERNELS[at] == GM_KERNEL_tensor_matmul_warpgroups ||
+        KERNELS[at] == GM_KERNEL_tensor_weights_turned)
+        return device->base.has_warpgroups && gm_profile_is_tensor(device->base.cores);
+    return gm_kernel_is_for(KERNELS[at], device->tuning.kind,
+                            gm_profile_is_tensor(device->base.cores));
+}
+
+static const char *kernel_at(const struct gm_device *base, uint32_t index)
+{
+    for (uint32_t at = 0; at < KERNEL_COUNT + GM_CUDA_SPECIAL_COUNT; at++) {
+        const char *name = at < KERNEL_COUNT ? gm_kernel_name(KERNELS[at])
+                                             : gm_cuda_special_name(at - KERNEL_COUNT);
+        if (may_launch(gm_cuda_device_of(base), at, name) && index-- == 0)
+            return name;
+    }
+    return NULL;
+}
 
 static enum gm_status find_kernel(struct gm_cuda_device *device, const char *name,
                                   struct CUfunc_st **out, struct gm_error *err)
@@ -99,9 +120,20 @@ static enum gm_status find_warpgroups(struct gm_cuda_device *device, struct gm_e
     if (code == GM_CUDA_ERROR_NOT_FOUND)
         return GM_OK;
     GM_TRY(gm_cuda_check(device, code, "cuModuleGetFunction", err));
-    GM_CU_TRY(err, device, cuFuncSetAttribute, device->kernels[kernel],
-              GM_CU_FUNC_ATTRIBUTE_MAX_DYNAMIC_SHARED_SIZE_BYTES, GM_TW_LOCAL_BYTES);
     device->base.warpgroups = GM_WARPGROUPS_WHERE_FASTER;
+    device->base.has_warpgroups = true;
+    return GM_OK;
+}
+
+/* Older GPUs have less, and run no kernel that asks for it. */
+static enum gm_status local_memory_allow(struct gm_cuda_device *device, enum gm_kernel kernel,
+                                         struct gm_error *err)
+{
+    if (device->kernels[kernel] != NULL && gm_cuda_local_bytes(kernel) > 0 &&
+        device->capability >= GM_TA_CAPABILITY_MIN)
+        GM_CU_TRY(err, device, cuFuncSetAttribute, device->kernels[kernel],
+                  GM_CU_FUNC_ATTRIBUTE_MAX_DYNAMIC_SHARED_SIZE_BYTES,
+                  (int)gm_cuda_local_bytes(kernel));
     return GM_OK;
 }
 
@@ -119,14 +151,15 @@ static enum gm_status load_kernels(struct gm_cuda_device *device, struct gm_erro
             device->info.id, device->info.name, device->info.driver, image.toolkit,
             gm_cuda_code_name(&device->driver, code));
     GM_TRY(gm_cuda_check(device, code, "cuModuleLoadData", err));
-    for (size_t i = 0; i < sizeof KERNELS / sizeof *KERNELS; i++) {
+    for (size_t i = 0; i < KERNEL_COUNT; i++) {
         const enum gm_kernel kernel = KERNELS[i];
         GM_TRY(kernel == GM_KERNEL_tensor_matmul_warpgroups
                    ? find_warpgroups(device, err)
                    : find_kernel(device, gm_kernel_name(kernel), &device->kernels[kernel], err));
+        GM_TRY(local_memory_allow(device, kernel, err));
     }
     for (int s = 0; s < GM_CUDA_SPECIAL_COUNT; s++)
-        GM_TRY(find_kernel(device, SPECIALS[s], &device->specials[s], err));
+        GM_TRY(find_kernel(device, gm_cuda_special_name(s), &device->specials[s], err));
     return GM_OK;
 }
 
@@ -150,6 +183,7 @@ static void choose_profiles(struct gm_cuda_device *device)
         device->base.native = device->capability >= GM_CUDA_CAPABILITY_TENSOR25
                                   ? GM_PROFILE_TENSOR25
                                   : GM_PROFILE_TENSOR24;
+    device->base.cores = device->base.native;
     device->base.profiles[GM_PROFILE_EXACT] = true;
     device->base.profiles[GM_PROFILE_FAST] = device->capability >= GM_CUDA_CAPABILITY_BF16;
     device->base.fast_apart = device->base.profiles[GM_PROFILE_FAST];
@@ -198,6 +232,8 @@ static enum gm_status choose_tuning(struct gm_cuda_device *device,
         (struct gm_tuning){.kind = GM_TUNING_GPU, .compute_units = device->info.thread_count};
     device->tuning.gpu = options->tuning != NULL ? options->tuning->gpu
                                                  : gm_tuning_gpu_find(GPUS, device->info.name);
+    if (options->tuning != NULL && options->tuning->compute_units != 0)
+        device->tuning.compute_units = options->tuning->compute_units;
     if (level != NULL && strcmp(level, "plain") == 0)
         device->tuning.kind = GM_TUNING_PLAIN;
     else if (level != NULL && strcmp(level, "gpu") != 0)
@@ -213,11 +249,17 @@ static enum gm_status start(struct gm_cuda_device *device, const struct gm_devic
     GM_TRY(gm_cuda_driver_load(&device->driver, err));
     GM_TRY(find_device(device, info->id, err));
     GM_TRY(choose_tuning(device, options, err));
+    device->host_memory.bytes_max = device->info.host_memory_bytes = options->host_memory_bytes;
+    GM_TRY(set_up(device, err));
+    size_t free_bytes = 0, total_bytes = 0;
+    GM_CU_TRY(err, device, cuMemGetInfo_v2, &free_bytes, &total_bytes);
+    /* An integrated GPU's free memory leaves out the page cache, which gives way. */
     if (options->memory_bytes_max != 0)
         device->info.memory_bytes = options->memory_bytes_max;
+    else if (device->info.discrete)
+        device->info.memory_bytes = gm_device_usable_bytes(free_bytes);
     device->memory_bytes_max = device->info.memory_bytes;
-    device->host_memory.bytes_max = device->info.host_memory_bytes = options->host_memory_bytes;
-    return set_up(device, err);
+    return GM_OK;
 }
 
 enum gm_status gm_cuda_open(const struct gm_device_info *info,
@@ -228,6 +270,8 @@ enum gm_status gm_cuda_open(const struct gm_device_info *info,
     if (device == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "cuda: no memory for the device's record");
     device->base.ops = &CUDA_DEVICE_OPS;
+    device->base.kernel_at = kernel_at;
+    device->base.compiler = gm_cuda_image().toolkit;
     enum gm_status status = start(device, info, options, err);
     /* A context that is lost from the start is so for as long as the process lives. */
     if (status == GM_UNAVAILABLE && device->lost_code != 0 &&

@@ -3,10 +3,10 @@
 
    Order between the streams: every piece of work that others may have to wait for is marked with an
    event and a number that only grows. A buffer remembers the number of the last run that touched it
-   and of the last copy into it, so a copy waits for the runs that use its buffer and for no other,
-   and a run for the copies into its buffers. A third stream (aside.c) takes roots beside the first,
-   which waits for it at the end of every run. So it does for a fourth (offload.c), which moves
-   values between host memory and the arena. */
+   and of the last copy into it, so a copy waits for the runs that use its buffer and for no other
+   (a copy out of it only for those that write it), and a run for the copies into its buffers. A
+   third stream (aside.c) takes roots beside the first, which waits for it at the end of every run.
+   So it does for a fourth (offload.c), which moves values between host memory and the arena. */
 #ifndef GM_CUDA_DEVICE_H
 #define GM_CUDA_DEVICE_H
 
@@ -97,6 +97,7 @@ struct gm_cuda_buffer {
     unsigned long long address;
     unsigned char *pinned; /* of a host buffer: that address, for the host */
     uint64_t used;         /* mark of the last work on the compute stream that touches it */
+    uint64_t changed;      /* of the last one that writes it */
     uint64_t written;      /* mark of the last copy into it */
 };
 

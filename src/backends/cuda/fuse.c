@@ -7,8 +7,6 @@
 #include "kernels/num/dot.h"
 
 /* Places among the arguments of kernels. */
-enum { PRODUCT_Y = 4, PRODUCT_HASHES = 6, PRODUCT_M, PRODUCT_N, PRODUCT_WORDS };
-enum { HASH_X, HASH_NODES, HASH_FIRST, HASH_CHUNKS, HASH_SIZE_BYTES, HASH_COLUMNS, HASH_FLAGS };
 enum {
     OPERAND_X,
     OPERAND_Y,
@@ -56,7 +54,7 @@ static const struct {
 /* A tap (backend/tap.h) may read it after the last step of the operation that writes it. */
 static bool is_tapped(const struct work *w, gm_value value)
 {
-    return w->list.plan->trace != GM_TRACE_NONE &&
+    return w->tapped && w->list.plan->trace != GM_TRACE_NONE &&
            w->list.plan->values[value].origin != GM_VALUE_NONE;
 }
 
@@ -95,9 +93,8 @@ static void survey(struct work *w)
     }
 }
 
-/* The kernel of the one step that writes all of a value of the arena, if it is among them; or NULL.
-   The products of a convolution see their result in another shape. */
-static const struct producer *producer_of(const struct work *w, uint64_t value)
+/* The products of a convolution see their result in another shape. */
+const struct producer *gm_cuda_producer_of(const struct work *w, uint64_t value)
 {
     const struct value *v = &w->values[value];
     const struct gm_step *step = &w->list.steps[v->writer];
@@ -136,7 +133,7 @@ static uint32_t chains_of(const struct work *w, uint64_t value)
 static bool addition_move(struct work *w, gm_value term, gm_value addend, gm_value y)
 {
     const struct value *t = &w->values[term], *a = &w->values[addend];
-    const struct producer *p = producer_of(w, term);
+    const struct producer *p = gm_cuda_producer_of(w, term);
     struct gm_step_arg *args = args_of(w, t->writer);
     if (p == NULL || !p->adds || t->reads != 1 || args[p->y - 1].kind == GM_STEP_VALUE ||
         (a->writes > 0 && a->writer >= t->writer))
@@ -181,32 +178,6 @@ static void sums_move(struct work *w)
     }
 }
 
-/* ---- hashes ---- */
-
-/* Only tiles of 128 gain. Smaller ones have too few chunks for a warp, and with warpgroups no other
-   group would keep the tensor cores busy meanwhile. The root of a sum that has moved stays as it
-   is, since it keeps the value in its place until a tap has read it. */
-static void hash_move(struct work *w, uint32_t s)
-{
-    const struct gm_step_arg *hash = args_of(w, s);
-    const uint64_t x = hash[HASH_X].number;
-    struct gm_step *writer = &w->list.steps[w->values[x].writer], *root = &w->list.steps[s];
-    struct gm_step_arg *product = args_of(w, w->values[x].writer);
-    if (producer_of(w, x) == NULL || writer->kernel != GM_KERNEL_tensor_matmul_128 ||
-        writer->node != root->node || writer->rows != 1 || hash[HASH_CHUNKS].number == 1 ||
-        hash[HASH_COLUMNS].number != product[PRODUCT_N].number)
-        return;
-    /* Behind the scratch memory of both steps. */
-    const uint64_t at =
-        writer->scratch_bytes > root->scratch_bytes ? writer->scratch_bytes : root->scratch_bytes;
-    writer->scratch_bytes = root->scratch_bytes =
-        at + hash[HASH_CHUNKS].number * sizeof(struct gm_hash);
-    product[PRODUCT_HASHES] = (struct gm_step_arg){.kind = GM_STEP_SCRATCH, .number = at};
-    const struct gm_step_arg args[] = {product[PRODUCT_HASHES], hash[HASH_NODES], hash[HASH_FIRST],
-                                       hash[HASH_CHUNKS], hash[HASH_FLAGS]};
-    step_replace(w, s, GM_KERNEL_tensor_chunks_tree, args, sizeof args / sizeof *args);
-}
-
 /* ---- copies in bf16 ---- */
 
 /* Whether the step lays a whole value of the arena down as it lies. */
@@ -246,7 +217,7 @@ static void copy_use(struct work *w, uint32_t first, uint32_t end, uint32_t s, u
 static bool copy_move(struct work *w, uint64_t x)
 {
     const uint32_t writer = w->values[x].writer, count = chains_of(w, x);
-    const struct producer *p = producer_of(w, x);
+    const struct producer *p = gm_cuda_producer_of(w, x);
     for (uint32_t i = 0; i < count; i++)
         w->steps[writer - i].copies = true;
     if (p == NULL || (!p->pads && !is_whole_blocks(cols_of(w, x))) ||
@@ -294,25 +265,14 @@ static void copies_share(struct work *w)
 static void result_drop(struct work *w, gm_value value)
 {
     const struct value *v = &w->values[value];
-    const struct producer *p = v->copied && v->reads == 0 ? producer_of(w, value) : NULL;
+    const struct producer *p = v->copied && v->reads == 0 ? gm_cuda_producer_of(w, value) : NULL;
     struct gm_step_arg *args = args_of(w, v->writer);
     if (p != NULL && (!is_product(p) || 2 * args[PRODUCT_WORDS].number <= GM_DOT_SEGMENT))
         args[p->y] = null_arg();
 }
 
-static void rewrite(struct work *w)
+static void steps_compact(struct work *w)
 {
-    survey(w);
-    additions_move(w);
-    sums_move(w);
-    copies_share(w);
-    for (uint32_t s = 0; s < w->list.count; s++) {
-        if (w->list.steps[s].kernel == GM_KERNEL_hash_chunks_tree && w->list.steps[s].root)
-            hash_move(w, s);
-    }
-    gm_cuda_chains_fuse(w);
-    for (gm_value v = 0; v < w->program->value_count; v++)
-        result_drop(w, v);
     uint32_t count = 0;
     w->list.scratch_bytes = 0;
     for (uint32_t s = 0; s < w->list.count; s++) {
@@ -325,6 +285,20 @@ static void rewrite(struct work *w)
     w->list.count = count;
 }
 
+static void rewrite(struct work *w)
+{
+    survey(w);
+    gm_cuda_roots_to_products(w);
+    additions_move(w);
+    sums_move(w);
+    copies_share(w);
+    gm_cuda_roots_products_write(w);
+    gm_cuda_roots_to_chains(w);
+    gm_cuda_chains_fuse(w);
+    for (gm_value v = 0; v < w->program->value_count; v++)
+        result_drop(w, v);
+}
+
 /* Where the result takes no more memory it becomes `steps`, and `w` is left with the old arrays. */
 static enum gm_status work_try(struct work *w, struct gm_steps *steps, struct gm_cuda_fused *out)
 {
@@ -333,9 +307,13 @@ static enum gm_status work_try(struct work *w, struct gm_steps *steps, struct gm
     memcpy(w->list.steps, steps->steps, steps->count * sizeof *steps->steps);
     memcpy(w->list.args, steps->args, steps->arg_total * sizeof *steps->args);
     rewrite(w);
-    GM_TRY(gm_cuda_fused_place(&w->list, out));
-    if (out->arena_bytes + w->list.scratch_bytes >
-        steps->plan->arena_bytes + steps->scratch_bytes + GM_CUDA_FUSE_SLACK_BYTES) {
+    if (!w->tapped)
+        GM_TRY(gm_cuda_roots_defer(w, out));
+    steps_compact(w);
+    GM_TRY(gm_cuda_fused_place(w, out));
+    if (out->arena_bytes + w->list.scratch_bytes + out->late_bytes >
+        steps->plan->arena_bytes + steps->scratch_bytes + GM_CUDA_FUSE_SLACK_BYTES +
+            steps->plan->spare_bytes) {
         gm_cuda_fused_fini(out);
         return GM_OK;
     }
@@ -345,13 +323,14 @@ static enum gm_status work_try(struct work *w, struct gm_steps *steps, struct gm
     return GM_OK;
 }
 
-static enum gm_status fuse(struct gm_steps *steps, bool far, struct gm_cuda_fused *out)
+static enum gm_status fuse(struct gm_steps *steps, bool tapped, bool far, struct gm_cuda_fused *out)
 {
-    struct work w = {.list = *steps, .program = steps->program, .far = far};
-    w.list.steps = gm_mem_new(steps->count, sizeof *w.list.steps);
+    const size_t most = steps->count + (size_t)steps->plan->record_count;
+    struct work w = {.list = *steps, .program = steps->program, .tapped = tapped, .far = far};
+    w.list.steps = gm_mem_new(most, sizeof *w.list.steps);
     w.list.args =
         gm_mem_new(steps->arg_total + (size_t)ARGS_MAX * steps->count, sizeof *w.list.args);
-    w.steps = gm_mem_new(steps->count, sizeof *w.steps);
+    w.steps = gm_mem_new(most, sizeof *w.steps);
     w.values = gm_mem_new(steps->program->value_count, sizeof *w.values);
     const enum gm_status status = work_try(&w, steps, out);
     gm_mem_free(w.list.steps);
@@ -361,7 +340,9 @@ static enum gm_status fuse(struct gm_steps *steps, bool far, struct gm_cuda_fuse
     return status;
 }
 
-enum gm_status gm_cuda_fuse(struct gm_steps *steps, struct gm_cuda_fused *out, struct gm_error *err)
+/* Each further attempt needs less memory. The steps for a tap serve any run. */
+enum gm_status gm_cuda_fuse(struct gm_steps *steps, bool tapped, struct gm_cuda_fused *out,
+                            struct gm_error *err)
 {
     bool on_cores = false;
     *out = (struct gm_cuda_fused){0};
@@ -369,10 +350,11 @@ enum gm_status gm_cuda_fuse(struct gm_steps *steps, struct gm_cuda_fused *out, s
         on_cores = on_cores || steps->steps[s].kernel == GM_KERNEL_tensor_operand;
     if (!on_cores || steps->transfer_count > 0 || steps->plan->trace == GM_TRACE_KEPT)
         return GM_OK;
-    enum gm_status status = fuse(steps, true, out);
-    if (status == GM_OK && out->offsets == NULL)
-        status = fuse(steps, false, out);
-    if (status != GM_OK)
-        return gm_error_set(err, status, "cuda: no memory to fuse the launches of a program");
+    for (int attempt = tapped || steps->plan->record_count == 0 ? 2 : 0;
+         attempt < 4 && out->offsets == NULL; attempt++) {
+        if (fuse(steps, attempt >= 2, attempt % 2 == 0, out) != GM_OK)
+            return gm_error_set(err, GM_NO_MEMORY,
+                                "cuda: no memory to fuse the launches of a program");
+    }
     return GM_OK;
 }

@@ -7,8 +7,13 @@
      is a product, a norm or its gradient, attention, or works on single elements;
    - kernels on single elements run as one where they follow each other, and add up the columns of
      their result for the gradient of a bias;
-   - a large product hashes the chunks of its result for the trace;
-   - what nobody reads in f32 any more is not written. Taking a root is reading.
+   - a large product hashes the chunks of its result for the trace, before it adds anything, and so
+     does a kernel on single elements;
+   - the trees of all roots are finished together, at the end of the run;
+   - what nobody reads in f32 any more is not written.
+
+   A tap (backend/tap.h) reads committed values as they are computed. Steps for a run with one write
+   all of them, and finish each root at once.
 
    So lifetimes are not the plan's, and the arena is laid out anew. */
 #ifndef GM_CUDA_FUSE_H
@@ -27,14 +32,19 @@ enum gm_cuda_form {
 struct gm_cuda_fused {
     uint64_t *offsets; /* in the arena, of values in each form; NULL: the steps are as they were */
     uint64_t arena_bytes;
+    /* Behind the plan's roots lie those that are finished at the end, and then their nodes. */
+    uint64_t late_bytes;
+    uint32_t late_count;
+    uint32_t *late_roots; /* which of the plan's each one is */
 };
 
-/* What arena and scratch memory together may grow by; else less is fused, or nothing. */
+/* What arena and scratch memory together may grow by, beside the plan's spare bytes; else less is
+ * fused, or nothing. */
 enum { GM_CUDA_FUSE_SLACK_BYTES = 1 << 20 };
 
 /* Leaves alone steps without tensor cores, and those whose transfers or kept values rely on the
    plan's places. Free with gm_cuda_fused_fini, after failure too. */
-enum gm_status gm_cuda_fuse(struct gm_steps *steps, struct gm_cuda_fused *out,
+enum gm_status gm_cuda_fuse(struct gm_steps *steps, bool tapped, struct gm_cuda_fused *out,
                             struct gm_error *err) GM_MUST_USE;
 void gm_cuda_fused_fini(struct gm_cuda_fused *fused);
 
@@ -54,8 +64,6 @@ static inline bool gm_cuda_fused_holds(const struct gm_cuda_fused *fused,
 
 /* Of a value in any form. */
 uint64_t gm_cuda_fused_size_bytes(const struct gm_program *program, uint64_t value);
-/* Each lives from the first step that names it to the last. GM_NO_MEMORY. */
-enum gm_status gm_cuda_fused_place(const struct gm_steps *steps,
-                                   struct gm_cuda_fused *out) GM_MUST_USE;
+uint64_t gm_cuda_fused_aligned(uint64_t size_bytes);
 
 #endif

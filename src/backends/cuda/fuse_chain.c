@@ -5,6 +5,8 @@
 #include "backends/cuda/fuse_work.h"
 
 enum { COPY_X_FIRST = 3, COPY_Y_FIRST = 5 };        /* among the arguments of gm_k_copy_cols */
+enum { ROPE_ROWS = 4, ROPE_DIMS = 6, ROPE_SIGN };   /* of gm_k_rope */
+enum { ROPE_COUNT_MAX = (1 << 24) - 1 };            /* what three bytes hold */
 static const uint64_t COLS_MAX = UINT64_C(1) << 30; /* they travel as u32 */
 
 static enum gm_tm_stage stage_of(const struct gm_step *step, enum gm_op op)
@@ -32,6 +34,8 @@ static enum gm_tm_stage stage_of(const struct gm_step *step, enum gm_op op)
         return GM_TM_SILU_GRAD;
     case GM_KERNEL_cross_entropy_grad_lanes:
         return op == GM_OP_TOKEN_LOSSES_GRAD ? GM_TM_TOKEN_LOSSES_GRAD : GM_TM_CROSS_ENTROPY_GRAD;
+    case GM_KERNEL_rope:
+        return GM_TM_ROPE;
     default:
         return GM_TM_NONE;
     }
@@ -52,7 +56,13 @@ struct chain gm_cuda_chain_of(const struct work *w, uint32_t s)
                       .x = node->inputs[0],
                       .y = node->output_first,
                       .cols = cols_of(w, node->output_first)};
-    if (stage >= GM_TM_CROSS_ENTROPY_GRAD) {
+    if (stage == GM_TM_ROPE) {
+        const uint64_t dims = args[ROPE_DIMS].number, rows = w->list.steps[s].rows;
+        c.count = dims % 8 == 0 && (dims | rows) <= ROPE_COUNT_MAX ? GM_TM_STAGES : 0;
+        memcpy(c.with, args + 1, 2 * sizeof *c.with);
+        c.positions = (uint32_t)args[ROPE_ROWS].number;
+        c.factor = gm_attr_to_f32(dims | (uint64_t)(args[ROPE_SIGN].f32 < 0) << 31);
+    } else if (stage >= GM_TM_CROSS_ENTROPY_GRAD) {
         c.count = GM_TM_STAGES;
         memcpy(c.with, args + 1, sizeof c.with);
     } else if (stage >= GM_TM_ADD) {
@@ -111,8 +121,9 @@ static const struct chain *head_of(const struct work *w, uint32_t s, uint64_t va
     const uint32_t node = w->list.steps[s].node;
     const bool near = node - w->list.steps[v->writer].node <= NEAR_NODES;
     const bool unary = head->count == 1 && head->stages[0] < GM_TM_ADD;
-    const bool gains = unary ? near || w->values[head->x].last_node >= node
-                             : near && v->reads == 1 && !v->copied && !writer->sums;
+    const bool gains =
+        unary ? near || w->values[head->x].last_node >= node
+              : near && v->reads == 1 && !v->copied && !writer->sums && writer->root == 0;
     const bool fits = head->count < GM_TM_STAGES && !(head->scales && w->steps[s].chain.scales);
     return gains && fits && reads_arena_alone(w, head) ? head : NULL;
 }
@@ -146,7 +157,7 @@ static void idle_drop(struct work *w)
 {
     for (uint32_t s = w->list.count; s-- > 0;) {
         struct step *step = &w->steps[s];
-        if (step->chain.count == 0 || step->gone || step->copies || step->sums ||
+        if (step->chain.count == 0 || step->gone || step->copies || step->sums || step->root != 0 ||
             w->values[step->chain.y].reads > 0)
             continue;
         step->gone = true;
@@ -161,13 +172,26 @@ static struct gm_step_arg u32_arg(uint64_t number)
     return (struct gm_step_arg){.kind = GM_STEP_U32, .number = number};
 }
 
+/* The chain runs in the step that hashed its result, which follows it. All of y is written, so the
+   arguments that say which part are left out. */
+static void root_write(struct work *w, uint32_t s, const struct gm_step_arg *chain)
+{
+    enum { WITH = 1, Y_COLS = 11, STAGES = 13, FACTOR };
+    const struct gm_step_arg *hash = args_of(w, w->steps[s].root);
+    struct gm_step_arg args[ARGS_MAX] = {chain[0],         hash[HASH_NODES], hash[HASH_FIRST],
+                                         hash[HASH_FLAGS], chain[STAGES],    chain[FACTOR]};
+    memcpy(args + ARGS_MAX - (Y_COLS - WITH), chain + WITH, (Y_COLS - WITH) * sizeof *args);
+    step_replace(w, w->steps[s].root, GM_KERNEL_tensor_map_hashes, args, ARGS_MAX);
+    w->steps[s].gone = true;
+}
+
 static void chain_write(struct work *w, uint32_t s)
 {
     const struct step *step = &w->steps[s];
     const struct chain *c = &step->chain;
     const uint64_t rows = gm_tensor_rows(&w->program->values[c->y]);
     const uint64_t words = rows * gm_lower_gpu_words(c->cols);
-    uint32_t stages = 0;
+    uint32_t stages = c->positions << GM_TM_STAGE_BITS;
     for (uint32_t i = 0; i < c->count; i++)
         stages |= (uint32_t)c->stages[i] << GM_TM_STAGE_BITS * i;
     const struct gm_step_arg args[ARGS_MAX] = {
@@ -188,7 +212,9 @@ static void chain_write(struct work *w, uint32_t s)
         {.kind = GM_STEP_F32, .f32 = c->factor},
         form_arg(w, GM_CUDA_FORM_SUMS, c->y)};
     struct gm_step *launch = &w->list.steps[s];
-    if (step->sums) {
+    if (step->root != 0) {
+        root_write(w, s, args);
+    } else if (step->sums) {
         step_replace(w, s, GM_KERNEL_tensor_map_sums, args, ARGS_MAX);
         launch->count = (c->cols + GM_TM_SUMS_COLS - 1) / GM_TM_SUMS_COLS;
         launch->rows = gm_lower_segments(rows);
@@ -206,7 +232,8 @@ void gm_cuda_chains_fuse(struct work *w)
     idle_drop(w);
     for (uint32_t s = 0; s < w->list.count; s++) {
         const struct step *step = &w->steps[s];
-        if (step->chain.count > 0 && !step->gone && (step->longer || step->copies || step->sums))
+        if (step->chain.count > 0 && !step->gone &&
+            (step->longer || step->copies || step->sums || step->root != 0))
             chain_write(w, s);
     }
 }

@@ -1,4 +1,4 @@
-/* What fuse.c and fuse_chain.c know of a list of steps while they rewrite it. */
+/* What the parts of fuse.h know of a list of steps while they rewrite it. */
 #ifndef GM_CUDA_FUSE_WORK_H
 #define GM_CUDA_FUSE_WORK_H
 
@@ -9,6 +9,10 @@
 enum { ARGS_MAX = 16 };   /* of a step that gets new ones */
 enum { NEAR_NODES = 24 }; /* so much longer a value may live to save a pass over memory */
 
+/* Places among the arguments of kernels. */
+enum { PRODUCT_Y = 4, PRODUCT_HASHES = 6, PRODUCT_M, PRODUCT_N, PRODUCT_WORDS };
+enum { HASH_X, HASH_NODES, HASH_FIRST, HASH_CHUNKS, HASH_SIZE_BYTES, HASH_COLUMNS, HASH_FLAGS };
+
 /* A step on single elements as gm_k_tensor_map would run it. */
 struct chain {
     uint32_t count; /* of stages; 0: the step is of another kind */
@@ -18,6 +22,7 @@ struct chain {
     uint64_t cols, x_first, y_first; /* it may read or write some columns only */
     bool scales;                     /* a stage does, by `factor` */
     float factor;
+    uint32_t positions; /* of RoPE */
 };
 
 struct step {
@@ -26,6 +31,7 @@ struct step {
     bool copies; /* it writes the copy of its result */
     bool sums;   /* and the sums of its columns */
     bool gone;
+    uint32_t root; /* the step whose chunks it hashes; 0: none */
 };
 
 struct value {
@@ -34,12 +40,15 @@ struct value {
     uint32_t last_node;     /* to read it */
     bool copied;
     uint32_t copy_node; /* the last so far to use the copy */
+    uint64_t late_at;   /* 1 + its offset among the values that are hashed at the end; or 0 */
 };
 
 struct work {
     struct gm_steps list; /* with steps and arguments of its own */
     const struct gm_program *program;
-    bool far; /* copies live as long as anybody can use them */
+    bool tapped;
+    bool far; /* copies live as long as anybody can use them, and small values to the end */
+    uint64_t late_values_bytes;
     struct step *steps;
     struct value *values;
 };
@@ -92,6 +101,27 @@ static inline void step_replace(struct work *w, uint32_t s, enum gm_kernel kerne
     for (uint32_t i = 0; i < count; i++)
         w->list.args[w->list.arg_total++] = args[i];
 }
+
+/* ---- fuse.c ---- */
+
+/* The kernel of the one step that writes all of a value of the arena, if it can do more; or NULL.
+ */
+const struct producer *gm_cuda_producer_of(const struct work *w, uint64_t value);
+
+/* ---- fuse_place.c ---- */
+
+/* Each lives from the first step that names it to the last. GM_NO_MEMORY. */
+enum gm_status gm_cuda_fused_place(const struct work *w, struct gm_cuda_fused *out) GM_MUST_USE;
+
+/* ---- fuse_roots.c ---- */
+
+/* These set `root` of the steps that can hash their result, which is then read once less. */
+void gm_cuda_roots_to_products(struct work *w);
+void gm_cuda_roots_to_chains(struct work *w);
+/* Once the products' scratch memory is final. */
+void gm_cuda_roots_products_write(struct work *w);
+/* Adds at most one step for each that it makes go. */
+enum gm_status gm_cuda_roots_defer(struct work *w, struct gm_cuda_fused *out) GM_MUST_USE;
 
 /* ---- fuse_chain.c ---- */
 

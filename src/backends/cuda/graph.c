@@ -32,6 +32,7 @@ void gm_cuda_graphs_fini(struct gm_cuda_prepared *p)
     for (int i = 0; i < GM_CUDA_GRAPHS; i++) {
         drop(gm_cuda_prepared_device(p), &p->graphs[i]);
         gm_mem_free(p->graphs[i].addresses);
+        p->graphs[i].addresses = NULL;
     }
 }
 

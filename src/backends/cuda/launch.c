@@ -2,7 +2,10 @@
 
 #include <assert.h>
 
+#include "backends/cuda/tensor_attention.h"
 #include "backends/cuda/tensor_warpgroups.h"
+#include "base/clock.h"
+#include "base/mem.h"
 
 static uint64_t ceil_div(uint64_t a, uint64_t b)
 {
@@ -27,55 +30,84 @@ static unsigned columns_of(uint64_t columns)
     return (unsigned)columns;
 }
 
-void gm_cuda_launch_plain(const struct gm_cuda_device *device, struct CUfunc_st *function,
-                          uint64_t count, uint64_t rows, struct gm_cuda_launch *out)
+/* `items` of 0 means a plain kernel. */
+static struct gm_cuda_launch launch_of(const struct gm_cuda_device *device, unsigned items,
+                                       uint64_t count, uint64_t rows)
 {
-    unsigned items = block_items(device, count, rows);
-    *out = (struct gm_cuda_launch){.function = function,
-                                   .columns = columns_of(ceil_div(count, items)),
-                                   .block_items = items,
-                                   .rows = rows};
+    const unsigned block = items != 0 ? items : block_items(device, count, rows);
+    return (struct gm_cuda_launch){.columns =
+                                       columns_of(items != 0 ? count : ceil_div(count, block)),
+                                   .block_items = block,
+                                   .rows = rows,
+                                   .rows_max = GM_CUDA_GRID_ROWS_MAX};
+}
+
+unsigned gm_cuda_local_bytes(enum gm_kernel kernel)
+{
+    switch (kernel) {
+    case GM_KERNEL_tensor_matmul_warpgroups:
+        return GM_TW_LOCAL_BYTES;
+    case GM_KERNEL_tensor_attention_128:
+    case GM_KERNEL_tensor_attention_grad_q_128:
+    case GM_KERNEL_tensor_attention_grad_kv_128:
+        return GM_TA_LOCAL_BYTES;
+    default:
+        return 0;
+    }
 }
 
 void gm_cuda_launch_init(const struct gm_cuda_device *device, enum gm_kernel kernel, uint64_t count,
                          uint64_t rows, struct gm_cuda_launch *out)
 {
-    struct CUfunc_st *function = device->kernels[kernel];
-    unsigned items = gm_kernel_group_items(kernel);
-    if (items == 0)
-        gm_cuda_launch_plain(device, function, count, rows, out);
-    else
-        *out = (struct gm_cuda_launch){
-            .function = function, .columns = columns_of(count), .block_items = items, .rows = rows};
-    if (kernel == GM_KERNEL_tensor_matmul_warpgroups)
-        out->local_bytes = GM_TW_LOCAL_BYTES;
+    *out = launch_of(device, gm_kernel_group_items(kernel), count, rows);
+    out->function = device->kernels[kernel];
+    out->name = gm_kernel_name(kernel);
+    out->local_bytes = gm_cuda_local_bytes(kernel);
+}
+
+static const struct {
+    const char *name;
+    unsigned items;
+} SPECIALS[GM_CUDA_SPECIAL_COUNT] = {
+#define GM_CUDA_SPECIAL(name, items) [GM_CUDA_SPECIAL_##name] = {"gm_k_" #name, (items)},
+#include "backends/cuda/specials.def"
+#undef GM_CUDA_SPECIAL
+};
+
+const char *gm_cuda_special_name(enum gm_cuda_special special)
+{
+    return SPECIALS[special].name;
 }
 
 void gm_cuda_launch_special(const struct gm_cuda_device *device, enum gm_cuda_special special,
-                            uint64_t columns, uint64_t rows, struct gm_cuda_launch *out)
+                            uint64_t count, uint64_t rows, struct gm_cuda_launch *out)
 {
-    static const unsigned items[GM_CUDA_SPECIAL_COUNT] = {
-#define GM_CUDA_SPECIAL(name, items) [GM_CUDA_SPECIAL_##name] = (items),
-#include "backends/cuda/specials.def"
-#undef GM_CUDA_SPECIAL
-    };
-    assert(items[special] != 0);
-    *out = (struct gm_cuda_launch){.function = device->specials[special],
-                                   .columns = columns_of(columns),
-                                   .block_items = items[special],
-                                   .rows = rows};
+    *out = launch_of(device, SPECIALS[special].items, count, rows);
+    out->function = device->specials[special];
+    out->name = SPECIALS[special].name;
+}
+
+enum gm_status gm_cuda_launch_tell(struct gm_cuda_device *device, struct CUstream_st *stream,
+                                   const char *name, uint64_t start_ns, struct gm_error *err)
+{
+    const struct gm_device_watch *watch = device->base.watch;
+    if (watch == NULL || watch->kernel == NULL)
+        return GM_OK;
+    /* It is told of a launch that loses the device, too. */
+    const unsigned code = device->driver.cuStreamSynchronize(stream);
+    watch->kernel(watch->ctx, name, start_ns, gm_clock_monotonic_ns());
+    return gm_cuda_check(device, code, "cuStreamSynchronize", err);
 }
 
 enum gm_status gm_cuda_launch(struct gm_cuda_device *device, struct CUstream_st *stream,
                               const struct gm_cuda_launch *launch, struct gm_error *err)
 {
-    for (uint64_t row = 0; row < launch->rows; row += GM_CUDA_GRID_ROWS_MAX) {
-        uint64_t left = launch->rows - row;
-        unsigned rows =
-            left < GM_CUDA_GRID_ROWS_MAX ? (unsigned)left : (unsigned)GM_CUDA_GRID_ROWS_MAX;
+    const uint64_t start_ns = device->base.watch != NULL ? gm_clock_monotonic_ns() : 0;
+    for (uint64_t row = 0; row < launch->rows; row += launch->rows_max) {
+        const unsigned rows = (unsigned)gm_u64_min(launch->rows - row, launch->rows_max);
         *launch->row_first = row;
         GM_CU_TRY(err, device, cuLaunchKernel, launch->function, launch->columns, rows, 1,
                   launch->block_items, 1, 1, launch->local_bytes, stream, launch->params, NULL);
     }
-    return GM_OK;
+    return gm_cuda_launch_tell(device, stream, launch->name, start_ns, err);
 }

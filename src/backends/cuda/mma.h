@@ -151,6 +151,13 @@ GM_FN gm_u32 gm_late(gm_u32 x)
     return x;
 }
 
+/* The local memory that the host asked for, at a multiple of 16 bytes. */
+GM_FN gm_u32 *gm_local_given()
+{
+    extern __shared__ __align__(16) gm_u32 gm_given[];
+    return gm_given;
+}
+
 /* 2^x by the device's own instruction, which is near enough for fast/1. Results below 2^-126 are
    flushed to zero: to keep them takes a comparison and two multiplications more. */
 GM_FN float gm_exp2(float x)

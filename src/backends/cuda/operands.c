@@ -22,8 +22,7 @@ static void copy_add(struct gm_cuda_prepared *p, gm_value value)
         rows = 1;
     }
     struct gm_cuda_launch *launch = gm_cuda_launch_begin(p);
-    gm_cuda_launch_plain(device, device->specials[GM_CUDA_SPECIAL_to_bf16], count, launch_rows,
-                         launch);
+    gm_cuda_launch_special(device, GM_CUDA_SPECIAL_to_bf16, count, launch_rows, launch);
     launch->params = &p->param_pointers[p->param_count];
     gm_cuda_param_add(p, (union gm_cuda_param){.u64 = count});
     gm_cuda_param_value(p, value);

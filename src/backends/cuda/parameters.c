@@ -80,7 +80,7 @@ static void arg_add(struct gm_cuda_prepared *p, const struct gm_step_arg *arg)
         param_next(p, (union gm_cuda_param){.address = p->faults});
         break;
     case GM_STEP_ROOTS:
-        param_next(p, (union gm_cuda_param){.address = p->roots});
+        param_next(p, (union gm_cuda_param){.address = p->roots + arg->number});
         break;
     case GM_STEP_U64:
         param_next(p, (union gm_cuda_param){.u64 = arg->number});
@@ -153,7 +153,10 @@ static void launch_add(struct gm_cuda_prepared *p, const struct gm_step *step)
     const bool reads_copy = half != NULL && p->values.nodes[step->node].reads_copy;
     p->work[p->work_count].aside = step->aside;
     struct gm_cuda_launch *launch = gm_cuda_launch_begin(p);
+    const struct gm_tuning tuning = gm_cuda_tuning_of(gm_cuda_prepared_device(p));
     launch_init(p, step, half, launch);
+    if (half == NULL)
+        launch->rows_max = gm_u64_min(launch->rows_max, gm_step_rows_max(&p->steps, step, &tuning));
     launch->params = &p->param_pointers[p->param_count];
     if (gm_kernel_group_items(step->kernel) == 0)
         gm_cuda_param_add(p, (union gm_cuda_param){.u64 = step->count});
@@ -219,6 +222,9 @@ void gm_cuda_parameters_fini(struct gm_cuda_prepared *p)
     gm_mem_free(p->patches);
     gm_mem_free(p->work);
     gm_mem_free(p->addresses);
+    p->params = NULL, p->param_pointers = NULL, p->patches = NULL, p->work = NULL;
+    p->addresses = NULL;
+    p->param_count = p->patch_count = p->work_count = 0;
 }
 
 void gm_cuda_parameters_patch(struct gm_cuda_prepared *p)

@@ -13,29 +13,30 @@ struct layout {
     uint64_t size_bytes;
 };
 
-static uint64_t aligned(uint64_t size_bytes)
+static uint64_t arena_bytes_of(const struct gm_cuda_values *values,
+                               const struct gm_cuda_fused *fused, const struct gm_steps *steps)
 {
-    return (size_bytes + GM_PLAN_ALIGN_BYTES - 1) / GM_PLAN_ALIGN_BYTES * GM_PLAN_ALIGN_BYTES;
+    if (fused->offsets != NULL)
+        return gm_cuda_fused_aligned(fused->arena_bytes);
+    return gm_cuda_fused_aligned(values->plan == NULL ? steps->plan->arena_bytes
+                                                      : values->arena_bytes);
 }
 
+/* Arena and scratch memory take `least_bytes` at least. */
 static struct layout layout_of(const struct gm_cuda_values *values,
                                const struct gm_cuda_fused *fused, const struct gm_steps *steps,
-                               uint64_t scratch_bytes)
+                               uint64_t scratch_bytes, uint64_t least_bytes)
 {
-    struct layout l;
-    if (scratch_bytes < steps->scratch_bytes)
-        scratch_bytes = steps->scratch_bytes;
-    l.scratch = aligned(values->plan == NULL ? steps->plan->arena_bytes : values->arena_bytes);
-    if (fused->offsets != NULL)
-        l.scratch = aligned(fused->arena_bytes);
-    l.faults = l.scratch + aligned(scratch_bytes);
-    l.roots = l.faults + aligned(steps->check_count * sizeof(uint32_t));
-    l.size_bytes = l.roots + aligned(steps->roots_bytes);
+    struct layout l = {.scratch = arena_bytes_of(values, fused, steps)};
+    l.faults = gm_cuda_fused_aligned(
+        gm_u64_max(least_bytes, l.scratch + gm_u64_max(scratch_bytes, steps->scratch_bytes)));
+    l.roots = l.faults + gm_cuda_fused_aligned(steps->check_count * sizeof(uint32_t));
+    l.size_bytes = l.roots + gm_cuda_fused_aligned(steps->roots_bytes + fused->late_bytes);
     return l;
 }
 
 /* What is native is known once it is tested. */
-static struct gm_tuning tuning_of(const struct gm_cuda_device *device)
+struct gm_tuning gm_cuda_tuning_of(const struct gm_cuda_device *device)
 {
     struct gm_tuning tuning = device->tuning;
     tuning.tensor = gm_profile_tc(device->base.native);
@@ -45,12 +46,29 @@ static struct gm_tuning tuning_of(const struct gm_cuda_device *device)
 
 /* All by our own kernels. The attention of fast/1 reads its tensors where the plan has them. */
 static enum gm_status kernels_plan(const struct gm_cuda_device *device, const struct gm_plan *plan,
-                                   bool fast, struct gm_steps *steps, struct gm_cuda_fused *fused,
-                                   struct gm_error *err)
+                                   bool fast, bool tapped, struct gm_steps *steps,
+                                   struct gm_cuda_fused *fused, struct gm_error *err)
 {
-    const struct gm_tuning tuning = tuning_of(device);
+    const struct gm_tuning tuning = gm_cuda_tuning_of(device);
     GM_TRY(gm_steps_init(steps, plan, &tuning, false, err));
-    return fast ? GM_OK : gm_cuda_fuse(steps, fused, err);
+    return fast ? GM_OK : gm_cuda_fuse(steps, tapped, fused, err);
+}
+
+/* Arena and scratch memory of the steps for a tap; 0 where `quick` are the same. */
+static enum gm_status tapped_measure(const struct gm_cuda_device *device,
+                                     const struct gm_plan *plan, const struct gm_cuda_fused *quick,
+                                     uint64_t *out_bytes, struct gm_error *err)
+{
+    struct gm_steps steps;
+    struct gm_cuda_fused fused = {0};
+    *out_bytes = 0;
+    if (quick->late_roots == NULL)
+        return GM_OK;
+    const enum gm_status status = kernels_plan(device, plan, false, true, &steps, &fused, err);
+    *out_bytes = layout_of(&(struct gm_cuda_values){0}, &fused, &steps, 0, 0).faults;
+    gm_cuda_fused_fini(&fused);
+    gm_steps_fini(&steps);
+    return status;
 }
 
 /* Beyond the plan's arena, of which fast/1 and fused steps may need less. */
@@ -59,14 +77,18 @@ static enum gm_status measure(const struct gm_cuda_device *device, const struct 
 {
     struct gm_steps steps;
     struct gm_cuda_values values = {0};
-    const struct gm_tuning tuning = tuning_of(device);
+    const struct gm_tuning tuning = gm_cuda_tuning_of(device);
     struct gm_cuda_fused fused = {0};
     enum gm_status status = library ? gm_steps_init(&steps, plan, &tuning, true, NULL)
-                                    : kernels_plan(device, plan, fast, &steps, &fused, NULL);
+                                    : kernels_plan(device, plan, fast, false, &steps, &fused, NULL);
+    uint64_t tapped_bytes = 0;
+    if (status == GM_OK)
+        status = tapped_measure(device, plan, &fused, &tapped_bytes, NULL);
     if (status == GM_OK && library)
         status = gm_cuda_values_init(&values, device, &steps, NULL);
     if (status == GM_OK) {
-        uint64_t size_bytes = layout_of(&values, &fused, &steps, scratch_bytes).size_bytes;
+        uint64_t size_bytes =
+            layout_of(&values, &fused, &steps, scratch_bytes, tapped_bytes).size_bytes;
         *out = size_bytes > plan->arena_bytes ? size_bytes - plan->arena_bytes : 0;
     }
     gm_cuda_values_fini(&values);
@@ -102,7 +124,7 @@ static enum gm_status steps_make(struct gm_cuda_prepared *p, enum gm_profile pro
                                  struct gm_error *err)
 {
     struct gm_cuda_device *device = gm_cuda_prepared_device(p);
-    const struct gm_tuning tuning = tuning_of(device);
+    const struct gm_tuning tuning = gm_cuda_tuning_of(device);
     if (profile == GM_PROFILE_FAST) {
         enum gm_status status = gm_cuda_fast_need(device, err);
         if (status == GM_OK) {
@@ -115,7 +137,7 @@ static enum gm_status steps_make(struct gm_cuda_prepared *p, enum gm_profile pro
         gm_cuda_values_fini(&p->values);
         gm_steps_fini(&p->steps);
     }
-    return kernels_plan(device, p->plan, p->fast, &p->steps, &p->fused, err);
+    return kernels_plan(device, p->plan, p->fast, false, &p->steps, &p->fused, err);
 }
 
 static enum gm_status memory_make(struct gm_cuda_prepared *p, struct gm_error *err)
@@ -123,7 +145,10 @@ static enum gm_status memory_make(struct gm_cuda_prepared *p, struct gm_error *e
     struct gm_cuda_device *device = gm_cuda_prepared_device(p);
     uint64_t scratch_bytes =
         p->fast ? gm_cuda_attention_scratch_bytes(device, p->plan->program) : 0;
-    struct layout l = layout_of(&p->values, &p->fused, &p->steps, scratch_bytes);
+    uint64_t tapped_bytes;
+    GM_TRY(tapped_measure(device, p->plan, &p->fused, &tapped_bytes, err));
+    p->list = tapped_bytes != 0 ? GM_CUDA_LIST_QUICK : GM_CUDA_LIST_ONLY;
+    struct layout l = layout_of(&p->values, &p->fused, &p->steps, scratch_bytes, tapped_bytes);
     GM_TRY(gm_cuda_memory_new(device, l.size_bytes, "program's arena and scratch memory",
                               &p->memory, err));
     p->memory_bytes = l.size_bytes;
@@ -131,7 +156,8 @@ static enum gm_status memory_make(struct gm_cuda_prepared *p, struct gm_error *e
     p->faults = p->memory + l.faults;
     p->roots = p->memory + l.roots;
     p->fault_words = gm_mem_new(p->steps.check_count, sizeof *p->fault_words);
-    p->root_words = gm_mem_new(p->steps.roots_bytes / sizeof *p->root_words, sizeof *p->root_words);
+    p->root_words =
+        gm_mem_new(p->plan->record_count + (size_t)p->fused.late_count, sizeof(struct gm_hash));
     if (p->fault_words == NULL || p->root_words == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "cuda: no memory for what a program reports");
     return GM_OK;
@@ -147,6 +173,32 @@ static enum gm_status make(struct gm_cuda_prepared *p, enum gm_profile profile,
                                      p->memory_bytes, err));
     GM_TRY(gm_cuda_parameters_init(p, err));
     return gm_cuda_graphs_init(p, err);
+}
+
+enum gm_status gm_cuda_list_choose(struct gm_cuda_prepared *p, struct gm_error *err)
+{
+    struct gm_cuda_device *device = gm_cuda_prepared_device(p);
+    const bool tapped = device->base.watch != NULL && device->base.watch->operation != NULL;
+    const enum gm_cuda_list wanted = tapped ? GM_CUDA_LIST_TAPPED : GM_CUDA_LIST_QUICK;
+    struct gm_steps steps;
+    struct gm_cuda_fused fused = {0};
+    if (p->list == GM_CUDA_LIST_ONLY || p->list == wanted)
+        return GM_OK;
+    GM_CU_TRY(err, device, cuStreamSynchronize, device->compute.stream);
+    const enum gm_status status = kernels_plan(device, p->plan, false, tapped, &steps, &fused, err);
+    gm_cuda_fused_fini(status == GM_OK ? &p->fused : &fused);
+    gm_steps_fini(status == GM_OK ? &p->steps : &steps);
+    GM_TRY(status);
+    p->list = GM_CUDA_LIST_LOST;
+    p->steps = steps;
+    p->fused = fused;
+    p->scratch = p->memory + arena_bytes_of(&p->values, &fused, &steps);
+    gm_cuda_graphs_fini(p);
+    gm_cuda_parameters_fini(p);
+    GM_TRY(gm_cuda_parameters_init(p, err));
+    GM_TRY(gm_cuda_graphs_init(p, err));
+    p->list = wanted;
+    return GM_OK;
 }
 
 enum gm_status gm_cuda_prepare(struct gm_device *base, const struct gm_plan *plan,

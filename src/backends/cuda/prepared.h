@@ -47,6 +47,10 @@ struct gm_cuda_graph {
     struct CUgraphExec_st *executable; /* NULL: seen once */
 };
 
+/* Fused steps of a traced plan are made anew when a tap comes or goes (fuse.h), in the same memory.
+ */
+enum gm_cuda_list { GM_CUDA_LIST_ONLY, GM_CUDA_LIST_QUICK, GM_CUDA_LIST_TAPPED, GM_CUDA_LIST_LOST };
+
 struct gm_cuda_prepared {
     struct gm_prepared base; /* first */
     const struct gm_plan *plan;
@@ -55,6 +59,7 @@ struct gm_cuda_prepared {
     struct gm_cuda_products *products; /* NULL: all by kernels */
     struct gm_cuda_values values;      /* with products */
     struct gm_cuda_fused fused;        /* without */
+    enum gm_cuda_list list;
     /* One block on the device: the arena, scratch memory, fault words, the trace's roots. */
     unsigned long long memory;
     uint64_t memory_bytes;
@@ -113,6 +118,13 @@ uint64_t gm_cuda_attention_scratch_bytes(const struct gm_cuda_device *device,
                                          const struct gm_program *program);
 /* Their launches, in the place of the node's steps. */
 void gm_cuda_attention_add(struct gm_cuda_prepared *prepared, uint32_t node);
+
+/* ---- prepared.c ---- */
+
+struct gm_tuning gm_cuda_tuning_of(const struct gm_cuda_device *device);
+/* Makes the steps those that the device's watch needs. */
+enum gm_status gm_cuda_list_choose(struct gm_cuda_prepared *prepared,
+                                   struct gm_error *err) GM_MUST_USE;
 
 /* ---- graph.c ---- */
 

@@ -1,6 +1,8 @@
 /* Running what was prepared, and waiting for it. */
 #include <assert.h>
+#include <string.h>
 
+#include "backend/lower_hash.h"
 #include "backends/cuda/prepared.h"
 #include "base/clock.h"
 
@@ -23,11 +25,14 @@ static enum gm_status take_buffers(struct gm_cuda_prepared *p, struct gm_buffer 
     return GM_OK;
 }
 
-static void mark_buffers(struct gm_buffer *const *buffers, uint32_t count, uint64_t mark)
+static void mark_buffers(struct gm_buffer *const *buffers, uint32_t count, uint64_t mark,
+                         bool changed)
 {
     for (uint32_t i = 0; i < count; i++) {
         if (buffers[i] != NULL)
             gm_cuda_buffer_of(buffers[i])->used = mark;
+        if (buffers[i] != NULL && changed)
+            gm_cuda_buffer_of(buffers[i])->changed = mark;
     }
 }
 
@@ -41,7 +46,10 @@ static enum gm_status product(struct gm_cuda_prepared *p, const struct gm_cuda_w
         .y = params[2].address,
         .bias = work->bias ? params[3].address : 0,
     };
-    return gm_cuda_product_run(gm_cuda_prepared_device(p), p->products, work->product, &at, err);
+    struct gm_cuda_device *device = gm_cuda_prepared_device(p);
+    const uint64_t start_ns = gm_clock_monotonic_ns();
+    GM_TRY(gm_cuda_product_run(device, p->products, work->product, &at, err));
+    return gm_cuda_launch_tell(device, device->compute.stream, "cuBLASLt", start_ns, err);
 }
 
 /* `behind`: the stream aside does not wait yet for what was enqueued last. */
@@ -94,7 +102,7 @@ static enum gm_status watched_run(struct gm_cuda_prepared *p, const struct gm_de
         if (work->aside && status == GM_OK)
             status = gm_cuda_join(device, device->aside.stream, err);
         GM_TRY(status);
-        if (i + 1 < p->work_count && work[1].node == work->node)
+        if (watch->operation == NULL || (i + 1 < p->work_count && work[1].node == work->node))
             continue;
         GM_CU_TRY(err, device, cuStreamSynchronize, device->compute.stream);
         uint64_t end_ns = gm_clock_monotonic_ns();
@@ -135,6 +143,7 @@ enum gm_status gm_cuda_run(struct gm_prepared *prepared, struct gm_buffer *const
     struct gm_cuda_device *device = gm_cuda_prepared_device(p);
     const struct gm_program *program = p->plan->program;
     GM_TRY(gm_cuda_enter(device, err));
+    GM_TRY(gm_cuda_list_choose(p, err));
     GM_TRY(take_buffers(p, inputs, program->input_count, p->addresses, err));
     GM_TRY(
         take_buffers(p, outputs, program->output_count, p->addresses + program->input_count, err));
@@ -142,8 +151,8 @@ enum gm_status gm_cuda_run(struct gm_prepared *prepared, struct gm_buffer *const
     enum gm_status status = run_all(p, err);
     enum gm_status marked = gm_cuda_mark(device, &device->compute, status == GM_OK ? err : NULL);
     p->used = device->compute.last;
-    mark_buffers(inputs, program->input_count, device->compute.last);
-    mark_buffers(outputs, program->output_count, device->compute.last);
+    mark_buffers(inputs, program->input_count, device->compute.last, false);
+    mark_buffers(outputs, program->output_count, device->compute.last, true);
     return status != GM_OK ? status : marked;
 }
 
@@ -209,7 +218,10 @@ enum gm_status gm_cuda_roots(struct gm_prepared *prepared, struct gm_hash *out,
     struct gm_cuda_prepared *p = (struct gm_cuda_prepared *)prepared;
     GM_TRY(left_await(p, err));
     GM_TRY(gm_cuda_download(gm_cuda_prepared_device(p), p->roots, p->root_words,
-                            p->steps.roots_bytes, err));
+                            p->steps.roots_bytes + p->fused.late_count * sizeof *out, err));
+    for (uint32_t i = 0; i < p->fused.late_count; i++)
+        memcpy(p->root_words + GM_ROOT_WORDS * (size_t)p->fused.late_roots[i],
+               p->root_words + GM_ROOT_WORDS * ((size_t)p->plan->record_count + i), sizeof *out);
     gm_steps_roots(&p->steps, p->root_words, out);
     return GM_OK;
 }

@@ -272,13 +272,16 @@ template <gm_u32 QUARTER> static __device__ __forceinline__ void gm_te_matmul(GM
     const gm_u32 col = gm_late(tile.right.first + threadIdx.x / 32 % 2 * QUARTER);
     GM_UNROLL
     for (gm_u32 i = 0; i < QUARTER / 16; i++)
-        gm_te_put<QUARTER / 8>(tile.out, row + 16 * i, col, chain[i],
+        gm_te_total<QUARTER / 8>(tile.out, row + 16 * i, col, chain[i],
                                tile.end - tile.begin <= GM_TE_SEGMENT, true);
     if constexpr (2 * QUARTER == 16 * GM_TE_CHUNKS) {
         static_assert(GM_TE_CHUNKS * GM_TE_CHUNKS * GM_TE_CHUNK_PITCH * 4 <= sizeof stages);
         if (hashes != nullptr)
             gm_te_hash(stages[0][0], chain, tile, row, col);
     }
+    GM_UNROLL
+    for (gm_u32 i = 0; i < QUARTER / 16; i++)
+        gm_te_store<QUARTER / 8>(tile.out, gm_late(row) + 16 * i, gm_late(col), chain[i], true);
 }
 
 GM_GROUP_KERNEL(128)

@@ -94,28 +94,26 @@ static __device__ __forceinline__ void gm_ta_weigh(float s[GM_AT_COLUMNS][4], gm
     }
 }
 
-/* total = weights . a panel of the values, sum = the weights' own. */
+/* total = weights . the values from `panel` on, sum = the weights' own. */
 template <gm_u32 PANELS>
-static __device__ __forceinline__ void gm_ta_values(float total[GM_AT_COLUMNS][4], float sum[2],
+static __device__ __forceinline__ void gm_ta_values(float (*total)[4], float sum[2],
                                                     const float best[2],
                                                     const gm_u32 queries[PANELS][GM_AT_STEPS][4],
                                                     const gm_ta_keys &of,
                                                     gm_ta_pair<PANELS> *stages, gm_u32 panel)
 {
-    enum { STAGES = gm_ta_pair<PANELS>::STAGES };
+    enum { STAGES = gm_ta_pair<PANELS>::STAGES, MADE = GM_TA_MADE<PANELS> };
     const gm_u32 begin = of.sight.begin, end = of.sight.end;
-    float s[GM_AT_COLUMNS][4], chain[GM_AT_COLUMNS][4];
+    float s[GM_AT_COLUMNS][4], chain[MADE * GM_AT_COLUMNS][4] = {};
     gm_ta_lanes lanes = {}, blocks = {};
     auto fetch = [&](gm_u32 turn, gm_u32 first) {
         gm_ta_fetch_all<PANELS>(stages[turn].x, of.k, first);
-        gm_ta_fetch(stages[turn].y[0], of.v, panel, first);
+        gm_ta_fetch_all<MADE>(stages[turn].y, of.v, first, panel);
     };
-    gm_at_zero(total);
-    gm_at_zero(chain);
     for (gm_u32 first = begin, turn = 0; first < end; first += GM_AT_TILE, turn ^= STAGES - 1) {
         gm_ta_next<STAGES>(first, begin, end, turn, fetch);
         if (first % GM_DOT_SEGMENT == 0)
-            gm_ta_segment_end(total, chain);
+            gm_ta_segment_end<MADE>(total, chain);
         if (first > begin && first % GM_SUM_BLOCK == 0)
             gm_ta_block_end(blocks, lanes, first / GM_SUM_BLOCK - 1);
         const gm_u32 seen = gm_ta_keys_seen(of.sight, first);
@@ -123,9 +121,9 @@ static __device__ __forceinline__ void gm_ta_values(float total[GM_AT_COLUMNS][4
             continue;
         gm_ta_scores<PANELS>(s, queries, stages[turn].x, of.scale);
         gm_ta_weigh(s, lanes, best, seen);
-        gm_ta_product(chain, s, stages[turn].y[0], seen);
+        gm_ta_product<MADE>(chain, s, stages[turn].y[0], seen);
     }
-    gm_ta_segment_end(total, chain);
+    gm_ta_segment_end<MADE>(total, chain);
     gm_ta_block_end(blocks, lanes, (end - 1) / GM_SUM_BLOCK);
     sum[0] = gm_f32_canonical(gm_ta_lanes_end(blocks.x[0]));
     sum[1] = gm_f32_canonical(gm_ta_lanes_end(blocks.x[1]));
@@ -133,19 +131,23 @@ static __device__ __forceinline__ void gm_ta_values(float total[GM_AT_COLUMNS][4
 
 /* o (B, T, H * dims), m and l (B, H, T), T within two levels of the Sum rule. If o's rows are whole
    blocks it may leave as an operand too, in `copy`, or only so. Group: (128 queries,
-   (batch * heads + head) * panels + panel). */
+   (batch * heads + head) * groups + first panel). */
 template <gm_u32 PANELS>
 static __device__ __forceinline__ void gm_ta_forward(const gm_ta_args &x, float *m, float *l,
                                                      float *o, gm_u32 *copy, gm_u64 group)
 {
-    __shared__ __align__(16) gm_ta_pair<PANELS> stages[gm_ta_pair<PANELS>::STAGES];
-    const gm_ta_plane p = gm_ta_plane_of(group / gm_ta_panels<PANELS>(x.dims), x);
-    const gm_u32 panel = group % gm_ta_panels<PANELS>(x.dims);
+    enum { MADE = GM_TA_MADE<PANELS> };
+    gm_ta_pair<PANELS> *stages = gm_ta_stages<PANELS, gm_ta_pair<PANELS>>();
+    const gm_ta_plane p = gm_ta_plane_of(group / gm_ta_groups<PANELS>(x.dims), x);
+    const gm_u32 panel = group % gm_ta_groups<PANELS>(x.dims);
     const gm_ta_keys of = {gm_ta_operand(x.k, x, p.batch, x.kv_heads, p.kv_head),
                            gm_ta_operand(x.v, x, p.batch, x.kv_heads, p.kv_head),
                            gm_ta_sight_of(x, p), x.scale};
     gm_u32 queries[PANELS][GM_AT_STEPS][4];
-    float total[GM_AT_COLUMNS][4], best[2], sum[2];
+    float totals[MADE * GM_AT_COLUMNS][4] = {}, best[2], sum[2];
+    /* They are touched once in 1,024 keys. For two panels an index that the compiler does not know
+       keeps them out of the registers. */
+    float (*total)[4] = totals + (MADE > 1 ? gm_late(0) : 0);
     gm_ta_left<PANELS>(queries, gm_ta_operand(x.q, x, p.batch, x.heads, p.head), p.first);
     gm_ta_best<PANELS>(best, queries, of, stages);
     gm_ta_values<PANELS>(total, sum, best, queries, of, stages, panel);
@@ -156,7 +158,7 @@ static __device__ __forceinline__ void gm_ta_forward(const gm_ta_args &x, float 
             continue;
         const gm_u64 head = ((p.batch * x.t_count + query) * x.heads + p.head) * x.dims;
         GM_UNROLL
-        for (gm_u32 j = 0; j < GM_AT_COLUMNS; j++) {
+        for (gm_u32 j = 0; j < MADE * GM_AT_COLUMNS; j++) {
             const gm_u32 dim = GM_AT_DIM * panel + gm_at_column(j, 0);
             const float even = gm_f32_canonical(GM_DIV(total[j][2 * half], sum[half]));
             const float odd = gm_f32_canonical(GM_DIV(total[j][2 * half + 1], sum[half]));

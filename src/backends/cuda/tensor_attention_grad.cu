@@ -2,17 +2,18 @@
    tensor_attention_tile.h. */
 #include "backends/cuda/tensor_attention_tile.h"
 
-/* The end of a segment: rows of a panel of y = (first ? +0 : themselves) + chain, which begins
+/* The end of a segment: rows of y from `panel` on = (first ? +0 : themselves) + chain, which begins
    anew. */
+template <gm_u32 MADE>
 static __device__ __forceinline__ void gm_ta_close(const gm_ta_head<float> &y, gm_u32 panel,
-                                                   gm_u32 block, float chain[GM_AT_COLUMNS][4],
+                                                   gm_u32 block, float (*chain)[4],
                                                    bool first)
 {
     GM_UNROLL
     for (gm_u32 half = 0; half < 2; half++) {
         const gm_u32 row = block + gm_at_row(2 * half);
         GM_UNROLL
-        for (gm_u32 i = 0; i < 2 * GM_AT_COLUMNS; i++) {
+        for (gm_u32 i = 0; i < 2 * MADE * GM_AT_COLUMNS; i++) {
             const gm_u32 dim = GM_AT_DIM * panel + gm_at_column(i / 2, i % 2);
             float &c = chain[i / 2][2 * half + i % 2];
             if (row < y.rows && dim < y.dims) {
@@ -67,10 +68,10 @@ static __device__ __forceinline__ void gm_ta_wide_dots(
 template <gm_u32 PANELS>
 static __device__ __forceinline__ void gm_ta_grad_q(const gm_ta_args &x, float *dq, gm_u64 group)
 {
-    enum { STAGES = gm_ta_pair<PANELS>::STAGES };
-    __shared__ __align__(16) gm_ta_pair<PANELS> stages[STAGES];
-    const gm_ta_plane p = gm_ta_plane_of(group / gm_ta_panels<PANELS>(x.dims), x);
-    const gm_u32 panel = group % gm_ta_panels<PANELS>(x.dims);
+    enum { STAGES = gm_ta_pair<PANELS>::STAGES, MADE = GM_TA_MADE<PANELS> };
+    gm_ta_pair<PANELS> *stages = gm_ta_stages<PANELS, gm_ta_pair<PANELS>>();
+    const gm_ta_plane p = gm_ta_plane_of(group / gm_ta_groups<PANELS>(x.dims), x);
+    const gm_u32 panel = group % gm_ta_groups<PANELS>(x.dims);
     const gm_ta_head<const gm_half> k = gm_ta_operand(x.k, x, p.batch, x.kv_heads, p.kv_head);
     const gm_ta_head<const gm_half> v = gm_ta_operand(x.v, x, p.batch, x.kv_heads, p.kv_head);
     const gm_ta_head<const gm_half> d_o = gm_ta_operand(x.d_o, x, p.batch, x.heads, p.head);
@@ -78,13 +79,12 @@ static __device__ __forceinline__ void gm_ta_grad_q(const gm_ta_args &x, float *
     const gm_ta_sight sight = gm_ta_sight_of(x, p);
     const gm_u32 begin = sight.begin, end = sight.end;
     gm_u32 queries[PANELS][GM_AT_STEPS][4], outs[PANELS][GM_AT_STEPS][4];
-    float s[GM_AT_COLUMNS][4], dp[GM_AT_COLUMNS][4], chain[GM_AT_COLUMNS][4], of[2][3];
+    float s[GM_AT_COLUMNS][4], dp[GM_AT_COLUMNS][4], chain[MADE * GM_AT_COLUMNS][4] = {}, of[2][3];
     auto fetch = [&](gm_u32 turn, gm_u32 first) {
         gm_ta_fetch_all<PANELS>(stages[turn].x, k, first);
         if constexpr (PANELS < GM_TA_WIDE)
             gm_ta_fetch_all<PANELS>(stages[turn].y, v, first);
     };
-    gm_at_zero(chain);
     gm_ta_left<PANELS>(queries, gm_ta_operand(x.q, x, p.batch, x.heads, p.head), p.first);
     if constexpr (PANELS < GM_TA_WIDE)
         gm_ta_left<PANELS>(outs, d_o, p.first);
@@ -98,7 +98,8 @@ static __device__ __forceinline__ void gm_ta_grad_q(const gm_ta_args &x, float *
         const gm_u32 seen = gm_ta_keys_seen(sight, first);
         const bool wanted = gm_any(seen != 0);
         if (first > begin && first % GM_DOT_SEGMENT == 0)
-            gm_ta_close(y, panel, gm_late(p.first), chain, gm_ta_is_one_segment(begin, first));
+            gm_ta_close<MADE>(y, panel, gm_late(p.first), chain,
+                              gm_ta_is_one_segment(begin, first));
         if constexpr (PANELS == GM_TA_WIDE)
             gm_ta_wide_dots(dp, d_o, p.first, v, first, stages[0].x, wanted);
         gm_ta_next<STAGES>(first, begin, end, turn, fetch);
@@ -114,9 +115,9 @@ static __device__ __forceinline__ void gm_ta_grad_q(const gm_ta_args &x, float *
             ds = gm_ta_slope_of(s[i / 4][i % 4], ds, row[0], row[1], row[2], x.scale).ds;
             ds = gm_ta_has(seen, i) ? ds : 0.0f;
         }
-        gm_ta_product(chain, dp, stages[turn].x[panel], seen);
+        gm_ta_product<MADE>(chain, dp, stages[turn].x[panel], seen);
     }
-    gm_ta_close(y, panel, gm_late(p.first), chain, gm_ta_is_one_segment(begin, end));
+    gm_ta_close<MADE>(y, panel, gm_late(p.first), chain, gm_ta_is_one_segment(begin, end));
 }
 
 /* ends (B, blocks of 128 keys): no query from there on sees a key of the block. A warp takes a
@@ -191,7 +192,7 @@ static __device__ __forceinline__ void gm_ta_slopes(float s[GM_AT_COLUMNS][4],
     }
 }
 
-/* A panel of dk, of dv or of both, of every query head by itself, (B, T, H * dims); rows are keys,
+/* From `panel` on dk, dv or both, of every query head by itself, (B, T, H * dims); rows are keys,
    columns queries. */
 template <gm_u32 PANELS, bool DK, bool DV>
 static __device__ __forceinline__ void gm_ta_grad_of(const gm_ta_args &x, const gm_u32 *ends,
@@ -199,7 +200,7 @@ static __device__ __forceinline__ void gm_ta_grad_of(const gm_ta_args &x, const 
                                                      gm_ta_queries<PANELS> *stages, gm_u64 plane,
                                                      gm_u32 panel)
 {
-    enum { STAGES = gm_ta_pair<PANELS>::STAGES };
+    enum { STAGES = gm_ta_pair<PANELS>::STAGES, MADE = GM_TA_MADE<PANELS> };
     constexpr bool wide = PANELS == GM_TA_WIDE;
     const gm_ta_plane p = gm_ta_plane_of(plane, x);
     const gm_ta_head<const gm_half> q = gm_ta_operand(x.q, x, p.batch, x.heads, p.head);
@@ -209,25 +210,23 @@ static __device__ __forceinline__ void gm_ta_grad_of(const gm_ta_args &x, const 
     const gm_u32 begin = x.causal ? p.first : 0;
     const gm_u32 end = x.causal == GM_TA_FIRST ? ends[p.batch * blocks + blockIdx.x] : x.t_count;
     gm_u32 keys[PANELS][GM_AT_STEPS][4], values[PANELS][GM_AT_STEPS][4];
-    float chain_k[GM_AT_COLUMNS][4], chain_v[GM_AT_COLUMNS][4];
+    float chain_k[MADE * GM_AT_COLUMNS][4] = {}, chain_v[MADE * GM_AT_COLUMNS][4] = {};
     float s[GM_AT_COLUMNS][4], dp[GM_AT_COLUMNS][4];
     auto fetch = [&](gm_u32 turn, gm_u32 first) {
         gm_ta_fetch_all<PANELS>(stages[turn].tiles.x, q, first);
         if constexpr (DK && !wide)
             gm_ta_fetch_all<PANELS>(stages[turn].tiles.y, d_o, first);
         else if constexpr (DV)
-            gm_ta_fetch(stages[turn].tiles.y[0], d_o, panel, first);
+            gm_ta_fetch_all<MADE>(stages[turn].tiles.y, d_o, first, panel);
         gm_ta_fetch_known(stages[turn], x, p, first);
     };
     auto close = [&](gm_u32 at) {
         const bool is_first = gm_ta_is_one_segment(begin, at);
         if (DK)
-            gm_ta_close(gm_ta_result(dk, x, p), panel, gm_late(p.first), chain_k, is_first);
+            gm_ta_close<MADE>(gm_ta_result(dk, x, p), panel, gm_late(p.first), chain_k, is_first);
         if (DV)
-            gm_ta_close(gm_ta_result(dv, x, p), panel, gm_late(p.first), chain_v, is_first);
+            gm_ta_close<MADE>(gm_ta_result(dv, x, p), panel, gm_late(p.first), chain_v, is_first);
     };
-    gm_at_zero(chain_k);
-    gm_at_zero(chain_v);
     gm_at_zero(dp);
     gm_ta_left<PANELS>(keys, gm_ta_operand(x.k, x, p.batch, x.kv_heads, p.kv_head), p.first);
     if constexpr (DK && !wide)
@@ -247,22 +246,22 @@ static __device__ __forceinline__ void gm_ta_grad_of(const gm_ta_args &x, const 
             gm_ta_dots<PANELS>(dp, values, at.tiles.y);
         gm_ta_slopes(s, dp, at.known, seen, x.scale);
         if (DV)
-            gm_ta_product(chain_v, s, at.tiles.y[0], seen);
+            gm_ta_product<MADE>(chain_v, s, at.tiles.y[0], seen);
         if (DK)
-            gm_ta_product(chain_k, dp, at.tiles.x[panel], seen);
+            gm_ta_product<MADE>(chain_k, dp, at.tiles.x[panel], seen);
     }
     close(end);
 }
 
 /* Of heads of several panels: registers have no room for both dk and dv. Group: (128 keys,
-   ((batch * heads + head) * panels + panel) * 2 + (dk ? 1 : 0)). */
+   ((batch * heads + head) * groups + first panel) * 2 + (dk ? 1 : 0)). */
 template <gm_u32 PANELS>
 static __device__ __forceinline__ void gm_ta_grad_apart(const gm_ta_args &x, const gm_u32 *ends,
                                                         float *dk, float *dv, gm_u64 group)
 {
-    __shared__ __align__(16) gm_ta_queries<PANELS> stages[1];
-    const gm_u64 plane = group / 2 / gm_ta_panels<PANELS>(x.dims);
-    const gm_u32 panel = group / 2 % gm_ta_panels<PANELS>(x.dims);
+    gm_ta_queries<PANELS> *stages = gm_ta_stages<PANELS, gm_ta_queries<PANELS>>();
+    const gm_u64 plane = group / 2 / gm_ta_groups<PANELS>(x.dims);
+    const gm_u32 panel = group / 2 % gm_ta_groups<PANELS>(x.dims);
     if (group % 2 != 0)
         gm_ta_grad_of<PANELS, true, false>(x, ends, dk, dv, stages, plane, panel);
     else
@@ -298,8 +297,8 @@ GM_TA_GRADIENT(tensor_attention_grad_q_256, float *dq)
 /* Group: (128 keys, batch * heads + head). */
 GM_TA_GRADIENT(tensor_attention_grad_kv, const gm_u32 *ends, float *dk, float *dv)
 {
-    __shared__ __align__(16) gm_ta_queries<1> stages[2];
-    gm_ta_grad_of<1, true, true>(GM_TA_GIVEN, ends, dk, dv, stages, GM_GROUP(1), 0);
+    gm_ta_grad_of<1, true, true>(GM_TA_GIVEN, ends, dk, dv, gm_ta_stages<1, gm_ta_queries<1>>(),
+                                 GM_GROUP(1), 0);
 }
 
 GM_TA_GRADIENT(tensor_attention_grad_kv_128, const gm_u32 *ends, float *dk, float *dv)

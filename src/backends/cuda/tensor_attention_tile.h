@@ -3,7 +3,8 @@
    bf16, as tensor.cu lays them down; the rest is f32. Products go 16 terms at a time, upwards.
 
    A head is one, two or four panels of 64 dimensions, with zeros for those it lacks. Scores go over
-   all of them; of a result each group makes one panel.
+   all of them. A group makes both panels of a result that has two, so that it computes each score
+   once; of wider results it makes one.
 
    The mask of a tile is a word `seen` in each item: bit i is set if the item's element
    [i / 4][i % 4] of the scores has a term. A warp skips the tiles and steps in which it has none.
@@ -15,6 +16,7 @@
 
 #include "backends/cuda/attention_tile.h"
 #include "backends/cuda/bf16.h"
+#include "backends/cuda/tensor_attention.h"
 #include "kernels/num/dot.h"
 #include "kernels/num/exp.h"
 
@@ -22,6 +24,9 @@ enum {
     GM_TA_WIDE = 4, /* panels of the widest heads: shared memory holds one operand's at a time */
     GM_TA_FIRST = 2 /* `causal` of a node that has the operand `first` */
 };
+
+/* The panels of a result that one group makes. */
+template <gm_u32 PANELS> constexpr gm_u32 GM_TA_MADE = PANELS < GM_TA_WIDE ? PANELS : 1;
 
 static __device__ __forceinline__ bool gm_ta_has(gm_u32 seen, gm_u32 i)
 {
@@ -62,14 +67,15 @@ static __device__ __forceinline__ void gm_ta_mma_cut(float c[4], const gm_u32 a[
     }
 }
 
-/* c (16, 64) += weights (16, 64) . tile. The weights are +0 where they are masked. */
-static __device__ __forceinline__ void gm_ta_product(float c[GM_AT_COLUMNS][4],
+/* c (16, 64 MADE) += weights (16, 64) . tiles. The weights are +0 where they are masked. */
+template <gm_u32 MADE>
+static __device__ __forceinline__ void gm_ta_product(float c[MADE * GM_AT_COLUMNS][4],
                                                      const float weights[GM_AT_COLUMNS][4],
-                                                     const gm_u32 *tile, gm_u32 seen)
+                                                     const gm_u32 *tiles, gm_u32 seen)
 {
     gm_u32 a[GM_AT_STEPS][4];
     gm_at_result_left(a, weights);
-    tile += gm_at_below_first();
+    tiles += gm_at_below_first();
     GM_UNROLL
     for (gm_u32 step = 0; step < GM_AT_STEPS; step++) {
         const gm_u32 of_step = seen >> 8 * step & 0xffu;
@@ -77,9 +83,10 @@ static __device__ __forceinline__ void gm_ta_product(float c[GM_AT_COLUMNS][4],
         if (cut && !gm_any(of_step != 0))
             continue;
         GM_UNROLL
-        for (gm_u32 j = 0; j < GM_AT_COLUMNS; j += 2) {
+        for (gm_u32 j = 0; j < MADE * GM_AT_COLUMNS; j += 2) {
+            const gm_u32 *tile = tiles + j / GM_AT_COLUMNS * GM_AT_TILE_WORDS;
             gm_u32 b[4];
-            gm_matrices_turned(b, tile + 16 * step * GM_AT_PITCH + 4 * j);
+            gm_matrices_turned(b, tile + 16 * step * GM_AT_PITCH + 4 * (j % GM_AT_COLUMNS));
             if (cut) {
                 gm_ta_mma_cut(c[j], a[step], b[0], b[1], of_step);
                 gm_ta_mma_cut(c[j + 1], a[step], b[2], b[3], of_step);
@@ -92,11 +99,12 @@ static __device__ __forceinline__ void gm_ta_product(float c[GM_AT_COLUMNS][4],
 }
 
 /* total += chain, which begins anew. */
-static __device__ __forceinline__ void gm_ta_segment_end(float total[GM_AT_COLUMNS][4],
-                                                         float chain[GM_AT_COLUMNS][4])
+template <gm_u32 MADE>
+static __device__ __forceinline__ void gm_ta_segment_end(float total[MADE * GM_AT_COLUMNS][4],
+                                                         float chain[MADE * GM_AT_COLUMNS][4])
 {
     GM_UNROLL
-    for (gm_u32 i = 0; i < 4 * GM_AT_COLUMNS; i++) {
+    for (gm_u32 i = 0; i < 4 * MADE * GM_AT_COLUMNS; i++) {
         total[i / 4][i % 4] += chain[i / 4][i % 4];
         chain[i / 4][i % 4] = 0.0f;
     }
@@ -152,10 +160,10 @@ static __device__ __forceinline__ gm_ta_head<float> gm_ta_result(float *y, const
     return {y + p.batch * of.t_count * step + p.head * of.dims, step, of.t_count, of.dims};
 }
 
-/* How many panels of a head have dimensions. */
-template <gm_u32 PANELS> static __device__ __forceinline__ gm_u32 gm_ta_panels(gm_u32 dims)
+/* How many groups make a result of one head. */
+template <gm_u32 PANELS> static __device__ __forceinline__ gm_u32 gm_ta_groups(gm_u32 dims)
 {
-    return PANELS < GM_TA_WIDE ? PANELS : (dims + GM_AT_DIM - 1) / GM_AT_DIM;
+    return PANELS < GM_TA_WIDE ? 1 : (dims + GM_AT_DIM - 1) / GM_AT_DIM;
 }
 
 /* ---- masks ---- */
@@ -229,12 +237,14 @@ static __device__ __forceinline__ gm_u32 gm_ta_keys_seen(const gm_ta_sight &s, g
 
 /* ---- tiles ---- */
 
-/* Rows `first` and on of a panel; +0 where there are none. */
+/* Rows `first` and on of a panel; +0 where there are none. The addresses are worked out each time,
+   since no registers are left for them. */
 static __device__ __forceinline__ void gm_ta_fetch(gm_u32 *tile, const gm_ta_head<const gm_half> &x,
                                                    gm_u32 panel, gm_u32 first)
 {
     GM_UNROLL
-    for (gm_u32 i = threadIdx.x; i < GM_AT_TILE * 8; i += GM_AT_ITEMS) {
+    for (gm_u32 turn = 0; turn < GM_AT_TILE * 8 / GM_AT_ITEMS; turn++) {
+        const gm_u32 i = gm_late(threadIdx.x) + turn * GM_AT_ITEMS;
         const gm_u32 row = first + i / 8, dim = GM_AT_DIM * panel + i % 8 * 8;
         const bool there = row < x.rows && dim < x.dims;
         gm_copy_16(tile + i / 8 * GM_AT_PITCH + i % 8 * 4, x.at + (there ? row * x.step + dim : 0),
@@ -245,18 +255,31 @@ static __device__ __forceinline__ void gm_ta_fetch(gm_u32 *tile, const gm_ta_hea
 template <gm_u32 PANELS>
 static __device__ __forceinline__ void gm_ta_fetch_all(gm_u32 (*tiles)[GM_AT_TILE_WORDS],
                                                        const gm_ta_head<const gm_half> &x,
-                                                       gm_u32 first)
+                                                       gm_u32 first, gm_u32 panel_first = 0)
 {
     GM_UNROLL
     for (gm_u32 panel = 0; panel < PANELS; panel++)
-        gm_ta_fetch(tiles[panel], x, panel, first);
+        gm_ta_fetch(tiles[panel], x, panel_first + panel, first);
 }
 
 /* Tiles of two operands, which come together; of wide heads only one panel of the second. */
 template <gm_u32 PANELS> struct gm_ta_pair {
-    enum { STAGES = PANELS == 1 ? 2 : 1 }; /* so many pairs fit in shared memory */
-    gm_u32 x[PANELS][GM_AT_TILE_WORDS], y[PANELS < GM_TA_WIDE ? PANELS : 1][GM_AT_TILE_WORDS];
+    enum { STAGES = PANELS < GM_TA_WIDE ? 2 : 1 }; /* so many pairs fit in shared memory */
+    gm_u32 x[PANELS][GM_AT_TILE_WORDS], y[GM_TA_MADE<PANELS>][GM_AT_TILE_WORDS];
 };
+
+/* Those of two panels are more than static shared memory may be. */
+template <gm_u32 PANELS, class STAGE> static __device__ __forceinline__ STAGE *gm_ta_stages()
+{
+    enum { STAGES = gm_ta_pair<PANELS>::STAGES };
+    if constexpr (PANELS == 2) {
+        static_assert(STAGES * sizeof(STAGE) <= GM_TA_LOCAL_BYTES, "what the host asks for");
+        return reinterpret_cast<STAGE *>(gm_local_given());
+    } else {
+        __shared__ __align__(16) STAGE stages[STAGES];
+        return stages;
+    }
+}
 
 /* A panel of the warp's rows of the block's 128, as a left operand. */
 static __device__ __forceinline__ void gm_ta_left_panel(gm_u32 a[GM_AT_STEPS][4],

@@ -2,9 +2,10 @@
    four neighbours of a row of the operand, and a group 1024 elements at a time. */
 #include "backends/cuda/tensor_map.h"
 #include "backends/cuda/tensor_operand.h"
+#include "kernels/groups/hash.cl"
 #include "kernels/groups/loss.cl"
 #include "kernels/groups/map.cl"
-#include "kernels/num/quant.h"
+#include "kernels/rope.cl"
 
 struct gm_tm_place {
     gm_u64 row;
@@ -79,6 +80,26 @@ static __device__ __forceinline__ void gm_tm_apply(gm_u32 stage, float v[4], con
     }
 }
 
+/* Heads are whole eights, so the item's four lie in one half of theirs. */
+static __device__ __forceinline__ void gm_tm_rope(float v[4], const gm_tm_place &at,
+                                                  const float *row, const float *cosines,
+                                                  const float *sines, gm_u32 positions, gm_u32 dims,
+                                                  float sign)
+{
+    const gm_u32 half = dims / 2, pair = at.col % half;
+    const bool low = at.col % dims < half;
+    const gm_u64 angles = (gm_u64)((gm_u32)at.row % positions) * half;
+    float other[4], c[4], s[4];
+    if (at.col >= at.cols)
+        return;
+    gm_tm_read(other, row, {0, low ? at.col + half : at.col - half, at.cols}, true);
+    gm_tm_read(c, cosines + angles, {0, pair, half}, true);
+    gm_tm_read(s, sines + angles, {0, pair, half}, true);
+    GM_UNROLL
+    for (gm_u32 j = 0; j < 4; j++)
+        v[j] = gm_rope_turned(v[j], other[j], c[j], s[j] * (low ? -sign : sign));
+}
+
 /* Up to four operations on single elements, one after the other, of the `cols` columns of x (rows,
    x_cols) from x_first on. They become those of y (rows, y_cols) from y_first on; unless they are
    all of y, these three numbers are whole blocks. The first of `stages` is in its lowest bits.
@@ -105,6 +126,10 @@ static __device__ __forceinline__ void gm_tm_run(float v[4], const gm_tm_place &
         for (gm_u32 j = 0; j < 4; j++)
             v[j] =
                 gm_cross_entropy_dx(v[j], best, sum, at.col + j == t, t == GM_LOSS_IGNORED, scale);
+    } else if ((stages & 0xff) == GM_TM_ROPE) {
+        const gm_u32 bits = gm_f32_bits(factor);
+        gm_tm_rope(v, at, x + at.row * cols, w0, w1, stages >> GM_TM_STAGE_BITS,
+                   bits << 1 >> 1, bits >> 31 != 0 ? -1.0f : 1.0f);
     } else {
         /* All are asked for before the first is waited for. */
         const float *const tensors[GM_TM_STAGES] = {w0, w1, w2, w3};
@@ -159,18 +184,36 @@ void gm_k_tensor_map_sums(GM_TM_CHAIN, float *part GM_GROUP_PARAMS)
         part[GM_GROUP(1) * y_cols + y_first + col + threadIdx.x] = chain;
 }
 
-/* Weights (rows, cols) in any format of kernels/num/quant.h. */
+/* The same for all columns of a y that has whole blocks of them, and its nodes as
+   gm_k_hash_chunks_tree makes them. An item computes a chunk and hashes it in its registers. */
 GM_GROUP_KERNEL(256)
-void gm_k_tensor_weights(const unsigned short *x, gm_half4 *operand, gm_u64 rows, gm_u32 cols,
-                         gm_u32 format GM_GROUP_PARAMS)
+void gm_k_tensor_map_hashes(const float *x, gm_u32 *nodes, gm_u64 first, gm_u32 flags,
+                            gm_u32 stages, float factor, const float *w0, const float *w1,
+                            const float *w2, const float *w3, float *y, gm_half4 *operand,
+                            gm_u64 rows, gm_u32 cols, gm_u32 x_cols, gm_u32 x_first GM_GROUP_PARAMS)
 {
-    const gm_tm_place at = gm_tm_place_of(cols);
-    float v[4];
-    (void)gm_row_first;
-    if (at.row >= rows)
-        return;
-    GM_UNROLL
-    for (gm_u32 j = 0; j < 4; j++)
-        v[j] = at.col + j < cols ? gm_weight_at(x, at.row * cols + at.col + j, format) : 0.0f;
-    gm_tm_lay(operand + at.row * (gm_te_words(cols) / 2), v, at);
+    __shared__ gm_u32 tree[GM_NODE_WORDS * GM_HASH_ITEMS];
+    const gm_u32 across = cols / 16, y_cols = cols, y_first = 0;
+    const gm_u64 base = GM_GROUP(0) * GM_HASH_ITEMS, left = (rows + 15) / 16 * across - base;
+    const gm_u32 n = left < GM_HASH_ITEMS ? (gm_u32)left : GM_HASH_ITEMS;
+    if (threadIdx.x < n) {
+        const gm_u64 chunk = base + threadIdx.x, row = chunk / across * 16;
+        const gm_u32 col = (gm_u32)(chunk % across) * 16;
+        gm_u32 cv[GM_NODE_WORDS], m[GM_BLOCK_WORDS] = {};
+        gm_node_begin(cv);
+        /* The stages' code stands here once: four words at a time move into the block. */
+        _Pragma("unroll 1") for (gm_u32 four = 0; four < 4 * GM_CHUNK_BLOCKS; four++)
+        {
+            float v[4] = {};
+            gm_tm_run(v, {row + four / 4, col + four % 4 * 4, cols}, GM_TM_GIVEN);
+            GM_UNROLL
+            for (gm_u32 j = 0; j < GM_BLOCK_WORDS; j++)
+                m[j] = j < 12 ? m[j % 12 + 4] : gm_f32_bits(v[j % 4]);
+            if (four % 4 == 3)
+                gm_chunk_take(cv, m, chunk, four / 4, 0);
+        }
+        gm_hash_put(tree, threadIdx.x, cv);
+    }
+    gm_hash_merge(tree, n, flags);
+    gm_hash_store(nodes, first + GM_GROUP(0), tree);
 }

@@ -20,6 +20,9 @@ enum gm_tm_stage {
     /* These two stand alone, and the tensors of all four stages are theirs: target, m, l, dloss. */
     GM_TM_CROSS_ENTROPY_GRAD,
     GM_TM_TOKEN_LOSSES_GRAD,
+    /* So does this, with cosines and sines. Their rows are counted in the bits of the other stages.
+       The bits of its factor are the sign of the angle, and the size of a head. */
+    GM_TM_ROPE,
 };
 
 #endif

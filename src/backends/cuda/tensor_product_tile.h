@@ -24,7 +24,7 @@ enum {
 
    A single matrix may leave as an operand too, in `copy`, if n is whole blocks. Then y may be null
    if the terms are one segment. `hashes` gets the chaining value of each of its chunks
-   (kernels/num/chunk.h), from tiles of 128 by 128 only. */
+   (kernels/num/chunk.h) without the addend, from tiles of 128 by 128 only. */
 #define GM_TE_PRODUCT                                                                              \
     const gm_u32 *a, const gm_u32 *b, const float *bias, const float *addend, float *y,            \
         gm_u32 *copy, gm_u4 *hashes, gm_u32 m, gm_u32 n, gm_u32 words, gm_u32 flags,               \
@@ -126,12 +126,11 @@ static __device__ __forceinline__ void gm_te_add(const gm_te_out &y, const float
     }
 }
 
-/* 16 rows by 8 COUNT columns of y, which a warp holds as the c of mma.h: y = the total so far,
-   +0 at `first`, plus `sum`, plus the bias and the addend at `last`; `sum` is left with that. All
-   is read before anything is written, or each read would wait for the write before it. */
+/* `sum` is 16 rows by 8 COUNT columns of y, which a warp holds as the c of mma.h. This adds the
+   total so far, which is +0 at `first`, and the bias at `last`. */
 template <gm_u32 COUNT>
-static __device__ __forceinline__ void gm_te_put(const gm_te_out &y, gm_u32 row, gm_u32 col,
-                                                 float sum[COUNT][4], bool first, bool last)
+static __device__ __forceinline__ void gm_te_total(const gm_te_out &y, gm_u32 row, gm_u32 col,
+                                                   float sum[COUNT][4], bool first, bool last)
 {
     row += threadIdx.x % 32 / 4;
     col += threadIdx.x % 4 * 2;
@@ -145,6 +144,16 @@ static __device__ __forceinline__ void gm_te_put(const gm_te_out &y, gm_u32 row,
             sum[i / 2][i % 2 + 2] += bias;
         }
     }
+}
+
+/* y = that total, plus the addend at `last`. All is read before anything is written, or each read
+   would wait for the write before it. */
+template <gm_u32 COUNT>
+static __device__ __forceinline__ void gm_te_store(const gm_te_out &y, gm_u32 row, gm_u32 col,
+                                                   float sum[COUNT][4], bool last)
+{
+    row += threadIdx.x % 32 / 4;
+    col += threadIdx.x % 4 * 2;
     if (last && y.addend != nullptr)
         gm_te_add<COUNT>(y, y.addend, row, col, sum, true);
     GM_UNROLL
@@ -152,6 +161,14 @@ static __device__ __forceinline__ void gm_te_put(const gm_te_out &y, gm_u32 row,
         gm_te_pair_put(y, row, col + 8 * j, sum[j], last);
         gm_te_pair_put(y, row + 8, col + 8 * j, sum[j] + 2, last);
     }
+}
+
+template <gm_u32 COUNT>
+static __device__ __forceinline__ void gm_te_put(const gm_te_out &y, gm_u32 row, gm_u32 col,
+                                                 float sum[COUNT][4], bool first, bool last)
+{
+    gm_te_total<COUNT>(y, row, col, sum, first, last);
+    gm_te_store<COUNT>(y, row, col, sum, last);
 }
 
 #endif

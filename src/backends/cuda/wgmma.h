@@ -15,13 +15,6 @@
 #ifdef __CUDA_ARCH_FEAT_SM90_ALL
 #define GM_WGMMA
 
-/* The local memory that the host asked for, at a multiple of 16 bytes. */
-GM_FN gm_u32 *gm_local_given()
-{
-    extern __shared__ __align__(16) gm_u32 gm_given[];
-    return gm_given;
-}
-
 /* Its number. The exchange tells the compiler that all lanes have the same. */
 GM_FN gm_u32 gm_warpgroup()
 {

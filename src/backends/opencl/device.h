@@ -161,6 +161,9 @@ enum gm_status gm_opencl_read(struct gm_buffer *source, uint64_t offset_bytes, v
                               uint64_t size_bytes, struct gm_error *err);
 enum gm_status gm_opencl_copy(struct gm_buffer *target, struct gm_buffer *source,
                               uint64_t size_bytes, struct gm_error *err);
+/* Waits for the device and tells its watch of the launch, if that wants to know. */
+enum gm_status gm_opencl_launch_tell(struct gm_opencl_device *d, const char *name,
+                                     uint64_t start_ns, struct gm_error *err) GM_MUST_USE;
 enum gm_status gm_opencl_finite(struct gm_buffer *const *buffers, uint32_t count, bool *finite,
                                 struct gm_error *err);
 

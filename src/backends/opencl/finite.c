@@ -1,5 +1,6 @@
 /* Whether a buffer is finite throughout, looked at on the device. */
 #include "backends/opencl/device.h"
+#include "base/clock.h"
 
 static enum gm_status finite_init(struct gm_opencl_device *device, struct gm_error *err)
 {
@@ -29,9 +30,10 @@ static enum gm_status check(struct gm_opencl_device *device, struct gm_buffer *b
     GM_CL_TRY(err, api, clSetKernelArg, kernel, 1, sizeof mem, &mem);
     GM_CL_TRY(err, api, clSetKernelArg, kernel, 2, sizeof mem, &device->finite_word);
     GM_CL_TRY(err, api, clSetKernelArg, kernel, 3, sizeof slot, &slot);
+    const uint64_t start_ns = gm_clock_monotonic_ns();
     GM_CL_TRY(err, api, clEnqueueNDRangeKernel, device->queue, kernel, 2, NULL, range.global,
               range.local, 0, NULL, NULL);
-    return GM_OK;
+    return gm_opencl_launch_tell(device, gm_kernel_name(GM_KERNEL_check_finite), start_ns, err);
 }
 
 enum gm_status gm_opencl_finite(struct gm_buffer *const *buffers, uint32_t count, bool *finite,

@@ -157,8 +157,12 @@ static enum gm_status choose_tuning(struct gm_opencl_device *d,
     d->tuning = (struct gm_tuning){.kind = kind_of(d), .compute_units = d->info.thread_count};
     gm_opencl_tuning_find(d->info.name, lane_count(d), &d->tuning);
     if (options->tuning != NULL) {
-        d->tuning.vector = options->tuning->vector;
-        d->tuning.gpu = options->tuning->gpu;
+        const struct gm_tuning *given = options->tuning;
+        d->tuning.gpu = given->gpu;
+        if (given->vector.width != 0)
+            d->tuning.vector = given->vector;
+        if (given->compute_units != 0)
+            d->tuning.compute_units = given->compute_units;
     }
     for (size_t i = 0; level != NULL && i < sizeof levels / sizeof *levels; i++) {
         if (strcmp(level, levels[i].name) == 0) {
@@ -243,6 +247,16 @@ static enum gm_status set_up(struct gm_opencl_device *d, const char *id,
     return start(d, err);
 }
 
+static const char *kernel_at(const struct gm_device *device, uint32_t index)
+{
+    const struct gm_opencl_device *d = (const struct gm_opencl_device *)device;
+    for (enum gm_kernel kernel = 0; kernel < GM_KERNEL_ALL_COUNT; kernel++) {
+        if (gm_kernel_is_for(kernel, d->tuning.kind, false) && index-- == 0)
+            return gm_kernel_name(kernel);
+    }
+    return NULL;
+}
+
 static enum gm_status opencl_open(const struct gm_device_info *info,
                                   const struct gm_device_options *options, struct gm_device **out,
                                   struct gm_error *err)
@@ -251,6 +265,7 @@ static enum gm_status opencl_open(const struct gm_device_info *info,
     if (d == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "opencl: no memory for the device's record");
     d->base.ops = &OPENCL_DEVICE_OPS;
+    d->base.kernel_at = kernel_at;
     enum gm_status status = set_up(d, info->id, options, err);
     if (status != GM_OK) {
         opencl_close(&d->base);

@@ -66,13 +66,25 @@ static enum gm_status library_enqueue(const struct given *g, const struct gm_ste
     return gm_opencl_blast_matmul(&d->blast, &d->api, node, program->values, &a, &b, &y, err);
 }
 
+enum gm_status gm_opencl_launch_tell(struct gm_opencl_device *d, const char *name,
+                                     uint64_t start_ns, struct gm_error *err)
+{
+    const struct gm_device_watch *watch = d->base.watch;
+    if (watch == NULL || watch->kernel == NULL)
+        return GM_OK;
+    const enum gm_status status = gm_opencl_finish(d, err);
+    watch->kernel(watch->ctx, name, start_ns, gm_clock_monotonic_ns());
+    return status;
+}
+
 /* Who watches wants to know what each operation took: it is waited for at its last step. */
 static enum gm_status step_watch(struct gm_opencl_prepared *p, uint32_t step, uint64_t *start_ns,
                                  struct gm_error *err)
 {
     const struct gm_device_watch *watch = p->base.device->watch;
     const struct gm_step *steps = p->steps.steps;
-    if (watch == NULL || (step + 1 < p->steps.count && steps[step + 1].node == steps[step].node))
+    if (watch == NULL || watch->operation == NULL ||
+        (step + 1 < p->steps.count && steps[step + 1].node == steps[step].node))
         return GM_OK;
     GM_TRY(gm_opencl_finish(gm_opencl_device_of(p->base.device), err));
     uint64_t end_ns = gm_clock_monotonic_ns();
@@ -81,24 +93,49 @@ static enum gm_status step_watch(struct gm_opencl_prepared *p, uint32_t step, ui
     return GM_OK;
 }
 
-static enum gm_status steps_enqueue(const struct given *g, struct gm_error *err)
+/* Only a plain kernel sees an offset, and those are the slow ones. */
+static int32_t parts_enqueue(const struct gm_opencl_prepared *p, uint32_t i)
+{
+    const struct gm_opencl_device *d = gm_opencl_device_of(p->base.device);
+    const struct gm_step *step = &p->steps.steps[i];
+    const size_t rows = p->ranges[i].global[1], down = p->ranges[i].local[1];
+    size_t most = rows;
+    if (gm_kernel_group_items(step->kernel) == 0 && d->tuning.kind == GM_TUNING_GPU)
+        most = (gm_step_rows_max(&p->steps, step, &d->tuning) + down - 1) / down * down;
+    int32_t code = 0;
+    for (size_t row = 0; code == 0 && row < rows; row += most) {
+        const size_t offset[2] = {0, row};
+        const size_t global[2] = {p->ranges[i].global[0], rows - row < most ? rows - row : most};
+        code = d->api.clEnqueueNDRangeKernel(d->queue, p->kernels[i], 2, row > 0 ? offset : NULL,
+                                             global, p->ranges[i].local, 0, NULL, NULL);
+    }
+    return code;
+}
+
+static enum gm_status step_enqueue(const struct given *g, uint32_t i, struct gm_error *err)
 {
     struct gm_opencl_prepared *p = g->p;
     struct gm_opencl_device *d = gm_opencl_device_of(p->base.device);
+    const struct gm_step *step = &p->steps.steps[i];
+    const uint64_t start_ns = gm_clock_monotonic_ns();
+    if (step->library) {
+        GM_TRY(library_enqueue(g, step, err));
+        return gm_opencl_launch_tell(d, "CLBlast", start_ns, err);
+    }
+    const int32_t code = parts_enqueue(p, i);
+    enum gm_status status = gm_opencl_error(&d->api, err, code, "clEnqueueNDRangeKernel");
+    if (status != GM_OK)
+        return gm_error_at(err, status, "%s", gm_kernel_name(step->kernel));
+    return gm_opencl_launch_tell(d, gm_kernel_name(step->kernel), start_ns, err);
+}
+
+static enum gm_status steps_enqueue(const struct given *g, struct gm_error *err)
+{
+    struct gm_opencl_prepared *p = g->p;
     uint64_t start_ns = gm_clock_monotonic_ns();
     for (uint32_t i = 0; i < p->steps.count; i++) {
         GM_TRY(gm_opencl_offload_before(p, p->steps.steps[i].node, err));
-        if (p->steps.steps[i].library) {
-            GM_TRY(library_enqueue(g, &p->steps.steps[i], err));
-            GM_TRY(step_watch(p, i, &start_ns, err));
-            continue;
-        }
-        int32_t code =
-            d->api.clEnqueueNDRangeKernel(d->queue, p->kernels[i], 2, NULL, p->ranges[i].global,
-                                          p->ranges[i].local, 0, NULL, NULL);
-        enum gm_status status = gm_opencl_error(&d->api, err, code, "clEnqueueNDRangeKernel");
-        if (status != GM_OK)
-            return gm_error_at(err, status, "%s", gm_kernel_name(p->steps.steps[i].kernel));
+        GM_TRY(step_enqueue(g, i, err));
         GM_TRY(step_watch(p, i, &start_ns, err));
     }
     return GM_OK;

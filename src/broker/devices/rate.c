@@ -5,8 +5,24 @@
 #include "broker/state/proven.h"
 #include "broker/state/table.h"
 
-/* A device may have no tensor cores for a profile: whole numbers take so many times as long. */
-enum { WHOLE_NUMBERS = 16 };
+/* How many times as long as f32 a tensor profile takes on a device that emulates it. */
+enum { EMULATION_CPU = 16, EMULATION_GPU = 40 };
+static const uint64_t GPU_FLOPS_PER_S = UINT64_C(2000000000000); /* at least */
+
+/* An H100's tensor cores are about 14 times as fast as it is in f32. */
+enum { NATIVE_TIMES_MAX = 32 };
+
+/* Drawing and hashing take a third of a chain on tensor cores, so it proves about half the rate.
+   Until then the claim is bounded by the rate in f32. */
+static uint64_t cores_rate(const struct gm_broker_slot *slot, const struct gm_broker_proven *proven,
+                           uint64_t f32_per_s)
+{
+    const uint64_t claimed =
+        slot->native_flops_claimed != 0 ? slot->native_flops_claimed : f32_per_s;
+    if (proven != NULL && proven->native_flops_per_s != 0)
+        return proven->native_flops_per_s < claimed / 2 ? 2 * proven->native_flops_per_s : claimed;
+    return f32_per_s < claimed / NATIVE_TIMES_MAX ? NATIVE_TIMES_MAX * f32_per_s : claimed;
+}
 
 uint64_t *gm_broker_shown(struct gm_broker_worker *worker, uint32_t slot, enum gm_profile profile)
 {
@@ -25,13 +41,15 @@ uint64_t gm_broker_rate_claimed(const struct gm_broker *broker, const struct gm_
     if (peer == NULL)
         return 0;
     const uint64_t claimed = peer->slots[slot].flops_claimed;
-    const struct gm_broker_proven *proven =
-        profile == GM_PROFILE_EXACT ? gm_broker_proven_find(worker, peer->slots[slot].device)
-                                    : NULL;
-    if (gm_profile_is_tensor(profile) && peer->slots[slot].native != profile)
-        return claimed / WHOLE_NUMBERS;
-    return proven != NULL && (claimed == 0 || proven->flops_per_s < claimed) ? proven->flops_per_s
-                                                                             : claimed;
+    const struct gm_broker_proven *proven = gm_broker_proven_find(worker, peer->slots[slot].device);
+    const uint64_t f32_per_s = proven != NULL && (claimed == 0 || proven->flops_per_s < claimed)
+                                   ? proven->flops_per_s
+                                   : claimed;
+    if (!gm_profile_is_tensor(profile))
+        return profile == GM_PROFILE_EXACT ? f32_per_s : claimed;
+    if (peer->slots[slot].native != profile)
+        return claimed / (claimed < GPU_FLOPS_PER_S ? EMULATION_CPU : EMULATION_GPU);
+    return cores_rate(&peer->slots[slot], proven, f32_per_s);
 }
 
 uint64_t gm_broker_rate(const struct gm_broker *broker, const struct gm_key_public *key,

@@ -9,7 +9,7 @@ enum gm_status gm_broker_capacity_work(const struct gm_broker_lease *lease, stru
     enum gm_status status = gm_program_hash(*program, name);
     if (status != GM_OK)
         gm_program_free(*program);
-    *out = (struct gm_broker_work){*program, name, GM_PROFILE_EXACT, 0, 0};
+    *out = (struct gm_broker_work){*program, name, lease->chain.profile, 0, 0};
     return status;
 }
 
@@ -19,6 +19,7 @@ enum gm_status gm_broker_capacity_task(const struct gm_broker *broker,
 {
     GM_TRY(gm_task_init(out, work->program->input_count));
     out->program = *work->name;
+    out->profile = work->profile;
     out->seed = gm_capacity_seed(lease->nonce, &lease->key, &broker->config.key->public_key);
     return GM_OK;
 }

@@ -225,6 +225,20 @@ static bool has_state(const struct gm_broker *broker, const struct gm_broker_par
     return false;
 }
 
+/* It is established, and has the tensor cores for a job that others would emulate. */
+static bool is_native(const struct gm_broker *broker, const struct gm_broker_parked *request)
+{
+    const struct gm_broker_peer *peer = gm_broker_peer_find(broker, &request->key);
+    const uint64_t native = peer == NULL || request->house ? 0 : peer->slots[request->slot].native;
+    for (size_t i = 0; native != 0 && i < broker->index.active_count; i++) {
+        const struct gm_broker_job *job = broker->index.active[i];
+        if (job->state == GM_JOB_RUNNING && job->recipe.profile == native &&
+            gm_broker_is_established(broker, job, &request->key))
+            return true;
+    }
+    return false;
+}
+
 /* A sign of life, or somebody who begins to wait, brings nobody a task. These are most events, and
    the house looks through all tasks. */
 static bool brings_none(const struct gm_broker_event *event)
@@ -324,7 +338,8 @@ static uint64_t due_mono_ms(const struct gm_broker_parked *request)
     return held != 0 && held < request->until_mono_ms ? held : request->until_mono_ms;
 }
 
-/* Those first who have what may be asked of them, then all in order of arrival. */
+/* Those first who have the state or the tensor cores that a job needs, then all in order of
+ * arrival. */
 enum gm_status gm_broker_parked_serve(struct gm_broker *broker)
 {
     struct news others, house;
@@ -337,7 +352,7 @@ enum gm_status gm_broker_parked_serve(struct gm_broker *broker)
                  news_concerns(broker, &others, i) ||
                  ((waits->house || waits->hold.until_mono_ms != 0) &&
                   news_concerns(broker, &house, i))) &&
-                (everybody || has_state(broker, waits))) {
+                (everybody || has_state(broker, waits) || is_native(broker, waits))) {
                 struct gm_broker_parked request = *waits;
                 GM_TRY(parked_try(broker, &request, &served));
                 if (!served)

@@ -254,6 +254,22 @@ static const struct gm_schema_field proven_fields[] = {
     GM_SCHEMA_END,
 };
 
+/* For the same elements, in a list that earlier releases lack. */
+static const struct gm_schema_field proven_native_fields[] = {
+    PROVEN(0, native_flops_per_s, UINT),
+    GM_SCHEMA_END,
+};
+
+static bool worker_has_native(const void *record)
+{
+    const struct gm_broker_worker *worker = record;
+    for (uint32_t i = 0; i < worker->proven_count; i++) {
+        if (worker->proven[i].native_flops_per_s != 0)
+            return true;
+    }
+    return false;
+}
+
 #define PAYOUT(...) GM_SCHEMA_FIELD(struct gm_broker_payout, __VA_ARGS__)
 static const struct gm_schema_field payout_fields[] = {
     PAYOUT(0, from_day, UINT), PAYOUT(1, chain, UINT), PAYOUT(2, address, BYTES),
@@ -353,6 +369,9 @@ const struct gm_schema_field gm_broker_worker_fields[] = {
     GM_SCHEMA_GROUP(21, "income", income_fields, .optional = true, .kept = worker_has_income),
     WORKER(22, weight_flops, UINT, .optional = true),
     WORKER(23, weight_day, UINT, .optional = true),
+    WORKER(24, proven, &gm_schema_list, .items = proven_native_fields, .optional = true,
+           .kept = worker_has_native,
+           GM_SCHEMA_LIST(struct gm_broker_worker, proven, proven_count)),
     GM_SCHEMA_END,
 };
 

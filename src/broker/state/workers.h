@@ -11,6 +11,7 @@
 struct gm_broker_proven {
     uint8_t device[GM_ID_BYTES]; /* as HELLO names it */
     uint64_t flops_per_s;        /* of products of the exact profile */
+    uint64_t native_flops_per_s; /* on its tensor cores; 0: none */
     uint64_t memory_bytes;       /* 0: none */
     uint64_t unix_ms;            /* of the rate */
 };
@@ -64,12 +65,12 @@ struct gm_broker_slot {
     char name[GM_BROKER_DEVICE_NAME_SIZE];
     uint64_t price_min;  /* that it last asked with */
     uint64_t slot_first; /* the same: slots with the same one are one worker's */
-    uint64_t flops_claimed, lora_step_us, qlora_step_us; /* as HELLO said */
-    uint64_t memory_bytes;                               /* that it last asked with */
-    uint64_t host_memory_bytes;                          /* the same */
-    uint64_t segment_bytes;                              /* the same */
-    bool paid_only;                                      /* the same */
-    uint64_t profiles;                                   /* the same; a set (message/message.h) */
+    uint64_t flops_claimed, native_flops_claimed, lora_step_us, qlora_step_us; /* as HELLO said */
+    uint64_t memory_bytes;          /* that it last asked with */
+    uint64_t host_memory_bytes;     /* the same */
+    uint64_t segment_bytes;         /* the same */
+    bool paid_only;                 /* the same */
+    uint64_t profiles;              /* the same; a set (message/message.h) */
     uint64_t features;              /* the same: workers of several releases may share a key */
     uint64_t native;                /* as HELLO said */
     struct gm_op_set operations;    /* that it last asked with */

@@ -129,6 +129,7 @@ enum gm_status gm_broker_prove_grant(struct gm_broker *broker, const struct gm_b
     lease->role = GM_BROKER_PROOF;
     lease->state = GM_BROKER_LEASE_LIVE;
     lease->chain = *chain;
+    lease->chain.profile = (enum gm_profile)ask->profile;
     memcpy(lease->device, ask->device, GM_ID_BYTES);
     lease->proves = (uint32_t)ask->kind;
     gm_broker_draw(broker, lease->nonce, sizeof lease->nonce);
@@ -161,9 +162,15 @@ enum gm_status gm_broker_prove_ask(struct gm_broker *broker, const struct gm_msg
         return gm_broker_refuse(broker, GM_INVALID, "a proof takes 2 to 60 seconds");
     if (ask->kind != GM_CAPACITY_RATE && ask->kind != GM_CAPACITY_MEMORY)
         return gm_broker_refuse(broker, GM_INVALID, "a proof must be of throughput or of memory");
+    if (ask->profile != GM_PROFILE_EXACT &&
+        (ask->kind != GM_CAPACITY_RATE || ask->profile >= GM_PROFILE_END ||
+         !gm_profile_is_tensor((enum gm_profile)ask->profile)))
+        return gm_broker_refuse(broker, GM_INVALID, "this cannot be proven under that profile");
     if (ask->kind == GM_CAPACITY_MEMORY && !rate_known(broker, ask))
         return gm_broker_refuse(broker, GM_REFUSED,
                                 "prove this device's throughput before its memory");
+    if (ask->profile != GM_PROFILE_EXACT && !rate_known(broker, ask))
+        return gm_broker_refuse(broker, GM_REFUSED, "prove this device's throughput in f32 first");
     if (broker->config.audit_samples == 0)
         return gm_broker_refuse(broker, GM_UNSUPPORTED, "this broker audits nothing");
     if (!gm_capacity_shape_for((enum gm_capacity_kind)ask->kind, ask->flops_per_s,
@@ -325,11 +332,16 @@ static enum gm_status rate_note(struct gm_broker *broker, const struct gm_broker
     struct gm_broker_worker *worker;
     GM_TRY(gm_broker_worker_get(broker, &lease->key, &worker));
     struct gm_broker_proven *place = gm_broker_proven_place(worker, lease->device);
-    GM_TRY(gm_alarm_capacity(broker, &lease->key, place->flops_per_s, proven->flops_per_s));
-    place->flops_per_s = proven->flops_per_s;
+    uint64_t *rate =
+        proven->profile == GM_PROFILE_EXACT ? &place->flops_per_s : &place->native_flops_per_s;
+    GM_TRY(gm_alarm_capacity(broker, &lease->key, *rate, proven->flops_per_s));
+    *rate = proven->flops_per_s;
     place->unix_ms = broker->event->now.unix_ms;
     gm_broker_mark_set(&worker->mark);
-    return proven_tell(broker, lease, proven->flops_per_s, "FLOP/s");
+    char what[48] = "FLOP/s";
+    if (proven->profile != GM_PROFILE_EXACT)
+        (void)snprintf(what, sizeof what, "FLOP/s under %s", gm_profile_name(proven->profile));
+    return proven_tell(broker, lease, proven->flops_per_s, what);
 }
 
 /* Only beside a rate: a device that is faster than its chain might have computed it again. */

@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "base/mem.h"
+#include "broker/devices/rate.h"
 #include "broker/state/proven.h"
 #include "broker/state/query.h"
 #include "broker/state/table.h"
@@ -41,6 +43,21 @@ static enum gm_capacity_kind kind_draw(struct gm_broker *broker, bool doubted,
     uint8_t byte;
     gm_broker_draw(broker, &byte, sizeof byte);
     return proven != NULL && !doubted && byte % 2 != 0 ? GM_CAPACITY_MEMORY : GM_CAPACITY_RATE;
+}
+
+/* Half of the proofs of a rate go to the tensor cores, whose worker has claimed a rate for them. */
+static void cores_draw(struct gm_broker *broker, const struct gm_broker_parked *request,
+                       const struct gm_broker_slot *slot, struct gm_msg_prove_ask *ask)
+{
+    uint8_t byte = 0;
+    if (slot->native_flops_claimed != 0)
+        gm_broker_draw(broker, &byte, sizeof byte);
+    if (byte % 2 == 0)
+        return;
+    ask->profile = slot->native;
+    ask->flops_per_s = gm_broker_rate_claimed(broker, &request->key, request->slot,
+                                              (enum gm_profile)slot->native) >>
+                       gm_u64_min(3 * (uint64_t)slot->again.missed, 30);
 }
 
 /* Others than the house's, that do exact work. */
@@ -94,6 +111,8 @@ enum gm_status gm_broker_prove_again(struct gm_broker *broker,
         return GM_OK;
     ask.flops_per_s = rate_to_ask(broker, slot, proven);
     ask.kind = kind_draw(broker, doubted, proven);
+    if (ask.kind == GM_CAPACITY_RATE && proven != NULL && !doubted)
+        cores_draw(broker, request, slot, &ask);
     if (!gm_capacity_shape_for((enum gm_capacity_kind)ask.kind, ask.flops_per_s, ask.memory_bytes,
                                SECONDS, &chain))
         return GM_OK;

@@ -51,7 +51,7 @@ static json_t *facts_json(const struct gm_quote_device *priced)
 {
     const struct gm_price_facts *facts = &priced->facts;
     return json_pack(
-        "{s:f, s:s, s:o, s:I, s:s, s:f, s:s, s:o, s:o, s:o}", "exact_flops_per_s",
+        "{s:f, s:s, s:o, s:I, s:s, s:f, s:s, s:o, s:o, s:o, s:o?}", "exact_flops_per_s",
         facts->flops_per_s, "exact_flops", facts->flops_proven ? "proven" : "claimed", "proven_s",
         facts->flops_proven ? json_integer((json_int_t)priced->proven.issued_s) : json_null(),
         "memory_bytes", (json_int_t)facts->memory_bytes, "memory",
@@ -59,7 +59,11 @@ static json_t *facts_json(const struct gm_quote_device *priced)
         "copy", "claimed", "outside_its_roofline",
         priced->outside[0] != '\0' ? json_string(priced->outside) : json_null(), "note",
         priced->note[0] != '\0' ? gm_json_text(priced->note, strlen(priced->note)) : json_null(),
-        "tensor_flops_per_s", tensor_json(facts));
+        "tensor_flops_per_s", tensor_json(facts), "priced_by",
+        facts->best_proven
+            ? json_pack("{s:s, s:f}", "profile", gm_profile_name(facts->best_profile),
+                        "flops_per_s", facts->best_flops_per_s)
+            : NULL);
 }
 
 /* The report, and what of it is proven beside each device. */
@@ -163,6 +167,10 @@ static void device_print(const struct pricing *pricing, uint32_t index)
                        gm_figure_text(text, GM_FIGURE_MATMUL, facts->tensor_flops_per_s[p]), false,
                        "");
     }
+    if (facts->best_proven)
+        fact_print(gm_profile_name(facts->best_profile),
+                   gm_figure_text(text, GM_FIGURE_MATMUL, facts->best_flops_per_s), true,
+                   ", and the price follows this rate");
     fact_print("memory", gm_text_from_size(size, facts->memory_bytes), facts->memory_proven, "");
     if (priced->memory.memory_bytes > 0 && facts->memory_proven)
         (void)printf("  %-16s %16s  claimed\n", "",

@@ -195,7 +195,7 @@ static enum gm_status device_measure(struct gm_device *device, uint64_t *flops_p
     device->ops->info(device, &info);
     *tuning = (struct gm_fine_tuning){.memory_bytes = info.memory_bytes,
                                       .host_bytes = info.discrete ? info.host_memory_bytes : 0};
-    GM_TRY(gm_hw_rate_measure(device, flops_per_s, err));
+    GM_TRY(gm_hw_rate_measure(device, GM_PROFILE_EXACT, flops_per_s, err));
     for (enum gm_lora_kind kind = 0; kind < GM_LORA_KIND_COUNT; kind++) {
         uint64_t step_us;
         GM_TRY(gm_lora_measure_briefly(device, kind, *flops_per_s, &step_us, err));

@@ -3,6 +3,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "api/hardware/gpu_report.h"
 #include "backend/registry.h"
 #include "base/clock.h"
 #include "base/mem.h"
@@ -11,7 +12,7 @@
 #include "cli/stop.h"
 #include "cli/verb.h"
 
-enum { THREADS_MAX = 4096, NAME_CHARS = 80, SHOW_MS = 100 };
+enum { THREADS_MAX = 4096, NAME_CHARS = 80, SHOW_MS = 100, REPORT_MS = 9 * 60 * 1000 };
 
 struct selftest {
     const struct gm_args *args;
@@ -22,6 +23,7 @@ struct selftest {
     bool profile_asked[GM_PROFILE_END];
     bool profile_named; /* on the command line: it must be offered */
     struct gm_device_list list;
+    struct gm_buf probe_notes;
     uint32_t count;
     const struct gm_device_info *infos[GM_DEVICES_MAX];
     uint32_t failed_count;
@@ -63,7 +65,7 @@ static enum gm_status devices_choose(struct selftest *test, struct gm_error *err
     if (backend != NULL)
         GM_TRY(gm_backend_probe(backend, &test->list, err));
     else
-        GM_TRY(gm_backend_probe_all(&test->list, NULL, err));
+        GM_TRY(gm_backend_probe_all(&test->list, &test->probe_notes, err));
     for (size_t i = 0; i < test->args->repeat_count; i++) {
         if (strcmp(test->args->repeats[i].name, "--device") != 0)
             continue;
@@ -72,6 +74,8 @@ static enum gm_status devices_choose(struct selftest *test, struct gm_error *err
     }
     if (!named && gm_args_has(test->args, "--device"))
         return names_add(test, gm_args_value(test->args, "--device"), err);
+    if (gm_args_has(test->args, "--report")) /* it has a choice of its own */
+        return GM_OK;
     for (uint32_t i = 0; !named && i < test->list.count; i++)
         test->infos[test->count++] = &test->list.devices[i];
     if (test->count == 0)
@@ -88,6 +92,11 @@ static enum gm_status options_read(struct selftest *test, struct gm_error *err)
     uint64_t threads;
     if (gm_args_has(args, "--quick") && gm_args_has(args, "--full"))
         return gm_error_set(err, GM_USAGE, "--quick and --full: expected one of them");
+    if (gm_args_has(args, "--report") &&
+        (profile != NULL || gm_args_has(args, "--bench") || test->json))
+        return gm_error_set(err, GM_USAGE,
+                            "--report tests and times all profiles, and writes JSON: it takes no "
+                            "--profile, --bench or --json");
     if (profile != NULL && (!gm_profile_find(profile, &which) || which >= GM_PROFILE_END))
         return gm_error_set(err, GM_USAGE, "--profile \"%.40s\": expected " GM_PROFILE_NAMES,
                             profile);
@@ -252,6 +261,34 @@ static enum gm_status all_test(struct selftest *test, struct gm_error *err)
     return GM_OK;
 }
 
+static void line_print(void *ctx, const char *text)
+{
+    (void)ctx;
+    (void)printf("%s\n", text);
+    (void)fflush(stdout);
+}
+
+static enum gm_status report_write(struct selftest *test, struct gm_error *err)
+{
+    gm_buf_append(&test->probe_notes, "", 1);
+    const struct gm_gpu_report_options options = {
+        .path = gm_args_value(test->args, "--report"),
+        .list = &test->list,
+        .probe_notes = test->probe_notes.status == GM_OK ? (char *)test->probe_notes.data : "",
+        .named = test->infos,
+        .named_count = test->count,
+        .device = test->device_options,
+        .suite = test->options,
+        .limit_ms = test->options.scale == GM_CONFORMANCE_FULL ? 0 : REPORT_MS,
+        .stop = &test->stop.asked,
+        .notes = {line_print, NULL}};
+    GM_TRY(gm_gpu_report(&options, err));
+    (void)printf("%s passed; the report is %s\n",
+                 test->options.only == NULL ? "all kernels have" : "these cases have",
+                 options.path);
+    return GM_OK;
+}
+
 static enum gm_status selftest_run(const struct gm_args *args, struct gm_error *err)
 {
     struct selftest *test = gm_mem_new(1, sizeof *test);
@@ -262,6 +299,7 @@ static enum gm_status selftest_run(const struct gm_args *args, struct gm_error *
     } else {
         test->args = args;
         test->device = device;
+        gm_buf_init(&test->probe_notes, 1 << 16);
         test->json = gm_args_has(args, "--json");
         test->terminal = isatty(STDERR_FILENO) != 0;
         status = options_read(test, err);
@@ -272,9 +310,11 @@ static enum gm_status selftest_run(const struct gm_args *args, struct gm_error *
     if (status == GM_OK) {
         status = devices_choose(test, err);
         if (status == GM_OK)
-            status = all_test(test, err);
+            status = (gm_args_has(args, "--report") ? report_write : all_test)(test, err);
         gm_stop_end(&test->stop);
     }
+    if (test != NULL)
+        gm_buf_fini(&test->probe_notes);
     gm_mem_free(device);
     gm_mem_free(test);
     return status;
@@ -284,6 +324,9 @@ static const struct gm_option selftest_options[] = {
     {"--device", "ID,...",
      "the devices to test: ids, PCI addresses or backends as gradmill devices shows them, or "
      "cuda:1; may be given several times (default: all)",
+     NULL},
+    {"--report", "FILE",
+     "test and time every kernel of the GPUs, in under ten minutes, and write the results to FILE",
      NULL},
     {"--backend", "NAME", "test only the devices of this backend", NULL},
     {"--profile", "NAME",

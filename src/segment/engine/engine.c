@@ -329,6 +329,38 @@ static enum gm_status input_hold(struct gm_engine *engine, struct gm_held_step *
     return GM_OK;
 }
 
+struct holding {
+    struct gm_engine *engine;
+    struct gm_held_step *step;
+    enum gm_status status;
+    struct gm_error err;
+};
+
+static void holding_do(void *ctx)
+{
+    struct holding *holding = ctx;
+    holding->status = input_hold(holding->engine, holding->step, &holding->err);
+}
+
+/* The engine holds the step's input until the step has ended, so a GPU can compute while that is
+   copied. */
+static enum gm_status step_compute(struct gm_engine *engine, struct gm_held_step *step,
+                                   struct gm_task_result *result, struct gm_error *err)
+{
+    struct gm_executor *executor = engine->config.executor;
+    struct holding holding = {.engine = engine, .step = step};
+    if (can_be_queried(engine))
+        gm_executor_meanwhile(executor, (struct gm_device_task){holding_do, &holding});
+    const uint64_t begin_ns = gm_clock_monotonic_ns();
+    const enum gm_status status = gm_engine_step_fill(engine, step, result, err);
+    engine->step_ms = (double)(gm_clock_monotonic_ns() - begin_ns) / 1e6;
+    gm_executor_meanwhile(executor, (struct gm_device_task){NULL, NULL});
+    if (status != GM_OK || holding.status == GM_OK)
+        return status;
+    gm_task_result_drop(executor, result);
+    return gm_error_set(err, holding.status, "%s", holding.err.text);
+}
+
 /* The update's holds on the new state become the engine's. */
 static void state_advance(struct gm_engine *engine, struct gm_task_result *update)
 {
@@ -367,11 +399,7 @@ static enum gm_status step_run(struct gm_engine *engine, struct gm_held_step *st
     gm_executor_set_tracing(engine->config.executor,
                             gm_segment_traces(engine->config.segment, step->manifest.step));
     GM_TRY(state_place(engine, err));
-    if (can_be_queried(engine))
-        GM_TRY(input_hold(engine, step, err));
-    const uint64_t begin_ns = gm_clock_monotonic_ns();
-    GM_TRY(gm_engine_step_fill(engine, step, &result, err));
-    engine->step_ms = (double)(gm_clock_monotonic_ns() - begin_ns) / 1e6;
+    GM_TRY(step_compute(engine, step, &result, err));
     if (gm_segment_packs(recipe, step->manifest.step))
         GM_TRY(replica_end(engine, &result, err));
     else if (!gm_segment_trains(recipe, step->manifest.step))

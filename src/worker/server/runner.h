@@ -18,7 +18,7 @@ enum { GM_RUNNER_NAME_SIZE = 96 };
 struct gm_runner_slot {
     struct gm_device *device; /* not owned; NULL: it was lost, and could not be opened again */
     uint64_t memory_bytes;
-    uint64_t flops_per_s, lora_step_us, qlora_step_us;
+    uint64_t flops_per_s, native_flops_per_s, lora_step_us, qlora_step_us;
     char name[GM_RUNNER_NAME_SIZE]; /* for the log, "cuda GPU-1f2e" */
 };
 

@@ -179,6 +179,7 @@ struct gm_worker_offer gm_slot_offer(const struct gm_slot *slot)
         .host_memory_bytes = info.host_memory_bytes,
         .segment_bytes = slot->runner->config.segments ? gm_slot_segment_bytes(&info) : 0,
         .flops_per_s = slot->device.flops_per_s,
+        .native_flops_per_s = slot->device.native_flops_per_s,
         .lora_step_us = slot->device.lora_step_us,
         .qlora_step_us = slot->device.qlora_step_us,
         .profiles = profiles_of(device),
@@ -211,6 +212,7 @@ enum gm_status gm_slot_rehearse(struct gm_slot *slot, const struct gm_capacity_s
         status = gm_program_hash(program, &task.program);
     gm_program_free(program);
     slot->source.chain = *chain;
+    task.profile = chain->profile;
     status = status == GM_OK ? gm_executor_run(slot->executor, &task, &slot->result, err)
                              : gm_error_set(err, status, "cannot encode a matmul chain");
     gm_task_fini(&task);

@@ -175,6 +175,12 @@ unsigned cuInit(unsigned flags)
         fake.fail_launch = number_of("GM_FAKE_CUDA_FAIL_LAUNCH", 0);
         fake.deaf = (unsigned)number_of("GM_FAKE_CUDA_DEAF", 0);
         fake.fail_code = (unsigned)number_of("GM_FAKE_CUDA_FAIL_CODE", 700);
+        fake.wrong = getenv("GM_FAKE_CUDA_WRONG");
+        fake.occupied_bytes = number_of("GM_FAKE_CUDA_OCCUPIED", 0);
+        fake.idle = number_of("GM_FAKE_CUDA_IDLE", 0) != 0;
+        fake.spills = number_of("GM_FAKE_CUDA_SPILLS", 0) != 0;
+        fake.pinnable_bytes = number_of("GM_FAKE_CUDA_PINNABLE", UINT64_MAX);
+        fake.watchdog_blocks = number_of("GM_FAKE_CUDA_WATCHDOG", 0);
         fake.kernels = 0;
         fake.started = true;
     }
@@ -396,12 +402,20 @@ unsigned cuModuleGetFunction(struct CUfunc_st **function, struct CUmod_st *modul
     END
 }
 
+/* Of a block, by the CUDA C++ Programming Guide's table of compute capabilities. */
+static unsigned shared_bytes_max(void)
+{
+    if (fake.capability == 90 || fake.capability == 100)
+        return FAKE_SHARED_BYTES_MAX;
+    return (fake.capability < 80 ? 64u : fake.capability == 80 ? 163u : 99u) << 10;
+}
+
 unsigned cuFuncSetAttribute(struct CUfunc_st *function, unsigned attribute, int value)
 {
     BEGIN
     if (attribute != GM_CU_FUNC_ATTRIBUTE_MAX_DYNAMIC_SHARED_SIZE_BYTES)
         fake_fail("cuFuncSetAttribute of %u", attribute);
-    if ((unsigned)value > FAKE_SHARED_BYTES_MAX)
+    if ((unsigned)value > shared_bytes_max())
         code = FAKE_INVALID_VALUE;
     else
         function->shared_bytes_max = (unsigned)value;
@@ -414,6 +428,8 @@ void gm_fake_cuda_call(struct CUstream_st *stream, void (*call)(int device, void
                        const void *data, size_t size_bytes, const unsigned long long *pointers,
                        unsigned pointer_count)
 {
+    if (fake.idle)
+        return;
     pthread_mutex_lock(&fake_mutex);
     struct fake_op op = {.kind = FAKE_CALL, .call = call, .pointer_count = pointer_count};
     if (size_bytes > sizeof op.data || pointer_count > FAKE_POINTERS_MAX)

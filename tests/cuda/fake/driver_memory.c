@@ -3,11 +3,16 @@
 
 #include <string.h>
 
+static uint64_t free_bytes(int device)
+{
+    return fake.memory_bytes - fake.occupied_bytes - fake_memory_used(device);
+}
+
 unsigned cuMemGetInfo_v2(size_t *left, size_t *total)
 {
     BEGIN
     *total = (size_t)fake.memory_bytes;
-    *left = (size_t)(fake.memory_bytes - fake_memory_used(device));
+    *left = (size_t)free_bytes(device);
     END
 }
 
@@ -18,8 +23,9 @@ unsigned cuMemAlloc_v2(unsigned long long *address, size_t size_bytes)
     if (size_bytes == 0)
         fake_fail("cuMemAlloc of 0 bytes");
     fake.allocations++;
-    if (size_bytes > fake.memory_bytes - fake_memory_used(device) ||
-        fake_memory_new(device, size_bytes, address) == NULL)
+    if (fake.spills && size_bytes > free_bytes(device))
+        fake_fail("%zu bytes spill into the host's memory", size_bytes);
+    if (size_bytes > free_bytes(device) || fake_memory_new(device, size_bytes, address) == NULL)
         code = GM_CUDA_ERROR_OUT_OF_MEMORY;
     END
 }
@@ -43,7 +49,8 @@ unsigned cuMemAllocHost_v2(void **host, size_t size_bytes)
 {
     BEGIN
     fake_not_capturing("cuMemAllocHost");
-    *host = fake_host_new(device, size_bytes);
+    *host = fake_host_used() + size_bytes > fake.pinnable_bytes ? NULL
+                                                                : fake_host_new(device, size_bytes);
     if (*host == NULL)
         code = GM_CUDA_ERROR_OUT_OF_MEMORY;
     END

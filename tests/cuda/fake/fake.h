@@ -13,6 +13,12 @@
    - GM_FAKE_CUDA_CAPABILITY: what it can, 90 for 9.0
    - GM_FAKE_CUDA_TENSOR_BITS_OFF: its tensor cores keep so many bits fewer than they should
    - GM_FAKE_CUDA_WGMMA_BITS_OFF: the same of wgmma alone
+   - GM_FAKE_CUDA_WRONG: the kernel of this name, "gm_k_rope", writes other bits than it should
+   - GM_FAKE_CUDA_IDLE: kernels do nothing, which takes no time
+   - GM_FAKE_CUDA_OCCUPIED: bytes of a device that others use
+   - GM_FAKE_CUDA_SPILLS: as under WSL2, it gives more memory than it has, which ends the test
+   - GM_FAKE_CUDA_PINNABLE: the most bytes of host memory that can be page-locked
+   - GM_FAKE_CUDA_WATCHDOG: it drives a display, and is lost in a launch of more blocks than this
    - GM_FAKE_CUDA_PART: it is this part of a GPU, "1g.5gb"
    - GM_FAKE_CUDA_FAIL_LAUNCH: the kernel with this number (from 1) ends in GM_FAKE_CUDA_FAIL_CODE
    - GM_FAKE_CUDA_FAIL_CODE: 700; after codes like it the device is lost to this process for good
@@ -80,6 +86,8 @@ void *fake_memory_new(int device, size_t size_bytes, unsigned long long *address
 bool fake_memory_free(int device, unsigned long long address);
 /* Where these bytes are in this process; NULL: not (wholly) in an allocation of the device. */
 void *fake_memory_at(int device, unsigned long long address, size_t size_bytes);
+/* The bytes from there to the end of its allocation. */
+size_t fake_memory_rest(unsigned long long address);
 /* Whether `address` lies in the allocation that begins at `first`. */
 bool fake_memory_within(unsigned long long first, unsigned long long address);
 /* Whether this address of the process is one of a device's memory. */
@@ -89,6 +97,7 @@ unsigned fake_memory_count(int device);
 void *fake_host_new(int device, size_t size_bytes);
 bool fake_host_free(void *block);
 bool fake_host_pinned(const void *at, size_t size_bytes);
+uint64_t fake_host_used(void);
 unsigned fake_host_count(int device);
 
 /* ---- work (queue.c) ---- */
@@ -180,6 +189,9 @@ struct fake_state {
     uint64_t fail_launch;
     unsigned fail_code;
     unsigned deaf;
+    const char *wrong;
+    uint64_t occupied_bytes, pinnable_bytes, watchdog_blocks;
+    bool spills, idle;
     unsigned sticky[FAKE_DEVICES_MAX]; /* what every call to the device's context returns */
     /* for tests */
     uint64_t kernels;     /* that ran */

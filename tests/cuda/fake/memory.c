@@ -103,6 +103,20 @@ void *fake_memory_at(int device, unsigned long long address, size_t size_bytes)
     return block == NULL || block->device != device ? NULL : real(address);
 }
 
+size_t fake_memory_rest(unsigned long long address)
+{
+    const struct block *block = find(real(address), 1, is_host(address));
+    return block->size_bytes - (size_t)((unsigned char *)real(address) - block->data);
+}
+
+uint64_t fake_host_used(void)
+{
+    uint64_t sum = 0;
+    for (unsigned i = 0; i < block_count; i++)
+        sum += blocks[i].pinned ? blocks[i].size_bytes : 0;
+    return sum;
+}
+
 bool fake_memory_within(unsigned long long first, unsigned long long address)
 {
     const struct block *block = find(real(address), 1, is_host(address));

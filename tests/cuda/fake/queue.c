@@ -1,5 +1,6 @@
 /* What streams hold, and in which order it runs. Within a stream in order; between streams as
    events say, and otherwise as GM_FAKE_CUDA_ORDER likes. */
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -16,6 +17,31 @@ static void fault_if_due(int device)
     fake.kernels++;
     if (fake.kernels == fake.fail_launch)
         fake.sticky[device] = fake.fail_code;
+}
+
+/* What a kernel has written is known only by comparing. Both halves of a word may be numbers. */
+static void wrong_run(int device, const struct fake_op *op, void *const *params)
+{
+    uint32_t *before[FAKE_POINTERS_MAX] = {NULL}, *at[FAKE_POINTERS_MAX];
+    size_t counts[FAKE_POINTERS_MAX] = {0};
+    for (unsigned i = 0; i < op->pointer_count; i++) {
+        if (op->pointers[i] == 0)
+            continue;
+        at[i] = fake_memory_at(device, op->pointers[i], 1);
+        counts[i] = fake_memory_rest(op->pointers[i]) / 4;
+        before[i] = memcpy(malloc(4 * counts[i] + 1), at[i], 4 * counts[i]);
+    }
+    fake_kernel_run(op->kernel, params, op->grid, op->block, op->shared_bytes);
+    /* Ranges overlap, so all of them are compared before any is changed. */
+    for (unsigned i = 0; i < op->pointer_count; i++) {
+        for (size_t j = 0; j < counts[i]; j++)
+            before[i][j] = at[i][j] ^ (before[i][j] == at[i][j] ? 0 : 0x00400040);
+    }
+    for (unsigned i = 0; i < op->pointer_count; i++) {
+        if (before[i] != NULL)
+            memcpy(at[i], before[i], 4 * counts[i]);
+        free(before[i]);
+    }
 }
 
 static void kernel_run(int device, const struct fake_op *op)
@@ -36,7 +62,16 @@ static void kernel_run(int device, const struct fake_op *op)
         pointer++;
     }
     fault_if_due(device);
-    if (fake.sticky[device] == 0)
+    if (fake.watchdog_blocks != 0 && (uint64_t)op->grid.x * op->grid.y > fake.watchdog_blocks) {
+        (void)fprintf(stderr, "fake cuda: the watchdog ends %s, of %u by %u blocks\n",
+                      op->kernel->name, op->grid.x, op->grid.y);
+        fake.sticky[device] = 702; /* CUDA_ERROR_LAUNCH_TIMEOUT */
+    }
+    if (fake.sticky[device] != 0 || fake.idle)
+        return;
+    if (fake.wrong != NULL && strcmp(fake.wrong, op->kernel->name) == 0)
+        wrong_run(device, op, params);
+    else
         fake_kernel_run(op->kernel, params, op->grid, op->block, op->shared_bytes);
 }
 

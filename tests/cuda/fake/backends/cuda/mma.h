@@ -26,6 +26,11 @@ static inline unsigned gm_late(unsigned x)
     return x;
 }
 
+static inline unsigned *gm_local_given()
+{
+    return static_cast<unsigned *>(fake_given.at);
+}
+
 static inline float gm_exp2(float x)
 {
     return x < -126.0f ? 0.0f : std::exp2(x);

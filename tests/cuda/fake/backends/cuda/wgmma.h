@@ -11,11 +11,6 @@
 /* Where given memory begins among a block's: at no rounder place than is promised. */
 enum { FAKE_GIVEN_ADDRESS = 1024 + 16, FAKE_PRODUCTS_MAX = 16 };
 
-static inline unsigned *gm_local_given()
-{
-    return static_cast<unsigned *>(fake_given.at);
-}
-
 static inline unsigned gm_local_address(const unsigned *x)
 {
     return FAKE_GIVEN_ADDRESS + 4 * (unsigned)(x - gm_local_given());

@@ -1,0 +1,47 @@
+/* The programs of the start-up test of tensor cores, one by one: they reach the fused kernels and
+   the large tiles, which no single operation does. The device's own emulation is the reference. */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "backend/selftest.h"
+#include "conformance/suite.h"
+
+static void check(struct gm_suite *suite, uint32_t subject, uint32_t index)
+{
+    char text[64];
+    struct gm_error fault = {0};
+    struct gm_selftest_difference found;
+    const uint64_t seed = suite->options->seed * 1000 + index;
+    (void)snprintf(text, sizeof text, "program %u, seed %" PRIu64, index, seed);
+    if (gm_selftest_tensor_case(suite->subjects[subject].device, index, seed, &found, &fault) !=
+        GM_OK) {
+        gm_suite_report_broken(suite, subject, "fusions", text, &fault);
+        return;
+    }
+    struct gm_conformance_result result = {.name = "fusions",
+                                           .text = text,
+                                           .values = found.word_count,
+                                           .values_differing = found.differing_count,
+                                           .bits_differing = found.bit_count,
+                                           .element = found.element,
+                                           .got = found.got,
+                                           .want = found.want};
+    (void)snprintf(result.output, sizeof result.output, "%s", found.output);
+    gm_suite_report(suite, subject, &result);
+}
+
+enum gm_status gm_suite_fusions(struct gm_suite *suite, struct gm_error *err)
+{
+    const enum gm_profile profile = suite->options->profile;
+    suite->count = gm_profile_is_tensor(profile) && gm_suite_wants(suite, "fusions")
+                       ? gm_selftest_tensor_case_count
+                       : 0;
+    for (; suite->index < suite->count; suite->index++) {
+        GM_TRY(gm_suite_go_on(suite, err));
+        for (uint32_t i = 0; i < suite->subject_count; i++) {
+            if (!suite->subjects[i].lost && suite->subjects[i].device->native == profile)
+                check(suite, i, suite->index);
+        }
+    }
+    return GM_OK;
+}

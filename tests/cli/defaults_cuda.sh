@@ -1,0 +1,77 @@
+#!/bin/sh
+# What happens without options where there is a GPU, here the stand-in driver (tests/cuda/fake):
+# defaults_cuda.sh GRADMILL FAKE-FOLDER
+set -eu
+. tests/cli/lib.sh
+export LD_LIBRARY_PATH="$2" OCL_ICD_VENDORS=/dev/null GM_FAKE_CUDA_CAPABILITY=75
+unset CUDA_VISIBLE_DEVICES
+if "$gradmill" devices --no-test | grep -q 'built without CUDA kernels'; then
+    echo "SKIPPED: gradmill was built without CUDA kernels, and says so"
+    exit 77
+fi
+
+said() {
+    grep -q -e "$1" said.txt || { cat said.txt; fail "expected \"$1\""; }
+}
+unsaid() {
+    ! grep -q -e "$1" said.txt || { cat said.txt; fail "not expected: \"$1\""; }
+}
+
+job_write job 1
+expected=$(params job.json cpu --device cpu)
+expect 0 "$expected" train job.json --out gpu
+said 'on cuda:0, '
+expect 0 'on cuda:0, ' generate gpu --prompt 12 --tokens 2
+expect 0 "$expected" train job.json --out threads --threads 1
+said 'cuda:0, .* stays idle: --device cuda:0 uses it'
+sed 's|"name": "job",|& "profile": "fast/1",|' job.json >fast.json
+expect 0 '' train fast.json --out fast
+said 'cuda:0, .* stays idle: --device cuda:0 uses it'
+
+expect 4 nothing generate nothing --prompt 12
+
+# A GPU that cannot run the job.
+GM_FAKE_CUDA_VERSION=11000 expect 0 'the driver serves CUDA 11.0' train job.json --dry-run
+GM_FAKE_CUDA_FAIL_LAUNCH=5 expect 0 "$expected" train job.json --out lost
+said 'is not used: .*start-up test.*; the CPU takes its place'
+sed 's/"n_embd": 18/"n_embd": 2048/' config.json >wide-config.json
+sed 's/config.json/wide-config.json/' job.json >wide.json
+export GM_FAKE_CUDA_MEMORY=2147483648 GM_FAKE_CUDA_SPILLS=1
+expect 0 'on cuda:0, ' train wide.json --dry-run
+GM_FAKE_CUDA_OCCUPIED=2000000000 expect 0 'is not used: the job needs .* free; the CPU takes its place' \
+    train wide.json --dry-run
+
+sed 's/"n_embd": 18/"n_embd": 512/' config.json >wide-config.json
+expect 0 '' train wide.json --out wide --device cpu
+GM_FAKE_CUDA_OCCUPIED=2140000000 expect 0 'is not used: .*the CPU takes its place' \
+    generate wide --prompt 12 --tokens 2
+
+# The factor and the remedy, where bf16 is emulated.
+sed 's|"name": "job",|& "precision": "bf16",|' job.json >bf16.json
+expect 0 '25 to 60 times' train bf16.json --dry-run --json
+said '"precision": "f32" is fast there'
+expect 0 '' train bf16.json --dry-run --device cpu
+unsaid emulate
+
+# worker_until PATTERN OPTION...: what a worker says as it starts.
+worker_until() {
+    pattern=$1
+    shift
+    "$gradmill" worker --key worker.key --broker "tcp://127.0.0.1:$port" --broker-key broker.key.pub "$@" >lines 2>&1 &
+    timeout 60 sed "/$pattern/q" lines >said.txt || true
+    kill $! || true
+    wait $! || true
+    said "$pattern"
+}
+expect 0 . key new worker.key
+expect 0 . key new broker.key
+"$gradmill" broker --key broker.key --house worker.key.pub --listen tcp://127.0.0.1:0 --dir broker >broker.log 2>&1 &
+broker=$!
+trap 'kill $broker 2>/dev/null; wait; rm -rf "$folder"' EXIT
+until port=$(sed -n 's/^broker .* at tcp:.*:\([0-9]*\) (.*/\1/p' broker.log | head -n 1) && [ "$port" ]; do
+    kill -0 $broker 2>/dev/null || { cat broker.log; fail "the broker does not start"; }
+done
+mkfifo lines
+worker_until 'cuda:0, .* stays idle: --device cuda:0 lends it'
+said 'it may keep up to .* of models and data in'
+GM_FAKE_CUDA_PINNABLE=300000000 worker_until 'cuda:0 can pin only' --device cuda:0 --host-memory 1GiB

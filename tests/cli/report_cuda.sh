@@ -1,0 +1,73 @@
+#!/bin/sh
+# `selftest --report` on the stand-in driver (tests/cuda/fake): report_cuda.sh GRADMILL FAKE-FOLDER faults|whole
+set -eu
+. tests/cli/lib.sh
+export LD_LIBRARY_PATH="$2" OCL_ICD_VENDORS=/dev/null
+unset CUDA_VISIBLE_DEVICES
+if "$gradmill" devices --no-test | grep -q 'built without CUDA kernels'; then
+    echo "SKIPPED: gradmill was built without CUDA kernels, and says so"
+    exit 77
+fi
+
+# holds EXPRESSION: of the report `r`, whose first device is `d`.
+holds() {
+    python3 -c "
+import json
+r = json.load(open('report.json'))
+d = (r['devices'] + [None])[0]
+assert $1" || { cat said.txt; fail "not true of the report: $1"; }
+}
+
+if [ "$3" = whole ]; then
+    # The stand-in would need more than ten minutes. With kernels that do nothing it shows which are launched.
+    for capability in 75 89 90; do
+        GM_FAKE_CUDA_CAPABILITY=$capability GM_FAKE_CUDA_IDLE=1 expect 5 'checks have failed' selftest --report report.json
+        holds "len(d['kernels']) > 150 and 'not run' not in {k['verdict'] for k in d['kernels'].values()}"
+    done
+    holds "{(s['profile'], s['traced']) for s in d['times']['steps'] if s['kernels']} == {
+        ('tensor25/2', True), ('tensor25/2', False), ('exact-f32/1', True), ('exact-f32/1', False), ('fast/1', False)}"
+    exit 0
+fi
+
+# Nothing passes because nothing ran.
+GM_FAKE_CUDA_DEVICES=0 expect 5 'no GPU was found' selftest --report report.json
+holds "not r['passed'] and r['version'] and r['devices'] == []"
+export GM_FAKE_CUDA_CAPABILITY=75
+expect 0 'these cases have passed' selftest --report report.json --only relu
+expect 5 'no case ran' selftest --report report.json --only fusions
+echo precious >other.json
+expect 4 'other.json exists, and is not a report' selftest --report other.json --only relu
+GM_FAKE_CUDA_FAIL_LAUNCH=5 expect 5 'start-up test cannot be run' selftest --report report.json --only relu
+
+# Tensor cores that fail their start-up test would be emulated.
+GM_FAKE_CUDA_CAPABILITY=89 GM_FAKE_CUDA_TENSOR_BITS_OFF=1 expect 5 'FAILED: cuda:0: .*tensor24' \
+    selftest --report report.json --only relu
+
+# Cases of fast/1 are right within a bound, which sound kernels must keep.
+GM_FAKE_CUDA_CAPABILITY=89 expect 0 'these cases have passed' selftest --report report.json --only gpt2
+
+# One fault in each family of kernels.
+while read -r capability kernel cases; do
+    GM_FAKE_CUDA_CAPABILITY=$capability GM_FAKE_CUDA_WRONG=gm_k_$kernel \
+        expect 5 "kernel gm_k_$kernel: " selftest --report report.json --only "$cases"
+    holds "d['kernels']['gm_k_$kernel']['verdict'] == 'failed' and '--seed 1' in d['kernels']['gm_k_$kernel']['failure']"
+    echo "named: $kernel"
+done <<END
+75 gelu_fours gelu
+75 matmul_64_nn matmul
+75 conv_32 conv2d
+75 attention_tile_64 attention
+75 rmsnorm_lanes rmsnorm
+75 cross_entropy_lanes cross_entropy
+75 embedding_grad embedding_grad
+75 delta_rule delta_rule
+75 adamw_fours adamw
+75 hash_chunks_tree mlp
+75 row_losses bands
+89 half_layernorm gpt2
+89 tensor_matmul_128 fusions
+89 tensor_attention_grad_q_128 fusions
+89 tensor_map_hashes fusions
+89 tensor_weights fusions
+90 tensor_matmul_warpgroups fusions
+END
