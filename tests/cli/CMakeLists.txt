@@ -30,7 +30,9 @@ if(TARGET fake_cuda)
   foreach(part faults whole)
     gm_script_test(NAME cli_report_cuda_${part} SCRIPT report_cuda.sh
       ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE_DIR:fake_cuda> ${part} LABELS all)
-    set_tests_properties(cli_report_cuda_${part} PROPERTIES TIMEOUT 1800)
+    if(TEST cli_report_cuda_${part})
+      set_tests_properties(cli_report_cuda_${part} PROPERTIES TIMEOUT 1800)
+    endif()
   endforeach()
   gm_script_test(NAME cli_defaults_cuda SCRIPT defaults_cuda.sh
     ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE_DIR:fake_cuda> LABELS ci_once)
