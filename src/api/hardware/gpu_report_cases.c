@@ -146,12 +146,13 @@ static void start_up_run(struct run *run, struct gm_device *device)
     struct gm_error fault = {0};
     struct gm_conformance_result result = {.name = "start-up", .text = "known answers"};
     device->watch = device->kernel_at != NULL ? &watch : NULL;
-    if (gm_selftest_run(device, &found, &fault) == GM_OK && found.failed_count > 0)
-        (void)!gm_error_set(&fault, GM_UNTRUSTED, "%s gave different bits", found.failed[0]);
+    result.status = gm_selftest_run(device, &found, &fault);
     device->watch = NULL;
-    result.status = fault.status;
+    if (result.status == GM_OK && found.failed_count > 0)
+        result.status =
+            gm_error_set(&fault, GM_UNTRUSTED, "%s gave different bits", found.failed[0]);
     result.error = fault.text;
-    result.passed = fault.status == GM_OK;
+    result.passed = result.status == GM_OK;
     (void)snprintf(run->setting, sizeof run->setting, "%s", gm_profile_name(GM_PROFILE_EXACT));
     result_note(run, 0, &result);
 }
