@@ -1,5 +1,6 @@
 /* Training steps. Profile exact-f32/1: every program of every step, from what the reference has at
-   that step, gives the reference's bits. fast/1: a training of its own, whose losses stay near. */
+   that step, gives the reference's bits. fast/1: a training of its own, whose first gradients and
+   losses stay near. */
 #include <inttypes.h>
 #include <math.h>
 #include <stdio.h>
@@ -12,6 +13,10 @@ enum { STEPS_QUICK = 2, STEPS_FULL = 6, STEPS_FAST = 10 };
 
 /* How far a loss of fast/1 may be from that of exact-f32/1, as a share of it. */
 #define LOSS_BOUND 0x1p-6
+/* The same of the length of a tensor's gradient. One that is nearly zero is all rounding, and
+   counts as the second share of the length of all. */
+#define GRADIENT_BOUND 0x1p-3
+#define GRADIENT_LEAST 0x1p-8
 
 static uint32_t steps_of(const struct gm_suite *suite)
 {
@@ -87,10 +92,14 @@ static enum gm_status train_exact(struct gm_suite *suite, const struct gm_traini
 
 /* ---- fast ---- */
 
-/* The losses of all steps by one device. */
-static enum gm_status losses_of(const struct gm_suite *suite, const struct gm_training *t,
-                                struct gm_device *device, enum gm_profile profile, float *losses,
-                                struct gm_error *err)
+struct course {
+    float losses[STEPS_FAST];
+    struct gm_tensor *gradients; /* what GRAD_A gave in the first step; the caller frees it */
+};
+
+static enum gm_status course_run(const struct gm_suite *suite, const struct gm_training *t,
+                                 struct gm_device *device, enum gm_profile profile,
+                                 struct course *out, struct gm_error *err)
 {
     struct gm_training_state state = {0};
     struct gm_tensor *outputs = NULL;
@@ -98,6 +107,9 @@ static enum gm_status losses_of(const struct gm_suite *suite, const struct gm_tr
         gm_training_run(t, device, profile, GM_TRAINING_INIT, 0, &state, &outputs, err);
     if (status == GM_OK)
         gm_training_state_put(t, &state, GM_TRAINING_INIT, outputs);
+    if (status == GM_OK)
+        status = gm_training_run(t, device, profile, GM_TRAINING_GRAD_A, 0, &state, &out->gradients,
+                                 err);
     for (uint32_t step = 0; status == GM_OK && step < steps_of(suite); step++) {
         for (int p = GM_TRAINING_GRAD_A; status == GM_OK && p < GM_TRAINING_PROGRAM_COUNT; p++) {
             enum gm_training_program program = (enum gm_training_program)p;
@@ -106,52 +118,95 @@ static enum gm_status losses_of(const struct gm_suite *suite, const struct gm_tr
                 gm_training_state_put(t, &state, program, outputs);
         }
         if (status == GM_OK)
-            losses[step] = gm_training_loss(t, &state);
+            out->losses[step] = gm_training_loss(t, &state);
     }
     gm_training_state_fini(t, &state);
     return status;
 }
 
-static void compare_losses(struct gm_suite *suite, uint32_t subject, const struct gm_training *t,
-                           const float *want)
+/* Counts a value that is further than `bound` from what it should be, and describes the first. */
+static void miss_note(struct gm_conformance_result *result, const char *output, uint64_t element,
+                      float got, float want, double bound)
 {
-    static const char text[] = "losses of a short training";
-    struct gm_conformance_result result = {.name = t->setup->name, .text = text};
-    float got[STEPS_FAST];
+    if (result->values_differing++ > 0)
+        return;
+    (void)snprintf(result->output, sizeof result->output, "%s", output);
+    result->element = element;
+    result->bound = bound;
+    memcpy(&result->got, &got, sizeof result->got);
+    memcpy(&result->want, &want, sizeof result->want);
+}
+
+/* The Euclidean distance from `from`, or from zero. */
+static double distance_of(const struct gm_tensor *x, const struct gm_tensor *from)
+{
+    double sum = 0;
+    for (uint64_t i = 0; i < gm_tensor_count(&x->desc); i++) {
+        const double off = (double)((const float *)x->data)[i] -
+                           (from != NULL ? (double)((const float *)from->data)[i] : 0);
+        sum += off * off;
+    }
+    return sqrt(sum);
+}
+
+/* Losses barely notice one wrong kernel in a few steps, and gradients do. */
+static void gradients_compare(struct gm_conformance_result *result,
+                              const struct gm_program *program, const struct gm_tensor *got,
+                              const struct gm_tensor *want)
+{
+    enum { FIRST = 2 }; /* after the loss and the count of targets */
+    double whole = 0;
+    for (uint32_t j = FIRST; j < program->output_count; j++)
+        whole = hypot(whole, distance_of(&want[j], NULL));
+    for (uint32_t j = FIRST; j < program->output_count; j++) {
+        const double length = fmax(distance_of(&want[j], NULL), GRADIENT_LEAST * whole);
+        const double off = distance_of(&got[j], &want[j]);
+        result->values++;
+        if (!(off <= GRADIENT_BOUND * length))
+            miss_note(result, "relative error of the gradient by tensor", j - FIRST,
+                      (float)(off / length), 0, GRADIENT_BOUND);
+    }
+}
+
+static void course_compare(struct gm_suite *suite, uint32_t subject, const struct gm_training *t,
+                           const struct course *want)
+{
+    static const char text[] = "a short training";
+    struct gm_conformance_result result = {
+        .name = t->setup->name, .text = text, .values = STEPS_FAST};
+    struct course got = {.gradients = NULL};
     struct gm_error fault = {0};
-    if (losses_of(suite, t, suite->subjects[subject].device, GM_PROFILE_FAST, got, &fault) !=
+    if (course_run(suite, t, suite->subjects[subject].device, GM_PROFILE_FAST, &got, &fault) !=
         GM_OK) {
+        gm_training_outputs_free(t, GM_TRAINING_GRAD_A, got.gradients);
         gm_suite_report_broken(suite, subject, result.name, text, &fault);
         return;
     }
-    result.values = STEPS_FAST;
     for (uint32_t step = 0; step < STEPS_FAST; step++) {
-        double room = LOSS_BOUND * fabs((double)want[step]);
-        if (fabs((double)got[step] - (double)want[step]) <= room)
-            continue;
-        if (result.values_differing++ > 0)
-            continue;
-        (void)snprintf(result.output, sizeof result.output, "mean_loss by step");
-        result.element = step;
-        result.bound = room;
-        memcpy(&result.got, &got[step], sizeof result.got);
-        memcpy(&result.want, &want[step], sizeof result.want);
+        const double room = LOSS_BOUND * fabs((double)want->losses[step]);
+        if (!(fabs((double)got.losses[step] - (double)want->losses[step]) <= room))
+            miss_note(&result, "mean_loss by step", step, got.losses[step], want->losses[step],
+                      room);
     }
+    gradients_compare(&result, t->programs[GM_TRAINING_GRAD_A], got.gradients, want->gradients);
+    gm_training_outputs_free(t, GM_TRAINING_GRAD_A, got.gradients);
     gm_suite_report(suite, subject, &result);
 }
 
 static enum gm_status train_fast(struct gm_suite *suite, const struct gm_training *t,
                                  struct gm_error *err)
 {
-    float want[STEPS_FAST];
+    struct course want = {.gradients = NULL};
     GM_TRY(gm_suite_go_on(suite, err));
-    GM_TRY(losses_of(suite, t, suite->reference, GM_PROFILE_EXACT, want, err));
-    for (uint32_t i = 0; i < suite->subject_count; i++) {
+    const enum gm_status status =
+        course_run(suite, t, suite->reference, GM_PROFILE_EXACT, &want, err);
+    for (uint32_t i = 0; status == GM_OK && i < suite->subject_count; i++) {
         if (!suite->subjects[i].lost)
-            compare_losses(suite, i, t, want);
+            course_compare(suite, i, t, &want);
     }
+    gm_training_outputs_free(t, GM_TRAINING_GRAD_A, want.gradients);
     suite->index++;
-    return GM_OK;
+    return status;
 }
 
 static const struct gm_training_setup *setup_at(uint32_t index)
