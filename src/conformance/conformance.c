@@ -43,6 +43,17 @@ bool gm_conformance_knows(const char *name)
     return strcmp(name, PARTS[GM_CONFORMANCE_FUSIONS].name) == 0;
 }
 
+bool gm_conformance_is_default(const char *name, enum gm_profile profile,
+                               const struct gm_device *device)
+{
+    if (name != NULL && strcmp(name, PARTS[GM_CONFORMANCE_FUSIONS].name) == 0)
+        return profile == device->native;
+    if (name != NULL && strcmp(name, gm_training_setup_bands.name) == 0)
+        return profile == GM_PROFILE_EXACT;
+    /* No device has to offer fast/1. */
+    return profile == GM_PROFILE_EXACT || (profile == GM_PROFILE_FAST && device->profiles[profile]);
+}
+
 static bool part_wanted(const struct gm_conformance_options *options, int part)
 {
     if (options->part_set != 0 && (options->part_set >> part & 1) == 0)

@@ -27,6 +27,9 @@ enum gm_conformance_scale { GM_CONFORMANCE_QUICK, GM_CONFORMANCE_FULL };
 
 /* Whether `name` is an operation or a family that the suite has cases of. */
 bool gm_conformance_knows(const char *name);
+/* Whether the cases of this name (NULL: all) run under the profile when no profile is asked for. */
+bool gm_conformance_is_default(const char *name, enum gm_profile profile,
+                               const struct gm_device *device);
 
 struct gm_conformance_options {
     enum gm_profile profile;

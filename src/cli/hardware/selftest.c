@@ -20,8 +20,8 @@ struct selftest {
     bool terminal; /* standard error is one */
     struct gm_conformance_options options;
     struct gm_device_options device_options;
-    bool profile_asked[GM_PROFILE_END];
     bool profile_named; /* on the command line: it must be offered */
+    enum gm_profile named;
     struct gm_device_list list;
     struct gm_buf probe_notes;
     uint32_t count;
@@ -101,8 +101,7 @@ static enum gm_status options_read(struct selftest *test, struct gm_error *err)
         return gm_error_set(err, GM_USAGE, "--profile \"%.40s\": expected " GM_PROFILE_NAMES,
                             profile);
     test->profile_named = profile != NULL;
-    for (int p = 0; p < GM_PROFILE_END; p++)
-        test->profile_asked[p] = profile == NULL ? p < GM_PROFILE_COUNT : p == (int)which;
+    test->named = which;
     test->options.scale = gm_args_has(args, "--full") ? GM_CONFORMANCE_FULL : GM_CONFORMANCE_QUICK;
     test->options.only = gm_args_value(args, "--only");
     if (test->options.only != NULL && !gm_conformance_knows(test->options.only))
@@ -179,11 +178,10 @@ static enum gm_status profile_run(struct selftest *test, struct gm_device *devic
 {
     struct gm_selftest_profile *profile = &test->device->profiles[which];
     const struct gm_conformance_calls calls = {on_result, on_stop, test};
-    profile->asked = test->profile_asked[which];
+    profile->asked = test->profile_named
+                         ? which == test->named
+                         : gm_conformance_is_default(test->options.only, which, device);
     profile->offered = device->profiles[gm_profile_offer(which)];
-    /* What no device has to offer is tested where it is there, or asked for by name. */
-    if (which == GM_PROFILE_FAST && !profile->offered && !test->profile_named)
-        profile->asked = false;
     if (!profile->asked || !profile->offered)
         return GM_OK;
     test->profile = which;
