@@ -39,13 +39,34 @@ static struct gm_market_natives natives_count(struct gm_market *market)
     return natives;
 }
 
+/* The operator's own devices are not for rent, but they compute the job, too. */
+static void trusted_count(struct gm_market *market, struct gm_market_natives *natives)
+{
+    const struct gm_message request = {.type = GM_MESSAGE_SUPPLY_ASK,
+                                       .supply_ask.memory_bytes = UINT64_MAX};
+    struct gm_reply reply;
+    if (gm_market_ask(market, &request, GM_MESSAGE_SUPPLY, &reply, NULL) != GM_OK)
+        return;
+    const struct gm_bytes rows = reply.message.supply.rows;
+    for (size_t at = 0; at < rows.size_bytes; at += GM_SUPPLY_ROW_BYTES) {
+        const uint8_t *row = rows.data + at;
+        const uint64_t native =
+            (gm_load_u64(row + 8 * GM_SUPPLY_PROFILES) >> GM_SUPPLY_NATIVE_SHIFT) - 1;
+        if (gm_load_u64(row + 8 * GM_SUPPLY_HOUSE) != 0 && native < GM_PROFILE_END)
+            natives->of[native]++;
+    }
+    gm_reply_fini(&reply);
+}
+
 /* Devices without tensor cores matter only where none has the job's. */
 struct gm_market_natives gm_offer_natives_tell(struct gm_market *market,
                                                const struct gm_recipe *recipe)
 {
     if (!gm_profile_is_tensor(recipe->profile))
         return (struct gm_market_natives){0};
-    const struct gm_market_natives natives = natives_count(market);
+    const struct gm_market_natives listed = natives_count(market);
+    struct gm_market_natives natives = listed;
+    trusted_count(market, &natives);
     for (enum gm_profile p = 0; market->tell != NULL && p < GM_PROFILE_END; p++) {
         char devices[64];
         const uint32_t count = natives.of[p];
@@ -54,7 +75,7 @@ struct gm_market_natives gm_offer_natives_tell(struct gm_market *market,
         if (count > 0 && (gm_profile_is_tensor(p) || natives.of[recipe->profile] == 0))
             gm_composed_tell_native(recipe, p, devices, market->tell, market->tell_ctx);
     }
-    return natives;
+    return listed;
 }
 
 static void shortage_tell(const struct gm_market *market, const struct gm_task_memory *memory)

@@ -9,8 +9,9 @@
 enum gm_status gm_offer_next(struct gm_market *market, struct gm_msg_offer_ask *last,
                              struct gm_reply *reply, bool *more, struct gm_error *err) GM_MUST_USE;
 
-/* Counts the broker's first 64 devices by their tensor cores, and warns of those that would have to
-   emulate the recipe's profile. A broker that lists none, or does not answer, has none. */
+/* Counts the broker's first 64 devices by their tensor cores, and warns of those, and of trusted
+   ones, that would have to emulate the recipe's profile. A broker that lists none, or does not
+   answer, has none. */
 struct gm_market_natives gm_offer_natives_tell(struct gm_market *market,
                                                const struct gm_recipe *recipe);
 

@@ -30,7 +30,7 @@ enum gm_supply_column {
     GM_SUPPLY_OWNER, /* the same for the devices of one key */
     GM_SUPPLY_HOUSE,
     GM_SUPPLY_FEATURES,
-    GM_SUPPLY_PROFILES,
+    GM_SUPPLY_PROFILES, /* from GM_SUPPLY_NATIVE_SHIFT on, 1 + `native` as in HELLO; 0: not said */
     GM_SUPPLY_MEMORY_BYTES,
     GM_SUPPLY_HOST_BYTES,
     GM_SUPPLY_SEGMENT_BYTES,
@@ -41,6 +41,7 @@ enum gm_supply_column {
     GM_SUPPLY_COLUMNS,
 };
 enum { GM_SUPPLY_ROW_BYTES = 8 * GM_SUPPLY_COLUMNS + GM_OPERATIONS_BYTES, GM_SUPPLY_ROWS = 256 };
+enum { GM_SUPPLY_NATIVE_SHIFT = 32 };
 struct gm_msg_supply {
     uint64_t price_moves;
     uint64_t replay_first, audit_full_every, replica_ppm; /* as in trust/token_terms.h */

@@ -5,10 +5,7 @@ set -eu
 . tests/cli/lib.sh
 export LD_LIBRARY_PATH="$2" OCL_ICD_VENDORS=/dev/null GM_FAKE_CUDA_CAPABILITY=75
 unset CUDA_VISIBLE_DEVICES
-if "$gradmill" devices --no-test | grep -q 'built without CUDA kernels'; then
-    echo "SKIPPED: gradmill was built without CUDA kernels, and says so"
-    exit 77
-fi
+cuda_kernels_need
 
 said() {
     grep -q -e "$1" said.txt || { cat said.txt; fail "expected \"$1\""; }
@@ -74,4 +71,17 @@ done
 mkfifo lines
 worker_until 'cuda:0, .* stays idle: --device cuda:0 lends it'
 said 'it may keep up to .* of models and data in'
+
+# A trusted worker's GPU is listed nowhere, and would emulate all the same.
+set -- --key worker.key --broker "tcp://127.0.0.1:$port" --broker-key broker.key.pub
+"$gradmill" worker "$@" --device cuda:0 >worker.log 2>&1 &
+for _ in $(seq 600); do
+    expect 0 . submit bf16.json --dry-run "$@"
+    ! grep -q emulate said.txt || break
+    sleep 0.2
+done
+kill $!
+wait $! || true
+said 'at the broker would emulate.*25 to 60 times.*"precision": "f32"'
+
 GM_FAKE_CUDA_PINNABLE=300000000 worker_until 'cuda:0 can pin only' --device cuda:0 --host-memory 1GiB

@@ -8,10 +8,7 @@ export LD_LIBRARY_PATH="$fake" GM_FAKE_CUDA_DEVICES=2
 unset CUDA_VISIBLE_DEVICES
 
 "$gradmill" devices --no-test >list.txt || fail "devices"
-if grep -q 'built without CUDA kernels' list.txt; then
-    echo "SKIPPED: gradmill was built without CUDA kernels, and says so"
-    exit 77
-fi
+cuda_kernels_need
 
 # Listed with all that names them, tested, and offered for both profiles.
 "$gradmill" devices >list.txt || fail "devices"

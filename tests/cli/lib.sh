@@ -32,6 +32,12 @@ expect() {
     fi
 }
 
+cuda_kernels_need() {
+    "$gradmill" devices --no-test | grep -q 'built without CUDA kernels' || return 0
+    echo "SKIPPED: gradmill was built without CUDA kernels, and says so"
+    exit 77
+}
+
 # json FIELD FILE: a text or a number of the last line that has it.
 json() {
     sed -n "s/.*\"$1\":\"\{0,1\}\([^\",}]*\).*/\1/p" "$2" | tail -n 1

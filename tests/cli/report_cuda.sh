@@ -4,10 +4,7 @@ set -eu
 . tests/cli/lib.sh
 export LD_LIBRARY_PATH="$2" OCL_ICD_VENDORS=/dev/null
 unset CUDA_VISIBLE_DEVICES
-if "$gradmill" devices --no-test | grep -q 'built without CUDA kernels'; then
-    echo "SKIPPED: gradmill was built without CUDA kernels, and says so"
-    exit 77
-fi
+cuda_kernels_need
 
 # holds EXPRESSION: of the report `r`, whose first device is `d`.
 holds() {
@@ -35,6 +32,8 @@ holds "not r['passed'] and r['version'] and r['devices'] == []"
 export GM_FAKE_CUDA_CAPABILITY=75
 expect 0 'these cases have passed' selftest --report report.json --only relu
 expect 5 'no case ran' selftest --report report.json --only fusions
+expect 0 'all well' selftest --only bands --device cpu
+expect 5 'FAILS' selftest --only fusions --device cuda:0
 echo precious >other.json
 expect 4 'other.json exists, and is not a report' selftest --report other.json --only relu
 GM_FAKE_CUDA_FAIL_LAUNCH=5 expect 5 'start-up test cannot be run' selftest --report report.json --only relu
@@ -65,6 +64,7 @@ done <<END
 75 hash_chunks_tree mlp
 75 row_losses bands
 89 half_layernorm gpt2
+89 half_gelu gpt2
 89 tensor_matmul_128 fusions
 89 tensor_attention_grad_q_128 fusions
 89 tensor_map_hashes fusions

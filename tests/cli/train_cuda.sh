@@ -4,10 +4,7 @@ set -eu
 . tests/cli/lib.sh
 export LD_LIBRARY_PATH="$2" GM_FAKE_CUDA_DEVICES=2 OCL_ICD_VENDORS=/dev/null
 unset CUDA_VISIBLE_DEVICES
-if "$gradmill" devices --no-test | grep -q 'built without CUDA kernels'; then
-    echo "SKIPPED: gradmill was built without CUDA kernels, and says so"
-    exit 77
-fi
+cuda_kernels_need
 
 said() {
     grep -q -e "$1" said.txt || { cat said.txt; fail "expected \"$1\""; }

@@ -43,7 +43,8 @@ static void row_write(const struct gm_broker *broker, const struct gm_msg_supply
         [GM_SUPPLY_OWNER] = owner,
         [GM_SUPPLY_HOUSE] = peer->house,
         [GM_SUPPLY_FEATURES] = slot->features,
-        [GM_SUPPLY_PROFILES] = slot->profiles,
+        [GM_SUPPLY_PROFILES] = slot->profiles | (UINT64_C(1) + slot->native)
+                                                    << GM_SUPPLY_NATIVE_SHIFT,
         [GM_SUPPLY_MEMORY_BYTES] = slot->memory_bytes,
         [GM_SUPPLY_HOST_BYTES] = slot->host_memory_bytes,
         [GM_SUPPLY_SEGMENT_BYTES] = slot->segment_bytes,
