@@ -87,3 +87,48 @@ Test(cuda_limits, no_launch_of_an_emulated_8b_step_takes_half_a_second)
     gm_plan_free(plan);
     gm_program_free(program);
 }
+
+struct copying {
+    struct gm_buffer *state;
+    float copy[4];
+    uint64_t enqueued, ran; /* when the copy had arrived */
+};
+
+static void copying_do(void *ctx)
+{
+    struct copying *c = ctx;
+    cr_assert_eq(c->state->device->ops->read(c->state, 0, c->copy, sizeof c->copy, NULL), GM_OK);
+    c->enqueued = cuda_counter("launches") + cuda_counter("graphs");
+    c->ran = cuda_counter("kernels");
+}
+
+/* This stand-in runs a kernel only when somebody waits for it, so one that has not run when the
+   copy is there did not hold the copy up. */
+Test(cuda_limits, a_state_is_copied_while_the_next_step_computes)
+{
+    setenv("GM_FAKE_CUDA_ORDER", "lazy", 1);
+    const float x[4] = {1, 2, 3, 4};
+    const struct gm_exec_args args = {.iterations = 1};
+    struct gm_device *device = cuda_open(NULL);
+    struct gm_program *program = program_add(1, 4);
+    struct gm_buffer *first = buffer_of(device, x, 4), *state = buffer_new(device, sizeof x);
+    struct gm_buffer *next = buffer_new(device, sizeof x);
+    struct copying copying = {.state = state};
+    struct gm_exec *exec;
+    cr_assert_eq(gm_exec_new(device, program, GM_PROFILE_EXACT, GM_TRACE_NONE, &exec, NULL), GM_OK);
+    cr_assert_eq(gm_exec_run(exec, &args, (struct gm_buffer *[]){first, first}, &state, NULL, NULL),
+                 GM_OK);
+    const uint64_t enqueued = cuda_counter("launches") + cuda_counter("graphs");
+    const uint64_t ran = cuda_counter("kernels");
+
+    device->meanwhile = (struct gm_device_task){copying_do, &copying};
+    cr_assert_eq(gm_exec_run(exec, &args, (struct gm_buffer *[]){state, state}, &next, NULL, NULL),
+                 GM_OK);
+    cr_assert_arr_eq(copying.copy, ((float[]){2, 4, 6, 8}), sizeof x);
+    cr_assert(copying.enqueued > enqueued && copying.ran == ran && cuda_counter("kernels") > ran);
+    gm_exec_free(exec);
+    gm_program_free(program);
+    for (int i = 0; i < 3; i++)
+        device->ops->buffer_free((struct gm_buffer *[]){first, state, next}[i]);
+    device->ops->close(device);
+}
