@@ -1,6 +1,6 @@
 #!/bin/sh
 # What two brokers of an earlier version left in one database opens whole: jobs, accounts, and all that is between them.
-# tests/stored/store6-partitions.txz has keys, and the database as pg_dump --inserts wrote it behind test_desks.sh.
+# The sample in tests/stored/ has keys, and the database as pg_dump --inserts wrote it behind test_desks.sh.
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 # shellcheck source=tests/broker/postgres_server.sh
@@ -8,7 +8,7 @@
 market_open "$1"
 trap 'result=$?; postgres_stop immediate; (exit $result); market_close' EXIT
 postgres_start "$dir"
-tar -xJf "$(dirname "$0")/../stored/store6-partitions.txz" -C "$dir" || fail "the sample cannot be unpacked"
+tar -xJf "$(dirname "$0")/../stored/${sample:-store6-partitions}.txz" -C "$dir" || fail "the sample cannot be unpacked"
 "$postgres_bin/psql" -q -v ON_ERROR_STOP=1 -f "$dir/database.sql" "$postgres_url" >"$dir/psql.txt" || fail "the sample does not fit"
 
 first=$port
@@ -28,5 +28,5 @@ ask status --json >"$dir/jobs.txt" || fail "no status"
 [ "$(grep -c '"state":"done"' "$dir/jobs.txt")" -eq 2 ] || fail "there are not two jobs: $(cat "$dir/jobs.txt")"
 # Half of it came from the other desk when the second job was submitted.
 account=$(ask account --json | sed -n 1p | text_field free)
-[ "$account" = 999.999998873 ] || fail "the account has $account"
+[ "$account" = "${credits:-999.999998873}" ] || fail "the account has $account"
 say "ok: two jobs, and one account"
