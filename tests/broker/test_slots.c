@@ -446,3 +446,37 @@ Test(slots, hundreds_that_wait_beside_hundreds_of_jobs_get_new_tasks_at_once)
     gm_desk_fini(&desk);
     gm_lab_fini(&lab);
 }
+
+/* With so many, a tick tries one request in three. The last one's place moves up by one a tick. */
+static void turn_await(uint32_t waiting)
+{
+    enum { JOBS = 200, TURNS = 3, STRANGER = 7 };
+    struct gm_desk desk;
+    struct gm_lab lab;
+    gm_lab_init(&lab, &usual);
+    gm_desk_init(&desk);
+    jobs_submit(&desk, &lab, JOBS);
+    cr_assert_eq(gm_desk_work(&desk, GM_DESK_HOUSE, &lab, 1), GM_VERDICT_ACCEPTED);
+    for (uint32_t i = 0; i < waiting; i++) {
+        const struct gm_message ask = {.type = GM_MESSAGE_LEASE_ASK,
+                                       .lease_ask = {.memory_bytes = 1,
+                                                     .profiles = EXACT,
+                                                     .wait_ms = i < TURNS ? 100 * (i + 1) : 20000}};
+        uint8_t seed[32] = {0xff};
+        memcpy(seed + 1, &i, sizeof i);
+        gm_key_from_seed(&desk.keys[STRANGER], seed);
+        cr_assert_null(gm_desk_ask(&desk, STRANGER, &ask));
+    }
+    desk.broker->parked[waiting - 1].memory_bytes = 1 << 30; /* as no event would announce */
+    for (uint32_t i = 0; i < TURNS; i++)
+        gm_desk_tick(&desk, 100);
+    cr_assert_eq(desk.broker->parked_count, waiting - TURNS - 1, "of %u", waiting);
+    gm_desk_fini(&desk);
+    gm_lab_fini(&lab);
+}
+
+Test(slots, a_waiting_request_gets_its_turn_while_those_before_it_leave)
+{
+    for (uint32_t waiting = 400; waiting < 403; waiting++)
+        turn_await(waiting);
+}

@@ -93,7 +93,8 @@ static enum gm_status park(struct gm_broker *broker, const struct gm_broker_park
         gm_broker_parked_remove(broker, end - 1);
     }
     GM_TRY(GM_LIST_ROOM(broker->parked, broker->parked_count, broker->parked_capacity));
-    broker->parked[broker->parked_count++] = *request;
+    broker->parked[broker->parked_count] = *request;
+    broker->parked[broker->parked_count++].serial = broker->parked_serial++;
     return GM_OK;
 }
 
@@ -289,10 +290,10 @@ static void news_take(struct gm_broker *broker, struct news *others, struct news
     broker->parked_turn += others->every != 0;
 }
 
-static bool news_concerns(const struct gm_broker *broker, const struct news *news, size_t place)
+static bool news_concerns(const struct gm_broker *broker, const struct news *news,
+                          const struct gm_broker_parked *request)
 {
-    const struct gm_broker_parked *request = &broker->parked[place];
-    if (news->every != 0 && (place + news->turn) % news->every == 0)
+    if (news->every != 0 && (request->serial + news->turn) % news->every == 0)
         return true;
     for (size_t i = 0; i < news->job_count; i++) {
         struct gm_broker_parked narrow = *request;
@@ -349,9 +350,9 @@ enum gm_status gm_broker_parked_serve(struct gm_broker *broker)
             struct gm_broker_parked *waits = &broker->parked[i];
             bool served = false;
             if ((broker->event->now.mono_ms >= due_mono_ms(waits) ||
-                 news_concerns(broker, &others, i) ||
+                 news_concerns(broker, &others, waits) ||
                  ((waits->house || waits->hold.until_mono_ms != 0) &&
-                  news_concerns(broker, &house, i))) &&
+                  news_concerns(broker, &house, waits))) &&
                 (everybody || has_state(broker, waits) || is_native(broker, waits))) {
                 struct gm_broker_parked request = *waits;
                 GM_TRY(parked_try(broker, &request, &served));

@@ -100,6 +100,7 @@ struct gm_broker_lease {
 
 /* A lease request that waits for a task. */
 struct gm_broker_parked {
+    size_t serial; /* of its arrival, which gives its turn; its place changes as others leave */
     uint64_t since_mono_ms;
     uint64_t until_mono_ms;
     bool house;

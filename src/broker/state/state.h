@@ -48,6 +48,7 @@ struct gm_broker {
     } restored;                      /* GM_ENTRY_RESTORED */
     struct gm_broker_parked *parked; /* in order of arrival */
     size_t parked_count, parked_capacity;
+    size_t parked_serial;          /* the next one */
     size_t parked_turn;            /* counts the events at which they were tried in turns */
     char paused[GM_WIRE_TEXT_MAX]; /* why; empty: not */
     struct gm_broker_partitions partitions;
