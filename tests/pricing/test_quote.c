@@ -188,6 +188,25 @@ Test(quote, the_price_follows_the_faster_of_f32_and_tensor_cores)
     end();
 }
 
+/* Else one card would prove f32 under one name, and its tensor cores under another. */
+Test(quote, tensor_cores_add_to_another_device_only_if_both_were_proven_at_one_time)
+{
+    double per_hour[2];
+    for (int apart = 0; apart < 2; apart++) {
+        begin();
+        prove(0, 1, 0, false);
+        shape = (struct gm_capacity_shape){64, 2000, GM_PROFILE_TENSOR25};
+        prove(1, 2, apart ? 10 : 0, false);
+        shape = (struct gm_capacity_shape){64, 200, GM_PROFILE_EXACT};
+        gm_quote_make(&quote, report, &basis);
+        cr_assert(quote.devices[1].facts.best_proven && quote.devices[0].facts.best_proven);
+        cr_assert_eq(quote.devices[0].facts.best_flops_per_s > 0, !apart);
+        per_hour[apart] = quote.per_hour;
+        end();
+    }
+    cr_assert(per_hour[1] < per_hour[0]);
+}
+
 Test(quote, proofs_add_up_only_if_they_are_of_one_time_and_of_different_leases)
 {
     begin();
