@@ -240,6 +240,7 @@ class _Call:
             if event.get("event") == "log":
                 level = logging.getLevelName(event["level"].upper())
                 level = level if isinstance(level, int) else logging.INFO
+                level = logging.WARNING if event.get("notice") else level
                 logger.log(level, "%s", self._in_python(event["text"]))
             if event and listener is not None:
                 listener(event)

@@ -15,7 +15,7 @@ _OPTION = re.compile(
     r'^[^:;"]*/[^:;]*(?=:)|"[^"]*"|'
     r"\bgradmill [a-z]+ [^`;]*|(?<![^\s(])--("
     + "|".join(f"{_SWITCHES} {_VALUES}".split())
-    + r")(?![\w-])(?: ([0-9][\w.]*\b)|(:))?"
+    + r")(?![\w-])(?: ([0-9][\w.]*\b)|(:)|(?<=device) (cpu\b|[a-z]+:[0-9]+))?"
 )
 _VALUE = r'\{[^{}]*(?:\{[^{}]*){0,2}\}+|"[^"]*"|[\w.+-]*\w'
 _IN_SECTION = re.compile(rf'"(\w+)"(?:: ({_VALUE}))? in "(model|data|train)"')
@@ -29,6 +29,8 @@ def options(message: str) -> str:
         if found[1] is None:
             return found[0]
         name = found[1].replace("-", "_")
+        if found[4]:
+            return f'{name}="{found[4]}"'
         if found[3]:
             return f"{name}:"
         return f"{name}={'True' if found[1] in _SWITCHES.split() else found[2] or ''}"

@@ -35,6 +35,17 @@ struct gm_device_notes gm_call_device_notes(struct gm_call *call)
     return (struct gm_device_notes){note_log, call};
 }
 
+static void notice_log(void *call, const char *text)
+{
+    gm_call_event(call, json_pack("{s:s, s:s, s:b, s:o}", "event", "log", "level", "info", "notice",
+                                  1, "text", gm_json_text(text, strlen(text))));
+}
+
+struct gm_device_notes gm_call_device_notices(struct gm_call *call)
+{
+    return (struct gm_device_notes){notice_log, call};
+}
+
 void gm_device_note(struct gm_device_notes notes, const char *format, ...)
 {
     char text[NOTE_CHARS];

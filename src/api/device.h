@@ -44,6 +44,8 @@ struct gm_device_notes {
 void gm_device_note(struct gm_device_notes notes, const char *format, ...) GM_PRINTF(2, 3);
 /* Notes become the call's "log" events. */
 struct gm_device_notes gm_call_device_notes(struct gm_call *call);
+/* The same, marked for callers that hide "info": a GPU that was chosen, passed over, or is slow. */
+struct gm_device_notes gm_call_device_notices(struct gm_call *call);
 
 /* One device, opened and tested; a note says which, if it is not the usual one. The caller
    closes it. The options are GM_DEVICE_OPTIONS. */

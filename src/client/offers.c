@@ -70,7 +70,7 @@ struct gm_market_natives gm_offer_natives_tell(struct gm_market *market,
     for (enum gm_profile p = 0; market->tell != NULL && p < GM_PROFILE_END; p++) {
         char devices[64];
         const uint32_t count = natives.of[p];
-        (void)snprintf(devices, sizeof devices, "%u device%s at the broker", count,
+        (void)snprintf(devices, sizeof devices, "warning: %u device%s at the broker", count,
                        gm_text_s(count));
         if (count > 0 && (gm_profile_is_tensor(p) || natives.of[recipe->profile] == 0))
             gm_composed_tell_native(recipe, p, devices, market->tell, market->tell_ctx);

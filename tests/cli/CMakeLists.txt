@@ -36,7 +36,7 @@ if(TARGET fake_cuda)
     endif()
   endforeach()
   gm_script_test(NAME cli_defaults_cuda SCRIPT defaults_cuda.sh
-    ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE_DIR:fake_cuda> LABELS ci_once)
+    ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE_DIR:fake_cuda> $<TARGET_FILE:gradmill_shared> LABELS ci_once)
   gm_script_test(NAME cli_train_cuda SCRIPT train_cuda.sh
     ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE_DIR:fake_cuda> LABELS all)
 endif()

@@ -1,6 +1,6 @@
 #!/bin/sh
 # What happens without options where there is a GPU, here the stand-in driver (tests/cuda/fake):
-# defaults_cuda.sh GRADMILL FAKE-FOLDER
+# defaults_cuda.sh GRADMILL FAKE-FOLDER LIBRARY
 set -eu
 . tests/cli/lib.sh
 export LD_LIBRARY_PATH="$2" OCL_ICD_VENDORS=/dev/null GM_FAKE_CUDA_CAPABILITY=75
@@ -49,6 +49,21 @@ expect 0 '25 to 60 times' train bf16.json --dry-run --json
 said '"precision": "f32" is fast there'
 expect 0 '' train bf16.json --dry-run --device cpu
 unsaid emulate
+
+# Python says the same without being asked to.
+in_python() { # STATEMENTS
+    PYTHONPATH=$sources/python GRADMILL_LIBRARY=$library python3 -B -c "import gradmill; $1" >said.txt 2>&1 ||
+        { cat said.txt; fail "$1"; }
+}
+library=$3
+in_python 'print(gradmill.train("job.json", out="python").params)'
+said "$expected"
+said 'on cuda:0, .*device="cpu" takes'
+in_python 'gradmill.Model("python", threads=1); gradmill.dry_run("bf16.json")'
+said 'stays idle: device="cuda:0" uses it'
+said '25 to 60 times'
+GM_FAKE_CUDA_FAIL_LAUNCH=5 in_python 'gradmill.Model("python")'
+said 'is not used: .*the CPU takes its place'
 
 # worker_until PATTERN OPTION...: what a worker says as it starts.
 worker_until() {

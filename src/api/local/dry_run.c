@@ -67,7 +67,7 @@ void gm_dry_run_tell(struct gm_call *call, const struct gm_composed *composed,
     const struct gm_recipe *recipe = &composed->recipe;
     char total[GM_TEXT_SIZE_CHARS], tensors[GM_TEXT_SIZE_CHARS], arenas[GM_TEXT_SIZE_CHARS];
     char overhead[GM_TEXT_SIZE_CHARS], host[GM_TEXT_SIZE_CHARS];
-    const struct gm_device_notes notes = gm_call_device_notes(call); /* also beside JSON */
+    const struct gm_device_notes notes = gm_call_device_notices(call); /* also beside JSON */
     struct gm_device_info info;
     device->ops->info(device, &info);
     gm_composed_warn(composed, warning_note, &to);

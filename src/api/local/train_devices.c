@@ -96,7 +96,7 @@ enum gm_status gm_train_devices_open(struct gm_train_devices *devices, struct gm
 {
     struct gm_devices *opened = &devices->opened;
     struct gm_placement *placement = &devices->placement;
-    struct placing placing = {placement, composed, gm_call_device_notes(call)};
+    struct placing placing = {placement, composed, gm_call_device_notices(call)};
     const enum gm_profile profile = composed->recipe.profile;
     opened->count = 0;
     if (gm_profile_is_exact(profile) && gm_gpu_choice_is_open(&call->args))
@@ -106,7 +106,7 @@ enum gm_status gm_train_devices_open(struct gm_train_devices *devices, struct gm
     if (opened->count > 0)
         return GM_OK;
     *placement = (struct gm_placement){.count = 0};
-    GM_TRY(gm_devices_for_training(&call->args, placing.notes, profile, opened, err));
+    GM_TRY(gm_devices_for_training(&call->args, gm_call_device_notes(call), profile, opened, err));
     GM_TRY(devices_place(&placing, opened, err));
     for (uint32_t i = 0; placement->count > 1 && i < placement->count; i++) {
         role_tell(call, &placement->devices[i], placement, &composed->recipe);
