@@ -84,12 +84,13 @@ static __device__ __forceinline__ void gm_tm_apply(gm_u32 stage, float v[4], con
 static __device__ __forceinline__ void gm_tm_rope(float v[4], const gm_tm_place &at,
                                                   const float *row, const float *cosines,
                                                   const float *sines, gm_u32 positions, gm_u32 dims,
-                                                  float sign)
+                                                  gm_u32 sign_bit)
 {
     const gm_u32 half = dims / 2, pair = at.col % half;
     const bool low = at.col % dims < half;
     const gm_u64 angles = (gm_u64)((gm_u32)at.row % positions) * half;
     float other[4], c[4], s[4];
+    const gm_u32 flip = low ? sign_bit ^ GM_F32_SIGN : sign_bit;
     if (at.col >= at.cols)
         return;
     gm_tm_read(other, row, {0, low ? at.col + half : at.col - half, at.cols}, true);
@@ -97,7 +98,7 @@ static __device__ __forceinline__ void gm_tm_rope(float v[4], const gm_tm_place 
     gm_tm_read(s, sines + angles, {0, pair, half}, true);
     GM_UNROLL
     for (gm_u32 j = 0; j < 4; j++)
-        v[j] = gm_rope_turned(v[j], other[j], c[j], s[j] * (low ? -sign : sign));
+        v[j] = gm_rope_turned(v[j], other[j], c[j], gm_bits_f32(gm_f32_bits(s[j]) ^ flip));
 }
 
 /* Up to four operations on single elements, one after the other, of the `cols` columns of x (rows,
@@ -128,8 +129,8 @@ static __device__ __forceinline__ void gm_tm_run(float v[4], const gm_tm_place &
                 gm_cross_entropy_dx(v[j], best, sum, at.col + j == t, t == GM_LOSS_IGNORED, scale);
     } else if ((stages & 0xff) == GM_TM_ROPE) {
         const gm_u32 bits = gm_f32_bits(factor);
-        gm_tm_rope(v, at, x + at.row * cols, w0, w1, stages >> GM_TM_STAGE_BITS,
-                   bits << 1 >> 1, bits >> 31 != 0 ? -1.0f : 1.0f);
+        gm_tm_rope(v, at, x + at.row * cols, w0, w1, stages >> GM_TM_STAGE_BITS, bits & ~GM_F32_SIGN,
+                   bits & GM_F32_SIGN);
     } else {
         /* All are asked for before the first is waited for. */
         const float *const tensors[GM_TM_STAGES] = {w0, w1, w2, w3};
