@@ -112,6 +112,7 @@ static void lease_check(struct gm_sim *sim, const struct gm_broker_lease *lease,
     const struct gm_machine *agent = agent_of(sim, lease);
     const bool proof = lease->role == GM_BROKER_PROOF;
     size_t held = 0;
+    size_t proofs = 0;
     GM_SIM_CHECK(sim, agent != NULL, "a lease of no slot");
     GM_SIM_CHECK(sim, profile == GM_PROFILE_PRIVATE || (agent->profiles >> profile & 1),
                  "a lease of a profile that its slot does not offer");
@@ -126,8 +127,10 @@ static void lease_check(struct gm_sim *sim, const struct gm_broker_lease *lease,
             continue;
         held += proof ? other->role == GM_BROKER_PROOF && other->state == GM_BROKER_LEASE_LIVE
                       : gm_broker_lease_open(other);
+        proofs += other->role == GM_BROKER_PROOF && gm_broker_lease_open(other);
     }
     GM_SIM_CHECK(sim, held <= sim->at->config.leases_per_slot, "a slot holds too many leases");
+    GM_SIM_CHECK(sim, proofs <= 1, "a device has two open proofs");
 }
 
 /* While somebody works on a task, nobody but the house can learn what it gives. */

@@ -60,14 +60,27 @@ static void cores_draw(struct gm_broker *broker, const struct gm_broker_parked *
                        gm_u64_min(3 * (uint64_t)slot->again.missed, 30);
 }
 
-/* Others than the house's, that do exact work. */
+static bool is_proving(const struct gm_broker *broker, const struct gm_broker_parked *request)
+{
+    const struct gm_broker_leases own = gm_broker_leases_of(broker, &request->key);
+    for (size_t i = 0; i < own.count; i++) {
+        const struct gm_broker_lease *lease = own.at[i];
+        if (lease->role == GM_BROKER_PROOF && lease->slot == request->slot &&
+            gm_broker_lease_open(lease))
+            return true;
+    }
+    return false;
+}
+
+/* Others than the house's, that do exact work, and only one proof at a time. */
 static bool may_be_asked(const struct gm_broker *broker, const struct gm_broker_parked *request,
                          const struct gm_broker_slot *slot, const struct gm_broker_proven *proven)
 {
     return broker->config.prove_every_ms != 0 && broker->config.audit_samples != 0 &&
            !gm_broker_is_house(broker, &request->key) &&
            (request->profiles >> GM_PROFILE_EXACT & 1) != 0 &&
-           (proven != NULL || slot->flops_claimed >= MUCH_GFLOPS * UINT64_C(1000000000));
+           (proven != NULL || slot->flops_claimed >= MUCH_GFLOPS * UINT64_C(1000000000)) &&
+           !is_proving(broker, request);
 }
 
 /* What a chain of ten seconds is made for: the claim. One that took so much longer that its
