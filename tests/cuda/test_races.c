@@ -62,6 +62,39 @@ static void run_hashes(struct gm_device *device)
     gm_program_free(program);
 }
 
+/* Only NF4 reads the table that the decoder's items share, and the self-test looks at a kernel's
+   first launch. */
+static void run_nf4(struct gm_device *device)
+{
+    enum { SIDE = 64 };
+    static const float zeros[SIDE * SIDE];
+    const uint64_t dims[2] = {SIDE, SIDE};
+    struct gm_builder *b = gm_builder_new();
+    const gm_value xw[2] = {
+        gm_builder_input(b, GM_SOURCE_TENSOR, "x", gm_tensor_desc_make(GM_DTYPE_F32, 2, dims)),
+        gm_builder_input(b, GM_SOURCE_FROZEN, "w", gm_tensor_desc_make(GM_DTYPE_NF4, 2, dims))};
+    struct gm_program *program;
+    struct gm_exec *exec = NULL;
+    struct gm_error err = {0};
+    gm_builder_output(b, "y",
+                      gm_builder_node(b, GM_OP_MATMUL, 2, xw, (uint64_t[]){0, 1, 0}, 0, NULL));
+    cr_assert_eq(gm_builder_finish(b, &program, &err), GM_OK, "%s", err.text);
+    gm_program_profile_set(program, device->native);
+    cr_assert_eq(gm_exec_new(device, program, device->native, GM_TRACE_NONE, &exec, &err), GM_OK,
+                 "%s", err.text);
+    struct gm_buffer *buffers[3] = {
+        buffer_of(device, zeros, SIDE * SIDE),
+        buffer_of(device, zeros, gm_tensor_size_bytes(&program->inputs[1].desc) / 4),
+        buffer_new(device, sizeof zeros)};
+    cr_assert_eq(gm_exec_run(exec, &(struct gm_exec_args){.iterations = 1}, buffers, buffers + 2,
+                             NULL, &err),
+                 GM_OK, "%s", err.text);
+    gm_exec_free(exec);
+    for (int i = 0; i < 3; i++)
+        device->ops->buffer_free(buffers[i]);
+    gm_program_free(program);
+}
+
 Test(cuda_races, every_kernel_that_shares_memory)
 {
     static const char *const kernels[] = {
@@ -79,6 +112,7 @@ Test(cuda_races, every_kernel_that_shares_memory)
     struct gm_device *device = cuda_open(NULL);
     struct gm_error err = {0};
     run_hashes(device);
+    run_nf4(device);
     cr_assert_eq(gm_selftest_fast_apply(device, &err), GM_OK, "%s", err.text);
     cr_assert_eq(gm_selftest_tensor_apply(device, &err), GM_OK, "%s", err.text);
     cr_assert_str_eq(device->reason, "");
