@@ -155,11 +155,13 @@ static void gradients_compare(struct gm_conformance_result *result,
                               const struct gm_tensor *want)
 {
     enum { FIRST = 2 }; /* after the loss and the count of targets */
-    double whole = 0;
-    for (uint32_t j = FIRST; j < program->output_count; j++)
-        whole = hypot(whole, distance_of(&want[j], NULL));
+    double squares = 0;
     for (uint32_t j = FIRST; j < program->output_count; j++) {
-        const double length = fmax(distance_of(&want[j], NULL), GRADIENT_LEAST * whole);
+        const double length = distance_of(&want[j], NULL);
+        squares += length * length;
+    }
+    for (uint32_t j = FIRST; j < program->output_count; j++) {
+        const double length = fmax(distance_of(&want[j], NULL), GRADIENT_LEAST * sqrt(squares));
         const double off = distance_of(&got[j], &want[j]);
         result->values++;
         if (!(off <= GRADIENT_BOUND * length))
