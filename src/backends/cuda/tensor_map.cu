@@ -129,8 +129,8 @@ static __device__ __forceinline__ void gm_tm_run(float v[4], const gm_tm_place &
                 gm_cross_entropy_dx(v[j], best, sum, at.col + j == t, t == GM_LOSS_IGNORED, scale);
     } else if ((stages & 0xff) == GM_TM_ROPE) {
         const gm_u32 bits = gm_f32_bits(factor);
-        gm_tm_rope(v, at, x + at.row * cols, w0, w1, stages >> GM_TM_STAGE_BITS, bits & ~GM_F32_SIGN,
-                   bits & GM_F32_SIGN);
+        gm_tm_rope(v, at, x + at.row * cols, w0, w1, stages >> GM_TM_STAGE_BITS,
+                   bits & ~GM_F32_SIGN, bits & GM_F32_SIGN);
     } else {
         /* All are asked for before the first is waited for. */
         const float *const tensors[GM_TM_STAGES] = {w0, w1, w2, w3};
