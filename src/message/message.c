@@ -184,14 +184,15 @@ enum gm_status gm_message_decode(struct gm_bytes bytes, struct gm_message *out,
         return gm_error_set(err, GM_INVALID, "message: unknown type %llu",
                             (unsigned long long)type);
     out->type = (enum gm_message_type)type;
-    uint64_t there = 0; /* neighbours that came with one feature are there together */
+    bool there = true; /* neighbours that came with one feature are there together, or none is */
     for (size_t i = 0; fields[i].kind != GM_FIELD_END; i++) {
-        if (fields[i].since == 0 || fields[i].since == there)
+        const bool follows = i > 0 && fields[i].since == fields[i - 1].since;
+        if (fields[i].since != 0 && !follows)
+            there = gm_cbor_map_try_key(&reader, (int64_t)i + 1);
+        else if (fields[i].since == 0 || there)
             GM_TRY(gm_cbor_map_key(&reader, (int64_t)i + 1, fields[i].name));
-        else if (!gm_cbor_map_try_key(&reader, (int64_t)i + 1))
-            continue;
-        there = fields[i].since;
-        GM_TRY(field_read(&reader, &fields[i], (char *)out + fields[i].offset));
+        if (fields[i].since == 0 || there)
+            GM_TRY(field_read(&reader, &fields[i], (char *)out + fields[i].offset));
     }
     GM_TRY(gm_cbor_end(&reader));
     return gm_cbor_read_done(&reader);

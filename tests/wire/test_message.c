@@ -484,3 +484,28 @@ Test(address, mistakes_are_named)
     memcpy(longest + sizeof longest - 4, ":77", 4);
     cr_assert_eq(gm_address_with_port(longest, 78, out, &err), GM_USAGE);
 }
+
+/* A HELLO that ends with one or both of the step times, which came with one feature. */
+static enum gm_status step_times_decode(bool lora, bool qlora)
+{
+    enum { KEY_LORA = 11, KEY_QLORA };
+    const struct gm_message hello = {.type = GM_MESSAGE_HELLO};
+    struct gm_message decoded;
+    struct gm_buf bytes;
+    gm_buf_init(&bytes, 256);
+    cr_assert_eq(gm_message_encode(&hello, 0, &bytes), GM_OK);
+    bytes.data[0] += (uint8_t)(lora + qlora); /* the size of the map */
+    gm_buf_append(&bytes, (uint8_t[]){KEY_LORA, 1}, lora ? 2 : 0);
+    gm_buf_append(&bytes, (uint8_t[]){KEY_QLORA, 1}, qlora ? 2 : 0);
+    const enum gm_status status = gm_message_decode(gm_buf_view(&bytes), &decoded, NULL);
+    gm_buf_fini(&bytes);
+    return status;
+}
+
+Test(message, fields_of_one_feature_come_all_or_not_at_all)
+{
+    cr_assert_eq(step_times_decode(false, false), GM_OK);
+    cr_assert_eq(step_times_decode(true, true), GM_OK);
+    cr_assert_neq(step_times_decode(true, false), GM_OK);
+    cr_assert_neq(step_times_decode(false, true), GM_OK);
+}
