@@ -118,10 +118,10 @@ void gm_executor_release(struct gm_executor *executor, const struct gm_hash *roo
 void gm_executor_set_keeping(struct gm_executor *executor, bool keeping);
 /* Whether another plan for a program costs little beside a run of it, as on a CPU. */
 bool gm_executor_plans_cheaply(const struct gm_executor *executor);
-/* A traced executor may leave the trace out for a while. A change plans each program anew. */
 /* A GPU calls the task while it computes its next program, and a CPU at once. One that is still
    waiting when the next is set is called then. */
 void gm_executor_meanwhile(struct gm_executor *executor, struct gm_device_task task);
+/* A traced executor may leave the trace out for a while. A change plans each program anew. */
 void gm_executor_set_tracing(struct gm_executor *executor, bool tracing);
 /* Gives the tap every committed value that it wants, with at most one more run, which takes the
    device memory of the first and writes its outputs in their place. If that run fails or is stopped

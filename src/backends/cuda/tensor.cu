@@ -273,7 +273,7 @@ template <gm_u32 QUARTER> static __device__ __forceinline__ void gm_te_matmul(GM
     GM_UNROLL
     for (gm_u32 i = 0; i < QUARTER / 16; i++)
         gm_te_total<QUARTER / 8>(tile.out, row + 16 * i, col, chain[i],
-                               tile.end - tile.begin <= GM_TE_SEGMENT, true);
+                                 tile.end - tile.begin <= GM_TE_SEGMENT, true);
     if constexpr (2 * QUARTER == 16 * GM_TE_CHUNKS) {
         static_assert(GM_TE_CHUNKS * GM_TE_CHUNKS * GM_TE_CHUNK_PITCH * 4 <= sizeof stages);
         if (hashes != nullptr)
