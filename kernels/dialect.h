@@ -39,6 +39,8 @@
        GM_NO_BINARY64    defined where there is no `double`
        GM_LEADING_ZEROS(x)   of a gm_u64 that is not 0
        GM_ROTATE_RIGHT(x, bits)   of a gm_u32, or of every lane of a vector of them; 0 < bits < 32
+       GM_DOT4(a, b, sum)    sum + the products of the four signed bytes of two words; in group
+                         kernels. OpenCL takes the vendor's instruction only after GM_VENDOR_DOT4
        GM_ATOMIC_MIN(p, x)   *p = min(*p, x), a gm_u32 in device memory
        GM_GROUP_KERNEL(n)    an entry point with n work-items per group
        GM_GROUP(d), GM_LOCAL_ID, GM_BARRIER()   the group, the item in it, all items meet
@@ -96,6 +98,28 @@ typedef uint4 gm_u4;
 #define GM_LEADING_ZEROS(x)      ((uint)clz((ulong)(x)))
 #define GM_ROTATE_RIGHT(x, bits) (((x) >> (bits)) | ((x) << (32 - (bits))))
 #define GM_ATOMIC_MIN(p, x)      ((void)atomic_min((volatile __global uint *)(p), (uint)(x)))
+
+#if !defined(GM_VENDOR_DOT4)
+#elif defined(__AMDGCN__)
+#if __has_builtin(__builtin_amdgcn_sudot4) && (defined(__GFX11__) || defined(__GFX12__))
+#define GM_DOT4(a, b, sum) __builtin_amdgcn_sudot4(true, (a), true, (b), (sum), false)
+#elif defined(__gfx906__) || defined(__gfx908__) || defined(__gfx90a__) || defined(__gfx942__) ||  \
+    defined(__gfx950__) || (defined(__GFX10__) && !defined(__gfx1010__) && !defined(__gfx1013__))
+#define GM_DOT4(a, b, sum) __builtin_amdgcn_sdot4((a), (b), (sum), false)
+#endif
+#elif defined(__NV_CL_C_VERSION)
+GM_FN int gm_dp4a(uint a, uint b, int sum)
+{
+    __asm__("dp4a.s32.s32 %0, %1, %2, %0;" : "+r"(sum) : "r"(a), "r"(b));
+    return sum;
+}
+#define GM_DOT4 gm_dp4a
+#elif defined(cl_khr_integer_dot_product)
+#define GM_DOT4(a, b, sum) ((sum) + dot_4x8packed_ss_int((a), (b)))
+#elif defined(cl_arm_integer_dot_product_accumulate_int8)
+#pragma OPENCL EXTENSION cl_arm_integer_dot_product_accumulate_int8 : enable
+#define GM_DOT4(a, b, sum) arm_dot_acc(as_char4(a), as_char4(b), (sum))
+#endif
 
 /* A program is built either with -cl-fp32-correctly-rounded-divide-sqrt or, on a device that does
    not offer it, with -DGM_DIVIDE_IN_F64: a binary64 result rounded once more gives the same bits.
@@ -165,6 +189,9 @@ typedef uint4 gm_u4;
 #define GM_ATOMIC_MIN(p, x)      ((void)atomicMin((p), (x)))
 #define GM_DIV(a, b)             __fdiv_rn((a), (b))
 #define GM_SQRT(a)               __fsqrt_rn(a)
+#if defined(__CUDA_ARCH__) && __CUDA_ARCH__ >= 610
+#define GM_DOT4(a, b, sum) __dp4a((int)(a), (int)(b), (sum))
+#endif
 
 GM_FN gm_u32 gm_f32_bits(float x)
 {
@@ -202,6 +229,15 @@ GM_FN float gm_bits_f32(gm_u32 bits)
 #endif
 #define GM_CALLED_ON_CPU GM_CALLED
 
+/* Clang unrolls in time only for this wording, and ignores the other. A build may define it empty.
+ */
+#if defined(GM_UNROLL)
+#elif defined(__clang__)
+#define GM_UNROLL _Pragma("clang loop unroll(full)")
+#else
+#define GM_UNROLL _Pragma("GCC unroll 16")
+#endif
+
 #define GM_KERNEL GM_FN
 #define GM_GLOBAL
 #define GM_LOCAL
@@ -237,6 +273,16 @@ GM_FN float gm_bits_f32(gm_u32 bits)
     return x;
 }
 
+#endif
+
+#ifndef GM_DOT4
+GM_FN gm_i32 gm_dot4(gm_u32 a, gm_u32 b, gm_i32 sum)
+{
+    for (gm_u32 shift = 0; shift < 32; shift += 8)
+        sum += (signed char)(a >> shift) * (signed char)(b >> shift);
+    return sum;
+}
+#define GM_DOT4 gm_dot4
 #endif
 
 #ifndef GM_CALLED_ON_CPU

@@ -1,17 +1,17 @@
 /* Lists the launches of an 8B QLoRA step for bench/gpu/count, one JSON object on each line. The
    last line has what the simulator expects of the trace. Nothing runs.
 
-   bench_launches tensor24|tensor25 untraced|traced|audited */
+   bench_launches PROFILE untraced|traced|audited GB */
 #include <inttypes.h>
 #include <math.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "../../tests/backend/shapes.h"
 #include "../../tests/cuda/traffic.h"
+#include "core/profile.h"
 #include "rules/speed.h"
-
-static const uint64_t CARD_BYTES = 23000000000;
 
 static void launch_print(const struct traffic_launch *launch)
 {
@@ -24,19 +24,19 @@ static void launch_print(const struct traffic_launch *launch)
 
 int main(int argc, char **argv)
 {
-    if (argc != 3) {
-        (void)fputs("usage: bench_launches tensor24|tensor25 untraced|traced|audited\n", stderr);
+    enum gm_profile profile;
+    if (argc != 4 || !gm_profile_find(argv[1], &profile)) {
+        (void)fputs("usage: bench_launches PROFILE untraced|traced|audited GB\n", stderr);
         return 2;
     }
-    const enum gm_profile profile =
-        strcmp(argv[1], "tensor25") == 0 ? GM_PROFILE_TENSOR25 : GM_PROFILE_TENSOR24;
+    const uint64_t card_bytes = strtoull(argv[3], NULL, 10) * 1000000000;
     const enum gm_trace trace = strcmp(argv[2], "untraced") == 0 ? GM_TRACE_NONE : GM_TRACE_ROOTS;
     const struct traffic_options options = {strcmp(argv[2], "audited") == 0, launch_print};
     const struct gm_tuning tuning = traffic_tuning(profile);
     struct gm_program *program =
         shape_program(&(struct shape){shape_llama_8b, 1, 2048, 16, GM_DTYPE_NF4});
     uint64_t needed_bytes;
-    struct gm_plan *plan = traffic_plan(program, profile, trace, CARD_BYTES, &needed_bytes);
+    struct gm_plan *plan = traffic_plan(program, profile, trace, card_bytes, &needed_bytes);
     const struct traffic all = traffic_of(plan, &tuning, &options);
     printf("{\"launches\": %" PRIu64 ", \"bytes\": %" PRIu64 ", \"simulated_trace_ms\": %.1f}\n",
            all.launches, all.bytes, gm_speed_task_ms(INFINITY, 0, gm_speed_traced_bytes(program)));

@@ -1,10 +1,12 @@
 /* Our matrix multiplication against oneDNN and OpenBLAS, over the shapes that training has.
 
      bench_matmul [--threads N] [--quick] [--level NAME] [--rounds N] [--only TEXT] [--cpu-time]
+                  [--int8]
 
    prints a table: GFLOP/s of each, and the median ratio to the better peer with its quartiles.
    --cpu-time counts the processor's time instead of the wall's: for one thread where other programs
-   want the same processors. */
+   want the same processors. --int8 multiplies under int8/1, in the shapes that a frozen base has.
+ */
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -19,6 +21,7 @@ struct options {
     uint64_t rounds;
     bool quick;
     bool cpu_time;
+    bool int8;
     enum gm_cpu_level level;
     const char *only; /* NULL: all */
 };
@@ -37,6 +40,9 @@ static const double QUICK_WORK_MAX = 2e10;
 static bool is_wanted(const struct options *options, const struct product *shape)
 {
     double work = (double)shape->m * (double)shape->n * (double)shape->k;
+    if (options->int8 && (shape->a_transposed || strncmp(shape->name, "attn_", 5) == 0 ||
+                          strncmp(shape->name, "lora_", 5) == 0))
+        return false;
     if (options->only != NULL)
         return strstr(shape->name, options->only) != NULL;
     return !options->quick || work <= QUICK_WORK_MAX;
@@ -65,6 +71,10 @@ static bool read_options(int argc, char **argv, struct options *out)
         }
         if (strcmp(argv[i], "--cpu-time") == 0) {
             out->cpu_time = true;
+            continue;
+        }
+        if (strcmp(argv[i], "--int8") == 0) {
+            out->int8 = true;
             continue;
         }
         bool good = false;
@@ -116,8 +126,12 @@ static bool buffers_init(struct buffers *out, const struct options *options,
         a = max_size(a, s->m * s->k);
         b = max_size(b, s->k * s->n);
         c = max_size(c, s->m * s->n);
+        const struct gm_gemm gemm = product_gemm(s);
         workspace_bytes = max_size(
-            workspace_bytes, gm_gemm_workspace_bytes(level, options->threads, s->m, s->n, s->k));
+            workspace_bytes,
+            options->int8 ? gm_int8_workspace_bytes(gm_int8_kernels_get(options->level),
+                                                    options->threads, &gemm)
+                          : gm_gemm_workspace_bytes(level, options->threads, s->m, s->n, s->k));
     }
     out->a = gm_mem_new_aligned(4096, a * sizeof(float));
     out->b = gm_mem_new_aligned(4096, b * sizeof(float));
@@ -203,9 +217,10 @@ int main(int argc, char **argv)
     const struct gm_gemm_level *level = gm_gemm_level_get(options.level);
     if (!buffers_init(&buffers, &options, level))
         return 1;
-    peers_open(peers, (unsigned)options.threads);
+    peers_open(peers, (unsigned)options.threads, options.int8);
     wake_peers(peers, &buffers);
     struct contest contest = {.level = level,
+                              .int8 = options.int8 ? gm_int8_kernels_get(options.level) : NULL,
                               .workspace = buffers.workspace,
                               .peers = peers,
                               .rounds = (unsigned)options.rounds,

@@ -17,7 +17,7 @@ static void pause_for(double s)
     nanosleep(&t, NULL);
 }
 
-static void run_ours(const struct contest *contest, const struct product *p)
+struct gm_gemm product_gemm(const struct product *p)
 {
     struct gm_gemm gemm = {.m = p->m, .n = p->n, .k = p->k, .c = p->c, .c_row_stride = p->n};
     gemm.a.data = p->a;
@@ -26,7 +26,16 @@ static void run_ours(const struct contest *contest, const struct product *p)
     gemm.b.data = p->b;
     gemm.b.row_stride = p->b_transposed ? 1 : p->n;
     gemm.b.col_stride = p->b_transposed ? p->k : 1;
-    gm_gemm_run(contest->level, contest->pool, contest->workspace, &gemm);
+    return gemm;
+}
+
+static void run_ours(const struct contest *contest, const struct product *p)
+{
+    const struct gm_gemm gemm = product_gemm(p);
+    if (contest->int8 != NULL)
+        gm_int8_run(contest->int8, contest->level, contest->pool, contest->workspace, &gemm);
+    else
+        gm_gemm_run(contest->level, contest->pool, contest->workspace, &gemm);
 }
 
 /* Contestant 0 is ours, the others are the peers. */
@@ -116,6 +125,6 @@ struct outcome contest_run(const struct contest *contest, const struct product *
     out.ratio = quantile(sorted, contest->rounds, 0.5);
     out.ratio_low = quantile(sorted, contest->rounds, 0.25);
     out.ratio_high = quantile(sorted, contest->rounds, 0.75);
-    out.difference_max = difference_max(product, peer_c);
+    out.difference_max = contest->int8 != NULL ? 0 : difference_max(product, peer_c);
     return out;
 }

@@ -3,13 +3,14 @@
 #ifndef GM_BENCH_MATMUL_MEASURE_H
 #define GM_BENCH_MATMUL_MEASURE_H
 
-#include "backends/cpu/gemm.h"
+#include "backends/cpu/int8.h"
 #include "peer.h"
 
 enum { ROUNDS_MAX = 99 };
 
 struct contest {
     const struct gm_gemm_level *level;
+    const struct gm_int8_kernels *int8; /* NULL: in f32 */
     struct gm_pool *pool;
     void *workspace;
     const struct peer *peers;
@@ -25,6 +26,8 @@ struct outcome {
     double ratio, ratio_low, ratio_high; /* ours over the better peer: median, quartiles */
     double difference_max;               /* largest |ours - peer| / k over the result */
 };
+
+struct gm_gemm product_gemm(const struct product *product);
 
 struct outcome contest_run(const struct contest *contest, const struct product *product,
                            float *peer_c);

@@ -1,6 +1,7 @@
 #include "peer.h"
 
 #include <dlfcn.h>
+#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,6 +11,10 @@
 typedef int onednn_sgemm(char transa, char transb, ptrdiff_t m, ptrdiff_t n, ptrdiff_t k,
                          float alpha, const float *a, ptrdiff_t lda, const float *b, ptrdiff_t ldb,
                          float beta, float *c, ptrdiff_t ldc);
+typedef int onednn_int8(char transa, char transb, char offsetc, ptrdiff_t m, ptrdiff_t n,
+                        ptrdiff_t k, float alpha, const void *a, ptrdiff_t lda, int8_t ao,
+                        const void *b, ptrdiff_t ldb, int8_t bo, float beta, void *c, ptrdiff_t ldc,
+                        const int32_t *co);
 typedef void cblas_sgemm(int order, int transa, int transb, int m, int n, int k, float alpha,
                          const float *a, int lda, const float *b, int ldb, float beta, float *c,
                          int ldc);
@@ -32,6 +37,15 @@ static void run_onednn(const struct peer *peer, const struct product *p)
     sgemm(p->a_transposed ? 'T' : 'N', p->b_transposed ? 'T' : 'N', (ptrdiff_t)p->m,
           (ptrdiff_t)p->n, (ptrdiff_t)p->k, 1, p->a, (ptrdiff_t)a_stride(p), p->b,
           (ptrdiff_t)b_stride(p), 0, p->c, (ptrdiff_t)p->n);
+}
+
+/* Any bytes serve as its codes: it neither quantizes nor scales, which our time includes. */
+static void run_onednn_int8(const struct peer *peer, const struct product *p)
+{
+    onednn_int8 *gemm = (onednn_int8 *)peer->function;
+    gemm(p->a_transposed ? 'T' : 'N', p->b_transposed ? 'T' : 'N', 'F', (ptrdiff_t)p->m,
+         (ptrdiff_t)p->n, (ptrdiff_t)p->k, 1, p->a, (ptrdiff_t)a_stride(p), 0, p->b,
+         (ptrdiff_t)b_stride(p), 0, 0, p->c, (ptrdiff_t)p->n, &(int32_t){0});
 }
 
 static void run_openblas(const struct peer *peer, const struct product *p)
@@ -74,7 +88,7 @@ static void choose_openblas_kernels(void)
         setenv("OPENBLAS_CORETYPE", "HASWELL", 1);
 }
 
-void peers_open(struct peer peers[PEER_COUNT], unsigned thread_count)
+void peers_open(struct peer peers[PEER_COUNT], unsigned thread_count, bool int8)
 {
     static const char *const onednn[] = {"libdnnl.so.3", "libdnnl.so.2", NULL};
     static const char *const openblas[] = {"libopenblas.so.0", NULL};
@@ -84,8 +98,9 @@ void peers_open(struct peer peers[PEER_COUNT], unsigned thread_count)
     setenv("OPENBLAS_NUM_THREADS", count, 1);
     unsetenv("OPENBLAS_L2_SIZE"); /* set for another program; the library measures it itself */
     choose_openblas_kernels();
-    peers[0] = (struct peer){.name = "oneDNN", .run = run_onednn};
+    peers[0] = (struct peer){.name = "oneDNN", .run = int8 ? run_onednn_int8 : run_onednn};
     peers[1] = (struct peer){.name = "OpenBLAS", .run = run_openblas};
-    open_first(&peers[0], onednn, "dnnl_sgemm");
-    open_first(&peers[1], openblas, "cblas_sgemm");
+    open_first(&peers[0], onednn, int8 ? "dnnl_gemm_s8s8s32" : "dnnl_sgemm");
+    if (!int8)
+        open_first(&peers[1], openblas, "cblas_sgemm");
 }

@@ -23,7 +23,8 @@ struct peer {
     void (*run)(const struct peer *peer, const struct product *product);
 };
 
-/* Sets the environment that the libraries read when they are loaded, then loads them. */
-void peers_open(struct peer peers[PEER_COUNT], unsigned thread_count);
+/* Sets the environment that the libraries read when they are loaded, then loads them. With
+   `int8` the only peer is oneDNN's matmul of bytes, whose result is not comparable. */
+void peers_open(struct peer peers[PEER_COUNT], unsigned thread_count, bool int8);
 
 #endif

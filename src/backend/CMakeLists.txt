@@ -6,7 +6,8 @@ foreach(level ${GM_CPU_LEVELS})
 endforeach()
 
 gm_library(NAME gm_backend FOLDER backend
-  SOURCES exec.c fusion.c select.c selftest.c selftest_answers.c selftest_fast.c selftest_tensor.c share.c tc_vectors.c tuning.c lower.c lower_bands.c lower_tuned.c lower_hash.c steps.c tap.c transfers.c lower_slices.c
+  SOURCES exec.c fusion.c select.c selftest.c selftest_answers.c selftest_fast.c selftest_tensor.c share.c tc_vectors.c tuning.c lower.c lower_bands.c lower_tuned.c lower_hash.c steps.c tap.c transfers.c lower_slices.c lower_int8.c
+    selftest_int8.c selftest_trial.c
     lower_attention.c lower_elementwise.c lower_image.c lower_loss.c lower_move.c lower_norm.c
     lower_optimizer.c lower_reduce.c lower_vector.c lower_vector_attention.c lower_vector_image.c
     lower_delta.c lower_gpu_delta.c

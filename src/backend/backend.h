@@ -86,9 +86,11 @@ struct gm_device {
        GM_PROFILE_EXACT: none. What it does not name here it computes in whole numbers. */
     enum gm_profile native;
     enum gm_warpgroups warpgroups; /* tested apart: it is native without them, too */
+    enum gm_int8_way int8;         /* the fastest that passed its test */
     /* What its hardware should have, whatever the tests say. */
     enum gm_profile cores;
     bool has_warpgroups;
+    enum gm_int8_way int8_most;
     const char *compiler; /* of its kernels, where that is not the driver; else NULL */
     /* The names of the kernels that it may launch, and then NULL. A CPU has no such function. */
     const char *(*kernel_at)(const struct gm_device *device, uint32_t index);

@@ -11,6 +11,7 @@
 #include "kernels/embedding.cl"
 #include "kernels/gate.cl"
 #include "kernels/hash.cl"
+#include "kernels/int8.cl"
 #include "kernels/loss.cl"
 #include "kernels/matmul.cl"
 #include "kernels/merge.cl"

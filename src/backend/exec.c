@@ -133,14 +133,13 @@ static struct gm_exec_memory memory_of(const struct gm_device *device, const str
 
 /* The overhead depends on the plan, if only a little: it is taken off the limit until both fit. */
 static enum gm_status plan_fit(const struct gm_device *device, const struct gm_program *program,
-                               enum gm_profile profile, enum gm_trace trace, uint64_t limit_bytes,
-                               uint64_t spare_bytes, struct gm_plan **out,
-                               struct gm_exec_memory *memory, struct gm_error *err)
+                               enum gm_profile profile, enum gm_trace trace,
+                               struct gm_plan_limits limits, uint64_t spare_bytes,
+                               struct gm_plan **out, struct gm_exec_memory *memory,
+                               struct gm_error *err)
 {
     enum { ROUNDS_MAX = 4 };
-    struct gm_device_info info;
-    device->ops->info(device, &info);
-    struct gm_plan_limits limits = {limit_bytes, info.host_memory_bytes};
+    const uint64_t limit_bytes = limits.device_bytes;
     for (uint32_t round = 1;; round++) {
         const enum gm_status status = gm_plan_nearest(program, trace, limits, out, err);
         if (status != GM_OK)
@@ -159,27 +158,56 @@ static enum gm_status plan_fit(const struct gm_device *device, const struct gm_p
 
 /* Fused launches save a fifth of a step's time or more, and may need more memory than the plan's
    own layout. That is worth recomputing a little more, but no transfers to the host. */
+static enum gm_status plan_choose(const struct gm_device *device, const struct gm_program *program,
+                                  enum gm_profile profile, enum gm_trace trace,
+                                  struct gm_plan_limits limits, struct gm_plan **out,
+                                  struct gm_exec_memory *memory, struct gm_error *err)
+{
+    enum { RECOMPUTE_PART = 10 };
+    const bool fuses = gm_profile_is_tensor(device->native) ||
+                       (device->int8 == GM_INT8_MMA && program->profile == GM_PROFILE_INT8);
+    const uint64_t spare_bytes = fuses ? limits.device_bytes / 8 : 0;
+    GM_TRY(plan_fit(device, program, profile, trace, limits, spare_bytes, out, memory, err));
+    const bool fits =
+        gm_exec_device_bytes(*memory) <= limits.device_bytes && memory->host_bytes == 0;
+    if (spare_bytes == 0 || (fits && memory->recompute_flops == 0))
+        return GM_OK;
+    struct gm_plan *tight = NULL;
+    struct gm_exec_memory other;
+    if (plan_fit(device, program, profile, trace, limits, 0, &tight, &other, NULL) != GM_OK)
+        return GM_OK;
+    const bool keep =
+        fits && memory->recompute_flops <=
+                    other.recompute_flops + gm_program_operations(program) / RECOMPUTE_PART;
+    gm_plan_free(keep ? tight : *out);
+    if (!keep) {
+        *out = tight;
+        *memory = other;
+    }
+    return GM_OK;
+}
+
+/* Plans with host memory are not fused, which in a small job can cost more memory than it saves. */
 enum gm_status gm_exec_plan(const struct gm_device *device, const struct gm_program *program,
                             enum gm_profile profile, enum gm_trace trace, uint64_t limit_bytes,
                             struct gm_plan **out, struct gm_exec_memory *memory,
                             struct gm_error *err)
 {
-    enum { RECOMPUTE_PART = 10 };
-    const uint64_t spare_bytes = gm_profile_is_tensor(device->native) ? limit_bytes / 8 : 0;
-    GM_TRY(plan_fit(device, program, profile, trace, limit_bytes, spare_bytes, out, memory, err));
-    const bool fits = gm_exec_device_bytes(*memory) <= limit_bytes && memory->host_bytes == 0;
-    if (spare_bytes == 0 || (fits && memory->recompute_flops == 0))
+    struct gm_device_info info;
+    device->ops->info(device, &info);
+    struct gm_plan_limits limits = {limit_bytes, info.host_memory_bytes};
+    GM_TRY(plan_choose(device, program, profile, trace, limits, out, memory, err));
+    if (gm_exec_device_bytes(*memory) <= limit_bytes || memory->host_bytes == 0)
         return GM_OK;
-    struct gm_plan *tight = NULL;
+    struct gm_plan *alone = NULL;
     struct gm_exec_memory other;
-    if (plan_fit(device, program, profile, trace, limit_bytes, 0, &tight, &other, NULL) != GM_OK)
+    limits.host_bytes = 0;
+    if (plan_choose(device, program, profile, trace, limits, &alone, &other, NULL) != GM_OK)
         return GM_OK;
-    const bool keep =
-        fits && memory->recompute_flops <=
-                    other.recompute_flops + gm_program_flops(program) / RECOMPUTE_PART;
-    gm_plan_free(keep ? tight : *out);
+    const bool keep = gm_exec_device_bytes(*memory) <= gm_exec_device_bytes(other);
+    gm_plan_free(keep ? alone : *out);
     if (!keep) {
-        *out = tight;
+        *out = alone;
         *memory = other;
     }
     return GM_OK;

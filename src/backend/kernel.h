@@ -30,7 +30,7 @@ enum { GM_LAUNCH_ARGS_MAX = 22 };
 const char *gm_kernel_name(enum gm_kernel kernel);
 /* Work-items per group of a group kernel; 0: a plain kernel, in groups of any size. */
 unsigned gm_kernel_group_items(enum gm_kernel kernel);
-/* Whether a device of this kind, with tensor cores or without, ever launches it. */
-bool gm_kernel_is_for(enum gm_kernel kernel, enum gm_tuning_kind kind, bool tensor_cores);
+/* Whether a device with this kind, these tensor cores and this way of int8/1 ever launches it. */
+bool gm_kernel_is_for(enum gm_kernel kernel, const struct gm_tuning *tuning);
 
 #endif

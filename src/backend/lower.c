@@ -51,13 +51,15 @@ unsigned gm_kernel_group_items(enum gm_kernel kernel)
 }
 
 /* Each list begins with the kernel that is named here. */
-bool gm_kernel_is_for(enum gm_kernel kernel, enum gm_tuning_kind kind, bool tensor_cores)
+bool gm_kernel_is_for(enum gm_kernel kernel, const struct gm_tuning *tuning)
 {
     if (kernel >= GM_KERNEL_vector_pack_rows)
-        return kind == GM_TUNING_VECTOR;
+        return tuning->kind == GM_TUNING_VECTOR;
+    if (kernel >= GM_KERNEL_tensor_chunks_tree && tuning->int8 == GM_INT8_MMA)
+        return true;
     if (kernel >= GM_KERNEL_tensor_operand)
-        return tensor_cores;
-    return kernel < GM_KERNEL_COUNT || kind == GM_TUNING_GPU;
+        return tuning->tensor != 0 && kernel < GM_KERNEL_tensor_int8_128;
+    return kernel < GM_KERNEL_COUNT || tuning->kind == GM_TUNING_GPU;
 }
 
 uint32_t gm_lower_weights_format(enum gm_dtype dtype)
@@ -105,7 +107,7 @@ void gm_lowering_init(struct gm_lowering *l, const struct gm_node *node,
     *l = (struct gm_lowering){.node = node, .outputs = &values[node->output_first], .out = out};
     for (uint32_t i = 0; i < node->input_count; i++)
         l->inputs[i] = &values[node->inputs[i]];
-    if (node->op == GM_OP_MATMUL && l->inputs[1]->dtype != GM_DTYPE_F32)
+    if (node->op == GM_OP_MATMUL && !node->int8 && l->inputs[1]->dtype != GM_DTYPE_F32)
         widen(l);
 }
 

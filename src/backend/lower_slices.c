@@ -10,7 +10,7 @@ enum { A, B, BIAS, Y, VALUE_COUNT }; /* the values of a slice's own matmul */
 uint64_t gm_lower_slice_width(const struct gm_tuning *tuning, const struct gm_node *node,
                               const struct gm_tensor_desc *values)
 {
-    if (node->op != GM_OP_MATMUL || values[node->inputs[1]].dtype == GM_DTYPE_F32)
+    if (node->op != GM_OP_MATMUL || node->int8 || values[node->inputs[1]].dtype == GM_DTYPE_F32)
         return 0;
     if (gm_lower_is_matvec(tuning, node, values) ||
         gm_lower_gpu_takes_whole(tuning, node, &values[node->inputs[1]]))

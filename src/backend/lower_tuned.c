@@ -1,5 +1,6 @@
 /* Which operations have group kernels. */
 #include "backend/lower_gpu.h"
+#include "backend/lower_int8.h"
 #include "backend/lower_rules.h"
 #include "backend/lower_vector.h"
 
@@ -49,7 +50,9 @@ void gm_lower_tuned(const struct gm_tuning *tuning, const struct gm_node *node,
 {
     const bool plain = node->tc != 0 && node->tc != tuning->tensor;
     tuned_rule *rule = plain ? NULL : rule_of(tuning, node->op);
-    if (gm_lower_is_matvec(tuning, node, values))
+    if (node->int8)
+        rule = gm_lower_int8;
+    else if (gm_lower_is_matvec(tuning, node, values))
         rule = gm_lower_matvec;
     if (rule != NULL) {
         struct gm_lowering l;

@@ -129,6 +129,7 @@ static enum gm_status test_roomy(const struct gm_device_info *info,
     memcpy(device->reason, roomy->reason, sizeof device->reason);
     device->native = roomy->native;
     device->warpgroups = roomy->warpgroups;
+    device->int8 = roomy->int8;
     roomy->ops->close(roomy);
     return status;
 }

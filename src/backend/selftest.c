@@ -113,6 +113,7 @@ static enum gm_status program_build(struct gm_program **out, struct gm_error *er
         struct gm_node *node = &(*out)->nodes[i];
         node->op = gm_selftest_answers[i].op;
         node->tc = gm_selftest_answers[i].tc;
+        node->int8 = gm_selftest_answers[i].int8;
         memcpy(node->attrs, gm_selftest_answers[i].attrs, sizeof node->attrs);
     }
     return GM_OK;
@@ -234,6 +235,7 @@ enum gm_status gm_selftest_apply(struct gm_device *device, struct gm_error *err)
     if (!device->profiles[GM_PROFILE_EXACT])
         return GM_OK;
     GM_TRY(gm_selftest_tensor_apply(device, err));
+    GM_TRY(gm_selftest_int8_apply(device, err));
     enum gm_status status = gm_selftest_run(device, &report, err);
     if (status != GM_OK)
         return gm_error_at(err, status, "the start-up test cannot be run");

@@ -35,22 +35,24 @@ enum gm_status gm_selftest_fast_apply(struct gm_device *device, struct gm_error 
    One bit that differs, and it computes in whole numbers from now on, or without warpgroups if the
    fault is theirs alone; its reason says so. GM_UNAVAILABLE: the device is lost. */
 enum gm_status gm_selftest_tensor_apply(struct gm_device *device, struct gm_error *err) GM_MUST_USE;
-/* That test has so many cases. This runs one of them, with the device's `warpgroups` as they are.
+/* The same for `int8`: the device keeps the best way that gives the bits of f32 and is not slower.
  */
-extern const uint32_t gm_selftest_tensor_case_count;
+enum gm_status gm_selftest_int8_apply(struct gm_device *device, struct gm_error *err) GM_MUST_USE;
+/* Each of these two tests has so many cases. gm_selftest_case runs one of them, with the device's
+   `warpgroups` and `int8` as they are. */
+uint32_t gm_selftest_case_count(enum gm_profile profile);
 struct gm_selftest_difference {
     uint64_t word_count, differing_count, bit_count;
     char output[48]; /* where the first one that differs is... */
     uint64_t element;
     uint32_t got, want; /* ...and its bits */
 };
-enum gm_status gm_selftest_tensor_case(struct gm_device *device, uint32_t index, uint64_t seed,
-                                       struct gm_selftest_difference *out,
-                                       struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_selftest_case(struct gm_device *device, enum gm_profile profile, uint32_t index,
+                                uint64_t seed, struct gm_selftest_difference *out,
+                                struct gm_error *err) GM_MUST_USE;
 /* The program that it runs, traced, on a device with so many compute units. The caller frees it. */
-enum gm_status gm_selftest_tensor_program(enum gm_profile profile, uint32_t compute_units,
-                                          struct gm_program **out,
-                                          struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_selftest_program(enum gm_profile profile, uint32_t compute_units,
+                                   struct gm_program **out, struct gm_error *err) GM_MUST_USE;
 
 /* Adds to what is said of a device already. */
 void gm_device_reason_add(struct gm_device *device, const char *format, ...) GM_PRINTF(2, 3);

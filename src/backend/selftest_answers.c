@@ -192,6 +192,12 @@ const struct gm_selftest_answer gm_selftest_answers[] = {
      .op = GM_OP_MERGE_LORA,
      .inputs = {{.rank = 2, .dims = {43, 70}, .span = 1, .centre = 127, .widened = true}},
      .attrs = {5, 0x00800000 /* 2^-126 */, 1}},
+    {.name = "matmuls of int8/1",
+     .expected = UINT64_C(0xea4c975fd31ad863),
+     .op = GM_OP_MATMUL, /* the products of the scales are around 2^-126 */
+     .inputs = {{.rank = 2, .dims = {9, 300}, .span = 6, .centre = 66},
+                {.rank = 2, .dims = {300, 20}, .span = 6, .centre = 66}},
+     .int8 = true},
 };
 
 const uint32_t gm_selftest_answer_count = sizeof gm_selftest_answers / sizeof *gm_selftest_answers;

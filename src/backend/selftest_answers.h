@@ -24,6 +24,7 @@ struct gm_selftest_answer {
     struct gm_selftest_input inputs[GM_SELFTEST_INPUTS_MAX];
     uint64_t attrs[GM_OP_ATTRS_MAX];
     uint8_t tc; /* as in struct gm_node */
+    bool int8;  /* likewise */
     uint32_t dim_count;
     uint64_t dims[GM_RANK_MAX];
 };

@@ -229,7 +229,7 @@ static enum gm_status node_add(struct gm_steps *s, uint32_t index, const struct 
         return roots_add(&a, tuning);
     }
     struct gm_lowered lowered;
-    library = library && node->op == GM_OP_MATMUL && node->tc == 0 &&
+    library = library && node->op == GM_OP_MATMUL && node->tc == 0 && !node->int8 &&
               values[node->inputs[1]].dtype == GM_DTYPE_F32;
     if (library)
         gm_lower(node, values, &lowered);

@@ -46,6 +46,13 @@ enum gm_warpgroups {
     GM_WARPGROUPS_ALWAYS, /* to test them on small ones */
 };
 
+/* How a GPU multiplies the codes of int8/1. A device that has one of these has those before it. */
+enum gm_int8_way {
+    GM_INT8_FLOATS, /* in f32 */
+    GM_INT8_DOTS,   /* by an instruction for four of them */
+    GM_INT8_MMA,    /* on NVIDIA's tensor cores */
+};
+
 struct gm_tuning {
     enum gm_tuning_kind kind;
     uint32_t compute_units; /* to spread small outputs over */
@@ -53,6 +60,7 @@ struct gm_tuning {
        0: none; both are then computed in whole numbers. Of GM_TUNING_GPU. */
     uint32_t tensor;
     enum gm_warpgroups warpgroups;
+    enum gm_int8_way int8;
     /* Scratch memory for what is made in rounds or slices, wanted; 0: what the rules think fit. */
     uint64_t scratch_bytes;
     struct gm_tuning_vector vector;

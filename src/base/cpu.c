@@ -13,6 +13,19 @@ static bool has_f16c(void)
         known = __get_cpuid(1, &a, &b, &c, &d) != 0 && (c & bit_F16C) != 0;
     return known != 0;
 }
+
+/* Likewise. */
+static bool has_avx_vnni(void)
+{
+    enum { AVX_VNNI = 1 << 4 };
+    static _Atomic int known = -1;
+    unsigned a, b, c, d;
+    if (known < 0)
+        known = __get_cpuid_count(7, 1, &a, &b, &c, &d) != 0 && (a & AVX_VNNI) != 0;
+    return known != 0;
+}
+#elif defined(__aarch64__)
+#include <sys/auxv.h>
 #endif
 
 const char *gm_cpu_level_name(enum gm_cpu_level level)
@@ -37,6 +50,23 @@ bool gm_cpu_level_available(enum gm_cpu_level level)
 #elif defined(__aarch64__)
     case GM_CPU_NEON:
         return true; /* part of the base architecture */
+#endif
+    default:
+        return false;
+    }
+}
+
+bool gm_cpu_has_dot(enum gm_cpu_level level)
+{
+    switch (level) {
+#if defined(__x86_64__)
+    case GM_CPU_AVX2:
+        return has_avx_vnni();
+    case GM_CPU_AVX512:
+        return __builtin_cpu_supports("avx512vnni");
+#elif defined(__aarch64__)
+    case GM_CPU_NEON:
+        return (getauxval(AT_HWCAP) & HWCAP_ASIMDDP) != 0;
 #endif
     default:
         return false;

@@ -19,6 +19,8 @@ enum gm_cpu_level {
 const char *gm_cpu_level_name(enum gm_cpu_level level);
 /* Compiled in, and offered by this processor and its system. SCALAR is always available. */
 bool gm_cpu_level_available(enum gm_cpu_level level);
+/* Whether an available level also multiplies bytes four at a time: AVX-VNNI, AVX-512 VNNI, sdot. */
+bool gm_cpu_has_dot(enum gm_cpu_level level);
 /* The highest available level. */
 enum gm_cpu_level gm_cpu_level_best(void);
 

@@ -60,7 +60,7 @@ static void trusted_count(struct gm_market *market, struct gm_market_natives *na
 
 /* Devices without tensor cores matter only where none has the job's. */
 struct gm_market_natives gm_offer_natives_tell(struct gm_market *market,
-                                               const struct gm_recipe *recipe)
+                                               const struct gm_recipe *recipe, bool adapter)
 {
     if (!gm_profile_is_tensor(recipe->profile))
         return (struct gm_market_natives){0};
@@ -73,7 +73,7 @@ struct gm_market_natives gm_offer_natives_tell(struct gm_market *market,
         (void)snprintf(devices, sizeof devices, "warning: %u device%s at the broker", count,
                        gm_text_s(count));
         if (count > 0 && (gm_profile_is_tensor(p) || natives.of[recipe->profile] == 0))
-            gm_composed_tell_native(recipe, p, devices, market->tell, market->tell_ctx);
+            gm_composed_tell_native(recipe, adapter, p, devices, market->tell, market->tell_ctx);
     }
     return listed;
 }

@@ -13,7 +13,7 @@ enum gm_status gm_offer_next(struct gm_market *market, struct gm_msg_offer_ask *
    ones, that would have to emulate the recipe's profile. A broker that lists none, or does not
    answer, has none. */
 struct gm_market_natives gm_offer_natives_tell(struct gm_market *market,
-                                               const struct gm_recipe *recipe);
+                                               const struct gm_recipe *recipe, bool adapter);
 
 /* Warns if the broker lists devices and none has the memory for the job's gradient tasks. */
 void gm_offer_memory_tell(struct gm_market *market, const struct gm_composed *composed);

@@ -196,6 +196,12 @@ static const char *newer_operations(const struct gm_recipe_programs *programs)
                                                            : "newer operations for its model";
 }
 
+/* A job that is moved has no model. */
+static bool has_adapter(const struct gm_composed *composed)
+{
+    return composed->model != NULL && composed->model->base != NULL;
+}
+
 const char *gm_market_broker_lacks(const struct gm_composed *composed, uint64_t features)
 {
     const struct gm_recipe *recipe = &composed->recipe;
@@ -203,6 +209,8 @@ const char *gm_market_broker_lacks(const struct gm_composed *composed, uint64_t 
     const char *lacks = NULL;
     if (gm_profile_is_tensor(recipe->profile) && recipe->profile >= GM_PROFILE_TENSOR25 &&
         (features & GM_FEATURE_TENSOR_2) == 0)
+        lacks = gm_profile_name(recipe->profile);
+    if (recipe->profile == GM_PROFILE_INT8 && (features & GM_FEATURE_INT8) == 0)
         lacks = gm_profile_name(recipe->profile);
     if (recipe->sum_version == GM_SECAGG_V2 && (features & GM_FEATURE_SECAGG_V2) == 0)
         lacks = "version 2 of secure aggregation";
@@ -301,8 +309,9 @@ enum gm_status gm_market_send(struct gm_market *market, const struct gm_composed
     if (budget->priority != 0 && (gm_client_features(market->client) & GM_FEATURE_MEMBERS) == 0)
         return gm_error_set(err, GM_UNSUPPORTED, "--priority: this broker is too old for it");
     GM_TRY(gm_market_workers_check(market, budget->workers, err));
-    *sent = (struct gm_market_sent){.profile = composed->recipe.profile,
-                                    .natives = gm_offer_natives_tell(market, &composed->recipe)};
+    *sent = (struct gm_market_sent){
+        .profile = composed->recipe.profile,
+        .natives = gm_offer_natives_tell(market, &composed->recipe, has_adapter(composed))};
     gm_offer_memory_tell(market, composed);
     if (!order.repeated)
         GM_TRY(blobs_send(market, composed, err));
@@ -325,7 +334,7 @@ enum gm_status gm_market_quote_composed(struct gm_market *market,
     GM_TRY(broker_check(market, composed, err));
     GM_TRY(second_check(market, &composed->recipe, budget, err));
     GM_TRY(gm_market_workers_check(market, budget->workers, err));
-    (void)gm_offer_natives_tell(market, &composed->recipe);
+    (void)gm_offer_natives_tell(market, &composed->recipe, has_adapter(composed));
     GM_TRY(gm_market_quote_make(market, composed, first_step, budget, out, err));
     return out->terms.price == 0 ? GM_OK : gm_market_balance_get(market, &out->balance_nano, err);
 }

@@ -16,7 +16,16 @@ const char *gm_case_op_name(const struct gm_case_op *op)
 
 bool gm_case_is_of(const struct gm_case_op *op, enum gm_profile profile)
 {
+    if (profile == GM_PROFILE_INT8)
+        return op->op == GM_OP_MATMUL;
     return profile < GM_PROFILE_COUNT || gm_op_multiplies(op->op);
+}
+
+void gm_case_profile_set(struct gm_case *c, enum gm_profile profile)
+{
+    if (profile == GM_PROFILE_INT8 && c->op == GM_OP_MATMUL)
+        c->program->inputs[1].frozen = true;
+    gm_program_profile_set(c->program, profile);
 }
 
 bool gm_case_is_edge(const struct gm_case *c)

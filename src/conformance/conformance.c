@@ -10,17 +10,17 @@
 
 struct part {
     const char *name;
-    bool fast; /* says something of fast/1, too */
+    bool fast, int8; /* says something of these profiles, too */
     enum gm_status (*run)(struct gm_suite *suite, struct gm_error *err);
 };
 
 static const struct part PARTS[GM_CONFORMANCE_PART_COUNT] = {
-    [GM_CONFORMANCE_GOLDEN] = {"golden", false, gm_suite_golden},
-    [GM_CONFORMANCE_OPERATIONS] = {"operations", true, gm_suite_operations},
-    [GM_CONFORMANCE_PROGRAMS] = {"programs", false, gm_suite_programs},
-    [GM_CONFORMANCE_TRAINING] = {"training", true, gm_suite_training},
-    [GM_CONFORMANCE_ROOTS] = {"roots", false, gm_suite_roots},
-    [GM_CONFORMANCE_FUSIONS] = {"fusions", false, gm_suite_fusions},
+    [GM_CONFORMANCE_GOLDEN] = {"golden", false, true, gm_suite_golden},
+    [GM_CONFORMANCE_OPERATIONS] = {"operations", true, true, gm_suite_operations},
+    [GM_CONFORMANCE_PROGRAMS] = {"programs", false, false, gm_suite_programs},
+    [GM_CONFORMANCE_TRAINING] = {"training", true, false, gm_suite_training},
+    [GM_CONFORMANCE_ROOTS] = {"roots", false, false, gm_suite_roots},
+    [GM_CONFORMANCE_FUSIONS] = {"fusions", false, true, gm_suite_fusions},
 };
 
 const char *gm_conformance_part_name(enum gm_conformance_part part)
@@ -47,7 +47,9 @@ bool gm_conformance_is_default(const char *name, enum gm_profile profile,
                                const struct gm_device *device)
 {
     if (name != NULL && strcmp(name, PARTS[GM_CONFORMANCE_FUSIONS].name) == 0)
-        return profile == device->native;
+        return profile == device->native
+                   ? gm_profile_is_tensor(profile) || device->int8 == GM_INT8_FLOATS
+                   : profile == GM_PROFILE_INT8 && device->int8 != GM_INT8_FLOATS;
     if (name != NULL && strcmp(name, gm_training_setup_bands.name) == 0)
         return profile == GM_PROFILE_EXACT;
     /* No device has to offer fast/1. */
@@ -58,6 +60,8 @@ static bool part_wanted(const struct gm_conformance_options *options, int part)
 {
     if (options->part_set != 0 && (options->part_set >> part & 1) == 0)
         return false;
+    if (options->profile == GM_PROFILE_INT8)
+        return PARTS[part].int8;
     return gm_profile_is_exact(options->profile) || PARTS[part].fast;
 }
 

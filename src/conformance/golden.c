@@ -44,7 +44,7 @@ enum gm_status gm_golden_compute(const struct gm_case_op *op, enum gm_profile pr
             enum gm_status status =
                 gm_case_init(&c, op, (enum gm_case_flavour)flavour, 1000 + seed, err);
             if (status == GM_OK)
-                gm_program_profile_set(c.program, profile);
+                gm_case_profile_set(&c, profile);
             if (status == GM_OK)
                 status = gm_case_run(&c, device, GM_PROFILE_EXACT, err);
             if (status == GM_OK)

@@ -1,5 +1,6 @@
-/* The programs of the start-up test of tensor cores, one by one: they reach the fused kernels and
-   the large tiles, which no single operation does. The device's own emulation is the reference. */
+/* The programs of the start-up tests of tensor cores and of int8/1, one by one: they reach the
+   fused kernels and the large tiles, which no single operation does. The device's own emulation is
+   the reference. */
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -13,8 +14,8 @@ static void check(struct gm_suite *suite, uint32_t subject, uint32_t index)
     struct gm_selftest_difference found;
     const uint64_t seed = suite->options->seed * 1000 + index;
     (void)snprintf(text, sizeof text, "program %u, seed %" PRIu64, index, seed);
-    if (gm_selftest_tensor_case(suite->subjects[subject].device, index, seed, &found, &fault) !=
-        GM_OK) {
+    if (gm_selftest_case(suite->subjects[subject].device, suite->options->profile, index, seed,
+                         &found, &fault) != GM_OK) {
         gm_suite_report_broken(suite, subject, "fusions", text, &fault);
         return;
     }
@@ -30,16 +31,28 @@ static void check(struct gm_suite *suite, uint32_t subject, uint32_t index)
     gm_suite_report(suite, subject, &result);
 }
 
+/* In every way up to the one that the device uses. */
+static void int8_check(struct gm_suite *suite, uint32_t subject)
+{
+    struct gm_device *device = suite->subjects[subject].device;
+    const enum gm_int8_way own = device->int8;
+    for (; device->int8 != GM_INT8_FLOATS && !suite->subjects[subject].lost; device->int8--)
+        check(suite, subject, suite->index);
+    device->int8 = own;
+}
+
 enum gm_status gm_suite_fusions(struct gm_suite *suite, struct gm_error *err)
 {
     const enum gm_profile profile = suite->options->profile;
-    suite->count = gm_profile_is_tensor(profile) && gm_suite_wants(suite, "fusions")
-                       ? gm_selftest_tensor_case_count
+    suite->count = profile >= GM_PROFILE_COUNT && gm_suite_wants(suite, "fusions")
+                       ? gm_selftest_case_count(profile)
                        : 0;
     for (; suite->index < suite->count; suite->index++) {
         GM_TRY(gm_suite_go_on(suite, err));
         for (uint32_t i = 0; i < suite->subject_count; i++) {
-            if (!suite->subjects[i].lost && suite->subjects[i].device->native == profile)
+            if (profile == GM_PROFILE_INT8)
+                int8_check(suite, i);
+            else if (!suite->subjects[i].lost && suite->subjects[i].device->native == profile)
                 check(suite, i, suite->index);
         }
     }

@@ -103,7 +103,7 @@ static enum gm_status compare(struct gm_suite *suite, const struct gm_case_op *o
     GM_TRY(gm_suite_go_on(suite, err));
     enum gm_status status = gm_case_init(&c, op, (enum gm_case_flavour)flavour, seed, err);
     if (status == GM_OK)
-        gm_program_profile_set(c.program, suite->options->profile);
+        gm_case_profile_set(&c, suite->options->profile);
     if (status == GM_OK && gm_profile_is_exact(suite->options->profile))
         status = compare_exact(suite, &c, err);
     else if (status == GM_OK)

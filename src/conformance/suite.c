@@ -11,8 +11,8 @@ bool gm_suite_wants(const struct gm_suite *suite, const char *name)
 bool gm_suite_wants_case(const struct gm_suite *suite, const struct gm_case_op *op)
 {
     return gm_suite_wants(suite, gm_case_op_name(op)) &&
-           gm_case_is_of(op, suite->options->products_only ? GM_PROFILE_TENSOR24
-                                                           : suite->options->profile);
+           gm_case_is_of(op, suite->options->profile) &&
+           (!suite->options->products_only || gm_op_multiplies(op->op));
 }
 
 enum gm_status gm_suite_go_on(const struct gm_suite *suite, struct gm_error *err)

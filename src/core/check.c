@@ -135,6 +135,18 @@ static enum gm_status check_carries(const struct gm_program *program, struct gm_
     return status;
 }
 
+/* Kernels count rows, columns and terms in 32 bits. */
+static enum gm_status check_int8(const struct gm_program *program, const struct gm_node *node,
+                                 struct gm_error *err)
+{
+    for (uint32_t i = 0; node->int8 && i < 2; i++) {
+        const struct gm_tensor_desc *x = &program->values[node->inputs[i]];
+        if (gm_u64_max(gm_tensor_rows(x), gm_tensor_cols(x)) > UINT64_C(1) << 30)
+            return gm_error_set(err, GM_LIMIT, "int8/1: a matrix has over 2^30 rows or columns");
+    }
+    return GM_OK;
+}
+
 enum gm_status gm_program_check(const struct gm_program *program, struct gm_error *err)
 {
     if (program->output_count == 0)
@@ -142,5 +154,7 @@ enum gm_status gm_program_check(const struct gm_program *program, struct gm_erro
     GM_TRY(check_all_names(program, err));
     for (uint32_t i = 0; i < program->input_count; i++)
         GM_TRY(check_source(&program->inputs[i], err));
+    for (uint32_t n = 0; n < program->node_count; n++)
+        GM_TRY(check_int8(program, &program->nodes[n], err));
     return check_carries(program, err);
 }

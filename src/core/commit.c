@@ -309,7 +309,7 @@ static void estimate_node(const struct planner *p, const struct gm_node *node, d
 enum gm_status gm_commit_estimate(const struct gm_program *program, struct gm_commit_estimate *out)
 {
     struct planner p;
-    const double all_flops = (double)gm_program_flops(program);
+    const double all_flops = (double)gm_program_operations(program);
     double means[2] = {0, 0};
     *out = (struct gm_commit_estimate){0};
     GM_TRY(planner_init(&p, program));

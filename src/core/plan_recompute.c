@@ -250,7 +250,8 @@ static void drops_choose(struct chooser *c, double bound_bytes, struct gm_plan_m
     /* What the bands compute twice is no part of the task, and has used some of the share. */
     const double twice = (double)c->from->recompute_flops;
     double flops_left =
-        ((double)gm_program_flops(c->program) - twice) * GM_PLAN_RECOMPUTE_PERCENT / 100 - twice;
+        ((double)gm_program_operations(c->program) - twice) * GM_PLAN_RECOMPUTE_PERCENT / 100 -
+        twice;
     for (uint32_t n = 0; n < c->program->node_count; n++)
         c->members[n] = (struct member){.flops = c->members[n].flops, .parent = n};
     for (uint32_t i = 0; i < c->candidate_count; i++)

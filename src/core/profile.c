@@ -6,9 +6,13 @@
 #include "core/format.h"
 
 static const char *const NAMES[GM_PROFILE_END] = {
-    [GM_PROFILE_EXACT] = GM_PROFILE_EXACT_F32, [GM_PROFILE_FAST] = "fast/1",
-    [GM_PROFILE_TENSOR25_1] = "tensor25/1",    [GM_PROFILE_TENSOR24_1] = "tensor24/1",
-    [GM_PROFILE_TENSOR25] = "tensor25/2",      [GM_PROFILE_TENSOR24] = "tensor24/2",
+    [GM_PROFILE_EXACT] = GM_PROFILE_EXACT_F32,
+    [GM_PROFILE_FAST] = "fast/1",
+    [GM_PROFILE_TENSOR25_1] = "tensor25/1",
+    [GM_PROFILE_TENSOR24_1] = "tensor24/1",
+    [GM_PROFILE_TENSOR25] = "tensor25/2",
+    [GM_PROFILE_TENSOR24] = "tensor24/2",
+    [GM_PROFILE_INT8] = "int8/1",
 };
 
 static const char PRIVATE[] = "private/1";

@@ -61,12 +61,22 @@ uint8_t gm_profile_tc(enum gm_profile profile)
     }
 }
 
+/* Rows by frozen weights, which are stored either way round. */
+static bool multiplies_frozen(const struct gm_program *program, const struct gm_node *node)
+{
+    enum { TRANS_A = 0, BATCHED = 2 };
+    return node->op == GM_OP_MATMUL && node->attrs[TRANS_A] == 0 && node->attrs[BATCHED] == 0 &&
+           node->inputs[1] < program->input_count && program->inputs[node->inputs[1]].frozen;
+}
+
 void gm_program_profile_set(struct gm_program *program, enum gm_profile profile)
 {
     program->profile = gm_profile_is_exact(profile) ? profile : GM_PROFILE_EXACT;
-    for (uint32_t n = 0; n < program->node_count; n++)
-        program->nodes[n].tc =
-            gm_op_multiplies(program->nodes[n].op) ? gm_profile_tc(program->profile) : 0;
+    for (uint32_t n = 0; n < program->node_count; n++) {
+        struct gm_node *node = &program->nodes[n];
+        node->tc = gm_op_multiplies(node->op) ? gm_profile_tc(program->profile) : 0;
+        node->int8 = profile == GM_PROFILE_INT8 && multiplies_frozen(program, node);
+    }
 }
 
 uint64_t gm_node_flops(const struct gm_program *program, const struct gm_node *node)
@@ -78,6 +88,11 @@ uint64_t gm_node_flops(const struct gm_program *program, const struct gm_node *n
     return gm_op_find(node->op)->flops(&call, &program->values[node->output_first]);
 }
 
+uint64_t gm_node_paid_flops(const struct gm_program *program, const struct gm_node *node)
+{
+    return gm_node_flops(program, node) / (node->int8 ? 4 : 1);
+}
+
 uint64_t gm_program_outputs_bytes(const struct gm_program *program, uint32_t first, uint32_t count)
 {
     uint64_t bytes = 0;
@@ -86,14 +101,26 @@ uint64_t gm_program_outputs_bytes(const struct gm_program *program, uint32_t fir
     return bytes;
 }
 
-uint64_t gm_program_flops(const struct gm_program *program)
+static uint64_t flops_sum(const struct gm_program *program, bool paid)
 {
     uint64_t total = 0;
     for (uint32_t n = 0; n < program->node_count; n++) {
-        if (!gm_u64_add(total, gm_node_flops(program, &program->nodes[n]), &total))
+        const struct gm_node *node = &program->nodes[n];
+        const uint64_t flops = (paid ? gm_node_paid_flops : gm_node_flops)(program, node);
+        if (!gm_u64_add(total, flops, &total))
             return UINT64_MAX;
     }
     return total;
+}
+
+uint64_t gm_program_flops(const struct gm_program *program)
+{
+    return flops_sum(program, true);
+}
+
+uint64_t gm_program_operations(const struct gm_program *program)
+{
+    return flops_sum(program, false);
 }
 
 uint32_t gm_program_input_find(const struct gm_program *program, const char *name)

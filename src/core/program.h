@@ -62,6 +62,7 @@ struct gm_node {
     uint32_t dim_count;
     uint8_t commit; /* bit j: output j's root is in the trace */
     uint8_t tc;     /* how its products add up (kernels/num/products.h): by the program's profile */
+    bool int8;      /* a matmul by the rule of kernels/num/int8.h: likewise */
     uint64_t attrs[GM_OP_ATTRS_MAX];
     uint64_t dims[GM_RANK_MAX];
 };
@@ -101,8 +102,12 @@ enum gm_status gm_program_decode(struct gm_bytes bytes, struct gm_program **out,
                                  struct gm_error *err) GM_MUST_USE;
 enum gm_status gm_program_hash(const struct gm_program *program, struct gm_hash *hash) GM_MUST_USE;
 
-/* Total cost of one iteration in floating-point operations; saturates. */
+/* The cost of one iteration, and one node's part of it, as it is paid, timed and drawn for audits;
+   saturates. Four operations on 8-bit codes count as one, as devices do four in one instruction. */
 uint64_t gm_program_flops(const struct gm_program *program);
+uint64_t gm_node_paid_flops(const struct gm_program *program, const struct gm_node *node);
+/* The same with all operations counted alike. */
+uint64_t gm_program_operations(const struct gm_program *program);
 uint64_t gm_node_flops(const struct gm_program *program, const struct gm_node *node);
 /* The size of `count` outputs, from `first` on. */
 uint64_t gm_program_outputs_bytes(const struct gm_program *program, uint32_t first, uint32_t count);

@@ -70,11 +70,12 @@ static enum gm_status profile_bench(struct gm_bench_state *state, enum gm_profil
         GM_TRY(gm_bench_streams(state, profile, err));
     }
     /* In whole numbers products are many times as slow as natively, and all else is as fast. */
-    const bool slow = profile >= GM_PROFILE_COUNT && profile != state->device->native;
+    const bool slow = gm_profile_is_tensor(profile) && profile != state->device->native;
     GM_TRY(gm_bench_products(state, profile, slow || state->options->quick, err));
     if (profile == gm_lora_profile(state->device))
         GM_TRY(gm_bench_lora(state, err));
-    return slow ? GM_OK : gm_bench_training(state, profile, err);
+    /* Those models train all their weights, so int8/1 would change nothing. */
+    return slow || profile == GM_PROFILE_INT8 ? GM_OK : gm_bench_training(state, profile, err);
 }
 
 enum gm_status gm_bench_device(struct gm_device *device, const struct gm_bench_options *options,
@@ -86,8 +87,8 @@ enum gm_status gm_bench_device(struct gm_device *device, const struct gm_bench_o
     /* A report has room for 64 figures, and earlier releases read no more. A GPU with tensor cores
        has more, so the profiles that it emulates come last, and of those the replaced ones. */
     const enum gm_profile order[] = {
-        GM_PROFILE_EXACT,    GM_PROFILE_FAST,       gm_lora_profile(device), GM_PROFILE_TENSOR25,
-        GM_PROFILE_TENSOR24, GM_PROFILE_TENSOR25_1, GM_PROFILE_TENSOR24_1};
+        GM_PROFILE_EXACT,    GM_PROFILE_FAST,     gm_lora_profile(device), GM_PROFILE_INT8,
+        GM_PROFILE_TENSOR25, GM_PROFILE_TENSOR24, GM_PROFILE_TENSOR25_1,   GM_PROFILE_TENSOR24_1};
     _Static_assert(sizeof order / sizeof *order == GM_PROFILE_END + 1, "every profile is measured");
     uint32_t done = 0;
     device->ops->info(device, &state.info);

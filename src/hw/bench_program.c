@@ -138,7 +138,7 @@ enum gm_status gm_bench_product(uint64_t m, uint64_t n, uint64_t k, struct gm_pr
     const uint64_t a_dims[2] = {m, k}, b_dims[2] = {k, n}, attrs[3] = {0, 0, 0};
     gm_value in[2] = {
         gm_builder_input(b, GM_SOURCE_TENSOR, "a", gm_tensor_desc_make(GM_DTYPE_F32, 2, a_dims)),
-        gm_builder_input(b, GM_SOURCE_TENSOR, "b", gm_tensor_desc_make(GM_DTYPE_F32, 2, b_dims))};
+        gm_builder_input(b, GM_SOURCE_FROZEN, "b", gm_tensor_desc_make(GM_DTYPE_F32, 2, b_dims))};
     gm_builder_output(b, "y", gm_builder_node(b, GM_OP_MATMUL, 2, in, attrs, 0, NULL));
     return gm_builder_finish(b, out, err);
 }

@@ -2,7 +2,7 @@
 
 #include "base/mem.h"
 #include "core/plan_derive.h"
-#include "kernels/num/dot.h"
+#include "kernels/num/int8.h"
 
 enum {
     /* A broker plans for anyone who submits a job, and serves nobody meanwhile. */
@@ -58,6 +58,18 @@ static uint64_t widened_bytes(const struct gm_tensor_desc *b, const struct gm_te
     return 4 * weights <= slice_bytes ? 4 * weights : 4 * columns * (terms + gm_tensor_rows(y));
 }
 
+/* Under int8/1, a and a slice of the weights as codes, of which there are at most nine. A CPU may
+   keep totals of the result instead. */
+static uint64_t codes_bytes(const struct gm_tensor_desc *b, const struct gm_tensor_desc *y,
+                            uint64_t slice_bytes)
+{
+    const uint64_t n = gm_tensor_cols(y), blocks = (gm_tensor_count(b) / n - 1) / GM_INT8_BLOCK + 1;
+    const uint64_t line_bytes = 4 * gm_int8_scales_at(1, blocks, blocks);
+    const uint64_t columns = gm_u64_max(slice_bytes / line_bytes, n / 9) + SLICE_COLUMNS_MIN;
+    return (gm_tensor_rows(y) + gm_u64_min(columns, n)) * line_bytes +
+           (blocks > GM_DOT_SEGMENT ? gm_tensor_size_bytes(y) : 0);
+}
+
 /* A GPU's scratch memory holds partial sums, widened weights, and for tensor cores the operands in
    bf16. Some tensor cores get weights widened first, and others as a whole up to twice a slice. */
 static uint64_t scratch_bytes(const struct gm_tensor_desc *values, const struct gm_node *matmul,
@@ -67,6 +79,8 @@ static uint64_t scratch_bytes(const struct gm_tensor_desc *values, const struct 
     const uint64_t weights = gm_tensor_count(b);
     const uint64_t cuts = (weights / gm_tensor_cols(y) - 1) / GM_DOT_SEGMENT;
     const uint64_t sums_bytes = cuts == 0 ? 0 : (cuts + 1) * gm_tensor_size_bytes(y);
+    if (matmul->int8)
+        return codes_bytes(b, y, slice_bytes);
     uint64_t bytes = widened_bytes(b, y, slice_bytes);
     if (matmul->tc != 0) {
         const bool whole =

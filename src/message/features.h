@@ -47,6 +47,7 @@ enum gm_feature {
 #define GM_FEATURE_REASONS  (UINT64_C(1) << 37) /* ERROR and JOB_INFO have reason codes */
 #define GM_FEATURE_TWINS    (UINT64_C(1) << 38) /* untraced segments; a job's second key */
 #define GM_FEATURE_RATES    (UINT64_C(1) << 39) /* claims and proofs of a native profile's rate */
-#define GM_FEATURES_ALL     ((UINT64_C(1) << 40) - 1)
+#define GM_FEATURE_INT8     (UINT64_C(1) << 40) /* programs may be for int8/1 */
+#define GM_FEATURES_ALL     ((UINT64_C(1) << 41) - 1)
 
 #endif

@@ -34,8 +34,8 @@ static gm_value column(struct gm_builder *builder, gm_value x, uint64_t index)
 }
 
 /* The model's values with a frozen copy in place of those that are trained. The caller frees it. */
-static gm_value *copy_input(const struct gm_model *model, struct gm_builder *builder,
-                            const gm_value *params)
+static gm_value *copy_input(const struct gm_dpo *dpo, const struct gm_model *model,
+                            struct gm_builder *builder, const gm_value *params)
 {
     gm_value *copy = gm_mem_new(gm_model_value_count(model), sizeof *copy);
     if (copy == NULL) {
@@ -48,6 +48,8 @@ static gm_value *copy_input(const struct gm_model *model, struct gm_builder *bui
         (void)snprintf(name, sizeof name, "ref.%s", model->params[i].name);
         copy[i] = gm_builder_input(builder, GM_SOURCE_FROZEN, name, model->params[i].desc);
     }
+    for (uint32_t i = 0; dpo->copy_in_f32 && i < model->param_count; i++)
+        copy[i] = gm_builder_node(builder, GM_OP_COPY, 1, &copy[i], NULL, 0, NULL);
     return copy;
 }
 
@@ -65,7 +67,7 @@ static gm_value rewards_build(const struct gm_dpo *dpo, const struct gm_model *m
                               struct gm_builder *builder, const gm_value *params, uint64_t pairs,
                               uint64_t seq)
 {
-    gm_value *copy = dpo->reference_copy ? copy_input(model, builder, params) : NULL;
+    gm_value *copy = dpo->reference_copy ? copy_input(dpo, model, builder, params) : NULL;
     const gm_value x = sequences_input(builder, "x", pairs, seq);
     const gm_value y = sequences_input(builder, "y", pairs, seq);
     if (x == GM_VALUE_NONE)

@@ -14,6 +14,9 @@ struct gm_dpo {
     /* The reference has its own frozen copy of the trained parameters. Otherwise it is an
        adapter's base. */
     bool reference_copy;
+    /* That copy is multiplied in f32 under int8/1, as the trained parameters are. Otherwise policy
+       and reference would differ from the start. */
+    bool copy_in_f32;
 };
 
 struct gm_dpo_loss {

@@ -96,8 +96,12 @@ enum gm_status gm_job_quantize_check(const struct gm_job *job, struct gm_error *
 {
     const char *name = job->model.quantize;
     if (name != NULL && !gm_dtype_is_quant(gm_adapter_quant_find(name)))
-        return gm_json_fail(job->doc, "model.quantize", GM_INVALID, err,
-                            "\"%.40s\" is not supported (expected nf4 or q8)", name);
+        return gm_json_fail(
+            job->doc, "model.quantize", GM_INVALID, err,
+            "\"%.40s\" is not supported (expected nf4 or q8)%s", name,
+            strcmp(name, "int8") == 0
+                ? ": q8 stores the base in 8 bits, and \"precision\": \"int8\" computes in them"
+                : "");
     if (name != NULL && !job->adapter.wanted)
         return gm_json_fail(
             job->doc, "model.quantize", GM_INVALID, err,
@@ -124,6 +128,14 @@ static bool in_layer(const struct gm_param *param, uint64_t number)
 static const json_t *option_get(const struct gm_job *job, const char *name)
 {
     return json_object_get(json_object_get(job->doc->root, "adapter"), name);
+}
+
+bool gm_job_has_reference_copy(const struct gm_job *job)
+{
+    const bool saves = json_array_size(option_get(job, "modules_to_save")) > 0;
+    return job->objective == GM_OBJECTIVE_DPO &&
+           (!job->adapter.wanted || job->adapter.from != NULL ||
+            (saves && job->profile == GM_PROFILE_INT8));
 }
 
 /* Marks the targets that a list of the job names: with `pairs`, those that can have one. */

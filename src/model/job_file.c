@@ -128,7 +128,7 @@ static enum gm_status job_fill(struct gm_job *job, struct gm_error *err)
         {.name = "precision",
          .kind = GM_FIELD_CHOICE,
          .offset = offsetof(struct parts, given.precision),
-         .choices = "f32|bf16"},
+         .choices = "f32|bf16|int8"},
         {.name = "profile",
          .kind = GM_FIELD_CHOICE,
          .offset = offsetof(struct parts, given.profile),
@@ -163,6 +163,7 @@ static enum gm_status job_fill(struct gm_job *job, struct gm_error *err)
     if (parts.train == NULL)
         return gm_json_fail(job->doc, "train", GM_INVALID, err, "is missing");
     GM_TRY(gm_job_data_parse(job, parts.data, err));
+    GM_TRY(gm_job_int8_check(job, err));
     if (job->objective == GM_OBJECTIVE_DPO && job->data.kind != GM_DATA_TEXT)
         return gm_json_fail(job->doc, "objective", GM_INVALID, err,
                             "DPO needs preference pairs, as data of the kind \"text\"");

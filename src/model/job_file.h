@@ -119,12 +119,8 @@ enum gm_status gm_job_model_load(struct gm_job *job, struct gm_model **out,
 char *gm_job_start_path(const struct gm_job *job) GM_MUST_USE;
 
 /* Whether DPO's reference model needs a frozen copy of the starting parameters. A new adapter
-   changes nothing, so its reference is the base alone. */
-static inline bool gm_job_has_reference_copy(const struct gm_job *job)
-{
-    return job->objective == GM_OBJECTIVE_DPO &&
-           (!job->adapter.wanted || job->adapter.from != NULL);
-}
+   changes nothing, so its reference is the base alone, unless it takes a layer from int8 to f32. */
+bool gm_job_has_reference_copy(const struct gm_job *job);
 
 /* Chooses what was left open until the number of samples is known. */
 void gm_job_complete(struct gm_job *job, uint64_t sample_count);

@@ -46,24 +46,50 @@ static enum gm_status shares_parse(struct gm_job *job, const json_t *shares, con
 enum gm_status gm_job_profile_parse(struct gm_job *job, const struct gm_job_profile *given,
                                     const json_t *train, struct gm_error *err)
 {
+    const enum gm_profile profiles[] = {
+        GM_PROFILE_EXACT, GM_PROFILE_TENSOR24,
+        GM_PROFILE_INT8, [GM_JOB_PRECISION_ABSENT] = given->profile};
     if (given->precision != GM_JOB_PRECISION_ABSENT &&
         json_object_get(job->doc->root, "profile") != NULL)
         return gm_json_fail(job->doc, "precision", GM_INVALID, err,
                             "a job has either \"precision\" or \"profile\"");
-    job->profile = given->precision == GM_JOB_PRECISION_BF16 ? GM_PROFILE_TENSOR24 : given->profile;
+    job->profile = profiles[given->precision];
     return given->shares == NULL ? GM_OK : shares_parse(job, given->shares, train, err);
+}
+
+enum gm_status gm_job_int8_check(const struct gm_job *job, struct gm_error *err)
+{
+    if (job->profile != GM_PROFILE_INT8 || job->adapter.wanted)
+        return GM_OK;
+    return gm_json_fail(
+        job->doc, json_object_get(job->doc->root, "precision") != NULL ? "precision" : "profile",
+        GM_INVALID, err,
+        "int8 is for the matmuls with a frozen base, and this job trains all weights: %s",
+        job->model.base != NULL ? "add \"adapter\": {} to train LoRA, or leave this out"
+                                : "leave this out");
+}
+
+static bool is_text(const json_t *value, const char *text)
+{
+    return json_is_string(value) && strcmp(json_string_value(value), text) == 0;
 }
 
 enum gm_status gm_job_precision_check(const struct gm_json *doc, struct gm_error *err)
 {
     const json_t *train = json_object_get(doc->root, "train");
-    const char *profile = json_string_value(json_object_get(doc->root, "profile"));
-    const char *path = profile != NULL && strcmp(profile, "bf16") == 0 ? "profile"
-                       : json_object_get(doc->root, "bf16") != NULL    ? "bf16"
-                       : json_object_get(train, "bf16") != NULL        ? "train.bf16"
-                       : json_object_get(train, "precision") != NULL   ? "train.precision"
-                                                                       : NULL;
-    return path == NULL ? GM_OK
-                        : gm_json_fail(doc, path, GM_INVALID, err,
-                                       "write \"precision\": \"bf16\" at the top level of the job");
+    const json_t *profile = json_object_get(doc->root, "profile");
+    const json_t *given = json_object_get(train, "precision");
+    const bool named = is_text(profile, "bf16") || is_text(profile, "int8");
+    const char *path = named                                        ? "profile"
+                       : json_object_get(doc->root, "bf16") != NULL ? "bf16"
+                       : json_object_get(train, "bf16") != NULL     ? "train.bf16"
+                       : given != NULL                              ? "train.precision"
+                                                                    : NULL;
+    if (path == NULL)
+        return GM_OK;
+    if (named)
+        given = profile;
+    return gm_json_fail(
+        doc, path, GM_INVALID, err, "write \"precision\": \"%s\" at the top level of the job",
+        is_text(given, "int8") || is_text(given, "f32") ? json_string_value(given) : "bf16");
 }

@@ -8,19 +8,6 @@
 
 enum { FLOPS_PER_WEIGHT = 1024 };
 
-uint64_t gm_audit_node_flops(const struct gm_program *program, const struct gm_node *node)
-{
-    struct gm_tensor_desc inputs[GM_OP_INPUTS_MAX];
-    for (uint32_t i = 0; i < node->input_count; i++)
-        inputs[i] = program->values[node->inputs[i]];
-    struct gm_op_call call = {.input_count = node->input_count,
-                              .inputs = inputs,
-                              .attrs = node->attrs,
-                              .dim_count = node->dim_count,
-                              .dims = node->dims};
-    return gm_op_find(node->op)->flops(&call, &program->values[node->output_first]);
-}
-
 /* Collects the groups: a walk back from each committed operation that stops at committed ones and
    at what an earlier group has taken. */
 struct collector {
@@ -33,7 +20,7 @@ struct collector {
 
 static void take(struct collector *c, uint32_t node)
 {
-    uint64_t flops = gm_audit_node_flops(c->view->program, &c->view->program->nodes[node]);
+    uint64_t flops = gm_node_paid_flops(c->view->program, &c->view->program->nodes[node]);
     if (!gm_u64_add(c->flops, flops, &c->flops))
         c->flops = UINT64_MAX;
     c->taken[node] = true;

@@ -30,7 +30,4 @@ const struct gm_audit_group *gm_audit_group_at(const struct gm_audit_groups *gro
 void gm_audit_group_chunk(const struct gm_audit_view *view, const struct gm_audit_group *group,
                           uint64_t at, uint32_t *output, uint64_t *chunk);
 
-/* Flops of one call of the operation; saturates. */
-uint64_t gm_audit_node_flops(const struct gm_program *program, const struct gm_node *node);
-
 #endif

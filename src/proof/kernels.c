@@ -3,6 +3,7 @@
 
 #include "backend/cpu_level.h"
 #include "backend/tc_tile.h"
+#include "kernels/num/int8.h"
 
 /* Products of a chunk have few items and long sums: a chain per item in turn would wait for every
    multiply-add. Sixteen columns at a time their chains run side by side, each in its own order. */
@@ -47,6 +48,34 @@ static void tile_terms(const struct tile *t, gm_u64 first, gm_u64 count, float c
                 open[j] = GM_FMA(a[k * t->a_col], b[k][j], open[j]);
         for (int j = 0; j < COLUMNS; j++)
             chain[i][j] = open[j];
+    }
+}
+
+/* One block of a line, of which `count` terms exist. Returns its scale. */
+static float block_quantize(const float *x, gm_u64 stride, gm_u64 count, gm_u32 *words)
+{
+    float v[GM_INT8_BLOCK] = {0};
+    for (gm_u64 k = 0; k < count && k < GM_INT8_BLOCK; k++)
+        v[k] = x[k * stride];
+    return gm_int8_block(v, words);
+}
+
+/* The same under int8/1. The auditor quantizes the committed values itself. */
+static void tile_blocks(const struct tile *t, gm_u64 first, gm_u64 end, float chain[ROWS][COLUMNS])
+{
+    for (gm_u64 k = first; k < end; k += GM_INT8_BLOCK) {
+        gm_u32 a[GM_INT8_WORDS], b[COLUMNS][GM_INT8_WORDS];
+        float b_scales[COLUMNS];
+        for (gm_u64 j = 0; j < t->columns; j++)
+            b_scales[j] =
+                block_quantize(t->b + k * t->b_row + j * t->b_col, t->b_row, end - k, b[j]);
+        for (gm_u64 i = 0; i < t->rows; i++) {
+            const float scale =
+                block_quantize(t->a + i * t->a_row + k * t->a_col, t->a_col, end - k, a);
+            for (gm_u64 j = 0; j < t->columns; j++)
+                chain[i][j] =
+                    gm_int8_term(chain[i][j], (float)gm_int8_sum(a, b[j]), scale, b_scales[j]);
+        }
     }
 }
 
@@ -125,7 +154,9 @@ void GM_LEVEL(gm_proof_chains)(const struct gm_proof_chains *c, float *state)
             for (gm_u64 i = 0; i < t.rows; i++)
                 for (gm_u64 j = 0; j < t.columns; j++)
                     chain[i][j] = at[i * c->cols + j];
-            for (gm_u64 k = 0; k < c->terms; k += DEPTH)
+            if (c->int8)
+                tile_blocks(&t, 0, c->terms, chain);
+            for (gm_u64 k = 0; !c->int8 && k < c->terms; k += DEPTH)
                 tile_terms(&t, k, c->terms - k < DEPTH ? c->terms - k : DEPTH, chain);
             for (gm_u64 i = 0; i < t.rows; i++)
                 for (gm_u64 j = 0; j < t.columns; j++)

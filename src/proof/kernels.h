@@ -17,6 +17,7 @@ struct gm_proof_chains {
     uint64_t rows, cols, terms;
     uint64_t a_row, a_term, b_term, b_col;
     uint32_t tc; /* as tensor cores add, from the start of a step on (kernels/num/tc.h); 0: not */
+    bool int8;   /* by the rule of kernels/num/int8.h, from the start of a block on */
 };
 typedef void gm_proof_chains_kernel(const struct gm_proof_chains *chains, float *state);
 

@@ -6,6 +6,7 @@
 #include "base/fpmode.h"
 #include "base/mem.h"
 #include "core/quant.h"
+#include "kernels/num/int8.h"
 #include "kernels/num/tc.h"
 #include "trust/blake3.h"
 
@@ -52,6 +53,8 @@ bool gm_operation_qualifies(const struct gm_audit_view *view, uint32_t node)
     const struct gm_node *at = &program->nodes[node];
     if (at->op != GM_OP_MATMUL || at->attrs[BATCHED] != 0 ||
         !gm_audit_committed(program, node, 0) || term_count(program, at) > TERMS_MAX)
+        return false;
+    if (at->int8 && term_count(program, at) < GM_INT8_BLOCK / 8) /* padding would fill the memory */
         return false;
     uint64_t size_bytes = gm_audit_layout(&program->values[at->output_first]).blob_bytes;
     for (uint32_t i = 0; i < at->input_count; i++) {
@@ -128,6 +131,30 @@ static void matrix_shape(struct matrix *matrix, const struct gm_tensor_desc *des
     matrix->turned = turned;
 }
 
+/* Under int8/1 the product is that of the transformed and rounded operands, whose lines become the
+   rows of x here, in whole blocks. `by_columns`: they are its columns so far. */
+static enum gm_status matrix_quantize(struct matrix *x, bool by_columns, uint64_t padded,
+                                      struct gm_error *err)
+{
+    const uint64_t lines = by_columns ? x->cols : x->rows, terms = by_columns ? x->rows : x->cols;
+    float *rounded = gm_mem_new(lines * padded, sizeof *rounded);
+    if (rounded == NULL)
+        return gm_error_set(err, GM_NO_MEMORY, "audit: not enough memory for a whole operation");
+    for (uint64_t at = 0; at < lines * padded; at += GM_INT8_BLOCK) {
+        const uint64_t line = at / padded, first = at % padded;
+        float *v = rounded + at;
+        uint32_t words[GM_INT8_WORDS];
+        for (uint64_t k = first; k < terms && k < first + GM_INT8_BLOCK; k++)
+            v[k - first] = x->data[by_columns ? k * lines + line : line * terms + k];
+        const float scale = gm_int8_block(v, words);
+        for (uint32_t i = 0; i < GM_INT8_BLOCK; i++)
+            v[i] = (float)gm_int8_at(words[i / 4], i % 4) * scale;
+    }
+    gm_mem_free(x->data);
+    *x = (struct matrix){lines, padded, rounded, x->turned || by_columns};
+    return GM_OK;
+}
+
 static enum gm_status operation_read(struct operation *o, struct gm_audit_ground *ground,
                                      uint64_t iteration, struct gm_error *err)
 {
@@ -139,6 +166,8 @@ static enum gm_status operation_read(struct operation *o, struct gm_audit_ground
     o->m = o->a.turned ? o->a.cols : o->a.rows;
     o->k = o->a.turned ? o->a.rows : o->a.cols;
     o->n = o->b.turned ? o->b.rows : o->b.cols;
+    if (node->int8)
+        o->k = (o->k + GM_INT8_BLOCK - 1) / GM_INT8_BLOCK * GM_INT8_BLOCK;
     uint64_t longest = o->m > o->n ? o->m : o->n;
     o->signs = gm_mem_new(longest, 1);
     o->middle = gm_mem_new(o->k, sizeof *o->middle);
@@ -156,6 +185,10 @@ static enum gm_status operation_read(struct operation *o, struct gm_audit_ground
         o->a.data[i] = gm_tc_operand(o->a.data[i]);
     for (uint64_t i = 0; node->tc != 0 && i < o->k * o->n; i++)
         o->b.data[i] = gm_tc_operand(o->b.data[i]);
+    if (node->int8) {
+        GM_TRY(matrix_quantize(&o->a, false, o->k, err));
+        GM_TRY(matrix_quantize(&o->b, !o->b.turned, o->k, err));
+    }
     GM_TRY(value_read(ground, iteration, node->output_first, &o->c.data, err));
     if (node->input_count > 2)
         GM_TRY(value_read(ground, iteration, node->inputs[2], &o->bias, err));

@@ -143,7 +143,8 @@ static void chains_go_on(const struct gm_part *part, void *const *slots, float *
                                      .a_term = p.trans_a ? rows : 1,
                                      .b_term = p.trans_b ? 1 : cols,
                                      .b_col = p.trans_b ? terms : 1,
-                                     .tc = part->node->tc};
+                                     .tc = part->node->tc,
+                                     .int8 = part->node->int8};
     gm_stage_chains_begin(part, state);
     for (uint64_t done = 0; done < p.row_count; done += chains.rows) {
         uint64_t at = one ? done : p.row_first + done;

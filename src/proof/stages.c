@@ -7,6 +7,7 @@
 #include "kernels/num/bits.h"
 #include "kernels/num/dot.h"
 #include "kernels/num/exp.h"
+#include "kernels/num/int8.h"
 #include "kernels/num/sum.h"
 #include "proof/cone_impl.h"
 
@@ -179,9 +180,16 @@ static const float *state_at(const struct gm_part *part, const float *states, ui
 
 /* ---- the dot rule ---- */
 
+/* Under int8/1 a whole block is one term of the dot rule. */
+static uint64_t segment_terms(const struct gm_part *part)
+{
+    _Static_assert(STAGE_TERMS % GM_INT8_BLOCK == 0, "blocks end where a stage does");
+    return GM_DOT_SEGMENT * (part->node->int8 ? GM_INT8_BLOCK : 1);
+}
+
 void gm_stage_chains_begin(const struct gm_part *part, float *state)
 {
-    if (gm_stage_span(part).first % GM_DOT_SEGMENT == 0)
+    if (gm_stage_span(part).first % segment_terms(part) == 0)
         memset(state, 0, gm_region_count(&part->wanted) * sizeof *state);
 }
 
@@ -190,8 +198,8 @@ float gm_stage_total(const struct gm_part *part, const float *states, uint64_t a
     float sum = 0.0f;
     for (uint32_t round = 0; round < part->stages.rounds; round++) {
         float total = 0.0f;
-        for (uint64_t first = 0; first < part->stages.terms; first += GM_DOT_SEGMENT)
-            total += *state_at(part, states, round, first + GM_DOT_SEGMENT, at);
+        for (uint64_t first = 0; first < part->stages.terms; first += segment_terms(part))
+            total += *state_at(part, states, round, first + segment_terms(part), at);
         sum += total;
     }
     return sum;

@@ -3,6 +3,7 @@
 #include <math.h>
 
 #include "base/mem.h"
+#include "message/features.h"
 #include "rules/length.h"
 
 enum {
@@ -15,6 +16,22 @@ enum {
 };
 
 /* ---- shards ---- */
+
+uint64_t gm_fit_features(const struct gm_program *program)
+{
+    uint64_t features = program->profile != GM_PROFILE_EXACT ? GM_FEATURE_TENSOR : 0;
+    if (program->profile >= GM_PROFILE_TENSOR25)
+        features |= GM_FEATURE_TENSOR_2;
+    if (program->profile == GM_PROFILE_INT8)
+        features |= GM_FEATURE_INT8;
+    for (uint32_t i = 0; i < program->input_count; i++) {
+        if (program->inputs[i].frozen || gm_dtype_is_half(program->inputs[i].desc.dtype))
+            features |= GM_FEATURE_FROZEN;
+        if (gm_dtype_is_quant(program->inputs[i].desc.dtype))
+            features |= GM_FEATURE_QUANT;
+    }
+    return features;
+}
 
 bool gm_fit_task(const struct gm_job_sizes *sizes, enum gm_task_kind kind,
                  const struct gm_fit_offer *offer)

@@ -1,4 +1,4 @@
-/* Whether a device has the memory, the speed and the bandwidth for a job. */
+/* Whether a device has the features, the memory, the speed and the bandwidth for a job. */
 #ifndef GM_RULES_FIT_H
 #define GM_RULES_FIT_H
 
@@ -19,6 +19,9 @@ struct gm_fit_offer {
     uint64_t segment_bytes; /* of host memory for held states; 0: it takes no segments */
     double flops_per_s;     /* 0: unknown, and so never too slow */
 };
+
+/* What a worker must know to run the program: bits of message/features.h. */
+uint64_t gm_fit_features(const struct gm_program *program);
 
 /* ---- shards ---- */
 

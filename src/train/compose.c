@@ -108,7 +108,8 @@ enum gm_status gm_composed_loss_program(const struct gm_composed *composed,
                                         struct gm_error *err)
 {
     const struct gm_job *job = composed->job;
-    const struct gm_dpo dpo = {job->beta, gm_job_has_reference_copy(job)};
+    const struct gm_dpo dpo = {job->beta, gm_job_has_reference_copy(job),
+                               profile == GM_PROFILE_INT8};
     GM_TRY(gm_train_loss_program(composed->model, job->objective == GM_OBJECTIVE_DPO ? &dpo : NULL,
                                  outputs, samples, job->train.seq, out, err));
     gm_program_profile_set(*out, profile);

@@ -116,14 +116,18 @@ static bool has_copies(const struct gm_model *model)
  */
 static void coarseness_warn(struct gm_job *job)
 {
-    const bool bf16 = gm_profile_is_tensor(job->profile);
-    if (job->base != NULL && (job->model.quantize != NULL || bf16) &&
+    const bool int8 = job->profile == GM_PROFILE_INT8;
+    if (job->base != NULL &&
+        (job->model.quantize != NULL || int8 || gm_profile_is_tensor(job->profile)) &&
         gm_model_card_says(job->base, GM_CARD_TUNED))
         gm_warn(&job->warnings,
                 "%s is a fine-tuned model, and %s rounds its weights, which can undo most of its "
                 "training; leave that out, or if it is a merged adapter, continue that with "
                 "\"adapter.from\"",
-                job->model.base, job->model.quantize != NULL ? "\"quantize\"" : "bf16");
+                job->model.base,
+                job->model.quantize != NULL ? "\"quantize\""
+                : int8                      ? "int8"
+                                            : "bf16");
 }
 
 static enum gm_status base_inspect(struct gm_composed *out, const struct gm_weights *base,

@@ -208,9 +208,9 @@ static void version_tell(const struct gm_recipe *recipe, const struct telling *t
             gm_profile_name(recipe->profile), gm_profile_name(latest));
 }
 
-#define EMULATION "which on a GPU is 25 to 60 times slower than f32"
+#define EMULATION "which takes a GPU 25 to 60 times as long as f32, and a CPU 5 to 9 times"
 
-void gm_composed_tell_native(const struct gm_recipe *recipe, enum gm_profile native,
+void gm_composed_tell_native(const struct gm_recipe *recipe, bool adapter, enum gm_profile native,
                              const char *devices, void (*tell)(void *ctx, const char *line),
                              void *ctx)
 {
@@ -219,14 +219,15 @@ void gm_composed_tell_native(const struct gm_recipe *recipe, enum gm_profile nat
     if (!gm_profile_is_tensor(latest) || native == latest || gm_profile_latest(native) != native ||
         recipe->second_first != 0)
         return;
+    const char *int8 =
+        adapter ? "; the experimental \"precision\": \"int8\" needs no emulation on any device"
+                : "";
     if (gm_profile_is_tensor(native))
-        say(&to,
-            "%.100s would emulate %s, " EMULATION ", and run \"profile\": \"%s\" natively, on "
-            "tensor cores",
-            devices, gm_profile_name(latest), gm_profile_name(native));
+        say(&to, "%.100s would emulate %s, " EMULATION ": \"profile\": \"%s\" is native there%s",
+            devices, gm_profile_name(latest), gm_profile_name(native), int8);
     else
-        say(&to, "%.100s would emulate %s, " EMULATION ": \"precision\": \"f32\" is fast there",
-            devices, gm_profile_name(latest));
+        say(&to, "%.100s would emulate %s, " EMULATION ": \"precision\": \"f32\" is fast there%s",
+            devices, gm_profile_name(latest), int8);
 }
 
 void gm_composed_tell(const struct gm_composed *composed, void (*tell)(void *ctx, const char *line),

@@ -13,7 +13,7 @@ void gm_composed_warn(const struct gm_composed *composed, void (*say)(void *ctx,
                       void *ctx);
 /* Says a line if `devices`, a name or a count, would emulate the job's tensor cores.
    `native` is the profile that their own compute, or the exact one. */
-void gm_composed_tell_native(const struct gm_recipe *recipe, enum gm_profile native,
+void gm_composed_tell_native(const struct gm_recipe *recipe, bool adapter, enum gm_profile native,
                              const char *devices, void (*say)(void *ctx, const char *line),
                              void *ctx);
 

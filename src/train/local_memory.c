@@ -54,25 +54,42 @@ static enum gm_status overwritten_bytes(const struct gm_program *program, uint64
     return found ? GM_OK : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
 }
 
+static enum gm_status least_find(const struct planning *p, const struct gm_program *program,
+                                 enum gm_profile profile, uint64_t host_bytes,
+                                 struct gm_exec_memory *memory, struct gm_error *err)
+{
+    struct gm_plan *plan;
+    GM_TRY(gm_plan_least(program, GM_TRACE_NONE, host_bytes, &plan, err));
+    *memory = (struct gm_exec_memory){.arena_bytes = plan->arena_bytes,
+                                      .input_bytes = plan->input_bytes,
+                                      .output_bytes = plan->output_bytes,
+                                      .overhead_bytes =
+                                          p->device->ops->overhead_bytes(p->device, plan, profile),
+                                      .host_bytes = plan->host_bytes,
+                                      .recompute_flops = plan->recompute_flops};
+    gm_plan_free(plan);
+    return GM_OK;
+}
+
+/* Like gm_exec_plan, the least does without host memory where that takes less. */
 static enum gm_status program_plan(const struct planning *p, const struct gm_program *program,
                                    enum gm_profile profile, uint64_t limit_bytes,
                                    struct gm_exec_memory *memory, struct gm_error *err)
 {
     struct gm_plan *plan;
+    struct gm_exec_memory alone;
     if (limit_bytes > 0) {
         GM_TRY(gm_exec_plan(p->device, program, profile, GM_TRACE_NONE, limit_bytes, &plan, memory,
                             err));
-    } else {
-        GM_TRY(gm_plan_least(program, GM_TRACE_NONE, p->host_bytes, &plan, err));
-        *memory = (struct gm_exec_memory){
-            .arena_bytes = plan->arena_bytes,
-            .input_bytes = plan->input_bytes,
-            .output_bytes = plan->output_bytes,
-            .overhead_bytes = p->device->ops->overhead_bytes(p->device, plan, profile),
-            .host_bytes = plan->host_bytes,
-            .recompute_flops = plan->recompute_flops};
+        gm_plan_free(plan);
+        return GM_OK;
     }
-    gm_plan_free(plan);
+    GM_TRY(least_find(p, program, profile, p->host_bytes, memory, err));
+    if (memory->host_bytes == 0)
+        return GM_OK;
+    GM_TRY(least_find(p, program, profile, 0, &alone, err));
+    if (gm_exec_device_bytes(alone) < gm_exec_device_bytes(*memory))
+        *memory = alone;
     return GM_OK;
 }
 
@@ -99,7 +116,7 @@ static enum gm_status model_run_add(struct planning *p, const struct gm_program 
     GM_TRY(program_plan(p, program, profile,
                         limit_bytes > beside_bytes ? limit_bytes - beside_bytes : 0, &memory, err));
     run_add(p, program, &memory, beside_bytes + memory.input_bytes + memory.output_bytes, true);
-    p->out->step_flops += task_count * gm_program_flops(program);
+    p->out->step_flops += task_count * gm_program_operations(program);
     p->out->recompute_flops += task_count * memory.recompute_flops;
     return GM_OK;
 }

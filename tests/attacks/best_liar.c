@@ -23,6 +23,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "../proof/scene.h"
 #include "conformance/draw.h"
 #include "conformance/program_gen.h"
 #include "segment_game.h"
@@ -244,10 +245,24 @@ static bool dpo_play(struct gm_training_setup setup)
     (void)snprintf(name, sizeof name, "%s, DPO", setup.name);
     const bool holds =
         gm_training_init(&training, &setup, 1, NULL) == GM_OK &&
-        gm_train_loss_program(training.model, &(struct gm_dpo){0.1, true}, GM_LOSS_WITH_GRADIENTS,
-                              1, setup.seq, &program, NULL) == GM_OK &&
+        gm_train_loss_program(training.model, &(struct gm_dpo){.beta = 0.1, .reference_copy = true},
+                              GM_LOSS_WITH_GRADIENTS, 1, setup.seq, &program, NULL) == GM_OK &&
         game_play(name, program, 1);
     gm_program_free(program);
+    gm_training_fini(&training);
+    return holds;
+}
+
+/* An adapter on it under int8/1, where attention and the adapter have more of the pay. */
+static bool int8_play(struct gm_training_setup setup)
+{
+    struct gm_training training;
+    char name[48];
+    (void)snprintf(name, sizeof name, "%s, int8", setup.name);
+    bool holds = gm_training_init(&training, &setup, 1, NULL) == GM_OK;
+    if (holds)
+        scene_adapt(&training, 16, GM_PROFILE_INT8);
+    holds = holds && game_play(name, training.programs[GM_TRAINING_GRAD_A], 1);
     gm_training_fini(&training);
     return holds;
 }
@@ -299,6 +314,8 @@ int main(int argc, char **argv)
     holds = setup_play(delta_model()) && holds;
     for (uint32_t i = 0; i < PEOPLES_MODELS; i++)
         holds = dpo_play(peoples_model(i)) && holds;
+    for (uint32_t i = 0; i < PEOPLES_MODELS; i++)
+        holds = int8_play(peoples_model(i)) && holds;
     for (uint32_t i = 0; i < gm_training_setup_count; i++)
         holds = setup_play(gm_training_setups[i]) && holds;
     for (uint32_t i = 0; i < PEOPLES_MODELS; i++)

@@ -187,7 +187,7 @@ void idle_init(struct idle *idle, const struct gm_audit_view *view, uint64_t ite
                           .honest = calloc(program->value_count, iterations),
                           .states = calloc(program->value_count, iterations)};
     for (uint32_t n = 0; n < program->node_count; n++) {
-        idle->flops[n] = (double)gm_audit_node_flops(program, &program->nodes[n]);
+        idle->flops[n] = (double)gm_node_paid_flops(program, &program->nodes[n]);
         idle->all += idle->flops[n] * (double)iterations;
     }
     find_live(idle);

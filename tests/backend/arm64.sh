@@ -22,9 +22,21 @@ flags="-std=c17 -O2 -Wall -Wextra -Wpedantic -Werror -Wshadow -Wstrict-prototype
 cpu=src/backends/cpu
 sources="src/base/fpmode.c $cpu/gemm.c $cpu/gemm_areas.c $cpu/gemm_own.c $cpu/gemm_thin.c $cpu/gemm_panels.c $cpu/gemm_levels.c $cpu/gemm_pack.c $cpu/gemm_micro_scalar.c
          $cpu/gemm_micro_neon.c src/base/cpu.c src/base/mem.c src/base/status.c
-         tests/gm_test_plain.c tests/backend/pool_alone.c tests/backend/test_gemm.c"
+         tests/gm_test_plain.c tests/backend/pool_alone.c"
 
 # Lists of words, split on purpose.
 # shellcheck disable=SC2086
-"$compiler" $flags $sources -static -o "$work/test" -lm
+"$compiler" $flags $sources tests/backend/test_gemm.c -static -o "$work/test" -lm
 "$emulator" "$work/test"
+
+for level in scalar neon sdot; do
+    [ $level = sdot ] && architecture=armv8.2-a+dotprod || architecture=armv8-a
+    # shellcheck disable=SC2086
+    "$compiler" $flags -march=$architecture -DGM_CPU_LEVEL=$level -c $cpu/int8_kernels.c -o "$work/$level.o"
+done
+# shellcheck disable=SC2086
+"$compiler" $flags $sources $cpu/int8.c "$work"/*.o tests/backend/int8_spec.c tests/backend/test_int8_kernels.c \
+    -static -o "$work/test" -lm
+# With sdot, and without.
+"$emulator" -cpu max "$work/test"
+"$emulator" -cpu cortex-a53 "$work/test"

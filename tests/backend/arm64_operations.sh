@@ -28,13 +28,15 @@ END
 
 cpu=src/backends/cpu
 for level in scalar neon; do
-    for source in $cpu/level_*.c src/backend/cpu_kernels.c; do
+    for source in $cpu/level_*.c $cpu/int8_kernels.c src/backend/cpu_kernels.c; do
         # shellcheck disable=SC2086
         "$compiler" $flags -DGM_CPU_LEVEL=$level -c "$source" \
             -o "$work/$level-$(basename "$source" .c).o"
     done
 done
-sources="$cpu/fuse.c $cpu/buffer.c $cpu/cpu.c $cpu/finite.c $cpu/gemm.c $cpu/gemm_areas.c $cpu/gemm_own.c $cpu/gemm_thin.c $cpu/gemm_panels.c $cpu/gemm_levels.c
+# shellcheck disable=SC2086
+"$compiler" $flags -march=armv8.2-a+dotprod -DGM_CPU_LEVEL=sdot -c $cpu/int8_kernels.c -o "$work/sdot-int8_kernels.o"
+sources="$cpu/int8.c $cpu/fuse.c $cpu/buffer.c $cpu/cpu.c $cpu/finite.c $cpu/gemm.c $cpu/gemm_areas.c $cpu/gemm_own.c $cpu/gemm_thin.c $cpu/gemm_panels.c $cpu/gemm_levels.c
          $cpu/gemm_micro_neon.c $cpu/gemm_micro_scalar.c $cpu/gemm_pack.c $cpu/launch.c
          $cpu/levels.c $cpu/memory.c $cpu/prepared.c $cpu/selftest.c $cpu/trace.c
          src/backend/exec.c src/backend/fusion.c $work/registry.c src/backend/lower*.c src/backend/select.c src/backend/share.c

@@ -6,9 +6,9 @@
 #include "devices.h"
 #include "gm_test.h"
 
-static const enum gm_profile PROFILES[] = {GM_PROFILE_EXACT, GM_PROFILE_TENSOR25_1,
+static const enum gm_profile PROFILES[] = {GM_PROFILE_EXACT,      GM_PROFILE_TENSOR25_1,
                                            GM_PROFILE_TENSOR24_1, GM_PROFILE_TENSOR25,
-                                           GM_PROFILE_TENSOR24};
+                                           GM_PROFILE_TENSOR24,   GM_PROFILE_INT8};
 enum { PROFILE_COUNT = sizeof PROFILES / sizeof *PROFILES };
 
 static void expect_known(const struct gm_case_op *op, enum gm_profile profile,

@@ -310,6 +310,8 @@ static void device_try(const struct test_device *which, bool all)
     for (size_t i = 0; i < (all ? sizeof SHAPES / sizeof *SHAPES : 3); i++)
         shape_try(device, reference, &SHAPES[i], GM_PROFILE_EXACT, &models);
     shape_try(device, reference, &SHAPES[0], GM_PROFILE_TENSOR24, &models);
+    shape_try(device, reference, &(struct shape){WIDE_GPT2, 2, 21, 2, GM_DTYPE_BF16},
+              GM_PROFILE_INT8, &models);
     dpo_try(device, reference, &(struct shape){WIDE_GPT2, 2, 21, 2, GM_DTYPE_BF16});
     if (all)
         dpo_try(device, reference, &(struct shape){WIDE_GPT2, 18, 31, 0, 0});

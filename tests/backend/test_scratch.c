@@ -5,18 +5,21 @@
 #include "shapes.h"
 
 static const uint64_t MB = 1000000;
+static const enum gm_profile PROFILES[] = {GM_PROFILE_EXACT, GM_PROFILE_TENSOR24, GM_PROFILE_INT8};
+enum { KINDS = sizeof PROFILES / sizeof *PROFILES };
 
-/* On a small card and a large one, and in both kinds of profile. */
+/* On a small card and a large one, and in each kind of profile. */
 static void expect_within(const struct shape *shape, uint64_t host_bytes, uint64_t device_bytes)
 {
     struct gm_program *program = shape_program(shape);
-    for (int i = 0; i < 4; i++) {
+    for (int i = 0; i < 2 * KINDS; i++) {
         const struct gm_tuning tuning = {.kind = GM_TUNING_GPU,
-                                         .compute_units = i < 2 ? 28 : 128,
+                                         .compute_units = i < KINDS ? 28 : 128,
+                                         .int8 = GM_INT8_MMA,
                                          .tensor = gm_profile_tc(GM_PROFILE_TENSOR24)};
         struct gm_plan *plan = NULL;
         struct gm_steps steps;
-        gm_program_profile_set(program, i % 2 == 0 ? GM_PROFILE_EXACT : GM_PROFILE_TENSOR24);
+        gm_program_profile_set(program, PROFILES[i % KINDS]);
         cr_assert_eq(gm_plan_least(program, GM_TRACE_ROOTS, host_bytes, &plan, NULL), GM_OK);
         cr_assert_eq(gm_steps_init(&steps, plan, &tuning, false, NULL), GM_OK);
         cr_assert_leq(gm_plan_device_bytes(plan) + steps.scratch_bytes + steps.roots_bytes,
@@ -62,9 +65,9 @@ Test(scratch, a_gpu_can_run_a_task_in_the_memory_that_the_broker_asks_for)
         {SMOL_135M, 1, 128, 16, GM_DTYPE_BF16}, {WIDE_270M, 1, 128, 16, GM_DTYPE_NF4},
         {LLAMA_1B, 1, 128, 0, GM_DTYPE_F32},    {LLAMA_1B, 1, 32, 16, GM_DTYPE_NF4},
         {LLAMA_1B, 1, 256, 16, GM_DTYPE_NF4},   {shape_llama_8b, 1, 32, 16, GM_DTYPE_NF4}};
-    for (size_t i = 0; i < 2 * (sizeof shapes / sizeof *shapes); i++) {
-        const enum gm_profile profile = i % 2 == 0 ? GM_PROFILE_EXACT : GM_PROFILE_TENSOR24;
-        struct gm_program *program = shape_program(&shapes[i / 2]);
+    for (size_t i = 0; i < KINDS * (sizeof shapes / sizeof *shapes); i++) {
+        const enum gm_profile profile = PROFILES[i % KINDS];
+        struct gm_program *program = shape_program(&shapes[i / KINDS]);
         gm_program_profile_set(program, profile);
         struct gm_task_memory memory;
         cr_assert_eq(gm_task_memory_plain(program, &memory, NULL), GM_OK);

@@ -274,9 +274,10 @@ Test(profile, a_worker_of_an_earlier_release_is_given_only_what_it_computes_righ
     cr_assert(!gradient_is_given(GM_PROFILE_TENSOR25_1, before, GM_PROFILE_TENSOR25_1));
 }
 
-Test(profile, quantized_weights_go_only_to_workers_that_decode_them)
+static void expect_needed(enum gm_profile profile, uint64_t feature)
 {
     const struct gm_lab_options options = {.name = "qlora",
+                                           .profile = profile,
                                            .step_count = 1,
                                            .shard_count = 2,
                                            .checkpoint_every = 1,
@@ -289,7 +290,7 @@ Test(profile, quantized_weights_go_only_to_workers_that_decode_them)
     gm_desk_init(&desk);
     gm_desk_submit(&desk, &lab, job);
     cr_assert_eq(gm_desk_work(&desk, GM_DESK_HOUSE, &lab, 100), GM_VERDICT_ACCEPTED);
-    desk.features = GM_FEATURES_ALL & ~GM_FEATURE_QUANT;
+    desk.features = GM_FEATURES_ALL & ~feature;
     hello_say(&desk, GM_PROFILE_EXACT);
     const struct gm_message *reply = gm_desk_lease(&desk, GM_DESK_WORKER, 1);
     cr_assert_eq(reply->type, GM_MESSAGE_LEASE_NONE);
@@ -299,6 +300,16 @@ Test(profile, quantized_weights_go_only_to_workers_that_decode_them)
     cr_assert_eq(gm_desk_lease(&desk, GM_DESK_WORKER, 2)->type, GM_MESSAGE_LEASE);
     gm_desk_fini(&desk);
     gm_lab_fini(&lab);
+}
+
+Test(profile, quantized_weights_go_only_to_workers_that_decode_them)
+{
+    expect_needed(GM_PROFILE_EXACT, GM_FEATURE_QUANT);
+}
+
+Test(profile, int8_goes_only_to_workers_that_know_it)
+{
+    expect_needed(GM_PROFILE_INT8, GM_FEATURE_INT8);
 }
 
 /* A worker does not repeat HELLO when the broker restarts, unless it is sent to a desk. */
@@ -388,6 +399,8 @@ Test(profile, a_device_has_a_rate_for_its_tensor_cores_and_a_slow_one_for_the_ot
     cr_assert_eq(gm_broker_rate(desk.broker, key, 0, GM_PROFILE_EXACT), f32);
     cr_assert_eq(gm_broker_rate(desk.broker, key, 0, GM_PROFILE_TENSOR24), native);
     cr_assert_eq(gm_broker_rate(desk.broker, key, 0, GM_PROFILE_TENSOR25), f32 / 40);
+    cr_assert_eq(gm_broker_rate_claimed(desk.broker, key, 0, GM_PROFILE_INT8), f32);
+    cr_assert_eq(gm_broker_rate(desk.broker, key, 0, GM_PROFILE_INT8), f32 / 2);
     hello.hello.native_flops_per_s = UINT64_MAX / 2;
     cr_assert_eq(gm_desk_ask(&desk, GM_DESK_WORKER, &hello)->type, GM_MESSAGE_HELLO_OK);
     cr_assert_eq(gm_broker_rate(desk.broker, key, 0, GM_PROFILE_TENSOR24), 32 * f32);

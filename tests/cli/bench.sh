@@ -17,7 +17,7 @@ quick="--quick --memory 64MiB --sustain 100ms --device cpu --reserve-memory 256M
 # A signed report, its table, its drawing.
 # shellcheck disable=SC2086 # the words are options
 expect 0 'exact-f32/1 matmul 512 x 512 x 512' bench $quick --out a.report --key worker.key --svg a.svg
-for figure in 'copy 64 MiB\|copy' 'tensor25/1 matmul 512' 'tensor24/2 matmul 512' 'host to device' 'device to host' 'launch' 'round trip' 'stream add' 'tensor root' \
+for figure in 'copy 64 MiB\|copy' 'tensor25/1 matmul 512' 'tensor24/2 matmul 512' 'int8/1 matmul 512' 'host to device' 'device to host' 'launch' 'round trip' 'stream add' 'tensor root' \
     'stream adamw' 'training step small gpt' 'training step small llama' 'training step mlp' 'training step convnet' 'sustained' 'disk write' 'disk read' 'QLoRA: fits none'; do
     grep -q "$figure" said.txt || fail "the table has no line of $figure"
 done
@@ -77,7 +77,7 @@ assert theirs[4].decode() == ours["topology"] and theirs[3] is True
 for device, said in zip(theirs[6], ours["devices"]):
     assert device[1] == said["device"] and device[7] == said["memory_bytes"]
     for (_, profile, name, work, flops, size, ns), figure in zip(device[12], said["figures"]):
-        if (figure["profile"] or "").startswith("tensor"):
+        if (figure["profile"] or "").startswith(("tensor", "int8")):
             assert profile is None
             figure["name"] = figure["profile"] + " " + figure["name"]
         assert (name or None, work, flops, size, ns) == (

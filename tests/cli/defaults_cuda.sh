@@ -42,12 +42,27 @@ sed 's/"n_embd": 18/"n_embd": 512/' config.json >wide-config.json
 expect 0 '' train wide.json --out wide --device cpu
 GM_FAKE_CUDA_OCCUPIED=2140000000 expect 0 'is not used: .*the CPU takes its place' \
     generate wide --prompt 12 --tokens 2
+# Host memory never raises the least memory, although plans with it are not fused.
+mkdir llama
+echo '{"model_type": "llama", "vocab_size": 3001, "hidden_size": 32, "intermediate_size": 160, "num_hidden_layers": 3,
+  "num_attention_heads": 2, "num_key_value_heads": 1, "head_dim": 16, "max_position_embeddings": 512, "tie_word_embeddings": true}' >llama/config.json
+head -c 40000 /dev/zero >tokens.bin
+echo '{"name": "least", "model": {"base": "llama"}, "precision": "int8", "data": {"kind": "tokens", "path": "tokens.bin", "validation": 0},
+  "adapter": {"rank": 4, "modules": ["q_proj", "down_proj", "embed_tokens", "lm_head"]},
+  "train": {"steps": 1, "batch": 4, "seq": 275, "shards": 1}}' >least.json
+least() {
+    "$gradmill" train least.json --dry-run --json --device cuda:0 --host-memory "$1" >least.txt || fail "no dry run"
+    json least_bytes least.txt
+}
+[ "$(least 1GiB)" -le "$(least 0)" ] || fail "with host memory it needs $(least 1GiB) bytes, and without $(least 0)"
+expect 0 '' train least.json --dry-run --device cuda:0 --host-memory 1GiB --memory "$(least 1GiB)"
 
 # The factor and the remedy, where bf16 is emulated.
 sed 's|"name": "job",|& "precision": "bf16",|' job.json >bf16.json
 expect 0 '25 to 60 times' train bf16.json --dry-run --json
 said '"precision": "f32" is fast there'
-expect 0 '' train bf16.json --dry-run --device cpu
+expect 0 'a CPU 5 to 9 times' train bf16.json --dry-run --json --device cpu
+GM_FAKE_CUDA_CAPABILITY=89 expect 0 '' train bf16.json --dry-run
 unsaid emulate
 
 # Python says the same without being asked to.

@@ -15,6 +15,9 @@ cuda_kernels_need
 grep -A 4 '^cuda:1: ' list.txt >second.txt || fail "there is no cuda:1"
 grep -q '^    driver    NVIDIA ' second.txt || fail "no driver"
 grep -q '^    profiles  exact-f32/1' second.txt || { cat second.txt; fail "not offered for exact-f32/1"; }
+grep -q '^    int8/1    tensor cores$' list.txt || fail "no word on int8/1"
+GM_FAKE_CUDA_CAPABILITY=61 "$gradmill" devices --json | grep -q '"backend":"cuda"[^}]*"int8":"\(dot product\|ordinary multiplication\)"' ||
+    fail "a card without tensor cores does not say how it runs int8/1"
 id=$(sed -n 's/^    id  *//p' second.txt)
 pci=$(sed -n 's/^    at  *PCI \([0-9a-f:.]*\).*/\1/p' second.txt)
 
@@ -37,7 +40,7 @@ sed 's|"name": "job",|& "precision": "bf16",|' job.json >bf16.json
 expected=$(params bf16.json bf16)
 for capability in 89 90; do
     GM_FAKE_CUDA_CAPABILITY=$capability expect 0 "$expected" train bf16.json --out "on-$capability" --device cuda:0
-    hints=$(tr '\n' ' ' <said.txt | grep -c '25 to 60 times slower than f32, and run "profile": "tensor25/2"' || true)
+    hints=$(tr '\n' ' ' <said.txt | grep -c '25 to 60 times as long as f32.*"profile": "tensor25/2" is native' || true)
     [ "$hints" -eq $((capability == 90)) ] || { cat said.txt; fail "$hints hints at capability $capability"; }
 done
 

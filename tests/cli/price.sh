@@ -16,7 +16,7 @@ grep -q proven said.txt && ! grep -q 'nothing proven' said.txt && fail "somethin
 "$gradmill" price a.report --json >price.json
 grep -q '"rests_on":"claimed"' price.json || fail "--json does not say that it is claimed"
 grep -q '"per_verified_exaflop":null' price.json || fail "an unproven operation has a price"
-grep -q '"tensor_flops_per_s":{"tensor25/1":[0-9.e]*,"tensor24/1":[0-9.e]*,"tensor25/2":[0-9.e]*,"tensor24/2":[0-9.e]*}' price.json ||
+grep -q '"tensor_flops_per_s":{"tensor25/1":[0-9.e]*,"tensor24/1":[0-9.e]*,"tensor25/2":[0-9.e]*,"tensor24/2":[0-9.e]*,"int8/1":[0-9.e]*}' price.json ||
     fail "--json has no rate of the tensor profiles"
 
 # 64 MiB hold no reference model, so no speed is claimed for one either.

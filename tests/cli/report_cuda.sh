@@ -22,7 +22,8 @@ if [ "$3" = whole ]; then
         holds "len(d['kernels']) > 150 and 'not run' not in {k['verdict'] for k in d['kernels'].values()}"
     done
     holds "{(s['profile'], s['traced']) for s in d['times']['steps'] if s['kernels']} == {
-        ('tensor25/2', True), ('tensor25/2', False), ('exact-f32/1', True), ('exact-f32/1', False), ('fast/1', False)}"
+        ('tensor25/2', True), ('tensor25/2', False), ('exact-f32/1', True), ('exact-f32/1', False), ('fast/1', False),
+        ('int8/1', True), ('int8/1', False)}"
     exit 0
 fi
 
@@ -31,9 +32,9 @@ GM_FAKE_CUDA_DEVICES=0 expect 5 'no GPU was found' selftest --report report.json
 holds "not r['passed'] and r['version'] and r['devices'] == []"
 export GM_FAKE_CUDA_CAPABILITY=75
 expect 0 'these cases have passed' selftest --report report.json --only relu
-expect 5 'no case ran' selftest --report report.json --only fusions
+expect 5 'no case ran' selftest --report report.json --only fusions --level plain
 expect 0 'all well' selftest --only bands --device cpu
-expect 5 'FAILS' selftest --only fusions --device cuda:0
+expect 5 'FAILS' selftest --only fusions --device cuda:0 --profile tensor24/2
 echo precious >other.json
 expect 4 'other.json exists, and is not a report' selftest --report other.json --only relu
 GM_FAKE_CUDA_FAIL_LAUNCH=5 expect 5 'start-up test cannot be run' selftest --report report.json --only relu
@@ -63,6 +64,11 @@ done <<END
 75 adamw_fours adamw
 75 hash_chunks_tree mlp
 75 row_losses bands
+75 int8_codes_tile matmul
+75 int8_matmul_dots fusions
+75 tensor_int8_128 fusions
+75 tensor_thin fusions
+75 tensor_norm_codes fusions
 89 half_layernorm gpt2
 89 half_gelu gpt2
 89 tensor_matmul_128 fusions

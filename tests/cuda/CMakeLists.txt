@@ -78,6 +78,8 @@ if(NOT GM_SANITIZE) # these look at what the kernels compute, which sanitizers d
     DEPENDS gm_cuda gm_registry gm_conformance)
   gm_cuda_test(NAME test_cuda_fuse SOURCES test_fuse.c ../backend/subject.c ../backend/shapes.c image_fake.c kit.c
     DEPENDS gm_cuda gm_registry gm_conformance gm_model)
+  gm_cuda_test(NAME test_cuda_int8 SOURCES test_int8.c ../backend/int8_products.c ../backend/int8_spec.c image_fake.c kit.c
+    DEPENDS gm_cuda gm_registry gm_conformance)
   gm_cuda_test(NAME test_cuda_limits SOURCES test_limits.c ../backend/subject.c ../backend/shapes.c image_fake.c kit.c
     DEPENDS gm_cuda gm_registry gm_conformance gm_model)
   gm_cuda_test(NAME test_cuda_touches

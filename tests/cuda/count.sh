@@ -10,3 +10,14 @@ trace_ms = count["traced_ms"] - count["untraced_ms"]
 assert 0 < trace_ms <= 0.05 * count["untraced_ms"]
 assert 2048 / count["traced_ms"] * 1000 >= 2900
 assert trace_ms <= count["simulated_trace_ms"] <= trace_ms + count["hashing_ms"]'
+
+# int8 beats f32 on a T4 and native bf16 on the cards that have it, and its trace takes as long as that of bf16.
+for run in 't4 f32' 't4 int8' '4090 bf16' '4090 int8' '5090 bf16' '5090 int8'; do
+    bench/gpu/count --json --launches "$1" --card "${run% *}" --precision "${run#* }"
+done | python3 -c '
+import json, sys
+t4_f32, t4, ada_bf16, ada, blackwell_bf16, blackwell = map(json.loads, sys.stdin)
+assert t4_f32["traced_ms"] >= 2.5 * t4["traced_ms"]
+for bf16, int8 in ((ada_bf16, ada), (blackwell_bf16, blackwell)):
+    assert int8["traced_ms"] <= bf16["traced_ms"]
+    assert int8["traced_ms"] - int8["untraced_ms"] <= 1.02 * (bf16["traced_ms"] - bf16["untraced_ms"])'

@@ -19,22 +19,27 @@ static struct gm_plan *plan_of(const struct gm_program *program, enum gm_trace t
     return plan;
 }
 
+static uint64_t fused_norms(void)
+{
+    return cuda_counter("gm_k_tensor_norm") + cuda_counter("gm_k_tensor_norm_codes");
+}
+
 /* Without a trace, with one, and with a tap, by the plain plan and by the one of least memory.
-   Some of these run `kernel`. */
+   Some of these run `kernel`. A card without bf16 runs int8/1. */
 static void expect_same(const char *capability, enum gm_warpgroups warpgroups, const char *kernel,
                         struct gm_program *program)
 {
     setenv("GM_FAKE_CUDA_CAPABILITY", capability, 1);
     struct gm_device *device = cuda_open(NULL), *processor = processor_open();
-    const enum gm_profile profile = device->native;
+    const enum gm_profile profile =
+        gm_profile_is_tensor(device->native) ? device->native : GM_PROFILE_INT8;
     device->warpgroups = warpgroups;
     gm_cuda_device_of(device)->tuning.compute_units =
         1; /* so that small products take large tiles */
     gm_program_profile_set(program, profile);
     for (int i = 0; i < 6; i++) {
         const enum gm_trace trace = i < 2 ? GM_TRACE_NONE : GM_TRACE_ROOTS;
-        const uint64_t limit = i % 2 == 0 ? UINT64_MAX : 0,
-                       before = cuda_counter("gm_k_tensor_norm");
+        const uint64_t limit = i % 2 == 0 ? UINT64_MAX : 0, before = fused_norms();
         const struct subject subject = {.program = program,
                                         .profile = profile,
                                         .classes = SMALL_CLASSES,
@@ -44,7 +49,7 @@ static void expect_same(const char *capability, enum gm_warpgroups warpgroups, c
             subject_run(processor, &subject, plan_of(program, trace, limit));
         const struct gm_hash got = subject_run(device, &subject, plan_of(program, trace, limit));
         cr_assert(gm_hash_equal(&got, &want), "case %d", i);
-        cr_assert_gt(cuda_counter("gm_k_tensor_norm"), before, "case %d was not fused", i);
+        cr_assert_gt(fused_norms(), before, "case %d was not fused", i);
     }
     cr_assert_gt(cuda_counter(kernel), 0);
     gm_program_free(program);
@@ -80,6 +85,26 @@ Test(cuda_fuse, nf4_is_turned_for_warpgroups)
 {
     expect_same("90", GM_WARPGROUPS_ALWAYS, "gm_k_tensor_weights_turned",
                 shape_program(&(struct shape){SMALL_LLAMA, 1, 9, 4, GM_DTYPE_NF4}));
+}
+
+Test(cuda_fuse, int8_with_an_adapter_on_nf4)
+{
+    expect_same("75", GM_WARPGROUPS_NEVER, "gm_k_tensor_map_hashes_codes",
+                shape_program(&(struct shape){SMALL_WIDE_LLAMA, 1, 37, 4, GM_DTYPE_NF4}));
+    cr_assert_gt(cuda_counter("gm_k_tensor_map_codes"), 0);
+    cr_assert_gt(cuda_counter("gm_k_tensor_thin"), 0);
+}
+
+Test(cuda_fuse, int8_with_biases_padding_and_a_rank_beyond_a_stage)
+{
+    expect_same("75", GM_WARPGROUPS_NEVER, "gm_k_tensor_thin",
+                shape_program(&(struct shape){SMALL_GPT2, 2, 21, 37, GM_DTYPE_BF16}));
+}
+
+Test(cuda_fuse, int8_with_preferences)
+{
+    expect_same("75", GM_WARPGROUPS_NEVER, "gm_k_tensor_norm_grad_codes",
+                shape_dpo_program(&(struct shape){SMALL_LLAMA, 1, 9, 4, GM_DTYPE_BF16}));
 }
 
 /* ---- shapes that the small models lack ---- */

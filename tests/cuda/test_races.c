@@ -115,6 +115,11 @@ Test(cuda_races, every_kernel_that_shares_memory)
     run_nf4(device);
     cr_assert_eq(gm_selftest_fast_apply(device, &err), GM_OK, "%s", err.text);
     cr_assert_eq(gm_selftest_tensor_apply(device, &err), GM_OK, "%s", err.text);
+    cr_assert_eq(gm_selftest_int8_apply(device, &err), GM_OK, "%s", err.text);
+    device->int8 = GM_INT8_DOTS;
+    cr_assert_eq(
+        gm_selftest_case(device, GM_PROFILE_INT8, 0, 1, &(struct gm_selftest_difference){0}, &err),
+        GM_OK, "%s", err.text);
     cr_assert_str_eq(device->reason, "");
     size_t idle = 0;
     for (size_t i = 0; i < sizeof kernels / sizeof *kernels; i++) {

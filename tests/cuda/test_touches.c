@@ -11,7 +11,8 @@
 
 enum { RUNS = 2 }; /* of subject_run */
 
-static void expect_counted(const struct shape *shape, enum gm_trace trace, const char *kernel)
+static void expect_counted(const struct shape *shape, enum gm_profile profile, enum gm_trace trace,
+                           const char *kernel)
 {
     setenv("GM_FAKE_CUDA_CAPABILITY", "89", 1);
     struct gm_device *device = cuda_open(NULL);
@@ -21,9 +22,10 @@ static void expect_counted(const struct shape *shape, enum gm_trace trace, const
     struct gm_tuning tuning = gm_cuda_device_of(device)->tuning;
     struct gm_plan *plan;
     tuning.tensor = gm_profile_tc(device->native);
-    gm_program_profile_set(program, device->native);
+    tuning.int8 = device->int8;
+    gm_program_profile_set(program, profile);
     const struct subject subject = {
-        .program = program, .profile = device->native, .classes = SMALL_CLASSES, .iterations = 1};
+        .program = program, .profile = profile, .classes = SMALL_CLASSES, .iterations = 1};
     cr_assert_eq(gm_plan_new(program, trace, &plan, NULL), GM_OK);
     const struct traffic counted = traffic_of(plan, &tuning, &(struct traffic_options){0});
     const uint64_t bytes = cuda_counter("bytes"), kernels = cuda_counter("kernels");
@@ -38,11 +40,24 @@ static void expect_counted(const struct shape *shape, enum gm_trace trace, const
 
 Test(cuda_touches, a_whole_gpt2)
 {
-    expect_counted(&(struct shape){SMALL_GPT2, 1, 64, 0, 0}, GM_TRACE_NONE, "gm_k_tensor_map_sums");
+    expect_counted(&(struct shape){SMALL_GPT2, 1, 64, 0, 0}, GM_PROFILE_TENSOR24, GM_TRACE_NONE,
+                   "gm_k_tensor_map_sums");
 }
 
 Test(cuda_touches, a_traced_adapter)
 {
-    expect_counted(&(struct shape){SMALL_LLAMA, 3, 32, 4, GM_DTYPE_BF16}, GM_TRACE_ROOTS,
-                   "gm_k_tensor_chunks_tree");
+    expect_counted(&(struct shape){SMALL_LLAMA, 3, 32, 4, GM_DTYPE_BF16}, GM_PROFILE_TENSOR24,
+                   GM_TRACE_ROOTS, "gm_k_tensor_chunks_tree");
+}
+
+Test(cuda_touches, a_traced_adapter_in_int8)
+{
+    expect_counted(&(struct shape){SMALL_WIDE_LLAMA, 2, 64, 4, GM_DTYPE_NF4}, GM_PROFILE_INT8,
+                   GM_TRACE_ROOTS, "gm_k_tensor_thin");
+}
+
+Test(cuda_touches, a_traced_adapter_in_f32)
+{
+    expect_counted(&(struct shape){SMALL_WIDE_LLAMA, 2, 64, 4, GM_DTYPE_NF4}, GM_PROFILE_EXACT,
+                   GM_TRACE_ROOTS, "gm_k_widen");
 }

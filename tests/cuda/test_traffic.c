@@ -1,5 +1,6 @@
-/* Bytes, launches and memory of whole gradient steps under tensor24/2 on 128 multiprocessors.
-   Nothing runs. The lines that it prints are those of bench/results/gpu-traffic.md. */
+/* Bytes, launches and memory of whole gradient steps under tensor24/2 or int8/1 on 128
+   multiprocessors. Nothing runs. The lines that it prints are those of
+   bench/results/gpu-traffic.md. */
 #include <stdio.h>
 
 #include "../backend/shapes.h"
@@ -39,23 +40,29 @@ static const struct {
     enum gm_trace trace;
     uint64_t card_gb;                       /* of which the plan has all but one */
     uint64_t moved_mb, launches, memory_mb; /* at most */
+    bool int8;
 } STEPS[] = {
-    {"GPT-2 124M", &GPT2_WHOLE, GM_TRACE_NONE, 80, 86489, 807, 12437},
-    {"GPT-2 124M", &GPT2_WHOLE, GM_TRACE_ROOTS, 80, 92113, 1250, 12467},
-    {"Llama 1B", &LLAMA_1B_LORA, GM_TRACE_NONE, 80, 230179, 2535, 22907},
-    {"Llama 1B", &LLAMA_1B_LORA, GM_TRACE_ROOTS, 80, 240562, 3884, 22911},
-    {"Llama 8B", &LLAMA_QLORA, GM_TRACE_NONE, 24, 295455, 5695, 12781},
-    {"Llama 8B", &LLAMA_QLORA, GM_TRACE_ROOTS, 24, 307163, 7312, 12855},
-    {"Llama 8B", &LLAMA_QLORA, GM_TRACE_ROOTS, 16, 333815, 7523, 8086},
-    {"Llama 8B", &LLAMA_QLORA, GM_TRACE_ROOTS, 12, 360920, 7740, 4140},
+    {"GPT-2 124M", &GPT2_WHOLE, GM_TRACE_NONE, 80, 86489, 807, 12437, false},
+    {"GPT-2 124M", &GPT2_WHOLE, GM_TRACE_ROOTS, 80, 92113, 1250, 12467, false},
+    {"Llama 1B", &LLAMA_1B_LORA, GM_TRACE_NONE, 80, 230179, 2535, 22907, false},
+    {"Llama 1B", &LLAMA_1B_LORA, GM_TRACE_ROOTS, 80, 240562, 3884, 22911, false},
+    {"Llama 8B", &LLAMA_QLORA, GM_TRACE_NONE, 24, 295455, 5695, 12781, false},
+    {"Llama 8B", &LLAMA_QLORA, GM_TRACE_ROOTS, 24, 307163, 7312, 12855, false},
+    {"Llama 8B", &LLAMA_QLORA, GM_TRACE_ROOTS, 16, 333815, 7523, 8086, false},
+    {"Llama 8B", &LLAMA_QLORA, GM_TRACE_ROOTS, 12, 360920, 7740, 4140, false},
     /* It is fused only because it is planned again. */
-    {"Llama 8B, 8,192 tokens", &LLAMA_LONG, GM_TRACE_ROOTS, 16, 1251096, 9786, 6984},
-    {"Qwen3 8B", &QWEN3_QLORA, GM_TRACE_ROOTS, 24, 360620, 9332, 13972},
-    {"Qwen3 8B", &QWEN3_QLORA, GM_TRACE_ROOTS, 16, 393806, 9632, 8068},
-    {"Qwen3 8B", &QWEN3_QLORA, GM_TRACE_ROOTS, 12, 422001, 9952, 4251},
-    {"Qwen3.5 9B", &QWEN3_5_QLORA, GM_TRACE_ROOTS, 24, 464246, 11241, 14581},
-    {"Qwen3.5 9B", &QWEN3_5_QLORA, GM_TRACE_ROOTS, 16, 514632, 11644, 6162},
-    {"Qwen3.5 9B", &QWEN3_5_QLORA, GM_TRACE_ROOTS, 12, 550350, 12077, 2667},
+    {"Llama 8B, 8,192 tokens", &LLAMA_LONG, GM_TRACE_ROOTS, 16, 1251096, 9786, 6984, false},
+    {"Qwen3 8B", &QWEN3_QLORA, GM_TRACE_ROOTS, 24, 360620, 9332, 13972, false},
+    {"Qwen3 8B", &QWEN3_QLORA, GM_TRACE_ROOTS, 16, 393806, 9632, 8068, false},
+    {"Qwen3 8B", &QWEN3_QLORA, GM_TRACE_ROOTS, 12, 422001, 9952, 4251, false},
+    {"Qwen3.5 9B", &QWEN3_5_QLORA, GM_TRACE_ROOTS, 24, 464246, 11241, 14581, false},
+    {"Qwen3.5 9B", &QWEN3_5_QLORA, GM_TRACE_ROOTS, 16, 514632, 11644, 6162, false},
+    {"Qwen3.5 9B", &QWEN3_5_QLORA, GM_TRACE_ROOTS, 12, 550350, 12077, 2667, false},
+    {"Llama 8B, int8", &LLAMA_QLORA, GM_TRACE_ROOTS, 24, 292182, 6582, 13071, true},
+    {"Llama 8B, int8", &LLAMA_QLORA, GM_TRACE_ROOTS, 16, 314839, 6796, 8608, true},
+    {"Llama 8B, int8", &LLAMA_QLORA, GM_TRACE_ROOTS, 12, 332869, 6943, 4598, true},
+    {"Qwen3 8B, int8", &QWEN3_QLORA, GM_TRACE_ROOTS, 12, 390279, 8787, 4240, true},
+    {"Qwen3.5 9B, int8", &QWEN3_5_QLORA, GM_TRACE_ROOTS, 12, 510964, 10821, 2658, true},
 };
 
 Test(cuda_traffic, steps_fit_are_fused_and_move_no_more_than_was_recorded)
@@ -67,7 +74,8 @@ Test(cuda_traffic, steps_fit_are_fused_and_move_no_more_than_was_recorded)
         uint64_t needed_bytes;
         struct gm_program *program = shape_program(STEPS[i].shape);
         struct gm_plan *plan =
-            traffic_plan(program, GM_PROFILE_TENSOR24, STEPS[i].trace, limit_bytes, &needed_bytes);
+            traffic_plan(program, STEPS[i].int8 ? GM_PROFILE_INT8 : GM_PROFILE_TENSOR24,
+                         STEPS[i].trace, limit_bytes, &needed_bytes);
         const struct traffic t = traffic_of(plan, &tuning, &(struct traffic_options){0});
         (void)fprintf(stderr, "%s%s, %u GB: %u MB moved, %u launches, %u MB of memory\n",
                       STEPS[i].name, STEPS[i].trace == GM_TRACE_NONE ? "" : ", traced",
@@ -97,17 +105,62 @@ static bool is_launched(const struct gm_steps *steps, enum gm_kernel kernel, uin
     return false;
 }
 
-static void start_up_check(uint32_t units, enum gm_warpgroups warpgroups)
+static void tensor_steps_check(const struct gm_steps *steps, const struct gm_cuda_fused *fused,
+                               enum gm_warpgroups warpgroups)
+{
+    if (warpgroups == GM_WARPGROUPS_ALWAYS) {
+        cr_assert(is_launched(steps, GM_KERNEL_tensor_matmul_warpgroups, PRODUCT_COPY));
+    } else {
+        cr_assert(is_launched(steps, GM_KERNEL_tensor_matmul_128, PRODUCT_COPY));
+        cr_assert(is_launched(steps, GM_KERNEL_tensor_matmul_64, PRODUCT_COPY));
+        cr_assert(is_launched(steps, GM_KERNEL_tensor_attention, ATTENTION_COPY));
+        cr_assert(is_launched(steps, GM_KERNEL_tensor_attention_128, ATTENTION_COPY));
+        cr_assert(is_launched(steps, GM_KERNEL_tensor_attention_256, ATTENTION_COPY));
+        cr_assert(is_launched(steps, GM_KERNEL_tensor_chunks_tree, ANY_ARGS));
+        cr_assert(is_launched(steps, GM_KERNEL_tensor_map_hashes, ANY_ARGS));
+        cr_assert(is_launched(steps, GM_KERNEL_tensor_matmul_128, PRODUCT_ADDEND));
+        cr_assert_gt(fused->late_count, 0);
+        cr_assert(is_launched(steps, GM_KERNEL_tensor_norm, ANY_ARGS));
+        cr_assert(is_launched(steps, GM_KERNEL_tensor_norm_grad, ANY_ARGS));
+        cr_assert(is_launched(steps, GM_KERNEL_tensor_map, ANY_ARGS));
+        cr_assert(is_launched(steps, GM_KERNEL_tensor_map_sums, ANY_ARGS));
+    }
+}
+
+static void int8_steps_check(const struct gm_steps *steps, uint32_t units)
+{
+    static const enum gm_kernel kernels[] = {GM_KERNEL_tensor_int8_128,
+                                             GM_KERNEL_tensor_int8_64,
+                                             GM_KERNEL_tensor_thin,
+                                             GM_KERNEL_tensor_chunks_tree,
+                                             GM_KERNEL_tensor_map,
+                                             GM_KERNEL_tensor_map_sums,
+                                             GM_KERNEL_tensor_map_hashes,
+                                             GM_KERNEL_tensor_map_codes,
+                                             GM_KERNEL_tensor_map_hashes_codes,
+                                             GM_KERNEL_tensor_norm,
+                                             GM_KERNEL_tensor_norm_grad,
+                                             GM_KERNEL_tensor_norm_codes,
+                                             GM_KERNEL_tensor_norm_grad_codes};
+    for (size_t i = 0; i < sizeof kernels / sizeof *kernels; i++)
+        cr_assert(is_launched(steps, kernels[i], ANY_ARGS), "%s on %u multiprocessors",
+                  gm_kernel_name(kernels[i]), units);
+    cr_assert(is_launched(steps, GM_KERNEL_tensor_thin, PRODUCT_ADDEND));
+    cr_assert(is_launched(steps, GM_KERNEL_tensor_int8_64, PRODUCT_ADDEND));
+}
+
+static void start_up_check(enum gm_profile profile, uint32_t units, enum gm_warpgroups warpgroups)
 {
     const struct gm_tuning tuning = {.kind = GM_TUNING_GPU,
                                      .compute_units = units,
                                      .tensor = gm_profile_tc(GM_PROFILE_TENSOR24),
-                                     .warpgroups = warpgroups};
+                                     .warpgroups = warpgroups,
+                                     .int8 = GM_INT8_MMA};
     struct gm_program *program;
     struct gm_plan *plan;
     struct gm_steps steps;
     struct gm_cuda_fused fused;
-    cr_assert_eq(gm_selftest_tensor_program(GM_PROFILE_TENSOR24, units, &program, NULL), GM_OK);
+    cr_assert_eq(gm_selftest_program(profile, units, &program, NULL), GM_OK);
     cr_assert_eq(gm_plan_nearest(program, GM_TRACE_ROOTS, (struct gm_plan_limits){UINT64_MAX, 0},
                                  &plan, NULL),
                  GM_OK);
@@ -115,23 +168,10 @@ static void start_up_check(uint32_t units, enum gm_warpgroups warpgroups)
     cr_assert_eq(gm_steps_init(&steps, plan, &tuning, false, NULL), GM_OK);
     cr_assert_eq(gm_cuda_fuse(&steps, false, &fused, NULL), GM_OK);
     cr_assert_not_null(fused.offsets, "%u multiprocessors", units);
-    if (warpgroups == GM_WARPGROUPS_ALWAYS) {
-        cr_assert(is_launched(&steps, GM_KERNEL_tensor_matmul_warpgroups, PRODUCT_COPY));
-    } else {
-        cr_assert(is_launched(&steps, GM_KERNEL_tensor_matmul_128, PRODUCT_COPY));
-        cr_assert(is_launched(&steps, GM_KERNEL_tensor_matmul_64, PRODUCT_COPY));
-        cr_assert(is_launched(&steps, GM_KERNEL_tensor_attention, ATTENTION_COPY));
-        cr_assert(is_launched(&steps, GM_KERNEL_tensor_attention_128, ATTENTION_COPY));
-        cr_assert(is_launched(&steps, GM_KERNEL_tensor_attention_256, ATTENTION_COPY));
-        cr_assert(is_launched(&steps, GM_KERNEL_tensor_chunks_tree, ANY_ARGS));
-        cr_assert(is_launched(&steps, GM_KERNEL_tensor_map_hashes, ANY_ARGS));
-        cr_assert(is_launched(&steps, GM_KERNEL_tensor_matmul_128, PRODUCT_ADDEND));
-        cr_assert_gt(fused.late_count, 0);
-        cr_assert(is_launched(&steps, GM_KERNEL_tensor_norm, ANY_ARGS));
-        cr_assert(is_launched(&steps, GM_KERNEL_tensor_norm_grad, ANY_ARGS));
-        cr_assert(is_launched(&steps, GM_KERNEL_tensor_map, ANY_ARGS));
-        cr_assert(is_launched(&steps, GM_KERNEL_tensor_map_sums, ANY_ARGS));
-    }
+    if (profile == GM_PROFILE_INT8)
+        int8_steps_check(&steps, units);
+    else
+        tensor_steps_check(&steps, &fused, warpgroups);
     gm_cuda_fused_fini(&fused);
     gm_steps_fini(&steps);
     gm_plan_free(plan);
@@ -142,7 +182,8 @@ static void start_up_check(uint32_t units, enum gm_warpgroups warpgroups)
 Test(cuda_traffic, the_start_up_test_runs_the_fused_kernels_on_cards_of_every_size)
 {
     for (uint32_t units = 2; units <= 200; units += 6) {
-        start_up_check(units, GM_WARPGROUPS_NEVER);
-        start_up_check(units, GM_WARPGROUPS_ALWAYS);
+        start_up_check(GM_PROFILE_TENSOR24, units, GM_WARPGROUPS_NEVER);
+        start_up_check(GM_PROFILE_TENSOR24, units, GM_WARPGROUPS_ALWAYS);
+        start_up_check(GM_PROFILE_INT8, units, GM_WARPGROUPS_NEVER);
     }
 }

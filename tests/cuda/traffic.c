@@ -1,15 +1,18 @@
 #include "traffic.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "backend/exec.h"
 #include "backend/lower_gpu.h"
+#include "backend/lower_int8.h"
 #include "backends/cuda/fuse.h"
 #include "base/mem.h"
 #include "core/profile.h"
 #include "kernels/num/dot.h"
 
 enum { HASH_BYTES = 32 }; /* of a chunk of 16 by 16 elements */
+enum { ADDEND = 3, Y, COPY, HASHES, M, N, WORDS, SEGMENTS = 11 }; /* arguments of products */
 
 struct launch {
     const struct gm_program *program;
@@ -61,9 +64,16 @@ static struct product product_of(const struct launch *l)
         shape[0].number, shape[1].number, terms, segments > 0 ? 1 : l->step->rows, flags, segments};
 }
 
+/* What a product of tensor_product_end.h reads and writes beside its operands and its result. */
+static uint64_t end_bytes(const struct launch *l, uint64_t m, uint64_t n)
+{
+    const uint64_t chunks =
+        l->args[HASHES].kind == GM_STEP_U64 ? 0 : (m + 15) / 16 * ((n + 15) / 16);
+    return size_of(l, ADDEND) + size_of(l, COPY) + HASH_BYTES * chunks;
+}
+
 static uint64_t product_bytes(const struct launch *l)
 {
-    enum { ADDEND = 3, Y, COPY, HASHES };
     enum { TURNED_LEFT = 4, TURNED_RIGHT = 8 };
     const struct product p = product_of(l);
     const uint64_t m = p.m, n = p.n, terms = p.terms, flags = p.flags;
@@ -73,10 +83,56 @@ static uint64_t product_bytes(const struct launch *l)
     const uint64_t b = flags & TURNED_RIGHT ? operand_bytes(terms, n) : operand_bytes(n, terms);
     const bool has_y = l->args[Y].kind != GM_STEP_U64;
     return p.matrices * (a + b) + 4 * l->step->rows * m * n * (has_y + totals_in_y) +
-           size_of(l, ADDEND) + size_of(l, COPY) +
-           (l->args[HASHES].kind == GM_STEP_U64 ? 0
-                                                : HASH_BYTES * ((m + 15) / 16) * ((n + 15) / 16));
+           end_bytes(l, m, n);
 }
+
+/* Of a slice of the columns. */
+static uint64_t int8_bytes(const struct launch *l)
+{
+    const uint64_t m = l->args[M].number, n = l->args[SEGMENTS].number;
+    const uint64_t terms = 4 * l->args[WORDS].number;
+    return 4 * (gm_lower_int8_words(m, terms) + gm_lower_int8_words(n, terms) + m * n) +
+           end_bytes(l, m, n);
+}
+
+static uint64_t codes_bytes(const struct launch *l)
+{
+    const uint64_t lines = l->args[2].number, terms = l->args[3].number;
+    return size_of(l, 0) * lines /
+               (gm_tensor_count(&l->program->values[l->args[0].number]) / terms) +
+           4 * gm_lower_int8_words(lines, terms);
+}
+
+/* ---- in f32 ---- */
+
+/* The side of its tiles; 0: it is another kernel. */
+static uint64_t f32_side(enum gm_kernel kernel)
+{
+    static const char PREFIX[] = "gm_k_matmul_";
+    const char *name = gm_kernel_name(kernel);
+    return strncmp(name, PREFIX, strlen(PREFIX)) == 0 ? strtoull(name + strlen(PREFIX), NULL, 10)
+                                                      : 0;
+}
+
+static struct product f32_product_of(const struct launch *l)
+{
+    const struct gm_step_arg *shape = l->args + l->step->arg_count - 6;
+    const uint64_t segments = shape[4].number;
+    uint64_t terms = shape[2].number;
+    if (segments > 0)
+        terms = gm_u64_min(terms - shape[5].number * GM_DOT_SEGMENT, segments * GM_DOT_SEGMENT);
+    return (struct product){
+        shape[0].number, shape[1].number, terms, segments > 0 ? 1 : l->step->rows, 0, segments};
+}
+
+static uint64_t f32_bytes(const struct launch *l)
+{
+    const struct product p = f32_product_of(l);
+    const bool totals_in_y = p.segments == 0 && p.terms > GM_DOT_SEGMENT;
+    return 4 * (p.matrices * (p.m + p.n) * p.terms + l->step->rows * p.m * p.n * (1 + totals_in_y));
+}
+
+/* ---- any launch ---- */
 
 /* In elements of q and of k; the gradients of k and v are written for each head of q. */
 static uint64_t attention_bytes(const struct launch *l, uint64_t per_q, uint64_t per_k,
@@ -101,9 +157,11 @@ static uint64_t bytes_of(const struct launch *l)
     case GM_KERNEL_tensor_weights_turned:
         return size_of(l, 0) + operand_bytes(a[3].number, a[2].number);
     case GM_KERNEL_tensor_map: /* which may read and write some columns only */
+    case GM_KERNEL_tensor_map_codes:
     case GM_KERNEL_tensor_map_sums:
         return 4 * a[7].number * a[8].number + whole_bytes(l, 1) * a[8].number / a[11].number;
     case GM_KERNEL_tensor_map_hashes:
+    case GM_KERNEL_tensor_map_hashes_codes:
         return 4 * a[12].number * a[13].number + whole_bytes(l, 1) + HASH_BYTES * l->step->count;
     case GM_KERNEL_hash_chunks_tree:
         return l->step->rows * (size_of(l, 0) + HASH_BYTES * l->step->count);
@@ -113,6 +171,14 @@ static uint64_t bytes_of(const struct launch *l)
     case GM_KERNEL_tensor_matmul_64:
     case GM_KERNEL_tensor_matmul_warpgroups:
         return product_bytes(l);
+    case GM_KERNEL_tensor_int8_128:
+    case GM_KERNEL_tensor_int8_64:
+        return int8_bytes(l);
+    case GM_KERNEL_int8_codes_tile:
+        return codes_bytes(l);
+    case GM_KERNEL_tensor_thin:
+        return size_of(l, 0) + size_of(l, 1) + size_of(l, Y) +
+               end_bytes(l, a[M].number, a[N].number);
     case GM_KERNEL_tensor_chunks_tree:
         return HASH_BYTES * a[3].number;
     case GM_KERNEL_matmul_totals:
@@ -138,8 +204,11 @@ static uint64_t bytes_of(const struct launch *l)
         return attention_bytes(l, 12, 4, 12);
     case GM_KERNEL_attention_tile_heads:
         return attention_bytes(l, 4, 4, 0);
+    case GM_KERNEL_attention_tile_grad_kv_64:
+    case GM_KERNEL_attention_tile_grad_kv_128:
+        return attention_bytes(l, 16, 8, 12);
     default:
-        return whole_bytes(l, 0);
+        return f32_side(l->step->kernel) != 0 ? f32_bytes(l) : whole_bytes(l, 0);
     }
 }
 
@@ -150,9 +219,12 @@ static uint64_t hashed_bytes_of(const struct launch *l)
     case GM_KERNEL_hash_chunks_tree:
         return l->step->rows * a[4].number;
     case GM_KERNEL_tensor_map_hashes:
+    case GM_KERNEL_tensor_map_hashes_codes:
         return 4 * a[12].number * a[13].number;
     case GM_KERNEL_tensor_matmul_128:
-        return a[6].kind == GM_STEP_U64 ? 0 : 4 * a[7].number * a[8].number;
+    case GM_KERNEL_tensor_int8_128:
+    case GM_KERNEL_tensor_thin:
+        return a[HASHES].kind == GM_STEP_U64 ? 0 : 4 * a[M].number * a[N].number;
     default:
         return 0;
     }
@@ -189,8 +261,29 @@ static uint64_t flops_of(const struct launch *l)
         return attention_flops(l, 9);
     case GM_KERNEL_tensor_attention_grad_kv_256:
         return attention_flops(l, 14);
-    default:
-        return 0;
+    case GM_KERNEL_attention_tile_max:
+        return attention_flops(l, 1);
+    case GM_KERNEL_attention_tile_64:
+    case GM_KERNEL_attention_tile_128:
+        return attention_flops(l, 2);
+    case GM_KERNEL_attention_tile_grad_q_64:
+    case GM_KERNEL_attention_tile_grad_q_128:
+        return attention_flops(l, 3);
+    case GM_KERNEL_attention_tile_grad_kv_64:
+    case GM_KERNEL_attention_tile_grad_kv_128:
+        return attention_flops(l, 4);
+    case GM_KERNEL_tensor_int8_128:
+    case GM_KERNEL_tensor_int8_64:
+        return 2 * l->args[M].number * l->args[SEGMENTS].number * 4 * l->args[WORDS].number;
+    case GM_KERNEL_tensor_thin:
+        return 2 * l->args[M].number * l->args[N].number * l->args[WORDS].number;
+    default: {
+        const uint64_t side = f32_side(l->step->kernel); /* a tile is computed whole */
+        if (side == 0)
+            return 0;
+        const struct product p = f32_product_of(l);
+        return 2 * p.matrices * l->step->count * side * side * p.terms;
+    }
     }
 }
 
@@ -240,7 +333,8 @@ struct gm_tuning traffic_tuning(enum gm_profile profile)
                               .compute_units = hopper ? 132 : 128,
                               .tensor = gm_profile_tc(profile),
                               .warpgroups =
-                                  hopper ? GM_WARPGROUPS_WHERE_FASTER : GM_WARPGROUPS_NEVER};
+                                  hopper ? GM_WARPGROUPS_WHERE_FASTER : GM_WARPGROUPS_NEVER,
+                              .int8 = GM_INT8_MMA};
 }
 
 static void card_info(const struct gm_device *device, struct gm_device_info *out)
@@ -267,7 +361,7 @@ struct gm_plan *traffic_plan(struct gm_program *program, enum gm_profile profile
 {
     static const struct gm_device_ops ops = {.info = card_info,
                                              .overhead_bytes = card_overhead_bytes};
-    const struct gm_device card = {.ops = &ops, .native = profile};
+    const struct gm_device card = {.ops = &ops, .native = profile, .int8 = GM_INT8_MMA};
     struct gm_plan *plan;
     struct gm_exec_memory memory;
     gm_program_profile_set(program, profile);

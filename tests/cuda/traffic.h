@@ -15,7 +15,7 @@ struct traffic {
 struct traffic_launch {
     const struct gm_step *step;
     uint64_t bytes, hashed_bytes;
-    uint64_t flops; /* on tensor cores, also those that a kernel repeats */
+    uint64_t flops; /* of matmuls and attention, also those that a kernel repeats */
 };
 
 struct traffic_options {
@@ -26,7 +26,7 @@ struct traffic_options {
 struct traffic traffic_of(const struct gm_plan *plan, const struct gm_tuning *tuning,
                           const struct traffic_options *options);
 
-/* An RTX 4090 for tensor24, an H100 for tensor25. */
+/* An H100 for tensor25, else an RTX 4090. */
 struct gm_tuning traffic_tuning(enum gm_profile profile);
 /* The plan that such a card makes in so much memory, or the nearest to it. */
 struct gm_plan *traffic_plan(struct gm_program *program, enum gm_profile profile,

@@ -81,7 +81,8 @@ Test(dpo, a_model_against_itself_has_the_loss_ln_2_to_the_bit)
 {
     struct bench b;
     bench_open(&b);
-    void **out = outputs_of(&b, &(struct gm_dpo){0.1, true}, GM_LOSS_ALONE, 0, 0, 0, 1);
+    void **out = outputs_of(&b, &(struct gm_dpo){.beta = 0.1, .reference_copy = true},
+                            GM_LOSS_ALONE, 0, 0, 0, 1);
     cr_assert_eq(*(float *)out[0], (float)log(2));
     cr_assert_eq(*(uint32_t *)out[1], 1);
     run_tensors_free(out, 2);
@@ -93,7 +94,8 @@ Test(dpo, rewards_and_loss_follow_from_the_sequences_own_losses)
     struct bench b;
     double loss = 0, rewards[2 * PAIRS];
     bench_open(&b);
-    void **out = outputs_of(&b, &(struct gm_dpo){2, true}, GM_LOSS_WITH_REWARDS, 0, 1, 0, PAIRS);
+    void **out = outputs_of(&b, &(struct gm_dpo){.beta = 2, .reference_copy = true},
+                            GM_LOSS_WITH_REWARDS, 0, 1, 0, PAIRS);
     for (size_t i = 0; i < 2 * (size_t)PAIRS; i++) {
         rewards[i] = 2 * (log_probability(&b, 0, i) - log_probability(&b, 1, i));
         cr_assert_gt(fabs(rewards[i]), 1e-3);
@@ -113,8 +115,8 @@ Test(dpo, no_margin_excuses_a_worker_from_the_backward_pass)
     uint32_t saturated = 0;
     bench_open(&b);
     for (uint32_t policy = 0; policy < 2; policy++) {
-        void **out = outputs_of(&b, &(struct gm_dpo){1e5, true}, GM_LOSS_WITH_GRADIENTS, policy,
-                                1 - policy, 0, 1);
+        void **out = outputs_of(&b, &(struct gm_dpo){.beta = 1e5, .reference_copy = true},
+                                GM_LOSS_WITH_GRADIENTS, policy, 1 - policy, 0, 1);
         const uint32_t table = gm_model_param_find(b.model, "transformer.wte.weight");
         saturated += *(float *)out[0] == 0;
         for (uint32_t i = 0; i < VOCAB; i++)

@@ -126,7 +126,7 @@ Test(job_file, mistakes_are_refused_with_their_line)
          "jobs/job.json:13: verify.replay: true is not a number"},
         {14, "\"profile\": \"fast/2\" }",
          "jobs/job.json:14: profile: \"fast/2\" is not supported (expected "
-         "exact-f32/1|fast/1|tensor25/1|tensor24/1|tensor25/2|tensor24/2)"},
+         "exact-f32/1|fast/1|tensor25/1|tensor24/1|tensor25/2|tensor24/2|int8/1)"},
         {14, "\"profil\": 1 }",
          "jobs/job.json:14: profil: unknown field, did you mean \"profile\"?"},
     };
@@ -169,8 +169,9 @@ Test(job_file, a_precision_is_known_and_stands_alone)
     struct gm_error err = {0};
     struct gm_job *job;
     cr_assert_neq(parse(14, "\"precision\": \"fp16\" }", &job, &err), GM_OK);
-    cr_assert_str_eq(err.text,
-                     "jobs/job.json:14: precision: \"fp16\" is not supported (expected f32|bf16)");
+    cr_assert_str_eq(
+        err.text,
+        "jobs/job.json:14: precision: \"fp16\" is not supported (expected f32|bf16|int8)");
     cr_assert_neq(parse(14, "\"precision\": \"bf16\", \"profile\": \"fast/1\" }", &job, &err),
                   GM_OK);
     cr_assert_str_eq(err.text,
@@ -181,6 +182,8 @@ Test(job_file, a_mistake_about_precision_names_the_remedy)
 {
     static const char *const cases[][2] = {
         {"\"profile\": \"bf16\" }", "profile: write \"precision\": \"bf16\" at the top level"},
+        {"\"profile\": \"int8\" }", "profile: write \"precision\": \"int8\" at the top level"},
+        {"\"precision\": \"int8\" }", "trains all weights: leave this out"},
         {"\"bf16\": true }", "bf16: write \"precision\""},
         {"\"profile\": {\"tensor25/2\": 2, \"fast/1\": 2} }", "divided only between"},
         {"\"profile\": {\"tensor25/1\": 2, \"tensor24/2\": 2} }", "divided only between"},

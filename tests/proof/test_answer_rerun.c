@@ -234,6 +234,7 @@ Test(answer_rerun, every_family_on_every_device)
             family_answers(cpu, device, gm_training_setups[i].name, GM_PROFILE_EXACT);
         family_answers(cpu, device, "llama+lora", GM_PROFILE_EXACT);
         family_answers(cpu, device, "gpt2+lora", GM_PROFILE_TENSOR24);
+        family_answers(cpu, device, "llama+lora", GM_PROFILE_INT8);
         family_answers(cpu, device, "llama", GM_PROFILE_TENSOR25);
         awkward_answers(cpu, device);
         device->ops->close(device);

@@ -117,6 +117,7 @@ static void expect_all_drawable(const char *shape, int layers, uint64_t rank,
 Test(large_draws, reach_every_tile_of_an_adapter_on_8b)
 {
     expect_all_drawable(LLAMA_8B, 32, 16, GM_PROFILE_EXACT);
+    expect_all_drawable(LLAMA_8B, 3, 16, GM_PROFILE_INT8);
 }
 
 Test(large_draws, reach_every_tile_of_each_family_under_each_profile)
@@ -127,6 +128,7 @@ Test(large_draws, reach_every_tile_of_each_family_under_each_profile)
             expect_all_drawable(MODELS[i], 3, 0, profiles[p]);
             expect_all_drawable(MODELS[i], 3, 16, profiles[p]);
         }
+        expect_all_drawable(MODELS[i], 3, 16, GM_PROFILE_INT8);
     }
 }
 

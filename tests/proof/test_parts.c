@@ -50,7 +50,7 @@ static void audit_case(const struct gm_case_op *op, enum gm_profile profile,
     struct gm_case c;
     struct gm_tensor values[GM_OP_INPUTS_MAX + GM_OP_OUTPUTS_MAX];
     test_case_init(&c, op, flavour, seed);
-    gm_program_profile_set(c.program, profile);
+    gm_case_profile_set(&c, profile);
     test_case_run(&c, device);
     values_of_case(&c, values);
     for (uint32_t j = 0; j < c.output_count; j++)
@@ -96,6 +96,13 @@ Test(parts, give_products_as_tensor_cores_add)
 {
     audit_operations(GM_PROFILE_TENSOR25, GM_CASE_PLAIN, 100, 2);
     audit_operations(GM_PROFILE_TENSOR24, GM_CASE_HOSTILE, 200, 2);
+}
+
+Test(parts, give_products_of_codes)
+{
+    audit_operations(GM_PROFILE_INT8, GM_CASE_PLAIN, 100, 24);
+    audit_operations(GM_PROFILE_INT8, GM_CASE_HOSTILE, 200, 12);
+    audit_operations(GM_PROFILE_INT8, GM_CASE_EDGE, 0, 12);
 }
 
 /* ---- attention ---- */

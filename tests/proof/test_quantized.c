@@ -88,28 +88,56 @@ Test(quantized, an_honest_worker_passes_audits_of_tiles_and_of_whole_matmuls)
     expect_right(GM_DTYPE_NF4, GM_PROFILE_EXACT);
     expect_right(GM_DTYPE_Q8, GM_PROFILE_EXACT);
     expect_right(GM_DTYPE_NF4, GM_PROFILE_TENSOR24);
+    expect_right(GM_DTYPE_NF4, GM_PROFILE_INT8);
+    expect_right(GM_DTYPE_Q8, GM_PROFILE_INT8);
+}
+
+static void expect_convicted(struct run *r)
+{
+    struct gm_buf answer, proof;
+    struct gm_fraud_report report;
+    scene_attest(&r->scene);
+    scene_challenge(&r->scene, GM_CHALLENGE_FULL_SET, 0, 1);
+    scene_answer(&r->scene, &answer);
+    const struct gm_audit_result result = scene_check(&r->scene, gm_buf_view(&answer));
+    cr_assert_eq(result.outcome, GM_AUDIT_WRONG, "%s", result.text);
+    scene_prove(&r->scene, gm_buf_view(&answer), &result, &proof, &report);
+    cr_assert_str_eq(report.operation, "matmul");
+    gm_buf_fini(&answer);
+    gm_buf_fini(&proof);
+}
+
+/* Codes in place of f32 save a card two thirds of its time, and bf16 may be faster than codes. */
+Test(quantized, a_worker_that_computes_in_another_precision_is_convicted)
+{
+    static const enum gm_profile asked_and_used[][2] = {{GM_PROFILE_EXACT, GM_PROFILE_INT8},
+                                                        {GM_PROFILE_TENSOR24, GM_PROFILE_INT8},
+                                                        {GM_PROFILE_INT8, GM_PROFILE_EXACT},
+                                                        {GM_PROFILE_INT8, GM_PROFILE_TENSOR25}};
+    for (size_t i = 0; i < sizeof asked_and_used / sizeof *asked_and_used; i++) {
+        struct run r;
+        struct gm_program *used = program_new(GM_DTYPE_NF4);
+        gm_program_profile_set(used, asked_and_used[i][1]);
+        run_init(&r, GM_DTYPE_NF4, asked_and_used[i][0]);
+        scene_run(&r.scene, r.device, used);
+        expect_convicted(&r);
+        cr_assert_neq(scene_audit(&r.scene, GM_CHALLENGE_OPERATION, 0, 1).outcome, GM_AUDIT_RIGHT);
+        run_fini(&r);
+        gm_program_free(used);
+    }
 }
 
 Test(quantized, a_worker_that_computes_with_other_weights_is_convicted)
 {
-    for (uint32_t i = 0; i < 4; i++) {
+    for (uint32_t i = 0; i < 8; i++) {
         struct run r;
-        struct gm_buf answer, proof;
-        struct gm_fraud_report report;
-        run_init(&r, i < 2 ? GM_DTYPE_NF4 : GM_DTYPE_Q8, GM_PROFILE_EXACT);
+        run_init(&r, i % 4 < 2 ? GM_DTYPE_NF4 : GM_DTYPE_Q8,
+                 i < 4 ? GM_PROFILE_EXACT : GM_PROFILE_INT8);
         struct scene_blob *fake = scene_fake(&r.scene, i % 2);
         for (uint64_t at = 0; at < fake->size_bytes; at += 4)
             fake->bytes[at] ^= fake->bytes[at] != 0 ? 0x10 : 0; /* padding stays zero */
         scene_run(&r.scene, r.device, r.program);
-        scene_attest(&r.scene);
-        scene_challenge(&r.scene, GM_CHALLENGE_FULL_SET, 0, 1);
-        scene_answer(&r.scene, &answer);
-        const struct gm_audit_result result = scene_check(&r.scene, gm_buf_view(&answer));
-        cr_assert_eq(result.outcome, GM_AUDIT_WRONG, "%s", result.text);
-        scene_prove(&r.scene, gm_buf_view(&answer), &result, &proof, &report);
-        cr_assert_str_eq(report.operation, "matmul");
-        gm_buf_fini(&answer);
-        gm_buf_fini(&proof);
+        expect_convicted(&r);
         run_fini(&r);
     }
 }

@@ -137,7 +137,7 @@ static void audit_sum(const struct sum *sum, enum gm_profile profile, enum gm_ca
     struct gm_case c;
     struct gm_tensor values[GM_OP_INPUTS_MAX + GM_OP_OUTPUTS_MAX];
     test_case_init(&c, &sum->op, flavour, seed);
-    gm_program_profile_set(c.program, profile);
+    gm_case_profile_set(&c, profile);
     test_case_run(&c, device);
     gm_value first = c.program->nodes[0].output_first;
     memcpy(values, c.inputs, c.input_count * sizeof *values);
@@ -218,6 +218,26 @@ Test(stages, of_every_long_sum_come_to_what_a_device_gives)
 Test(stages, pass_on_nan_and_infinity)
 {
     audit_sums(GM_PROFILE_EXACT, GM_CASE_HOSTILE);
+}
+
+/* More blocks than a segment has, as in the gradient of a head of 150,000 tokens. */
+static void make_long_matmul(struct gm_case *c)
+{
+    const uint64_t terms = 1024 * 128 + 300;
+    gm_case_input(c, GM_FILL_NORMAL, 0, DIMS(2, terms));
+    gm_case_input(c, GM_FILL_NORMAL, 0, DIMS(terms, 3));
+    for (int i = 0; i < 3; i++)
+        gm_case_attr(c, 0);
+}
+
+Test(stages, go_on_block_by_block_under_int8)
+{
+    static const struct sum sum = {{.op = GM_OP_MATMUL, .make = make_long_matmul}, 1, 1};
+    struct gm_device *device = test_cpu_open(NULL, 2);
+    struct audit_cost cost = {0};
+    audit_sum(&sum, GM_PROFILE_INT8, GM_CASE_PLAIN, 0, device, &cost);
+    cr_assert_gt(cost.tiles, 0);
+    device->ops->close(device);
 }
 
 Test(stages, go_on_as_tensor_cores_add)

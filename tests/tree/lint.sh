@@ -41,11 +41,12 @@ news() {
     grep -xF -e "$(git diff --name-only "$since" && git ls-files --others --exclude-standard)" || true
 }
 
-# A header stands alone, unless it is CUDA's; a source is read as this machine compiles it, and where it does
-# not, not at all.
+# A header stands alone, unless only a GPU's compiler takes it; a source is read as this machine compiles it,
+# and where it does not, not at all.
 sources() { # BUILD
     of '[.][ch]$' | news | while read -r file; do
         case $file in
+            kernels/groups/*) ;;
             *.h) grep -q '^#include "backends/cuda/\(mma\|bf16\)[.]h"' "$file" || echo "$file" ;;
             *) ! grep -qF "\"$PWD/$file\"" "$1/compile_commands.json" || echo "$file" ;;
         esac

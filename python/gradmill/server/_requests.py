@@ -71,7 +71,7 @@ class Extra(Strict):
     """Fields of the job file that neither OpenAI nor Nebius has a name for."""
 
     quantize: Literal["nf4", "q8"] | None = None
-    precision: Literal["f32", "bf16"] | None = None
+    precision: Literal["f32", "bf16", "int8"] | None = None
     modules: list[Text] | None = None
     columns: dict[Text, Text | None] | None = None
     schedule: Literal["constant", "linear", "cosine"] | None = None
@@ -121,6 +121,8 @@ def _adapter(chosen: Hyperparameters, extra: Extra, start: str | None) -> Record
         raise invalid("model", message + "lora, lora_r, lora_alpha and modules")
     if chosen.lora is False and (adapter or extra.quantize):
         raise invalid("lora", "lora_r, lora_alpha, modules and quantize need it to be true")
+    if chosen.lora is False and extra.precision == "int8":
+        raise invalid("lora", 'the precision "int8" is for a frozen base, and needs lora')
     return None if chosen.lora is False else adapter | _given(**{"from": start})
 
 

@@ -7,6 +7,7 @@
 #include "backend/registry.h"
 #include "backend/select.h"
 #include "backend/share.h"
+#include "base/cpu.h"
 #include "base/mem.h"
 #include "hw/place.h"
 
@@ -18,6 +19,7 @@ struct row {
     bool tested; /* it was opened */
     bool profiles[GM_PROFILE_COUNT];
     enum gm_profile native;          /* as in struct gm_device */
+    const char *int8;                /* what multiplies the codes of int8/1; NULL: nothing */
     char reason[GM_ERROR_TEXT_SIZE]; /* "" when it is offered for all */
 };
 
@@ -49,6 +51,16 @@ static void backends_ask(struct inventory *all)
     }
 }
 
+static const char *int8_way_name(const struct gm_device *device, const struct gm_device_info *info)
+{
+    const bool cpu = strcmp(info->backend, "cpu") == 0;
+    if (device->int8 == GM_INT8_MMA)
+        return "tensor cores";
+    return device->int8 == GM_INT8_DOTS || (cpu && gm_cpu_has_dot(gm_cpu_level_best()))
+               ? "dot product"
+               : "ordinary multiplication";
+}
+
 static void device_ask(const struct gm_device_info *info, bool test, struct row *out)
 {
     struct gm_error fault = {0};
@@ -65,6 +77,7 @@ static void device_ask(const struct gm_device_info *info, bool test, struct row 
     memcpy(out->profiles, device->profiles, sizeof out->profiles);
     memcpy(out->reason, device->reason, sizeof device->reason);
     out->native = device->native;
+    out->int8 = device->profiles[GM_PROFILE_EXACT] ? int8_way_name(device, info) : NULL;
     device->ops->close(device);
 }
 
@@ -103,15 +116,15 @@ static json_t *row_json(const struct inventory *all, uint32_t index)
     char label[GM_DEVICE_LABEL_CHARS];
     struct gm_hw_place place = gm_hw_place_of(all->machine, info->pci);
     gm_device_label(label, &all->list, &all->list.devices[index]);
-    return json_pack("{s:s, s:s, s:s, s:o, s:I, s:I, s:o, s:o, s:o, s:o, s:b, s:b, s:o, s:o, s:o}",
-                     "device", label, "backend", info->backend, "id", info->id, "name",
-                     text_or_null(info->name), "memory_bytes", (json_int_t)info->memory_bytes,
-                     gm_device_is_processor(info) ? "threads" : "compute_units",
-                     (json_int_t)info->thread_count, "driver", text_or_null(info->driver), "pci",
-                     text_or_null(info->pci), "package", place_or_null(place.package), "numa_node",
-                     place_or_null(place.numa_node), "cpu_again", (int)info->cpu_again, "tested",
-                     (int)row->tested, "profiles", profiles_json(row), "native",
-                     text_or_null(cores_text(row)), "reason", text_or_null(row->reason));
+    return json_pack(
+        "{s:s, s:s, s:s, s:o, s:I, s:I, s:o, s:o, s:o, s:o, s:b, s:b, s:o, s:o, s:s?, s:o}",
+        "device", label, "backend", info->backend, "id", info->id, "name", text_or_null(info->name),
+        "memory_bytes", (json_int_t)info->memory_bytes,
+        gm_device_is_processor(info) ? "threads" : "compute_units", (json_int_t)info->thread_count,
+        "driver", text_or_null(info->driver), "pci", text_or_null(info->pci), "package",
+        place_or_null(place.package), "numa_node", place_or_null(place.numa_node), "cpu_again",
+        (int)info->cpu_again, "tested", (int)row->tested, "profiles", profiles_json(row), "native",
+        text_or_null(cores_text(row)), "int8", row->int8, "reason", text_or_null(row->reason));
 }
 
 static json_t *inventory_json(const struct inventory *all)

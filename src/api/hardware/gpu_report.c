@@ -61,6 +61,7 @@ void gm_gpu_report_insist(struct gm_device *device)
     device->profiles[GM_PROFILE_EXACT] = true;
     device->profiles[GM_PROFILE_FAST] |= device->fast_apart;
     device->native = device->cores;
+    device->int8 = device->int8_most;
     if (device->has_warpgroups)
         device->warpgroups = GM_WARPGROUPS_WHERE_FASTER;
 }
@@ -69,6 +70,7 @@ static enum gm_status opened_report(struct gm_gpu_report *report, struct gm_devi
                                     struct gm_error *err)
 {
     if (!device->profiles[GM_PROFILE_EXACT] || device->native != device->cores ||
+        strstr(device->reason, gm_profile_name(GM_PROFILE_INT8)) != NULL ||
         (device->fast_apart && !device->profiles[GM_PROFILE_FAST]) ||
         (device->has_warpgroups && device->warpgroups == GM_WARPGROUPS_NEVER))
         gm_gpu_report_fail(report, "%s", device->reason);

@@ -33,12 +33,15 @@ struct pass {
 static const struct pass PASSES[] = {
     {.name = "", .profile = GM_PROFILE_EXACT},
     {.name = "", .profile = NATIVE},
+    {.name = "", .profile = GM_PROFILE_INT8},
+    {", large tiles", GM_PROFILE_INT8, PRODUCTS, ONE_UNIT, NULL, GM_WARPGROUPS_NEVER},
     {", large tiles", NATIVE, PRODUCTS, ONE_UNIT, NULL, GM_WARPGROUPS_NEVER},
     {", large tiles", GM_PROFILE_EXACT, PRODUCTS, ONE_UNIT, NULL, GM_WARPGROUPS_NEVER},
     {", small tiles", GM_PROFILE_EXACT, PRODUCTS, MANY_UNITS, NULL, GM_WARPGROUPS_NEVER},
     {", wgmma", NATIVE, PRODUCTS, ONE_UNIT, NULL, GM_WARPGROUPS_ALWAYS},
     {.name = "", .profile = GM_PROFILE_FAST},
     {", --level plain", GM_PROFILE_EXACT, GOLDEN | 1 << GM_CONFORMANCE_ROOTS, 0, "plain", 0},
+    {", --level plain", GM_PROFILE_INT8, GOLDEN, 0, "plain", 0},
     {", --level plain", GM_PROFILE_TENSOR24, GOLDEN, 0, "plain", 0},
     {", --level plain", GM_PROFILE_TENSOR25, GOLDEN, 0, "plain", 0},
 };

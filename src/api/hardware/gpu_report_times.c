@@ -32,6 +32,8 @@ static enum gm_status steps_time(struct gm_device *device, const struct gm_lora_
         bool due;
     } runs[] = {{device->cores, GM_TRACE_ROOTS, gm_profile_is_tensor(device->cores)},
                 {device->cores, GM_TRACE_NONE, gm_profile_is_tensor(device->cores)},
+                {GM_PROFILE_INT8, GM_TRACE_ROOTS, true},
+                {GM_PROFILE_INT8, GM_TRACE_NONE, true},
                 {GM_PROFILE_EXACT, GM_TRACE_ROOTS, true},
                 {GM_PROFILE_EXACT, GM_TRACE_NONE, true},
                 {GM_PROFILE_FAST, GM_TRACE_NONE, device->profiles[GM_PROFILE_FAST]}};

@@ -91,8 +91,8 @@ void gm_dry_run_tell(struct gm_call *call, const struct gm_composed *composed,
              gm_text_from_size(host, memory->host_bytes));
     if (memory->fits && memory->parks)
         tell(&to, "to save memory, the outer optimizer's state waits on the disk during a round");
-    if (!gm_device_is_processor(&info))
-        gm_composed_tell_native(recipe, device->native, info.name, notes.tell, notes.ctx);
+    gm_composed_tell_native(recipe, composed->model->base != NULL, device->native, info.name,
+                            notes.tell, notes.ctx);
     json_decref(to.warnings);
 }
 

@@ -11,7 +11,7 @@ const struct gm_option gm_submit_options[] = {GM_SUBMIT_OPTIONS, {NULL, NULL, NU
 static json_t *natives_json(const struct gm_market_natives *natives)
 {
     json_t *counts = json_object();
-    for (int p = GM_PROFILE_COUNT; p < GM_PROFILE_END; p++)
+    for (int p = GM_PROFILE_COUNT; p < GM_PROFILE_TENSOR_END; p++)
         (void)json_object_set_new(counts, gm_profile_name((enum gm_profile)p),
                                   json_integer(natives->of[p]));
     return json_pack("{s:I, s:o}", "devices", (json_int_t)natives->device_count, "native", counts);

@@ -44,8 +44,11 @@ endif()
 gm_per_level(GM_CPU_LEVEL_OBJECTS NAME gm_cpu_level LEVELS ${GM_CPU_LEVELS} SOURCES ${GM_CPU_LEVEL_SOURCES}
   DEPENDS gm_backend gm_cpu_gemm gm_kernels)
 
+gm_per_level(GM_CPU_INT8_OBJECTS NAME gm_cpu_int8 LEVELS ${GM_CPU_LEVELS} ${GM_CPU_DOT_LEVELS} SOURCES int8_kernels.c
+  DEPENDS gm_backend gm_cpu_gemm gm_kernels)
+
 gm_library(NAME gm_cpu FOLDER backends/cpu
-  SOURCES buffer.c cpu.c finite.c fuse.c launch.c levels.c prepared.c selftest.c trace.c
-    ${GM_CPU_LEVEL_OBJECTS}
+  SOURCES buffer.c cpu.c finite.c fuse.c int8.c launch.c levels.c prepared.c selftest.c trace.c
+    ${GM_CPU_LEVEL_OBJECTS} ${GM_CPU_INT8_OBJECTS}
   DEPENDS gm_backend gm_cpu_gemm gm_kernels gm_trust)
 set_source_files_properties(finite.c PROPERTIES COMPILE_OPTIONS "-O3")

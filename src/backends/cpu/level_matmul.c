@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "backends/cpu/gemm_level.h"
+#include "backends/cpu/int8.h"
 #include "backends/cpu/level_fast.h"
 #include "backends/cpu/level_matvec.h"
 #include "backends/cpu/level_matvec_decode.h"
@@ -246,6 +247,9 @@ size_t GM_LEVEL(gm_cpu_matmul_scratch)(const struct gm_cpu_call *call)
     struct gm_gemm_batch batch = batch_of(call, &halves);
     struct gm_gemm gemm = batch.first;
     size_t area_bytes = 0;
+    if (call->node->int8)
+        return gm_int8_workspace_bytes(gm_int8_kernels_get(call->ops->level),
+                                       gm_pool_thread_count(call->pool), &gemm);
     if (is_turned(&batch)) {
         gemm = turned_of(&gemm, NULL);
         area_bytes = gemm.m * gemm.c_row_stride * sizeof(float);
@@ -256,10 +260,17 @@ size_t GM_LEVEL(gm_cpu_matmul_scratch)(const struct gm_cpu_call *call)
 
 void GM_LEVEL(gm_cpu_matmul_run)(const struct gm_cpu_call *call)
 {
-    if (GM_LEVEL(gm_cpu_matvec_try)(call))
+    if (!call->node->int8 && GM_LEVEL(gm_cpu_matvec_try)(call))
         return;
     struct halves halves;
     struct gm_gemm_batch batch = batch_of(call, &halves);
+    if (call->node->int8) {
+        batch.first.finished = call->finished;
+        batch.first.finished_ctx = call->finished_ctx;
+        gm_int8_run(gm_int8_kernels_get(call->ops->level), call->gemm, call->pool, call->scratch,
+                    &batch.first);
+        return;
+    }
     if (is_turned(&batch)) {
         run_turned(call, &batch.first);
         return;

@@ -88,8 +88,10 @@ static bool may_launch(const struct gm_cuda_device *device, uint32_t at, const c
     if (KERNELS[at] == GM_KERNEL_tensor_matmul_warpgroups ||
         KERNELS[at] == GM_KERNEL_tensor_weights_turned)
         return device->base.has_warpgroups && gm_profile_is_tensor(device->base.cores);
-    return gm_kernel_is_for(KERNELS[at], device->tuning.kind,
-                            gm_profile_is_tensor(device->base.cores));
+    return gm_kernel_is_for(KERNELS[at],
+                            &(struct gm_tuning){.kind = device->tuning.kind,
+                                                .tensor = gm_profile_tc(device->base.cores),
+                                                .int8 = device->base.int8_most});
 }
 
 static const char *kernel_at(const struct gm_device *base, uint32_t index)
@@ -184,6 +186,10 @@ static void choose_profiles(struct gm_cuda_device *device)
                                   ? GM_PROFILE_TENSOR25
                                   : GM_PROFILE_TENSOR24;
     device->base.cores = device->base.native;
+    if (device->tuning.kind == GM_TUNING_GPU)
+        device->base.int8 =
+            device->capability >= GM_CUDA_CAPABILITY_INT8 ? GM_INT8_MMA : GM_INT8_DOTS;
+    device->base.int8_most = device->base.int8;
     device->base.profiles[GM_PROFILE_EXACT] = true;
     device->base.profiles[GM_PROFILE_FAST] = device->capability >= GM_CUDA_CAPABILITY_BF16;
     device->base.fast_apart = device->base.profiles[GM_PROFILE_FAST];

@@ -24,6 +24,7 @@ enum {
     GM_CUDA_SMALL_PIECE_BYTES = 4 << 10,
     GM_CUDA_BLOCK_ITEMS_MAX = 256, /* of a plain kernel */
     GM_CUDA_BLOCK_ITEMS_MIN = 32,
+    GM_CUDA_CAPABILITY_INT8 = 75,     /* the first with mma for it */
     GM_CUDA_CAPABILITY_BF16 = 80,     /* the first that has it */
     GM_CUDA_CAPABILITY_TENSOR25 = 90, /* whose tensor cores add 16 terms at once, not 8 */
 };

@@ -4,7 +4,7 @@
 
 #include "backends/cuda/fuse_work.h"
 #include "base/mem.h"
-#include "kernels/num/dot.h"
+#include "kernels/num/int8.h"
 
 /* Places among the arguments of kernels. */
 enum {
@@ -27,11 +27,16 @@ static const struct producer {
     {GM_KERNEL_tensor_matmul_128, PRODUCT_Y, true, false},
     {GM_KERNEL_tensor_matmul_64, PRODUCT_Y, true, false},
     {GM_KERNEL_tensor_matmul_warpgroups, PRODUCT_Y, true, false},
+    {GM_KERNEL_tensor_int8_128, PRODUCT_Y, true, false},
+    {GM_KERNEL_tensor_int8_64, PRODUCT_Y, true, false},
+    {GM_KERNEL_tensor_thin, PRODUCT_Y, true, false},
     {GM_KERNEL_tensor_attention, 5, false, false},
     {GM_KERNEL_tensor_attention_128, 5, false, false},
     {GM_KERNEL_tensor_attention_256, 5, false, false},
     {GM_KERNEL_tensor_norm, 5, false, true},
     {GM_KERNEL_tensor_norm_grad, 6, true, true},
+    {GM_KERNEL_tensor_norm_codes, 5, false, true},
+    {GM_KERNEL_tensor_norm_grad_codes, 6, true, true},
 };
 
 /* The kernels of tensor_norm.cu in the place of those that all GPUs have: which of the old
@@ -72,12 +77,38 @@ static void norm_replace(struct work *w, uint32_t s)
     }
 }
 
+/* Beside matmuls of int8/1, those in f32 that are wide and have few terms run as tensor_thin.cu. */
+static void thin_replace(struct work *w, uint32_t s)
+{
+    enum { A, B, BIAS, Y, M, N, K, SIDE = 128, HAS_BIAS = 1, TURNED_RIGHT = 8 };
+    static const enum gm_kernel OLD[] = {GM_KERNEL_matmul_128_nn, GM_KERNEL_matmul_128_nt,
+                                         GM_KERNEL_matmul_64_nn,  GM_KERNEL_matmul_64_nt,
+                                         GM_KERNEL_matmul_32_nn,  GM_KERNEL_matmul_32_nt};
+    struct gm_step *step = &w->list.steps[s];
+    const struct gm_node *node = &w->program->nodes[step->node];
+    const struct gm_step_arg *old = args_of(w, s);
+    bool known = false;
+    for (size_t i = 0; i < sizeof OLD / sizeof *OLD; i++)
+        known = known || step->kernel == OLD[i];
+    if (!is_int8(w) || !known || step->rows != 1 || old[Y].kind != GM_STEP_VALUE ||
+        old[K].number > SIDE || old[N].number < SIDE)
+        return;
+    const uint32_t flags =
+        (node->input_count == 3 ? HAS_BIAS : 0) | (node->attrs[1] == 0 ? TURNED_RIGHT : 0);
+    const struct gm_step_arg args[] = {old[A],         old[B],     old[BIAS], null_arg(), old[Y],
+                                       null_arg(),     null_arg(), old[M],    old[N],     old[K],
+                                       u32_arg(flags), u32_arg(0), u32_arg(0)};
+    step->count = (old[M].number + SIDE - 1) / SIDE * ((old[N].number + SIDE - 1) / SIDE);
+    step_replace(w, s, GM_KERNEL_tensor_thin, args, sizeof args / sizeof *args);
+}
+
 static void survey(struct work *w)
 {
     for (gm_value v = 0; v < w->program->value_count; v++)
         w->values[v].reads = is_tapped(w, v);
     for (uint32_t s = 0; s < w->list.count; s++) {
         norm_replace(w, s);
+        thin_replace(w, s);
         const struct gm_step *step = &w->list.steps[s];
         const struct gm_step_arg *args = args_of(w, s);
         w->steps[s].chain = gm_cuda_chain_of(w, s);
@@ -178,7 +209,7 @@ static void sums_move(struct work *w)
     }
 }
 
-/* ---- copies in bf16 ---- */
+/* ---- copies in bf16, or in codes ---- */
 
 /* Whether the step lays a whole value of the arena down as it lies. */
 static bool is_plain_copy(const struct work *w, uint32_t s)
@@ -186,6 +217,8 @@ static bool is_plain_copy(const struct work *w, uint32_t s)
     const struct gm_step *step = &w->list.steps[s];
     const struct gm_step_arg *args = args_of(w, s);
     const enum gm_op op = w->program->nodes[step->node].op;
+    if (step->kernel == GM_KERNEL_int8_codes_tile) /* weights are inputs of the program */
+        return in_arena(w, args[OPERAND_X].number);
     if (step->kernel != GM_KERNEL_tensor_operand || args[OPERAND_X].kind != GM_STEP_VALUE ||
         (op != GM_OP_MATMUL && op != GM_OP_ATTENTION && op != GM_OP_ATTENTION_GRAD))
         return false;
@@ -213,6 +246,21 @@ static void copy_use(struct work *w, uint32_t first, uint32_t end, uint32_t s, u
     }
 }
 
+/* Whether the step that writes x writes its codes too from now on. That takes whole rows, or whole
+   blocks of them, in one warp. */
+static bool codes_move(struct work *w, uint64_t x)
+{
+    const uint32_t writer = w->values[x].writer;
+    const struct producer *p = gm_cuda_producer_of(w, x);
+    struct gm_step *step = &w->list.steps[writer];
+    if (p == NULL || !p->pads)
+        return w->steps[writer].copies = chains_of(w, x) == 1 && !w->steps[writer].sums &&
+                                         cols_of(w, x) % GM_INT8_BLOCK == 0;
+    args_of(w, writer)[p->y + 1] = form_arg(w, GM_CUDA_FORM_COPY, x);
+    step->kernel = p->adds ? GM_KERNEL_tensor_norm_grad_codes : GM_KERNEL_tensor_norm_codes;
+    return true;
+}
+
 /* Whether those who write x write its copy too from now on. */
 static bool copy_move(struct work *w, uint64_t x)
 {
@@ -237,7 +285,7 @@ static void copy_share(struct work *w, uint32_t first, uint32_t end, uint32_t s)
     if (v->copied && !near)
         return;
     copy_use(w, first, end, s, form_arg(w, GM_CUDA_FORM_COPY, x).number);
-    w->steps[s].gone = v->copied || (near && copy_move(w, x));
+    w->steps[s].gone = v->copied || (near && (is_int8(w) ? codes_move : copy_move)(w, x));
     v->reads -= w->steps[s].gone;
     v->copied = true;
     v->copy_node = node;
@@ -347,7 +395,9 @@ enum gm_status gm_cuda_fuse(struct gm_steps *steps, bool tapped, struct gm_cuda_
     bool on_cores = false;
     *out = (struct gm_cuda_fused){0};
     for (uint32_t s = 0; s < steps->count; s++)
-        on_cores = on_cores || steps->steps[s].kernel == GM_KERNEL_tensor_operand;
+        on_cores = on_cores || steps->steps[s].kernel == GM_KERNEL_tensor_operand ||
+                   steps->steps[s].kernel == GM_KERNEL_tensor_int8_128 ||
+                   steps->steps[s].kernel == GM_KERNEL_tensor_int8_64;
     if (!on_cores || steps->transfer_count > 0 || steps->plan->trace == GM_TRACE_KEPT)
         return GM_OK;
     for (int attempt = tapped || steps->plan->record_count == 0 ? 2 : 0;

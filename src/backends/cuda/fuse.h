@@ -5,6 +5,8 @@
      itself;
    - a value gets one copy in bf16 for all who read it so, from the kernel that computes it if that
      is a product, a norm or its gradient, attention, or works on single elements;
+   - under int8/1 that copy is the value's codes, which norms, their gradients and kernels on single
+     elements write;
    - kernels on single elements run as one where they follow each other, and add up the columns of
      their result for the gradient of a bias;
    - a large product hashes the chunks of its result for the trace, before it adds anything, and so
@@ -24,7 +26,7 @@
 /* Among the arguments of fused steps, form * value_count + v is that form of value v. */
 enum gm_cuda_form {
     GM_CUDA_FORM_ITSELF,
-    GM_CUDA_FORM_COPY, /* in bf16 */
+    GM_CUDA_FORM_COPY, /* in bf16, or under int8/1 in codes */
     GM_CUDA_FORM_SUMS, /* down the columns, of each segment of rows */
     GM_CUDA_FORM_COUNT
 };

@@ -167,11 +167,6 @@ static void idle_drop(struct work *w)
 
 /* ---- their launches ---- */
 
-static struct gm_step_arg u32_arg(uint64_t number)
-{
-    return (struct gm_step_arg){.kind = GM_STEP_U32, .number = number};
-}
-
 /* The chain runs in the step that hashed its result, which follows it. All of y is written, so the
    arguments that say which part are left out. */
 static void root_write(struct work *w, uint32_t s, const struct gm_step_arg *chain)
@@ -181,7 +176,10 @@ static void root_write(struct work *w, uint32_t s, const struct gm_step_arg *cha
     struct gm_step_arg args[ARGS_MAX] = {chain[0],         hash[HASH_NODES], hash[HASH_FIRST],
                                          hash[HASH_FLAGS], chain[STAGES],    chain[FACTOR]};
     memcpy(args + ARGS_MAX - (Y_COLS - WITH), chain + WITH, (Y_COLS - WITH) * sizeof *args);
-    step_replace(w, w->steps[s].root, GM_KERNEL_tensor_map_hashes, args, ARGS_MAX);
+    step_replace(w, w->steps[s].root,
+                 w->steps[s].copies && is_int8(w) ? GM_KERNEL_tensor_map_hashes_codes
+                                                  : GM_KERNEL_tensor_map_hashes,
+                 args, ARGS_MAX);
     w->steps[s].gone = true;
 }
 
@@ -219,7 +217,9 @@ static void chain_write(struct work *w, uint32_t s)
         launch->count = (c->cols + GM_TM_SUMS_COLS - 1) / GM_TM_SUMS_COLS;
         launch->rows = gm_lower_segments(rows);
     } else {
-        step_replace(w, s, GM_KERNEL_tensor_map, args, ARGS_MAX - 1);
+        step_replace(w, s,
+                     step->copies && is_int8(w) ? GM_KERNEL_tensor_map_codes : GM_KERNEL_tensor_map,
+                     args, ARGS_MAX - 1);
         launch->count = (words + GM_TM_GROUP_WORDS - 1) / GM_TM_GROUP_WORDS;
         launch->rows = 1;
     }

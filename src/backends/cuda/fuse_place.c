@@ -1,4 +1,5 @@
 /* Where the values of fused steps lie, in all their forms. */
+#include "backend/lower_int8.h"
 #include "backends/cuda/fuse_work.h"
 #include "base/mem.h"
 #include "core/plan_fit.h"
@@ -9,7 +10,9 @@ uint64_t gm_cuda_fused_size_bytes(const struct gm_program *program, uint64_t val
     const uint64_t rows = gm_tensor_rows(desc), cols = gm_tensor_cols(desc);
     switch (value / program->value_count) {
     case GM_CUDA_FORM_COPY:
-        return rows * gm_lower_gpu_words(cols) * sizeof(uint32_t);
+        return sizeof(uint32_t) * (program->profile == GM_PROFILE_INT8
+                                       ? gm_lower_int8_words(rows, cols)
+                                       : rows * gm_lower_gpu_words(cols));
     case GM_CUDA_FORM_SUMS:
         return gm_lower_segments(rows) * cols * sizeof(float);
     default:

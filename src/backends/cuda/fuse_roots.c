@@ -19,6 +19,12 @@ static bool takes_chunks(const struct work *w, uint32_t s)
 
 /* Only tiles of 128 gain. Smaller ones have too few chunks for a warp, and with warpgroups no other
    group would keep the tensor cores busy meanwhile. */
+static bool can_hash(const struct gm_step *step)
+{
+    return step->kernel == GM_KERNEL_tensor_matmul_128 ||
+           step->kernel == GM_KERNEL_tensor_int8_128 || step->kernel == GM_KERNEL_tensor_thin;
+}
+
 void gm_cuda_roots_to_products(struct work *w)
 {
     for (uint32_t s = 0; s < w->list.count; s++) {
@@ -27,8 +33,8 @@ void gm_cuda_roots_to_products(struct work *w)
         const struct gm_step_arg *hash = args_of(w, s);
         struct value *v = &w->values[hash[HASH_X].number];
         const struct gm_step *writer = &w->list.steps[v->writer];
-        if (gm_cuda_producer_of(w, hash[HASH_X].number) == NULL ||
-            writer->kernel != GM_KERNEL_tensor_matmul_128 || writer->rows != 1 ||
+        if (gm_cuda_producer_of(w, hash[HASH_X].number) == NULL || !can_hash(writer) ||
+            writer->rows != 1 ||
             hash[HASH_COLUMNS].number != args_of(w, v->writer)[PRODUCT_N].number)
             continue;
         w->steps[v->writer].root = s;
@@ -56,7 +62,7 @@ void gm_cuda_roots_products_write(struct work *w)
     for (uint32_t s = 0; s < w->list.count; s++) {
         const uint32_t r = w->steps[s].root;
         struct gm_step *writer = &w->list.steps[s], *root = &w->list.steps[r];
-        if (r == 0 || writer->kernel != GM_KERNEL_tensor_matmul_128)
+        if (r == 0 || !can_hash(writer))
             continue;
         const struct gm_step_arg *hash = args_of(w, r);
         const uint64_t at = gm_u64_max(writer->scratch_bytes, root->scratch_bytes);

@@ -63,6 +63,11 @@ static inline struct gm_step_arg value_arg(uint64_t value)
     return (struct gm_step_arg){.kind = GM_STEP_VALUE, .number = value};
 }
 
+static inline struct gm_step_arg u32_arg(uint64_t number)
+{
+    return (struct gm_step_arg){.kind = GM_STEP_U32, .number = number};
+}
+
 static inline bool in_arena(const struct work *w, uint64_t value)
 {
     return gm_cuda_in_arena(w->list.plan, value);
@@ -71,6 +76,11 @@ static inline bool in_arena(const struct work *w, uint64_t value)
 static inline uint64_t cols_of(const struct work *w, uint64_t value)
 {
     return gm_tensor_cols(&w->program->values[value]);
+}
+
+static inline bool is_int8(const struct work *w)
+{
+    return w->program->profile == GM_PROFILE_INT8;
 }
 
 /* Rows of so many elements need no padding in bf16. */

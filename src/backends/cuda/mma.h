@@ -21,6 +21,46 @@
 
 #include "kernels/dialect.h"
 
+GM_FN gm_u32 gm_local_address(const void *x)
+{
+    return (gm_u32)__cvta_generic_to_shared(x);
+}
+
+GM_FN void gm_matrices(gm_u32 x[4], const gm_u32 *row)
+{
+#if __CUDA_ARCH__ < 750
+    (void)x, (void)row;
+    __trap();
+#else
+    asm volatile("ldmatrix.sync.aligned.m8n8.x4.shared.b16 {%0, %1, %2, %3}, [%4];"
+                 : "=r"(x[0]), "=r"(x[1]), "=r"(x[2]), "=r"(x[3])
+                 : "r"(gm_local_address(row))
+                 : "memory");
+#endif
+}
+
+/* The same product of int8, with sums in two's complement: a word holds four terms, so it is over
+   32. Devices of 7.5 make it of four smaller ones. */
+GM_FN void gm_mma_int8(gm_u32 c[4], const gm_u32 a[4], gm_u32 b0, gm_u32 b1)
+{
+#if __CUDA_ARCH__ < 750
+    (void)c, (void)a, (void)b0, (void)b1;
+    __trap();
+#elif __CUDA_ARCH__ < 800
+    GM_UNROLL
+    for (gm_u32 i = 0; i < 4; i++)
+        asm volatile(
+            "mma.sync.aligned.m8n8k16.row.col.s32.s8.s8.s32 {%0, %1}, {%2}, {%3}, {%0, %1};"
+            : "+r"(c[i % 2 * 2]), "+r"(c[i % 2 * 2 + 1])
+            : "r"(a[i]), "r"(i < 2 ? b0 : b1));
+#else
+    asm volatile("mma.sync.aligned.m16n8k32.row.col.s32.s8.s8.s32 "
+                 "{%0, %1, %2, %3}, {%4, %5, %6, %7}, {%8, %9}, {%0, %1, %2, %3};"
+                 : "+r"(c[0]), "+r"(c[1]), "+r"(c[2]), "+r"(c[3])
+                 : "r"(a[0]), "r"(a[1]), "r"(a[2]), "r"(a[3]), "r"(b0), "r"(b1));
+#endif
+}
+
 /* Devices before 8.0 have no bf16; the host starts no kernel that would need it there. */
 #if defined(__CUDA_ARCH__) && __CUDA_ARCH__ < 800
 
@@ -36,22 +76,16 @@ GM_FN gm_u32 gm_bf16_pair(float first, float second)
     return 0;
 }
 
-GM_FN void gm_matrices(gm_u32 x[4], const gm_u32 *row)
-{
-    (void)x, (void)row;
-    __trap();
-}
-
 GM_FN void gm_matrices_turned(gm_u32 x[4], const gm_u32 *row)
 {
     (void)x, (void)row;
     __trap();
 }
 
+/* They copy through registers, and so at once. */
 GM_FN void gm_copy_16(void *target, const void *source, bool there)
 {
-    (void)target, (void)source, (void)there;
-    __trap();
+    *static_cast<gm_u4 *>(target) = there ? __ldg(static_cast<const gm_u4 *>(source)) : gm_u4{};
 }
 
 GM_FN void gm_copy_8(void *target, const void *source, bool there)
@@ -88,19 +122,6 @@ GM_FN gm_u32 gm_bf16_pair(float first, float second)
     gm_u32 pair;
     asm("cvt.rn.bf16x2.f32 %0, %1, %2;" : "=r"(pair) : "f"(second), "f"(first));
     return pair;
-}
-
-GM_FN gm_u32 gm_local_address(const void *x)
-{
-    return (gm_u32)__cvta_generic_to_shared(x);
-}
-
-GM_FN void gm_matrices(gm_u32 x[4], const gm_u32 *row)
-{
-    asm volatile("ldmatrix.sync.aligned.m8n8.x4.shared.b16 {%0, %1, %2, %3}, [%4];"
-                 : "=r"(x[0]), "=r"(x[1]), "=r"(x[2]), "=r"(x[3])
-                 : "r"(gm_local_address(row))
-                 : "memory");
 }
 
 GM_FN void gm_matrices_turned(gm_u32 x[4], const gm_u32 *row)

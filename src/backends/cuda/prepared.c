@@ -41,6 +41,7 @@ struct gm_tuning gm_cuda_tuning_of(const struct gm_cuda_device *device)
     struct gm_tuning tuning = device->tuning;
     tuning.tensor = gm_profile_tc(device->base.native);
     tuning.warpgroups = device->base.warpgroups;
+    tuning.int8 = device->base.int8;
     return tuning;
 }
 

@@ -1,5 +1,6 @@
 /* Kernels that write operands for tensor cores (tensor_operand.h) as they compute them. An item has
    four neighbours of a row of the operand, and a group 1024 elements at a time. */
+#include "backends/cuda/tensor_codes.h"
 #include "backends/cuda/tensor_map.h"
 #include "backends/cuda/tensor_operand.h"
 #include "kernels/groups/hash.cl"
@@ -157,9 +158,25 @@ void gm_k_tensor_map(GM_TM_CHAIN GM_GROUP_PARAMS)
     gm_tm_run(v, gm_tm_place_of(cols), GM_TM_GIVEN);
 }
 
-/* The same, and part (segments, y_cols) as gm_k_sum_rows_columns makes it of y. A group goes down
-   its segment 32 rows at a time. Its first warp adds them up while the others fetch the next. Rows
-   beyond the last are +0, which leaves a chain as it is. Group: (32 columns, segment). */
+/* The same for all columns of a y whose operand is one of int8/1, and has no padding. */
+GM_GROUP_KERNEL(256)
+void gm_k_tensor_map_codes(GM_TM_CHAIN GM_GROUP_PARAMS)
+{
+    const gm_tm_place at = gm_tm_place_of(cols);
+    gm_u32 *codes = reinterpret_cast<gm_u32 *>(operand);
+    float v[4];
+    (void)gm_row_first;
+    if (at.row >= rows)
+        return;
+    operand = nullptr;
+    gm_tm_run(v, at, GM_TM_GIVEN);
+    gm_ti_lay<4>(codes, rows, cols, at.row, at.col / GM_INT8_BLOCK, v);
+}
+
+/* As gm_k_tensor_map, and part (segments, y_cols) as gm_k_sum_rows_columns makes it of y. A group
+   goes down its segment 32 rows at a time. Its first warp adds them up while the others fetch the
+   next. Rows beyond the last are +0, which leaves a chain as it is. Group: (32 columns, segment).
+ */
 GM_GROUP_KERNEL(256)
 void gm_k_tensor_map_sums(GM_TM_CHAIN, float *part GM_GROUP_PARAMS)
 {
@@ -185,19 +202,26 @@ void gm_k_tensor_map_sums(GM_TM_CHAIN, float *part GM_GROUP_PARAMS)
         part[GM_GROUP(1) * y_cols + y_first + col + threadIdx.x] = chain;
 }
 
+#define GM_TM_HASHED                                                                               \
+    const float *x, gm_u32 *nodes, gm_u64 first, gm_u32 flags, gm_u32 stages, float factor,        \
+        const float *w0, const float *w1, const float *w2, const float *w3, float *y,              \
+        gm_half4 *operand, gm_u64 rows, gm_u32 cols, gm_u32 x_cols, gm_u32 x_first
+#define GM_TM_HASHED_GIVEN                                                                         \
+    x, nodes, first, flags, stages, factor, w0, w1, w2, w3, y, operand, rows, cols, x_cols, x_first
+
 /* The same for all columns of a y that has whole blocks of them, and its nodes as
-   gm_k_hash_chunks_tree makes them. An item computes a chunk and hashes it in its registers. */
-GM_GROUP_KERNEL(256)
-void gm_k_tensor_map_hashes(const float *x, gm_u32 *nodes, gm_u64 first, gm_u32 flags,
-                            gm_u32 stages, float factor, const float *w0, const float *w1,
-                            const float *w2, const float *w3, float *y, gm_half4 *operand,
-                            gm_u64 rows, gm_u32 cols, gm_u32 x_cols, gm_u32 x_first GM_GROUP_PARAMS)
+   gm_k_hash_chunks_tree makes them. An item computes a chunk and hashes it in its registers. With
+   CODES the operand is one of int8/1, and eight items quantize a row of their chunks together. */
+template <bool CODES> static __device__ __forceinline__ void gm_tm_hashed(GM_TM_HASHED)
 {
     __shared__ gm_u32 tree[GM_NODE_WORDS * GM_HASH_ITEMS];
     const gm_u32 across = cols / 16, y_cols = cols, y_first = 0;
-    const gm_u64 base = GM_GROUP(0) * GM_HASH_ITEMS, left = (rows + 15) / 16 * across - base;
+    const gm_u64 base = (gm_u64)blockIdx.x * GM_HASH_ITEMS, left = (rows + 15) / 16 * across - base;
     const gm_u32 n = left < GM_HASH_ITEMS ? (gm_u32)left : GM_HASH_ITEMS;
-    if (threadIdx.x < n) {
+    gm_u32 *codes = reinterpret_cast<gm_u32 *>(operand);
+    if (CODES)
+        operand = nullptr;
+    if ((CODES ? threadIdx.x / 32 * 32 : threadIdx.x) < n) {
         const gm_u64 chunk = base + threadIdx.x, row = chunk / across * 16;
         const gm_u32 col = (gm_u32)(chunk % across) * 16;
         gm_u32 cv[GM_NODE_WORDS], m[GM_BLOCK_WORDS] = {};
@@ -205,16 +229,36 @@ void gm_k_tensor_map_hashes(const float *x, gm_u32 *nodes, gm_u64 first, gm_u32 
         /* The stages' code stands here once: four words at a time move into the block. */
         _Pragma("unroll 1") for (gm_u32 four = 0; four < 4 * GM_CHUNK_BLOCKS; four++)
         {
-            float v[4] = {};
+            float v[GM_BLOCK_WORDS] = {};
             gm_tm_run(v, {row + four / 4, col + four % 4 * 4, cols}, GM_TM_GIVEN);
             GM_UNROLL
             for (gm_u32 j = 0; j < GM_BLOCK_WORDS; j++)
                 m[j] = j < 12 ? m[j % 12 + 4] : gm_f32_bits(v[j % 4]);
-            if (four % 4 == 3)
-                gm_chunk_take(cv, m, chunk, four / 4, 0);
+            if (four % 4 != 3)
+                continue;
+            if (CODES) {
+                GM_UNROLL
+                for (gm_u32 j = 0; j < GM_BLOCK_WORDS; j++)
+                    v[j] = gm_bits_f32(m[j]);
+                gm_ti_lay<GM_BLOCK_WORDS>(codes, rows, cols, row + four / 4, col / GM_INT8_BLOCK,
+                                          v);
+            }
+            gm_chunk_take(cv, m, chunk, four / 4, 0);
         }
         gm_hash_put(tree, threadIdx.x, cv);
     }
     gm_hash_merge(tree, n, flags);
-    gm_hash_store(nodes, first + GM_GROUP(0), tree);
+    gm_hash_store(nodes, first + blockIdx.x, tree);
+}
+
+GM_GROUP_KERNEL(256) void gm_k_tensor_map_hashes(GM_TM_HASHED GM_GROUP_PARAMS)
+{
+    (void)gm_row_first;
+    gm_tm_hashed<false>(GM_TM_HASHED_GIVEN);
+}
+
+GM_GROUP_KERNEL(256) void gm_k_tensor_map_hashes_codes(GM_TM_HASHED GM_GROUP_PARAMS)
+{
+    (void)gm_row_first;
+    gm_tm_hashed<true>(GM_TM_HASHED_GIVEN);
 }

@@ -238,6 +238,8 @@ static enum gm_status set_up(struct gm_opencl_device *d, const char *id,
     cut(d, options->thread_count);
     GM_TRY(choose_tuning(d, options, err));
     choose_options(d);
+    d->base.int8 = d->base.int8_most =
+        d->tuning.kind == GM_TUNING_GPU ? GM_INT8_DOTS : GM_INT8_FLOATS;
     if (!d->found.keeps_programs)
         d->cache_folder = gm_opencl_cache_open();
     d->base.profiles[GM_PROFILE_EXACT] = d->found.exact;
@@ -251,7 +253,7 @@ static const char *kernel_at(const struct gm_device *device, uint32_t index)
 {
     const struct gm_opencl_device *d = (const struct gm_opencl_device *)device;
     for (enum gm_kernel kernel = 0; kernel < GM_KERNEL_ALL_COUNT; kernel++) {
-        if (gm_kernel_is_for(kernel, d->tuning.kind, false) && index-- == 0)
+        if (gm_kernel_is_for(kernel, &d->tuning) && index-- == 0)
             return gm_kernel_name(kernel);
     }
     return NULL;

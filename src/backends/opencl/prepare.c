@@ -183,10 +183,19 @@ static bool takes_library(const struct gm_opencl_device *device, enum gm_profile
            device->tuning.kind != GM_TUNING_VECTOR;
 }
 
+/* The start-up test changes the device's way. */
+static struct gm_tuning tuning_of(const struct gm_opencl_device *device)
+{
+    struct gm_tuning tuning = device->tuning;
+    tuning.int8 = device->base.int8;
+    return tuning;
+}
+
 static enum gm_status set_up(struct gm_opencl_prepared *p, bool library, struct gm_error *err)
 {
     struct gm_opencl_device *d = device_of(p);
-    GM_TRY(gm_steps_init(&p->steps, p->plan, &d->tuning, library, err));
+    const struct gm_tuning tuning = tuning_of(d);
+    GM_TRY(gm_steps_init(&p->steps, p->plan, &tuning, library, err));
     GM_TRY(take_memory(p, err));
     p->values = gm_mem_new(p->plan->program->value_count, sizeof *p->values);
     p->kernels = gm_mem_new(p->steps.count, sizeof *p->kernels);
@@ -222,14 +231,15 @@ static enum gm_status prepare(struct gm_device *device, const struct gm_plan *pl
 }
 
 /* A driver that does not take the group kernels still takes the plain ones, which give the same
-   bits. */
+   bits. If it is only the dot product that it does not take, the start-up test drops that. */
 enum gm_status gm_opencl_prepare(struct gm_device *device, const struct gm_plan *plan,
                                  enum gm_profile profile, struct gm_prepared **out,
                                  struct gm_error *err)
 {
     struct gm_opencl_device *d = gm_opencl_device_of(device);
     enum gm_status status = prepare(device, plan, profile, out, err);
-    if (status != GM_UNSUPPORTED || d->kind_is_forced || d->tuning.kind == GM_TUNING_PLAIN)
+    const bool dots = plan->program->profile == GM_PROFILE_INT8 && device->int8 == GM_INT8_DOTS;
+    if (status != GM_UNSUPPORTED || dots || d->kind_is_forced || d->tuning.kind == GM_TUNING_PLAIN)
         return status;
     d->tuning.kind = GM_TUNING_PLAIN;
     return prepare(device, plan, profile, out, err);
@@ -286,7 +296,8 @@ uint64_t gm_opencl_overhead_bytes(const struct gm_device *device, const struct g
     const struct gm_opencl_device *d = gm_opencl_device_of(device);
     struct gm_steps steps;
     uint64_t bytes = UINT64_MAX;
-    if (gm_steps_init(&steps, plan, &d->tuning, takes_library(d, profile), NULL) == GM_OK)
+    const struct gm_tuning tuning = tuning_of(d);
+    if (gm_steps_init(&steps, plan, &tuning, takes_library(d, profile), NULL) == GM_OK)
         bytes = steps.scratch_bytes + steps.roots_bytes + faults_bytes(&steps);
     gm_steps_fini(&steps);
     return bytes;

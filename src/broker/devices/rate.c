@@ -7,6 +7,7 @@
 
 /* How many times as long as f32 a tensor profile takes on a device that emulates it. */
 enum { EMULATION_CPU = 16, EMULATION_GPU = 40 };
+enum { INT8_CPU = 2 }; /* the same for one counted operation of int8/1, without VNNI */
 static const uint64_t GPU_FLOPS_PER_S = UINT64_C(2000000000000); /* at least */
 
 /* An H100's tensor cores are about 14 times as fast as it is in f32. */
@@ -26,7 +27,9 @@ static uint64_t cores_rate(const struct gm_broker_slot *slot, const struct gm_br
 
 uint64_t *gm_broker_shown(struct gm_broker_worker *worker, uint32_t slot, enum gm_profile profile)
 {
-    _Static_assert(GM_PROFILE_END == GM_PROFILE_COUNT + 4, "two versions of two tensor profiles");
+    _Static_assert(GM_PROFILE_END == GM_PROFILE_COUNT + 5, "two versions of two, and int8/1");
+    if (profile == GM_PROFILE_INT8)
+        return &worker->int8_flops_per_s[slot];
     if (profile < GM_PROFILE_COUNT)
         return &worker->flops_per_s[slot][profile];
     const uint32_t tensor = profile - GM_PROFILE_COUNT;
@@ -45,6 +48,9 @@ uint64_t gm_broker_rate_claimed(const struct gm_broker *broker, const struct gm_
     const uint64_t f32_per_s = proven != NULL && (claimed == 0 || proven->flops_per_s < claimed)
                                    ? proven->flops_per_s
                                    : claimed;
+    /* With four operations on codes counted as one, a GPU is about as fast as in f32. */
+    if (profile == GM_PROFILE_INT8)
+        return f32_per_s / (f32_per_s < GPU_FLOPS_PER_S ? INT8_CPU : 1);
     if (!gm_profile_is_tensor(profile))
         return profile == GM_PROFILE_EXACT ? f32_per_s : claimed;
     if (peer->slots[slot].native != profile)
@@ -60,7 +66,9 @@ uint64_t gm_broker_rate(const struct gm_broker *broker, const struct gm_key_publ
     struct gm_broker_worker *worker = gm_broker_worker_find(broker, key);
     const uint64_t shown = worker != NULL ? *gm_broker_shown(worker, slot, profile) : 0;
     const uint64_t claimed = gm_broker_rate_claimed(broker, key, slot, profile);
-    if (gm_profile_is_tensor(profile) && shown != 0)
+    if (profile >= GM_PROFILE_COUNT && shown != 0)
         return shown;
+    if (profile == GM_PROFILE_INT8) /* its first lease must last if it multiplies codes in f32 */
+        return claimed / 2;
     return shown == 0 || (claimed != 0 && claimed < shown) ? claimed : shown;
 }

@@ -7,6 +7,7 @@
 #include "broker/state/table.h"
 #include "broker/state/unit.h"
 #include "job/cost.h"
+#include "rules/fit.h"
 #include "trust/token.h"
 
 static enum gm_status blob_check(const struct gm_broker *broker, const struct gm_hash *root,
@@ -42,17 +43,8 @@ static enum gm_status needs_add(void *ctx, enum gm_task_kind kind, const struct 
     struct gm_broker_job *job = ctx;
     (void)err;
     gm_op_set_add_program(&job->needs.operations[kind], program);
-    if (program->profile != GM_PROFILE_EXACT)
-        job->needs.features[kind] |= GM_FEATURE_TENSOR;
-    if (program->profile >= GM_PROFILE_TENSOR25)
-        job->needs.features[kind] |= GM_FEATURE_TENSOR_2;
+    job->needs.features[kind] |= gm_fit_features(program);
     job->needs.profiles[kind] |= 1u << program->profile;
-    for (uint32_t i = 0; i < program->input_count; i++) {
-        if (program->inputs[i].frozen || gm_dtype_is_half(program->inputs[i].desc.dtype))
-            job->needs.features[kind] |= GM_FEATURE_FROZEN;
-        if (gm_dtype_is_quant(program->inputs[i].desc.dtype))
-            job->needs.features[kind] |= GM_FEATURE_QUANT;
-    }
     if (gm_graph_profile(&job->recipe, kind) == GM_PROFILE_PRIVATE)
         job->needs.features[kind] |=
             GM_FEATURE_PRIVATE |

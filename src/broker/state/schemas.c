@@ -372,6 +372,7 @@ const struct gm_schema_field gm_broker_worker_fields[] = {
     WORKER(24, proven, &gm_schema_list, .items = proven_native_fields, .optional = true,
            .kept = worker_has_native,
            GM_SCHEMA_LIST(struct gm_broker_worker, proven, proven_count)),
+    WORKER(25, int8_flops_per_s, UINTS, .optional = true),
     GM_SCHEMA_END,
 };
 

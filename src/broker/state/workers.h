@@ -37,6 +37,7 @@ struct gm_broker_worker {
     /* Measured on attested tasks; 0: unknown. */
     uint64_t flops_per_s[GM_SLOTS_MAX][GM_PROFILE_COUNT];
     uint64_t tensor_flops_per_s[2][GM_SLOTS_MAX][2]; /* by version; tensor25, tensor24 */
+    uint64_t int8_flops_per_s[GM_SLOTS_MAX];
     uint32_t proven_count;
     struct gm_broker_proven proven[GM_SLOTS_MAX]; /* one for each device; the oldest gives way */
     bool banned;

@@ -14,7 +14,7 @@ endforeach()
 foreach(text backends/cuda/bf16.cl backends/cuda/attention.cu backends/cuda/halves.cu
     backends/cuda/tensor.cu backends/cuda/tensor_conv.cu backends/cuda/tensor_attention.cu
     backends/cuda/tensor_attention_grad.cu backends/cuda/tensor_map.cu backends/cuda/tensor_norm.cu
-    backends/cuda/tensor_weights.cu
+    backends/cuda/tensor_weights.cu backends/cuda/tensor_int8.cu backends/cuda/tensor_thin.cu
     backends/cuda/tensor_warpgroups.cu)
   string(APPEND GM_FAKE_INCLUDES "#include \"${text}\"\n")
 endforeach()

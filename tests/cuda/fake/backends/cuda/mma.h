@@ -79,6 +79,24 @@ static inline void gm_mma(float c[4], const unsigned a[4], unsigned b0, unsigned
     }
 }
 
+/* "Matrix Fragments for mma.m16n8k32": a lane has four terms of each half of the 32. */
+static inline void gm_mma_int8(unsigned c[4], const unsigned a[4], unsigned b0, unsigned b1)
+{
+    const fake_fragments mine = {{a[0], a[1], a[2], a[3]}, {b0, b1}};
+    const fake_fragments *all =
+        static_cast<const fake_fragments *>(fake_warp_exchange(&mine, sizeof mine));
+    unsigned lane = threadIdx.x % 32;
+    for (unsigned e = 0; e < 4; e++) {
+        unsigned row = lane / 4 + e / 2 * 8;
+        unsigned column = lane % 4 * 2 + e % 2;
+        for (unsigned term = 0; term < 32; term++) {
+            unsigned place = term % 16 / 4, upper = term / 16, shift = term % 4 * 8;
+            c[e] += (signed char)(all[row % 8 * 4 + place].a[row / 8 + 2 * upper] >> shift) *
+                    (signed char)(all[column * 4 + place].b[upper] >> shift);
+        }
+    }
+}
+
 /* Row lane / 4 of each matrix, two elements side by side. */
 static inline void gm_matrices(unsigned x[4], const unsigned *row)
 {

@@ -1,0 +1,14 @@
+/* The codes of int8/1, multiplied by the vendor's dot product. It has a file of its own, so that a
+   driver which cannot build it loses nothing else. */
+#ifndef GM_KERNELS_GROUPS_INT8_DOTS_CL
+#define GM_KERNELS_GROUPS_INT8_DOTS_CL
+
+#define GM_VENDOR_DOT4
+#include "kernels/groups/int8_tile.h"
+
+GM_GROUP_KERNEL(128) void gm_k_int8_matmul_dots(GM_INT8_MATMUL_PARAMS GM_GROUP_PARAMS)
+{
+    GM_I8_MATMUL(1);
+}
+
+#endif

@@ -1,0 +1,12 @@
+/* The codes of int8/1, multiplied in f32. */
+#ifndef GM_KERNELS_GROUPS_INT8_FLOATS_CL
+#define GM_KERNELS_GROUPS_INT8_FLOATS_CL
+
+#include "kernels/groups/int8_tile.h"
+
+GM_GROUP_KERNEL(128) void gm_k_int8_matmul_floats(GM_INT8_MATMUL_PARAMS GM_GROUP_PARAMS)
+{
+    GM_I8_MATMUL(0);
+}
+
+#endif

@@ -1,0 +1,153 @@
+/* gm_k_int8_matmul on a GPU without matrix units, in tiles of 64 by 64 as in matmul_64.cl. With
+   `dots` a word of local memory holds four codes for GM_DOT4, and otherwise one code as f32. Each
+   of the 128 items fetches one line, 16 words of local memory in a step, while the previous step is
+   computed. */
+#ifndef GM_KERNELS_GROUPS_INT8_TILE_H
+#define GM_KERNELS_GROUPS_INT8_TILE_H
+
+#include "kernels/groups/tile.h"
+#include "kernels/int8.cl"
+
+#define GM_I8_SIDE  64u
+#define GM_I8_ITEMS (2 * GM_I8_SIDE)
+#define GM_I8_ROWS  17u                        /* of a step: 16 of codes, and their scales */
+#define GM_I8_STEP  (GM_I8_ROWS * GM_I8_ITEMS) /* words: a row has a's lines, then b's */
+#define GM_I8_LOCAL (2 * GM_I8_STEP)
+
+struct gm_i8_line {
+    GM_GLOBAL const gm_u32 *codes, *scales;
+    gm_u32 count; /* of the operand's lines */
+};
+
+/* Beyond the last line that one comes again: what it gives is not stored. */
+GM_FN struct gm_i8_line gm_i8_line(GM_GLOBAL const gm_u32 *x, gm_u32 count, gm_u32 words, gm_u32 at)
+{
+    const gm_u64 line = at < count ? at : count - 1;
+    const struct gm_i8_line out = {
+        x + line * words, x + gm_int8_scales_at(count, words / GM_INT8_WORDS, 0) + line, count};
+    return out;
+}
+
+GM_FN void gm_i8_four(gm_u32 *x, gm_u4 v)
+{
+    x[0] = v.x, x[1] = v.y, x[2] = v.z, x[3] = v.w;
+}
+
+GM_FN void gm_i8_fetch(gm_u32 next[GM_I8_ROWS], const struct gm_i8_line *line, gm_u32 word,
+                       const gm_u32 dots)
+{
+    GM_UNROLL
+    for (gm_u32 i = 0; i < (dots ? 4 : 1); i++)
+        gm_i8_four(next + 4 * i, ((GM_GLOBAL const gm_u4 *)(line->codes + word))[i]);
+    next[16] = line->scales[(gm_u64)(word / GM_INT8_WORDS) * line->count];
+}
+
+GM_FN void gm_i8_store(GM_LOCAL_MEM gm_u32 *step, const gm_u32 next[GM_I8_ROWS], const gm_u32 dots)
+{
+    GM_UNROLL
+    for (gm_u32 i = 0; i < GM_I8_ROWS; i++)
+        step[i * GM_I8_ITEMS + GM_LOCAL_ID] =
+            dots || i == 16 ? next[i] : gm_f32_bits((float)gm_int8_at(next[i / 4], i % 4));
+}
+
+/* The item has four columns from `col` on, and four rows from `row` and from `row` + 16 on. */
+GM_FN void gm_i8_row(gm_u32 a[8], gm_u32 b[4], GM_LOCAL_MEM const gm_u32 *step, gm_u32 k,
+                     gm_u32 row, gm_u32 col)
+{
+    GM_LOCAL_MEM const gm_u32 *at = step + k * GM_I8_ITEMS;
+    gm_i8_four(a, *(GM_LOCAL_MEM const gm_u4 *)(at + row));
+    gm_i8_four(a + 4, *(GM_LOCAL_MEM const gm_u4 *)(at + row + 16));
+    gm_i8_four(b, *(GM_LOCAL_MEM const gm_u4 *)(at + GM_I8_SIDE + col));
+}
+
+/* Sums are integers with `dots`, and otherwise the bits of f32. */
+GM_FN void gm_i8_compute(gm_u32 sums[8][4], GM_LOCAL_MEM const gm_u32 *step, gm_u32 row, gm_u32 col,
+                         const gm_u32 dots)
+{
+    GM_UNROLL
+    for (gm_u32 k = 0; k < 16; k++) {
+        gm_u32 a[8], b[4];
+        gm_i8_row(a, b, step, k, row, col);
+        GM_UNROLL
+        for (gm_u32 e = 0; e < 32; e++) {
+            const gm_u32 i = e / 4, j = e % 4;
+            sums[i][j] = dots ? (gm_u32)GM_DOT4(a[i], b[j], (gm_i32)sums[i][j])
+                              : gm_f32_bits(GM_FMA(gm_bits_f32(a[i]), gm_bits_f32(b[j]),
+                                                   gm_bits_f32(sums[i][j])));
+        }
+    }
+}
+
+GM_FN void gm_i8_block_end(float chain[8][4], gm_u32 sums[8][4], GM_LOCAL_MEM const gm_u32 *step,
+                           gm_u32 row, gm_u32 col, const gm_u32 dots)
+{
+    gm_u32 a[8], b[4];
+    gm_i8_row(a, b, step, 16, row, col);
+    GM_UNROLL
+    for (gm_u32 e = 0; e < 32; e++) {
+        const gm_u32 i = e / 4, j = e % 4;
+        const float sum = dots ? (float)(gm_i32)sums[i][j] : gm_bits_f32(sums[i][j]);
+        chain[i][j] = gm_int8_term(chain[i][j], sum, gm_bits_f32(a[i]), gm_bits_f32(b[j]));
+        sums[i][j] = 0;
+    }
+}
+
+/* The chains wait in local memory, so that a loop can take one row after the other. Unrolled, its
+   addresses would not fit Intel's registers. */
+GM_FN void gm_i8_segment_end(float chain[8][4], GM_LOCAL_MEM gm_u32 *steps,
+                             const struct gm_tile_out *out, gm_u32 row, gm_u32 col, gm_u32 begins,
+                             gm_u32 ends)
+{
+    GM_LOCAL_MEM gm_u32 *own = steps + GM_LOCAL_ID;
+    GM_BARRIER();
+    GM_UNROLL
+    for (gm_u32 e = 0; e < 32; e++) {
+        own[e * GM_I8_ITEMS] = gm_f32_bits(chain[e / 4][e % 4]);
+        chain[e / 4][e % 4] = 0.0f;
+    }
+    for (gm_u32 i = 0; i < 8; i++, own += 4 * GM_I8_ITEMS)
+        gm_tile_close(GM_F4(gm_bits_f32(own[0]), gm_bits_f32(own[GM_I8_ITEMS]),
+                            gm_bits_f32(own[2 * GM_I8_ITEMS]), gm_bits_f32(own[3 * GM_I8_ITEMS])),
+                      out, row + i / 4 * 16 + i % 4, col, begins, ends);
+    GM_BARRIER();
+}
+
+/* Unless `columns` reach the end of y, they and `first` are whole tiles. */
+GM_FN void gm_i8_tile(GM_INT8_MATMUL_PARAMS, GM_LOCAL_MEM gm_u32 *steps, gm_u32 group,
+                      const gm_u32 dots)
+{
+    const struct gm_tile_place place = gm_tile_place(group, m, columns, GM_I8_SIDE, GM_I8_SIDE);
+    const struct gm_tile_out out = {y, bias, m, n, n % 4 == 0, has_bias};
+    const gm_u32 item = GM_LOCAL_ID, taken = dots ? 16 : 4;
+    const gm_u32 row = item / 64 * 32 + gm_tile_lane_row(item % 32) * 4;
+    const gm_u32 col = item / 32 % 2 * 32 + gm_tile_lane_col(item % 32) * 4;
+    const struct gm_i8_line line =
+        item < GM_I8_SIDE ? gm_i8_line(a, m, words, place.row + item)
+                          : gm_i8_line(b, columns, words, place.col + item - GM_I8_SIDE);
+    const gm_u32 segment = GM_DOT_SEGMENT * GM_INT8_WORDS;
+    float chain[8][4] = {{0.0f}};
+    gm_u32 sums[8][4] = {{0}}, next[GM_I8_ROWS], done = 0;
+    gm_i8_fetch(next, &line, 0, dots);
+    while (done < words) {
+        do {
+            GM_LOCAL_MEM gm_u32 *step = steps + done / taken % 2 * GM_I8_STEP;
+            gm_i8_store(step, next, dots);
+            GM_BARRIER();
+            done += taken;
+            gm_i8_fetch(next, &line, done < words ? done : 0, dots);
+            gm_i8_compute(sums, step, row, col, dots);
+            if (done % GM_INT8_WORDS == 0)
+                gm_i8_block_end(chain, sums, step, row, col, dots);
+        } while (done < words && done % segment != 0);
+        gm_i8_segment_end(chain, steps, &out, place.row + row, first + place.col + col,
+                          done <= segment, done == words);
+    }
+}
+
+/* The body of a kernel with GM_INT8_MATMUL_PARAMS. Group: (tile). */
+#define GM_I8_MATMUL(dots)                                                                         \
+    GM_LOCAL GM_ALIGNED16 gm_u32 steps[GM_I8_LOCAL];                                               \
+    gm_i8_tile(a, b, bias, y, m, n, words, has_bias, columns, first, steps, (gm_u32)GM_GROUP(0),   \
+               (dots))
+
+#endif

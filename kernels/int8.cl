@@ -1,0 +1,62 @@
+/* Matmuls of int8/1 (num/int8.h): both operands are quantized, and their codes are multiplied. */
+#ifndef GM_KERNELS_INT8_CL
+#define GM_KERNELS_INT8_CL
+
+#include "kernels/num/int8.h"
+#include "kernels/num/quant.h"
+
+/* y = the lines of a matrix from `first` on. The matrix has `cols` columns and is stored in
+   `format` (num/quant.h). Its rows are the lines, or its columns if it is `turned`. */
+#define GM_INT8_CODES_PARAMS                                                                       \
+    GM_GLOBAL const unsigned short *x, GM_GLOBAL gm_u32 *y, gm_u64 lines, gm_u64 terms,            \
+        gm_u64 first, gm_u64 cols, gm_u32 turned, gm_u32 format
+
+/* Columns `first`, ... of y (m, n) = a . b + bias, where b has `columns` lines. */
+#define GM_INT8_MATMUL_PARAMS                                                                      \
+    GM_GLOBAL const gm_u32 *a, GM_GLOBAL const gm_u32 *b, GM_GLOBAL const float *bias,             \
+        GM_GLOBAL float *y, gm_u32 m, gm_u32 n, gm_u32 words, gm_u32 has_bias, gm_u32 columns,     \
+        gm_u32 first
+
+GM_FN float gm_int8_element(GM_GLOBAL const unsigned short *x, gm_u64 i, gm_u32 format)
+{
+    return format == GM_WEIGHTS_F32 ? ((GM_GLOBAL const float *)x)[i] : gm_weight_at(x, i, format);
+}
+
+/* Work-item: (line, block). */
+GM_KERNEL void gm_k_int8_codes(gm_u64 count, GM_INT8_CODES_PARAMS GM_ITEM_PARAMS)
+{
+    const gm_u64 line = GM_ID(0), block = GM_ID(1);
+    const gm_u64 blocks = (terms + GM_INT8_BLOCK - 1) / GM_INT8_BLOCK;
+    float v[GM_INT8_BLOCK];
+    if (line >= count)
+        return;
+    for (gm_u32 i = 0; i < GM_INT8_BLOCK; i++) {
+        const gm_u64 k = block * GM_INT8_BLOCK + i;
+        const gm_u64 at = turned ? k * cols + first + line : (first + line) * cols + k;
+        v[i] = k < terms ? gm_int8_element(x, at, format) : 0.0f;
+    }
+    const float scale = gm_int8_block(v, y + (line * blocks + block) * GM_INT8_WORDS);
+    y[gm_int8_scales_at(lines, blocks, block) + line] = gm_f32_bits(scale);
+}
+
+/* Work-item: (column of b, row). */
+GM_KERNEL void gm_k_int8_matmul(gm_u64 count, GM_INT8_MATMUL_PARAMS GM_ITEM_PARAMS)
+{
+    const gm_u64 j = GM_ID(0), i = GM_ID(1), blocks = words / GM_INT8_WORDS;
+    struct gm_dot dot;
+    if (j >= count)
+        return;
+    gm_dot_begin(&dot);
+    for (gm_u64 block = 0; block < blocks; block++) {
+        const gm_u64 at = block * GM_INT8_WORDS;
+        gm_dot_reach(&dot, block);
+        dot.chain =
+            gm_int8_term(dot.chain, (float)gm_int8_sum(a + i * words + at, b + j * words + at),
+                         gm_bits_f32(a[gm_int8_scales_at(m, blocks, block) + i]),
+                         gm_bits_f32(b[gm_int8_scales_at(columns, blocks, block) + j]));
+    }
+    const float total = gm_dot_end(&dot);
+    y[i * n + first + j] = gm_f32_canonical(has_bias ? total + bias[first + j] : total);
+}
+
+#endif

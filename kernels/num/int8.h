@@ -1,0 +1,141 @@
+/* The rule of int8/1 (docs/internals/numerics.md). A row of a and a column of b are *lines*. Each
+   is cut into blocks of 128 terms, padded with +0. A block gets fixed signs and a Hadamard
+   transform, which spreads an outlier over all its terms, and is rounded to codes from -127 to 127
+   under one scale. The products of two blocks' codes add up exactly, and so in any order. Those
+   sums are the terms of the dot rule, each with the product of the two scales as its other factor.
+ */
+#ifndef GM_KERNELS_NUM_INT8_H
+#define GM_KERNELS_NUM_INT8_H
+
+#include "kernels/num/bits.h"
+#include "kernels/num/dot.h"
+
+#define GM_INT8_BLOCK 128u
+#define GM_INT8_WORDS 32u /* of a block's codes; earlier ones lie in lower bits */
+
+/* Adding 1.5 * 2^23 rounds a number below 2^22 to an integer, and leaves that in the low bits. */
+#define GM_INT8_ROUNDER      0x1.8p+23f
+#define GM_INT8_ROUNDER_BITS 0x4b400000u
+
+/* Term i of a block, before the transform. */
+GM_FN float gm_int8_signed(float x, gm_u32 i)
+{
+    gm_u32 parity = i & (i >> 1);
+    parity ^= parity >> 4;
+    parity ^= parity >> 2;
+    parity ^= parity >> 1;
+    return gm_bits_f32(gm_f32_bits(x) ^ (parity << 31));
+}
+
+/* The stages of the transform that pair elements of v which are `first`, 2 `first`, ... apart.
+   `count` is at most 32. The loops have fixed bounds, since clang unrolls them before it inlines.
+ */
+GM_FN void gm_int8_transform(float *v, const gm_u32 count, const gm_u32 first)
+{
+    GM_UNROLL
+    for (gm_u32 stage = 0; stage < 5; stage++) {
+        const gm_u32 apart = first << stage;
+        GM_UNROLL
+        for (gm_u32 pair = 0; pair < 16; pair++) {
+            if (apart >= count || pair >= count / 2)
+                continue;
+            const gm_u32 i = pair / apart * 2 * apart + pair % apart;
+            const float low = v[i], high = v[i + apart];
+            v[i] = low + high;
+            v[i + apart] = low - high;
+        }
+    }
+}
+
+/* The bits of a block's largest magnitude so far, from 0. NaN sorts above infinity. */
+GM_FN gm_i32 gm_int8_top(gm_i32 top, float v)
+{
+    const gm_i32 size = (gm_i32)gm_f32_bits(gm_f32_abs(v));
+    return size > top ? size : top;
+}
+
+GM_FN gm_u32 gm_int8_is_tiny(gm_i32 top)
+{
+    return (gm_u32)(top < 0x0d800000); /* 2^-100 */
+}
+
+/* The constant is 1 / (127 sqrt 128). */
+GM_FN float gm_int8_scale(gm_i32 top)
+{
+    const float m = gm_bits_f32((gm_u32)top);
+    const float scale = gm_f32_select(gm_int8_is_tiny(top), 0.0f, m * 0x1.6ce3aep-11f);
+    return gm_f32_select(gm_f32_is_finite(m), scale, gm_bits_f32(GM_F32_NAN_BITS));
+}
+
+GM_FN float gm_int8_factor(gm_i32 top)
+{
+    return gm_f32_select(gm_int8_is_tiny(top), 0.0f, GM_DIV(127.0f, gm_bits_f32((gm_u32)top)));
+}
+
+/* The code in two's complement, in the low 22 bits. Under a scale of NaN it may be anything, as all
+   results that it is part of are NaN. */
+GM_FN gm_u32 gm_int8_code(float v, float factor)
+{
+    return gm_f32_bits(v * factor + GM_INT8_ROUNDER);
+}
+
+GM_FN gm_u32 gm_int8_word(const float *v, float factor)
+{
+    return (gm_int8_code(v[0], factor) & 255u) | (gm_int8_code(v[1], factor) & 255u) << 8 |
+           (gm_int8_code(v[2], factor) & 255u) << 16 | gm_int8_code(v[3], factor) << 24;
+}
+
+/* Code `place` of a word. */
+GM_FN gm_i32 gm_int8_at(gm_u32 word, gm_u32 place)
+{
+    return (gm_i32)((word >> (8 * place) & 255u) ^ 128u) - 128;
+}
+
+/* A whole block, which is overwritten. Returns its scale. */
+GM_FN float gm_int8_block(float v[GM_INT8_BLOCK], GM_GLOBAL gm_u32 *words)
+{
+    gm_i32 top = 0;
+    for (gm_u32 first = 0; first < GM_INT8_BLOCK; first += 8) {
+        for (gm_u32 i = first; i < first + 8; i++)
+            v[i] = gm_int8_signed(v[i], i);
+        gm_int8_transform(v + first, 8, 1);
+    }
+    for (gm_u32 first = 0; first < 8; first++) {
+        float column[16];
+        for (gm_u32 i = 0; i < 16; i++)
+            column[i] = v[first + 8 * i];
+        gm_int8_transform(column, 16, 1);
+        for (gm_u32 i = 0; i < 16; i++)
+            v[first + 8 * i] = column[i];
+    }
+    for (gm_u32 i = 0; i < GM_INT8_BLOCK; i++)
+        top = gm_int8_top(top, v[i]);
+    const float factor = gm_int8_factor(top);
+    for (gm_u32 i = 0; i < GM_INT8_WORDS; i++)
+        words[i] = gm_int8_word(v + 4 * i, factor);
+    return gm_int8_scale(top);
+}
+
+/* Of the products of two blocks' codes: at most 2^21 in size, so f32 adds them exactly, too. */
+GM_FN gm_i32 gm_int8_sum(GM_GLOBAL const gm_u32 *a, GM_GLOBAL const gm_u32 *b)
+{
+    gm_i32 sum = 0;
+    for (gm_u32 i = 0; i < GM_INT8_BLOCK; i++)
+        sum += ((GM_GLOBAL const signed char *)a)[i] * ((GM_GLOBAL const signed char *)b)[i];
+    return sum;
+}
+
+/* A chain of the dot rule after one more block. */
+GM_FN float gm_int8_term(float chain, float sum, float a_scale, float b_scale)
+{
+    return GM_FMA(sum, a_scale * b_scale, chain);
+}
+
+/* Devices keep an operand as words (lines, blocks, GM_INT8_WORDS), followed by the scales (blocks,
+   lines). This is the word at which those of a block begin. */
+GM_FN gm_u64 gm_int8_scales_at(gm_u64 lines, gm_u64 blocks, gm_u64 block)
+{
+    return lines * (blocks * GM_INT8_WORDS + block);
+}
+
+#endif

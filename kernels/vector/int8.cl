@@ -1,0 +1,85 @@
+/* gm_k_int8_matmul for CPUs behind OpenCL. The codes of a block become f32 in private memory, and
+   are multiplied in vectors along k, since their sum is the same in any order. */
+#ifndef GM_KERNELS_VECTOR_INT8_CL
+#define GM_KERNELS_VECTOR_INT8_CL
+
+#include "kernels/int8.cl"
+
+#define GM_VI8_SIDE    32u
+#define GM_VI8_VECTORS (GM_INT8_BLOCK / 8)
+
+struct gm_vi8_lines {
+    float8 codes[GM_VI8_SIDE][GM_VI8_VECTORS];
+    float scales[GM_VI8_SIDE];
+};
+
+/* Beyond the last line that one comes again: what it gives is not stored. */
+GM_FN void gm_vi8_read(struct gm_vi8_lines *to, GM_GLOBAL const gm_u32 *x, gm_u32 lines,
+                       gm_u32 words, gm_u32 first, gm_u32 block)
+{
+    for (gm_u32 i = 0; i < GM_VI8_SIDE; i++) {
+        const gm_u64 line = min(first + i, lines - 1);
+        GM_GLOBAL const char *codes =
+            (GM_GLOBAL const char *)(x + line * words + block * GM_INT8_WORDS);
+        for (gm_u32 v = 0; v < GM_VI8_VECTORS; v++)
+            to->codes[i][v] = convert_float8(vload8(v, codes));
+        to->scales[i] =
+            gm_bits_f32(x[gm_int8_scales_at(lines, words / GM_INT8_WORDS, block) + line]);
+    }
+}
+
+/* Sums of neighbouring lanes, a's and then b's in each half. */
+GM_FN float8 gm_vi8_pairs(float8 a, float8 b)
+{
+    return (float8)(a.s02, b.s02, a.s46, b.s46) + (float8)(a.s13, b.s13, a.s57, b.s57);
+}
+
+/* Two rows by four columns. */
+GM_FN void gm_vi8_terms(float4 chain[GM_VI8_SIDE][GM_VI8_SIDE / 4], const struct gm_vi8_lines *a,
+                        gm_u32 row, const struct gm_vi8_lines *b, gm_u32 col)
+{
+    float8 sums[2][4] = {{0.0f}};
+    GM_UNROLL
+    for (gm_u32 v = 0; v < GM_VI8_VECTORS; v++) {
+        GM_UNROLL
+        for (gm_u32 e = 0; e < 8; e++)
+            sums[e % 2][e / 2] =
+                fma(a->codes[row + e % 2][v], b->codes[col + e / 2][v], sums[e % 2][e / 2]);
+    }
+    GM_UNROLL
+    for (gm_u32 i = 0; i < 2; i++) {
+        const float8 halves = gm_vi8_pairs(gm_vi8_pairs(sums[i][0], sums[i][1]),
+                                           gm_vi8_pairs(sums[i][2], sums[i][3]));
+        const float4 scales = a->scales[row + i] * vload4(0, b->scales + col);
+        chain[row + i][col / 4] = fma(halves.lo + halves.hi, scales, chain[row + i][col / 4]);
+    }
+}
+
+/* Group: (tile). */
+GM_GROUP_KERNEL(1) void gm_k_vector_int8_matmul(GM_INT8_MATMUL_PARAMS GM_GROUP_PARAMS)
+{
+    const gm_u32 down = (m + GM_VI8_SIDE - 1) / GM_VI8_SIDE, blocks = words / GM_INT8_WORDS;
+    const gm_u32 row = (gm_u32)GM_GROUP(0) % down * GM_VI8_SIDE;
+    const gm_u32 col = (gm_u32)GM_GROUP(0) / down * GM_VI8_SIDE;
+    struct gm_vi8_lines left, right;
+    for (gm_u32 begin = 0; begin < blocks; begin += GM_DOT_SEGMENT) {
+        const gm_u32 end = min(begin + GM_DOT_SEGMENT, blocks);
+        float4 chain[GM_VI8_SIDE][GM_VI8_SIDE / 4] = {{0.0f}};
+        for (gm_u32 block = begin; block < end; block++) {
+            gm_vi8_read(&left, a, m, words, row, block);
+            gm_vi8_read(&right, b, columns, words, col, block);
+            for (gm_u32 e = 0; e < GM_VI8_SIDE * GM_VI8_SIDE / 8; e++)
+                gm_vi8_terms(chain, &left, e % 16 * 2, &right, e / 16 * 4);
+        }
+        for (gm_u32 i = 0; i < min(m - row, GM_VI8_SIDE); i++) {
+            GM_GLOBAL float *to = y + (gm_u64)(row + i) * n + first + col;
+            for (gm_u32 j = 0; j < min(columns - col, GM_VI8_SIDE); j++) {
+                const float total = (begin == 0 ? 0.0f : to[j]) + ((const float *)chain[i])[j];
+                to[j] = gm_f32_canonical(has_bias && end == blocks ? total + bias[first + col + j]
+                                                                   : total);
+            }
+        }
+    }
+}
+
+#endif

@@ -1,0 +1,65 @@
+/* The one instruction that int8_kernels.c is built around, for the instruction set that the
+   compiler was told to use. Every lane of `gm_codes_dot(sums, a, b)` adds the products of the
+   GM_DOT_CODES codes in a word of a and of b.
+
+   GM_DOT_LANES    words in a vector          GM_DOT_ROWS, GM_DOT_VECTORS    sums in registers
+   GM_DOT_OFFSET   what is added to a's codes, where the instruction takes them as unsigned */
+#ifndef GM_CPU_INT8_DOT_H
+#define GM_CPU_INT8_DOT_H
+
+#include <stdint.h>
+
+#if defined(__AVX512VNNI__) || defined(__AVXVNNI__)
+enum { GM_DOT_CODES = 4, GM_DOT_OFFSET = 128 };
+#elif defined(__ARM_FEATURE_DOTPROD)
+enum { GM_DOT_CODES = 4, GM_DOT_OFFSET = 0 };
+#elif defined(__SSE2__)
+enum { GM_DOT_CODES = 2, GM_DOT_OFFSET = 0 };
+#else
+enum { GM_DOT_CODES = 1, GM_DOT_OFFSET = 0 }; /* codes and sums are f32 */
+#endif
+
+#if defined(__AVX512F__)
+enum { GM_DOT_LANES = 16, GM_DOT_ROWS = 8, GM_DOT_VECTORS = 2 };
+#elif defined(__AVX2__)
+enum { GM_DOT_LANES = 8, GM_DOT_ROWS = 6, GM_DOT_VECTORS = 2 };
+#elif defined(__aarch64__)
+enum { GM_DOT_LANES = 4, GM_DOT_ROWS = 4, GM_DOT_VECTORS = 4 };
+#else
+enum { GM_DOT_LANES = 4, GM_DOT_ROWS = 4, GM_DOT_VECTORS = 2 };
+#endif
+
+typedef int32_t gm_codes_words __attribute__((vector_size(4 * GM_DOT_LANES)));
+typedef uint32_t gm_codes_sums __attribute__((vector_size(4 * GM_DOT_LANES)));
+typedef float gm_codes_floats __attribute__((vector_size(4 * GM_DOT_LANES)));
+
+#if defined(__x86_64__)
+#include <immintrin.h>
+#elif defined(__aarch64__)
+#include <arm_neon.h>
+#endif
+
+static inline __attribute__((always_inline)) gm_codes_sums gm_codes_dot(gm_codes_sums sums,
+                                                                        gm_codes_words a,
+                                                                        gm_codes_words b)
+{
+#if defined(__AVX512VNNI__)
+    return (gm_codes_sums)_mm512_dpbusd_epi32((__m512i)sums, (__m512i)a, (__m512i)b);
+#elif defined(__AVXVNNI__)
+    return (gm_codes_sums)_mm256_dpbusd_avx_epi32((__m256i)sums, (__m256i)a, (__m256i)b);
+#elif defined(__AVX512F__)
+    return sums + (gm_codes_sums)_mm512_madd_epi16((__m512i)a, (__m512i)b);
+#elif defined(__AVX2__)
+    return sums + (gm_codes_sums)_mm256_madd_epi16((__m256i)a, (__m256i)b);
+#elif defined(__SSE2__)
+    return sums + (gm_codes_sums)_mm_madd_epi16((__m128i)a, (__m128i)b);
+#elif defined(__ARM_FEATURE_DOTPROD)
+    return (gm_codes_sums)vdotq_s32((int32x4_t)sums, (int8x16_t)a, (int8x16_t)b);
+#elif defined(__aarch64__)
+    return (gm_codes_sums)vfmaq_f32((float32x4_t)sums, (float32x4_t)a, (float32x4_t)b);
+#else
+    return (gm_codes_sums)((gm_codes_floats)sums + (gm_codes_floats)a * (gm_codes_floats)b);
+#endif
+}
+
+#endif

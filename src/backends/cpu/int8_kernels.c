@@ -1,0 +1,141 @@
+/* Quantizing and multiplying panels. Compiled once per set of instructions, whose name is
+   GM_CPU_LEVEL. Lines lie side by side, so every loop over them becomes vector code. */
+#include <string.h>
+
+#include "backend/cpu_level.h"
+#include "backends/cpu/int8.h"
+#include "backends/cpu/int8_dot.h"
+
+enum { LINES = GM_INT8_LINES, WORDS = GM_INT8_BLOCK / GM_DOT_CODES };
+enum { COLUMNS = GM_DOT_LANES * GM_DOT_VECTORS };
+
+/* The stages of the transform among `count` terms that lie `stride` apart. */
+static GM_INLINE void transform(float (*x)[LINES], uint32_t first, const uint32_t stride,
+                                const uint32_t count, int32_t tops[restrict LINES])
+{
+    x += first;
+    GM_INDEPENDENT
+    for (size_t line = 0; line < LINES; line++) {
+        float v[16];
+        int32_t top = stride == 1 ? 0 : tops[line];
+        GM_UNROLL
+        for (uint32_t i = 0; i < count; i++)
+            v[i] = stride == 1 ? gm_int8_signed(x[i][line], first + i) : x[i * stride][line];
+        gm_int8_transform(v, count, 1);
+        GM_UNROLL
+        for (uint32_t i = 0; i < count; i++) {
+            x[i * stride][line] = v[i];
+            top = gm_int8_top(top, v[i]);
+        }
+        if (stride != 1)
+            tops[line] = top;
+    }
+}
+
+/* A word of each line. */
+static GM_INLINE void codes_put(float (*x)[LINES], const float factors[restrict LINES],
+                                uint32_t flips, struct gm_int8_panel *restrict out, size_t word)
+{
+    enum { BITS = 32 / GM_DOT_CODES };
+    GM_INDEPENDENT
+    for (size_t line = 0; line < LINES; line++) {
+        uint32_t codes = 0, sum = 0;
+        GM_UNROLL
+        for (uint32_t i = 0; i < GM_DOT_CODES; i++) {
+            const uint32_t code = gm_int8_code(x[i][line], factors[line]);
+            codes |= (code & UINT32_MAX >> (32 - BITS)) << BITS * i;
+            sum += code - GM_INT8_ROUNDER_BITS;
+        }
+        out->words[word][line] =
+            GM_DOT_CODES == 1 ? gm_f32_bits(gm_bits_f32(codes) - GM_INT8_ROUNDER) : codes ^ flips;
+        if (GM_DOT_OFFSET != 0)
+            out->starts[line] -= GM_DOT_OFFSET * sum;
+    }
+}
+
+/* Where a's codes have an offset, a column's sums start at what takes it out again. */
+static void quantize(float x[GM_INT8_BLOCK][LINES], bool left, bool half, struct gm_int8_panel *out)
+{
+    int32_t tops[LINES] = {0};
+    float factors[LINES];
+    for (uint32_t first = 0; first < GM_INT8_BLOCK; first += 8)
+        transform(x, first, 1, 8, tops);
+    for (uint32_t first = 0; first < 8; first++)
+        transform(x, first, 8, 16, tops);
+    for (size_t line = 0; line < LINES; line++) {
+        factors[line] = gm_int8_factor(tops[line]);
+        out->scales[line] = gm_int8_scale(tops[line]);
+        out->starts[line] = 0;
+    }
+    for (size_t word = 0; word < (size_t)WORDS >> half; word++)
+        codes_put(x + word * GM_DOT_CODES, factors, left ? GM_DOT_OFFSET * 0x01010101U : 0, out,
+                  word);
+}
+
+static GM_INLINE void tile_multiply(const struct gm_int8_panel *a, size_t row, const size_t rows,
+                                    const struct gm_int8_panel *b, size_t col, size_t words,
+                                    float out[LINES][LINES])
+{
+    gm_codes_sums sums[GM_DOT_ROWS][GM_DOT_VECTORS];
+    GM_UNROLL
+    for (size_t e = 0; e < rows * GM_DOT_VECTORS; e++)
+        memcpy(&sums[e / GM_DOT_VECTORS][e % GM_DOT_VECTORS],
+               b->starts + col + e % GM_DOT_VECTORS * GM_DOT_LANES, sizeof **sums);
+    for (size_t word = 0; word < words; word++) {
+        gm_codes_words right[GM_DOT_VECTORS];
+        GM_UNROLL
+        for (size_t v = 0; v < GM_DOT_VECTORS; v++)
+            memcpy(&right[v], b->words[word] + col + v * GM_DOT_LANES, sizeof *right);
+        GM_UNROLL
+        for (size_t i = 0; i < rows; i++) {
+            const gm_codes_words left = (gm_codes_words){0} + (int32_t)a->words[word][row + i];
+            GM_UNROLL
+            for (size_t v = 0; v < GM_DOT_VECTORS; v++)
+                sums[i][v] = gm_codes_dot(sums[i][v], left, right[v]);
+        }
+    }
+    GM_UNROLL
+    for (size_t e = 0; e < rows * GM_DOT_VECTORS; e++) {
+        const gm_codes_sums sum = sums[e / GM_DOT_VECTORS][e % GM_DOT_VECTORS];
+        const gm_codes_floats exact =
+            GM_DOT_CODES == 1 ? (gm_codes_floats)sum
+                              : __builtin_convertvector((gm_codes_words)sum, gm_codes_floats);
+        memcpy(out[row + e / GM_DOT_VECTORS] + col + e % GM_DOT_VECTORS * GM_DOT_LANES, &exact,
+               sizeof exact);
+    }
+}
+
+/* The sums pass through memory, because gcc would take those in registers apart lane by lane. */
+static void multiply(const struct gm_int8_panel *a, const struct gm_int8_panel *b, bool half,
+                     float chains[LINES][LINES])
+{
+    /* Tiles of four rows make up the rest. */
+    enum { WHOLE = GM_DOT_ROWS == 6 ? 24 : LINES };
+    _Alignas(64) float sums[LINES][LINES];
+    for (size_t col = 0; col < LINES; col += COLUMNS) {
+        for (size_t row = 0; row < WHOLE; row += GM_DOT_ROWS)
+            tile_multiply(a, row, GM_DOT_ROWS, b, col, WORDS >> half, sums);
+        for (size_t row = WHOLE; row < LINES; row += 4)
+            tile_multiply(a, row, 4, b, col, WORDS >> half, sums);
+    }
+    for (size_t i = 0; half && i < LINES; i++) {
+        for (size_t j = 0; j < LINES; j++)
+            sums[i][j] *= 2.0f;
+    }
+    for (size_t i = 0; i < LINES; i++) {
+        const float a_scale = a->scales[i];
+        GM_INDEPENDENT
+        for (size_t j = 0; j < LINES; j++)
+            chains[i][j] = gm_int8_term(chains[i][j], sums[i][j], a_scale, b->scales[j]);
+    }
+}
+
+static void add(float *y, const float *x, size_t count)
+{
+    GM_INDEPENDENT
+    for (size_t i = 0; i < count; i++)
+        y[i] = gm_f32_canonical(x[i] + y[i]);
+}
+
+const struct gm_int8_kernels GM_LEVEL(gm_int8_kernels) = {
+    sizeof(struct gm_int8_panel) + WORDS * LINES * sizeof(uint32_t), quantize, multiply, add};
