@@ -54,18 +54,24 @@ enum gm_status gm_estimate_job_make(const struct gm_recipe *recipe,
         out->update_bytes += sizeof(uint32_t) * gm_int4_words(gm_tensor_count(desc));
     }
     gm_op_set_add_program(&out->operations, programs->gradient);
+    out->features = gm_fit_features(programs->gradient);
     return gm_estimate_audit(recipe, programs, audit_samples, &out->audit, err);
 }
 
 /* ---- one device ---- */
+
+static bool knows(const struct gm_estimate_job *job, const struct gm_estimate_device *device)
+{
+    return gm_op_set_holds(&device->operations, &job->operations) &&
+           (job->features & ~device->features) == 0;
+}
 
 static bool computes(const struct view *view, const struct gm_estimate_device *device)
 {
     const struct gm_estimate_job *job = view->job;
     return job->recipe.site_count == 0 && holds(view, device, GM_TASK_GRADIENT) &&
            (device->profiles >> gm_profile_offer(job->recipe.profile) & 1) != 0 &&
-           gm_op_set_holds(&device->operations, &job->operations) &&
-           (device->house || device->price_min <= view->market->price);
+           knows(job, device) && (device->house || device->price_min <= view->market->price);
 }
 
 bool gm_estimate_takes_shards(const struct view *view, const struct gm_estimate_device *device)
@@ -375,6 +381,7 @@ struct gm_estimate gm_estimate_make(const struct gm_estimate_job *job,
     bool rated = true;
     for (size_t i = 0; i < market->device_count; i++) {
         quote.has_house |= market->devices[i].house;
+        quote.old_count += !knows(job, &market->devices[i]);
         rated &= market->devices[i].flops_per_s != 0;
     }
     quote.cost_nano = plan.flops * nano_per_flop;

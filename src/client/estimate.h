@@ -22,8 +22,9 @@ struct gm_estimate_job {
     struct gm_estimate_audit {
         double bytes, ms; /* of a segment's step: its evidence, and for opening that */
         double shard_bytes;
-    } audit; /* on average */
-    struct gm_op_set operations;
+    } audit;                              /* on average */
+    struct gm_op_set operations;          /* of its gradients */
+    uint64_t features;                    /* likewise */
     uint64_t weights_bytes, update_bytes; /* of the trained parameters: in f32, and in 4 bits */
 };
 /* Plans the tasks' memory and draws some audits, at a broker with so many `audit_samples`. That
@@ -70,6 +71,7 @@ struct gm_estimate {
     /* Where `memory_bytes` rests on host memory: how much, and what a device needs without it. */
     uint64_t host_bytes, alone_bytes;
     uint32_t device_count; /* that can compute the job; 0: the cost assumes established ones */
+    uint32_t old_count;    /* whose workers are too old for it */
     bool has_house;        /* a trusted worker is there, without which no job starts */
     bool lacks_house;      /* the job would run in shards, and no trusted worker is able to */
     bool lacks_second;     /* it needs two keys, and only one can run it */

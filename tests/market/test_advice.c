@@ -249,3 +249,17 @@ Test(advice, an_old_broker_is_not_advised_to_use_replicas)
     cr_assert_str_eq(gm_advice_text(&advice, text),
                      "replicas no: this broker is too old for DiLoCo\n");
 }
+
+Test(advice, a_quote_counts_no_device_whose_worker_is_too_old_for_the_job)
+{
+    job_make(short_job);
+    gm_program_profile_set(composed.programs.gradient, GM_PROFILE_INT8);
+    cr_assert_eq(gm_estimate_job_make(&composed.recipe, &composed.programs, 0,
+                                      GM_AUDIT_SAMPLES_DEFAULT, &job, &err),
+                 GM_OK);
+    cr_assert_gt(gm_estimate_make(&job, &market, 0).device_count, 0);
+    for (size_t i = 0; i < market.device_count; i++)
+        market.devices[i].features &= ~GM_FEATURE_INT8;
+    cr_assert_eq(gm_estimate_make(&job, &market, 0).device_count, 0);
+    cr_assert_eq(gm_estimate_make(&job, &market, 0).old_count, market.device_count);
+}

@@ -33,6 +33,11 @@ static void devices_note(const struct gm_market_quote *quoted, struct notes *not
     else if (quoted->at_sites)
         NOTE(notes,
              "The sites compute the gradients. They are not paid, and their speed is unknown.");
+    else if (quote->device_count == 0 && quote->old_count > 0)
+        NOTE(notes,
+             "No connected device can run this job, so it would wait: %u of the broker's %llu need "
+             "a newer gradmill for it. The cost assumes established providers.",
+             quote->old_count, (unsigned long long)quoted->device_count);
     else if (quote->device_count == 0)
         NOTE(notes,
              "No connected device can run this job (the broker has %llu), so it would wait. It "
