@@ -81,6 +81,15 @@ static bool idle_holds(const struct gm_lend *lend, const struct gm_lend_sight *s
     return true;
 }
 
+static bool wsl_holds(const struct gm_lend *lend, const struct gm_lend_sight *sight, char *why)
+{
+    if (!sight->in_wsl || (lend->limits.idle_ms == 0 && !lend->limits.gpu_alone))
+        return false;
+    because(why, "under WSL, %s cannot see Windows: use --schedule or gradmill pause instead",
+            lend->limits.idle_ms != 0 ? "--idle" : "--gpu-alone");
+    return true;
+}
+
 static bool hours_hold(const struct gm_lend *lend, const struct gm_lend_sight *sight, char *why)
 {
     char wait[GM_TEXT_SIZE_CHARS];
@@ -109,7 +118,8 @@ static bool stops(const struct gm_lend *lend, const struct gm_lend_sight *sight,
         because(why, "paused by its owner");
         return true;
     }
-    return hours_hold(lend, sight, why) || idle_holds(lend, sight, why) ||
+    return wsl_holds(lend, sight, why) || hours_hold(lend, sight, why) ||
+           idle_holds(lend, sight, why) ||
            answer_holds(limits->temperature_mc != 0 && !sight->has_temperature, GM_LEND_UNKNOWN, "",
                         "cannot read the devices' temperature", why) ||
            answer_holds(limits->power_mw != 0 && !sight->has_power, GM_LEND_UNKNOWN, "",

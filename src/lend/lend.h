@@ -35,6 +35,7 @@ struct gm_lend_sight {
     uint64_t quiet_ms;
     enum gm_lend_answer battery; /* it runs on it */
     enum gm_lend_answer others;  /* compute on the GPU */
+    bool in_wsl;                 /* so `untouched` and `others` know nothing of Windows */
     bool has_temperature, has_power;
     int64_t temperature_mc;
     uint64_t power_mw;

@@ -24,6 +24,7 @@ allowed() {
 for name in nvidia-frontend nvidia nvidiactl nvidia-uvm nvidia-caps drm; do
     allowed $name || fail "the service is denied $name"
 done
+grep -qx 'DeviceAllow=/dev/dxg rw' "$worker" || fail "the service is denied the GPUs of WSL2"
 for name in mem input video4linux alsa nvme; do
     ! allowed $name || fail "the service may use $name"
 done

@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "gm_folder.h"
 #include "gm_test.h"
+#include "lend/server/keeper.h"
 #include "lend/server/read.h"
 
 enum { NOW_S = 1800000000 }; /* a multiple of 8 */
@@ -115,5 +116,49 @@ Test(lend_read, a_battery_that_empties_is_told_from_a_charged_one_and_from_a_mou
     say(&root, "sys/class/power_supply/AC/online", "0\n");
     say(&root, "sys/class/power_supply/BAT0/status", "Not charging\n");
     cr_assert_eq(gm_battery_read(root.path), GM_LEND_NO);
+    gm_folder_free(&root);
+}
+
+static void look_nowhere(void *ctx, struct gm_lend_sight *sight)
+{
+    (void)ctx, (void)sight;
+}
+
+static void order_ignore(void *ctx, const struct gm_lend_order *order)
+{
+    (void)ctx, (void)order;
+}
+
+/* `why` is part of the reason for which a worker waits; NULL: it works. */
+static void order_expect(const struct gm_folder *root, struct gm_lend_limits limits,
+                         const char *why)
+{
+    const struct gm_keeper_config config = {
+        .limits = limits, .root = root->path, .look = look_nowhere, .order = order_ignore};
+    struct gm_keeper *keeper;
+    struct gm_lend_order order;
+    cr_assert_eq(gm_keeper_start(&config, &keeper, NULL), GM_OK);
+    gm_keeper_order(keeper, &order);
+    gm_keeper_stop(keeper);
+    cr_assert_eq(order.word == GM_LEND_WORK, why == NULL, "%s", order.why);
+    cr_assert(why == NULL || strstr(order.why, why) != NULL, "%s", order.why);
+}
+
+Test(lend_read, under_wsl_a_quiet_linux_does_not_mean_that_the_owner_is_away)
+{
+    const struct gm_lend_limits idle_limit = {.idle_ms = 1000}, alone = {.gpu_alone = true};
+    struct gm_folder root = gm_folder_new();
+    terminal(&root, "dev/pts/0", NOW_S - 8);
+    say(&root, "proc/sys/kernel/osrelease", "6.1.0-18-amd64\n");
+    order_expect(&root, idle_limit, NULL);
+    order_expect(&root, alone, NULL);
+    say(&root, "proc/sys/kernel/osrelease", "5.15.167.4-microsoft-standard-WSL2\n");
+    order_expect(&root, idle_limit,
+                 "--idle cannot see Windows: use --schedule or gradmill pause instead");
+    order_expect(&root, alone, "--gpu-alone cannot see Windows");
+    order_expect(&root, (struct gm_lend_limits){0}, NULL);
+    say(&root, "proc/sys/kernel/osrelease", "6.6.0-custom\n");
+    say(&root, "dev/dxg", "");
+    order_expect(&root, idle_limit, "cannot see Windows");
     gm_folder_free(&root);
 }

@@ -54,6 +54,15 @@ static void terminals_read(const char *root, const char *folder, const char *nam
     (void)closedir(entries);
 }
 
+/* The buffer ends in a NUL. */
+static bool text_read(const char *path, struct gm_buf *text)
+{
+    if (gm_file_read(path, text, NULL) != GM_OK || gm_buf_extend(text, 1) == NULL)
+        return false;
+    text->data[text->size_bytes - 1] = '\0';
+    return true;
+}
+
 /* Whether a display server listens: its keyboard is no terminal. */
 static bool has_desktop(const char *root)
 {
@@ -63,13 +72,30 @@ static bool has_desktop(const char *root)
     bool found = false;
     (void)snprintf(path, sizeof path, "%s/proc/net/unix", root);
     gm_buf_init(&sockets, SOCKETS_BYTES);
-    if (gm_file_read(path, &sockets, NULL) == GM_OK && gm_buf_extend(&sockets, 1) != NULL) {
-        sockets.data[sockets.size_bytes - 1] = '\0';
+    if (text_read(path, &sockets)) {
         for (size_t i = 0; i < sizeof names / sizeof *names; i++)
             found = found || strstr((const char *)sockets.data, names[i]) != NULL;
     }
     gm_buf_fini(&sockets);
     return found;
+}
+
+/* Microsoft's kernels say so. With a kernel of the owner's own, there is still the GPU of Windows.
+ */
+bool gm_wsl_read(const char *root)
+{
+    char path[GM_READ_PATH_SIZE];
+    struct gm_buf release;
+    struct stat info;
+    bool found = false;
+    (void)snprintf(path, sizeof path, "%s/proc/sys/kernel/osrelease", root);
+    gm_buf_init(&release, 256);
+    if (text_read(path, &release))
+        found = strstr((const char *)release.data, "microsoft") != NULL ||
+                strstr((const char *)release.data, "Microsoft") != NULL;
+    gm_buf_fini(&release);
+    (void)snprintf(path, sizeof path, "%s/dev/dxg", root);
+    return found || stat(path, &info) == 0;
 }
 
 enum gm_lend_answer gm_idle_read(const char *root, struct gm_logind *logind, uint64_t unix_s,

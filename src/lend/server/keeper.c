@@ -154,6 +154,7 @@ enum gm_status gm_keeper_start(const struct gm_keeper_config *config, struct gm_
     }
     keeper->config = *config;
     keeper->lend.limits = config->limits;
+    keeper->sight.in_wsl = gm_wsl_read(config->root);
     step(keeper, (struct gm_lend_event){.kind = GM_LEND_LOOK});
     if (pthread_create(&keeper->thread, NULL, keeper_main, keeper) != 0) {
         keeper_free(keeper);

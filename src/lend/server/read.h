@@ -10,6 +10,9 @@ enum { GM_READ_PATH_SIZE = 320 };
 /* Whether the machine runs on battery. One that has none does not. */
 enum gm_lend_answer gm_battery_read(const char *root);
 
+/* Whether this is Linux inside Windows, or a container in that. */
+bool gm_wsl_read(const char *root);
+
 /* The system's login manager on D-Bus. NULL as a bus: not asked yet, or gone. */
 struct gm_logind {
     void *bus;
