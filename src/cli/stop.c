@@ -6,7 +6,11 @@
 
 static void signals_fill(const struct gm_stop_calls *calls, sigset_t *signals)
 {
+    struct sigaction hangup;
     (void)sigemptyset(signals);
+    /* Under nohup it is ignored, and sigwait would take it all the same. */
+    if (sigaction(SIGHUP, NULL, &hangup) == 0 && hangup.sa_handler != SIG_IGN)
+        (void)sigaddset(signals, SIGHUP);
     (void)sigaddset(signals, SIGINT);
     (void)sigaddset(signals, SIGTERM);
     (void)sigaddset(signals, SIGUSR2); /* our own: ends the thread */
@@ -27,7 +31,8 @@ static void *stop_main(void *arg)
             continue;
         if (atomic_load(&stop->closing))
             return NULL;
-        if (number == SIGUSR2)
+        /* A terminal and its shell may each send a hangup. */
+        if (number == SIGUSR2 || (number == SIGHUP && atomic_load(&stop->asked)))
             continue;
         if (number == SIGUSR1 || number == SIGCONT) {
             stop->calls.pause(stop->calls.ctx, number == SIGUSR1);

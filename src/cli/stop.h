@@ -1,6 +1,7 @@
 /* Ctrl-C and SIGTERM: the first asks to finish what is running, the second ends the process at
-   once. SIGUSR1 and SIGCONT, for who wants them: give the machine back for a while, and go on. A
-   thread of its own waits for them, so that no handler runs in the midst of other work. */
+   once. SIGHUP only ever asks. SIGUSR1 and SIGCONT, for who wants them: give the machine back for
+   a while, and go on. A thread of its own waits for them, so that no handler runs in the midst of
+   other work. */
 #ifndef GM_CLI_STOP_H
 #define GM_CLI_STOP_H
 

@@ -31,6 +31,24 @@ grep -q 'drained' "$dir/a.log" || fail "a busy worker did not say that it draine
 ! grep -q 'its worker sends no heartbeat' "$dir/broker.log" || fail "a drained worker left its lease behind"
 say "ok: a busy worker finishes its lease or gives it back"
 
+# A terminal that closes may send two hangups, and neither may cost the lease. Under nohup they do nothing.
+inside="env --default-signal=HUP" worker_start h
+until_true holds_lease h
+signal_taken h HUP
+finish HUP h
+[ "$code" -eq 0 ] || fail "a worker whose terminal closed ended with $code"
+grep -q 'drained' "$dir/h.log" || fail "a worker whose terminal closed did not drain"
+inside=nohup worker_start n
+inside=
+until_true holds_lease n
+kill -HUP "$(pid_of n)"
+tokens_count n receipt
+before=$kept
+goes_on() { tokens_count n receipt && [ "$kept" -gt $((before + 2)) ]; }
+until_true goes_on
+finish TERM n
+say "ok: a worker drains when its terminal closes, and goes on under nohup"
+
 # One whose owner wants the machine back gives its lease back, asks for none, and goes on when told to.
 worker_start s
 until_true holds_lease s
