@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/file.h"
@@ -128,8 +129,24 @@ enum gm_status gm_token_folder_read(const char *folder, gm_token_take *take, voi
 
 /* ---- writing ---- */
 
+static bool file_is_there(const struct gm_token_writer *writer)
+{
+    struct stat opened, named;
+    return fstat(writer->fd, &opened) == 0 && stat(writer->path, &named) == 0 &&
+           opened.st_dev == named.st_dev && opened.st_ino == named.st_ino;
+}
+
+/* The owner may move the file or the folder away. The next file has another name, so that it can
+   follow to the same place. */
 static enum gm_status file_make(struct gm_token_writer *writer, struct gm_error *err)
 {
+    if (writer->path != NULL && !file_is_there(writer)) {
+        gm_token_writer_close(writer);
+        writer->size_bytes = 0;
+        writer->number++;
+    }
+    if (writer->path == NULL)
+        GM_TRY(gm_dir_make(writer->folder, 0755, err));
     while (writer->path == NULL) {
         char name[32];
         (void)snprintf(name, sizeof name, "%" PRIu64 ".cborseq", writer->number);
@@ -179,9 +196,9 @@ void gm_token_writer_close(struct gm_token_writer *writer)
     if (writer->path == NULL)
         return;
     (void)ftruncate(writer->fd, (off_t)writer->size_bytes); /* what was reserved */
-    (void)close(writer->fd);
-    if (writer->size_bytes == 0)
+    if (writer->size_bytes == 0 && file_is_there(writer))
         (void)unlink(writer->path);
+    (void)close(writer->fd);
     gm_mem_free(writer->path);
     writer->path = NULL;
 }

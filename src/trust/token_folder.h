@@ -19,7 +19,8 @@ enum gm_status gm_token_sequence_read(const char *file, struct gm_bytes tokens, 
                                       void *ctx, struct gm_error *err) GM_MUST_USE;
 
 /* Writes one file, which begins with the first token: who starts anew takes another one, and so
-   never writes on what was torn. One thread at a time. */
+   never writes on what was torn. So it does if its file has left the folder. One thread at a time.
+ */
 struct gm_token_writer {
     const char *folder; /* not owned */
     uint64_t number;    /* of the file; it grows until there is none of that number */

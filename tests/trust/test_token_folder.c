@@ -4,6 +4,8 @@
 
 #include <string.h>
 
+#include "base/file.h"
+#include "base/mem.h"
 #include "gm_folder.h"
 #include "trust/cbor.h"
 #include "trust/token_folder.h"
@@ -106,4 +108,29 @@ Test(token_folder, a_run_that_kept_nothing_leaves_nothing)
     gm_token_writer_close(&writer);
     cr_assert_eq(gm_folder_files(folder.path, 0), 0);
     gm_folder_free(&folder);
+}
+
+Test(token_folder, a_file_or_a_folder_that_was_moved_away_is_begun_anew_under_another_name)
+{
+    struct gm_folder root = gm_folder_new(), archive = gm_folder_new();
+    char *folder = gm_path_join(root.path, "receipts");
+    struct gm_token_writer writer = {.folder = folder, .number = 5};
+    tokens_write(&writer, 0, 3);
+    cr_assert_eq(
+        rename(gm_folder_path(&root, "receipts/5.cborseq"), gm_folder_path(&archive, "5.cborseq")),
+        0);
+    tokens_write(&writer, 3, 2);
+    cr_assert_eq(
+        rename(gm_folder_path(&root, "receipts/6.cborseq"), gm_folder_path(&archive, "6.cborseq")),
+        0);
+    cr_assert_eq(rmdir(folder), 0);
+    tokens_write(&writer, 5, 4);
+    gm_token_writer_close(&writer);
+    folder_expect(&archive, 5);
+    uint32_t next = 5;
+    cr_assert_eq(gm_token_folder_read(folder, token_expect, &next, NULL), GM_OK);
+    cr_assert_eq(next, 9);
+    gm_mem_free(folder);
+    gm_folder_free(&archive);
+    gm_folder_free(&root);
 }
