@@ -3,12 +3,20 @@
 #include <assert.h>
 #include <string.h>
 
+#include "base/mem.h"
 #include "trust/token_claims.h"
 
 enum { NEEDED = GM_TERMS_NUMBERS + 3, OPERATORS, PURSES, SHARES };
 enum { ALL_PPM = 1000000 };
 
 static_assert(sizeof(struct gm_key_public) == GM_KEY_SIZE, "keys are stored one after the other");
+
+uint64_t gm_terms_rebate_ppm(uint64_t share_ppm, uint64_t burn_ppm)
+{
+    enum { WHOLE_PPM = 1000000 };
+    const uint64_t left_ppm = WHOLE_PPM - gm_u64_min(burn_ppm, WHOLE_PPM);
+    return gm_u64_min(share_ppm, gm_u64_min(burn_ppm, left_ppm));
+}
 
 bool gm_terms_equal(const struct gm_terms *a, const struct gm_terms *b)
 {

@@ -46,6 +46,8 @@ struct gm_terms_token {
 };
 
 bool gm_terms_equal(const struct gm_terms *a, const struct gm_terms *b);
+/* The most that such a share of the fee brings back: no more than is burnt, or left after that. */
+uint64_t gm_terms_rebate_ppm(uint64_t share_ppm, uint64_t burn_ppm);
 
 enum gm_status gm_terms_token_sign(const struct gm_terms_token *terms, const struct gm_key *key,
                                    struct gm_buf *out, struct gm_error *err) GM_MUST_USE;

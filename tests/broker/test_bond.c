@@ -1,6 +1,7 @@
 /* Bonds, and what becomes of a fee that the terms share. */
 #include "gm_test.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "base/clock.h"
@@ -9,6 +10,7 @@
 #include "broker/billing/ledger.h"
 #include "broker/state/table.h"
 #include "payday.h"
+#include "trust/token_terms.h"
 
 static const struct gm_broker_config shared = {
     .fee_ppm = 100000, .burn_ppm = 400000, .bond_ppm = 300000, .demand_ppm = 300000};
@@ -57,6 +59,27 @@ Test(bond, nobody_gains_by_paying_himself)
         cr_assert(split.back <= fee / 2 && split.back <= split.burnt &&
                   split.burnt + split.back <= fee);
     }
+}
+
+Test(bond, the_rebate_that_terms_promise_is_the_one_that_is_paid)
+{
+    for (uint32_t burn_ppm = 0; burn_ppm <= GM_PPM; burn_ppm += 100000) {
+        for (uint32_t bond_ppm = 0; bond_ppm <= GM_PPM; bond_ppm += 125000) {
+            const struct gm_broker_config terms = {.burn_ppm = burn_ppm, .bond_ppm = bond_ppm};
+            cr_assert_eq(gm_broker_fee_split(&terms, GM_PPM, 1, 1, 1, 0).back,
+                         gm_terms_rebate_ppm(bond_ppm, burn_ppm));
+        }
+    }
+}
+
+Test(bond, is_refused_where_nothing_is_burnt_and_so_nothing_comes_back)
+{
+    payday_open(&payday, &(struct gm_broker_config){.fee_ppm = 100000, .bond_ppm = 300000}, 64);
+    payday_work(&payday, GM_DESK_WORKER, 8);
+    payday_credit(&payday, GM_DESK_WORKER, 1000, false);
+    cr_assert_eq(bond(GM_DESK_WORKER, 1000, false), GM_MESSAGE_ERROR);
+    cr_assert_eq(has(GM_ACCOUNT_BOND, GM_DESK_WORKER), 0);
+    payday_close(&payday);
 }
 
 Test(bond, brings_back_a_part_of_the_fee_and_returns_after_notice)
@@ -129,6 +152,18 @@ static void lie_after(uint64_t bond_nano, uint64_t *harm, uint64_t *left)
     step_do(GM_DESK_WORKER, GM_DESK_OTHER);
     lie(GM_DESK_WORKER);
     const struct gm_broker *broker = payday.story.desk.broker;
+    char told[256] = "";
+    gm_broker_bond_tell(
+        broker, gm_broker_worker_find(broker, &payday.story.desk.keys[GM_DESK_WORKER].public_key),
+        told, sizeof told);
+    cr_assert_not_null(strstr(told, "which is slashed on 2"), "%s", told);
+    const struct gm_message back = {
+        .type = GM_MESSAGE_BOND,
+        .bond = {.request = {++payday.request, 2}, .nano = 1, .out = true}};
+    const struct gm_bytes refusal =
+        gm_desk_ask(&payday.story.desk, GM_DESK_WORKER, &back)->error.text;
+    (void)snprintf(told, sizeof told, "%.*s", (int)refusal.size_bytes, (const char *)refusal.data);
+    cr_assert_not_null(strstr(told, "banned"), "%s", told);
     step_do(GM_DESK_OTHER, GM_DESK_OTHER);
     step_do(GM_DESK_OTHER, GM_DESK_OTHER);
     cr_assert_eq(broker->jobs[0]->doubtful_steps, 0);

@@ -5,7 +5,9 @@
 . tests/e2e/market.sh
 market_open "$1"
 job_write job 6 2 0
-broker_start --price 1000000 --currency euros
+broker_start --price 1000000 --currency euros --fee 10% --burn 20% --fee-to-bonds 30%
+grep -q 'warn.*--fee-to-bonds rebates only 20 %' "$dir/broker.log" || fail "no warning of a rebate that is cut"
+ask terms | grep -q '^stake .* 20 % of the fee' || fail "the terms do not say what a stake earns"
 worker_start house
 worker_start desk
 operate members add "$dir/requester.key.pub" --name vision >/dev/null 2>&1 || fail "no member was added"

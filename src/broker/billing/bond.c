@@ -17,6 +17,7 @@
 #include "broker/state/reply.h"
 #include "broker/state/schemas.h"
 #include "broker/state/table.h"
+#include "trust/token_terms.h"
 
 enum { NOTICE_DAYS = 14, DEBT_DAYS = 7 };
 
@@ -56,7 +57,11 @@ enum gm_status gm_broker_bond_ask(struct gm_broker *broker, const struct gm_msg_
         gm_broker_request_replay(broker, &(struct gm_message){.type = GM_MESSAGE_OK}, &answered));
     if (answered)
         return GM_OK;
-    if (worker == NULL || worker->purse.paid_flops == 0 || worker->banned)
+    if (worker != NULL && worker->banned)
+        return gm_broker_refuse(broker, GM_REFUSED,
+                                "this key is banned, so its stake cannot change; gradmill account "
+                                "says when it is slashed");
+    if (worker == NULL || worker->purse.paid_flops == 0)
         return gm_broker_refuse(
             broker, GM_REFUSED,
             "only a key that has earned credits on this broker can put up a stake");
@@ -64,7 +69,7 @@ enum gm_status gm_broker_bond_ask(struct gm_broker *broker, const struct gm_msg_
         return notice_give(broker, worker, ask->nano);
     const struct gm_account free_account = gm_broker_account_free(broker, &worker->key);
     const uint64_t there = gm_broker_balance(broker, free_account);
-    if (broker->config.bond_ppm == 0)
+    if (gm_terms_rebate_ppm(broker->config.bond_ppm, broker->config.burn_ppm) == 0)
         return gm_broker_refuse(broker, GM_REFUSED,
                                 "this broker's terms give no fee rebate for a stake");
     if (there < ask->nano)
@@ -99,7 +104,12 @@ void gm_broker_bond_tell(const struct gm_broker *broker, const struct gm_broker_
     char day[GM_TEXT_SIZE_CHARS];
     if (there == 0)
         return;
-    if (worker->bond.notice_nano == 0)
+    if (worker->banned)
+        (void)snprintf(text + length, size_bytes - length,
+                       "%sa stake of %s, which is slashed on %s", length > 0 ? "; " : "",
+                       GM_MONEY(there, currency),
+                       gm_text_from_day(day, worker->bond.notice_day + DEBT_DAYS));
+    else if (worker->bond.notice_nano == 0)
         (void)snprintf(text + length, size_bytes - length, "%sa stake of %s",
                        length > 0 ? "; " : "", GM_MONEY(there, currency));
     else

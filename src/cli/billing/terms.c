@@ -21,6 +21,11 @@ static void rules_print(const struct gm_terms *terms)
                  "at least %g %%\n",
                  (unsigned long long)terms->held_days, (unsigned long long)terms->replay_first,
                  per_cent(terms->replica_ppm));
+    const uint64_t rebate_ppm = gm_terms_rebate_ppm(terms->bond_ppm, terms->burn_ppm);
+    if (rebate_ppm > 0)
+        (void)printf("stake    brings back up to %g %% of the fee, and a proven lie slashes it "
+                     "(gradmill bond)\n",
+                     per_cent(rebate_ppm));
     for (size_t i = 0; i < terms->purse_count; i++)
         (void)printf("payouts  on chain %s (gradmill payout)\n",
                      gm_chain_text((char[GM_CHAIN_CHARS]){0}, terms->purses[i].chain));

@@ -118,6 +118,17 @@ static enum gm_status purses_read(const struct gm_args *args, struct gm_broker_c
     return GM_OK;
 }
 
+static void rebate_warn(const struct broker *broker, const char *option, uint64_t share_ppm,
+                        uint64_t burn_ppm)
+{
+    const uint64_t most_ppm = gm_terms_rebate_ppm(share_ppm, burn_ppm);
+    if (most_ppm < share_ppm)
+        gm_log(&broker->log, GM_LOG_WARN,
+               "%s rebates only %g %% of the fee, because a rebate never exceeds what --burn "
+               "takes, or what it leaves",
+               option, (double)most_ppm / 10000);
+}
+
 static enum gm_status prices_read(struct broker *broker, struct gm_broker_config *rules,
                                   struct gm_error *err)
 {
@@ -138,6 +149,8 @@ static enum gm_status prices_read(struct broker *broker, struct gm_broker_config
     GM_TRY(share_read(broker->args, "--burn", &rules->burn_ppm, err));
     GM_TRY(share_read(broker->args, "--fee-to-bonds", &rules->bond_ppm, err));
     GM_TRY(share_read(broker->args, "--fee-to-demand", &rules->demand_ppm, err));
+    rebate_warn(broker, "--fee-to-bonds", rules->bond_ppm, rules->burn_ppm);
+    rebate_warn(broker, "--fee-to-demand", rules->demand_ppm, rules->burn_ppm);
     return share_read(broker->args, "--fee", &rules->fee_ppm, err);
 }
 
