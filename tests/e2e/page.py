@@ -75,12 +75,24 @@ def chart_check(browser: Browser, url: str, job: str) -> None:
     browser.until(texts("h1"), ["Not found"])
 
 
+def doubt_check(browser: Browser, url: str, job: str) -> None:
+    """The broker's answers are changed on their way to the page."""
+    browser.open(f"{url}#/jobs/{job}", 1440)
+    browser.until(texts("h1 .badge"), ["done"])
+    browser.value("""Response.prototype.json = async function () {
+        return JSON.parse(await this.text(), (key, value) => key === "doubtful_steps" ? 2 : value); }""")
+    browser.until(texts("h1 .badge"), ["doubtful"])
+    browser.value("location.hash = '#/jobs?state=done'")
+    browser.until(f"[...new Set({texts('tbody .badge')})]", ["doubtful"])
+
+
 def main() -> None:
     profile, url, worker_url, job = sys.argv[1:]
     browser = Browser(profile)
     try:
         tables_check(browser, url)
         chart_check(browser, url, job)
+        doubt_check(browser, url, job)
         for page in ("jobs", f"jobs/{job}", "workers", "buyers", "members", "events"):
             browser.open(f"{url}#/{page}", 390, "dark")
             assert browser.value("document.documentElement.scrollWidth") == 390, page

@@ -1,6 +1,6 @@
 /* The broker's page. Everything after the '#' of its address says what it shows, so that every view can be linked. */
 import { Chart, swatch } from "./chart.js";
-import { TABLES, isPaid, ownerLink, progressBar, setbackNote } from "./columns.js";
+import { TABLES, isPaid, ownerLink, progressBar, setbackNote, stateOf } from "./columns.js";
 import { badge, facts, follow, html, load, panel, render, soft } from "./dom.js";
 import { dateTime, duration, loss, memory, metric, money, plural, shortKey, whole } from "./format.js";
 import { tablePath, tableView } from "./table.js";
@@ -159,7 +159,7 @@ async function jobPage({ id, query }) {
   const count = (value) => value > 0 && whole(value);
   return ({ currency }) => ({
     title: job.name,
-    content: [title("jobs", job.name, " ", badge(job.state)), assuranceNote(job),
+    content: [title("jobs", job.name, " ", badge(stateOf(job))), assuranceNote(job),
       facts("tiles", [
         [unitOf([job]), [whole(job.step), progressBar(job), setbackNote(job)],
           `of ${whole(job.steps)}${job.seconds_left > 0 ? `, ${duration(job.seconds_left)} left` : ""}`],
@@ -186,7 +186,7 @@ function runsTable(jobs, zoomed) {
       zoomed ? "Best validation shown" : "Best validation"]))),
     html("tbody", {}, jobs.map((job, color) => html("tr", { "data-key": job.id }, cells("td", [
       html("div", { class: "beside" }, swatch({ color }), html("a", { class: "clip", href: `#/jobs/${job.id}` }, job.name)),
-      ownerLink(job), badge(job.state), [whole(job.step), setbackNote(job)], loss(job.loss), loss(best(job))])))));
+      ownerLink(job), badge(stateOf(job)), [whole(job.step), setbackNote(job)], loss(job.loss), loss(best(job))])))));
 }
 
 async function comparePage({ query }) {

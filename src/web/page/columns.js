@@ -11,7 +11,8 @@ const number = (title, field, text, kind = "wide") =>
   ({ title, field, kind: `number ${kind}`, cell: (row) => (Number(row[field]) ? text(row[field]) : soft(NONE)) });
 const lossColumn = (title, field, kind) =>
   ({ title, field, kind: `number ${kind}`, cell: (job) => (job[field] === null ? soft(NONE) : loss(job[field])) });
-export const stateOf = (row) => row.waits_for_budget ? "unfunded" : row.state;
+export const stateOf = (row) =>
+  row.waits_for_budget ? "unfunded" : row.state === "done" && row.doubtful_steps > 0 ? "doubtful" : row.state;
 const stateColumn = (kind) => ({ title: "State", field: "state", kind, cell: (row) => badge(stateOf(row)) });
 
 export const ownerLink = (job) => keyLink(`#/jobs?filter=${job.owner.slice(0, 16)}`, job.owner_name, job.owner);
