@@ -57,3 +57,15 @@ own top 2>"$dir/gone.txt" && fail "who answers?"
 grep -q 'no worker runs in this folder' "$dir/gone.txt" || fail "$(cat "$dir/gone.txt")"
 job_wait
 same_params "a job with a worker that was paused"
+
+# An outage shows in the middle of a segment, too.
+finish TERM house
+finish TERM broker
+broker_start --segments always
+worker_start house --no-segments
+worker_start a
+job_write long 100000 2 0
+job_submit long
+until_true own_says '"segment_steps":[1-9]'
+finish KILL broker
+until_true own_says '"segment_steps":[1-9][0-9]*,"why":"[^"]*cannot connect'

@@ -96,7 +96,7 @@ static json_t *slots_view(struct gm_owner *owner, bool still)
         const bool runs =
             look.phases[i] == GM_WORKER_RUNNING || look.phases[i] == GM_WORKER_ANSWERING;
         const char *does = runs && still ? "stands still" : phase_text(look.phases[i]);
-        json_t *why = does == WAITS ? hindrance_view(owner, look.hindrances[i]) : json_string("");
+        json_t *why = hindrance_view(owner, does == WAITS ? look.hindrances[i] : "");
         json_t *slot =
             json_pack("{s:I, s:s, s:s, s:I, s:I, s:o}", "slot", (json_int_t)owner->slot_first + i,
                       "device", owner->slots[i].name, "does", does, "flops_per_s",
