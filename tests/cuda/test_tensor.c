@@ -143,6 +143,7 @@ static void expect_proven(const char *capability, enum gm_profile native)
     for (size_t i = 0; i < sizeof kernels / sizeof *kernels; i++)
         before[i] = cuda_counter(kernels[i]);
     cr_assert_eq(gm_selftest_tensor_apply(device, &err), GM_OK, "%s", err.text);
+    cr_assert_eq(gm_selftest_int8_apply(device, &err), GM_OK, "%s", err.text);
     cr_assert_eq(device->native, native);
     cr_assert_str_eq(device->reason, "");
     const bool hopper = strcmp(capability, "90") == 0;
