@@ -115,6 +115,8 @@ GM_FN int gm_dp4a(uint a, uint b, int sum)
 }
 #define GM_DOT4 gm_dp4a
 #elif defined(cl_khr_integer_dot_product)
+/* Intel's drivers have it, but declare it only for OpenCL C 3.0. */
+int __attribute__((overloadable)) dot_4x8packed_ss_int(uint a, uint b);
 #define GM_DOT4(a, b, sum) ((sum) + dot_4x8packed_ss_int((a), (b)))
 #elif defined(cl_arm_integer_dot_product_accumulate_int8)
 #pragma OPENCL EXTENSION cl_arm_integer_dot_product_accumulate_int8 : enable

@@ -16,4 +16,6 @@ for level in vector gpu; do
     "$1" selftest --device opencl --level $level --profile exact-f32/1
 done
 "$1" selftest --device opencl --profile tensor24/2
-"$1" selftest --device opencl --level gpu --profile int8/1
+said=$("$1" selftest --device opencl --level gpu --profile int8/1)
+echo "$said"
+! echo "$said" | grep -q 'without its dot products'
